@@ -108,8 +108,8 @@ bench-kafka: ## print the figures of Kafka and Tidemark side by side (25 min; BE
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench '$(SIDE_BY_SIDE)' -test.benchtime 1x $(PAGE) $(BENCHFLAGS)
 
-bench-cluster: ## print those of three brokers of each kind (4 min)
-	$(GO) test -tags cluster -run '^$$' -bench Speed -benchtime 1x ./test/cluster $(SPEEDFLAGS)
+bench-cluster: ## print those of three brokers of each kind (8 min; SPEEDFLAGS="-speed-kafka none -speed-tidemark write" selects)
+	$(GO) test -tags cluster -run '^$$' -bench Speed -benchtime 1x -timeout 30m ./test/cluster $(SPEEDFLAGS)
 
 bench-page: ## run both, and write all figures of doc/reference/benchmarks.md (30 min)
 	$(MAKE) bench-kafka PAGE='-out $(CURDIR)'

@@ -4,10 +4,7 @@ package cluster
 
 import (
 	"fmt"
-	"os"
 	"slices"
-	"strings"
-	"testing"
 
 	"tidemark/test/oracle"
 )
@@ -33,7 +30,13 @@ var (
 	}
 )
 
+// unmeasured fills the cell of a figure that the flags leave out.
+const unmeasured = "–"
+
 func (f figure) summarize(rounds []round) (median float64, cell string) {
+	if len(rounds) == 0 {
+		return 0, unmeasured
+	}
 	var all []float64
 	for _, r := range rounds {
 		all = append(all, f.of(r))
@@ -43,8 +46,23 @@ func (f figure) summarize(rounds []round) (median float64, cell string) {
 	return median, fmt.Sprintf("%.*f (%.*f–%.*f)", f.decimals, median, f.decimals, all[0], f.decimals, all[len(all)-1])
 }
 
-func speedReport(kafka, ours *contender) string {
-	text := fmt.Appendf(nil, "| load | figure | Kafka %s | Tidemark | ratio |\n|---|---|--:|--:|--:|\n", oracle.Version)
+func tableHead(subject string) []byte {
+	return fmt.Appendf(nil, "\n| %s | figure | Kafka %s | Tidemark | ratio |\n|---|---|--:|--:|--:|\n", subject,
+		oracle.Version)
+}
+
+func ratioCell(own, theirs float64) string {
+	if own == 0 || theirs == 0 {
+		return unmeasured
+	}
+	return fmt.Sprintf("%.2f", own/theirs)
+}
+
+func loadsReport(kafka, ours *contender) string {
+	if len(kafka.rounds)+len(ours.rounds) == 0 {
+		return ""
+	}
+	text := tableHead("load")
 	for _, p := range paces {
 		name, figures := fmt.Sprintf("%d records/s of %d B", p.rate, p.recordBytes), pacedFigures
 		if p.rate == 0 {
@@ -53,21 +71,41 @@ func speedReport(kafka, ours *contender) string {
 		for _, f := range figures {
 			theirs, theirCell := f.summarize(kafka.rounds[p])
 			own, ownCell := f.summarize(ours.rounds[p])
-			text = fmt.Appendf(text, "| %s | %s | %s | %s | %.2f |\n", name, f.name, theirCell, ownCell, own/theirs)
+			text = fmt.Appendf(text, "| %s | %s | %s | %s | %s |\n", name, f.name, theirCell, ownCell, ratioCell(own, theirs))
 			name = ""
 		}
 	}
 	return string(text)
 }
 
-func replaceReport(b *testing.B, path, report string) {
-	const begin, end = "<!-- begin cluster -->\n", "<!-- end cluster -->\n"
-	page, err := os.ReadFile(path)
-	must(b, err)
-	before, rest, _ := strings.Cut(string(page), begin)
-	_, after, found := strings.Cut(rest, end)
-	if !found {
-		b.Fatalf("%s lacks the lines %q and %q", path, begin, end)
+func scaleReport(kafka, ours *contender) string {
+	var rows []scaleRow
+	for _, one := range slices.Concat(ours.scale, kafka.scale) {
+		if !slices.Contains(rows, one.scaleRow) {
+			rows = append(rows, one.scaleRow)
+		}
 	}
-	must(b, os.WriteFile(path, []byte(before+begin+"\n"+report+"\n"+end+after), 0o644))
+	if len(rows) == 0 {
+		return ""
+	}
+	text := tableHead(fmt.Sprintf("with %d idle partitions", *speedPartitions))
+	for i, row := range rows {
+		if i > 0 && rows[i-1].subject == row.subject {
+			row.subject = ""
+		}
+		theirs, theirCell := kafka.scaleCell(rows[i])
+		own, ownCell := ours.scaleCell(rows[i])
+		text = fmt.Appendf(text, "| %s | %s | %s | %s | %s |\n", row.subject, row.figure, theirCell, ownCell,
+			ratioCell(own, theirs))
+	}
+	return string(text)
+}
+
+func (c *contender) scaleCell(row scaleRow) (value float64, cell string) {
+	for _, one := range c.scale {
+		if one.scaleRow == row {
+			return one.value, fmt.Sprintf("%.2f", one.value)
+		}
+	}
+	return 0, unmeasured
 }

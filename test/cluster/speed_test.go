@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
+	"tidemark/test/manual"
 	"tidemark/test/proc"
 )
 
@@ -24,7 +25,14 @@ var (
 	speedRounds = flag.Int("speed-rounds", 5, "rounds of each load in the benchmark")
 	speedRound  = flag.Duration("speed-round", 3*time.Second, "length of a round")
 	speedWarmUp = flag.Duration("speed-warm-up", 75*time.Second, "Kafka's warm-up, of which Tidemark gets a twentieth")
-	speedPage   = flag.String("speed-page", "", "the Markdown file whose table the benchmark replaces")
+	speedPage   = flag.String("speed-page", "", "the Markdown file whose tables the benchmark replaces")
+
+	speedPartitions = flag.Int("speed-partitions", 10_000, "the number of idle partitions")
+	speedRows       = map[Kind]*string{
+		Go: flag.String("speed-tidemark", "loads,write,idle,kill,stop", "the rows to measure for Tidemark"),
+		// Kafka's restarts would add several minutes.
+		Java: flag.String("speed-kafka", "loads,write,idle", "the rows to measure for Kafka; none leaves it out"),
+	}
 )
 
 // pace is a load. A rate of 0 means as fast as possible.
@@ -47,19 +55,57 @@ type memory struct{ residentMiB, anonymousMiB float64 }
 // contender is a cluster under measurement.
 type contender struct {
 	*Cluster
+	kind   Kind
+	rows   []string // those that the flags ask for
 	client *kgo.Client
 	floods int
 	rounds map[pace][]round
+	scale  []scaleValue
 }
 
-// BenchmarkSpeed measures three Java brokers and three Go brokers. They take turns, so that both meet the same machine.
+// BenchmarkSpeed measures three Java brokers and three Go brokers.
 func BenchmarkSpeed(b *testing.B) {
 	kafka, ours := newContender(b, Java), newContender(b, Go)
+	measureLoads(b, slices.DeleteFunc([]*contender{kafka, ours}, func(c *contender) bool { return !c.wants("loads") }))
+	for _, c := range []*contender{ours, kafka} {
+		c.measureScale(b)
+	}
+	report := loadsReport(kafka, ours) + scaleReport(kafka, ours)
+	fmt.Print(report)
+	if *speedPage != "" {
+		manual.Section(b, *speedPage, "cluster", report+"\n", true)
+	}
+}
+
+// newContender starts no cluster if the flags ask for none of its rows.
+func newContender(b *testing.B, kind Kind) *contender {
+	c := &contender{kind: kind, rounds: map[pace][]round{}}
+	if *speedRows[kind] == "none" {
+		return c
+	}
+	c.rows = strings.Split(*speedRows[kind], ",")
+	for _, row := range c.rows {
+		if row != "loads" && !slices.Contains(scaleChoices, row) {
+			b.Fatalf("there is no row %q; choose among loads and %v, or none", row, scaleChoices)
+		}
+	}
+	c.Cluster = Start(b, Options{Brokers: []Kind{kind, kind, kind}, Controller: kind, Measured: true,
+		Settings: map[string]string{"log.segment.delete.delay.ms": "100", "log.initial.task.delay.ms": "0",
+			"auto.leader.rebalance.enable": "false"}})
+	c.client = c.Client(b, kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.MetadataMaxAge(time.Hour))
+	c.prepare(b, "paced")
+	return c
+}
+
+func (c *contender) wants(row string) bool { return slices.Contains(c.rows, row) }
+
+// measureLoads lets the clusters take turns, so that both meet the same machine.
+func measureLoads(b *testing.B, order []*contender) {
 	for _, p := range paces {
-		share := *speedWarmUp / time.Duration(len(paces))
-		kafka.warmUp(b, p, share)
-		ours.warmUp(b, p, share/20)
-		order := []*contender{kafka, ours}
+		for _, c := range order {
+			c.warmUp(len(paces), func() { c.measure(b, p) })
+		}
 		for range *speedRounds {
 			for _, c := range order {
 				c.rounds[p] = append(c.rounds[p], c.measure(b, p))
@@ -67,21 +113,6 @@ func BenchmarkSpeed(b *testing.B) {
 			slices.Reverse(order)
 		}
 	}
-	report := speedReport(kafka, ours)
-	fmt.Print(report)
-	if *speedPage != "" {
-		replaceReport(b, *speedPage, report)
-	}
-}
-
-func newContender(b *testing.B, kind Kind) *contender {
-	c := &contender{rounds: map[pace][]round{}, Cluster: Start(b, Options{Brokers: []Kind{kind, kind, kind},
-		Controller: kind, Measured: true, Settings: map[string]string{"log.segment.delete.delay.ms": "100",
-			"log.initial.task.delay.ms": "0"}})}
-	c.client = c.Client(b, kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.MetadataMaxAge(time.Hour))
-	c.prepare(b, "paced")
-	return c
 }
 
 // prepare returns when all followers fetch a new topic. No record is acknowledged with fewer than three copies.
@@ -91,9 +122,14 @@ func (c *contender) prepare(b *testing.B, topic string) {
 	c.produce(b, topic, pace{1000, 1}, 10*time.Millisecond)
 }
 
-func (c *contender) warmUp(b *testing.B, p pace, length time.Duration) {
+// warmUp repeats a load for one of so many shares of the warm-up.
+func (c *contender) warmUp(shares int, load func()) {
+	length := *speedWarmUp / time.Duration(shares)
+	if c.kind == Go {
+		length /= 20
+	}
 	for began := time.Now(); time.Since(began) < length; {
-		c.measure(b, p)
+		load()
 	}
 }
 
@@ -162,14 +198,27 @@ func (c *contender) produce(b *testing.B, topic string, p pace, length time.Dura
 
 func (c *contender) usage(b *testing.B) (cpu time.Duration, held memory) {
 	for _, n := range c.Nodes() {
-		var used unix.Timespec
-		processClock := int32(^n.PID()<<3 | 2) // as clock_getcpuclockid computes it
-		must(b, unix.ClockGettime(processClock, &used))
-		cpu += time.Duration(used.Nano())
+		cpu += n.cpu(b)
 		held.residentMiB += statusMiB(b, n.PID(), "VmRSS")
 		held.anonymousMiB += statusMiB(b, n.PID(), "RssAnon")
 	}
 	return cpu, held
+}
+
+// cpu returns the processor time of all the node's starts.
+func (n *Node) cpu(b *testing.B) (sum time.Duration) {
+	for _, p := range n.runs {
+		select {
+		case <-p.Ended():
+			sum += p.TotalCPU()
+		default:
+			var used unix.Timespec
+			processClock := int32(^p.PID()<<3 | 2) // as clock_getcpuclockid computes it
+			must(b, unix.ClockGettime(processClock, &used))
+			sum += time.Duration(used.Nano())
+		}
+	}
+	return sum
 }
 
 func statusMiB(b *testing.B, pid int, name string) float64 {

@@ -140,6 +140,11 @@ func (p *Process) Ended() <-chan struct{} { return p.ended }
 // PID is the process id.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
+// TotalCPU returns the processor time of a process that has ended.
+func (p *Process) TotalCPU() time.Duration {
+	return p.cmd.ProcessState.UserTime() + p.cmd.ProcessState.SystemTime()
+}
+
 // Log returns what the process has printed so far.
 func (p *Process) Log() string {
 	b, err := os.ReadFile(p.LogPath)
