@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"cmp"
 	"errors"
 	"path/filepath"
 	"regexp"
@@ -47,7 +46,7 @@ func Cat(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, each 
 		return err
 	}
 	defer log.Close()
-	c := &catter{fs: fsys, target: t, log: log, o: o, each: each, aborted: make(map[int64]bool)}
+	c := &catter{fs: fsys, target: t, log: log, o: o, each: each}
 	if o.Warn == nil {
 		c.o.Warn = func(string) {}
 	}
@@ -57,9 +56,10 @@ func Cat(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, each 
 	}
 	c.from, c.to = from, to
 	if o.Committed {
-		if err := c.prepareCommitted(); err != nil {
+		if c.committed, err = openCommitted(fsys, t, c.o.Warn); err != nil {
 			return err
 		}
+		defer c.committed.close()
 	}
 	err = c.run(c.batches)
 	if errors.Is(err, errStop) {
@@ -102,37 +102,17 @@ func bounds(log *commitlog.Reader, r Range) (from, to int64, err error) {
 }
 
 type catter struct {
-	fs       vfs.FS
-	target   target.Target
-	log      *commitlog.Reader
-	o        CatOptions
-	each     func(Record) error
-	from, to int64
-	given    int64
-	it       record.Iterator
-	txns     []abortedTxn   // overlap the range and are not reached yet; sorted by first offset
-	aborted  map[int64]bool // producers that are inside an aborted transaction
-	bases    []int64        // of the segments; loaded on first use
-	reading  int64          // base of the segment that was read last
-}
-
-type abortedTxn struct{ first, producer int64 }
-
-// prepareCommitted collects the aborted transactions of the range and ends the range at the last stable offset. It
-// reads the batches rather than the transaction index, which may be damaged.
-func (c *catter) prepareCommitted() error {
-	s, err := Transactions(c.fs, c.target, c.o.Progress, func(t Transaction) error {
-		if t.State == "aborted" && t.MarkerOffset >= c.from && t.FirstOffset < c.to {
-			c.txns = append(c.txns, abortedTxn{t.FirstOffset, t.ProducerID})
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	slices.SortFunc(c.txns, func(a, b abortedTxn) int { return cmp.Compare(a.first, b.first) })
-	c.to = min(c.to, s.LastStableOffset)
-	return nil
+	fs        vfs.FS
+	target    target.Target
+	log       *commitlog.Reader
+	o         CatOptions
+	each      func(Record) error
+	from, to  int64
+	given     int64
+	it        record.Iterator
+	committed *committedView // nil unless o.Committed
+	bases     []int64        // of the segments; loaded on first use
+	reading   int64          // base of the segment that was read last
 }
 
 // run passes the range to consume in chunks of whole batches. consume returns the offset at which to continue.
@@ -260,7 +240,14 @@ func (c *catter) batch(h record.Header, entry []byte) error {
 		c.o.Warn((&record.CorruptError{File: c.file(h.BaseOffset), Pos: -1, Offset: h.BaseOffset,
 			Reason: "wrong checksum"}).Error())
 	}
-	if c.o.Committed && c.hidden(h) || h.IsControl() && !c.o.Control || !intact && c.o.intactOnly {
+	if c.committed != nil {
+		if v, err := c.committed.judge(h); err != nil || v == batchHidden {
+			return err
+		} else if v == batchUnstable {
+			return errStop
+		}
+	}
+	if h.IsControl() && !c.o.Control || !intact && c.o.intactOnly {
 		return nil
 	}
 	if err := c.it.Reset(entry, record.IterOptions{}); err != nil {
@@ -297,19 +284,6 @@ func (c *catter) baseOf(offset int64) int64 {
 
 func (c *catter) file(offset int64) string {
 	return filepath.Join(c.target.Dir, layout.FileName(c.baseOf(offset), layout.Log))
-}
-
-// hidden reports whether a read_committed consumer skips the batch. It must be called for every batch, in order.
-func (c *catter) hidden(h record.Header) bool {
-	for len(c.txns) > 0 && c.txns[0].first <= h.LastOffset {
-		c.aborted[c.txns[0].producer] = true
-		c.txns = c.txns[1:]
-	}
-	if h.IsControl() {
-		delete(c.aborted, h.ProducerID)
-		return true
-	}
-	return h.IsTransactional() && c.aborted[h.ProducerID]
 }
 
 func (c *catter) wanted(r *record.Record) bool {

@@ -2,9 +2,9 @@
 // commitlog hides damage and rebuilds bad indexes; this package is for tools that must see them.
 //
 //   - [ReadFolder] lists segments, producer snapshots and other files.
-//   - [EachGoodBatch] and [EachHeader] walk the batches.
+//   - [EachGoodBatch] and [EachHeader] walk the batches, and a [Cursor] does so from any offset.
 //   - [OpenIndex] walks the entries of an offset or time index, right or wrong.
-//   - [Replay] derives the state of producers from the batches.
+//   - [Replay] derives the state of producers from the batches. [SnapshotFits] compares a snapshot with them.
 //
 // It writes nothing.
 package rawlog

@@ -146,9 +146,13 @@ func (c *OffsetCursor) Entry() (e index.OffsetEntry, ok bool) {
 	if b == nil {
 		return e, false
 	}
+	return offsetEntry(b, c.Base), true
+}
+
+func offsetEntry(b []byte, base int64) index.OffsetEntry {
 	return index.OffsetEntry{
-		Offset: c.Base + int64(int32(binary.BigEndian.Uint32(b))), Pos: int64(int32(binary.BigEndian.Uint32(b[4:]))),
-	}, true
+		Offset: base + int64(int32(binary.BigEndian.Uint32(b))), Pos: int64(int32(binary.BigEndian.Uint32(b[4:]))),
+	}
 }
 
 // TimeCursor walks a time index.

@@ -1,0 +1,245 @@
+package inspect_test
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/test/offlinetest"
+	"tidemark/vfs"
+)
+
+const txnFolder = "/txns-0"
+
+// txnLog writes the batches and markers of producers through the broker's log, which adds indexes and snapshots.
+type txnLog struct {
+	t        *testing.T
+	fs       *vfs.Mem
+	log      *commitlog.Log
+	sequence map[int64]int32
+}
+
+func newTxnLog(t *testing.T) *txnLog {
+	l := &txnLog{t: t, fs: vfs.NewMem(), sequence: map[int64]int32{}}
+	must(t, l.fs.MkdirAll(txnFolder, 0o755))
+	cfg := commitlog.DefaultConfig()
+	cfg.SegmentIndexBytes = 64 << 10
+	var err error
+	l.log, err = commitlog.Open(commitlog.Options{FS: l.fs, Dir: txnFolder, Topic: "txns", Config: cfg, Clean: true,
+		Clock: func() time.Time { return time.UnixMilli(1000) }})
+	must(t, err)
+	return l
+}
+
+// write appends records of 100 bytes. A negative producer is none.
+func (l *txnLog) write(producer int64, transactional bool, records int) {
+	o := record.BuilderOptions{BaseOffset: l.log.EndOffset(), ProducerID: producer, BaseSequence: l.sequence[producer],
+		Transactional: transactional}
+	if l.sequence[producer] += int32(records); producer < 0 {
+		o.ProducerEpoch, o.BaseSequence = -1, -1
+	}
+	b := record.NewBuilder(o)
+	for range records {
+		must(l.t, b.Append(1000, nil, make([]byte, 100), nil))
+	}
+	_, err := l.log.AppendAsFollower(b.Bytes())
+	must(l.t, err)
+}
+
+func (l *txnLog) end(producer int64, commit bool) {
+	marker, err := record.EndTxnMarker(record.BuilderOptions{BaseOffset: l.log.EndOffset(), ProducerID: producer}, 1000,
+		record.EndTxn{Commit: commit})
+	must(l.t, err)
+	_, err = l.log.AppendAsFollower(marker)
+	must(l.t, err)
+}
+
+func (l *txnLog) stop(clean bool) {
+	if clean {
+		must(l.t, l.log.Close())
+	} else {
+		must(l.t, l.log.Abandon())
+	}
+}
+
+// writeRandom mixes plain and idempotent producers with transactions of all lengths, some of which stay open.
+func (l *txnLog) writeRandom(rng *rand.Rand) {
+	lengths := []int{2, 5, 30, 100 + rng.IntN(400)}
+	for range 1500 {
+		switch producer := rng.IntN(len(lengths) + 2); {
+		case rng.IntN(250) == 0:
+			must(l.t, l.log.Roll())
+		case producer == len(lengths):
+			l.write(-1, false, 1+rng.IntN(3))
+		case producer > len(lengths):
+			l.write(int64(producer), false, 1+rng.IntN(3))
+		case rng.IntN(lengths[producer]) == 0:
+			l.end(int64(producer), rng.IntN(2) == 0)
+		default:
+			l.write(int64(producer), true, 1+rng.IntN(3))
+		}
+	}
+	for producer := range lengths {
+		if rng.IntN(5) > 0 {
+			l.end(int64(producer), rng.IntN(2) == 0)
+		}
+	}
+	l.stop(rng.IntN(2) == 0)
+}
+
+// spoil removes, damages or outdates the files beside the logs, and may cut off the end of the log.
+func (l *txnLog) spoil(rng *rand.Rand) {
+	folder, err := rawlog.ReadFolder(l.fs, txnFolder)
+	must(l.t, err)
+	entries, err := l.fs.ReadDir(txnFolder)
+	must(l.t, err)
+	earlier := map[string][]byte{}
+	for _, e := range entries {
+		base, kind, numbered := layout.ParseFile(e.Name())
+		name, data := txnFolder+"/"+e.Name(), offlinetest.Read(l.t, l.fs, txnFolder, e.Name())
+		switch dice := rng.IntN(6); {
+		case !numbered || len(data) == 0:
+		case kind == layout.Log:
+			if dice < 2 && base == folder.Logs[len(folder.Logs)-1] {
+				offlinetest.Replace(l.t, l.fs, name, data[:rng.IntN(len(data))])
+			}
+		case dice == 0:
+			must(l.t, l.fs.Remove(name))
+		case dice == 1:
+			flipped := bytes.Clone(data)
+			flipped[rng.IntN(len(data))] ^= 1 << rng.IntN(8)
+			offlinetest.Replace(l.t, l.fs, name, flipped)
+		case dice == 2:
+			offlinetest.Replace(l.t, l.fs, name, earlier[kind])
+		}
+		earlier[kind] = data
+	}
+}
+
+func catOffsets(t *testing.T, fsys vfs.FS, o inspect.CatOptions) (offsets []int64) {
+	t.Helper()
+	must(t, inspect.Cat(fsys, offlinetest.Target(t, fsys, txnFolder), commitlog.DefaultConfig(), o,
+		func(r inspect.Record) error { offsets = append(offsets, r.Offset); return nil }))
+	return offsets
+}
+
+// committedInWholeLog returns the offsets that a consumer sees, from a replay of all transactions.
+func committedInWholeLog(t *testing.T, fsys vfs.FS) (offsets []int64, end int64) {
+	at := offlinetest.Target(t, fsys, txnFolder)
+	var aborted []inspect.Transaction
+	s, err := inspect.Transactions(fsys, at, nil, func(x inspect.Transaction) error {
+		if x.State == "aborted" {
+			aborted = append(aborted, x)
+		}
+		return nil
+	})
+	must(t, err)
+	must(t, inspect.Cat(fsys, at, commitlog.DefaultConfig(), inspect.CatOptions{}, func(r inspect.Record) error {
+		if r.Offset < s.LastStableOffset && !slices.ContainsFunc(aborted, func(x inspect.Transaction) bool {
+			return x.ProducerID == r.ProducerID && x.FirstOffset <= r.Offset && r.Offset < x.MarkerOffset
+		}) {
+			offsets = append(offsets, r.Offset)
+		}
+		return nil
+	}))
+	return offsets, s.EndOffset
+}
+
+func between(from, to int64) inspect.Range { return inspect.Range{FromOffset: &from, ToOffset: &to} }
+
+func TestCommittedRangeAgreesWithTheWholeLog(t *testing.T) {
+	for seed := range uint64(16) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		l := newTxnLog(t)
+		if l.writeRandom(rng); seed%4 > 0 {
+			l.spoil(rng)
+		}
+		all, end := committedInWholeLog(t, l.fs)
+		for i := range 12 {
+			from := rng.Int64N(end)
+			to := from + 1 + rng.Int64N(end-from)>>rng.IntN(6)
+			if i == 0 {
+				from, to = 0, end
+			}
+			want := slices.DeleteFunc(slices.Clone(all), func(offset int64) bool { return offset < from || offset >= to })
+			got := catOffsets(t, l.fs, inspect.CatOptions{Range: between(from, to), Committed: true})
+			if !slices.Equal(got, want) {
+				t.Fatalf("seed %d, offsets %d to %d:\n got %v\nwant %v", seed, from, to, got, want)
+			}
+		}
+	}
+}
+
+// Each log has 16 segments of 4 000 offsets and short transactions. Producer 9 writes once at the offset 100.
+func TestCommittedRangeReadsAboutTheRange(t *testing.T) {
+	const segmentBytes, rangeBytes, slack = 500 << 10, 50 << 10, 100 << 10
+	for _, c := range []struct {
+		name     string
+		longEnds int // the segment with the marker of producer 9
+		clean    bool
+		from     int64
+		shown    bool
+		most     int64 // bytes more than without isolation
+	}{
+		{"clean stop", 0, true, 22_000, true, rangeBytes + slack},
+		{"clean stop, last segment", 0, true, 62_000, true, rangeBytes + slack},
+		{"killed", 0, false, 22_000, true, rangeBytes + slack},
+		{"killed, last segment", 0, false, 62_000, true, segmentBytes},
+		{"a transaction spans the range", 12, true, 22_000, true, rangeBytes + slack},
+		{"a transaction of the range ends much later", 12, true, 0, true, segmentBytes},
+		{"an open transaction", -1, true, 22_000, false, slack},
+		{"an open transaction, killed", -1, false, 22_000, false, segmentBytes + slack},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			l := newTxnLog(t)
+			for i := range 16 * 400 {
+				if i%400 == 0 && i > 0 {
+					must(t, l.log.Roll())
+				}
+				if i == 10 {
+					l.write(9, true, 1)
+				} else if i == c.longEnds*400+100 {
+					l.end(9, true)
+				}
+				l.write(int64(i%3), true, 9)
+				l.end(int64(i%3), i%4 > 0)
+			}
+			l.stop(c.clean)
+			o := inspect.CatOptions{Range: between(c.from, c.from+400)}
+			plain, committed := &offlinetest.LogReads{FS: l.fs}, &offlinetest.LogReads{FS: l.fs}
+			catOffsets(t, plain, o)
+			o.Committed = true
+			shown := catOffsets(t, committed, o)
+			if more := committed.Bytes.Load() - plain.Bytes.Load(); more > c.most || len(shown) > 0 != c.shown {
+				t.Errorf("%d records for %d more bytes, want at most %d", len(shown), more, c.most)
+			}
+		})
+	}
+}
+
+func TestDamagedMarkerHidesItsTransaction(t *testing.T) {
+	l := newTxnLog(t)
+	for _, commit := range []bool{false, true} {
+		l.write(1, true, 2)
+		l.end(1, commit)
+	}
+	l.stop(true)
+	name := layout.FileName(0, layout.Log)
+	data := offlinetest.Read(t, l.fs, txnFolder, name)
+	data[bytes.Index(data, append([]byte{8}, record.ControlKey(record.ControlAbort)...))+4] = byte(record.ControlCommit)
+	offlinetest.Replace(t, l.fs, txnFolder+"/"+name, data)
+	var warnings strings.Builder
+	got := catOffsets(t, l.fs, inspect.CatOptions{Committed: true, Warn: func(s string) { fmt.Fprintln(&warnings, s) }})
+	if !slices.Equal(got, []int64{3, 4}) || !strings.Contains(warnings.String(), "marker at offset 2 is damaged") {
+		t.Errorf("offsets %v, warnings:\n%s", got, &warnings)
+	}
+}

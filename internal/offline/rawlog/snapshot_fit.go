@@ -1,0 +1,65 @@
+package rawlog
+
+import (
+	"slices"
+
+	"tidemark/internal/storage/producerstate"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// lookBack is the number of offsets before a producer snapshot whose batches must agree with it.
+const lookBack = 64
+
+// SnapshotFits reports whether the entries of the producer snapshot at an offset can belong to the log. The checksum
+// does not show that: it leaves out the offset, and the log may have lost its end since. This is a spot check of the
+// batches just before the snapshot, not a proof.
+func SnapshotFits(fsys vfs.FS, dir string, folder *Folder, at int64, entries []producerstate.Entry) (bool, error) {
+	_, atSegment := slices.BinarySearch(folder.Logs, at)
+	last, end, err := lastBatches(NewCursor(fsys, dir, folder, at-lookBack), at)
+	if err != nil || !atSegment && end != at {
+		return false, err
+	}
+	for i := range entries {
+		e := &entries[i]
+		if stored, _ := e.LastBatch(); stored.LastOffset >= at || e.CurrentTxnFirstOffset >= at {
+			return false, nil
+		}
+		if h, seen := last[e.ProducerID]; seen && !agrees(e, h) {
+			return false, nil
+		}
+		delete(last, e.ProducerID)
+	}
+	for _, h := range last {
+		if h.IsTransactional() && !h.IsControl() {
+			return false, nil // a producer can expire, but not in an open transaction
+		}
+	}
+	return true, nil
+}
+
+// lastBatches returns the last batch of each producer before an offset, and the offset after the last batch of all.
+func lastBatches(c *Cursor, before int64) (last map[int64]record.Header, end int64, err error) {
+	defer c.Close()
+	for last, end = map[int64]record.Header{}, -1; end < before; {
+		found, err := c.Next()
+		if err != nil || !found || c.Header().BaseOffset >= before {
+			return last, end, err
+		}
+		h := c.Header()
+		if end = h.NextOffset(); h.Magic >= 2 && h.HasProducerID() {
+			last[h.ProducerID] = h
+		}
+	}
+	return last, end, nil
+}
+
+// agrees reports whether a producer can have the state e after its last batch h.
+func agrees(e *producerstate.Entry, h record.Header) bool {
+	open := e.CurrentTxnFirstOffset != producerstate.NoOffset
+	if h.IsControl() {
+		return !open
+	}
+	stored, _ := e.LastBatch()
+	return open == h.IsTransactional() && stored.LastOffset == h.LastOffset
+}
