@@ -101,23 +101,21 @@ func endToEnd(name string, d data, rate, valueBytes int) load {
 	return load{name: name, unit: "record", data: d, run: run}
 }
 
-// produceAt hands over records at a rate, a few each ms; a record's value is when that was.
+// produceAt hands over records at a rate, a few each ms; a record's value is when that was. What is still
+// buffered at the end is given up: the client would retry for ever, and a broker that lags needs minutes for it.
 func produceAt(ctx context.Context, client *kgo.Client, rate, valueBytes int) error {
 	var failed atomic.Pointer[error]
 	start := time.Now()
 	for sent := 0; ctx.Err() == nil && failed.Load() == nil; {
-		for due := int(time.Since(start).Seconds() * float64(rate)); sent < due; sent++ {
+		for due := int(time.Since(start).Seconds() * float64(rate)); sent < due && ctx.Err() == nil; sent++ {
 			value := strconv.AppendInt(make([]byte, 0, valueBytes), time.Now().UnixNano(), 10)
-			client.Produce(context.Background(), &kgo.Record{Value: value[:cap(value)]}, func(_ *kgo.Record, err error) {
-				if err != nil {
+			client.Produce(ctx, &kgo.Record{Value: value[:cap(value)]}, func(_ *kgo.Record, err error) {
+				if err != nil && ctx.Err() == nil {
 					failed.Store(&err)
 				}
 			})
 		}
 		pause(ctx, time.Millisecond)
-	}
-	if err := client.Flush(context.Background()); err != nil {
-		return err
 	}
 	if err := failed.Load(); err != nil {
 		return *err
