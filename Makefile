@@ -8,7 +8,8 @@ ARGS      ?=
 TESTFLAGS ?=
 BENCH     ?= .
 BENCHFLAGS ?=
-SIDE_BY_SIDE := SideBySide|Growth|Security|Latency|ShareGroup
+export ONLY ?=
+SIDE_BY_SIDE := $(or $(ONLY),SideBySide|Growth|LookUps|Scans|Security|Latency|ShareGroup)
 
 # Tests and the binary share compiled packages only if they agree on these.
 export CGO_ENABLED := 0
@@ -104,19 +105,21 @@ fuzz: ## run every fuzz target for FUZZTIME (30s), two at a time
 bench: ## run the benchmarks; BENCH=regexp selects
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-bench-kafka: ## print the figures of Kafka and Tidemark side by side (25 min; BENCHFLAGS="-cases look-up" selects, -h lists all flags)
+bench-kafka: ## print the figures of Kafka and Tidemark side by side (35 min; ONLY=LookUps selects tables, BENCHFLAGS=-h lists all flags)
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench '$(SIDE_BY_SIDE)' -test.benchtime 1x $(PAGE) $(BENCHFLAGS)
 
 bench-cluster: ## print those of three brokers of each kind (8 min; SPEEDFLAGS="-speed-kafka none -speed-tidemark write" selects)
 	$(GO) test -tags cluster -run '^$$' -bench Speed -benchtime 1x -timeout 30m ./test/cluster $(SPEEDFLAGS)
 
-bench-page: ## run both, and write all figures of doc/reference/benchmarks.md (30 min)
+bench-page: ## run both, and write all figures of doc/reference/benchmarks.md (45 min; ONLY=LookUps writes those tables alone)
 	$(MAKE) bench-kafka PAGE='-out $(CURDIR)'
+ifeq ($(ONLY),)
 	$(MAKE) bench-cluster SPEEDFLAGS='-speed-page $(CURDIR)/doc/reference/benchmarks.md'
+endif
 
 bench-hour: ## print Tidemark's latencies over an hour at 100 000 records/s (BENCHFLAGS="-length 2m")
-	$(MAKE) bench-kafka SIDE_BY_SIDE=Hour
+	$(MAKE) bench-kafka ONLY=Hour
 
 include packaging/packaging.mk
 

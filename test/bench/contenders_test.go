@@ -23,15 +23,17 @@ type contender struct {
 
 // contenders are Kafka and Tidemark, in the order of their turns, with the same settings beside their defaults.
 func contenders(b *testing.B, settings map[string]string) []contender {
-	k := oracle.Get(b, oracle.Version)
 	return []contender{
-		{"Kafka", func(b *testing.B, dir string, port int) *proc.Process {
-			return k.Plain(b, dir, port, settings)
-		}, func(addr, topic string) *exec.Cmd {
-			return k.PlainTool("org.apache.kafka.tools.GetOffsetShell", "--bootstrap-server", addr, "--topic", topic)
-		}},
-		tidemarkAt("Tidemark", proc.Tidemark(b), settings),
+		kafkaWith(oracle.Get(b, oracle.Version), settings), tidemarkAt("Tidemark", proc.Tidemark(b), settings),
 	}
+}
+
+func kafkaWith(k *oracle.Kafka, settings map[string]string) contender {
+	return contender{"Kafka", func(b *testing.B, dir string, port int) *proc.Process {
+		return k.Plain(b, dir, port, settings)
+	}, func(addr, topic string) *exec.Cmd {
+		return k.PlainTool("org.apache.kafka.tools.GetOffsetShell", "--bootstrap-server", addr, "--topic", topic)
+	}}
 }
 
 // tidemarkAt is the contender with the given binary.

@@ -117,6 +117,9 @@ func revision() string {
 	return "revision " + strings.TrimSpace(string(rev))
 }
 
+// only is the variable of make that selects benchmarks. It is empty if all run.
+func only() string { return os.Getenv("ONLY") }
+
 // command is the command line that does the same.
 func command() string {
 	var flags []string
@@ -132,6 +135,9 @@ func command() string {
 	verb := "make bench-kafka"
 	if *outFlag != "" {
 		verb = "make bench-page"
+	}
+	if only() != "" {
+		verb += " ONLY=" + quoted(only())
 	}
 	if len(flags) == 0 {
 		return verb

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"tidemark/test/oracle"
@@ -78,7 +79,8 @@ func number(v float64) string {
 	case a >= 1:
 		return fmt.Sprintf("%.2f", v)
 	}
-	return fmt.Sprintf("%.3g", v)
+	rounded, _ := strconv.ParseFloat(fmt.Sprintf("%.3g", v), 64)
+	return strconv.FormatFloat(rounded, 'f', -1, 64) // without an exponent
 }
 
 // runTable says when, where and how the figures were measured.
@@ -93,4 +95,11 @@ func (d *document) runTable() string {
 		table += fmt.Sprintf("| %s | %s |\n", row[0], row[1])
 	}
 	return table
+}
+
+// runLine stands below a table that does not come from the run of runTable.
+func (d *document) runLine() string {
+	m := d.Machine
+	return fmt.Sprintf("Measured in a separate run at %s: `%s`.\nTidemark: %s. Machine: %s, %s. Data on %s.\n", d.Date,
+		d.Command, m.Tidemark, m.CPU, count(m.Cores, "core"), m.FileSystem)
 }

@@ -28,17 +28,33 @@ func cpuTime(pid int) (time.Duration, error) {
 }
 
 // statusKiB is a line of /proc/PID/status: VmRSS, or VmHWM for the most so far.
-func statusKiB(pid int, key string) (int64, error) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+func statusKiB(pid int, key string) (int64, error) { return procNumber(pid, "status", key) }
+
+// procNumber is the number after a key and a colon in a file of /proc/PID.
+func procNumber(pid int, file, key string) (int64, error) {
+	name := fmt.Sprintf("/proc/%d/%s", pid, file)
+	n, err := strconv.ParseInt(strings.TrimSuffix(procLine(name, key), " kB"), 10, 64)
 	if err != nil {
-		return 0, err
+		return 0, fmt.Errorf("%s in %s: %w", key, name, err)
 	}
-	for line := range strings.Lines(string(status)) {
-		if rest, ok := strings.CutPrefix(line, key+":"); ok {
-			return strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
-		}
-	}
-	return 0, fmt.Errorf("no %s in /proc/%d/status", key, pid)
+	return n, nil
+}
+
+// counters are what a process has used up to a moment.
+type counters struct {
+	at        time.Time
+	cpu       time.Duration
+	readBytes int64 // that its read calls returned; pages that it maps do not count
+	diskBytes int64 // that the kernel fetched from a disk for it
+}
+
+func readCounters(pid int) (c counters, err error) {
+	var errRead, errDisk error
+	c.readBytes, errRead = procNumber(pid, "io", "rchar")
+	c.diskBytes, errDisk = procNumber(pid, "io", "read_bytes")
+	c.at = time.Now()
+	c.cpu, err = cpuTime(pid)
+	return c, errors.Join(err, errRead, errDisk)
 }
 
 // bind lets all threads of a process run on some cores only. Threads that they start later are bound likewise.
@@ -92,19 +108,6 @@ func apart(core int, servers ...*rig) (undo func() error, err error) {
 	return undo, nil
 }
 
-// dropFromCache takes a file's pages out of the page cache.
-func dropFromCache(name string) error {
-	f, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
-}
-
 // meter counts what a load does to a broker, from begin for a time; then it ends the load.
 type meter struct {
 	ops, bytes atomic.Int64
@@ -131,7 +134,7 @@ type outcome struct {
 
 // measure runs a load for a time and counts what it does.
 func measure(ctx context.Context, r *rig, l load, length time.Duration) (figures, error) {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithTimeout(ctx, length+ioTimeout) // a load may never get as far as the count
 	defer cancel()
 	m := &meter{pid: r.process.PID(), other: r.other.process.PID(), length: length, end: cancel,
 		over: make(chan struct{}), out: outcome{memory: figures{}}}

@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -81,10 +82,18 @@ var vocabulary = []string{
 type usage struct {
 	wall, cpu time.Duration
 	peakBytes int64
+	readBytes int64
 }
 
-// runTool runs a command with its output in a file.
+// runTool runs a command that must succeed.
 func runTool(b *testing.B, cmd *exec.Cmd) usage {
+	b.Helper()
+	u, _ := runToolExpecting(b, cmd, 0)
+	return u
+}
+
+// runToolExpecting runs a command that must end with a status, and returns the name of the file with its output.
+func runToolExpecting(b *testing.B, cmd *exec.Cmd, exit int) (usage, string) {
 	b.Helper()
 	out, err := os.Create(filepath.Join(b.TempDir(), "out"))
 	if err != nil {
@@ -92,14 +101,20 @@ func runTool(b *testing.B, cmd *exec.Cmd) usage {
 	}
 	defer out.Close()
 	cmd.Stdout, cmd.Stderr = out, out
-	start := time.Now()
-	if err := cmd.Run(); err != nil {
+	before, errBefore := readCounters(os.Getpid()) // Linux adds the reads of a child that has ended to its parent's
+	if err := cmd.Run(); cmd.ProcessState.ExitCode() != exit {
 		text, _ := os.ReadFile(out.Name())
-		b.Fatalf("%s: %v\n%s", cmd, err, proc.Tail(string(text), 2000))
+		b.Fatalf("%s: %v, want status %d\n%s", cmd, err, exit, proc.Tail(string(text), 2000))
 	}
-	u := usage{wall: time.Since(start), cpu: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()}
-	u.peakBytes = cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss << 10
-	return u
+	after, errAfter := readCounters(os.Getpid())
+	if err := errors.Join(errBefore, errAfter); err != nil {
+		b.Fatal(err)
+	}
+	return usage{
+		wall: after.at.Sub(before.at), cpu: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(),
+		peakBytes: cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss << 10,
+		readBytes: after.readBytes - before.readBytes,
+	}, out.Name()
 }
 
 // BenchmarkDumpLog prints every record of a segment of 100-byte records to a file with kafka-dump-log, Kafka's and

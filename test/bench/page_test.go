@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"tidemark/test/manual"
 )
 
 const latencyHead = "| records/s | broker | p50, ms | p99, ms | p99.9, ms | CPU per record, µs | received/s |\n" +
@@ -36,7 +38,8 @@ func medianAndRange(rounds []figures, name string) string {
 	return fmt.Sprintf("%s (%s–%s)", number((all[(n-1)/2]+all[n/2])/2), number(all[0]), number(all[n-1]))
 }
 
-// publish prints a table and, with -out, writes it into its block of the page. It does nothing for an empty table.
+// publish prints a table and, with -out, writes it into its block of the page. It does nothing for an empty table. A
+// table that is measured without the others says so.
 func (s *session) publish(block, table string) {
 	if table == "" {
 		return
@@ -45,22 +48,15 @@ func (s *session) publish(block, table string) {
 	if *outFlag == "" {
 		return
 	}
-	name := filepath.Join(*outFlag, pageFile)
-	old, err := os.ReadFile(name)
-	s.check(err)
-	page, err := replaceBlock(string(old), block, table)
-	s.check(err)
-	s.check(os.WriteFile(name, []byte(page), 0o644))
+	if only() != "" {
+		table += "\n" + s.doc.runLine()
+	}
+	replaceBlock(s.b, filepath.Join(*outFlag, pageFile), block, table)
 }
 
-func replaceBlock(page, block, text string) (string, error) {
-	begin, end := "<!-- begin "+block+" -->\n", "<!-- end "+block+" -->\n"
-	before, rest, _ := strings.Cut(page, begin)
-	_, after, found := strings.Cut(rest, end)
-	if !found {
-		return "", fmt.Errorf("the page needs the lines %q and %q", begin, end)
-	}
-	return before + begin + "\n" + text + "\n" + end + after, nil
+func replaceBlock(t testing.TB, page, block, text string) {
+	t.Helper()
+	manual.Section(t, page, block, "\n"+text+"\n", true)
 }
 
 func TestPageHasABlockForEachTable(t *testing.T) {
@@ -68,18 +64,16 @@ func TestPageHasABlockForEachTable(t *testing.T) {
 	if want := "| 2000 | a | — | 2.00 (1.00–9.00) | — | — | — |\n"; row != want {
 		t.Errorf("got %q, want %q", row, want)
 	}
-	old, err := os.ReadFile(filepath.Join("../..", pageFile))
-	if err != nil {
+	name := filepath.Join(t.TempDir(), "page.md")
+	if err := copyFile(filepath.Join("../..", pageFile), name); err != nil {
 		t.Fatal(err)
 	}
-	page := string(old)
-	blocks := []string{"headline", "latency", "cluster", "growth", "security", "share", "machine"}
+	blocks := []string{"headline", "latency", "growth", "lookups", "scans", "security", "share", "machine"}
 	for _, block := range append(blocks, blocks...) {
-		if page, err = replaceBlock(page, block, row); err != nil {
-			t.Fatal(err)
-		}
+		replaceBlock(t, name, block, row)
 	}
-	if n := strings.Count(page, row); n != len(blocks) {
-		t.Errorf("%d blocks hold %d rows", len(blocks), n)
+	page, err := os.ReadFile(name)
+	if n := strings.Count(string(page), row); err != nil || n != len(blocks) {
+		t.Errorf("%d blocks hold %d rows: %v", len(blocks), n, err)
 	}
 }

@@ -103,7 +103,12 @@ func writeSegments(dir string, n int) error {
 		}
 		offset++
 	}
-	points := fmt.Sprintf("0\n1\n%s 0 %d\n", startTopic, offset)
+	return writeRecoveryPoint(dir, startTopic, offset)
+}
+
+// writeRecoveryPoint makes partition 0 of a topic the only line of a stopped broker's checkpoint.
+func writeRecoveryPoint(dir, topic string, offset int64) error {
+	points := fmt.Sprintf("0\n1\n%s 0 %d\n", topic, offset)
 	return os.WriteFile(filepath.Join(dir, "recovery-point-offset-checkpoint"), []byte(points), 0o600)
 }
 

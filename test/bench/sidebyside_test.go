@@ -70,7 +70,9 @@ func BenchmarkSideBySide(b *testing.B) {
 		s.starts(starts)
 	}
 	s.publish("headline", s.doc.headlineTable())
-	s.publish("machine", s.doc.runTable())
+	if only() == "" {
+		s.publish("machine", s.doc.runTable())
+	}
 }
 
 // interrupt ends at the first signal; a second signal kills the process.

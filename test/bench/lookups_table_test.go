@@ -1,0 +1,85 @@
+//go:build oracle
+
+package bench
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/human"
+)
+
+// The tables of look-ups.
+const (
+	laterWarm = iota
+	laterCold
+	firstWarm
+	firstCold
+)
+
+var lookUpTitles = [...]string{
+	laterWarm: "later look-ups, warm cache", laterCold: "later look-ups, cold cache",
+	firstWarm: "first use, warm cache", firstCold: "first use, cold cache",
+}
+
+// lookUpCells has, for each table, what Kafka and Tidemark spent on one log.
+type lookUpCells [len(lookUpTitles)][2]spent
+
+type lookUpRow struct {
+	name  string
+	cells []lookUpCells // by size
+}
+
+type lookUpTable struct {
+	sizes []int64
+	rows  []lookUpRow
+}
+
+func (t lookUpTable) String() string {
+	var tables, sizes []string
+	for _, size := range t.sizes {
+		sizes = append(sizes, human.FormatBytes(size))
+	}
+	for which, title := range lookUpTitles {
+		table := fmt.Sprintf("| %s: %s | Kafka reads | Tidemark reads | Kafka's CPU, ms | Tidemark's CPU, ms | ratio |\n"+
+			"|---|---:|---:|---:|---:|---:|\n", title, strings.Join(sizes, " → "))
+		for _, row := range t.rows {
+			table += row.line(which)
+		}
+		tables = append(tables, table)
+	}
+	return strings.Join(tables, "\n")
+}
+
+func (r lookUpRow) line(which int) string {
+	column := func(text func(both [2]spent) string) string {
+		var bySize []string
+		for _, cells := range r.cells {
+			bySize = append(bySize, text(cells[which]))
+		}
+		return strings.Join(bySize, " → ")
+	}
+	reads := func(who int) string {
+		return column(func(both [2]spent) string { return human.FormatBytes(both[who].bytes / int64(both[who].asked)) })
+	}
+	cpu := func(who int) string {
+		return column(func(both [2]spent) string { return number(both[who].millisEach()) })
+	}
+	ratio := column(func(both [2]spent) string { return number(both[1].millisEach() / both[0].millisEach()) })
+	return fmt.Sprintf("| %s | %s | %s | %s | %s | **%s** |\n", r.name, reads(0), reads(1), cpu(0), cpu(1), ratio)
+}
+
+func (s spent) millisEach() float64 { return s.cpu.Seconds() * 1000 / float64(s.asked) }
+
+func TestLookUpRow(t *testing.T) {
+	row := lookUpRow{"replay", []lookUpCells{
+		{laterCold: {{2, 200 * time.Millisecond, 4 << 20}, {1000, 50 * time.Millisecond, 1000 << 10}}},
+		{laterCold: {{1, time.Second, 20 << 20}, {100, 6 * time.Millisecond, 200 << 10}}},
+	}}
+	const want = "| replay | 2.0 MiB → 20.0 MiB | 1.0 KiB → 2.0 KiB | 100 → 1000 | 0.05 → 0.06 | **0.0005 → 0.00006** |\n"
+	if got := row.line(laterCold); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,77 @@
+//go:build oracle
+
+package bench
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// hour is the traffic that a shaped log holds, in ms from base on.
+const (
+	minute = int64(time.Minute / time.Millisecond)
+	hour   = 60 * minute
+)
+
+// shape is a row of the tables of look-ups: a log, and what is asked of it. The zero value has rising timestamps in one
+// segment, in batches of 1 KiB.
+type shape struct {
+	name string
+	// skew is how far the clock of batch i of n is ahead, in ms.
+	skew         func(i, n int64, rng *rand.Rand) int64
+	zstd         bool // batches of 1 000 records of 1 000 bytes, compressed
+	segmentBytes int32
+	indexBytes   int32 // index.interval.bytes
+	aborts       aborts
+	deleteFirst  bool // DeleteRecords removes the first batch
+	fetch        bool // a read_committed fetch at the answer takes the place of the look-up
+}
+
+// aborts says which transactions a log has. All are aborted.
+type aborts int
+
+const (
+	noAborts     aborts = iota
+	shortAborts         // of three batches each
+	oneLongAbort        // the same, inside one that lasts from the first batch to the last
+)
+
+var shapes = []shape{
+	{name: "rising timestamps"},
+	{name: "batches up to 5 minutes late", skew: late},
+	{name: "fast clock", skew: fastClock},
+	{name: "replay", skew: replay},
+	{name: "first batch 59 minutes ahead", skew: firstAhead},
+	{name: "that batch deleted", skew: firstAhead, deleteFirst: true},
+	{name: "`index.interval.bytes` of 1 MiB", indexBytes: 1 << 20},
+	{name: "zstd batches of 110 KB", zstd: true},
+	{name: "segments of 96 KiB", segmentBytes: 96 << 10},
+	{name: "aborted transactions", aborts: shortAborts},
+	{name: "`read_committed` fetch among them", aborts: shortAborts, fetch: true},
+	{name: "that fetch inside a long transaction", aborts: oneLongAbort, fetch: true},
+}
+
+func late(_, _ int64, rng *rand.Rand) int64 { return -rng.Int64N(5 * minute) }
+
+// fastClock puts the first batch of each minute ten minutes ahead.
+func fastClock(i, n int64, _ *rand.Rand) int64 {
+	if i == 0 || i*60/n != (i-1)*60/n {
+		return 10 * minute
+	}
+	return 0
+}
+
+// replay has yesterday's records between a thousandth of live ones at each end.
+func replay(i, n int64, _ *rand.Rand) int64 {
+	if live := max(1, n/1000); i < live || i >= n-live {
+		return 0
+	}
+	return -24 * hour
+}
+
+func firstAhead(i, _ int64, _ *rand.Rand) int64 {
+	if i == 0 {
+		return 59 * minute
+	}
+	return 0
+}
