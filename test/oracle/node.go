@@ -122,6 +122,9 @@ var (
 	// early matches a line and the next one if a starting controller has registered with itself before it was active.
 	// It then tries again.
 	early = regexp.MustCompile(`apiKey=CONTROLLER_REGISTRATION,.*\n.*\.NotControllerException: `)
+	// late does so if a move between log directories has asked the controller twice, and has ended before the second
+	// answer. The callback of that answer finds no move to update (ReplicaAlterLogDirsThread.updateReassignmentState).
+	late = regexp.MustCompile(`AssignmentsManager .* unexpected callback exception .*\njava\.lang\.NullPointerException`)
 )
 
 // Errors returns the lines that the node logged as errors.
@@ -132,7 +135,10 @@ func Errors(log string) []string {
 	var out []string
 	lines := strings.Split(log+"\n", "\n")
 	for i, line := range lines {
-		if complaint.MatchString(line) && !busy.MatchString(line) && !early.MatchString(line+"\n"+lines[i+1]) {
+		if !complaint.MatchString(line) || busy.MatchString(line) {
+			continue
+		}
+		if withCause := line + "\n" + lines[i+1]; !early.MatchString(withCause) && !late.MatchString(withCause) {
 			out = append(out, line)
 		}
 	}

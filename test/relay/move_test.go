@@ -17,7 +17,10 @@ import (
 )
 
 // stages are topics, named for the point at which their move is interrupted.
-var stages = []string{"finished", "recorded", "renamed", "copying"}
+//
+// "renamed" moves first, because its lone copy counts only if the metadata names the target. Just after a move, Kafka
+// may record the source once more, and then the target again. The next two moves give it the time for that.
+var stages = []string{"renamed", "recorded", "finished", "copying"}
 
 // moveRelay holds what two brokers hand to each other.
 type moveRelay struct {
@@ -78,7 +81,7 @@ func (r *moveRelay) interrupt(p *proc.Process, addr string) {
 	if err := os.CopyFS(from+"/recorded-0", os.DirFS(to+"/recorded-0")); err != nil {
 		t.Fatal(err)
 	}
-	for _, topic := range stages[1:3] {
+	for _, topic := range stages[:2] {
 		folder := r.targets[topic] + "/" + topic + "-0"
 		if err := os.Rename(folder, folder+".6f7caada4be843dbaf633b7373e811e9-future"); err != nil {
 			t.Fatal(err)
