@@ -3,6 +3,7 @@
 //
 //   - target: turns paths into partitions, with their settings and locks
 //   - rawlog: reads a partition's files as they are, damage included
+//   - scan: reads a range of a log once, and decodes it on all cores
 //   - inspect: reads, searches, measures and exports records
 //   - verify: finds damage and losses
 //   - repair: mends what verify finds

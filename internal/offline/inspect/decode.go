@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"fmt"
-	"slices"
 
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
@@ -18,17 +17,6 @@ type DecodedRecord struct {
 	DecodedValue *schemas.Decoded `json:"decodedValue,omitempty"`
 }
 
-// Readable returns the record with JSON in place of the key and the value, as far as they could be decoded.
-func (r DecodedRecord) Readable() Record {
-	if r.DecodedKey != nil && r.DecodedKey.Error == "" {
-		r.Key = Text(r.DecodedKey.JSON)
-	}
-	if r.DecodedValue != nil && r.DecodedValue.Error == "" {
-		r.Value = Text(r.DecodedValue.JSON)
-	}
-	return r.Record
-}
-
 // LoadSchemas reads the partition of a schema registry. It reports damage to warn and skips it.
 func LoadSchemas(fsys vfs.FS, t target.Target, cfg commitlog.Config, warn func(string)) (*schemas.Registry, error) {
 	registry, found := new(schemas.Registry), false
@@ -42,67 +30,56 @@ func LoadSchemas(fsys vfs.FS, t target.Target, cfg commitlog.Config, warn func(s
 	return registry, err
 }
 
-// CatDecoded is like [Cat], but decodes the records unless registry is nil. Keys and Grep apply to the decoded form.
-// Warn receives the first record for each reason why decoding fails or is incomplete.
-func CatDecoded(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
-	each func(DecodedRecord) error) error {
-	if registry == nil {
-		return Cat(fsys, t, cfg, o, func(r Record) error { return each(DecodedRecord{Record: r}) })
-	}
-	d := recordDecoder{registry: registry, target: t, warn: o.Warn, warned: map[string][]string{}}
-	filter := &catter{o: o}
-	o.Keys, o.Grep, o.Limit = nil, nil, 0
-	return Cat(fsys, t, cfg, o, func(r Record) error {
-		decoded := DecodedRecord{r, d.decode(r, "key", schemas.KeyHeader, r.Key),
-			d.decode(r, "value", schemas.ValueHeader, r.Value)}
-		r = decoded.Readable()
-		if !filter.wanted(&record.Record{Key: r.Key, Value: r.Value, Headers: r.storedHeaders()}) {
-			return nil
-		}
-		err := each(decoded)
-		if filter.given++; err == nil && filter.given == filter.o.Limit {
-			return errStop
-		}
-		return err
-	})
-}
-
-// maxDecodeWarnings applies to each partition. Binary data that starts with a zero can name any number of schemas.
-const maxDecodeWarnings = 10
-
-type recordDecoder struct {
-	registry *schemas.Registry
-	target   target.Target
-	warn     func(string)
-	warned   map[string][]string // the reasons, by outcome
-}
-
-func (d recordDecoder) decode(r Record, part, headerName string, data []byte) *schemas.Decoded {
-	if r.Control != "" {
-		return nil
-	}
+// decodePart decodes the key or the value of a record. headerName is the header that may name its schema.
+func decodePart(registry *schemas.Registry, topic string, r *record.Record, headerName string,
+	data []byte) *schemas.Decoded {
 	var header []byte
 	for _, h := range r.Headers {
 		if string(h.Key) == headerName {
 			header = h.Value
 		}
 	}
-	v := d.registry.Decode(d.target.Topic, header, data)
-	if v != nil {
-		d.report(r, part, "not decoded", v.Error)
-		d.report(r, part, "only partly decoded", v.Warning)
-	}
-	return v
+	return registry.Decode(topic, header, data)
 }
 
-func (d recordDecoder) report(r Record, part, outcome, reason string) {
-	if reason == "" || d.warn == nil || slices.Contains(d.warned[outcome], reason) ||
-		len(d.warned[outcome]) >= maxDecodeWarnings {
-		return
+// readable returns the JSON of a key or value if it could be decoded, and else the stored bytes.
+func readable(stored []byte, d *schemas.Decoded) []byte {
+	if d == nil || d.Error != "" {
+		return stored
 	}
-	d.warned[outcome] = append(d.warned[outcome], reason)
-	d.warn(fmt.Sprintf("%s: the %s at offset %d and others like it are %s: %s",
-		d.target.Name(), part, r.Offset, outcome, reason))
+	return d.JSON
+}
+
+// A decodeFault says why the key or value of a record is not decoded, or only in part.
+type decodeFault struct {
+	offset                int64
+	part, outcome, reason string
+}
+
+func (f decodeFault) text(t target.Target) string {
+	return fmt.Sprintf("%s: the %s at offset %d and others like it are %s: %s", t.Name(), f.part, f.offset, f.outcome,
+		f.reason)
+}
+
+// maxDecodeWarnings applies to each partition. Binary data that starts with a zero can name any number of schemas.
+const maxDecodeWarnings = 10
+
+// decodeFaults holds the first fault for each reason.
+type decodeFaults []decodeFault
+
+// add reports whether the fault is one to warn of.
+func (all *decodeFaults) add(f decodeFault) bool {
+	alike := 0
+	for _, known := range *all {
+		if known.outcome != f.outcome {
+			continue
+		}
+		if alike++; known.reason == f.reason || alike == maxDecodeWarnings {
+			return false
+		}
+	}
+	*all = append(*all, f)
+	return true
 }
 
 func (r Record) storedHeaders() []record.RecordHeader {

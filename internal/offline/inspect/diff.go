@@ -147,3 +147,36 @@ func differentFields(x, y *cursor) (names []string) {
 	check("transactional", x.header.IsTransactional() == y.header.IsTransactional())
 	return names
 }
+
+// bounds resolves a range to the offsets [from, to). A time stands for the first record at or after it.
+func bounds(log *commitlog.Reader, r Range) (from, to int64, err error) {
+	from, to = log.StartOffset(), log.EndOffset()
+	if r.FromOffset != nil {
+		from = max(from, *r.FromOffset)
+	}
+	if r.ToOffset != nil {
+		to = min(to, *r.ToOffset)
+	}
+	at := func(ms int64) (int64, error) {
+		f, ok, err := log.OffsetForTime(ms, log.EndOffset(), nil)
+		if !ok {
+			return log.EndOffset(), err
+		}
+		return f.Offset, err
+	}
+	if r.FromTime != nil {
+		offset, err := at(*r.FromTime)
+		if err != nil {
+			return 0, 0, err
+		}
+		from = max(from, offset)
+	}
+	if r.ToTime != nil {
+		offset, err := at(*r.ToTime)
+		if err != nil {
+			return 0, 0, err
+		}
+		to = min(to, offset)
+	}
+	return from, to, nil
+}

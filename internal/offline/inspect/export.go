@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
@@ -59,10 +60,7 @@ func Export(fsys vfs.FS, t target.Target, cfg commitlog.Config, r Range, out str
 	if err := x.makeDir(); err != nil {
 		return nil, err
 	}
-	c := &catter{fs: fsys, target: t, log: log, from: from, to: to}
-	c.o.Warn = func(string) { s.Left++ }
-	x.read = c
-	if err := x.copy(); err != nil {
+	if err := x.copy(log, Range{FromOffset: &from, ToOffset: &to}); err != nil {
 		return nil, errors.Join(err, fsys.RemoveAll(x.dir))
 	}
 	return s, nil
@@ -79,8 +77,9 @@ func (x *exporter) makeDir() error {
 }
 
 // copy fills the temporary folder and then gives it its final name.
-func (x *exporter) copy() error {
-	err := x.read.run(x.batches)
+func (x *exporter) copy(log *commitlog.Reader, r Range) error {
+	leave := func(error) error { x.summary.Left++; return nil }
+	err := scan.Batches(log, scan.Options{Range: r, Damage: leave}, x.write)
 	if x.to != nil {
 		err = errors.Join(err, x.to.Close())
 	} else if err == nil {
@@ -105,32 +104,12 @@ type exporter struct {
 	now      time.Time
 	dir      string // the temporary folder
 	progress func(bytes int64)
-	read     *catter
 	to       *commitlog.Log
 	summary  *ExportSummary
 }
 
-func (x *exporter) batches(data []byte, at int64) (next int64, err error) {
-	next = at
-	for len(data) > 0 && next < x.read.to {
-		h, entry, rest, err := record.NextEntry(data)
-		if err != nil || h.NextOffset() <= next {
-			return next, nil
-		}
-		next, data = h.NextOffset(), rest
-		if !record.ValidCRC(entry) {
-			x.summary.Left++
-			continue
-		}
-		if err := x.write(h, entry); err != nil {
-			return next, err
-		}
-	}
-	return next, nil
-}
-
 // write appends a batch as a follower would, so that it keeps its offsets and leader epoch.
-func (x *exporter) write(h record.Header, entry []byte) error {
+func (x *exporter) write(h *record.Header, entry []byte) error {
 	s := x.summary
 	if x.to == nil {
 		id, err := checkpoint.ReadPartitionMetadata(x.fs, filepath.Join(x.target.Dir, checkpoint.PartitionMetadataFile))

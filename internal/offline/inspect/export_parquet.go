@@ -33,7 +33,7 @@ func ExportParquet(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOpti
 	s := &ParquetSummary{Type: "parquet", Topic: t.Topic, Partition: t.Partition,
 		File: filepath.Join(out, t.Name()+".parquet")}
 	warn, warnedOfTime := o.Warn, false
-	o.intactOnly, o.Warn = true, func(text string) {
+	o.Warn = func(text string) {
 		if s.Warnings++; warn != nil {
 			warn(text)
 		}

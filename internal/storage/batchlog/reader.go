@@ -91,7 +91,7 @@ func (r *Reader) check(h *record.Header, pos int64) error {
 			return r.damage(pos, h, WrongChecksum)
 		}
 	}
-	if r.opts.Gaps && h.BaseOffset > r.now.from && falseGap(r.log, h, r.now.from, r.sc.End(), r.end) {
+	if r.opts.Gaps && h.BaseOffset > r.now.from && FalseGap(r.log, h, r.now.from, r.sc.End(), r.end) {
 		return r.damage(pos, h, fmt.Sprintf("offsets %d to %d do not fit those around", h.BaseOffset, h.LastOffset))
 	}
 	return nil

@@ -40,10 +40,10 @@ func (o Offsets) misfit(h *record.Header) string {
 	}
 }
 
-// falseGap reports whether the gap between the offset from and the batch h comes from a corrupt base offset.
+// FalseGap reports whether the gap between the offset from and the batch h comes from a corrupt base offset.
 // Compaction leaves gaps too, so the following batch, at the position next, decides: if it fits after from but not
 // after h, then h is wrong.
-func falseGap(log io.ReaderAt, h *record.Header, from, next, end int64) bool {
+func FalseGap(log io.ReaderAt, h *record.Header, from, next, end int64) bool {
 	after, err := HeaderAt(log, next, end)
 	return err == nil && from <= after.BaseOffset && after.BaseOffset <= min(after.LastOffset, h.LastOffset)
 }

@@ -203,7 +203,7 @@ func (s *Search) corruptOffset(h *record.Header, next int64) (bool, error) {
 	}
 	_, err := HeaderAt(s.Log, next, s.End)
 	if err == nil {
-		return falseGap(s.Log, h, s.Offsets.From, next, s.End), nil
+		return FalseGap(s.Log, h, s.Offsets.From, next, s.End), nil
 	}
 	if AsDamage(err) == nil && !errors.Is(err, record.ErrShort) && !errors.Is(err, io.EOF) {
 		return false, err

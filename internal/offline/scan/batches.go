@@ -1,0 +1,118 @@
+package scan
+
+import (
+	"errors"
+	"path/filepath"
+
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+)
+
+// Options configures a scan. Its functions may be nil.
+type Options struct {
+	Range
+	// Damage receives each part of the range that cannot be read, in its place among the results. The scan skips that
+	// part, unless Damage returns an error.
+	Damage func(error) error
+	// Progress receives the bytes of the log that were read or skipped. It may be called from another goroutine.
+	Progress func(bytes int64)
+}
+
+// Stop ends a scan early if a callback returns it. The scan then returns nil.
+var Stop = errors.New("stop the scan") //nolint:errname,revive,staticcheck // no error, like fs.SkipAll
+
+func ignoreStop(err error) error {
+	if errors.Is(err, Stop) {
+		return nil
+	}
+	return err
+}
+
+func (o *Options) report(damage error) error {
+	if damage == nil || o.Damage == nil {
+		return nil
+	}
+	return o.Damage(damage)
+}
+
+// Batches calls each, in order, for the good batches whose headers allow a record of the range. The arguments are valid
+// only during the call. The log must come from [commitlog.OpenReader], and have no other user meanwhile. Errors come
+// from the disk or from a callback.
+func Batches(log *commitlog.Reader, o Options, each func(h *record.Header, entry []byte) error) error {
+	b := o.in(log)
+	return ignoreStop(readChunks(log, b, o.Progress, func(c *chunk) error {
+		defer c.release()
+		err := c.eachBatch(&b, func(h *record.Header, entry []byte, _ int64) error { return each(h, entry) })
+		if err != nil {
+			return err
+		}
+		return o.report(c.damage)
+	}))
+}
+
+// readChunks passes the part of the log that can hold records within b to emit, which must release each chunk.
+func readChunks(log *commitlog.Reader, b bounds, progress func(int64), emit func(*chunk) error) error {
+	if b.from >= b.to {
+		return nil
+	}
+	segments, err := log.Outline()
+	if err != nil {
+		return err
+	}
+	if progress == nil {
+		progress = func(int64) {}
+	}
+	r := &segmentReader{fs: log.FS(), bounds: b, emit: emit, progress: progress, chunkBytes: firstChunkBytes}
+	for i, s := range segments {
+		r.name = filepath.Join(log.Dir(), layout.FileName(s.BaseOffset, layout.Log))
+		r.base, r.limit, r.size = s.BaseOffset, s.NextOffset, s.SizeBytes
+		if i == len(segments)-1 {
+			r.limit = batchlog.NoLimit
+		}
+		stretches, err := stretchesOf(log, s, b)
+		if err == nil {
+			err = r.read(stretches)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stretchesOf returns the parts of a segment that can hold a record within b. A whole segment needs no index.
+func stretchesOf(log *commitlog.Reader, s commitlog.SegmentOutline, b bounds) (all []commitlog.Stretch, err error) {
+	from, to := max(b.from, s.BaseOffset), min(b.to, s.NextOffset)
+	if from >= to || s.SizeBytes == 0 {
+		return nil, nil
+	}
+	defer func() { err = errors.Join(err, log.UnloadSegment(s.BaseOffset)) }()
+	if b.timed {
+		err = log.EachStretch(b.earliest, b.latest, from, to, func(one commitlog.Stretch) error {
+			all = append(all, one)
+			return nil
+		})
+	}
+	if !b.timed || rawlog.IsDamage(err) { // the scan reports damage and finds its end
+		all, err = []commitlog.Stretch{{Segment: s.BaseOffset, End: s.SizeBytes, From: s.BaseOffset, To: to}}, nil
+	}
+	if err != nil || len(all) == 0 || all[0].From >= from {
+		return all, err
+	}
+	pos, err := positionOf(log, s.BaseOffset, from)
+	all[0].Pos = max(all[0].Pos, pos)
+	return all, err
+}
+
+// positionOf returns the position of the batch with an offset in the segment base, or else 0.
+func positionOf(log *commitlog.Reader, base, offset int64) (int64, error) {
+	slice, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, UpTo: log.EndOffset()})
+	defer slice.Release()
+	if err != nil || slice.SegmentBase != base {
+		return 0, batchlog.IgnoreDamage(err)
+	}
+	return slice.Pos, nil
+}

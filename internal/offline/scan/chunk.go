@@ -1,0 +1,67 @@
+package scan
+
+import (
+	"sync"
+
+	"tidemark/record"
+)
+
+// A chunk is a run of good batches of one segment, and the damage that follows them.
+type chunk struct {
+	data   []byte
+	file   string
+	pos    int64 // of data in the file
+	damage error // may be nil
+}
+
+const (
+	// A scan begins with short reads, because a limit or a small range may end it soon.
+	firstChunkBytes = 16 << 10
+	// A full chunk fits into the cache of a core.
+	fullChunkBytes = 256 << 10
+	// Compressed batches take several times as long to decode, and yield several times as much.
+	compressedChunkBytes = 64 << 10
+	// maxKeptBytes is the largest buffer that is used again.
+	maxKeptBytes = 4 << 20
+)
+
+var chunks = sync.Pool{New: func() any { return new(chunk) }}
+
+// newChunk returns a chunk that begins with the bytes of start and has room for size bytes.
+func newChunk(start []byte, size int) *chunk {
+	c := chunks.Get().(*chunk)
+	*c = chunk{data: append(c.data[:0], start...)}
+	c.reserve(size)
+	return c
+}
+
+func (c *chunk) reserve(size int) {
+	if cap(c.data) < size {
+		c.data = append(make([]byte, 0, size+size/8), c.data...) // batches of similar sizes then fit too
+	}
+}
+
+func (c *chunk) release() {
+	if cap(c.data) <= maxKeptBytes {
+		chunks.Put(c)
+	}
+}
+
+// eachBatch calls each for the batches that can hold a record within b, until it fails. The header is valid only during
+// the call.
+func (c *chunk) eachBatch(b *bounds, each func(h *record.Header, entry []byte, pos int64) error) error {
+	var h record.Header
+	for at := 0; at < len(c.data); at += int(h.SizeBytes) {
+		var err error
+		if h, err = record.ParseHeader(c.data[at:]); err != nil {
+			return err
+		}
+		if !b.mayHold(&h) {
+			continue
+		}
+		if err := each(&h, c.data[at:at+int(h.SizeBytes)], c.pos+int64(at)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,13 @@
+// Package scan reads a range of a log once, decodes its records on all cores, and delivers the results in the order of
+// the log. Every tool that searches or counts records builds on it.
+//
+//	one goroutine                       one for each core             the caller
+//	reads chunks of whole batches  →    decode a chunk and add   →    takes the parts, and the
+//	and verifies their checksums        its records to a [Part]       damage between them, in order
+//
+// [Batches] is the first step alone, and [Records] is all three. Both skip the stretches of the log that cannot hold a
+// record of the range.
+//
+// Memory does not grow with the log, the compression ratio or the number of matches: each step waits while the next
+// one is behind. A batch that is larger than the whole budget is held alone.
+package scan

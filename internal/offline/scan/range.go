@@ -1,0 +1,63 @@
+package scan
+
+import (
+	"math"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+)
+
+// Range selects the records that meet all of its bounds, wherever they stand in the log. A nil bound leaves that side
+// open. A record without a timestamp meets no bound of time.
+type Range struct {
+	FromOffset, ToOffset *int64 // [from, to)
+	FromTime, ToTime     *int64 // [from, to), in ms
+}
+
+// bounds is a Range for one log, with no open side.
+type bounds struct {
+	from, to         int64 // offsets [from, to)
+	timed            bool
+	earliest, latest int64 // timestamps [earliest, latest]
+}
+
+func (r Range) in(log *commitlog.Reader) bounds {
+	b := bounds{from: log.StartOffset(), to: log.EndOffset(), timed: r.FromTime != nil || r.ToTime != nil,
+		earliest: math.MinInt64, latest: math.MaxInt64}
+	if r.FromOffset != nil {
+		b.from = max(b.from, *r.FromOffset)
+	}
+	if r.ToOffset != nil {
+		b.to = min(b.to, *r.ToOffset)
+	}
+	if r.FromTime != nil {
+		b.earliest = *r.FromTime
+	}
+	if r.ToTime != nil {
+		if *r.ToTime <= b.earliest {
+			b.to = b.from
+		}
+		b.latest = *r.ToTime - 1
+	}
+	return b
+}
+
+func (b *bounds) holds(r *record.Record) bool {
+	return b.from <= r.Offset && r.Offset < b.to && b.holdsTime(r.Timestamp)
+}
+
+func (b *bounds) holdsTime(ms int64) bool {
+	return !b.timed || b.earliest <= ms && ms <= b.latest && ms != record.NoTimestamp
+}
+
+// mayHold reports whether a batch can have a record within the bounds, as far as its header tells. A compressed message
+// of magic 0 or 1 names only its last offset, and no header names the smallest timestamp.
+func (b *bounds) mayHold(h *record.Header) bool {
+	if h.LastOffset < b.from || h.Count >= 0 && h.BaseOffset >= b.to {
+		return false
+	}
+	if h.Count == 1 || h.TimestampType() != record.CreateTime {
+		return b.holdsTime(h.MaxTimestamp)
+	}
+	return h.MaxTimestamp >= b.earliest
+}

@@ -1,0 +1,109 @@
+package scan
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+)
+
+// A Part collects what the caller wants from a run of consecutive records. Several parts are filled at the same time,
+// each by one goroutine.
+type Part interface {
+	// Batch announces a batch, and reports whether to decode it. Its arguments stay valid during the calls of Add for its
+	// records. If a batch goes on in a second part, it is announced there too, with again set.
+	Batch(h *record.Header, entry []byte, again bool) bool
+	// Add takes a record of the range, which is valid only during the call. It returns about how many bytes the part has
+	// grown by.
+	Add(r *record.Record) (bytes int)
+}
+
+const (
+	// readAheadBytes limits the chunks that are read but not yet delivered.
+	readAheadBytes = 32 << 20
+	// chunksPerWorker keeps a worker busy while the caller waits for the chunk of another.
+	chunksPerWorker = 3
+	// A part is handed over once it has grown to partBytes. A chunk has at most two parts that wait for the caller.
+	partBytes = 512 << 10
+)
+
+// Records adds the records of the range to parts from newPart, on all cores, and passes the parts to take in the order
+// of the log. take and o.Damage run on the caller's goroutine. The log must come from [commitlog.OpenReader], and have
+// no other user meanwhile. Errors come from the disk or from a callback.
+func Records[P Part](log *commitlog.Reader, o Options, newPart func() P, take func(P) error) error {
+	workers := runtime.GOMAXPROCS(0)
+	p := &pipeline[P]{bounds: o.in(log), newPart: newPart, readAhead: semaphore.NewWeighted(readAheadBytes),
+		todo: make(chan *job[P], workers*chunksPerWorker), ordered: make(chan *job[P], workers*chunksPerWorker)}
+	var running sync.WaitGroup
+	defer running.Wait()
+	var readErr error
+	running.Go(func() {
+		readErr = readChunks(log, p.bounds, o.Progress, p.submit)
+		close(p.todo)
+		close(p.ordered)
+	})
+	for range workers {
+		running.Go(p.work)
+	}
+	if err := p.deliver(take, o.report); err != nil {
+		return ignoreStop(err)
+	}
+	return readErr
+}
+
+type pipeline[P Part] struct {
+	bounds        bounds
+	newPart       func() P
+	readAhead     *semaphore.Weighted
+	todo, ordered chan *job[P] // every job enters both: for the workers, and for the caller
+	stopped       atomic.Bool
+}
+
+// A job is the decoding of one chunk.
+type job[P Part] struct {
+	chunk   *chunk
+	weight  int64
+	results chan result[P] // closed after the last one
+	turn    chan struct{}  // closed once the caller has taken the results of all earlier jobs
+}
+
+// result is a part and the damage after it, which may be nil.
+type result[P Part] struct {
+	part   P
+	damage error
+}
+
+func (p *pipeline[P]) submit(c *chunk) error {
+	j := &job[P]{chunk: c, weight: min(int64(cap(c.data)), readAheadBytes), results: make(chan result[P], 1),
+		turn: make(chan struct{})}
+	_ = p.readAhead.Acquire(context.Background(), j.weight) // only the context could fail it
+	p.ordered <- j
+	p.todo <- j
+	if p.stopped.Load() {
+		return Stop
+	}
+	return nil
+}
+
+// deliver passes on the results until a callback fails. It then discards the rest, so that no goroutine stays blocked.
+func (p *pipeline[P]) deliver(take func(P) error, report func(damage error) error) (err error) {
+	for j := range p.ordered {
+		close(j.turn)
+		for r := range j.results {
+			if err != nil {
+				continue
+			}
+			if err = take(r.part); err == nil {
+				err = report(r.damage)
+			}
+			p.stopped.Store(err != nil)
+		}
+		p.readAhead.Release(j.weight)
+	}
+	return err
+}

@@ -1,0 +1,157 @@
+package scan
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// segmentReader cuts the segments of a log into chunks. It applies the rules of package batchlog to the bytes in place,
+// and leaves a batch that breaks them to a [batchlog.Reader].
+type segmentReader struct {
+	fs         vfs.FS
+	bounds     bounds
+	emit       func(*chunk) error
+	progress   func(bytes int64)
+	chunkBytes int // of the next chunk
+
+	// These fields describe the current segment.
+	name              string
+	base, limit, size int64
+	file              vfs.File
+	pos               int64  // the bytes before it were read or skipped
+	next              int64  // the lowest offset that the next batch may have
+	chunk             *chunk // its data is not checked yet
+}
+
+// maxUnprovenBytes is the largest batch that is loaded before its checksum is known to be right. A damaged length could
+// otherwise claim the memory for a whole segment.
+const maxUnprovenBytes = 16 << 20
+
+func (r *segmentReader) read(stretches []commitlog.Stretch) (err error) {
+	r.next, r.pos = r.base, 0
+	if len(stretches) > 0 {
+		if r.file, err = r.fs.Open(r.name); err != nil {
+			return err
+		}
+		defer r.file.Close()
+	}
+	for _, s := range stretches {
+		if err := r.readStretch(max(s.Pos, r.pos), s.End); err != nil { // damage may reach into the stretch
+			return err
+		}
+	}
+	r.progress(r.size - r.pos)
+	return nil
+}
+
+func (r *segmentReader) readStretch(pos, end int64) error {
+	r.chunk = newChunk(nil, 0)
+	defer func() { r.chunk.release() }()
+	for pos < end && r.next < r.bounds.to {
+		c := r.chunk
+		c.file, c.pos = r.name, pos
+		good, stuck, err := r.load(end)
+		if err != nil {
+			return err
+		}
+		if pos += int64(good); stuck {
+			if pos, err = r.skipDamage(pos); err != nil {
+				return err
+			}
+		}
+		r.chunk = newChunk(c.data[min(pos-c.pos, int64(len(c.data))):], 0)
+		c.data = c.data[:good]
+		r.progress(pos - r.pos)
+		r.pos = pos
+		if err := r.emit(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// load fills the chunk, and returns the length of the good batches at its start. stuck means that damage follows them.
+func (r *segmentReader) load(end int64) (good int, stuck bool, err error) {
+	c, want := r.chunk, int64(r.chunkBytes)
+	for {
+		h, err := record.ParseHeader(c.data)
+		if size := int64(h.SizeBytes); err == nil && size > want {
+			if c.pos+size > end {
+				return 0, true, nil
+			}
+			if size > maxUnprovenBytes {
+				if damage := r.examine(c.pos); damage != nil {
+					return 0, true, batchlog.IgnoreDamage(damage)
+				}
+			}
+			want = size + record.HeaderSize // the next header says how much to read next
+		}
+		have := len(c.data)
+		if err := r.fill(int(min(want, end-c.pos))); err != nil {
+			return 0, false, err
+		}
+		if good, stuck = r.check(); good > 0 || stuck {
+			return good, stuck, nil
+		}
+		if len(c.data) == have { // the stretch ends inside the batch
+			return 0, true, nil
+		}
+	}
+}
+
+// fill reads until the chunk has size bytes.
+func (r *segmentReader) fill(size int) error {
+	c := r.chunk
+	have := len(c.data)
+	if have >= size {
+		return nil
+	}
+	c.reserve(size)
+	c.data = c.data[:size]
+	n, err := r.file.ReadAt(c.data[have:], c.pos+int64(have))
+	switch {
+	case have+n == size:
+		return nil
+	case err == nil || errors.Is(err, io.EOF):
+		err = io.ErrUnexpectedEOF
+	}
+	return fmt.Errorf("read segment %020d: %w", r.base, err)
+}
+
+// check accepts the batches of the chunk, up to damage, an incomplete batch or the end of the range.
+func (r *segmentReader) check() (good int, stuck bool) {
+	c, most := r.chunk, fullChunkBytes
+	for r.next < r.bounds.to {
+		h, entry, _, err := record.NextEntry(c.data[good:])
+		if err != nil {
+			stuck = !errors.Is(err, record.ErrShort)
+			break
+		}
+		after := c.pos + int64(good+len(entry))
+		if stuck = !(batchlog.Offsets{From: r.next, Limit: r.limit}).Holds(&h) || !record.ValidCRC(entry) ||
+			h.BaseOffset > r.next && batchlog.FalseGap(r, &h, r.next, after, r.size); stuck {
+			break
+		}
+		if h.Codec() != record.None {
+			most = compressedChunkBytes
+		}
+		good, r.next = good+len(entry), h.NextOffset()
+	}
+	r.chunkBytes = min(2*r.chunkBytes, most)
+	return good, stuck
+}
+
+// ReadAt reads the segment, from the chunk if that has the bytes. Compaction can leave a gap before every batch, and
+// each gap takes a look at the following header.
+func (r *segmentReader) ReadAt(p []byte, pos int64) (int, error) {
+	if at := pos - r.chunk.pos; at >= 0 && at+int64(len(p)) <= int64(len(r.chunk.data)) {
+		return copy(p, r.chunk.data[at:]), nil
+	}
+	return r.file.ReadAt(p, pos)
+}
