@@ -31,13 +31,18 @@ const scanBytes = 64 << 10
 
 // EachRecord passes records to each, markers and aborted ones included, until it returns false. Damage is an error.
 func EachRecord(ctx context.Context, r *commitlog.Reader, s Scan, each func(Record) bool) error {
+	return s.run(ctx, r, scanBytes, each)
+}
+
+// run reads pieces of readBytes. After an error, s.From is at the damage or past the batch that cannot be decoded.
+func (s *Scan) run(ctx context.Context, r *commitlog.Reader, readBytes int, each func(Record) bool) error {
 	var data []byte
 	for s.From < s.To {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		slice, err := r.Read(max(s.From, r.StartOffset()), commitlog.ReadOptions{
-			MaxBytes: scanBytes, MinOneBatch: true, UpTo: r.EndOffset(), Isolation: s.Isolation})
+			MaxBytes: readBytes, MinOneBatch: true, UpTo: r.EndOffset(), Isolation: s.Isolation})
 		if err == nil {
 			data, err = slice.AppendTo(data[:0])
 			slice.Release()
@@ -62,10 +67,11 @@ func (s *Scan) batches(data []byte, aborted []index.AbortedTxn, each func(Record
 		if errors.Is(err, record.ErrShort) {
 			return nil
 		}
-		if err == nil {
-			err = it.Reset(entry, s.IterOptions)
-		}
 		if err != nil {
+			return err
+		}
+		if err := it.Reset(entry, s.IterOptions); err != nil {
+			s.From = h.NextOffset()
 			return err
 		}
 		r := Record{Batch: h, Aborted: h.IsTransactional() && slices.ContainsFunc(aborted, func(t index.AbortedTxn) bool {
@@ -77,10 +83,9 @@ func (s *Scan) batches(data []byte, aborted []index.AbortedTxn, each func(Record
 				return nil
 			}
 		}
-		if err := it.Err(); err != nil {
-			return err
+		if s.From, data = max(s.From, h.NextOffset()), rest; it.Err() != nil {
+			return it.Err()
 		}
-		s.From, data = max(s.From, h.NextOffset()), rest
 	}
 	return nil
 }

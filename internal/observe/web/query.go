@@ -20,6 +20,7 @@ const unset = -1
 const (
 	showRecords = "records"
 	showRecord  = "record" // one, at greater length
+	showBar     = "bar"    // those of the bar that holds the moment "at"
 	showTail    = "tail"
 )
 
@@ -29,17 +30,18 @@ type query struct {
 	topic, show       string
 	partition, offset int64
 	from, to, at      int64 // ms
+	next              bookmark
 	exact             bool
 	now               time.Time // in the zone of the view
 }
 
-// maxParameter limits each parameter, because every link of the page repeats them.
+// maxParameter limits each parameter but "next", because every link of the page repeats them.
 const maxParameter = 256
 
 func parseQuery(values url.Values, now time.Time) (q query, err error) {
 	q = query{values: values, topic: values.Get("topic"), show: values.Get("show"), exact: values.Has("exact"), now: now}
 	for key := range values {
-		if len(values.Get(key)) > maxParameter {
+		if key != "next" && len(values.Get(key)) > maxParameter {
 			return q, fmt.Errorf("a parameter of the address is longer than %d bytes", maxParameter)
 		}
 	}
@@ -50,7 +52,8 @@ func parseQuery(values url.Values, now time.Time) (q query, err error) {
 		}
 		q.now = now.In(zone)
 	}
-	err = cmp.Or(q.number("partition", &q.partition), q.number("offset", &q.offset),
+	q.next, err = parseBookmark(values.Get("next"))
+	err = cmp.Or(err, q.number("partition", &q.partition), q.number("offset", &q.offset),
 		q.time("from", &q.from), q.time("to", &q.to), q.time("at", &q.at))
 	if err == nil && q.to != unset && q.from >= q.to {
 		err = errors.New("the span is empty: From must be earlier than To")

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	"tidemark/internal/human"
@@ -16,6 +17,7 @@ const pageRecords = 25
 // recordList holds the records that the address selects.
 type recordList struct {
 	Tail     string // the address of the live tail, if the rows are the newest and begin with the last
+	From, To string // the span that the rows are limited to; either may be empty
 	Problems []error
 	Rows     []row
 	Later    *link
@@ -23,64 +25,50 @@ type recordList struct {
 
 func (v *view) recordList(ctx context.Context) *recordList {
 	list := new(recordList)
-	var rows []row
 	v.loadSchemas(ctx)
-	for _, p := range v.loaded {
-		more, err := v.selectRows(ctx, p)
-		if err != nil {
-			list.Problems = append(list.Problems, fmt.Errorf("%s: %w", p.name(), err))
-		}
-		if rows = merge(rows, more); v.show == showTail {
-			rows = rows[max(len(rows)-pageRecords, 0):]
-		} else {
-			rows = atMost(rows, pageRecords+1)
-		}
-		if ctx.Err() != nil {
-			break
-		}
+	switch v.show {
+	case showTail:
+		list.Tail = "tail" + v.address()
+		list.Rows, list.Problems = v.rowsOfEach(ctx, pageRecords, func(p Partition) int64 {
+			return p.HighWatermark - pageRecords
+		})
+	case showRecord:
+		list.Rows, list.Problems = v.rowsOfEach(ctx, 1, func(Partition) int64 { return v.offset })
+	default:
+		l := v.listRecords(ctx)
+		list.Rows, list.Problems, list.Later = l.rows, l.problems, l.laterLink()
+		list.From, list.To = v.formatSpan(l.span)
 	}
-	list.Rows = atMost(rows, pageRecords)
 	v.audit("topic", v.topic, "records", len(list.Rows), "offsets", offsetRanges(list.Rows))
 	if v.show == showTail {
-		list.Tail = "tail" + v.address()
 		slices.Reverse(list.Rows)
-	} else if len(rows) > pageRecords {
-		list.Later = v.laterLink(rows[0], rows[pageRecords])
 	}
 	return list
 }
 
-// laterLink continues a topic by time and a partition by offset.
-func (v *view) laterLink(first, next row) *link {
-	if len(v.loaded) > 1 && next.timestamp > first.timestamp {
-		return &link{Text: "Later records", Address: v.address("at", itoa(next.timestamp)) + "#records"}
-	}
-	return &link{Text: fmt.Sprint("Later records of partition ", next.Partition),
-		Address: v.addressAt(next.Partition, next.Offset, showRecords)}
-}
-
-// selectRows reads the records of one partition. A span runs from the look-up of its start to the look-up of its end.
-func (v *view) selectRows(ctx context.Context, p *loadedPartition) (rows []row, err error) {
-	from, ms := v.offset, v.at
-	if ms == unset {
-		ms = v.from
-	}
-	switch {
-	case v.show == showTail:
-		return v.readRows(ctx, p.Partition, p.HighWatermark-pageRecords, pageRecords)
-	case v.show == showRecord:
-		return v.readRows(ctx, p.Partition, from, 1)
-	case from == unset && ms != unset:
-		if from, err = v.offsetAt(ctx, p, ms); err != nil {
-			return nil, err
+// rowsOfEach reads a number of records from an offset of each partition, and keeps the newest page of them.
+func (v *view) rowsOfEach(ctx context.Context, n int, from func(Partition) int64) (rows []row, problems []error) {
+	for _, p := range v.loaded {
+		more, err := v.readRows(ctx, p.Partition, from(p.Partition), n)
+		if err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", p.name(), err))
+		}
+		rows = merge(rows, more)
+		if rows = rows[max(len(rows)-pageRecords, 0):]; ctx.Err() != nil {
+			break
 		}
 	}
-	rows, err = v.readRows(ctx, p.Partition, from, pageRecords+1)
-	end := slices.IndexFunc(rows, func(r row) bool { return r.timestamp >= v.to && !v.strays(r.timestamp, v.to) })
-	if end >= 0 && v.to != unset && v.offset == unset && v.at == unset {
-		rows = rows[:end]
+	return rows, problems
+}
+
+func (v *view) formatSpan(span *timeline.Span) (from, to string) {
+	if span != nil && span.Earliest > 0 {
+		from = v.format(span.Earliest, toFraction)
 	}
-	return rows, err
+	if span != nil && span.Latest != math.MaxInt64 {
+		to = v.format(span.Latest+1, toFraction)
+	}
+	return from, to
 }
 
 // strays reports whether a timestamp lies in the future although the time that was asked for does not.

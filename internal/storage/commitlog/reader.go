@@ -101,6 +101,22 @@ func (r *Reader) FirstDamage() (offset int64, found bool) {
 	return 0, false
 }
 
+// AfterDamage returns the first offset from offset on that is not known to be damaged.
+func (r *Reader) AfterDamage(offset int64) int64 {
+	v := r.view.Load()
+	i := max(v.floor(offset), 0)
+	next := v.end
+	if i+1 < len(v.segments) {
+		next = v.segments[i+1].BaseOffset()
+	}
+	for _, d := range v.segments[i].Damage() {
+		if d.From <= offset && offset < d.To {
+			return min(d.To, next)
+		}
+	}
+	return offset
+}
+
 // SizeBytes returns the total size of the segments. It reads the size of each unused segment from disk once.
 func (r *Reader) SizeBytes() (int64, error) {
 	total := int64(0)

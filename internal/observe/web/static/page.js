@@ -2,7 +2,7 @@
 // The server draws the page. This script adds dragging, arrow keys and the live tail.
 
 const one = (selector, root = document) => root.querySelector(selector);
-const hint = "Click a bar to look up its moment, or drag to select a span. Keys: ← →, Shift, Enter.";
+const hint = "Click a bar for its records, or drag to select a span. Keys: ← →, Shift, Enter.";
 
 function enhanceChart() {
   const group = one(".bars");
@@ -37,6 +37,7 @@ function enhanceChart() {
     const query = new URLSearchParams(group.dataset.address);
     if (first === last) {
       query.set("at", bars[first].dataset.from);
+      query.set("show", "bar");
     } else {
       query.set("from", bars[first].dataset.from);
       query.set("to", bars[last + 1]?.dataset.from ?? group.dataset.to);

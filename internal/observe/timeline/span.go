@@ -1,0 +1,63 @@
+package timeline
+
+import (
+	"context"
+	"errors"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/commitlog"
+)
+
+// Span holds the timestamps [Earliest, Latest], in ms.
+type Span struct{ Earliest, Latest int64 }
+
+// Search looks for the records of a span, however the timestamps are ordered. It can be paused and continued.
+type Search struct {
+	Scan // From moves past the offsets that were searched, and is To at the end
+	Span
+	Bytes int64 // the work so far: the batches that were read, and their records
+}
+
+var errPaused = errors.New("the search is paused")
+
+// Run passes records to each in the order of the log. It pauses when each returns false, or after the batch with which
+// Bytes reaches limit. It reads only the stretches that can hold a record of the span. After an error, From lies past
+// the damage if that was the cause, so that the search can go on.
+func (s *Search) Run(ctx context.Context, r *commitlog.Reader, limit int64, each func(Record) bool) error {
+	batch, paused := int64(-1), false
+	visit := func(one Record) bool {
+		if one.Batch.LastOffset != batch {
+			if paused = batch >= 0 && s.Bytes >= limit; paused {
+				return false
+			}
+			batch, s.Bytes = one.Batch.LastOffset, s.Bytes+int64(one.Batch.SizeBytes)
+		}
+		s.From, s.Bytes = one.Offset+1, s.Bytes+int64(len(one.Key)+len(one.Value))
+		paused = s.Earliest <= one.Timestamp && one.Timestamp <= s.Latest && !each(one)
+		return !paused
+	}
+	var stopped error
+	read := func(stretch commitlog.Stretch) error {
+		s.From = max(s.From, stretch.From)
+		part := s.Scan
+		part.To = min(part.To, stretch.To)
+		if stopped = part.run(ctx, r, int(min(stretch.End-stretch.Pos, scanBytes)), visit); stopped != nil {
+			s.From = max(s.From, r.AfterDamage(part.From))
+		} else if paused {
+			stopped = errPaused
+		}
+		return stopped
+	}
+	s.From = max(s.From, r.StartOffset())
+	err := r.EachStretch(s.Earliest, s.Latest, s.From, s.To, read)
+	if stopped == nil && batchlog.AsDamage(err) != nil { // damage hides where the span begins
+		err = read(commitlog.Stretch{End: scanBytes, To: s.To})
+	}
+	if err == nil {
+		s.From = s.To
+	}
+	if errors.Is(err, errPaused) {
+		return nil
+	}
+	return err
+}

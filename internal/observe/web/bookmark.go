@@ -1,0 +1,57 @@
+package web
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// bookmark says where a list of records goes on. Only offsets can say that, because timestamps may come in any order.
+// The zero value is the start of the list.
+type bookmark struct {
+	begun   int32           // the partitions with lower numbers were begun
+	offsets map[int32]int64 // the next offset in those of them that are not finished
+}
+
+const (
+	// maxSideBySide limits the unfinished partitions of a list, and so the length of an address.
+	maxSideBySide = 400
+	// A finished partition returns to the bookmark if the rows of another push its own off the page.
+	maxBookmarked = maxSideBySide + pageRecords
+)
+
+// String returns the value of the parameter "next", such as "3_0.120_2.75".
+func (b bookmark) String() string {
+	parts := []string{itoa(int64(b.begun))}
+	for _, id := range slices.Sorted(maps.Keys(b.offsets)) {
+		parts = append(parts, fmt.Sprintf("%d.%d", id, b.offsets[id]))
+	}
+	return strings.Join(parts, "_")
+}
+
+var errBookmark = errors.New(`the parameter "next" is not one that this page wrote: remove it from the address`)
+
+func parseBookmark(text string) (bookmark, error) {
+	if text == "" {
+		return bookmark{}, nil
+	}
+	parts := strings.Split(text, "_")
+	begun, err := strconv.ParseUint(parts[0], 10, 31)
+	if err != nil || len(parts) > 1+maxBookmarked {
+		return bookmark{}, errBookmark
+	}
+	b := bookmark{begun: int32(begun), offsets: map[int32]int64{}}
+	for _, part := range parts[1:] {
+		left, right, _ := strings.Cut(part, ".")
+		id, idErr := strconv.ParseUint(left, 10, 31)
+		offset, offsetErr := strconv.ParseUint(right, 10, 63)
+		if idErr != nil || offsetErr != nil || id >= begun {
+			return bookmark{}, errBookmark
+		}
+		b.offsets[int32(id)] = int64(offset)
+	}
+	return b, nil
+}
