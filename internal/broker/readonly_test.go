@@ -360,6 +360,20 @@ func TestReadOnlyNotesTheHighWatermark(t *testing.T) {
 	}
 }
 
+// The page and "why" judge look-ups by the broker that the directory belongs to.
+func TestReadOnlyKeepsWhoServed(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		dir, topic string
+		want       bool
+	}{{writtenDirs(t, 1, false, "d")[0], "a", true}, {kafkaDir(t, false), "t-a", false}} {
+		image := startReadOnly(t, c.dir).quorum().Image()
+		if image.Topic(c.topic) == nil || image.OnlyTidemarkServes(kafka.TopicPartition{Topic: c.topic}) != c.want {
+			t.Errorf("%s: want %v", c.topic, c.want)
+		}
+	}
+}
+
 // A broker in ZooKeeper mode stores its identity in another format.
 func TestReadOnlyServesZooKeeperDirectories(t *testing.T) {
 	t.Parallel()

@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
 )
 
 // New returns a random id.
@@ -28,16 +29,8 @@ func Derived(text string) kafka.UUID {
 	return id
 }
 
-// OwnIncarnation returns a new incarnation id by which a later start recognises that Tidemark ran last. The id is a
-// UUID of version 8, whereas Kafka's random ids have version 4.
-func OwnIncarnation() kafka.UUID {
-	id := New()
-	id[6] = id[6]&0x0f | 0x80
-	return id
-}
-
-// IsOwnIncarnation reports whether an id comes from [OwnIncarnation].
-func IsOwnIncarnation(id kafka.UUID) bool { return id[6]>>4 == 8 }
+// OwnIncarnation returns a new incarnation id by which later starts and tools recognise that Tidemark ran last.
+func OwnIncarnation() kafka.UUID { return metadata.TidemarkIncarnation(New()) }
 
 // FirstNode is the node id for new log directories if none is configured.
 const FirstNode = 1

@@ -3,7 +3,6 @@ package ownership
 import (
 	"slices"
 
-	"tidemark/internal/broker/ids"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -33,7 +32,7 @@ func (ds *Dirs) CheckAlone(image *metadata.Image) error {
 		}
 	}
 	for other := range image.Brokers() { // a single node would never fence it, and would give it partitions
-		if other.ID != node && !other.Fenced && ids.IsOwnIncarnation(other.IncarnationID) {
+		if other.ID != node && !other.Fenced && other.IsTidemark() {
 			return ds.Refuse("broker %d has joined this node and has not left%s\nto return to a single node, stop the "+
 				"other brokers while the controller runs", other.ID, controllerAdvice)
 		}

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/broker/ids"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
@@ -32,10 +31,7 @@ func (ds *Dirs) CheckStraysOfController(image *metadata.Image) error {
 }
 
 // ranLast reports whether Tidemark made the latest registration of this node.
-func (ds *Dirs) ranLast(image *metadata.Image) bool {
-	last := image.Broker(ds.node)
-	return last != nil && ids.IsOwnIncarnation(last.IncarnationID)
-}
+func (ds *Dirs) ranLast(image *metadata.Image) bool { return image.Broker(ds.node).IsTidemark() }
 
 func (ds *Dirs) checkStrays(image *metadata.Image, advice string) error {
 	if ds.acceptStrays {

@@ -32,7 +32,7 @@ func (f *Found) topicID(topic string) kafka.UUID {
 // Freeze builds the image of the partitions that dirs has loaded, led by a broker with some endpoints.
 func (f *Found) Freeze(c *config.Broker, dirs *logdir.Set, endpoints []metadata.Endpoint, at time.Time,
 ) (quorum.Frozen, error) {
-	self := &metadata.RegisterBrokerRecord{BrokerID: c.NodeID, IncarnationID: ids.New(),
+	self := &metadata.RegisterBrokerRecord{BrokerID: c.NodeID, IncarnationID: f.incarnation(),
 		Features: controller.SupportedFeatures(), EndPoints: endpoints}
 	d := metadata.NewDelta(metadata.NewImage())
 	for _, r := range slices.Concat(controller.BootstrapFeatures(), []metadata.Record{{Body: self}},
@@ -43,6 +43,17 @@ func (f *Found) Freeze(c *config.Broker, dirs *logdir.Set, endpoints []metadata.
 	}
 	d.Advance(0, 1, at.UnixMilli())
 	return quorum.Freeze(d.Image()), nil
+}
+
+// incarnation returns an id that is Tidemark's only if no Kafka served the partitions before. The page and "why" then
+// judge look-ups as the broker would answer them to which the directory belongs.
+func (f *Found) incarnation() kafka.UUID {
+	for tp := range f.places {
+		if f.unreadable != nil || !f.stored.OnlyTidemarkServes(tp) {
+			return ids.New()
+		}
+	}
+	return ids.OwnIncarnation()
 }
 
 func (f *Found) topicRecords(c *config.Broker, dirs *logdir.Set) (records []metadata.Record) {

@@ -94,6 +94,16 @@ func (s *Settings) Replicas(t Target) int {
 	return len(topic.Partition(t.Partition).Replicas)
 }
 
+// OnlyTidemarkServes reports whether the metadata log proves that no Kafka serves or last served a target's partition.
+// Tidemark's own files prove nothing, because Kafka leaves them in place.
+func (s *Settings) OnlyTidemarkServes(t Target) bool {
+	if t.LogDir == "" {
+		return false
+	}
+	m := s.Metadata(t.LogDir)
+	return m.Whole && m.Image.OnlyTidemarkServes(t.TopicPartition())
+}
+
 // IsTiered reports whether a topic's configs enable remote storage.
 func IsTiered(set map[string]string) bool {
 	return strings.EqualFold(strings.TrimSpace(set["remote.storage.enable"]), "true")
