@@ -33,7 +33,9 @@ differs if timestamps are out of order, and it reads the rest of the log.
 
 --explain shows each step: the segments and their largest timestamps, the time index entry
 (all records with a later timestamp come after its offset), the offset index entry (the
-position where the scan of the log starts), and how much was scanned.
+position where the scan of the log starts), and how much was scanned. If a short scan does
+not reach the record, the indexes are blind there, and the segment's summary names the blocks
+of the log to read. Without a summary the scan goes on, as it always does in Kafka.
 
 ` + metadataHelp + `
 
@@ -116,6 +118,9 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 			return o.emit(f)
 		}
 		o.printFound(f, in.zone)
+		if f.Explain != nil {
+			o.printExplanation(f, in.zone, in.settings.OnlyTidemarkServes(t))
+		}
 		if f.Record != nil && !t.IsMetadata() && (first == nil || f.Record.Timestamp < first.Record.Timestamp) {
 			first = f
 		}
@@ -170,9 +175,6 @@ func (o *options) printFound(f *inspect.FindResult, zone *time.Location) {
 	if f.Damage != "" {
 		fmt.Fprintln(w, "  damage:", f.Damage)
 	}
-	if f.Explain != nil {
-		o.printExplanation(f, zone)
-	}
 }
 
 // previewBytes limits how much of a key or value find prints.
@@ -194,67 +196,4 @@ func preview(b inspect.Text) string {
 		return fmt.Sprintf("0x%x%s", []byte(b), rest)
 	}
 	return strconv.Quote(string(b)) + rest
-}
-
-func (o *options) printExplanation(f *inspect.FindResult, zone *time.Location) {
-	e, w := f.Explain, o.env.Stdout
-	if f.Query.Time != nil {
-		fmt.Fprintf(w, "  1. segments: %d; the largest timestamp of %d compared with %s\n", len(e.Segments),
-			e.SegmentsConsidered, human.FormatTime(*f.Query.Time, zone))
-	} else {
-		fmt.Fprintf(w, "  1. segments: %d; the last one that begins at or below the offset\n", len(e.Segments))
-	}
-	o.printConsidered(f, zone)
-	if e.SegmentBase < 0 {
-		fmt.Fprintln(w, "     no segment can hold the answer: nothing was searched")
-		return
-	}
-	step := 2
-	if t := e.TimeEntry; t != nil {
-		if t.Timestamp < 0 {
-			fmt.Fprintf(w, "  2. %020d.timeindex: the time is before its first entry: nothing is ruled out\n", e.SegmentBase)
-		} else {
-			fmt.Fprintf(w, "  2. %020d.timeindex: entry (%s, offset %d): later records come after that offset\n", e.SegmentBase,
-				human.FormatTime(t.Timestamp, zone), t.Offset)
-		}
-		step++
-	}
-	fmt.Fprintf(w, "  %d. %020d.index: entry (offset %d, position %d): the scan begins at byte %d\n", step, e.SegmentBase,
-		e.OffsetEntry.Offset, e.OffsetEntry.Pos, e.OffsetEntry.Pos)
-	fmt.Fprintf(w, "  %d. %020d.log: %d batch headers scanned, %d batches decoded, %d bytes read\n",
-		step+1, e.SegmentBase,
-		e.BatchesScanned, e.BatchesDecoded, e.BytesScanned)
-}
-
-// shownAround limits the segments listed on each side of the one that was searched.
-const shownAround = 3
-
-func (o *options) printConsidered(f *inspect.FindResult, zone *time.Location) {
-	e, w := f.Explain, o.env.Stdout
-	searched := len(e.Segments) - 1
-	for i, s := range e.Segments {
-		if s.Searched {
-			searched = i
-		}
-	}
-	from, to := max(0, searched-shownAround), min(len(e.Segments), searched+shownAround+1)
-	if from > 0 {
-		fmt.Fprintf(w, "       … %d before\n", from)
-	}
-	for _, s := range e.Segments[from:to] {
-		arrow, verdict := " ", ""
-		switch {
-		case s.Searched:
-			arrow, verdict = ">", "searched"
-		case f.Query.Time != nil && s.LargestTimestamp < *f.Query.Time:
-			verdict = "skipped: too old"
-		case f.Query.Time != nil && e.SegmentBase >= 0 && s.BaseOffset < e.SegmentBase:
-			verdict = "searched before, without a hit"
-		}
-		fmt.Fprintf(w, "     %s %020d  offsets %d to %d  %s  largest %s  %s\n", arrow, s.BaseOffset, s.BaseOffset,
-			s.NextOffset-1, human.FormatBytes(s.SizeBytes), human.FormatTime(s.LargestTimestamp, zone), verdict)
-	}
-	if to < len(e.Segments) {
-		fmt.Fprintf(w, "       … %d after\n", len(e.Segments)-to)
-	}
 }

@@ -18,7 +18,8 @@ const statsHelp = `Stats shows why look-ups are fast or slow, and what retention
   indexes     the number of entries, the bytes of log between them compared with
               index.interval.bytes, and their size compared with the log and segment.index.bytes
   look-ups    how many bytes of log a look-up scans, over all offsets and over all records
-              that a look-up by time can find (records newer than all before them)
+              that a look-up by time can find (records newer than all before them). By time,
+              that is Kafka's scan; Tidemark replaces a long one by the segment's summary
   timestamps  records out of order (how many, the worst and where), records that raise the
               largest timestamp, times in the future, and times that look like seconds or
               microseconds instead of milliseconds
@@ -89,7 +90,7 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 			human.FormatBytes(d.Mean), human.FormatBytes(d.Max), s.IndexIntervalBytes, assumed)
 	}
 	printScan(w, "by offset", s.ScanByOffset)
-	printScan(w, "by time", s.ScanByTime)
+	printScan(w, "by time without a summary", s.ScanByTime)
 	if s.Batches > 0 {
 		fmt.Fprintf(w, "              %s\n", scanVerdict(s))
 	}
@@ -113,6 +114,8 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 	printOutlier(w, "apparently in microseconds or nanoseconds", t.Microseconds, zone)
 }
 
+const summariesText = "Tidemark uses summaries, and reads at most about 64 KiB and one batch"
+
 // scanVerdict says whether look-ups scan much, and names the likely cause.
 func scanVerdict(s *inspect.Statistics) string {
 	const short = 256 << 10 // about what a disk reads ahead anyway
@@ -124,8 +127,12 @@ func scanVerdict(s *inspect.Statistics) string {
 		return "long scans: batches have " + human.FormatBytes(batch) + " on average; lower the producers' batch.size"
 	case s.ScanByOffset.P99 > short:
 		return "long scans: the offset index is sparse; run tidemark log verify, or lower index.interval.bytes"
+	case s.AnswerBatches.P99 > short:
+		return "long scans: a few batches have up to " + human.FormatBytes(s.AnswerBatches.Max) + "; check the producers"
+	case s.OnlyTidemark:
+		return "fine: " + summariesText
 	}
-	return "long scans: the largest timestamp rarely rises, or a few batches are large; check the producers"
+	return "long scans under Kafka: the largest timestamp rarely rises; check the producers. " + summariesText
 }
 
 func printScan(w io.Writer, what string, d inspect.Distribution) {

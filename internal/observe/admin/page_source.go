@@ -61,11 +61,13 @@ func (s *pageSource) Topics() []web.Topic {
 }
 
 func (s *pageSource) Partitions(topic string) (out []web.Partition) {
+	image := s.node().Image()
 	for _, p := range s.node().Replicas.Partitions() {
 		if p.Topic != topic {
 			continue
 		}
-		one := web.Partition{Topic: topic, ID: p.ID, HighWatermark: p.HighWatermark()}
+		one := web.Partition{Topic: topic, ID: p.ID, HighWatermark: p.HighWatermark(),
+			OnlyTidemark: image.OnlyTidemarkServes(p.Name())}
 		switch log, err := p.Log(); {
 		case err != nil:
 			one.Offline = err

@@ -7,8 +7,9 @@ import (
 	"tidemark/internal/offline/inspect"
 )
 
-// scanChart draws a histogram. If the index interval is known, bars far above it are highlighted.
-func (p *partitionReport) scanChart(what string, h inspect.Distribution) *drawing {
+// scanChart draws a histogram. If the scans can happen and the index interval is known, bars far above it are
+// highlighted.
+func (p *partitionReport) scanChart(what string, h inspect.Distribution, happen bool) *drawing {
 	d := newDrawing(halfWidth, 160, "Bytes that look-ups "+what+" scan in "+p.Target.Name())
 	const top, bottom = 24.0, 140.0
 	d.text(0, 14, "label strong", "start",
@@ -25,7 +26,7 @@ func (p *partitionReport) scanChart(what string, h inspect.Distribution) *drawin
 	for i, b := range h.Buckets {
 		tall := (bottom - top) * coordinate(b.Count) / coordinate(most)
 		class := "bar"
-		if b.UpTo > 2*p.Stats.IndexIntervalBytes && p.Stats.IntervalKnown {
+		if happen && b.UpTo > 2*p.Stats.IndexIntervalBytes && p.Stats.IntervalKnown {
 			class = "bar long"
 		}
 		d.rect(coordinate(i)*step, bottom-max(tall, 1), step*0.85, max(tall, 1), class,

@@ -16,6 +16,7 @@ type fullScan struct {
 	WorstLag       string
 
 	ByOffsetChart, ByTimeChart, CacheChart *drawing
+	OnlyTidemark                           bool
 
 	RetentionChart *drawing   // may be nil
 	Retention      *retention // nil for the metadata log
@@ -39,7 +40,8 @@ func (p *partitionReport) fullScan() fullScan {
 	stats := p.Stats
 	scan := fullScan{Dir: p.Target.Dir, TimestampChart: p.timestampChart(), Timestamps: stats.Timestamps,
 		WorstLag:      human.FormatSpan(stats.Timestamps.WorstLagMs),
-		ByOffsetChart: p.scanChart("by offset", stats.ScanByOffset), ByTimeChart: p.scanChart("by time", stats.ScanByTime),
+		ByOffsetChart: p.scanChart("by offset", stats.ScanByOffset, true),
+		ByTimeChart:   p.scanChart("by time", stats.ScanByTime, !stats.OnlyTidemark), OnlyTidemark: stats.OnlyTidemark,
 		CacheChart: p.cacheChart(), RetentionChart: p.retentionChart(),
 		SegmentCount: len(stats.Segments), MoreSegments: max(len(stats.Segments)-maxListed, 0)}
 	if !p.Target.IsMetadata() {

@@ -103,7 +103,7 @@ func (s *source) openLog(p *partitionReport) error {
 	}
 	s.open = append(s.open, p)
 	p.shown = web.Partition{Topic: t.Topic, ID: t.Partition, Log: log, HighWatermark: log.EndOffset(),
-		Damaged: map[int64]bool{}}
+		OnlyTidemark: p.Stats.OnlyTidemark, Damaged: map[int64]bool{}}
 	maps.Copy(p.shown.Damaged, s.report.damaged[filepath.Clean(t.Dir)])
 	if retention.Assumed {
 		p.shown.RetentionNote = assumedNote

@@ -12,8 +12,9 @@ import (
 // Lookups describes the indexes of the logs of one topic.
 type Lookups struct {
 	LogBytes, IndexBytes int64
-	// ByOffset and ByTime are the bytes of log between two entries, which a look-up may have to scan. Each is that of
-	// the worst segment, because a mean would hide one bad segment among good ones.
+	// ByOffset and ByTime are the bytes of log between two entries. A fetch may have to scan the first, and a look-up by
+	// time without a summary the second. Each is that of the worst segment, because a mean would hide one bad segment
+	// among good ones.
 	ByOffset, ByTime int64
 	Cached           float64 // the share of the inactive segments' index pages in the page cache; -1: unknown
 	Timeless         int     // segments whose indexes show no timestamp
@@ -78,8 +79,9 @@ func (s *Segment) byTime() int64 {
 	return max(s.SizeBytes/int64(max(s.TimeEntries, 1)), s.byOffset(), s.timeGap)
 }
 
-// Advice says what to change and by how much. It is empty if look-ups are fine.
-func (m Lookups) Advice() (all []string) {
+// Advice says what to change and by how much. It is empty if look-ups are fine. Unless only Tidemark serves the logs,
+// it includes the scans that a summary spares.
+func (m Lookups) Advice(onlyTidemark bool) (all []string) {
 	say := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	size := human.FormatBytes
 	if m.missing > 0 {
@@ -93,15 +95,16 @@ func (m Lookups) Advice() (all []string) {
 	case m.future > 0:
 		say("A timestamp lies in the future in %d of the segments. Look-ups of later times stop at that record, and "+
 			"retention by time waits for it. Set message.timestamp.after.max.ms=3600000 to refuse such records.", m.future)
-	case m.ByTime > max(longTimeScan, 4*m.ByOffset):
-		say("Timestamps stand still or go back, so look-ups by time scan about %s in %s. With "+
-			"message.timestamp.type=LogAppendTime that falls to about %s.", size(m.ByTime), m.worstByTime, size(m.ByOffset))
+	case !onlyTidemark && m.ByTime > max(longTimeScan, 4*m.ByOffset):
+		say("Timestamps stand still or go back, so Kafka's look-ups by time scan about %s in %s. With "+
+			"message.timestamp.type=LogAppendTime that falls to about %s. Tidemark needs no such scan.",
+			size(m.ByTime), m.worstByTime, size(m.ByOffset))
 	}
 	switch {
 	case m.ByOffset > longScan && m.interval > m.ByOffset/4:
-		say("Lower index.interval.bytes from %d to %d. Look-ups in new segments then scan as little as %s instead of "+
-			"%s, and the indexes grow to at most %s.", m.interval, goodInterval, size(goodInterval), size(m.ByOffset),
-			size(m.LogBytes/goodInterval*20))
+		say("Lower index.interval.bytes from %d to %d. Fetches in new segments then scan as little as %s for their "+
+			"offset instead of %s, and the indexes grow to at most %s.", m.interval, goodInterval, size(goodInterval),
+			size(m.ByOffset), size(m.LogBytes/goodInterval*20))
 	case m.ByOffset > hugeBatch:
 		say("Index entries lie %s apart, because batches are that large or index.interval.bytes used to be. With the "+
 			"producers' batch.size at 65536, look-ups read %d times less.", size(m.ByOffset), m.ByOffset>>16)

@@ -24,7 +24,7 @@ func TestAdvice(t *testing.T) {
 	} {
 		m := Lookups{LogBytes: 1 << 30, IndexBytes: 5 << 20, ByOffset: 4200, ByTime: 4200, Cached: 1, interval: 4096}
 		change(&m)
-		if got := m.Advice(); len(got) != min(len(want), 1) || !strings.Contains(strings.Join(got, ""), want) {
+		if got := m.Advice(false); len(got) != min(len(want), 1) || !strings.Contains(strings.Join(got, ""), want) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
@@ -58,7 +58,11 @@ func TestVerdictJudgesTheWorstStretch(t *testing.T) {
 			must(t, log.Roll())
 		}
 		add(c.after, Minute)
-		advice := strings.Join(Measure([]*Log{placed(t, &log.Reader)}, today).Advice(), " ")
+		m := Measure([]*Log{placed(t, &log.Reader)}, today)
+		if advice := m.Advice(true); advice != nil {
+			t.Errorf("%s, without Kafka: %q", name, advice)
+		}
+		advice := strings.Join(m.Advice(false), " ")
 		if strings.Contains(advice, "scan about 9.4 MiB in segment 0 of t-0") != (c.replay > 0) ||
 			c.replay == 0 && advice != "" {
 			t.Errorf("%s: %q", name, advice)
@@ -69,8 +73,8 @@ func TestVerdictJudgesTheWorstStretch(t *testing.T) {
 func TestVerdictJudgesTheSparsestIndex(t *testing.T) {
 	l := placed(t, &write(t, steady(3000, Second), 2).Reader)
 	l.Placed[0].SizeBytes, l.Placed[0].OffsetEntries, l.Placed[0].TimeEntries = 8<<20, 1, 1
-	if m := Measure([]*Log{l}, today); m.ByOffset != 4<<20 || len(m.Advice()) != 1 {
-		t.Errorf("%d bytes per entry: %q", m.ByOffset, m.Advice())
+	if m := Measure([]*Log{l}, today); m.ByOffset != 4<<20 || len(m.Advice(true)) != 1 {
+		t.Errorf("%d bytes per entry: %q", m.ByOffset, m.Advice(true))
 	}
 }
 

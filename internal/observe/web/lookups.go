@@ -1,18 +1,24 @@
 package web
 
-import "tidemark/internal/observe/timeline"
+import (
+	"slices"
+
+	"tidemark/internal/observe/timeline"
+)
 
 // lookups is the verdict on the indexes.
 type lookups struct {
 	Advice                       []string // none if they are fine
 	IndexBytes, ByOffset, ByTime int64
 	Cached                       float64 // in percent; negative if unknown
+	OnlyTidemark                 bool
 }
 
 func (v *view) lookups() *lookups {
 	m := v.measureLookups()
-	return &lookups{Advice: m.Advice(), IndexBytes: m.IndexBytes, ByOffset: m.ByOffset, ByTime: m.ByTime,
-		Cached: 100 * m.Cached}
+	only := !slices.ContainsFunc(v.loaded, func(p *loadedPartition) bool { return !p.OnlyTidemark })
+	return &lookups{Advice: m.Advice(only), IndexBytes: m.IndexBytes, ByOffset: m.ByOffset, ByTime: m.ByTime,
+		Cached: 100 * m.Cached, OnlyTidemark: only}
 }
 
 func (v *view) measureLookups() timeline.Lookups {

@@ -20,12 +20,33 @@ type walk struct {
 type walkSteps struct {
 	Segments, TimeIndex, OffsetIndex, Log step
 	BatchesDecoded, BytesScanned          int64
+	Blind                                 bool
+	Summary                               *summaryStep // nil if the look-up used none
+}
+
+// summaryStep follows the indexes where they are blind.
+type summaryStep struct {
+	step
+	BuiltFrom  int64 // bytes of log, if this look-up had to build the summary
+	KafkaScans int64 // the bytes that the summary has spared, if Kafka may serve the partition
+}
+
+func newSummaryStep(trace *commitlog.Trace, onlyTidemark bool) *summaryStep {
+	if trace.SummaryBlocks == 0 {
+		return nil
+	}
+	s := &summaryStep{step: step{Among: int64(trace.SummaryBlocks)}, BuiltFrom: trace.SummarizedBytes}
+	s.add(true, itoa(int64(trace.BlocksScanned)), trace.BlockPos)
+	if !onlyTidemark {
+		s.KafkaScans = max(trace.BlockPos-trace.OffsetEntry.Pos, 0)
+	}
+	return s
 }
 
 // step has the entry that a look-up took, between its neighbours.
 type step struct {
 	Entries []entry
-	Among   int64 // the segments, index entries or batch headers that the step chose from
+	Among   int64 // the segments, index entries, blocks or batch headers that the step chose from
 }
 
 type entry struct {
@@ -66,7 +87,8 @@ func (v *view) lookUp(p *loadedPartition, w *walk) (err error) {
 	if err != nil || !ok {
 		return err
 	}
-	w.Steps = &walkSteps{BatchesDecoded: int64(trace.BatchesDecoded), BytesScanned: trace.BytesScanned}
+	w.Steps = &walkSteps{BatchesDecoded: int64(trace.BatchesDecoded), BytesScanned: trace.BytesScanned,
+		Blind: trace.Blind, Summary: newSummaryStep(&trace, p.OnlyTidemark)}
 	var chosen *timeline.Segment
 	w.Steps.Segments, chosen = v.segmentStep(p.timeline.Placed, trace.SegmentBase)
 	w.Steps.TimeIndex, w.Steps.OffsetIndex, err = v.indexSteps(p, chosen, &trace)

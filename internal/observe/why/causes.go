@@ -51,6 +51,7 @@ var causes = []cause{
 	{"no-timestamps", Lookups, []rule{eachPartition(noTimestamps)}},
 	{"missing-index", Lookups, []rule{eachPartition(missingIndex)}},
 	{"timestamps-out-of-order", Lookups, []rule{eachPartition(outOfOrder)}},
+	{"deleted-timestamp", Lookups, []rule{eachPartition(deletedTimestamp)}},
 	{"wide-index-interval", Lookups, []rule{eachPartition(wideIndexInterval)}},
 	{"huge-batches", Lookups, []rule{eachPartition(hugeBatches)}},
 	{"cold-cache", Lookups, []rule{eachPartition(coldCache)}},

@@ -48,6 +48,8 @@ type partition struct {
 	folder string
 	config commitlog.Config
 	tiered bool
+	// onlyTidemark is set if the metadata proves that no Kafka answers look-ups in the partition.
+	onlyTidemark bool
 	// mayLag is set for a replica whose log may be shorter than the leader's.
 	mayLag bool
 	// cleanedTo is the first offset that compaction has not seen, or -1 if that is unknown.

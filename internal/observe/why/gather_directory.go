@@ -147,7 +147,7 @@ func (g *diskGatherer) candidates() (all []candidate) {
 			g.noteOffline(t.Topic, t.Partition, fmt.Sprintf("its folder cannot be reached (%v)", t.Lost()), restoreAdvice)
 		default:
 			t.Segments = nil // the rules need the whole log
-			p := partition{mayLag: true}
+			p := partition{mayLag: true, onlyTidemark: g.disk.Settings.OnlyTidemarkServes(t)}
 			p.config, _ = g.disk.Settings.Topic(t)
 			if topic := g.image.Topic(t.Topic); topic != nil && topic.Partition(t.Partition) != nil {
 				p.mayLag = len(topic.Partition(t.Partition).Replicas) > 1

@@ -108,7 +108,8 @@ func (g *nodeGatherer) candidates() (all []candidate) {
 		}
 		target := target.Target{Dir: log.Dir(), LogDir: filepath.Dir(log.Dir()), Topic: p.Topic, Partition: p.ID}
 		all = append(all, candidate{Target: target, log: log, known: partition{config: log.Config(),
-			mayLag: p.State().Leader != g.node.ID || g.readOnly, uncleanable: uncleanable[p.Name()]}})
+			mayLag: p.State().Leader != g.node.ID || g.readOnly, uncleanable: uncleanable[p.Name()],
+			onlyTidemark: g.image.OnlyTidemarkServes(p.Name())}})
 	}
 	return all
 }

@@ -2,9 +2,15 @@ package why_test
 
 import (
 	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"tidemark/internal/observe/why"
 	"tidemark/internal/storage/layout"
 )
 
@@ -32,13 +38,7 @@ var lookups = []scenario{
 		w.whileStopped(func() {})
 		w.again = func() { w.must(os.RemoveAll(name)) } // the broker rebuilds it
 	}},
-	{"timestamps-out-of-order", "after offset 0", all, func(w *world) {
-		w.create(1)
-		now := ago(0)
-		for i := range int64(4) {
-			w.write(now-i*either[int64](w, 600_000, 500), 1, 100*kib)
-		}
-	}},
+	{"timestamps-out-of-order", "after offset 0", onKafka, replay},
 	{"future-record", "gets past offset 1 of orders-0", all, func(w *world) {
 		w.create(1, anyClock)
 		w.writeAged(either(w, 100*kib, kib), 0, either(w, -400*day, -5*time.Minute), 0, 0)
@@ -47,4 +47,66 @@ var lookups = []scenario{
 		w.create(1, "message.timestamp.type="+either(w, "CreateTime", "LogAppendTime"))
 		w.write(-1, 10, 100)
 	}},
+}
+
+func replay(w *world) {
+	w.create(1)
+	now := ago(0)
+	for i := range int64(4) {
+		w.write(now-i*either[int64](w, 600_000, 500), 1, 100*kib)
+	}
+}
+
+func fastClock(w *world) {
+	w.create(1)
+	w.writeAged(100*kib, 0, -10*time.Minute, 0, 0, 0)
+}
+
+func deleteNewest(w *world) {
+	w.create(1)
+	w.writeAged(100*kib, -59*time.Minute, 0, 0, 0)
+	var below kadm.Offsets
+	below.AddOffset(w.topic, 0, 1, -1)
+	deleted, err := w.admin.DeleteRecords(w.Context(), below)
+	w.must(err)
+	w.must(deleted.Error())
+}
+
+// Disorder makes only Kafka scan. What it does to the answers holds for both.
+func TestScansAreReportedUnlessOnlyTidemarkServes(t *testing.T) {
+	for name, c := range map[string]struct {
+		build            func(*world)
+		tidemark, others string
+	}{
+		"replay":     {replay, "note timestamps-out-of-order", "warning timestamps-out-of-order, Kafka"},
+		"fast clock": {fastClock, "note timestamps-out-of-order", "warning timestamps-out-of-order, Kafka"},
+		"deleted":    {deleteNewest, "", "warning deleted-timestamp, Kafka"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, true)
+			w.question.Area = why.Lookups
+			expect := func(source string, r *why.Report, want string) {
+				var got []string
+				for _, f := range r.Findings {
+					if f.Cause == "cold-cache" {
+						continue
+					}
+					got = append(got, f.Severity+" "+f.Cause)
+					if strings.Contains(f.Sentence+f.Advice, "scan") {
+						got = append(got, regexp.MustCompile("Kafka|$").FindString(f.Sentence))
+					}
+				}
+				if strings.Join(got, ", ") != want {
+					t.Errorf("%s: want %q, got %+v", source, want, r.Findings)
+				}
+			}
+			c.build(w)
+			expect("broker", w.askBroker(), c.tidemark)
+			w.must(w.broker.Close())
+			expect("its directory", w.askDirectory(), c.tidemark)
+			w.must(os.RemoveAll(filepath.Join(w.dir, layout.MetadataFolder)))
+			expect("without metadata", w.askDirectory(), c.others)
+		})
+	}
 }

@@ -6,6 +6,9 @@ import (
 )
 
 // These rules find what makes a look-up read much more than one index interval, or give an unexpected answer.
+//
+// Where Kafka's indexes are blind, Kafka scans and Tidemark uses a summary. A rule warns of such a scan unless only
+// Tidemark serves the partition. That may be unknown, so the sentence names Kafka.
 
 // longScanBytes is 32 default index intervals.
 const longScanBytes = 128 << 10
@@ -24,9 +27,13 @@ func futureRecord(f *facts, p *partition) *Finding {
 	if p.Future == nil {
 		return nil
 	}
+	advice := clockAdvice + "; retention.ms will not delete that record or any after it, but kafka-delete-records can."
+	if !p.onlyTidemark {
+		advice += " After that, Kafka scans the rest of its segment for each look-up there; Tidemark does not."
+	}
 	return found(Warning, "No look-up by time gets past offset %d of %s because that record is dated %s in the future.",
 		p.Future.Offset, p, phrase.Span(p.Future.Timestamp-f.nowMs)).
-		advise(clockAdvice + "; retention.ms will not delete that record or any after it, but kafka-delete-records can.")
+		advise("%s", advice)
 }
 
 func noTimestamps(_ *facts, p *partition) *Finding {
@@ -54,27 +61,50 @@ func lateRun(p *partition) inspect.LateRun {
 }
 
 func outOfOrder(_ *facts, p *partition) *Finding {
+	const advice = "Correct the producers' clocks, or set message.timestamp.type=LogAppendTime."
 	run := lateRun(p)
-	if run.Bytes == 0 || p.Future != nil && run.After >= p.Future.Offset {
+	switch {
+	case run.Bytes == 0 || p.Future != nil && run.After >= p.Future.Offset:
+		return nil
+	case p.onlyTidemark:
+		return found(Note, "Look-ups by time never land in at least %s of %s, because timestamps go back by up to %s "+
+			"after offset %d.", size(run.Bytes), p, phrase.Span(run.ByMs), run.After).
+			advise(advice + " tidemark log cat --from and --to finds those records.")
+	}
+	return found(warnIf(run.Bytes >= longScanBytes), "Look-ups by time never land in at least %s of %s, and Kafka scans "+
+		"all of that to get past it, because timestamps go back by up to %s after offset %d.",
+		size(run.Bytes), p, phrase.Span(run.ByMs), run.After).
+		advise(advice + " Tidemark skips such records without a scan.")
+}
+
+func deletedTimestamp(_ *facts, p *partition) *Finding {
+	s := worst(p, func(s inspect.SegmentSample) int64 { return s.BehindDeleted.Bytes })
+	run := s.BehindDeleted
+	if run.Bytes == 0 || p.onlyTidemark {
 		return nil
 	}
-	return found(warnIf(run.Bytes >= longScanBytes), "Look-ups by time scan at least %s of %s and never land there, "+
-		"because timestamps go back by up to %s after offset %d.", size(run.Bytes), p, phrase.Span(run.ByMs), run.After).
-		advise("Correct the producers' clocks, or set message.timestamp.type=LogAppendTime.")
+	return found(warnIf(run.Bytes >= longScanBytes), "Kafka's look-ups by time can scan %s or more of %s, because the "+
+		"time index still holds the deleted offset %d, which is up to %s newer than the records after it.",
+		size(run.Bytes), p, run.After, phrase.Span(run.ByMs)).
+		advise("That ends when all of segment %d is deleted. Tidemark needs no such scan.", s.BaseOffset)
 }
 
 func wideIndexInterval(_ *facts, p *partition) *Finding {
 	s := worst(p, func(s inspect.SegmentSample) int64 { return s.IndexInterval })
+	slowed := "A fetch, or Kafka's look-up by time,"
+	if p.onlyTidemark {
+		slowed = "A fetch"
+	}
 	switch configured := int64(p.config.IndexIntervalBytes); {
 	case s.IndexInterval < longScanBytes:
 		return nil
 	case configured >= longScanBytes:
-		return found(Warning, "A look-up in %s scans up to %s because index.interval.bytes is %d.",
-			p, size(min(configured, p.SizeBytes)), configured).
+		return found(Warning, "%s in %s scans up to %s because index.interval.bytes is %d.",
+			slowed, p, size(min(configured, p.SizeBytes)), configured).
 			advise("Set index.interval.bytes=4096, which applies from the next segment.")
 	}
-	return found(Warning, "A look-up in segment %d of %s can scan %s or more because its index is that sparse.",
-		s.BaseOffset, p, size(s.IndexInterval)).
+	return found(Warning, "%s in segment %d of %s can scan %s or more because its index is that sparse.",
+		slowed, s.BaseOffset, p, size(s.IndexInterval)).
 		advise("Check index.interval.bytes; to rebuild the index, stop the broker, remove the segment's .index and run "+
 			"tidemark log repair --apply %s.", shell.Quote(p.folder))
 }

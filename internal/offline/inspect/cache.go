@@ -195,7 +195,7 @@ func CacheAdvice(s *Statistics) []Advice {
 		}
 		out = append(out, Advice{
 			Setting: "index.interval.bytes=" + strconv.FormatInt(interval*factor, 10), IndexBytes: bytes, Now: now,
-			Cost: "look-ups scan up to " + strconv.FormatInt(factor, 10) + " times as much of the log; new segments only",
+			Cost: "fetches scan up to " + strconv.FormatInt(factor, 10) + " times as much for their offset; new segments only",
 		})
 	}
 	if len(s.Segments) > 4 {

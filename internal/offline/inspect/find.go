@@ -51,6 +51,16 @@ type Explanation struct {
 	BatchesScanned     int                 `json:"batchesScanned"` // headers read
 	BatchesDecoded     int                 `json:"batchesDecoded"`
 	BytesScanned       int64               `json:"bytesScanned"`
+	// Blind says that the indexes did not lead to the answer. Without a Summary, the scan went on.
+	Blind   bool           `json:"blind"`
+	Summary *SummarySearch `json:"summary,omitempty"`
+}
+
+// SummarySearch is the step of a look-up by time that follows if the indexes are blind.
+type SummarySearch struct {
+	Blocks        int   `json:"blocks"`
+	BlocksScanned int   `json:"blocksScanned"`
+	BlockPos      int64 `json:"blockPosition"` // of the last one scanned
 }
 
 // TimeEntry is an entry of a time index. In a trace, Timestamp is -1 if the time is before the first entry.
@@ -142,6 +152,10 @@ func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
 		TimeEntry:      &TimeEntry{trace.TimeEntry.Timestamp, trace.TimeEntry.Offset},
 		OffsetEntry:    OffsetEntry{trace.OffsetEntry.Offset, trace.OffsetEntry.Pos},
 		BatchesScanned: trace.BatchesScanned, BatchesDecoded: trace.BatchesDecoded, BytesScanned: trace.BytesScanned,
+		Blind: trace.Blind,
+	}
+	if trace.SummaryBlocks > 0 {
+		f.Explain.Summary = &SummarySearch{trace.SummaryBlocks, trace.BlocksScanned, trace.BlockPos}
 	}
 	return f.listSegments(log)
 }

@@ -24,7 +24,8 @@ type SegmentSample struct {
 	// IndexInterval is a lower bound of the index.interval.bytes with which the segment was indexed.
 	IndexInterval int64
 	UntimedBytes  int64 // of batches without a timestamp
-	Late          LateRun
+	// Late lies behind a batch that look-ups can find, and BehindDeleted behind one below the log start.
+	Late, BehindDeleted LateRun
 }
 
 // LateRun is the largest run of batches that are older than a batch before them. The time index has no entry for them.
@@ -66,7 +67,7 @@ func (p *profiler) sampleSegment(s commitlog.SegmentInfo, budget int64) (Segment
 	if info, err := f.Stat(); err != nil || info.Size() < s.SizeBytes || !s.Active && info.Size() != s.SizeBytes {
 		return SegmentSample{}, err // compaction or a truncation has replaced the file
 	}
-	w := sampleWalk{SegmentSample: SegmentSample{BaseOffset: s.BaseOffset}, firstEntry: p.firstIndexed(s), largestMs: -1}
+	w := sampleWalk{SegmentSample: SegmentSample{BaseOffset: s.BaseOffset}, firstEntry: p.firstIndexed(s), start: p.Start}
 	var r batchlog.Reader
 	r.Reset(f, 0, s.SizeBytes, batchlog.Options{Base: s.BaseOffset, Limit: s.NextOffset, Checksums: true, Gaps: true})
 	for r.End() < budget {
@@ -104,9 +105,33 @@ func (p *profiler) firstIndexed(s commitlog.SegmentInfo) int64 {
 type sampleWalk struct {
 	SegmentSample
 	firstEntry int64
+	start      int64 // of the log
 	squares    int64 // of the sizes of batches; a segment has at most 2 GiB
-	largestMs  int64
-	run        LateRun
+
+	live, deleted newestBatch
+}
+
+// newestBatch is the batch with the largest timestamp so far, and the run of late batches behind it.
+type newestBatch struct {
+	ms  int64
+	run LateRun
+}
+
+func (n *newestBatch) raise(h record.Header) {
+	if h.MaxTimestamp > n.ms {
+		*n = newestBatch{h.MaxTimestamp, LateRun{After: h.LastOffset}}
+	}
+}
+
+// follow adds a batch to the run if it is late, and keeps the larger of that run and largest.
+func (n *newestBatch) follow(h record.Header, largest *LateRun) {
+	if by := n.ms - h.MaxTimestamp; by > jitterMs {
+		n.run.Bytes += int64(h.SizeBytes)
+		n.run.ByMs = max(n.run.ByMs, by)
+		if n.run.Bytes > largest.Bytes {
+			*largest = n.run
+		}
+	}
 }
 
 func (w *sampleWalk) add(h record.Header, pos int64) {
@@ -125,13 +150,11 @@ func (w *sampleWalk) add(h record.Header, pos int64) {
 	switch {
 	case h.MaxTimestamp < 0:
 		w.UntimedBytes += size
-	case h.MaxTimestamp > w.largestMs:
-		w.largestMs, w.run = h.MaxTimestamp, LateRun{After: h.LastOffset}
-	case w.largestMs-h.MaxTimestamp > jitterMs:
-		w.run.Bytes += size
-		w.run.ByMs = max(w.run.ByMs, w.largestMs-h.MaxTimestamp)
-		if w.run.Bytes > w.Late.Bytes {
-			w.Late = w.run
-		}
+	case h.LastOffset < w.start:
+		w.deleted.raise(h)
+	default:
+		w.deleted.follow(h, &w.BehindDeleted)
+		w.live.follow(h, &w.Late)
+		w.live.raise(h)
 	}
 }

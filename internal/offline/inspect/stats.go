@@ -30,7 +30,9 @@ type Statistics struct {
 	SegmentIndexBytes  int64              `json:"segmentIndexBytes"`
 	BetweenEntries     Distribution       `json:"bytesBetweenEntries"`
 	ScanByOffset       Distribution       `json:"scanBytesByOffset"` // over all offsets
-	ScanByTime         Distribution       `json:"scanBytesByTime"`   // over all batches that raise the largest timestamp
+	ScanByTime         Distribution       `json:"scanBytesByTime"`   // without a summary, over the AnswerBatches
+	AnswerBatches      Distribution       `json:"answerBatchBytes"`  // the batches that raise the largest timestamp
+	OnlyTidemark       bool               `json:"onlyTidemark"`      // no Kafka serves the partition
 	Timestamps         Timestamps         `json:"timestamps"`
 	Retention          Retention          `json:"retention"`
 	Samples            []Sample           `json:"-"`
@@ -126,11 +128,13 @@ func Compute(fsys vfs.FS, t target.Target, settings *target.Settings, now time.T
 	if err != nil {
 		return nil, err
 	}
-	s := &statistician{fs: fsys, dir: t.Dir, nowMs: now.UnixMilli(), progress: progress, maximum: -1}
+	s := &statistician{fs: fsys, dir: t.Dir, nowMs: now.UnixMilli(), progress: progress, maximum: -1,
+		start: target.StartOffset(fsys, t)}
 	s.out = Statistics{
 		Type: "statistics", Topic: t.Topic, Partition: t.Partition, Dir: t.Dir, Segments: []SegmentStatistic{},
 		IndexIntervalBytes: int64(cfg.IndexIntervalBytes), SegmentIndexBytes: int64(cfg.SegmentIndexBytes),
-		Timestamps: Timestamps{First: -1, Smallest: -1, Largest: -1, WorstLagOffset: -1},
+		Timestamps:   Timestamps{First: -1, Smallest: -1, Largest: -1, WorstLagOffset: -1},
+		OnlyTidemark: settings.OnlyTidemarkServes(t),
 	}
 	_, s.out.IntervalKnown = set["index.interval.bytes"]
 	for i, base := range f.Logs {
@@ -143,6 +147,7 @@ func Compute(fsys vfs.FS, t target.Target, settings *target.Settings, now time.T
 	}
 	s.out.BetweenEntries = s.between.Distribution()
 	s.out.ScanByOffset, s.out.ScanByTime = s.byOffset.Distribution(), s.byTime.Distribution()
+	s.out.AnswerBatches = s.answers.Distribution()
 	if s.out.Samples = s.samples.all; s.samples.stride > 1 {
 		s.out.Samples = append(s.out.Samples, s.samples.newest)
 	}
@@ -166,13 +171,14 @@ type statistician struct {
 	fs       vfs.FS
 	dir      string
 	nowMs    int64
+	start    int64 // of the log
 	progress func(int64)
 	out      Statistics
 	it       record.Iterator
 	samples  sampler
 	maximum  int64 // the largest timestamp so far, across segments
 
-	between, byOffset, byTime histogram
+	between, byOffset, byTime, answers histogram
 }
 
 func (s *statistician) segment(base, next int64) error {
@@ -220,9 +226,10 @@ func (s *statistician) batch(g *scanModel, h record.Header, sc *batchlog.Reader)
 	}
 	s.out.Batches++
 	g.byOffsetScan(h, sc.Pos(), &s.between)
-	if h.MaxTimestamp > g.maximum {
+	if h.MaxTimestamp > g.maximum && h.LastOffset >= s.start {
 		g.maximum = h.MaxTimestamp
 		s.byTime.Add(g.timeScan(h, sc.Pos()), 1)
+		s.answers.Add(int64(h.SizeBytes), 1)
 	}
 	if h.MaxTimestamp >= 0 {
 		s.samples.add(Sample{Offset: h.LastOffset, Timestamp: h.MaxTimestamp, Late: h.MaxTimestamp < s.maximum})

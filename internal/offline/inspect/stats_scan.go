@@ -11,14 +11,14 @@ import (
 )
 
 // scanModel follows the indexes of a segment in step with its batches, to compute the cost of every possible look-up in
-// one pass.
+// one pass. It knows no summary, so its look-ups by time are Kafka's.
 type scanModel struct {
 	offsets   *rawlog.OffsetCursor // for look-ups by offset
 	times     *rawlog.TimeCursor
 	forTime   *rawlog.OffsetCursor // for look-ups by time
 	start     int64                // position of the last offset entry at or below the batch
 	timeStart int64
-	timeFrom  int64 // offset of the last time entry at or below the maximum
+	timeFrom  int64 // offset of the last time entry at or below the maximum, or the log start
 	maximum   int64
 	byOffset  histogram
 }
@@ -51,14 +51,14 @@ func (g *scanModel) byOffsetScan(h record.Header, pos int64, between *histogram)
 }
 
 // timeScan returns the bytes scanned by a look-up of the batch's largest timestamp: from the position that the indexes
-// give to the end of the batch. The batch must be newer than all before it.
+// give to the end of the batch. The batch must be newer than all between the log start and it.
 func (g *scanModel) timeScan(h record.Header, pos int64) int64 {
 	for {
 		e, ok := g.times.Entry()
 		if !ok || e.Timestamp > h.MaxTimestamp {
 			break
 		}
-		g.timeFrom = e.Offset
+		g.timeFrom = max(g.timeFrom, e.Offset)
 		g.times.Next++
 	}
 	for {
@@ -82,7 +82,7 @@ func (s *statistician) scanModel(base int64) (*scanModel, error) {
 	}
 	return &scanModel{
 		offsets: &rawlog.OffsetCursor{IndexReader: a, Base: base}, forTime: &rawlog.OffsetCursor{IndexReader: b, Base: base},
-		times: &rawlog.TimeCursor{IndexReader: c, Base: base}, timeFrom: base,
+		times: &rawlog.TimeCursor{IndexReader: c, Base: base}, timeFrom: max(base, s.start),
 		maximum: -1,
 	}, nil
 }

@@ -157,7 +157,9 @@ func (a *API) lookUp(p *replica.Partition, q replica.OffsetQuery) (commitlog.Fou
 			"segments_searched", trace.SegmentsSearched, "segment", trace.SegmentBase,
 			"time_entry", trace.TimeEntry.Timestamp, "time_entry_offset", trace.TimeEntry.Offset,
 			"offset_entry", trace.OffsetEntry.Offset, "position", trace.OffsetEntry.Pos,
-			"batches_scanned", trace.BatchesScanned, "bytes_scanned", trace.BytesScanned)
+			"batches_scanned", trace.BatchesScanned, "bytes_scanned", trace.BytesScanned,
+			"blind", trace.Blind, "summary_blocks", trace.SummaryBlocks, "blocks_scanned", trace.BlocksScanned,
+			"bytes_summarized", trace.SummarizedBytes)
 	}
 	return found, err
 }

@@ -1,0 +1,98 @@
+package logcmd
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"tidemark/internal/human"
+	"tidemark/internal/offline/inspect"
+)
+
+func (o *options) printExplanation(f *inspect.FindResult, zone *time.Location, onlyTidemark bool) {
+	e, w := f.Explain, o.env.Stdout
+	if f.Query.Time != nil {
+		fmt.Fprintf(w, "  1. segments: %d; the largest timestamp of %d compared with %s\n", len(e.Segments),
+			e.SegmentsConsidered, human.FormatTime(*f.Query.Time, zone))
+	} else {
+		fmt.Fprintf(w, "  1. segments: %d; the last one that begins at or below the offset\n", len(e.Segments))
+	}
+	o.printConsidered(f, zone)
+	if e.SegmentBase < 0 {
+		fmt.Fprintln(w, "     no segment can hold the answer: nothing was searched")
+		return
+	}
+	step := 2
+	if t := e.TimeEntry; t != nil {
+		if t.Timestamp < 0 {
+			fmt.Fprintf(w, "  2. %020d.timeindex: the time is before its first entry: nothing is ruled out\n", e.SegmentBase)
+		} else {
+			fmt.Fprintf(w, "  2. %020d.timeindex: entry (%s, offset %d): later records come after that offset\n", e.SegmentBase,
+				human.FormatTime(t.Timestamp, zone), t.Offset)
+		}
+		step++
+	}
+	fmt.Fprintf(w, "  %d. %020d.index: entry (offset %d, position %d): the scan begins at byte %d\n", step, e.SegmentBase,
+		e.OffsetEntry.Offset, e.OffsetEntry.Pos, e.OffsetEntry.Pos)
+	if s := e.Summary; s != nil {
+		step++
+		fmt.Fprintf(w, "  %d. summary: the indexes are blind here; %s\n", step, describeBlocks(s))
+	}
+	fmt.Fprintf(w, "  %d. %020d.log: %d batch headers scanned, %d batches decoded, %d bytes read\n",
+		step+1, e.SegmentBase,
+		e.BatchesScanned, e.BatchesDecoded, e.BytesScanned)
+	printBlindScan(w, e, onlyTidemark)
+}
+
+func describeBlocks(s *inspect.SummarySearch) string {
+	blocks := phrase.Count(int64(s.Blocks), "block")
+	if s.BlocksScanned == 0 {
+		return "none of " + blocks + " is new enough"
+	}
+	return fmt.Sprintf("the scan reads %d of %s, and jumps to byte %d", s.BlocksScanned, blocks, s.BlockPos)
+}
+
+// printBlindScan says who has to scan where the indexes are blind.
+func printBlindScan(w io.Writer, e *inspect.Explanation, onlyTidemark bool) {
+	switch s := e.Summary; {
+	case e.Blind && s == nil:
+		fmt.Fprintln(w, "     the indexes are blind here and there is no summary, so the scan went on, as in Kafka")
+		fmt.Fprintln(w, "     a Tidemark broker builds one at the first use; so does tidemark log summarize")
+	case s != nil && !onlyTidemark && s.BlockPos > e.OffsetEntry.Pos:
+		fmt.Fprintf(w, "     Kafka has no summaries, and also scans the %s in between\n",
+			human.FormatBytes(s.BlockPos-e.OffsetEntry.Pos))
+	}
+}
+
+// shownAround limits the segments listed on each side of the one that was searched.
+const shownAround = 3
+
+func (o *options) printConsidered(f *inspect.FindResult, zone *time.Location) {
+	e, w := f.Explain, o.env.Stdout
+	searched := len(e.Segments) - 1
+	for i, s := range e.Segments {
+		if s.Searched {
+			searched = i
+		}
+	}
+	from, to := max(0, searched-shownAround), min(len(e.Segments), searched+shownAround+1)
+	if from > 0 {
+		fmt.Fprintf(w, "       … %d before\n", from)
+	}
+	for _, s := range e.Segments[from:to] {
+		arrow, verdict := " ", ""
+		switch {
+		case s.Searched:
+			arrow, verdict = ">", "searched"
+		case f.Query.Time != nil && s.LargestTimestamp < *f.Query.Time:
+			verdict = "skipped: too old"
+		case f.Query.Time != nil && e.SegmentBase >= 0 && s.BaseOffset < e.SegmentBase:
+			verdict = "searched before, without a hit"
+		}
+		fmt.Fprintf(w, "     %s %020d  offsets %d to %d  %s  largest %s  %s\n", arrow, s.BaseOffset, s.BaseOffset,
+			s.NextOffset-1, human.FormatBytes(s.SizeBytes), human.FormatTime(s.LargestTimestamp, zone), verdict)
+	}
+	if to < len(e.Segments) {
+		fmt.Fprintf(w, "       … %d after\n", len(e.Segments)-to)
+	}
+}
