@@ -126,6 +126,30 @@ func checkAfterFull(t *testing.T, w *world, n int) {
 	must(t, w.log.Abandon())
 }
 
+// TestFailedRollLeavesNoSegment has room for the .log file of a new segment, but not for its index. A smaller batch
+// then fits into the old segment, and takes the offset in the name of that file.
+func TestFailedRollLeavesNoSegment(t *testing.T) {
+	w := newWorld(smallConfig())
+	disk := &fullDisk{mem: w.mem, room: true}
+	w.fs = faultfs.Wrap(w.mem, disk)
+	must(t, w.open())
+	large := strings.Repeat("v", 600)
+	_, err := w.append(record.None, -1, []row{{ts: 1, value: large}})
+	must(t, err)
+	disk.room, disk.calls, disk.n = false, 0, 2
+	if _, err := w.append(record.None, -1, []row{{ts: 2, value: large}}); !errors.Is(err, ErrDiskFull) {
+		t.Fatalf("a roll on a full disk: %v", err)
+	}
+	disk.room = true
+	_, err = w.append(record.None, -1, []row{{ts: 3, value: "small"}})
+	must(t, errors.Join(err, w.close(), w.open()))
+	must(t, w.checkAcknowledged())
+	if end := w.log.EndOffset(); end != 2 {
+		t.Errorf("the log ends at %d, want 2", end)
+	}
+	must(t, w.log.Abandon())
+}
+
 // TestFullDiskKeepsAborts aborts a transaction while there is no space for its index entry. Readers must still see the
 // abort, and the entry must reach the index later.
 func TestFullDiskKeepsAborts(t *testing.T) {

@@ -87,24 +87,33 @@ func create(env *Env, base int64, cfg Config, suffix string) (*Segment, error) {
 	s.setProvenFrom(0)
 	s.largest.known, s.largest.entry = true, s.noLargest()
 	s.writer.createdMs = env.Clock().UnixMilli()
-	f := s.files()
-	log := env.Files.File(f.log.Name(), os.O_RDWR|os.O_CREATE)
-	if _, err := log.Acquire(); err != nil {
+	if err := s.createFiles(); err != nil {
+		// If the log goes on in the segment before, a file left here would turn its later records into damage.
+		s.Discard()
 		return nil, fmt.Errorf("create segment %020d: %w", base, err)
+	}
+	return s, nil
+}
+
+func (s *Segment) createFiles() error {
+	f := s.files()
+	log := s.env.Files.File(f.log.Name(), os.O_RDWR|os.O_CREATE)
+	if _, err := log.Acquire(); err != nil {
+		return err
 	}
 	defer log.Release()
 	f.log = log
-	if cfg.PreallocateBytes > 0 {
-		if err := log.Truncate(cfg.PreallocateBytes); err != nil {
-			return nil, fmt.Errorf("create segment %020d: %w", base, err)
+	if s.cfg.PreallocateBytes > 0 {
+		if err := log.Truncate(s.cfg.PreallocateBytes); err != nil {
+			return err
 		}
 		s.writer.preallocated = true
 	}
 	if err := f.times.Grow(); err != nil {
-		return nil, fmt.Errorf("create segment %020d: %w", base, err)
+		return err
 	}
 	s.setPresent(HasTime)
-	return s, nil
+	return nil
 }
 
 // BaseOffset returns the offset in the names of the files. No batch of the segment lies below it.
