@@ -32,6 +32,7 @@ func (p *Partition) Append(batch []byte, o AppendOptions) (commitlog.AppendInfo,
 	}
 	if err != nil {
 		p.noteFullDisk(err)
+		p.stir() // the batch may be in the log all the same
 	}
 	return info, err
 }
@@ -91,6 +92,7 @@ const HighWatermarkOffset = -1
 // Errors: ErrNotLeader, *logdir.OfflineError, ErrNotDeletable, *commitlog.OffsetOutOfRangeError and those of
 // commitlog.Log.SetStartOffset.
 func (p *Partition) DeleteRecords(offset int64) (int64, error) {
+	defer p.stir()
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	log, err := p.leaderLog(NoEpoch)

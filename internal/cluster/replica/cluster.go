@@ -129,15 +129,14 @@ func (r *replication) follow(changes metadata.LocalChanges) {
 	r.reviseFetchers()
 }
 
-// followBrokers ends the waits of the high watermark and of DeleteRecords for a broker that was fenced.
+// followBrokers ends the waits of the high watermark and of DeleteRecords for a broker that was fenced. Fetch
+// sessions look again, because a follower may now be eligible, out of date, or nearer to a consumer.
 func (r *replication) followBrokers(d *metadata.Delta, earlier *metadata.Image) {
 	if len(d.Brokers()) == 0 {
 		return
 	}
 	for _, p := range r.manager.Partitions() {
-		if p.reviewFollowers(earlier) {
-			p.notify()
-		}
+		p.changed(p.reviewFollowers(earlier))
 	}
 }
 

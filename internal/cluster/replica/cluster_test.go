@@ -37,6 +37,7 @@ func (c slowConn) Borrow(ctx context.Context, r kmsg.Request) (kmsg.Response, er
 func TestLoopsRecoverAndEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
+		w.looping = true
 		var cut [3]atomic.Bool
 		var open, requests atomic.Int32
 		for _, n := range w.nodes {

@@ -9,6 +9,8 @@
 // controller (proposals.go). A follower's log is filled and truncated by a fetcher (fetcher.go). The logs of new
 // partitions are created in the background (backlog.go).
 //
+// A fetch session visits only the partitions that have changed, on the leader and on the follower (roster.go).
+//
 // The package supplies the high watermarks that logdir writes to replication-offset-checkpoint.
 //
 // Concurrency: a [Manager] and a [Partition] may be used by any number of goroutines. Lock order: Partition.mu

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -31,12 +30,15 @@ type fetcher struct {
 	stop    context.CancelFunc
 	wake    await.Signal
 
-	mu      sync.Mutex // taken last
+	// In roster, the members that got records last come last, so that a full response starves no partition.
+	roster Roster
+
+	mu      sync.Mutex // only the lock of roster is taken after it
 	members map[*Partition]*followed
-	added   []*followed // not yet in order
+	added   bool        // since the last plan
+	left    []*followed // likewise
 
 	// Only the loop uses these.
-	order     []*followed // those that got records last come last, so that a full response starves no partition
 	conn      Conn
 	session   fetchSession
 	backoff   backoff // of the connection
@@ -47,11 +49,11 @@ type fetcher struct {
 type followed struct {
 	partition   *Partition
 	leaderEpoch int32
+	entry       *Entry
 
 	at      fetchPoint // of the last request
 	lookUp  int64      // Latest or Earliest: ask for that offset instead of fetching
 	held    *delivery  // waits for disk space
-	served  bool       // the last response had records
 	current bool       // the last answer was stored, with its high watermark and log start offset
 	backoff backoff
 	stopped bool // until the next leader epoch
@@ -88,8 +90,10 @@ func (r *replication) place(p *Partition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if known := f.members[p]; known == nil || known.leaderEpoch != state.LeaderEpoch {
-		f.members[p] = &followed{partition: p, leaderEpoch: state.LeaderEpoch}
-		f.added = append(f.added, f.members[p])
+		f.dismiss(p)
+		one := &followed{partition: p, leaderEpoch: state.LeaderEpoch}
+		one.entry = f.roster.Add(one)
+		f.members[p], f.added = one, true
 	}
 }
 
@@ -98,7 +102,16 @@ func (r *replication) withdraw(p *Partition) {
 		delete(r.placed, p)
 		f.mu.Lock()
 		defer f.mu.Unlock()
+		f.dismiss(p)
+	}
+}
+
+// dismiss needs mu.
+func (f *fetcher) dismiss(p *Partition) {
+	if one := f.members[p]; one != nil {
 		delete(f.members, p)
+		one.entry.Remove()
+		f.left = append(f.left, one)
 	}
 }
 
@@ -120,7 +133,7 @@ func (r *replication) reviseFetchers() {
 		if len(f.members) == 0 {
 			f.stop()
 			delete(r.fetchers, id)
-		} else if len(f.added) > 0 {
+		} else if f.added {
 			f.wake.Raise()
 		}
 		f.mu.Unlock()
@@ -141,7 +154,7 @@ func (f *fetcher) run() {
 	}
 }
 
-// exchange is a request with the partitions that it names.
+// exchange is a request with the partitions that it asks for, apart from those that rest in the session.
 type exchange struct {
 	request kmsg.Request
 	asked   []*followed
@@ -160,55 +173,72 @@ func (f *fetcher) plan() (*exchange, time.Duration) {
 	if brokerEpoch < 0 { // a leader would take -1 for any incarnation of this broker
 		return nil, retryPause
 	}
-	f.reorder()
-	var lookingUp []*followed
-	fetching := make([]*followed, 0, len(f.order))
-	for _, one := range f.order {
-		if one.held != nil && !now.Before(one.backoff.until) {
-			f.conclude(one, f.deliver(one, *one.held))
-		}
-		if now.Before(one.backoff.until) {
-			wait = min(wait, one.backoff.until.Sub(now))
-			continue
-		}
-		var follows bool
-		switch one.at, follows = one.partition.fetchPoint(one.leaderEpoch); {
-		case !follows || one.stopped:
-		case one.lookUp != 0:
-			lookingUp = append(lookingUp, one)
-		case f.throttled(one):
-			wait = min(wait, throttlePause)
-		default:
-			fetching = append(fetching, one)
-		}
+	a := agenda{now: now, wait: wait}
+	for _, e := range f.beginRound(now) {
+		f.visit(&a, e.Value.(*followed))
 	}
 	switch {
-	case len(lookingUp) > 0:
-		return &exchange{f.offsetsRequest(lookingUp), lookingUp}, 0
-	case len(fetching) > 0:
-		return &exchange{f.fetchRequest(fetching, brokerEpoch, wait), fetching}, 0
+	case len(a.lookingUp) > 0:
+		return &exchange{f.offsetsRequest(a.lookingUp), a.lookingUp}, 0
+	case len(a.fetching) > 0 || len(f.session.known) > 0:
+		return &exchange{f.fetchRequest(a.fetching, brokerEpoch, a.wait), a.fetching}, 0
 	}
-	return nil, wait
+	return nil, a.wait
 }
 
-// reorder brings order up to date with the members and the last response.
-func (f *fetcher) reorder() {
+// beginRound returns the entries of the members that need a visit.
+func (f *fetcher) beginRound(now time.Time) []*Entry {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var served []*followed
-	f.order = slices.DeleteFunc(append(f.order, f.added...), func(one *followed) bool {
-		switch {
-		case f.members[one.partition] != one:
-			f.release(one)
-		case one.served:
-			one.served, served = false, append(served, one)
-		default:
-			return false
-		}
-		return true
-	})
-	f.order, f.added = append(f.order, served...), nil
+	for _, one := range f.left {
+		f.release(one)
+		f.session.forget(one)
+	}
+	f.left, f.added = nil, false
+	_, awake := f.roster.Begin(now)
+	return awake
 }
+
+// agenda collects what the visits of one round have found.
+type agenda struct {
+	now                 time.Time
+	wait                time.Duration // until the first pause ends
+	fetching, lookingUp []*followed
+}
+
+// visit decides what the next request does for a member. One that has nothing to tell the leader stays in the session,
+// and rests until the leader answers for it or the partition changes.
+func (f *fetcher) visit(a *agenda, one *followed) {
+	if one.held != nil && !a.now.Before(one.backoff.until) {
+		f.conclude(one, f.deliver(one, *one.held))
+	}
+	if a.now.Before(one.backoff.until) {
+		a.wait = min(a.wait, one.backoff.until.Sub(a.now))
+		f.session.forget(one)
+		return
+	}
+	lull, follows := one.partition.lull(), false
+	switch one.at, follows = one.partition.fetchPoint(one.leaderEpoch); {
+	case !follows || one.stopped:
+		if _, offline := one.partition.Log(); offline != nil || one.stopped {
+			one.entry.Rest(lull)
+		}
+	case one.lookUp != 0:
+		a.lookingUp = append(a.lookingUp, one)
+	case f.throttled(one):
+		a.wait = min(a.wait, throttlePause)
+	case one.caughtUp() && f.session.knows(one):
+		one.entry.Rest(lull)
+		return
+	default:
+		a.fetching = append(a.fetching, one)
+		return
+	}
+	f.session.forget(one)
+}
+
+// caughtUp reports whether the log has reached the leader's high watermark.
+func (one *followed) caughtUp() bool { return one.current && one.partition.lag.Load() == 0 }
 
 func (f *fetcher) send(request kmsg.Request) (kmsg.Response, error) {
 	if f.conn == nil {

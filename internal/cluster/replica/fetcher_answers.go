@@ -32,10 +32,13 @@ func (f *fetcher) finish(x *exchange, response kmsg.Response, err error) {
 		return
 	}
 	f.disconnect()
-	f.session.startOver()
 	for _, one := range x.asked {
 		one.partition.stalled.Store(true)
 	}
+	for _, one := range f.session.known {
+		one.partition.stalled.Store(true)
+	}
+	f.session.startOver()
 	if f.cluster.delay(&f.backoff) {
 		f.cluster.logger.Warn("cannot fetch from a leader; retrying", "leader", f.leader, "error", err)
 	}
@@ -50,17 +53,21 @@ func (f *fetcher) takeFetch(x *exchange, r *kmsg.FetchResponse) error {
 	case err != nil:
 		return err
 	}
-	f.session.answered(r.SessionID)
-	answers := map[kafka.TopicIDPartition]*kmsg.FetchResponseTopicPartition{}
+	answered := map[*followed]bool{}
 	for _, t := range r.Topics {
 		for i := range t.Partitions {
-			answers[kafka.TopicIDPartition{TopicID: t.TopicID, Partition: t.Partitions[i].Partition}] = &t.Partitions[i]
+			a := &t.Partitions[i]
+			one := f.session.known[kafka.TopicIDPartition{TopicID: t.TopicID, Partition: a.Partition}].followed
+			if one != nil && !answered[one] {
+				answered[one] = true
+				f.takePartition(one, a)
+			}
 		}
 	}
+	f.session.answered(r.SessionID)
 	for _, one := range x.asked {
-		switch a := answers[one.key()]; {
-		case a != nil:
-			f.takePartition(one, a)
+		switch {
+		case answered[one]:
 		case !incremental:
 			f.conclude(one, errNotAnswered)
 		case !one.current: // the leader does not repeat a high watermark, even if it came with a truncation
@@ -72,6 +79,7 @@ func (f *fetcher) takeFetch(x *exchange, r *kmsg.FetchResponse) error {
 
 func (f *fetcher) takePartition(one *followed, a *kmsg.FetchResponseTopicPartition) {
 	one.current = false
+	one.entry.Wake()
 	switch {
 	case a.ErrorCode == kerr.OffsetOutOfRange.Code:
 		one.lookUp = Latest
@@ -80,7 +88,9 @@ func (f *fetcher) takePartition(one *followed, a *kmsg.FetchResponseTopicPartiti
 	case a.DivergingEpoch.EndOffset >= 0:
 		f.conclude(one, f.truncate(one, EpochEnd{Epoch: a.DivergingEpoch.Epoch, EndOffset: a.DivergingEpoch.EndOffset}))
 	default:
-		one.served = len(a.RecordBatches) > 0
+		if len(a.RecordBatches) > 0 {
+			one.entry.MoveToBack()
+		}
 		f.cluster.manager.Replication.BytesIn.Add(int64(len(a.RecordBatches)))
 		f.cluster.receiving.count(one.partition, len(a.RecordBatches))
 		f.conclude(one, f.deliver(one, delivery{a.RecordBatches, a.HighWatermark, a.LogStartOffset}))

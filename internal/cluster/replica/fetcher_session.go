@@ -14,7 +14,14 @@ import (
 type fetchSession struct {
 	id    int32
 	epoch int32 // of the next request; 0: it lists everything, and replaces the session with that id
-	known map[kafka.TopicIDPartition]fetchPoint
+	known map[kafka.TopicIDPartition]listing
+	gone  map[kafka.TopicIDPartition]bool // no longer in known, but the leader has yet to be told
+}
+
+// listing is a partition as a request has listed it.
+type listing struct {
+	*followed
+	sent fetchPoint
 }
 
 var sessionErrors = []error{kerr.FetchSessionIDNotFound, kerr.InvalidFetchSessionEpoch, kerr.FetchSessionTopicIDError}
@@ -22,7 +29,12 @@ var sessionErrors = []error{kerr.FetchSessionIDNotFound, kerr.InvalidFetchSessio
 func (s *fetchSession) incremental() bool { return s.epoch > 0 }
 
 // startOver makes the next request a full one.
-func (s *fetchSession) startOver() { s.epoch = 0 }
+func (s *fetchSession) startOver() {
+	for _, one := range s.known {
+		one.entry.Wake()
+	}
+	s.epoch, s.known, s.gone = 0, nil, nil
+}
 
 // answered takes the session id of a response. It is 0 if the leader has no room for a session.
 func (s *fetchSession) answered(id int32) {
@@ -31,31 +43,38 @@ func (s *fetchSession) answered(id int32) {
 	}
 }
 
-// update returns the partitions that a request must list, and those that the leader must forget, so that it reads
-// exactly the wanted ones. It assumes that the request arrives; after a failure, the caller starts over.
+// knows reports whether the leader reads the partition at its present fetch point.
+func (s *fetchSession) knows(one *followed) bool { return s.known[one.key()] == listing{one, one.at} }
+
+// forget takes a partition out of the session with the next request, unless that lists it again.
+func (s *fetchSession) forget(one *followed) {
+	if key := one.key(); s.known[key].followed == one {
+		delete(s.known, key)
+		if s.gone == nil {
+			s.gone = map[kafka.TopicIDPartition]bool{}
+		}
+		s.gone[key] = true
+	}
+}
+
+// update returns those of the wanted partitions that a request must list, and the partitions that the leader must
+// forget. It assumes that the request arrives; after a failure, the caller starts over.
 func (s *fetchSession) update(wanted []*followed) (moved []*followed, forgotten []kmsg.FetchRequestForgottenTopic) {
 	if !s.incremental() {
-		s.known = make(map[kafka.TopicIDPartition]fetchPoint, len(wanted))
+		s.known = make(map[kafka.TopicIDPartition]listing, len(wanted))
 	}
 	for _, one := range wanted {
-		if at, listed := s.known[one.key()]; !listed || at != one.at {
-			s.known[one.key()] = one.at
+		if !s.knows(one) {
+			s.known[one.key()] = listing{one, one.at}
+			delete(s.gone, one.key())
 			moved = append(moved, one)
 		}
 	}
-	if len(s.known) == len(wanted) {
-		return moved, nil
-	}
-	gone := s.known
-	s.known = make(map[kafka.TopicIDPartition]fetchPoint, len(wanted))
-	for _, one := range wanted {
-		s.known[one.key()] = one.at
-		delete(gone, one.key())
-	}
-	for key := range gone {
+	for key := range s.gone {
 		forgotten = append(forgotten,
 			kmsg.FetchRequestForgottenTopic{TopicID: key.TopicID, Partitions: []int32{key.Partition}})
 	}
+	s.gone = nil
 	return moved, forgotten
 }
 

@@ -15,12 +15,17 @@ type leaderSessions struct {
 	byID map[int32]*leaderSession
 	last int32
 	full bool
+	// visits counts the reads; a fetch that finds the partition at rest makes none.
+	visits int
 }
 
 type leaderSession struct {
 	epoch int32
 	in    kmsg.FetchRequestTopicPartition
 	sent  [2]int64 // high watermark and log start offset
+
+	roster Roster
+	entry  *Entry
 }
 
 func (n *node) serveFetch(r *kmsg.FetchRequest) *kmsg.FetchResponse {
@@ -31,6 +36,7 @@ func (n *node) serveFetch(r *kmsg.FetchRequest) *kmsg.FetchResponse {
 	switch {
 	case r.SessionEpoch == 0:
 		s, response.SessionID = &leaderSession{sent: [2]int64{-1, -1}}, 0
+		s.entry = s.roster.Add(nil)
 		if delete(all.byID, r.SessionID); all.byID == nil {
 			all.byID = map[int32]*leaderSession{}
 		}
@@ -45,8 +51,17 @@ func (n *node) serveFetch(r *kmsg.FetchRequest) *kmsg.FetchResponse {
 	}
 	if s.epoch++; len(r.Topics) > 0 {
 		s.in = r.Topics[0].Partitions[0]
+		s.entry.Wake()
 	}
-	out := n.readFor(r, s.in)
+	if _, awake := s.roster.Begin(n.cluster.Clock()); len(awake) == 0 {
+		if !n.w.looping {
+			n.checkSkip(r, s)
+		}
+		return response
+	}
+	all.visits++
+	out, lull := n.readFor(s.request(r))
+	s.entry.Rest(lull)
 	marks := [2]int64{out.HighWatermark, out.LogStartOffset}
 	if marks != s.sent || out.ErrorCode != 0 || len(out.RecordBatches) > 0 || out.DivergingEpoch.EndOffset >= 0 {
 		response.Topics = []kmsg.FetchResponseTopic{{TopicID: n.p.TopicID,
@@ -56,6 +71,31 @@ func (n *node) serveFetch(r *kmsg.FetchRequest) *kmsg.FetchResponse {
 		s.sent[0] = -1
 	}
 	return response
+}
+
+func (s *leaderSession) request(r *kmsg.FetchRequest) ReadRequest {
+	return ReadRequest{Offset: s.in.FetchOffset, LeaderEpoch: s.in.CurrentLeaderEpoch,
+		LastFetchedEpoch: s.in.LastFetchedEpoch, MaxBytes: int(s.in.PartitionMaxBytes), MinOneBatch: true,
+		Replica: r.ReplicaState.ID, BrokerEpoch: r.ReplicaState.Epoch, LogStartOffset: s.in.LogStartOffset, Entry: s.entry}
+}
+
+// checkSkip fails if a visit would have told the follower anything, or changed the leader's view or decisions.
+func (n *node) checkSkip(r *kmsg.FetchRequest, s *leaderSession) {
+	request := s.request(r)
+	request.Waited = true // so that it leaves no trace
+	out, _ := n.readFor(request)
+	if [2]int64{out.HighWatermark, out.LogStartOffset} != s.sent || out.ErrorCode != 0 || len(out.RecordBatches) > 0 ||
+		out.DivergingEpoch.EndOffset >= 0 {
+		n.w.t.Fatalf("broker %d has skipped the answer %+v", n.id, out)
+	}
+	m, hw, state := n.p.moment(), n.p.HighWatermark(), *n.p.sync
+	skipped := state.follower(request.Replica)
+	visited := *skipped
+	if !visited.fetched(m, position{request.Replica, request.BrokerEpoch, request.LogStartOffset, request.Offset, s.entry}) ||
+		visited.position != skipped.position || !visited.caughtUpAt.Equal(skipped.caughtUp()) ||
+		state.expand(m, &visited, hw) != nil || state.highWatermark(m, hw) != hw {
+		n.w.t.Fatalf("broker %d has skipped a fetch that turns %+v into %+v", n.id, *skipped, visited)
+	}
 }
 
 func TestSessionListsOnlyChanges(t *testing.T) {
@@ -89,9 +129,11 @@ func TestSessionForgetsAPartitionThatPauses(t *testing.T) {
 	var s fetchSession
 	s.update([]*followed{a, b})
 	s.answered(7)
+	s.forget(b)
 	if moved, gone := s.update([]*followed{a}); len(moved) != 0 || len(gone) != 1 || gone[0].Partitions[0] != 1 {
 		t.Errorf("lists %v, forgets %v", moved, gone)
 	}
+	s.forget(a)
 	if moved, gone := s.update([]*followed{b}); len(moved) != 1 || len(gone) != 1 || gone[0].Partitions[0] != 0 {
 		t.Errorf("lists %v, forgets %v", moved, gone)
 	}

@@ -68,8 +68,8 @@ type delivery struct {
 func (p *Partition) appendFetched(at fetchPoint, d delivery) error {
 	before := p.hw.Load()
 	err := p.store(at, d)
-	if p.hw.Load() != before {
-		p.notify()
+	if moved := p.hw.Load() != before; moved || len(d.batches) > 0 || d.logStart > at.start {
+		p.changed(moved)
 	}
 	return err
 }

@@ -16,6 +16,7 @@ func (m *Manager) Hold(p *Partition, work func() error) error {
 	log, offline := m.opts.Dirs.Log(p.Name())
 	if p.offline = offline; offline == nil {
 		p.log = log
+		log.OnRetention(p.stir)
 	}
 	p.mu.Unlock()
 	if offline != nil {

@@ -64,21 +64,30 @@ func (p *Partition) raiseHighWatermark() bool {
 	return next > current
 }
 
-// noteFetch records the position of a follower whose log matches the leader's, and reports whether the watchers must be
-// woken. The caller has held mu since it compared the logs, so that the position cannot count in another epoch.
-func (p *Partition) noteFetch(r ReadRequest) (moved bool, err error) {
+// fetchEffect is what a follower's fetch has done on the leader.
+type fetchEffect struct {
+	moved   bool // a watermark has risen
+	news    bool // the leader's view of the follower has changed, apart from its times
+	settled bool // the same fetch again would only advance those times
+}
+
+// noteFetch records the position of a follower whose log matches the leader's. The caller has held mu since it compared
+// the logs, so that the position cannot count in another epoch.
+func (p *Partition) noteFetch(r ReadRequest) (fetchEffect, error) {
 	if p.sync == nil || r.Replica == p.nodeID {
-		return false, nil
+		return fetchEffect{}, nil
 	}
 	p.hwMu.Lock()
 	defer p.hwMu.Unlock()
 	m, f := p.moment(), p.sync.follower(r.Replica)
-	low := p.lowWatermark(m)
-	if !f.fetched(m, position{id: r.Replica, brokerEpoch: r.BrokerEpoch, start: r.LogStartOffset, end: r.Offset}) {
-		return false, ErrNotLeader
+	low, before := p.lowWatermark(m), f.position
+	at := position{id: r.Replica, brokerEpoch: r.BrokerEpoch, start: r.LogStartOffset, end: r.Offset, entry: r.Entry}
+	if !f.fetched(m, at) {
+		return fetchEffect{}, ErrNotLeader
 	}
 	p.submit(p.sync.expand(m, f, p.hw.Load()))
-	return p.raiseHighWatermark() || p.lowWatermark(m) > low, nil
+	moved := p.raiseHighWatermark() || p.lowWatermark(m) > low
+	return fetchEffect{moved: moved, news: at != before, settled: p.sync.settled(m, f, p.hw.Load())}, nil
 }
 
 // checkLag proposes to remove lagging followers from the ISR, and stops waiting for those that failed to join it.
@@ -118,9 +127,7 @@ func (p *Partition) answered(change *proposal, a controller.AlteredPartition) (a
 	p.mu.Lock()
 	again = p.isOpen(change) && p.sync.answered(p.moment(), a)
 	p.mu.Unlock()
-	if p.advance() {
-		p.notify()
-	}
+	p.changed(p.advance())
 	return again
 }
 

@@ -58,6 +58,8 @@ type Partition struct {
 
 	watchMu  sync.Mutex
 	watchers map[anyWatcher]struct{}
+	resting  []*Entry
+	changes  atomic.Uint64 // counts the calls of stir and notify; written under watchMu
 
 	verifyMu      sync.Mutex // taken after mu; held during transactional appends, because they end verifications
 	verifications verifications
@@ -116,6 +118,7 @@ func (p *Partition) open(log *commitlog.Log, highWatermark int64) {
 
 func (p *Partition) useLog(log *commitlog.Log, highWatermark int64) {
 	p.log, p.offline = log, nil
+	log.OnRetention(p.stir)
 	p.setHighWatermark(log, min(max(highWatermark, log.StartOffset()), log.EndOffset()))
 }
 
@@ -139,11 +142,9 @@ func (p *Partition) apply(s State) (err error) {
 		s.LeaderEpoch == p.state.LeaderEpoch && s.PartitionEpoch >= p.state.PartitionEpoch:
 		err = p.takeRole(p.state, s)
 	}
-	changed := p.watched() != before
+	moved := p.watched() != before
 	p.mu.Unlock()
-	if changed {
-		p.notify()
-	}
+	p.changed(moved)
 	return err
 }
 

@@ -48,5 +48,5 @@ func (p *Partition) nearerReplica(r ReadRequest) *int32 {
 }
 
 func (f *follower) aheadOf(other *follower) bool {
-	return cmp.Or(cmp.Compare(f.end, other.end), f.caughtUpAt.Compare(other.caughtUpAt), cmp.Compare(f.id, other.id)) > 0
+	return cmp.Or(cmp.Compare(f.end, other.end), f.caughtUp().Compare(other.caughtUp()), cmp.Compare(f.id, other.id)) > 0
 }

@@ -30,6 +30,8 @@ type ReadRequest struct {
 	LogStartOffset int64
 	// Waited marks the second read of a parked fetch, which says nothing new about the follower.
 	Waited bool
+	// Entry is the partition's entry in the fetch session, or nil. The fetches that skip it count as repeats of this one.
+	Entry *Entry
 }
 
 // EpochEnd is a leader epoch and the offset after its last record; (-1, -1) if unknown.
@@ -48,6 +50,8 @@ type ReadResult struct {
 	Diverging *EpochEnd
 	// Nearer is set if the consumer should read from that follower. Slice is empty then.
 	Nearer *int32
+	// Lull is set if the same request would get the same empty answer, and change nothing, until the partition changes.
+	Lull Lull
 }
 
 // Read reads from the log. A follower's request also reports how far it has copied.
@@ -55,25 +59,26 @@ type ReadResult struct {
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, *logdir.OfflineError,
 // *commitlog.OffsetOutOfRangeError and those of commitlog.Log.Read.
 func (p *Partition) Read(r ReadRequest) (ReadResult, error) {
-	result, moved, err := p.read(r)
-	if moved {
-		p.notify()
+	result, effect, err := p.read(r)
+	if effect.moved || effect.news {
+		p.changed(effect.moved)
 	}
 	return result, err
 }
 
-func (p *Partition) read(r ReadRequest) (result ReadResult, moved bool, err error) {
+func (p *Partition) read(r ReadRequest) (result ReadResult, effect fetchEffect, err error) {
+	lull := p.lull()
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	log, err := p.logFor(r.Replica, r.LeaderEpoch, r.AnyReplica)
 	if err != nil {
-		return result, false, err
+		return result, effect, err
 	}
 	if r.Replica >= 0 && !p.state.isReplica(r.Replica) {
 		if r.LeaderEpoch == NoEpoch {
-			return result, false, ErrNotLeader
+			return result, effect, ErrNotLeader
 		}
-		return result, false, ErrUnknownLeaderEpoch // it may know of a reassignment that this image lacks
+		return result, effect, ErrUnknownLeaderEpoch // it may know of a reassignment that this image lacks
 	}
 	result.LogStartOffset = log.StartOffset() // first, because Kafka's followers fail on a start above the high watermark
 	if result.Nearer = p.nearerReplica(r); result.Nearer == nil {
@@ -81,17 +86,20 @@ func (p *Partition) read(r ReadRequest) (result ReadResult, moved bool, err erro
 	}
 	if r.Replica >= 0 && !r.Waited && err == nil && result.Diverging == nil &&
 		r.Offset >= result.LogStartOffset && r.Offset <= log.EndOffset() {
-		moved, err = p.noteFetch(r)
+		effect, err = p.noteFetch(r)
 	}
 	result.HighWatermark = p.hw.Load()
 	result.LastStableOffset = log.LastStableOffset(result.HighWatermark)
 	if err != nil || result.Diverging != nil || result.Nearer != nil {
-		return result, moved, err
+		return result, effect, err
 	}
+	upTo := p.bound(log, r, result.HighWatermark, result.LastStableOffset)
 	result.Slice, err = log.Read(r.Offset, commitlog.ReadOptions{
-		MaxBytes: r.MaxBytes, MinOneBatch: r.MinOneBatch, Isolation: r.Isolation,
-		UpTo: p.bound(log, r, result.HighWatermark, result.LastStableOffset)})
-	return result, moved, err
+		MaxBytes: r.MaxBytes, MinOneBatch: r.MinOneBatch, Isolation: r.Isolation, UpTo: upTo})
+	if err == nil && r.Offset >= upTo && (r.Replica < 0 || effect.settled) {
+		result.Lull = lull
+	}
+	return result, effect, err
 }
 
 // Readable returns how many bytes Read would return, if possible without reading. With measure false, any positive

@@ -30,9 +30,9 @@ type syncState struct {
 // first fetch of the epoch, and it goes back if the follower loses records in a crash. The high watermark then waits.
 type follower struct {
 	position                  // of its last fetch; -1 if there was none in this epoch
-	fetchedAt       time.Time // of its last fetch
+	fetchedAt       time.Time // of its last fetch that visited the partition
 	leaderEndAtLast int64     // the leader's log end at fetchedAt
-	caughtUpAt      time.Time // it has every record that the leader had at this time
+	caughtUpAt      time.Time // it has every record that the leader had at this time; read it with caughtUp
 }
 
 // position is a follower's report about itself.
@@ -40,6 +40,7 @@ type position struct {
 	id          int32
 	brokerEpoch int64 // -1 before Fetch v15
 	start, end  int64
+	entry       *Entry // in its fetch session; nil without one
 }
 
 // moment holds the facts on which a step of a syncState decides.
@@ -99,7 +100,7 @@ func (f *follower) fetched(m moment, at position) bool {
 	if at.brokerEpoch >= 0 && at.brokerEpoch < newest {
 		return false
 	}
-	switch {
+	switch f.caughtUpAt = f.caughtUp(); {
 	case at.end >= m.logEnd:
 		f.caughtUpAt = m.now
 	case at.end >= f.leaderEndAtLast && f.fetchedAt.After(f.caughtUpAt):
@@ -109,8 +110,29 @@ func (f *follower) fetched(m moment, at position) bool {
 	return true
 }
 
+// caughtUp returns caughtUpAt, with the fetches that have skipped the partition since the last visit. An entry rests
+// only at the log end, and wakes when that moves, so each of them found the follower caught up.
+func (f *follower) caughtUp() time.Time {
+	if f.entry != nil {
+		if skipped := f.entry.lastSkipped(); skipped.After(f.fetchedAt) {
+			return skipped
+		}
+	}
+	return f.caughtUpAt
+}
+
 func (f *follower) keepsUp(m moment) bool {
-	return f.end == m.logEnd || !f.caughtUpAt.IsZero() && m.now.Sub(f.caughtUpAt) <= m.lagTime
+	if f.end == m.logEnd {
+		return true
+	}
+	at := f.caughtUp()
+	return !at.IsZero() && m.now.Sub(at) <= m.lagTime
+}
+
+// settled reports whether more fetches at the follower's position can decide nothing while the partition and the
+// brokers stay as they are. Time alone can free the high watermark, and end the pause before another attempt to join.
+func (s *syncState) settled(m moment, f *follower, highWatermark int64) bool {
+	return f.end == m.logEnd && highWatermark == m.logEnd && (m.state.inSync(f.id) || s.open != nil || !f.eligible(m))
 }
 
 // eligible reports whether the controller would admit the follower to the ISR (KIP-841, KIP-903).

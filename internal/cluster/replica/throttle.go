@@ -112,6 +112,5 @@ func (p *Partition) withholds(follower int32) bool {
 // never does: the leader may already wait for it, although the image does not show it in sync yet.
 func (f *fetcher) throttled(one *followed) bool {
 	p := one.partition
-	caughtUp := one.current && p.lag.Load() == 0
-	return !caughtUp && f.cluster.receiving.exceeded(p) && !p.State().inSync(p.nodeID)
+	return !one.caughtUp() && f.cluster.receiving.exceeded(p) && !p.State().inSync(p.nodeID)
 }

@@ -39,17 +39,24 @@ func (p *Partition) unwatch(w anyWatcher) {
 
 func (p *Partition) notify() {
 	p.watchMu.Lock()
-	if len(p.watchers) == 0 {
-		p.watchMu.Unlock()
-		return
-	}
+	resting := p.takeResting()
 	woken := make([]anyWatcher, 0, len(p.watchers))
 	for w := range p.watchers {
 		woken = append(woken, w)
 	}
 	p.watchMu.Unlock()
+	wakeAll(resting)
 	for _, w := range woken {
 		w.moved()
+	}
+}
+
+// changed follows a change that fetch sessions must see. With moved, it also concerns the watchers.
+func (p *Partition) changed(moved bool) {
+	if moved {
+		p.notify()
+	} else {
+		p.stir()
 	}
 }
 
@@ -73,16 +80,29 @@ func All(n int, settled func(i int) bool) Ready {
 	}
 }
 
+// Wait describes an operation for [Manager.ParkWith]. The first four fields are the arguments of [Manager.Park].
+type Wait struct {
+	Partitions []*Partition
+	Timeout    time.Duration
+	Ready      Ready
+	Done       func(expired bool)
+	// Resume chooses the goroutine for Done. It must not block.
+	Resume func(work func())
+	// Join is set for a fetch that also waits for the resting entries of a roster. It runs like Ready when some have
+	// woken, and returns their partitions, which get the next indexes. The wait expires when Round is over.
+	Join  func() []*Partition
+	Round Round
+}
+
 // parked is an operation that waits for a change in its partitions.
 type parked struct {
-	watches []parkedWatch
-	ready   Ready
-	done    func(expired bool)
-	resume  func(work func())
-	onWake  func()
-	ending  *atomic.Bool // set by Manager.EndWaits
+	Wait
+	onWake func()
+	ending *atomic.Bool // set by Manager.EndWaits
 
-	mu       sync.Mutex // serialises ready; guards finished
+	mu       sync.Mutex      // serialises Ready and Join; guards the rest
+	watches  [][]parkedWatch // one slice for each call of add, because the partitions point into them
+	watching int
 	finished bool
 	stop     func()
 }
@@ -100,31 +120,41 @@ type parkedWatch struct {
 // polling. If ctx ends first, done is never called. After EndWaits the timeout is over at once.
 func (m *Manager) Park(ctx context.Context, partitions []*Partition, timeout time.Duration, ready Ready,
 	done func(expired bool)) {
-	m.ParkWith(ctx, func(work func()) { go work() }, partitions, timeout, ready, done)
+	m.ParkWith(ctx, Wait{Partitions: partitions, Timeout: timeout, Ready: ready, Done: done,
+		Resume: func(work func()) { go work() }})
 }
 
-// ParkWith is like Park, but lets resume choose the goroutine for done. resume must not block.
-func (m *Manager) ParkWith(ctx context.Context, resume func(work func()), partitions []*Partition,
-	timeout time.Duration, ready Ready, done func(expired bool)) {
-	op := &parked{watches: make([]parkedWatch, 0, len(partitions)), ready: ready, done: done, resume: resume,
-		onWake: m.woken, ending: &m.ending}
+// ParkWith is like Park, with more choices.
+func (m *Manager) ParkWith(ctx context.Context, w Wait) {
+	op := &parked{Wait: w, onWake: m.woken, ending: &m.ending}
 	op.mu.Lock()
 	defer op.mu.Unlock()
-	isReady := false
-	for i := 0; i < len(partitions) && !isReady; i++ {
-		op.watches = append(op.watches, parkedWatch{op, partitions[i], i})
-		partitions[i].watch(&op.watches[i])
-		isReady = ready(i)
+	isReady := op.add(w.Partitions)
+	if !isReady && w.Join != nil {
+		isReady = !w.Round.setWaiter(op) || op.add(w.Join())
 	}
 	if op.tryFinish(isReady) {
 		return
 	}
-	stopTimer := m.opts.Timer(timeout, op.expired)
+	stopTimer := m.opts.Timer(w.Timeout, op.expired)
 	stopContext := context.AfterFunc(ctx, op.cancelled)
 	op.stop = func() {
 		stopTimer()
 		stopContext()
 	}
+}
+
+// add watches more partitions, until one of them makes the operation ready. The caller holds mu.
+func (op *parked) add(partitions []*Partition) (ready bool) {
+	watches := make([]parkedWatch, 0, len(partitions))
+	for i := 0; i < len(partitions) && !ready; i++ {
+		watches = append(watches, parkedWatch{op, partitions[i], op.watching})
+		partitions[i].watch(&watches[i])
+		ready = op.Ready(op.watching)
+		op.watching++
+	}
+	op.watches = append(op.watches, watches)
+	return ready
 }
 
 func (w *parkedWatch) moved() {
@@ -133,7 +163,16 @@ func (w *parkedWatch) moved() {
 	op.mu.Lock()
 	defer op.mu.Unlock()
 	if !op.finished {
-		op.tryFinish(op.ready(w.index))
+		op.tryFinish(op.Ready(w.index))
+	}
+}
+
+func (op *parked) entryWoke() {
+	op.onWake()
+	op.mu.Lock()
+	defer op.mu.Unlock()
+	if !op.finished {
+		op.tryFinish(op.add(op.Join()))
 	}
 }
 
@@ -143,7 +182,7 @@ func (op *parked) tryFinish(ready bool) bool {
 		return false
 	}
 	op.finish()
-	op.resume(func() { op.done(!ready) })
+	op.Resume(func() { op.Done(!ready) })
 	return true
 }
 
@@ -163,7 +202,7 @@ func (op *parked) expired() {
 		return
 	}
 	op.finish()
-	op.resume(func() { op.done(true) })
+	op.Resume(func() { op.Done(true) })
 }
 
 func (op *parked) cancelled() {
@@ -177,8 +216,13 @@ func (op *parked) cancelled() {
 // finish stops watching and cancels the timer. The caller holds mu.
 func (op *parked) finish() {
 	op.finished = true
-	for i := range op.watches {
-		op.watches[i].partition.unwatch(&op.watches[i])
+	for _, watches := range op.watches {
+		for i := range watches {
+			watches[i].partition.unwatch(&watches[i])
+		}
+	}
+	if op.Join != nil {
+		op.Round.setWaiter(nil)
 	}
 	if op.stop != nil {
 		op.stop()

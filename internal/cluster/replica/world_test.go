@@ -36,6 +36,7 @@ type world struct {
 	settings Settings
 	nodes    [3]*node // by broker id
 	written  int
+	looping  bool // the test has started the loops of the nodes
 
 	records   []metadata.Body // the metadata log
 	partition metadata.PartitionRecord
@@ -247,11 +248,9 @@ func (n *node) serve(request kmsg.Request) kmsg.Response {
 	return n.serveFetch(request.(*kmsg.FetchRequest))
 }
 
-func (n *node) readFor(r *kmsg.FetchRequest, in kmsg.FetchRequestTopicPartition) kmsg.FetchResponseTopicPartition {
+func (n *node) readFor(r ReadRequest) (kmsg.FetchResponseTopicPartition, Lull) {
 	out := kmsg.NewFetchResponseTopicPartition()
-	read, err := n.p.Read(ReadRequest{Offset: in.FetchOffset, LeaderEpoch: in.CurrentLeaderEpoch,
-		LastFetchedEpoch: in.LastFetchedEpoch, MaxBytes: int(in.PartitionMaxBytes), MinOneBatch: true,
-		Replica: r.ReplicaState.ID, BrokerEpoch: r.ReplicaState.Epoch, LogStartOffset: in.LogStartOffset})
+	read, err := n.p.Read(r)
 	defer read.Slice.Release()
 	out.ErrorCode, out.HighWatermark, out.LogStartOffset = n.w.code(err), read.HighWatermark, read.LogStartOffset
 	if d := read.Diverging; d != nil {
@@ -260,7 +259,7 @@ func (n *node) readFor(r *kmsg.FetchRequest, in kmsg.FetchRequestTopicPartition)
 	out.RecordBatches, err = read.Slice.Bytes()
 	n.w.must(err)
 	n.SentToFollower(n.p, len(out.RecordBatches))
-	return out
+	return out, read.Lull
 }
 
 func (w *world) code(err error) int16 {

@@ -59,6 +59,9 @@ var trafficCounters = []struct {
 // when a topic is deleted.
 func (n *Node) readTraffic(totals, topics *samples) {
 	partitions := n.Replicas.Partitions()
+	for _, p := range partitions {
+		p.UpdateTraffic()
+	}
 	for _, c := range trafficCounters {
 		totals.addInt(c.total, c.read(&n.Replicas.Traffic))
 		sums := map[string]int64{}

@@ -43,6 +43,7 @@ func (a *Authorizer) UsesACLs() bool { return a.o.Settings != nil }
 func (a *Authorizer) Change(removed, added []ACL, ranges bool) {
 	p := *a.policy.Load()
 	p.Settings, p.ranges = *a.o.Settings, ranges
+	p.version++
 	for _, acl := range added { // first, so that an ACL in both lists leaves the index alone
 		p.count(acl, 1)
 	}
@@ -50,6 +51,14 @@ func (a *Authorizer) Change(removed, added []ACL, ranges bool) {
 		p.count(acl, -1)
 	}
 	a.policy.Store(&p)
+}
+
+// Version rises with each Change. While it stays the same, so does the answer to each check.
+func (a *Authorizer) Version() uint64 {
+	if p := a.policy.Load(); p != nil {
+		return p.version
+	}
+	return 0
 }
 
 // ACLs yields the ACLs in force, sorted.

@@ -17,9 +17,10 @@ type Settings struct {
 // policy decides from one set of ACLs. It never changes once it is in force.
 type policy struct {
 	Settings
-	acls   ordered.Map[*rule, int] // how often each ACL is stored; more than once only in a damaged log
-	ranges bool
-	byType [UserType + 1]index
+	acls    ordered.Map[*rule, int] // how often each ACL is stored; more than once only in a damaged log
+	ranges  bool
+	version uint64
+	byType  [UserType + 1]index
 }
 
 func newPolicy(s Settings) *policy {

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -47,6 +48,8 @@ type wanted struct {
 	sizeBytes int               // of records in the answer
 	sentMark  int64             // the high watermark that the session sent last
 	readable  int64             // bytes, as of the last look of the parked fetch
+	rank      uint64            // its place in the order of the session
+	lull      replica.Lull      // of the first read
 }
 
 // fetching is the state of one fetch request.
@@ -54,7 +57,7 @@ type fetching struct {
 	c       *call
 	request protocol.FetchRequest
 	session sessionContext
-	wanted  []wanted
+	wanted  []wanted // without the partitions that rest in the session
 	slices  []commitlog.Slice
 	waited  bool
 	// readable is the sum over wanted.
@@ -91,7 +94,7 @@ func (a *API) startFetch(f *fetching) {
 		a.nextFetch(f)
 		return
 	}
-	if !a.findPartitions(f) {
+	if resting := f.session.size > len(f.wanted); !a.findPartitions(f) && !resting {
 		a.answerFetch(f, a.unreadAnswers(f))
 		return
 	}
@@ -257,9 +260,15 @@ func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (prot
 	limit := min(int(w.in.MaxBytes), left)
 	r := f.readRequest(w)
 	r.MaxBytes, r.MinOneBatch = max(0, limit), minOne || limit < 0
+	if f.session.incremental {
+		r.Entry = w.cached.entry
+	}
 	result, err := w.partition.Read(r)
 	if err != nil {
 		return protocol.FetchPartitionResponse{}, err
+	}
+	if !f.waited {
+		w.lull = result.Lull
 	}
 	if result.Slice.SizeBytes > 0 { // an empty one holds no segment
 		f.slices = append(f.slices, result.Slice)
@@ -326,17 +335,29 @@ func (a *API) parkFetch(f *fetching, wait time.Duration) {
 			partitions = append(partitions, f.wanted[i].partition)
 		}
 	}
+	unread := slices.Clone(f.wanted[len(partitions):])
+	f.wanted = f.wanted[:len(partitions)]
 	f.waited, f.eager = true, f.c.replicates && f.session.incremental && a.Replicas.RackAware()
-	f.c.waits(a.Clock())
-	a.Replicas.ParkWith(f.c.ctx, f.c.request.Resume, partitions, wait, f.ready, func(bool) {
+	w := replica.Wait{Partitions: partitions, Timeout: wait, Ready: f.ready, Resume: f.c.request.Resume}
+	if f.session.incremental {
+		w.Round, w.Join = f.session.round, f.joinWoken
+	}
+	w.Done = func(bool) {
 		f.c.woken(a.Clock())
+		if f.session.incremental {
+			f.joinWoken()
+			slices.SortFunc(f.wanted, func(a, b wanted) int { return cmp.Compare(a.rank, b.rank) })
+		}
+		f.wanted = append(f.wanted, unread...)
 		response, _, _ := a.readAll(f)
 		a.answerFetch(f, response)
-	})
+	}
+	f.c.waits(a.Clock())
+	a.Replicas.ParkWith(f.c.ctx, w)
 }
 
 // ready reports whether a parked fetch has enough to read, after a look at one partition. Parked partitions have the
-// same index in wanted, where the unread ones come last.
+// same index in wanted, which lacks the unread ones during the wait.
 func (f *fetching) ready(i int) bool {
 	w := &f.wanted[i]
 	n, err := w.partition.Readable(f.readRequest(w), f.request.MinBytes > 1)

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"container/list"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -9,13 +8,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 )
 
 // Fetch sessions (KIP-227): the server remembers the partitions of a consumer, which then names only what changed,
-// and answers only with partitions that have something new.
+// and answers only with partitions that have something new. It also reads only those: the others rest in the
+// session's roster until they change.
 
 // Special session epochs.
 const (
@@ -40,6 +41,28 @@ type sessionPartition struct {
 	in             protocol.FetchPartition
 	highWatermark  int64 // -1 forces the partition into the next response
 	logStartOffset int64
+	entry          *replica.Entry
+	partition      *replica.Partition // on which entry has last gone to rest
+}
+
+// fetchTerms holds all that decides the answer for a partition without records, apart from the partition itself and its
+// parameters in the request. Partitions rest only while the terms stay the same.
+type fetchTerms struct {
+	caller       auth.Context
+	aclVersion   uint64
+	replicates   bool
+	version      int16
+	replica      int32
+	replicaEpoch int64
+	isolation    int8
+	rack         string
+}
+
+func (s *sessionShard) termsOf(f *fetching) fetchTerms {
+	r := &f.request
+	return fetchTerms{caller: f.c.caller, aclVersion: s.access.Version(), replicates: f.c.replicates,
+		version: f.c.version(), replica: r.ReplicaID, replicaEpoch: r.ReplicaEpoch, isolation: r.IsolationLevel,
+		rack: r.RackID}
 }
 
 // fetchSession is one session. The lock of its shard guards it.
@@ -48,10 +71,12 @@ type fetchSession struct {
 	owner      auth.Principal
 	usesIDs    bool
 	privileged bool // a follower's
-	order      *list.List
-	byKey      map[partitionKey]*list.Element
+	byKey      map[partitionKey]*sessionPartition
+	roster     replica.Roster
+	terms      fetchTerms // of the last fetch
 	created    time.Time
-	bytes      int64 // reserved in sessionMemory
+	bytes      int64 // that its partitions need
+	reserved   int64 // in sessionMemory
 	used       time.Time
 	// running is the connection whose fetch is in progress, or nil. Further fetches of that connection wait in queue. A
 	// fetch on another connection overtakes the running fetch, which then fails.
@@ -112,6 +137,9 @@ type sessionContext struct {
 	session     *fetchSession
 	incremental bool
 	wantsNew    bool
+	// round and size, the number of the session's partitions, are set for an incremental fetch.
+	round replica.Round
+	size  int
 	// held is the session in which the connection's next fetches wait for this one.
 	held *fetchSession
 }
@@ -241,20 +269,46 @@ func (s *sessionShard) continueSession(f *fetching) int16 {
 		return kerr.FetchSessionIDNotFound.Code // the client starts over with a full fetch
 	}
 	session.used = s.clock()
-	if session.order.Len() == 0 {
+	if len(session.byKey) == 0 {
 		s.remove(session.id)
-	} else {
-		session.epoch = nextEpoch(session.epoch)
-		f.session.session, f.session.incremental = session, true
-		f.session.held, session.running = session, f.c.request.Conn
+		return none
 	}
-	f.wanted = make([]wanted, 0, session.order.Len())
-	for e := session.order.Front(); e != nil; e = e.Next() {
-		p := e.Value.(*sessionPartition)
-		f.wanted = append(f.wanted, wanted{topic: p.key.topic, topicID: p.key.topicID, in: p.in, cached: p,
-			sentMark: p.highWatermark})
+	if terms := s.termsOf(f); terms != session.terms {
+		session.terms = terms
+		for _, p := range session.byKey {
+			p.entry.Wake()
+		}
+	}
+	session.epoch = nextEpoch(session.epoch)
+	x := &f.session
+	x.session, x.incremental, x.size = session, true, len(session.byKey)
+	x.held, session.running = session, f.c.request.Conn
+	var awake []*replica.Entry
+	x.round, awake = session.roster.Begin(session.used)
+	f.wanted = make([]wanted, len(awake))
+	for i, e := range awake {
+		f.wanted[i] = wantedOf(e)
 	}
 	return none
+}
+
+// wantedOf needs the lock of the shard.
+func wantedOf(e *replica.Entry) wanted {
+	p := e.Value.(*sessionPartition)
+	return wanted{topic: p.key.topic, topicID: p.key.topicID, in: p.in, partition: p.partition, cached: p,
+		sentMark: p.highWatermark, rank: e.Rank()}
+}
+
+// joinWoken adds the partitions to a parked fetch that were at rest when it began, and have changed since. They need no
+// look-up: at that time they existed, and the caller could read them.
+func (f *fetching) joinWoken() (joined []*replica.Partition) {
+	f.session.shard.mu.Lock()
+	defer f.session.shard.mu.Unlock()
+	for _, e := range f.session.round.Woken() {
+		w := wantedOf(e)
+		f.wanted, joined = append(f.wanted, w), append(joined, w.partition)
+	}
+	return joined
 }
 
 func nextEpoch(epoch int32) int32 {
@@ -274,28 +328,31 @@ func (session *fetchSession) update(r *protocol.FetchRequest) {
 	for _, t := range r.Forgotten {
 		for _, p := range t.Partitions {
 			key := partitionKey{t.Name, t.ID, p}
-			if e := session.byKey[key]; e != nil {
-				session.order.Remove(e)
+			if known := session.byKey[key]; known != nil {
+				known.entry.Remove()
 				delete(session.byKey, key)
+				session.bytes -= sessionBytes(key.topic)
 			}
 		}
 	}
 }
 
 func (session *fetchSession) put(key partitionKey, in protocol.FetchPartition) *sessionPartition {
-	if e := session.byKey[key]; e != nil {
-		p := e.Value.(*sessionPartition)
+	if p := session.byKey[key]; p != nil {
 		p.in = in
+		p.entry.Wake()
 		return p
 	}
 	p := &sessionPartition{key: key, in: in, highWatermark: -1, logStartOffset: -1}
-	session.byKey[key] = session.order.PushBack(p)
+	p.entry = session.roster.Add(p)
+	session.byKey[key] = p
+	session.bytes += sessionBytes(key.topic)
 	return p
 }
 
 // respond builds the response. A full fetch gets every partition, an incremental fetch only the changed ones. A
-// partition that had records goes to the end of the session's order, so that a large one cannot starve the rest. It
-// overwrites read.
+// partition that had records goes to the end of the session's order, so that a large one cannot starve the rest. One
+// that had nothing goes to rest, now that the client learns its state. It overwrites read.
 func (x *sessionContext) respond(f *fetching, read []protocol.FetchPartitionResponse) *protocol.FetchResponse {
 	s := x.shard
 	s.mu.Lock()
@@ -315,18 +372,27 @@ func (x *sessionContext) respond(f *fetching, read []protocol.FetchPartitionResp
 	for i := range f.wanted {
 		w := &f.wanted[i]
 		changed := w.cached == nil || w.cached.note(&read[i])
+		if x.incremental {
+			w.cached.served(w, &read[i])
+		}
 		if x.incremental && !changed {
 			continue
-		}
-		if x.incremental && w.sizeBytes > 0 {
-			if e := x.session.byKey[w.cached.key]; e != nil {
-				x.session.order.MoveToBack(e)
-			}
 		}
 		kept = append(kept, read[i])
 		addToTopic(response, w, kept)
 	}
 	return response
+}
+
+// served decides when the partition has its next turn.
+func (p *sessionPartition) served(w *wanted, read *protocol.FetchPartitionResponse) {
+	switch {
+	case w.sizeBytes > 0:
+		p.entry.MoveToBack()
+	case read.ErrorCode == none && read.PreferredReadReplica < 0:
+		p.partition = w.partition
+		p.entry.Rest(w.lull)
+	}
 }
 
 // addToTopic adds the last element of kept to the response's last topic, or starts a new topic if it belongs to
@@ -372,8 +438,8 @@ func (s *sessionShard) create(f *fetching) *fetchSession {
 		return nil
 	}
 	session := &fetchSession{id: s.newID(), epoch: nextEpoch(initialEpoch), usesIDs: f.c.version() >= idFetch,
-		privileged: privileged, order: list.New(), byKey: map[partitionKey]*list.Element{}, created: now, used: now,
-		owner: f.c.caller.Principal, bytes: bytes}
+		privileged: privileged, byKey: map[partitionKey]*sessionPartition{}, created: now, used: now,
+		owner: f.c.caller.Principal, reserved: bytes}
 	for i := range f.wanted {
 		w := &f.wanted[i]
 		w.cached = session.put(partitionKey{w.topic, w.topicID, w.in.Index}, w.in)
@@ -405,8 +471,8 @@ func (s *sessionShard) evict(now time.Time, privileged bool, size int) bool {
 			stale = one
 		}
 		weaker := privileged && !one.privileged ||
-			privileged == one.privileged && one.order.Len() < size && now.Sub(one.created) > sessionEvictable
-		if weaker && (smaller == nil || one.order.Len() < smaller.order.Len()) {
+			privileged == one.privileged && len(one.byKey) < size && now.Sub(one.created) > sessionEvictable
+		if weaker && (smaller == nil || len(one.byKey) < len(smaller.byKey)) {
 			smaller = one
 		}
 	}

@@ -5,9 +5,11 @@ import (
 	"time"
 )
 
-// sessionPartitionBytes estimates the memory for one partition, apart from the topic name: a sessionPartition, a
-// list element and a map entry.
-const sessionPartitionBytes = 256
+// sessionPartitionBytes estimates the memory for one partition, apart from the topic name: a sessionPartition, its
+// entry in the roster and a map entry.
+const sessionPartitionBytes = 320
+
+func sessionBytes(topic string) int64 { return sessionPartitionBytes + int64(len(topic)) }
 
 // sessionMemory is the budget that the fetch sessions of all shards share. The number of slots alone bounds nothing,
 // because a session can name any number of partitions, even partitions that do not exist.
@@ -34,7 +36,7 @@ func (m *sessionMemory) reserve(bytes int64) bool {
 // reserveFor reserves the memory for a new session. It evicts sessions by the same rules as for a slot.
 func (s *sessionShard) reserveFor(partitions []wanted, now time.Time, privileged bool) (bytes int64, ok bool) {
 	for i := range partitions {
-		bytes += sessionPartitionBytes + int64(len(partitions[i].topic))
+		bytes += sessionBytes(partitions[i].topic)
 	}
 	for !s.memory.reserve(bytes) {
 		if s.memory.exceeds(bytes) || !s.evict(now, privileged, len(partitions)) {
@@ -46,21 +48,23 @@ func (s *sessionShard) reserveFor(partitions []wanted, now time.Time, privileged
 
 // resize adjusts the reservation of a session after an incremental fetch. It reports whether the session still fits.
 func (s *sessionShard) resize(session *fetchSession) bool {
-	var bytes int64
-	for e := session.order.Front(); e != nil; e = e.Next() {
-		bytes += sessionPartitionBytes + int64(len(e.Value.(*sessionPartition).key.topic))
-	}
-	if bytes != session.bytes && !s.memory.reserve(bytes-session.bytes) {
+	if session.bytes != session.reserved && !s.memory.reserve(session.bytes-session.reserved) {
 		return false
 	}
-	session.bytes = bytes
+	session.reserved = session.bytes
 	return true
 }
 
-// remove ends a session, if it exists, and returns its memory.
+// remove ends a session, if it exists, and returns its memory. No partition refers to it afterwards.
 func (s *sessionShard) remove(id int32) {
-	if session := s.byID[id]; session != nil {
-		s.memory.used.Add(-session.bytes)
-		delete(s.byID, id)
+	session := s.byID[id]
+	if session == nil {
+		return
+	}
+	s.memory.used.Add(-session.reserved)
+	delete(s.byID, id)
+	session.roster.EndRound()
+	for _, p := range session.byKey {
+		p.entry.Remove()
 	}
 }

@@ -23,8 +23,12 @@ func (a *API) countProduce(partition *replica.Partition, batch []byte, bytes int
 	}
 }
 
-// countFetch counts the partitions of a fetch that is about to be answered.
+// countFetch counts the partitions of a fetch that is about to be answered, including those at rest.
 func (a *API) countFetch(f *fetching, read []protocol.FetchPartitionResponse) {
+	if x := &f.session; x.incremental && !f.c.replicates {
+		a.Replicas.Traffic.Fetches.Add(int64(x.size - len(read)))
+		x.session.roster.CountAnswer()
+	}
 	for i := range read {
 		w, failed := &f.wanted[i], read[i].ErrorCode != none
 		if f.c.replicates {

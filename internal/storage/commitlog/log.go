@@ -51,6 +51,7 @@ type Log struct {
 	retracted          atomic.Bool           // retract has succeeded since Open and since the last truncation
 	holes              atomic.Pointer[holes] // nil if the log has none
 	failure            atomic.Pointer[failure]
+	onRetention        atomic.Pointer[func()]
 
 	// flushMu allows one flush at a time. It is separate from mu so that appends continue during a sync.
 	flushMu sync.Mutex

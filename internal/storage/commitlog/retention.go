@@ -87,6 +87,10 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 	return total, nil
 }
 
+// OnRetention makes DeleteOldSegments call moved when it may have raised the log start offset. The log holds no lock
+// then. It is the only change of the offsets that the owner of the log does not make itself.
+func (l *Log) OnRetention(moved func()) { l.onRetention.Store(&moved) }
+
 func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error) {
 	// Load sizes and timestamps now, so that appends need not wait for that I/O later.
 	_, _ = l.expired(why, now, math.MaxInt)
@@ -94,6 +98,9 @@ func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error)
 		var n int
 		n, more, err = l.deleteSomeExpired(why, now)
 		total += n
+		if moved := l.onRetention.Load(); n > 0 && moved != nil {
+			(*moved)()
+		}
 	}
 	if total > 0 {
 		l.o.Logger.Info("segments deleted", "count", total, "reason", string(why))
