@@ -4,6 +4,7 @@
 //   - filecache: the limit on open files
 //   - batchlog: reads a .log file that may be damaged
 //   - index: .index, .timeindex and .txnindex
+//   - summary: the smallest and largest timestamp of each block of a log, for where the time index is blind
 //   - checkpoint: the small text files
 //   - producerstate: idempotent and transactional producers; .snapshot
 //   - segment: one .log with its indexes, and the look-up by time inside it

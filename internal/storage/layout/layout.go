@@ -101,6 +101,25 @@ func ParseFile(name string) (base int64, suffix string, ok bool) {
 	return base, name[len(digits):], err == nil
 }
 
+// A summary's name does not begin with digits, so that patterns for Kafka's files leave it out.
+const (
+	summaryPrefix = "tidemark."
+	summarySuffix = ".summary"
+)
+
+// SummaryName returns the name of the file with a segment's summary.
+func SummaryName(base int64) string { return summaryPrefix + FileName(base, summarySuffix) }
+
+// ParseSummary returns the base offset in the name of a summary.
+func ParseSummary(name string) (base int64, ok bool) {
+	rest, prefixed := strings.CutPrefix(name, summaryPrefix)
+	if !prefixed {
+		return 0, false
+	}
+	base, suffix, ok := ParseFile(rest)
+	return base, ok && suffix == summarySuffix
+}
+
 // Files with fixed names.
 const (
 	LockFile              = ".lock"                            // in a log directory; locked by a running broker

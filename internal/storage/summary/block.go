@@ -1,0 +1,85 @@
+package summary
+
+import (
+	"encoding/binary"
+	"math"
+
+	"tidemark/record"
+)
+
+const (
+	// BlockBytes is the distance from the start of a block at which a batch begins the next one.
+	BlockBytes = 16 << 10
+	// Unknown stands for the smallest timestamp of a batch whose records were not read. No span can skip such a batch
+	// for being too new.
+	Unknown = math.MinInt64
+
+	blockSize  = 32
+	pageBlocks = 128
+	pageSize   = pageBlocks * blockSize
+)
+
+// Batch is what a summary needs to know of a batch.
+type Batch struct {
+	Pos                    int64
+	BaseOffset, LastOffset int64
+	Smallest, Largest      int64 // ms; Smallest may be Unknown
+}
+
+// BatchOf describes a batch as far as its header can. A header holds no smallest timestamp.
+func BatchOf(h record.Header, pos int64) Batch {
+	b := Batch{Pos: pos, BaseOffset: h.BaseOffset, LastOffset: h.LastOffset, Smallest: Unknown, Largest: h.MaxTimestamp}
+	switch {
+	case h.Magic >= 2 && h.Count == 0: // compaction keeps the timestamp of a batch that it has emptied
+		b.Smallest, b.Largest = math.MaxInt64, math.MinInt64
+	case h.Magic >= 2 && h.Count == 1, h.Magic < 2 && h.Codec() == record.None, h.TimestampType() == record.LogAppendTime:
+		b.Smallest = h.MaxTimestamp
+	}
+	return b
+}
+
+// block describes the batches from pos up to the next block. Their offsets run from offset up to that of the next.
+type block struct {
+	pos, offset       int64
+	smallest, largest int64
+}
+
+func emptyBlock(pos, offset int64) block {
+	return block{pos: pos, offset: offset, smallest: math.MaxInt64, largest: math.MinInt64}
+}
+
+// beyond follows the last block, which has no end while the log grows.
+var beyond = emptyBlock(math.MaxInt64, math.MaxInt64)
+
+func (b *block) widen(smallest, largest int64) {
+	b.smallest, b.largest = min(b.smallest, smallest), max(b.largest, largest)
+}
+
+func (b block) appendTo(dst []byte) []byte {
+	for _, n := range [...]int64{b.pos, b.offset, b.smallest, b.largest} {
+		dst = binary.BigEndian.AppendUint64(dst, uint64(n))
+	}
+	return dst
+}
+
+// blocks is a run of encoded blocks, such as a page.
+type blocks []byte
+
+func (p blocks) len() int { return len(p) / blockSize }
+
+func (p blocks) at(i int) block {
+	b, be := p[i*blockSize:][:blockSize], binary.BigEndian
+	return block{
+		pos: int64(be.Uint64(b)), offset: int64(be.Uint64(b[8:])),
+		smallest: int64(be.Uint64(b[16:])), largest: int64(be.Uint64(b[24:])),
+	}
+}
+
+// widened returns b with the timestamps of all blocks in p.
+func (p blocks) widened(b block) block {
+	for i := range p.len() {
+		one := p.at(i)
+		b.widen(one.smallest, one.largest)
+	}
+	return b
+}

@@ -1,0 +1,172 @@
+package summary
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"slices"
+	"time"
+)
+
+// The file, with all numbers big-endian:
+//
+//	┌───────────┬────────────────────────┬───────────┬────────┐
+//	│ n × page  │ n × block and CRC-32C  │ m × block │ footer │
+//	│ 4096      │ 36: the directory      │ 32        │ 68     │
+//	└───────────┴────────────────────────┴───────────┴────────┘
+//
+// A block is its position, first offset, smallest and largest timestamp. A page is 128 blocks.
+
+// footer ends the file.
+type footer struct {
+	Stamp
+	Next          int64  // the offset after the last batch
+	Pages, Blocks uint32 // n and m
+	Magic         [8]byte
+	Sum           uint32 // CRC-32C from the directory up to here
+}
+
+// Stamp identifies the state of the log that a file describes.
+type Stamp struct {
+	BaseOffset  int64
+	SizeBytes   int64
+	ModifiedNs  int64
+	LastPos     int64
+	First, Last uint32 // CRC-32C of the first header, and of the last, which lies at LastPos
+}
+
+// Fits reports whether a file with this stamp describes a log that has the stamp now. An archive may have dropped the
+// fraction of a second from the log's modification time.
+func (s Stamp) Fits(now Stamp) bool {
+	if now.ModifiedNs%int64(time.Second) == 0 {
+		s.ModifiedNs -= s.ModifiedNs % int64(time.Second)
+	}
+	return s == now
+}
+
+const (
+	entrySize = blockSize + crc32.Size
+	// maxPages is twice what a segment can have. It bounds what Read allocates.
+	maxPages = 1 << 32 / (pageBlocks * BlockBytes)
+)
+
+var (
+	magic      = [8]byte{'T', 'M', 'B', 'L', 'O', 'C', 'K', 1}
+	footerSize = binary.Size(footer{})
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+	errIncomplete = errors.New("the file is incomplete or of another format")
+	errChecksum   = errors.New("wrong checksum")
+)
+
+// File is where a summary is kept.
+type File interface {
+	io.WriterAt
+	Truncate(size int64) error
+}
+
+// WritePages moves the full pages from memory to the file. After an error, the rest of them stay in memory.
+func (s *Summary) WritePages(file File) error {
+	s.mu.Lock()
+	at, content := int64(s.written())*pageSize, slices.Concat(s.unwritten...)
+	s.mu.Unlock()
+	if len(content) == 0 {
+		return nil
+	}
+	if _, err := file.WriteAt(content, at); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unwritten = nil
+	return nil
+}
+
+// Store completes the file, so that [Read] accepts it. More batches may follow, and Store again after them.
+func (s *Summary) Store(file File, stamp Stamp) error {
+	if err := s.WritePages(file); err != nil {
+		return err
+	}
+	at, rest, err := s.encodeRest(stamp)
+	if err != nil {
+		return err
+	}
+	if _, err := file.WriteAt(rest, at); err != nil {
+		return err
+	}
+	return file.Truncate(at + int64(len(rest)))
+}
+
+// encodeRest returns everything that follows the pages, and its position.
+func (s *Summary) encodeRest(stamp Stamp) (at int64, rest []byte, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.directory {
+		rest = binary.BigEndian.AppendUint32(e.appendTo(rest), e.sum)
+	}
+	rest, err = binary.Append(s.open.appendTo(append(rest, s.tail...)), binary.BigEndian, footer{
+		Stamp: stamp, Next: s.next, Pages: uint32(len(s.directory)), Blocks: uint32(s.tail.len() + 1), Magic: magic,
+	})
+	if err != nil {
+		return 0, nil, err
+	}
+	covered := rest[:len(rest)-crc32.Size]
+	rest = binary.BigEndian.AppendUint32(covered, crc32.Checksum(covered, castagnoli))
+	return int64(len(s.directory)) * pageSize, rest, nil
+}
+
+// Read loads a file of size bytes except for its pages. The caller must compare the stamp with the log.
+func Read(file io.ReaderAt, size int64) (*Summary, Stamp, error) {
+	f, err := readFooter(file, size)
+	if err != nil {
+		return nil, Stamp{}, err
+	}
+	at := int64(f.Pages) * pageSize
+	rest := make([]byte, size-at-crc32.Size)
+	if _, err := file.ReadAt(rest, at); err != nil {
+		return nil, Stamp{}, err
+	}
+	if crc32.Checksum(rest, castagnoli) != f.Sum {
+		return nil, Stamp{}, errChecksum
+	}
+	s := &Summary{directory: make([]entry, f.Pages), lastPos: f.LastPos, next: f.Next}
+	for i := range s.directory {
+		s.directory[i] = entry{blocks(rest).at(0), binary.BigEndian.Uint32(rest[blockSize:])}
+		rest = rest[entrySize:]
+	}
+	closed := int(f.Blocks) - 1
+	s.tail, s.open = slices.Clone(rest[:closed*blockSize]), blocks(rest).at(closed)
+	return s, f.Stamp, nil
+}
+
+func readFooter(file io.ReaderAt, size int64) (footer, error) {
+	var f footer
+	if size < int64(footerSize) {
+		return f, errIncomplete
+	}
+	last := io.NewSectionReader(file, size-int64(footerSize), int64(footerSize))
+	if err := binary.Read(last, binary.BigEndian, &f); err != nil {
+		return f, err
+	}
+	if f.Magic != magic || f.Pages > maxPages || f.Blocks == 0 || f.Blocks > pageBlocks ||
+		size != int64(f.Pages)*(pageSize+entrySize)+int64(f.Blocks)*blockSize+int64(footerSize) {
+		return f, errIncomplete
+	}
+	return f, nil
+}
+
+// load returns the blocks of a page. If they are in the file, it reads them into buffer.
+func (p page) load(file io.ReaderAt, buffer []byte) (blocks, error) {
+	if !p.inFile {
+		return p.content, nil
+	}
+	n, err := file.ReadAt(buffer, int64(p.number)*pageSize)
+	if n == pageSize {
+		if err = errChecksum; crc32.Checksum(buffer, castagnoli) == p.sum {
+			return buffer, nil
+		}
+	}
+	return nil, fmt.Errorf("page %d: %w", p.number, err)
+}

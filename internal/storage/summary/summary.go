@@ -1,0 +1,133 @@
+package summary
+
+import (
+	"hash/crc32"
+	"io"
+	"slices"
+	"sort"
+	"sync"
+)
+
+// Summary describes the log of one segment. One goroutine at a time may change it or write it to its file. Any number
+// may search it meanwhile, and none of them holds a lock during I/O.
+type Summary struct {
+	mu        sync.Mutex
+	directory []entry  // of the full pages
+	unwritten []blocks // the last full pages, which are not in the file yet
+	tail      blocks   // the closed blocks after the full pages; searches keep the slice, so its bytes never change
+	open      block    // the last block
+	lastPos   int64    // of the last batch
+	next      int64    // the offset after the last batch
+}
+
+// entry describes a full page.
+type entry struct {
+	block
+	sum uint32
+}
+
+// New returns the summary of an empty segment.
+func New(baseOffset int64) *Summary {
+	return &Summary{open: emptyBlock(0, baseOffset), next: baseOffset}
+}
+
+// Add accounts for the next batch. It reports whether that has filled a page, which [Summary.WritePages] can move out
+// of memory.
+func (s *Summary) Add(b Batch) (filled bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if b.Pos-s.open.pos >= BlockBytes {
+		filled = s.closeBlock()
+		// Either offset alone can be too high: the header of a compressed batch in an old format has only the last
+		// offset, and the batch before may be damaged.
+		s.open = emptyBlock(b.Pos, min(s.next, b.BaseOffset))
+	}
+	s.open.widen(b.Smallest, b.Largest)
+	s.lastPos, s.next = b.Pos, b.LastOffset+1
+	return filled
+}
+
+func (s *Summary) closeBlock() (filled bool) {
+	if s.tail = s.open.appendTo(s.tail); s.tail.len() < pageBlocks {
+		return false
+	}
+	s.directory = append(s.directory, entry{s.tail.widened(s.tail.at(0)), crc32.Checksum(s.tail, castagnoli)})
+	s.unwritten, s.tail = append(s.unwritten, s.tail), nil
+	return true
+}
+
+// Cut prepares for a log that is cut to size bytes. It forgets the block in which the log then ends, and all later
+// ones. The caller adds the batches from the returned position on again. After an error the summary is useless.
+func (s *Summary) Cut(file io.ReaderAt, size int64) (pos int64, err error) {
+	if err := s.reopenPage(file, size); err != nil {
+		return 0, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if n := s.tail.len(); n > 0 && s.open.pos >= size {
+		i := max(sort.Search(n, func(i int) bool { return s.tail.at(i).pos >= size })-1, 0)
+		s.open, s.tail = s.tail.at(i), slices.Clip(s.tail[:i*blockSize])
+	}
+	s.open = emptyBlock(s.open.pos, s.open.offset)
+	s.lastPos, s.next = s.open.pos, s.open.offset
+	return s.open.pos, nil
+}
+
+// reopenPage makes the page in which a log of size bytes ends the tail, and drops the later pages.
+func (s *Summary) reopenPage(file io.ReaderAt, size int64) error {
+	s.mu.Lock()
+	i := max(sort.Search(len(s.directory)+1, func(i int) bool { return s.firstOf(i).pos >= size })-1, 0)
+	p := s.page(i)
+	s.mu.Unlock()
+	if p.last {
+		return nil
+	}
+	content, err := p.load(file, make([]byte, pageSize))
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unwritten = s.unwritten[:max(i-s.written(), 0)]
+	s.directory, s.tail, s.open = s.directory[:i], content, p.after
+	return nil
+}
+
+// written returns the number of pages in the file. The caller holds mu.
+func (s *Summary) written() int { return len(s.directory) - len(s.unwritten) }
+
+// firstOf returns a block that begins where page i does. The tail counts as the last page. The caller holds mu.
+func (s *Summary) firstOf(i int) block {
+	switch {
+	case i < len(s.directory):
+		return s.directory[i].block
+	case len(s.tail) > 0:
+		return s.tail.at(0)
+	}
+	return s.open
+}
+
+// Blocks returns the number of blocks.
+func (s *Summary) Blocks() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.directory)*pageBlocks + s.tail.len() + 1
+}
+
+// Bounds returns the smallest timestamp of all records, which may be [Unknown], and the largest.
+func (s *Summary) Bounds() (smallest, largest int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := s.tail.widened(s.open)
+	for _, e := range s.directory {
+		all.widen(e.smallest, e.largest)
+	}
+	return all.smallest, all.largest
+}
+
+// LastPos returns the position of the last batch.
+func (s *Summary) LastPos() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lastPos
+}
