@@ -79,6 +79,13 @@ func (s *Scanner) Next() bool {
 	return true
 }
 
+// Prefetch reads the next n bytes at once, for a caller that knows how far it will scan. It invalidates loaded bytes as
+// Next does, and its errors come from the reader.
+func (s *Scanner) Prefetch(n int) error {
+	_, err := s.load(s.next, n)
+	return err
+}
+
 // Header returns the header of the current entry.
 func (s *Scanner) Header() Header { return s.header }
 

@@ -48,8 +48,17 @@ type overlayNode struct {
 
 // IsOverlay reports whether fsys keeps its changes in memory, like the result of [Overlay].
 func IsOverlay(fsys FS) bool {
-	_, ok := fsys.(*overlay)
+	_, ok := asOverlay(fsys)
 	return ok
+}
+
+// asOverlay looks through [Patient].
+func asOverlay(fsys FS) (*overlay, bool) {
+	for p, ok := fsys.(*patient); ok; p, ok = fsys.(*patient) {
+		fsys = p.FS
+	}
+	o, ok := fsys.(*overlay)
+	return o, ok
 }
 
 func (o *overlay) lookup(name string) (n *overlayNode, changed bool) {
@@ -177,10 +186,7 @@ func (o *overlay) unuse(name string, n *overlayNode) {
 // It does not undo renames and removals. It reports whether it discarded anything, which is never the case for other
 // file systems. The file must not be open.
 func Forget(fsys FS, name string) bool {
-	for p, ok := fsys.(*patient); ok; p, ok = fsys.(*patient) {
-		fsys = p.FS
-	}
-	o, ok := fsys.(*overlay)
+	o, ok := asOverlay(fsys)
 	if !ok {
 		return false
 	}

@@ -78,7 +78,7 @@ func (v *view) lookUp(p *loadedPartition, w *walk) (err error) {
 	upTo := p.HighWatermark
 	if v.inFile() {
 		upTo = p.Log.EndOffset()
-		if err := p.Log.LoadMaxima(); err != nil {
+		if err := p.Log.LoadMaximaBefore(v.at); err != nil {
 			return err
 		}
 	}

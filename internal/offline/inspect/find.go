@@ -119,16 +119,15 @@ func Find(fsys vfs.FS, t target.Target, cfg commitlog.Config, q Query, explain b
 }
 
 func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
-	if err := log.LoadMaxima(); err != nil {
-		return err
-	}
 	var trace commitlog.Trace
 	var found commitlog.Found
 	var ok bool
 	var err error
 	if f.Query.Max {
-		found, ok, err = log.MaxTimestamp(log.EndOffset())
-	} else {
+		if err = log.LoadMaxima(); err == nil {
+			found, ok, err = log.MaxTimestamp(log.EndOffset())
+		}
+	} else if err = log.LoadMaximaBefore(*f.Query.Time); err == nil {
 		found, ok, err = log.OffsetForTime(*f.Query.Time, log.EndOffset(), &trace)
 	}
 	if err != nil {

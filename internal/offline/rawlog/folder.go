@@ -103,8 +103,12 @@ func kindOf(suffix string) FileKinds {
 // IsSegmentFile reports whether a suffix is that of a log or of one of its indexes.
 func IsSegmentFile(suffix string) bool { return kindOf(suffix) != 0 }
 
-// IsUnnumberedFile reports whether name is one of the files in a partition's folder that have no offset in their name.
+// IsUnnumberedFile reports whether name is one of the files in a partition's folder whose name does not begin with an
+// offset.
 func IsUnnumberedFile(name string) bool {
+	if _, ok := layout.ParseSummary(name); ok {
+		return true
+	}
 	switch name {
 	case checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, commitlog.SealsFile, layout.QuorumStateFile:
 		return true

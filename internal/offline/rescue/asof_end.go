@@ -131,10 +131,11 @@ func (r *rewind) searchStart(c *logCopy, l *storedLog) (int64, error) {
 	if r.later.any() { // no index leads to a producer's batches
 		from = min(from, firstWrittenAfter(l.segments, r.settledMs))
 	}
-	if err := l.LoadMaxima(); err != nil {
+	after := min(r.TimeMs, math.MaxInt64-1) + 1
+	if err := l.LoadMaximaBefore(after); err != nil {
 		return 0, batchlog.IgnoreDamage(err)
 	}
-	later, found, err := l.OffsetForTime(min(r.TimeMs, math.MaxInt64-1)+1, l.EndOffset(), nil)
+	later, found, err := l.OffsetForTime(after, l.EndOffset(), nil)
 	if from = min(from, l.EndOffset()); found || err != nil {
 		from = min(from, later.Offset)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
+	"tidemark/internal/storage/summary"
 	"tidemark/record"
 )
 
@@ -96,6 +97,7 @@ func (l *Log) appendChecked(g checked, o AppendOptions, cfg *Config) (AppendInfo
 		b.SetMaxTimestamp(g.maxTs, record.CreateTime)
 	}
 	w := write{bytes: b, first: b.Header(), lastOffset: b.LastOffset(), maxTs: b.MaxTimestamp(), nowMs: nowMs}
+	w.minTs, w.minTsKnown = g.minTs, true
 	if err := l.prepareWrite(&w, cfg); err != nil {
 		return l.failedInfo(), err
 	}
@@ -136,6 +138,8 @@ type write struct {
 	first      record.Header
 	lastOffset int64
 	maxTs      int64 // over all batches
+	minTs      int64 // the smallest CreateTime, if minTsKnown
+	minTsKnown bool  // a follower does not read the records
 	lastEpoch  int32 // leader epoch of the last batch; set only on a follower
 	nowMs      int64
 	segment    *segment.Segment
@@ -207,7 +211,11 @@ func (l *Log) index(w *write, pos int64) error {
 		if err != nil {
 			return err
 		}
-		if err := w.segment.Index(segment.BatchOf(h, pos)); err != nil {
+		b := segment.BatchOf(h, pos)
+		if w.minTsKnown && b.Smallest == summary.Unknown {
+			b.Smallest = w.minTs
+		}
+		if err := w.segment.Index(b); err != nil {
 			return err
 		}
 		pos += int64(h.SizeBytes)

@@ -23,6 +23,9 @@ func (l *Log) close(durable bool) error {
 			err = l.fail("close log "+l.name, err)
 		}
 	}
+	if err == nil {
+		l.view.Load().active().StoreSummary()
+	}
 	l.sealAndRelease(l.writer.pending, err == nil)
 	l.writer.pending = nil
 	l.closed.Store(true)

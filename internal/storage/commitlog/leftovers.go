@@ -129,11 +129,16 @@ func (r *Reader) swapRange(swaps []string) (from, to int64, err error) {
 	return from, to, nil
 }
 
-// removeOrphans removes index files without a log.
+// removeOrphans removes index files and summaries without a log.
 func (r *Reader) removeOrphans(found *listing) error {
 	for base, p := range found.present {
 		if _, ok := slices.BinarySearch(found.logs, base); ok {
 			continue
+		}
+		if p&segment.HasSummary != 0 { // Kafka leaves it behind when it deletes a segment
+			if err := r.o.FS.Remove(r.path(layout.SummaryName(base))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
 		}
 		for kind, has := range indexKinds {
 			if p&has == 0 {

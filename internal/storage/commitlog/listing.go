@@ -27,6 +27,10 @@ func (r *Reader) list() (*listing, error) {
 		if e.IsDir() {
 			return nil
 		}
+		if base, ok := layout.ParseSummary(e.Name()); ok {
+			found.present[base] |= segment.HasSummary
+			return nil
+		}
 		base, kind, ok := layout.ParseFile(e.Name())
 		switch {
 		case !ok:

@@ -1,9 +1,6 @@
 package commitlog
 
 import (
-	"sort"
-	"sync"
-
 	"tidemark/internal/storage/segment"
 )
 
@@ -23,46 +20,12 @@ import (
 // Found is the result of a look-up by time.
 type Found = segment.Found
 
-// maxima caches, for each inactive segment, the largest timestamp in that segment and all earlier ones. Timestamps can
-// go back, but these running maxima cannot, so they allow a binary search.
-type maxima struct {
-	mu         sync.Mutex
-	generation uint64           // of the views for which values is valid
-	lowered    int64            // Env.Lowered; changes when a segment corrects its largest timestamp downward
-	first      *segment.Segment // the segment of values[0]; changes with retention
-	values     []int64
-}
-
-// of returns the running maxima for a view. It reads the last time index entry of each segment only once.
-func (m *maxima) of(v *view, lowered int64) ([]int64, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	inactive := v.segments[:len(v.segments)-1]
-	if v.generation < m.generation {
-		return nil, errGone
-	}
-	if v.generation > m.generation || m.first != v.segments[0] || lowered != m.lowered {
-		m.generation, m.first, m.lowered, m.values = v.generation, v.segments[0], lowered, nil
-	}
-	for i := len(m.values); i < len(inactive); i++ {
-		largest, err := inactive[i].Largest()
-		if err != nil {
-			return nil, err
-		}
-		if i > 0 {
-			largest = max(largest, m.values[i-1])
-		}
-		m.values = append(m.values, largest)
-	}
-	return m.values[:len(inactive)], nil
-}
-
 // OffsetForTime returns the record with the lowest offset in [log start offset, upTo) whose timestamp is at least ts
 // (ms), or false if there is none. trace may be nil.
 //
-// It finds the first segment with a large enough timestamp by binary search. There it reads a few index pages, some
-// batch headers, and usually one batch. The scan covers about one index interval if timestamps rise, but up to the
-// whole segment if they stall or go back. The first look-up also reads the last time index entry of every segment.
+// It finds the first segment with a large enough timestamp by binary search. There it reads a few index pages, at most
+// about 64 KiB of headers, and the batch with the answer, whatever the order of the timestamps. The first use of a
+// segment costs more; see package segment. It never touches a segment after the answer.
 //
 // Kafka stops at that segment even if its matching records are below the log start offset. This look-up continues with
 // the next segment, so it never misses a record.
@@ -87,14 +50,18 @@ func (r *Reader) OffsetForTime(ts, upTo int64, trace *Trace) (Found, bool, error
 	}
 }
 
-// searchTime searches the segments from the first candidate on, until one has a matching record.
+// searchTime searches the segments that are new enough, until one has a matching record. Unless there is damage, only
+// the segment in which the log starts can disappoint, because its largest timestamp may be that of a deleted record.
 func (r *Reader) searchTime(v *view, ts, upTo int64, trace *Trace) (Found, bool, error) {
-	first, err := r.firstCandidate(v, ts, trace)
-	if err != nil {
-		return Found{}, false, err
-	}
 	from := r.StartOffset()
+	first := max(v.floor(from), 0)
 	for i := first; i < len(v.segments) && v.segments[i].BaseOffset() < upTo; i++ {
+		if i == first+1 {
+			var err error
+			if i, err = r.firstReaching(v, i, ts, trace); err != nil || v.segments[i].BaseOffset() >= upTo {
+				return Found{}, false, err
+			}
+		}
 		largest, err := v.segments[i].Largest()
 		if err != nil {
 			return Found{}, false, err
@@ -112,18 +79,6 @@ func (r *Reader) searchTime(v *view, ts, upTo int64, trace *Trace) (Found, bool,
 		}
 	}
 	return Found{}, false, nil
-}
-
-// firstCandidate returns the index of the first segment that can hold a timestamp of at least ts.
-func (r *Reader) firstCandidate(v *view, ts int64, trace *Trace) (int, error) {
-	running, err := r.maxima.of(v, r.env.Lowered())
-	if err != nil {
-		return 0, err
-	}
-	return sort.Search(len(running), func(i int) bool {
-		trace.SegmentsConsidered++
-		return running[i] >= ts
-	}), nil
 }
 
 func (r *Reader) searchSegment(v *view, i int, ts, from int64, trace *Trace) (Found, bool, error) {
@@ -159,17 +114,9 @@ func (r *Reader) MaxTimestamp(upTo int64) (Found, bool, error) {
 }
 
 func (r *Reader) searchMax(v *view) (Found, bool, error) {
-	running, err := r.maxima.of(v, r.env.Lowered())
+	i, err := r.newestSegment(v)
 	if err != nil {
 		return Found{}, false, err
-	}
-	i := len(v.segments) - 1
-	largest, err := v.segments[i].Largest()
-	if err != nil {
-		return Found{}, false, err
-	}
-	if n := len(running); n > 0 && running[n-1] >= largest {
-		i = sort.Search(n, func(i int) bool { return running[i] >= running[n-1] })
 	}
 	s := v.segments[i]
 	if !r.acquire(v, s) {

@@ -131,8 +131,8 @@ func (r *Reader) UnloadSegment(base int64) error {
 }
 
 // LoadMaxima loads the largest timestamps of all segments in parallel and unloads each segment again. A tool calls it
-// before [Reader.OffsetForTime] or [Reader.MaxTimestamp], which would load them one by one and keep every index that
-// was rebuilt in memory. It is only for a Reader from [OpenReader] that no other goroutine uses.
+// before [Reader.MaxTimestamp], which would load them one by one and keep every index that was rebuilt in memory. It is
+// only for a Reader from [OpenReader] that no other goroutine uses.
 func (r *Reader) LoadMaxima() error {
 	segments := r.view.Load().segments
 	return inParallel(parallelReads, len(segments), func(i int) error {
@@ -141,6 +141,20 @@ func (r *Reader) LoadMaxima() error {
 		}
 		return segments[i].Unload()
 	})
+}
+
+// LoadMaximaBefore is LoadMaxima for [Reader.OffsetForTime]. It takes only the segments that a look-up of ts passes.
+func (r *Reader) LoadMaximaBefore(ts int64) error {
+	v := r.view.Load()
+	for i := max(v.floor(r.StartOffset()), 0); i < len(v.segments)-1; i++ {
+		if largest, err := v.segments[i].Largest(); err != nil || largest >= ts {
+			return err
+		}
+		if err := v.segments[i].Unload(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // parallelReads limits how many segments are read at once.

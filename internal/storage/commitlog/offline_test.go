@@ -117,7 +117,7 @@ func (w *world) checkOfflineLookUp(what ...string) error {
 		if err != nil {
 			return err
 		}
-		if err := l.LoadMaxima(); err != nil {
+		if err := l.LoadMaximaBefore(ts); err != nil {
 			return err
 		}
 		found, ok, err := l.OffsetForTime(ts, l.EndOffset(), nil)

@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -45,6 +46,8 @@ type Options struct {
 
 	Files *filecache.Cache // limits open descriptors; if nil, the log creates its own
 	Pages *index.Cache     // caches index pages; if nil, the log creates its own
+	// Allowance limits the time that look-ups spend on building summaries; if nil, the log creates its own.
+	Allowance *segment.Allowance
 
 	// SyncAll syncs the whole file system. Its cost depends on all dirty data there, so it is used only when at least
 	// SyncAllMinFiles files need a sync. If it is nil, every file is synced separately.

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"sync"
@@ -57,6 +58,9 @@ func (r *Reader) init(o Options) {
 		Files: o.Files, Pages: o.Pages, Logger: o.Logger, Clock: o.Clock, Metrics: &o.Metrics.Segment,
 		MaxDecompressedBytes: o.MaxDecompressedBytes, Memory: o.Memory, TimeStepsMinBytes: o.TimeStepsMinBytes,
 		Aborted: r.abortedIn, Seal: r.seals.take,
+	}
+	if !r.offline {
+		r.env.Allowance = cmp.Or(o.Allowance, new(segment.Allowance))
 	}
 	r.env.SetDir(o.Dir)
 }

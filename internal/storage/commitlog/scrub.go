@@ -20,10 +20,13 @@ type scrubState struct {
 // sealCheckCost is charged to the budget of a scrub for opening a segment, in bytes.
 const sealCheckCost = 32 << 10
 
-// seal stores the seal of an inactive segment if the whole segment is proven. A failure is harmless: without a seal,
-// the segment is checked again when it is first used after a restart.
+// seal stores the summary of an inactive segment, and its seal if the whole segment is proven. A failure is harmless:
+// without a seal, the segment is checked again when it is first used after a restart.
 func (l *Log) seal(s *segment.Segment) {
-	if s.Sealed() || !l.sealable(s) {
+	if !l.sealable(s) {
+		return
+	}
+	if s.StoreSummary(); s.Sealed() {
 		return
 	}
 	seal, ok, err := s.Seal()
@@ -61,7 +64,7 @@ func (l *Log) reseal(s *segment.Segment) {
 }
 
 // Scrub checks and seals the inactive segments, oldest first. It reads the parts that are not proven yet, and the whole
-// segment if its seal is older than [Options.RereadAfter].
+// segment if it lacks a summary or its seal is older than [Options.RereadAfter].
 //
 // It stops after about budget bytes and returns the bytes read, including a fixed cost for each segment. done means
 // that nothing is left. After an I/O error, the segment is skipped until the log is reopened. Only one goroutine may
@@ -76,7 +79,7 @@ func (l *Log) Scrub(budget int64) (read int64, done bool, err error) {
 	v := l.view.Load()
 	for _, s := range v.segments[:len(v.segments)-1] {
 		_, unreadable := l.scrub.unreadable.Load(s.BaseOffset())
-		if unreadable || s.Sealed() && !l.rereadDue(s) {
+		if unreadable || s.Sealed() && s.Summarized() && !l.rereadDue(s) {
 			continue
 		}
 		if !l.acquire(v, s) {
@@ -105,7 +108,11 @@ func (l *Log) Scrub(budget int64) (read int64, done bool, err error) {
 
 // scrubSegment reads up to budget bytes of a segment. whole means that the segment is finished.
 func (l *Log) scrubSegment(s *segment.Segment, budget int64) (read int64, whole bool, err error) {
-	if !s.Sealed() {
+	needsSummary, err := s.NeedsSummary()
+	if err != nil {
+		return 0, false, err
+	}
+	if !needsSummary {
 		if read, whole, err = s.Scrub(budget); err != nil || !whole {
 			return read, false, err
 		}
@@ -120,8 +127,12 @@ func (l *Log) scrubSegment(s *segment.Segment, budget int64) (read int64, whole 
 	n, whole, err := l.scrub.recheck.Step(max(budget-read, 1))
 	if err == nil && whole {
 		l.scrub.recheck = nil
-		l.reseal(s)
-		l.o.Metrics.Reread.Add(1)
+		if s.Sealed() {
+			l.reseal(s)
+			l.o.Metrics.Reread.Add(1)
+		} else {
+			l.seal(s)
+		}
 	}
 	return read + n, whole, err
 }

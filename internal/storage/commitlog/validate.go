@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 
 	"tidemark/record"
@@ -17,19 +18,20 @@ type checker struct {
 	nowMs  int64
 	decode record.IterOptions
 
-	rebuild *record.Builder // nil if the batch is stored as it arrived
-	inPlace bool
-	partial bool // keys and values are not read
-	maxTs   int64
-	count   int64
-	errs    []RecordError
-	badTime bool // a record was refused for its timestamp
+	rebuild      *record.Builder // nil if the batch is stored as it arrived
+	inPlace      bool
+	partial      bool // keys and values are not read
+	minTs, maxTs int64
+	count        int64
+	errs         []RecordError
+	badTime      bool // a record was refused for its timestamp
 }
 
 // checked is a valid batch that still lacks its offsets, leader epoch and append time.
 type checked struct {
 	batch record.Batch
 	count int64 // number of records
+	minTs int64 // the smallest CreateTime
 	maxTs int64 // the largest CreateTime, or -1
 }
 
@@ -108,7 +110,7 @@ func (c *checker) check(b []byte) (checked, error) {
 	// As in Kafka, uncompressed control records stay uncompressed.
 	c.inPlace = source == target || (source == record.None && batch.IsControl())
 	c.partial = c.inPlace && source != record.None
-	c.maxTs = record.NoTimestamp
+	c.minTs, c.maxTs = math.MaxInt64, record.NoTimestamp
 	if !c.inPlace {
 		c.rebuild = record.NewBuilder(record.BuilderOptions{
 			Codec: target, Level: c.cfg.compressionLevel(target),
@@ -128,7 +130,7 @@ func (c *checker) check(b []byte) (checked, error) {
 			return checked{}, err
 		}
 	}
-	return checked{batch: batch, count: c.count, maxTs: c.maxTs}, nil
+	return checked{batch: batch, count: c.count, minTs: c.minTs, maxTs: c.maxTs}, nil
 }
 
 func (c *checker) rebuilt() (record.Batch, error) {
@@ -162,7 +164,7 @@ func (c *checker) acceptQuickly(b record.Batch) bool {
 	if c.cfg.MessageTimestampType == record.CreateTime && (c.outOfRange(s.MinTimestamp) || c.outOfRange(s.MaxTimestamp)) {
 		return false
 	}
-	c.count, c.maxTs = int64(b.Count()), s.MaxTimestamp
+	c.count, c.minTs, c.maxTs = int64(b.Count()), s.MinTimestamp, s.MaxTimestamp
 	return true
 }
 
@@ -243,7 +245,7 @@ func (c *checker) record(b record.Batch, r *record.Record) {
 		c.badTime = c.badTime || badTime
 		return
 	}
-	c.maxTs = max(c.maxTs, r.Timestamp)
+	c.minTs, c.maxTs = min(c.minTs, r.Timestamp), max(c.maxTs, r.Timestamp)
 }
 
 func (c *checker) recordFault(b record.Batch, r *record.Record) (text string, badTime bool) {

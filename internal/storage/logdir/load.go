@@ -208,6 +208,7 @@ func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Optio
 		Failed:                 func(err error) { s.fail(d, err) },
 		Save:                   func() { s.saveRecoveryPoints(d) },
 		Metrics:                s.opts.Metrics,
+		Allowance:              &s.allowance,
 		Memory:                 s.opts.Memory,
 		ProducerIDExpirationMs: settings.ProducerIDExpirationMs,
 		VerifyTransactions:     settings.VerifyTransactions,

@@ -12,12 +12,14 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
 
 // Set manages the log directories of one node.
 type Set struct {
-	opts Options
+	opts      Options
+	allowance segment.Allowance // of all logs
 
 	mu       sync.RWMutex // guards opts.Settings too
 	dirs     []*directory // in the order of log.dirs; replaced as a whole when one comes back

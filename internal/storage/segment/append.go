@@ -5,6 +5,7 @@ import (
 	"math"
 	"sync"
 
+	"tidemark/internal/storage/summary"
 	"tidemark/record"
 )
 
@@ -30,18 +31,15 @@ type appendPoint struct {
 
 // Batch describes a written batch for the indexes.
 type Batch struct {
-	LastOffset   int64
-	MaxTimestamp int64 // ms, as in the batch
-	Pos          int64 // where the batch starts
+	summary.Batch
+	MaxTimestamp int64 // ms, as in the header
 	SizeBytes    int64
 }
 
-// BatchOf describes the batch with the header h at the position pos.
+// BatchOf describes the batch with the header h at the position pos. A caller that has read the records should set
+// Smallest.
 func BatchOf(h record.Header, pos int64) Batch {
-	return Batch{
-		LastOffset: h.LastOffset, MaxTimestamp: h.MaxTimestamp,
-		Pos: pos, SizeBytes: int64(h.SizeBytes),
-	}
+	return Batch{Batch: summary.BatchOf(h, pos), MaxTimestamp: h.MaxTimestamp, SizeBytes: int64(h.SizeBytes)}
 }
 
 // Activate prepares an opened segment for appends, and extends its index files to their full size. next is the log end
@@ -93,6 +91,7 @@ func (s *Segment) Write(batches []byte, firstTs int64) (pos int64, err error) {
 	if err := s.makeOffsetIndex(f); err != nil {
 		return 0, err
 	}
+	s.continueSummary(pos)
 	s.flush.dirty.Store(true)
 	if _, err := f.log.WriteAt(batches, pos); err != nil {
 		return 0, err
@@ -125,6 +124,7 @@ func (s *Segment) Index(b Batch) error {
 	s.writer.mu.Lock()
 	defer s.writer.mu.Unlock()
 	s.writer.indexedTo, s.writer.nextOffset = b.Pos+b.SizeBytes, b.LastOffset+1
+	s.extendSummary(b.Batch)
 	largest := s.raiseLargest(b)
 	if s.writer.sinceEntry > s.cfg.IndexIntervalBytes {
 		f := s.files()

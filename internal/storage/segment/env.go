@@ -26,6 +26,9 @@ type Env struct {
 	// TimeStepsMinBytes is the size of the smallest batch that gets time steps; 0 means 16 KiB. For a compressed
 	// batch, which costs more to read, an eighth of that size is enough.
 	TimeStepsMinBytes int32
+	// Allowance limits how often a look-up builds a missing summary. If it is nil, a look-up does so only once scans have
+	// cost as much, which suits a tool that asks one question.
+	Allowance *Allowance
 	// Aborted returns the aborted transactions that end in s; each iterates over the batches of s. A segment cannot
 	// work them out alone, because a transaction may begin in an earlier segment. If Aborted is nil, transaction
 	// indexes are never rebuilt.
@@ -47,6 +50,8 @@ type Metrics struct {
 	DamagedBytes      atomic.Int64
 	SealsVoid         atomic.Int64 // seals that no longer matched their segments
 	TimeStepSearches  atomic.Int64 // batches searched by their time steps: tidemark_lookup_marked_total
+	SummarySearches   atomic.Int64 // segments that a look-up by time searched by their summary
+	SummariesBuilt    atomic.Int64 // summaries that a look-up had to build first
 }
 
 // Damages returns a counter that rises whenever a segment finds damage.

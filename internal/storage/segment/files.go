@@ -15,7 +15,7 @@ import (
 	"tidemark/vfs"
 )
 
-// Present is the set of a segment's index files that exist.
+// Present is the set of the files beside a segment's log that exist.
 type Present uint32
 
 // The members of a [Present].
@@ -23,6 +23,7 @@ const (
 	HasIndex Present = 1 << iota
 	HasTime
 	HasTxn
+	HasSummary
 )
 
 // diskState holds the names and handles of a segment's files.
@@ -49,6 +50,7 @@ type files struct {
 	offsets *index.OffsetIndex
 	times   *index.TimeIndex
 	txns    *index.TxnIndex
+	summary *filecache.File // never renamed
 }
 
 type handle interface {
@@ -88,6 +90,7 @@ func (s *Segment) filesLocked() *files {
 		offsets: index.OpenOffsetIndex(options(layout.OffsetIndex)),
 		times:   index.OpenTimeIndex(options(layout.TimeIndex)),
 		txns:    index.OpenTxnIndex(options(layout.TxnIndex)),
+		summary: s.env.Files.File(s.env.join(layout.SummaryName(s.base)), os.O_RDWR),
 	}
 	s.disk.handles.Store(f)
 	return f
@@ -109,6 +112,7 @@ func (s *Segment) closeFilesLocked() error {
 	if s.disk.replaced.Load() {
 		f.log.Release()
 	}
+	_ = f.summary.Close() // a lost write only voids the summary
 	return errors.Join(f.log.Close(), f.offsets.Close(), f.times.Close(), f.txns.Close())
 }
 
@@ -135,14 +139,15 @@ func (s *Segment) Pin() (vfs.File, error) { return s.files().log.Acquire() }
 // Unpin ends a Pin.
 func (s *Segment) Unpin() { s.files().log.Release() }
 
-// Unload closes the files and frees indexes that were rebuilt in the memory of a [vfs.Overlay], so that a tool can read
-// many segments in turn with bounded memory. The segment stays usable and keeps its largest timestamp. The caller must
-// be its only user, and must not have appended to it.
+// Unload closes the files and frees the summary and indexes that were rebuilt in the memory of a [vfs.Overlay], so that
+// a tool can read many segments in turn with bounded memory. The segment stays usable and keeps its largest timestamp.
+// The caller must be its only user, and must not have appended to it.
 func (s *Segment) Unload() error {
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
 	err := s.closeFilesLocked()
 	s.disk.handles.Store(nil)
+	s.summary.current.Store(nil)
 	rebuilt := false
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
 		rebuilt = vfs.Forget(s.env.Files.FS(), s.pathLocked(suffix)) || rebuilt

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/summary"
 	"tidemark/record"
 )
 
@@ -20,9 +21,13 @@ func (s *Segment) compare(size int64) (problem, txnProblem string, err error) {
 	if err != nil {
 		return "", "", err
 	}
+	draft := s.draftSummary(size)
 	sc := s.scan(0, size, scanOptions{gaps: true})
 	defer sc.close()
 	for sc.next() {
+		if draft != nil {
+			draft.Add(summary.BatchOf(sc.Header(), sc.Pos()))
+		}
 		if problem, err = c.batch(sc.Header(), sc.Pos()); problem != "" || err != nil {
 			return problem, "", err
 		}
@@ -32,6 +37,11 @@ func (s *Segment) compare(size int64) (problem, txnProblem string, err error) {
 	}
 	if err := sc.ioErr(); err != nil {
 		return "", "", err
+	}
+	if draft != nil {
+		if err := s.adoptSummary(draft, size); err != nil {
+			return "", "", err
+		}
 	}
 	if s.active.Load() {
 		return c.endOfActive(sc.offsetAfterLast(), size), txns.problem, nil

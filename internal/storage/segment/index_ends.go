@@ -58,6 +58,9 @@ func (s *Segment) checkEnds() (string, error) {
 // checkLastBatches reads the headers from the last time index entry to the end of the log. That entry must match its
 // batch, no later batch may be newer unless its offset is too large for an entry, and neither index may name an offset
 // past the log. If all is well, it caches the largest timestamp.
+//
+// If timestamps stall, that can be most of the log. Nothing but those headers or a summary shows that the time index has
+// not lost its end, which would make look-ups pass the segment and retention delete it early.
 func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64) (string, error) {
 	f := s.files()
 	last, ok, err := f.times.Last()
@@ -75,6 +78,9 @@ func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64
 			return wrongOffsetEntry(at), err
 		}
 	}
+	if !ok && lastOffsetEntry.Pos > smallLogBytes && s.hasNothingAfter(last.Timestamp) {
+		at = lastOffsetEntry
+	}
 	sc := s.scan(at.Pos, size, scanOptions{mayBeTorn: true})
 	defer sc.close()
 	largest := last
@@ -88,6 +94,9 @@ func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64
 			met = true
 			if h.MaxTimestamp != last.Timestamp {
 				return wrongTimeEntry(last), nil
+			}
+			if lastOffsetEntry.Pos-sc.End() > smallLogBytes && s.hasNothingAfter(last.Timestamp) {
+				sc.Resume(lastOffsetEntry.Pos, size)
 			}
 		case h.MaxTimestamp > last.Timestamp && s.CanHold(h.LastOffset):
 			return fmt.Sprintf("timestamp %d is newer than the last time index entry (%d, %d)",
@@ -107,6 +116,16 @@ func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64
 	}
 	s.setLargest(largest)
 	return "", nil
+}
+
+// hasNothingAfter reports whether the summary shows that no record is newer than ts.
+func (s *Segment) hasNothingAfter(ts int64) bool {
+	sum := s.peekSummary()
+	if sum == nil {
+		return false
+	}
+	_, largest := sum.Bounds()
+	return largest <= ts
 }
 
 func (s *Segment) checkOffsetOrder() error {

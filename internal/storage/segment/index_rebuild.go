@@ -8,6 +8,7 @@ import (
 	"log/slog"
 
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/summary"
 )
 
 // These reasons for a rebuild do not indicate a fault, so they are not logged as warnings.
@@ -70,6 +71,7 @@ func (s *Segment) rebuildIndexes() (txnProblem string, err error) {
 	if err != nil {
 		return "", err
 	}
+	b.summary = s.draftSummary(size)
 	sc := s.scan(0, size, scanOptions{checksums: true, gaps: true, noIndex: true, mayBeTorn: true})
 	defer sc.close()
 	for sc.next() {
@@ -85,6 +87,11 @@ func (s *Segment) rebuildIndexes() (txnProblem string, err error) {
 	}
 	s.check.damageAtBuild = s.damage.count.Load()
 	s.setProven(0, sc.End())
+	if b.summary != nil {
+		if err := s.adoptSummaryLocked(b.summary, size); err != nil {
+			return "", err
+		}
+	}
 	if s.active.Load() {
 		s.writer.sinceEntry = size - b.lastPos
 		s.setLargest(b.largest)
@@ -109,8 +116,9 @@ type indexBuilder struct {
 	s       *Segment
 	f       *files
 	largest index.TimeEntry
-	lastPos int64 // of the last batch that got an entry
-	full    bool  // an index has no room for more entries
+	lastPos int64            // of the last batch that got an entry
+	full    bool             // an index has no room for more entries
+	summary *summary.Summary // gets the batches too, unless it is nil
 }
 
 // startBuild empties both indexes. The caller holds check.mu and writer.mu.
@@ -130,6 +138,9 @@ func (s *Segment) startBuild() (*indexBuilder, error) {
 // add indexes the next batch. If its offset is too far from the base offset, it gets no entry and look-ups scan for it.
 func (b *indexBuilder) add(batch Batch) error {
 	b.largest = larger(b.largest, batch.MaxTimestamp, batch.LastOffset)
+	if b.summary != nil {
+		b.summary.Add(batch.Batch)
+	}
 	if batch.Pos-b.lastPos <= b.s.cfg.IndexIntervalBytes || b.full || !b.s.CanHold(batch.LastOffset) {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/summary"
 )
 
 // largestState caches the largest timestamp of the segment. It is always known while the segment is active.
@@ -107,13 +108,13 @@ func (s *Segment) findLargest(end int64) (Found, bool, error) {
 	if err != nil {
 		return Found{}, false, err
 	}
-	start, err := s.offsetFloor(largest.Offset, end)
+	pos, err := s.near(largest.Offset, end)
 	if err != nil {
 		return Found{}, false, err
 	}
-	sc := s.scan(start.Pos, end, scanOptions{})
+	sc := s.scan(pos, end, scanOptions{})
 	defer sc.close()
-	q := timeQuery{earliest: largest.Timestamp, latest: largest.Timestamp, from: math.MinInt64}
+	q := summary.Query{Earliest: largest.Timestamp, Latest: largest.Timestamp, From: math.MinInt64}
 	for sc.next() {
 		if sc.Header().MaxTimestamp != largest.Timestamp {
 			continue
@@ -128,4 +129,33 @@ func (s *Segment) findLargest(end int64) (Found, bool, error) {
 		return found, ok, err
 	}
 	return Found{}, false, sc.ioErr()
+}
+
+// near returns a position shortly before the batch with an offset. If the entries of the offset index lie far apart
+// there, the summary has a closer one.
+func (s *Segment) near(offset, end int64) (int64, error) {
+	start, err := s.offsetFloor(offset, end)
+	if err != nil || end-start.Pos <= smallLogBytes {
+		return start.Pos, err
+	}
+	sc := s.scan(start.Pos, end, scanOptions{})
+	defer sc.close()
+	for !isFar(&sc, start.Pos) {
+		if !sc.next() || sc.Header().LastOffset >= offset {
+			return start.Pos, sc.ioErr()
+		}
+	}
+	sum, err := s.summaryForLookup(end, new(Trace))
+	if sum == nil || err != nil {
+		return start.Pos, err
+	}
+	pos := start.Pos
+	q := summary.Query{Earliest: math.MinInt64, Latest: math.MaxInt64, From: offset}
+	if err := sum.Search(s.files().summary, q, func(b summary.Block) bool {
+		pos = max(pos, b.Pos)
+		return false
+	}); err != nil {
+		s.discardSummary(sum, err)
+	}
+	return pos, nil
 }

@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"math"
-	"sync"
 
-	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/summary"
 	"tidemark/record"
 )
 
@@ -27,8 +26,8 @@ type Trace struct {
 	BatchesDecoded int               // batches whose records were read
 	BytesScanned   int64
 
-	// Blind says that Kafka's indexes did not lead to the answer within a short scan. If SummaryBlocks is 0 too, the
-	// segment had no summary and the scan went on.
+	// Blind says that Kafka's indexes did not lead to the answer within a short scan, now or in an earlier look-up in
+	// the segment. If SummaryBlocks is 0 too, the segment had no summary and the scan went on.
 	Blind           bool
 	SummaryBlocks   int   // blocks in the summary that was searched
 	BlocksScanned   int   // blocks that could hold the answer and were read
@@ -36,168 +35,163 @@ type Trace struct {
 	SummarizedBytes int64 // read to build the summary, which only the first use does; not part of BytesScanned
 }
 
+// blindBytes is how far a look-up follows Kafka's indexes. While timestamps rise, the answer lies within three index
+// intervals, which is 12 KiB by default.
+const blindBytes = 16 << 10
+
 // OffsetForTime returns the first record before the position end whose timestamp is at least ts and whose offset is
 // at least from, or false if there is none. trace may be nil.
 func (s *Segment) OffsetForTime(ts, from, end int64, trace *Trace) (found Found, ok bool, err error) {
-	// 1. The time index names a batch. All batches before that one are older than ts.
-	timeEntry, err := s.timeFloor(ts, end)
-	if err != nil {
-		return Found{}, false, err
+	if trace == nil {
+		trace = new(Trace)
 	}
-	// 2. The offset index gives a position at or shortly before that batch.
-	offsetEntry, err := s.offsetFloor(max(timeEntry.Offset, from), end)
-	if err != nil {
-		return Found{}, false, err
-	}
-	// 3. The headers from there on show the first batch that is new enough.
-	sc := s.scan(offsetEntry.Pos, end, scanOptions{})
-	defer sc.close()
-	for !ok && err == nil && sc.seek(from) {
-		if sc.Header().MaxTimestamp >= ts {
-			// 4. The record is in this batch, unless the batch is damaged or its matches all lie below from.
-			found, ok, err = s.searchBatch(&sc, timeQuery{earliest: ts, latest: math.MaxInt64, from: from})
+	l := timeLookup{s: s, q: summary.Query{Earliest: ts, Latest: math.MaxInt64, From: from}, end: end, trace: trace}
+	err = l.run()
+	return l.found, l.ok, err
+}
+
+// timeLookup is one search for the first record of q in the first end bytes of a segment.
+type timeLookup struct {
+	s     *Segment
+	q     summary.Query
+	end   int64
+	trace *Trace
+
+	failedSummaries int
+
+	ok    bool
+	found Found
+	pos   int64 // of the batch with the answer
+}
+
+// errAgain means that an index or the summary was wrong and is gone, so the look-up starts over.
+var errAgain = errors.New("look up again")
+
+func (l *timeLookup) run() error {
+	for {
+		if err := l.byIndexes(); !errors.Is(err, errAgain) {
+			return err
 		}
 	}
-	if trace != nil {
-		trace.TimeEntry, trace.OffsetEntry = timeEntry, offsetEntry
-		trace.BatchesScanned += sc.Batches()
-		trace.BatchesDecoded += sc.decoded
-		trace.BytesScanned += sc.BytesRead()
+}
+
+// byIndexes searches as Kafka does, and changes to the summary if that takes too long.
+func (l *timeLookup) byIndexes() error {
+	// 1. The time index names a batch. All batches before that one are older than the time.
+	entry, doubtful, err := l.s.timeFloor(l.q.Earliest)
+	if err != nil {
+		return err
 	}
-	return found, ok, cmp.Or(err, sc.ioErr())
+	// 2. The offset index gives a position at or shortly before that batch.
+	start, err := l.s.offsetFloor(max(entry.Offset, l.q.From), l.end)
+	if err != nil {
+		return err
+	}
+	l.trace.TimeEntry, l.trace.OffsetEntry = entry, start
+	doubtful = doubtful && entry.Offset >= l.q.From
+
+	// 3. The headers from there on show the first batch that is new enough.
+	sc := l.s.scan(start.Pos, l.end, scanOptions{})
+	defer l.close(&sc)
+	for blind := false; !l.ok; {
+		if !blind && l.end > smallLogBytes && (l.s.summary.needed.Load() || isFar(&sc, start.Pos)) {
+			blind, l.trace.Blind = true, true
+			if used, err := l.bySummary(); used || err != nil {
+				return err
+			}
+			defer func() { l.s.summary.blindBytes.Add(sc.End() - start.Pos) }()
+		}
+		if !sc.next() {
+			break
+		}
+		if h := sc.Header(); doubtful && (h.LastOffset >= entry.Offset || h.MaxTimestamp >= l.q.Earliest) {
+			if doubtful = false; h.MaxTimestamp != entry.Timestamp {
+				return cmp.Or(l.s.rebuild(wrongTimeEntry(entry)), errAgain)
+			}
+		}
+		if err := l.visit(&sc); err != nil {
+			return err
+		}
+	}
+	return sc.ioErr()
 }
 
 // timeFloor returns the last time index entry at or below ts, or the start of the segment. Below the trust level
-// compared, it confirms the entry with the log, and rebuilds the indexes if the entry is wrong.
-func (s *Segment) timeFloor(ts, end int64) (index.TimeEntry, error) {
+// compared, an entry is doubtful: the caller must see that the first batch that reaches it has its timestamp.
+func (s *Segment) timeFloor(ts int64) (e index.TimeEntry, doubtful bool, err error) {
 	if err := s.ensure(usable); err != nil {
-		return index.TimeEntry{}, err
+		return e, false, err
 	}
 	trusted := s.trusts(compared) // before the look-up, as in offsetFloor
 	e, ok, err := s.files().times.Lookup(ts)
-	if err != nil || !ok || trusted {
-		return e, err
-	}
-	if right, err := s.confirmTimeEntry(e, end); err != nil || right {
-		return e, err
-	}
-	if err := s.rebuild(wrongTimeEntry(e)); err != nil {
-		return e, err
-	}
-	e, _, err = s.files().times.Lookup(ts)
-	return e, err
+	return e, ok && !trusted, err
 }
 
-// confirmTimeEntry reports whether the batch that an entry names has the entry's timestamp. An entry for a batch past
-// end passes, because the caller may not read there.
-func (s *Segment) confirmTimeEntry(e index.TimeEntry, end int64) (bool, error) {
-	start, err := s.offsetFloor(e.Offset, end)
-	if err != nil {
+// isFar reports whether a scan that began at the position start has cost enough to give way to the summary. Passing a
+// few large batches is no reason, because only their headers are read.
+func isFar(sc *scanner, start int64) bool { return min(sc.End()-start, sc.BytesRead()) > blindBytes }
+
+// bySummary searches the blocks that can hold the answer. It takes nothing over from the indexes, which may be wrong.
+// It returns false if there is no summary.
+func (l *timeLookup) bySummary() (used bool, err error) {
+	if l.failedSummaries > 1 { // even a new one could not be read back
+		return false, nil
+	}
+	s := l.s
+	sum, err := s.summaryForLookup(l.end, l.trace)
+	if sum == nil || err != nil {
 		return false, err
 	}
-	sc := s.scan(start.Pos, end, scanOptions{})
-	defer sc.close()
-	right := !sc.seek(e.Offset) || sc.Header().MaxTimestamp == e.Timestamp
-	return right, sc.ioErr()
-}
-
-// timeQuery selects the records with a timestamp in [earliest, latest] and an offset of at least from.
-type timeQuery struct{ earliest, latest, from int64 }
-
-func (q timeQuery) matches(offset, timestamp int64) bool {
-	return q.earliest <= timestamp && timestamp <= q.latest && offset >= q.from
-}
-
-// searchBatch returns the first record of the scanner's batch that matches q.
-//
-// A small batch is always decoded. A large batch gets time steps, but only on the second visit: building them decodes
-// the whole batch, while a plain search stops at the match.
-func (s *Segment) searchBatch(sc *scanner, q timeQuery) (Found, bool, error) {
-	if !s.env.wantsTimeSteps(sc.Header()) {
-		return s.decodeBatch(sc, q, nil)
-	}
-	slot, err := s.stepsSlot(sc)
-	if err != nil {
-		return Found{}, false, err
-	}
-	steps, visited := slot.load()
-	if !visited {
-		slot.storeVisit()
-		return s.decodeBatch(sc, q, nil)
-	}
-	if steps == nil {
-		var b stepsBuilder
-		found, ok, err := s.decodeBatch(sc, q, &b)
-		if b.complete {
-			slot.store(&b)
+	s.summary.needed.Store(true)
+	s.env.Metrics.SummarySearches.Add(1)
+	failure := sum.Search(s.files().summary, l.q, func(b summary.Block) bool {
+		if b.Pos >= l.end {
+			return false
 		}
-		return found, ok, err
+		err = l.searchBlock(b)
+		return err == nil && !l.ok
+	})
+	if failure != nil {
+		s.discardSummary(sum, failure)
+		l.failedSummaries++
+		return true, errAgain
 	}
-	timestamp, offset, ok := steps.first(q.earliest)
-	if ok && !q.matches(offset, timestamp) {
-		return s.decodeBatch(sc, q, nil) // the log starts after this step, and the next match need not be a step
-	}
-	s.env.Metrics.TimeStepSearches.Add(1)
-	if !ok {
-		return Found{}, false, nil
-	}
-	return sc.found(offset, timestamp), true, nil
+	l.trace.SummaryBlocks = sum.Blocks()
+	return true, err
 }
 
-// decodeBatch searches the records of the scanner's batch. A bad batch must not hide the records after it, so only
-// I/O errors are returned. A batch with a wrong checksum is rejected as damage, and a batch that cannot be decoded is
-// logged.
-func (s *Segment) decodeBatch(sc *scanner, q timeQuery, steps *stepsBuilder) (Found, bool, error) {
-	good, err := s.checksumOK(sc)
-	if err != nil {
-		return Found{}, false, err
+func (l *timeLookup) searchBlock(b summary.Block) error {
+	l.trace.BlocksScanned++
+	l.trace.BlockPos = b.Pos
+	// The scan is not limited to the block, because damage can only be measured up to the next good batch.
+	sc := l.s.scan(b.Pos, l.end, scanOptions{})
+	defer l.close(&sc)
+	if err := sc.Scanner().Prefetch(summary.BlockBytes + record.HeaderSize); err != nil { // all headers of the block
+		return err
 	}
-	if !good {
-		sc.Reject(batchlog.WrongChecksum)
-		return Found{}, false, nil
-	}
-	sc.decoded++
-	found, ok, err := s.firstMatch(sc, q, steps)
-	if ok || err == nil {
-		return found, ok, nil
-	}
-	if failed := new(record.ReadError); errors.As(err, &failed) {
-		return Found{}, false, failed.Err
-	}
-	s.env.Metrics.BadBatches.Add(1)
-	s.env.Logger.Warn("look-up by time skipped a batch that cannot be decoded",
-		"file", s.LogName(), "position", sc.Pos(), "offset", sc.Header().BaseOffset, "error", err)
-	return Found{}, false, nil
-}
-
-var iterators = sync.Pool{New: func() any { return new(record.Iterator) }}
-
-// firstMatch decodes records up to the first match. If steps is not nil, it continues to the end of the batch and adds
-// every record to steps. It may then return both a match and an error.
-func (s *Segment) firstMatch(sc *scanner, q timeQuery, steps *stepsBuilder) (found Found, ok bool, err error) {
-	it := iterators.Get().(*record.Iterator)
-	defer func() { it.Close(); iterators.Put(it) }()
-	if err := it.ResetTo(sc.Scanner(), s.env.decodeOptions()); err != nil {
-		return Found{}, false, err
-	}
-	for it.Next() {
-		r := it.Record()
-		if !ok && q.matches(r.Offset, r.Timestamp) {
-			found, ok = sc.found(r.Offset, r.Timestamp), true
-		}
-		if steps != nil {
-			steps.add(r.Offset, r.Timestamp)
-		}
-		if ok && (steps == nil || steps.tooLarge()) {
-			return found, true, nil
+	for !l.ok && sc.End() < b.End && sc.next() {
+		if err := l.visit(&sc); err != nil {
+			return err
 		}
 	}
-	if steps != nil {
-		steps.complete = it.Err() == nil && !steps.tooLarge()
-	}
-	return found, ok, it.Err()
+	return sc.ioErr()
 }
 
-func (sc *scanner) found(offset, timestamp int64) Found {
-	return Found{Timestamp: timestamp, Offset: offset, LeaderEpoch: max(sc.Header().LeaderEpoch, -1)}
+// visit searches the scanner's batch if its header allows a match. The record is then in it, unless the batch is
+// damaged or empty, or its matches all lie below q.From.
+func (l *timeLookup) visit(sc *scanner) (err error) {
+	h := sc.Header()
+	if h.LastOffset < l.q.From || h.MaxTimestamp < l.q.Earliest {
+		return nil
+	}
+	l.pos = sc.Pos()
+	l.found, l.ok, err = l.s.searchBatch(sc, l.q)
+	return err
+}
+
+func (l *timeLookup) close(sc *scanner) {
+	l.trace.BatchesScanned += sc.Batches()
+	l.trace.BatchesDecoded += sc.decoded
+	l.trace.BytesScanned += sc.BytesRead()
+	sc.close()
 }

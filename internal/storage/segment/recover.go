@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/summary"
 	"tidemark/record"
 )
 
@@ -52,6 +53,9 @@ func (s *Segment) recoverLocked(strict bool, limit int64, each Each) (Recovered,
 	if err != nil {
 		return r, err
 	}
+	if strict { // only then does the scan pass all good batches
+		b.summary = summary.New(s.base)
+	}
 	if s.has(HasTxn) {
 		if err := f.txns.Reset(); err != nil {
 			return r, err
@@ -76,6 +80,7 @@ func (s *Segment) recoverLocked(strict bool, limit int64, each Each) (Recovered,
 	s.trustOwnIndexes()
 	if strict {
 		s.setProven(0, r.SizeBytes)
+		s.setSummary(b.summary)
 	}
 	return r, nil
 }
@@ -111,11 +116,13 @@ func (s *Segment) KeepTail(r Recovered, next int64) {
 // point.
 func (s *Segment) Cut(size int64) error {
 	defer s.dropTimeSteps()
+	s.continueSummary(size)
 	s.flush.dirty.Store(true)
 	if err := s.files().log.Truncate(size); err != nil {
 		return fmt.Errorf("cut segment %020d: %w", s.base, err)
 	}
 	s.size.Store(size)
 	s.dropDamage(size)
+	s.cutSummary(size)
 	return nil
 }

@@ -72,12 +72,14 @@ func (s *Segment) DirMoved() {
 		for i, h := range f.all() {
 			h.SetName(s.pathLocked(fileKinds[i]))
 		}
+		f.summary.SetName(s.env.join(layout.SummaryName(s.base)))
 	}
 }
 
 // Delete renames the files to *.deleted. They stay readable until the last reference is released, so the caller can
 // delay their removal by keeping its own.
 func (s *Segment) Delete() error {
+	s.disownSummary()
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
 	if s.disk.deleted {
@@ -116,6 +118,7 @@ func (s *Segment) Deleted() bool {
 
 // Discard releases a new segment that never became part of a log, and removes its files.
 func (s *Segment) Discard() {
+	s.disownSummary()
 	s.disk.mu.Lock()
 	s.disk.deleted = true
 	s.disk.mu.Unlock()
@@ -125,6 +128,7 @@ func (s *Segment) Discard() {
 // SetAside takes the segment out of the log without destroying records: it gives the .log file another name in the same
 // folder and removes the indexes. The caller must be the segment's only user.
 func (s *Segment) SetAside(name string) error {
+	s.disownSummary()
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
 	f := s.filesLocked()

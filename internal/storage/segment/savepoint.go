@@ -46,6 +46,9 @@ func (s *Segment) Undo(p Savepoint, from int64) error {
 		return fmt.Errorf("undo an append to segment %020d: %w", s.base, err)
 	}
 	s.size.Store(p.size)
+	if s.writer.indexedTo > p.size {
+		s.cutSummary(p.size)
+	}
 	s.writer.appendPoint, s.writer.firstTsKnown = p.point, p.firstTsKnown
 	s.largest.mu.Lock()
 	defer s.largest.mu.Unlock()

@@ -3,6 +3,7 @@ package segment
 import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/summary"
 )
 
 // Scrub does one step of the first full check of an inactive segment. It proves about budget more bytes, and returns
@@ -38,7 +39,8 @@ type Recheck struct {
 	next    int64 // lowest offset that the batch there may have
 	indexes comparison
 	txns    *txnCheck
-	problem string // the first problem of the offset or time index
+	problem string           // the first problem of the offset or time index
+	summary *summary.Summary // being built, or nil if the segment has an exact one
 }
 
 // recheckCacheBytes is the size of a step's private page cache. The shared cache could hide a change on the disk.
@@ -53,7 +55,7 @@ func (s *Segment) Recheck() *Recheck {
 func (r *Recheck) Segment() *Segment { return r.s }
 
 // Step reads about budget bytes and returns how many it read. When done is true, all damage is recorded, wrong indexes
-// are rebuilt, and [Segment.Seal] returns an up-to-date seal.
+// are rebuilt, the summary knows the smallest timestamps, and [Segment.Seal] returns an up-to-date seal.
 func (r *Recheck) Step(budget int64) (read int64, done bool, err error) {
 	size, err := r.s.Size()
 	if err != nil {
@@ -62,6 +64,9 @@ func (r *Recheck) Step(budget int64) (read int64, done bool, err error) {
 	if r.txns == nil {
 		if r.txns, err = r.s.startTxnCheck(); err != nil {
 			return 0, false, err
+		}
+		if size > smallLogBytes && !isExact(r.s.peekSummary()) {
+			r.summary = summary.New(r.s.base)
 		}
 	}
 	closeIndexes, err := r.openIndexes()
@@ -125,6 +130,11 @@ func (r *Recheck) scan(upTo, size int64) (ended bool, err error) {
 		if err := r.txns.batch(&sc); err != nil {
 			return false, err
 		}
+		if r.summary != nil {
+			if err := r.s.addExactly(r.summary, &sc); err != nil {
+				return false, err
+			}
+		}
 		if r.pos, r.next = sc.End(), sc.Header().NextOffset(); r.pos >= upTo && r.pos < size {
 			return false, nil
 		}
@@ -137,6 +147,11 @@ func (r *Recheck) finish(size int64) error {
 	s.check.mu.Lock()
 	defer s.check.mu.Unlock()
 	s.setAllProven(size)
+	if r.summary != nil {
+		if err := s.adoptSummary(r.summary, size); err != nil {
+			return err
+		}
+	}
 	if r.problem == "" {
 		r.problem = r.indexes.endOfInactive()
 	}

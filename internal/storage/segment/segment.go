@@ -53,6 +53,7 @@ type Segment struct {
 	damage  damageState
 	proven  provenState
 	largest largestState
+	summary summaryState
 	disk    diskState
 }
 

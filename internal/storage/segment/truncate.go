@@ -123,11 +123,14 @@ func (s *Segment) recomputeLargest(size int64) error {
 func (s *Segment) Replace(offset, pos int64) (*Segment, error) {
 	s.check.mu.Lock()
 	defer s.check.mu.Unlock()
+	s.continueSummary(pos)
 	if err := s.handOverFiles(pos); err != nil {
 		return nil, fmt.Errorf("truncate segment %020d: %w", s.base, err)
 	}
 	fresh := Open(s.env, s.base, s.cfg, Present(s.disk.present.Load()))
 	fresh.inherit(s, pos)
+	s.passSummary(fresh)
+	fresh.cutSummary(pos)
 	if err := fresh.truncateIndexes(offset); err != nil {
 		return nil, fmt.Errorf("truncate segment %020d: %w", s.base, err)
 	}

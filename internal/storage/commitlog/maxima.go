@@ -1,0 +1,86 @@
+package commitlog
+
+import (
+	"math"
+	"sort"
+	"sync"
+
+	"tidemark/internal/storage/segment"
+)
+
+// maxima caches, for inactive segments, the largest timestamp in that segment and the earlier ones. Timestamps can go
+// back, but these running maxima cannot, so they allow a binary search. They begin after the segment in which the log
+// starts, so that deleted records do not count, and reach only as far as look-ups have needed them.
+type maxima struct {
+	mu         sync.Mutex
+	generation uint64           // of the views for which values is valid
+	lowered    int64            // Env.Lowered; changes when a segment corrects its largest timestamp downward
+	first      *segment.Segment // the segment of values[0]; changes with retention
+	values     []int64
+}
+
+// runningMaxima returns the running maxima of the inactive segments from number first on, at least up to one that
+// reaches ts. It asks each segment only once.
+func (r *Reader) runningMaxima(v *view, first int, ts int64) ([]int64, error) {
+	inactive := len(v.segments) - 1 - first
+	if inactive <= 0 {
+		return nil, nil
+	}
+	m, lowered := &r.maxima, r.env.Lowered()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if v.generation < m.generation {
+		return nil, errGone
+	}
+	if v.generation > m.generation || m.first != v.segments[first] || lowered != m.lowered {
+		m.generation, m.first, m.lowered, m.values = v.generation, v.segments[first], lowered, nil
+	}
+	for n := len(m.values); n < inactive && (n == 0 || m.values[n-1] < ts); n++ {
+		largest, err := v.segments[first+n].Largest()
+		if err != nil {
+			return nil, err
+		}
+		if n > 0 {
+			largest = max(largest, m.values[n-1])
+		}
+		m.values = append(m.values, largest)
+	}
+	return m.values[:min(inactive, len(m.values))], nil
+}
+
+// firstReaching returns the first segment from number first on that has a timestamp of at least ts, or else the active
+// one.
+func (r *Reader) firstReaching(v *view, first int, ts int64, trace *Trace) (int, error) {
+	running, err := r.runningMaxima(v, first, ts)
+	return first + sort.Search(len(running), func(i int) bool {
+		trace.SegmentsConsidered++
+		return running[i] >= ts
+	}), err
+}
+
+// newestSegment returns the first segment that has the largest timestamp of the log.
+func (r *Reader) newestSegment(v *view) (int, error) {
+	last := len(v.segments) - 1
+	first := max(v.floor(r.StartOffset()), 0) + 1
+	running, err := r.runningMaxima(v, first, math.MaxInt64)
+	if err != nil {
+		return 0, err
+	}
+	newest, largest := 0, int64(math.MinInt64)
+	for i := 0; i <= last; i++ {
+		if n := len(running); i == first && n > 0 { // the running maxima stand for these segments
+			if running[n-1] > largest {
+				newest, largest = first+sort.Search(n, func(i int) bool { return running[i] >= running[n-1] }), running[n-1]
+			}
+			i = last
+		}
+		one, err := v.segments[i].Largest()
+		if err != nil {
+			return 0, err
+		}
+		if one > largest {
+			newest, largest = i, one
+		}
+	}
+	return newest, nil
+}

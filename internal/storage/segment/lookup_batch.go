@@ -1,0 +1,104 @@
+package segment
+
+import (
+	"errors"
+	"sync"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/summary"
+	"tidemark/record"
+)
+
+// searchBatch returns the first record of the scanner's batch that matches q.
+//
+// A small batch is always decoded. A large batch gets time steps, but only on the second visit: building them decodes
+// the whole batch, while a plain search stops at the match.
+func (s *Segment) searchBatch(sc *scanner, q summary.Query) (Found, bool, error) {
+	if !s.env.wantsTimeSteps(sc.Header()) {
+		return s.decodeBatch(sc, q, nil)
+	}
+	slot, err := s.stepsSlot(sc)
+	if err != nil {
+		return Found{}, false, err
+	}
+	steps, visited := slot.load()
+	if !visited {
+		slot.storeVisit()
+		return s.decodeBatch(sc, q, nil)
+	}
+	if steps == nil {
+		var b stepsBuilder
+		found, ok, err := s.decodeBatch(sc, q, &b)
+		if b.complete {
+			slot.store(&b)
+		}
+		return found, ok, err
+	}
+	timestamp, offset, ok := steps.first(q.Earliest)
+	if ok && !q.Matches(offset, timestamp) {
+		return s.decodeBatch(sc, q, nil) // the log starts after this step, and the next match need not be a step
+	}
+	s.env.Metrics.TimeStepSearches.Add(1)
+	if !ok {
+		return Found{}, false, nil
+	}
+	return sc.found(offset, timestamp), true, nil
+}
+
+// decodeBatch searches the records of the scanner's batch. A bad batch must not hide the records after it, so only
+// I/O errors are returned. A batch with a wrong checksum is rejected as damage, and a batch that cannot be decoded is
+// logged.
+func (s *Segment) decodeBatch(sc *scanner, q summary.Query, steps *stepsBuilder) (Found, bool, error) {
+	good, err := s.checksumOK(sc)
+	if err != nil {
+		return Found{}, false, err
+	}
+	if !good {
+		sc.Reject(batchlog.WrongChecksum)
+		return Found{}, false, nil
+	}
+	sc.decoded++
+	found, ok, err := s.firstMatch(sc, q, steps)
+	if ok || err == nil {
+		return found, ok, nil
+	}
+	if failed := new(record.ReadError); errors.As(err, &failed) {
+		return Found{}, false, failed.Err
+	}
+	s.env.Metrics.BadBatches.Add(1)
+	s.env.Logger.Warn("look-up by time skipped a batch that cannot be decoded",
+		"file", s.LogName(), "position", sc.Pos(), "offset", sc.Header().BaseOffset, "error", err)
+	return Found{}, false, nil
+}
+
+var iterators = sync.Pool{New: func() any { return new(record.Iterator) }}
+
+// firstMatch decodes records up to the first match. If steps is not nil, it continues to the end of the batch and adds
+// every record to steps. It may then return both a match and an error.
+func (s *Segment) firstMatch(sc *scanner, q summary.Query, steps *stepsBuilder) (found Found, ok bool, err error) {
+	it := iterators.Get().(*record.Iterator)
+	defer func() { it.Close(); iterators.Put(it) }()
+	if err := it.ResetTo(sc.Scanner(), s.env.decodeOptions()); err != nil {
+		return Found{}, false, err
+	}
+	for it.Next() {
+		r := it.Record()
+		if !ok && q.Matches(r.Offset, r.Timestamp) {
+			found, ok = sc.found(r.Offset, r.Timestamp), true
+		}
+		if steps != nil {
+			steps.add(r.Offset, r.Timestamp)
+		}
+		if ok && (steps == nil || steps.tooLarge()) {
+			return found, true, nil
+		}
+	}
+	if steps != nil {
+		steps.complete = it.Err() == nil && !steps.tooLarge()
+	}
+	return found, ok, it.Err()
+}
+
+func (sc *scanner) found(offset, timestamp int64) Found {
+	return Found{Timestamp: timestamp, Offset: offset, LeaderEpoch: max(sc.Header().LeaderEpoch, -1)}
+}

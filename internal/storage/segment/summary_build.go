@@ -1,0 +1,193 @@
+package segment
+
+import (
+	"errors"
+	"math"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/summary"
+	"tidemark/record"
+)
+
+// A segment gets its summary from whatever reads or writes all of its batches anyway: the appends, a recovery, a
+// comparison or rebuild of the indexes, or the scrub. Only a blind look-up reads the log for that purpose alone.
+
+// continueSummary runs before each change to a log of size bytes, because a file would no longer fit it afterwards. The
+// caller holds writer.mu.
+func (s *Segment) continueSummary(size int64) {
+	if s.loadSummary() == nil && size <= smallLogBytes {
+		sum := summary.New(s.base)
+		if s.summarize(sum, 0, size, true) == nil {
+			s.setSummary(sum)
+		}
+	}
+	s.summary.stored.Store(false)
+}
+
+// setSummary makes sum, which must cover every indexed batch, the segment's summary. The caller holds writer.mu.
+func (s *Segment) setSummary(sum *summary.Summary) {
+	s.summary.mu.Lock()
+	defer s.summary.mu.Unlock()
+	s.summary.current.Store(sum)
+	s.summary.stored.Store(false)
+}
+
+// extendSummary accounts for an appended batch. The caller holds writer.mu.
+func (s *Segment) extendSummary(b summary.Batch) {
+	if sum := s.summary.current.Load(); sum != nil && sum.Add(b) {
+		s.writeSummaryPages(sum)
+	}
+}
+
+// cutSummary follows a cut of the log to size bytes. The caller holds writer.mu.
+func (s *Segment) cutSummary(size int64) {
+	sum := s.summary.current.Load()
+	if sum == nil {
+		return
+	}
+	pos, err := sum.Cut(s.files().summary, size)
+	if err == nil {
+		err = s.summarize(sum, pos, size, true)
+	}
+	if err != nil {
+		s.discardSummary(sum, err)
+	}
+}
+
+// adoptSummary takes a summary of the first size bytes, and adds the batches that were appended since. The caller holds
+// check.mu, which keeps truncations away.
+func (s *Segment) adoptSummary(sum *summary.Summary, size int64) error {
+	s.writer.mu.Lock()
+	defer s.writer.mu.Unlock()
+	return s.adoptSummaryLocked(sum, size)
+}
+
+func (s *Segment) adoptSummaryLocked(sum *summary.Summary, size int64) error {
+	end, err := s.indexedSizeLocked()
+	if err == nil {
+		err = s.summarize(sum, size, end, false)
+	}
+	if err != nil {
+		return err
+	}
+	s.setSummary(sum)
+	if s.active.Load() {
+		s.writeSummaryPages(sum)
+	} else {
+		s.storeSummaryLocked()
+	}
+	return nil
+}
+
+// draftSummary returns an empty summary for a pass over all headers to fill, or nil if that would gain nothing.
+func (s *Segment) draftSummary(size int64) *summary.Summary {
+	if size <= smallLogBytes || s.peekSummary() != nil {
+		return nil
+	}
+	return summary.New(s.base)
+}
+
+// summarize adds the batches in [pos, end). If exact is true, it reads their records for the smallest timestamps.
+func (s *Segment) summarize(sum *summary.Summary, pos, end int64, exact bool) error {
+	if pos >= end {
+		return nil
+	}
+	sc := s.scan(pos, end, scanOptions{gaps: true, mayBeTorn: true})
+	defer sc.close()
+	for sc.next() {
+		if !exact {
+			sum.Add(summary.BatchOf(sc.Header(), sc.Pos()))
+		} else if err := s.addExactly(sum, &sc); err != nil {
+			return err
+		}
+	}
+	return sc.ioErr()
+}
+
+// addExactly adds the scanner's batch with its smallest timestamp, which stays unknown if the records are bad.
+func (s *Segment) addExactly(sum *summary.Summary, sc *scanner) error {
+	b := summary.BatchOf(sc.Header(), sc.Pos())
+	if b.Smallest == summary.Unknown {
+		smallest, err := s.smallestOf(sc)
+		if failed := new(record.ReadError); errors.As(err, &failed) {
+			return batchlog.IgnoreDamage(failed.Err)
+		}
+		if err == nil {
+			b.Smallest = smallest
+		}
+	}
+	sum.Add(b)
+	return nil
+}
+
+func (s *Segment) smallestOf(sc *scanner) (int64, error) {
+	it := iterators.Get().(*record.Iterator)
+	defer func() { it.Close(); iterators.Put(it) }()
+	if err := it.ResetTo(sc.Scanner(), s.env.decodeOptions()); err != nil {
+		return 0, err
+	}
+	smallest := int64(math.MaxInt64)
+	for it.Next() {
+		smallest = min(smallest, it.Record().Timestamp)
+	}
+	return smallest, it.Err()
+}
+
+// summaryForLookup returns the summary for a look-up in the first end bytes that the indexes have left blind, or nil if
+// the look-up must scan. A missing summary is built if the allowance permits that, or once scans have cost as much.
+func (s *Segment) summaryForLookup(end int64, trace *Trace) (*summary.Summary, error) {
+	if sum := s.loadSummary(); sum != nil {
+		return sum, nil
+	}
+	start := s.env.Clock()
+	if !s.env.Allowance.permits(start) && s.summary.blindBytes.Load() < end {
+		return nil, nil
+	}
+	s.check.mu.Lock()
+	defer s.check.mu.Unlock()
+	if sum := s.loadSummary(); sum != nil || s.disk.replaced.Load() { // another look-up was here first
+		return sum, nil
+	}
+	sum := summary.New(s.base)
+	err := s.summarize(sum, 0, end, false)
+	s.env.Allowance.spend(start, s.env.Clock())
+	if err != nil {
+		return nil, err
+	}
+	s.env.Metrics.SummariesBuilt.Add(1)
+	s.summary.blindBytes.Store(0)
+	s.summary.needed.Store(true)
+	trace.SummarizedBytes += end
+	return sum, s.adoptSummary(sum, end)
+}
+
+// Summarized reports whether the scrub is known to have no work on the summary. It does no I/O.
+func (s *Segment) Summarized() bool { return s.summary.sufficient.Load() }
+
+// NeedsSummary reports whether the scrub should give an inactive segment a new summary, which [Segment.Recheck] does.
+// That is so if it has none, or if one lacks smallest timestamps and the log has to be read anyway.
+func (s *Segment) NeedsSummary() (bool, error) {
+	if s.Summarized() {
+		return false, nil
+	}
+	if err := s.ensure(endsChecked); err != nil { // a matching seal proves the log
+		return false, err
+	}
+	size, err := s.Size()
+	if err != nil {
+		return false, err
+	}
+	sum := s.peekSummary()
+	needs := size > smallLogBytes && (sum == nil || !s.Proven() && !isExact(sum))
+	s.summary.sufficient.Store(!needs)
+	return needs, nil
+}
+
+// isExact reports whether there is a summary that knows all smallest timestamps.
+func isExact(sum *summary.Summary) bool {
+	if sum == nil {
+		return false
+	}
+	smallest, _ := sum.Bounds()
+	return smallest != summary.Unknown
+}

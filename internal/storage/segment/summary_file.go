@@ -1,0 +1,222 @@
+package segment
+
+import (
+	"errors"
+	"io/fs"
+	"sync"
+	"sync/atomic"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/summary"
+	"tidemark/vfs"
+)
+
+// smallLogBytes is the size up to which a look-up may as well scan the whole log. Such a segment gets no summary file.
+const smallLogBytes = 64 << 10
+
+// summaryState holds the segment's summary. No failure here fails an operation: the segment then has no summary, and
+// look-ups scan until it gets a new one.
+type summaryState struct {
+	// current covers every indexed batch. It is nil if there is no summary, or if it is only in its file.
+	current atomic.Pointer[summary.Summary]
+
+	mu       sync.Mutex // held to change current, and to load, write or remove the file
+	disowned bool       // the file's name has passed to another segment, or may
+
+	stored     atomic.Bool  // the file has all of current
+	needed     atomic.Bool  // a look-up has used the summary, so later ones do not try the indexes first
+	blindBytes atomic.Int64 // of the log that look-ups have passed for lack of a summary
+	sufficient atomic.Bool  // see Summarized
+}
+
+var errOutdated = errors.New("the log has changed since")
+
+// loadSummary returns the summary, or nil if there is none. It keeps the summary in memory.
+func (s *Segment) loadSummary() *summary.Summary { return s.findSummary(true) }
+
+// peekSummary is loadSummary for a caller that visits many segments once.
+func (s *Segment) peekSummary() *summary.Summary { return s.findSummary(false) }
+
+func (s *Segment) findSummary(keep bool) *summary.Summary {
+	if sum := s.summary.current.Load(); sum != nil || !s.has(HasSummary) {
+		return sum
+	}
+	s.summary.mu.Lock()
+	defer s.summary.mu.Unlock()
+	if sum := s.summary.current.Load(); sum != nil || !s.has(HasSummary) {
+		return sum
+	}
+	sum, err := s.readSummary()
+	if err != nil {
+		s.discardSummaryLocked(err)
+		return nil
+	}
+	if keep {
+		s.summary.current.Store(sum)
+		s.summary.stored.Store(true)
+	}
+	return sum
+}
+
+func (s *Segment) readSummary() (*summary.Summary, error) {
+	file := s.files().summary
+	size, err := file.Size()
+	if err != nil {
+		return nil, err
+	}
+	sum, stamp, err := summary.Read(file, size)
+	if err != nil {
+		return nil, err
+	}
+	now, err := s.stamp(stamp.LastPos)
+	if err == nil && !stamp.Fits(now) {
+		err = errOutdated
+	}
+	return sum, err
+}
+
+// stamp describes the log as it is now. Unlike a seal's fingerprint, it has the modification time: a batch in the
+// middle can change its smallest timestamp without a trace in the indexes.
+func (s *Segment) stamp(lastPos int64) (summary.Stamp, error) {
+	size, err := s.Size()
+	if err != nil {
+		return summary.Stamp{}, err
+	}
+	modified, err := s.LastModified()
+	if err != nil {
+		return summary.Stamp{}, err
+	}
+	stamp := summary.Stamp{BaseOffset: s.base, SizeBytes: size, ModifiedNs: modified.UnixNano(), LastPos: lastPos}
+	stamp.First, stamp.Last, err = s.headerSums(size, lastPos)
+	return stamp, err
+}
+
+// discardSummary gives up a summary that has failed, unless another has taken its place meanwhile.
+func (s *Segment) discardSummary(sum *summary.Summary, cause error) {
+	s.summary.mu.Lock()
+	defer s.summary.mu.Unlock()
+	if current := s.summary.current.Load(); current == sum || current == nil {
+		s.discardSummaryLocked(cause)
+	}
+}
+
+func (s *Segment) discardSummaryLocked(cause error) {
+	if !s.summary.disowned {
+		s.env.Logger.Info("the summary of a segment cannot be used; it will be built again",
+			"segment", s.LogName(), "reason", cause)
+	}
+	s.summary.current.Store(nil)
+	s.summary.needed.Store(false)
+	s.summary.sufficient.Store(false)
+	s.removeSummaryLocked()
+}
+
+func (s *Segment) removeSummaryLocked() {
+	if !s.has(HasSummary) {
+		return
+	}
+	s.disk.present.And(^uint32(HasSummary))
+	file := s.files().summary
+	if err := errors.Join(file.Close(), ignoreMissing(s.env.Files.FS().Remove(file.Name()))); err != nil {
+		s.env.Logger.Warn("cannot remove a summary", "file", file.Name(), "error", err)
+	}
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// disownSummary removes the file of a segment that leaves the log. The file is not renamed with the others, because
+// Kafka would not know what to do with it after a crash.
+func (s *Segment) disownSummary() {
+	s.summary.mu.Lock()
+	defer s.summary.mu.Unlock()
+	s.removeSummaryLocked()
+	s.summary.disowned = true
+}
+
+// passSummary gives the summary and its file to the segment that replaces s.
+func (s *Segment) passSummary(to *Segment) {
+	s.summary.mu.Lock()
+	defer s.summary.mu.Unlock()
+	to.summary.current.Store(s.summary.current.Swap(nil))
+	s.summary.disowned = true
+	s.disk.present.And(^uint32(HasSummary))
+}
+
+// summaryFileLocked returns the file for writing, or false if the summary must stay in memory: the name belongs to
+// another segment, or writes would only reach memory anyway. The caller holds summary.mu.
+func (s *Segment) summaryFileLocked() (summary.File, bool) {
+	if s.summary.disowned || s.path(layout.Log) != s.env.join(layout.FileName(s.base, layout.Log)) ||
+		vfs.IsOverlay(s.env.Files.FS()) {
+		return nil, false
+	}
+	s.setPresent(HasSummary)
+	file := s.files().summary
+	file.CreateOnNextUse()
+	return file, true
+}
+
+// writeSummaryPages frees the memory of the full pages. The caller holds writer.mu.
+func (s *Segment) writeSummaryPages(sum *summary.Summary) {
+	s.summary.mu.Lock()
+	defer s.summary.mu.Unlock()
+	if s.summary.current.Load() != sum {
+		return
+	}
+	if file, ok := s.summaryFileLocked(); ok {
+		_ = sum.WritePages(file) // the pages stay in memory, and storeSummaryLocked reports what lasts
+	}
+}
+
+// StoreSummary completes the summary file of a finished segment, and frees the summary's memory until it is needed.
+// Call it once the log has its final name and modification time.
+func (s *Segment) StoreSummary() {
+	s.writer.mu.Lock()
+	defer s.writer.mu.Unlock()
+	if !s.active.Load() {
+		s.storeSummaryLocked()
+	}
+}
+
+// storeSummaryLocked is for an inactive segment. The caller holds writer.mu.
+func (s *Segment) storeSummaryLocked() {
+	s.summary.mu.Lock()
+	defer s.summary.mu.Unlock()
+	sum := s.summary.current.Load()
+	if sum == nil {
+		return
+	}
+	s.summary.sufficient.Store(s.Proven())
+	if s.size.Load() <= smallLogBytes {
+		s.removeSummaryLocked()
+		s.summary.current.Store(nil)
+		return
+	}
+	if !s.summary.stored.Load() {
+		file, ok := s.summaryFileLocked()
+		if !ok {
+			return
+		}
+		if err := s.writeSummary(sum, file); err != nil {
+			s.env.Logger.Warn("the summary of a segment cannot be stored; it stays in memory",
+				"segment", s.LogName(), "error", err)
+			return
+		}
+		s.summary.stored.Store(true)
+	}
+	if !s.summary.needed.Load() {
+		s.summary.current.Store(nil)
+	}
+}
+
+func (s *Segment) writeSummary(sum *summary.Summary, file summary.File) error {
+	stamp, err := s.stamp(sum.LastPos())
+	if err != nil {
+		return err
+	}
+	return sum.Store(file, stamp)
+}
