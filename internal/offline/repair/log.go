@@ -246,8 +246,8 @@ func (l *logRepair) changeText() string {
 // of using stale positions.
 func (l *logRepair) change(fsys vfs.FS) error {
 	dir := l.p.target.Dir
-	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
-		if err := fsys.Remove(l.p.path(layout.FileName(l.r.Base, suffix))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	for _, name := range DerivedFiles(l.r.Base) {
+		if err := fsys.Remove(l.p.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

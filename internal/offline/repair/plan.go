@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 
@@ -114,6 +115,14 @@ func (p *partitionPlan) planOrphans() {
 		})
 	}
 	p.answer(func(f verify.Finding) bool { return f.Kind == verify.Orphan && !f.Evidence })
+}
+
+// DerivedFiles returns the names of the files that must go before a segment's log changes. The summary is among them
+// because the log keeps its modification time, and may keep its size.
+func DerivedFiles(base int64) []string {
+	return []string{
+		layout.FileName(base, layout.OffsetIndex), layout.FileName(base, layout.TimeIndex), layout.SummaryName(base),
+	}
 }
 
 // RemoveDurably removes a file, if it exists, and syncs its directory.

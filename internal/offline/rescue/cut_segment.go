@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"math"
+	"path/filepath"
 
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/storage/commitlog"
@@ -45,8 +46,8 @@ func (c *cutter) replace(s segmentFile) error {
 	if err := c.keep(name); err != nil {
 		return err
 	}
-	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
-		if err := repair.RemoveDurably(c.FS, s.path(suffix)); err != nil {
+	for _, derived := range repair.DerivedFiles(s.base) {
+		if err := repair.RemoveDurably(c.FS, filepath.Join(s.dir, derived)); err != nil {
 			return err
 		}
 	}

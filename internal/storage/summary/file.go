@@ -99,6 +99,12 @@ func (s *Summary) Store(file File, stamp Stamp) error {
 	return file.Truncate(at + int64(len(rest)))
 }
 
+// Encode returns the whole file of a summary that has written none of its pages.
+func (s *Summary) Encode(stamp Stamp) ([]byte, error) {
+	_, rest, err := s.encodeRest(stamp)
+	return append(slices.Concat(s.unwritten...), rest...), err
+}
+
 // encodeRest returns everything that follows the pages, and its position.
 func (s *Summary) encodeRest(stamp Stamp) (at int64, rest []byte, err error) {
 	s.mu.Lock()

@@ -1,0 +1,96 @@
+package logcmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/internal/human"
+	"tidemark/internal/human/printable"
+	"tidemark/internal/offline/repair"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/security/secretfile"
+)
+
+const summarizeHelp = `Summarize writes a summary beside each segment that lacks one. Without --apply it only prints
+how much it would read.
+
+A summary holds the smallest and the largest timestamp of every 16 KiB of a segment, and takes
+about 0.2 % of its size. With it, --from and --to read only the blocks that can match, and a
+look-up by time is quick in any order of timestamps. A Tidemark broker keeps summaries itself.
+Use this command on Kafka's directories, and on copies that have lost their modification times.
+
+It reads each such segment once and changes none of Kafka's files. Kafka ignores summaries, and
+they may be deleted at any time. A broker may be running; its active segments are then left out.
+
+--json: an object of type "summarized" for each partition.`
+
+const summarizeExample = `  tidemark log summarize /var/lib/kafka
+  tidemark log summarize --apply --topic orders /var/lib/kafka`
+
+func summarizeCommand(o *options) *cobra.Command {
+	var apply bool
+	c := &cobra.Command{
+		Use: "summarize DIR...", Short: "Write the summaries that make spans of time fast (a dry run without --apply)",
+		Long: summarizeHelp, Example: summarizeExample,
+		RunE: func(c *cobra.Command, args []string) error { return o.summarize(c.Context(), args, apply) },
+	}
+	c.Flags().BoolVar(&apply, "apply", false, "write the files")
+	return c
+}
+
+func (o *options) summarize(ctx context.Context, args []string, apply bool) error {
+	secretfile.RestrictNewFiles()
+	settings, err := o.settings()
+	if err != nil {
+		return err
+	}
+	targets, err := o.targets(args)
+	if err != nil {
+		return err
+	}
+	settings.Near(target.LogDirs(o.fs, args))
+	bar := o.startProgress("summarize", targets)
+	fsys, total := o.writing(apply), repair.Summarized{Applied: apply}
+	for _, t := range targets {
+		var done repair.Summarized
+		done, err = repair.Summarize(ctx, fsys, t, repair.Options{Settings: settings, Apply: apply, Progress: bar.add})
+		if err == nil {
+			err = o.printSummarized(t, done)
+		}
+		if err != nil {
+			break
+		}
+		total.Segments, total.SizeBytes = total.Segments+done.Segments, total.SizeBytes+done.SizeBytes
+	}
+	bar.end()
+	if err == nil && !o.json {
+		fmt.Fprintln(o.env.Stdout, describeSummarized(total))
+	}
+	return err
+}
+
+func (o *options) printSummarized(t target.Target, done repair.Summarized) error {
+	if o.json {
+		return o.emit(done)
+	}
+	if done.Segments > 0 {
+		fmt.Fprintf(o.env.Stdout, "%s: %s\n", printable.Line(t.Name()), describeSegments(done))
+	}
+	return nil
+}
+
+func describeSegments(s repair.Summarized) string {
+	return phrase.Count(int64(s.Segments), "segment") + " with " + human.FormatBytes(s.SizeBytes)
+}
+
+func describeSummarized(total repair.Summarized) string {
+	switch {
+	case total.Segments == 0:
+		return "no segment lacks a summary"
+	case total.Applied:
+		return "summarized " + describeSegments(total)
+	}
+	return "would summarize " + describeSegments(total) + "; run with --apply"
+}

@@ -1,0 +1,78 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// Summarized says what [Summarize] did in one partition, or would do.
+type Summarized struct {
+	Type      string `json:"type"` // "summarized"
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Segments  int    `json:"segments"`  // that lack a complete summary
+	SizeBytes int64  `json:"sizeBytes"` // of their logs
+	Applied   bool   `json:"applied"`
+}
+
+// Summarize writes the summaries that a partition lacks, or only counts them if o.Apply is false. It uses Settings,
+// Apply and Progress of o.
+//
+// It takes no lock, because no broker relies on a summary without checking it. Beside a running broker it leaves out
+// the last segment, whose summary would be outdated with the next append.
+func Summarize(ctx context.Context, fsys vfs.FS, t target.Target, o Options) (Summarized, error) {
+	done := Summarized{Type: "summarized", Topic: t.Topic, Partition: t.Partition, Applied: o.Apply}
+	running, _, err := target.LockHolder(fsys, filepath.Dir(t.Dir))
+	if err != nil {
+		return done, err
+	}
+	cfg, _ := o.Settings.Topic(t)
+	log, err := target.OpenLog(fsys, t, cfg)
+	if err != nil {
+		return done, err
+	}
+	defer log.Close()
+	var mu sync.Mutex
+	err = log.EachUnsummarized(func(s commitlog.Unsummarized) error {
+		if err := ctx.Err(); err != nil || s.Last && running {
+			return err
+		}
+		if o.Apply {
+			if err := writeSummary(fsys, t.Dir, s); err != nil {
+				return err
+			}
+		}
+		if o.Progress != nil {
+			o.Progress(s.SizeBytes)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		done.Segments++
+		done.SizeBytes += s.SizeBytes
+		return nil
+	})
+	return done, err
+}
+
+// writeSummary needs neither a temporary file nor a sync, because a part of a summary counts as none.
+func writeSummary(fsys vfs.FS, dir string, s commitlog.Unsummarized) error {
+	content, err := s.Encode()
+	if err != nil {
+		return err
+	}
+	name := filepath.Join(dir, layout.SummaryName(s.BaseOffset))
+	file, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteAt(content, 0)
+	return errors.Join(err, file.Close())
+}

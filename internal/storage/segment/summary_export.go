@@ -1,0 +1,37 @@
+package segment
+
+import (
+	"math"
+
+	"tidemark/internal/storage/summary"
+)
+
+// LacksExactSummary reports whether a new summary would let spans skip more, or replace one that is damaged. It reads
+// the whole summary file.
+func (s *Segment) LacksExactSummary() (bool, error) {
+	size, err := s.Size()
+	if err != nil || size <= smallLogBytes {
+		return false, err
+	}
+	sum := s.peekSummary()
+	all := summary.Query{Earliest: math.MinInt64, Latest: math.MaxInt64}
+	return !isExact(sum) || sum.Search(s.files().summary, all, func(summary.Block) bool { return true }) != nil, nil
+}
+
+// EncodeSummary reads all records and returns the content of a summary file, for a tool that works on an overlay.
+func (s *Segment) EncodeSummary() ([]byte, error) {
+	before, err := s.stamp(0)
+	if err != nil {
+		return nil, err
+	}
+	sum := summary.New(s.base)
+	if err := s.summarize(sum, 0, before.SizeBytes, true); err != nil {
+		return nil, err
+	}
+	stamp, err := s.stamp(sum.LastPos())
+	if err != nil {
+		return nil, err
+	}
+	stamp.ModifiedNs = before.ModifiedNs // so that the file does not fit a log that a broker has changed meanwhile
+	return sum.Encode(stamp)
+}
