@@ -36,7 +36,11 @@ func (o *options) printExplanation(f *inspect.FindResult, zone *time.Location, o
 		e.OffsetEntry.Offset, e.OffsetEntry.Pos, e.OffsetEntry.Pos)
 	if s := e.Summary; s != nil {
 		step++
-		fmt.Fprintf(w, "  %d. summary: the indexes are blind here; %s\n", step, describeBlocks(s))
+		reason := "it spares a check of the indexes"
+		if e.Blind {
+			reason = "the indexes are blind here"
+		}
+		fmt.Fprintf(w, "  %d. summary: %s; %s\n", step, reason, describeBlocks(s))
 	}
 	fmt.Fprintf(w, "  %d. %020d.log: %d batch headers scanned, %d batches decoded, %d bytes read\n",
 		step+1, e.SegmentBase,
@@ -57,8 +61,8 @@ func printBlindScan(w io.Writer, e *inspect.Explanation, onlyTidemark bool) {
 	switch s := e.Summary; {
 	case e.Blind && s == nil:
 		fmt.Fprintln(w, "     the indexes are blind here and there is no summary, so the scan went on, as in Kafka")
-		fmt.Fprintln(w, "     a Tidemark broker builds one at the first use; so does tidemark log summarize")
-	case s != nil && !onlyTidemark && s.BlockPos > e.OffsetEntry.Pos:
+		fmt.Fprintln(w, "     a Tidemark broker builds one at the first use; so does tidemark log summarize --apply")
+	case e.Blind && !onlyTidemark && s.BlockPos > e.OffsetEntry.Pos:
 		fmt.Fprintf(w, "     Kafka has no summaries, and also scans the %s in between\n",
 			human.FormatBytes(s.BlockPos-e.OffsetEntry.Pos))
 	}

@@ -27,6 +27,7 @@ type walkSteps struct {
 // summaryStep follows the indexes where they are blind.
 type summaryStep struct {
 	step
+	Blind      bool
 	BuiltFrom  int64 // bytes of log, if this look-up had to build the summary
 	KafkaScans int64 // the bytes that the summary has spared, if Kafka may serve the partition
 }
@@ -35,9 +36,9 @@ func newSummaryStep(trace *commitlog.Trace, onlyTidemark bool) *summaryStep {
 	if trace.SummaryBlocks == 0 {
 		return nil
 	}
-	s := &summaryStep{step: step{Among: int64(trace.SummaryBlocks)}, BuiltFrom: trace.SummarizedBytes}
+	s := &summaryStep{step: step{Among: int64(trace.SummaryBlocks)}, Blind: trace.Blind, BuiltFrom: trace.SummarizedBytes}
 	s.add(true, itoa(int64(trace.BlocksScanned)), trace.BlockPos)
-	if !onlyTidemark {
+	if trace.Blind && !onlyTidemark {
 		s.KafkaScans = max(trace.BlockPos-trace.OffsetEntry.Pos, 0)
 	}
 	return s

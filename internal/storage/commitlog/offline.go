@@ -73,8 +73,7 @@ func endOf(last *segment.Segment) (end, pos int64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	end, pos, _, err = last.End(size)
-	return end, pos, err
+	return last.QuickEnd(size)
 }
 
 // EachSegment calls each for every segment in a partition's folder, oldest first, until each fails. It returns the log

@@ -11,7 +11,15 @@
 //  2. The offset index turns that batch's offset into a position at or shortly before it.
 //  3. A scan reads headers from there until a batch has a largest timestamp of at least T.
 //  4. That batch is decoded up to the first such record. A large batch that is searched repeatedly gets time steps, a
-//     small index in memory that replaces the decoding (timesteps.go).
+//     small index in memory that replaces the decoding (lookup_batch.go, timesteps.go).
+//
+// The time index is blind where timestamps stall or go back, and after DeleteRecords; a wide index interval has the
+// same effect. If step 3 has passed 16 KiB, the look-up therefore turns to the segment's summary, which names the blocks
+// of 16 KiB that can hold the answer. It reads the first of them, and one more if the log starts inside that one.
+//
+// The appends keep the summary up to date, and its file outlives a restart (summary_file.go). A segment from elsewhere
+// gets one from the scrub, or from its first blind look-up, which reads all headers for it (summary_build.go). Until
+// then, and while the [Allowance] is used up, the scan goes on as in Kafka.
 //
 // A look-up by offset is step 2 followed by a scan (lookup_offset.go). Package commitlog chooses the segment, with the
 // help of [Segment.Largest].

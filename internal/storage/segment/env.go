@@ -29,6 +29,8 @@ type Env struct {
 	// Allowance limits how often a look-up builds a missing summary. If it is nil, a look-up does so only once scans have
 	// cost as much, which suits a tool that asks one question.
 	Allowance *Allowance
+	// Offline says that there is no writer.
+	Offline bool
 	// Aborted returns the aborted transactions that end in s; each iterates over the batches of s. A segment cannot
 	// work them out alone, because a transaction may begin in an earlier segment. If Aborted is nil, transaction
 	// indexes are never rebuilt.

@@ -36,23 +36,35 @@ func (s *Segment) checkEnds() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	e, ok, err := s.files().offsets.Last()
-	if err != nil {
-		return "", err
-	}
-	if !ok && size > fullCheckBytes {
-		return reasonEmpty, nil
-	}
-	if ok {
-		fits, err := s.confirmOffsetEntry(e, size)
-		if err != nil {
-			return "", err
-		}
-		if !fits || e.Pos >= size {
-			return wrongOffsetEntry(e), nil
-		}
+	e, problem, err := s.checkLastOffsetEntry(size)
+	if problem != "" || err != nil {
+		return problem, err
 	}
 	return s.checkLastBatches(e, size)
+}
+
+func (s *Segment) checkLastOffsetEntry(size int64) (e index.OffsetEntry, problem string, err error) {
+	e, ok, err := s.files().offsets.Last()
+	switch {
+	case err != nil || !ok && size <= fullCheckBytes:
+		return e, "", err
+	case !ok:
+		return e, reasonEmpty, nil
+	}
+	fits, err := s.confirmOffsetEntry(e, size)
+	if err != nil || fits && e.Pos < size {
+		return e, "", err
+	}
+	return e, wrongOffsetEntry(e), nil
+}
+
+// hasSoundOffsetEnd is the part of checkEnds that concerns the offset index.
+func (s *Segment) hasSoundOffsetEnd(size int64) bool {
+	if !s.has(HasIndex) || s.checkOffsetOrder() != nil {
+		return false
+	}
+	_, problem, err := s.checkLastOffsetEntry(size)
+	return problem == "" && err == nil
 }
 
 // checkLastBatches reads the headers from the last time index entry to the end of the log. That entry must match its

@@ -145,17 +145,11 @@ func (s *Segment) near(offset, end int64) (int64, error) {
 			return start.Pos, sc.ioErr()
 		}
 	}
+	s.summary.needed.Store(true)
 	sum, err := s.summaryForLookup(end, new(Trace))
 	if sum == nil || err != nil {
 		return start.Pos, err
 	}
-	pos := start.Pos
-	q := summary.Query{Earliest: math.MinInt64, Latest: math.MaxInt64, From: offset}
-	if err := sum.Search(s.files().summary, q, func(b summary.Block) bool {
-		pos = max(pos, b.Pos)
-		return false
-	}); err != nil {
-		s.discardSummary(sum, err)
-	}
-	return pos, nil
+	b, _ := s.blockOf(sum, offset)
+	return max(start.Pos, b.Pos), nil
 }

@@ -3,11 +3,13 @@ package segment
 import (
 	"cmp"
 	"errors"
+	"math"
 	"os"
 
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/summary"
 	"tidemark/record"
 )
 
@@ -46,6 +48,11 @@ func (s *Segment) Find(offset, end int64) (Location, bool, error) {
 // offsetFloor returns the last offset index entry at or below offset, or the start of the segment. Below the trust
 // level compared, it confirms the entry with the log, and rebuilds the indexes if the entry is wrong.
 func (s *Segment) offsetFloor(offset, end int64) (index.OffsetEntry, error) {
+	if s.env.Offline && !s.trusts(usable) { // a tool reads too little to gain from a check of the index
+		if b, ok := s.blockOf(s.loadSummary(), offset); ok {
+			return index.OffsetEntry{Offset: b.From, Pos: b.Pos}, nil
+		}
+	}
 	if err := s.ensure(usable); err != nil {
 		return index.OffsetEntry{}, err
 	}
@@ -62,6 +69,21 @@ func (s *Segment) offsetFloor(offset, end int64) (index.OffsetEntry, error) {
 	}
 	e, _, err = s.files().offsets.Lookup(offset)
 	return e, err
+}
+
+// blockOf returns the block with an offset, or false if sum is nil or has failed.
+func (s *Segment) blockOf(sum *summary.Summary, offset int64) (block summary.Block, ok bool) {
+	if sum == nil {
+		return block, false
+	}
+	q := summary.Query{Earliest: math.MinInt64, Latest: math.MaxInt64, From: offset}
+	if err := sum.Search(s.files().summary, q, func(b summary.Block) bool {
+		block, ok = b, true
+		return false
+	}); err != nil {
+		s.discardSummary(sum, err)
+	}
+	return block, ok
 }
 
 // confirmOffsetEntry reports whether an entry points at a batch that fits it. A scan that began at a wrong position
@@ -110,6 +132,22 @@ func (s *Segment) End(end int64) (next, pos int64, damage, err error) {
 	if err := s.ensure(endsChecked); err != nil {
 		return 0, 0, nil, err
 	}
+	return s.scanEnd(end)
+}
+
+// QuickEnd is End for a reader that may never need the segment again. It leaves the time index unchecked, which can
+// cost all headers of the log.
+func (s *Segment) QuickEnd(end int64) (next, pos int64, err error) {
+	if s.hasSoundOffsetEnd(end) {
+		if next, pos, damage, err := s.scanEnd(end); damage == nil {
+			return next, pos, err
+		}
+	}
+	next, pos, _, err = s.End(end)
+	return next, pos, err
+}
+
+func (s *Segment) scanEnd(end int64) (next, pos int64, damage, err error) {
 	last, _, err := s.files().offsets.Last()
 	if err != nil {
 		return 0, 0, nil, err

@@ -26,8 +26,8 @@ type Trace struct {
 	BatchesDecoded int               // batches whose records were read
 	BytesScanned   int64
 
-	// Blind says that Kafka's indexes did not lead to the answer within a short scan, now or in an earlier look-up in
-	// the segment. If SummaryBlocks is 0 too, the segment had no summary and the scan went on.
+	// Blind says that Kafka's indexes do not lead to the answer within a short scan. If SummaryBlocks is 0 too, the
+	// segment had no summary and the scan went on. A summary may also be searched where the indexes would have done.
 	Blind           bool
 	SummaryBlocks   int   // blocks in the summary that was searched
 	BlocksScanned   int   // blocks that could hold the answer and were read
@@ -69,10 +69,44 @@ var errAgain = errors.New("look up again")
 
 func (l *timeLookup) run() error {
 	for {
-		if err := l.byIndexes(); !errors.Is(err, errAgain) {
+		if err := l.try(); !errors.Is(err, errAgain) {
 			return err
 		}
 	}
+}
+
+// try begins with the summary if the indexes were blind before, or if their check would cost more than the summary.
+func (l *timeLookup) try() error {
+	s := l.s
+	if err := s.ensure(endsChecked); err != nil {
+		return err
+	}
+	if !s.summary.needed.Load() && s.trusts(usable) || l.end <= smallLogBytes || s.loadSummary() == nil {
+		return l.byIndexes()
+	}
+	used, err := l.bySummary()
+	if err != nil {
+		return err
+	}
+	if !used {
+		return l.byIndexes()
+	}
+	return l.traceIndexes()
+}
+
+// traceIndexes records where the indexes would have led a look-up that has not used them.
+func (l *timeLookup) traceIndexes() (err error) {
+	t, f := l.trace, l.s.files()
+	if t.TimeEntry, _, err = f.times.Lookup(l.q.Earliest); err != nil {
+		return err
+	}
+	t.OffsetEntry, _, err = f.offsets.Lookup(max(t.TimeEntry.Offset, l.q.From))
+	stop := l.end
+	if l.ok {
+		stop = t.BlockPos
+	}
+	t.Blind = stop-t.OffsetEntry.Pos > blindBytes
+	return err
 }
 
 // byIndexes searches as Kafka does, and changes to the summary if that takes too long.
@@ -94,8 +128,9 @@ func (l *timeLookup) byIndexes() error {
 	sc := l.s.scan(start.Pos, l.end, scanOptions{})
 	defer l.close(&sc)
 	for blind := false; !l.ok; {
-		if !blind && l.end > smallLogBytes && (l.s.summary.needed.Load() || isFar(&sc, start.Pos)) {
+		if !blind && l.end > smallLogBytes && isFar(&sc, start.Pos) {
 			blind, l.trace.Blind = true, true
+			l.s.summary.needed.Store(true)
 			if used, err := l.bySummary(); used || err != nil {
 				return err
 			}
@@ -142,7 +177,6 @@ func (l *timeLookup) bySummary() (used bool, err error) {
 	if sum == nil || err != nil {
 		return false, err
 	}
-	s.summary.needed.Store(true)
 	s.env.Metrics.SummarySearches.Add(1)
 	failure := sum.Search(s.files().summary, l.q, func(b summary.Block) bool {
 		if b.Pos >= l.end {

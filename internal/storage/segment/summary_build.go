@@ -156,7 +156,6 @@ func (s *Segment) summaryForLookup(end int64, trace *Trace) (*summary.Summary, e
 	}
 	s.env.Metrics.SummariesBuilt.Add(1)
 	s.summary.blindBytes.Store(0)
-	s.summary.needed.Store(true)
 	trace.SummarizedBytes += end
 	return sum, s.adoptSummary(sum, end)
 }

@@ -24,7 +24,7 @@ type summaryState struct {
 	disowned bool       // the file's name has passed to another segment, or may
 
 	stored     atomic.Bool  // the file has all of current
-	needed     atomic.Bool  // a look-up has used the summary, so later ones do not try the indexes first
+	needed     atomic.Bool  // the indexes have left a look-up blind, so later ones begin with the summary
 	blindBytes atomic.Int64 // of the log that look-ups have passed for lack of a summary
 	sufficient atomic.Bool  // see Summarized
 }
@@ -106,7 +106,6 @@ func (s *Segment) discardSummaryLocked(cause error) {
 			"segment", s.LogName(), "reason", cause)
 	}
 	s.summary.current.Store(nil)
-	s.summary.needed.Store(false)
 	s.summary.sufficient.Store(false)
 	s.removeSummaryLocked()
 }

@@ -1,0 +1,23 @@
+package segment
+
+import (
+	"testing"
+	"time"
+)
+
+func TestBuildsTakeHalfOfTheTimeAfterABurst(t *testing.T) {
+	var a Allowance
+	start, spent := time.Unix(1000, 0), time.Duration(0)
+	for now := start; now.Sub(start) < 100*time.Second; now = now.Add(time.Second) {
+		if a.permits(now) {
+			a.spend(now, now.Add(time.Second))
+			spent += time.Second
+		}
+	}
+	if spent < 50*time.Second || spent > 50*time.Second+allowanceCredit {
+		t.Errorf("builds took %v of 100 s", spent)
+	}
+	if (*Allowance)(nil).permits(start) {
+		t.Error("no allowance permits a build")
+	}
+}
