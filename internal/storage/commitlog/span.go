@@ -38,9 +38,6 @@ func (r *Reader) stretchesIn(v *view, i int, earliest, latest int64) ([]Stretch,
 		return nil, errGone
 	}
 	defer s.Release()
-	if largest, err := s.Largest(); err != nil || largest < earliest {
-		return nil, err
-	}
 	end, err := v.endOf(i)
 	if err != nil {
 		return nil, err

@@ -79,9 +79,13 @@ func (s *Segment) adoptSummaryLocked(sum *summary.Summary, size int64) error {
 	return nil
 }
 
-// draftSummary returns an empty summary for a pass over all headers to fill, or nil if that would gain nothing.
+// catchUpBytes limits how much of the log is read for a draft while appends wait.
+const catchUpBytes = 4 << 20
+
+// draftSummary returns an empty summary for a pass over the headers in the first size bytes to fill, or nil if that
+// would gain nothing or leave too much of the log.
 func (s *Segment) draftSummary(size int64) *summary.Summary {
-	if size <= smallLogBytes || s.peekSummary() != nil {
+	if size <= smallLogBytes || s.size.Load()-size > catchUpBytes || s.peekSummary() != nil {
 		return nil
 	}
 	return summary.New(s.base)
