@@ -65,7 +65,8 @@ func namesIn(v any, names map[string]bool) {
 
 // rarelySeen lists documented fields that the directories in this test do not produce.
 var rarelySeen = []string{"unknownBecause", "error", "mark", "damage", "kept", "max", "severity", "count", "base64",
-	"tiered", "decodedKey", "decodedValue", "record", "fields", "zooKeeperMode"}
+	"tiered", "decodedKey", "decodedValue", "record", "fields", "zooKeeperMode",
+	"summary", "blocks", "blocksScanned", "blockPosition"}
 
 // TestLogSchema checks that the commands write exactly the documented fields.
 func TestLogSchema(t *testing.T) {
@@ -85,7 +86,7 @@ func TestLogSchema(t *testing.T) {
 			"ls", "ls --sort size", "find --time 0 --explain", "find --offset 3 --explain", "find --time max", "cat --control",
 			"find --time latest", "find --time 0 --nearest", "histogram",
 			"verify", "repair", "stats", "txns", "groups", "cache", "export -o " + t.TempDir(),
-			"export --format parquet -o " + t.TempDir(), "top", "diff " + dir,
+			"export --format parquet -o " + t.TempDir(), "top", "diff " + dir, "summarize",
 		} {
 			words := strings.Fields(command)
 			out, errs, _ := call(t, slices.Concat([]string{"log"}, words, []string{"--json", dir})...)
