@@ -14,7 +14,7 @@ import (
 
 const cutHelp = `Cut removes single records from the logs of a stopped broker: one that breaks its consumers, or
 all with one person's key. Without --apply it only lists them. With both --offset and --key, a
-record must match both.
+record must match both. The search reads each segment once, and stops at damage.
 
 Keys that were written with a schema registry need --decode, which works as in "tidemark log
 cat". --key then takes the key's JSON as cat shows it, or the only value in it: customer-17

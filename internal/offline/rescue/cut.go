@@ -1,7 +1,6 @@
 package rescue
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -15,10 +14,8 @@ import (
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
-	"tidemark/vfs"
 )
 
 // CutOptions select the records that [Cut] removes. If Offsets and Keys are set, a record must match both.
@@ -55,7 +52,7 @@ type cutter struct {
 	// A cutter that works on one log has these.
 	keys   *keyMatcher
 	census keyCensus
-	left   []leftKeys
+	left   leftKeysByKind
 }
 
 // Cut removes records from logs. All other records keep their offsets. Each segment is replaced in one rename, after a
@@ -119,6 +116,11 @@ func (c *cutter) overlaps(first, last int64) bool {
 		slices.ContainsFunc(c.Offsets, func(r [2]int64) bool { return r[0] <= last && first <= r[1] })
 }
 
+// mayHoldCandidate reports whether a batch can have a record with a selected offset.
+func (c *cutter) mayHoldCandidate(h *record.Header) bool {
+	return !h.IsControl() && (h.Magic < 2 || c.overlaps(h.BaseOffset, h.LastOffset))
+}
+
 func (c *cutter) matches(r *record.Record) bool {
 	return c.overlaps(r.Offset, r.Offset) && c.keys.judge(r).match
 }
@@ -132,18 +134,19 @@ func (c *cutter) planLog(t target.Target, progress func(int64)) error {
 		return err
 	}
 	config, set := c.Settings.Topic(t)
-	total := 0
+	var selected []searched
 	for _, s := range segments {
-		if !c.overlaps(s.base, s.limit-1) || t.Segments != nil && !slices.Contains(t.Segments, s.base) {
-			continue
+		if c.overlaps(s.base, s.limit-1) && t.Selects(s.base) {
+			selected = append(selected, searched{segmentFile: s})
 		}
-		n, err := c.search(t, s)
-		if err != nil {
-			return err
-		}
-		progress(s.size)
-		total += n
-		if err := c.planSegment(s, n, cmp.Or(t.LogDir, t.Dir), config); err != nil {
+	}
+	if err := c.search(t, selected, progress); err != nil {
+		return err
+	}
+	total := 0
+	for _, s := range selected {
+		total += s.matches
+		if err := c.planSegment(s.segmentFile, s.matches, cmp.Or(t.LogDir, t.Dir), config); err != nil {
 			return err
 		}
 	}
@@ -180,66 +183,4 @@ func (c *cutter) checkFolder(t target.Target) error {
 		c.warn("other-copies", "%s has cut-* files, which are not searched and may hold the records", t.Dir)
 	}
 	return nil
-}
-
-// search reports the matching records of a segment and returns their number.
-func (c *cutter) search(t target.Target, s segmentFile) (n int, err error) {
-	err = withFile(c.FS, s.path(layout.Log), func(in vfs.File, _ fs.FileInfo) error {
-		return c.eachEntry(s, in, func(h record.Header, entry []byte) error {
-			if h.IsControl() && slices.Contains(c.Offsets, [2]int64{h.BaseOffset, h.BaseOffset}) {
-				c.leave("marker", "%s: offset %d is the marker that ends a transaction, and must stay", t.Name(), h.BaseOffset)
-			}
-			return c.eachCandidate(h, entry, func(r *record.Record) {
-				c.census.count(r)
-				if v := c.keys.judge(r); v.match {
-					n++
-					c.Report(Removed{Type: "removed", Topic: t.Topic, Partition: t.Partition, Offset: r.Offset,
-						Timestamp: r.Timestamp, Key: bytes.Clone(r.Key), ValueBytes: r.ValueSize, DecodedKey: v.decoded})
-				} else if v.kind != "" {
-					c.noteLeft(r.Offset, v)
-				}
-			})
-		})
-	})
-	return n, err
-}
-
-func (c *cutter) noteLeft(offset int64, v keyVerdict) {
-	if i := slices.IndexFunc(c.left, func(d leftKeys) bool { return d.kind == v.kind }); i >= 0 {
-		c.left[i].count++
-		return
-	}
-	c.left = append(c.left, leftKeys{kind: v.kind, reason: v.reason, first: offset, count: 1})
-}
-
-// eachEntry calls each for the batches of a segment. It fails at damage, which could hide a matching record.
-func (c *cutter) eachEntry(s segmentFile, in vfs.File, each func(record.Header, []byte) error) error {
-	r := s.batches(in, true)
-	for r.Next() {
-		entry, err := r.Batch()
-		if err == nil {
-			err = cmp.Or(each(r.Header(), entry), c.ctx.Err())
-		}
-		if err != nil {
-			return fmt.Errorf("%s, offset %d: %w", s.path(layout.Log), r.Header().BaseOffset, err)
-		}
-	}
-	return adviseRepair(r.Err())
-}
-
-// eachCandidate calls each for the records of a batch that have a selected offset.
-func (c *cutter) eachCandidate(h record.Header, entry []byte, each func(*record.Record)) error {
-	if h.IsControl() || h.Magic >= 2 && !c.overlaps(h.BaseOffset, h.LastOffset) {
-		return nil
-	}
-	if err := c.it.Reset(entry, record.IterOptions{}); err != nil {
-		return err
-	}
-	defer c.it.Close()
-	for c.it.Next() {
-		if r := c.it.Record(); c.overlaps(r.Offset, r.Offset) {
-			each(r)
-		}
-	}
-	return c.it.Err()
 }

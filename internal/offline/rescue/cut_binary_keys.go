@@ -46,6 +46,15 @@ func (c *keyCensus) count(r *record.Record) {
 	}
 }
 
+// add includes the census of other keys of the same log.
+func (c *keyCensus) add(other keyCensus) {
+	if c.size == 0 {
+		c.size = other.size
+	}
+	c.doubtful = c.doubtful || other.doubtful || other.size != 0 && other.size != c.size
+	c.wire, c.binary = c.wire+other.wire, c.binary+other.binary
+}
+
 // harmless reports whether decoding could not have shown a wanted key.
 func (c *keyCensus) harmless() bool {
 	const rare = 8

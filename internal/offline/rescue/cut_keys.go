@@ -151,3 +151,14 @@ type leftKeys struct {
 	kind, reason string // of the first
 	first, count int64
 }
+
+// leftKeysByKind is in the order in which the kinds first appeared.
+type leftKeysByKind []leftKeys
+
+func (l *leftKeysByKind) add(later leftKeys) {
+	if i := slices.IndexFunc(*l, func(d leftKeys) bool { return d.kind == later.kind }); i >= 0 {
+		(*l)[i].count += later.count
+		return
+	}
+	*l = append(*l, later)
+}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/offline/repair"
+	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/layout"
@@ -62,8 +63,7 @@ func (c *cutter) filter(s segmentFile, in, out vfs.File) error {
 	size, largest := int64(0), record.NoTimestamp
 	err := c.eachEntry(s, in, func(h record.Header, entry []byte) error {
 		c.advance(int64(len(entry)))
-		hit := false
-		err := c.eachCandidate(h, entry, func(r *record.Record) { hit = hit || c.matches(r) })
+		hit, err := c.holdsMatch(h, entry)
 		if err == nil && hit {
 			entry, err = c.rebuild(entry, largest)
 		}
@@ -81,6 +81,41 @@ func (c *cutter) filter(s segmentFile, in, out vfs.File) error {
 		return err
 	})
 	return cmp.Or(err, w.Flush())
+}
+
+// eachEntry calls each for the batches of a segment. It fails at damage.
+func (c *cutter) eachEntry(s segmentFile, in vfs.File, each func(record.Header, []byte) error) error {
+	r := s.batches(in, false)
+	for r.Next() {
+		entry, err := r.Batch()
+		if err == nil && !record.ValidCRC(entry) {
+			r.Reject(batchlog.WrongChecksum)
+			break
+		}
+		if err == nil {
+			err = cmp.Or(each(r.Header(), entry), c.ctx.Err())
+		}
+		if err != nil {
+			return fmt.Errorf("%s, offset %d: %w", s.path(layout.Log), r.Header().BaseOffset, err)
+		}
+	}
+	return adviseRepair(r.Err())
+}
+
+func (c *cutter) holdsMatch(h record.Header, entry []byte) (bool, error) {
+	if !c.mayHoldCandidate(&h) {
+		return false, nil
+	}
+	if err := c.it.Reset(entry, record.IterOptions{}); err != nil {
+		return false, err
+	}
+	defer c.it.Close()
+	for c.it.Next() {
+		if c.matches(c.it.Record()) {
+			return true, nil
+		}
+	}
+	return false, c.it.Err()
 }
 
 // rebuild returns a batch without its matching records, in the form that compaction gives it. The batch keeps its
