@@ -22,7 +22,10 @@ not matter how they are divided into segments and batches, or how they are compr
 Replicas of a compacted topic can differ because each broker compacts on its own.
 
 Healthy replicas often start and end at different offsets, and brokers hold different
-partitions. --common accepts that. --from and --to work as in "tidemark log cat".
+partitions. --common accepts that.
+
+--from and --to select records as in "tidemark log cat". For a span of time, diff compares all
+offsets from the first to the last record that either side has in the span.
 
 ` + metadataHelp + `
 

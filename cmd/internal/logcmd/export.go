@@ -19,10 +19,13 @@ const exportHelp = `Export copies a range of each partition into a new folder. I
 with their offsets, and writes indexes, a producer snapshot, leader epochs and the topic id for
 them. Kafka's tools and these tools can read the new folders, and a broker can serve them.
 
---from and --to work as in "tidemark log cat". The copy starts with the batch that holds the
-first record of the range. Batches with a wrong checksum are skipped and counted. An existing
-folder is never overwritten. Until a new folder is complete, its name ends in .part. If OUT is a
-log directory whose checkpoint would make a broker drop exported records, the export is refused.
+--from and --to select records as in "tidemark log cat". A folder has no gaps, so the copy runs
+from the batch with the first of those records to the batch with the last. For a span of time,
+the command says how many records from outside the span the folder therefore holds.
+
+Batches with a wrong checksum are skipped and counted. An existing folder is never overwritten.
+Until a new folder is complete, its name ends in .part. If OUT is a log directory whose
+checkpoint would make a broker drop exported records, the export is refused.
 
 --format parquet writes one file TOPIC-PARTITION.parquet per partition instead, with exactly the
 records of the range. Its columns are topic, partition, offset, timestamp, key, value, headers and
@@ -94,6 +97,9 @@ func (o *options) exportFolder(from scan, out string) error {
 	}
 	fmt.Fprintf(o.env.Stdout, "%s: offsets %d to %d, %d batches, %s", s.Dir, s.From, s.To-1, s.Batches,
 		human.FormatBytes(s.Bytes))
+	if s.Outside > 0 {
+		fmt.Fprintf(o.env.Stdout, "; includes %s from outside the span", phrase.Count(s.Outside, "record"))
+	}
 	if s.Left > 0 {
 		fmt.Fprintf(o.env.Stdout, "; %d damaged parts left out", s.Left)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -41,10 +42,14 @@ type DiffSide struct {
 	End    int64   `json:"endOffset"`
 	Record *Record `json:"record,omitempty"` // at the offset of the difference
 	Damage string  `json:"damage,omitempty"`
+
+	span   *cover
+	hidden error // the first damage that may have held records of a span of time
 }
 
 // Diff finds the first difference in the offsets that two logs have in common. It compares records, so the logs may
 // have different segments, batches and codecs. Equal batches are not decoded. progress receives the bytes read of a.
+// For a span of time, it compares all offsets from the first to the last record that either log has in the span.
 // Either a or b may be nil, for a partition that this side does not have.
 func Diff(fsys vfs.FS, a, b *target.Target, cfg commitlog.Config, r Range,
 	progress func(bytes int64)) (*Comparison, error) {
@@ -56,6 +61,9 @@ func Diff(fsys vfs.FS, a, b *target.Target, cfg commitlog.Config, r Range,
 	t := cmp.Or(a, b)
 	c := &Comparison{Type: "diff", Topic: t.Topic, Partition: t.Partition, Result: DiffSame, Offset: -1,
 		A: sideA, B: sideB}
+	if isTimed(r) {
+		narrowToSpan(sideA, sideB)
+	}
 	if a == nil || b == nil {
 		c.Result = DiffMissing
 		return c, nil
@@ -71,6 +79,9 @@ func Diff(fsys vfs.FS, a, b *target.Target, cfg commitlog.Config, r Range,
 	case x.record != nil || y.record != nil:
 		c.Result, c.Offset = DiffRecord, min(x.offset(), y.offset())
 		c.A.Record, c.B.Record = x.recordAt(c.Offset), y.recordAt(c.Offset)
+	case c.A.hidden != nil || c.B.hidden != nil:
+		c.noteHidden(c.B)
+		c.noteHidden(c.A)
 	case c.A.Start != c.B.Start || c.A.End != c.B.End:
 		c.Result = DiffRange
 	}
@@ -91,8 +102,35 @@ func diffSide(fsys vfs.FS, t *target.Target, cfg commitlog.Config, r Range) (*Di
 		return nil, err
 	}
 	defer log.Close()
-	from, to, err := bounds(log, r)
-	return &DiffSide{Dir: t.Dir, Start: from, End: max(from, to)}, err
+	from, to := offsetsOf(log, r)
+	side := &DiffSide{Dir: t.Dir, Start: from, End: max(from, to)}
+	side.span, err = coverOf(log, r, func(damage error) { side.hidden = cmp.Or(side.hidden, damage) })
+	return side, err
+}
+
+// narrowToSpan limits both sides to the same offsets, so that a record whose timestamp lies in the span on only one
+// side is a difference. A side may be nil.
+func narrowToSpan(sides ...*DiffSide) {
+	sides = slices.DeleteFunc(sides, func(s *DiffSide) bool { return s == nil })
+	both := noCover()
+	for _, s := range sides {
+		both.include(s.span.from, s.span.to)
+	}
+	for _, s := range sides {
+		if s.Start, s.End = max(s.Start, both.from), min(s.End, both.to); s.Start >= s.End {
+			s.Start, s.End = 0, 0
+		}
+	}
+}
+
+func (c *Comparison) noteHidden(side *DiffSide) {
+	if side.hidden == nil {
+		return
+	}
+	c.Result, side.Damage = DiffDamage, side.hidden.Error()
+	if damage := batchlog.AsDamage(side.hidden); damage != nil {
+		c.Offset = damage.Offset
+	}
 }
 
 // skipEqual moves both cursors to the first records that differ, or to where one of them ends.
@@ -146,37 +184,4 @@ func differentFields(x, y *cursor) (names []string) {
 	check("control", x.header.IsControl() == y.header.IsControl())
 	check("transactional", x.header.IsTransactional() == y.header.IsTransactional())
 	return names
-}
-
-// bounds resolves a range to the offsets [from, to). A time stands for the first record at or after it.
-func bounds(log *commitlog.Reader, r Range) (from, to int64, err error) {
-	from, to = log.StartOffset(), log.EndOffset()
-	if r.FromOffset != nil {
-		from = max(from, *r.FromOffset)
-	}
-	if r.ToOffset != nil {
-		to = min(to, *r.ToOffset)
-	}
-	at := func(ms int64) (int64, error) {
-		f, ok, err := log.OffsetForTime(ms, log.EndOffset(), nil)
-		if !ok {
-			return log.EndOffset(), err
-		}
-		return f.Offset, err
-	}
-	if r.FromTime != nil {
-		offset, err := at(*r.FromTime)
-		if err != nil {
-			return 0, 0, err
-		}
-		from = max(from, offset)
-	}
-	if r.ToTime != nil {
-		offset, err := at(*r.ToTime)
-		if err != nil {
-			return 0, 0, err
-		}
-		to = min(to, offset)
-	}
-	return from, to, nil
 }

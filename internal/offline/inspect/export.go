@@ -27,10 +27,15 @@ type ExportSummary struct {
 	Batches   int64  `json:"batches"`
 	Bytes     int64  `json:"bytes"`
 	Left      int64  `json:"damagedBatches"` // damaged parts of the range that were skipped
+	// Outside counts the records of the folder that do not belong to the span of time, if the range is one.
+	Outside int64 `json:"outsideRecords"`
 }
 
 // Export copies the batches of a range, unchanged, into a new folder under out, and writes indexes, a producer snapshot
 // and leader epochs for them. It skips batches with a wrong checksum. progress, if not nil, receives the bytes written.
+//
+// The copy has no gaps. For a span of time, it runs from the first to the last record of the span in the log, whatever
+// lies between them.
 //
 // The folder's name ends in ".part" until the copy is complete, and a failed copy is removed. If the folder already
 // exists and is not empty, the error wraps os.ErrExist.
@@ -41,28 +46,30 @@ func Export(fsys vfs.FS, t target.Target, cfg commitlog.Config, r Range, out str
 		return nil, err
 	}
 	defer log.Close()
-	from, to, err := bounds(log, r)
-	if err != nil {
-		return nil, err
-	}
 	s := &ExportSummary{Type: "export", Topic: t.Topic, Partition: t.Partition, Dir: filepath.Join(out, t.Name())}
 	if entries, err := fsys.ReadDir(s.Dir); err == nil && len(entries) > 0 {
 		return nil, &os.PathError{Op: "export to", Path: s.Dir, Err: os.ErrExist}
 	}
+	x := &exporter{fs: fsys, target: t, cfg: cfg, summary: s, now: now, dir: s.Dir + partSuffix, progress: progress,
+		timed: isTimed(r), damage: map[string]bool{}}
+	c, err := coverOf(log, r, x.leave)
+	if err != nil {
+		return nil, err
+	}
 	// out may be a log directory. A broker replaces a malformed checkpoint, so an error hides no entry.
 	if starts, _ := checkpoint.ReadOffsets(fsys, filepath.Join(out,
-		checkpoint.LogStartOffsetFile)); starts[t.TopicPartition()] > from {
+		checkpoint.LogStartOffsetFile)); starts[t.TopicPartition()] > c.from {
 		return nil, fmt.Errorf("%s still has the start offset %d of an earlier %s, so a broker would drop the records "+
 			"below it: remove that line and lower the count in the second line, or export to another directory",
 			filepath.Join(out, checkpoint.LogStartOffsetFile), starts[t.TopicPartition()], t.Name())
 	}
-	x := &exporter{fs: fsys, target: t, cfg: cfg, summary: s, now: now, dir: s.Dir + partSuffix, progress: progress}
 	if err := x.makeDir(); err != nil {
 		return nil, err
 	}
-	if err := x.copy(log, Range{FromOffset: &from, ToOffset: &to}); err != nil {
+	if err := x.copy(log, Range{FromOffset: &c.from, ToOffset: &c.to}); err != nil {
 		return nil, errors.Join(err, fsys.RemoveAll(x.dir))
 	}
+	s.Left, s.Outside = int64(len(x.damage)), x.records-c.records
 	return s, nil
 }
 
@@ -78,7 +85,7 @@ func (x *exporter) makeDir() error {
 
 // copy fills the temporary folder and then gives it its final name.
 func (x *exporter) copy(log *commitlog.Reader, r Range) error {
-	leave := func(error) error { x.summary.Left++; return nil }
+	leave := func(damage error) error { x.leave(damage); return nil }
 	err := scan.Batches(log, scan.Options{Range: r, Damage: leave}, x.write)
 	if x.to != nil {
 		err = errors.Join(err, x.to.Close())
@@ -106,6 +113,25 @@ type exporter struct {
 	progress func(bytes int64)
 	to       *commitlog.Log
 	summary  *ExportSummary
+
+	timed   bool
+	records int64           // written, without markers; counted only if timed
+	damage  map[string]bool // by its message, because the search and the copy can meet the same
+}
+
+func (x *exporter) leave(damage error) { x.damage[damage.Error()] = true }
+
+// recordsIn decodes only a compressed message of magic 0 or 1, whose header has no count.
+func recordsIn(h *record.Header, entry []byte) (n int64) {
+	if h.Count >= 0 {
+		return int64(h.Count)
+	}
+	var it record.Iterator
+	defer it.Close()
+	for err := it.Reset(entry, record.IterOptions{SkipKV: true}); err == nil && it.Next(); {
+		n++
+	}
+	return n
 }
 
 // write appends a batch as a follower would, so that it keeps its offsets and leader epoch.
@@ -131,7 +157,9 @@ func (x *exporter) write(h *record.Header, entry []byte) error {
 		return fmt.Errorf("write the batch at offset %d: %w", h.BaseOffset, err)
 	}
 	s.To = info.LastOffset + 1
-	s.Batches++
+	if s.Batches++; x.timed && !h.IsControl() {
+		x.records += recordsIn(h, entry)
+	}
 	s.Bytes += int64(len(entry))
 	if x.progress != nil {
 		x.progress(int64(len(entry)))
