@@ -134,19 +134,17 @@ func (c *cutter) planLog(t target.Target, progress func(int64)) error {
 		return err
 	}
 	config, set := c.Settings.Topic(t)
-	var selected []searched
-	for _, s := range segments {
-		if c.overlaps(s.base, s.limit-1) && t.Selects(s.base) {
-			selected = append(selected, searched{segmentFile: s})
-		}
-	}
-	if err := c.search(t, selected, progress); err != nil {
+	segments = slices.DeleteFunc(segments, func(s segmentFile) bool {
+		return !c.overlaps(s.base, s.limit-1) || !t.Selects(s.base)
+	})
+	matches, err := c.search(t, segments, progress)
+	if err != nil {
 		return err
 	}
 	total := 0
-	for _, s := range selected {
-		total += s.matches
-		if err := c.planSegment(s.segmentFile, s.matches, cmp.Or(t.LogDir, t.Dir), config); err != nil {
+	for i, s := range segments {
+		total += matches[i]
+		if err := c.planSegment(s, matches[i], cmp.Or(t.LogDir, t.Dir), config); err != nil {
 			return err
 		}
 	}

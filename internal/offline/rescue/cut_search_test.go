@@ -35,7 +35,6 @@ func threeSegments(t *testing.T, change func(i int, log []byte) []byte) (d disk,
 
 func TestDryRunOfCutReadsTheLogOnce(t *testing.T) {
 	d, size := threeSegments(t, func(_ int, log []byte) []byte { return log })
-	d.apply(t, cut(CutOptions{Keys: [][]byte{[]byte("absent")}, NoBroker: true})) // writes the indexes
 	reads := &offlinetest.LogReads{FS: d.fs}
 	d = d.on(reads)
 	var offsets []int64

@@ -62,10 +62,7 @@ func readChunks(log *commitlog.Reader, b bounds, progress func(int64), emit func
 	if err != nil {
 		return err
 	}
-	if progress == nil {
-		progress = func(int64) {}
-	}
-	r := &segmentReader{fs: log.FS(), bounds: b, emit: emit, progress: progress, chunkBytes: firstChunkBytes}
+	r := newSegmentReader(log.FS(), b, progress, emit)
 	for i, s := range segments {
 		r.name = filepath.Join(log.Dir(), layout.FileName(s.BaseOffset, layout.Log))
 		r.base, r.limit, r.size = s.BaseOffset, s.NextOffset, s.SizeBytes

@@ -6,7 +6,7 @@
 //	and verifies their checksums        its records to a [Part]       damage between them, in order
 //
 // [Batches] is the first step alone, and [Records] is all three. Both skip the stretches of the log that cannot hold a
-// record of the range.
+// record of the range. [Files] is all three for whole files.
 //
 // Memory does not grow with the log, the compression ratio or the number of matches: each step waits while the next
 // one is behind. A batch that is larger than the whole budget is held alone.

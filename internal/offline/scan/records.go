@@ -36,14 +36,23 @@ const (
 // of the log. take and o.Damage run on the caller's goroutine. The log must come from [commitlog.OpenReader], and have
 // no other user meanwhile. Errors come from the disk or from a callback.
 func Records[P Part](log *commitlog.Reader, o Options, newPart func() P, take func(P) error) error {
+	b := o.in(log)
+	return decodeChunks(b, o, newPart, take, func(emit func(*chunk) error) error {
+		return readChunks(log, b, o.Progress, emit)
+	})
+}
+
+// decodeChunks runs read on a goroutine of its own, and the workers on what it emits.
+func decodeChunks[P Part](b bounds, o Options, newPart func() P, take func(P) error,
+	read func(emit func(*chunk) error) error) error {
 	workers := runtime.GOMAXPROCS(0)
-	p := &pipeline[P]{bounds: o.in(log), newPart: newPart, readAhead: semaphore.NewWeighted(readAheadBytes),
+	p := &pipeline[P]{bounds: b, newPart: newPart, readAhead: semaphore.NewWeighted(readAheadBytes),
 		todo: make(chan *job[P], workers*chunksPerWorker), ordered: make(chan *job[P], workers*chunksPerWorker)}
 	var running sync.WaitGroup
 	defer running.Wait()
 	var readErr error
 	running.Go(func() {
-		readErr = readChunks(log, p.bounds, o.Progress, p.submit)
+		readErr = read(p.submit)
 		close(p.todo)
 		close(p.ordered)
 	})

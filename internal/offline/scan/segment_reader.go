@@ -29,6 +29,14 @@ type segmentReader struct {
 	chunk             *chunk // its data is not checked yet
 }
 
+// newSegmentReader accepts nil for progress.
+func newSegmentReader(fsys vfs.FS, b bounds, progress func(int64), emit func(*chunk) error) *segmentReader {
+	if progress == nil {
+		progress = func(int64) {}
+	}
+	return &segmentReader{fs: fsys, bounds: b, emit: emit, progress: progress, chunkBytes: firstChunkBytes}
+}
+
 // maxUnprovenBytes is the largest batch that is loaded before its checksum is known to be right. A damaged length could
 // otherwise claim the memory for a whole segment.
 const maxUnprovenBytes = 16 << 20
