@@ -33,7 +33,9 @@ earliest, latest, or a time as for "tidemark log find". Milliseconds since 1970 
 Schema) as JSON. It reads the schemas from the folder _schemas-0 in the same directory. --key
 and --grep then search that JSON. --json adds the fields decodedKey and decodedValue.
 
---isolation read_committed skips aborted records and stops at the first open transaction.
+--isolation read_committed skips aborted records and stops at the first open transaction. It
+reads little more than the range, but in the active segment of a running or killed broker it must
+begin at the start of that segment.
 Damage is reported on standard error and skipped.
 
 ` + metadataHelp

@@ -149,3 +149,19 @@ func TestListGoesOnAfterDamage(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestSpanSkipsWhatCannotMatch(t *testing.T) {
+	reads, values := &offlinetest.LogReads{FS: vfs.NewMem()}, map[int64][]string{}
+	log := logOn(t, reads)
+	for second := range int64(2000) {
+		if addBatch(t, log, values, 1000, second); second%900 == 0 {
+			addBatch(t, log, values, 0, 3000, 502)
+		}
+	}
+	s := nodeOf(&log.Reader).site()
+	reads.Bytes.Store(0)
+	if got, _ := follow(t, s, spanQuery(500, 505)); !slices.Equal(got, valuesOf(values, 500, 505)) ||
+		reads.Bytes.Load() > 256<<10 {
+		t.Errorf("%v in %d bytes", got, reads.Bytes.Load())
+	}
+}
