@@ -91,8 +91,8 @@ func (n *node) checkSkip(r *kmsg.FetchRequest, s *leaderSession) {
 	m, hw, state := n.p.moment(), n.p.HighWatermark(), *n.p.sync
 	skipped := state.follower(request.Replica)
 	visited := *skipped
-	if !visited.fetched(m, position{request.Replica, request.BrokerEpoch, request.LogStartOffset, request.Offset, s.entry}) ||
-		visited.position != skipped.position || !visited.caughtUpAt.Equal(skipped.caughtUp()) ||
+	at := position{request.Replica, request.BrokerEpoch, request.LogStartOffset, request.Offset, s.entry}
+	if !visited.fetched(m, at) || at != skipped.position || !visited.caughtUpAt.Equal(skipped.caughtUp()) ||
 		state.expand(m, &visited, hw) != nil || state.highWatermark(m, hw) != hw {
 		n.w.t.Fatalf("broker %d has skipped a fetch that turns %+v into %+v", n.id, *skipped, visited)
 	}

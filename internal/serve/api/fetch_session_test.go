@@ -247,7 +247,9 @@ func (s *twins) somePartition() kafka.TopicPartition {
 }
 
 func (s *twins) find(tp kafka.TopicPartition) int {
-	return slices.IndexFunc(s.order, func(p *assigned) bool { return p.topic == tp.Topic && p.in.Partition == tp.Partition })
+	return slices.IndexFunc(s.order, func(p *assigned) bool {
+		return p.topic == tp.Topic && p.in.Partition == tp.Partition
+	})
 }
 
 // answered is the answer for one partition.
