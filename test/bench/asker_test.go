@@ -91,9 +91,8 @@ func (a *asker) useEachSegment(ctx context.Context) error {
 	if len(a.log.segments) == 1 {
 		return nil
 	}
-	n := 2 * int64(len(a.log.segments))
-	for i := range n {
-		if err := errors.Join(ctx.Err(), a.ask(base+i*hour/n)); err != nil {
+	for _, offset := range a.log.segments {
+		if err := errors.Join(ctx.Err(), a.ask(a.log.timeFrom(offset))); err != nil {
 			return err
 		}
 	}

@@ -56,6 +56,12 @@ func (l *shapedLog) answer(at int64) int64 {
 	return l.peaks[i].offset + int64(inside)
 }
 
+// timeFrom is a time whose answer is the first that can be had from an offset on.
+func (l *shapedLog) timeFrom(offset int64) int64 {
+	i := sort.Search(len(l.peaks)-1, func(i int) bool { return l.peaks[i].offset >= offset })
+	return l.peaks[i].last()
+}
+
 // abortedAt returns the transactions that are open at an offset.
 func (l *shapedLog) abortedAt(offset int64) (open []abortedTxn) {
 	if i := sort.Search(len(l.aborted), func(i int) bool { return l.aborted[i].first > offset }); i > 0 {
@@ -99,13 +105,22 @@ func writeShaped(dir string, s shape, size int64) (*shapedLog, error) {
 	for _, one := range segments {
 		w.segments = append(w.segments, one.BaseOffset)
 	}
-	return w.shapedLog, errors.Join(w.err, err, log.CloseUnsynced(), removeOwnFiles(dir))
+	return w.shapedLog, errors.Join(w.err, err, log.CloseUnsynced(), removeOwnFiles(dir), removeOldSnapshots(dir))
 }
 
 // removeOwnFiles leaves only Kafka's files in a partition's folder.
 func removeOwnFiles(dir string) error {
 	names, err := filepath.Glob(filepath.Join(dir, "tidemark.*"))
 	for _, name := range names {
+		err = errors.Join(err, os.Remove(name))
+	}
+	return err
+}
+
+// removeOldSnapshots saves the time to copy one for each segment. A broker reads only the last.
+func removeOldSnapshots(dir string) error {
+	names, err := filepath.Glob(filepath.Join(dir, "*.snapshot"))
+	for _, name := range names[:max(0, len(names)-1)] {
 		err = errors.Join(err, os.Remove(name))
 	}
 	return err
@@ -190,7 +205,7 @@ func (w *shapeWriter) abort(o record.BuilderOptions, at int64) {
 	}
 }
 
-// add gives a batch the next offsets and appends it, together with others unless segments are small.
+// add gives a batch the next offsets and appends it, together with others that fit into the same segment.
 func (w *shapeWriter) add(b record.Batch, steps []int64) {
 	b.SetBaseOffset(w.end)
 	b.SetLeaderEpoch(0)
@@ -198,9 +213,10 @@ func (w *shapeWriter) add(b record.Batch, steps []int64) {
 		w.peaks = append(w.peaks, p)
 	}
 	w.end = b.NextOffset()
-	if w.pending = append(w.pending, b...); len(w.pending) >= 1<<20 || w.segmentBytes != 0 {
+	if len(w.pending)+len(b) > int(cmp.Or(w.segmentBytes, 1<<20)) {
 		w.flush()
 	}
+	w.pending = append(w.pending, b...)
 }
 
 func (w *shapeWriter) flush() {
