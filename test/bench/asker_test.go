@@ -92,7 +92,7 @@ func (a *asker) useEachSegment(ctx context.Context) error {
 		return nil
 	}
 	for _, offset := range a.log.segments {
-		if err := errors.Join(ctx.Err(), a.ask(a.log.timeFrom(offset))); err != nil {
+		if err := errors.Join(ctx.Err(), a.wire.allow(ioTimeout), a.ask(a.log.timeFrom(offset))); err != nil {
 			return err
 		}
 	}
