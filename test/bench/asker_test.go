@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/storage/layout"
 	"tidemark/record"
 )
 
@@ -150,9 +151,12 @@ func (a *asker) dropSegment(offset int64) error {
 	if !found {
 		i = max(0, i-1)
 	}
-	for _, name := range []string{"%020d.log", "%020d.index", "%020d.timeindex", "%020d.txnindex",
-		"tidemark.%020d.summary"} {
-		err := dropFromCache(filepath.Join(a.folder(), fmt.Sprintf(name, a.log.segments[i])))
+	names := []string{layout.SummaryName(a.log.segments[i])}
+	for _, suffix := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
+		names = append(names, layout.FileName(a.log.segments[i], suffix))
+	}
+	for _, name := range names {
+		err := dropFromCache(filepath.Join(a.folder(), name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
