@@ -77,27 +77,6 @@ func (a *applying) beginEpochs(leaders []metadata.LocalPartition) {
 	_ = group.Wait()
 }
 
-// manyLeaders is the number of new leader epochs from which a single node does not wait for their files.
-const manyLeaders = 100
-
-// noteEpochs begins the leader epochs in memory when a single node with many partitions starts to lead them, and
-// reports whether it did. An append still waits until the epoch of its own log is durable.
-func (m *Manager) noteEpochs(leaders []metadata.LocalPartition) (noted bool) {
-	if m.cluster != nil || len(leaders) < manyLeaders {
-		return false
-	}
-	for _, tp := range leaders {
-		p, err := m.Partition(tp.Topic.Name, tp.ID)
-		if err != nil || p.State().Leader == m.opts.NodeID { // a leader may be appending in its old epoch
-			continue
-		}
-		if log, err := p.Log(); err == nil && log.NoteEpoch(tp.Partition.LeaderEpoch) == nil {
-			noted = true
-		}
-	}
-	return noted
-}
-
 func (m *Manager) obtain(a *applying, tp metadata.LocalPartition) (*Partition, error) {
 	name := nameOf(tp)
 	m.mu.RLock()

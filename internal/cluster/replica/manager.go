@@ -129,9 +129,6 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	}
 	a := newApplying(d.Image())
 	m.createAll(a, changes)
-	if m.noteEpochs(changes.Leaders) {
-		defer m.opts.Dirs.FlushEpochsSoon()
-	}
 	errs = append(errs, m.changeAll(a, slices.Concat(changes.Leaders, changes.Followers)))
 	m.reconfigure(d)
 	if m.cluster != nil {
@@ -203,13 +200,10 @@ type roleChange struct {
 	err           error
 }
 
-// changeAll sets the roles of partitions, and adds those that are new. Each new leader waits for the disk, and a
-// failover can bring thousands, so in a cluster they wait together.
+// changeAll sets the roles of partitions, and adds those that are new.
 func (m *Manager) changeAll(a *applying, all []metadata.LocalPartition) error {
 	var errs []error
 	var changes []*roleChange
-	var group errgroup.Group
-	group.SetLimit(epochsAtOnce)
 	for _, tp := range all {
 		p, err := m.obtain(a, tp)
 		if err != nil {
@@ -220,22 +214,44 @@ func (m *Manager) changeAll(a *applying, all []metadata.LocalPartition) error {
 			LeaderEpoch: tp.Partition.LeaderEpoch, PartitionEpoch: tp.Partition.PartitionEpoch,
 			Replicas: tp.Partition.Replicas, ISR: tp.Partition.ISR, Adding: len(tp.Partition.AddingReplicas),
 			MinInSyncReplicas: m.config(a, tp.Topic.Name).MinInSyncReplicas}}
-		if m.cluster == nil {
-			c.err = p.apply(c.after)
-			errs = append(errs, m.announce(c))
-			continue
-		}
+		c.err = p.apply(c.after)
 		changes = append(changes, c)
-		group.Go(func() error {
-			c.err = p.apply(c.after)
-			return nil
-		})
 	}
-	_ = group.Wait()
+	m.writeEpochs(changes)
 	for _, c := range changes {
 		errs = append(errs, m.announce(c))
 	}
 	return errors.Join(errs...)
+}
+
+// manyLeaders is the number of new leader epochs from which a change of roles does not wait for their files.
+const manyLeaders = 100
+
+// writeEpochs makes the epochs of new leaders durable. A start or a failover can bring thousands, and the controlled
+// shutdown of another broker waits for this one, so many are left to the background. An append still waits until the
+// epoch of its own log is durable.
+func (m *Manager) writeEpochs(changes []*roleChange) {
+	var writes []func() error
+	for _, c := range changes {
+		log, offline := c.partition.Log()
+		if c.err == nil && offline == nil && c.after.Leader == m.opts.NodeID && c.after.LeaderEpoch > c.before.LeaderEpoch &&
+			log.EpochsPending() {
+			writes = append(writes, func() error {
+				c.err = log.FlushEpochs()
+				return nil
+			})
+		}
+	}
+	if len(writes) >= manyLeaders {
+		m.opts.Dirs.FlushEpochsSoon()
+		return
+	}
+	var group errgroup.Group
+	group.SetLimit(epochsAtOnce)
+	for _, write := range writes {
+		group.Go(write)
+	}
+	_ = group.Wait()
 }
 
 func (m *Manager) announce(c *roleChange) error {

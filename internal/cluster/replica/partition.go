@@ -169,12 +169,15 @@ func (p *Partition) reopen(log *commitlog.Log, highWatermark int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.useLog(log, highWatermark)
-	return p.takeRole(noState(), p.state)
+	if err := p.takeRole(noState(), p.state); err != nil {
+		return err
+	}
+	return log.FlushEpochs()
 }
 
-// takeRole makes a new leader's epoch durable before any append can use it. A new follower does not truncate: its high
-// watermark may lag behind acknowledged records, so only the leader can say where (KIP-101). The caller holds mu for
-// writing.
+// takeRole begins a new leader's epoch in memory; the log makes it durable before the first append. A new follower does
+// not truncate: its high watermark may lag behind acknowledged records, so only the leader can say where (KIP-101). The
+// caller holds mu for writing.
 func (p *Partition) takeRole(before, s State) error {
 	p.state = s
 	newEpoch := s.LeaderEpoch > before.LeaderEpoch
@@ -186,6 +189,9 @@ func (p *Partition) takeRole(before, s State) error {
 	}
 	p.trackFollowers()
 	if s.Leader != p.nodeID {
+		if newEpoch && s.Leader >= 0 {
+			p.log.DropEmptyEpoch()
+		}
 		return nil
 	}
 	if before.Leader != p.nodeID {
@@ -193,7 +199,7 @@ func (p *Partition) takeRole(before, s State) error {
 	}
 	if newEpoch {
 		p.log.AcceptHoles()
-		if err := p.log.AssignEpoch(s.LeaderEpoch); err != nil {
+		if err := p.log.NoteEpoch(s.LeaderEpoch); err != nil {
 			return err
 		}
 		if p.cluster != nil {

@@ -22,6 +22,17 @@ func (l *Log) NoteEpoch(epoch int32) error {
 	return err
 }
 
+// DropEmptyEpoch forgets a last leader epoch that got no records. Call it on becoming a follower: no leader knows that
+// epoch, so it would ask for this truncation. The write waits as for [Log.NoteEpoch]. An empty log keeps its epoch,
+// whose records may have been deleted.
+func (l *Log) DropEmptyEpoch() {
+	l.mu.Lock()
+	defer l.unlock()
+	if end := l.EndOffset(); l.writable() == nil && l.StartOffset() < end && l.epochs.TruncateFromEnd(end) {
+		l.writer.epochsPending = true
+	}
+}
+
 // FlushEpochs makes the leader epochs durable. If the disk is full, it leaves that to the next append.
 func (l *Log) FlushEpochs() error { return l.flushEpochsUnlocked("write leader epochs of ") }
 
@@ -69,10 +80,10 @@ func FlushEpochsTogether(logs []*Log, sync func() error) error {
 	return nil
 }
 
-// trimEpochsAtOpen drops the epochs that lie outside the log. After a clean stop that is usually the last one, because
-// it got no records. A single node is about to assign the next epoch, so one write can cover both changes.
+// trimEpochsAtOpen drops the epochs that lie outside the log. That is usually the last one, because it got no records.
+// The next epoch often begins soon, so one write can cover both changes.
 func (l *Log) trimEpochsAtOpen(end int64) error {
-	canWait := l.o.Clean && !l.o.Replicated && !l.epochs.Dirty()
+	canWait := (l.o.Clean || l.o.SyncFollows) && !l.epochs.Dirty()
 	trimmed := l.epochs.TruncateFromEnd(end)
 	start := l.o.StartOffset
 	if l.o.Replicated && !l.HasHoles() {

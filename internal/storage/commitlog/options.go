@@ -53,6 +53,9 @@ type Options struct {
 	// SyncAllMinFiles files need a sync. If it is nil, every file is synced separately.
 	SyncAll         func() error
 	SyncAllMinFiles int // 0 means 64
+	// SyncFollows means that the caller writes the pending leader epochs and calls SyncAll before it uses the log or
+	// saves its recovery point. Open then leaves those syncs out, so that the recoveries of many logs share them.
+	SyncFollows bool
 
 	// Background runs a task, such as the flush after a roll, on another goroutine. It must not run the task inline. If
 	// it is nil, the task runs before the call that caused it returns.

@@ -132,7 +132,7 @@ func (l *Log) recoverSegment(
 		return r, err
 	}
 	l.o.Metrics.RecoveryBytesRead.Add(r.SizeBytes + r.CutBytes - done)
-	if _, _, err := producers.Snapshot(true); err != nil {
+	if _, _, err := producers.Snapshot(!l.o.SyncFollows); err != nil {
 		return r, err
 	}
 	l.writer.producers = l.newProducers(l.o.FS, producers.Snapshots())

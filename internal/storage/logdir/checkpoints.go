@@ -20,6 +20,9 @@ func (s *Set) keepRecovered(d *directory) error {
 	if s.opts.ReadOnly != nil {
 		return nil
 	}
+	if err := s.syncRecoveries(d); err != nil {
+		return fmt.Errorf("make recovered logs durable: %w", err)
+	}
 	if !d.clean.Found {
 		if err := s.flushAll(d); err != nil {
 			return err
@@ -29,6 +32,30 @@ func (s *Set) keepRecovered(d *directory) error {
 		return nil
 	}
 	return s.checkpointRecoveryPoints(d)
+}
+
+// shareRecoveries lets the logs of each large directory without a clean marker leave their syncs to syncRecoveries. A
+// crash before that only repeats the recovery.
+func (s *Set) shareRecoveries(folders []found) {
+	count := map[*directory]int{}
+	for _, f := range folders {
+		count[f.dir]++
+	}
+	for d, n := range count {
+		d.owesSync = n >= syncedTogether && !d.clean.Found && d.whole != nil && s.opts.ReadOnly == nil
+	}
+}
+
+// syncRecoveries makes the leader epochs and producer snapshots of the recovered logs durable.
+func (s *Set) syncRecoveries(d *directory) error {
+	if !d.owesSync {
+		return nil
+	}
+	d.owesSync = false
+	if together, _ := pendingEpochs(s.entriesIn(d)); together != nil {
+		return commitlog.FlushEpochsTogether(together, d.whole.Sync)
+	}
+	return d.whole.Sync()
 }
 
 // flushAll flushes every log of a directory. If there are many logs, it syncs the file system once.

@@ -39,6 +39,8 @@ type directory struct {
 	saved   savedCheckpoints // guarded by writing
 	// full is set while logs are in memory. A disk can be full despite free bytes, if it has run out of inodes.
 	full atomic.Bool
+	// owesSync is set while the logs are recovered, if they leave their syncs to Set.syncRecoveries.
+	owesSync bool
 
 	// Read at the start of loading, not changed afterwards.
 	clean          checkpoint.CleanShutdown

@@ -54,6 +54,7 @@ func (s *Set) Load(ctx context.Context, assign Assign) error {
 	defer stopReport()
 
 	partitions, others := s.sortFolders(folders, assign)
+	s.shareRecoveries(partitions)
 	if err := s.eachFolder(partitions, func(f found) error { return s.loadFolder(ctx, f, assign) }); err != nil {
 		return err
 	}
@@ -177,6 +178,7 @@ func (s *Set) openLog(f found, a Assignment) (*commitlog.Log, vfs.Whole, error) 
 	whole := f.dir.wholeOf(f.path())
 	o := s.logOptions(f, whole, a)
 	o.Idle = o.Clean && s.progress.total.Load() >= manyFolders
+	o.SyncFollows = whole != nil && f.dir.owesSync
 	log, err := commitlog.Open(o)
 	return log, whole, err
 }

@@ -103,6 +103,7 @@ func (s *Set) loadReturned(old, d *directory) error {
 		return err
 	}
 	partitions, others := s.sortFolders(folders, s.assign)
+	s.shareRecoveries(partitions)
 	err = s.eachFolder(partitions, func(f found) error { return s.loadFolder(s.loading, f, s.assign) })
 	if err == nil {
 		err = s.eachFolder(others, func(f found) error { return s.loadOther(s.loading, f, s.assign) })

@@ -72,6 +72,29 @@ func TestCallsOfACleanStart(t *testing.T) {
 	calls.expect(t, "stop", map[faultfs.Op]int{faultfs.Open: 2 * n, faultfs.Truncate: 2 * n, faultfs.SyncAll: 1})
 }
 
+// Each log has records beyond its recovery point, which need a snapshot, and a leader epoch without records.
+func TestRecoveriesShareTheirSyncs(t *testing.T) {
+	const n = syncedTogether
+	mem, random := stoppedDisk(t, n), rand.New(rand.NewPCG(1, 2))
+	for _, l := range openSet(t, testOptions(mem, &byHand{}, "/data")).Locate() {
+		appendIn(t, l.Log, "v", 0)
+		must(t, l.Log.AssignEpoch(1))
+	}
+	killed, calls := mem.CrashClone(random, 1), &partitionCalls{}
+	openSet(t, testOptions(faultfs.Wrap(killed, calls), &byHand{}, "/data"))
+	if single, shared := calls.count[faultfs.Sync]+calls.count[faultfs.SyncDir], calls.count[faultfs.SyncAll]; single > 0 ||
+		shared > 3 {
+		t.Errorf("%d syncs of single files and %d of the file system", single, shared)
+	}
+	durable := killed.CrashClone(random, 0)
+	expectEpochs(t, "after a power loss", durable, 0, oldEpochs)
+	for i := range n {
+		if data, err := vfs.ReadFile(durable, fmt.Sprintf("/data/a-%d/%020d.snapshot", i, 2)); len(data) == 0 {
+			t.Errorf("partition %d has no durable snapshot (%v)", i, err)
+		}
+	}
+}
+
 // Kafka extends the indexes at its start too, and "log ls" shows their sizes.
 func TestCleanStartGrowsTheIndexes(t *testing.T) {
 	mem := stoppedDisk(t, 1)
@@ -148,6 +171,17 @@ func TestLeaderEpochsShareTwoSyncs(t *testing.T) {
 		}
 		must(t, s.Close(2))
 	}
+}
+
+func TestBrokerOfAClusterSyncsEpochsOneByOne(t *testing.T) {
+	mem, calls := stoppedDisk(t, syncedTogether), &partitionCalls{}
+	s := startInEpoch2(t, faultfs.Wrap(mem, calls))
+	s.opts.Replicated = true
+	s.FlushEpochsSoon()
+	if n := calls.count[faultfs.SyncAll]; n > 0 {
+		t.Errorf("%d syncs of the file system", n)
+	}
+	expectEpochs(t, "afterwards", mem.CrashClone(rand.New(rand.NewPCG(1, 2)), 0), 0, newEpochs)
 }
 
 // An append does not wait for the shared syncs. Its epoch is durable at once, and the remaining steps leave it alone.

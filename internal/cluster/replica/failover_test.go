@@ -1,0 +1,79 @@
+package replica
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// setPartitions gives the partitions below n the state of the first one.
+func (w *world) setPartitions(n int32) {
+	for id := int32(1); id < n; id++ {
+		p := w.partition
+		p.PartitionID = id
+		w.records = append(w.records, &p)
+	}
+}
+
+// countWrites counts the calls that change a broker's disk from now on.
+func (n *node) countWrites() *atomic.Int64 {
+	var count atomic.Int64
+	n.fault.Store(new(faultfs.Func(func(op faultfs.Op, _ string) error {
+		if op.Mutates() {
+			count.Add(1)
+		}
+		return nil
+	})))
+	return &count
+}
+
+func (n *node) expectDurableEpochs(partition int32, want string) {
+	n.w.t.Helper()
+	name := fmt.Sprintf("/data/a-%d/%s", partition, checkpoint.LeaderEpochFile)
+	if got, err := vfs.ReadFile(n.disk.CrashClone(newRand(1), 0), name); string(got) != want {
+		n.w.t.Errorf("broker %d has %q in %s, want %q (%v)", n.id, got, name, want, err)
+	}
+}
+
+func TestFailoverOfManyPartitionsDoesNotWaitForTheDisk(t *testing.T) {
+	for _, partitions := range []int32{manyLeaders - 1, manyLeaders} {
+		w := newWorld(t, 0)
+		w.setPartitions(partitions)
+		w.publish()
+		heir := w.nodes[1]
+		writes := heir.countWrites()
+		w.elect(1, 1, 2)
+		w.setPartitions(partitions)
+		w.publish()
+		if partitions == manyLeaders {
+			if n := writes.Load(); n > 0 {
+				t.Errorf("%d writes", n)
+			}
+			heir.write(1)
+		}
+		heir.expectDurableEpochs(0, "0\n1\n1 0\n")
+	}
+}
+
+func TestFormerLeaderOfAnIdlePartitionNeedsNoTruncation(t *testing.T) {
+	w := newWorld(t, 0)
+	w.leader().write(2)
+	w.expectEqual()
+	w.elect(1, 0, 1, 2)
+	w.publish()
+	former := w.nodes[1]
+	writes := former.countWrites()
+	w.elect(2, 0, 1, 2)
+	w.publish()
+	former.fetch()
+	if at, _ := former.p.fetchPoint(w.partition.LeaderEpoch); writes.Load() > 0 || at.lastEpoch != 0 {
+		t.Errorf("%d writes, and it fetches from %+v", writes.Load(), at)
+	}
+	w.leader().write(1)
+	w.expectEqual()
+	former.expectDurableEpochs(0, "0\n2\n0 0\n2 2\n")
+}
