@@ -1,29 +1,55 @@
 package ordered
 
-// Diff returns the values that only before has and those that only after has, in the order of their keys. A key with
-// another value is in both lists. If one map was made from the other, the cost follows the number of changes.
-func Diff[K any, V comparable](before, after Map[K, V]) (removed, added []V) {
-	a, b := cursor[K, V]{next: before.root}, cursor[K, V]{next: after.root}
-	for {
-		switch {
-		case a.next != nil && a.next == b.next:
-			a.next, b.next = nil, nil
-		case a.next.len() > b.next.len():
-			a.descend()
-		case b.next != nil:
-			b.descend()
-		case len(a.path) == 0 && len(b.path) == 0:
-			return removed, added
-		case len(b.path) == 0 || len(a.path) > 0 && after.compare(a.key(), b.key()) < 0:
-			removed = append(removed, a.pop())
-		case len(a.path) == 0 || after.compare(a.key(), b.key()) > 0:
-			added = append(added, b.pop())
-		default:
-			if old, fresh := a.pop(), b.pop(); old != fresh {
-				removed, added = append(removed, old), append(added, fresh)
+import "iter"
+
+// Change is a key whose value differs between two maps. Had and Has say whether the earlier and the later map hold it.
+type Change[K, V any] struct {
+	Key           K
+	Before, After V
+	Had, Has      bool
+}
+
+// Changes yields the differences of two maps, in the order of their keys. If one map was made from the other, the cost
+// follows the number of changes.
+func Changes[K any, V comparable](before, after Map[K, V]) iter.Seq[Change[K, V]] {
+	return func(yield func(Change[K, V]) bool) {
+		a, b := cursor[K, V]{next: before.root}, cursor[K, V]{next: after.root}
+		for goOn := true; goOn; {
+			switch {
+			case a.next != nil && a.next == b.next:
+				a.next, b.next = nil, nil
+			case a.next.len() > b.next.len():
+				a.descend()
+			case b.next != nil:
+				b.descend()
+			case len(a.path) == 0 && len(b.path) == 0:
+				return
+			case len(b.path) == 0 || len(a.path) > 0 && after.compare(a.key(), b.key()) < 0:
+				old := a.pop()
+				goOn = yield(Change[K, V]{Key: old.key, Before: old.value, Had: true})
+			case len(a.path) == 0 || after.compare(a.key(), b.key()) > 0:
+				fresh := b.pop()
+				goOn = yield(Change[K, V]{Key: fresh.key, After: fresh.value, Has: true})
+			default:
+				if old, fresh := a.pop(), b.pop(); old.value != fresh.value {
+					goOn = yield(Change[K, V]{Key: old.key, Before: old.value, After: fresh.value, Had: true, Has: true})
+				}
 			}
 		}
 	}
+}
+
+// Diff returns the values of [Changes] as two lists. A key with another value is in both.
+func Diff[K any, V comparable](before, after Map[K, V]) (removed, added []V) {
+	for c := range Changes(before, after) {
+		if c.Had {
+			removed = append(removed, c.Before)
+		}
+		if c.Has {
+			added = append(added, c.After)
+		}
+	}
+	return removed, added
 }
 
 // cursor walks a tree in order. What is left of it is the subtree next, and then each node of path, from the last to
@@ -37,8 +63,8 @@ func (c *cursor[K, V]) descend() { c.path, c.next = append(c.path, c.next), c.ne
 
 func (c *cursor[K, V]) key() K { return c.path[len(c.path)-1].key }
 
-func (c *cursor[K, V]) pop() V {
+func (c *cursor[K, V]) pop() *node[K, V] {
 	n := c.path[len(c.path)-1]
 	c.path, c.next = c.path[:len(c.path)-1], n.right
-	return n.value
+	return n
 }

@@ -25,12 +25,31 @@ func (m *Member) misplaced() (all []controller.DirectoryAssignment) {
 	image := m.observer.Image()
 	self := image.Broker(m.config().NodeID)
 	for r := range m.ownReplicas(image) {
-		dir, found := m.dirs.DirectoryOf(r.name)
-		if found && !m.lost.has(r.id) && (dir.ID != r.directory || r.awaitsElectionOf(self)) {
-			all = append(all, r.assignedTo(dir.ID))
+		if directory, due := m.dueAssignment(r, self); due {
+			all = append(all, r.assignedTo(directory))
 		}
 	}
 	return all
+}
+
+func (m *Member) dueAssignment(r ownReplica, self *metadata.Broker) (directory kafka.UUID, due bool) {
+	dir, found := m.dirs.DirectoryOf(r.name)
+	return dir.ID, found && !m.lost.has(r.id) && (dir.ID != r.directory || r.awaitsElectionOf(self))
+}
+
+// misplaces reports whether a change may have made an assignment due. It looks only at what has changed, because a
+// failover brings many images, and hardly any of them concerns a directory.
+func (m *Member) misplaces(d *metadata.Delta, image *metadata.Image) bool {
+	node := m.config().NodeID
+	if slices.Contains(d.Brokers(), node) {
+		return true
+	}
+	changes, self := d.LocalChanges(node), image.Broker(node)
+	return slices.ContainsFunc(slices.Concat(changes.Leaders, changes.Followers), func(p metadata.LocalPartition) bool {
+		r, _ := replicaOn(node, p.Topic, p.ID, p.Partition)
+		_, due := m.dueAssignment(r, self)
+		return due
+	})
 }
 
 // awaitsElectionOf reports whether the partition has no leader although the controller could elect a broker.

@@ -27,14 +27,19 @@ type ownReplica struct {
 	directory kafka.UUID
 }
 
+func replicaOn(node int32, topic *metadata.Topic, id int32, p *metadata.Partition) (r ownReplica, here bool) {
+	r = ownReplica{Partition: p, id: kafka.TopicIDPartition{TopicID: topic.ID, Partition: id},
+		name: kafka.TopicPartition{Topic: topic.Name, Partition: id}}
+	r.directory, here = p.Directory(node)
+	return r, here
+}
+
 func (m *Member) ownReplicas(image *metadata.Image) iter.Seq[ownReplica] {
 	node := m.config().NodeID
 	return func(yield func(ownReplica) bool) {
 		for topic := range image.Topics() {
 			for id, p := range topic.Partitions() {
-				directory, here := p.Directory(node)
-				name := kafka.TopicPartition{Topic: topic.Name, Partition: id}
-				if here && !yield(ownReplica{p, kafka.TopicIDPartition{TopicID: topic.ID, Partition: id}, name, directory}) {
+				if r, here := replicaOn(node, topic, id, p); here && !yield(r) {
 					return
 				}
 			}

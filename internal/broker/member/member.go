@@ -178,9 +178,12 @@ func (m *Member) follow(d *metadata.Delta, image *metadata.Image) {
 	if err := m.checkChange(d, image); err != nil {
 		m.o.Fail(err)
 	}
-	if len(d.Topics()) > 0 {
-		m.lost.follow(image, m.config().NodeID)
+	m.lost.follow(d, m.config().NodeID)
+	if m.misplaces(d, image) {
 		m.assign.Raise()
+	}
+	if len(d.Brokers()) > 0 && anyLeaves(image) {
+		m.beat.Raise()
 	}
 }
 

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -40,23 +41,31 @@ func (l *lostLogs) count() int {
 	return len(l.wasOutside)
 }
 
-// follow forgets the logs that are whole again or deleted. The image must show this run's registration. Images may skip
-// states, and only the in-sync set leads into the eligible leader replicas, so those count as well.
-func (l *lostLogs) follow(image *metadata.Image, node int32) {
+// follow forgets the logs that are whole again or deleted. The first delta must hold a whole image that shows this run's
+// registration.
+func (l *lostLogs) follow(d *metadata.Delta, node int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for id, wasOutside := range l.wasOutside {
-		var p *metadata.Partition
-		if topic := image.TopicByID(id.TopicID); topic != nil {
-			p = topic.Partition(id.Partition)
+	if len(l.wasOutside) == 0 {
+		return
+	}
+	for _, c := range d.Topics() {
+		for p := range c.Partitions() {
+			l.see(kafka.TopicIDPartition{TopicID: cmp.Or(c.After, c.Before).ID, Partition: p.Key}, p.After, node)
 		}
-		switch {
-		case p == nil:
-			delete(l.wasOutside, id)
-		case !slices.Contains(p.ISR, node) && !slices.Contains(p.ELR, node):
-			l.wasOutside[id] = true
-		case wasOutside || p.Leader != metadata.NoLeader && slices.Contains(p.ISR, node):
-			delete(l.wasOutside, id)
-		}
+	}
+}
+
+// see takes the new state of a partition, or nil. Images may skip states, and only the in-sync set leads into the
+// eligible leader replicas, so those count as well. The caller holds mu.
+func (l *lostLogs) see(id kafka.TopicIDPartition, p *metadata.Partition, node int32) {
+	switch wasOutside, lost := l.wasOutside[id]; {
+	case !lost:
+	case p == nil:
+		delete(l.wasOutside, id)
+	case !slices.Contains(p.ISR, node) && !slices.Contains(p.ELR, node):
+		l.wasOutside[id] = true
+	case wasOutside || p.Leader != metadata.NoLeader && slices.Contains(p.ISR, node):
+		delete(l.wasOutside, id)
 	}
 }

@@ -36,7 +36,7 @@ func TestALostLogIsWholeOnlyAfterItHasEnteredTheInSyncSet(t *testing.T) {
 			if err := errors.Join(d.Replay(metadata.Record{Body: topic}), d.Replay(metadata.Record{Body: p})); err != nil {
 				t.Fatal(err)
 			}
-			logs.follow(d.Image(), 2)
+			logs.follow(d, 2)
 		}
 		if logs.has(id) != c.lost {
 			t.Errorf("case %d: lost is %v", i, !c.lost)

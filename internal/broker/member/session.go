@@ -22,7 +22,7 @@ import (
 const (
 	// controllerRetry is the pause before a request that the controller has refused is sent again.
 	controllerRetry = 500 * time.Millisecond
-	// quickHeartbeat is the interval of heartbeats while the broker waits to be unfenced or released.
+	// quickHeartbeat is the interval of heartbeats while the broker waits to be unfenced, or any broker to be released.
 	quickHeartbeat = 100 * time.Millisecond
 	// leaveTimeout limits a controlled shutdown. Kubernetes kills a process 30 s after SIGTERM.
 	leaveTimeout = 20 * time.Second
@@ -31,8 +31,8 @@ const (
 )
 
 // register registers a new incarnation and starts its heartbeats. The controller refuses that until the session
-// of the last one has ended, even after a clean stop. Reusing the incarnation id would avoid the wait, but the broker
-// epoch would stay, and leaders would count the fetches of the old process.
+// of the last one has ended; Kafka's does so even after a clean stop. Reusing the incarnation id would avoid the wait,
+// but the broker epoch would stay, and leaders would count the fetches of the old process.
 func (m *Member) register(ctx context.Context, endpoints []metadata.Endpoint) error {
 	m.enter(registering)
 	limited, cancel := context.WithTimeout(ctx, m.config().Member.RegistrationTimeout)
@@ -108,11 +108,22 @@ func (m *Member) sendHeartbeats() {
 		}
 		answered = err == nil
 		wait := c.HeartbeatInterval
-		if err != nil || request.WantShutdown || reply.IsFenced != request.WantFence {
+		if err != nil || request.WantShutdown || reply.IsFenced != request.WantFence || anyLeaves(m.observer.Image()) {
 			wait = quickHeartbeat
 		}
 		m.beat.Wait(m.working, wait)
 	}
+}
+
+// anyLeaves reports whether a broker is in its controlled shutdown. The controller releases it only when the heartbeats
+// of all others have reported the new leaders as applied.
+func anyLeaves(image *metadata.Image) bool {
+	for b := range image.Brokers() {
+		if b.InControlledShutdown && !b.Fenced {
+			return true
+		}
+	}
+	return false
 }
 
 func (m *Member) nextHeartbeat() controller.BrokerHeartbeat {

@@ -1,9 +1,11 @@
 package metadata
 
 import (
+	"iter"
 	"maps"
 	"slices"
 
+	"tidemark/internal/base/ordered"
 	"tidemark/internal/kafka"
 )
 
@@ -70,6 +72,19 @@ func (d *Delta) Advance(offset int64, epoch int32, timestampMs int64) {
 // After for a deleted one.
 type TopicChange struct {
 	Before, After *Topic
+}
+
+// Partitions yields the partitions that differ, by number, without a look at the others. A value is nil where the
+// partition does not exist.
+func (c TopicChange) Partitions() iter.Seq[ordered.Change[int32, *Partition]] {
+	var before, after ordered.Map[int32, *Partition]
+	if c.Before != nil {
+		before = c.Before.partitions
+	}
+	if c.After != nil {
+		after = c.After.partitions
+	}
+	return ordered.Changes(before, after)
 }
 
 // Topics returns the topics that differ between base and image, by name. A topic
@@ -152,48 +167,26 @@ type LocalChanges struct {
 func (d *Delta) LocalChanges(broker int32) LocalChanges {
 	var out LocalChanges
 	for _, c := range d.Topics() {
-		if c.Before != nil {
-			out.addDeleted(c, broker)
-		}
-		if c.After != nil {
-			out.addHosted(c, broker)
+		for p := range c.Partitions() {
+			switch {
+			case p.Has && slices.Contains(p.After.Replicas, broker):
+				out.addHosted(LocalPartition{c.After, p.Key, p.After}, p.Before, broker)
+			case p.Had && slices.Contains(p.Before.Replicas, broker):
+				out.Deleted = append(out.Deleted, LocalPartition{c.Before, p.Key, p.Before})
+			}
 		}
 	}
 	return out
 }
 
-func (l *LocalChanges) addDeleted(c TopicChange, broker int32) {
-	for id, before := range c.Before.Partitions() {
-		if !slices.Contains(before.Replicas, broker) {
-			continue
-		}
-		if c.After != nil {
-			if after := c.After.Partition(id); after == before || slices.Contains(after.Replicas, broker) {
-				continue
-			}
-		}
-		l.Deleted = append(l.Deleted, LocalPartition{c.Before, id, before})
+func (l *LocalChanges) addHosted(local LocalPartition, before *Partition, broker int32) {
+	if local.Partition.Leader != broker {
+		l.Followers = append(l.Followers, local)
+		return
 	}
-}
-
-func (l *LocalChanges) addHosted(c TopicChange, broker int32) {
-	for id, after := range c.After.Partitions() {
-		var before *Partition
-		if c.Before != nil {
-			before = c.Before.Partition(id)
-		}
-		if before == after || !slices.Contains(after.Replicas, broker) {
-			continue
-		}
-		local := LocalPartition{c.After, id, after}
-		if after.Leader != broker {
-			l.Followers = append(l.Followers, local)
-			continue
-		}
-		l.Leaders = append(l.Leaders, local)
-		if before == nil || before.LeaderEpoch != after.LeaderEpoch {
-			l.Elected = append(l.Elected, local)
-		}
+	l.Leaders = append(l.Leaders, local)
+	if before == nil || before.LeaderEpoch != local.Partition.LeaderEpoch {
+		l.Elected = append(l.Elected, local)
 	}
 }
 
