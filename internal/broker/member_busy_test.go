@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -120,4 +121,23 @@ func TestNewPartitionEntersInItsNewestState(t *testing.T) {
 	if leads(busy, "a") || log.EndOffset() != 1 || log.Config().RetentionBytes != 7 {
 		t.Errorf("leads: %v; the log ends at %d and has %+v", leads(busy, "a"), log.EndOffset(), log.Config())
 	}
+}
+
+// Neither the interval of the other broker's heartbeats nor the session ever passes.
+func TestRestartWaitsForNoTimer(t *testing.T) {
+	t.Parallel()
+	props := bothRoles("127.0.0.1:0")
+	maps.Copy(props, map[string]string{"log.dirs": "/data", "log.index.size.max.bytes": "1024",
+		"broker.heartbeat.interval.ms": "3600000", "broker.session.timeout.ms": "86400000"})
+	first := must(Start(t.Context(), Options{FS: vfs.NewMem(), Properties: props}))
+	t.Cleanup(func() { stopBroker(t, first) })
+	disk := vfs.NewMem()
+	second := joinNode(t, first, "2", disk)
+	createOn(t, first, "a", 2, 1)
+	eventually.True(t, "the leader", func() bool { return leads(second, "a") })
+	stopBroker(t, second)
+	if !first.newest().Image().Broker(2).Fenced {
+		t.Fatal("the controller has not released the broker")
+	}
+	joinNode(t, first, "2", disk)
 }

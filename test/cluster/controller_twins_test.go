@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,6 +28,7 @@ type twin struct {
 	epoch    int32
 	image    *metadata.Image
 	replaced kafka.UUID // the incarnation before the last start
+	released []int64    // the broker epochs that were told to shut down since the last start
 }
 
 func (w *twin) incarnation() (id kafka.UUID) {
@@ -43,6 +45,16 @@ func (w *twin) hasLeavingBroker() bool {
 		}
 	}
 	return false
+}
+
+// returnsEarly reports whether a broker registers after a clean stop, while its last session lasts.
+func (w *twin) returnsEarly(req kmsg.Request) bool {
+	r, ok := req.(*kmsg.BrokerRegistrationRequest)
+	if !ok {
+		return false
+	}
+	last := w.image.Broker(r.BrokerID)
+	return last != nil && last.Epoch == r.PreviousBrokerEpoch && slices.Contains(w.released, last.Epoch)
 }
 
 // timeless keeps the controllers from acting by themselves.
@@ -67,7 +79,7 @@ func TestSameDecisions(t *testing.T) {
 		if step > 0 && step%steps == 0 {
 			twins[0].Kind, twins[1].Kind = twins[1].Kind, twins[0].Kind
 			for _, w := range twins {
-				w.replaced = w.incarnation()
+				w.replaced, w.released = w.incarnation(), nil
 				w.Kill(t)
 				w.Start(t)
 				w.follow(t)
@@ -81,8 +93,14 @@ func TestSameDecisions(t *testing.T) {
 			if create, ok := req.(*kmsg.CreateTopicsRequest); ok && create.ValidateOnly && w.hasLeavingBroker() {
 				continue // Kafka may pick that broker, by chance; see doc/reference/compatibility.md
 			}
+			if w.returnsEarly(req) {
+				continue // Kafka refuses that; see doc/reference/compatibility.md
+			}
 			req.SetVersion(protocol.KafkaRange(req.Key()).Max)
 			outcomes[i] = ownValues.ReplaceAllString(answerText(t, w.Conn, req), "")
+			if beat, ok := req.(*kmsg.BrokerHeartbeatRequest); ok && strings.Contains(outcomes[i], `"ShouldShutdown":true`) {
+				w.released = append(w.released, beat.BrokerEpoch)
+			}
 			w.follow(t)
 			outcomes[i] += "\n" + w.state()
 		}

@@ -18,6 +18,13 @@ type session struct {
 	applied int64 // the last metadata record that the broker has applied
 	// handover is the last record that moved a leadership away in a controlled shutdown, or 0 outside of one.
 	handover int64
+	released bool // the last heartbeat was told to shut down
+}
+
+// bars reports whether the process of a session may still run, so that another must not register. One that was released
+// and has put its epoch into the clean markers has ended. Kafka waits for the end of the session even then.
+func (s *session) bars(r controller.Registration) bool {
+	return !s.released || r.PreviousEpoch != s.epoch
 }
 
 // Submit is [Quorum.Submit] with regard to the sessions of brokers.
@@ -46,7 +53,8 @@ func (l *Leader) register(ctx context.Context, cmd controller.RegisterBroker, wh
 	defer l.membership.Unlock()
 	l.mu.Lock()
 	s, last := l.sessions[cmd.BrokerID], l.Image().Broker(cmd.BrokerID)
-	cmd.HasSession = cmd.BrokerID != l.o.NodeID && s != nil && last != nil && s.epoch == last.Epoch
+	cmd.HasSession = cmd.BrokerID != l.o.NodeID && s != nil && last != nil && s.epoch == last.Epoch &&
+		s.bars(cmd.Registration)
 	l.mu.Unlock()
 	result, err := Ask[controller.BrokerRegistered](ctx, l.Quorum, cmd, who)
 	if err == nil && s != nil {
@@ -85,7 +93,7 @@ func (l *Leader) heartbeat(ctx context.Context, cmd controller.BrokerHeartbeat, 
 	if err != nil {
 		return nil, err
 	}
-	s.applied = cmd.CurrentOffset
+	s.applied, s.released = cmd.CurrentOffset, reply.ShouldShutDown
 	if l.Image().Broker(cmd.BrokerID) != before { // as in Kafka, any change of the registration calls for a new report
 		s.applied = -1
 	}

@@ -35,10 +35,13 @@ func newOffice(t *testing.T, fsys vfs.FS) *office {
 	return o
 }
 
+func incarnationOf(id int32, incarnation byte) controller.RegisterBroker {
+	return controller.RegisterBroker{Registration: controller.Registration{BrokerID: id, ClusterID: clusterID,
+		IncarnationID: kafka.UUID{incarnation}, Features: controller.SupportedFeatures(), LogDirs: []kafka.UUID{{byte(id)}}}}
+}
+
 func (o *office) enrol(id int32, incarnation byte) error {
-	_, err := o.Submit(o.t.Context(), controller.RegisterBroker{Registration: controller.Registration{BrokerID: id,
-		ClusterID: clusterID, IncarnationID: kafka.UUID{incarnation}, Features: controller.SupportedFeatures(),
-		LogDirs: []kafka.UUID{{byte(id)}}}}, auth.Anonymous)
+	_, err := o.Submit(o.t.Context(), incarnationOf(id, incarnation), auth.Anonymous)
 	return err
 }
 
@@ -92,6 +95,35 @@ func TestSessions(t *testing.T) {
 	expect("one session after a restart", false, true)
 	o.pass(1)
 	expect("later", true, true)
+}
+
+func TestOnlyACleanStopAfterTheReleaseSparesTheWait(t *testing.T) {
+	for _, c := range []struct{ released, clean bool }{{true, true}, {true, false}, {false, true}} {
+		o := newOffice(t, vfs.NewMem())
+		must(t, o.enrol(2, 1))
+		o.pass(1, 2)
+		epoch := o.Image().Broker(2).Epoch
+		_, err := o.Submit(t.Context(), controller.BrokerHeartbeat{BrokerID: 2, BrokerEpoch: epoch,
+			CurrentOffset: o.EndOffset(), WantShutdown: c.released, WantFence: true}, auth.Anonymous)
+		must(t, err)
+		next := incarnationOf(2, 2)
+		if c.clean {
+			next.PreviousEpoch = epoch
+		}
+		_, err = o.Submit(t.Context(), next, auth.Anonymous)
+		if !c.released || !c.clean {
+			wantError(t, err, controller.ErrDuplicateBrokerRegistration)
+			continue
+		}
+		must(t, err)
+		o.pass(1, 2)
+		next.IncarnationID[0]++ // a copy of the stopped broker's directory
+		_, err = o.Submit(t.Context(), next, auth.Anonymous)
+		wantError(t, err, controller.ErrDuplicateBrokerRegistration)
+		if o.pass(20, 2); o.Image().Broker(2).Fenced {
+			t.Error("the end of the old session has fenced the new process")
+		}
+	}
 }
 
 // TestOnlySyncedRecordsAreSent uses a command that a single node would keep in memory on a full disk.
