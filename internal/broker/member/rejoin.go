@@ -41,8 +41,8 @@ func (l *lostLogs) count() int {
 	return len(l.wasOutside)
 }
 
-// follow forgets the logs that are whole again or deleted. The first delta must hold a whole image that shows this run's
-// registration.
+// follow forgets the logs that are whole again or deleted. The first delta must hold a whole image that shows this
+// run's registration.
 func (l *lostLogs) follow(d *metadata.Delta, node int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

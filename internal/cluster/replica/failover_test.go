@@ -1,11 +1,17 @@
 package replica
 
 import (
+	"encoding/binary"
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/record"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -76,4 +82,41 @@ func TestFormerLeaderOfAnIdlePartitionNeedsNoTruncation(t *testing.T) {
 	w.leader().write(1)
 	w.expectEqual()
 	former.expectDurableEpochs(0, "0\n2\n0 0\n2 2\n")
+}
+
+// The clock stands still except in syncs, so it counts how many of them follow each other.
+func TestFollowerSyncsItsNewEpochsAtTheSameTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const rounds = 3
+		w := newWorld(t, 0)
+		w.setPartitions(rounds * epochsAtOnce)
+		w.publish()
+		n, f := w.nodes[1], w.nodes[1].fetcher()
+		_, batch, err := w.leader().produce(1, record.DefaultBuilderOptions())
+		w.must(err)
+		binary.BigEndian.PutUint32(batch[12:], 0) // the leader epoch
+		topic := kmsg.FetchResponseTopic{TopicID: w.partition.TopicID}
+		for id := range int32(rounds * epochsAtOnce) {
+			answer := kmsg.NewFetchResponseTopicPartition()
+			answer.Partition, answer.RecordBatches = id, batch
+			topic.Partitions = append(topic.Partitions, answer)
+		}
+		n.fault.Store(new(faultfs.Func(func(op faultfs.Op, _ string) error {
+			if op == faultfs.Sync {
+				time.Sleep(time.Second)
+			}
+			return nil
+		})))
+		began := time.Now()
+		x, _ := f.plan()
+		f.finish(x, &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{topic}}, nil)
+		if waits := time.Since(began) / time.Second; waits != rounds {
+			t.Errorf("it has waited for %d syncs in a row, want %d", waits, rounds)
+		}
+		for _, p := range n.Partitions() {
+			if n.expectDurableEpochs(p.ID, "0\n1\n0 0\n"); p.log.EndOffset() != 1 {
+				t.Errorf("partition %d ends at %d", p.ID, p.log.EndOffset())
+			}
+		}
+	})
 }

@@ -41,8 +41,9 @@ type fetcher struct {
 	// Only the loop uses these.
 	conn      Conn
 	session   fetchSession
-	backoff   backoff // of the connection
-	heldBytes int     // of all followed.held
+	backoff   backoff   // of the connection
+	syncing   []arrival // of the response that is being taken
+	heldBytes int       // of all followed.held
 }
 
 // followed is the state of one partition in one leader epoch.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
@@ -64,6 +65,7 @@ func (f *fetcher) takeFetch(x *exchange, r *kmsg.FetchResponse) error {
 			}
 		}
 	}
+	f.deliverTogether()
 	f.session.answered(r.SessionID)
 	for _, one := range x.asked {
 		switch {
@@ -93,7 +95,40 @@ func (f *fetcher) takePartition(one *followed, a *kmsg.FetchResponseTopicPartiti
 		}
 		f.cluster.manager.Replication.BytesIn.Add(int64(len(a.RecordBatches)))
 		f.cluster.receiving.count(one.partition, len(a.RecordBatches))
-		f.conclude(one, f.deliver(one, delivery{a.RecordBatches, a.HighWatermark, a.LogStartOffset}))
+		d := delivery{a.RecordBatches, a.HighWatermark, a.LogStartOffset}
+		if len(d.batches) > 0 && one.at.lastEpoch != one.at.leaderEpoch {
+			f.syncing = append(f.syncing, arrival{to: one, delivery: d})
+			return
+		}
+		f.conclude(one, f.deliver(one, d))
+	}
+}
+
+// arrival is a delivery with its partition and its result.
+type arrival struct {
+	delivery
+	to  *followed
+	err error
+}
+
+// deliverTogether appends the answers that may begin a leader epoch. Each of them first syncs its epoch file, and after
+// a failover there are thousands, so they wait for the disk at the same time.
+func (f *fetcher) deliverTogether() {
+	all := f.syncing
+	if f.syncing = nil; all == nil {
+		return
+	}
+	var group errgroup.Group
+	group.SetLimit(epochsAtOnce)
+	for i, a := range all {
+		group.Go(func() error {
+			all[i].err = a.to.partition.appendFetched(a.to.at, a.delivery)
+			return nil
+		})
+	}
+	_ = group.Wait()
+	for _, a := range all {
+		f.conclude(a.to, f.delivered(a.to, a.delivery, a.err))
 	}
 }
 
@@ -123,11 +158,15 @@ func (f *fetcher) takeOffsets(x *exchange, r *kmsg.ListOffsetsResponse) {
 	}
 }
 
-// deliver appends an answer. On a full disk it holds the answer for the next attempt, up to the size of one response
-// per fetcher. Fetching it again would load the leader, and could bring a replica that cannot write back into the ISR.
 func (f *fetcher) deliver(one *followed, d delivery) error {
+	return f.delivered(one, d, one.partition.appendFetched(one.at, d))
+}
+
+// delivered takes the result of an append. On a full disk it holds the answer for the next attempt, up to the size of
+// one response per fetcher. Fetching it again would load the leader, and could bring a replica that cannot write back
+// into the ISR.
+func (f *fetcher) delivered(one *followed, d delivery, err error) error {
 	f.release(one)
-	err := one.partition.appendFetched(one.at, d)
 	one.current = err == nil
 	switch {
 	case errors.Is(err, commitlog.ErrDiskFull):

@@ -14,8 +14,8 @@ const epochsTogether = 4000
 
 // FlushEpochsSoon writes the pending leader epochs of all logs in the background. Close writes those that are left.
 //
-// Only a single node shares the syncs, because it has just started. A broker of a cluster takes over under load, where a
-// sync of the file system would write all dirty data at once and delay the appends.
+// Only a single node shares the syncs, because it has just started. A broker of a cluster takes over under load, where
+// a sync of the file system would write all dirty data at once and delay the appends.
 func (s *Set) FlushEpochsSoon() {
 	s.opts.Scheduler.Background(func() {
 		for _, d := range s.all() {

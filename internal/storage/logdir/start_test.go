@@ -82,8 +82,8 @@ func TestRecoveriesShareTheirSyncs(t *testing.T) {
 	}
 	killed, calls := mem.CrashClone(random, 1), &partitionCalls{}
 	openSet(t, testOptions(faultfs.Wrap(killed, calls), &byHand{}, "/data"))
-	if single, shared := calls.count[faultfs.Sync]+calls.count[faultfs.SyncDir], calls.count[faultfs.SyncAll]; single > 0 ||
-		shared > 3 {
+	single, shared := calls.count[faultfs.Sync]+calls.count[faultfs.SyncDir], calls.count[faultfs.SyncAll]
+	if single > 0 || shared > 3 {
 		t.Errorf("%d syncs of single files and %d of the file system", single, shared)
 	}
 	durable := killed.CrashClone(random, 0)
