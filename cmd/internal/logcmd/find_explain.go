@@ -60,12 +60,20 @@ func describeBlocks(s *inspect.SummarySearch) string {
 func printBlindScan(w io.Writer, e *inspect.Explanation, onlyTidemark bool) {
 	switch s := e.Summary; {
 	case e.Blind && s == nil:
-		fmt.Fprintln(w, "     the indexes are blind here and there is no summary, so the scan went on, as in Kafka")
-		fmt.Fprintln(w, "     a Tidemark broker builds one at the first use; so does tidemark log summarize --apply")
+		fmt.Fprintln(w, "     the indexes are blind here and no summary file fits the segment, so this tool scanned on")
+		fmt.Fprintln(w, "     "+whoScans(onlyTidemark))
 	case e.Blind && !onlyTidemark && s.BlockPos > e.OffsetEntry.Pos:
 		fmt.Fprintf(w, "     Kafka has no summaries, and also scans the %s in between\n",
 			human.FormatBytes(s.BlockPos-e.OffsetEntry.Pos))
 	}
+}
+
+// whoScans must hold for the active segment of a running broker too, whose summary file is incomplete.
+func whoScans(onlyTidemark bool) string {
+	if onlyTidemark {
+		return "the broker has the summary of its active segment in memory, and builds any other at its first use"
+	}
+	return "so does Kafka; a Tidemark broker builds a summary at the first use, as does tidemark log summarize --apply"
 }
 
 // shownAround limits the segments listed on each side of the one that was searched.

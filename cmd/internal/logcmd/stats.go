@@ -119,7 +119,11 @@ const summariesText = "Tidemark uses summaries, and reads at most about 64 KiB a
 // scanVerdict says whether look-ups scan much, and names the likely cause.
 func scanVerdict(s *inspect.Statistics) string {
 	const short = 256 << 10 // about what a disk reads ahead anyway
-	scan, batch := max(s.ScanByOffset.P99, s.ScanByTime.P99), s.LogBytes/s.Batches
+	const longGap = 8 << 20 // a fast producer writes megabytes within one millisecond
+	scan, batch := max(s.ScanByOffset.P99, s.ScanByTime.P99, s.ScanByTime.Mean), s.LogBytes/s.Batches
+	if s.ScanByTime.Max > s.AnswerBatches.Max+longGap { // one batch may be the answer for most times
+		scan = s.ScanByTime.Max
+	}
 	switch {
 	case scan <= short:
 		return "fine: the scans are short"

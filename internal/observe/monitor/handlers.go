@@ -24,7 +24,7 @@ var (
 	lookupSegments = ofLookups.histogram("tidemark_lookup_segments", prometheus.ExponentialBuckets(1, 2, 12),
 		"Segments that a look-up by time considered.")
 	lookupBytes = ofLookups.histogram("tidemark_lookup_scanned_bytes", prometheus.ExponentialBuckets(64, 4, 12),
-		"Bytes of the log that a look-up by time scanned.")
+		"Bytes of the log that a look-up by time scanned, without those for checks and for building a summary.")
 )
 
 func newHandlerMetrics(r prometheus.Registerer) api.Metrics {

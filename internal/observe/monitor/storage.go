@@ -24,6 +24,10 @@ var (
 	lookupsInBatches = ofLookups.counter("tidemark_lookup_marked_total",
 		"Look-ups that skipped part of a large batch, with the help of cached positions and times of its "+
 			"records.")
+	summarySearches = ofLookups.counter("tidemark_lookup_summary_searches_total",
+		"Segments that a look-up by time searched by their summary, because Kafka's indexes are blind there.")
+	summariesBuilt = ofLookups.counter("tidemark_lookup_summaries_built_total",
+		"Summaries that a look-up by time had to build first, by reading all batch headers of a segment.")
 )
 
 // WatchLogs adds the metrics that all logs count into. It must be called before a log is opened.
@@ -37,6 +41,8 @@ func (m *Metrics) WatchLogs(logs *commitlog.Metrics) {
 		s.addInt(flushCount, logs.Flushes.Load())
 		s.addInt(diskFullRefusals, logs.DiskFull.Load())
 		s.addInt(lookupsInBatches, logs.Segment.TimeStepSearches.Load())
+		s.addInt(summarySearches, logs.Segment.SummarySearches.Load())
+		s.addInt(summariesBuilt, logs.Segment.SummariesBuilt.Load())
 		readRecovery(s, logs)
 		readDamage(s, logs)
 	})

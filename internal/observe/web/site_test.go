@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +40,8 @@ type node struct {
 	positions []Position
 	findings  []why.Finding
 	open      *Transaction
+
+	onlyTidemark bool
 }
 
 func (n *node) Attention(context.Context) (*why.Report, error) {
@@ -51,7 +54,8 @@ func (n *node) Transaction(context.Context, Partition) *Transaction   { return n
 
 func (n *node) Partitions(topic string) (all []Partition) {
 	for i, log := range n.logs[topic] {
-		p := Partition{Topic: topic, ID: int32(i), Log: log, Offline: errors.New("its disk failed")}
+		p := Partition{Topic: topic, ID: int32(i), Log: log, Offline: errors.New("its disk failed"),
+			OnlyTidemark: n.onlyTidemark}
 		if log != nil {
 			p.Offline, p.HighWatermark = nil, log.EndOffset()
 		}
@@ -150,6 +154,24 @@ func TestTopicPage(t *testing.T) {
 	visit(t, s, "topic=%3Cu+", 404, "no such topic or partition")
 	s.Close()
 	visit(t, s, "topic=t", 503)
+}
+
+func TestWalkThroughTheSummary(t *testing.T) {
+	log := newLog(t, 0)
+	cfg := log.Config()
+	cfg.SegmentBytes = 1 << 30
+	log.UpdateConfig(cfg)
+	for _, ms := range slices.Concat([]int64{began}, slices.Repeat([]int64{began - 60_000}, 300), []int64{began + 1000}) {
+		b := record.NewBuilder(record.DefaultBuilderOptions())
+		must(t, b.Append(ms, nil, make([]byte, 32<<10), nil))
+		_, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
+		must(t, err)
+	}
+	n, query := nodeOf(&log.Reader), fmt.Sprint("topic=t&at=", began+500)
+	visit(t, n.site(), query, 200, "<h3>Summary</h3>", "of 302 blocks", "scans the 9.4 MiB in between",
+		"s look-ups by time scan about 9.4 MiB", "-first use")
+	n.onlyTidemark = true
+	visit(t, n.site(), query, 200, "<h3>Summary</h3>", ">fine<", "-Kafka has no", "-s look-ups by time scan")
 }
 
 func TestNamesKeepTheDirectionOfThePage(t *testing.T) {

@@ -52,6 +52,7 @@ var causes = []cause{
 	{"missing-index", Lookups, []rule{eachPartition(missingIndex)}},
 	{"timestamps-out-of-order", Lookups, []rule{eachPartition(outOfOrder)}},
 	{"deleted-timestamp", Lookups, []rule{eachPartition(deletedTimestamp)}},
+	{"missing-summary", Lookups, []rule{eachPartition(missingSummary)}},
 	{"wide-index-interval", Lookups, []rule{eachPartition(wideIndexInterval)}},
 	{"huge-batches", Lookups, []rule{eachPartition(hugeBatches)}},
 	{"cold-cache", Lookups, []rule{eachPartition(coldCache)}},

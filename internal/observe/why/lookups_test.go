@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -109,4 +110,28 @@ func TestScansAreReportedUnlessOnlyTidemarkServes(t *testing.T) {
 			expect("without metadata", w.askDirectory(), c.others)
 		})
 	}
+}
+
+func TestMissingSummaryIsNotedUntilItsFirstUse(t *testing.T) {
+	w := newWorld(t, true)
+	w.question.Area = why.Lookups
+	expect := func(r *why.Report, want bool) {
+		t.Helper()
+		if slices.ContainsFunc(r.Findings, func(f why.Finding) bool { return f.Cause == "missing-summary" }) != want {
+			t.Errorf("want %v, got %+v", want, r.Findings)
+		}
+	}
+	deleteNewest(w)
+	w.writeAged(900*kib, make([]time.Duration, 10)...)
+	for range 200 { // enough blocks for a page of the summary
+		w.writeAged(16*kib, 0)
+	}
+	expect(w.askBroker(), false)
+	w.whileStopped(func() {
+		expect(w.askDirectory(), false)
+		w.must(os.Remove(filepath.Join(w.folder(), layout.SummaryName(0))))
+		expect(w.askDirectory(), true)
+	})
+	w.done(w.admin.ListOffsetsAfterMilli(w.Context(), ago(0), w.topic))
+	expect(w.askBroker(), false)
 }

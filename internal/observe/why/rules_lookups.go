@@ -89,6 +89,25 @@ func deletedTimestamp(_ *facts, p *partition) *Finding {
 		advise("That ends when all of segment %d is deleted. Tidemark needs no such scan.", s.BaseOffset)
 }
 
+// missingSummary is a note, because its cost is paid once. A read-only broker keeps its summaries in memory, and so
+// does any broker for the first megabytes of an active segment, so a missing file proves nothing there.
+func missingSummary(f *facts, p *partition) *Finding {
+	const largeBytes = 8 << 20
+	s := worst(p, func(s inspect.SegmentSample) int64 {
+		if max(s.Late.Bytes, s.BehindDeleted.Bytes, s.IndexInterval) < longScanBytes {
+			return 0
+		}
+		return s.UnsummarizedBytes
+	})
+	if !p.onlyTidemark || f.readOnly || s.UnsummarizedBytes < largeBytes {
+		return nil
+	}
+	return found(Note, "The first look-up by time in segment %d of %s may read the batch headers of all its %s, because "+
+		"the indexes are blind there and it has no summary yet.", s.BaseOffset, p, size(s.UnsummarizedBytes)).
+		advise("That look-up builds the summary, unless the scrub comes first; without a broker, run tidemark log "+
+			"summarize --apply %s.", shell.Quote(p.folder))
+}
+
 func wideIndexInterval(_ *facts, p *partition) *Finding {
 	s := worst(p, func(s inspect.SegmentSample) int64 { return s.IndexInterval })
 	slowed := "A fetch, or Kafka's look-up by time,"

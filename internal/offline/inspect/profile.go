@@ -82,7 +82,7 @@ func ReadProfile(ctx context.Context, fsys vfs.FS, t target.Target, o ProfileOpt
 		return nil, err
 	}
 	p.listFiles()
-	for _, step := range []func() error{p.sample, p.findTimes, p.findOpenTxn} {
+	for _, step := range []func() error{p.sample, p.findTimes, p.findOpenTxn, p.findUnsummarized} {
 		if err := step(); err != nil && !rawlog.IsDamage(err) {
 			return nil, err
 		}

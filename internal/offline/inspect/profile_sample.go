@@ -2,7 +2,10 @@ package inspect
 
 import (
 	"encoding/binary"
+	"errors"
+	"io/fs"
 	"math"
+	"path/filepath"
 	"slices"
 
 	"tidemark/internal/offline/rawlog"
@@ -26,6 +29,10 @@ type SegmentSample struct {
 	UntimedBytes  int64 // of batches without a timestamp
 	// Late lies behind a batch that look-ups can find, and BehindDeleted behind one below the log start.
 	Late, BehindDeleted LateRun
+	// UnsummarizedBytes is the size of the whole segment if it has no summary file.
+	UnsummarizedBytes int64
+
+	segmentBytes int64
 }
 
 // LateRun is the largest run of batches that are older than a batch before them. The time index has no entry for them.
@@ -58,6 +65,17 @@ func (p *profiler) sample() error {
 	return nil
 }
 
+// findUnsummarized comes after the profile's own look-ups, which may make a running broker build summaries.
+func (p *profiler) findUnsummarized() error {
+	for i := range p.Samples {
+		s := &p.Samples[i]
+		if _, err := p.fs.Stat(filepath.Join(p.t.Dir, layout.SummaryName(s.BaseOffset))); errors.Is(err, fs.ErrNotExist) {
+			s.UnsummarizedBytes = s.segmentBytes
+		}
+	}
+	return nil
+}
+
 func (p *profiler) sampleSegment(s commitlog.SegmentInfo, budget int64) (SegmentSample, error) {
 	f, err := p.fs.Open(p.path(s.BaseOffset, layout.Log))
 	if err != nil {
@@ -67,7 +85,8 @@ func (p *profiler) sampleSegment(s commitlog.SegmentInfo, budget int64) (Segment
 	if info, err := f.Stat(); err != nil || info.Size() < s.SizeBytes || !s.Active && info.Size() != s.SizeBytes {
 		return SegmentSample{}, err // compaction or a truncation has replaced the file
 	}
-	w := sampleWalk{SegmentSample: SegmentSample{BaseOffset: s.BaseOffset}, firstEntry: p.firstIndexed(s), start: p.Start}
+	w := sampleWalk{SegmentSample: SegmentSample{BaseOffset: s.BaseOffset, segmentBytes: s.SizeBytes},
+		firstEntry: p.firstIndexed(s), start: p.Start}
 	var r batchlog.Reader
 	r.Reset(f, 0, s.SizeBytes, batchlog.Options{Base: s.BaseOffset, Limit: s.NextOffset, Checksums: true, Gaps: true})
 	for r.End() < budget {

@@ -227,8 +227,8 @@ func (s *statistician) batch(g *scanModel, h record.Header, sc *batchlog.Reader)
 	s.out.Batches++
 	g.byOffsetScan(h, sc.Pos(), &s.between)
 	if h.MaxTimestamp > g.maximum && h.LastOffset >= s.start {
-		g.maximum = h.MaxTimestamp
 		s.byTime.Add(g.timeScan(h, sc.Pos()), 1)
+		g.maximum = h.MaxTimestamp
 		s.answers.Add(int64(h.SizeBytes), 1)
 	}
 	if h.MaxTimestamp >= 0 {

@@ -50,12 +50,13 @@ func (g *scanModel) byOffsetScan(h record.Header, pos int64, between *histogram)
 	g.byOffset.Add(scan, offsets)
 }
 
-// timeScan returns the bytes scanned by a look-up of the batch's largest timestamp: from the position that the indexes
-// give to the end of the batch. The batch must be newer than all between the log start and it.
+// timeScan returns the bytes scanned by a look-up of the earliest time that leads to the batch: from the position that
+// the indexes give to the end of the batch. The batch must be newer than the maximum so far. Its own timestamp would
+// hit its time index entry, and hide the scan that every earlier time needs.
 func (g *scanModel) timeScan(h record.Header, pos int64) int64 {
 	for {
 		e, ok := g.times.Entry()
-		if !ok || e.Timestamp > h.MaxTimestamp {
+		if !ok || e.Timestamp > g.maximum+1 {
 			break
 		}
 		g.timeFrom = max(g.timeFrom, e.Offset)

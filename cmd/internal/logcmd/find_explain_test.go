@@ -1,0 +1,103 @@
+package logcmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/layout"
+	"tidemark/tidemarktest"
+)
+
+// blindBatches is few enough that the one look-up which has to pass them all is the 99th percentile.
+const blindBatches = 90
+
+// writeBlind has a broker write batches of 8 KiB, of which the first is ahead of the others, and stops it. The
+// answer for the returned time is at the end of the log.
+func writeBlind(t *testing.T, ahead time.Duration, deleted bool) (dir string, ms int64) {
+	t.Helper()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	dir = t.TempDir()
+	b := tidemarktest.Start(t, tidemarktest.Options{Dir: dir})
+	check(b.CreateTopic(t.Context(), "t", 1, nil))
+	c, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ProducerLinger(0))
+	check(err)
+	defer c.Close()
+	now := time.Now()
+	for i := range blindBatches {
+		at := now.Add(time.Duration(i-blindBatches)*time.Millisecond - ahead)
+		if i == 0 {
+			at = now.Add(-time.Second)
+		} else if i == blindBatches-1 && !deleted {
+			at = now
+		}
+		check(c.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Timestamp: at, Value: make([]byte, 8<<10)}).FirstErr())
+		ms = at.UnixMilli() - 1
+	}
+	if deleted {
+		var below kadm.Offsets
+		below.AddOffset("t", 0, 1, -1)
+		_, err := kadm.NewClient(c).DeleteRecords(t.Context(), below)
+		check(err)
+	}
+	check(b.Close())
+	return dir, ms
+}
+
+func TestBlindIndexesAreExplained(t *testing.T) {
+	for name, c := range map[string]struct {
+		ahead   time.Duration
+		deleted bool
+	}{"replay": {24 * time.Hour, false}, "fast clock": {10 * time.Minute, false}, "deleted": {59 * time.Minute, true}} {
+		t.Run(name, func(t *testing.T) {
+			dir, ms := writeBlind(t, c.ahead, c.deleted)
+			find := fmt.Sprint("find --explain --topic t --time ", ms)
+			expect := func(command, want string, kafka bool) {
+				t.Helper()
+				out, errs, status := callLog(t, command, dir)
+				if status != 0 || !strings.Contains(out, want) || strings.Contains(out, "Kafka") != kafka {
+					t.Errorf("%s: status %d, want %q\n%s%s", command, status, want, out, errs)
+				}
+			}
+			var found struct{ Explain inspect.Explanation }
+			out, _, _ := callLog(t, find+" --json", dir)
+			if err := json.Unmarshal([]byte(out), &found); err != nil {
+				t.Fatal(err)
+			}
+			if e := found.Explain; !e.Blind || e.Summary == nil || e.BytesScanned > 72<<10 {
+				t.Errorf("got %+v", e)
+			}
+			expect(find, "4. summary: the indexes are blind here; the scan reads", false)
+			expect("stats --topic t", "fine: Tidemark uses summaries", false)
+
+			if err := os.RemoveAll(filepath.Join(dir, layout.MetadataFolder)); err != nil {
+				t.Fatal(err)
+			}
+			expect(find, "Kafka has no summaries", true)
+			expect("stats --topic t", "long scans under Kafka", true)
+		})
+	}
+}
+
+func TestScanWithoutSummaryIsExplained(t *testing.T) {
+	for only, want := range map[bool]string{true: "the broker has", false: "so does Kafka"} {
+		var out strings.Builder
+		if printBlindScan(&out, &inspect.Explanation{Blind: true}, only); !strings.Contains(out.String(), want) {
+			t.Errorf("want %q, got %q", want, out.String())
+		}
+	}
+}
