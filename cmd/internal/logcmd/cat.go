@@ -2,10 +2,10 @@ package logcmd
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,7 +23,8 @@ import (
 
 const catHelp = `Cat prints records, starting at --from and stopping before --to. Each of the two is an offset,
 earliest, latest, or a time as for "tidemark log find". Milliseconds since 1970 need the prefix
-"time:". A time stands for the offset of the first record at or after that time.
+"time:". Times select exactly the records whose timestamps lie in the span, wherever they stand in
+the log, and none without a timestamp. Records are printed in the order of their offsets.
 
 --format text   offset, time, key and value, separated by tabs; binary data is shown in hex
 --format json   one object per record (the same as --json)
@@ -97,14 +98,17 @@ func (o *options) cat(args []string, a catOptions) error {
 	}
 	out := bufio.NewWriterSize(o.env.Stdout, 64<<10)
 	return o.scanEach("cat", args, in, a, func(s scan) error {
-		prefix := ""
+		p := recordPrinter{target: s.target, zone: in.zone}
 		if len(in.targets) > 1 {
-			prefix = printable.Line(s.target.Name()) + "\t"
+			p.prefix = printable.Line(s.target.Name()) + "\t"
 		}
-		err := inspect.CatDecoded(o.fs, s.target, s.config, s.wanted, s.registry, func(r inspect.DecodedRecord) error {
-			return printRecord(out, prefix, s.target, r, a.format == "json" || o.json, a.format == "hex", in.zone)
-		})
-		return errors.Join(err, out.Flush())
+		format := p.text
+		if a.format == "json" || o.json {
+			format = p.json
+		} else if a.format == "hex" {
+			format = p.hex
+		}
+		return errors.Join(inspect.Print(o.fs, s.target, s.config, s.wanted, s.registry, format, out), out.Flush())
 	})
 }
 
@@ -116,25 +120,34 @@ type catLine struct {
 	inspect.DecodedRecord
 }
 
-func printRecord(w io.Writer, prefix string, t target.Target, d inspect.DecodedRecord, asJSON, asHex bool,
-	zone *time.Location) error {
-	if asJSON {
-		return writeJSON(w, catLine{"record", t.Topic, t.Partition, d})
+// recordPrinter has an [inspect.Format] for each value of --format.
+type recordPrinter struct {
+	target target.Target
+	prefix string
+	zone   *time.Location
+}
+
+func (p recordPrinter) json(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
+	b := bytes.NewBuffer(out)
+	err := writeJSON(b, catLine{"record", p.target.Topic, p.target.Partition, *r})
+	return b.Bytes(), err
+}
+
+func (p recordPrinter) hex(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
+	return fmt.Appendf(out, "%soffset %d  %s  key %s\n%svalue %s\n%s", p.prefix, r.Offset,
+		human.FormatTime(r.Timestamp, p.zone), sizeText(r.Key), hex.Dump(r.Key), sizeText(r.Value), hex.Dump(r.Value)), nil
+}
+
+func (p recordPrinter) text(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
+	out = strconv.AppendInt(append(out, p.prefix...), r.Offset, 10)
+	for _, text := range [...]string{human.FormatTime(r.Timestamp, p.zone), column(r.Key, r.DecodedKey),
+		column(r.Value, r.DecodedValue)} {
+		out = append(append(out, '\t'), text...)
 	}
-	r := d.Record
-	if asHex {
-		_, err := fmt.Fprintf(w, "%soffset %d  %s  key %s\n%svalue %s\n%s", prefix, r.Offset,
-			human.FormatTime(r.Timestamp, zone),
-			sizeText(r.Key), hex.Dump(r.Key), sizeText(r.Value), hex.Dump(r.Value))
-		return err
-	}
-	control := ""
 	if r.Control != "" {
-		control = "\tcontrol " + r.Control
+		out = append(append(out, "\tcontrol "...), r.Control...)
 	}
-	_, err := fmt.Fprintf(w, "%s%d\t%s\t%s\t%s%s\n", prefix, r.Offset, human.FormatTime(r.Timestamp, zone),
-		column(d.Key, d.DecodedKey), column(d.Value, d.DecodedValue), control)
-	return err
+	return append(out, '\n'), nil
 }
 
 // column formats a key or value as JSON if it was decoded. JSON has its own escapes, so it needs no quotes.

@@ -21,7 +21,8 @@ of the page "Time". They come from the indexes, so the size of the log hardly ma
 The bars count offsets, which include transaction markers and the records that compaction removed.
 Each is known to within about one index interval at either edge, and shows that range. A late
 record counts where it was written, among newer ones, and never before its own time. With --exact,
-histogram reads the logs in full and counts each record at its own timestamp.
+histogram reads the records and counts each at its own timestamp, so a bar holds those that
+"tidemark log cat" prints between its edges. --from and --to choose whole bars.
 
 The partitions of a topic are added up; select one with --partition. A second copy of a partition,
 and a folder that is not in use, get their own bars.
@@ -145,11 +146,11 @@ func (o *options) histograms(ctx context.Context, in input, q histogramQuery) (s
 	for _, targets := range byTopic(in.targets) {
 		run := histogramRun{options: o, in: in, q: q, bar: bar, first: -1, last: -1,
 			out: histogram{Type: "histogram", Topic: targets[0].Topic, Exact: q.exact, Bars: []timeline.Bar{}}}
-		readable := run.eachLog(ctx, targets, run.measure)
-		if err := run.makeBars(); err != nil {
+		readable, err := run.fill(ctx, targets)
+		if err != nil {
 			return err
 		}
-		if readable = run.eachLog(ctx, readable, run.count); len(readable) < len(targets) {
+		if len(readable) < len(targets) {
 			status = &cli.Exit{Code: 2}
 		}
 		if err := run.print(readable); err != nil {

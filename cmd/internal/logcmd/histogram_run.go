@@ -15,15 +15,34 @@ import (
 )
 
 // histogramRun makes the histogram of one topic. It passes over the partitions twice, to find the span and to fill the
-// bars, so that only one log is open at a time.
+// bars, so that only one log is open at a time. With --exact the first pass keeps a tally of the records, which usually
+// spares the second.
 type histogramRun struct {
 	*options
 	in          input
 	q           histogramQuery
 	bar         *progress
-	first, last int64 // the times of the data; -1 if there is none
-	passes      int64 // over the records
+	first, last int64           // the times of the data; -1 if there is none
+	tally       *timeline.Tally // nil unless --exact must find the span
 	out         histogram
+}
+
+// fill makes the bars, and returns the targets that could be read.
+func (r *histogramRun) fill(ctx context.Context, targets []target.Target) ([]target.Target, error) {
+	targets = r.eachLog(ctx, targets, r.measure)
+	if r.q.exact && (r.q.from < 0 || r.q.to < 0) { // an index does not show the oldest record
+		r.tally = r.newTally()
+		targets = r.eachLog(ctx, targets, r.addToTally)
+		r.first, r.last = r.tally.Span()
+	}
+	if err := r.makeBars(); err != nil {
+		return nil, err
+	}
+	if r.tally != nil && r.tally.AddTo(r.out.Bars) {
+		return targets, nil
+	}
+	r.out.Outside = 0
+	return r.eachLog(ctx, targets, r.count), nil
 }
 
 // eachLog prints failures, and returns the other targets.
@@ -51,14 +70,9 @@ func (r *histogramRun) eachLog(ctx context.Context, targets []target.Target,
 	})
 }
 
-// measure widens the span to include a log. An index does not show the oldest record, so --exact reads them all.
-func (r *histogramRun) measure(ctx context.Context, log *timeline.Log) error {
-	now := r.env.Now().UnixMilli()
-	first, last, err := log.Span(now)
-	if err == nil && r.q.exact && (r.q.from < 0 || r.q.to < 0) {
-		r.passes = 2
-		first, last, err = log.ReadSpan(ctx, now, r.reading())
-	}
+// measure widens the span to include the times that the indexes of a log show.
+func (r *histogramRun) measure(_ context.Context, log *timeline.Log) error {
+	first, last, err := log.Span(r.env.Now().UnixMilli())
 	if err == nil && last >= 0 {
 		if r.last = max(r.last, last); r.first < 0 || first < r.first {
 			r.first = first
@@ -67,8 +81,33 @@ func (r *histogramRun) measure(ctx context.Context, log *timeline.Log) error {
 	return err
 }
 
+// newTally covers the first and the last bar in full, if their length is given or the indexes let it be guessed.
+func (r *histogramRun) newTally() *timeline.Tally {
+	from, to, step := int64(0), int64(timeline.NoEnd), r.q.step
+	if r.q.from >= 0 {
+		if step < 0 {
+			step = timeline.Step(r.last+1-r.q.from, usualBars)
+		}
+		from = max(timeline.NewBars(r.q.from, r.q.from+1, step, r.in.zone)[0].From, 0)
+	}
+	if r.q.to >= 0 && step > 0 {
+		to = timeline.NewBars(r.q.to-1, r.q.to, step, r.in.zone)[0].To
+	}
+	return timeline.NewTally(from, to, r.q.step, r.env.Now().UnixMilli())
+}
+
+func (r *histogramRun) addToTally(ctx context.Context, log *timeline.Log) error {
+	own := r.tally.Empty() // a log that fails must add nothing
+	err := log.TallyInto(ctx, own, r.reading())
+	if err == nil {
+		r.tally.Merge(own)
+		r.out.Outside += log.End - log.Start
+	}
+	return err
+}
+
 func (r *histogramRun) reading() timeline.Reading {
-	return timeline.Reading{Progress: func(bytes int64) { r.bar.add(bytes / max(r.passes, 1)) }}
+	return timeline.Reading{Offline: true, Progress: r.bar.add}
 }
 
 func (r *histogramRun) makeBars() error {

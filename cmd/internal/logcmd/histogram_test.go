@@ -2,9 +2,14 @@ package logcmd
 
 import (
 	"encoding/json"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
+	"tidemark/record"
 	"tidemark/test/golden"
 )
 
@@ -34,6 +39,39 @@ func TestHistogramAgreesWithCat(t *testing.T) {
 			}
 			if n < b.Offsets.Least || n > b.Offsets.Most || h.Exact && b.Offsets.Least != b.Offsets.Most {
 				t.Errorf("%s: %+v, but cat prints %d records", flags, b, n)
+			}
+		}
+	}
+}
+
+// TestSpanOfDisorderedLog has one record a minute, but the second is half an hour ahead and the last two are late.
+func TestSpanOfDisorderedLog(t *testing.T) {
+	dir, records := t.TempDir()+"/t-0", numberedRecords(12)
+	for i, minute := range []int{0, 30, 2, 3, 4, 5, 6, 7, 8, 9, 4, 1} {
+		records[i].Timestamp = time.Date(2020, 1, 1, 4, minute, 0, 0, time.UTC).UnixMilli()
+	}
+	writeRecords(t, dir, record.BuilderOptions{}, 3, records)
+	const from, to = " --from 2020-01-01T04:03:00Z", " --to 2020-01-01T04:07:00Z"
+	offset := regexp.MustCompile(`"offset":(\d+)`)
+	for span, want := range map[string][]int{
+		from + to: {3, 4, 5, 6, 10}, from: {1, 3, 4, 5, 6, 7, 8, 9, 10}, to: {0, 2, 3, 4, 5, 6, 10, 11},
+	} {
+		for _, command := range []string{"cat", "top -n 20"} {
+			out, _, _ := callLog(t, command+" --json"+span, dir)
+			var got []int
+			for _, match := range offset.FindAllStringSubmatch(out, -1) {
+				n, _ := strconv.Atoi(match[1])
+				got = append(got, n)
+			}
+			if slices.Sort(got); !slices.Equal(got, want) {
+				t.Errorf("%s%s: offsets %v, want %v", command, span, got, want)
+			}
+		}
+		for _, by := range []string{"", " --by minute"} {
+			out, errs, _ := callLog(t, "histogram --exact --json --zone UTC"+by+span, dir)
+			var h histogram
+			if err := json.Unmarshal([]byte(out), &h); err != nil || int(h.Outside) != len(records)-len(want) {
+				t.Errorf("histogram%s%s: %s%s", by, span, out, errs)
 			}
 		}
 	}

@@ -19,8 +19,8 @@ const topHelp = `Top lists the largest records of all given partitions, largest 
 of the key, the value or the headers instead. Sizes are in bytes, before compression. The limit
 max.message.bytes applies to compressed batches: "tidemark log ls" shows the largest of those.
 
---from and --to work as in "tidemark log cat". Top reads every record of the range, including
-aborted ones. Damage is reported on standard error and skipped.
+--from and --to work as in "tidemark log cat": times select exactly the records whose timestamps
+lie in the span. Aborted records count too. Damage is reported on standard error and skipped.
 
 ` + metadataHelp + `
 
@@ -63,10 +63,7 @@ func (o *options) top(args []string, a catOptions, top inspect.Top) error {
 		return err
 	}
 	err = o.scanEach("top", args, in, a, func(s scan) error {
-		return inspect.Cat(o.fs, s.target, s.config, s.wanted, func(r inspect.Record) error {
-			top.Add(s.target, r)
-			return nil
-		})
+		return top.Scan(o.fs, s.target, s.config, s.wanted)
 	})
 	if len(top.Records) > 0 {
 		return cmp.Or(o.printTop(top.Records, in.zone), err)

@@ -8,5 +8,5 @@
 // A time index holds only the running maximum of its segment, so the bars count each record at that maximum, and their
 // bounds hold for this count in every log. How late a record is leaves no trace in an index. Each segment is placed on
 // its own, so one wrong clock cannot move the rest of the log. [Log.CountInto] reads the records instead, and counts
-// each at its own timestamp.
+// each at its own timestamp; a [Tally] does so before the bars are known.
 package timeline

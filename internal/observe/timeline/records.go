@@ -3,11 +3,8 @@ package timeline
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"sort"
 
-	"tidemark/internal/human"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
@@ -88,64 +85,4 @@ func (s *Scan) batches(data []byte, aborted []index.AbortedTxn, each func(Record
 		}
 	}
 	return nil
-}
-
-// Reading configures a pass over all records. Its fields may be nil.
-type Reading struct {
-	Memory   record.Memory
-	Progress func(bytes int64)
-}
-
-func (l *Log) readAll(ctx context.Context, o Reading, each func(Record)) error {
-	for _, s := range l.Placed {
-		scan := Scan{From: max(s.BaseOffset, l.Start), To: s.NextOffset}
-		scan.SkipKV, scan.Memory = true, o.Memory
-		err := EachRecord(ctx, l.Reader, scan, func(r Record) bool { each(r); return true })
-		if err = errors.Join(err, l.UnloadSegment(s.BaseOffset)); err != nil {
-			return fmt.Errorf("the records cannot be counted: %w", err)
-		}
-		if o.Progress != nil {
-			o.Progress(s.SizeBytes)
-		}
-	}
-	return nil
-}
-
-// ReadSpan is [Log.Span] from the records. It reads the whole log.
-func (l *Log) ReadSpan(ctx context.Context, nowMs int64, o Reading) (from, to int64, err error) {
-	from, to = lastMs, -1
-	largest := to
-	err = l.readAll(ctx, o, func(r Record) {
-		if ms := min(r.Timestamp, lastMs); ms >= 0 {
-			if from, largest = min(from, ms), max(largest, ms); !human.InFuture(ms, nowMs) {
-				to = max(to, ms)
-			}
-		}
-	})
-	if to < 0 {
-		to = largest
-	}
-	return from, to, err
-}
-
-// CountInto reads the whole log and adds each record, except markers, to the bar of its own timestamp.
-func (l *Log) CountInto(ctx context.Context, bars []Bar, o Reading) error {
-	var outside Bar
-	barAt := func(ms int64) *Bar {
-		i := sort.Search(len(bars), func(i int) bool { return bars[i].To > ms })
-		if ms < 0 || i == len(bars) || ms < bars[i].From {
-			return &outside
-		}
-		return &bars[i]
-	}
-	batch := int64(-1)
-	return l.readAll(ctx, o, func(r Record) {
-		if r.Batch.LastOffset != batch {
-			batch = r.Batch.LastOffset
-			barAt(r.Batch.MaxTimestamp).Bytes.addBetween(Amount{}, exactly(int64(r.Batch.SizeBytes)))
-		}
-		if !r.Batch.IsControl() {
-			barAt(r.Timestamp).Offsets.addBetween(Amount{}, exactly(1))
-		}
-	})
 }

@@ -1,6 +1,8 @@
 package inspect
 
 import (
+	"cmp"
+	"io"
 	"regexp"
 
 	"tidemark/internal/offline/scan"
@@ -51,6 +53,22 @@ func Cat(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, each 
 // Warn receives the first record for each reason why decoding fails or is incomplete.
 func CatDecoded(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
 	each func(DecodedRecord) error) error {
+	return cat(fsys, t, cfg, o, &filter{registry: registry}, func(one *match) error { return each(*one.record) })
+}
+
+// A Format appends the text of a record to out. It runs on several goroutines at once, and must not keep the record.
+type Format func(out []byte, r *DecodedRecord) ([]byte, error)
+
+// Print writes the records that [CatDecoded] selects to w, and formats them on all cores.
+func Print(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry, format Format,
+	w io.Writer) error {
+	return cat(fsys, t, cfg, o, &filter{registry: registry, format: format}, func(one *match) error {
+		_, err := w.Write(one.text)
+		return cmp.Or(one.err, err)
+	})
+}
+
+func cat(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, f *filter, each func(*match) error) error {
 	log, err := target.OpenLog(fsys, t, cfg)
 	if err != nil {
 		return err
@@ -63,28 +81,28 @@ func CatDecoded(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions
 		}
 		defer c.committed.close()
 	}
-	f := &filter{keys: newPattern(o.Keys), grep: newPattern(o.Grep), control: o.Control && !o.Committed,
-		registry: registry, topic: t.Topic}
-	return scan.Records(log, o.scanOptions(), func() *matches { return &matches{filter: f} }, c.take)
+	f.keys, f.grep, f.control, f.topic = newPattern(o.Keys), newPattern(o.Grep), o.Control && !o.Committed, t.Topic
+	return scan.Records(log, o.scanOptions(), f.newMatches, c.take)
 }
 
 // catter does what depends on the order of the log: it hides aborted records, warns once, and counts up to the limit.
 type catter struct {
 	o      CatOptions
 	target target.Target
-	each   func(DecodedRecord) error
+	each   func(*match) error
 	given  int64
 	warned decodeFaults
 
 	committed *committedView // nil for read_uncommitted
-	judged    *record.Header // the batch that has the verdict
+	judged    record.Header  // the batch that has the verdict
 	verdict   visibility
 }
 
 func (c *catter) take(m *matches) error {
+	defer m.release()
 	for i := range m.found {
 		one := &m.found[i]
-		if err := c.judge(one.batch); err != nil {
+		if err := c.judge(&m.batches[one.batch]); err != nil {
 			return err
 		}
 		if c.verdict != batchShown {
@@ -96,7 +114,7 @@ func (c *catter) take(m *matches) error {
 			}
 			continue
 		}
-		if err := c.each(one.record); err != nil {
+		if err := c.each(one); err != nil {
 			return err
 		}
 		if c.given++; c.given == c.o.Limit {
@@ -108,10 +126,10 @@ func (c *catter) take(m *matches) error {
 
 // judge sets the verdict for a batch. It returns [scan.Stop] at the last stable offset.
 func (c *catter) judge(h *record.Header) (err error) {
-	if c.committed == nil || c.judged != nil && *h == *c.judged {
+	if c.committed == nil || *h == c.judged {
 		return nil
 	}
-	c.judged = h
+	c.judged = *h
 	if c.verdict, err = c.committed.judge(*h); err == nil && c.verdict == batchUnstable {
 		return scan.Stop
 	}

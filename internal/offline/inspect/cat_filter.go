@@ -1,68 +1,121 @@
 package inspect
 
 import (
+	"sync"
 	"unsafe"
 
 	"tidemark/internal/offline/schemas"
 	"tidemark/record"
 )
 
-// filter is the part of [CatOptions] that can judge each record on its own. It is safe for concurrent use.
+// filter is the work of [Cat] that needs only one record at a time. It is safe for concurrent use.
 type filter struct {
 	keys, grep *pattern // may be nil
 	control    bool
 	registry   *schemas.Registry // may be nil
 	topic      string
+	format     Format // nil keeps the records themselves
 }
 
-// matches is the [scan.Part] of [Cat]. It allocates only for records that pass the filter, and to decode by a schema.
+// matches is the [scan.Part] of [Cat]. A record that the filter drops costs no allocation, unless a schema decodes it.
 type matches struct {
 	*filter
-	found  []match
-	faults decodeFaults
-	batch  *record.Header // the current one
-	kept   *record.Header // a copy of it, once a match needs one
-	grown  int
+	found   []match
+	batches []record.Header // those with a match
+	text    []byte          // backs the texts of the matches
+	faults  decodeFaults
+
+	batch *record.Header // the current one
+	kept  bool           // it is the last of batches
+	view  DecodedRecord  // of the current record
+	grown int            // by the current record
 }
 
-// match is a record that passed the filter, or else a fault.
+// match is a record that passed the filter, its text, or a fault.
 type match struct {
-	batch  *record.Header
-	record DecodedRecord
+	batch  int // index in matches.batches
+	record *DecodedRecord
+	text   []byte
+	err    error // of the format
 	fault  *decodeFault
 }
 
+var idleMatches = sync.Pool{New: func() any { return new(matches) }}
+
+func (f *filter) newMatches() *matches {
+	m := idleMatches.Get().(*matches)
+	m.filter = f
+	return m
+}
+
+// maxKeptText is the largest buffer that is used again.
+const maxKeptText = 2 << 20
+
+func (m *matches) release() {
+	if cap(m.text) <= maxKeptText {
+		clear(m.found)
+		*m = matches{found: m.found[:0], batches: m.batches[:0], text: m.text[:0]}
+		idleMatches.Put(m)
+	}
+}
+
 func (m *matches) Batch(h *record.Header, _ []byte, _ bool) bool {
-	m.batch, m.kept = h, nil
+	m.batch, m.kept = h, false
 	return m.control || !h.IsControl()
 }
 
 func (m *matches) Add(r *record.Record) (bytes int) {
-	m.grown = 0
-	key := m.decode(r, "key", schemas.KeyHeader, r.Key)
-	if m.keys != nil && (r.Key == nil || !m.keys.match(readable(r.Key, key))) {
-		return m.grown
+	if m.grown = 0; m.registry != nil && !m.batch.IsControl() {
+		m.addDecoded(r)
+	} else if m.wantsKey(r.Key) && m.greps(r.Key, r.Value, r.Headers) {
+		m.keepRecord(r, nil, nil)
 	}
-	value := m.decode(r, "value", schemas.ValueHeader, r.Value)
-	if m.grep != nil && !m.greps(readable(r.Key, key), readable(r.Value, value), r.Headers) {
-		return m.grown
-	}
-	one := DecodedRecord{viewRecord(*m.batch, r), key, value}
-	m.keep(match{record: one}, one.heldBytes())
 	return m.grown
 }
 
-func (m *matches) keep(one match, bytes int) {
-	if m.kept == nil {
-		m.kept = new(*m.batch)
+// addDecoded decodes the value only if the key is wanted.
+func (m *matches) addDecoded(r *record.Record) {
+	key := m.decode(r, "key", schemas.KeyHeader, r.Key)
+	if !m.wantsKey(readable(r.Key, key)) {
+		return
 	}
-	one.batch = m.kept
+	value := m.decode(r, "value", schemas.ValueHeader, r.Value)
+	if m.greps(readable(r.Key, key), readable(r.Value, value), r.Headers) {
+		m.keepRecord(r, key, value)
+	}
+}
+
+func (m *matches) keepRecord(r *record.Record, key, value *schemas.Decoded) {
+	if m.format == nil {
+		own := &DecodedRecord{viewRecord(*m.batch, r), key, value}
+		m.keep(match{record: own}, own.heldBytes())
+		return
+	}
+	m.view = DecodedRecord{borrowRecord(m.batch, r), key, value}
+	start := len(m.text)
+	text, err := m.format(m.text, &m.view)
+	if err != nil {
+		m.keep(match{err: err}, 0)
+		return
+	}
+	m.text, m.view = text, DecodedRecord{}
+	m.keep(match{text: text[start:]}, len(text)-start)
+}
+
+func (m *matches) keep(one match, bytes int) {
+	if !m.kept {
+		m.batches, m.kept = append(m.batches, *m.batch), true
+		m.grown += int(unsafe.Sizeof(*m.batch))
+	}
+	one.batch = len(m.batches) - 1
 	m.found = append(m.found, one)
 	m.grown += int(unsafe.Sizeof(one)) + bytes
 }
 
+func (f *filter) wantsKey(key []byte) bool { return f.keys == nil || key != nil && f.keys.match(key) }
+
 func (f *filter) greps(key, value []byte, headers []record.RecordHeader) bool {
-	if f.grep.match(key) || f.grep.match(value) {
+	if f.grep == nil || f.grep.match(key) || f.grep.match(value) {
 		return true
 	}
 	for _, h := range headers {
@@ -73,11 +126,8 @@ func (f *filter) greps(key, value []byte, headers []record.RecordHeader) bool {
 	return false
 }
 
-// decode returns nil unless data is in Confluent's wire format and there is a registry.
+// decode returns nil unless data is in Confluent's wire format.
 func (m *matches) decode(r *record.Record, part, headerName string, data []byte) *schemas.Decoded {
-	if m.registry == nil || m.batch.IsControl() {
-		return nil
-	}
 	d := decodePart(m.registry, m.topic, r, headerName, data)
 	if d != nil {
 		m.note(decodeFault{r.Offset, part, "not decoded", d.Error})
@@ -95,7 +145,7 @@ func (m *matches) note(f decodeFault) {
 
 // heldBytes returns about how much memory the record refers to.
 func (r *DecodedRecord) heldBytes() int {
-	n := len(r.Key) + len(r.Value)
+	n := int(unsafe.Sizeof(*r)) + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		n += int(unsafe.Sizeof(h)) + len(h.Key) + len(h.Value)
 	}

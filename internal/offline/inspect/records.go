@@ -47,13 +47,23 @@ type Record struct {
 
 // viewRecord copies a record out of its iterator.
 func viewRecord(h record.Header, r *record.Record) Record {
+	v := borrowRecord(&h, r)
+	v.Key, v.Value = bytes.Clone(v.Key), bytes.Clone(v.Value)
+	for i, header := range v.Headers {
+		v.Headers[i] = Header{Key: bytes.Clone(header.Key), Value: bytes.Clone(header.Value)}
+	}
+	return v
+}
+
+// borrowRecord returns a record whose bytes still belong to the iterator.
+func borrowRecord(h *record.Header, r *record.Record) Record {
 	v := Record{
 		Offset: r.Offset, Timestamp: r.Timestamp, TimestampType: h.TimestampType().String(),
-		Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), LeaderEpoch: h.LeaderEpoch,
+		Key: r.Key, Value: r.Value, LeaderEpoch: h.LeaderEpoch,
 		Transactional: h.IsTransactional(), ProducerID: h.ProducerID,
 	}
 	for _, header := range r.Headers {
-		v.Headers = append(v.Headers, Header{Key: bytes.Clone(header.Key), Value: bytes.Clone(header.Value)})
+		v.Headers = append(v.Headers, Header{Key: header.Key, Value: header.Value})
 	}
 	if h.IsControl() {
 		v.Control = "unknown"

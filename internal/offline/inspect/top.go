@@ -4,9 +4,15 @@ import (
 	"bytes"
 	"slices"
 	"sort"
+	"sync/atomic"
 	"unicode/utf8"
+	"unsafe"
 
+	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+	"tidemark/vfs"
 )
 
 // LargeRecord gives the sizes of a record's parts, without compression and framing.
@@ -31,20 +37,62 @@ type Top struct {
 	Records []*LargeRecord
 }
 
-// Add offers a record of a partition.
-func (t *Top) Add(from target.Target, r Record) {
-	l := LargeRecord{Type: "large", Topic: from.Topic, Partition: from.Partition, Offset: r.Offset,
-		Timestamp: r.Timestamp, KeyBytes: int64(len(r.Key)), ValueBytes: int64(len(r.Value))}
+// Scan offers the records in a range of a partition, except control records. Of o it uses Range, Warn and Progress.
+func (t *Top) Scan(fsys vfs.FS, from target.Target, cfg commitlog.Config, o CatOptions) error {
+	log, err := target.OpenLog(fsys, from, cfg)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	var floor atomic.Int64
+	floor.Store(t.floor())
+	newPart := func() *candidates { return &candidates{top: Top{By: t.By, Limit: t.Limit}, floor: floor.Load()} }
+	return scan.Records(log, o.scanOptions(), newPart, func(c *candidates) error {
+		for _, l := range c.top.Records {
+			l.Topic, l.Partition = from.Topic, from.Partition
+			t.insert(l)
+		}
+		floor.Store(t.floor())
+		return nil
+	})
+}
+
+// floor returns the size that a record must exceed to enter the list.
+func (t *Top) floor() int64 {
+	if len(t.Records) < t.Limit {
+		return 0
+	}
+	return t.size(t.Records[t.Limit-1])
+}
+
+func (t *Top) insert(l *LargeRecord) {
+	size := t.size(l)
+	if rank := sort.Search(len(t.Records), func(i int) bool { return t.size(t.Records[i]) < size }); rank < t.Limit {
+		t.Records = slices.Insert(t.Records[:min(len(t.Records), t.Limit-1)], rank, l)
+	}
+}
+
+// candidates is the [scan.Part] of [Top]: the largest of its records that exceed the floor of the earlier ones.
+type candidates struct {
+	top   Top
+	floor int64
+}
+
+func (*candidates) Batch(h *record.Header, _ []byte, _ bool) bool { return !h.IsControl() }
+
+func (c *candidates) Add(r *record.Record) (bytes int) {
+	l := LargeRecord{Type: "large", Offset: r.Offset, Timestamp: r.Timestamp, KeyBytes: int64(len(r.Key)),
+		ValueBytes: int64(len(r.Value))}
 	for _, h := range r.Headers {
 		l.HeaderBytes += int64(len(h.Key) + len(h.Value))
 	}
-	l.Bytes = l.KeyBytes + l.ValueBytes + l.HeaderBytes
-	size := t.size(&l)
-	rank := sort.Search(len(t.Records), func(i int) bool { return t.size(t.Records[i]) < size })
-	if rank < t.Limit && size > 0 {
-		l.KeyStart = keyStart(r.Key)
-		t.Records = slices.Insert(t.Records[:min(len(t.Records), t.Limit-1)], rank, new(l))
+	if l.Bytes = l.KeyBytes + l.ValueBytes + l.HeaderBytes; c.top.size(&l) <= c.floor {
+		return 0
 	}
+	l.KeyStart = keyStart(r.Key)
+	c.top.insert(new(l))
+	c.floor = max(c.floor, c.top.floor())
+	return int(unsafe.Sizeof(l)) + len(l.KeyStart)
 }
 
 func (t *Top) size(l *LargeRecord) int64 {

@@ -56,7 +56,8 @@ func (b *bounds) mayHold(h *record.Header) bool {
 	if h.LastOffset < b.from || h.Count >= 0 && h.BaseOffset >= b.to {
 		return false
 	}
-	if h.Count == 1 || h.TimestampType() != record.CreateTime {
+	// Kafka writes -1 as the largest timestamp of a batch whose records are all earlier than that.
+	if h.Count == 1 && h.MaxTimestamp != record.NoTimestamp || h.TimestampType() != record.CreateTime {
 		return b.holdsTime(h.MaxTimestamp)
 	}
 	return h.MaxTimestamp >= b.earliest

@@ -1,0 +1,132 @@
+package timeline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sort"
+
+	"tidemark/internal/offline/scan"
+	"tidemark/record"
+)
+
+// Reading configures a pass over the records.
+type Reading struct {
+	// Offline says that the log comes from [commitlog.OpenReader] and has no other user. The pass then takes all cores,
+	// and skips what lies outside its span. A broker's log is read on one core, and within Memory.
+	Offline  bool
+	Memory   record.Memory     // may be nil
+	Progress func(bytes int64) // only if Offline; may be nil
+}
+
+// ReadSpan is [Log.Span] from the records. It reads the whole log.
+func (l *Log) ReadSpan(ctx context.Context, nowMs int64, o Reading) (from, to int64, err error) {
+	t := NewTally(0, NoEnd, quarterHour, nowMs)
+	err = l.TallyInto(ctx, t, o)
+	from, to = t.Span()
+	return from, to, err
+}
+
+// TallyInto adds each record, except markers, to a tally.
+func (l *Log) TallyInto(ctx context.Context, t *Tally, o Reading) error {
+	return l.readSamples(ctx, t.from, t.to, o, t.add)
+}
+
+// CountInto adds each record, except markers, to the bar of its own timestamp.
+func (l *Log) CountInto(ctx context.Context, bars []Bar, o Reading) error {
+	if len(bars) == 0 {
+		return nil
+	}
+	return l.readSamples(ctx, bars[0].From, bars[len(bars)-1].To, o, func(all []sample) {
+		for _, s := range all {
+			addSample(bars, s)
+		}
+	})
+}
+
+func addSample(bars []Bar, s sample) {
+	i := sort.Search(len(bars), func(i int) bool { return bars[i].To > s.ms })
+	if s.ms >= 0 && i < len(bars) && s.ms >= bars[i].From {
+		bars[i].Offsets.addBetween(Amount{}, exactly(s.records))
+		bars[i].Bytes.addBetween(Amount{}, exactly(s.bytes))
+	}
+}
+
+// readSamples passes at least the samples in [from, to) to each. Damage is an error.
+func (l *Log) readSamples(ctx context.Context, from, to int64, o Reading, each func([]sample)) (err error) {
+	if o.Offline {
+		options := scan.Options{Progress: o.Progress, Damage: func(damage error) error { return damage }}
+		if from > 0 || to < NoEnd {
+			options.FromTime, options.ToTime = &from, &to
+		}
+		err = scan.Records(l.Reader, options, func() *sampler { return new(sampler) }, func(s *sampler) error {
+			each(s.samples)
+			return ctx.Err()
+		})
+	} else {
+		var s sampler
+		batch := int64(-1)
+		err = l.readAll(ctx, o, func(r Record) {
+			if s.samples = s.samples[:0]; r.Batch.LastOffset != batch {
+				batch = r.Batch.LastOffset
+				s.Batch(&r.Batch, nil, false)
+			}
+			s.Add(r.Record)
+			each(s.samples)
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("the records cannot be counted: %w", err)
+	}
+	return nil
+}
+
+func (l *Log) readAll(ctx context.Context, o Reading, each func(Record)) error {
+	for _, s := range l.Placed {
+		records := Scan{From: max(s.BaseOffset, l.Start), To: s.NextOffset}
+		records.SkipKV, records.Memory = true, o.Memory
+		err := EachRecord(ctx, l.Reader, records, func(r Record) bool { each(r); return true })
+		if err = errors.Join(err, l.UnloadSegment(s.BaseOffset)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sampler is the [scan.Part] that turns records into samples. A batch adds its bytes at its largest timestamp, with its
+// first record.
+type sampler struct {
+	samples []sample
+	batch   sample // not added yet, unless it has no bytes
+	marker  bool
+}
+
+func (s *sampler) Batch(h *record.Header, _ []byte, again bool) bool {
+	if s.marker = h.IsControl(); !again {
+		s.batch = sample{ms: h.MaxTimestamp, bytes: int64(h.SizeBytes)}
+	}
+	return true
+}
+
+func (s *sampler) Add(r *record.Record) (bytes int) {
+	const sampleBytes = 24
+	before, one := len(s.samples), sample{ms: r.Timestamp, records: 1}
+	if s.marker {
+		one.records = 0
+	}
+	if s.batch.bytes > 0 {
+		s.put(s.batch)
+		s.batch.bytes = 0
+	}
+	s.put(one)
+	return (len(s.samples) - before) * sampleBytes
+}
+
+func (s *sampler) put(one sample) {
+	if n := len(s.samples); n > 0 && s.samples[n-1].ms == one.ms {
+		s.samples[n-1].records += one.records
+		s.samples[n-1].bytes += one.bytes
+		return
+	}
+	s.samples = append(s.samples, one)
+}

@@ -1,0 +1,143 @@
+package timeline
+
+import (
+	"math"
+
+	"tidemark/internal/human"
+)
+
+// A sample is what the records and batches with one timestamp add to a bar.
+type sample struct {
+	ms             int64
+	records, bytes int64
+}
+
+// Tally counts records by time before the bars are known, so that one pass over a log can both find its span and fill
+// the bars. It counts in cells, which widen when there are too many. Make one with [NewTally].
+type Tally struct {
+	from, to int64 // only samples in [from, to) are complete
+	width    int64 // of a cell in ms; 0 once no width is enough
+	cells    map[int64]sample
+
+	first, last, largest int64 // the timestamps seen; last leaves out those in the future
+	nowMs                int64
+}
+
+// maxCells limits a Tally to about 10 MB.
+const maxCells = 1 << 17
+
+// quarterHour divides every longer step, and the offset of every time zone since 1979.
+const quarterHour = 15 * Minute
+
+// NewTally returns a tally for bars within [from, to). step is their length, or -1 if [Step] will choose it.
+func NewTally(from, to, step, nowMs int64) *Tally {
+	t := &Tally{from: from, to: to, width: 1, cells: map[int64]sample{}, first: lastMs, last: -1, largest: -1,
+		nowMs: nowMs}
+	if step > 0 {
+		t.width = gcd(step, quarterHour)
+	}
+	return t
+}
+
+func gcd(a, b int64) int64 {
+	for b != 0 {
+		a, b = b, a%b
+	}
+	return a
+}
+
+// Empty returns a tally for the same bars, without records.
+func (t *Tally) Empty() *Tally {
+	other := NewTally(t.from, t.to, -1, t.nowMs)
+	other.width = t.width
+	return other
+}
+
+// add sums up each run of samples in one cell before it touches the map.
+func (t *Tally) add(samples []sample) {
+	run, width := sample{}, max(t.width, 1)
+	for _, s := range samples {
+		if s.ms < 0 {
+			continue
+		}
+		t.see(min(s.ms, lastMs))
+		if s.ms < run.ms || s.ms-run.ms >= width {
+			t.count(run)
+			run = sample{ms: s.ms - s.ms%width}
+		}
+		run.records, run.bytes = run.records+s.records, run.bytes+s.bytes
+	}
+	t.count(run)
+}
+
+func (t *Tally) see(ms int64) {
+	t.first, t.largest = min(t.first, ms), max(t.largest, ms)
+	if ms > t.last && !human.InFuture(ms, t.nowMs) {
+		t.last = ms
+	}
+}
+
+func (t *Tally) count(s sample) {
+	if t.width == 0 || s.records == 0 && s.bytes == 0 {
+		return
+	}
+	start := s.ms - s.ms%t.width
+	old := t.cells[start]
+	t.cells[start] = sample{start, old.records + s.records, old.bytes + s.bytes}
+	if len(t.cells) > maxCells {
+		t.widen()
+	}
+}
+
+// widen moves to the next width. So many cells cover a span for which [Step] chooses a multiple of it.
+func (t *Tally) widen() {
+	narrow := t.cells
+	t.cells = map[int64]sample{}
+	switch {
+	case t.width < Second && Second%t.width == 0:
+		t.width = Second
+	case t.width < quarterHour:
+		t.width = quarterHour
+	default:
+		t.width = 0
+	}
+	for _, s := range narrow {
+		t.count(s)
+	}
+}
+
+// Merge adds a tally that came from [Tally.Empty].
+func (t *Tally) Merge(other *Tally) {
+	t.first, t.last, t.largest = min(t.first, other.first), max(t.last, other.last), max(t.largest, other.largest)
+	for t.width != 0 && (other.width == 0 || t.width < other.width) {
+		t.widen()
+	}
+	for _, s := range other.cells {
+		t.count(s)
+	}
+}
+
+// Span is [Log.Span] for the records that were counted.
+func (t *Tally) Span() (from, to int64) {
+	if t.last < 0 {
+		return t.first, t.largest
+	}
+	return t.first, t.last
+}
+
+// AddTo adds the records to bars. It returns false and adds nothing if the bars reach beyond the tally, or if an edge
+// lies inside a cell. [Log.CountInto] must then read the records again.
+func (t *Tally) AddTo(bars []Bar) bool {
+	for _, b := range bars {
+		if t.width == 0 || b.From%t.width != 0 || b.To%t.width != 0 || max(b.From, 0) < t.from || b.To > t.to {
+			return false
+		}
+	}
+	for _, s := range t.cells {
+		addSample(bars, s)
+	}
+	return true
+}
+
+// NoEnd is the end of a [Tally] that counts all later records.
+const NoEnd = math.MaxInt64
