@@ -25,6 +25,8 @@ type matches struct {
 	text    []byte          // backs the texts of the matches
 	faults  decodeFaults
 
+	keySieve, grepSieve sieve
+
 	batch *record.Header // the current one
 	kept  bool           // it is the last of batches
 	view  DecodedRecord  // of the current record
@@ -59,9 +61,14 @@ func (m *matches) release() {
 	}
 }
 
-func (m *matches) Batch(h *record.Header, _ []byte, _ bool) bool {
+// Batch spares the decoding of an uncompressed batch that lacks a text which every match needs.
+func (m *matches) Batch(h *record.Header, entry []byte, again bool) bool {
 	m.batch, m.kept = h, false
-	return m.control || !h.IsControl()
+	if h.IsControl() && !m.control {
+		return false
+	}
+	return again || m.registry != nil || h.Codec() != record.None ||
+		m.keySieve.passes(m.keys, entry) && m.grepSieve.passes(m.grep, entry)
 }
 
 func (m *matches) Add(r *record.Record) (bytes int) {
@@ -136,7 +143,7 @@ func (m *matches) decode(r *record.Record, part, headerName string, data []byte)
 	return d
 }
 
-// note keeps a fault, unless an earlier one stands for it. One in a transaction cannot, because it may turn out aborted.
+// note keeps a fault, unless an earlier one stands for it. One in a transaction cannot, as it may be aborted.
 func (m *matches) note(f decodeFault) {
 	if f.reason != "" && (m.batch.IsTransactional() || m.faults.add(f)) {
 		m.keep(match{fault: new(f)}, len(f.reason))

@@ -3,6 +3,7 @@ package inspect
 import (
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"testing"
 )
 
@@ -16,16 +17,19 @@ func TestPatternAgreesWithRegexp(t *testing.T) {
 		return text
 	}
 	for range 5000 {
-		re, err := regexp.Compile(join(6, "a", "b", "ab", "k", "é", `\x{FFFD}`, `\x{D800}`, `\xff`, "|", "(a|bk)", "(ab|)", "(", ")",
-			"*", "+", "?", "{2}", "{0,1}", "^", "$", ".", "[ab]", "(?i)", "(?i:k)", `\b`))
+		re, err := regexp.Compile(join(6, "a", "b", "ab", "k", "é", `\x{FFFD}`, `\x{D800}`, `\xff`, "|",
+			"(a|bk)", "(ab|)", "(", ")", "*", "+", "?", "{2}", "{0,1}", "^", "$", ".", "[ab]", "(?i)", "(?i:k)", `\b`))
 		if err != nil {
 			continue
 		}
-		p := newPattern(re)
+		p, s := newPattern(re), new(sieve)
 		for range 30 {
 			data := []byte(join(5, "a", "b", "ab", "A", "k", "K", "\u212a", "é", "É", "ÿ", "\xff", "\xc3", "\ufffd", " "))
 			if got := p.match(data); got != re.Match(data) {
 				t.Fatalf("%s on %q: %v, with the texts %q", re, data, got, p.needed)
+			}
+			if batch := slices.Concat([]byte(join(40, "a", "b", " ")), data); re.Match(data) && !s.passes(p, batch) {
+				t.Fatalf("%s: the sieve drops %q", re, batch)
 			}
 		}
 	}

@@ -16,7 +16,9 @@ import (
 // examine returns what is wrong with the batch at pos, or nil if it is good. It does not load the batch.
 func (r *segmentReader) examine(pos int64) error {
 	var batches batchlog.Reader
-	batches.Reset(r, pos, r.size, batchlog.Options{Name: r.name, Base: r.base, Limit: r.limit, Checksums: true, Gaps: true})
+	batches.Reset(r, pos, r.size, batchlog.Options{
+		Name: r.name, Base: r.base, Limit: r.limit, Checksums: true, Gaps: true,
+	})
 	batches.Expect(r.next)
 	batches.Next()
 	return batches.Err()

@@ -60,11 +60,12 @@ func TestRangesAreExact(t *testing.T) {
 }
 
 func TestEachByteIsReadOnce(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
 	for name, s := range map[string]shape{
 		"small batches":  {batches: 3000, records: 5, valueBytes: 200, segmentBytes: 1 << 30},
 		"small segments": {batches: 3000, records: 5, valueBytes: 200, segmentBytes: 20 << 10},
 		"large batches":  {batches: 12, records: 7, valueBytes: 100_000, segmentBytes: 3 << 20},
-		"gaps":           {batches: 3000, records: 5, valueBytes: 400, segmentBytes: 1 << 20, vary: rand.New(rand.NewPCG(1, 2))},
+		"gaps":           {batches: 3000, records: 5, valueBytes: 400, segmentBytes: 1 << 20, vary: rng},
 	} {
 		s.time = rising
 		mem, all := s.write(t)
@@ -89,6 +90,9 @@ func TestSpanSkips(t *testing.T) {
 	got := collect(t, fsys, Options{Range: Range{FromTime: &all[3000].ms, ToTime: &all[3100].ms}})
 	if len(got.records) != 100 || got.batches != 100 {
 		t.Errorf("%d records from %d decoded batches, want 100 of each", len(got.records), got.batches)
+	}
+	if read := fsys.Bytes.Load(); read > 256<<10 {
+		t.Errorf("%d bytes were read for a span of 100 KiB", read)
 	}
 }
 

@@ -65,8 +65,8 @@ func (w *worker[P]) handOver(damage error) error {
 // ordinaryMemory is enough to decompress a batch with the default settings of any client.
 const ordinaryMemory = 8 << 20
 
-// Acquire implements [record.Memory]. Only the job that the caller waits for may take more than ordinaryMemory. A shared
-// budget would not do, because a later job could hold it while it waits for the caller.
+// Acquire implements [record.Memory]. Only the job that the caller waits for may take more than ordinaryMemory. A
+// shared budget would not do, because a later job could hold it while it waits for the caller.
 func (w *worker[P]) Acquire(bytes int64) {
 	if bytes > ordinaryMemory {
 		<-w.job.turn

@@ -1,0 +1,61 @@
+package inspect
+
+import "bytes"
+
+// sieve looks for the needed texts of a pattern in raw batches. It searches for the rarest byte of each text, which
+// the processor does many times as fast as it compares texts. The first batch shows which bytes are rare.
+type sieve struct {
+	rarest []int // a position in each text
+}
+
+// sieveSampleBytes is as much of the first batch as a sieve counts.
+const sieveSampleBytes = 4 << 10
+
+// passes returns false only if no part of data can match p, which may be nil.
+func (s *sieve) passes(p *pattern, data []byte) bool {
+	if p == nil || p.needed == nil {
+		return true
+	}
+	if s.rarest == nil {
+		s.learn(p.needed, data[:min(len(data), sieveSampleBytes)])
+	}
+	for i, text := range p.needed {
+		if containsBy(data, text, s.rarest[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *sieve) learn(texts [][]byte, sample []byte) {
+	var counts [256]int
+	for _, b := range sample {
+		counts[b]++
+	}
+	s.rarest = make([]int, len(texts))
+	for i, text := range texts {
+		for at, b := range text {
+			if counts[b] < counts[text[s.rarest[i]]] {
+				s.rarest[i] = at
+			}
+		}
+	}
+}
+
+// containsBy is bytes.Contains, guided by the byte text[rare] for as long as that proves rare.
+func containsBy(data, text []byte, rare int) bool {
+	const leastMeanGap, patience = 16, 8
+	for start, misses := 0, 0; start+len(text) <= len(data); start, misses = start+1, misses+1 {
+		if misses > patience+start/leastMeanGap {
+			return bytes.Contains(data[start:], text)
+		}
+		gap := bytes.IndexByte(data[start+rare:], text[rare])
+		if gap < 0 {
+			break
+		}
+		if start += gap; bytes.HasPrefix(data[start:], text) {
+			return true
+		}
+	}
+	return false
+}
