@@ -121,7 +121,7 @@ func TestBarsAgreeWithFullScan(t *testing.T) {
 		if n, _ := total(barsOf(t, l, from, to+1, 50)); n != int64(len(times)) {
 			t.Fatalf("seed %d: the bars hold %d of %d records", seed, n, len(times))
 		}
-		scanned := scan(t, l)
+		scanned := scanWhole(t, l)
 		for range 5 {
 			left := from - Minute + random.Int64N(to-from+Minute)
 			bars := barsOf(t, l, left, left+1+random.Int64N(to-from+Minute), 1+random.Int64N(96))
@@ -164,7 +164,7 @@ func TestBarsOfKafkasIndexes(t *testing.T) {
 		var times []int64
 		must(t, l.readAll(t.Context(), Reading{}, func(r Record) { times = append(times, Clamp(r.Timestamp)) }))
 		if len(times) > 0 {
-			compareWithScan(t, barsOf(t, l, slices.Min(times), slices.Max(times)+1, 96), scan(t, l))
+			compareWithScan(t, barsOf(t, l, slices.Min(times), slices.Max(times)+1, 96), scanWhole(t, l))
 		}
 		if len(times) > 0 && int64(len(times)) == l.End-l.Start && Measure([]*Log{l}, today).Timeless == 0 {
 			compare(t, barsOf(t, l, slices.Min(times), slices.Max(times)+1, 96), times)

@@ -14,9 +14,9 @@ import (
 // written is a part of a log, at the time at which the page says that it counts.
 type written struct{ ms, offsets, bytes int64 }
 
-// scan reads the .log files and applies the rules in doc/guides/monitor.md. An offset without a record counts with the
-// record before it.
-func scan(t *testing.T, l *Log) (all []written) {
+// scanWhole reads the .log files and applies the rules in doc/guides/monitor.md. An offset without a record counts
+// with the record before it.
+func scanWhole(t *testing.T, l *Log) (all []written) {
 	t.Helper()
 	var previous int64
 	var it record.Iterator
@@ -77,7 +77,7 @@ func TestBoundsHoldForLateRecords(t *testing.T) {
 			slices.Reverse(times)
 		}
 		l := placed(t, &write(t, times, 1+random.IntN(3)).Reader)
-		scanned, bars := scan(t, l), barsOf(t, l, began, began+1500*Second, 30)
+		scanned, bars := scanWhole(t, l), barsOf(t, l, began, began+1500*Second, 30)
 		compareWithScan(t, bars, scanned)
 		compareWithScan(t, barsOf(t, l, slices.Min(times), slices.Max(times)+1, 96), scanned)
 		slices.Sort(times)
