@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"tidemark/internal/storage/batchlog"
 )
 
 // provenState records which parts of the log are proven: each batch there either had the right checksum or is known
@@ -77,8 +79,17 @@ func (s *Segment) checksumOK(sc *scanner) (bool, error) {
 	if s.proven.all.Load() || s.provenTo(sc.Pos()) >= sc.End() {
 		return true, nil
 	}
+	if sc.Header().SizeBytes <= readOnceBytes {
+		if _, err := sc.Batch(); batchlog.IgnoreDamage(err) != nil { // the checksum shows damage too
+			return false, err
+		}
+	}
 	return sc.Scanner().ValidCRC()
 }
+
+// readOnceBytes is the size up to which a batch stays in memory between its checksum and its decoding. A larger one,
+// which needs a raised max.message.bytes, is read twice in pieces.
+const readOnceBytes = 2 << 20
 
 // setProvenFrom declares all future appends from pos on proven, because the log verifies batches before it writes them.
 func (s *Segment) setProvenFrom(pos int64) { s.setProven(pos, math.MaxInt64) }
