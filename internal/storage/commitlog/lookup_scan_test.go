@@ -1,0 +1,154 @@
+package commitlog
+
+import (
+	"math"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// scannedLog is what a plain scan of the .log files finds, without any index: the truth about a log.
+type scannedLog struct {
+	segments []scannedSegment
+	decoded  map[[2]int64]*scannedRecords // by base offset and checksum; kept from scan to scan
+}
+
+type scannedSegment struct {
+	base, size int64
+	batches    []scannedBatch // the good ones
+	damages    int            // runs of other bytes
+}
+
+type scannedBatch struct {
+	pos, size, base, last int64
+	*scannedRecords
+}
+
+type scannedRecords struct {
+	rows              []row // without values
+	smallest, largest int64
+}
+
+func (l *scannedLog) scan(fsys vfs.FS) error {
+	entries, err := fsys.ReadDir(worldDir)
+	if err != nil {
+		return err
+	}
+	l.segments = nil
+	for _, e := range entries {
+		base, kind, ok := layout.ParseFile(e.Name())
+		if !ok || kind != layout.Log || e.Name() != layout.FileName(base, kind) {
+			continue
+		}
+		data, err := vfs.ReadFile(fsys, filepath.Join(worldDir, e.Name()))
+		if err != nil {
+			return err
+		}
+		s, err := l.scanSegment(base, data)
+		if err != nil {
+			return err
+		}
+		l.segments = append(l.segments, s)
+	}
+	return nil
+}
+
+func (l *scannedLog) scanSegment(base int64, data []byte) (scannedSegment, error) {
+	const magicAt = 16
+	s := scannedSegment{base: base, size: int64(len(data))}
+	next, inDamage := base, false
+	for pos := 0; pos < len(data); pos++ {
+		if pos+record.HeaderSize <= len(data) && data[pos+magicAt] == 2 {
+			if h, entry, _, err := record.NextEntry(data[pos:]); err == nil && h.BaseOffset >= next && record.ValidCRC(entry) {
+				records, err := l.decode(h, entry)
+				if err != nil {
+					return s, err
+				}
+				s.batches = append(s.batches, scannedBatch{int64(pos), int64(len(entry)), h.BaseOffset, h.LastOffset, records})
+				pos, next, inDamage = pos+len(entry)-1, h.NextOffset(), false
+				continue
+			}
+		}
+		if !inDamage && data[pos] != 0 { // zeros alone are preallocated space
+			s.damages, inDamage = s.damages+1, true
+		}
+	}
+	return s, nil
+}
+
+func (l *scannedLog) decode(h record.Header, entry []byte) (*scannedRecords, error) {
+	key := [2]int64{h.BaseOffset, int64(h.CRC)}
+	if r := l.decoded[key]; r != nil {
+		return r, nil
+	}
+	rows, err := decodeRows(entry, 0)
+	r := &scannedRecords{rows: rows, smallest: math.MaxInt64, largest: math.MinInt64}
+	for i := range rows {
+		rows[i].value = ""
+		r.smallest, r.largest = min(r.smallest, rows[i].ts), max(r.largest, rows[i].ts)
+	}
+	if l.decoded == nil {
+		l.decoded = make(map[[2]int64]*scannedRecords)
+	}
+	l.decoded[key] = r
+	return r, err
+}
+
+// scannedMatch is a record with the segment and the size of its batch.
+type scannedMatch struct {
+	row
+	segment, batchBytes int64
+}
+
+// first returns the first record from an offset on whose timestamp is at least ts.
+func (l *scannedLog) first(ts, from int64) (scannedMatch, bool) {
+	for _, s := range l.segments {
+		for _, b := range s.batches {
+			if b.largest < ts || b.last < from {
+				continue
+			}
+			if i := slices.IndexFunc(b.rows, func(r row) bool { return r.ts >= ts && r.offset >= from }); i >= 0 {
+				return scannedMatch{b.rows[i], s.base, b.size}, true
+			}
+		}
+	}
+	return scannedMatch{}, false
+}
+
+// largest returns the largest timestamp of the batches that begin below an offset.
+func (l *scannedLog) largest(below int64) int64 {
+	largest := int64(record.NoTimestamp)
+	for _, s := range l.segments {
+		for _, b := range s.batches {
+			if b.base < below {
+				largest = max(largest, b.largest)
+			}
+		}
+	}
+	return largest
+}
+
+// cutBatchBytes returns the size of the batch that has offsets both below and from start on, or 0.
+func (l *scannedLog) cutBatchBytes(start int64) int64 {
+	for _, s := range l.segments {
+		for _, b := range s.batches {
+			if b.base < start && start <= b.last {
+				return b.size
+			}
+		}
+	}
+	return 0
+}
+
+// segmentOf returns the base offset of the segment that an offset belongs to.
+func (l *scannedLog) segmentOf(offset int64) (base int64) {
+	for _, s := range l.segments {
+		if s.base <= offset {
+			base = s.base
+		}
+	}
+	return base
+}
