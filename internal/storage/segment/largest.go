@@ -146,7 +146,7 @@ func (s *Segment) near(offset, end int64) (int64, error) {
 		}
 	}
 	s.summary.needed.Store(true)
-	sum, err := s.summaryForLookup(end, new(Trace))
+	sum, err := s.summaryForLookup(end)
 	if sum == nil || err != nil {
 		return start.Pos, err
 	}

@@ -68,11 +68,16 @@ type timeLookup struct {
 var errAgain = errors.New("look up again")
 
 func (l *timeLookup) run() error {
-	for {
-		if err := l.try(); !errors.Is(err, errAgain) {
-			return err
-		}
+	before := l.s.summary.builtBytes.Load() // a check of the indexes may build the summary too
+	err := l.try()
+	for errors.Is(err, errAgain) {
+		err = l.try()
 	}
+	if built := l.s.summary.builtBytes.Load() - before; built > 0 {
+		l.trace.SummarizedBytes += built
+		l.s.env.Metrics.SummariesBuilt.Add(1)
+	}
+	return err
 }
 
 // try begins with the summary if the indexes were blind before, or if their check would cost more than the summary.
@@ -173,7 +178,7 @@ func (l *timeLookup) bySummary() (used bool, err error) {
 		return false, nil
 	}
 	s := l.s
-	sum, err := s.summaryForLookup(l.end, l.trace)
+	sum, err := s.summaryForLookup(l.end)
 	if sum == nil || err != nil {
 		return false, err
 	}

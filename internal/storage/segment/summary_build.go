@@ -71,6 +71,7 @@ func (s *Segment) adoptSummaryLocked(sum *summary.Summary, size int64) error {
 		return err
 	}
 	s.setSummary(sum)
+	s.summary.builtBytes.Add(end)
 	if s.active.Load() {
 		s.writeSummaryPages(sum)
 	} else {
@@ -139,7 +140,7 @@ func (s *Segment) smallestOf(sc *scanner) (int64, error) {
 
 // summaryForLookup returns the summary for a look-up in the first end bytes that the indexes have left blind, or nil if
 // the look-up must scan. A missing summary is built if the allowance permits that, or once scans have cost as much.
-func (s *Segment) summaryForLookup(end int64, trace *Trace) (*summary.Summary, error) {
+func (s *Segment) summaryForLookup(end int64) (*summary.Summary, error) {
 	if sum := s.loadSummary(); sum != nil {
 		return sum, nil
 	}
@@ -158,9 +159,7 @@ func (s *Segment) summaryForLookup(end int64, trace *Trace) (*summary.Summary, e
 	if err != nil {
 		return nil, err
 	}
-	s.env.Metrics.SummariesBuilt.Add(1)
 	s.summary.blindBytes.Store(0)
-	trace.SummarizedBytes += end
 	return sum, s.adoptSummary(sum, end)
 }
 

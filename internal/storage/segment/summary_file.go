@@ -26,6 +26,7 @@ type summaryState struct {
 	stored     atomic.Bool  // the file has all of current
 	needed     atomic.Bool  // the indexes have left a look-up blind, so later ones begin with the summary
 	blindBytes atomic.Int64 // of the log that look-ups have passed for lack of a summary
+	builtBytes atomic.Int64 // of the log that new summaries were built from
 	sufficient atomic.Bool  // see Summarized
 }
 
