@@ -9,7 +9,8 @@ import (
 )
 
 // What one look-up may read, besides the batch of its answer and the batch in which the log starts. If the log
-// starts within an earlier segment than that of the answer, that segment has a bound of its own.
+// starts within an earlier segment than that of the answer, and one of them is too small for a summary, each has
+// its own bound.
 const (
 	boundLogBytes     = 64 << 10
 	boundIndexBytes   = 24 * 4096 // two binary searches, with no page in the cache
@@ -133,7 +134,8 @@ func (m *lookupModel) judge(q lookup, start int64, h histories) {
 		return
 	}
 	due := want.batchBytes + m.truth.cutBatchBytes(start)
-	if base := m.truth.segmentOf(start); !q.max && base != want.segment && base < start {
+	base := m.truth.segmentOf(start)
+	if !q.max && base != want.segment && base < start && (m.truth.isSmall(base) || m.truth.isSmall(want.segment)) {
 		due += min(q.read[base].log, boundLogBytes) // a deleted record has led into this segment, in vain
 	}
 	if err := h.charge(q.read, due); err != nil {

@@ -152,3 +152,9 @@ func (l *scannedLog) segmentOf(offset int64) (base int64) {
 	}
 	return base
 }
+
+// isSmall reports whether a segment is too small for a summary.
+func (l *scannedLog) isSmall(base int64) bool {
+	small := func(s scannedSegment) bool { return s.base == base && s.size <= boundLogBytes }
+	return slices.ContainsFunc(l.segments, small)
+}

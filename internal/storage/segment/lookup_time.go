@@ -80,13 +80,15 @@ func (l *timeLookup) run() error {
 	return err
 }
 
-// try begins with the summary if the indexes were blind before, or if their check would cost more than the summary.
+// try begins with the summary if the indexes were blind before, if they may describe deleted records, or if their
+// check would cost more than the summary.
 func (l *timeLookup) try() error {
 	s := l.s
 	if err := s.ensure(endsChecked); err != nil {
 		return err
 	}
-	if !s.summary.needed.Load() && s.trusts(usable) || l.end <= smallLogBytes || s.loadSummary() == nil {
+	indexesFirst := !s.summary.needed.Load() && l.q.From <= s.base && s.trusts(usable)
+	if indexesFirst || l.end <= smallLogBytes || s.loadSummary() == nil {
 		return l.byIndexes()
 	}
 	used, err := l.bySummary()
