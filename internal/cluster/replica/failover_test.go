@@ -84,6 +84,26 @@ func TestFormerLeaderOfAnIdlePartitionNeedsNoTruncation(t *testing.T) {
 	former.expectDurableEpochs(0, "0\n2\n0 0\n2 2\n")
 }
 
+// Records in an old format have no leader epoch, so only the empty one shows the next leader where they end.
+func TestFormerLeaderKeepsItsOnlyEpoch(t *testing.T) {
+	w := newWorld(t, 0)
+	for offset, holders := range [][]*node{w.nodes[1:], w.nodes[1:2]} {
+		o := record.DefaultBuilderOptions()
+		o.BaseOffset, o.LeaderEpoch = int64(offset), NoEpoch
+		b := record.NewBuilder(o)
+		w.must(b.Append(baseTime, nil, []byte("old"), nil))
+		for _, n := range holders {
+			w.must(n.p.log.Replicate(b.Bytes(), 0, 0))
+		}
+	}
+	w.elect(1, 1)
+	w.publish()
+	w.elect(2, 2)
+	w.publish()
+	w.leader().write(1, 1)
+	w.expectEqual()
+}
+
 // The clock stands still except in syncs, so it counts how many of them follow each other.
 func TestFollowerSyncsItsNewEpochsAtTheSameTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -23,12 +23,16 @@ func (l *Log) NoteEpoch(epoch int32) error {
 }
 
 // DropEmptyEpoch forgets a last leader epoch that got no records. Call it on becoming a follower: no leader knows that
-// epoch, so it would ask for this truncation. The write waits as for [Log.NoteEpoch]. An empty log keeps its epoch,
-// whose records may have been deleted.
+// epoch, so it would ask for this truncation. The write waits as for [Log.NoteEpoch].
+//
+// The epoch stays unless an earlier one has records, because a leader does not check the end of a log without epochs.
+// That concerns an empty log, and records in an old format.
 func (l *Log) DropEmptyEpoch() {
 	l.mu.Lock()
 	defer l.unlock()
-	if end := l.EndOffset(); l.writable() == nil && l.StartOffset() < end && l.epochs.TruncateFromEnd(end) {
+	first, _ := l.epochs.Earliest()
+	end := l.EndOffset()
+	if l.writable() == nil && max(l.StartOffset(), first.StartOffset) < end && l.epochs.TruncateFromEnd(end) {
 		l.writer.epochsPending = true
 	}
 }
