@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/vfs/faultfs"
 )
 
 // slowConn reaches a node of a world after 100 ms, or hangs while it is cut.
@@ -74,4 +76,28 @@ func TestLoopsRecoverAndEnd(t *testing.T) {
 			t.Errorf("%d connections stay open", open.Load())
 		}
 	})
+}
+
+// No image follows, so nothing else makes the broker record the directory of the log.
+func TestLogThatWaitedForDiskSpaceIsReportedAsCreated(t *testing.T) {
+	w := newWorld(t, 0)
+	n, reports := w.leader(), 0
+	var retry func()
+	n.opts.Timer = func(_ time.Duration, task func()) func() {
+		retry = task
+		return func() {}
+	}
+	n.fault.Store(new(faultfs.Func(func(op faultfs.Op, _ string) error {
+		if op == faultfs.MkdirAll {
+			return syscall.ENOSPC
+		}
+		return nil
+	})))
+	w.setPartitions(2)
+	w.publish()
+	n.fault.Store(nil)
+	n.cluster.Created = func() { reports++ }
+	if retry(); reports != 1 {
+		t.Errorf("%d reports", reports)
+	}
 }

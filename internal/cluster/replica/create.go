@@ -138,5 +138,8 @@ func (m *Manager) createLog(p *Partition) bool {
 		m.createLater(p, err)
 		return false
 	}
+	if m.cluster != nil {
+		defer m.cluster.Created()
+	}
 	return m.begin(p, log)
 }
