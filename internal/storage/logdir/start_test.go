@@ -95,6 +95,36 @@ func TestRecoveriesShareTheirSyncs(t *testing.T) {
 	}
 }
 
+// The first power loss takes a record, but not its leader epoch. A second one interrupts the shared recovery.
+func TestPowerLossDuringSharedRecoveries(t *testing.T) {
+	mem, random := stoppedDisk(t, syncedTogether), rand.New(rand.NewPCG(1, 2))
+	for _, l := range openSet(t, testOptions(mem, &byHand{}, "/data")).Locate() {
+		appendIn(t, l.Log, "flushed", 0)
+		must(t, l.Log.Flush())
+		appendIn(t, l.Log, "lost", 5)
+		must(t, l.Log.AssignEpoch(6))
+	}
+	first := mem.CrashClone(random, 0)
+	var mu sync.Mutex
+	var disks []*vfs.Mem
+	openSet(t, testOptions(faultfs.Wrap(first, faultfs.Func(func(op faultfs.Op, name string) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if op.Mutates() && (!strings.HasPrefix(name, "/data/a-") || strings.HasPrefix(name, "/data/a-7/")) {
+			disks = append(disks, first.CrashClone(random, 0.5))
+		}
+		return nil
+	})), &byHand{}, "/data"))
+	for i, disk := range disks {
+		for _, l := range openSet(t, testOptions(disk, &byHand{}, "/data")).Locate() {
+			if offset := appendIn(t, l.Log, "new", 3); offset != 2 {
+				t.Errorf("power loss %d: %s continues at %d", i, l.Log.Dir(), offset)
+			}
+		}
+		expectEpochs(t, fmt.Sprint("power loss ", i), disk.CrashClone(random, 0), 0, "0\n2\n0 0\n3 2\n")
+	}
+}
+
 // Kafka extends the indexes at its start too, and "log ls" shows their sizes.
 func TestCleanStartGrowsTheIndexes(t *testing.T) {
 	mem := stoppedDisk(t, 1)
