@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -27,8 +26,8 @@ type twin struct {
 	*Node
 	epoch    int32
 	image    *metadata.Image
-	replaced kafka.UUID // the incarnation before the last start
-	released []int64    // the broker epochs that were told to shut down since the last start
+	replaced kafka.UUID     // the incarnation before the last start
+	released map[int64]bool // by broker epoch: whether its last heartbeat since that start was told to shut down
 }
 
 func (w *twin) incarnation() (id kafka.UUID) {
@@ -47,14 +46,15 @@ func (w *twin) hasLeavingBroker() bool {
 	return false
 }
 
-// returnsEarly reports whether a broker registers after a clean stop, while its last session lasts.
+// returnsEarly reports whether a new process registers after a clean stop, while its last session lasts.
 func (w *twin) returnsEarly(req kmsg.Request) bool {
 	r, ok := req.(*kmsg.BrokerRegistrationRequest)
 	if !ok {
 		return false
 	}
 	last := w.image.Broker(r.BrokerID)
-	return last != nil && last.Epoch == r.PreviousBrokerEpoch && slices.Contains(w.released, last.Epoch)
+	return last != nil && last.IncarnationID != r.IncarnationID && last.Epoch == r.PreviousBrokerEpoch &&
+		w.released[last.Epoch]
 }
 
 // timeless keeps the controllers from acting by themselves.
@@ -69,7 +69,7 @@ func TestSameDecisions(t *testing.T) {
 	var twins [2]*twin
 	for i, kind := range []Kind{Java, Go} {
 		c := Start(t, Options{Controller: kind, Secured: true, Settings: timeless})
-		twins[i] = &twin{Node: c.Controllers[0], image: metadata.NewImage()}
+		twins[i] = &twin{Node: c.Controllers[0], image: metadata.NewImage(), released: map[int64]bool{}}
 		twins[i].follow(t)
 	}
 	sameAnswers(t, twins)
@@ -79,7 +79,7 @@ func TestSameDecisions(t *testing.T) {
 		if step > 0 && step%steps == 0 {
 			twins[0].Kind, twins[1].Kind = twins[1].Kind, twins[0].Kind
 			for _, w := range twins {
-				w.replaced, w.released = w.incarnation(), nil
+				w.replaced, w.released = w.incarnation(), map[int64]bool{}
 				w.Kill(t)
 				w.Start(t)
 				w.follow(t)
@@ -98,8 +98,8 @@ func TestSameDecisions(t *testing.T) {
 			}
 			req.SetVersion(protocol.KafkaRange(req.Key()).Max)
 			outcomes[i] = ownValues.ReplaceAllString(answerText(t, w.Conn, req), "")
-			if beat, ok := req.(*kmsg.BrokerHeartbeatRequest); ok && strings.Contains(outcomes[i], `"ShouldShutdown":true`) {
-				w.released = append(w.released, beat.BrokerEpoch)
+			if beat, ok := req.(*kmsg.BrokerHeartbeatRequest); ok && strings.Contains(outcomes[i], `"ErrorCode":0,`) {
+				w.released[beat.BrokerEpoch] = strings.Contains(outcomes[i], `"ShouldShutdown":true`)
 			}
 			w.follow(t)
 			outcomes[i] += "\n" + w.state()
