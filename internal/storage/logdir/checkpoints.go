@@ -177,7 +177,8 @@ func (s *Set) WriteHighWatermarks(of func(kafka.TopicPartition) (hw int64, ok bo
 	s.eachOnline(func(d *directory) error {
 		d.writing.Lock()
 		defer d.writing.Unlock()
-		highWatermarks := s.keptForLinks(d, d.highWatermarks)
+		highWatermarks := make(checkpoint.Offsets, len(d.saved.highWatermarks.lines))
+		maps.Copy(highWatermarks, s.keptForLinks(d, d.highWatermarks))
 		for tp := range s.online(d) {
 			if hw, ok := of(tp); ok {
 				highWatermarks[tp] = hw

@@ -17,7 +17,7 @@ import (
 // checkpointFile is one of the four files with a line for each partition.
 type checkpointFile struct {
 	line func(kafka.TopicPartition) (int64, bool, error)
-	edit func(func(checkpoint.Offsets)) error
+	edit func(lineEdit) error
 	most func(*commitlog.Log) int64 // the highest line that is true of a log
 }
 
@@ -35,7 +35,7 @@ func (s *Set) checkpointFiles(d *directory) []checkpointFile {
 		own(&d.saved.highWatermarks, (*commitlog.Log).EndOffset),
 		{
 			line: func(tp kafka.TopicPartition) (int64, bool, error) { return s.cleaner.FirstDirty(d.path, tp) },
-			edit: func(edit func(checkpoint.Offsets)) error { return s.cleaner.Edit(d.path, edit) },
+			edit: func(e lineEdit) error { return s.cleaner.Edit(d.path, e.apply) },
 			most: (*commitlog.Log).EndOffset,
 		},
 	}
@@ -73,18 +73,14 @@ func (s *Set) retractDeleted(d *directory, tp kafka.TopicPartition) {
 // writes only the files that change. The caller holds d.writing, and the directory is loaded.
 func (s *Set) retract(d *directory) error {
 	kept := s.notOpenOnDisk(d)
-	logs := maps.Collect(s.checkpointed(d))
+	logs := make(map[kafka.TopicPartition]*commitlog.Log, len(d.saved.highWatermarks.lines))
+	maps.Insert(logs, s.checkpointed(d))
 	for _, f := range s.checkpointFiles(d) {
-		err := f.edit(func(lines checkpoint.Offsets) {
-			for tp, offset := range lines {
-				switch log := logs[tp]; {
-				case kept[tp]:
-				case log == nil:
-					delete(lines, tp)
-				default:
-					lines[tp] = min(offset, f.most(log))
-				}
+		err := f.edit(func(tp kafka.TopicPartition, offset int64) (int64, bool) {
+			if log := logs[tp]; log != nil && !kept[tp] {
+				return min(offset, f.most(log)), true
 			}
+			return offset, kept[tp]
 		})
 		if err != nil {
 			return err
@@ -117,14 +113,14 @@ func (s *Set) notOpenOnDisk(d *directory) map[kafka.TopicPartition]bool {
 
 // dropLines removes the lines of some partitions, from the files and from what loading has read.
 func (s *Set) dropLines(d *directory, tps []kafka.TopicPartition) error {
-	drop := func(lines checkpoint.Offsets) {
-		for _, tp := range tps {
-			delete(lines, tp)
-		}
+	gone := make(map[kafka.TopicPartition]bool, len(tps))
+	for _, tp := range tps {
+		gone[tp] = true
 	}
+	var drop lineEdit = func(tp kafka.TopicPartition, offset int64) (int64, bool) { return offset, !gone[tp] }
 	for _, read := range []*checkpoint.Offsets{&d.recoveryPoints, &d.startOffsets, &d.highWatermarks} {
 		*read = maps.Clone(*read)
-		drop(*read)
+		drop.apply(*read)
 	}
 	if s.opts.ReadOnly != nil {
 		return nil

@@ -369,6 +369,19 @@ func TestLinesOfADeletedLogGoWithTheNextHighWatermarks(t *testing.T) {
 	e.expectLinesUpTo(0, 0)
 }
 
+// A broker writes its high watermarks every few seconds, even if it is idle.
+func TestTrueLinesAreNotCopied(t *testing.T) {
+	s := openSet(t, testOptions(stoppedDisk(t, 50), &byHand{}, "/data"))
+	d := s.all()[0]
+	allocations := func() float64 { return testing.AllocsPerRun(5, func() { must(t, s.retract(d)) }) }
+	s.WriteHighWatermarks(func(kafka.TopicPartition) (int64, bool) { return 1, true })
+	withLines := allocations()
+	d.saved.recoveryPoints.lines = nil
+	if without := allocations(); withLines > without {
+		t.Errorf("%v allocations with recovery points, %v without", withLines, without)
+	}
+}
+
 func TestTruncatedLogWaitsForItsCheckpoints(t *testing.T) {
 	e := newEstate(t, true)
 	must(t, e.log().TruncateTo(14))

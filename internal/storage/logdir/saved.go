@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path/filepath"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/vfs"
 )
@@ -45,11 +46,27 @@ func (f *offsetsFile) write(lines checkpoint.Offsets) error {
 	return fmt.Errorf("%s: %w", filepath.Base(f.name), err)
 }
 
-// edit changes a copy of the lines, and writes it if it differs.
-func (f *offsetsFile) edit(edit func(checkpoint.Offsets)) error {
-	lines := maps.Clone(f.lines)
-	if edit(lines); maps.Equal(lines, f.lines) {
-		return nil
+// lineEdit returns the offset that a line of a checkpoint should have, or false if the line should go.
+type lineEdit func(tp kafka.TopicPartition, offset int64) (int64, bool)
+
+func (e lineEdit) apply(lines checkpoint.Offsets) {
+	for tp, offset := range lines {
+		if next, stays := e(tp, offset); stays {
+			lines[tp] = next
+		} else {
+			delete(lines, tp)
+		}
 	}
-	return f.write(lines)
+}
+
+// edit writes the file if a line changes. Usually none does, so it looks before it copies them.
+func (f *offsetsFile) edit(e lineEdit) error {
+	for tp, offset := range f.lines {
+		if next, stays := e(tp, offset); !stays || next != offset {
+			lines := maps.Clone(f.lines)
+			e.apply(lines)
+			return f.write(lines)
+		}
+	}
+	return nil
 }
