@@ -19,8 +19,8 @@ func (m *Manager) Hold(p *Partition, work func() error) error {
 		log.OnRetention(p.stir)
 	}
 	p.mu.Unlock()
+	p.changed(offline != nil) // retention may have reached the new log before OnRetention
 	if offline != nil {
-		p.notify()
 		m.leads(p, false)
 	}
 	return err

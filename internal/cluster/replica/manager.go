@@ -153,7 +153,7 @@ func (m *Manager) remove(gone []metadata.LocalPartition) error {
 		if p == nil {
 			continue
 		}
-		p.fail(ErrUnknownPartition)
+		p.drop()
 		m.leads(p, false)
 		if m.cluster != nil {
 			m.cluster.withdraw(p)

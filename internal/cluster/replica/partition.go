@@ -130,6 +130,15 @@ func (p *Partition) fail(cause error) {
 	p.notify()
 }
 
+// drop is fail for a partition that this broker no longer has. It lets go of the log, because an abandoned fetch
+// session may refer to the partition for good.
+func (p *Partition) drop() {
+	p.mu.Lock()
+	p.offline, p.log, p.sync = ErrUnknownPartition, nil, nil
+	p.mu.Unlock()
+	p.notify()
+}
+
 // apply changes the role of this broker's replica. It ignores an older state, because the controller's answer to a
 // proposal can overtake the images.
 func (p *Partition) apply(s State) (err error) {

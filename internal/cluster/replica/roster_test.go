@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"testing"
@@ -162,6 +163,32 @@ func TestNoChangeIsSleptThrough(t *testing.T) {
 		both.Wait()
 		if _, awake := roster.Begin(time.Time{}); len(awake) != 1 || len(p.resting) != 0 {
 			t.Fatalf("the entry rests although offset %d can be read", end)
+		}
+	}
+}
+
+// Retention can reach the log of a move before the partition has taken it over.
+func TestHoldWakesRestingSessions(t *testing.T) {
+	w := newWorld(t, 0)
+	l := w.leader()
+	l.write(5)
+	w.expectRest(1, 2)
+	w.must(l.Hold(l.p, func() error { return l.p.log.SetStartOffset(5) }))
+	w.expectRest(1, 2)
+	if low, _ := l.p.LowWatermark(); low != 5 {
+		t.Errorf("low watermark %d", low)
+	}
+}
+
+// The session of a consumer that was killed stays until it is evicted, and with it the partitions on which it rested.
+func TestDeletedPartitionLetsGoOfItsLog(t *testing.T) {
+	w := newWorld(t, 0)
+	w.expectRest(1, 2)
+	w.records = append(w.records, &metadata.RemoveTopicRecord{TopicID: w.partition.TopicID})
+	w.publish()
+	for _, n := range w.nodes {
+		if log, err := n.p.Log(); log != nil || n.p.sync != nil || !errors.Is(err, ErrUnknownPartition) {
+			t.Errorf("broker %d keeps the log: %v, the followers: %v; error %v", n.id, log != nil, n.p.sync != nil, err)
 		}
 	}
 }
