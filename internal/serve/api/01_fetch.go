@@ -39,6 +39,7 @@ const (
 type wanted struct {
 	topic     string
 	topicID   kafka.UUID
+	resolved  string // the name that the session knows for topicID
 	in        protocol.FetchPartition
 	partition *replica.Partition
 	err       error             // why there is no partition
@@ -149,10 +150,10 @@ func (a *API) fetchedPartition(c *call, w *wanted) (*replica.Partition, error) {
 	switch {
 	case c.version() < idFetch:
 		return a.allowedByName(c, auth.Read, w.topic, w.in.Index)
-	case w.cached == nil || w.cached.name == "":
+	case w.resolved == "":
 		return a.allowedByID(c, auth.Read, w.topicID, w.in.Index)
 	}
-	p, err := a.allowedByName(c, auth.Read, w.cached.name, w.in.Index)
+	p, err := a.allowedByName(c, auth.Read, w.resolved, w.in.Index)
 	if err == nil && p.TopicID != w.topicID {
 		return nil, kerr.InconsistentTopicID
 	}
@@ -163,9 +164,6 @@ func (a *API) fetchedPartition(c *call, w *wanted) (*replica.Partition, error) {
 func (w *wanted) found(p *replica.Partition, err error) {
 	w.partition, w.err = p, err
 	w.unread = err != nil && !errors.Is(err, replica.ErrNotLeader) && !errors.Is(err, kerr.InconsistentTopicID)
-	if err == nil && w.cached != nil {
-		w.cached.name = p.Topic
-	}
 }
 
 // readAll reads every partition within the limits of the request. immediate says that the answer must not wait: a

@@ -296,7 +296,7 @@ func (s *sessionShard) continueSession(f *fetching) int16 {
 func wantedOf(e *replica.Entry) wanted {
 	p := e.Value.(*sessionPartition)
 	return wanted{topic: p.key.topic, topicID: p.key.topicID, in: p.in, partition: p.partition, cached: p,
-		sentMark: p.highWatermark, rank: e.Rank()}
+		resolved: p.name, sentMark: p.highWatermark, rank: e.Rank()}
 }
 
 // joinWoken adds the partitions to a parked fetch that were at rest when it began, and have changed since. They need no
@@ -371,6 +371,9 @@ func (x *sessionContext) respond(f *fetching, read []protocol.FetchPartitionResp
 	kept := read[:0]
 	for i := range f.wanted {
 		w := &f.wanted[i]
+		if w.cached != nil && w.partition != nil {
+			w.cached.name = w.partition.Topic
+		}
 		changed := w.cached == nil || w.cached.note(&read[i])
 		if x.incremental {
 			w.cached.served(w, &read[i])
@@ -443,9 +446,6 @@ func (s *sessionShard) create(f *fetching) *fetchSession {
 	for i := range f.wanted {
 		w := &f.wanted[i]
 		w.cached = session.put(partitionKey{w.topic, w.topicID, w.in.Index}, w.in)
-		if w.partition != nil {
-			w.cached.name = w.partition.Topic
-		}
 	}
 	s.byID[session.id] = session
 	return session
