@@ -8,9 +8,11 @@ import (
 
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/golden"
 	"tidemark/test/offlinetest"
 	"tidemark/vfs"
 )
@@ -57,6 +59,30 @@ func TestExportsCoverASpanInAnyOrder(t *testing.T) {
 	}
 	if s, err := inspect.Export(fsys, *source, cfg, during(200, 300), "/none", time.UnixMilli(1000), nil); err == nil {
 		t.Errorf("an empty span gives %+v", s)
+	}
+}
+
+// A compressed message of magic 0 or 1 names only its last offset.
+func TestExportBeginsWithTheFirstRecordOfAnOldMessage(t *testing.T) {
+	fsys, dir := offlinetest.Load(t, golden.Load(t, "11-legacy-mixed"), golden.Dir0)
+	cfg := commitlog.DefaultConfig()
+	offsetsIn := func(dir string, r inspect.Range) (offsets []int64) {
+		must(t, inspect.Cat(fsys, offlinetest.Target(t, fsys, dir), cfg, inspect.CatOptions{Range: r},
+			func(r inspect.Record) error { offsets = append(offsets, r.Offset); return nil }))
+		return offsets
+	}
+	for _, from := range offsetsIn(dir, inspect.Range{}) {
+		r := between(from, from+3)
+		s, err := inspect.Export(fsys, offlinetest.Target(t, fsys, dir), cfg, r, "/out", time.UnixMilli(1000), nil)
+		must(t, err)
+		if got, want := offsetsIn(s.Dir, r), offsetsIn(dir, r); !slices.Equal(got, want) || s.From > from {
+			t.Errorf("the folder begins at %d and has the offsets %v, want %v", s.From, got, want)
+		}
+		if found := offlinetest.Verify(t, fsys, s.Dir); offlinetest.HasFinding(found, verify.OffsetOrder,
+			layout.FileName(s.From, layout.Log)) {
+			t.Errorf("from %d: %s", from, offlinetest.Texts(found))
+		}
+		must(t, fsys.RemoveAll("/out"))
 	}
 }
 

@@ -121,17 +121,18 @@ type exporter struct {
 
 func (x *exporter) leave(damage error) { x.damage[damage.Error()] = true }
 
-// recordsIn decodes only a compressed message of magic 0 or 1, whose header has no count.
-func recordsIn(h *record.Header, entry []byte) (n int64) {
-	if h.Count >= 0 {
-		return int64(h.Count)
+// extentOf returns the offset at which a batch begins, and the number of its records. It decodes only a compressed
+// message of magic 0 or 1, whose header has neither.
+func extentOf(h *record.Header, entry []byte) (first, records int64) {
+	if first = h.BaseOffset; h.Count >= 0 {
+		return first, int64(h.Count)
 	}
 	var it record.Iterator
 	defer it.Close()
 	for err := it.Reset(entry, record.IterOptions{SkipKV: true}); err == nil && it.Next(); {
-		n++
+		first, records = min(first, it.Record().Offset), records+1
 	}
-	return n
+	return first, records
 }
 
 // write appends a batch as a follower would, so that it keeps its offsets and leader epoch.
@@ -143,14 +144,14 @@ func (x *exporter) write(h *record.Header, entry []byte) error {
 			id = kafka.ZeroUUID // the copy has none either
 		}
 		x.cfg.Preallocate = false
+		s.From, _ = extentOf(h, entry)
 		x.to, err = commitlog.Open(commitlog.Options{
 			FS: x.fs, Dir: x.dir, Topic: x.target.Topic, Partition: x.target.Partition, TopicID: id, Config: x.cfg,
-			StartOffset: h.BaseOffset, Clock: func() time.Time { return x.now }, Clean: true,
+			StartOffset: s.From, Clock: func() time.Time { return x.now }, Clean: true,
 		})
 		if err != nil {
 			return err
 		}
-		s.From = h.BaseOffset
 	}
 	info, err := x.to.AppendAsFollower(append([]byte(nil), entry...))
 	if err != nil {
@@ -158,7 +159,8 @@ func (x *exporter) write(h *record.Header, entry []byte) error {
 	}
 	s.To = info.LastOffset + 1
 	if s.Batches++; x.timed && !h.IsControl() {
-		x.records += recordsIn(h, entry)
+		_, records := extentOf(h, entry)
+		x.records += records
 	}
 	s.Bytes += int64(len(entry))
 	if x.progress != nil {
