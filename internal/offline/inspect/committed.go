@@ -23,9 +23,9 @@ const (
 
 // committedView tells which batches a read_committed consumer sees, and reads only what that takes.
 //
-// A transactional batch is decided by the next marker of its producer. The transaction index is not used, because it
-// has no checksum and a missing entry cannot be noticed. The transactions that are still open come from the newest
-// producer snapshot that fits the log, and from the batches after it.
+// A transactional batch is decided by the next marker of its producer. The transaction index is asked only where the
+// log is damaged, because it has no checksum and a missing entry cannot be noticed. The transactions that are still
+// open come from the newest producer snapshot that fits the log, and from the batches after it.
 type committedView struct {
 	fs     vfs.FS
 	dir    string

@@ -243,3 +243,30 @@ func TestDamagedMarkerHidesItsTransaction(t *testing.T) {
 		t.Errorf("offsets %v, warnings:\n%s", got, &warnings)
 	}
 }
+
+// Producer 1 aborts a transaction and commits the next, while that of producer 3 stays open throughout.
+func TestAbortedRecordsStayHiddenWhicheverByteOfTheMarkerIsDamaged(t *testing.T) {
+	l := newTxnLog(t)
+	l.write(3, true, 1)
+	l.write(1, true, 2)
+	name := layout.FileName(0, layout.Log)
+	start := len(offlinetest.Read(t, l.fs, txnFolder, name))
+	l.end(1, false)
+	end := len(offlinetest.Read(t, l.fs, txnFolder, name))
+	l.write(1, true, 2)
+	l.end(1, true)
+	l.end(3, true)
+	l.stop(true)
+	intact := offlinetest.Read(t, l.fs, txnFolder, name)
+	for at := start; at < end; at++ {
+		for _, bit := range []byte{0x02, 0x20} {
+			data := bytes.Clone(intact)
+			data[at] ^= bit
+			offlinetest.Replace(t, l.fs, txnFolder+"/"+name, data)
+			got := catOffsets(t, l.fs, inspect.CatOptions{Range: between(1, 6), Committed: true})
+			if !slices.Equal(got, []int64{4, 5}) {
+				t.Errorf("bit %#x of the marker's byte %d: offsets %v", bit, at-start, got)
+			}
+		}
+	}
+}

@@ -37,6 +37,7 @@ type txnTrail struct {
 
 	asked   int64 // the offset of the latest question
 	next    int64 // the offset after the batches that were read; math.MaxInt64 at the log end
+	skipped bool  // there is damage after next
 	open    openTxns
 	oldest  int64                  // of open
 	aborted map[int64][]abortedRun // by producer, ascending; only those that may still be asked for
@@ -49,11 +50,17 @@ func newTxnTrail(batches *rawlog.Cursor, start int64, inherited openTxns, warn f
 		next: start, open: openTxns{}, oldest: inherited.oldest(), aborted: map[int64][]abortedRun{}}
 	maps.Copy(t.open, inherited)
 	batches.Damaged = func(damage error) {
-		if t.oldest <= t.asked {
-			warn(fmt.Sprintf("%v; if it held the marker of a transaction, the producer's next marker decides", damage))
-		}
+		t.skipped = true
+		t.warnOfDamage(damage)
 	}
 	return t
+}
+
+func (t *txnTrail) warnOfDamage(damage any) {
+	if t.oldest <= t.asked {
+		t.warn(fmt.Sprintf("%v; if it held the marker of a transaction, the transaction index or else the producer's "+
+			"next marker decides", damage))
+	}
 }
 
 func (t *txnTrail) close() {
@@ -116,39 +123,72 @@ func (t *txnTrail) readWhile(asked int64, undecided func() bool) error {
 	return nil
 }
 
+// markerBytes is the size of a batch with a marker. It still gives a marker away if its flags are damaged.
+const markerBytes = 78
+
 func (t *txnTrail) add(h record.Header, load func() ([]byte, error)) error {
-	t.next = h.NextOffset()
-	first, open := t.open[h.ProducerID]
-	switch {
-	case h.Magic < 2 || !h.HasProducerID():
-	case h.IsControl() && open:
-		return t.end(first, h, load)
-	case h.IsTransactional() && !h.IsControl() && !open:
+	if t.skipped {
+		t.endLost(t.next, h.BaseOffset)
+	}
+	t.next, t.skipped = h.NextOffset(), false
+	if len(t.open) > 0 && (h.IsControl() || h.SizeBytes == markerBytes) {
+		entry, err := load()
+		if err != nil && !rawlog.IsDamage(err) {
+			return err
+		}
+		b, err := commitlog.ProducerBatch(h, entry)
+		if err != nil || !record.ValidCRC(entry) {
+			t.addDamaged(h)
+			return nil
+		}
+		if b.Marker != nil { // compaction may have emptied it
+			t.end(h.ProducerID, h.BaseOffset, b.Marker.Abort)
+		}
+	}
+	if _, open := t.open[h.ProducerID]; !open && h.HasProducerID() && h.IsTransactional() && !h.IsControl() {
 		t.open[h.ProducerID], t.oldest = h.BaseOffset, min(t.oldest, h.BaseOffset)
 	}
 	return nil
 }
 
-// end applies a marker. A marker that cannot be read counts as an abort, so that nothing uncommitted is shown.
-func (t *txnTrail) end(first int64, h record.Header, load func() ([]byte, error)) error {
-	entry, err := load()
-	if err != nil && !rawlog.IsDamage(err) {
-		return err
+// addDamaged takes what may have been a marker. If the index does not know it, but its header names an open
+// transaction, it counts as an abort, so that nothing uncommitted is shown.
+func (t *txnTrail) addDamaged(h record.Header) {
+	producer, known := t.endLost(h.BaseOffset, h.BaseOffset+1)
+	if _, open := t.open[h.ProducerID]; !known && open && h.IsControl() {
+		producer, known = h.ProducerID, true
+		t.end(producer, h.BaseOffset, true)
 	}
-	b, err := commitlog.ProducerBatch(h, entry)
-	damaged := err != nil || !record.ValidCRC(entry)
-	if !damaged && b.Marker == nil {
-		return nil // compaction has emptied it
-	}
-	if damaged && t.asked < h.BaseOffset {
+	if !known {
+		t.warnOfDamage(fmt.Sprintf("the batch at offset %d is damaged", h.BaseOffset))
+	} else if t.asked < h.BaseOffset {
 		t.warn(fmt.Sprintf("the marker at offset %d is damaged, so the transaction of producer %d before it is left out",
-			h.BaseOffset, h.ProducerID))
+			h.BaseOffset, producer))
 	}
-	if (damaged || b.Marker.Abort) && t.asked < h.BaseOffset {
-		t.aborted[h.ProducerID] = append(t.aborted[h.ProducerID], abortedRun{first, h.BaseOffset})
+}
+
+// endLost applies the aborts that the transaction index has for the damaged offsets [from, to), and returns the
+// producer of the last. Otherwise a later commit of the same producer would show their records.
+func (t *txnTrail) endLost(from, to int64) (producer int64, found bool) {
+	for _, a := range t.batches.IndexedAborts(from, to) {
+		if t.end(a.ProducerID, a.LastOffset, true) {
+			producer, found = a.ProducerID, true
+		}
 	}
-	if delete(t.open, h.ProducerID); first == t.oldest {
+	return producer, found
+}
+
+// end applies the marker at an offset, and reports whether the producer had an open transaction.
+func (t *txnTrail) end(producer, marker int64, abort bool) bool {
+	first, open := t.open[producer]
+	if !open {
+		return false
+	}
+	if abort && t.asked < marker {
+		t.aborted[producer] = append(t.aborted[producer], abortedRun{first, marker})
+	}
+	if delete(t.open, producer); first == t.oldest {
 		t.oldest = t.open.oldest()
 	}
-	return nil
+	return true
 }

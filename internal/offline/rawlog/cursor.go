@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
@@ -140,6 +141,23 @@ func (c *Cursor) Header() record.Header { return c.r.Header() }
 
 // Batch loads the current batch. The bytes are valid until the cursor moves.
 func (c *Cursor) Batch() ([]byte, error) { return c.r.Batch() }
+
+// IndexedAborts returns the aborted transactions whose markers lie in the offsets [from, to), according to the
+// transaction indexes. An index that cannot be read adds none. The cursor does not move.
+func (c *Cursor) IndexedAborts(from, to int64) (aborts []index.AbortedTxn) {
+	after, _ := slices.BinarySearch(c.folder.Logs, from+1)
+	for _, base := range c.folder.Logs[max(after-1, 0):] {
+		if base >= to {
+			break
+		}
+		name := filepath.Join(c.dir, layout.FileName(base, layout.TxnIndex))
+		x := index.OpenTxnIndex(index.Options{Files: filecache.New(c.fs, 1), Name: name, BaseOffset: base, ReadOnly: true})
+		overlapping, _, _ := x.Collect(from, to)
+		_ = x.Close() // nothing was written
+		aborts = append(aborts, overlapping...)
+	}
+	return slices.DeleteFunc(aborts, func(a index.AbortedTxn) bool { return a.LastOffset >= to })
+}
 
 // Close closes the file that the cursor is in.
 func (c *Cursor) Close() {
