@@ -118,20 +118,20 @@ func (c *catter) take(m *matches) error {
 			return err
 		}
 		if c.given++; c.given == c.o.Limit {
-			return scan.Stop
+			return scan.ErrStop
 		}
 	}
 	return nil
 }
 
-// judge sets the verdict for a batch. It returns [scan.Stop] at the last stable offset.
+// judge sets the verdict for a batch. It returns [scan.ErrStop] at the last stable offset.
 func (c *catter) judge(h *record.Header) (err error) {
 	if c.committed == nil || *h == c.judged {
 		return nil
 	}
 	c.judged = *h
 	if c.verdict, err = c.committed.judge(*h); err == nil && c.verdict == batchUnstable {
-		return scan.Stop
+		return scan.ErrStop
 	}
 	return err
 }

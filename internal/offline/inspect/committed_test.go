@@ -205,9 +205,10 @@ func TestCommittedRangeReadsAboutTheRange(t *testing.T) {
 				if i%400 == 0 && i > 0 {
 					must(t, l.log.Roll())
 				}
-				if i == 10 {
+				switch i {
+				case 10:
 					l.write(9, true, 1)
-				} else if i == c.longEnds*400+100 {
+				case c.longEnds*400 + 100:
 					l.end(9, true)
 				}
 				l.write(int64(i%3), true, 9)

@@ -108,7 +108,9 @@ func TestRepairRemovesTheSummary(t *testing.T) {
 	log[len(log)/2] ^= 1
 	offlinetest.Replace(t, mem, filepath.Join(summarizedDir, name), log)
 	summarize(t, mem, true)
-	offlinetest.Repair(t, mem, summarizedDir, true)
+	if _, _, _, err := offlinetest.Repair(t, mem, summarizedDir, true); err != nil {
+		t.Fatal(err)
+	}
 	if n := summarize(t, mem, false); n != 1 {
 		t.Errorf("%d segments lack a summary", n)
 	}

@@ -21,11 +21,11 @@ type Options struct {
 	Progress func(bytes int64)
 }
 
-// Stop ends a scan early if a callback returns it. The scan then returns nil.
-var Stop = errors.New("stop the scan") //nolint:errname,revive,staticcheck // no error, like fs.SkipAll
+// ErrStop ends a scan early if a callback returns it. The scan then returns nil.
+var ErrStop = errors.New("stop the scan")
 
 func ignoreStop(err error) error {
-	if errors.Is(err, Stop) {
+	if errors.Is(err, ErrStop) {
 		return nil
 	}
 	return err

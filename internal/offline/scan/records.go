@@ -94,7 +94,7 @@ func (p *pipeline[P]) submit(c *chunk) error {
 	p.ordered <- j
 	p.todo <- j
 	if p.stopped.Load() {
-		return Stop
+		return ErrStop
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func TestSpanSkips(t *testing.T) {
 func TestStopEndsTheReading(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	mem, _ := shape{batches: 8000, records: 5, valueBytes: 200, segmentBytes: 1 << 30, time: rising}.write(t)
-	for _, end := range []error{Stop, errors.New("the pipe is closed")} {
+	for _, end := range []error{ErrStop, errors.New("the pipe is closed")} {
 		fsys, calls := &offlinetest.LogReads{FS: mem}, 0
 		err := Records(open(t, fsys), Options{}, newList, func(*list) error { calls++; return end })
 		if !errors.Is(err, ignoreStop(end)) || calls != 1 || fsys.Bytes.Load() > 2<<20 {

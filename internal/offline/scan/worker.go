@@ -26,7 +26,7 @@ func (p *pipeline[P]) work() {
 	}
 }
 
-// decode adds the records of a batch to the part. Its only error is Stop.
+// decode adds the records of a batch to the part. Its only error is ErrStop.
 func (w *worker[P]) decode(h *record.Header, entry []byte, pos int64) error {
 	if !w.part.Batch(h, entry, false) {
 		return nil
@@ -56,7 +56,7 @@ func (w *worker[P]) decode(h *record.Header, entry []byte, pos int64) error {
 func (w *worker[P]) handOver(damage error) error {
 	w.job.results <- result[P]{w.part, damage}
 	if w.stopped.Load() {
-		return Stop
+		return ErrStop
 	}
 	w.part, w.grown = w.newPart(), 0
 	return nil

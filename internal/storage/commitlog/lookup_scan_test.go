@@ -120,7 +120,7 @@ func (l *scannedLog) first(ts, from int64) (scannedMatch, bool) {
 
 // largest returns the largest timestamp of the batches that begin below an offset.
 func (l *scannedLog) largest(below int64) int64 {
-	largest := int64(record.NoTimestamp)
+	largest := record.NoTimestamp
 	for _, s := range l.segments {
 		for _, b := range s.batches {
 			if b.base < below {
