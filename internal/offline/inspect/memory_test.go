@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
+	"runtime"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -110,8 +112,12 @@ func TestMemoryOfMendedIndexes(t *testing.T) {
 			_, err := inspect.Find(fsys, at, cfg, inspect.Query{Max: true}, false)
 			return err
 		},
-		"cat": func() error {
-			return inspect.Cat(fsys, at, cfg, inspect.CatOptions{}, func(inspect.Record) error { return nil })
+		// Records on their way to the caller would hide the indexes, so none matches. TestConstantMemory has them.
+		"cat by key": func() error {
+			return inspect.Cat(fsys, at, cfg, inspect.CatOptions{Keys: regexp.MustCompile("^x")}, nil)
+		},
+		"cat of a span": func() error {
+			return inspect.Cat(fsys, at, cfg, inspect.CatOptions{Range: inspect.Range{FromTime: &late}}, nil)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -269,6 +275,7 @@ func lowestPeak(t *testing.T, run func() error, limit int64) int64 {
 func peakOf(t *testing.T, run func() error) (bytes int64) {
 	t.Helper()
 	defer debug.SetGCPercent(debug.SetGCPercent(10))
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // a scan has buffers for each core
 	stop := proc.WatchMemory()
 	err := run()
 	bytes = stop()
