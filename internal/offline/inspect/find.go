@@ -203,6 +203,7 @@ func (f *FindResult) listSegments(log *commitlog.Reader) error {
 	if err != nil {
 		return err
 	}
+	f.Explain.Segments = make([]ConsideredSegment, 0, len(segments))
 	for _, s := range segments {
 		f.Explain.Segments = append(f.Explain.Segments, ConsideredSegment{
 			BaseOffset: s.BaseOffset, NextOffset: s.NextOffset, SizeBytes: s.SizeBytes,

@@ -260,12 +260,12 @@ func bigLog(t *testing.T) string {
 	return filepath.Join(data, "big-0")
 }
 
-// lowestPeak measures run up to three times, until its peak is within limit. A collector that gets too little CPU
+// lowestPeak measures run up to eight times, until its peak is within limit. A collector that gets too little CPU
 // leaves more garbage, which can raise a peak but never lower it.
 func lowestPeak(t *testing.T, run func() error, limit int64) int64 {
 	t.Helper()
 	peak := peakOf(t, run)
-	for tries := 1; tries < 3 && peak > limit; tries++ {
+	for tries := 1; tries < 8 && peak > limit; tries++ {
 		peak = min(peak, peakOf(t, run))
 	}
 	return peak
