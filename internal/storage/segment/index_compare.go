@@ -22,7 +22,7 @@ func (s *Segment) compare(size int64) (problem, txnProblem string, err error) {
 		return "", "", err
 	}
 	draft := s.draftSummary(size)
-	sc := s.scan(0, size, scanOptions{gaps: true})
+	sc := s.scan(0, size, scanOptions{gaps: true, whole: true})
 	defer sc.close()
 	for sc.next() {
 		if draft != nil {

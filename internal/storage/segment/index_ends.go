@@ -93,7 +93,7 @@ func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64
 	if !ok && lastOffsetEntry.Pos > smallLogBytes && s.hasNothingAfter(last.Timestamp) {
 		at = lastOffsetEntry
 	}
-	sc := s.scan(at.Pos, size, scanOptions{mayBeTorn: true})
+	sc := s.scan(at.Pos, size, scanOptions{mayBeTorn: true, whole: !s.has(HasSummary)})
 	defer sc.close()
 	largest := last
 	for met := !ok; sc.next(); {

@@ -15,6 +15,7 @@ type scanOptions struct {
 	checksums, gaps bool // see batchlog.Options
 	noIndex         bool // the search after damage must not use the offset index, which may be under construction
 	stopAtDamage    bool
+	whole           bool // the caller reads every header up to the end, so large reads waste nothing
 	// mayBeTorn does not record damage that no good batch follows. A crash leaves such a tail, and the caller decides
 	// what becomes of it. A caller that holds writer.mu must set it, because recording the tail takes that lock.
 	mayBeTorn bool
@@ -29,7 +30,8 @@ type scanner struct {
 	end     int64
 	decoded int // batches whose records a look-up by time has read
 	done    bool
-	failure error // an I/O error while skipping damage
+	failure error // an I/O error while reading ahead or skipping damage
+	ahead   int64 // the position up to which readAhead has read
 }
 
 // scan returns a scanner over the bytes [pos, end). A batch must begin at pos. The caller closes the scanner.
@@ -58,6 +60,10 @@ func (sc *scanner) next() bool {
 		if sc.skipKnownDamage() {
 			continue
 		}
+		if sc.failure = sc.readAhead(); sc.failure != nil {
+			sc.done = true
+			break
+		}
 		if sc.Next() {
 			return true
 		}
@@ -68,6 +74,22 @@ func (sc *scanner) next() bool {
 		sc.done = !skipped
 	}
 	return false
+}
+
+const (
+	// Up to closeBatchBytes, copying a batch costs less than a system call of its own for the next header.
+	closeBatchBytes = 4 << 10
+	readAheadBytes  = 64 << 10
+)
+
+// readAhead fetches the headers of many small batches with one read.
+func (sc *scanner) readAhead() error {
+	if !sc.opts.whole || sc.End()+record.HeaderSize <= sc.ahead || sc.End() >= sc.end || sc.Err() != nil ||
+		sc.Batches() == 0 || sc.Header().SizeBytes > closeBatchBytes {
+		return nil
+	}
+	sc.ahead = sc.End() + readAheadBytes
+	return sc.Scanner().Prefetch(readAheadBytes)
 }
 
 // seek moves to the next batch whose last offset is at least offset, and reports whether there is one.

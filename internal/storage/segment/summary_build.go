@@ -97,7 +97,7 @@ func (s *Segment) summarize(sum *summary.Summary, pos, end int64, exact bool) er
 	if pos >= end {
 		return nil
 	}
-	sc := s.scan(pos, end, scanOptions{gaps: true, mayBeTorn: true})
+	sc := s.scan(pos, end, scanOptions{gaps: true, mayBeTorn: true, whole: true})
 	defer sc.close()
 	for sc.next() {
 		if !exact {
