@@ -15,7 +15,7 @@
 //
 // The time index is blind where timestamps stall or go back, and after DeleteRecords; a wide index interval has the
 // same effect. If step 3 has passed 16 KiB, the look-up therefore turns to the segment's summary, which names the
-// blocks of 16 KiB that can hold the answer. It reads the first of them, and one more if the log starts inside that one.
+// blocks of 16 KiB that can hold the answer. It reads the first, and one more if the log starts inside that one.
 //
 // The appends keep the summary up to date, and its file outlives a restart (summary_file.go). A segment from elsewhere
 // gets one from the scrub, or from its first blind look-up, which reads all headers for it (summary_build.go). Until
