@@ -138,9 +138,6 @@ func (w *world) create(t *testing.T, topic string, configs ...string) {
 // file returns the path of a file of a topic's partition 0, with DIR for the server's directory.
 func file(topic, name string) string { return "DIR/" + topic + "-0/" + name }
 
-// sealsFile is where Tidemark notes which segments are proven; Kafka passes over it.
-const sealsFile = "tidemark.seals"
-
 // sizes returns the size of every file of a topic's partition 0 but the snapshots, by name.
 func sizes(t *testing.T, s *pair.Server, topic string) map[string]int64 {
 	t.Helper()
@@ -151,7 +148,7 @@ func sizes(t *testing.T, s *pair.Server, topic string) map[string]int64 {
 	}
 	out := make(map[string]int64)
 	for _, e := range entries {
-		if e.Name() == sealsFile {
+		if strings.HasPrefix(e.Name(), "tidemark.") {
 			continue // Tidemark's own, beside Kafka's files
 		}
 		info, err := e.Info()

@@ -150,7 +150,7 @@ func (s *side) sizes(t *testing.T, folder string) map[string]int64 {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if e.Name() != "tidemark.seals" {
+		if !strings.HasPrefix(e.Name(), "tidemark.") {
 			files[e.Name()] = info.Size()
 		}
 	}
@@ -184,12 +184,16 @@ func (w *world) checkRetention(t *testing.T, c retentionCase) {
 	})
 }
 
-// comparable leaves out of a listing Tidemark's own file, and the indexes of an empty segment, which come with their
-// first use.
+// comparable leaves out of a listing Tidemark's seals, the summaries of segments that exist, and the indexes of an
+// empty segment, which come with their first use.
 func comparable(files map[string]int64) {
 	delete(files, "tidemark.seals")
 	for name, size := range files {
-		if base, ok := strings.CutSuffix(name, ".log"); ok && size == 0 {
+		base, ok := strings.CutSuffix(name, ".log")
+		if ok {
+			delete(files, "tidemark."+base+".summary")
+		}
+		if ok && size == 0 {
 			delete(files, base+".index")
 			delete(files, base+".timeindex")
 		}
