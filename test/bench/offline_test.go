@@ -175,7 +175,7 @@ func BenchmarkFind(b *testing.B) {
 	for _, state := range []string{"sealed", "unsealed"} {
 		b.Run(state, func(b *testing.B) {
 			if state == "unsealed" {
-				if err := os.Remove(filepath.Join(dir, "tidemark.seals")); err != nil {
+				if err := removeOwnFiles(dir); err != nil {
 					b.Fatal(err)
 				}
 			}
