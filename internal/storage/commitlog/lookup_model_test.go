@@ -380,6 +380,7 @@ func (m *lookupModel) readOffline() {
 }
 
 func (m *lookupModel) restart() {
+	m.histories.of(m.log.ActiveBaseOffset()).unclean = true // it gets no seal, even if the next start rolls it
 	must(m.t, m.close())
 	m.did("stop")
 	m.spoilFiles()
