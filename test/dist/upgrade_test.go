@@ -2,7 +2,12 @@
 
 package dist
 
-import "testing"
+import (
+	"errors"
+	"os/exec"
+	"regexp"
+	"testing"
+)
 
 // oldestCommit is the oldest version that doc/guides/upgrade.md promises to share a log directory with.
 const oldestCommit = "de0028ec7561"
@@ -31,10 +36,24 @@ func TestUpgradeAndDowngrade(t *testing.T) {
 					continue
 				}
 				b.stop(t)
-				for _, binary := range binaries {
-					run(t, binary, "log", "verify", dir)
-				}
+				run(t, current, "log", "verify", dir)
+				verifyAsOld(t, old, dir)
 			}
 		})
+	}
+}
+
+// onlySummaries is the report of a version that does not know summaries, and finds nothing else.
+var onlySummaries = regexp.MustCompile(
+	`^(note strange-file: \S+/tidemark\.\d{20}\.summary: .*\n)+.*: 0 errors, 0 warnings, \d+ notes?\n$`)
+
+func verifyAsOld(t *testing.T, binary, dir string) {
+	t.Helper()
+	out, err := place{}.command(binary, "log", "verify", dir).CombinedOutput()
+	if exit, found := errors.AsType[*exec.ExitError](err); found && exit.ExitCode() == 1 && onlySummaries.Match(out) {
+		return
+	}
+	if err != nil {
+		t.Fatalf("log verify of the old version: %v\n%s", err, out)
 	}
 }
