@@ -56,6 +56,9 @@ func answer(t testing.TB, conn net.Conn, script Script) bool {
 	}
 	h, body, err := protocol.ParseRequestHeaderNames(frame, nil)
 	req := kmsg.RequestForKey(h.Key)
+	if h.Key == protocol.KeyVoter {
+		req = new(protocol.VoterRequest)
+	}
 	if err == nil {
 		req.SetVersion(h.Version)
 		err = req.ReadFrom(body)

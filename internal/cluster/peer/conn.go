@@ -97,7 +97,7 @@ func (c *Conn) send(ctx context.Context, req kmsg.Request,
 	if c.life.Err() != nil {
 		err = net.ErrClosed
 	}
-	return nil, fmt.Errorf("send %s to %s: %w", kmsg.NameForKey(req.Key()), c.address, err)
+	return nil, fmt.Errorf("send %s to %s: %w", protocol.Name(req.Key()), c.address, err)
 }
 
 // prepare leaves c with a socket whose session lasts for the next request.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"io"
 	"math"
 	"net"
 	"net/http"
@@ -22,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/protocol"
 	"tidemark/test/scripted"
 )
 
@@ -97,12 +97,45 @@ func TestReconnectsButNeverRepeats(t *testing.T) {
 	})
 	l.expect(nil, "ApiVersions Metadata")
 	hangUp.Store(true)
-	l.expect(io.EOF, "Metadata")
+	l.expect(ErrHungUp, "Metadata")
 	l.expect(nil, "ApiVersions Metadata")
 	l.now = l.now.Add(maxIdle)
 	l.expect(nil, "ApiVersions Metadata")
 	l.Close()
 	l.expect(net.ErrClosed, "")
+}
+
+func TestNobodyListens(t *testing.T) {
+	// The port of a connection's client stays taken, and has no listener.
+	client, err := net.Dial("tcp", scripted.Listen(t).Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	conn := (&Dialer{Clock: time.Now}).To(client.LocalAddr().String(), time.Minute)
+	defer conn.Close()
+	_, err = conn.Request(t.Context(), kmsg.NewPtrMetadataRequest())
+	if !errors.Is(err, ErrRefused) || !errors.Is(err, ErrUnreachable) || errors.Is(err, context.DeadlineExceeded) {
+		t.Error(err)
+	}
+}
+
+func TestVoterRequest(t *testing.T) {
+	java := newLink(t, Dialer{}, scripted.Usual)
+	_, err := java.Request(t.Context(), &protocol.VoterRequest{})
+	if !errors.Is(err, kerr.UnsupportedVersion) || !strings.Contains(err.Error(), "TidemarkVoter") {
+		t.Errorf("to a node without it: %v", err)
+	}
+	own := newLink(t, Dialer{}, func(req kmsg.Request) kmsg.Response {
+		if req, ok := req.(*protocol.VoterRequest); ok {
+			return &protocol.VoterResponse{Card: protocol.Card{Leader: req.From}}
+		}
+		return &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: protocol.KeyVoter}}}
+	})
+	resp, err := own.Request(t.Context(), &protocol.VoterRequest{From: 7})
+	if err != nil || resp.(*protocol.VoterResponse).Leader != 7 {
+		t.Errorf("%+v, %v", resp, err)
+	}
 }
 
 func TestFrozenNode(t *testing.T) {
@@ -116,7 +149,7 @@ func TestFrozenNode(t *testing.T) {
 		}
 		scripted.Serve(t, listener, func(kmsg.Request) kmsg.Response { interrupt(); <-t.Context().Done(); return nil })
 		_, err := conn.Request(ctx, kmsg.NewPtrMetadataRequest())
-		if dial, ok := errors.AsType[*net.OpError](err); !errors.Is(err, want) && (!ok || !dial.Timeout()) {
+		if !errors.Is(err, want) || errors.Is(err, ErrHungUp) || errors.Is(err, ErrRefused) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 		cancel()

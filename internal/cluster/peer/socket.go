@@ -5,11 +5,9 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -40,7 +38,7 @@ type socket struct {
 func (d *Dialer) open(ctx context.Context, address string, timeout time.Duration) (*socket, error) {
 	tcp, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", address)
 	if err != nil {
-		return nil, err
+		return nil, dialError{err}
 	}
 	s := &socket{Dialer: d, address: address, timeout: timeout, tcp: tcp, stream: tcp, reader: bufio.NewReader(tcp),
 		format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.ClientID))}
@@ -80,7 +78,7 @@ func (s *socket) limit(ctx context.Context, run func() error) error {
 	stop := context.AfterFunc(limited, s.close)
 	switch err := run(); {
 	case stop():
-		return err
+		return markHangUp(err)
 	case ctx.Err() != nil:
 		return ctx.Err()
 	default:
@@ -103,10 +101,6 @@ func (s *socket) exchangeInto(ctx context.Context, req kmsg.Request, allocate fu
 		}
 		return err
 	})
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) {
-		return nil, fmt.Errorf("the node closed the connection; if it is running, compare the listener's security "+
-			"protocol on both nodes: %w", err)
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@
 // decoder allocate more than [DecodeBound]. Produce and Fetch are on the hot
 // path and written by hand: record bytes are aliased on the way in
 // ([ProduceRequest]) and sent as ranges of a file on the way out
-// ([FetchResponse.Encode]).
+// ([FetchResponse.Encode]). So is [VoterRequest], which is Tidemark's own.
 //
 // Concurrency: tables are immutable; the other types belong to one goroutine
 // at a time unless they say otherwise.

@@ -32,7 +32,7 @@ func (h RequestHeader) SizeBytes() int {
 
 // ParseRequestHeaderNames splits a frame, without its 4 bytes of size, into header and body. The body aliases the
 // frame. If names is not nil, it caches the client id, so that a connection that repeats the id does not allocate.
-// The error is a *MalformedError, also for a key that Kafka 4.3.1 does not know.
+// The error is a *MalformedError, also for a key that is neither Kafka 4.3.1's nor [KeyVoter].
 //
 // Kafka: the client id is never a compact string, so that an old broker can
 // read the header of a newer ApiVersions request.
@@ -42,7 +42,7 @@ func ParseRequestHeaderNames(frame []byte, names *Names) (RequestHeader, []byte,
 	key, version := r.Int16(), r.Int16()
 	if r.ok() {
 		h.Key, h.Version = key, version
-		if !Known(key) {
+		if _, ok := lookup(key); !ok {
 			r.Fail(errUnknownKey)
 		}
 	}

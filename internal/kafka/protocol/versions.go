@@ -3,6 +3,8 @@ package protocol
 import (
 	"fmt"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // KeyApiVersions is the API that a client may ask in any version.
@@ -144,6 +146,9 @@ var apis = []api{
 }
 
 func lookup(key int16) (api, bool) {
+	if key == KeyVoter {
+		return voterAPI, true
+	}
 	i, ok := slices.BinarySearchFunc(apis, key, func(a api, k int16) int { return int(a.key) - int(k) })
 	if !ok {
 		return api{}, false
@@ -154,7 +159,15 @@ func lookup(key int16) (api, bool) {
 // Known reports whether Kafka 4.3.1 has an API of this key.
 func Known(key int16) bool {
 	_, ok := lookup(key)
-	return ok
+	return ok && key != KeyVoter
+}
+
+// Name returns the name of an API, for messages and metrics.
+func Name(key int16) string {
+	if key == KeyVoter {
+		return "TidemarkVoter"
+	}
+	return kmsg.NameForKey(key)
 }
 
 // IsFlexible reports whether requests and responses of this key and version have compact lengths and tagged fields
@@ -175,7 +188,7 @@ type Table struct {
 // is omitted, so built may safely exceed it.
 func NewTable(p Profile, built []Range) *Table {
 	t := &Table{}
-	for _, a := range apis {
+	for _, a := range append(slices.Clip(apis), voterAPI) {
 		i := slices.IndexFunc(built, func(r Range) bool { return r.Key == a.key })
 		if i < 0 || !a.broker && p != Controller {
 			continue

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/serve/api"
 )
 
@@ -38,7 +39,7 @@ func countErrors(r prometheus.Registerer) func(key, code int16) {
 		if e := kerr.TypedErrorForCode(code); e != nil {
 			name = e.Message
 		}
-		counters.WithLabelValues(kmsg.NameForKey(key), name).Inc()
+		counters.WithLabelValues(protocol.Name(key), name).Inc()
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/serve/server"
 )
 
@@ -33,14 +34,14 @@ var (
 		"Requests whose handler panicked. Each is a bug.")
 )
 
-// maxKey is a power of two above the largest API key.
-const maxKey = 128
+// voterSlot is the place of protocol.KeyVoter among the metrics of APIs. Kafka's keys are their own places.
+const voterSlot = kmsg.MaxKey + 1
 
 // requestMetrics is the half of [server.Metrics] that counts requests. Every request passes here, so it adds to plain
 // numbers under one lock, and a scrape turns them into series. The library's types would cost a request about fifteen
 // atomic operations.
 type requestMetrics struct {
-	apis           [maxKey]apiMetrics
+	apis           [voterSlot + 1]apiMetrics
 	received, sent atomic.Int64 // bytes
 	queued, panics prometheus.Counter
 }
@@ -70,7 +71,7 @@ func (m *requestMetrics) RequestQueued(wait time.Duration) { addTime(m.queued, w
 
 func (m *requestMetrics) RequestReceived(key, _ int16, frameBytes int) {
 	m.received.Add(int64(frameBytes))
-	a := &m.apis[key&(maxKey-1)]
+	a := &m.apis[min(key, voterSlot)]
 	a.requests.Add(1)
 	a.bytes.Add(int64(frameBytes))
 }
@@ -78,7 +79,7 @@ func (m *requestMetrics) RequestReceived(key, _ int16, frameBytes int) {
 func (m *requestMetrics) ResponseSent(key int16, frameBytes int64, t server.Timing) {
 	m.sent.Add(frameBytes)
 	work := t.Local + t.Queued + t.Sending
-	a := &m.apis[key&(maxKey-1)]
+	a := &m.apis[min(key, voterSlot)]
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.times.total.observe(seconds(work + t.Waited))
@@ -95,10 +96,13 @@ func (m *requestMetrics) HandlerPanic(int16) { m.panics.Inc() }
 func (m *requestMetrics) read(s *samples) {
 	s.addInt(requestBytes, m.received.Load())
 	s.addInt(responseBytes, m.sent.Load())
-	for key := range int16(maxKey) {
+	for key := range int16(voterSlot) {
 		if kmsg.RequestForKey(key) != nil {
-			m.apis[key].read(s, kmsg.NameForKey(key))
+			m.apis[key].read(s, protocol.Name(key))
 		}
+	}
+	if voter := &m.apis[voterSlot]; voter.requests.Load() > 0 {
+		voter.read(s, protocol.Name(protocol.KeyVoter))
 	}
 }
 

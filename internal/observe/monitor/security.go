@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/quota"
 )
@@ -47,7 +47,7 @@ func (m *Metrics) CountLogins(listener string) (accepted, refused func()) {
 
 // CountRefusal counts a check of access that was refused.
 func (m *Metrics) CountRefusal(apiKey int16) {
-	m.security.refusals.WithLabelValues(kmsg.NameForKey(apiKey)).Inc()
+	m.security.refusals.WithLabelValues(protocol.Name(apiKey)).Inc()
 }
 
 // SetOpenListeners notes how many listeners other machines can use without a login or a client certificate.

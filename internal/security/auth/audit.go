@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"tidemark/internal/kafka/protocol"
 )
 
 const (
@@ -86,7 +86,7 @@ type checked struct {
 
 func (c checked) attrs() []any {
 	return []any{"principal", c.principal, "op", c.op.String(), "resource", c.resource.String(),
-		"api", kmsg.NameForKey(c.apiKey), "client", c.client.String(), "rule", c.decision.cause()}
+		"api", protocol.Name(c.apiKey), "client", c.client.String(), "rule", c.decision.cause()}
 }
 
 func (a *Audit) decided(level slog.Level, c *Context, op Operation, r Resource, d decision) {
@@ -111,7 +111,7 @@ func (a *Audit) checkFailed(cause any) {
 // Changed records that c changed an ACL, a user or a token. attrs are keys and values as in slog, without secrets.
 func (a *Audit) Changed(c *Context, message string, attrs ...any) {
 	if a.enabled(slog.LevelInfo) {
-		a.log.Info(message, append([]any{"principal", c.Principal.String(), "api", kmsg.NameForKey(c.APIKey),
+		a.log.Info(message, append([]any{"principal", c.Principal.String(), "api", protocol.Name(c.APIKey),
 			"client", c.Client.Addr().Unmap().String()}, attrs...)...)
 	}
 }

@@ -134,7 +134,7 @@ func (s *Session) negotiate(frame []byte) Verdict {
 	case r.is(kmsg.SASLHandshake):
 		return s.handshake(r)
 	case !r.is(kmsg.ApiVersions) || s.state == wantHandshake:
-		return Verdict{Action: Close, Err: fmt.Errorf("%s request before a login", kmsg.NameForKey(r.Key))}
+		return Verdict{Action: Close, Err: fmt.Errorf("%s request before a login", protocol.Name(r.Key))}
 	case !s.versions.Accepts(r.Key, r.Version):
 		return Verdict{Action: Handle} // the answer names the versions in which the client can ask again
 	}
@@ -188,7 +188,7 @@ func (s *Session) authenticate(frame []byte, now time.Time) Verdict {
 	}
 	if !r.is(kmsg.SASLAuthenticate) {
 		return Verdict{Action: Refuse, Answer: r.illegalState(s.versions),
-			Err: fmt.Errorf("%s request during the login", kmsg.NameForKey(r.Key))}
+			Err: fmt.Errorf("%s request during the login", protocol.Name(r.Key))}
 	}
 	q, err := decode[*kmsg.SASLAuthenticateRequest](r, s.versions)
 	if err != nil {

@@ -1,0 +1,41 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"syscall"
+)
+
+// The error of a request matches these where they apply. A time-out matches context.DeadlineExceeded.
+var (
+	// ErrUnreachable means that no connection could be opened, so the request was not sent.
+	ErrUnreachable = errors.New("the node cannot be reached")
+	// ErrRefused is the kind of ErrUnreachable in which the host answers that nothing listens on the port.
+	ErrRefused error = syscall.ECONNREFUSED
+	// ErrHungUp means that the other end closed or reset an open connection.
+	ErrHungUp = errors.New("the node closed the connection")
+)
+
+// dialError keeps the text of a failed dial, which says enough.
+type dialError struct{ error }
+
+func (e dialError) Unwrap() error { return e.error }
+
+// Is also unites the two errors with which a dial reports its time-out.
+func (e dialError) Is(target error) bool {
+	return target == ErrUnreachable || target == context.DeadlineExceeded && errors.Is(e.error, os.ErrDeadlineExceeded)
+}
+
+// markHangUp adds ErrHungUp to the errors of reading and writing that mean it.
+func markHangUp(err error) error {
+	for _, sign := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE} {
+		if errors.Is(err, sign) {
+			return fmt.Errorf("%w; if it is running, compare the listener's security protocol on both nodes: %w",
+				ErrHungUp, err)
+		}
+	}
+	return err
+}

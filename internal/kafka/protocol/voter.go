@@ -1,0 +1,163 @@
+package protocol
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/wire"
+)
+
+// KeyVoter is the one API that Kafka lacks. Tidemark's controllers talk to each other with it, and only their listeners
+// advertise it. The key is far above those that Kafka will assign.
+const KeyVoter = 10000
+
+var voterAPI = api{key: KeyVoter}
+
+const (
+	// maxVoterMessages and maxCardEndpoints keep the decoded lists within decodeSlack.
+	maxVoterMessages = 1 << 16
+	maxCardEndpoints = 1 << 10
+)
+
+// VoterRequest carries messages of the Raft library from one controller to another. Without messages it is a probe. It
+// implements kmsg.Request. Like its response it is flexible, so tagged fields can be added without a new version.
+type VoterRequest struct {
+	Version int16
+	// ClusterID is empty if the sender is not formatted yet. Such a node may only probe.
+	ClusterID string
+	From      int32
+	Address   string // where From listens
+	Messages  [][]byte
+}
+
+// VoterResponse answers a [VoterRequest]. It implements kmsg.Response.
+type VoterResponse struct {
+	Version, ErrorCode int16
+	ClusterID          string // empty while the node is not formatted
+	Card
+}
+
+// Card is what a controller tells the others about itself.
+type Card struct {
+	NodeID      int32
+	DirectoryID kafka.UUID
+	Incarnation kafka.UUID // differs for each start of the process
+	Endpoints   []CardEndpoint
+	Epoch       int32
+	Leader      int32 // -1 if it knows none
+	EndOffset   int64
+	HasVote     bool
+}
+
+// CardEndpoint is the address of one of a controller's listeners.
+type CardEndpoint struct {
+	Name, Host string
+	Port       uint16
+}
+
+// Key returns [KeyVoter].
+func (*VoterRequest) Key() int16 { return KeyVoter }
+
+// MaxVersion returns the highest version.
+func (*VoterRequest) MaxVersion() int16 { return voterAPI.max }
+
+// SetVersion sets the version.
+func (q *VoterRequest) SetVersion(v int16) { q.Version = v }
+
+// GetVersion returns the version.
+func (q *VoterRequest) GetVersion() int16 { return q.Version }
+
+// IsFlexible is true for all versions.
+func (*VoterRequest) IsFlexible() bool { return true }
+
+// ResponseKind returns an empty response of the same version.
+func (q *VoterRequest) ResponseKind() kmsg.Response { return &VoterResponse{Version: q.Version} }
+
+// AppendTo appends the encoded body.
+func (q *VoterRequest) AppendTo(dst []byte) []byte {
+	dst = wire.AppendCompactString(dst, q.ClusterID)
+	dst = wire.AppendInt32(dst, q.From)
+	dst = wire.AppendCompactString(dst, q.Address)
+	dst = wire.AppendCompactArrayLen(dst, len(q.Messages))
+	for _, m := range q.Messages {
+		dst = wire.AppendCompactBytes(dst, m)
+	}
+	return wire.AppendTags(dst)
+}
+
+// ReadFrom decodes a body, which the messages then alias. The error is a *MalformedError.
+func (q *VoterRequest) ReadFrom(body []byte) error {
+	r := newReader(body, true)
+	*q = VoterRequest{Version: q.Version, ClusterID: string(r.string()), From: r.Int32(), Address: string(r.string())}
+	q.Messages = readList(&r, maxVoterMessages, r.nullableBytes)
+	r.tags(nil)
+	return r.malformed(KeyVoter, q.Version)
+}
+
+// Key returns [KeyVoter].
+func (*VoterResponse) Key() int16 { return KeyVoter }
+
+// MaxVersion returns the highest version.
+func (*VoterResponse) MaxVersion() int16 { return voterAPI.max }
+
+// SetVersion sets the version.
+func (p *VoterResponse) SetVersion(v int16) { p.Version = v }
+
+// GetVersion returns the version.
+func (p *VoterResponse) GetVersion() int16 { return p.Version }
+
+// IsFlexible is true for all versions.
+func (*VoterResponse) IsFlexible() bool { return true }
+
+// RequestKind returns an empty request of the same version.
+func (p *VoterResponse) RequestKind() kmsg.Request { return &VoterRequest{Version: p.Version} }
+
+// AppendTo appends the encoded body.
+func (p *VoterResponse) AppendTo(dst []byte) []byte {
+	dst = wire.AppendInt16(dst, p.ErrorCode)
+	dst = wire.AppendCompactString(dst, p.ClusterID)
+	dst = wire.AppendInt32(dst, p.NodeID)
+	dst = wire.AppendUUID(dst, p.DirectoryID)
+	dst = wire.AppendUUID(dst, p.Incarnation)
+	dst = wire.AppendCompactArrayLen(dst, len(p.Endpoints))
+	for _, e := range p.Endpoints {
+		dst = wire.AppendCompactString(dst, e.Name)
+		dst = wire.AppendCompactString(dst, e.Host)
+		dst = wire.AppendTags(wire.AppendUint16(dst, e.Port))
+	}
+	dst = wire.AppendInt32(dst, p.Epoch)
+	dst = wire.AppendInt32(dst, p.Leader)
+	dst = wire.AppendInt64(dst, p.EndOffset)
+	return wire.AppendTags(wire.AppendBool(dst, p.HasVote))
+}
+
+// ReadFrom decodes a body. The error is a *MalformedError.
+func (p *VoterResponse) ReadFrom(body []byte) error {
+	r := newReader(body, true)
+	*p = VoterResponse{Version: p.Version, ErrorCode: r.Int16(), ClusterID: string(r.string())}
+	p.NodeID, p.DirectoryID, p.Incarnation = r.Int32(), r.UUID(), r.UUID()
+	p.Endpoints = readList(&r, maxCardEndpoints, func() CardEndpoint {
+		e := CardEndpoint{Name: string(r.string()), Host: string(r.string()), Port: r.Uint16()}
+		r.tags(nil)
+		return e
+	})
+	p.Epoch, p.Leader, p.EndOffset, p.HasVote = r.Int32(), r.Int32(), r.Int64(), r.Bool()
+	r.tags(nil)
+	return r.malformed(KeyVoter, p.Version)
+}
+
+// readList reads an array of at most limit elements.
+func readList[T any](r *reader, limit int, element func() T) []T {
+	n := r.array(1)
+	if n > limit {
+		r.Fail(errTooLarge)
+	}
+	if n == 0 || !r.ok() {
+		return nil
+	}
+	list := make([]T, n)
+	for i := range list {
+		list[i] = element()
+	}
+	return list
+}
