@@ -57,12 +57,12 @@ func (n *Node) Tool(t testing.TB, name string, args ...string) proc.Result {
 	return c.Kafka.Tool(t, name, slices.Concat([]string{"--bootstrap-server", n.Addr}, c.security.toolArgs(t), args)...)
 }
 
-// live returns the brokers that run, are not frozen, and reach the controllers. A standby is not among them, because it
-// shows clients another cluster.
+// live returns the brokers that run, are not frozen, and reach a majority of the controllers. A standby is not among
+// them, because it shows clients another cluster.
 func (c *Cluster) live() []*Node {
 	return slices.DeleteFunc(slices.Clone(c.Brokers), func(n *Node) bool {
-		return !n.Running() || n.frozen || n.Settings["tidemark.membership"] == "standby" ||
-			slices.ContainsFunc(c.Controllers, func(voter *Node) bool { return c.isCut(n, voter) })
+		reached := slices.DeleteFunc(c.Others(), func(voter *Node) bool { return !c.reaches(n, voter) })
+		return !n.awake() || n.Settings["tidemark.membership"] == "standby" || 2*len(reached) <= len(c.Controllers)
 	})
 }
 
@@ -151,24 +151,4 @@ func (c *Cluster) ElectPreferred(t testing.TB, topic string) {
 		}
 		return err
 	})
-}
-
-// ActiveController returns the leader of the quorum.
-func (c *Cluster) ActiveController(t testing.TB) (leader *Node) {
-	t.Helper()
-	req := kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
-		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}}
-	retry(t, "an active controller", func(ctx context.Context) error {
-		for _, leader = range c.Controllers {
-			if !leader.Running() || leader.frozen {
-				continue
-			}
-			resp, err := req.RequestWith(ctx, leader.Conn)
-			if err == nil && len(resp.Topics) == 1 && resp.Topics[0].Partitions[0].ErrorCode == 0 {
-				return nil
-			}
-		}
-		return errors.New("no controller leads")
-	})
-	return leader
 }

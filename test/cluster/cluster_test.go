@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
 )
@@ -32,9 +33,11 @@ const (
 
 // Options describes a cluster.
 type Options struct {
-	Controllers int               // their ids begin at 101; 1 if zero
-	Controller  Kind              // Java if empty
-	Brokers     []Kind            // their ids begin at 1
+	Combined    []Kind            // nodes with both roles; their ids begin at 1
+	Brokers     []Kind            // their ids follow
+	Controllers int               // nodes with only that role; their ids begin at 101. 1 if there would be none
+	Controller  Kind              // of those; Java if empty
+	Dynamic     bool              // the metadata log names the voters, and the settings only bootstrap servers
 	Secured     bool              // SASL_SSL with SCRAM on all listeners, and an authorizer
 	Racks       bool              // broker n is in "rack-n", and consumers may read there
 	Measured    bool              // Kafka's default settings and JVM options, and no proxies
@@ -50,7 +53,7 @@ var (
 
 // Cluster is a set of nodes. They end with the test that started the cluster.
 type Cluster struct {
-	Controllers, Brokers []*Node
+	Controllers, Brokers []*Node // a combined node is in both
 	Kafka                *oracle.Kafka
 	*network
 
@@ -58,36 +61,66 @@ type Cluster struct {
 	options   Options
 	security  *security          // nil: PLAINTEXT
 	afterStop []func(testing.TB) // see Finish
+	committed chronicle
 }
 
 // Start starts a cluster and waits until all brokers serve.
 func Start(t testing.TB, o Options) *Cluster {
+	t.Helper()
+	c := New(t, o)
+	c.Format(t)
+	c.Launch(t)
+	return c
+}
+
+// New configures a cluster. Its nodes are neither formatted nor started.
+func New(t testing.TB, o Options) *Cluster {
 	t.Helper()
 	proc.Tidemark(t) // builds it before any session runs
 	c := &Cluster{Kafka: oracle.Get(t, oracle.Version), network: newNetwork(t), owner: t, options: o}
 	if o.Secured {
 		c.security = newSecurity(t)
 	}
-	for i := range cmp.Or(o.Controllers, 1) {
-		c.Controllers = append(c.Controllers, c.newNode(int32(101+i), cmp.Or(o.Controller, Java)))
+	if len(o.Combined) == 0 {
+		o.Controllers = max(o.Controllers, 1)
 	}
-	t.Cleanup(c.keepLogs)
-	for _, n := range c.Controllers {
-		c.configure(n, map[string]string{"process.roles": "controller", "tidemark.admin.listener": n.AdminAddr,
-			"listeners": "CONTROLLER://" + n.innerAddr, "advertised.listeners": "CONTROLLER://" + n.proxyAddr})
-		n.Addr = n.innerAddr
-		n.Format(t)
-		n.Launch(t)
+	for _, kind := range o.Combined {
+		c.AddCombined(kind)
+	}
+	for range o.Controllers {
+		c.AddController(cmp.Or(o.Controller, Java))
 	}
 	for _, kind := range o.Brokers {
-		n := c.AddBroker(kind)
-		n.Format(t)
-		n.Launch(t)
+		c.AddBroker(kind)
+	}
+	t.Cleanup(c.keepLogs)
+	return c
+}
+
+// Format formats all nodes. The controllers become the first voters.
+func (c *Cluster) Format(t testing.TB) {
+	t.Helper()
+	var voters []string
+	for _, n := range c.Controllers {
+		directory := kafka.UUID{0: 1, 15: byte(n.ID)}
+		voters = append(voters, fmt.Sprintf("%d@%s:%v", n.ID, n.VoterAddr, directory))
+	}
+	for _, n := range c.Nodes() {
+		n.format(t, "--initial-controllers", strings.Join(voters, ","))
+	}
+}
+
+// Launch starts all nodes and waits until they serve.
+func (c *Cluster) Launch(t testing.TB) {
+	t.Helper()
+	for _, n := range slices.Concat(c.Controllers, c.Brokers) {
+		if !n.Running() {
+			n.Launch(t)
+		}
 	}
 	for _, n := range c.Nodes() {
 		n.WaitReady(t)
 	}
-	return c
 }
 
 // AddBroker configures one more broker. It is neither formatted nor started.
@@ -105,11 +138,54 @@ func (c *Cluster) AddBroker(kind Kind) *Node {
 	return n
 }
 
+// AddCombined is AddBroker for a node that is a controller too. The settings of all nodes then name it.
+func (c *Cluster) AddCombined(kind Kind) *Node {
+	n := c.AddBroker(kind)
+	n.Settings["process.roles"] = "broker,controller"
+	n.Settings["listeners"] += ",CONTROLLER://" + n.ControllerAddr
+	n.Settings["advertised.listeners"] += ",CONTROLLER://" + n.VoterAddr
+	c.enlist(n)
+	return n
+}
+
+// AddController is AddCombined without the broker role.
+func (c *Cluster) AddController(kind Kind) *Node {
+	n := c.newNode(int32(101+len(c.Nodes())-len(c.Brokers)), kind)
+	n.Addr = n.ControllerAddr
+	c.configure(n, map[string]string{"process.roles": "controller", "tidemark.admin.listener": n.AdminAddr,
+		"listeners": "CONTROLLER://" + n.ControllerAddr, "advertised.listeners": "CONTROLLER://" + n.VoterAddr})
+	c.enlist(n)
+	return n
+}
+
+func (c *Cluster) enlist(controller *Node) {
+	c.Controllers = append(c.Controllers, controller)
+	for _, n := range c.Nodes() {
+		maps.Copy(n.Settings, c.quorumSetting())
+	}
+}
+
+func (c *Cluster) quorumSetting() map[string]string {
+	var voters, addresses []string
+	for _, n := range c.Controllers {
+		voters, addresses = append(voters, fmt.Sprintf("%d@%s", n.ID, n.VoterAddr)), append(addresses, n.VoterAddr)
+	}
+	if c.options.Dynamic {
+		return map[string]string{"controller.quorum.bootstrap.servers": strings.Join(addresses, ",")}
+	}
+	return map[string]string{"controller.quorum.voters": strings.Join(voters, ",")}
+}
+
 // Broker returns the broker with an id.
 func (c *Cluster) Broker(id int32) *Node { return c.Brokers[id-1] }
 
-// Nodes returns the brokers, then the controllers.
-func (c *Cluster) Nodes() []*Node { return slices.Concat(c.Brokers, c.Controllers) }
+// Nodes returns the brokers, then the other controllers.
+func (c *Cluster) Nodes() []*Node { return slices.Concat(c.Brokers, c.Others(c.Brokers...)) }
+
+// Others returns the controllers that are not among some nodes.
+func (c *Cluster) Others(nodes ...*Node) []*Node {
+	return slices.DeleteFunc(slices.Clone(c.Controllers), func(n *Node) bool { return slices.Contains(nodes, n) })
+}
 
 var commonSettings = map[string]string{
 	"controller.listener.names":      "CONTROLLER",
@@ -139,12 +215,8 @@ var quickSettings = map[string]string{
 }
 
 func (c *Cluster) configure(n *Node, role map[string]string) {
-	var voters []string
-	for _, voter := range c.Controllers {
-		voters = append(voters, fmt.Sprintf("%d@%s", voter.ID, voter.proxyAddr))
-	}
-	n.Settings = map[string]string{"node.id": fmt.Sprint(n.ID), "log.dirs": n.Dir,
-		"controller.quorum.voters": strings.Join(voters, ",")}
+	n.Settings = map[string]string{"node.id": fmt.Sprint(n.ID), "log.dirs": n.Dir}
+	maps.Copy(n.Settings, c.quorumSetting())
 	if !c.options.Measured {
 		maps.Copy(n.Settings, quickSettings)
 	}

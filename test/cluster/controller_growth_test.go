@@ -21,7 +21,7 @@ import (
 func singleNode(t *testing.T) *Cluster {
 	c := &Cluster{Kafka: oracle.Get(t, oracle.Version), network: newNetwork(t), owner: t}
 	controller, first := c.newNode(1, Go), c.AddBroker(Go)
-	controller.Dir, controller.Addr = first.Dir, controller.innerAddr
+	controller.Dir, controller.Addr = first.Dir, controller.ControllerAddr
 	c.configure(controller, map[string]string{"process.roles": "controller", "tidemark.admin.listener": ""})
 	c.Controllers = []*Node{controller}
 	t.Cleanup(c.keepLogs)
@@ -92,8 +92,8 @@ func TestGrowth(t *testing.T) {
 	first.Start(t, open...)
 	w.Progress(t)
 	c.spread(t, "2,3", topics...)
-	controller.Process, controller.Conn = first.Process, c.security.dialer().To(controller.Addr, proc.Patience)
-	t.Cleanup(controller.Conn.Close)
+	controller.Process = first.Process
+	controller.connect()
 	booked, _ := w.Judge(t).bookings()
 
 	c.CreateTopic(t, "later", nil, []int32{2, 3}, []int32{3, 2})

@@ -94,20 +94,6 @@ func (n *Node) storedImage(t testing.TB) (image *metadata.Image) {
 	return image
 }
 
-func (c *Cluster) compareMetadataLogs(t testing.TB) {
-	retry(t, "equal metadata logs", func(context.Context) error {
-		var copies []storedLog
-		for _, n := range c.Nodes() {
-			log, err := n.storedLog(kafka.MetadataTopic, 0)
-			if err != nil {
-				return err
-			}
-			copies = append(copies, log)
-		}
-		return equalReplicas([][]storedLog{copies})
-	})
-}
-
 // restoreScenario replaces the controller's disk while the brokers run. An old backup must be refused, and the copy of
 // a broker must work.
 func restoreScenario(t *testing.T, c *Cluster) {

@@ -68,7 +68,10 @@ func TestSameDecisions(t *testing.T) {
 	t.Parallel()
 	var twins [2]*twin
 	for i, kind := range []Kind{Java, Go} {
-		c := Start(t, Options{Controller: kind, Secured: true, Settings: timeless})
+		c := New(t, Options{Secured: true, Settings: timeless})
+		c.Format(t) // with Kafka's tool
+		c.Controllers[0].Kind = kind
+		c.Launch(t)
 		twins[i] = &twin{Node: c.Controllers[0], image: metadata.NewImage(), released: map[int64]bool{}}
 		twins[i].follow(t)
 	}

@@ -78,12 +78,11 @@ func (c *Cluster) storedReplicas(topic string, partitions []Partition) (all [][]
 	return all, err
 }
 
-// electedLeaders reads from a controller's log which broker has led a topic's partitions in each epoch.
-func (n *Node) electedLeaders(topic string) (map[term]int32, error) {
-	log, err := n.storedLog("__cluster_metadata", 0)
+// electedLeaders returns which broker has led a topic's partitions in each epoch.
+func (ch chronicle) electedLeaders(topic string) (map[term]int32, error) {
 	leaders, epochs := map[term]int32{}, map[int32]int32{}
 	var id kafka.UUID
-	for _, stored := range log.records {
+	for _, stored := range ch {
 		if stored.Attrs.IsControl() {
 			continue
 		}
@@ -107,7 +106,7 @@ func (n *Node) electedLeaders(topic string) (map[term]int32, error) {
 			}
 		}
 	}
-	return leaders, err
+	return leaders, nil
 }
 
 func (c *Cluster) leadershipClaims(topic string) (claims []claim) {

@@ -35,7 +35,7 @@ func (w *Load) Judge(t testing.TB) *evidence {
 	})
 	var err error
 	e.claims = c.leadershipClaims(w.topic)
-	e.leaders, err = c.ActiveController(t).electedLeaders(w.topic)
+	e.leaders, err = c.recordMetadata(t).electedLeaders(w.topic)
 	must(t, err)
 	must(t, e.verdict())
 	booked, _ := e.bookings()
@@ -44,6 +44,9 @@ func (w *Load) Judge(t testing.TB) *evidence {
 		for _, topic := range coordinatorTopics {
 			c.CompareReplicas(t, topic)
 		}
+	}
+	if len(w.changes) > 0 {
+		w.judgeMetadata(t)
 	}
 	c.checkOutput(t)
 	t.Logf("passed: %d records acknowledged, %d consumed, %d transfers committed, %d leader epochs (%d on Tidemark)",

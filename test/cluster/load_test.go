@@ -39,6 +39,8 @@ type history struct {
 	acknowledged []acknowledgement
 	consumed     map[string][]sighting // by consumer
 	transfers    map[string]bool       // whether each was committed; absent if its client does not know
+	changes      []change
+	reigns       map[reign]bool
 	complaints   []string
 }
 
@@ -66,7 +68,7 @@ func (c *Cluster) StartLoad(t testing.TB, topic string) *Load {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &Load{cluster: c, topic: topic, ctx: ctx, clients: map[string]progress{},
 		partitions: int32(len(c.WaitFor(t, topic, "partitions", func(Partition) bool { return true }))),
-		history:    history{consumed: map[string][]sighting{}, transfers: map[string]bool{}}}
+		history:    history{consumed: map[string][]sighting{}, transfers: map[string]bool{}, reigns: map[reign]bool{}}}
 	w.stop = func() {
 		cancel()
 		w.running.Wait()

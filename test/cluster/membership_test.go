@@ -44,7 +44,7 @@ func TestMembership(t *testing.T) {
 		"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CLIENT:PLAINTEXT"}})
 	m := membership{c, c.Broker(1), c.AddBroker(Go), filepath.Join(t.TempDir(), "second")}
 	m.ours.Settings["log.dirs"] += "," + m.second
-	m.ours.Settings["controller.quorum.bootstrap.servers"] = c.Controllers[0].proxyAddr
+	m.ours.Settings["controller.quorum.bootstrap.servers"] = c.Controllers[0].VoterAddr
 	delete(m.ours.Settings, "controller.quorum.voters")
 	_ = t.Run("refusals", m.refusals) && t.Run("standby", m.standby) && t.Run("chosen", m.chosen) &&
 		t.Run("vanished-log", m.vanishedLog) && t.Run("old-image", m.oldImage) && t.Run("old-disk", m.oldDisk) &&
@@ -318,7 +318,7 @@ func (m membership) shippedFile(t *testing.T) {
 	must(t, err)
 	n := m.AddBroker(Go)
 	n.Settings, _, err = config.ParseProperties([]byte(strings.NewReplacer("localhost:9092", n.Addr,
-		"localhost:9093", m.Controllers[0].proxyAddr, "/tmp/kraft-broker-logs", n.Dir).Replace(string(text))))
+		"localhost:9093", m.Controllers[0].VoterAddr, "/tmp/kraft-broker-logs", n.Dir).Replace(string(text))))
 	must(t, err)
 	m.run(t, 0, "kafka-cluster", "unregister", "--bootstrap-server", m.java.Addr, "--id", n.Settings["node.id"])
 	n.ID = m.ours.ID // the file has the id of the broker that has left

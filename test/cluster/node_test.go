@@ -21,7 +21,7 @@ import (
 	"tidemark/test/proc"
 )
 
-// Node is a broker or a controller. A test may change Kind and Settings between two starts.
+// Node is a broker, a controller, or both. A test may change Kind and Settings between two starts.
 type Node struct {
 	*proc.Process // of the last start
 	ID            int32
@@ -32,9 +32,14 @@ type Node struct {
 	AdminAddr     string
 	Conn          *peer.Conn // to Addr
 
+	VoterAddr      string     // other nodes connect to its controller here
+	ControllerAddr string     // that proxy connects here. Without the broker role it is also Addr
+	ControllerConn *peer.Conn // to ControllerAddr
+
 	cluster   *Cluster
-	proxyAddr string // other nodes connect here
-	innerAddr string // the proxy connects here
+	proxyAddr string // other nodes connect to its broker here
+	innerAddr string // that proxy connects here
+	proxies   []*proxy
 	runs      []*proc.Process
 	frozen    bool
 	signalled bool // the test has ended the last process
@@ -42,28 +47,58 @@ type Node struct {
 
 func (c *Cluster) newNode(id int32, kind Kind) *Node {
 	n := &Node{ID: id, Kind: kind, Dir: filepath.Join(c.owner.TempDir(), "data"), cluster: c}
-	for _, addr := range []*string{&n.Addr, &n.AdminAddr, &n.proxyAddr, &n.innerAddr} {
+	for _, addr := range []*string{&n.Addr, &n.AdminAddr, &n.proxyAddr, &n.innerAddr, &n.VoterAddr, &n.ControllerAddr} {
 		*addr = fmt.Sprintf("127.0.0.1:%d", proc.FreePorts(c.owner, 1)[0])
 	}
 	if c.options.Measured {
-		n.proxyAddr = n.innerAddr
+		n.proxyAddr, n.VoterAddr = n.innerAddr, n.ControllerAddr
 	} else {
-		c.listen(c.owner, n)
+		n.proxies = []*proxy{c.newProxy(c.owner, id, toBroker, n.proxyAddr, n.innerAddr),
+			c.newProxy(c.owner, id, toController, n.VoterAddr, n.ControllerAddr)}
 	}
 	return n
 }
 
 func (n *Node) String() string { return fmt.Sprintf("%s-%d", n.Kind, n.ID) }
 
-// Format prepares the log directories with Kafka's tool.
+// Format prepares the log directories. A controller of a dynamic quorum learns the voters from the others.
 func (n *Node) Format(t testing.TB) {
 	t.Helper()
+	n.format(t, "--no-initial-controllers")
+}
+
+// format uses Kafka's tool if the cluster has a Java node. The flags are for the controllers of a dynamic quorum.
+func (n *Node) format(t testing.TB, voterFlags ...string) {
+	t.Helper()
 	c := n.cluster
-	args := []string{"format", "-t", oracle.ClusterID, "-c", propertiesFile(t, n.Settings)}
+	args := append([]string{"format", "-t", oracle.ClusterID, "-c", propertiesFile(t, n.Settings)},
+		c.security.formatArgs()...)
 	if c.options.Release != "" {
 		args = append(args, "--release-version", c.options.Release)
 	}
-	c.Kafka.MustTool(t, "kafka-storage", append(args, c.security.formatArgs()...)...)
+	if c.options.Dynamic && slices.Contains(c.Controllers, n) {
+		args = append(args, voterFlags...)
+	}
+	if pair.Twin() || slices.ContainsFunc(c.Nodes(), func(n *Node) bool { return n.Kind == Java }) {
+		c.Kafka.MustTool(t, "kafka-storage", args...)
+	} else if r := proc.Run(t, "", proc.Tidemark(t), append([]string{"kafka-storage"}, args...)...); r.Exit != 0 {
+		t.Fatalf("cannot format %v: %+v", n, r)
+	}
+}
+
+// Wipe gives a stopped node an empty disk, and formats it.
+func (n *Node) Wipe(t testing.TB) {
+	t.Helper()
+	must(t, os.RemoveAll(n.Dir))
+	n.Format(t)
+}
+
+// Become stops the node, and starts a program on its directories.
+func (n *Node) Become(t testing.TB, kind Kind) {
+	t.Helper()
+	n.stopCleanly(t)
+	n.Kind = kind
+	n.Start(t)
 }
 
 func propertiesFile(t testing.TB, settings map[string]string) string {
@@ -98,15 +133,22 @@ func (n *Node) Launch(t testing.TB, flags ...string) {
 	}
 	n.Process, n.frozen, n.signalled = proc.Start(c.owner, n.String(), program, args...), false, false
 	n.runs = append(n.runs, n.Process)
-	c.started(n)
+	c.started(t, n)
+	n.connect()
+}
+
+func (n *Node) connect() {
+	c := n.cluster
 	n.Conn = c.security.dialer().To(n.Addr, proc.Patience)
+	n.ControllerConn = c.security.dialer().To(n.ControllerAddr, proc.Patience)
 	c.owner.Cleanup(n.Conn.Close)
+	c.owner.Cleanup(n.ControllerConn.Close)
 }
 
 // WaitReady waits until a broker lists itself as live, or until a controller listens.
 func (n *Node) WaitReady(t testing.TB) {
 	t.Helper()
-	if slices.Contains(n.cluster.Controllers, n) {
+	if !slices.Contains(n.cluster.Brokers, n) {
 		n.WaitListening(t, n.Addr)
 		return
 	}
@@ -136,6 +178,8 @@ func (n *Node) Running() bool {
 		return true
 	}
 }
+
+func (n *Node) awake() bool { return n.Running() && !n.frozen }
 
 // Kill sends SIGKILL and waits for the end.
 func (n *Node) Kill(t testing.TB) {

@@ -24,7 +24,7 @@ import (
 func refusesVoterID(t *testing.T, c *Cluster) {
 	voter, n := c.Controllers[0], c.AddBroker(Go)
 	delete(n.Settings, "controller.quorum.voters")
-	n.Settings["controller.quorum.bootstrap.servers"], n.Settings["node.id"] = voter.proxyAddr, fmt.Sprint(voter.ID)
+	n.Settings["controller.quorum.bootstrap.servers"], n.Settings["node.id"] = voter.VoterAddr, fmt.Sprint(voter.ID)
 	n.Format(t)
 	n.Launch(t)
 	select {

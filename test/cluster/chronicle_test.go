@@ -1,0 +1,88 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/kafka"
+)
+
+// chronicle holds the committed records of the metadata log, without a gap. It outlasts the nodes' disks.
+type chronicle []*kgo.Record
+
+var errRewritten = errors.New("a committed record of the metadata log has changed")
+
+// with returns the chronicle, continued by the records of a log that lie below an offset.
+func (ch chronicle) with(l storedLog, end int64) (chronicle, error) {
+	ch = slices.Clip(ch)
+	for _, r := range l.records {
+		if r.Offset >= end {
+			break
+		}
+		at := 0
+		if len(ch) > 0 {
+			at = int(r.Offset - ch[0].Offset)
+		}
+		switch {
+		case at > len(ch):
+			return nil, fmt.Errorf("node %d continues at offset %d, after a gap", l.node, r.Offset)
+		case at == len(ch):
+			ch = append(ch, r)
+		case at >= 0 && !sameRecord(ch[at], r):
+			return nil, fmt.Errorf("%w: node %d has another one at offset %d, of epoch %d instead of %d",
+				errRewritten, l.node, r.Offset, r.LeaderEpoch, ch[at].LeaderEpoch)
+		}
+	}
+	return ch, nil
+}
+
+func sameRecord(a, b *kgo.Record) bool {
+	return a.LeaderEpoch == b.LeaderEpoch && a.Timestamp.Equal(b.Timestamp) && bytes.Equal(a.Key, b.Key) &&
+		bytes.Equal(a.Value, b.Value)
+}
+
+// recordMetadata waits until all running controllers agree with the chronicle and with each other up to the high
+// watermark, and continues the chronicle to there.
+func (c *Cluster) recordMetadata(t testing.TB) chronicle {
+	t.Helper()
+	_, q := c.Quorum(t)
+	retry(t, "the controllers to store the committed records", func(context.Context) error {
+		logs, err := metadataLogs(c.Controllers)
+		if err != nil {
+			return err
+		}
+		slices.SortFunc(logs, func(a, b storedLog) int { return len(b.bytes) - len(a.bytes) }) // the earliest start first
+		continued := c.committed
+		for _, l := range logs {
+			// A log without records has just begun anew at a snapshot.
+			if last := len(l.records) - 1; last >= 0 && l.records[last].Offset+1 < q.HighWatermark {
+				return fmt.Errorf("node %d has not reached offset %d", l.node, q.HighWatermark)
+			}
+			if continued, err = continued.with(l, q.HighWatermark); err != nil {
+				return err
+			}
+		}
+		c.committed = continued
+		return nil
+	})
+	return c.committed
+}
+
+// metadataLogs reads the copies of those nodes that run.
+func metadataLogs(nodes []*Node) (logs []storedLog, err error) {
+	for _, n := range nodes {
+		if n.awake() {
+			l, failed := n.storedLog(kafka.MetadataTopic, 0)
+			logs, err = append(logs, l), errors.Join(err, failed)
+		}
+	}
+	return logs, err
+}

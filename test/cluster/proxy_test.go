@@ -1,0 +1,74 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"context"
+	"net"
+	"sync"
+	"testing"
+)
+
+// proxy stands in front of one listener of a node.
+type proxy struct {
+	network      *network
+	node         int32
+	listener     traffic // toBroker or toController
+	addr, target string
+	socket       net.Listener
+}
+
+func (w *network) newProxy(t testing.TB, node int32, listener traffic, addr, target string) *proxy {
+	p := &proxy{network: w, node: node, listener: listener, addr: addr, target: target}
+	p.open(t)
+	t.Cleanup(func() { p.socket.Close() })
+	return p
+}
+
+// open replaces the socket on which the proxy listens.
+func (p *proxy) open(t testing.TB) (socket net.Listener) {
+	if p.socket != nil {
+		p.socket.Close()
+	}
+	retry(t, "a proxy's port", func(context.Context) (err error) { // a child holds the old socket between fork and exec
+		socket, err = net.Listen("tcp", p.addr)
+		return err
+	})
+	p.socket = socket
+	go func() {
+		for {
+			conn, err := socket.Accept()
+			if err != nil {
+				return
+			}
+			go p.serve(conn)
+		}
+	}()
+	return socket
+}
+
+func (p *proxy) serve(in net.Conn) {
+	defer in.Close()
+	out, err := net.Dial("tcp", p.target)
+	if err != nil {
+		return
+	}
+	defer out.Close()
+	origin := sync.OnceValues(func() (int32, bool) { return p.network.origin(in) })
+	go carry(in, out, func([]byte) bool { return p.network.pass(origin, p, nil) })
+	carry(out, in, func(request []byte) bool { return p.network.pass(origin, p, request) })
+}
+
+func carry(dst, src net.Conn, pass func([]byte) bool) {
+	defer dst.Close()
+	buf := make([]byte, 32<<10)
+	for {
+		n, err := src.Read(buf)
+		if !pass(buf[:n]) {
+			return
+		}
+		if _, failed := dst.Write(buf[:n]); failed != nil || err != nil {
+			return
+		}
+	}
+}
