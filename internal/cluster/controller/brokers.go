@@ -294,22 +294,3 @@ func (c UnregisterBroker) decide(d *decider) (any, error) {
 	d.add(0, &metadata.UnregisterBrokerRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch})
 	return nil, nil
 }
-
-// RegisterController records this node's endpoints as a controller. It has no result.
-type RegisterController struct {
-	ControllerID  int32
-	IncarnationID kafka.UUID
-	Endpoints     []metadata.Endpoint
-	Features      []metadata.FeatureRange
-}
-
-func (c RegisterController) decide(d *decider) (any, error) {
-	if !metadata.SupportsControllerRegistration(d.level) {
-		return nil, refuse(ErrUnsupportedVersion,
-			"The current MetadataVersion is too old to support controller registrations.")
-	}
-	d.add(0, &metadata.RegisterControllerRecord{
-		ControllerID: c.ControllerID, IncarnationID: c.IncarnationID, EndPoints: c.Endpoints, Features: c.Features,
-	})
-	return nil, nil
-}

@@ -288,7 +288,7 @@ func (d *decider) checkExists(r metadata.ConfigResource) error {
 		if err != nil {
 			return refuse(ErrInvalidRequest, "Invalid broker name %s", r.Name)
 		}
-		if d.Image.Broker(int32(id)) == nil && int32(id) != d.NodeID {
+		if d.Image.Broker(int32(id)) == nil && !d.isController(int32(id)) {
 			return refuse(ErrBrokerNotRegistered, "No node with id %d found.", id)
 		}
 	}

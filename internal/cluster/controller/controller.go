@@ -84,6 +84,10 @@ type State struct {
 	Random io.Reader
 	// KRaftVersion is the level of kraft.version, which the quorum keeps outside the image.
 	KRaftVersion int16
+	// Voters are the node ids of the quorum, this node's included. A single node leaves them out.
+	Voters []int32
+	// UnknownVoters are the static voters that have not told their directory id, which kraft.version 1 records.
+	UnknownVoters []int32
 }
 
 // Decision is the outcome of a command.

@@ -241,10 +241,9 @@ func (d *decider) updateFeature(u FeatureUpdate, proposed map[string]int16) *Err
 		}
 	case u.Name == kraftVersion && u.Level < current:
 		return invalid("Can't downgrade the version of this feature.")
+	case u.Name == kraftVersion && u.Level > current:
+		return d.raiseKRaftVersion(u.Level)
 	case u.Name == kraftVersion:
-		if d.upgradeKRaft = u.Level > current; d.upgradeKRaft {
-			d.add(0, &metadata.NoOpRecord{}) // so that the image, and with it the epoch of the features, moves on
-		}
 		return nil
 	default:
 		if err := checkDependencies(u, proposed); err != nil {
@@ -257,12 +256,7 @@ func (d *decider) updateFeature(u FeatureUpdate, proposed map[string]int16) *Err
 
 // notSupported returns a message that names a node without support for the level, or "" if all nodes support it.
 func (d *decider) notSupported(name string, level int16) string {
-	var local metadata.FeatureRange
-	for _, f := range d.Features {
-		if f.Name == name {
-			local = f
-		}
-	}
+	local := metadata.FindFeature(d.Features, name)
 	if reason := outOfRange("Local controller "+strconv.Itoa(int(d.NodeID)), local, level); reason != "" {
 		return reason
 	}
@@ -271,7 +265,7 @@ func (d *decider) notSupported(name string, level int16) string {
 			return reason
 		}
 	}
-	return ""
+	return d.notSupportedByControllers(name, level)
 }
 
 func outOfRange(who string, r metadata.FeatureRange, level int16) string {

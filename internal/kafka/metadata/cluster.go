@@ -36,8 +36,11 @@ func (b *Broker) Endpoint(listener string) (Endpoint, bool) {
 }
 
 // Feature returns the levels of a feature that the broker supports. Both are 0 if it reported none.
-func (b *Broker) Feature(name string) FeatureRange {
-	for _, f := range b.Features {
+func (b *Broker) Feature(name string) FeatureRange { return FindFeature(b.Features, name) }
+
+// FindFeature returns the range of a feature in a list, or the range of level 0 alone.
+func FindFeature(features []FeatureRange, name string) FeatureRange {
+	for _, f := range features {
 		if f.Name == name {
 			return f
 		}

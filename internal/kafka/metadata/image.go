@@ -112,6 +112,12 @@ func (i *Image) Broker(id int32) *Broker {
 // Brokers yields all registered brokers, by id.
 func (i *Image) Brokers() iter.Seq[*Broker] { return values(i.brokers) }
 
+// Controller returns the registration of a controller, or nil.
+func (i *Image) Controller(id int32) *Controller {
+	c, _ := i.controllers.Get(id)
+	return c
+}
+
 // Controllers yields all registered controllers, by id.
 func (i *Image) Controllers() iter.Seq[*Controller] { return values(i.controllers) }
 

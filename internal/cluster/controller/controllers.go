@@ -1,0 +1,65 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+)
+
+// RegisterController records the endpoints and features of a controller's process, be it a voter or not.
+// It has no result.
+type RegisterController struct {
+	ControllerID  int32
+	IncarnationID kafka.UUID
+	Endpoints     []metadata.Endpoint
+	Features      []metadata.FeatureRange
+}
+
+func (c RegisterController) decide(d *decider) (any, error) {
+	if !metadata.SupportsControllerRegistration(d.level) {
+		return nil, refuse(ErrUnsupportedVersion,
+			"The current MetadataVersion is too old to support controller registrations.")
+	}
+	d.add(0, &metadata.RegisterControllerRecord{
+		ControllerID: c.ControllerID, IncarnationID: c.IncarnationID, EndPoints: c.Endpoints, Features: c.Features,
+	})
+	return nil, nil
+}
+
+// isController reports whether a node is, or has been, a controller of this cluster.
+func (d *decider) isController(id int32) bool {
+	return id == d.NodeID || slices.Contains(d.Voters, id) || d.Image.Controller(id) != nil
+}
+
+// notSupportedByControllers returns a message that names another controller without support for the level, or "". A
+// single node ignores the registrations of the controllers that ran its directory before.
+func (d *decider) notSupportedByControllers(name string, level int16) string {
+	if len(d.Voters) == 0 || !metadata.SupportsControllerRegistration(d.level) {
+		return ""
+	}
+	for c := range d.Image.Controllers() {
+		reason := outOfRange(fmt.Sprint("Controller ", c.ID), metadata.FindFeature(c.Features, name), level)
+		if c.ID != d.NodeID && reason != "" {
+			return reason
+		}
+	}
+	for _, id := range d.Voters {
+		if id != d.NodeID && d.Image.Controller(id) == nil {
+			return fmt.Sprintf("controller %d has not registered, and may not support this feature", id)
+		}
+	}
+	return ""
+}
+
+// raiseKRaftVersion turns a static quorum into a dynamic one.
+func (d *decider) raiseKRaftVersion(level int16) *Error {
+	if len(d.UnknownVoters) > 0 {
+		return refuse(ErrInvalidUpdateVersion, "Invalid upgrade of %s to KRAFT_VERSION_%d because not all of the voters "+
+			"support it: controller %d must run Tidemark and answer", kraftVersion, level, d.UnknownVoters[0])
+	}
+	d.upgradeKRaft = true
+	d.add(0, &metadata.NoOpRecord{}) // so that the image, and with it the epoch of the features, moves on
+	return nil
+}
