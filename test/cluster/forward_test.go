@@ -43,7 +43,7 @@ func TestRemoteController(t *testing.T) {
 	t.Parallel()
 	settings := map[string]string{"broker.session.timeout.ms": "600000", "replica.lag.time.max.ms": "600000",
 		"delegation.token.secret.key": "key", "metadata.log.max.record.bytes.between.snapshots": "1000",
-		"offsets.topic.replication.factor": "2"}
+		"offsets.topic.replication.factor": "2", "tidemark.api.versions": "kafka"}
 	maps.Copy(settings, otherLogins)
 	c := Start(t, Options{Brokers: []Kind{Java, Go}, Secured: true, Settings: settings})
 	ours := c.Broker(2)

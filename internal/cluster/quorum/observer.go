@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tidemark/internal/base/await"
@@ -50,6 +51,7 @@ type Observer struct {
 
 	active     watched[*activeController] // nil until a controller has answered
 	applied    watched[int64]
+	decided    atomic.Int64
 	kraftLevel watched[int16]
 	trouble    watched[error] // why the last fetch failed
 

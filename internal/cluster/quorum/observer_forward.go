@@ -26,8 +26,15 @@ func (ob *Observer) Forward(ctx context.Context, client *protocol.Conn, h protoc
 	if err != nil {
 		return nil, fmt.Errorf("forward %s to the controller: %w", kmsg.NameForKey(h.Key), err)
 	}
+	for offset, known := protocol.Decided(resp), ob.Decided(); offset > known; known = ob.Decided() {
+		ob.decided.CompareAndSwap(known, offset)
+	}
 	return protocol.ResponseBody(resp.ResponseData, h.Key, h.Version)
 }
+
+// Decided returns an offset at which the image has all changes that [Observer.Forward] has answered. It is 0 if only
+// Java controllers have answered, because they do not name one.
+func (ob *Observer) Decided() int64 { return ob.decided.Load() }
 
 // ControllerVersions returns the versions that the last known active controller serves, or nil.
 func (ob *Observer) ControllerVersions() []protocol.Range {

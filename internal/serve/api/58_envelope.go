@@ -27,6 +27,7 @@ func (a *API) envelope(c *call, request *kmsg.EnvelopeRequest, done func(kmsg.Re
 			response.ErrorCode = a.failed(c, kerr.UnsupportedVersion)
 		} else {
 			response.ResponseData = protocol.AppendResponseHeader(nil, inner.Header)
+			protocol.SetDecided(response, a.Metadata.Image().Offset())
 		}
 		for _, part := range answer.Body {
 			response.ResponseData = append(response.ResponseData, part.Bytes...)

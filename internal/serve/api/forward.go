@@ -18,6 +18,7 @@ import (
 type Forwarder interface {
 	Forward(ctx context.Context, client *protocol.Conn, h protocol.RequestHeader, body []byte) ([]byte, error)
 	ControllerVersions() []protocol.Range
+	Decided() int64
 	Await(ctx context.Context, offset int64) error
 }
 
@@ -43,7 +44,9 @@ func (a *API) withForwarding(local []handler) []handler {
 	}
 	all := slices.DeleteFunc(local, func(h handler) bool { return slices.Contains(forwardedKeys, kmsg.Key(h.Key)) })
 	for _, key := range forwardedKeys {
-		all = append(all, handler{protocol.KafkaRange(key.Int16()), (*API).forward})
+		versions := protocol.KafkaRange(key.Int16())
+		versions.Min = 0 // the profile narrows it
+		all = append(all, handler{versions, (*API).forward})
 	}
 	return all
 }
@@ -60,7 +63,9 @@ func (a *API) limitToController(keys []kmsg.ApiVersionsResponseApiKey) []kmsg.Ap
 			if !ok {
 				continue
 			}
-			k.MinVersion, k.MaxVersion = common.Min, common.Max
+			if k.MaxVersion = common.Max; common.Min > protocol.KafkaRange(k.ApiKey).Min { // see askController
+				k.MinVersion = common.Min
+			}
 		}
 		kept = append(kept, k)
 	}
@@ -107,13 +112,24 @@ func (a *API) checkForwarded(c *call, request kmsg.Request) (err error) {
 }
 
 // askController forwards the encoded request under the call's header. Its errors are meant for the client.
+//
+// A version that Kafka 4 has dropped goes as the oldest one that it has kept. They differ only in fields whose defaults
+// mean the same.
 func (a *API) askController(c *call, request kmsg.Request, body []byte) (kmsg.Response, error) {
+	header, response := c.request.Header, request.ResponseKind()
+	if oldest := protocol.KafkaRange(header.Key).Min; header.Version < oldest {
+		request.SetVersion(oldest)
+		header.Version, body = oldest, request.AppendTo(nil)
+		request.SetVersion(c.version())
+	}
 	c.waits(a.Clock())
-	answer, err := a.Forwarder.Forward(c.ctx, c.request.Conn, c.request.Header, body)
-	c.woken(a.Clock())
+	defer func() { c.woken(a.Clock()) }()
+	answer, err := a.Forwarder.Forward(c.ctx, c.request.Conn, header, body)
 	switch {
 	case err == nil:
-		response := request.ResponseKind()
+		a.awaitChange(c)
+		response.SetVersion(header.Version)
+		defer response.SetVersion(c.version())
 		return response, response.ReadFrom(answer)
 	case errors.Is(err, kerr.UnsupportedVersion):
 		return nil, err
@@ -122,6 +138,20 @@ func (a *API) askController(c *call, request kmsg.Request, body []byte) (kmsg.Re
 	default:
 		return nil, errors.New(err.Error()) // hides the code, which is about this broker's rights and not the client's
 	}
+}
+
+// changePatience limits how long the answer to a change waits for this broker to apply it.
+const changePatience = 5 * time.Second
+
+// awaitChange lets a client find its change on the broker that it has sent it to, as on a single node.
+func (a *API) awaitChange(c *call) {
+	offset, key := a.Forwarder.Decided(), kmsg.Key(c.key())
+	if offset == 0 || key == kmsg.DescribeQuorum || key == kmsg.ListPartitionReassignments {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, changePatience)
+	defer cancel()
+	_ = a.Forwarder.Await(ctx, offset) // the change holds even if the wait ends early
 }
 
 // encodeForwarded also mutes the client for the throttle time that the controller has set.

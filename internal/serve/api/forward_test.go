@@ -20,6 +20,7 @@ type remote struct {
 	answer   kmsg.Response
 	err      error
 	versions []protocol.Range
+	decided  int64
 	arrive   func() // delivers the next metadata
 	got      []kmsg.Request
 }
@@ -34,6 +35,7 @@ func (r *remote) Forward(_ context.Context, _ *protocol.Conn, h protocol.Request
 }
 
 func (r *remote) ControllerVersions() []protocol.Range { return r.versions }
+func (r *remote) Decided() int64                       { return r.decided }
 func (r *remote) Await(context.Context, int64) error   { r.arrive(); return nil }
 
 func forwardingWorld(t *testing.T, r *remote) *world {
@@ -123,7 +125,7 @@ func TestAdvertisedVersionsFollowTheController(t *testing.T) {
 			got[k.ApiKey] = [2]int16{k.MinVersion, k.MaxVersion}
 		}
 	}
-	if fmt.Sprint(got) != "map[3:[0 13] 19:[2 6] 80:[0 1]]" {
+	if fmt.Sprint(got) != "map[3:[0 13] 19:[0 6] 80:[0 1]]" {
 		t.Error(got)
 	}
 }
@@ -135,5 +137,35 @@ func TestAutomaticCreationIsForwardedAndAwaited(t *testing.T) {
 	<-w.createAutomatic([]string{"a"}, creator{conn: w.conn}, nil)[0]
 	if len(r.got) != 1 || w.image.Topic("a") == nil {
 		t.Errorf("forwarded %+v, and the image has %d topics", r.got, w.image.NumTopics())
+	}
+}
+
+func TestVersionsThatKafkaDroppedAreForwarded(t *testing.T) {
+	for _, key := range forwardedKeys {
+		oldest := protocol.KafkaRange(key.Int16()).Min
+		for version := range oldest {
+			request := withOneOfEach(key, version)
+			r := &remote{answer: key.Response()}
+			w := forwardingWorld(t, r)
+			w.must(json.Unmarshal([]byte(`{"ErrorCode": 40, "Topics": [{"ErrorCode": 40}], "Results": [{"ErrorCode": 40}]}`),
+				r.answer))
+			if got := errorCodes(ask[kmsg.Response](w, request)); got != "[ErrorCode:40]" ||
+				r.got[0].GetVersion() != oldest {
+				t.Errorf("%s v%d went as v%d, and was answered with %s", key.Name(), version, r.got[0].GetVersion(), got)
+			}
+			if acls, ok := r.got[0].(*kmsg.DeleteACLsRequest); ok &&
+				acls.Filters[0].ResourcePatternType != kmsg.ACLResourcePatternTypeLiteral {
+				t.Errorf("a filter of version 0 became %+v", acls.Filters[0])
+			}
+		}
+	}
+}
+
+func TestClientReadsItsForwardedChange(t *testing.T) {
+	r := &remote{answer: &kmsg.CreateTopicsResponse{}, decided: 1}
+	w := forwardingWorld(t, r)
+	r.arrive = func() { w.topic("a", 1, self) }
+	if ask[kmsg.Response](w, withOneOfEach(kmsg.CreateTopics, 7)); w.image.Topic("a") == nil {
+		t.Error("the answer came before the topic")
 	}
 }
