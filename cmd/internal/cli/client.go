@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -231,6 +232,7 @@ type Admin struct {
 	settings    Properties
 	client      *kgo.Client
 	timeout     time.Duration
+	attempt     time.Duration
 	controllers *controllers // nil: brokers are asked
 }
 
@@ -253,9 +255,10 @@ func NewQuietAdmin(env *Env, settings Properties) (*Admin, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Admin{env: env, settings: settings, client: client, timeout: call}
+	a := &Admin{env: env, settings: settings, client: client, timeout: call, attempt: min(request, call)}
 	if settings["bootstrap.controllers"] != "" {
-		a.controllers = &controllers{env: env, prefix: logPrefix(AdminClient, settings)}
+		a.controllers = &controllers{env: env, prefix: logPrefix(AdminClient, settings),
+			addresses: slices.Clone(client.OptValue(kgo.SeedBrokers).([]string))}
 	}
 	return a, nil
 }
@@ -265,6 +268,9 @@ func (a *Admin) Close() { a.client.Close() }
 
 // Timeout returns how long a request is retried.
 func (a *Admin) Timeout() time.Duration { return a.timeout }
+
+// AttemptTimeout returns the time that one request may allow the node.
+func (a *Admin) AttemptTimeout() time.Duration { return a.attempt }
 
 // Ask sends a request to a suitable broker and returns the response. It retries network errors until the API timeout,
 // and then returns a Failure that names the call.

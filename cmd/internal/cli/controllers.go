@@ -1,23 +1,28 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"reflect"
 	"slices"
 	"strconv"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // controllers sends requests directly to the nodes of a metadata quorum (KIP-919).
 type controllers struct {
-	env    *Env
-	prefix string                // of log lines
-	nodes  map[int32]*kgo.Broker // nil until they are known
-	active int32
+	env       *Env
+	prefix    string                // of log lines
+	addresses []string              // the client's seeds, in their order
+	nodes     map[int32]*kgo.Broker // nil until they are known
+	active    int32
 }
 
 // endpointOfController is the DescribeCluster endpoint type for controllers.
@@ -27,6 +32,7 @@ const endpointOfController = 2
 var controllerCalls = []string{
 	"describeConfigs", "incrementalAlterConfigs", "listNodes", "describeMetadataQuorum", "describeFeatures",
 	"updateFeatures", "unregisterBroker", "listPartitionReassignments", "alterPartitionReassignments",
+	"describeAcls", "createAcls", "deleteAcls", "addRaftVoter", "removeRaftVoter",
 }
 
 // ask sends a request to the controller that it is for.
@@ -58,29 +64,49 @@ func (c *controllers) askNode(ctx context.Context, client *kgo.Client, id int32,
 	if id == activeController {
 		id = c.active
 	}
-	node, ok := c.nodes[id]
-	if !ok {
-		c.nodes = nil // look again on the next try, because the node may still join
-		return nil, errNoNode
+	response, err := kmsg.Response(nil), errNoNode
+	if node := c.nodes[id]; node != nil {
+		response, err = node.Request(ctx, r)
 	}
-	return node.Request(ctx, r)
+	if err == nil && saysNotActive(reflect.ValueOf(response)) {
+		err = errNoNode
+	}
+	if err != nil {
+		c.nodes = nil // look again on the next try, because the node may still join or another one may take over
+	}
+	return response, err
 }
 
 var errNoNode = errors.New("no such controller")
 
-// learn fetches the list of controllers from the first one that answers.
-func (c *controllers) learn(ctx context.Context, client *kgo.Client) error {
-	request := kmsg.NewPtrDescribeClusterRequest()
-	request.EndpointType = endpointOfController
-	var answer kmsg.Response
-	var err error
-	for _, seed := range client.SeedBrokers() {
-		if answer, err = seed.Request(ctx, request); err == nil {
-			break
+// saysNotActive reports whether any part of a response has the error of a controller that is not the active one. kmsg
+// has no interface for error codes.
+func saysNotActive(part reflect.Value) bool {
+	switch part = reflect.Indirect(part); part.Kind() {
+	case reflect.Struct:
+		if code := part.FieldByName("ErrorCode"); code.IsValid() && (int16(code.Int()) == kerr.NotController.Code ||
+			int16(code.Int()) == kerr.NotLeaderForPartition.Code) {
+			return true
+		}
+		for i := range part.NumField() {
+			if saysNotActive(part.Field(i)) {
+				return true
+			}
+		}
+	case reflect.Slice:
+		for i := range part.Len() {
+			if saysNotActive(part.Index(i)) {
+				return true
+			}
 		}
 	}
-	response, ok := answer.(*kmsg.DescribeClusterResponse)
-	if err != nil || !ok {
+	return false
+}
+
+// learn fetches the list of controllers. The known addresses stay, in case the list is outdated.
+func (c *controllers) learn(ctx context.Context, client *kgo.Client) error {
+	response, err := describeControllers(ctx, client.SeedBrokers())
+	if err != nil {
 		return err
 	}
 	if f := APIFailure(response.ErrorCode, response.ErrorMessage); f != nil {
@@ -89,18 +115,68 @@ func (c *controllers) learn(ctx context.Context, client *kgo.Client) error {
 		fmt.Fprintln(c.env.Stderr, f.String())
 		return f
 	}
-	var addresses []string
+	places := map[int32]int{}
 	for _, b := range response.Brokers {
-		addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+		if !slices.Contains(c.addresses, address) {
+			c.addresses = append(c.addresses, address)
+		}
+		places[b.NodeID] = slices.Index(c.addresses, address)
 	}
-	if err := client.UpdateSeedBrokers(addresses...); err != nil {
+	if err := client.UpdateSeedBrokers(c.addresses...); err != nil {
 		return err
 	}
+	seeds := client.SeedBrokers()
 	c.active, c.nodes = response.ControllerID, map[int32]*kgo.Broker{}
-	for i, seed := range client.SeedBrokers() {
-		c.nodes[response.Brokers[i].NodeID] = seed
+	for id, place := range places {
+		c.nodes[id] = seeds[place]
 	}
 	return nil
+}
+
+// patience is how long a controller may take to answer before the next one is asked too.
+const patience = time.Second
+
+// describeControllers returns the first answer that names an active controller, or else any answer. A node that is
+// frozen or cut off from the others thus does not hide them.
+func describeControllers(ctx context.Context, nodes []*kgo.Broker) (best *kmsg.DescribeClusterResponse, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type answer struct {
+		response kmsg.Response
+		err      error
+	}
+	answers := make(chan answer, len(nodes))
+	for asked, answered := 0, 0; answered < len(nodes); {
+		if asked < len(nodes) {
+			go func(node *kgo.Broker) {
+				response, err := node.Request(ctx, &kmsg.DescribeClusterRequest{EndpointType: endpointOfController})
+				answers <- answer{response, err}
+			}(nodes[asked])
+			asked++
+		}
+		select {
+		case a := <-answers:
+			answered++
+			switch response, _ := a.response.(*kmsg.DescribeClusterResponse); {
+			case a.err != nil:
+				err = a.err
+			case response.ErrorCode == kerr.NotController.Code: // it has no metadata yet
+			case response.ErrorCode != 0 || response.ControllerID >= 0:
+				return response, nil
+			default:
+				best = response
+			}
+		case <-time.After(patience):
+			if best != nil && asked == len(nodes) {
+				return best, nil
+			}
+		}
+	}
+	if best == nil {
+		return nil, cmp.Or(err, errNoNode)
+	}
+	return best, nil
 }
 
 // namedNode returns the only node that can answer a request, if there is one.

@@ -4,6 +4,7 @@ package admin
 
 import (
 	"fmt"
+	"strings"
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
@@ -25,12 +26,27 @@ func printFailure(env *cli.Env, f *cli.Failure) {
 	}
 }
 
-// bootstrapSetting returns the client setting for --bootstrap-server or --bootstrap-controller.
-func bootstrapSetting(values argparse.Values) (key, value string) {
-	if list, ok := values.Text("--bootstrap-controller"); ok {
-		return "bootstrap.controllers", list
+// bootstrapSettings reads the settings file, if one is given. --bootstrap-server or --bootstrap-controller replaces
+// the addresses in it.
+func bootstrapSettings(file string, given bool, values argparse.Values) (settings cli.Properties, err error) {
+	settings = cli.Properties{}
+	if given {
+		if settings, err = cli.LoadProperties(file); err != nil {
+			return nil, err
+		}
 	}
-	return "bootstrap.servers", values["--bootstrap-server"]
+	for _, kind := range []string{"server", "controller"} {
+		key := "bootstrap." + kind + "s"
+		if delete(settings, key); values.Has("--bootstrap-" + kind) {
+			settings[key] = values["--bootstrap-"+kind]
+		}
+	}
+	return settings, nil
+}
+
+// isUnsupported reports whether a request has failed because the node lacks its API.
+func isUnsupported(err error) bool {
+	return err != nil && strings.HasSuffix(cli.AsFailure(err).Class, ".UnsupportedVersionException")
 }
 
 func newAdmin(env *cli.Env, bootstrap, commandFile *cli.Option, clientID string) (*cli.Admin, error) {

@@ -29,6 +29,8 @@ func TestToolsAgainstABroker(t *testing.T) {
 	clitest.Expect(t, GetOffsetsTool, server, 0, "orders:0:2")
 	clitest.Expect(t, LogDirsTool, server+" --describe", 0, `"partition":"orders-0"`)
 	clitest.Expect(t, QuorumTool, server+" describe --status", 0, "LeaderId: 1")
+	clitest.ExpectCombined(t, QuorumTool, server+" remove-controller -i 1 -d "+someDirectory, 1,
+		"a single node has no quorum")
 	clitest.Expect(t, ClusterTool, "list-endpoints "+server, 0,
 		strings.Replace(b.Addr(), ":", " ", 1)+" null unfenced broker")
 	clitest.Expect(t, APIVersionsTool, server, 0, "Produce(0): 0 to 13 [usable: 13]")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -85,7 +84,7 @@ func cluster(ctx context.Context, env *cli.Env, command string, values argparse.
 	return nil
 }
 
-func clusterSettings(env *cli.Env, values argparse.Values) (settings cli.Properties, err error) {
+func clusterSettings(env *cli.Env, values argparse.Values) (cli.Properties, error) {
 	file, given := values.Text("--command-config")
 	if values.Has("--config") {
 		if given {
@@ -96,17 +95,7 @@ func clusterSettings(env *cli.Env, values argparse.Values) (settings cli.Propert
 			"Use --command-config instead.")
 		file, given = values.Text("--config")
 	}
-	settings = cli.Properties{}
-	if given {
-		if settings, err = cli.LoadProperties(file); err != nil {
-			return nil, err
-		}
-	}
-	delete(settings, "bootstrap.servers")
-	delete(settings, "bootstrap.controllers")
-	key, servers := bootstrapSetting(values)
-	settings[key] = servers
-	return settings, nil
+	return bootstrapSettings(file, given, values)
 }
 
 func printEndpoints(env *cli.Env, nodes []kmsg.DescribeClusterResponseBroker, controllers bool) {
@@ -145,7 +134,7 @@ func unregister(ctx context.Context, env *cli.Env, admin *cli.Admin, id int32) e
 	request := kmsg.NewPtrUnregisterBrokerRequest()
 	request.BrokerID = id
 	response, err := cli.Ask[*kmsg.UnregisterBrokerResponse](ctx, admin, "unregisterBroker", request)
-	if err != nil && strings.HasSuffix(cli.AsFailure(err).Class, ".UnsupportedVersionException") {
+	if isUnsupported(err) {
 		fmt.Fprintln(env.Stdout, "The target cluster does not support the broker unregistration API.")
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,10 +17,10 @@ import (
 	"tidemark/internal/kafka"
 )
 
-// QuorumTool is Kafka's MetadataQuorumCommand. Only its command describe is built.
+// QuorumTool is Kafka's MetadataQuorumCommand.
 var QuorumTool = cli.Tool{
 	Name:    "kafka-metadata-quorum",
-	Short:   "Show the state of the metadata quorum",
+	Short:   "Show the metadata quorum, or add and remove controllers",
 	Run:     runQuorum,
 	Options: quorumParser.Options,
 }
@@ -30,7 +31,7 @@ var quorumParser = argparse.Parser{
 	Args: []argparse.Option{
 		{Name: "--bootstrap-server", Exclusive: true, Required: true, Help: "Brokers to connect to."},
 		{Name: "--bootstrap-controller", Exclusive: true, Required: true, Help: "Controllers to connect to."},
-		{Name: "--command-config", Help: "File with settings for the client."},
+		{Name: "--command-config", Help: "File with settings for the client. For add-controller, the new node's file."},
 	},
 	Commands: []argparse.Command{
 		{Name: "describe", Help: "Show the quorum.", Args: []argparse.Option{
@@ -38,51 +39,58 @@ var quorumParser = argparse.Parser{
 			{Name: "--replication", Flag: true, Help: "Show the progress of each voter and observer."},
 			{Name: "--human-readable", Flag: true, Help: "With --replication: show times relative to now."},
 		}},
-		{Name: "add-controller", Unsupported: "the quorum has one voter"},
-		{Name: "remove-controller", Unsupported: "the quorum has one voter"},
+		{Name: "add-controller", Help: "Make a running controller a voter.", Args: []argparse.Option{dryRunOption}},
+		{Name: "remove-controller", Help: "Remove a controller from the voters.", Args: []argparse.Option{
+			{Name: "--controller-id", Letter: "-i", Kind: argparse.Integer, Required: true, Help: "Its node.id."},
+			{Name: "--controller-directory-id", Letter: "-d", Required: true,
+				Help: "Its directory id, as describe --replication shows it."},
+			dryRunOption,
+		}},
 	},
 }
 
-// quorumLine holds the parsed command line.
-type quorumLine struct {
-	serversKey, servers        string // the setting and its value
-	commandFile                string
-	status, replication, human bool
-}
+var dryRunOption = argparse.Option{Name: "--dry-run", Flag: true, Help: "Show the change without making it."}
 
 func runQuorum(ctx context.Context, env *cli.Env, args []string) int {
 	command, values, status := quorumParser.Parse(env, args)
 	if command == nil {
 		return status
 	}
-	line := quorumLine{commandFile: values["--command-config"], status: values.Has("--status"),
-		replication: values.Has("--replication"), human: values.Has("--human-readable")}
-	line.serversKey, line.servers = bootstrapSetting(values)
-	return finish(env, line.run(ctx, env))
+	return finish(env, runQuorumCommand(ctx, env, command.Name, values))
 }
 
-func (l *quorumLine) run(ctx context.Context, env *cli.Env) error {
-	settings := cli.Properties{}
-	if l.commandFile != "" {
-		var err error
-		if settings, err = cli.LoadProperties(l.commandFile); err != nil {
-			return err
-		}
+func runQuorumCommand(ctx context.Context, env *cli.Env, command string, values argparse.Values) error {
+	settings, err := bootstrapSettings(values["--command-config"], values["--command-config"] != "", values)
+	if err != nil {
+		return err
 	}
-	settings[l.serversKey] = l.servers
-	admin, err := cli.NewAdmin(env, settings)
+	connect := cli.NewAdmin
+	if settings["process.roles"] != "" { // a server.properties is full of settings that no client uses
+		connect = cli.NewQuietAdmin
+	}
+	admin, err := connect(env, settings)
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
-	switch {
-	case l.status && l.replication:
+	switch command {
+	case "add-controller":
+		return addController(ctx, env, admin, values, settings)
+	case "remove-controller":
+		return removeController(ctx, env, admin, values)
+	}
+	return describeQuorum(ctx, env, admin, values)
+}
+
+func describeQuorum(ctx context.Context, env *cli.Env, admin *cli.Admin, values argparse.Values) error {
+	switch status, replication := values.Has("--status"), values.Has("--replication"); {
+	case status && replication:
 		return cli.Fail(classTerse, "Only one of --status or --replication should be specified with describe sub-command")
-	case l.replication:
-		return printReplication(ctx, env, admin, l.human)
-	case l.status && l.human:
+	case replication:
+		return printReplication(ctx, env, admin, values.Has("--human-readable"))
+	case status && values.Has("--human-readable"):
 		return cli.Fail(classTerse, "The option --human-readable is only supported along with --replication")
-	case l.status:
+	case status:
 		return printQuorumStatus(ctx, env, admin)
 	}
 	return cli.Fail(classTerse, "One of --status or --replication must be specified with describe sub-command")
@@ -169,7 +177,7 @@ func replicaTexts(replicas []quorumReplica, nodes []quorumNode) string {
 		for _, n := range nodes {
 			for _, l := range n.Listeners {
 				if n.NodeID == r.ReplicaID {
-					endpoints = append(endpoints, fmt.Sprintf(`"%s://%s:%d"`, l.Name, bracketed(l.Host), l.Port))
+					endpoints = append(endpoints, `"`+endpointText(l.Name, l.Host, l.Port)+`"`)
 				}
 			}
 		}
@@ -181,11 +189,8 @@ func replicaTexts(replicas []quorumReplica, nodes []quorumNode) string {
 	return "[" + strings.Join(texts, ", ") + "]"
 }
 
-func bracketed(host string) string {
-	if strings.Contains(host, ":") {
-		return "[" + host + "]"
-	}
-	return host
+func endpointText(listener, host string, port uint16) string {
+	return listener + "://" + net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
 func printReplication(ctx context.Context, env *cli.Env, admin *cli.Admin, human bool) error {

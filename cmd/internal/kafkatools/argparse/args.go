@@ -29,7 +29,6 @@ type Parser struct {
 type Command struct {
 	Name, Help, About string
 	Args              []Option
-	Unsupported       string // if not empty, the command is refused for this reason
 }
 
 var (
@@ -45,7 +44,6 @@ type stop struct {
 	unknown       string   // the option that was not recognized
 	similar       []string // what the user may have meant
 	help, version bool
-	unsupported   bool
 }
 
 // Parse reads a command line. If values is nil, Parse has printed help or an error, and the tool must exit with
@@ -86,9 +84,6 @@ func (p *Parser) end(env *cli.Env, s *stop) int {
 	case s.help:
 		fmt.Fprint(env.Stdout, p.Help(s.command))
 		return p.HelpStatus
-	case s.unsupported:
-		fmt.Fprintf(env.Stderr, "%s is not supported: %s\n", s.command.Name, s.command.Unsupported)
-		return 1
 	case p.PrintError != nil:
 		p.PrintError(env, s.text)
 		p.Options().SuggestReplacement(env, s.unknown)
@@ -127,9 +122,6 @@ func (p *Parser) read(args []string) (*Command, Values, *stop) {
 	command, s := p.command(outer.rest)
 	if s != nil {
 		return nil, nil, s
-	}
-	if command.Unsupported != "" {
-		return nil, nil, &stop{command: command, unsupported: true}
 	}
 	inner := reader{options: p.optionsOf(command), rest: outer.rest[1:], values: outer.values}
 	if s = inner.read(); s == nil {

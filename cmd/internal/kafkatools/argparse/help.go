@@ -110,9 +110,6 @@ func (p *Parser) commandRows() string {
 	}
 	rows := helpRow(p.commandPlaceholder(), "")
 	for _, c := range p.Commands {
-		if c.Unsupported != "" {
-			c.Help = "Not supported: " + c.Unsupported + "."
-		}
 		if c.Help != "" {
 			rows += helpRow("  "+c.Name, c.Help)
 		}
