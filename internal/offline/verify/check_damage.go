@@ -128,7 +128,7 @@ func (c *segmentCheck) goodInside(pos, end int64) (batchlog.Match, bool, error) 
 // removalAdvice returns the repair advice for bytes that cannot be restored.
 func (c *segmentCheck) removalAdvice(what string) string {
 	if c.target.IsMetadata() {
-		return "copy the log from another controller, because later metadata depends on these bytes"
+		return "copy the log from another node, because later metadata depends on these bytes" + orRefetch
 	}
 	return "keep " + what + " in a cut-* file and close the gap, so that later records can be read"
 }

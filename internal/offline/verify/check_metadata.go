@@ -39,7 +39,7 @@ func (c *folderCheck) checkMetadata() error {
 		return nil
 	}
 	c.add(Error, CheckpointBad, layout.QuorumStateFile, -1, what, "the controller does not start",
-		"none: the file records this node's vote; if this is the only controller, it starts without the file")
+		"none: delete the file, which records this node's vote; a Tidemark controller then asks the others before it votes")
 	return nil
 }
 
@@ -70,14 +70,15 @@ func (c *folderCheck) checkBatches(name string) error {
 		if !good {
 			c.add(Error, BadChecksum, name, sc.Header().BaseOffset,
 				fmt.Sprintf("the checksum of the batch at %d is wrong", sc.Pos()),
-				"a controller cannot load this snapshot of the metadata", "none: take it from another controller")
+				"a controller cannot load this snapshot of the metadata",
+				"none: take it from another node"+orRefetch)
 			return nil
 		}
 	}
 	var damage *record.CorruptError
 	if errors.As(sc.Err(), &damage) {
 		c.add(Error, BadBatch, name, -1, damage.Error(), "a controller cannot load this snapshot of the metadata",
-			"none: take it from another controller")
+			"none: take it from another node"+orRefetch)
 		return nil
 	}
 	return sc.Err()

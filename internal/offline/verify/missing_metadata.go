@@ -15,6 +15,13 @@ import (
 const metadataBreaks = "topics, partitions and settings in the missing part are lost; a broker does not start, " +
 	"or treats their folders as strays"
 
+// orRefetch ends the advice for a damaged metadata log. A voter must not keep its vote beside a copy that may lack
+// records which it has acknowledged.
+const orRefetch = "; if another node is the active controller, move the whole folder away instead, and this one " +
+	"fetches it"
+
+const copyMetadata = copyMissing + orRefetch
+
 // metadataLogs groups the log directories by node and checks that each node has a metadata log.
 func (v *verifier) metadataLogs(seen []*inventory) {
 	if !v.wanted(kafka.TopicPartition{Topic: kafka.MetadataTopic}) {
@@ -77,7 +84,7 @@ func noMetadataLog(dir string) Finding {
 			"its topics and their settings in %s", checkpoint.MetaPropertiesFile, layout.MetadataFolder),
 		Breaks: "a broker does not start here, or begins a new cluster without these topics",
 		Repair: "none: copy the folder from the original; if this is one of several log.dirs, name the others too: " +
-			"tidemark log verify DIR1 DIR2",
+			"tidemark log verify DIR1 DIR2; if another node is the active controller, copy nothing, and this one fetches it",
 	}
 }
 
@@ -99,10 +106,10 @@ func (c *folderCheck) metadataRange(end int64) {
 	case c.inUse:
 	case first > newest.end:
 		c.add(Error, MetadataMissing, "", newest.end, fmt.Sprintf("the metadata log begins at offset %d, and no snapshot "+
-			"covers the part before it: offsets %d to %d are missing", first, newest.end, first-1), metadataBreaks, copyMissing)
+			"covers the part before it: offsets %d to %d are missing", first, newest.end, first-1), metadataBreaks, copyMetadata)
 	case newest.end > end:
 		c.add(Error, MetadataMissing, "", end, fmt.Sprintf("the metadata log ends at offset %d: %s", end,
-			newest.since(end)), metadataBreaks, copyMissing)
+			newest.since(end)), metadataBreaks, copyMetadata)
 	}
 }
 
@@ -115,7 +122,7 @@ func emptyMetadataLog(t target.Target, f *rawlog.Folder) Finding {
 	}
 	return Finding{
 		Severity: Error, Kind: MetadataMissing, File: t.Dir, Pos: -1, Offset: -1, Base: -1, What: what,
-		Type: "finding", Topic: t.Topic, Partition: t.Partition, Count: 1, Breaks: metadataBreaks, Repair: copyMissing,
+		Type: "finding", Topic: t.Topic, Partition: t.Partition, Count: 1, Breaks: metadataBreaks, Repair: copyMetadata,
 	}
 }
 
@@ -135,7 +142,7 @@ func (o epochsAhead) finding() Finding {
 		Severity: Error, Kind: MetadataMissing, File: filepath.Join(o.logDir, layout.MetadataFolder),
 		Pos: -1, Offset: -1, Base: -1,
 		Type: "finding", Partition: -1, Count: 1, What: "the end of the metadata log is missing: " + o.what + more,
-		Breaks: metadataBreaks, Repair: copyMissing,
+		Breaks: metadataBreaks, Repair: copyMetadata,
 	}
 }
 
