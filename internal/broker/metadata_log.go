@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
@@ -18,7 +19,7 @@ type ownLog struct {
 	shared bool // other brokers may fetch it
 
 	expected *metadata.Image // the metadata as the start will find it
-	replay   *quorum.Replay
+	replay   *metalog.Loaded
 }
 
 // previewOwnLog replays the metadata log in memory. Without a log, it yields the first metadata of a new cluster.
@@ -66,7 +67,7 @@ const roomCheck = time.Second
 // snapshotCheck is the interval for checking whether a metadata snapshot is due.
 const snapshotCheck = 10 * time.Second
 
-func scheduleSnapshots(b *base, maybeSnapshot func() (quorum.SnapshotID, bool, error)) {
+func scheduleSnapshots(b *base, maybeSnapshot func() (metalog.SnapshotID, bool, error)) {
 	b.scheduler.Every(snapshotCheck, snapshotCheck, func() {
 		if _, _, err := maybeSnapshot(); err != nil && !quorum.IsFailure(err) {
 			b.log.Error("cannot write a snapshot of the metadata", "error", err)
@@ -86,16 +87,15 @@ func quorumOptions(b *base, dirs *disks) (quorum.Options, error) {
 			others = append(others, d.Path)
 		}
 	}
-	return quorum.Options{
-		FS: b.opts.FS, LogDir: home.Path, OtherDirs: others, DirectoryID: home.ID, NodeID: c.NodeID,
-		Controller: controller.New(decides),
-		Clock:      time.Now, Random: rand.Reader, Logger: b.loggers.Logger(loggers.Quorum),
-		Endpoints:    b.listeners.ControllerEndpoints(),
+	files := metalog.Options{
+		FS: b.opts.FS, LogDir: home.Path, OtherDirs: others, Clock: time.Now, Logger: b.loggers.Logger(loggers.Quorum),
 		SegmentBytes: c.MetadataLogSegmentBytes, SegmentMs: c.MetadataLogSegmentAge.Milliseconds(),
 		SnapshotBytes: c.MetadataLogMaxRecordBytesBetweenSnapshots, SnapshotInterval: neverIfZero(c),
 		MaxRetentionBytes: c.MetadataMaxRetentionBytes, MaxRetention: c.MetadataMaxRetention,
 		Files: b.files, Pages: b.pages, Background: b.scheduler.Background, After: b.scheduler.After,
-	}, nil
+	}
+	return quorum.Options{Options: files, DirectoryID: home.ID, NodeID: c.NodeID, Controller: controller.New(decides),
+		Random: rand.Reader, Endpoints: b.listeners.ControllerEndpoints()}, nil
 }
 
 // neverIfZero converts the snapshot interval: "never" is 0 in Kafka's config, but negative in package quorum.

@@ -17,7 +17,7 @@ import (
 
 	"tidemark/internal/broker/ids"
 	"tidemark/internal/broker/settings"
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
@@ -83,12 +83,12 @@ func (a *attempt) format() {
 	a.set("log.dirs=" + a.d)
 	check(a.T, checkpoint.WriteMetaProperties(vfs.OS(), filepath.Join(a.d, "meta.properties"),
 		checkpoint.MetaProperties{ClusterID: "one", NodeID: 1, DirectoryID: ids.New()}, time.Now()))
-	check(a.T, quorum.WriteBootstrap(vfs.OS(), a.d, time.Now()))
+	check(a.T, metalog.WriteBootstrap(vfs.OS(), a.d, time.Now()))
 }
 
 func (a *attempt) formatAtLevel(level int16) {
 	a.format()
-	check(a.T, quorum.WriteBootstrapRecords(vfs.OS(), a.d, time.Now(), []metadata.Record{
+	check(a.T, metalog.WriteBootstrapRecords(vfs.OS(), a.d, time.Now(), []metadata.Record{
 		{Body: &metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, FeatureLevel: level}}}))
 }
 
@@ -162,7 +162,7 @@ var settingRefusals = []refusal{
 	}, "several controllers"},
 	{"initial controllers", "sco", false, func(a *attempt) {
 		a.format()
-		check(a.T, quorum.WriteVoters(vfs.OS(), a.d, time.Now(), []record.VoterInfo{{Voter: record.Voter{ID: 1}},
+		check(a.T, metalog.WriteVoters(vfs.OS(), a.d, time.Now(), []record.VoterInfo{{Voter: record.Voter{ID: 1}},
 			{Voter: record.Voter{ID: 2}}}))
 	}, "several controllers"},
 	{"formatted by a newer Kafka", "sco", false, func(a *attempt) { a.formatAtLevel(34) }, "metadata.version 34"},
@@ -314,7 +314,7 @@ func TestSoleVotersStart(t *testing.T) {
 		"formatted as the only voter": func(a *attempt) {
 			a.format()
 			id := must(checkpoint.ReadMetaProperties(vfs.OS(), a.d+"/meta.properties")).DirectoryID
-			check(a.T, quorum.WriteVoters(vfs.OS(), a.d, time.Now(), []record.VoterInfo{
+			check(a.T, metalog.WriteVoters(vfs.OS(), a.d, time.Now(), []record.VoterInfo{
 				{Voter: record.Voter{ID: 1, DirectoryID: id}}}))
 			a.set(servers + "127.0.0.1:2")
 		},

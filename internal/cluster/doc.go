@@ -2,7 +2,8 @@
 //
 //   - controller: the rules for topics, brokers and elections, without I/O
 //   - peer: connections to other nodes
-//   - quorum: the metadata log, as its voter or as an observer
+//   - metalog: the files of the metadata log
+//   - quorum: the metadata of a running node: as a single node, as one of the controllers, or as a broker
 //   - replica: a partition with its role, high watermark and followers
 //
 // May import: base, java, kafka, storage, security, config.

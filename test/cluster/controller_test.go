@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/layout"
@@ -88,7 +88,7 @@ func (w *Load) keepCreatingTopics(via *Node) map[string]kafka.UUID {
 
 func (n *Node) storedImage(t testing.TB) (image *metadata.Image) {
 	retry(t, "the metadata of "+n.String(), func(context.Context) (err error) {
-		image, err = quorum.ReadImage(vfs.OS(), n.Dir)
+		image, err = metalog.ReadImage(vfs.OS(), n.Dir)
 		return err
 	})
 	return image

@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/test/proc"
@@ -94,7 +94,7 @@ func (m membership) ends(t *testing.T, n *Node, wanted ...string) {
 func (m membership) awaitRecord(t *testing.T, what string, holds func(*metadata.Image) bool) (image *metadata.Image) {
 	t.Helper()
 	retry(t, what, func(context.Context) (err error) {
-		if image, err = quorum.ReadImage(vfs.OS(), m.Controllers[0].Dir); err == nil && !holds(image) {
+		if image, err = metalog.ReadImage(vfs.OS(), m.Controllers[0].Dir); err == nil && !holds(image) {
 			return errors.New("the metadata does not show it")
 		}
 		return err

@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/storage/layout"
 	"tidemark/test/proc"
 	"tidemark/vfs"
@@ -116,7 +116,7 @@ func (c *Cluster) writeUncommitted(leader, n *Node, topic string) bool {
 
 // storesTopic reports whether a node's metadata log has a topic, committed or not.
 func storesTopic(n *Node, topic string) bool {
-	image, _ := quorum.ReadImage(vfs.OS(), n.Dir) // the node may be writing; the image ends before that point
+	image, _ := metalog.ReadImage(vfs.OS(), n.Dir) // the node may be writing; the image ends before that point
 	return image != nil && image.Topic(topic) != nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
@@ -34,8 +35,9 @@ func TestHeartbeatsEndWithTheObserver(t *testing.T) {
 	}
 	defer dirs.Close(checkpoint.UnknownBrokerEpoch)
 	controllers := Controllers{Settings: live, Dialer: &peer.Dialer{Clock: time.Now}, Fail: func(error) {}, Log: silent}
-	observer, err := controllers.Observe(cluster, quorum.Options{FS: vfs.OS(), LogDir: c.MetadataLogDir, NodeID: c.NodeID,
-		Clock: time.Now, Random: rand.Reader, Logger: silent, Background: tasks.Background, After: tasks.After})
+	files := metalog.Options{FS: vfs.OS(), LogDir: c.MetadataLogDir, Clock: time.Now, Logger: silent,
+		Background: tasks.Background, After: tasks.After}
+	observer, err := controllers.Observe(cluster, quorum.Options{Options: files, NodeID: c.NodeID, Random: rand.Reader})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/broker/ids"
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/logdir"
@@ -19,7 +19,7 @@ func (ds *Dirs) nameDirectories() error {
 			continue
 		}
 		// An unreadable metadata log is reported later, when it is opened.
-		image, _ := quorum.ReadImage(ds.fs, ds.homePath)
+		image, _ := metalog.ReadImage(ds.fs, ds.homePath)
 		id, err := ds.idOf(d, image)
 		if err != nil {
 			return err

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/broker/ids"
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
@@ -71,7 +71,7 @@ func (ds *Dirs) WriteBootstrap() error {
 		if d.Err != nil {
 			continue
 		}
-		if err := quorum.WriteBootstrap(ds.fs, d.Path, time.Now()); err != nil {
+		if err := metalog.WriteBootstrap(ds.fs, d.Path, time.Now()); err != nil {
 			return fmt.Errorf("format log directory %s: %w", d.Path, err)
 		}
 	}

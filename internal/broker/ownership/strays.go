@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -88,7 +88,7 @@ type stray struct {
 // deletion, so they must not keep the node from starting.
 func (ds *Dirs) neverAssigned(strays []stray) []stray {
 	// After an error, the folders that the unread part would explain remain.
-	_, _ = quorum.ReadHistory(ds.fs, ds.Home().Path, func(before *metadata.Image, _ metadata.Batch) bool {
+	_, _ = metalog.ReadHistory(ds.fs, ds.Home().Path, func(before *metadata.Image, _ metadata.Batch) bool {
 		unexplained := strays[:0]
 		for _, s := range strays {
 			if !IsAssigned(before, ds.node, s.partition, s.topicID) {

@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"tidemark/internal/broker/settings"
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/config"
 	"tidemark/internal/human"
 	"tidemark/internal/kafka/metadata"
@@ -21,7 +21,7 @@ import (
 func (f *Found) readStoredMetadata() {
 	f.stored = metadata.NewImage()
 	for _, dir := range f.dirs {
-		image, err := quorum.ReadImage(f.fs, dir)
+		image, err := metalog.ReadImage(f.fs, dir)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

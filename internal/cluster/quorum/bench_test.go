@@ -40,7 +40,7 @@ func BenchmarkReplay(b *testing.B) {
 		if q.Image().NumPartitions() != 5000 {
 			b.Fatal(q.Image().NumPartitions())
 		}
-		if err := q.Log().Abandon(); err != nil {
+		if err := q.log.Abandon(); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -17,15 +18,17 @@ import (
 func TestSnapshotThatIsNeeded(t *testing.T) {
 	fsys := vfs.NewMem()
 	c := newClock()
-	q := mustOpen(t, testOptions(fsys, c))
+	o := testOptions(fsys, c)
+	o.SegmentMs, o.SnapshotBytes, o.MaxRetentionBytes = 1, 1, 1
+	q := mustOpen(t, o)
 	start(t, q, -1)
-	create(t, q, "a", 1)
-	id, _, err := q.Snapshot()
-	must(t, err)
-	must(t, q.log.Roll())
-	must(t, q.log.SetStartOffset(id.EndOffset))
-	_, err = q.log.DeleteOldSegments(c.Now())
-	must(t, err)
+	for _, topic := range []string{"a", "b"} {
+		c.now = c.now.Add(time.Second)
+		create(t, q, topic, 1)
+		_, _, err := q.MaybeSnapshot()
+		must(t, err)
+	}
+	id := q.log.Newest()
 	mustClose(t, q)
 	name := filepath.Join("/data", folder, id.FileName())
 	must(t, vfs.WriteFileAtomic(fsys, name, make([]byte, 100)))
@@ -43,10 +46,7 @@ func TestVotersOfALostState(t *testing.T) {
 	c := newClock()
 	q := mustOpen(t, testOptions(fsys, c))
 	change := record.LeaderChange{LeaderID: 1, Voters: []record.Voter{{ID: 1}, {ID: 2}, {ID: 3}}}
-	batch, err := record.ControlBatch(q.batchOptions(), c.Now().UnixMilli(), change)
-	must(t, err)
-	_, err = q.log.AppendAsLeader(batch, commitlog.AppendOptions{LeaderEpoch: q.epoch, Origin: commitlog.OriginRaft})
-	must(t, err)
+	must(t, q.appendControl(change))
 	mustClose(t, q)
 	must(t, vfs.WriteFileAtomic(fsys, filepath.Join("/data", folder, layout.QuorumStateFile), nil))
 	if _, err := Open(testOptions(fsys, c)); !errors.Is(err, ErrNotSoleVoter) {
@@ -64,14 +64,13 @@ func TestBootstrapFromACopy(t *testing.T) {
 		o.OtherDirs = []string{"/other"}
 		must(t, fsys.MkdirAll("/data", 0o755))
 		must(t, fsys.MkdirAll("/other", 0o755))
-		must(t, vfs.WriteFileAtomic(fsys, "/data/"+BootstrapFile, make([]byte, 50)))
+		must(t, vfs.WriteFileAtomic(fsys, "/data/"+metalog.BootstrapFile, make([]byte, 50)))
 		want := metadata.MaxMetadataVersion
 		if copied {
 			want = 25
 			level := metadata.Record{Body: &metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature,
 				FeatureLevel: want}}
-			must(t, writeSnapshot(fsys, "/other/"+BootstrapFile, 0, 0, c.Now(), voters{},
-				func(yield func(metadata.Record) bool) { yield(level) }))
+			must(t, metalog.WriteBootstrapRecords(fsys, "/other", c.Now(), []metadata.Record{level}))
 		}
 		q := mustOpen(t, o)
 		if got := q.Image().MetadataVersion(); got != want {
@@ -81,7 +80,7 @@ func TestBootstrapFromACopy(t *testing.T) {
 			t.Error(err)
 		}
 		mustClose(t, q)
-		if records, err := readBootstrap(fsys, "/data"); err != nil || len(records) == 0 {
+		if image, err := metalog.ReadFile(fsys, "/data/"+metalog.BootstrapFile); err != nil || image.MetadataVersion() != want {
 			t.Errorf("copy %v: the file was not written again: %v", copied, err)
 		}
 	}
@@ -93,19 +92,19 @@ func TestDamagedHeaderLosesNoTopic(t *testing.T) {
 		mem, c := vfs.NewMem(), newClock()
 		q := mustOpen(t, testOptions(mem, c))
 		start(t, q, -1)
-		pos, err := q.Log().SizeBytes()
+		info, err := q.o.FS.Stat(logFile)
 		if err != nil {
 			t.Fatal(err)
 		}
 		create(t, q, "damaged", 1)
 		create(t, q, "after", 1)
 		mustClose(t, q)
-		name := filepath.Join(q.dir, layout.FileName(0, layout.Log))
+		name := filepath.Join(q.log.Dir(), layout.FileName(0, layout.Log))
 		data, err := vfs.ReadFile(mem, name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		data[int(pos)+i] ^= 0x18
+		data[int(info.Size())+i] ^= 0x18
 		if err := vfs.WriteFileAtomic(mem, name, data); err != nil {
 			t.Fatal(err)
 		}

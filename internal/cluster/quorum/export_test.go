@@ -1,18 +1,14 @@
 package quorum
 
-import (
-	"tidemark/internal/storage/commitlog"
-)
+import "tidemark/internal/cluster/metalog"
 
-func (q *Quorum) Log() *commitlog.Log { return q.sharedLog.Load() }
-
-func (q *Quorum) Snapshot() (SnapshotID, bool, error) {
+func (q *Quorum) Snapshot() (metalog.SnapshotID, bool, error) {
 	<-q.turn
 	defer q.turn.release()
 	if q.failure != nil {
-		return SnapshotID{}, false, q.failure
+		return metalog.SnapshotID{}, false, q.failure
 	}
-	return q.snapshot(q.o.Clock())
+	return q.log.Snapshot(q.replay)
 }
 
 func (q *Quorum) Err() error {

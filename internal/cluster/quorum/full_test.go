@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
@@ -87,7 +88,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		room := false
 		fsys := faultfs.Wrap(mem, faultfs.Func(func(op faultfs.Op, name string) error {
 			_, err := mem.Stat(name)
-			made := op == faultfs.Open && errors.Is(err, fs.ErrNotExist) && !strings.HasSuffix(name, BootstrapFile)
+			made := op == faultfs.Open && errors.Is(err, fs.ErrNotExist) && !strings.HasSuffix(name, metalog.BootstrapFile)
 			if room || op != faultfs.WriteAt && !made {
 				return nil
 			}

@@ -2,39 +2,34 @@ package quorum
 
 import (
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 )
 
 // lead starts a new leader epoch, writes the bootstrap records if the cluster is new, and registers this node as a
 // controller.
-func (q *Quorum) lead(state electionState) error {
-	bootstrap, err := q.bootstrap()
+func (q *Quorum) lead(last metalog.State) error {
+	bootstrap, err := q.log.Bootstrap()
 	if err != nil {
 		return err
 	}
-	latest, _ := q.log.LatestEpoch()
-	q.epoch = max(state.LeaderEpoch, latest, q.Image().Epoch(), 0) + 1
-	state = electionState{LeaderID: q.o.NodeID, LeaderEpoch: q.epoch, Voters: []int32{q.o.NodeID}}
-	if q.voters.kraftVersion > 0 {
-		state.DataVersion = 1
-	}
-	q.unwritten.state = state
-	if err := state.write(q.o.FS, q.dir); err != nil {
-		return err
-	}
-	if err := q.log.AssignEpoch(q.epoch); err != nil {
+	q.epoch = max(last.Epoch, q.log.LastEpoch(), q.Image().Epoch(), 0) + 1
+	q.dynamic.Store(q.replay.Voters().KRaftVersion > 0)
+	state := metalog.State{Epoch: q.epoch, Leader: q.o.NodeID, Voted: metalog.None, Voters: []int32{q.o.NodeID},
+		Version: q.replay.Voters().KRaftVersion}
+	if err := q.log.Lead(state); err != nil {
 		return err
 	}
 	if err := q.appendLeaderChange(); err != nil {
 		return err
 	}
-	if q.o.Shared && q.voters.kraftVersion > 0 { // Java brokers take the controller's address from the log
+	if q.o.Shared && q.dynamic.Load() { // Java brokers take the controller's address from the log
 		if err := q.recordVoter(); err != nil {
 			return err
 		}
 	}
-	transaction := q.loader.TransactionStart() >= 0
+	transaction := q.replay.InTransaction()
 	if err := q.decideAndAppend(controller.Activate{Bootstrap: bootstrap, TransactionOpen: transaction}); err != nil {
 		return err
 	}
@@ -50,9 +45,13 @@ func (q *Quorum) appendLeaderChange() error {
 	self := []record.Voter{{ID: q.o.NodeID}}
 	messages := []record.ControlMessage{record.LeaderChange{LeaderID: q.o.NodeID, Voters: self, GrantingVoters: self}}
 	if q.log.EndOffset() == 0 {
-		messages = append(messages, q.voters.messages()...)
+		messages = append(messages, q.replay.Voters().Messages()...)
 	}
-	batch, err := record.ControlBatch(q.batchOptions(), q.o.Clock().UnixMilli(), messages...)
+	return q.appendControl(messages...)
+}
+
+func (q *Quorum) appendControl(messages ...record.ControlMessage) error {
+	batch, err := metalog.EncodeControl(q.EndOffset(), q.epoch, q.o.Clock(), messages...)
 	if err != nil {
 		return err
 	}
@@ -79,6 +78,6 @@ func (q *Quorum) decideAndAppend(cmd controller.Command) error {
 	if err := q.append(d); err != nil {
 		return err
 	}
-	q.image.Store(q.loader.Publish().Image())
+	q.image.Store(q.replay.Publish().Image())
 	return nil
 }

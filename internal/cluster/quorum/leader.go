@@ -19,8 +19,8 @@ type Leader struct {
 
 	serving  context.Context // ends the waits of fetches
 	endWaits context.CancelFunc
-	end      watched[int64] // the offset after the published image
-	compared watched[bool]  // see awaitComparison
+	end      await.Value[int64] // the offset after the published image
+	compared await.Value[bool]  // see awaitComparison
 
 	membership sync.Mutex // held while a command that depends on sessions is decided; taken before turn
 
@@ -41,16 +41,16 @@ func Lead(q *Quorum, sessionTimeout time.Duration, stopped func(error)) *Leader 
 	l := &Leader{Quorum: q, sessionTimeout: sessionTimeout, stopped: stopped,
 		sessions: map[int32]*session{}, lastCheck: q.o.Clock(), followers: map[int32]Follower{}}
 	l.serving, l.endWaits = context.WithCancel(context.Background())
-	l.compared.set(true)
+	l.compared.Set(true)
 	for b := range q.Image().Brokers() {
 		if !b.Fenced {
 			l.touch(b.ID, b.Epoch)
 		}
 		if !b.Fenced && b.ID != q.o.NodeID {
-			l.compared.set(false)
+			l.compared.Set(false)
 		}
 	}
-	q.Subscribe(func(_ *metadata.Delta, image *metadata.Image) { l.end.set(image.Offset() + 1) })
+	q.Subscribe(func(_ *metadata.Delta, image *metadata.Image) { l.end.Set(image.Offset() + 1) })
 	return l
 }
 
@@ -97,5 +97,5 @@ func (l *Leader) anyActive(holds func(*metadata.Broker) bool) bool {
 func (l *Leader) needsController(b *metadata.Broker) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return b.InControlledShutdown || l.followers[b.ID].EndOffset < l.end.get()
+	return b.InControlledShutdown || l.followers[b.ID].EndOffset < l.end.Get()
 }

@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/commitlog"
 )
 
 // Fetch is a broker's request for the records from Offset on.
@@ -26,14 +25,8 @@ type Fetch struct {
 	MaxWait       time.Duration
 }
 
-// Fetched is the answer to a [Fetch]. At most one of Batches, Snapshot and Diverging is set.
-type Fetched struct {
-	StartOffset, HighWatermark int64
-
-	Batches   []byte
-	Snapshot  *SnapshotID // the broker must begin with this snapshot
-	Diverging *SnapshotID // the end of the last epoch that both logs may share
-}
+// Fetched is the answer to a [Fetch].
+type Fetched = metalog.Fetched
 
 // Follower is the position of a broker that copies the metadata log.
 type Follower struct {
@@ -58,7 +51,7 @@ func (l *Leader) Fetch(ctx context.Context, f Fetch) (Fetched, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.MaxWait)
 	defer cancel()
 	defer context.AfterFunc(l.serving, cancel)()
-	if end, _ := l.end.await(ctx, func(end int64) bool { return end > f.Offset }); end <= f.Offset {
+	if end, _ := l.end.Await(ctx, func(end int64) bool { return end > f.Offset }); end <= f.Offset {
 		return got, nil
 	}
 	return l.fetchNow(f)
@@ -70,8 +63,8 @@ func (l *Leader) fetchNow(f Fetch) (Fetched, error) {
 	if l.failure != nil {
 		return Fetched{}, l.failure
 	}
-	l.compared.set(true)
-	got := Fetched{StartOffset: l.log.StartOffset(), HighWatermark: l.log.EndOffset()}
+	l.compared.Set(true)
+	got := Fetched{StartOffset: l.log.Start().EndOffset, HighWatermark: l.log.EndOffset()}
 	if got.Snapshot = l.snapshotFor(f); got.Snapshot == nil || f.Offset > got.StartOffset {
 		got.Diverging = l.divergence(f)
 	}
@@ -90,13 +83,8 @@ func (l *Leader) fetchNow(f Fetch) (Fetched, error) {
 	if l.noteFollower(f); f.Offset == got.HighWatermark {
 		return got, nil
 	}
-	slice, err := l.log.Read(f.Offset, commitlog.ReadOptions{MaxBytes: min(max(int(f.MaxBytes), 1), readChunkBytes),
-		MinOneBatch: true, UpTo: got.HighWatermark})
-	if err != nil {
-		return got, err
-	}
-	defer slice.Release()
-	got.Batches, err = slice.AppendTo(nil)
+	var err error
+	got.Batches, err = l.log.Batches(f.Offset, got.HighWatermark, min(max(int(f.MaxBytes), 1), fetchBytes))
 	return got, err
 }
 
@@ -111,8 +99,8 @@ func (l *Leader) checkEpoch(epoch int32) error {
 }
 
 // snapshotFor returns the newest snapshot if the broker has nothing yet, or if the log does not reach back to its end.
-func (l *Leader) snapshotFor(f Fetch) *SnapshotID {
-	list, start := l.snapshots.list, l.log.StartOffset()
+func (l *Leader) snapshotFor(f Fetch) *metalog.SnapshotID {
+	list, start := l.log.Snapshots(), l.log.Start().EndOffset
 	if len(list) == 0 || list[len(list)-1].EndOffset == 0 { // a snapshot at offset 0 comes from formatting
 		return nil
 	}
@@ -125,12 +113,12 @@ func (l *Leader) snapshotFor(f Fetch) *SnapshotID {
 }
 
 // divergence returns nil if the broker's log is a prefix of this one.
-func (l *Leader) divergence(f Fetch) *SnapshotID {
+func (l *Leader) divergence(f Fetch) *metalog.SnapshotID {
 	epoch, end := l.log.EpochEnd(min(f.LastEpoch, l.epoch))
 	if f.Offset == 0 || epoch == f.LastEpoch && f.Offset <= end {
 		return nil
 	}
-	return &SnapshotID{EndOffset: end, Epoch: epoch}
+	return &metalog.SnapshotID{EndOffset: end, Epoch: epoch}
 }
 
 func (l *Leader) noteFollower(f Fetch) {
@@ -166,30 +154,11 @@ func (l *Leader) Followers() []Follower {
 
 // ReadSnapshot returns a piece of a snapshot and the size of its file. Errors: *kerr.Error, ErrFailed, ErrClosed, I/O
 // errors.
-func (l *Leader) ReadSnapshot(leaderEpoch int32, id SnapshotID, position int64, maxBytes int32) ([]byte, int64, error) {
+func (l *Leader) ReadSnapshot(leaderEpoch int32, id metalog.SnapshotID, position int64, maxBytes int32) ([]byte, int64, error) {
 	<-l.turn
 	defer l.turn.release()
 	if err := cmp.Or(l.failure, l.checkEpoch(leaderEpoch)); err != nil {
 		return nil, 0, err
 	}
-	if id.EndOffset == 0 || !slices.Contains(l.snapshots.list, id) {
-		return nil, 0, kerr.SnapshotNotFound
-	}
-	file, err := l.o.FS.Open(filepath.Join(l.dir, id.FileName()))
-	if err != nil {
-		return nil, 0, err
-	}
-	defer file.Close()
-	info, err := file.Stat()
-	if err != nil {
-		return nil, 0, err
-	}
-	if position < 0 || position >= info.Size() {
-		return nil, 0, kerr.PositionOutOfRange
-	}
-	piece := make([]byte, min(info.Size()-position, int64(max(maxBytes, 0)), readChunkBytes))
-	if n, err := file.ReadAt(piece, position); n < len(piece) {
-		return nil, 0, err
-	}
-	return piece, info.Size(), nil
+	return l.log.ReadSnapshot(id, position, int(maxBytes))
 }

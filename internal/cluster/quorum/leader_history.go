@@ -33,7 +33,7 @@ func (l *Leader) checkHistory(f Fetch, got Fetched) error {
 		}
 	}
 	finding := fmt.Sprintf("%s has records up to offset %d, of epoch %d, that are not in %s", who, f.Offset-1,
-		f.LastEpoch, l.dir)
+		f.LastEpoch, l.log.Dir())
 	err := fmt.Errorf("%w: %s", ErrLostRecords, finding)
 	switch now := l.o.Clock(); {
 	case l.firstSent.IsZero() || now.Sub(l.firstSent) < l.sessionTimeout:
@@ -47,7 +47,7 @@ func (l *Leader) checkHistory(f Fetch, got Fetched) error {
 
 // outdatedFile keeps the finding that stopped the controller. A service manager restarts it at once, and the next run
 // could not see that this one has reused the offsets and the epoch of the broker's records.
-func (q *Quorum) outdatedFile() string { return filepath.Join(q.dir, "outdated") }
+func (q *Quorum) outdatedFile() string { return filepath.Join(q.log.Dir(), "outdated") }
 
 func (q *Quorum) outdated(finding string) error {
 	return fmt.Errorf("%w: %s\nreplace that whole folder with a copy of the broker's %s, and start again\n"+
@@ -75,7 +75,7 @@ func (q *Quorum) refuseOutdated() error {
 func (l *Leader) awaitComparison(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, 2*maxBackoff)
 	defer cancel()
-	if _, err := l.compared.await(limited, func(done bool) bool { return done }); err != nil && ctx.Err() == nil {
-		l.compared.set(true)
+	if _, err := l.compared.Await(limited, func(done bool) bool { return done }); err != nil && ctx.Err() == nil {
+		l.compared.Set(true)
 	}
 }

@@ -205,7 +205,7 @@ func TestSnapshotIsSentInPieces(t *testing.T) {
 		piece, _, err = o.ReadSnapshot(o.epoch, id, int64(len(copied)), 100)
 		copied = append(copied, piece...)
 	}
-	if file, _ := vfs.ReadFile(o.o.FS, filepath.Join(o.dir, id.FileName())); len(file) == 0 || !bytes.Equal(file, copied) {
+	if file, _ := vfs.ReadFile(o.o.FS, filepath.Join(o.log.Dir(), id.FileName())); len(file) == 0 || !bytes.Equal(file, copied) {
 		t.Errorf("%d of %d bytes were sent: %v", len(copied), len(file), err)
 	}
 	if got, err := o.fetch(id.EndOffset, id.Epoch); err != nil || got.Snapshot != nil || got.Diverging != nil {

@@ -15,9 +15,9 @@ import (
 // goroutine, so a broker that loads or creates logs does not hold up the heartbeats of the others.
 type Local struct {
 	*Leader
-	published  journal // only its image and its subscribers are used
+	published  publication
 	publishing lock
-	applied    watched[int64]
+	applied    await.Value[int64]
 
 	life    context.Context
 	finish  context.CancelFunc
@@ -62,9 +62,8 @@ func (l *Local) publishQueued() {
 	l.queue = nil
 	l.queueMu.Unlock()
 	for _, d := range deltas {
-		l.published.image.Store(d.Image())
-		l.published.notify(d)
-		l.applied.set(l.Image().Offset())
+		l.published.publish(d)
+		l.applied.Set(l.Image().Offset())
 	}
 }
 
@@ -77,7 +76,7 @@ func (l *Local) Subscribe(f func(d *metadata.Delta, i *metadata.Image)) (cancel 
 }
 
 // Applied works like [Observer.Applied].
-func (l *Local) Applied() int64 { return l.applied.get() }
+func (l *Local) Applied() int64 { return l.applied.Get() }
 
 // CaughtUp waits until the broker has applied all that the controller has decided so far.
 func (l *Local) CaughtUp(ctx context.Context) error { return l.Await(ctx, l.Leader.Image().Offset()) }
@@ -87,7 +86,7 @@ func (l *Local) Await(ctx context.Context, offset int64) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(l.life, func() { cancel(ErrClosed) })()
-	_, err := l.applied.await(ctx, func(applied int64) bool { return applied >= offset })
+	_, err := l.applied.Await(ctx, func(applied int64) bool { return applied >= offset })
 	return err
 }
 

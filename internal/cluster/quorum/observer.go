@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -38,9 +39,13 @@ type Remote struct {
 //
 // One goroutine fetches and another one publishes, so heartbeats find a new controller even while a subscriber is busy.
 type Observer struct {
-	journal
-	found      *metadata.Image // see TakeFound
-	remote     Remote
+	publication
+	o      Options
+	remote Remote
+	log    *metalog.Copy
+	found  *metadata.Image // see TakeFound
+	// refuse returns an error if this node must not follow a quorum of these voters.
+	refuse     func(voters []int32, source string) error
 	previewing bool // the controllers must not list this node, which may never join
 
 	life    context.Context // its cause is ErrClosed, or the error that stopped the observer
@@ -49,21 +54,34 @@ type Observer struct {
 	ending  sync.Once
 	closing sync.Once
 
-	active     watched[*activeController] // nil until a controller has answered
-	applied    watched[int64]
-	decided    atomic.Int64
-	kraftLevel watched[int16]
-	trouble    watched[error] // why the last fetch failed
+	active  await.Value[*activeController] // nil until a controller has answered
+	applied await.Value[int64]
+	decided atomic.Int64
+	voters  await.Value[metalog.Voters] // of the image, or of the snapshot before the first one
+	trouble await.Value[error]          // why no controller is followed
+	current atomic.Bool                 // the log has reached the high watermark of a controller
 
 	publishing lock         // taken before turn
 	progress   await.Signal // wakes the publisher
 
-	// Guarded by turn.
-	replayed  int64    // the loader has the records below this offset
-	committed int64    // the records below this offset are final
-	current   bool     // committed has reached the high watermark of a controller
-	reloaded  bool     // the loader does not continue the published image
-	disk      *Options // the original options while the log is in memory, or nil
+	// turn guards the fields below. It is also held while a snapshot is taken or the files are replaced, but not for
+	// appends: those must not wait for a long replay.
+	turn     lock
+	replay   *metalog.Replay
+	reloaded bool  // replay does not continue the published image
+	failure  error // ErrFailed or ErrClosed, wrapped
+}
+
+func newObserver(o Options, remote Remote) *Observer {
+	o.Options = o.WithDefaults()
+	setDefault(&remote.RequestTimeout, 2*time.Second)
+	setDefault(&remote.RetryBackoff, 20*time.Millisecond)
+	ob := &Observer{o: o, remote: remote, log: metalog.NewCopy(o.Options), refuse: func([]int32, string) error { return nil },
+		publishing: newLock(), progress: await.NewSignal(), turn: newLock()}
+	ob.life, ob.end = context.WithCancelCause(context.Background())
+	ob.image.Store(metadata.NewImage())
+	ob.applied.Set(-1)
+	return ob
 }
 
 // Observe opens the metadata log and begins to follow the controllers. The image is empty until [Observer.CaughtUp]
@@ -77,7 +95,8 @@ func Observe(options Options, remote Remote) (*Observer, error) {
 // PreviewCluster returns the first image that [Observe] would publish, and changes nothing on disk. Its errors are
 // those of Observe and of [Observer.CaughtUp].
 func PreviewCluster(ctx context.Context, options Options, remote Remote) (*metadata.Image, error) {
-	ob, err := observe(options.forPreview(), remote, true)
+	options.Options = options.ForPreview()
+	ob, err := observe(options, remote, true)
 	if err != nil {
 		return nil, err
 	}
@@ -86,30 +105,39 @@ func PreviewCluster(ctx context.Context, options Options, remote Remote) (*metad
 }
 
 func observe(options Options, remote Remote, previewing bool) (*Observer, error) {
-	setDefault(&remote.RequestTimeout, 2*time.Second)
-	setDefault(&remote.RetryBackoff, 20*time.Millisecond)
 	if len(remote.Voters)+len(remote.Bootstrap) == 0 {
 		return nil, errors.New("no controller is known: set controller.quorum.bootstrap.servers")
 	}
-	ob := &Observer{journal: newJournal(options), remote: remote, publishing: newLock(),
-		progress: await.NewSignal(), reloaded: true, previewing: previewing}
-	ob.image.Store(metadata.NewImage())
-	ob.applied.set(-1)
-	f, err := ob.open()
-	if isFull(err) {
-		ob.useMemory(err)
-		f, err = ob.open()
+	ob := newObserver(options, remote)
+	ob.previewing, ob.refuse = previewing, ob.refuseVoter
+	state, err := ob.open()
+	if metalog.IsFull(err) {
+		if err = ob.log.UseMemory(err); err == nil {
+			state, err = ob.open()
+		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open metadata log %s: %w", ob.dir, errors.Join(err, ob.abandon()))
+		return nil, ob.cannotOpen(err)
 	}
-	ob.life, ob.end = context.WithCancelCause(context.Background())
-	ob.running.Go(func() { ob.stop(f.run()) })
-	ob.running.Go(func() { ob.stop(ob.publishAll()) })
+	f := &fetcher{Observer: ob, epoch: max(state.Epoch, ob.log.LastEpoch()), highWatermark: -1}
+	f.as = &member{fetcher: f}
+	ob.run(f.run, ob.publishAll)
 	return ob, nil
 }
 
-// stop ends both goroutines. Only the first cause counts.
+func (ob *Observer) cannotOpen(cause error) error {
+	ob.end(cause)
+	return fmt.Errorf("open metadata log %s: %w", ob.log.Dir(), errors.Join(cause, ob.log.Abandon()))
+}
+
+// run starts loops that go on until the observer ends. If one of them returns, it ends the observer.
+func (ob *Observer) run(loops ...func() error) {
+	for _, loop := range loops {
+		ob.running.Go(func() { ob.stop(loop()) })
+	}
+}
+
+// stop ends all loops. Only the first cause counts.
 func (ob *Observer) stop(cause error) {
 	ob.ending.Do(func() {
 		ob.end(fmt.Errorf("%w: %w", ErrFailed, cause))
@@ -124,27 +152,33 @@ func (ob *Observer) Close() (err error) {
 	ob.closing.Do(func() {
 		ob.ending.Do(func() { ob.end(ErrClosed) })
 		ob.running.Wait()
-		ob.active.get().close()
-		if _, _, err := ob.MaybeSnapshot(); err != nil && !IsFailure(err) { // for Kafka's sake; see removals.go
+		ob.active.Get().close()
+		if _, _, err := ob.MaybeSnapshot(); err != nil && !IsFailure(err) { // for Kafka's sake; see metalog/uncovered.go
 			ob.o.Logger.Warn("cannot write a snapshot of the metadata", "error", err)
 		}
 		<-ob.turn
 		defer ob.turn.release()
 		ob.failure = ErrClosed
-		err = ob.closeFull(ob.log.Close())
+		err = ob.log.Close()
 	})
 	return err
 }
 
 // MaybeSnapshot works like [Quorum.MaybeSnapshot].
-func (ob *Observer) MaybeSnapshot() (SnapshotID, bool, error) {
+func (ob *Observer) MaybeSnapshot() (metalog.SnapshotID, bool, error) {
 	<-ob.turn
 	defer ob.turn.release()
-	if ob.previewing || ob.reloaded || ob.disk != nil || ob.loader.TransactionStart() >= 0 {
-		return SnapshotID{}, false, ob.failure
+	if ob.previewing || ob.reloaded || ob.failure != nil {
+		return metalog.SnapshotID{}, false, ob.failure
 	}
-	return ob.snapshotIfDue()
+	return ob.log.SnapshotIfDue(ob.replay)
 }
+
+// EndOffset returns the offset of the next record.
+func (ob *Observer) EndOffset() int64 { return ob.log.EndOffset() }
+
+// KRaftVersion returns the level of kraft.version, which control records hold in place of the image.
+func (ob *Observer) KRaftVersion() int16 { return ob.voters.Get().KRaftVersion }
 
 // LeaderEpoch returns the leader epoch of the last published record.
 func (ob *Observer) LeaderEpoch() int32 { return ob.Image().Epoch() }

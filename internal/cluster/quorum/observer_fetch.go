@@ -3,17 +3,17 @@ package quorum
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka"
+	"tidemark/record"
 )
 
 const (
@@ -21,26 +21,26 @@ const (
 	fetchBytes = 1 << 20
 )
 
-var (
-	errOtherAnswer  = errors.New("the answer does not match the request")
-	errOtherHistory = errors.New("the controllers have lost metadata that they had committed")
-)
+var errOtherAnswer = errors.New("the answer does not match the request")
 
 // fetcher is the state of the goroutine that copies the log. No other goroutine changes the end of the log.
 type fetcher struct {
 	*Observer
+	as      identity
 	address string
 	conn    *peer.Conn
 
-	epoch         int32 // the newest leader epoch that a controller has named
-	storedEpoch   int32 // the one in quorum-state
-	lastEpoch     int32 // that of the last record
-	highWatermark int64 // from the last answer; a controller answers at once when it has a higher one
+	epoch         int32     // the newest leader epoch that a controller has named
+	highWatermark int64     // from the last answer; a controller answers at once when it has a higher one
+	triedDisk     time.Time // when the disk was last found full
+}
 
-	checkedEpoch int32 // the epoch in which checkVoters passed, or -1
-	nameless     bool  // the controller refused to list the voters
-
-	triedDisk time.Time // when the disk was last found full
+// identity is what a broker and a controller do differently when they copy the log.
+type identity interface {
+	// replicaID returns the id under which it is safe to fetch, or -1.
+	replicaID() int32
+	// follow is called for each answer of the leader of the fetcher's epoch, before anything else is written.
+	follow(leader int32) error
 }
 
 // fetch sends one Fetch and acts on its answer.
@@ -53,17 +53,15 @@ func (f *fetcher) fetch() error {
 	if err != nil {
 		return err
 	}
-	if err := f.checkVoters(); err != nil { // before any write, because the folder may be a voter's
+	if err := f.as.follow(p.CurrentLeader.LeaderID); err != nil {
 		return err
 	}
-	if err := f.follow(p.CurrentLeader.LeaderID); err != nil {
-		return err
-	}
+	f.turnTo(p.CurrentLeader.LeaderID, f.epoch, f.address, f.conn.Versions())
 	switch {
 	case p.DivergingEpoch.Epoch >= 0:
-		return f.truncate(p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset)
+		return f.log.Diverge(metalog.SnapshotID{EndOffset: p.DivergingEpoch.EndOffset, Epoch: p.DivergingEpoch.Epoch})
 	case p.SnapshotID.Epoch >= 0 || p.SnapshotID.EndOffset >= 0:
-		return f.fetchSnapshot(SnapshotID{p.SnapshotID.EndOffset, p.SnapshotID.Epoch})
+		return f.fetchSnapshot(metalog.SnapshotID{EndOffset: p.SnapshotID.EndOffset, Epoch: p.SnapshotID.Epoch})
 	default:
 		return f.append(p.RecordBatches, p.HighWatermark)
 	}
@@ -71,10 +69,10 @@ func (f *fetcher) fetch() error {
 
 func (f *fetcher) fetchRequest() *kmsg.FetchRequest {
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch = f.epoch, f.EndOffset(), f.lastEpoch
+	p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch = f.epoch, f.EndOffset(), f.log.LastEpoch()
 	p.ReplicaDirectoryID, p.HighWatermark, p.PartitionMaxBytes = f.o.DirectoryID, f.highWatermark, fetchBytes
 	req := kmsg.NewPtrFetchRequest()
-	req.ClusterID, req.ReplicaID, req.ReplicaState.ID = &f.remote.ClusterID, f.replicaID(), f.replicaID()
+	req.ClusterID, req.ReplicaID, req.ReplicaState.ID = &f.remote.ClusterID, f.as.replicaID(), f.as.replicaID()
 	req.MaxWaitMillis, req.MaxBytes = int32(fetchWait.Milliseconds()), fetchBytes
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: kafka.MetadataTopic, TopicID: kafka.MetadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
@@ -143,13 +141,13 @@ func (f *fetcher) otherCluster() error {
 	err := fmt.Errorf("the controller at %s is not in cluster %s, which meta.properties names: %w\n"+
 		"if the controller has lost its disk, restore it from a broker's %s",
 		f.address, f.remote.ClusterID, kerr.InconsistentClusterID, folder)
-	old := f.active.get()
+	old := f.active.Get()
 	if old == nil {
 		return fmt.Errorf("%w\notherwise correct the controllers' addresses, or format an empty log directory with the "+
 			"id that `kafka-cluster cluster-id` prints", err)
 	}
 	if old.address == f.address { // forwarded requests carry no cluster id
-		f.active.set(&activeController{versions: old.versions})
+		f.active.Set(&activeController{versions: old.versions})
 		old.close()
 	}
 	return retriable{err}
@@ -159,74 +157,26 @@ func (f *fetcher) failed(cause error) error {
 	return retriable{fmt.Errorf("fetch the metadata from %s: %w", f.address, cause)}
 }
 
-// follow records that the node at the current address is the active controller.
-func (f *fetcher) follow(leader int32) error {
-	if f.storedEpoch != f.epoch {
-		state := electionState{LeaderID: leader, LeaderEpoch: f.epoch, Voters: slices.Sorted(maps.Keys(f.remote.Voters))}
-		if len(state.Voters) == 0 {
-			// Kafka 4.3.1 can crash at its start if the file names a leader that is not among the voters it knows.
-			state.DataVersion, state.LeaderID = 1, -1
-		}
-		if err := state.write(f.o.FS, f.dir); err != nil {
-			return err
-		}
-		f.storedEpoch = f.epoch
-	}
-	if old := f.active.get(); old == nil || old.epoch != f.epoch || old.address != f.address {
-		f.o.Logger.Info("following the active controller", "controller", leader, "address", f.address, "epoch", f.epoch)
-		f.active.set(f.newActiveController())
-		old.close()
-	}
-	return nil
-}
-
-func (f *fetcher) append(batches []byte, highWatermark int64) error {
-	fetched := sequence{next: f.EndOffset(), epoch: f.lastEpoch}
-	if _, err := readChunk(batches, 0, fetched.add); err != nil {
+func (f *fetcher) append(chunk []byte, highWatermark int64) error {
+	batches, _ := metalog.WholeBatches(chunk)
+	if _, _, _, err := record.NextEntry(chunk[len(batches):]); err != nil && !errors.Is(err, record.ErrShort) {
 		return f.failed(err)
 	}
-	if fetched.epoch > f.epoch { // the node lost its leadership and copied other records while it sent the answer
-		return f.failed(kerr.FencedLeaderEpoch)
-	}
-	if fetched.control {
-		f.checkedEpoch = -1
-	}
-	<-f.turn
-	defer f.turn.release()
-	if fetched.next > f.EndOffset() {
-		if _, err := f.log.AppendAsFollower(batches); err != nil {
-			return fmt.Errorf("append to the metadata log %s: %w", f.dir, err)
+	err := metalog.EachBatch(batches, func(h record.Header, _ []byte) error {
+		if h.LeaderEpoch > f.epoch { // the node lost its leadership and copied other records while it sent the answer
+			return kerr.FencedLeaderEpoch
 		}
+		return nil
+	})
+	if err != nil {
+		return f.failed(err)
 	}
-	f.lastEpoch, f.highWatermark = fetched.epoch, highWatermark
-	f.commit(highWatermark)
-	return nil
-}
-
-// truncate removes records that the controller does not have. In its log, epoch ends at offset.
-func (f *fetcher) truncate(epoch int32, offset int64) (err error) {
-	<-f.turn
-	defer f.turn.release()
-	if _, own := f.log.EpochEnd(epoch); own >= 0 {
-		offset = min(offset, own)
-	}
-	end := f.EndOffset()
-	switch {
-	case offset < f.committed || end == f.committed:
-		return f.otherHistory(offset)
-	case offset >= end: // the list of epochs is incomplete; all uncommitted records can be fetched again
-		offset = f.committed
-	}
-	f.o.Logger.Info("removing metadata that was never committed", "from_offset", offset, "end_offset", end)
-	if err := f.log.TruncateTo(offset); err != nil {
+	if err := f.log.Append(batches); errors.Is(err, metalog.ErrNoSequel) {
+		return f.failed(err)
+	} else if err != nil {
 		return err
 	}
-	f.lastEpoch, err = f.epochAtEnd()
-	return err
-}
-
-func (f *fetcher) otherHistory(shared int64) error {
-	return fmt.Errorf("%w: the log of the controller at %s differs from %s at or before offset %d, but the records "+
-		"below %d were committed\nif the controllers were restored from a backup, move that folder out of the log "+
-		"directory and start again", errOtherHistory, f.address, f.dir, shared, f.committed)
+	f.highWatermark = highWatermark
+	f.commit(highWatermark)
+	return nil
 }

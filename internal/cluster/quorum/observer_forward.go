@@ -38,7 +38,7 @@ func (ob *Observer) Decided() int64 { return ob.decided.Load() }
 
 // ControllerVersions returns the versions that the last known active controller serves, or nil.
 func (ob *Observer) ControllerVersions() []protocol.Range {
-	if active := ob.active.get(); active != nil {
+	if active := ob.active.Get(); active != nil {
 		return active.versions
 	}
 	return nil

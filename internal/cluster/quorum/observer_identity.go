@@ -1,13 +1,17 @@
 package quorum
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/cluster/metalog"
+	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka"
 )
 
@@ -27,17 +31,65 @@ func (ob *Observer) refuseVoter(voters []int32, source string) error {
 		ErrVoter, ob.o.NodeID, source, slices.Sorted(slices.Values(voters)))
 }
 
-// replicaID returns the id under which it is safe to fetch.
-func (f *fetcher) replicaID() int32 {
-	if f.checkedEpoch != f.epoch || f.nameless || f.previewing {
+// member is the identity of a broker.
+type member struct {
+	*fetcher
+	checked  *votersAt // when checkVoters last passed
+	nameless bool      // the controller refused to list the voters
+	stored   *storedAt // when quorum-state was last written
+}
+
+type votersAt struct {
+	epoch  int32
+	change int64 // the end of the last record that lists the voters
+}
+
+type storedAt struct {
+	epoch    int32
+	inMemory bool
+}
+
+func (f *member) votersNow() votersAt {
+	now := votersAt{epoch: f.epoch}
+	if changes := f.log.VoterChanges(); len(changes) > 0 {
+		now.change = changes[len(changes)-1].End
+	}
+	return now
+}
+
+func (f *member) isChecked() bool { return f.checked != nil && *f.checked == f.votersNow() }
+
+func (f *member) replicaID() int32 {
+	if !f.isChecked() || f.nameless || f.previewing {
 		return -1
 	}
 	return f.o.NodeID
 }
 
+func (f *member) follow(leader int32) error {
+	if err := f.checkVoters(); err != nil { // before any write, because the folder may be a voter's
+		return err
+	}
+	now := storedAt{f.epoch, f.log.InMemory()}
+	if f.stored != nil && *f.stored == now {
+		return nil
+	}
+	state := metalog.State{Epoch: f.epoch, Leader: leader, Voted: metalog.None,
+		Voters: slices.Sorted(maps.Keys(f.remote.Voters))}
+	if len(state.Voters) == 0 {
+		// Kafka 4.3.1 can crash at its start if the file names a leader that is not among the voters it knows.
+		state.Version, state.Leader = 1, metalog.None
+	}
+	if err := f.log.WriteState(state); err != nil {
+		return err
+	}
+	f.stored = &now
+	return nil
+}
+
 // checkVoters asks the active controller for the voters, unless its last answer still holds.
-func (f *fetcher) checkVoters() error {
-	if f.checkedEpoch == f.epoch {
+func (f *member) checkVoters() error {
+	if f.isChecked() {
 		return nil
 	}
 	voters, err := f.askVoters()
@@ -48,12 +100,27 @@ func (f *fetcher) checkVoters() error {
 	case err != nil:
 		return retriable{fmt.Errorf("ask %s for the voters: %w", f.address, err)}
 	}
-	f.checkedEpoch = f.epoch
+	f.checked = new(f.votersNow())
 	return f.refuseVoter(voters, "the controller at "+f.address)
 }
 
-func (f *fetcher) askVoters() (voters []int32, err error) {
-	resp, err := f.conn.Request(f.life, &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
+func (f *member) askVoters() (voters []int32, err error) {
+	p, err := describeQuorum(f.life, f.conn)
+	if err != nil {
+		return nil, err
+	}
+	if p.LeaderEpoch != f.epoch {
+		return nil, kerr.FencedLeaderEpoch
+	}
+	for _, v := range p.CurrentVoters {
+		voters = append(voters, v.ReplicaID)
+	}
+	return voters, nil
+}
+
+// describeQuorum returns the answer of an active controller.
+func describeQuorum(ctx context.Context, conn *peer.Conn) (*kmsg.DescribeQuorumResponseTopicPartition, error) {
+	resp, err := conn.Request(ctx, &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: kafka.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}})
 	if err != nil {
 		return nil, err
@@ -65,26 +132,6 @@ func (f *fetcher) askVoters() (voters []int32, err error) {
 	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != 1 {
 		return nil, errOtherAnswer
 	}
-	p := answer.Topics[0].Partitions[0]
-	if p.ErrorCode == 0 && p.LeaderEpoch != f.epoch {
-		return nil, kerr.FencedLeaderEpoch
-	}
-	for _, v := range p.CurrentVoters {
-		voters = append(voters, v.ReplicaID)
-	}
-	return voters, kerr.ErrorForCode(p.ErrorCode)
+	p := &answer.Topics[0].Partitions[0]
+	return p, kerr.ErrorForCode(p.ErrorCode)
 }
-
-// ids returns the node ids of the voters.
-func (v *voters) ids() (ids []int32) {
-	if v.list == nil {
-		return v.last
-	}
-	for _, voter := range v.list.Voters {
-		ids = append(ids, voter.ID)
-	}
-	return ids
-}
-
-// KRaftVersion returns the level of kraft.version, which control records hold in place of the image.
-func (ob *Observer) KRaftVersion() int16 { return ob.kraftLevel.get() }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -159,11 +160,9 @@ func (c realController) joinBySnapshot(first *Observer) {
 		askRemote[controller.CreateTopicsResult](c.T, first,
 			controller.CreateTopics{Topics: []controller.NewTopic{{Name: name, Partitions: 6000, ReplicationFactor: 2}}})
 	}
-	var id SnapshotID
+	var id metalog.SnapshotID
 	eventually.True(c, "Kafka's snapshot", func() bool {
-		entries, err := os.ReadDir(filepath.Join(c.dir, folder))
-		must(c, err)
-		list := snapshotsOf(entries)
+		list := snapshotsIn(c, vfs.OS(), filepath.Join(c.dir, folder))
 		id = list[len(list)-1]
 		return id.EndOffset > 0 && first.Image().Topic("c") != nil
 	})
@@ -172,11 +171,11 @@ func (c realController) joinBySnapshot(first *Observer) {
 		var err error
 		second, err = c.observe(2, oracle.ClusterID)
 		must(c, err)
-		return second.sharedLog.Load().StartOffset() > 0
+		return second.log.Start().EndOffset > 0
 	})
 	want, err := os.ReadFile(filepath.Join(c.dir, folder, id.FileName()))
 	must(c, err)
-	got, err := vfs.ReadFile(second.o.FS, filepath.Join(second.dir, id.FileName()))
+	got, err := vfs.ReadFile(second.o.FS, filepath.Join(second.log.Dir(), id.FileName()))
 	if !bytes.Equal(got, want) || len(got) <= fetchBytes {
 		c.Errorf("fetched %d bytes of a snapshot of %d: %v", len(got), len(want), err)
 	}

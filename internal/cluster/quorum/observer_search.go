@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/record"
 )
 
 const (
@@ -48,7 +49,7 @@ func (f *fetcher) run() error {
 		case f.life.Err() != nil:
 		case err == nil:
 			s = search{turns: s.turns, warned: s.warned}
-			f.trouble.set(nil)
+			f.trouble.Set(nil)
 		case redirected && hint.newEpoch:
 			f.connect(hint.address)
 		case redirected && hint.address != s.failed && hint.address != f.address:
@@ -64,12 +65,12 @@ func (f *fetcher) run() error {
 }
 
 func (f *fetcher) tryAnother(s *search, cause error) {
-	if !errors.As(cause, new(redirect)) || f.trouble.get() == nil {
-		f.trouble.set(cause)
+	if !errors.As(cause, new(redirect)) || f.trouble.Get() == nil {
+		f.trouble.Set(cause)
 	}
 	if now := f.o.Clock(); now.Sub(s.warned) >= warningInterval {
 		s.warned = now
-		f.o.Logger.Warn("looking for the active controller", "error", f.trouble.get())
+		f.o.Logger.Warn("looking for the active controller", "error", f.trouble.Get())
 	}
 	candidates := f.candidates()
 	rounds := min(s.failures/len(candidates), 10)
@@ -102,17 +103,20 @@ func (ob *Observer) candidates() []string {
 	for _, id := range slices.Sorted(maps.Keys(ob.remote.Voters)) {
 		add(ob.remote.Voters[id])
 	}
-	<-ob.turn
-	defer ob.turn.release()
-	if ob.voters.list == nil {
-		return list
-	}
-	for _, voter := range ob.voters.list.Voters {
-		for _, e := range voter.Endpoints {
-			if strings.EqualFold(e.Name, ob.remote.Listener) {
-				add(net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
-			}
+	for _, voter := range ob.voters.Get().List {
+		if address := ob.remote.addressIn(voter.Endpoints); address != "" {
+			add(address)
 		}
 	}
 	return list
+}
+
+// addressIn returns the address of the controllers' listener among a voter's endpoints, or "".
+func (r Remote) addressIn(endpoints []record.Endpoint) string {
+	for _, e := range endpoints {
+		if strings.EqualFold(e.Name, r.Listener) {
+			return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+		}
+	}
+	return ""
 }

@@ -41,12 +41,19 @@ type activeController struct {
 	lanes    [numLanes]*peer.Conn
 }
 
-func (f *fetcher) newActiveController() *activeController {
-	a := &activeController{epoch: f.epoch, address: f.address, versions: f.conn.Versions()}
-	for l, timeout := range laneTimeouts {
-		a.lanes[l] = f.remote.Dialer.To(f.address, timeout)
+// turnTo sends the broker's requests to the leader of an epoch from now on.
+func (ob *Observer) turnTo(leader, epoch int32, address string, versions []protocol.Range) {
+	old := ob.active.Get()
+	if old != nil && old.epoch == epoch && old.address == address {
+		return
 	}
-	return a
+	ob.o.Logger.Info("following the active controller", "controller", leader, "address", address, "epoch", epoch)
+	a := &activeController{epoch: epoch, address: address, versions: versions}
+	for l, timeout := range laneTimeouts {
+		a.lanes[l] = ob.remote.Dialer.To(address, timeout)
+	}
+	ob.active.Set(a)
+	old.close()
 }
 
 func (a *activeController) usable() bool { return a != nil && a.address != "" }
@@ -70,9 +77,9 @@ func send[R kmsg.Response](ctx context.Context, ob *Observer, l lane, req kmsg.R
 	var none R
 	var last error
 	for ; ctx.Err() == nil; await.Sleep(ctx, sendBackoff) {
-		active, err := ob.active.await(ctx, (*activeController).usable)
+		active, err := ob.active.Await(ctx, (*activeController).usable)
 		if err != nil {
-			return none, explain(err, ob.trouble.get())
+			return none, explain(err, ob.trouble.Get())
 		}
 		resp, err := active.lanes[l].Request(ctx, req)
 		switch {

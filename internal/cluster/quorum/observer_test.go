@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
@@ -66,7 +67,7 @@ func TestObserverNeverFetchesAsAVoter(t *testing.T) {
 	})
 	a := s.observe(vfs.NewMem())
 	wantError(t, a.CaughtUp(t.Context()), ErrVoter)
-	if _, written, _ := readState(a.o.FS, a.dir); written || a.EndOffset() > 0 {
+	if _, written, _ := a.log.ReadState(); written || a.EndOffset() > 0 {
 		t.Error("the observer wrote to what may be a voter's folder")
 	}
 }
@@ -120,7 +121,7 @@ func TestObserverNeverPublishesUncommittedRecords(t *testing.T) {
 	s.do(func() { s.elect().create("d", "e").commit() })
 	a = s.observe(fsys)
 	a.expect("+a +b +c +d +e")
-	stored, err := ReadImage(fsys, "/data")
+	stored, err := metalog.ReadImage(fsys, "/data")
 	if diff := diffContent(stored, a.Image()); err != nil || diff != "" {
 		t.Errorf("the files differ from the image: %v %s", err, diff)
 	}
@@ -157,7 +158,7 @@ func TestObserverStopsIfCommittedRecordsAreGone(t *testing.T) {
 	a := s.observe(vfs.NewMem())
 	a.expect("+a +b")
 	s.do(func() { s.highWatermark--; s.elect().create("other").commit() })
-	wantError(t, a.awaitStop(), errOtherHistory)
+	wantError(t, a.awaitStop(), metalog.ErrOtherHistory)
 	if a.EndOffset() != 3 || a.Image().Topic("b") == nil {
 		t.Error("the observer dropped what may be the last copy")
 	}
@@ -223,7 +224,7 @@ func TestObserverOutlastsAFullDisk(t *testing.T) {
 	for _, topic := range []string{"d", "e"} {
 		s.do(func() { s.create(topic).commit() })
 		eventually.True(t, "the return to the disk", func() bool {
-			stored, _ := ReadImage(disk, "/data")
+			stored, _ := metalog.ReadImage(disk, "/data")
 			return stored.Topic(topic) != nil
 		})
 	}
@@ -234,7 +235,7 @@ func TestObserverOutlastsAFullDisk(t *testing.T) {
 
 func TestObserverFetchesADamagedFolderAgain(t *testing.T) {
 	dir := filepath.Join("/data", folder)
-	snapshot := filepath.Join(dir, SnapshotID{2, 1}.FileName())
+	snapshot := filepath.Join(dir, metalog.SnapshotID{2, 1}.FileName())
 	for name, damage := range map[string]func(*testing.T, vfs.FS){
 		"log":         func(t *testing.T, f vfs.FS) { flip(t, f, filepath.Join(dir, layout.FileName(2, layout.Log)), 70) },
 		"snapshot":    func(t *testing.T, f vfs.FS) { must(t, vfs.WriteFileAtomic(f, snapshot, []byte("damaged"))) },
@@ -309,14 +310,14 @@ func TestObserverOutlastsAControllerOfAnotherCluster(t *testing.T) {
 	amend(s, func(_ int32, _ kmsg.Request, r *kmsg.FetchResponse) { r.ErrorCode = kerr.InconsistentClusterID.Code })
 	eventually.True(t, "the end of requests to that controller", func() bool {
 		must(t, context.Cause(a.life))
-		return !a.active.get().usable()
+		return !a.active.Get().usable()
 	})
 	if len(a.ControllerVersions()) == 0 {
 		t.Error("clients would find the forwarded APIs unsupported")
 	}
 	s.do(func() { s.amend = nil; s.create("b").commit() })
 	a.expect("+a +b")
-	if !a.active.get().usable() {
+	if !a.active.Get().usable() {
 		t.Error("requests do not reach the restored controller")
 	}
 }

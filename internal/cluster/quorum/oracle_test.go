@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
@@ -44,7 +45,7 @@ func format(t *testing.T, dir string, id kafka.UUID) {
 	must(t, os.MkdirAll(dir, 0o755))
 	must(t, checkpoint.WriteMetaProperties(vfs.OS(), filepath.Join(dir, checkpoint.MetaPropertiesFile),
 		checkpoint.MetaProperties{ClusterID: oracle.ClusterID, NodeID: 1, DirectoryID: id}, time.Now()))
-	must(t, WriteBootstrap(vfs.OS(), dir, time.Now()))
+	must(t, metalog.WriteBootstrap(vfs.OS(), dir, time.Now()))
 }
 
 // partitionFolder makes the folder of a partition with n records in it.
@@ -161,7 +162,7 @@ func writeOurs(t *testing.T, dir string, id kafka.UUID, mode string) checkpoint.
 		}
 	}
 	if mode == "killed" {
-		must(t, q.Log().Abandon())
+		must(t, q.log.Abandon())
 		return ends
 	}
 	stop(t, q, epoch)
@@ -278,7 +279,7 @@ func TestDumpDecodesEveryRecord(t *testing.T) {
 	stop(t, q, epoch)
 	mustClose(t, q)
 	for name, least := range map[string]int{"00000000000000000000.log": 35, id.FileName(): 20} {
-		file := filepath.Join(q.dir, name)
+		file := filepath.Join(q.log.Dir(), name)
 		out := k.MustTool(t, "kafka-dump-log", "--cluster-metadata-decoder", "--files", file)
 		decoded := dumped(t, out)
 		want := kinds(t, vfs.OS(), file)

@@ -5,8 +5,8 @@ import (
 	"reflect"
 	"testing"
 
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/record"
 	"tidemark/vfs"
 )
 
@@ -18,17 +18,14 @@ func TestOpenContinuesAPreview(t *testing.T) {
 		"plain":      {reused: true},
 		"longer log": {after: func(q *Quorum) { create(t, q, "later", 1) }},
 		"snapshot": {reused: true, before: func(q *Quorum) {
-			_, _, err := q.snapshot(q.o.Clock())
+			_, _, err := q.Snapshot()
 			must(t, err)
 			create(t, q, "later", 1)
 		}},
-		"open transaction": {before: func(q *Quorum) {
+		"open transaction": {reused: true, before: func(q *Quorum) {
 			value, err := metadata.Record{Body: &metadata.BeginTransactionRecord{}}.AppendTo(nil)
 			must(t, err)
-			batch := record.NewBuilder(q.batchOptions())
-			must(t, batch.Append(q.o.Clock().UnixMilli(), nil, value, nil))
-			_, err = q.log.AppendAsLeader(batch.Bytes(), appendOptions(q))
-			must(t, err)
+			appendUnchecked(t, q, value)
 		}},
 	} {
 		disks := [2]*vfs.Mem{vfs.NewMem()}
@@ -46,7 +43,7 @@ func TestOpenContinuesAPreview(t *testing.T) {
 		change(c.after)
 		disks[1] = disks[0].CrashClone(rand.New(rand.NewPCG(1, 2)), 1)
 		var both [2]*Quorum
-		for i, preview := range []*Replay{replay, nil} {
+		for i, preview := range []*metalog.Loaded{replay, nil} {
 			o := testOptions(disks[i], newClock())
 			o.Preview, o.Random = preview, rand.NewChaCha8([32]byte{})
 			both[i] = mustOpen(t, o)
@@ -54,8 +51,9 @@ func TestOpenContinuesAPreview(t *testing.T) {
 		}
 		got, want := both[0], both[1]
 		if diff := diffContent(got.Image(), want.Image()); diff != "" || got.Image().Offset() != want.Image().Offset() ||
-			!reflect.DeepEqual(got.voters, want.voters) || !reflect.DeepEqual(got.snapshots, want.snapshots) {
-			t.Errorf("%s: the preview changes the result: %s\n%+v\n%+v", name, diff, got.snapshots, want.snapshots)
+			!reflect.DeepEqual(got.replay.Voters(), want.replay.Voters()) || got.log.Newest() != want.log.Newest() ||
+			got.replay.NeedsSnapshot() != want.replay.NeedsSnapshot() {
+			t.Errorf("%s: the preview changes the result: %s", name, diff)
 		}
 		last := "a"
 		if previewed.Topic("later") != nil {

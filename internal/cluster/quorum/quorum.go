@@ -1,20 +1,17 @@
 package quorum
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filecache"
-	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
@@ -30,56 +27,21 @@ var (
 	ErrNotSoleVoter = errors.New("this node is not the only voter of the metadata quorum")
 )
 
-// Options configure a [Quorum] or an [Observer]. An observer needs no Controller, Endpoints, OtherDirs or Random.
+// Options configure a [Quorum] or an [Observer]. An observer needs no Controller, Endpoints or Random.
 type Options struct {
-	FS          vfs.FS
-	LogDir      string     // the log directory with the folder of the metadata log
+	metalog.Options
 	DirectoryID kafka.UUID // of LogDir
-	OtherDirs   []string   // log directories that have copies of the bootstrap file
 	NodeID      int32
 	Controller  *controller.Controller
-	// Endpoints are this node's controller addresses. They are only recorded in the metadata.
+	// Endpoints are this node's controller addresses.
 	Endpoints []metadata.Endpoint
+	Random    io.Reader // source of ids
 
-	Clock  func() time.Time
-	Random io.Reader    // source of ids
-	Logger *slog.Logger // nil: silent
-
-	// Clean means that the log directory had a clean marker.
-	Clean bool
 	// Preview, if set, spares [Open] a second replay of the records that [Preview] has read.
-	Preview *Replay
+	Preview *metalog.Loaded
 	// Shared means that other brokers copy the log. A full disk then refuses every change, because they would act on
 	// records that a crash can undo.
 	Shared bool
-
-	SegmentBytes      int32         // metadata.log.segment.bytes; here and below, 0 means Kafka's default
-	SegmentMs         int64         // metadata.log.segment.ms
-	SnapshotBytes     int64         // metadata.log.max.record.bytes.between.snapshots
-	SnapshotInterval  time.Duration // metadata.log.max.snapshot.interval.ms; negative: never by time
-	MaxRetentionBytes int64         // metadata.max.retention.bytes; negative: no limit
-	MaxRetention      time.Duration // metadata.max.retention.ms; negative: no limit
-
-	// These are passed to package commitlog and may be nil.
-	Files      *filecache.Cache
-	Pages      *index.Cache
-	Background func(task func())
-	After      func(delay time.Duration, task func())
-	Failed     func(error) // called once, when the disk failed
-	Metrics    *commitlog.Metrics
-}
-
-func (o Options) withDefaults() Options {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	setDefault(&o.SegmentBytes, 1<<30)
-	setDefault(&o.SegmentMs, (7 * 24 * time.Hour).Milliseconds())
-	setDefault(&o.SnapshotBytes, 20<<20)
-	setDefault(&o.SnapshotInterval, time.Hour)
-	setDefault(&o.MaxRetentionBytes, 100<<20)
-	setDefault(&o.MaxRetention, 7*24*time.Hour)
-	return o
 }
 
 func setDefault[T comparable](v *T, value T) {
@@ -91,79 +53,94 @@ func setDefault[T comparable](v *T, value T) {
 
 // Quorum runs the metadata quorum with this node as its only voter. Create it with [Open].
 type Quorum struct {
-	journal
-	epoch     int32       // leader epoch
-	unwritten unwritten   // guarded by turn
-	dynamic   atomic.Bool // kraft.version is 1
-
-	previewing bool    // [Preview] has opened this quorum
-	replayed   *Replay // its result
-
+	publication
+	o       Options
+	log     *metalog.Sole
+	epoch   int32       // leader epoch
+	dynamic atomic.Bool // kraft.version is 1
 	closing sync.Once
+
+	turn    lock // guards the fields below, the log and the subscribers
+	replay  *metalog.Replay
+	failure error // ErrFailed or ErrClosed, wrapped
 }
 
 // Open replays or creates the metadata log of a log directory, and makes this node its leader.
 //
 // Errors: ErrNotSoleVoter, *[record.CorruptError], *[metadata.UnknownRecordError], other replay errors, I/O errors.
 func Open(o Options) (*Quorum, error) {
-	q := &Quorum{journal: newJournal(o)}
-	if err := q.start(); err != nil {
+	q, _, err := openQuorum(o)
+	return q, err
+}
+
+// Preview returns the image that [Open] would publish, and changes nothing on disk. Its errors are those of Open. As
+// long as the log directory stays locked, loaded may be passed to Open, as Options.Preview.
+func Preview(o Options) (image *metadata.Image, loaded *metalog.Loaded, err error) {
+	o.Options, o.Logger = o.ForPreview(), nil
+	q, loaded, err := openQuorum(o)
+	if err != nil {
+		return nil, nil, err
+	}
+	return q.Image(), loaded, q.log.Abandon()
+}
+
+func openQuorum(o Options) (*Quorum, *metalog.Loaded, error) {
+	preview := o.Preview
+	o.Options, o.Preview = o.WithDefaults(), nil
+	q := &Quorum{o: o, log: metalog.NewSole(o.Options), turn: newLock()}
+	loaded, err := q.open(preview)
+	if vfs.IsFull(err) && !o.Shared && q.log.HasRecords() { // a new cluster must not start in memory
+		q.log.UseMemory(err)
+		loaded, err = q.open(preview)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("open metadata log %s: %w", q.log.Dir(), errors.Join(err, q.log.Abandon()))
+	}
+	return q, loaded, nil
+}
+
+// open returns the metadata as it has found it.
+func (q *Quorum) open(preview *metalog.Loaded) (*metalog.Loaded, error) {
+	began := q.o.Clock()
+	if err := q.refuseOutdated(); err != nil {
 		return nil, err
 	}
-	return q, nil
-}
-
-func (q *Quorum) start() error {
-	err := q.open()
-	if vfs.IsFull(err) && !q.o.Shared && hasLog(q.o.FS, q.dir) {
-		if q.log != nil {
-			_ = q.log.Abandon()
-		}
-		q.keepInMemory(err)
-		err = q.open()
-	}
+	state, _, err := q.log.ReadState()
 	if err != nil {
-		if q.log != nil {
-			err = errors.Join(err, q.log.Abandon())
-		}
-		return fmt.Errorf("open metadata log %s: %w", q.dir, err)
+		return nil, err
 	}
-	q.dynamic.Store(q.voters.kraftVersion > 0)
-	return nil
-}
-
-func (q *Quorum) open() error {
-	began := q.o.Clock()
-	if err := q.makeFolder(); err != nil {
-		return err
-	}
-	if err := q.refuseOutdated(); err != nil {
-		return err
-	}
-	state, _, err := q.readState()
+	loaded, err := q.log.Load(preview)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := q.load(); err != nil {
-		return err
+	q.replay = loaded.Replay.Fork()
+	q.image.Store(q.replay.Image())
+	if err := cmp.Or(q.checkVoters(state), controller.CheckFeatures(q.Image())); err != nil {
+		return nil, err
 	}
-	if err := q.checkVoters(state); err != nil {
-		return err
+	if err := q.log.DropCoveredDamage(q.replay); err != nil {
+		return nil, err
 	}
-	if err := controller.CheckFeatures(q.Image()); err != nil {
-		return err
-	}
-	if err := q.dropCoveredDamage(); err != nil {
-		return err
-	}
-	replayed := q.log.EndOffset()
 	if err := q.lead(state); err != nil {
-		return err
+		return nil, err
 	}
-	q.o.Logger.Info("metadata log is open", "dir", q.dir, "leader_epoch", q.epoch, "end_offset", q.log.EndOffset(),
-		"replayed_to", replayed, "topics", q.Image().NumTopics(), "partitions", q.Image().NumPartitions(),
+	q.o.Logger.Info("metadata log is open", "dir", q.log.Dir(), "leader_epoch", q.epoch, "end_offset", q.EndOffset(),
+		"replayed_to", loaded.Replay.Next(), "topics", q.Image().NumTopics(), "partitions", q.Image().NumPartitions(),
 		"took", q.o.Clock().Sub(began))
-	return nil
+	return loaded, nil
+}
+
+// EndOffset returns the offset of the next record.
+func (q *Quorum) EndOffset() int64 { return q.log.EndOffset() }
+
+// MaybeSnapshot takes a snapshot if one is due, and reports whether it did. The broker calls it periodically.
+func (q *Quorum) MaybeSnapshot() (metalog.SnapshotID, bool, error) {
+	<-q.turn
+	defer q.turn.release()
+	if q.failure != nil {
+		return metalog.SnapshotID{}, false, q.failure
+	}
+	return q.log.SnapshotIfDue(q.replay)
 }
 
 // LeaderEpoch returns this node's leader epoch.
@@ -191,8 +168,8 @@ func (q *Quorum) Close() (err error) {
 			err = q.log.Abandon()
 			return
 		}
-		q.shortenNextReplay()
-		err = q.closeFull(q.log.Close())
+		q.log.ShortenNextReplay(q.replay)
+		err = q.log.Close()
 	})
 	return err
 }

@@ -13,10 +13,11 @@ import (
 	"time"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/vfs"
@@ -43,7 +44,8 @@ func testOptions(fsys vfs.FS, c *clock) Options {
 		Validate: func(metadata.ConfigResource, map[string]string, map[string]string) error { return nil },
 	})
 	return Options{
-		FS: fsys, LogDir: "/data", DirectoryID: dirID, NodeID: 1, Controller: ctl, Clock: c.Now,
+		Options:     metalog.Options{FS: fsys, LogDir: "/data", Clock: c.Now},
+		DirectoryID: dirID, NodeID: 1, Controller: ctl,
 		Random:    rand.NewChaCha8([32]byte{seed}),
 		Endpoints: []metadata.Endpoint{{Name: "CONTROLLER", Host: "127.0.0.1", Port: 9093}},
 	}
@@ -143,12 +145,21 @@ func kinds(t testing.TB, fsys vfs.FS, name string) []string {
 			t.Fatal(err)
 		}
 		rest = next
-		err = eachRecord(entry,
-			func(m record.ControlMessage) error { list = append(list, m.ControlType().String()); return nil },
-			func(r metadata.Record) error { list = append(list, r.Body.Kind().String()); return nil }, nil)
-		if err != nil {
-			t.Fatal(err)
+		it, err := record.NewIterator(entry, record.IterOptions{})
+		must(t, err)
+		for it.Next() {
+			if rec := it.Record(); it.Header().IsControl() {
+				kind, _, err := record.ParseControl(rec.Key, rec.Value)
+				must(t, err)
+				list = append(list, kind.String())
+			} else {
+				decoded, err := metadata.DecodeRecord(rec.Value)
+				must(t, err)
+				list = append(list, decoded.Body.Kind().String())
+			}
 		}
+		must(t, it.Err())
+		it.Close()
 	}
 	return list
 }
@@ -158,11 +169,11 @@ const logFile = "/data/__cluster_metadata-0/00000000000000000000.log"
 func TestFirstFormat(t *testing.T) {
 	fsys := vfs.NewMem()
 	o := testOptions(fsys, newClock())
-	if err := WriteBootstrap(fsys, "/data", o.Clock()); err == nil {
+	if err := metalog.WriteBootstrap(fsys, "/data", o.Clock()); err == nil {
 		t.Error("a bootstrap file was written into a folder that does not exist")
 	}
 	must(t, fsys.MkdirAll("/data", 0o755))
-	must(t, WriteBootstrap(fsys, "/data", o.Clock()))
+	must(t, metalog.WriteBootstrap(fsys, "/data", o.Clock()))
 	q := mustOpen(t, o)
 	if q.LeaderEpoch() != 1 || q.Image().MetadataVersion() != 30 || q.Image().Offset() != 10 {
 		t.Errorf("epoch %d, level %d, offset %d", q.LeaderEpoch(), q.Image().MetadataVersion(), q.Image().Offset())
@@ -210,7 +221,7 @@ func TestFilesEqualKafka(t *testing.T) {
 	fsys := vfs.NewMem()
 	must(t, fsys.MkdirAll("/data", 0o755))
 	o := testOptions(fsys, newClock())
-	must(t, WriteBootstrap(fsys, "/data", o.Clock()))
+	must(t, metalog.WriteBootstrap(fsys, "/data", o.Clock()))
 	mustClose(t, mustOpen(t, o))
 
 	compare(t, fsys, "/data/bootstrap.checkpoint", filepath.Join(kafka, "bootstrap.checkpoint"), 3)
@@ -331,8 +342,8 @@ func TestKafkaDirectories(t *testing.T) {
 				if q.LeaderEpoch() != tt.epoch || q.Image().NumTopics() != tt.topics || q.Image().MetadataVersion() != 30 {
 					t.Errorf("epoch %d, %d topics, level %d", q.LeaderEpoch(), q.Image().NumTopics(), q.Image().MetadataVersion())
 				}
-				state, known, err := readState(fsys, q.dir)
-				if err != nil || !known || state.LeaderEpoch != tt.epoch || (state.DataVersion == 1) != (tt.directory != "") {
+				state, known, err := q.log.ReadState()
+				if err != nil || !known || state.Epoch != tt.epoch || (state.Version == 1) != (tt.directory != "") {
 					t.Errorf("quorum-state %+v %v", state, err)
 				}
 				want := q.Image()
@@ -367,10 +378,22 @@ func checkFormatted(t *testing.T, fsys vfs.FS, first bool) {
 	}
 }
 
+// snapshotsIn returns the snapshots in a folder, oldest first.
+func snapshotsIn(t testing.TB, fsys vfs.FS, dir string) (list []metalog.SnapshotID) {
+	t.Helper()
+	entries, err := fsys.ReadDir(dir)
+	must(t, err)
+	for _, e := range entries {
+		if end, epoch, suffix, ok := layout.ParseMetadataSnapshot(e.Name()); ok && suffix == "" {
+			list = append(list, metalog.SnapshotID{EndOffset: end, Epoch: epoch})
+		}
+	}
+	return list
+}
+
 func removeSnapshots(t *testing.T, fsys vfs.FS) {
 	t.Helper()
-	list, err := listSnapshots(fsys, "/data/"+folder)
-	must(t, err)
+	list := snapshotsIn(t, fsys, "/data/"+folder)
 	if len(list) < 2 {
 		t.Fatalf("snapshots %v", list)
 	}
@@ -388,7 +411,7 @@ func TestNotSoleVoter(t *testing.T) {
 		},
 		"three voters": func(fsys vfs.FS, o *Options) {
 			must(t, fsys.MkdirAll("/data/"+folder, 0o755))
-			must(t, electionState{LeaderID: 2, LeaderEpoch: 5, Voters: []int32{1, 2, 3}}.write(fsys, "/data/"+folder))
+			must(t, metalog.NewSole(o.Options).WriteState(metalog.State{Leader: 2, Epoch: 5, Voters: []int32{1, 2, 3}}))
 		},
 	} {
 		fsys := vfs.NewMem()
@@ -479,11 +502,10 @@ func TestSnapshotsByRules(t *testing.T) {
 	c.now = c.now.Add(time.Hour)
 	maybe(false) // nothing new
 	create(t, q, "c", 1)
-	must(t, q.log.Roll())
 	c.now = c.now.Add(time.Hour)
 	maybe(true)
-	if len(q.snapshots.list) != 2 || q.log.StartOffset() != q.snapshots.list[0].EndOffset {
-		t.Errorf("snapshots %v, log from %d", q.snapshots.list, q.log.StartOffset())
+	if list := q.log.Snapshots(); len(list) != 2 || q.log.Start() != list[0] {
+		t.Errorf("snapshots %v, log from %v", list, q.log.Start())
 	}
 	create(t, q, "d", 1)
 	want := q.Image()
@@ -583,13 +605,10 @@ func TestUnknownRecordStops(t *testing.T) {
 	fsys := vfs.NewMem()
 	c := newClock()
 	q := mustOpen(t, testOptions(fsys, c))
-	b := record.NewBuilder(q.batchOptions())
-	must(t, b.Append(0, nil, []byte{1, 99, 0, 0}, nil))
-	_, err := q.log.AppendAsLeader(b.Bytes(), appendOptions(q))
-	must(t, err)
+	appendUnchecked(t, q, []byte{1, 99, 0, 0})
 	mustClose(t, q)
 	before, _ := vfs.ReadFile(fsys, logFile)
-	_, err = Open(testOptions(fsys, c))
+	_, err := Open(testOptions(fsys, c))
 	var unknown *metadata.UnknownRecordError
 	if !errors.As(err, &unknown) || unknown.Kind != 99 {
 		t.Errorf("opened with %v", err)
@@ -599,8 +618,14 @@ func TestUnknownRecordStops(t *testing.T) {
 	}
 }
 
-func appendOptions(q *Quorum) commitlog.AppendOptions {
-	return commitlog.AppendOptions{LeaderEpoch: q.epoch, Origin: commitlog.OriginRaft}
+// appendUnchecked appends a record without replaying it.
+func appendUnchecked(t testing.TB, q *Quorum, value []byte) {
+	t.Helper()
+	o := record.DefaultBuilderOptions()
+	o.BaseOffset, o.LeaderEpoch = q.EndOffset(), q.epoch
+	b := record.NewBuilder(o)
+	must(t, b.Append(q.o.Clock().UnixMilli(), nil, value, nil))
+	must(t, q.log.Append(b.Bytes()))
 }
 
 // Damage must be removed even if a snapshot covers it, because Kafka reads the whole log at every start and truncates
@@ -627,7 +652,7 @@ func TestDamageCoveredByASnapshot(t *testing.T) {
 		}
 		create(t, q, fmt.Sprint("c", topics), 1)
 		mustClose(t, q)
-		if err := q.refuseDamage(); err != nil {
+		if err := q.log.RefuseDamage(); err != nil {
 			t.Errorf("with %d topics: %v", topics, err)
 		}
 	}

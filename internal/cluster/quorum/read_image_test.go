@@ -7,11 +7,12 @@ import (
 	"path/filepath"
 	"testing"
 
+	"tidemark/internal/cluster/metalog"
 	"tidemark/test/golden"
 	"tidemark/vfs"
 )
 
-// ReadImage reads Kafka's files, with and without snapshots, and changes nothing.
+// metalog.ReadImage reads Kafka's files, with and without snapshots, and changes nothing.
 func TestReadImage(t *testing.T) {
 	for _, tt := range []struct {
 		from, to  string
@@ -25,7 +26,7 @@ func TestReadImage(t *testing.T) {
 		fsys := vfs.NewMem()
 		copyFolder(t, fsys, tt.from, tt.to)
 		before := fsys.String()
-		image, err := ReadImage(fsys, "/data")
+		image, err := metalog.ReadImage(fsys, "/data")
 		if err != nil || fsys.String() != before {
 			t.Fatalf("%s: %v, or the folder was changed", tt.from, err)
 		}
@@ -37,7 +38,7 @@ func TestReadImage(t *testing.T) {
 			continue
 		}
 		removeSnapshots(t, fsys)
-		again, err := ReadImage(fsys, "/data")
+		again, err := metalog.ReadImage(fsys, "/data")
 		must(t, err)
 		if d := diffContent(again, image); d != "" || again.Offset() != image.Offset() {
 			t.Errorf("%s: without snapshots, up to %d: %s", tt.from, again.Offset(), d)
@@ -45,7 +46,7 @@ func TestReadImage(t *testing.T) {
 	}
 }
 
-// ReadImage returns the image of the quorum that wrote the files, with or without snapshots or an incomplete last
+// metalog.ReadImage returns the image of the quorum that wrote the files, with or without snapshots or an incomplete last
 // batch.
 func TestReadImageAsAStart(t *testing.T) {
 	fsys := vfs.NewMem()
@@ -64,7 +65,7 @@ func TestReadImageAsAStart(t *testing.T) {
 		if torn {
 			appendTo(t, fsys, log, 30)
 		}
-		image, err := ReadImage(fsys, "/data")
+		image, err := metalog.ReadImage(fsys, "/data")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -74,11 +75,11 @@ func TestReadImageAsAStart(t *testing.T) {
 		}
 	}
 	flip(t, fsys, log, 200)
-	image, err := ReadImage(fsys, "/data")
+	image, err := metalog.ReadImage(fsys, "/data")
 	if err == nil || image == nil || image.NumTopics() == 2 {
 		t.Errorf("damaged: %v, topics %d", err, image.NumTopics())
 	}
-	if _, err := ReadImage(fsys, "/other"); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := metalog.ReadImage(fsys, "/other"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("no metadata log: %v", err)
 	}
 }

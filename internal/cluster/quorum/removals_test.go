@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/vfs"
 )
 
@@ -13,12 +14,12 @@ func TestSnapshotFollowsRemovedCredentials(t *testing.T) {
 	o := testOptions(vfs.OS(), newClock())
 	o.LogDir = t.TempDir()
 	q := mustOpen(t, o)
-	expect := func(want ...SnapshotID) {
+	expect := func(want ...metalog.SnapshotID) {
 		t.Helper()
-		got, err := listSnapshots(o.FS, q.dir)
-		got = slices.DeleteFunc(got, func(id SnapshotID) bool { return id.EndOffset == 0 })
-		if err != nil || !slices.Equal(got, want) {
-			t.Fatalf("snapshots %v, %v; want %v", got, err, want)
+		got := snapshotsIn(t, o.FS, q.log.Dir())
+		got = slices.DeleteFunc(got, func(id metalog.SnapshotID) bool { return id.EndOffset == 0 })
+		if !slices.Equal(got, want) {
+			t.Fatalf("snapshots %v, want %v", got, want)
 		}
 	}
 	for _, user := range []string{"a", "b", "c"} {
@@ -26,11 +27,11 @@ func TestSnapshotFollowsRemovedCredentials(t *testing.T) {
 			{User: user, Mechanism: controller.ScramSHA256, Iterations: 4096, Salt: []byte{1}, SaltedPassword: []byte{2}}}})
 	}
 	expect()
-	var newest SnapshotID
+	var newest metalog.SnapshotID
 	for _, user := range []string{"a", "b"} {
 		ask[controller.AlterScramResult](t, q, controller.AlterUserScramCredentials{
 			Deletions: []controller.ScramDeletion{{User: user, Mechanism: controller.ScramSHA256}}})
-		newest = SnapshotID{q.EndOffset(), q.LeaderEpoch()}
+		newest = metalog.SnapshotID{EndOffset: q.EndOffset(), Epoch: q.LeaderEpoch()}
 		expect(newest)
 	}
 	stop(t, q, start(t, q, -1))
@@ -38,11 +39,11 @@ func TestSnapshotFollowsRemovedCredentials(t *testing.T) {
 	mustClose(t, q)
 
 	// The snapshot is missing if Kafka has deleted the user, or after a crash. The next start makes up for it.
-	if err := o.FS.Remove(filepath.Join(q.dir, newest.FileName())); err != nil {
+	if err := o.FS.Remove(filepath.Join(q.log.Dir(), newest.FileName())); err != nil {
 		t.Fatal(err)
 	}
 	q = mustOpen(t, o)
 	defer mustClose(t, q)
 	brokerEpoch := start(t, q, -1) // the offset of its registration
-	expect(SnapshotID{brokerEpoch + 1, q.LeaderEpoch()})
+	expect(metalog.SnapshotID{EndOffset: brokerEpoch + 1, Epoch: q.LeaderEpoch()})
 }

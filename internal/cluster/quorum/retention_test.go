@@ -30,7 +30,7 @@ func TestStopShortensALongReplay(t *testing.T) {
 			q := mustOpen(t, testOptions(fsys, newClock()))
 			start(t, q, -1)
 			create(t, q, "small", 1)
-			for i := 0; c.long && q.snapshots.bytesSince < longReplayBytes; i++ {
+			for i := 0; c.long && i < 8; i++ {
 				create(t, q, fmt.Sprint("large-", i), 2000)
 			}
 			want := q.Image()
@@ -38,7 +38,7 @@ func TestStopShortensALongReplay(t *testing.T) {
 
 			q = mustOpen(t, testOptions(fsys, newClock()))
 			defer mustClose(t, q)
-			list := q.snapshots.list
+			list := q.log.Snapshots()
 			if got := len(list) == 1 && list[0].EndOffset == want.Offset()+1; got != c.wantSnapshot {
 				t.Errorf("the snapshots are %v after a stop at offset %d", list, want.Offset())
 			}

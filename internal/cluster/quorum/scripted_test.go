@@ -2,7 +2,9 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/base/await"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -36,7 +40,7 @@ type stage struct {
 	voters        []int32
 	batches       []record.Batch // one record each, so the index is the offset
 	highWatermark int64
-	snapshotID    SnapshotID // the log begins here
+	snapshotID    metalog.SnapshotID // the log begins here
 	snapshot      []byte
 	// amend may change or replace an answer.
 	amend func(node int32, req kmsg.Request, resp kmsg.Response) kmsg.Response
@@ -115,15 +119,18 @@ func (s *stage) elect() *stage {
 // compact commits the log and replaces it with a snapshot.
 func (s *stage) compact() {
 	s.commit()
-	j := journal{loader: metadata.NewLoader(metadata.NewImage())}
-	for _, b := range s.batches {
-		must(s.t, j.replayBatch(b.Header(), b))
-	}
 	fsys := vfs.NewMem()
-	must(s.t, writeSnapshot(fsys, "/s", s.epoch, 1, time.Now(), voters{}, j.loader.Publish().Image().Records()))
-	content, err := vfs.ReadFile(fsys, "/s")
+	log := metalog.NewCopy(observerOptions(fsys).Options)
+	replay, err := log.Load()
 	must(s.t, err)
-	s.snapshotID, s.snapshot = SnapshotID{s.end(), s.epoch}, content
+	for _, b := range s.batches {
+		must(s.t, replay.Apply(b.Header(), b))
+	}
+	replay.Publish()
+	s.snapshotID, _, err = log.Snapshot(replay)
+	must(s.t, err)
+	s.snapshot, err = vfs.ReadFile(fsys, filepath.Join(log.Dir(), s.snapshotID.FileName()))
+	must(s.t, errors.Join(err, log.Close()))
 }
 
 func (s *stage) answer(node int32, req kmsg.Request) kmsg.Response {
@@ -192,7 +199,8 @@ func (s *stage) remote() Remote {
 }
 
 func observerOptions(fsys vfs.FS) Options {
-	return Options{FS: fsys, LogDir: "/data", DirectoryID: dirID, NodeID: observerID, Clock: time.Now}
+	return Options{Options: metalog.Options{FS: fsys, LogDir: "/data", Clock: time.Now}, DirectoryID: dirID,
+		NodeID: observerID}
 }
 
 // audience is an observer with the history of its topics, such as "+a +b -a".
@@ -200,7 +208,7 @@ type audience struct {
 	*Observer
 	s       *stage
 	stopped chan error
-	history watched[string]
+	history await.Value[string]
 }
 
 func (s *stage) observe(fsys vfs.FS) *audience {
@@ -217,9 +225,9 @@ func (s *stage) observeWith(o Options, r Remote) *audience {
 	a.Subscribe(func(d *metadata.Delta, _ *metadata.Image) {
 		for _, c := range d.Topics() {
 			if c.Before == nil {
-				a.history.set(a.history.get() + " +" + c.After.Name)
+				a.history.Set(a.history.Get() + " +" + c.After.Name)
 			} else if c.After == nil {
-				a.history.set(a.history.get() + " -" + c.Before.Name)
+				a.history.Set(a.history.Get() + " -" + c.Before.Name)
 			}
 		}
 	})
@@ -237,8 +245,8 @@ func (a *audience) expect(history string) {
 		defer a.s.mu.Unlock()
 		return a.s.fetches > 2 && a.EndOffset() == a.s.end() && a.Applied() >= min(a.s.highWatermark, 0)
 	})
-	must(t, a.publish())
-	if got := strings.TrimSpace(a.history.get()); got != history {
+	must(t, a.publishCommitted())
+	if got := strings.TrimSpace(a.history.Get()); got != history {
 		t.Fatalf("the topics' history is %q, want %q", got, history)
 	}
 }

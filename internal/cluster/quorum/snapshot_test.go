@@ -25,7 +25,7 @@ func TestFailedSnapshotLeavesNoFile(t *testing.T) {
 	if _, _, err := q.Snapshot(); !errors.Is(err, faultfs.ErrInjected) {
 		t.Fatalf("snapshot: %v", err)
 	}
-	entries, err := mem.ReadDir(q.dir)
+	entries, err := mem.ReadDir(q.log.Dir())
 	must(t, err)
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), ".part") {

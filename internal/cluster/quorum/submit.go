@@ -1,12 +1,12 @@
 package quorum
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
@@ -66,14 +66,25 @@ func (q *Quorum) submit(ctx context.Context, cmd controller.Command) (result any
 	}
 	result, err = q.execute(cmd)
 	if vfs.IsFull(err) && q.failure == nil && !q.o.Shared && allowedWhenFull(cmd) {
-		if err := q.switchToMemory(err); err != nil {
+		q.log.UseMemory(err)
+		if err := q.log.Reopen(); err != nil {
 			q.failure = fmt.Errorf("%w: %w", ErrFailed, err)
 			return nil, false, q.failure
 		}
 		result, err = q.execute(cmd)
 	}
-	q.coverRemovals()
-	return result, q.unwritten.disk != nil, err
+	q.snapshotIfUrgent()
+	return result, q.log.InMemory(), err
+}
+
+// snapshotIfUrgent may fail without harm to the command, because MaybeSnapshot tries again.
+func (q *Quorum) snapshotIfUrgent() {
+	if !q.replay.NeedsSnapshot() || q.failure != nil {
+		return
+	}
+	if _, _, err := q.log.SnapshotIfDue(q.replay); err != nil {
+		q.o.Logger.Warn("metadata snapshot after the removal of a topic or SCRAM credential failed", "error", err)
+	}
 }
 
 // execute decides a command, appends its records and publishes the new image.
@@ -99,7 +110,7 @@ func (q *Quorum) execute(cmd controller.Command) (any, error) {
 	case errors.As(err, &refused) && q.log.EndOffset() == end:
 		return nil, refused
 	case errors.As(err, &replay) && q.log.EndOffset() == end:
-		q.loader = metadata.NewLoader(q.Image())
+		q.replay = q.replay.Fork()
 		return nil, fmt.Errorf("the records of a %T do not fit the metadata: %w", cmd, err)
 	case errors.Is(err, commitlog.ErrDiskFull):
 		if reload := q.reload(); reload != nil {
@@ -116,21 +127,19 @@ func (q *Quorum) execute(cmd controller.Command) (any, error) {
 // reload resets the metadata in memory to match the log after a failed append. If some batches of the command reached
 // the log, it publishes them.
 func (q *Quorum) reload() error {
-	before := q.Image()
-	q.loader = metadata.NewLoader(before)
-	if q.log.EndOffset() <= before.Offset()+1 {
+	if q.replay = q.replay.Fork(); q.replay.Next() == q.EndOffset() {
 		return nil
 	}
-	if _, err := q.replayLog(before.Offset()+1, q.log.EndOffset()); err != nil {
+	if err := q.replay.Advance(q.log.Log, q.EndOffset()); err != nil {
 		return err
 	}
-	q.publish(q.loader.Publish())
+	q.publish(q.replay.Publish())
 	return nil
 }
 
 func (q *Quorum) decide(cmd controller.Command) (controller.Decision, error) {
 	return q.o.Controller.Decide(controller.State{Image: q.Image(), NextOffset: q.log.EndOffset(), Random: q.o.Random,
-		KRaftVersion: q.voters.kraftVersion}, cmd)
+		KRaftVersion: q.replay.Voters().KRaftVersion}, cmd)
 }
 
 func (q *Quorum) commit(d controller.Decision) error {
@@ -142,7 +151,7 @@ func (q *Quorum) commit(d controller.Decision) error {
 	if err := q.append(d); err != nil {
 		return err
 	}
-	q.publish(q.loader.Publish())
+	q.publish(q.replay.Publish())
 	return nil
 }
 
@@ -161,61 +170,21 @@ func (q *Quorum) append(d controller.Decision) error {
 	return nil
 }
 
-// encode builds a batch from as many records of a decision as fit, and returns their number.
 func (q *Quorum) encode(d controller.Decision) (record.Batch, int, error) {
-	b := record.NewBuilder(q.batchOptions())
-	now := q.o.Clock().UnixMilli()
-	var value []byte
-	for i, rec := range d.Records {
-		var err error
-		if value, err = rec.AppendTo(value[:0]); err != nil {
-			return nil, 0, err
-		}
-		if b.SizeBytes()+len(value)+recordOverhead > maxBatchBytes || i == controller.MaxRecords {
-			if d.Atomic || i == 0 {
-				return nil, 0, &controller.Error{Reason: controller.ErrPolicyViolation,
-					Message: "Unable to perform excessively large batch operation."}
-			}
-			break
-		}
-		if err := b.Append(now, nil, value, nil); err != nil {
-			return nil, 0, err
-		}
-	}
-	return b.Bytes(), int(b.Count()), nil
+	return metalog.Encode(d, q.EndOffset(), q.epoch, q.o.Clock())
 }
 
-func (q *Quorum) batchOptions() record.BuilderOptions {
-	o := record.DefaultBuilderOptions()
-	o.BaseOffset, o.LeaderEpoch = q.log.EndOffset(), q.epoch
-	return o
-}
-
-// appendBatch replays a batch before appending it, so that the log never holds a batch that a start cannot replay. It
-// syncs every batch, because refuseDamage relies on that.
+// appendBatch replays a batch before appending it, so that the log never holds a batch that a start cannot replay.
 func (q *Quorum) appendBatch(batch record.Batch) error {
-	h := batch.Header()
-	if err := q.replayBatch(h, batch); err != nil {
+	if err := q.replay.Apply(batch.Header(), batch); err != nil {
 		return err
 	}
-	info, err := q.log.AppendAsLeader(batch, commitlog.AppendOptions{LeaderEpoch: q.epoch, Origin: commitlog.OriginRaft})
-	if err != nil {
-		return err
-	}
-	if info.BaseOffset != h.BaseOffset {
-		return fmt.Errorf("batch for offset %d was appended at %d", h.BaseOffset, info.BaseOffset)
-	}
-	if q.unwritten.disk != nil {
-		q.unwritten.batches = append(q.unwritten.batches, bytes.Clone(batch))
-	}
-	q.snapshots.bytesSince += int64(len(batch))
-	if err := q.log.Flush(); err != nil && q.o.Shared { // final even on a full disk, or reload would publish the batch
+	end := q.EndOffset()
+	err := q.log.Append(batch)
+	if err != nil && q.o.Shared && q.EndOffset() > end { // final even on a full disk, or reload would publish the batch
 		return errors.New("sync: " + err.Error())
-	} else if err != nil {
-		return err
 	}
-	q.log.UpdateHighWatermark(q.log.EndOffset())
-	return nil
+	return err
 }
 
 // Subscribe calls f with the whole image as a delta, and then with every change, in order and before Submit returns. f
@@ -223,11 +192,6 @@ func (q *Quorum) appendBatch(batch record.Batch) error {
 // again.
 func (q *Quorum) Subscribe(f func(d *metadata.Delta, i *metadata.Image)) (cancel func()) {
 	return q.subscribe(q.turn, f)
-}
-
-func (q *Quorum) publish(d *metadata.Delta) {
-	q.image.Store(d.Image())
-	q.notify(d)
 }
 
 // IsFailure reports whether err means that the quorum has failed or is closed.

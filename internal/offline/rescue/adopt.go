@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/storage/checkpoint"
@@ -168,7 +168,7 @@ func (a *adoption) planWithMetadata() error {
 			if err := rawlog.IgnoreAbsent(a.keep(state)); err != nil {
 				return err
 			}
-			return vfs.WriteFileAtomic(a.FS, state, []byte(quorum.AdoptingState))
+			return vfs.WriteFileAtomic(a.FS, state, []byte(metalog.AdoptingState))
 		}})
 	}
 	records, err := a.newMetadata()

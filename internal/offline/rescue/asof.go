@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -36,8 +36,8 @@ type rewind struct {
 	*plan
 	AsOfOptions
 	node   *node
-	then   *quorum.Stored // nil without a metadata log
-	disk   string         // To, or its nearest parent that exists
+	then   *metalog.Stored // nil without a metadata log
+	disk   string          // To, or its nearest parent that exists
 	target map[*directory]*directory
 	copies []*logCopy
 
@@ -90,7 +90,7 @@ func (r *rewind) readMetadata() (err error) {
 	if r.CurrentTopics {
 		return nil
 	}
-	r.then, err = quorum.ReadHistory(r.FS, n.home.path, r.visit)
+	r.then, err = metalog.ReadHistory(r.FS, n.home.path, r.visit)
 	switch {
 	case err != nil:
 		return adviseRepair(err)

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
@@ -218,7 +218,7 @@ func TestRefusalsLeaveNoLockFile(t *testing.T) {
 
 func TestUndeleteRefusesAShortMetadataLogAtOnce(t *testing.T) {
 	n := newSmallNode(t, "/a")
-	stored, err := quorum.ReadStored(n.fs, "/a")
+	stored, err := metalog.ReadStored(n.fs, "/a")
 	check(t, err)
 	check(t, stored.Snapshot(time.Now()))
 	check(t, vfs.WriteFileAtomic(n.fs, "/a/"+layout.MetadataFolder+"/"+layout.FileName(0, layout.Log), nil))

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/layout"
@@ -68,7 +68,7 @@ const maxPartitions = 50_000
 func (p *plan) readDeletions(n *node) (map[kafka.UUID]*deletedTopic, error) {
 	topics, unused := map[kafka.UUID]*deletedTopic{}, map[string]*deletedTopic{} // unused: by its name
 	created := map[kafka.UUID]int64{}
-	_, err := quorum.ReadHistory(p.FS, n.home.path, func(before *metadata.Image, b metadata.Batch) bool {
+	_, err := metalog.ReadHistory(p.FS, n.home.path, func(before *metadata.Image, b metadata.Batch) bool {
 		for i, r := range b.Records {
 			switch r := r.Body.(type) {
 			case *metadata.TopicRecord:

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/rawlog"
@@ -22,9 +22,9 @@ type node struct {
 	folders []*folder // without the metadata log
 	byID    map[kafka.TopicIDPartition][]*folder
 
-	home     *directory     // holds the metadata log; nil if none does
-	stored   *quorum.Stored // nil if home is
-	adopting bool           // a change of the node id was interrupted
+	home     *directory      // holds the metadata log; nil if none does
+	stored   *metalog.Stored // nil if home is
+	adopting bool            // a change of the node id was interrupted
 	// replacing shows that the replacement of a topic was interrupted; otherwise it is nil.
 	replacing *directory
 }
@@ -170,12 +170,12 @@ func (n *node) readMetadata(fsys vfs.FS) (err error) {
 	if n.home == nil {
 		return nil
 	}
-	if n.stored, err = quorum.ReadStored(fsys, n.home.path); err != nil {
+	if n.stored, err = metalog.ReadStored(fsys, n.home.path); err != nil {
 		n.home = nil
 		return adviseRepair(rawlog.IgnoreAbsent(err))
 	}
 	state, err := vfs.ReadFile(fsys, n.home.metadataFolder().file(layout.QuorumStateFile))
-	n.adopting = string(state) == quorum.AdoptingState
+	n.adopting = string(state) == metalog.AdoptingState
 	return rawlog.IgnoreAbsent(err)
 }
 

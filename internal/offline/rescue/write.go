@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -108,7 +108,7 @@ func (p *plan) metadataBatch(o record.BuilderOptions, records []metadata.Record)
 // retention could delete the records that were just restored.
 func (p *plan) planSnapshot(home *directory) {
 	p.add(step{file: home.metadataFolder().path, what: "write a snapshot", do: func() error {
-		stored, err := quorum.ReadStored(p.FS, home.path)
+		stored, err := metalog.ReadStored(p.FS, home.path)
 		if err != nil {
 			return err
 		}

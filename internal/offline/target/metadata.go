@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
@@ -36,7 +36,7 @@ func (s *Settings) readMetadata(dir string) *Metadata {
 	if logDir == "" || another {
 		return &Metadata{LogDir: logDir, Image: metadata.NewImage()}
 	}
-	image, err := quorum.ReadImage(s.fsys, logDir)
+	image, err := metalog.ReadImage(s.fsys, logDir)
 	return &Metadata{LogDir: logDir, Image: image, Whole: err == nil}
 }
 

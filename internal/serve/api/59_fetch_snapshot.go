@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
 )
 
@@ -26,7 +26,7 @@ func (a *API) fetchSnapshot(c *call, request *kmsg.FetchSnapshotRequest) kmsg.Re
 	out := kmsg.NewFetchSnapshotResponseTopicPartition()
 	out.Partition, err = p.Partition, kerr.UnknownTopicOrPartition
 	if topic == kafka.MetadataTopic && p.Partition == 0 {
-		id := quorum.SnapshotID{EndOffset: p.SnapshotID.EndOffset, Epoch: p.SnapshotID.Epoch}
+		id := metalog.SnapshotID{EndOffset: p.SnapshotID.EndOffset, Epoch: p.SnapshotID.Epoch}
 		out.Bytes, out.Size, err = a.Leader.ReadSnapshot(p.CurrentLeaderEpoch, id, p.Position, request.MaxBytes)
 		out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = a.NodeID, a.Leader.LeaderEpoch()
 	}

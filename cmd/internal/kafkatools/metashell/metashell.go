@@ -12,7 +12,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -64,9 +64,9 @@ func load(env *cli.Env, name string) (*metadata.Image, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, cli.Execution(cli.Fail("java.nio.file.NoSuchFileException", "%s", name))
 	}
-	read, from := quorum.ReadFile, name
+	read, from := metalog.ReadFile, name
 	if err == nil && info.IsDir() {
-		read = quorum.ReadImage
+		read = metalog.ReadImage
 		if full, err := filepath.Abs(name); err == nil && filepath.Base(full) == layout.MetadataFolder {
 			from = filepath.Dir(full)
 		}

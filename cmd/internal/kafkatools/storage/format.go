@@ -10,7 +10,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
 	"tidemark/internal/cluster/controller"
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/security/secretfile"
 	"tidemark/internal/storage/logdir"
@@ -124,11 +124,11 @@ func (f formatter) formatDirectory(env *cli.Env, dir string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, set.Close(-1)) }()
-	if err := quorum.WriteBootstrapRecords(vfs.OS(), dir, env.Now(), f.bootstrap.records); err != nil {
+	if err := metalog.WriteBootstrapRecords(vfs.OS(), dir, env.Now(), f.bootstrap.records); err != nil {
 		return err
 	}
 	if dir == f.MetadataLogDir && f.voters != nil {
-		if err := quorum.WriteVoters(vfs.OS(), dir, env.Now(), f.voters); err != nil {
+		if err := metalog.WriteVoters(vfs.OS(), dir, env.Now(), f.voters); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/cli/clitest"
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/tidemarktest"
@@ -40,7 +40,7 @@ func TestBrokerStartsOnAFormattedDirectory(t *testing.T) {
 		clitest.ExpectCombined(t, Tool, format, 1, "already formatted")
 		clitest.ExpectCombined(t, Tool, format+" -g", 0, "All of the log directories")
 		clitest.ExpectCombined(t, Tool, "info -c "+file, 0, "cluster.id=my-cluster")
-		image, err := quorum.ReadImage(vfs.OS(), dir)
+		image, err := metalog.ReadImage(vfs.OS(), dir)
 		if err != nil || image.MetadataVersion() != level || image.Broker(7) == nil {
 			t.Errorf("%s: level %d, broker %v, error %v", format, image.MetadataVersion(), image.Broker(7), err)
 		}
@@ -80,7 +80,7 @@ func TestAddScram(t *testing.T) {
 	clitest.ExpectCombined(t, Tool, "format -t id -c "+file+" -S SCRAM-SHA-512=[name=bob,password=b] @"+users, 0,
 		"(name='user', mechanism=1, salt=[hidden], storedKey=[hidden], serverKey=[hidden], iterations=4096)")
 	tidemarktest.Start(t, tidemarktest.Options{Dir: dir})
-	image, err := quorum.ReadImage(vfs.OS(), dir)
+	image, err := metalog.ReadImage(vfs.OS(), dir)
 	if err != nil || image.ScramCredential("bob", 2) == nil || image.ScramCredential("user", 1) == nil {
 		t.Fatalf("a user is missing: %v", err)
 	}

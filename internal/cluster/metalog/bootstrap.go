@@ -1,4 +1,4 @@
-package quorum
+package metalog
 
 import (
 	"errors"
@@ -26,7 +26,7 @@ func WriteBootstrap(fsys vfs.FS, logDir string, now time.Time) error {
 
 // WriteBootstrapRecords writes the bootstrap file with the given records, replacing an existing file.
 func WriteBootstrapRecords(fsys vfs.FS, logDir string, now time.Time, records []metadata.Record) error {
-	return writeSnapshot(fsys, filepath.Join(logDir, BootstrapFile), 0, 0, now, voters{}, slices.Values(records))
+	return writeSnapshot(fsys, filepath.Join(logDir, BootstrapFile), 0, 0, now, Voters{}, slices.Values(records))
 }
 
 // WriteVoters writes the first snapshot of a dynamic quorum (KIP-853).
@@ -37,10 +37,10 @@ func WriteVoters(fsys vfs.FS, logDir string, now time.Time, list []record.VoterI
 	}
 	list = slices.Clone(list)
 	for i := range list {
-		list[i].MaxKRaftVersion = maxKRaftVersion
+		list[i].MaxKRaftVersion = MaxKRaftVersion
 	}
 	return writeSnapshot(fsys, filepath.Join(dir, SnapshotID{}.FileName()), 0, now.UnixMilli(), now,
-		voters{kraftVersion: 1, list: &record.Voters{Voters: list}}, slices.Values([]metadata.Record(nil)))
+		Voters{KRaftVersion: 1, List: list}, slices.Values([]metadata.Record(nil)))
 }
 
 // readBootstrap returns the records of the bootstrap file, or Kafka's defaults if the file is missing.
@@ -61,32 +61,32 @@ func readBootstrap(fsys vfs.FS, logDir string) ([]metadata.Record, error) {
 // BootstrapFile is the file in each log directory that holds the first records of a new cluster.
 const BootstrapFile = layout.BootstrapFile
 
-// bootstrap returns the first records of a new cluster. If the bootstrap file is damaged, it is replaced by a copy from
+// Bootstrap returns the first records of a new cluster. If the bootstrap file is damaged, it is replaced by a copy from
 // another log directory, or else by Kafka's defaults.
-func (q *Quorum) bootstrap() ([]metadata.Record, error) {
-	records, err := readBootstrap(q.o.FS, q.o.LogDir)
-	if !isDamage(err) {
+func (l *Log) Bootstrap() ([]metadata.Record, error) {
+	records, err := readBootstrap(l.fs(), l.o.LogDir)
+	if !isCorrupt(err) {
 		return records, err
 	}
-	name := filepath.Join(q.o.LogDir, BootstrapFile)
-	if err := q.setAside(name, err); err != nil {
+	name := filepath.Join(l.o.LogDir, BootstrapFile)
+	if err := l.setAside(name, err); err != nil {
 		return nil, err
 	}
-	for _, dir := range q.o.OtherDirs {
-		data, err := vfs.ReadFile(q.o.FS, filepath.Join(dir, BootstrapFile))
+	for _, dir := range l.o.OtherDirs {
+		data, err := vfs.ReadFile(l.fs(), filepath.Join(dir, BootstrapFile))
 		if err != nil {
 			continue
 		}
-		if records, err = readBootstrap(q.o.FS, dir); err != nil {
+		if records, err = readBootstrap(l.fs(), dir); err != nil {
 			continue
 		}
-		if err := vfs.WriteFileAtomic(q.o.FS, name, data); err != nil && !vfs.IsFull(err) {
+		if err := vfs.WriteFileAtomic(l.fs(), name, data); err != nil && !vfs.IsFull(err) {
 			return nil, err
 		}
 		return records, nil
 	}
-	if err := WriteBootstrap(q.o.FS, q.o.LogDir, q.o.Clock()); err != nil && !vfs.IsFull(err) {
+	if err := WriteBootstrap(l.fs(), l.o.LogDir, l.o.Clock()); err != nil && !vfs.IsFull(err) {
 		return nil, err
 	}
-	return readBootstrap(q.o.FS, q.o.LogDir)
+	return readBootstrap(l.fs(), l.o.LogDir)
 }

@@ -1,7 +1,6 @@
-package quorum
+package metalog
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -29,7 +28,7 @@ type Stored struct {
 
 	fs     vfs.FS
 	dir    string
-	voters voters
+	voters Voters
 }
 
 // Visit sees each batch of a metadata log before it is replayed. It returns false to end the replay there.
@@ -147,7 +146,7 @@ func (s *Stored) Snapshot(now time.Time) error {
 
 // Nodes returns the sorted ids of all voters and registered brokers.
 func (s *Stored) Nodes() []int32 {
-	ids := slices.Clone(s.voters.ids())
+	ids := s.voters.IDs()
 	if len(ids) == 0 { // the snapshots of a static quorum do not list its voters
 		state, _, _ := readState(s.fs, s.dir)
 		ids = state.Voters
@@ -170,11 +169,11 @@ func (s *Stored) Successor() SnapshotID { return SnapshotID{s.End, s.Epoch + 1} 
 // Supersede writes a snapshot of the given records, with self as the only voter. The quorum stays dynamic if the
 // directory of self was a voter's, and is static otherwise.
 func (s *Stored) Supersede(self record.Voter, records iter.Seq[metadata.Record], now time.Time) error {
-	var v voters
-	for _, voter := range cmp.Or(s.voters.list, new(record.Voters)).Voters {
+	var v Voters
+	for _, voter := range s.voters.List {
 		if voter.DirectoryID == self.DirectoryID {
 			voter.Voter = self
-			v = voters{kraftVersion: s.voters.kraftVersion, list: &record.Voters{Voters: []record.VoterInfo{voter}}}
+			v = Voters{KRaftVersion: s.voters.KRaftVersion, List: []record.VoterInfo{voter}}
 		}
 	}
 	id := s.Successor()

@@ -1,4 +1,4 @@
-package quorum
+package metalog
 
 import (
 	"errors"
@@ -12,11 +12,11 @@ import (
 
 // FuzzReadSnapshot expects either an error or a snapshot with a valid header, footer and checksums.
 func FuzzReadSnapshot(f *testing.F) {
-	files, err := filepath.Glob("testdata/*/*/*.checkpoint")
+	files, err := filepath.Glob("../quorum/testdata/*/*/*.checkpoint")
 	if err != nil || len(files) < 4 {
 		f.Fatal(files, err)
 	}
-	for _, name := range append(files, "testdata/dynamic/bootstrap.checkpoint") {
+	for _, name := range append(files, "../quorum/testdata/dynamic/bootstrap.checkpoint") {
 		data, err := os.ReadFile(name)
 		if err != nil {
 			f.Fatal(err)
@@ -53,13 +53,13 @@ func FuzzReadState(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if !known || s.LeaderEpoch < 0 || s.DataVersion < 0 || s.DataVersion > 1 {
+		if !known || s.Epoch < 0 || s.Version < 0 || s.Version > 1 {
 			t.Fatalf("%+v", s)
 		}
 		if err := s.write(fsys, "/"); err != nil {
 			t.Fatal(err)
 		}
-		if again, _, err := readState(fsys, "/"); err != nil || again.LeaderEpoch != s.LeaderEpoch {
+		if again, _, err := readState(fsys, "/"); err != nil || again.Epoch != s.Epoch || again.Voted != s.Voted {
 			t.Fatalf("%+v became %+v (%v)", s, again, err)
 		}
 	})

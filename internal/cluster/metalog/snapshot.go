@@ -1,4 +1,4 @@
-package quorum
+package metalog
 
 import (
 	"errors"
@@ -13,12 +13,9 @@ import (
 	"tidemark/vfs"
 )
 
-// maxBatchBytes limits the size of a batch in the log and in snapshots.
-const maxBatchBytes = 8 << 20
-
 type snapshotContent struct {
 	image  *metadata.Image // positioned by the caller
-	voters voters
+	voters Voters
 	// lastTimestampMs is the append time of the last log record that the snapshot covers.
 	lastTimestampMs int64
 	records         []metadata.Record
@@ -118,11 +115,7 @@ type snapshotWriter struct {
 	now    int64
 }
 
-func (w *snapshotWriter) options() record.BuilderOptions {
-	o := record.DefaultBuilderOptions()
-	o.BaseOffset, o.LeaderEpoch = w.offset, w.epoch
-	return o
-}
+func (w *snapshotWriter) options() record.BuilderOptions { return batchOptions(w.offset, w.epoch) }
 
 func (w *snapshotWriter) control(messages ...record.ControlMessage) error {
 	batch, err := record.ControlBatch(w.options(), w.now, messages...)
@@ -165,11 +158,8 @@ func (w *snapshotWriter) records(records iter.Seq[metadata.Record]) error {
 	return w.write(b.Bytes())
 }
 
-// recordOverhead is an upper bound for the bytes that a record needs besides its value.
-const recordOverhead = 32
-
 // writeSnapshot writes a snapshot file atomically. lastMs is the append time of the last log record that it covers.
-func writeSnapshot(fsys vfs.FS, name string, epoch int32, lastMs int64, now time.Time, v voters,
+func writeSnapshot(fsys vfs.FS, name string, epoch int32, lastMs int64, now time.Time, v Voters,
 	records iter.Seq[metadata.Record]) error {
 	part := name + ".part"
 	if err := fsys.Remove(part); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -181,7 +171,7 @@ func writeSnapshot(fsys vfs.FS, name string, epoch int32, lastMs int64, now time
 	}
 	w := snapshotWriter{f: f, epoch: epoch, now: now.UnixMilli()}
 	header := []record.ControlMessage{record.SnapshotHeader{LastContainedLogTimestamp: lastMs}}
-	err = w.control(append(header, v.messages()...)...)
+	err = w.control(append(header, v.Messages()...)...)
 	if err == nil {
 		err = w.records(records)
 	}

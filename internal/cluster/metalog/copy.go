@@ -1,0 +1,208 @@
+package metalog
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"sync/atomic"
+)
+
+// Errors of a [Copy].
+var (
+	// ErrNoSequel means that batches are damaged or do not continue the log. Nothing was appended.
+	ErrNoSequel = errors.New("the batches do not continue the metadata log")
+	// ErrBeforeStart means that only a snapshot holds the records.
+	ErrBeforeStart = errors.New("the metadata log no longer holds these records")
+	// ErrOtherHistory means that the leader's log lacks records that were committed.
+	ErrOtherHistory = errors.New("the controllers have lost metadata that they had committed")
+)
+
+// Copy is one of several copies of the metadata log: that of a voter, or of a broker.
+//
+// Start ≤ Newest ≤ Committed ≤ EndOffset. The records below Committed are final. A leader may replace the others.
+type Copy struct {
+	*Log
+	outline   atomic.Pointer[outline] // replaced after each change of the log
+	committed atomic.Int64
+
+	// While the log is in memory:
+	diskEnd int64 // where it ends on the disk, or more
+	changed bool  // its records differ from those on the disk
+}
+
+// NewCopy returns a log that is not loaded yet.
+func NewCopy(o Options) *Copy { return &Copy{Log: newLog(o)} }
+
+// Load recovers and checks the whole log. The replay stands at the newest snapshot, because only a leader knows how
+// much of the rest is committed. If [IsDamage] holds for the error, [Copy.Discard] and another Load may follow.
+func (c *Copy) Load() (*Replay, error) {
+	if err := c.makeFolder(); err != nil {
+		return nil, err
+	}
+	list, err := listSnapshots(c.fs(), c.dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.reopen(c.o.Clean && c.segments() == nil); err != nil {
+		return nil, err
+	}
+	// A snapshot at offset 0 comes from formatting the directory, so the cluster has not committed its records.
+	r, err := c.loadSnapshot(slices.DeleteFunc(list, func(id SnapshotID) bool { return id.EndOffset == 0 }))
+	if err != nil {
+		return nil, err
+	}
+	voters := r.Voters()
+	if r.Next() == 0 {
+		if voters, err = c.formattedVoters(); err != nil {
+			return nil, err
+		}
+	}
+	c.committed.Store(r.Next())
+	if err := c.readOutline(voters); err != nil {
+		return nil, err
+	}
+	if !c.changed {
+		c.diskEnd = c.EndOffset()
+	}
+	if newest := c.Newest(); newest.EndOffset > 0 && !c.holds(newest) { // a crash has interrupted Install
+		return r, c.restart(c.Snapshots(), voters)
+	}
+	return r, nil
+}
+
+func (c *Copy) formattedVoters() (Voters, error) {
+	content, err := readSnapshot(c.fs(), c.snapshotFile(SnapshotID{}))
+	if errors.Is(err, fs.ErrNotExist) {
+		return Voters{}, nil
+	}
+	if err != nil {
+		return Voters{}, err
+	}
+	return content.voters, nil
+}
+
+// readOutline reads every batch. voters are those of the newest snapshot.
+func (c *Copy) readOutline(voters Voters) error {
+	o := &outline{last: SnapshotID{EndOffset: c.segments().StartOffset()}, changes: changesOf(c.Newest().EndOffset, voters)}
+	if start := c.Start(); start.EndOffset == o.last.EndOffset {
+		o.last = start
+	}
+	err := c.read(o.last.EndOffset, c.segments().EndOffset(), o.add)
+	c.outline.Store(o)
+	return err
+}
+
+// holds reports whether the log leads up to a snapshot.
+func (c *Copy) holds(id SnapshotID) bool {
+	epoch, found := c.EpochAt(id.EndOffset - 1)
+	return found && epoch == id.Epoch
+}
+
+// restart empties the log, and lets it go on after the newest snapshot of a list, which has these voters.
+func (c *Copy) restart(list []SnapshotID, voters Voters) error {
+	id := list[len(list)-1]
+	if err := c.restartAtNewest(list); err != nil {
+		return err
+	}
+	c.setOutline(&outline{last: id, changes: changesOf(id.EndOffset, voters)})
+	c.committed.Store(id.EndOffset)
+	return nil
+}
+
+// setOutline follows each change of the records.
+func (c *Copy) setOutline(o *outline) {
+	c.outline.Store(o)
+	c.changed = c.InMemory()
+}
+
+// Sync makes all appends and truncations durable. Its failure is final even on a full disk, because the records may be
+// readable afterwards without being stored.
+func (c *Copy) Sync() error {
+	if err := c.Log.Sync(); err != nil {
+		return errors.New("sync the metadata log: " + err.Error())
+	}
+	return nil
+}
+
+// EndOffset returns the offset of the next record.
+func (c *Copy) EndOffset() int64 { return c.outline.Load().last.EndOffset }
+
+// LastEpoch returns the leader epoch of the last record, which may exist only in a snapshot, or 0.
+func (c *Copy) LastEpoch() int32 { return c.outline.Load().last.Epoch }
+
+// EpochAt returns the leader epoch of a record of the log, or of the last one before [Log.Start].
+func (c *Copy) EpochAt(offset int64) (epoch int32, found bool) {
+	o := c.outline.Load()
+	if offset < max(c.Start().EndOffset-1, 0) || offset >= o.last.EndOffset {
+		return 0, false
+	}
+	return o.epochAt(offset), true
+}
+
+// VoterChanges returns the voters of a dynamic quorum, oldest first: those of a snapshot, and then each list in the
+// log, committed or not. End is 0 for the voters with which the directory was formatted.
+func (c *Copy) VoterChanges() []VoterChange { return slices.Clip(c.outline.Load().changes) }
+
+// Batches returns whole batches below end, beginning with the one that holds from. It returns at least one.
+//
+// Errors: ErrBeforeStart, I/O errors.
+func (c *Log) Batches(from, end int64, maxBytes int) ([]byte, error) {
+	batches, _, err := c.readChunk(nil, from, end, maxBytes)
+	if from < c.Start().EndOffset {
+		return nil, ErrBeforeStart
+	}
+	return batches, err
+}
+
+// Append adds whole batches to the log, without a sync. Errors: ErrNoSequel, I/O errors.
+func (c *Copy) Append(batches []byte) error {
+	if len(batches) == 0 {
+		return nil
+	}
+	o := *c.outline.Load()
+	if err := EachBatch(batches, o.add); err != nil {
+		return fmt.Errorf("%w: %s", ErrNoSequel, err.Error()) // not wrapped, because this log is not damaged
+	}
+	if _, err := c.segments().AppendAsFollower(batches); err != nil {
+		return fmt.Errorf("append to the metadata log %s: %w", c.dir, err)
+	}
+	c.setOutline(&o)
+	return nil
+}
+
+// Truncate removes the batches from offset on. Errors: ErrOtherHistory if one of them is committed; I/O errors.
+func (c *Copy) Truncate(offset int64) error {
+	o := *c.outline.Load()
+	switch {
+	case offset >= o.last.EndOffset:
+		return nil
+	case offset < c.Committed():
+		return c.otherHistory(offset)
+	}
+	c.o.Logger.Info("removing metadata that was never committed", "from_offset", offset, "end_offset", o.last.EndOffset)
+	if err := c.segments().TruncateTo(offset); err != nil {
+		return err
+	}
+	o.truncate(c.segments().EndOffset())
+	c.setOutline(&o)
+	return nil
+}
+
+func (c *Copy) otherHistory(shared int64) error {
+	return fmt.Errorf("%w: the log of the active controller differs from %s at or before offset %d, but the records "+
+		"below %d were committed\nif the controllers were restored from a backup, move that folder out of the log "+
+		"directory and start again", ErrOtherHistory, c.dir, shared, c.Committed())
+}
+
+// Commit makes the records below a leader's high watermark final, as far as this log has them. The leader must have
+// confirmed that its log contains them.
+func (c *Copy) Commit(highWatermark int64) {
+	if end := min(highWatermark, c.EndOffset()); end > c.Committed() {
+		c.segments().UpdateHighWatermark(end)
+		c.committed.Store(end)
+	}
+}
+
+// Committed returns the offset below which the records are known to be final. It is not stored.
+func (c *Copy) Committed() int64 { return c.committed.Load() }

@@ -1,0 +1,89 @@
+package metalog
+
+import (
+	"cmp"
+	"slices"
+
+	"tidemark/record"
+)
+
+// VoterChange is a place from which other voters are in force, or the same ones at other addresses.
+type VoterChange struct {
+	End    int64 // the offset after its batch, or the end of its snapshot
+	Voters Voters
+}
+
+// outline holds what elections need to know of a log. It comes from the batches, because leader-epoch-checkpoint may
+// lag behind them. Its slices only grow in place, so a copy of it stays valid.
+type outline struct {
+	ends    []SnapshotID // the end of each epoch but the last; the first may lie in a snapshot
+	last    SnapshotID   // the end of the log, and the epoch of its last record
+	changes []VoterChange
+}
+
+// add notes the next batch.
+func (o *outline) add(h record.Header, batch []byte) error {
+	if h.BaseOffset != o.last.EndOffset || h.LastOffset < h.BaseOffset || h.LeaderEpoch < o.last.Epoch {
+		return &record.CorruptError{Offset: o.last.EndOffset, Reason: "the next batch does not continue the log"}
+	}
+	var change VoterChange
+	if n := len(o.changes); n > 0 {
+		change = o.changes[n-1]
+	}
+	listed, err := change.Voters.noteBatch(h, batch)
+	if err != nil {
+		return err
+	}
+	if listed && h.BaseOffset >= change.End { // otherwise the snapshot has it
+		change.End, change.Voters.KRaftVersion = h.NextOffset(), max(change.Voters.KRaftVersion, 1)
+		o.changes = append(o.changes, change)
+	}
+	if h.LeaderEpoch > o.last.Epoch {
+		o.ends = append(o.ends, o.last)
+	}
+	o.last = SnapshotID{h.NextOffset(), h.LeaderEpoch}
+	return nil
+}
+
+// truncate forgets the records from offset on.
+func (o *outline) truncate(offset int64) {
+	o.last.EndOffset = offset
+	for n := len(o.ends); n > 0 && o.ends[n-1].EndOffset >= offset; n-- {
+		o.last.Epoch, o.ends = o.ends[n-1].Epoch, slices.Clip(o.ends[:n-1])
+	}
+	for n := len(o.changes); n > 0 && o.changes[n-1].End > offset; n-- {
+		o.changes = slices.Clip(o.changes[:n-1])
+	}
+}
+
+// epochAt returns the epoch of the record at an offset below the end.
+func (o *outline) epochAt(offset int64) int32 {
+	i, _ := slices.BinarySearchFunc(o.ends, offset+1, func(end SnapshotID, after int64) int {
+		return cmp.Compare(end.EndOffset, after)
+	})
+	if i == len(o.ends) {
+		return o.last.Epoch
+	}
+	return o.ends[i].Epoch
+}
+
+// epochEnd returns the end of the newest epoch that is at most the given one, or zero.
+func (o *outline) epochEnd(epoch int32) SnapshotID {
+	if epoch >= o.last.Epoch {
+		return o.last
+	}
+	for _, end := range slices.Backward(o.ends) {
+		if end.Epoch <= epoch {
+			return end
+		}
+	}
+	return SnapshotID{}
+}
+
+// changesOf returns the changes with which an outline begins at a snapshot.
+func changesOf(end int64, voters Voters) []VoterChange {
+	if len(voters.List) == 0 {
+		return nil
+	}
+	return []VoterChange{{end, voters}}
+}

@@ -1,0 +1,142 @@
+package metalog
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// None stands for no node.
+const None = -1
+
+// State is the content of quorum-state, which is one line of JSON.
+type State struct {
+	Epoch  int32
+	Leader int32 // of Epoch, or None
+	Voted  int32 // the node that got this one's vote in Epoch, or None
+	// Version is 1 if the quorum stores its voters in the log (KIP-853), and otherwise 0.
+	Version        int16
+	Voters         []int32    // version 0 only
+	VotedDirectory kafka.UUID // version 1 only; zero if unknown
+}
+
+type votersV0 struct {
+	VoterID int32 `json:"voterId"`
+}
+
+type stateV0 struct {
+	ClusterID     string     `json:"clusterId"`
+	LeaderID      int32      `json:"leaderId"`
+	LeaderEpoch   int32      `json:"leaderEpoch"`
+	VotedID       int32      `json:"votedId"`
+	AppliedOffset int64      `json:"appliedOffset"`
+	CurrentVoters []votersV0 `json:"currentVoters"`
+	DataVersion   int16      `json:"data_version"`
+}
+
+type stateV1 struct {
+	LeaderID         int32  `json:"leaderId"`
+	LeaderEpoch      int32  `json:"leaderEpoch"`
+	VotedID          int32  `json:"votedId"`
+	VotedDirectoryID string `json:"votedDirectoryId"`
+	DataVersion      int16  `json:"data_version"`
+}
+
+// readState reads quorum-state and reports whether it exists. Errors: *checkpoint.MalformedError, I/O errors.
+func readState(fsys vfs.FS, dir string) (State, bool, error) {
+	name := filepath.Join(dir, layout.QuorumStateFile)
+	text, err := vfs.ReadFile(fsys, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return State{}, false, nil
+	}
+	if err != nil {
+		return State{}, false, err
+	}
+	if string(text) == AdoptingState {
+		return State{}, false, fmt.Errorf("%s: tidemark log adopt was interrupted: run it again", dir)
+	}
+	s := struct {
+		stateV0
+		VotedDirectoryID string `json:"votedDirectoryId"`
+	}{stateV0: stateV0{LeaderID: None, VotedID: None}}
+	if err := json.Unmarshal(text, &s); err != nil {
+		return State{}, false, &checkpoint.MalformedError{File: name, Reason: err.Error()}
+	}
+	if s.DataVersion > 1 {
+		return State{}, false, fmt.Errorf("read %s: data_version %d is not known: a newer Kafka has written it",
+			name, s.DataVersion)
+	}
+	if s.DataVersion < 0 || s.LeaderEpoch < 0 {
+		return State{}, false, &checkpoint.MalformedError{File: name,
+			Reason: fmt.Sprintf("data_version %d, leaderEpoch %d", s.DataVersion, s.LeaderEpoch)}
+	}
+	e := State{Epoch: s.LeaderEpoch, Leader: max(s.LeaderID, None), Voted: max(s.VotedID, None), Version: s.DataVersion}
+	if id, err := kafka.ParseUUID(s.VotedDirectoryID); err == nil {
+		e.VotedDirectory = id
+	}
+	for _, v := range s.CurrentVoters {
+		e.Voters = append(e.Voters, v.VoterID)
+	}
+	return e, true, nil
+}
+
+// encode returns the file's content as Kafka writes it.
+func (e State) encode() []byte {
+	var s any
+	if e.Version == 0 {
+		v0 := stateV0{LeaderID: e.Leader, LeaderEpoch: e.Epoch, VotedID: e.Voted}
+		for _, id := range e.Voters {
+			v0.CurrentVoters = append(v0.CurrentVoters, votersV0{id})
+		}
+		s = v0
+	} else {
+		s = stateV1{LeaderID: e.Leader, LeaderEpoch: e.Epoch, VotedID: e.Voted,
+			VotedDirectoryID: e.VotedDirectory.String(), DataVersion: e.Version}
+	}
+	text, err := json.Marshal(s)
+	if err != nil {
+		panic(err) // structs of numbers and strings always marshal
+	}
+	return text
+}
+
+func (e State) write(fsys vfs.FS, dir string) error {
+	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, layout.QuorumStateFile), e.encode())
+}
+
+func removeState(fsys vfs.FS, dir string) error {
+	err := fsys.Remove(filepath.Join(dir, layout.QuorumStateFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return fsys.SyncDir(dir)
+}
+
+// ReadState reads quorum-state, and reports whether it exists. It sets a malformed file aside, because the log also
+// records the leader epochs and the voters.
+func (l *Log) ReadState() (State, bool, error) {
+	state, known, err := readState(l.fs(), l.dir)
+	if errors.As(err, new(*checkpoint.MalformedError)) {
+		err = l.setAside(filepath.Join(l.dir, layout.QuorumStateFile), err)
+	}
+	if !known {
+		state = State{Leader: None, Voted: None}
+	}
+	return state, known, err
+}
+
+// WriteState replaces quorum-state, durably.
+func (l *Log) WriteState(s State) error { return s.write(l.fs(), l.dir) }
+
+// RemoveState removes quorum-state, durably. A voter thereby gives up its vote.
+func (l *Log) RemoveState() error { return removeState(l.fs(), l.dir) }
