@@ -1,0 +1,56 @@
+package office
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"tidemark/internal/kafka"
+	"tidemark/record"
+)
+
+// Consensus is the quorum as its leader sees it.
+type Consensus interface {
+	// Propose returns nil once the batch is committed. After an error, the batch may still be committed.
+	Propose(ctx context.Context, epoch int32, batch record.Batch) error
+	// Confirm returns nil if this node still led in the epoch after the call began.
+	Confirm(ctx context.Context, epoch int32) error
+	// Peers returns the other voters. It does not block.
+	Peers() []Peer
+	// Probe asks the controller at an address about itself. It fails for a node of another cluster.
+	Probe(ctx context.Context, address string) (Peer, error)
+}
+
+// Peer is what this node knows of another controller.
+type Peer struct {
+	ID      int32
+	Address string
+
+	Answered bool      // its last request got an answer
+	Java     bool      // it lacks the request of Tidemark's voters
+	Gone     bool      // its listener refuses connections
+	Since    time.Time // when Gone became true, or when Incarnation was first seen
+	Heard    time.Time // its last message or answer; zero: never
+
+	Incarnation kafka.UUID // that with which the broker of its process registers; zero if unknown
+	DirectoryID kafka.UUID
+	Endpoints   []record.Endpoint
+	HasVote     bool
+
+	EndOffset int64     // of its log; -1 if unknown
+	CaughtUp  time.Time // when it last had the leader's whole log; zero: never
+}
+
+func findPeer(peers []Peer, id int32) (Peer, bool) {
+	i := slices.IndexFunc(peers, func(p Peer) bool { return p.ID == id })
+	if i < 0 {
+		return Peer{ID: id, EndOffset: -1}, false
+	}
+	return peers[i], true
+}
+
+// isCurrent reports whether a peer has described itself to this office. What it said before may be of an earlier
+// process.
+func (o *Office) isCurrent(p Peer) bool {
+	return p.Answered && !p.Java && !p.Gone && !p.Heard.Before(o.opened)
+}
