@@ -3,6 +3,7 @@
 //   - controller: the rules for topics, brokers and elections, without I/O
 //   - peer: connections to other nodes
 //   - metalog: the files of the metadata log
+//   - voter: the consensus on that log, around etcd's Raft library
 //   - office: the active controller of one epoch
 //   - quorum: the metadata of a running node: as a single node, as one of the controllers, or as a broker
 //   - replica: a partition with its role, high watermark and followers

@@ -135,3 +135,14 @@ func TestFoldersImportWhatTheirCommentsAllow(t *testing.T) {
 		}
 	}
 }
+
+// The checks that make the library safe on Kafka's files are in one package, so no other may reach past them.
+func TestOnlyTheVoterImportsRaft(t *testing.T) {
+	for _, p := range list(t, "./...") {
+		for _, imported := range p.Imports {
+			if strings.HasPrefix(imported, "go.etcd.io/raft/") && p.ImportPath != module+"/internal/cluster/voter" {
+				t.Errorf("%s imports %s: go through internal/cluster/voter", p.ImportPath, imported)
+			}
+		}
+	}
+}

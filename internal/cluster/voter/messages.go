@@ -1,0 +1,243 @@
+package voter
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// A message is the library's own, in its encoding, with three differences:
+//
+//   - MsgApp has at most one entry, whose data are whole batches. The first may begin before Index.
+//   - MsgSnap has no snapshot. Index and LogTerm name the place where the leader's log begins.
+//   - MsgHeartbeat has the term of the entry at Commit in LogTerm, or 0 if the leader no longer knows it.
+
+const (
+	maxEpoch  = math.MaxInt32 - 1 // leaves room for an election
+	maxOffset = math.MaxInt64 / 2
+
+	// tokenBytes is the size of a token of Confirm, and of the library's count of them in a heartbeat.
+	tokenBytes = 8
+)
+
+func (v *Voter) send(m *pb.Message) error {
+	wire := &pb.Message{Type: m.Type, To: m.To, From: m.From, Term: m.Term, LogTerm: m.LogTerm, Index: m.Index,
+		Commit: m.Commit, Reject: m.Reject, RejectHint: m.RejectHint, Context: m.Context}
+	switch m.GetType() {
+	case pb.MsgApp:
+		batches, err := v.batchesOf(m.Entries)
+		if err != nil {
+			return err
+		}
+		if len(batches) > 0 {
+			wire.Entries = []*pb.Entry{{Data: slices.Concat(batches...)}}
+		}
+	case pb.MsgSnap:
+		place := m.GetSnapshot().GetMetadata()
+		wire.Index, wire.LogTerm = place.Index, place.Term
+		// Nobody will report the end of the download, so the library goes back to probing.
+		v.node.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
+	case pb.MsgHeartbeat:
+		if epoch, found := epochBefore(v.o.Log, int64(m.GetCommit())); found {
+			wire.LogTerm = new(uint64(epoch))
+		}
+		v.opening.asked = max(v.opening.asked, askedIn(m))
+	default:
+		wire.Entries = m.Entries
+	}
+	bytes, err := proto.Marshal(wire)
+	v.out.Messages = append(v.out.Messages, Message{nodeID(m.GetTo()), bytes})
+	return err
+}
+
+// askedIn returns the number of confirmations that a heartbeat asks for, or that its answer gives.
+func askedIn(m *pb.Message) uint64 {
+	if len(m.Context) == 0 {
+		return 0
+	}
+	return binary.LittleEndian.Uint64(m.Context)
+}
+
+// Receive takes a message of another node. The library trusts its peers and panics on much else, so each message is
+// checked first. The errors are [ErrMalformed], [ErrBehind], and [ErrNoVote] if the message shows that the folder is an
+// old copy; quorum-state is then removed.
+func (v *Voter) Receive(message []byte) error {
+	if v.failure != nil {
+		return nil
+	}
+	m := &pb.Message{}
+	if err := proto.Unmarshal(message, m); err != nil {
+		return fmt.Errorf("%w: %w", ErrMalformed, err)
+	}
+	if err := v.check(m); err != nil {
+		return malformed(m, err)
+	}
+	if v.isCurrent(m) && (m.GetType() == pb.MsgHeartbeat || m.GetType() == pb.MsgApp) {
+		v.silence = 0
+	}
+	switch m.GetType() {
+	case pb.MsgApp:
+		return v.receiveAppend(m)
+	case pb.MsgSnap:
+		return v.receiveSnapshot(m)
+	case pb.MsgHeartbeat:
+		if v.isCurrent(m) && v.hasForgotten(m) {
+			return v.giveUpVote(m)
+		}
+	case pb.MsgReadIndex:
+		if !v.leads() { // the library would pass it on in the sender's name
+			return nil
+		}
+	}
+	v.step(m)
+	return nil
+}
+
+func malformed(m *pb.Message, cause error) error {
+	return fmt.Errorf("%w: %s from node %d: %w", ErrMalformed, m.GetType(), nodeID(m.GetFrom()), cause)
+}
+
+// isCurrent reports whether the library would act on a leader's message. It only tells a deposed one the epoch.
+func (v *Voter) isCurrent(m *pb.Message) bool { return int32(m.GetTerm()) >= v.ballot.epoch }
+
+func (v *Voter) check(m *pb.Message) error {
+	self := raftID(v.o.NodeID)
+	switch {
+	case m.GetTo() != self:
+		return fmt.Errorf("it is for node %d, and this is node %d", nodeID(m.GetTo()), v.o.NodeID)
+	case m.GetFrom() == raft.None || m.GetFrom() == self || m.GetFrom() > raftID(math.MaxInt32):
+		return errors.New("the sender is not another node")
+	case m.GetTerm() > maxEpoch || m.GetLogTerm() > maxEpoch || (m.GetTerm() == 0) != (m.GetType() == pb.MsgReadIndex):
+		return errors.New("an epoch is out of range")
+	case max(m.GetIndex(), m.GetCommit(), m.GetRejectHint()) > maxOffset:
+		return errors.New("an offset is out of range")
+	}
+	mine := int32(m.GetTerm()) == v.ballot.epoch && v.leads()
+	switch m.GetType() {
+	case pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgTimeoutNow:
+	case pb.MsgApp, pb.MsgSnap, pb.MsgHeartbeat:
+		if mine || m.GetLogTerm() > m.GetTerm() {
+			return errors.New("the sender cannot be the leader of that epoch")
+		}
+	case pb.MsgAppResp:
+		if mine && int64(m.GetIndex()) > v.o.Log.EndOffset() {
+			return errors.New("it answers for records that were never sent")
+		}
+	case pb.MsgHeartbeatResp:
+		if n := len(m.Context); n != 0 && n != tokenBytes || mine && askedIn(m) > v.opening.asked {
+			return errors.New("it confirms what was never asked")
+		}
+	case pb.MsgReadIndex, pb.MsgReadIndexResp:
+		if len(m.Entries) != 1 || len(m.Entries[0].GetData()) != tokenBytes {
+			return errors.New("it has no token")
+		}
+	default:
+		return errors.New("such a message does not cross the network")
+	}
+	return nil
+}
+
+func (v *Voter) receiveAppend(m *pb.Message) error {
+	var data []byte
+	if len(m.Entries) > 0 {
+		data = m.Entries[0].GetData()
+	}
+	from := int64(m.GetIndex())
+	batches, err := split(data)
+	if err == nil && (len(m.Entries) > 1 || !continues(batches, m)) {
+		err = errors.New("its batches do not continue the place that it names")
+	}
+	if err == nil && v.isCurrent(m) && v.holds(from, m.GetLogTerm()) && !v.fits(batches, from) {
+		err = errors.New("its batches overlap others of this log")
+	}
+	if err == nil {
+		m.Entries, err = entriesOf(batches, from, maxOffset)
+	}
+	if err != nil {
+		return malformed(m, err)
+	}
+	v.step(m)
+	return nil
+}
+
+// continues reports whether batches can follow the place that a MsgApp names, in the log of its sender.
+func continues(batches []batch, m *pb.Message) bool {
+	if len(batches) == 0 {
+		return true
+	}
+	first, last := batches[0], batches[len(batches)-1]
+	from, before := int64(m.GetIndex()), int32(m.GetLogTerm())
+	after := first.base == from && first.epoch >= before
+	inside := first.base < from && from < first.end && first.epoch == before
+	return (after || inside) && last.epoch <= int32(m.GetTerm())
+}
+
+// holds reports whether the log has a record of that epoch before an offset.
+func (v *Voter) holds(end int64, epoch uint64) bool {
+	own, found := epochBefore(v.o.Log, end)
+	return found && uint64(own) == epoch
+}
+
+// fits reports whether the first record that the log lacks begins a batch in both logs. Between correct voters it
+// does, because an offset and an epoch identify a whole batch.
+func (v *Voter) fits(batches []batch, from int64) bool {
+	log := v.o.Log
+	if from < log.Committed() {
+		return true // the library ignores them
+	}
+	for _, b := range batches {
+		switch begun, ended := v.holds(b.base+1, uint64(b.epoch)), v.holds(b.end, uint64(b.epoch)); {
+		case begun && ended:
+			continue
+		case begun || ended || b.base < from:
+			return false
+		case b.base == log.EndOffset():
+			return true
+		}
+		own, err := batchAt(log, b.base)
+		v.failure = err
+		return err != nil || own.base == b.base
+	}
+	return true
+}
+
+// receiveSnapshot treats the place where the leader's log begins as a probe. The message may be late, or the leader
+// may have guessed too low.
+func (v *Voter) receiveSnapshot(m *pb.Message) error {
+	start := int64(m.GetIndex())
+	if v.isCurrent(m) && start > v.o.Log.Committed() && !v.holds(start, m.GetLogTerm()) {
+		return ErrBehind
+	}
+	v.step(&pb.Message{Type: pb.MsgApp.Enum(), To: m.To, From: m.From, Term: m.Term, Index: m.Index, LogTerm: m.LogTerm})
+	return nil
+}
+
+// hasForgotten reports whether a heartbeat relies on something that this node no longer knows. A leader names a commit
+// index only up to the place that the follower has acknowledged to it.
+func (v *Voter) hasForgotten(m *pb.Message) bool {
+	acknowledged := int64(m.GetCommit())
+	switch {
+	case acknowledged == 0:
+		return false
+	case int32(m.GetTerm()) > v.ballot.epoch || acknowledged > v.o.Log.EndOffset():
+		return true
+	}
+	return acknowledged > v.o.Log.Committed() && m.GetLogTerm() != 0 && !v.holds(acknowledged, m.GetLogTerm())
+}
+
+func (v *Voter) giveUpVote(m *pb.Message) error {
+	cause := fmt.Errorf("this folder is an old copy: it ends at offset %d in epoch %d, but node %d remembers that it "+
+		"acknowledged offset %d in epoch %d", v.o.Log.EndOffset(), v.ballot.epoch, nodeID(m.GetFrom()), m.GetCommit(),
+		m.GetTerm())
+	if v.failure = giveUpVote(v.o, cause); v.failure != nil {
+		return nil
+	}
+	v.failure = ErrNoVote
+	return ErrNoVote
+}
