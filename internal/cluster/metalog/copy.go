@@ -25,10 +25,6 @@ type Copy struct {
 	*Log
 	outline   atomic.Pointer[outline] // replaced after each change of the log
 	committed atomic.Int64
-
-	// While the log is in memory:
-	diskEnd int64 // where it ends on the disk, or more
-	changed bool  // its records differ from those on the disk
 }
 
 // NewCopy returns a log that is not loaded yet.
@@ -61,9 +57,6 @@ func (c *Copy) Load() (*Replay, error) {
 	c.committed.Store(r.Next())
 	if err := c.readOutline(voters); err != nil {
 		return nil, err
-	}
-	if !c.changed {
-		c.diskEnd = c.EndOffset()
 	}
 	if newest := c.Newest(); newest.EndOffset > 0 && !c.holds(newest) { // a crash has interrupted Install
 		return r, c.restart(c.Snapshots(), voters)
@@ -105,15 +98,9 @@ func (c *Copy) restart(list []SnapshotID, voters Voters) error {
 	if err := c.restartAtNewest(list); err != nil {
 		return err
 	}
-	c.setOutline(&outline{last: id, changes: changesOf(id.EndOffset, voters)})
+	c.outline.Store(&outline{last: id, changes: changesOf(id.EndOffset, voters)})
 	c.committed.Store(id.EndOffset)
 	return nil
-}
-
-// setOutline follows each change of the records.
-func (c *Copy) setOutline(o *outline) {
-	c.outline.Store(o)
-	c.changed = c.InMemory()
 }
 
 // Sync makes all appends and truncations durable. Its failure is final even on a full disk, because the records may be
@@ -167,7 +154,7 @@ func (c *Copy) Append(batches []byte) error {
 	if _, err := c.segments().AppendAsFollower(batches); err != nil {
 		return fmt.Errorf("append to the metadata log %s: %w", c.dir, err)
 	}
-	c.setOutline(&o)
+	c.outline.Store(&o)
 	return nil
 }
 
@@ -185,7 +172,7 @@ func (c *Copy) Truncate(offset int64) error {
 		return err
 	}
 	o.truncate(c.segments().EndOffset())
-	c.setOutline(&o)
+	c.outline.Store(&o)
 	return nil
 }
 

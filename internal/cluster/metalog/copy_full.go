@@ -3,7 +3,7 @@ package metalog
 import (
 	"errors"
 	"fmt"
-	"math"
+	"slices"
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
@@ -15,7 +15,6 @@ import (
 // UseMemory redirects all later writes to memory. A log that was loaded stays usable, as after [Copy.Reopen].
 func (c *Copy) UseMemory(cause error) error {
 	c.moveTo(vfs.Overlay(c.o.FS), nil)
-	c.diskEnd, c.changed = math.MaxInt64, false
 	c.o.Logger.Error("the disk is full: the metadata log continues in memory until space is freed", "dir", c.dir,
 		"error", cause)
 	if c.outline.Load() == nil {
@@ -41,57 +40,63 @@ func (c *Copy) Reopen() error {
 	return nil
 }
 
-// ForgetMemory goes back to the files on the disk, if there is space and no record has changed in memory. It reports
-// whether it did. A load must follow.
-func (c *Copy) ForgetMemory() bool {
-	if c.changed || commitlog.NoRoomToOpen(c.o.FS, c.dir) {
-		return false
-	}
-	c.moveTo(nil, nil)
-	return true
-}
-
-// CoversDisk reports whether the image of a replay has passed every record that the log has on the disk.
-func (c *Copy) CoversDisk(r *Replay) bool { return r.place().EndOffset >= c.diskEnd }
-
-// ReturnToDisk restarts the log on the disk at a snapshot of the replay's image, if there is space. The later records
-// must be fetched again. quorum-state survives if [Copy.CoversDisk] holds.
+// ReturnToDisk continues the log on the disk, if there is space. The records that the replay has not applied may have
+// to be fetched again.
+//
+// The disk keeps its log if that leads up to the replay, and otherwise restarts at a snapshot of the image. Each record
+// that goes is then in the snapshot or contradicts it, so a voter keeps its vote. It must: all disks may have been full.
 func (c *Copy) ReturnToDisk(r *Replay) (returned bool, err error) {
-	id := r.place()
-	if id.EndOffset == 0 || id.EndOffset != r.Next() || commitlog.NoRoomToOpen(c.o.FS, c.dir) {
+	if commitlog.NoRoomToOpen(c.o.FS, c.dir) {
 		return false, nil
 	}
-	list, segments, err := c.prepareDisk(r, id)
-	if IsFull(err) {
-		return false, nil
+	o := c.o
+	o.Clean = false
+	disk := NewCopy(o)
+	epoch, _ := c.EpochAt(r.Next() - 1)
+	id := SnapshotID{r.Next(), epoch}
+	err = c.loadDisk(disk)
+	keep := err == nil && (id.EndOffset <= disk.Committed() || disk.holds(id))
+	restart := err == nil && !keep && r.place() == id
+	if restart {
+		written := r.writeSnapshot(c.o.FS, c.snapshotFile(id), c.o.Clock())
+		_, err = listSnapshots(c.o.FS, c.dir) // removes what a failed write has left
+		err = errors.Join(written, err)
 	}
-	if err != nil {
+	if err != nil || !keep && !restart {
+		_ = disk.Abandon() // the next attempt recovers it
+		if IsFull(err) {
+			err = nil
+		}
 		return false, err
 	}
-	c.moveTo(nil, segments)
+	c.moveTo(nil, disk.segments())
 	c.o.Logger.Info("metadata log written after disk space was freed", "dir", c.dir, "end_offset", id.EndOffset)
-	return true, c.restart(list, r.Voters())
+	if restart {
+		return true, c.restart(append(slices.Clip(disk.Snapshots()), id), r.Voters())
+	}
+	disk.Commit(id.EndOffset)
+	c.setSnapshots(disk.Snapshots(), disk.Start().EndOffset > 0)
+	c.committed.Store(disk.Committed())
+	c.outline.Store(disk.outline.Load())
+	return true, nil
 }
 
-// prepareDisk writes the state and the snapshot, and opens the segments on the disk.
-func (c *Copy) prepareDisk(r *Replay, id SnapshotID) ([]SnapshotID, *commitlog.Log, error) {
+// loadDisk loads the log that the disk has, and gives it the quorum-state of this one, unless it is damaged.
+func (c *Copy) loadDisk(disk *Copy) error {
 	state, stored, err := c.ReadState()
-	if err != nil {
-		return nil, nil, err
-	}
-	if stored && c.CoversDisk(r) {
-		err = state.write(c.o.FS, c.dir)
-	} else {
-		err = errors.Join(c.RemoveState(), removeState(c.o.FS, c.dir))
+	if err == nil && !stored {
+		err = disk.RemoveState()
 	}
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	written := r.writeSnapshot(c.o.FS, c.snapshotFile(id), c.o.Clock())
-	list, err := listSnapshots(c.o.FS, c.dir) // removes what a failed write has left
-	if err = errors.Join(written, err); err != nil {
-		return nil, nil, err
+	if _, err = disk.Load(); IsDamage(err) {
+		if stored, err = false, disk.Discard(); err == nil {
+			_, err = disk.Load()
+		}
 	}
-	segments, err := c.openSegments(nil, false)
-	return list, segments, err
+	if err != nil || !stored {
+		return err
+	}
+	return disk.WriteState(state)
 }

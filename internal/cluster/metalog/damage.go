@@ -111,7 +111,6 @@ func (c *Copy) Discard() error {
 	if err := errors.Join(c.Abandon(), c.RemoveState()); err != nil {
 		return err
 	}
-	c.changed = c.InMemory()
 	entries, err := c.list()
 	if err != nil {
 		return err
