@@ -63,6 +63,11 @@ test-queues: ## compare share and streams groups with Kafka in long random histo
 	TIDEMARK_SCALE=20 $(GO) test -tags oracle -count=1 -p 1 -timeout 1h $(TESTFLAGS) \
 	  -run TestStreamsGroup ./test/differential ./test/apps
 
+.PHONY: test-consensus
+test-consensus: ## simulate 10 000 quorums under faults, and check that planted bugs are caught (5 min; needs only Go)
+	TIDEMARK_SCALE=200 $(GO) test -tags long -count=1 -timeout 1h -v $(TESTFLAGS) \
+	  -run 'TestSimulation$$|TestPlantedBugs' ./internal/cluster/voter
+
 test-cluster: ## run Tidemark in clusters of Kafka, with crashes and network cuts: needs Linux, a JDK 17 and Maven
 	$(GO) test -tags cluster -count=1 -parallel 5 -timeout 40m $(TESTFLAGS) ./test/cluster
 

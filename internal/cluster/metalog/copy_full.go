@@ -44,7 +44,7 @@ func (c *Copy) Reopen() error {
 // to be fetched again.
 //
 // The disk keeps its log if that leads up to the replay, and otherwise restarts at a snapshot of the image. Each record
-// that goes is then in the snapshot or contradicts it, so a voter keeps its vote. It must: all disks may have been full.
+// that goes is then in the snapshot or contradicts it, so a voter keeps its vote. All disks may have been full.
 func (c *Copy) ReturnToDisk(r *Replay) (returned bool, err error) {
 	if commitlog.NoRoomToOpen(c.o.FS, c.dir) {
 		return false, nil

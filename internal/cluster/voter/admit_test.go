@@ -50,7 +50,8 @@ func TestAdmit(t *testing.T) {
 		o.Joins = c.joins
 		admitted, missing, err := Admit(o, c.reports)
 		check(t, err)
-		if _, found, _ := o.Log.ReadState(); admitted != c.admitted || found != admitted || !slices.Equal(missing, c.missing) {
+		_, found, _ := o.Log.ReadState()
+		if admitted != c.admitted || found != admitted || !slices.Equal(missing, c.missing) {
 			t.Errorf("%s: admitted %t, quorum-state %t, missing %v", c.name, admitted, found, missing)
 		}
 	}

@@ -44,15 +44,18 @@ func busyLeader(t testing.TB) (*world, *Voter) {
 }
 
 func malformedMessages(w *world) map[string]*pb.Message {
-	with := func(m *pb.Message, change func(*pb.Message)) *pb.Message { change(m); return m }
 	confirming := func(context []byte) *pb.Message {
-		return with(messageFrom(pb.MsgHeartbeatResp, 1, 1, 0, 0, 0), func(m *pb.Message) { m.Context = context })
+		m := messageFrom(pb.MsgHeartbeatResp, 1, 1, 0, 0, 0)
+		m.Context = context
+		return m
 	}
+	astray := messageFrom(pb.MsgVote, 1, 2, 9, 1, 0)
+	astray.To = new(raftID(2))
 	flipped := dataBatch(w, 9, 2, 1)
 	flipped[len(flipped)-1]++
 	hollow := record.EmptyBatch(record.Header{BaseOffset: 9, LastOffset: math.MaxInt32, LeaderEpoch: 2})
 	return map[string]*pb.Message{
-		"for another node":        with(messageFrom(pb.MsgVote, 1, 2, 9, 1, 0), func(m *pb.Message) { m.To = new(raftID(2)) }),
+		"for another node":        astray,
 		"from itself":             messageFrom(pb.MsgHeartbeat, 0, 2, 0, 0, 0),
 		"from nobody":             messageFrom(pb.MsgHeartbeat, -1, 2, 0, 0, 0),
 		"from the library's disk": messageFrom(pb.MsgAppResp, -2, 1, 9, 0, 0),

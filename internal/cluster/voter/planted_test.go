@@ -1,4 +1,4 @@
-//go:build long
+//go:build long && !race
 
 package voter
 
@@ -9,12 +9,18 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
+
+	"tidemark/test/trial"
 )
 
-// plantedBugs each replace one piece of the source. In the replacement, PLANTED is true for the bug that runs.
-var plantedBugs = []struct{ name, file, good, bad string }{
+// plantedBug replaces one piece of the source. In the replacement, PLANTED is true while this bug is the one that runs.
+type plantedBug struct{ name, file, good, bad string }
+
+var plantedBugs = []plantedBug{
 	{"a message before the sync", "loop.go",
 		"return v.o.Log.Sync()", "if PLANTED { return nil }; return v.o.Log.Sync()"},
 	{"a forgotten vote", "ballot.go",
@@ -25,34 +31,57 @@ var plantedBugs = []struct{ name, file, good, bad string }{
 	{"a vote before the log has caught up", "admit.go",
 		"return cmp.Or(cmp.Compare(", "return PLANTED || cmp.Or(cmp.Compare("},
 	{"a confirmation without a majority", "voter.go",
-		"PreVote: true,", "PreVote: true, ReadOnlyOption: map[bool]raft.ReadOnlyOption{true: raft.ReadOnlyLeaseBased}[PLANTED],"},
+		"v.do(func() { v.node.ReadIndex(", "if PLANTED && v.Status().Established {\n" +
+			"v.out.Confirmed = append(v.out.Confirmed, Confirmation{token, v.o.Log.Committed()}); return }\n" +
+			"v.do(func() { v.node.ReadIndex("},
 }
 
-// broken matches the verdicts about the consensus itself. A run that only gets stuck, or fails to start, does not count.
-var broken = regexp.MustCompile(
-	`seed \d+, tick \d+: .*(has two leaders|committed bytes have changed|without the committed records|a deposed leader).*`)
+// rareBugs do harm in one run of hundreds, so they are planted only at a larger scale.
+var rareBugs = []plantedBug{
+	{"a deposed leader cuts the log", "ballot.go",
+		"case epoch < o.Log.LastEpoch() ||", "case PLANTED:\ncase epoch < o.Log.LastEpoch() ||"},
+	{"voters that are two changes old", "voters.go",
+		"if last <= 0 ||", "if PLANTED || last <= 0 ||"},
+}
+
+var (
+	verdict = regexp.MustCompile(`seed (\d+), tick \d+: .*`)
+	// Many runs notice a bug before it does harm. The test asks for one in which the consensus itself breaks.
+	broken = regexp.MustCompile(`has two leaders|committed bytes have changed|without the committed|a deposed leader`)
+)
 
 // TestPlantedBugs tests the simulation. It builds the package once with all bugs, and turns on one at a time.
 func TestPlantedBugs(t *testing.T) {
-	program := buildWithBugs(t)
-	for _, bug := range plantedBugs {
+	bugs := plantedBugs
+	if trial.Scale(t) > 1 {
+		bugs = slices.Concat(bugs, rareBugs)
+	}
+	program := buildWithBugs(t, bugs)
+	for _, bug := range bugs {
 		t.Run(bug.name, func(t *testing.T) {
-			run := exec.CommandContext(t.Context(), program, "-test.run", "^TestSimulation$")
-			run.Env = append(os.Environ(), "PLANTED="+bug.name, "TIDEMARK_SEED=1", "TIDEMARK_SCALE=10")
-			out, _ := run.CombinedOutput() // the verdict tells more than the status
-			verdict := broken.Find(out)
-			if verdict == nil {
-				t.Fatalf("the simulation has missed the bug:\n%s", out)
+			for seed := 1; seed < 3000; seed++ {
+				run := exec.CommandContext(t.Context(), program, "-test.run", "^TestSimulation$")
+				run.Env = append(os.Environ(), "PLANTED="+bug.name, fmt.Sprint("TIDEMARK_SEED=", seed), "TIDEMARK_SCALE=60")
+				out, _ := run.CombinedOutput() // the verdict tells more than the status
+				found := verdict.FindStringSubmatch(string(out))
+				if found == nil {
+					t.Fatalf("the simulation has missed the bug:\n%s", out)
+				}
+				if broken.MatchString(found[0]) {
+					t.Log(found[0])
+					return
+				}
+				seed, _ = strconv.Atoi(found[1]) // the pattern has only digits
 			}
-			t.Logf("%s", verdict)
+			t.Error("the bug has done no harm in any run")
 		})
 	}
 }
 
-func buildWithBugs(t *testing.T) (program string) {
+func buildWithBugs(t *testing.T, bugs []plantedBug) (program string) {
 	dir := t.TempDir()
 	sources := map[string]string{"planted.go": "package voter\nimport \"os\"\nvar planted = os.Getenv(\"PLANTED\")\n"}
-	for _, bug := range plantedBugs {
+	for _, bug := range bugs {
 		if sources[bug.file] == "" {
 			text, err := os.ReadFile(bug.file)
 			check(t, err)

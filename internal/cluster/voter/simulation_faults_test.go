@@ -27,6 +27,7 @@ type climate struct {
 	losses, doubles, delays                         float64 // for each message
 	proposals, changes, confirmations, largeBatches float64
 	lastRoom                                        float64 // of a write that a full disk still takes
+	copyFirst                                       float64 // that a node with a vote copies after a start
 	lateSnapshots, oldCopies                        float64
 	forgetfulness                                   float64 // of a restart right after a vote
 
@@ -39,7 +40,7 @@ func drawClimate(rng *rand.Rand) climate {
 	c := climate{losses: one(0, 0.02, 0.15), doubles: one(0, 0.1), delays: one(0, 0.03, 0.3),
 		proposals: one(0.2, 0.8), changes: one(0.1, 0.5), confirmations: one(0.03, 0.2),
 		largeBatches: one(0, 0, 0, 0, 0, 0, 0, 0.02), lateSnapshots: one(0, 0.8), oldCopies: one(0, 0.03),
-		forgetfulness: one(0, 0, 0.3), lastRoom: one(0, 0.9), faults: one(0.1, 0.25, 0.5)}
+		forgetfulness: one(0, 0, 0.3), lastRoom: one(0, 0.9), copyFirst: one(0, 0.5), faults: one(0.1, 0.25, 0.5)}
 	for _, kind := range faultKinds {
 		c.kinds = append(c.kinds, slices.Repeat([]func(*world, *node){kind}, rng.IntN(3))...)
 	}
@@ -350,6 +351,7 @@ func (w *world) restoreOldCopy(n *node, message []byte) bool {
 	n.stop(n.backup.files, 0)
 	n.backup, n.hasVote = nil, false
 	w.must(n.boot())
+	w.must(n.vote())
 	if err := n.voter.Receive(message); err != ErrNoVote {
 		w.fail("node %d runs on an old copy: %v", n.id, err)
 	}

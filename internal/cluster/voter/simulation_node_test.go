@@ -152,6 +152,9 @@ func (n *node) boot() (err error) {
 	}
 	n.log, n.reports = log, map[int32]Report{}
 	n.w.note(n, "boot")
+	if n.w.chance(n.w.climate.copyFirst) {
+		return nil
+	}
 	return n.vote()
 }
 
@@ -172,6 +175,9 @@ func (n *node) receive(message []byte) {
 		if errors.Is(err, ErrBehind) {
 			n.w.note(n, "behind")
 			n.voter, err = nil, nil
+		}
+		if errors.Is(err, ErrNoVote) {
+			n.w.fail("node %d votes although it has lost records", n.id)
 		}
 		if epoch, found := n.log.EpochAt(end - 1); end > n.log.Start().EndOffset && (!found || epoch != last) {
 			n.w.note(n, "truncation")

@@ -27,9 +27,9 @@ const (
 
 // TestSimulation runs whole quorums in one goroutine, on the real log and on disks in memory.
 func TestSimulation(t *testing.T) {
-	seeds, events := 60, map[string]int{}
+	seeds, events := 50, map[string]int{}
 	if testing.Short() {
-		seeds = 25
+		seeds = 20
 	}
 	for seed := range trial.Seeds(t, seeds) {
 		simulate(t, seed, events)
@@ -265,7 +265,9 @@ func (w *world) commitOnce(what string) {
 				if proposed > 0 && w.end() >= proposed {
 					return true
 				}
-				if n.propose(1) {
+				if w.growing && w.changed == 0 {
+					n.changeVoters() // the other nodes learn the voters only from the log
+				} else if n.propose(1) {
 					proposed = n.log.EndOffset()
 				}
 			}

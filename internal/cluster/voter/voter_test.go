@@ -220,7 +220,8 @@ func TestVotersAtTheStart(t *testing.T) {
 		{"the one that goes", []record.Batch{two, votersBatch(w, 2, 1, 1)}, []int32{0, 1}},
 	} {
 		o := logOf(t, emptyFiles(), []int32{7, 0}, c.log...)
-		if got, started := Voters(o), start(t, o, 3).Status().Voters; !slices.Equal(got, c.want) || !slices.Equal(started, got) {
+		got, started := Voters(o), start(t, o, 3).Status().Voters
+		if !slices.Equal(got, c.want) || !slices.Equal(started, got) {
 			t.Errorf("%s: voters %v, in the library %v, want %v", c.name, got, started, c.want)
 		}
 	}
