@@ -1,6 +1,7 @@
 package metalog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -56,7 +57,10 @@ func (c *Copy) Load() (*Replay, error) {
 	}
 	c.committed.Store(r.Next())
 	if err := c.readOutline(voters); err != nil {
-		return nil, err
+		if dropped, dropErr := c.dropCoveredGap(err); dropErr != nil || !dropped {
+			return nil, cmp.Or(dropErr, err)
+		}
+		return c.Load()
 	}
 	if newest := c.Newest(); newest.EndOffset > 0 && !c.holds(newest) { // a crash has interrupted Install
 		return r, c.restart(c.Snapshots(), voters)
@@ -84,6 +88,21 @@ func (c *Copy) readOutline(voters Voters) error {
 	err := c.read(o.last.EndOffset, c.segments().EndOffset(), o.add)
 	c.outline.Store(o)
 	return err
+}
+
+// dropCoveredGap deletes the segments before the newest snapshot, if the outline ends among them. Retention deletes
+// several segments with one sync, so a power cut can bring back some of them. That must not cost a voter its vote.
+func (c *Copy) dropCoveredGap(cause error) (dropped bool, err error) {
+	covered := min(c.Newest().EndOffset, c.segments().EndOffset())
+	if !isCorrupt(cause) || c.EndOffset() >= covered {
+		return false, nil
+	}
+	c.segments().UpdateHighWatermark(covered)
+	if err := c.segments().SetStartOffset(covered); err != nil {
+		return false, err
+	}
+	deleted, err := c.segments().DeleteOldSegments(c.o.Clock())
+	return deleted > 0, err
 }
 
 // holds reports whether the log leads up to a snapshot.

@@ -72,6 +72,7 @@ func (c *Copy) ReturnToDisk(r *Replay) (returned bool, err error) {
 	c.moveTo(nil, disk.segments())
 	c.o.Logger.Info("metadata log written after disk space was freed", "dir", c.dir, "end_offset", id.EndOffset)
 	if restart {
+		c.committed.Store(id.EndOffset) // Reopen must not miss the later records if the disk fills again
 		return true, c.restart(append(slices.Clip(disk.Snapshots()), id), r.Voters())
 	}
 	disk.Commit(id.EndOffset)

@@ -102,6 +102,24 @@ func TestFullDisksKeepTheirVotes(t *testing.T) {
 	w.settle()
 }
 
+// Retention deletes several segments with one sync, and all voters apply it at about the same time.
+func TestGapBeforeASnapshotCostsNoVote(t *testing.T) {
+	w := quietWorld(t, 3, 3)
+	n := w.nodes[0]
+	for range 3 {
+		w.now += 100 // the next batch begins a segment
+		n.propose(2)
+		w.flush()
+	}
+	_, _, err := n.log.Snapshot(n.replay)
+	check(t, err)
+	check(t, n.disk.files.Remove(folder+"/00000000000000000003.log"))
+	n.stop(n.disk.files, 0)
+	if n.turn(); n.voter == nil || n.log.EndOffset() != 7 {
+		t.Error(n)
+	}
+}
+
 func TestRecover(t *testing.T) {
 	w := newWorld(t, 1, 1, 1)
 	const segment = folder + "/00000000000000000000.log"

@@ -116,7 +116,7 @@ func (w *world) rush(*node) {
 // meetJava does what a Java voter can cause: a later epoch, or a time of copying.
 func (w *world) meetJava(n *node) {
 	switch {
-	case !n.awake() || n.voter == nil:
+	case !n.awake() || n.voter == nil || w.end() == 0:
 	case w.chance(0.5):
 		n.act(func() error { n.voter.SawEpoch(n.voter.Status().Epoch + 1); return nil })
 	default:
