@@ -5,6 +5,7 @@
 //   - metalog: the files of the metadata log
 //   - voter: the consensus on that log, around etcd's Raft library
 //   - office: the active controller of one epoch
+//   - links: the connections of a controller to the other controllers
 //   - quorum: the metadata of a running node: as a single node, as one of the controllers, or as a broker
 //   - replica: a partition with its role, high watermark and followers
 //

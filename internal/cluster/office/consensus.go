@@ -27,6 +27,7 @@ type Peer struct {
 	Address string
 
 	Answered bool      // its last request got an answer
+	Trouble  error     // why it got none; nil before the first request has ended
 	Java     bool      // it lacks the request of Tidemark's voters
 	Gone     bool      // its listener refuses connections
 	Since    time.Time // when Gone became true, or when Incarnation was first seen

@@ -8,8 +8,8 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
-// stopTogether is the time in which brokers that were signalled together with the controller begin their shutdown.
-const stopTogether = 300 * time.Millisecond
+// StopTogether is the time in which brokers that were signalled together with the controller begin their shutdown.
+const StopTogether = 300 * time.Millisecond
 
 // Drain prepares a stop. Until ctx or the office ends, it waits for the brokers that are shutting down or lack the last
 // change: a leader that missed the departure of this node's broker would wait for its replicas. It then answers the
@@ -19,7 +19,7 @@ func (o *Office) Drain(ctx context.Context) {
 	ctx, cancel := o.whileOpen(ctx)
 	defer cancel()
 	if o.anyActive(func(*metadata.Broker) bool { return true }) {
-		await.Sleep(ctx, stopTogether)
+		await.Sleep(ctx, StopTogether)
 	}
 	for ctx.Err() == nil && o.isNeeded() {
 		await.Sleep(ctx, 10*time.Millisecond)

@@ -10,26 +10,9 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/metalog"
-	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
-
-// Remote describes the controllers that an [Observer] follows.
-type Remote struct {
-	ClusterID string
-	Dialer    *peer.Dialer
-	Listener  string           // the first of controller.listener.names
-	Voters    map[int32]string // controller.quorum.voters: host:port by node id
-	Bootstrap []string         // controller.quorum.bootstrap.servers
-
-	RequestTimeout time.Duration // controller.quorum.request.timeout.ms; here and below, 0 means Kafka's default
-	RetryBackoff   time.Duration // controller.quorum.retry.backoff.ms
-
-	// Stopped is called once, on its own goroutine, if the observer cannot go on. The broker must then stop, because its
-	// image no longer changes. Stopped may be nil.
-	Stopped func(error)
-}
 
 // Observer copies the metadata log from the active controller, and passes commands on to it. It never votes. Create it
 // with [Observe].
@@ -186,13 +169,13 @@ func (ob *Observer) LeaderEpoch() int32 { return ob.Image().Epoch() }
 // VoterDirectory returns zero, because an observer is not a voter.
 func (*Observer) VoterDirectory() kafka.UUID { return kafka.ZeroUUID }
 
-// whileRunning returns a context that also ends when the observer does, and then has the same cause.
-func (ob *Observer) whileRunning(ctx context.Context) (context.Context, context.CancelFunc) {
+// endingWith returns a context that also ends when life does, and then has the same cause.
+func endingWith(ctx, life context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	if ob.life.Err() != nil {
-		cancel(context.Cause(ob.life))
+	if life.Err() != nil {
+		cancel(context.Cause(life))
 	}
-	stop := context.AfterFunc(ob.life, func() { cancel(context.Cause(ob.life)) })
+	stop := context.AfterFunc(life, func() { cancel(context.Cause(life)) })
 	return ctx, func() { stop(); cancel(nil) }
 }
 

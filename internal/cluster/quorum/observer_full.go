@@ -38,9 +38,6 @@ func (f *fetcher) leaveDisk(cause error) error {
 func (f *fetcher) returnToDisk() error {
 	<-f.turn
 	defer f.turn.release()
-	if f.reloaded || f.replay.InTransaction() { // the replay holds records that the image lacks
-		return nil
-	}
 	f.triedDisk = f.o.Clock()
 	_, err := f.log.ReturnToDisk(f.replay)
 	return err

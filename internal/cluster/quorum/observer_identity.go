@@ -1,18 +1,14 @@
 package quorum
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/metalog"
-	"tidemark/internal/cluster/peer"
-	"tidemark/internal/kafka"
 )
 
 // A controller counts a fetch with a voter's node id as that voter's acknowledgement. A broker with such an id would
@@ -105,7 +101,7 @@ func (f *member) checkVoters() error {
 }
 
 func (f *member) askVoters() (voters []int32, err error) {
-	p, err := describeQuorum(f.life, f.conn)
+	p, err := f.conn.DescribeQuorum(f.life)
 	if err != nil {
 		return nil, err
 	}
@@ -116,22 +112,4 @@ func (f *member) askVoters() (voters []int32, err error) {
 		voters = append(voters, v.ReplicaID)
 	}
 	return voters, nil
-}
-
-// describeQuorum returns the answer of an active controller.
-func describeQuorum(ctx context.Context, conn *peer.Conn) (*kmsg.DescribeQuorumResponseTopicPartition, error) {
-	resp, err := conn.Request(ctx, &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
-		{Topic: kafka.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}})
-	if err != nil {
-		return nil, err
-	}
-	answer := resp.(*kmsg.DescribeQuorumResponse)
-	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
-		return nil, err
-	}
-	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != 1 {
-		return nil, errOtherAnswer
-	}
-	p := &answer.Topics[0].Partitions[0]
-	return p, kerr.ErrorForCode(p.ErrorCode)
 }

@@ -2,15 +2,10 @@ package quorum
 
 import (
 	"errors"
-	"maps"
-	"net"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"tidemark/internal/base/await"
-	"tidemark/record"
 )
 
 const (
@@ -94,29 +89,11 @@ func (f *fetcher) connect(address string) {
 
 // candidates returns the configured addresses of the controllers, and those of the voters in the log.
 func (ob *Observer) candidates() []string {
-	list := slices.Clone(ob.remote.Bootstrap)
-	add := func(address string) {
-		if !slices.Contains(list, address) {
+	list := ob.remote.configured()
+	for _, voter := range ob.voters.Get().List {
+		if address := ob.remote.addressIn(voter.Endpoints); address != "" && !slices.Contains(list, address) {
 			list = append(list, address)
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(ob.remote.Voters)) {
-		add(ob.remote.Voters[id])
-	}
-	for _, voter := range ob.voters.Get().List {
-		if address := ob.remote.addressIn(voter.Endpoints); address != "" {
-			add(address)
-		}
-	}
 	return list
-}
-
-// addressIn returns the address of the controllers' listener among a voter's endpoints, or "".
-func (r Remote) addressIn(endpoints []record.Endpoint) string {
-	for _, e := range endpoints {
-		if strings.EqualFold(e.Name, r.Listener) {
-			return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
-		}
-	}
-	return ""
 }

@@ -38,7 +38,7 @@ type activeController struct {
 	epoch    int32
 	address  string // empty while another cluster has taken the address; only versions is set then
 	versions []protocol.Range
-	lanes    [numLanes]*peer.Conn
+	lanes    [numLanes]Requester
 }
 
 // turnTo sends the broker's requests to the leader of an epoch from now on.
@@ -56,14 +56,30 @@ func (ob *Observer) turnTo(leader, epoch int32, address string, versions []proto
 	old.close()
 }
 
+// turnHome is turnTo for the controller in this process.
+func (ob *Observer) turnHome(epoch int32, own Requester, versions []protocol.Range) {
+	old := ob.active.Get()
+	if old != nil && old.epoch == epoch && old.address == home {
+		return
+	}
+	ob.active.Set(&activeController{epoch: epoch, address: home, versions: versions,
+		lanes: [numLanes]Requester{own, own, own, own}})
+	old.close()
+}
+
+// home stands for the address of the controller in this process.
+const home = "this process"
+
 func (a *activeController) usable() bool { return a != nil && a.address != "" }
 
 func (a *activeController) close() {
-	if !a.usable() {
+	if a == nil {
 		return
 	}
-	for _, conn := range a.lanes {
-		conn.Close()
+	for _, lane := range a.lanes {
+		if conn, remote := lane.(*peer.Conn); remote {
+			conn.Close()
+		}
 	}
 }
 
@@ -72,7 +88,7 @@ func (a *activeController) close() {
 func send[R kmsg.Response](ctx context.Context, ob *Observer, l lane, req kmsg.Request, code func(R) int16) (R, error) {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	ctx, release := ob.whileRunning(ctx)
+	ctx, release := endingWith(ctx, ob.life)
 	defer release()
 	var none R
 	var last error

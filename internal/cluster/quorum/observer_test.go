@@ -235,7 +235,7 @@ func TestObserverOutlastsAFullDisk(t *testing.T) {
 
 func TestObserverFetchesADamagedFolderAgain(t *testing.T) {
 	dir := filepath.Join("/data", folder)
-	snapshot := filepath.Join(dir, metalog.SnapshotID{2, 1}.FileName())
+	snapshot := filepath.Join(dir, metalog.SnapshotID{EndOffset: 2, Epoch: 1}.FileName())
 	for name, damage := range map[string]func(*testing.T, vfs.FS){
 		"log":         func(t *testing.T, f vfs.FS) { flip(t, f, filepath.Join(dir, layout.FileName(2, layout.Log)), 70) },
 		"snapshot":    func(t *testing.T, f vfs.FS) { must(t, vfs.WriteFileAtomic(f, snapshot, []byte("damaged"))) },

@@ -1,0 +1,29 @@
+package peer
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka"
+)
+
+// DescribeQuorum returns the answer of an active controller. Any other fails with kerr.NotLeaderForPartition.
+func (c *Conn) DescribeQuorum(ctx context.Context) (*kmsg.DescribeQuorumResponseTopicPartition, error) {
+	resp, err := c.Request(ctx, &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
+		{Topic: kafka.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}})
+	if err != nil {
+		return nil, err
+	}
+	answer := resp.(*kmsg.DescribeQuorumResponse)
+	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+		return nil, err
+	}
+	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != 1 {
+		return nil, errors.New("the answer does not describe the metadata log")
+	}
+	p := &answer.Topics[0].Partitions[0]
+	return p, kerr.ErrorForCode(p.ErrorCode)
+}

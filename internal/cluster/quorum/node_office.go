@@ -1,0 +1,157 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
+	"tidemark/internal/cluster/office"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+)
+
+// Office returns the office if this node is the active controller, and otherwise nil.
+func (n *Node) Office() *office.Office {
+	if o := n.office.Load(); o != nil && n.leads(n.reign.Get(), o.Epoch()) {
+		return o
+	}
+	return nil
+}
+
+// holdOffices opens an office whenever this node leads and has none. One whose proposal was dropped has a wrong image,
+// so an epoch can have several, one after the other.
+func (n *Node) holdOffices() error {
+	for {
+		r, err := n.reign.Await(n.life, func(r reign) bool { return r.established })
+		if err != nil {
+			return err
+		}
+		err = n.holdOffice(r.epoch)
+		if err == nil {
+			continue
+		}
+		if n.leads(n.reign.Get(), r.epoch) && !errors.Is(err, controller.ErrNotController) && !metalog.IsFull(err) {
+			return err
+		}
+		n.o.Logger.Debug("could not become the active controller", "epoch", r.epoch, "error", err)
+		await.Sleep(n.life, tick)
+	}
+}
+
+func (n *Node) holdOffice(epoch int32) error {
+	term, end := context.WithCancel(n.life)
+	defer end()
+	n.running.Go(func() {
+		defer end()
+		_, _ = n.reign.Await(term, func(r reign) bool { return !n.leads(r, epoch) })
+	})
+	o, err := n.openOffice(term, epoch)
+	if err != nil {
+		return err
+	}
+	defer o.Close()
+	defer context.AfterFunc(term, o.Close)()
+	if n.options.Prepare != nil {
+		if err := n.options.Prepare(term, o); err != nil {
+			return err
+		}
+	}
+	n.o.Logger.Info("this node is the active controller", "epoch", epoch, "end_offset", n.EndOffset())
+	n.office.Store(o)
+	defer n.office.Store(nil)
+	for {
+		_ = o.Tend(term) // it logs its failures
+		select {
+		case <-o.Done():
+			return nil
+		case <-time.After(tick):
+		}
+	}
+}
+
+// openOffice waits until the whole log is committed, including a last proposal of the office before.
+func (n *Node) openOffice(term context.Context, epoch int32) (*office.Office, error) {
+	if _, err := n.reign.Await(term, func(r reign) bool { return r.committed >= n.EndOffset() }); err != nil {
+		return nil, err
+	}
+	if err := n.publishCommitted(); err != nil {
+		return nil, err
+	}
+	<-n.turn
+	replay := n.replay.Fork()
+	n.turn.release()
+	return office.Open(term, office.Options{FS: n.o.FS, Log: n.log, Replay: replay, Consensus: consensus{n},
+		Controller: n.o.Controller, Epoch: epoch, NodeID: n.o.NodeID, Predecessor: n.predecessor.Swap(metalog.None),
+		DirectoryID: *n.directoryID.Load(), Incarnation: n.options.Incarnation, Endpoints: n.o.Endpoints,
+		Listener: n.remote.Listener, SessionTimeout: n.options.SessionTimeout, Clock: n.o.Clock, Random: n.o.Random,
+		Logger: n.o.Logger, Stopped: n.stop})
+}
+
+// Fetch answers a node that copies the log. A leader does so even before its office is open, because the voter that it
+// needs for its first commit may need a snapshot. It has no high watermark then.
+//
+// Errors: those of [office.Office.Fetch]; office.ErrDeposed if this node does not lead.
+func (n *Node) Fetch(ctx context.Context, f office.Fetch) (metalog.Fetched, error) {
+	if o := n.Office(); o != nil {
+		return o.Fetch(ctx, f)
+	}
+	got, err := n.log.Serve(f.Offset, f.LastEpoch, int(f.MaxBytes))
+	if err != nil || got.Snapshot == nil || !n.leads(n.reign.Get(), f.LeaderEpoch) || n.isAlone(n.currentPart().voters) {
+		return metalog.Fetched{StartOffset: got.StartOffset, HighWatermark: -1}, office.ErrDeposed
+	}
+	got.HighWatermark = -1
+	return got, nil
+}
+
+// ReadSnapshot returns a piece of a snapshot and the size of its file. A former leader goes on serving it, because it
+// may have stepped down only for lack of the voter that downloads it.
+//
+// Errors: those of [office.Office.ReadSnapshot].
+func (n *Node) ReadSnapshot(leaderEpoch int32, id metalog.SnapshotID, position int64, maxBytes int32,
+) ([]byte, int64, error) {
+	if o := n.Office(); o != nil {
+		return o.ReadSnapshot(leaderEpoch, id, position, maxBytes)
+	}
+	piece, size, err := n.log.ReadSnapshot(id, position, int(maxBytes))
+	if errors.Is(err, kerr.SnapshotNotFound) || n.reign.Get().epoch != leaderEpoch {
+		return nil, 0, office.ErrDeposed
+	}
+	return piece, size, err
+}
+
+// Active is the metadata as the controller's listener sees it.
+type Active struct{ n *Node }
+
+// Active returns the view of the controller's listener.
+func (n *Node) Active() Active { return Active{n} }
+
+// Image returns the newest committed metadata that this node has.
+func (a Active) Image() *metadata.Image {
+	if o := a.n.Office(); o != nil {
+		return o.Image()
+	}
+	return a.n.Image()
+}
+
+// Submit implements [Door]. It fails with office.ErrDeposed unless this node is the active controller. A client's
+// change is in force on this node when Submit returns.
+func (a Active) Submit(ctx context.Context, cmd controller.Command, who auth.Principal) (any, error) {
+	o := a.n.Office()
+	if o == nil {
+		return nil, office.ErrDeposed
+	}
+	result, err := o.Submit(ctx, cmd, who)
+	switch cmd.(type) {
+	case controller.BrokerHeartbeat, controller.AlterPartition: // these must not wait for a snapshot
+	default:
+		if err == nil {
+			_ = a.n.Await(ctx, o.Image().Offset()) // the change holds even if the wait ends early
+		}
+	}
+	return result, err
+}

@@ -1,0 +1,114 @@
+package quorum
+
+import (
+	"slices"
+
+	"tidemark/internal/cluster/office"
+	"tidemark/record"
+)
+
+// Standing says how a controller takes part in the quorum.
+type Standing int
+
+// Only a node that is Voting helps to elect and to commit. In every other standing it copies the log from the leader.
+const (
+	Voting     Standing = iota
+	NoVote              // it is new or may have lost records, and must first hear from all voters and catch up
+	NotAVoter           // the quorum does not list it
+	BesideJava          // a Java controller leads
+	CatchingUp          // it needs a snapshot, or the leader cannot reach it
+	DiskFull
+)
+
+func (s Standing) String() string {
+	return [...]string{"voting", "no vote", "not a voter", "beside Java", "catching up", "disk full"}[s]
+}
+
+// Status is what a controller knows of its quorum.
+type Status struct {
+	Epoch, Leader int32 // Leader is -1 if none is known
+	Active        bool  // this node is the active controller
+	Voters        []int32
+	Self          office.Peer
+	Peers         []office.Peer // the other voters
+
+	Standing Standing
+	Awaited  []int32 // with NoVote: the voters that have not answered
+}
+
+// Status never blocks.
+func (n *Node) Status() Status {
+	r, p := n.reign.Get(), n.currentPart()
+	return Status{Epoch: r.epoch, Leader: r.leader, Active: n.Office() != nil, Voters: p.voters, Self: n.self(),
+		Peers: n.peers(p), Standing: p.standing, Awaited: p.awaited}
+}
+
+func (n *Node) self() office.Peer {
+	now := n.o.Clock()
+	return office.Peer{ID: n.o.NodeID, Address: n.address(), Answered: true, Heard: now, CaughtUp: now,
+		Incarnation: n.options.Incarnation, DirectoryID: *n.directoryID.Load(), Endpoints: n.endpoints(),
+		HasVote: n.currentPart().hasVote, EndOffset: n.EndOffset()}
+}
+
+func (n *Node) peers(p part) (list []office.Peer) {
+	for _, id := range p.voters {
+		if id == n.o.NodeID {
+			continue
+		}
+		peer := n.links.Contact(id).Peer
+		if at, leads := p.positions[id]; leads {
+			peer.EndOffset, peer.CaughtUp = at.end, at.caughtUp
+		}
+		if len(peer.Endpoints) == 0 {
+			peer.Endpoints = n.knownEndpoints(id)
+		}
+		list = append(list, peer)
+	}
+	return list
+}
+
+// knownEndpoints returns the endpoints of a voter that has not named them itself.
+func (n *Node) knownEndpoints(id int32) []record.Endpoint {
+	if endpoints := n.recorded(id).Endpoints; len(endpoints) > 0 {
+		return endpoints
+	}
+	return n.remote.endpointsOf(id)
+}
+
+// recorded returns the newest entry of a voter in the log, or zero.
+func (n *Node) recorded(id int32) record.VoterInfo {
+	for _, change := range slices.Backward(n.log.VoterChanges()) {
+		for _, v := range change.Voters.List {
+			if v.ID == id {
+				return v
+			}
+		}
+	}
+	return record.VoterInfo{}
+}
+
+// Mixed reports whether some voters run Java. The two programs never count each other's votes.
+func (s Status) Mixed() bool {
+	return slices.ContainsFunc(s.Peers, func(p office.Peer) bool { return p.Java })
+}
+
+// Missing returns the voters that do not answer.
+func (s Status) Missing() (ids []int32) {
+	for _, p := range s.Peers {
+		if !p.Answered {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
+}
+
+// Find returns this node or a voter.
+func (s Status) Find(id int32) (office.Peer, bool) {
+	if id == s.Self.ID {
+		return s.Self, true
+	}
+	if i := slices.IndexFunc(s.Peers, func(p office.Peer) bool { return p.ID == id }); i >= 0 {
+		return s.Peers[i], true
+	}
+	return office.Peer{}, false
+}
