@@ -92,6 +92,7 @@ func (c *Copy) loadDisk(disk *Copy) error {
 		return err
 	}
 	if _, err = disk.Load(); IsDamage(err) {
+		c.o.Logger.Warn("metadata log on the disk is damaged: setting its files aside", "dir", c.dir, "error", err)
 		if stored, err = false, disk.Discard(); err == nil {
 			_, err = disk.Load()
 		}

@@ -136,7 +136,14 @@ func (l *Log) ReadState() (State, bool, error) {
 }
 
 // WriteState replaces quorum-state, durably.
-func (l *Log) WriteState(s State) error { return s.write(l.fs(), l.dir) }
+func (l *Log) WriteState(s State) error {
+	if l.InMemory() {
+		// The file in memory would lean on a temporary one that a crash has left on the disk, and vanish with it when a
+		// return to the disk fails half-way.
+		_ = l.fs().Remove(filepath.Join(l.dir, layout.QuorumStateFile+".tmp"))
+	}
+	return s.write(l.fs(), l.dir)
+}
 
 // RemoveState removes quorum-state, durably. A voter thereby gives up its vote.
 func (l *Log) RemoveState() error { return removeState(l.fs(), l.dir) }

@@ -66,6 +66,7 @@ func decode(t testing.TB, message []byte) *pb.Message {
 // judgeNode runs after each step of a node, before anybody sees its output.
 func (w *world) judgeNode(n *node, out Output) {
 	w.judgeLog(n, max(n.judged, n.log.Start().EndOffset))
+	n.logEpoch = n.log.LastEpoch()
 	if n.leads() {
 		w.judgeLeader(n)
 	}

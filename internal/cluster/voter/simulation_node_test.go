@@ -38,6 +38,7 @@ type process struct {
 	voter  *Voter // nil while it copies
 
 	judged      int64 // the judge has seen the records below
+	logEpoch    int32 // that of the last record, when the judge saw it
 	stateJudged ballot
 
 	reports map[int32]Report

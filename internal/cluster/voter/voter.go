@@ -203,7 +203,7 @@ func (v *Voter) Confirm(token uint64) {
 
 // Propose appends a batch that has its offset and epoch already. It returns [ErrDropped] unless this voter is the
 // established leader of that epoch and the batch continues the log. A batch with voters must also wait until the last
-// such batch is committed, and may add or remove only one.
+// such batch is committed, and may add or remove only one. Nothing follows the one that removes the leader.
 func (v *Voter) Propose(epoch int32, batch record.Batch) error {
 	if s := v.Status(); !s.Established || s.Epoch != epoch {
 		return fmt.Errorf("%w: node %d does not lead in epoch %d", ErrDropped, v.o.NodeID, epoch)
@@ -230,6 +230,10 @@ func (v *Voter) proposed(data []byte) ([]*pb.Entry, error) {
 	end := v.o.Log.EndOffset()
 	if len(batches) != 1 || batches[0].base != end || batches[0].epoch != v.ballot.epoch {
 		return nil, fmt.Errorf("it is not one batch for offset %d and epoch %d", end, v.ballot.epoch)
+	}
+	// The others may need this node's vote to learn that it is gone, and with a longer log it would refuse.
+	if !slices.Contains(listedVoters(v.o), v.o.NodeID) {
+		return nil, fmt.Errorf("node %d is leaving the voters", v.o.NodeID)
 	}
 	if next := batches[0].voters; next != nil {
 		// The library would replace such a change with an empty entry.

@@ -114,6 +114,10 @@ func TestDroppedProposals(t *testing.T) {
 
 	leader.voter.HandOver(1)
 	dropped("during a hand-over", leader, 1, dataBatch(w, 3, 1, 2))
+
+	leader = quietWorld(t, 3, 3).nodes[0]
+	check(t, leader.voter.Propose(1, votersBatch(w, 1, 1, 1, 2)))
+	dropped("after the leader's removal", leader, 1, dataBatch(w, 3, 1, 2))
 }
 
 func TestPositions(t *testing.T) {
