@@ -26,10 +26,14 @@ type Copy struct {
 	*Log
 	outline   atomic.Pointer[outline] // replaced after each change of the log
 	committed atomic.Int64
+	reserve   reserve
 }
 
 // NewCopy returns a log that is not loaded yet.
-func NewCopy(o Options) *Copy { return &Copy{Log: newLog(o)} }
+func NewCopy(o Options) *Copy {
+	l := newLog(o)
+	return &Copy{Log: l, reserve: reserve{log: l}}
+}
 
 // Load recovers and checks the whole log. The replay stands at the newest snapshot, because only a leader knows how
 // much of the rest is committed. If [IsDamage] holds for the error, [Copy.Discard] and another Load may follow.
@@ -41,7 +45,8 @@ func (c *Copy) Load() (*Replay, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.reopen(c.o.Clean && c.segments() == nil); err != nil {
+	defer c.reserve.keep() // last, because the load may need the room that the last process has left
+	if err := c.reserve.spend(0, func() error { return c.reopen(c.o.Clean && c.segments() == nil) }); err != nil {
 		return nil, err
 	}
 	// A snapshot at offset 0 comes from formatting the directory, so the cluster has not committed its records.
@@ -170,7 +175,11 @@ func (c *Copy) Append(batches []byte) error {
 	if err := EachBatch(batches, o.add); err != nil {
 		return fmt.Errorf("%w: %s", ErrNoSequel, err.Error()) // not wrapped, because this log is not damaged
 	}
-	if _, err := c.segments().AppendAsFollower(batches); err != nil {
+	err := c.reserve.spend(len(batches), func() error {
+		_, err := c.segments().AppendAsFollower(batches)
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("append to the metadata log %s: %w", c.dir, err)
 	}
 	c.outline.Store(&o)

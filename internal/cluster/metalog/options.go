@@ -21,6 +21,8 @@ type Options struct {
 
 	// Clean means that the log directory had a clean marker.
 	Clean bool
+	// Reserve makes a [Copy] keep room for the time when the disk is full. It needs After to get spent room back.
+	Reserve bool
 
 	SegmentBytes      int32         // metadata.log.segment.bytes; here and below, 0 means Kafka's default
 	SegmentMs         int64         // metadata.log.segment.ms
@@ -51,6 +53,6 @@ func (o Options) WithDefaults() Options {
 // ForPreview returns options that keep every change in memory, and that share nothing with a later real start.
 func (o Options) ForPreview() Options {
 	o.FS, o.Files, o.Pages = vfs.Overlay(o.FS), nil, nil
-	o.Background, o.After, o.Metrics = nil, nil, nil
+	o.Background, o.After, o.Metrics, o.Reserve = nil, nil, nil, false
 	return o
 }

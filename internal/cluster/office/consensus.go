@@ -37,6 +37,7 @@ type Peer struct {
 	DirectoryID kafka.UUID
 	Endpoints   []record.Endpoint
 	HasVote     bool
+	LowOnSpace  bool // see [metalog.Copy.LowOnSpace]
 
 	EndOffset int64     // of its log; -1 if unknown
 	CaughtUp  time.Time // when it last had the leader's whole log; zero: never

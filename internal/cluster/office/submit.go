@@ -8,7 +8,6 @@ import (
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
 
@@ -46,7 +45,7 @@ func (o *Office) answer(ctx context.Context, work func() error) error {
 	err := o.inTurn(ctx, func() error {
 		before := o.state.Get().end
 		err := work()
-		unconfirmed = o.state.Get().end == before && !metalog.IsFull(err)
+		unconfirmed = o.state.Get().end == before && !errors.Is(err, errNoRoom)
 		return err
 	})
 	if unconfirmed {
@@ -108,6 +107,8 @@ func (o *Office) execute(cmd controller.Command) (any, error) {
 	case d.DryRun:
 		_, _, err := metalog.Encode(d, s.end, o.o.Epoch, o.o.Clock())
 		return d.Result, err
+	case !allowedWhenFull(cmd) && o.lacksRoom():
+		return nil, errNoRoom
 	case d.UpgradeKRaft:
 		if err := o.writeVoters(voters, true); err != nil {
 			return nil, err
@@ -145,17 +146,10 @@ func (o *Office) commit(batch record.Batch) error {
 	}
 	o.end()
 	if metalog.IsFull(err) && o.isAlone() { // otherwise the client finds another leader
-		return diskFull(err)
+		return errNoRoom
 	}
 	o.o.Logger.Info("a change of the metadata was not committed in this epoch", "epoch", o.o.Epoch, "reason", err)
 	return ErrDeposed
-}
-
-func diskFull(cause error) error {
-	if !errors.Is(cause, commitlog.ErrDiskFull) {
-		cause = fmt.Errorf("%w: %w", commitlog.ErrDiskFull, cause)
-	}
-	return fmt.Errorf("the metadata cannot be changed now: %w", cause)
 }
 
 func (o *Office) publish() {

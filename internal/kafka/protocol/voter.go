@@ -47,6 +47,7 @@ type Card struct {
 	Leader      int32 // -1 if it knows none
 	EndOffset   int64
 	HasVote     bool
+	LowOnSpace  bool // its disk is full, and its metadata log has little room left
 }
 
 // CardEndpoint is the address of one of a controller's listeners.
@@ -128,7 +129,7 @@ func (p *VoterResponse) AppendTo(dst []byte) []byte {
 	dst = wire.AppendInt32(dst, p.Epoch)
 	dst = wire.AppendInt32(dst, p.Leader)
 	dst = wire.AppendInt64(dst, p.EndOffset)
-	return wire.AppendTags(wire.AppendBool(dst, p.HasVote))
+	return wire.AppendTags(wire.AppendBool(wire.AppendBool(dst, p.HasVote), p.LowOnSpace))
 }
 
 // ReadFrom decodes a body. The error is a *MalformedError.
@@ -141,7 +142,7 @@ func (p *VoterResponse) ReadFrom(body []byte) error {
 		r.tags(nil)
 		return e
 	})
-	p.Epoch, p.Leader, p.EndOffset, p.HasVote = r.Int32(), r.Int32(), r.Int64(), r.Bool()
+	p.Epoch, p.Leader, p.EndOffset, p.HasVote, p.LowOnSpace = r.Int32(), r.Int32(), r.Int64(), r.Bool(), r.Bool()
 	r.tags(nil)
 	return r.malformed(KeyVoter, p.Version)
 }

@@ -30,7 +30,7 @@ func TestVoterMessagesKeepTheirBytes(t *testing.T) {
 	}{
 		{&someVoterRequest, new(VoterRequest), "0263 00000002 04683a39 03 030102 0203 00"},
 		{&someVoterResponse, new(VoterResponse), "0068 0263 00000003 00000000000000000000000000000001 " +
-			"00000000000000000000000000000002 02 0243 0268 2385 00 00000004 ffffffff 0000000000000005 01 00"},
+			"00000000000000000000000000000002 02 0243 0268 2385 00 00000004 ffffffff 0000000000000005 01 00 00"},
 	} {
 		body := tt.sent.AppendTo(nil)
 		if got := fmt.Sprintf("%x", body); got != without(tt.hex) {

@@ -1,0 +1,42 @@
+package office
+
+import (
+	"fmt"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/storage/commitlog"
+)
+
+// On a full disk a voter writes into its reserve. Any change may use the first half. The second is kept for the changes
+// that free space, unless enough other voters have room to commit those.
+
+var errNoRoom = fmt.Errorf("the metadata cannot be changed now: %w", commitlog.ErrDiskFull)
+
+// lacksRoom reports whether every majority needs a voter that is low on space.
+func (o *Office) lacksRoom() bool {
+	low, able := o.o.Log.LowOnSpace(), 0
+	if !low {
+		able++
+	}
+	for _, p := range o.o.Consensus.Peers() {
+		switch {
+		case !p.Answered || p.Java:
+		case p.LowOnSpace:
+			low = true
+		case p.HasVote:
+			able++
+		}
+	}
+	return low && 2*able <= len(o.state.Get().voters.IDs())
+}
+
+// allowedWhenFull reports whether a command can free space, or is needed to start, stop or replace a node.
+func allowedWhenFull(cmd controller.Command) bool {
+	switch cmd.(type) {
+	case controller.DeleteTopics, controller.IncrementalAlterConfigs, controller.AlterConfigs,
+		controller.Activate, controller.RegisterController, controller.RegisterBroker, controller.BrokerHeartbeat,
+		controller.FenceBroker, controller.AssignReplicasToDirs, controller.DirectoriesOnline:
+		return true
+	}
+	return false
+}
