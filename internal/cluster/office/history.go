@@ -76,9 +76,10 @@ func (o *Office) checkHistory(f Fetch, got metalog.Fetched) error {
 	switch now := o.o.Clock(); {
 	case o.life.Err() != nil:
 	case h.atStart && (h.firstSent.IsZero() || now.Sub(h.firstSent) < o.o.SessionTimeout):
-		o.end()
 		name := outdatedFile(o.o.Log.Dir())
-		o.o.Stopped(errors.Join(outdated(name, finding), vfs.WriteFileAtomic(o.o.FS, name, []byte(finding))))
+		stored := vfs.WriteFileAtomic(o.o.FS, name, []byte(finding)) // first, so that no other office opens
+		o.end()
+		o.o.Stopped(errors.Join(outdated(name, finding), stored))
 	case now.Sub(h.warned) >= warningInterval:
 		h.warned = now
 		o.o.Logger.Error("a broker cannot follow this controller: stop it, and move its "+layout.MetadataFolder+" away",

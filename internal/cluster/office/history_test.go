@@ -36,6 +36,8 @@ func TestRestartDoesNotHideLostRecords(t *testing.T) {
 	_, err := n.fetch(3, 1)
 	wantError(t, err, ErrLostRecords)
 	wantError(t, RefuseOutdated(n.disk, "/data"), ErrLostRecords)
+	_, err = Open(t.Context(), n.o)
+	wantError(t, err, ErrLostRecords)
 }
 
 func TestSnapshotDoesNotHideLostRecords(t *testing.T) {

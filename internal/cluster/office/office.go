@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -81,6 +82,9 @@ type state struct {
 //
 // Unfenced brokers get one session in which to find this controller.
 func Open(ctx context.Context, options Options) (*Office, error) {
+	if err := RefuseOutdated(options.FS, filepath.Dir(options.Log.Dir())); err != nil {
+		return nil, err
+	}
 	o := &Office{o: options, opened: options.Clock(), turn: make(chan struct{}, 1), replay: options.Replay}
 	life, end := context.WithCancelCause(context.Background())
 	o.life, o.end = life, func() { end(ErrDeposed) }
