@@ -44,6 +44,7 @@ func PreviewNode(o NodeOptions) (Found, error) {
 // Errors: ErrOtherVoters, ErrNotSoleVoter, office.ErrLostRecords, damage in the log of a sole voter, replay errors, I/O
 // errors.
 func OpenNode(o NodeOptions) (*Node, error) {
+	o.Reserve = true
 	return openNode(o)
 }
 

@@ -47,7 +47,7 @@ func (n *Node) self() office.Peer {
 	now := n.o.Clock()
 	return office.Peer{ID: n.o.NodeID, Address: n.address(), Answered: true, Heard: now, CaughtUp: now,
 		Incarnation: n.options.Incarnation, DirectoryID: *n.directoryID.Load(), Endpoints: n.endpoints(),
-		HasVote: n.currentPart().hasVote, EndOffset: n.EndOffset()}
+		HasVote: n.currentPart().hasVote, LowOnSpace: n.log.LowOnSpace(), EndOffset: n.EndOffset()}
 }
 
 func (n *Node) peers(p part) (list []office.Peer) {
