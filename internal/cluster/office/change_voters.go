@@ -181,7 +181,8 @@ func (o *Office) idIfVoting(ctx context.Context, v record.VoterInfo, peers []Pee
 		return v.ID
 	}
 	known, _ := findPeer(peers, v.ID)
-	if p, err := o.probe(ctx, cmp.Or(known.Address, o.address(v.Endpoints))); err != nil || p.ID != v.ID || !p.HasVote {
+	p, err := o.probe(ctx, cmp.Or(known.Address, o.address(v.Endpoints)))
+	if err != nil || p.Java || p.ID != v.ID || !p.HasVote {
 		return -1
 	}
 	return v.ID

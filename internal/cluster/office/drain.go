@@ -39,7 +39,9 @@ func (o *Office) anyActive(holds func(*metadata.Broker) bool) bool {
 func (o *Office) isNeeded() bool {
 	peers, fetchers, end := o.o.Consensus.Peers(), o.fetchers(), o.state.Get().end
 	return o.anyActive(func(b *metadata.Broker) bool {
-		p, _ := findPeer(peers, b.ID)
-		return !p.Gone && (b.InControlledShutdown || o.position(b.ID, peers, fetchers).EndOffset < end)
+		if p, voter := findPeer(peers, b.ID); voter && !p.Answered {
+			return false
+		}
+		return b.InControlledShutdown || o.position(b.ID, peers, fetchers).EndOffset < end
 	})
 }

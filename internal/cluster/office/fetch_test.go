@@ -120,8 +120,8 @@ func TestDrainWaitsForBrokersThatLag(t *testing.T) {
 		if n.change(3, func(p *Peer) { p.EndOffset = 1 }); !waits() {
 			t.Error("a voter lags")
 		}
-		if n.refuse(3); waits() {
-			t.Error("that voter has stopped")
+		if n.change(3, func(p *Peer) { p.Answered = false }); waits() {
+			t.Error("that voter does not answer")
 		}
 	})
 }

@@ -193,11 +193,7 @@ func (n *node) Probe(_ context.Context, address string) (Peer, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, p := range n.peers {
-		switch {
-		case p.Address != address || !p.Answered:
-		case p.Java:
-			return Peer{Java: true, Answered: true}, nil
-		default:
+		if p.Address == address && p.Answered {
 			return p, nil
 		}
 	}
