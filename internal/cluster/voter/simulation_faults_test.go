@@ -259,6 +259,10 @@ func (w *world) mayLose(n *node) bool {
 	if w.end() == 0 {
 		return false // a new cluster needs all its voters once
 	}
+	if w.reckless {
+		return len(w.voters) >= 3 &&
+			!slices.ContainsFunc(w.nodes, func(other *node) bool { return !other.hasVote && other != n })
+	}
 	if w.growing {
 		for _, other := range w.nodes {
 			if other.log == nil || other.log.Newest().EndOffset < w.changed ||

@@ -74,7 +74,9 @@ type world struct {
 	nodes   []*node // by id
 	static  []int32 // the voters in the settings
 	growing bool    // the quorum begins with one voter, and changes
-	climate climate
+	// reckless lets a node lose its files in the middle of a change. That can stop the quorum, but must not break it.
+	reckless bool
+	climate  climate
 
 	flying []parcel
 	cut    map[[2]int32]bool // by sender and receiver
@@ -104,17 +106,23 @@ func newWorld(t testing.TB, seed uint64, nodes, voters int) *world {
 // simulate returns a digest of the run.
 func simulate(t *testing.T, seed uint64, events map[string]int) uint64 {
 	cryptotest.SetGlobalRandom(t, seed) // from which the library draws its election time-outs
-	shape := [][2]int{{3, 3}, {3, 3}, {5, 5}, {4, 1}}[seed%4]
+	shape := [][2]int{{3, 3}, {3, 3}, {5, 5}, {4, 1}, {5, 1}}[seed%5]
 	w := newWorld(t, seed, shape[0], shape[1])
-	w.events = events
+	w.events, w.reckless = events, shape == [2]int{5, 1}
 	w.climate = drawClimate(w.rng)
 	for range troubledTicks {
 		w.tick()
 	}
 	w.heal()
-	w.outliveMinority()
-	w.settle()
-	w.loseAllStates()
+	if w.reckless {
+		for range 4 * electionTicks {
+			w.tick()
+		}
+	} else {
+		w.outliveMinority()
+		w.settle()
+		w.loseAllStates()
+	}
 	return w.digest.Sum64()
 }
 

@@ -220,8 +220,7 @@ func TestVotersAtTheStart(t *testing.T) {
 		{"a later leader proves nothing", []record.Batch{two, three, opening(4, 2)}, []int32{0, 1}},
 		{"its metadata do", []record.Batch{two, three, opening(4, 2), dataBatch(w, 5, 2, 1), opening(6, 3)},
 			[]int32{0, 1, 2}},
-		{"the one that is left of two", []record.Batch{two, votersBatch(w, 2, 1, 0)}, []int32{0}},
-		{"the one that goes", []record.Batch{two, votersBatch(w, 2, 1, 1)}, []int32{0, 1}},
+		{"not even for the last of two", []record.Batch{two, votersBatch(w, 2, 1, 0)}, []int32{0, 1}},
 	} {
 		o := logOf(t, emptyFiles(), []int32{7, 0}, c.log...)
 		got, started := Voters(o), start(t, o, 3).Status().Voters

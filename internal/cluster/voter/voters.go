@@ -42,16 +42,13 @@ func provenCommit(o Options) (int64, error) {
 	if last <= 0 || changes[last].End <= committed {
 		return committed, nil
 	}
-	before, change := changes[last-1], changes[last]
-	committed = max(committed, before.End)
-	if slices.Equal(idsOf(change.Voters.List), []int32{o.NodeID}) && len(before.Voters.List) == 2 {
-		return change.End, nil // of two voters, neither wins an election without what this one has
-	}
-	proven, err := builtUpon(o.Log, change.End)
+	// Not even the one that is left of two may take its change for granted. The other may never have learnt that a third
+	// was removed, and elect that one.
+	proven, err := builtUpon(o.Log, changes[last].End)
 	if proven {
-		return change.End, nil
+		return changes[last].End, nil
 	}
-	return committed, err
+	return max(committed, changes[last-1].End), err
 }
 
 // builtUpon reports whether the leader of a later epoch has written metadata after an offset. A leader does that only
