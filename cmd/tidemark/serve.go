@@ -44,8 +44,12 @@ it is gone for good, start once with --accept-lost-logs to recreate its partitio
 
 With --join, or with process.roles=broker and controller.quorum.bootstrap.servers or
 controller.quorum.voters, the broker joins a cluster of Tidemark or of Apache Kafka. With
---controller, other brokers can join this node; with process.roles=controller, it serves
-only them. Give each node its own node.id. A quorum of several controllers is refused.
+--controller, other nodes can join this one; with process.roles=controller, it serves
+only them. Give each node its own node.id.
+
+For a cluster that survives the loss of any node, give three nodes both roles and list
+all three in controller.quorum.voters. Start them side by side: the first start needs
+all three, and later ones need two. A controller waits for the others without a limit.
 
 With --read-only, the broker serves a copy, a snapshot or a mounted disk without writing
 to it. Each DIR is a log directory, a partition's folder, or a folder that contains such
@@ -126,8 +130,8 @@ func serveCommand(env *cli.Env) *cobra.Command {
 	f.StringVar(&o.config, "config", "", "server.properties `file` to start from")
 	f.StringVar(&o.data, "data", "", "log `directory` (log.dirs), or a comma-separated list (default "+defaultData+")")
 	f.StringVar(&o.listen, "listen", "", "`HOST:PORT` to listen on (default "+defaultListen+")")
-	f.StringVar(&o.controller, "controller", "", "be the controller of a cluster, and listen for brokers on `HOST:PORT`")
-	f.StringVar(&o.join, "join", "", "be a broker of the cluster whose controller is at `HOST:PORT`")
+	f.StringVar(&o.controller, "controller", "", "be a controller of a cluster, and listen for its nodes on `HOST:PORT`")
+	f.StringVar(&o.join, "join", "", "be a broker of the cluster that has a controller at `HOST:PORT`")
 	f.StringArrayVar(&o.set, "set", nil, "set a config, as in `key=value`; may be repeated")
 	f.BoolVar(&o.readOnly, "read-only", false, "serve the DIRs without changing anything in them")
 	f.BoolVar(&o.acceptStrays, "accept-strays", false,

@@ -12,6 +12,11 @@ import (
 	"tidemark/internal/config"
 )
 
+const (
+	votersKey  = "controller.quorum.voters"
+	serversKey = "controller.quorum.bootstrap.servers"
+)
+
 // applyClusterFlags turns --join or --controller into Kafka's settings.
 func (o serveOptions) applyClusterFlags(props map[string]string) error {
 	const namesKey = "controller.listener.names"
@@ -33,8 +38,11 @@ func (o serveOptions) applyClusterFlags(props map[string]string) error {
 	} else {
 		props[config.OpenControllerKey], listeners = "true", append(listeners, prefix+address)
 	}
-	props["listeners"], props["controller.quorum.bootstrap.servers"] = strings.Join(listeners, ","), address
-	delete(props, "controller.quorum.voters")
+	props["listeners"] = strings.Join(listeners, ",")
+	if o.join != "" || !strings.Contains(props[votersKey]+props[serversKey], ",") { // else it is one of several
+		props[serversKey] = address
+		delete(props, votersKey)
+	}
 	return nil
 }
 
@@ -43,11 +51,11 @@ func (o serveOptions) checkClusterFlags(props map[string]string) error {
 	case o.readOnly || o.join != "" && o.controller != "":
 		return errors.New("--join, --controller and --read-only exclude each other")
 	case o.controller != "" && config.BrokerOnly(props), o.join != "" && config.ControllerOnly(props):
-		return fmt.Errorf("process.roles is %s: use --join for a broker and --controller for the controller",
+		return fmt.Errorf("process.roles is %s: use --join for a broker and --controller for a controller",
 			props["process.roles"])
-	case o.controller != "" && strings.Contains(o.controller+props["controller.quorum.voters"]+
-		props["controller.quorum.bootstrap.servers"], ","):
-		return errors.New("--controller: a quorum of several controllers is not supported")
+	case strings.Contains(o.controller, ","):
+		return errors.New("--controller takes the address of this node alone: list several controllers with --set " +
+			votersKey + "=ID@HOST:PORT,ID@HOST:PORT,ID@HOST:PORT")
 	}
 	for address := range strings.SplitSeq(cmp.Or(o.join, o.controller), ",") {
 		if _, port, ok := cli.HostPort("host" + address); !ok || port > math.MaxUint16 || strings.Contains(address, "://") {

@@ -12,9 +12,13 @@ func TestClusterFlags(t *testing.T) {
 		"listeners:PLAINTEXT://127.0.0.1:9092,CONTROLLER://a:1": {controller: "a:1"},
 		"listeners:CONTROLLER://a:1 log.dirs:m ": {controller: "a:1",
 			set: []string{"process.roles=controller", "metadata.log.dir=m"}},
-		"exclude each other":              {controller: "a:1", join: "a:1"},
-		"use --join for a broker":         {controller: "a:1", set: []string{"process.roles=broker"}},
-		"several controllers":             {controller: "a:1", set: []string{"controller.quorum.voters=1@a:1,2@b:1"}},
+		"exclude each other":             {controller: "a:1", join: "a:1"},
+		"use --join for a broker":        {controller: "a:1", set: []string{"process.roles=broker"}},
+		"the address of this node alone": {controller: "a:1,b:1"},
+		"names:CONTROLLER controller.quorum.voters:1@a:1,2@b:1 ": {controller: "a:1",
+			set: []string{"controller.quorum.voters=1@a:1,2@b:1"}},
+		"servers:a:1,b:1 listeners:PLAINTEXT://127.0.0.1:9092,CONTROLLER://b:1": {controller: "b:1",
+			set: []string{"controller.quorum.bootstrap.servers=a:1,b:1"}},
 		"not the address of a controller": {join: "a"},
 	} {
 		s, err := o.settings()

@@ -55,7 +55,8 @@ type Broker struct {
 	stopping sync.Once
 }
 
-// Start starts a broker and returns once it serves clients. Stop it with [Broker.Stop].
+// Start starts a broker and returns once it serves clients. Stop it with [Broker.Stop]. One of several
+// controllers waits for the others until ctx ends, so start them side by side.
 //
 // If another process holds a log directory, the error wraps vfs.ErrLocked. Other errors are a *config.Error, a
 // *ownership.RefusedError, or come from the disk or the network.
@@ -76,7 +77,7 @@ func start(ctx context.Context, p *process) (b *Broker, err error) {
 	if p.opts.Properties, err = p.secrets.Resolve(p.opts.Properties); err != nil {
 		return nil, err
 	}
-	b = &Broker{role: pickRole(p.opts)}
+	b = &Broker{role: pickRole(ctx, p)}
 	if b.base, err = b.role.configure(p); err != nil {
 		return nil, err
 	}

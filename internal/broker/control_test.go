@@ -39,8 +39,6 @@ func TestRefusedControllers(t *testing.T) {
 	taken := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer taken.Close()
 	for want, change := range map[string]map[string]string{
-		"lists 2 controllers":            {"controller.quorum.voters": "1@127.0.0.1:0,2@other.invalid:1"},
-		"not a listener of this node":    {"controller.quorum.bootstrap.servers": "other.invalid:0"},
 		"serves no clients":              {"process.roles": "controller"},
 		"create.topic.policy.class.name": {"create.topic.policy.class.name": "a.Policy"},
 		"open the controller's listener": bothRoles(taken.Addr().String()),

@@ -131,9 +131,9 @@ func (d *disks) probe() {
 	}
 }
 
-// secret returns the id of a log directory, which is random and outlasts a restart.
+// secret returns the id of a log directory, which is random and outlasts a restart, or nil if it has none yet.
 func (d *disks) secret() []byte {
-	if online := d.OnlineIDs(); len(online) > 0 {
+	if online := d.OnlineIDs(); len(online) > 0 && online[0] != kafka.ZeroUUID {
 		return online[0][:]
 	}
 	return nil

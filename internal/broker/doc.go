@@ -4,12 +4,13 @@
 // Each role of a node is one type in a role_*.go file, whose methods list its start in order. Only pickRole asks which
 // role a node has. A part registers its stop where it is started, under one of the stages in stop.go.
 //
-// The roles share four pieces of wiring: base (what every node has), disks, ownLog (the metadata log of its only
-// voter) and service (partitions, coordinators and the server for clients). The rules are in the packages below:
+// The roles share this wiring: base (what every node has), disks, service (partitions, coordinators and the server for
+// clients), membership (a broker of a cluster) and controllership (a controller of a cluster). The rules are in the
+// packages below:
 //
 //	single        the broker of a single node: registration, directories, moves
 //	member        a broker of a cluster: controllers, session, lost logs; the view of a standby
-//	control       the controller: checks of its settings, sessions, elections, first users
+//	control       the controller: checks of its settings, the cluster id, first users, periodic elections
 //	readonly      finds partitions in any folders, and builds their image
 //	ownership     whether the node may use its directories, and claiming them
 //	listeners     sockets, TLS and logins, and connections to other nodes

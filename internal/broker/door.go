@@ -44,6 +44,8 @@ func (d *door) Submit(ctx context.Context, cmd controller.Command, who auth.Prin
 	return result, err
 }
 
+var _ api.Forwarder = (*quorum.Relay)(nil)
+
 // forwarder returns the way to the remote controller, or nil if the cluster has none.
 func (d *door) forwarder() api.Forwarder {
 	if remote, ok := d.Source.(api.Forwarder); ok {

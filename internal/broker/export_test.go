@@ -38,13 +38,13 @@ func (b *Broker) parts() parts {
 	case *readOnlyRole:
 		return parts{dirs: r.dirs, service: r.service}
 	case *controllerRole:
-		return parts{dirs: r.dirs, controller: r.controller}
+		return parts{dirs: r.dirs, controller: r.control.controller}
 	case *memberRole:
 		return ofMember(r.broker, nil)
 	case *standbyRole:
 		return ofMember(r.broker, nil)
 	case *combinedRole:
-		return ofMember(r.broker, r.controller)
+		return ofMember(r.broker, r.control.controller)
 	}
 	panic("unknown role")
 }
@@ -60,4 +60,4 @@ func (b *Broker) member() *member.Member          { return b.parts().membership.
 func (b *Broker) observer() member.Observer       { return b.parts().membership.observer }
 
 // newest returns the metadata of a node's controller, which its broker may not have applied yet.
-func (b *Broker) newest() quorum.Source { return b.parts().controller.Leader() }
+func (b *Broker) newest() quorum.Active { return b.parts().controller.Node().Active() }

@@ -21,19 +21,20 @@ type membership struct {
 	member *member.Member
 	peers  member.Peers // set by check
 
-	// Set by observe and load.
+	// Set by observe and register.
 	observer member.Observer
 	service  *service
 }
 
-// newMembership locks the directories. controllers returns the addresses of the controllers, for messages.
-func newMembership(b *base, controllers func() []string, stayFenced bool) (*membership, error) {
+// newMembership locks the directories. o needs only the fields Controllers, Incarnation, Own and StayFenced.
+func newMembership(b *base, o member.Options) (*membership, error) {
 	dirs, err := openDisks(b, ownership.Open, true)
 	if err != nil {
 		return nil, err
 	}
-	m := member.New(member.Options{Settings: b.settings, Dirs: dirs.Dirs, Controllers: controllers,
-		StayFenced: stayFenced, AcceptLostLogs: b.opts.AcceptLostLogs, Fail: b.fail, Scheduler: b.scheduler, Log: b.log})
+	o.Settings, o.Dirs, o.AcceptLostLogs = b.settings, dirs.Dirs, b.opts.AcceptLostLogs
+	o.Fail, o.Scheduler, o.Log = b.fail, b.scheduler, b.log
+	m := member.New(o)
 	b.stops.add(leaveCluster, func(ctx context.Context) error {
 		m.Leave(ctx)
 		return nil
@@ -52,6 +53,37 @@ func (m *membership) check(ctx context.Context, expected *metadata.Image) error 
 	if err := checkService(b, m.dirs, expected); err != nil {
 		return err
 	}
+	return m.checkConnections(ctx)
+}
+
+// checkSettings is the part of check that does not need the cluster's newest metadata. checkAgain must follow.
+func (m *membership) checkSettings(ctx context.Context, found *metadata.Image) error {
+	b := m.base
+	if err := b.guards.CheckStored(found); err != nil {
+		return err
+	}
+	b.settings.Apply(found)
+	if err := b.secureListeners(); err != nil {
+		return err
+	}
+	return m.checkConnections(ctx)
+}
+
+// checkAgain completes checkSettings, before any partition is touched.
+func (m *membership) checkAgain(image *metadata.Image) error {
+	b := m.base
+	if err := checkAll(image, b.guards.CheckStored, m.member.CheckCluster); err != nil {
+		return err
+	}
+	if err := checkPartitions(b, m.dirs, image); err != nil {
+		return err
+	}
+	b.listeners.Reconfigure()
+	return nil
+}
+
+func (m *membership) checkConnections(ctx context.Context) error {
+	b := m.base
 	dialer, err := b.listeners.BrokerDialer()
 	if err != nil {
 		return err
@@ -67,8 +99,8 @@ func (m *membership) observe(observer member.Observer, lastSeen *metadata.Image)
 	m.member.Observe(observer, lastSeen)
 }
 
-// load registers the broker, and then loads its logs. o needs only the fields shown, leader and ownGroups.
-func (m *membership) load(ctx context.Context, o serviceOptions) error {
+// register opens the sockets and registers the broker. o needs only the fields shown and ownGroups.
+func (m *membership) register(ctx context.Context, o serviceOptions) error {
 	b := m.base
 	m.peers.Expect(m.observer)
 	o.clusterID, o.metadata, o.features = m.dirs.ClusterID(), m.observer, m.member.Features
@@ -77,9 +109,11 @@ func (m *membership) load(ctx context.Context, o serviceOptions) error {
 	if err := b.listen(ctx); err != nil {
 		return err
 	}
-	if err := m.member.Register(ctx, b.listeners.Clients().Endpoints()); err != nil {
-		return err
-	}
+	return m.member.Register(ctx, b.listeners.Clients().Endpoints())
+}
+
+// load loads the logs of the registered broker.
+func (m *membership) load(ctx context.Context) error {
 	if err := m.member.Load(ctx, m.service); err != nil {
 		return err
 	}

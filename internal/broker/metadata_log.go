@@ -12,24 +12,22 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
-// ownLog is the metadata log of a node that is its only voter, replayed in memory but not yet opened.
+// ownLog is the metadata log of a single node, replayed in memory but not yet opened.
 type ownLog struct {
-	base   *base
-	dirs   *disks
-	shared bool // other brokers may fetch it
+	base *base
+	dirs *disks
 
 	expected *metadata.Image // the metadata as the start will find it
 	replay   *metalog.Loaded
 }
 
 // previewOwnLog replays the metadata log in memory. Without a log, it yields the first metadata of a new cluster.
-func previewOwnLog(b *base, dirs *disks, shared bool) (*ownLog, error) {
-	l := &ownLog{base: b, dirs: dirs, shared: shared}
+func previewOwnLog(b *base, dirs *disks) (*ownLog, error) {
+	l := &ownLog{base: b, dirs: dirs}
 	o, err := quorumOptions(b, dirs)
 	if err != nil {
 		return nil, err
 	}
-	o.Shared = shared
 	if l.expected, l.replay, err = quorum.Preview(o); err != nil {
 		return nil, dirs.RefuseReplay(err)
 	}
@@ -50,7 +48,7 @@ func (l *ownLog) open() (*quorum.Quorum, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.Shared, o.Preview = l.shared, replay
+	o.Preview = replay
 	q, err := quorum.Open(o)
 	if err != nil {
 		return nil, err

@@ -23,6 +23,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/proc"
 	"tidemark/vfs"
 )
 
@@ -99,6 +100,8 @@ func (a *attempt) appendRecord(body metadata.Body) {
 // The kinds of nodes, as letters in refusal.of.
 const (
 	singleNode, combined, controllerAlone, joining = 's', 'c', 'o', 'm'
+	// oneOfThree has both roles, and is one of three static voters. Its used directories are those of a single node.
+	oneOfThree = 'v'
 )
 
 // refusal is a reason not to start. Unless it needs used directories, it is also tried on absent ones.
@@ -112,22 +115,22 @@ type refusal struct {
 func setting(pairs ...string) func(*attempt) { return func(a *attempt) { a.set(pairs...) } }
 
 var settingRefusals = []refusal{
-	{"bad value", "scom", false, setting("num.partitions=x"), "num.partitions"},
+	{"bad value", "scomv", false, setting("num.partitions=x"), "num.partitions"},
 	{"bad default of topics", "scom", false, setting("log.segment.bytes=5"), "segment.bytes"},
 	{"bad profile", "scom", false, setting("tidemark.api.versions=x"), "tidemark.api.versions"},
-	{"guard", "scom", false, setting("authorizer.class.name=a.Class"), "authorizer.class.name"},
-	{"port in use", "scm", false, func(a *attempt) {
+	{"guard", "scomv", false, setting("authorizer.class.name=a.Class"), "authorizer.class.name"},
+	{"port in use", "scmv", false, func(a *attempt) {
 		a.Properties["listeners"] = strings.Replace(a.Properties["listeners"], "127.0.0.1:0", a.takenPort(), 1)
 	}, "address already in use"},
-	{"admin port in use", "scom", false, func(a *attempt) { a.set(adminKey + "=" + a.takenPort()) }, "admin port"},
+	{"admin port in use", "scomv", false, func(a *attempt) { a.set(adminKey + "=" + a.takenPort()) }, "admin port"},
 	{"admin token", "scom", false, func(a *attempt) {
 		a.set(adminKey+"=127.0.0.1:0", adminTokenKey+"="+a.root+"/missing")
 	}, adminTokenKey},
-	{"key store", "scm", false, func(a *attempt) {
+	{"key store", "scmv", false, func(a *attempt) {
 		a.addListener("SSL://127.0.0.1:0")
 		a.set("ssl.keystore.location="+a.root+"/missing.p12", "ssl.keystore.password=secret")
 	}, "missing.p12"},
-	{"JAAS", "scm", false, func(a *attempt) {
+	{"JAAS", "scmv", false, func(a *attempt) {
 		a.addListener("SASL_PLAINTEXT://127.0.0.1:0")
 		a.set("sasl.enabled.mechanisms=PLAIN")
 	}, "JAAS"},
@@ -136,35 +139,28 @@ var settingRefusals = []refusal{
 		a.set("sasl.enabled.mechanisms=OAUTHBEARER", "listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config="+
 			"org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;")
 	}, "without a validator"},
-	{"key store of the controller", "co", false, func(a *attempt) {
+	{"key store of the controller", "cov", false, func(a *attempt) {
 		a.set("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "ssl.keystore.password=secret",
 			"ssl.keystore.location="+a.root+"/missing.p12")
 	}, "missing.p12"},
-	{"login to other brokers", "cm", false, func(a *attempt) {
+	{"login to other brokers", "cmv", false, func(a *attempt) {
 		a.addListener("SASL_PLAINTEXT://127.0.0.1:0")
 		a.set("sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",
 			"inter.broker.listener.name=SASL_PLAINTEXT",
 			"listener.name.sasl_plaintext.plain.sasl.jaas.config="+
 				"org.apache.kafka.common.security.plain.PlainLoginModule required;")
 	}, "PLAIN needs username"},
-	{"static voters", "sco", false, setting("controller.quorum.voters=1@127.0.0.1:1,2@127.0.0.1:2"),
-		"lists 2 controllers"},
-	{"bootstrap servers", "sco", false, setting("controller.quorum.bootstrap.servers=127.0.0.1:0,127.0.0.1:2"),
-		"names 127.0.0.1:2"},
-	{"another bootstrap server with a cluster id", "sco", false, func(a *attempt) {
-		check(a.T, os.RemoveAll(a.root+"/logs"))
-		a.ClusterID = "one"
-		a.set("controller.quorum.bootstrap.servers=127.0.0.1:2")
-	}, "several controllers"},
-	{"formatted to join a quorum", "sco", false, func(a *attempt) {
-		a.format()
-		a.set("controller.quorum.bootstrap.servers=127.0.0.1:2")
-	}, "several controllers"},
-	{"initial controllers", "sco", false, func(a *attempt) {
+	{"initial controllers", "s", false, func(a *attempt) {
 		a.format()
 		check(a.T, metalog.WriteVoters(vfs.OS(), a.d, time.Now(), []record.VoterInfo{{Voter: record.Voter{ID: 1}},
 			{Voter: record.Voter{ID: 2}}}))
-	}, "several controllers"},
+	}, "one of several controllers"},
+	{"login to other controllers", "v", false, func(a *attempt) {
+		a.set("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+			"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.controller.protocol=PLAIN",
+			"listener.name.controller.plain.sasl.jaas.config="+
+				"org.apache.kafka.common.security.plain.PlainLoginModule required;")
+	}, "PLAIN needs username"},
 	{"formatted by a newer Kafka", "sco", false, func(a *attempt) { a.formatAtLevel(34) }, "metadata.version 34"},
 	{"formatted by an older Kafka", "sco", false, func(a *attempt) { a.formatAtLevel(4) }, "Kafka 3.9"},
 	{"too old for a cluster", "co", false, func(a *attempt) { a.formatAtLevel(21) }, "metadata.version=21"},
@@ -217,7 +213,8 @@ var directoryRefusals = []refusal{
 	{"stored voters", "sco", true, func(a *attempt) {
 		write(a.T, a.d+"/__cluster_metadata-0/quorum-state", `{"leaderId":2,"leaderEpoch":9,`+
 			`"currentVoters":[{"voterId":1},{"voterId":2}],"data_version":0}`)
-	}, "several controllers"},
+	}, "controller.quorum.voters"},
+	{"more static voters than are stored", "v", true, setting(), "controller.quorum.voters"},
 	{"damaged metadata log", "sco", true, func(a *attempt) {
 		name := a.d + "/__cluster_metadata-0/00000000000000000000.log"
 		data := must(os.ReadFile(name))
@@ -273,7 +270,9 @@ func TestRefusedStartsChangeNothing(t *testing.T) {
 	for _, r := range append(settingRefusals, directoryRefusals...) {
 		for _, kind := range r.of {
 			used := map[bool]string{false: own, true: members}[kind == joining]
-			t.Run(fmt.Sprintf("%s/%c/used", r.name, kind), func(t *testing.T) { r.try(t, kind, used, controller) })
+			if kind != oneOfThree || r.needsUsed {
+				t.Run(fmt.Sprintf("%s/%c/used", r.name, kind), func(t *testing.T) { r.try(t, kind, used, controller) })
+			}
 			if !r.needsUsed {
 				t.Run(fmt.Sprintf("%s/%c/new", r.name, kind), func(t *testing.T) { r.try(t, kind, "", controller) })
 			}
@@ -285,6 +284,10 @@ func (r refusal) try(t *testing.T, kind rune, used, controller string) {
 	root := t.TempDir()
 	a := &attempt{T: t, root: root, d: root + "/logs/d", e: root + "/logs/e"}
 	a.Properties = propertiesOf(kind, root, controller)
+	if kind == oneOfThree {
+		ports := proc.FreePorts(t, 2)
+		a.set(fmt.Sprintf("controller.quorum.voters=1@127.0.0.1:0,2@127.0.0.1:%d,3@127.0.0.1:%d", ports[0], ports[1]))
+	}
 	if used != "" {
 		a.copy(root+"/logs", used+"/logs")
 		check(t, os.Remove(a.d+"/.lock")) // as Kafka 4 does when it stops

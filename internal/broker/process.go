@@ -73,6 +73,14 @@ func (p *process) founderProperties() map[string]string {
 	return props
 }
 
+// openController gives the node the defaults of a cluster, also if only its disks have shown that it belongs to one.
+func (p *process) openController() {
+	if !config.ServesBrokers(p.opts.Properties) {
+		p.opts.Properties = maps.Clone(p.opts.Properties)
+		p.opts.Properties[config.OpenControllerKey] = "true"
+	}
+}
+
 func hasNodeID(props map[string]string) bool {
 	return props["node.id"] != "" || props["broker.id"] != ""
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"tidemark/internal/broker/control"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/admin"
@@ -15,7 +16,8 @@ type role interface {
 	// check locks the log directories and only reads them. It holds every step that can refuse them or the settings,
 	// and judges by the metadata as the start will find it. So whoever wrote a refused directory can still use it.
 	check(ctx context.Context) error
-	// start claims the log directories, loads them and serves. It fails only if a disk or another node does.
+	// start claims the log directories, loads them and serves. It fails only if a disk or another node does, or
+	// if the metadata is refused that one of several controllers gets from the others.
 	start(ctx context.Context) error
 	// becomeReady reports the node as ready, and registers the parts of a stop that a failed start must not run.
 	becomeReady()
@@ -25,7 +27,8 @@ type role interface {
 }
 
 // pickRole is the only place that asks which role a node has.
-func pickRole(o Options) role {
+func pickRole(ctx context.Context, p *process) role {
+	o := p.opts
 	switch props := o.Properties; {
 	case len(o.ReadOnly) > 0:
 		return new(readOnlyRole)
@@ -37,9 +40,20 @@ func pickRole(o Options) role {
 		return new(standbyRole)
 	case config.BrokerOnly(props):
 		return new(memberRole)
+	case needsOtherControllers(ctx, p):
+		return new(combinedRole)
 	default:
 		return new(singleRole)
 	}
+}
+
+// needsOtherControllers tells one of several controllers from a single node, if both could have these settings.
+func needsOtherControllers(ctx context.Context, p *process) bool {
+	if config.Trim(p.opts.Properties["controller.quorum.bootstrap.servers"]) == "" {
+		return false
+	}
+	static, err := config.NewNode(p.founderProperties()) // configure reports a mistake
+	return err == nil && control.NeedsOthers(ctx, static, p.opts.FS, p.opts.ClusterID)
 }
 
 // checkAll runs checks of an image in order, until one fails.

@@ -4,86 +4,97 @@ import (
 	"context"
 	"fmt"
 
-	"tidemark/internal/broker/control"
+	"tidemark/internal/broker/member"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/admin"
 )
 
-// combinedRole is the controller of a cluster together with one of its brokers. That broker is a member like the
-// others, except that it reaches the controller without a socket.
+// combinedRole is a controller of a cluster together with one of its brokers. That broker is a member like the others,
+// except that it gets its images from the controller in its process.
 type combinedRole struct {
 	*base
 	// Set by check.
-	broker *membership
-	own    *ownLog
-	port   *admin.Port
-	// Set by start.
-	controller *control.Controller
+	broker  *membership
+	control *controllership
+	port    *admin.Port
 }
 
 func (r *combinedRole) configure(p *process) (_ *base, err error) {
+	p.openController()
 	r.base, err = newBase(p, traits{properties: p.founderProperties(), servesClients: true, opensController: true,
 		decidesChanges: true, failure: memberFailure,
-		users:  func() *metadata.Image { return r.controller.Leader().Image() },
+		users:  func() *metadata.Image { return r.control.users.Image() },
 		secret: func() []byte { return r.broker.dirs.secret() }})
 	return r.base, err
 }
 
 func (r *combinedRole) check(ctx context.Context) (err error) {
-	addresses := func() []string { return []string{r.listeners.Controller()[0].Advertised.Address()} }
-	if r.broker, err = newMembership(r.base, addresses, false); err != nil {
+	r.control = newControllership(r.base)
+	r.broker, err = newMembership(r.base, member.Options{Incarnation: r.control.incarnation, Own: r.control,
+		Controllers: func() []string { return []string{r.listeners.Controller()[0].Advertised.Address()} }})
+	if err != nil {
 		return err
 	}
 	dirs := r.broker.dirs
-	if r.own, err = previewAsController(r.base, dirs, true); err != nil {
-		return err
-	}
-	if err := dirs.CheckStraysOfController(r.own.expected); err != nil {
+	if err := r.control.preview(ctx, dirs, true); err != nil {
 		return err
 	}
 	if err := r.listeners.OpenController(ctx); err != nil {
 		return err
 	}
+	if r.port, err = openAdminPort(ctx, r.base, dirs, r.control.health(r.broker.member), ""); err != nil {
+		return err
+	}
+	if err := r.checkFound(ctx, r.control.found.Image); err != nil {
+		return err
+	}
+	return r.control.meetOthers(ctx)
+}
+
+// checkFound judges the metadata on this node's disk. Among several voters, it leaves out what they may have changed
+// meanwhile: a refused node would never learn of that.
+func (r *combinedRole) checkFound(ctx context.Context, found *metadata.Image) error {
 	// The other brokers may be using features that this node's broker lacks.
-	if err := r.broker.member.CheckFeatures(r.own.expected); err != nil {
+	if err := r.broker.member.CheckFeatures(found); err != nil && r.control.knowsFeatures() {
 		return fmt.Errorf("%w\nthat needs a controller, so run this node with Kafka or with process.roles=controller "+
 			"meanwhile", err)
 	}
-	if r.port, err = openAdminPort(ctx, r.base, dirs, r.broker.member, ""); err != nil {
+	if !r.control.found.Alone {
+		return r.broker.checkSettings(ctx, found)
+	}
+	if err := r.broker.dirs.CheckStraysOfController(found); err != nil {
 		return err
 	}
-	return r.broker.check(ctx, r.own.expected)
+	return r.broker.check(ctx, found)
 }
 
-func (r *combinedRole) start(ctx context.Context) (err error) {
-	if r.controller, err = takeOffice(r.base, r.own); err != nil {
+func (r *combinedRole) start(ctx context.Context) error {
+	lastSeen, err := r.control.start(ctx)
+	if err != nil {
 		return err
 	}
-	leader := r.controller.Leader()
-	local := leader.Follow()
-	r.broker.observe(local, leader.Image())
-	if err := r.controller.AdaptFeatures(ctx); err != nil {
-		return err
-	}
-	if err := control.AddFirstUsers(ctx, local, r.opts.FirstUsers); err != nil {
-		return err
-	}
+	node, dirs := r.control.controller.Node(), r.broker.dirs
+	relay := node.Relay()
+	r.broker.observe(relay, lastSeen)
 	if err := r.broker.member.CatchUp(ctx); err != nil {
 		return err
 	}
-	// Neither ACLs and users nor the other brokers wait until this node's broker has loaded its logs.
-	r.acls.Follow(leader)
-	if err := serveBrokers(ctx, r.base, r.broker.dirs.ClusterID(), r.controller); err != nil {
+	if !r.control.found.Alone {
+		if err := dirs.CheckStraysOfVoter(relay.Image(), lastSeen); err != nil {
+			return err
+		}
+		if err := r.broker.checkAgain(relay.Image()); err != nil {
+			return err
+		}
+	}
+	if err := r.broker.register(ctx, serviceOptions{shown: relay}); err != nil {
 		return err
 	}
-	if err := r.broker.load(ctx, serviceOptions{shown: local, leader: leader}); err != nil {
+	node.SetDirectoryID(dirs.Home().ID) // a lost log renews it, and Java knows a dynamic voter by it
+	if err := r.broker.load(ctx); err != nil {
 		return err
 	}
-	if err := r.broker.serve(ctx); err != nil {
-		return err
-	}
-	control.ExpireTokens(r.settings.Static(), r.broker.service.door, r.scheduler, r.log)
-	return nil
+	return r.broker.serve(ctx)
 }
 
 func (r *combinedRole) adminPort() *admin.Port { return r.port }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"tidemark/internal/broker/ids"
 	"tidemark/internal/broker/member"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka/metadata"
@@ -34,8 +35,9 @@ func (r *memberRole) traits(p *process) traits {
 func (r *memberRole) check(ctx context.Context) error { return r.checkToJoin(ctx, false) }
 
 func (r *memberRole) checkToJoin(ctx context.Context, stayFenced bool) (err error) {
-	addresses := func() []string { return member.ControllerAddresses(r.config()) }
-	if r.broker, err = newMembership(r.base, addresses, stayFenced); err != nil {
+	r.broker, err = newMembership(r.base, member.Options{Incarnation: ids.OwnIncarnation(), StayFenced: stayFenced,
+		Controllers: func() []string { return member.ControllerAddresses(r.config()) }})
+	if err != nil {
 		return err
 	}
 	if err := r.broker.dirs.CheckForMember(); err != nil {
@@ -96,7 +98,10 @@ func (r *memberRole) start(ctx context.Context) error {
 	if err := r.catchUp(ctx); err != nil {
 		return err
 	}
-	if err := r.broker.load(ctx, serviceOptions{shown: r.broker.observer}); err != nil {
+	if err := r.broker.register(ctx, serviceOptions{shown: r.broker.observer}); err != nil {
+		return err
+	}
+	if err := r.broker.load(ctx); err != nil {
 		return err
 	}
 	return r.broker.serve(ctx)

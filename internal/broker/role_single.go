@@ -35,25 +35,21 @@ func (r *singleRole) configure(p *process) (_ *base, err error) {
 }
 
 func (r *singleRole) check(ctx context.Context) (err error) {
-	static := r.settings.Static()
-	if err := control.CheckSoleVoter(static); err != nil {
-		return err
-	}
 	if r.dirs, err = openDisks(r.base, ownership.Open, false); err != nil {
 		return err
 	}
 	if err := r.dirs.CheckForSingleNode(); err != nil {
 		return err
 	}
-	if r.own, err = previewOwnLog(r.base, r.dirs, false); err != nil {
+	if r.own, err = previewOwnLog(r.base, r.dirs); err != nil {
 		return err
 	}
 	if err := checkAll(r.own.expected, r.dirs.CheckAlone, r.guards.CheckStored, r.dirs.CheckStraysOfSingleNode,
 		r.dirs.FindLost); err != nil {
 		return err
 	}
-	if err := control.CheckNotJoining(ctx, static, r.opts.FS, r.dirs.ClusterID()); err != nil {
-		return err
+	if r.dirs.ClusterID() == "" {
+		control.WarnOfOthers(r.log, r.settings.Static())
 	}
 	if err := checkService(r.base, r.dirs, r.own.expected); err != nil {
 		return err

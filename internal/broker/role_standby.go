@@ -24,7 +24,10 @@ func (r *standbyRole) start(ctx context.Context) error {
 		return err
 	}
 	shown := member.NewStandby(r.broker.observer)
-	if err := r.broker.load(ctx, serviceOptions{shown: shown, ownGroups: true}); err != nil {
+	if err := r.broker.register(ctx, serviceOptions{shown: shown, ownGroups: true}); err != nil {
+		return err
+	}
+	if err := r.broker.load(ctx); err != nil {
 		return err
 	}
 	coordinators := r.broker.service.coordinators

@@ -12,7 +12,6 @@ import (
 	"tidemark/internal/broker/budget"
 	"tidemark/internal/broker/control"
 	"tidemark/internal/broker/loggers"
-	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/quota"
@@ -28,8 +27,13 @@ func (s *service) serve(ctx context.Context) error {
 		return err
 	}
 	s.door = openDoor(&b.stops, s.o.shown, s.replicas.AwaitLogs)
-	o := apiOptions(b, s.o.clusterID, s.o.metadata)
-	o.Profile, o.Features, o.Leader = profile, s.o.features, s.o.leader
+	o := apiOptions(b, s.o.clusterID)
+	o.Quorum = func() api.Quorum {
+		source := s.o.metadata
+		return api.Quorum{LeaderEpoch: source.LeaderEpoch(), EndOffset: source.EndOffset(),
+			DirectoryID: source.VoterDirectory()}
+	}
+	o.Profile, o.Features = profile, s.o.features
 	o.Metadata, o.Forwarder = s.door, s.door.forwarder()
 	o.Replicas, o.Dirs, o.Memory, o.FetchSessionBytes = s.replicas, s.dirs.Logs(), b.decompression, budget.SessionBytes(c)
 	o.NewProducerID, o.Transactions, o.Markers = co.ProducerIDs.New, co.Transactions, co.Markers
@@ -68,23 +72,42 @@ func (s *service) limitConnections() {
 	s.server.SetLimits(s.base.fds.ConnectionLimits(s.base.settings.Node(), s.o.metadata.Image()))
 }
 
-// serveBrokers begins to answer on the controller's listeners. The controller has a server of its own, so that clients
-// cannot use up the connections or the memory that heartbeats need.
-func serveBrokers(ctx context.Context, b *base, clusterID string, c *control.Controller) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	leader := c.Leader()
-	o := apiOptions(b, clusterID, leader)
-	o.Profile, o.Features, o.Leader, o.Metadata = protocol.Controller, c.Features, leader, leader
+// serveQuorum lets a controller take part in its quorum, and begins to answer on its listeners. It has a server of its
+// own, so that clients cannot use up the connections or the memory that votes and heartbeats need.
+func serveQuorum(b *base, clusterID string, c *control.Controller) error {
+	node := c.Node()
+	o := apiOptions(b, clusterID)
+	o.Profile, o.Features, o.Controller, o.Metadata = protocol.Controller, c.Features, node, node.Active()
 	handler := api.New(o)
 	s, err := newServer(b, handler, handler.Versions(), metadata.NewImage())
 	if err != nil {
 		return err
 	}
-	b.stops.add(stopController, withinGrace(c.Serve(s, b.listeners.Controller())))
-	b.metrics.WatchController(leader.Image)
+	node.Start(handler.Own(), handler.Versions().Ranges())
+	b.stops.add(stopController, withinGrace(node.Resign))
+	b.stops.add(stopController, withinGrace(control.Serve(s, b.listeners.Controller(), b.fail)))
+	for _, l := range b.listeners.Controller() {
+		b.log.Info("the controller accepts brokers", "listener", l.Name, "address", l.Advertised.Address())
+	}
+	b.metrics.WatchController(node.Image)
 	return nil
+}
+
+// serveUnformatted tells other controllers that this one has no cluster id yet. Its stop ends their connections, so
+// that they ask for the API versions again, but leaves the ports open.
+func serveUnformatted(b *base) (stop func(context.Context) error, err error) {
+	o := apiOptions(b, "")
+	o.Profile = protocol.Controller
+	handler := api.New(o)
+	s, err := newServer(b, handler, handler.Versions(), metadata.NewImage())
+	if err != nil {
+		return nil, err
+	}
+	sockets, err := b.listeners.Controller().Duplicate()
+	if err != nil {
+		return nil, err
+	}
+	return withinGrace(control.Serve(s, sockets, b.fail)), nil
 }
 
 // withinGrace limits the stop of a server to answerGrace.
@@ -98,14 +121,10 @@ func withinGrace(stop func(context.Context)) func(context.Context) error {
 }
 
 // apiOptions returns the options that the handlers for clients and those of the controller share.
-func apiOptions(b *base, clusterID string, source quorum.Source) api.Options {
+func apiOptions(b *base, clusterID string) api.Options {
 	return api.Options{NodeID: b.config().NodeID, ClusterID: clusterID, Node: b.settings.Node,
 		Authorizer: b.acls.Authorizer, Audit: b.audit, Quotas: b.quotas, LookupHost: lookupHost, Clock: time.Now,
-		Rand: rand.Uint64, Logger: b.loggers.Logger(loggers.API), Loggers: b.loggers, Metrics: b.metrics.Handlers(),
-		Quorum: func() api.Quorum {
-			return api.Quorum{LeaderEpoch: source.LeaderEpoch(), EndOffset: source.EndOffset(),
-				DirectoryID: source.VoterDirectory()}
-		}}
+		Rand: rand.Uint64, Logger: b.loggers.Logger(loggers.API), Loggers: b.loggers, Metrics: b.metrics.Handlers()}
 }
 
 // newServer returns a server with the limits of the configs, and with the quotas for addresses of an image.

@@ -27,8 +27,6 @@ type serviceOptions struct {
 	// shown is the metadata as clients see it.
 	shown    quorum.Source
 	features func() protocol.Features
-	// leader is the controller in this process if other brokers can join it, or nil.
-	leader *quorum.Leader
 	// replication and connect reach the other brokers; both are nil if there are none.
 	replication *replica.Cluster
 	connect     func(other *metadata.Broker, timeout time.Duration) (*peer.Conn, error)
@@ -56,12 +54,20 @@ type service struct {
 // checkService holds the checks that all roles with partitions of their own share. It puts the configs of the expected
 // metadata in force.
 func checkService(b *base, dirs *disks, expected *metadata.Image) error {
+	if err := checkPartitions(b, dirs, expected); err != nil {
+		return err
+	}
+	return b.secureListeners()
+}
+
+// checkPartitions is the part of checkService that can be left until the listeners are secured.
+func checkPartitions(b *base, dirs *disks, expected *metadata.Image) error {
 	b.settings.Apply(expected)
 	if err := dirs.Logs().CheckFolders(dirs.assignments(fixed(expected))); err != nil {
 		return err
 	}
 	access.WarnOfUsers(b.log, b.settings.Node(), expected)
-	return b.secureListeners()
+	return nil
 }
 
 // newService creates the coordinators and the manager of the partitions. It opens no log.

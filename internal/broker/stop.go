@@ -24,7 +24,8 @@ const (
 	// leaveCluster is a member's controlled shutdown. Clients and followers need the broker until its leaderships have
 	// moved.
 	leaveCluster
-	// stopController lets the other brokers fetch the records of that shutdown first.
+	// stopController keeps voting while other brokers leave, hands the leadership of the quorum over, and then closes
+	// the controller's listeners.
 	stopController
 	// refuseWork refuses further changes of the metadata by clients.
 	refuseWork

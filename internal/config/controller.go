@@ -6,14 +6,17 @@ import (
 	"time"
 )
 
-// OpenControllerKey lets other brokers join a node that has both roles. Single nodes have controller listeners in
-// their settings too, often without a login, so those settings alone must not open a port.
+// OpenControllerKey lets other nodes join a node that has both roles and knows of no other controller. Single nodes
+// have controller listeners in their settings too, often without a login, so those settings alone must not open a port.
 const OpenControllerKey = "tidemark.controller.open"
 
 // Controller holds the settings of a controller that serves other brokers.
 type Controller struct {
 	Listeners  []Listener
 	Advertised []Listener // the entries of advertised.listeners, if it is set
+
+	ElectionTimeout time.Duration
+	AutoJoin        bool
 
 	BalanceLeaders          bool
 	BalanceInterval         time.Duration
@@ -25,6 +28,8 @@ func (n *Node) Controller() Controller {
 	protocols, _ := n.listenerProtocols() // resolve has checked both
 	advertised, _ := parseListeners(n.list("advertised.listeners"), protocols, false)
 	return Controller{Listeners: n.controllerListeners(), Advertised: advertised,
+		ElectionTimeout:         n.ms("controller.quorum.fetch.timeout.ms"),
+		AutoJoin:                n.bool("controller.quorum.auto.join.enable"),
 		BalanceLeaders:          n.bool("auto.leader.rebalance.enable"),
 		BalanceInterval:         n.duration("leader.imbalance.check.interval.seconds", time.Second),
 		UncleanElectionInterval: n.ms("unclean.leader.election.interval.ms")}
@@ -36,9 +41,11 @@ func ControllerOnly(props map[string]string) bool {
 	return slices.Contains(roles, "controller") && !slices.Contains(roles, "broker")
 }
 
-// ServesBrokers reports whether props describe a controller that other brokers can join.
+// ServesBrokers reports whether props alone describe a controller that other nodes can join. Whether bootstrap servers
+// name another controller also depends on the machine and on its disks.
 func ServesBrokers(props map[string]string) bool {
-	return ControllerOnly(props) || !BrokerOnly(props) && strings.EqualFold(Trim(props[OpenControllerKey]), "true")
+	return ControllerOnly(props) || !BrokerOnly(props) && (strings.EqualFold(Trim(props[OpenControllerKey]), "true") ||
+		len(splitList(Trim(props["controller.quorum.voters"]))) > 1)
 }
 
 // FillDefaults adds the defaults that depend on the roles. A node of a cluster keeps Kafka's replication factors.

@@ -110,7 +110,7 @@ var quorumKeys = []Definition{
 		"How long in ms a candidate waits for votes before a new election.").is(fixedQuorum),
 	key("controller.quorum.fetch.timeout.ms", Int, "2000", atLeast(0), High,
 		"A voter starts an election after this many ms without a response from the leader. A leader resigns after as "+
-			"long without fetches from a majority.").is(fixedQuorum),
+			"long without fetches from a majority.").is(inCluster),
 	key("controller.quorum.election.backoff.max.ms", Int, "1000", atLeast(0), High,
 		"Longest random wait in ms before a new election after a tie.").is(fixedQuorum),
 	key("controller.quorum.append.linger.ms", Int, "25", atLeast(0), Medium,
@@ -120,7 +120,7 @@ var quorumKeys = []Definition{
 	key("controller.quorum.retry.backoff.ms", Int, "20", atLeast(0), Low,
 		"Pause in ms before a failed request within the quorum is retried.").is(inCluster),
 	key("controller.quorum.auto.join.enable", Boolean, "false", nil, Low,
-		"Whether a controller joins the quorum automatically.").is(fixedQuorum),
+		"Whether a controller joins the quorum automatically.").is(inCluster),
 	key("controller.quorum.fetch.snapshot.max.bytes", Int, "1048576", atLeast(1), Low,
 		"Bytes of a snapshot asked for at once.").is(fixedQuorum),
 	key("controller.quorum.fetch.max.bytes", Int, "1048576", atLeast(1), Low,

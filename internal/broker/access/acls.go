@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
@@ -21,24 +22,25 @@ type ACLs struct {
 
 // Follow loads the stored ACLs and every later change, which is then in force before its request is answered.
 func (a ACLs) Follow(source quorum.Source) {
-	if a.Settings == nil {
-		return
+	apply := a.Follower()
+	source.Subscribe(func(_ *metadata.Delta, image *metadata.Image) { apply(image) })
+}
+
+// Follower returns a function that puts the ACLs of one image after another in force. Until its first call only super
+// users pass, so it must not get an image that lacks some of the cluster's ACLs.
+func (a ACLs) Follower() (apply func(*metadata.Image)) {
+	inForce, warn := metadata.NewImage(), sync.OnceFunc(a.warn)
+	return func(image *metadata.Image) {
+		if a.Settings != nil {
+			a.change(inForce, image)
+			inForce = image
+			warn()
+		}
 	}
-	inForce := metadata.NewImage()
-	source.Subscribe(func(_ *metadata.Delta, image *metadata.Image) {
-		a.change(inForce, image)
-		inForce = image
-	})
-	a.warn()
 }
 
 // Load puts the ACLs of one image in force for good.
-func (a ACLs) Load(image *metadata.Image) {
-	if a.Settings != nil {
-		a.change(metadata.NewImage(), image)
-		a.warn()
-	}
-}
+func (a ACLs) Load(image *metadata.Image) { a.Follower()(image) }
 
 // change puts the ACLs of the image after in force, in place of those of before. In a cluster of Kafka 4.4, their
 // hosts may be networks (KIP-1276).
@@ -63,6 +65,14 @@ func (a ACLs) warn() {
 		if p.Type != auth.Anonymous.Type || strings.Contains(p.Name, "User:") {
 			a.Log.Warn("an entry of super.users looks wrong; write them like User:alice;User:bob", "entry", p.String())
 		}
+	}
+}
+
+// WarnOfLockedQuorum is for one of several controllers. They need each other to learn the ACLs.
+func (a ACLs) WarnOfLockedQuorum() {
+	if a.Settings != nil && len(a.Settings.SuperUsers) == 0 {
+		a.Log.Warn("the controllers cannot elect a leader after they have all stopped, because only super users pass "+
+			"until there is one: name the user that they log in as", "add", "super.users=User:NAME")
 	}
 }
 

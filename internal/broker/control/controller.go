@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
+	"sync/atomic"
 
 	"tidemark/internal/broker/features"
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/office"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
@@ -19,61 +21,78 @@ import (
 // Options are the inputs of a [Controller].
 type Options struct {
 	Settings *settings.Live
-	Quorum   *quorum.Quorum
-	// Fail is called with the reason when the controller cannot go on.
-	Fail      func(error)
-	Scheduler *scheduler.Scheduler
-	Log       *slog.Logger
+	// Node opens the metadata log. Its Prepare is ignored.
+	Node quorum.NodeOptions
+	// FirstUsers are those of [AddFirstUsers].
+	FirstUsers map[string]string
+	Scheduler  *scheduler.Scheduler
+	Log        *slog.Logger
 }
 
-// Controller is a controller that other brokers can join.
+// Controller is a controller that other nodes can join.
 type Controller struct {
-	o      Options
-	leader *quorum.Leader
+	o        Options
+	node     *quorum.Node
+	prepared atomic.Bool
 }
 
-// New makes this node the controller. It submits no command yet.
-func New(o Options) *Controller {
-	c := &Controller{o: o, leader: quorum.Lead(o.Quorum, o.Settings.Broker().Member.SessionTimeout, o.Fail)}
-	c.warnOfStoredMinISR(c.leader.Image())
-	return c
+// Open opens the metadata log. The caller starts the node, and closes it.
+func Open(o Options) (c *Controller, err error) {
+	c = &Controller{o: o}
+	o.Node.Prepare = c.prepare
+	if c.node, err = quorum.OpenNode(o.Node); err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
-// Leader returns the controller's metadata, which may be ahead of what any broker has applied.
-func (c *Controller) Leader() *quorum.Leader { return c.leader }
+// Node returns the controller's part in the quorum.
+func (c *Controller) Node() *quorum.Node { return c.node }
 
 // Features returns the features for ApiVersions.
 func (c *Controller) Features() protocol.Features {
-	return features.OfCluster(controller.SupportedFeatures(), c.leader.Image(), c.leader.KRaftVersion())
+	return features.OfCluster(controller.SupportedFeatures(), c.node.Active().Image(), c.node.KRaftVersion())
 }
 
-// AdaptFeatures prepares a single node's metadata for other brokers. Without controller.quorum.voters it makes the
-// quorum dynamic, because Java brokers then find the controller's address only in the log.
-func (c *Controller) AdaptFeatures(ctx context.Context) error {
+// prepare makes the changes that the settings ask for, when this process first becomes the active controller.
+func (c *Controller) prepare(ctx context.Context, active *office.Office) error {
+	if c.prepared.Load() {
+		return nil
+	}
+	err := c.adaptFeatures(ctx, active)
+	if err == nil {
+		err = AddFirstUsers(ctx, active, c.o.FirstUsers)
+	}
+	c.prepared.Store(err == nil)
+	return err
+}
+
+// adaptFeatures prepares a single node's metadata for other nodes. Without controller.quorum.voters it makes the quorum
+// dynamic, because Java brokers then find the controller's address only in the log.
+func (c *Controller) adaptFeatures(ctx context.Context, active *office.Office) error {
 	const name = "kraft.version"
-	leader := c.leader
-	for other := range leader.Image().Brokers() {
+	for other := range active.Image().Brokers() {
 		if other.ID != c.o.Settings.Broker().NodeID {
 			return nil
 		}
 	}
-	if len(c.o.Settings.Broker().QuorumVoters) > 0 || leader.KRaftVersion() > 0 {
+	if len(c.o.Settings.Broker().QuorumVoters) > 0 || active.KRaftVersion() > 0 || len(c.node.Status().Voters) > 1 {
 		return nil
 	}
 	update := controller.UpdateFeatures{Updates: []controller.FeatureUpdate{
 		{Name: name, Level: 1, Type: controller.Upgrade}}}
-	if _, err := leader.Submit(ctx, update, auth.Anonymous); err != nil {
+	if _, err := active.Submit(ctx, update, auth.Anonymous); err != nil {
 		return fmt.Errorf("prepare the features for a cluster: %w", err)
 	}
 	c.o.Log.Info("changed a feature, so that other brokers can join", "feature", name, "level", 1)
 	return nil
 }
 
-// warnOfStoredMinISR is for a node that began alone. Its first start stored min.insync.replicas=1 as the default of all
+// WarnOfStoredMinISR is for a node that began alone. Its first start stored min.insync.replicas=1 as the default of all
 // brokers, which overrides their files.
-func (c *Controller) warnOfStoredMinISR(image *metadata.Image) {
+func (c *Controller) WarnOfStoredMinISR() {
 	const key = "min.insync.replicas"
-	text, _ := image.Config(metadata.ClusterConfigs).Get(key)
+	text, _ := c.node.Image().Config(metadata.ClusterConfigs).Get(key)
 	static, _ := c.o.Settings.Static().Topic(nil) // only overrides can be invalid
 	if stored, err := strconv.Atoi(text); err == nil && stored < int(static.MinInsyncReplicas) {
 		c.o.Log.Warn("config has no effect, because the cluster has stored a lower default", "key", key, "stored", stored,
@@ -85,7 +104,7 @@ func (c *Controller) warnOfStoredMinISR(image *metadata.Image) {
 // WarnOfReplicas is for a node without the broker role that once had it.
 func (c *Controller) WarnOfReplicas() {
 	node, replicas := c.o.Settings.Broker().NodeID, 0
-	for topic := range c.leader.Image().Topics() {
+	for topic := range c.node.Image().Topics() {
 		for _, p := range topic.Partitions() {
 			if _, here := p.Directory(node); here {
 				replicas++

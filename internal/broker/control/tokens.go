@@ -13,19 +13,26 @@ import (
 	"tidemark/internal/security/auth"
 )
 
-// ExpireTokens schedules the removal of expired delegation tokens, if tokens are enabled.
+// ExpireTokens schedules the removal of expired delegation tokens, if tokens are enabled. It happens only while
+// door leads to a controller that is active.
 func ExpireTokens(static *config.Node, door quorum.Door, s *scheduler.Scheduler, log *slog.Logger) {
 	if tokens := static.Tokens(); tokens.Enabled() {
-		s.Every(tokens.CheckInterval, tokens.CheckInterval, func() { removeExpiredTokens(door, log) })
+		s.Every(tokens.CheckInterval, tokens.CheckInterval, func() { removeExpiredTokens(s.Context(), door, log) })
 	}
 }
 
-func removeExpiredTokens(door quorum.Door, log *slog.Logger) {
+func removeExpiredTokens(ctx context.Context, door quorum.Door, log *slog.Logger) {
 	command := controller.RemoveExpiredTokens{Now: time.Now().UnixMilli()}
-	removed, err := quorum.Ask[int](context.Background(), door, command, auth.Anonymous)
-	if err != nil && !errors.Is(err, quorum.ErrClosed) {
+	removed, err := quorum.Ask[int](ctx, door, command, auth.Anonymous)
+	if worthWarning(ctx, err) {
 		log.Warn("expired delegation tokens could not be removed", "error", err)
 	} else if removed > 0 {
 		log.Info("removed expired delegation tokens", "tokens", removed)
 	}
+}
+
+// worthWarning is false for the errors of a periodic task on a controller that is not active or that stops.
+func worthWarning(ctx context.Context, err error) bool {
+	return err != nil && ctx.Err() == nil && !errors.Is(err, controller.ErrNotController) &&
+		!errors.Is(err, quorum.ErrClosed)
 }

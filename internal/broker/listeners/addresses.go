@@ -34,12 +34,14 @@ func (s *Set) advertised(l config.Listener, port int) metadata.Endpoint {
 	return e
 }
 
-// advertisedController returns the address at which brokers reach a listener: that in advertised.listeners, else that
-// in controller.quorum.voters, else the listener's own.
+// advertisedController returns the address at which brokers reach a listener: that in advertised.listeners, else this
+// node's in controller.quorum.voters, else the listener's own.
 func (s *Set) advertisedController(l config.Listener, port int) metadata.Endpoint {
 	c := s.config()
-	if len(c.QuorumVoters) > 0 && l.Name == c.ControllerListenerNames[0] {
-		l.Host, l.Port = c.QuorumVoters[0].Host, c.QuorumVoters[0].Port
+	for _, v := range c.QuorumVoters {
+		if v.ID == c.NodeID && l.Name == c.ControllerListenerNames[0] {
+			l.Host, l.Port = v.Host, v.Port
+		}
 	}
 	for _, a := range s.opts.Static.Controller().Advertised {
 		if a.Name == l.Name && !isWildcard(a.Host) {

@@ -1,6 +1,7 @@
 package listeners
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"fmt"
@@ -22,6 +23,19 @@ import (
 // ControllerDialer returns the settings for connections to the controllers.
 func (s *Set) ControllerDialer() (*peer.Dialer, error) {
 	return s.dialer(s.config().ControllerListenerNames[0], "sasl.mechanism.controller.protocol")
+}
+
+// FailingDialer stands in for a dialer that could not be prepared. No request passes it.
+func FailingDialer(cause error) *peer.Dialer {
+	return &peer.Dialer{Clock: time.Now, SASL: failingLogin{cause}}
+}
+
+type failingLogin struct{ cause error }
+
+func (failingLogin) Name() string { return "incomplete settings" }
+
+func (f failingLogin) Authenticate(context.Context, string) (sasl.Session, []byte, error) {
+	return nil, nil, f.cause
 }
 
 // BrokerDialer returns the settings for connections to the other brokers.

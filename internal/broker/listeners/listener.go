@@ -45,6 +45,27 @@ func (g Group) Addresses() []string {
 	return out
 }
 
+// Duplicate returns second handles of the open sockets. A server may close them, and the ports stay open for the next.
+func (g Group) Duplicate() (copies Group, err error) {
+	for _, l := range g {
+		twin := *l
+		if twin.Net, err = duplicate(l.Net.(*net.TCPListener)); err != nil {
+			return nil, errors.Join(fmt.Errorf("listener %s: %w", l.Name, err), copies.Close())
+		}
+		copies = append(copies, &twin)
+	}
+	return copies, nil
+}
+
+func duplicate(l *net.TCPListener) (net.Listener, error) {
+	file, err := l.File()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }() // the listener has a descriptor of its own
+	return net.FileListener(file)
+}
+
 // Close closes the sockets that are open. A server closes those that it serves, so some remain only after a failed
 // start.
 func (g Group) Close() error {

@@ -39,7 +39,7 @@ func ControllerAddresses(c *config.Broker) []string {
 }
 
 func (c Controllers) patience() patience {
-	return patience{c.Settings.Broker(), ControllerAddresses(c.Settings.Broker())}
+	return patience{c.Settings.Broker(), ControllerAddresses(c.Settings.Broker()), false}
 }
 
 func (c Controllers) remote(clusterID string) quorum.Remote {

@@ -17,13 +17,14 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/human"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/logdir"
 )
 
-// Observer is a member's way to the controller: a *quorum.Observer, or a *quorum.Local in the controller's process.
+// Observer is a member's way to the controller: a *quorum.Observer, or a *quorum.Relay in a controller's process.
 type Observer interface {
 	quorum.Source
 	Applied() int64
@@ -32,12 +33,23 @@ type Observer interface {
 	KRaftVersion() int16
 }
 
+// OwnController is the controller role of a member's node.
+type OwnController interface {
+	// Hopeless reports whether so many voters have stopped that no controller can answer.
+	Hopeless() bool
+}
+
 // Options are the inputs of a [Member].
 type Options struct {
 	Settings *settings.Live
 	Dirs     *ownership.Dirs
 	// Controllers returns the addresses of the controllers, for messages.
 	Controllers func() []string
+	// Incarnation is the id with which this run registers.
+	Incarnation kafka.UUID
+	// Own is the controller in this process, or nil. With one, the start waits for an active controller without a limit,
+	// because ending the process would take a vote from the quorum.
+	Own OwnController
 	// StayFenced makes a broker that only copies: it never leads, and is never in sync.
 	StayFenced bool
 	// AcceptLostLogs lets a log that has lost records lead, if no other broker has a copy.
@@ -127,7 +139,7 @@ func (m *Member) CatchUp(ctx context.Context) error {
 	return m.patience().await(ctx, m.observer.CaughtUp)
 }
 
-func (m *Member) patience() patience { return patience{m.config(), m.o.Controllers()} }
+func (m *Member) patience() patience { return patience{m.config(), m.o.Controllers(), m.o.Own != nil} }
 
 // Register registers the broker with the addresses of its listeners. It finds the logs that have lost records before
 // that, and reports them afterwards.
@@ -219,8 +231,7 @@ func (m *Member) Trouble() string {
 
 // Remarks returns the problems that leave a member ready. Without controllers, the present leaders keep working.
 func (m *Member) Remarks() (lines []string) {
-	silence := time.Since(m.started) - time.Duration(m.contact.Load())
-	if silence > m.config().Member.SessionTimeout {
+	if silence := m.silence(); silence > m.config().Member.SessionTimeout {
 		lines = append(lines, fmt.Sprintf("no controller has answered for %v", silence.Round(time.Second)))
 	}
 	if names := m.stillLost(); len(names) > 0 {

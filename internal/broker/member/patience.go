@@ -12,10 +12,18 @@ import (
 type patience struct {
 	config      *config.Broker
 	controllers []string
+	endless     bool
+}
+
+func (p patience) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if p.endless {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, p.config.Member.RegistrationTimeout)
 }
 
 func (p patience) await(ctx context.Context, wait func(context.Context) error) error {
-	limited, cancel := context.WithTimeout(ctx, p.config.Member.RegistrationTimeout)
+	limited, cancel := p.limit(ctx)
 	defer cancel()
 	err := wait(limited)
 	if err != nil && limited.Err() != nil {
@@ -31,6 +39,6 @@ func (p patience) ended(ctx context.Context, last error) error {
 	}
 	return fmt.Errorf("no active controller answered within %v (initial.broker.registration.timeout.ms): %w\n"+
 		"check that the controllers at %s are running, and that listener %s has their security settings; a "+
-		"Tidemark node with both roles needs "+config.OpenControllerKey+"=true",
+		"sole Tidemark controller with both roles needs "+config.OpenControllerKey+"=true",
 		p.config.Member.RegistrationTimeout, last, strings.Join(p.controllers, ", "), p.config.ControllerListenerNames[0])
 }

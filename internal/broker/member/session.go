@@ -9,7 +9,6 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/broker/features"
-	"tidemark/internal/broker/ids"
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
@@ -26,6 +25,8 @@ const (
 	quickHeartbeat = 100 * time.Millisecond
 	// leaveTimeout limits a controlled shutdown. Kubernetes kills a process 30 s after SIGTERM.
 	leaveTimeout = 20 * time.Second
+	// leaveSilence ends it sooner if no controller answers. It outlasts an election, but Docker kills after 10 s.
+	leaveSilence = 5 * time.Second
 	// newLeadersTimeout limits the wait for the image that shows the result of the shutdown.
 	newLeadersTimeout = 2 * time.Second
 )
@@ -35,10 +36,12 @@ const (
 // but the broker epoch would stay, and leaders would count the fetches of the old process.
 func (m *Member) register(ctx context.Context, endpoints []metadata.Endpoint) error {
 	m.enter(registering)
-	limited, cancel := context.WithTimeout(ctx, m.config().Member.RegistrationTimeout)
+	limited, cancel := m.patience().limit(ctx)
 	defer cancel()
 	command := controller.RegisterBroker{Registration: m.registration(endpoints)}
-	for taken := false; ; await.Sleep(limited, controllerRetry) {
+	var takenSince time.Time // of the refusals because another process has this id
+	for ; ; await.Sleep(limited, controllerRetry) {
+		taken := !takenSince.IsZero()
 		registered, err := quorum.Ask[controller.BrokerRegistered](limited, m.observer, command, auth.Anonymous)
 		switch {
 		case err == nil:
@@ -54,21 +57,25 @@ func (m *Member) register(ctx context.Context, endpoints []metadata.Endpoint) er
 		case errors.Is(err, controller.ErrDuplicateBrokerRegistration):
 			if !taken {
 				m.o.Log.Info("waiting until the controller ends the last session of this node id (broker.session.timeout.ms)")
+				takenSince = time.Now()
+			} else if time.Since(takenSince) > m.config().Member.RegistrationTimeout {
+				return m.idInUse()
 			}
-			taken = true
 		case errors.Is(err, controller.ErrInvalidRegistration):
 			return fmt.Errorf("the controller refuses the registration: %w; if a log directory is a copy from another "+
 				"broker, remove its meta.properties and run: %s", err, ownership.FormatCommand(m.o.Dirs.ClusterID()))
 		case errors.Is(err, controller.ErrUnsupportedVersion), errors.Is(err, controller.ErrInconsistentClusterID):
 			return errors.Join(fmt.Errorf("the controller refuses the registration: %w", err),
 				m.CheckFeatures(m.observer.Image()))
+		case m.o.Own != nil:
+			takenSince = time.Time{} // no controller has answered, and the next one gives the last run a new session
 		}
 	}
 }
 
 func (m *Member) registration(endpoints []metadata.Endpoint) controller.Registration {
 	c := m.config()
-	r := controller.Registration{BrokerID: c.NodeID, ClusterID: m.o.Dirs.ClusterID(), IncarnationID: ids.OwnIncarnation(),
+	r := controller.Registration{BrokerID: c.NodeID, ClusterID: m.o.Dirs.ClusterID(), IncarnationID: m.o.Incarnation,
 		Endpoints: endpoints, Features: features.OfMember, PreviousEpoch: m.previousEpoch, LogDirs: m.o.Dirs.OnlineIDs()}
 	if c.Rack != "" {
 		r.Rack = &c.Rack
@@ -173,10 +180,7 @@ func (m *Member) Leave(ctx context.Context) {
 	m.enter(leaving)
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
-	select {
-	case <-m.released:
-	case <-ctx.Done():
-		m.o.Log.Warn("the controller has not confirmed the shutdown; remaining leaderships move when the session ends")
+	if !m.awaitRelease(ctx) {
 		return
 	}
 	// With the new leaders in its image, the broker can name them to the clients that still wait for an answer.
@@ -188,4 +192,28 @@ func (m *Member) Leave(ctx context.Context) {
 	// The next start cannot know that a lost log is whole again. If this fails, the log stays lost.
 	_ = m.assignOnce(brief, m.misplaced)
 	m.replicas.AwaitLogs(ctx) // the clean marker covers the new logs too
+}
+
+// awaitRelease reports whether the controller has confirmed the shutdown. It does not wait for controllers that have
+// stopped too.
+func (m *Member) awaitRelease(ctx context.Context) bool {
+	began, bearable := time.Now(), max(leaveSilence, m.config().Member.SessionTimeout/2)
+	for ctx.Err() == nil && min(time.Since(began), m.silence()) < bearable {
+		select {
+		case <-m.released:
+			return true
+		case <-time.After(quickHeartbeat):
+		}
+		if m.o.Own != nil && m.o.Own.Hopeless() {
+			m.o.Log.Info("stopping without a controlled shutdown, because most of the controllers have stopped")
+			return false
+		}
+	}
+	m.o.Log.Warn("the controller has not confirmed the shutdown; remaining leaderships move when the session ends")
+	return false
+}
+
+// silence returns the time since the last answered heartbeat.
+func (m *Member) silence() time.Duration {
+	return time.Since(m.started) - time.Duration(m.contact.Load())
 }

@@ -6,23 +6,15 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
-// CheckSoleController refuses an image with another controller.
-func (ds *Dirs) CheckSoleController(image *metadata.Image) error {
-	for c := range image.Controllers() {
-		if c.ID != ds.node {
-			return ds.Refuse("the metadata lists another controller, node %d\n%s%s", c.ID, SeveralControllers, joinAdvice)
-		}
-	}
-	return nil
-}
-
 // CheckAlone refuses an image in which the records are not this node's alone: it has another controller, a replica on
 // another node, another active Tidemark, or topics in remote storage.
 func (ds *Dirs) CheckAlone(image *metadata.Image) error {
-	if err := ds.CheckSoleController(image); err != nil {
-		return err
-	}
 	node := ds.node
+	for c := range image.Controllers() {
+		if c.ID != node {
+			return ds.Refuse("the metadata lists another controller, node %d%s", c.ID, quorumAdvice+joinAdvice)
+		}
+	}
 	for topic := range image.Topics() {
 		for id, p := range topic.Partitions() {
 			if !slices.Equal(p.Replicas, []int32{node}) {

@@ -28,13 +28,14 @@ func (ds *Dirs) CheckForSingleNode() error {
 	return ds.checkHome(home)
 }
 
-// CheckForController is CheckForMember for a node that also needs the metadata log of its cluster.
-func (ds *Dirs) CheckForController() error {
+// CheckForController is CheckForMember for a node with the controller role. Unless it joins other controllers, from
+// which it can copy the metadata log, it must have that log.
+func (ds *Dirs) CheckForController(joins bool) error {
 	home := ds.Home()
 	if home.Err != nil {
 		return ds.Refuse("%s, which holds the metadata of the whole cluster, cannot be used: %w", home.Path, home.Err)
 	}
-	if err := ds.CheckForMember(); err != nil {
+	if err := ds.CheckForMember(); err != nil || joins {
 		return err
 	}
 	return ds.checkHome(home)

@@ -7,8 +7,11 @@
 //  2. One of [Dirs.CheckForSingleNode], [Dirs.CheckForMember] and [Dirs.CheckForController] judges their files.
 //  3. The caller gets the metadata into memory: from the log in [Dirs.Home], or from the controllers.
 //  4. A single node compares the directories with it by [Dirs.CheckAlone], [Dirs.CheckStraysOfSingleNode] and
-//     [Dirs.FindLost]; a controller by [Dirs.CheckSoleController] and [Dirs.CheckStraysOfController].
+//     [Dirs.FindLost]; a sole controller by [Dirs.CheckStraysOfController].
 //  5. [Dirs.Claim] formats the new ones.
+//
+// One of several controllers learns the metadata only by taking part in the quorum. So it calls
+// [Dirs.CheckStraysOfVoter] after Claim, but before it touches a partition.
 //
 // A start that fails calls [Dirs.Withdraw]. A refusal is a [RefusedError]; add each new one to the broker's
 // TestRefusedStartsChangeNothing.

@@ -13,11 +13,13 @@ import (
 )
 
 // RefusedError means that the broker must not write to the log directories, because they belong to a larger cluster or
-// hold data that Tidemark does not understand. Nothing was written to them.
+// hold data that Tidemark does not understand. Nothing was written to them, unless Claimed is set.
 type RefusedError struct {
 	Reason string
 	Dirs   []string // the log directories that can be read together
 	Cause  error    // nil if there is no underlying error
+	// Claimed says that a controller has copied the metadata log before the refusal. No partition was touched.
+	Claimed bool
 }
 
 // Unwrap returns the cause.
@@ -25,7 +27,11 @@ func (e *RefusedError) Unwrap() error { return e.Cause }
 
 // Error returns the reason, and a command that serves the data read-only instead.
 func (e *RefusedError) Error() string {
-	return "cannot start on these log directories, nothing was changed: " + e.Reason +
+	untouched := "nothing"
+	if e.Claimed {
+		untouched = "no partition"
+	}
+	return "cannot start on these log directories, " + untouched + " was changed: " + e.Reason +
 		"\nto read the data without changing anything: " + ReadOnlyCommand(e.Dirs)
 }
 
@@ -41,7 +47,7 @@ func ReadOnlyCommand(dirs []string) string {
 // Refuse returns a *RefusedError with the reason. A %w in format becomes its cause.
 func (ds *Dirs) Refuse(format string, args ...any) error {
 	cause := fmt.Errorf(format, args...)
-	e := &RefusedError{Reason: cause.Error(), Cause: errors.Unwrap(cause)}
+	e := &RefusedError{Reason: cause.Error(), Cause: errors.Unwrap(cause), Claimed: ds.claimed}
 	for _, d := range ds.logs.Directories() {
 		// An offline directory may still be readable, as on a read-only mount.
 		if info, err := layout.Stat(ds.fs, d.Path); err != nil || !info.IsDir() {
@@ -54,10 +60,10 @@ func (ds *Dirs) Refuse(format string, args ...any) error {
 	return e
 }
 
-// RefuseReplay returns the refusal for a metadata log that quorum.Preview has rejected with err.
+// RefuseReplay returns the refusal for a metadata log that quorum.Preview or quorum.PreviewNode has rejected with err.
 func (ds *Dirs) RefuseReplay(err error) error {
 	if errors.Is(err, quorum.ErrNotSoleVoter) {
-		return ds.Refuse("%w\n%s%s", err, SeveralControllers, joinAdvice)
+		return ds.Refuse("%w%s", err, quorumAdvice+joinAdvice)
 	}
 	return ds.Refuse("%w", err)
 }
@@ -85,9 +91,8 @@ func FormatCommand(clusterID string) string {
 	return "tidemark kafka-storage format --ignore-formatted --cluster-id " + shell.Quote(clusterID) + " --config FILE"
 }
 
-// SeveralControllers is the advice for a node that is, or is meant to be, one of several controllers.
-const SeveralControllers = "a quorum of several controllers is not supported: give one node the controller role, " +
-	"with only itself in the quorum, and the others process.roles=broker; or keep Kafka's controllers"
+const quorumAdvice = "\nif this node is one of several controllers, list them all in controller.quorum.voters or " +
+	"controller.quorum.bootstrap.servers, as on the others"
 
 const joinAdvice = "\nif this node is a broker of a cluster, pass its server.properties with --config, or --join"
 

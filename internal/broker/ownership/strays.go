@@ -20,20 +20,27 @@ func (ds *Dirs) CheckStraysOfSingleNode(image *metadata.Image) error {
 	if ds.ranLast(image) {
 		return nil
 	}
-	return ds.checkStrays(image, "")
+	return ds.checkStrays(image, metadata.NewImage(), "")
 }
 
-// CheckStraysOfController is the same for the broker of a cluster's controller. It applies to every start, because the
-// metadata may come from an old backup.
+// CheckStraysOfController is the same for the broker of a cluster's only controller. It applies to every start, because
+// the metadata may come from an old backup.
 func (ds *Dirs) CheckStraysOfController(image *metadata.Image) error {
-	return ds.checkStrays(image,
+	return ds.checkStrays(image, metadata.NewImage(),
 		"\nif "+layout.MetadataFolder+" comes from a backup, replace it with the newest copy of another broker")
+}
+
+// CheckStraysOfVoter is the same for the broker of one of several controllers, which may all have lost their logs. The
+// others go on while it is down, so it accepts the folders that lastSeen, the image of its last run, places here.
+func (ds *Dirs) CheckStraysOfVoter(image, lastSeen *metadata.Image) error {
+	return ds.checkStrays(image, lastSeen, "\nif the controllers have lost their "+layout.MetadataFolder+
+		", or have it from a backup, stop them all and give each the newest copy that any node has")
 }
 
 // ranLast reports whether Tidemark made the latest registration of this node.
 func (ds *Dirs) ranLast(image *metadata.Image) bool { return image.Broker(ds.node).IsTidemark() }
 
-func (ds *Dirs) checkStrays(image *metadata.Image, advice string) error {
+func (ds *Dirs) checkStrays(image, lastSeen *metadata.Image, advice string) error {
 	if ds.acceptStrays {
 		return nil
 	}
@@ -41,6 +48,7 @@ func (ds *Dirs) checkStrays(image *metadata.Image, advice string) error {
 	if err != nil {
 		return err
 	}
+	strays = ds.notPlacedBy(lastSeen, strays)
 	if len(strays) > 0 && ds.ranLast(image) {
 		strays = ds.neverAssigned(strays)
 	}
@@ -89,16 +97,14 @@ type stray struct {
 func (ds *Dirs) neverAssigned(strays []stray) []stray {
 	// After an error, the folders that the unread part would explain remain.
 	_, _ = metalog.ReadHistory(ds.fs, ds.Home().Path, func(before *metadata.Image, _ metadata.Batch) bool {
-		unexplained := strays[:0]
-		for _, s := range strays {
-			if !IsAssigned(before, ds.node, s.partition, s.topicID) {
-				unexplained = append(unexplained, s)
-			}
-		}
-		strays = unexplained
+		strays = ds.notPlacedBy(before, strays)
 		return len(strays) > 0
 	})
 	return strays
+}
+
+func (ds *Dirs) notPlacedBy(image *metadata.Image, strays []stray) []stray {
+	return slices.DeleteFunc(strays, func(s stray) bool { return IsAssigned(image, ds.node, s.partition, s.topicID) })
 }
 
 // IsAssigned reports whether the metadata places a replica of the partition on a node. id is the topic id from the

@@ -31,6 +31,9 @@ type Stored struct {
 	voters Voters
 }
 
+// VoterIDs returns the voters that the replayed records name last, or nil.
+func (s *Stored) VoterIDs() []int32 { return s.voters.IDs() }
+
 // Visit sees each batch of a metadata log before it is replayed. It returns false to end the replay there.
 type Visit func(before *metadata.Image, b metadata.Batch) bool
 

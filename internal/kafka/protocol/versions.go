@@ -213,6 +213,9 @@ func NewTable(p Profile, built []Range) *Table {
 	return t
 }
 
+// Ranges returns the advertised versions, by key. The result must not be changed.
+func (t *Table) Ranges() []Range { return t.advertised }
+
 // Accepts reports whether a request of this key and version may be handled. Kafka closes the connection on any other,
 // except for ApiVersions ([UnsupportedApiVersions]).
 func (t *Table) Accepts(key, version int16) bool {

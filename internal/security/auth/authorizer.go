@@ -53,6 +53,9 @@ func (a *Authorizer) Change(removed, added []ACL, ranges bool) {
 	a.policy.Store(&p)
 }
 
+// Loaded reports whether the authorizer has all that it needs to judge others than super users.
+func (a *Authorizer) Loaded() bool { return !a.UsesACLs() || a.Version() > 0 }
+
 // Version rises with each Change. While it stays the same, so does the answer to each check.
 func (a *Authorizer) Version() uint64 {
 	if p := a.policy.Load(); p != nil {

@@ -6,15 +6,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/metalog"
+	"tidemark/internal/cluster/office"
 	"tidemark/internal/kafka"
 )
 
-// Fetch (1) on a controller's listener: brokers copy the metadata log (KIP-595).
+// Fetch (1) on a controller's listener: nodes without a vote copy the metadata log (KIP-595), or look for its leader.
 
 func (a *API) fetchMetadata(c *call, request *kmsg.FetchRequest) kmsg.Response {
 	response := answerTo[*kmsg.FetchResponse](request)
-	err := a.admitBroker(c, request.ClusterID)
+	err := a.admitReplica(c, request.ClusterID)
 	if t := request.Topics; err == nil && (len(t) != 1 || t[0].TopicID != kafka.MetadataTopicID ||
 		len(t[0].Partitions) != 1 || t[0].Partitions[0].Partition != 0) {
 		err = kerr.InvalidRequest
@@ -23,7 +24,7 @@ func (a *API) fetchMetadata(c *call, request *kmsg.FetchRequest) kmsg.Response {
 		response.ErrorCode = a.failed(c, err)
 		return response
 	}
-	got, err := a.readMetadataLog(c, request)
+	got, leader, err := a.readMetadataLog(c, request)
 	if err != nil && !isA[*kerr.Error](err) { // without the epoch, which a broker would keep
 		a.failed(c, err)
 		response.ErrorCode = kerr.BrokerNotAvailable.Code
@@ -31,7 +32,7 @@ func (a *API) fetchMetadata(c *call, request *kmsg.FetchRequest) kmsg.Response {
 	}
 	out := kmsg.NewFetchResponseTopicPartition()
 	out.ErrorCode, out.HighWatermark, out.LogStartOffset = a.failed(c, err), got.HighWatermark, got.StartOffset
-	out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = a.NodeID, a.Leader.LeaderEpoch()
+	out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = leader.id, leader.epoch
 	out.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
 	if out.RecordBatches = got.Batches; got.Batches == nil {
 		out.RecordBatches = []byte{}
@@ -44,24 +45,27 @@ func (a *API) fetchMetadata(c *call, request *kmsg.FetchRequest) kmsg.Response {
 	}
 	response.Topics = []kmsg.FetchResponseTopic{
 		{Topic: kafka.MetadataTopic, TopicID: kafka.MetadataTopicID, Partitions: []kmsg.FetchResponseTopicPartition{out}}}
-	if e := a.controllerEndpoint(c); request.Version >= 17 {
-		response.Brokers = []kmsg.FetchResponseBroker{{NodeID: a.NodeID, Host: e.Host, Port: int32(e.Port)}}
+	if leader.Host != "" && request.Version >= 17 {
+		response.Brokers = []kmsg.FetchResponseBroker{{NodeID: leader.id, Host: leader.Host, Port: int32(leader.Port)}}
 	}
 	return response
 }
 
-func (a *API) readMetadataLog(c *call, request *kmsg.FetchRequest) (quorum.Fetched, error) {
+func (a *API) readMetadataLog(c *call, request *kmsg.FetchRequest) (metalog.Fetched, leaderHint, error) {
 	p := request.Topics[0].Partitions[0]
-	f := quorum.Fetch{ReplicaID: request.ReplicaID, DirectoryID: p.ReplicaDirectoryID, LeaderEpoch: p.CurrentLeaderEpoch,
+	f := office.Fetch{ReplicaID: request.ReplicaID, DirectoryID: p.ReplicaDirectoryID, LeaderEpoch: p.CurrentLeaderEpoch,
 		Offset: p.FetchOffset, LastEpoch: p.LastFetchedEpoch, HighWatermark: p.HighWatermark, MaxBytes: request.MaxBytes,
 		MaxWait: time.Duration(request.MaxWaitMillis) * time.Millisecond}
 	if request.Version >= 15 {
 		f.ReplicaID = request.ReplicaState.ID
 	}
+	got := metalog.Fetched{HighWatermark: -1}
 	if f.MaxWait < 0 || f.Offset < 0 || f.LastEpoch < 0 || f.LastEpoch > f.LeaderEpoch {
-		return quorum.Fetched{HighWatermark: -1}, kerr.InvalidRequest
+		return got, a.hintFor(c, f.ReplicaID, a.Controller.Status()), kerr.InvalidRequest
 	}
-	c.waits(a.Clock())
-	defer func() { c.woken(a.Clock()) }()
-	return a.Leader.Fetch(c.ctx, f)
+	leader, err := a.readLog(c, f.ReplicaID, f.LeaderEpoch, f.MaxWait, func(o *office.Office) (err error) {
+		got, err = o.Fetch(c.ctx, f)
+		return err
+	})
+	return got, leader, err
 }

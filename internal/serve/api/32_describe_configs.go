@@ -119,6 +119,11 @@ func (a *API) resourceConfigs(c *call, kind metadata.ResourceType, name string) 
 	if err := a.checkConfigAccess(c, auth.DescribeConfigs, resource); err != nil {
 		return nil, err
 	}
+	// An operator may need the settings and loggers of a controller just when it finds no leader.
+	ofNode := kind == metadata.ResourceBrokerLogger || kind == metadata.ResourceBroker && name != ""
+	if err := a.checkLoaded(); err != nil && !ofNode {
+		return nil, err
+	}
 	stored := a.Metadata.Image().Config(resource).Map()
 	switch kind {
 	case metadata.ResourceTopic:

@@ -32,7 +32,7 @@ func (a *API) alterConfigs(c *call, request *kmsg.AlterConfigsRequest) kmsg.Resp
 	if len(alter.Resources) > 0 {
 		result, err := a.decideAlterations(c, request, alter, all)
 		takeOutcomes(all, result, err)
-		a.warnOfClientMetrics(all, request.ValidateOnly)
+		a.warnOfClientMetrics(c, all, request.ValidateOnly)
 	}
 	response := answerTo[*kmsg.AlterConfigsResponse](request)
 	for _, x := range all {

@@ -28,7 +28,7 @@ func (a *API) incrementalAlterConfigs(c *call, request *kmsg.IncrementalAlterCon
 	if len(alter.Resources) > 0 {
 		result, err := a.decideAlterations(c, request, alter, all)
 		takeOutcomes(all, result, err)
-		a.warnOfClientMetrics(all, request.ValidateOnly)
+		a.warnOfClientMetrics(c, all, request.ValidateOnly)
 	}
 	response := answerTo[*kmsg.IncrementalAlterConfigsResponse](request)
 	for _, x := range all {

@@ -19,6 +19,11 @@ func (a *API) listPartitionReassignments(c *call, request *kmsg.ListPartitionRea
 		response.ErrorMessage = errorText(kerr.ClusterAuthorizationFailed)
 		return response
 	}
+	image, err := a.confirmedImage(c)
+	if err != nil {
+		response.ErrorCode, response.ErrorMessage = a.outcome(c, nil, err)
+		return response
+	}
 	add := func(t *metadata.Topic, ids []int32) {
 		out := kmsg.NewListPartitionReassignmentsResponseTopic()
 		out.Topic = t.Name
@@ -34,7 +39,6 @@ func (a *API) listPartitionReassignments(c *call, request *kmsg.ListPartitionRea
 			response.Topics = append(response.Topics, out)
 		}
 	}
-	image := a.Metadata.Image()
 	if request.Topics == nil {
 		for t := range image.Topics() {
 			var ids []int32

@@ -4,15 +4,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/cluster/office"
 	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
-// DescribeQuorum (55): this node is the only voter.
+// DescribeQuorum (55).
 //
 // v0: KIP-595. v1: times of the last fetches (KIP-836). v2: error texts, ids of directories, endpoints (KIP-853).
 
-// Quorum is the state of the metadata quorum.
+// Quorum is the state of a single node's metadata log.
 type Quorum struct {
 	LeaderEpoch int32
 	EndOffset   int64
@@ -23,58 +24,67 @@ type Quorum struct {
 func (a *API) describeQuorum(c *call, request *kmsg.DescribeQuorumRequest) kmsg.Response {
 	response := answerTo[*kmsg.DescribeQuorumResponse](request)
 	response.ErrorMessage = kmsg.StringPtr("")
-	if !a.allowed(c, auth.Describe, auth.Cluster) {
-		response.ErrorCode = a.failed(c, kerr.ClusterAuthorizationFailed)
-		response.ErrorMessage = errorText(kerr.ClusterAuthorizationFailed)
+	if err := a.checkCluster(c, auth.Describe); err != nil {
+		response.ErrorCode, response.ErrorMessage = a.outcome(c, nil, err)
 		return response
 	}
-	if t := request.Topics; len(t) != 1 || t[0].Topic != kafka.MetadataTopic ||
-		len(t[0].Partitions) != 1 || t[0].Partitions[0].Partition != 0 {
-		return a.refuseQuorum(c, request, response)
+	if t := request.Topics; len(t) != 1 || len(t[0].Partitions) != 1 ||
+		!isMetadataLog(t[0].Topic, t[0].Partitions[0].Partition) {
+		return a.refuseQuorum(c, request, response, kerr.UnknownTopicOrPartition)
+	}
+	d, err := a.quorumDescription(c)
+	if err != nil {
+		return a.refuseQuorum(c, request, response, c.asNotLeader(err))
 	}
 	out := kmsg.NewDescribeQuorumResponseTopicPartition()
 	out.ErrorMessage = kmsg.StringPtr("")
-	q, now := a.Quorum(), a.Clock().UnixMilli()
-	out.LeaderID, out.LeaderEpoch, out.HighWatermark = a.NodeID, q.LeaderEpoch, q.EndOffset
-	self := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
-	self.ReplicaID, self.ReplicaDirectoryID, self.LogEndOffset = a.NodeID, q.DirectoryID, q.EndOffset
-	self.LastFetchTimestamp, self.LastCaughtUpTimestamp = now, now
-	out.CurrentVoters = append(out.CurrentVoters, self)
-	if a.Leader != nil {
-		for _, f := range a.Leader.Followers() {
-			out.Observers = append(out.Observers, kmsg.DescribeQuorumResponseTopicPartitionReplicaState{ReplicaID: f.ID,
-				ReplicaDirectoryID: f.DirectoryID, LogEndOffset: f.EndOffset, LastFetchTimestamp: f.FetchMs,
-				LastCaughtUpTimestamp: f.CaughtUpMs})
-		}
-	}
-	topic := kmsg.NewDescribeQuorumResponseTopic()
-	topic.Topic, topic.Partitions = kafka.MetadataTopic, append(topic.Partitions, out)
-	response.Topics = append(response.Topics, topic)
-	node := kmsg.NewDescribeQuorumResponseNode()
-	node.NodeID = a.NodeID
-	for controller := range a.Metadata.Image().Controllers() {
-		if controller.ID != a.NodeID {
-			continue
-		}
-		for _, e := range controller.Endpoints {
+	out.LeaderID, out.LeaderEpoch, out.HighWatermark = a.NodeID, d.Epoch, d.HighWatermark
+	out.CurrentVoters, out.Observers = replicaStates(d.Voters), replicaStates(d.Observers)
+	response.Topics = []kmsg.DescribeQuorumResponseTopic{
+		{Topic: kafka.MetadataTopic, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{out}}}
+	for _, voter := range d.Voters {
+		node := kmsg.DescribeQuorumResponseNode{NodeID: voter.ID}
+		for _, e := range voter.Endpoints {
 			node.Listeners = append(node.Listeners,
 				kmsg.DescribeQuorumResponseNodeListener{Name: e.Name, Host: e.Host, Port: e.Port})
 		}
+		response.Nodes = append(response.Nodes, node)
 	}
-	response.Nodes = append(response.Nodes, node)
 	return response
 }
 
-// refuseQuorum answers a request for anything other than the single metadata partition.
+func (a *API) quorumDescription(c *call) (office.Description, error) {
+	if a.onController() {
+		o, err := a.activeOffice()
+		if err != nil {
+			return office.Description{}, err
+		}
+		return o.Describe(c.ctx)
+	}
+	q, now := a.Quorum(), a.Clock().UnixMilli()
+	self := office.Follower{ID: a.NodeID, DirectoryID: q.DirectoryID, EndOffset: q.EndOffset, FetchMs: now,
+		CaughtUpMs: now, Endpoints: a.registeredEndpoints(a.NodeID)}
+	return office.Description{Epoch: q.LeaderEpoch, HighWatermark: q.EndOffset, Voters: []office.Follower{self}}, nil
+}
+
+func replicaStates(all []office.Follower) (states []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+	for _, f := range all {
+		states = append(states, kmsg.DescribeQuorumResponseTopicPartitionReplicaState{ReplicaID: f.ID,
+			ReplicaDirectoryID: f.DirectoryID, LogEndOffset: f.EndOffset, LastFetchTimestamp: f.FetchMs,
+			LastCaughtUpTimestamp: f.CaughtUpMs})
+	}
+	return states
+}
+
+// refuseQuorum gives each partition of a request the same error.
 func (a *API) refuseQuorum(c *call, request *kmsg.DescribeQuorumRequest, response *kmsg.DescribeQuorumResponse,
-) kmsg.Response {
+	err error) kmsg.Response {
 	for _, t := range request.Topics {
 		topic := kmsg.NewDescribeQuorumResponseTopic()
 		topic.Topic = t.Topic
 		for _, p := range t.Partitions {
 			out := kmsg.NewDescribeQuorumResponseTopicPartition()
-			out.Partition, out.ErrorCode = p.Partition, a.failed(c, kerr.UnknownTopicOrPartition)
-			out.ErrorMessage = errorText(kerr.UnknownTopicOrPartition)
+			out.Partition, out.ErrorCode, out.ErrorMessage = p.Partition, a.failed(c, err), errorText(err)
 			topic.Partitions = append(topic.Partitions, out)
 		}
 		response.Topics = append(response.Topics, topic)

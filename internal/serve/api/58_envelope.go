@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,31 +17,39 @@ import (
 func (a *API) envelope(c *call, request *kmsg.EnvelopeRequest, done func(kmsg.Response)) {
 	response := answerTo[*kmsg.EnvelopeResponse](request)
 	inner, err := a.openEnvelope(c, request)
-	if err != nil {
+	active, inactive := a.activeOffice()
+	if err = cmp.Or(err, inactive); err != nil {
 		response.ErrorCode = a.failed(c, err)
 		done(response)
 		return
 	}
+	origin, relayed := c.ctx.Value(originKey{}).(*call)
+	client := newCall(c.ctx, inner, nil)
+	client.relayed = relayed
 	// The inner response holds its throttle time. The broker mutes the client; its own connection must stay open.
-	a.Handle(c.ctx, inner, func(answer protocol.Response) {
-		if answer.Close { // the version is unknown or the body is malformed
+	client.send = func(answer protocol.Response) {
+		switch data := drain(protocol.AppendResponseHeader(nil, inner.Header), answer); {
+		case answer.Close: // the version is unknown or the body is malformed
 			response.ErrorCode = a.failed(c, kerr.UnsupportedVersion)
-		} else {
-			response.ResponseData = protocol.AppendResponseHeader(nil, inner.Header)
-			protocol.SetDecided(response, a.Metadata.Image().Offset())
-		}
-		for _, part := range answer.Body {
-			response.ResponseData = append(response.ResponseData, part.Bytes...)
-		}
-		if answer.Release != nil {
-			answer.Release()
+		case client.misdirected: // the broker looks only at the envelope, and then tries the next active controller
+			response.ErrorCode = a.failed(c, kerr.NotController)
+		default:
+			response.ResponseData = data
+			protocol.SetDecided(response, max(active.Image().Offset(), a.Metadata.Image().Offset()))
+			if relayed {
+				origin.decidedHere.Store(true)
+			}
 		}
 		done(response)
-	})
+	}
+	a.dispatch(client)
 }
 
+// originKey is the key of a client's call in the context of its envelope. Only [API.Own] preserves it.
+type originKey struct{}
+
 func (a *API) openEnvelope(c *call, request *kmsg.EnvelopeRequest) (*protocol.Request, error) {
-	if err := a.admitBroker(c, nil); err != nil {
+	if err := a.admitBroker(c); err != nil {
 		return nil, err
 	}
 	var user kmsg.DefaultPrincipalData

@@ -5,7 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/metalog"
-	"tidemark/internal/kafka"
+	"tidemark/internal/cluster/office"
 )
 
 // FetchSnapshot (59).
@@ -14,7 +14,7 @@ import (
 
 func (a *API) fetchSnapshot(c *call, request *kmsg.FetchSnapshotRequest) kmsg.Response {
 	response := answerTo[*kmsg.FetchSnapshotResponse](request)
-	err := a.admitBroker(c, request.ClusterID)
+	err := a.admitReplica(c, request.ClusterID)
 	if err == nil && (len(request.Topics) != 1 || len(request.Topics[0].Partitions) != 1) {
 		err = kerr.InvalidRequest
 	}
@@ -25,18 +25,23 @@ func (a *API) fetchSnapshot(c *call, request *kmsg.FetchSnapshotRequest) kmsg.Re
 	topic, p := request.Topics[0].Topic, request.Topics[0].Partitions[0]
 	out := kmsg.NewFetchSnapshotResponseTopicPartition()
 	out.Partition, err = p.Partition, kerr.UnknownTopicOrPartition
-	if topic == kafka.MetadataTopic && p.Partition == 0 {
+	var leader leaderHint
+	if isMetadataLog(topic, p.Partition) {
 		id := metalog.SnapshotID{EndOffset: p.SnapshotID.EndOffset, Epoch: p.SnapshotID.Epoch}
-		out.Bytes, out.Size, err = a.Leader.ReadSnapshot(p.CurrentLeaderEpoch, id, p.Position, request.MaxBytes)
-		out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = a.NodeID, a.Leader.LeaderEpoch()
+		leader, err = a.readLog(c, request.ReplicaID, p.CurrentLeaderEpoch, maxHold, func(o *office.Office) (err error) {
+			out.Bytes, out.Size, err = o.ReadSnapshot(p.CurrentLeaderEpoch, id, p.Position, request.MaxBytes)
+			return err
+		})
+		out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = leader.id, leader.epoch
 	}
 	if out.ErrorCode = a.failed(c, err); err == nil {
 		out.SnapshotID.EndOffset, out.SnapshotID.Epoch, out.Position = p.SnapshotID.EndOffset, p.SnapshotID.Epoch, p.Position
 	}
 	response.Topics = []kmsg.FetchSnapshotResponseTopic{
 		{Topic: topic, Partitions: []kmsg.FetchSnapshotResponseTopicPartition{out}}}
-	if e := a.controllerEndpoint(c); request.Version >= 1 {
-		response.NodeEndpoints = []kmsg.FetchSnapshotResponseNodeEndpoint{{NodeID: a.NodeID, Host: e.Host, Port: e.Port}}
+	if leader.Host != "" && request.Version >= 1 {
+		response.NodeEndpoints = []kmsg.FetchSnapshotResponseNodeEndpoint{
+			{NodeID: leader.id, Host: leader.Host, Port: leader.Port}}
 	}
 	return response
 }

@@ -1,11 +1,14 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
@@ -52,20 +55,41 @@ func (a *API) describeCluster(c *call, request *kmsg.DescribeClusterRequest) kms
 // describeControllers answers on a controller's listener, where Kafka asks for the right to alter the cluster.
 func (a *API) describeControllers(c *call, request *kmsg.DescribeClusterRequest) kmsg.Response {
 	response := answerTo[*kmsg.DescribeClusterResponse](request)
-	err := error(kerr.ClusterAuthorizationFailed)
-	if a.allowed(c, auth.Alter, auth.Cluster) {
-		err = checkEndpointType(request, controllerEndpoints)
-	}
+	err := cmp.Or(a.checkCluster(c, auth.Alter), checkEndpointType(request, controllerEndpoints))
 	if response.ErrorCode, response.ErrorMessage = a.outcome(c, nil, err); err != nil {
 		return response
 	}
 	if request.IncludeClusterAuthorizedOperations {
 		response.ClusterAuthorizedOperations = a.operations(c, auth.Cluster)
 	}
-	e := a.controllerEndpoint(c)
-	response.ClusterID, response.ControllerID, response.EndpointType = a.ClusterID, a.NodeID, controllerEndpoints
-	response.Brokers = []kmsg.DescribeClusterResponseBroker{{NodeID: a.NodeID, Host: e.Host, Port: int32(e.Port)}}
+	response.ClusterID, response.ControllerID, response.EndpointType = a.ClusterID, -1, controllerEndpoints
+	s := a.Controller.Status()
+	for _, id := range a.knownControllers(s) {
+		e, found := a.registeredEndpoint(id, c.caller.Listener)
+		if !found {
+			e, found = voterEndpoint(s, id, c.caller.Listener)
+		}
+		if !found {
+			continue
+		}
+		response.Brokers = append(response.Brokers,
+			kmsg.DescribeClusterResponseBroker{NodeID: id, Host: e.Host, Port: int32(e.Port)})
+		if id == s.Leader {
+			response.ControllerID = id
+		}
+	}
 	return response
+}
+
+// knownControllers returns the sorted ids of the registered controllers. It adds the voters and this node, so that
+// tools can reach them while no controller is active.
+func (a *API) knownControllers(s quorum.Status) []int32 {
+	ids := append([]int32{a.NodeID}, s.Voters...)
+	for registered := range a.Metadata.Image().Controllers() {
+		ids = append(ids, registered.ID)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 var endpointNames = map[int8]string{brokerEndpoints: "BROKER", controllerEndpoints: "CONTROLLER"}

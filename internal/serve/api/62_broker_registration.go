@@ -19,33 +19,28 @@ import (
 
 func (a *API) brokerRegistration(c *call, request *kmsg.BrokerRegistrationRequest) kmsg.Response {
 	response := answerTo[*kmsg.BrokerRegistrationResponse](request)
-	if err := a.admitBroker(c, nil); err != nil {
+	if err := a.admitBroker(c); err != nil {
 		response.ErrorCode = a.failed(c, err)
 		return response
 	}
 	registered, err := a.registerBroker(c, request)
 	if response.ErrorCode = a.failed(c, err); err == nil {
 		response.BrokerEpoch = registered.Epoch
-	} else if !errors.Is(err, controller.ErrDuplicateBrokerRegistration) { // the response has no room for the reason
+	} else if !c.misdirected && !errors.Is(err, controller.ErrDuplicateBrokerRegistration) {
+		// The response has no room for the reason.
 		a.Logger.Warn("refused the registration of a broker", "broker", request.BrokerID, "error", err)
 	}
 	return response
 }
 
 func (a *API) registerBroker(c *call, request *kmsg.BrokerRegistrationRequest) (controller.BrokerRegistered, error) {
-	switch {
-	case request.IsMigratingZkBroker:
+	if request.IsMigratingZkBroker {
 		return controller.BrokerRegistered{}, kafka.Refuse(kerr.BrokerIDNotRegistered, "ZooKeeper is not supported")
-	case request.BrokerID == a.NodeID || request.BrokerID < 0:
-		return controller.BrokerRegistered{}, kafka.Refuse(kerr.InvalidRegistration, "its id is negative or the controller's")
 	}
 	r := controller.Registration{BrokerID: request.BrokerID, ClusterID: request.ClusterID, Rack: request.Rack,
 		IncarnationID: request.IncarnationID, LogDirs: directoryIDs(request.LogDirs),
 		PreviousEpoch: request.PreviousBrokerEpoch}
 	for _, l := range request.Listeners {
-		if l.SecurityProtocol < 0 || l.SecurityProtocol > lastSecurityProtocol { // Java brokers could not replay it
-			return controller.BrokerRegistered{}, kafka.Refuse(kerr.UnknownServerError, "a security protocol is unknown")
-		}
 		r.Endpoints = append(r.Endpoints,
 			metadata.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol})
 	}
@@ -53,9 +48,9 @@ func (a *API) registerBroker(c *call, request *kmsg.BrokerRegistrationRequest) (
 		r.Features = append(r.Features,
 			metadata.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
 	}
+	if err := checkRegistration(r.BrokerID, r.Endpoints); err != nil {
+		return controller.BrokerRegistered{}, err
+	}
 	return quorum.Ask[controller.BrokerRegistered](c.ctx, a.Metadata, controller.RegisterBroker{Registration: r},
 		c.caller.Principal)
 }
-
-// lastSecurityProtocol is the number of SASL_SSL.
-const lastSecurityProtocol = 3

@@ -1,19 +1,62 @@
 package api
 
 import (
+	"fmt"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/cluster/office"
 	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
+	"tidemark/record"
 )
 
-// AddRaftVoter (80) and RemoveRaftVoter (81), KIP-853.
+// AddRaftVoter (80) and RemoveRaftVoter (81).
+//
+// v0: KIP-853. AddRaftVoter v1: the answer may come before the commit (KIP-1186), which it never does here.
 
-func (a *API) changeVoters(c *call, request kmsg.Request) kmsg.Response {
-	if !a.allowed(c, auth.Alter, auth.Cluster) {
-		return a.refuseWhole(c, request, kerr.ClusterAuthorizationFailed)
+func (a *API) addRaftVoter(c *call, request *kmsg.AddRaftVoterRequest) kmsg.Response {
+	voter := record.VoterInfo{Voter: record.Voter{ID: request.VoterID, DirectoryID: request.VoterDirectoryID}}
+	for _, l := range request.Listeners {
+		voter.Endpoints = append(voter.Endpoints, record.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port})
 	}
-	return a.refuseWhole(c, request, kafka.Refuse(kerr.UnsupportedVersion,
-		"Changing the voters is not supported: a Tidemark controller is the only voter of its quorum."))
+	ctx, cancel := c.within(request.TimeoutMillis)
+	defer cancel()
+	response := answerTo[*kmsg.AddRaftVoterResponse](request)
+	response.ErrorCode, response.ErrorMessage = a.changeVoters(c, request.ClusterID, "voter added", voter.ID,
+		func(o *office.Office) error { return o.AddVoter(ctx, voter) })
+	return response
+}
+
+func (a *API) removeRaftVoter(c *call, request *kmsg.RemoveRaftVoterRequest) kmsg.Response {
+	voter := record.Voter{ID: request.VoterID, DirectoryID: request.VoterDirectoryID}
+	response := answerTo[*kmsg.RemoveRaftVoterResponse](request)
+	response.ErrorCode, response.ErrorMessage = a.changeVoters(c, request.ClusterID, "voter removed", voter.ID,
+		func(o *office.Office) error { return o.RemoveVoter(c.ctx, voter) })
+	return response
+}
+
+// changeVoters makes a change if the caller may, and returns the code and the text of the outcome.
+func (a *API) changeVoters(c *call, clusterID *string, event string, id int32, change func(*office.Office) error,
+) (int16, *string) {
+	o, err := a.activeOffice()
+	switch refusal := a.checkCluster(c, auth.Alter); {
+	case refusal != nil:
+		err = refusal
+	case clusterID != nil && *clusterID != a.ClusterID:
+		err = kafka.Refuse(kerr.InconsistentClusterID,
+			fmt.Sprintf(`The given id "%s" doesn't match the cluster id "%s"`, *clusterID, a.ClusterID))
+	case err == nil:
+		c.waits(a.Clock())
+		err = change(o)
+		c.woken(a.Clock())
+	}
+	if err == nil {
+		a.Audit.Changed(&c.caller, event, "voter", id)
+	}
+	if err = c.asNotLeader(err); c.misdirected {
+		err = kafka.Refuse(err, "")
+	}
+	return a.outcome(c, nil, err)
 }

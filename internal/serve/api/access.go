@@ -13,7 +13,7 @@ import (
 // without rights could find out which names are in use.
 
 func (a *API) allowed(c *call, op auth.Operation, r auth.Resource) bool {
-	ok := a.Authorizer.Allowed(&c.caller, op, r)
+	ok := c.own || a.Authorizer.Allowed(&c.caller, op, r)
 	if !ok {
 		a.noteDenied(c, op, r)
 	}
@@ -22,7 +22,7 @@ func (a *API) allowed(c *call, op auth.Operation, r auth.Resource) bool {
 
 // permits is like allowed, for checks that only filter a list or have an alternative.
 func (a *API) permits(c *call, op auth.Operation, r auth.Resource) bool {
-	return a.Authorizer.Permits(&c.caller, op, r)
+	return c.own || a.Authorizer.Permits(&c.caller, op, r)
 }
 
 // topicDecision is the result of a check on a topic.

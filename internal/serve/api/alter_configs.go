@@ -50,9 +50,9 @@ func takeOutcomes(all []alteration, result controller.AlterConfigsResult, err er
 }
 
 // warnOfClientMetrics logs that subscriptions of client metrics have no effect yet.
-func (a *API) warnOfClientMetrics(all []alteration, validateOnly bool) {
+func (a *API) warnOfClientMetrics(c *call, all []alteration, validateOnly bool) {
 	for _, x := range all {
-		if x.err == nil && x.resource.Type == metadata.ResourceClientMetrics && !validateOnly {
+		if x.err == nil && !c.relayed && x.resource.Type == metadata.ResourceClientMetrics && !validateOnly {
 			a.Logger.Warn("a client metrics subscription was stored but has no effect: collecting client metrics is "+
 				"not supported", "name", x.resource.Name)
 		}

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -42,11 +43,12 @@ type Options struct {
 	Rand       func() uint64
 	Logger     *slog.Logger
 	Metrics    Metrics
-	// Forwarder reaches a remote controller; nil: Metadata decides all changes.
+	// Forwarder reaches the active controller of a cluster; nil: Metadata decides all changes.
 	Forwarder Forwarder
-	// Leader is set if this node is the controller of several brokers. With the profile protocol.Controller, the API
-	// serves its listener, and needs none of the fields for partitions, groups and transactions.
-	Leader *quorum.Leader
+	// Controller goes with the profile protocol.Controller. The API then serves a controller's listener, and needs none
+	// of the fields for partitions, groups and transactions. It is nil while that node is not formatted, and then
+	// Metadata, Node and Features are not needed either.
+	Controller Controller
 	// Quotas throttle clients; nil: there are none.
 	Quotas *quota.Manager
 	// Features returns the features for ApiVersions.
@@ -63,7 +65,7 @@ type Options struct {
 	ShareStore *coordinator.ShareStore
 	// ShareFetches holds the sessions of the members of share groups, and the records that they have locked.
 	ShareFetches *sharefetch.Manager
-	// Quorum returns the current state of the metadata quorum.
+	// Quorum is needed only on a single node.
 	Quorum func() Quorum
 	// LookupHost returns an error if a host name does not resolve. If it is nil, every name is accepted.
 	LookupHost func(ctx context.Context, host string) error
@@ -112,6 +114,13 @@ type call struct {
 	send    func(protocol.Response)
 	meter   *meter        // nil: no quotas
 	decided topicDecision // see allowedTopic
+	own     bool          // see API.Own
+	// misdirected is set if the answer says that this node is not the active controller.
+	misdirected bool
+	// relayed marks the request in an envelope from the broker of this process, which reports the throttle time.
+	relayed bool
+	// decidedHere is set if the controller of this process has answered the forwarded request, and so has audited it.
+	decidedHere atomic.Bool
 	// replicates is set once a follower has shown CLUSTER_ACTION, which replaces its rights on single topics.
 	replicates bool
 	// waitsSince is the start of the current wait. waited is the sum of the earlier waits.
@@ -125,7 +134,7 @@ type call struct {
 
 func (c *call) reply(r protocol.Response) {
 	r.Waited = c.waited
-	if c.meter != nil {
+	if c.meter != nil && !c.relayed {
 		c.meter.finish(&r)
 		c.noteThrottled()
 	}
@@ -150,6 +159,9 @@ func New(o Options) *API {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.Features == nil {
+		o.Features = func() protocol.Features { return protocol.Features{FinalizedEpoch: -1} }
+	}
 	a := &API{Options: o, handlers: map[int16]handler{}, sessions: newFetchSessions(o),
 		creations: creations{ends: map[string]chan struct{}{}}}
 	var built []protocol.Range
@@ -169,22 +181,28 @@ func (a *API) Versions() *protocol.Table { return a.table }
 
 // Handle answers one request; see protocol.Handler. A request that cannot be decoded closes its connection.
 func (a *API) Handle(ctx context.Context, r *protocol.Request, reply func(protocol.Response)) {
-	h, ok := a.handlers[r.Header.Key]
-	if !ok || !a.table.Accepts(r.Header.Key, r.Header.Version) {
-		reply(protocol.Response{Close: true})
-		return
-	}
+	a.dispatch(newCall(ctx, r, reply))
+}
+
+func newCall(ctx context.Context, r *protocol.Request, reply func(protocol.Response)) *call {
 	c := &call{ctx: ctx, request: r, send: reply, caller: auth.Context{
 		Principal: auth.Principal(r.Conn.Principal()), APIKey: r.Header.Key, Listener: r.Conn.Listener,
 		Client: r.Conn.Remote, SecurityProtocol: r.Conn.SecurityProtocol, Token: r.Conn.UsesToken()}}
 	if r.Header.ClientID != nil {
 		c.caller.ClientID = *r.Header.ClientID
 	}
-	if a.Quotas.Active() {
+	return c
+}
+
+func (a *API) dispatch(c *call) {
+	switch h, ok := a.handlers[c.key()]; {
+	case !ok || !a.table.Accepts(c.key(), c.version()):
+		c.send(protocol.Response{Close: true})
+	case a.Quotas.Active():
 		a.serveMetered(h, c)
-		return
+	default:
+		h.serve(a, c)
 	}
-	h.serve(a, c)
 }
 
 // malformed ends the connection of a request whose body cannot be read, as Kafka does.

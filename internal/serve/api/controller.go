@@ -1,12 +1,15 @@
 package api
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/office"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -14,69 +17,170 @@ import (
 	"tidemark/internal/security/auth"
 )
 
-// sharedKeys are the APIs, besides the forwardable ones, that a controller's listener answers like a broker's.
-var sharedKeys = []kmsg.Key{kmsg.SASLHandshake, kmsg.ApiVersions, kmsg.DescribeACLs, kmsg.DescribeConfigs,
-	kmsg.SASLAuthenticate, kmsg.DescribeDelegationToken, kmsg.DescribeUserSCRAMCredentials}
+// Controller is this node's part in the metadata quorum. See [quorum.Node].
+type Controller interface {
+	Office() *office.Office
+	Status() quorum.Status
+	Exchange(r *protocol.VoterRequest) protocol.Card
+	SawEpoch(epoch int32)
+}
 
 // listenerHandlers returns the APIs of a broker's or of a controller's listener.
 func (a *API) listenerHandlers() []handler {
 	if !a.onController() {
 		return a.withForwarding(slices.Clone(handlers))
 	}
-	shared := slices.DeleteFunc(slices.Clone(handlers), func(h handler) bool {
-		return !isForwardable(h.Key) && !slices.Contains(sharedKeys, kmsg.Key(h.Key))
-	})
-	return append(shared,
+	// Even an unformatted node serves these. A Java voter that finds no Vote raises its epoch at each attempt.
+	always := append(handlersOf(kmsg.SASLHandshake, kmsg.ApiVersions, kmsg.SASLAuthenticate),
 		immediate(1, 4, 18, (*API).fetchMetadata),
-		immediate(56, 2, 3, (*API).alterPartition),
-		deferred(58, 0, 0, (*API).envelope),
-		immediate(59, 0, 1, (*API).fetchSnapshot),
-		immediate(60, 0, 2, (*API).describeControllers),
-		immediate(62, 0, 4, (*API).brokerRegistration),
-		immediate(63, 0, 2, (*API).brokerHeartbeat),
-		immediate(67, 0, 0, (*API).allocateProducerIDs),
-		immediate(73, 0, 0, (*API).assignReplicasToDirs),
-		immediate(80, 0, 1, (*API).changeVoters),
-		immediate(81, 0, 0, (*API).changeVoters),
+		immediate(52, 0, 2, (*API).vote),
+		immediate(53, 0, 1, (*API).beginQuorumEpoch),
+		immediate(54, 0, 1, (*API).endQuorumEpoch),
+		immediate(protocol.KeyVoter, 0, 0, (*API).exchange),
 	)
+	if a.Controller == nil {
+		return always
+	}
+	changes := slices.DeleteFunc(handlersOf(forwardedKeys...),
+		func(h handler) bool { return kmsg.Key(h.Key) == kmsg.DescribeQuorum })
+	secrets := handlersOf(kmsg.DescribeACLs, kmsg.DescribeDelegationToken, kmsg.DescribeUserSCRAMCredentials)
+	return slices.Concat(always, guarded(changes, (*API).checkActive), guarded(secrets, (*API).checkLoaded),
+		// Any controller describes and changes its own loggers.
+		handlersOf(kmsg.DescribeConfigs, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs),
+		[]handler{
+			immediate(55, 0, 2, (*API).describeQuorum),
+			immediate(56, 2, 3, (*API).alterPartition),
+			deferred(58, 0, 0, (*API).envelope),
+			immediate(59, 0, 1, (*API).fetchSnapshot),
+			immediate(60, 0, 2, (*API).describeControllers),
+			immediate(62, 0, 4, (*API).brokerRegistration),
+			immediate(63, 0, 2, (*API).brokerHeartbeat),
+			immediate(67, 0, 0, (*API).allocateProducerIDs),
+			immediate(70, 0, 0, (*API).controllerRegistration),
+			immediate(73, 0, 0, (*API).assignReplicasToDirs),
+			immediate(80, 0, 1, (*API).addRaftVoter),
+			immediate(81, 0, 0, (*API).removeRaftVoter),
+			immediate(82, 0, 0, (*API).updateRaftVoter),
+		})
+}
+
+// handlersOf returns those of a broker's handlers that have one of the keys.
+func handlersOf(keys ...kmsg.Key) []handler {
+	return slices.DeleteFunc(slices.Clone(handlers),
+		func(h handler) bool { return !slices.Contains(keys, kmsg.Key(h.Key)) })
+}
+
+// guarded makes handlers refuse the whole request while check fails.
+func guarded(all []handler, check func(*API) error) []handler {
+	for i, h := range all {
+		all[i].serve = func(a *API, c *call) {
+			refusal := check(a)
+			if refusal == nil {
+				h.serve(a, c)
+			} else if request, err := protocol.DecodeRequest(c.request.Header, c.request.Body); err != nil {
+				a.malformed(c, err)
+			} else {
+				c.reply(c.encode(a.refuseWhole(c, request, refusal)))
+			}
+		}
+	}
+	return all
 }
 
 func (a *API) onController() bool { return a.Profile == protocol.Controller }
 
 // inCluster reports whether there may be other brokers.
-func (a *API) inCluster() bool { return a.Forwarder != nil || a.Leader != nil }
+func (a *API) inCluster() bool { return a.Forwarder != nil }
 
-// admitBroker requires the rights of a broker, and exempts the request from quotas. clusterID may be nil.
-func (a *API) admitBroker(c *call, clusterID *string) error {
-	if !a.allowed(c, auth.ClusterAction, auth.Cluster) {
-		return kerr.ClusterAuthorizationFailed
-	}
-	c.exempt()
-	if clusterID != nil && *clusterID != a.ClusterID {
-		return kerr.InconsistentClusterID
+var errNotLoaded = kafka.Refuse(kerr.NotController, "The controller has not loaded the metadata yet.")
+
+// checkLoaded fails until a controller has its first image. It would deny that topics, users and ACLs exist.
+func (a *API) checkLoaded() error {
+	if a.onController() && (a.Controller == nil || a.Metadata.Image().Offset() < 0 || !a.Authorizer.Loaded()) {
+		return errNotLoaded
 	}
 	return nil
 }
 
+// activeOffice returns the office, or an error with the code NOT_CONTROLLER.
+func (a *API) activeOffice() (*office.Office, error) {
+	if o := a.Controller.Office(); o != nil {
+		return o, a.checkLoaded()
+	}
+	if leader := a.Controller.Status().Leader; leader >= 0 && leader != a.NodeID {
+		return nil, kafka.Refuse(kerr.NotController, fmt.Sprintf("The active controller appears to be node %d.", leader))
+	}
+	return nil, kafka.Refuse(kerr.NotController, "No controller appears to be active.")
+}
+
+func (a *API) checkActive() error {
+	_, err := a.activeOffice()
+	return err
+}
+
+// confirmedImage returns the image for a read that must see every change. A controller may not know yet that another
+// one has taken over.
+func (a *API) confirmedImage(c *call) (*metadata.Image, error) {
+	if !a.onController() {
+		return a.Metadata.Image(), nil
+	}
+	o, err := a.activeOffice()
+	if err != nil {
+		return nil, err
+	}
+	return o.Image(), o.Confirm(c.ctx)
+}
+
+// asNotLeader converts NOT_CONTROLLER for the requests that Kafka's Raft client answers.
+func (c *call) asNotLeader(err error) error {
+	if code(err) != kerr.NotController.Code {
+		return err
+	}
+	c.misdirected = true
+	return kerr.NotLeaderForPartition
+}
+
+// checkCluster returns an error unless the caller may do op to the cluster. Until the ACLs are loaded only super users
+// may, and the others are told to try again, because a broker stops when it is refused.
+func (a *API) checkCluster(c *call, op auth.Operation) error {
+	switch {
+	case !a.Authorizer.Loaded() && !a.permits(c, op, auth.Cluster):
+		return errNotLoaded
+	case !a.allowed(c, op, auth.Cluster):
+		return kerr.ClusterAuthorizationFailed
+	}
+	return nil
+}
+
+// admitBroker requires the rights of a broker, and exempts the request from quotas.
+func (a *API) admitBroker(c *call) error {
+	err := a.checkCluster(c, auth.ClusterAction)
+	if err == nil {
+		c.exempt()
+	}
+	return err
+}
+
+// admitReplica is admitBroker for the requests of Kafka's Raft client. clusterID may be nil. BROKER_NOT_AVAILABLE is
+// the one error on which that client backs off in silence.
+func (a *API) admitReplica(c *call, clusterID *string) error {
+	switch err := a.admitBroker(c); {
+	case errors.Is(err, errNotLoaded), err == nil && a.Controller == nil:
+		return kerr.BrokerNotAvailable
+	case err == nil && clusterID != nil && *clusterID != a.ClusterID:
+		return kerr.InconsistentClusterID
+	default:
+		return err
+	}
+}
+
 // askAsBroker decides a command that only brokers may send. It returns the result and the error code.
 func askAsBroker[R any](a *API, c *call, cmd controller.Command) (result R, code int16) {
-	err := a.admitBroker(c, nil)
+	err := a.admitBroker(c)
 	if err == nil {
 		result, err = quorum.Ask[R](c.ctx, a.Metadata, cmd, c.caller.Principal)
 	}
 	return result, a.failed(c, err)
-}
-
-// controllerEndpoint returns this controller's address on the listener of a request.
-func (a *API) controllerEndpoint(c *call) metadata.Endpoint {
-	for registered := range a.Metadata.Image().Controllers() {
-		for _, e := range registered.Endpoints {
-			if registered.ID == a.NodeID && e.Name == c.caller.Listener {
-				return e
-			}
-		}
-	}
-	return metadata.Endpoint{}
 }
 
 // directoryIDs keeps nil apart from an empty list, which lifts a cordon.

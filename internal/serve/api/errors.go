@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/office"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
@@ -117,7 +118,7 @@ var codes = []errorCode{
 
 	{context.DeadlineExceeded, kerr.RequestTimedOut.Code},
 
-	{quorum.ErrLostRecords, kerr.NotController.Code},
+	{office.ErrLostRecords, kerr.NotController.Code},
 	{quorum.ErrFailed, kerr.KafkaStorageError.Code},
 	{quorum.ErrClosed, kerr.NotController.Code},
 	{quorum.ErrNotSoleVoter, kerr.NotController.Code},
@@ -183,6 +184,9 @@ func (a *API) failed(c *call, err error) int16 {
 	n, known := findCode(err)
 	if n == none {
 		return n
+	}
+	if n == kerr.NotController.Code && a.onController() {
+		c.misdirected = true
 	}
 	if a.Metrics.Error != nil {
 		a.Metrics.Error(c.key(), n)

@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/security/quota"
 )
 
-// Forwarder passes requests to a remote controller in the name of a client (KIP-590). See [quorum.Observer].
+// Forwarder passes requests to the active controller in the name of a client (KIP-590). See [quorum.Observer].
 type Forwarder interface {
 	Forward(ctx context.Context, client *protocol.Conn, h protocol.RequestHeader, body []byte) ([]byte, error)
 	ControllerVersions() []protocol.Range
@@ -93,7 +93,9 @@ func (a *API) forward(c *call) {
 	case err != nil:
 		c.reply(c.encode(a.refuseWhole(c, request, err)))
 	default:
-		a.auditForwarded(c, request, response, before)
+		if !c.decidedHere.Load() {
+			a.auditForwarded(c, request, response, before)
+		}
 		c.reply(c.encodeForwarded(response))
 	}
 }
@@ -124,7 +126,7 @@ func (a *API) askController(c *call, request kmsg.Request, body []byte) (kmsg.Re
 	}
 	c.waits(a.Clock())
 	defer func() { c.woken(a.Clock()) }()
-	answer, err := a.Forwarder.Forward(c.ctx, c.request.Conn, header, body)
+	answer, err := a.Forwarder.Forward(context.WithValue(c.ctx, originKey{}, c), c.request.Conn, header, body)
 	switch {
 	case err == nil:
 		a.awaitChange(c)

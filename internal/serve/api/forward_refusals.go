@@ -14,7 +14,8 @@ type wholeRefusal struct {
 	text *string
 }
 
-// refuseWhole answers a request of forwardedKeys for which there is no answer from the controller.
+// refuseWhole answers a request of forwardedKeys, or one whose response has an error for the whole, when there is no
+// answer from the active controller.
 //
 // Kafka: AbstractRequest.getErrorResponse.
 func (a *API) refuseWhole(c *call, request kmsg.Request, err error) kmsg.Response {
@@ -36,7 +37,8 @@ func (r wholeRefusal) fillTopics(request kmsg.Request, response kmsg.Response) {
 	case *kmsg.CreateTopicsResponse:
 		for _, t := range request.(*kmsg.CreateTopicsRequest).Topics {
 			out.Topics = append(out.Topics, kmsg.CreateTopicsResponseTopic{Topic: t.Topic, ErrorCode: r.code,
-				ErrorMessage: r.text, NumPartitions: -1, ReplicationFactor: -1})
+				ErrorMessage: r.text, NumPartitions: -1, ReplicationFactor: -1,
+				Configs: []kmsg.CreateTopicsResponseTopicConfig{}})
 		}
 	case *kmsg.DeleteTopicsResponse:
 		in := request.(*kmsg.DeleteTopicsRequest)

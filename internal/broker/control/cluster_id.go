@@ -1,0 +1,194 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/broker/ids"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/protocol"
+)
+
+// Search holds the inputs of [FindClusterID].
+type Search struct {
+	Static *config.Node
+	Dialer *peer.Dialer
+	// Waiting is told after each round what the search waits for.
+	Waiting func(sentence string)
+	Log     *slog.Logger
+}
+
+// searchPause separates the rounds of a search.
+const searchPause = 200 * time.Millisecond
+
+// FindClusterID returns the cluster id for an unformatted controller: the one that any other controller names. Only if
+// all other static voters answer that they are unformatted does the one with the lowest node id draw a new one. A voter
+// that is silent may hold a cluster, so the search waits for it until ctx ends.
+func FindClusterID(ctx context.Context, s Search) (string, error) {
+	others, own := s.others(), s.Static.Broker().NodeID
+	defer func() {
+		for _, o := range others {
+			o.conn.Close()
+		}
+	}()
+	for reminder := newReminder(); ; {
+		if id, from := askAll(ctx, others, own); id != "" {
+			s.Log.Info("taking the cluster id of another controller", "cluster", id, "address", from)
+			return id, nil
+		}
+		silent := slices.DeleteFunc(slices.Clone(others), func(o *other) bool { return o.err == nil })
+		if len(silent) == 0 && others[0].id > own {
+			id := ids.New().String()
+			s.Log.Info("beginning a new cluster, because no voter is formatted", "cluster", id)
+			return id, nil
+		}
+		if len(others) == 1 && others[0].id == anyNode && errors.Is(others[0].err, errSameID) {
+			return "", s.onlyItself(others[0].address)
+		}
+		sentence := "not formatted: " + awaited(others, silent)
+		if s.Waiting(sentence); reminder.due() {
+			s.Log.Warn(sentence, reasons(silent)...)
+		}
+		if !await.Sleep(ctx, searchPause) {
+			return "", ctx.Err()
+		}
+	}
+}
+
+// others returns the static voters in the order of their ids, or else the bootstrap servers.
+func (s Search) others() (list []*other) {
+	c := s.Static.Broker()
+	add := func(id int32, address string) {
+		list = append(list, &other{id: id, address: address, conn: s.Dialer.To(address, c.Member.SessionTimeout)})
+	}
+	voters := settings.Controllers(c).Voters
+	for _, id := range slices.Sorted(maps.Keys(voters)) {
+		if id != c.NodeID {
+			add(id, voters[id])
+		}
+	}
+	for _, address := range otherAddresses(s.Static) {
+		add(anyNode, address)
+	}
+	return list
+}
+
+func (s Search) onlyItself(address string) error {
+	return fmt.Errorf("controller.quorum.bootstrap.servers names only %s, where a node with this node.id answers\n"+
+		"if the address leads here, add %s://%[1]s to advertised.listeners", address,
+		s.Static.Broker().ControllerListenerNames[0])
+}
+
+func awaited(others, silent []*other) string {
+	if others[0].id == anyNode {
+		return "waiting for the cluster id from another controller; for a new cluster, first run kafka-storage format " +
+			"with --initial-controllers on each, or list them in controller.quorum.voters"
+	}
+	if len(silent) == 0 {
+		silent = others[:1] // it draws the id
+	}
+	var list []int32
+	for _, o := range silent {
+		list = append(list, o.id)
+	}
+	return "waiting for the cluster id from " + nameVoters(list)
+}
+
+func nameVoters(list []int32) string {
+	if len(list) == 1 {
+		return fmt.Sprint("voter ", list[0])
+	}
+	return "voters " + strings.ReplaceAll(strings.Trim(fmt.Sprint(list), "[]"), " ", ", ")
+}
+
+func reasons(silent []*other) (fields []any) {
+	for _, o := range silent {
+		fields = append(fields, "error", o.err)
+	}
+	return fields
+}
+
+// askAll returns the first cluster id that is named, and by whom. Without one, it has heard or given up on everybody.
+func askAll(ctx context.Context, others []*other, own int32) (id, from string) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var asking sync.WaitGroup
+	var first sync.Once
+	for _, o := range others {
+		asking.Go(func() {
+			var named string
+			if named, o.err = o.ask(ctx, own); named != "" {
+				first.Do(func() { id, from = named, o.address })
+				cancel()
+			}
+		})
+	}
+	asking.Wait()
+	return id, from
+}
+
+// other is a controller that an unformatted one asks.
+type other struct {
+	id      int32 // anyNode for a bootstrap server
+	address string
+	conn    *peer.Conn
+	err     error // of the last question
+}
+
+const anyNode = -1
+
+var errSameID = errors.New("it has this node's id")
+
+// ask returns "" and no error only if the expected node has answered that it is not formatted.
+func (o *other) ask(ctx context.Context, own int32) (clusterID string, err error) {
+	answer, err := o.conn.Request(ctx, &protocol.VoterRequest{From: own})
+	if errors.Is(err, kerr.UnsupportedVersion) {
+		return o.askJava(ctx)
+	}
+	if err != nil {
+		return "", err
+	}
+	card := answer.(*protocol.VoterResponse)
+	switch err = kerr.ErrorForCode(card.ErrorCode); {
+	case err != nil:
+	case card.NodeID == own:
+		err = errSameID
+	case card.NodeID != o.id && o.id != anyNode:
+		err = fmt.Errorf("it is node %d, but controller.quorum.voters expects node %d there", card.NodeID, o.id)
+	default:
+		return card.ClusterID, nil
+	}
+	return "", fmt.Errorf("controller %s: %w", o.address, err)
+}
+
+// askJava relies on Kafka not starting unformatted.
+func (o *other) askJava(ctx context.Context) (string, error) {
+	const controllerEndpoints = 2
+	request := kmsg.NewPtrDescribeClusterRequest()
+	request.EndpointType = controllerEndpoints
+	answer, err := o.conn.Request(ctx, request)
+	if err != nil {
+		return "", err
+	}
+	cluster := answer.(*kmsg.DescribeClusterResponse)
+	if err = kerr.ErrorForCode(cluster.ErrorCode); err == nil && cluster.ClusterID == "" {
+		err = errors.New("it names no cluster")
+	}
+	if err != nil {
+		return "", fmt.Errorf("controller %s: %w", o.address, err)
+	}
+	return cluster.ClusterID, nil
+}

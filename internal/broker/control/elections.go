@@ -1,0 +1,33 @@
+package control
+
+import (
+	"time"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/security/auth"
+)
+
+// ScheduleTasks begins the periodic work. Every controller keeps the timers, but only the active one decides.
+func (c *Controller) ScheduleTasks() {
+	static := c.o.Settings.Static()
+	own := static.Controller()
+	c.scheduleElections(own.UncleanElectionInterval, controller.ReviewLeaders{Unclean: true})
+	if own.BalanceLeaders {
+		c.scheduleElections(own.BalanceInterval, controller.ReviewLeaders{})
+	}
+	ExpireTokens(static, c.node.Active(), c.o.Scheduler, c.o.Log)
+}
+
+func (c *Controller) scheduleElections(every time.Duration, review controller.ReviewLeaders) {
+	ctx := c.o.Scheduler.Context()
+	c.o.Scheduler.Every(every, every, func() {
+		var err error
+		for more := true; more; {
+			more, err = quorum.Ask[bool](ctx, c.node.Active(), review, auth.Anonymous)
+		}
+		if worthWarning(ctx, err) && !quorum.IsFailure(err) {
+			c.o.Log.Warn("periodic leader elections have failed", "error", err)
+		}
+	})
+}

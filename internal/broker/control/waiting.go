@@ -1,0 +1,79 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"tidemark/internal/base/await"
+)
+
+// The times after which a start says whom it waits for: first, and then again.
+const (
+	firstReminder = 2 * time.Second
+	nextReminder  = 10 * time.Second
+)
+
+// reminder spaces the log lines of a long wait.
+type reminder struct{ next time.Time }
+
+func newReminder() *reminder { return &reminder{time.Now().Add(firstReminder)} }
+
+func (r *reminder) due() bool {
+	if time.Now().Before(r.next) {
+		return false
+	}
+	r.next = time.Now().Add(nextReminder)
+	return true
+}
+
+// AwaitQuorum waits until the node has the metadata from an active controller, which may be itself. Only ctx limits the
+// wait: a voter that gave up would keep the others from electing.
+func (c *Controller) AwaitQuorum(ctx context.Context) error {
+	for reminder := newReminder(); ; {
+		brief, cancel := context.WithTimeout(ctx, time.Second)
+		err := c.node.CaughtUp(brief)
+		cancel()
+		switch {
+		case err == nil:
+			return c.awaitOffice(ctx)
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case !errors.Is(err, context.DeadlineExceeded):
+			return err
+		case reminder.due():
+			c.sayWhomItAwaits()
+		}
+	}
+}
+
+// awaitOffice keeps a leader from being reported as ready while it still refuses all commands.
+func (c *Controller) awaitOffice(ctx context.Context) error {
+	for {
+		if s := c.node.Status(); s.Active || s.Leader != s.Self.ID {
+			return nil
+		}
+		if !await.Sleep(ctx, 2*time.Millisecond) {
+			return ctx.Err()
+		}
+	}
+}
+
+func (c *Controller) sayWhomItAwaits() {
+	s := c.node.Status()
+	switch missing := s.Missing(); {
+	case len(s.Awaited) > 0:
+		c.o.Log.Warn("waiting for " + nameVoters(s.Awaited) + ": a controller that is new or has lost its disk votes " +
+			"only after it has heard from all others")
+	case s.Leader >= 0:
+		c.o.Log.Info("waiting for the metadata of the active controller", "controller", s.Leader)
+	case len(missing) > 0:
+		c.o.Log.Warn("waiting for " + nameVoters(missing) + ": a majority of " + nameVoters(s.Voters) + " must run")
+	case len(s.Voters) == 0:
+		c.o.Log.Warn("waiting for a controller at controller.quorum.bootstrap.servers, because this node knows no "+
+			"voters; for a new cluster, format each with kafka-storage format --initial-controllers",
+			"addresses", otherAddresses(c.o.Settings.Static()))
+	default:
+		c.o.Log.Warn("waiting until " + nameVoters(s.Voters) + " have elected an active controller")
+	}
+}

@@ -1,0 +1,203 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"tidemark/internal/broker/control"
+	"tidemark/internal/broker/ids"
+	"tidemark/internal/broker/listeners"
+	"tidemark/internal/broker/member"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+)
+
+// controllership is the wiring that the two roles of a controller in a cluster share.
+//
+// A sole voter has the cluster's metadata on its disk. One of several voters may have an old image or none, and gets
+// the real one only by serving the others. Its role therefore judges the metadata once more after start.
+type controllership struct {
+	base        *base
+	incarnation kafka.UUID
+	waiting     atomic.Pointer[string] // for whom an unformatted node waits
+
+	// Set by preview.
+	dirs  *disks
+	joins bool
+	found quorum.Found // start lets go of its image
+	users *control.Users
+
+	dialer     *peer.Dialer        // set by meetOthers
+	controller *control.Controller // set by start
+}
+
+func newControllership(b *base) *controllership {
+	return &controllership{base: b, incarnation: ids.OwnIncarnation()}
+}
+
+// preview finds out whether the node can be a controller, and replays its metadata log in memory.
+func (c *controllership) preview(ctx context.Context, dirs *disks, servesClients bool) error {
+	static := c.base.settings.Static()
+	if err := control.CheckListeners(static, servesClients); err != nil {
+		return err
+	}
+	c.dirs, c.joins = dirs, control.Joins(ctx, static)
+	if err := dirs.CheckForController(c.joins); err != nil {
+		return err
+	}
+	o, err := c.nodeOptions()
+	if err != nil {
+		return err
+	}
+	if c.found, err = quorum.PreviewNode(o); err != nil {
+		return dirs.RefuseReplay(err)
+	}
+	if c.users, err = control.NewUsers(c.found.Image, c.base.opts.FirstUsers); err != nil || !c.knowsFeatures() {
+		return err
+	}
+	return control.CheckLevel(c.found.Image)
+}
+
+// knowsFeatures is false if the preview has only a bootstrap file, which the other voters may have left far behind.
+func (c *controllership) knowsFeatures() bool {
+	for range c.found.Image.Controllers() {
+		return true
+	}
+	for range c.found.Image.Brokers() {
+		return true
+	}
+	return c.found.Alone
+}
+
+func (c *controllership) nodeOptions() (quorum.NodeOptions, error) {
+	b := c.base
+	o, err := quorumOptions(b, c.dirs)
+	remote, own := settings.Controllers(b.config()), b.settings.Static().Controller()
+	remote.ClusterID, remote.Dialer, remote.Stopped = c.dirs.ClusterID(), c.dialer, b.fail
+	return quorum.NodeOptions{Options: o, Remote: remote, Incarnation: c.incarnation, Joins: c.joins,
+		AutoJoin: own.AutoJoin, ElectionTimeout: own.ElectionTimeout, SessionTimeout: b.config().Member.SessionTimeout}, err
+}
+
+// meetOthers prepares the connections to the other controllers, and asks them for the cluster id if none is known. It
+// comes last in a check, because it can wait long and answers on the secured listeners meanwhile.
+func (c *controllership) meetOthers(ctx context.Context) (err error) {
+	b := c.base
+	c.dialer, err = b.listeners.ControllerDialer()
+	switch {
+	case err != nil && c.found.Alone && !c.joins:
+		b.log.Info("no other controller can be added, because this one could not connect to it", "reason", err)
+		c.dialer = listeners.FailingDialer(err)
+		return nil
+	case err != nil || c.found.Alone:
+		return err
+	case !c.joins:
+		b.log.Warn("the settings name no other voter, so this node would begin a new cluster if it lost its disk: list "+
+			"all controllers in controller.quorum.bootstrap.servers", "voters", c.found.Voters)
+	}
+	b.acls.WarnOfLockedQuorum()
+	if c.dirs.ClusterID() != "" {
+		return nil
+	}
+	return c.findClusterID(ctx)
+}
+
+func (c *controllership) findClusterID(ctx context.Context) error {
+	b := c.base
+	stop, err := serveUnformatted(b)
+	if err != nil {
+		return err
+	}
+	defer c.waiting.Store(nil)
+	id, err := control.FindClusterID(ctx, control.Search{Static: b.settings.Static(), Dialer: c.dialer, Log: b.log,
+		Waiting: func(sentence string) { c.waiting.Store(&sentence) }})
+	c.dirs.SetClusterID(id)
+	return errors.Join(err, stop(context.WithoutCancel(ctx)))
+}
+
+// start claims the directories, takes part in the quorum, and waits for the cluster's metadata. It returns the image
+// that the last run left on disk.
+func (c *controllership) start(ctx context.Context) (lastSeen *metadata.Image, err error) {
+	b := c.base
+	if err := c.open(); err != nil {
+		return nil, err
+	}
+	node := c.controller.Node()
+	lastSeen = node.TakeFound()
+	c.followAccess(lastSeen)
+	if !c.found.Alone {
+		member.Controllers{Settings: b.settings, Dialer: c.dialer}.Expect(node)
+	}
+	if err := serveQuorum(b, c.dirs.ClusterID(), c.controller); err != nil {
+		return nil, err
+	}
+	if err := c.controller.AwaitQuorum(ctx); err != nil {
+		return nil, err
+	}
+	if err := control.CheckLevel(node.Image()); err != nil {
+		return nil, err
+	}
+	c.controller.WarnOfStoredMinISR()
+	c.controller.ScheduleTasks()
+	return lastSeen, nil
+}
+
+func (c *controllership) open() error {
+	b, expected := c.base, c.found.Image
+	c.found.Image = nil
+	if err := c.dirs.Claim(expected); err != nil {
+		return err
+	}
+	if err := c.dirs.WriteBootstrap(); err != nil {
+		return err
+	}
+	o, err := c.nodeOptions()
+	if err != nil {
+		return err
+	}
+	c.controller, err = control.Open(control.Options{Settings: b.settings, Node: o, FirstUsers: b.opts.FirstUsers,
+		Scheduler: b.scheduler, Log: b.log})
+	if err != nil {
+		return err
+	}
+	node := c.controller.Node()
+	b.stops.close(closeMetadataLog, "metadata log", node)
+	scheduleSnapshots(b, node.MaybeSnapshot)
+	return nil
+}
+
+// followAccess keeps users and ACLs up to date, without waiting for a broker that loads its logs. Among several voters
+// the stored ACLs may be outdated, so only super users pass until the first image.
+func (c *controllership) followAccess(stored *metadata.Image) {
+	applyACLs := c.base.acls.Follower()
+	if c.found.Alone {
+		applyACLs(stored)
+	}
+	c.controller.Node().Subscribe(func(_ *metadata.Delta, image *metadata.Image) {
+		if image.MetadataVersion() > 0 {
+			c.users.Follow(image)
+			applyACLs(image)
+		}
+	})
+}
+
+// Hopeless implements member.OwnController.
+func (c *controllership) Hopeless() bool { return c.controller.Node().Hopeless() }
+
+// health adds the wait of an unformatted node to the health of the rest of the node.
+func (c *controllership) health(rest health) health { return controllerHealth{rest, &c.waiting} }
+
+type controllerHealth struct {
+	health
+	waiting *atomic.Pointer[string]
+}
+
+func (h controllerHealth) Trouble() string {
+	if sentence := h.waiting.Load(); sentence != nil {
+		return *sentence
+	}
+	return h.health.Trouble()
+}

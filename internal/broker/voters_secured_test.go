@@ -1,0 +1,114 @@
+package broker
+
+import (
+	"crypto/tls"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/test/certs"
+	"tidemark/test/eventually"
+	"tidemark/test/proc"
+	"tidemark/vfs"
+)
+
+// securedController returns settings with TLS, a login and the authorizer on the controller's listener. Clients need
+// no login, and are super users.
+func securedController(t *testing.T, ca *certs.Certificate, mechanism, jaas string) map[string]string {
+	props := ca.Settings(t, certs.JKS, ca.Issue(t, "node"))
+	maps.Copy(props, map[string]string{"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_SSL",
+		"sasl.enabled.mechanisms": mechanism, "sasl.mechanism.controller.protocol": mechanism,
+		"listener.name.controller." + strings.ToLower(mechanism) + ".sasl.jaas.config": jaas,
+		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:node;User:ANONYMOUS",
+		"allow.everyone.if.no.acl.found": "true"})
+	return props
+}
+
+// probeAs returns the error code with which a controller answers the request of a voter, once the login succeeds.
+func probeAs(t *testing.T, ca *certs.Certificate, login sasl.Mechanism, address string) (code int16) {
+	t.Helper()
+	dialer := peer.Dialer{Clock: time.Now, SASL: login, TLS: func(host string) *tls.Config {
+		c := ca.ClientConfig(nil)
+		c.ServerName = host
+		return c
+	}}
+	conn := dialer.To(address, proc.Patience)
+	defer conn.Close()
+	eventually.NoError(t, func() error {
+		answer, err := conn.Request(t.Context(), &protocol.VoterRequest{From: 1})
+		if err == nil {
+			code = answer.(*protocol.VoterResponse).ErrorCode
+		}
+		return err
+	})
+	return code
+}
+
+func TestSecuredVotersStartWithoutMetadata(t *testing.T) {
+	t.Parallel()
+	const credentials = ` required username="node" password="secret"`
+	for mechanism, c := range map[string]struct {
+		jaas  string
+		login func(user string) sasl.Mechanism
+	}{
+		"PLAIN": {"org.apache.kafka.common.security.plain.PlainLoginModule" + credentials +
+			` user_node="secret" user_alice="secret";`,
+			func(user string) sasl.Mechanism { return plain.Auth{User: user, Pass: "secret"}.AsMechanism() }},
+		"SCRAM-SHA-256": {"org.apache.kafka.common.security.scram.ScramLoginModule" + credentials + ";",
+			func(user string) sasl.Mechanism { return scram.Auth{User: user, Pass: "secret"}.AsSha256Mechanism() }},
+	} {
+		t.Run(mechanism, func(t *testing.T) {
+			t.Parallel()
+			ca := certs.NewCA(t)
+			nodes := newTrio(t, securedController(t, ca, mechanism, c.jaas))
+			passes := func(user string) bool { return probeAs(t, ca, c.login(user), nodes[0].address) == 0 }
+			startAll := func(when string) {
+				if nodes[0].launch(); !passes("node") || passes("alice") {
+					t.Errorf("%s, a voter without metadata does not admit just the super user", when)
+				}
+				nodes[1:].launch()
+				nodes.awaitReady()
+				nodes.awaitVotes()
+			}
+			for _, n := range nodes {
+				n.FirstUsers = map[string]string{"node": "secret", "alice": "secret"}
+			}
+			startAll("at the first start")
+			nodes.stop()
+			for _, n := range nodes {
+				n.FirstUsers = nil
+			}
+			if startAll("after a restart"); !passes("alice") {
+				t.Error("allow.everyone.if.no.acl.found has no effect after the start")
+			}
+			acl := kadm.NewACLs().Clusters().Allow("User:bob").AllowHosts().Operations(kadm.OpDescribe)
+			must(nodes[0].admin().CreateACLs(t.Context(), acl))
+			eventually.True(t, "the refusal of an ordinary user", func() bool { return !passes("alice") })
+		})
+	}
+}
+
+// The node has no password of its own, and no super user could be it.
+func TestSoleControllerNeedsNoLoginToItself(t *testing.T) {
+	t.Parallel()
+	props := bothRoles("127.0.0.1:0")
+	maps.Copy(props, securedController(t, certs.NewCA(t), "PLAIN",
+		`org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";`))
+	props["super.users"], props["allow.everyone.if.no.acl.found"] = "User:admin", "true"
+	b := startNode(t, vfs.NewMem(), props)
+	admin := kadm.NewClient(client(t, b, kgo.SeedBrokers(b.Addresses()[0])))
+	must(admin.CreateTopic(t.Context(), 1, 1, nil, "a"))
+	if b.quorum().Image().Topic("a") == nil {
+		t.Error("the broker does not show a topic that it has confirmed")
+	}
+}

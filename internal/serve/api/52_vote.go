@@ -1,0 +1,50 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka"
+)
+
+// Vote (52) comes only from Java voters. It is always refused, because the two programs never count each other's votes.
+//
+// v0: KIP-595. v1: directory ids, the leader's address (KIP-853). v2: pre-vote (KIP-996).
+
+func (a *API) vote(c *call, request *kmsg.VoteRequest) kmsg.Response {
+	response := answerTo[*kmsg.VoteResponse](request)
+	err := a.admitReplica(c, request.ClusterID)
+	if t := request.Topics; err == nil && (len(t) != 1 || len(t[0].Partitions) != 1 ||
+		!isMetadataLog(t[0].Topic, t[0].Partitions[0].Partition)) {
+		err = kerr.InvalidRequest
+	}
+	if response.ErrorCode = a.failed(c, err); err != nil {
+		return response
+	}
+	p := request.Topics[0].Partitions[0]
+	leader, code := a.hearVoter(c, p.CandidateID, p.CandidateEpoch)
+	response.Topics = []kmsg.VoteResponseTopic{{Topic: kafka.MetadataTopic,
+		Partitions: []kmsg.VoteResponseTopicPartition{{ErrorCode: code, LeaderID: leader.id, LeaderEpoch: leader.epoch}}}}
+	if leader.id >= 0 && request.Version >= 1 {
+		response.NodeEndpoints = []kmsg.VoteResponseNodeEndpoint{{NodeID: leader.id, Host: leader.Host, Port: leader.Port}}
+	}
+	return response
+}
+
+func isMetadataLog(topic string, partition int32) bool {
+	return topic == kafka.MetadataTopic && partition == 0
+}
+
+// hearVoter returns the leader and the error code for a Java voter's request in an election. A later epoch is
+// answered as if this node had reached it already, as Kafka would have.
+func (a *API) hearVoter(c *call, sender, epoch int32) (leaderHint, int16) {
+	s := a.Controller.Status()
+	a.noteEpoch(s, sender, epoch)
+	switch {
+	case epoch < s.Epoch:
+		return a.hintFor(c, sender, s), a.failed(c, kerr.FencedLeaderEpoch)
+	case epoch > s.Epoch:
+		return leaderHint{id: -1, epoch: epoch}, none
+	}
+	return a.hintFor(c, sender, s), none
+}

@@ -1,0 +1,29 @@
+package api
+
+import (
+	"cmp"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// UpdateRaftVoter (82): a Java voter tells the leader its addresses. They are not stored, because it only follows as
+// long as Tidemark leads. It takes UNSUPPORTED_VERSION in silence, and tells the next leader again.
+//
+// v0: KIP-853.
+
+func (a *API) updateRaftVoter(c *call, request *kmsg.UpdateRaftVoterRequest) kmsg.Response {
+	response := answerTo[*kmsg.UpdateRaftVoterResponse](request)
+	if response.ErrorCode = a.failed(c, a.admitReplica(c, request.ClusterID)); response.ErrorCode != none {
+		return response
+	}
+	s, verdict := a.Controller.Status(), error(kerr.UnsupportedVersion)
+	if s.Leader != a.NodeID {
+		verdict = kerr.NotLeaderForPartition
+	}
+	leader := a.hintFor(c, request.VoterID, s)
+	response.ErrorCode = a.failed(c, cmp.Or(checkEpoch(request.CurrentLeaderEpoch, s.Epoch), verdict))
+	response.CurrentLeader = kmsg.UpdateRaftVoterResponseCurrentLeader{LeaderID: leader.id, LeaderEpoch: leader.epoch,
+		Host: leader.Host, Port: int32(leader.Port)}
+	return response
+}

@@ -1,0 +1,38 @@
+package api
+
+import (
+	"bytes"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/auth"
+)
+
+// exchange answers the request with which Tidemark's controllers talk to each other. There are no ACLs before there is
+// a leader, so a controller must be a super user, and is told so at once.
+func (a *API) exchange(c *call, request *protocol.VoterRequest) kmsg.Response {
+	response := answerTo[*protocol.VoterResponse](request)
+	if !a.allowed(c, auth.ClusterAction, auth.Cluster) {
+		response.ErrorCode = a.failed(c, kerr.ClusterAuthorizationFailed)
+		return response
+	}
+	c.exempt()
+	response.ClusterID, response.Card = a.ClusterID, protocol.Card{NodeID: a.NodeID, Leader: -1}
+	switch probe := len(request.Messages) == 0; {
+	case a.Controller == nil && probe:
+	case a.Controller == nil:
+		response.ErrorCode = a.failed(c, kerr.BrokerNotAvailable)
+	case request.ClusterID == "" && probe: // the sender may belong to another cluster, so its id means nothing here
+		response.Card = a.Controller.Exchange(&protocol.VoterRequest{From: -1})
+	case request.ClusterID != a.ClusterID:
+		response.ErrorCode = a.failed(c, kerr.InconsistentClusterID)
+	default:
+		for i, message := range request.Messages {
+			request.Messages[i] = bytes.Clone(message) // the voter reads it after the body has been reused
+		}
+		response.Card = a.Controller.Exchange(request)
+	}
+	return response
+}

@@ -1,0 +1,136 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/cluster/office"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/record"
+)
+
+// The answers to Kafka's Raft client name the leader. That client halts its process if it is named itself without
+// leading, or if it cannot find the leader's address. It asks again at once if an answer has an older epoch than its
+// own.
+
+// leaderHint is the leader of an epoch, as one node is told of it.
+type leaderHint struct {
+	id, epoch int32 // id is -1 if no leader can be named
+	record.Endpoint
+}
+
+// hintFor returns what the node asker may be told about the leader in a status.
+func (a *API) hintFor(c *call, asker int32, s quorum.Status) leaderHint {
+	e, found := voterEndpoint(s, s.Leader, c.caller.Listener)
+	if !found {
+		e, found = a.registeredEndpoint(s.Leader, c.caller.Listener)
+	}
+	if !found || s.Leader == asker {
+		return leaderHint{id: -1, epoch: s.Epoch}
+	}
+	return leaderHint{s.Leader, s.Epoch, e}
+}
+
+// voterEndpoint returns the address at which the voters know a controller's listener.
+func voterEndpoint(s quorum.Status, id int32, listener string) (record.Endpoint, bool) {
+	p, _ := s.Find(id)
+	for _, e := range p.Endpoints {
+		if strings.EqualFold(e.Name, listener) && e.Host != "" {
+			return e, true
+		}
+	}
+	return record.Endpoint{}, false
+}
+
+// registeredEndpoint returns the address that a controller has advertised for a listener.
+func (a *API) registeredEndpoint(id int32, listener string) (record.Endpoint, bool) {
+	all := a.registeredEndpoints(id)
+	if i := slices.IndexFunc(all, func(e record.Endpoint) bool { return strings.EqualFold(e.Name, listener) }); i >= 0 {
+		return all[i], true
+	}
+	return record.Endpoint{}, false
+}
+
+func (a *API) registeredEndpoints(id int32) (all []record.Endpoint) {
+	if registered := a.Metadata.Image().Controller(id); registered != nil {
+		for _, e := range registered.Endpoints {
+			all = append(all, record.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port})
+		}
+	}
+	return all
+}
+
+// checkEpoch compares the epoch of a request for the leader with that of this node.
+func checkEpoch(asked, own int32) error {
+	switch {
+	case asked < own:
+		return kerr.FencedLeaderEpoch
+	case asked > own:
+		return kerr.UnknownLeaderEpoch
+	}
+	return nil
+}
+
+// noteEpoch passes on the epoch of a Java voter. It follows no leader of an earlier one.
+func (a *API) noteEpoch(s quorum.Status, sender, epoch int32) {
+	if epoch >= s.Epoch && slices.Contains(s.Voters, sender) {
+		a.Controller.SawEpoch(epoch)
+	}
+}
+
+// A read of the log for which this node has neither records nor another leader is held for up to maxHold. The asker
+// would come back at once, and it learns of the next leader sooner this way.
+const (
+	maxHold  = 100 * time.Millisecond
+	holdStep = 10 * time.Millisecond
+)
+
+// readLog lets the office serve a request that the node asker has sent in an epoch. Without an office, the error is
+// that of a follower in Kafka.
+func (a *API) readLog(c *call, asker, epoch int32, maxWait time.Duration, read func(*office.Office) error,
+) (leaderHint, error) {
+	c.waits(a.Clock())
+	defer func() { c.woken(a.Clock()) }()
+	hint, err := a.readLogNow(c, asker, epoch, read)
+	if !a.leadsNowhere(hint, err) {
+		return hint, err
+	}
+	held, cancel := context.WithTimeout(c.ctx, min(maxWait, maxHold))
+	defer cancel()
+	for a.leadsNowhere(hint, err) && await.Sleep(held, holdStep) {
+		hint, err = a.readLogNow(c, asker, epoch, read)
+	}
+	return hint, err
+}
+
+func (a *API) leadsNowhere(hint leaderHint, err error) bool {
+	return errors.Is(err, kerr.UnknownLeaderEpoch) ||
+		errors.Is(err, kerr.NotLeaderForPartition) && (hint.id < 0 || hint.id == a.NodeID)
+}
+
+func (a *API) readLogNow(c *call, asker, epoch int32, read func(*office.Office) error) (leaderHint, error) {
+	o, err := a.Controller.Office(), office.ErrDeposed
+	if o != nil {
+		err = read(o)
+	}
+	s := a.Controller.Status()
+	if epoch > s.Epoch {
+		a.noteEpoch(s, asker, epoch)
+	}
+	if errors.Is(err, office.ErrDeposed) {
+		return a.hintFor(c, asker, s), cmp.Or(checkEpoch(epoch, s.Epoch), error(kerr.NotLeaderForPartition))
+	}
+	s.Leader, s.Epoch = a.NodeID, o.Epoch() // the status may be of a later moment than the answer
+	hint := a.hintFor(c, asker, s)
+	if err == nil { // records must come with their leader, whose address the asker evidently has
+		hint.id = a.NodeID
+	}
+	return hint, err
+}

@@ -1,0 +1,59 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/protocol"
+)
+
+// Own returns the way to a controller's API from its own process, without a socket or a login. The requests have all
+// rights and no quotas. The client inside an envelope keeps its own.
+func (a *API) Own() quorum.Requester {
+	local := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), 0)
+	return own{a, &protocol.Conn{Listener: a.Node().Broker().ControllerListenerNames[0], Local: local, Remote: local}}
+}
+
+type own struct {
+	api  *API
+	conn *protocol.Conn
+}
+
+// Request works like that of a peer.Conn.
+func (o own) Request(ctx context.Context, request kmsg.Request) (kmsg.Response, error) {
+	versions, served := protocol.KafkaRange(request.Key()).Intersect(o.api.table.Ranges())
+	if !served {
+		return nil, fmt.Errorf("a controller does not serve %s: %w", protocol.Name(request.Key()), kerr.UnsupportedVersion)
+	}
+	request.SetVersion(versions.Max)
+	answers := make(chan protocol.Response, 1)
+	c := newCall(ctx, &protocol.Request{Header: protocol.RequestHeader{Key: versions.Key, Version: versions.Max},
+		Body: request.AppendTo(nil), Conn: o.conn, Received: o.api.Clock()}, func(r protocol.Response) { answers <- r })
+	c.own = true
+	o.api.handlers[versions.Key].serve(o.api, c)
+	answer := <-answers // a controller's handlers end with ctx
+	body := drain(nil, answer)
+	if answer.Close || ctx.Err() != nil { // an answer after the end of ctx may only say that the handler was interrupted
+		return nil, fmt.Errorf("send %s to this node's controller: %w", protocol.Name(versions.Key),
+			cmp.Or(ctx.Err(), answer.Err, error(kerr.InvalidRequest)))
+	}
+	response := request.ResponseKind()
+	return response, response.ReadFrom(body)
+}
+
+// drain appends the body of a response that has no file ranges, and releases the response.
+func drain(dst []byte, r protocol.Response) []byte {
+	for _, part := range r.Body {
+		dst = append(dst, part.Bytes...)
+	}
+	if r.Release != nil {
+		r.Release()
+	}
+	return dst
+}
