@@ -63,8 +63,8 @@ func (a *API) readMetadataLog(c *call, request *kmsg.FetchRequest) (metalog.Fetc
 	if f.MaxWait < 0 || f.Offset < 0 || f.LastEpoch < 0 || f.LastEpoch > f.LeaderEpoch {
 		return got, a.hintFor(c, f.ReplicaID, a.Controller.Status()), kerr.InvalidRequest
 	}
-	leader, err := a.readLog(c, f.ReplicaID, f.LeaderEpoch, f.MaxWait, func(o *office.Office) (err error) {
-		got, err = o.Fetch(c.ctx, f)
+	leader, err := a.readLog(c, f.ReplicaID, f.LeaderEpoch, f.MaxWait, func() (err error) {
+		got, err = a.Controller.Fetch(c.ctx, f)
 		return err
 	})
 	return got, leader, err

@@ -5,7 +5,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/metalog"
-	"tidemark/internal/cluster/office"
 )
 
 // FetchSnapshot (59).
@@ -28,8 +27,8 @@ func (a *API) fetchSnapshot(c *call, request *kmsg.FetchSnapshotRequest) kmsg.Re
 	var leader leaderHint
 	if isMetadataLog(topic, p.Partition) {
 		id := metalog.SnapshotID{EndOffset: p.SnapshotID.EndOffset, Epoch: p.SnapshotID.Epoch}
-		leader, err = a.readLog(c, request.ReplicaID, p.CurrentLeaderEpoch, maxHold, func(o *office.Office) (err error) {
-			out.Bytes, out.Size, err = o.ReadSnapshot(p.CurrentLeaderEpoch, id, p.Position, request.MaxBytes)
+		leader, err = a.readLog(c, request.ReplicaID, p.CurrentLeaderEpoch, maxHold, func() (err error) {
+			out.Bytes, out.Size, err = a.Controller.ReadSnapshot(p.CurrentLeaderEpoch, id, p.Position, request.MaxBytes)
 			return err
 		})
 		out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = leader.id, leader.epoch

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/cluster/office"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka"
@@ -21,6 +23,8 @@ import (
 type Controller interface {
 	Office() *office.Office
 	Status() quorum.Status
+	Fetch(ctx context.Context, f office.Fetch) (metalog.Fetched, error)
+	ReadSnapshot(leaderEpoch int32, id metalog.SnapshotID, position int64, maxBytes int32) ([]byte, int64, error)
 	Exchange(r *protocol.VoterRequest) protocol.Card
 	SawEpoch(epoch int32)
 }

@@ -92,10 +92,9 @@ const (
 	holdStep = 10 * time.Millisecond
 )
 
-// readLog lets the office serve a request that the node asker has sent in an epoch. Without an office, the error is
+// readLog serves a request for the leader that the node asker has sent in an epoch. If this node cannot, the error is
 // that of a follower in Kafka.
-func (a *API) readLog(c *call, asker, epoch int32, maxWait time.Duration, read func(*office.Office) error,
-) (leaderHint, error) {
+func (a *API) readLog(c *call, asker, epoch int32, maxWait time.Duration, read func() error) (leaderHint, error) {
 	c.waits(a.Clock())
 	defer func() { c.woken(a.Clock()) }()
 	hint, err := a.readLogNow(c, asker, epoch, read)
@@ -115,22 +114,18 @@ func (a *API) leadsNowhere(hint leaderHint, err error) bool {
 		errors.Is(err, kerr.NotLeaderForPartition) && (hint.id < 0 || hint.id == a.NodeID)
 }
 
-func (a *API) readLogNow(c *call, asker, epoch int32, read func(*office.Office) error) (leaderHint, error) {
-	o, err := a.Controller.Office(), office.ErrDeposed
-	if o != nil {
-		err = read(o)
-	}
+func (a *API) readLogNow(c *call, asker, epoch int32, read func() error) (leaderHint, error) {
+	err := read()
 	s := a.Controller.Status()
 	if epoch > s.Epoch {
 		a.noteEpoch(s, asker, epoch)
 	}
-	if errors.Is(err, office.ErrDeposed) {
+	if errors.Is(err, office.ErrDeposed) || errors.Is(err, kerr.FencedLeaderEpoch) ||
+		errors.Is(err, kerr.UnknownLeaderEpoch) { // the code must fit the status, which may be of a later moment
 		return a.hintFor(c, asker, s), cmp.Or(checkEpoch(epoch, s.Epoch), error(kerr.NotLeaderForPartition))
 	}
-	s.Leader, s.Epoch = a.NodeID, o.Epoch() // the status may be of a later moment than the answer
+	s.Leader, s.Epoch = a.NodeID, epoch
 	hint := a.hintFor(c, asker, s)
-	if err == nil { // records must come with their leader, whose address the asker evidently has
-		hint.id = a.NodeID
-	}
+	hint.id = a.NodeID // the leader's own answer must name it, and the asker evidently has its address
 	return hint, err
 }

@@ -132,6 +132,20 @@ func (s *seat) Status() quorum.Status {
 	return s.status
 }
 
+func (s *seat) Fetch(ctx context.Context, f office.Fetch) (metalog.Fetched, error) {
+	if o := s.Office(); o != nil {
+		return o.Fetch(ctx, f)
+	}
+	return metalog.Fetched{HighWatermark: -1}, office.ErrDeposed
+}
+
+func (s *seat) ReadSnapshot(epoch int32, id metalog.SnapshotID, position int64, maxBytes int32) ([]byte, int64, error) {
+	if o := s.Office(); o != nil {
+		return o.ReadSnapshot(epoch, id, position, maxBytes)
+	}
+	return nil, 0, office.ErrDeposed
+}
+
 func (s *seat) SawEpoch(epoch int32) { s.epochs = append(s.epochs, epoch) }
 
 func (s *seat) Exchange(r *protocol.VoterRequest) protocol.Card {
