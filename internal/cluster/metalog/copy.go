@@ -158,7 +158,7 @@ func (c *Copy) VoterChanges() []VoterChange { return slices.Clip(c.outline.Load(
 // Batches returns whole batches below end, beginning with the one that holds from. It returns at least one.
 //
 // Errors: ErrBeforeStart, I/O errors.
-func (c *Log) Batches(from, end int64, maxBytes int) ([]byte, error) {
+func (c *Copy) Batches(from, end int64, maxBytes int) ([]byte, error) {
 	batches, _, err := c.readChunk(nil, from, end, maxBytes)
 	if from < c.Start().EndOffset {
 		return nil, ErrBeforeStart

@@ -38,7 +38,7 @@ func (c *Copy) Serve(offset int64, lastEpoch int32, maxBytes int) (got Fetched, 
 }
 
 // ReadSnapshot returns a piece of a snapshot and the size of its file. Errors: *kerr.Error, I/O errors.
-func (c *Log) ReadSnapshot(id SnapshotID, position int64, maxBytes int) (piece []byte, size int64, err error) {
+func (c *Copy) ReadSnapshot(id SnapshotID, position int64, maxBytes int) (piece []byte, size int64, err error) {
 	if !slices.Contains(c.Snapshots(), id) {
 		return nil, 0, kerr.SnapshotNotFound
 	}

@@ -143,6 +143,3 @@ func appendAsLeader(segments *commitlog.Log, batch record.Batch) error {
 	}
 	return err
 }
-
-// EpochEnd returns the newest epoch that is at most the given one, and its end.
-func (s *Sole) EpochEnd(epoch int32) (int32, int64) { return s.segments().EpochEnd(epoch) }

@@ -1,29 +1,33 @@
-// Package quorum owns the cluster's metadata log, `__cluster_metadata-0`. Every change of metadata goes through it.
+// Package quorum gives a running node its metadata, and takes its changes to whoever decides them. One of three types
+// drives the node's metadata log, and each publishes only committed records:
 //
-// Its files, relative to the folder of the metadata log:
+//	Quorum    a single node                 decides, appends and syncs by itself
+//	Observer  a broker of a cluster         copies the log from the active controller, and sends it the commands
+//	Node      a controller that others      an Observer that votes (package voter), and decides while it leads
+//	          can join                      (package office)
 //
-//	NNN.log, .index, …       the log itself, managed by package commitlog
-//	OOO-EEE.checkpoint       a snapshot of all records below offset OOO; EEE is the last record's leader epoch
-//	quorum-state             the leader and its epoch
-//	../bootstrap.checkpoint  the first records of a new cluster
+// # Quorum
 //
-// A journal keeps these files and the image, and one of two types drives it.
+// [Open] replays the newest snapshot and the log after it, raises the leader epoch and appends a leader change.
+// [Quorum.Submit] asks package controller to turn a command into records. It replays, appends and syncs the records,
+// publishes the new image to all subscribers, and only then returns. Subscribers run on the command's goroutine, and
+// must not call Submit. After a failed write or sync, every later command fails with [ErrFailed]. On a full disk a few
+// commands go on in memory; see full.go.
 //
-// With a [Quorum], this node is the only voter. [Open] replays the newest snapshot and the log after it, raises the
-// leader epoch and appends a leader change. [Quorum.Submit] asks package controller to turn a command into records. It
-// replays, appends and syncs the records, publishes the new image to all subscribers, and only then returns. New
-// records and records read at the start go through the same replay code.
+// # Node
 //
-// A [Leader] adds to a Quorum what other brokers need, and [Local] connects the broker in the same process to it.
+// Each of its goroutines has a file:
 //
-// With an [Observer], remote controllers decide. It copies their log and publishes the committed part. The next two
-// paragraphs describe a Quorum.
+//	node_part.go         votes or copies, and is the only one that writes records or quorum-state
+//	                     (node_vote.go drives the library, and node_election.go speeds up a fail-over)
+//	observer_publish.go  replays the committed records
+//	node_office.go       opens an office for each epoch that the node leads (node_consensus.go is its way to the log)
+//	node_introduce.go    registers the controller, and joins the voters
+//	node_log.go          tells the operator what has changed
 //
-// Concurrency: all methods are safe for concurrent use. Commands run one at a time. Subscribers are called in sequence
-// on the command's goroutine, and must not call Submit.
+// The first of them takes no lock that a replay or a snapshot holds, so large metadata causes no election.
 //
-// Durability: a change is synced before it becomes visible. After a failed write or sync, every later command fails
-// with [ErrFailed]. A full disk is the exception to both rules; see full.go.
+// Concurrency: all methods are safe for concurrent use.
 //
-// Source: Kafka 4.3.1 KafkaRaftClient, KafkaRaftLog, SnapshotGenerator; KIP-595, KIP-630, KIP-853.
+// Source: Kafka 4.3.1 KafkaRaftClient; KIP-595, KIP-630, KIP-853.
 package quorum

@@ -24,11 +24,6 @@ func (q *Quorum) lead(last metalog.State) error {
 	if err := q.appendLeaderChange(); err != nil {
 		return err
 	}
-	if q.o.Shared && q.dynamic.Load() { // Java brokers take the controller's address from the log
-		if err := q.recordVoter(); err != nil {
-			return err
-		}
-	}
 	transaction := q.replay.InTransaction()
 	if err := q.decideAndAppend(controller.Activate{Bootstrap: bootstrap, TransactionOpen: transaction}); err != nil {
 		return err

@@ -27,7 +27,7 @@ var (
 	ErrNotSoleVoter = errors.New("this node is not the only voter of the metadata quorum")
 )
 
-// Options configure a [Quorum] or an [Observer]. An observer needs no Controller, Endpoints or Random.
+// Options configure a [Quorum], a [Node] or an [Observer]. An observer needs no Controller, Endpoints or Random.
 type Options struct {
 	metalog.Options
 	DirectoryID kafka.UUID // of LogDir
@@ -39,9 +39,6 @@ type Options struct {
 
 	// Preview, if set, spares [Open] a second replay of the records that [Preview] has read.
 	Preview *metalog.Loaded
-	// Shared means that other brokers copy the log. A full disk then refuses every change, because they would act on
-	// records that a crash can undo.
-	Shared bool
 }
 
 func setDefault[T comparable](v *T, value T) {
@@ -51,7 +48,7 @@ func setDefault[T comparable](v *T, value T) {
 	}
 }
 
-// Quorum runs the metadata quorum with this node as its only voter. Create it with [Open].
+// Quorum runs the metadata quorum of a single node, which no other can join. Create it with [Open].
 type Quorum struct {
 	publication
 	o       Options
@@ -89,7 +86,7 @@ func openQuorum(o Options) (*Quorum, *metalog.Loaded, error) {
 	o.Options, o.Preview = o.WithDefaults(), nil
 	q := &Quorum{o: o, log: metalog.NewSole(o.Options), turn: newLock()}
 	loaded, err := q.open(preview)
-	if vfs.IsFull(err) && !o.Shared && q.log.HasRecords() { // a new cluster must not start in memory
+	if vfs.IsFull(err) && q.log.HasRecords() { // a new cluster must not start in memory
 		q.log.UseMemory(err)
 		loaded, err = q.open(preview)
 	}
@@ -102,9 +99,6 @@ func openQuorum(o Options) (*Quorum, *metalog.Loaded, error) {
 // open returns the metadata as it has found it.
 func (q *Quorum) open(preview *metalog.Loaded) (*metalog.Loaded, error) {
 	began := q.o.Clock()
-	if err := q.refuseOutdated(); err != nil {
-		return nil, err
-	}
 	state, _, err := q.log.ReadState()
 	if err != nil {
 		return nil, err

@@ -9,8 +9,7 @@ import (
 	"tidemark/internal/security/auth"
 )
 
-// Source provides the metadata to a node and accepts changes to it. [Quorum], [Leader], [Local] and [Observer] are
-// sources.
+// Source provides the metadata to a node and accepts changes to it. [Quorum], [Observer] and [Relay] are sources.
 type Source interface {
 	Door
 	Image() *metadata.Image

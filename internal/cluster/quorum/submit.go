@@ -65,7 +65,7 @@ func (q *Quorum) submit(ctx context.Context, cmd controller.Command) (result any
 		return nil, false, q.failure
 	}
 	result, err = q.execute(cmd)
-	if vfs.IsFull(err) && q.failure == nil && !q.o.Shared && allowedWhenFull(cmd) {
+	if vfs.IsFull(err) && q.failure == nil && allowedWhenFull(cmd) {
 		q.log.UseMemory(err)
 		if err := q.log.Reopen(); err != nil {
 			q.failure = fmt.Errorf("%w: %w", ErrFailed, err)
@@ -179,12 +179,7 @@ func (q *Quorum) appendBatch(batch record.Batch) error {
 	if err := q.replay.Apply(batch.Header(), batch); err != nil {
 		return err
 	}
-	end := q.EndOffset()
-	err := q.log.Append(batch)
-	if err != nil && q.o.Shared && q.EndOffset() > end { // final even on a full disk, or reload would publish the batch
-		return errors.New("sync: " + err.Error())
-	}
-	return err
+	return q.log.Append(batch)
 }
 
 // Subscribe calls f with the whole image as a delta, and then with every change, in order and before Submit returns. f

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 
 	"tidemark/internal/cluster/metalog"
@@ -10,8 +9,7 @@ import (
 	"tidemark/record"
 )
 
-// recordVoter writes this voter into the log, unless it is there already. That turns a static quorum into a dynamic one
-// (KIP-853).
+// recordVoter writes this voter into the log, which turns a static quorum into a dynamic one (KIP-853).
 func (q *Quorum) recordVoter() error {
 	self := record.VoterInfo{Voter: record.Voter{ID: q.o.NodeID, DirectoryID: q.o.DirectoryID},
 		MaxKRaftVersion: metalog.MaxKRaftVersion}
@@ -22,9 +20,6 @@ func (q *Quorum) recordVoter() error {
 		self.Endpoints = append(self.Endpoints, record.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port})
 	}
 	after := metalog.Voters{KRaftVersion: 1, List: []record.VoterInfo{self}}
-	if q.dynamic.Load() && reflect.DeepEqual(q.replay.Voters().List, after.List) {
-		return nil
-	}
 	if err := q.appendControl(after.Messages()...); err != nil {
 		return err
 	}
@@ -41,8 +36,7 @@ func (q *Quorum) checkVoters(state metalog.State) error {
 	if ids := storedVoters(state, voters); len(ids) > 0 && !slices.Equal(ids, []int32{q.o.NodeID}) {
 		return fmt.Errorf("%w: node %d, voters %v", ErrNotSoleVoter, q.o.NodeID, ids)
 	}
-	// A controller of several brokers gets a new directory id with a new disk, or when its own broker has lost a log.
-	if list := voters.List; len(list) > 0 && list[0].DirectoryID != q.o.DirectoryID && !q.o.Shared {
+	if list := voters.List; len(list) > 0 && list[0].DirectoryID != q.o.DirectoryID {
 		return fmt.Errorf("%w: voter %d in directory %v", ErrNotSoleVoter, list[0].ID, kafka.UUID(list[0].DirectoryID))
 	}
 	return nil
