@@ -92,6 +92,14 @@ func (n *Node) openOffice(term context.Context, epoch int32) (*office.Office, er
 		Logger: n.o.Logger, Stopped: n.stop})
 }
 
+// SecureVoters returns once a snapshot has the change of the voters at or before an offset. Until then a restart would
+// forget that it was committed, and a last voter would need the removed one for its election.
+func (n *Node) SecureVoters(ctx context.Context, offset int64) {
+	if n.Await(ctx, offset) == nil {
+		_, _, _ = n.MaybeSnapshot() // the change holds without it, and the next call tries again
+	}
+}
+
 // Fetch answers a node that copies the log. A leader does so even before its office is open, because the voter that it
 // needs for its first commit may need a snapshot. It has no high watermark then.
 //

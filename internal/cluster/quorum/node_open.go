@@ -71,7 +71,7 @@ func (n *Node) open() error {
 	if err != nil {
 		return err
 	}
-	replay, err := voter.Recover(n.asVoter, !n.options.Joins)
+	replay, err := voter.Recover(n.asVoter, !n.options.Joins || n.isAlone(before.Voters))
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,9 @@ func (a *API) changeVoters(c *call, clusterID *string, event string, id int32, c
 			fmt.Sprintf(`The given id "%s" doesn't match the cluster id "%s"`, *clusterID, a.ClusterID))
 	case err == nil:
 		c.waits(a.Clock())
-		err = change(o)
+		if err = change(o); err == nil {
+			a.Controller.SecureVoters(c.ctx, o.Image().Offset())
+		}
 		c.woken(a.Clock())
 	}
 	if err == nil {

@@ -27,6 +27,7 @@ type Controller interface {
 	ReadSnapshot(leaderEpoch int32, id metalog.SnapshotID, position int64, maxBytes int32) ([]byte, int64, error)
 	Exchange(r *protocol.VoterRequest) protocol.Card
 	SawEpoch(epoch int32)
+	SecureVoters(ctx context.Context, offset int64)
 }
 
 // listenerHandlers returns the APIs of a broker's or of a controller's listener.

@@ -146,6 +146,8 @@ func (s *seat) ReadSnapshot(epoch int32, id metalog.SnapshotID, position int64, 
 	return nil, 0, office.ErrDeposed
 }
 
+func (*seat) SecureVoters(context.Context, int64) {}
+
 func (s *seat) SawEpoch(epoch int32) { s.epochs = append(s.epochs, epoch) }
 
 func (s *seat) Exchange(r *protocol.VoterRequest) protocol.Card {
