@@ -275,7 +275,7 @@ func (a *Admin) AttemptTimeout() time.Duration { return a.attempt }
 // Ask sends a request to a suitable broker and returns the response. It retries network errors until the API timeout,
 // and then returns a Failure that names the call.
 func Ask[R kmsg.Response](ctx context.Context, a *Admin, call string, request kmsg.Request) (R, error) {
-	return askWith[R](ctx, a, call, func(ctx context.Context) (kmsg.Response, error) {
+	return askWith[R](ctx, a, call, request, func(ctx context.Context) (kmsg.Response, error) {
 		if a.controllers != nil {
 			return a.controllers.ask(ctx, a.client, call, request)
 		}
@@ -285,7 +285,7 @@ func Ask[R kmsg.Response](ctx context.Context, a *Admin, call string, request km
 
 // AskBroker is like Ask, for a specific broker.
 func AskBroker[R kmsg.Response](ctx context.Context, a *Admin, node int32, call string, r kmsg.Request) (R, error) {
-	return askWith[R](ctx, a, call, func(ctx context.Context) (kmsg.Response, error) {
+	return askWith[R](ctx, a, call, r, func(ctx context.Context) (kmsg.Response, error) {
 		if a.controllers != nil {
 			return a.controllers.askNode(ctx, a.client, node, call, r)
 		}
@@ -293,14 +293,14 @@ func AskBroker[R kmsg.Response](ctx context.Context, a *Admin, node int32, call 
 	})
 }
 
-func askWith[R kmsg.Response](ctx context.Context, a *Admin, call string,
+func askWith[R kmsg.Response](ctx context.Context, a *Admin, call string, request kmsg.Request,
 	send func(context.Context) (kmsg.Response, error),
 ) (R, error) {
 	var none R
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	for tries := 1; ; tries++ {
-		response, err := send(ctx)
+		response, err := a.try(ctx, request, send)
 		if err == nil {
 			typed, ok := response.(R)
 			if !ok {
@@ -321,6 +321,33 @@ func askWith[R kmsg.Response](ctx context.Context, a *Admin, call string,
 		if !await.Sleep(ctx, Backoff(tries)) {
 			return none, Fail(classTimeout, "Timed out waiting for a node assignment. Call: %s", call)
 		}
+	}
+}
+
+// try gives up on a frozen node in time to ask another one. The client library would wait twice as long, and then go on
+// sending the requests for the controller to the same broker.
+func (a *Admin) try(ctx context.Context, request kmsg.Request, send func(context.Context) (kmsg.Response, error),
+) (kmsg.Response, error) {
+	began, limit := time.Now(), a.attempt
+	if timed, ok := request.(kmsg.TimeoutRequest); ok {
+		limit = max(limit, time.Duration(timed.Timeout())*time.Millisecond)
+	}
+	limited, cancel := context.WithTimeout(ctx, limit+patience)
+	defer cancel()
+	response, err := send(limited)
+	if err != nil && a.controllers == nil && time.Since(began) >= a.attempt {
+		a.refreshBrokers(ctx)
+	}
+	return response, err
+}
+
+// refreshBrokers asks one broker after the other which ones are up, until one answers or fails at once.
+func (a *Admin) refreshBrokers(ctx context.Context) {
+	for stalled := true; stalled && ctx.Err() == nil; {
+		brief, cancel := context.WithTimeout(ctx, patience)
+		_, err := a.client.Request(brief, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+		stalled = err != nil && brief.Err() != nil
+		cancel()
 	}
 }
 

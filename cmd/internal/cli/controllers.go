@@ -134,7 +134,7 @@ func (c *controllers) learn(ctx context.Context, client *kgo.Client) error {
 	return nil
 }
 
-// patience is how long a controller may take to answer before the next one is asked too.
+// patience is how long a node may take for an answer that needs no work, before another one is asked.
 const patience = time.Second
 
 // describeControllers returns the first answer that names an active controller, or else any answer. A node that is

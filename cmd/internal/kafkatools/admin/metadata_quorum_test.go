@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -127,4 +128,29 @@ func TestAddController(t *testing.T) {
 		kafka.UUID(got.VoterDirectoryID).String() != someDirectory || got.TimeoutMillis != 30000 || !got.AckWhenCommitted {
 		t.Errorf("sent %+v, %d requests in all", got, len(e.served))
 	}
+}
+
+func TestToolsLeaveAFrozenBroker(t *testing.T) {
+	live, frozen := scripted.Listen(t), scripted.Listen(t)
+	var named atomic.Bool
+	address := scripted.Serve(t, live, func(req kmsg.Request) kmsg.Response {
+		switch req.(type) {
+		case *kmsg.MetadataRequest:
+			l, id := live, int32(2)
+			if !named.Swap(true) {
+				l, id = frozen, 1
+			}
+			return &kmsg.MetadataResponse{ControllerID: id, Brokers: []kmsg.MetadataResponseBroker{
+				{NodeID: id, Host: "127.0.0.1", Port: int32(l.Addr().(*net.TCPAddr).Port)}}}
+		case *kmsg.DescribeQuorumRequest:
+			return quorumAnswer(quorumPartition{LeaderID: 2, CurrentVoters: []quorumReplica{{ReplicaID: 2}}})
+		}
+		return scripted.Usual(req)
+	})
+	file := filepath.Join(t.TempDir(), "client.properties")
+	if err := os.WriteFile(file, []byte("request.timeout.ms=100"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	clitest.Expect(t, QuorumTool, "--bootstrap-server "+address+" --command-config "+file+" describe --replication", 0,
+		"Leader")
 }
