@@ -1,7 +1,8 @@
 // Package released checks that programs written for an earlier release keep working.
 //
 // Each folder in testdata belongs to one release. It holds the release's example programs, unchanged, and lists of the
-// names that the release offered. The current tree may add names, but it must keep every listed one.
+// names that the release offered. The current tree may add names, but it must keep every listed one. The archives hold
+// log directories that the release wrote; test/cluster starts on them.
 //
 // To add a release, copy those of its examples that differ from earlier ones to testdata/NAME/examples, and record the
 // lists from its source and its binary:
