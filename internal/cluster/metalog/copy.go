@@ -45,7 +45,7 @@ func (c *Copy) Load() (*Replay, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer c.reserve.keep() // last, because the load may need the room that the last process has left
+	defer c.reserve.keep(0) // last, because the load may need the room that the last process has left
 	if err := c.reserve.spend(0, func() error { return c.reopen(c.o.Clean && c.segments() == nil) }); err != nil {
 		return nil, err
 	}

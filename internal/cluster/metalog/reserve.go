@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/kafka/metadata"
 	"tidemark/vfs"
 )
 
@@ -16,16 +17,20 @@ import (
 // for quorum-state, without which nobody could commit the deletion that frees space.
 
 const (
-	// The reserve is a share of the disk, within these bounds.
-	reserveShare                     = 32
-	minReserveBytes, maxReserveBytes = 256 << 10, 4 << 20
+	// Each broker that starts or stops changes all its partitions, so the reserve grows with their number.
+	baseReserveBytes, reservePerPartition, maxReserveBytes = 4 << 20, 1 << 10, 64 << 20
+	// On a small disk it is at most this share, but not less than minReserveBytes.
+	reserveShare, minReserveBytes = 32, 256 << 10
+
+	// A disk with less than lowFreeBytes is as good as full. One with ampleFreeBytes cannot fill during a start.
+	lowFreeBytes, ampleFreeBytes = 512 << 10, 1 << 30
 
 	// blockBytes is the unit in which the reserve grows.
 	blockBytes = 4 << 10
 	// writeOverhead is the room that a write may need besides its bytes, for indexes and new files.
 	writeOverhead = 32 << 10
-	// refillInterval is the pause between two attempts to make the reserve whole.
-	refillInterval = time.Second
+	// checkInterval is the pause between two looks at the disk.
+	checkInterval = time.Second
 
 	// reserveName is the name of the file between its creation and its removal. Kafka ignores it.
 	reserveName = "reserve.deleted"
@@ -33,18 +38,30 @@ const (
 
 // reserve is room on the disk, in a file that is open but has no name. The end of the process frees it for the next.
 type reserve struct {
-	log        *Log
-	goal, held atomic.Int64 // in bytes; the goal is 0 while no reserve is kept
+	log   *Log
+	goal  atomic.Int64 // in bytes; 0 while no reserve is kept
+	short atomic.Bool  // the last attempt to reach the goal has failed
+	low   atomic.Bool  // short, or nearly so
 
-	mu      sync.Mutex // guards the fields below, and the changes of those above
-	file    vfs.File   // nil while nothing is held
-	waiting bool       // a refill is scheduled
-	warned  bool
+	mu       sync.Mutex // guards the fields below, and the changes of those above
+	file     vfs.File   // nil while nothing is held
+	held     int64
+	watching bool // a check is scheduled
 }
 
-// LowOnSpace reports whether the disk is full and less than half of the reserve is left. It never blocks.
-func (c *Copy) LowOnSpace() bool {
-	return c.InMemory() || 2*c.reserve.held.Load() < c.reserve.goal.Load()
+// LowOnSpace reports whether the disk is so full that the log lives on its reserve, or is about to. It never blocks.
+func (c *Copy) LowOnSpace() bool { return c.reserve.low.Load() || c.InMemory() }
+
+// ReserveFor enlarges the reserve to what the partitions of an image need. A start must call it before its broker can
+// take the room that the last process has left.
+func (c *Copy) ReserveFor(image *metadata.Image) { c.reserve.keep(image.NumPartitions()) }
+
+// SnapshotIfDue is [Log.SnapshotIfDue], and also lets the reserve grow with the cluster.
+func (c *Copy) SnapshotIfDue(r *Replay) (SnapshotID, bool, error) {
+	if c.reserve.goal.Load() > 0 {
+		c.ReserveFor(r.Image())
+	}
+	return c.Log.SnapshotIfDue(r)
 }
 
 // WriteState is [Log.WriteState] with the help of the reserve.
@@ -64,35 +81,58 @@ func (c *Copy) Abandon() error {
 	return c.Log.Abandon()
 }
 
-// keep takes as much of the reserve as fits, and the rest when there is room.
-func (r *reserve) keep() {
+// keep raises the goal. Nobody waits for the writes, unless the disk may soon be full.
+func (r *reserve) keep(partitions int) {
 	o := r.log.o
-	if !o.Reserve || r.goal.Load() > 0 {
+	if !o.Reserve {
 		return
 	}
-	goal := int64(maxReserveBytes)
+	goal := min(baseReserveBytes+int64(partitions)*reservePerPartition, maxReserveBytes)
 	if total, known, _ := vfs.TotalBytes(o.FS, r.log.dir); known { // a disk that cannot tell gets the usual size
 		goal = min(max(total/reserveShare, minReserveBytes), goal)
 	}
+	if goal = goal / blockBytes * blockBytes; goal <= r.goal.Load() {
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.goal.Store(goal)
-	r.refill()
+	r.goal.Store(max(goal, r.goal.Load()))
+	if free, known, _ := vfs.FreeBytes(o.FS, r.log.dir); !known || free < ampleFreeBytes {
+		r.refill()
+	}
+	r.watch(0)
+}
+
+// watch refills the reserve after a delay, and then regularly until it is freed. The caller holds mu.
+func (r *reserve) watch(delay time.Duration) {
+	if r.watching || r.log.o.After == nil {
+		return
+	}
+	r.watching = true
+	r.log.o.After(delay, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.watching = false; r.goal.Load() > 0 {
+			r.refill()
+			r.watch(checkInterval)
+		}
+	})
 }
 
 func (r *reserve) free() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.goal.Store(0)
-	r.shrink(r.held.Load())
+	r.shrink(r.held)
 }
 
 // spend runs a write of about size bytes, which a full disk must leave without effect. It gives up room until the write
 // fits. Producers take whatever stays free, so it takes the rest back at once.
 func (r *reserve) spend(size int, write func() error) (err error) {
-	if held := r.held.Load(); held == 0 || r.log.InMemory() {
+	if r.goal.Load() == 0 || r.log.InMemory() {
 		return write()
-	} else if held >= r.goal.Load() { // otherwise the disk is known to be full
+	}
+	if !r.short.Load() { // otherwise the disk is known to be full
 		if err = write(); !vfs.IsFull(err) {
 			return err
 		}
@@ -110,46 +150,36 @@ func (r *reserve) spend(size int, write func() error) (err error) {
 
 // shrink gives up some bytes. With the last of them goes the file, because a disk can also run out of inodes.
 func (r *reserve) shrink(bytes int64) {
-	left := max(r.held.Load()-bytes, 0) / blockBytes * blockBytes
-	if r.file != nil && (left == 0 || r.file.Truncate(left) != nil) {
+	r.held = max(r.held-bytes, 0) / blockBytes * blockBytes
+	if r.file != nil && (r.held == 0 || r.file.Truncate(r.held) != nil) {
 		_ = r.file.Close() // it holds nothing of value
-		r.file, left = nil, 0
+		r.file, r.held = nil, 0
 	}
-	r.held.Store(left)
 }
 
-// refill grows the reserve, and tries again later until it is whole. A log in memory needs the room first.
+// refill takes as much of the reserve as fits, and notes how full the disk is. A log in memory needs the room first.
 func (r *reserve) refill() {
-	var err error
-	if !r.log.InMemory() {
-		err = r.grow()
+	if r.log.InMemory() {
+		return
 	}
-	o, short := r.log.o, r.held.Load() < r.goal.Load()
-	switch {
-	case err != nil && !r.warned:
+	o, err := r.log.o, r.grow()
+	full := vfs.IsFull(err) // after any other failure, the next check tries again
+	switch was := r.short.Swap(full); {
+	case full && !was:
 		o.Logger.Warn("the disk is full: the metadata log lives on its reserve, so that topics can still be deleted",
-			"dir", r.log.dir, "bytes_left", r.held.Load(), "error", err)
-		r.warned = true
-	case !short && r.warned && r.goal.Load() > 0:
+			"dir", r.log.dir, "bytes_left", r.held)
+	case was && err == nil:
 		o.Logger.Info("the metadata log has its whole reserve again", "dir", r.log.dir)
-		r.warned = false
 	}
-	if short && !r.waiting && o.After != nil {
-		r.waiting = true
-		o.After(refillInterval, func() {
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			r.waiting = false
-			r.refill()
-		})
-	}
+	free, known, _ := vfs.FreeBytes(o.FS, r.log.dir)
+	r.low.Store(full || known && free < lowFreeBytes)
 }
 
 // grow writes random bytes, because some file systems compress zeros and only pretend to preallocate.
 func (r *reserve) grow() error {
 	const largestStep = 256 << 10
 	var noise []byte
-	for step := int64(blockBytes); r.held.Load() < r.goal.Load(); {
+	for step := int64(blockBytes); r.held < r.goal.Load(); {
 		if err := r.open(); err != nil {
 			return err
 		}
@@ -157,10 +187,9 @@ func (r *reserve) grow() error {
 			noise = make([]byte, step)
 			rand.Read(noise)
 		}
-		_, err := r.file.WriteAt(noise[:min(step, r.goal.Load()-r.held.Load())], r.held.Load())
+		n, err := r.file.WriteAt(noise[:min(step, r.goal.Load()-r.held)], r.held)
 		if err == nil {
-			r.held.Store(min(r.held.Load()+step, r.goal.Load()))
-			step = min(2*step, largestStep)
+			r.held, step = r.held+int64(n), min(2*step, largestStep)
 			continue
 		}
 		if r.shrink(0); step == blockBytes { // cuts what was written in part

@@ -18,7 +18,8 @@ import (
 // a name nor a descriptor.
 type smallDisk struct {
 	vfs.FS
-	free  int
+	total int64
+	free  int // blocks
 	named map[string]*allocation
 	// thefts is how many times producers take the room that a truncation frees.
 	thefts int
@@ -32,10 +33,15 @@ type allocation struct {
 const smallDiskBytes = reserveShare * minReserveBytes
 
 func newSmallDisk() *smallDisk {
-	return &smallDisk{FS: vfs.NewMem(), free: smallDiskBytes / blockBytes, named: map[string]*allocation{}}
+	return &smallDisk{FS: vfs.NewMem(), total: smallDiskBytes, free: smallDiskBytes / blockBytes,
+		named: map[string]*allocation{}}
 }
 
-func (*smallDisk) TotalBytes(string) (int64, bool, error) { return smallDiskBytes, true, nil }
+func (d *smallDisk) TotalBytes(string) (int64, bool, error) { return d.total, true, nil }
+
+func (d *smallDisk) FreeBytes(string) (int64, bool, error) {
+	return int64(d.free) * blockBytes, true, nil
+}
 
 func (d *smallDisk) release(a *allocation) {
 	if a == nil {
@@ -163,24 +169,42 @@ func (r *reserving) vote(bytes int) error {
 
 func TestReserveOutlastsProducers(t *testing.T) {
 	r := loadReserving(t, newSmallDisk())
-	r.disk.free = 0
-	written, lowAt := 0, 0
+	r.disk.free = 1
+	if r.wait(); !r.LowOnSpace() {
+		t.Error("a full disk is noticed only when the reserve is spent")
+	}
+	written := 0
 	var err error
 	for ; err == nil; written += 1000 {
-		if err = r.vote(1000); !r.LowOnSpace() {
-			lowAt = written
-		}
+		err = r.vote(1000)
 	}
-	if !IsFull(err) || written < minReserveBytes*3/4 || lowAt < written/3 || lowAt > written*2/3 {
-		t.Fatalf("low after %d bytes, and after %d: %v", lowAt, written, err)
+	if !IsFull(err) || written < minReserveBytes*3/4 {
+		t.Fatalf("after %d bytes: %v", written, err)
 	}
 	r.wait()
-	r.disk.free = minReserveBytes / blockBytes // a topic is deleted
-	if r.wait(); r.LowOnSpace() || len(r.timers) > 0 {
-		t.Error("the reserve is not whole again")
+	r.disk.free = (minReserveBytes + lowFreeBytes) / blockBytes // a topic is deleted
+	if r.wait(); r.LowOnSpace() || r.reserve.held != minReserveBytes {
+		t.Errorf("the reserve has only %d bytes", r.reserve.held)
 	}
 	r.disk.free = 0
-	r.check(r.vote(30000))
+	r.check(errors.Join(r.vote(30000), r.Close()))
+	if r.wait(); len(r.timers) > 0 || r.reserve.held > 0 {
+		t.Error("a closed log keeps a reserve")
+	}
+}
+
+func TestReserveGrowsWithThePartitions(t *testing.T) {
+	disk := newSmallDisk()
+	disk.total, disk.free = 1<<40, 1<<40/blockBytes
+	r := loadReserving(t, disk)
+	if r.reserve.held > 0 || r.LowOnSpace() {
+		t.Error("a start with ample room waits for its reserve, or misses it")
+	}
+	r.reserve.keep(2048)
+	r.reserve.keep(10)
+	if r.wait(); r.reserve.held != 6<<20 || len(r.timers) != 1 {
+		t.Errorf("%d bytes, %d timers", r.reserve.held, len(r.timers))
+	}
 }
 
 func TestReserveGivesMoreIfProducersAreFaster(t *testing.T) {
@@ -199,8 +223,8 @@ func TestReserveSurvivesAWriteThatCannotFit(t *testing.T) {
 	}
 	batch, _, err := Encode(large, 0, 1, time.Now())
 	r.check(err)
-	if err := r.Append(batch); !IsFull(err) || r.LowOnSpace() {
-		t.Fatalf("%v, low: %v", err, r.LowOnSpace())
+	if err := r.Append(batch); !IsFull(err) || r.reserve.held < minReserveBytes*3/4 {
+		t.Fatalf("%d bytes are left: %v", r.reserve.held, err)
 	}
 	r.disk.free = 0
 	r.check(errors.Join(r.Reopen(), r.vote(10000)))
@@ -223,8 +247,8 @@ func TestReservePassesToTheNextProcess(t *testing.T) {
 	for run := range 10 {
 		r := loadReserving(t, disk)
 		disk.free = 0
-		if r.check(r.vote(5000)); r.LowOnSpace() || r.EndOffset() != int64(run+1) {
-			t.Fatalf("run %d: the log ends at %d, low: %v", run, r.EndOffset(), r.LowOnSpace())
+		if r.check(r.vote(5000)); r.reserve.held < minReserveBytes/2 || r.EndOffset() != int64(run+1) {
+			t.Fatalf("run %d: the log ends at %d, and %d bytes are left", run, r.EndOffset(), r.reserve.held)
 		}
 		if _, err := disk.Stat(r.dir + "/" + reserveName); !errors.Is(err, fs.ErrNotExist) {
 			t.Fatalf("the reserve has a name: %v", err)
@@ -246,7 +270,7 @@ func TestStartWithoutRoomForAReserve(t *testing.T) {
 
 func TestPreviewKeepsNoReserve(t *testing.T) {
 	c := NewCopy(Options{FS: vfs.NewMem(), LogDir: "/data", Clock: time.Now, Reserve: true}.ForPreview())
-	if _, err := c.Load(); err != nil || c.reserve.held.Load() > 0 || c.LowOnSpace() {
-		t.Errorf("%d bytes: %v", c.reserve.held.Load(), err)
+	if _, err := c.Load(); err != nil || c.reserve.held > 0 || c.LowOnSpace() {
+		t.Errorf("%d bytes: %v", c.reserve.held, err)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"tidemark/internal/storage/commitlog"
 )
 
-// On a full disk a voter writes into its reserve. Any change may use the first half. The second is kept for the changes
-// that free space, unless enough other voters have room to commit those.
+// On a full disk a voter writes into its reserve. That is kept for the changes that free space, unless enough other
+// voters have room to commit those.
 
 var errNoRoom = fmt.Errorf("the metadata cannot be changed now: %w", commitlog.ErrDiskFull)
 
@@ -30,12 +30,13 @@ func (o *Office) lacksRoom() bool {
 	return low && 2*able <= len(o.state.Get().voters.IDs())
 }
 
-// allowedWhenFull reports whether a command can free space, or is needed to start, stop or replace a node.
+// allowedWhenFull reports whether a command can free space, or is needed to keep brokers and their clients working.
 func allowedWhenFull(cmd controller.Command) bool {
 	switch cmd.(type) {
 	case controller.DeleteTopics, controller.IncrementalAlterConfigs, controller.AlterConfigs,
 		controller.Activate, controller.RegisterController, controller.RegisterBroker, controller.BrokerHeartbeat,
-		controller.FenceBroker, controller.AssignReplicasToDirs, controller.DirectoriesOnline:
+		controller.FenceBroker, controller.AssignReplicasToDirs, controller.DirectoriesOnline,
+		controller.AlterPartition, controller.AllocateProducerIDs:
 		return true
 	}
 	return false

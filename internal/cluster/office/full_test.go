@@ -11,7 +11,7 @@ import (
 	"tidemark/vfs"
 )
 
-func TestLastRoomIsKeptForDeletions(t *testing.T) {
+func TestReservesAreKeptForDeletions(t *testing.T) {
 	for name, c := range map[string]struct {
 		others, low, away []int32
 		refused           bool

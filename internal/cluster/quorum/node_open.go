@@ -80,6 +80,7 @@ func (n *Node) open() error {
 	if err != nil {
 		return err
 	}
+	n.log.ReserveFor(whole.Image())
 	if n.asVoter.Static, err = n.staticVoters(before, whole.Voters()); err != nil {
 		return err
 	}
