@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -35,7 +36,8 @@ type project struct {
 	Health                  []string
 	Setup                   []string // command lines that a second container runs
 	Refused                 string   // the broker does not start, and its message contains this text
-	SetupRefused            string   // the same for the set-up commands
+	WaitsOn                 string   // the node is one of several controllers, and waits for the others on this port
+	SetupRefused            string   // like Refused, for the set-up commands
 }
 
 func projects(t *testing.T) (all []project) {
@@ -49,7 +51,7 @@ func TestProjectsCoverEveryImage(t *testing.T) {
 	for _, p := range all {
 		repositories[p.Repository] = true
 	}
-	full := slices.DeleteFunc(all, func(p project) bool { return p.Refused+p.SetupRefused != "" })
+	full := slices.DeleteFunc(all, func(p project) bool { return p.Refused+p.WaitsOn+p.SetupRefused != "" })
 	if len(repositories) < 40 || len(full) < 30 {
 		t.Errorf("%d repositories, of which %d run fully", len(repositories), len(full))
 	}
@@ -72,6 +74,9 @@ func TestCompose(t *testing.T) {
 			}
 			if c.start(); p.Refused != "" {
 				expectRefusal(c, p.Refused)
+				return
+			} else if p.WaitsOn != "" {
+				expectWaiting(c, p.WaitsOn)
 				return
 			}
 			client := c.network.client(t, c.ready())
@@ -118,8 +123,10 @@ func serveKeys(t *testing.T, n *network, address string) {
 	t.Cleanup(server.Close)
 }
 
+func script(lines []string) []string { return []string{"sh", "-ec", strings.Join(lines, "\n")} }
+
 func (p project) setUp(t *testing.T, n *network) {
-	c := p.create(t, spec{Names: p.Names, Command: []string{"sh", "-ec", strings.Join(p.Setup, "\n")}})
+	c := p.create(t, spec{Names: p.Names, Command: script(p.Setup)})
 	c.network = n
 	if c.start(); p.SetupRefused != "" {
 		expectRefusal(c, p.SetupRefused)
@@ -134,6 +141,15 @@ func expectRefusal(c *container, text string) {
 	}
 	if strings.Contains(c.output(), "replaced-secret") {
 		c.t.Error("the message shows a secret")
+	}
+}
+
+// expectWaiting expects a controller that does not begin a cluster of its own, and that can be stopped meanwhile.
+func expectWaiting(c *container, port string) {
+	c.shell("until nc -z localhost " + port + " && wget -qO- http://localhost:9464/live; do sleep 0.1; done")
+	c.shell("! wget -qO- http://localhost:9464/ready")
+	if status := c.stop(syscall.SIGTERM); status != 0 || !strings.Contains(c.output(), "stopped before it was ready") {
+		c.t.Errorf("exit status %d, want 0 from a node that was never ready", status)
 	}
 }
 

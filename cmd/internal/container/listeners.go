@@ -20,7 +20,7 @@ const (
 )
 
 // fillListeners supplies the listener settings that the other images derive or have defaults for.
-func (p *plan) fillListeners() {
+func (p *plan) fillListeners(hostName string) {
 	for _, key := range []string{listenersKey, advertisedKey, protocolsKey} {
 		if _, set := p.properties[key]; set { // Testcontainers for .NET ends a list with a comma
 			p.properties[key] = strings.Join(p.list(key), ",")
@@ -37,7 +37,7 @@ func (p *plan) fillListeners() {
 	p.setDefault("controller.listener.names", "CONTROLLER")
 	controllers := p.list("controller.listener.names")
 	if len(controllers) > 0 {
-		p.fillController(controllers[0])
+		p.fillController(controllers[0], p.ownControllerAddress(hostName))
 	}
 	names := slices.DeleteFunc(p.listenerNames(advertisedKey), func(n string) bool {
 		return slices.Contains(controllers, n)
@@ -69,9 +69,10 @@ func (p *plan) convertHostAndPort() {
 }
 
 // deriveListeners listens on the advertised ports. Bitnami's image listens on 9092 whatever port it advertises, and by
-// default it advertises the container's name rather than localhost.
+// default it advertises the container's name rather than localhost. So must a node that other controllers' brokers
+// copy from.
 func (p *plan) deriveListeners() {
-	if !p.bitnami && p.zooKeeper == "" {
+	if !p.bitnami && p.zooKeeper == "" && !p.hasOtherControllers() {
 		p.setDefault(advertisedKey, "PLAINTEXT://localhost:9092")
 	}
 	names := p.listenerNames(advertisedKey)
@@ -86,16 +87,34 @@ func (p *plan) deriveListeners() {
 	p.properties[listenersKey], p.origin[listenersKey] = strings.Join(listeners, ","), p.origin[advertisedKey]
 }
 
-// fillController adds the controller's listener if the quorum needs one, and the listener's protocol.
-func (p *plan) fillController(name string) {
+// fillController adds the controller's listener if the quorum needs one, and the listener's protocol. own is
+// the address under which the quorum lists this node, or "".
+func (p *plan) fillController(name, own string) {
 	quorum := append(p.list(votersKey), p.list(controllersKey)...)
 	if len(quorum) > 0 && !config.BrokerOnly(p.properties) &&
 		!slices.Contains(p.listenerNames(listenersKey), strings.ToUpper(name)) {
-		p.properties[listenersKey] = strings.Join(append(p.list(listenersKey), name+"://:"+portOf(quorum[0])), ",")
+		listener := name + "://:" + portOf(cmp.Or(own, quorum[0]))
+		p.properties[listenersKey] = strings.Join(append(p.list(listenersKey), listener), ",")
+	}
+	if own != "" && p.hasOtherControllers() && len(p.list(votersKey)) == 0 {
+		p.advertiseController(name, own)
 	}
 	if !slices.Contains(p.listenerNames(protocolsKey), strings.ToUpper(name)) {
 		p.properties[protocolsKey] += "," + name + ":PLAINTEXT"
 	}
+}
+
+// advertiseController names the address of a dynamic voter, unless the user has. The quorum stores that address, and
+// the default would be the container's host name, which changes whenever the container is created anew.
+func (p *plan) advertiseController(name, address string) {
+	listeners := p.list(advertisedKey)
+	if i := slices.Index(p.listenerNames(advertisedKey), strings.ToUpper(name)); i >= 0 {
+		if hostOf(listeners[i]) != "" {
+			return
+		}
+		listeners = slices.Delete(listeners, i, i+1)
+	}
+	p.properties[advertisedKey] = strings.Join(append(listeners, name+"://"+address), ",")
 }
 
 func (p *plan) listenerNames(key string) []string {
@@ -129,3 +148,10 @@ func (p *plan) listenersWith(layer string) (names []string) {
 }
 
 func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }
+
+// hostOf returns the host of NAME://HOST:PORT, or "" if the listener is malformed.
+func hostOf(listener string) string {
+	_, address, _ := strings.Cut(listener, "://")
+	host, _, _ := net.SplitHostPort(address)
+	return host
+}

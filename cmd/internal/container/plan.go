@@ -40,6 +40,8 @@ type plan struct {
 	zooKeeper  string            // the value of zookeeper.connect
 	bitnami    bool              // the variables were written for bitnami/kafka, which has different defaults
 
+	initialControllers string // the first voters of a dynamic quorum, if the log directories are to be formatted with them
+
 	// These come from the validated settings.
 	nodeID              int32
 	controllerAddresses []string
@@ -62,11 +64,12 @@ func translate(in input) (*plan, error) {
 		return nil, err
 	}
 	p.fillNodeID()
-	p.fillListeners()
+	p.fillQuorum()
+	p.fillListeners(in.variables["HOSTNAME"])
 	p.fillDirectories(in)
 	p.setDefault("tidemark.admin.listener", ":9464")
 	maps.Copy(p.properties, in.edited)
-	if err := p.refuseCluster(); err != nil {
+	if err := cmp.Or(p.refuseMissingBrokers(), p.checkNodeID(), p.planFormat(in)); err != nil {
 		return nil, err
 	}
 	if err := p.fillTLS(in); err != nil {
@@ -98,6 +101,9 @@ func (p *plan) overrideVariables(file map[string]string) {
 func (p *plan) takeImageSettings() (err error) {
 	p.clusterID = p.take("cluster.id")
 	p.zooKeeper = p.properties["zookeeper.connect"]
+	if len(p.list(votersKey))+len(p.list(controllersKey)) > 0 {
+		p.ignore("zookeeper.connect", "ZooKeeper is not used: the controllers keep the metadata")
+	}
 	p.ignore("zookeeper.connect", "ZooKeeper is not used: this broker is a cluster of its own and joins no other brokers")
 	if name, set := p.properties[logLevelKey]; set {
 		level, known := logLevels[strings.ToUpper(name)]
@@ -118,9 +124,6 @@ const (
 	logLevelKey     = "log4j.root.loglevel"
 	createTopicsKey = "create.topics"
 	separatorKey    = "create.topics.separator"
-	votersKey       = "controller.quorum.voters"
-	controllersKey  = "controller.quorum.bootstrap.servers"
-	initialKey      = "initial.controllers"
 )
 
 var logLevels = map[string]slog.Level{
@@ -139,7 +142,8 @@ func (p *plan) fillNodeID() {
 	case nodeID != brokerID:
 		p.ignore("broker.id", p.name("node.id")+" overrides it")
 	}
-	if id, _, found := strings.Cut(p.properties[votersKey], "@"); found && !config.BrokerOnly(p.properties) {
+	id, _, found := strings.Cut(p.properties[votersKey], "@")
+	if found && len(p.list(votersKey)) == 1 && !config.BrokerOnly(p.properties) {
 		p.setDefault("node.id", id)
 	}
 }

@@ -61,6 +61,9 @@ func describe(p *plan) string {
 	if p.clusterID != "" || p.logLevel != 0 {
 		out = fmt.Appendf(out, "cluster %q, level %v\n", p.clusterID, p.logLevel)
 	}
+	if p.initialControllers != "" {
+		out = fmt.Appendf(out, "format with %s\n", p.initialControllers)
+	}
 	if len(p.scramUsers) > 0 {
 		out = fmt.Appendf(out, "SCRAM users %v\n", p.scramUsers)
 	}

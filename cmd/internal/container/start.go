@@ -36,9 +36,7 @@ func (c *commands) start(ctx context.Context, edited string) error {
 		go reapOrphans()
 	}
 	ready := func(b *broker.Broker) {
-		if err := createTopics(ctx, b.Addresses()[max(p.plainListener, 0)], p.topics); err != nil {
-			c.log.Error("could not create every topic in "+p.name(createTopicsKey), "error", err)
-		}
+		c.createTopics(ctx, p, b.Addresses()[max(p.plainListener, 0)])
 		for _, address := range p.controllerAddresses { // some health checks probe the controller's port
 			if err := holdPort(address); err != nil {
 				c.log.Warn("the controller's port stays closed", "error", err)
@@ -53,8 +51,11 @@ func (c *commands) start(ctx context.Context, edited string) error {
 }
 
 func (c *commands) serve(ctx context.Context, p *plan, ready func(*broker.Broker)) error {
-	err := c.run(ctx, c.env, broker.Options{Properties: p.properties, ClusterID: p.clusterID, LogLevel: p.logLevel,
-		FirstUsers: p.scramUsers}, ready)
+	err := c.format(p)
+	if err == nil {
+		err = c.run(ctx, c.env, broker.Options{Properties: p.properties, ClusterID: p.clusterID, LogLevel: p.logLevel,
+			FirstUsers: p.scramUsers}, ready)
+	}
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
 		return fmt.Errorf("%w\nuser %d must be able to write to %s: mount a volume there that belongs to this user, or run "+
 			"the container as the volume's owner (user: 1001 if bitnami/kafka wrote it; user: root if wurstmeister/kafka "+

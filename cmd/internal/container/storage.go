@@ -1,6 +1,8 @@
 package container
 
 import (
+	"fmt"
+
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
@@ -11,6 +13,17 @@ import (
 func (c *commands) storage(_ *cobra.Command, args []string) error {
 	if status := storage.RunKeepingID(c.env, args); status != 0 {
 		return &cli.Exit{Code: status}
+	}
+	return nil
+}
+
+// format writes the initial controllers into new log directories, as Bitnami's image does.
+func (c *commands) format(p *plan) error {
+	if p.initialControllers == "" {
+		return nil
+	}
+	if err := storage.FormatWithVoters(c.env, p.properties, p.clusterID, p.initialControllers); err != nil {
+		return fmt.Errorf("format the log directories with %s: %w", p.name(initialKey), err)
 	}
 	return nil
 }

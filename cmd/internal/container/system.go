@@ -58,7 +58,8 @@ func readValueFiles(variables map[string]string) error {
 	for name, file := range relevant(variables) {
 		// Some OAuth keys and some of Tidemark's own end in ".file" themselves.
 		if file = unquote(file); file == "" || matches("*OAUTHBEARER* *TIDEMARK*", name) ||
-			!matches("KAFKA_CFG_*_FILE KAFKA_*_PASSWORD*_FILE KAFKA_*_USER*_FILE KAFKA_*CLUSTER_ID_FILE", name) {
+			!matches("KAFKA_CFG_*_FILE KAFKA_*_PASSWORD*_FILE KAFKA_*_USER*_FILE KAFKA_*CLUSTER_ID_FILE "+
+				"KAFKA_INITIAL_CONTROLLERS_FILE", name) {
 			continue
 		}
 		value, err := textfile.Read(file)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -54,10 +55,31 @@ func parseTopic(entry string) (topic, bool) {
 	return t, errPartitions == nil && errReplicas == nil && len(given) <= len(fields)
 }
 
-// createTopics creates the topics that do not exist yet.
-func createTopics(ctx context.Context, address string, topics []topic) error {
+// createTopics creates the plan's topics through the broker at address. In a cluster, those that need more brokers than
+// have started follow in the background: the other containers may be waiting for this one.
+func (c *commands) createTopics(ctx context.Context, p *plan, address string) {
+	try := func(topics []topic) []topic {
+		later, err := createMissing(ctx, address, topics, p.inCluster())
+		if err != nil {
+			c.log.Error("could not create every topic in "+p.name(createTopicsKey), "error", err)
+		}
+		return later
+	}
+	later := try(p.topics)
+	for _, t := range later {
+		c.log.Info("the topic will be created when enough brokers have joined", "topic", t.name)
+	}
+	go func() {
+		for ; len(later) > 0 && ctx.Err() == nil; later = try(later) {
+			time.Sleep(time.Second)
+		}
+	}()
+}
+
+// createMissing creates the topics that do not exist yet. If more brokers may join, it returns those that need them.
+func createMissing(ctx context.Context, address string, topics []topic, mayGrow bool) (later []topic, err error) {
 	if len(topics) == 0 {
-		return nil
+		return nil, nil
 	}
 	// The advertised address often works only from outside the container.
 	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
@@ -65,15 +87,17 @@ func createTopics(ctx context.Context, address string, topics []topic) error {
 	}
 	client, err := kadm.NewOptClient(kgo.SeedBrokers(address), kgo.Dialer(dial))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer client.Close()
 	var failures []error
 	for _, t := range topics {
 		_, err := client.CreateTopic(ctx, t.partitions, t.replicas, t.configs, t.name)
-		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		if mayGrow && errors.Is(err, kerr.InvalidReplicationFactor) {
+			later = append(later, t)
+		} else if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			failures = append(failures, fmt.Errorf("topic %q: %w", t.name, err))
 		}
 	}
-	return errors.Join(failures...)
+	return later, errors.Join(failures...)
 }

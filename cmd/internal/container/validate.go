@@ -13,22 +13,14 @@ import (
 	"tidemark/internal/config/provider"
 )
 
-// refuseCluster refuses settings for a quorum of several controllers or for a cluster under ZooKeeper. Each container
-// would otherwise start a cluster of its own, and clients would see different data depending on the one they reach.
-func (p *plan) refuseCluster() error {
-	if config.BrokerOnly(p.properties) {
+// refuseMissingBrokers refuses a single node whose settings count on other brokers, as those of a cluster under
+// ZooKeeper do. Each container would otherwise start a cluster of its own, and clients would see different data
+// depending on the one they reach.
+func (p *plan) refuseMissingBrokers() error {
+	if p.inCluster() {
 		return nil
 	}
 	var signs []string
-	for _, key := range []string{votersKey, controllersKey, initialKey} {
-		if n := len(p.list(key)); n > 1 {
-			signs = append(signs, fmt.Sprintf("%s lists %d controllers", p.name(key), n))
-		}
-	}
-	first, _, _ := strings.Cut(p.properties[initialKey], "@")
-	if own := p.properties["node.id"]; len(p.list(initialKey)) == 1 && own != "" && own != first {
-		signs = append(signs, p.name(initialKey)+" names another controller")
-	}
 	// In ZooKeeper mode, the number of replicas is the only sign of other brokers.
 	for _, key := range []string{"default.replication.factor", "offsets.topic.replication.factor"} {
 		if n, _ := strconv.Atoi(p.properties[key]); n > 1 && p.zooKeeper != "" {
@@ -41,10 +33,12 @@ func (p *plan) refuseCluster() error {
 	if signs == nil {
 		return nil
 	}
-	return fmt.Errorf("clusters with several controllers or with ZooKeeper are not supported:\n  %s\n"+
-		"run one container with the role controller and the others with the role broker; or\n"+
-		"run one container with the roles broker,controller, itself as the only voter, and replication factor 1",
-		strings.Join(signs, "\n  "))
+	return fmt.Errorf("this container would be a single node, as ZooKeeper is not supported and no other "+
+		"controller is named, but\n  %s\n"+
+		"for a cluster, give each of three containers its own %s, and all of them\n"+
+		"  %s=1@HOST1:9093,2@HOST2:9093,3@HOST3:9093\n"+
+		"for a single node, use replication factor 1",
+		strings.Join(signs, "\n  "), p.variableFor("node.id"), p.variableFor(votersKey))
 }
 
 // validate checks the settings as the broker will, so that messages can name variables instead of keys. It removes the

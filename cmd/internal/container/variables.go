@@ -29,7 +29,8 @@ var unsupported = []struct{ patterns, reason string }{
 		"no listener with SSL or SASL uses it"},
 	{"KAFKA_*PORT_*_TCP* KAFKA_*SERVICE_HOST KAFKA_*SERVICE_PORT*", fromKubernetes},
 	{"TIDEMARK_*PORT_*_TCP* TIDEMARK_*SERVICE_HOST TIDEMARK_*SERVICE_PORT*", fromKubernetes},
-	{"KAFKA_VERSION KAFKA_INITIAL_CONTROLLERS CUSTOM_INIT_SCRIPT START_TIMEOUT", "this image does not use it"},
+	{"KAFKA_SKIP_KRAFT_STORAGE_INIT", "only empty log directories are formatted, and no start works without that"},
+	{"KAFKA_VERSION CUSTOM_INIT_SCRIPT START_TIMEOUT", "this image does not use it"},
 }
 
 const fromKubernetes = "Kubernetes sets it to describe a service"

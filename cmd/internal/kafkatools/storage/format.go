@@ -11,6 +11,7 @@ import (
 	"tidemark/cmd/internal/kafkatools/argparse"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/metalog"
+	"tidemark/internal/config/provider"
 	"tidemark/internal/kafka"
 	"tidemark/internal/security/secretfile"
 	"tidemark/internal/storage/logdir"
@@ -26,6 +27,19 @@ type formatter struct {
 	cluster   string
 	bootstrap bootstrap
 	voters    []record.VoterInfo
+}
+
+// FormatWithVoters is "format --initial-controllers" for settings that are not in a file.
+func FormatWithVoters(env *cli.Env, props map[string]string, cluster, voters string) error {
+	resolved, err := provider.Resolve(props, provider.Local())
+	if err != nil {
+		return err
+	}
+	n, err := newNode(resolved)
+	if err != nil {
+		return err
+	}
+	return format(env, n, argparse.Values{"--cluster-id": cluster, "--initial-controllers": voters})
 }
 
 func format(env *cli.Env, n node, values argparse.Values) (err error) {

@@ -182,10 +182,15 @@ func loadNode(env *cli.Env, file string) (node, error) {
 		return node{}, cli.Fail(cli.ClassConfigException, "%s", err)
 	}
 	cli.CheckServerFile(env, props)
-	dirs := config.LogDirs(props)
-	if len(dirs) == 0 { // Kafka and serve have different defaults, so either guess could be wrong
+	if len(config.LogDirs(props)) == 0 { // Kafka and serve have different defaults, so either guess could be wrong
 		return node{}, fmt.Errorf("%s does not name a log directory: set log.dirs", file)
 	}
+	return newNode(props)
+}
+
+// newNode changes props, which must name a log directory.
+func newNode(props map[string]string) (node, error) {
+	dirs := config.LogDirs(props)
 	config.FillStandalone(props)
 	if props["node.id"] == "" && props["broker.id"] == "" {
 		props["node.id"] = "1"

@@ -1,0 +1,98 @@
+package container
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka"
+)
+
+// TestPublicClusters translates the compose files that test/image runs as clusters.
+func TestPublicClusters(t *testing.T) {
+	var projects []struct {
+		Repository string
+		Env        []string
+		Services   []struct{ Names, Env []string }
+	}
+	data, err := os.ReadFile("../../../test/image/testdata/clusters.json")
+	if err == nil {
+		err = json.Unmarshal(data, &projects)
+	}
+	if err != nil || len(projects) < 10 {
+		t.Fatalf("%d projects, %v", len(projects), err)
+	}
+	for _, project := range projects {
+		t.Run(project.Repository, func(t *testing.T) {
+			ids, clusters := map[int32]bool{}, map[string]bool{}
+			for _, service := range project.Services {
+				p, err := translate(parseInput(strings.Join(slices.Concat(project.Env, service.Env), "\n")))
+				if err != nil {
+					t.Fatal(err)
+				}
+				ids[p.nodeID], clusters[p.clusterID] = true, true
+				checkNodeOfCluster(t, p, service.Names)
+			}
+			if len(ids) != len(project.Services) || len(clusters) != 1 {
+				t.Errorf("node ids %v, cluster ids %v", ids, clusters)
+			}
+		})
+	}
+}
+
+func checkNodeOfCluster(t *testing.T, p *plan, names []string) {
+	for _, name := range slices.Sorted(maps.Keys(p.ignored)) {
+		if whyUnsupported(name) == "" {
+			t.Errorf("%s is ignored: %s", name, p.ignored[name])
+		}
+	}
+	if key := "transaction.state.log.replication.factor"; p.origin[key] == "" && p.properties[key] != "" {
+		t.Errorf("node %d has the defaults of a single node", p.nodeID)
+	}
+	if config.BrokerOnly(p.properties) {
+		return
+	}
+	node, err := config.NewNode(p.properties)
+	if err != nil {
+		t.Fatal(err)
+	}
+	port := node.Controller().Listeners[0].Port
+	if !slices.ContainsFunc(node.Broker().QuorumVoters, func(v config.Voter) bool {
+		return v.ID == p.nodeID && v.Port == port && slices.Contains(names, v.Host)
+	}) || len(p.controllerAddresses) > 0 {
+		t.Errorf("node %d does not serve the other voters where they look for it", p.nodeID)
+	}
+}
+
+func TestFormatWithInitialControllers(t *testing.T) {
+	own, dir := kafka.UUID{2}.String(), t.TempDir()
+	variables := "KAFKA_CFG_NODE_ID=0\nKAFKA_CLUSTER_ID=abc\nKAFKA_CFG_LOG_DIRS=" + dir +
+		"\nKAFKA_INITIAL_CONTROLLERS=1@b:9193:" + kafka.UUID{1}.String() + ",0@a:9093:"
+	format := func(directoryID string) error {
+		p, err := translate(parseInput(variables + directoryID))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return (&commands{env: &cli.Env{Stdout: io.Discard, Now: time.Now}}).format(p)
+	}
+	if err := format("short"); !strings.Contains(fmt.Sprint(err), "KAFKA_INITIAL_CONTROLLERS") {
+		t.Errorf("a malformed directory id: %v", err)
+	}
+	if err := format(own); err != nil {
+		t.Fatal(err)
+	}
+	meta, err := os.ReadFile(dir + "/meta.properties")
+	for _, line := range []string{"cluster.id=abc\n", "node.id=0\n", "directory.id=" + own + "\n"} {
+		if !strings.Contains(string(meta), line) {
+			t.Errorf("no %q in %q (%v)", line, meta, err)
+		}
+	}
+}
