@@ -1,6 +1,7 @@
 //go:build dist && linux
 
-// Package image tests the container image that "make dist" builds. It needs root and nsenter, but no container engine.
+// Package image tests the container image that "make dist" builds. It needs root, nsenter and ip, but no container
+// engine.
 package image
 
 import (
