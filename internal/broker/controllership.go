@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/observe/admin"
 )
 
 // controllership is the wiring that the two roles of a controller in a cluster share.
@@ -26,10 +27,11 @@ type controllership struct {
 	waiting     atomic.Pointer[string] // for whom an unformatted node waits
 
 	// Set by preview.
-	dirs  *disks
-	joins bool
-	found quorum.Found // start lets go of its image
-	users *control.Users
+	dirs          *disks
+	joins         bool
+	servesClients bool
+	found         quorum.Found // start lets go of its image
+	users         *control.Users
 
 	dialer     *peer.Dialer        // set by meetOthers
 	controller *control.Controller // set by start
@@ -45,7 +47,7 @@ func (c *controllership) preview(ctx context.Context, dirs *disks, servesClients
 	if err := control.CheckListeners(static, servesClients); err != nil {
 		return err
 	}
-	c.dirs, c.joins = dirs, control.Joins(ctx, static)
+	c.dirs, c.servesClients, c.joins = dirs, servesClients, control.Joins(ctx, static)
 	if err := dirs.CheckForController(c.joins); err != nil {
 		return err
 	}
@@ -120,7 +122,7 @@ func (c *controllership) findClusterID(ctx context.Context) error {
 
 // start claims the directories, takes part in the quorum, and waits for the cluster's metadata. It returns the image
 // that the last run left on disk.
-func (c *controllership) start(ctx context.Context) (lastSeen *metadata.Image, err error) {
+func (c *controllership) start(ctx context.Context, port *admin.Port) (lastSeen *metadata.Image, err error) {
 	b := c.base
 	if err := c.open(); err != nil {
 		return nil, err
@@ -134,6 +136,7 @@ func (c *controllership) start(ctx context.Context) (lastSeen *metadata.Image, e
 	if err := serveQuorum(b, c.dirs.ClusterID(), c.controller); err != nil {
 		return nil, err
 	}
+	port.ShowController(admin.Controller{Status: node.Status, HasBroker: c.servesClients})
 	if err := c.controller.AwaitQuorum(ctx); err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ func TestDashboardAndAlertsUseServedMetrics(t *testing.T) {
 	settings := ca.Settings(t, certs.PEM, ca.Issue(t, "broker"))
 	settings["listeners"] = "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0"
 	withTLS := scraper.Get(t, startBroker(t, t.TempDir(), settings).AdminAddress()).Text
-	page += withTLS
+	page += withTLS + scrapeText(startBroker(t, t.TempDir(), bothRoles("127.0.0.1:0")), time.Minute)
 
 	dashboard := must(os.ReadFile("../../packaging/monitoring/dashboard.json"))
 	if !json.Valid(dashboard) {

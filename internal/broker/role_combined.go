@@ -69,7 +69,7 @@ func (r *combinedRole) checkFound(ctx context.Context, found *metadata.Image) er
 }
 
 func (r *combinedRole) start(ctx context.Context) error {
-	lastSeen, err := r.control.start(ctx)
+	lastSeen, err := r.control.start(ctx, r.port)
 	if err != nil {
 		return err
 	}

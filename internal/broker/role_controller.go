@@ -52,7 +52,7 @@ func (r *controllerRole) check(ctx context.Context) (err error) {
 }
 
 func (r *controllerRole) start(ctx context.Context) error {
-	if _, err := r.control.start(ctx); err != nil {
+	if _, err := r.control.start(ctx, r.port); err != nil {
 		return err
 	}
 	node := r.control.controller.Node()

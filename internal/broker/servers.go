@@ -89,7 +89,7 @@ func serveQuorum(b *base, clusterID string, c *control.Controller) error {
 	for _, l := range b.listeners.Controller() {
 		b.log.Info("the controller accepts brokers", "listener", l.Name, "address", l.Advertised.Address())
 	}
-	b.metrics.WatchController(node.Image)
+	b.metrics.WatchController(node.Status, node.Image)
 	return nil
 }
 

@@ -15,7 +15,49 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The broker is still starting or stopping"
-          description: "/ready on the admin port shows the progress of recovery."
+          description: "/ready on the admin port shows the progress of recovery, or the voters that the start waits for."
+      - alert: TidemarkNoActiveController
+        expr: tidemark_quorum_leader < 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "This node knows of no active controller, so no leader or topic can change"
+          description: "Start a majority of the voters, and check the network between them. /ready on the admin port names those that are missing."
+      - alert: TidemarkVoterMissing
+        expr: max without (instance) (tidemark_quorum_voter_missing) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Voter {{ $labels.voter }} does not answer the other controllers"
+          description: "Start it, or check its controller listener, and stop no other voter meanwhile. If it is gone for good, start an empty node with its id."
+      - alert: TidemarkVoterWithoutVote
+        expr: tidemark_quorum_standing{standing=~"no_vote|catching_up|disk_full"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "This voter runs, but does not count in elections ({{ $labels.standing }})"
+          description: "/ready on the admin port says what it waits for. Stop no other voter meanwhile."
+      - alert: TidemarkControllerNotAVoter
+        expr: tidemark_quorum_standing{standing="not_a_voter"} == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "This controller is not a voter, so it cannot stand in for another"
+          description: "Run kafka-metadata-quorum add-controller, or take the controller role from the node."
+      - alert: TidemarkQuorumMixed
+        expr: max without (instance) (tidemark_quorum_mixed) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Some voters run Kafka and some Tidemark, so one more loss can stop all changes"
+          description: "Finish the exchange, until all voters run the same program. /ready on the admin port names Kafka's."
+      - alert: TidemarkElectsOften
+        expr: max without (instance) (changes(tidemark_quorum_epoch[10m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The active controller changes again and again"
+          description: "Check the network between the voters and the disks of their metadata logs, or raise controller.quorum.fetch.timeout.ms."
       - alert: TidemarkLogDirectoryOffline
         expr: tidemark_log_directory_offline == 1
         for: 1m

@@ -13,14 +13,15 @@ import (
 	"tidemark/internal/offline/target"
 )
 
-const whyHelp = `Why names the cause of a consumer that stands still, a disk that fills up, or a slow look-up.
-It prints one sentence for each cause and what to do about it, the most urgent first. If all
-is well, it prints nothing but a summary on standard error.
+const whyHelp = `Why names the cause of a consumer that stands still, a disk that fills up, a slow look-up,
+or trouble among the controllers. It prints each cause and what to do about it, the most
+urgent first. If all is well, it prints nothing but a summary on standard error.
 
 Without DIR, it asks the admin port of a running Tidemark. With DIR, it reads the log
 directories or partition folders of one Kafka or Tidemark node, running or stopped, and
 changes nothing. A directory does not show refusals by ACLs, quotas, joins without a common
-assignor, missed heartbeats, the fetch limits of clients, or partitions without a leader.
+assignor, missed heartbeats, the fetch limits of clients, partitions without a leader, or the
+state of the controllers.
 
 Notes are states that healthy brokers have too, such as a cold page cache or a few wasted
 bytes. They are listed with --about, --group or --all.
@@ -53,7 +54,7 @@ func WhyCommand(env *cli.Env) *cobra.Command {
 	}
 	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return o.fail(err) })
 	f := c.Flags()
-	f.StringVar((*string)(&q.Area), "about", "", "only this `AREA`: consumers, disks or lookups")
+	f.StringVar((*string)(&q.Area), "about", "", "only this `AREA`: consumers, disks, lookups or controllers")
 	f.StringVar(&q.Group, "group", "", "only the group with this `ID`, and its topics")
 	f.StringSliceVar(&q.Topics, "topic", nil, "only topics with these `NAMES`; * and ? match as in a shell")
 	f.BoolVar(&q.Notes, "all", false, "list notes too")
@@ -66,7 +67,8 @@ func WhyCommand(env *cli.Env) *cobra.Command {
 	f.StringArrayVar(&o.set, "set", nil, "with DIR: `KEY=VALUE`, a topic config that applies to all topics")
 	_ = c.RegisterFlagCompletionFunc("topic", o.completeTopics)
 	_ = c.RegisterFlagCompletionFunc("about", cobra.FixedCompletions(
-		[]string{string(why.Consumers), string(why.Disks), string(why.Lookups)}, cobra.ShellCompDirectiveNoFileComp))
+		[]string{string(why.Consumers), string(why.Disks), string(why.Lookups), string(why.Controllers)},
+		cobra.ShellCompDirectiveNoFileComp))
 	return c
 }
 
@@ -141,6 +143,9 @@ func (o *options) printCoverage(r *why.Report) {
 		fmt.Fprintf(w, " --all adds %s.", phrase.Count(int64(r.HiddenNotes), "note"))
 	}
 	fmt.Fprintln(w)
+	if r.Quorum != "" {
+		fmt.Fprintln(w, r.Quorum)
+	}
 	for _, limit := range r.Limits {
 		fmt.Fprintln(w, limit)
 	}

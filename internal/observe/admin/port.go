@@ -62,8 +62,9 @@ type Port struct {
 	mux     *http.ServeMux
 	site    *web.Site
 
-	node       atomic.Pointer[Node] // nil until Show
-	explaining sync.Mutex           // serializes explain
+	node       atomic.Pointer[Node]              // nil until Show
+	controller atomic.Pointer[watchedController] // nil until ShowController
+	explaining sync.Mutex                        // serializes explain
 }
 
 // Open begins to serve on o.Address. If the port stays closed, the result still takes all calls.

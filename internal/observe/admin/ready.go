@@ -22,37 +22,39 @@ type Health struct {
 	Remarks func() []string
 }
 
-// answerReady answers 200 while the node serves clients, and lists offline log directories and broken links. It
-// answers 503 if no log directory is online or that of the metadata log is not, and during the start, when it also
-// reports the progress of loading.
+// answerReady answers 200 while the node serves clients, and 503 with the reason otherwise. The lines after the first
+// list what is out of order, and the state of the quorum.
 func (p *Port) answerReady(w http.ResponseWriter, r *http.Request) {
 	mayReadNames := p.mayReadNames(r) // in every state, so that a wrong token is always audited
-	h := p.o.Health
-	if trouble := h.Trouble(); trouble != "" {
-		notReady(w, trouble)
-		return
+	h, status := p.o.Health, p.quorumStatus()
+	trouble := h.Trouble()
+	if trouble == "" && !h.Ready() {
+		trouble = p.progress()
 	}
-	if !h.Ready() {
-		notReady(w, progress(h.Dirs.Loading()))
-		return
+	var lines []string
+	if trouble == "" {
+		if trouble = h.diskTrouble(); trouble == "" && status != nil {
+			trouble = p.controller.Load().trouble(status)
+		}
+		if mayReadNames {
+			lines = h.problems()
+		}
 	}
-	if trouble := h.diskTrouble(); trouble != "" {
-		notReady(w, trouble)
+	if trouble != "" {
+		http.Error(w, "not ready: "+trouble, http.StatusServiceUnavailable)
 	} else {
 		_, _ = fmt.Fprintln(w, "ready")
 	}
-	if mayReadNames {
-		for _, line := range h.problems() {
-			_, _ = fmt.Fprintln(w, line)
-		}
+	for _, line := range append(lines, quorumLines(status)...) {
+		_, _ = fmt.Fprintln(w, line)
 	}
 }
 
-func notReady(w http.ResponseWriter, why string) {
-	http.Error(w, "not ready: "+why, http.StatusServiceUnavailable)
-}
-
-func progress(l logdir.Loading) string {
+func (p *Port) progress() string {
+	if c := p.controller.Load(); c != nil && !c.HasBroker {
+		return "the controller is starting or stopping"
+	}
+	l := p.o.Health.Dirs.Loading()
 	text := fmt.Sprintf("%d of %d partitions loaded", l.PartitionsDone, l.Partitions)
 	if l.Bytes > 0 {
 		text += fmt.Sprintf(", %d of %d bytes recovered", l.BytesDone, l.Bytes)

@@ -15,6 +15,7 @@ const (
 	ofTraffic      section = "Traffic"
 	ofLogs         section = "Logs and disks"
 	ofReplication  section = "Replication"
+	ofControllers  section = "Controllers"
 	ofGroups       section = "Groups"
 	ofShares       section = "Delivery to share groups"
 	ofTransactions section = "Transactions"

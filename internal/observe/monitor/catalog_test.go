@@ -14,8 +14,8 @@ import (
 var rewrite = flag.Bool("rewrite", false, "write the tables of doc/reference/metrics.md")
 
 // sections has the order of the manual.
-var sections = []section{ofTraffic, ofLogs, ofReplication, ofGroups, ofShares, ofTransactions, ofRequests,
-	ofConnections, ofSecurity, ofLookups, ofDamage, ofCompaction, ofBroker, ofProcess}
+var sections = []section{ofTraffic, ofLogs, ofReplication, ofControllers, ofGroups, ofShares, ofTransactions,
+	ofRequests, ofConnections, ofSecurity, ofLookups, ofDamage, ofCompaction, ofBroker, ofProcess}
 
 func catalogTables(t *testing.T) string {
 	rows := map[section]string{}

@@ -1,28 +1,79 @@
 package monitor
 
-import "tidemark/internal/kafka/metadata"
+import (
+	"slices"
+	"strconv"
 
-var (
-	controllerBrokers = ofReplication.gauge("tidemark_controller_brokers",
-		"On a controller: registered brokers, active or fenced. Kafka: ActiveBrokerCount, FencedBrokerCount.",
-		"state")
-	controllerOffline = ofReplication.gauge("tidemark_controller_offline_partitions",
-		"On a controller: partitions of the whole cluster that have no leader. Kafka: OfflinePartitionsCount.")
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
 )
 
-// WatchController adds the metrics that only a controller can give.
-func (m *Metrics) WatchController(image func() *metadata.Image) {
+var (
+	controllerActive = ofControllers.gauge("tidemark_controller_active",
+		"1 on the active controller, and 0 on the others. Kafka: ActiveControllerCount.")
+	controllerBrokers = ofControllers.gauge("tidemark_controller_brokers",
+		"Only on the active controller: registered brokers, active or fenced. Kafka: ActiveBrokerCount, "+
+			"FencedBrokerCount.", "state")
+	controllerOffline = ofControllers.gauge("tidemark_controller_offline_partitions",
+		"Only on the active controller: partitions of the whole cluster that have no leader. Kafka: "+
+			"OfflinePartitionsCount.")
+
+	quorumLeader = ofControllers.gauge("tidemark_quorum_leader",
+		"Node id of the active controller, or -1 if this node knows of none. Kafka: current-leader.")
+	quorumEpoch = ofControllers.gauge("tidemark_quorum_epoch",
+		"Epoch of the quorum, which rises with each election. Kafka: current-epoch.")
+	quorumStanding = ofControllers.gauge("tidemark_quorum_standing",
+		"1 for this node's part in elections: voting, or else no_vote (a new disk), catching_up, disk_full, "+
+			"beside_kafka or not_a_voter. Kafka: current-state.", "standing")
+	quorumMixed = ofControllers.gauge("tidemark_quorum_mixed",
+		"1 if some voters run Kafka.")
+	voterMissing = ofControllers.gauge("tidemark_quorum_voter_missing",
+		"For each voter, 1 if it does not answer this node.", "voter")
+	voterAwaited = ofControllers.gauge("tidemark_quorum_voter_awaited",
+		"For each voter, 1 if this node has no vote until that voter answers.", "voter")
+)
+
+// standings has the values of a label, which must stay as they are when a message is reworded.
+var standings = map[quorum.Standing]string{quorum.Voting: "voting", quorum.NoVote: "no_vote",
+	quorum.CatchingUp: "catching_up", quorum.DiskFull: "disk_full", quorum.BesideJava: "beside_kafka",
+	quorum.NotAVoter: "not_a_voter"}
+
+// WatchController adds the metrics that only a controller can give. Those of the whole cluster come from the active
+// one alone, so that a sum over all nodes counts nothing twice.
+func (m *Metrics) WatchController(status func() quorum.Status, image func() *metadata.Image) {
 	m.watch(func(s *samples) {
-		now := image()
-		var active, fenced float64
-		for registered := range now.Brokers() {
-			active += oneIf(!registered.Fenced)
-			fenced += oneIf(registered.Fenced)
+		now := status()
+		readQuorum(s, now)
+		if now.Active {
+			readCluster(s, image())
 		}
-		s.add(controllerBrokers, active, "active")
-		s.add(controllerBrokers, fenced, "fenced")
-		s.addInt(controllerOffline, countLeaderless(now))
 	})
+}
+
+func readQuorum(s *samples, now quorum.Status) {
+	s.add(controllerActive, oneIf(now.Active))
+	s.add(quorumLeader, float64(now.Leader))
+	s.add(quorumEpoch, float64(now.Epoch))
+	s.add(quorumMixed, oneIf(now.Mixed()))
+	for standing, label := range standings {
+		s.add(quorumStanding, oneIf(standing == now.Standing), label)
+	}
+	missing := now.Missing()
+	for _, id := range now.Voters {
+		s.add(voterMissing, oneIf(slices.Contains(missing, id)), strconv.Itoa(int(id)))
+		s.add(voterAwaited, oneIf(slices.Contains(now.Awaited, id)), strconv.Itoa(int(id)))
+	}
+}
+
+func readCluster(s *samples, image *metadata.Image) {
+	var active, fenced float64
+	for registered := range image.Brokers() {
+		active += oneIf(!registered.Fenced)
+		fenced += oneIf(registered.Fenced)
+	}
+	s.add(controllerBrokers, active, "active")
+	s.add(controllerBrokers, fenced, "fenced")
+	s.addInt(controllerOffline, countLeaderless(image))
 }
 
 func countLeaderless(image *metadata.Image) (n int64) {

@@ -20,6 +20,13 @@ type cause struct {
 
 // causes is the order of findings of equal severity. The names are documented output.
 var causes = []cause{
+	{"no-controller", Controllers, []rule{inQuorum(noController)}},
+	{"missing-voter", Controllers, []rule{inQuorum(missingVoter)}},
+	{"no-vote", Controllers, []rule{inQuorum(ownVote), inQuorum(othersVotes)}},
+	{"full-voter-disk", Controllers, []rule{inQuorum(fullVoterDisk)}},
+	{"not-a-voter", Controllers, []rule{inQuorum(notAVoter)}},
+	{"mixed-quorum", Controllers, []rule{inQuorum(mixedQuorum)}},
+
 	{"offline-partition", Consumers, []rule{offlinePartitions}},
 	{"too-few-replicas", Consumers, []rule{eachPartition(tooFewReplicas)}},
 	{"damaged-batch", Consumers, []rule{eachOffset(standsAtDamage), eachPartition(damagedBatch)}},
@@ -94,7 +101,7 @@ func judge(f *facts, q Question) []Finding {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Finding) int {
-		order := cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Area, b.Area))
+		order := cmp.Or(cmp.Compare(rank(a), rank(b)), slices.Index(areas, a.Area)-slices.Index(areas, b.Area))
 		return cmp.Or(order, cmp.Compare(b.bytes, a.bytes))
 	})
 	return foldPartitions(withoutSymptoms(all))

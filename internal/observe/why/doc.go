@@ -1,4 +1,5 @@
-// Package why names the cause of a consumer that stands still, a disk that fills up, or a slow look-up.
+// Package why names the cause of a consumer that stands still, a disk that fills up, a slow look-up, or a quorum of
+// controllers that is in trouble.
 //
 // It works in two steps. [Running] or [Directory] gathers facts (gather*.go). Rules without clock or I/O then turn the
 // facts into findings (rules_*.go). causes.go lists the rules, and says which cause explains which other one.

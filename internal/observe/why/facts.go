@@ -3,6 +3,7 @@ package why
 import (
 	"fmt"
 
+	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
@@ -40,6 +41,7 @@ type facts struct {
 	cleanerOff bool
 	readOnly   bool                // the image may be made up, and no cleaner runs
 	incidents  []incident.Incident // only from a running broker
+	quorum     *quorum.Status      // only from a running controller
 }
 
 type partition struct {

@@ -12,15 +12,19 @@ type Area string
 
 // The areas.
 const (
-	Consumers Area = "consumers" // why does a consumer stand still?
-	Disks     Area = "disks"     // why is the disk full?
-	Lookups   Area = "lookups"   // why is a look-up slow or surprising?
+	Controllers Area = "controllers" // why can the cluster not change, or not lose a node?
+	Consumers   Area = "consumers"   // why does a consumer stand still?
+	Disks       Area = "disks"       // why is the disk full?
+	Lookups     Area = "lookups"     // why is a look-up slow or surprising?
 )
+
+// areas is the order of findings of equal severity.
+var areas = []Area{Controllers, Consumers, Disks, Lookups}
 
 // The severities of findings.
 const (
-	Error   = "error"   // consumers stand still or miss records
-	Warning = "warning" // time or space is wasted
+	Error   = "error"   // consumers stand still or miss records, or no controller is active
+	Warning = "warning" // time or space is wasted, or the quorum is weakened
 	Note    = "note"    // common on healthy brokers, but it may answer a specific question
 )
 
@@ -56,6 +60,8 @@ type Summary struct {
 	Bytes       int64  `json:"bytes"`
 	BytesRead   int64  `json:"bytesRead"`
 	HiddenNotes int    `json:"hiddenNotes"`
+	// Quorum names the active controller and the voters, if the node is one of several controllers.
+	Quorum string `json:"quorum,omitempty"`
 	// Limits describes what this source of facts cannot show.
 	Limits []string `json:"limits,omitempty"`
 	// Gaps describes what should have been examined but could not be.

@@ -264,6 +264,9 @@ func (g *gatherer) report() (*Report, error) {
 	})
 	r := &Report{Summary: g.summary}
 	r.Type, r.Partitions, r.Bytes = "summary", len(g.partitions), g.bytes
+	if r.Quorum = g.describeQuorum(g.q); g.q.Area == Controllers && g.quorum == nil {
+		r.Limits = append(r.Limits, "Only a running controller of a cluster knows the state of the quorum; ask one.")
+	}
 	for _, s := range g.groups {
 		if s.State != group.Dead.String() {
 			r.Groups++

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/group"
@@ -36,6 +37,7 @@ type Node struct {
 	Memory       record.Memory // for decompression
 	CleanerOff   bool
 	ReadOnly     bool
+	Quorum       *quorum.Status // nil unless the node is a controller of a cluster
 }
 
 // Running answers a question about a running broker. When ctx ends, the rest becomes a gap of the report. The error
@@ -43,7 +45,7 @@ type Node struct {
 func Running(ctx context.Context, n Node, q Question) (*Report, error) {
 	g := &nodeGatherer{newGatherer(n.FS, q, n.Now), n}
 	g.runningMs, g.image, g.incidents, g.memory = g.nowMs, n.Image, n.Incidents, n.Memory
-	g.cleanerOff, g.readOnly = n.CleanerOff, n.ReadOnly
+	g.cleanerOff, g.readOnly, g.quorum = n.CleanerOff, n.ReadOnly, n.Quorum
 	g.askGroups(ctx)
 	g.selectGroups()
 	for _, d := range n.Dirs.Directories() {

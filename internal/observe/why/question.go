@@ -29,8 +29,8 @@ var ErrNotFound = errors.New("check the name; in a cluster, ask the leader or th
 
 // Check returns an error if the question is malformed.
 func (q Question) Check() error {
-	if q.Area != "" && !slices.Contains([]Area{Consumers, Disks, Lookups}, q.Area) {
-		return fmt.Errorf("cannot answer about %q: choose consumers, disks or lookups", q.Area)
+	if q.Area != "" && !slices.Contains(areas, q.Area) {
+		return fmt.Errorf("cannot answer about %q: choose consumers, disks, lookups or controllers", q.Area)
 	}
 	if q.Patience < 0 {
 		return fmt.Errorf("the duration %v is negative: give one such as 30s or 5m", q.Patience)
@@ -67,6 +67,12 @@ func (q Question) matches(topic string) bool {
 	})
 }
 
+// ConcernsControllers reports whether [Quorum] has a part in the answer.
+func (q Question) ConcernsControllers() bool { return q.covers(Controllers) }
+
 func (q Question) covers(a Area) bool {
+	if q.Area == "" && a == Controllers { // or its findings would hide that a group or topic does not exist
+		return q.Group == "" && len(q.Topics) == 0
+	}
 	return q.Area == a || q.Area == "" && (q.Group == "" || a == Consumers)
 }

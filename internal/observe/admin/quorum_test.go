@@ -1,0 +1,72 @@
+package admin
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"tidemark/internal/cluster/office"
+	"tidemark/internal/cluster/quorum"
+)
+
+// voterPort returns the port of voter 1 of three, and the status that it shows. Voter 2 leads.
+func voterPort(o Options, hasBroker bool) (*Port, *quorum.Status) {
+	s := &quorum.Status{Epoch: 4, Leader: 2, Standing: quorum.Voting, Voters: []int32{1, 2, 3}, Self: office.Peer{ID: 1},
+		Peers: []office.Peer{{ID: 2, Answered: true, HasVote: true}, {ID: 3, Answered: true, HasVote: true}}}
+	p := newPort(o)
+	p.ShowController(Controller{Status: func() quorum.Status { return *s }, HasBroker: hasBroker})
+	return p, s
+}
+
+func wantAnswer(t *testing.T, p *Port, path string, status int, texts ...string) {
+	t.Helper()
+	w := ask(p, "127.0.0.1:1", path)
+	for _, text := range texts {
+		if w.Code != status || !strings.Contains(w.Body.String(), text) {
+			t.Errorf("%s: want %d with %q, got %d %s", path, status, text, w.Code, w.Body)
+		}
+	}
+}
+
+func TestVoterGetsReadyOnlyWithItsVote(t *testing.T) {
+	for _, hasBroker := range []bool{true, false} {
+		p, s := voterPort(options(t), hasBroker)
+		for _, s.Standing = range []quorum.Standing{quorum.NoVote, quorum.CatchingUp, quorum.DiskFull} {
+			wantAnswer(t, p, "/ready", http.StatusServiceUnavailable, "not ready: this voter has no vote\n", "Voter 1")
+		}
+		for _, standing := range []quorum.Standing{quorum.Voting, quorum.BesideJava, quorum.NotAVoter} {
+			p, s = voterPort(options(t), hasBroker)
+			s.Standing = standing
+			wantAnswer(t, p, "/ready", http.StatusOK, "ready\nThe active controller is node 2")
+		}
+	}
+}
+
+func TestQuorumTakesNoBrokerOutOfService(t *testing.T) {
+	for hasBroker, status := range map[bool]int{true: http.StatusOK, false: http.StatusServiceUnavailable} {
+		p, s := voterPort(options(t), hasBroker)
+		s.Peers[1].Answered = false
+		wantAnswer(t, p, "/ready", http.StatusOK, "no answer from voter 3")
+		s.Leader = -1
+		wantAnswer(t, p, "/ready", status, "no active controller")
+		s.Leader, s.Standing = 2, quorum.DiskFull
+		wantAnswer(t, p, "/ready", status, "is full")
+	}
+}
+
+func TestWaitingStartNamesTheVoters(t *testing.T) {
+	o := options(t)
+	o.Health.Ready = func() bool { return false }
+	p, s := voterPort(o, true)
+	s.Leader, s.Standing, s.Awaited = -1, quorum.NoVote, []int32{3}
+	wantAnswer(t, p, "/ready", http.StatusServiceUnavailable, "not ready: ", "waits for voter 3")
+	wantAnswer(t, p, "/why", http.StatusOK, "waits for voter 3", `"gaps":["the broker is starting`)
+	wantAnswer(t, p, "/why?about=disks", http.StatusServiceUnavailable, "the broker is starting")
+}
+
+func TestWhyOnANodeThatIsOnlyAController(t *testing.T) {
+	p, _ := voterPort(options(t), false)
+	wantAnswer(t, p, "/why", http.StatusOK, `"findings":[]`, "The active controller is node 2", "ask the brokers")
+	wantAnswer(t, p, "/why?about=controllers", http.StatusOK, "The active controller is node 2")
+	wantAnswer(t, p, "/why?group=g", http.StatusServiceUnavailable, "only a controller")
+}
