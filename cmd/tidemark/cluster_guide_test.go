@@ -14,55 +14,141 @@ import (
 	"tidemark/test/proc"
 )
 
-// TestClusterGuideFiles starts both clusters of doc/guides/cluster.md from its files, and creates the topic that the
-// guide uses as its check.
-func TestClusterGuideFiles(t *testing.T) {
+// clusterGuide is doc/guides/cluster.md, for a reader whose addresses are free ports on loopback.
+type clusterGuide struct {
+	*testing.T
+	page  string
+	ports []int
+	local map[string]string // by the guide's address
+}
+
+func readClusterGuide(t *testing.T) *clusterGuide {
 	page, err := os.ReadFile("../../doc/guides/cluster.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	files := regexp.MustCompile("(?s)```properties\n(.*?)```").FindAllStringSubmatch(string(page), -1)
-	if len(files) != 3 {
-		t.Fatalf("found %d files, want one for each of the three roles", len(files))
-	}
-	controller, both := files[0][1], files[2][1]
-	broker := func(id string) string {
-		return strings.NewReplacer("node.id=1", "node.id="+id, "kafka1:9092", "kafka"+id+":9092").Replace(files[1][1])
-	}
-	for name, nodes := range map[string][]string{
-		"four machines":  {controller, broker("1"), broker("2"), broker("3")},
-		"three machines": {both, broker("2"), broker("3")},
-	} {
-		t.Run(name, func(t *testing.T) {
-			ports := proc.FreePorts(t, 4)
-			local := func(i int) string { return fmt.Sprint("127.0.0.1:", ports[i]) }
-			addresses := strings.NewReplacer("controller:9093", local(0), "kafka1:9093", local(0),
-				"kafka1:9092", local(1), "kafka2:9092", local(2), "kafka3:9092", local(3))
-			for _, file := range nodes {
-				serveFile(t, addresses.Replace(file))
-			}
-			topics := []string{"kafka-topics", "--bootstrap-server", local(1), "--topic", "orders"}
-			eventually.NoError(t, func() error { // a busy machine can fence a broker for a moment
-				created, _ := callJoined(t, append(topics, "--create", "--if-not-exists")...)
-				described, _ := callJoined(t, append(topics, "--describe")...)
-				if !strings.Contains(described, "ReplicationFactor: 3\tConfigs: min.insync.replicas=2") {
-					return errors.New(created + described)
-				}
-				return nil
-			})
-		})
-	}
+	return &clusterGuide{T: t, page: string(page), ports: proc.FreePorts(t, 9), local: map[string]string{}}
 }
 
-// serveFile starts a node from the text of a server.properties, in a temporary directory and without an admin port.
-func serveFile(t *testing.T, properties string) {
-	path := t.TempDir() + "/server.properties"
-	mustWrite(t, path, []byte(strings.Replace(properties, "/var/lib/tidemark", t.TempDir(), 1)))
-	node := proc.Start(t, "node", proc.Tidemark(t), "serve", "--config", path, "--set", "tidemark.admin.listener=")
-	eventually.NoError(t, func() error {
-		if log := node.Log(); !strings.Contains(log, "tidemark is ready") {
-			return fmt.Errorf("the node has printed:\n%s", log)
+func (g *clusterGuide) localize(text string) string {
+	return regexp.MustCompile(`(127\.0\.0\.1|kafka\d):\d+`).ReplaceAllStringFunc(text, func(address string) string {
+		if g.local[address] == "" {
+			g.local[address] = fmt.Sprint("127.0.0.1:", g.ports[len(g.local)])
+		}
+		return g.local[address]
+	})
+}
+
+// commands returns the arguments that a shell gives to tidemark in the first block with a text.
+func (g *clusterGuide) commands(text string) (all [][]string) {
+	for _, block := range regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(g.page, -1) {
+		if strings.Contains(block, text) {
+			script := fmt.Sprintf("cd %q; tidemark() { echo \"$@\"; }\n%swait", g.TempDir(), block)
+			for line := range strings.Lines(g.localize(proc.Run(g, "", "bash", "-c", script).Stdout)) {
+				all = append(all, strings.Fields(strings.Replace(line, "--data ", "--data "+g.TempDir()+"/", 1)))
+			}
+			return all
+		}
+	}
+	g.Fatalf("the guide has no commands with %q", text)
+	return nil
+}
+
+// file returns the arguments that serve the guide's file for a node, in a log directory and with further changes.
+func (g *clusterGuide) file(id int, dir string, changes ...string) []string {
+	text := regexp.MustCompile("(?s)```properties\n(.*?)```").FindStringSubmatch(g.page)[1]
+	text = strings.NewReplacer("node.id=1", fmt.Sprint("node.id=", id), "//kafka1", fmt.Sprint("//kafka", id),
+		"/var/lib/tidemark", dir).Replace(text)
+	path := g.TempDir() + "/server.properties"
+	mustWrite(g.T, path, []byte(g.localize(strings.NewReplacer(changes...).Replace(text))))
+	return []string{"serve", "--config", path, "--set", "tidemark.admin.listener="}
+}
+
+// serve starts nodes together, and waits until all are ready.
+func (g *clusterGuide) serve(commands ...[]string) (nodes []*proc.Process) {
+	for _, args := range commands {
+		nodes = append(nodes, proc.Start(g, "node", proc.Tidemark(g), args...))
+	}
+	for _, node := range nodes {
+		eventually.NoError(g, func() error {
+			if log := node.Log(); !strings.Contains(log, "tidemark is ready") {
+				return fmt.Errorf("the node has printed:\n%s", log)
+			}
+			return nil
+		})
+	}
+	return nodes
+}
+
+// await repeats commands until they have printed a text, because a busy machine can fence a broker for a moment.
+func (g *clusterGuide) await(text string, commands ...[]string) {
+	g.Helper()
+	eventually.NoError(g, func() error {
+		var printed string
+		for _, args := range commands {
+			out, _ := callJoined(g.T, args...)
+			printed += out
+		}
+		if !strings.Contains(printed, text) {
+			return errors.New(printed)
 		}
 		return nil
 	})
+}
+
+func (g *clusterGuide) words(command string) []string { return strings.Fields(g.localize(command)) }
+
+func TestClusterGuideOnOneMachine(t *testing.T) {
+	g := readClusterGuide(t)
+	g.serve(g.commands("for n in")...)
+	check := g.commands("tidemark why")
+	g.await("The quorum has voters 1, 2 and 3.", check...)
+	g.await("already exists", check[0])
+}
+
+// TestClusterGuideOnThreeMachines goes on with the steps of doc/guides/operate-cluster.md for lost disks.
+func TestClusterGuideOnThreeMachines(t *testing.T) {
+	g := readClusterGuide(t)
+	kept, check := t.TempDir(), g.commands("describe --replication")
+	nodes := g.serve(g.file(1, kept), g.file(2, t.TempDir()), g.file(3, t.TempDir()))
+	g.await("ReplicationFactor: 3\tConfigs: min.insync.replicas=2", check...)
+	g.await("Follower", check[0])
+
+	nodes[2].Kill(t)
+	nodes[2] = g.serve(g.file(3, t.TempDir()))[0]
+
+	for _, node := range nodes {
+		node.Kill(t)
+	}
+	meta, err := os.ReadFile(kept + "/meta.properties")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cluster := regexp.MustCompile(`cluster\.id=(.*)`).FindStringSubmatch(string(meta))[1]
+	rebuilt := func(id int) []string {
+		dir := t.TempDir()
+		args := g.file(id, dir)
+		g.await("Formatting", []string{"kafka-storage", "format", "--config", args[2], "--cluster-id=" + cluster})
+		if err := os.CopyFS(dir+"/__cluster_metadata-0", os.DirFS(kept+"/__cluster_metadata-0")); err != nil {
+			t.Fatal(err)
+		}
+		return args
+	}
+	g.serve(g.file(1, kept), rebuilt(2), rebuilt(3))
+	g.await("Topic: orders", check[2])
+}
+
+func TestClusterGuideGrowsASingleNode(t *testing.T) {
+	g := readClusterGuide(t)
+	dir := t.TempDir()
+	g.serve(append(g.words("serve --listen kafka1:9092 --set tidemark.admin.listener= --data"), dir))[0].Stop(t)
+	servers := regexp.MustCompile(`controller\.quorum\.bootstrap\.servers=.*`).FindString(g.page)
+	dynamic := []string{regexp.MustCompile(`controller\.quorum\.voters=1@.*`).FindString(g.page), servers}
+	g.serve(g.file(1, dir, dynamic...))
+	for id := 2; id <= 3; id++ {
+		args := g.file(id, t.TempDir(), dynamic...)
+		g.serve(args)
+		add := g.words("kafka-metadata-quorum --bootstrap-server kafka1:9092 --command-config")
+		g.await("Added controller", append(add, args[2], "add-controller"))
+	}
 }

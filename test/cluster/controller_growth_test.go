@@ -122,37 +122,3 @@ func manualBlock(t *testing.T, text string) string {
 	t.Fatalf("the manual has no commands with %q", text)
 	return ""
 }
-
-// TestFiveCommands runs the first commands of the manual, on free ports.
-func TestFiveCommands(t *testing.T) {
-	t.Parallel()
-	block := strings.ReplaceAll(manualBlock(t, "--join"), "--data ", "--data "+t.TempDir()+"/")
-	free := map[string]string{}
-	block = regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllStringFunc(block, func(address string) string {
-		if free[address] == "" {
-			free[address] = fmt.Sprint("127.0.0.1:", proc.FreePorts(t, 1)[0])
-		}
-		return free[address]
-	})
-	commands := slices.Collect(strings.Lines(block))
-	if len(commands) != 5 {
-		t.Fatalf("these are not five commands:\n%s", block)
-	}
-	for _, command := range commands[:4] {
-		args := strings.Fields(strings.ReplaceAll(command, "&", "--set tidemark.admin.listener="))[1:]
-		node := proc.Start(t, "node", proc.Tidemark(t), args...)
-		retry(t, command, func(context.Context) error {
-			if !strings.Contains(node.Log(), "tidemark is ready") {
-				return fmt.Errorf("it has printed:\n%s", node.Log())
-			}
-			return nil
-		})
-	}
-	last := strings.Fields(commands[4])
-	runOwnTool(t, last[1], last[2:]...)
-	runOwnTool(t, "kafka-console-producer", "--bootstrap-server", free["127.0.0.1:9192"], "--topic", "orders")
-	if got := runOwnTool(t, "kafka-console-consumer", "--bootstrap-server", free["127.0.0.1:9292"], "--topic", "orders",
-		"--from-beginning", "--max-messages", "1"); !strings.Contains(got, "hello\n") {
-		t.Errorf("the consumer printed %q", got)
-	}
-}

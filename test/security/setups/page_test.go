@@ -18,15 +18,17 @@ import (
 // block matches a fenced block, and the block with its output if one follows.
 var block = regexp.MustCompile("(?ms)^```(sh|log)\n(.*?)\n```\n(?:\n```text\n(.*?)```\n)?")
 
+// inBackground matches the loop that starts the nodes of the cluster.
+var inBackground = regexp.MustCompile(`^for n in 1 2 3; do (tidemark serve .*) & done$`)
+
 // TestPage runs every command of doc/guides/secure.md. The addresses change to free ports on loopback, and a plain
 // process with temporary directories stands in for the service.
 func TestPage(t *testing.T) {
 	dir, bin, etc := t.TempDir(), t.TempDir(), t.TempDir()
-	free := proc.FreePorts(t, 4)
+	free := proc.FreePorts(t, 11)
 	port, adminPort := fmt.Sprint(":", free[0]), fmt.Sprint(":", free[1])
-	page := strings.NewReplacer("//:9092", "//127.0.0.1"+port, ":9092", port, ":9464", adminPort,
-		":9093", fmt.Sprint(":", free[2]), ":9465", fmt.Sprint(":", free[3]), "broker.example.org", "localhost",
-		"/etc/tidemark", etc, "/var/lib/tidemark", dir+"/data", "sudo install -m 0640 -g tidemark", "install -m 0640",
+	page := strings.NewReplacer("//:9092", "//127.0.0.1"+port, ":9092", port, ":9464", adminPort, "broker.example.org",
+		"localhost", "/etc/tidemark", etc, "/var/lib/tidemark", dir+"/data", "sudo install -m 0640 -g tidemark", "install -m 0640",
 		"sudo systemctl restart tidemark", "tidemark serve --config "+etc+"/server.properties",
 	).Replace(read(t, "../../../doc/guides/secure.md"))
 	page, cluster, _ := strings.Cut(page, "\n## Secure a cluster\n")
@@ -40,17 +42,34 @@ func TestPage(t *testing.T) {
 	if java.Stdout != "orders:0:1\n" {
 		t.Errorf("Kafka's tool with the page's client file: %+v", java)
 	}
-	r.follow(cluster)
 	r.stop(r.broker)
-	r.stop(r.controller)
+	r.follow(r.onPorts(cluster, free[2:]))
+	for _, node := range r.nodes {
+		r.stop(node)
+	}
+}
+
+// onPorts replaces the three ports of each of three nodes, where the page spells them out and where it computes them.
+func (r *reader) onPorts(part string, free []int) string {
+	var changes []string
+	for kind, end := range []string{"92", "93", "64"} {
+		changes = append(changes, ":9${n}"+end, ":${ports"+end+"[n]}")
+		for n := 1; n <= 3; n++ {
+			port := free[3*kind+n-1]
+			changes = append(changes, fmt.Sprint(":9", n, end), fmt.Sprint(":", port))
+			r.prelude += fmt.Sprintf("ports%s[%d]=%d\n", end, n, port)
+		}
+	}
+	return strings.NewReplacer(changes...).Replace(part)
 }
 
 // reader holds the state of the page's terminals.
 type reader struct {
-	t                  *testing.T
-	prelude            string // restores the state of the shell
-	admin              string // the address of the broker's admin port
-	broker, controller *proc.Process
+	t       *testing.T
+	prelude string // restores the state of the shell
+	admin   string // the address of the broker's admin port
+	broker  *proc.Process
+	nodes   []*proc.Process // of the cluster
 }
 
 // follow runs the blocks of a part of the page.
@@ -63,8 +82,8 @@ func (r *reader) follow(part string) {
 		switch kind, text, output := m[1], m[2], m[3]; {
 		case kind == "log":
 			mustLog(r.t, r.broker, text)
-		case text == "tidemark serve --config controller.properties":
-			r.controller = r.serve(text)
+		case inBackground.MatchString(text):
+			r.serveTogether(inBackground.FindStringSubmatch(text)[1])
 		case strings.HasPrefix(text, "tidemark serve"):
 			r.stop(r.broker)
 			r.broker = r.serve(text + " --set tidemark.admin.listener=" + r.admin)
@@ -77,11 +96,28 @@ func (r *reader) follow(part string) {
 // serve starts a node, which must get ready without a warning.
 func (r *reader) serve(command string) *proc.Process {
 	node := proc.Start(r.t, "tidemark", "bash", "-c", r.prelude+"exec "+command)
-	mustLog(r.t, node, ready)
-	if started, _, _ := strings.Cut(node.Log(), ready); strings.Contains(started, "level=WARN") {
-		r.t.Errorf("%s warns:\n%s", command, started)
-	}
+	r.awaitReady(node)
 	return node
+}
+
+func (r *reader) serveTogether(command string) {
+	for n := 1; n <= 3; n++ {
+		r.nodes = append(r.nodes, proc.Start(r.t, "tidemark", "bash", "-c", fmt.Sprint(r.prelude, "n=", n, "; exec ", command)))
+	}
+	for _, node := range r.nodes {
+		r.awaitReady(node)
+	}
+}
+
+// awaitReady accepts only the warnings of a voter that has started before the others.
+func (r *reader) awaitReady(node *proc.Process) {
+	mustLog(r.t, node, ready)
+	started, _, _ := strings.Cut(node.Log(), ready)
+	for line := range strings.Lines(started) {
+		if strings.Contains(line, "level=WARN") && (r.nodes == nil || !strings.Contains(line, "logger=tidemark.quorum")) {
+			r.t.Errorf("the start warns: %s", line)
+		}
+	}
 }
 
 func (r *reader) run(commands, output string) {
