@@ -26,7 +26,7 @@ func (n *Node) Office() *office.Office {
 // holdOffices opens an office whenever this node leads and has none. One whose proposal was dropped has a wrong image,
 // so an epoch can have several, one after the other.
 func (n *Node) holdOffices() error {
-	for {
+	for n.life.Err() == nil {
 		r, err := n.reign.Await(n.life, func(r reign) bool { return r.established })
 		if err != nil {
 			return err
@@ -41,6 +41,7 @@ func (n *Node) holdOffices() error {
 		n.o.Logger.Debug("could not become the active controller", "epoch", r.epoch, "error", err)
 		await.Sleep(n.life, tick)
 	}
+	return n.life.Err()
 }
 
 func (n *Node) holdOffice(epoch int32) error {

@@ -120,8 +120,8 @@ func (n *Node) staticVoters(state metalog.State, inLog metalog.Voters) ([]int32,
 
 // imageBeforeStart lets the logins of a new cluster find the users with which it was formatted.
 func (n *Node) imageBeforeStart(ofLog *metadata.Image) (*metadata.Image, error) {
-	if ofLog.MetadataVersion() > 0 {
-		return ofLog, nil
+	if err := ofLog.CheckVersioned(); err != nil || ofLog.MetadataVersion() > 0 {
+		return ofLog, err
 	}
 	records, err := n.log.Bootstrap()
 	if err != nil {

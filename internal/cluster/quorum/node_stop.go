@@ -18,6 +18,11 @@ const handOverTime = time.Second
 // beyond the end of ctx.
 func (n *Node) Resign(ctx context.Context) {
 	n.resigned.Store(true)
+	ctx, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	if n.Hopeless() {
+		giveUp()
+	}
 	if o := n.Office(); o != nil {
 		o.Drain(ctx)
 	} else if n.driver.Load() != nil {
