@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -124,8 +125,8 @@ func (c *controllership) findClusterID(ctx context.Context) error {
 // that the last run left on disk.
 func (c *controllership) start(ctx context.Context, port *admin.Port) (lastSeen *metadata.Image, err error) {
 	b := c.base
-	if err := c.open(); err != nil {
-		return nil, err
+	if err := c.open(); err != nil || ctx.Err() != nil {
+		return nil, cmp.Or(err, ctx.Err())
 	}
 	node := c.controller.Node()
 	lastSeen = node.TakeFound()
@@ -169,6 +170,7 @@ func (c *controllership) open() error {
 	node := c.controller.Node()
 	b.stops.close(closeMetadataLog, "metadata log", node)
 	scheduleSnapshots(b, node.MaybeSnapshot)
+	b.log.Info("metadata log is open", "dir", c.dirs.Home().Path, "end_offset", node.EndOffset(), "voters", c.found.Voters)
 	return nil
 }
 
