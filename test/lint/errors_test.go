@@ -16,12 +16,13 @@ var belowHandlers = []string{
 	"internal/storage/commitlog", "internal/storage/cleaner", "internal/storage/logdir", "internal/security/auth",
 	"internal/config", "internal/cluster/controller", "internal/cluster/quorum", "internal/cluster/replica",
 	"internal/coordinators/group", "internal/coordinators/group/stored", "internal/coordinators/txn",
-	"internal/coordinators/coordinator",
+	"internal/coordinators/coordinator", "internal/cluster/office",
 }
 
 // neverAnswered are the errors that no client can meet, and why. UNKNOWN_SERVER_ERROR would be the answer.
 var neverAnswered = map[string]string{
 	"quorum.ErrVoter":                    "stops the broker",
+	"quorum.ErrOtherVoters":              "start only",
 	"checkpoint.ZooKeeperError":          "start only",
 	"vfs.ErrLocked":                      "start only",
 	"vfs.LockedError":                    "start only",

@@ -111,7 +111,7 @@ func TestNobodyListens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer client.Close()
+	defer func() { _ = client.Close() }()
 	conn := (&Dialer{Clock: time.Now}).To(client.LocalAddr().String(), time.Minute)
 	defer conn.Close()
 	_, err = conn.Request(t.Context(), kmsg.NewPtrMetadataRequest())

@@ -118,6 +118,7 @@ var codes = []errorCode{
 
 	{context.DeadlineExceeded, kerr.RequestTimedOut.Code},
 
+	{office.ErrDeposed, kerr.NotController.Code},
 	{office.ErrLostRecords, kerr.NotController.Code},
 	{quorum.ErrFailed, kerr.KafkaStorageError.Code},
 	{quorum.ErrClosed, kerr.NotController.Code},
