@@ -169,6 +169,7 @@ func (c *controllership) open() error {
 	}
 	node := c.controller.Node()
 	b.stops.close(closeMetadataLog, "metadata log", node)
+	b.stops.call(freeReserve, node.FreeReserve)
 	scheduleSnapshots(b, node.MaybeSnapshot)
 	b.log.Info("metadata log is open", "dir", c.dirs.Home().Path, "end_offset", node.EndOffset(), "voters", c.found.Voters)
 	return nil

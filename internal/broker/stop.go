@@ -47,6 +47,8 @@ const (
 	closeMetadataLog
 	// closeDirectories flushes and closes every log, writes the checkpoints and clean markers, and releases the locks.
 	closeDirectories
+	// freeReserve comes after the last write, so that a controller on a full disk leaves that room to its next start.
+	freeReserve
 	// closeAdminPort comes last, so that a slow stop can be watched.
 	closeAdminPort
 

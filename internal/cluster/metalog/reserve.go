@@ -69,15 +69,25 @@ func (c *Copy) WriteState(s State) error {
 	return c.reserve.spend(0, func() error { return c.Log.WriteState(s) })
 }
 
-// Close frees the reserve, syncs the log and closes it.
+// Close syncs the log and closes it. What is left of the reserve stays until [Copy.FreeReserve].
 func (c *Copy) Close() error {
-	c.reserve.free()
+	c.reserve.mu.Lock()
+	c.reserve.goal.Store(0)
+	c.reserve.mu.Unlock()
 	return c.Log.Close()
+}
+
+// FreeReserve gives the room back. A stop calls it after its last write, or the next start would not find that room.
+func (c *Copy) FreeReserve() {
+	c.reserve.mu.Lock()
+	defer c.reserve.mu.Unlock()
+	c.reserve.goal.Store(0)
+	c.reserve.shrink(c.reserve.held)
 }
 
 // Abandon frees the reserve, and closes the log as a crash would.
 func (c *Copy) Abandon() error {
-	c.reserve.free()
+	c.FreeReserve()
 	return c.Log.Abandon()
 }
 
@@ -103,7 +113,7 @@ func (r *reserve) keep(partitions int) {
 	r.watch(0)
 }
 
-// watch refills the reserve after a delay, and then regularly until it is freed. The caller holds mu.
+// watch refills the reserve after a delay, and then regularly until the log is closed. The caller holds mu.
 func (r *reserve) watch(delay time.Duration) {
 	if r.watching || r.log.o.After == nil {
 		return
@@ -117,13 +127,6 @@ func (r *reserve) watch(delay time.Duration) {
 			r.watch(checkInterval)
 		}
 	})
-}
-
-func (r *reserve) free() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.goal.Store(0)
-	r.shrink(r.held)
 }
 
 // spend runs a write of about size bytes, which a full disk must leave without effect. It gives up room until the write

@@ -188,8 +188,8 @@ func TestReserveOutlastsProducers(t *testing.T) {
 	}
 	r.disk.free = 0
 	r.check(errors.Join(r.vote(30000), r.Close()))
-	if r.wait(); len(r.timers) > 0 || r.reserve.held > 0 {
-		t.Error("a closed log keeps a reserve")
+	if r.wait(); len(r.timers) > 0 {
+		t.Error("a closed log still watches the disk")
 	}
 }
 
@@ -253,7 +253,13 @@ func TestReservePassesToTheNextProcess(t *testing.T) {
 		if _, err := disk.Stat(r.dir + "/" + reserveName); !errors.Is(err, fs.ErrNotExist) {
 			t.Fatalf("the reserve has a name: %v", err)
 		}
-		r.check([]func() error{r.Abandon, r.Close}[run%2]())
+		if run%2 == 0 {
+			r.check(r.Abandon())
+			continue
+		}
+		r.check(r.Close())
+		disk.free = 0 // the partitions write their checkpoints
+		r.FreeReserve()
 	}
 }
 
@@ -261,6 +267,7 @@ func TestStartWithoutRoomForAReserve(t *testing.T) {
 	disk := newSmallDisk()
 	r := loadReserving(t, disk)
 	r.check(errors.Join(r.vote(10), r.Close()))
+	r.FreeReserve()
 	disk.free = 4
 	if r = loadReserving(t, disk); !r.LowOnSpace() {
 		t.Error("four blocks are no reserve")

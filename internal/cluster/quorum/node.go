@@ -128,6 +128,9 @@ func (n *Node) Close() error {
 	return n.Observer.Close()
 }
 
+// FreeReserve gives back the room that the metadata log has kept on its disk. Call it after the last write of a stop.
+func (n *Node) FreeReserve() { n.log.FreeReserve() }
+
 // SetDirectoryID takes a new id of the log directory. The leader then records it.
 func (n *Node) SetDirectoryID(id kafka.UUID) {
 	if old := n.directoryID.Swap(&id); *old != id {
