@@ -17,17 +17,19 @@ import (
 // fate is what has become of the process of a session.
 //
 // Brokers are fenced in this order. The last one in an in-sync set is the one that its partition waits for, so that
-// should be a broker that is on its way back.
+// should be a broker that is on its way back with its logs.
 type fate int
 
 const (
 	running   fate = iota // as far as is known
+	emptied               // it has restarted on a new disk
 	silent                // its heartbeats have stopped
 	gone                  // the listener of its controller refuses connections
 	restarted             // another process runs its controller
 )
 
 var fenceReasons = map[fate]string{
+	emptied:   "its node has restarted on a new disk",
 	silent:    "its heartbeats have stopped",
 	gone:      "its node refuses connections",
 	restarted: "its node has restarted",
@@ -122,7 +124,7 @@ func (o *Office) lastContact(id int32, s *session, peers []Peer) time.Time {
 	return later(p.Heard, s.contact.Add(min(messageDelay-o.o.SessionTimeout, 0)))
 }
 
-// fate returns gone or restarted if the quorum shows that the process of a session has ended, and otherwise running.
+// fate returns running unless the quorum shows that the process of a session has ended.
 //
 // Any later sign of life outweighs that finding. So a network that lets only one side connect ends a session at most
 // once, and a broker that sends heartbeats keeps its id, whoever else claims it.
@@ -139,6 +141,9 @@ func (o *Office) fate(id int32, s *session, peers []Peer) fate {
 	case p.Gone && !p.Heard.After(p.Since.Add(messageDelay)):
 		return gone
 	case o.isCurrent(p) && p.Incarnation != kafka.ZeroUUID && p.Incarnation != b.IncarnationID:
+		if !p.HasVote && !slices.Contains(b.LogDirs, p.DirectoryID) {
+			return emptied
+		}
 		return restarted
 	}
 	return running
