@@ -75,6 +75,11 @@ test-cluster-long: ## run 200 faults and 20 relays per cluster, with a fresh see
 	TIDEMARK_SEED=$(or $(TIDEMARK_SEED),$(FRESH_SEED)) TIDEMARK_SCALE=50 \
 	  $(GO) test -tags cluster -count=1 -parallel 3 -timeout 4h -v $(TESTFLAGS) ./test/cluster -full
 
+.PHONY: test-ledger
+test-ledger: ## run 200 faults on three combined nodes, with a fresh seed, which it prints (15 min); needs what test-cluster needs
+	TIDEMARK_SEED=$(or $(TIDEMARK_SEED),$(FRESH_SEED)) TIDEMARK_SCALE=25 \
+	  $(GO) test -tags cluster -count=1 -parallel 2 -timeout 1h -v -run LedgerOfCombinedNodes $(TESTFLAGS) ./test/cluster
+
 lint: bin/golangci-lint bin/actionlint ## check that go.mod is tidy, vet the darwin build, and run the pinned linters
 	$(GO) mod tidy -diff
 	GOOS=darwin GOARCH=arm64 $(GO) vet -tags long ./...
@@ -114,12 +119,14 @@ bench-kafka: ## print the figures of Kafka and Tidemark side by side (35 min; ON
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench '$(SIDE_BY_SIDE)' -test.benchtime 1x $(PAGE) $(BENCHFLAGS)
 
-bench-cluster: ## print those of three brokers of each kind (8 min; SPEEDFLAGS="-speed-kafka none -speed-tidemark write" selects)
-	$(GO) test -tags cluster -run '^$$' -bench Speed -benchtime 1x -timeout 30m ./test/cluster $(SPEEDFLAGS)
+bench-cluster: ## print those of three nodes of each kind (12 min; ONLY=Failover or Speed; SPEEDFLAGS="-speed-kafka none" selects)
+	$(GO) test -tags cluster -run '^$$' -bench '$(or $(ONLY),Speed|Failover)' -benchtime 1x -timeout 30m ./test/cluster $(SPEEDFLAGS)
 
-bench-page: ## run both, and write all figures of doc/reference/benchmarks.md (45 min; ONLY=LookUps writes those tables alone)
+bench-page: ## run both, and write all figures of doc/reference/benchmarks.md (50 min; ONLY=LookUps or Failover writes those tables alone)
+ifeq ($(filter Speed Failover,$(ONLY)),)
 	$(MAKE) bench-kafka PAGE='-out $(CURDIR)'
-ifeq ($(ONLY),)
+endif
+ifeq ($(filter-out Speed Failover,$(ONLY)),)
 	$(MAKE) bench-cluster SPEEDFLAGS='-speed-page $(CURDIR)/doc/reference/benchmarks.md'
 endif
 

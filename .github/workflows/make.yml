@@ -26,10 +26,10 @@ jobs:
   run:
     runs-on: ubuntu-latest
     # The tests use Debian's JDK 17 and Chromium, and the image takes two packages from Debian 12. Those of the
-    # packages and the image need root and create namespaces.
+    # packages and the image need root and create namespaces, as does that of a cluster's full disks.
     container:
       image: buildpack-deps:bookworm-scm
-      options: --init ${{ inputs.verb == 'test-dist' && '--privileged' || '' }}
+      options: --init ${{ (inputs.verb == 'test-dist' || startsWith(inputs.verb, 'test-cluster')) && '--privileged' || '' }}
     timeout-minutes: ${{ inputs.minutes }}
     env:
       VERB: ${{ inputs.verb }}

@@ -18,8 +18,6 @@ import (
 // chronicle holds the committed records of the metadata log, without a gap. It outlasts the nodes' disks.
 type chronicle []*kgo.Record
 
-var errRewritten = errors.New("a committed record of the metadata log has changed")
-
 // with returns the chronicle, continued by the records of a log that lie below an offset.
 func (ch chronicle) with(l storedLog, end int64) (chronicle, error) {
 	ch = slices.Clip(ch)
@@ -37,8 +35,8 @@ func (ch chronicle) with(l storedLog, end int64) (chronicle, error) {
 		case at == len(ch):
 			ch = append(ch, r)
 		case at >= 0 && !sameRecord(ch[at], r):
-			return nil, fmt.Errorf("%w: node %d has another one at offset %d, of epoch %d instead of %d",
-				errRewritten, l.node, r.Offset, r.LeaderEpoch, ch[at].LeaderEpoch)
+			return nil, fmt.Errorf("the committed record at offset %d has changed: node %d has one of epoch %d, not %d",
+				r.Offset, l.node, r.LeaderEpoch, ch[at].LeaderEpoch)
 		}
 	}
 	return ch, nil

@@ -21,9 +21,11 @@ import (
 	"tidemark/test/proc"
 )
 
+var loseFiles = fault{name: "lose files", survivable: true, onlyGo: true, begin: (*strike).loseFiles}
+
 // dataFaults change files, topics or replicas around a broker that is away.
 var dataFaults = []fault{
-	{name: "lose files", survivable: true, onlyGo: true, begin: (*strike).loseFiles},
+	loseFiles,
 	{name: "create again", survivable: true, onlyGo: true, begin: (*strike).createAgain},
 	{name: "create on the dead", survivable: true, onlyGo: true, begin: (*strike).createOnTheDead},
 	{name: "reassign", begin: (*strike).reassign},
@@ -65,18 +67,13 @@ func halve(file string) error {
 // in sync, so no record may be missing in the end.
 func (s *strike) loseFiles() {
 	c, t, topics := s.cluster, s.t, append(coordinatorTopics, s.topic)
-	awaitReplicas := func() {
-		for _, topic := range topics {
-			c.WaitInSync(t, topic)
-		}
-	}
 	retry(t, "three segments", func(context.Context) error {
 		if len(s.node.segmentFiles(s.topic, 0)) < 3 {
 			return errors.New("the log is shorter")
 		}
 		return nil
 	})
-	awaitReplicas()
+	s.awaitReplicas()
 	s.node.stopCleanly(t)
 	for _, topic := range topics {
 		for _, p := range c.WaitFor(t, topic, "partitions", func(Partition) bool { return true }) {
@@ -86,9 +83,15 @@ func (s *strike) loseFiles() {
 		}
 	}
 	s.after = func() {
-		awaitReplicas()
+		s.awaitReplicas()
 		c.ElectPreferred(t, s.topic)
 		s.Progress(t)
+	}
+}
+
+func (s *strike) awaitReplicas() {
+	for _, topic := range append(coordinatorTopics, s.topic) {
+		s.cluster.WaitInSync(s.t, topic)
 	}
 }
 

@@ -23,29 +23,35 @@ const defaultSession = 9 * time.Second
 type fault struct {
 	name string
 	// survivable means that all partitions take records again while the fault lasts.
-	survivable bool
-	onlyGo     bool // it hits no Java broker
-	begin      func(*strike)
+	survivable    bool
+	takesMajority bool // of combined nodes. Otherwise the metadata can change while the fault lasts
+	onlyGo        bool // it hits no Java broker
+	begin         func(*strike)
 }
 
-var brokerFaults = []fault{
-	{name: "kill", survivable: true, begin: func(s *strike) { s.node.Kill(s.t) }},
-	{name: "stop", survivable: true, begin: func(s *strike) { s.node.stopCleanly(s.t) }},
-	{name: "freeze", survivable: true, begin: func(s *strike) { s.node.Freeze(s.t) }},
-	{name: "isolate", survivable: true, begin: func(s *strike) { s.cluster.Isolate(s.node) }},
-	{name: "cut from controllers", survivable: true,
-		begin: func(s *strike) { s.cluster.Cut(s.node, s.cluster.Controllers...) }},
-	{name: "cut from leaders", begin: func(s *strike) { s.cluster.Cut(s.node, s.cluster.Brokers...) }},
-	{name: "cut from followers", begin: func(s *strike) {
+var (
+	killOne    = fault{name: "kill", survivable: true, begin: func(s *strike) { s.node.Kill(s.t) }}
+	stopOne    = fault{name: "stop", survivable: true, begin: func(s *strike) { s.node.stopCleanly(s.t) }}
+	freezeOne  = fault{name: "freeze", survivable: true, begin: func(s *strike) { s.node.Freeze(s.t) }}
+	isolateOne = fault{name: "isolate", survivable: true, begin: func(s *strike) { s.cluster.Isolate(s.node) }}
+
+	cutFromLeaders = fault{name: "cut from leaders",
+		begin: func(s *strike) { s.cluster.Cut(s.node, s.cluster.Brokers...) }}
+	cutFromFollowers = fault{name: "cut from followers", begin: func(s *strike) {
 		for _, follower := range s.cluster.Brokers {
 			s.cluster.Cut(follower, s.node)
 		}
-	}},
-	{name: "kill two", begin: func(s *strike) {
+	}}
+	killTwo = fault{name: "kill two", takesMajority: true, begin: func(s *strike) {
 		s.node.Kill(s.t)
 		s.cluster.Broker(s.node.ID%3 + 1).Kill(s.t)
-	}},
-	longFreeze,
+	}}
+)
+
+var brokerFaults = []fault{killOne, stopOne, freezeOne, isolateOne,
+	{name: "cut from controllers", survivable: true,
+		begin: func(s *strike) { s.cluster.Cut(s.node, s.cluster.Controllers...) }},
+	cutFromLeaders, cutFromFollowers, killTwo, longFreeze,
 }
 
 // longFreeze also outlasts the timeouts of requests and the sessions of the groups' members.

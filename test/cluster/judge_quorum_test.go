@@ -5,6 +5,7 @@ package cluster
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -72,12 +73,15 @@ func (c *Cluster) compareMetadataLogs(t testing.TB) {
 func (w *Load) judgeMetadata(t testing.TB) {
 	t.Helper()
 	c := w.cluster
-	c.CreateTopic(t, w.topic+"-last", nil, []int32{1}) // a log that begins at a snapshot needs a record to compare
+	c.CreateTopic(t, w.topic+"-last", nil, c.firstBrokers()) // a log that begins at a snapshot needs a record
 	c.JudgeQuorum(t, slices.Collect(maps.Keys(w.reigns))...)
-	must(t, c.committed.holdsInOrder(w.changes))
+	committed, err := c.committed.changes()
+	must(t, err)
+	must(t, holdsInOrder(committed, w.changes))
 	for _, n := range c.live() {
 		retry(t, "the acknowledged metadata at "+n.String(), func(ctx context.Context) error {
-			return n.shows(ctx, w.changes)
+			committed, err := c.recordMetadata(t).changes() // a request whose client has given up can come late
+			return errors.Join(err, n.shows(ctx, committed))
 		})
 	}
 	t.Logf("passed: %d changes of metadata acknowledged, %d epochs with an active controller", len(w.changes),

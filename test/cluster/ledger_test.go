@@ -22,10 +22,13 @@ type strike struct {
 }
 
 // ledgerScenario hits random brokers with faults. The clusters share one sequence of faults, in which all kinds are
-// equally frequent, and each takes its own part of it.
+// equally frequent, and each takes its own part of it. Clusters of combined nodes share another one.
 func ledgerScenario(part int) func(*testing.T, *Cluster) {
 	return func(t *testing.T, c *Cluster) {
 		rng, kinds := newDice(t), slices.Concat(brokerFaults, dataFaults)
+		if c.combined() {
+			kinds = combinedFaults
+		}
 		var sequence []fault
 		for len(sequence) < (part+1)*faultCount(t) {
 			for _, kind := range rng.Perm(len(kinds)) {
@@ -35,6 +38,8 @@ func ledgerScenario(part int) func(*testing.T, *Cluster) {
 		c.runFaults(t, "ledger", rng, sequence[part*faultCount(t):][:faultCount(t)])
 	}
 }
+
+func (c *Cluster) combined() bool { return len(c.options.Combined) > 0 }
 
 // repeatedFault runs one kind of fault alone, so that a failure names it.
 func repeatedFault(topic string, f fault) func(*testing.T, *Cluster) {
@@ -54,16 +59,33 @@ func (c *Cluster) runFaults(t *testing.T, topic string, rng *rand.Rand, sequence
 	c.CreateTopic(t, topic, map[string]string{"min.insync.replicas": "2", "segment.ms": "2000"}, loadReplicas...)
 	w, counts := c.StartLoad(t, topic), map[string]int{}
 	w.UseCoordinators(t)
+	if c.combined() {
+		w.ChangeMetadata()
+	}
 	for i, f := range sequence {
 		victims := slices.DeleteFunc(slices.Clone(c.Brokers), func(n *Node) bool { return f.onlyGo && n.Kind != Go })
 		s := &strike{Load: w, t: t, rng: rng, node: victims[rng.IntN(len(victims))], after: func() {},
 			length: time.Duration(rng.Int64N(2*sessionTimeout.Milliseconds())) * time.Millisecond}
+		if c.combined() {
+			f.name += s.aim()
+		}
 		t.Logf("%s round %d: %s, %v", time.Now().Format(time.TimeOnly), i+1, f.name, s.node)
 		s.run(f)
 		counts[f.name]++
 	}
 	t.Logf("%d rounds: %v", len(sequence), counts)
 	w.Judge(t)
+}
+
+// aim turns half of the faults against the active controller. It returns a remark if that is the one hit.
+func (s *strike) aim() string {
+	active := s.cluster.ActiveController(s.t)
+	others := s.cluster.Others(active)
+	if s.node = others[s.rng.IntN(len(others))]; s.rng.IntN(2) == 0 {
+		s.node = active
+		return " (active)"
+	}
+	return ""
 }
 
 func (s *strike) run(f fault) {
@@ -73,6 +95,9 @@ func (s *strike) run(f fault) {
 	time.Sleep(s.length)
 	if f.survivable && s.length > sessionTimeout && c.canFailOver(t, s.topic, s.node) {
 		s.Flow(t)
+	}
+	if !f.takesMajority && s.length > sessionTimeout {
+		s.progressOf(t, changer)
 	}
 	c.restore(t)
 	s.after()

@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -33,6 +32,7 @@ const (
 )
 
 const (
+	changer      = "changer"
 	changedKey   = "retention.ms"
 	changedValue = "123456789"
 	keptTopics   = 8
@@ -43,8 +43,9 @@ const (
 func (w *Load) ChangeMetadata() {
 	w.watchControllers()
 	brokers, number := w.cluster.rotate(2*time.Second), 0
+	replicas := w.cluster.firstBrokers()
 	var due, kept []change
-	w.repeat("changer", 100*time.Millisecond, func() error {
+	w.repeat(changer, 100*time.Millisecond, func() error {
 		if len(due) == 0 {
 			number++
 			topic := fmt.Sprint(w.topic, "-changed-", number)
@@ -53,7 +54,7 @@ func (w *Load) ChangeMetadata() {
 				due, kept = append(due, change{kind: topicDeleted, topic: kept[0].topic}), kept[1:]
 			}
 		}
-		err := brokers.try(func(conn *peer.Conn, broker int32) error { return due[0].request(w.ctx, conn, broker) })
+		err := brokers.try(func(conn *peer.Conn, _ int32) error { return due[0].request(w.ctx, conn, replicas) })
 		if err == nil {
 			w.locked(func() { w.changes = append(w.changes, due[0]) })
 			due = due[1:]
@@ -62,13 +63,16 @@ func (w *Load) ChangeMetadata() {
 	}, brokers.close)
 }
 
+// firstBrokers returns the ids of up to three brokers.
+func (c *Cluster) firstBrokers() []int32 { return loadReplicas[0][:min(3, len(c.Brokers))] }
+
 // request takes a refusal for an acknowledgement if it says that an earlier attempt has succeeded.
-func (ch *change) request(ctx context.Context, conn kmsg.Requestor, broker int32) error {
+func (ch *change) request(ctx context.Context, conn kmsg.Requestor, replicas []int32) error {
 	switch ch.kind {
 	case topicCreated:
 		req := kmsg.CreateTopicsRequest{TimeoutMillis: 1500, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: ch.topic,
 			NumPartitions: -1, ReplicationFactor: -1,
-			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{broker}}}}}}
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}}}}
 		resp, err := req.RequestWith(ctx, conn)
 		if err != nil {
 			return err
@@ -76,17 +80,21 @@ func (ch *change) request(ctx context.Context, conn kmsg.Requestor, broker int32
 		ch.id = resp.Topics[0].TopicID
 		return errorExcept(resp.Topics[0].ErrorCode, kerr.TopicAlreadyExists)
 	case topicConfigured:
-		req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: ch.topic,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: changedKey, Value: new(changedValue)}}}}}
-		resp, err := req.RequestWith(ctx, conn)
-		if err != nil {
-			return err
-		}
-		return kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+		return requestConfig(ctx, conn, ch.topic, changedKey, changedValue)
 	default:
 		return requestDeletion(ctx, conn, ch.topic)
 	}
+}
+
+func requestConfig(ctx context.Context, conn kmsg.Requestor, topic, key, value string) error {
+	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}}}}}
+	resp, err := req.RequestWith(ctx, conn)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.Resources[0].ErrorCode)
 }
 
 func requestDeletion(ctx context.Context, conn kmsg.Requestor, topic string) error {
@@ -133,42 +141,36 @@ func (ch chronicle) changes() (all []change, err error) {
 }
 
 // holdsInOrder checks that the acknowledged changes are committed, in the order of their acknowledgements.
-func (ch chronicle) holdsInOrder(acknowledged []change) error {
-	stored, err := ch.changes()
-	if err != nil {
-		return err
-	}
+func holdsInOrder(committed, acknowledged []change) error {
 	for _, a := range acknowledged {
-		i := slices.IndexFunc(stored, func(s change) bool {
-			return s.kind == a.kind && s.topic == a.topic && (s.id == a.id || a.id == kafka.UUID{})
+		i := slices.IndexFunc(committed, func(c change) bool {
+			return c.kind == a.kind && c.topic == a.topic && (c.id == a.id || a.id == kafka.UUID{})
 		})
 		if i < 0 {
 			return fmt.Errorf("the metadata log has lost the acknowledged %s of %s", a.kind, a.topic)
 		}
-		stored = stored[i+1:]
+		committed = committed[i+1:]
 	}
 	return nil
 }
 
-// shows checks that a broker has the newest topics, and none of the deleted ones.
-func (n *Node) shows(ctx context.Context, acknowledged []change) error {
+// shows checks that a broker has the topics that the changes leave.
+func (n *Node) shows(ctx context.Context, committed []change) error {
 	m, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, n.Conn)
 	if err != nil {
 		return err
 	}
-	shown, created := map[string]bool{}, 0
+	shown, last := map[string]bool{}, map[string]changeKind{}
 	for _, topic := range m.Topics {
 		shown[*topic.Topic] = true
 	}
-	for _, a := range slices.Backward(acknowledged) {
-		if a.kind == topicCreated {
-			created++
-		}
-		// The deletion of an older topic may have been carried out without an answer.
-		missing := a.kind == topicCreated && created < keptTopics && !shown[a.topic]
-		if missing || a.kind == topicDeleted && shown[a.topic] {
-			err = errors.Join(err, fmt.Errorf("it ignores the %s of %s", a.kind, a.topic))
+	for _, c := range committed {
+		last[c.topic] = c.kind
+	}
+	for topic, kind := range last {
+		if shown[topic] == (kind == topicDeleted) {
+			return fmt.Errorf("it ignores the %s of %s", kind, topic)
 		}
 	}
-	return err
+	return nil
 }

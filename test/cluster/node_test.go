@@ -186,6 +186,7 @@ func (n *Node) Kill(t testing.TB) {
 	t.Helper()
 	n.signalled = n.signalled || n.Running()
 	n.Process.Kill(t)
+	n.frozen = false
 }
 
 // Stop sends SIGTERM and returns the exit status.

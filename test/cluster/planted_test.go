@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -48,6 +49,32 @@ func plantFaults(t *testing.T, genuine *evidence) {
 		e := genuine.clone()
 		forge(e)
 		if err := e.verdict(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("the verdict is %v, want %q", err, want)
+		}
+	}
+}
+
+// plantQuorumFaults does the same for the rules about a load that has changed metadata.
+func plantQuorumFaults(t *testing.T, w *Load) {
+	c := w.cluster
+	changes, err := c.committed.changes()
+	must(t, err)
+	announced := c.announcedReigns()
+	if len(announced) == 0 || len(w.reigns) == 0 {
+		t.Fatalf("the judge has no witnesses: the output names %v, and clients saw %v", announced, w.reigns)
+	}
+	rewritten := *c.committed[1]
+	rewritten.LeaderEpoch++
+	_, changed := c.committed.with(storedLog{records: []*kgo.Record{&rewritten}}, math.MaxInt64)
+	for want, err := range map[string]error{
+		"has lost the acknowledged": holdsInOrder(slices.DeleteFunc(changes, func(c change) bool {
+			return c.topic == w.changes[0].topic
+		}), w.changes),
+		"two active controllers": oneControllerPerEpoch(append(c.committed.reigns(),
+			reign{c.committed[0].LeaderEpoch, c.committed.reigns()[0].controller + 1})),
+		"has changed": changed,
+	} {
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the verdict is %v, want %q", err, want)
 		}
 	}

@@ -5,8 +5,13 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"strings"
+	"testing"
+	"time"
 
+	"tidemark/test/manual"
 	"tidemark/test/oracle"
+	"tidemark/test/proc"
 )
 
 // figure is a row of the report.
@@ -56,6 +61,18 @@ func ratioCell(own, theirs float64) string {
 		return unmeasured
 	}
 	return fmt.Sprintf("%.2f", own/theirs)
+}
+
+// publish prints tables. With -speed-page it also writes them into a section of the page, and says where they are from.
+func publish(b *testing.B, section, command, tables string) {
+	fmt.Print(tables)
+	if *speedPage == "" {
+		return
+	}
+	revision := proc.Run(b, "", "git", "describe", "--always", "--abbrev=12", "--exclude=*", "--dirty= with changes")
+	origin := fmt.Sprintf("Measured in a separate run at %s: `%s`. Tidemark: revision %s.",
+		time.Now().UTC().Format("2006-01-02T15:04Z"), command, strings.TrimSpace(revision.Stdout))
+	manual.Section(b, *speedPage, section, tables+"\n"+origin+"\n\n", true)
 }
 
 func loadsReport(kafka, ours *contender) string {

@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
-	"tidemark/test/manual"
 	"tidemark/test/proc"
 )
 
@@ -70,11 +69,7 @@ func BenchmarkSpeed(b *testing.B) {
 	for _, c := range []*contender{ours, kafka} {
 		c.measureScale(b)
 	}
-	report := loadsReport(kafka, ours) + scaleReport(kafka, ours)
-	fmt.Print(report)
-	if *speedPage != "" {
-		manual.Section(b, *speedPage, "cluster", report+"\n", true)
-	}
+	publish(b, "cluster", "make bench-cluster ONLY=Speed", loadsReport(kafka, ours)+scaleReport(kafka, ours))
 }
 
 // newContender starts no cluster if the flags ask for none of its rows.
