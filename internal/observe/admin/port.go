@@ -149,7 +149,12 @@ func (p *Port) PageURL() string {
 }
 
 // Show lets the page and /why read the parts of n while the node is ready. A node without partitions never calls it.
-func (p *Port) Show(n Node) { p.node.Store(&n) }
+func (p *Port) Show(n Node) {
+	p.node.Store(&n)
+	if c := p.controller.Load(); c != nil {
+		c.trouble(new(c.Status())) // notes a start in a sound quorum, even if nobody asks before that changes
+	}
+}
 
 // ClosePage ends the visits of the page, and returns when none of them reads a log any more. Probes and scrapes are
 // answered until [Port.Close], so that a slow stop can be watched.

@@ -32,16 +32,16 @@ func (p *Port) quorumStatus() *quorum.Status {
 
 // trouble returns what keeps a node from being ready that has otherwise started, or "".
 //
-// A rolling restart stops the next voter when this one is ready, so its vote must count by then. But a broker works
-// without its vote and without a controller, and if the quorum's troubles made it unready again, a load balancer would
-// drop all brokers at once. A node that is no voter, or stands beside Kafka's, has no vote to wait for.
+// A rolling restart stops the next voter when this one is ready, so by then it must have its vote and hear the
+// active controller. But a broker works without both, and if the quorum's troubles made it unready again, a load
+// balancer would drop all brokers at once. A node that is no voter, or stands beside Kafka's, has no vote to wait for.
 func (c *watchedController) trouble(s *quorum.Status) string {
 	switch {
 	case c.HasBroker && c.wasReady.Load():
 		return ""
 	case s.Standing == quorum.NoVote, s.Standing == quorum.CatchingUp, s.Standing == quorum.DiskFull:
 		return "this voter has no vote"
-	case !c.HasBroker && s.Leader < 0:
+	case s.Leader < 0:
 		return "no controller is active"
 	}
 	c.wasReady.Store(true)

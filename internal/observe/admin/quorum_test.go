@@ -54,6 +54,16 @@ func TestQuorumTakesNoBrokerOutOfService(t *testing.T) {
 	}
 }
 
+func TestBrokerNeedsAControllerOnlyToGetReady(t *testing.T) {
+	p, s := voterPort(options(t), true)
+	s.Leader = -1
+	wantAnswer(t, p, "/ready", http.StatusServiceUnavailable, "not ready: no controller is active")
+	s.Leader = 2
+	p.Show(Node{})
+	s.Leader = -1
+	wantAnswer(t, p, "/ready", http.StatusOK, "no active controller")
+}
+
 func TestWaitingStartNamesTheVoters(t *testing.T) {
 	o := options(t)
 	o.Health.Ready = func() bool { return false }
@@ -62,6 +72,12 @@ func TestWaitingStartNamesTheVoters(t *testing.T) {
 	wantAnswer(t, p, "/ready", http.StatusServiceUnavailable, "not ready: ", "waits for voter 3")
 	wantAnswer(t, p, "/why", http.StatusOK, "waits for voter 3", `"gaps":["the broker is starting`)
 	wantAnswer(t, p, "/why?about=disks", http.StatusServiceUnavailable, "the broker is starting")
+}
+
+func TestWhyNamesWhatAStartWaitsFor(t *testing.T) {
+	o := options(t)
+	o.Health.Ready, o.Health.Trouble = func() bool { return false }, func() string { return "waiting for voter 3" }
+	wantAnswer(t, newPort(o), "/why", http.StatusServiceUnavailable, "waiting for voter 3")
 }
 
 func TestWhyOnANodeThatIsOnlyAController(t *testing.T) {

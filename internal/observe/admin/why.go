@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"time"
@@ -35,7 +36,7 @@ func (p *Port) explain(ctx context.Context, q why.Question) (*why.Report, error)
 }
 
 var (
-	errNotReady = errors.New("the broker is starting or stopping; /ready shows its progress")
+	errNotReady = errors.New("the broker is starting or stopping")
 	errNoBroker = errors.New("this node is only a controller; ask a broker")
 )
 
@@ -46,7 +47,10 @@ func (p *Port) examineBroker(ctx context.Context, q why.Question) (*why.Report, 
 	p.explaining.Lock()
 	defer p.explaining.Unlock()
 	if !p.o.Health.Ready() {
-		return nil, errNotReady
+		if trouble := p.o.Health.Trouble(); trouble != "" {
+			return nil, fmt.Errorf("%w: %s", errNotReady, trouble)
+		}
+		return nil, fmt.Errorf("%w; /ready shows its progress", errNotReady)
 	}
 	n := p.node.Load()
 	if n == nil {
