@@ -114,8 +114,14 @@ func TestClusterGuideOnThreeMachines(t *testing.T) {
 	g.await("ReplicationFactor: 3\tConfigs: min.insync.replicas=2", check...)
 	g.await("Follower", check[0])
 
+	offsets := g.words("kafka-get-offsets --bootstrap-server kafka1:9092 --topic orders")
+	produce := g.words("kafka-console-producer --bootstrap-server kafka1:9092 --topic orders")
+	proc.Run(t, "hello\n", proc.Tidemark(t), produce...)
+	g.await("orders:0:1\n", offsets)
+
 	nodes[2].Kill(t)
 	nodes[2] = g.serve(g.file(3, t.TempDir()))[0]
+	g.await("hello", []string{"log", "cat", kept + "/orders-0"})
 
 	for _, node := range nodes {
 		node.Kill(t)
@@ -135,7 +141,8 @@ func TestClusterGuideOnThreeMachines(t *testing.T) {
 		return args
 	}
 	g.serve(g.file(1, kept), rebuilt(2), rebuilt(3))
-	g.await("Topic: orders", check[2])
+	g.await("orders:0:1\n", g.words("kafka-leader-election --bootstrap-server kafka1:9092 --election-type unclean "+
+		"--all-topic-partitions"), offsets)
 }
 
 func TestClusterGuideGrowsASingleNode(t *testing.T) {
