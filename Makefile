@@ -64,7 +64,7 @@ test-queues: ## compare share and streams groups with Kafka in long random histo
 	  -run TestStreamsGroup ./test/differential ./test/apps
 
 .PHONY: test-consensus
-test-consensus: ## simulate 10 000 quorums under faults, and check that planted bugs are caught (5 min; needs only Go)
+test-consensus: ## simulate 10 000 quorums under faults, and check that planted bugs are caught (7 min; needs only Go)
 	TIDEMARK_SCALE=200 $(GO) test -tags long -count=1 -timeout 1h -v $(TESTFLAGS) \
 	  -run 'TestSimulation$$|TestPlantedBugs' ./internal/cluster/voter
 

@@ -47,7 +47,7 @@ var rareBugs = []plantedBug{
 var (
 	verdict = regexp.MustCompile(`seed (\d+), tick \d+: .*`)
 	// Many runs notice a bug before it does harm. The test asks for one in which the consensus itself breaks.
-	broken = regexp.MustCompile(`has two leaders|committed bytes have changed|without the committed|a deposed leader`)
+	broken = regexp.MustCompile(`two leaders|votes twice|bytes have changed|without the committed|a deposed leader`)
 )
 
 // TestPlantedBugs tests the simulation. It builds the package once with all bugs, and turns on one at a time.

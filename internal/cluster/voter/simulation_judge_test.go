@@ -70,6 +70,7 @@ func (w *world) judgeNode(n *node, out Output) {
 	if n.leads() {
 		w.judgeLeader(n)
 	}
+	w.judgeVotes(n, out.Messages)
 	for _, c := range out.Confirmed {
 		w.judgeConfirmation(n, c)
 	}
@@ -147,6 +148,30 @@ func (w *world) judgeLeader(n *node) {
 		w.fail("node %d leads epoch %d without the committed records below offset %d", n.id, epoch, w.end())
 	}
 	w.leaders[epoch], w.latestEpoch = n.voter, max(w.latestEpoch, epoch)
+}
+
+// judgeVotes lets a node change its vote only to the winner. One that has lost its files may have forgotten a vote that
+// no other voter knows of.
+func (w *world) judgeVotes(n *node, messages []Message) {
+	if !n.hasVote {
+		n.votes = map[int32]int32{}
+	}
+	for _, message := range messages {
+		m, candidate := decode(w.t, message.Bytes), message.To
+		if m.GetType() == pb.MsgVote {
+			candidate = n.id
+		} else if m.GetType() != pb.MsgVoteResp || m.GetReject() {
+			continue
+		}
+		epoch := int32(m.GetTerm())
+		if winner := w.leaders[epoch]; winner != nil && winner.o.NodeID == candidate {
+			continue
+		}
+		if first, voted := n.votes[epoch]; voted && first != candidate {
+			w.fail("node %d votes twice in epoch %d: for node %d and node %d", n.id, epoch, first, candidate)
+		}
+		n.votes[epoch] = candidate
+	}
 }
 
 // ask returns a token for Confirm.

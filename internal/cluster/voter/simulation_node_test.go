@@ -26,6 +26,7 @@ type node struct {
 	downUntil, frozenUntil int
 	copiesUntil            int // it copies although it could vote, as beside a Java leader
 	hasVote                bool
+	votes                  map[int32]int32 // by epoch, as the judge has seen them
 	backup                 *backup
 
 	process
