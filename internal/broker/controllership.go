@@ -8,7 +8,6 @@ import (
 
 	"tidemark/internal/broker/control"
 	"tidemark/internal/broker/ids"
-	"tidemark/internal/broker/listeners"
 	"tidemark/internal/broker/member"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/peer"
@@ -89,15 +88,14 @@ func (c *controllership) nodeOptions() (quorum.NodeOptions, error) {
 // comes last in a check, because it can wait long and answers on the secured listeners meanwhile.
 func (c *controllership) meetOthers(ctx context.Context) (err error) {
 	b := c.base
-	c.dialer, err = b.listeners.ControllerDialer()
-	switch {
-	case err != nil && c.found.Alone && !c.joins:
-		b.log.Info("no other controller can be added, because this one could not connect to it", "reason", err)
-		c.dialer = listeners.FailingDialer(err)
+	if c.found.Alone {
+		c.dialer = b.listeners.SoleControllerDialer()
 		return nil
-	case err != nil || c.found.Alone:
+	}
+	if c.dialer, err = b.listeners.ControllerDialer(); err != nil {
 		return err
-	case !c.joins:
+	}
+	if !c.joins {
 		b.log.Warn("the settings name no other voter, so this node would begin a new cluster if it lost its disk: list "+
 			"all controllers in controller.quorum.bootstrap.servers", "voters", c.found.Voters)
 	}
@@ -171,7 +169,8 @@ func (c *controllership) open() error {
 	b.stops.close(closeMetadataLog, "metadata log", node)
 	b.stops.call(freeReserve, node.FreeReserve)
 	scheduleSnapshots(b, node.MaybeSnapshot)
-	b.log.Info("metadata log is open", "dir", c.dirs.Home().Path, "end_offset", node.EndOffset(), "voters", c.found.Voters)
+	b.log.Info("metadata log is open", "dir", c.dirs.Home().Path, "end_offset", node.EndOffset(),
+		"voters", c.found.Voters)
 	return nil
 }
 

@@ -72,7 +72,7 @@ func newTrio(t *testing.T, more map[string]string) (nodes trio) {
 	t.Cleanup(func() {
 		nodes.stop()
 		for _, n := range nodes {
-			if t.Failed() {
+			if t.Failed() && n.log != nil {
 				t.Logf("the last run of node %s:\n%s", n.Properties["node.id"], n.log)
 			}
 		}

@@ -98,6 +98,17 @@ func TestSecuredVotersStartWithoutMetadata(t *testing.T) {
 	}
 }
 
+func TestSecuredSoleControllerGrows(t *testing.T) {
+	t.Parallel()
+	nodes := newTrio(t, securedController(t, certs.NewCA(t), "PLAIN", "org.apache.kafka.common.security.plain."+
+		`PlainLoginModule required username="node" password="secret" user_node="secret";`))
+	nodes.formatDynamic(nodes[:1], nodes[0].address+","+nodes[1].address)
+	nodes[1].Properties["controller.quorum.auto.join.enable"] = "true"
+	nodes[:2].start()
+	eventually.True(t, "two voters", func() bool { return len(nodes[1].parts().controller.Node().Status().Voters) == 2 })
+	nodes[:2].create("a")
+}
+
 // The node has no password of its own, and no super user could be it.
 func TestSoleControllerNeedsNoLoginToItself(t *testing.T) {
 	t.Parallel()

@@ -1,7 +1,6 @@
 package listeners
 
 import (
-	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"fmt"
@@ -20,22 +19,28 @@ import (
 	"tidemark/internal/security/secretfile"
 )
 
+const controllerMechanismKey = "sasl.mechanism.controller.protocol"
+
 // ControllerDialer returns the settings for connections to the controllers.
 func (s *Set) ControllerDialer() (*peer.Dialer, error) {
-	return s.dialer(s.config().ControllerListenerNames[0], "sasl.mechanism.controller.protocol")
+	return s.dialer(s.config().ControllerListenerNames[0], controllerMechanismKey)
 }
 
-// FailingDialer stands in for a dialer that could not be prepared. No request passes it.
-func FailingDialer(cause error) *peer.Dialer {
-	return &peer.Dialer{Clock: time.Now, SASL: failingLogin{cause}}
-}
-
-type failingLogin struct{ cause error }
-
-func (failingLogin) Name() string { return "incomplete settings" }
-
-func (f failingLogin) Authenticate(context.Context, string) (sasl.Session, []byte, error) {
-	return nil, nil, f.cause
+// SoleControllerDialer is [Set.ControllerDialer] for a controller that may never meet another. It asks for credentials
+// only at a login, so neither missing ones nor an identity provider that is down keep the node from starting.
+func (s *Set) SoleControllerDialer() *peer.Dialer {
+	l := s.opts.Config().RemoteListener(s.config().ControllerListenerNames[0])
+	late := &lateLogin{name: s.opts.Config().OfListener(l.Name).Text(controllerMechanismKey),
+		prepare: func() (sasl.Mechanism, error) { return s.clientLogin(l, controllerMechanismKey) }}
+	d, err := s.dialerWithoutLogin(l)
+	if err != nil { // no request may pass without the encryption
+		late.prepare = func() (sasl.Mechanism, error) { return nil, err }
+		return &peer.Dialer{Clock: time.Now, SASL: late}
+	}
+	if l.UsesSASL() {
+		d.SASL = late
+	}
+	return d
 }
 
 // BrokerDialer returns the settings for connections to the other brokers.
@@ -49,11 +54,7 @@ func (s *Set) dialer(listener, mechanismKey string) (d *peer.Dialer, err error) 
 	if l.Protocol == "" {
 		return nil, fmt.Errorf("listener %s has no security protocol: add it to listener.security.protocol.map", l.Name)
 	}
-	d = &peer.Dialer{ClientID: fmt.Sprintf("tidemark-%d", s.config().NodeID), Clock: time.Now}
-	if l.UsesTLS() {
-		stores := &clientStores{opts: &s.opts, listener: l.Name}
-		d.TLS, err = stores.forHost, stores.load()
-	}
+	d, err = s.dialerWithoutLogin(l)
 	if err == nil && l.UsesSASL() {
 		d.SASL, err = s.clientLogin(l, mechanismKey)
 	}
@@ -61,6 +62,15 @@ func (s *Set) dialer(listener, mechanismKey string) (d *peer.Dialer, err error) 
 		return nil, fmt.Errorf("prepare connections to listener %s of other nodes: %w", l.Name, err)
 	}
 	return d, nil
+}
+
+func (s *Set) dialerWithoutLogin(l config.Listener) (d *peer.Dialer, err error) {
+	d = &peer.Dialer{ClientID: fmt.Sprintf("tidemark-%d", s.config().NodeID), Clock: time.Now}
+	if l.UsesTLS() {
+		stores := &clientStores{opts: &s.opts, listener: l.Name}
+		d.TLS, err = stores.forHost, stores.load()
+	}
+	return d, err
 }
 
 func (s *Set) clientLogin(l config.Listener, mechanismKey string) (mechanism sasl.Mechanism, err error) {

@@ -68,7 +68,6 @@ func (s *Set) checkControllerLogins(node *config.Node, l config.Listener) error 
 	if !l.UsesSASL() {
 		return nil
 	}
-	const key = "sasl.mechanism.controller.protocol"
 	settings := node.OfListener(l.Name)
 	enabled := settings.List(config.MechanismsKey)
 	for _, name := range enabled {
@@ -76,8 +75,9 @@ func (s *Set) checkControllerLogins(node *config.Node, l config.Listener) error 
 			return fmt.Errorf("mechanism %s: %w", name, err)
 		}
 	}
-	if l.Name == s.config().ControllerListenerNames[0] && !slices.Contains(enabled, settings.Text(key)) {
-		return fmt.Errorf("%s must be included in %s", key, settings.Key(config.MechanismsKey))
+	own := settings.Text(controllerMechanismKey)
+	if l.Name == s.config().ControllerListenerNames[0] && !slices.Contains(enabled, own) {
+		return fmt.Errorf("%s must be included in %s", controllerMechanismKey, settings.Key(config.MechanismsKey))
 	}
 	return nil
 }

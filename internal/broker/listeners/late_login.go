@@ -1,0 +1,59 @@
+package listeners
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"tidemark/internal/cluster/peer"
+)
+
+// lateLogin prepares a mechanism at its first use, and again after that has failed.
+type lateLogin struct {
+	name    string
+	prepare func() (sasl.Mechanism, error)
+
+	preparing sync.Mutex
+	prepared  atomic.Value // a sasl.Mechanism
+}
+
+// Name implements sasl.Mechanism.
+func (l *lateLogin) Name() string { return l.name }
+
+// Authenticate implements sasl.Mechanism.
+func (l *lateLogin) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
+	mechanism, err := l.mechanism()
+	if err != nil {
+		return nil, nil, err
+	}
+	return mechanism.Authenticate(ctx, host)
+}
+
+func (l *lateLogin) mechanism() (sasl.Mechanism, error) {
+	l.preparing.Lock()
+	defer l.preparing.Unlock()
+	if mechanism, ok := l.prepared.Load().(sasl.Mechanism); ok {
+		return mechanism, nil
+	}
+	mechanism, err := l.prepare()
+	if err == nil {
+		l.prepared.Store(mechanism)
+	}
+	return mechanism, err
+}
+
+// Expect implements peer.Renewer.
+func (l *lateLogin) Expect(addresses []string) {
+	if renewer, ok := l.prepared.Load().(peer.Renewer); ok {
+		renewer.Expect(addresses)
+	}
+}
+
+// Refused implements peer.Renewer.
+func (l *lateLogin) Refused(address string) {
+	if renewer, ok := l.prepared.Load().(peer.Renewer); ok {
+		renewer.Refused(address)
+	}
+}
