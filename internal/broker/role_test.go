@@ -21,6 +21,7 @@ func TestSettingsThatNameOtherControllersOpenThisOne(t *testing.T) {
 		{servers + "127.0.0.1:9093", "one", false},
 		{servers + "127.0.0.1:9093,localhost:9093", "one", false},
 		{servers + "127.0.0.1:9093,127.0.0.1:9193", "", true},
+		{servers + "127.0.0.1:9093,127.0.0.2:9093,127.0.0.3:9093", "", true},
 		{servers + "127.0.0.1:9193", "", false},
 		{servers + "127.0.0.1:9193", "one", true},
 		{servers + "127.0.0.1:9193 controller.quorum.auto.join.enable=true", "", true},

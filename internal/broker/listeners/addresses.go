@@ -75,9 +75,16 @@ func isReachedAt(address string) func(config.Listener) bool {
 	host, port, _ := net.SplitHostPort(address) // a malformed address matches no listener
 	local := config.Listener{Host: host}.Local()
 	return func(l config.Listener) bool {
-		return port == strconv.Itoa(l.Port) && (strings.EqualFold(host, l.Host) || local && l.Local() ||
+		return port == strconv.Itoa(l.Port) && (strings.EqualFold(host, l.Host) ||
+			isLocalhost(host) && isLocalhost(l.Host) ||
 			isWildcard(l.Host) && (local || strings.EqualFold(host, hostName())))
 	}
+}
+
+// isLocalhost is false for the other loopback addresses, on which several nodes can share a port number.
+func isLocalhost(host string) bool {
+	ip := net.ParseIP(host)
+	return strings.EqualFold(host, "localhost") || ip.Equal(net.IPv4(127, 0, 0, 1)) || ip.Equal(net.IPv6loopback)
 }
 
 const resolveTimeout = 2 * time.Second
