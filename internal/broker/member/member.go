@@ -97,6 +97,7 @@ type state int32
 const (
 	catchingUp state = iota
 	registering
+	outlasting // the controller refuses the registration, because the last run still has its session
 	recovering
 	running
 	leaving
@@ -218,6 +219,8 @@ func (m *Member) Trouble() string {
 	case catchingUp:
 		return "fetching the metadata from the controllers"
 	case registering:
+		return "registering with the controller"
+	case outlasting:
 		return "registering with the controller, which waits until the session of the last run has ended"
 	case leaving:
 		return "leaving the cluster"

@@ -58,6 +58,7 @@ func (m *Member) register(ctx context.Context, endpoints []metadata.Endpoint) er
 			if !taken {
 				m.o.Log.Info("waiting until the controller ends the last session of this node id (broker.session.timeout.ms)")
 				takenSince = time.Now()
+				m.enter(outlasting)
 			} else if time.Since(takenSince) > m.config().Member.RegistrationTimeout {
 				return m.idInUse()
 			}
@@ -69,6 +70,7 @@ func (m *Member) register(ctx context.Context, endpoints []metadata.Endpoint) er
 				m.CheckFeatures(m.observer.Image()))
 		case m.o.Own != nil:
 			takenSince = time.Time{} // no controller has answered, and the next one gives the last run a new session
+			m.enter(registering)
 		}
 	}
 }
