@@ -66,7 +66,7 @@ var reasonsToIgnore = map[effect]string{
 	noSuchTimer:     "Tidemark has no such wait or periodic task",
 	fixedConnection: "connections have fixed settings for this",
 	fixedRenewal:    "a node renews its own logins by the two window factors alone",
-	fixedQuorum:     "elections follow `controller.quorum.fetch.timeout.ms` alone, and the log is copied with fixed settings",
+	fixedQuorum:     "elections follow only the fetch time-out, and the metadata log is copied with fixed settings",
 	noTiers:         "tiered storage is not supported",
 }
 
