@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"testing"
 )
 
@@ -120,11 +119,10 @@ func (n *Node) startWithLogOf(t *testing.T, kept, newest string) {
 
 // growMetadataLog changes a long config of a topic again and again.
 func (c *Cluster) growMetadataLog(t *testing.T, topic string, bytes int) {
-	const entries = 7000 // a value has at most 32 767 bytes
 	for grown := 0; grown < bytes; {
-		value := strings.Repeat("9:9,", entries) + fmt.Sprint("9:", grown)
+		value := fmt.Sprintf("%032000d", 1<<40+grown) // a value has at most 32 767 bytes
 		retry(t, "a long config", func(ctx context.Context) error {
-			return requestConfig(ctx, c, topic, "leader.replication.throttled.replicas", value)
+			return requestConfig(ctx, c, topic, "flush.ms", value)
 		})
 		grown += len(value)
 	}

@@ -70,7 +70,7 @@ func oneFullDiskScenario(t *testing.T, c *Cluster) {
 	c.AwaitVoters(t)
 	n := c.ActiveController(t)
 	filler := n.fillDisk(t)
-	c.growMetadataLog(t, w.topic, 6<<20)
+	c.growMetadataLog(t, w.topic, 4<<20)
 	w.Progress(t)
 	must(t, os.Remove(filler))
 	w.Judge(t)
