@@ -86,7 +86,8 @@ func (c *Copy) formattedVoters() (Voters, error) {
 
 // readOutline reads every batch. voters are those of the newest snapshot.
 func (c *Copy) readOutline(voters Voters) error {
-	o := &outline{last: SnapshotID{EndOffset: c.segments().StartOffset()}, changes: changesOf(c.Newest().EndOffset, voters)}
+	o := &outline{changes: changesOf(c.Newest().EndOffset, voters)}
+	o.last.EndOffset = c.segments().StartOffset()
 	if start := c.Start(); start.EndOffset == o.last.EndOffset {
 		o.last = start
 	}

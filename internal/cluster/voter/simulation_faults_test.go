@@ -165,7 +165,8 @@ func (d *disk) Inject(op faultfs.Op, _ string) error {
 
 // blow ends the process: by a kill, which leaves what is not synced in the page cache, or by a power cut.
 //
-// A crash while a node catches up or truncates can look like damage. That counts as a loss of its files, and must wait its turn.
+// A crash while a node catches up or truncates can look like damage. That counts as a loss of its files, and must
+// wait its turn.
 func (d *disk) blow() {
 	n, w, files := d.owner, d.owner.w, d.files
 	if w.chance(0.7) {
