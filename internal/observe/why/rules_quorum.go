@@ -97,8 +97,9 @@ func fullVoterDisk(s *quorum.Status) *Finding {
 		return nil
 	}
 	slices.Sort(ids)
-	return found(Warning, "The disk of the metadata log is full on %s, and its reserve is running out.",
-		named("voter", ids)).advise("Delete topics or lower their retention; the controller still accepts that.")
+	return found(Warning, "The disk of the metadata log is full on %s. Most changes are refused while a majority "+
+		"needs such a voter.", named("voter", ids)).
+		advise("Delete topics or lower their retention; the controller still accepts that.")
 }
 
 func notAVoter(s *quorum.Status) *Finding {

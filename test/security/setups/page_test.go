@@ -28,7 +28,8 @@ func TestPage(t *testing.T) {
 	free := proc.FreePorts(t, 11)
 	port, adminPort := fmt.Sprint(":", free[0]), fmt.Sprint(":", free[1])
 	page := strings.NewReplacer("//:9092", "//127.0.0.1"+port, ":9092", port, ":9464", adminPort, "broker.example.org",
-		"localhost", "/etc/tidemark", etc, "/var/lib/tidemark", dir+"/data", "sudo install -m 0640 -g tidemark", "install -m 0640",
+		"localhost", "/etc/tidemark", etc, "/var/lib/tidemark", dir+"/data",
+		"sudo install -m 0640 -g tidemark", "install -m 0640",
 		"sudo systemctl restart tidemark", "tidemark serve --config "+etc+"/server.properties",
 	).Replace(read(t, "../../../doc/guides/secure.md"))
 	page, cluster, _ := strings.Cut(page, "\n## Secure a cluster\n")
@@ -102,7 +103,8 @@ func (r *reader) serve(command string) *proc.Process {
 
 func (r *reader) serveTogether(command string) {
 	for n := 1; n <= 3; n++ {
-		r.nodes = append(r.nodes, proc.Start(r.t, "tidemark", "bash", "-c", fmt.Sprint(r.prelude, "n=", n, "; exec ", command)))
+		script := fmt.Sprint(r.prelude, "n=", n, "; exec ", command)
+		r.nodes = append(r.nodes, proc.Start(r.t, "tidemark", "bash", "-c", script))
 	}
 	for _, node := range r.nodes {
 		r.awaitReady(node)
