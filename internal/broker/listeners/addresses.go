@@ -105,10 +105,20 @@ func MayBeController(ctx context.Context, own config.Controller, address string)
 	defer cancel()
 	resolved, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // an unknown name is that of a node yet to start
 	interfaces, _ := net.InterfaceAddrs()
-	return slices.ContainsFunc(interfaces, func(a net.Addr) bool {
-		network, ok := a.(*net.IPNet)
-		return ok && slices.ContainsFunc(resolved, network.IP.Equal)
-	})
+	return leadOnlyHere(resolved, interfaces)
+}
+
+// leadOnlyHere is false for the addresses of a name that all controllers share, such as a headless service of
+// Kubernetes. A node that took that name for its own would begin a second cluster.
+func leadOnlyHere(resolved []net.IP, interfaces []net.Addr) bool {
+	here := func(ip net.IP) bool {
+		return slices.ContainsFunc(interfaces, func(a net.Addr) bool {
+			network, ok := a.(*net.IPNet)
+			return ok && network.IP.Equal(ip)
+		})
+	}
+	elsewhere := func(ip net.IP) bool { return !here(ip) && !ip.IsLoopback() }
+	return slices.ContainsFunc(resolved, here) && !slices.ContainsFunc(resolved, elsewhere)
 }
 
 func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
