@@ -18,7 +18,11 @@ func TestSettingsThatNameOtherControllersOpenThisOne(t *testing.T) {
 		{voters + "0@127.0.0.1:9193,1@127.0.0.1:9093", "", true},
 		{voters + "0@127.0.0.1:9193,1@127.0.0.1:9093 tidemark.controller.open=false", "", true},
 		{voters + "1@127.0.0.1:9093 " + servers + "127.0.0.1:9193,127.0.0.1:9293", "one", false},
+		{voters + "1@localhost:9093,1@127.0.0.1:9093", "one", false},
 		{servers + "127.0.0.1:9093", "one", false},
+		{servers + "127.0.0.1:9193,127.0.0.1:9193", "", false},
+		{servers + "kafka:9093,localhost:9093 listeners=PLAINTEXT://:9092,CONTROLLER://:9093 " +
+			"advertised.listeners=PLAINTEXT://kafka:9092", "one", false},
 		{servers + "127.0.0.1:9093,localhost:9093", "one", false},
 		{servers + "127.0.0.1:9093,127.0.0.1:9193", "", true},
 		{servers + "127.0.0.1:9093,127.0.0.2:9093,127.0.0.3:9093", "", true},

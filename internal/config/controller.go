@@ -44,8 +44,9 @@ func ControllerOnly(props map[string]string) bool {
 // ServesBrokers reports whether props alone describe a controller that other nodes can join. Whether bootstrap servers
 // name another controller also depends on the machine and on its disks.
 func ServesBrokers(props map[string]string) bool {
-	return ControllerOnly(props) || !BrokerOnly(props) && (strings.EqualFold(Trim(props[OpenControllerKey]), "true") ||
-		len(splitList(Trim(props["controller.quorum.voters"]))) > 1)
+	voters, _ := parseVoters(splitList(Trim(props["controller.quorum.voters"]))) // NewNode reports a mistake
+	return ControllerOnly(props) ||
+		!BrokerOnly(props) && (strings.EqualFold(Trim(props[OpenControllerKey]), "true") || len(voters) > 1)
 }
 
 // FillDefaults adds the defaults that depend on the roles. A node of a cluster keeps Kafka's replication factors.

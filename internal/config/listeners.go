@@ -292,6 +292,7 @@ func quorumVoters(_ string, v value) error {
 	return err
 }
 
+// parseVoters keeps the last entry of an id that is listed twice, as Kafka does.
 func parseVoters(entries []string) ([]Voter, error) {
 	const form = "Each entry should be in the form `{id}@{host}:{port}`."
 	var voters []Voter
@@ -313,6 +314,7 @@ func parseVoters(entries []string) ([]Voter, error) {
 		if err != nil {
 			return nil, invalidConfig("For input string: %q", portText)
 		}
+		voters = slices.DeleteFunc(voters, func(v Voter) bool { return v.ID == int32(number) })
 		voters = append(voters, Voter{int32(number), host, int(port)})
 	}
 	return voters, nil

@@ -19,7 +19,7 @@ import (
 // may be a voter that has lost its disk.
 func Joins(ctx context.Context, static *config.Node) bool {
 	c, others := static.Broker(), otherAddresses(static)
-	if len(others) == 1 && len(c.QuorumBootstrapServers) == 1 {
+	if len(others) == 1 { // a longer list is that of a quorum, whose start need not wait for a name server
 		return !listeners.MayBeController(ctx, static.Controller(), others[0])
 	}
 	return len(c.QuorumVoters) > 1 || len(others) > 0
@@ -30,7 +30,7 @@ func Joins(ctx context.Context, static *config.Node) bool {
 // prepared for a cluster: it has a cluster id, or is to join automatically. clusterID is the configured one.
 func NeedsOthers(ctx context.Context, static *config.Node, fsys vfs.FS, clusterID string) bool {
 	c := static.Broker()
-	if len(c.QuorumBootstrapServers) != 1 || len(otherAddresses(static)) == 0 {
+	if len(bootstrapServers(static)) != 1 || len(otherAddresses(static)) == 0 {
 		return Joins(ctx, static)
 	}
 	switch stored, err := metalog.ReadStored(fsys, c.MetadataLogDir); {
@@ -60,7 +60,12 @@ func otherAddresses(static *config.Node) []string {
 		return nil
 	}
 	own := static.Controller()
-	return slices.DeleteFunc(settings.Controllers(static.Broker()).Bootstrap, func(address string) bool {
+	return slices.DeleteFunc(bootstrapServers(static), func(address string) bool {
 		return listeners.IsController(own, address)
 	})
+}
+
+// bootstrapServers returns each address of controller.quorum.bootstrap.servers once.
+func bootstrapServers(static *config.Node) []string {
+	return slices.Compact(slices.Sorted(slices.Values(settings.Controllers(static.Broker()).Bootstrap)))
 }

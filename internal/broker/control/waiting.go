@@ -71,7 +71,8 @@ func (c *Controller) sayWhomItAwaits() {
 		c.o.Log.Warn("waiting for " + nameVoters(missing) + ": a majority of " + nameVoters(s.Voters) + " must run")
 	case len(s.Voters) == 0:
 		c.o.Log.Warn("waiting for a controller at controller.quorum.bootstrap.servers, because this node knows no "+
-			"voters; for a new cluster, format each with kafka-storage format --initial-controllers",
+			"voters; for a new cluster, format each with kafka-storage format --initial-controllers; for a single "+
+			"node, remove that setting",
 			"addresses", otherAddresses(c.o.Settings.Static()))
 	default:
 		c.o.Log.Warn("waiting until " + nameVoters(s.Voters) + " have elected an active controller")
