@@ -96,3 +96,14 @@ func TestFormatWithInitialControllers(t *testing.T) {
 		}
 	}
 }
+
+// Such a node may join a quorum. It would then create the internal topics of the whole cluster with one replica.
+func TestOneBootstrapServerLeavesTheDefaultsToTheBroker(t *testing.T) {
+	p, err := translate(parseInput("KAFKA_NODE_ID=2\nCLUSTER_ID=abc\nKAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:9093"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if replicas, set := p.properties["offsets.topic.replication.factor"]; set {
+		t.Errorf("the image sets %s replicas for offsets", replicas)
+	}
+}

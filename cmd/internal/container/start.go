@@ -38,7 +38,8 @@ func (c *commands) start(ctx context.Context, edited string) error {
 	ready := func(b *broker.Broker) {
 		c.createTopics(ctx, p, b.Addresses()[max(p.plainListener, 0)])
 		for _, address := range p.controllerAddresses { // some health checks probe the controller's port
-			if err := holdPort(address); err != nil {
+			// The port is in use if the node has turned out to be one of several controllers.
+			if err := holdPort(address); err != nil && !errors.Is(err, syscall.EADDRINUSE) {
 				c.log.Warn("the controller's port stays closed", "error", err)
 			}
 		}

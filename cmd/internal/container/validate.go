@@ -44,12 +44,15 @@ func (p *plan) refuseMissingBrokers() error {
 // validate checks the settings as the broker will, so that messages can name variables instead of keys. It removes the
 // keys that have no effect, or the broker would warn about them a second time.
 func (p *plan) validate() error {
-	config.FillDefaults(p.properties)
+	if len(p.list(controllersKey)) == 0 || p.inCluster() { // otherwise the broker finds out whether it is a single node
+		config.FillDefaults(p.properties)
+	}
 	properties := map[string]string{"node.id": "1"}
 	if config.BrokerOnly(p.properties) {
 		clear(properties) // a broker that joins a cluster must name its id
 	}
 	maps.Copy(properties, p.properties)
+	config.FillDefaults(properties)
 	properties, err := provider.Resolve(properties, provider.Local())
 	if err != nil {
 		return p.nameVariables(err)
