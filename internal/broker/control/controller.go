@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/cluster/office"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka/metadata"
@@ -81,7 +82,11 @@ func (c *Controller) adaptFeatures(ctx context.Context, active *office.Office) e
 	}
 	update := controller.UpdateFeatures{Updates: []controller.FeatureUpdate{
 		{Name: name, Level: 1, Type: controller.Upgrade}}}
-	if _, err := active.Submit(ctx, update, auth.Anonymous); err != nil {
+	if _, err := active.Submit(ctx, update, auth.Anonymous); metalog.IsFull(err) { // a deletion needs the office
+		c.o.Log.Warn("the disk is full, so Java brokers and other controllers cannot join yet; free space, and restart",
+			"feature", name)
+		return nil
+	} else if err != nil {
 		return fmt.Errorf("prepare the features for a cluster: %w", err)
 	}
 	c.o.Log.Info("changed a feature, so that other brokers can join", "feature", name, "level", 1)
