@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/cluster/office"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 )
@@ -51,7 +52,8 @@ func (n *Node) holdOffice(epoch int32) error {
 		defer end()
 		_, _ = n.reign.Await(term, func(r reign) bool { return !n.leads(r, epoch) })
 	})
-	o, err := n.openOffice(term, epoch)
+	directoryID := *n.directoryID.Load()
+	o, err := n.openOffice(term, epoch, directoryID)
 	if err != nil {
 		return err
 	}
@@ -65,7 +67,7 @@ func (n *Node) holdOffice(epoch int32) error {
 	n.o.Logger.Info("this node is the active controller", "epoch", epoch, "end_offset", n.EndOffset())
 	n.office.Store(o)
 	defer n.office.Store(nil)
-	for {
+	for *n.directoryID.Load() == directoryID { // the next office records a new one
 		_ = o.Tend(term) // it logs its failures
 		select {
 		case <-o.Done():
@@ -73,10 +75,11 @@ func (n *Node) holdOffice(epoch int32) error {
 		case <-time.After(tick):
 		}
 	}
+	return nil
 }
 
 // openOffice waits until the whole log is committed, including a last proposal of the office before.
-func (n *Node) openOffice(term context.Context, epoch int32) (*office.Office, error) {
+func (n *Node) openOffice(term context.Context, epoch int32, directoryID kafka.UUID) (*office.Office, error) {
 	if _, err := n.reign.Await(term, func(r reign) bool { return r.committed >= n.EndOffset() }); err != nil {
 		return nil, err
 	}
@@ -88,7 +91,7 @@ func (n *Node) openOffice(term context.Context, epoch int32) (*office.Office, er
 	n.turn.release()
 	return office.Open(term, office.Options{FS: n.o.FS, Log: n.log, Replay: replay, Consensus: consensus{n},
 		Controller: n.o.Controller, Epoch: epoch, NodeID: n.o.NodeID, Predecessor: n.predecessor.Swap(metalog.None),
-		DirectoryID: *n.directoryID.Load(), Incarnation: n.options.Incarnation, Endpoints: n.o.Endpoints,
+		DirectoryID: directoryID, Incarnation: n.options.Incarnation, Endpoints: n.o.Endpoints,
 		Listener: n.remote.Listener, SessionTimeout: n.options.SessionTimeout, Clock: n.o.Clock, Random: n.o.Random,
 		Logger: n.o.Logger, Stopped: n.stop})
 }
@@ -102,16 +105,24 @@ func (n *Node) SecureVoters(ctx context.Context, offset int64) {
 }
 
 // Fetch answers a node that copies the log. A leader does so even before its office is open, because the voter that it
-// needs for its first commit may need a snapshot. It has no high watermark then.
+// needs for its first commit may have to drop records and copy a snapshot. It has no high watermark then.
 //
 // Errors: those of [office.Office.Fetch]; office.ErrDeposed if this node does not lead.
 func (n *Node) Fetch(ctx context.Context, f office.Fetch) (metalog.Fetched, error) {
+	refused := metalog.Fetched{StartOffset: n.log.Start().EndOffset, HighWatermark: -1}
+	// A leader whose disk hangs cannot step down. Its brokers would stay with it, and be fenced by its successor.
+	if _, overtaken := n.links.Leader(n.reign.Get().epoch + 1); overtaken {
+		return refused, office.ErrDeposed
+	}
 	if o := n.Office(); o != nil {
 		return o.Fetch(ctx, f)
 	}
-	got, err := n.log.Serve(f.Offset, f.LastEpoch, int(f.MaxBytes))
-	if err != nil || got.Snapshot == nil || !n.leads(n.reign.Get(), f.LeaderEpoch) || n.isAlone(n.currentPart().voters) {
-		return metalog.Fetched{StartOffset: got.StartOffset, HighWatermark: -1}, office.ErrDeposed
+	if !n.leads(n.reign.Get(), f.LeaderEpoch) || n.isAlone(n.currentPart().voters) {
+		return refused, office.ErrDeposed
+	}
+	got, err := n.log.Serve(f.Offset, f.LastEpoch, 0)
+	if err != nil || got.Snapshot == nil && got.Diverging == nil || !n.leads(n.reign.Get(), f.LeaderEpoch) {
+		return refused, office.ErrDeposed
 	}
 	got.HighWatermark = -1
 	return got, nil
