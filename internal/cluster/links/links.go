@@ -23,8 +23,8 @@ type Options struct {
 	ClusterID string
 	NodeID    int32
 	Address   string // where it listens
-	// Fixed says that the settings give the address of every voter. Otherwise a voter may announce a new one.
-	Fixed   bool
+	// Fixed reports whether only the settings may give the address of a node. Otherwise a voter may announce one.
+	Fixed   func(id int32) bool
 	Dialer  *peer.Dialer
 	Timeout time.Duration // of a request
 	Clock   func() time.Time
@@ -115,7 +115,7 @@ func (s *Set) Keep(voters map[int32]string, seeds []string, leader int32) {
 func (s *Set) Heard(id int32, address string, votes bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, listed := s.voters[id]; !s.o.Fixed && address != "" && (listed || votes) {
+	if _, listed := s.voters[id]; !s.o.Fixed(id) && address != "" && (listed || votes) {
 		s.announced[id] = announcement{address, s.o.Clock()}
 	}
 	l := s.find(id)

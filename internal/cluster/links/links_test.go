@@ -218,7 +218,7 @@ func TestOnlyAFreshClaimNamesALeader(t *testing.T) {
 func TestOnlyADynamicVoterCanMove(t *testing.T) {
 	for _, fixed := range []bool{false, true} {
 		old, moved := newNode(t, other), newNode(t, other)
-		s := linkTo(t, old, func(o *Options) { o.Fixed = fixed })
+		s := linkTo(t, old, func(o *Options) { o.Fixed = func(int32) bool { return fixed } })
 		linksAfterACall := func() int {
 			s.Heard(other, moved.address, false)
 			s.Keep(map[int32]string{other: old.address}, nil, none)

@@ -61,6 +61,8 @@ type Node struct {
 	seenEpoch   atomic.Int32  // the highest that SawEpoch has got
 	resigned    atomic.Bool
 
+	warnOfFormatting sync.Once
+
 	// Set by Start.
 	own      Requester
 	versions []protocol.Range
@@ -107,7 +109,7 @@ func newNode(o NodeOptions) *Node {
 		Now: o.Clock, Logger: n.o.Logger}
 	n.fetcher = &fetcher{Observer: n.Observer, as: copier{n}}
 	n.links = links.New(links.Options{ClusterID: o.Remote.ClusterID, NodeID: o.NodeID, Address: n.address(),
-		Fixed: len(o.Remote.Voters) > 0, Dialer: o.Remote.Dialer, Timeout: n.remote.RequestTimeout, Clock: o.Clock,
+		Fixed: n.hasFixedAddress, Dialer: o.Remote.Dialer, Timeout: n.remote.RequestTimeout, Clock: o.Clock,
 		Changed: n.changed})
 	n.directoryID.Store(&o.DirectoryID)
 	n.tokens.Store(rand.Uint64() >> 1) // an answer can outlive the process that has asked
@@ -132,13 +134,7 @@ func (n *Node) Close() error {
 func (n *Node) FreeReserve() { n.log.FreeReserve() }
 
 // SetDirectoryID takes a new id of the log directory. The leader then records it.
-func (n *Node) SetDirectoryID(id kafka.UUID) {
-	if old := n.directoryID.Swap(&id); *old != id {
-		if o := n.Office(); o != nil {
-			o.Close() // the next one has the new id
-		}
-	}
-}
+func (n *Node) SetDirectoryID(id kafka.UUID) { n.directoryID.Store(&id) }
 
 func (n *Node) endpoints() (list []record.Endpoint) {
 	for _, e := range n.o.Endpoints {

@@ -36,7 +36,8 @@ func PreviewNode(o NodeOptions) (Found, error) {
 	n.end(ErrClosed)
 	n.links.Close()
 	voters := n.currentPart().voters
-	return Found{Image: n.TakeFound(), Voters: voters, Alone: n.isAlone(voters)}, n.log.Abandon()
+	alone := n.isAlone(voters) && !n.onlyFormattedAlone(voters)
+	return Found{Image: n.TakeFound(), Voters: voters, Alone: alone}, n.log.Abandon()
 }
 
 // OpenNode opens the metadata log of a controller. Its image is empty until it has reached a leader's high watermark.
@@ -103,9 +104,7 @@ func (n *Node) staticVoters(state metalog.State, inLog metalog.Voters) ([]int32,
 	case len(n.log.VoterChanges()) > 0:
 		return configured, nil
 	case len(configured) > 0 && len(stored) > 0 && !slices.Equal(configured, stored):
-		return nil, fmt.Errorf("%w: controller.quorum.voters lists the nodes %v, but the metadata has the voters %v\n"+
-			"start with the stored ones, run `kafka-features upgrade --feature kraft.version=1`, and then use "+
-			"`kafka-metadata-quorum add-controller` or `remove-controller`", ErrOtherVoters, configured, stored)
+		return nil, otherVoters(configured, stored)
 	case len(configured) > 0:
 		return configured, nil
 	case len(stored) > 0 && !slices.Equal(stored, self) && (!n.options.Joins || slices.Contains(stored, n.o.NodeID)):

@@ -79,6 +79,10 @@ func (n *Node) claimVote() (bool, error) {
 	if n.currentPart().hasVote {
 		n.voteLostAt = n.o.Clock() // it may turn out to be lost, and then no earlier answer counts
 	}
+	voters := voter.Voters(n.asVoter)
+	if n.keepLinks(voters); n.doubtsFormatting(voters) {
+		return false, nil
+	}
 	var reports []voter.Report
 	for _, c := range n.links.Contacts() {
 		if c.Asked.After(n.voteLostAt) && c.ID != metalog.None {
@@ -86,9 +90,7 @@ func (n *Node) claimVote() (bool, error) {
 		}
 	}
 	hasVote, awaited, err := voter.Admit(n.asVoter, reports)
-	voters := voter.Voters(n.asVoter)
 	n.changePart(func(p *part) { p.hasVote, p.awaited, p.voters = hasVote, awaited, voters })
-	n.keepLinks(voters)
 	return hasVote, err
 }
 
@@ -130,6 +132,13 @@ func (n *Node) addressOf(id int32) string {
 	return n.remote.addressIn(n.recorded(id).Endpoints)
 }
 
+// hasFixedAddress reports whether this node ignores the address that another one announces. A static quorum must not
+// answer a stranger. A dynamic one may be led by a voter that was added while this node was down, and that its settings
+// do not list.
+func (n *Node) hasFixedAddress(id int32) bool {
+	return n.remote.Voters[id] != "" || len(n.remote.Voters) > 0 && len(n.log.VoterChanges()) == 0
+}
+
 // standingOf returns why a node copies the log.
 func (n *Node) standingOf(p part, besideJava bool) Standing {
 	switch {
@@ -156,11 +165,11 @@ func (n *Node) copyFrom(address string) error {
 		n.setReign(n.reign.Get().epoch, metalog.None, false)
 	}()
 	for n.life.Err() == nil {
+		asked := f.epoch
 		done, err := n.copyOnce()
-		hint, redirected := errors.AsType[redirect](err)
-		switch {
-		case redirected && hint.newEpoch: // it may be this same leader, under another name
-		case redirected || errors.As(err, new(retriable)):
+		switch refused := errors.As(err, new(redirect)) || errors.As(err, new(retriable)); {
+		case refused && f.epoch > asked: // this may be the leader of that epoch, whichever address it names
+		case refused:
 			n.trouble.Set(err)
 			n.changed.Wait(n.life, tick)
 			return nil
@@ -206,6 +215,9 @@ func (c copier) replicaID() int32 {
 
 func (c copier) follow(leader int32) error {
 	f := c.fetcher
+	if err := c.compareStaticVoters(); err != nil {
+		return err
+	}
 	if err := voter.Follow(c.asVoter, f.epoch, leader); errors.Is(err, voter.ErrStaleLeader) {
 		return f.failed(err)
 	} else if err != nil {

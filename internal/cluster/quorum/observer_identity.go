@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/cluster/metalog"
+	"tidemark/internal/kafka"
 )
 
 // A controller counts a fetch with a voter's node id as that voter's acknowledgement. A broker with such an id would
@@ -88,28 +89,31 @@ func (f *member) checkVoters() error {
 	if f.isChecked() {
 		return nil
 	}
-	voters, err := f.askVoters()
+	voters, _, err := f.askVoters()
 	switch f.nameless = errors.Is(err, kerr.ClusterAuthorizationFailed); {
 	case f.nameless:
 		f.o.Logger.Warn("kafka-metadata-quorum will not list this broker, because its user may not ask for the voters: " +
 			"allow it to Describe the cluster")
 	case err != nil:
-		return retriable{fmt.Errorf("ask %s for the voters: %w", f.address, err)}
+		return retriable{err}
 	}
 	f.checked = new(f.votersNow())
 	return f.refuseVoter(voters, "the controller at "+f.address)
 }
 
-func (f *member) askVoters() (voters []int32, err error) {
+// askVoters returns the sorted voters that the leader lists, and whether they are static.
+func (f *fetcher) askVoters() (voters []int32, static bool, err error) {
 	p, err := f.conn.DescribeQuorum(f.life)
+	if err == nil && p.LeaderEpoch != f.epoch {
+		err = kerr.FencedLeaderEpoch
+	}
 	if err != nil {
-		return nil, err
+		return nil, false, fmt.Errorf("ask %s for the voters: %w", f.address, err)
 	}
-	if p.LeaderEpoch != f.epoch {
-		return nil, kerr.FencedLeaderEpoch
-	}
+	static = true
 	for _, v := range p.CurrentVoters {
-		voters = append(voters, v.ReplicaID)
+		voters, static = append(voters, v.ReplicaID), static && v.ReplicaDirectoryID == kafka.ZeroUUID
 	}
-	return voters, nil
+	slices.Sort(voters)
+	return voters, static, nil
 }

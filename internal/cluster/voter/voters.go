@@ -14,14 +14,14 @@ func Voters(o Options) []int32 {
 }
 
 // votersAt returns the voters that are in force when the records below an offset are committed. The first VotersRecord
-// of a log repeats the voters that came before it.
+// of a log repeats the voters that came before it, whatever this directory was formatted with.
 func votersAt(o Options, committed int64) []int32 {
 	changes := o.Log.VoterChanges()
 	if len(changes) == 0 {
 		return slices.Sorted(slices.Values(o.Static))
 	}
 	last := len(changes) - 1
-	for last > 0 && changes[last].End > committed {
+	for last > 0 && changes[last].End > committed && changes[last-1].End > 0 {
 		last--
 	}
 	return idsOf(changes[last].Voters.List)
