@@ -193,6 +193,32 @@ func TestStraysOfVoters(t *testing.T) {
 	}
 }
 
+// Kafka's broker can stop before it has removed the folders of a topic whose deletion its controller has stored.
+func TestVoterStartsBesideFoldersOfDeletedTopics(t *testing.T) {
+	t.Parallel()
+	for name, snapshot := range map[string]bool{"whole log": false, "only a snapshot": true} {
+		nodes := newTrio(t, nil)
+		nodes.start()
+		nodes.create("deleted")
+		nodes[0].stop()
+		must(nodes[1].admin().DeleteTopic(t.Context(), "deleted"))
+		nodes.stop()
+		if snapshot {
+			for _, n := range nodes[1:] {
+				check(t, must(metalog.ReadStored(n.FS, "/data")).Snapshot(time.Now()))
+			}
+			check(t, nodes[0].FS.RemoveAll("/data/__cluster_metadata-0"))
+		} else {
+			const log = "/data/__cluster_metadata-0/00000000000000000000.log"
+			check(t, vfs.WriteFileAtomic(nodes[0].FS, log, must(vfs.ReadFile(nodes[1].FS, log))))
+		}
+		if nodes.start(); nodes[0].has("deleted-0") {
+			t.Errorf("%s: the folder of the deleted topic is still in use", name)
+		}
+		nodes.stop()
+	}
+}
+
 // formatDynamic does what kafka-storage format --initial-controllers does, and has every node name servers.
 func (nodes trio) formatDynamic(initial trio, servers string) {
 	cluster, directories := ids.New().String(), []kafka.UUID{ids.New(), ids.New(), ids.New()}

@@ -20,39 +20,49 @@ func (ds *Dirs) CheckStraysOfSingleNode(image *metadata.Image) error {
 	if ds.ranLast(image) {
 		return nil
 	}
-	return ds.checkStrays(image, metadata.NewImage(), "")
+	return ds.refuseStrays(image, "", func(strays []stray) []stray { return strays })
 }
 
 // CheckStraysOfController is the same for the broker of a cluster's only controller. It applies to every start, because
 // the metadata may come from an old backup.
 func (ds *Dirs) CheckStraysOfController(image *metadata.Image) error {
-	return ds.checkStrays(image, metadata.NewImage(),
-		"\nif "+layout.MetadataFolder+" comes from a backup, replace it with the newest copy of another broker")
+	advice := "\nif " + layout.MetadataFolder + " comes from a backup, replace it with the newest copy of another broker"
+	return ds.refuseStrays(image, advice, func(strays []stray) []stray {
+		if ds.ranLast(image) {
+			strays, _ = ds.neverAssigned(strays)
+		}
+		return strays
+	})
 }
 
 // CheckStraysOfVoter is the same for the broker of one of several controllers, which may all have lost their logs. The
-// others go on while it is down, so it accepts the folders that lastSeen, the image of its last run, places here.
+// others delete topics while it stops or is down, so it refuses only the folders that the cluster provably never placed
+// here. lastSeen is the image of its last run.
 func (ds *Dirs) CheckStraysOfVoter(image, lastSeen *metadata.Image) error {
-	return ds.checkStrays(image, lastSeen, "\nif the controllers have lost their "+layout.MetadataFolder+
-		", or have it from a backup, stop them all and give each the newest copy that any node has")
+	advice := "\nif the controllers have lost their " + layout.MetadataFolder +
+		", or have it from a backup, stop them all and give each the newest copy that any node has"
+	return ds.refuseStrays(image, advice, func(strays []stray) []stray {
+		strays, wholeHistory := ds.neverAssigned(ds.notPlacedBy(lastSeen, strays))
+		if !wholeHistory && image.Broker(ds.node) != nil {
+			return nil
+		}
+		return strays
+	})
 }
 
 // ranLast reports whether Tidemark made the latest registration of this node.
 func (ds *Dirs) ranLast(image *metadata.Image) bool { return image.Broker(ds.node).IsTidemark() }
 
-func (ds *Dirs) checkStrays(image, lastSeen *metadata.Image, advice string) error {
+// refuseStrays refuses the folders that an image does not place here, as far as unexplained returns them.
+func (ds *Dirs) refuseStrays(image *metadata.Image, advice string, unexplained func([]stray) []stray) error {
 	if ds.acceptStrays {
 		return nil
 	}
 	strays, err := ds.findStrays(image)
-	if err != nil {
+	if err != nil || len(strays) == 0 {
 		return err
 	}
-	strays = ds.notPlacedBy(lastSeen, strays)
-	if len(strays) > 0 && ds.ranLast(image) {
-		strays = ds.neverAssigned(strays)
-	}
-	if len(strays) == 0 {
+	if strays = unexplained(strays); len(strays) == 0 {
 		return nil
 	}
 	var paths []string
@@ -93,14 +103,14 @@ type stray struct {
 }
 
 // neverAssigned leaves out the folders that the metadata log has placed here in the past. A crash has interrupted their
-// deletion, so they must not keep the node from starting.
-func (ds *Dirs) neverAssigned(strays []stray) []stray {
+// deletion, so they must not keep the node from starting. whole reports whether the log reaches back to offset 0.
+func (ds *Dirs) neverAssigned(strays []stray) (_ []stray, whole bool) {
 	// After an error, the folders that the unread part would explain remain.
-	_, _ = metalog.ReadHistory(ds.fs, ds.Home().Path, func(before *metadata.Image, _ metadata.Batch) bool {
-		strays = ds.notPlacedBy(before, strays)
+	_, _ = metalog.ReadHistory(ds.fs, ds.Home().Path, func(before *metadata.Image, b metadata.Batch) bool {
+		strays, whole = ds.notPlacedBy(before, strays), whole || b.BaseOffset == 0
 		return len(strays) > 0
 	})
-	return strays
+	return strays, whole
 }
 
 func (ds *Dirs) notPlacedBy(image *metadata.Image, strays []stray) []stray {
