@@ -123,7 +123,7 @@ func (c *Cluster) judgeGrown(t *testing.T) {
 	t.Helper()
 	kinds := []Kind{Go}
 	if *fullFlag {
-		kinds = append(kinds, Java)
+		kinds = []Kind{Java, Go}
 	}
 	c.restore(t)
 	for _, kind := range kinds {

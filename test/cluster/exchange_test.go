@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/test/proc"
 )
 
@@ -28,6 +30,7 @@ func TestExchangeStatic(t *testing.T) {
 	w := c.StartLoad(t, "exchange")
 	w.ChangeMetadata()
 	answers := c.recordAnswers(t)
+	w.exchangeWithDeletedTopic(t, c.ActiveController(t))
 	w.exchange(t, Go, activeFirst)
 	c.wantAnswers(t, answers)
 	w.changeLeaders(t)
@@ -100,6 +103,25 @@ func (w *Load) exchange(t *testing.T, kind Kind, next order) {
 		n.Start(t)
 		w.settle(t)
 	}
+}
+
+// exchangeWithDeletedTopic gives a node to Tidemark with the folder of a topic whose deletion is in its own metadata
+// log. Kafka leaves that behind whenever a deletion falls between the stops of its broker and of its controller.
+func (w *Load) exchangeWithDeletedTopic(t *testing.T, n *Node) {
+	t.Helper()
+	c, folder, kept := w.cluster, filepath.Join(n.Dir, "deleted-0"), t.TempDir()
+	c.CreateTopic(t, "deleted", nil, []int32{n.ID})
+	must(t, c.Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "deleted"}).FirstErr())
+	for _, name := range []string{checkpoint.PartitionMetadataFile, filepath.Base(n.segmentFiles("deleted", 0)[0])} {
+		must(t, os.Link(filepath.Join(folder, name), filepath.Join(kept, name)))
+	}
+	retry(t, "the deletion", func(ctx context.Context) error { return requestDeletion(ctx, c, "deleted") })
+	c.AwaitVoters(t)
+	logStep(t, "%v becomes %s", n, Go)
+	n.stopCleanly(t)
+	must(t, errors.Join(os.RemoveAll(folder), os.CopyFS(folder, os.DirFS(kept))))
+	n.Kind = Go
+	w.settle(t)
 }
 
 // exchangeAtRandom adds the rounds of a larger scale.
