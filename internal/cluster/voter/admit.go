@@ -14,37 +14,40 @@ import (
 // first, and the controller gets it back only when it knows all that it can have promised.
 
 // Recover loads the log. If records may have been lost, it first gives up the vote, and sets damaged files aside. A
-// controller that is alone has nobody to copy from, so it keeps its vote, and damage is an error.
+// controller that is alone has nobody to copy from, so damage is an error. It keeps its vote, unless its files show
+// that the quorum has grown beyond its settings.
 func Recover(o Options, alone bool) (*metalog.Replay, error) {
 	state, found, err := o.Log.ReadState()
 	if err != nil {
 		return nil, err
 	}
-	if alone {
-		return load(o.Log)
-	}
 	hasSegments, err := o.Log.HasSegments()
-	if err == nil && found && !hasSegments {
-		found, err = false, giveUpVote(o, errors.New("the metadata log has no segment"))
+	if err == nil && found && !hasSegments && !alone { // before the load, which leaves one
+		found, err = false, giveUpVote(o, errNoSegment)
 	}
 	if err != nil {
 		return nil, err
 	}
 	replay, err := load(o.Log)
 	switch {
-	case metalog.IsDamage(err):
+	case metalog.IsDamage(err) && !alone:
 		o.logger().Warn("metadata log is damaged: setting its files aside; this controller does not vote until it has "+
 			"copied the log again", "error", err)
 		if err := o.Log.Discard(); err != nil {
 			return nil, err
 		}
 		return o.Log.Load()
-	case err == nil && found && state.Epoch < o.Log.LastEpoch():
+	case err != nil, !found, alone && len(listedVoters(o)) <= 1:
+	case !hasSegments:
+		err = giveUpVote(o, errNoSegment)
+	case state.Epoch < o.Log.LastEpoch():
 		err = giveUpVote(o, fmt.Errorf("quorum-state is an old copy: it has epoch %d, and the log has epoch %d",
 			state.Epoch, o.Log.LastEpoch()))
 	}
 	return replay, err
 }
+
+var errNoSegment = errors.New("the metadata log has no segment")
 
 func load(log *metalog.Copy) (*metalog.Replay, error) {
 	if err := log.RefuseDamage(); err != nil {

@@ -150,9 +150,17 @@ func TestRecover(t *testing.T) {
 		o := logOf(t, files, []int32{0, 1, 2}, dataBatch(w, 0, 1, 2), dataBatch(w, 2, 2, 2))
 		start(t, o, 2)
 		check(t, c.harm(files))
-		o.Log = w.nodes[0].newLog(vfs.Overlay(files))
-		if _, err := Recover(o, true); metalog.IsDamage(err) != c.refusedAlone {
-			t.Errorf("%s, alone: %v", c.name, err)
+		for _, static := range [][]int32{{0}, o.Static} {
+			alone := o
+			alone.Log, alone.Static = w.nodes[0].newLog(vfs.Overlay(files)), static
+			_, err := Recover(alone, true)
+			if metalog.IsDamage(err) != c.refusedAlone {
+				t.Errorf("%s, alone: %v", c.name, err)
+			}
+			want := c.vote || len(static) == 1 && c.name != "a malformed state"
+			if _, vote, _ := alone.Log.ReadState(); err == nil && vote != want {
+				t.Errorf("%s, alone by its settings, with the voters %v: vote %t", c.name, static, vote)
+			}
 		}
 		o.Log = w.nodes[0].newLog(files)
 		_, err := Recover(o, false)
