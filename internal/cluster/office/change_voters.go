@@ -125,9 +125,11 @@ func (o *Office) replaceVoters(list []record.VoterInfo) error {
 func (o *Office) awaitCandidate(ctx context.Context, v record.VoterInfo) error {
 	patience := addTimeout
 	if deadline, limited := ctx.Deadline(); limited {
-		patience = time.Until(deadline)
+		patience = time.Until(deadline) //nolint:forbidigo // a context's deadline is in real time
 	}
-	limit, address := time.Now().Add(patience-patience/5), o.address(v.Endpoints)
+	waiting, cancel := context.WithTimeout(ctx, patience-patience/5) // the reason must reach the caller in time
+	defer cancel()
+	address := o.address(v.Endpoints)
 	aborted := func(code *kerr.Error, format string, args ...any) error {
 		return refuse(code, "Aborted add voter operation for %s since %s", keyText(v.Voter), fmt.Sprintf(format, args...))
 	}
@@ -145,7 +147,7 @@ func (o *Office) awaitCandidate(ctx context.Context, v record.VoterInfo) error {
 			return aborted(kerr.RequestTimedOut, "the controller at %s is %s", address, keyText(found))
 		case p.EndOffset >= previous && p.HasVote:
 			return nil
-		case time.Now().Before(limit) && ctx.Err() == nil:
+		case waiting.Err() == nil:
 		case p.EndOffset < previous:
 			return aborted(kerr.RequestTimedOut, "it is lagging behind")
 		default:

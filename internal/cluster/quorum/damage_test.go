@@ -80,7 +80,8 @@ func TestBootstrapFromACopy(t *testing.T) {
 			t.Error(err)
 		}
 		mustClose(t, q)
-		if image, err := metalog.ReadFile(fsys, "/data/"+metalog.BootstrapFile); err != nil || image.MetadataVersion() != want {
+		image, err := metalog.ReadFile(fsys, "/data/"+metalog.BootstrapFile)
+		if err != nil || image.MetadataVersion() != want {
 			t.Errorf("copy %v: the file was not written again: %v", copied, err)
 		}
 	}

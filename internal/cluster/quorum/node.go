@@ -2,7 +2,7 @@ package quorum
 
 import (
 	"context"
-	"math/rand/v2"
+	"encoding/binary"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -112,7 +112,7 @@ func newNode(o NodeOptions) *Node {
 		Fixed: n.hasFixedAddress, Dialer: o.Remote.Dialer, Timeout: n.remote.RequestTimeout, Clock: o.Clock,
 		Changed: n.changed})
 	n.directoryID.Store(&o.DirectoryID)
-	n.tokens.Store(rand.Uint64() >> 1) // an answer can outlive the process that has asked
+	n.tokens.Store(binary.BigEndian.Uint64(o.Incarnation[:])) // an answer can outlive the process that has asked
 	n.predecessor.Store(metalog.None)
 	return n
 }

@@ -231,7 +231,8 @@ func (n *Node) Exchange(request *protocol.VoterRequest) protocol.Card {
 	return card
 }
 
-// SawEpoch takes the epoch of a controller that sends no messages to the library, such as a Java voter. It does not wait.
+// SawEpoch takes the epoch of a controller that sends no messages to the library, such as a Java voter. It does
+// not wait.
 func (n *Node) SawEpoch(epoch int32) {
 	for known := n.seenEpoch.Load(); epoch > known; known = n.seenEpoch.Load() {
 		n.seenEpoch.CompareAndSwap(known, epoch)

@@ -59,8 +59,8 @@ func newObserver(o Options, remote Remote) *Observer {
 	o.Options = o.WithDefaults()
 	setDefault(&remote.RequestTimeout, 2*time.Second)
 	setDefault(&remote.RetryBackoff, 20*time.Millisecond)
-	ob := &Observer{o: o, remote: remote, log: metalog.NewCopy(o.Options), refuse: func([]int32, string) error { return nil },
-		publishing: newLock(), progress: await.NewSignal(), turn: newLock()}
+	ob := &Observer{o: o, remote: remote, log: metalog.NewCopy(o.Options), publishing: newLock(),
+		progress: await.NewSignal(), turn: newLock(), refuse: func([]int32, string) error { return nil }}
 	ob.life, ob.end = context.WithCancelCause(context.Background())
 	ob.image.Store(metadata.NewImage())
 	ob.applied.Set(-1)

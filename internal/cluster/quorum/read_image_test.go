@@ -12,7 +12,7 @@ import (
 	"tidemark/vfs"
 )
 
-// metalog.ReadImage reads Kafka's files, with and without snapshots, and changes nothing.
+// ReadImage reads Kafka's files, with and without snapshots, and changes nothing.
 func TestReadImage(t *testing.T) {
 	for _, tt := range []struct {
 		from, to  string
@@ -46,7 +46,7 @@ func TestReadImage(t *testing.T) {
 	}
 }
 
-// metalog.ReadImage returns the image of the quorum that wrote the files, with or without snapshots or an incomplete last
+// ReadImage returns the image of the quorum that wrote the files, with or without snapshots or an incomplete last
 // batch.
 func TestReadImageAsAStart(t *testing.T) {
 	fsys := vfs.NewMem()

@@ -56,7 +56,8 @@ func TestSimulationMeetsEverything(t *testing.T) {
 
 func TestSameSeedSameRun(t *testing.T) {
 	for seed := range trial.Seeds(t, 6) {
-		if simulate(t, seed, map[string]int{}) != simulate(t, seed, map[string]int{}) {
+		first := simulate(t, seed, map[string]int{})
+		if second := simulate(t, seed, map[string]int{}); first != second {
 			t.Errorf("two runs of seed %d have sent different messages", seed)
 		}
 	}
