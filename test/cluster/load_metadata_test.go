@@ -104,7 +104,22 @@ func requestDeletion(ctx context.Context, conn kmsg.Requestor, topic string) err
 	if err != nil {
 		return err
 	}
-	return errorExcept(resp.Topics[0].ErrorCode, kerr.UnknownTopicOrPartition)
+	if resp.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		return confirmAbsence(ctx, conn, topic)
+	}
+	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+}
+
+// confirmAbsence asks whether a topic could be created, which only the active controller answers. A deletion is no such
+// proof: Kafka looks its name up on any controller, even on one that has not replayed its log yet.
+func confirmAbsence(ctx context.Context, conn kmsg.Requestor, topic string) error {
+	req := kmsg.CreateTopicsRequest{TimeoutMillis: 1500, ValidateOnly: true,
+		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: topic, NumPartitions: 1, ReplicationFactor: 1}}}
+	resp, err := req.RequestWith(ctx, conn)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 }
 
 func errorExcept(code int16, harmless *kerr.Error) error {
