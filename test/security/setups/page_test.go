@@ -21,6 +21,9 @@ var block = regexp.MustCompile("(?ms)^```(sh|log)\n(.*?)\n```\n(?:\n```text\n(.*
 // inBackground matches the loop that starts the nodes of the cluster.
 var inBackground = regexp.MustCompile(`^for n in 1 2 3; do (tidemark serve .*) & done$`)
 
+// awaitsVoters matches what a voter logs until the others have started.
+var awaitsVoters = regexp.MustCompile(`msg="[^"]*\b(voters?|controller)\b`)
+
 // TestPage runs every command of doc/guides/secure.md. The addresses change to free ports on loopback, and a plain
 // process with temporary directories stands in for the service.
 func TestPage(t *testing.T) {
@@ -116,7 +119,7 @@ func (r *reader) awaitReady(node *proc.Process) {
 	mustLog(r.t, node, ready)
 	started, _, _ := strings.Cut(node.Log(), ready)
 	for line := range strings.Lines(started) {
-		if strings.Contains(line, "level=WARN") && (r.nodes == nil || !strings.Contains(line, "logger=tidemark.quorum")) {
+		if strings.Contains(line, "level=WARN") && (r.nodes == nil || !awaitsVoters.MatchString(line)) {
 			r.t.Errorf("the start warns: %s", line)
 		}
 	}
