@@ -129,7 +129,9 @@ func (k *Kafka) start() (*runner, error) {
 	if k.runner != nil {
 		return k.runner, nil
 	}
-	cmd := exec.Command("java", k.java(k.toolsLog, []string{"-Xmx512m", "-Xms64m"}, "Runner", "tools")...)
+	// With direct encoders, log4j flushes apart from writing, so one call can get the line of another.
+	options := []string{"-Xmx512m", "-Xms64m", "-Dlog4j2.enableDirectEncoders=false"}
+	cmd := exec.Command("java", k.java(k.toolsLog, options, "Runner", "tools")...)
 	cmd.Stderr = os.Stderr
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
