@@ -90,13 +90,15 @@ func (m *Member) findLostLogs() (err error) {
 // because they have never had one.
 func (m *Member) unfitToLead(image *metadata.Image) (lost map[ownReplica]string, fresh []kafka.TopicPartition) {
 	node, lost := m.config().NodeID, map[ownReplica]string{}
-	last := image.Broker(node)
+	last, online := image.Broker(node), m.o.Dirs.OnlineIDs()
 	for r := range m.ownReplicas(image) {
 		if r.directory == kafka.DirLost {
 			lost[r] = "an earlier start found it incomplete"
 			continue
 		}
-		if !slices.Contains(slices.Concat(r.ISR, r.ELR, r.LastKnownELR), node) {
+		// An unclean election takes any replica, so the empty one on a new disk could win over one with all records.
+		diskIsGone := !r.directory.Reserved() && !slices.Contains(online, r.directory)
+		if !diskIsGone && !slices.Contains(slices.Concat(r.ISR, r.ELR, r.LastKnownELR), node) {
 			continue
 		}
 		e := logdir.Expected{Partition: r.name, TopicID: r.id.TopicID, BrokerEpoch: checkpoint.UnknownBrokerEpoch,
