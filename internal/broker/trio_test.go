@@ -183,3 +183,27 @@ func (nodes trio) create(topic string) {
 		eventually.True(t, "the folder of "+topic, func() bool { return n.has(topic + "-0/partition.metadata") })
 	}
 }
+
+// delete removes a topic, and waits until the nodes know that.
+func (nodes trio) delete(topic string) {
+	t := nodes[0].t
+	t.Helper()
+	admin := nodes[0].admin()
+	eventually.NoError(t, func() error {
+		_, err := admin.DeleteTopic(t.Context(), topic) // an attempt may time out, or repeat one that has worked
+		if slices.ContainsFunc(nodes, func(n *voterNode) bool { return n.quorum().Image().Topic(topic) != nil }) {
+			return errors.Join(fmt.Errorf("%s still exists", topic), err)
+		}
+		return nil
+	})
+}
+
+// createDespiteElections makes a topic with one replica, and waits until the broker knows it.
+func createDespiteElections(t *testing.T, b *Broker, topic string) {
+	t.Helper()
+	admin := kadm.NewClient(client(t, b))
+	eventually.True(t, "the topic "+topic, func() bool {
+		_, _ = admin.CreateTopic(t.Context(), 1, 1, nil, topic) // an attempt may time out, or repeat one that has worked
+		return b.quorum().Image().Topic(topic) != nil
+	})
+}

@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"tidemark/internal/broker/ids"
 	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/cluster/quorum"
@@ -58,6 +56,9 @@ func TestWipedFirstVoterBeginsNoSecondHistory(t *testing.T) {
 	nodes.create("a")
 	nodes[0].stop()
 	nodes[1].stop() // so that no leader corrects the wiped node
+	eventually.True(t, "the end of the last leadership", func() bool {
+		return nodes[2].parts().controller.Node().Status().Leader == metalog.None
+	})
 	nodes[0].formatStandalone(nodes[2].clusterID(), 0)
 	nodes[0].launch()
 	nodes[0].awaitLine("its cluster exists already")
@@ -105,9 +106,5 @@ func TestBrokerLeavesALeaderWhoseDiskHangs(t *testing.T) {
 
 	active, _ := nodes.active()
 	defer disks[active].stall(t)()
-	admin := kadm.NewClient(client(t, broker))
-	eventually.True(t, "a topic", func() bool {
-		_, _ = admin.CreateTopic(t.Context(), 1, 1, nil, "a") // an attempt may time out, or repeat one that has worked
-		return broker.quorum().Image().Topic("a") != nil
-	})
+	createDespiteElections(t, broker, "a")
 }

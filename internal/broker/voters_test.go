@@ -159,7 +159,7 @@ func TestStraysOfVoters(t *testing.T) {
 	nodes.create("kept")
 	nodes.create("deleted")
 	nodes[0].stop()
-	must(nodes[1].admin().DeleteTopic(t.Context(), "deleted"))
+	nodes[1:].delete("deleted")
 	nodes[:1].start()
 
 	nodes[0].stop()
@@ -201,7 +201,7 @@ func TestVoterStartsBesideFoldersOfDeletedTopics(t *testing.T) {
 		nodes.start()
 		nodes.create("deleted")
 		nodes[0].stop()
-		must(nodes[1].admin().DeleteTopic(t.Context(), "deleted"))
+		nodes[1:].delete("deleted")
 		nodes.stop()
 		if snapshot {
 			for _, n := range nodes[1:] {
@@ -255,7 +255,7 @@ func TestDynamicControllersServeABroker(t *testing.T) {
 
 	active, _ := nodes.active()
 	active.stop()
-	createTopic(t, broker, "a")
+	createDespiteElections(t, broker, "a")
 	active.FS = vfs.NewMem()
 	trio{active}.start()
 	if got := active.parts().dirs.ClusterID(); got != broker.clusterID() {
