@@ -80,8 +80,8 @@ func (g *clusterGuide) serve(commands ...[]string) (nodes []*proc.Process) {
 	return nodes
 }
 
-// await repeats commands until they have printed a text, because a busy machine can fence a broker for a moment.
-func (g *clusterGuide) await(text string, commands ...[]string) {
+// await repeats commands until their output matches a pattern, because a busy machine can fence a broker for a moment.
+func (g *clusterGuide) await(pattern string, commands ...[]string) {
 	g.Helper()
 	eventually.NoError(g, func() error {
 		var printed string
@@ -89,7 +89,7 @@ func (g *clusterGuide) await(text string, commands ...[]string) {
 			out, _ := callJoined(g.T, args...)
 			printed += out
 		}
-		if !strings.Contains(printed, text) {
+		if !regexp.MustCompile(pattern).MatchString(printed) {
 			return errors.New(printed)
 		}
 		return nil
@@ -115,8 +115,11 @@ func TestClusterGuideOnThreeMachines(t *testing.T) {
 	g.await("Follower", check[0])
 
 	offsets := g.words("kafka-get-offsets --bootstrap-server kafka1:9092 --topic orders")
-	produce := g.words("kafka-console-producer --bootstrap-server kafka1:9092 --topic orders")
-	proc.Run(t, "hello\n", proc.Tidemark(t), produce...)
+	produce := g.words("kafka-console-producer --bootstrap-server kafka1:9092 --topic orders " +
+		"--message-send-max-retries 10000 --request-timeout-ms 30000") // the defaults give a slow leader a second or two
+	if r := proc.Run(t, "hello\n", proc.Tidemark(t), produce...); r.Exit != 0 {
+		t.Fatalf("the producer: %+v", r)
+	}
 	g.await("orders:0:1\n", offsets)
 
 	nodes[2].Kill(t)
@@ -156,6 +159,9 @@ func TestClusterGuideGrowsASingleNode(t *testing.T) {
 		args := g.file(id, t.TempDir(), dynamic...)
 		g.serve(args)
 		add := g.words("kafka-metadata-quorum --bootstrap-server kafka1:9092 --command-config")
-		g.await("Added controller", append(add, args[2], "add-controller"))
+		// An attempt can take effect although it has timed out, and then all later ones are refused.
+		g.await(`Added controller|DuplicateVoterException`, append(add, args[2], "add-controller"))
 	}
+	g.await(`CurrentVoters: +\[(\{"id": [123], [^}]*\}(, )?){3}\]`,
+		g.words("kafka-metadata-quorum --bootstrap-server kafka1:9092 describe --status"))
 }
