@@ -71,7 +71,7 @@ func TestReader(t *testing.T) {
 		"repeated offset":            {logOf(t, 10, 11, 11, 12), headers, "10 11 skip:300 12"},
 		"past the limit":             {logOf(t, 10, 11, 12), Options{Base: 10, Limit: 12}, "10 11 tail:200"},
 		"false gap":                  {logOf(t, 10, 75, 12), strict, "10 skip:200 12"},
-		"false gap, unchecked":       {logOf(t, 10, 75, 12), headers, "10 75 tail:200"},
+		"false gap, unchecked":       {logOf(t, 10, 75, 12), headers, "10 75 skip:200 12"},
 		"changed value":              {changed(190, 0), strict, "10 skip:200 12 13"},
 		"changed value, unchecked":   {changed(190, 0), headers, "10 11 12 13"},
 		"magic":                      {changed(116, 9), headers, "10 skip:200 12 13"},

@@ -16,7 +16,7 @@ type Options struct {
 	// batch anyway saves a read by verifying the loaded bytes itself and calling [Reader.Reject].
 	Checksums bool
 	// Gaps checks each gap in the offsets against the following batch, at the cost of one small read for each gap.
-	// Without it, a base offset that is too high makes the batches after it look damaged instead.
+	// Without it, Next accepts a batch whose base offset is too high, and [Reader.LocateDamage] takes it back.
 	Gaps bool
 	// MaxBatchBytes limits the size that [Reader.Batch] loads; 0 means [record.DefaultMaxBatch].
 	MaxBatchBytes int
@@ -91,10 +91,36 @@ func (r *Reader) check(h *record.Header, pos int64) error {
 			return r.damage(pos, h, WrongChecksum)
 		}
 	}
-	if r.opts.Gaps && h.BaseOffset > r.now.from && FalseGap(r.log, h, r.now.from, r.sc.End(), r.end) {
-		return r.damage(pos, h, fmt.Sprintf("offsets %d to %d do not fit those around", h.BaseOffset, h.LastOffset))
+	if !r.opts.Gaps {
+		return nil
 	}
-	return nil
+	if wrong, err := r.followsFalseGap(h, pos, &r.now); err != nil || !wrong {
+		return err
+	}
+	return r.damage(pos, h, falseGapReason(h))
+}
+
+// followsFalseGap applies [FalseGap] to the batch h at pos, which the reader has reached in the state before.
+func (r *Reader) followsFalseGap(h *record.Header, pos int64, before *progress) (bool, error) {
+	next := pos + int64(h.SizeBytes)
+	wrong := h.BaseOffset > before.from && FalseGap(r.log, h, before.from, next, r.end)
+	if !wrong || before.exact {
+		return wrong, nil
+	}
+	// The reader began at h. Only the earlier batches show whether h is too high or its successor too low.
+	var earlier Reader
+	earlier.Reset(r.log, 0, pos, Options{Base: r.opts.Base, Limit: r.opts.Limit})
+	for more := true; more; {
+		more = earlier.Next() || earlier.SkipDamage()
+	}
+	if err := IgnoreDamage(earlier.err); err != nil {
+		return false, err
+	}
+	return r.followsFalseGap(h, pos, &earlier.now)
+}
+
+func falseGapReason(h *record.Header) string {
+	return fmt.Sprintf("offsets %d to %d do not fit those around", h.BaseOffset, h.LastOffset)
 }
 
 func (r *Reader) damage(pos int64, h *record.Header, reason string) error {
@@ -127,13 +153,20 @@ func (r *Reader) VerifyLast() (rejected bool, err error) {
 	return true, nil
 }
 
-// LocateDamage finds the true start of the damage at which Next stopped, and updates Err and End. If the length of the
-// previous batch is wrong, Next has looked for a header in the wrong place, and the damage begins with that batch.
+// LocateDamage finds the true start of the damage at which Next stopped, and updates Err and End. The damage begins
+// with the previous batch if its length is wrong, so that Next has looked for a header in the wrong place, or if its
+// base offset is too high, so that Next has refused a good batch.
 func (r *Reader) LocateDamage() error {
 	if r.pos+int64(r.now.header.SizeBytes) != r.errPos {
 		return nil
 	}
-	_, err := r.VerifyLast()
+	if _, err := r.VerifyLast(); err != nil || !r.rejectable || r.opts.Gaps {
+		return err
+	}
+	wrong, err := r.followsFalseGap(&r.now.header, r.pos, &r.previous)
+	if wrong {
+		r.Reject(falseGapReason(&r.now.header))
+	}
 	return err
 }
 

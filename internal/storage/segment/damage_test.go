@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"encoding/binary"
 	"math"
 	"testing"
 )
@@ -67,5 +68,31 @@ func TestProveFindsFlippedBits(t *testing.T) {
 	}
 	if _, _, err := s.Find(121, 8000); err == nil {
 		t.Error("a batch with a wrong checksum is found")
+	}
+}
+
+// Whichever scan meets a wrong base offset first, and wherever it begins, it blames that batch alone.
+func TestWrongBaseOffsetIsBlamedOnItsBatch(t *testing.T) {
+	const batches, size = 12, 12 * 200
+	for hurt := int64(1); hurt < batches-1; hurt++ {
+		for _, by := range []int64{-3, -1, 1, 5, 1 << 20} {
+			for first := hurt - 1; first <= hurt; first++ {
+				for _, o := range []scanOptions{{}, {gaps: true}} {
+					if by < 0 && first == hurt {
+						continue // the scan sees no batch that contradicts it
+					}
+					s, from := unsealed(t, batches), 100+2*hurt
+					overwrite(t, s, hurt*200, binary.BigEndian.AppendUint64(nil, uint64(from+by)))
+					sc := s.scan(first*200, size, o)
+					sc.readTo(size)
+					must(t, sc.ioErr())
+					sc.close()
+					list := s.Damage()
+					if len(list) != 1 || list[0] != (Damage{hurt * 200, hurt*200 + 200, from, from + 2, list[0].Err}) {
+						t.Errorf("batch %d off by %d, scan from batch %d, gaps %v: %+v", hurt, by, first, o.gaps, list)
+					}
+				}
+			}
+		}
 	}
 }

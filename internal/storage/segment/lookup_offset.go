@@ -132,31 +132,27 @@ func (s *Segment) End(end int64) (next, pos int64, damage, err error) {
 	if err := s.ensure(endsChecked); err != nil {
 		return 0, 0, nil, err
 	}
-	return s.scanEnd(end, scanOptions{mayBeTorn: true})
+	return s.scanEnd(end)
 }
 
 // QuickEnd is End for a reader that may never need the segment again. It leaves the time index unchecked, which can
 // cost all headers of the log.
 func (s *Segment) QuickEnd(end int64) (next, pos int64, err error) {
 	if s.hasSoundOffsetEnd(end) {
-		if next, pos, damage, err := s.scanEnd(end, scanOptions{mayBeTorn: true}); damage == nil {
+		if next, pos, damage, err := s.scanEnd(end); damage == nil {
 			return next, pos, err
 		}
 	}
-	if err := s.ensure(endsChecked); err != nil {
-		return 0, 0, err
-	}
-	// A base offset that is too large would make the good batches after it look like a torn tail.
-	next, pos, _, err = s.scanEnd(end, scanOptions{mayBeTorn: true, gaps: true})
+	next, pos, _, err = s.End(end)
 	return next, pos, err
 }
 
-func (s *Segment) scanEnd(end int64, o scanOptions) (next, pos int64, damage, err error) {
+func (s *Segment) scanEnd(end int64) (next, pos int64, damage, err error) {
 	last, _, err := s.files().offsets.Last()
 	if err != nil {
 		return 0, 0, nil, err
 	}
-	sc := s.scan(last.Pos, end, o)
+	sc := s.scan(last.Pos, end, scanOptions{mayBeTorn: true})
 	defer sc.close()
 	sc.readTo(end)
 	if err := sc.ioErr(); err != nil {
