@@ -224,6 +224,9 @@ func (f *fetcher) visit(a *agenda, one *followed) {
 		if _, offline := one.partition.Log(); offline != nil || one.stopped {
 			one.entry.Rest(lull)
 		}
+	case one.at.unchecked: // the answer shows that there is a leader from which to fetch the cut records again
+		one.lookUp = Latest
+		fallthrough
 	case one.lookUp != 0:
 		a.lookingUp = append(a.lookingUp, one)
 	case f.throttled(one):

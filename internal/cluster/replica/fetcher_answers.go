@@ -132,7 +132,8 @@ func (f *fetcher) deliverTogether() {
 	}
 }
 
-// takeOffsets handles a log end that is out of the leader's range: first it may be too high, then too low.
+// takeOffsets handles a log end that is out of the leader's range: first it may be too high, then too low. It also
+// handles one that the leader cannot check.
 func (f *fetcher) takeOffsets(x *exchange, r *kmsg.ListOffsetsResponse) {
 	answers := map[kafka.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}
 	for _, t := range r.Topics {
@@ -146,6 +147,8 @@ func (f *fetcher) takeOffsets(x *exchange, r *kmsg.ListOffsetsResponse) {
 			f.conclude(one, errNotAnswered)
 		case a.ErrorCode != 0:
 			f.conclude(one, kerr.ErrorForCode(a.ErrorCode))
+		case one.at.unchecked:
+			f.conclude(one, f.cutUnchecked(one))
 		case one.lookUp == Latest && a.Offset >= 0 && a.Offset < one.at.end:
 			f.conclude(one, f.truncate(one, EpochEnd{Epoch: NoEpoch, EndOffset: a.Offset}))
 		case one.lookUp == Latest:
@@ -214,6 +217,21 @@ func (f *fetcher) truncate(one *followed, leader EpochEnd) error {
 			"high_watermark", committed)
 	} else {
 		logger.Info("removed uncommitted records that the leader does not have")
+	}
+	return nil
+}
+
+func (f *fetcher) cutUnchecked(one *followed) error {
+	end, err := one.partition.cutUnchecked(one.at)
+	if err != nil {
+		one.stopped = isLasting(err)
+		return fmt.Errorf("truncate to the high watermark: %w", err)
+	}
+	if end < one.at.end {
+		f.cluster.manager.Replication.Truncations.Add(1)
+		f.cluster.logger.Warn("the leader cannot check records without leader epochs; moved those above the high "+
+			"watermark to cut-* files to fetch them again; remove those files once the replica is in sync",
+			"partition", one.partition.Name().String(), "leader", f.leader, "from", one.at.end, "to", end)
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ type fetchPoint struct {
 	start, end  int64
 	lastEpoch   int32 // NoEpoch if the log has none
 	holes       bool
+	unchecked   bool
 }
 
 // fetchPoint returns false if the partition is offline, waits for disk space, or does not follow in that leader epoch.
@@ -39,7 +40,7 @@ func (p *Partition) logPoint(leaderEpoch int32) (fetchPoint, bool) {
 	p.hwMu.Lock()
 	defer p.hwMu.Unlock()
 	at := fetchPoint{leaderEpoch: leaderEpoch, start: p.log.StartOffset(), end: p.log.EndOffset(), lastEpoch: NoEpoch,
-		holes: p.log.HasHoles()}
+		holes: p.log.HasHoles(), unchecked: p.unchecked}
 	if epoch, known := p.log.LatestEpoch(); known {
 		at.lastEpoch = epoch
 	}
@@ -101,6 +102,18 @@ func (p *Partition) truncate(at fetchPoint, leader EpochEnd) (int64, error) {
 			to = min(to, end)
 		}
 		return p.log.TruncateReplica(to, to < p.hw.Load())
+	})
+}
+
+// cutUnchecked ends a log without leader epochs at its high watermark, and returns the new log end. No leader can say
+// where such a log differs from its own. The high watermark may lag behind acknowledged records, so the bytes are kept.
+//
+// Kafka: AbstractFetcherThread.truncateToHighWatermark, which neither waits for the leader nor keeps the bytes.
+func (p *Partition) cutUnchecked(at fetchPoint) (int64, error) {
+	return p.rewrite(at, func() error {
+		err := p.log.TruncateReplica(p.hw.Load(), true)
+		p.unchecked = err != nil
+		return err
 	})
 }
 

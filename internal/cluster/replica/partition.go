@@ -38,6 +38,9 @@ type Partition struct {
 	epochStart int64
 	// ledSince is the leader epoch since which this broker has led without a break.
 	ledSince int32
+	// unchecked means that a follower has records above hw that its leader cannot check, because the log has no leader
+	// epochs. It must not fetch before cutUnchecked.
+	unchecked bool
 	// sync is nil unless this broker leads and has followers. Its content needs hwMu, or mu for writing.
 	sync *syncState
 
@@ -185,8 +188,8 @@ func (p *Partition) reopen(log *commitlog.Log, highWatermark int64) error {
 }
 
 // takeRole begins a new leader's epoch in memory; the log makes it durable before the first append. A new follower does
-// not truncate: its high watermark may lag behind acknowledged records, so only the leader can say where (KIP-101). The
-// caller holds mu for writing.
+// not truncate: its high watermark may lag behind acknowledged records, so only the leader can say where (KIP-101). For
+// the exception, see cutUnchecked. The caller holds mu for writing.
 func (p *Partition) takeRole(before, s State) error {
 	p.state = s
 	newEpoch := s.LeaderEpoch > before.LeaderEpoch
@@ -200,6 +203,8 @@ func (p *Partition) takeRole(before, s State) error {
 	if s.Leader != p.nodeID {
 		if newEpoch && s.Leader >= 0 {
 			p.log.DropEmptyEpoch()
+			_, hasEpochs := p.log.LatestEpoch()
+			p.unchecked = !hasEpochs && p.hw.Load() < p.log.EndOffset()
 		}
 		return nil
 	}
