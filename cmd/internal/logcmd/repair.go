@@ -9,9 +9,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/human/printable"
 	"tidemark/internal/offline/repair"
-	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/security/secretfile"
 )
 
 const repairHelp = `Repair fixes the problems that "tidemark log verify" finds, as far as the data allows. Without
@@ -59,12 +57,7 @@ func repairCommand(o *options) *cobra.Command {
 }
 
 func (o *options) repair(ctx context.Context, args []string, apply bool) error {
-	secretfile.RestrictNewFiles()
-	settings, err := o.settings()
-	if err != nil {
-		return err
-	}
-	targets, err := o.targets(args)
+	targets, settings, err := o.targetsToChange(args)
 	if err != nil {
 		return err
 	}
@@ -78,7 +71,6 @@ func (o *options) repair(ctx context.Context, args []string, apply bool) error {
 	if apply {
 		left = "left: "
 	}
-	settings.Near(target.LogDirs(o.fs, args))
 	bar := o.startProgress("repair", targets)
 	summary, err := repair.Run(ctx, o.writing(apply), targets, repair.Options{
 		Settings: settings, Apply: apply, Progress: bar.add,

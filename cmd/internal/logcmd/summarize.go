@@ -10,7 +10,6 @@ import (
 	"tidemark/internal/human/printable"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/security/secretfile"
 )
 
 const summarizeHelp = `Summarize writes a summary beside each segment that lacks one. Without --apply it only prints
@@ -41,16 +40,10 @@ func summarizeCommand(o *options) *cobra.Command {
 }
 
 func (o *options) summarize(ctx context.Context, args []string, apply bool) error {
-	secretfile.RestrictNewFiles()
-	settings, err := o.settings()
+	targets, settings, err := o.targetsToChange(args)
 	if err != nil {
 		return err
 	}
-	targets, err := o.targets(args)
-	if err != nil {
-		return err
-	}
-	settings.Near(target.LogDirs(o.fs, args))
 	bar := o.startProgress("summarize", targets)
 	fsys, total := o.writing(apply), repair.Summarized{Applied: apply}
 	for _, t := range targets {

@@ -11,6 +11,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/security/secretfile"
 )
 
 // input holds the partitions that a subcommand works on, their settings, and the zone for their times.
@@ -30,6 +31,18 @@ func (o *options) openTargets(args []string) (in input, err error) {
 	}
 	in.targets, err = o.targets(args)
 	return in, err
+}
+
+// targetsToChange is openTargets for a subcommand that writes files and prints no times.
+func (o *options) targetsToChange(args []string) ([]target.Target, *target.Settings, error) {
+	secretfile.RestrictNewFiles()
+	settings, err := o.settings()
+	if err != nil {
+		return nil, nil, err
+	}
+	settings.Near(target.LogDirs(o.fs, args))
+	targets, err := o.targets(args)
+	return targets, settings, err
 }
 
 // targets returns the partitions in args that match --topic and --partition.
