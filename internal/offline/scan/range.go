@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/summary"
 	"tidemark/record"
 )
 
@@ -51,13 +52,12 @@ func (b *bounds) holdsTime(ms int64) bool {
 }
 
 // mayHold reports whether a batch can have a record within the bounds, as far as its header tells. A compressed message
-// of magic 0 or 1 names only its last offset, and no header names the smallest timestamp.
+// of magic 0 or 1 names only its last offset.
 func (b *bounds) mayHold(h *record.Header) bool {
 	if h.LastOffset < b.from || h.Count >= 0 && h.BaseOffset >= b.to {
 		return false
 	}
-	// Kafka writes -1 as the largest timestamp of a batch whose records are all earlier than that.
-	if h.Count == 1 && h.MaxTimestamp != record.NoTimestamp || h.TimestampType() != record.CreateTime {
+	if summary.HasOneTimestamp(h) {
 		return b.holdsTime(h.MaxTimestamp)
 	}
 	return h.MaxTimestamp >= b.earliest

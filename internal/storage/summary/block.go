@@ -26,13 +26,19 @@ type Batch struct {
 	Smallest, Largest      int64 // ms; Smallest may be Unknown
 }
 
-// BatchOf describes a batch as far as its header can. A header holds no smallest timestamp.
+// HasOneTimestamp reports whether a header shows that all records of its batch have the largest timestamp. Otherwise it
+// says nothing about the smallest. Kafka writes -1 as the largest timestamp if all records are earlier than that.
+func HasOneTimestamp(h *record.Header) bool {
+	return h.Count == 1 && h.MaxTimestamp != record.NoTimestamp || h.TimestampType() != record.CreateTime
+}
+
+// BatchOf describes a batch as far as its header can.
 func BatchOf(h record.Header, pos int64) Batch {
 	b := Batch{Pos: pos, BaseOffset: h.BaseOffset, LastOffset: h.LastOffset, Smallest: Unknown, Largest: h.MaxTimestamp}
 	switch {
 	case h.Magic >= 2 && h.Count == 0: // compaction keeps the timestamp of a batch that it has emptied
 		b.Smallest, b.Largest = math.MaxInt64, math.MinInt64
-	case h.Magic >= 2 && h.Count == 1, h.Magic < 2 && h.Codec() == record.None, h.TimestampType() == record.LogAppendTime:
+	case HasOneTimestamp(&h):
 		b.Smallest = h.MaxTimestamp
 	}
 	return b
