@@ -152,3 +152,15 @@ func (c *Cluster) ElectPreferred(t testing.TB, topic string) {
 		return err
 	})
 }
+
+// electUnclean gives each partition without a leader one, and waits until a topic is in sync. It covers all topics.
+func (c *Cluster) electUnclean(t testing.TB, topic string) {
+	t.Helper()
+	retry(t, "an unclean election", func(ctx context.Context) error {
+		_, err := c.Request(ctx, &kmsg.ElectLeadersRequest{ElectionType: 1, TimeoutMillis: 10_000})
+		if err == nil {
+			_, err = c.check(ctx, topic, inSync)
+		}
+		return err
+	})
+}

@@ -3,7 +3,6 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,8 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka/metadata"
 )
@@ -67,13 +64,7 @@ func (m membership) staysLeaderless(t *testing.T, topics ...string) {
 // recovers holds an unclean election, and checks that no record is lost and that our broker can lead again.
 func (m membership) recovers(t *testing.T, topic string, end int64) {
 	t.Helper()
-	retry(t, "an unclean election", func(ctx context.Context) error {
-		_, err := m.Request(ctx, &kmsg.ElectLeadersRequest{ElectionType: 1, TimeoutMillis: 10_000})
-		if err == nil {
-			_, err = m.check(ctx, topic, inSync)
-		}
-		return err
-	})
+	m.electUnclean(t, topic)
 	m.ElectPreferred(t, topic)
 	m.holds(t, topic, end, m.java, m.ours)
 }

@@ -36,6 +36,8 @@ func emptyDiskScenario(t *testing.T, c *Cluster) {
 	for _, topic := range topics {
 		c.WaitFor(t, topic, "partitions", func(Partition) bool { return true })
 	}
+	// If the wiped node answers the new leader late, it is fenced last, and its partitions then wait for the operator.
+	c.electUnclean(t, topics[0])
 	c.needVoteOf(t, wiped, "after-empty-disk")
 }
 
