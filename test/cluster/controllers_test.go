@@ -29,11 +29,13 @@ func (c *Cluster) ActiveController(t testing.TB) *Node {
 	return leader
 }
 
-// Quorum waits for an active controller, and returns it with its report.
+// Quorum waits for an active controller that knows its high watermark, and returns it with its report.
 func (c *Cluster) Quorum(t testing.TB) (leader *Node, q Quorum) {
 	t.Helper()
 	retry(t, "an active controller", func(ctx context.Context) (err error) {
-		leader, q, err = c.findActive(ctx)
+		if leader, q, err = c.findActive(ctx); err == nil && q.HighWatermark < 0 {
+			return fmt.Errorf("%v has not committed a record yet", leader)
+		}
 		return err
 	})
 	return leader, q

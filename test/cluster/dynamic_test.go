@@ -52,6 +52,7 @@ func TestChangesOfVoters(t *testing.T) {
 func (w *Load) refuseOtherVoters(t *testing.T) {
 	const key = "controller.quorum.voters"
 	n := w.cluster.Broker(1)
+	w.cluster.AwaitVoters(t) // quorum-state names the voters
 	n.stopCleanly(t)
 	stored := n.Settings[key]
 	voters := strings.Split(stored, ",")
