@@ -21,8 +21,10 @@ var block = regexp.MustCompile("(?ms)^```(sh|log)\n(.*?)\n```\n(?:\n```text\n(.*
 // inBackground matches the loop that starts the nodes of the cluster.
 var inBackground = regexp.MustCompile(`^for n in 1 2 3; do (tidemark serve .*) & done$`)
 
-// awaitsVoters matches what a voter logs until the others have started.
-var awaitsVoters = regexp.MustCompile(`msg="[^"]*\b(voters?|controller)\b`)
+// awaitsVoters matches what a voter logs until the others have started, and when one of them has given up a handshake
+// that took too long.
+var awaitsVoters = regexp.MustCompile(`msg="[^"]*\b(voters?|controller)\b|` +
+	`msg="connection closed".* listener=CONTROLLER `)
 
 // TestPage runs every command of doc/guides/secure.md. The addresses change to free ports on loopback, and a plain
 // process with temporary directories stands in for the service.
