@@ -21,6 +21,9 @@ export RAPID_SEED := $(TIDEMARK_SEED)
 endif
 FRESH_SEED = $(shell echo $$(( $$(od -An -N3 -tu4 /dev/urandom) + 1 )))
 
+# A package that takes longer than this hangs. Beside other verbs on two cores, the slowest one needs half of it.
+HANG := 1h
+
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 STRIPPED  := -ldflags '-s -w'
 # Packages with tests that need a real Kafka.
@@ -42,13 +45,13 @@ test: ## run the quick tests (needs only Go; the first run compiles for some min
 	$(GO) test -short $(TESTFLAGS) ./...
 
 test-long: ## run those tests at full size, and the load and crash tests (needs only Go)
-	$(GO) test -tags long -timeout 30m $(TESTFLAGS) ./...
+	$(GO) test -tags long -timeout $(HANG) $(TESTFLAGS) ./...
 
 race: ## run the quick, load and crash tests with the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race -short -tags long -timeout 20m $(TESTFLAGS) $(RACY)
+	CGO_ENABLED=1 $(GO) test -race -short -tags long -timeout $(HANG) $(TESTFLAGS) $(RACY)
 
 test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the clients that .ci/install installs
-	$(GO) test -tags oracle -count=1 -p 2 -timeout 30m $(TESTFLAGS) $(ORACLE)
+	$(GO) test -tags oracle -count=1 -p 2 -timeout $(HANG) $(TESTFLAGS) $(ORACLE)
 
 .PHONY: test-rescue
 test-rescue: ## check log as-of at 240 moments, log undelete on 90 deletions, and every interruption; needs Kafka
@@ -69,7 +72,7 @@ test-consensus: ## simulate 10 000 quorums under faults, and check that planted 
 	  -run 'TestSimulation$$|TestPlantedBugs' ./internal/cluster/voter
 
 test-cluster: ## run Tidemark in clusters of Kafka, with crashes and network cuts: needs Linux, a JDK 17 and Maven
-	$(GO) test -tags cluster -count=1 -parallel 5 -timeout 40m $(TESTFLAGS) ./test/cluster
+	$(GO) test -tags cluster -count=1 -parallel 5 -timeout $(HANG) $(TESTFLAGS) ./test/cluster
 
 test-cluster-long: ## run 200 faults and 20 relays per cluster, with a fresh seed, and print the figures
 	TIDEMARK_SEED=$(or $(TIDEMARK_SEED),$(FRESH_SEED)) TIDEMARK_SCALE=50 \

@@ -8,7 +8,7 @@ dist: ## build archives, deb, rpm and the image into dist/; VERSION=1.2.3 sets t
 	bin/dist -go '$(GO)' -version '$(VERSION)' $(DISTFLAGS)
 
 test-dist: dist ## test the packages and the image: needs Linux, root, ip, dpkg, rpm, skopeo and systemd-analyze
-	$(GO) test -tags dist -count=1 -timeout 30m $(TESTFLAGS) ./test/dist ./test/image
+	$(GO) test -tags dist -count=1 -timeout $(HANG) $(TESTFLAGS) ./test/dist ./test/image
 
 rename: ## change the Go module path: MODULE=example.org/team/tidemark
 	$(GO) run tools/rename/main.go '$(MODULE)'
