@@ -103,17 +103,27 @@ func Apply(t ResourceType, current map[string]string, c Change) (text string, pr
 	}
 }
 
+// changeList takes linear time, because a list of replicas can have thousands of elements.
 func changeList(elements []string, c Change) []string {
+	if c.Op == Subtract {
+		doomed := occurrences(splitJava(c.Value)) // each mention removes the first that is left
+		return slices.DeleteFunc(elements, func(e string) bool { doomed[e]--; return doomed[e] >= 0 })
+	}
+	present := occurrences(elements)
 	for _, e := range splitJava(c.Value) {
-		i := slices.Index(elements, e)
-		switch {
-		case c.Op == Append && i < 0:
+		if present[e]++; present[e] == 1 {
 			elements = append(elements, e)
-		case c.Op == Subtract && i >= 0:
-			elements = slices.Delete(elements, i, i+1)
 		}
 	}
 	return elements
+}
+
+func occurrences(elements []string) map[string]int {
+	counts := make(map[string]int, len(elements))
+	for _, e := range elements {
+		counts[e]++
+	}
+	return counts
 }
 
 // splitJava splits at commas and drops empty elements at the end, as String.split does; the empty text is one element.
