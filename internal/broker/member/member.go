@@ -98,6 +98,7 @@ const (
 	catchingUp state = iota
 	registering
 	outlasting // the controller refuses the registration, because the last run still has its session
+	retrying   // the registration has failed for another reason
 	recovering
 	running
 	leaving
@@ -222,6 +223,8 @@ func (m *Member) Trouble() string {
 		return "registering with the controller"
 	case outlasting:
 		return "registering with the controller, which waits until the session of the last run has ended"
+	case retrying:
+		return "registering with the controller, which has failed so far; this node's log says why"
 	case leaving:
 		return "leaving the cluster"
 	case running:

@@ -21,6 +21,8 @@ import (
 const (
 	// controllerRetry is the pause before a request that the controller has refused is sent again.
 	controllerRetry = 500 * time.Millisecond
+	// retryReminder is the time after which a registration that keeps failing says so again.
+	retryReminder = 10 * time.Second
 	// quickHeartbeat is the interval of heartbeats while the broker waits to be unfenced, or any broker to be released.
 	quickHeartbeat = 100 * time.Millisecond
 	// leaveTimeout limits a controlled shutdown. Kubernetes kills a process 30 s after SIGTERM.
@@ -40,6 +42,7 @@ func (m *Member) register(ctx context.Context, endpoints []metadata.Endpoint) er
 	defer cancel()
 	command := controller.RegisterBroker{Registration: m.registration(endpoints)}
 	var takenSince time.Time // of the refusals because another process has this id
+	var warned time.Time
 	for ; ; await.Sleep(limited, controllerRetry) {
 		taken := !takenSince.IsZero()
 		registered, err := quorum.Ask[controller.BrokerRegistered](limited, m.observer, command, auth.Anonymous)
@@ -68,9 +71,17 @@ func (m *Member) register(ctx context.Context, endpoints []metadata.Endpoint) er
 		case errors.Is(err, controller.ErrUnsupportedVersion), errors.Is(err, controller.ErrInconsistentClusterID):
 			return errors.Join(fmt.Errorf("the controller refuses the registration: %w", err),
 				m.CheckFeatures(m.observer.Image()))
-		case m.o.Own != nil:
-			takenSince = time.Time{} // no controller has answered, and the next one gives the last run a new session
-			m.enter(registering)
+		default:
+			if time.Since(warned) >= retryReminder {
+				m.o.Log.Warn("cannot register with the active controller; retrying", "error", err)
+				warned = time.Now()
+			}
+			if m.o.Own != nil {
+				takenSince = time.Time{} // no controller has answered, and the next one gives the last run a new session
+			}
+			if takenSince.IsZero() {
+				m.enter(retrying)
+			}
 		}
 	}
 }
