@@ -26,6 +26,8 @@ const (
 	// probeTimeout limits the wait for a node's answer.
 	probeTimeout  = 3 * time.Second
 	probeInterval = 50 * time.Millisecond
+	// heartbeatGap is longer than the pause between two heartbeats of a broker with the default settings.
+	heartbeatGap = 3 * time.Second
 )
 
 // AddVoter makes a controller a voter. It waits until that node has caught up and has its vote, and gives up early
@@ -137,7 +139,7 @@ func (o *Office) awaitCandidate(ctx context.Context, v record.VoterInfo) error {
 		previous := end // under steady changes, a node is always a little behind
 		end = o.state.Get().end
 		p, err := o.probe(ctx, address)
-		found := record.Voter{ID: p.ID, DirectoryID: p.DirectoryID}
+		found, taken := record.Voter{ID: p.ID, DirectoryID: p.DirectoryID}, o.hasNamesake(p)
 		switch {
 		case err != nil:
 			return aborted(kerr.RequestTimedOut, "no controller of this cluster answers at %s: %v", address, err)
@@ -145,15 +147,27 @@ func (o *Office) awaitCandidate(ctx context.Context, v record.VoterInfo) error {
 			return aborted(kerr.InvalidRequest, "it runs Apache Kafka, which cannot vote together with Tidemark")
 		case found != v.Voter:
 			return aborted(kerr.RequestTimedOut, "the controller at %s is %s", address, keyText(found))
-		case p.EndOffset >= previous && p.HasVote:
+		case p.EndOffset >= previous && p.HasVote && !taken:
 			return nil
 		case waiting.Err() == nil:
+		case taken:
+			return aborted(kerr.InvalidRequest, "a broker in another process has its node id")
 		case p.EndOffset < previous:
 			return aborted(kerr.RequestTimedOut, "it is lagging behind")
 		default:
 			return aborted(kerr.RequestTimedOut, "it has no vote yet: its log says which voters it waits for")
 		}
 	}
+}
+
+// hasNamesake reports whether a broker outside a controller's process sends heartbeats with its id. Such a broker would
+// stop when that id became a voter's. The last run of the controller's own broker falls silent, so it only delays.
+func (o *Office) hasNamesake(p Peer) bool {
+	o.sessions.mu.Lock()
+	defer o.sessions.mu.Unlock()
+	b, s := o.Image().Broker(p.ID), o.sessions.byBroker[p.ID]
+	return b != nil && b.IncarnationID != p.Incarnation && s != nil && s.epoch == b.Epoch &&
+		o.o.Clock().Sub(s.contact) < heartbeatGap
 }
 
 // checkMajority refuses voters that could not elect a leader now. No later change could be committed to mend that.
