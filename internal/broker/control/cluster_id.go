@@ -59,7 +59,7 @@ func FindClusterID(ctx context.Context, s Search) (string, error) {
 			return "", s.onlyItself(others[0].address)
 		}
 		sentence := "not formatted: " + awaited(others, silent)
-		if s.Waiting(sentence); reminder.due() {
+		if s.Waiting(sentence + hint(silent)); reminder.due() {
 			s.Log.Warn(sentence, reasons(silent)...)
 		}
 		if !await.Sleep(ctx, searchPause) {
@@ -107,6 +107,14 @@ func awaited(others, silent []*other) string {
 	return "waiting for the cluster id from " + nameVoters(list)
 }
 
+// hint stands in for the reasons, which name addresses and so belong only in the log.
+func hint(silent []*other) string {
+	if len(silent) == 0 {
+		return ", which runs and waits for another; its log says why"
+	}
+	return "; this node's log says what it finds at each address"
+}
+
 func nameVoters(list []int32) string {
 	if len(list) == 1 {
 		return fmt.Sprint("voter ", list[0])
@@ -150,7 +158,7 @@ type other struct {
 
 const anyNode = -1
 
-var errSameID = errors.New("it has this node's id")
+var errSameID = errors.New("it has this node's id; give each node its own node.id")
 
 // ask returns "" and no error only if the expected node has answered that it is not formatted.
 func (o *other) ask(ctx context.Context, own int32) (clusterID string, err error) {

@@ -61,7 +61,12 @@ func (c *Controller) awaitOffice(ctx context.Context) error {
 
 func (c *Controller) sayWhomItAwaits() {
 	s := c.node.Status()
+	dissenter, disputed := s.Dissenter()
 	switch missing := s.Missing(); {
+	case disputed:
+		c.o.Log.Warn("the lists of the voters differ, so no cluster begins: give all nodes the same "+
+			"controller.quorum.voters, or format them with the same --initial-controllers", "voters", s.Voters,
+			"other_node", dissenter.ID, "its_voters", dissenter.FirstVoters)
 	case len(s.Awaited) > 0:
 		c.o.Log.Warn("waiting for " + nameVoters(s.Awaited) + ": a controller that is new or has lost its disk votes " +
 			"only after it has heard from all others")

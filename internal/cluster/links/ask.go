@@ -69,7 +69,7 @@ func (c *caller) askTidemark(ctx context.Context, messages [][]byte, answer *Con
 	}
 	answer.ID, answer.Java, answer.Epoch, answer.Leads = card.NodeID, false, card.Epoch, card.Leader == card.NodeID
 	answer.Incarnation, answer.DirectoryID, answer.EndOffset = card.Incarnation, card.DirectoryID, card.EndOffset
-	answer.HasVote, answer.LowOnSpace = card.HasVote, card.LowOnSpace
+	answer.HasVote, answer.LowOnSpace, answer.FirstVoters = card.HasVote, card.LowOnSpace, card.FirstVoters
 	for _, e := range card.Endpoints {
 		answer.Endpoints = append(answer.Endpoints, record.Endpoint(e))
 	}

@@ -38,6 +38,8 @@ type Peer struct {
 	Endpoints   []record.Endpoint
 	HasVote     bool
 	LowOnSpace  bool // see [metalog.Copy.LowOnSpace]
+	// FirstVoters are those with which it would begin a cluster; nil if it knows none, or has seen an election.
+	FirstVoters []int32
 
 	EndOffset int64     // of its log; -1 if unknown
 	CaughtUp  time.Time // when it last had the leader's whole log; zero: never

@@ -11,6 +11,19 @@ import (
 
 // A node with an empty log knows the voters only from its formatting or its settings. If a running cluster has others,
 // the two lists have majorities that do not meet. So the node compares its list with that cluster before it votes.
+// In a new cluster, it compares the list with that of each other voter.
+
+// firstVoters returns the voters, unless this node has seen an election.
+func (n *Node) firstVoters(voters []int32) []int32 {
+	if n.reign.Get().epoch > 0 {
+		return nil
+	}
+	return voters
+}
+
+func disagree(own, other []int32) bool {
+	return len(own) > 0 && len(other) > 0 && !slices.Equal(own, other)
+}
 
 // onlyFormattedAlone reports whether nothing but its formatting makes this node the only voter, although its settings
 // name other controllers. It begins a cluster, or it once began one and has lost its disk since.

@@ -85,7 +85,7 @@ func (n *Node) claimVote() (bool, error) {
 	}
 	var reports []voter.Report
 	for _, c := range n.links.Contacts() {
-		if c.Asked.After(n.voteLostAt) && c.ID != metalog.None {
+		if c.Asked.After(n.voteLostAt) && c.ID != metalog.None && !disagree(n.firstVoters(voters), c.FirstVoters) {
 			reports = append(reports, reportOf(c))
 		}
 	}

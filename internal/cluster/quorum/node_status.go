@@ -33,7 +33,7 @@ type Status struct {
 	Peers         []office.Peer // the other voters
 
 	Standing Standing
-	Awaited  []int32 // with NoVote: the voters that have not answered
+	Awaited  []int32 // with NoVote: the voters that have not answered, or that disagree
 }
 
 // Status never blocks.
@@ -44,10 +44,10 @@ func (n *Node) Status() Status {
 }
 
 func (n *Node) self() office.Peer {
-	now := n.o.Clock()
+	now, p := n.o.Clock(), n.currentPart()
 	return office.Peer{ID: n.o.NodeID, Address: n.address(), Answered: true, Heard: now, CaughtUp: now,
 		Incarnation: n.options.Incarnation, DirectoryID: *n.directoryID.Load(), Endpoints: n.endpoints(),
-		HasVote: n.currentPart().hasVote, LowOnSpace: n.log.LowOnSpace(), EndOffset: n.EndOffset()}
+		HasVote: p.hasVote, LowOnSpace: n.log.LowOnSpace(), EndOffset: n.EndOffset(), FirstVoters: n.firstVoters(p.voters)}
 }
 
 func (n *Node) peers(p part) (list []office.Peer) {
@@ -100,6 +100,16 @@ func (s Status) Missing() (ids []int32) {
 		}
 	}
 	return ids
+}
+
+// Dissenter returns a voter that would begin the cluster with other voters than this node.
+func (s Status) Dissenter() (office.Peer, bool) {
+	for _, p := range s.Peers {
+		if p.Answered && disagree(s.Self.FirstVoters, p.FirstVoters) {
+			return p, true
+		}
+	}
+	return office.Peer{}, false
 }
 
 // Find returns this node or a voter.

@@ -224,7 +224,7 @@ func (n *Node) Exchange(request *protocol.VoterRequest) protocol.Card {
 	r, self := n.reign.Get(), n.self()
 	card := protocol.Card{NodeID: self.ID, DirectoryID: self.DirectoryID, Incarnation: self.Incarnation,
 		Epoch: max(r.epoch, n.log.LastEpoch()), Leader: r.leader, EndOffset: self.EndOffset, HasVote: self.HasVote,
-		LowOnSpace: self.LowOnSpace}
+		LowOnSpace: self.LowOnSpace, FirstVoters: self.FirstVoters}
 	for _, e := range self.Endpoints {
 		card.Endpoints = append(card.Endpoints, protocol.CardEndpoint(e))
 	}

@@ -14,10 +14,14 @@ const KeyVoter = 10000
 var voterAPI = api{key: KeyVoter}
 
 const (
-	// maxVoterMessages and maxCardEndpoints keep the decoded lists within decodeSlack.
+	// These keep the decoded lists within decodeSlack.
 	maxVoterMessages = 1 << 16
 	maxCardEndpoints = 1 << 10
+	maxCardVoters    = 1 << 10
 )
+
+// firstVotersTag is the tag of [Card.FirstVoters].
+const firstVotersTag = 0
 
 // VoterRequest carries messages of the Raft library from one controller to another. Without messages it is a probe. It
 // implements kmsg.Request. Like its response it is flexible, so tagged fields can be added without a new version.
@@ -48,6 +52,8 @@ type Card struct {
 	EndOffset   int64
 	HasVote     bool
 	LowOnSpace  bool // its disk is full, and its metadata log has little room left
+	// FirstVoters are the sorted voters with which it would begin a cluster. It is nil once it has seen an election.
+	FirstVoters []int32
 }
 
 // CardEndpoint is the address of one of a controller's listeners.
@@ -129,7 +135,15 @@ func (p *VoterResponse) AppendTo(dst []byte) []byte {
 	dst = wire.AppendInt32(dst, p.Epoch)
 	dst = wire.AppendInt32(dst, p.Leader)
 	dst = wire.AppendInt64(dst, p.EndOffset)
-	return wire.AppendTags(wire.AppendBool(wire.AppendBool(dst, p.HasVote), p.LowOnSpace))
+	dst = wire.AppendBool(wire.AppendBool(dst, p.HasVote), p.LowOnSpace)
+	if len(p.FirstVoters) == 0 {
+		return wire.AppendTags(dst)
+	}
+	voters := wire.AppendCompactArrayLen(nil, len(p.FirstVoters))
+	for _, id := range p.FirstVoters {
+		voters = wire.AppendInt32(voters, id)
+	}
+	return wire.AppendTags(dst, wire.Tag{Tag: firstVotersTag, Data: voters})
 }
 
 // ReadFrom decodes a body. The error is a *MalformedError.
@@ -143,7 +157,12 @@ func (p *VoterResponse) ReadFrom(body []byte) error {
 		return e
 	})
 	p.Epoch, p.Leader, p.EndOffset, p.HasVote, p.LowOnSpace = r.Int32(), r.Int32(), r.Int64(), r.Bool(), r.Bool()
-	r.tags(nil)
+	r.tags(func(tag uint32, v *reader) bool {
+		if tag == firstVotersTag {
+			p.FirstVoters = readList(v, maxCardVoters, v.Int32)
+		}
+		return tag == firstVotersTag
+	})
 	return r.malformed(KeyVoter, p.Version)
 }
 

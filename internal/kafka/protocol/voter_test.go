@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -45,6 +46,18 @@ func TestVoterMessagesKeepTheirBytes(t *testing.T) {
 		if err := tt.read.ReadFrom(withLaterTag); err != nil || !cmp.Equal(tt.sent, tt.read) {
 			t.Errorf("read %+v: %v", tt.read, err)
 		}
+	}
+}
+
+func TestFirstVotersAreATaggedField(t *testing.T) {
+	sent, read := someVoterResponse, VoterResponse{}
+	sent.FirstVoters = []int32{0, 2}
+	body := sent.AppendTo(nil)
+	if !strings.HasSuffix(fmt.Sprintf("%x", body), without("01 00 09 03 00000000 00000002")) {
+		t.Errorf("sent %x", body)
+	}
+	if err := read.ReadFrom(body); err != nil || !cmp.Equal(sent, read) {
+		t.Errorf("read %+v: %v", read, err)
 	}
 }
 

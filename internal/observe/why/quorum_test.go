@@ -32,6 +32,8 @@ func TestQuorumCauses(t *testing.T) {
 	first.Epoch, first.Awaited = 0, []int32{3}
 	outside := seenByOne(2, quorum.NotAVoter, voting)
 	outside.Voters = []int32{2}
+	disputed := seenByOne(-1, quorum.NoVote, office.Peer{Answered: true, FirstVoters: []int32{1, 2}}, voteless)
+	disputed.Epoch, disputed.Awaited, disputed.Self.FirstVoters = 0, []int32{2}, disputed.Voters
 	for name, c := range map[string]struct {
 		status       quorum.Status
 		causes, text string
@@ -46,6 +48,11 @@ func TestQuorumCauses(t *testing.T) {
 		"two of three down": {seenByOne(-1, quorum.Voting, silent, silent), "error no-controller, warning missing-voter",
 			"voters 2 and 3. Too few"},
 		"first start": {first, "error no-controller, warning missing-voter, warning no-vote", "waits for voter 3."},
+		"other lists": {disputed, "error no-controller, warning no-vote",
+			"lists voters 1, 2 and 3, but node 2 lists voters 1 and 2."},
+		"repeated id": {seenByOne(-1, quorum.NoVote, voting, voting), "error no-controller, warning no-vote",
+			"no other node has this node.id"},
+		"unreached": {seenByOne(-1, quorum.Voting, voting, voting), "error no-controller", "may not reach this node"},
 		"two new disks": {seenByOne(-1, quorum.Voting, voteless, voteless), "error no-controller, warning no-vote",
 			"Voters 2 and 3 cannot vote. Too few"},
 		"new disk":   {seenByOne(2, quorum.NoVote, voting, voting), "warning no-vote", "must first copy"},

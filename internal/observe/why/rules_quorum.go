@@ -44,6 +44,10 @@ func noController(s *quorum.Status) *Finding {
 	if len(s.Voters) == 0 {
 		return one.advise("Start the voters, and check controller.quorum.bootstrap.servers.")
 	}
+	if s.Standing == quorum.Voting && len(s.Missing()) == 0 && !s.Mixed() && othersVotes(s) == nil {
+		return one.advise("An election takes seconds. If this lasts, the other voters may not reach this node: check " +
+			"the address at which they know it.")
+	}
 	return one.advise("An election takes seconds, and needs %d of the %s to run the same program, reach each other "+
 		"and have their votes.", majority(s), named("voter", s.Voters))
 }
@@ -60,7 +64,12 @@ func missingVoter(s *quorum.Status) *Finding {
 // ownVote explains why this node does not take part in elections. mixedQuorum speaks for a node beside Kafka.
 func ownVote(s *quorum.Status) *Finding {
 	const lacks, keep = "Voter %d has no vote", "Do not stop another voter meanwhile."
+	dissenter, disputed := s.Dissenter()
 	switch id := s.Self.ID; {
+	case s.Standing == quorum.NoVote && disputed:
+		return found(Warning, lacks+" because it lists %s, but node %d lists %s.", id, named("voter", s.Voters),
+			dissenter.ID, named("voter", dissenter.FirstVoters)).
+			advise("Give all nodes the same controller.quorum.voters, or format them with the same --initial-controllers.")
 	case s.Standing == quorum.NoVote && len(s.Awaited) > 0:
 		return found(Warning, lacks+" because its disk is new or has lost records, and waits for %s.",
 			id, named("voter", s.Awaited)).
@@ -68,7 +77,8 @@ func ownVote(s *quorum.Status) *Finding {
 	case s.Standing == quorum.NoVote:
 		return found(Warning, lacks+" because its disk is new or has lost records, and must first copy the metadata "+
 			"from an active controller.", id).
-			advise("%s If most voters have lost their disks, see \"When two nodes are gone\" in the manual.", keep)
+			advise("%s If the others have one and this lasts, check that no other node has this node.id. If most voters "+
+				"have lost their disks, see \"When two nodes are gone\" in the manual.", keep)
 	case s.Standing == quorum.CatchingUp:
 		return found(Warning, lacks+" because it is far behind, or the active controller cannot reach it.", id).
 			advise("If this lasts, check the address at which the other voters know it. %s", keep)
