@@ -160,13 +160,14 @@ func (w *Load) succeedKilledLeader(t *testing.T) {
 	round := 0
 	retry(t, "a record that is not committed", func(context.Context) error {
 		c.restore(t)
+		c.wantChanges(t) // a thaw causes an election, and the broker must have found its winner
 		round++
 		leader, ghost = c.ActiveController(t), fmt.Sprint("ghost-", round)
 		for _, n := range c.Others(leader) {
 			n.Freeze(t)
 		}
 		if !c.writeUncommitted(leader, broker, ghost) {
-			return fmt.Errorf("%v has resigned too early", leader)
+			return fmt.Errorf("%v has not given %s to %v", leader, ghost, broker)
 		}
 		return nil
 	})

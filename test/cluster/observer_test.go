@@ -97,10 +97,11 @@ func ignoresUncommittedMetadata(t *testing.T, c *Cluster) {
 	t.Fatal("no round produced a record that was never committed")
 }
 
-// writeUncommitted asks a controller for a topic on broker n, and reports whether the record reaches n's log.
+// writeUncommitted asks a controller for a topic on broker n, and reports whether the record reaches n's log. It
+// avoids the broker of a combined node, which forwards one request at a time and may be waiting for a commit.
 func (c *Cluster) writeUncommitted(leader, n *Node, topic string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	conn := c.security.dialer().To(leader.Addr, proc.Patience)
+	conn := c.security.dialer().To(leader.ControllerAddr, proc.Patience)
 	defer conn.Close()
 	go func() {
 		defer cancel()
