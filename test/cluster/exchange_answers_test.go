@@ -73,6 +73,9 @@ func (c *Cluster) askControllers(ctx context.Context, t *testing.T) (answers []a
 			if err != nil {
 				return nil, fmt.Errorf("%s at %v: %w", one.what, asked.node, err)
 			}
+			if r, ok := resp.(*kmsg.DescribeClusterResponse); ok && len(r.Brokers) < len(c.Controllers) {
+				return nil, fmt.Errorf("not all controllers have registered: %v lists %+v", asked.node, r.Brokers)
+			}
 			answers = append(answers, answer{one.what + " at the " + asked.role + " controller",
 				comparableText(t, resp, active, q.LeaderEpoch)})
 		}

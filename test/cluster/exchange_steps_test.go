@@ -53,8 +53,10 @@ func (c *Cluster) killVoters(t *testing.T, successor Kind) {
 var (
 	// ofQuorum matches the names of Java's loggers for the quorum and the metadata.
 	ofQuorum = regexp.MustCompile(`\((org\.apache\.kafka\.(raft|controller|image|snapshot|server\.fault)|kafka\.raft)\.`)
-	// unavoidable matches the errors of a leader that stops while the others cannot elect, and of a slow machine.
-	unavoidable = regexp.MustCompile(`Graceful shutdown of RaftClient failed|controller event queue overloaded`)
+	// unavoidable matches the errors of a leader that stops while the others cannot elect, of a slow machine, and of a
+	// voter that introduces itself to a Java leader before that has committed a record. Tidemark never answers so.
+	unavoidable = regexp.MustCompile(`Graceful shutdown of RaftClient failed|controller event queue overloaded|` +
+		`Unexpected error REQUEST_TIMED_OUT in UPDATE_RAFT_VOTER response`)
 )
 
 // judgeWithJava also checks that Java has had no complaint about the quorum.
