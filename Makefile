@@ -48,7 +48,7 @@ test-long: ## run those tests at full size, and the load and crash tests (needs 
 	$(GO) test -tags long -timeout $(HANG) $(TESTFLAGS) ./...
 
 race: ## run the quick, load and crash tests with the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race -short -tags long -timeout $(HANG) $(TESTFLAGS) $(RACY)
+	CGO_ENABLED=1 $(GO) test -race -vet=off -short -tags long -timeout $(HANG) $(TESTFLAGS) $(RACY)
 
 test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the clients that .ci/install installs
 	$(GO) test -tags oracle -count=1 -p 2 -timeout $(HANG) $(TESTFLAGS) $(ORACLE)

@@ -1,5 +1,5 @@
 # The verbs for releases. The Makefile includes this file.
-.PHONY: dist rename test-dist
+.PHONY: dist rename test-dist test-dist-long
 
 GO ?= go
 
@@ -9,6 +9,9 @@ dist: ## build archives, deb, rpm and the image into dist/; VERSION=1.2.3 sets t
 
 test-dist: dist ## test the packages and the image: needs Linux, root, ip, dpkg, rpm, skopeo and systemd-analyze
 	$(GO) test -tags dist -count=1 -timeout $(HANG) $(TESTFLAGS) ./test/dist ./test/image
+
+test-dist-long: dist ## run those tests, and that of "make rename"
+	$(GO) test -tags dist,long -count=1 -timeout $(HANG) $(TESTFLAGS) ./test/dist ./test/image
 
 rename: ## change the Go module path: MODULE=example.org/team/tidemark
 	$(GO) run tools/rename/main.go '$(MODULE)'

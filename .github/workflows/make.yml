@@ -29,7 +29,7 @@ jobs:
     # packages and the image need root and create namespaces, as does that of a cluster's full disks.
     container:
       image: buildpack-deps:bookworm-scm
-      options: --init ${{ (inputs.verb == 'test-dist' || startsWith(inputs.verb, 'test-cluster')) && '--privileged' || '' }}
+      options: --init ${{ (startsWith(inputs.verb, 'test-dist') || startsWith(inputs.verb, 'test-cluster')) && '--privileged' || '' }}
     timeout-minutes: ${{ inputs.minutes }}
     env:
       VERB: ${{ inputs.verb }}
