@@ -21,7 +21,7 @@ export RAPID_SEED := $(TIDEMARK_SEED)
 endif
 FRESH_SEED = $(shell echo $$(( $$(od -An -N3 -tu4 /dev/urandom) + 1 )))
 
-# A package that takes longer than this hangs. Beside other verbs on two cores, the slowest one needs half of it.
+# A package that takes longer than this hangs. Beside other verbs on two cores, the slowest one needs a third of it.
 HANG := 1h
 
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
