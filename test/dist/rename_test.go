@@ -4,7 +4,7 @@ package dist
 
 import "testing"
 
-// TestRename compiles the whole module under another name, so no cache helps it.
+// TestRename compiles the whole module under another name, so it shares none of its packages with other builds.
 func TestRename(t *testing.T) {
 	t.Parallel()
 	repository := place{dir: copyCheckout(t), env: []string{"GOFLAGS=-trimpath"}}
