@@ -28,6 +28,8 @@ PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 STRIPPED  := -ldflags '-s -w'
 # Packages with tests that need a real Kafka.
 ORACLE    = $(shell grep -rlE '^//go:build oracle' --include='*_test.go' . | xargs -n1 dirname | sort -u)
+# Packages with tests of the ways from other versions of Kafka; see test/versions.
+VERSIONED = $(shell grep -rl '^func TestVersions' --include='*_test.go' . | xargs -n1 dirname | sort -u)
 # The race detector finds nothing in the checks of the source and of the released names, and makes them compile it all again.
 RACY      = $(filter-out %/test/lint %/test/released,$(shell $(GO) list -tags long ./...))
 
@@ -83,6 +85,13 @@ test-cluster-long: ## run 200 faults and 20 relays per cluster, with a fresh see
 test-ledger: ## run 200 faults on three combined nodes, with a fresh seed, which it prints (15 min); needs what test-cluster needs
 	TIDEMARK_SEED=$(or $(TIDEMARK_SEED),$(FRESH_SEED)) TIDEMARK_SCALE=25 \
 	  $(GO) test -tags cluster -count=1 -parallel 2 -timeout 1h -v -run LedgerOfCombinedNodes $(TESTFLAGS) ./test/cluster
+
+.PHONY: test-versions
+test-versions: ## run every way from every version of Kafka, and print the table (40 min; ONLY="3.9.2 4.4.0" selects); needs what test-cluster needs
+	@mkdir -p bin && rm -f bin/versions.txt
+	TIDEMARK_VERSIONS='$(or $(ONLY),all)' TIDEMARK_VERSIONS_RESULTS=$(CURDIR)/bin/versions.txt \
+	  $(GO) test -tags oracle,cluster -count=1 -p 1 -parallel 2 -timeout 3h -run '^TestVersions' $(TESTFLAGS) $(VERSIONED); \
+	  tested=$$?; TIDEMARK_VERSIONS='$(or $(ONLY),all)' $(GO) run ./test/versions/report bin/versions.txt && exit $$tested
 
 lint: bin/golangci-lint bin/actionlint ## check that go.mod is tidy, vet the darwin build, and run the pinned linters
 	$(GO) mod tidy -diff

@@ -41,6 +41,7 @@ type Options struct {
 	Secured     bool              // SASL_SSL with SCRAM on all listeners, and an authorizer
 	Racks       bool              // broker n is in "rack-n", and consumers may read there
 	Measured    bool              // Kafka's default settings and JVM options, and no proxies
+	Kafka       string            // the version of the Java nodes and tools; oracle.Version if empty
 	Release     string            // metadata.version; the newest if empty
 	Settings    map[string]string // for all nodes
 }
@@ -77,7 +78,8 @@ func Start(t testing.TB, o Options) *Cluster {
 func New(t testing.TB, o Options) *Cluster {
 	t.Helper()
 	proc.Tidemark(t) // builds it before any session runs
-	c := &Cluster{Kafka: oracle.Get(t, oracle.Version), network: newNetwork(t), owner: t, options: o}
+	java := oracle.Get(t, cmp.Or(o.Kafka, oracle.Version))
+	c := &Cluster{Kafka: java, network: newNetwork(t), owner: t, options: o}
 	if o.Secured {
 		c.security = newSecurity(t)
 	}

@@ -24,6 +24,14 @@ import (
 // Version is the version of Kafka that Tidemark is judged by.
 const Version = "4.3.1"
 
+// Before reports whether a version is older than a release, such as "3.9".
+func Before(version, release string) bool {
+	var v, r [2]int
+	_, _ = fmt.Sscanf(version, "%d.%d", &v[0], &v[1])
+	_, _ = fmt.Sscanf(release, "%d.%d", &r[0], &r[1])
+	return slices.Compare(v[:], r[:]) < 0
+}
+
 // CacheEnv is the environment variable that names the cache directory.
 const CacheEnv = "TIDEMARK_ORACLE"
 
@@ -144,7 +152,7 @@ func fetch(version, dir string, more ...string) error {
 		return fmt.Errorf("the jars must be fetched: %w", err)
 	}
 	modules := []string{"org.apache.kafka:kafka_2.13:" + version, "org.apache.kafka:kafka-tools:" + version}
-	if strings.HasPrefix(version, "3.") {
+	if Before(version, "4.0") {
 		modules = append(modules, "org.slf4j:slf4j-reload4j:1.7.36")
 	} else {
 		modules = append(modules, "org.apache.logging.log4j:log4j-slf4j-impl:2.25.1",

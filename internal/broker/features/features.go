@@ -59,8 +59,9 @@ func OfSingleNode(source quorum.Source) protocol.Features {
 	return f
 }
 
-// OldestMemberLevel is the lowest metadata.version of a cluster that a broker joins, that of Kafka 4.2.
-const OldestMemberLevel = 29
+// OldestMemberLevel is the lowest metadata.version of a cluster that a broker joins, the first of Kafka 3.7 in
+// which the controller knows the log directories.
+const OldestMemberLevel = 17
 
 // OfMember are the levels that a member registers with. While it is registered, the controller refuses to
 // finalize any other.
@@ -68,8 +69,8 @@ var OfMember = []metadata.FeatureRange{
 	{Name: "eligible.leader.replicas.version", Max: 1},
 	implemented["group.version"],
 	implemented["kraft.version"],
-	{Name: metadata.MetadataVersionFeature, Min: OldestMemberLevel, Max: metadata.MaxMetadataVersion},
-	implemented["share.version"],
+	{Name: metadata.MetadataVersionFeature, Min: OldestMemberLevel, Max: metadata.MaxFollowedMetadataVersion},
+	{Name: "share.version", Max: 2},
 	implemented["streams.version"],
 	implemented[transactionVersionFeature],
 }

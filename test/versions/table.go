@@ -1,0 +1,113 @@
+// Package versions says which ways from Kafka to Tidemark are open to each version of Kafka, and which releases prove
+// it. The table in doc/guides/migrate.md is made from it.
+//
+// A test of a way has a name that begins with TestVersions, and calls [Open] or [Closed]. It runs with one old and the
+// newest release, unless TIDEMARK_VERSIONS lists others or says "all", as "make test-versions" does.
+package versions
+
+import (
+	"slices"
+	"strings"
+)
+
+// Way is a column of the table.
+type Way string
+
+// The ways.
+const (
+	TakeOver    Way = "take-over"
+	Adopt       Way = "adopt"
+	Brokers     Way = "brokers"
+	Controllers Way = "controllers"
+	Standby     Way = "standby"
+)
+
+var columns = []struct {
+	way     Way
+	heading string
+}{
+	{TakeOver, "[take over a single node](#take-over-a-single-node)"},
+	{Adopt, "[adopt a single broker](#move-a-broker-from-zookeeper)"},
+	{Brokers, "[join, and replace brokers](#join-a-kafka-cluster)"},
+	{Controllers, "[replace controllers](#replace-the-nodes-one-by-one)"},
+	{Standby, "[begin with a standby](#begin-with-a-standby)"},
+}
+
+// cell says whether a way is open, and with which releases that is tested.
+type cell struct {
+	open     bool
+	releases []string
+}
+
+func yes(releases ...string) cell { return cell{true, releases} }
+func no(releases ...string) cell  { return cell{false, releases} }
+
+// A row has no cell for a way that makes no sense there.
+type row struct {
+	name      string
+	zooKeeper bool
+	cells     map[Way]cell
+}
+
+var rows = []row{
+	{name: "4.3, 4.4", cells: map[Way]cell{
+		TakeOver:    yes("4.3.1", "4.4.0"),
+		Brokers:     yes("4.4.0"),
+		Controllers: yes("4.4.0"),
+		Standby:     yes("4.4.0"),
+	}},
+	{name: "3.7 to 4.2", cells: map[Way]cell{
+		TakeOver:    yes("3.7.0", "3.8.1", "3.9.2", "4.0.2", "4.1.1", "4.2.1"),
+		Brokers:     yes("3.7.0", "3.9.2", "4.0.2"),
+		Controllers: yes("3.7.0", "3.9.2", "4.0.2"),
+		Standby:     no("3.9.2"),
+	}},
+	{name: "3.3 to 3.6", cells: map[Way]cell{
+		TakeOver:    yes("3.3.2", "3.4.0", "3.5.2", "3.6.2"),
+		Brokers:     no("3.3.2", "3.6.2"),
+		Controllers: no("3.6.2"),
+		Standby:     no("3.6.2"),
+	}},
+	{name: "KRaft before 3.3", cells: map[Way]cell{
+		TakeOver:    no("3.2.3"),
+		Brokers:     no("3.2.3"),
+		Controllers: no("3.2.3"),
+		Standby:     no("3.2.3"),
+	}},
+	{name: "ZooKeeper mode", zooKeeper: true, cells: map[Way]cell{
+		TakeOver: no("2.8.2"),
+		Adopt:    yes("2.8.2", "3.9.2"),
+	}},
+}
+
+// usual are the releases that run without TIDEMARK_VERSIONS: the oldest of each mode that has a way open to all of
+// its nodes, and the newest.
+var usual = []string{"2.8.2", "3.7.0", "4.4.0"}
+
+// table draws the table in Markdown. detail returns what follows the yes or no of a cell.
+func table(detail func(r row, way Way) string) string {
+	head := []string{"your version"}
+	for _, c := range columns {
+		head = append(head, c.heading)
+	}
+	lines := [][]string{head}
+	for _, r := range rows {
+		line := []string{r.name}
+		for _, c := range columns {
+			switch cell, applies := r.cells[c.way]; {
+			case !applies:
+				line = append(line, "–")
+			case cell.open:
+				line = append(line, "**yes**"+detail(r, c.way))
+			default:
+				line = append(line, "no"+detail(r, c.way))
+			}
+		}
+		lines = append(lines, line)
+	}
+	var text []string
+	for _, line := range lines {
+		text = append(text, "| "+strings.Join(line, " | ")+" |\n")
+	}
+	return strings.Join(slices.Insert(text, 1, strings.Repeat("|---", len(head))+"|\n"), "")
+}
