@@ -30,14 +30,16 @@ type NodeOptions struct {
 	Port       int               // of the broker; a free one when 0
 	Properties map[string]string // added to the server's settings, or replacing them; an empty value removes one
 	HeapMB     int               // of the JVM; 512 when 0
+	Format     []string          // more arguments of "kafka-storage format"
 }
 
 // Node is a one-node KRaft Kafka, broker and controller, on loopback.
 type Node struct {
 	*proc.Process
-	Kafka *Kafka
-	Dir   string // log.dirs
-	Addr  string // host:port of the broker
+	Kafka  *Kafka
+	Dir    string // log.dirs
+	Addr   string // host:port of the broker
+	Config string // path of its server.properties
 }
 
 // Start starts a node and waits until it answers as a broker.
@@ -51,14 +53,14 @@ func (k *Kafka) Start(t testing.TB, o NodeOptions) *Node {
 		ports[0] = o.Port
 	}
 	n := &Node{Kafka: k, Dir: o.Dir, Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[0]))}
-	config := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(config, []byte(properties(o, ports)), 0o644); err != nil {
+	n.Config = filepath.Join(t.TempDir(), "server.properties")
+	if err := os.WriteFile(n.Config, []byte(properties(o, ports)), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(filepath.Join(o.Dir, "meta.properties")); err != nil {
-		k.MustTool(t, "kafka-storage", "format", "-t", ClusterID, "-c", config)
+		k.MustTool(t, "kafka-storage", append([]string{"format", "-t", ClusterID, "-c", n.Config}, o.Format...)...)
 	}
-	n.Process = proc.Start(t, "kafka-"+k.Version, "java", k.ServerArgs(config, cmp.Or(o.HeapMB, 512))...)
+	n.Process = proc.Start(t, "kafka-"+k.Version, "java", k.ServerArgs(n.Config, cmp.Or(o.HeapMB, 512))...)
 	n.WaitListening(t, n.Addr)
 	WaitReady(t, n.Process, n.Addr)
 	return n

@@ -15,44 +15,55 @@ import (
 	"tidemark/test/proc"
 )
 
-// classes are the main classes of Kafka's scripts, the present name first.
-var classes = map[string][]string{
-	"kafka-acls":                 {"org.apache.kafka.tools.AclCommand", "kafka.admin.AclCommand"},
-	"kafka-broker-api-versions":  {"org.apache.kafka.tools.BrokerApiVersionsCommand"},
-	"kafka-cluster":              {"org.apache.kafka.tools.ClusterTool"},
-	"kafka-configs":              {"org.apache.kafka.tools.ConfigCommand", "kafka.admin.ConfigCommand"},
-	"kafka-console-consumer":     {"org.apache.kafka.tools.consumer.ConsoleConsumer", "kafka.tools.ConsoleConsumer"},
-	"kafka-console-producer":     {"org.apache.kafka.tools.ConsoleProducer", "kafka.tools.ConsoleProducer"},
-	"kafka-consumer-groups":      {"org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"},
-	"kafka-consumer-perf-test":   {"org.apache.kafka.tools.ConsumerPerformance"},
-	"kafka-delegation-tokens":    {"org.apache.kafka.tools.DelegationTokenCommand"},
-	"kafka-delete-records":       {"org.apache.kafka.tools.DeleteRecordsCommand"},
-	"kafka-dump-log":             {"org.apache.kafka.tools.DumpLogSegments", "kafka.tools.DumpLogSegments"},
-	"kafka-features":             {"org.apache.kafka.tools.FeatureCommand"},
-	"kafka-get-offsets":          {"org.apache.kafka.tools.GetOffsetShell"},
-	"kafka-groups":               {"org.apache.kafka.tools.GroupsCommand"},
-	"kafka-leader-election":      {"org.apache.kafka.tools.LeaderElectionCommand"},
-	"kafka-log-dirs":             {"org.apache.kafka.tools.LogDirsCommand"},
-	"kafka-metadata-quorum":      {"org.apache.kafka.tools.MetadataQuorumCommand"},
-	"kafka-producer-perf-test":   {"org.apache.kafka.tools.ProducerPerformance"},
-	"kafka-reassign-partitions":  {"org.apache.kafka.tools.reassign.ReassignPartitionsCommand"},
-	"kafka-replica-verification": {"org.apache.kafka.tools.ReplicaVerificationTool"},
-	"kafka-storage":              {"org.apache.kafka.tools.StorageTool", "kafka.tools.StorageTool"},
-	"kafka-topics":               {"org.apache.kafka.tools.TopicCommand"},
-	"kafka-transactions":         {"org.apache.kafka.tools.TransactionsCommand"},
-	"kafka-verifiable-consumer":  {"org.apache.kafka.tools.VerifiableConsumer"},
-	"kafka-verifiable-producer":  {"org.apache.kafka.tools.VerifiableProducer"},
+// classes are the main classes of the scripts in the newest Kafka.
+var classes = map[string]string{
+	"kafka-acls":                 "org.apache.kafka.tools.AclCommand",
+	"kafka-broker-api-versions":  "org.apache.kafka.tools.BrokerApiVersionsCommand",
+	"kafka-cluster":              "org.apache.kafka.tools.ClusterTool",
+	"kafka-configs":              "org.apache.kafka.tools.ConfigCommand",
+	"kafka-console-consumer":     "org.apache.kafka.tools.consumer.ConsoleConsumer",
+	"kafka-console-producer":     "org.apache.kafka.tools.ConsoleProducer",
+	"kafka-consumer-groups":      "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+	"kafka-consumer-perf-test":   "org.apache.kafka.tools.ConsumerPerformance",
+	"kafka-delegation-tokens":    "org.apache.kafka.tools.DelegationTokenCommand",
+	"kafka-delete-records":       "org.apache.kafka.tools.DeleteRecordsCommand",
+	"kafka-dump-log":             "org.apache.kafka.tools.DumpLogSegments",
+	"kafka-features":             "org.apache.kafka.tools.FeatureCommand",
+	"kafka-get-offsets":          "org.apache.kafka.tools.GetOffsetShell",
+	"kafka-groups":               "org.apache.kafka.tools.GroupsCommand",
+	"kafka-leader-election":      "org.apache.kafka.tools.LeaderElectionCommand",
+	"kafka-log-dirs":             "org.apache.kafka.tools.LogDirsCommand",
+	"kafka-metadata-quorum":      "org.apache.kafka.tools.MetadataQuorumCommand",
+	"kafka-producer-perf-test":   "org.apache.kafka.tools.ProducerPerformance",
+	"kafka-reassign-partitions":  "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+	"kafka-replica-verification": "org.apache.kafka.tools.ReplicaVerificationTool",
+	"kafka-storage":              "org.apache.kafka.tools.StorageTool",
+	"kafka-topics":               "org.apache.kafka.tools.TopicCommand",
+	"kafka-transactions":         "org.apache.kafka.tools.TransactionsCommand",
+	"kafka-verifiable-consumer":  "org.apache.kafka.tools.VerifiableConsumer",
+	"kafka-verifiable-producer":  "org.apache.kafka.tools.VerifiableProducer",
 
-	"kafka-client-metrics":            {"org.apache.kafka.tools.ClientMetricsCommand"},
-	"kafka-e2e-latency":               {"org.apache.kafka.tools.EndToEndLatency"},
-	"kafka-metadata-shell":            {"org.apache.kafka.shell.MetadataShell"}, // see [Kafka.Shell]
-	"loaded-metadata-shell":           {"Runner$LoadedShell"},
-	"kafka-console-share-consumer":    {"org.apache.kafka.tools.consumer.ConsoleShareConsumer"},
-	"kafka-share-consumer-perf-test":  {"org.apache.kafka.tools.ShareConsumerPerformance"},
-	"kafka-share-groups":              {"org.apache.kafka.tools.consumer.group.ShareGroupCommand"},
-	"kafka-streams-groups":            {"org.apache.kafka.tools.streams.StreamsGroupCommand"},
-	"kafka-verifiable-share-consumer": {"org.apache.kafka.tools.VerifiableShareConsumer"},
-	"kafka-streams-application-reset": {"org.apache.kafka.tools.StreamsResetter"},
+	"kafka-client-metrics":            "org.apache.kafka.tools.ClientMetricsCommand",
+	"kafka-e2e-latency":               "org.apache.kafka.tools.EndToEndLatency",
+	"kafka-metadata-shell":            "org.apache.kafka.shell.MetadataShell", // see [Kafka.Shell]
+	"loaded-metadata-shell":           "Runner$LoadedShell",
+	"kafka-console-share-consumer":    "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
+	"kafka-share-consumer-perf-test":  "org.apache.kafka.tools.ShareConsumerPerformance",
+	"kafka-share-groups":              "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
+	"kafka-streams-groups":            "org.apache.kafka.tools.streams.StreamsGroupCommand",
+	"kafka-verifiable-share-consumer": "org.apache.kafka.tools.VerifiableShareConsumer",
+	"kafka-streams-application-reset": "org.apache.kafka.tools.StreamsResetter",
+}
+
+// mainClasses returns the names that a script's class has in any version, the newest first. Kafka has moved its tools
+// out of two Scala packages one by one. What is no script's name is taken as the name of a class.
+func mainClasses(name string) []string {
+	class, ok := classes[name]
+	if !ok {
+		return []string{name}
+	}
+	short := class[strings.LastIndexByte(class, '.')+1:]
+	return []string{class, "kafka.admin." + short, "kafka.tools." + short}
 }
 
 // Tool runs one of Kafka's command lines by its script's name ("kafka-topics") or by a class name, in the JVM that
@@ -65,15 +76,11 @@ func (k *Kafka) Tool(t testing.TB, name string, args ...string) proc.Result {
 // ToolInput is Tool with text on standard input.
 func (k *Kafka) ToolInput(t testing.TB, stdin, name string, args ...string) proc.Result {
 	t.Helper()
-	names := classes[name]
-	if names == nil {
-		names = []string{name}
-	}
 	r, err := k.start()
 	if err != nil {
 		t.Fatal(err)
 	}
-	result, err := r.call(names, args, stdin)
+	result, err := r.call(mainClasses(name), args, stdin)
 	if err != nil {
 		k.drop(r)
 		t.Fatalf("%s %q: %v", name, args, err)
@@ -97,9 +104,8 @@ func (k *Kafka) MustTool(t testing.TB, name string, args ...string) string {
 // OwnProcess runs a tool in a JVM of its own: for measuring it, and for tools that must see a signal.
 func (k *Kafka) OwnProcess(t testing.TB, name string, args ...string) proc.Result {
 	t.Helper()
-	names := classes[name]
 	var result proc.Result
-	for _, main := range names { // the JVM itself says when it does not know a name
+	for _, main := range mainClasses(name) { // the JVM itself says when it does not know a name
 		result = proc.Run(t, "", "java", k.java(k.toolsLog, []string{"-Xmx256m"}, main, args...)...)
 		if !strings.Contains(result.Stderr, "Could not find or load main class") {
 			return result
@@ -111,7 +117,7 @@ func (k *Kafka) OwnProcess(t testing.TB, name string, args ...string) proc.Resul
 
 // JavaArgs returns the arguments with which java runs a tool of Kafka [Version], for a test that starts it itself.
 func (k *Kafka) JavaArgs(name string, args ...string) []string {
-	return k.java(k.toolsLog, []string{"-Xmx256m"}, classes[name][0], args...)
+	return k.java(k.toolsLog, []string{"-Xmx256m"}, classes[name], args...)
 }
 
 // runner is the JVM that runs tools.
