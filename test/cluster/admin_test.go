@@ -75,6 +75,28 @@ func (c *Cluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 	return live[len(live)-1].Conn.Request(ctx, req)
 }
 
+// Level returns the finalized level of a feature, as a broker knows it. It is 0 for a feature that is off.
+func (n *Node) Level(t testing.TB, feature string) (level int16) {
+	t.Helper()
+	retry(t, "the features of "+n.String(), func(ctx context.Context) error {
+		req := kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}
+		resp, err := req.RequestWith(ctx, n.Conn)
+		if err != nil {
+			return err
+		}
+		for _, f := range resp.FinalizedFeatures {
+			if f.Name == feature {
+				level = f.MaxVersionLevel
+			}
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	return level
+}
+
+// Level is [Node.Level] of the first live broker.
+func (c *Cluster) Level(t testing.TB, feature string) int16 { return c.live()[0].Level(t, feature) }
+
 // CreateTopic creates one partition for each list of replicas, and waits for their leaders.
 func (c *Cluster) CreateTopic(t testing.TB, name string, configs map[string]string, replicas ...[]int32) {
 	t.Helper()

@@ -145,7 +145,9 @@ func (c *Cluster) AddCombined(kind Kind) *Node {
 	n := c.AddBroker(kind)
 	n.Settings["process.roles"] = "broker,controller"
 	n.Settings["listeners"] += ",CONTROLLER://" + n.ControllerAddr
-	n.Settings["advertised.listeners"] += ",CONTROLLER://" + n.VoterAddr
+	if c.advertisesControllers() {
+		n.Settings["advertised.listeners"] += ",CONTROLLER://" + n.VoterAddr
+	}
 	c.enlist(n)
 	return n
 }
@@ -155,10 +157,16 @@ func (c *Cluster) AddController(kind Kind) *Node {
 	n := c.newNode(int32(101+len(c.Nodes())-len(c.Brokers)), kind)
 	n.Addr = n.ControllerAddr
 	c.configure(n, map[string]string{"process.roles": "controller", "tidemark.admin.listener": n.AdminAddr,
-		"listeners": "CONTROLLER://" + n.ControllerAddr, "advertised.listeners": "CONTROLLER://" + n.VoterAddr})
+		"listeners": "CONTROLLER://" + n.ControllerAddr})
+	if c.advertisesControllers() {
+		n.Settings["advertised.listeners"] = "CONTROLLER://" + n.VoterAddr
+	}
 	c.enlist(n)
 	return n
 }
+
+// advertisesControllers reports whether the Java nodes accept a controller's listener among the advertised ones.
+func (c *Cluster) advertisesControllers() bool { return !oracle.Before(c.Kafka.Version, "3.9") }
 
 func (c *Cluster) enlist(controller *Node) {
 	c.Controllers = append(c.Controllers, controller)

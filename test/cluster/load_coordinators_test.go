@@ -21,22 +21,28 @@ import (
 
 var coordinatorTopics = []string{kafka.OffsetsTopic, kafka.TransactionsTopic}
 
-// UseCoordinators adds a group of each protocol, a client that commits offsets, and transactions. The ids of the three
-// tellers hash to the three partitions of the internal topics.
+// UseCoordinators adds a group of each protocol that the cluster's levels allow, a client that commits offsets, and
+// transactions. The ids of the three tellers hash to the three partitions of the internal topics.
 func (w *Load) UseCoordinators(t testing.TB) {
 	t.Helper()
 	commits := kgo.AutoCommitInterval(time.Second)
 	w.startConsumer(t, "classic group", kgo.ConsumerGroup(w.topic+"-classic"), commits,
 		kgo.SessionTimeout(10*time.Second), kgo.RebalanceTimeout(10*time.Second), kgo.HeartbeatInterval(time.Second))
-	w.startConsumer(t, "consumer group", kgo.ConsumerGroup(w.topic+"-consumer"), commits,
-		kgo.ServerSideBalancer(), kgo.Balancers(kgo.RangeBalancer()))
+	if w.cluster.Level(t, "group.version") > 0 {
+		w.startConsumer(t, "consumer group", kgo.ConsumerGroup(w.topic+"-consumer"), commits,
+			kgo.ServerSideBalancer(), kgo.Balancers(kgo.RangeBalancer()))
+	}
 	if w.cluster.options.Racks { // a follower needs its own index of the tellers' aborted transactions
 		w.startConsumer(t, "consumer in rack 3", kgo.Rack("rack-3"))
 	}
 	w.startCommitter()
-	for i, versions := range []*kversion.Versions{kversion.V3_7_0(), kversion.V4_1_0(), kversion.V4_1_0()} {
+	newest, implicit := kversion.V3_9_0(), w.cluster.Level(t, "transaction.version") >= 2
+	if implicit {
+		newest = kversion.V4_1_0()
+	}
+	for i, versions := range []*kversion.Versions{kversion.V3_7_0(), newest, newest} {
 		id := fmt.Sprint(w.topic, "-teller-", i)
-		e := &teller{Load: w, id: id, old: i == 0, options: append(w.cluster.clientOptions(appUser),
+		e := &teller{Load: w, id: id, old: i == 0 || !implicit, options: append(w.cluster.clientOptions(appUser),
 			kgo.TransactionalID(id), kgo.MaxVersions(versions), kgo.TransactionTimeout(15*time.Second),
 			kgo.ProduceRequestTimeout(2*time.Second), kgo.RequestTimeoutOverhead(time.Minute))}
 		w.repeat(id, 300*time.Millisecond, e.step, func() { e.finish(t) })
