@@ -71,7 +71,7 @@ func TestDirectoriesGetIDsWithTheLevel(t *testing.T) {
 	if meta(0) != original || meta(1) != original {
 		t.Errorf("meta.properties changed at level 7:\n%s%s", meta(0), meta(1))
 	}
-	raiseLevel(t, b, metadata.MaxMetadataVersion)
+	raiseLevel(t, b, metadata.InitialLevel)
 	stopBroker(t, b)
 
 	b = startBroker(t, strings.Join(dirs, ","), nil)

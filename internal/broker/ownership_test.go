@@ -170,7 +170,7 @@ func TestUnknownMetadataIsRefusedUntouched(t *testing.T) {
 	}{
 		{"record", value(1, 99, 0, 0), "record type 99"},
 		{"version of a record", value(1, byte(metadata.KindTopic), 9, 0), "TOPIC_RECORD, version 9"},
-		{"metadata.version", level("metadata.version", metadata.MaxFollowedMetadataVersion+1),
+		{"metadata.version", level("metadata.version", metadata.NewestLevel+1),
 			"metadata.version 34 is outside"},
 		{"feature level", level("transaction.version", 7), "transaction.version has level 7"},
 		{"feature", level("mirror.version", 1), "mirror.version (level 1) is not known"},

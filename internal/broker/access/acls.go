@@ -46,7 +46,7 @@ func (a ACLs) Load(image *metadata.Image) { a.Follower()(image) }
 // hosts may be networks (KIP-1276).
 func (a ACLs) change(before, after *metadata.Image) {
 	removed, added := controller.ACLChanges(before, after)
-	a.Authorizer.Change(removed, added, after.MetadataVersion() > metadata.MaxMetadataVersion)
+	a.Authorizer.Change(removed, added, metadata.NeedsKafka44(after.MetadataVersion()))
 }
 
 // warn logs settings that lock out the operator or that protect nothing.

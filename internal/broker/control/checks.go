@@ -28,7 +28,7 @@ func CheckLevel(image *metadata.Image) error {
 	if level := image.MetadataVersion(); level < features.OldestMemberLevel {
 		return fmt.Errorf("metadata.version=%d is not supported by a controller of several brokers, which needs %d to %d; "+
 			"to raise it, start the node as before and run: kafka-features.sh --bootstrap-server HOST:PORT upgrade "+
-			"--feature metadata.version=%[3]d", level, features.OldestMemberLevel, metadata.MaxMetadataVersion)
+			"--feature metadata.version=%[3]d", level, features.OldestMemberLevel, metadata.InitialLevel)
 	}
 	return nil
 }

@@ -111,7 +111,7 @@ func (m *Member) checkMembership(image *metadata.Image) error {
 	if membership != config.FullMember && !metadata.SupportsCordonedDirectories(image.MetadataVersion()) {
 		return fmt.Errorf("%s=%s needs cordoned log directories, which came with Kafka 4.3; run:\n  %s",
 			config.MembershipKey, membership,
-			m.featureCommand(image, "upgrade", metadata.MetadataVersionFeature, metadata.MaxMetadataVersion))
+			m.featureCommand(image, "upgrade", metadata.MetadataVersionFeature, metadata.InitialLevel))
 	}
 	internal := slices.Concat(m.hosted(image, kafka.OffsetsTopic), m.hosted(image, kafka.TransactionsTopic))
 	if image.FeatureLevel("share.version") > 0 { // without it, the topic is unused

@@ -162,7 +162,7 @@ func NewUUID(random io.Reader) (kafka.UUID, error) {
 	return kafka.ZeroUUID, fmt.Errorf("draw a random id: the source repeats itself")
 }
 
-const elrFeature = "eligible.leader.replicas.version"
+const elrFeature = metadata.ELRVersionFeature
 
 func (d *decider) elrEnabled() bool { return d.Image.FeatureLevel(elrFeature) >= 1 }
 

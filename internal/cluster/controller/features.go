@@ -9,51 +9,8 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
-// feature describes a feature that Tidemark knows.
-type feature struct {
-	name     string
-	min, max int16
-	initial  int16 // the level in a new cluster; 0 means not finalized
-	follows  int16 // levels above max and up to this one are accepted if already finalized
-	// needs maps a level of the feature to the metadata.version that it requires.
-	needs map[int16]int16
-}
-
-// features lists the features of Kafka 4.3.1, sorted by name.
-var features = []feature{
-	{name: elrFeature, max: 1, initial: 1, needs: map[int16]int16{1: 23}},
-	{name: "group.version", max: 1, initial: 1},
-	{name: kraftVersion, max: 1},
-	{name: metadata.MetadataVersionFeature,
-		min: metadata.MinMetadataVersion, max: metadata.MaxMetadataVersion, initial: metadata.MaxMetadataVersion,
-		follows: metadata.MaxFollowedMetadataVersion},
-	{name: "share.version", max: 1, initial: 1, follows: 2}, // level 2 is of Kafka 4.4
-	{name: "streams.version", max: 1, initial: 1},
-	{name: "transaction.version", max: 2, initial: 2},
-}
-
-const kraftVersion = "kraft.version"
-
-// SupportedFeatures returns the feature ranges that a Kafka 4.3.1 node declares, sorted by name.
-func SupportedFeatures() []metadata.FeatureRange {
-	list := make([]metadata.FeatureRange, len(features))
-	for i, f := range features {
-		list[i] = metadata.FeatureRange{Name: f.name, Min: f.min, Max: f.max}
-	}
-	return list
-}
-
-// FollowedFeatures is like SupportedFeatures, but extends a range if a newer Kafka has finalized a level that Tidemark
-// can follow.
-func FollowedFeatures(image *metadata.Image) []metadata.FeatureRange {
-	list := SupportedFeatures()
-	for i, f := range features {
-		if level := image.FeatureLevel(f.name); level > f.max && level <= f.follows {
-			list[i].Max = level
-		}
-	}
-	return list
-}
+// SupportedFeatures returns the feature ranges that a node declares, sorted by name.
+func SupportedFeatures() []metadata.FeatureRange { return metadata.SupportedFeatures() }
 
 // CheckFeatures returns an error if a finalized feature or its level is unknown to this program, or if the metadata is
 // older than the features.
@@ -62,29 +19,28 @@ func CheckFeatures(image *metadata.Image) error {
 		return err
 	}
 	for name, level := range image.Features() {
-		i := slices.IndexFunc(features, func(f feature) bool { return f.name == name })
-		if i < 0 {
+		switch known := metadata.FindFeature(SupportedFeatures(), name); {
+		case known.Max == 0:
 			return fmt.Errorf("feature %s (level %d) is not known: a newer Kafka has run this cluster", name, level)
-		}
-		if f := features[i]; level < f.min || level > max(f.max, f.follows) {
+		case level < known.Min || level > known.Max:
 			return fmt.Errorf("feature %s has level %d, but only levels %d to %d are known: a newer Kafka has run "+
-				"this cluster",
-				name, level, f.min, max(f.max, f.follows))
+				"this cluster", name, level, known.Min, known.Max)
 		}
 	}
 	return nil
 }
 
-// BootstrapFeatures returns the records that a new cluster begins with: the
-// features at the levels of Kafka 4.3.1, metadata.version first.
+// BootstrapFeatures returns the records that a new cluster begins with: metadata.version at [metadata.InitialLevel],
+// and then the features that go with it, by name.
 func BootstrapFeatures() []metadata.Record {
-	level := func(name string, level int16) metadata.Record {
+	record := func(name string, level int16) metadata.Record {
 		return metadata.Record{Body: &metadata.FeatureLevelRecord{Name: name, FeatureLevel: level}}
 	}
-	records := []metadata.Record{level(metadata.MetadataVersionFeature, metadata.MaxMetadataVersion)}
-	for _, f := range features {
-		if f.initial > 0 && f.name != metadata.MetadataVersionFeature {
-			records = append(records, level(f.name, f.initial))
+	records := []metadata.Record{record(metadata.MetadataVersionFeature, metadata.InitialLevel)}
+	for _, r := range SupportedFeatures() {
+		f, _ := metadata.FeatureNamed(r.Name)
+		if level := f.LevelAt(metadata.InitialLevel); level > 0 && f.Name != metadata.KRaftVersionFeature {
+			records = append(records, record(f.Name, level))
 		}
 	}
 	return records
@@ -133,6 +89,8 @@ func (c Activate) decide(d *decider) (any, error) {
 }
 
 func ptr[T any](v T) *T { return &v }
+
+const kraftVersion = metadata.KRaftVersionFeature
 
 // UpgradeType says whether a feature may be downgraded.
 type UpgradeType int8
@@ -281,18 +239,12 @@ func outOfRange(who string, r metadata.FeatureRange, level int16) string {
 	}
 }
 
-// changesRecords holds the levels of metadata.version that changed the record formats. A downgrade below such a level
-// could lose data.
-var changesRecords = map[int16]bool{
-	7: true, 8: true, 11: true, 13: true, 14: true, 15: true, 17: true, 23: true, 30: true,
-}
-
 func (d *decider) checkMetadataVersion(u FeatureUpdate) *Error {
 	if u.Level >= d.level {
 		return nil
 	}
 	for level := d.level; level > u.Level; level-- {
-		if !changesRecords[level] {
+		if !metadata.ChangesRecords(level) {
 			continue
 		}
 		text := "Refusing to perform the requested downgrade because it might delete metadata information."
@@ -306,15 +258,12 @@ func (d *decider) checkMetadataVersion(u FeatureUpdate) *Error {
 }
 
 func checkDependencies(u FeatureUpdate, proposed map[string]int16) error {
-	for _, f := range features {
-		if f.name != u.Name {
-			continue
-		}
-		if need := f.needs[u.Level]; need > proposed[metadata.MetadataVersionFeature] {
-			return fmt.Errorf("%s could not be set to %d because it depends on metadata.version level %d",
-				u.Name, u.Level, need)
-		}
-		return nil
+	switch f, known := metadata.FeatureNamed(u.Name); {
+	case !known:
+		return fmt.Errorf("Feature %s not found.", u.Name) //nolint:staticcheck // Kafka's text
+	case u.Level > 0 && f.Needs > proposed[metadata.MetadataVersionFeature]:
+		return fmt.Errorf("%s could not be set to %d because it depends on metadata.version level %d",
+			u.Name, u.Level, f.Needs)
 	}
-	return fmt.Errorf("Feature %s not found.", u.Name) //nolint:staticcheck // Kafka's text
+	return nil
 }

@@ -120,7 +120,7 @@ func (o *Office) activate() error {
 		return nil
 	}
 	_, err := o.execute(controller.RegisterController{ControllerID: o.o.NodeID, IncarnationID: o.o.Incarnation,
-		Endpoints: o.o.Endpoints, Features: controller.FollowedFeatures(o.Image())})
+		Endpoints: o.o.Endpoints, Features: controller.SupportedFeatures()})
 	return err
 }
 

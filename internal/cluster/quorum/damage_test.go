@@ -65,7 +65,7 @@ func TestBootstrapFromACopy(t *testing.T) {
 		must(t, fsys.MkdirAll("/data", 0o755))
 		must(t, fsys.MkdirAll("/other", 0o755))
 		must(t, vfs.WriteFileAtomic(fsys, "/data/"+metalog.BootstrapFile, make([]byte, 50)))
-		want := metadata.MaxMetadataVersion
+		want := metadata.InitialLevel
 		if copied {
 			want = 25
 			level := metadata.Record{Body: &metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature,

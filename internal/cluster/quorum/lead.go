@@ -60,7 +60,7 @@ func (q *Quorum) registerController() error {
 	}
 	return q.decideAndAppend(controller.RegisterController{
 		ControllerID: q.o.NodeID, IncarnationID: id, Endpoints: q.o.Endpoints,
-		Features: controller.FollowedFeatures(q.Image()),
+		Features: controller.SupportedFeatures(),
 	})
 }
 

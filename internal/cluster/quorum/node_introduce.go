@@ -46,7 +46,7 @@ func (n *Node) register(ctx context.Context) error {
 		req.Listeners = append(req.Listeners, kmsg.ControllerRegistrationRequestListener{Name: e.Name, Host: e.Host,
 			Port: e.Port, SecurityProtocol: e.SecurityProtocol})
 	}
-	for _, f := range controller.FollowedFeatures(image) {
+	for _, f := range controller.SupportedFeatures() {
 		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: f.Name,
 			MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}

@@ -131,18 +131,6 @@ func (i *Image) Config(r ConfigResource) Config {
 // and name.
 func (i *Image) ConfigResources() iter.Seq2[ConfigResource, Config] { return i.configs.All() }
 
-// MetadataVersionFeature is the feature whose level says which records exist.
-const MetadataVersionFeature = "metadata.version"
-
-// Levels of the feature metadata.version. A new cluster gets MaxMetadataVersion (Kafka 4.3). An existing cluster may
-// have a level up to MaxFollowedMetadataVersion (Kafka 4.4), because the additions (controllers that unregister,
-// address ranges in ACLs) change nothing that a single node writes.
-const (
-	MinMetadataVersion         int16 = 7
-	MaxMetadataVersion         int16 = 30
-	MaxFollowedMetadataVersion int16 = 33
-)
-
 // Features yields the finalized features with their levels, by name,
 // metadata.version among them. Features at level 0 are left out.
 func (i *Image) Features() iter.Seq2[string, int16] { return i.features.All() }

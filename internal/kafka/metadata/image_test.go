@@ -104,7 +104,7 @@ func TestReplayRefuses(t *testing.T) {
 		&BrokerRegistrationChangeRecord{BrokerID: 1, BrokerEpoch: 4, Fenced: Fence},
 		&BrokerRegistrationChangeRecord{BrokerID: 1, BrokerEpoch: 5, Fenced: 7},
 		&FenceBrokerRecord{ID: 1, Epoch: 6},
-		&FeatureLevelRecord{Name: MetadataVersionFeature, FeatureLevel: MaxFollowedMetadataVersion + 1},
+		&FeatureLevelRecord{Name: MetadataVersionFeature, FeatureLevel: NewestLevel + 1},
 		&RemoveAccessControlEntryRecord{ID: topicID(3)},
 		&BeginTransactionRecord{},
 	} {
@@ -200,7 +200,7 @@ func TestLoaderTransactions(t *testing.T) {
 func TestSnapshotEqualsLog(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := NewDelta(NewImage())
-		_ = d.Replay(Record{Body: &FeatureLevelRecord{Name: MetadataVersionFeature, FeatureLevel: MaxMetadataVersion}})
+		_ = d.Replay(Record{Body: &FeatureLevelRecord{Name: MetadataVersionFeature, FeatureLevel: InitialLevel}})
 		for range rapid.IntRange(1, 120).Draw(t, "records") {
 			_ = d.Replay(Record{Body: randomBody(t)}) // what does not fit is refused
 			if rapid.IntRange(0, 20).Draw(t, "publish") == 0 {

@@ -255,20 +255,15 @@ func (d *Delta) changeBroker(r *BrokerRegistrationChangeRecord) error {
 	return nil
 }
 
-// kraftVersionFeature is kept in control records, not in the image.
-const kraftVersionFeature = "kraft.version"
-
 func (d *Delta) replayFeature(r *FeatureLevelRecord) error {
 	level := r.FeatureLevel
-	if r.Name == MetadataVersionFeature && level < MinMetadataVersion {
-		return fmt.Errorf("%s %d is outside of %d to %d: %s",
-			r.Name, level, MinMetadataVersion, MaxFollowedMetadataVersion, upgradeAdvice)
+	if r.Name == MetadataVersionFeature && level < OldestLevel {
+		return fmt.Errorf("%s %d is outside of %d to %d: %s", r.Name, level, OldestLevel, NewestLevel, upgradeAdvice)
 	}
-	if r.Name == MetadataVersionFeature && level > MaxFollowedMetadataVersion {
-		return fmt.Errorf("%s %d is outside of %d to %d",
-			r.Name, level, MinMetadataVersion, MaxFollowedMetadataVersion)
+	if r.Name == MetadataVersionFeature && level > NewestLevel {
+		return fmt.Errorf("%s %d is outside of %d to %d", r.Name, level, OldestLevel, NewestLevel)
 	}
-	if r.Name == kraftVersionFeature {
+	if r.Name == KRaftVersionFeature {
 		return nil
 	}
 	d.features = true

@@ -1,8 +1,11 @@
 package metadata
 
-import "errors"
+import (
+	"errors"
+	"slices"
+)
 
-// Versions of records by level of metadata.version, as Kafka 4.3.1 writes them.
+// Versions of records by level of metadata.version, as Kafka 4.4 writes them.
 
 const upgradeAdvice = "start Kafka 3.9 on these directories, and run: kafka-features.sh --bootstrap-server HOST:PORT " +
 	"upgrade --metadata 3.9"
@@ -69,6 +72,23 @@ func SupportsDelegationTokens(level int16) bool { return level >= 14 } // 3.6-IV
 // SupportsControllerRegistration reports whether controllers register at that
 // level.
 func SupportsControllerRegistration(level int16) bool { return level >= 15 }
+
+// SupportsACLNetworks reports whether the host of an ACL can be a network at that level (KIP-1276).
+func SupportsACLNetworks(level int16) bool { return level >= 32 } // 4.4-IV1
+
+// SupportsControllerUnregistration reports whether [UnregisterControllerRecord] exists at that level.
+func SupportsControllerUnregistration(level int16) bool { return level >= 33 } // 4.4-IV2
+
+// NeedsKafka44 reports whether only Kafka 4.4 and later can run at that level.
+func NeedsKafka44(level int16) bool { return level >= 31 } // 4.4-IV0
+
+// SupportsDeadLetters reports whether share groups have dead-letter topics at a level of share.version (KIP-1191).
+func SupportsDeadLetters(shareVersion int16) bool { return shareVersion >= 2 }
+
+// ChangesRecords reports whether a level brought records or fields that a downgrade below it could lose.
+func ChangesRecords(level int16) bool {
+	return slices.Contains([]int16{7, 8, 11, 13, 14, 15, 17, 23, 30, 32, 33}, level)
+}
 
 // pinned lists the versions in which followers send requests, each row from its level on. Brokers do not negotiate
 // them.

@@ -74,8 +74,8 @@ func write(decoders map[string]*ast.BlockStmt) error {
 	return os.WriteFile("schema_gen.go", src, 0o644)
 }
 
-// removed reports whether Kafka 4.3.1 has no API of this key.
-func removed(key int16) bool { return key >= 4 && key <= 7 || key > 92 }
+// removed reports whether the tables of versions.go have no API of this key.
+func removed(key int16) bool { return key >= 4 && key <= 7 || key > 92 && key != 94 }
 
 // wrap breaks a long string into lines.
 func wrap(s string) string {

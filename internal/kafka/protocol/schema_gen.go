@@ -196,4 +196,6 @@ var requestSchemas = map[int16]string{
 	91: "0 s Topics[ s Partitions[ 4 8 # ] # ] #",
 	// DeleteShareGroupOffsetsRequest
 	92: "0 s Topics[ s # ] #",
+	// UnregisterControllerRequest
+	94: "0 4 #",
 }

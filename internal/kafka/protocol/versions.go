@@ -13,6 +13,8 @@ const KeyApiVersions = 18
 const (
 	keyProduce = 0
 	keyFetch   = 1
+	// keyUnregisterController is the only API of Kafka 4.4 that is served.
+	keyUnregisterController = 94
 )
 
 // Range is the versions of one API, both ends included.
@@ -22,7 +24,8 @@ type Range struct{ Key, Min, Max int16 }
 type Profile int
 
 const (
-	// Wide serves the versions of Kafka 4.3.1 and those that Kafka 4 dropped but old clients still send.
+	// Wide serves the versions of Kafka 4.3.1, those that Kafka 4 dropped but old clients still send, and
+	// UnregisterController. It does so at every feature level, because clients ask only once for each connection.
 	Wide Profile = iota
 	// Kafka is the table of a Kafka 4.3.1 broker.
 	Kafka
@@ -51,8 +54,8 @@ type api struct {
 	broker                           bool
 }
 
-// apis lists every key of Kafka 4.3.1, ascending. The maxima are Kafka's, not
-// those of kmsg, which runs ahead.
+// apis lists every key of Kafka 4.3.1 and UnregisterController, ascending. The maxima are Kafka's, not those of kmsg,
+// which runs ahead.
 var apis = []api{
 	{keyProduce, 3, 13, 0, 9, true},
 	{keyFetch, 4, 18, 0, 12, true},
@@ -143,6 +146,7 @@ var apis = []api{
 	{90, 0, 1, 0, 0, true},             // DescribeShareGroupOffsets
 	{91, 0, 0, 0, 0, true},             // AlterShareGroupOffsets
 	{92, 0, 0, 0, 0, true},             // DeleteShareGroupOffsets
+	{keyUnregisterController, 0, 0, 0, 0, true},
 }
 
 func lookup(key int16) (api, bool) {
@@ -159,7 +163,7 @@ func lookup(key int16) (api, bool) {
 	return apis[i], true
 }
 
-// Known reports whether Kafka 4.3.1 has an API of this key.
+// Known reports whether the key is one of Kafka's APIs in the tables.
 func Known(key int16) bool {
 	_, ok := lookup(key)
 	return ok && key < KeyVoter
@@ -196,7 +200,7 @@ func NewTable(p Profile, built []Range) *Table {
 	t := &Table{}
 	for _, a := range append(slices.Clip(apis), voterAPI, inquiryAPI) {
 		i := slices.IndexFunc(built, func(r Range) bool { return r.Key == a.key })
-		if i < 0 || !a.broker && p != Controller {
+		if i < 0 || !a.broker && p != Controller || a.key == keyUnregisterController && p == Kafka {
 			continue
 		}
 		low := a.min

@@ -52,7 +52,7 @@ func newCluster(nodes int32) *madeCluster {
 		Cluster: survey.Cluster{AtMs: now().UnixMilli(), Self: 1, Partitions: map[kafka.TopicPartition]*survey.Partition{}},
 		deep:    func(context.Context) (*why.Report, error) { return new(why.Report), nil }}
 	m.replay(&metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature,
-		FeatureLevel: metadata.MaxMetadataVersion})
+		FeatureLevel: metadata.InitialLevel})
 	for id := range nodes {
 		m.ids = append(m.ids, id+1)
 	}

@@ -15,8 +15,8 @@ import (
 type release int16
 
 const (
-	firstRelease    = release(metadata.MinMetadataVersion)
-	stableRelease   = release(metadata.MaxMetadataVersion)
+	firstRelease    = release(metadata.OldestLevel)
+	stableRelease   = release(metadata.InitialLevel)
 	unstableRelease = stableRelease + 1 // Kafka's tools know its name, but format does not accept it
 
 	metadataVersion = metadata.MetadataVersionFeature

@@ -28,7 +28,7 @@ func configFile(t *testing.T) (file, dir string) {
 }
 
 func TestBrokerStartsOnAFormattedDirectory(t *testing.T) {
-	for options, level := range map[string]int16{"": metadata.MaxMetadataVersion, "-s -r 4.0": 25, "-r 3.7": 19,
+	for options, level := range map[string]int16{"": metadata.InitialLevel, "-s -r 4.0": 25, "-r 3.7": 19,
 		"-r 3.3": 7} {
 		file, dir := configFile(t)
 		format := "format -t my-cluster -c " + file + " " + options
