@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,10 +13,10 @@ import (
 // SupportedFeatures returns the feature ranges that a node declares, sorted by name.
 func SupportedFeatures() []metadata.FeatureRange { return metadata.SupportedFeatures() }
 
-// CheckFeatures returns an error if a finalized feature or its level is unknown to this program, or if the metadata is
-// older than the features.
+// CheckFeatures returns an error if a finalized feature or its level is unknown to this program, if the metadata is
+// older than the features, or if a migration from ZooKeeper is not finished.
 func CheckFeatures(image *metadata.Image) error {
-	if err := image.CheckVersioned(); err != nil {
+	if err := cmp.Or(image.CheckVersioned(), image.CheckMigrated()); err != nil {
 		return err
 	}
 	for name, level := range image.Features() {

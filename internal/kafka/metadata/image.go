@@ -26,6 +26,7 @@ type Image struct {
 	numPartitions  int
 	configs        ordered.Map[ConfigResource, Config]
 	nextProducerID int64 // -1 before the first block
+	migration      int8  // the state of a migration from ZooKeeper
 
 	quotas ordered.Map[string, *ClientQuota]
 	acls   aclSet

@@ -205,7 +205,7 @@ func (r *FeatureLevelRecord) fields(c *codec) {
 	c.tags()
 }
 
-// ZkMigrationStateRecord is a leftover of clusters that once used ZooKeeper.
+// ZkMigrationStateRecord says how far a cluster has come on its way from ZooKeeper.
 type ZkMigrationStateRecord struct {
 	State int8
 }

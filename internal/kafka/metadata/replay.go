@@ -67,7 +67,9 @@ func (d *Delta) replay(body Body) error {
 		return d.replayFeature(r)
 	case *ProducerIDsRecord:
 		d.next.nextProducerID = r.NextProducerID
-	case *NoOpRecord, *ZkMigrationStateRecord:
+	case *ZkMigrationStateRecord:
+		d.next.migration = r.State
+	case *NoOpRecord:
 	case *BeginTransactionRecord, *EndTransactionRecord, *AbortTransactionRecord:
 		return errTransaction
 	default:

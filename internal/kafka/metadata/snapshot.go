@@ -7,7 +7,7 @@ import "iter"
 // snapshots. metadata.version comes first, since it says how to read the rest.
 func (i *Image) Records() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
-		_ = i.featureRecords(yield) && i.clusterRecords(yield) && i.topicRecords(yield) &&
+		_ = i.featureRecords(yield) && i.migrationRecords(yield) && i.clusterRecords(yield) && i.topicRecords(yield) &&
 			i.configRecords(yield) && i.quotaRecords(yield) && i.securityRecords(yield)
 	}
 }

@@ -73,6 +73,16 @@ func SupportsDelegationTokens(level int16) bool { return level >= 14 } // 3.6-IV
 // level.
 func SupportsControllerRegistration(level int16) bool { return level >= 15 }
 
+// SupportsDynamicQuorum reports whether every Kafka that may run at that level knows kraft.version 1 (KIP-853).
+func SupportsDynamicQuorum(level int16) bool { return level >= 21 } // 3.9-IV0
+
+// AllowsKafka3 reports whether a Kafka before 4.0 may run at that level.
+func AllowsKafka3(level int16) bool { return level > 0 && level <= 21 } // 3.9-IV0
+
+// SupportsTwoPhaseCommitACLs reports whether every Kafka that may run at that level knows the operation
+// TWO_PHASE_COMMIT (KIP-939).
+func SupportsTwoPhaseCommitACLs(level int16) bool { return level >= 26 } // 4.1-IV0
+
 // SupportsACLNetworks reports whether the host of an ACL can be a network at that level (KIP-1276).
 func SupportsACLNetworks(level int16) bool { return level >= 32 } // 4.4-IV1
 

@@ -1,0 +1,29 @@
+package metadata
+
+import "errors"
+
+// The states of a [ZkMigrationStateRecord] (KIP-866).
+const (
+	neverMigrated    int8 = 0
+	migrationRuns    int8 = 1 // the controller also writes each change to ZooKeeper
+	migrationAwaited int8 = 2 // the metadata is still only in ZooKeeper
+)
+
+var errMigrating = errors.New("the cluster is in the middle of a migration from ZooKeeper; finish that with Kafka " +
+	"first: run all brokers in KRaft mode, and then restart the controllers without zookeeper.metadata.migration.enable")
+
+// CheckMigrated returns an error if ZooKeeper still has a part in the cluster. Kafka 4 has no migration, so the state
+// means nothing at its levels.
+func (i *Image) CheckMigrated() error {
+	if AllowsKafka3(i.MetadataVersion()) && (i.migration == migrationRuns || i.migration == migrationAwaited) {
+		return errMigrating
+	}
+	return nil
+}
+
+// migrationRecords keeps the state for Kafka 3. Without it, a controller that still has the settings of the migration
+// does not become active.
+func (i *Image) migrationRecords(yield func(Record) bool) bool {
+	return i.migration == neverMigrated || !AllowsKafka3(i.MetadataVersion()) ||
+		yield(Record{Body: &ZkMigrationStateRecord{State: i.migration}})
+}
