@@ -156,6 +156,7 @@ func (c *controllership) start(ctx context.Context, port *admin.Port, brokers *p
 	if err := control.CheckLevel(node.Image()); err != nil {
 		return nil, err
 	}
+	c.dirs.FitBootstrap(node.Image())
 	control.WarnOfStoredMinISR(b.log, b.settings.Static(), node.Image())
 	c.controller.ScheduleTasks()
 	return lastSeen, nil

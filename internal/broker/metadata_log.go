@@ -54,6 +54,7 @@ func (l *ownLog) open() (*quorum.Quorum, error) {
 		return nil, err
 	}
 	b.stops.close(closeMetadataLog, "metadata log", q)
+	l.dirs.FitBootstrap(q.Image())
 	b.scheduler.Every(roomCheck, roomCheck, func() { q.Settle() })
 	scheduleSnapshots(b, q.MaybeSnapshot)
 	return q, nil

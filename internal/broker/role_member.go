@@ -136,6 +136,7 @@ func (r *memberRole) catchUp(ctx context.Context) error {
 	if err := r.broker.member.CatchUp(ctx); err != nil {
 		return err
 	}
+	dirs.FitBootstrap(observer.Image())
 	r.acls.Follow(observer)
 	r.controllers.Expect(observer)
 	return nil

@@ -77,3 +77,16 @@ func (ds *Dirs) WriteBootstrap() error {
 	}
 	return nil
 }
+
+// FitBootstrap lets a Kafka of the cluster's version start on directories that were formatted for a later one.
+func (ds *Dirs) FitBootstrap(image *metadata.Image) {
+	for _, d := range append(ds.logs.Directories(), ds.Home()) {
+		if d.Err != nil {
+			continue
+		}
+		if err := metalog.FitBootstrap(ds.fs, d.Path, time.Now(), image); err != nil {
+			ds.log.Warn("the bootstrap file may have a level that the cluster's Kafka does not know; delete it before you "+
+				"go back", "file", filepath.Join(d.Path, metalog.BootstrapFile), "error", err)
+		}
+	}
+}

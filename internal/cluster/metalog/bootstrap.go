@@ -61,9 +61,35 @@ func readBootstrap(fsys vfs.FS, logDir string) ([]metadata.Record, error) {
 // BootstrapFile is the file in each log directory that holds the first records of a new cluster.
 const BootstrapFile = layout.BootstrapFile
 
-// Bootstrap returns the first records of a new cluster. If the bootstrap file is damaged, it is replaced by a copy from
+// FitBootstrap gives the bootstrap file of a log directory the feature levels of an image, if it has a higher
+// metadata.version. Kafka reads the file at every start, and stops at a level that it does not know. A file that is
+// missing or damaged stays so.
+func FitBootstrap(fsys vfs.FS, logDir string, now time.Time, image *metadata.Image) error {
+	c, err := readSnapshot(fsys, filepath.Join(logDir, BootstrapFile))
+	if errors.Is(err, fs.ErrNotExist) || isCorrupt(err) {
+		return nil
+	}
+	if level := image.MetadataVersion(); err != nil || level == 0 || c.image.MetadataVersion() <= level {
+		return err
+	}
+	isLevel := func(r metadata.Record) bool { return r.Body.Kind() == metadata.KindFeatureLevel }
+	var levels []metadata.Record
+	for r := range image.Records() {
+		if !isLevel(r) {
+			break
+		}
+		levels = append(levels, r)
+	}
+	return WriteBootstrapRecords(fsys, logDir, now, append(levels, slices.DeleteFunc(c.records, isLevel)...))
+}
+
+// Bootstrap returns the first records of a new cluster. Kafka 4.4 formats them into the snapshot at offset 0
+// (KIP-1170), and earlier versions into the bootstrap file. If that file is damaged, it is replaced by a copy from
 // another log directory, or else by Kafka's defaults.
 func (l *Log) Bootstrap() ([]metadata.Record, error) {
+	if c, err := readSnapshot(l.fs(), l.snapshotFile(SnapshotID{})); err == nil && len(c.records) > 0 {
+		return c.records, nil
+	}
 	records, err := readBootstrap(l.fs(), l.o.LogDir)
 	if !isCorrupt(err) {
 		return records, err
