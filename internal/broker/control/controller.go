@@ -70,15 +70,17 @@ func (c *Controller) prepare(ctx context.Context, active *office.Office) error {
 }
 
 // adaptFeatures prepares a single node's metadata for other nodes. Without controller.quorum.voters it makes the quorum
-// dynamic, because Java brokers then find the controller's address only in the log.
+// dynamic, because Java brokers then find the controller's address only in the log. Kafka before 3.9 could not read
+// that log, and always has the setting.
 func (c *Controller) adaptFeatures(ctx context.Context, active *office.Office) error {
-	const name = "kraft.version"
+	const name = metadata.KRaftVersionFeature
 	for other := range active.Image().Brokers() {
 		if other.ID != c.o.Settings.Broker().NodeID {
 			return nil
 		}
 	}
-	if len(c.o.Settings.Broker().QuorumVoters) > 0 || active.KRaftVersion() > 0 || len(c.node.Status().Voters) > 1 {
+	if len(c.o.Settings.Broker().QuorumVoters) > 0 || active.KRaftVersion() > 0 || len(c.node.Status().Voters) > 1 ||
+		!metadata.SupportsDynamicQuorum(active.Image().MetadataVersion()) {
 		return nil
 	}
 	update := controller.UpdateFeatures{Updates: []controller.FeatureUpdate{

@@ -53,7 +53,7 @@ func (c CreateACLs) decide(d *decider) (any, error) {
 			PatternType: int8(acl.PatternType), Principal: acl.Principal, Host: acl.Host,
 			Operation: int8(acl.Operation), PermissionType: int8(acl.Permission)}
 		// Kafka cannot load a log with two equal ACLs.
-		if res.Errs[i] = checkACL(acl); res.Errs[i] != nil || created[acl] || d.Image.HasACL(r) {
+		if res.Errs[i] = d.checkACL(acl); res.Errs[i] != nil || created[acl] || d.Image.HasACL(r) {
 			continue
 		}
 		var err error
@@ -73,7 +73,7 @@ func isFilter(a auth.ACL) bool {
 		a.Operation == auth.AnyOperation || a.Permission == auth.AnyPermission
 }
 
-func checkACL(a auth.ACL) *Error {
+func (d *decider) checkACL(a auth.ACL) *Error {
 	switch {
 	case a.Type == auth.ClusterType && a.Name != auth.Cluster.Name:
 		return refuse(ErrInvalidRequest, "The only valid name for the CLUSTER resource is %s", auth.Cluster.Name)
@@ -85,6 +85,8 @@ func checkACL(a auth.ACL) *Error {
 		return refuse(ErrInvalidRequest, "Invalid patternType UNKNOWN")
 	case !auth.Known(a.Operation):
 		return refuse(ErrInvalidRequest, "Invalid operation UNKNOWN")
+	case a.Operation == auth.TwoPhaseCommit && !metadata.SupportsTwoPhaseCommitACLs(d.level):
+		return refuse(ErrUnsupportedVersion, "The operation TWO_PHASE_COMMIT needs the metadata.version of Kafka 4.1.")
 	case !auth.Known(a.Permission):
 		return refuse(ErrInvalidRequest, "Invalid permissionType UNKNOWN")
 	case !utf8.ValidString(a.Name) || !utf8.ValidString(a.Principal) || !utf8.ValidString(a.Host):

@@ -40,7 +40,7 @@ func (c AssignReplicasToDirs) decide(d *decider) (any, error) {
 	offline := map[*metadata.Partition]bool{}
 	for _, a := range c.Assignments {
 		p, err := d.assignDirectory(b, a)
-		if err == nil && !b.HasLogDir(a.Directory) {
+		if err == nil && !b.CanServe(a.Directory) {
 			offline[p] = true
 		}
 		res.Errs = append(res.Errs, asError(err, ErrUnknownServerError))

@@ -109,7 +109,7 @@ func (c *partitionChange) accepts(broker int32) bool {
 	}
 	b := c.d.Image.Broker(broker)
 	dir, ok := c.partition.Directory(broker)
-	return ok && b != nil && (b.HasLogDir(dir) || slices.Contains(c.d.returned, dir))
+	return ok && b != nil && (b.CanServe(dir) || slices.Contains(c.d.returned, dir))
 }
 
 // leader returns the new leader, or NoLeader if no replica qualifies, and whether the election is unclean.

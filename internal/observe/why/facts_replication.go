@@ -61,7 +61,7 @@ func (n *node) hasLostDisk(p *placed) bool {
 		return false
 	}
 	dir, _ := p.state.Directory(n.ID)
-	return n.Broker != nil && !n.Broker.HasLogDir(dir) ||
+	return n.Broker != nil && !n.Broker.CanServe(dir) ||
 		slices.ContainsFunc(n.Unusable, func(u survey.Partition) bool { return u.TopicPartition == p.TopicPartition })
 }
 

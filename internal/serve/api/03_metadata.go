@@ -240,5 +240,5 @@ func (a *API) describePartition(c *call, version int16, image *metadata.Image, i
 func canServe(c *call, b *metadata.Broker, p *metadata.Partition) bool {
 	_, reachable := b.Endpoint(c.caller.Listener)
 	dir, _ := p.Directory(b.ID)
-	return reachable && b.HasLogDir(dir)
+	return reachable && b.CanServe(dir)
 }

@@ -15,6 +15,11 @@ import (
 func (a *API) apiVersions(c *call, request *kmsg.ApiVersionsRequest) kmsg.Response {
 	response := a.table.ApiVersions(request.Version, a.Features())
 	response.ApiKeys = a.limitToController(response.ApiKeys)
+	for i, k := range response.ApiKeys {
+		if a.servesDropped(k.ApiKey, 0) {
+			response.ApiKeys[i].MinVersion = 0
+		}
+	}
 	if request.Version < 3 {
 		return response
 	}

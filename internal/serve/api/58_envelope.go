@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 )
 
@@ -41,6 +42,13 @@ func (a *API) envelope(c *call, request *kmsg.EnvelopeRequest, done func(kmsg.Re
 		done(response)
 	}
 	a.dispatch(client)
+}
+
+// servesDropped reports whether this controller takes a version that Kafka 4 has dropped. A broker of Kafka 3 passes on
+// the requests of old clients as they are, and offers its clients only the versions that its controller lists.
+func (a *API) servesDropped(key, version int16) bool {
+	return a.onController() && a.Controller != nil && isForwardable(key) && version >= 0 &&
+		version < protocol.KafkaRange(key).Min && metadata.AllowsKafka3(a.Metadata.Image().MetadataVersion())
 }
 
 // originKey marks the context of an envelope that a client's call has caused. Only [API.Own] preserves it.

@@ -198,7 +198,7 @@ func newCall(ctx context.Context, r *protocol.Request, reply func(protocol.Respo
 
 func (a *API) dispatch(c *call) {
 	switch h, ok := a.handlers[c.key()]; {
-	case !ok || !a.table.Accepts(c.key(), c.version()):
+	case !ok || !a.table.Accepts(c.key(), c.version()) && !a.servesDropped(c.key(), c.version()):
 		c.send(protocol.Response{Close: true})
 	case a.Quotas.Active():
 		a.serveMetered(h, c)
