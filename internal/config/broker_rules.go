@@ -194,6 +194,9 @@ func (n *Node) checkCoordinators() error {
 	const share = "group.share."
 	return firstError(
 		n.atMost("group.streams.num.standby.replicas", "group.streams.max.standby.replicas"),
+		n.atLeast("group.streams.task.offset.interval.ms", "group.streams.min.task.offset.interval.ms"),
+		n.atMost("group.streams.num.warmup.replicas", "group.streams.max.warmup.replicas"),
+		checkDistinctTags("group."+rackTagsKey, n.effective),
 		n.atLeast(share+"max.delivery.count.limit", share+"delivery.count.limit"),
 		n.atLeast(share+"delivery.count.limit", share+"min.delivery.count.limit"),
 		n.atLeast(share+"max.partition.max.record.locks", share+"partition.max.record.locks"),

@@ -3,6 +3,8 @@ package config
 import (
 	"strconv"
 	"strings"
+
+	"tidemark/internal/kafka/metadata"
 )
 
 // refusal is a change that is asked for (validate only) and what is answered; an error code of 0 is a consent.
@@ -41,7 +43,7 @@ func valuesToTry(t Type) []string {
 }
 
 // errorCases are the changes to ask for. The topic and the node exist.
-func errorCases() []refusal {
+func errorCases(release metadata.Release) []refusal {
 	var cases []refusal
 	add := func(r Resource, changes ...Change) { cases = append(cases, refusal{Resource: r, Changes: changes}) }
 	kinds := []struct {
@@ -56,6 +58,9 @@ func errorCases() []refusal {
 	}
 	for _, k := range kinds {
 		for _, def := range k.d.ordered {
+			if def.first > max(release, ownRelease) && k.r.Type != BrokerResource {
+				continue // the refusal goes on with advice
+			}
 			if k.r.Type == BrokerResource && def.Name == "min.insync.replicas" {
 				continue // the controller has rules of its own for it
 			}

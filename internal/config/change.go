@@ -35,6 +35,21 @@ func (t ResourceType) String() string {
 	}
 }
 
+// definition returns the definition of a key of this kind of resource, or nil.
+func (t ResourceType) definition(name string) *Definition {
+	switch t {
+	case TopicResource:
+		return topicDefinitions().Lookup(name)
+	case BrokerResource:
+		return brokerDefinition(name)
+	case GroupResource:
+		return groupDefinitions().Lookup(name)
+	case ClientMetricsResource:
+		return clientMetricsDefinitions().Lookup(name)
+	}
+	return nil
+}
+
 // list returns the definition of a list key, or nil for any other key.
 // Kafka: the controller does not know the types of client metrics keys.
 func (t ResourceType) list(name string) *Definition {

@@ -3,6 +3,8 @@ package config
 import (
 	"maps"
 	"slices"
+
+	"tidemark/internal/kafka/metadata"
 )
 
 // Type is the type of a configuration value; the numbers are those of a DescribeConfigs answer.
@@ -63,8 +65,9 @@ type Definition struct {
 	Update     UpdateMode // broker keys only
 	Doc        string
 
-	check  check  // nil allows every value of the type
-	effect effect // broker keys only
+	check  check // nil allows every value of the type
+	effect effect
+	first  metadata.Release // the oldest that has the key; 0 if that does not matter
 }
 
 // Sensitive reports whether the value is a secret that no answer and no log line may show.

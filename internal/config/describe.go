@@ -3,6 +3,8 @@ package config
 import (
 	"maps"
 	"slices"
+
+	"tidemark/internal/kafka/metadata"
 )
 
 // Source says where a value comes from; the numbers are those of a DescribeConfigs answer.
@@ -47,7 +49,7 @@ func (n *Node) DescribeTopic(overrides map[string]string) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return describe(topicDefinitions(), values, overrides, SourceTopic, func(name string) []Synonym {
+	return describe(topicDefinitions(), n.release, values, overrides, SourceTopic, func(name string) []Synonym {
 		broker, ok := topicSynonyms[name]
 		if !ok {
 			return nil
@@ -66,7 +68,7 @@ func (n *Node) DescribeGroup(overrides map[string]string) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return describe(groupDefinitions(), values, overrides, SourceGroup, func(name string) []Synonym {
+	return describe(groupDefinitions(), n.release, values, overrides, SourceGroup, func(name string) []Synonym {
 		if broker := groupSynonym(name); broker != "" {
 			return n.synonyms(broker, false)
 		}
@@ -82,6 +84,7 @@ func (n *Node) groupProps(overrides map[string]string) map[string]string {
 			props[def.Name] = n.values[broker].canonical()
 		}
 	}
+	props[assignorKey] = n.list("group.streams.assignors")[0]
 	maps.Copy(props, overrides)
 	return props
 }
@@ -94,7 +97,7 @@ func DescribeClientMetrics(overrides map[string]string) ([]Entry, error) {
 		return nil, err
 	}
 	none := func(string) []Synonym { return nil }
-	return describe(clientMetricsDefinitions(), values, overrides, SourceClientMetrics, none), nil
+	return describe(clientMetricsDefinitions(), ownRelease, values, overrides, SourceClientMetrics, none), nil
 }
 
 // overridden applies stored values without checking their range, so that an operator can see one that is out of it.
@@ -112,15 +115,15 @@ func overridden(d *Definitions, defaults map[string]value, overrides map[string]
 	return values, nil
 }
 
-// describe turns values into entries. Internal and unknown keys appear only if they are set, and unknown keys are
-// treated as secrets.
-func describe(d *Definitions, values map[string]value, overrides map[string]string, own Source,
-	inherited func(name string) []Synonym,
+// describe turns values into entries. Internal, newer and unknown keys appear only if they are set, and unknown keys
+// are treated as secrets.
+func describe(d *Definitions, release metadata.Release, values map[string]value, overrides map[string]string,
+	own Source, inherited func(name string) []Synonym,
 ) []Entry {
 	entries := make([]Entry, 0, d.Len())
 	for _, def := range d.ordered {
 		text, set := overrides[def.Name]
-		if def.Internal && !set {
+		if !set && !def.shownAt(release) {
 			continue
 		}
 		e := Entry{Name: def.Name, Type: def.Type, Doc: def.Doc, Source: SourceDefault}
@@ -170,7 +173,7 @@ func sorted(entries []Entry) []Entry {
 func (n *Node) DescribeBroker() []Entry {
 	entries := make([]Entry, 0, brokerDefinitions().Len())
 	for _, def := range brokerDefinitions().ordered {
-		if _, set := n.effective[def.Name]; set || !def.Internal {
+		if _, set := n.effective[def.Name]; set || def.shownAt(n.release) {
 			entries = append(entries, n.brokerEntry(def.Name, n.values[def.Name]))
 		}
 	}

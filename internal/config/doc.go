@@ -9,5 +9,5 @@
 // Sources: Kafka 4.3.1 ConfigDef, LogConfig, KafkaConfig, DynamicBrokerConfig, GroupConfig, ClientMetricsConfigs,
 // ConfigHelper; KIP-226 (dynamic broker configs), KIP-339 (incremental changes), KIP-569 (types and documentation).
 //
-// May import: java, storage, security.
+// May import: java, kafka, storage, security.
 package config

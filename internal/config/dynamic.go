@@ -128,7 +128,12 @@ func (n *Node) CheckBrokerConfigs(perBroker bool, props map[string]string) error
 
 // checkBrokerProps checks the new dynamic configs of one level. keys are those that the request names.
 func (n *Node) checkBrokerProps(perBroker bool, props map[string]string, keys []string) error {
-	if err := checkDynamic(props, perBroker); err != nil {
+	stored := n.dynamicDefault
+	if perBroker {
+		stored = n.dynamicBroker
+	}
+	props = n.withoutNewer(props, stored)
+	if err := firstError(checkDynamic(props, perBroker), checkRelease(n.release, BrokerResource, props, stored)); err != nil {
 		return err
 	}
 	next := *n
@@ -153,6 +158,17 @@ func (n *Node) checkBrokerProps(perBroker bool, props map[string]string, keys []
 			"org.apache.kafka.common.config.ConfigException: ", err)
 	}
 	return n.checkNewGuards(&next)
+}
+
+// withoutNewer leaves out the new keys that only a newer Kafka knows. Kafka stores them without a check.
+func (n *Node) withoutNewer(props, stored map[string]string) map[string]string {
+	props = maps.Clone(props)
+	maps.DeleteFunc(props, func(name, _ string) bool {
+		def := brokerDefinitions().Lookup(name)
+		_, kept := stored[name]
+		return def != nil && def.first > max(n.release, ownRelease) && !kept
+	})
+	return props
 }
 
 // steadyThreads are the thread counts that may at most halve or double while the broker runs.

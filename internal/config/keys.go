@@ -7,21 +7,22 @@ import (
 
 // The definitions are indexed on first use, because most commands need none of them.
 var (
-	topicDefinitions  = lazily(topicKeys)
+	topicDefinitions  = lazily(topicKeys, newerTopicKeys)
 	brokerDefinitions = sync.OnceValue(func() *Definitions {
 		return markDynamic(define(remoteKeys, serverKeys, nodeKeys, socketKeys, replicationKeys, coordinatorKeys,
-			cleanerKeys, logKeys, shareKeys, transactionKeys, quorumKeys, metricKeys, sslKeys, saslKeys, oauthKeys, tokenKeys))
+			cleanerKeys, logKeys, shareKeys, transactionKeys, quorumKeys, metricKeys, sslKeys, saslKeys, oauthKeys, tokenKeys,
+			newerBrokerKeys))
 	})
 	dynamicBrokerDefinitions = sync.OnceValue(func() *Definitions {
 		return define(replicationQuotaKeys, dynamicKeys(brokerDefinitions()))
 	})
-	groupDefinitions         = lazily(groupKeys)
+	groupDefinitions         = lazily(groupKeys, newerGroupKeys)
 	clientMetricsDefinitions = lazily(clientMetricsKeys)
 	ownDefinitions           = lazily(ownKeys)
 )
 
-func lazily(keys []Definition) func() *Definitions {
-	return sync.OnceValue(func() *Definitions { return define(keys) })
+func lazily(keys ...[]Definition) func() *Definitions {
+	return sync.OnceValue(func() *Definitions { return define(keys...) })
 }
 
 // Brokers returns the definitions of Kafka's broker configs that server.properties may hold.
@@ -73,6 +74,10 @@ var clusterWideKeys = []string{
 	"remote.log.manager.follower.thread.pool.size", "remote.log.reader.threads",
 	"share.coordinator.cached.buffer.max.bytes", "transaction.partition.verification.enable",
 	"unclean.leader.election.enable",
+	"errors.deadletterqueue.auto.create.topics.enable", "errors.deadletterqueue.topic.name.prefix",
+	"group.consumer.assignor.offload.enable", "group.share.assignor.offload.enable",
+	"group.streams.assignor.offload.enable", "log.remote.copy.lag.bytes", "log.remote.copy.lag.ms",
+	"max.decompressed.message.bytes",
 }
 
 // listenerSecurityKeys can be changed only with the prefix of a listener.
@@ -127,6 +132,7 @@ var topicSynonyms = map[string]string{
 	"local.retention.bytes":           "log.local.retention.bytes",
 	"local.retention.ms":              "log.local.retention.ms",
 	"max.compaction.lag.ms":           "log.cleaner.max.compaction.lag.ms",
+	"max.decompressed.message.bytes":  "max.decompressed.message.bytes",
 	"max.message.bytes":               "message.max.bytes",
 	"message.timestamp.after.max.ms":  "log.message.timestamp.after.max.ms",
 	"message.timestamp.before.max.ms": "log.message.timestamp.before.max.ms",
@@ -135,6 +141,8 @@ var topicSynonyms = map[string]string{
 	"min.compaction.lag.ms":           "log.cleaner.min.compaction.lag.ms",
 	"min.insync.replicas":             "min.insync.replicas",
 	"preallocate":                     "log.preallocate",
+	"remote.copy.lag.bytes":           "log.remote.copy.lag.bytes",
+	"remote.copy.lag.ms":              "log.remote.copy.lag.ms",
 	"retention.bytes":                 "log.retention.bytes",
 	"retention.ms":                    "log.retention.ms",
 	"segment.bytes":                   "log.segment.bytes",
@@ -155,12 +163,18 @@ func IsTopicDefault(name string) bool {
 }
 
 // groupsWithoutBroker are the group keys whose default does not come from a broker key.
-var groupsWithoutBroker = []string{"share.auto.offset.reset", "share.isolation.level", "share.renew.acknowledge.enable"}
+var groupsWithoutBroker = []string{
+	"share.auto.offset.reset", "share.isolation.level", "share.renew.acknowledge.enable", deadLetterTopicKey,
+	"errors.deadletterqueue.copy.record.enable",
+}
 
 // groupSynonym returns the broker key that is the default of a group key, or "" when there is none.
 func groupSynonym(name string) string {
 	if slices.Contains(groupsWithoutBroker, name) {
 		return ""
+	}
+	if name == assignorKey {
+		return "group.streams.assignors"
 	}
 	return "group." + name
 }

@@ -1,5 +1,7 @@
 package config
 
+import "tidemark/internal/kafka/metadata"
+
 // topicKeys are the configs of topics, in the order in which Kafka checks them.
 var topicKeys = []Definition{
 	key("segment.bytes", Int, "1073741824", atLeast(1048576), Medium,
@@ -57,21 +59,21 @@ var topicKeys = []Definition{
 			"the producer chose."),
 	key("compression.gzip.level", Int, "-1", gzipLevel, Medium,
 		"Level used when the broker itself compresses with gzip: 1 (fast) to 9 (small), -1 for the codec's "+
-			"default."),
+			"default.").since(metadata.Kafka38),
 	key("compression.lz4.level", Int, "9", between(1, 17), Medium,
-		"Level used when the broker itself compresses with lz4: 1 to 17."),
+		"Level used when the broker itself compresses with lz4: 1 to 17.").since(metadata.Kafka38),
 	key("compression.zstd.level", Int, "3", between(-131072, 22), Medium,
-		"Level used when the broker itself compresses with zstd: -131072 to 22."),
+		"Level used when the broker itself compresses with zstd: -131072 to 22.").since(metadata.Kafka38),
 	key("preallocate", Boolean, "false", nil, Medium,
 		"Whether a new segment file is given its full size at once."),
 	key("message.timestamp.type", String, "CreateTime", oneOf("CreateTime", "LogAppendTime"), Medium,
 		"CreateTime keeps the producer's timestamps, LogAppendTime replaces them with the broker's clock."),
 	key("message.timestamp.before.max.ms", Long, "9223372036854775807", atLeast(0), Medium,
 		"With CreateTime: a record whose timestamp is more than this many ms before the broker's clock is "+
-			"refused."),
+			"refused.").since(metadata.Kafka36),
 	key("message.timestamp.after.max.ms", Long, "3600000", atLeast(0), Medium,
 		"With CreateTime: a record whose timestamp is more than this many ms after the broker's clock is "+
-			"refused."),
+			"refused.").since(metadata.Kafka36),
 	key("leader.replication.throttled.replicas", List, "", throttledReplicas, Medium,
 		"Replicas whose replication is slowed down at the leader, as PARTITION:BROKER,…; * for all of the "+
 			"topic."),
@@ -83,15 +85,15 @@ var topicKeys = []Definition{
 			"remote.log.delete.on.disable=true."),
 	key("local.retention.ms", Long, "-2", atLeast(-2), Medium,
 		"With remote storage: how long in ms closed segments also stay on local disk. -2 means as long as "+
-			"retention.ms."),
+			"retention.ms.").is(noTiers),
 	key("local.retention.bytes", Long, "-2", atLeast(-2), Medium,
 		"With remote storage: how many bytes of a partition also stay on local disk. -2 means as much as "+
-			"retention.bytes."),
+			"retention.bytes.").is(noTiers),
 	key("remote.log.copy.disable", Boolean, "false", nil, Medium,
 		"Stops copying to remote storage. Existing remote data stays readable, subject to retention.ms and "+
-			"retention.bytes."),
+			"retention.bytes.").since(metadata.Kafka39).is(noTiers),
 	key("remote.log.delete.on.disable", Boolean, "false", nil, Medium,
-		"Whether the remote data of a topic is deleted when its remote storage is turned off."),
+		"Whether the remote data of a topic is deleted when its remote storage is turned off.").since(metadata.Kafka39).is(noTiers),
 	nullKey("internal.segment.bytes", Int, nil, Medium,
-		"For tests: like segment.bytes, without a lower bound.").internal(),
+		"For tests: like segment.bytes, without a lower bound.").internal().since(metadata.Kafka41),
 }

@@ -8,15 +8,7 @@ import "maps"
 // Foreign reports whether a key is one that resources of this kind do not have here. Brokers take every key, because a
 // plugin might read it.
 func (t ResourceType) Foreign(name string) bool {
-	switch t {
-	case TopicResource:
-		return topicDefinitions().Lookup(name) == nil
-	case GroupResource:
-		return groupDefinitions().Lookup(name) == nil
-	case ClientMetricsResource:
-		return clientMetricsDefinitions().Lookup(name) == nil
-	}
-	return false
+	return t != BrokerResource && t.definition(name) == nil
 }
 
 // withoutLeftovers returns the new and the old configs of a resource without the leftovers that the change leaves

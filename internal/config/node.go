@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"tidemark/internal/kafka/metadata"
 )
 
 // Node is the settings of one broker. It never changes.
@@ -16,13 +18,14 @@ type Node struct {
 	values         map[string]value  // of every defined key, defaults included
 	topicDefaults  map[string]value  // what topics without overrides get
 	broker         *Broker
-	host           *Host // nil outside a running broker
+	host           *Host            // nil outside a running broker
+	release        metadata.Release // the oldest that can run at the feature levels
 }
 
 // NewNode checks the static settings of a broker, as read from server.properties. Unknown keys are allowed, see
 // [Node.Unknown]. The error is an [*Error] that names the first bad key.
 func NewNode(static map[string]string) (*Node, error) {
-	n := &Node{static: fillNodeID(static)}
+	n := &Node{static: fillNodeID(static), release: ownRelease}
 	n.effective = n.static
 	if err := n.resolve(); err != nil {
 		return nil, err

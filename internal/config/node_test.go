@@ -268,7 +268,7 @@ func TestCreateTopicConfigsOfGolden(t *testing.T) {
 		}
 		checked++
 		name, text, _ := strings.Cut(setting, "=")
-		err := v.Validate(Resource{TopicResource, "t"}, map[string]string{name: text}, nil)
+		err := v.Validate(ownRelease, Resource{TopicResource, "t"}, map[string]string{name: text}, nil)
 		if got := javaError(err); got != strings.TrimSpace(a.Answer) {
 			t.Errorf("%s:\n\tgot  %s\n\twant %s", a.What, got, a.Answer)
 		}

@@ -214,7 +214,7 @@ func TestOracleRefuses(t *testing.T) {
 	s, n, cl := startScenario(t, "default")
 	createTopic(t, cl, "plain")
 	var file strings.Builder
-	for _, c := range errorCases() {
+	for _, c := range errorCases(n.release) {
 		c.Code, c.Message = alter(t, cl, c.Resource, true, c.Changes)
 		if code, message := judge(s, n, c); code != c.Code || message != c.Message {
 			t.Errorf("%s:\n\there  %d %s\n\tKafka %d %s", c, code, message, c.Code, c.Message)

@@ -52,7 +52,7 @@ func judgeChanges(n *Node, c refusal, current map[string]string) error {
 			next[change.Name] = text
 		}
 	}
-	return Validator{func() *Node { return n }}.Validate(c.Resource, next, current)
+	return Validator{func() *Node { return n }}.Validate(n.release, c.Resource, next, current)
 }
 
 func TestRefusalsEqualKafka(t *testing.T) {

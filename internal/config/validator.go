@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"tidemark/internal/kafka/metadata"
 )
 
 // Validator checks the configs of a resource before the controller stores them.
@@ -14,8 +16,14 @@ type Validator struct {
 	Node func() *Node
 }
 
-// Validate checks configs as the complete new set for r. old is the current set. The error is an [*Error].
-func (v Validator) Validate(r Resource, configs, old map[string]string) error {
+// Validate checks configs as the complete new set for r. old is the current set, and release is the oldest that can run
+// at the feature levels. The error is an [*Error].
+func (v Validator) Validate(release metadata.Release, r Resource, configs, old map[string]string) error {
+	if err := checkRelease(release, r.Type, configs, old); err != nil {
+		return err
+	}
+	node := v.Node().WithRelease(release)
+	v.Node = func() *Node { return node }
 	configs, old = v.withoutLeftovers(r, configs, old)
 	return v.check(r, configs, old)
 }
@@ -110,7 +118,7 @@ func utf16Len(s string) int {
 // CheckTopicConfigs checks the configs of a topic as a client would, with Kafka's defaults in place of a broker's
 // settings. The error is an [*Error] of [ErrInvalidConfig].
 func CheckTopicConfigs(configs map[string]string) error {
-	if err := checkTopicNames(configs); err != nil {
+	if err := TopicResource.checkNames(configs); err != nil {
 		return err
 	}
 	values, err := parseAll(topicDefinitions(), configs)
@@ -120,13 +128,24 @@ func CheckTopicConfigs(configs map[string]string) error {
 	return checkCompactionLags(values)
 }
 
-func checkTopicNames(configs map[string]string) error {
+func (t ResourceType) checkNames(configs map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
-		if topicDefinitions().Lookup(name) == nil {
-			return invalidConfig("Unknown topic config name: %s", name).as(InvalidConfigurationException)
+		if t.Foreign(name) {
+			return t.unknownKey(name)
 		}
 	}
 	return nil
+}
+
+func (t ResourceType) unknownKey(name string) *Error {
+	switch t {
+	case GroupResource:
+		return invalidConfig("Unknown group config name: %s", name)
+	case ClientMetricsResource:
+		return invalidRequest("Unknown client metrics configuration: %s", name)
+	default:
+		return invalidConfig("Unknown topic config name: %s", name).as(InvalidConfigurationException)
+	}
 }
 
 func checkCompactionLags(values map[string]value) error {
@@ -138,7 +157,7 @@ func checkCompactionLags(values map[string]value) error {
 }
 
 func (n *Node) checkTopic(configs, old map[string]string) error {
-	if err := checkTopicNames(configs); err != nil {
+	if err := TopicResource.checkNames(configs); err != nil {
 		return err
 	}
 	values, err := n.topicValues(configs)
@@ -167,10 +186,8 @@ var clientSelectors = []string{
 }
 
 func checkClientMetrics(configs map[string]string) error {
-	for _, name := range slices.Sorted(maps.Keys(configs)) {
-		if clientMetricsDefinitions().Lookup(name) == nil {
-			return invalidRequest("Unknown client metrics configuration: %s", name)
-		}
+	if err := ClientMetricsResource.checkNames(configs); err != nil {
+		return err
 	}
 	values, err := parseAll(clientMetricsDefinitions(), configs)
 	if err != nil {
@@ -192,54 +209,4 @@ func checkClientMetrics(configs map[string]string) error {
 func isPattern(text string) bool {
 	_, err := regexp.Compile(strings.TrimSpace(text))
 	return err == nil
-}
-
-func (n *Node) checkGroup(configs map[string]string) error {
-	for _, name := range slices.Sorted(maps.Keys(configs)) {
-		if groupDefinitions().Lookup(name) == nil {
-			return invalidConfig("Unknown group config name: %s", name)
-		}
-	}
-	values, err := parseAll(groupDefinitions(), n.groupProps(configs))
-	if err != nil {
-		return err
-	}
-	for _, key := range groupBounds {
-		if err := n.checkGroupBounds(key, values); err != nil {
-			return err
-		}
-	}
-	for _, kind := range []string{"consumer", "share", "streams"} {
-		session, heartbeat := kind+".session.timeout.ms", kind+".heartbeat.interval.ms"
-		if values[session].i <= values[heartbeat].i {
-			return invalidConfig("%s must be greater than %s", session, heartbeat)
-		}
-	}
-	return nil
-}
-
-// groupBounds are the group keys with bounds among the broker keys, in the order in which Kafka checks them.
-var groupBounds = []string{
-	"consumer.heartbeat.interval.ms", "consumer.session.timeout.ms", "consumer.assignment.interval.ms",
-	"share.heartbeat.interval.ms", "share.session.timeout.ms", "share.record.lock.duration.ms",
-	"share.delivery.count.limit", "share.partition.max.record.locks", "share.assignment.interval.ms",
-	"streams.heartbeat.interval.ms", "streams.session.timeout.ms", "streams.num.standby.replicas",
-	"streams.assignment.interval.ms",
-}
-
-// checkGroupBounds checks a group key against group.KIND.min.… and group.KIND.max.… of the broker.
-func (n *Node) checkGroupBounds(key string, values map[string]value) error {
-	kind, rest, _ := strings.Cut(key, ".")
-	low, high := "group."+kind+".min."+rest, "group."+kind+".max."+rest
-	if key == "streams.num.standby.replicas" {
-		high = "group.streams.max.standby.replicas"
-	}
-	got := values[key].i
-	if v, ok := n.values[low]; ok && got < v.i {
-		return invalidConfig("%s must be greater than or equal to %s", key, low)
-	}
-	if v, ok := n.values[high]; ok && got > v.i {
-		return invalidConfig("%s must be less than or equal to %s", key, high)
-	}
-	return nil
 }

@@ -42,7 +42,7 @@ func (l *Live) Apply(image *metadata.Image) {
 	for _, err := range unusable {
 		l.log.Warn("ignoring an invalid dynamic config", "error", err)
 	}
-	l.node.Store(node)
+	l.node.Store(node.WithRelease(image.OldestRelease()))
 }
 
 // Stored returns the dynamic configs of all brokers, and those of one.

@@ -246,7 +246,7 @@ func (d *decider) checkedChanges(r metadata.ConfigResource, changes, removals []
 		}
 		records = append(records, metadata.Record{Body: c})
 	}
-	if err := d.Validate(r, after, before); err != nil {
+	if err := d.Validate(d.Image.OldestRelease(), r, after, before); err != nil {
 		return nil, asError(err, ErrInvalidConfig)
 	}
 	if !isNew {

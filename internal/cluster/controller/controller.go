@@ -26,7 +26,7 @@ type Options struct {
 	Tokens                   config.Tokens
 	// Validate checks a resource's whole configuration after a change; before is the current one. Any error other than
 	// an *Error becomes ErrInvalidConfig with the same text.
-	Validate func(r metadata.ConfigResource, after, before map[string]string) error
+	Validate func(oldest metadata.Release, r metadata.ConfigResource, after, before map[string]string) error
 }
 
 // NodeOptions returns the options for a node. static holds its settings without dynamic configuration, and current
@@ -45,8 +45,9 @@ func NodeOptions(clusterID string, static *config.Node, current func() *config.N
 		NoTopicDeletion: !b.DeleteTopicEnable,
 		Features:        SupportedFeatures(),
 		Tokens:          static.Tokens(),
-		Validate: func(r metadata.ConfigResource, after, before map[string]string) error {
-			return refusal(v.Validate(config.Resource{Type: config.ResourceType(r.Type), Name: r.Name}, after, before))
+		Validate: func(oldest metadata.Release, r metadata.ConfigResource, after, before map[string]string) error {
+			resource := config.Resource{Type: config.ResourceType(r.Type), Name: r.Name}
+			return refusal(v.Validate(oldest, resource, after, before))
 		},
 	}, nil
 }

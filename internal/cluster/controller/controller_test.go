@@ -15,7 +15,7 @@ import (
 )
 
 // testValidate knows one bad key and one bad value.
-func testValidate(_ metadata.ConfigResource, after, _ map[string]string) error {
+func testValidate(_ metadata.Release, _ metadata.ConfigResource, after, _ map[string]string) error {
 	for key, value := range after {
 		if key == "nope" {
 			return &Error{Reason: ErrInvalidConfig, Message: "Unknown topic config name: nope"}

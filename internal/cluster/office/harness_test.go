@@ -145,7 +145,7 @@ func (n *node) reopen() {
 	n.t.Helper()
 	decider := controller.New(controller.Options{ClusterID: clusterID, NodeID: 1, DefaultPartitions: 1,
 		DefaultReplicationFactor: 1, MinInsyncReplicas: 1, Features: controller.SupportedFeatures(),
-		Validate: func(metadata.ConfigResource, map[string]string, map[string]string) error { return nil }})
+		Validate: func(_ metadata.Release, _ metadata.ConfigResource, _, _ map[string]string) error { return nil }})
 	var err error
 	n.Office, err = Open(n.t.Context(), Options{FS: n.disk, Log: n.log, Replay: n.replay(), Consensus: n,
 		Controller: decider, Epoch: n.epoch, NodeID: 1, Predecessor: n.predecessor, DirectoryID: kafka.UUID{1},

@@ -96,7 +96,7 @@ func (s *seat) lead() *seat {
 	o, err := office.Open(s.t.Context(), office.Options{FS: disk, Log: s.log, Replay: replay, Consensus: s,
 		Controller: controller.New(controller.Options{ClusterID: "cluster", NodeID: self, MinInsyncReplicas: 1,
 			Features: controller.SupportedFeatures(),
-			Validate: func(metadata.ConfigResource, map[string]string, map[string]string) error { return nil }}),
+			Validate: func(_ metadata.Release, _ metadata.ConfigResource, _, _ map[string]string) error { return nil }}),
 		Epoch: theEpoch, NodeID: self, Predecessor: -1, DirectoryID: kafka.UUID{self}, Incarnation: kafka.UUID{self},
 		Endpoints: []metadata.Endpoint{{Name: "CONTROLLER", Host: "kafka1", Port: 9093}}, Listener: "CONTROLLER",
 		SessionTimeout: time.Hour, Clock: time.Now, Random: rand.NewChaCha8([32]byte{}), Logger: s.Logger})

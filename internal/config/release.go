@@ -1,0 +1,86 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"tidemark/internal/kafka/metadata"
+)
+
+// The feature levels name the oldest release of Kafka that may run on the data. Nothing is stored that this release
+// cannot read, or because of which it would refuse later changes. In all else, Tidemark answers as Kafka 4.3 does, or as
+// 4.4 does at its levels: a newer Kafka may be running at the old levels too.
+
+// ownRelease is the release whose defaults and checks Tidemark has.
+const ownRelease = metadata.Kafka43
+
+// anyRelease accepts every value that some release does.
+const anyRelease metadata.Release = 0
+
+// since marks a row of a table of definitions with the first release that has the key. Broker keys need the mark only
+// if they are newer than ownRelease, because a broker takes the keys that it does not know.
+func (d Definition) since(release metadata.Release) Definition {
+	d.first = release
+	return d
+}
+
+// shownAt reports whether a key is listed even if it is not set.
+func (d *Definition) shownAt(release metadata.Release) bool {
+	return !d.Internal && d.first <= max(release, ownRelease)
+}
+
+// WithRelease returns n for a cluster on which that release of Kafka is the oldest that can run.
+func (n *Node) WithRelease(release metadata.Release) *Node {
+	next := *n
+	next.release = release
+	return &next
+}
+
+// firstWithResource holds the kinds of resources that Kafka 3.3 does not have.
+var firstWithResource = map[ResourceType]metadata.Release{
+	ClientMetricsResource: metadata.Kafka37,
+	GroupResource:         metadata.Kafka40,
+}
+
+// staticIn holds the dynamic broker keys that some releases know, but refuse to change.
+var staticIn = map[string]struct{ from, before metadata.Release }{
+	"remote.log.index.file.cache.total.size.bytes":   {metadata.Kafka33, metadata.Kafka37},
+	"remote.log.reader.threads":                      {metadata.Kafka33, metadata.Kafka40},
+	"remote.log.manager.copier.thread.pool.size":     {metadata.Kafka38, metadata.Kafka40},
+	"remote.log.manager.expiration.thread.pool.size": {metadata.Kafka38, metadata.Kafka40},
+}
+
+// checkRelease refuses a change that adds something which the release cannot work with. configs is the complete new
+// set, and old is the stored one.
+func checkRelease(release metadata.Release, t ResourceType, configs, old map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
+		if _, stored := old[name]; stored {
+			continue
+		}
+		if first := firstWithResource[t]; first > release {
+			return tooOld(invalidRequest("Unknown resource type %d", t), release, first, name)
+		}
+		if t == BrokerResource {
+			if in, ok := staticIn[name]; ok && in.from <= release && release < in.before {
+				return tooOld(invalidRequest("Cannot update these configs dynamically: Set(%s)", name), release, in.before, name)
+			}
+		} else if def := t.definition(name); def != nil && def.first > release {
+			return tooOld(t.unknownKey(name), release, def.first, name)
+		}
+	}
+	return nil
+}
+
+// tooOld adds the reason and the remedy to a refusal in Kafka's words.
+func tooOld(refusal *Error, release, needed metadata.Release, name string) error {
+	feature := fmt.Sprintf("%s=%d", metadata.MetadataVersionFeature, needed.Level())
+	if strings.HasPrefix(name, "errors.deadletterqueue.") {
+		feature = metadata.ShareVersionFeature + "=2"
+	}
+	refusal.Message += fmt.Sprintf(". %s needs Kafka %s, and the feature levels still let Kafka %s run on this data. "+
+		"If you will not go back to a Kafka before %[2]s, run: kafka-features --bootstrap-server HOST:PORT upgrade "+
+		"--feature %[4]s", name, needed, release, feature)
+	return refusal
+}
