@@ -103,6 +103,11 @@ func (c *controllership) meetOthers(ctx context.Context) (err error) {
 			"all controllers in controller.quorum.bootstrap.servers", "voters", c.found.Voters)
 	}
 	b.acls.WarnOfLockedQuorum()
+	if !c.knowsFeatures() && (c.dirs.ClusterID() != "" || b.dry != nil) { // the search for the id asks the same
+		if err := control.CheckOthers(ctx, b.settings.Static(), c.dialer); err != nil {
+			return err
+		}
+	}
 	if c.dirs.ClusterID() != "" {
 		return nil
 	}

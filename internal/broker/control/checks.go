@@ -1,10 +1,15 @@
 package control
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"sync"
+	"time"
 
 	"tidemark/internal/broker/features"
+	"tidemark/internal/cluster/peer"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 )
@@ -23,12 +28,32 @@ func CheckListeners(static *config.Node, servesClients bool) error {
 	return nil
 }
 
-// CheckLevel refuses a metadata.version at which other brokers cannot join.
+// CheckLevel refuses metadata with which no other node can join.
 func CheckLevel(image *metadata.Image) error {
-	if level := image.MetadataVersion(); level < features.OldestMemberLevel {
-		return fmt.Errorf("metadata.version=%d is not supported by a controller of several brokers, which needs %d to %d; "+
-			"to raise it, start the node as before and run: kafka-features.sh --bootstrap-server HOST:PORT upgrade "+
-			"--feature metadata.version=%[3]d", level, features.OldestMemberLevel, metadata.InitialLevel)
+	return cmp.Or(features.CheckClusterLevel(image.MetadataVersion()), image.CheckMigrated())
+}
+
+// levelTimeout limits the questions of CheckOthers, which a start waits for if an address is silent.
+const levelTimeout = 2 * time.Second
+
+// CheckOthers is for a controller without the cluster's metadata. It refuses a cluster that is too old before the node
+// writes anything, if one of the other controllers runs.
+func CheckOthers(ctx context.Context, static *config.Node, dialer *peer.Dialer) error {
+	ctx, cancel := context.WithTimeout(ctx, levelTimeout)
+	defer cancel()
+	others := Search{Static: static, Dialer: dialer}.others()
+	var asking sync.WaitGroup
+	for _, o := range others {
+		asking.Go(func() {
+			defer o.conn.Close()
+			o.err = features.CheckController(ctx, o.conn, o.address)
+		})
+	}
+	asking.Wait()
+	for _, o := range others {
+		if o.err != nil {
+			return o.err
+		}
 	}
 	return nil
 }

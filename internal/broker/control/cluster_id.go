@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/broker/features"
 	"tidemark/internal/broker/ids"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/peer"
@@ -48,6 +49,9 @@ func FindClusterID(ctx context.Context, s Search) (string, error) {
 		if id, from := askAll(ctx, others, own); id != "" {
 			s.Log.Info("taking the cluster id of another controller", "cluster", id, "address", from)
 			return id, nil
+		}
+		if i := slices.IndexFunc(others, func(o *other) bool { return errors.Is(o.err, features.ErrTooOld) }); i >= 0 {
+			return "", others[i].err
 		}
 		silent := slices.DeleteFunc(slices.Clone(others), func(o *other) bool { return o.err == nil })
 		if len(silent) == 0 && others[0].id > own {
@@ -185,6 +189,9 @@ func (o *other) ask(ctx context.Context, own int32) (clusterID string, err error
 // askJava relies on Kafka not starting unformatted.
 func (o *other) askJava(ctx context.Context) (string, error) {
 	const controllerEndpoints = 2
+	if err := features.CheckController(ctx, o.conn, o.address); err != nil {
+		return "", err
+	}
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.EndpointType = controllerEndpoints
 	answer, err := o.conn.Request(ctx, request)
