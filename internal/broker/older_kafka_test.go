@@ -82,3 +82,45 @@ func TestDirectoriesGetIDsWithTheLevel(t *testing.T) {
 		t.Errorf("got the records %v", got)
 	}
 }
+
+// Kafka's migration from ZooKeeper leaves meta.properties as it was.
+func TestMigratedDirectories(t *testing.T) {
+	t.Parallel()
+	const identity = "version=0\nbroker.id=1\ncluster.id=4L6g3nShT-eMCtK--X86sw\n"
+	dirs := []string{golden.OlderKafka(t, "3.3.2"), t.TempDir()}
+	for _, dir := range dirs {
+		write(t, filepath.Join(dir, "meta.properties"), identity)
+	}
+	b := startBroker(t, strings.Join(dirs, ","), nil)
+	if got := consumeValues(t, b, "orders", 3); !slices.Equal(got, []string{"a", "b", "c"}) {
+		t.Errorf("got the records %v", got)
+	}
+	stopBroker(t, b)
+	for _, dir := range dirs {
+		if got := string(must(os.ReadFile(filepath.Join(dir, "meta.properties")))); got != identity {
+			t.Errorf("meta.properties has become:\n%s", got)
+		}
+	}
+}
+
+func TestReadOnlyDescribesUsersAndQuotas(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	b := startBroker(t, dir, nil)
+	admin := kadm.NewClient(client(t, b))
+	must(admin.CreateTopic(t.Context(), 1, 1, nil, "t"))
+	must(admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha256,
+		Iterations: 4096, Password: "secret"}}))
+	must(admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("alice")}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}}}}))
+	stopBroker(t, b)
+
+	admin = kadm.NewClient(client(t, startReadOnly(t, dir)))
+	if users := must(admin.DescribeUserSCRAMs(t.Context())); len(users["alice"].CredInfos) != 1 {
+		t.Errorf("got the users %v", users)
+	}
+	if quotas := must(admin.DescribeClientQuotas(t.Context(), false, nil)); len(quotas) != 1 {
+		t.Errorf("got the quotas %v", quotas)
+	}
+}

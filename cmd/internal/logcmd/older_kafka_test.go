@@ -1,6 +1,7 @@
 package logcmd
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -32,6 +33,22 @@ func TestUnversionedMetadataIsNotRewritten(t *testing.T) {
 	dir := golden.OlderKafka(t, "3.2.3")
 	for _, command := range []string{"adopt --node-id 5 --apply", "undelete --topic gone --apply"} {
 		if out, errs, status := callLog(t, command, dir); status != 2 || !strings.Contains(errs, "Kafka 3.2 or older") {
+			t.Errorf("%s: exit status %d\n%s%s", command, status, out, errs)
+		}
+	}
+}
+
+// Only the metadata log shows that Kafka has migrated a broker, and only one of its directories has that log.
+func TestMigratedDirectoriesAreNotOfZooKeeperMode(t *testing.T) {
+	dirs := []string{golden.OlderKafka(t, "3.3.2"), t.TempDir()}
+	if err := os.Rename(filepath.Join(dirs[0], "orders-0"), filepath.Join(dirs[1], "orders-0")); err != nil {
+		t.Fatal(err)
+	}
+	for _, dir := range dirs {
+		mustWrite(t, filepath.Join(dir, "meta.properties"), []byte("version=0\nbroker.id=1\ncluster.id=x\n"))
+	}
+	for _, command := range []string{"verify", "ls", "adopt --node-id 5"} {
+		if out, errs, status := callLog(t, command, dirs...); status == 2 || strings.Contains(out+errs, "ZooKeeper mode") {
 			t.Errorf("%s: exit status %d\n%s%s", command, status, out, errs)
 		}
 	}

@@ -72,6 +72,7 @@ func open(opts Options) (*Dirs, error) {
 	if err != nil {
 		return nil, err
 	}
+	opts.Storage.MetadataDir = home
 	logs, err := logdir.Open(opts.Storage)
 	if err != nil {
 		return nil, err

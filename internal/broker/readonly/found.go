@@ -22,6 +22,7 @@ type Found struct {
 	fs  vfs.FS
 	log *slog.Logger
 
+	given       []string                   // the paths to serve
 	dirs        []string                   // log directories, in the order they were found
 	folders     map[string][]logdir.Folder // by log directory
 	places      map[kafka.TopicPartition]string
@@ -38,7 +39,7 @@ type Found struct {
 
 // Find looks for partitions in paths. overlay must keep changes in memory, as a vfs.Overlay does.
 func Find(overlay vfs.FS, paths []string, log *slog.Logger) (*Found, error) {
-	f := &Found{fs: overlay, log: log,
+	f := &Found{fs: overlay, log: log, given: paths,
 		folders: map[string][]logdir.Folder{}, places: map[kafka.TopicPartition]string{},
 		ids: map[string]kafka.UUID{}, idFrom: map[string]string{}, nodeID: -1}
 	var deleted []layout.Location
@@ -102,7 +103,8 @@ func (f *Found) addDir(dir string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if _, err := checkpoint.ReadMetaProperties(f.fs, name); errors.As(err, new(*checkpoint.ZooKeeperError)) {
+	_, strict := checkpoint.ReadMetaProperties(f.fs, name, f.given...)
+	if errors.As(strict, new(*checkpoint.ZooKeeperError)) {
 		f.log.Warn("this directory is from ZooKeeper mode: its topic configs, users and ACLs are in ZooKeeper, and are "+
 			"not served", "dir", dir)
 	} else if m.ClusterID == "" {

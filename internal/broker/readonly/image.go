@@ -36,7 +36,7 @@ func (f *Found) Freeze(c *config.Broker, dirs *logdir.Set, endpoints []metadata.
 		Features: controller.SupportedFeatures(), EndPoints: endpoints}
 	d := metadata.NewDelta(metadata.NewImage())
 	for _, r := range slices.Concat(controller.BootstrapFeatures(), []metadata.Record{{Body: self}},
-		f.topicRecords(c, dirs), f.storedConfigs(c.NodeID)) {
+		f.topicRecords(c, dirs), f.storedConfigs(c.NodeID), f.storedClients()) {
 		if err := d.Replay(r); err != nil {
 			return quorum.Frozen{}, fmt.Errorf("serve read-only: %w", err)
 		}

@@ -120,5 +120,16 @@ func (f *Found) storedConfigs(node int32) []metadata.Record {
 	return records
 }
 
+// storedClients returns the users, tokens and quotas in the metadata log, so that clients can describe them.
+func (f *Found) storedClients() (records []metadata.Record) {
+	for r := range f.stored.Records() {
+		switch r.Body.(type) {
+		case *metadata.UserScramCredentialRecord, *metadata.DelegationTokenRecord, *metadata.ClientQuotaRecord:
+			records = append(records, r)
+		}
+	}
+	return records
+}
+
 // Stored returns the image of the metadata log, which holds the users and ACLs. It is empty if there is no such log.
 func (f *Found) Stored() *metadata.Image { return f.stored }

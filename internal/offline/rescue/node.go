@@ -86,7 +86,7 @@ func (p *plan) readNode(paths []string, claim func(dir string) error) (*node, er
 		if !layout.IsLogDir(entries) || layout.IsPartition(entries) {
 			return nil, fmt.Errorf("%s is not a log directory: give the entries of log.dirs and metadata.log.dir", path)
 		}
-		if err := n.addDirectory(p.FS, filepath.Clean(path), claim); err != nil {
+		if err := n.addDirectory(p.FS, filepath.Clean(path), paths, claim); err != nil {
 			return nil, err
 		}
 	}
@@ -104,9 +104,9 @@ func (p *plan) readNode(paths []string, claim func(dir string) error) (*node, er
 	return n, nil
 }
 
-func (n *node) addDirectory(fsys vfs.FS, path string, claim func(string) error) (err error) {
+func (n *node) addDirectory(fsys vfs.FS, path string, all []string, claim func(string) error) (err error) {
 	d := &directory{path: path, checkpoints: map[string]checkpoint.Offsets{}}
-	d.meta, err = checkpoint.ReadMetaProperties(fsys, d.file(layout.MetaPropertiesFile))
+	d.meta, err = checkpoint.ReadMetaProperties(fsys, d.file(layout.MetaPropertiesFile), all...)
 	if rawlog.IgnoreAbsent(err) != nil {
 		return err
 	}

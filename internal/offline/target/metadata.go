@@ -60,10 +60,6 @@ func (s *Settings) metadataDir(dir string) (logDir string, another bool) {
 	if HasMetadataLog(s.fsys, dir) {
 		return dir, false
 	}
-	own, err := checkpoint.ReadMetaProperties(s.fsys, filepath.Join(dir, checkpoint.MetaPropertiesFile))
-	if err != nil || own.DirectoryID == kafka.ZeroUUID {
-		return "", false
-	}
 	named := slices.Clone(s.near)
 	for _, key := range []string{"metadata.log.dir", "log.dirs", "log.dir"} {
 		for other := range strings.SplitSeq(s.properties[key], ",") {
@@ -72,8 +68,15 @@ func (s *Settings) metadataDir(dir string) (logDir string, another bool) {
 			}
 		}
 	}
+	own, err := checkpoint.ReadMetaProperties(s.fsys, filepath.Join(dir, checkpoint.MetaPropertiesFile), named...)
+	if err != nil {
+		return "", false
+	}
 	if logDir, _ := s.metadataOf(own, dir, named); logDir != "" {
 		return logDir, false
+	}
+	if own.DirectoryID == kafka.ZeroUUID { // before Kafka 3.7, nothing tells a sibling from a copy
+		return "", false
 	}
 	return s.metadataOf(own, dir, s.neighbours(dir))
 }
@@ -100,7 +103,7 @@ func (s *Settings) metadataOf(own checkpoint.MetaProperties, dir string, others 
 		m, err := checkpoint.ReadMetaProperties(s.fsys, filepath.Join(other, checkpoint.MetaPropertiesFile))
 		switch {
 		case err != nil || m.ClusterID != own.ClusterID || m.NodeID != own.NodeID:
-		case m.DirectoryID == own.DirectoryID:
+		case m.DirectoryID == own.DirectoryID && own.DirectoryID != kafka.ZeroUUID:
 			copied = copied || absolute(other) != absolute(dir)
 		case logDir == "" && HasMetadataLog(s.fsys, other):
 			logDir = other

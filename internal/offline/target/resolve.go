@@ -132,15 +132,16 @@ func SameDir(a, b string) bool { return absolute(a) == absolute(b) }
 
 // OfZooKeeperMode returns the log directories of the targets that a broker in ZooKeeper mode wrote.
 func OfZooKeeperMode(fsys vfs.FS, targets []Target) (dirs []string) {
-	seen := map[string]bool{"": true}
+	var all []string
 	for _, t := range targets {
-		if seen[t.LogDir] {
-			continue
+		if t.LogDir != "" && !slices.Contains(all, t.LogDir) {
+			all = append(all, t.LogDir)
 		}
-		seen[t.LogDir] = true
-		_, err := checkpoint.ReadMetaProperties(fsys, filepath.Join(t.LogDir, checkpoint.MetaPropertiesFile))
+	}
+	for _, dir := range all {
+		_, err := checkpoint.ReadMetaProperties(fsys, filepath.Join(dir, checkpoint.MetaPropertiesFile), all...)
 		if errors.As(err, new(*checkpoint.ZooKeeperError)) {
-			dirs = append(dirs, t.LogDir)
+			dirs = append(dirs, dir)
 		}
 	}
 	return dirs

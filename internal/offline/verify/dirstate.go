@@ -13,14 +13,13 @@ import (
 
 // dirState holds the content of the files at the top level of a log directory.
 type dirState struct {
-	path      string
-	clean     bool                       // the clean marker exists
-	node      *checkpoint.MetaProperties // nil if meta.properties is missing or malformed
-	zooKeeper bool                       // a broker in ZooKeeper mode wrote meta.properties; node is nil then
-	recovery  checkpoint.Offsets
-	start     checkpoint.Offsets
-	high      checkpoint.Offsets
-	cleaner   checkpoint.Offsets
+	path     string
+	clean    bool                       // the clean marker exists
+	node     *checkpoint.MetaProperties // nil if meta.properties is missing or malformed
+	recovery checkpoint.Offsets
+	start    checkpoint.Offsets
+	high     checkpoint.Offsets
+	cleaner  checkpoint.Offsets
 	// cleanerKnown is true if the cleaner's checkpoint exists. A partition that it does not list was never compacted.
 	cleanerKnown bool
 }
@@ -64,8 +63,7 @@ func readDirState(fsys vfs.FS, dir string, malformed func(file string, err *chec
 	switch {
 	case errors.As(err, &bad):
 		malformed(checkpoint.MetaPropertiesFile, bad)
-	case errors.As(err, new(*checkpoint.ZooKeeperError)):
-		s.zooKeeper = true
+	case errors.As(err, new(*checkpoint.ZooKeeperError)): // it is sound, but names no node of a KRaft cluster
 	case err == nil:
 		s.node = &node
 	case !errors.Is(err, fs.ErrNotExist):

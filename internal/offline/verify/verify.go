@@ -90,6 +90,7 @@ func Run(ctx context.Context, fsys vfs.FS, targets []target.Target, o Options) (
 	v := &verifier{fs: fsys, o: o, dirs: make(map[string]*dirState), found: make(map[string][]Finding),
 		summary: Summary{Type: "summary", Findings: map[Severity]int64{}}}
 	v.histories = histories{fs: fsys, settings: o.Settings, read: make(map[*target.Metadata]*history)}
+	v.summary.ZooKeeperMode = len(target.OfZooKeeperMode(fsys, targets)) > 0
 	jobs := o.Jobs
 	if jobs <= 0 {
 		jobs = runtime.GOMAXPROCS(0)
@@ -239,7 +240,6 @@ func (v *verifier) dir(path string) (*dirState, error) {
 			return nil, err
 		}
 		v.dirs[path], v.found[path] = state, found
-		v.summary.ZooKeeperMode = v.summary.ZooKeeperMode || state.zooKeeper
 	}
 	return v.dirs[path], nil
 }

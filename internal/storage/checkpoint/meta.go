@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 	"unicode/utf16"
 
 	"tidemark/internal/java/properties"
 	"tidemark/internal/kafka"
+	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 
@@ -34,19 +36,33 @@ func (e *ZooKeeperError) Error() string {
 
 // ReadMetaProperties reads meta.properties and ignores unknown keys. The error is fs.ErrNotExist, a *ZooKeeperError, a
 // *MalformedError or another I/O error.
-func ReadMetaProperties(fsys vfs.FS, name string) (MetaProperties, error) {
+//
+// A broker that Kafka has migrated to KRaft keeps the file of ZooKeeper mode. Only its metadata log tells it apart,
+// which lies beside the file or in one of the log directories near.
+func ReadMetaProperties(fsys vfs.FS, name string, near ...string) (MetaProperties, error) {
 	data, err := vfs.ReadFile(fsys, name)
 	if err != nil {
 		return MetaProperties{}, fmt.Errorf("read meta properties: %w", err)
 	}
 	m, err := parseMetaProperties(data)
-	if err != nil && ofZooKeeperMode(data) {
+	if ofZooKeeperMode(data) && (err != nil || !hasMetadataLog(fsys, m, append([]string{filepath.Dir(name)}, near...))) {
 		return MetaProperties{}, &ZooKeeperError{Dir: filepath.Dir(name)}
 	}
 	if err != nil {
 		return MetaProperties{}, &MalformedError{File: name, Reason: err.Error()}
 	}
 	return m, nil
+}
+
+// hasMetadataLog reports whether one of dirs belongs to the same node as own, and has a metadata log.
+func hasMetadataLog(fsys vfs.FS, own MetaProperties, dirs []string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool {
+		m, err := ReadAnyMetaProperties(fsys, filepath.Join(dir, MetaPropertiesFile))
+		if err == nil {
+			_, err = fsys.Stat(filepath.Join(dir, layout.MetadataFolder))
+		}
+		return err == nil && m.ClusterID == own.ClusterID && m.NodeID == own.NodeID
+	})
 }
 
 // ReadAnyMetaProperties is like [ReadMetaProperties] but accepts any version, including that of ZooKeeper mode. NodeID
@@ -88,12 +104,15 @@ func parseMetaProperties(data []byte) (m MetaProperties, err error) {
 	if err != nil {
 		return m, err
 	}
-	if v, ok := p["version"]; !ok {
+	idKey := "node.id"
+	if v, ok := p["version"]; ofZooKeeperMode(data) {
+		idKey = "broker.id"
+	} else if !ok {
 		return m, fmt.Errorf("no version")
 	} else if n, err := parseInt(v, 32); err != nil || n != metaVersion {
 		return m, fmt.Errorf("version %q, expected %d", v, metaVersion)
 	}
-	id, ok := p["node.id"]
+	id, ok := p[idKey]
 	if !ok {
 		return m, fmt.Errorf("no node.id")
 	}

@@ -72,7 +72,8 @@ func makeDirectory(fsys vfs.FS, path string) (made []string, err error) {
 }
 
 // openDirectory locks an existing directory and reads its meta.properties.
-func openDirectory(fsys vfs.FS, path string, readOnly bool) (*directory, error) {
+func (s *Set) openDirectory(path string, readOnly bool) (*directory, error) {
+	fsys := s.opts.FS
 	lockFile := filepath.Join(path, layout.LockFile)
 	_, absent := fsys.Stat(lockFile)
 	lock, err := fsys.Lock(lockFile)
@@ -96,7 +97,7 @@ func openDirectory(fsys vfs.FS, path string, readOnly bool) (*directory, error) 
 			d.device = place.Device
 		}
 	}
-	d.meta, err = checkpoint.ReadMetaProperties(fsys, d.file(checkpoint.MetaPropertiesFile))
+	d.meta, err = checkpoint.ReadMetaProperties(fsys, d.file(checkpoint.MetaPropertiesFile), s.opts.MetadataDir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err != nil && readOnly:
 	case errors.As(err, new(*checkpoint.MalformedError)), errors.As(err, new(*checkpoint.ZooKeeperError)):

@@ -61,7 +61,7 @@ func (s *Set) openReadOnly() error {
 		}
 		d := (*directory)(nil)
 		if _, err = makeDirectory(s.opts.FS, path); err == nil {
-			d, err = openDirectory(s.opts.FS, path, true)
+			d, err = s.openDirectory(path, true)
 		}
 		if err != nil {
 			return err
@@ -116,7 +116,7 @@ func (s *Set) openOne(path string) (*directory, error) {
 	if _, err := s.opts.FS.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return other, nil
 	}
-	d, err := openDirectory(s.opts.FS, path, false)
+	d, err := s.openDirectory(path, false)
 	switch {
 	case err == nil:
 		return d, nil
@@ -124,7 +124,8 @@ func (s *Set) openOne(path string) (*directory, error) {
 		return nil, err
 	}
 	other.failure, other.retry = err, true
-	if m, err := checkpoint.ReadMetaProperties(s.opts.FS, other.file(checkpoint.MetaPropertiesFile)); err == nil {
+	m, err := checkpoint.ReadMetaProperties(s.opts.FS, other.file(checkpoint.MetaPropertiesFile), s.opts.MetadataDir)
+	if err == nil {
 		other.meta, other.formatted = m, true // the disk is read-only
 	}
 	return other, nil
@@ -144,7 +145,7 @@ func (s *Set) makeAbsent() error {
 		made := (*directory)(nil)
 		created, err := makeDirectory(s.opts.FS, d.path)
 		if err == nil {
-			made, err = openDirectory(s.opts.FS, d.path, false)
+			made, err = s.openDirectory(d.path, false)
 		}
 		if err != nil && (!isDiskError(err) || len(s.dirs) == 1) {
 			return err

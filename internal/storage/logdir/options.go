@@ -34,6 +34,9 @@ type Options struct {
 	// in memory.
 	ReadOnly map[string][]Folder
 
+	// MetadataDir is metadata.log.dir, which shows whether Kafka has migrated directories of ZooKeeper mode.
+	MetadataDir string
+
 	// Replicated is set for a broker in a cluster; see commitlog.Options.Replicated.
 	Replicated bool
 

@@ -57,7 +57,7 @@ func (s *Set) openReturned(d *directory) (*directory, error) {
 	if err := d.unlock(); err != nil { // still locked if it failed during loading
 		return nil, err
 	}
-	returned, err := openDirectory(s.opts.FS, d.path, false)
+	returned, err := s.openDirectory(d.path, false)
 	if err == nil && returned.identityErr != nil {
 		err = errors.Join(returned.identityErr, returned.unlock())
 	}

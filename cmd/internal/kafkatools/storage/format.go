@@ -83,7 +83,7 @@ func (e otherCluster) Unwrap() error { return e.error }
 func (n node) unformatted(cluster string, ignoreFormatted bool) (empty []string, err error) {
 	var formatted []string
 	for _, dir := range n.dirs {
-		switch m, err := readMeta(dir); {
+		switch m, err := readMeta(dir, n.dirs); {
 		case errors.Is(err, fs.ErrNotExist):
 			empty = append(empty, dir)
 		case err != nil:

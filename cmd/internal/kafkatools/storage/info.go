@@ -24,7 +24,7 @@ func info(env *cli.Env, dirs []string) error {
 			continue
 		}
 		found = append(found, dir)
-		switch m, err := readMeta(dir); {
+		switch m, err := readMeta(dir, dirs); {
 		case errors.Is(err, fs.ErrNotExist):
 			problems = append(problems, dir+" is not formatted.")
 		case err != nil:

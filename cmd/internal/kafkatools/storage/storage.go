@@ -195,7 +195,7 @@ func newNode(props map[string]string) (node, error) {
 	if props["node.id"] == "" && props["broker.id"] == "" {
 		props["node.id"] = "1"
 		for _, dir := range dirs {
-			if m, err := readMeta(dir); err == nil {
+			if m, err := readMeta(dir, dirs); err == nil {
 				props["node.id"] = strconv.Itoa(int(m.NodeID))
 			}
 		}
@@ -212,6 +212,6 @@ func newNode(props map[string]string) (node, error) {
 
 func metaFile(dir string) string { return filepath.Join(dir, checkpoint.MetaPropertiesFile) }
 
-func readMeta(dir string) (checkpoint.MetaProperties, error) {
-	return checkpoint.ReadMetaProperties(vfs.OS(), metaFile(dir))
+func readMeta(dir string, all []string) (checkpoint.MetaProperties, error) {
+	return checkpoint.ReadMetaProperties(vfs.OS(), metaFile(dir), all...)
 }
