@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"tidemark/internal/coordinators/group"
 	"tidemark/internal/coordinators/share/sharestate"
 )
 
@@ -29,6 +30,9 @@ func (c *Shares) newShard(e *Env) *shareShard {
 }
 
 func (s *shareShard) Replay(r Replayed) error {
+	if !s.loaded && group.IsDraft(s.c.o.Image(), group.ShareType) {
+		return nil
+	}
 	before := s.machine.Len()
 	err := s.machine.Replay(r.Offset, r.Key, r.Value)
 	s.replayed = true

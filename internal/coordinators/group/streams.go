@@ -6,6 +6,7 @@ import (
 	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/streams"
 	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/wire"
 )
 
 // StreamsConfig holds the settings of one streams group. Times are in ms.
@@ -28,6 +29,7 @@ type streamsGroup struct {
 	validatedEpoch int32
 	// assignorConfigs are the settings of the assignor at the group's epoch, by key.
 	assignorConfigs []streams.Pair
+	otherTags       []wire.Tag // see [stored.StreamsEpoch]
 	members         map[string]*stored.StreamsMember
 	targets         map[string]streams.Assignment
 	// holders lists the members that have a task in any role, or must still give it up.
@@ -200,8 +202,7 @@ func (g *streamsGroup) fence(id string) *Write {
 		d.put(kind, id, nil)
 	}
 	g.m.o.Counters.StreamsRebalances.Add(1)
-	d.put(stored.KindStreamsEpoch, "",
-		stored.EncodeStreamsEpoch(g.epoch+1, g.metadataHash, g.validatedEpoch, g.assignorConfigs))
+	d.put(stored.KindStreamsEpoch, "", g.nextEpoch(g.metadataHash, g.validatedEpoch, g.assignorConfigs))
 	return d.write()
 }
 
@@ -212,4 +213,10 @@ func (g *streamsGroup) isFree(m *stored.StreamsMember, d streams.Duty) bool {
 		_, had := holder.Revoking[d]
 		return holder.Process == m.Process || d.Role == streams.Active && (has || had)
 	})
+}
+
+// nextEpoch returns the value of the record that raises the group's epoch.
+func (g *streamsGroup) nextEpoch(hash int64, validated int32, configs []streams.Pair) []byte {
+	return stored.StreamsEpoch{Epoch: g.epoch + 1, MetadataHash: hash, Validated: validated, Configs: configs,
+		Others: g.otherTags}.Encode()
 }

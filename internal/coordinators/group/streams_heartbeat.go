@@ -167,7 +167,7 @@ func (s *streamsStep) advance(memberChanged bool) int32 {
 	}
 	g.m.o.Counters.StreamsRebalances.Add(1)
 	g.m.log.Info("group has a new epoch", "group", g.id, "epoch", g.epoch+1)
-	s.put(stored.KindStreamsEpoch, "", stored.EncodeStreamsEpoch(g.epoch+1, g.planHash, validated, configs))
+	s.put(stored.KindStreamsEpoch, "", g.nextEpoch(g.planHash, validated, configs))
 	return g.epoch + 1
 }
 

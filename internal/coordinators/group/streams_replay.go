@@ -20,6 +20,7 @@ func (g *streamsGroup) replay(key stored.Key, value []byte) error {
 		e, err := stored.DecodeStreamsEpoch(value)
 		if err == nil {
 			g.epoch, g.metadataHash, g.validatedEpoch, g.assignorConfigs = e.Epoch, e.MetadataHash, e.Validated, e.Configs
+			g.otherTags = e.Others
 		}
 		return err
 	case stored.KindTopology:

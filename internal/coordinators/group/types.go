@@ -1,6 +1,9 @@
 package group
 
-import "tidemark/internal/coordinators/group/stored"
+import (
+	"tidemark/internal/coordinators/group/stored"
+	"tidemark/internal/kafka/metadata"
+)
 
 // The types of groups, as ListGroups names them.
 const (
@@ -34,6 +37,19 @@ func typeOf(kind int16) string {
 	return ""
 }
 
+// IsDraft reports whether the records of a type of group can only stem from the early access of an older Kafka. They
+// have the keys and versions of today, but other fields. A coordinator leaves them alone, because that Kafka could not
+// read the records with which it would continue them.
+func IsDraft(image *metadata.Image, groupType string) bool {
+	switch level := image.MetadataVersion(); groupType {
+	case ConsumerType:
+		return metadata.HasDraftConsumerGroups(level) && image.FeatureLevel(metadata.GroupVersionFeature) == 0
+	case ShareType:
+		return metadata.HasDraftShareGroups(level) && image.FeatureLevel(metadata.ShareVersionFeature) == 0
+	}
+	return false
+}
+
 // newReplayer returns an empty group of any type but the classic one.
 func (m *Machine) newReplayer(groupType, id string) replayer {
 	switch groupType {
@@ -59,6 +75,9 @@ func (m *Machine) replayPart(key stored.Key, value []byte) error {
 	}
 	if value == nil {
 		return nil
+	}
+	if IsDraft(m.o.Image(), groupType) {
+		return stored.ErrUnknownRecord
 	}
 	g := m.newReplayer(groupType, key.Group)
 	if err := g.replay(key, value); err != nil {

@@ -60,6 +60,13 @@ func SupportsCordonedDirectories(level int16) bool { return level >= 30 }
 // to 3.4.0, Kafka loads no offsets from a partition that holds such a record (KAFKA-14869).
 func NeedsRigidOffsets(level int16) bool { return level == 7 || level == 8 } // 3.3-IV3, 3.4-IV0
 
+// HasDraftConsumerGroups reports whether a Kafka may run at that level whose early access to consumer groups has other
+// records than all later ones.
+func HasDraftConsumerGroups(level int16) bool { return level > 0 && level < 20 } // 3.8-IV0
+
+// HasDraftShareGroups does the same for share groups.
+func HasDraftShareGroups(level int16) bool { return level > 0 && level < 26 } // 4.1-IV0
+
 // SupportsScram reports whether SCRAM credentials exist at that level.
 func SupportsScram(level int16) bool { return level >= 11 } // 3.5-IV2
 

@@ -1,6 +1,8 @@
 package stored
 
 import (
+	"bytes"
+
 	"tidemark/internal/coordinators/streams"
 	"tidemark/internal/kafka/wire"
 )
@@ -39,25 +41,27 @@ type StreamsEpoch struct {
 	MetadataHash int64
 	Validated    int32          // the topology's epoch if all its topics were in order, or else NotValidated
 	Configs      []streams.Pair // of the assignor
+	// Others are the later tags. Kafka 4.4 notes there which description of the topology its plug-in holds.
+	Others []wire.Tag
 }
 
 // NotValidated says that the topics of a topology were not in order.
 const NotValidated = -1
 
-// EncodeStreamsEpoch makes the value of a group's epoch:
+// Encode makes the value of a group's epoch:
 //
 //	int16 0 | int32 epoch | int64 hash of the topics' metadata | tag 0: int32 validated topology epoch
 //	| tag 1: [] { STRING key, STRING value } of the assignor
-func EncodeStreamsEpoch(epoch int32, hash int64, validated int32, configs []streams.Pair) []byte {
-	tags := []wire.Tag{{Tag: tagValidatedEpoch, Data: wire.AppendInt32(nil, validated)},
-		{Tag: tagAssignorConfigs, Data: appendPairs(nil, configs)}}
-	if validated == NotValidated {
+func (e StreamsEpoch) Encode() []byte {
+	tags := append([]wire.Tag{{Tag: tagValidatedEpoch, Data: wire.AppendInt32(nil, e.Validated)},
+		{Tag: tagAssignorConfigs, Data: appendPairs(nil, e.Configs)}}, e.Others...)
+	if e.Validated == NotValidated {
 		tags = tags[1:]
 	}
-	return wire.AppendTags(wire.AppendInt64(wire.AppendInt32(newValue(), epoch), hash), tags...)
+	return wire.AppendTags(wire.AppendInt64(wire.AppendInt32(newValue(), e.Epoch), e.MetadataHash), tags...)
 }
 
-// DecodeStreamsEpoch reads what EncodeStreamsEpoch makes.
+// DecodeStreamsEpoch reads what [StreamsEpoch.Encode] makes.
 func DecodeStreamsEpoch(b []byte) (StreamsEpoch, error) {
 	return decode(b, func(f framing) StreamsEpoch {
 		e := StreamsEpoch{Epoch: f.r.Int32(), MetadataHash: f.r.Int64(), Validated: NotValidated}
@@ -67,6 +71,8 @@ func DecodeStreamsEpoch(b []byte) (StreamsEpoch, error) {
 				e.Validated = r.Int32()
 			case tagAssignorConfigs:
 				e.Configs = newFraming(r, true).pairs()
+			default:
+				e.Others = append(e.Others, wire.Tag{Tag: tag, Data: bytes.Clone(data)})
 			}
 		})
 		return e
