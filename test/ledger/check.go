@@ -142,6 +142,9 @@ func (l *Ledger) checkTimes(t testing.TB, c *Client) {
 		for _, p := range l.Partitions() {
 			ts := picks[p][i]
 			want := p.ForTime(ts)
+			if ts == -3 && c.NoLatest {
+				continue
+			}
 			if ts == -3 {
 				want = p.Latest()
 			}

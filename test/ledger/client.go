@@ -17,6 +17,9 @@ import (
 
 // Client sends single requests to the one server of a cluster.
 type Client struct {
+	// NoLatest leaves out the look-up of the largest timestamp, which Kafka before 3.8 can answer wrongly (KAFKA-16310).
+	NoLatest bool
+
 	Addr   string
 	client *kgo.Client
 	serves map[int16]bool

@@ -40,10 +40,17 @@ type Node struct {
 	Dir    string // log.dirs
 	Addr   string // host:port of the broker
 	Config string // path of its server.properties
+	heapMB int
 }
 
 // Start starts a node and waits until it answers as a broker.
 func (k *Kafka) Start(t testing.TB, o NodeOptions) *Node {
+	t.Helper()
+	return k.Prepare(t, o).Run(t)
+}
+
+// Prepare writes the settings of a node and formats its directories. The node has no process yet.
+func (k *Kafka) Prepare(t testing.TB, o NodeOptions) *Node {
 	t.Helper()
 	if o.Dir == "" {
 		o.Dir = filepath.Join(t.TempDir(), "data")
@@ -52,7 +59,8 @@ func (k *Kafka) Start(t testing.TB, o NodeOptions) *Node {
 	if o.Port != 0 {
 		ports[0] = o.Port
 	}
-	n := &Node{Kafka: k, Dir: o.Dir, Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[0]))}
+	n := &Node{Kafka: k, Dir: o.Dir, Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[0])),
+		heapMB: cmp.Or(o.HeapMB, 512)}
 	n.Config = filepath.Join(t.TempDir(), "server.properties")
 	if err := os.WriteFile(n.Config, []byte(properties(o, ports)), 0o644); err != nil {
 		t.Fatal(err)
@@ -60,10 +68,17 @@ func (k *Kafka) Start(t testing.TB, o NodeOptions) *Node {
 	if _, err := os.Stat(filepath.Join(o.Dir, "meta.properties")); err != nil {
 		k.MustTool(t, "kafka-storage", append([]string{"format", "-t", ClusterID, "-c", n.Config}, o.Format...)...)
 	}
-	n.Process = proc.Start(t, "kafka-"+k.Version, "java", k.ServerArgs(n.Config, cmp.Or(o.HeapMB, 512))...)
-	n.WaitListening(t, n.Addr)
-	WaitReady(t, n.Process, n.Addr)
 	return n
+}
+
+// Run starts a new process with the node's settings, and waits until it answers as a broker.
+func (n *Node) Run(t testing.TB) *Node {
+	t.Helper()
+	next := *n
+	next.Process = proc.Start(t, "kafka-"+n.Kafka.Version, "java", n.Kafka.ServerArgs(n.Config, n.heapMB)...)
+	next.WaitListening(t, n.Addr)
+	WaitReady(t, next.Process, n.Addr)
+	return &next
 }
 
 // ServerArgs returns the arguments with which java runs a server. The server ends when its standard input closes.
@@ -121,6 +136,8 @@ func (n *Node) Restart(t testing.TB, settings map[string]string) *Node {
 var (
 	complaint = regexp.MustCompile(`^\[[^]]*\] (ERROR|FATAL) `)
 	busy      = regexp.MustCompile(`Exceptionally slow controller event`) // says that the machine is slow, no more
+	// canceled is what the controller of an early Kafka 3 says of its timers at each stop.
+	canceled = regexp.MustCompile(`\] (writeNoOpRecord|maybe\w+): unable to start processing because of TimeoutException`)
 	// early matches a line and the next one if a starting controller has registered with itself before it was active.
 	// It then tries again.
 	early = regexp.MustCompile(`apiKey=CONTROLLER_REGISTRATION,.*\n.*\.NotControllerException: `)
@@ -137,7 +154,7 @@ func Errors(log string) []string {
 	var out []string
 	lines := strings.Split(log+"\n", "\n")
 	for i, line := range lines {
-		if !complaint.MatchString(line) || busy.MatchString(line) {
+		if !complaint.MatchString(line) || busy.MatchString(line) || canceled.MatchString(line) {
 			continue
 		}
 		if withCause := line + "\n" + lines[i+1]; !early.MatchString(withCause) && !late.MatchString(withCause) {

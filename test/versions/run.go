@@ -40,6 +40,9 @@ func run(t *testing.T, way Way, open bool, test func(*testing.T, Release)) {
 	}
 }
 
+// Thorough reports whether releases were asked for by name. A test then adds the cases for which CI has no time.
+func Thorough() bool { return os.Getenv(selectionVariable) != "" }
+
 func selected(releases []string) []string {
 	wanted := strings.Fields(os.Getenv(selectionVariable))
 	if len(wanted) == 0 {
