@@ -23,8 +23,8 @@ const (
 type election struct {
 	epoch, leader int32
 	since         time.Time // of this leader, or of having none
-	// calmEpoch is the last epoch that had a leader. In a later one votes have been cast, and another campaign would
-	// only spoil that election.
+	// calmEpoch is the last epoch that had a leader, or that a Java voter began. In a later one votes have been cast,
+	// and another campaign would only spoil that election.
 	calmEpoch  int32
 	campaigned time.Time
 }
@@ -45,7 +45,12 @@ func (e *election) see(status voter.Status, now time.Time) {
 // watchLeader gives up a leader that has ended, and finds the next one.
 func (d *driver) watchLeader() {
 	n := d.n
-	d.voter.SawEpoch(n.seenEpoch.Load())
+	// A voter of Kafka 3 has no pre-vote. It raises the epoch faster than the library's time-out, until it is told of a
+	// leader.
+	if seen := n.seenEpoch.Load(); seen > d.voter.Status().Epoch {
+		d.voter.SawEpoch(seen)
+		d.election.begin(d.voter.Status(), n.o.Clock())
+	}
 	if d.leaderHasEnded() {
 		d.voter.ForgetLeader()
 	}

@@ -1,9 +1,14 @@
 package api
 
 import (
+	"context"
+	"slices"
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/kafka"
 )
 
@@ -22,6 +27,9 @@ func (a *API) vote(c *call, request *kmsg.VoteRequest) kmsg.Response {
 		return response
 	}
 	p := request.Topics[0].Partitions[0]
+	if request.Version < 2 {
+		a.awaitLeader(c, p.CandidateID, p.CandidateEpoch)
+	}
 	leader, code := a.hearVoter(c, p.CandidateID, p.CandidateEpoch)
 	response.Topics = []kmsg.VoteResponseTopic{{Topic: kafka.MetadataTopic,
 		Partitions: []kmsg.VoteResponseTopicPartition{{ErrorCode: code, LeaderID: leader.id, LeaderEpoch: leader.epoch}}}}
@@ -29,6 +37,26 @@ func (a *API) vote(c *call, request *kmsg.VoteRequest) kmsg.Response {
 		response.NodeEndpoints = []kmsg.VoteResponseNodeEndpoint{{NodeID: leader.id, Host: leader.Host, Port: leader.Port}}
 	}
 	return response
+}
+
+// voteHold is shorter than the default time-out of a Java candidate.
+const voteHold = 800 * time.Millisecond
+
+// awaitLeader holds the request of a voter without a pre-vote, whose epoch deposes the leader. An answer that names no
+// successor makes it try the next epoch at once, which would spoil each election of the others.
+func (a *API) awaitLeader(c *call, candidate, epoch int32) {
+	s := a.Controller.Status()
+	if !slices.Contains(s.Voters, candidate) {
+		return
+	}
+	a.noteEpoch(s, candidate, epoch)
+	c.waits(a.Clock())
+	defer func() { c.woken(a.Clock()) }()
+	held, cancel := context.WithTimeout(c.ctx, voteHold)
+	defer cancel()
+	for (s.Epoch < epoch || s.Leader < 0) && await.Sleep(held, holdStep) {
+		s = a.Controller.Status()
+	}
 }
 
 func isMetadataLog(topic string, partition int32) bool {
