@@ -46,6 +46,8 @@ type seat struct {
 	// proposed decides the outcome of a proposal, and doubt that of a confirmation.
 	proposed func() error
 	doubt    error
+	// bootstrap replaces the first records of the cluster.
+	bootstrap []metadata.Record
 
 	mu     sync.Mutex
 	office *office.Office
@@ -88,6 +90,9 @@ func (s *seat) lead() *seat {
 			Endpoints: peerOf(id).Endpoints, MaxKRaftVersion: 1})
 	}
 	s.must(metalog.WriteVoters(disk, "/data", now, voters))
+	if s.bootstrap != nil {
+		s.must(metalog.WriteBootstrapRecords(disk, "/data", now, s.bootstrap))
+	}
 	s.log = metalog.NewCopy(metalog.Options{FS: disk, LogDir: "/data", Clock: time.Now})
 	replay, err := s.log.Load()
 	s.must(err)
