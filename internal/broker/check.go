@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/broker/access"
 	"tidemark/internal/broker/dryrun"
 	"tidemark/internal/broker/member"
+	"tidemark/internal/coordinators/share/deadletter"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -75,6 +76,7 @@ func foreseeService(ctx context.Context, b *base, dirs *disks, image *metadata.I
 	b.acls.Load(image)
 	configs := metadata.FullDelta(image).Configs()
 	b.settings.WarnOfFlushMs(image, configs)
+	deadletter.WarnOfObstacles(b.log, image, b.settings.Node(), configs)
 	for _, r := range configs {
 		if r.Type == metadata.ResourceTopic {
 			b.settings.Topic(image, r.Name)

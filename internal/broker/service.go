@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/share/deadletter"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
@@ -115,6 +116,7 @@ func (s *service) Follow(d *metadata.Delta, image *metadata.Image) {
 		s.applyConfigs(image)
 	}
 	b.settings.WarnOfFlushMs(image, d.Configs())
+	deadletter.WarnOfObstacles(b.log, image, b.settings.Node(), d.Configs())
 	if err := s.replicas.Apply(d); err != nil {
 		b.log.Error("cannot apply a metadata change to the partitions", "error", err)
 	}

@@ -62,6 +62,7 @@ func (s *service) setup() survey.Setup {
 		kafka.OffsetsTopic:      int(c.OffsetsTopic.ReplicationFactor),
 		kafka.TransactionsTopic: int(c.TransactionTopic.ReplicationFactor),
 		kafka.ShareStateTopic:   int(c.ShareStateTopic.ReplicationFactor)}}
+	setup.DeadLetters = new(s.base.settings.Node().DeadLetterTopics())
 	for _, l := range s.base.listeners.Clients() {
 		if socket, ok := l.Net.Addr().(*net.TCPAddr); ok {
 			setup.Sockets[l.Name] = socket.AddrPort()

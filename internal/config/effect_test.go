@@ -63,5 +63,5 @@ func settingsWith(name, text string) ([]any, error) {
 	}
 	noGroupConfigs := func(string) (string, bool) { return "", false }
 	return []any{n.Broker(), n.Controller(), n.topicDefaults, n.Tokens(),
-		n.ShareDelivery(noGroupConfigs), n.MaxShareSessions()}, nil
+		n.ShareDelivery(noGroupConfigs), n.MaxShareSessions(), n.DeadLetterTopics()}, nil
 }

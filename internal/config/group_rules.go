@@ -30,8 +30,8 @@ func (n *Node) checkGroup(configs map[string]string) error {
 			return invalidConfig("%s must be greater than %s", session, heartbeat)
 		}
 	}
-	if strings.HasPrefix(values[deadLetterTopicKey].s, "__") {
-		return invalidConfig("%s: DLQ topic name must not start with '__'", deadLetterTopicKey)
+	if strings.HasPrefix(values[DeadLetterTopicKey].s, "__") {
+		return invalidConfig("%s: DLQ topic name must not start with '__'", DeadLetterTopicKey)
 	}
 	return nil
 }

@@ -164,7 +164,7 @@ func IsTopicDefault(name string) bool {
 
 // groupsWithoutBroker are the group keys whose default does not come from a broker key.
 var groupsWithoutBroker = []string{
-	"share.auto.offset.reset", "share.isolation.level", "share.renew.acknowledge.enable", deadLetterTopicKey,
+	"share.auto.offset.reset", "share.isolation.level", "share.renew.acknowledge.enable", DeadLetterTopicKey,
 	"errors.deadletterqueue.copy.record.enable",
 }
 

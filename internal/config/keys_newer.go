@@ -14,9 +14,9 @@ var newerBrokerKeys = allSince(metadata.Kafka44,
 	key("log.remote.copy.lag.bytes", Long, "-1", atLeast(-1), Medium,
 		"Default for the topic config remote.copy.lag.bytes.").is(noTiers),
 	key("errors.deadletterqueue.auto.create.topics.enable", Boolean, "false", nil, Medium,
-		"Whether the dead-letter topic of a share group is created if it does not exist.").is(unsupported),
+		"Whether the dead-letter topic of a share group is created if it does not exist."),
 	key("errors.deadletterqueue.topic.name.prefix", String, "dlq.", nil, Medium,
-		"Prefix that the names of dead-letter topics must have.").is(unsupported),
+		"Prefix that the names of dead-letter topics must have."),
 	key("group.share.dlq.manager.class.name", String, "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager",
 		nil, Medium,
 		"Java class that writes dead letters.").internal().is(unsupported),
@@ -78,16 +78,15 @@ var newerGroupKeys = allSince(metadata.Kafka44,
 		"Offsets that a member may lag and still get an active task (streams groups).").internal().is(unsupported),
 	nullKey(assignorKey, String, nil, Medium,
 		"One of group.streams.assignors (streams groups).").is(unsupported),
-	key(deadLetterTopicKey, String, "", nil, Medium,
+	key(DeadLetterTopicKey, String, "", nil, Medium,
 		"Topic that gets a dead letter for each record that is given up; empty for none (share groups)."),
 	key("errors.deadletterqueue.copy.record.enable", Boolean, "false", nil, Medium,
 		"Whether a dead letter holds the key and value of its record (share groups)."),
 )
 
 const (
-	rackTagsKey        = "streams.rack.aware.assignment.tags"
-	assignorKey        = "streams.assignor.name"
-	deadLetterTopicKey = "errors.deadletterqueue.topic.name"
+	rackTagsKey = "streams.rack.aware.assignment.tags"
+	assignorKey = "streams.assignor.name"
 )
 
 func allSince(release metadata.Release, keys ...Definition) []Definition {

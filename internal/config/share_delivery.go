@@ -16,6 +16,9 @@ type ShareDelivery struct {
 	// A group without a stored offset begins at the log start, at the records of that age, or else at the end.
 	FromEarliest bool
 	FromAgo      *time.Duration
+	// DeadLetterTopic is "" if the group names none. CopyRecords gives its letters the records' keys and values.
+	DeadLetterTopic string
+	CopyRecords     bool
 }
 
 // ShareDelivery returns the settings of a group whose own configs are found by get. A number that was stored under
@@ -46,7 +49,25 @@ func (n *Node) ShareDelivery(get func(key string) (string, bool)) ShareDelivery 
 		ReadCommitted: text("share.isolation.level") == "read_committed",
 		FromEarliest:  reset == "earliest",
 		FromAgo:       resetDuration(reset),
+
+		DeadLetterTopic: text(DeadLetterTopicKey),
+		CopyRecords:     strings.EqualFold(text("errors.deadletterqueue.copy.record.enable"), "true"),
 	}
+}
+
+// DeadLetterTopicKey is the config with which a share group names its dead-letter topic.
+const DeadLetterTopicKey = "errors.deadletterqueue.topic.name"
+
+// DeadLetterTopics holds a broker's rules for the dead-letter topics of share groups.
+type DeadLetterTopics struct {
+	Prefix string // of their names
+	Create bool   // a missing one is created
+}
+
+// DeadLetterTopics returns the rules that are in force.
+func (n *Node) DeadLetterTopics() DeadLetterTopics {
+	return DeadLetterTopics{Prefix: n.text("errors.deadletterqueue.topic.name.prefix"),
+		Create: n.bool("errors.deadletterqueue.auto.create.topics.enable")}
 }
 
 // MaxShareSessions returns group.share.max.share.sessions.

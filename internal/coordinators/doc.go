@@ -3,7 +3,7 @@
 //   - group: membership and committed offsets of all four kinds of groups
 //   - streams: topologies and tasks of streams groups
 //   - txn: transactions
-//   - share: the records that a share group has in flight; their stored state and their fetches lie below it
+//   - share: the records that a share group has in flight; their stored state, fetches and dead letters lie below it
 //   - coordinator: runs the state machines on the internal topics
 //
 // May import: java, kafka, storage, security, config, cluster.

@@ -53,7 +53,7 @@ func New(o Options) *Set {
 	s := &Set{o: o}
 	routes := s.makeTransactions()
 	s.makeShareState(routes)
-	s.makeShareFetches()
+	s.makeShareFetches(routes)
 	s.makeGroups(o.Settings.Broker())
 	return s
 }

@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/share/deadletter"
 	"tidemark/internal/coordinators/share/sharefetch"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -49,9 +50,13 @@ func (s *Set) notifyShareState(d *metadata.Delta) {
 	}
 }
 
-// makeShareFetches creates the manager of share sessions and share partitions.
-func (s *Set) makeShareFetches() {
+// makeShareFetches creates the manager of share sessions and share partitions, and the sender of their dead letters.
+func (s *Set) makeShareFetches(routes *coordinator.Routes) {
+	letters := deadletter.NewSender(deadletter.Options{Image: s.o.Metadata.Image, Node: s.o.Settings.Node,
+		Routes: routes, Discard: s.o.Frozen || s.o.OwnGroups, Clock: time.Now,
+		Logger: s.o.Loggers.Logger(loggers.Coordinator)})
 	s.ShareFetches = sharefetch.NewManager(sharefetch.Options{Store: s.ShareStore, Config: s.shareDelivery,
+		Letters:     letters,
 		MaxSessions: s.o.Settings.Node().MaxShareSessions(), MaxBytes: budget.SessionBytes(s.o.Settings.Broker()),
 		Clock: time.Now, Timer: replica.RealTimer, Logger: s.o.Loggers.Logger(loggers.API)})
 	s.o.Metrics.WatchShareFetches(s.ShareFetches)
@@ -59,6 +64,11 @@ func (s *Set) makeShareFetches() {
 
 // shareDelivery returns the settings by which one share group gets its records, with the broker's as defaults.
 func (s *Set) shareDelivery(id string) config.ShareDelivery {
-	own := s.o.Metadata.Image().Config(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: id})
-	return s.o.Settings.Node().ShareDelivery(own.Get)
+	image := s.o.Metadata.Image()
+	own := image.Config(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: id})
+	c := s.o.Settings.Node().ShareDelivery(own.Get)
+	if c.DeadLetterTopic != "" && !deadletter.Enabled(image) {
+		c.DeadLetterTopic = ""
+	}
+	return c
 }

@@ -21,8 +21,8 @@ type Conn interface {
 	Close()
 }
 
-// Routes carries markers, admissions and requests for share state to the other brokers of a cluster. All exported
-// fields are required.
+// Routes carries markers, admissions, requests for share state and dead letters to the other brokers of a cluster. All
+// exported fields are required.
 type Routes struct {
 	NodeID  int32
 	Image   func() *metadata.Image
@@ -153,7 +153,7 @@ func (r *Routes) exchange(l *lane, calls []remoteCall) {
 	answer, err := l.request(calls)
 	if err != nil && !l.failing {
 		who := "transactions"
-		if calls[0].shared != nil || calls[0].ends != nil {
+		if calls[0].shared != nil || calls[0].ends != nil || l.key == kmsg.Produce {
 			who = "share groups"
 		}
 		r.Logger.Warn(who+" are waiting for another broker", "broker", l.broker, "error", err)
@@ -186,6 +186,8 @@ func (l *lane) request(calls []remoteCall) (answer func(remoteCall), err error) 
 	switch response := response.(type) {
 	case *kmsg.WriteTxnMarkersResponse:
 		return markerResults(response).answer, nil
+	case *kmsg.ProduceResponse:
+		return func(c remoteCall) { c.done([]error{produceResult(response)}) }, nil
 	case *kmsg.ListOffsetsResponse:
 		return func(c remoteCall) { c.answerWithEnds(response) }, nil
 	case *kmsg.AddPartitionsToTxnResponse:

@@ -7,6 +7,9 @@
 //	    └──────────────────┘    └────────────▶ Archived
 //	     release, time-out       reject, gap, last attempt
 //
+// In a group with a dead-letter topic, a rejected record and one that has had its last attempt are Archiving first.
+// They stay in flight until the caller has dealt with their [Letter] and calls Archive.
+//
 // The records from the start offset to the last one that was handed out are in flight. A [Partition] holds them as
 // lots: a lot is a range that was first acquired together, and it consists of runs of records in the same state. Memory
 // therefore grows with the number of decisions, never with the number of offsets.
@@ -17,5 +20,5 @@
 //
 // Concurrency: a Partition belongs to one goroutine at a time.
 //
-// Source: Kafka 4.3.1 SharePartition.
+// Source: Kafka 4.3.1 SharePartition, and that of 4.4.0 for dead letters.
 package share

@@ -15,7 +15,7 @@ func (p *Partition) ReleaseAll(member string, c Config) *Write {
 // Expire releases the records whose locks have run out. The Write is nil if there are none. They are available at once,
 // whatever becomes of the write, because no member waits for its result.
 func (p *Partition) Expire(c Config, nowMs int64) *Write {
-	w := &Write{}
+	w := &Write{final: true}
 	for r := range p.runs {
 		if r.locked() && r.expires <= nowMs {
 			w.unlock(r, Release, c)

@@ -16,9 +16,12 @@ type cell struct {
 	member   string
 	expires  int64
 	pending  *Write
+	rejected bool
 }
 
-func (c cell) complete() bool { return c.delivery >= sharestate.Acknowledged }
+func (c cell) complete() bool {
+	return c.delivery == sharestate.Acknowledged || c.delivery == sharestate.Archived
+}
 
 // model keeps one cell for each offset, in memory and in the store. It allows any choice of records that is safe, and
 // in the end it demands that no record is left.
@@ -29,12 +32,14 @@ type model struct {
 	live, stored []cell
 	hidden       []bool // aborted, compacted or deleted, so it need not be delivered
 	storedStart  int64
+	unsent       map[int64]bool // was stored as Archiving, and has had no letter
 }
 
-// TestModel runs random histories with failing writes, time-outs, compaction, deletion and new leaders.
+// TestModel runs random histories with failing writes, time-outs, compaction, deletion, dead letters and new leaders.
 func TestModel(t *testing.T) {
 	for seed := range trial.Seeds(t, 100) {
-		m := &model{world: newWorld(), t: t, rng: rand.New(rand.NewPCG(seed, 0))}
+		m := &model{world: newWorld(), t: t, rng: rand.New(rand.NewPCG(seed, 0)), unsent: map[int64]bool{}}
+		m.c.DeadLetters = seed%3 > 0
 		m.c.DeliveryLimit, m.c.MaxInFlight = int16(2+seed%6), int64(10+seed%50)
 		for range 200 {
 			m.step()
@@ -56,6 +61,8 @@ func (m *model) step() {
 		m.hidden = append(m.hidden, slices.Repeat([]bool{aborted}, size)...)
 	case n < 40:
 		m.fetch(Demand{member, 1 + m.rng.Int64N(20), m.rng.IntN(3) == 0, m.rng.Int64N(10)}, 1+m.rng.IntN(5))
+	case n < 45 && len(m.letters) > 0:
+		m.send(1 + m.rng.IntN(len(m.letters)))
 	case n < 68:
 		m.judge(member)
 	case n < 88 && len(m.writes) > 0:
@@ -103,7 +110,7 @@ func (m *model) fetch(d Demand, batches int) (ranges []Range) {
 			if c.delivery != sharestate.Available || c.pending != nil || r.Count != c.count+1 || aborted {
 				m.t.Errorf("acquired %v, but %d was %+v; aborted: %t", r, offset, c, aborted)
 			}
-			m.live[offset] = cell{sharestate.Acquired, r.Count, d.Member, m.nowMs + m.c.LockMs, nil}
+			m.live[offset] = cell{sharestate.Acquired, r.Count, d.Member, m.nowMs + m.c.LockMs, nil, false}
 		}
 		total, previous = total+r.Last-r.First+1, r.Last
 	}
@@ -177,6 +184,8 @@ func (m *model) unlock(w *Write, pends bool, verdictOn func(int64, cell) (int8, 
 			c.delivery = sharestate.Acknowledged
 		case verdict == Release && c.count < m.c.DeliveryLimit:
 			c.delivery = sharestate.Available
+		case verdict != Gap && m.c.DeadLetters:
+			c.delivery, c.rejected = sharestate.Archiving, verdict == Reject
 		default:
 			c.delivery = sharestate.Archived
 		}
@@ -202,11 +211,13 @@ func (m *model) unlock(w *Write, pends bool, verdictOn func(int64, cell) (int8, 
 func (m *model) settle(stored bool) {
 	w := m.writes[0]
 	m.writes = m.writes[1:]
-	m.p.Settle(w, stored)
+	due := m.p.Settle(w, stored)
+	m.letters = append(m.letters, due...)
 	for _, b := range w.Batches {
 		for offset := b.First; offset <= b.Last; offset++ {
 			if stored {
 				m.stored[offset], m.storedStart = cell{delivery: b.Delivery, count: b.Count}, w.StartOffset
+				m.unsent[offset] = m.unsent[offset] || b.Delivery == sharestate.Archiving
 			}
 			if c := &m.live[offset]; c.pending == w {
 				if c.pending = nil; !stored {
@@ -215,6 +226,26 @@ func (m *model) settle(stored bool) {
 			}
 		}
 	}
+	for _, l := range due {
+		for offset := l.First; offset <= l.Last; offset++ {
+			if c := m.live[offset]; c.delivery != sharestate.Archiving || c.count != l.Count || c.rejected != l.Rejected {
+				m.t.Errorf("%+v is due, but %d is %+v", l, offset, c)
+			}
+		}
+	}
+}
+
+// send writes the first n letters that are due.
+func (m *model) send(n int) {
+	for _, l := range m.letters[:n] {
+		for offset := l.First; offset <= l.Last; offset++ {
+			if m.live[offset].delivery != sharestate.Archiving {
+				m.t.Errorf("%d gets a letter, but is %+v", offset, m.live[offset])
+			}
+			m.live[offset].delivery, m.unsent[offset] = sharestate.Archived, false
+		}
+	}
+	m.writes, m.letters = append(m.writes, m.p.Archive(m.letters[:n])), m.letters[n:]
 }
 
 // changeLeader forgets all that is not stored.
@@ -232,13 +263,16 @@ func (m *model) changeLeader() {
 	if m.p, err = Restore(m.storedStart, batches); err != nil {
 		m.t.Fatal(err)
 	}
-	m.writes = nil
+	m.writes, m.letters = nil, m.p.Owed(m.c)
 }
 
 // drain accepts whatever can be acquired, until nothing is left.
 func (m *model) drain() {
 	for range 2*len(m.live) + 1 {
-		for m.expire(m.c.LockMs); len(m.writes) > 0; {
+		for m.expire(m.c.LockMs); len(m.writes)+len(m.letters) > 0; {
+			if len(m.letters) > 0 {
+				m.send(len(m.letters))
+			}
 			m.settle(true)
 		}
 		if next, _ := m.p.Next(m.c); next >= int64(len(m.live)) {
@@ -250,7 +284,7 @@ func (m *model) drain() {
 		}
 	}
 	for offset, c := range m.live {
-		if !c.complete() && !m.hidden[offset] {
+		if (!c.complete() || m.unsent[int64(offset)]) && !m.hidden[offset] {
 			m.t.Errorf("offset %d is left: %+v", offset, c)
 			return
 		}

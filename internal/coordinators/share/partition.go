@@ -18,6 +18,7 @@ type Config struct {
 	DeliveryLimit int16 // how often a record is handed out
 	MaxInFlight   int64 // no new record is handed out while this many are in flight
 	Renew         bool  // members may extend their locks
+	DeadLetters   bool  // a record that is given up gets a dead letter
 }
 
 // Partition is the state of one share partition.
@@ -42,7 +43,7 @@ func Restore(start int64, batches []sharestate.Batch) (*Partition, error) {
 			p.unseen = min(p.unseen, next)
 		}
 		r := run{first: b.First, last: b.Last, delivery: b.Delivery, count: b.Count}
-		if !r.complete() {
+		if !r.complete() && r.delivery != sharestate.Archiving {
 			r.delivery = sharestate.Available
 		}
 		p.lots = append(p.lots, newLot(r))

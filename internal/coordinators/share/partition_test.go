@@ -14,7 +14,7 @@ import (
 
 var (
 	verdictNames  = []string{"gap", "accept", "release", "reject", "renew"}
-	deliveryNames = []string{"available", "acquired", "acknowledged", "", "archived"}
+	deliveryNames = []string{"available", "acquired", "acknowledged", "archiving", "archived"}
 )
 
 // world is a partition with its log and its clock.
@@ -24,6 +24,7 @@ type world struct {
 	log     []Batch
 	nowMs   int64
 	writes  []*Write // not settled yet
+	letters []Letter // due, and not archived yet
 	scanned int      // batches that the last acquisition has read
 }
 
@@ -50,13 +51,14 @@ func (w *world) acquire(d Demand, batches int) []Range {
 
 // TestTranscripts runs the files in testdata. Each line of a script is a command:
 //
-//	config KEY N                   limit, in-flight or renew
+//	config KEY N                   limit, in-flight, renew or letters
 //	log 0-9 10-19! …               the batches; ! marks an aborted one
 //	restore START 5-9:archived:2 … a stored state
 //	fetch MEMBER N [exact|lots=N]
 //	ack MEMBER 0-2:accept 3-4:release,reject …
 //	close MEMBER, pass MS, drop OFFSET, show
 //	stored, failed                 settle the writes so far
+//	sent                           archive the letters that are due
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
@@ -89,7 +91,7 @@ func (w *world) command(t *testing.T, name string, args []string) string {
 	case "config":
 		n := number(args[1])
 		map[string]func(){"limit": func() { w.c.DeliveryLimit = int16(n) }, "in-flight": func() { w.c.MaxInFlight = n },
-			"renew": func() { w.c.Renew = n > 0 }}[args[0]]()
+			"renew": func() { w.c.Renew = n > 0 }, "letters": func() { w.c.DeadLetters = n > 0 }}[args[0]]()
 	case "log":
 		w.log = nil
 		for _, text := range args {
@@ -115,9 +117,13 @@ func (w *world) command(t *testing.T, name string, args []string) string {
 		w.p.DropBelow(number(args[0]))
 	case "stored", "failed":
 		for _, write := range w.writes {
-			w.p.Settle(write, name == "stored")
+			w.letters = append(w.letters, w.p.Settle(write, name == "stored")...)
 		}
 		w.writes = nil
+		return w.showLetters()
+	case "sent":
+		defer func() { w.letters = nil }()
+		return w.note(w.p.Archive(w.letters))
 	case "show":
 		return w.show()
 	default:
@@ -137,8 +143,15 @@ func (w *world) restore(start int64, args []string) string {
 	if err != nil {
 		return err.Error()
 	}
-	w.p = p
-	return ""
+	w.p, w.letters = p, p.Owed(w.c)
+	return w.showLetters()
+}
+
+func (w *world) showLetters() string {
+	if len(w.letters) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("due %+v", w.letters)
 }
 
 func (w *world) acknowledge(member string, args []string) string {

@@ -7,7 +7,11 @@ import (
 )
 
 // Write is a change that must be stored. The caller adds the epochs.
-type Write struct{ sharestate.State }
+type Write struct {
+	sharestate.State
+	letters []Letter // for the batches that are Archiving
+	final   bool     // the change holds even if it is not stored
+}
 
 // unlock ends the lock on a run with a verdict, and adds the result to the write.
 func (w *Write) unlock(r *run, verdict int8, c Config) {
@@ -16,9 +20,17 @@ func (w *Write) unlock(r *run, verdict int8, c Config) {
 		r.delivery = sharestate.Acknowledged
 	case verdict == Release && r.count < c.DeliveryLimit:
 		r.delivery = sharestate.Available
+	case verdict != Gap && c.DeadLetters:
+		r.delivery = sharestate.Archiving
+		w.letters = append(w.letters, Letter{r.first, r.last, r.count, verdict == Reject})
 	default:
 		r.delivery = sharestate.Archived
 	}
+	w.add(r)
+}
+
+// add adds the state of a run to the write.
+func (w *Write) add(r *run) {
 	if n := len(w.Batches); n > 0 {
 		if b := &w.Batches[n-1]; b.Last+1 == r.first && b.Delivery == r.delivery && b.Count == r.count {
 			b.Last = r.last
@@ -44,11 +56,15 @@ func (p *Partition) seal(w *Write) *Write {
 }
 
 // Settle ends a write. If it was not stored, the member holds its records again, until their locks run out as before.
-func (p *Partition) Settle(w *Write, stored bool) {
+// Settle returns the letters that are due now. A later DropBelow does not take them back.
+func (p *Partition) Settle(w *Write, stored bool) []Letter {
 	p.unpend(w, stored)
 	if stored {
 		p.advance()
+	} else if !w.final {
+		return nil
 	}
+	return w.letters
 }
 
 func (p *Partition) unpend(w *Write, keep bool) {

@@ -20,6 +20,15 @@ var (
 	shareAcknowledged = ofShares.counter("tidemark_share_acknowledgements_total",
 		"Offsets that members have accepted, released, rejected or renewed. Kafka: "+
 			"RecordAcknowledgementsPerSec.", "type")
+	deadLetters = ofShares.counter("tidemark_share_dead_letters_total",
+		"Dead letters that were written. Kafka: DeadLetterQueueRecordCount.")
+	deadLettersDropped = ofShares.counter("tidemark_share_dead_letters_dropped_total",
+		"Dead letters that were given up, because their topic could not take them. The log has the reason.")
+	deadLettersUncopied = ofShares.counter("tidemark_share_dead_letters_uncopied_total",
+		"Dead letters that were written without the copy that their group asks for, because the record was gone or "+
+			"too large.")
+	deadLetterRetries = ofShares.counter("tidemark_share_dead_letter_retries_total",
+		"Writes of dead letters that failed and were tried again.")
 )
 
 // WatchShareFetches adds the metrics of the delivery to share groups.
@@ -35,6 +44,10 @@ func (m *Metrics) WatchShareFetches(f *sharefetch.Manager) {
 		s.addInt(shareAcknowledged, f.Counts.Verdicts[share.Release].Load(), "release")
 		s.addInt(shareAcknowledged, f.Counts.Verdicts[share.Reject].Load(), "reject")
 		s.addInt(shareAcknowledged, f.Counts.Verdicts[share.Renew].Load(), "renew")
+		s.addInt(deadLetters, f.Letters.Written.Load())
+		s.addInt(deadLettersDropped, f.Letters.Dropped.Load())
+		s.addInt(deadLettersUncopied, f.Letters.Uncopied.Load())
+		s.addInt(deadLetterRetries, f.Letters.Retries.Load())
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -96,6 +97,8 @@ type Setup struct {
 	InternalReplicas map[string]int
 	// Sockets holds the addresses on which it accepts clients, by listener.
 	Sockets map[string]netip.AddrPort
+	// DeadLetters holds its rules for dead-letter topics. It is nil in the answer of an older release.
+	DeadLetters *config.DeadLetterTopics
 }
 
 // Disk is a log directory.

@@ -35,6 +35,7 @@ var causes = []cause{
 	{"record-too-large", Consumers, deep, []rule{eachOffset(standsAtLargeBatch), eachIncident(refetchesLargeBatch)}},
 	{"no-common-assignor", Consumers, quick, []rule{eachIncident(noCommonAssignor)}},
 	{"streams-not-ready", Consumers, quick, []rule{eachGroup(streamsNotReady)}},
+	{"dead-letter-topic", Consumers, quick, []rule{eachGroup(deadLetterTopic)}},
 	{"stuck-rebalance", Consumers, quick, []rule{eachGroup(stuckRebalance)}},
 	{"rebalance-loop", Consumers, quick, []rule{eachGroup(rebalanceLoop)}},
 	{"stale-static-member", Consumers, quick, []rule{eachMember(staleStaticMember)}},

@@ -175,6 +175,9 @@ func New(o Options) *API {
 	if o.ShareStore != nil {
 		o.ShareStore.CreateTopicWith(a.createShareTopic)
 	}
+	if o.ShareFetches != nil {
+		o.ShareFetches.Letters.Use(deadLetterTopics{a})
+	}
 	return a
 }
 

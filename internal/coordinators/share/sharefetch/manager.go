@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/share"
+	"tidemark/internal/coordinators/share/deadletter"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
 )
@@ -24,6 +25,7 @@ type Options struct {
 	Store Store
 	// Config returns the current settings of a group.
 	Config      func(group string) config.ShareDelivery
+	Letters     *deadletter.Sender
 	MaxSessions int
 	MaxBytes    int64 // of all sessions together
 	Clock       func() time.Time
@@ -44,6 +46,8 @@ type Manager struct {
 	// began anchors the time of locks to the monotonic clock.
 	began  time.Time
 	ending atomic.Bool
+	// outboxes maps a sharestate.Key to its *outbox, if it has one.
+	outboxes sync.Map
 
 	mu       sync.Mutex
 	groups   map[string]*group
@@ -77,7 +81,7 @@ func (m *Manager) nowMs() int64 { return m.Clock().Sub(m.began).Milliseconds() }
 
 func rules(c *config.ShareDelivery) share.Config {
 	return share.Config{LockMs: int64(c.LockMs), DeliveryLimit: int16(c.DeliveryLimit),
-		MaxInFlight: int64(c.MaxInFlight), Renew: c.Renew}
+		MaxInFlight: int64(c.MaxInFlight), Renew: c.Renew, DeadLetters: c.DeadLetterTopic != ""}
 }
 
 // Census holds the numbers of sessions, of loaded share partitions and of waiting fetches.
@@ -109,9 +113,11 @@ func (m *Manager) Resign(log *replica.Partition) {
 	}
 }
 
-// Close answers all waiting fetches, lets no later one wait, and stops the timers of locks.
+// Close answers all waiting fetches, lets no later one wait, and stops the timers of locks. Dead letters that are
+// not written within a moment are left to the next leader.
 func (m *Manager) Close() {
 	m.ending.Store(true)
+	defer m.closeOutboxes()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for f := range m.waiting {
@@ -149,7 +155,9 @@ func (m *Manager) open(s *Session, log *replica.Partition) (*partition, error) {
 	p.watcher.Moved = p.wake
 	s.group.partitions[id] = p
 	m.mu.Unlock()
-	m.Store.Read(p.key, p.leaderEpoch, func(state sharestate.State, err error) { go p.load(state, err) })
+	m.afterOutbox(p.key, func() {
+		m.Store.Read(p.key, p.leaderEpoch, func(state sharestate.State, err error) { go p.load(state, err) })
+	})
 	return p, nil
 }
 

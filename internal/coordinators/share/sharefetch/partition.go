@@ -31,6 +31,7 @@ type partition struct {
 	queue      []*Fetch
 	stopTimer  func()
 	timerAt    int64
+	outbox     *outbox // nil while no dead letter is under way
 }
 
 // load takes the stored state. The offset at which a new group begins is stored only with its first write.
@@ -47,8 +48,12 @@ func (p *partition) load(state sharestate.State, err error) {
 		p.m.drop(p, err)
 		return
 	}
+	c := p.m.Config(p.key.Group)
 	p.mu.Lock()
 	p.machine, p.stateEpoch = machine, state.StateEpoch
+	if owed := machine.Owed(rules(&c)); len(owed) > 0 && p.dropped == nil {
+		p.holdOutbox().release(owed)
+	}
 	p.mu.Unlock()
 	p.wake()
 }
@@ -151,8 +156,17 @@ func (p *partition) change(command func(share.Config) (*share.Write, error), res
 		done(err)
 		return
 	}
-	defer p.mu.Unlock() // each write replaces the start offset and the count, so their order matters
+	defer p.mu.Unlock()
+	p.store(w, resume, done)
+}
+
+// store begins a write. The caller holds mu: each write replaces the start offset and the count, so their order
+// matters.
+func (p *partition) store(w *share.Write, resume Resume, done func(error)) {
 	w.StateEpoch, w.LeaderEpoch = p.stateEpoch, p.leaderEpoch
+	if w.HasLetters() {
+		p.holdOutbox()
+	}
 	p.m.Store.Write(p.key, w.State, func(err error) {
 		resume(func() { done(p.settle(w, err)) }) // mu may be held during a read of the log
 	})
@@ -163,10 +177,15 @@ func (p *partition) settle(w *share.Write, err error) error {
 	outdated, err := storeError(err)
 	if outdated {
 		p.m.drop(p, replica.ErrNotLeader)
-		return err
 	}
 	p.mu.Lock()
-	p.machine.Settle(w, err == nil)
+	var due []share.Letter
+	if !outdated {
+		due = p.machine.Settle(w, err == nil)
+	}
+	if w.HasLetters() {
+		p.outbox.release(due)
+	}
 	p.arm()
 	waits := len(p.queue) > 0
 	p.mu.Unlock()

@@ -1,6 +1,10 @@
 package sharestate
 
-import "math"
+import (
+	"math"
+
+	"tidemark/internal/kafka/metadata"
+)
 
 // Op is a kind of request. Its number is the API key.
 type Op int16
@@ -50,6 +54,9 @@ func (m *Machine) Do(r Request) (State, *Record, error) {
 			DeliveryCompleteCount: Unset, Batches: e.Batches}, m.fence(e, r.LeaderEpoch), nil
 	case r.Op == Write:
 		r.LeaderEpoch = e.LeaderEpoch // only a read raises it
+		if metadata.SupportsDeadLetters(m.o.Image().FeatureLevel(metadata.ShareVersionFeature)) {
+			r.State = r.notBehind(e.State)
+		}
 		return State{}, m.change(e, r.State), nil
 	case r.Op == Delete:
 		return State{}, m.Drop(r.Key), nil
@@ -59,6 +66,18 @@ func (m *Machine) Do(r Request) (State, *Record, error) {
 	summary := e.State
 	summary.Batches = nil
 	return summary, nil, nil
+}
+
+// notBehind returns a write that takes back neither the stored start offset nor the count. Kafka's leaders write for
+// their dead letters from several threads, so an older write can arrive last. Kafka 4.3 stores what arrives.
+func (s State) notBehind(stored State) State {
+	switch {
+	case s.StartOffset < stored.StartOffset:
+		s.StartOffset, s.DeliveryCompleteCount = stored.StartOffset, stored.DeliveryCompleteCount
+	case s.StartOffset == stored.StartOffset:
+		s.DeliveryCompleteCount = max(s.DeliveryCompleteCount, stored.DeliveryCompleteCount)
+	}
+	return s
 }
 
 // check makes Kafka's checks in Kafka's order.

@@ -41,6 +41,7 @@ const (
 	Available    Delivery = 0
 	Acquired     Delivery = 1
 	Acknowledged Delivery = 2
+	Archiving    Delivery = 3 // given up, but its dead letter may not be written yet; from share.version 2 on
 	Archived     Delivery = 4
 )
 

@@ -1,0 +1,180 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/coordinators/share/sharefetch"
+	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/test/eventually"
+)
+
+// letterTrio has the queue on node 0, and its dead-letter topic on node 1 alone.
+type letterTrio struct {
+	trio
+	t     *testing.T
+	topic kafka.UUID
+}
+
+func startLetterTrio(t *testing.T) letterTrio {
+	t.Parallel()
+	c := letterTrio{t: t, trio: newTrio(t, map[string]string{"share.coordinator.state.topic.num.partitions": "1",
+		"group.share.record.lock.duration.ms": "3600000", "group.share.max.record.lock.duration.ms": "3600000"})}
+	c.start()
+	first := c.trio[0]
+	eventually.NoError(t, func() error {
+		r, err := (&kmsg.UpdateFeaturesRequest{TimeoutMillis: 60_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+			{Feature: metadata.ShareVersionFeature, MaxVersionLevel: 2, UpgradeType: 1}}}).RequestWith(t.Context(),
+			c.client(0))
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(r.ErrorCode)
+	})
+	c.createOn("dlq.a", 1)
+	c.setGroup("errors.deadletterqueue.topic.name", "dlq.a")
+	c.setGroup("errors.deadletterqueue.copy.record.enable", "true")
+	c.createOn("a", 0)
+	c.topic = first.quorum().Image().Topic("a").ID
+	eventually.NoError(t, func() error {
+		done := make(chan error)
+		first.coordinators().ShareStore.Initialize(sharestate.Key{Group: "g", TopicID: c.topic}, 1, 0,
+			func(err error) { done <- err })
+		return <-done
+	})
+	produceValues(t, c.client(0), "a", 0, 4)
+	return c
+}
+
+func (c letterTrio) client(node int, options ...kgo.Opt) *kgo.Client {
+	b := c.trio[node].Broker
+	return client(c.t, b, append(options, kgo.SeedBrokers(b.Addresses()[0]))...)
+}
+
+func (c letterTrio) setGroup(key, value string) {
+	group := metadata.ConfigResource{Type: metadata.ResourceGroup, Name: "g"}
+	eventually.True(c.t, key, func() bool {
+		_, _ = (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group.Name,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}}}},
+		}).RequestWith(c.t.Context(), c.client(0)) // the image tells whether it has worked
+		got, _ := c.trio[0].quorum().Image().Config(group).Get(key)
+		return got == value
+	})
+}
+
+func (c letterTrio) createOn(topic string, replicas ...int32) {
+	eventually.True(c.t, "the topic "+topic, func() bool {
+		_, _ = (&kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: topic,
+			NumPartitions: -1, ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
+			Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "errors.deadletterqueue.group.enable", Value: new("true")}}}},
+		}).RequestWith(c.t.Context(), c.client(0)) // the image tells whether it has worked
+		return c.trio[0].quorum().Image().Topic(topic) != nil
+	})
+}
+
+// member joins at a node once that leads the queue.
+func (c letterTrio) member(node int) *shareMember {
+	n := c.trio[node]
+	eventually.True(c.t, "the leader of the queue", func() bool {
+		p, err := n.replicas().Partition("a", 0)
+		if err == nil {
+			_, err = p.Producers()
+		}
+		return err == nil
+	})
+	return (&queue{Broker: n.Broker, t: c.t, topic: c.topic}).member("m")
+}
+
+// reject fetches an offset and rejects it.
+func (m *shareMember) reject(offset int64) {
+	m.t.Helper()
+	m.send().expect(fmt.Sprintf("%d#1", offset))
+	m.send(judging(offset, share.Reject)).expect()
+}
+
+// rejectWithoutLeader stops the leader of the dead-letter topic, and leaves node 0 with a letter for it.
+func (c letterTrio) rejectWithoutLeader(m *shareMember, offset int64) {
+	c.trio[1].stop()
+	letters := c.trio[0].coordinators().ShareFetches.Letters
+	before := letters.Retries.Load()
+	m.reject(offset)
+	eventually.True(c.t, "a retry", func() bool { return letters.Retries.Load() > before })
+}
+
+func (c letterTrio) wantLetters(topic string, want ...string) {
+	c.t.Helper()
+	reader := c.client(2, kgo.ConsumeTopics(topic), kgo.MetadataMinAge(50*time.Millisecond))
+	defer reader.Close()
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+	defer cancel()
+	var got []string
+	for len(got) < len(want) && ctx.Err() == nil {
+		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+	}
+	if !slices.Equal(got, want) {
+		c.t.Errorf("letters in %s: got %q, want %q", topic, got, want)
+	}
+}
+
+func TestDeadLettersForAnotherBroker(t *testing.T) {
+	c := startLetterTrio(t)
+	m := c.member(0)
+	m.reject(0)
+	c.wantLetters("dlq.a", "v0")
+
+	c.createOn("dlq.here", 0, 2)
+	c.rejectWithoutLeader(m, 1)
+	_ = m.conn.Close() // the letter outlives the group's last member
+	m.waitFor(sharefetch.Census{})
+	c.setGroup("errors.deadletterqueue.topic.name", "dlq.here")
+	c.wantLetters("dlq.here", "v1")
+
+	m = c.member(0)
+	m.reject(2)
+	c.wantLetters("dlq.here", "v1", "v2")
+	eventually.True(t, "the count", func() bool { return m.coordinators().ShareFetches.Letters.Written.Load() == 3 })
+
+	c.setGroup("errors.deadletterqueue.topic.name", "dlq.missing")
+	c.trio[0].awaitLine(`msg="a share group gets no dead letters"`)
+	m.reject(3)
+	c.trio[0].awaitLine(`msg="dead letters are dropped"`)
+	checkSamples(t, m.Broker, samples{"share_dead_letters_total": 3, "share_dead_letters_dropped_total": 1,
+		"share_dead_letters_uncopied_total": 0, "share_dead_letter_retries_total": positive})
+}
+
+func TestDeadLettersOutlastAStop(t *testing.T) {
+	c := startLetterTrio(t)
+	c.rejectWithoutLeader(c.member(0), 0)
+	c.stop()
+	c.start()
+	c.member(0).send().expect("1#1")
+	c.wantLetters("dlq.a", "v0")
+}
+
+func TestDeadLettersFollowTheirPartition(t *testing.T) {
+	c := startLetterTrio(t)
+	c.rejectWithoutLeader(c.member(0), 0)
+	var move kadm.AlterPartitionAssignmentsReq
+	move.Assign("a", 0, []int32{2})
+	eventually.True(t, "the move", func() bool {
+		_, _ = c.trio[0].admin().AlterPartitionAssignments(t.Context(), move) // the folder tells whether it has worked
+		return !c.trio[0].has("a-0")
+	})
+	c.trio[1].launch()
+	c.trio[1].awaitReady()
+	c.member(2).send().expect("1#1")
+	c.wantLetters("dlq.a", "v0")
+}

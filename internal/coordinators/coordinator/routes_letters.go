@@ -1,0 +1,45 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+)
+
+// letterLanes is the number of connections to one broker for dead letters. Each request waits for its replication.
+const letterLanes = 4
+
+// Produce appends a batch of dead letters to a partition that another broker leads, and waits until it is on all
+// in-sync replicas. It makes one attempt. Its error is that of ctx, or wraps a *kerr.Error.
+func (r *Routes) Produce(ctx context.Context, leader *metadata.Broker, topic *metadata.Topic, partition int32,
+	batch []byte, timeout time.Duration) error {
+	result := make(chan error, 1)
+	addTo := func(request kmsg.Request) {
+		produce := request.(*kmsg.ProduceRequest)
+		produce.Acks, produce.TimeoutMillis = -1, int32(timeout.Milliseconds())
+		produce.Topics = []kmsg.ProduceRequestTopic{{Topic: topic.Name, TopicID: topic.ID,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}}}
+	}
+	// All calls have the same owner, so each gets a request of its own.
+	r.send(leader, kmsg.Produce, remoteCall{partitions: []kafka.TopicPartition{{Topic: topic.Name, Partition: partition}},
+		slot: (PartitionFor(topic.Name, letterLanes) + partition) % letterLanes, addTo: addTo,
+		done: func(each []error) { result <- each[0] }})
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func produceResult(response *kmsg.ProduceResponse) error {
+	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+		return kerr.NetworkException
+	}
+	return kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
+}

@@ -1,0 +1,117 @@
+package deadletter
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/config"
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/record"
+)
+
+// fullBatch is the size at which a batch takes no further letter, however much its topic allows.
+const fullBatch = 1 << 20
+
+// limits holds what a topic demands of a batch.
+type limits struct {
+	maxBytes  int
+	needsKeys bool
+}
+
+func limitsOf(image *metadata.Image, node *config.Node, topic string) limits {
+	c, err := node.Topic(image.Config(metadata.ConfigResource{Type: metadata.ResourceTopic, Name: topic}).Map())
+	if err != nil { // the leader is the judge
+		return limits{maxBytes: fullBatch}
+	}
+	return limits{int(c.MaxMessageBytes), c.CleanupPolicy.Compact()}
+}
+
+// batch holds the next letters of a sending.
+type batch struct {
+	bytes             []byte
+	letters, uncopied int64
+}
+
+// compose builds the next batch. A letter that the topic would refuse gets a batch of its own, so that it takes no
+// others with it.
+func (x *sending) compose(l limits, copies bool) (b batch, err error) {
+	builder, nowMs := record.NewBuilder(record.DefaultBuilderOptions()), x.o.Clock().UnixMilli()
+	originals := source{log: x.source, image: x.o.Image, maxBytes: l.maxBytes}
+	refused := false
+	for offset, letter := range offsets(x.rest) {
+		var r original
+		if copies {
+			if r, err = originals.at(offset); err != nil {
+				return batch{}, err
+			}
+		}
+		headers := x.headers(offset, letter)
+		size := builder.SizeBytes() + recordBytes(b.letters, 0, r.key, r.value, headers)
+		keyless := l.needsKeys && r.key == nil
+		if b.letters > 0 && (size > min(l.maxBytes, fullBatch) || keyless != refused) {
+			break
+		}
+		if size > l.maxBytes {
+			return batch{letters: 1}, fmt.Errorf("the letter has %d bytes, but the topic's max.message.bytes is %d: %w",
+				size, l.maxBytes, kerr.MessageTooLarge)
+		}
+		if err := builder.Append(nowMs, r.key, r.value, headers); err != nil {
+			return batch{letters: b.letters + 1}, err
+		}
+		if b.letters, refused = b.letters+1, keyless; copies && !r.found {
+			b.uncopied++
+		}
+	}
+	if b.bytes = builder.Bytes(); refused {
+		return b, fmt.Errorf("the topic is compacted, but the letter has no key: %w", kerr.InvalidRecord)
+	}
+	return b, nil
+}
+
+// offsets yields each offset of some letters.
+func offsets(letters []share.Letter) func(yield func(int64, share.Letter) bool) {
+	return func(yield func(int64, share.Letter) bool) {
+		for _, l := range letters {
+			for offset := l.First; offset <= l.Last; offset++ {
+				if !yield(offset, l) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// headers returns Kafka's headers. Programs that read the letters rely on their names and texts.
+func (x *sending) headers(offset int64, l share.Letter) []record.RecordHeader {
+	reason := "Offset delivery count exceeded the threshold."
+	if l.Rejected {
+		reason = "Offset rejected by client."
+	}
+	header := func(name, value string) record.RecordHeader {
+		return record.RecordHeader{Key: []byte("__dlq.errors." + name), Value: []byte(value)}
+	}
+	return []record.RecordHeader{
+		header("topic", x.source.Topic),
+		header("partition", strconv.Itoa(int(x.source.ID))),
+		header("offset", strconv.FormatInt(offset, 10)),
+		header("group", x.group),
+		header("delivery.count", strconv.Itoa(int(l.Count))),
+		header("message", reason),
+	}
+}
+
+// recordBytes returns the size of a record in a batch.
+func recordBytes(offsetDelta, timeDelta int64, key, value []byte, headers []record.RecordHeader) int {
+	number := func(n int64) int { return binary.PutVarint(make([]byte, binary.MaxVarintLen64), n) }
+	field := func(b []byte) int { return number(int64(len(b))) + len(b) }
+	const attributes = 1
+	size := attributes + number(timeDelta) + number(offsetDelta) + field(key) + field(value) + number(int64(len(headers)))
+	for _, h := range headers {
+		size += field(h.Key) + field(h.Value)
+	}
+	return number(int64(size)) + size
+}

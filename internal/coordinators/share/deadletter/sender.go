@@ -1,0 +1,215 @@
+package deadletter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+)
+
+// The pauses between attempts double from the first to the longest. The patience counts from the first failure, and
+// outlasts the election after a broker's death.
+const (
+	firstPause   = 20 * time.Millisecond
+	longestPause = 2 * time.Second
+	patience     = 30 * time.Second
+)
+
+const (
+	// batchesPerLeader limits the batches that are built or under way for one broker, and so their memory. A broker
+	// that does not answer holds up no letters for the others.
+	batchesPerLeader = 8
+	// warnEvery limits the warnings about the dropped letters of one group.
+	warnEvery = time.Minute
+)
+
+// Broker is this broker, as a client would use it. The errors of its methods wrap a *kerr.Error.
+type Broker interface {
+	// Create creates a topic with the default numbers of partitions and replicas. It is no error if that exists.
+	Create(topic string, configs map[string]string) error
+	// Append appends a batch to a partition, and waits until it is on all in-sync replicas.
+	Append(ctx context.Context, to kafka.TopicIDPartition, batch []byte, timeout time.Duration) error
+}
+
+// Options holds the dependencies of a Sender.
+type Options struct {
+	Image  func() *metadata.Image
+	Node   func() *config.Node
+	Routes *coordinator.Routes // nil on a single node
+	// Discard is set if the groups' progress is not kept. Their letters must not reach a topic then.
+	Discard bool
+	Clock   func() time.Time
+	Logger  *slog.Logger
+}
+
+// Sender writes the dead letters of one broker. It is safe for concurrent use.
+type Sender struct {
+	// The totals since the start. Retries counts attempts, and the others count letters.
+	Written, Dropped, Uncopied, Retries atomic.Int64
+
+	o      Options
+	broker Broker
+
+	mu     sync.Mutex
+	places map[int32]chan struct{} // by leader; see batchesPerLeader
+	warned map[string]time.Time    // by group
+}
+
+// NewSender returns a Sender. It starts no goroutine.
+func NewSender(o Options) *Sender {
+	return &Sender{o: o, places: map[int32]chan struct{}{}, warned: map[string]time.Time{}}
+}
+
+// Use completes the sender. It must be called before Send.
+func (s *Sender) Use(b Broker) { s.broker = b }
+
+// sending is the state of one call of Send.
+type sending struct {
+	*Sender
+	group  string
+	source *replica.Partition
+	rest   []share.Letter
+	topic  string // of the last attempt
+}
+
+// Send writes the letters for some offsets of a partition, in their order. It passes each stretch that is written or
+// dropped to done, and waits for that call. An error means that the rest is left: ctx has ended, or the records to
+// copy are no longer on this broker.
+func (s *Sender) Send(ctx context.Context, group string, source *replica.Partition, letters []share.Letter,
+	done func([]share.Letter)) error {
+	if s.o.Discard {
+		done(letters)
+		return nil
+	}
+	for x := (&sending{Sender: s, group: group, source: source, rest: letters}); len(x.rest) > 0; {
+		b, err := x.persist(ctx)
+		if ctx.Err() != nil || errors.Is(err, errSourceMoved) {
+			return cmp.Or(ctx.Err(), err)
+		}
+		var ended []share.Letter
+		if ended, x.rest = cut(x.rest, b.letters); err != nil {
+			x.noteDropped(ended, err)
+		} else {
+			s.Written.Add(b.letters)
+			s.Uncopied.Add(b.uncopied)
+		}
+		done(ended)
+	}
+	return nil
+}
+
+// persist writes the next batch, with retries. After an error, the result counts the letters to give up.
+func (x *sending) persist(ctx context.Context) (batch, error) {
+	var deadline time.Time
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		b, err := x.attempt(ctx)
+		if deadline.IsZero() {
+			deadline = x.o.Clock().Add(patience)
+		}
+		switch {
+		case err == nil, !kerr.IsRetriable(err) && b.letters > 0:
+			return b, err
+		case !kerr.IsRetriable(err), !x.o.Clock().Before(deadline), !await.Sleep(ctx, pause):
+			return batch{letters: count(x.rest)}, err
+		}
+		x.Retries.Add(1)
+	}
+}
+
+// attempt reads the settings and builds the batch anew, so that a waiting letter takes no memory and sees each remedy.
+func (x *sending) attempt(ctx context.Context) (batch, error) {
+	image, node := x.o.Image(), x.o.Node()
+	group := node.ShareDelivery(image.Config(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: x.group}).Get)
+	x.topic = group.DeadLetterTopic
+	// The feature level does not count here: a letter that is stored as owed is written at any level.
+	if obstacle := checkTopic(image, node.DeadLetterTopics(), x.topic); obstacle != nil {
+		return batch{}, obstacle
+	}
+	topic := image.Topic(x.topic)
+	if topic == nil {
+		err := x.broker.Create(x.topic, map[string]string{agreementKey: "true", "message.timestamp.type": "CreateTime"})
+		if image = x.o.Image(); err != nil || image.Topic(x.topic) == nil {
+			return batch{}, fmt.Errorf("create the topic: %w", cmp.Or(err, error(kerr.UnknownTopicOrPartition)))
+		}
+		return x.attempt(ctx)
+	}
+	partition := x.source.ID % int32(topic.NumPartitions())
+	leader := image.Broker(topic.Partition(partition).Leader)
+	if leader == nil || leader.Fenced {
+		return batch{}, fmt.Errorf("partition %d: %w", partition, kerr.LeaderNotAvailable)
+	}
+	places := x.placesAt(leader.ID)
+	select {
+	case places <- struct{}{}:
+		defer func() { <-places }()
+	case <-ctx.Done():
+		return batch{}, ctx.Err()
+	}
+	b, err := x.compose(limitsOf(image, node, x.topic), group.CopyRecords)
+	if err = cmp.Or(ctx.Err(), err); err != nil { // after a stop, the records may only seem to be gone
+		return b, err
+	}
+	timeout := node.Broker().RequestTimeout
+	if routes := x.o.Routes; routes != nil && leader.ID != routes.NodeID {
+		return b, routes.Produce(ctx, leader, topic, partition, b.bytes, timeout)
+	}
+	return b, x.broker.Append(ctx, kafka.TopicIDPartition{TopicID: topic.ID, Partition: partition}, b.bytes, timeout)
+}
+
+func (s *Sender) placesAt(leader int32) chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.places[leader] == nil {
+		s.places[leader] = make(chan struct{}, batchesPerLeader)
+	}
+	return s.places[leader]
+}
+
+func (x *sending) noteDropped(letters []share.Letter, cause error) {
+	n, now := count(letters), x.o.Clock()
+	x.Dropped.Add(n)
+	level := slog.LevelDebug
+	x.mu.Lock()
+	if now.Sub(x.warned[x.group]) >= warnEvery {
+		maps.DeleteFunc(x.warned, func(_ string, at time.Time) bool { return now.Sub(at) >= warnEvery })
+		level, x.warned[x.group] = slog.LevelWarn, now
+	}
+	x.mu.Unlock()
+	x.o.Logger.Log(context.Background(), level, "dead letters are dropped", "group", x.group, "topic", x.topic,
+		"source", x.source.Name().String(), "first_offset", letters[0].First, "letters", n, "error", cause)
+}
+
+func count(letters []share.Letter) (n int64) {
+	for _, l := range letters {
+		n += l.Last - l.First + 1
+	}
+	return n
+}
+
+// cut returns the first n letters and the others. It changes the argument.
+func cut(letters []share.Letter, n int64) (head, rest []share.Letter) {
+	for len(letters) > 0 && n > 0 {
+		l := letters[0]
+		l.Last = min(l.Last, l.First+n-1)
+		head, n = append(head, l), n-(l.Last-l.First+1)
+		if letters[0].First = l.Last + 1; l.Last == letters[0].Last {
+			letters = letters[1:]
+		}
+	}
+	return head, letters
+}

@@ -1,0 +1,135 @@
+package deadletter
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/record"
+)
+
+// world is a broker whose topic takes two letters in a batch. Each append takes 10 s.
+type world struct {
+	*Sender
+	answers []error // of the next appends; the last one repeats
+	appends []int32 // their numbers of letters
+	now     time.Time
+	log     strings.Builder
+}
+
+func (w *world) Create(string, map[string]string) error { return kerr.InvalidReplicationFactor }
+
+func (w *world) Append(_ context.Context, _ kafka.TopicIDPartition, batch []byte, _ time.Duration) error {
+	w.appends, w.now = append(w.appends, record.Batch(batch).Count()), w.now.Add(10*time.Second)
+	return w.answers[min(len(w.appends), len(w.answers))-1]
+}
+
+func newWorld(t *testing.T, topic string, answers ...error) *world {
+	props := map[string]string{"node.id": "1", "listeners": "PLAINTEXT://localhost:9092", "message.max.bytes": "500",
+		"errors.deadletterqueue.auto.create.topics.enable": "true"}
+	config.FillStandalone(props)
+	node, err := config.NewNode(props)
+	delta, id := metadata.NewDelta(metadata.NewImage()), kafka.UUID{1}
+	for _, body := range []metadata.Body{&metadata.RegisterBrokerRecord{BrokerID: 1},
+		&metadata.TopicRecord{Name: "dlq.a", TopicID: id},
+		&metadata.PartitionRecord{TopicID: id, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1},
+		&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "dlq.a", Name: agreementKey,
+			Value: new(" True ")},
+		&metadata.ConfigRecord{ResourceType: metadata.ResourceGroup, ResourceName: "g", Name: config.DeadLetterTopicKey,
+			Value: &topic}} {
+		err = errors.Join(err, delta.Replay(metadata.Record{Body: body}))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w, image := &world{answers: answers, now: time.UnixMilli(1_700_000_000_000)}, delta.Image()
+	w.Sender = NewSender(Options{Image: func() *metadata.Image { return image }, Node: func() *config.Node { return node },
+		Clock: func() time.Time { return w.now }, Logger: slog.New(slog.NewTextHandler(&w.log, nil))})
+	w.Use(w)
+	return w
+}
+
+// send sends five letters, and returns the offsets that are dealt with.
+func (w *world) send(ctx context.Context) (ended []int64, err error) {
+	err = w.Send(ctx, "g", &replica.Partition{Topic: "a"}, []share.Letter{{First: 0, Last: 2}, {First: 7, Last: 8}},
+		func(letters []share.Letter) {
+			for offset := range offsets(letters) {
+				ended = append(ended, offset)
+			}
+		})
+	return ended, err
+}
+
+func TestFailures(t *testing.T) {
+	for name, c := range map[string]struct {
+		topic            string
+		answers          []error
+		appends          []int32
+		written, dropped int64
+		warning          string
+	}{
+		"none":       {"dlq.a", []error{nil}, []int32{2, 2, 1}, 5, 0, ""},
+		"passing":    {"dlq.a", []error{nil, kerr.NotEnoughReplicas, nil}, []int32{2, 2, 2, 1}, 5, 0, ""},
+		"lasting":    {"dlq.a", []error{nil, kerr.NetworkException}, []int32{2, 2, 2, 2, 2}, 2, 3, "first_offset=2 letters=3"},
+		"final":      {"dlq.a", []error{kerr.MessageTooLarge, nil}, []int32{2, 2, 1}, 3, 2, "MESSAGE_TOO_LARGE"},
+		"repeated":   {"dlq.a", []error{kerr.TopicAuthorizationFailed}, []int32{2, 2, 1}, 0, 5, "AUTHORIZATION"},
+		"prefix":     {"dead", nil, nil, 0, 5, "does not begin with"},
+		"uncreated":  {"dlq.b", nil, nil, 0, 5, "create the topic: INVALID_REPLICATION_FACTOR"},
+		"white name": {" dlq.a ", []error{nil}, []int32{2, 2, 1}, 5, 0, ""},
+	} {
+		w := newWorld(t, c.topic, c.answers...)
+		ended, err := w.send(t.Context())
+		if err != nil || !slices.Equal(ended, []int64{0, 1, 2, 7, 8}) || !slices.Equal(w.appends, c.appends) ||
+			w.Written.Load() != c.written || w.Dropped.Load() != c.dropped {
+			t.Errorf("%s: error %v, ended %v, appends %v, written %d, dropped %d", name, err, ended, w.appends,
+				w.Written.Load(), w.Dropped.Load())
+		}
+		if log := w.log.String(); !strings.Contains(log, c.warning) || strings.Count(log, "\n") != min(len(c.warning), 1) {
+			t.Errorf("%s: want at most one line, with %q:\n%s", name, c.warning, log)
+		}
+	}
+}
+
+func TestStopDropsNoLetter(t *testing.T) {
+	w := newWorld(t, "dlq.a", nil, kerr.NotLeaderForPartition)
+	ctx, cancel := context.WithCancel(t.Context())
+	w.o.Clock = func() time.Time {
+		if len(w.appends) == 2 {
+			cancel()
+		}
+		return w.now
+	}
+	if ended, err := w.send(ctx); !errors.Is(err, context.Canceled) || len(ended) != 2 || w.Dropped.Load() != 0 {
+		t.Errorf("error %v, ended %v, dropped %d", err, ended, w.Dropped.Load())
+	}
+}
+
+func TestDiscard(t *testing.T) {
+	w := newWorld(t, "dlq.a", nil)
+	w.o.Discard = true
+	if ended, err := w.send(t.Context()); err != nil || len(ended) != 5 || w.appends != nil {
+		t.Errorf("error %v, ended %v, appends %v", err, ended, w.appends)
+	}
+}
+
+func TestWarningBelowTheLevel(t *testing.T) {
+	w := newWorld(t, "dlq.a")
+	group := metadata.ConfigResource{Type: metadata.ResourceGroup, Name: "g"}
+	WarnOfObstacles(w.o.Logger, w.o.Image(), w.o.Node(), append(slices.Repeat([]metadata.ConfigResource{group}, 12),
+		metadata.ConfigResource{Type: metadata.ResourceGroup, Name: "other"}))
+	if log := w.log.String(); strings.Count(log, `group=g topic=dlq.a reason="share.version is below 2`) != warnedGroups ||
+		!strings.HasSuffix(log, "further_groups=2\n") {
+		t.Error(log)
+	}
+}

@@ -1,0 +1,123 @@
+package sharefetch
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/coordinators/share/sharestate"
+)
+
+// outboxGrace is how long a stop, or the next load of a share partition, waits for the letters that are under way.
+const outboxGrace = time.Second
+
+// outbox holds the dead letters of a share partition from the write that stores them as Archiving to the one that
+// stores them as Archived. It outlives a partition that is dropped, because members often leave right after they have
+// rejected a record. Its records are in flight, so their limit bounds it.
+//
+// partition.mu guards it.
+type outbox struct {
+	p      *partition
+	ctx    context.Context // ends with the outbox
+	cancel context.CancelFunc
+
+	holds   int // writes that may bring letters
+	due     []share.Letter
+	sending bool
+}
+
+// holdOutbox returns the outbox, and keeps it until its release. The caller holds mu, and p is not dropped.
+func (p *partition) holdOutbox() *outbox {
+	if p.outbox == nil {
+		p.outbox = &outbox{p: p}
+		p.outbox.ctx, p.outbox.cancel = context.WithCancel(context.Background())
+		p.m.outboxes.Store(p.key, p.outbox)
+		if p.m.ending.Load() { // the logs are about to close
+			p.outbox.cancel()
+		}
+	}
+	p.outbox.holds++
+	return p.outbox
+}
+
+// release ends a hold, and adds the letters that it has brought. The caller holds mu.
+func (o *outbox) release(due []share.Letter) {
+	o.holds--
+	o.due = append(o.due, due...)
+	if !o.sending {
+		o.proceed()
+	}
+}
+
+// proceed begins to send all letters that are due, or ends an outbox that expects none. The caller holds mu.
+func (o *outbox) proceed() {
+	letters := o.due
+	o.due, o.sending = nil, len(letters) > 0 && o.ctx.Err() == nil
+	switch {
+	case o.sending:
+		go o.send(letters)
+	case o.holds == 0:
+		o.p.outbox = nil
+		o.p.m.outboxes.CompareAndDelete(o.p.key, o)
+		o.cancel()
+	}
+}
+
+func (o *outbox) send(letters []share.Letter) {
+	p := o.p
+	if err := p.m.Letters.Send(o.ctx, p.key.Group, p.log, letters, o.archive); err != nil && o.ctx.Err() == nil {
+		p.m.drop(p, replica.ErrNotLeader) // whoever loads the state next finds the rest
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	o.proceed()
+}
+
+// archive stores that letters are dealt with, and waits for that.
+func (o *outbox) archive(letters []share.Letter) {
+	p, settled := o.p, make(chan struct{})
+	p.mu.Lock()
+	if o.ctx.Err() == nil { // otherwise the state may be a successor's
+		p.store(p.machine.Archive(letters), spawn, func(error) { close(settled) })
+	}
+	p.mu.Unlock()
+	select {
+	case <-settled:
+	case <-o.ctx.Done():
+	}
+}
+
+// await waits until the outbox has ended, and ends it after the grace. It then begins no further write.
+func (o *outbox) await() {
+	stop := o.p.m.Timer(outboxGrace, func() {
+		o.p.mu.Lock()
+		defer o.p.mu.Unlock()
+		o.cancel()
+	})
+	defer stop()
+	<-o.ctx.Done()
+}
+
+// afterOutbox calls load once the previous partition of a key has no outbox, so that its letters are not repeated. It
+// does not block.
+func (m *Manager) afterOutbox(k sharestate.Key, load func()) {
+	o, busy := m.outboxes.Load(k)
+	if !busy {
+		load()
+		return
+	}
+	go func() {
+		o.(*outbox).await()
+		load()
+	}()
+}
+
+func (m *Manager) closeOutboxes() {
+	var all sync.WaitGroup
+	for _, o := range m.outboxes.Range {
+		all.Go(o.(*outbox).await)
+	}
+	all.Wait()
+}
