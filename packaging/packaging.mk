@@ -10,7 +10,7 @@ dist: ## build archives, deb, rpm and the image into dist/; VERSION=1.2.3 sets t
 test-dist: dist ## test the packages and the image: needs Linux, root, ip, dpkg, rpm, skopeo and systemd-analyze
 	$(GO) test -tags dist -count=1 -timeout $(HANG) $(TESTFLAGS) ./test/dist ./test/image
 
-test-dist-long: dist ## run those tests, and that of "make rename"
+test-dist-long: dist ## run those tests, and those that compile everything again: a second build, the module, "make rename"
 	$(GO) test -tags dist,long -count=1 -timeout $(HANG) $(TESTFLAGS) ./test/dist ./test/image
 
 rename: ## change the Go module path: MODULE=example.org/team/tidemark

@@ -136,6 +136,12 @@ func releasedVersion(t *testing.T) string {
 	return strings.Replace(strings.TrimSuffix(version, "-1"), "~", "-", 1)
 }
 
+// quickFlags returns GOFLAGS for a module that no other build shares packages with. Without inlining and debug data,
+// compiling it takes less than half the time. Its dependencies keep the usual flags, so they come from the cache.
+func quickFlags(module string) string {
+	return "GOFLAGS=-trimpath -modcacherw -ldflags=-w '-gcflags=" + module + "/...=-l -dwarf=false'"
+}
+
 // copyCheckout clones the checkout with its uncommitted changes. The copied files get new times and private modes.
 func copyCheckout(t *testing.T) string {
 	t.Helper()

@@ -1,4 +1,4 @@
-//go:build dist && linux
+//go:build dist && long && linux
 
 package dist
 
@@ -9,12 +9,6 @@ import (
 
 // gitURL never reaches the network: git maps it to a local repository and may use no other protocol.
 const gitURL = "git.example.invalid/team/tidemark.git"
-
-// quickFlags returns GOFLAGS for a module that no other build shares packages with. Without inlining and debug data,
-// compiling it takes less than half the time. Its dependencies keep the usual flags, so they come from the cache.
-func quickFlags(module string) string {
-	return "GOFLAGS=-trimpath -modcacherw -ldflags=-w '-gcflags=" + module + "/...=-l -dwarf=false'"
-}
 
 // publish commits a copy of the checkout, with a tag unless tag is empty. It returns a new module outside the checkout
 // that contains testdata/user and can fetch the copy from gitURL.
