@@ -87,6 +87,12 @@ func (o serveOptions) settings() (s settings, err error) {
 	}
 	maps.Copy(props, set)
 	s.properties = props
+	// The file of such a broker has other things to complain of, and mending those would not help.
+	if !o.readOnly && props["zookeeper.connect"] != "" && props["process.roles"] == "" {
+		if err := logcmd.RefuseZooKeeperMode(config.LogDirs(props)); err != nil {
+			return s, err
+		}
+	}
 	return s, o.applyClusterFlags(props)
 }
 

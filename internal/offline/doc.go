@@ -7,10 +7,12 @@
 //   - inspect: reads, searches, measures and exports records
 //   - verify: finds damage and losses
 //   - repair: mends what verify finds
-//   - rescue: restores topics and past states, and removes records
+//   - rescue: restores topics and past states, removes records, and converts a broker of ZooKeeper mode
+//   - zookeeper: reads what Kafka keeps in ZooKeeper
+//   - oldconfig: translates the configs of ZooKeeper mode
 //   - schemas: Avro, Protobuf and JSON Schema records as JSON
 //   - parquet: records as a Parquet file
 //   - owner: gives new files the owner of the broker's files
 //
-// May import: human, java, kafka, storage, config, cluster, coordinators.
+// May import: human, java, kafka, storage, security, config, cluster, coordinators.
 package offline

@@ -94,7 +94,10 @@ func Command(env *cli.Env) *cobra.Command {
 		if !strings.Contains(sub.Long, exitPrefix) {
 			sub.Long += "\n\n" + exitPrefix + " 0 success, 2 the command failed."
 		}
-		sub.Args, sub.RunE = o.printingErrors(requireDirs), o.printingErrors(sub.RunE)
+		if sub.Args == nil {
+			sub.Args = requireDirs
+		}
+		sub.Args, sub.RunE = o.printingErrors(sub.Args), o.printingErrors(sub.RunE)
 		c.AddCommand(sub)
 	}
 	return c

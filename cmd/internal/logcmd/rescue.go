@@ -94,9 +94,7 @@ func (o *options) printRescue(v any, zone *time.Location) {
 		}
 		fmt.Fprintf(w, "topic %s, id %s, deleted %s: %s, %s\n", v.Topic, v.TopicID, deleted,
 			phrase.Count(int64(v.Partitions), "partition"), human.FormatBytes(v.SizeBytes))
-		for _, key := range slices.Sorted(maps.Keys(v.Configs)) {
-			fmt.Fprintf(w, "  %s=%q\n", key, v.Configs[key])
-		}
+		o.printConfigs(v.Configs)
 	case rescue.Replaced:
 		fmt.Fprintf(w, "the existing topic %s, id %s, is kept as %s: %s, %s\n", v.Topic, v.TopicID, v.KeptAs,
 			phrase.Count(int64(v.Partitions), "partition"), human.FormatBytes(v.SizeBytes))
@@ -112,6 +110,14 @@ func (o *options) printRescue(v any, zone *time.Location) {
 		}
 		fmt.Fprintf(w, "%s-%d offset %d: %s, %s, %s\n", v.Topic, v.Partition, v.Offset,
 			human.FormatTime(v.Timestamp, zone), key, value)
+	default:
+		o.printConversion(v)
+	}
+}
+
+func (o *options) printConfigs(configs map[string]string) {
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		fmt.Fprintf(o.env.Stdout, "  %s=%q\n", key, configs[key])
 	}
 }
 

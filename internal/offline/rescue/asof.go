@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 )
@@ -37,8 +38,7 @@ type rewind struct {
 	AsOfOptions
 	node   *node
 	then   *metalog.Stored // nil without a metadata log
-	disk   string          // To, or its nearest parent that exists
-	target map[*directory]*directory
+	out    *destination
 	copies []*logCopy
 
 	exact   bool             // then has the leader epochs of the time itself
@@ -66,9 +66,14 @@ func AsOf(ctx context.Context, dirs []string, o Options, as AsOfOptions) (*Summa
 			}
 		}
 		r.planCopies()
-		r.add(step{file: r.To, what: "write the checkpoints and meta.properties", do: r.finish})
+		r.add(step{file: r.out.root, what: "write the checkpoints and meta.properties", do: r.finish})
 		return nil
 	})
+}
+
+func (r *rewind) planTarget() (err error) {
+	r.out, err = r.planDestination("as-of", r.node.dirs, r.To)
+	return err
 }
 
 func (r *rewind) readMetadata() (err error) {
@@ -149,7 +154,7 @@ func (r *rewind) findLogs() error {
 	if r.then == nil {
 		for _, f := range r.node.folders {
 			if f.State == layout.Live && r.wants(f.Topic) {
-				r.copies = append(r.copies, &logCopy{from: f, to: r.target[f.dir].liveFolder(f.Topic, f.Partition, f.id),
+				r.copies = append(r.copies, &logCopy{from: f, to: r.out.target[f.dir].liveFolder(f.Topic, f.Partition, f.id),
 					epoch: math.MaxInt32})
 			}
 		}
@@ -203,7 +208,7 @@ func (r *rewind) findTopic(t *metadata.Topic) error {
 		} else {
 			r.leave("gone", "%s-%d existed at that time, but its folder is gone; it is empty in the copy", t.Name, number)
 		}
-		r.copies = append(r.copies, &logCopy{from: f, to: r.target[dir].liveFolder(t.Name, number, t.ID),
+		r.copies = append(r.copies, &logCopy{from: f, to: r.out.target[dir].liveFolder(t.Name, number, t.ID),
 			configs: configs, epoch: state.LeaderEpoch})
 	}
 	return nil
@@ -244,7 +249,7 @@ func (r *rewind) copyStep(c *logCopy, finish func(*commitlog.Log) error) step {
 	if c.from == nil {
 		return step{file: c.to.path, what: "create it empty", do: func() error { return r.createEmpty(c.to) }}
 	}
-	return step{file: c.to.path, disk: r.disk, writeBytes: c.size, readBytes: c.size,
+	return step{file: c.to.path, disk: r.out.disk, writeBytes: c.size, readBytes: c.size,
 		what: fmt.Sprintf("copy %s, up to log end %d of %d", human.FormatBytes(c.size), c.end.offset, c.sourceEnd),
 		do: func() error {
 			if err := r.readLog(c.from, c.copyFiles); err != nil {
@@ -252,4 +257,19 @@ func (r *rewind) copyStep(c *logCopy, finish func(*commitlog.Log) error) step {
 			}
 			return r.changeLog(c.to, c.configs, r.recoveryPoint(c), finish)
 		}}
+}
+
+// finish makes the copy usable. It gets no clean marker, which would claim that the node has lost no record.
+func (r *rewind) finish() error {
+	if err := errors.Join(r.checkCommits(), r.checkShareState()); err != nil {
+		return err
+	}
+	return r.out.complete(func(from, to *directory) error {
+		for _, name := range []string{layout.BootstrapFile, layout.MetaPropertiesFile} {
+			if err := r.copyFile(r.FS, from.file(name), to.file(name), math.MaxInt64); rawlog.IgnoreAbsent(err) != nil {
+				return err
+			}
+		}
+		return r.FS.SyncDir(to.path)
+	})
 }

@@ -77,7 +77,7 @@ func (r *rewind) findMetadataEnd() error {
 		return nil
 	}
 	home, next := r.node.home, r.then.Image.Offset()+1
-	r.metadata = &logCopy{from: home.metadataFolder(), to: r.target[home].metadataFolder()}
+	r.metadata = &logCopy{from: home.metadataFolder(), to: r.out.target[home].metadataFolder()}
 	return r.readLog(r.metadata.from, func(l *storedLog) error {
 		return r.metadata.findEnd(l, next, func(h record.Header) bool { return h.LastOffset < next })
 	})

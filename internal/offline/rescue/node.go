@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
@@ -78,15 +79,11 @@ func (f *folder) checkpointed(file string) int64 {
 // readNode reads log directories. It calls claim for each one before it reads its files.
 func (p *plan) readNode(paths []string, claim func(dir string) error) (*node, error) {
 	n := &node{byID: map[kafka.TopicIDPartition][]*folder{}}
+	identify := func(fsys vfs.FS, name string) (checkpoint.MetaProperties, error) {
+		return checkpoint.ReadMetaProperties(fsys, name, paths...)
+	}
 	for _, path := range paths {
-		entries, err := p.FS.ReadDir(path)
-		if err != nil {
-			return nil, err
-		}
-		if !layout.IsLogDir(entries) || layout.IsPartition(entries) {
-			return nil, fmt.Errorf("%s is not a log directory: give the entries of log.dirs and metadata.log.dir", path)
-		}
-		if err := n.addDirectory(p.FS, filepath.Clean(path), paths, claim); err != nil {
+		if err := n.addDirectory(p.FS, filepath.Clean(path), identify, claim); err != nil {
 			return nil, err
 		}
 	}
@@ -104,9 +101,17 @@ func (p *plan) readNode(paths []string, claim func(dir string) error) (*node, er
 	return n, nil
 }
 
-func (n *node) addDirectory(fsys vfs.FS, path string, all []string, claim func(string) error) (err error) {
+func (n *node) addDirectory(fsys vfs.FS, path string, identify func(vfs.FS, string) (checkpoint.MetaProperties, error),
+	claim func(string) error) error {
+	entries, err := fsys.ReadDir(path)
+	if err != nil {
+		return err
+	}
+	if !layout.IsLogDir(entries) || layout.IsPartition(entries) {
+		return fmt.Errorf("%s is not a log directory: give the entries of log.dirs and metadata.log.dir", path)
+	}
 	d := &directory{path: path, checkpoints: map[string]checkpoint.Offsets{}}
-	d.meta, err = checkpoint.ReadMetaProperties(fsys, d.file(layout.MetaPropertiesFile), all...)
+	d.meta, err = identify(fsys, d.file(layout.MetaPropertiesFile))
 	if rawlog.IgnoreAbsent(err) != nil {
 		return err
 	}
@@ -144,8 +149,9 @@ func (n *node) addFolders(fsys vfs.FS, d *directory) error {
 		name, ok := layout.ParseFolder(e.Name())
 		f := &folder{Folder: name, dir: d, path: d.file(e.Name())}
 		switch isFolder, err := vfs.IsFolder(fsys, d.path, e); {
-		case e.Name() == unfinishedFolder:
-			return fmt.Errorf("%s is the unfinished result of tidemark log as-of: run that command again", d.path)
+		case strings.HasPrefix(e.Name(), unfinishedPrefix):
+			return fmt.Errorf("%s is the unfinished result of tidemark log %s: run that command again", d.path,
+				strings.ReplaceAll(e.Name()[len(unfinishedPrefix):], "_", "-"))
 		case e.Name() == replacingFolder:
 			n.replacing = d
 		case ok && err != nil:

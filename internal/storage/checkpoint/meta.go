@@ -31,7 +31,8 @@ type ZooKeeperError struct {
 
 func (e *ZooKeeperError) Error() string {
 	return "a broker in ZooKeeper mode wrote " + e.Dir + ", so its topics and configs are in ZooKeeper: " +
-		"migrate it to KRaft with Kafka 3.9 first"
+		"copy a single broker with tidemark log adopt --config server.properties --output NEW_DIR; migrate a cluster " +
+		"to KRaft with Kafka 3.9 first"
 }
 
 // ReadMetaProperties reads meta.properties and ignores unknown keys. The error is fs.ErrNotExist, a *ZooKeeperError, a

@@ -1,0 +1,160 @@
+package logcmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/config"
+	"tidemark/internal/config/provider"
+	"tidemark/internal/human"
+	"tidemark/internal/human/printable"
+	"tidemark/internal/human/shell"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/offline/oldconfig"
+	"tidemark/internal/offline/rescue"
+	"tidemark/internal/offline/zookeeper"
+	"tidemark/internal/security/keystore"
+	"tidemark/internal/security/secretfile"
+)
+
+// zooKeeperFlags are the flags with which adopt moves a broker from ZooKeeper.
+type zooKeeperFlags struct {
+	output, connect, digestFile string
+	without                     bool
+}
+
+func (o *options) adoptFromZooKeeper(ctx context.Context, dirs []string, z zooKeeperFlags, ids rescue.AdoptOptions,
+	apply bool) (err error) {
+	switch {
+	case z.output == "":
+		return errors.New("a broker in ZooKeeper mode is copied, never changed: name a new directory with --output")
+	case strings.Contains(z.output, ","):
+		return errors.New("--output takes one directory, without a comma; several log directories go to its folders 1, 2 " +
+			"and so on")
+	case ids.Standalone || len(o.set) > 0:
+		return errors.New("--standalone and --set do not apply to a broker in ZooKeeper mode")
+	}
+	to := rescue.ConvertOptions{ClusterID: ids.ClusterID, NodeID: ids.NodeID, Random: rand.Reader}
+	to.Hostname, _ = os.Hostname()
+	if to.To, err = filepath.Abs(z.output); err != nil {
+		return err
+	}
+	if to.Server, err = o.readOldServer(); err != nil {
+		return err
+	}
+	if len(dirs) == 0 {
+		if dirs = config.LogDirs(to.Server.Values); len(dirs) == 0 {
+			return errors.New("give the broker's log directories, or its server.properties with log.dirs as --config")
+		}
+	}
+	if to.ZooKeeper, err = o.zooKeeperReader(ctx, z, to.Server.Values); err != nil {
+		return err
+	}
+	o.config = "" // the settings of ZooKeeper mode are not those of a node
+	done := false
+	err = o.rescue(dirs, apply, "", func(r rescue.Options) (*rescue.Summary, error) {
+		summary, err := rescue.Convert(ctx, dirs, r, to)
+		done = apply && err == nil
+		return summary, err
+	})
+	if done && !o.json {
+		fmt.Fprintf(o.env.Stdout, "The old directories and ZooKeeper are unchanged. Keep the old broker stopped, and run "+
+			"this as its user:\n  tidemark serve --config %s\n", shell.Quote(filepath.Join(to.To, rescue.ServerFile)))
+	}
+	return err
+}
+
+// readOldServer reads --config without judging its values.
+func (o *options) readOldServer() (s oldconfig.Server, err error) {
+	if o.config == "" {
+		return s, nil
+	}
+	data, err := textfile.ReadBytes(o.config)
+	if err != nil {
+		return s, err
+	}
+	var remarks []string
+	if s.Written, remarks, err = config.ParseProperties(data); err != nil {
+		return s, fmt.Errorf("%s: %w", o.config, err)
+	}
+	for _, remark := range append(remarks, cli.OddDirs(s.Written)...) {
+		o.env.Advise("%s: %s", o.config, remark)
+	}
+	if s.Values, err = provider.Resolve(s.Written, provider.Local()); err != nil {
+		return s, fmt.Errorf("%s: %w", o.config, err)
+	}
+	switch has := func(key string) bool { return config.Trim(s.Values[key]) != "" }; {
+	case has("process.roles"):
+		return s, fmt.Errorf("%s sets process.roles, so it is for KRaft mode: give the file with which the broker ran",
+			o.config)
+	case !has("zookeeper.connect") && !has("broker.id") && len(config.LogDirs(s.Values)) == 0:
+		// Another file would stand for a broker with the default retention.
+		return s, fmt.Errorf("%s has none of zookeeper.connect, broker.id and log.dirs: give the broker's "+
+			"server.properties", o.config)
+	}
+	return s, nil
+}
+
+// zooKeeperReader returns nil if the user has chosen to do without ZooKeeper.
+func (o *options) zooKeeperReader(ctx context.Context, z zooKeeperFlags,
+	props map[string]string) (func() (*zookeeper.Cluster, error), error) {
+	access := zookeeper.Options{Connect: cmp.Or(z.connect, config.Trim(props["zookeeper.connect"]))}
+	switch {
+	case z.without && z.connect+z.digestFile != "":
+		return nil, errors.New("give --zookeeper or --without-zookeeper, not both")
+	case z.without:
+		return nil, nil
+	case access.Connect == "":
+		return nil, errors.New("name the broker's ZooKeeper with --zookeeper HOST:PORT, or with zookeeper.connect in " +
+			"--config. If its data is lost, --without-zookeeper keeps the records")
+	}
+	if z.digestFile != "" {
+		text, err := textfile.Read(z.digestFile)
+		if access.Digest = strings.TrimSpace(text); err != nil || !strings.Contains(text, ":") {
+			return nil, cmp.Or(err, fmt.Errorf("%s must hold one line, USER:PASSWORD", z.digestFile))
+		}
+	}
+	if strings.EqualFold(config.Trim(props["zookeeper.ssl.client.enable"]), "true") {
+		client, err := keystore.NewClient(func(key string) (string, bool) {
+			value, set := props["zookeeper."+key]
+			return config.Trim(value), set
+		}, secretfile.Read, o.env.Now)
+		if err != nil {
+			return nil, fmt.Errorf("the settings zookeeper.ssl.*: %w", err)
+		}
+		access.TLS = client.ForHost
+	}
+	return func() (*zookeeper.Cluster, error) {
+		nodes, err := zookeeper.Fetch(ctx, access)
+		if err != nil {
+			return nil, err
+		}
+		return nodes.Cluster()
+	}, nil
+}
+
+func (o *options) printConversion(v any) {
+	w := o.env.Stdout
+	switch v := v.(type) {
+	case rescue.ConfigChange:
+		fmt.Fprintln(w, printable.Line(v.Owner+": "+v.Key+" "+v.What))
+	case rescue.ConvertedTopic:
+		fmt.Fprintf(w, "topic %s, id %s: %s, %s\n", printable.Line(v.Topic), v.TopicID,
+			phrase.Count(int64(v.Partitions), "partition"), human.FormatBytes(v.SizeBytes))
+		o.printConfigs(v.Configs)
+	case rescue.Converted:
+		count := func(n int, noun string) string { return phrase.Count(int64(n), noun) }
+		fmt.Fprintf(w, "node %d of cluster %s gets %s with %s, %s, %s, %s, %s and %s\n", v.NodeID,
+			printable.Line(v.ClusterID), count(v.Topics, "topic"), count(v.Partitions, "partition"),
+			count(v.BrokerConfigs, "dynamic broker config"), count(v.Users, "SCRAM user"), count(v.Quotas, "quota"),
+			count(v.ACLs, "ACL"), count(v.Tokens, "delegation token"))
+		fmt.Fprintf(w, "the copy needs %s\n", human.FormatBytes(v.SizeBytes))
+	}
+}

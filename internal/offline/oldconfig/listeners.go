@@ -1,0 +1,104 @@
+package oldconfig
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tidemark/internal/config"
+)
+
+const protocolsKey = "listener.security.protocol.map"
+
+// translateListeners spells out the listeners that older keys or dynamic configs describe.
+func (t translation) translateListeners(dynamic map[string]string) {
+	address := func(host, port string) string { return "PLAINTEXT://" + net.JoinHostPort(host, cmp.Or(port, "9092")) }
+	host, port := t.get("host.name"), t.get("port")
+	if t.get("listeners") == "" {
+		t.set("listeners", address(host, port), "")
+	}
+	if h, p := t.get("advertised.host.name"), t.get("advertised.port"); h+p != "" && t.get("advertised.listeners") == "" {
+		t.set("advertised.listeners", address(cmp.Or(h, host), cmp.Or(p, port)), "")
+	}
+	for _, key := range []string{"listeners", "advertised.listeners", protocolsKey} {
+		if value, found := dynamic[key]; found {
+			t.set(key, value, ", its dynamic value")
+			delete(dynamic, key)
+		}
+	}
+}
+
+const firstControllerPort = 9093
+
+// addController adds the listener and the quorum that Kafka needs. The listener is secured like the one on which the
+// old controller reached the broker, because the node's principal there has the right to act for the cluster.
+func (t translation) addController(f Facts) error {
+	b, err := t.listeners()
+	if err != nil {
+		return fmt.Errorf("the broker's listeners: %w", err)
+	}
+	name, port := "CONTROLLER", firstControllerPort
+	for slices.ContainsFunc(b.Listeners, func(l config.Listener) bool { return l.Name == name }) {
+		name = "KRAFT_" + name
+	}
+	for slices.ContainsFunc(slices.Concat(b.Listeners, b.AdvertisedListeners),
+		func(l config.Listener) bool { return l.Port == port }) {
+		port++
+	}
+	like := cmp.Or(strings.ToUpper(t.get("control.plane.listener.name")), b.InterBrokerListenerName)
+	model, mechanism := find(b.Listeners, like), cmp.Or(t.get(config.InterBrokerMechanismKey), "GSSAPI")
+	bound, reached := "127.0.0.1", "127.0.0.1"
+	if model.UsesTLS() || model.UsesSASL() && mechanism == "GSSAPI" { // certificates and tickets name the host
+		bound, reached = model.Host, cmp.Or(find(b.AdvertisedListeners, like).Host, f.Hostname)
+	}
+	t.set("controller.listener.names", name, "")
+	t.set("listeners", strings.TrimRight(t.get("listeners"), ", ")+","+name+"://"+
+		net.JoinHostPort(bound, strconv.Itoa(port)), "")
+	t.set("controller.quorum.voters", fmt.Sprintf("%d@%s", f.NodeID, net.JoinHostPort(reached, strconv.Itoa(port))), "")
+	var protocols []string
+	for pair := range strings.SplitSeq(cmp.Or(t.get(protocolsKey), config.Brokers().Lookup(protocolsKey).Default), ",") {
+		if pair = strings.TrimSpace(pair); pair != "" && !strings.HasPrefix(strings.ToUpper(pair), name+":") {
+			protocols = append(protocols, pair)
+		}
+	}
+	t.set(protocolsKey, strings.Join(append(protocols, name+":"+model.Protocol), ","), "")
+	if model.UsesSASL() {
+		t.set("sasl.mechanism.controller.protocol", mechanism, "")
+	}
+	for _, key := range t.keys() {
+		if rest, found := strings.CutPrefix(key, listenerPrefix(like)); found {
+			t.copy(key, listenerPrefix(name)+rest)
+			t.note(listenerPrefix(name)+rest, "is copied from "+key)
+		}
+	}
+	return nil
+}
+
+func listenerPrefix(name string) string { return "listener.name." + strings.ToLower(name) + "." }
+
+// listeners returns a broker that has only the listeners of the configs.
+func (t translation) listeners() (*config.Broker, error) {
+	props := map[string]string{"node.id": "0", "controller.listener.names": "UNUSED_NAME"}
+	for key := range t.Values {
+		if key == "listeners" || key == "advertised.listeners" || key == protocolsKey ||
+			strings.Contains(key, "inter.broker.") || strings.HasSuffix(key, config.MechanismsKey) {
+			props[key] = t.Values[key]
+		}
+	}
+	config.FillStandalone(props)
+	node, err := config.NewNode(props)
+	if err != nil {
+		return nil, err
+	}
+	return node.Broker(), nil
+}
+
+func find(all []config.Listener, name string) config.Listener {
+	if i := slices.IndexFunc(all, func(l config.Listener) bool { return l.Name == name }); i >= 0 {
+		return all[i]
+	}
+	return config.Listener{Protocol: "PLAINTEXT"}
+}

@@ -1,0 +1,204 @@
+// Package oldconfig translates the configs of a broker in ZooKeeper mode into those of a single KRaft node on which both
+// Tidemark and Kafka 4.3 start. No translation makes a broker delete records sooner.
+package oldconfig
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tidemark/internal/config"
+)
+
+// Note receives each key that does not stay as it is, and what becomes of it. The text holds no secret.
+type Note func(key, what string)
+
+// Server is a server.properties.
+type Server struct {
+	Written map[string]string // the values in the file
+	Values  map[string]string // the same, after config providers have filled their placeholders
+}
+
+// Facts are what the new server.properties must agree with.
+type Facts struct {
+	NodeID   int32
+	LogDirs  []string
+	Hostname string // of this machine
+	// The partition counts of the internal topics, or 0 where one does not exist.
+	OffsetsPartitions, TransactionsPartitions int
+	HasACLs                                   bool
+	// Dynamic holds the broker's own dynamic configs. Those that only a file can hold in KRaft mode are moved out of it.
+	Dynamic map[string]string
+}
+
+// translation changes a set of configs in place.
+type translation struct {
+	Server
+	note Note
+}
+
+func (t translation) get(key string) string { return config.Trim(t.Values[key]) }
+
+func (t translation) put(key, value string) { t.Written[key], t.Values[key] = value, value }
+
+// set takes only values that are no secrets.
+func (t translation) set(key, value, why string) {
+	if t.get(key) != value {
+		t.put(key, value)
+		t.note(key, "is set to "+value+why)
+	}
+}
+
+func (t translation) remove(key string) {
+	delete(t.Written, key)
+	delete(t.Values, key)
+}
+
+func (t translation) drop(key, what string) {
+	if _, found := t.Values[key]; found {
+		t.remove(key)
+		t.note(key, what)
+	}
+}
+
+func (t translation) copy(from, to string) {
+	t.Written[to], t.Values[to] = t.Written[from], t.Values[from]
+}
+
+func (t translation) keys() []string { return slices.Sorted(maps.Keys(t.Values)) }
+
+const unknownKey = "is left out, because Kafka 4 has no such key"
+
+// Translate returns the new server.properties and its meaning. If s is zero, the old file is not known.
+func (s Server) Translate(f Facts, note Note) (Server, *config.Node, error) {
+	t := translation{Server{map[string]string{}, map[string]string{}}, note}
+	maps.Copy(t.Written, s.Written)
+	maps.Copy(t.Values, s.Values)
+	if s.Values == nil {
+		t.set("listeners", "PLAINTEXT://127.0.0.1:9092", ", because the old listeners are not known")
+	}
+	t.identify(f)
+	t.translateListeners(f.Dynamic)
+	if err := t.addController(f); err != nil {
+		return Server{}, nil, err
+	}
+	t.translateSecurity(f.HasACLs && s.Values == nil)
+	t.translateLog("log.")
+	if t.get("log.message.timestamp.after.max.ms") == "" {
+		t.set("log.message.timestamp.after.max.ms", noLimit, ", the old default; Kafka 4 would refuse records that are "+
+			"dated more than an hour ahead")
+	}
+	t.raiseSegment("offsets.topic.segment.bytes")
+	t.raiseSegment("transaction.state.log.segment.bytes")
+	node, err := t.check()
+	if err != nil {
+		return Server{}, nil, fmt.Errorf("the broker's settings do not suit Kafka 4: %w; correct that in a copy of the "+
+			"file, and give the copy as --config", err)
+	}
+	for _, key := range node.Unknown() {
+		t.drop(key, unknownKey)
+	}
+	return t.Server, node, nil
+}
+
+// identify makes the broker a single node with the given id and directories.
+func (t translation) identify(f Facts) {
+	t.set("process.roles", "broker,controller", "")
+	t.drop("broker.id", "is replaced by node.id")
+	t.set("node.id", fmt.Sprint(f.NodeID), "")
+	t.drop("log.dir", "is replaced by log.dirs")
+	t.set("log.dirs", strings.Join(f.LogDirs, ","), "")
+	for _, key := range []string{"metadata.log.dir", "controller.quorum.bootstrap.servers"} {
+		t.drop(key, "is left out, because it was meant for Kafka's own migration")
+	}
+	alone := map[string]string{"default.replication.factor": "1"}
+	config.FillStandalone(alone)
+	for _, key := range slices.Sorted(maps.Keys(alone)) {
+		if alone[key] == "1" && (key != "default.replication.factor" || t.get(key) != "") {
+			t.set(key, "1", "")
+		}
+	}
+	for i, key := range []string{"offsets.topic.num.partitions", "transaction.state.log.num.partitions"} {
+		count := []int{f.OffsetsPartitions, f.TransactionsPartitions}[i]
+		if count > 0 && cmp.Or(t.get(key), config.Brokers().Lookup(key).Default) != fmt.Sprint(count) {
+			t.set(key, fmt.Sprint(count), ", as the topic has them")
+		}
+	}
+}
+
+var oldAuthorizers = []string{"kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"}
+
+func (t translation) translateSecurity(needsAuthorizer bool) {
+	if needsAuthorizer || slices.Contains(oldAuthorizers, t.get("authorizer.class.name")) {
+		t.set("authorizer.class.name", config.StandardAuthorizer, "")
+	}
+	if t.get("principal.builder.class") == "org.apache.kafka.common.security.auth.DefaultPrincipalBuilder" {
+		t.drop("principal.builder.class", "is left out, because Kafka 4 does the same by default")
+	}
+	const oldSecret, newSecret = "delegation.token.master.key", "delegation.token.secret.key"
+	if t.get(oldSecret) != "" && t.get(newSecret) == "" {
+		t.copy(oldSecret, newSecret)
+		t.drop(oldSecret, "is renamed to "+newSecret)
+	}
+}
+
+// check leaves out the values that Kafka 4 refuses, as far as the default is a harmless replacement.
+func (t translation) check() (*config.Node, error) {
+	for {
+		node, err := config.NewNode(t.Values)
+		if err == nil {
+			_, err = node.Topic(nil)
+		}
+		if err == nil {
+			return node, nil
+		}
+		keys := t.keys()
+		i := slices.IndexFunc(keys, func(key string) bool {
+			return strings.Contains(err.Error(), "for configuration "+key+":")
+		})
+		if i < 0 || !isTuning(keys[i]) {
+			return nil, err
+		}
+		t.drop(keys[i], "is left out, because Kafka 4 refuses its value")
+	}
+}
+
+// isTuning reports whether a key decides neither who gets in nor how long anything is kept.
+func isTuning(key string) bool {
+	return !config.IsSecret(config.BrokerResource, key) && !slices.ContainsFunc([]string{"retention", "clean",
+		"expiration", "listener", "ssl", "sasl", "security", "class", "token", "enable", "timestamp"},
+		func(word string) bool { return strings.Contains(key, word) })
+}
+
+var noLimit = strconv.FormatInt(math.MaxInt64, 10)
+
+// minSegmentBytes is the smallest size of segments that Kafka 4 accepts.
+const minSegmentBytes = 1 << 20
+
+func (t translation) raiseSegment(key string) {
+	if n, err := strconv.ParseInt(t.get(key), 10, 64); err == nil && n < minSegmentBytes {
+		t.set(key, fmt.Sprint(minSegmentBytes), ", the least that Kafka 4 accepts")
+	}
+}
+
+// translateLog handles the keys that topics have, and that brokers have with a prefix.
+func (t translation) translateLog(prefix string) {
+	t.raiseSegment(prefix + "segment.bytes")
+	if n, err := strconv.ParseInt(t.get(prefix+"retention.ms"), 10, 64); err == nil && n < -1 {
+		t.set(prefix+"retention.ms", "-1", ", which means the same")
+	}
+	difference := prefix + "message.timestamp.difference.max.ms"
+	if limit := t.get(difference); limit != "" {
+		for _, key := range []string{"before", "after"} {
+			// Kafka 3.6 to 3.9 fall back on the old key while a new one has its default.
+			if key = prefix + "message.timestamp." + key + ".max.ms"; cmp.Or(t.get(key), noLimit) == noLimit {
+				t.set(key, limit, "")
+			}
+		}
+		t.drop(difference, "is replaced by one limit for each direction")
+	}
+}

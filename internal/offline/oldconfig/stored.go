@@ -1,0 +1,58 @@
+package oldconfig
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"tidemark/internal/config"
+)
+
+func ofStored(configs map[string]string, note Note) translation {
+	values := map[string]string{}
+	maps.Copy(values, configs)
+	return translation{Server{values, values}, note}
+}
+
+// Topic returns the configs of a topic as a node accepts them.
+func Topic(node *config.Node, configs map[string]string, note Note) map[string]string {
+	t := ofStored(configs, note)
+	t.translateLog("")
+	if policies := strings.Split(strings.ReplaceAll(t.get("cleanup.policy"), " ", ""), ","); len(policies) > 1 {
+		if once := slices.Compact(slices.Sorted(slices.Values(policies))); len(once) < len(policies) {
+			t.set("cleanup.policy", strings.Join(once, ","), ", which means the same")
+		}
+	}
+	valid := node.ValidOverrides(t.Values)
+	for _, key := range t.keys() {
+		if _, kept := valid[key]; config.TopicResource.Foreign(key) {
+			t.drop(key, unknownKey)
+		} else if !kept {
+			t.drop(key, "is left out, because Kafka 4 refuses its value")
+		}
+	}
+	for _, key := range []string{"retention.ms", "retention.bytes"} {
+		if value, found := valid[key]; found {
+			t.set(key, config.Trim(value), ", because the old retention is not understood")
+		}
+	}
+	return t.Values
+}
+
+// Broker returns dynamic broker configs as a node accepts them. perBroker is false for the defaults of the cluster.
+func Broker(node *config.Node, configs map[string]string, perBroker bool, note Note) map[string]string {
+	t := ofStored(configs, note)
+	t.translateLog("log.")
+	for _, key := range t.keys() {
+		cluster, own := map[string]string{key: t.Values[key]}, map[string]string(nil)
+		if perBroker {
+			cluster, own = own, cluster
+		}
+		if _, refused := node.WithDynamic(cluster, own); !config.IsSetting(key) {
+			t.drop(key, unknownKey)
+		} else if slices.ContainsFunc(refused, func(err error) bool { return strings.Contains(err.Error(), key+" ignored") }) {
+			t.drop(key, "is left out, because Kafka 4 does not take it as a dynamic config")
+		}
+	}
+	return t.Values
+}

@@ -1,0 +1,235 @@
+package rescue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/config"
+	"tidemark/internal/human"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/oldconfig"
+	"tidemark/internal/offline/zookeeper"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// ConvertOptions describe a broker in ZooKeeper mode, and the node that [Convert] makes of it.
+type ConvertOptions struct {
+	// To is the absolute path of the new log directory. Several log directories are copied to its folders 1, 2 and so on.
+	To string
+	// Server holds the broker's settings. It is zero if they are not known.
+	Server oldconfig.Server
+	// ZooKeeper returns the cluster's metadata. If it is nil, the folders alone decide.
+	ZooKeeper func() (*zookeeper.Cluster, error)
+	ClusterID string // "" keeps it
+	NodeID    *int32 // nil keeps it
+	Hostname  string
+	Random    io.Reader // for new ids
+}
+
+// ServerFile is the name of the new settings in [ConvertOptions.To].
+const ServerFile = "server.properties"
+
+// Converted describes the result of Convert.
+type Converted struct {
+	Type       string   `json:"type"` // "converted"
+	ClusterID  string   `json:"clusterId"`
+	NodeID     int32    `json:"nodeId"`
+	LogDirs    []string `json:"logDirs"`
+	ConfigFile string   `json:"configFile"`
+
+	Topics        int   `json:"topics"`
+	Partitions    int   `json:"partitions"`
+	BrokerConfigs int   `json:"brokerConfigs"`
+	Users         int   `json:"users"`
+	Quotas        int   `json:"quotas"`
+	ACLs          int   `json:"acls"`
+	Tokens        int   `json:"tokens"`
+	SizeBytes     int64 `json:"sizeBytes"`
+}
+
+// conversion is one run of Convert.
+type conversion struct {
+	*plan
+	ConvertOptions
+	node     *node
+	brokerID int32 // the old one
+	live     map[kafka.TopicPartition]*folder
+	cluster  *zookeeper.Cluster // without ZooKeeper, what the folders tell
+	topics   []*carriedTopic
+	out      *destination
+
+	server   oldconfig.Server  // the new one
+	settings *config.Node      // its meaning
+	records  []metadata.Record // all but those that depend on the copied logs
+	result   Converted
+}
+
+// Convert copies a stopped broker of ZooKeeper mode into a single KRaft node with a server.properties. It never writes
+// to the broker's directories.
+func Convert(ctx context.Context, dirs []string, o Options, to ConvertOptions) (*Summary, error) {
+	return run(ctx, o, func(p *plan) error {
+		c := &conversion{plan: p, ConvertOptions: to, result: Converted{Type: "converted"}}
+		for _, prepare := range []func() error{func() error { return c.readBroker(dirs) }, c.planTarget, c.readCluster,
+			c.findTopics, c.checkStopped, c.chooseIDs, c.translateServer, c.translateBrokerConfigs, c.translateTopics,
+			c.translateSecurity, c.planCopies} {
+			if err := prepare(); err != nil {
+				return err
+			}
+		}
+		c.add(step{file: c.home().metadataFolder().path, what: "write the metadata", do: c.writeMetadata})
+		c.add(step{file: c.result.ConfigFile, what: "write the new settings",
+			do: c.writeServer})
+		c.add(step{file: c.out.root, what: "write the checkpoints and meta.properties", do: c.finish})
+		c.Report(c.result)
+		return nil
+	})
+}
+
+// home returns the new directory that holds the metadata log.
+func (c *conversion) home() *directory { return c.out.target[c.node.dirs[0]] }
+
+// readOldIdentity reads the meta.properties of ZooKeeper mode. Kafka before 0.9 has none.
+func readOldIdentity(fsys vfs.FS, name string) (checkpoint.MetaProperties, error) {
+	switch _, err := checkpoint.ReadMetaProperties(fsys, name); {
+	case err == nil:
+		return checkpoint.MetaProperties{}, fmt.Errorf("%s is in KRaft mode already, so tidemark serve starts on it as "+
+			"it is", filepath.Dir(name))
+	case !errors.As(err, new(*checkpoint.ZooKeeperError)):
+		return checkpoint.MetaProperties{NodeID: -1}, err
+	}
+	return checkpoint.ReadAnyMetaProperties(fsys, name)
+}
+
+func (c *conversion) readBroker(dirs []string) error {
+	if c.ClusterID != "" || c.NodeID != nil {
+		if err := (AdoptOptions{ClusterID: c.ClusterID, NodeID: c.NodeID}).check(); err != nil {
+			return err
+		}
+	}
+	c.node, c.live = &node{}, map[kafka.TopicPartition]*folder{}
+	for _, path := range dirs {
+		if err := c.node.addDirectory(c.FS, filepath.Clean(path), readOldIdentity, c.checkUnused); err != nil {
+			return err
+		}
+	}
+	for _, f := range c.node.folders {
+		if other := c.live[f.key()]; f.State == layout.Live && other != nil {
+			return fmt.Errorf("%s and %s are the same partition: give the directories of one broker", other.path, f.path)
+		} else if f.State == layout.Live {
+			c.live[f.key()] = f
+		}
+	}
+	return c.findIdentity()
+}
+
+// findIdentity sets the broker's id and the cluster id, as far as the directories and the settings know them.
+func (c *conversion) findIdentity() error {
+	known := &directory{path: "--config", meta: checkpoint.MetaProperties{NodeID: -1}}
+	_, _ = fmt.Sscan(c.Server.Values["broker.id"], &known.meta.NodeID) // an id may be generated
+	for _, d := range c.node.dirs {
+		switch m := &known.meta; {
+		case d.meta.NodeID < 0:
+		case m.NodeID >= 0 && m.NodeID != d.meta.NodeID:
+			return fmt.Errorf("%s belongs to broker %d, but %s to broker %d: give the directories and settings of one "+
+				"broker", known.path, m.NodeID, d.path, d.meta.NodeID)
+		case m.ClusterID != "" && d.meta.ClusterID != "" && m.ClusterID != d.meta.ClusterID:
+			return differentOwners(known, d)
+		default:
+			known.path, m.NodeID, m.ClusterID = d.path, d.meta.NodeID, cmp.Or(m.ClusterID, d.meta.ClusterID)
+		}
+	}
+	if c.brokerID, c.result.ClusterID = known.meta.NodeID, known.meta.ClusterID; c.brokerID < 0 {
+		return fmt.Errorf("%s has no meta.properties: copy that file too, or give --config with the broker.id",
+			c.node.dirs[0].path)
+	}
+	if c.node.home != nil && !slices.ContainsFunc(c.node.dirs, func(d *directory) bool { return d.meta.NodeID >= 0 }) {
+		return fmt.Errorf("%s has a metadata log but no meta.properties, so it is not from ZooKeeper mode", c.node.home.path)
+	}
+	return nil
+}
+
+func (c *conversion) planTarget() (err error) {
+	if c.out, err = c.planDestination("adopt", c.node.dirs, c.To); err != nil {
+		return err
+	}
+	for _, d := range c.node.dirs {
+		c.result.LogDirs = append(c.result.LogDirs, c.out.target[d].path)
+	}
+	c.result.ConfigFile = filepath.Join(c.out.root, ServerFile)
+	return nil
+}
+
+func (c *conversion) readCluster() (err error) {
+	if c.ZooKeeper == nil {
+		c.cluster, err = c.guessCluster()
+		return err
+	}
+	switch c.cluster, err = c.ZooKeeper(); {
+	case err != nil:
+		return err
+	case c.result.ClusterID != "" && c.cluster.ID != c.result.ClusterID:
+		return fmt.Errorf("the broker belongs to cluster %q, but ZooKeeper has cluster %q: %s", c.result.ClusterID,
+			c.cluster.ID, otherZooKeeperAdvice)
+	case c.cluster.Migrating:
+		return errors.New("a KRaft controller has taken over this cluster, so ZooKeeper may be out of date: finish or " +
+			"revert that migration with Kafka 3.9")
+	}
+	return nil
+}
+
+const (
+	otherZooKeeperAdvice = "name the broker's own ZooKeeper and chroot; if its data is lost, --without-zookeeper keeps " +
+		"the records"
+	clusterAdvice = "This command moves only a single broker. Migrate a cluster to KRaft with Kafka 3.9, and then " +
+		"replace its nodes with Tidemark one by one"
+)
+
+// checkStopped looks for sessions. They also show a broker whose directories are a copy, or on another machine.
+func (c *conversion) checkStopped() error {
+	const session = "A killed broker stays registered for zookeeper.session.timeout.ms, 18 s by default"
+	others := slices.DeleteFunc(slices.Clone(c.cluster.Brokers), func(id int32) bool { return id == c.brokerID })
+	switch {
+	case len(others) > 0:
+		return fmt.Errorf("the brokers %v of the same cluster are running. %s", others, clusterAdvice)
+	case len(c.cluster.Brokers) > 0:
+		return c.refuseToApply("in-use", fmt.Errorf("broker %d is registered in ZooKeeper, so it is running; stop the "+
+			"broker first. %s", c.brokerID, session))
+	}
+	return nil
+}
+
+func (c *conversion) chooseIDs() error {
+	fresh, err := controller.NewUUID(c.Random)
+	r := &c.result
+	r.ClusterID, r.NodeID = cmp.Or(c.ClusterID, r.ClusterID, c.cluster.ID, fresh.String()), *cmp.Or(c.NodeID, &c.brokerID)
+	for _, d := range c.out.target {
+		d.meta.ClusterID, d.meta.NodeID = r.ClusterID, r.NodeID
+		if err == nil {
+			d.meta.DirectoryID, err = controller.NewUUID(c.Random)
+		}
+	}
+	for _, t := range c.topics {
+		if err == nil && t.ID == kafka.ZeroUUID {
+			t.ID, err = controller.NewUUID(c.Random)
+		}
+	}
+	return err
+}
+
+// listed names the first few of some things.
+func listed[T any](things []T) string {
+	var names []string
+	for _, thing := range things {
+		names = append(names, fmt.Sprint(thing))
+	}
+	return human.List(names)
+}

@@ -1,0 +1,146 @@
+package rescue
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"tidemark/internal/config"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/oldconfig"
+	"tidemark/internal/offline/zookeeper"
+)
+
+// ConfigChange describes a config that Convert does not carry over as it is.
+type ConfigChange struct {
+	Type  string `json:"type"`  // "configChange"
+	Owner string `json:"owner"` // "server.properties", "all brokers", "broker ID" or "topic NAME"
+	Key   string `json:"key"`
+	What  string `json:"what"`
+}
+
+func (c *conversion) noteFor(owner string) oldconfig.Note {
+	return func(key, what string) { c.Report(ConfigChange{"configChange", owner, key, what}) }
+}
+
+func (c *conversion) partitionCount(topic string) int {
+	if i := slices.IndexFunc(c.topics, func(t *carriedTopic) bool { return t.Name == topic }); i >= 0 {
+		return len(c.topics[i].copies)
+	}
+	return 0
+}
+
+func (c *conversion) translateServer() (err error) {
+	c.server, c.settings, err = c.Server.Translate(oldconfig.Facts{
+		NodeID: c.result.NodeID, LogDirs: c.result.LogDirs, Hostname: c.Hostname, HasACLs: len(c.cluster.ACLs) > 0,
+		OffsetsPartitions:      c.partitionCount(kafka.OffsetsTopic),
+		TransactionsPartitions: c.partitionCount(kafka.TransactionsTopic),
+		Dynamic:                c.cluster.BrokerConfigs[fmt.Sprint(c.brokerID)],
+	}, c.noteFor(ServerFile))
+	if err != nil {
+		return err
+	}
+	if c.Server.Values == nil {
+		c.warn("no-config", "without --config, the broker's listeners, logins, super users and defaults are not known; "+
+			"add them to %s", c.result.ConfigFile)
+	}
+	for _, g := range c.settings.Guards() {
+		c.leave("guard", "Tidemark does not start with %s, which it does not support; without it, %s", g.Key, g.Lost)
+	}
+	hasJAAS := slices.ContainsFunc(slices.Collect(maps.Keys(c.server.Values)), func(key string) bool {
+		return strings.HasSuffix(key, config.JAASKey) || key == config.JAASFileKey
+	})
+	if !hasJAAS && slices.ContainsFunc(c.settings.Broker().Listeners, config.Listener.UsesSASL) {
+		c.warn("jaas", "if the broker found its JAAS file through KAFKA_OPTS, add %s=FILE to %s", config.JAASFileKey,
+			c.result.ConfigFile)
+	}
+	if a, _ := c.settings.Authorizer(); a != nil && c.ZooKeeper == nil && a.AllowIfNoACL {
+		c.warn("open", "with allow.everyone.if.no.acl.found=true and no ACLs, every client may do everything")
+	} else if a != nil && c.ZooKeeper == nil {
+		c.warn("closed", "the authorizer has no ACLs, so it admits only super.users")
+	}
+	return nil
+}
+
+const minISRKey = "min.insync.replicas"
+
+func (c *conversion) translateBrokerConfigs() error {
+	id := fmt.Sprint(c.brokerID)
+	for _, other := range slices.Sorted(maps.Keys(c.cluster.BrokerConfigs)) {
+		if other != "" && other != id && len(c.cluster.BrokerConfigs[other]) > 0 {
+			c.warn("other-broker", "the dynamic configs of broker %s are left out", other)
+		}
+	}
+	noteAll, noteOwn := c.noteFor("all brokers"), c.noteFor("broker "+id)
+	all := oldconfig.Broker(c.settings, c.decrypt(c.cluster.BrokerConfigs[""]), false, noteAll)
+	own := oldconfig.Broker(c.settings, c.decrypt(c.cluster.BrokerConfigs[id]), true, noteOwn)
+	c.result.BrokerConfigs = len(all) + len(own)
+	// The broker's own file may have kept records for longer than Kafka's default does.
+	if c.Server.Values == nil && c.ZooKeeper != nil && all["log.retention.ms"]+own["log.retention.ms"] == "" {
+		all["log.retention.ms"] = "-1"
+		noteAll("log.retention.ms", "is set to -1, because without --config the default retention is not known")
+	}
+	// With eligible leader replicas, Kafka demands this key for the whole cluster and refuses it for one broker.
+	all[minISRKey] = cmp.Or(own[minISRKey], all[minISRKey], config.Trim(c.server.Values[minISRKey]), "1")
+	if own[minISRKey] != "" {
+		delete(own, minISRKey)
+		noteOwn(minISRKey, "becomes the default of all brokers")
+	}
+	var refused []error
+	if c.settings, refused = c.settings.WithDynamic(all, own); len(refused) > 0 {
+		return fmt.Errorf("the dynamic configs of the broker do not suit Kafka 4: %w; change them with kafka-configs "+
+			"while the old broker runs", refused[0])
+	}
+	c.addConfigs(metadata.ClusterConfigs, all)
+	c.addConfigs(metadata.ConfigResource{Type: metadata.ResourceBroker, Name: fmt.Sprint(c.result.NodeID)}, own)
+	return nil
+}
+
+// decrypt returns dynamic configs with their passwords in clear, as KRaft stores them.
+func (c *conversion) decrypt(configs map[string]string) map[string]string {
+	plain := map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		value, err := configs[key], error(nil)
+		if zookeeper.IsEncrypted(value) {
+			value, err = zookeeper.Decrypt(value, config.Trim(c.Server.Values["password.encoder.secret"]),
+				config.Trim(c.Server.Values["password.encoder.old.secret"]))
+		}
+		if err != nil {
+			c.leave("password", "the dynamic config %s is left out, because %v; set it in %s", key, err, c.result.ConfigFile)
+		} else {
+			plain[key] = value
+		}
+	}
+	return plain
+}
+
+func (c *conversion) translateTopics() error {
+	for _, t := range c.topics {
+		note := c.noteFor("topic " + t.Name)
+		t.Configs = oldconfig.Topic(c.settings, t.Configs, note)
+		if internalConfigs[t.Name] != nil && t.Configs["cleanup.policy"] == "" {
+			t.Configs["cleanup.policy"] = "compact"
+			note("cleanup.policy", "is set to compact, as for every internal topic")
+		}
+	}
+	if len(c.cluster.OldGroups) > 0 {
+		c.warn("old-consumers", "these groups keep offsets in ZooKeeper, as before Kafka 0.9, which are not carried "+
+			"over: %s", listed(c.cluster.OldGroups))
+	}
+	return nil
+}
+
+func (c *conversion) addConfigs(owner metadata.ConfigResource, configs map[string]string) {
+	c.records = append(c.records, configRecords(owner, configs)...)
+}
+
+func configRecords(owner metadata.ConfigResource, configs map[string]string) (records []metadata.Record) {
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		records = append(records, metadata.Record{Body: &metadata.ConfigRecord{ResourceType: owner.Type,
+			ResourceName: owner.Name, Name: key, Value: new(configs[key])}})
+	}
+	return records
+}

@@ -1,0 +1,231 @@
+package rescue
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/metalog"
+	"tidemark/internal/human"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+)
+
+// ConvertedTopic describes a topic in the result of Convert.
+type ConvertedTopic struct {
+	Type       string            `json:"type"` // "convertedTopic"
+	Topic      string            `json:"topic"`
+	TopicID    string            `json:"topicId"`
+	Partitions int               `json:"partitions"`
+	SizeBytes  int64             `json:"sizeBytes"`
+	Configs    map[string]string `json:"configs"`
+}
+
+// planCopies adds one step for each log directory.
+func (c *conversion) planCopies() error {
+	byDir := map[*directory][]*logCopy{}
+	for _, t := range c.topics {
+		size := int64(0)
+		for i, one := range t.copies {
+			dir := c.node.dirs[0]
+			if one.from != nil {
+				dir = one.from.dir
+				if err := c.readLog(one.from, one.measureWhole); err != nil {
+					return adviseRepair(err)
+				}
+			}
+			one.to, one.configs = c.out.target[dir].liveFolder(t.Name, int32(i), t.ID), t.Configs
+			byDir[dir], size = append(byDir[dir], one), size+one.size
+		}
+		c.Report(ConvertedTopic{"convertedTopic", t.Name, t.ID.String(), len(t.copies), size, t.Configs})
+		c.result.Topics, c.result.Partitions = c.result.Topics+1, c.result.Partitions+len(t.copies)
+	}
+	for _, dir := range c.node.dirs {
+		size := int64(0)
+		for _, one := range byDir[dir] {
+			size += one.size
+		}
+		c.result.SizeBytes += size
+		c.add(step{file: c.out.target[dir].path, disk: c.out.disk, writeBytes: size, readBytes: size,
+			what: fmt.Sprintf("copy %s from %s", human.FormatBytes(size), dir.path), do: func() error {
+				for _, one := range byDir[dir] {
+					if err := cmp.Or(c.ctx.Err(), c.copyLog(one)); err != nil {
+						return fmt.Errorf("%v: %w", one.to.key(), err)
+					}
+				}
+				return nil
+			}})
+	}
+	return nil
+}
+
+// measureWhole makes c a copy of all of a log, and raises its epoch to the last one that the log knows.
+func (c *logCopy) measureWhole(l *storedLog) (err error) {
+	c.end = logEnd{base: l.ActiveBaseOffset(), pos: math.MaxInt64, offset: l.EndOffset()}
+	if c.start, err = l.startOffset(c.from); err != nil {
+		return err
+	}
+	entries, err := l.fs.ReadDir(c.from.path)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if c.includes(e.Name()) {
+			info, err := l.fs.Stat(c.from.file(e.Name()))
+			if err != nil {
+				return err
+			}
+			c.size += info.Size()
+		}
+	}
+	epochs, err := l.epochs()
+	for _, e := range epochs {
+		c.epoch = max(c.epoch, e.Epoch)
+	}
+	return err
+}
+
+// copyLog copies a partition, and recovers the copy as far as the broker had not flushed it. The indexes of the last
+// segment are always rebuilt, because a killed broker leaves them preallocated.
+func (c *conversion) copyLog(one *logCopy) error {
+	if one.from == nil {
+		return c.createEmpty(one.to)
+	}
+	if err := c.readLog(one.from, one.copyFiles); err != nil {
+		return err
+	}
+	if err := checkpoint.WritePartitionMetadata(c.FS, one.to.file(layout.PartitionMetadataFile), one.to.id); err != nil {
+		return err
+	}
+	point := one.end.base
+	if !one.from.dir.clean.Found {
+		point = min(point, one.from.checkpointed(checkpoint.RecoveryPointFile))
+	}
+	return c.changeLog(one.to, one.configs, point, func(log *commitlog.Log) error {
+		latest, _ := log.LatestEpoch()
+		one.epoch = max(one.epoch, latest)
+		one.to.dir.setCheckpoints(one.to.key(), log, one.start)
+		if cleaned := one.from.checkpointed(checkpoint.CleanerOffsetFile); cleaned > 0 {
+			one.to.dir.checkpoints[checkpoint.CleanerOffsetFile][one.to.key()] = min(cleaned, log.EndOffset())
+		}
+		return nil
+	})
+}
+
+// Without ZooKeeper, clients may hold producer ids and leader epochs that never reached a log. A broker takes a new
+// block of ids at each start, and an epoch at each stop.
+const (
+	spareProducerIDs = 1000 * controller.ProducerIDBlockLen
+	spareEpochs      = 10
+)
+
+// producerRecords returns the record, if one is needed, that continues after the producer ids of the old cluster.
+func (c *conversion) producerRecords(folders []*folder) ([]metadata.Record, error) {
+	next := c.cluster.NextProducerID
+	if c.ZooKeeper != nil {
+		return c.reserveProducerIDs(metadata.NewImage(), next, folders)
+	}
+	for _, f := range folders { // snapshots forget the producers that have expired
+		err := c.readLog(f, func(l *storedLog) error {
+			return l.eachBatch(0, func(_ segmentFile, r *batchlog.Reader) error {
+				if id := r.Header().ProducerID; id < maxReservedID {
+					next = max(next, id+1)
+				}
+				return nil
+			})
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	records, err := c.reserveProducerIDs(metadata.NewImage(), max(next, 1), folders)
+	if err == nil {
+		records[0].Body.(*metadata.ProducerIDsRecord).NextProducerID += spareProducerIDs
+	}
+	return records, err
+}
+
+// brokerEpoch is the epoch of the registration in the new metadata, which is its offset.
+func brokerEpoch() int64 { return int64(len(controller.BootstrapFeatures())) }
+
+// allRecords returns the metadata of a node that has stopped cleanly.
+func (c *conversion) allRecords() ([]metadata.Record, error) {
+	records, id := controller.BootstrapFeatures(), c.result.NodeID
+	level := records[0].Body.(*metadata.FeatureLevelRecord).FeatureLevel
+	self := &metadata.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: brokerEpoch(), Fenced: true}
+	for _, d := range c.node.dirs {
+		self.LogDirs = append(self.LogDirs, c.out.target[d].meta.DirectoryID)
+	}
+	slices.SortFunc(self.LogDirs, kafka.UUID.Compare)
+	records = append(records, metadata.Record{Version: metadata.RegisterBrokerVersion(level), Body: self})
+	records = append(records, c.records...)
+	var folders []*folder
+	for _, t := range c.topics {
+		records = append(records, metadata.Record{Body: &metadata.TopicRecord{Name: t.Name, TopicID: t.ID}})
+		records = append(records, configRecords(metadata.TopicConfigs(t.Name), t.Configs)...)
+		for i, one := range t.copies {
+			old := &metadata.Partition{LeaderEpoch: one.epoch}
+			if c.ZooKeeper == nil {
+				old.LeaderEpoch += spareEpochs
+			}
+			records = append(records, soleReplica(old, id, one.to.dir).Record(t.ID, int32(i), level))
+			folders = append(folders, one.to)
+		}
+	}
+	reserved, err := c.producerRecords(folders)
+	return append(records, reserved...), err
+}
+
+// recordsPerBatch keeps a batch below maxMetadataBatch even if each record holds the longest text.
+const recordsPerBatch = 100
+
+func (c *conversion) writeMetadata() error {
+	records, err := c.allRecords()
+	if err != nil {
+		return err
+	}
+	f := c.home().metadataFolder()
+	if err := c.FS.MkdirAll(f.path, 0o755); err != nil {
+		return err
+	}
+	return c.changeLog(f, nil, 0, func(log *commitlog.Log) error {
+		for batch := range slices.Chunk(records, recordsPerBatch) {
+			if err := c.appendMetadata(log, 1, batch); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// writeServer writes a file that only its owner can read, because it may hold passwords.
+func (c *conversion) writeServer() error {
+	out, err := c.FS.OpenFile(c.result.ConfigFile, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	if _, err = out.WriteAt(c.server.File(), 0); err == nil {
+		err = out.Sync()
+	}
+	return cmp.Or(err, out.Close(), c.FS.SyncDir(c.out.root))
+}
+
+// finish marks the directories as clean, because every log was recovered and closed, and no other replica exists.
+func (c *conversion) finish() error {
+	return c.out.complete(func(_, to *directory) error {
+		if err := metalog.WriteBootstrap(c.FS, to.path, c.Clock()); err != nil {
+			return err
+		}
+		if err := checkpoint.WriteMetaProperties(c.FS, to.file(layout.MetaPropertiesFile), to.meta, c.Clock()); err != nil {
+			return err
+		}
+		return checkpoint.WriteCleanShutdown(c.FS, to.path, brokerEpoch())
+	})
+}

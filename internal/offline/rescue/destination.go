@@ -1,0 +1,170 @@
+package rescue
+
+import (
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"tidemark/internal/offline/owner"
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/repair"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// unfinishedPrefix begins the folder that marks an incomplete copy; the command's name follows. Brokers refuse to start
+// on a folder that is not named like a partition.
+const unfinishedPrefix = "unfinished_copy_of_tidemark_log_"
+
+// destination is the place for a copy of a node. Several log directories go to its folders 1, 2 and so on.
+type destination struct {
+	*plan
+	sources []*directory
+	root    string
+	marker  string
+	disk    string // root, or its nearest parent that exists
+	target  map[*directory]*directory
+}
+
+// planDestination plans the first step of a command that copies log directories to root.
+func (p *plan) planDestination(command string, sources []*directory, root string) (*destination, error) {
+	d := &destination{plan: p, sources: sources, root: filepath.Clean(root),
+		marker: unfinishedPrefix + strings.ReplaceAll(command, "-", "_")}
+	return d, d.prepare()
+}
+
+func (c *destination) prepare() error {
+	for c.disk = c.root; c.disk != filepath.Dir(c.disk); c.disk = filepath.Dir(c.disk) {
+		if _, err := c.FS.Stat(c.disk); err == nil {
+			break
+		} else if rawlog.IgnoreAbsent(err) != nil {
+			return err
+		}
+	}
+	c.target = map[*directory]*directory{}
+	for i, d := range c.sources {
+		if c.isInside(c.disk, d.path) || c.isInside(d.path, c.root) {
+			return fmt.Errorf("%s and the log directory %s overlap: choose another place for the copy", c.root, d.path)
+		}
+		to := &directory{path: c.root, checkpoints: map[string]checkpoint.Offsets{}}
+		if len(c.sources) > 1 {
+			to.path = filepath.Join(c.root, strconv.Itoa(i+1))
+		}
+		for _, name := range checkpointFiles {
+			to.checkpoints[name] = checkpoint.Offsets{}
+		}
+		c.target[d] = to
+	}
+	entries, err := c.FS.ReadDir(c.root)
+	if rawlog.IgnoreAbsent(err) != nil {
+		return err
+	}
+	what := "create the directory"
+	if c.isUnfinished() {
+		what = "remove the unfinished copy in it"
+	} else if len(entries) > 0 {
+		return fmt.Errorf("%s is not empty: give a new or empty directory for the copy", c.root)
+	}
+	c.add(step{file: c.root, what: what, do: func() error { return c.begin(entries) }})
+	return nil
+}
+
+// isUnfinished reports whether an interrupted run has left a copy on which no broker can have worked.
+func (c *destination) isUnfinished() bool {
+	exists := func(path ...string) bool {
+		_, err := c.FS.Stat(filepath.Join(path...))
+		return err == nil
+	}
+	for _, d := range c.target {
+		if exists(d.path, layout.LockFile) && !exists(d.path, c.marker) {
+			return false
+		}
+	}
+	return exists(c.root, c.marker)
+}
+
+// isInside reports whether path is dir or lies below it, whatever links lead there.
+func (c *destination) isInside(path, dir string) bool {
+	if rel, err := filepath.Rel(dir, path); err == nil && filepath.IsLocal(rel) {
+		return true
+	}
+	placeOf := func(path string) (place vfs.Place) {
+		if info, err := c.FS.Stat(path); err == nil {
+			place, _ = vfs.PlaceOf(info)
+		}
+		return place
+	}
+	outer := placeOf(dir)
+	for below := (vfs.Place{}); ; path += "/.." { // filepath.Dir would not follow links
+		switch here := placeOf(path); here {
+		case below, vfs.Place{}:
+			return false
+		case outer:
+			return true
+		default:
+			below = here
+		}
+	}
+}
+
+// begin marks the directories as unfinished, and removes what an earlier run has left.
+func (c *destination) begin(leftovers []fs.DirEntry) error {
+	if err := c.mark(c.root, c.sources[0]); err != nil {
+		return err
+	}
+	if err := c.lock(c.root); err != nil {
+		return err
+	}
+	for _, e := range leftovers {
+		if e.Name() != c.marker && e.Name() != layout.LockFile {
+			if err := c.FS.RemoveAll(filepath.Join(c.root, e.Name())); err != nil {
+				return err
+			}
+		}
+	}
+	for _, d := range c.sources {
+		if err := c.mark(c.target[d].path, d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mark creates a directory of the copy. It and its new parents get the owner of the source.
+func (c *destination) mark(dir string, source *directory) error {
+	if err := c.FS.MkdirAll(filepath.Join(dir, c.marker), 0o755); err != nil {
+		return err
+	}
+	for ; ; dir = filepath.Dir(dir) {
+		if dir != c.disk || dir == c.root {
+			owner.Like(c.FS, dir, source.path)
+		}
+		if err := c.FS.SyncDir(dir); err != nil || dir == c.disk {
+			return err
+		}
+	}
+}
+
+// complete lets write add the last files of each directory, and then makes the copy usable.
+func (c *destination) complete(write func(from, to *directory) error) error {
+	for _, d := range c.sources {
+		if err := c.checkUnused(d.path); err != nil { // a broker may have started meanwhile
+			return err
+		}
+		if err := c.writeCheckpoints(c.target[d]); err != nil {
+			return err
+		}
+		if err := write(d, c.target[d]); err != nil {
+			return err
+		}
+	}
+	for _, d := range c.sources {
+		if err := repair.RemoveDurably(c.FS, c.target[d].file(c.marker)); err != nil {
+			return err
+		}
+	}
+	return repair.RemoveDurably(c.FS, filepath.Join(c.root, c.marker))
+}

@@ -1,0 +1,149 @@
+// Package zookeeper reads what a Kafka cluster keeps in ZooKeeper. It never writes there.
+//
+// [Fetch] copies the nodes, and [Nodes.Cluster] turns them into plain values. No error quotes the content of a node,
+// which may be a secret.
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/go-zookeeper/zk"
+	"golang.org/x/sync/errgroup"
+)
+
+// Nodes holds the content of nodes by their path below the chroot.
+type Nodes map[string]string
+
+const (
+	clusterIDPath     = "/cluster/id"
+	controllerPath    = "/controller"
+	brokersPath       = "/brokers/ids"
+	topicsPath        = "/brokers/topics"
+	configPath        = "/config"
+	deletionsPath     = "/admin/delete_topics"
+	reassignmentsPath = "/admin/reassign_partitions"
+	producerIDsPath   = "/latest_producer_id_block"
+	literalACLsPath   = "/kafka-acl"
+	prefixedACLsPath  = "/kafka-acl-extended/prefixed"
+	tokensPath        = "/delegation_token/tokens"
+	consumersPath     = "/consumers"
+)
+
+// trees are read with all that is below them.
+var trees = []string{clusterIDPath, controllerPath, brokersPath, topicsPath, configPath + "/topics",
+	configPath + "/brokers", configPath + "/users", configPath + "/clients", configPath + "/ips", deletionsPath,
+	reassignmentsPath, producerIDsPath, literalACLsPath, prefixedACLsPath, tokensPath, consumersPath}
+
+// parallelReads hides the latency of the network.
+const parallelReads = 16
+
+const loginAdvice = "Tidemark can log in with ZooKeeper's digest scheme (--zookeeper-digest-file) or a TLS certificate, " +
+	"but not with SASL. For SASL, restart ZooKeeper for the time of the move with skipACL=yes and " +
+	"clientPortAddress=127.0.0.1 in its properties, and without the settings that enforce a login"
+
+// Fetch reads Kafka's nodes. A node that it may not read is an error.
+func Fetch(ctx context.Context, o Options) (Nodes, error) {
+	servers, chroot, err := parseConnect(o.Connect)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := o.connect(ctx, servers)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, conn.Close)()
+	r := &reader{conn: conn, chroot: chroot, nodes: Nodes{}}
+	if err := r.readTrees(); err != nil {
+		return nil, fmt.Errorf("ZooKeeper at %s: %w", o.Connect, errors.Join(ctx.Err(), err))
+	}
+	if _, found := r.nodes[topicsPath]; !found {
+		return nil, fmt.Errorf("ZooKeeper at %s has no %s, so it is not the broker's, the chroot is wrong, or it has "+
+			"lost its data%s", o.Connect, chroot+topicsPath, r.suggestChroots())
+	}
+	return r.nodes, nil
+}
+
+type reader struct {
+	conn   *zk.Conn
+	chroot string
+
+	mu    sync.Mutex
+	nodes Nodes
+	next  []string // the paths of the next level
+}
+
+func (r *reader) readTrees() error {
+	for level := trees; len(level) > 0; level, r.next = r.next, nil {
+		var group errgroup.Group
+		group.SetLimit(parallelReads)
+		for _, name := range level {
+			group.Go(func() error { return r.read(name) })
+		}
+		if err := group.Wait(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *reader) read(name string) error {
+	var children []string
+	data, stat, err := r.conn.Get(r.chroot + name)
+	if err == nil && stat.NumChildren > 0 {
+		children, _, err = r.conn.Children(r.chroot + name)
+	}
+	switch {
+	case errors.Is(err, zk.ErrNoNode):
+		return nil
+	case errors.Is(err, zk.ErrNoAuth):
+		return fmt.Errorf("no right to read %s (NoAuth). %s", r.chroot+name, loginAdvice)
+	case err != nil:
+		return fmt.Errorf("read %s: %w. If the server demands a login: %s", r.chroot+name, err, loginAdvice)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.nodes[name] = string(data)
+	for _, child := range children {
+		r.next = append(r.next, name+"/"+child)
+	}
+	return nil
+}
+
+// suggestChroots names the places near the top where this ZooKeeper does hold topics.
+func (r *reader) suggestChroots() string {
+	top, _, _ := r.conn.Children("/") // a hint is optional
+	slices.Sort(top)
+	var found []string
+	for _, name := range append([]string{""}, top...) {
+		if exists, _, _ := r.conn.Exists(path.Join("/", name, topicsPath)); exists {
+			found = append(found, "/"+name)
+		}
+	}
+	if found == nil {
+		return ""
+	}
+	return "; it has a Kafka under " + strings.Join(found, " and ")
+}
+
+// children returns the sorted names of the nodes directly below a path.
+func (n Nodes) children(parent string) []string {
+	return slices.DeleteFunc(n.below(parent), func(name string) bool { return strings.Contains(name, "/") })
+}
+
+// below returns the sorted paths of all nodes below a path, relative to it.
+func (n Nodes) below(parent string) (names []string) {
+	for name := range n {
+		if rest, found := strings.CutPrefix(name, parent+"/"); found {
+			names = append(names, rest)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
