@@ -122,10 +122,7 @@ func (o *options) zooKeeperReader(ctx context.Context, z zooKeeperFlags,
 		}
 	}
 	if strings.EqualFold(config.Trim(props["zookeeper.ssl.client.enable"]), "true") {
-		client, err := keystore.NewClient(func(key string) (string, bool) {
-			value, set := props["zookeeper."+key]
-			return config.Trim(value), set
-		}, secretfile.Read, o.env.Now)
+		client, err := keystore.NewClient(zooKeeperTLS(props), secretfile.Read, o.env.Now)
 		if err != nil {
 			return nil, fmt.Errorf("the settings zookeeper.ssl.*: %w", err)
 		}
@@ -138,6 +135,19 @@ func (o *options) zooKeeperReader(ctx context.Context, z zooKeeperFlags,
 		}
 		return nodes.Cluster()
 	}, nil
+}
+
+// zooKeeperTLS presents the keys zookeeper.ssl.* as those of a Kafka client. ZooKeeper tells the type of a store from
+// the name of its file.
+func zooKeeperTLS(props map[string]string) keystore.Settings {
+	return func(key string) (string, bool) {
+		value, set := props["zookeeper."+key]
+		store, isType := strings.CutSuffix(key, ".type")
+		if isType && !set && strings.EqualFold(filepath.Ext(config.Trim(props["zookeeper."+store+".location"])), ".pem") {
+			return "PEM", true
+		}
+		return config.Trim(value), set
+	}
 }
 
 func (o *options) printConversion(v any) {

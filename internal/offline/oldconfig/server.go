@@ -92,8 +92,8 @@ func (s Server) Translate(f Facts, note Note) (Server, *config.Node, error) {
 		t.set("log.message.timestamp.after.max.ms", noLimit, ", the old default; Kafka 4 would refuse records that are "+
 			"dated more than an hour ahead")
 	}
-	t.raiseSegment("offsets.topic.segment.bytes")
-	t.raiseSegment("transaction.state.log.segment.bytes")
+	t.raise("offsets.topic.segment.bytes", minSegmentBytes)
+	t.raise("transaction.state.log.segment.bytes", minSegmentBytes)
 	node, err := t.check()
 	if err != nil {
 		return Server{}, nil, fmt.Errorf("the broker's settings do not suit Kafka 4: %w; correct that in a copy of the "+
@@ -179,15 +179,15 @@ var noLimit = strconv.FormatInt(math.MaxInt64, 10)
 // minSegmentBytes is the smallest size of segments that Kafka 4 accepts.
 const minSegmentBytes = 1 << 20
 
-func (t translation) raiseSegment(key string) {
-	if n, err := strconv.ParseInt(t.get(key), 10, 64); err == nil && n < minSegmentBytes {
-		t.set(key, fmt.Sprint(minSegmentBytes), ", the least that Kafka 4 accepts")
+func (t translation) raise(key string, least int64) {
+	if n, err := strconv.ParseInt(t.get(key), 10, 64); err == nil && n < least {
+		t.set(key, fmt.Sprint(least), ", the least that Kafka 4 accepts")
 	}
 }
 
 // translateLog handles the keys that topics have, and that brokers have with a prefix.
 func (t translation) translateLog(prefix string) {
-	t.raiseSegment(prefix + "segment.bytes")
+	t.raise(prefix+"segment.bytes", minSegmentBytes)
 	if n, err := strconv.ParseInt(t.get(prefix+"retention.ms"), 10, 64); err == nil && n < -1 {
 		t.set(prefix+"retention.ms", "-1", ", which means the same")
 	}

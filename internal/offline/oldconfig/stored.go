@@ -18,6 +18,7 @@ func ofStored(configs map[string]string, note Note) translation {
 func Topic(node *config.Node, configs map[string]string, note Note) map[string]string {
 	t := ofStored(configs, note)
 	t.translateLog("")
+	t.raise("flush.messages", 1)
 	if policies := strings.Split(strings.ReplaceAll(t.get("cleanup.policy"), " ", ""), ","); len(policies) > 1 {
 		if once := slices.Compact(slices.Sorted(slices.Values(policies))); len(once) < len(policies) {
 			t.set("cleanup.policy", strings.Join(once, ","), ", which means the same")

@@ -230,7 +230,7 @@ func (c *conversion) checkPartitionCount(topic string, count int) error {
 	fits := true
 	for _, f := range liveFolders(c.node.folders, topic) {
 		err := c.eachRecord(f, func(h record.Header, r *record.Record) {
-			if !h.Attributes.IsControl() && len(r.Key) >= 4 {
+			if !h.IsControl() && len(r.Key) >= 4 {
 				name := r.Key[4:min(len(r.Key), 4+int(binary.BigEndian.Uint16(r.Key[2:])))]
 				fits = fits && coordinator.PartitionFor(string(name), int32(count)) == f.Partition
 			}
