@@ -141,7 +141,7 @@ func (c *client) commitOffsets() {
 
 func (c *client) addACLs() {
 	for _, b := range []*kadm.ACLBuilder{
-		kadm.NewACLs().Allow("User:alice").Topics("ord", "tab").Groups("team/a").TransactionalIDs("tx").
+		kadm.NewACLs().Allow("User:alice").Topics("ord", "tab").Groups("team a%2F").TransactionalIDs("tx").
 			ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpAll),
 		kadm.NewACLs().Deny("User:alice").Topics("table").ResourcePatternType(kadm.ACLPatternLiteral).
 			Operations(kadm.OpWrite),

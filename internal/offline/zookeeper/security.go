@@ -100,7 +100,7 @@ func splitFields(text, separator string) map[string]string {
 	return fields
 }
 
-// acls reads the nodes TYPE/NAME. Kafka does not encode the names, so one with slashes spans several nodes.
+// acls reads the nodes TYPE/NAME. Kafka does not encode the names, so that of a/b lies below the node of a.
 func (p *parser) acls(root string, prefixed bool) (all []ACL) {
 	for _, path := range p.nodes.below(root) {
 		kind, name, found := strings.Cut(path, "/")
