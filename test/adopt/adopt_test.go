@@ -170,6 +170,9 @@ func TestVersionsAdopt(t *testing.T) {
 			c := connect(t, addr, asAdmin)
 			got := c.view()
 			same(t, "without ZooKeeper", h.seen.only("data"), got.only("data"))
+			if !oracle.Before(r.Version, "3.0") { // Kafka 2.8 stores no id in a new partition
+				same(t, "topic ids", h.seen.only("id"), got.only("id"))
+			}
 			same(t, "retention", view{"config orders retention.bytes": "-1", "config orders retention.ms": "-1"},
 				got.only("config orders retention"))
 			same(t, "internal topics", h.seen.only("config __consumer_offsets cleanup"),

@@ -50,7 +50,7 @@ func connect(t *testing.T, addr string, login sasl.Mechanism, options ...kgo.Opt
 	return &client{c, admin, t, addr}
 }
 
-// view holds what clients see. A key begins with its kind: data, config or security.
+// view holds what clients see. A key begins with its kind: id, data, config or security.
 type view map[string]string
 
 func (v view) put(value any, key ...any) {
@@ -103,7 +103,8 @@ func (c *client) readTopics(v view) error {
 	}
 	v.put(fmt.Sprint(*all.ClusterID, all.Brokers[0].NodeID), "data cluster")
 	for _, t := range all.Topics {
-		v.put(fmt.Sprintf("%x %d", t.TopicID, len(t.Partitions)), "data", *t.Topic)
+		v.put(len(t.Partitions), "data", *t.Topic)
+		v.put(t.TopicID, "id", *t.Topic)
 		described, err := c.admin.DescribeTopicConfigs(c.t.Context(), *t.Topic)
 		if err != nil || described[0].Err != nil {
 			return cmp.Or(err, described[0].Err)
@@ -223,9 +224,9 @@ func (c *client) readSecurity(v view) error {
 		}
 	}
 	users, err := c.admin.DescribeUserSCRAMs(c.t.Context())
-	for name, user := range users {
+	for name, user := range users { // ZooKeeper mode describes a name as it has encoded it
 		for _, credential := range user.CredInfos {
-			v.put(credential.Iterations, "security user", name, credential.Mechanism)
+			v.put(credential.Iterations, "security user", strings.ReplaceAll(name, "%40", "@"), credential.Mechanism)
 		}
 	}
 	return cmp.Or(err, kerr.ErrorForCode(acls.ErrorCode))

@@ -87,7 +87,7 @@ func adoptCommand(o *options) *cobra.Command {
 // directories. It comes before complaints about missing ids or old settings.
 func RefuseZooKeeperMode(dirs []string) error {
 	for _, dir := range dirs {
-		_, err := checkpoint.ReadMetaProperties(vfs.OS(), filepath.Join(dir, layout.MetaPropertiesFile))
+		_, err := checkpoint.ReadMetaProperties(vfs.OS(), filepath.Join(dir, layout.MetaPropertiesFile), dirs...)
 		if errors.As(err, new(*checkpoint.ZooKeeperError)) {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/test/golden"
 )
 
 func eachPath(t *testing.T, dir string, each func(path string, info fs.FileInfo) error) {
@@ -63,6 +64,11 @@ func TestToolsKeepOwnerAndMode(t *testing.T) {
 	run("repair --apply DIR", dir)
 	run("as-of --apply now DIR NEW", copies)
 	run("adopt --apply --node-id 7 DIR", dir)
+	old, converted := golden.OlderKafka(t, "2.8.2"), t.TempDir()
+	eachPath(t, old, func(path string, info fs.FileInfo) error {
+		return errors.Join(os.Chown(path, uid, gid), os.Chmod(path, modes[info.IsDir()]))
+	})
+	run("adopt --apply --without-zookeeper -o "+converted+" "+old, converted)
 	run("export -o DIR OTHER/shop-0", dir)
 
 	if err := os.Chmod(segment, 0o644); err != nil {

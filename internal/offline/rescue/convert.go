@@ -86,6 +86,7 @@ func Convert(ctx context.Context, dirs []string, o Options, to ConvertOptions) (
 			}
 		}
 		c.add(step{file: c.home().metadataFolder().path, what: "write the metadata", do: c.writeMetadata})
+		c.planSnapshot(c.home()) // Kafka reads dynamic configs from it before it opens its listeners and logs
 		c.add(step{file: c.result.ConfigFile, what: "write the new settings",
 			do: c.writeServer})
 		c.add(step{file: c.out.root, what: "write the checkpoints and meta.properties", do: c.finish})

@@ -205,9 +205,9 @@ func (c *conversion) writeMetadata() error {
 	})
 }
 
-// writeServer writes a file that only its owner can read, because it may hold passwords.
+// writeServer keeps other users out, because the file may hold passwords.
 func (c *conversion) writeServer() error {
-	out, err := c.FS.OpenFile(c.result.ConfigFile, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	out, err := c.FS.OpenFile(c.result.ConfigFile, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o640)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ const (
 func parseConnect(text string) (servers []string, chroot string, err error) {
 	list, chroot, _ := strings.Cut(text, "/")
 	if chroot = strings.TrimRight("/"+strings.TrimSpace(chroot), "/"); strings.ContainsAny(chroot, ",") ||
-		strings.Contains(chroot, "//") {
+		strings.Contains(text, "//") {
 		return nil, "", fmt.Errorf("ZooKeeper's address %q: write HOST:PORT,HOST:PORT/CHROOT, with no scheme and with "+
 			"the chroot only once, at the end", text)
 	}
