@@ -3,6 +3,7 @@ package oldconfig
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -68,13 +69,22 @@ func (t translation) addController(f Facts) error {
 	if model.UsesSASL() {
 		t.set("sasl.mechanism.controller.protocol", mechanism, "")
 	}
-	for _, key := range t.keys() {
-		if rest, found := strings.CutPrefix(key, listenerPrefix(like)); found {
-			t.copy(key, listenerPrefix(name)+rest)
-			t.note(listenerPrefix(name)+rest, "is copied from "+key)
+	t.copyListener(listenerPrefix(like), listenerPrefix(name), f.Dynamic)
+	return nil
+}
+
+// copyListener includes the dynamic keys, because a broker may keep the passwords of its key store only there.
+func (t translation) copyListener(from, to string, dynamic map[string]string) {
+	for _, source := range []Server{t.Server, {dynamic, dynamic}} {
+		for _, key := range slices.Sorted(maps.Keys(source.Values)) {
+			if rest, found := strings.CutPrefix(key, from); found {
+				if _, again := t.Values[to+rest]; !again {
+					t.note(to+rest, "is copied from "+key)
+				}
+				t.Written[to+rest], t.Values[to+rest] = source.Written[key], source.Values[key]
+			}
 		}
 	}
-	return nil
 }
 
 func listenerPrefix(name string) string { return "listener.name." + strings.ToLower(name) + "." }

@@ -31,7 +31,7 @@ type Facts struct {
 	// The partition counts of the internal topics, or 0 where one does not exist.
 	OffsetsPartitions, TransactionsPartitions int
 	HasACLs                                   bool
-	// Dynamic holds the broker's own dynamic configs. Those that only a file can hold in KRaft mode are moved out of it.
+	// Dynamic holds the broker's own dynamic configs, in clear. Those that need a file in KRaft mode are moved out.
 	Dynamic map[string]string
 }
 
@@ -63,10 +63,6 @@ func (t translation) drop(key, what string) {
 		t.remove(key)
 		t.note(key, what)
 	}
-}
-
-func (t translation) copy(from, to string) {
-	t.Written[to], t.Values[to] = t.Written[from], t.Values[from]
 }
 
 func (t translation) keys() []string { return slices.Sorted(maps.Keys(t.Values)) }
@@ -141,7 +137,7 @@ func (t translation) translateSecurity(needsAuthorizer bool) {
 	}
 	const oldSecret, newSecret = "delegation.token.master.key", "delegation.token.secret.key"
 	if t.get(oldSecret) != "" && t.get(newSecret) == "" {
-		t.copy(oldSecret, newSecret)
+		t.Written[newSecret], t.Values[newSecret] = t.Written[oldSecret], t.Values[oldSecret]
 		t.drop(oldSecret, "is renamed to "+newSecret)
 	}
 }

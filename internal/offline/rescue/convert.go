@@ -67,10 +67,11 @@ type conversion struct {
 	topics   []*carriedTopic
 	out      *destination
 
-	server   oldconfig.Server  // the new one
-	settings *config.Node      // its meaning
-	records  []metadata.Record // all but those that depend on the copied logs
-	result   Converted
+	ownConfigs map[string]string // the broker's dynamic ones, in clear
+	server     oldconfig.Server  // the new one
+	settings   *config.Node      // its meaning
+	records    []metadata.Record // all but those that depend on the copied logs
+	result     Converted
 }
 
 // Convert copies a stopped broker of ZooKeeper mode into a single KRaft node with a server.properties. It never writes

@@ -34,11 +34,12 @@ func (c *conversion) partitionCount(topic string) int {
 }
 
 func (c *conversion) translateServer() (err error) {
+	c.ownConfigs = c.decrypt(c.cluster.BrokerConfigs[fmt.Sprint(c.brokerID)])
 	c.server, c.settings, err = c.Server.Translate(oldconfig.Facts{
 		NodeID: c.result.NodeID, LogDirs: c.result.LogDirs, Hostname: c.Hostname, HasACLs: len(c.cluster.ACLs) > 0,
 		OffsetsPartitions:      c.partitionCount(kafka.OffsetsTopic),
 		TransactionsPartitions: c.partitionCount(kafka.TransactionsTopic),
-		Dynamic:                c.cluster.BrokerConfigs[fmt.Sprint(c.brokerID)],
+		Dynamic:                c.ownConfigs,
 	}, c.noteFor(ServerFile))
 	if err != nil {
 		return err
@@ -76,7 +77,7 @@ func (c *conversion) translateBrokerConfigs() error {
 	}
 	noteAll, noteOwn := c.noteFor("all brokers"), c.noteFor("broker "+id)
 	all := oldconfig.Broker(c.settings, c.decrypt(c.cluster.BrokerConfigs[""]), false, noteAll)
-	own := oldconfig.Broker(c.settings, c.decrypt(c.cluster.BrokerConfigs[id]), true, noteOwn)
+	own := oldconfig.Broker(c.settings, c.ownConfigs, true, noteOwn)
 	c.result.BrokerConfigs = len(all) + len(own)
 	// The broker's own file may have kept records for longer than Kafka's default does.
 	if c.Server.Values == nil && c.ZooKeeper != nil && all["log.retention.ms"]+own["log.retention.ms"] == "" {
