@@ -83,6 +83,23 @@ func TestDirectoriesGetIDsWithTheLevel(t *testing.T) {
 	}
 }
 
+func TestNewDirectoryAtAnOldLevel(t *testing.T) {
+	t.Parallel()
+	dirs := []string{golden.OlderKafka(t, "3.3.2"), t.TempDir()}
+	for _, to := range []string{dirs[1], dirs[0]} {
+		b := startBroker(t, strings.Join(dirs, ","), nil)
+		moveEverything(t, b, to)
+		if got := consumeValues(t, b, "orders", 3); !slices.Equal(got, []string{"a", "b", "c"}) {
+			t.Errorf("got the records %v", got)
+		}
+		stopBroker(t, b)
+		must(os.Stat(filepath.Join(to, "orders-0")))
+	}
+	if meta := string(must(os.ReadFile(filepath.Join(dirs[1], "meta.properties")))); strings.Contains(meta, "directory.id") {
+		t.Errorf("Kafka 3.3 refuses this meta.properties beside its own:\n%s", meta)
+	}
+}
+
 // Kafka's migration from ZooKeeper leaves meta.properties as it was.
 func TestMigratedDirectories(t *testing.T) {
 	t.Parallel()

@@ -132,7 +132,9 @@ func (s *Set) formatOne(d *directory, clusterID string, nodeID int32) error {
 		return nil
 	}
 	m := checkpoint.MetaProperties{ClusterID: clusterID, NodeID: nodeID, DirectoryID: d.meta.DirectoryID}
-	if m.DirectoryID == kafka.ZeroUUID {
+	if slices.ContainsFunc(s.all(), (*directory).lacksID) {
+		m.DirectoryID = kafka.ZeroUUID // see AddIDs
+	} else if m.DirectoryID == kafka.ZeroUUID {
 		m.DirectoryID = s.opts.NewID()
 	}
 	name := d.file(checkpoint.MetaPropertiesFile)
@@ -157,6 +159,9 @@ func (s *Set) formatOne(d *directory, clusterID string, nodeID int32) error {
 	d.meta, d.formatted, d.identityErr = m, true, nil
 	return nil
 }
+
+// lacksID reports whether a Kafka before 3.7 has formatted the directory.
+func (d *directory) lacksID() bool { return d.formatted && d.meta.DirectoryID == kafka.ZeroUUID }
 
 // AddIDs gives an id to each online directory that a Kafka before 3.7 has formatted. Call it after Format, and only if
 // the metadata records such ids: the older Kafkas refuse directories whose meta.properties differ in any key.
