@@ -29,7 +29,7 @@ func (w *world) checkMetadata(s *server) {
 		w.t.Errorf("cluster id %s, was %s", *cluster, w.clusterID)
 	}
 	got := s.Metadata(w.t)
-	for _, internal := range []string{"__consumer_offsets", "__transaction_state"} {
+	for _, internal := range []string{"__consumer_offsets", "__transaction_state", "__share_group_state"} {
 		delete(got, internal)
 	}
 	if len(got) != len(w.topics) {

@@ -45,19 +45,31 @@ const (
 // among them.
 func TestRelayOfCompaction(t *testing.T) {
 	w := newWorld(t, oracle.Version, 1)
+	w.settings = eagerCleaner
+	w.relayCompacted("K T K! T! K")
+}
+
+var eagerCleaner = map[string]string{"log.cleaner.backoff.ms": "100"}
+
+func (w *world) relayCompacted(order string) {
+	t := w.t
 	w.compacts = true
-	w.settings = map[string]string{"log.cleaner.backoff.ms": "100"}
 	c := &compactedTopic{w: w, rng: rand.New(rand.NewPCG(7, 7)), state: make(map[string]string),
 		next: make(map[int64]int32)}
-	for _, l := range legs("K T K! T! K") {
+	for _, l := range legs(order) {
 		w.legs++
 		t.Run(l.String(), func(t *testing.T) {
 			w.t, w.excused = t, nil
 			s := w.start(l)
 			if w.legs == 1 {
 				c.create(s)
+				w.create(s, &topic{name: groupTopic, partitions: 5})
 			}
 			c.check(s)
+			for _, p := range w.parts {
+				p.check(s)
+				p.change(s)
+			}
 			c.write(s)
 			c.transact(s)
 			c.commit(s)
@@ -72,7 +84,11 @@ func TestRelayOfCompaction(t *testing.T) {
 }
 
 func (c *compactedTopic) create(s *server) {
-	s.CreateTopic(c.w.t, compactedName, 1, "cleanup.policy", "compact", "internal.segment.bytes", "3000",
+	roll, at := "internal.segment.bytes", "3000"
+	if oracle.Before(c.w.kafka.Version, "4.1") {
+		roll, at = "segment.ms", "50"
+	}
+	s.CreateTopic(c.w.t, compactedName, 1, "cleanup.policy", "compact", roll, at,
 		"index.interval.bytes", "200", "min.cleanable.dirty.ratio", "0", "delete.retention.ms", "2000",
 		"file.delete.delay.ms", "100")
 	c.commit(s)

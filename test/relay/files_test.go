@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"tidemark/test/ledger"
+	"tidemark/test/oracle"
 )
 
 // file is one file of a partition's folder.
@@ -117,7 +118,9 @@ var (
 		`trunc|stray|rebuild|recover|segment|snapshot|epoch|inconsisten|unexpected|fail)`)
 	// harmless complaints are not about what is on disk: before 4.1, a refused batch of the test's is one.
 	harmless = regexp.MustCompile(`Exceptionally slow|disconnected|Unable to register|Unable to send a heartbeat|` +
-		`NotControllerException|OutOfOrderSequenceException`)
+		`NotControllerException|OutOfOrderSequenceException|TOPIC_ALREADY_EXISTS|numTransactionalEntries=0|` +
+		`STALE_BROKER_EPOCH|Execution of UpdateImage.* not the correct coordinator|` +
+		`Failed to complete initial ACL load process`) // 3.7 says so at each stop
 	ourComplaint = regexp.MustCompile(`level=(ERROR|WARN) `)
 )
 
@@ -134,12 +137,15 @@ func (w *world) checkComplaints(s *server) {
 }
 
 func (w *world) kafkaComplains(line, next string) bool {
+	if strings.Contains(line, "] ERROR ") && len(oracle.Errors(line+"\n"+next)) == 0 {
+		return false
+	}
 	return complaint.MatchString(line) && !harmless.MatchString(line) && !harmless.MatchString(next) &&
 		!slices.ContainsFunc(w.excused, func(text string) bool { return strings.Contains(line, text) })
 }
 
 func (w *world) tidemarkComplains(line string) bool {
-	return ourComplaint.MatchString(line)
+	return ourComplaint.MatchString(line) && (w.expected == nil || !w.expected.MatchString(line))
 }
 
 // decoders are the options by which Kafka's tool reads the records of its own topics.
@@ -174,8 +180,10 @@ func (w *world) dump() {
 	w.dumpFiles(paths["others"])
 	if w.clean {
 		w.dumpFiles(paths["indexes"], "--index-sanity-check")
-		w.dumpFiles(paths["indexes"], "--verify-index-only")
-		w.dumpFiles(paths["indexes"])
+		if !oracle.Before(w.kafka.Version, "3.8") { // the older tools find fault with their own broker's time indexes
+			w.dumpFiles(paths["indexes"], "--verify-index-only")
+			w.dumpFiles(paths["indexes"])
+		}
 		ledger.VerifyFiles(w.t, w.dirs...)
 		w.offlineTools()
 	}

@@ -15,7 +15,9 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/record"
+	"tidemark/test/eventually"
 	"tidemark/test/ledger"
+	"tidemark/test/oracle"
 )
 
 // topic describes what the test does with one topic.
@@ -80,13 +82,27 @@ func (w *world) changeTopics(s *server) {
 	}
 	w.create(s, &topic{name: fmt.Sprintf("leg-%d", w.legs), partitions: 2, configs: []string{"retention.ms", "-1",
 		"max.message.bytes", strconv.Itoa(100_000 + w.legs)}, codecs: allCodecs, step: 11, idempotent: true, batches: 4})
+	w.recreate(s)
 	w.extend(s, "empty")
 	w.reconfigure(s, "codecs", "max.message.bytes", strconv.Itoa(200_000+w.legs))
 }
 
+// recreate replaces a topic with a new one of the same name.
+func (w *world) recreate(s *server) {
+	w.t.Helper()
+	const name = "recreated"
+	if w.topics[name] != nil {
+		s.DeleteTopic(w.t, name)
+		w.book.Forget(name)
+		eventually.True(w.t, "the topic is gone", func() bool { return s.Metadata(w.t)[name].Topic == nil })
+	}
+	w.create(s, &topic{name: name, partitions: 1, configs: []string{"retention.ms", strconv.Itoa(100_000_000 + w.legs)},
+		codecs: allCodecs, step: 5, idempotent: true, batches: 3})
+}
+
 func (w *world) create(s *server, tp *topic) {
 	w.t.Helper()
-	if w.kafka.Version < "4.1" { // such small segments were allowed by another name, and are not any more
+	if oracle.Before(w.kafka.Version, "4.1") { // such small segments were allowed by another name, and are not any more
 		if i := slices.Index(tp.configs, "internal.segment.bytes"); i >= 0 {
 			tp.configs = slices.Delete(tp.configs, i, i+2)
 		}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -42,21 +43,32 @@ func (l leg) String() string {
 
 // world is the directory and what is known of it.
 type world struct {
-	t          *testing.T
-	kafka      *oracle.Kafka
-	dirs       []string // log.dirs
-	book       *ledger.Ledger
-	topics     map[string]*topic
-	iterations int32 // of the SCRAM credential; 0: there is none yet
-	clusterID  string
-	committed  map[string]int64 // what the consumer group committed, by partition name
-	files      map[string]file  // of the partitions, after the last leg
-	clean      bool             // the last leg ended with a clean stop
-	legs       int
-	opened     int               // index of the first record of the transaction that is open; 0: none
-	settings   map[string]string // of either server, besides those it always has
-	compacts   bool              // logs are compacted
-	excused    []string          // what Kafka logs as errors in this leg although nothing is wrong
+	t         *testing.T
+	kafka     *oracle.Kafka
+	dirs      []string // log.dirs
+	book      *ledger.Ledger
+	topics    map[string]*topic
+	clusterID string
+	committed map[string]int64 // what the consumer group committed, by partition name
+	files     map[string]file  // of the partitions, after the last leg
+	clean     bool             // the last leg ended with a clean stop
+	legs      int
+	opened    int               // index of the first record of the transaction that is open; 0: none
+	settings  map[string]string // of either server, besides those it always has
+	compacts  bool              // logs are compacted
+	excused   []string          // what Kafka logs as errors in this leg although nothing is wrong
+	expected  *regexp.Regexp    // the warnings that Tidemark must give with these settings
+	node      *oracle.Node      // if it is set, both programs run with its server.properties
+	level     string            // the release whose levels the directory has, if that is not the version of kafka
+	parts     []part
+}
+
+// part is something more that must outlast each change of hands.
+type part interface {
+	// check compares what a server has found with what the leg before left.
+	check(s *server)
+	// change leaves something else for the next leg.
+	change(s *server)
 }
 
 // server is the process of the current leg.
@@ -79,6 +91,9 @@ func newWorld(t *testing.T, version string, dirs int) *world {
 // start starts the leg's server over the directory.
 func (w *world) start(l leg) *server {
 	w.t.Helper()
+	if w.node != nil {
+		return w.startNode(l)
+	}
 	all := strings.Join(w.dirs, ",")
 	if l.kafka {
 		properties := map[string]string{"log.dirs": all, "auto.create.topics.enable": "false",
@@ -96,6 +111,21 @@ func (w *world) start(l leg) *server {
 	return &server{p, ledger.Dial(w.t, addr), l}
 }
 
+func (w *world) startNode(l leg) *server {
+	w.t.Helper()
+	if l.kafka {
+		return &server{w.node.Run(w.t).Process, ledger.Dial(w.t, w.node.Addr), l}
+	}
+	p := proc.Start(w.t, "tidemark", proc.Tidemark(w.t), w.serveArgs()...)
+	p.WaitListening(w.t, w.node.Addr)
+	oracle.WaitReady(w.t, p, w.node.Addr)
+	return &server{p, ledger.Dial(w.t, w.node.Addr), l}
+}
+
+func (w *world) serveArgs() []string {
+	return []string{"serve", "--config", w.node.Config, "--set", "tidemark.admin.listener="}
+}
+
 // run is one leg: what is found is checked, more is written, all is checked again, what is left behind is looked at.
 func (w *world) run(l leg) {
 	w.legs++
@@ -106,20 +136,26 @@ func (w *world) run(l leg) {
 		w.excused = nil
 
 		s := w.start(l)
+		s.NoLatest = l.kafka && oracle.Before(w.kafka.Version, "3.8")
 		w.checkUntouched()
 		w.checkMetadata(s)
 		w.lead(s)
 		w.endOpen(s)
 		w.book.Check(t, s.Client)
 		w.checkGroup(s)
+		for _, p := range w.parts {
+			p.check(s)
+		}
 
 		w.continueProducers(s)
 		w.changeTopics(s)
+		for _, p := range w.parts {
+			p.change(s)
+		}
 		w.write(s)
 		w.transactions(s)
 		w.deleteRecords(s)
 		w.commitGroup(s)
-		w.credentials(s)
 		w.book.Check(t, s.Client)
 
 		w.leaveOpen(s)
@@ -164,6 +200,7 @@ func TestRelay(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t, oracle.Version, c.dirs)
+			w.parts = []part{newSettings(w, users)}
 			for _, l := range legs(c.legs) {
 				w.run(l)
 			}
