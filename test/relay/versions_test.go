@@ -49,9 +49,12 @@ func install(t *testing.T, version string, in installation) (w *world, scramAddr
 		all["listeners"] += ",SASL_PLAINTEXT://" + addr(2)
 		all["advertised.listeners"] = "PLAINTEXT://" + addr(0) + ",SASL_PLAINTEXT://" + addr(2)
 		all["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT"
-		all["sasl.enabled.mechanisms"], all["delegation.token.secret.key"] = "SCRAM-SHA-256", "secret"
+		all["sasl.enabled.mechanisms"] = "SCRAM-SHA-256"
 		all["listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config"] =
 			"org.apache.kafka.common.security.scram.ScramLoginModule required;"
+	}
+	if w.has("3.6") {
+		all["delegation.token.secret.key"] = "secret"
 	}
 	for groupType, since := range map[string]string{"consumer": "4.0", "streams": "4.1"} {
 		if w.has(since) {
