@@ -95,7 +95,8 @@ func TestNewDirectoryAtAnOldLevel(t *testing.T) {
 		stopBroker(t, b)
 		must(os.Stat(filepath.Join(to, "orders-0")))
 	}
-	if meta := string(must(os.ReadFile(filepath.Join(dirs[1], "meta.properties")))); strings.Contains(meta, "directory.id") {
+	meta := string(must(os.ReadFile(filepath.Join(dirs[1], "meta.properties"))))
+	if strings.Contains(meta, "directory.id") {
 		t.Errorf("Kafka 3.3 refuses this meta.properties beside its own:\n%s", meta)
 	}
 }
