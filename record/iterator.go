@@ -11,6 +11,9 @@ type IterOptions struct {
 	// MaxBytes limits the decompressed size of one entry; 0 means DefaultMaxBytes. The iterator holds only the codec's
 	// window and the largest record in memory, and with SkipKV only the window.
 	MaxBytes int64
+	// MaxRecordBytes, if positive, limits the size of each record of magic 2, without its length field. A larger record
+	// is an *InvalidRecordError, before it is read.
+	MaxRecordBytes int32
 	// Memory, if set, is the budget that the iterator acquires this memory from. It releases the memory when it ends.
 	Memory Memory
 	// Beside is the number of bytes that the caller needs while it uses the iterator, for example to build another
@@ -176,6 +179,9 @@ func (it *Iterator) decode() error {
 		if n, used, err = it.lengthAcross(); err != nil {
 			return err
 		}
+	}
+	if most := it.opt.MaxRecordBytes; most > 0 && n > most {
+		return invalid("Invalid record size: %d exceeds the configured maximum record size of %d.", n, most)
 	}
 	if end := used + int(n); n > 0 && end < len(it.body.chunk) {
 		if err := parseRecord(it.body.chunk[used:end:end], &it.rec, it.opt.SkipKV); err != nil {

@@ -66,7 +66,7 @@ const schedulerThreads = 10
 func newBase(p *process, t traits) (*base, error) {
 	b := &base{process: p, failure: t.failure}
 	budget.FitMemory(t.properties, p.opts.FS, p.log)
-	static, err := config.NewNode(t.properties)
+	static, err := config.NewNodeOfAnyRelease(t.properties)
 	if err != nil {
 		return nil, err
 	}

@@ -77,11 +77,7 @@ func foreseeService(ctx context.Context, b *base, dirs *disks, image *metadata.I
 	configs := metadata.FullDelta(image).Configs()
 	b.settings.WarnOfFlushMs(image, configs)
 	deadletter.WarnOfObstacles(b.log, image, b.settings.Node(), configs)
-	for _, r := range configs {
-		if r.Type == metadata.ResourceTopic {
-			b.settings.Topic(image, r.Name)
-		}
-	}
+	b.settings.ListDifferences(image)
 	access.WarnOfTokens(b.log, b.settings.Static(), image)
 	folders, err := dirs.Logs().Folders()
 	if err != nil {

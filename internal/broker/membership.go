@@ -64,7 +64,9 @@ func (m *membership) checkSettings(ctx context.Context, found *metadata.Image) e
 	if err := b.guards.CheckStored(found); err != nil {
 		return err
 	}
-	b.settings.Apply(found)
+	if err := b.settings.Begin(found); err != nil {
+		return err
+	}
 	if err := b.secureListeners(); err != nil {
 		return err
 	}

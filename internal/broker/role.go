@@ -56,7 +56,7 @@ func needsOtherControllers(ctx context.Context, p *process) bool {
 	if config.Trim(p.opts.Properties["controller.quorum.bootstrap.servers"]) == "" {
 		return false
 	}
-	static, err := config.NewNode(p.founderProperties()) // configure reports a mistake
+	static, err := config.NewNodeOfAnyRelease(p.founderProperties()) // configure reports a mistake
 	return err == nil && control.NeedsOthers(ctx, static, p.opts.FS, p.opts.ClusterID)
 }
 

@@ -41,7 +41,9 @@ func (r *controllerRole) check(ctx context.Context) (err error) {
 	if err := r.listeners.OpenController(ctx); err != nil {
 		return err
 	}
-	r.settings.Apply(r.control.found.Image)
+	if err := r.settings.Begin(r.control.found.Image); err != nil {
+		return err
+	}
 	if err := r.secureListeners(); err != nil {
 		return err
 	}
@@ -65,12 +67,13 @@ func (r *controllerRole) start(ctx context.Context) error {
 		r.listeners.Reconfigure()
 	}
 	node.Subscribe(func(d *metadata.Delta, image *metadata.Image) {
-		if len(d.Configs()) > 0 {
+		if len(d.Configs()) > 0 || d.FeaturesChanged() {
 			r.settings.Apply(image)
 		}
 		r.quotas.Apply(image)
 	})
 	r.warnOfUnused(node.Image())
+	r.settings.SummarizeDifferences(node.Image())
 	return nil
 }
 
@@ -87,6 +90,7 @@ func (r *controllerRole) foresee(_ context.Context, checked error) error {
 	r.control.foresee()
 	r.acls.Load(image)
 	r.warnOfUnused(image)
+	r.settings.ListDifferences(image)
 	return r.dirs.Claim(image)
 }
 

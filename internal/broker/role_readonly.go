@@ -77,6 +77,7 @@ func (r *readOnlyRole) foresee(ctx context.Context, checked error) error {
 	if checked != nil {
 		return checked
 	}
+	r.settings.ListDifferences(r.found.Stored())
 	skipLogs(r.base)
 	return r.listen(ctx)
 }

@@ -64,7 +64,9 @@ func checkService(b *base, dirs *disks, expected *metadata.Image) error {
 
 // checkPartitions is the part of checkService that can be left until the listeners are secured.
 func checkPartitions(b *base, dirs *disks, expected *metadata.Image) error {
-	b.settings.Apply(expected)
+	if err := b.settings.Begin(expected); err != nil {
+		return err
+	}
 	if err := dirs.Logs().CheckFolders(dirs.assignments(fixed(expected))); err != nil {
 		return err
 	}
@@ -112,7 +114,7 @@ func (s *service) Load(ctx context.Context, image *metadata.Image) error {
 // Follow applies a new image. Configs come first, because new partitions are opened with them.
 func (s *service) Follow(d *metadata.Delta, image *metadata.Image) {
 	b := s.base
-	if len(d.Configs()) > 0 {
+	if len(d.Configs()) > 0 || d.FeaturesChanged() {
 		s.applyConfigs(image)
 	}
 	b.settings.WarnOfFlushMs(image, d.Configs())

@@ -37,6 +37,7 @@ func (s *service) becomeReady(port *admin.Port, v view) {
 		CleanerOff: func() bool { return settings.Cleaner(b.config()).Threads == 0 }, Settings: b.settings.Node,
 		ReadOnly: s.o.frozen, GroupsElsewhere: v.groupsElsewhere, Standby: v.standby,
 		StoredTransactionalIDs: v.storedTransactionalIDs})
+	b.settings.SummarizeDifferences(s.o.metadata.Image())
 	b.markReady()
 	b.fds.Watch(b.scheduler, func() int { return len(s.replicas.Partitions()) })
 	// The garbage of a large start is about as large as the live heap, and the runtime would keep that much in reserve

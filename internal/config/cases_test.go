@@ -88,6 +88,11 @@ func errorCases(release metadata.Release) []refusal {
 	for _, line := range strings.Split(strings.TrimSpace(severalKeys), "\n") {
 		cases = append(cases, parseCase(line))
 	}
+	if release >= metadata.Kafka44 {
+		for _, line := range strings.Split(strings.TrimSpace(changedRules), "\n") {
+			cases = append(cases, parseCase(line))
+		}
+	}
 	return cases
 }
 
@@ -314,4 +319,21 @@ metrics|plain|match=client_id=(?=a)
 metrics|plain|match=client_id=a,client_id=b
 metrics|plain|metrics=a,a
 metrics|plain|metrics+=a
+`
+
+// changedRules are cases of rules that differ between releases.
+const changedRules = `
+topic|plain|remote.copy.lag.ms=100|retention.ms=50
+group|plain|errors.deadletterqueue.topic.name=__dead
+group|plain|errors.deadletterqueue.topic.name= __dead
+group|plain|errors.deadletterqueue.topic.name=a/b
+group|plain|streams.assignor.name=sticky
+group|plain|streams.num.warmup.replicas=21
+group|plain|streams.task.offset.interval.ms=14999
+metrics|plain|interval.ms= 500
+metrics|plain|match=\t
+topic|plain|cleanup.policy=compact,compact
+broker||log.remote.copy.lag.ms=604800001
+broker||log.remote.copy.lag.bytes=10|log.retention.bytes=5
+broker||log.remote.copy.lag.ms=10|log.local.retention.ms=5
 `

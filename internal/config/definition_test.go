@@ -7,7 +7,7 @@ import (
 )
 
 func TestDefinitionsHold(t *testing.T) {
-	counts := map[*Definitions]int{topicDefinitions(): 38, Brokers(): 379, Groups(): 27, ClientMetrics(): 3,
+	counts := map[*Definitions]int{topicDefinitions(): 41, Brokers(): 379, Groups(): 27, ClientMetrics(): 3,
 		ownDefinitions(): 15}
 	for d, want := range counts {
 		if d.Len() != want || len(d.Names()) != want {

@@ -5,6 +5,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"tidemark/internal/config/provider"
+	"tidemark/internal/kafka/metadata"
 )
 
 // checkDynamic checks the dynamic configs of one broker, or of all (perBroker false), each on its own.
@@ -75,7 +78,7 @@ func checkDynamicTypes(props map[string]string) error {
 		bases[name] = text
 	}
 	dropProviders(bases)
-	_, err := parseAll(dynamicBrokerDefinitions(), bases)
+	_, err := parseAllAt(anyRelease, dynamicBrokerDefinitions(), bases)
 	if text, ok := props[slowLookupKey]; ok && err == nil {
 		_, err = parseAll(ownDefinitions(), map[string]string{slowLookupKey: text})
 	}
@@ -104,6 +107,7 @@ func checkClasses(props map[string]string) error {
 // [ErrInvalidConfig] if an operation is invalid, or of [ErrInvalidRequest] if the result is.
 func (n *Node) CheckBrokerChanges(perBroker bool, current map[string]string, changes []Change) error {
 	props, _ := usable(current, perBroker)
+	maps.DeleteFunc(props, func(name, _ string) bool { return n.unused[name] != nil }) // a leftover blocks no change
 	var keys []string
 	for _, c := range changes {
 		keys = append(keys, c.Name)
@@ -133,7 +137,9 @@ func (n *Node) checkBrokerProps(perBroker bool, props map[string]string, keys []
 		stored = n.dynamicBroker
 	}
 	props = n.withoutNewer(props, stored)
-	if err := firstError(checkDynamic(props, perBroker), checkRelease(n.release, BrokerResource, props, stored)); err != nil {
+	err := firstError(n.refuseDuplicates(props, keys), n.refuseNewOlder(props, stored), checkDynamic(props, perBroker),
+		checkRelease(n.release, BrokerResource, props, stored))
+	if err != nil {
 		return err
 	}
 	next := *n
@@ -169,6 +175,18 @@ func (n *Node) withoutNewer(props, stored map[string]string) map[string]string {
 		return def != nil && def.first > max(n.release, ownRelease) && !kept
 	})
 	return props
+}
+
+// refuseDuplicates refuses a list with equal elements, as Kafka does from 4.4 on. keys are those of the request.
+func (n *Node) refuseDuplicates(props map[string]string, keys []string) error {
+	for _, name := range keys {
+		def, elements := brokerDefinition(name), splitList(Trim(props[name]))
+		if n.release >= metadata.Kafka44 && def != nil && def.Type == List && def.Update != ReadOnly &&
+			def.Name != provider.Key && len(distinct(elements)) < len(elements) {
+			return invalidConfig("Configuration '%s' values must not be duplicated.", def.Name)
+		}
+	}
+	return nil
 }
 
 // steadyThreads are the thread counts that may at most halve or double while the broker runs.
@@ -259,7 +277,21 @@ func (n *Node) checkLocalRetention() error {
 		localWithin("log.local.retention.ms", n.long("log.local.retention.ms"), "log.retention.ms", n.retentionMs()),
 		localWithin("log.local.retention.bytes", n.long("log.local.retention.bytes"),
 			"log.retention.bytes", n.long("log.retention.bytes")),
+		n.checkCopyLag("ms", n.retentionMs()), n.checkCopyLag("bytes", n.long("log.retention.bytes")),
 	)
+}
+
+// checkCopyLag checks that segments would be copied to remote storage before local retention removes them.
+func (n *Node) checkCopyLag(unit string, total int64) error {
+	name, localName := "log.remote.copy.lag."+unit, "log.local.retention."+unit
+	lag, local := n.long(name), n.long(localName)
+	if local == -2 {
+		local = total
+	}
+	if n.release >= metadata.Kafka44 && local >= 0 && lag > local {
+		return badValue(name, fmt.Sprint(lag), fmt.Sprintf("Value must not exceed %s (effective value: %d)", localName, local))
+	}
+	return nil
 }
 
 // localWithin checks that local ≤ total. A value of -2 stands for the total, -1 for no limit.

@@ -7,7 +7,7 @@ import (
 
 // The definitions are indexed on first use, because most commands need none of them.
 var (
-	topicDefinitions  = lazily(topicKeys, newerTopicKeys)
+	topicDefinitions  = lazily(topicKeys, newerTopicKeys, removedTopicKeys)
 	brokerDefinitions = sync.OnceValue(func() *Definitions {
 		return markDynamic(define(remoteKeys, serverKeys, nodeKeys, socketKeys, replicationKeys, coordinatorKeys,
 			cleanerKeys, logKeys, shareKeys, transactionKeys, quorumKeys, metricKeys, sslKeys, saslKeys, oauthKeys, tokenKeys,

@@ -1,9 +1,12 @@
 package config
 
-import "maps"
+import (
+	"maps"
+	"slices"
+)
 
 // Another version of Kafka may have stored keys that this one does not know, and values that it would refuse. They stay
-// in the metadata for the way back, have no effect here, and never stand in the way of a change (KAFKA-19851).
+// in the metadata for the way back, and never stand in the way of a change (KAFKA-19851).
 
 // Foreign reports whether a key is one that resources of this kind do not have here. Brokers take every key, because a
 // plugin might read it.
@@ -30,19 +33,23 @@ func (v Validator) withoutLeftovers(r Resource, configs, old map[string]string) 
 	return configs, old
 }
 
-// ValidOverrides returns a topic's configs without the invalid values. If one of them concerns retention, the topic
-// keeps all its records, because the broker's default might delete some that it was meant to keep.
+// ValidOverrides returns a topic's configs without the invalid values. If one of them decides what is removed, the
+// topic keeps all its records, because the broker's default might remove some that it was meant to keep.
 func (n *Node) ValidOverrides(overrides map[string]string) map[string]string {
-	valid, keep := map[string]string{}, false
+	valid, keep := map[string]string{}, map[string]string{}
 	for key, value := range overrides {
 		if _, err := n.Topic(map[string]string{key: value}); err == nil {
 			valid[key] = value
-		} else if key == "cleanup.policy" || key == "retention.ms" || key == "retention.bytes" {
-			keep = true
+			continue
+		}
+		if key == "cleanup.policy" || key == "retention.ms" || key == "retention.bytes" {
+			keep["retention.ms"], keep["retention.bytes"] = "-1", "-1"
+		}
+		compacts := slices.Contains(n.topicDefaults["cleanup.policy"].list, "compact")
+		if key == "cleanup.policy" && compacts || key == "min.compaction.lag.ms" || key == "delete.retention.ms" {
+			keep["min.compaction.lag.ms"] = unlimited
 		}
 	}
-	if keep {
-		valid["retention.ms"], valid["retention.bytes"] = "-1", "-1"
-	}
+	maps.Copy(valid, keep)
 	return valid
 }

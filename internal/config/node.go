@@ -15,6 +15,7 @@ type Node struct {
 	dynamicDefault map[string]string // of the cluster
 	dynamicBroker  map[string]string // of this broker
 	effective      map[string]string // all three merged
+	unused         map[string]error  // why valid dynamic configs are not among the effective ones
 	values         map[string]value  // of every defined key, defaults included
 	topicDefaults  map[string]value  // what topics without overrides get
 	broker         *Broker
@@ -25,6 +26,15 @@ type Node struct {
 // NewNode checks the static settings of a broker, as read from server.properties. Unknown keys are allowed, see
 // [Node.Unknown]. The error is an [*Error] that names the first bad key.
 func NewNode(static map[string]string) (*Node, error) {
+	if _, err := parseAll(brokerDefinitions(), fillNodeID(static)); err != nil {
+		return nil, err
+	}
+	return NewNodeOfAnyRelease(static)
+}
+
+// NewNodeOfAnyRelease is like NewNode, but also takes values that only an older Kafka accepts. A broker calls
+// [Node.CheckStatic] once it knows the feature levels.
+func NewNodeOfAnyRelease(static map[string]string) (*Node, error) {
 	n := &Node{static: fillNodeID(static), release: ownRelease}
 	n.effective = n.static
 	if err := n.resolve(); err != nil {
@@ -53,7 +63,7 @@ func fillNodeID(props map[string]string) map[string]string {
 // resolve parses n.effective and derives the rest of n from it.
 func (n *Node) resolve() error {
 	var err error
-	if n.values, err = parseAll(brokerDefinitions(), n.effective); err != nil {
+	if n.values, err = parseAllAt(anyRelease, brokerDefinitions(), n.effective); err != nil {
 		return err
 	}
 	own, err := parseAll(ownDefinitions(), n.effective)
@@ -73,9 +83,14 @@ func (n *Node) resolve() error {
 
 // parseAll returns the value of every definition, from props or by default. The first bad one is the error.
 func parseAll(d *Definitions, props map[string]string) (map[string]value, error) {
+	return parseAllAt(ownRelease, d, props)
+}
+
+// parseAllAt is like parseAll, but also takes what was valid in a release.
+func parseAllAt(release metadata.Release, d *Definitions, props map[string]string) (map[string]value, error) {
 	values := make(map[string]value, d.Len())
 	for _, def := range d.ordered {
-		v, err := def.value(props)
+		v, err := def.valueAt(release, props)
 		if err != nil {
 			return nil, err
 		}
@@ -107,12 +122,16 @@ func (d *Definition) value(props map[string]string) (value, error) {
 func (n *Node) Unknown() []string {
 	var unknown []string
 	for name := range n.static {
-		if !isBrokerKey(name) && !n.isPluginKey(name) && !isMechanismKey(name) && !isClientLoginKey(name) {
+		if n.isUnknown(name) {
 			unknown = append(unknown, name)
 		}
 	}
 	slices.Sort(unknown)
 	return unknown
+}
+
+func (n *Node) isUnknown(name string) bool {
+	return !isBrokerKey(name) && !n.isPluginKey(name) && !isMechanismKey(name) && !isClientLoginKey(name)
 }
 
 // IsSetting reports whether a broker or one of its config providers reads a key.
@@ -141,27 +160,41 @@ func (n *Node) isPluginKey(name string) bool {
 }
 
 // WithDynamic returns n with other dynamic configs in place of its own: clusterDefault of the BROKER resource "",
-// broker of the one named as this node. What cannot be used is left out and returned as errors, for the log;
-// when the whole does not fit together, the settings stay those of n.
+// broker of the one named as this node. What cannot be used is left out and returned as errors, for the log.
 func (n *Node) WithDynamic(clusterDefault, broker map[string]string) (*Node, []error) {
 	next := *n
 	var refused, more []error
 	next.dynamicDefault, refused = usable(clusterDefault, false)
 	next.dynamicBroker, more = usable(broker, true)
 	refused = append(refused, more...)
-	var unfilled map[string]error
-	next.effective, unfilled = n.mergeDynamic(next.dynamicDefault, next.dynamicBroker)
-	refused = slices.AppendSeq(refused, maps.Values(unfilled))
-	if maps.Equal(next.effective, n.effective) { // as at most starts
-		return &next, refused
+	next.effective, next.unused = n.mergeDynamic(next.dynamicDefault, next.dynamicBroker)
+	if !maps.Equal(next.effective, n.effective) && next.resolve() != nil { // they are equal at most starts
+		next.keepFitting()
 	}
-	if err := next.resolve(); err != nil {
-		refused = append(refused, fmt.Errorf("apply dynamic broker configs: %w", err))
-		kept := *n
-		kept.dynamicDefault, kept.dynamicBroker = next.dynamicDefault, next.dynamicBroker
-		return &kept, refused
+	return &next, slices.AppendSeq(refused, maps.Values(next.unused))
+}
+
+// keepFitting resolves effective configs that break a rule between keys, by leaving out dynamic ones. Another Kafka may
+// have stored them under other rules. The defaults of topics come first: without them, retention might delete records
+// that the cluster keeps.
+func (n *Node) keepFitting() {
+	wanted := n.effective
+	dynamic := filter(slices.Sorted(maps.Keys(wanted)), func(name string) bool {
+		text, static := n.static[name]
+		return !static || text != wanted[name]
+	})
+	others := filter(dynamic, func(name string) bool { return !IsTopicDefault(name) })
+	n.effective = n.static
+	for _, name := range append(filter(dynamic, IsTopicDefault), others...) {
+		trial := *n
+		trial.effective = override(n.effective, map[string]string{name: wanted[name]})
+		if err := trial.resolve(); err != nil {
+			n.unused[name] = fmt.Errorf("dynamic broker config %s ignored: %w", name, err)
+		} else {
+			n.effective = trial.effective
+		}
 	}
-	return &next, refused
+	_ = n.resolve() // a trial or the start has resolved the same
 }
 
 // override returns base with the values of over. A unit of time in over replaces all other units of the same time.

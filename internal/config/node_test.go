@@ -151,7 +151,7 @@ func TestWithDynamicLeavesOutWhatItCannotUse(t *testing.T) {
 		t.Errorf("the first node changed: %+v, %v", c, err)
 	}
 	broken, refused := next.WithDynamic(map[string]string{"log.roll.ms": "0"}, nil)
-	if c, err = broken.Topic(nil); err != nil || c.SegmentBytes != 3145728 || len(refused) != 1 {
+	if c, err = broken.Topic(nil); err != nil || c.SegmentBytes != 2097152 || len(refused) != 1 {
 		t.Errorf("got %+v, %v, %v", c, err, refused)
 	}
 }

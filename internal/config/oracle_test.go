@@ -4,6 +4,7 @@ package config
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -24,9 +25,10 @@ import (
 var recordAnswers = flag.Bool("record", false, "write Kafka's answers to testdata")
 
 // startScenario starts Kafka with testdata/NAME/server.properties, on the ports and directories named there.
-func startScenario(t *testing.T, name string) (scenario, *Node, *kgo.Client) {
+func startScenario(t *testing.T, version, name string) (scenario, *Node, *kgo.Client) {
 	t.Helper()
 	s, n := loadScenario(t, name)
+	n = n.WithRelease(releaseOf(version))
 	settings := map[string]string{ // what the harness sets and the scenario does not
 		"group.initial.rebalance.delay.ms": "", "offsets.topic.num.partitions": "", "offsets.topic.replication.factor": "",
 		"transaction.state.log.min.isr": "", "transaction.state.log.num.partitions": "",
@@ -42,12 +44,13 @@ func startScenario(t *testing.T, name string) (scenario, *Node, *kgo.Client) {
 	}
 	delete(settings, "broker.id") // filled in by NewNode
 	for _, dir := range n.Broker().LogDirs {
-		if err := os.MkdirAll(dir, 0o755); err != nil {
+		// A run that was killed may have left a directory of another release.
+		if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { os.RemoveAll(dir) })
 	}
-	kafka := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{
+	kafka := oracle.Get(t, version).Start(t, oracle.NodeOptions{
 		Dir: n.Broker().LogDirs[0], Port: n.Broker().Listeners[0].Port, Properties: settings,
 	})
 	cl, err := kgo.NewClient(kgo.SeedBrokers(kafka.Addr))
@@ -144,29 +147,33 @@ func alter(t *testing.T, cl *kgo.Client, r Resource, validateOnly bool, changes 
 
 func TestOracleDescribes(t *testing.T) {
 	for _, name := range []string{"default", "rich"} {
-		t.Run(name, func(t *testing.T) {
-			s, n, cl := startScenario(t, name)
-			for topic := range s.Topics {
-				createTopic(t, cl, topic)
-			}
-			s.answers(t, n, func(file string, entries []Entry) {
-				r, configs := s.resource(n, file)
-				var changes []Change
-				for key, v := range configs {
-					changes = append(changes, Change{key, Set, v})
-				}
-				if code, text := alter(t, cl, r, false, changes); code != 0 {
-					t.Errorf("alter %v: %d %s", r, code, text)
-				}
-			})
-			s.answers(t, n, func(file string, entries []Entry) {
-				r, _ := s.resource(n, file)
-				want := askUntil(t, cl, r, toLines(entries))
-				compareLines(t, toLines(entries), want)
-				writeAnswers(t, filepath.Join(s.dir, file+".jsonl"), strings.Join(want, "\n")+"\n")
-			})
-		})
+		t.Run(name, func(t *testing.T) { compareDescriptions(t, oracle.Version, name) })
 	}
+}
+
+func compareDescriptions(t *testing.T, version, name string) {
+	s, n, cl := startScenario(t, version, name)
+	for topic := range s.Topics {
+		createTopic(t, cl, topic)
+	}
+	s.answers(t, n, func(file string, entries []Entry) {
+		r, configs := s.resource(n, file)
+		var changes []Change
+		for key, v := range configs {
+			changes = append(changes, Change{key, Set, v})
+		}
+		if code, text := alter(t, cl, r, false, changes); code != 0 {
+			t.Errorf("alter %v: %d %s", r, code, text)
+		}
+	})
+	s.answers(t, n, func(file string, entries []Entry) {
+		r, _ := s.resource(n, file)
+		want := askUntil(t, cl, r, toLines(entries))
+		compareLines(t, toLines(entries), want)
+		if version == oracle.Version {
+			writeAnswers(t, filepath.Join(s.dir, file+".jsonl"), strings.Join(want, "\n")+"\n")
+		}
+	})
 }
 
 // resource returns what a file of answers is about, and the configs it has of its own.
@@ -211,7 +218,11 @@ func createTopic(t *testing.T, cl *kgo.Client, name string) {
 
 // TestOracleRefuses asks for changes that are only checked, and compares what Kafka answers with what is said here.
 func TestOracleRefuses(t *testing.T) {
-	s, n, cl := startScenario(t, "default")
+	writeAnswers(t, filepath.Join("testdata", "refusals.tsv"), compareRefusals(t, oracle.Version))
+}
+
+func compareRefusals(t *testing.T, version string) (answers string) {
+	s, n, cl := startScenario(t, version, "default")
 	createTopic(t, cl, "plain")
 	var file strings.Builder
 	for _, c := range errorCases(n.release) {
@@ -221,5 +232,5 @@ func TestOracleRefuses(t *testing.T) {
 		}
 		fmt.Fprintf(&file, "%d\t%q\t%s\n", c.Code, c.Message, c)
 	}
-	writeAnswers(t, filepath.Join("testdata", "refusals.tsv"), file.String())
+	return file.String()
 }

@@ -19,6 +19,7 @@ func TestConfigurationPage(t *testing.T) {
 		"cluster":     keysMarked(inCluster) + "\n",
 		"refused":     guardsTable(),
 		"unsupported": keysMarked(unsupported) + "\n",
+		"defaults":    olderDefaultsTable(),
 		"ignored":     ignoredTable(t),
 	} {
 		manual.Section(t, "../../doc/reference/configuration.md", name, text, *rewrite)
@@ -51,6 +52,21 @@ func validValues(d *Definition) string {
 	text := d.check(d.Name, value{typ: d.Type, i: math.MinInt32}).Error()
 	_, valid, _ := strings.Cut(text, " must be ")
 	return strings.TrimPrefix(valid, "one of: ")
+}
+
+func olderDefaultsTable() string {
+	table := "| key | old value | before Kafka | default |\n|---|---|---|---|\n"
+	for _, d := range olderDefaults {
+		if d.value == "" {
+			continue
+		}
+		old := "`" + d.value + "`"
+		if d.followed != "" {
+			old += ", or `" + d.followed + "` if that is set"
+		}
+		table += fmt.Sprintf("| `%s` | %s | %s | `%s` |\n", d.key, old, d.before, Brokers().Lookup(d.key).Default)
+	}
+	return table
 }
 
 func guardsTable() string {

@@ -56,19 +56,43 @@ var staticIn = map[string]struct{ from, before metadata.Release }{
 // set, and old is the stored one.
 func checkRelease(release metadata.Release, t ResourceType, configs, old map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
-		if _, stored := old[name]; stored {
+		text, stored := old[name]
+		if text == configs[name] && stored {
 			continue
 		}
-		if first := firstWithResource[t]; first > release {
-			return tooOld(invalidRequest("Unknown resource type %d", t), release, first, name)
+		needed := firstWithResource[t]
+		def := t.definition(name)
+		if def != nil && t != BrokerResource {
+			needed = max(needed, def.first)
 		}
-		if t == BrokerResource {
-			if in, ok := staticIn[name]; ok && in.from <= release && release < in.before {
-				return tooOld(invalidRequest("Cannot update these configs dynamically: Set(%s)", name), release, in.before, name)
+		in := staticIn[name]
+		switch {
+		case !stored && firstWithResource[t] > release:
+			return tooOld(invalidRequest("Unknown resource type %d", t), release, needed, name)
+		case !stored && needed > release:
+			return tooOld(t.unknownKey(name), release, needed, name)
+		case !stored && t == BrokerResource && in.from <= release && release < in.before:
+			return tooOld(invalidRequest("Cannot update these configs dynamically: Set(%s)", name), release, in.before, name)
+		case t == ClientMetricsResource && release < trimsSubscriptions:
+			if err := checkUntrimmed(name, configs[name]); err != nil {
+				return err
 			}
-		} else if def := t.definition(name); def != nil && def.first > release {
-			return tooOld(t.unknownKey(name), release, def.first, name)
 		}
+	}
+	return nil
+}
+
+// trimsSubscriptions is the first release that reads the values of a client metrics subscription like those of other
+// configs.
+const trimsSubscriptions = metadata.Kafka40
+
+// checkUntrimmed refuses the values of a subscription that the releases before trimsSubscriptions cannot read.
+func checkUntrimmed(name, text string) error {
+	switch {
+	case name == "match" && Trim(text) == "":
+		return invalidConfig("Illegal client matching pattern: %s. To match all clients, delete the key", text)
+	case name == "interval.ms" && Trim(text) != text:
+		return badValue(name, text, "Remove the blanks around the number")
 	}
 	return nil
 }

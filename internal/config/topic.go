@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
@@ -77,23 +78,19 @@ func TopicDefaults(overrides map[string]string) (commitlog.Config, error) {
 	return logConfig(values), nil
 }
 
-// topicValues returns the values of all topic keys with overrides applied. Unknown overrides are ignored. The defaults
-// of the broker are checked like overrides, in the order of the definitions: the first bad value is the error.
-func (n *Node) topicValues(overrides map[string]string) (map[string]value, error) {
+// topicValues returns the values of all topic keys with overrides applied, which must be valid in a release. Unknown
+// overrides are ignored. The defaults of the broker are checked too, in the order of the definitions: the first bad
+// value is the error.
+func (n *Node) topicValues(release metadata.Release, overrides map[string]string) (map[string]value, error) {
 	values := maps.Clone(n.topicDefaults)
 	for _, def := range topicDefinitions().ordered {
-		v := values[def.Name]
-		if text, set := overrides[def.Name]; set {
-			var err error
-			if v, err = def.parse(text); err != nil {
-				return nil, err
-			}
-			values[def.Name] = v
+		var err error
+		if _, set := overrides[def.Name]; set {
+			values[def.Name], err = def.valueAt(release, overrides)
+		} else if v := values[def.Name]; def.check != nil && def.check(def.Name, v) != nil {
+			_, err = def.valueAt(anyRelease, map[string]string{def.Name: v.canonical()})
 		}
-		if def.check == nil {
-			continue
-		}
-		if err := def.check(def.Name, v); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -101,9 +98,13 @@ func (n *Node) topicValues(overrides map[string]string) (map[string]value, error
 }
 
 // Topic returns the settings of the logs of a topic whose own configs are overrides; unknown ones are ignored.
-// The error is an [*Error] that names the first bad value.
+// It obeys the values of every release. The error is an [*Error] that names the first bad value.
 func (n *Node) Topic(overrides map[string]string) (commitlog.Config, error) {
-	values, err := n.topicValues(overrides)
+	overrides = maps.Clone(overrides)
+	for name := range removedKeys[TopicResource] {
+		delete(overrides, name)
+	}
+	values, err := n.topicValues(anyRelease, overrides)
 	if err != nil {
 		return commitlog.Config{}, err
 	}
@@ -127,6 +128,7 @@ func logConfig(values map[string]value) commitlog.Config {
 		LocalRetentionBytes:         long("local.retention.bytes"),
 		LocalRetentionMs:            long("local.retention.ms"),
 		MaxCompactionLagMs:          long("max.compaction.lag.ms"),
+		MaxDecompressedMessageBytes: int32of("max.decompressed.message.bytes"),
 		MaxMessageBytes:             int32of("max.message.bytes"),
 		MessageTimestampAfterMaxMs:  long("message.timestamp.after.max.ms"),
 		MessageTimestampBeforeMaxMs: long("message.timestamp.before.max.ms"),

@@ -26,6 +26,22 @@ func Open(t *testing.T, way Way, test func(*testing.T, Release)) { run(t, way, t
 // Closed runs a subtest with each selected release for which Tidemark must refuse a way.
 func Closed(t *testing.T, way Way, test func(*testing.T, Release)) { run(t, way, false, test) }
 
+// Each runs a subtest with each selected release to which any way is open. It proves no cell of the table.
+func Each(t *testing.T, test func(t *testing.T, version string)) {
+	var all []string
+	for _, r := range rows {
+		for _, c := range r.cells {
+			if c.open {
+				all = append(all, selected(c.releases)...)
+			}
+		}
+	}
+	slices.Sort(all)
+	for _, version := range slices.Compact(all) {
+		t.Run(version, func(t *testing.T) { test(t, version) })
+	}
+}
+
 func run(t *testing.T, way Way, open bool, test func(*testing.T, Release)) {
 	for _, r := range rows {
 		if r.cells[way].open != open {

@@ -22,6 +22,12 @@ func (e *Env) Advise(format string, args ...any) {
 
 // SuggestTopicConfig names the topic config that an unknown key resembles.
 func SuggestTopicConfig(env *Env, key string) {
+	if r, _ := config.TopicResource.Removed(key); r.Successor != "" {
+		env.Advise("Kafka %s removed the topic config %s: use %s", r.In, key, r.Successor)
+	}
+	if !config.TopicResource.Foreign(key) {
+		return
+	}
 	if meant := config.Closest(strings.TrimPrefix(key, "log."), TopicConfigNames); meant != "" && meant != key {
 		env.Advise("there is no topic config %q: did you mean %s?", key, meant)
 	}

@@ -57,7 +57,7 @@ func (p *plan) validate() error {
 	if err != nil {
 		return p.nameVariables(err)
 	}
-	node, err := config.NewNode(properties)
+	node, err := config.NewNodeOfAnyRelease(properties)
 	if err != nil {
 		return p.nameVariables(err)
 	}

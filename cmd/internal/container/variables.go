@@ -216,6 +216,11 @@ func (p *plan) whyUnknown(key string) string {
 	if reason := whyUnsupported(p.name(key)); reason != "" {
 		return reason
 	}
+	if r, removed := config.BrokerResource.Removed(key); removed && r.Successor != "" {
+		return r.Reason() + "; use " + r.Successor
+	} else if removed {
+		return r.Reason()
+	}
 	if meant := config.Suggest(key); meant != "" {
 		return "there is no such broker setting; did you mean " + p.variableFor(meant) + "?"
 	}

@@ -3,6 +3,7 @@ package settings
 import (
 	"log/slog"
 	"strconv"
+	"sync"
 	"sync/atomic"
 
 	"tidemark/internal/cluster/replica"
@@ -15,6 +16,9 @@ type Live struct {
 	static *config.Node
 	node   atomic.Pointer[config.Node]
 	log    *slog.Logger
+
+	faults     sync.Map    // the texts of the errors that Apply has met
+	summarized atomic.Bool // SummarizeDifferences has named the first of them
 
 	// flushWarned holds the topics that WarnOfFlushMs has logged; "" stands for the broker's own config.
 	flushWarned map[string]bool
@@ -36,13 +40,22 @@ func (l *Live) Node() *config.Node { return l.node.Load() }
 // Broker returns the broker's part of the configs in force.
 func (l *Live) Broker() *config.Broker { return l.Node().Broker() }
 
-// Apply overrides the static configs with the dynamic ones of an image.
+// Apply overrides the static configs with the dynamic ones of an image, and takes on its feature levels.
 func (l *Live) Apply(image *metadata.Image) {
 	node, unusable := l.static.WithDynamic(Stored(image, l.Broker().NodeID))
 	for _, err := range unusable {
-		l.log.Warn("ignoring an invalid dynamic config", "error", err)
+		if _, known := l.faults.LoadOrStore(err.Error(), true); !known && l.summarized.Load() {
+			l.log.Warn("ignoring an invalid dynamic config", "error", err)
+		}
 	}
 	l.node.Store(node.WithRelease(image.OldestRelease()))
+}
+
+// Begin is like Apply, for the check of a start. It refuses static configs that are not valid at the image's feature
+// levels.
+func (l *Live) Begin(image *metadata.Image) error {
+	l.Apply(image)
+	return l.Node().CheckStatic()
 }
 
 // Stored returns the dynamic configs of all brokers, and those of one.

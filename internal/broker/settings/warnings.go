@@ -11,7 +11,15 @@ const maxNamed = 20
 
 // WarnOfIneffective logs the static configs that have no effect.
 func WarnOfIneffective(log *slog.Logger, static *config.Node) {
-	warnOfKeys(log, "config is not known and has no effect", static.Unknown(), config.Suggest)
+	var unknown []string
+	for _, key := range static.Unknown() {
+		if r, removed := config.BrokerResource.Removed(key); removed {
+			log.Warn("config has no effect: "+r.Reason(), withText([]any{"key", key}, "use", r.Successor)...)
+		} else {
+			unknown = append(unknown, key)
+		}
+	}
+	warnOfKeys(log, "config is not known and has no effect", unknown, config.Suggest)
 	WarnOfKeys(log, "config has no effect: the feature is not supported", static.WithoutEffect())
 	WarnOfKeys(log, "tidemark.without.guards lists a key that needs no waiver: it is misspelled, or the protection is "+
 		"supported", static.UnknownWithoutGuards())

@@ -41,7 +41,9 @@ func testOptions(fsys vfs.FS, c *clock) Options {
 	ctl := controller.New(controller.Options{
 		ClusterID: clusterID, NodeID: 1, DefaultPartitions: 1, DefaultReplicationFactor: 1, MinInsyncReplicas: 1,
 		Features: controller.SupportedFeatures(),
-		Validate: func(metadata.Release, metadata.ConfigResource, map[string]string, map[string]string) error { return nil },
+		Validate: func(metadata.Release, metadata.ConfigResource, map[string]string, map[string]string) error {
+			return nil
+		},
 	})
 	return Options{
 		Options:     metalog.Options{FS: fsys, LogDir: "/data", Clock: c.Now},

@@ -5,10 +5,10 @@ import "fmt"
 // Release is a release of Kafka without its patch number, counted as 100 times the major number plus the minor one.
 type Release int16
 
-// The releases that have a level of metadata.version which Tidemark works at, and the last one before them that can
-// only run with ZooKeeper in production.
+// The releases that Tidemark tells apart. Those before 3.3 have no metadata.version.
 const (
 	Kafka28 Release = 208
+	Kafka30 Release = 300
 	Kafka33 Release = 303
 	Kafka34 Release = 304
 	Kafka35 Release = 305

@@ -26,13 +26,14 @@ func Topic(node *config.Node, configs map[string]string, note Note) map[string]s
 	}
 	valid := node.ValidOverrides(t.Values)
 	for _, key := range t.keys() {
-		if _, kept := valid[key]; config.TopicResource.Foreign(key) {
+		_, removed := config.TopicResource.Removed(key)
+		if _, kept := valid[key]; removed || config.TopicResource.Foreign(key) {
 			t.drop(key, unknownKey)
 		} else if !kept {
 			t.drop(key, "is left out, because Kafka 4 refuses its value")
 		}
 	}
-	for _, key := range []string{"retention.ms", "retention.bytes"} {
+	for _, key := range []string{"retention.ms", "retention.bytes", "min.compaction.lag.ms"} {
 		if value, found := valid[key]; found {
 			t.set(key, config.Trim(value), ", because the old retention is not understood")
 		}

@@ -38,7 +38,7 @@ func NewSettings(fsys vfs.FS, properties, overrides map[string]string) (*Setting
 		static["node.id"] = "0"
 	}
 	config.FillStandalone(static)
-	node, err := config.NewNode(static)
+	node, err := config.NewNodeOfAnyRelease(static)
 	if err != nil {
 		return nil, err
 	}

@@ -66,6 +66,9 @@ type Config struct {
 	MessageTimestampAfterMaxMs  int64
 	MessageTimestampBeforeMaxMs int64
 
+	// MaxDecompressedMessageBytes limits each record of a compressed batch that the leader appends; 0 means no limit.
+	MaxDecompressedMessageBytes int32
+
 	UncleanLeaderElectionEnable bool
 }
 
@@ -85,6 +88,7 @@ func DefaultConfig() Config {
 		LocalRetentionBytes:         -2,
 		LocalRetentionMs:            -2,
 		MaxCompactionLagMs:          math.MaxInt64,
+		MaxDecompressedMessageBytes: 2147483639,
 		MaxMessageBytes:             1048588,
 		MessageTimestampAfterMaxMs:  3600000,
 		MessageTimestampBeforeMaxMs: math.MaxInt64,

@@ -175,6 +175,9 @@ func (c *checker) records(b record.Batch) error {
 	}
 	decode := c.decode
 	decode.SkipKV = c.inPlace
+	if b.Codec() != record.None {
+		decode.MaxRecordBytes = c.cfg.MaxDecompressedMessageBytes
+	}
 	if c.rebuild != nil {
 		decode.Beside = int64(c.maxBatchBytes())
 	}

@@ -1,0 +1,117 @@
+package settings
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+)
+
+// namedResources limits how many resources one warning lists. It counts the others.
+const namedResources = 50
+
+// ListDifferences gives a warning for each default that differs from that of the image's Kafka, and for each stored
+// key that has no effect. It judges by the configs in force.
+func (l *Live) ListDifferences(image *metadata.Image) {
+	node, kafka := l.Node(), image.OldestRelease().String()
+	changed, idle := node.ChangedDefaults()
+	for _, d := range changed {
+		l.log.Warn("default differs from that of the Kafka of these feature levels", "key", d.Key, "kafka", kafka,
+			"old", d.Old, "new", d.New, "to_keep", d.Key+"="+d.Old)
+	}
+	if idle != nil {
+		l.log.Warn("these defaults differ too, but make no difference on this node", "keys", idle, "kafka", kafka)
+	}
+	l.warnOfOlderValues()
+	for _, s := range ineffectiveIn(image, node) {
+		shown := s.resources[:min(len(s.resources), namedResources)]
+		fields := []any{"key", s.key, "type", s.kind, "resources", shown}
+		if more := len(s.resources) - len(shown); more > 0 {
+			fields = append(fields, "more_resources", more)
+		}
+		fields = withText(append(fields, "reason", s.why.Reason), "use", s.why.Successor)
+		l.log.Warn("stored config has no effect", withText(fields, "error", s.why.Refusal)...)
+	}
+}
+
+// SummarizeDifferences is the short form of ListDifferences for a start. From then on, Apply warns of new faults.
+func (l *Live) SummarizeDifferences(image *metadata.Image) {
+	const details = "tidemark serve --check"
+	node := l.Node()
+	var lines, keys []string
+	changed, _ := node.ChangedDefaults()
+	for _, d := range changed {
+		lines = append(lines, d.Key+"="+d.Old)
+	}
+	if lines != nil {
+		l.log.Warn("defaults differ from those of the Kafka of these feature levels",
+			"kafka", image.OldestRelease().String(), "to_keep", lines, "details", details)
+	}
+	l.warnOfOlderValues()
+	for _, s := range ineffectiveIn(image, node) {
+		if !s.why.Harmless {
+			keys = append(keys, s.key)
+		}
+	}
+	if keys != nil {
+		slices.Sort(keys)
+		l.log.Warn("stored configs have no effect", "keys", slices.Compact(keys), "details", details)
+	}
+	l.summarized.Store(true)
+}
+
+func (l *Live) warnOfOlderValues() {
+	for _, v := range l.Node().OlderValues() {
+		l.log.Warn("config is obeyed, but will stop the start once the feature levels are those of a newer Kafka",
+			"key", v.Key, "kafka", v.RefusedBy.String(), "error", v.Reason)
+	}
+}
+
+// withText adds a field of a log line unless its text is empty.
+func withText(fields []any, name, text string) []any {
+	if text == "" {
+		return fields
+	}
+	return append(fields, name, text)
+}
+
+// ineffective is a stored key that has no effect, for the same reason in each of its resources.
+type ineffective struct {
+	kind, key string
+	why       config.Ineffective // that of the first resource
+	resources []string
+}
+
+// kinds holds the names that kafka-configs has for the kinds of resources.
+var kinds = map[metadata.ResourceType]string{metadata.ResourceTopic: "topics", metadata.ResourceBroker: "brokers",
+	metadata.ResourceGroup: "groups", metadata.ResourceClientMetrics: "client-metrics"}
+
+// ineffectiveIn returns the stored keys without effect on a node, sorted. The configs of other nodes do not count.
+func ineffectiveIn(image *metadata.Image, node *config.Node) []*ineffective {
+	self := strconv.Itoa(int(node.Broker().NodeID))
+	found := map[[3]string]*ineffective{}
+	for r, stored := range image.ConfigResources() {
+		if r.Type == metadata.ResourceBroker && r.Name != "" && r.Name != self {
+			continue
+		}
+		kind := cmp.Or(kinds[r.Type], "unknown")
+		for key, text := range stored.All() {
+			why := node.WhyIneffective(config.Resource{Type: config.ResourceType(r.Type), Name: r.Name}, key, text)
+			if why == nil {
+				continue
+			}
+			id := [3]string{kind, key, why.Reason}
+			if found[id] == nil {
+				found[id] = &ineffective{kind: kind, key: key, why: *why}
+			}
+			found[id].why.Harmless = found[id].why.Harmless && why.Harmless
+			found[id].resources = append(found[id].resources, cmp.Or(r.Name, "<default>"))
+		}
+	}
+	return slices.SortedFunc(maps.Values(found), func(a, b *ineffective) int {
+		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.key, b.key), cmp.Compare(a.why.Reason, b.why.Reason))
+	})
+}

@@ -1,0 +1,48 @@
+package config
+
+// Ineffective says why a stored config has no effect.
+type Ineffective struct {
+	// Reason is the same for all resources whose config has this fault.
+	Reason string
+	// Successor names what takes the place of a removed key, and Refusal what is wrong with an invalid value. Neither
+	// holds a secret.
+	Successor, Refusal string
+	// Harmless is set if no user misses the effect.
+	Harmless bool
+}
+
+// Reason returns the words for a key that has been removed.
+func (r Removal) Reason() string { return "Kafka " + r.In.String() + " removed it" }
+
+// WhyIneffective returns why a config that is stored for a resource has no effect on this node, or nil if it has one.
+func (n *Node) WhyIneffective(r Resource, name, text string) *Ineffective {
+	if removal, ok := r.Type.Removed(name); ok {
+		return &Ineffective{Reason: removal.Reason(), Successor: removal.Successor}
+	}
+	def, one := r.Type.definition(name), map[string]string{name: text}
+	var err error
+	switch {
+	case r.Type == BrokerResource && n.isUnknown(name), r.Type.Foreign(name):
+		return &Ineffective{Reason: "the key is not known"}
+	case r.Type == BrokerResource:
+		if err = checkDynamic(one, r.Name != ""); err == nil {
+			err = n.unused[name]
+		}
+	default:
+		_, err = def.valueAt(anyRelease, one)
+	}
+	switch {
+	case err != nil:
+		return &Ineffective{Reason: "it is not valid", Refusal: err.Error()}
+	case r.Type == ClientMetricsResource:
+		return &Ineffective{Reason: "collecting client metrics is not supported"}
+	case def == nil || def.effect <= inCluster || name == selectorKey:
+		return nil
+	case def.effect == unsupported:
+		return &Ineffective{Reason: "the feature is not supported", Harmless: !def.Null && Trim(text) == def.Default}
+	case def.effect == noTiers:
+		return &Ineffective{Reason: "it matters only with tiered storage, which is not supported", Harmless: true}
+	default:
+		return &Ineffective{Reason: "it tunes a part that only the Java broker has", Harmless: true}
+	}
+}

@@ -1,0 +1,125 @@
+package config
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+)
+
+// Some values were valid until a release of Kafka narrowed a check. Tidemark obeys them wherever it finds them stored,
+// so that its replicas behave like those of that Kafka. It takes new ones only where such a Kafka has begun with them,
+// because the newer ones that may also run at the old levels cannot load them.
+
+// olderCheck is the check of a key in the releases before one.
+type olderCheck struct {
+	before metadata.Release
+	check  check // nil for a list whose empty elements were skipped
+}
+
+var olderChecks = map[string]olderCheck{
+	"flush.messages":             {metadata.Kafka30, atLeast(0)},
+	"segment.bytes":              {metadata.Kafka41, atLeast(14)},
+	"log.segment.bytes":          {metadata.Kafka40, atLeast(14)},
+	"metadata.log.segment.bytes": {metadata.Kafka41, atLeast(12)},
+
+	"share.coordinator.snapshot.update.records.per.snapshot": {metadata.Kafka43, atLeast(0)},
+
+	"advertised.listeners":      {before: metadata.Kafka42},
+	"controller.listener.names": {before: metadata.Kafka42},
+	"listeners":                 {before: metadata.Kafka42},
+	"log.dir":                   {before: metadata.Kafka42},
+	"log.dirs":                  {before: metadata.Kafka42},
+}
+
+// valueAt is like value, but also takes what was valid in a release.
+func (d *Definition) valueAt(release metadata.Release, props map[string]string) (value, error) {
+	v, refusal := d.value(props)
+	if refusal == nil {
+		return v, nil
+	}
+	older := olderChecks[d.Name]
+	v, err := d.parse(props[d.Name])
+	if err != nil || release >= older.before {
+		return v, refusal
+	}
+	if older.check == nil {
+		v.list = slices.DeleteFunc(v.list, func(element string) bool { return element == "" })
+		older.check = list(listOptions{nonEmpty: true})
+	}
+	if older.check(d.Name, v) != nil {
+		return v, refusal
+	}
+	return v, nil
+}
+
+// isOlderValue reports whether props gives a key a value that is valid in a release, but no longer in Tidemark's own.
+func (d *Definition) isOlderValue(release metadata.Release, props map[string]string) bool {
+	if _, set := props[d.Name]; !set {
+		return false
+	}
+	_, today := d.value(props)
+	_, then := d.valueAt(release, props)
+	return today != nil && then == nil
+}
+
+// continuesOlder reports whether a change replaces one older value by another that the release takes.
+func (d *Definition) continuesOlder(release metadata.Release, configs, old map[string]string) bool {
+	return d.isOlderValue(anyRelease, old) && d.isOlderValue(release, configs)
+}
+
+// withoutOlderValues returns the new configs of a topic without the older values that need no further check. An
+// internal topic has those of a broker's server.properties, and no group or transaction could start without it.
+func withoutOlderValues(release metadata.Release, topic string, configs, old map[string]string) map[string]string {
+	configs = maps.Clone(configs)
+	internal := topic == kafka.OffsetsTopic || topic == kafka.TransactionsTopic || topic == kafka.ShareStateTopic
+	for name := range olderChecks {
+		def := topicDefinitions().Lookup(name)
+		if def != nil && (def.continuesOlder(release, configs, old) || internal && def.isOlderValue(release, configs)) {
+			delete(configs, name)
+		}
+	}
+	return configs
+}
+
+// refuseNewOlder refuses the older values that a change of dynamic broker configs would introduce.
+func (n *Node) refuseNewOlder(props, stored map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(olderChecks)) {
+		def := dynamicBrokerDefinitions().Lookup(name)
+		if def != nil && def.isOlderValue(anyRelease, props) && props[name] != stored[name] &&
+			!def.continuesOlder(n.release, props, stored) {
+			_, err := def.value(props)
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckStatic refuses a node from [NewNodeOfAnyRelease] whose static configs are not valid in its release. The error is
+// an [*Error].
+func (n *Node) CheckStatic() error {
+	_, err := parseAllAt(n.release, brokerDefinitions(), n.static)
+	return err
+}
+
+// OlderValue is a static config that newer releases refuse.
+type OlderValue struct {
+	Key       string
+	RefusedBy metadata.Release
+	Reason    string
+}
+
+// OlderValues returns the static configs that will stop a start once the feature levels are raised, sorted by key.
+func (n *Node) OlderValues() []OlderValue {
+	var found []OlderValue
+	for name, older := range olderChecks {
+		if def := brokerDefinitions().Lookup(name); def != nil && def.isOlderValue(n.release, n.static) {
+			_, err := def.value(n.static)
+			found = append(found, OlderValue{name, older.before, err.Error()})
+		}
+	}
+	slices.SortFunc(found, func(a, b OlderValue) int { return strings.Compare(a.Key, b.Key) })
+	return found
+}

@@ -1,0 +1,113 @@
+package config
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"tidemark/internal/kafka/metadata"
+)
+
+// Removal tells of a key that an older Kafka had. Such a key has no effect here.
+type Removal struct {
+	In        metadata.Release // the first release without it
+	Successor string           // what takes its place; "" if nothing is needed
+}
+
+const (
+	differenceKey = "log.message.timestamp.difference.max.ms"
+	defaultQuota  = "a default quota, set with kafka-configs --entity-type clients --entity-default"
+)
+
+// removedKeys lists the keys of topics and brokers. A name that ends with a dot stands for all that begin with it.
+var removedKeys = map[ResourceType]map[string]Removal{
+	TopicResource: {
+		"message.downconversion.enable": {In: metadata.Kafka40},
+		"message.format.version":        {In: metadata.Kafka40},
+		"message.timestamp.difference.max.ms": {metadata.Kafka40,
+			"message.timestamp.before.max.ms and message.timestamp.after.max.ms"},
+	},
+	BrokerResource: {
+		"advertised.host.name":   {metadata.Kafka30, "advertised.listeners"},
+		"advertised.port":        {metadata.Kafka30, "advertised.listeners"},
+		"host.name":              {metadata.Kafka30, "listeners"},
+		"port":                   {metadata.Kafka30, "listeners"},
+		"quota.consumer.default": {metadata.Kafka30, defaultQuota},
+		"quota.producer.default": {metadata.Kafka30, defaultQuota},
+
+		"unstable.metadata.versions.enable": {In: metadata.Kafka38},
+
+		"alter.config.policy.kraft.compatibility.enable": {In: metadata.Kafka40},
+
+		"auto.include.jmx.reporter":              {In: metadata.Kafka40},
+		"broker.id.generation.enable":            {metadata.Kafka40, "node.id"},
+		"control.plane.listener.name":            {metadata.Kafka40, "controller.listener.names"},
+		"controlled.shutdown.max.retries":        {In: metadata.Kafka40},
+		"controlled.shutdown.retry.backoff.ms":   {In: metadata.Kafka40},
+		"delegation.token.master.key":            {metadata.Kafka40, "delegation.token.secret.key"},
+		"eligible.leader.replicas.enable":        {metadata.Kafka40, "the feature " + metadata.ELRVersionFeature},
+		"inter.broker.protocol.version":          {metadata.Kafka40, "the feature " + metadata.MetadataVersionFeature},
+		"leader.imbalance.per.broker.percentage": {In: metadata.Kafka40},
+		"log.message.downconversion.enable":      {In: metadata.Kafka40},
+		"log.message.format.version":             {In: metadata.Kafka40},
+		"offsets.commit.required.acks":           {In: metadata.Kafka40},
+		"password.encoder.":                      {In: metadata.Kafka40},
+		"reserved.broker.max.id":                 {In: metadata.Kafka40},
+		"zookeeper.":                             {In: metadata.Kafka40},
+
+		differenceKey: {metadata.Kafka40, "log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms"},
+
+		"group.coordinator.new.enable":   {In: metadata.Kafka41},
+		"group.share.max.groups":         {In: metadata.Kafka41},
+		"metadata.log.segment.min.bytes": {In: metadata.Kafka41},
+		"share.fetch.max.fetch.records":  {In: metadata.Kafka41},
+
+		"group.share.enable":                        {metadata.Kafka43, "the feature " + metadata.ShareVersionFeature},
+		"internal.metadata.max.fetch.size.in.bytes": {metadata.Kafka43, "controller.quorum.fetch.max.bytes"},
+	},
+}
+
+// Removed reports whether an older Kafka had a key for this kind of resource that today's lacks.
+func (t ResourceType) Removed(name string) (Removal, bool) {
+	if r, ok := removedKeys[t][name]; ok {
+		return r, true
+	}
+	for family, r := range removedKeys[t] {
+		if strings.HasSuffix(family, ".") && strings.HasPrefix(name, family) {
+			return r, true
+		}
+	}
+	return Removal{}, false
+}
+
+// removedTopicKeys have definitions so that a topic which has one can show it and change it.
+var removedTopicKeys = []Definition{
+	key("message.downconversion.enable", Boolean, "true", nil, Low,
+		"Removed in Kafka 4.0, and without effect.").internal(),
+	key("message.format.version", String, "3.0-IV1", messageFormat, Low,
+		"Removed in Kafka 4.0, and without effect.").internal(),
+	key("message.timestamp.difference.max.ms", Long, "9223372036854775807", atLeast(0), Low,
+		"Removed in Kafka 4.0, and without effect. Use message.timestamp.before.max.ms and "+
+			"message.timestamp.after.max.ms.").internal(),
+}
+
+var knownFormat = pattern(`^(0\.(8\.[012]|9\.0|10\.[012]|11\.0)|1\.[01]|2\.[0-8]|3\.[0-3])(\.[0-9]+)*$|^3\.0-IV1$`)
+
+// messageFormat allows the versions that every Kafka 3 can read.
+func messageFormat(name string, v value) error {
+	if !knownFormat().MatchString(v.s) {
+		return badValue(name, v.s, "Version "+v.s+" is not a valid version")
+	}
+	return nil
+}
+
+// refuseRemoved refuses the removed keys that a topic does not have yet, as Kafka 4 does.
+func refuseRemoved(configs, old map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(removedKeys[TopicResource])) {
+		_, set := configs[name]
+		if _, stored := old[name]; set && !stored {
+			return TopicResource.unknownKey(name)
+		}
+	}
+	return nil
+}
