@@ -83,12 +83,41 @@ func FitBootstrap(fsys vfs.FS, logDir string, now time.Time, image *metadata.Ima
 	return WriteBootstrapRecords(fsys, logDir, now, append(levels, slices.DeleteFunc(c.records, isLevel)...))
 }
 
-// Bootstrap returns the first records of a new cluster. Kafka 4.4 formats them into the snapshot at offset 0
-// (KIP-1170), and earlier versions into the bootstrap file. If that file is damaged, it is replaced by a copy from
-// another log directory, or else by Kafka's defaults.
+// baseOfLog returns the image on which the log in dir is replayed after the snapshot id. The records of a snapshot at
+// offset 0 are no part of it: they are what this node would propose, and the log has what the cluster began with.
+func (c *snapshotContent) baseOfLog(fsys vfs.FS, dir string, id SnapshotID) *metadata.Image {
+	if id.EndOffset == 0 && len(c.records) > 0 && !lacksBootstrap(fsys, dir) {
+		return metadata.NewImage()
+	}
+	return c.at(id)
+}
+
+// lacksBootstrap reports whether the log begins with other records than the first ones of a cluster. Earlier releases
+// of Tidemark leave such a log if they are the first to run on a directory that Kafka 4.4 has formatted.
+func lacksBootstrap(fsys vfs.FS, dir string) (lacks bool) {
+	files := storedReader{fs: fsys}
+	// The replay that follows reports any error.
+	_ = files.batches(filepath.Join(dir, layout.FileName(0, layout.Log)), true, func(h record.Header, entry []byte) error {
+		b, err := decodeBatch(h, entry, func(record.ControlMessage) error { return nil }, nil)
+		if err != nil || len(b.Records) == 0 {
+			return err
+		}
+		kind := b.Records[0].Body.Kind()
+		lacks = kind != metadata.KindBeginTransaction && kind != metadata.KindFeatureLevel
+		return errVisited
+	})
+	return lacks
+}
+
+// Bootstrap returns the first records of a new cluster. Kafka 4.4 keeps them in the snapshot at offset 0 (KIP-1170),
+// and earlier versions in the bootstrap file. If that file is damaged, it is replaced by a copy from another log
+// directory, or else by Kafka's defaults.
 func (l *Log) Bootstrap() ([]metadata.Record, error) {
-	if c, err := readSnapshot(l.fs(), l.snapshotFile(SnapshotID{})); err == nil && len(c.records) > 0 {
-		return c.records, nil
+	switch first, err := readSnapshot(l.fs(), l.snapshotFile(SnapshotID{})); {
+	case err == nil && len(first.records) > 0:
+		return first.records, nil
+	case err != nil && !errors.Is(err, fs.ErrNotExist) && !isCorrupt(err):
+		return nil, err
 	}
 	records, err := readBootstrap(l.fs(), l.o.LogDir)
 	if !isCorrupt(err) {

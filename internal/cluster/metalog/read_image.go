@@ -74,7 +74,7 @@ func (r *storedReader) snapshot(list []SnapshotID) (damaged error) {
 		reader := snapshotReader{name: filepath.Join(r.dir, id.FileName()), maxBatch: maxBatchBytes, unknown: r.skipUnknown}
 		content, err := reader.read(r.fs)
 		if err == nil {
-			r.loader, r.next = metadata.NewLoader(content.at(id)), id.EndOffset
+			r.loader, r.next = metadata.NewLoader(content.baseOfLog(r.fs, r.dir, id)), id.EndOffset
 			return damaged
 		}
 		damaged = errors.Join(damaged, err)

@@ -73,7 +73,7 @@ func (l *Log) loadSnapshot(list []SnapshotID) (*Replay, error) {
 		id := l.Newest()
 		content, err := readSnapshot(l.fs(), l.snapshotFile(id))
 		if err == nil {
-			return newReplay(content.at(id), content.voters), nil
+			return newReplay(content.baseOfLog(l.fs(), l.dir, id), content.voters), nil
 		}
 		if !isCorrupt(err) || !l.logCoversNewest(list) {
 			return nil, err

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
@@ -61,9 +60,6 @@ func (s *Sole) load(earlier *Loaded, clean bool) (*Loaded, error) {
 	r, err := s.loadSnapshot(list)
 	if err != nil {
 		return nil, err
-	}
-	if r.Next() == 0 && s.EndOffset() == 0 { // what the formatting has left is for [Log.Bootstrap]
-		r = newReplay(metadata.NewImage(), r.Voters())
 	}
 	if id := s.Newest(); id.Epoch > max(s.LastEpoch(), 0) || id.EndOffset > s.EndOffset() { // its files were lost
 		if err := s.restartAtNewest(s.Snapshots()); err != nil {

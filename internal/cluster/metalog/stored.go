@@ -73,7 +73,7 @@ func readStored(fsys vfs.FS, logDir string, oldest bool, visit Visit) (*Stored, 
 		if err != nil {
 			return nil, err
 		}
-		s.Image, s.End, s.Epoch, s.voters = content.at(id), id.EndOffset, id.Epoch, content.voters
+		s.Image, s.End, s.Epoch, s.voters = content.baseOfLog(fsys, s.dir, id), id.EndOffset, id.Epoch, content.voters
 	}
 	if err := s.replay(bases, visit); err != nil && !errors.Is(err, errVisited) {
 		return nil, err

@@ -35,7 +35,9 @@ func (v *verifier) noSegment(p *partitionCheck) error {
 		return nil // its files are removed or added one by one
 	}
 	if t.IsMetadata() {
-		v.report([]Finding{emptyMetadataLog(t, f)})
+		if !onlyFormatted(f) {
+			v.report([]Finding{emptyMetadataLog(t, f)})
+		}
 		return nil
 	}
 	if p.dir != nil && t.State == layout.Live {

@@ -113,6 +113,11 @@ func (c *folderCheck) metadataRange(end int64) {
 	}
 }
 
+// onlyFormatted reports whether a metadata folder without a segment is as "kafka-storage format" has left it.
+func onlyFormatted(f *rawlog.Folder) bool {
+	return len(f.Others) == 1 && f.Others[0] == layout.MetadataSnapshotName(0, 0)
+}
+
 // emptyMetadataLog reports a metadata log without a segment.
 func emptyMetadataLog(t target.Target, f *rawlog.Folder) Finding {
 	what := "the metadata log has no segment, and no snapshot either"
