@@ -42,8 +42,8 @@ func (a ACLs) Follower() (apply func(*metadata.Image)) {
 // Load puts the ACLs of one image in force for good.
 func (a ACLs) Load(image *metadata.Image) { a.Follower()(image) }
 
-// change puts the ACLs of the image after in force, in place of those of before. In a cluster of Kafka 4.4, their
-// hosts may be networks (KIP-1276).
+// change puts the ACLs of the image after in force, in place of those of before. A network opens access only once
+// no broker can be older than Kafka 4.4, so that all brokers agree.
 func (a ACLs) change(before, after *metadata.Image) {
 	removed, added := controller.ACLChanges(before, after)
 	a.Authorizer.Change(removed, added, metadata.NeedsKafka44(after.MetadataVersion()))

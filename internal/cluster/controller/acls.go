@@ -96,6 +96,23 @@ func (d *decider) checkACL(a auth.ACL) *Error {
 		return refuse(ErrInvalidRequest, "Could not parse principal from `%.1000s` (no colon is present separating the "+
 			"principal type from the principal name)", a.Principal)
 	}
+	return checkACLHost(a.Host, d.level)
+}
+
+// checkACLHost has the rules of Kafka 4.4. Earlier versions store any text.
+func checkACLHost(host string, level int16) *Error {
+	switch {
+	case !metadata.NeedsKafka44(level):
+	case host == "":
+		return refuse(ErrInvalidRequest, "Host pattern cannot be null or empty")
+	case !auth.IsNetwork(host):
+	case !metadata.SupportsACLNetworks(level):
+		return refuse(ErrUnsupportedVersion, "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.")
+	default:
+		if err := auth.CheckNetwork(host); err != nil {
+			return refuse(ErrInvalidRequest, "Invalid CIDR notation '%.1000s': %v", host, err)
+		}
+	}
 	return nil
 }
 

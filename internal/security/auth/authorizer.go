@@ -37,14 +37,15 @@ func NewAuthorizer(o Options) *Authorizer {
 	return a
 }
 
-// UsesACLs reports whether ACLs are turned on. Change, ACLs, NumACLs and CanMatch require that.
+// UsesACLs reports whether ACLs are turned on. Change, ACLs and NumACLs require that.
 func (a *Authorizer) UsesACLs() bool { return a.o.Settings != nil }
 
-// Change removes and adds ACLs, all at once. Its cost hardly depends on the other ACLs. With ranges, a host may be a
-// network such as 10.0.0.0/8. Calls must not overlap.
-func (a *Authorizer) Change(removed, added []ACL, ranges bool) {
+// Change removes and adds ACLs, all at once. Its cost hardly depends on the other ACLs. An ALLOW for a network such as
+// 10.0.0.0/8 counts only with networks. A DENY always does, because Kafka 4.4 obeys it at any feature level. Calls must
+// not overlap.
+func (a *Authorizer) Change(removed, added []ACL, networks bool) {
 	p := *a.policy.Load()
-	p.Settings, p.ranges = *a.o.Settings, ranges
+	p.Settings, p.networks = *a.o.Settings, networks
 	p.version++
 	for _, acl := range added { // first, so that an ACL in both lists leaves the index alone
 		p.count(acl, 1)
@@ -80,12 +81,6 @@ func (a *Authorizer) ACLs() iter.Seq[ACL] {
 
 // NumACLs returns the number of ACLs in force.
 func (a *Authorizer) NumACLs() int { return a.policy.Load().acls.Len() }
-
-// CanMatch reports whether the host of an ACL can match any client.
-func (a *Authorizer) CanMatch(host string) bool {
-	p := a.policy.Load()
-	return parseHosts(host, p != nil && p.ranges) != hosts{}
-}
 
 // Allowed reports whether c may do op to r.
 func (a *Authorizer) Allowed(c *Context, op Operation, r Resource) bool {

@@ -59,12 +59,13 @@ func TestEachOfManyUsersIsFound(t *testing.T) {
 	}
 }
 
-func TestNetworksMatchOnlyWithRanges(t *testing.T) {
-	for _, ranges := range []bool{false, true} {
+func TestNetworksAlwaysDenyButAllowOnlyOnRequest(t *testing.T) {
+	for _, networks := range []bool{false, true} {
 		a := NewAuthorizer(Options{Settings: &Settings{}})
-		a.Change(nil, []ACL{reading("t", "*", Allow), reading("t", "10.0.0.0/8", Deny)}, ranges)
-		if a.Allowed(fetchBy(alice), Read, Topic("t")) == ranges || a.CanMatch("10.0.0.0/8") != ranges {
-			t.Errorf("ranges %v: wrong decision", ranges)
+		a.Change(nil, []ACL{reading("t", "*", Allow), reading("t", "10.0.0.0/8", Deny),
+			reading("u", "10.0.0.0/8", Allow)}, networks)
+		if a.Allowed(fetchBy(alice), Read, Topic("t")) || a.Allowed(fetchBy(alice), Read, Topic("u")) != networks {
+			t.Errorf("networks %v: wrong decision", networks)
 		}
 	}
 }

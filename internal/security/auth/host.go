@@ -32,18 +32,21 @@ type hosts struct {
 
 // parseHosts accepts an address only in Java's form, because Kafka compares hosts as text. The zone of a link-local
 // address is ignored: Java numbers the interface, while Go names it.
-func parseHosts(text string, ranges bool) hosts {
+func parseHosts(text string) hosts {
 	if text == Wildcard {
 		return hosts{all: true}
 	}
 	if a, err := netip.ParseAddr(text); err == nil && HostOf(a) == text {
 		return hosts{network: netip.PrefixFrom(a, a.BitLen())}
 	}
-	if network, err := netip.ParsePrefix(text); err == nil && ranges {
+	if network, err := parseNetwork(text); err == nil {
 		return hosts{network: network}
 	}
 	return hosts{}
 }
+
+// CanMatch reports whether the host of an ACL can match any client.
+func CanMatch(host string) bool { return parseHosts(host) != hosts{} }
 
 func (h *hosts) contains(client netip.AddrPort) bool {
 	return h.all || h.network.Contains(client.Addr().Unmap().WithZone(""))

@@ -16,6 +16,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "record Kafka's decisions in testdata")
 
+// Kafka 4.4 judges, because it is the first that knows networks. Its other rules are those of 4.3.
 func TestDecisionsAgainstKafka(t *testing.T) {
 	const sets, recorded = 20_000, 300
 	var input bytes.Buffer
@@ -26,7 +27,7 @@ func TestDecisionsAgainstKafka(t *testing.T) {
 	if err := os.WriteFile(file, input.Bytes(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	java := oracle.Get(t, oracle.Version).PlainTool("testdata/Decisions.java", file)
+	java := oracle.Get(t, "4.4.0").PlainTool("testdata/Decisions.java", file)
 	java.Stderr = t.Output()
 	out, err := java.Output()
 	answers := strings.Fields(string(out))

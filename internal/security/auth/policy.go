@@ -17,10 +17,10 @@ type Settings struct {
 // policy decides from one set of ACLs. It never changes once it is in force.
 type policy struct {
 	Settings
-	acls    ordered.Map[*rule, int] // how often each ACL is stored; more than once only in a damaged log
-	ranges  bool
-	version uint64
-	byType  [UserType + 1]index
+	acls     ordered.Map[*rule, int] // how often each ACL is stored; more than once only in a damaged log
+	networks bool
+	version  uint64
+	byType   [UserType + 1]index
 }
 
 func newPolicy(s Settings) *policy {
@@ -60,7 +60,7 @@ func (p *policy) decide(c *Context, op Operation, r Resource) decision {
 	if slices.Contains(p.SuperUsers, c.Principal) {
 		return decision{allowed: true, rule: "super-user"}
 	}
-	v := p.byType[r.Type].find(check{c, op, p.ranges}, r.Name)
+	v := p.byType[r.Type].find(check{c, op, p.networks}, r.Name)
 	if v.acl != nil {
 		return decision{allowed: v.acl.Permission == Allow, acl: v.acl}
 	}
@@ -75,7 +75,7 @@ func (p *policy) decideAny(c *Context, op Operation, r Resource) decision {
 	if d.allowed {
 		return d
 	}
-	if acl := p.byType[r.Type].findAny(check{c, op, p.ranges}); acl != nil {
+	if acl := p.byType[r.Type].findAny(check{c, op, p.networks}); acl != nil {
 		return decision{allowed: true, acl: acl}
 	}
 	return d

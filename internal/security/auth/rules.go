@@ -22,13 +22,13 @@ type rule struct {
 	who        Principal
 	operations uint32 // bit n stands for operation n
 	hosts      hosts
-	network    bool // the host matches only if ranges are allowed
+	forNetwork bool // it is an ALLOW for a network
 }
 
 func newRule(acl ACL) *rule {
-	r := &rule{ACL: acl, operations: impliedOperations(acl.Entry), hosts: parseHosts(acl.Host, true)}
+	r := &rule{ACL: acl, operations: impliedOperations(acl.Entry), hosts: parseHosts(acl.Host)}
 	r.who.Type, r.who.Name, _ = strings.Cut(acl.Principal, ":")
-	r.network = r.hosts != parseHosts(acl.Host, false)
+	r.forNetwork = acl.Permission == Allow && IsNetwork(acl.Host)
 	return r
 }
 
@@ -37,13 +37,13 @@ func (r *rule) compare(other *rule) int { return r.Compare(other.ACL) }
 // check holds a client and the operation that it asks for.
 type check struct {
 	*Context
-	op     Operation
-	ranges bool
+	op       Operation
+	networks bool
 }
 
 // decides reports whether a rule of the client's principal, or for everyone, decides a check.
 func (r *rule) decides(c check) bool {
-	return r.operations&(1<<c.op) != 0 && (c.ranges || !r.network) && r.hosts.contains(c.Client)
+	return r.operations&(1<<c.op) != 0 && (c.networks || !r.forNetwork) && r.hosts.contains(c.Client)
 }
 
 // ruleSet is a sorted set of rules.

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 )
 
@@ -40,7 +41,12 @@ func (t *trail) tokenID(hmac []byte) string {
 
 func (t *trail) createdACL(code int16, acl auth.ACL) {
 	t.add(code, "ACL created", "acl", acl.String())
-	if code == none && !t.delegated() && !t.Authorizer.CanMatch(acl.Host) {
+	switch {
+	case code != none || t.delegated():
+	case auth.IsNetwork(acl.Host) && !metadata.SupportsACLNetworks(t.before.MetadataVersion()):
+		t.Logger.Warn("the host of a new ACL is a network, which needs metadata.version 4.4; until then, an ALLOW has no "+
+			"effect, and brokers of Kafka 4.3 or older ignore a DENY too", "acl", acl.String())
+	case !auth.CanMatch(acl.Host):
 		t.Logger.Warn("the host of a new ACL matches no client; use * or one address, written like 10.0.0.7 or "+
 			"0:0:0:0:0:0:0:1", "acl", acl.String())
 	}
