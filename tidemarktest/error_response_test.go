@@ -161,7 +161,7 @@ var shapes = map[kmsg.Key][]shape{
 	kmsg.AddOffsetsToTxn: atTop, kmsg.EndTxn: atTop, kmsg.DescribeACLs: atTop, kmsg.ListPartitionReassignments: atTop,
 	kmsg.DescribeClientQuotas: atTop, kmsg.DescribeCluster: atTop, kmsg.ListTransactions: atTop,
 	kmsg.ConsumerGroupHeartbeat: atTop, kmsg.ListConfigResources: atTop,
-	kmsg.UpdateFeatures: atTop, kmsg.UnregisterBroker: atTop,
+	kmsg.UpdateFeatures: atTop, kmsg.UnregisterBroker: atTop, kmsg.UnregisterController: atTop,
 	kmsg.StreamsGroupHeartbeat: atTop, kmsg.StreamsGroupDescribe: byGroup,
 	kmsg.ShareGroupHeartbeat: atTop,
 

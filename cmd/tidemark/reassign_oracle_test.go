@@ -15,8 +15,16 @@ import (
 	"tidemark/test/proc"
 )
 
-// featureNoise matches the offset of the metadata, and the feature that Tidemark does not advertise.
-var featureNoise = regexp.MustCompile(`Epoch: \d+|Feature: eligible.*\n`)
+// featureNoise matches the offset of the metadata.
+var featureNoise = regexp.MustCompile(`Epoch: \d+`)
+
+// withRangesOf44 gives an answer of Kafka 4.3.1 the ranges that Tidemark declares.
+func withRangesOf44(r proc.Result) proc.Result {
+	r.Stdout = regexp.MustCompile(`(share\.version .*SupportedMaxVersion:) 1`).ReplaceAllString(r.Stdout, "$1 2")
+	r.Stdout = strings.NewReplacer("SupportedMaxVersion: 4.3-IV0", "SupportedMaxVersion: 4.4-IV2",
+		"only supports versions 7-30", "only supports versions 7-33").Replace(r.Stdout)
+	return r
+}
 
 // playNodeScripts runs reassign.tsv and features.tsv against a broker whose log directories are dir/a and dir/b.
 func playNodeScripts(t *testing.T, addr, dir string, tool func(args []string) proc.Result) (
@@ -64,7 +72,7 @@ func TestReassignAndFeaturesAgainstKafka(t *testing.T) {
 	node := kafka.Start(t, oracle.NodeOptions{Dir: dir + "/a", Properties: map[string]string{
 		"log.dirs": dir + "/a," + dir + "/b", "replica.fetch.max.bytes": "1000", "replica.fetch.backoff.ms": "50"}})
 	lines, theirs := playNodeScripts(t, node.Addr, dir,
-		func(args []string) proc.Result { return kafka.Tool(t, args[0], args[1:]...) })
+		func(args []string) proc.Result { return withRangesOf44(kafka.Tool(t, args[0], args[1:]...)) })
 	node.Kill(t)
 
 	dir = t.TempDir()

@@ -32,7 +32,7 @@ const endpointOfController = 2
 var controllerCalls = []string{
 	"describeConfigs", "incrementalAlterConfigs", "listNodes", "describeMetadataQuorum", "describeFeatures",
 	"updateFeatures", "unregisterBroker", "listPartitionReassignments", "alterPartitionReassignments",
-	"describeAcls", "createAcls", "deleteAcls", "addRaftVoter", "removeRaftVoter",
+	"describeAcls", "createAcls", "deleteAcls", "addRaftVoter", "removeRaftVoter", "unregisterController",
 }
 
 // ask sends a request to the controller that it is for.

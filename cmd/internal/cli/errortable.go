@@ -249,4 +249,5 @@ var apiErrors = [...]apiError{
 	132: {class: "StreamsTopologyFencedException", text: "The supplied topology epoch is outdated."},
 	133: {class: "ShareSessionLimitReachedException",
 		text: "The limit of share sessions has been reached.", retriable: true},
+	136: {class: "ControllerIdNotRegisteredException", text: "The given controller ID was not registered."},
 }

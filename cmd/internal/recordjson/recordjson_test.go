@@ -17,7 +17,7 @@ func TestSchema(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(messages) != 78 {
+	if len(messages) != 79 {
 		t.Errorf("%d messages", len(messages))
 	}
 	for _, m := range messages {

@@ -28,6 +28,26 @@ func (c RegisterController) decide(d *decider) (any, error) {
 	return nil, nil
 }
 
+// UnregisterController forgets a controller that has left for good, so that its ranges no longer limit the features.
+// It has no result.
+type UnregisterController struct {
+	ControllerID int32
+}
+
+func (c UnregisterController) decide(d *decider) (any, error) {
+	switch {
+	case c.ControllerID == d.NodeID:
+		return nil, refuse(ErrInvalidRequest, "Controller cannot unregister itself while it is active.")
+	case !metadata.SupportsControllerUnregistration(d.level):
+		return nil, refuse(ErrUnsupportedVersion,
+			"The current MetadataVersion is too old to support controller unregistration.")
+	case d.Image.Controller(c.ControllerID) == nil: // Kafka cannot replay a record for such a controller
+		return nil, refuse(ErrControllerNotRegistered, "Controller ID %d is not currently registered.", c.ControllerID)
+	}
+	d.add(0, &metadata.UnregisterControllerRecord{ControllerID: c.ControllerID})
+	return nil, nil
+}
+
 // isController reports whether a node is, or has been, a controller of this cluster.
 func (d *decider) isController(id int32) bool {
 	return id == d.NodeID || slices.Contains(d.Voters, id) || d.Image.Controller(id) != nil

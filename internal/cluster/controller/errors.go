@@ -9,6 +9,7 @@ import (
 // protocol.
 var (
 	ErrBrokerNotRegistered         = errors.New("broker is not registered")
+	ErrControllerNotRegistered     = errors.New("controller is not registered")
 	ErrDuplicateBrokerRegistration = errors.New("another broker is registered with that id")
 	ErrDuplicateResource           = errors.New("duplicate resource")
 	ErrElectionNotNeeded           = errors.New("the requested replica is already the leader")

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -251,7 +252,7 @@ func (b both) updateFeatures() {
 		{"transaction.version", 3, Upgrade}, {"nope", 1, Upgrade}, {"transaction.version", 1, Upgrade},
 		{"transaction.version", -1, Upgrade}, {"transaction.version", 1, SafeDowngrade},
 		{"transaction.version", 2, SafeDowngrade}, {"metadata.version", 29, SafeDowngrade},
-		{"metadata.version", 29, UnsafeDowngrade}, {"metadata.version", 6, SafeDowngrade}, {"metadata.version", 31, Upgrade},
+		{"metadata.version", 29, UnsafeDowngrade}, {"metadata.version", 6, SafeDowngrade}, {"metadata.version", 34, Upgrade},
 		{"metadata.version", 30, Upgrade}, {"group.version", 0, SafeDowngrade}, {"streams.version", 0, UnsafeDowngrade},
 		{"transaction.version", 1, 9},
 		{"eligible.leader.replicas.version", 0, SafeDowngrade}, {"eligible.leader.replicas.version", 1, Upgrade},
@@ -272,6 +273,8 @@ func (b both) updateFeatures() {
 		} else {
 			b.k.apply(d)
 		}
-		b.compare(fmt.Sprintf("update %+v", u), got, kafkaAnswer(resp.ErrorCode, resp.ErrorMessage))
+		// Tidemark declares the range of Kafka 4.4.
+		want := strings.Replace(kafkaAnswer(resp.ErrorCode, resp.ErrorMessage), "versions 7-30", "versions 7-33", 1)
+		b.compare(fmt.Sprintf("update %+v", u), got, want)
 	}
 }

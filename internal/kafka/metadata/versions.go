@@ -90,6 +90,10 @@ func AllowsKafka3(level int16) bool { return level > 0 && level <= 21 } // 3.9-I
 // TWO_PHASE_COMMIT (KIP-939).
 func SupportsTwoPhaseCommitACLs(level int16) bool { return level >= 26 } // 4.1-IV0
 
+// CanRaiseKRaftVersion reports whether a Kafka whose newest level is this one can make a static quorum dynamic. An
+// older one records kraft.version=1 as if it had done so.
+func CanRaiseKRaftVersion(newestLevel int16) bool { return newestLevel >= 26 } // 4.1-IV0
+
 // SupportsACLNetworks reports whether the host of an ACL can be a network at that level (KIP-1276).
 func SupportsACLNetworks(level int16) bool { return level >= 32 } // 4.4-IV1
 

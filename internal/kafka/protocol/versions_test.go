@@ -62,7 +62,7 @@ func TestWideTable(t *testing.T) {
 			t.Errorf("key %d does not begin at version %d", key, low)
 		}
 	}
-	wide, kafka := table.advertised, NewTable(Kafka, everything()).advertised
+	wide, kafka := table.advertised, append(NewTable(Kafka, everything()).advertised, Range{Key: keyUnregisterController})
 	if len(wide) != len(kafka) {
 		t.Fatalf("%d and %d keys", len(wide), len(kafka))
 	}

@@ -76,6 +76,9 @@ func (t *trail) read(request kmsg.Request, response kmsg.Response) {
 		t.features(request.(*kmsg.UpdateFeaturesRequest), out)
 	case *kmsg.UnregisterBrokerResponse:
 		t.add(out.ErrorCode, "broker unregistered", "broker", request.(*kmsg.UnregisterBrokerRequest).BrokerID)
+	case *kmsg.UnregisterControllerResponse:
+		t.add(out.ErrorCode, "controller unregistered", "controller",
+			request.(*kmsg.UnregisterControllerRequest).ControllerID)
 	case *kmsg.AddRaftVoterResponse:
 		t.add(out.ErrorCode, "voter added", "voter", request.(*kmsg.AddRaftVoterRequest).VoterID)
 	case *kmsg.RemoveRaftVoterResponse:

@@ -49,6 +49,7 @@ func TestAuditReadsAnswers(t *testing.T) {
 			"", ""},
 		{kmsg.UpdateFeatures, `{"FeatureUpdates": [{"Feature": "f"}], "ValidateOnly": true}`, `{}`, "", ""},
 		{kmsg.UnregisterBroker, `{"BrokerID": 4}`, `{}`, `msg="broker unregistered"`, "broker=4"},
+		{kmsg.UnregisterController, `{"ControllerID": 4}`, `{}`, `msg="controller unregistered"`, "controller=4"},
 		{kmsg.AlterClientQuotas, `{"Entries": [{"Ops": [{"Key": "k"}]}, {}]}`, `{"Entries": [{"ErrorCode": 42}]}`,
 			`change="quota changed"`, "set.k=0"},
 	} {

@@ -91,6 +91,7 @@ var codes = []errorCode{
 	{controller.ErrQuotaExceeded, kerr.ThrottlingQuotaExceeded.Code},
 	{controller.ErrStaleBrokerEpoch, kerr.StaleBrokerEpoch.Code},
 	{controller.ErrBrokerNotRegistered, kerr.BrokerIDNotRegistered.Code},
+	{controller.ErrControllerNotRegistered, kerr.ControllerIDNotRegistered.Code},
 	{controller.ErrDuplicateBrokerRegistration, kerr.DuplicateBrokerRegistration.Code},
 	{controller.ErrInconsistentClusterID, kerr.InconsistentClusterID.Code},
 	{controller.ErrInvalidRegistration, kerr.InvalidRegistration.Code},

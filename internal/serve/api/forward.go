@@ -28,7 +28,7 @@ var forwardedKeys = []kmsg.Key{
 	kmsg.CreateDelegationToken, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken, kmsg.ElectLeaders,
 	kmsg.AlterPartitionAssignments, kmsg.ListPartitionReassignments, kmsg.AlterClientQuotas,
 	kmsg.AlterUserSCRAMCredentials, kmsg.DescribeQuorum, kmsg.UpdateFeatures, kmsg.UnregisterBroker, kmsg.AddRaftVoter,
-	kmsg.RemoveRaftVoter,
+	kmsg.RemoveRaftVoter, kmsg.UnregisterController,
 }
 
 // isForwardable also covers the changes of configs, of which a broker forwards only a part.

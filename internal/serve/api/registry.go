@@ -77,4 +77,5 @@ var handlers = []handler{
 	coordinatorQuery(90, 0, 1, (*API).describeShareGroupOffsets),
 	deferred(91, 0, 0, (*API).alterShareGroupOffsets),
 	deferred(92, 0, 0, (*API).deleteShareGroupOffsets),
+	immediate(94, 0, 0, audited((*API).unregisterController)),
 }

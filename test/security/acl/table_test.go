@@ -23,6 +23,9 @@ func TestEveryServedAPIHasARequest(t *testing.T) {
 	all := rows(t)
 	served := startTidemark(t, broker.Options{}).insist(t, "ApiVersions 0 {}").(*kmsg.ApiVersionsResponse)
 	for _, api := range served.ApiKeys {
+		if api.ApiKey == kmsg.UnregisterController.Int16() {
+			continue // Kafka 4.3.1 lacks it; cmd/tidemark/testdata/levels.txt has the verdict of 4.4
+		}
 		if !slices.ContainsFunc(all, func(r row) bool { return r.key == api.ApiKey }) {
 			t.Errorf("%s needs a line in testdata/requests.txt", kmsg.NameForKey(api.ApiKey))
 		}

@@ -27,6 +27,8 @@ var clusterParser = argparse.Parser{
 		{Name: "cluster-id", Help: "Print the id of the cluster.", Args: clusterOptions()},
 		{Name: "unregister", Help: "Remove a broker from the cluster.", Args: clusterOptions(
 			argparse.Option{Name: "--id", Letter: "-i", Kind: argparse.Integer, Required: true, Help: "The broker to remove."})},
+		{Name: "unregister-controller", Help: "Forget a controller that has left the cluster.", Args: clusterOptions(
+			argparse.Option{Name: "--id", Letter: "-i", Kind: argparse.Integer, Required: true, Help: "Its node.id."})},
 		{Name: "list-endpoints", Help: "List the addresses of the brokers or controllers.", Args: clusterOptions(
 			argparse.Option{Name: "--include-fenced-brokers", Flag: true, Help: "List fenced brokers too."})},
 	},
@@ -59,9 +61,11 @@ func cluster(ctx context.Context, env *cli.Env, command string, values argparse.
 		return err
 	}
 	defer admin.Close()
-	if command == "unregister" {
-		id, _ := values.Number("--id")
+	switch id, _ := values.Number("--id"); command {
+	case "unregister":
 		return unregister(ctx, env, admin, int32(id))
+	case "unregister-controller":
+		return unregisterController(ctx, env, admin, int32(id))
 	}
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeFencedBrokers = values.Has("--include-fenced-brokers")
@@ -147,4 +151,31 @@ func unregister(ctx context.Context, env *cli.Env, admin *cli.Admin, id int32) e
 	}
 	fmt.Fprintf(env.Stdout, "Broker %d is no longer registered.\n", id)
 	return nil
+}
+
+func unregisterController(ctx context.Context, env *cli.Env, admin *cli.Admin, id int32) error {
+	switch err := askToUnregisterController(ctx, env, admin, id); {
+	case isUnsupported(err):
+		fmt.Fprintln(env.Stdout, "The target cluster does not support the controller unregistration API.")
+	case err != nil:
+		return cli.Execution(err)
+	default:
+		fmt.Fprintf(env.Stdout, "Controller %d is no longer registered.\n", id)
+	}
+	return nil
+}
+
+func askToUnregisterController(ctx context.Context, env *cli.Env, admin *cli.Admin, id int32) error {
+	request := &kmsg.UnregisterControllerRequest{ControllerID: id}
+	response, err := cli.Ask[*kmsg.UnregisterControllerResponse](ctx, admin, "unregisterController", request)
+	if err == nil {
+		if f := cli.APIFailure(response.ErrorCode, response.ErrorMessage); f != nil {
+			admin.LogError(fmt.Sprintf("Unregister controller request for controller ID %d failed: %s", id, f.Message))
+			err = f
+		}
+	}
+	if isUnsupported(err) {
+		env.Advise("this needs metadata.version 4.4-IV2, at which Kafka 4.3 and older can no longer run")
+	}
+	return err
 }

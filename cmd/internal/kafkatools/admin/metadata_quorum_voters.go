@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
@@ -62,21 +63,50 @@ func removeController(ctx context.Context, env *cli.Env, admin *cli.Admin, value
 	case err != nil:
 		return cli.Fail(classTerse, "Failed to parse --controller-directory-id: %v", err)
 	}
-	done := "DRY RUN of removing"
+	done, forgotten, alsoForget := "DRY RUN of removing", "DRY RUN of unregistering", values.Has("--unregister")
 	if !values.Has("--dry-run") {
-		request := &kmsg.RemoveRaftVoterRequest{VoterID: int32(id), VoterDirectoryID: directory}
-		response, err := cli.Ask[*kmsg.RemoveRaftVoterResponse](ctx, admin, "removeRaftVoter", request)
-		if err != nil {
-			return voterChangeFailed(env, err)
+		if err := removeVoter(ctx, env, admin, int32(id), directory, alsoForget); err != nil {
+			return err
 		}
-		if f := cli.APIFailure(response.ErrorCode, response.ErrorMessage); f != nil {
-			return cli.Execution(f)
-		}
-		done = "Removed"
+		done, forgotten = "Removed", "Unregistered"
 	}
-	// Kafka prints the two blanks too.
-	_, err = fmt.Fprintf(env.Stdout, "%s  KRaft controller %d with directory id %v\n", done, id, directory)
+	if !alsoForget { // Kafka 4.3 prints the two blanks too, and 4.4 only one
+		_, err = fmt.Fprintf(env.Stdout, "%s  KRaft controller %d with directory id %v\n", done, id, directory)
+		return err
+	}
+	fmt.Fprintf(env.Stdout, "%s KRaft controller %d with directory id %v\n", done, id, directory)
+	if !values.Has("--dry-run") {
+		if err := askToUnregisterController(ctx, env, admin, int32(id)); err != nil {
+			return stillRegistered("unregister controller", int32(id), err)
+		}
+	}
+	_, err = fmt.Fprintf(env.Stdout, "%s KRaft controller %d\n", forgotten, id)
 	return err
+}
+
+func removeVoter(ctx context.Context, env *cli.Env, admin *cli.Admin, id int32, directory kafka.UUID,
+	alsoForget bool) error {
+	request := &kmsg.RemoveRaftVoterRequest{VoterID: id, VoterDirectoryID: directory}
+	response, err := cli.Ask[*kmsg.RemoveRaftVoterResponse](ctx, admin, "removeRaftVoter", request)
+	switch {
+	case alsoForget && isUnsupported(err):
+		return stillRegistered("remove KRaft voter", id, err)
+	case err != nil:
+		return voterChangeFailed(env, err)
+	}
+	switch f := cli.APIFailure(response.ErrorCode, response.ErrorMessage); {
+	case f == nil:
+		return nil
+	case alsoForget && (isUnsupported(f) || response.ErrorCode == kerr.VoterNotFound.Code):
+		return stillRegistered("remove KRaft voter", id, f)
+	default:
+		return cli.Execution(f)
+	}
+}
+
+func stillRegistered(step string, id int32, cause error) error {
+	return cli.Fail(classTerse, "Failed to %s %d: %s. To unregister the controller from the cluster, run "+
+		"`kafka-cluster.sh unregister-controller --id %[2]d`.", step, id, cli.AsFailure(cause).Message)
 }
 
 func voterChangeFailed(env *cli.Env, err error) error {

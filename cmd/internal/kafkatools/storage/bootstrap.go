@@ -63,7 +63,7 @@ func (b *bootstrap) chooseRelease() error {
 	level, given := b.levels[metadataVersion]
 	switch r := release(level); {
 	case !given:
-		b.release = cmp.Or(b.release, stableRelease)
+		b.release = cmp.Or(b.release, defaultRelease)
 	case b.release != 0:
 		return terse("Use --release-version instead of --feature metadata.version=X to avoid ambiguity.")
 	case !r.known():
@@ -78,8 +78,8 @@ func (b *bootstrap) chooseRelease() error {
 }
 
 func sortedFeatureNames() (names []string) {
-	for _, f := range features {
-		names = append(names, f.name)
+	for _, f := range metadata.Features {
+		names = append(names, f.Name)
 	}
 	slices.Sort(names)
 	return names
@@ -87,7 +87,7 @@ func sortedFeatureNames() (names []string) {
 
 func (b *bootstrap) checkNames() error {
 	for _, name := range slices.Sorted(maps.Keys(b.levels)) {
-		if _, known := findFeature(name); !known && name != metadataVersion {
+		if _, known := metadata.FeatureNamed(name); !known && name != metadataVersion {
 			return tersef("Unsupported feature: %s. Supported features are: %s", name,
 				strings.Join(sortedFeatureNames(), ", "))
 		}
@@ -114,17 +114,17 @@ func (b *bootstrap) addFeatures() error {
 	}
 	add(metadataVersion, int16(b.release))
 	for _, name := range sortedFeatureNames() {
-		f, _ := findFeature(name)
+		f, _ := metadata.FeatureNamed(name)
 		level, given := b.levels[name]
 		if !given {
-			level = f.defaultLevel(b.release)
+			level = f.LevelAt(int16(b.release))
 		}
-		if err := f.checkLevel(level); err != nil {
+		if err := checkLevel(f, level); err != nil {
 			return err
 		}
-		if level > 0 && b.release < f.needs {
+		if level > 0 && b.release < release(f.Needs) {
 			return cli.BadArgument("%s could not be set to %d because it depends on metadata.version level %d", name, level,
-				f.needs)
+				f.Needs)
 		}
 		if level > 0 && name != kraftVersion { // the quorum keeps its version in a control record
 			add(name, level)

@@ -105,12 +105,17 @@ func askCluster(ctx context.Context, env *cli.Env, command string, values argpar
 	if err != nil {
 		return err
 	}
-	return u.report(env, u.send(ctx, admin))
+	return u.report(env, u.send(ctx, env, admin))
+}
+
+func featuresRequest() *kmsg.ApiVersionsRequest {
+	request := kmsg.NewPtrApiVersionsRequest()
+	request.ClientSoftwareName, request.ClientSoftwareVersion = "tidemark", cli.Version
+	return request
 }
 
 func describeFeatures(ctx context.Context, env *cli.Env, admin *cli.Admin, values argparse.Values) (err error) {
-	request := kmsg.NewPtrApiVersionsRequest()
-	request.ClientSoftwareName, request.ClientSoftwareVersion = "tidemark", cli.Version
+	request := featuresRequest()
 	var response *kmsg.ApiVersionsResponse
 	switch node, given := values.Number("--node-id"); {
 	case node < 0:

@@ -11,6 +11,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka/metadata"
 )
 
 // update is a call of kafka-features upgrade, downgrade or disable.
@@ -18,6 +19,7 @@ type update struct {
 	verb   string
 	kind   controller.UpgradeType
 	dryRun bool
+	whole  bool     // the levels are those of a release
 	names  []string // in the order of the command line
 	levels map[string]int16
 }
@@ -33,7 +35,7 @@ func parseUpdate(env *cli.Env, verb string, values argparse.Values) (u *update, 
 	case whole && (values.Has("--metadata") || values.Has("--feature")):
 		err = terse("Can not specify `release-version` with other feature flags.")
 	case whole:
-		err = u.addRelease(version, features)
+		u.whole, err = true, u.addRelease(version, metadata.Features)
 	case values.Has("--metadata"):
 		fmt.Fprintln(env.Stdout, " `metadata` flag is deprecated and may be removed in a future release.")
 		err = u.addRelease(values["--metadata"], nil)
@@ -54,15 +56,15 @@ func (u *update) add(name string, level int16) {
 }
 
 // addRelease adds metadata.version and the given features, at the levels of a release.
-func (u *update) addRelease(version string, with []feature) error {
+func (u *update) addRelease(version string, with []metadata.Feature) error {
 	r, err := findRelease(version, unstableRelease)
 	if err != nil {
 		return err
 	}
 	u.add(metadataVersion, int16(r))
 	for _, f := range with {
-		if level := f.defaultLevel(r); level > 0 || u.kind != controller.Upgrade {
-			u.add(f.name, level)
+		if level := f.LevelAt(int16(r)); level > 0 || u.kind != controller.Upgrade {
+			u.add(f.Name, level)
 		}
 	}
 	return nil
@@ -90,15 +92,41 @@ func (u *update) addFeature(text string) (err error) {
 	return nil
 }
 
-// send returns the failures by feature.
-func (u *update) send(ctx context.Context, admin *cli.Admin) map[string]*cli.Failure {
+// spareOldQuorum leaves kraft.version out of a release if the cluster's Kafka cannot change it.
+func (u *update) spareOldQuorum(ctx context.Context, env *cli.Env, admin *cli.Admin) error {
+	if !u.whole || u.levels[kraftVersion] == 0 {
+		return nil
+	}
+	response, err := cli.Ask[*kmsg.ApiVersionsResponse](ctx, admin, "describeFeatures", featuresRequest())
+	if err != nil {
+		return err
+	}
+	for _, f := range response.SupportedFeatures {
+		if f.Name == metadataVersion && !metadata.CanRaiseKRaftVersion(f.MaxVersion) {
+			u.names = slices.DeleteFunc(u.names, func(name string) bool { return name == kraftVersion })
+			env.Advise("%s stays as it is, because Kafka can change it only since 4.1", kraftVersion)
+		}
+	}
+	return nil
+}
+
+func (u *update) request() *kmsg.UpdateFeaturesRequest {
 	request := kmsg.NewPtrUpdateFeaturesRequest()
 	request.ValidateOnly = u.dryRun
 	for _, name := range u.names {
 		request.FeatureUpdates = append(request.FeatureUpdates, kmsg.UpdateFeaturesRequestFeatureUpdate{
 			Feature: name, MaxVersionLevel: u.levels[name], UpgradeType: int8(u.kind)})
 	}
-	response, err := cli.Ask[*kmsg.UpdateFeaturesResponse](ctx, admin, "updateFeatures", request)
+	return request
+}
+
+// send returns the failures by feature.
+func (u *update) send(ctx context.Context, env *cli.Env, admin *cli.Admin) map[string]*cli.Failure {
+	var response *kmsg.UpdateFeaturesResponse
+	err := u.spareOldQuorum(ctx, env, admin)
+	if err == nil {
+		response, err = cli.Ask[*kmsg.UpdateFeaturesResponse](ctx, admin, "updateFeatures", u.request())
+	}
 	failures, all := map[string]*cli.Failure{}, cli.AsFailure(err)
 	if err == nil {
 		all = cli.APIFailure(response.ErrorCode, response.ErrorMessage)
@@ -112,6 +140,11 @@ func (u *update) send(ctx context.Context, admin *cli.Admin) map[string]*cli.Fai
 		}
 	}
 	return failures
+}
+
+func (u *update) needsKafka44() bool {
+	return metadata.NeedsKafka44(u.levels[metadataVersion]) ||
+		metadata.SupportsDeadLetters(u.levels[metadata.ShareVersionFeature])
 }
 
 func (u *update) report(env *cli.Env, failures map[string]*cli.Failure) error {
@@ -130,6 +163,10 @@ func (u *update) report(env *cli.Env, failures map[string]*cli.Failure) error {
 		} else {
 			fmt.Fprintf(env.Stdout, "%s %s %sd%s.\n", name, success, u.verb, level)
 		}
+	}
+	if u.kind == controller.Upgrade && failed == 0 && u.needsKafka44() {
+		env.Advise("at these levels, Kafka 4.3 and older cannot run on the cluster's data, and from 4.4-IV1 on, " +
+			"metadata.version cannot be lowered again")
 	}
 	if failed > 0 {
 		return tersef("%d out of %d operation(s) failed.", failed, len(u.names))

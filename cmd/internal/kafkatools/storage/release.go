@@ -3,7 +3,6 @@ package storage
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -16,11 +15,12 @@ type release int16
 
 const (
 	firstRelease    = release(metadata.OldestLevel)
-	stableRelease   = release(metadata.InitialLevel)
+	defaultRelease  = release(metadata.InitialLevel)
+	stableRelease   = release(metadata.NewestLevel)
 	unstableRelease = stableRelease + 1 // Kafka's tools know its name, but format does not accept it
 
 	metadataVersion = metadata.MetadataVersionFeature
-	kraftVersion    = "kraft.version"
+	kraftVersion    = metadata.KRaftVersionFeature
 )
 
 func (r release) known() bool { return r >= firstRelease && r <= unstableRelease }
@@ -40,41 +40,9 @@ func findRelease(version string, last release) (release, error) {
 		strings.Join(metadata.VersionNames()[:last-firstRelease+1], ", "))
 }
 
-// feature is a feature other than metadata.version.
-type feature struct {
-	name  string
-	max   int16
-	since release // from this release on, a new cluster starts at max; before it, at 0
-	needs release // what the levels above 0 require, if anything
-}
-
-// features is in the order in which Kafka's tools list them.
-var features = []feature{
-	{name: kraftVersion, max: 1, since: 21},
-	{name: "transaction.version", max: 2, since: 24},
-	{name: "group.version", max: 1, since: 22},
-	{name: "eligible.leader.replicas.version", max: 1, since: 26, needs: 23},
-	{name: "share.version", max: 1, since: 28},
-	{name: "streams.version", max: 1, since: 29},
-}
-
-func findFeature(name string) (feature, bool) {
-	if i := slices.IndexFunc(features, func(f feature) bool { return f.name == name }); i >= 0 {
-		return features[i], true
-	}
-	return feature{}, false
-}
-
-func (f feature) defaultLevel(r release) int16 {
-	if r < f.since {
-		return 0
-	}
-	return f.max
-}
-
-func (f feature) checkLevel(level int16) error {
-	if level < 0 || level > f.max {
-		return cli.BadArgument("No feature:%s with feature level %d", f.name, level)
+func checkLevel(f metadata.Feature, level int16) error {
+	if level < 0 || level > f.Max() {
+		return cli.BadArgument("No feature:%s with feature level %d", f.Name, level)
 	}
 	return nil
 }
@@ -95,14 +63,14 @@ func parseLevel(text string) (name string, level int16, err error) {
 }
 
 func printVersionMapping(env *cli.Env, version string) error {
-	version = cmp.Or(version, stableRelease.String())
+	version = cmp.Or(version, defaultRelease.String())
 	r, err := findRelease(version, unstableRelease)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(env.Stdout, "metadata.version=%d (%s)\n", r, version)
-	for _, f := range features {
-		fmt.Fprintf(env.Stdout, "%s=%d\n", f.name, f.defaultLevel(r))
+	for _, f := range metadata.Features {
+		fmt.Fprintf(env.Stdout, "%s=%d\n", f.Name, f.LevelAt(int16(r)))
 	}
 	return nil
 }
@@ -114,19 +82,20 @@ func printDependencies(env *cli.Env, levels []string, parse func(string) (string
 		if err != nil {
 			return err
 		}
-		switch f, known := findFeature(name); {
+		switch f, known := metadata.FeatureNamed(name); {
 		case name == metadataVersion && !release(level).known():
 			return tersef("Unknown metadata.version %d", level)
 		case name == metadataVersion:
 			fmt.Fprintf(env.Stdout, "%s=%d (%s) has no dependencies.\n", name, level, release(level))
 		case !known:
 			return terse("Unknown feature: " + name)
-		case f.checkLevel(level) != nil:
-			return f.checkLevel(level)
-		case level == 0 || f.needs == 0:
+		case checkLevel(f, level) != nil:
+			return checkLevel(f, level)
+		case level == 0 || f.Needs == 0:
 			fmt.Fprintf(env.Stdout, "%s=%d has no dependencies.\n", name, level)
 		default:
-			fmt.Fprintf(env.Stdout, "%s=%d requires:\n    metadata.version=%d (%s)\n", name, level, f.needs, f.needs)
+			fmt.Fprintf(env.Stdout, "%s=%d requires:\n    metadata.version=%d (%s)\n", name, level, f.Needs,
+				release(f.Needs))
 		}
 	}
 	return nil

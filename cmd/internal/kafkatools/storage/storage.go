@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
 	"tidemark/internal/java/textfile"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/vfs"
 )
@@ -154,12 +155,12 @@ func expandFiles(args []string) (expanded []string, err error) {
 func parseDependent(text string) (name string, level int16, err error) {
 	name, level, err = parseLevel(text)
 	before, after, found := strings.Cut(text, "=")
-	switch f, known := findFeature(name); {
+	switch f, known := metadata.FeatureNamed(name); {
 	case !found:
 		err = tersef("Invalid feature format: %s. Expected format: 'feature=version' (e.g. 'group.version=1')", text)
 	case err != nil:
 		err = tersef("Invalid version format: %s for feature %s", strings.TrimSpace(after), strings.TrimSpace(before))
-	case known && f.checkLevel(level) != nil:
+	case known && checkLevel(f, level) != nil:
 		err = tersef("Feature level %d is not supported for feature %s", level, name)
 	}
 	return name, level, err

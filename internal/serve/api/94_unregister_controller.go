@@ -1,0 +1,26 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/security/auth"
+)
+
+// UnregisterController (94). It leaves the voters as they are, and a controller that still runs registers again.
+//
+// v0: Kafka 4.4.
+
+func (a *API) unregisterController(c *call, request *kmsg.UnregisterControllerRequest) kmsg.Response {
+	err := error(kerr.ClusterAuthorizationFailed)
+	if a.allowed(c, auth.Alter, auth.Cluster) {
+		command := controller.UnregisterController{ControllerID: request.ControllerID}
+		_, err = a.Metadata.Submit(c.ctx, command, c.caller.Principal)
+	}
+	response := answerTo[*kmsg.UnregisterControllerResponse](request)
+	if response.ErrorCode, response.ErrorMessage = a.outcome(c, nil, err); err == nil {
+		response.ErrorMessage = kmsg.StringPtr("")
+	}
+	return response
+}
