@@ -35,7 +35,7 @@ type controllership struct {
 	found         quorum.Found // start lets go of its image
 	users         *control.Users
 
-	dialer     *peer.Dialer        // set by meetOthers
+	dialer     *peer.Dialer        // set by preview or meetOthers
 	controller *control.Controller // set by start
 	inquiries  *inquiry.Network    // set by start
 }
@@ -61,10 +61,17 @@ func (c *controllership) preview(ctx context.Context, dirs *disks, servesClients
 	if c.found, err = quorum.PreviewNode(o); err != nil {
 		return dirs.RefuseReplay(err)
 	}
-	if c.users, err = control.NewUsers(c.found.Image, c.base.opts.FirstUsers); err != nil || !c.knowsFeatures() {
+	if c.users, err = control.NewUsers(c.found.Image, c.base.opts.FirstUsers); err != nil {
 		return err
 	}
-	return control.CheckLevel(c.found.Image)
+	if c.knowsFeatures() {
+		return control.CheckLevel(c.found.Image)
+	}
+	// This comes before the ports are open, or controllers that start together would wait for each other's answers.
+	if c.dialer, err = c.base.listeners.ControllerDialer(); err != nil {
+		return err
+	}
+	return control.CheckOthers(ctx, static, c.dialer)
 }
 
 // knowsFeatures is false if the preview has only a bootstrap file, which the other voters may have left far behind.
@@ -95,19 +102,16 @@ func (c *controllership) meetOthers(ctx context.Context) (err error) {
 		c.dialer = b.listeners.SoleControllerDialer()
 		return nil
 	}
-	if c.dialer, err = b.listeners.ControllerDialer(); err != nil {
-		return err
+	if c.dialer == nil {
+		if c.dialer, err = b.listeners.ControllerDialer(); err != nil {
+			return err
+		}
 	}
 	if !c.joins {
 		b.log.Warn("the settings name no other voter, so this node would begin a new cluster if it lost its disk: list "+
 			"all controllers in controller.quorum.bootstrap.servers", "voters", c.found.Voters)
 	}
 	b.acls.WarnOfLockedQuorum()
-	if !c.knowsFeatures() && (c.dirs.ClusterID() != "" || b.dry != nil) { // the search for the id asks the same
-		if err := control.CheckOthers(ctx, b.settings.Static(), c.dialer); err != nil {
-			return err
-		}
-	}
 	if c.dirs.ClusterID() != "" {
 		return nil
 	}

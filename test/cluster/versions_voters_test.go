@@ -25,14 +25,16 @@ import (
 // TestVersionsControllers replaces the controllers of each version, and gives them back.
 func TestVersionsControllers(t *testing.T) {
 	versions.Open(t, versions.Controllers, func(t *testing.T, r versions.Release) {
-		// TestExchangeStatic has a static quorum of the version before the newest.
-		if oracle.Before(r.Version, oracle.Version) || *fullFlag {
+		canBeDynamic, thorough := !oracle.Before(r.Version, "3.9"), versions.Thorough() || *fullFlag
+		if !canBeDynamic || thorough {
 			t.Run("static", func(t *testing.T) { exchangeCombinedNodes(t, r.Version, false) })
 		}
-		if !oracle.Before(r.Version, "3.9") {
+		if canBeDynamic {
 			t.Run("dynamic", func(t *testing.T) { exchangeCombinedNodes(t, r.Version, true) })
 		}
-		t.Run("separate", func(t *testing.T) { exchangeSeparateControllers(t, r.Version) })
+		if thorough {
+			t.Run("separate", func(t *testing.T) { exchangeSeparateControllers(t, r.Version) })
+		}
 	})
 }
 
