@@ -138,8 +138,12 @@ func exchangeSeparateControllers(t *testing.T, version string) {
 		java.refuseUpgrade(t, "share.version=2", "Broker 1 ")
 	}
 	java.Become(t, Go)
+	upgrade := []string{"upgrade"}
+	for _, f := range metadata.SupportedFeatures() {
+		upgrade = append(upgrade, "--feature", fmt.Sprint(f.Name, "=", f.Max))
+	}
 	retry(t, "the upgrade", func(context.Context) error {
-		if r := java.features(t, "upgrade", "--release-version", "4.4"); r.Exit != 0 {
+		if r := java.features(t, upgrade...); r.Exit != 0 {
 			return fmt.Errorf("%+v", r)
 		}
 		return nil
