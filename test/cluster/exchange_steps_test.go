@@ -55,8 +55,9 @@ var (
 	ofQuorum = regexp.MustCompile(`\((org\.apache\.kafka\.(raft|controller|image|snapshot|server\.fault)|kafka\.raft)\.`)
 	// unavoidable matches the errors of a leader that stops while the others cannot elect, of a slow machine, and of a
 	// voter that introduces itself to a Java leader before that has committed a record. Tidemark never answers so.
+	// A controller of Kafka 3 also reports the timers that its own stop cancels.
 	unavoidable = regexp.MustCompile(`Graceful shutdown of RaftClient failed|controller event queue overloaded|` +
-		`Unexpected error REQUEST_TIMED_OUT in UPDATE_RAFT_VOTER response`)
+		`Unexpected error REQUEST_TIMED_OUT in UPDATE_RAFT_VOTER response|because the event queue is now closed`)
 )
 
 // judgeWithJava also checks that Java has had no complaint about the quorum.

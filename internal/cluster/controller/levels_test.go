@@ -112,7 +112,8 @@ func TestACLOperationsFitTheLevel(t *testing.T) {
 	acl := readingACL("a", auth.Literal, "User:a")
 	acl.Type, acl.Operation = auth.TransactionalIDType, auth.TwoPhaseCommit
 	for level, known := range map[int16]bool{25: false, 26: true} {
-		if result := clusterAt(t, level).do(CreateACLs{[]auth.ACL{acl}}).(CreateACLsResult); (result.Errs[0] == nil) != known {
+		result := clusterAt(t, level).do(CreateACLs{[]auth.ACL{acl}}).(CreateACLsResult)
+		if (result.Errs[0] == nil) != known {
 			t.Errorf("level %d: %+v", level, result)
 		}
 	}
