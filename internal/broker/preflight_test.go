@@ -164,7 +164,7 @@ var settingRefusals = []refusal{
 	}, "PLAIN needs username"},
 	{"formatted by a newer Kafka", "sco", false, func(a *attempt) { a.formatAtLevel(34) }, "metadata.version 34"},
 	{"formatted by an older Kafka", "sco", false, func(a *attempt) { a.formatAtLevel(4) }, "Kafka 3.9"},
-	{"too old for a cluster", "co", false, func(a *attempt) { a.formatAtLevel(21) }, "metadata.version=21"},
+	{"too old for a cluster", "co", false, func(a *attempt) { a.formatAtLevel(16) }, "metadata.version=16"},
 	{"a foreign folder", "scm", false, func(a *attempt) { check(a.T, os.MkdirAll(a.e+"/backup", 0o755)) },
 		"is not in the form of topic-partition"},
 }
@@ -196,9 +196,13 @@ var directoryRefusals = []refusal{
 	{"unknown feature", "sco", true, func(a *attempt) {
 		a.appendRecord(&metadata.FeatureLevelRecord{Name: "mirror.version", FeatureLevel: 1})
 	}, "mirror.version"},
-	{"feature that a member lacks", "c", true, func(a *attempt) {
-		a.appendRecord(&metadata.FeatureLevelRecord{Name: "share.version", FeatureLevel: 2})
-	}, "share.version=2"},
+	{"level of a newer Kafka", "c", true, func(a *attempt) {
+		a.appendRecord(&metadata.FeatureLevelRecord{Name: "share.version", FeatureLevel: 3})
+	}, "share.version has level 3"},
+	{"migration from ZooKeeper", "sco", true, func(a *attempt) {
+		a.appendRecord(&metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, FeatureLevel: 21})
+		a.appendRecord(&metadata.ZkMigrationStateRecord{State: 1})
+	}, "in the middle of a migration from ZooKeeper"},
 	{"tiered storage", "sc", true, func(a *attempt) {
 		a.appendRecord(&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "a",
 			Name:  settings.TieredKey,
