@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -8,6 +9,7 @@ import (
 
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 )
 
@@ -123,7 +125,7 @@ func (a *API) add(c *call, one addition, done func([]topicEntry[int16])) {
 			}
 			var codes partitionSet[int16]
 			for i, tp := range partitions {
-				codes.put(tp.Topic, tp.Partition, a.failed(c, each[i]))
+				codes.put(tp.Topic, tp.Partition, a.failed(c, a.knownToBroker(c, each[i])))
 			}
 			done(codes.topics)
 		})
@@ -136,6 +138,16 @@ func (a *API) add(c *call, one addition, done func([]topicEntry[int16])) {
 	a.Transactions.Add(one.id, one.producer, partitions, version, func(err error) {
 		done(one.same(a.fencedSince(c, 2, err)))
 	})
+}
+
+// knownToBroker replaces TRANSACTION_ABORTABLE for a broker of Kafka 3.7, which would pass it on to the producer as
+// UNKNOWN_SERVER_ERROR.
+func (a *API) knownToBroker(c *call, err error) error {
+	if errors.Is(err, txn.ErrAbortable) && c.version() == brokersOnly &&
+		metadata.AllowsKafka3(a.Metadata.Image().MetadataVersion()) {
+		return txn.ErrInvalidState
+	}
+	return err
 }
 
 // transactionsV2 is the level of transaction.version from which each end of a transaction raises the epoch.
