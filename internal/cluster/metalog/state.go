@@ -91,7 +91,8 @@ func readState(fsys vfs.FS, dir string) (State, bool, error) {
 func (e State) encode() []byte {
 	var s any
 	if e.Version == 0 {
-		v0 := stateV0{LeaderID: e.Leader, LeaderEpoch: e.Epoch, VotedID: e.Voted}
+		// Kafka does not start on a list of voters that is null.
+		v0 := stateV0{LeaderID: e.Leader, LeaderEpoch: e.Epoch, VotedID: e.Voted, CurrentVoters: []votersV0{}}
 		for _, id := range e.Voters {
 			v0.CurrentVoters = append(v0.CurrentVoters, votersV0{id})
 		}

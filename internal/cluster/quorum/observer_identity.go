@@ -75,7 +75,10 @@ func (f *member) follow(leader int32) error {
 		Voters: slices.Sorted(maps.Keys(f.remote.Voters))}
 	if len(state.Voters) == 0 {
 		// Kafka 4.3.1 can crash at its start if the file names a leader that is not among the voters it knows.
-		state.Version, state.Leader = 1, metalog.None
+		state.Leader = metalog.None
+		if len(f.log.VoterChanges()) > 0 { // Kafka before 3.9 has only static quorums, and cannot read this version
+			state.Version = 1
+		}
 	}
 	if err := f.log.WriteState(state); err != nil {
 		return err
