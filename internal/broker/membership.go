@@ -103,7 +103,7 @@ func (m *membership) observe(observer member.Observer, lastSeen *metadata.Image,
 	m.member.Observe(observer, lastSeen)
 }
 
-// register opens the sockets and registers the broker. o needs only the fields shown and ownGroups.
+// register opens the sockets and registers the broker. o needs only the fields shown, ownGroups and standby.
 func (m *membership) register(ctx context.Context, o serviceOptions) error {
 	b := m.base
 	m.peers.Expect(m.observer)

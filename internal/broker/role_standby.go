@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"tidemark/internal/broker/member"
+	"tidemark/internal/serve/api"
 )
 
 // standbyRole is a member that stays fenced and only copies. Its partitions follow the real metadata, while its clients
@@ -24,7 +25,8 @@ func (r *standbyRole) start(ctx context.Context) error {
 		return err
 	}
 	shown := member.NewStandby(r.broker.observer)
-	if err := r.broker.register(ctx, serviceOptions{shown: shown, ownGroups: true}); err != nil {
+	copies := &api.Standby{Forward: r.broker.observer.Forward, AddCopies: r.broker.member.AddCopies}
+	if err := r.broker.register(ctx, serviceOptions{shown: shown, ownGroups: true, standby: copies}); err != nil {
 		return err
 	}
 	if err := r.broker.load(ctx); err != nil {

@@ -39,7 +39,7 @@ func (s *service) serve(ctx context.Context) error {
 	o.NewProducerID, o.Transactions, o.Markers = co.ProducerIDs.New, co.Transactions, co.Markers
 	o.Groups, o.ConsumerGroups = co.Groups, co.ConsumerGroups
 	o.Shares, o.ShareStore, o.ShareFetches = co.Shares, co.ShareStore, co.ShareFetches
-	o.Inquiries = s.o.inquiries
+	o.Inquiries, o.Standby = s.o.inquiries, s.o.standby
 	s.api = api.New(o)
 	var handler protocol.Handler = s.api
 	if b.opts.Intercept != nil {

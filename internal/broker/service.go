@@ -34,6 +34,7 @@ type serviceOptions struct {
 	connect     func(other *metadata.Broker, timeout time.Duration) (*peer.Conn, error)
 	// frozen and ownGroups are those of coordination.Options.
 	frozen, ownGroups bool
+	standby           *api.Standby
 }
 
 // service is what a node with the broker role offers: partitions, coordinators, and the server for clients.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 
@@ -64,6 +65,22 @@ func (c *cluster) partitions(ctx context.Context, topic string) ([]partition, er
 		}
 	}
 	return all, err
+}
+
+// standbyAddress returns the standby's address on the listener that this client uses.
+func (c *cluster) standbyAddress(ctx context.Context) (string, error) {
+	request := kmsg.NewPtrDescribeClusterRequest()
+	request.IncludeFencedBrokers = true
+	response, err := cli.Ask[*kmsg.DescribeClusterResponse](ctx, c.admin, "listNodes", request)
+	if err != nil {
+		return "", err
+	}
+	for _, b := range response.Brokers {
+		if b.NodeID == c.node {
+			return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), nil
+		}
+	}
+	return "", fmt.Errorf("broker %d has no listener with the name of the one at --bootstrap-server", c.node)
 }
 
 func (c *cluster) minISR(ctx context.Context, topic string) (int, error) {

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
@@ -19,7 +21,8 @@ topics, but never leads them and never counts as in sync.
 
 "add" starts a reassignment that appends the standby to the replicas of each partition.
 The reassignment stays open until "remove" cancels it or the standby becomes a member.
-Run "add" again after a topic gets more partitions.`
+Run "add" again after a topic gets more partitions. In a cluster of Kafka 4.4,
+"add" must also reach the standby.`
 
 type options struct {
 	bootstrap, config string
@@ -48,20 +51,20 @@ func Command(env *cli.Env) *cobra.Command {
 	return root
 }
 
-func (o options) connect(env *cli.Env) (_ *cli.Admin, err error) {
+func (o options) connect(env *cli.Env, address string) (_ *cli.Admin, err error) {
 	settings := cli.Properties{}
 	if o.config != "" {
 		if settings, err = cli.LoadProperties(o.config); err != nil {
 			return nil, err
 		}
 	}
-	settings["bootstrap.servers"] = o.bootstrap
+	settings["bootstrap.servers"] = address
 	return cli.NewAdmin(env, settings)
 }
 
 // run plans all topics before it changes any.
 func (o options) run(ctx context.Context, env *cli.Env, topics []string, plan planner) error {
-	admin, err := o.connect(env)
+	admin, err := o.connect(env, o.bootstrap)
 	if err != nil {
 		return err
 	}
@@ -88,17 +91,62 @@ func (o options) run(ctx context.Context, env *cli.Env, topics []string, plan pl
 		}
 		request.Topics = append(request.Topics, changes)
 	}
-	return reassign(ctx, env, admin, request)
-}
-
-func reassign(ctx context.Context, env *cli.Env, a *cli.Admin, request *kmsg.AlterPartitionAssignmentsRequest) error {
-	response, err := cli.Ask[*kmsg.AlterPartitionAssignmentsResponse](ctx, a, "alterPartitionReassignments", request)
+	response, err := reassign(ctx, admin, request)
+	if err == nil && refusesCordoned(response) {
+		response, err = o.reassignAtStandby(ctx, env, c, request)
+	}
 	if err != nil {
 		return err
 	}
-	if f := cli.APIFailure(response.ErrorCode, response.ErrorMessage); f != nil {
-		return f
+	return report(env, response)
+}
+
+func reassign(ctx context.Context, a *cli.Admin, request kmsg.Request) (*reassigned, error) {
+	response, err := cli.Ask[*reassigned](ctx, a, "alterPartitionReassignments", request)
+	if err != nil {
+		return nil, err
 	}
+	if f := cli.APIFailure(response.ErrorCode, response.ErrorMessage); f != nil {
+		return nil, f
+	}
+	return response, nil
+}
+
+type reassigned = kmsg.AlterPartitionAssignmentsResponse
+
+// refusesCordoned recognizes a controller of Kafka 4.4 or later, which assigns nothing to a cordoned broker.
+func refusesCordoned(response *reassigned) bool {
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == kerr.InvalidReplicaAssignment.Code && strings.Contains(cli.OrNull(p.ErrorMessage), "cordoned") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// reassignAtStandby sends the request through the standby, which lifts its cordon for that moment.
+func (o options) reassignAtStandby(ctx context.Context, env *cli.Env, c *cluster, request kmsg.Request,
+) (*reassigned, error) {
+	address, err := c.standbyAddress(ctx)
+	if err != nil {
+		return nil, err
+	}
+	admin, err := o.connect(env, address)
+	if err != nil {
+		return nil, err
+	}
+	defer admin.Close()
+	response, err := reassign(ctx, admin, request)
+	if err != nil {
+		return nil, fmt.Errorf("this controller takes the change only through the standby, which must run at %s: %w",
+			address, err)
+	}
+	return response, nil
+}
+
+func report(env *cli.Env, response *reassigned) (err error) {
 	for _, t := range response.Topics {
 		changed := 0
 		for _, p := range t.Partitions {

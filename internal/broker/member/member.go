@@ -31,6 +31,7 @@ type Observer interface {
 	Await(ctx context.Context, offset int64) error
 	CaughtUp(ctx context.Context) error
 	KRaftVersion() int16
+	Forward(ctx context.Context, client *protocol.Conn, h protocol.RequestHeader, body []byte) ([]byte, error)
 }
 
 // OwnController is the controller role of a member's node.
@@ -83,6 +84,9 @@ type Member struct {
 	released chan struct{} // closed when the heartbeats have ended
 
 	assigning sync.Mutex // orders the requests that assign directories
+
+	uncordoning sync.Mutex // held while AddCopies has set uncordoned
+	uncordoned  atomic.Bool
 
 	// The evidence for lost logs, from Observe until the end of Register.
 	survey        *logdir.Survey
@@ -246,6 +250,9 @@ func (m *Member) Trouble() string {
 func (m *Member) Remarks() (lines []string) {
 	if silence := m.ControllerSilence(); silence > 0 {
 		lines = append(lines, fmt.Sprintf("no controller has answered for %v", silence.Round(time.Second)))
+	}
+	if m.current() == running && m.opened() {
+		lines = append(lines, "takes any new partition until its dynamic config cordoned.log.dirs is deleted")
 	}
 	if names := m.stillLost(); len(names) > 0 {
 		lines = append(lines, "lost logs that are not in sync again: "+human.List(names))

@@ -12,7 +12,6 @@ import (
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
-	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
@@ -142,7 +141,7 @@ func anyLeaves(image *metadata.Image) bool {
 }
 
 func (m *Member) nextHeartbeat() controller.BrokerHeartbeat {
-	state, c := m.current(), m.config()
+	state, c, closed := m.current(), m.config(), m.cordonsAll()
 	h := controller.BrokerHeartbeat{BrokerID: c.NodeID, BrokerEpoch: m.epoch, CurrentOffset: m.observer.Applied(),
 		WantFence: state < running || m.o.StayFenced, WantShutdown: state == leaving}
 	cordoned := []kafka.UUID{}
@@ -151,7 +150,7 @@ func (m *Member) nextHeartbeat() controller.BrokerHeartbeat {
 		case d.ID == kafka.ZeroUUID:
 		case d.Err != nil:
 			h.OfflineDirs = append(h.OfflineDirs, d.ID)
-		case d.Cordoned || c.Member.Membership != config.FullMember:
+		case d.Cordoned || closed:
 			cordoned = append(cordoned, d.ID)
 		}
 	}

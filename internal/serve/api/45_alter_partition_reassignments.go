@@ -14,6 +14,9 @@ import (
 // v0: KIP-455. v1: whether the number of replicas may change (KIP-860).
 
 func (a *API) alterPartitionReassignments(c *call, request *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
+	if a.Standby != nil {
+		return a.addCopies(c, request)
+	}
 	response := answerTo[*kmsg.AlterPartitionAssignmentsResponse](request)
 	response.AllowReplicationFactorChange = request.Version == 0 || request.AllowReplicationFactorChange
 	alter := controller.AlterReassignments{KeepFactor: !response.AllowReplicationFactorChange}

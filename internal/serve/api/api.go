@@ -44,6 +44,8 @@ type Options struct {
 	Metrics    Metrics
 	// Forwarder reaches the active controller of a cluster; nil: Metadata decides all changes.
 	Forwarder Forwarder
+	// Standby is nil on every other kind of node.
+	Standby *Standby
 	// Controller goes with the profile protocol.Controller. The API then serves a controller's listener, and needs none
 	// of the fields for partitions, groups and transactions. It is nil while that node is not formatted, and then
 	// Metadata, Node and Features are not needed either.

@@ -1,0 +1,100 @@
+package member
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/config"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+)
+
+// A standby or chosen broker reports all its directories as cordoned, so that the controller places no partitions on it.
+// Since Kafka 4.4, the controller also refuses to assign one to it by hand. So there are two ways to lift the cordon.
+
+// cordonPatience limits each wait of [Member.AddCopies] for the metadata.
+const cordonPatience = 5 * time.Second
+
+// cordonsAll reports whether the membership closes all directories now.
+func (m *Member) cordonsAll() bool {
+	return m.config().Member.Membership != config.FullMember && !m.uncordoned.Load() && !m.opened()
+}
+
+// opened reports whether an operator has lifted the cordon of a chosen broker, with an empty dynamic config.
+func (m *Member) opened() bool {
+	c := m.config()
+	if c.Member.Membership != config.Chosen {
+		return false
+	}
+	own := metadata.ConfigResource{Type: metadata.ResourceBroker, Name: strconv.Itoa(int(c.NodeID))}
+	dirs, set := m.observer.Image().Config(own).Get("cordoned.log.dirs")
+	return set && config.Trim(dirs) == ""
+}
+
+// AddCopies implements api.Standby. It lifts the cordon only when the controller has refused the client for that
+// reason, and so has found it authorized.
+func (m *Member) AddCopies(ctx context.Context, request *kmsg.AlterPartitionAssignmentsRequest,
+	forward func() (*kmsg.AlterPartitionAssignmentsResponse, error),
+) (*kmsg.AlterPartitionAssignmentsResponse, error) {
+	node := m.config().NodeID
+	if !m.awaitBriefly(ctx, func(image *metadata.Image) bool { return onlyAppends(node, request, image) }) {
+		return nil, kerr.ClusterAuthorizationFailed // as for every other change
+	}
+	response, err := forward()
+	if err != nil || !refusesAssignment(response) {
+		return response, err
+	}
+	m.uncordoning.Lock()
+	defer m.uncordoning.Unlock()
+	defer m.setUncordoned(context.WithoutCancel(ctx), false)
+	m.setUncordoned(ctx, true)
+	return forward()
+}
+
+// setUncordoned waits briefly until the controller knows of the change.
+func (m *Member) setUncordoned(ctx context.Context, open bool) {
+	m.uncordoned.Store(open)
+	m.beat.Raise()
+	m.awaitBriefly(ctx, func(image *metadata.Image) bool {
+		self := image.Broker(m.config().NodeID)
+		return self == nil || open == slices.ContainsFunc(self.LogDirs, func(id kafka.UUID) bool {
+			return !slices.Contains(self.CordonedLogDirs, id)
+		})
+	})
+}
+
+func (m *Member) awaitBriefly(ctx context.Context, met func(*metadata.Image) bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, cordonPatience)
+	defer cancel()
+	return m.awaitImage(ctx, met) == nil
+}
+
+// onlyAppends reports whether a request does nothing but put a node after the present replicas of partitions.
+func onlyAppends(node int32, request *kmsg.AlterPartitionAssignmentsRequest, image *metadata.Image) bool {
+	for _, t := range request.Topics {
+		topic := image.Topic(t.Topic)
+		for _, p := range t.Partitions {
+			if topic == nil || topic.Partition(p.Partition) == nil ||
+				!slices.Equal(p.Replicas, slices.Concat(topic.Partition(p.Partition).Replicas, []int32{node})) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func refusesAssignment(response *kmsg.AlterPartitionAssignmentsResponse) bool {
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == kerr.InvalidReplicaAssignment.Code {
+				return true
+			}
+		}
+	}
+	return false
+}
