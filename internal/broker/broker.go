@@ -106,6 +106,7 @@ func configure(ctx context.Context, p *process) (b *Broker, err error) {
 	if p.opts.Properties, err = p.secrets.Resolve(p.opts.Properties); err != nil {
 		return nil, err
 	}
+	warnOfZooKeeper(p)
 	b = &Broker{role: pickRole(ctx, p)}
 	b.base, err = b.role.configure(p)
 	return b, err

@@ -1,11 +1,19 @@
 package broker
 
 import (
+	"encoding/binary"
+	"errors"
 	"fmt"
+	"io"
 	"net"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/broker/features"
 	"tidemark/internal/config"
 )
 
@@ -39,5 +47,43 @@ func TestMembershipNeedsTheBrokerRole(t *testing.T) {
 	_, err := Start(t.Context(), Options{Properties: props})
 	if !strings.Contains(fmt.Sprint(err), "process.roles=broker") {
 		t.Errorf("got %v, want advice on process.roles", err)
+	}
+}
+
+// oldController answers ApiVersions with the requests that a controller of Kafka 3.6 has for a broker, and hangs up on
+// any other.
+func oldController(t *testing.T) (address string) {
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = listener.Close() })
+	versions := kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: 1, MaxVersion: 15},
+		{ApiKey: 18, MaxVersion: 3}, {ApiKey: 62, MaxVersion: 1}, {ApiKey: 63}}}
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			request := make([]byte, 1000)
+			if _, err := io.ReadAtLeast(conn, request, 12); err == nil {
+				answer := versions.AppendTo(slices.Clone(request[8:12])) // after the correlation id
+				_, _ = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...))
+				_, _ = conn.Read(request)
+			}
+			_ = conn.Close()
+		}
+	}()
+	return listener.Addr().String()
+}
+
+func TestMemberRefusesAnOldControllerAtOnce(t *testing.T) {
+	t.Parallel()
+	props := memberProperties(t, oldController(t))
+	for _, cluster := range []string{"", "4L6g3nShT-eMCtK--X86sw"} {
+		_, err := Start(t.Context(), Options{Properties: props, ClusterID: cluster})
+		if !errors.Is(err, features.ErrTooOld) || !strings.Contains(err.Error(), "before 3.7 to 3.9") {
+			t.Errorf("got %v, want the advice to upgrade", err)
+		}
+		if files, err := os.ReadDir(props["log.dirs"]); err != nil || len(files) > 0 {
+			t.Errorf("the directory has %v (%v)", files, err)
+		}
 	}
 }

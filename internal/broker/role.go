@@ -51,6 +51,18 @@ func pickRole(ctx context.Context, p *process) role {
 	}
 }
 
+// warnOfZooKeeper names the ways for a broker with the settings of ZooKeeper mode. A node that has roles and
+// controllers only carries the key as a leftover, as Kafka 3 allows.
+func warnOfZooKeeper(p *process) {
+	has := func(key string) bool { return config.Trim(p.opts.Properties[key]) != "" }
+	if !has("zookeeper.connect") || len(p.opts.ReadOnly) > 0 ||
+		has("process.roles") && (has("controller.quorum.voters") || has("controller.quorum.bootstrap.servers")) {
+		return
+	}
+	p.log.Warn("zookeeper.connect has no effect, so this node does not join the brokers of that ZooKeeper. Move a " +
+		"single broker with tidemark log adopt. Migrate a cluster to KRaft with Kafka 3.9 before Tidemark joins it")
+}
+
 // needsOtherControllers tells one of several controllers from a single node, if both could have these settings.
 func needsOtherControllers(ctx context.Context, p *process) bool {
 	if config.Trim(p.opts.Properties["controller.quorum.bootstrap.servers"]) == "" {

@@ -83,6 +83,13 @@ func (r *memberRole) findControllers(ctx context.Context) error {
 		return nil
 	}
 	id, err := r.controllers.FindClusterID(ctx)
+	if errors.Is(err, member.ErrUnnamed) { // the metadata says what to do about that
+		image, refused := r.previewCluster(ctx)
+		if refused != nil {
+			return refused
+		}
+		return cmp.Or(r.broker.member.CheckCluster(image), err)
+	}
 	r.broker.dirs.SetClusterID(id)
 	return err
 }

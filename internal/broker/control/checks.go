@@ -30,7 +30,7 @@ func CheckListeners(static *config.Node, servesClients bool) error {
 
 // CheckLevel refuses metadata with which no other node can join.
 func CheckLevel(image *metadata.Image) error {
-	return cmp.Or(features.CheckClusterLevel(image.MetadataVersion()), image.CheckMigrated())
+	return cmp.Or(features.CheckClusterLevel(image, features.AnyBroker), image.CheckMigrated())
 }
 
 // levelTimeout limits the questions of CheckOthers, which a start waits for if an address is silent.
@@ -46,7 +46,7 @@ func CheckOthers(ctx context.Context, static *config.Node, dialer *peer.Dialer) 
 	for _, o := range others {
 		asking.Go(func() {
 			defer o.conn.Close()
-			o.err = features.CheckController(ctx, o.conn, o.address)
+			o.err = features.CheckController(ctx, o.conn)
 		})
 	}
 	asking.Wait()

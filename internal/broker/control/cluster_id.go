@@ -189,7 +189,7 @@ func (o *other) ask(ctx context.Context, own int32) (clusterID string, err error
 // askJava relies on Kafka not starting unformatted.
 func (o *other) askJava(ctx context.Context) (string, error) {
 	const controllerEndpoints = 2
-	if err := features.CheckController(ctx, o.conn, o.address); err != nil {
+	if err := features.CheckController(ctx, o.conn); err != nil {
 		return "", err
 	}
 	request := kmsg.NewPtrDescribeClusterRequest()

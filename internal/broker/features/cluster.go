@@ -4,49 +4,54 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka/metadata"
 )
 
 // ErrTooOld means that no node of Tidemark can be a part of a cluster at its level.
 var ErrTooOld = errors.New("the cluster is too old")
 
-// upgradeAdvice names the last level of Kafka 3.7, which every later Kafka knows too.
-const upgradeAdvice = "a node of a cluster needs the metadata.version of Kafka 3.7 or later\n" +
-	"keep this node as it was, upgrade the nodes that run an older Kafka to 3.9, and then run: " +
-	"kafka-features.sh --bootstrap-server HOST:PORT upgrade --feature metadata.version=19"
+func tooOld(fact, advice string) error {
+	return fmt.Errorf("%w: %s, and Tidemark needs the metadata.version of Kafka 3.7 or later\nkeep this node as it was; "+
+		"%s", ErrTooOld, fact, advice)
+}
 
-// CheckClusterLevel refuses a metadata.version below [OldestMemberLevel].
-func CheckClusterLevel(level int16) error {
-	if level >= OldestMemberLevel {
-		return nil
+func hasLevel(level int16) string {
+	return fmt.Sprintf("it has metadata.version=%d (%s)", level, metadata.VersionName(level))
+}
+
+// CheckClusterLevel refuses a metadata.version below [OldestMemberLevel]. broker is the address for the advice.
+func CheckClusterLevel(image *metadata.Image, broker string) error {
+	if level := image.MetadataVersion(); level < OldestMemberLevel {
+		return tooOld(hasLevel(level), forNodes.Advice(image, broker))
 	}
-	return fmt.Errorf("%w: it has metadata.version=%d, and %s", ErrTooOld, level, upgradeAdvice)
+	return nil
+}
+
+// RefuseController returns the [ErrTooOld] for a peer.ErrOldController.
+func RefuseController(cause error) error {
+	return tooOld(cause.Error(), forNodes.withUpgrade(AnyBroker))
 }
 
 // CheckController asks a controller for its versions. The error is [ErrTooOld] if they show such a cluster. Whoever
 // fails to answer proves nothing, so there is no other error.
-func CheckController(ctx context.Context, controller kmsg.Requestor, address string) error {
+func CheckController(ctx context.Context, controller *peer.Conn) error {
 	request := kmsg.ApiVersionsRequest{ClientSoftwareName: "tidemark", ClientSoftwareVersion: "0"}
 	answer, err := request.RequestWith(ctx, controller)
 	if err != nil {
 		return nil //nolint:nilerr // see above
 	}
-	serves := func(key kmsg.Key) bool {
-		return slices.ContainsFunc(answer.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
-			return k.ApiKey == key.Int16()
-		})
-	}
-	if serves(kmsg.BrokerRegistration) && !serves(kmsg.ControllerRegistration) {
-		return fmt.Errorf("%w: the controller at %s runs Kafka 3.6 or older, and %s", ErrTooOld, address, upgradeAdvice)
+	if err := controller.CheckControllerAge(); err != nil {
+		return RefuseController(err)
 	}
 	for _, f := range answer.FinalizedFeatures {
 		// Before a controller has loaded the metadata, it names its lowest level without an epoch.
-		if f.Name == metadata.MetadataVersionFeature && answer.FinalizedFeaturesEpoch >= 0 {
-			return CheckClusterLevel(f.MaxVersionLevel)
+		if f.Name == metadata.MetadataVersionFeature && answer.FinalizedFeaturesEpoch >= 0 &&
+			f.MaxVersionLevel < OldestMemberLevel {
+			return tooOld(hasLevel(f.MaxVersionLevel), forNodes.withUpgrade(AnyBroker))
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -55,23 +56,18 @@ func (m *Member) checkRegistered(image *metadata.Image) error {
 	return nil
 }
 
-// CheckFeatures refuses feature levels that this broker lacks, and names the commands that change them.
+// CheckFeatures refuses feature levels that this broker lacks, and says how to change them.
 func (m *Member) CheckFeatures(image *metadata.Image) error {
+	if err := cmp.Or(image.CheckMigrated(), features.CheckClusterLevel(image, m.otherAddress(image))); err != nil {
+		return err
+	}
 	var levels, commands []string
 	for name, level := range image.Features() {
-		var built metadata.FeatureRange
-		if i := slices.IndexFunc(features.OfMember, func(f metadata.FeatureRange) bool { return f.Name == name }); i >= 0 {
-			built = features.OfMember[i]
+		if highest := metadata.FindFeature(features.OfMember, name).Max; level > highest {
+			levels = append(levels, fmt.Sprintf("%s=%d", name, level))
+			commands = append(commands, fmt.Sprintf("kafka-features.sh --bootstrap-server %s downgrade --feature %s=%d",
+				m.otherAddress(image), shell.Quote(name), highest))
 		}
-		if level >= built.Min && level <= built.Max {
-			continue
-		}
-		verb := "downgrade"
-		if level < built.Min {
-			verb = "upgrade"
-		}
-		levels = append(levels, fmt.Sprintf("%s=%d", name, level))
-		commands = append(commands, m.featureCommand(image, verb, name, built.Max))
 	}
 	if levels == nil {
 		return nil
@@ -80,12 +76,12 @@ func (m *Member) CheckFeatures(image *metadata.Image) error {
 		strings.Join(levels, ", "), strings.Join(commands, "\n  "))
 }
 
-func (m *Member) featureCommand(image *metadata.Image, verb, name string, level int16) string {
-	target := "--bootstrap-controller " + shell.Quote(m.o.Controllers()[0])
+// otherAddress returns the address of a running broker for use in a command, or a placeholder.
+func (m *Member) otherAddress(image *metadata.Image) string {
 	if others := m.otherBrokers(image); len(others) > 0 {
-		target = "--bootstrap-server " + shell.Quote(m.addressOf(others[0]))
+		return shell.Quote(m.addressOf(others[0]))
 	}
-	return fmt.Sprintf("kafka-features.sh %s %s --feature %s=%d", target, verb, shell.Quote(name), level)
+	return features.AnyBroker
 }
 
 func (m *Member) otherBrokers(image *metadata.Image) (active []*metadata.Broker) {
@@ -109,9 +105,8 @@ func (m *Member) addressOf(other *metadata.Broker) string {
 func (m *Member) checkMembership(image *metadata.Image) error {
 	membership := m.config().Member.Membership
 	if membership != config.FullMember && !metadata.SupportsCordonedDirectories(image.MetadataVersion()) {
-		return fmt.Errorf("%s=%s needs cordoned log directories, which came with Kafka 4.3; run:\n  %s",
-			config.MembershipKey, membership,
-			m.featureCommand(image, "upgrade", metadata.MetadataVersionFeature, metadata.InitialLevel))
+		return fmt.Errorf("%s=%s needs cordoned log directories, which came with Kafka 4.3\nleave that key out, or %s",
+			config.MembershipKey, membership, features.ForCordons.Advice(image, m.otherAddress(image)))
 	}
 	internal := slices.Concat(m.hosted(image, kafka.OffsetsTopic), m.hosted(image, kafka.TransactionsTopic))
 	if image.FeatureLevel("share.version") > 0 { // without it, the topic is unused

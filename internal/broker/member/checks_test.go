@@ -28,6 +28,11 @@ func TestMemberRefusesAClusterByName(t *testing.T) {
 	level := func(name string, n int16) records {
 		return records{&metadata.FeatureLevelRecord{Name: name, FeatureLevel: n}}
 	}
+	beside := func(finalized, highest int16) records {
+		return append(level("metadata.version", finalized), &metadata.RegisterBrokerRecord{BrokerID: 1,
+			EndPoints: []metadata.Endpoint{{Name: "PLAINTEXT", Host: "b", Port: 1}},
+			Features:  []metadata.FeatureRange{{Name: "metadata.version", Min: 1, Max: highest}}})
+	}
 	tiered := func(node int32) records {
 		on := "true"
 		return append(ownOffsetsTopic(node), &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic,
@@ -38,12 +43,17 @@ func TestMemberRefusesAClusterByName(t *testing.T) {
 		records    records
 		want       string
 	}{
-		{"full", level("share.version", 2), "--bootstrap-controller c:1 downgrade --feature share.version=1"},
-		{"full", append(level("share.version", 1), level("streams.version", 1)...), "<nil>"},
-		{"full", level("metadata.version", 31), "downgrade --feature metadata.version=30"},
-		{"full", level("metadata.version", 28), "upgrade --feature metadata.version=30"},
-		{"full", level("metadata.version", 29), "<nil>"},
-		{"standby", level("metadata.version", 29), "needs cordoned"},
+		{"full", level("share.version", 3), "--bootstrap-server HOST:PORT downgrade --feature share.version=2"},
+		{"full", append(level("share.version", 2), level("streams.version", 1)...), "<nil>"},
+		{"full", level("metadata.version", 33), "<nil>"},
+		{"full", level("metadata.version", 17), "<nil>"},
+		{"full", beside(14, 19), "; raise the level, after which no Kafka before 3.7 can run in the cluster:\n" +
+			"  kafka-features.sh --bootstrap-server b:1 upgrade --feature metadata.version=19"},
+		{"full", beside(14, 14), "upgrade every node that runs a Kafka before 3.7 to 3.9"},
+		{"full", append(level("metadata.version", 21), &metadata.ZkMigrationStateRecord{State: 1}), "ZooKeeper"},
+		{"full", append(level("metadata.version", 21), &metadata.ZkMigrationStateRecord{State: 3}), "<nil>"},
+		{"standby", beside(29, 30), "leave that key out, or raise the level"},
+		{"standby", beside(29, 29), "metadata.version=30\nthese nodes have registered without that level: 1"},
 		{"chosen", ownOffsetsTopic(2), "__consumer_offsets-0; move them"},
 		{"chosen", ownOffsetsTopic(1), "<nil>"},
 		{"full", tiered(2), "tiered storage"},

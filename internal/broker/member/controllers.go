@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/broker/features"
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/peer"
@@ -53,12 +54,16 @@ func (c Controllers) remote(clusterID string) quorum.Remote {
 }
 
 // Preview fetches the metadata into memory, and writes nothing. Its errors are those of quorum.PreviewCluster.
+// clusterID may be empty.
 func (c Controllers) Preview(ctx context.Context, clusterID string, o quorum.Options) (*metadata.Image, error) {
 	var image *metadata.Image
 	err := c.patience().await(ctx, func(ctx context.Context) (err error) {
 		image, err = quorum.PreviewCluster(ctx, o, c.remote(clusterID))
 		return err
 	})
+	if errors.Is(err, peer.ErrOldController) {
+		return nil, fmt.Errorf("cannot join the cluster: %w", features.RefuseController(err))
+	}
 	return image, err
 }
 
@@ -79,7 +84,7 @@ func (c Controllers) Expect(source quorum.Source) {
 	})
 }
 
-// FindClusterID asks the controllers in turn until one answers.
+// FindClusterID asks the controllers in turn until one answers. The error may be [ErrUnnamed].
 func (c Controllers) FindClusterID(ctx context.Context) (string, error) {
 	limited, cancel := c.patience().limit(ctx)
 	defer cancel()
@@ -87,7 +92,7 @@ func (c Controllers) FindClusterID(ctx context.Context) (string, error) {
 	var last error
 	for try := 0; ; try++ {
 		id, err := c.askClusterID(limited, addresses[try%len(addresses)])
-		if err == nil || errors.Is(err, errNoClusterID) {
+		if err == nil || errors.Is(err, errNoClusterID) || errors.Is(err, ErrUnnamed) {
 			return id, err
 		}
 		if last == nil {
@@ -104,6 +109,9 @@ func (c Controllers) FindClusterID(ctx context.Context) (string, error) {
 
 var errNoClusterID = errors.New("cannot format the new log directories")
 
+// ErrUnnamed means that a controller, or its metadata.version, is too old to name the cluster.
+var ErrUnnamed = errors.New("the controller has not named its cluster, because metadata.version was older than 3.7")
+
 func (c Controllers) askClusterID(ctx context.Context, address string) (string, error) {
 	const controllerEndpoints = 2
 	conn := c.Dialer.To(address, c.Settings.Broker().Member.SessionTimeout)
@@ -111,12 +119,17 @@ func (c Controllers) askClusterID(ctx context.Context, address string) (string, 
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.EndpointType = controllerEndpoints
 	answer, err := conn.Request(ctx, request)
+	if conn.CheckControllerAge() != nil {
+		return "", ErrUnnamed
+	}
 	if err != nil {
 		return "", err
 	}
 	cluster := answer.(*kmsg.DescribeClusterResponse)
 	switch err := kerr.ErrorForCode(cluster.ErrorCode); {
-	case errors.Is(err, kerr.MismatchedEndpointType):
+	case errors.Is(err, kerr.UnsupportedVersion):
+		return "", ErrUnnamed
+	case errors.Is(err, kerr.MismatchedEndpointType), err == nil && request.Version == 0: // an old broker
 		return "", fmt.Errorf("%w: %s is a broker; controller.quorum.bootstrap.servers needs the addresses of the "+
 			"controllers", errNoClusterID, address)
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):

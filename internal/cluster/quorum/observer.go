@@ -76,7 +76,7 @@ func Observe(options Options, remote Remote) (*Observer, error) {
 }
 
 // PreviewCluster returns the first image that [Observe] would publish, and changes nothing on disk. Its errors are
-// those of Observe and of [Observer.CaughtUp], and the cause that remote.Stopped would get.
+// peer.ErrOldController, those of Observe and of [Observer.CaughtUp], and the cause that remote.Stopped would get.
 func PreviewCluster(ctx context.Context, options Options, remote Remote) (*metadata.Image, error) {
 	options.Options = options.ForPreview()
 	stopped := make(chan error, 1) // the caller gets the cause as the result, and must not race a call with it

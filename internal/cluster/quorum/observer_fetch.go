@@ -46,6 +46,9 @@ type identity interface {
 // fetch sends one Fetch and acts on its answer.
 func (f *fetcher) fetch() error {
 	resp, err := f.conn.Request(f.life, f.fetchRequest())
+	if f.previewing && f.conn.CheckControllerAge() != nil { // before 3.3, no level in the metadata would show it
+		return f.conn.CheckControllerAge()
+	}
 	if err != nil {
 		return retriable{err}
 	}
@@ -72,7 +75,7 @@ func (f *fetcher) fetchRequest() *kmsg.FetchRequest {
 	p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch = f.epoch, f.EndOffset(), f.log.LastEpoch()
 	p.ReplicaDirectoryID, p.HighWatermark, p.PartitionMaxBytes = f.o.DirectoryID, f.highWatermark, fetchBytes
 	req := kmsg.NewPtrFetchRequest()
-	req.ClusterID, req.ReplicaID, req.ReplicaState.ID = &f.remote.ClusterID, f.as.replicaID(), f.as.replicaID()
+	req.ClusterID, req.ReplicaID, req.ReplicaState.ID = f.remote.knownID(), f.as.replicaID(), f.as.replicaID()
 	req.MaxWaitMillis, req.MaxBytes = int32(fetchWait.Milliseconds()), fetchBytes
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: kafka.MetadataTopic, TopicID: kafka.MetadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}

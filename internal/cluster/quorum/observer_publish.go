@@ -78,8 +78,11 @@ func (ob *Observer) nextImage() (*metadata.Delta, error) {
 		return nil, fmt.Errorf("replay the metadata log %s: %w", ob.log.Dir(), err)
 	}
 	d := ob.replay.Publish()
-	if !current || d.Image().MetadataVersion() == 0 { // a new cluster commits its leader before its features
+	if !current {
 		return nil, nil
+	}
+	if d.Image().MetadataVersion() == 0 { // a new cluster commits its leader before its features
+		return nil, d.Image().CheckVersioned()
 	}
 	if err := ob.refuse(ob.replay.Voters().IDs(), "the metadata log"); err != nil {
 		return nil, err

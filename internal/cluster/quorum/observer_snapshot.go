@@ -44,7 +44,7 @@ func (f *fetcher) fetchPiece(id metalog.SnapshotID, position int64,
 	p := kmsg.FetchSnapshotRequestTopicPartition{CurrentLeaderEpoch: f.epoch, Position: position}
 	p.SnapshotID.EndOffset, p.SnapshotID.Epoch = id.EndOffset, id.Epoch
 	resp, err := f.conn.Request(f.life, &kmsg.FetchSnapshotRequest{
-		ClusterID: &f.remote.ClusterID, ReplicaID: f.as.replicaID(), MaxBytes: fetchBytes,
+		ClusterID: f.remote.knownID(), ReplicaID: f.as.replicaID(), MaxBytes: fetchBytes,
 		Topics: []kmsg.FetchSnapshotRequestTopic{
 			{Topic: kafka.MetadataTopic, Partitions: []kmsg.FetchSnapshotRequestTopicPartition{p}}},
 	})

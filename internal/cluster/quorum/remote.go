@@ -14,7 +14,7 @@ import (
 
 // Remote describes the controllers that an [Observer] follows.
 type Remote struct {
-	ClusterID string
+	ClusterID string // a preview may leave it empty
 	Dialer    *peer.Dialer
 	Listener  string           // the first of controller.listener.names
 	Voters    map[int32]string // controller.quorum.voters: host:port by node id
@@ -26,6 +26,14 @@ type Remote struct {
 	// Stopped is called once, on its own goroutine, if the observer cannot go on. The broker must then stop, because its
 	// image no longer changes. Stopped may be nil.
 	Stopped func(error)
+}
+
+// knownID returns the cluster id for a request. With nil, a controller of any cluster answers.
+func (r Remote) knownID() *string {
+	if r.ClusterID == "" {
+		return nil
+	}
+	return &r.ClusterID
 }
 
 // configured returns the addresses that the settings give.

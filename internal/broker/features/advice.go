@@ -1,0 +1,59 @@
+package features
+
+import (
+	"fmt"
+	"strconv"
+
+	"tidemark/internal/human"
+	"tidemark/internal/kafka/metadata"
+)
+
+// Goal is a metadata.version that a cluster needs.
+type Goal struct {
+	level int16
+	// kafka is the oldest release that has the level. successor also has it, and starts on the data of all older ones.
+	kafka, successor string
+}
+
+var (
+	// forNodes is the last level of Kafka 3.7, which every later Kafka knows too.
+	forNodes = Goal{19, "3.7", "3.9"}
+	// ForCordons lets a broker close its log directories to new partitions.
+	ForCordons = Goal{30, "4.3", "4.3 or 4.4"}
+)
+
+// AnyBroker stands for the address of a broker in a command.
+const AnyBroker = "HOST:PORT"
+
+// Advice says how a cluster reaches the goal. The controller raises a level only if all registered nodes have it, even
+// stopped ones, so their binaries may have to come first. broker is the address for the command.
+func (g Goal) Advice(image *metadata.Image, broker string) string {
+	var older []string
+	note := func(id int32, ranges []metadata.FeatureRange) {
+		if metadata.FindFeature(ranges, metadata.MetadataVersionFeature).Max < g.level {
+			older = append(older, strconv.Itoa(int(id)))
+		}
+	}
+	for b := range image.Brokers() {
+		note(b.ID, b.Features)
+	}
+	for c := range image.Controllers() {
+		if image.Broker(c.ID) == nil {
+			note(c.ID, c.Features)
+		}
+	}
+	if older != nil {
+		return g.withUpgrade(broker) + "\nthese nodes have registered without that level: " + human.List(older)
+	}
+	return "raise the level, after which no Kafka before " + g.kafka + " can run in the cluster:" + g.command(broker)
+}
+
+func (g Goal) withUpgrade(broker string) string {
+	return "upgrade every node that runs a Kafka before " + g.kafka + " to " + g.successor + ", and then raise the level:" +
+		g.command(broker)
+}
+
+func (g Goal) command(broker string) string {
+	return fmt.Sprintf("\n  kafka-features.sh --bootstrap-server %s upgrade --feature %s=%d", broker,
+		metadata.MetadataVersionFeature, g.level)
+}
