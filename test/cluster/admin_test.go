@@ -75,9 +75,13 @@ func (c *Cluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 	return live[len(live)-1].Conn.Request(ctx, req)
 }
 
-// Level returns the finalized level of a feature, as a broker knows it. It is 0 for a feature that is off.
-func (n *Node) Level(t testing.TB, feature string) (level int16) {
+// levels holds levels of features by name. A feature that is off has no finalized one.
+type levels struct{ finalized, highest map[string]int16 }
+
+// featureLevels returns the cluster's levels as a broker knows them, and the highest ones that the broker supports.
+func (n *Node) featureLevels(t testing.TB) levels {
 	t.Helper()
+	l := levels{map[string]int16{}, map[string]int16{}}
 	retry(t, "the features of "+n.String(), func(ctx context.Context) error {
 		req := kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}
 		resp, err := req.RequestWith(ctx, n.Conn)
@@ -85,13 +89,21 @@ func (n *Node) Level(t testing.TB, feature string) (level int16) {
 			return err
 		}
 		for _, f := range resp.FinalizedFeatures {
-			if f.Name == feature {
-				level = f.MaxVersionLevel
+			if f.MaxVersionLevel > 0 {
+				l.finalized[f.Name] = f.MaxVersionLevel
 			}
+		}
+		for _, f := range resp.SupportedFeatures {
+			l.highest[f.Name] = f.MaxVersion
 		}
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
-	return level
+	return l
+}
+
+// Level returns the finalized level of a feature, as a broker knows it.
+func (n *Node) Level(t testing.TB, feature string) int16 {
+	return n.featureLevels(t).finalized[feature]
 }
 
 // Level is [Node.Level] of the first live broker.

@@ -129,18 +129,24 @@ func forwardsLikeKafka(t *testing.T, kafka, ours *Node) {
 			t.Fatalf("Kafka advertises %v, Tidemark %v", versions[0], versions[1])
 		}
 		for _, k := range versions[0] {
-			req := requestFrom(t, kmsg.Key(k.ApiKey), repeatable[kmsg.Key(k.ApiKey)])
 			for version := k.MinVersion; version <= k.MaxVersion; version++ {
-				req.SetVersion(version)
-				retry(t, "equal answers", func(context.Context) error { // either request may time out
-					if want, got := answerText(t, conns[0], req), answerText(t, conns[1], req); got != want {
-						return fmt.Errorf("%T as %s:\nKafka    %s\nTidemark %s", req, user, want, got)
-					}
-					return nil
-				})
+				wantSameAnswer(t, conns[0], conns[1], kmsg.Key(k.ApiKey), version)
 			}
 		}
 	}
+}
+
+// wantSameAnswer sends a request of repeatable through both brokers.
+func wantSameAnswer(t *testing.T, kafka, ours *peer.Conn, key kmsg.Key, version int16) {
+	t.Helper()
+	req := requestFrom(t, key, repeatable[key])
+	req.SetVersion(version)
+	retry(t, "equal answers", func(context.Context) error { // either request may time out
+		if want, got := answerText(t, kafka, req), answerText(t, ours, req); got != want {
+			return fmt.Errorf("%T:\nKafka    %s\nTidemark %s", req, want, got)
+		}
+		return nil
+	})
 }
 
 func answerText(t *testing.T, conn *peer.Conn, req kmsg.Request) string {

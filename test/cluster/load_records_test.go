@@ -52,16 +52,20 @@ func (r *rotation) close() {
 	}
 }
 
-// send produces one record at one broker. The batch names the producer and the sequence.
+// send produces one record at one broker. The batch names the producer and the sequence. In a
+// transaction, the key is also the transactional id.
 func (w *Load) send(conn *peer.Conn, partition int32, acks int16, b ledger.Batch, key string) (sighting, error) {
 	b.Records = []ledger.Record{{Timestamp: time.Now().UnixMilli(), Key: []byte(key), Value: payload(key)}}
 	batch, err := b.Encode()
 	if err != nil {
 		return sighting{}, err
 	}
-	resp, err := conn.RequestPinned(w.ctx, &kmsg.ProduceRequest{Version: 9, Acks: acks, TimeoutMillis: 1000,
-		Topics: []kmsg.ProduceRequestTopic{{Topic: w.topic,
-			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}}}})
+	req := &kmsg.ProduceRequest{Version: 9, Acks: acks, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{{
+		Topic: w.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}}}}
+	if b.Transactional {
+		req.TransactionID = &key
+	}
+	resp, err := conn.RequestPinned(w.ctx, req)
 	if err != nil {
 		return sighting{}, err
 	}

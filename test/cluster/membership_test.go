@@ -22,6 +22,7 @@ import (
 	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/test/oracle"
 	"tidemark/test/proc"
 	"tidemark/vfs"
 )
@@ -39,27 +40,33 @@ func TestMembership(t *testing.T) {
 	if !*fullFlag { // with it, leaveBeside measures a time, and other clusters must not take the cores
 		t.Parallel()
 	}
-	c := Start(t, Options{Brokers: []Kind{Java}, Settings: map[string]string{"offsets.topic.replication.factor": "1",
-		"replica.lag.time.max.ms": "30000", "inter.broker.listener.name": "PLAINTEXT", // as in the shipped file
+	m := startMembership(t, oracle.Version)
+	_ = t.Run("refusals", m.refusals) && t.Run("standby", m.standby) && t.Run("chosen", m.chosen) && m.loseFiles(t) &&
+		t.Run("twin", m.twin) && t.Run("hand-back", m.handBack) && t.Run("leave-beside", m.leaveBeside) &&
+		t.Run("unregistered", m.unregistered) && t.Run("shipped-file", m.shippedFile)
+}
+
+// startMembership starts a controller and a broker of a version of Kafka, and configures Tidemark's broker.
+func startMembership(t *testing.T, version string) membership {
+	c := Start(t, Options{Brokers: []Kind{Java}, Kafka: version, Settings: map[string]string{
+		"offsets.topic.replication.factor": "1", "replica.lag.time.max.ms": "30000",
+		"inter.broker.listener.name":     "PLAINTEXT", // as in the shipped file
 		"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CLIENT:PLAINTEXT"}})
 	m := membership{c, c.Broker(1), c.AddBroker(Go), filepath.Join(t.TempDir(), "second")}
 	m.ours.Settings["log.dirs"] += "," + m.second
 	m.ours.Settings["controller.quorum.bootstrap.servers"] = c.Controllers[0].VoterAddr
 	delete(m.ours.Settings, "controller.quorum.voters")
-	_ = t.Run("refusals", m.refusals) && t.Run("standby", m.standby) && t.Run("chosen", m.chosen) &&
-		t.Run("vanished-log", m.vanishedLog) && t.Run("old-image", m.oldImage) && t.Run("old-disk", m.oldDisk) &&
-		t.Run("emptied-disk", m.emptiedDisk) && t.Run("failed-disk", m.failedDisk) && t.Run("twin", m.twin) &&
-		t.Run("hand-back", m.handBack) && t.Run("leave-beside", m.leaveBeside) && t.Run("unregistered", m.unregistered) &&
-		t.Run("shipped-file", m.shippedFile)
+	return m
+}
+
+func (m membership) loseFiles(t *testing.T) bool {
+	return t.Run("vanished-log", m.vanishedLog) && t.Run("old-image", m.oldImage) && t.Run("old-disk", m.oldDisk) &&
+		t.Run("emptied-disk", m.emptiedDisk) && t.Run("failed-disk", m.failedDisk)
 }
 
 func (membership) says(t *testing.T, text string, wanted ...string) {
 	t.Helper()
-	for _, want := range wanted {
-		if !strings.Contains(text, want) {
-			t.Fatalf("%q is missing in:\n%s", want, proc.Tail(text, 30))
-		}
-	}
+	must(t, lacks(text, wanted...))
 }
 
 // run repeats a command that should succeed, because a busy machine may have fenced a broker.

@@ -3,15 +3,106 @@
 package cluster
 
 import (
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
 	"testing"
 
+	"tidemark/internal/kafka/metadata"
+	"tidemark/test/oracle"
 	"tidemark/test/versions"
 )
 
+// securedRelease is the one whose cluster has SASL_SSL, SCRAM and ACLs.
+const securedRelease = "3.9.2"
+
+// TestVersionsBrokers runs Tidemark's brokers beside those of a release, at the levels of that release.
 func TestVersionsBrokers(t *testing.T) {
+	t.Parallel()
 	versions.Open(t, versions.Brokers, func(t *testing.T, r versions.Release) {
-		c := Start(t, Options{Brokers: Mixed, Kafka: r.Version})
+		c := Start(t, Options{Brokers: Mixed, Kafka: r.Version, Secured: r.Version == securedRelease})
+		levels := c.Broker(1).featureLevels(t).finalized
+		c.Run("why", whyScenario)
+		c.Run("replacement", replacementScenario)
+		c.wantQuietJava(t)
+		c.Run("forwarding", forwardingScenario) // Java logs some of its refusals as errors
+		c.Run("stray writes", strayWritesScenario)
+		c.Run("reassign", reassignScenario)
+		if levels[metadata.ShareVersionFeature] > 0 {
+			c.Run("shares", sharesScenario)
+		}
+		if versions.Thorough() {
+			c.Run("coordinators", coordinatorsScenario)
+			c.Run("ledger", ledgerScenario(0))
+			c.Run("lose files", repeatedFault("lost", loseFiles))
+		} else {
+			c.Run("kill", repeatedFault("kill", killOne))
+		}
+		c.Run("departure", departureScenario)
+		c.wantLevels(t, levels)
+		c.Finish(t)
+	})
+}
+
+// TestVersionsUpgrade begins with the oldest binaries at the oldest level. While Tidemark's brokers stay registered,
+// the Java nodes get the binaries of a release, and then the cluster gets its levels.
+func TestVersionsUpgrade(t *testing.T) {
+	t.Parallel()
+	versions.Open(t, versions.Brokers, func(t *testing.T, r versions.Release) {
+		c := Start(t, Options{Brokers: Mixed, Kafka: "3.7.0", Release: "3.7-IV2"})
+		w, java := c.StartLoad(t, "old"), c.Broker(1)
+		w.UseCoordinators(t)
+		if r.Version != c.Kafka.Version {
+			c.upgradeJava(t, r.Version)
+			w.settle(t)
+		}
+		c.wantLevels(t, map[string]int16{metadata.MetadataVersionFeature: 17})
+		c.Run("forwarding", forwardingScenario)
+
+		levels := java.featureLevels(t).highest
+		delete(levels, metadata.KRaftVersionFeature) // the quorum stays static
+		others := slices.DeleteFunc(slices.Sorted(maps.Keys(levels)), isMetadataVersion)
+		for _, name := range append([]string{metadata.MetadataVersionFeature}, others...) {
+			c.Broker(2).waitForTool(t, "upgraded to", "kafka-features", "upgrade", "--feature",
+				fmt.Sprint(name, "=", levels[name]))
+		}
+		c.wantLevels(t, levels)
+		w.Judge(t)
 		c.Run("relay", relayScenario)
 		c.Finish(t)
 	})
+}
+
+func isMetadataVersion(name string) bool { return name == metadata.MetadataVersionFeature }
+
+// wantLevels waits until all brokers show these finalized levels, and no others.
+func (c *Cluster) wantLevels(t *testing.T, want map[string]int16) {
+	t.Helper()
+	for _, n := range c.live() {
+		retry(t, "the levels on "+n.String(), func(context.Context) error {
+			if got := n.featureLevels(t).finalized; !maps.Equal(got, want) {
+				return fmt.Errorf("they are %v, want %v", got, want)
+			}
+			return nil
+		})
+	}
+}
+
+// ofJavaAlone matches the errors of a slow machine, and that of a coordinator of Kafka 3.7 that has sent its markers
+// twice, because it loads its transactions again at each change of the in-sync set.
+var ofJavaAlone = regexp.MustCompile(`controller event queue overloaded|` +
+	`\[TransactionCoordinator id=\d\] Uncaught error in request completion`)
+
+// wantQuietJava checks that no Java node has logged an error.
+func (c *Cluster) wantQuietJava(t *testing.T) {
+	t.Helper()
+	for _, n := range c.Nodes() {
+		for _, line := range oracle.Errors(n.History()) {
+			if !ofJavaAlone.MatchString(line) {
+				t.Errorf("node %d reports: %s", n.ID, line)
+			}
+		}
+	}
 }

@@ -49,8 +49,8 @@ func (g Goal) Advice(image *metadata.Image, broker string) string {
 }
 
 func (g Goal) withUpgrade(broker string) string {
-	return "upgrade every node that runs a Kafka before " + g.kafka + " to " + g.successor + ", and then raise the level:" +
-		g.command(broker)
+	return "upgrade every node that runs a Kafka before " + g.kafka + " to " + g.successor +
+		", and then raise the level:" + g.command(broker)
 }
 
 func (g Goal) command(broker string) string {

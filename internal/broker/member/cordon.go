@@ -14,8 +14,8 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
-// A standby or chosen broker reports all its directories as cordoned, so that the controller places no partitions on it.
-// Since Kafka 4.4, the controller also refuses to assign one to it by hand. So there are two ways to lift the cordon.
+// A standby or chosen broker reports all its directories as cordoned, so that it gets no new partitions. Since Kafka
+// 4.4, the controller also refuses to assign one to it by hand. So each of the two has a way to lift the cordon.
 
 // cordonPatience limits each wait of [Member.AddCopies] for the metadata.
 const cordonPatience = 5 * time.Second
