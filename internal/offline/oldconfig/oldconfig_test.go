@@ -67,8 +67,10 @@ func TestTranslate(t *testing.T) {
 				"control.plane.listener.name="},
 		{old: "advertised.listeners=PLAINTEXT://a:1", dynamic: "advertised.listeners=PLAINTEXT://b:2",
 			want: "advertised.listeners=PLAINTEXT://b:2"},
-		{old: "authorizer.class.name=kafka.security.auth.SimpleAclAuthorizer super.users=User:ü\\x delegation.token.master.key=hush",
-			want: "authorizer.class.name=" + config.StandardAuthorizer + " super.users=User:ü\\x delegation.token.secret.key=hush"},
+		{old: "authorizer.class.name=kafka.security.auth.SimpleAclAuthorizer super.users=User:ü\\x " +
+			"delegation.token.master.key=hush",
+			want: "authorizer.class.name=" + config.StandardAuthorizer + " super.users=User:ü\\x " +
+				"delegation.token.secret.key=hush"},
 		{old: "log.segment.bytes=1000 log.message.timestamp.difference.max.ms=5 log.message.timestamp.before.max.ms=7 " +
 			"num.io.threads=0", want: "log.segment.bytes=1048576 log.message.timestamp.after.max.ms=5 " +
 			"log.message.timestamp.before.max.ms=7 log.message.timestamp.difference.max.ms= num.io.threads="},
@@ -84,7 +86,8 @@ func TestTranslate(t *testing.T) {
 
 func TestUnknownFileEnforcesACLsOnLoopback(t *testing.T) {
 	got, _ := translate(t, nil, Facts{HasACLs: true})
-	if got["authorizer.class.name"] != config.StandardAuthorizer || !strings.HasPrefix(got["listeners"], "PLAINTEXT://127.") {
+	if got["authorizer.class.name"] != config.StandardAuthorizer ||
+		!strings.HasPrefix(got["listeners"], "PLAINTEXT://127.") {
 		t.Errorf("got %v", got)
 	}
 }
@@ -104,7 +107,8 @@ func TestStoredConfigs(t *testing.T) {
 		"segment.bytes=14 message.format.version=0.9.0 flush.messages=0": "segment.bytes=1048576 flush.messages=1",
 		"retention.ms=-5 cleanup.policy=delete,compact,delete":           "retention.ms=-1 cleanup.policy=compact,delete",
 		"cleanup.policy=keep retention.ms=5 segment.ms=0":                "retention.ms=-1 retention.bytes=-1",
-		"message.timestamp.difference.max.ms=9":                          "message.timestamp.before.max.ms=9 message.timestamp.after.max.ms=9",
+		"message.timestamp.difference.max.ms=9": "message.timestamp.before.max.ms=9 " +
+			"message.timestamp.after.max.ms=9",
 	} {
 		if got := Topic(node, pairs(old), ignore); !maps.Equal(got, pairs(want)) {
 			t.Errorf("%s: got %v, want %s", old, got, want)

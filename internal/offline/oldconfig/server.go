@@ -1,5 +1,5 @@
-// Package oldconfig translates the configs of a broker in ZooKeeper mode into those of a single KRaft node on which both
-// Tidemark and Kafka 4.3 start. No translation makes a broker delete records sooner.
+// Package oldconfig translates the configs of a broker in ZooKeeper mode into those of a single KRaft node on which
+// both Tidemark and Kafka 4.3 start. No translation makes a broker delete records sooner.
 package oldconfig
 
 import (

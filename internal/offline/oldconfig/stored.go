@@ -50,9 +50,10 @@ func Broker(node *config.Node, configs map[string]string, perBroker bool, note N
 		if perBroker {
 			cluster, own = own, cluster
 		}
+		isIgnored := func(err error) bool { return strings.Contains(err.Error(), key+" ignored") }
 		if _, refused := node.WithDynamic(cluster, own); !config.IsSetting(key) {
 			t.drop(key, unknownKey)
-		} else if slices.ContainsFunc(refused, func(err error) bool { return strings.Contains(err.Error(), key+" ignored") }) {
+		} else if slices.ContainsFunc(refused, isIgnored) {
 			t.drop(key, "is left out, because Kafka 4 does not take it as a dynamic config")
 		}
 	}

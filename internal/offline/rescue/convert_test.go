@@ -69,7 +69,8 @@ func (b *oldBroker) folder(name string) string {
 }
 
 func (b *oldBroker) convert(d disk, o Options) (*Summary, error) {
-	to := ConvertOptions{To: "/new/copy", Server: oldconfig.Server{Written: b.config, Values: b.config}, Random: rand.Reader}
+	to := ConvertOptions{To: "/new/copy", Server: oldconfig.Server{Written: b.config, Values: b.config},
+		Random: rand.Reader}
 	if b.cluster != nil {
 		to.ZooKeeper = func() (*zookeeper.Cluster, error) { return b.cluster, nil }
 	}
@@ -117,14 +118,17 @@ func TestConvertRefuses(t *testing.T) {
 		{"has tiered storage", func(b *oldBroker) { b.topic("wide").Configs["remote.storage.enable"] = "true" }},
 		{"--config belongs to broker 2", func(b *oldBroker) { b.config["broker.id"] = "2" }},
 		{"but /b to broker 2", func(b *oldBroker) { b.write(t, "/b/meta.properties", "version=0\nbroker.id=2\n") }},
-		{"in KRaft mode already", func(b *oldBroker) { b.write(t, "/a/meta.properties", "version=1\nnode.id=1\ncluster.id=a") }},
+		{"in KRaft mode already", func(b *oldBroker) {
+			b.write(t, "/a/meta.properties", "version=1\nnode.id=1\ncluster.id=a")
+		}},
 		{"ZooKeeper does not know /", func(b *oldBroker) {
 			b.write(t, "/a/meta.properties", "version=0\nbroker.id=1\n")
 			b.write(t, "/b/meta.properties", "version=0\nbroker.id=1\n")
 			b.cluster.Topics = nil
 		}},
 		{"an ACL that Kafka 4 does not know", func(b *oldBroker) {
-			b.cluster.ACLs = []zookeeper.ACL{{ResourceType: "Topic", Principal: "User:a", Operation: "Fly", PermissionType: "Deny"}}
+			b.cluster.ACLs = []zookeeper.ACL{{ResourceType: "Topic", Principal: "User:a", Operation: "Fly",
+				PermissionType: "Deny"}}
 		}},
 		{"log.retention.hours", func(b *oldBroker) { b.config["log.retention.hours"] = "long" }},
 		{"is in use", func(b *oldBroker) {
@@ -216,7 +220,8 @@ func TestConvert(t *testing.T) {
 		same(t, "configs", "map[cleanup.policy:delete retention.bytes:-1 retention.ms:-1] compact",
 			fmt.Sprint(topicConfigs(image, "wide"), " ", topicConfigs(image, kafka.OffsetsTopic)["cleanup.policy"]))
 		file, err := vfs.ReadFile(b.fs, "/new/copy/"+ServerFile)
-		if !strings.Contains(string(file), "\noffsets.topic.num.partitions=1\n") || image.NextProducerID() <= spareProducerIDs {
+		if !strings.Contains(string(file), "\noffsets.topic.num.partitions=1\n") ||
+			image.NextProducerID() <= spareProducerIDs {
 			t.Errorf("next producer id %d, and the file %s: %v", image.NextProducerID(), file, err)
 		}
 	})

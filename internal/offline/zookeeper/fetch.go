@@ -43,8 +43,8 @@ var trees = []string{clusterIDPath, controllerPath, brokersPath, topicsPath, con
 // parallelReads hides the latency of the network.
 const parallelReads = 16
 
-const loginAdvice = "Tidemark can log in with ZooKeeper's digest scheme (--zookeeper-digest-file) or a TLS certificate, " +
-	"but not with SASL. For SASL, restart ZooKeeper for the time of the move with skipACL=yes and " +
+const loginAdvice = "Tidemark can log in with ZooKeeper's digest scheme (--zookeeper-digest-file) or a TLS " +
+	"certificate, but not with SASL. For SASL, restart ZooKeeper for the time of the move with skipACL=yes and " +
 	"clientPortAddress=127.0.0.1 in its properties, and without the settings that enforce a login"
 
 // Fetch reads Kafka's nodes. A node that it may not read is an error.
