@@ -29,8 +29,14 @@ func (t translation) translateListeners(dynamic map[string]string) {
 			t.set(key, value, ", its dynamic value")
 			delete(dynamic, key)
 		}
+		elements := strings.Split(t.get(key), ",")
+		if filled := slices.DeleteFunc(slices.Clone(elements), isBlank); len(filled) > 0 && len(filled) < len(elements) {
+			t.set(key, strings.Join(filled, ","), ", without the empty element")
+		}
 	}
 }
+
+func isBlank(text string) bool { return config.Trim(text) == "" }
 
 const firstControllerPort = 9093
 
@@ -56,8 +62,7 @@ func (t translation) addController(f Facts) error {
 		bound, reached = model.Host, cmp.Or(find(b.AdvertisedListeners, like).Host, f.Hostname)
 	}
 	t.set("controller.listener.names", name, "")
-	t.set("listeners", strings.TrimRight(t.get("listeners"), ", ")+","+name+"://"+
-		net.JoinHostPort(bound, strconv.Itoa(port)), "")
+	t.set("listeners", t.get("listeners")+","+name+"://"+net.JoinHostPort(bound, strconv.Itoa(port)), "")
 	t.set("controller.quorum.voters", fmt.Sprintf("%d@%s", f.NodeID, net.JoinHostPort(reached, strconv.Itoa(port))), "")
 	var protocols []string
 	for pair := range strings.SplitSeq(cmp.Or(t.get(protocolsKey), config.Brokers().Lookup(protocolsKey).Default), ",") {

@@ -65,6 +65,8 @@ func TestTranslate(t *testing.T) {
 			want: "controller.listener.names=KRAFT_CONTROLLER sasl.mechanism.controller.protocol=PLAIN " +
 				"listener.security.protocol.map=IN:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,KRAFT_CONTROLLER:SASL_PLAINTEXT " +
 				"control.plane.listener.name="},
+		{old: "listeners=PLAINTEXT://:1, advertised.listeners=PLAINTEXT://a:1,",
+			want: "listeners=PLAINTEXT://:1,CONTROLLER://127.0.0.1:9093 advertised.listeners=PLAINTEXT://a:1"},
 		{old: "advertised.listeners=PLAINTEXT://a:1", dynamic: "advertised.listeners=PLAINTEXT://b:2",
 			want: "advertised.listeners=PLAINTEXT://b:2"},
 		{old: "authorizer.class.name=kafka.security.auth.SimpleAclAuthorizer super.users=User:ü\\x " +
