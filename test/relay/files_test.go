@@ -118,7 +118,7 @@ var (
 		`trunc|stray|rebuild|recover|segment|snapshot|epoch|inconsisten|unexpected|fail)`)
 	// harmless complaints are not about what is on disk: before 4.1, a refused batch of the test's is one.
 	harmless = regexp.MustCompile(`Exceptionally slow|disconnected|Unable to register|Unable to send a heartbeat|` +
-		`NotControllerException|OutOfOrderSequenceException|TOPIC_ALREADY_EXISTS|numTransactionalEntries=0|` +
+		`NotControllerException|OutOfOrderSequenceException|TOPIC_ALREADY_EXISTS|Unloaded transaction metadata|` +
 		`STALE_BROKER_EPOCH|Execution of UpdateImage.* not the correct coordinator|` +
 		`Failed to complete initial ACL load process`) // 3.7 says so at each stop
 	ourComplaint = regexp.MustCompile(`level=(ERROR|WARN) `)
