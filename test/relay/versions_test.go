@@ -30,7 +30,8 @@ type installation struct {
 func install(t *testing.T, version string, in installation) (w *world, scramAddr string) {
 	w = newWorld(t, version, in.dirs)
 	w.level = in.level
-	w.expected = regexp.MustCompile(strings.Join(append(in.warnings, "client metrics"), "|"))
+	w.expected = regexp.MustCompile(strings.Join(append(in.warnings, "defaults differ", "client metrics",
+		`stored configs have no effect" keys=\[?interval\.ms\]? `), "|"))
 	ports := proc.FreePorts(t, 3)
 	addr := func(i int) string { return fmt.Sprint("127.0.0.1:", ports[i]) }
 	all := map[string]string{

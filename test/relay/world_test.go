@@ -57,7 +57,7 @@ type world struct {
 	settings  map[string]string // of either server, besides those it always has
 	compacts  bool              // logs are compacted
 	excused   []string          // what Kafka logs as errors in this leg although nothing is wrong
-	expected  *regexp.Regexp    // the warnings that Tidemark must give with these settings
+	expected  *regexp.Regexp    // the warnings that Tidemark may give with these settings
 	node      *oracle.Node      // if it is set, both programs run with its server.properties
 	level     string            // the release whose levels the directory has, if that is not the version of kafka
 	parts     []part
