@@ -27,7 +27,9 @@ func steady(r proc.Result) shown {
 }
 
 // knowsOnlyKafka43 turns the output of Tidemark's tools into that of tools which cannot unregister a controller.
-var knowsOnlyKafka43 = strings.NewReplacer("UnregisterController(94)", "UNKNOWN(94)", "'unregister-controller', ", "")
+var knowsOnlyKafka43 = strings.NewReplacer("UnregisterController(94)", "UNKNOWN(94)", "'unregister-controller', ", "",
+	"[-h]\n                     {cluster-id,unregister,unregister-controller,list-endpoints}\n                     ...",
+	"[-h] {cluster-id,unregister,list-endpoints} ...")
 
 func TestClusterToolsAgainstKafka(t *testing.T) {
 	kafka := oracle.Get(t, oracle.Version)

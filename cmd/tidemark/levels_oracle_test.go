@@ -56,6 +56,7 @@ func TestLevelsAgainstKafka(t *testing.T) {
 	stop := n.serve(t, true)
 	n.registerControllers(t)
 	n.expect(t, levelsSteps(t), tool)
+	n.useClients(t, kafka)
 	var kept []levelsStep
 	for _, line := range []string{"kafka-features ADDR describe", "kafka-acls ADDR --list", "kafka-topics ADDR --list"} {
 		kept = append(kept, levelsStep{line, n.answer(t, line, tool)})
@@ -67,6 +68,23 @@ func TestLevelsAgainstKafka(t *testing.T) {
 	n.expect(t, kept, tool)
 	if errs := theirs.Errors(); len(errs) > 0 {
 		t.Errorf("Kafka logs %q", errs)
+	}
+}
+
+// useClients runs Kafka's clients, which know later versions of several requests than Tidemark serves.
+func (n levelsNode) useClients(t *testing.T, kafka *oracle.Kafka) {
+	for _, step := range [][2]string{
+		{"kafka-producer-perf-test --topic u --num-records 3 --record-size 9 --throughput -1 --transactional-id x",
+			"3 records sent"},
+		{"kafka-console-consumer --topic u --group g --from-beginning --max-messages 3 --timeout-ms 120000 " +
+			"--isolation-level read_committed --command-property group.protocol=consumer", "a total of 3 messages"},
+		{"kafka-consumer-groups --delete --group g", "was successful"},
+		{"kafka-cluster api-versions", "UnregisterController(94): 0 [usable: 0]"},
+	} {
+		args := append(strings.Fields(step[0]), "--bootstrap-server", n.addr)
+		if r := kafka.Tool(t, args[0], args[1:]...); r.Exit != 0 || !strings.Contains(r.Stdout+r.Stderr, step[1]) {
+			t.Errorf("%s: %+v", step[0], r)
+		}
 	}
 }
 

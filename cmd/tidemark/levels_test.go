@@ -37,7 +37,10 @@ func (n levelsNode) settings() map[string]string {
 		"listeners":                      "PLAINTEXT://" + n.addr + ",CONTROLLER://" + n.controller,
 		"advertised.listeners":           "PLAINTEXT://" + n.addr,
 		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"allow.everyone.if.no.acl.found": "true", "tidemark.admin.listener": ""}
+		"allow.everyone.if.no.acl.found": "true", "tidemark.admin.listener": "",
+		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "1",
+		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
+		"transaction.state.log.num.partitions": "1"}
 }
 
 func (n levelsNode) configFile(t *testing.T) string {
