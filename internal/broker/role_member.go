@@ -82,14 +82,13 @@ func (r *memberRole) findControllers(ctx context.Context) error {
 	if r.broker.dirs.ClusterID() != "" {
 		return nil
 	}
-	id, err := r.controllers.FindClusterID(ctx)
-	if errors.Is(err, member.ErrUnnamed) { // the metadata says what to do about that
-		image, refused := r.previewCluster(ctx)
-		if refused != nil {
-			return refused
+	id, err := r.controllers.FindClusterID(ctx, func() error {
+		image, err := r.previewCluster(ctx)
+		if err != nil {
+			return err
 		}
-		return cmp.Or(r.broker.member.CheckCluster(image), err)
-	}
+		return r.broker.member.CheckCluster(image)
+	})
 	r.broker.dirs.SetClusterID(id)
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -84,16 +85,21 @@ func (c Controllers) Expect(source quorum.Source) {
 	})
 }
 
-// FindClusterID asks the controllers in turn until one answers. The error may be [ErrUnnamed].
-func (c Controllers) FindClusterID(ctx context.Context) (string, error) {
+// FindClusterID asks the controllers in turn until one answers. Kafka's does not if the cluster is too old, nor while
+// it starts. checkCluster tells these apart, and its error ends the search.
+func (c Controllers) FindClusterID(ctx context.Context, checkCluster func() error) (string, error) {
+	checkCluster = sync.OnceValue(checkCluster)
 	limited, cancel := c.patience().limit(ctx)
 	defer cancel()
 	addresses := ControllerAddresses(c.Settings.Broker())
 	var last error
 	for try := 0; ; try++ {
 		id, err := c.askClusterID(limited, addresses[try%len(addresses)])
-		if err == nil || errors.Is(err, errNoClusterID) || errors.Is(err, ErrUnnamed) {
+		if err == nil || errors.Is(err, errNoClusterID) {
 			return id, err
+		}
+		if errors.Is(err, errUnnamed) && checkCluster() != nil {
+			return "", checkCluster()
 		}
 		if last == nil {
 			c.Log.Warn("waiting for a controller", "error", err)
@@ -107,10 +113,10 @@ func (c Controllers) FindClusterID(ctx context.Context) (string, error) {
 	}
 }
 
-var errNoClusterID = errors.New("cannot format the new log directories")
-
-// ErrUnnamed means that a controller, or its metadata.version, is too old to name the cluster.
-var ErrUnnamed = errors.New("the controller has not named its cluster, because metadata.version was older than 3.7")
+var (
+	errNoClusterID = errors.New("cannot format the new log directories")
+	errUnnamed     = errors.New("the controller does not name its cluster")
+)
 
 func (c Controllers) askClusterID(ctx context.Context, address string) (string, error) {
 	const controllerEndpoints = 2
@@ -120,7 +126,7 @@ func (c Controllers) askClusterID(ctx context.Context, address string) (string, 
 	request.EndpointType = controllerEndpoints
 	answer, err := conn.Request(ctx, request)
 	if conn.CheckControllerAge() != nil {
-		return "", ErrUnnamed
+		return "", errUnnamed
 	}
 	if err != nil {
 		return "", err
@@ -128,7 +134,7 @@ func (c Controllers) askClusterID(ctx context.Context, address string) (string, 
 	cluster := answer.(*kmsg.DescribeClusterResponse)
 	switch err := kerr.ErrorForCode(cluster.ErrorCode); {
 	case errors.Is(err, kerr.UnsupportedVersion):
-		return "", ErrUnnamed
+		return "", errUnnamed
 	case errors.Is(err, kerr.MismatchedEndpointType), err == nil && request.Version == 0: // an old broker
 		return "", fmt.Errorf("%w: %s is a broker; controller.quorum.bootstrap.servers needs the addresses of the "+
 			"controllers", errNoClusterID, address)
