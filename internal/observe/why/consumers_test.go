@@ -152,16 +152,17 @@ var members = []scenario{
 	{"dead-letter-topic", `leave no dead letter in "dlq.billing", because the topic does not agree`, both, func(w *world) {
 		w.create(1)
 		w.awaitCoordinator()
-		w.send(&kmsg.UpdateFeaturesRequest{TimeoutMillis: 60_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
-			{Feature: "share.version", MaxVersionLevel: 2, UpgradeType: 1}}})
-		w.send(&kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "dlq.billing",
-			NumPartitions: 1, ReplicationFactor: 1, Configs: []kmsg.CreateTopicsRequestTopicConfig{
+		w.send(&kmsg.UpdateFeaturesRequest{Version: 2, TimeoutMillis: 60_000,
+			FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+				{Feature: "share.version", MaxVersionLevel: 2, UpgradeType: 1}}})
+		w.send(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{
+			Topic: "dlq.billing", NumPartitions: 1, ReplicationFactor: 1, Configs: []kmsg.CreateTopicsRequestTopicConfig{
 				{Name: "errors.deadletterqueue.group.enable", Value: new(either(w, "false", "true"))}}}}})
 		w.send(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: w.group,
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
 				{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.billing")}}}}})
-		joined := w.send(&kmsg.ShareGroupHeartbeatRequest{GroupID: w.group, MemberID: "a",
+		joined := w.send(&kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: w.group, MemberID: "a",
 			SubscribedTopicNames: []string{w.topic}})
 		w.must(kerr.ErrorForCode(joined.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode))
 	}},

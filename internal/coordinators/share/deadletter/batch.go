@@ -41,6 +41,9 @@ type batch struct {
 func (x *sending) compose(l limits, copies bool) (b batch, err error) {
 	builder, nowMs := record.NewBuilder(record.DefaultBuilderOptions()), x.o.Clock().UnixMilli()
 	originals := source{log: x.source, image: x.o.Image, maxBytes: l.maxBytes}
+	for _, letter := range x.rest {
+		originals.last = max(originals.last, letter.Last)
+	}
 	refused := false
 	for offset, letter := range offsets(x.rest) {
 		var r original

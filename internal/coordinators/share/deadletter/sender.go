@@ -148,8 +148,11 @@ func (x *sending) attempt(ctx context.Context) (batch, error) {
 		}
 		return x.attempt(ctx)
 	}
-	partition := x.source.ID % int32(topic.NumPartitions())
-	leader := image.Broker(topic.Partition(partition).Leader)
+	partition := x.source.ID % int32(max(topic.NumPartitions(), 1))
+	var leader *metadata.Broker
+	if p := topic.Partition(partition); p != nil {
+		leader = image.Broker(p.Leader)
+	}
 	if leader == nil || leader.Fenced {
 		return batch{}, fmt.Errorf("partition %d: %w", partition, kerr.LeaderNotAvailable)
 	}

@@ -24,6 +24,7 @@ type source struct {
 	image func() *metadata.Image
 	// maxBytes limits a record, and all records of a compressed batch together, as in Kafka.
 	maxBytes int
+	last     int64 // no higher offset is asked for
 
 	from, to int64 // records holds what there is at the offsets from the one to before the other
 	records  map[int64]original
@@ -79,7 +80,7 @@ func (s *source) load(offset int64) error {
 	for it.Next() {
 		r := it.Record()
 		size := recordBytes(r.Offset-h.BaseOffset, r.Timestamp-h.BaseTimestamp, r.Key, r.Value, r.Headers)
-		if r.Offset >= offset && size <= s.maxBytes {
+		if offset <= r.Offset && r.Offset <= s.last && size <= s.maxBytes {
 			records[r.Offset] = original{bytes.Clone(r.Key), bytes.Clone(r.Value), true}
 		}
 	}
