@@ -34,8 +34,9 @@ func startLetterTrio(t *testing.T) letterTrio {
 	c.start()
 	first := c.trio[0]
 	eventually.NoError(t, func() error {
-		r, err := (&kmsg.UpdateFeaturesRequest{TimeoutMillis: 60_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
-			{Feature: metadata.ShareVersionFeature, MaxVersionLevel: 2, UpgradeType: 1}}}).RequestWith(t.Context(),
+		r, err := (&kmsg.UpdateFeaturesRequest{TimeoutMillis: 60_000,
+			FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+				{Feature: metadata.ShareVersionFeature, MaxVersionLevel: 2, UpgradeType: 1}}}).RequestWith(t.Context(),
 			c.client(0))
 		if err != nil {
 			return err
@@ -79,7 +80,8 @@ func (c letterTrio) createOn(topic string, replicas ...int32) {
 		_, _ = (&kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: topic,
 			NumPartitions: -1, ReplicationFactor: -1,
 			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
-			Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "errors.deadletterqueue.group.enable", Value: new("true")}}}},
+			Configs: []kmsg.CreateTopicsRequestTopicConfig{
+				{Name: "errors.deadletterqueue.group.enable", Value: new("true")}}}},
 		}).RequestWith(c.t.Context(), c.client(0)) // the image tells whether it has worked
 		return c.trio[0].quorum().Image().Topic(topic) != nil
 	})

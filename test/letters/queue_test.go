@@ -82,7 +82,8 @@ func (q *queue) alter(kind kmsg.ConfigResourceType, name string, pairs ...string
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
 	for _, pair := range pairs {
 		key, value, _ := strings.Cut(pair, "=")
-		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
+		resource.Configs = append(resource.Configs,
+			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
 	}
 	r := ask[*kmsg.IncrementalAlterConfigsResponse](q, &kmsg.IncrementalAlterConfigsRequest{Version: 1,
 		Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}).Resources[0]

@@ -38,7 +38,8 @@ func (q *queue) read(topic string, partition int32) (all []stored) {
 			if p.ErrorCode != 0 || from.FetchOffset >= p.HighWatermark {
 				return kerr.ErrorForCode(p.ErrorCode)
 			}
-			for h, entry, rest, err := record.NextEntry(p.RecordBatches); err == nil; h, entry, rest, err = record.NextEntry(rest) {
+			h, entry, rest, err := record.NextEntry(p.RecordBatches)
+			for ; err == nil; h, entry, rest, err = record.NextEntry(rest) {
 				all, from.FetchOffset = append(all, q.decode(h, entry)...), h.NextOffset()
 			}
 		}
@@ -87,8 +88,9 @@ func (q *queue) showLetters(topic string) string {
 			for _, h := range r.Headers {
 				names, values = append(names, string(h.Key)), append(values, string(h.Value))
 			}
-			if now := fmt.Sprintf("\n  partition %d, attributes %d, producer %d, time of the letter %t, headers\n  %s", partition,
-				r.batch.Attributes, r.batch.ProducerID, r.Timestamp >= q.beganMs, strings.Join(names, " ")); now != common {
+			now := fmt.Sprintf("\n  partition %d, attributes %d, producer %d, time of the letter %t, headers\n  %s", partition,
+				r.batch.Attributes, r.batch.ProducerID, r.Timestamp >= q.beganMs, strings.Join(names, " "))
+			if now != common {
 				text, common = text+now, now
 			}
 			text += fmt.Sprintf("\n    %s %s | %s", showBytes(r.Key), showBytes(r.Value), strings.Join(values, " | "))
@@ -189,7 +191,7 @@ func (q *queue) store(args []string) {
 				DeliveryCount: int16(number(words[1]))})
 		}
 	}
-	q.require("write of the state", ask[*kmsg.WriteShareGroupStateResponse](q, &kmsg.WriteShareGroupStateRequest{Version: 1,
+	q.require("write", ask[*kmsg.WriteShareGroupStateResponse](q, &kmsg.WriteShareGroupStateRequest{Version: 1,
 		GroupID: q.name, Topics: []kmsg.WriteShareGroupStateRequestTopic{{TopicID: id,
 			Partitions: []kmsg.WriteShareGroupStateRequestTopicPartition{p}}}}).Topics[0].Partitions[0].ErrorCode)
 }

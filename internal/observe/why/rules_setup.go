@@ -62,8 +62,9 @@ func deadLetterTopic(f *facts, g *group.Status) *Finding {
 			all = append(all, *n.DeadLetters)
 		}
 	}
+	configs := metadata.ConfigResource{Type: metadata.ResourceGroup, Name: g.ID}
 	for _, rules := range all {
-		topic, obstacle := deadletter.Check(f.image, rules, metadata.ConfigResource{Type: metadata.ResourceGroup, Name: g.ID})
+		topic, obstacle := deadletter.Check(f.image, rules, configs)
 		if obstacle != nil {
 			return found(Warning, "The records that share group %q gives up leave no dead letter in %q, because %s.", g.ID,
 				topic, obstacle.Cause).advise("To get them, %s.", obstacle.Advice)

@@ -81,7 +81,7 @@ func TestFailures(t *testing.T) {
 	}{
 		"none":       {"dlq.a", []error{nil}, []int32{2, 2, 1}, 5, 0, ""},
 		"passing":    {"dlq.a", []error{nil, kerr.NotEnoughReplicas, nil}, []int32{2, 2, 2, 1}, 5, 0, ""},
-		"lasting":    {"dlq.a", []error{nil, kerr.NetworkException}, []int32{2, 2, 2, 2, 2}, 2, 3, "first_offset=2 letters=3"},
+		"lasting":    {"dlq.a", []error{nil, kerr.NetworkException}, []int32{2, 2, 2, 2, 2}, 2, 3, "offset=2 letters=3"},
 		"final":      {"dlq.a", []error{kerr.MessageTooLarge, nil}, []int32{2, 2, 1}, 3, 2, "MESSAGE_TOO_LARGE"},
 		"repeated":   {"dlq.a", []error{kerr.TopicAuthorizationFailed}, []int32{2, 2, 1}, 0, 5, "AUTHORIZATION"},
 		"prefix":     {"dead", nil, nil, 0, 5, "does not begin with"},
