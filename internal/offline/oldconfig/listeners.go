@@ -24,6 +24,13 @@ func (t translation) translateListeners(dynamic map[string]string) {
 	if h, p := t.get("advertised.host.name"), t.get("advertised.port"); h+p != "" && t.get("advertised.listeners") == "" {
 		t.set("advertised.listeners", address(cmp.Or(h, host), cmp.Or(p, port)), "")
 	}
+	// In KRaft mode, Kafka opens its listeners before it applies their dynamic configs.
+	for _, key := range slices.Sorted(maps.Keys(dynamic)) {
+		if strings.HasPrefix(key, "listener.name.") {
+			t.put(key, dynamic[key])
+			t.note(key, "gets its dynamic value, which Kafka needs in the file to start the listener")
+		}
+	}
 	for _, key := range []string{"listeners", "advertised.listeners", protocolsKey} {
 		if value, found := dynamic[key]; found {
 			t.set(key, value, ", its dynamic value")
@@ -74,22 +81,14 @@ func (t translation) addController(f Facts) error {
 	if model.UsesSASL() {
 		t.set("sasl.mechanism.controller.protocol", mechanism, "")
 	}
-	t.copyListener(listenerPrefix(like), listenerPrefix(name), f.Dynamic)
-	return nil
-}
-
-// copyListener includes the dynamic keys, because a broker may keep the passwords of its key store only there.
-func (t translation) copyListener(from, to string, dynamic map[string]string) {
-	for _, source := range []Server{t.Server, {dynamic, dynamic}} {
-		for _, key := range slices.Sorted(maps.Keys(source.Values)) {
-			if rest, found := strings.CutPrefix(key, from); found {
-				if _, again := t.Values[to+rest]; !again {
-					t.note(to+rest, "is copied from "+key)
-				}
-				t.Written[to+rest], t.Values[to+rest] = source.Written[key], source.Values[key]
-			}
+	for _, key := range t.keys() {
+		if rest, found := strings.CutPrefix(key, listenerPrefix(like)); found {
+			own := listenerPrefix(name) + rest
+			t.Written[own], t.Values[own] = t.Written[key], t.Values[key]
+			t.note(own, "is copied from "+key)
 		}
 	}
+	return nil
 }
 
 func listenerPrefix(name string) string { return "listener.name." + strings.ToLower(name) + "." }

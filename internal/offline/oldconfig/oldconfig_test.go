@@ -58,7 +58,8 @@ func TestTranslate(t *testing.T) {
 		{old: "listeners=SSL://:1 security.inter.broker.protocol=SSL listener.name.ssl.ssl.key.password=hush",
 			dynamic: "listener.name.ssl.ssl.keystore.password=hush2",
 			want: "listeners=SSL://:1,CONTROLLER://:9093 controller.quorum.voters=1001@machine:9093 " +
-				"listener.name.controller.ssl.key.password=hush listener.name.controller.ssl.keystore.password=hush2"},
+				"listener.name.controller.ssl.key.password=hush listener.name.controller.ssl.keystore.password=hush2 " +
+				"listener.name.ssl.ssl.keystore.password=hush2"},
 		{old: "listeners=IN://:1,CONTROLLER://:2 inter.broker.listener.name=IN control.plane.listener.name=CONTROLLER " +
 			"listener.security.protocol.map=IN:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT sasl.mechanism.inter.broker.protocol=PLAIN " +
 			"sasl.enabled.mechanisms=PLAIN",
