@@ -109,7 +109,8 @@ func (q *Quorum) open(preview *metalog.Loaded) (*metalog.Loaded, error) {
 	}
 	q.replay = loaded.Replay.Fork()
 	q.image.Store(q.replay.Image())
-	if err := cmp.Or(q.checkVoters(state), controller.CheckFeatures(q.Image())); err != nil {
+	// A broker in the middle of a migration has other voters too, but the advice for those would not help it.
+	if err := cmp.Or(q.Image().CheckMigrated(), q.checkVoters(state), controller.CheckFeatures(q.Image())); err != nil {
 		return nil, err
 	}
 	if err := q.log.DropCoveredDamage(q.replay); err != nil {
