@@ -289,7 +289,8 @@ func (n *Node) checkCopyLag(unit string, total int64) error {
 		local = total
 	}
 	if n.release >= metadata.Kafka44 && local >= 0 && lag > local {
-		return badValue(name, fmt.Sprint(lag), fmt.Sprintf("Value must not exceed %s (effective value: %d)", localName, local))
+		return badValue(name, fmt.Sprint(lag),
+			fmt.Sprintf("Value must not exceed %s (effective value: %d)", localName, local))
 	}
 	return nil
 }

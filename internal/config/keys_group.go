@@ -37,7 +37,8 @@ var groupKeys = []Definition{
 	key("streams.num.standby.replicas", Int, "0", atLeast(0), Medium,
 		"Standby replicas of each stateful task (streams groups).").since(metadata.Kafka41),
 	key("streams.initial.rebalance.delay.ms", Int, "3000", atLeast(0), Medium,
-		"How long in ms a new group waits for more members before its first assignment (streams groups).").since(metadata.Kafka42),
+		"How long in ms a new group waits for more members before its first assignment (streams groups).").
+		since(metadata.Kafka42),
 	key("streams.assignment.interval.ms", Int, "1000", atLeast(0), Medium,
 		"Minimum time in ms between assignments (streams groups).").since(metadata.Kafka43),
 }

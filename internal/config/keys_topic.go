@@ -93,7 +93,8 @@ var topicKeys = []Definition{
 		"Stops copying to remote storage. Existing remote data stays readable, subject to retention.ms and "+
 			"retention.bytes.").since(metadata.Kafka39).is(noTiers),
 	key("remote.log.delete.on.disable", Boolean, "false", nil, Medium,
-		"Whether the remote data of a topic is deleted when its remote storage is turned off.").since(metadata.Kafka39).is(noTiers),
+		"Whether the remote data of a topic is deleted when its remote storage is turned off.").
+		since(metadata.Kafka39).is(noTiers),
 	nullKey("internal.segment.bytes", Int, nil, Medium,
 		"For tests: like segment.bytes, without a lower bound.").internal().since(metadata.Kafka41),
 }

@@ -10,8 +10,8 @@ import (
 )
 
 // The feature levels name the oldest release of Kafka that may run on the data. Nothing is stored that this release
-// cannot read, or because of which it would refuse later changes. In all else, Tidemark answers as Kafka 4.3 does, or as
-// 4.4 does at its levels: a newer Kafka may be running at the old levels too.
+// cannot read, or because of which it would refuse later changes. In all else, Tidemark answers as Kafka 4.3 does, or
+// as 4.4 does at its levels: a newer Kafka may be running at the old levels too.
 
 // ownRelease is the release whose defaults and checks Tidemark has.
 const ownRelease = metadata.Kafka43
