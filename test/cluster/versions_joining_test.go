@@ -56,7 +56,8 @@ func TestVersionsDirectories(t *testing.T) {
 			m := startMembership(t, r.Version)
 			m.ours.Start(t)
 			m.seed(t, "copied", 1, 2)
-			_ = (!versions.Thorough() || m.loseFiles(t)) && t.Run("hand-back", m.handBack)
+			_ = t.Run("forwarding", m.forwardsAlike) && (!versions.Thorough() || m.loseFiles(t)) &&
+				t.Run("hand-back", m.handBack)
 		})
 		if r.Version == migratingRelease {
 			t.Run("begun with ZooKeeper", joinMigratedCluster)

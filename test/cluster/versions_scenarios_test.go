@@ -23,27 +23,37 @@ import (
 	"tidemark/test/proc"
 )
 
-// forwardingScenario checks that Tidemark offers the versions of forwarded requests that Java offers, and gives the
-// same answers in each. The tools of the newest Kafka then work through it, whatever the controller's age.
-func forwardingScenario(t *testing.T, c *Cluster) {
-	c.CreateTopic(t, "a", nil, []int32{1, 2})
-	java, ours := c.Broker(1), c.Broker(2)
-	var newest map[kmsg.Key]int16
-	retry(t, "equal versions", func(ctx context.Context) error {
-		newest = java.newestForwarded(ctx)
-		if got := ours.newestForwarded(ctx); len(got) == 0 || !maps.Equal(got, newest) {
-			return fmt.Errorf("Kafka advertises %v, Tidemark %v", newest, got)
-		}
-		return nil
-	})
-	for key, last := range newest {
+// forwardsAlike checks that Tidemark gives Java's answer in each version of the forwarded requests. Java logs some of
+// them as invalid, so no load can be judged afterwards.
+func (m membership) forwardsAlike(t *testing.T) {
+	m.CreateTopic(t, "a", nil, []int32{1, 2})
+	for key, last := range m.wantSameVersions(t) {
 		if key == kmsg.UpdateFeatures {
 			continue // its request would change a level
 		}
 		for version := protocol.KafkaRange(key.Int16()).Min; version <= last; version++ {
-			wantSameAnswer(t, java.Conn, ours.Conn, key, version)
+			wantSameAnswer(t, m.java.Conn, m.ours.Conn, key, version)
 		}
 	}
+}
+
+// wantSameVersions waits until the first two brokers offer the same newest version of each forwarded request, and
+// returns those.
+func (c *Cluster) wantSameVersions(t *testing.T) (newest map[kmsg.Key]int16) {
+	retry(t, "equal versions", func(ctx context.Context) error {
+		newest = c.Broker(1).newestForwarded(ctx)
+		if got := c.Broker(2).newestForwarded(ctx); len(got) == 0 || !maps.Equal(got, newest) {
+			return fmt.Errorf("the first broker advertises %v, and the second %v", newest, got)
+		}
+		return nil
+	})
+	return newest
+}
+
+// newToolsScenario checks that newer tools work through Tidemark, whatever the controller's age.
+func newToolsScenario(t *testing.T, c *Cluster) {
+	c.wantSameVersions(t)
+	ours := c.Broker(2)
 	tools, target := oracle.Get(t, oracle.Version), append([]string{"--bootstrap-server", ours.Addr},
 		c.security.toolArgs(t)...)
 	for _, command := range [][]string{{"kafka-features", "describe"}, {"kafka-metadata-quorum", "describe", "--status"},

@@ -25,9 +25,9 @@ func TestVersionsBrokers(t *testing.T) {
 		c := Start(t, Options{Brokers: Mixed, Kafka: r.Version, Secured: r.Version == securedRelease})
 		levels := c.Broker(1).featureLevels(t).finalized
 		c.Run("why", whyScenario)
+		c.Run("new tools", newToolsScenario)
 		c.Run("replacement", replacementScenario)
 		c.wantQuietJava(t)
-		c.Run("forwarding", forwardingScenario) // Java logs some of its refusals as errors
 		c.Run("stray writes", strayWritesScenario)
 		c.Run("reassign", reassignScenario)
 		if levels[metadata.ShareVersionFeature] > 0 {
@@ -59,7 +59,7 @@ func TestVersionsUpgrade(t *testing.T) {
 			w.settle(t)
 		}
 		c.wantLevels(t, map[string]int16{metadata.MetadataVersionFeature: 17})
-		c.Run("forwarding", forwardingScenario)
+		c.wantSameVersions(t)
 
 		levels := java.featureLevels(t).highest
 		delete(levels, metadata.KRaftVersionFeature) // the quorum stays static
