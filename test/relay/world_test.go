@@ -201,6 +201,7 @@ func TestRelay(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t, oracle.Version, c.dirs)
 			w.parts = []part{newSettings(w, users)}
+			w.expected = regexp.MustCompile("SCRAM credentials are stored, but clients do not have to log in")
 			for _, l := range legs(c.legs) {
 				w.run(l)
 			}
