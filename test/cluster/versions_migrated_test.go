@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka/metadata"
+	"tidemark/test/proc"
 )
 
 // migratingRelease is the last one that can migrate a cluster from ZooKeeper.
@@ -42,7 +43,10 @@ func joinMigratedCluster(t *testing.T) {
 	newcomer.refusedWith(t, "in the middle of a migration from ZooKeeper")
 
 	broker.stopCleanly(t)
-	broker.refusedWith(t, "zookeeper.connect has no effect", "tidemark log adopt", "Kafka 3.9")
+	broker.refusedWith(t, "tidemark log adopt", "Kafka 3.9")
+	onNewDisk := proc.Run(t, "", proc.Tidemark(t), "serve", "--check", "--config", propertiesFile(t, broker.Settings),
+		"--set", "log.dirs="+t.TempDir())
+	must(t, lacks(onNewDisk.Stdout+onNewDisk.Stderr, "does not join the brokers of that ZooKeeper"))
 	broker.Settings, migrating[migration], migrating["inter.broker.protocol.version"] = migrating, "true", "3.9"
 	broker.Start(t)
 	controller.awaitOutput(t, "to DUAL_WRITE")
