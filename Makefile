@@ -29,7 +29,7 @@ STRIPPED  := -ldflags '-s -w'
 # Packages with tests that need a real Kafka.
 ORACLE    = $(shell grep -rlE '^//go:build oracle' --include='*_test.go' . | xargs -n1 dirname | sort -u)
 # Packages with tests of the ways from other versions of Kafka; see test/versions.
-VERSIONED = $(shell grep -rl '^func TestVersions' --include='*_test.go' . | xargs -n1 dirname | sort -u)
+VERSIONED = $(shell grep -rl '"tidemark/test/versions"' --include='*_test.go' . | xargs -n1 dirname | sort -u)
 # The race detector finds nothing in the checks of the source and of the released names, and makes them compile it all again.
 RACY      = $(filter-out %/test/lint %/test/released,$(shell $(GO) list -tags long ./...))
 

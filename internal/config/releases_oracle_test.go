@@ -68,7 +68,7 @@ func (d *Definition) jarDefault() string {
 }
 
 // The tables of other releases say what their jars say.
-func TestOracleDefinitions(t *testing.T) {
+func TestVersionsDefinitions(t *testing.T) {
 	versions.Each(t, func(t *testing.T, version string) {
 		facts, release := readJars(t, version), releaseOf(version)
 		for kind, d := range map[ResourceType]*Definitions{BrokerResource: Brokers(), TopicResource: topicDefinitions(),
@@ -156,7 +156,7 @@ func compareDynamic(t *testing.T, release metadata.Release, facts jarFacts) {
 }
 
 // At the levels of 4.4, the answers are those of Kafka 4.4. At older levels, their Kafka takes whatever Tidemark does.
-func TestOracleOfOtherReleases(t *testing.T) {
+func TestVersionsConfigs(t *testing.T) {
 	versions.Each(t, func(t *testing.T, version string) {
 		switch release := releaseOf(version); {
 		case release > ownRelease:
