@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/coordinators/share/sharefetch"
 	"tidemark/internal/coordinators/share/sharestate"
@@ -48,14 +49,23 @@ func startLetterTrio(t *testing.T) letterTrio {
 	c.setGroup("errors.deadletterqueue.copy.record.enable", "true")
 	c.createOn("a", 0)
 	c.topic = first.quorum().Image().Topic("a").ID
-	eventually.NoError(t, func() error {
+	c.change(initialize)
+	produceValues(t, c.client(0), "a", 0, 4)
+	return c
+}
+
+// change changes the stored state of the queue.
+func (c letterTrio) change(call func(*coordinator.ShareStore, sharestate.Key, func(error))) {
+	eventually.NoError(c.t, func() error {
 		done := make(chan error)
-		first.coordinators().ShareStore.Initialize(sharestate.Key{Group: "g", TopicID: c.topic}, 1, 0,
+		call(c.trio[0].coordinators().ShareStore, sharestate.Key{Group: "g", TopicID: c.topic},
 			func(err error) { done <- err })
 		return <-done
 	})
-	produceValues(t, c.client(0), "a", 0, 4)
-	return c
+}
+
+func initialize(s *coordinator.ShareStore, k sharestate.Key, done func(error)) {
+	s.Initialize(k, 1, 0, done)
 }
 
 func (c letterTrio) client(node int, options ...kgo.Opt) *kgo.Client {
@@ -179,4 +189,19 @@ func TestDeadLettersFollowTheirPartition(t *testing.T) {
 	c.trio[1].awaitReady()
 	c.member(2).send().expect("1#1")
 	c.wantLetters("dlq.a", "v0")
+}
+
+// A new group of the same name begins with low epochs again, so nothing fences a write for the old one.
+func TestLateLetterLeavesANewGroupAlone(t *testing.T) {
+	c := startLetterTrio(t)
+	c.createOn("dlq.here", 0, 2)
+	m := c.member(0)
+	c.rejectWithoutLeader(m, 0)
+	_ = m.conn.Close()
+	m.waitFor(sharefetch.Census{})
+	c.change((*coordinator.ShareStore).Delete)
+	c.change(initialize)
+	c.setGroup("errors.deadletterqueue.topic.name", "dlq.here")
+	c.wantLetters("dlq.here", "v0")
+	c.member(0).send().expect("0#1")
 }

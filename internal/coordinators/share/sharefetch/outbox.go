@@ -2,6 +2,7 @@ package sharefetch
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -77,6 +78,9 @@ func (o *outbox) send(letters []share.Letter) {
 
 // archive stores that letters are dealt with, and waits for that.
 func (o *outbox) archive(letters []share.Letter) {
+	if !o.ownsState() {
+		return
+	}
 	p, settled := o.p, make(chan struct{})
 	p.mu.Lock()
 	if o.ctx.Err() == nil { // otherwise the state may be a successor's
@@ -86,6 +90,31 @@ func (o *outbox) archive(letters []share.Letter) {
 	select {
 	case <-settled:
 	case <-o.ctx.Done():
+	}
+}
+
+// ownsState reports whether the stored state is still the one that owes the letters. Once the members have left, their
+// group can be deleted and created again. Its epochs then begin anew and fence nothing, so a write would make it skip
+// records.
+func (o *outbox) ownsState() bool {
+	p := o.p
+	p.mu.Lock()
+	inUse := p.dropped == nil
+	p.mu.Unlock()
+	if inUse {
+		return true
+	}
+	owes := make(chan bool, 1)
+	p.m.Store.Read(p.key, p.leaderEpoch, func(state sharestate.State, err error) {
+		owes <- err == nil && slices.ContainsFunc(state.Batches, func(b sharestate.Batch) bool {
+			return b.Delivery == sharestate.Archiving
+		})
+	})
+	select {
+	case owns := <-owes:
+		return owns
+	case <-o.ctx.Done():
+		return false
 	}
 }
 
