@@ -54,18 +54,27 @@ func startLetterTrio(t *testing.T) letterTrio {
 	return c
 }
 
+func (c letterTrio) key() sharestate.Key { return sharestate.Key{Group: "g", TopicID: c.topic} }
+
 // change changes the stored state of the queue.
 func (c letterTrio) change(call func(*coordinator.ShareStore, sharestate.Key, func(error))) {
 	eventually.NoError(c.t, func() error {
 		done := make(chan error)
-		call(c.trio[0].coordinators().ShareStore, sharestate.Key{Group: "g", TopicID: c.topic},
-			func(err error) { done <- err })
+		call(c.trio[0].coordinators().ShareStore, c.key(), func(err error) { done <- err })
 		return <-done
 	})
 }
 
 func initialize(s *coordinator.ShareStore, k sharestate.Key, done func(error)) {
 	s.Initialize(k, 1, 0, done)
+}
+
+// start starts the nodes. They give up no letter, however long a step of the test takes.
+func (c letterTrio) start() {
+	c.trio.start()
+	for _, n := range c.trio {
+		n.coordinators().ShareFetches.Letters.Patience = time.Hour
+	}
 }
 
 func (c letterTrio) client(node int, options ...kgo.Opt) *kgo.Client {
@@ -141,11 +150,23 @@ func (c letterTrio) wantLetters(topic string, want ...string) {
 	}
 }
 
+// awaitArchived waits until the letters up to an offset can no longer be repeated.
+func (c letterTrio) awaitArchived(offset int64) {
+	eventually.True(c.t, "the stored end of a letter", func() bool {
+		done := make(chan bool)
+		c.trio[0].coordinators().ShareStore.Summary(c.key(), func(s sharestate.State, err error) {
+			done <- err == nil && s.StartOffset+int64(s.DeliveryCompleteCount) > offset
+		})
+		return <-done
+	})
+}
+
 func TestDeadLettersForAnotherBroker(t *testing.T) {
 	c := startLetterTrio(t)
 	m := c.member(0)
 	m.reject(0)
 	c.wantLetters("dlq.a", "v0")
+	c.awaitArchived(0)
 
 	c.createOn("dlq.here", 0, 2)
 	c.rejectWithoutLeader(m, 1)
@@ -153,6 +174,7 @@ func TestDeadLettersForAnotherBroker(t *testing.T) {
 	m.waitFor(sharefetch.Census{})
 	c.setGroup("errors.deadletterqueue.topic.name", "dlq.here")
 	c.wantLetters("dlq.here", "v1")
+	c.awaitArchived(1)
 
 	m = c.member(0)
 	m.reject(2)

@@ -22,12 +22,12 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
-// The pauses between attempts double from the first to the longest. The patience counts from the first failure, and
-// outlasts the election after a broker's death.
+// The pauses between attempts double from the first to the longest. The usual patience outlasts the election after a
+// broker's death.
 const (
-	firstPause   = 20 * time.Millisecond
-	longestPause = 2 * time.Second
-	patience     = 30 * time.Second
+	firstPause    = 20 * time.Millisecond
+	longestPause  = 2 * time.Second
+	usualPatience = 30 * time.Second
 )
 
 const (
@@ -61,6 +61,8 @@ type Options struct {
 type Sender struct {
 	// The totals since the start. Retries counts attempts, and the others count letters.
 	Written, Dropped, Uncopied, Retries atomic.Int64
+	// Patience limits the retries of a batch, from its first failure on. It must not change once Send is called.
+	Patience time.Duration
 
 	o      Options
 	broker Broker
@@ -72,7 +74,7 @@ type Sender struct {
 
 // NewSender returns a Sender. It starts no goroutine.
 func NewSender(o Options) *Sender {
-	return &Sender{o: o, places: map[int32]chan struct{}{}, warned: map[string]time.Time{}}
+	return &Sender{Patience: usualPatience, o: o, places: map[int32]chan struct{}{}, warned: map[string]time.Time{}}
 }
 
 // Use completes the sender. It must be called before Send.
@@ -119,7 +121,7 @@ func (x *sending) persist(ctx context.Context) (batch, error) {
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		b, err := x.attempt(ctx)
 		if deadline.IsZero() {
-			deadline = x.o.Clock().Add(patience)
+			deadline = x.o.Clock().Add(x.Patience)
 		}
 		switch {
 		case err == nil, !kerr.IsRetriable(err) && b.letters > 0:
