@@ -8,6 +8,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"tidemark/internal/kafka/metadata"
@@ -90,17 +91,21 @@ func (c *Cluster) wantLevels(t *testing.T, want map[string]int16) {
 	}
 }
 
-// ofJavaAlone matches the errors of a slow machine, and that of a coordinator of Kafka 3.7 that has sent its markers
-// twice, because it loads its transactions again at each change of the in-sync set.
-var ofJavaAlone = regexp.MustCompile(`controller event queue overloaded|` +
-	`\[TransactionCoordinator id=\d\] Uncaught error in request completion`)
+// ofReloads matches the errors of a coordinator of Kafka 3.7, with their causes. It loads its transactions again at
+// each change of the in-sync set, and so forgets the transitions that are under way.
+var ofReloads = regexp.MustCompile(`(?m)^.* ERROR (TransactionMetadata\(.*this should not happen.*|` +
+	`.*\njava\.lang\.IllegalStateException: (TransactionalId |Transaction metadata's ).*)$`)
 
 // wantQuietJava checks that no Java node has logged an error.
 func (c *Cluster) wantQuietJava(t *testing.T) {
 	t.Helper()
 	for _, n := range c.Nodes() {
-		for _, line := range oracle.Errors(n.History()) {
-			if !ofJavaAlone.MatchString(line) {
+		output := n.History()
+		if oracle.Before(c.Kafka.Version, "3.8") {
+			output = ofReloads.ReplaceAllString(output, "")
+		}
+		for _, line := range oracle.Errors(output) {
+			if !strings.Contains(line, "controller event queue overloaded") { // the machine is slow
 				t.Errorf("node %d reports: %s", n.ID, line)
 			}
 		}
