@@ -106,7 +106,8 @@ func TestCheckNamesWhatDiffersFromTheOlderKafka(t *testing.T) {
 		appendMetadata(t, dir, must(metadata.Record{Body: &c}.AppendTo(nil)))
 	}
 	o := Options{Properties: map[string]string{"log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0", adminKey: "",
-		"inter.broker.protocol.version": "3.3", "log.segment.bytes": "100000", "num.recovery.threads.per.data.dir": "1"}}
+		"inter.broker.protocol.version": "3.3", "log.segment.bytes": "100000", "num.recovery.threads.per.data.dir": "1",
+		"group.coordinator.rebalance.protocols": "classic,consumer"}}
 	expect := func(lines []string, wanted ...string) {
 		t.Helper()
 		text := strings.Join(lines, "")
@@ -119,6 +120,7 @@ func TestCheckNamesWhatDiffersFromTheOlderKafka(t *testing.T) {
 	}
 	const keep = "log.message.timestamp.after.max.ms=9223372036854775807"
 	both := []string{keep, "kafka=3.3", `removed it" key=inter.broker.protocol.version use="the feature metadata.version"`,
+		"type=consumer feature=group.version", "!type=share",
 		"key=log.segment.bytes kafka=4.0", "!hunter2", "!of.another.node", "!num.recovery", "!not known and"}
 	expect(warningsOf(o, func(o Options) { must(Check(t.Context(), o)) }), append(both, "new=3600000",
 		`key=message.timestamp.difference.max.ms type=topics resources=[orders] reason="Kafka 4.0 removed it" use=`,

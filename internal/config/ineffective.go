@@ -17,6 +17,10 @@ func (r Removal) Reason() string { return "Kafka " + r.In.String() + " removed i
 // WhyIneffective returns why a config that is stored for a resource has no effect on this node, or nil if it has one.
 func (n *Node) WhyIneffective(r Resource, name, text string) *Ineffective {
 	if removal, ok := r.Type.Removed(name); ok {
+		if name == topicDifferenceKey && n.release < topicDefinitions().Lookup("message.timestamp.after.max.ms").first {
+			removal = removedKeys[BrokerResource][differenceKey] // a topic cannot get its own successors at these levels
+			removal.Successor += " of the broker"
+		}
 		return &Ineffective{Reason: removal.Reason(), Successor: removal.Successor}
 	}
 	def, one := r.Type.definition(name), map[string]string{name: text}

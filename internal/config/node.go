@@ -168,10 +168,18 @@ func (n *Node) WithDynamic(clusterDefault, broker map[string]string) (*Node, []e
 	next.dynamicBroker, more = usable(broker, true)
 	refused = append(refused, more...)
 	next.effective, next.unused = n.mergeDynamic(next.dynamicDefault, next.dynamicBroker)
-	if !maps.Equal(next.effective, n.effective) && next.resolve() != nil { // they are equal at most starts
+	if !maps.Equal(next.effective, n.effective) && next.resolveFully() != nil { // they are equal at most starts
 		next.keepFitting()
 	}
 	return &next, slices.AppendSeq(refused, maps.Values(next.unused))
+}
+
+// resolveFully is like resolve, but also refuses defaults that no topic can work with.
+func (n *Node) resolveFully() error {
+	if err := n.resolve(); err != nil {
+		return err
+	}
+	return n.checkTopicDefaults()
 }
 
 // keepFitting resolves effective configs that break a rule between keys, by leaving out dynamic ones. Another Kafka may
@@ -188,7 +196,7 @@ func (n *Node) keepFitting() {
 	for _, name := range append(filter(dynamic, IsTopicDefault), others...) {
 		trial := *n
 		trial.effective = override(n.effective, map[string]string{name: wanted[name]})
-		if err := trial.resolve(); err != nil {
+		if err := trial.resolveFully(); err != nil {
 			n.unused[name] = fmt.Errorf("dynamic broker config %s ignored: %w", name, err)
 		} else {
 			n.effective = trial.effective

@@ -101,7 +101,7 @@ func (n *Node) refuseNewOlder(props, stored map[string]string) error {
 // an [*Error].
 func (n *Node) CheckStatic() error {
 	_, err := parseAllAt(n.release, brokerDefinitions(), n.static)
-	return err
+	return firstError(err, n.checkTopicDefaults())
 }
 
 // OlderValue is a static config that newer releases refuse.

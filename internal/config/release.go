@@ -26,9 +26,10 @@ func (d Definition) since(release metadata.Release) Definition {
 	return d
 }
 
-// shownAt reports whether a key is listed even if it is not set.
+// shownAt reports whether a key is listed even if it is not set. Some clients send a whole description back, so it
+// must not list a key that the release would refuse.
 func (d *Definition) shownAt(release metadata.Release) bool {
-	return !d.Internal && d.first <= max(release, ownRelease)
+	return !d.Internal && d.first <= release
 }
 
 // WithRelease returns n for a cluster on which that release of Kafka is the oldest that can run.

@@ -74,6 +74,58 @@ func TestNewerKeysShowAtTheirLevelsOrIfSet(t *testing.T) {
 	}
 }
 
+func TestDescriptionsCanBeSentBack(t *testing.T) {
+	for _, release := range []metadata.Release{metadata.Kafka33, metadata.Kafka36, metadata.Kafka38, metadata.Kafka40,
+		metadata.Kafka42, metadata.Kafka44} {
+		n := alone(t, nil).WithRelease(release)
+		for kind, describe := range map[ResourceType]func(map[string]string) ([]Entry, error){
+			TopicResource: n.DescribeTopic, GroupResource: n.DescribeGroup} {
+			if release < firstWithResource[kind] {
+				continue
+			}
+			entries, err := describe(nil)
+			configs := map[string]string{}
+			for _, e := range entries {
+				if e.Value != nil {
+					configs[e.Name] = *e.Value
+				}
+			}
+			err = firstError(err, Validator{func() *Node { return n }}.Validate(release, Resource{kind, "a"}, configs, nil))
+			if err != nil || len(configs) == 0 {
+				t.Errorf("%s, %d configs of a %s: %v", release, len(configs), kind, err)
+			}
+		}
+	}
+}
+
+func TestSuccessorsOfTopicKeysCanBeSet(t *testing.T) {
+	topic := Resource{TopicResource, "t"}
+	for release, r := range map[metadata.Release]Resource{metadata.Kafka35: {Type: BrokerResource},
+		metadata.Kafka36: topic} {
+		n := alone(t, nil).WithRelease(release)
+		key, _, _ := strings.Cut(n.WhyIneffective(topic, topicDifferenceKey, "5").Successor, " ")
+		err := Validator{func() *Node { return n }}.Validate(release, r, pairs(key+"=5"), nil)
+		if err != nil || r.Type.definition(key) == nil {
+			t.Errorf("%s: %s of a %s: %v", release, key, r.Type, err)
+		}
+	}
+}
+
+// Kafka stores the value, although it cannot apply it.
+func TestDefaultThatNoTopicTakesIsLeftOut(t *testing.T) {
+	const key = "log.flush.interval.ms"
+	n, refused := alone(t, nil).WithDynamic(pairs(key+"=-1 log.retention.ms=-1"), nil)
+	if log, err := n.Topic(nil); err != nil || log.RetentionMs != -1 || len(refused) != 1 {
+		t.Errorf("retention.ms=%d: %v, %v", log.RetentionMs, err, refused)
+	}
+	if n.WhyIneffective(Resource{Type: BrokerResource}, key, "-1") == nil {
+		t.Error("it counts as effective")
+	}
+	if alone(t, pairs(key+"=-1")).CheckStatic() == nil {
+		t.Error("a start with it is not refused")
+	}
+}
+
 func TestOlderStaticValuesNeedOlderLevels(t *testing.T) {
 	static := pairs("node.id=1 log.segment.bytes=100000 log.dirs=/a,/b, listeners=PLAINTEXT://localhost:9092,")
 	FillStandalone(static)

@@ -15,8 +15,9 @@ type Removal struct {
 }
 
 const (
-	differenceKey = "log.message.timestamp.difference.max.ms"
-	defaultQuota  = "a default quota, set with kafka-configs --entity-type clients --entity-default"
+	topicDifferenceKey = "message.timestamp.difference.max.ms"
+	differenceKey      = "log." + topicDifferenceKey
+	defaultQuota       = "a default quota, set with kafka-configs --entity-type clients --entity-default"
 )
 
 // removedKeys lists the keys of topics and brokers. A name that ends with a dot stands for all that begin with it.
@@ -24,7 +25,7 @@ var removedKeys = map[ResourceType]map[string]Removal{
 	TopicResource: {
 		"message.downconversion.enable": {In: metadata.Kafka40},
 		"message.format.version":        {In: metadata.Kafka40},
-		"message.timestamp.difference.max.ms": {metadata.Kafka40,
+		topicDifferenceKey: {metadata.Kafka40,
 			"message.timestamp.before.max.ms and message.timestamp.after.max.ms"},
 	},
 	BrokerResource: {
@@ -86,7 +87,7 @@ var removedTopicKeys = []Definition{
 		"Removed in Kafka 4.0, and without effect.").internal(),
 	key("message.format.version", String, "3.0-IV1", messageFormat, Low,
 		"Removed in Kafka 4.0, and without effect.").internal(),
-	key("message.timestamp.difference.max.ms", Long, "9223372036854775807", atLeast(0), Low,
+	key(topicDifferenceKey, Long, unlimited, atLeast(0), Low,
 		"Removed in Kafka 4.0, and without effect. Use message.timestamp.before.max.ms and "+
 			"message.timestamp.after.max.ms.").internal(),
 }

@@ -97,6 +97,16 @@ func (n *Node) topicValues(release metadata.Release, overrides map[string]string
 	return values, nil
 }
 
+// checkTopicDefaults refuses the configs of a broker that are valid by themselves, but not as the defaults of topics.
+// Kafka: a negative log.flush.interval.ms is stored, and fails only when it is applied.
+func (n *Node) checkTopicDefaults() error {
+	if !slices.Contains(n.broker.ProcessRoles, "broker") {
+		return nil
+	}
+	_, err := n.topicValues(anyRelease, nil)
+	return err
+}
+
 // Topic returns the settings of the logs of a topic whose own configs are overrides; unknown ones are ignored.
 // It obeys the values of every release. The error is an [*Error] that names the first bad value.
 func (n *Node) Topic(overrides map[string]string) (commitlog.Config, error) {

@@ -30,7 +30,8 @@ var earlyAccess = map[string]func(t *testing.T, version string){
 // Kafka 3 offers the consumer protocol without group.version. Tidemark does not, but keeps the offsets of such groups,
 // lets classic consumers continue them, and leaves records that this Kafka can load.
 func earlyConsumerGroups(t *testing.T, version string) {
-	w, _ := install(t, version, installation{dirs: 1, warnings: []string{"new.enable"}, properties: map[string]string{
+	warnings := []string{"new.enable", "type=consumer feature=group.version"}
+	w, _ := install(t, version, installation{dirs: 1, warnings: warnings, properties: map[string]string{
 		"group.coordinator.new.enable": "true", "group.coordinator.rebalance.protocols": "classic,consumer",
 		"group.consumer.session.timeout.ms":     strconv.Itoa(sessionMs),
 		"group.consumer.max.session.timeout.ms": strconv.Itoa(sessionMs)}})

@@ -26,6 +26,7 @@ func (l *Live) ListDifferences(image *metadata.Image) {
 		l.log.Warn("these defaults differ too, but make no difference on this node", "keys", idle, "kafka", kafka)
 	}
 	l.warnOfOlderValues()
+	l.warnOfEarlyAccess(image)
 	for _, s := range ineffectiveIn(image, node) {
 		shown := s.resources[:min(len(s.resources), namedResources)]
 		fields := []any{"key", s.key, "type", s.kind, "resources", shown}
@@ -51,6 +52,7 @@ func (l *Live) SummarizeDifferences(image *metadata.Image) {
 			"kafka", image.OldestRelease().String(), "to_keep", lines, "details", details)
 	}
 	l.warnOfOlderValues()
+	l.warnOfEarlyAccess(image)
 	for _, s := range ineffectiveIn(image, node) {
 		if !s.why.Harmless {
 			keys = append(keys, s.key)
@@ -67,6 +69,20 @@ func (l *Live) warnOfOlderValues() {
 	for _, v := range l.Node().OlderValues() {
 		l.log.Warn("config is obeyed, but will stop the start once the feature levels are those of a newer Kafka",
 			"key", v.Key, "kafka", v.RefusedBy.String(), "error", v.Reason)
+	}
+}
+
+// warnOfEarlyAccess names the types of groups that the configs turn on while their feature is off. An older Kafka
+// served them all the same.
+func (l *Live) warnOfEarlyAccess(image *metadata.Image) {
+	const key = "group.coordinator.rebalance.protocols"
+	for _, g := range []struct{ kind, feature string }{
+		{"consumer", metadata.GroupVersionFeature}, {"share", metadata.ShareVersionFeature},
+	} {
+		if l.Node().IsSet(key) && l.Broker().Groups.Offers(g.kind) && image.FeatureLevel(g.feature) == 0 {
+			l.log.Warn("groups of this type are refused, because their feature is off", "key", key, "type", g.kind,
+				"feature", g.feature)
+		}
 	}
 }
 
