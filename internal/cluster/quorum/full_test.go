@@ -5,7 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strings"
+	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -88,7 +89,8 @@ func TestStartOnAFullDisk(t *testing.T) {
 		room := false
 		fsys := faultfs.Wrap(mem, faultfs.Func(func(op faultfs.Op, name string) error {
 			_, err := mem.Stat(name)
-			made := op == faultfs.Open && errors.Is(err, fs.ErrNotExist) && !strings.HasSuffix(name, metalog.BootstrapFile)
+			onlyRead := slices.Contains([]string{metalog.BootstrapFile, metalog.SnapshotID{}.FileName()}, filepath.Base(name))
+			made := op == faultfs.Open && errors.Is(err, fs.ErrNotExist) && !onlyRead
 			if room || op != faultfs.WriteAt && !made {
 				return nil
 			}
