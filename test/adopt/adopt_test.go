@@ -162,6 +162,7 @@ func TestVersionsAdopt(t *testing.T) {
 			text, err := json.MarshalIndent(nodes, "", " ")
 			check(t, err, os.WriteFile("../../internal/offline/zookeeper/testdata/"+r.Version+".json", text, 0o644))
 		}
+		s.checkACLsApart("-o " + out + "/4")
 		s.checkProtectedZooKeeper("-o " + out + "/4")
 
 		s.serve(out+"/1", false, func() { h.judge(t, "Tidemark", addr) })

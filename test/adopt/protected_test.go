@@ -22,6 +22,26 @@ import (
 	"tidemark/test/proc"
 )
 
+// checkACLsApart gives the authorizer a chroot of its own, as authorizer.zookeeper.url does.
+func (s *site) checkACLsApart(flags string) {
+	t, config := s.t, filepath.Join(s.t.TempDir(), "server.properties")
+	text, err := os.ReadFile(s.broker.Config)
+	text = fmt.Appendf(text, "authorizer.zookeeper.url=%s/rights\n", s.zooKeeper.Addr)
+	flags += " --config " + config
+	check(t, err, os.WriteFile(config, text, 0o600),
+		s.adopt(flags, 2, "authorizer.zookeeper.url", "has no /rights/kafka-acl"))
+	conn, _, err := zk.Connect([]string{s.zooKeeper.Addr}, time.Minute, zk.WithLogInfo(false))
+	check(t, err)
+	defer conn.Close()
+	acl, path := `{"version":1,"acls":[{"principal":"User:a","permissionType":"Deny","operation":"All","host":"*"}]}`, ""
+	for _, name := range []string{"rights", "kafka-acl", "Topic", "orders"} {
+		path += "/" + name
+		_, err := conn.Create(path, []byte(acl), zk.FlagPersistent, zk.WorldACL(zk.PermAll))
+		check(t, err)
+	}
+	check(t, s.adopt(flags, 1, " 1 ACL "))
+}
+
 // checkProtectedZooKeeper hides a user, follows each advice of the refusal with a dry run, and then stops ZooKeeper.
 func (s *site) checkProtectedZooKeeper(flags string) {
 	t, dir := s.t, s.t.TempDir()

@@ -70,7 +70,7 @@ func adoptCommand(o *options) *cobra.Command {
 		if c.Flags().Changed("node-id") {
 			to.NodeID = node
 		}
-		if z != (zooKeeperFlags{}) || len(dirs) == 0 && o.config != "" {
+		if z != (zooKeeperFlags{}) || len(dirs) == 0 && o.config != "" && to == (rescue.AdoptOptions{}) {
 			return o.adoptFromZooKeeper(c.Context(), dirs, z, to, *apply)
 		}
 		if err := cmp.Or(requireDirs(c, dirs), RefuseZooKeeperMode(dirs)); err != nil {

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -121,20 +122,57 @@ func (o *options) zooKeeperReader(ctx context.Context, z zooKeeperFlags,
 			return nil, cmp.Or(err, fmt.Errorf("%s must hold one line, USER:PASSWORD", z.digestFile))
 		}
 	}
-	if strings.EqualFold(config.Trim(props["zookeeper.ssl.client.enable"]), "true") {
-		client, err := keystore.NewClient(zooKeeperTLS(props), secretfile.Read, o.env.Now)
-		if err != nil {
-			return nil, fmt.Errorf("the settings zookeeper.ssl.*: %w", err)
-		}
-		access.TLS = client.ForHost
+	if err := o.addTLS(&access, props); err != nil {
+		return nil, err
 	}
 	return func() (*zookeeper.Cluster, error) {
 		nodes, err := zookeeper.Fetch(ctx, access)
 		if err != nil {
 			return nil, err
 		}
-		return nodes.Cluster()
+		cluster, err := nodes.Cluster()
+		if err == nil && keepsACLsApart(props) {
+			if cluster.ACLs, err = o.fetchACLs(ctx, access.Digest, props); err != nil {
+				err = fmt.Errorf("the ACLs are where %s says: %w", aclConnectKey, err)
+			}
+		}
+		return cluster, err
 	}, nil
+}
+
+const aclConnectKey = "authorizer.zookeeper.url"
+
+func keepsACLsApart(props map[string]string) bool {
+	connect := config.Trim(props[aclConnectKey])
+	return connect != "" && connect != config.Trim(props["zookeeper.connect"]) &&
+		config.Trim(props["authorizer.class.name"]) != ""
+}
+
+// fetchACLs connects as the authorizer does, whose keys authorizer.zookeeper.* override the broker's zookeeper.*.
+func (o *options) fetchACLs(ctx context.Context, digest string, props map[string]string) ([]zookeeper.ACL, error) {
+	own := maps.Clone(props)
+	for key, value := range props {
+		if rest, found := strings.CutPrefix(key, "authorizer."); found {
+			own[rest] = value
+		}
+	}
+	access := zookeeper.Options{Connect: config.Trim(props[aclConnectKey]), Digest: digest}
+	if err := o.addTLS(&access, own); err != nil {
+		return nil, err
+	}
+	return zookeeper.FetchACLs(ctx, access)
+}
+
+func (o *options) addTLS(access *zookeeper.Options, props map[string]string) error {
+	if !strings.EqualFold(config.Trim(props["zookeeper.ssl.client.enable"]), "true") {
+		return nil
+	}
+	client, err := keystore.NewClient(zooKeeperTLS(props), secretfile.Read, o.env.Now)
+	if err != nil {
+		return fmt.Errorf("the settings zookeeper.ssl.*: %w", err)
+	}
+	access.TLS = client.ForHost
+	return nil
 }
 
 // zooKeeperTLS presents the keys zookeeper.ssl.* as those of a Kafka client. ZooKeeper tells the type of a store from

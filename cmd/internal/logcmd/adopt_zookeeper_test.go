@@ -26,6 +26,7 @@ func TestAdoptFromZooKeeperMode(t *testing.T) {
 	}{
 		{"DIR", 2, "--output NEW_DIR"},
 		{"--config ROOT/old", 2, "name a new directory with --output"},
+		{"--config ROOT/kraft --node-id 2", 2, "tidemark log adopt DIR"},
 		{"-o ROOT/new DIR", 2, "--zookeeper HOST:PORT"},
 		{"-o ROOT/new --zookeeper CLOSED", 2, "give the broker's log directories"},
 		{"-o ROOT/new --zookeeper= DIR", 2, "is empty"},
@@ -46,6 +47,9 @@ func TestAdoptFromZooKeeperMode(t *testing.T) {
 		}
 	}
 	expectLog(t, "verify "+root+"/new", 0, "whole")
+	if info, err := os.Stat(root + "/new/server.properties"); err != nil || info.Mode() != 0o600 {
+		t.Errorf("the new settings are not private: %v, %v", info, err)
+	}
 }
 
 func TestAdoptReadsSavedFiles(t *testing.T) {

@@ -87,9 +87,10 @@ func TestTranslate(t *testing.T) {
 	}
 }
 
-func TestUnknownFileEnforcesACLsOnLoopback(t *testing.T) {
-	got, _ := translate(t, nil, Facts{HasACLs: true})
+func TestUnknownFileLosesNothing(t *testing.T) {
+	got, node := translate(t, nil, Facts{HasACLs: true})
 	if got["authorizer.class.name"] != config.StandardAuthorizer ||
+		node.Broker().Groups.OffsetsRetention.Hours() < 800_000 ||
 		!strings.HasPrefix(got["listeners"], "PLAINTEXT://127.") {
 		t.Errorf("got %v", got)
 	}

@@ -76,6 +76,7 @@ func (s Server) Translate(f Facts, note Note) (Server, *config.Node, error) {
 	maps.Copy(t.Values, s.Values)
 	if s.Values == nil {
 		t.set("listeners", "PLAINTEXT://127.0.0.1:9092", ", because the old listeners are not known")
+		t.set("offsets.retention.minutes", centuryMinutes, ", a hundred years, because the old value is not known")
 	}
 	t.identify(f)
 	t.translateListeners(f.Dynamic)
@@ -169,6 +170,9 @@ func isTuning(key string) bool {
 		"expiration", "listener", "ssl", "sasl", "security", "class", "token", "enable", "timestamp"},
 		func(word string) bool { return strings.Contains(key, word) })
 }
+
+// centuryMinutes stands for no limit in a key that has no such value.
+const centuryMinutes = "52560000"
 
 var noLimit = strconv.FormatInt(math.MaxInt64, 10)
 

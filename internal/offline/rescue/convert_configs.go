@@ -58,12 +58,24 @@ func (c *conversion) translateServer() (err error) {
 		c.warn("jaas", "if the broker found its JAAS file through KAFKA_OPTS, add %s=FILE to %s", config.JAASFileKey,
 			c.result.ConfigFile)
 	}
-	if a, _ := c.settings.Authorizer(); a != nil && c.ZooKeeper == nil && a.AllowIfNoACL {
+	c.checkAuthorizer()
+	return nil
+}
+
+// checkAuthorizer warns of ACLs without an authorizer, and of an authorizer without ACLs.
+func (c *conversion) checkAuthorizer() {
+	a, _ := c.settings.Authorizer()
+	switch hasACLs := len(c.cluster.ACLs) > 0; {
+	case hasACLs && config.Trim(c.server.Values["authorizer.class.name"]) == "":
+		c.warn("no-authorizer", "ZooKeeper has ACLs, but --config names no authorizer, so Tidemark starts only on "+
+			"loopback. To enforce them, add authorizer.class.name=%s to %s; to ignore them, add tidemark.without.guards=%s",
+			config.StandardAuthorizer, c.result.ConfigFile, config.ACLs)
+	case hasACLs || a == nil:
+	case a.AllowIfNoACL:
 		c.warn("open", "with allow.everyone.if.no.acl.found=true and no ACLs, every client may do everything")
-	} else if a != nil && c.ZooKeeper == nil {
+	default:
 		c.warn("closed", "the authorizer has no ACLs, so it admits only super.users")
 	}
-	return nil
 }
 
 const minISRKey = "min.insync.replicas"

@@ -186,10 +186,27 @@ func TestConvert(t *testing.T) {
 		same(t, "view", want, got)
 		same(t, "source", before, b.sums(t))
 	})
+	run("the end of a log is lost", func(t *testing.T, b *oldBroker) {
+		segments, err := listSegments(b.fs, b.folder("wide-0"))
+		check(t, err)
+		b.write(t, segments[len(segments)-1].path(layout.Log), "torn")
+		b.warns(t, b.convert, "lost-records")
+		b.result().serve(t, startTidemark, func(c *client) { same(t, "next offset", 3, c.produce("wide", 0, "next")) })
+	})
+	run("ACLs without an authorizer", func(t *testing.T, b *oldBroker) {
+		b.cluster.ACLs = []zookeeper.ACL{{ResourceType: "Topic", ResourceName: "wide", Principal: "User:a", Host: "*",
+			Operation: "Read", PermissionType: "Deny"}}
+		b.warns(t, b.convert, "no-authorizer")
+	})
+	run("an authorizer without ACLs", func(t *testing.T, b *oldBroker) {
+		b.config["authorizer.class.name"] = "kafka.security.authorizer.AclAuthorizer"
+		b.config["allow.everyone.if.no.acl.found"] = "true"
+		b.warns(t, b.convert, "open")
+	})
 	run("unfinished changes", func(t *testing.T, b *oldBroker) {
 		wide := b.topic("wide")
 		b.topic("orders").Deleting, wide.Moving = true, true
-		wide.Partitions[0].Replicas = []int32{2, 1}
+		wide.Partitions[0].Replicas, b.topic("orders").Partitions[0].Replicas = []int32{2, 1}, []int32{7}
 		wide.Partitions = append(wide.Partitions, zookeeper.Partition{Replicas: []int32{1}})
 		check(t, b.fs.MkdirAll("/a/unknown-0", 0o755))
 		same(t, "warnings", []string{"deleted", "reassignment", "stray", "cluster", "leftovers"}, b.apply(t, b.convert))

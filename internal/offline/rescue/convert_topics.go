@@ -122,7 +122,9 @@ func (s shortfall) check(broker int32) error {
 	const partial = "broker %d does not hold every partition: "
 	switch {
 	case len(s.elsewhere) > 0:
-		return fmt.Errorf(partial+"only other brokers have %s. %s", broker, listed(s.elsewhere), clusterAdvice)
+		return fmt.Errorf(partial+"only other brokers have %s. %s. If those brokers are gone for good and you can do "+
+			"without these topics, mark each for deletion: create /admin/delete_topics/TOPIC with zookeeper-shell.sh",
+			broker, listed(s.elsewhere), clusterAdvice)
 	case len(s.behind) > 0:
 		return fmt.Errorf(partial+"it is not in sync for %s. %s", broker, listed(s.behind), clusterAdvice)
 	case len(s.missing) > 0:

@@ -40,6 +40,11 @@ func (c *conversion) planCopies() error {
 				if err := c.readLog(one.from, one.measureWhole); err != nil {
 					return adviseRepair(err)
 				}
+				if end := one.from.closedAt(); one.end.offset < end {
+					c.leave("lost-records", "%s ended at offset %d when the broker stopped, but its records from offset "+
+						"%d are missing or damaged; the copy does not use those offsets again", one.from.path, end,
+						one.end.offset)
+				}
 			}
 			one.to, one.configs = c.out.target[dir].liveFolder(t.Name, int32(i), t.ID), t.Configs
 			byDir[dir], size = append(byDir[dir], one), size+one.size
@@ -64,6 +69,14 @@ func (c *conversion) planCopies() error {
 			}})
 	}
 	return nil
+}
+
+// closedAt returns the offset that a log had reached at a clean stop, or 0 if the broker did not stop cleanly.
+func (f *folder) closedAt() int64 {
+	if !f.dir.clean.Found {
+		return 0
+	}
+	return max(f.checkpointed(checkpoint.RecoveryPointFile), f.checkpointed(checkpoint.HighWatermarkFile))
 }
 
 // measureWhole makes c a copy of all of a log, and raises its epoch to the last one that the log knows.
@@ -108,15 +121,25 @@ func (c *conversion) copyLog(one *logCopy) error {
 	if !one.from.dir.clean.Found {
 		point = min(point, one.from.checkpointed(checkpoint.RecoveryPointFile))
 	}
-	return c.changeLog(one.to, one.configs, point, func(log *commitlog.Log) error {
-		latest, _ := log.LatestEpoch()
-		one.epoch = max(one.epoch, latest)
-		one.to.dir.setCheckpoints(one.to.key(), log, one.start)
-		if cleaned := one.from.checkpointed(checkpoint.CleanerOffsetFile); cleaned > 0 {
-			one.to.dir.checkpoints[checkpoint.CleanerOffsetFile][one.to.key()] = min(cleaned, log.EndOffset())
-		}
-		return nil
-	})
+	o := c.logOptions(one.to, one.configs, point)
+	err := withLog(o, one.noteState)
+	if end := one.from.closedAt(); err == nil && one.to.checkpointed(checkpoint.HighWatermarkFile) < end {
+		// Consumers may have committed the lost offsets. After a clean stop, a log continues behind them.
+		o.Clean, o.HighWatermark = true, end
+		return withLog(o, one.noteState)
+	}
+	return err
+}
+
+// noteState takes the checkpoints and the epoch from the recovered copy.
+func (c *logCopy) noteState(log *commitlog.Log) error {
+	latest, _ := log.LatestEpoch()
+	c.epoch = max(c.epoch, latest)
+	c.to.dir.setCheckpoints(c.to.key(), log, c.start)
+	if cleaned := c.from.checkpointed(checkpoint.CleanerOffsetFile); cleaned > 0 {
+		c.to.dir.checkpoints[checkpoint.CleanerOffsetFile][c.to.key()] = min(cleaned, log.EndOffset())
+	}
+	return nil
 }
 
 // Without ZooKeeper, clients may hold producer ids and leader epochs that never reached a log. A broker takes a new
@@ -205,9 +228,9 @@ func (c *conversion) writeMetadata() error {
 	})
 }
 
-// writeServer keeps other users out, because the file may hold passwords.
+// writeServer keeps all other users out, because the file may hold passwords.
 func (c *conversion) writeServer() error {
-	out, err := c.FS.OpenFile(c.result.ConfigFile, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o640)
+	out, err := c.FS.OpenFile(c.result.ConfigFile, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}

@@ -17,10 +17,18 @@ import (
 // changeLog recovers a log from a recovery point, passes it to change, and closes it cleanly. configs holds the topic's
 // own configs.
 func (p *plan) changeLog(f *folder, configs map[string]string, point int64, change func(*commitlog.Log) error) error {
-	log, err := commitlog.Open(commitlog.Options{
+	return withLog(p.logOptions(f, configs, point), change)
+}
+
+func (p *plan) logOptions(f *folder, configs map[string]string, point int64) commitlog.Options {
+	return commitlog.Options{
 		FS: p.FS, Dir: f.path, Topic: f.Topic, Partition: f.Partition, TopicID: f.id, Config: p.logConfig(configs),
 		Clock: p.Clock, RecoveryPoint: point, Gapless: f.Topic == kafka.MetadataTopic,
-	})
+	}
+}
+
+func withLog(o commitlog.Options, change func(*commitlog.Log) error) error {
+	log, err := commitlog.Open(o)
 	if err != nil {
 		return err
 	}

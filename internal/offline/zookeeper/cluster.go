@@ -61,7 +61,7 @@ func (n Nodes) Cluster() (*Cluster, error) {
 	p.decode(clusterIDPath, &id)
 	p.decode(controllerPath, &controller)
 	c := &Cluster{ID: id.ID, Topics: p.topics(), BrokerConfigs: map[string]map[string]string{}, Entities: p.entities(),
-		ACLs: append(p.acls(literalACLsPath, false), p.acls(prefixedACLsPath, true)...), Tokens: p.tokens(),
+		ACLs: p.allACLs(), Tokens: p.tokens(),
 		Migrating: controller.KRaftControllerEpoch != nil && *controller.KRaftControllerEpoch >= 0}
 	if p.decode(producerIDsPath, &block) {
 		c.NextProducerID = p.number(producerIDsPath, block.End.String(), 64) + 1

@@ -54,7 +54,7 @@ func parseConnect(text string) (servers []string, chroot string, err error) {
 }
 
 // connect asks all servers at once, and keeps the first session. The library would retry for ever and hide the causes.
-func (o Options) connect(ctx context.Context, servers []string) (*zk.Conn, error) {
+func (o Options) connect(ctx context.Context, servers []string, advice string) (*zk.Conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout, fmt.Errorf("no answer within %v", connectTimeout))
 	defer cancel()
 	type attempt struct {
@@ -82,8 +82,7 @@ func (o Options) connect(ctx context.Context, servers []string) (*zk.Conn, error
 		}
 	}
 	if first == nil {
-		return nil, fmt.Errorf("cannot reach ZooKeeper (%s): start it, or name it with --zookeeper. If its data is lost, "+
-			"--without-zookeeper keeps the records", strings.Join(causes, "; "))
+		return nil, fmt.Errorf("cannot reach ZooKeeper (%s): %s", strings.Join(causes, "; "), advice)
 	}
 	if o.Digest != "" {
 		if err := first.AddAuth("digest", []byte(o.Digest)); err != nil {

@@ -35,10 +35,22 @@ const (
 	consumersPath     = "/consumers"
 )
 
-// trees are read with all that is below them.
-var trees = []string{clusterIDPath, controllerPath, brokersPath, topicsPath, configPath + "/topics",
-	configPath + "/brokers", configPath + "/users", configPath + "/clients", configPath + "/ips", deletionsPath,
-	reassignmentsPath, producerIDsPath, literalACLsPath, prefixedACLsPath, tokensPath, consumersPath}
+// tenant is a part of a broker that keeps nodes in ZooKeeper.
+type tenant struct {
+	name   string
+	trees  []string // are read with all that is below them
+	always string   // a node that it creates at its first start
+	advice string   // for a ZooKeeper that does not answer
+}
+
+var (
+	broker = tenant{"broker", []string{clusterIDPath, controllerPath, brokersPath, topicsPath, configPath + "/topics",
+		configPath + "/brokers", configPath + "/users", configPath + "/clients", configPath + "/ips", deletionsPath,
+		reassignmentsPath, producerIDsPath, literalACLsPath, prefixedACLsPath, tokensPath, consumersPath}, topicsPath,
+		"start it, or name it with --zookeeper. If its data is lost, --without-zookeeper keeps the records"}
+	authorizer = tenant{"authorizer", []string{literalACLsPath, prefixedACLsPath}, literalACLsPath,
+		"start it, or correct that key in a copy of the file, and give the copy as --config"}
+)
 
 // parallelReads hides the latency of the network.
 const parallelReads = 16
@@ -48,24 +60,37 @@ const loginAdvice = "Tidemark can log in with ZooKeeper's digest scheme (--zooke
 	"clientPortAddress=127.0.0.1 in its properties, and without the settings that enforce a login"
 
 // Fetch reads Kafka's nodes. A node that it may not read is an error.
-func Fetch(ctx context.Context, o Options) (Nodes, error) {
+func Fetch(ctx context.Context, o Options) (Nodes, error) { return broker.fetch(ctx, o) }
+
+// FetchACLs reads the ACLs of an authorizer that has a ZooKeeper or a chroot of its own.
+func FetchACLs(ctx context.Context, o Options) ([]ACL, error) {
+	nodes, err := authorizer.fetch(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	p := &parser{nodes: nodes}
+	acls := p.allACLs()
+	return acls, p.err
+}
+
+func (t tenant) fetch(ctx context.Context, o Options) (Nodes, error) {
 	servers, chroot, err := parseConnect(o.Connect)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := o.connect(ctx, servers)
+	conn, err := o.connect(ctx, servers, t.advice)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, conn.Close)()
 	r := &reader{conn: conn, chroot: chroot, nodes: Nodes{}}
-	if err := r.readTrees(); err != nil {
+	if err := r.readTrees(t.trees); err != nil {
 		return nil, fmt.Errorf("ZooKeeper at %s: %w", o.Connect, errors.Join(ctx.Err(), err))
 	}
-	if _, found := r.nodes[topicsPath]; !found {
-		return nil, fmt.Errorf("ZooKeeper at %s has no %s, so it is not the broker's, the chroot is wrong, or it has "+
-			"lost its data%s", o.Connect, chroot+topicsPath, r.suggestChroots())
+	if _, found := r.nodes[t.always]; !found {
+		return nil, fmt.Errorf("ZooKeeper at %s has no %s, so it is not the %s's, the chroot is wrong, or it has "+
+			"lost its data%s", o.Connect, chroot+t.always, t.name, r.suggestChroots(t.always))
 	}
 	return r.nodes, nil
 }
@@ -79,7 +104,7 @@ type reader struct {
 	next  []string // the paths of the next level
 }
 
-func (r *reader) readTrees() error {
+func (r *reader) readTrees(trees []string) error {
 	for level := trees; len(level) > 0; level, r.next = r.next, nil {
 		var group errgroup.Group
 		group.SetLimit(parallelReads)
@@ -116,13 +141,13 @@ func (r *reader) read(name string) error {
 	return nil
 }
 
-// suggestChroots names the places near the top where this ZooKeeper does hold topics.
-func (r *reader) suggestChroots() string {
+// suggestChroots names the places near the top where this ZooKeeper does hold a node.
+func (r *reader) suggestChroots(node string) string {
 	top, _, _ := r.conn.Children("/") // a hint is optional
 	slices.Sort(top)
 	var found []string
 	for _, name := range append([]string{""}, top...) {
-		if exists, _, _ := r.conn.Exists(path.Join("/", name, topicsPath)); exists {
+		if exists, _, _ := r.conn.Exists(path.Join("/", name, node)); exists {
 			found = append(found, "/"+name)
 		}
 	}

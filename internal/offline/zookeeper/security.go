@@ -100,6 +100,10 @@ func splitFields(text, separator string) map[string]string {
 	return fields
 }
 
+func (p *parser) allACLs() []ACL {
+	return append(p.acls(literalACLsPath, false), p.acls(prefixedACLsPath, true)...)
+}
+
 // acls reads the nodes TYPE/NAME. Kafka does not encode the names, so that of a/b lies below the node of a.
 func (p *parser) acls(root string, prefixed bool) (all []ACL) {
 	for _, path := range p.nodes.below(root) {
