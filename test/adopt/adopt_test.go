@@ -50,7 +50,8 @@ func startSite(t *testing.T, version string) *site {
 		prefix + "scram-sha-512.sasl.jaas.config": scramLogin, "password.encoder.secret": "encoder-secret",
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:admin",
 		"delegation.token.master.key": "token-secret", "auto.create.topics.enable": "false",
-		"log.segment.bytes": "2000", "log.retention.hours": "2400", "log.index.size.max.bytes": "4096",
+		"log.retention.ms":  "8640000000", // Kafka 2.8 forgets log.retention.hours at a change of dynamic configs
+		"log.segment.bytes": "2000", "log.index.size.max.bytes": "4096",
 		"log.flush.start.offset.checkpoint.interval.ms": "100", "log.cleaner.dedupe.buffer.size": "2097152",
 		"offsets.topic.num.partitions": "3", "offsets.topic.replication.factor": "1",
 		"transaction.state.log.num.partitions": "2", "transaction.state.log.replication.factor": "1",
