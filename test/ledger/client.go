@@ -22,7 +22,6 @@ type Client struct {
 
 	Addr   string
 	client *kgo.Client
-	serves map[int16]bool
 }
 
 // askTimeout bounds one request.
@@ -39,22 +38,7 @@ func Dial(t testing.TB, addr string) *Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	c := &Client{Addr: addr, client: client, serves: make(map[int16]bool)}
-	answer := Ask[*kmsg.ApiVersionsResponse](t, c, kmsg.NewPtrApiVersionsRequest())
-	for _, k := range answer.ApiKeys {
-		c.serves[k.ApiKey] = true
-	}
-	return c
-}
-
-// Serves reports whether the server answers all of the request kinds.
-func (c *Client) Serves(keys ...int16) bool {
-	for _, k := range keys {
-		if !c.serves[k] {
-			return false
-		}
-	}
-	return true
+	return &Client{Addr: addr, client: client}
 }
 
 // Try sends a request in the highest version that both know. It does not retry.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -89,12 +90,9 @@ func (w *world) learnLeaders(s *server) {
 // transactions is the topic of transactional records.
 const transactions = "transactions"
 
-// transactions commits some and aborts some, where the server has transactions.
+// transactions commits some and aborts some.
 func (w *world) transactions(s *server) {
 	w.t.Helper()
-	if !s.Serves(22, 24, 26) {
-		return
-	}
 	if w.topics[transactions] == nil {
 		w.create(s, &topic{name: transactions, partitions: 1, configs: []string{"retention.ms", "-1",
 			"internal.segment.bytes", "2000"}})
@@ -160,9 +158,7 @@ func (w *world) ended(s *server, commit bool) {
 // leaveOpen begins a transaction that this leg does not end.
 func (w *world) leaveOpen(s *server) {
 	w.t.Helper()
-	if s.Serves(22, 24, 26) {
-		w.begin(w.transactional(s))
-	}
+	w.begin(w.transactional(s))
 }
 
 // endOpen proves that the transaction is open that the leg before left, and ends it: a new producer of the same name
@@ -210,13 +206,14 @@ func (w *world) learnMarker(s *server, p *ledger.Partition) {
 	}
 }
 
-// deleteRecords moves the log start of one partition, where the server has that.
+// deleteRecords moves the log start of one partition. It has one segment, because Kafka's look-ups by time end in a
+// segment that lies below the start.
 func (w *world) deleteRecords(s *server) {
 	w.t.Helper()
-	if !s.Serves(21) {
-		return
+	if s.kill {
+		return // both programs store the new start only once a minute, and when they stop
 	}
-	p := w.book.Partition("rolled", 2)
+	p := w.book.Partition("codecs", 2)
 	to := p.Start + (p.End-p.Start)/4
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.TimeoutMillis = 30_000
@@ -233,25 +230,21 @@ func (w *world) deleteRecords(s *server) {
 	p.DeleteBefore(to)
 }
 
-// group commits offsets in Kafka's legs, and in Tidemark's where it has groups.
+// group commits offsets in each leg.
 const group = "relay"
 
 func (w *world) commitGroup(s *server) {
 	w.t.Helper()
-	if !s.Serves(8, 9, 10) {
-		return
-	}
 	w.awaitCoordinator(s, group)
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.Generation = group, -1
-	req.SetVersion(8)
 	for name, partitions := range w.book.Topics() {
 		rt := kmsg.NewOffsetCommitRequestTopic()
-		rt.Topic = name
+		rt.Topic, rt.TopicID = name, w.topics[name].id
 		for id := range partitions {
 			p := w.book.Partition(name, id)
 			rp := kmsg.NewOffsetCommitRequestTopicPartition()
-			rp.Partition, rp.Offset = id, p.End-int64(w.legs)
+			rp.Partition, rp.Offset = id, p.End+int64(w.legs)
 			w.committed[p.Name()] = rp.Offset
 			rt.Partitions = append(rt.Partitions, rp)
 		}
@@ -268,22 +261,16 @@ func (w *world) commitGroup(s *server) {
 
 func (w *world) checkGroup(s *server) {
 	w.t.Helper()
-	if !s.Serves(8, 9, 10) || len(w.committed) == 0 {
+	if len(w.committed) == 0 {
 		return
 	}
 	w.awaitCoordinator(s, group)
-	req := kmsg.NewPtrOffsetFetchRequest()
-	rg := kmsg.NewOffsetFetchRequestGroup()
-	rg.Group = group
-	req.Groups = append(req.Groups, rg)
-	got := make(map[string]int64)
-	for _, g := range ledger.Ask[*kmsg.OffsetFetchResponse](w.t, s.Client, req).Groups {
-		for _, topic := range g.Topics {
-			for _, p := range topic.Partitions {
-				got[fmt.Sprintf("%s-%d", topic.Topic, p.Partition)] = p.Offset
-			}
-		}
+	offsets, err := kadm.NewClient(dial(w.t, s.Addr)).FetchOffsets(w.t.Context(), group)
+	if err != nil {
+		w.t.Fatal(err)
 	}
+	got := make(map[string]int64)
+	offsets.Each(func(o kadm.OffsetResponse) { got[fmt.Sprintf("%s-%d", o.Topic, o.Partition)] = o.At })
 	for _, p := range w.book.Partitions() {
 		if want, ok := w.committed[p.Name()]; ok && got[p.Name()] != want {
 			w.t.Errorf("committed offset of %s is %d, want %d", p.Name(), got[p.Name()], want)
