@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"tidemark/test/golden"
 )
 
 // securedNode is the server.properties of a node that keeps others out.
@@ -41,6 +43,16 @@ func TestServeRefusesWhatIsNotBuilt(t *testing.T) {
 		if !strings.Contains(errs, "ssl.keystore.password is set again in line 12") {
 			t.Errorf("%v: the key that comes twice is not named: %s", args, errs)
 		}
+	}
+}
+
+func TestServeNamesTheWayFromZooKeeperFirst(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "server.properties")
+	mustWrite(t, file, []byte("zookeeper.connect=127.0.0.1:1\nlisteners=PLAINTEXT://127.0.0.1:0\nlog.dirs="+
+		golden.OlderKafka(t, "2.8.2")+"\nauthorizer.class.name=kafka.security.authorizer.AclAuthorizer\n"))
+	_, errs, status := call(t, "", "serve", "--config", file)
+	if status != 1 || !strings.Contains(errs, "tidemark log adopt") || strings.Contains(errs, "authorizer") {
+		t.Errorf("exit status %d, %s", status, errs)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/oldconfig"
 	"tidemark/internal/offline/zookeeper"
+	"tidemark/internal/storage/checkpoint"
 )
 
 // ConfigChange describes a config that Convert does not carry over as it is.
@@ -139,11 +140,50 @@ func (c *conversion) translateTopics() error {
 			note("cleanup.policy", "is set to compact, as for every internal topic")
 		}
 	}
+	c.checkDefaultPolicy()
 	if len(c.cluster.OldGroups) > 0 {
 		c.warn("old-consumers", "these groups keep offsets in ZooKeeper, as before Kafka 0.9, which are not carried "+
 			"over: %s", listed(c.cluster.OldGroups))
 	}
 	return nil
+}
+
+// checkDefaultPolicy handles the topics whose retention had no effect if the unknown file of the broker made compaction
+// the default. They lose their retention only if the cleaner has left a trace, because few brokers have that default.
+func (c *conversion) checkDefaultPolicy() {
+	const key = "log.cleanup.policy"
+	if c.Server.Values != nil || c.ownConfigs[key]+c.cluster.BrokerConfigs[""][key] != "" {
+		return
+	}
+	var expiring []*carriedTopic
+	compacts := false
+	for _, t := range c.topics {
+		if t.Configs["cleanup.policy"] != "" {
+			continue
+		}
+		compacts = compacts || slices.ContainsFunc(t.copies, func(one *logCopy) bool { return one.from.wasCompacted() })
+		if log, err := c.settings.Topic(t.Configs); err == nil && (log.RetentionMs >= 0 || log.RetentionBytes >= 0) {
+			expiring = append(expiring, t)
+		}
+	}
+	var names []string
+	for _, t := range expiring {
+		if names = append(names, t.Name); compacts {
+			t.Configs["retention.ms"], t.Configs["retention.bytes"] = "-1", "-1"
+		}
+	}
+	if compacts {
+		c.leave("was-compacted", "the broker seems to compact by default. Without --config, topics that have no "+
+			"cleanup.policy are not compacted, and keep all their records whatever their retention was")
+	} else if names != nil {
+		c.warn("unknown-policy", "retention deletes records of %s. If the broker had %s=compact, it did not: give "+
+			"--config, or add that line to %s", listed(names), key, c.result.ConfigFile)
+	}
+}
+
+// wasCompacted reports whether the cleaner has worked on a folder, which may be nil.
+func (f *folder) wasCompacted() bool {
+	return f != nil && f.checkpointed(checkpoint.CleanerOffsetFile) > 0
 }
 
 func (c *conversion) addConfigs(owner metadata.ConfigResource, configs map[string]string) {

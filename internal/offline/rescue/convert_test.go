@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/oldconfig"
 	"tidemark/internal/offline/zookeeper"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
@@ -227,6 +229,15 @@ func TestConvert(t *testing.T) {
 			b.image(t).Config(metadata.ClusterConfigs).Map())
 		same(t, "own configs", map[string]string{"log.segment.bytes": "1048576"},
 			b.image(t).Config(metadata.ConfigResource{Type: metadata.ResourceBroker, Name: "1"}).Map())
+	})
+	run("an unknown default policy", func(t *testing.T, b *oldBroker) {
+		b.config, b.topic("wide").Configs = nil, map[string]string{"retention.ms": "5"}
+		b.warns(t, b.convert, "unknown-policy")
+		same(t, "configs", b.topic("wide").Configs, topicConfigs(b.image(t), "wide"))
+		check(t, b.fs.RemoveAll("/new"))
+		b.write(t, filepath.Dir(b.folder("wide-0"))+"/"+checkpoint.CleanerOffsetFile, "0\n1\nwide 0 2\n")
+		b.warns(t, b.convert, "was-compacted")
+		same(t, "configs", "map[retention.bytes:-1 retention.ms:-1]", fmt.Sprint(topicConfigs(b.image(t), "wide")))
 	})
 	run("without ZooKeeper", func(t *testing.T, b *oldBroker) {
 		b.cluster = nil

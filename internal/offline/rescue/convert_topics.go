@@ -174,7 +174,7 @@ func (c *conversion) guessCluster() (*zookeeper.Cluster, error) {
 	counts, compacted := map[string]int{}, map[string]bool{}
 	for tp, f := range c.live {
 		counts[tp.Topic] = max(counts[tp.Topic], int(tp.Partition)+1)
-		if f.checkpointed(checkpoint.CleanerOffsetFile) > 0 && internalConfigs[tp.Topic] == nil {
+		if f.wasCompacted() && internalConfigs[tp.Topic] == nil {
 			compacted[tp.Topic] = true
 		}
 	}
