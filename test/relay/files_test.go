@@ -180,7 +180,7 @@ func (w *world) dump() {
 	w.dumpFiles(paths["others"])
 	if w.clean {
 		w.dumpFiles(paths["indexes"], "--index-sanity-check")
-		if !oracle.Before(w.kafka.Version, "3.8") { // the older tools find fault with their own broker's time indexes
+		if !w.oldIndexes {
 			w.dumpFiles(paths["indexes"], "--verify-index-only")
 			w.dumpFiles(paths["indexes"])
 		}

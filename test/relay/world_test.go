@@ -43,24 +43,25 @@ func (l leg) String() string {
 
 // world is the directory and what is known of it.
 type world struct {
-	t         *testing.T
-	kafka     *oracle.Kafka
-	dirs      []string // log.dirs
-	book      *ledger.Ledger
-	topics    map[string]*topic
-	clusterID string
-	committed map[string]int64 // what the consumer group committed, by partition name
-	files     map[string]file  // of the partitions, after the last leg
-	clean     bool             // the last leg ended with a clean stop
-	legs      int
-	opened    int               // index of the first record of the transaction that is open; 0: none
-	settings  map[string]string // of either server, besides those it always has
-	compacts  bool              // logs are compacted
-	excused   []string          // what Kafka logs as errors in this leg although nothing is wrong
-	expected  *regexp.Regexp    // the warnings that Tidemark may give with these settings
-	node      *oracle.Node      // if it is set, both programs run with its server.properties
-	level     string            // the release whose levels the directory has, if that is not the version of kafka
-	parts     []part
+	t          *testing.T
+	kafka      *oracle.Kafka
+	dirs       []string // log.dirs
+	book       *ledger.Ledger
+	topics     map[string]*topic
+	clusterID  string
+	committed  map[string]int64 // what the consumer group committed, by partition name
+	files      map[string]file  // of the partitions, after the last leg
+	clean      bool             // the last leg ended with a clean stop
+	legs       int
+	opened     int               // index of the first record of the transaction that is open; 0: none
+	settings   map[string]string // of either server, besides those it always has
+	oldIndexes bool              // time indexes can point into a batch, with which Kafka's own tool finds fault
+	compacts   bool              // logs are compacted
+	excused    []string          // what Kafka logs as errors in this leg although nothing is wrong
+	expected   *regexp.Regexp    // the warnings that Tidemark may give with these settings
+	node       *oracle.Node      // if it is set, both programs run with its server.properties
+	level      string            // the release whose levels the directory has, if that is not the version of kafka
+	parts      []part
 }
 
 // part is something more that must outlast each change of hands.
@@ -80,7 +81,7 @@ type server struct {
 
 func newWorld(t *testing.T, version string, dirs int) *world {
 	w := &world{t: t, kafka: oracle.Get(t, version), book: ledger.New(), topics: make(map[string]*topic),
-		committed: make(map[string]int64)}
+		committed: make(map[string]int64), oldIndexes: oracle.Before(version, "3.8")}
 	base := t.TempDir()
 	for i := range dirs {
 		w.dirs = append(w.dirs, filepath.Join(base, "data"+string(rune('a'+i))))
