@@ -6,5 +6,5 @@
 //   - share: the records that a share group has in flight; their stored state, fetches and dead letters lie below it
 //   - coordinator: runs the state machines on the internal topics
 //
-// May import: java, kafka, storage, security, config, cluster.
+// May import: base, java, kafka, storage, security, config, cluster.
 package coordinators

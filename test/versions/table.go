@@ -1,5 +1,5 @@
 // Package versions says which ways from Kafka to Tidemark are open to each version of Kafka, and which releases prove
-// it. The table in doc/guides/migrate.md is made from it.
+// it. The table "Choose a way" in doc/guides/migrate.md is made from it.
 //
 // A test of a way has a name that begins with TestVersions, and calls [Open] or [Closed]. It runs with one old and the
 // newest release, unless TIDEMARK_VERSIONS lists others or says "all", as "make test-versions" does.
