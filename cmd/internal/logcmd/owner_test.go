@@ -48,7 +48,8 @@ func TestToolsKeepOwnerAndMode(t *testing.T) {
 		}
 		eachPath(t, result, func(path string, info fs.FileInfo) error {
 			s, mode := info.Sys().(*syscall.Stat_t), info.Mode().Perm()
-			private := mode == 0o600 && strings.Contains(path, layout.MetadataSnapshot) // it holds secrets
+			hasSecrets := strings.Contains(path, layout.MetadataSnapshot) || info.Name() == "server.properties"
+			private := mode == 0o600 && hasSecrets
 			if int(s.Uid) != uid || int(s.Gid) != gid || mode != modes[info.IsDir()] && !private {
 				t.Errorf("%s: %s has the owner %d:%d and the mode %v", command, path, s.Uid, s.Gid, info.Mode())
 			}
