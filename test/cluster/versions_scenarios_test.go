@@ -84,10 +84,10 @@ func (n *Node) newestForwarded(ctx context.Context) map[kmsg.Key]int16 {
 func strayWritesScenario(t *testing.T, c *Cluster) {
 	w := &Load{cluster: c, topic: "stray", ctx: t.Context()}
 	c.CreateTopic(t, w.topic, nil, []int32{1}, []int32{2})
+	c.placeTransactions(t, []int32{1, 2, 3}, []int32{2, 3, 1}, []int32{3, 1, 2})
 	for i := range 3 { // the ids hash to different partitions
 		id := fmt.Sprint("stray-", i)
 		batch := ledger.Batch{Transactional: true, Records: []ledger.Record{{}}}
-		c.transactionCoordinator(t, id)
 		c.atAnyBroker(t, "a producer id", func(ctx context.Context, conn *peer.Conn) error {
 			req := kmsg.NewPtrInitProducerIDRequest()
 			req.TransactionalID, req.TransactionTimeoutMillis = &id, 60_000

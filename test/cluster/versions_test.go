@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/test/oracle"
 	"tidemark/test/versions"
@@ -27,9 +28,9 @@ func TestVersionsBrokers(t *testing.T) {
 		levels := c.Broker(1).featureLevels(t).finalized
 		c.Run("why", whyScenario)
 		c.Run("new tools", newToolsScenario)
+		c.spareOldCoordinators(t)
 		c.Run("replacement", replacementScenario)
 		c.wantQuietJava(t)
-		c.Run("stray writes", strayWritesScenario)
 		c.Run("reassign", reassignScenario)
 		if levels[metadata.ShareVersionFeature] > 0 {
 			c.Run("shares", sharesScenario)
@@ -41,6 +42,7 @@ func TestVersionsBrokers(t *testing.T) {
 		} else {
 			c.Run("kill", repeatedFault("kill", killOne))
 		}
+		c.Run("stray writes", strayWritesScenario)
 		c.Run("departure", departureScenario)
 		c.wantLevels(t, levels)
 		c.Finish(t)
@@ -54,6 +56,7 @@ func TestVersionsUpgrade(t *testing.T) {
 	versions.Open(t, versions.Brokers, func(t *testing.T, r versions.Release) {
 		c := Start(t, Options{Brokers: Mixed, Kafka: "3.7.0", Release: "3.7-IV2"})
 		w, java := c.StartLoad(t, "old"), c.Broker(1)
+		c.spareOldCoordinators(t)
 		w.UseCoordinators(t)
 		if r.Version != c.Kafka.Version {
 			c.upgradeJava(t, r.Version)
@@ -76,6 +79,22 @@ func TestVersionsUpgrade(t *testing.T) {
 	})
 }
 
+// spareOldCoordinators lets Tidemark's brokers coordinate all transactions beside Kafka 3.7. That Kafka loads its
+// transactions again at each change of the in-sync set, and can then hang for good (KAFKA-15468).
+func (c *Cluster) spareOldCoordinators(t *testing.T) {
+	if oracle.Before(c.Kafka.Version, "3.8") {
+		c.placeTransactions(t, slices.Repeat([][]int32{{3, 2, 1}}, 3)...)
+	}
+}
+
+// placeTransactions moves the partitions of the transaction log, and lets their first replicas lead.
+func (c *Cluster) placeTransactions(t *testing.T, replicas ...[]int32) {
+	t.Helper()
+	c.transactionCoordinator(t, "any") // this creates the topic
+	c.moveReplicas(t, kafka.TransactionsTopic, replicas...)
+	c.ElectPreferred(t, kafka.TransactionsTopic)
+}
+
 func isMetadataVersion(name string) bool { return name == metadata.MetadataVersionFeature }
 
 // wantLevels waits until all brokers show these finalized levels, and no others.
@@ -91,8 +110,8 @@ func (c *Cluster) wantLevels(t *testing.T, want map[string]int16) {
 	}
 }
 
-// ofReloads matches the errors of a coordinator of Kafka 3.7, with their causes. It loads its transactions again at
-// each change of the in-sync set, and so forgets the transitions that are under way.
+// ofReloads matches the errors, with their causes, that a coordinator of Kafka 3.7 logs if a slow machine lets it lead
+// in spite of spareOldCoordinators.
 var ofReloads = regexp.MustCompile(`(?m)^.* ERROR (TransactionMetadata\(.*this should not happen.*|` +
 	`.*\njava\.lang\.IllegalStateException: (TransactionalId |Transaction metadata's ).*)$`)
 
