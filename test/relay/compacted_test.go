@@ -208,6 +208,7 @@ func (c *compactedTopic) commit(s *server) {
 func (c *compactedTopic) check(s *server) {
 	t := c.w.t
 	t.Helper()
+	s.WaitLed(t, compactedName, 1)
 	end := s.EndOffset(t, compactedName, 0)
 	p := &ledger.Partition{Topic: compactedName, End: end}
 	got := make(map[string]string)

@@ -55,7 +55,7 @@ type world struct {
 	legs       int
 	opened     int               // index of the first record of the transaction that is open; 0: none
 	settings   map[string]string // of either server, besides those it always has
-	oldIndexes bool              // time indexes can point into a batch, with which Kafka's own tool finds fault
+	oldIndexes bool              // indexes can point into a batch, with which Kafka's own tool finds fault
 	compacts   bool              // logs are compacted
 	excused    []string          // what Kafka logs as errors in this leg although nothing is wrong
 	expected   *regexp.Regexp    // the warnings that Tidemark may give with these settings
@@ -81,7 +81,7 @@ type server struct {
 
 func newWorld(t *testing.T, version string, dirs int) *world {
 	w := &world{t: t, kafka: oracle.Get(t, version), book: ledger.New(), topics: make(map[string]*topic),
-		committed: make(map[string]int64), oldIndexes: oracle.Before(version, "3.8")}
+		committed: make(map[string]int64), oldIndexes: oracle.Before(version, "3.9")}
 	base := t.TempDir()
 	for i := range dirs {
 		w.dirs = append(w.dirs, filepath.Join(base, "data"+string(rune('a'+i))))

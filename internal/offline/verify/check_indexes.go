@@ -6,6 +6,7 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
 
@@ -126,7 +127,7 @@ func (o *offsetCheck) batch(c *segmentCheck, h record.Header, pos int64) {
 		o.pending = -1
 	}
 	if o.pending >= 0 && h.LastOffset >= o.pending {
-		if h.LastOffset != o.pending {
+		if h.LastOffset != o.pending && !segment.CanEndEarly(h, o.pending) {
 			o.wrong(c, o.prev, fmt.Sprintf("no batch ends with offset %d", o.pending))
 		}
 		o.pending = -1
@@ -153,7 +154,7 @@ func (o *offsetCheck) compare(c *segmentCheck, e index.OffsetEntry, h record.Hea
 	case e.Pos < pos:
 		o.wrong(c, e, "no batch starts at that position")
 		return
-	case e.Offset < h.LastOffset:
+	case e.Offset < h.LastOffset && !segment.CanEndEarly(h, e.Offset):
 		o.wrong(c, e, fmt.Sprintf("the batch there ends with offset %d", h.LastOffset))
 		return
 	case e.Offset > h.LastOffset: // older Kafka: one entry for several batches appended at once

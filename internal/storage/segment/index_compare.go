@@ -73,9 +73,11 @@ func (c *comparison) batch(h record.Header, pos int64) (string, error) {
 	c.overflow = c.overflow || !c.s.CanHold(h.LastOffset)
 	c.largest = larger(c.largest, h.MaxTimestamp, h.LastOffset)
 	for c.offsets.i < c.offsets.n && c.offsets.e.Pos <= pos {
-		// A larger offset is legal; see confirmOffsetEntry.
-		if e := c.offsets.e; e.Pos < pos || e.Offset < h.LastOffset {
-			return wrongOffsetEntry(e), nil
+		if c.offsets.e.Pos < pos {
+			return wrongOffsetEntry(c.offsets.e), nil
+		}
+		if problem := offsetEntryProblem(c.offsets.e, h); problem != "" {
+			return problem, nil
 		}
 		if err := c.offsets.advance(); err != nil {
 			return "", err
@@ -120,6 +122,24 @@ func (c *comparison) endOfActive(next, size int64) string {
 		return wrongTimeEntry(c.times.e)
 	}
 	return ""
+}
+
+// offsetEntryProblem compares an entry with the batch at its position. A larger offset is legal; see
+// confirmOffsetEntry.
+func offsetEntryProblem(e index.OffsetEntry, h record.Header) string {
+	switch {
+	case e.Offset >= h.LastOffset:
+		return ""
+	case CanEndEarly(h, e.Offset):
+		return reasonRetained
+	}
+	return wrongOffsetEntry(e)
+}
+
+// CanEndEarly reports whether compaction may have left a batch with its last record at offset, before the last offset
+// in its header. The cleaner of Kafka up to 3.9.0 writes that record's offset into the offset index.
+func CanEndEarly(h record.Header, offset int64) bool {
+	return h.Magic >= 2 && h.Count > 0 && h.BaseOffset+int64(h.Count)-1 <= offset && offset < h.LastOffset
 }
 
 func wrongOffsetEntry(e index.OffsetEntry) string {

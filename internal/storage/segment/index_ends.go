@@ -51,11 +51,11 @@ func (s *Segment) checkLastOffsetEntry(size int64) (e index.OffsetEntry, problem
 	case !ok:
 		return e, reasonEmpty, nil
 	}
-	fits, err := s.confirmOffsetEntry(e, size)
-	if err != nil || fits && e.Pos < size {
-		return e, "", err
+	if e.Pos >= size {
+		return e, wrongOffsetEntry(e), nil
 	}
-	return e, wrongOffsetEntry(e), nil
+	problem, err = s.confirmOffsetEntry(e, size)
+	return e, problem, err
 }
 
 // hasSoundOffsetEnd is the part of checkEnds that concerns the offset index.
@@ -86,8 +86,8 @@ func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64
 	if !ok {
 		at.Pos = 0
 	} else if found {
-		if fits, err := s.confirmOffsetEntry(at, size); err != nil || !fits {
-			return wrongOffsetEntry(at), err
+		if problem, err := s.confirmOffsetEntry(at, size); err != nil || problem != "" {
+			return problem, err
 		}
 	}
 	if !ok && lastOffsetEntry.Pos > smallLogBytes && s.hasNothingAfter(last.Timestamp) {

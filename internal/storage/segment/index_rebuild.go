@@ -17,6 +17,8 @@ const (
 	// An empty offset index is legal if few batches arrived between restarts, because each start resets the count of
 	// bytes since the last entry.
 	reasonEmpty = "the offset index is empty"
+	// Such an entry leads a look-up to the right batch, but could outlast a truncation that removes the batch.
+	reasonRetained = "an older Kafka has indexed a compacted batch by its last record"
 )
 
 // isBadIndex reports whether err means that an index is corrupt or missing, which a rebuild cures.
@@ -43,7 +45,7 @@ func (s *Segment) rebuildLocked(reason string) error {
 	}
 	s.env.Metrics.IndexesRebuilt.Add(1)
 	level := slog.LevelWarn
-	if reason == reasonRolled || reason == reasonEmpty {
+	if reason == reasonRolled || reason == reasonEmpty || reason == reasonRetained {
 		level = slog.LevelInfo
 	}
 	s.env.Logger.Log(context.Background(), level, "rebuild indexes of a segment",

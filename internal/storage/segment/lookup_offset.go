@@ -61,10 +61,11 @@ func (s *Segment) offsetFloor(offset, end int64) (index.OffsetEntry, error) {
 	if err != nil || !ok || trusted {
 		return e, err
 	}
-	if right, err := s.confirmOffsetEntry(e, end); err != nil || right {
+	problem, err := s.confirmOffsetEntry(e, end)
+	if err != nil || problem == "" {
 		return e, err
 	}
-	if err := s.rebuild(wrongOffsetEntry(e)); err != nil {
+	if err := s.rebuild(problem); err != nil {
 		return e, err
 	}
 	e, _, err = s.files().offsets.Lookup(offset)
@@ -86,17 +87,20 @@ func (s *Segment) blockOf(sum *summary.Summary, offset int64) (block summary.Blo
 	return block, ok
 }
 
-// confirmOffsetEntry reports whether an entry points at a batch that fits it. A scan that began at a wrong position
-// would mistake the bytes there for damage.
+// confirmOffsetEntry returns the problem of an entry, or "" if it points at a batch that fits it. A scan that began at
+// a wrong position would mistake the bytes there for damage.
 //
 // Older versions of Kafka wrote one entry for several batches that were appended together, with the position of the
 // first and the last offset of the last. The batch may therefore end before the entry's offset, but never after it.
-func (s *Segment) confirmOffsetEntry(e index.OffsetEntry, end int64) (bool, error) {
+func (s *Segment) confirmOffsetEntry(e index.OffsetEntry, end int64) (problem string, err error) {
 	if e.Pos >= end {
-		return true, nil // the caller reads nothing there
+		return "", nil // the caller reads nothing there
 	}
 	h, ok, err := s.headerAt(e.Pos, end)
-	return ok && h.LastOffset <= e.Offset && h.LastOffset >= s.base, err
+	if !ok || h.LastOffset < s.base {
+		return wrongOffsetEntry(e), err
+	}
+	return offsetEntryProblem(e, h), err
 }
 
 // UpperBound returns the offset of the first offset index entry at or after a position, or false if there is none.
