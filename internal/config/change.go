@@ -154,7 +154,7 @@ func splitJava(text string) []string {
 }
 
 // applyToBroker applies a change as a broker does before it asks the controller; its texts differ from those of Apply.
-func applyToBroker(props map[string]string, c Change) error {
+func (n *Node) applyToBroker(props map[string]string, c Change) error {
 	switch c.Op {
 	case Set:
 		props[c.Name] = c.Value
@@ -162,7 +162,7 @@ func applyToBroker(props map[string]string, c Change) error {
 		delete(props, c.Name)
 	case Append, Subtract:
 		def := brokerDefinitions().Lookup(c.Name)
-		if def == nil {
+		if def == nil || def.first > max(n.release, ownRelease) {
 			return invalidConfig("Unknown config name: %s", c.Name)
 		}
 		if def.Type != List {

@@ -111,7 +111,7 @@ func (n *Node) CheckBrokerChanges(perBroker bool, current map[string]string, cha
 	var keys []string
 	for _, c := range changes {
 		keys = append(keys, c.Name)
-		if err := applyToBroker(props, c); err != nil {
+		if err := n.applyToBroker(props, c); err != nil {
 			return err
 		}
 	}

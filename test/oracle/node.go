@@ -137,7 +137,8 @@ var (
 	complaint = regexp.MustCompile(`^\[[^]]*\] (ERROR|FATAL) `)
 	busy      = regexp.MustCompile(`Exceptionally slow controller event`) // says that the machine is slow, no more
 	// canceled is what the controller of an early Kafka 3 says of its timers at each stop.
-	canceled = regexp.MustCompile(`\] (writeNoOpRecord|maybe\w+): unable to start processing because of (Timeout|Rejected)`)
+	canceled = regexp.MustCompile(
+		`\] (writeNoOpRecord|maybe\w+): unable to start processing because of (Timeout|Rejected)`)
 	// early matches a line and the next one if a starting controller has registered with itself before it was active.
 	// It then tries again.
 	early = regexp.MustCompile(`apiKey=CONTROLLER_REGISTRATION,.*\n.*\.NotControllerException: `)

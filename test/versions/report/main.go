@@ -4,20 +4,20 @@ package main
 
 import (
 	"fmt"
-	"log"
 	"os"
 
 	"tidemark/test/versions"
 )
 
 func main() {
-	log.SetFlags(0)
 	if len(os.Args) != 2 {
-		log.Fatal("usage: report FILE")
+		fmt.Fprintln(os.Stderr, "usage: report FILE")
+		os.Exit(2)
 	}
 	results, err := os.ReadFile(os.Args[1])
 	if err != nil {
-		log.Fatalf("no test has left a result: %v", err)
+		fmt.Fprintln(os.Stderr, "no test has left a result:", err)
+		os.Exit(1)
 	}
 	text, passed := versions.Report(string(results))
 	fmt.Print(text)
