@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/offline/verify"
 	"tidemark/test/ledger"
 	"tidemark/test/oracle"
 )
@@ -184,7 +185,11 @@ func (w *world) dump() {
 			w.dumpFiles(paths["indexes"], "--verify-index-only")
 			w.dumpFiles(paths["indexes"])
 		}
-		ledger.VerifyFiles(w.t, w.dirs...)
+		var expected []verify.Kind
+		if w.oldIndexes && w.compacts { // that cleaner writes one entry for all that it keeps of a buffer
+			expected = append(expected, verify.IndexSparse)
+		}
+		ledger.VerifyFilesExcept(w.t, expected, w.dirs...)
 		w.offlineTools()
 	}
 }
