@@ -20,7 +20,7 @@ func TestOracleClientFindsInjectedErrors(t *testing.T) {
 	failEveryAPI(t, kerr.RequestTimedOut, func(_ kmsg.Request, r kmsg.Response) {
 		fmt.Fprintf(&responses, "%d %d %x\n", r.Key(), r.GetVersion(), r.AppendTo(nil))
 	})
-	java := oracle.Get(t, oracle.Version).PlainTool("testdata/ErrorCounts.java")
+	java := oracle.Get(t, "4.4.0").PlainTool("testdata/ErrorCounts.java") // older ones lack UnregisterController
 	java.Stdin, java.Stderr = &responses, os.Stderr
 	out, err := java.Output()
 	check(t, err)

@@ -34,7 +34,7 @@ func TestRenewedKeyStoreIsTakenOver(t *testing.T) {
 	n.renewStores(now.Add(30 * time.Hour))
 	n.logged("certificate has expired", 2)
 
-	renewed := ca.Issue(t, "broker")
+	renewed := ca.Issue(t, "broker", func(r *certs.Request) { r.NotAfter = now.AddDate(0, 6, 0) }) // before its CA
 	for failures, data := range [][]byte{renewed.KeyStore(t, certs.JKS), nil, ca.Issue(t, "x").KeyStore(t, certs.JKS)} {
 		replaceFile(t, props["ssl.keystore.location"], data)
 		n.renewStores(now)

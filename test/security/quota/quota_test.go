@@ -245,11 +245,11 @@ func (w *world) automaticTopics() {
 	w.mutate("creator/automatic", create(5, 6, "e"))
 }
 
-// requests sends an empty request of every API that Tidemark serves and whose response has a throttle time.
+// requests sends an empty request of every API that both brokers serve and whose response has a throttle time.
 func (w *world) requests(apis []kmsg.ApiVersionsResponseApiKey) {
 	for _, api := range apis {
 		req := kmsg.RequestForKey(api.ApiKey)
-		if _, ok := req.ResponseKind().(kmsg.ThrottleResponse); !ok {
+		if _, ok := req.ResponseKind().(kmsg.ThrottleResponse); !ok || api.ApiKey == kmsg.UnregisterController.Int16() {
 			continue
 		}
 		req.SetVersion(min(api.MaxVersion, req.MaxVersion()))
