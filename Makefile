@@ -87,7 +87,7 @@ test-ledger: ## run 200 faults on three combined nodes, with a fresh seed, which
 	  $(GO) test -tags cluster -count=1 -parallel 2 -timeout 1h -v -run LedgerOfCombinedNodes $(TESTFLAGS) ./test/cluster
 
 .PHONY: test-versions
-test-versions: ## run every way from every version of Kafka, and print the table (40 min; ONLY="3.9.2 4.4.0" selects); needs what test-cluster needs
+test-versions: ## run every way from every version of Kafka, and print the table (about an hour; ONLY="3.9.2 4.4.0" selects); needs what test-cluster needs
 	@mkdir -p bin && rm -f bin/versions.txt
 	TIDEMARK_VERSIONS='$(or $(ONLY),all)' TIDEMARK_VERSIONS_RESULTS=$(CURDIR)/bin/versions.txt \
 	  $(GO) test -tags oracle,cluster -count=1 -p 1 -parallel 2 -timeout 3h -run '^TestVersions' $(TESTFLAGS) $(VERSIONED); \
