@@ -105,5 +105,5 @@ func TestVolumeFromZooKeeperMode(t *testing.T) {
 	t.Parallel()
 	c := create(t, spec{User: "0", Volumes: []string{"/kafka"}})
 	c.copyIn("/kafka/kafka-logs-kafka/meta.properties", "version=0\nbroker.id=1001\n")
-	expectRefusal(c.start(), "migrate it to KRaft")
+	expectRefusal(c.start(), "copy a single broker with tidemark log adopt")
 }
