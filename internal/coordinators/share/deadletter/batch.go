@@ -23,7 +23,7 @@ type limits struct {
 }
 
 func limitsOf(image *metadata.Image, node *config.Node, topic string) limits {
-	c, err := node.Topic(image.Config(metadata.ConfigResource{Type: metadata.ResourceTopic, Name: topic}).Map())
+	c, err := node.Topic(image.Config(metadata.TopicConfigs(topic)).Map())
 	if err != nil { // the leader is the judge
 		return limits{maxBytes: fullBatch}
 	}

@@ -57,7 +57,7 @@ func WarnOfObstacles(log *slog.Logger, image *metadata.Image, node *config.Node,
 
 func checkTopic(image *metadata.Image, rules config.DeadLetterTopics, topic string) *Obstacle {
 	const rename = "set the group's " + config.DeadLetterTopicKey + " to another topic"
-	agrees, _ := image.Config(metadata.ConfigResource{Type: metadata.ResourceTopic, Name: topic}).Get(agreementKey)
+	agrees, _ := image.Config(metadata.TopicConfigs(topic)).Get(agreementKey)
 	switch exists := image.Topic(topic) != nil; {
 	case topic == "":
 		return &Obstacle{"the group no longer names a dead-letter topic", "set its " + config.DeadLetterTopicKey}
