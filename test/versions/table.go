@@ -80,8 +80,8 @@ var rows = []row{
 	}},
 }
 
-// usual are the releases that run without TIDEMARK_VERSIONS: the oldest of each mode that has a way open to all of
-// its nodes, and the newest.
+// usual are the releases that run without TIDEMARK_VERSIONS: one in ZooKeeper mode, the oldest whose cluster a node
+// can join, and the newest.
 var usual = []string{"2.8.2", "3.7.0", "4.4.0"}
 
 // table draws the table in Markdown. detail returns what follows the yes or no of a cell.
