@@ -36,31 +36,34 @@ const (
 
 // Config holds the effective topic configs of a log. The fields have the names and units of Kafka's keys.
 type Config struct {
-	CleanupPolicy          CleanupPolicy
-	CompressionGzipLevel   int // -1 or 1…9
-	CompressionLz4Level    int // 1…17
-	CompressionType        CompressionType
-	CompressionZstdLevel   int
-	DeleteRetentionMs      int64
-	FileDeleteDelayMs      int64
-	FlushMessages          int64
-	FlushMs                int64
-	IndexIntervalBytes     int32
-	LocalRetentionBytes    int64
-	LocalRetentionMs       int64
-	MaxCompactionLagMs     int64
-	MaxMessageBytes        int32
-	MessageTimestampType   record.TimestampType
-	MinCleanableDirtyRatio float64
-	MinCompactionLagMs     int64
-	MinInsyncReplicas      int32
-	Preallocate            bool
-	RetentionBytes         int64 // -1: no limit
-	RetentionMs            int64 // -1: no limit
-	SegmentBytes           int32
-	SegmentIndexBytes      int32
-	SegmentJitterMs        int64
-	SegmentMs              int64
+	CleanupPolicy            CleanupPolicy
+	CompressionGzipLevel     int // -1 or 1…9
+	CompressionLz4Level      int // 1…17
+	CompressionType          CompressionType
+	CompressionZstdLevel     int
+	DeleteRetentionMs        int64
+	FileDeleteDelayMs        int64
+	FlushMessages            int64
+	FlushMs                  int64
+	IndexIntervalBytes       int32
+	LocalRetentionBytes      int64
+	LocalRetentionMs         int64
+	MaxCompactionLagMs       int64
+	MaxMessageBytes          int32
+	MessageTimestampType     record.TimestampType
+	MinCleanableDirtyRatio   float64
+	MinCompactionLagMs       int64
+	MinInsyncReplicas        int32
+	Preallocate              bool
+	RemoteLogCopyDisable     bool
+	RemoteLogDeleteOnDisable bool
+	RemoteStorageEnable      bool
+	RetentionBytes           int64 // -1: no limit
+	RetentionMs              int64 // -1: no limit
+	SegmentBytes             int32
+	SegmentIndexBytes        int32
+	SegmentJitterMs          int64
+	SegmentMs                int64
 
 	// On CreateTime topics, a record is refused if its timestamp is further than this from the current time.
 	MessageTimestampAfterMaxMs  int64

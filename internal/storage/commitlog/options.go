@@ -41,6 +41,9 @@ type Options struct {
 	// Replicated is for the partitions of a broker in a cluster, and Sole for those of them that have no other replica.
 	Replicated, Sole bool
 
+	// Tier is asked only if Config.RemoteStorageEnable is set. If it is nil, nothing is known about remote storage.
+	Tier Tier
+
 	// Idle means that the log will probably not be used soon, so Open leaves no file of its last segment open.
 	Idle bool
 

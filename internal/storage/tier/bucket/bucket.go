@@ -1,0 +1,54 @@
+// Package bucket is the seam between Tidemark and a store of objects.
+package bucket
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+)
+
+// ErrNotFound is wrapped by the error for a key without an object. It is not fs.ErrNotExist on purpose: code that
+// rebuilds a missing local file must not mistake a lost object for one.
+var ErrNotFound = errors.New("no such object")
+
+// ToEnd is the end of a range that reaches the end of its object.
+const ToEnd = -1
+
+// Store holds objects under keys. It is safe for concurrent use, and every call ends when its context does. An error
+// names the object, or the setting that is wrong, and never a secret.
+type Store interface {
+	// Get returns the bytes [from, to) of an object, or fewer if the object ends earlier. A body that is cut short on
+	// its way gives an error, never io.EOF.
+	Get(ctx context.Context, key string, from, to int64) (io.ReadCloser, error)
+	// Put stores body durably, as a whole or not at all, and returns its size. maxSize is an upper bound of that size.
+	Put(ctx context.Context, key string, body io.Reader, maxSize int64) (int64, error)
+	// List returns the objects that q selects, in the byte order of their keys.
+	List(ctx context.Context, q Query) ([]Object, error)
+	// Delete removes an object. It succeeds if there is none.
+	Delete(ctx context.Context, key string) error
+}
+
+// Query selects objects.
+type Query struct {
+	Prefix string
+	// After leaves out the keys up to this one.
+	After string
+	// Shallow lists the keys that have a slash after Prefix as one folder: a key that ends with that slash.
+	Shallow bool
+}
+
+// Object is an entry of a listing.
+type Object struct {
+	Key       string
+	SizeBytes int64
+	Modified  time.Time
+}
+
+// Unfinished is implemented by a [Store] in which an interrupted Put can leave parts behind that List does not show.
+type Unfinished interface {
+	// ListUnfinished returns the keys under prefix that have such parts. Modified is when the Put began.
+	ListUnfinished(ctx context.Context, prefix string) ([]Object, error)
+	// DeleteUnfinished removes the parts of a key. It succeeds if there are none.
+	DeleteUnfinished(ctx context.Context, key string) error
+}

@@ -1,0 +1,31 @@
+package bucket
+
+import (
+	"context"
+	"sync/atomic"
+)
+
+// Meter counts the requests to a store, and the bytes of their bodies.
+type Meter struct {
+	Requests atomic.Int64
+	Bytes    atomic.Int64
+
+	outer *Meter
+}
+
+type meterKey struct{}
+
+// Measure returns a context whose requests count in a new Meter, and in those that ctx has already.
+func Measure(ctx context.Context) (context.Context, *Meter) {
+	m := new(Meter)
+	m.outer, _ = ctx.Value(meterKey{}).(*Meter)
+	return context.WithValue(ctx, meterKey{}, m), m
+}
+
+// Count adds to the meters of ctx. A [Store] calls it for each request that it sends, and for each byte that it moves.
+func Count(ctx context.Context, requests, bytes int64) {
+	for m, _ := ctx.Value(meterKey{}).(*Meter); m != nil; m = m.outer {
+		m.Requests.Add(requests)
+		m.Bytes.Add(bytes)
+	}
+}

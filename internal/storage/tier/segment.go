@@ -1,0 +1,55 @@
+package tier
+
+import (
+	"fmt"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/checkpoint"
+)
+
+// MetadataTopic lists the remote segments of a cluster.
+const MetadataTopic = "__remote_log_metadata"
+
+// PartitionID names a partition. The topic id tells it from one of an earlier topic with the same name.
+type PartitionID struct {
+	Topic     string
+	TopicID   kafka.UUID
+	Partition int32
+}
+
+// String returns "topic-partition".
+func (p PartitionID) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
+
+// State says how far a remote segment has come. Only one in state CopyFinished may be read.
+type State int8
+
+// The states, with their values in the metadata topic.
+const (
+	CopyStarted State = iota
+	CopyFinished
+	DeleteStarted
+	DeleteFinished
+)
+
+// Segment is one copy of a segment in the store. Nobody changes its slices.
+//
+// Kafka: RemoteLogSegmentMetadata.
+type Segment struct {
+	Partition   PartitionID
+	ID          kafka.UUID // random, and new for each attempt to copy
+	StartOffset int64
+	EndOffset   int64 // the base offset of the next segment − 1
+	SizeBytes   int32 // of the .log file
+	// MaxTimestamp is in ms. It is the modification time of the file if no record has a timestamp.
+	MaxTimestamp int64
+	// Epochs gives the first offset of each leader epoch in the segment, in rising order.
+	Epochs []checkpoint.EpochEntry
+	// NoAborts says that the transaction index is empty. Kafka before 4.0 never says so.
+	NoAborts bool
+
+	State          State
+	BrokerID       int32 // of the last change
+	EventTimestamp int64 // of the last change, in ms
+	// Custom is what the store has attached to the segment, or nil. It can override the names of the objects.
+	Custom []byte
+}

@@ -1,0 +1,60 @@
+package tier
+
+import "time"
+
+// Settings describe the store, and how new segments are written to it. They mirror the keys of Aiven's plug-in.
+type Settings struct {
+	// Root is the folder that serves as the store. If it is empty, S3 names the store.
+	Root string
+	S3   S3
+
+	// KeyPrefix is put before each key without a separator. MaskPrefix hides it in messages.
+	KeyPrefix  string
+	MaskPrefix bool
+
+	ChunkBytes int32
+	Compress   bool
+	// CompressPlainOnly leaves a segment uncompressed if its first batch has a codec.
+	CompressPlainOnly bool
+	// EncryptWith is the id of the key pair for new segments, or "" if they are not encrypted.
+	EncryptWith string
+	KeyPairs    map[string]KeyPair
+
+	// CustomFields lists what to attach to a segment: REMOTE_SIZE, OBJECT_PREFIX, OBJECT_KEY.
+	CustomFields         []string
+	UploadBytesPerSecond int64 // 0: no limit
+
+	// CacheBytes limits all memory for what was downloaded.
+	CacheBytes int64
+}
+
+// KeyPair names the PEM files of an RSA key pair.
+type KeyPair struct {
+	PublicFile, PrivateFile string
+}
+
+// S3 says how to reach a bucket. An empty field falls back to the AWS_ variables of the environment.
+type S3 struct {
+	Bucket, Region, Endpoint string
+	PathStyle                *bool // nil: decided by the endpoint
+	PartBytes                int64
+	StorageClass             string
+	// CallTimeout limits a call with its retries, and AttemptTimeout each try; 0 means the default.
+	CallTimeout, AttemptTimeout time.Duration
+
+	AccessKeyID, SecretAccessKey, SessionToken Secret
+	CredentialsFile                            string
+	SkipCertificateCheck                       bool
+}
+
+// Secret is a text that no log may show. Only a conversion to string reveals it.
+type Secret string
+
+// String hides the text.
+func (Secret) String() string { return "[hidden]" }
+
+// GoString hides the text.
+func (s Secret) GoString() string { return s.String() }
+
+// MarshalText hides the text.
+func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
