@@ -30,7 +30,6 @@ type Log struct {
 	Reader
 
 	// These fields can be read without a lock.
-	epochs *checkpoint.LeaderEpochs // has its own lock
 
 	// highWatermark is the owner's value, see [Log.UpdateHighWatermark]. It is the log start after Open. The log itself
 	// only keeps it in range: a rising log start takes it along, and a truncation lowers it.

@@ -43,6 +43,10 @@ type Options struct {
 
 	// Tier is asked only if Config.RemoteStorageEnable is set. If it is nil, nothing is known about remote storage.
 	Tier Tier
+	// Described is for [OpenReader] and [EachSegment], if FS shows remote segments as files of the folder. It returns
+	// the description of such a segment, and false for a local one. The segment is then read through the description's
+	// Files or, if that is nil, through FS. It may be nil.
+	Described func(base int64) (segment.Remote, bool)
 
 	// Idle means that the log will probably not be used soon, so Open leaves no file of its last segment open.
 	Idle bool

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/segment"
 )
 
@@ -32,8 +33,10 @@ type Reader struct {
 	closed               atomic.Bool
 
 	cfg    atomic.Pointer[Config]
-	maxima maxima // has its own lock
-	seals  seals  // has its own lock
+	epochs *checkpoint.LeaderEpochs // has its own lock; nil in a Reader from [OpenReader]
+	maxima maxima                   // has its own lock
+	seals  seals                    // has its own lock
+	tier   tierState                // needs no lock
 
 	// truncateMu is held while a truncation changes files. A reader takes it only after an error; see outdated.
 	truncateMu sync.Mutex
@@ -143,6 +146,7 @@ type SegmentInfo struct {
 	LargestTimestamp int64 // ms; the modification time of the .log file if no record has a timestamp ≥ 0
 	LastModified     time.Time
 	Active           bool
+	Remote           bool // it lies in remote storage alone
 }
 
 // Segments describes the segments, oldest first, and may read from disk. On a Reader from [OpenReader] it unloads each

@@ -2,6 +2,8 @@ package commitlog
 
 import (
 	"errors"
+	"io/fs"
+	"sync/atomic"
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
@@ -45,3 +47,53 @@ func (r *Reader) Tiered() bool { return r.cfg.Load().RemoteStorageEnable }
 
 // LocalStartOffset returns the first offset that readers get without remote storage.
 func (r *Reader) LocalStartOffset() int64 { return max(r.StartOffset(), r.FirstBaseOffset()) }
+
+// tierState is what a Reader remembers for its tier. It stays empty unless the log is tiered.
+type tierState struct {
+	topicID atomic.Pointer[kafka.UUID]
+}
+
+// Copied asks the log's [Tier], with the present leader epochs. A log that is not tiered has no copies. It takes no
+// lock of the log, and only its first call may read from disk.
+func (r *Reader) Copied() (Copied, error) { return r.copiedUpTo(r.EndOffset()) }
+
+func (r *Reader) copiedUpTo(end int64) (Copied, error) {
+	none := Copied{Highest: -1}
+	if !r.Tiered() {
+		return none, nil
+	}
+	if r.o.Tier == nil {
+		return none, ErrTierUnknown
+	}
+	id, err := r.tierTopicID()
+	if err != nil {
+		return none, err
+	}
+	epochs := r.epochs
+	if epochs == nil {
+		if epochs, err = checkpoint.OpenLeaderEpochs(r.o.FS, r.path(checkpoint.LeaderEpochFile)); err != nil {
+			return none, err
+		}
+	}
+	return r.o.Tier.Copied(History{
+		Topic: r.o.Topic, TopicID: id, Partition: r.o.Partition, Epochs: epochs.Entries(), End: end,
+	})
+}
+
+// tierTopicID turns to partition.metadata if the log was opened before the metadata of its topic was known.
+func (r *Reader) tierTopicID() (kafka.UUID, error) {
+	if r.o.TopicID != kafka.ZeroUUID {
+		return r.o.TopicID, nil
+	}
+	if id := r.tier.topicID.Load(); id != nil {
+		return *id, nil
+	}
+	id, err := checkpoint.ReadPartitionMetadata(r.o.FS, r.path(checkpoint.PartitionMetadataFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return id, ErrTierUnknown
+	}
+	if err == nil {
+		r.tier.topicID.Store(&id)
+	}
+	return id, err
+}

@@ -7,6 +7,7 @@ type Known struct {
 	Largest  int64 // the largest timestamp in ms; -1 if there is none or it was not needed yet
 	Verified bool  // the indexes were compared with the log, or this process wrote them
 	Damaged  bool
+	Remote   bool // the segment lies in remote storage
 }
 
 // Known returns the results of the checks so far. It starts none.
