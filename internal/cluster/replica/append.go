@@ -110,14 +110,10 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 	if policy := log.Config().CleanupPolicy; policy.Compact() && !policy.Delete() {
 		return -1, ErrNotDeletable
 	}
-	hw := p.hw.Load()
 	if offset == HighWatermarkOffset {
-		offset = hw
+		offset = p.hw.Load()
 	}
-	if offset < 0 || offset > hw {
-		return -1, &commitlog.OffsetOutOfRangeError{Requested: offset, Start: log.StartOffset(), End: hw}
-	}
-	if err := log.SetStartOffset(offset); err != nil {
+	if err := p.raiseStart(log, offset); err != nil {
 		return -1, err
 	}
 	return log.StartOffset(), nil

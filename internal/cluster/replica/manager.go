@@ -22,7 +22,7 @@ type TopicConfig struct {
 	MinInSyncReplicas int
 }
 
-// Options configure a [Manager]. All but Logger, Leadership and Cluster are required.
+// Options configure a [Manager]. NodeID, Dirs, TopicConfig and Timer are required.
 type Options struct {
 	NodeID int32
 	Dirs   *logdir.Set
@@ -34,6 +34,10 @@ type Options struct {
 	Leadership func(p *Partition, leaderEpoch int32, leads bool)
 	Logger     *slog.Logger // nil: silent
 	Cluster    *Cluster     // nil: a single node
+	// Tier is nil without remote storage. A follower that needs records from there then waits, and says why.
+	Tier Tier
+	// TierSettings is called for each read from remote storage, so it must be quick; nil: Kafka's defaults.
+	TierSettings func() TierSettings
 }
 
 // Manager holds this broker's replicas, as the last applied metadata image lists them.
@@ -41,6 +45,7 @@ type Manager struct {
 	// Traffic is the total of all partitions, including deleted and unknown ones.
 	Traffic     Traffic
 	Replication ReplicationCounts
+	Remote      RemoteCounts
 
 	opts    Options
 	cluster *replication // nil on a single node

@@ -1,0 +1,108 @@
+package replica
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/security/quota"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/tier"
+)
+
+// Tier gives a follower what it needs to go on after records that only remote storage has.
+type Tier interface {
+	// StateAfter returns the state at the end of the finished remote segment that holds an offset under a leader epoch.
+	// It may wait for the store until ctx ends. It fails while the metadata has no such segment, and is asked again.
+	StateAfter(ctx context.Context, partition tier.PartitionID, epoch int32, offset int64) (TierState, error)
+}
+
+// TierState is the state of a log at the end of a remote segment.
+type TierState struct {
+	Next     int64                   // the segment's end offset + 1
+	Epochs   []checkpoint.EpochEntry // its stored leader-epoch-checkpoint, which reaches back to the log start
+	Snapshot []byte                  // its producer snapshot
+}
+
+// TierSettings are the broker's configs for reading from remote storage.
+type TierSettings struct {
+	Readers             int           // remote.log.reader.threads
+	PendingReads        int           // remote.log.reader.max.pending.tasks
+	FetchWait           time.Duration // remote.fetch.max.wait.ms
+	LookUpTimeout       time.Duration // remote.list.offsets.request.timeout.ms
+	FetchBytesPerSecond int64         // remote.log.manager.fetch.max.bytes.per.second; 0: no limit
+	FetchWindows        quota.Windows // remote.log.manager.fetch.quota.window.*
+	FromLastTiered      bool          // follower.fetch.last.tiered.offset.enable
+}
+
+// TierSettings returns the present settings, or Kafka's defaults if the options name none.
+func (m *Manager) TierSettings() TierSettings {
+	if m.opts.TierSettings != nil {
+		return m.opts.TierSettings()
+	}
+	return TierSettings{Readers: 10, PendingReads: 100, FetchWait: 500 * time.Millisecond, LookUpTimeout: 30 * time.Second}
+}
+
+// RemoteCounts counts the reads from remote storage, whether the cache or the store had the bytes.
+type RemoteCounts struct {
+	Running, Pending     atomic.Int64 // at present
+	Reads, Bytes         atomic.Int64 // of records
+	LookUps              atomic.Int64
+	Failed               atomic.Int64 // reads and look-ups that the store has failed
+	Refused              atomic.Int64 // those for which the queue had no room
+	Late                 atomic.Int64 // those that were answered without their result
+	Throttled            atomic.Int64 // reads that the quota has held back
+	Starts, FailedStarts atomic.Int64 // of followers from the tier
+}
+
+// Lead is a partition as its leader sees it at one moment.
+type Lead struct {
+	Log              *commitlog.Log
+	LeaderEpoch      int32
+	HighWatermark    int64
+	LastStableOffset int64
+}
+
+// Leading returns the partition's log and offsets if this broker leads it.
+//
+// Errors: ErrNotLeader, *logdir.OfflineError, ErrUnknownPartition when the partition was deleted.
+func (p *Partition) Leading() (Lead, error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	log, err := p.leaderLog(NoEpoch)
+	if err != nil {
+		return Lead{}, err
+	}
+	hw := p.hw.Load()
+	return Lead{log, p.state.LeaderEpoch, hw, log.LastStableOffset(hw)}, nil
+}
+
+// RaiseStart moves the log start offset up to an offset, if this broker still leads in that leader epoch. A lower
+// offset changes nothing. Followers and fetch sessions learn of it as after [Partition.DeleteRecords].
+//
+// Errors: those of Leading, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, *commitlog.OffsetOutOfRangeError for an offset
+// above the high watermark, and those of commitlog.Log.SetStartOffset.
+func (p *Partition) RaiseStart(leaderEpoch int32, offset int64) error {
+	defer p.stir()
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	log, err := p.leaderLog(leaderEpoch)
+	if err != nil {
+		return err
+	}
+	return p.raiseStart(log, offset)
+}
+
+// raiseStart needs mu.
+func (p *Partition) raiseStart(log *commitlog.Log, offset int64) error {
+	if hw := p.hw.Load(); offset < 0 || offset > hw {
+		return &commitlog.OffsetOutOfRangeError{Requested: offset, Start: log.StartOffset(), End: hw}
+	}
+	return log.SetStartOffset(offset)
+}
+
+// TierID names the partition in remote storage.
+func (p *Partition) TierID() tier.PartitionID {
+	return tier.PartitionID{Topic: p.Topic, TopicID: p.TopicID, Partition: p.ID}
+}
