@@ -58,6 +58,25 @@ func OpenLeaderEpochs(fsys vfs.FS, name string) (*LeaderEpochs, error) {
 	return l, nil
 }
 
+// ParseEpochs reads the content of a leader-epoch-checkpoint as [OpenLeaderEpochs] does. name is for the error, which is
+// a *MalformedError.
+func ParseEpochs(name string, data []byte) (entries []EpochEntry, err error) {
+	err = parseText(name, string(data), 2, func(fields []string) error {
+		e, err := parseEpochEntry(fields)
+		if err == nil {
+			entries, _ = assign(entries, e)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return entries, nil
+}
+
+// FormatEpochs returns the content of a leader-epoch-checkpoint.
+func FormatEpochs(entries []EpochEntry) []byte { return formatText(epochLines(entries)) }
+
 func parseEpochEntry(fields []string) (EpochEntry, error) {
 	epoch, err := parseInt(fields[0], 32)
 	if err != nil {

@@ -26,7 +26,7 @@ func (l *LeaderEpochs) Stage() (*StagedEpochs, error) {
 	}
 	s := &StagedEpochs{of: l, entries: l.Entries()}
 	l.staged = nil
-	if err := vfs.StageFile(l.fsys, l.name, formatText(epochLines(s.entries))); err != nil {
+	if err := vfs.StageFile(l.fsys, l.name, FormatEpochs(s.entries)); err != nil {
 		return nil, fmt.Errorf("write checkpoint: %w", err)
 	}
 	l.staged = s

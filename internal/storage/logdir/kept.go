@@ -36,6 +36,7 @@ type keptFolders struct {
 
 type keptFolder struct {
 	dir     *directory
+	tp      kafka.TopicPartition
 	path    string
 	remove  func() // may be called more than once
 	removed atomic.Bool
@@ -76,7 +77,7 @@ func RenamedAt(path string, info fs.FileInfo) time.Time {
 }
 
 func (s *Set) removeLater(d *directory, tp kafka.TopicPartition, folder string, delay time.Duration) {
-	k, f := &s.kept, &keptFolder{dir: d, path: folder}
+	k, f := &s.kept, &keptFolder{dir: d, tp: tp, path: folder}
 	k.mu.Lock()
 	place := k.waiting.PushBack(f)
 	f.remove = sync.OnceFunc(func() {

@@ -209,6 +209,7 @@ func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Optio
 		After:                  func(delay time.Duration, task func()) { s.afterOnDisk(s.removalDelay(d, delay), task) },
 		Failed:                 func(err error) { s.fail(d, err) },
 		Save:                   func() { s.saveRecoveryPoints(d) },
+		Tier:                   s.opts.Tier,
 		Metrics:                s.opts.Metrics,
 		Allowance:              &s.allowance,
 		Memory:                 s.opts.Memory,

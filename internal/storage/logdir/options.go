@@ -43,6 +43,9 @@ type Options struct {
 	// AcceptLost allows creating empty logs for existing partitions that no online directory holds; see New.Known.
 	AcceptLost bool
 
+	// Tier tells the logs of tiered topics what is in remote storage. If it is nil, their local segments stay.
+	Tier commitlog.Tier
+
 	// Hold is needed to move partitions.
 	Hold Hold
 
