@@ -1,0 +1,100 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/segment"
+	"tidemark/internal/storage/tier"
+)
+
+// Piece is the part of a segment that a log uses: the offsets from Segment.StartOffset up to Next.
+type Piece struct {
+	Segment tier.Segment
+	Next    int64
+}
+
+// Cut reports whether the segment goes on after the piece.
+func (p Piece) Cut() bool { return p.Next <= p.Segment.EndOffset }
+
+// Remote describes the piece for a log that reads it from files.
+func (p Piece) Remote(files segment.RemoteFiles) segment.Remote {
+	s := p.Segment
+	return segment.Remote{
+		Base: s.StartOffset, Next: p.Next, Cut: p.Cut(), SizeBytes: int64(s.SizeBytes),
+		LargestTimestamp: s.MaxTimestamp, NoAborts: s.NoAborts, Files: files,
+	}
+}
+
+// Lineage returns the fewest pieces that hold all that the complete copies have of a log with these leader epochs and
+// this end offset. They are in order and do not overlap, but can have gaps between them. It does not look at the states.
+//
+// A segment that straddles the point where the log left its branch is cut there. Of two that overlap, the earlier one
+// is cut. The log's first epoch counts for all lower offsets too, so pieces can lie below the log start offset.
+//
+// Kafka: RemoteLogManager.isRemoteSegmentWithinLeaderEpochs, and RemoteLogMetadataCache.remoteLogSegmentMetadata.
+func Lineage(finished []tier.Segment, epochs []checkpoint.EpochEntry, end int64) []Piece {
+	type candidate struct {
+		*tier.Segment
+		next int64
+	}
+	candidates := make([]candidate, 0, len(finished))
+	for i := range finished {
+		s := &finished[i]
+		if next := shared(s, epochs, end); next > s.StartOffset {
+			candidates = append(candidates, candidate{s, next})
+		}
+	}
+	slices.SortFunc(candidates, func(a, b candidate) int { return compareSegments(a.Segment, b.Segment) })
+
+	pieces := make([]Piece, 0, len(candidates))
+	var covered int64
+	for len(candidates) > 0 {
+		// Of those that leave no gap, take the one that reaches furthest, and of equals the one that cuts least.
+		best, from := candidates[0], max(covered, candidates[0].StartOffset)
+		for ; len(candidates) > 0 && candidates[0].StartOffset <= from; candidates = candidates[1:] {
+			c := candidates[0]
+			if cmp.Or(cmp.Compare(c.next, best.next), cmp.Compare(best.EndOffset, c.EndOffset)) >= 0 {
+				best = c
+			}
+		}
+		if best.next <= covered {
+			continue
+		}
+		if n := len(pieces); n > 0 {
+			pieces[n-1].Next = min(covered, best.StartOffset)
+		}
+		pieces, covered = append(pieces, Piece{*best.Segment, best.next}), best.next
+	}
+	return pieces
+}
+
+// shared returns the offset up to which s has the records of a log, or its start offset if it has none. Two logs that
+// have one offset under the same epoch are equal up to there, so the last such offset decides.
+func shared(s *tier.Segment, epochs []checkpoint.EpochEntry, end int64) int64 {
+	for i, e := range slices.Backward(s.Epochs) {
+		j, found := slices.BinarySearchFunc(epochs, e.Epoch, func(e checkpoint.EpochEntry, epoch int32) int {
+			return cmp.Compare(e.Epoch, epoch)
+		})
+		if !found {
+			continue
+		}
+		from := max(e.StartOffset, s.StartOffset)
+		if j > 0 {
+			from = max(from, epochs[j].StartOffset)
+		}
+		if to := min(epochEnd(s.Epochs, i, s.EndOffset+1), epochEnd(epochs, j, end)); from < to {
+			return to
+		}
+	}
+	return s.StartOffset
+}
+
+// epochEnd returns the offset after epoch i of a history that ends at end.
+func epochEnd(epochs []checkpoint.EpochEntry, i int, end int64) int64 {
+	if i+1 < len(epochs) {
+		return min(epochs[i+1].StartOffset, end)
+	}
+	return end
+}

@@ -1,0 +1,103 @@
+package state
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"tidemark/internal/base/ordered"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/tier"
+)
+
+// Partition is what the metadata says about one partition at one moment. It never changes.
+type Partition struct {
+	segments ordered.Map[*tier.Segment, struct{}]
+	// For each leader epoch, the offset after the last one that was ever in a complete copy, and after the last one in
+	// a complete copy that was then deleted.
+	copied, deleted ordered.Map[int32, int64]
+	reach           int64
+}
+
+func compareSegments(a, b *tier.Segment) int {
+	if a.StartOffset != b.StartOffset {
+		return cmp.Compare(a.StartOffset, b.StartOffset)
+	}
+	return a.ID.Compare(b.ID)
+}
+
+// with returns the partition in which after has replaced before, which may be nil.
+func (p *Partition) with(before, after *tier.Segment) *Partition {
+	next := *p
+	if before != nil {
+		next.segments = next.segments.Delete(before)
+	}
+	if after.State != tier.DeleteFinished {
+		next.segments = next.segments.Set(after, struct{}{})
+	}
+	switch {
+	case after.State == tier.CopyFinished:
+		next.copied = raised(next.copied, after)
+		next.reach = max(next.reach, after.EndOffset+1)
+	case after.State == tier.DeleteStarted && before.State == tier.CopyFinished:
+		next.deleted = raised(next.deleted, after)
+	}
+	return &next
+}
+
+func raised(ends ordered.Map[int32, int64], s *tier.Segment) ordered.Map[int32, int64] {
+	for i, e := range s.Epochs {
+		known, _ := ends.Get(e.Epoch)
+		if end := epochEnd(s.Epochs, i, s.EndOffset+1); end > known {
+			ends = ends.Set(e.Epoch, end)
+		}
+	}
+	return ends
+}
+
+// Len returns the number of segments in any state.
+func (p *Partition) Len() int { return p.segments.Len() }
+
+// All yields the segments in any state, in the order of their start offsets.
+func (p *Partition) All() iter.Seq[tier.Segment] {
+	return func(yield func(tier.Segment) bool) {
+		for s := range p.segments.All() {
+			if !yield(*s) {
+				return
+			}
+		}
+	}
+}
+
+// Segments returns a new list of what [Partition.All] yields.
+func (p *Partition) Segments() []tier.Segment {
+	return slices.AppendSeq(make([]tier.Segment, 0, p.Len()), p.All())
+}
+
+// Finished returns a new list of the complete copies, of all branches, in the order of their start offsets.
+func (p *Partition) Finished() []tier.Segment {
+	return slices.DeleteFunc(p.Segments(), func(s tier.Segment) bool { return s.State != tier.CopyFinished })
+}
+
+// Reach returns the offset after the last one that was ever copied, on any branch. [Lineage] and [Partition.Highest]
+// give the same for all log ends from there on.
+func (p *Partition) Reach() int64 { return p.reach }
+
+// Highest returns the highest offset that was ever copied under the epochs of a log that ends at end, or -1.
+//
+// It is no proof that a lower offset has a copy: that may be deleted, or another leader had a higher log start.
+//
+// Kafka: RemoteLogManager.findHighestRemoteOffset.
+func (p *Partition) Highest(epochs []checkpoint.EpochEntry, end int64) int64 {
+	return latestEnd(p.copied, epochs, end) - 1
+}
+
+// latestEnd returns the end that ends has for the latest of the epochs, but no more than that epoch's own, or 0.
+func latestEnd(ends ordered.Map[int32, int64], epochs []checkpoint.EpochEntry, end int64) int64 {
+	for i, e := range slices.Backward(epochs) {
+		if known, ok := ends.Get(e.Epoch); ok {
+			return min(known, epochEnd(epochs, i, end))
+		}
+	}
+	return 0
+}

@@ -1,0 +1,107 @@
+package state
+
+import (
+	"time"
+
+	"tidemark/internal/storage/tier"
+)
+
+// Retention is the limits of a whole log, of both tiers.
+type Retention struct {
+	Ms, Bytes int64 // retention.ms and retention.bytes; negative: no limit
+	NowMs     int64
+	// LocalBytes is the size of the local segments that have no copy yet.
+	LocalBytes int64
+}
+
+// Retained returns the log start offset that retention asks for. Segments expire oldest first, up to the first that
+// must stay or the first gap. Raise the log start offset to it; [View.Condemned] then names the segments.
+//
+// Kafka: RemoteLogManager.RemoteLogRetentionHandler.
+func (v View) Retained(r Retention) int64 {
+	excess := r.LocalBytes - r.Bytes
+	for _, p := range v.Pieces {
+		excess += int64(p.Segment.SizeBytes)
+	}
+	start := v.Start
+	for _, p := range v.Pieces {
+		s := &p.Segment
+		excess -= int64(s.SizeBytes)
+		tooOld := r.Ms >= 0 && s.MaxTimestamp < r.NowMs-r.Ms
+		tooLarge := r.Bytes >= 0 && excess >= 0
+		if s.StartOffset > start || !tooOld && !tooLarge {
+			break
+		}
+		start = max(start, shared(s, v.Epochs, v.End))
+	}
+	return start
+}
+
+// Reason names the rule under which a segment is deleted.
+type Reason string
+
+// The reasons.
+const (
+	Resumed     Reason = "its deletion was interrupted"
+	BelowStart  Reason = "it is below the log start offset"
+	BelowEpochs Reason = "its leader epochs are before those of the log"
+	Unfinished  Reason = "its copy was never finished"
+)
+
+// Verdict is a segment that must be deleted.
+type Verdict struct {
+	Segment tier.Segment
+	Reason  Reason
+}
+
+// branchGrace is how long an unfinished copy of another branch stays. Its broker may be the real leader.
+const branchGrace = 24 * time.Hour
+
+// Condemned returns the segments that the log's leader must delete, oldest first. It returns none if the metadata is
+// lost: see [View.Head].
+func (v View) Condemned(nowMs int64) []Verdict {
+	if _, lost := v.Head(); lost || len(v.Epochs) == 0 {
+		return nil
+	}
+	var out []Verdict
+	for s := range v.partition.segments.All() {
+		if why := v.judge(s, nowMs); why != "" {
+			out = append(out, Verdict{*s, why})
+		}
+	}
+	return out
+}
+
+func (v View) judge(s *tier.Segment, nowMs int64) Reason {
+	first, last := v.Epochs[0], s.Epochs[len(s.Epochs)-1].Epoch
+	switch {
+	case s.State == tier.DeleteStarted:
+		return Resumed
+	case last <= first.Epoch && s.EndOffset < v.Start:
+		return BelowStart
+	case last < first.Epoch && first.StartOffset <= v.Start:
+		return BelowEpochs
+	case s.State == tier.CopyStarted && v.superfluous(s, nowMs):
+		return Unfinished
+	}
+	return ""
+}
+
+// superfluous reports whether the log can do without an unfinished copy even if it is finished the next moment. A former
+// leader can do that just before the deletion is recorded, and replicas then drop their local segments at once.
+func (v View) superfluous(s *tier.Segment, nowMs int64) bool {
+	next := shared(s, v.Epochs, v.End)
+	if next <= s.EndOffset && nowMs-s.EventTimestamp < branchGrace.Milliseconds() {
+		return false
+	}
+	return v.CopiedFrom(max(s.StartOffset, v.Start)) >= next
+}
+
+// LatestEpoch returns the highest leader epoch in any segment, or -1. A leader of a lower epoch has been deposed.
+func (p *Partition) LatestEpoch() int32 {
+	latest := int32(-1)
+	for s := range p.segments.All() {
+		latest = max(latest, s.Epochs[len(s.Epochs)-1].Epoch)
+	}
+	return latest
+}

@@ -1,0 +1,125 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"tidemark/internal/base/ordered"
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/tier"
+)
+
+// Table is the result of the records of the metadata topic. It forgets a segment when its deletion has finished. The
+// zero value is empty. It is safe for concurrent use.
+type Table struct {
+	mu         sync.RWMutex
+	partitions map[tier.PartitionID]*row
+}
+
+// NewTable returns an empty table.
+func NewTable() *Table { return new(Table) }
+
+type row struct {
+	now  *Partition
+	byID map[kafka.UUID]*tier.Segment // an update does not carry the offset by which now is sorted
+}
+
+// Apply replays a record. Like Kafka, it drops one that is no valid transition, and then returns false.
+func (t *Table) Apply(r Record) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	row := t.partitions[r.Segment.Partition]
+	var before *tier.Segment
+	if row != nil {
+		before = row.byID[r.Segment.ID]
+	}
+	if !allowed(before, r) {
+		return false
+	}
+	if row == nil {
+		row = t.addRow(r.Segment.Partition)
+	}
+	after := r.Segment
+	if r.Update {
+		after = *before
+		after.State, after.Custom = r.Segment.State, r.Segment.Custom
+		after.BrokerID, after.EventTimestamp = r.Segment.BrokerID, r.Segment.EventTimestamp
+	}
+	row.now = row.now.with(before, &after)
+	if after.State == tier.DeleteFinished {
+		delete(row.byID, after.ID)
+	} else {
+		row.byID[after.ID] = &after
+	}
+	return true
+}
+
+func (t *Table) addRow(id tier.PartitionID) *row {
+	if t.partitions == nil {
+		t.partitions = map[tier.PartitionID]*row{}
+	}
+	r := &row{byID: map[kafka.UUID]*tier.Segment{}, now: &Partition{
+		segments: ordered.New[*tier.Segment, struct{}](compareSegments),
+		copied:   ordered.New[int32, int64](cmp.Compare[int32]),
+		deleted:  ordered.New[int32, int64](cmp.Compare[int32]),
+	}}
+	t.partitions[id] = r
+	return r
+}
+
+// allowed reports whether r may follow the state of before, which is nil for an unknown segment.
+func allowed(before *tier.Segment, r Record) bool {
+	to := r.Segment.State
+	switch {
+	case r.check() != nil:
+		return false
+	case !r.Update:
+		return to == tier.CopyStarted && (before == nil || before.State == to)
+	case before == nil || to == tier.CopyStarted:
+		return false
+	}
+	return to == before.State || to == before.State+1 || to == tier.DeleteStarted
+}
+
+// nothing is every partition without records.
+var nothing = new(Partition)
+
+// Of returns the present state of a partition, never nil. It returns the same pointer until the partition changes.
+func (t *Table) Of(id tier.PartitionID) *Partition {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if row := t.partitions[id]; row != nil {
+		return row.now
+	}
+	return nothing
+}
+
+// Segment returns a segment, or false if it is unknown or its deletion has finished.
+func (t *Table) Segment(partition tier.PartitionID, id kafka.UUID) (tier.Segment, bool) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if row := t.partitions[partition]; row != nil && row.byID[id] != nil {
+		return *row.byID[id], true
+	}
+	return tier.Segment{}, false
+}
+
+// Partitions returns the partitions that have segments, sorted by topic and number.
+func (t *Table) Partitions() []tier.PartitionID {
+	var out []tier.PartitionID
+	t.mu.RLock()
+	for id, row := range t.partitions {
+		if len(row.byID) > 0 {
+			out = append(out, id)
+		}
+	}
+	t.mu.RUnlock()
+	slices.SortFunc(out, ComparePartitions)
+	return out
+}
+
+// ComparePartitions orders partitions by topic and number.
+func ComparePartitions(a, b tier.PartitionID) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), a.TopicID.Compare(b.TopicID), cmp.Compare(a.Partition, b.Partition))
+}
