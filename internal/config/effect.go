@@ -21,7 +21,7 @@ const (
 	fixedConnection // it tunes connections to other nodes
 	fixedRenewal    // it tunes the renewal of a node's own login
 	fixedQuorum     // it tunes the replication of the metadata log
-	noTiers         // it matters only with tiered storage
+	builtInTiers    // it loads or tunes a Java plug-in for tiered storage
 )
 
 // is marks a row of a table of definitions.
@@ -31,7 +31,7 @@ func (d Definition) is(e effect) Definition {
 }
 
 // unsupportedPrefixes begin the keys of unsupported features, whose plug-ins add keys that have no definition here.
-var unsupportedPrefixes = []string{"kafka.metrics.", "metrics.", "remote.", "unstable."}
+var unsupportedPrefixes = []string{"kafka.metrics.", "metrics.", "unstable."}
 
 // WithoutEffect returns the unsupported static keys that differ from Kafka's default, sorted. It omits keys that ask
 // for a guard.

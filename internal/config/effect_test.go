@@ -21,7 +21,7 @@ func TestMarksMatchWhatIsRead(t *testing.T) {
 	}
 	for _, d := range Brokers().ordered {
 		others := otherValues(d)
-		if others == nil || d.Required || d.Name == "broker.id" || d.effect == noTiers && IsTopicDefault(d.Name) ||
+		if others == nil || d.Required || d.Name == "broker.id" || d.effect == unsupported && IsTopicDefault(d.Name) ||
 			slices.ContainsFunc(readByName, func(prefix string) bool { return strings.HasPrefix(d.Name, prefix) }) {
 			continue
 		}
@@ -63,5 +63,5 @@ func settingsWith(name, text string) ([]any, error) {
 	}
 	noGroupConfigs := func(string) (string, bool) { return "", false }
 	return []any{n.Broker(), n.Controller(), n.topicDefaults, n.Tokens(),
-		n.ShareDelivery(noGroupConfigs), n.MaxShareSessions(), n.DeadLetterTopics()}, nil
+		n.ShareDelivery(noGroupConfigs), n.MaxShareSessions(), n.DeadLetterTopics(), n.Tiers()}, nil
 }

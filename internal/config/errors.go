@@ -73,7 +73,7 @@ func invalidRequest(format string, args ...any) *Error {
 
 // strayPassword matches a secret that was joined to another value by mistake, for example by a backslash at the end of
 // the previous line.
-var strayPassword = pattern(`(?i)(password|secret|jaas\.config|\.key)\s*[=:]`)
+var strayPassword = pattern(`(?i)(password|secret|jaas\.config|\.key|\.key\.id|\.token)\s*[=:]`)
 
 // shown returns the arguments of an error text without secrets.
 func shown(args []any) []any {

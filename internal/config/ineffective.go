@@ -44,8 +44,6 @@ func (n *Node) WhyIneffective(r Resource, name, text string) *Ineffective {
 		return nil
 	case def.effect == unsupported:
 		return &Ineffective{Reason: "the feature is not supported", Harmless: !def.Null && Trim(text) == def.Default}
-	case def.effect == noTiers:
-		return &Ineffective{Reason: "it matters only with tiered storage, which is not supported", Harmless: true}
 	default:
 		return &Ineffective{Reason: "it tunes a part that only the Java broker has", Harmless: true}
 	}

@@ -88,5 +88,5 @@ var replicationKeys = []Definition{
 	nullKey("replica.selector.class", String, nil, Medium,
 		"Java class that chooses the replica a consumer reads from; null for the leader.").is(unsupported),
 	key("follower.fetch.last.tiered.offset.enable", Boolean, "false", nil, Medium,
-		"Whether a new follower starts after the last offset in remote storage.").is(noTiers),
+		"Whether a new follower starts after the last offset in remote storage."),
 }

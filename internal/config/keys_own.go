@@ -9,6 +9,9 @@ const (
 	MinMemoryBytes     = 16 << 20
 )
 
+// RemoteCacheKey sizes the cache of what was downloaded from the store.
+const RemoteCacheKey = "tidemark.remote.cache.bytes"
+
 // slowLookupKey is the only own key that can change while the broker runs. Kafka stores it like any unknown key.
 const slowLookupKey = "tidemark.lookup.slow.ms"
 
@@ -41,6 +44,9 @@ var ownKeys = []Definition{
 		"Whether OAUTHBEARER without a validator accepts unsigned tokens, which any client can make. Only for tests."),
 	nullKey("tidemark.open.files", Int, atLeast(16), Medium,
 		"Maximum number of open log and index files; by default half of the process's limit, up to 32768."),
+	key(RemoteCacheKey, Long, "134217728", atLeast(16<<20), Medium,
+		"With tiered storage: memory in bytes for all that is downloaded from the store, in addition to "+
+			"tidemark.memory.bytes."),
 	key("tidemark.scrub.bytes.per.second", Long, "20971520", atLeast(1), Low,
 		"Maximum bytes per second that the background check of segments reads."),
 	key("tidemark.scrub.interval.ms", Long, "3600000", atLeast(0), Low,

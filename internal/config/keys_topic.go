@@ -85,16 +85,15 @@ var topicKeys = []Definition{
 			"remote.log.delete.on.disable=true."),
 	key("local.retention.ms", Long, "-2", atLeast(-2), Medium,
 		"With remote storage: how long in ms closed segments also stay on local disk. -2 means as long as "+
-			"retention.ms.").is(noTiers),
+			"retention.ms."),
 	key("local.retention.bytes", Long, "-2", atLeast(-2), Medium,
 		"With remote storage: how many bytes of a partition also stay on local disk. -2 means as much as "+
-			"retention.bytes.").is(noTiers),
+			"retention.bytes."),
 	key("remote.log.copy.disable", Boolean, "false", nil, Medium,
 		"Stops copying to remote storage. Existing remote data stays readable, subject to retention.ms and "+
-			"retention.bytes.").since(metadata.Kafka39).is(noTiers),
+			"retention.bytes.").since(metadata.Kafka39),
 	key("remote.log.delete.on.disable", Boolean, "false", nil, Medium,
-		"Whether the remote data of a topic is deleted when its remote storage is turned off.").
-		since(metadata.Kafka39).is(noTiers),
+		"Whether the remote data of a topic is deleted when its remote storage is turned off.").since(metadata.Kafka39),
 	nullKey("internal.segment.bytes", Int, nil, Medium,
 		"For tests: like segment.bytes, without a lower bound.").internal().since(metadata.Kafka41),
 }

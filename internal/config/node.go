@@ -19,6 +19,7 @@ type Node struct {
 	values         map[string]value  // of every defined key, defaults included
 	topicDefaults  map[string]value  // what topics without overrides get
 	broker         *Broker
+	plugins        *pluginSettings  // of the static configs
 	host           *Host            // nil outside a running broker
 	release        metadata.Release // the oldest that can run at the feature levels
 }
@@ -40,6 +41,7 @@ func NewNodeOfAnyRelease(static map[string]string) (*Node, error) {
 	if err := n.resolve(); err != nil {
 		return nil, err
 	}
+	n.plugins = n.readPlugins()
 	return n, nil
 }
 
@@ -118,11 +120,11 @@ func (d *Definition) value(props map[string]string) (value, error) {
 }
 
 // Unknown returns the static keys that neither Kafka nor Tidemark knows, sorted. Keys with the prefix of a listener,
-// those of Kafka's authorizer and the settings of plugins are known.
+// those of Kafka's authorizer and the settings of plugins are known, except those that the store in use lacks.
 func (n *Node) Unknown() []string {
 	var unknown []string
 	for name := range n.static {
-		if n.isUnknown(name) {
+		if n.isUnknown(name) || n.isMistypedStoreKey(name) {
 			unknown = append(unknown, name)
 		}
 	}
@@ -155,8 +157,7 @@ func isBrokerKey(name string) bool {
 
 func (n *Node) isPluginKey(name string) bool {
 	return strings.HasPrefix(name, "config.providers.") ||
-		strings.HasPrefix(name, n.values["remote.log.storage.manager.impl.prefix"].s) ||
-		strings.HasPrefix(name, n.values["remote.log.metadata.manager.impl.prefix"].s)
+		strings.HasPrefix(name, n.text(storePrefixKey)) || strings.HasPrefix(name, n.text(metadataPrefixKey))
 }
 
 // WithDynamic returns n with other dynamic configs in place of its own: clusterDefault of the BROKER resource "",

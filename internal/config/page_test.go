@@ -19,6 +19,8 @@ func TestConfigurationPage(t *testing.T) {
 		"cluster":     keysMarked(inCluster) + "\n",
 		"refused":     guardsTable(),
 		"unsupported": keysMarked(unsupported) + "\n",
+		"store":       pluginKeysTable(slices.Concat(storeKeys, folderKeys, s3Keys)),
+		"metadata":    pluginKeysTable(tierMetadataKeys),
 		"defaults":    olderDefaultsTable(),
 		"ignored":     ignoredTable(t),
 	} {
@@ -40,6 +42,20 @@ func ownKeysTable() string {
 		}
 		table += fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s |\n", name, strings.ToLower(d.Type.String()), usual,
 			validValues(d), changes, d.Doc)
+	}
+	return table
+}
+
+func pluginKeysTable(keys []Definition) string {
+	table := "| key | default | meaning |\n|---|---|---|\n"
+	for _, d := range keys {
+		usual := ""
+		if d.Required {
+			usual = "required"
+		} else if d.Default != "" {
+			usual = "`" + d.Default + "`"
+		}
+		table += fmt.Sprintf("| `%s` | %s | %s |\n", d.Name, usual, d.Doc)
 	}
 	return table
 }
@@ -83,12 +99,12 @@ var reasonsToIgnore = map[effect]string{
 	fixedConnection: "connections have fixed settings for this",
 	fixedRenewal:    "a node renews its own logins by the two window factors alone",
 	fixedQuorum:     "elections follow only the fetch time-out, and the metadata log is copied with fixed settings",
-	noTiers:         "tiered storage is not supported",
+	builtInTiers:    "tiered storage is built in, and has one cache: `" + RemoteCacheKey + "`",
 }
 
 func ignoredTable(t *testing.T) string {
 	table := "| reason | keys |\n|---|---|\n"
-	for e := noSuchPool; e <= noTiers; e++ {
+	for e := noSuchPool; e <= builtInTiers; e++ {
 		table += fmt.Sprintf("| %s | %s |\n", reasonsToIgnore[e], keysMarked(e))
 	}
 	for _, d := range kafkasKeys() {

@@ -1,9 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"tidemark/internal/java/properties"
 )
@@ -18,7 +20,7 @@ func ParseProperties(data []byte) (props map[string]string, remarks []string, er
 	props = make(map[string]string)
 	unknown := 0
 	for _, e := range entries {
-		if !isBrokerKey(e.Key) {
+		if !isBrokerKey(e.Key) && !isStoreKey(strings.TrimPrefix(e.Key, usualStorePrefix)) {
 			if mayBeSecret(e) {
 				remarks = append(remarks, fmt.Sprintf("line %d sets no known key and is ignored: if it continues the "+
 					"previous line, end that line with a backslash", e.Line))
@@ -60,6 +62,10 @@ func FillStandalone(props map[string]string) {
 		"transaction.state.log.min.isr":                    "1",
 		"share.coordinator.state.topic.replication.factor": "1",
 		"share.coordinator.state.topic.min.isr":            "1",
+	}
+	if strings.EqualFold(Trim(props[TiersKey]), "true") {
+		prefix := cmp.Or(Trim(props[metadataPrefixKey]), usualMetadataPrefix)
+		defaults[prefix+tierReplicationKey], defaults[prefix+tierMinISRKey] = "1", "1"
 	}
 	maps.Copy(defaults, props)
 	maps.Copy(props, defaults)

@@ -9,6 +9,9 @@ func Suggest(name string) string {
 	if broker := topicSynonyms[name]; broker != "" {
 		return broker // a topic key was used instead of the broker key
 	}
+	if strings.HasPrefix(name, usualStorePrefix) {
+		return Closest(name, storeKeyNames(usualStorePrefix))
+	}
 	prefix := ""
 	if base, ok := listenerBase(name); ok {
 		prefix, name = strings.TrimSuffix(name, base), base

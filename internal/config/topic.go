@@ -103,12 +103,16 @@ func (n *Node) checkTopicDefaults() error {
 	if !slices.Contains(n.broker.ProcessRoles, "broker") {
 		return nil
 	}
-	_, err := n.topicValues(anyRelease, nil)
-	return err
+	values, err := n.topicValues(anyRelease, nil)
+	if err != nil || !n.bool(TiersKey) {
+		return err
+	}
+	return checkLocalLimits(values)
 }
 
 // Topic returns the settings of the logs of a topic whose own configs are overrides; unknown ones are ignored.
-// It obeys the values of every release. The error is an [*Error] that names the first bad value.
+// It obeys the values of every release. The error is an [*Error] that names the first bad value. A caller that
+// opens a log also asks [NeverTiered].
 func (n *Node) Topic(overrides map[string]string) (commitlog.Config, error) {
 	overrides = maps.Clone(overrides)
 	for name := range removedKeys[TopicResource] {
@@ -118,7 +122,12 @@ func (n *Node) Topic(overrides map[string]string) (commitlog.Config, error) {
 	if err != nil {
 		return commitlog.Config{}, err
 	}
-	return logConfig(values), nil
+	c := logConfig(values)
+	// The broker's own switch does not count: the records are in the store even if this node cannot reach it.
+	c.RemoteStorageEnable = values["remote.storage.enable"].b && !c.CleanupPolicy.Compact()
+	c.RemoteLogCopyDisable = values["remote.log.copy.disable"].b
+	c.RemoteLogDeleteOnDisable = values["remote.log.delete.on.disable"].b
+	return c, nil
 }
 
 func logConfig(values map[string]value) commitlog.Config {

@@ -170,20 +170,7 @@ func (n *Node) checkTopic(configs, old map[string]string) error {
 	if err != nil {
 		return err
 	}
-	if err := checkCompactionLags(values); err != nil {
-		return err
-	}
-	if values["remote.storage.enable"].b { // not supported, regardless of remote.log.storage.system.enable
-		return invalidConfig("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with " +
-			"remote log storage.")
-	}
-	if strings.EqualFold(old["remote.storage.enable"], "true") && !values["remote.log.delete.on.disable"].b {
-		return invalidConfig("It is invalid to disable remote storage without deleting remote data. If you want to keep " +
-			"the remote data and turn to read only, please set `remote.storage.enable=true,remote.log.copy.disable=true`. " +
-			"If you want to disable remote storage and delete all remote data, please set " +
-			"`remote.storage.enable=false,remote.log.delete.on.disable=true`.")
-	}
-	return nil
+	return firstError(checkCompactionLags(values), n.checkTiered(values, old))
 }
 
 var clientSelectors = []string{

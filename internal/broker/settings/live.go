@@ -74,5 +74,6 @@ func (l *Live) Topic(image *metadata.Image, topic string) replica.TopicConfig {
 		l.log.Warn("topic has invalid configs; ignoring them", "topic", topic, "error", err)
 		log, _ = node.Topic(node.ValidOverrides(overrides))
 	}
+	log.RemoteStorageEnable = log.RemoteStorageEnable && !config.NeverTiered(topic)
 	return replica.TopicConfig{Log: log, MinInSyncReplicas: int(log.MinInsyncReplicas)}
 }

@@ -24,5 +24,6 @@ func TieredTopics(image *metadata.Image) []string {
 
 // IsTiered reports whether a topic is one of [TieredTopics].
 func IsTiered(image *metadata.Image, topic string) bool {
-	return strings.EqualFold(config.Trim(image.Config(metadata.TopicConfigs(topic)).Map()[TieredKey]), "true")
+	return !config.NeverTiered(topic) &&
+		strings.EqualFold(config.Trim(image.Config(metadata.TopicConfigs(topic)).Map()[TieredKey]), "true")
 }

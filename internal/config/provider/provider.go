@@ -134,8 +134,8 @@ func Resolve(props map[string]string, system System) (map[string]string, error) 
 }
 
 func isSecret(key string) bool {
-	return slices.ContainsFunc([]string{"password", "passphrase", "secret", "secret.key", "jaas.config", "keystore.key"},
-		func(ending string) bool { return strings.HasSuffix(key, ending) })
+	return slices.ContainsFunc([]string{"password", "passphrase", "secret", "secret.key", "jaas.config", "keystore.key",
+		"secret.access.key", "session.token"}, func(ending string) bool { return strings.HasSuffix(key, ending) })
 }
 
 // HoldsSecrets reports whether props spells out a password or a key instead of taking it from a provider.

@@ -44,8 +44,23 @@ type S3 struct {
 
 	AccessKeyID, SecretAccessKey, SessionToken Secret
 	CredentialsFile                            string
+	CredentialSource                           CredentialSource // if there are neither keys nor a file
 	SkipCertificateCheck                       bool
 }
+
+// CredentialSource is a place where AWS's own tools look for credentials.
+type CredentialSource string
+
+// The sources. AnySource tries the next five in this order.
+const (
+	AnySource       CredentialSource = ""
+	FromEnvironment CredentialSource = "the environment"
+	FromWebIdentity CredentialSource = "the web identity"
+	FromProfile     CredentialSource = "the profile"
+	FromContainer   CredentialSource = "the container's role"
+	FromInstance    CredentialSource = "the instance's role"
+	Anonymous       CredentialSource = "no credentials"
+)
 
 // Secret is a text that no log may show. Only a conversion to string reveals it.
 type Secret string

@@ -4,6 +4,7 @@ package bucket
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"time"
 )
@@ -14,6 +15,17 @@ var ErrNotFound = errors.New("no such object")
 
 // ToEnd is the end of a range that reaches the end of its object.
 const ToEnd = -1
+
+// ErrTooLong is wrapped by the error for a body that is longer than its Put has announced.
+var ErrTooLong = errors.New("the body is longer than announced")
+
+// CheckRange refuses arguments of Get that make no range.
+func CheckRange(from, to int64) error {
+	if from < 0 || to < from && to != ToEnd {
+		return fmt.Errorf("invalid range from %d to %d", from, to)
+	}
+	return nil
+}
 
 // Store holds objects under keys. It is safe for concurrent use, and every call ends when its context does. An error
 // names the object, or the setting that is wrong, and never a secret.

@@ -9,8 +9,12 @@ import (
 type Meter struct {
 	Requests atomic.Int64
 	Bytes    atomic.Int64
+}
 
-	outer *Meter
+// meters is the list that a context carries.
+type meters struct {
+	*Meter
+	outer *meters
 }
 
 type meterKey struct{}
@@ -18,13 +22,17 @@ type meterKey struct{}
 // Measure returns a context whose requests count in a new Meter, and in those that ctx has already.
 func Measure(ctx context.Context) (context.Context, *Meter) {
 	m := new(Meter)
-	m.outer, _ = ctx.Value(meterKey{}).(*Meter)
-	return context.WithValue(ctx, meterKey{}, m), m
+	return countIn(ctx, m), m
+}
+
+func countIn(ctx context.Context, m *Meter) context.Context {
+	outer, _ := ctx.Value(meterKey{}).(*meters)
+	return context.WithValue(ctx, meterKey{}, &meters{m, outer})
 }
 
 // Count adds to the meters of ctx. A [Store] calls it for each request that it sends, and for each byte that it moves.
 func Count(ctx context.Context, requests, bytes int64) {
-	for m, _ := ctx.Value(meterKey{}).(*Meter); m != nil; m = m.outer {
+	for m, _ := ctx.Value(meterKey{}).(*meters); m != nil; m = m.outer {
 		m.Requests.Add(requests)
 		m.Bytes.Add(bytes)
 	}

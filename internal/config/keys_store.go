@@ -1,0 +1,163 @@
+package config
+
+import (
+	"math"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// The keys that choose Kafka's plug-ins, and the classes whose work Tidemark does itself.
+const (
+	managerKey         = "remote.log.storage.manager.class.name"
+	metadataManagerKey = "remote.log.metadata.manager.class.name"
+	storePrefixKey     = "remote.log.storage.manager.impl.prefix"
+	metadataPrefixKey  = "remote.log.metadata.manager.impl.prefix"
+
+	usualStorePrefix    = "rsm.config."
+	usualMetadataPrefix = "rlmm.config."
+
+	aivenManager         = "io.aiven.kafka.tieredstorage.RemoteStorageManager"
+	folderBackend        = "io.aiven.kafka.tieredstorage.storage.filesystem.FileSystemStorage"
+	s3Backend            = "io.aiven.kafka.tieredstorage.storage.s3.S3Storage"
+	topicMetadataManager = "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager"
+)
+
+// Keys of the plug-ins, without their prefix.
+const (
+	backendKey         = "storage.backend.class"
+	rootKey            = "storage.root"
+	accessKeyKey       = "storage.aws.access.key.id"
+	secretKeyKey       = "storage.aws.secret.access.key"
+	credentialsFileKey = "storage.aws.credentials.file"
+	credentialsClass   = "storage.aws.credentials.provider.class"
+	keyPairsKey        = "encryption.key.pairs"
+	tierReplicationKey = "remote.log.metadata.topic.replication.factor"
+	tierMinISRKey      = "remote.log.metadata.topic.min.isr"
+)
+
+// storeKeys are the keys of Aiven's plug-in that hold for every store.
+var storeKeys = []Definition{
+	requiredKey(backendKey, Class, nil, High, "`"+s3Backend+"`, or `"+folderBackend+"` for a folder."),
+	requiredKey("chunk.size", Int, between(1, math.MaxInt32/2), High,
+		"Bytes of a segment that are compressed and encrypted together, and then read together. 4194304 is usual."),
+	key("key.prefix", String, "", nil, High, "Put before the key of each object, without a separator."),
+	key("key.prefix.mask", Boolean, "false", nil, Low, "Whether messages hide that prefix."),
+	key("segment.format", String, "kafka", oneOf("kafka", "iceberg"), Medium, "Only kafka is supported."),
+	key("compression.enabled", Boolean, "false", nil, High, "Whether new segments are compressed with zstd."),
+	key("compression.heuristic.enabled", Boolean, "false", nil, High,
+		"Leaves a segment uncompressed if its first batch has a codec."),
+	key("encryption.enabled", Boolean, "false", nil, High, "Whether new segments are encrypted."),
+	nullKey("encryption.key.pair.id", String, nil, High, "The RSA key pair for new segments."),
+	key(keyPairsKey, List, "", anyList, High, "The ids of all key pairs. Each ID needs the PEM files "+
+		"`encryption.key.pairs.ID.public.key.file` and `.private.key.file`."),
+	key("custom.metadata.fields.include", List, "",
+		list(listOptions{allowed: []string{"REMOTE_SIZE", "OBJECT_PREFIX", "OBJECT_KEY"}}), Low,
+		"What the metadata topic notes of each segment: REMOTE_SIZE, OBJECT_PREFIX, OBJECT_KEY."),
+	nullKey("upload.rate.limit.bytes.per.second", Int, between(1<<20, 1e9), Medium,
+		"Limits the uploads of the broker."),
+}
+
+var folderKeys = []Definition{
+	requiredKey(rootKey, String, nonEmptyString, High, "With a folder as the store: its path."),
+}
+
+var s3Keys = []Definition{
+	requiredKey("storage.s3.bucket.name", String, nonEmptyString, High, "With S3: the bucket."),
+	requiredKey("storage.s3.region", String, nil, Medium, "With S3: the region of the bucket."),
+	nullKey("storage.s3.endpoint.url", String, endpointURL, Low, "The address of a store other than Amazon's."),
+	nullKey("storage.s3.path.style.access.enabled", Boolean, nil, Low, "Whether the bucket is part of the path, and "+
+		"not of the host name. If not set, it is part of the path except at Amazon, Google and Alibaba."),
+	key("storage.s3.multipart.upload.part.size", Int, "26214400", between(5<<20, math.MaxInt32-8), Medium,
+		"Bytes in each part of an upload. Up to four parts are in memory at once."),
+	key("storage.s3.storage.class", String, "STANDARD", nonEmptyString, Low,
+		"The storage class of new objects. GLACIER and DEEP_ARCHIVE are refused, because they cannot be read."),
+	nullKey("storage.s3.api.call.timeout", Long, atLeast(1), Low,
+		"Time in ms for a request with its retries. If not set, a request is tried five times."),
+	nullKey("storage.s3.api.call.attempt.timeout", Long, atLeast(1), Low,
+		"Time in ms after which a try that moves no byte is given up; 30 s if not set."),
+	nullKey(accessKeyKey, Password, nonEmptyPassword, Medium, "Static credentials: the id."),
+	nullKey(secretKeyKey, Password, nonEmptyPassword, Medium, "Static credentials: the secret."),
+	nullKey("storage.aws.session.token", Password, nonEmptyPassword, Medium, "Static credentials: a session's token."),
+	nullKey(credentialsFileKey, String, nil, Medium,
+		"A properties file with the three keys above. It is read again when it changes."),
+	nullKey(credentialsClass, Class, nil, Low,
+		"A provider class of the AWS SDK, which limits the search for credentials to its source."),
+	key("storage.aws.certificate.check.enabled", Boolean, "true", nil, Low,
+		"Whether the store's TLS certificate is checked."),
+}
+
+// idleStoreKeys begin the keys of the plug-in that have no effect here.
+var idleStoreKeys = []string{"fetch.chunk.cache.", "fetch.indexes.cache.", "fetch.manifest.cache.", "metrics.",
+	"storage.aws.checksum.check.enabled", "storage.s3.legacy.md5.plugin.enabled", "storage.overwrite.enabled"}
+
+var tierMetadataKeys = []Definition{
+	key("remote.log.metadata.topic.num.partitions", Int, "50", atLeast(1), Low,
+		"Partitions of `__remote_log_metadata`. It must match the topic once that exists."),
+	key(tierReplicationKey, Short, "3", atLeast(1), Low, "Its replication factor; 1 on a single node."),
+	key(tierMinISRKey, Short, "2", atLeast(1), Low, "Its min.insync.replicas; 1 on a single node."),
+	key("remote.log.metadata.topic.retention.ms", Long, "-1", nil, Low,
+		"Its retention.ms, which must exceed that of every tiered topic."),
+	key("remote.log.metadata.consume.wait.ms", Long, "120000", atLeast(0), Low,
+		"Time in ms for which a broker waits to read back what it wrote there."),
+}
+
+// parsePrefixed returns the values of keys that props has under a prefix, by their names without it.
+func parsePrefixed(prefix string, keys []Definition, props map[string]string) (map[string]value, error) {
+	values := make(map[string]value, len(keys))
+	for _, def := range keys {
+		name := def.Name
+		def.Name = prefix + name
+		v, err := def.value(props)
+		if err != nil {
+			return nil, err
+		}
+		values[name] = v
+	}
+	return values, nil
+}
+
+// storeKeyNames returns the keys of the store that have a definition.
+func storeKeyNames(prefix string) []string {
+	var names []string
+	for _, def := range slices.Concat(storeKeys, folderKeys, s3Keys) {
+		names = append(names, prefix+def.Name)
+	}
+	return names
+}
+
+// isStoreKey reports whether the plug-in has a key, which is given without its prefix.
+func isStoreKey(name string) bool {
+	_, isFile := keyPairOf(name)
+	return isFile || slices.Contains(storeKeyNames(""), name) ||
+		slices.ContainsFunc(idleStoreKeys, func(idle string) bool { return strings.HasPrefix(name, idle) })
+}
+
+// keyPairOf returns the id in the key of a key pair's file.
+func keyPairOf(name string) (id string, ok bool) {
+	rest, ok := strings.CutPrefix(name, keyPairsKey+".")
+	for _, ending := range []string{".public.key.file", ".private.key.file"} {
+		if id, found := strings.CutSuffix(rest, ending); ok && found {
+			return id, true
+		}
+	}
+	return "", false
+}
+
+func nonEmptyPassword(name string, v value) error {
+	if v.s == "" {
+		return invalidConfig("%s value must not be empty", name)
+	}
+	return nil
+}
+
+// endpointURL never quotes the value, which may hold a password.
+func endpointURL(name string, v value) error {
+	u, err := url.Parse(v.s)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" ||
+		strings.Trim(u.Path, "/") != "" {
+		return invalidConfig("Invalid value for configuration %s: it must have the form https://HOST[:PORT] or "+
+			"http://HOST[:PORT], without a user or a path", name)
+	}
+	return nil
+}

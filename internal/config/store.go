@@ -1,0 +1,213 @@
+package config
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"tidemark/internal/config/provider"
+	"tidemark/internal/storage/tier"
+)
+
+// usualChunkBytes stands in where nothing is uploaded.
+const usualChunkBytes = 4 << 20
+
+// StoreSettings returns the store that the properties of a tool describe. They may be a whole server.properties, or
+// only the keys that reading needs, with or without their prefix. None is required: Root and S3.Bucket are both empty if
+// the properties name no store. The error is an [*Error], or one of a config provider.
+func StoreSettings(props map[string]string) (tier.Settings, error) {
+	if class := Trim(props[managerKey]); class != "" && class != aivenManager {
+		return tier.Settings{}, checkManager(class)
+	}
+	r := storeReader{prefix: cmp.Or(Trim(props[storePrefixKey]), usualStorePrefix), props: map[string]string{},
+		reading: true}
+	placeholders := false
+	for name, text := range props {
+		if _, twice := props[r.prefix+name]; isStoreKey(name) && !twice {
+			name = r.prefix + name
+		}
+		if strings.HasPrefix(name, r.prefix) || name == RemoteCacheKey || strings.HasPrefix(name, provider.Key) {
+			r.props[name], placeholders = text, placeholders || strings.Contains(text, "${")
+		}
+	}
+	if placeholders { // those of other keys may name files that only the broker's machine has
+		var err error
+		if r.props, err = provider.Resolve(r.props, provider.Local()); err != nil {
+			return tier.Settings{}, err
+		}
+	}
+	cache, err := ownDefinitions().Lookup(RemoteCacheKey).value(r.props)
+	if err != nil {
+		return tier.Settings{}, err
+	}
+	s, err := r.read()
+	s.CacheBytes = cache.i
+	return s, err
+}
+
+// storeReader turns the keys of Aiven's plug-in into settings.
+type storeReader struct {
+	prefix  string
+	props   map[string]string
+	reading bool // for a tool, which requires no key
+}
+
+func (r storeReader) has(name string) bool {
+	_, ok := r.props[r.prefix+name]
+	return ok
+}
+
+func (r storeReader) parse(keys []Definition) (map[string]value, error) {
+	if r.reading {
+		keys = slices.Clone(keys)
+		for i := range keys {
+			keys[i].Null, keys[i].Required = keys[i].Null || keys[i].Required, false
+		}
+	}
+	return parsePrefixed(r.prefix, keys, r.props)
+}
+
+func (r storeReader) read() (tier.Settings, error) {
+	v, err := r.parse(storeKeys)
+	if err != nil {
+		return tier.Settings{}, err
+	}
+	s := tier.Settings{
+		KeyPrefix: v["key.prefix"].s, MaskPrefix: v["key.prefix.mask"].b,
+		ChunkBytes: cmp.Or(int32(v["chunk.size"].i), usualChunkBytes),
+		Compress:   v["compression.enabled"].b, CompressPlainOnly: v["compression.heuristic.enabled"].b,
+		CustomFields:         v["custom.metadata.fields.include"].list,
+		UploadBytesPerSecond: v["upload.rate.limit.bytes.per.second"].i,
+	}
+	if v["segment.format"].s != "kafka" {
+		return s, invalidConfig("%ssegment.format=%s is not supported: Tidemark stores segments, not tables. Remove the "+
+			"key if no topic is tiered yet, or else keep Kafka", r.prefix, v["segment.format"].s)
+	}
+	if s.CompressPlainOnly && !s.Compress {
+		return s, invalidConfig("%scompression.enabled must be enabled if %[1]scompression.heuristic.enabled is", r.prefix)
+	}
+	err = firstError(r.readBackend(&s, v[backendKey].s), r.readKeyPairs(&s, v))
+	return s, err
+}
+
+func (r storeReader) readBackend(s *tier.Settings, class string) (err error) {
+	guessed := class == "" && r.reading
+	switch {
+	case class == folderBackend, guessed && r.has(rootKey):
+		v, err := r.parse(folderKeys)
+		s.Root = v[rootKey].s
+		return err
+	case class == s3Backend, guessed:
+		s.S3, err = r.readS3()
+		return err
+	case strings.HasSuffix(class, ".GcsStorage"):
+		return invalidConfig("%[1]s"+backendKey+"=%[2]s is not supported, but Google serves the same bucket by the S3 "+
+			"protocol. Create an HMAC key for the service account, and set:\n"+
+			"  %[1]s"+backendKey+"="+s3Backend+"\n"+
+			"  %[1]sstorage.s3.endpoint.url=https://storage.googleapis.com\n"+
+			"  %[1]sstorage.s3.region=auto\n"+
+			"  %[1]sstorage.s3.bucket.name=%[3]s\n"+
+			"  %[1]s"+accessKeyKey+"=ACCESS_ID\n"+
+			"  %[1]s"+secretKeyKey+"=SECRET",
+			r.prefix, class, cmp.Or(Trim(r.props[r.prefix+"storage.gcs.bucket.name"]), "BUCKET"))
+	default:
+		return invalidConfig("%s%s=%s is not supported. Copy the objects under the same keys to a store with the S3 "+
+			"protocol and set it to %s, or to a folder and set it to %s", r.prefix, backendKey, class, s3Backend,
+			folderBackend)
+	}
+}
+
+// readKeyPairs keeps the key pairs when encryption is off, because older segments may need them.
+func (r storeReader) readKeyPairs(s *tier.Settings, v map[string]value) error {
+	for name := range r.props {
+		if rest, ok := strings.CutPrefix(name, r.prefix); ok {
+			if id, ok := keyPairOf(rest); ok && (r.reading || slices.Contains(v[keyPairsKey].list, id)) {
+				if s.KeyPairs == nil {
+					s.KeyPairs = map[string]tier.KeyPair{}
+				}
+				files := r.prefix + keyPairsKey + "." + id
+				s.KeyPairs[id] = tier.KeyPair{PublicFile: Trim(r.props[files+".public.key.file"]),
+					PrivateFile: Trim(r.props[files+".private.key.file"])}
+			}
+		}
+	}
+	if r.reading || !v["encryption.enabled"].b {
+		return nil
+	}
+	required := []Definition{requiredKey("encryption.key.pair.id", String, nonEmptyString, High, ""),
+		requiredKey(keyPairsKey, List, nil, High, "")}
+	for _, id := range v[keyPairsKey].list {
+		for _, ending := range []string{".public.key.file", ".private.key.file"} {
+			required = append(required, requiredKey(keyPairsKey+"."+id+ending, String, nonEmptyString, High, ""))
+		}
+	}
+	if _, err := r.parse(required); err != nil {
+		return err
+	}
+	if s.EncryptWith = v["encryption.key.pair.id"].s; !slices.Contains(v[keyPairsKey].list, s.EncryptWith) {
+		return invalidConfig("Encryption key '%s' must be provided: add it to %s%s", s.EncryptWith, r.prefix, keyPairsKey)
+	}
+	return nil
+}
+
+func (r storeReader) readS3() (tier.S3, error) {
+	v, err := r.parse(s3Keys)
+	if err != nil {
+		return tier.S3{}, err
+	}
+	s := tier.S3{
+		Bucket: v["storage.s3.bucket.name"].s, Region: v["storage.s3.region"].s, Endpoint: v["storage.s3.endpoint.url"].s,
+		PartBytes: v["storage.s3.multipart.upload.part.size"].i, StorageClass: v["storage.s3.storage.class"].s,
+		CallTimeout:    saturated(v["storage.s3.api.call.timeout"].i, time.Millisecond),
+		AttemptTimeout: saturated(v["storage.s3.api.call.attempt.timeout"].i, time.Millisecond),
+		AccessKeyID:    tier.Secret(v[accessKeyKey].s), SecretAccessKey: tier.Secret(v[secretKeyKey].s),
+		SessionToken: tier.Secret(v["storage.aws.session.token"].s), CredentialsFile: v[credentialsFileKey].s,
+		SkipCertificateCheck: !v["storage.aws.certificate.check.enabled"].b,
+	}
+	if style := v["storage.s3.path.style.access.enabled"]; !style.null {
+		s.PathStyle = &style.b
+	}
+	if !r.reading && (s.StorageClass == "GLACIER" || s.StorageClass == "DEEP_ARCHIVE") {
+		return s, badValue(r.prefix+"storage.s3.storage.class", s.StorageClass,
+			"Objects of an archive class cannot be read. GLACIER_IR is the cheapest class that can")
+	}
+	if r.has(accessKeyKey) != r.has(secretKeyKey) {
+		return s, invalidConfig("%s%s and %[1]s%[3]s must be defined together", r.prefix, accessKeyKey, secretKeyKey)
+	}
+	if given := filter([]string{accessKeyKey, credentialsFileKey, credentialsClass}, r.has); len(given) > 1 {
+		return s, invalidConfig("%s%s and %[1]s%[3]s both name credentials: remove one", r.prefix, given[0], given[1])
+	}
+	s.CredentialSource, err = r.credentialSource(v[credentialsClass].s)
+	return s, err
+}
+
+// credentialSources gives the source for each provider class of the AWS SDK that needs no arguments.
+var credentialSources = map[string]tier.CredentialSource{
+	"AnonymousCredentialsProvider":               tier.Anonymous,
+	"ContainerCredentialsProvider":               tier.FromContainer,
+	"DefaultCredentialsProvider":                 tier.AnySource,
+	"EnvironmentVariableCredentialsProvider":     tier.FromEnvironment,
+	"InstanceProfileCredentialsProvider":         tier.FromInstance,
+	"ProfileCredentialsProvider":                 tier.FromProfile,
+	"StsWebIdentityTokenFileCredentialsProvider": tier.FromWebIdentity,
+	"WebIdentityTokenFileCredentialsProvider":    tier.FromWebIdentity,
+}
+
+func (r storeReader) credentialSource(class string) (tier.CredentialSource, error) {
+	source, known := credentialSources[class[strings.LastIndex(class, ".")+1:]]
+	if class == "" || known && strings.HasPrefix(class, "software.amazon.awssdk.") {
+		return source, nil
+	}
+	return source, invalidConfig("%s%s=%s is not supported. Remove the key, or let another program keep credentials in "+
+		"the file of %[1]s%[4]s. Of the AWS SDK's classes, these work: %[5]s", r.prefix, credentialsClass, class,
+		credentialsFileKey, strings.Join(slices.Sorted(maps.Keys(credentialSources)), ", "))
+}
+
+// isMistypedStoreKey reports whether a key has the prefix of a store in use, which does not know it.
+func (n *Node) isMistypedStoreKey(name string) bool {
+	rest, ok := strings.CutPrefix(name, n.text(storePrefixKey))
+	return ok && n.bool(TiersKey) && n.plugins.err == nil && !isStoreKey(rest) &&
+		!strings.HasPrefix(name, n.text(metadataPrefixKey))
+}

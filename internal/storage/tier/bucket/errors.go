@@ -1,0 +1,54 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// Op is a method of a [Store], as messages name it.
+type Op string
+
+// The methods.
+const (
+	OpGet    Op = "get"
+	OpPut    Op = "put"
+	OpList   Op = "list"
+	OpDelete Op = "delete"
+)
+
+// Error is the failure of a call to a [Store].
+type Error struct {
+	Op    Op
+	Key   string // or the prefix of a listing
+	Store string // such as s3://shelf
+	Err   error
+}
+
+func (e *Error) Error() string { return fmt.Sprintf("%s %q in %s: %v", e.Op, e.Key, e.Store, e.Err) }
+
+// Unwrap returns the cause.
+func (e *Error) Unwrap() error { return e.Err }
+
+// Masked returns a store whose errors do not show the prefix of its keys.
+func Masked(store Store, prefix string) Store {
+	mask := func(err error) error {
+		e, ok := errors.AsType[*Error](err)
+		if !ok || prefix == "" || !strings.HasPrefix(e.Key, prefix) {
+			return err
+		}
+		key := "<prefix>/" + e.Key[len(prefix):]
+		return &Error{e.Op, key, e.Store, reworded{strings.ReplaceAll(e.Err.Error(), e.Key, key), e.Err}}
+	}
+	return wrapped{store, func(ctx context.Context, _ Op) (context.Context, func(error) error) { return ctx, mask }}
+}
+
+// reworded is an error with another text.
+type reworded struct {
+	text string
+	err  error
+}
+
+func (r reworded) Error() string { return r.text }
+func (r reworded) Unwrap() error { return r.err }

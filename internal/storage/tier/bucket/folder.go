@@ -1,0 +1,292 @@
+package bucket
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+
+	"tidemark/vfs"
+)
+
+// A Put writes to the file KEY.RANDOM.unfinished, and renames it.
+const (
+	unfinishedSuffix = ".unfinished"
+	randomLength     = 8
+)
+
+// Folder returns the store whose objects are the files below root, with their paths as keys. It also implements
+// [Unfinished]. The root must exist: a missing one may be a volume that is not mounted, and must not pass for empty.
+func Folder(fsys vfs.FS, root string) Store { return &folder{fs: fsys, root: filepath.Clean(root)} }
+
+type folder struct {
+	fs   vfs.FS
+	root string
+	// shape keeps the removal of an empty folder from falling between its creation and that of its first file.
+	shape sync.RWMutex
+}
+
+var errBadKey = errors.New("the key is no path inside the folder")
+
+// path returns the file of a key. As in Aiven's plug-in, doubled slashes count as one.
+func (f *folder) path(key string) (string, error) {
+	parts := strings.Split(key, "/")
+	_, unfinished := unfinishedKey(key)
+	if unfinished || parts[len(parts)-1] == "" || strings.ContainsRune(key, 0) || !staysInside(parts) {
+		return "", errBadKey
+	}
+	return filepath.Join(f.root, key), nil
+}
+
+func staysInside(parts []string) bool {
+	for _, part := range parts {
+		if part == "." || part == ".." {
+			return false
+		}
+	}
+	return true
+}
+
+// unfinishedKey returns the key that a temporary file was meant for.
+func unfinishedKey(name string) (key string, ok bool) {
+	rest, ok := strings.CutSuffix(name, unfinishedSuffix)
+	if dot := len(rest) - randomLength - 1; ok && dot > 0 && rest[dot] == '.' {
+		return rest[:dot], true
+	}
+	return "", false
+}
+
+func isMissing(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+}
+
+// begin counts a request, and returns the file of its key.
+func (f *folder) begin(ctx context.Context, key string) (string, error) {
+	if err := ctx.Err(); err != nil {
+		return "", err
+	}
+	Count(ctx, 1, 0)
+	return f.path(key)
+}
+
+// fail keeps only the text of an error of the disk, without its path. The path may show a masked prefix, and the error
+// must not pass for one of a log directory.
+func (f *folder) fail(op Op, key string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		err = errors.New(e.Op + ": " + e.Err.Error())
+	} else if e, ok := errors.AsType[*os.LinkError](err); ok {
+		err = errors.New(e.Op + ": " + e.Err.Error())
+	}
+	return &Error{op, key, f.root, err}
+}
+
+func (f *folder) checkRoot() error {
+	info, err := f.fs.Stat(f.root)
+	if isMissing(err) || err == nil && !info.IsDir() {
+		return errors.New("there is no such folder: create or mount it, or correct storage.root")
+	}
+	return err
+}
+
+func (f *folder) Get(ctx context.Context, key string, from, to int64) (io.ReadCloser, error) {
+	body, err := f.open(ctx, key, from, to)
+	if isMissing(err) {
+		if err = f.checkRoot(); err == nil {
+			err = ErrNotFound
+		}
+	}
+	return body, f.fail(OpGet, key, err)
+}
+
+func (f *folder) open(ctx context.Context, key string, from, to int64) (io.ReadCloser, error) {
+	name, err := f.begin(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	if err := CheckRange(from, to); err != nil {
+		return nil, err
+	}
+	info, err := f.fs.Stat(name)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() { // opening a pipe would wait for ever
+		return nil, fs.ErrNotExist
+	}
+	file, err := f.fs.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	if info, err = file.Stat(); err != nil { // a Put may have replaced the file
+		return nil, errors.Join(err, file.Close())
+	}
+	if to == ToEnd || to > info.Size() {
+		to = info.Size()
+	}
+	return &fileBody{ctx: ctx, folder: f, key: key, file: file, next: from, end: to}, nil
+}
+
+type fileBody struct {
+	ctx       context.Context //nolint:containedctx // the body belongs to the call of Get
+	folder    *folder
+	key       string
+	file      vfs.File
+	next, end int64
+}
+
+func (b *fileBody) Read(p []byte) (int, error) {
+	if b.next >= b.end {
+		return 0, io.EOF
+	}
+	if err := b.ctx.Err(); err != nil {
+		return 0, b.folder.fail(OpGet, b.key, err)
+	}
+	p = p[:min(int64(len(p)), b.end-b.next)]
+	n, err := b.file.ReadAt(p, b.next)
+	b.next += int64(n)
+	Count(b.ctx, 0, int64(n))
+	if n == len(p) {
+		return n, nil
+	}
+	if errors.Is(err, io.EOF) {
+		err = errors.New("the file has become shorter")
+	}
+	return n, b.folder.fail(OpGet, b.key, err)
+}
+
+func (b *fileBody) Close() error { return b.folder.fail(OpGet, b.key, b.file.Close()) }
+
+func (f *folder) Put(ctx context.Context, key string, body io.Reader, maxSize int64) (int64, error) {
+	name, err := f.begin(ctx, key)
+	if err != nil {
+		return 0, f.fail(OpPut, key, err)
+	}
+	temporary := name + "." + rand.Text()[:randomLength] + unfinishedSuffix
+	file, err := f.create(temporary)
+	if err != nil {
+		return 0, f.fail(OpPut, key, err)
+	}
+	source := &sourceReader{ctx: ctx, body: body, left: maxSize}
+	size, err := io.CopyBuffer(io.NewOffsetWriter(file, 0), source, make([]byte, min(max(maxSize, 0), 256<<10)+1))
+	if err == nil {
+		err = file.Sync()
+	}
+	if err = errors.Join(err, file.Close()); err == nil {
+		err = f.publish(temporary, name)
+	}
+	if err == nil {
+		return size, nil
+	}
+	_ = f.remove(temporary) // what stays is listed as unfinished
+	if source.err != nil {
+		return 0, &Error{OpPut, key, f.root, source.err}
+	}
+	return 0, f.fail(OpPut, key, err)
+}
+
+func (f *folder) create(name string) (file vfs.File, err error) {
+	if err := f.checkRoot(); err != nil {
+		return nil, err
+	}
+	f.shape.RLock()
+	defer f.shape.RUnlock()
+	for range 5 { // another broker may remove a folder while it is empty
+		if err = f.fs.MkdirAll(filepath.Dir(name), 0o755); err == nil {
+			file, err = f.fs.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	return file, err
+}
+
+// publish syncs every folder up to the root, because whoever created one may not have synced it yet.
+func (f *folder) publish(temporary, name string) error {
+	f.shape.RLock()
+	defer f.shape.RUnlock()
+	err := f.fs.Rename(temporary, name)
+	for err == nil && name != f.root {
+		name = filepath.Dir(name)
+		err = f.fs.SyncDir(name)
+	}
+	return err
+}
+
+// sourceReader reads the body of a Put, and keeps its error apart from those of the store.
+type sourceReader struct {
+	ctx  context.Context //nolint:containedctx // it lives for one call of Put
+	body io.Reader
+	left int64
+	err  error
+}
+
+func (s *sourceReader) Read(p []byte) (int, error) {
+	if s.err = s.ctx.Err(); s.err != nil {
+		return 0, s.err
+	}
+	n, err := s.body.Read(p)
+	Count(s.ctx, 0, int64(n))
+	if s.left -= int64(n); s.left < 0 {
+		n, err = 0, ErrTooLong
+	}
+	if err != io.EOF { //nolint:errorlint // Read returns io.EOF itself
+		s.err = err
+	}
+	return n, err
+}
+
+func (f *folder) Delete(ctx context.Context, key string) error {
+	name, err := f.begin(ctx, key)
+	if err == nil {
+		err = f.remove(name)
+	}
+	return f.fail(OpDelete, key, err)
+}
+
+// remove removes a file durably, and then the folders that are empty without it.
+func (f *folder) remove(name string) error {
+	info, err := f.fs.Stat(name)
+	if isMissing(err) || err == nil && info.IsDir() {
+		return f.checkRoot()
+	}
+	if err := f.fs.Remove(name); err != nil && !isMissing(err) {
+		return err
+	}
+	dir := filepath.Dir(name)
+	if err := f.fs.SyncDir(dir); err != nil && !isMissing(err) {
+		return fmt.Errorf("sync: %w", err)
+	}
+	f.shape.Lock()
+	defer f.shape.Unlock()
+	for dir != f.root && f.removeEmpty(dir) {
+		dir = filepath.Dir(dir)
+	}
+	return nil
+}
+
+// removeEmpty spares a link to a folder, which Remove would take whatever the folder holds.
+func (f *folder) removeEmpty(dir string) bool {
+	errFull := errors.New("not empty")
+	return vfs.EachEntry(f.fs, dir, func(fs.DirEntry) error { return errFull }) == nil && !f.isLink(dir) &&
+		f.fs.Remove(dir) == nil
+}
+
+func (f *folder) isLink(dir string) bool {
+	return vfs.EachEntry(f.fs, filepath.Dir(dir), func(e fs.DirEntry) error {
+		if e.Name() == filepath.Base(dir) && !e.IsDir() {
+			return fs.ErrInvalid
+		}
+		return nil
+	}) != nil
+}

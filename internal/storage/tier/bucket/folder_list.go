@@ -1,0 +1,113 @@
+package bucket
+
+import (
+	"context"
+	"io/fs"
+	"path/filepath"
+	"strings"
+)
+
+func (f *folder) List(ctx context.Context, q Query) ([]Object, error) {
+	files, err := f.files(ctx, q, func(name string) bool {
+		_, unfinished := unfinishedKey(name)
+		return !unfinished
+	})
+	return q.Select(files), f.fail(OpList, q.Prefix, err)
+}
+
+func (f *folder) ListUnfinished(ctx context.Context, prefix string) ([]Object, error) {
+	q := Query{Prefix: prefix}
+	files, err := f.files(ctx, q, isUnfinished)
+	for i := range files {
+		files[i].Key, _ = unfinishedKey(files[i].Key)
+	}
+	return q.Select(files), f.fail(OpList, prefix, err)
+}
+
+func isUnfinished(name string) bool {
+	_, ok := unfinishedKey(name)
+	return ok
+}
+
+func (f *folder) DeleteUnfinished(ctx context.Context, key string) error {
+	if _, err := f.path(key); err != nil {
+		return f.fail(OpDelete, key, err)
+	}
+	files, err := f.files(ctx, Query{Prefix: key}, isUnfinished)
+	for _, file := range files {
+		if of, _ := unfinishedKey(file.Key); of == key && err == nil {
+			err = f.remove(filepath.Join(f.root, file.Key))
+		}
+	}
+	return f.fail(OpDelete, key, err)
+}
+
+// files returns the wanted files that q may select.
+func (f *folder) files(ctx context.Context, q Query, wanted func(name string) bool) ([]Object, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	Count(ctx, 1, 0)
+	dir := q.Prefix[:strings.LastIndexByte(q.Prefix, '/')+1]
+	if !staysInside(strings.Split(dir, "/")) {
+		return nil, errBadKey
+	}
+	if err := f.checkRoot(); err != nil {
+		return nil, err
+	}
+	w := walk{folder: f, q: q, wanted: wanted}
+	if err := w.visit(ctx, dir, false); err != nil {
+		return nil, err
+	}
+	return w.found, nil
+}
+
+type walk struct {
+	*folder
+	q      Query
+	wanted func(name string) bool
+	found  []Object
+}
+
+// maxDepth ends a walk through links that form a circle.
+const maxDepth = 32
+
+// visit adds the files below dir, which is empty or ends with a slash. With one, it stops at the first: a shallow
+// listing needs no more to know that a folder is not empty.
+func (w *walk) visit(ctx context.Context, dir string, one bool) error {
+	if err := ctx.Err(); err != nil || strings.Count(dir, "/") > maxDepth {
+		return err
+	}
+	entries, err := w.fs.ReadDir(filepath.Join(w.root, dir))
+	if isMissing(err) { // a Delete has removed it
+		return nil
+	}
+	before := len(w.found)
+	for _, e := range entries {
+		if err != nil || one && len(w.found) > before {
+			break
+		}
+		if key := dir + e.Name(); strings.HasPrefix(key, w.q.Prefix) {
+			err = w.add(ctx, key, e)
+		}
+	}
+	return err
+}
+
+func (w *walk) add(ctx context.Context, key string, e fs.DirEntry) error {
+	if e.Type().IsRegular() && (key <= w.q.After || !w.wanted(key)) || e.Name() == "lost+found" {
+		return nil
+	}
+	info, err := w.fs.Stat(filepath.Join(w.root, key))
+	switch {
+	case isMissing(err):
+		return nil
+	case err != nil:
+		return err
+	case info.IsDir():
+		return w.visit(ctx, key+"/", w.q.Shallow)
+	case info.Mode().IsRegular() && w.wanted(key):
+		w.found = append(w.found, Object{key, info.Size(), info.ModTime()})
+	}
+	return nil
+}

@@ -1,0 +1,140 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+	"time"
+)
+
+// Stats counts the calls of a store. The zero value is ready for use.
+type Stats struct {
+	Get, Put, List, Delete Counters
+
+	failure atomic.Pointer[Failure]
+	success atomic.Int64 // in ns since 1970
+}
+
+// Counters belong to one method of a [Store]. A call that its caller cancels is no error.
+type Counters struct {
+	// Requests counts what was sent, with retries, parts and pages. Bytes counts the bodies.
+	Meter
+	Errors atomic.Int64
+}
+
+// Failure is a failed call.
+type Failure struct {
+	Err  error
+	Time time.Time
+}
+
+// LastFailure returns the latest failure, or nil if there was none.
+func (s *Stats) LastFailure() *Failure { return s.failure.Load() }
+
+// LastSuccess returns when a call last succeeded, or the zero time.
+func (s *Stats) LastSuccess() time.Time {
+	if ns := s.success.Load(); ns != 0 {
+		return time.Unix(0, ns)
+	}
+	return time.Time{}
+}
+
+func (s *Stats) note(c *Counters, err error) error {
+	if err == nil {
+		s.success.Store(time.Now().UnixNano())
+	} else if !errors.Is(err, context.Canceled) {
+		c.Errors.Add(1)
+		s.failure.Store(&Failure{err, time.Now()})
+	}
+	return err
+}
+
+// Observed returns a store that counts its calls in stats.
+func Observed(store Store, stats *Stats) Store {
+	return wrapped{store, func(ctx context.Context, op Op) (context.Context, func(error) error) {
+		c := stats.of(op)
+		return countIn(ctx, &c.Meter), func(err error) error { return stats.note(c, err) }
+	}}
+}
+
+func (s *Stats) of(op Op) *Counters {
+	switch op {
+	case OpGet:
+		return &s.Get
+	case OpPut:
+		return &s.Put
+	case OpList:
+		return &s.List
+	default:
+		return &s.Delete
+	}
+}
+
+// wrapped calls begin before each call, and passes the outcome through the function that begin returns.
+type wrapped struct {
+	store Store
+	begin func(context.Context, Op) (context.Context, func(error) error)
+}
+
+func (w wrapped) Get(ctx context.Context, key string, from, to int64) (io.ReadCloser, error) {
+	ctx, end := w.begin(ctx, OpGet)
+	body, err := w.store.Get(ctx, key, from, to)
+	if err := end(err); err != nil {
+		return nil, err
+	}
+	return &wrappedBody{ReadCloser: body, end: end}, nil
+}
+
+type wrappedBody struct {
+	io.ReadCloser
+	end func(error) error
+	err error
+}
+
+func (b *wrappedBody) Read(p []byte) (n int, err error) {
+	if b.err != nil {
+		return 0, b.err
+	}
+	if n, err = b.ReadCloser.Read(p); err != nil && err != io.EOF { //nolint:errorlint // Read returns io.EOF itself
+		b.err = b.end(err)
+		return n, b.err
+	}
+	return n, err
+}
+
+func (w wrapped) Put(ctx context.Context, key string, body io.Reader, maxSize int64) (int64, error) {
+	ctx, end := w.begin(ctx, OpPut)
+	size, err := w.store.Put(ctx, key, body, maxSize)
+	return size, end(err)
+}
+
+func (w wrapped) List(ctx context.Context, q Query) ([]Object, error) {
+	ctx, end := w.begin(ctx, OpList)
+	objects, err := w.store.List(ctx, q)
+	return objects, end(err)
+}
+
+func (w wrapped) Delete(ctx context.Context, key string) error {
+	ctx, end := w.begin(ctx, OpDelete)
+	return end(w.store.Delete(ctx, key))
+}
+
+func (w wrapped) ListUnfinished(ctx context.Context, prefix string) ([]Object, error) {
+	u, ok := w.store.(Unfinished)
+	if !ok {
+		return nil, nil
+	}
+	ctx, end := w.begin(ctx, OpList)
+	objects, err := u.ListUnfinished(ctx, prefix)
+	return objects, end(err)
+}
+
+func (w wrapped) DeleteUnfinished(ctx context.Context, key string) error {
+	u, ok := w.store.(Unfinished)
+	if !ok {
+		return nil
+	}
+	ctx, end := w.begin(ctx, OpDelete)
+	return end(u.DeleteUnfinished(ctx, key))
+}

@@ -1,0 +1,25 @@
+package bucket
+
+import (
+	"slices"
+	"strings"
+)
+
+// Select returns what a listing answers to q if a store has these objects, in any order and with repetitions. A key
+// that ends with a slash is a folder. It reuses the slice.
+func (q Query) Select(objects []Object) []Object {
+	selected := objects[:0]
+	for _, o := range objects {
+		rest, ok := strings.CutPrefix(o.Key, q.Prefix)
+		if slash := strings.IndexByte(rest, '/'); ok && q.Shallow && slash >= 0 {
+			o = Object{Key: o.Key[:len(q.Prefix)+slash+1]}
+		} else if strings.HasSuffix(o.Key, "/") { // the marker of an empty folder, which some consoles create
+			continue
+		}
+		if ok && o.Key > q.After {
+			selected = append(selected, o)
+		}
+	}
+	slices.SortFunc(selected, func(a, b Object) int { return strings.Compare(a.Key, b.Key) })
+	return slices.CompactFunc(selected, func(a, b Object) bool { return a.Key == b.Key })
+}

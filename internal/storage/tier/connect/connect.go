@@ -1,0 +1,24 @@
+// Package connect opens the store that the settings name. It links the S3 client, so only the broker and the commands
+// import it.
+package connect
+
+import (
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/bucket"
+	"tidemark/internal/storage/tier/s3"
+	"tidemark/vfs"
+)
+
+// Bucket returns the store of the settings. It sends no request, and fsys serves only a store that is a folder. The
+// store also implements [bucket.Unfinished].
+func Bucket(fsys vfs.FS, settings tier.Settings) (store bucket.Store, err error) {
+	if settings.Root != "" {
+		store = bucket.Folder(fsys, settings.Root)
+	} else if store, err = s3.Open(settings.S3); err != nil {
+		return nil, err
+	}
+	if settings.MaskPrefix {
+		store = bucket.Masked(store, settings.KeyPrefix)
+	}
+	return store, nil
+}
