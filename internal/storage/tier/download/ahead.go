@@ -1,0 +1,185 @@
+package download
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// minRun is how far a reader must have gone in order before anything is read ahead for it.
+	minRun = 128 << 10
+	// The window grows quickly to usualWindow, which is 160 MB/s from a store that answers after 100 ms. From there it
+	// grows slowly, so that a reader who stops wastes at most a quarter of what it has read.
+	usualWindow = 16 << 20
+	maxWindow   = 64 << 20
+	// windowRequests is the number of requests into which a window is cut. They run side by side.
+	windowRequests = 4
+	// maxSkip is how far a call may jump forward and still be in order, as when it reads only the headers of batches.
+	maxSkip = 64 << 10
+	// inOrderCalls is how many calls must continue each other before their prefetched bytes count as read in order.
+	// One or two are look-ups.
+	inOrderCalls = 3
+	// maxStreams is the number of readers that are told apart in one object.
+	maxStreams = 16
+	// patience is how long blocks wait for a stream that does not move.
+	patience = time.Minute
+	// maxAheadRequests keeps some requests for the calls that wait.
+	maxAheadRequests = maxRequests * 3 / 4
+)
+
+// stream is a reader that may be going through an object in order. Readers have no names, so a read belongs to the
+// stream whose end it crosses. One that steps back starts another stream, which joins the first at its end.
+type stream struct {
+	start, end int64
+	unasked    int64 // the bytes of [start, end) that no Prefetch had asked for
+	call       *byte // the last file that moved it
+	calls      int
+	moved      int64 // when, counted in the moves of all streams
+
+	ordered int64 // the end of what was read ahead
+	held    []hold
+	expiry  *time.Timer // set while it reads ahead
+}
+
+// hold is a pin on a block that was read ahead.
+type hold struct {
+	block     *block
+	end, cost int64
+}
+
+// run returns how far the stream has gone in order.
+func (s *stream) run() int64 {
+	if s.calls >= inOrderCalls {
+		return s.end - s.start
+	}
+	return s.unasked
+}
+
+// follow notes a read of [from, to), and reads ahead if it continues a stream.
+func (f *File) follow(e *entry, from, to int64) {
+	c := f.cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.streamOf(e, f.call, from, to)
+	if s.call != f.call {
+		s.call, s.calls = f.call, s.calls+1
+	}
+	run := s.run() // without this read: the first one says nothing about the reader, however large it is
+	if from < f.prefetchFrom || from >= f.prefetchedTo {
+		s.unasked += to - s.end
+	} else {
+		s.unasked += max(to-max(s.end, f.prefetchedTo), 0)
+	}
+	c.moves++
+	s.end, s.moved = to, c.moves
+	for len(s.held) > 0 && s.held[0].end <= to {
+		c.letGo(s)
+	}
+	if to == f.to || run < minRun {
+		c.retire(s)
+		return
+	}
+	c.expect(s)
+	window := min(4*run, max(usualWindow, run/4), maxWindow, c.limit/2/int64(c.holders))
+	f.readAhead(e, s, window)
+}
+
+// streamOf returns the longest stream that a read continues, or a new one. It removes the others that it continues.
+func (c *Cache) streamOf(e *entry, call *byte, from, to int64) *stream {
+	continues := func(s *stream) bool {
+		return s.end < to && (from <= max(s.end, s.ordered) || s.call == call && from <= s.end+maxSkip)
+	}
+	var best *stream
+	for _, s := range e.streams {
+		if continues(s) && (best == nil || s.start < best.start) {
+			best = s
+		}
+	}
+	// Of too many streams, one without blocks goes first: look-ups must not push out a consumer.
+	var oldest *stream
+	if best == nil && len(e.streams) == maxStreams {
+		oldest = slices.MinFunc(e.streams, func(a, b *stream) int {
+			return cmp.Or(cmp.Compare(min(len(a.held), 1), min(len(b.held), 1)), cmp.Compare(a.moved, b.moved))
+		})
+	}
+	e.streams = slices.DeleteFunc(e.streams, func(s *stream) bool {
+		gone := s == oldest || s != best && continues(s) && from <= s.end
+		if gone {
+			c.retire(s)
+		}
+		return gone
+	})
+	if best == nil {
+		best = &stream{start: from, end: from}
+		e.streams = append(e.streams, best)
+	}
+	return best
+}
+
+// readAhead fills the window of a stream, as far as that needs no waiting.
+func (f *File) readAhead(e *entry, s *stream, window int64) {
+	c, o := f.cache, f.object
+	piece := max(window/windowRequests, 1)
+	for c.queued == 0 {
+		from := max(s.ordered, s.end)
+		to := min(from+piece, f.to)
+		if from >= to || to > s.end+window {
+			return
+		}
+		first := o.Blocks.At(from)
+		end, cost := first, int64(0)
+		for ; o.start(end) < to; end++ {
+			if end > first && e.blocks[end] != nil && e.blocks[end-1] == nil {
+				break // one request for both sides would download this block again
+			}
+			more := o.start(end+1) - o.start(end) + blockOverhead
+			if c.heldBytes+cost+more > c.limit/2 {
+				return
+			}
+			cost += more
+		}
+		blocks := c.claim(f.ctx, o, first, end, maxAheadRequests)
+		if blocks == nil {
+			return
+		}
+		for _, b := range blocks {
+			s.held = append(s.held, hold{b, o.start(b.n + 1), o.start(b.n+1) - o.start(b.n) + blockOverhead})
+		}
+		s.ordered, c.heldBytes = o.start(end), c.heldBytes+cost
+	}
+}
+
+// letGo ends the first hold of a stream.
+func (c *Cache) letGo(s *stream) {
+	c.unpin(s.held[0].block)
+	c.heldBytes -= s.held[0].cost
+	s.held[0] = hold{}
+	s.held = s.held[1:]
+}
+
+// retire ends all holds of a stream. It reads ahead again if it moves on.
+func (c *Cache) retire(s *stream) {
+	for len(s.held) > 0 {
+		c.letGo(s)
+	}
+	if s.expiry != nil {
+		s.expiry.Stop()
+		c.holders--
+	}
+	s.held, s.expiry, s.ordered = nil, nil, 0
+}
+
+// expect makes a stream one that reads ahead, until its reader seems to have left.
+func (c *Cache) expect(s *stream) {
+	if s.expiry != nil {
+		s.expiry.Reset(patience)
+		return
+	}
+	c.holders++
+	s.expiry = time.AfterFunc(patience, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.retire(s)
+	})
+}

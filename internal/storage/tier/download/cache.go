@@ -1,0 +1,233 @@
+package download
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"sync"
+
+	"tidemark/internal/base/await"
+)
+
+const (
+	// minCacheBytes leaves room for a few plain blocks.
+	minCacheBytes = 8 * plainBlockBytes
+	// blockOverhead is what the bookkeeping of a block takes, with its share of an entry.
+	blockOverhead = 512
+	// maxRequests limits the goroutines and connections that a silent store can tie up.
+	maxRequests = 64
+)
+
+var errClosed = errors.New("remote storage is closed")
+
+// Cache holds blocks of objects. It is safe for concurrent use.
+type Cache struct {
+	limit   int64
+	life    context.Context // ends at Close
+	end     context.CancelFunc
+	running sync.WaitGroup
+	turn    chan struct{} // held by the first of the calls that wait for room
+	freed   await.Signal  // wakes that call
+
+	mu        sync.Mutex
+	entries   map[name]*entry
+	used      int64     // the cost of all blocks
+	idle      list.List // the blocks without a pin, the last used in front
+	idleBytes int64
+	requests  int // under way
+	queued    int // calls that wait for room
+	holders   int // streams that read ahead
+	heldBytes int64
+	moves     int64 // of all streams so far
+}
+
+// name tells entries apart. room is 0 unless the object is parsed as a whole.
+type name struct {
+	key  string
+	room int64
+}
+
+// entry is what the cache has of one object. It goes with its last block.
+type entry struct {
+	name    name
+	blocks  map[int]*block
+	streams []*stream
+}
+
+type block struct {
+	entry *entry
+	n     int
+	cost  int64
+	pins  int
+	idle  *list.Element
+
+	ready chan struct{} // closed once the fields below are set
+	data  []byte
+	value any
+	err   error
+}
+
+// New returns a cache of limit bytes. It exceeds them only for blocks that take more than half of it, and has at most
+// two of those.
+func New(limit int64) *Cache {
+	c := &Cache{limit: max(limit, minCacheBytes), entries: make(map[name]*entry), turn: make(chan struct{}, 1),
+		freed: await.NewSignal()}
+	c.life, c.end = context.WithCancel(context.Background())
+	return c
+}
+
+// Close ends all downloads and waits for them.
+func (c *Cache) Close() {
+	c.mu.Lock()
+	c.end()
+	c.mu.Unlock()
+	c.running.Wait()
+}
+
+// Bytes returns how much of the limit is in use.
+func (c *Cache) Bytes() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.used
+}
+
+// charge returns the cost of a block that takes so many bytes.
+func (c *Cache) charge(bytes int64) int64 { return min(bytes+blockOverhead, c.limit/2) }
+
+// acquire pins the blocks [first, end), and starts a request for those that are missing. Calls that must wait for room
+// are served in order.
+func (c *Cache) acquire(ctx context.Context, src source, first, end int) ([]*block, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	allowed := maxRequests
+	if c.queued > 0 {
+		allowed = 0
+	}
+	blocks := c.claim(ctx, src, first, end, allowed)
+	if blocks == nil {
+		c.queued++
+	}
+	c.mu.Unlock()
+	if blocks != nil {
+		return blocks, nil
+	}
+	defer func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.queued--
+	}()
+	return c.queue(ctx, src, first, end)
+}
+
+func (c *Cache) queue(ctx context.Context, src source, first, end int) ([]*block, error) {
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	for {
+		c.mu.Lock()
+		blocks := c.claim(ctx, src, first, end, maxRequests)
+		c.mu.Unlock()
+		if blocks != nil {
+			return blocks, nil
+		}
+		select {
+		case <-c.freed:
+		case <-c.life.Done():
+			return nil, errClosed
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// claim is acquire without waiting. It returns nil if blocks are missing and there is no room for them, or if the
+// allowed number of requests is under way. The caller holds mu.
+func (c *Cache) claim(ctx context.Context, src source, first, end, allowed int) []*block {
+	e := c.entries[src.name()]
+	if e == nil {
+		e = &entry{name: src.name(), blocks: make(map[int]*block)}
+	}
+	need, missing := int64(0), false
+	for n := first; n < end; n++ {
+		if b := e.blocks[n]; b == nil {
+			need, missing = need+c.charge(src.room(n)), true
+		} else if b.pins == 0 {
+			need += b.cost
+		}
+	}
+	if missing && (c.requests >= allowed || c.used-c.idleBytes+need > c.limit || c.life.Err() != nil) {
+		return nil
+	}
+	c.entries[e.name] = e
+	blocks, fresh := make([]*block, 0, end-first), []*block(nil)
+	for n := first; n < end; n++ {
+		b := e.blocks[n]
+		if b == nil {
+			b = &block{entry: e, n: n, cost: c.charge(src.room(n)), pins: 1, ready: make(chan struct{})}
+			e.blocks[n], fresh = b, append(fresh, b)
+			c.used += b.cost
+		}
+		c.pin(b)
+		blocks = append(blocks, b)
+	}
+	if missing {
+		c.trim()
+		c.start(ctx, src, fresh)
+	}
+	return blocks
+}
+
+func (c *Cache) pin(b *block) {
+	if b.pins++; b.idle != nil {
+		c.idle.Remove(b.idle)
+		b.idle, c.idleBytes = nil, c.idleBytes-b.cost
+	}
+}
+
+func (c *Cache) unpin(b *block) {
+	if b.pins--; b.pins == 0 && b.err == nil {
+		b.idle, c.idleBytes = c.idle.PushFront(b), c.idleBytes+b.cost
+		c.freed.Raise()
+	}
+}
+
+// release gives back what acquire has pinned.
+func (c *Cache) release(blocks []*block) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, b := range blocks {
+		c.unpin(b)
+	}
+}
+
+// trim drops the blocks that were not used for the longest time, until the rest fits.
+func (c *Cache) trim() {
+	for c.used > c.limit && c.idle.Len() > 0 {
+		b := c.idle.Back().Value.(*block)
+		c.pin(b)
+		c.drop(b)
+	}
+}
+
+// drop removes a pinned block.
+func (c *Cache) drop(b *block) {
+	c.used -= b.cost
+	if delete(b.entry.blocks, b.n); len(b.entry.blocks) == 0 {
+		delete(c.entries, b.entry.name)
+	}
+}
+
+// wait returns when the block has arrived or failed.
+func (b *block) wait(ctx context.Context) error {
+	select {
+	case <-b.ready:
+		return b.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

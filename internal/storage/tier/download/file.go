@@ -1,0 +1,101 @@
+package download
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// File is a part of an object's original bytes, bound to the context of one call. It is a [segment.RemoteFile], and
+// safe for concurrent use.
+type File struct {
+	cache    *Cache
+	ctx      context.Context
+	object   *Object
+	from, to int64
+
+	// These are guarded by the mutex of the cache.
+	call                       *byte // stands for the file in streams, which outlive it and must not keep its object
+	prefetchFrom, prefetchedTo int64 // spans all that Prefetch was asked for
+}
+
+// Open returns the original bytes [from, to) of an object as a file. It sends no request.
+func (c *Cache) Open(ctx context.Context, o *Object, from, to int64) *File {
+	return &File{cache: c, ctx: ctx, object: o, from: from, to: to, call: new(byte), prefetchFrom: to}
+}
+
+// Size returns the length of the file.
+func (f *File) Size() int64 { return f.to - f.from }
+
+// ReadAt implements [io.ReaderAt].
+func (f *File) ReadAt(p []byte, pos int64) (int, error) {
+	if pos < 0 {
+		return 0, Failed(f.object.Shown, fmt.Errorf("read at position %d", pos))
+	}
+	if pos >= f.Size() {
+		return 0, io.EOF
+	}
+	from := f.from + pos
+	to := min(from+int64(len(p)), f.to)
+	for at := from; at < to; {
+		next, err := f.step(at, to, p[at-from:])
+		if err != nil {
+			return int(at - from), Failed(f.object.Shown, err)
+		}
+		at = next
+	}
+	if to-from < int64(len(p)) {
+		return int(to - from), io.EOF
+	}
+	return len(p), nil
+}
+
+// Prefetch downloads what the cache lacks of [from, to). Of a range that would push its own beginning out of the cache,
+// it takes only the beginning.
+func (f *File) Prefetch(from, to int64) error {
+	from, to = f.from+min(max(from, 0), f.Size()), f.from+min(to, f.Size())
+	if from >= to {
+		return nil
+	}
+	f.cache.mu.Lock()
+	f.prefetchFrom, f.prefetchedTo = min(f.prefetchFrom, from), max(f.prefetchedTo, to)
+	f.cache.mu.Unlock()
+	if _, err := f.step(from, to, nil); err != nil {
+		return Failed(f.object.Shown, err)
+	}
+	return nil
+}
+
+// step gets as much of the object's bytes [from, to) as one call may pin, and returns where that ends. It copies them
+// to p, unless that is nil.
+func (f *File) step(from, to int64, p []byte) (int64, error) {
+	c, o := f.cache, f.object
+	first := o.Blocks.At(from)
+	end, cost := first+1, c.charge(o.room(first))
+	for ; o.start(end) < to; end++ {
+		if cost += c.charge(o.room(end)); cost > c.limit/2 {
+			break
+		}
+	}
+	to = min(to, o.start(end))
+	blocks, err := c.acquire(f.ctx, o, first, end)
+	if err != nil {
+		return 0, err
+	}
+	defer c.release(blocks)
+	if p != nil {
+		f.follow(blocks[0].entry, from, to)
+	}
+	for _, b := range blocks {
+		if err := b.wait(f.ctx); err != nil {
+			return 0, err
+		}
+		start := o.start(b.n)
+		if int64(len(b.data)) != o.start(b.n+1)-start {
+			return 0, errors.New("its manifest has changed")
+		}
+		p = p[copy(p, b.data[max(from-start, 0):min(to-start, int64(len(b.data)))]):]
+	}
+	return to, nil
+}

@@ -1,0 +1,81 @@
+package download
+
+import (
+	"fmt"
+	"io"
+)
+
+// plainBlockBytes is small, because a look-up pays for the rounding at both ends of each range.
+const plainBlockBytes = 16 << 10
+
+// Object describes an object whose content can be read in blocks.
+type Object struct {
+	Place
+	Size   int64 // of the original bytes
+	Blocks Blocks
+	// Decode returns the original bytes of block n, and may overwrite stored. It is nil if those are the same.
+	Decode func(n int, stored []byte) ([]byte, error)
+}
+
+// Blocks cuts an object into blocks. None is empty, and each begins where the one before it ends.
+type Blocks interface {
+	// At returns the block that holds an original byte.
+	At(pos int64) int
+	// Start returns where block n begins in the original and in the stored bytes. The block after the last one begins
+	// at the end.
+	Start(n int) (original, stored int64)
+}
+
+// Plain returns the blocks of an object that is stored as it is.
+func Plain(size int64) Blocks { return plain(size) }
+
+type plain int64
+
+func (plain) At(pos int64) int { return int(pos / plainBlockBytes) }
+
+func (p plain) Start(n int) (original, stored int64) {
+	pos := min(int64(n)*plainBlockBytes, int64(p))
+	return pos, pos
+}
+
+func (o *Object) place() Place { return o.Place }
+func (o *Object) name() name   { return name{key: o.Key} }
+
+// start returns the first original byte of block n.
+func (o *Object) start(n int) int64 {
+	pos, _ := o.Blocks.Start(n)
+	return pos
+}
+
+func (o *Object) stored(n int) (from, to int64) {
+	_, from = o.Blocks.Start(n)
+	_, to = o.Blocks.Start(n + 1)
+	return from, to
+}
+
+func (o *Object) room(n int) int64 {
+	from, to := o.stored(n)
+	if o.Decode == nil {
+		return to - from
+	}
+	return to - from + o.start(n+1) - o.start(n)
+}
+
+func (o *Object) read(body io.Reader, n int) ([]byte, any, int64, error) {
+	from, to := o.stored(n)
+	data := make([]byte, to-from)
+	_, err := io.ReadFull(body, data)
+	if err != nil {
+		return nil, nil, 0, shortOf(err, to)
+	}
+	if o.Decode != nil {
+		if data, err = o.Decode(n, data); err != nil {
+			return nil, nil, 0, Corrupt(fmt.Errorf("bytes %d to %d: %w", from, to, err))
+		}
+	}
+	if want := o.start(n+1) - o.start(n); int64(len(data)) != want {
+		return nil, nil, 0, Corrupt(fmt.Errorf("bytes %d to %d hold %d original bytes, but the manifest says %d",
+			from, to, len(data), want))
+	}
+	return data, nil, int64(cap(data)), nil
+}

@@ -1,0 +1,108 @@
+package download
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"tidemark/internal/storage/tier/bucket"
+)
+
+// silence is how long a request may go without a byte. No caller can end a request, so without a limit one dead
+// connection would keep its blocks from all readers for ever.
+const silence = time.Minute
+
+var errSilent = fmt.Errorf("the store has sent nothing for %v", silence)
+
+// Place says where an object is.
+type Place struct {
+	Store bucket.Store
+	Key   string
+	Shown string // the key as messages show it
+}
+
+// source says how the blocks of an object come from the store.
+type source interface {
+	place() Place
+	name() name
+	// room returns the most memory that block n takes on its way.
+	room(n int) int64
+	// stored returns the bytes of the object that hold block n.
+	stored(n int) (from, to int64)
+	// read takes block n from body, and returns the memory that it keeps.
+	read(body io.Reader, n int) (data []byte, value any, bytes int64, err error)
+}
+
+// start downloads blocks of one object, which are in order, in one request. The caller holds mu.
+func (c *Cache) start(caller context.Context, src source, blocks []*block) {
+	c.requests++
+	c.running.Go(func() {
+		ctx, cancel := context.WithCancelCause(context.WithoutCancel(caller))
+		defer cancel(nil)
+		defer context.AfterFunc(c.life, func() { cancel(errClosed) })()
+		watch := time.AfterFunc(silence, func() { cancel(errSilent) })
+		defer watch.Stop()
+
+		done, err := c.download(ctx, src, blocks, watch)
+		if err != nil && ctx.Err() != nil {
+			err = context.Cause(ctx)
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for _, b := range blocks[done:] {
+			b.err = err
+			c.drop(b)
+			close(b.ready)
+		}
+		c.requests--
+		c.freed.Raise()
+	})
+}
+
+// download hands over each block as soon as it is there, and returns how many those were.
+func (c *Cache) download(ctx context.Context, src source, blocks []*block, watch *time.Timer) (int, error) {
+	pos, _ := src.stored(blocks[0].n)
+	_, end := src.stored(blocks[len(blocks)-1].n)
+	answer, err := src.place().Store.Get(ctx, src.place().Key, pos, end)
+	if err != nil {
+		return 0, err
+	}
+	defer answer.Close()
+	body := watched{answer, watch}
+	for i, b := range blocks {
+		from, to := src.stored(b.n)
+		if _, err := io.CopyN(io.Discard, body, from-pos); err != nil { // blocks that the cache has already
+			return i, shortOf(err, to)
+		}
+		data, value, bytes, err := src.read(body, b.n)
+		if err != nil {
+			return i, err
+		}
+		c.deliver(b, data, value, bytes)
+		pos = to
+	}
+	return len(blocks), nil
+}
+
+func (c *Cache) deliver(b *block, data []byte, value any, bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.used += c.charge(bytes) - b.cost
+	b.data, b.value, b.cost = data, value, c.charge(bytes)
+	close(b.ready)
+	c.unpin(b)
+	c.trim()
+	c.freed.Raise()
+}
+
+// watched puts off a timer for as long as bytes arrive.
+type watched struct {
+	body  io.Reader
+	watch *time.Timer
+}
+
+func (w watched) Read(p []byte) (int, error) {
+	w.watch.Reset(silence)
+	return w.body.Read(p)
+}

@@ -1,0 +1,115 @@
+package objects
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"math/bits"
+	"slices"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+const (
+	// maxChunkBytes is the plug-in's limit of chunk.size.
+	maxChunkBytes = math.MaxInt32 / 2
+	// zstdSpare is the free capacity that the decoder needs after the last byte.
+	zstdSpare = 64
+)
+
+// chunks says where the chunks of a log lie. It is the [download.Blocks] of a log that is compressed or encrypted.
+type chunks struct {
+	chunkBytes, fileBytes int64   // original
+	added                 int64   // what each chunk has gained, unless starts is set
+	starts                []int64 // of compressed chunks, and the end of the last
+}
+
+func (c *chunks) count() int       { return int((c.fileBytes + c.chunkBytes - 1) / c.chunkBytes) }
+func (c *chunks) At(pos int64) int { return int(pos / c.chunkBytes) }
+
+func (c *chunks) Start(n int) (original, stored int64) {
+	original = min(int64(n)*c.chunkBytes, c.fileBytes)
+	if c.starts != nil {
+		return original, c.starts[n]
+	}
+	return original, original + int64(n)*c.added
+}
+
+// sizes returns the original and the stored size of chunk n.
+func (c *chunks) sizes(n int) (original, stored int64) {
+	originalFrom, storedFrom := c.Start(n)
+	originalTo, storedTo := c.Start(n + 1)
+	return originalTo - originalFrom, storedTo - storedFrom
+}
+
+// mostStored returns an upper bound for the stored size of a compressed chunk, with or without encryption.
+func mostStored(original int64) int64 { return original + original/128 + 128 + sealBytes }
+
+// newZip returns an encoder whose frames state their content size, which the plug-in relies on. The library leaves it
+// out of a small frame, unless that is a single segment.
+func newZip() (*zstd.Encoder, error) {
+	return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithSingleSegment(true),
+		zstd.WithWindowSize(2<<20), zstd.WithLowerEncoderMem(true))
+}
+
+// decompress returns the content of a frame, but not much more than limit bytes.
+func decompress(unzip *zstd.Decoder, frame []byte, limit int64) ([]byte, error) {
+	content, err := unzip.DecodeAll(frame, make([]byte, 0, limit+zstdSpare))
+	if err != nil {
+		return nil, fmt.Errorf("not a zstd frame of up to %d bytes: %w", limit, err)
+	}
+	return content, nil
+}
+
+// encodeSizes returns the stored sizes of one chunk or more in the plug-in's binary form.
+func encodeSizes(sizes []uint32) []byte {
+	b := binary.BigEndian.AppendUint32(nil, uint32(len(sizes)))
+	if most := sizes[:len(sizes)-1]; len(most) > 0 {
+		base := slices.Min(most)
+		width := max((bits.Len32(slices.Max(most)-base)+7)/8, 1)
+		b = append(binary.BigEndian.AppendUint32(b, base), byte(width))
+		for _, size := range most {
+			for shift := 8 * (width - 1); shift >= 0; shift -= 8 {
+				b = append(b, byte((size-base)>>shift))
+			}
+		}
+	}
+	return binary.BigEndian.AppendUint32(b, sizes[len(sizes)-1])
+}
+
+// mostEncoded returns an upper bound for the binary form of count sizes.
+func mostEncoded(count int) int64 { return 9 + 4*int64(count) }
+
+// decodeSizes sets c.starts from what encodeSizes returns.
+func (c *chunks) decodeSizes(b []byte) error {
+	count := c.count()
+	if len(b) < 8 || int64(binary.BigEndian.Uint32(b)) != int64(count) {
+		return fmt.Errorf("transformedChunks does not list the %d chunks that the original sizes make", count)
+	}
+	last, b := binary.BigEndian.Uint32(b[len(b)-4:]), b[4:len(b)-4]
+	var base int64
+	var width int
+	if count > 1 && len(b) > 5 {
+		base, width, b = int64(binary.BigEndian.Uint32(b)), int(b[4]), b[5:]
+	}
+	if count > 1 && (width < 1 || width > 4) || len(b) != (count-1)*width {
+		return errors.New("transformedChunks is malformed")
+	}
+	c.starts = make([]int64, count+1)
+	for n := range count {
+		size := int64(last)
+		if n < count-1 {
+			size = 0
+			for _, digit := range b[n*width : (n+1)*width] {
+				size = size<<8 | int64(digit)
+			}
+			size += base
+		}
+		c.starts[n+1] = c.starts[n] + size
+		if original, _ := c.sizes(n); size == 0 || size > mostStored(original) {
+			return fmt.Errorf("transformedChunks says that %d bytes were compressed to %d", original, size)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package objects
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/download"
+)
+
+// maxBlockBytes is the size up to which a chunk or an encrypted index is read even if the cache is smaller.
+const maxBlockBytes = 64 << 20
+
+// Files returns the files of a segment, which also has one with the suffix [LeaderEpochs]. It sends no request;
+// opening the first file reads the manifest.
+func (s *Store) Files(seg tier.Segment) segment.RemoteFiles { return &files{s, seg} }
+
+// ReadFile returns a whole file of a segment, for the small ones: the producer snapshot and the leader epochs. It
+// refuses one that is too large to be downloaded at once.
+func (s *Store) ReadFile(ctx context.Context, seg tier.Segment, suffix string) ([]byte, error) {
+	files := s.Files(seg)
+	f, err := files.Open(ctx, suffix)
+	if err != nil || f.Size() == 0 {
+		return nil, err
+	}
+	if err := s.checkBlock(f.Size()); err != nil {
+		return nil, download.Failed(files.String(), err)
+	}
+	content := make([]byte, f.Size())
+	if _, err := f.ReadAt(content, 0); err != nil {
+		return nil, err
+	}
+	return content, nil
+}
+
+type files struct {
+	store *Store
+	seg   tier.Segment
+}
+
+func (f *files) String() string {
+	keys := f.store.Keys(f.seg)
+	return f.store.show(keys.prefix, keys.Log)
+}
+
+func (f *files) Open(ctx context.Context, suffix string) (segment.RemoteFile, error) {
+	s, keys := f.store, f.store.Keys(f.seg)
+	m, err := s.manifest(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+	file, err := f.open(ctx, keys, m, suffix)
+	if err != nil {
+		return nil, download.Failed(s.show(keys.prefix, keys.Manifest), err)
+	}
+	return file, nil
+}
+
+func (f *files) open(ctx context.Context, keys Keys, m *manifest, suffix string) (_ *download.File, err error) {
+	s := f.store
+	if size := int64(f.seg.SizeBytes); size != 0 && size != m.chunks.fileBytes {
+		return nil, download.Corrupt(fmt.Errorf("the manifest is for a log of %d bytes, but the segment has %d",
+			m.chunks.fileBytes, size))
+	}
+	var key *dataKey
+	if m.key != nil {
+		if key, err = m.key(); err != nil {
+			return nil, err
+		}
+	}
+	if suffix == layout.Log {
+		o, err := s.logObject(s.place(keys, keys.Log), m, key)
+		return s.cache.Open(ctx, o, 0, o.Size), err
+	}
+	part := slices.Index(partSuffixes, suffix)
+	if part < 0 {
+		return nil, fmt.Errorf("a segment has no file %q", suffix)
+	}
+	o, err := s.indexesObject(s.place(keys, keys.Indexes), m, key)
+	return s.cache.Open(ctx, o, m.parts[part].original, m.parts[part+1].original), err
+}
+
+func (s *Store) logObject(place download.Place, m *manifest, key *dataKey) (*download.Object, error) {
+	o := &download.Object{Place: place, Size: m.chunks.fileBytes, Blocks: download.Plain(m.chunks.fileBytes)}
+	if key == nil && !m.Compressed {
+		return o, nil
+	}
+	o.Blocks = &m.chunks
+	o.Decode = func(n int, chunk []byte) (_ []byte, err error) {
+		if key != nil {
+			chunk, err = key.open(chunk)
+		}
+		if err != nil || !m.Compressed {
+			return chunk, err
+		}
+		original, _ := m.chunks.sizes(n)
+		return decompress(s.unzip, chunk, original)
+	}
+	return o, s.checkBlock(min(m.chunks.chunkBytes, m.chunks.fileBytes))
+}
+
+func (s *Store) indexesObject(place download.Place, m *manifest, key *dataKey) (*download.Object, error) {
+	o := &download.Object{Place: place, Size: m.parts[partCount].original, Blocks: download.Plain(m.IndexesBytes)}
+	if key == nil && m.IndexesBytes > smallIndexes {
+		return o, nil
+	}
+	blocks, largest := m.parts.groups(), int64(0)
+	for n := 1; n < len(blocks); n++ {
+		largest = max(largest, blocks[n].original-blocks[n-1].original)
+	}
+	if o.Blocks = blocks; key != nil {
+		o.Decode = func(n int, stored []byte) ([]byte, error) { return m.parts.decrypt(key, stored, blocks[n].stored) }
+	}
+	return o, s.checkBlock(largest)
+}
+
+// checkBlock keeps a manifest from deciding how much memory a read takes.
+func (s *Store) checkBlock(bytes int64) error {
+	if bytes <= max(s.settings.CacheBytes/2, maxBlockBytes) {
+		return nil
+	}
+	return fmt.Errorf("the manifest asks to hold %d bytes at once; if that is right, raise "+
+		"tidemark.remote.cache.bytes to twice as much", bytes)
+}

@@ -1,0 +1,117 @@
+package objects
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/download"
+)
+
+// The ends of the keys of a segment's objects.
+const (
+	LogSuffix      = ".log"
+	IndexesSuffix  = ".indexes"
+	ManifestSuffix = ".rsm-manifest"
+)
+
+// Ids can contain hyphens, and so can topics. Keys are therefore parsed by these lengths.
+const (
+	idLength     = 22
+	offsetLength = 20
+
+	maxTopicLength = 249
+)
+
+// legalTopic keeps a key from naming a folder or a terminal's command as its topic.
+var legalTopic = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
+
+// Keys names the objects of a segment.
+type Keys struct {
+	Log, Indexes, Manifest string
+
+	prefix string
+}
+
+// Keys returns the keys of a segment. Its custom metadata overrides the prefix of the settings, and the computed name.
+func (s *Store) Keys(seg tier.Segment) Keys {
+	c := parseCustom(seg.Custom, custom{prefix: s.Prefix(), name: nameOf(seg)})
+	stem := c.prefix + c.name
+	return Keys{Log: stem + LogSuffix, Indexes: stem + IndexesSuffix, Manifest: stem + ManifestSuffix, prefix: c.prefix}
+}
+
+// Show returns a key as messages show it: quoted, and without the prefix if the settings hide that.
+func (s *Store) Show(key string) string { return s.show(s.Prefix(), key) }
+
+func (s *Store) show(prefix, key string) string {
+	if rest, ok := strings.CutPrefix(key, prefix); ok && prefix != "" && s.settings.MaskPrefix {
+		key = "<prefix>/" + rest
+	}
+	return strconv.Quote(key)
+}
+
+func (s *Store) place(keys Keys, key string) download.Place {
+	return download.Place{Store: s.bucketOf(keys.prefix), Key: key, Shown: s.show(keys.prefix, key)}
+}
+
+// PartitionFolder returns what the keys of a partition's objects have after the prefix: "TOPIC-TOPICID/PARTITION/".
+func PartitionFolder(p tier.PartitionID) string {
+	return fmt.Sprintf("%s-%s/%d/", p.Topic, p.TopicID, p.Partition)
+}
+
+// nameOf returns the keys of a segment without prefix and suffix.
+func nameOf(seg tier.Segment) string {
+	return PartitionFolder(seg.Partition) + layout.FileName(seg.StartOffset, "-") + seg.ID.String()
+}
+
+// ParseKey takes the key of a segment's object apart. Of the segment it sets only Partition, ID and StartOffset, which
+// is enough for [Store.Manifest] and [Store.Delete]. ok is false for any other key.
+func ParseKey(prefix, key string) (seg tier.Segment, suffix string, ok bool) {
+	rest, ok := strings.CutPrefix(key, prefix)
+	cut := strings.LastIndexByte(rest, '/') + 1
+	const stem = offsetLength + 1 + idLength
+	if !ok || len(rest)-cut < stem {
+		return tier.Segment{}, "", false
+	}
+	file := rest[cut:]
+	seg.Partition, ok = ParsePartitionFolder(rest[:cut])
+	start, startErr := strconv.ParseUint(file[:offsetLength], 10, 63)
+	id, idErr := kafka.ParseUUID(file[offsetLength+1 : stem])
+	seg.StartOffset, seg.ID, suffix = int64(start), id, file[stem:]
+	known := suffix == LogSuffix || suffix == IndexesSuffix || suffix == ManifestSuffix
+	if !ok || !known || startErr != nil || idErr != nil || nameOf(seg)+suffix != rest {
+		return tier.Segment{}, "", false
+	}
+	return seg, suffix, true
+}
+
+// ParsePartitionFolder is the reverse of [PartitionFolder].
+func ParsePartitionFolder(folder string) (tier.PartitionID, bool) {
+	first, number, _ := strings.Cut(folder, "/")
+	topic, id, ok := ParseTopicFolder(first)
+	partition, err := strconv.ParseUint(strings.TrimSuffix(number, "/"), 10, 31)
+	p := tier.PartitionID{Topic: topic, TopicID: id, Partition: int32(partition)}
+	if !ok || err != nil || PartitionFolder(p) != folder {
+		return tier.PartitionID{}, false
+	}
+	return p, true
+}
+
+// ParseTopicFolder takes "TOPIC-TOPICID" apart, with or without a slash at its end. The topic is a legal name.
+func ParseTopicFolder(folder string) (topic string, id kafka.UUID, ok bool) {
+	folder = strings.TrimSuffix(folder, "/")
+	cut := len(folder) - idLength - 1
+	if cut < 1 || cut > maxTopicLength {
+		return "", id, false
+	}
+	topic = folder[:cut]
+	id, err := kafka.ParseUUID(folder[cut+1:])
+	if err != nil || topic+"-"+id.String() != folder || !legalTopic.MatchString(topic) {
+		return "", kafka.UUID{}, false
+	}
+	return topic, id, true
+}

@@ -1,0 +1,156 @@
+package objects
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/download"
+)
+
+// A manifest is parsed in a room that the cache sets aside before its size is known. Nearly all fit the small one. The
+// large one is enough for the largest segment in compressed chunks of 1 KiB.
+const (
+	smallRoom = 256 << 10
+	largeRoom = 32 << 20
+	// The room that a byte of text takes, and a compressed chunk.
+	roomPerByte  = 8
+	roomPerChunk = 16
+)
+
+var errNoRoom = errors.New("it is too large")
+
+// Manifest says what a remote segment holds and how it is stored.
+type Manifest struct {
+	// Segment is in state CopyFinished, with the broker and the time of the start of its copy.
+	Segment    tier.Segment
+	ChunkBytes int32
+	Compressed bool
+	KeyPair    string // the id of the pair that opens it, or "" if it is not encrypted
+	// LogBytes and IndexesBytes are the sizes that these objects must have.
+	LogBytes, IndexesBytes int64
+}
+
+// manifest is a checked manifest in the cache.
+type manifest struct {
+	Manifest
+	undescribed error // why Segment is not set. Reading the files does not need it
+	chunks      chunks
+	parts       parts
+	key         func() (*dataKey, error) // nil without encryption. RSA is slow, and a listing does not need it
+}
+
+// Manifest returns the manifest of a segment, of which it needs only what [ParseKey] sets. It needs no key pair. The
+// error is a [segment.ErrRemoteFailed], and also a [bucket.ErrNotFound] if there is no manifest.
+func (s *Store) Manifest(ctx context.Context, seg tier.Segment) (*Manifest, error) {
+	keys := s.Keys(seg)
+	m, err := s.manifest(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+	if err = m.undescribed; err == nil && nameOf(m.Segment) != nameOf(seg) {
+		err = fmt.Errorf("the manifest is that of another segment, %.400q", nameOf(m.Segment))
+	}
+	if err != nil {
+		return nil, download.Failed(s.show(keys.prefix, keys.Manifest), download.Corrupt(err))
+	}
+	own := m.Manifest
+	own.Segment.Custom = seg.Custom
+	return &own, nil
+}
+
+func (s *Store) manifest(ctx context.Context, keys Keys) (*manifest, error) {
+	place := s.place(keys, keys.Manifest)
+	for room := int64(smallRoom); ; room = largeRoom {
+		value, err := s.cache.Parsed(ctx, place, room, func(body io.Reader) (any, int64, error) {
+			text, err := io.ReadAll(io.LimitReader(body, room/roomPerByte+1))
+			if err != nil {
+				return nil, 0, err
+			}
+			m, err := s.parseManifest(text, room)
+			switch {
+			case errors.Is(err, errNoRoom) && room == smallRoom:
+				return nil, 0, nil // the cache remembers this, so a caller that has timed out goes on from here
+			case err != nil:
+				return nil, 0, download.Corrupt(fmt.Errorf("bad manifest: %w", err))
+			}
+			return m, m.memory(len(text)), nil
+		})
+		if m, _ := value.(*manifest); m != nil || err != nil {
+			return m, err
+		}
+	}
+}
+
+// memory returns about what a manifest keeps, with its data key opened.
+func (m *manifest) memory(textBytes int) int64 {
+	return int64(2048 + textBytes + 8*len(m.chunks.starts) + 16*cap(m.Segment.Epochs))
+}
+
+func (s *Store) parseManifest(text []byte, room int64) (*manifest, error) {
+	if int64(len(text)) > room/roomPerByte {
+		return nil, errNoRoom
+	}
+	var j manifestJSON
+	if err := json.Unmarshal(text, &j); err != nil {
+		return nil, fmt.Errorf("%.200q", err.Error())
+	}
+	if j.Version != manifestVersion {
+		return nil, fmt.Errorf("it has version %.20q, and Tidemark reads only version %s", j.Version, manifestVersion)
+	}
+	m := &manifest{Manifest: Manifest{Compressed: j.Compression}}
+	if j.Encryption != nil {
+		id, text, _ := strings.Cut(j.Encryption.DataKey, ":")
+		wrapped, err := base64.StdEncoding.DecodeString(text)
+		if id == "" || len(wrapped) == 0 || err != nil {
+			return nil, errors.New("dataKey is not KEYID:BASE64")
+		}
+		aad := j.Encryption.AAD
+		m.KeyPair, m.chunks.added = id, sealBytes
+		m.key = sync.OnceValues(func() (*dataKey, error) { return s.unwrap(id, wrapped, aad) })
+	}
+	if err := s.parseChunks(m, j.Chunks, room); err != nil {
+		return nil, err
+	}
+	if err := m.parts.parse(j.Indexes, m.chunks.added); err != nil {
+		return nil, err
+	}
+	_, m.LogBytes = m.chunks.Start(m.chunks.count())
+	m.ChunkBytes, m.IndexesBytes = j.Chunks.ChunkBytes, m.parts[partCount].stored
+	m.Segment, m.undescribed = j.Segment.segment(j.Chunks.FileBytes)
+	return m, nil
+}
+
+func (s *Store) parseChunks(m *manifest, j *chunksJSON, room int64) error {
+	if j == nil || j.ChunkBytes < 1 || j.ChunkBytes > maxChunkBytes || j.FileBytes < 0 {
+		return errors.New("chunkIndex lacks a valid originalChunkSize or originalFileSize")
+	}
+	c := &m.chunks
+	c.chunkBytes, c.fileBytes = int64(j.ChunkBytes), int64(j.FileBytes)
+	switch {
+	case c.fileBytes == 0:
+		return nil
+	case j.Type == fixedChunks && !m.Compressed:
+		_, last := c.sizes(c.count() - 1)
+		if int64(j.StoredBytes) != c.chunkBytes+c.added || j.LastStoredBytes == nil || int64(*j.LastStoredBytes) != last {
+			return errors.New("the transformed sizes in chunkIndex do not fit the original ones")
+		}
+		return nil
+	case j.Type == variableChunks && m.Compressed:
+		if int64(c.count()) > room/roomPerChunk {
+			return errNoRoom
+		}
+		sizes, err := decompress(s.unzip, j.Sizes, mostEncoded(c.count()))
+		if err != nil {
+			return fmt.Errorf("transformedChunks: %w", err)
+		}
+		return c.decodeSizes(sizes)
+	}
+	return fmt.Errorf("chunkIndex has the type %.20q, and compression is %t", j.Type, m.Compressed)
+}

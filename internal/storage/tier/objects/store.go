@@ -1,0 +1,95 @@
+package objects
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/klauspost/compress/zstd"
+
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/bucket"
+	"tidemark/internal/storage/tier/download"
+	"tidemark/vfs"
+)
+
+// The values for settings that are 0.
+const (
+	defaultCacheBytes = 128 << 20
+	defaultChunkBytes = 4 << 20
+)
+
+// ErrCorrupt is wrapped by the error for an object that the store has delivered, but whose bytes are wrong or too few.
+var ErrCorrupt = download.ErrCorrupt
+
+// Store holds remote segments in a bucket. It is safe for concurrent use.
+type Store struct {
+	raw      bucket.Store
+	settings tier.Settings
+	pairs    map[string]keyPair
+	cache    *download.Cache
+	unzip    *zstd.Decoder
+	pace     *pace
+}
+
+// New reads the key files of the settings from fsys and checks them. It sends no request.
+func New(fsys vfs.FS, b bucket.Store, settings tier.Settings) (*Store, error) {
+	settings.CacheBytes = cmp.Or(settings.CacheBytes, defaultCacheBytes)
+	settings.ChunkBytes = cmp.Or(settings.ChunkBytes, defaultChunkBytes)
+	if settings.ChunkBytes < 0 || settings.ChunkBytes > maxChunkBytes {
+		return nil, fmt.Errorf("chunk.size is %d; set it between 1 and %d", settings.ChunkBytes, maxChunkBytes)
+	}
+	if err := checkCustomFields(settings.CustomFields); err != nil {
+		return nil, err
+	}
+	pairs, err := readKeyPairs(fsys, settings)
+	if err != nil {
+		return nil, err
+	}
+	unzip, err := zstd.NewReader(nil, zstd.WithDecodeAllCapLimit(true), zstd.WithDecoderMaxWindow(maxChunkBytes))
+	if err != nil {
+		return nil, err
+	}
+	return &Store{raw: b, settings: settings, pairs: pairs, cache: download.New(settings.CacheBytes), unzip: unzip,
+		pace: newPace(settings.UploadBytesPerSecond)}, nil
+}
+
+// Close ends all downloads. Uploads and deletions end with their contexts.
+func (s *Store) Close() { s.cache.Close() }
+
+// Bucket returns the store of objects. Its errors hide the prefix if the settings say so.
+func (s *Store) Bucket() bucket.Store { return s.bucketOf(s.Prefix()) }
+
+// bucketOf returns the store for keys with a prefix, which need not be that of the settings.
+func (s *Store) bucketOf(prefix string) bucket.Store {
+	if s.settings.MaskPrefix {
+		return bucket.Masked(s.raw, prefix)
+	}
+	return s.raw
+}
+
+// Prefix returns what is put before the keys of new objects.
+func (s *Store) Prefix() string { return s.settings.KeyPrefix }
+
+// CachedBytes returns the memory that downloads take now.
+func (s *Store) CachedBytes() int64 { return s.cache.Bytes() }
+
+// Delete removes the objects of a segment, and what an interrupted upload has left of them. It succeeds if there are
+// none. The manifest goes first, because whoever has only the bucket takes it for proof of a whole segment.
+func (s *Store) Delete(ctx context.Context, seg tier.Segment) error {
+	keys := s.Keys(seg)
+	b, order := s.bucketOf(keys.prefix), []string{keys.Manifest, keys.Log, keys.Indexes}
+	for _, key := range order {
+		if err := b.Delete(ctx, key); err != nil {
+			return err
+		}
+	}
+	if unfinished, ok := b.(bucket.Unfinished); ok {
+		for _, key := range order {
+			if err := unfinished.DeleteUnfinished(ctx, key); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,163 @@
+package objects
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"math"
+
+	"tidemark/internal/storage/tier"
+	"tidemark/record"
+)
+
+// Source is what a segment is copied from. An index that is nil is empty.
+type Source struct {
+	Log, OffsetIndex, TimeIndex, TxnIndex *io.SectionReader
+	// Snapshot is the producer snapshot at the end of the segment. Epochs are the leader epochs from the log start
+	// offset to there, in the format of leader-epoch-checkpoint.
+	Snapshot, Epochs []byte
+	// Progress, if set, is called with the number of further bytes that were taken from Log.
+	Progress func(bytes int64)
+}
+
+// Upload copies a segment to the store, and returns its custom metadata or nil. The manifest comes last, so a segment
+// that has one is whole. It holds two chunks or one index in memory. After an error the caller must [Store.Delete] the
+// segment.
+func (s *Store) Upload(ctx context.Context, seg tier.Segment, src Source) ([]byte, error) {
+	if src.Log.Size() != int64(seg.SizeBytes) {
+		return nil, fmt.Errorf("the segment at offset %d of %s has %d bytes, but is described with %d", seg.StartOffset,
+			seg.Partition, src.Log.Size(), seg.SizeBytes)
+	}
+	key, encryption, err := s.newDataKey()
+	if err != nil {
+		return nil, err
+	}
+	u := &upload{store: s, keys: s.Keys(seg), src: src, key: key, manifest: manifestJSON{Version: manifestVersion,
+		Compression: s.compresses(src.Log), Encryption: encryption, Segment: describe(seg)}}
+	for _, step := range []func(context.Context) error{u.putLog, u.putIndexes, u.putManifest} {
+		if err := step(ctx); err != nil {
+			return nil, err
+		}
+	}
+	name := u.keys.Log[len(u.keys.prefix) : len(u.keys.Log)-len(LogSuffix)]
+	return custom{u.storedBytes, u.keys.prefix, name}.encode(s.settings.CustomFields), nil
+}
+
+// compresses decides about a log. The plug-in cannot read an empty list of chunk sizes, so an empty log never is.
+func (s *Store) compresses(log *io.SectionReader) bool {
+	if !s.settings.Compress || log.Size() == 0 {
+		return false
+	}
+	if !s.settings.CompressPlainOnly {
+		return true
+	}
+	first := record.NewScanner(log, 0, log.Size())
+	if !first.Next() || first.Header().Codec() != record.None {
+		return false
+	}
+	valid, err := first.ValidCRC()
+	return valid && err == nil
+}
+
+// upload is one copy of a segment. Its steps fill in the manifest.
+type upload struct {
+	store       *Store
+	keys        Keys
+	src         Source
+	key         *dataKey // nil without encryption
+	manifest    manifestJSON
+	storedBytes int64
+}
+
+func (u *upload) put(ctx context.Context, key string, body io.Reader, maxSize int64) error {
+	n, err := u.store.bucketOf(u.keys.prefix).Put(ctx, key, u.store.pace.reader(ctx, body), maxSize)
+	u.storedBytes += n
+	return err
+}
+
+// added returns what encryption adds to a chunk or an index.
+func (u *upload) added() int64 {
+	if u.key == nil {
+		return 0
+	}
+	return sealBytes
+}
+
+func (u *upload) putLog(ctx context.Context) error {
+	c := chunks{chunkBytes: int64(u.store.settings.ChunkBytes), fileBytes: u.src.Log.Size(), added: u.added()}
+	j := &chunksJSON{Type: fixedChunks, ChunkBytes: int32(c.chunkBytes), FileBytes: int32(c.fileBytes)}
+	u.manifest.Chunks = j
+	var body io.Reader = &exact{file: u.src.Log, progress: u.src.Progress}
+	if u.manifest.Compression {
+		return u.putCompressed(ctx, &c, body)
+	}
+	var last int64
+	if c.count() > 0 {
+		_, last = c.sizes(c.count() - 1)
+	}
+	j.StoredBytes, j.LastStoredBytes = int32(c.chunkBytes+c.added), new(int32(last))
+	if u.key != nil {
+		body = &encoder{from: body, left: c.fileBytes, chunkBytes: c.chunkBytes, key: u.key}
+	}
+	_, size := c.Start(c.count())
+	return u.put(ctx, u.keys.Log, body, size)
+}
+
+func (u *upload) putCompressed(ctx context.Context, c *chunks, log io.Reader) error {
+	// Their sizes must fit a manifest that can be read again: up to four bytes each, and a third more for base64.
+	if c.count() > largeRoom/roomPerByte/6 {
+		return fmt.Errorf("chunk.size cuts a segment of %d bytes into %d chunks, which is too many; raise it",
+			c.fileBytes, c.count())
+	}
+	zip, err := newZip()
+	if err != nil {
+		return err
+	}
+	body := &encoder{from: log, left: c.fileBytes, chunkBytes: c.chunkBytes, key: u.key, zip: zip}
+	if err := u.put(ctx, u.keys.Log, body, mostStored(c.fileBytes)+int64(c.count())*mostStored(0)); err != nil {
+		return err
+	}
+	u.manifest.Chunks.Type, u.manifest.Chunks.Sizes = variableChunks, zip.EncodeAll(encodeSizes(body.sizes), nil)
+	return nil
+}
+
+func (u *upload) putIndexes(ctx context.Context) error {
+	section := func(b []byte) *io.SectionReader { return io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b))) }
+	files := [partCount]*io.SectionReader{u.src.OffsetIndex, u.src.TimeIndex, section(u.src.Snapshot),
+		section(u.src.Epochs), u.src.TxnIndex}
+	var (
+		placed [partCount]*partJSON
+		bodies []io.Reader
+		end    int64
+	)
+	for i, file := range files {
+		placed[i] = &partJSON{Position: int32(end)}
+		if file == nil || file.Size() == 0 {
+			continue
+		}
+		var body io.Reader = &exact{file: file}
+		if u.key != nil {
+			body = &encoder{from: body, left: file.Size(), chunkBytes: file.Size(), key: u.key}
+		}
+		size := file.Size() + u.added()
+		placed[i].Size, bodies, end = int32(size), append(bodies, body), end+size
+	}
+	if end > math.MaxInt32 {
+		return fmt.Errorf("the indexes of a segment have %d bytes, which is more than a manifest can say", end)
+	}
+	if placed[txnPart].Size == 0 {
+		placed[txnPart] = nil
+	}
+	u.manifest.Indexes = indexesJSON{placed[offsetPart], placed[timePart], placed[snapshotPart], placed[epochsPart],
+		placed[txnPart]}
+	return u.put(ctx, u.keys.Indexes, io.MultiReader(bodies...), end)
+}
+
+func (u *upload) putManifest(ctx context.Context) error {
+	text, err := u.manifest.encode()
+	if err != nil {
+		return err
+	}
+	return u.put(ctx, u.keys.Manifest, bytes.NewReader(text), int64(len(text)))
+}
