@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"sync/atomic"
 
 	"tidemark/internal/base/ordered"
 	"tidemark/internal/storage/checkpoint"
@@ -17,6 +18,21 @@ type Partition struct {
 	// a complete copy that was then deleted.
 	copied, deleted ordered.Map[int32, int64]
 	reach           int64
+	totals          [tier.DeleteFinished]Total // by state
+
+	memo atomic.Pointer[lineage]
+}
+
+// Total counts segments, and the bytes of their logs.
+type Total struct {
+	Segments int
+	Bytes    int64
+}
+
+// Add counts n segments like s.
+func (t *Total) Add(s *tier.Segment, n int) {
+	t.Segments += n
+	t.Bytes += int64(n) * int64(s.SizeBytes)
 }
 
 func compareSegments(a, b *tier.Segment) int {
@@ -28,11 +44,13 @@ func compareSegments(a, b *tier.Segment) int {
 
 // with returns the partition in which after has replaced before, which may be nil.
 func (p *Partition) with(before, after *tier.Segment) *Partition {
-	next := *p
+	next := &Partition{segments: p.segments, copied: p.copied, deleted: p.deleted, reach: p.reach, totals: p.totals}
 	if before != nil {
+		next.totals[before.State].Add(before, -1)
 		next.segments = next.segments.Delete(before)
 	}
 	if after.State != tier.DeleteFinished {
+		next.totals[after.State].Add(after, 1)
 		next.segments = next.segments.Set(after, struct{}{})
 	}
 	switch {
@@ -42,7 +60,7 @@ func (p *Partition) with(before, after *tier.Segment) *Partition {
 	case after.State == tier.DeleteStarted && before.State == tier.CopyFinished:
 		next.deleted = raised(next.deleted, after)
 	}
-	return &next
+	return next
 }
 
 func raised(ends ordered.Map[int32, int64], s *tier.Segment) ordered.Map[int32, int64] {
@@ -57,6 +75,9 @@ func raised(ends ordered.Map[int32, int64], s *tier.Segment) ordered.Map[int32, 
 
 // Len returns the number of segments in any state.
 func (p *Partition) Len() int { return p.segments.Len() }
+
+// Total counts the segments in a state before DeleteFinished, on all branches.
+func (p *Partition) Total(in tier.State) Total { return p.totals[in] }
 
 // All yields the segments in any state, in the order of their start offsets.
 func (p *Partition) All() iter.Seq[tier.Segment] {
@@ -100,4 +121,19 @@ func latestEnd(ends ordered.Map[int32, int64], epochs []checkpoint.EpochEntry, e
 		}
 	}
 	return 0
+}
+
+// Holding returns the complete copy that has an offset under a leader epoch. Of several it takes the one that ends
+// first, because what follows the offset may be of another branch.
+func (p *Partition) Holding(epoch int32, offset int64) (found tier.Segment, ok bool) {
+	for s := range p.segments.All() {
+		if s.StartOffset > offset {
+			break
+		}
+		if s.State == tier.CopyFinished && epoch >= 0 && epochAt(s, offset) == epoch &&
+			(!ok || s.EndOffset < found.EndOffset) {
+			found, ok = *s, true
+		}
+	}
+	return found, ok
 }

@@ -14,6 +14,8 @@ type Retention struct {
 	LocalBytes int64
 }
 
+func (r Retention) tooOld(s *tier.Segment) bool { return r.Ms >= 0 && s.MaxTimestamp < r.NowMs-r.Ms }
+
 // Retained returns the log start offset that retention asks for. Segments expire oldest first, up to the first that
 // must stay or the first gap. Raise the log start offset to it; [View.Condemned] then names the segments.
 //
@@ -27,12 +29,11 @@ func (v View) Retained(r Retention) int64 {
 	for _, p := range v.Pieces {
 		s := &p.Segment
 		excess -= int64(s.SizeBytes)
-		tooOld := r.Ms >= 0 && s.MaxTimestamp < r.NowMs-r.Ms
 		tooLarge := r.Bytes >= 0 && excess >= 0
-		if s.StartOffset > start || !tooOld && !tooLarge {
+		if s.StartOffset > start || !r.tooOld(s) && !tooLarge {
 			break
 		}
-		start = max(start, shared(s, v.Epochs, v.End))
+		start = max(start, shared(s, v.history, v.End))
 	}
 	return start
 }
@@ -44,7 +45,7 @@ type Reason string
 const (
 	Resumed     Reason = "its deletion was interrupted"
 	BelowStart  Reason = "it is below the log start offset"
-	BelowEpochs Reason = "its leader epochs are before those of the log"
+	BelowEpochs Reason = "it has expired on a branch that the log has left"
 	Unfinished  Reason = "its copy was never finished"
 )
 
@@ -59,29 +60,30 @@ const branchGrace = 24 * time.Hour
 
 // Condemned returns the segments that the log's leader must delete, oldest first. It returns none if the metadata is
 // lost: see [View.Head].
-func (v View) Condemned(nowMs int64) []Verdict {
+func (v View) Condemned(r Retention) []Verdict {
 	if _, lost := v.Head(); lost || len(v.Epochs) == 0 {
 		return nil
 	}
 	var out []Verdict
 	for s := range v.partition.segments.All() {
-		if why := v.judge(s, nowMs); why != "" {
+		if why := v.judge(s, r); why != "" {
 			out = append(out, Verdict{*s, why})
 		}
 	}
 	return out
 }
 
-func (v View) judge(s *tier.Segment, nowMs int64) Reason {
+func (v View) judge(s *tier.Segment, r Retention) Reason {
 	first, last := v.Epochs[0], s.Epochs[len(s.Epochs)-1].Epoch
 	switch {
 	case s.State == tier.DeleteStarted:
 		return Resumed
 	case last <= first.Epoch && s.EndOffset < v.Start:
 		return BelowStart
-	case last < first.Epoch && first.StartOffset <= v.Start:
+	case last < first.Epoch && first.StartOffset <= v.Start && r.tooOld(s):
+		// Kafka does not wait for the age, and so empties the store after the folder of a sole replica was lost.
 		return BelowEpochs
-	case s.State == tier.CopyStarted && v.superfluous(s, nowMs):
+	case s.State == tier.CopyStarted && v.superfluous(s, r.NowMs):
 		return Unfinished
 	}
 	return ""
@@ -90,7 +92,7 @@ func (v View) judge(s *tier.Segment, nowMs int64) Reason {
 // superfluous reports whether the log can do without an unfinished copy even if it is finished the next moment. A former
 // leader can do that just before the deletion is recorded, and replicas then drop their local segments at once.
 func (v View) superfluous(s *tier.Segment, nowMs int64) bool {
-	next := shared(s, v.Epochs, v.End)
+	next := shared(s, v.history, v.End)
 	if next <= s.EndOffset && nowMs-s.EventTimestamp < branchGrace.Milliseconds() {
 		return false
 	}

@@ -4,7 +4,6 @@ import (
 	"sort"
 
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/tier"
 )
 
 // Log is what the rules need to know about a replica's log.
@@ -17,15 +16,17 @@ type Log struct {
 // View is a partition's metadata as one log sees it.
 type View struct {
 	Log
-	// Pieces is the log's [Lineage], without what lies wholly below the log start offset.
+	// Pieces is [Partition.Pieces] without those wholly below the log start offset. Nobody changes the slice.
 	Pieces []Piece
 
 	partition *Partition
+	history   []checkpoint.EpochEntry // the log's epochs, extended backwards
 }
 
 // View returns the partition as l sees it.
 func (p *Partition) View(l Log) View {
-	v := View{Log: l, Pieces: Lineage(p.Finished(), l.Epochs, l.End), partition: p}
+	known := p.lineage(l.Epochs, l.End)
+	v := View{Log: l, Pieces: known.pieces, partition: p, history: known.history}
 	v.Pieces = v.Pieces[v.find(l.Start):]
 	return v
 }
@@ -54,8 +55,7 @@ func (v View) Uncopied() int64 { return v.CopiedFrom(v.LocalStart) }
 // leader may have deleted segments before this replica heard of the new start.
 //
 // If no deletion explains the records that are missing before it, lost is true. They are then probably still in the
-// store, and the metadata topic or the log's leader epochs have lost them. The leader must keep the log start offset,
-// and delete nothing.
+// store, and the metadata topic has lost them. The leader must keep the log start offset, and delete nothing.
 //
 // Kafka: RemoteLogManager.findLogStartOffset.
 func (v View) Head() (offset int64, lost bool) {
@@ -66,27 +66,25 @@ func (v View) Head() (offset int64, lost bool) {
 	if offset <= v.Start {
 		return v.Start, false
 	}
-	if v.beforeEpochs(offset) {
-		return offset, true
-	}
 	// The epochs are cut at the log start offset, and reach the disk before its checkpoint does.
 	cut := len(v.Epochs) > 0 && v.Epochs[0].StartOffset >= offset
-	return offset, !cut && latestEnd(v.partition.deleted, v.Epochs, v.End) < offset
+	return offset, !cut && latestEnd(v.partition.deleted, v.history, v.End) < offset
 }
 
-// beforeEpochs reports whether a complete copy has offsets between the log start and head that the log's epochs do not
-// reach. That is so if the epochs were lost, and rebuilt from the local segments.
-func (v View) beforeEpochs(head int64) bool {
-	if len(v.Epochs) > 0 {
-		head = min(head, v.Epochs[0].StartOffset)
+// MissingEpochs returns the leader epochs that the log lacks between its start offset and its first epoch, as far as
+// the complete copies know them. The last one may be that first epoch, with an earlier start.
+func (v View) MissingEpochs() (missing []checkpoint.EpochEntry) {
+	if len(v.Epochs) == 0 {
+		return nil
 	}
-	for s := range v.partition.All() {
-		if s.StartOffset >= head || head <= v.Start {
+	for i, e := range v.history {
+		e.StartOffset = max(e.StartOffset, v.Start)
+		if e.StartOffset >= v.Epochs[0].StartOffset {
 			break
 		}
-		if s.State == tier.CopyFinished && s.EndOffset >= v.Start {
-			return true
+		if e.StartOffset < epochEnd(v.history, i, v.End) {
+			missing = append(missing, e)
 		}
 	}
-	return false
+	return missing
 }

@@ -1,0 +1,101 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/tier"
+)
+
+// lineage is the result for the last log that asked a partition.
+type lineage struct {
+	epochs []checkpoint.EpochEntry
+	end    int64
+
+	history []checkpoint.EpochEntry
+	pieces  []Piece
+}
+
+// Pieces returns the [Lineage] of a log. Nobody changes the slice. Asking again costs little.
+//
+// It also finds the segments before the log's first epoch, if they leave no gap. A log needs them if it has lost its
+// epochs and has rebuilt them from its local segments. Otherwise they lie below its start offset.
+func (p *Partition) Pieces(epochs []checkpoint.EpochEntry, end int64) []Piece {
+	return p.lineage(epochs, end).pieces
+}
+
+func (p *Partition) lineage(epochs []checkpoint.EpochEntry, end int64) *lineage {
+	if p.totals[tier.CopyFinished].Segments == 0 {
+		return &lineage{history: epochs}
+	}
+	end = min(end, p.reach)
+	if l := p.memo.Load(); l != nil && l.end == end && slices.Equal(l.epochs, epochs) {
+		return l
+	}
+	finished := p.Finished()
+	l := &lineage{epochs: slices.Clone(epochs), end: end}
+	l.history = extend(finished, l.epochs)
+	l.pieces = Lineage(finished, l.history, end)
+	p.memo.Store(l)
+	return l
+}
+
+// extend continues epochs backwards with those of the segments that hold the offset before the first one.
+func extend(finished []tier.Segment, epochs []checkpoint.EpochEntry) []checkpoint.EpochEntry {
+	if len(epochs) == 0 {
+		return nil
+	}
+	var earlier, open []*tier.Segment
+	for i := range finished {
+		if finished[i].StartOffset < epochs[0].StartOffset {
+			earlier = append(earlier, &finished[i])
+		}
+	}
+	slices.SortStableFunc(earlier, func(a, b *tier.Segment) int { return cmp.Compare(b.EndOffset, a.EndOffset) })
+	reversed := slices.Clone(epochs)
+	slices.Reverse(reversed)
+	for {
+		first := reversed[len(reversed)-1]
+		for ; len(earlier) > 0 && earlier[0].EndOffset+1 >= first.StartOffset; earlier = earlier[1:] {
+			open = append(open, earlier[0])
+		}
+		open = slices.DeleteFunc(open, func(s *tier.Segment) bool {
+			before := epochAt(s, first.StartOffset-1)
+			return before < 0 || before > first.Epoch
+		})
+		if len(open) == 0 {
+			slices.Reverse(reversed)
+			return reversed
+		}
+		best := slices.MaxFunc(open, func(a, b *tier.Segment) int { return cmp.Compare(fit(a, first), fit(b, first)) })
+		for _, e := range slices.Backward(best.Epochs) {
+			switch last := &reversed[len(reversed)-1]; {
+			case e.StartOffset >= last.StartOffset:
+			case e.Epoch == last.Epoch:
+				last.StartOffset = e.StartOffset
+			default:
+				reversed = append(reversed, e)
+			}
+		}
+	}
+}
+
+// fit ranks the segments that hold the offset before first. One that goes on under first's epoch is surely of the log's
+// branch. Otherwise the branch of the later leader is the likelier one.
+func fit(s *tier.Segment, first checkpoint.EpochEntry) int64 {
+	if epochAt(s, first.StartOffset) == first.Epoch {
+		return int64(first.Epoch) + 1
+	}
+	return int64(epochAt(s, first.StartOffset-1))
+}
+
+// epochAt returns the leader epoch of an offset in s, or -1.
+func epochAt(s *tier.Segment, offset int64) int32 {
+	for _, e := range slices.Backward(s.Epochs) {
+		if max(e.StartOffset, s.StartOffset) <= offset && offset <= s.EndOffset {
+			return e.Epoch
+		}
+	}
+	return checkpoint.UndefinedEpoch
+}
