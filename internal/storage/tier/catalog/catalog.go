@@ -1,0 +1,133 @@
+// Package catalog finds the topics and partitions of a bucket for those who lack the metadata topic.
+//
+// A segment counts if its manifest exists, so a reader needs one request for each segment. A leader therefore keeps a
+// [Catalog] of its partition in the bucket. It is only a hint, because Kafka does not update it: [Load] checks both of
+// its ends against the keys.
+package catalog
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/bucket"
+	"tidemark/internal/storage/tier/objects"
+)
+
+// Catalog is what a leader knows of the remote part of its partition.
+type Catalog struct {
+	Partition   tier.PartitionID
+	LeaderEpoch int32 // of the writer
+	WrittenMs   int64
+	StartOffset int64                   // the log start offset
+	Epochs      []checkpoint.EpochEntry // the log's leader epochs
+	// Segments are the finished copies, in any order and of any branch.
+	Segments   []tier.Segment
+	Partitions int32             // of the topic
+	Configs    map[string]string // those that are set for the topic
+}
+
+// Folder follows the key prefix in the key of every catalog. It cannot be a topic's folder, which ends with an id.
+const Folder = "tidemark/"
+
+const suffix = ".catalog"
+
+// Key returns the key of the catalog that the leader of an epoch writes.
+func Key(prefix string, id tier.PartitionID, leaderEpoch int32) string {
+	return prefix + Folder + objects.PartitionFolder(id) + strconv.Itoa(int(leaderEpoch)) + suffix
+}
+
+// Write stores a catalog in one request. Each leader epoch has its own key, so a deposed leader cannot overwrite the
+// catalog of its successor.
+func Write(ctx context.Context, store *objects.Store, c Catalog) error {
+	data := encode(c, store.Prefix())
+	if len(data) > maxBytes {
+		return fmt.Errorf("the catalog of %s would have %d bytes, which no reader accepts: raise segment.bytes",
+			c.Partition, len(data))
+	}
+	key := Key(store.Prefix(), c.Partition, c.LeaderEpoch)
+	_, err := store.Bucket().Put(ctx, key, bytes.NewReader(data), int64(len(data)))
+	return err
+}
+
+// Delete removes all catalogs of a partition.
+func Delete(ctx context.Context, store *objects.Store, id tier.PartitionID) error {
+	return deleteUpTo(ctx, store, id, math.MaxInt32)
+}
+
+// DeleteBefore removes the catalogs of earlier leaders. A leader calls it once, after its first [Write].
+func DeleteBefore(ctx context.Context, store *objects.Store, id tier.PartitionID, leaderEpoch int32) error {
+	return deleteUpTo(ctx, store, id, leaderEpoch-1)
+}
+
+func deleteUpTo(ctx context.Context, store *objects.Store, id tier.PartitionID, last int32) error {
+	epochs, err := writers(ctx, store, id)
+	for i := 0; err == nil && i < len(epochs) && epochs[i] <= last; i++ {
+		err = store.Bucket().Delete(ctx, Key(store.Prefix(), id, epochs[i]))
+	}
+	return err
+}
+
+// writers returns the leader epochs that have a catalog, in rising order.
+func writers(ctx context.Context, store *objects.Store, id tier.PartitionID) (epochs []int32, err error) {
+	folder := store.Prefix() + Folder + objects.PartitionFolder(id)
+	listed, err := store.Bucket().List(ctx, bucket.Query{Prefix: folder})
+	for _, o := range listed {
+		if epoch, ok := numberBetween(o.Key, folder, suffix); ok {
+			epochs = append(epochs, epoch)
+		}
+	}
+	slices.Sort(epochs)
+	return epochs, err
+}
+
+// numberBetween parses a key that consists of before, a number without a sign or leading zeros, and after.
+func numberBetween(key, before, after string) (int32, bool) {
+	n, err := strconv.ParseUint(strings.TrimSuffix(strings.TrimPrefix(key, before), after), 10, 31)
+	return int32(n), err == nil && key == before+strconv.FormatUint(n, 10)+after
+}
+
+// ErrUnusable is wrapped by the error for a catalog that is damaged, or that a later release has written.
+var ErrUnusable = errors.New("the catalog cannot be used")
+
+// Read returns the catalog of the highest leader epoch, or nil if the partition has none.
+func Read(ctx context.Context, store *objects.Store, id tier.PartitionID) (*Catalog, error) {
+	epochs, err := writers(ctx, store, id)
+	if err != nil || len(epochs) == 0 {
+		return nil, err
+	}
+	epoch := epochs[len(epochs)-1]
+	key := Key(store.Prefix(), id, epoch)
+	data, err := download(ctx, store.Bucket(), key)
+	if errors.Is(err, bucket.ErrNotFound) { // a new leader has just replaced it
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	c, err := decode(data, store.Prefix())
+	if err == nil && (c.Partition != id || c.LeaderEpoch != epoch) {
+		err = errors.New("it was written under another key")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w: %w", store.Show(key), ErrUnusable, err)
+	}
+	return c, nil
+}
+
+func download(ctx context.Context, from bucket.Store, key string) ([]byte, error) {
+	body, err := from.Get(ctx, key, 0, bucket.ToEnd)
+	if err != nil {
+		return nil, err
+	}
+	data, err := io.ReadAll(io.LimitReader(body, maxBytes))
+	return data, errors.Join(err, body.Close())
+}

@@ -1,0 +1,162 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/bucket"
+	"tidemark/internal/storage/tier/objects"
+)
+
+// Load finds the log of a partition. While its catalog is up to date, that takes four requests. Each segment that the
+// catalog lacks takes one more, and so does every page of keys if Kafka has deleted segments or left their branch.
+func Load(ctx context.Context, store *objects.Store, id tier.PartitionID) (*Partition, error) {
+	l, err := newLoader(ctx, store, id)
+	if err != nil {
+		return nil, err
+	}
+	if l.Catalog != nil && len(l.Catalog.Segments) > 0 {
+		if fits, err := l.extendCatalog(ctx); err != nil {
+			return nil, err
+		} else if fits {
+			return &l.Partition, nil
+		}
+	}
+	return l.listAll(ctx)
+}
+
+type loader struct {
+	Partition
+	store  *objects.Store
+	folder string // the start of the partition's keys
+	// known spares the requests for manifests. Objects never change, so a description does not go stale.
+	known map[kafka.UUID]tier.Segment
+}
+
+func newLoader(ctx context.Context, store *objects.Store, id tier.PartitionID) (l *loader, err error) {
+	l = &loader{Partition: Partition{ID: id}, store: store, folder: store.Prefix() + objects.PartitionFolder(id),
+		known: map[kafka.UUID]tier.Segment{}}
+	if l.Catalog, err = Read(ctx, store, id); errors.Is(err, ErrUnusable) {
+		l.Unusable, err = err, nil
+	}
+	if l.Catalog != nil {
+		for _, s := range l.Catalog.Segments {
+			l.known[s.ID] = s
+		}
+	}
+	return l, err
+}
+
+// relisted is the number of a catalog's last segments whose keys are listed again. A later leader rolls at other
+// offsets, so its first segment can sort before them.
+const relisted = 16
+
+// extendCatalog adds the segments after those of the catalog. It reports false if more than that has changed.
+func (l *loader) extendCatalog(ctx context.Context) (fits bool, err error) {
+	all := l.Catalog.Segments
+	from := all[max(len(all)-relisted, 0)].StartOffset
+	queries := []bucket.Query{
+		{Prefix: l.folder, After: l.folder + layout.FileName(from, "")},
+		{Prefix: l.folder + layout.FileName(all[0].StartOffset, "")}, // retention begins here
+	}
+	var listed [2][]tier.Segment
+	err = inParallel(ctx, len(queries), func(ctx context.Context, i int) (err error) {
+		listed[i], err = l.list(ctx, queries[i])
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	present := idsOf(slices.Concat(listed[:]...))
+	for i, s := range all {
+		if (i == 0 || s.StartOffset >= from) && !present[s.ID] {
+			return false, nil
+		}
+	}
+	added, err := l.describe(ctx, slices.DeleteFunc(listed[0], l.knows))
+	if err == nil {
+		err = l.arrange(ctx, l.store, slices.Concat(all, added))
+	}
+	return len(added) == 0 || len(Gaps(l.Pieces)) == 0, err
+}
+
+func idsOf(segments []tier.Segment) map[kafka.UUID]bool {
+	ids := make(map[kafka.UUID]bool, len(segments))
+	for _, s := range segments {
+		ids[s.ID] = true
+	}
+	return ids
+}
+
+func (l *loader) knows(s tier.Segment) bool {
+	_, ok := l.known[s.ID]
+	return ok
+}
+
+func (l *loader) listAll(ctx context.Context) (*Partition, error) {
+	listed, err := l.list(ctx, bucket.Query{Prefix: l.folder})
+	if err != nil {
+		return nil, err
+	}
+	var segments, unknown []tier.Segment
+	for _, s := range listed {
+		if l.knows(s) {
+			segments = append(segments, l.known[s.ID])
+			delete(l.known, s.ID)
+		} else {
+			unknown = append(unknown, s)
+		}
+	}
+	for _, s := range l.known { // it may date from before a change of key.prefix
+		if s.Custom != nil && !strings.HasPrefix(l.store.Keys(s).Manifest, l.folder) {
+			unknown = append(unknown, s)
+		}
+	}
+	added, err := l.describe(ctx, unknown)
+	if err == nil {
+		err = l.arrange(ctx, l.store, append(segments, added...))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &l.Partition, nil
+}
+
+// list returns the segments that have a manifest, as far as its key describes them.
+func (l *loader) list(ctx context.Context, q bucket.Query) (segments []tier.Segment, err error) {
+	listed, err := l.store.Bucket().List(ctx, q)
+	for _, o := range listed {
+		if s, suffix, ok := objects.ParseKey(l.store.Prefix(), o.Key); ok && suffix == objects.ManifestSuffix {
+			segments = append(segments, s)
+		}
+	}
+	return segments, err
+}
+
+// describe reads manifests. It leaves out the segments that were deleted after the listing.
+func (l *loader) describe(ctx context.Context, segments []tier.Segment) ([]tier.Segment, error) {
+	err := inParallel(ctx, len(segments), func(ctx context.Context, i int) error {
+		m, err := l.store.Manifest(ctx, segments[i])
+		if errors.Is(err, bucket.ErrNotFound) {
+			segments[i].State = tier.DeleteFinished
+			return nil
+		}
+		if err == nil {
+			segments[i] = m.Segment
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	segments = slices.DeleteFunc(segments, func(s tier.Segment) bool { return s.State != tier.CopyFinished })
+	for _, s := range segments {
+		l.known[s.ID] = s
+	}
+	return segments, nil
+}

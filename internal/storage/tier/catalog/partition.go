@@ -1,0 +1,143 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/segment"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/objects"
+	"tidemark/internal/storage/tier/state"
+)
+
+// Partition is a partition as far as the bucket alone shows it.
+type Partition struct {
+	ID tier.PartitionID
+	// Segments are all that have a manifest, of any branch, by offset.
+	Segments []tier.Segment
+	// Pieces make up the log, oldest first. There may be gaps between them.
+	Pieces []state.Piece
+	// Epochs are the leader epochs of the offsets [StartOffset, EndOffset).
+	Epochs []checkpoint.EpochEntry
+	// StartOffset is a lower bound of the log start offset. EndOffset follows the last piece.
+	StartOffset, EndOffset int64
+	// LeaderEpoch is the highest one that the bucket names, or -1.
+	LeaderEpoch int32
+
+	// Catalog is nil if there is no usable one. Unusable then says what is wrong with it, if anything.
+	Catalog  *Catalog
+	Unusable error
+}
+
+// WrittenMs returns the time of the newest segment's upload or of the catalog, or 0 if there is neither.
+func (p *Partition) WrittenMs() (ms int64) {
+	if p.Catalog != nil {
+		ms = p.Catalog.WrittenMs
+	}
+	for _, s := range p.Segments {
+		ms = max(ms, s.EventTimestamp)
+	}
+	return ms
+}
+
+// Remotes describes the pieces without a request.
+func (p *Partition) Remotes(store *objects.Store) []segment.Remote {
+	remotes := make([]segment.Remote, len(p.Pieces))
+	for i, piece := range p.Pieces {
+		remotes[i] = piece.Remote(store.Files(piece.Segment))
+	}
+	return remotes
+}
+
+// Gap is a run of offsets [From, To) that no piece holds.
+type Gap struct{ From, To int64 }
+
+// Gaps returns what is missing between pieces.
+func Gaps(pieces []state.Piece) (gaps []Gap) {
+	for i := 1; i < len(pieces); i++ {
+		if g := (Gap{pieces[i-1].Next, pieces[i].Segment.StartOffset}); g.From < g.To {
+			gaps = append(gaps, g)
+		}
+	}
+	return gaps
+}
+
+// Assemble makes the log of some segments, which it sorts. c may be nil. It needs a request only if the segments know
+// a later leader than the catalog.
+func Assemble(ctx context.Context, store *objects.Store, id tier.PartitionID, segments []tier.Segment, c *Catalog,
+) (*Partition, error) {
+	p := &Partition{ID: id, Catalog: c}
+	if err := p.arrange(ctx, store, segments); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func (p *Partition) arrange(ctx context.Context, store *objects.Store, segments []tier.Segment) error {
+	slices.SortFunc(segments, byOffsets)
+	p.Segments, p.StartOffset, p.LeaderEpoch = segments, 0, -1
+	var epochs []checkpoint.EpochEntry
+	if c := p.Catalog; c != nil {
+		epochs, p.StartOffset, p.LeaderEpoch = c.Epochs, c.StartOffset, c.LeaderEpoch
+	}
+	if len(segments) > 0 {
+		newest := slices.MaxFunc(segments, func(a, b tier.Segment) int {
+			return cmp.Or(cmp.Compare(lastEpoch(a.Epochs), lastEpoch(b.Epochs)), cmp.Compare(a.EndOffset, b.EndOffset))
+		})
+		if lastEpoch(newest.Epochs) > lastEpoch(epochs) {
+			var err error
+			if epochs, err = epochsOf(ctx, store, newest); err != nil {
+				return err
+			}
+		}
+	}
+	if p.LeaderEpoch = max(p.LeaderEpoch, lastEpoch(epochs)); len(epochs) > 0 {
+		p.StartOffset = max(p.StartOffset, epochs[0].StartOffset) // a log drops the epochs below its start
+	}
+	p.Pieces = slices.DeleteFunc(state.Lineage(segments, epochs, math.MaxInt64),
+		func(piece state.Piece) bool { return piece.Next <= p.StartOffset })
+	if p.EndOffset = p.StartOffset; len(p.Pieces) > 0 {
+		p.StartOffset, p.EndOffset = max(p.StartOffset, p.Pieces[0].Segment.StartOffset), p.Pieces[len(p.Pieces)-1].Next
+	}
+	p.Epochs = within(epochs, p.StartOffset, p.EndOffset)
+	return nil
+}
+
+func lastEpoch(epochs []checkpoint.EpochEntry) int32 {
+	if len(epochs) == 0 {
+		return checkpoint.UndefinedEpoch
+	}
+	return epochs[len(epochs)-1].Epoch
+}
+
+// within returns the epochs that have offsets in [start, end).
+func within(epochs []checkpoint.EpochEntry, start, end int64) (kept []checkpoint.EpochEntry) {
+	for _, e := range epochs {
+		if e.StartOffset = max(e.StartOffset, start); e.StartOffset >= end {
+			break
+		}
+		if n := len(kept); n > 0 && kept[n-1].StartOffset == e.StartOffset {
+			kept = kept[:n-1]
+		}
+		kept = append(kept, e)
+	}
+	return kept
+}
+
+// epochsOf returns the leader epochs of the log from which a segment was copied.
+func epochsOf(ctx context.Context, store *objects.Store, s tier.Segment) ([]checkpoint.EpochEntry, error) {
+	files := store.Files(s)
+	data, err := store.ReadFile(ctx, s, objects.LeaderEpochs)
+	if err != nil {
+		return nil, err
+	}
+	epochs, err := checkpoint.ParseEpochs("leader epochs of "+files.String(), data)
+	if err == nil && lastEpoch(epochs) < lastEpoch(s.Epochs) {
+		err = fmt.Errorf("the leader epochs of %s lack epoch %d, which its manifest names", files, lastEpoch(s.Epochs))
+	}
+	return epochs, err
+}

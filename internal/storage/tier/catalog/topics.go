@@ -1,0 +1,130 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/bucket"
+	"tidemark/internal/storage/tier/objects"
+	"tidemark/internal/storage/tier/state"
+)
+
+// Topic is a topic with objects in a bucket. One that was deleted and created again may be there twice.
+type Topic struct {
+	Name string
+	ID   kafka.UUID
+}
+
+// String returns the name of the topic's folder in the bucket.
+func (t Topic) String() string { return t.Name + "-" + t.ID.String() }
+
+// ParseTopic is the reverse of [Topic.String]. It accepts only names that are legal for a topic.
+func ParseTopic(folder string) (Topic, bool) {
+	name, id, ok := objects.ParseTopicFolder(folder)
+	return Topic{name, id}, ok
+}
+
+// Topics returns the topics under a key prefix that have segments or a catalog, by name.
+func Topics(ctx context.Context, in bucket.Store, prefix string) (topics []Topic, err error) {
+	folders, err := subfolders(ctx, in, prefix)
+	if err == nil && slices.Contains(folders, strings.TrimSuffix(Folder, "/")) {
+		var more []string
+		more, err = subfolders(ctx, in, prefix+Folder)
+		folders = append(folders, more...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, folder := range folders {
+		if t, ok := ParseTopic(folder); ok {
+			topics = append(topics, t)
+		}
+	}
+	slices.SortFunc(topics, func(a, b Topic) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID)) })
+	return slices.Compact(topics), nil
+}
+
+func subfolders(ctx context.Context, in bucket.Store, prefix string) (names []string, err error) {
+	listed, err := in.List(ctx, bucket.Query{Prefix: prefix, Shallow: true})
+	for _, o := range listed {
+		if name, ok := strings.CutSuffix(strings.TrimPrefix(o.Key, prefix), "/"); ok {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
+// parallelRequests limits the requests of one call. A store answers slowly, but many at once.
+const parallelRequests = 32
+
+// inParallel calls do for 0 to n-1, until one call fails.
+func inParallel(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
+	group, shared := errgroup.WithContext(ctx)
+	group.SetLimit(parallelRequests)
+	for i := 0; i < n && shared.Err() == nil; i++ {
+		group.Go(func() error { return do(shared, i) })
+	}
+	return cmp.Or(group.Wait(), ctx.Err())
+}
+
+// Partitions returns the partitions of some topics that have segments or a catalog, by topic and number.
+func Partitions(ctx context.Context, store *objects.Store, topics []Topic) (ids []tier.PartitionID, err error) {
+	roots := []string{store.Prefix(), store.Prefix() + Folder}
+	folders := make([][]string, len(topics)*len(roots))
+	err = inParallel(ctx, len(folders), func(ctx context.Context, i int) (err error) {
+		folders[i], err = subfolders(ctx, store.Bucket(), roots[i%len(roots)]+topics[i/len(roots)].String()+"/")
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, names := range folders {
+		t := topics[i/len(roots)]
+		for _, name := range names {
+			if n, ok := numberBetween(name, "", ""); ok {
+				ids = append(ids, tier.PartitionID{Topic: t.Name, TopicID: t.ID, Partition: n})
+			}
+		}
+	}
+	slices.SortFunc(ids, state.ComparePartitions)
+	return slices.Compact(ids), nil
+}
+
+// List returns all partitions of a bucket.
+func List(ctx context.Context, store *objects.Store) ([]tier.PartitionID, error) {
+	topics, err := Topics(ctx, store.Bucket(), store.Prefix())
+	if err != nil {
+		return nil, err
+	}
+	return Partitions(ctx, store, topics)
+}
+
+// Newest tells which of several topics with one name was written last. Such topics never exist at the same time, so
+// one partition of each decides.
+func Newest(ctx context.Context, store *objects.Store, topics []Topic) (newest Topic, err error) {
+	latest := int64(-1)
+	for _, t := range topics {
+		ids, err := Partitions(ctx, store, []Topic{t})
+		if err != nil {
+			return Topic{}, err
+		}
+		written := int64(0)
+		for i := 0; i < len(ids) && written == 0; i++ {
+			p, err := Load(ctx, store, ids[i])
+			if err != nil {
+				return Topic{}, err
+			}
+			written = p.WrittenMs()
+		}
+		if written > latest {
+			newest, latest = t, written
+		}
+	}
+	return newest, nil
+}
