@@ -1,0 +1,82 @@
+package tiering
+
+import (
+	"context"
+	"fmt"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/objects"
+	"tidemark/internal/storage/tier/state"
+)
+
+// memo has the descriptions of some pieces. The table returns the same slice until it or the log's epochs change.
+type memo struct {
+	first    *state.Piece
+	segments []segment.Remote
+}
+
+// Copied implements [commitlog.Tier].
+func (m *Manager) Copied(h commitlog.History) (commitlog.Copied, error) {
+	id := tier.PartitionID{Topic: h.Topic, TopicID: h.TopicID, Partition: h.Partition}
+	if _, unsure := m.unsure.Load(id); unsure || !m.metadata.Loaded(id) {
+		return commitlog.Copied{}, commitlog.ErrTierUnknown
+	}
+	p := m.metadata.Table().Of(id)
+	return commitlog.Copied{Segments: m.describe(id, p.Pieces(h.Epochs, h.End)), Highest: p.Highest(h.Epochs, h.End)}, nil
+}
+
+func (m *Manager) describe(id tier.PartitionID, pieces []state.Piece) []segment.Remote {
+	if len(pieces) == 0 {
+		m.memos.Delete(id)
+		return nil
+	}
+	kept, _ := m.memos.Load(id)
+	if known, ok := kept.(*memo); ok && known.first == &pieces[0] {
+		return known.segments
+	}
+	segments := make([]segment.Remote, len(pieces))
+	for i, piece := range pieces {
+		segments[i] = piece.Remote(m.store.Files(piece.Segment))
+	}
+	m.memos.Store(id, &memo{&pieces[0], segments})
+	return segments
+}
+
+// forgetMemos drops the memos of the partitions that the node no longer has.
+func (m *Manager) forgetMemos(local map[tier.PartitionID]bool) {
+	m.memos.Range(func(key, _ any) bool {
+		if id, _ := key.(tier.PartitionID); !local[id] {
+			m.memos.Delete(key)
+		}
+		return true
+	})
+}
+
+// StateAfter implements [replica.Tier].
+func (m *Manager) StateAfter(
+	ctx context.Context, id tier.PartitionID, epoch int32, offset int64,
+) (replica.TierState, error) {
+	if !m.metadata.Loaded(id) {
+		return replica.TierState{}, commitlog.ErrTierUnknown
+	}
+	s, found := m.metadata.Table().Of(id).Holding(epoch, offset)
+	if !found {
+		return replica.TierState{}, fmt.Errorf("%s lists no complete copy of offset %d in leader epoch %d of %s",
+			tier.MetadataTopic, offset, epoch, id)
+	}
+	text, err := m.store.ReadFile(ctx, s, objects.LeaderEpochs)
+	if err != nil {
+		return replica.TierState{}, err
+	}
+	epochs, err := checkpoint.ParseEpochs("the leader epochs of "+m.store.Files(s).String(), text)
+	if err != nil {
+		return replica.TierState{}, err
+	}
+	snapshot, err := m.store.ReadFile(ctx, s, layout.Snapshot)
+	return replica.TierState{Next: s.EndOffset + 1, Epochs: epochs, Snapshot: snapshot}, err
+}

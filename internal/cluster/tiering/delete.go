@@ -1,0 +1,145 @@
+package tiering
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/catalog"
+	"tidemark/internal/storage/tier/state"
+)
+
+const (
+	// deletionsPerTurn is how many segments a partition deletes before the others have their turn.
+	deletionsPerTurn = 64
+	// failuresPerTurn lets a turn get past an object that cannot be deleted, and ends it if the store is down.
+	failuresPerTurn = 2
+	// storePatience limits the deletion of a segment's objects, and the write of a catalog.
+	storePatience = time.Minute
+)
+
+// deleteSome is a partition's job of deleting. t is nil unless the node leads.
+func (m *Manager) deleteSome(p *partition, t *term) (again bool, err error) {
+	m.mu.Lock()
+	abandoned, doomed := slices.Clone(p.abandoned), p.doomed && !p.busy(copying) && !p.busy(cataloguing)
+	m.mu.Unlock()
+	var failed error
+	for _, s := range abandoned {
+		if failed = m.deleteAbandoned(p, s); failed != nil {
+			break
+		}
+	}
+	switch {
+	case t != nil:
+		again, err = m.expire(p, t)
+	case doomed:
+		again, err = m.deleteTopic(p)
+	}
+	return again, cmp.Or(failed, err)
+}
+
+func (m *Manager) deleteAbandoned(p *partition, s tier.Segment) error {
+	// "log repair" finishes a copy whose objects are complete.
+	if m.stateOf(s) != tier.CopyFinished {
+		if err := m.deleteSegment(state.Verdict{Segment: s, Reason: copyFailed}); err != nil {
+			return err
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p.abandoned = slices.DeleteFunc(p.abandoned, func(other tier.Segment) bool { return other.ID == s.ID })
+	return nil
+}
+
+// deleteTopic deletes some segments of a deleted topic's partition, and at last its catalogs.
+func (m *Manager) deleteTopic(p *partition) (again bool, err error) {
+	if !m.deletions.has(p.id) {
+		return false, nil
+	}
+	if err := m.catchUp(m.life, p.id); err != nil {
+		return false, err
+	}
+	var verdicts []state.Verdict
+	for s := range m.metadata.Table().Of(p.id).All() {
+		verdicts = append(verdicts, state.Verdict{Segment: s, Reason: topicDeleted})
+	}
+	if again, err := m.deleteEach(p, verdicts, m.deleteSegment); again || err != nil {
+		return again, err
+	}
+	ctx, cancel := context.WithTimeout(m.life, storePatience)
+	defer cancel()
+	if err := catalog.Delete(ctx, m.store, p.id); err != nil {
+		return false, err
+	}
+	m.deletions.done(p.id)
+	return false, nil
+}
+
+// deleteEach passes the first verdicts to remove, and keeps the count of those that are left.
+func (m *Manager) deleteEach(
+	p *partition, verdicts []state.Verdict, remove func(state.Verdict) error,
+) (again bool, err error) {
+	var left state.Total
+	for i := range verdicts {
+		left.Add(&verdicts[i].Segment, 1)
+	}
+	m.showCondemned(p, left)
+	// Deletions that have failed before come last, so that they hold up no others.
+	rank := func(v state.Verdict) int64 {
+		if v.Segment.State == tier.DeleteStarted {
+			return max(1, v.Segment.EventTimestamp)
+		}
+		return 0
+	}
+	slices.SortStableFunc(verdicts, func(a, b state.Verdict) int { return cmp.Compare(rank(a), rank(b)) })
+	failures := 0
+	for _, v := range verdicts[:min(len(verdicts), deletionsPerTurn)] {
+		failed := remove(v)
+		if failed == nil {
+			left.Add(&v.Segment, -1)
+			m.showCondemned(p, left)
+			continue
+		}
+		err = cmp.Or(err, failed)
+		if failures++; failures == failuresPerTurn || errors.Is(failed, context.DeadlineExceeded) {
+			break
+		}
+	}
+	return left.Segments > 0, err
+}
+
+func (m *Manager) showCondemned(p *partition, left state.Total) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p.condemned = left
+}
+
+// deleteSegment takes a segment from its present state to DeleteFinished. Once the first record is written, nobody
+// reads the segment, so the rest may outlast the term. It also deletes the objects of a segment that the table has
+// forgotten, because a deposed leader can store them late.
+func (m *Manager) deleteSegment(v state.Verdict) error {
+	s := v.Segment
+	if m.stateOf(s) < tier.DeleteStarted {
+		if err := m.record(m.life, s, tier.DeleteStarted); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(m.life, storePatience)
+	defer cancel()
+	m.Counts.Deletions.Add(1)
+	if err := m.store.Delete(ctx, s); err != nil {
+		m.Counts.FailedDeletions.Add(1)
+		return err
+	}
+	if m.stateOf(s) != tier.DeleteFinished {
+		if err := m.record(m.life, s, tier.DeleteFinished); err != nil {
+			return err
+		}
+	}
+	m.o.Logger.Info("remote segment deleted", "partition", s.Partition.String(), "from", s.StartOffset,
+		"to", s.EndOffset, "id", s.ID.String(), "reason", string(v.Reason))
+	return nil
+}

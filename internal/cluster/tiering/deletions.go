@@ -1,0 +1,182 @@
+package tiering
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/state"
+	"tidemark/vfs"
+)
+
+// DeletionsFile lists the partitions of deleted topics whose objects may still exist. Each line has the topic, its id,
+// the partition, and the time in ms before which this node leaves the work to others.
+const DeletionsFile = "tidemark-remote-deletions"
+
+// deletions remembers the tiered topics whose deletion this node has seen. That a topic is absent from an image is no
+// proof, because the image may be old or come from a backup.
+//
+// Every broker takes note, because the leader may be down or never come back. The leader's turn comes when its folder
+// has gone. The others follow one by one, and usually find nothing left.
+type deletions struct {
+	mu      sync.Mutex
+	o       *Options // nil until the file is read
+	early   []func() // the notes that wait for that
+	waiting map[tier.PartitionID]int64
+	dirty   bool
+}
+
+// deletedTopics returns the topics that are deleted by changes and may have objects.
+func (m *Manager) deletedTopics(before *metadata.Image, changes []metadata.TopicChange) (out []*metadata.Topic) {
+	for _, c := range changes {
+		if c.After != nil {
+			continue
+		}
+		// A topic whose tiering was turned off has the key too. The table may not be loaded yet.
+		_, tiered := before.Config(metadata.TopicConfigs(c.Before.Name)).Get("remote.storage.enable")
+		for n := range c.Before.Partitions() {
+			id := tier.PartitionID{Topic: c.Before.Name, TopicID: c.Before.ID, Partition: n}
+			tiered = tiered || m.metadata.Table().Of(id).Len() > 0
+		}
+		if tiered {
+			out = append(out, c.Before)
+		}
+	}
+	return out
+}
+
+func (d *deletions) open(o Options) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	name := filepath.Join(o.Dir, DeletionsFile)
+	text, err := vfs.ReadFile(o.FS, name)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	d.o, d.waiting = &o, map[tier.PartitionID]int64{}
+	for line := range strings.Lines(string(text)) {
+		var id tier.PartitionID
+		var topicID string
+		var notBefore int64
+		if _, err = fmt.Sscanf(line, "%s %s %d %d\n", &id.Topic, &topicID, &id.Partition, &notBefore); err == nil {
+			id.TopicID, err = kafka.ParseUUID(topicID)
+		}
+		if err != nil {
+			o.Logger.Warn("skipping a damaged line: the objects of a deleted topic may stay, and \"tidemark log verify\" "+
+				"finds them", "file", name, "error", err)
+			continue
+		}
+		d.waiting[id] = notBefore
+	}
+	for _, note := range d.early {
+		note()
+	}
+	d.early = nil
+	d.save()
+	return nil
+}
+
+// note durably remembers deleted topics. image is the last one that has them.
+func (d *deletions) note(topics []*metadata.Topic, image *metadata.Image) {
+	if len(topics) == 0 {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.o == nil {
+		d.early = append(d.early, func() { d.add(topics, image) })
+		return
+	}
+	d.add(topics, image)
+	d.save()
+}
+
+// add needs mu.
+func (d *deletions) add(topics []*metadata.Topic, image *metadata.Image) {
+	var brokers []int32
+	for b := range image.Brokers() {
+		brokers = append(brokers, b.ID)
+	}
+	kept, step := d.o.Clock().Add(d.o.KeepDeleted()).UnixMilli(), 2*d.o.Config().TaskInterval.Milliseconds()
+	for _, t := range topics {
+		for n, p := range t.Partitions() {
+			notBefore := int64(0)
+			if p.Leader != d.o.NodeID {
+				turn := slices.Index(slices.Concat(p.Replicas, brokers, []int32{d.o.NodeID}), d.o.NodeID)
+				notBefore = kept + int64(turn+1)*step
+			}
+			d.waiting[tier.PartitionID{Topic: t.Name, TopicID: t.ID, Partition: n}] = notBefore
+		}
+	}
+	d.dirty = true
+}
+
+// save writes the file if it is out of date. After a failure, the next sweep tries again. It needs mu.
+func (d *deletions) save() {
+	if !d.dirty {
+		return
+	}
+	var text []byte
+	for _, id := range slices.SortedFunc(maps.Keys(d.waiting), state.ComparePartitions) {
+		text = fmt.Appendf(text, "%s %s %d %d\n", id.Topic, id.TopicID, id.Partition, d.waiting[id])
+	}
+	var err error
+	if name := filepath.Join(d.o.Dir, DeletionsFile); len(text) > 0 {
+		err = vfs.WriteFileAtomic(d.o.FS, name, text)
+	} else if err = d.o.FS.Remove(name); err == nil || errors.Is(err, fs.ErrNotExist) {
+		err = d.o.FS.SyncDir(d.o.Dir)
+	}
+	if d.dirty = err != nil; d.dirty {
+		d.o.Logger.Warn("cannot note which deleted topics still have remote segments", "error", err)
+	}
+}
+
+// due returns the partitions whose objects must go now. It forgets those of topics that "log undelete" has restored.
+// present returns the newest image: an earlier one could still have a topic whose deletion is noted.
+func (d *deletions) due(present func() *metadata.Image) map[tier.PartitionID]bool {
+	d.mu.Lock()
+	image, now, due := present(), d.o.Clock().UnixMilli(), map[tier.PartitionID]bool{}
+	for id, notBefore := range d.waiting {
+		if image.TopicByID(id.TopicID) != nil {
+			delete(d.waiting, id)
+			d.dirty = true
+		} else if now >= notBefore {
+			due[id] = true
+		}
+	}
+	d.save()
+	d.mu.Unlock()
+	maps.DeleteFunc(due, func(id tier.PartitionID, _ bool) bool {
+		return d.o.Folders.Keeps(id.TopicID, kafka.TopicPartition{Topic: id.Topic, Partition: id.Partition})
+	})
+	return due
+}
+
+func (d *deletions) has(id tier.PartitionID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_, ok := d.waiting[id]
+	return ok
+}
+
+// done forgets a partition. The next sweep writes that.
+func (d *deletions) done(id tier.PartitionID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.waiting, id)
+	d.dirty = true
+}
+
+func (d *deletions) list() []tier.PartitionID {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Collect(maps.Keys(d.waiting))
+}

@@ -1,0 +1,163 @@
+package tiering
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/state"
+)
+
+// The reasons that package state does not know.
+const (
+	turnedOff    state.Reason = "remote.storage.enable is false"
+	topicDeleted state.Reason = "its topic was deleted"
+	copyFailed   state.Reason = "its copy has failed"
+)
+
+// errUnconfirmed is the failure of a node that may not know its roles.
+var errUnconfirmed = errors.New("this broker has not heard from the controller lately, and waits for that")
+
+// expire raises the log start offset as far as the rules ask, and deletes some of the segments that they condemn.
+func (m *Manager) expire(p *partition, t *term) (again bool, err error) {
+	at, err := m.look(t)
+	if err != nil {
+		return false, err
+	}
+	if !at.Log.Tiered() {
+		t.lost.Store(nil)
+		return m.turnOff(p, t, at)
+	}
+	head, lost := at.view.Head()
+	if m.noteLoss(t, lost, at.view.Start, head); lost {
+		return false, nil
+	}
+	if at, err = m.raiseStart(t, at, head); err != nil {
+		return false, err
+	}
+	rules, err := m.retention(at.Log)
+	if err != nil {
+		return false, t.unlessOver(err)
+	}
+	if at, err = m.raiseStart(t, at, at.view.Retained(rules)); err != nil {
+		return false, err
+	}
+	return m.deleteCondemned(p, t, at.view.Start, at.view.Condemned(rules), m.deleteSegment)
+}
+
+// retention must follow the look at the table. A copy that finishes between the two then counts never instead of twice.
+func (m *Manager) retention(log *commitlog.Log) (state.Retention, error) {
+	c := log.Config()
+	rules := state.Retention{Ms: c.RetentionMs, Bytes: c.RetentionBytes, NowMs: m.nowMs()}
+	if rules.Bytes < 0 {
+		return rules, nil
+	}
+	local, err := log.Uncopied()
+	rules.LocalBytes = local.Bytes + local.ActiveBytes
+	return rules, err
+}
+
+func (m *Manager) confirmed() bool { return m.o.Confirmed == nil || m.o.Confirmed() }
+
+// raiseStart moves the log start offset up to an offset, and returns the partition as it is then.
+func (m *Manager) raiseStart(t *term, at sight, to int64) (sight, error) {
+	if to = min(to, at.HighWatermark); to <= at.view.Start {
+		return at, nil
+	}
+	if !m.confirmed() {
+		return at, errUnconfirmed
+	}
+	if err := t.replica.RaiseStart(t.epoch, to); err != nil {
+		return at, t.unlessOver(err)
+	}
+	t.changed.Store(true)
+	m.o.Logger.Info("log start offset raised", "partition", t.id.String(), "from", at.view.Start, "to", to)
+	return m.look(t)
+}
+
+// noteLoss warns once that the offsets [start, head) are in no tier, and says when they are back.
+func (m *Manager) noteLoss(t *term, lost bool, start, head int64) {
+	switch before := t.lost.Load(); {
+	case lost && before == nil:
+		t.lost.Store(&Lost{From: start, To: head, Since: m.o.Clock()})
+		m.o.Logger.Error(tier.MetadataTopic+" does not list records that are no longer local. They cannot be read, and "+
+			"nothing remote is deleted. Rebuild the metadata from the bucket with \"tidemark log repair\", or give the "+
+			"records up with kafka-delete-records", "partition", t.id.String(), "from", start, "to", head-1)
+	case lost:
+		t.lost.Store(&Lost{From: start, To: head, Since: before.Since})
+	case before != nil:
+		t.lost.Store(nil)
+		m.o.Logger.Info("the remote metadata is complete again", "partition", t.id.String())
+	}
+}
+
+// turnOff deletes the segments of a topic that is no longer tiered, if its config says so (KIP-950).
+func (m *Manager) turnOff(p *partition, t *term, at sight) (again bool, err error) {
+	all := deletesAll(at.Log)
+	var verdicts []state.Verdict
+	for s := range at.known.All() {
+		if s.State == tier.DeleteStarted {
+			verdicts = append(verdicts, state.Verdict{Segment: s, Reason: state.Resumed})
+		} else if all {
+			verdicts = append(verdicts, state.Verdict{Segment: s, Reason: turnedOff})
+		}
+	}
+	if all {
+		if at, err = m.raiseStart(t, at, at.view.LocalStart); err != nil {
+			return false, err
+		}
+	}
+	// These copies lie above the log start. If tiering came back between the check and the record, the log would count on
+	// one of them and drop its local segment.
+	return m.deleteCondemned(p, t, at.view.Start, verdicts, func(v state.Verdict) error {
+		m.unsure.Store(t.id, true)
+		defer m.unsure.Delete(t.id)
+		if v.Reason == turnedOff && !deletesAll(at.Log) {
+			return errTermOver
+		}
+		return m.deleteSegment(v)
+	})
+}
+
+func deletesAll(log *commitlog.Log) bool {
+	c := log.Config()
+	return !c.RemoteStorageEnable && c.RemoteLogDeleteOnDisable
+}
+
+// deleteCondemned deletes some of a leader's verdicts, once the log start offset that they rest on is durable.
+func (m *Manager) deleteCondemned(
+	p *partition, t *term, start int64, verdicts []state.Verdict, remove func(state.Verdict) error,
+) (again bool, err error) {
+	if len(verdicts) > 0 && start > t.savedStart {
+		m.starts.save(m.o.Folders)
+		t.savedStart = start
+	}
+	return m.deleteEach(p, verdicts, func(v state.Verdict) error {
+		if _, err := t.leading(); err != nil {
+			return err
+		}
+		if !m.confirmed() {
+			return errUnconfirmed
+		}
+		t.changed.Store(true)
+		return remove(v)
+	})
+}
+
+// startSaver lets the jobs of many partitions share one write of the checkpoints.
+type startSaver struct {
+	mu    sync.Mutex
+	begun atomic.Int64
+}
+
+// save returns after a write that began after the call.
+func (s *startSaver) save(folders Folders) {
+	before := s.begun.Load()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.begun.CompareAndSwap(before, before+1) {
+		folders.Checkpoint()
+	}
+}

@@ -1,0 +1,58 @@
+package tiering
+
+import (
+	"math"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/config"
+)
+
+// quota limits the bytes that all copies take together. As in Kafka, a copy waits until the rate is low enough and then
+// counts at once. Kafka forgets it after the last window, so large segments exceed its limit. Here the debt stays.
+type quota struct {
+	turn chan struct{} // a lock that copies get in the order of their arrival
+
+	used float64 // bytes that the rate has not paid off yet
+	at   time.Time
+}
+
+// quotaPoll is how soon a waiting copy notices a new limit.
+const quotaPoll = time.Second
+
+// awaitQuota waits until a copy of some bytes may begin.
+func (m *Manager) awaitQuota(t *term, bytes int64) error {
+	select {
+	case m.quota.turn <- struct{}{}:
+		defer func() { <-m.quota.turn }()
+	case <-t.ctx.Done():
+		return errTermOver
+	}
+	for {
+		if _, err := t.copies(); err != nil {
+			return err
+		}
+		wait := min(m.quota.take(m.o.Config().CopyQuota, time.Now(), bytes), quotaPoll)
+		if wait == 0 {
+			return nil
+		}
+		m.Counts.ThrottledMs.Add(wait.Milliseconds())
+		await.Sleep(t.ctx, wait)
+	}
+}
+
+// take counts some bytes and returns 0, or returns how long they must still wait.
+func (q *quota) take(limit config.TierQuota, now time.Time, bytes int64) time.Duration {
+	if limit.BytesPerSecond <= 0 || limit.BytesPerSecond == math.MaxInt64 {
+		q.used = 0
+		return 0
+	}
+	rate := float64(limit.BytesPerSecond)
+	q.used, q.at = max(0, q.used-rate*now.Sub(q.at).Seconds()), now
+	burst := time.Duration(limit.Windows-1) * limit.Window
+	if seconds := q.used/rate - burst.Seconds(); seconds > 0 {
+		return time.Duration(math.Ceil(seconds*1000)) * time.Millisecond
+	}
+	q.used += float64(bytes)
+	return 0
+}

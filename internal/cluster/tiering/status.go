@@ -1,0 +1,171 @@
+package tiering
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/state"
+)
+
+// Counts counts the work of the tasks.
+type Counts struct {
+	Copies, FailedCopies       atomic.Int64 // uploads that began, and those of them that failed
+	CopiedBytes                atomic.Int64 // of the logs of complete copies
+	Deletions, FailedDeletions atomic.Int64 // of a segment's objects
+	ThrottledMs                atomic.Int64 // the time for which the quota has held copies back
+}
+
+// Status is the state of a node's tasks.
+type Status struct {
+	Sizes // of all partitions
+	// Partitions are those that the node leads and that are tiered or have remote segments, and those of deleted topics
+	// that still have some. They are sorted.
+	Partitions []PartitionStatus
+	// Uploads, Failing and Lost count the partitions with an upload, with a failure of copying or deleting, and with lost
+	// metadata.
+	Uploads, Failing, Lost int
+	// Oldest is the failure of copying or deleting that has lasted longest.
+	Oldest Failure
+	// Outliving names the tiered topics that keep their records longer than the metadata topic does.
+	Outliving []string
+}
+
+// Sizes counts segments and the bytes of their logs.
+type Sizes struct {
+	// Remote counts the complete copies and those whose deletion has begun, on all branches, as Kafka does.
+	Remote state.Total
+	// Uncopied counts the inactive local segments that wait for a copy.
+	Uncopied state.Total
+	// Condemned counts the remote segments that wait for their deletion.
+	Condemned state.Total
+}
+
+// PartitionStatus is the state of one partition.
+type PartitionStatus struct {
+	ID tier.PartitionID
+	Sizes
+	// Tiered and Copying are the topic's remote.storage.enable, and that without remote.log.copy.disable.
+	Tiered, Copying bool
+	// Deleted says that the topic was deleted. Its objects stay until its folders have gone.
+	Deleted bool
+	// Loaded says that the partition's metadata is read. Without it, the sizes are too low.
+	Loaded bool
+	Upload *UploadStatus // nil: none is running
+	// The jobs' present failures.
+	Copy, Delete, Catalog Failure
+	Lost                  *Lost // nil: the metadata is complete
+}
+
+// UploadStatus is a running upload.
+type UploadStatus struct {
+	StartOffset, EndOffset int64
+	DoneBytes, SizeBytes   int64
+	Since                  time.Time
+}
+
+// Failure is a job's failed attempts since its last success. The zero value means none.
+type Failure struct {
+	Err      error     // the last one
+	Since    time.Time // of the first one
+	Attempts int
+}
+
+func (f Failure) next(err error, now time.Time) Failure {
+	return Failure{Err: err, Since: cmp.Or(f.Since, now), Attempts: f.Attempts + 1}
+}
+
+// Lost says that the offsets [From, To) are neither local nor in the metadata topic, and that no deletion explains it.
+// "tidemark log repair" rebuilds the metadata.
+type Lost struct {
+	From, To int64
+	Since    time.Time
+}
+
+// Status returns the present state. It asks no store, and its cost follows the number of local segments.
+func (m *Manager) Status() Status {
+	s := Status{Outliving: m.warnings.list()}
+	terms := m.jobStatus(&s)
+	for i := range s.Partitions {
+		m.measure(&s.Partitions[i], terms[i])
+	}
+	s.Partitions = slices.DeleteFunc(s.Partitions, func(p PartitionStatus) bool {
+		return !p.Tiered && p.Remote.Segments+p.Condemned.Segments == 0 && p.Delete.Err == nil
+	})
+	slices.SortFunc(s.Partitions, func(a, b PartitionStatus) int { return state.ComparePartitions(a.ID, b.ID) })
+	for _, p := range s.Partitions {
+		s.add(p)
+	}
+	return s
+}
+
+// jobStatus lists the partitions with what their jobs know, and returns their terms.
+func (m *Manager) jobStatus(s *Status) (terms []*term) {
+	deleted := map[tier.PartitionID]bool{}
+	for _, id := range m.deletions.list() {
+		deleted[id] = true
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, p := range m.partitions {
+		if p.term == nil && !deleted[id] {
+			continue
+		}
+		one := PartitionStatus{ID: id, Deleted: deleted[id], Sizes: Sizes{Condemned: p.condemned},
+			Copy: p.jobs[copying].failure, Delete: p.jobs[deleting].failure, Catalog: p.jobs[cataloguing].failure}
+		if up := p.upload; up != nil {
+			one.Upload = &UploadStatus{StartOffset: up.segment.StartOffset, EndOffset: up.segment.EndOffset,
+				DoneBytes: up.done.Load(), SizeBytes: int64(up.segment.SizeBytes), Since: up.since}
+		}
+		s.Partitions, terms = append(s.Partitions, one), append(terms, p.term)
+		delete(deleted, id)
+	}
+	for id := range deleted {
+		s.Partitions, terms = append(s.Partitions, PartitionStatus{ID: id, Deleted: true}), append(terms, nil)
+	}
+	return terms
+}
+
+// measure adds what the table and the log know. It does not rely on the jobs, because a store can hold them up.
+func (m *Manager) measure(p *PartitionStatus, t *term) {
+	known := m.metadata.Table().Of(p.ID)
+	p.Loaded, p.Remote = m.metadata.Loaded(p.ID), sum(known.Total(tier.CopyFinished), known.Total(tier.DeleteStarted))
+	if t == nil {
+		return
+	}
+	lead, err := t.leading()
+	if err != nil {
+		return
+	}
+	p.Tiered, p.Lost = lead.Log.Tiered(), t.lost.Load()
+	if p.Copying = p.Tiered && !lead.Log.Config().RemoteLogCopyDisable; !p.Copying {
+		return
+	}
+	if local, err := lead.Log.Uncopied(); err == nil {
+		p.Uncopied = state.Total{Segments: local.Segments, Bytes: local.Bytes}
+	}
+}
+
+func (s *Status) add(p PartitionStatus) {
+	s.Sizes = Sizes{sum(s.Remote, p.Remote), sum(s.Uncopied, p.Uncopied), sum(s.Condemned, p.Condemned)}
+	if p.Upload != nil {
+		s.Uploads++
+	}
+	if p.Lost != nil {
+		s.Lost++
+	}
+	if p.Copy.Err != nil || p.Delete.Err != nil {
+		s.Failing++
+	}
+	for _, f := range []Failure{p.Copy, p.Delete} {
+		if f.Err != nil && (s.Oldest.Err == nil || f.Since.Before(s.Oldest.Since)) {
+			s.Oldest = f
+		}
+	}
+}
+
+func sum(a, b state.Total) state.Total {
+	return state.Total{Segments: a.Segments + b.Segments, Bytes: a.Bytes + b.Bytes}
+}

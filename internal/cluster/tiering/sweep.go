@@ -1,0 +1,153 @@
+package tiering
+
+import (
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/state"
+)
+
+// partition is one that the node leads, or for which it still has something to delete. Manager.mu guards it.
+type partition struct {
+	id   tier.PartitionID
+	term *term // nil unless the node leads
+	jobs [kinds]job
+	// abandoned are this process's copies that it will never finish, so that it may delete them whoever leads.
+	abandoned []tier.Segment
+	doomed    bool // the topic was deleted, and the time for its objects has come
+	condemned state.Total
+	upload    *upload
+	stored    atomic.Pointer[stored] // only the job that copies changes it
+}
+
+func (p *partition) busy(k kind) bool { return p.jobs[k].queued || p.jobs[k].running }
+
+// stopRetries ends the back-off of the jobs.
+func (p *partition) stopRetries() {
+	for k := range p.jobs {
+		if j := &p.jobs[k]; j.retry != nil {
+			j.retry.Stop()
+			j.retry = nil
+		}
+	}
+}
+
+// settleTime is the pause between a change of the metadata and the sweep for it. The replicas take their new roles
+// meanwhile, and many changes share one sweep.
+const settleTime = 500 * time.Millisecond
+
+func (m *Manager) sweepRegularly() {
+	for {
+		m.sweep()
+		interval := m.o.Config().TaskInterval
+		select {
+		case <-m.changed:
+			await.Sleep(m.life, min(interval, settleTime))
+		case <-time.After(interval):
+		case <-m.life.Done():
+		}
+		if m.life.Err() != nil {
+			return
+		}
+	}
+}
+
+// sweep finds the partitions that have jobs, and queues those.
+func (m *Manager) sweep() {
+	if m.image.Load() == nil {
+		return
+	}
+	led := m.findLed()
+	doomed := m.deletions.due(m.image.Load)
+	m.warnings.check(m, led)
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id := range led {
+		m.obtain(id)
+	}
+	for id := range doomed {
+		m.obtain(id)
+	}
+	for id, p := range m.partitions {
+		m.setTerm(p, led[id])
+		switch p.doomed = doomed[id]; {
+		case p.term != nil:
+			for k := range kinds {
+				m.enqueue(p, k)
+			}
+		case p.stored.Load() != nil:
+			m.enqueue(p, copying)
+		case p.doomed || len(p.abandoned) > 0:
+			m.enqueue(p, deleting)
+		case !p.busy(copying) && !p.busy(deleting) && !p.busy(cataloguing):
+			p.stopRetries()
+			delete(m.partitions, id)
+		}
+	}
+	for k := range kinds {
+		m.staff(k) // the limit may have risen
+	}
+}
+
+// findLed returns the partitions that the node leads and that are tiered, or were.
+func (m *Manager) findLed() map[tier.PartitionID]*role {
+	led, local := map[tier.PartitionID]*role{}, map[tier.PartitionID]bool{}
+	for _, r := range m.replicas() {
+		id := r.TierID()
+		known := m.metadata.Table().Of(id)
+		if known.Len() > 0 {
+			local[id] = true
+		}
+		lead, err := r.Leading()
+		if err == nil && (lead.Log.Tiered() || known.Len() > 0 || known.Reach() > 0) {
+			led[id] = &role{r, lead.LeaderEpoch, lead.Log.Config().RetentionMs, lead.Log.Tiered()}
+		}
+	}
+	m.forgetMemos(local)
+	return led
+}
+
+// role is a led partition as a sweep has found it.
+type role struct {
+	replica     leader
+	epoch       int32
+	retentionMs int64
+	tiered      bool
+}
+
+// obtain needs mu.
+func (m *Manager) obtain(id tier.PartitionID) {
+	if m.partitions[id] == nil {
+		m.partitions[id] = &partition{id: id}
+	}
+}
+
+// setTerm gives p a term for r, or none if r is nil. It needs mu.
+func (m *Manager) setTerm(p *partition, r *role) {
+	if t := p.term; t != nil {
+		if r != nil && t.replica == r.replica && t.epoch == r.epoch {
+			return
+		}
+		t.end()
+		p.stopRetries()
+		p.term, p.condemned = nil, state.Total{}
+		if r == nil {
+			p.jobs[copying].failure, p.jobs[cataloguing].failure = Failure{}, Failure{}
+		}
+	}
+	if r != nil {
+		p.term = newTerm(m.life, p.id, r)
+	}
+}
+
+// endTerm interrupts the jobs of a leader epoch that is over.
+func (m *Manager) endTerm(id tier.PartitionID, epoch int32) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p := m.partitions[id]; p != nil && p.term != nil && p.term.epoch <= epoch {
+		m.setTerm(p, nil)
+	}
+}

@@ -1,0 +1,104 @@
+package tiering
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/state"
+)
+
+// errTermOver ends a job that is no longer this node's. It is no failure.
+var errTermOver = errors.New("the partition's leader or config has changed")
+
+// errDeposed is the failure of a leader that finds the segments of a later one.
+var errDeposed = errors.New("this broker acts as leader, but another one has been elected")
+
+// term is the leadership of one partition in one leader epoch.
+type term struct {
+	id      tier.PartitionID
+	replica leader
+	epoch   int32
+	ctx     context.Context
+	end     context.CancelFunc
+
+	// caughtUp says that the table has all records of earlier leaders, and that no write has an unknown result.
+	caughtUp atomic.Bool
+	// changed says that a job has changed what the catalog shows.
+	changed atomic.Bool
+	lost    atomic.Pointer[Lost]
+
+	// Each of these belongs to the job of one kind.
+	copier     copier
+	savedStart int64
+	catalog    written
+}
+
+func newTerm(life context.Context, id tier.PartitionID, r *role) *term {
+	t := &term{id: id, replica: r.replica, epoch: r.epoch}
+	t.ctx, t.end = context.WithCancel(life)
+	return t
+}
+
+// leading returns the partition's log and offsets, or errTermOver.
+func (t *term) leading() (replica.Lead, error) {
+	lead, err := t.replica.Leading()
+	if err != nil || lead.LeaderEpoch != t.epoch || t.ctx.Err() != nil {
+		return lead, errTermOver
+	}
+	return lead, nil
+}
+
+// catchUpPatience is short, so that a partition of the metadata topic without a leader does not occupy all workers.
+const catchUpPatience = 10 * time.Second
+
+func (m *Manager) catchUp(ctx context.Context, id tier.PartitionID) error {
+	ctx, cancel := context.WithTimeout(ctx, catchUpPatience)
+	defer cancel()
+	return m.o.Journal.CatchUp(ctx, id)
+}
+
+// sight is a led partition at one moment.
+type sight struct {
+	replica.Lead
+	view  state.View
+	known *state.Partition
+}
+
+// look returns the partition if the term still lasts, as far as the replica and the journal know.
+func (m *Manager) look(t *term) (sight, error) {
+	if !t.caughtUp.Load() {
+		if err := m.catchUp(t.ctx, t.id); err != nil {
+			return sight{}, err
+		}
+		t.caughtUp.Store(true)
+	}
+	lead, err := t.leading()
+	if err != nil {
+		return sight{}, err
+	}
+	// The order keeps a concurrent change from looking like a loss: local segments go after the table shows their copies,
+	// and the epochs are cut after the start has moved.
+	localStart := lead.Log.LocalStartOffset()
+	known := m.metadata.Table().Of(t.id)
+	epochs := lead.Log.Epochs()
+	start := lead.Log.StartOffset()
+	if latest := known.LatestEpoch(); latest > t.epoch {
+		return sight{}, fmt.Errorf("%w: its leader epoch is %d, and a remote segment has %d", errDeposed, t.epoch, latest)
+	}
+	view := known.View(state.Log{
+		Epochs: epochs, Start: start, LocalStart: max(start, localStart), End: lead.Log.EndOffset(),
+	})
+	_, err = t.leading() // a follower's log can be truncated
+	return sight{lead, view, known}, err
+}
+
+// record writes that a segment enters a state.
+func (m *Manager) record(ctx context.Context, s tier.Segment, to tier.State) error {
+	s.State, s.BrokerID, s.EventTimestamp = to, m.o.NodeID, m.nowMs()
+	return m.o.Journal.Write(ctx, state.Record{Update: to != tier.CopyStarted, Segment: s})
+}

@@ -1,0 +1,78 @@
+package tiering
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/human"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/objects"
+)
+
+const (
+	progressEvery = 15 * time.Second
+	// maxStall frees the worker of an upload that makes no progress. It is long enough for a part on a slow line.
+	maxStall = 10 * time.Minute
+)
+
+// upload is the transfer of one segment's objects.
+type upload struct {
+	segment tier.Segment
+	since   time.Time
+	done    atomic.Int64
+}
+
+// upload stores the objects of s, and returns its custom metadata.
+func (m *Manager) upload(p *partition, t *term, s tier.Segment, u *commitlog.Upload) ([]byte, error) {
+	if _, err := t.copies(); err != nil {
+		return nil, err
+	}
+	up := &upload{segment: s, since: m.o.Clock()}
+	m.showUpload(p, up)
+	defer m.showUpload(p, nil)
+	ctx, cancel := context.WithCancelCause(t.ctx)
+	defer cancel(nil)
+	m.running.Go(func() { cancel(m.watch(ctx, t, up)) })
+	custom, err := m.store.Upload(ctx, s, objects.Source{
+		Log: u.Log, OffsetIndex: u.OffsetIndex, TimeIndex: u.TimeIndex, TxnIndex: u.TxnIndex,
+		Snapshot: u.Snapshot, Epochs: u.EpochFile, Progress: func(n int64) { up.done.Add(n) },
+	})
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return custom, err
+}
+
+func (m *Manager) showUpload(p *partition, up *upload) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p.upload = up
+}
+
+// watch logs the progress of an upload until ctx ends, or returns why the upload must end.
+func (m *Manager) watch(ctx context.Context, t *term, up *upload) error {
+	var before int64
+	var stalled time.Duration
+	for await.Sleep(ctx, progressEvery) {
+		if _, err := t.copies(); err != nil {
+			return err
+		}
+		done := up.done.Load()
+		if stalled += progressEvery; done != before {
+			before, stalled = done, 0
+		}
+		if stalled >= maxStall {
+			return fmt.Errorf("the store has taken no byte of %s for %v", m.store.Files(up.segment), stalled)
+		}
+		if stalled%time.Minute == 0 {
+			m.o.Logger.Info("copying a segment to remote storage", "partition", t.id.String(),
+				"from", up.segment.StartOffset, "done", human.FormatBytes(done),
+				"of", human.FormatBytes(int64(up.segment.SizeBytes)), "for", m.o.Clock().Sub(up.since).Round(time.Second))
+		}
+	}
+	return nil
+}
