@@ -65,6 +65,7 @@ type replication struct {
 	filled    await.Signal // a partition has found its disk full
 
 	sending, receiving throttle
+	downloads          chan struct{} // see downloadsAtOnce
 
 	// Manager.changing guards these.
 	fetchers map[fetcherID]*fetcher
@@ -74,7 +75,8 @@ type replication struct {
 func newReplication(m *Manager) *replication {
 	r := &replication{Cluster: *m.opts.Cluster, manager: m, logger: m.opts.Logger,
 		proposals: proposalQueue{added: await.NewSignal()}, filled: await.NewSignal(),
-		fetchers: map[fetcherID]*fetcher{}, placed: map[*Partition]*fetcher{}}
+		fetchers: map[fetcherID]*fetcher{}, placed: map[*Partition]*fetcher{},
+		downloads: make(chan struct{}, downloadsAtOnce)}
 	r.backlog.waiting = map[kafka.TopicPartition]*metadata.LocalPartition{}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.spawn = func(loop func()) {
@@ -87,6 +89,7 @@ func newReplication(m *Manager) *replication {
 
 // Close stops the fetchers and the changes of in-sync sets, and waits for them and for the creation of logs.
 func (m *Manager) Close() {
+	m.readers.stop()
 	if m.cluster == nil {
 		return
 	}

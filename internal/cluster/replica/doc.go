@@ -11,6 +11,9 @@
 //
 // A fetch session visits only the partitions that have changed, on the leader and on the follower (roster.go).
 //
+// Reads and look-ups that need remote storage go on without the partition's lock (remote.go), within the broker's
+// limits (readers.go). A follower that the leader's local log has left behind starts from the tier (fetcher_tier.go).
+//
 // The package supplies the high watermarks that logdir writes to replication-offset-checkpoint.
 //
 // Concurrency: a [Manager] and a [Partition] may be used by any number of goroutines. Lock order: Partition.mu

@@ -26,4 +26,10 @@ var (
 	// ErrOffsetNotAvailable: the high watermark has not yet reached the start of the leader's epoch.
 	// OFFSET_NOT_AVAILABLE (78).
 	ErrOffsetNotAvailable = errors.New("high watermark lags behind the start of the leader's epoch")
+	// ErrMovedToTier: a follower asks for records that only remote storage has. OFFSET_MOVED_TO_TIERED_STORAGE (109).
+	ErrMovedToTier = errors.New("the offset has moved to remote storage")
+	// ErrRemoteLate: the caller's time was over before remote storage answered. REQUEST_TIMED_OUT (7).
+	ErrRemoteLate = errors.New("remote storage has not answered in time")
+	// ErrReadersBusy: the queue of remote reads is full. KAFKA_STORAGE_ERROR (56).
+	ErrReadersBusy = errors.New("more reads wait for remote storage than remote.log.reader.max.pending.tasks")
 )

@@ -53,7 +53,8 @@ type followed struct {
 	entry       *Entry
 
 	at      fetchPoint // of the last request
-	lookUp  int64      // Latest or Earliest: ask for that offset instead of fetching
+	lookUp  int64      // a special timestamp: ask for that offset instead of fetching
+	tier    *tierStart // nil unless the follower starts from the tier
 	held    *delivery  // waits for disk space
 	current bool       // the last answer was stored, with its high watermark and log start offset
 	backoff backoff
@@ -181,6 +182,8 @@ func (f *fetcher) plan() (*exchange, time.Duration) {
 	switch {
 	case len(a.lookingUp) > 0:
 		return &exchange{f.offsetsRequest(a.lookingUp), a.lookingUp}, 0
+	case len(a.askingEpochs) > 0:
+		return &exchange{f.epochsRequest(a.askingEpochs), a.askingEpochs}, 0
 	case len(a.fetching) > 0 || len(f.session.known) > 0:
 		return &exchange{f.fetchRequest(a.fetching, brokerEpoch, a.wait), a.fetching}, 0
 	}
@@ -193,6 +196,7 @@ func (f *fetcher) beginRound(now time.Time) []*Entry {
 	defer f.mu.Unlock()
 	for _, one := range f.left {
 		f.release(one)
+		one.endTierStart()
 		f.session.forget(one)
 	}
 	f.left, f.added = nil, false
@@ -202,9 +206,9 @@ func (f *fetcher) beginRound(now time.Time) []*Entry {
 
 // agenda collects what the visits of one round have found.
 type agenda struct {
-	now                 time.Time
-	wait                time.Duration // until the first pause ends
-	fetching, lookingUp []*followed
+	now                               time.Time
+	wait                              time.Duration // until the first pause ends
+	fetching, lookingUp, askingEpochs []*followed
 }
 
 // visit decides what the next request does for a member. One that has nothing to tell the leader stays in the session,
@@ -212,6 +216,9 @@ type agenda struct {
 func (f *fetcher) visit(a *agenda, one *followed) {
 	if one.held != nil && !a.now.Before(one.backoff.until) {
 		f.conclude(one, f.deliver(one, *one.held))
+	}
+	if one.tier != nil && one.tier.download != nil {
+		f.takeDownload(one)
 	}
 	if a.now.Before(one.backoff.until) {
 		a.wait = min(a.wait, one.backoff.until.Sub(a.now))
@@ -224,6 +231,9 @@ func (f *fetcher) visit(a *agenda, one *followed) {
 		if _, offline := one.partition.Log(); offline != nil || one.stopped {
 			one.entry.Rest(lull)
 		}
+	case one.tier != nil && one.tier.asksEpoch:
+		a.askingEpochs = append(a.askingEpochs, one)
+	case one.tier != nil && one.lookUp == 0: // it waits for its download
 	case one.at.unchecked: // the answer shows that there is a leader from which to fetch the cut records again
 		one.lookUp = Latest
 		fallthrough

@@ -26,6 +26,8 @@ func (f *fetcher) finish(x *exchange, response kmsg.Response, err error) {
 			err = f.takeFetch(x, r)
 		case *kmsg.ListOffsetsResponse:
 			f.takeOffsets(x, r)
+		case *kmsg.OffsetForLeaderEpochResponse:
+			f.takeEpochs(x, r)
 		}
 	}
 	if err == nil {
@@ -85,6 +87,8 @@ func (f *fetcher) takePartition(one *followed, a *kmsg.FetchResponseTopicPartiti
 	switch {
 	case a.ErrorCode == kerr.OffsetOutOfRange.Code:
 		one.lookUp = Latest
+	case a.ErrorCode == kerr.OffsetMovedToTieredStorage.Code:
+		f.beginTierStart(one)
 	case a.ErrorCode != 0:
 		f.conclude(one, kerr.ErrorForCode(a.ErrorCode))
 	case a.DivergingEpoch.EndOffset >= 0:
@@ -149,6 +153,10 @@ func (f *fetcher) takeOffsets(x *exchange, r *kmsg.ListOffsetsResponse) {
 			f.conclude(one, kerr.ErrorForCode(a.ErrorCode))
 		case one.at.unchecked:
 			f.conclude(one, f.cutUnchecked(one))
+		case one.tier != nil:
+			f.takeTierOffset(one, a)
+		case one.lookUp == Latest && a.Offset > 0 && f.skipsCopies(one):
+			f.beginTierStart(one)
 		case one.lookUp == Latest && a.Offset >= 0 && a.Offset < one.at.end:
 			f.conclude(one, f.truncate(one, EpochEnd{Epoch: NoEpoch, EndOffset: a.Offset}))
 		case one.lookUp == Latest:
@@ -251,6 +259,7 @@ func (f *fetcher) restart(one *followed, start int64) error {
 func (f *fetcher) conclude(one *followed, err error) {
 	p := one.partition
 	one.lookUp = 0
+	one.endTierStart()
 	if errors.Is(err, errOutdated) {
 		return
 	}

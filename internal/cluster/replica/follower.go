@@ -16,6 +16,7 @@ type fetchPoint struct {
 	lastEpoch   int32 // NoEpoch if the log has none
 	holes       bool
 	unchecked   bool
+	tiered      bool
 }
 
 // fetchPoint returns false if the partition is offline, waits for disk space, or does not follow in that leader epoch.
@@ -40,7 +41,7 @@ func (p *Partition) logPoint(leaderEpoch int32) (fetchPoint, bool) {
 	p.hwMu.Lock()
 	defer p.hwMu.Unlock()
 	at := fetchPoint{leaderEpoch: leaderEpoch, start: p.log.StartOffset(), end: p.log.EndOffset(), lastEpoch: NoEpoch,
-		holes: p.log.HasHoles(), unchecked: p.unchecked}
+		holes: p.log.HasHoles(), unchecked: p.unchecked, tiered: p.log.Tiered()}
 	if epoch, known := p.log.LatestEpoch(); known {
 		at.lastEpoch = epoch
 	}
@@ -86,7 +87,7 @@ func (p *Partition) store(at fetchPoint, d delivery) error {
 	err := p.log.Replicate(d.batches, at.leaderEpoch, d.logStart)
 	end := p.log.EndOffset()
 	p.lag.Store(max(0, d.highWatermark-end))
-	if hw := min(max(p.hw.Load(), d.highWatermark, p.log.StartOffset()), end); hw != p.hw.Load() || end != at.end {
+	if hw := min(max(p.hw.Load(), d.highWatermark, surelyCommitted(p.log)), end); hw != p.hw.Load() || end != at.end {
 		p.setHighWatermark(p.log, hw)
 	}
 	return err
@@ -122,6 +123,12 @@ func (p *Partition) restart(at fetchPoint, start int64) (int64, error) {
 	return p.rewrite(at, func() error { return p.log.TruncateFully(start) })
 }
 
+// startFromTier empties a follower's log, and continues it after a remote segment.
+func (p *Partition) startFromTier(at fetchPoint, start int64, s TierState) error {
+	_, err := p.rewrite(at, func() error { return p.log.StartFromTier(start, s.Next, s.Epochs, s.Snapshot) })
+	return err
+}
+
 // rewrite keeps readers out while the high watermark may lie outside the log.
 func (p *Partition) rewrite(at fetchPoint, change func() error) (end int64, err error) {
 	// A truncation that fails takes the log directory offline.
@@ -136,6 +143,6 @@ func (p *Partition) rewrite(at fetchPoint, change func() error) (end int64, err 
 	}
 	err = change()
 	end = p.log.EndOffset()
-	p.setHighWatermark(p.log, min(max(p.hw.Load(), p.log.StartOffset()), end))
+	p.setHighWatermark(p.log, min(max(p.hw.Load(), surelyCommitted(p.log)), end))
 	return end, err
 }

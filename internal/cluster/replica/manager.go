@@ -49,6 +49,7 @@ type Manager struct {
 
 	opts    Options
 	cluster *replication // nil on a single node
+	readers *readers
 
 	changing sync.Mutex  // held while roles change; taken before mu
 	applied  atomic.Bool // an image was applied
@@ -68,6 +69,7 @@ func NewManager(o Options) *Manager {
 	}
 	m := &Manager{opts: o, partitions: map[kafka.TopicPartition]*Partition{},
 		byID: map[kafka.TopicIDPartition]*Partition{}}
+	m.readers = newReaders(m)
 	if o.Cluster != nil {
 		m.cluster = newReplication(m)
 	}

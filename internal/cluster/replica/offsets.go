@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"errors"
+
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -32,22 +34,16 @@ var noOffset = commitlog.Found{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 // caller may read: consumers see those below the high watermark or the last stable offset, replicas see all.
 //
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrOffsetNotAvailable, *logdir.OfflineError,
-// and those of the log's look-ups.
+// and those of the log's look-ups. After commitlog.ErrRemote, the caller goes on with [Partition.ListOffsetRemote].
 func (p *Partition) ListOffset(q OffsetQuery) (commitlog.Found, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	log, err := p.logFor(q.Replica, q.LeaderEpoch, false)
-	if q.Replica == DebugReplica {
-		log, err = p.anyLog(q.LeaderEpoch)
-	}
+	log, upTo, hw, err := p.offsetBounds(q)
 	if err != nil {
 		return noOffset, err
 	}
-	hw := p.hw.Load()
-	upTo := log.EndOffset()
-	if q.Replica == Consumer {
-		upTo = consumerBound(hw, log.LastStableOffset(hw), q.Isolation)
-	}
+	var found commitlog.Found
+	var ok bool
 	switch q.Timestamp {
 	case Latest:
 		if p.lagsBehindEpoch(q.Replica, hw) {
@@ -55,32 +51,78 @@ func (p *Partition) ListOffset(q OffsetQuery) (commitlog.Found, error) {
 		}
 		return commitlog.Found{Timestamp: -1, Offset: upTo, LeaderEpoch: p.state.LeaderEpoch}, nil
 	case Earliest, EarliestLocal:
+		if q.Timestamp == EarliestLocal && log.Tiered() {
+			return withEpoch(log, log.LocalStartOffset()), nil
+		}
 		return commitlog.Found{Timestamp: -1, Offset: log.StartOffset(), LeaderEpoch: log.StartEpoch()}, nil
 	case LatestTiered, EarliestPendingUpload:
-		return noOffset, nil
-	}
-	return p.lookUp(log, q, upTo, hw)
-}
-
-// lookUp answers a query that needs the time index.
-func (p *Partition) lookUp(log *commitlog.Log, q OffsetQuery, upTo, hw int64) (commitlog.Found, error) {
-	var found commitlog.Found
-	var ok bool
-	var err error
-	if q.Timestamp == MaxTimestamp {
+		if found, err = endOfCopies(log, q.Timestamp); err == nil && found.Offset < 0 {
+			return noOffset, nil
+		}
+		ok = found.Offset < upTo
+	case MaxTimestamp:
 		found, ok, err = log.MaxTimestamp(upTo)
-	} else {
+	default:
 		found, ok, err = log.OffsetForTime(q.Timestamp, upTo, q.Trace)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return noOffset, err
+	}
+	return orNoOffset(found, ok, p.lagsBehindEpoch(q.Replica, hw))
+}
+
+// offsetBounds returns the log that may answer a query, the offset below which the caller sees it, and the high
+// watermark. The caller holds mu.
+func (p *Partition) offsetBounds(q OffsetQuery) (log *commitlog.Log, upTo, hw int64, err error) {
+	log, err = p.logFor(q.Replica, q.LeaderEpoch, false)
+	if q.Replica == DebugReplica {
+		log, err = p.anyLog(q.LeaderEpoch)
+	}
+	if err != nil {
+		return nil, 0, 0, err
+	}
+	hw = p.hw.Load()
+	if q.Replica == Consumer {
+		return log, consumerBound(hw, log.LastStableOffset(hw), q.Isolation), hw, nil
+	}
+	return log, log.EndOffset(), hw, nil
+}
+
+// orNoOffset turns the result of a search into the answer. lags is the result of lagsBehindEpoch.
+func orNoOffset(found commitlog.Found, ok, lags bool) (commitlog.Found, error) {
+	switch {
 	case ok:
 		return found, nil
-	case p.lagsBehindEpoch(q.Replica, hw):
+	case lags:
 		return noOffset, ErrOffsetNotAvailable
 	default:
 		return noOffset, nil
+	}
+}
+
+func withEpoch(log *commitlog.Log, offset int64) commitlog.Found {
+	return commitlog.Found{Timestamp: -1, Offset: offset, LeaderEpoch: log.EpochAt(offset)}
+}
+
+// endOfCopies answers LatestTiered and EarliestPendingUpload. As in Kafka, a leader that has not read the metadata yet
+// answers as if it knew of no copy.
+func endOfCopies(log *commitlog.Log, timestamp int64) (commitlog.Found, error) {
+	if !log.Tiered() {
+		return noOffset, nil
+	}
+	copied, err := log.Copied()
+	if errors.Is(err, commitlog.ErrTierUnknown) {
+		copied.Highest, err = -1, nil
+	}
+	switch start := log.StartOffset(); {
+	case err != nil:
+		return noOffset, err
+	case timestamp == LatestTiered:
+		return withEpoch(log, copied.Highest), nil
+	case copied.Highest < 0 && log.LocalStartOffset() > start:
+		return noOffset, nil
+	default:
+		return withEpoch(log, max(copied.Highest+1, start)), nil
 	}
 }
 
@@ -104,5 +146,9 @@ func (p *Partition) LegacyOffsets(timestamp int64, n int, replica int32) ([]int6
 	if replica != Consumer {
 		hw = log.EndOffset()
 	}
-	return log.LegacyOffsets(timestamp, n, hw)
+	offsets, err := log.LegacyOffsets(timestamp, n, hw)
+	if timestamp == Earliest && log.Tiered() && len(offsets) > 0 { // the list knows only the local segments
+		offsets[0] = log.StartOffset()
+	}
+	return offsets, err
 }

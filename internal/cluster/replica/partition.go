@@ -26,6 +26,7 @@ type Partition struct {
 	nodeID  int32
 	cluster *replication // nil on a single node
 	dirs    *logdir.Set  // nil outside a Manager
+	readers *readers     // likewise
 
 	mu    sync.RWMutex // guards the fields up to hwMu
 	state State
@@ -124,7 +125,16 @@ func (p *Partition) open(log *commitlog.Log, highWatermark int64) {
 func (p *Partition) useLog(log *commitlog.Log, highWatermark int64) {
 	p.log, p.offline = log, nil
 	log.OnRetention(p.stir)
-	p.setHighWatermark(log, min(max(highWatermark, log.StartOffset()), log.EndOffset()))
+	p.setHighWatermark(log, min(max(highWatermark, surelyCommitted(log)), log.EndOffset()))
+}
+
+// surelyCommitted returns the lowest possible high watermark. Only committed records are deleted, or left to remote
+// storage.
+func surelyCommitted(log *commitlog.Log) int64 {
+	if log.Tiered() {
+		return log.LocalStartOffset()
+	}
+	return log.StartOffset()
 }
 
 // fail takes the partition offline and wakes its watchers.

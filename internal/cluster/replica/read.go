@@ -57,7 +57,8 @@ type ReadResult struct {
 // Read reads from the log. A follower's request also reports how far it has copied.
 //
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, *logdir.OfflineError,
-// *commitlog.OffsetOutOfRangeError and those of commitlog.Log.Read.
+// *commitlog.OffsetOutOfRangeError and those of commitlog.Log.Read. After commitlog.ErrRemote a consumer goes on with
+// [Partition.ReadRemote]; a follower gets ErrMovedToTier instead. With these two, the result has its offsets.
 func (p *Partition) Read(r ReadRequest) (ReadResult, error) {
 	result, effect, err := p.read(r)
 	if effect.moved || effect.news {
@@ -84,6 +85,9 @@ func (p *Partition) read(r ReadRequest) (result ReadResult, effect fetchEffect, 
 	if result.Nearer = p.nearerReplica(r); result.Nearer == nil {
 		result.Diverging, err = diverging(log, r)
 	}
+	if err == nil && result.Diverging == nil && movedToTier(log, r) {
+		err = ErrMovedToTier
+	}
 	if r.Replica >= 0 && !r.Waited && err == nil && result.Diverging == nil &&
 		r.Offset >= result.LogStartOffset && r.Offset <= log.EndOffset() {
 		effect, err = p.noteFetch(r)
@@ -99,7 +103,15 @@ func (p *Partition) read(r ReadRequest) (result ReadResult, effect fetchEffect, 
 	if err == nil && r.Offset >= upTo && (r.Replica < 0 || effect.settled) {
 		result.Lull = lull
 	}
+	if err != nil && movedToTier(log, r) { // a moment ago
+		err = ErrMovedToTier
+	}
 	return result, effect, err
+}
+
+// movedToTier reports whether a follower asks for an offset between the two starts of a tiered log.
+func movedToTier(log *commitlog.Log, r ReadRequest) bool {
+	return r.Replica >= 0 && log.Tiered() && r.Offset < log.LocalStartOffset() && r.Offset >= log.StartOffset()
 }
 
 // Readable returns how many bytes Read would return, if possible without reading. With measure false, any positive

@@ -124,8 +124,14 @@ func (m *Manager) Park(ctx context.Context, partitions []*Partition, timeout tim
 		Resume: func(work func()) { go work() }})
 }
 
+// Parked is an operation of [Manager.ParkWith].
+type Parked struct{ op *parked }
+
+// Expire ends the wait as if its time were over. It does nothing if the wait has ended.
+func (p Parked) Expire() { p.op.expired() }
+
 // ParkWith is like Park, with more choices.
-func (m *Manager) ParkWith(ctx context.Context, w Wait) {
+func (m *Manager) ParkWith(ctx context.Context, w Wait) Parked {
 	op := &parked{Wait: w, onWake: m.woken, ending: &m.ending}
 	op.mu.Lock()
 	defer op.mu.Unlock()
@@ -134,7 +140,7 @@ func (m *Manager) ParkWith(ctx context.Context, w Wait) {
 		isReady = !w.Round.setWaiter(op) || op.add(w.Join())
 	}
 	if op.tryFinish(isReady) {
-		return
+		return Parked{op}
 	}
 	stopTimer := m.opts.Timer(w.Timeout, op.expired)
 	stopContext := context.AfterFunc(ctx, op.cancelled)
@@ -142,6 +148,7 @@ func (m *Manager) ParkWith(ctx context.Context, w Wait) {
 		stopTimer()
 		stopContext()
 	}
+	return Parked{op}
 }
 
 // add watches more partitions, until one of them makes the operation ready. The caller holds mu.
@@ -186,9 +193,10 @@ func (op *parked) tryFinish(ready bool) bool {
 	return true
 }
 
-// EndWaits expires all current and future parked operations. The broker calls it when it stops.
+// EndWaits expires all current and future parked operations and remote reads. The broker calls it when it stops.
 func (m *Manager) EndWaits() {
 	m.ending.Store(true)
+	m.readers.stop()
 	for _, p := range m.Partitions() {
 		p.notify()
 	}

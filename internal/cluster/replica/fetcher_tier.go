@@ -1,0 +1,243 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+)
+
+// A follower whose next records are only in remote storage starts from the tier (KIP-405):
+//
+//  1. It asks the leader for its log start, and for the target: its local start, or the end of its copies (KIP-1023).
+//  2. It asks where the epoch before the target's ends, to learn the epoch of the record before the target.
+//  3. It downloads the state at the end of the remote segment with that record, on a goroutine of its own.
+//  4. If that segment goes on past the target, it asks whether the leader has the same records there.
+//  5. It empties its log, installs the state, and fetches from the segment's end.
+//
+// After any failure it pauses and fetches again, which leads back to step 1.
+//
+// Kafka: TierStateMachine, which lacks step 4.
+
+// downloadsAtOnce limits step 3 on a broker.
+const downloadsAtOnce = 8
+
+var (
+	errNoTier = errors.New("the leader has the next records only in remote storage, which this node does not use: " +
+		"give it remote.log.storage.system.enable=true and the leader's settings of the store")
+	errNotTiered = errors.New("the leader has the next records only in remote storage, " +
+		"but the topic's remote.storage.enable has not reached this node yet")
+)
+
+// tierStart is how far a follower has come with these steps. Only the fetcher's loop uses it.
+type tierStart struct {
+	leaderStart int64
+	lastTiered  bool // the leader was asked for the end of its copies, or will be
+	target      int64
+	targetEpoch int32
+
+	asksEpoch bool // the next request asks for the end of epoch
+	epoch     int32
+
+	download chan downloaded // set during step 3
+	cancel   context.CancelFunc
+	state    *TierState // set after it
+}
+
+type downloaded struct {
+	state TierState
+	err   error
+}
+
+// beginTierStart begins with step 1.
+func (f *fetcher) beginTierStart(one *followed) {
+	switch {
+	case f.cluster.manager.opts.Tier == nil:
+		f.failTierStart(one, errNoTier)
+	case !one.at.tiered:
+		f.failTierStart(one, errNotTiered)
+	default:
+		one.tier, one.lookUp = &tierStart{lastTiered: f.skipsCopies(one)}, Earliest
+	}
+}
+
+// skipsCopies reports whether a follower leaves out even those copied records that the leader still has.
+func (f *fetcher) skipsCopies(one *followed) bool {
+	m := f.cluster.manager
+	return one.at.tiered && one.at.end == 0 && m.opts.Tier != nil && m.TierSettings().FromLastTiered &&
+		f.knowsLastTiered()
+}
+
+// knowsLastTiered reports whether all brokers answer EarliestPendingUpload.
+func (f *fetcher) knowsLastTiered() bool {
+	const since = 11
+	return metadata.ListOffsetsVersion(f.cluster.image.Load().MetadataVersion()) >= since
+}
+
+// takeTierOffset takes an answer of step 1.
+func (f *fetcher) takeTierOffset(one *followed, a *kmsg.ListOffsetsResponseTopicPartition) {
+	t := one.tier
+	switch {
+	case one.lookUp == Earliest && t.lastTiered:
+		t.leaderStart, one.lookUp = a.Offset, EarliestPendingUpload
+	case one.lookUp == Earliest:
+		t.leaderStart, one.lookUp = a.Offset, EarliestLocal
+	case one.lookUp == EarliestPendingUpload && a.Offset < 0: // the leader has copied all, or does not know yet
+		one.lookUp = EarliestLocal
+	case a.Offset <= one.at.end:
+		f.failTierStart(one, errNoProgress)
+	case a.Offset <= t.leaderStart:
+		f.conclude(one, f.restart(one, t.leaderStart))
+	case a.LeaderEpoch < 0:
+		f.failTierStart(one, fmt.Errorf("the leader knows no epoch for offset %d", a.Offset))
+	default:
+		one.lookUp, t.target, t.targetEpoch = 0, a.Offset, a.LeaderEpoch
+		if t.asksEpoch, t.epoch = a.LeaderEpoch > 0, a.LeaderEpoch-1; !t.asksEpoch {
+			f.downloadState(one, 0)
+		}
+	}
+}
+
+func (f *fetcher) epochsRequest(all []*followed) kmsg.Request {
+	r := kmsg.NewPtrOffsetForLeaderEpochRequest()
+	r.Version, r.ReplicaID = 4, f.cluster.manager.opts.NodeID
+	topics := map[string]int{}
+	for _, one := range all {
+		name := one.partition.Topic
+		if _, listed := topics[name]; !listed {
+			topics[name] = len(r.Topics)
+			r.Topics = append(r.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: name})
+		}
+		topic := &r.Topics[topics[name]]
+		topic.Partitions = append(topic.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{
+			Partition: one.partition.ID, CurrentLeaderEpoch: one.leaderEpoch, LeaderEpoch: one.tier.epoch})
+	}
+	return r
+}
+
+// takeEpochs takes the answers of steps 2 and 4.
+func (f *fetcher) takeEpochs(x *exchange, r *kmsg.OffsetForLeaderEpochResponse) {
+	answers := map[kafka.TopicPartition]*kmsg.OffsetForLeaderEpochResponseTopicPartition{}
+	for _, t := range r.Topics {
+		for i := range t.Partitions {
+			answers[kafka.TopicPartition{Topic: t.Topic, Partition: t.Partitions[i].Partition}] = &t.Partitions[i]
+		}
+	}
+	for _, one := range x.asked {
+		t := one.tier
+		t.asksEpoch = false
+		switch a := answers[one.partition.Name()]; {
+		case a == nil:
+			f.conclude(one, errNotAnswered)
+		case a.ErrorCode != 0:
+			f.conclude(one, kerr.ErrorForCode(a.ErrorCode))
+		case t.state == nil && a.EndOffset >= t.target:
+			f.downloadState(one, a.LeaderEpoch)
+		case t.state == nil:
+			f.downloadState(one, t.targetEpoch)
+		case a.LeaderEpoch == t.epoch && a.EndOffset >= t.state.Next:
+			f.install(one, *t.state)
+		default:
+			f.leaveOtherBranch(one)
+		}
+	}
+}
+
+// downloadState begins step 3.
+func (f *fetcher) downloadState(one *followed, epoch int32) {
+	r, id, offset, result := f.cluster, one.partition.TierID(), one.tier.target-1, make(chan downloaded, 1)
+	ctx, cancel := context.WithCancel(f.ctx)
+	one.tier.download, one.tier.cancel = result, cancel
+	r.spawn(func() {
+		defer cancel()
+		select {
+		case r.downloads <- struct{}{}:
+			defer func() { <-r.downloads }()
+		case <-ctx.Done():
+			return
+		}
+		ctx, stop := context.WithTimeout(ctx, r.manager.TierSettings().LookUpTimeout)
+		defer stop()
+		state, err := r.manager.opts.Tier.StateAfter(ctx, id, epoch, offset)
+		result <- downloaded{state, err}
+		f.wake.Raise()
+	})
+}
+
+// takeDownload ends step 3, if the download has ended.
+func (f *fetcher) takeDownload(one *followed) {
+	t := one.tier
+	var d downloaded
+	select {
+	case d = <-t.download:
+		t.download = nil
+	default:
+		return
+	}
+	epochs := epochsBelow(d.state.Epochs, d.state.Next)
+	switch {
+	case d.err != nil:
+		f.failTierStart(one, fmt.Errorf("get the state before offset %d from remote storage: %w", t.target, d.err))
+	case d.state.Next < t.target || len(epochs) == 0:
+		f.failTierStart(one, fmt.Errorf("the remote segment before offset %d does not reach it, or has no leader "+
+			"epochs; check the store with tidemark log verify", t.target))
+	case d.state.Next == t.target:
+		f.install(one, d.state)
+	default:
+		t.state, t.asksEpoch, t.epoch = &d.state, true, epochs[len(epochs)-1].Epoch
+	}
+}
+
+// leaveOtherBranch handles a segment whose last records an unclean election has dropped, so that its snapshot is of no
+// use. The leader may have copied a later segment. If not, waiting for one could keep the replica out for days.
+func (f *fetcher) leaveOtherBranch(one *followed) {
+	t := one.tier
+	if !t.lastTiered && f.knowsLastTiered() {
+		t.lastTiered, t.state, one.lookUp = true, nil, EarliestPendingUpload
+		return
+	}
+	f.cluster.logger.Warn("an unclean election has cut the last remote segment, so the replica starts without the "+
+		"state of earlier producers and transactions", "partition", one.partition.Name().String(), "offset", t.target)
+	f.install(one, TierState{Next: t.target, Epochs: t.state.Epochs})
+}
+
+func epochsBelow(epochs []checkpoint.EpochEntry, end int64) []checkpoint.EpochEntry {
+	if i := slices.IndexFunc(epochs, func(e checkpoint.EpochEntry) bool { return e.StartOffset >= end }); i >= 0 {
+		return epochs[:i]
+	}
+	return epochs
+}
+
+// install is step 5.
+func (f *fetcher) install(one *followed, state TierState) {
+	start := one.tier.leaderStart
+	state.Epochs = epochsBelow(state.Epochs, state.Next)
+	if err := one.partition.startFromTier(one.at, start, state); err != nil {
+		f.failTierStart(one, fmt.Errorf("start from remote storage at offset %d: %w", state.Next, err))
+		return
+	}
+	f.cluster.manager.Remote.Starts.Add(1)
+	f.cluster.logger.Info("replica starts after the records in remote storage", "partition",
+		one.partition.Name().String(), "from", one.at.end, "to", state.Next, "log_start_offset", start)
+	f.conclude(one, nil)
+}
+
+func (f *fetcher) failTierStart(one *followed, err error) {
+	f.cluster.manager.Remote.FailedStarts.Add(1)
+	f.conclude(one, err)
+}
+
+// endTierStart also ends a download that is under way.
+func (one *followed) endTierStart() {
+	if one.tier != nil && one.tier.cancel != nil {
+		one.tier.cancel()
+	}
+	one.tier = nil
+}

@@ -1,0 +1,167 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"tidemark/internal/security/quota"
+	"tidemark/internal/storage/segment"
+)
+
+// readers limits the reads from remote storage of one broker: their number, their rate and their log lines.
+type readers struct {
+	settings func() TierSettings
+	counts   *RemoteCounts
+	logger   *slog.Logger
+	ctx      context.Context // ends when the broker stops
+	stop     context.CancelFunc
+
+	mu          sync.Mutex      // taken alone
+	queue       []chan struct{} // closed when it is that read's turn
+	rate        quota.Rate
+	warned      []*Partition
+	warnedSince time.Time
+}
+
+// In each period, failures of the store are logged for a few partitions, and once for each.
+const (
+	warningPeriod  = time.Minute
+	warningsAtMost = 10
+)
+
+func newReaders(m *Manager) *readers {
+	r := &readers{settings: m.TierSettings, counts: &m.Remote, logger: m.opts.Logger}
+	r.ctx, r.stop = context.WithCancel(context.Background())
+	return r
+}
+
+// run waits for a free reader, and then for work.
+//
+// Errors: ErrReadersBusy, ErrRemoteLate, and those of work.
+func (r *readers) run(ctx context.Context, work func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.ctx, cancel)()
+	err := r.enter(ctx)
+	if err == nil {
+		err = work(ctx)
+		r.leave()
+	}
+	if err != nil && ctx.Err() != nil {
+		r.counts.Late.Add(1)
+		return ErrRemoteLate
+	}
+	return err
+}
+
+func (r *readers) enter(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	turn, s := make(chan struct{}), r.settings()
+	r.mu.Lock()
+	r.queue = append(r.queue, turn)
+	r.admit(s.Readers)
+	full := len(r.queue) > s.PendingReads && r.withdraw(turn)
+	r.mu.Unlock()
+	if full {
+		r.counts.Refused.Add(1)
+		return ErrReadersBusy
+	}
+	select {
+	case <-turn:
+		return nil
+	case <-ctx.Done():
+	}
+	r.mu.Lock()
+	waited := r.withdraw(turn)
+	r.mu.Unlock()
+	if !waited {
+		r.leave()
+	}
+	return ctx.Err()
+}
+
+func (r *readers) leave() {
+	limit := r.settings().Readers
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.counts.Running.Add(-1)
+	r.admit(limit)
+}
+
+// admit needs mu.
+func (r *readers) admit(limit int) {
+	for len(r.queue) > 0 && r.counts.Running.Load() < int64(max(limit, 1)) {
+		close(r.queue[0])
+		r.queue = r.queue[1:]
+		r.counts.Running.Add(1)
+	}
+	r.counts.Pending.Store(int64(len(r.queue)))
+}
+
+// withdraw reports whether the read was still in the queue. The caller holds mu.
+func (r *readers) withdraw(turn chan struct{}) bool {
+	i := slices.Index(r.queue, turn)
+	if i >= 0 {
+		r.queue = slices.Delete(r.queue, i, i+1)
+		r.counts.Pending.Store(int64(len(r.queue)))
+	}
+	return i >= 0
+}
+
+// delivered counts records, also against the quota.
+func (r *readers) delivered(bytes int) {
+	r.counts.Reads.Add(1)
+	r.counts.Bytes.Add(int64(bytes))
+	windows := r.settings().windows()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.rate.Add(windows, time.Now().UnixMilli(), float64(bytes))
+}
+
+func (r *readers) throttled() bool {
+	s := r.settings()
+	if s.FetchBytesPerSecond <= 0 {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	exceeded := r.rate.Excess(s.windows(), time.Now().UnixMilli(), float64(s.FetchBytesPerSecond)) > 0
+	if exceeded {
+		r.counts.Throttled.Add(1)
+	}
+	return exceeded
+}
+
+func (s TierSettings) windows() quota.Windows {
+	if s.FetchWindows.Num < 1 || s.FetchWindows.Size < time.Millisecond {
+		return quota.Windows{Num: 11, Size: time.Second}
+	}
+	return s.FetchWindows
+}
+
+// noteFailure counts and logs an error if it is the store's. Such an error names the object.
+func (r *readers) noteFailure(p *Partition, err error) {
+	if !errors.Is(err, segment.ErrRemoteFailed) {
+		return
+	}
+	failures, now := r.counts.Failed.Add(1), time.Now()
+	r.mu.Lock()
+	if now.Sub(r.warnedSince) >= warningPeriod {
+		r.warned, r.warnedSince = nil, now
+	}
+	warns := len(r.warned) < warningsAtMost && !slices.Contains(r.warned, p)
+	if warns {
+		r.warned = append(r.warned, p)
+	}
+	r.mu.Unlock()
+	if warns {
+		r.logger.Warn("cannot read from remote storage; clients get KAFKA_STORAGE_ERROR and retry",
+			"partition", p.Name().String(), "failures_since_start", failures, "error", err)
+	}
+}

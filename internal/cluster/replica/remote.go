@@ -1,0 +1,142 @@
+package replica
+
+import (
+	"context"
+	"errors"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/segment"
+)
+
+// Read, ReadToEnd and ListOffset hold the partition's lock, so they return commitlog.ErrRemote instead of waiting for
+// the store. Their callers go on here, on a goroutine that may wait. Each call takes its bounds under the lock, reads
+// without it, and then checks that the leader epoch is still the same.
+
+// RemoteRecords are batches in memory.
+type RemoteRecords struct {
+	Batches []byte
+	// FirstBatchCut and AbortedTxns are as in commitlog.Slice.
+	FirstBatchCut bool
+	AbortedTxns   []index.AbortedTxn
+}
+
+// bounds returns the log that may answer a caller, and the offset below which the caller sees it. It runs under mu.
+type bounds func() (log *commitlog.Log, upTo int64, err error)
+
+// TierSettings returns the present settings of the partition's broker.
+func (p *Partition) TierSettings() TierSettings { return p.readers.settings() }
+
+// RemoteThrottled reports whether the broker's quota lets a consumer have no remote records for now (KIP-956).
+func (p *Partition) RemoteThrottled() bool { return p.readers.throttled() }
+
+// ReadRemote goes on with a consumer's Read. It calls began, unless that is nil, when the wait for a reader is over. If
+// ctx ends first, the download goes on, so that a later call gets further.
+//
+// Errors: those of Read, ErrReadersBusy, ErrRemoteLate, segment.ErrRemoteFailed.
+func (p *Partition) ReadRemote(ctx context.Context, r ReadRequest, began func()) (RemoteRecords, error) {
+	o := commitlog.ReadOptions{MaxBytes: r.MaxBytes, MinOneBatch: r.MinOneBatch, Isolation: r.Isolation}
+	return p.readRemote(ctx, r.Offset, o, func() (*commitlog.Log, int64, error) {
+		log, err := p.logFor(r.Replica, r.LeaderEpoch, r.AnyReplica)
+		if err != nil {
+			return nil, 0, err
+		}
+		hw := p.hw.Load()
+		return log, consumerBound(hw, log.LastStableOffset(hw), r.Isolation), nil
+	}, began)
+}
+
+// ReadToEndRemote goes on with ReadToEnd.
+//
+// Errors: as ReadRemote.
+func (p *Partition) ReadToEndRemote(ctx context.Context, offset int64, maxBytes int) (RemoteRecords, error) {
+	o := commitlog.ReadOptions{MaxBytes: maxBytes, MinOneBatch: true}
+	return p.readRemote(ctx, offset, o, func() (*commitlog.Log, int64, error) {
+		log, err := p.anyLog(NoEpoch)
+		if err != nil {
+			return nil, 0, err
+		}
+		return log, log.EndOffset(), nil
+	}, nil)
+}
+
+func (p *Partition) readRemote(ctx context.Context, offset int64, o commitlog.ReadOptions, b bounds, began func(),
+) (RemoteRecords, error) {
+	var out RemoteRecords
+	err := p.unlocked(ctx, b, func(tiers commitlog.Tiers, upTo int64) error {
+		if began != nil {
+			began()
+		}
+		o.UpTo = upTo
+		slice, err := tiers.Read(offset, o)
+		if err != nil {
+			return err
+		}
+		defer slice.Release()
+		out = RemoteRecords{FirstBatchCut: slice.FirstBatchCut, AbortedTxns: slice.AbortedTxns}
+		out.Batches, err = slice.Bytes()
+		return err
+	})
+	if err != nil {
+		return RemoteRecords{}, err
+	}
+	p.readers.delivered(len(out.Batches))
+	return out, nil
+}
+
+// ListOffsetRemote goes on with ListOffset.
+//
+// Errors: those of ListOffset, ErrReadersBusy, ErrRemoteLate, segment.ErrRemoteFailed.
+func (p *Partition) ListOffsetRemote(ctx context.Context, q OffsetQuery) (commitlog.Found, error) {
+	p.readers.counts.LookUps.Add(1)
+	var found commitlog.Found
+	var ok, lags bool
+	err := p.unlocked(ctx, func() (*commitlog.Log, int64, error) {
+		log, upTo, hw, err := p.offsetBounds(q)
+		lags = lags || err == nil && p.lagsBehindEpoch(q.Replica, hw)
+		return log, upTo, err
+	}, func(tiers commitlog.Tiers, upTo int64) (err error) {
+		if q.Timestamp == MaxTimestamp {
+			found, ok, err = tiers.MaxTimestamp(upTo)
+		} else {
+			found, ok, err = tiers.OffsetForTime(q.Timestamp, upTo, q.Trace)
+		}
+		return err
+	})
+	if err != nil {
+		return noOffset, err
+	}
+	return orNoOffset(found, ok, lags)
+}
+
+// unlocked runs read on one of the broker's readers, without a lock.
+func (p *Partition) unlocked(ctx context.Context, b bounds, read func(commitlog.Tiers, int64) error) error {
+	err := p.readers.run(ctx, func(ctx context.Context) error {
+		for {
+			log, upTo, epoch, err := p.takeBounds(b)
+			if err != nil {
+				return err
+			}
+			start := log.StartOffset()
+			failure := read(log.Tiers(ctx), upTo)
+			switch _, _, now, err := p.takeBounds(b); {
+			case err != nil:
+				return err
+			case now != epoch: // the records may no longer belong to the log
+				return ErrNotLeader
+			case errors.Is(failure, segment.ErrRemoteFailed) && log.StartOffset() > start && ctx.Err() == nil:
+				continue // retention may have deleted the object in the meantime
+			}
+			return failure
+		}
+	})
+	p.readers.noteFailure(p, err)
+	return err
+}
+
+func (p *Partition) takeBounds(b bounds) (log *commitlog.Log, upTo int64, leaderEpoch int32, err error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	log, upTo, err = b()
+	return log, upTo, p.state.LeaderEpoch, err
+}
