@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,6 +12,7 @@ import (
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/index"
 )
 
 // Fetch (1).
@@ -51,6 +51,7 @@ type wanted struct {
 	readable  int64             // bytes, as of the last look of the parked fetch
 	rank      uint64            // its place in the order of the session
 	lull      replica.Lull      // of the first read
+	remote    *remotePart       // set once a read has found its records remote
 }
 
 // fetching is the state of one fetch request.
@@ -63,8 +64,11 @@ type fetching struct {
 	waited  bool
 	// readable is the sum over wanted.
 	readable int64
-	// converted is the size of the records that the response holds in memory, for a client before v4.
-	converted int64
+	// inMemory is the size of the records that the response holds in memory: remote ones, and those converted for a
+	// client before v4.
+	inMemory int64
+	remote   *remoteReads // nil unless the fetch waits for remote records
+	unread   []wanted     // kept aside while the fetch is parked
 	// eager ends the wait when a high watermark moves, because the consumers of a follower can read only up to it.
 	eager bool
 	// endpoints holds the addresses of the leaders that the response names.
@@ -107,15 +111,19 @@ func (a *API) startFetch(f *fetching) {
 	f.request.MaxBytes, f.request.MinBytes = limit, min(f.request.MinBytes, limit)
 	response, bytes, immediate := a.readAll(f)
 	wait := time.Duration(f.request.MaxWaitMs) * time.Millisecond
-	if immediate || wait <= 0 || bytes >= int(f.request.MinBytes) {
+	if f.remote == nil && (immediate || wait <= 0 || bytes >= int(f.request.MinBytes)) {
 		a.answerFetch(f, response)
 		return
 	}
 	f.releaseSlices()
-	if f.c.version() < batchFetch {
+	if f.inMemory = 0; f.c.version() < batchFetch {
 		f.c.request.Reserve(0)
 	}
-	a.parkFetch(f, wait)
+	if f.remote != nil {
+		a.fetchRemote(f, immediate || bytes >= max(int(f.request.MinBytes), 1))
+		return
+	}
+	a.parkFetch(f, wait, func(bool) { a.readAgain(f) })
 }
 
 // findPartitions looks up the requested partitions and moves the unreadable ones to the end, where Kafka lists them. It
@@ -171,7 +179,7 @@ func (w *wanted) found(p *replica.Partition, err error) {
 func (a *API) readAll(f *fetching) (response []protocol.FetchPartitionResponse, bytes int, immediate bool) {
 	left := int(f.request.MaxBytes)
 	minOne := f.c.version() >= boundedFetch
-	f.endpoints, f.converted = nil, 0
+	f.endpoints = nil
 	response = make([]protocol.FetchPartitionResponse, len(f.wanted))
 	for i := range f.wanted {
 		w := &f.wanted[i]
@@ -181,7 +189,7 @@ func (a *API) readAll(f *fetching) (response []protocol.FetchPartitionResponse, 
 		}
 		answer, err := a.readPartition(f, w, left, minOne)
 		if err != nil {
-			answer = a.failedAnswer(f, w, err)
+			answer = a.failedAnswer(f, w, answer, err)
 		}
 		immediate = immediate || err != nil || answer.DivergingEpoch != nil || answer.PreferredReadReplica >= 0
 		if w.sizeBytes > 0 {
@@ -195,12 +203,16 @@ func (a *API) readAll(f *fetching) (response []protocol.FetchPartitionResponse, 
 }
 
 // failedAnswer returns the answer for a partition that could not be read. KAFKA_STORAGE_ERROR came with v6.
-func (a *API) failedAnswer(f *fetching, w *wanted, err error) protocol.FetchPartitionResponse {
+func (a *API) failedAnswer(f *fetching, w *wanted, read protocol.FetchPartitionResponse, err error,
+) protocol.FetchPartitionResponse {
 	n := a.failed(f.c, err)
 	if n == kerr.KafkaStorageError.Code && f.c.version() < storageFetch {
 		n = kerr.NotLeaderForPartition.Code
 	}
 	out := protocol.FetchError(w.in.Index, n)
+	if n == kerr.OffsetMovedToTieredStorage.Code {
+		out.HighWatermark, out.LogStartOffset = read.HighWatermark, read.LogStartOffset
+	}
 	if f.c.version() >= leaderFetch && (n == kerr.NotLeaderForPartition.Code || n == kerr.FencedLeaderEpoch.Code) {
 		out.CurrentLeader = a.currentLeader(w.topic, w.topicID, w.in.Index)
 		f.endpoints = a.addEndpoint(f.c, f.endpoints, out.CurrentLeader.LeaderID)
@@ -262,8 +274,14 @@ func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (prot
 		r.Entry = w.cached.entry
 	}
 	result, err := w.partition.Read(r)
+	answer := protocol.FetchPartitionResponse{Index: w.in.Index, HighWatermark: result.HighWatermark,
+		LastStableOffset: result.LastStableOffset, LogStartOffset: result.LogStartOffset, PreferredReadReplica: -1}
+	if errors.Is(err, commitlog.ErrRemote) {
+		err = a.fillRemote(f, &answer, w, r, left)
+		return answer, err
+	}
 	if err != nil {
-		return protocol.FetchPartitionResponse{}, err
+		return answer, err
 	}
 	if !f.waited {
 		w.lull = result.Lull
@@ -274,8 +292,6 @@ func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (prot
 	if limit < 0 && result.Slice.SizeBytes > 0 {
 		return protocol.FetchPartitionResponse{}, kerr.UnknownServerError // records are available, but the limit is negative
 	}
-	answer := protocol.FetchPartitionResponse{Index: w.in.Index, HighWatermark: result.HighWatermark,
-		LastStableOffset: result.LastStableOffset, LogStartOffset: result.LogStartOffset, PreferredReadReplica: -1}
 	if result.Nearer != nil {
 		answer.PreferredReadReplica = *result.Nearer
 		return answer, nil
@@ -289,7 +305,7 @@ func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (prot
 		return protocol.FetchPartitionResponse{}, err
 	}
 	if f.request.IsolationLevel == int8(commitlog.ReadCommitted) {
-		answer.AbortedTransactions = abortedList(result.Slice)
+		answer.AbortedTransactions = abortedList(result.Slice.AbortedTxns)
 	}
 	return answer, nil
 }
@@ -301,70 +317,37 @@ func (a *API) fillRecords(f *fetching, answer *protocol.FetchPartitionResponse, 
 	case s.SizeBytes == 0 || (s.FirstBatchCut && version >= boundedFetch):
 		return nil
 	case version < batchFetch:
-		if !f.c.request.Reserve(f.converted + int64(s.SizeBytes)) {
+		if !f.c.request.Reserve(f.inMemory + int64(s.SizeBytes)) {
 			return nil
 		}
 		w.truncated = s.FirstBatchCut
-		old, err := a.downConvert(s, w.in.FetchOffset, version)
+		batches, err := s.Bytes()
 		if err != nil {
 			return err
 		}
-		answer.Records, w.sizeBytes = protocol.BytesPart(old), len(old)
-		f.converted += int64(len(old))
+		return a.fillConverted(f, answer, w, batches)
 	default:
 		answer.Records, w.sizeBytes = protocol.FilePart(s.File, s.Pos, int64(s.SizeBytes)), s.SizeBytes
 	}
 	return nil
 }
 
-func abortedList(s commitlog.Slice) []protocol.AbortedTransaction {
-	out := make([]protocol.AbortedTransaction, 0, len(s.AbortedTxns))
-	for _, t := range s.AbortedTxns {
+func (a *API) fillConverted(f *fetching, answer *protocol.FetchPartitionResponse, w *wanted, batches []byte) error {
+	old, err := a.downConvert(batches, w.in.FetchOffset, f.c.version())
+	if err != nil {
+		return err
+	}
+	answer.Records, w.sizeBytes = protocol.BytesPart(old), len(old)
+	f.inMemory += int64(len(old))
+	return nil
+}
+
+func abortedList(aborted []index.AbortedTxn) []protocol.AbortedTransaction {
+	out := make([]protocol.AbortedTransaction, 0, len(aborted))
+	for _, t := range aborted {
 		out = append(out, protocol.AbortedTransaction{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
 	}
 	return out
-}
-
-// parkFetch waits until enough can be read, something goes wrong, or the time is over, and reads again then.
-func (a *API) parkFetch(f *fetching, wait time.Duration) {
-	partitions := make([]*replica.Partition, 0, len(f.wanted))
-	for i := range f.wanted {
-		if !f.wanted[i].unread {
-			partitions = append(partitions, f.wanted[i].partition)
-		}
-	}
-	unread := slices.Clone(f.wanted[len(partitions):])
-	f.wanted = f.wanted[:len(partitions)]
-	f.waited, f.eager = true, f.c.replicates && f.session.incremental && a.Replicas.RackAware()
-	w := replica.Wait{Partitions: partitions, Timeout: wait, Ready: f.ready, Resume: f.c.request.Resume}
-	if f.session.incremental {
-		w.Round, w.Join = f.session.round, f.joinWoken
-	}
-	w.Done = func(bool) {
-		f.c.woken(a.Clock())
-		if f.session.incremental {
-			f.joinWoken()
-			slices.SortFunc(f.wanted, func(a, b wanted) int { return cmp.Compare(a.rank, b.rank) })
-		}
-		f.wanted = append(f.wanted, unread...)
-		response, _, _ := a.readAll(f)
-		a.answerFetch(f, response)
-	}
-	f.c.waits(a.Clock())
-	a.Replicas.ParkWith(f.c.ctx, w)
-}
-
-// ready reports whether a parked fetch has enough to read, after a look at one partition. Parked partitions have the
-// same index in wanted, which lacks the unread ones during the wait.
-func (f *fetching) ready(i int) bool {
-	w := &f.wanted[i]
-	n, err := w.partition.Readable(f.readRequest(w), f.request.MinBytes > 1)
-	if err != nil || f.eager && w.partition.HighWatermark() != w.sentMark {
-		return true
-	}
-	f.readable += n - w.readable
-	w.readable = n
-	return f.readable >= int64(f.request.MinBytes)
 }
 
 // answerFetch sends what was read; the file ranges are held until the last byte was written.

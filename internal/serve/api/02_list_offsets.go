@@ -2,14 +2,17 @@ package api
 
 import (
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/tier/bucket"
 )
 
 // ListOffsets (2).
@@ -30,31 +33,50 @@ var specialSince = map[int64]int16{
 	replica.LatestTiered: 9, replica.EarliestPendingUpload: 11,
 }
 
-func (a *API) listOffsets(c *call, request *kmsg.ListOffsetsRequest) kmsg.Response {
+func (a *API) listOffsets(c *call) {
+	decoded, err := protocol.DecodeRequest(c.request.Header, c.request.Body)
+	if err != nil {
+		a.malformed(c, err)
+		return
+	}
+	request := decoded.(*kmsg.ListOffsetsRequest)
+	response, remote := a.localOffsets(c, request)
+	if len(remote) == 0 {
+		c.reply(c.encode(response))
+		return
+	}
+	c.request.ReleaseBody()
+	c.waits(a.Clock())
+	go a.lookUpRemote(c, request, response, remote)
+}
+
+// localOffsets answers all that needs no remote storage, and returns the rest.
+func (a *API) localOffsets(c *call, request *kmsg.ListOffsetsRequest) (_ kmsg.Response, remote []*remoteLookUp) {
 	switch {
 	case request.IsolationLevel != 0 && request.IsolationLevel != int8(commitlog.ReadCommitted):
 		return eachOffset(c, request, func(_ string, p offsetQuestion) offsetAnswer {
 			return a.noOffset(c, request, p, kerr.UnknownServerError)
-		})
+		}), nil
 	case request.Version == 0:
 		return eachOffset(c, request, func(topic string, p offsetQuestion) offsetAnswer {
-			return a.listOffset(c, request, topic, p)
-		})
+			return a.legacyOffsets(c, request, topic, p)
+		}), nil
 	}
 	response := answerTo[*kmsg.ListOffsetsResponse](request)
 	for _, t := range askedOffsets(request) {
 		out := kmsg.NewListOffsetsResponseTopic()
-		out.Topic = t.name
-		for _, p := range t.partitions {
+		out.Topic, out.Partitions = t.name, make([]offsetAnswer, len(t.partitions))
+		for i, p := range t.partitions {
+			var later *remoteLookUp
 			if asked := p.value; asked.twice && a.allowedTopic(c, auth.Describe, t.name) {
-				out.Partitions = append(out.Partitions, a.noOffset(c, request, asked.question, kerr.InvalidRequest))
-			} else {
-				out.Partitions = append(out.Partitions, a.listOffset(c, request, t.name, asked.question))
+				out.Partitions[i] = a.noOffset(c, request, asked.question, kerr.InvalidRequest)
+			} else if out.Partitions[i], later = a.listOffset(c, request, t.name, asked.question); later != nil {
+				later.answer, remote = &out.Partitions[i], append(remote, later)
 			}
 		}
 		response.Topics = append(response.Topics, out)
 	}
-	return response
+	return response, remote
 }
 
 // eachOffset answers every entry of a request, also those that repeat a partition. It returns nil if the repeats would
@@ -106,13 +128,12 @@ func (a *API) noOffset(c *call, request *kmsg.ListOffsetsRequest, in offsetQuest
 	return out
 }
 
-func (a *API) listOffset(c *call, request *kmsg.ListOffsetsRequest, topic string, in offsetQuestion) offsetAnswer {
-	refuse := func(err error) offsetAnswer { return a.noOffset(c, request, in, err) }
+// listOffset returns either the answer for a partition, or the look-up that will find it.
+func (a *API) listOffset(c *call, request *kmsg.ListOffsetsRequest, topic string, in offsetQuestion,
+) (offsetAnswer, *remoteLookUp) {
+	refuse := func(err error) (offsetAnswer, *remoteLookUp) { return a.noOffset(c, request, in, err), nil }
 	if !a.allowedTopic(c, auth.Describe, topic) {
 		return refuse(kerr.TopicAuthorizationFailed)
-	}
-	if request.Version == 0 {
-		return a.legacyOffsets(c, request, topic, in)
 	}
 	if since, known := specialSince[in.Timestamp]; in.Timestamp < 0 && (!known || request.Version < since) {
 		return refuse(kerr.UnsupportedVersion)
@@ -125,47 +146,72 @@ func (a *API) listOffset(c *call, request *kmsg.ListOffsetsRequest, topic string
 	if request.Version >= 4 {
 		epoch = in.CurrentLeaderEpoch
 	}
-	found, err := a.lookUp(p, replica.OffsetQuery{Timestamp: in.Timestamp, LeaderEpoch: epoch,
-		Replica: request.ReplicaID, Isolation: commitlog.Isolation(request.IsolationLevel)})
+	q := replica.OffsetQuery{Timestamp: in.Timestamp, LeaderEpoch: epoch, Replica: request.ReplicaID,
+		Isolation: commitlog.Isolation(request.IsolationLevel)}
+	found, err := a.lookUp(p, q)
+	if errors.Is(err, commitlog.ErrRemote) {
+		return offsetAnswer{}, &remoteLookUp{partition: p, query: q, question: in}
+	}
+	return a.foundOffset(c, request, in, found, err), nil
+}
+
+// foundOffset turns the result of a look-up into an answer.
+func (a *API) foundOffset(c *call, request *kmsg.ListOffsetsRequest, in offsetQuestion, found commitlog.Found,
+	err error) offsetAnswer {
 	if err != nil {
 		if errors.Is(err, replica.ErrOffsetNotAvailable) && request.Version < 5 {
 			err = kerr.LeaderNotAvailable
 		}
-		return refuse(err)
+		return a.noOffset(c, request, in, err)
 	}
 	out := a.noOffset(c, request, in, nil)
 	out.Timestamp, out.Offset, out.LeaderEpoch = found.Timestamp, found.Offset, found.LeaderEpoch
 	return out
 }
 
-// lookUp asks the partition, measures look-ups by time and logs slow ones with their trace.
+// lookUp asks the partition, and measures look-ups by time.
 func (a *API) lookUp(p *replica.Partition, q replica.OffsetQuery) (commitlog.Found, error) {
 	if q.Timestamp < 0 {
 		return p.ListOffset(q)
 	}
-	trace := commitlog.Trace{}
-	q.Trace = &trace
+	q.Trace = new(commitlog.Trace)
 	start := a.Clock()
 	found, err := p.ListOffset(q)
-	took := a.Clock().Sub(start)
-	if a.Metrics.Lookup != nil {
-		a.Metrics.Lookup(trace.SegmentsConsidered, trace.BytesScanned, took)
-	}
-	if slow := a.Node().Broker().LookupSlow; slow >= 0 && took >= slow {
-		a.Logger.Warn("slow look-up by time", "partition", p.Name().String(), "timestamp", q.Timestamp,
-			"took", took, "offset", found.Offset, "segments_considered", trace.SegmentsConsidered,
-			"segments_searched", trace.SegmentsSearched, "segment", trace.SegmentBase,
-			"time_entry", trace.TimeEntry.Timestamp, "time_entry_offset", trace.TimeEntry.Offset,
-			"offset_entry", trace.OffsetEntry.Offset, "position", trace.OffsetEntry.Pos,
-			"batches_scanned", trace.BatchesScanned, "bytes_scanned", trace.BytesScanned,
-			"blind", trace.Blind, "summary_blocks", trace.SummaryBlocks, "blocks_scanned", trace.BlocksScanned,
-			"bytes_summarized", trace.SummarizedBytes)
+	if !errors.Is(err, commitlog.ErrRemote) {
+		a.noteLookUp(p, q, found, a.Clock().Sub(start), nil)
 	}
 	return found, err
 }
 
+// noteLookUp counts a look-up by time, and logs a slow one with its trace. store is nil for a local one.
+func (a *API) noteLookUp(p *replica.Partition, q replica.OffsetQuery, found commitlog.Found, took time.Duration,
+	store *bucket.Meter) {
+	trace := q.Trace
+	if a.Metrics.Lookup != nil {
+		a.Metrics.Lookup(trace.SegmentsConsidered, trace.BytesScanned, took)
+	}
+	if slow := a.Node().Broker().LookupSlow; slow < 0 || took < slow {
+		return
+	}
+	facts := []any{"partition", p.Name().String(), "timestamp", q.Timestamp,
+		"took", took, "offset", found.Offset, "segments_considered", trace.SegmentsConsidered,
+		"segments_searched", trace.SegmentsSearched, "segment", trace.SegmentBase,
+		"time_entry", trace.TimeEntry.Timestamp, "time_entry_offset", trace.TimeEntry.Offset,
+		"offset_entry", trace.OffsetEntry.Offset, "position", trace.OffsetEntry.Pos,
+		"batches_scanned", trace.BatchesScanned, "bytes_scanned", trace.BytesScanned,
+		"blind", trace.Blind, "summary_blocks", trace.SummaryBlocks, "blocks_scanned", trace.BlocksScanned,
+		"bytes_summarized", trace.SummarizedBytes}
+	if store != nil {
+		facts = append(facts, "remote_requests", store.Requests.Load(), "remote_bytes", store.Bytes.Load())
+	}
+	a.Logger.Warn("slow look-up by time", facts...)
+}
+
 // legacyOffsets answers version 0.
 func (a *API) legacyOffsets(c *call, request *kmsg.ListOffsetsRequest, topic string, in offsetQuestion) offsetAnswer {
+	if !a.allowedTopic(c, auth.Describe, topic) {
+		return a.noOffset(c, request, in, kerr.TopicAuthorizationFailed)
+	}
 	out := a.noOffset(c, request, in, nil)
 	if in.Timestamp < replica.Earliest {
 		out.ErrorCode = a.failed(c, kerr.UnsupportedVersion)

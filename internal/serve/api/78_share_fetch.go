@@ -117,7 +117,7 @@ func (x *sharing) answerFetch(parts []sharefetch.Part) {
 	a, c := x.a, x.c
 	response := x.response(parts)
 	for i := range parts {
-		size, failed := parts[i].Records.SizeBytes, parts[i].Err != nil
+		size, failed := parts[i].SizeBytes(), parts[i].Err != nil
 		a.Replicas.Traffic.Fetched(size, failed)
 		if log := parts[i].Log; log != nil {
 			log.Traffic.Fetched(size, failed)

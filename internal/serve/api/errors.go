@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logdir"
 	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
 
@@ -38,6 +39,13 @@ var codes = []errorCode{
 	{coordinator.ErrNotCoordinator, kerr.NotCoordinator.Code},
 	{coordinator.ErrCannotWrite, kerr.UnknownServerError.Code},
 	{coordinator.ErrTimedOut, kerr.RequestTimedOut.Code},
+
+	// A failure of the store may wrap any other error.
+	{segment.ErrRemoteFailed, kerr.KafkaStorageError.Code},
+	{commitlog.ErrTierUnknown, kerr.ReplicaNotAvailable.Code},
+	{replica.ErrMovedToTier, kerr.OffsetMovedToTieredStorage.Code},
+	{replica.ErrRemoteLate, kerr.RequestTimedOut.Code},
+	{replica.ErrReadersBusy, kerr.KafkaStorageError.Code},
 
 	{replica.ErrUnknownPartition, kerr.UnknownTopicOrPartition.Code},
 	{replica.ErrUnknownTopicID, kerr.UnknownTopicID.Code},

@@ -3,7 +3,6 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
 
@@ -12,12 +11,8 @@ import (
 // Kafka dropped this in 4.0; it is the slow path.
 //
 // Kafka: LazyDownConversionRecords 3.9, which cuts the last message, and fills a smaller set up with a cut one.
-func (a *API) downConvert(s commitlog.Slice, firstOffset int64, version int16) ([]byte, error) {
+func (a *API) downConvert(batches []byte, firstOffset int64, version int16) ([]byte, error) {
 	began := a.Clock()
-	batches, err := s.Bytes()
-	if err != nil {
-		return nil, err
-	}
 	magic := int8(0)
 	if version >= 2 {
 		magic = 1

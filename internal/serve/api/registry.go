@@ -6,7 +6,7 @@ import "tidemark/internal/kafka/protocol"
 var handlers = []handler{
 	{protocol.Range{Key: 0, Min: 0, Max: 13}, (*API).produce},
 	{protocol.Range{Key: 1, Min: 0, Max: 18}, (*API).fetch},
-	immediate(2, 0, 11, (*API).listOffsets),
+	{protocol.Range{Key: 2, Min: 0, Max: 11}, (*API).listOffsets},
 	{protocol.Range{Key: 3, Min: 0, Max: 13}, (*API).metadata},
 	deferred(8, 0, 10, (*API).offsetCommit),
 	coordinatorQuery(9, 0, 10, (*API).offsetFetch),

@@ -145,6 +145,9 @@ func (x *sharing) response(parts []sharefetch.Part) *protocol.ShareFetchResponse
 		p := &parts[i]
 		out := protocol.SharePartitionResponse{TopicID: p.TopicID, Index: p.Partition, ErrorCode: x.a.failed(x.c, p.Err),
 			Records: protocol.FilePart(p.Records.File, p.Records.Pos, int64(p.Records.SizeBytes))}
+		if p.Remote != nil {
+			out.Records = protocol.BytesPart(p.Remote)
+		}
 		for _, acquired := range p.Acquired {
 			out.Acquired = append(out.Acquired, protocol.AcquiredRecords(acquired))
 		}

@@ -1,7 +1,9 @@
 package deadletter
 
 import (
+	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -38,9 +40,9 @@ type batch struct {
 
 // compose builds the next batch. A letter that the topic would refuse gets a batch of its own, so that it takes no
 // others with it.
-func (x *sending) compose(l limits, copies bool) (b batch, err error) {
+func (x *sending) compose(ctx context.Context, l limits, copies bool) (b batch, err error) {
 	builder, nowMs := record.NewBuilder(record.DefaultBuilderOptions()), x.o.Clock().UnixMilli()
-	originals := source{log: x.source, image: x.o.Image, maxBytes: l.maxBytes}
+	originals := source{log: x.source, image: x.o.Image, maxBytes: l.maxBytes, localOnly: x.localOnly}
 	for _, letter := range x.rest {
 		originals.last = max(originals.last, letter.Last)
 	}
@@ -48,7 +50,9 @@ func (x *sending) compose(l limits, copies bool) (b batch, err error) {
 	for offset, letter := range offsets(x.rest) {
 		var r original
 		if copies {
-			if r, err = originals.at(offset); err != nil {
+			if r, err = originals.at(ctx, offset); errors.Is(err, errSourceRemote) && b.letters > 0 {
+				break
+			} else if err != nil {
 				return batch{}, err
 			}
 		}

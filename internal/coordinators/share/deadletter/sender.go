@@ -87,6 +87,8 @@ type sending struct {
 	source *replica.Partition
 	rest   []share.Letter
 	topic  string // of the last attempt
+	// localOnly is set once remote storage has failed for too long. A letter without a copy is better than none.
+	localOnly bool
 }
 
 // Send writes the letters for some offsets of a partition, in their order. It passes each stretch that is written or
@@ -126,6 +128,8 @@ func (x *sending) persist(ctx context.Context) (batch, error) {
 		switch {
 		case err == nil, !kerr.IsRetriable(err) && b.letters > 0:
 			return b, err
+		case errors.Is(err, errSourceRemote) && !x.o.Clock().Before(deadline):
+			x.localOnly, deadline = true, time.Time{}
 		case !kerr.IsRetriable(err), !x.o.Clock().Before(deadline), !await.Sleep(ctx, pause):
 			return batch{letters: count(x.rest)}, err
 		}
@@ -165,7 +169,7 @@ func (x *sending) attempt(ctx context.Context) (batch, error) {
 	case <-ctx.Done():
 		return batch{}, ctx.Err()
 	}
-	b, err := x.compose(limitsOf(image, node, x.topic), group.CopyRecords)
+	b, err := x.compose(ctx, limitsOf(image, node, x.topic), group.CopyRecords)
 	if err = cmp.Or(ctx.Err(), err); err != nil { // after a stop, the records may only seem to be gone
 		return b, err
 	}

@@ -2,15 +2,23 @@ package deadletter
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
 
 // errSourceMoved says that another leader has to copy the records.
 var errSourceMoved = errors.New("this broker no longer has the log of the records")
+
+// errSourceRemote says that remote storage has not delivered the records to copy. Another attempt may get them.
+var errSourceRemote = fmt.Errorf("the records to copy are in remote storage: %w", kerr.KafkaStorageError)
 
 // original is what a letter copies of a record.
 type original struct {
@@ -25,6 +33,8 @@ type source struct {
 	// maxBytes limits a record, and all records of a compressed batch together, as in Kafka.
 	maxBytes int
 	last     int64 // no higher offset is asked for
+	// localOnly treats remote records as gone.
+	localOnly bool
 
 	from, to int64 // records holds what there is at the offsets from the one to before the other
 	records  map[int64]original
@@ -32,12 +42,15 @@ type source struct {
 
 // at returns the record at an offset. It is not found if it is gone, damaged or too large.
 //
-// Errors: errSourceMoved.
-func (s *source) at(offset int64) (original, error) {
+// Errors: errSourceMoved, errSourceRemote.
+func (s *source) at(ctx context.Context, offset int64) (original, error) {
 	if offset < s.from || offset >= s.to {
 		s.from, s.to, s.records = offset, offset+1, nil
-		if s.load(offset) != nil && s.moved() {
+		switch err := s.load(ctx, offset); {
+		case err != nil && s.moved():
 			return original{}, errSourceMoved
+		case errors.Is(err, errSourceRemote) && !s.localOnly:
+			return original{}, err
 		}
 	}
 	return s.records[offset], nil
@@ -49,15 +62,37 @@ func (s *source) moved() bool {
 	return err != nil && s.image().TopicByID(s.log.TopicID) != nil
 }
 
-// load reads the first batch that ends at or after an offset. Its records were handed out, so they are committed, even
-// if this broker no longer leads or its high watermark has not caught up after an election.
-func (s *source) load(offset int64) error {
+// read returns the first batch that ends at or after an offset. Its records were handed out, so they are committed,
+// even if this broker no longer leads or its high watermark has not caught up after an election.
+func (s *source) read(ctx context.Context, offset int64) ([]byte, error) {
 	slice, err := s.log.ReadToEnd(offset, 1)
-	if err != nil {
-		return err
+	switch {
+	case errors.Is(err, commitlog.ErrRemote) && !s.localOnly:
+		return s.readRemote(ctx, offset)
+	case errors.Is(err, commitlog.ErrTierUnknown):
+		return nil, errSourceRemote
+	case err != nil:
+		return nil, err
 	}
 	defer slice.Release()
-	data, err := slice.Bytes()
+	return slice.Bytes()
+}
+
+// readRemote waits only briefly, because other letters may need the place of this batch. The download goes on.
+func (s *source) readRemote(ctx context.Context, offset int64) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.log.TierSettings().FetchWait)
+	defer cancel()
+	records, err := s.log.ReadToEndRemote(ctx, offset, 1)
+	gone := errors.As(err, new(*commitlog.OffsetOutOfRangeError)) || errors.Is(err, commitlog.ErrCorruptMessage)
+	if err != nil && !gone {
+		err = errSourceRemote
+	}
+	return records.Batches, err
+}
+
+// load keeps the records of the batch that read returns.
+func (s *source) load(ctx context.Context, offset int64) error {
+	data, err := s.read(ctx, offset)
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,8 @@
 // serves the queue in order until the records run out. A share partition watches its log only while a fetch waits, and
 // has a timer only while a record may be locked. The goroutine of a producer never takes a lock of this package.
 //
-// A share partition with dead letters has an outbox, whose goroutine sends them without a lock.
+// A share partition with dead letters has an outbox, whose goroutine sends them without a lock. Records in remote
+// storage are likewise read by a goroutine, into a window from which the fetches then acquire them.
 //
 // Locks, in this order: Fetch.mu, Manager.mu, partition.mu, then those of the store and of package replica.
 //

@@ -47,12 +47,16 @@ type Part struct {
 	Err      error
 	Acquired []share.Range
 	Records  commitlog.Slice // the batches that hold the acquired records
+	Remote   []byte          // takes the place of Records if they come from remote storage
 
 	entry   *entry
 	shared  *partition
 	open    bool // it could hand out records at the last attempt
 	existed bool
 }
+
+// SizeBytes returns the size of the batches.
+func (p *Part) SizeBytes() int { return p.Records.SizeBytes + len(p.Remote) }
 
 // Fetch acquires records in the partitions of a session, or waits for them. ctx must end with the connection.
 func (m *Manager) Fetch(ctx context.Context, f *Fetch) {
@@ -139,7 +143,7 @@ func (f *Fetch) attempt(last bool) bool {
 			continue
 		}
 		found = part.shared.acquire(f, part, d, min(each, max(left, 0)), left == f.MaxBytes) || found
-		left -= part.Records.SizeBytes
+		left -= part.SizeBytes()
 		for _, r := range part.Acquired {
 			d.MaxRecords -= r.Last - r.First + 1
 		}

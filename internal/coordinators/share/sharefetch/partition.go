@@ -1,6 +1,7 @@
 package sharefetch
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -32,6 +33,7 @@ type partition struct {
 	stopTimer  func()
 	timerAt    int64
 	outbox     *outbox // nil while no dead letter is under way
+	window     *window // nil unless it has just needed remote records
 }
 
 // load takes the stored state. The offset at which a new group begins is stored only with its first write.
@@ -69,9 +71,14 @@ func (p *partition) firstOffset() (int64, error) {
 	return offsetAt(p.log, replica.Latest)
 }
 
+// offsetAt may wait for remote storage, unless the timestamp is a special one.
 func offsetAt(log *replica.Partition, timestamp int64) (int64, error) {
-	found, err := log.ListOffset(replica.OffsetQuery{Timestamp: timestamp, LeaderEpoch: replica.NoEpoch,
-		Replica: replica.Consumer, Isolation: commitlog.ReadUncommitted})
+	q := replica.OffsetQuery{Timestamp: timestamp, LeaderEpoch: replica.NoEpoch, Replica: replica.Consumer,
+		Isolation: commitlog.ReadUncommitted}
+	found, err := log.ListOffset(q)
+	if errors.Is(err, commitlog.ErrRemote) {
+		found.Offset, err = remoteOffsetAt(log, q)
+	}
 	if err == nil && found.Offset < 0 {
 		err = replica.ErrOffsetNotAvailable // until a record is that young
 	}

@@ -2,6 +2,7 @@ package sharefetch
 
 import (
 	"errors"
+	"io"
 	"sync"
 
 	"tidemark/internal/cluster/replica"
@@ -36,6 +37,9 @@ func (p *partition) offer(f *Fetch, maxBytes int) (open bool, bytes int64, err e
 	if outside := outOfRange(err); outside != nil && offset > outside.End {
 		return true, 0, nil // the group waits until the log has grown that far
 	}
+	if p.awaitsWindow(offset) {
+		bytes = 0
+	}
 	return true, bytes, err
 }
 
@@ -65,12 +69,15 @@ func (p *partition) acquire(f *Fetch, out *Part, d share.Demand, maxBytes int, m
 		p.machine.DropBelow(outside.Start)
 		return offset < outside.Start
 	}
+	if errors.Is(err, commitlog.ErrRemote) {
+		return p.acquireRemote(out, d, c, request)
+	}
 	if out.Err = err; err != nil || result.Slice.SizeBytes == 0 {
 		return err != nil
 	}
 	s := scans.Get().(*scan)
 	defer s.recycle()
-	s.begin(&result.Slice)
+	s.begin(result.Slice.File, result.Slice.Pos, result.Slice.SizeBytes, result.Slice.AbortedTxns)
 	out.Acquired = p.machine.Acquire(d, &share.Read{Offset: offset, Next: s.next}, c, p.m.nowMs())
 	if len(out.Acquired) == 0 {
 		if len(s.places) == 0 && !result.Slice.FirstBatchCut {
@@ -80,8 +87,9 @@ func (p *partition) acquire(f *Fetch, out *Part, d share.Demand, maxBytes int, m
 		return true
 	}
 	p.arm()
-	s.narrow(&result.Slice, out.Acquired[0].First, out.Acquired[len(out.Acquired)-1].Last)
+	from, to := s.span(out.Acquired)
 	out.Records = result.Slice
+	out.Records.Pos, out.Records.SizeBytes = from, int(to-from)
 	return true
 }
 
@@ -98,13 +106,13 @@ type place struct{ baseOffset, pos, end int64 }
 // scans keeps the read buffers.
 var scans = sync.Pool{New: func() any { return new(scan) }}
 
-func (s *scan) begin(slice *commitlog.Slice) {
-	s.Reset(slice.File, slice.Pos, slice.Pos+int64(slice.SizeBytes))
-	s.aborted, s.places = slice.AbortedTxns, s.places[:0]
+func (s *scan) begin(file io.ReaderAt, pos int64, size int, aborted []index.AbortedTxn) {
+	s.Reset(file, pos, pos+int64(size))
+	s.aborted, s.places = aborted, s.places[:0]
 }
 
 func (s *scan) recycle() {
-	s.begin(&commitlog.Slice{})
+	s.begin(nil, 0, 0, nil)
 	scans.Put(s)
 }
 
@@ -122,9 +130,10 @@ func (s *scan) next() (share.Batch, bool) {
 	return b, true
 }
 
-// narrow cuts the slice down to the batches that hold the offsets from first to last.
-func (s *scan) narrow(slice *commitlog.Slice, first, last int64) {
-	from, to := s.places[0].pos, s.places[0].end
+// span returns where the batches with the acquired records lie.
+func (s *scan) span(acquired []share.Range) (from, to int64) {
+	first, last := acquired[0].First, acquired[len(acquired)-1].Last
+	from, to = s.places[0].pos, s.places[0].end
 	for _, b := range s.places {
 		if b.baseOffset <= first {
 			from = b.pos
@@ -133,5 +142,5 @@ func (s *scan) narrow(slice *commitlog.Slice, first, last int64) {
 			to = b.end
 		}
 	}
-	slice.Pos, slice.SizeBytes = from, int(to-from)
+	return from, to
 }

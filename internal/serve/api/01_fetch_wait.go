@@ -1,0 +1,56 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"tidemark/internal/cluster/replica"
+)
+
+// parkFetch waits until enough can be read, something goes wrong, or the time is over. done must lead to readAgain.
+func (a *API) parkFetch(f *fetching, wait time.Duration, done func(expired bool)) replica.Parked {
+	partitions := make([]*replica.Partition, 0, len(f.wanted))
+	for i := range f.wanted {
+		if !f.wanted[i].unread {
+			partitions = append(partitions, f.wanted[i].partition)
+		}
+	}
+	f.unread = slices.Clone(f.wanted[len(partitions):])
+	f.wanted = f.wanted[:len(partitions)]
+	f.waited, f.eager = true, f.c.replicates && f.session.incremental && a.Replicas.RackAware()
+	w := replica.Wait{Partitions: partitions, Timeout: wait, Ready: f.ready, Done: done, Resume: f.c.request.Resume}
+	if f.session.incremental {
+		w.Round, w.Join = f.session.round, f.joinWoken
+	}
+	f.c.waits(a.Clock())
+	return a.Replicas.ParkWith(f.c.ctx, w)
+}
+
+// readAgain answers a fetch that has waited.
+func (a *API) readAgain(f *fetching) {
+	f.c.woken(a.Clock())
+	if f.session.incremental {
+		f.joinWoken()
+		slices.SortFunc(f.wanted, func(a, b wanted) int { return cmp.Compare(a.rank, b.rank) })
+	}
+	f.wanted = append(f.wanted, f.unread...)
+	response, _, _ := a.readAll(f)
+	a.answerFetch(f, response)
+}
+
+// ready reports whether a parked fetch has enough to read, after a look at one partition. Parked partitions have the
+// same index in wanted, which lacks the unread ones during the wait.
+func (f *fetching) ready(i int) bool {
+	w := &f.wanted[i]
+	n, err := w.partition.Readable(f.readRequest(w), f.request.MinBytes > 1)
+	if err != nil || f.eager && w.partition.HighWatermark() != w.sentMark {
+		return true
+	}
+	if w.remote != nil { // a read of the log would not deliver its records
+		n = 0
+	}
+	f.readable += n - w.readable
+	w.readable = n
+	return f.readable >= int64(f.request.MinBytes)
+}

@@ -1,0 +1,62 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/tier/bucket"
+)
+
+// remoteLookUp is an entry of a ListOffsets request whose answer may lie in remote storage.
+type remoteLookUp struct {
+	partition *replica.Partition
+	query     replica.OffsetQuery
+	question  offsetQuestion
+	answer    *offsetAnswer // in the response
+
+	found commitlog.Found
+	err   error
+}
+
+// lookUpRemote completes a response and sends it. It leaves most look-ups out of the broker's queue, so that a request
+// for many partitions does not fill it.
+func (a *API) lookUpRemote(c *call, request *kmsg.ListOffsetsRequest, response kmsg.Response, all []*remoteLookUp) {
+	settings := a.Replicas.TierSettings()
+	timeout := settings.LookUpTimeout
+	if request.Version >= 10 && request.TimeoutMillis > 0 {
+		timeout = time.Duration(request.TimeoutMillis) * time.Millisecond
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, timeout)
+	defer cancel()
+	var group errgroup.Group
+	group.SetLimit(max(settings.Readers, 1))
+	for _, l := range all {
+		group.Go(func() error {
+			l.found, l.err = a.measureRemote(ctx, l.partition, l.query)
+			return nil
+		})
+	}
+	_ = group.Wait()
+	c.woken(a.Clock())
+	for _, l := range all {
+		*l.answer = a.foundOffset(c, request, l.question, l.found, l.err)
+	}
+	c.reply(c.encode(response))
+}
+
+func (a *API) measureRemote(ctx context.Context, p *replica.Partition, q replica.OffsetQuery) (commitlog.Found, error) {
+	if q.Timestamp < 0 || ctx.Err() != nil {
+		return p.ListOffsetRemote(ctx, q)
+	}
+	ctx, meter := bucket.Measure(ctx)
+	q.Trace = new(commitlog.Trace)
+	start := a.Clock()
+	found, err := p.ListOffsetRemote(ctx, q)
+	a.noteLookUp(p, q, found, a.Clock().Sub(start), meter)
+	return found, err
+}
