@@ -4,6 +4,7 @@
 //   - target: turns paths into partitions, with their settings and locks
 //   - rawlog: reads a partition's files as they are, damage included
 //   - scan: reads a range of a log once, and decodes it on all cores
+//   - mount: shows the remote segments in a bucket as files of a log directory
 //   - inspect: reads, searches, measures and exports records
 //   - verify: finds damage and losses
 //   - repair: mends what verify finds

@@ -87,8 +87,11 @@ func (o *options) cut(ctx context.Context, args []string, f cutFlags) error {
 	if err != nil {
 		return err
 	}
-	in, err := o.openTargets(args)
-	if err != nil {
+	var in input
+	if in.settings, err = o.settings(); err != nil {
+		return err
+	}
+	if in.targets, err = o.targets(args); err != nil {
 		return err
 	}
 	if which.Schemas, err = o.loadSchemas(f.decodeFlags, args, in); err != nil {

@@ -67,7 +67,7 @@ func (o *options) diff(args []string, a diffOptions) error {
 	if err != nil {
 		return err
 	}
-	targets, pairs, err := o.diffPairs(args[0], args[1], a.common)
+	targets, pairs, err := o.diffPairs(args[0], args[1], in.settings, a.common)
 	if err != nil {
 		return err
 	}
@@ -97,9 +97,10 @@ type diffPair struct{ a, b *target.Target }
 
 // diffPairs returns one target for each partition, and the pairs by the folders of those targets. Two folders are a
 // pair whatever their names. A folder and a log directory are compared only in that partition.
-func (o *options) diffPairs(pathA, pathB string, common bool) ([]target.Target, map[string]diffPair, error) {
-	as, wholeA, errA := o.diffTargets(pathA)
-	bs, wholeB, errB := o.diffTargets(pathB)
+func (o *options) diffPairs(pathA, pathB string, settings *target.Settings, common bool,
+) ([]target.Target, map[string]diffPair, error) {
+	as, wholeA, errA := o.diffTargets(pathA, settings)
+	bs, wholeB, errB := o.diffTargets(pathB, settings)
 	if err := cmp.Or(errA, errB); err != nil {
 		return nil, nil, err
 	}
@@ -132,8 +133,8 @@ func (o *options) diffPairs(pathA, pathB string, common bool) ([]target.Target, 
 }
 
 // diffTargets reports whether path is a whole directory. If so, it leaves out strays and unfinished copies.
-func (o *options) diffTargets(path string) (targets []target.Target, whole bool, err error) {
-	targets, err = o.targets([]string{path})
+func (o *options) diffTargets(path string, settings *target.Settings) (targets []target.Target, whole bool, err error) {
+	targets, err = o.bothTiers([]string{path}, settings)
 	if errors.As(err, new(noPartitionError)) {
 		return nil, true, nil
 	}

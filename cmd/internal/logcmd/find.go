@@ -1,6 +1,7 @@
 package logcmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -36,6 +37,7 @@ differs if timestamps are out of order, and it reads the rest of the log.
 position where the scan of the log starts), and how much was scanned. If a short scan does
 not reach the record, the indexes are blind there, and the segment's summary names the blocks
 of the log to read. Without a summary the scan goes on, as it always does in Kafka.
+With remote segments, it also counts the requests to the store and their bytes.
 
 ` + metadataHelp + `
 
@@ -44,6 +46,7 @@ of the log to read. Without a summary the scan goes on, as it always does in Kaf
 const findExample = `  tidemark log find --time 2026-11-30T12:00:00Z --explain /var/lib/kafka/orders-0
   tidemark log find --time "2h ago" --topic 'orders*' /var/lib/kafka
   tidemark log find --time "2026-11-30 08:00" --zone Europe/Berlin /backup/orders-0
+  tidemark log find --time 2026-03-01T09:00:00Z --topic orders s3://shelf/cluster-1
   tidemark log find --offset 4711 --json /var/lib/kafka/orders-0`
 
 func findCommand(o *options) *cobra.Command {
@@ -107,9 +110,13 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 	var first *inspect.FindResult
 	err = o.each(in.targets, func(t target.Target) error {
 		cfg, _ := in.settings.Topic(t)
+		cost := o.tiers.measure(t)
 		f, err := inspect.Find(o.fs, t, cfg, q, explain)
-		if err != nil {
+		if err = cmp.Or(err, o.tiers.takeFailure()); err != nil {
 			return err
+		}
+		if f.Explain != nil {
+			f.Explain.Store = cost()
 		}
 		if !q.Nearest {
 			o.warnOfFuture(f)

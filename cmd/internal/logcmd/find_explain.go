@@ -3,6 +3,8 @@ package logcmd
 import (
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"tidemark/internal/human"
@@ -11,6 +13,7 @@ import (
 
 func (o *options) printExplanation(f *inspect.FindResult, zone *time.Location, onlyTidemark bool) {
 	e, w := f.Explain, o.env.Stdout
+	defer printStoreCost(w, e.Store)
 	if f.Query.Time != nil {
 		fmt.Fprintf(w, "  1. segments: %d; the largest timestamp of %d compared with %s\n", len(e.Segments),
 			e.SegmentsConsidered, human.FormatTime(*f.Query.Time, zone))
@@ -48,6 +51,14 @@ func (o *options) printExplanation(f *inspect.FindResult, zone *time.Location, o
 	printBlindScan(w, e, onlyTidemark)
 }
 
+func printStoreCost(w io.Writer, c *inspect.StoreCost) {
+	if c != nil {
+		fmt.Fprintf(w, "  store: %s and %s for the look-up, after %s and %s to find the segments\n",
+			phrase.Count(c.Requests, "request"), human.FormatBytes(c.Bytes),
+			phrase.Count(c.ListingRequests, "request"), human.FormatBytes(c.ListingBytes))
+	}
+}
+
 func describeBlocks(s *inspect.SummarySearch) string {
 	blocks := phrase.Count(int64(s.Blocks), "block")
 	if s.BlocksScanned == 0 {
@@ -58,7 +69,10 @@ func describeBlocks(s *inspect.SummarySearch) string {
 
 // printBlindScan says who has to scan where the indexes are blind.
 func printBlindScan(w io.Writer, e *inspect.Explanation, onlyTidemark bool) {
+	remote := slices.ContainsFunc(e.Segments, func(s inspect.ConsideredSegment) bool { return s.Searched && s.Remote })
 	switch s := e.Summary; {
+	case e.Blind && remote:
+		fmt.Fprintln(w, "     the indexes are blind here and a remote segment has no summary, so every look-up scans on")
 	case e.Blind && s == nil:
 		fmt.Fprintln(w, "     the indexes are blind here and no summary file fits the segment, so this tool scanned on")
 		fmt.Fprintln(w, "     "+whoScans(onlyTidemark))
@@ -100,6 +114,9 @@ func (o *options) printConsidered(f *inspect.FindResult, zone *time.Location) {
 			verdict = "skipped: too old"
 		case f.Query.Time != nil && e.SegmentBase >= 0 && s.BaseOffset < e.SegmentBase:
 			verdict = "searched before, without a hit"
+		}
+		if s.Remote {
+			verdict = strings.TrimSpace("remote  " + verdict)
 		}
 		fmt.Fprintf(w, "     %s %020d  offsets %d to %d  %s  largest %s  %s\n", arrow, s.BaseOffset, s.BaseOffset,
 			s.NextOffset-1, human.FormatBytes(s.SizeBytes), human.FormatTime(s.LargestTimestamp, zone), verdict)

@@ -3,6 +3,7 @@ package logcmd
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"strconv"
@@ -18,18 +19,29 @@ import (
 	"tidemark/internal/offline/target"
 )
 
+// configFile returns the properties in --config, or nil without it. It reads the file once, because it may be a pipe.
+func (o *options) configFile() (map[string]string, error) {
+	if o.config == "" || o.properties != nil {
+		return maps.Clone(o.properties), nil
+	}
+	data, err := textfile.ReadBytes(o.config)
+	if err != nil {
+		return nil, err
+	}
+	if o.properties, _, err = config.ParseProperties(data); err != nil {
+		return nil, fmt.Errorf("%s: %w", o.config, err)
+	}
+	return maps.Clone(o.properties), nil
+}
+
 // settings reads --config and --set.
 func (o *options) settings() (*target.Settings, error) {
-	var properties map[string]string
+	properties, err := o.configFile()
+	if err != nil {
+		return nil, err
+	}
 	if o.config != "" {
-		data, err := textfile.ReadBytes(o.config)
-		if err != nil {
-			return nil, err
-		}
-		if properties, _, err = config.ParseProperties(data); err != nil {
-			return nil, fmt.Errorf("%s: %w", o.config, err)
-		}
-		properties, _ = provider.Resolve(properties, provider.Local()) // these commands need none of the secrets
+		properties, _ = provider.Resolve(properties, provider.Local()) // topic configs need none of the secrets
 		cli.CheckServerFile(o.env, properties)
 	}
 	overrides, err := ParseSet(o.set)

@@ -62,7 +62,7 @@ func (r *histogramRun) eachLog(ctx context.Context, targets []target.Target,
 		return do(ctx, log)
 	}
 	return slices.DeleteFunc(slices.Clone(targets), func(t target.Target) bool {
-		err := visit(t)
+		err := r.tiers.watch(t, visit)
 		if err != nil {
 			r.printFailure(t, err)
 		}

@@ -4,6 +4,7 @@ package logcmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -19,6 +20,11 @@ in use or stopped, a copy, a snapshot, or the remains of a broken disk.
 
 DIR is a partition's folder (.../orders-0), a log directory (an entry of log.dirs, with
 all its partitions), or single files of a partition (.../00000000000000000000.log).
+
+With tiered storage, the commands that read records also take s3://BUCKET/PREFIX, or a
+folder with such objects. Add /TOPIC or /TOPIC-PARTITION for less. The endpoint and the keys
+come from --config or the AWS_ variables. With a directory and a --config that names the
+store, they show both tiers as one log.
 
 Only a command with --apply changes DIR. All others just read it, take no lock, and are
 safe while a broker is running.
@@ -47,13 +53,18 @@ type options struct {
 	set    []string
 	config string
 
+	ctx        context.Context   // of the subcommand
+	properties map[string]string // of config, once it is read
+	tiers      tiers
+
 	stdout, stderr *output // the streams of env
 	zoneChecked    bool
 }
 
 func newOptions(env *cli.Env) *options {
 	own := *env
-	o := &options{env: &own, fs: vfs.OS(), stdout: newOutput(env.Stdout), stderr: newOutput(env.Stderr)}
+	o := &options{env: &own, fs: vfs.OS(), ctx: context.Background(),
+		stdout: newOutput(env.Stdout), stderr: newOutput(env.Stderr)}
 	own.Stdout, own.Stderr = o.stdout, o.stderr
 	return o
 }
@@ -82,7 +93,8 @@ func Command(env *cli.Env) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("set", cobra.NoFileCompletions)
 	_ = c.RegisterFlagCompletionFunc("zone", cobra.FixedCompletions([]string{"UTC", "Local"},
 		cobra.ShellCompDirectiveNoFileComp))
-	f.StringVar(&o.config, "config", "", "`FILE` with the broker's settings (server.properties), as defaults for topics")
+	f.StringVar(&o.config, "config", "",
+		"`FILE` with the broker's settings (server.properties): defaults for topics, and remote storage")
 	for _, add := range []func(*options) *cobra.Command{
 		listCommand, findCommand, catCommand, verifyCommand, repairCommand, statsCommand, txnsCommand,
 		exportCommand, cacheCommand, reportCommand, histogramCommand,
@@ -125,6 +137,8 @@ func requireDirs(c *cobra.Command, args []string) error {
 // printingErrors passes the error of a step to fail. A failed write to standard output takes precedence.
 func (o *options) printingErrors(step func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
+		o.ctx = c.Context()
+		defer o.tiers.close()
 		err := step(c, args)
 		return o.fail(cmp.Or(o.stdout.failed, err))
 	}

@@ -26,12 +26,14 @@ const listHelp = `List partitions, or with --segments their segments too: offset
 Codecs and batch sizes are estimated from the first 16 KiB of each segment and shown with
 a ~. For exact numbers, --scan reads the headers of all batches. The ~ stays if the scan
 meets damage, because the damaged bytes cannot be counted; tidemark log verify shows where.
+Without --scan, only the first remote segment is read, and remote indexes are not counted.
 
 --json: one object of type "partition" per line, including its segments.`
 
 const listExample = `  tidemark log ls /var/lib/kafka
   tidemark log ls --sort size --topic 'orders*' /var/lib/kafka
   tidemark log ls --segments --scan /var/lib/kafka/orders-0
+  tidemark log ls --config server.properties s3://shelf/cluster-1
   tidemark log ls --json /var/lib/kafka | jq -s 'map(.sizeBytes) | add'`
 
 func listCommand(o *options) *cobra.Command {
@@ -144,7 +146,11 @@ func (l *lister) print(p *inspect.PartitionInfo) error {
 		return l.o.emit(p)
 	}
 	l.n, l.bytes, l.indexes = l.n+1, l.bytes+p.SizeBytes, l.indexes+p.IndexBytes
-	err := l.row(append([]string{partitionText(p), strconv.Itoa(p.SegmentCount), itoa(p.StartOffset), itoa(p.EndOffset),
+	count := strconv.Itoa(p.SegmentCount)
+	if p.RemoteSegments > 0 {
+		count += fmt.Sprintf(" (%d remote)", p.RemoteSegments)
+	}
+	err := l.row(append([]string{partitionText(p), count, itoa(p.StartOffset), itoa(p.EndOffset),
 		human.FormatBytes(p.SizeBytes), human.FormatBytes(p.IndexBytes), human.FormatTime(p.FirstTimestamp, l.zone),
 		human.FormatTime(p.LargestTimestamp, l.zone)}, mixText(p.Mix)...)...)
 	if !l.segments {
@@ -152,8 +158,15 @@ func (l *lister) print(p *inspect.PartitionInfo) error {
 	}
 	for i := 0; i < len(p.Segments) && err == nil; i++ {
 		s := &p.Segments[i]
-		err = l.row(append([]string{"", layout.FileName(s.BaseOffset, ""), itoa(s.BaseOffset), itoa(s.NextOffset),
-			human.FormatBytes(s.SizeBytes), human.FormatBytes(s.IndexBytes), human.FormatTime(s.FirstTimestamp, l.zone),
+		name, indexes := layout.FileName(s.BaseOffset, ""), human.FormatBytes(s.IndexBytes)
+		if s.Remote {
+			name += " (remote)"
+		}
+		if s.Remote && s.IndexBytes == 0 {
+			indexes = "-"
+		}
+		err = l.row(append([]string{"", name, itoa(s.BaseOffset), itoa(s.NextOffset),
+			human.FormatBytes(s.SizeBytes), indexes, human.FormatTime(s.FirstTimestamp, l.zone),
 			human.FormatTime(s.LargestTimestamp, l.zone)}, mixText(s.Mix)...)...)
 	}
 	return err

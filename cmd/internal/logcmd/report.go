@@ -1,6 +1,7 @@
 package logcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/observe/htmlreport"
 	"tidemark/internal/offline/target"
+	"tidemark/vfs"
 )
 
 const reportHelp = `Report writes the page "Time" of a directory: what needs attention, and for each partition its
@@ -60,9 +62,12 @@ func (o *options) report(ctx context.Context, args []string, out string, most in
 		Progress: bar.add,
 	}
 	if len(o.topics)+len(o.parts) == 0 {
-		ro.LogDirs = target.LogDirs(o.fs, args)
+		ro.LogDirs = target.LogDirs(vfs.OS(), args) // a bucket has none of their files
 	}
-	write := func(w io.Writer) error { return htmlreport.Write(ctx, o.fs, in.targets, ro, w) }
+	write := func(w io.Writer) error {
+		err := htmlreport.Write(ctx, o.fs, in.targets, ro, w)
+		return cmp.Or(o.tiers.takeFailure(), err)
+	}
 	switch {
 	case out == "-":
 		err = write(o.env.Stdout)

@@ -38,6 +38,9 @@ func (o *options) rescue(dirs []string, apply bool, idle string,
 	if err != nil {
 		return err
 	}
+	if err := o.refuseBuckets(dirs); err != nil {
+		return err
+	}
 	settings.Near(target.LogDirs(o.fs, dirs))
 	summary, err := tool(rescue.Options{
 		FS: o.writing(apply), Clock: o.env.Now, Zone: zone, Settings: settings, Apply: apply,

@@ -21,7 +21,7 @@ type input struct {
 	zone     *time.Location
 }
 
-// openTargets evaluates the arguments and the shared flags.
+// openTargets evaluates the arguments and the shared flags, for a subcommand that reads both tiers.
 func (o *options) openTargets(args []string) (in input, err error) {
 	if in.zone, err = o.location(); err != nil {
 		return in, err
@@ -29,7 +29,7 @@ func (o *options) openTargets(args []string) (in input, err error) {
 	if in.settings, err = o.settings(); err != nil {
 		return in, err
 	}
-	in.targets, err = o.targets(args)
+	in.targets, err = o.bothTiers(args, in.settings)
 	return in, err
 }
 
@@ -45,12 +45,17 @@ func (o *options) targetsToChange(args []string) ([]target.Target, *target.Setti
 	return targets, settings, err
 }
 
-// targets returns the partitions in args that match --topic and --partition.
+// targets returns the local partitions in args that match --topic and --partition.
 func (o *options) targets(args []string) ([]target.Target, error) {
 	all, err := o.resolve(args)
 	if err != nil {
 		return nil, err
 	}
+	return o.filter(all, args)
+}
+
+// filter returns the targets that match --topic and --partition. At least one must.
+func (o *options) filter(all []target.Target, args []string) ([]target.Target, error) {
 	var out []target.Target
 	for _, t := range all {
 		ok, err := o.wanted(t)
@@ -75,6 +80,9 @@ func (o *options) targets(args []string) ([]target.Target, error) {
 
 // resolve returns all partitions in args. It points out directories that have no metadata to take configs from.
 func (o *options) resolve(args []string) ([]target.Target, error) {
+	if err := o.refuseBuckets(args); err != nil {
+		return nil, err
+	}
 	all, err := target.Resolve(o.fs, args)
 	for _, dir := range target.OfZooKeeperMode(o.fs, all) {
 		o.env.Advise("%s is from ZooKeeper mode: its topic configs are in ZooKeeper, and are not known here", dir)
@@ -90,7 +98,7 @@ type noPartitionError struct{ error }
 func (o *options) each(targets []target.Target, do func(t target.Target) error) error {
 	var status error
 	for _, t := range targets {
-		err := do(t)
+		err := o.tiers.watch(t, do)
 		if err != nil && t.Lost() != nil {
 			err = t.Lost()
 		}
@@ -156,17 +164,23 @@ func (o *options) wantedPartition(topic string, partition int32) bool {
 }
 
 func (o *options) wanted(t target.Target) (bool, error) {
+	match, err := o.wantedTopic(t.Topic)
+	return match && o.wantedNumber(t.Partition), err
+}
+
+func (o *options) wantedTopic(topic string) (bool, error) {
 	match := len(o.topics) == 0
 	for _, pattern := range o.topics {
-		ok, err := path.Match(pattern, t.Topic)
+		ok, err := path.Match(pattern, topic)
 		if err != nil {
 			return false, fmt.Errorf("--topic %s: %w", pattern, err)
 		}
 		match = match || ok
 	}
-	number := len(o.parts) == 0
-	for _, p := range o.parts {
-		number = number || p[0] <= t.Partition && t.Partition <= p[1]
-	}
-	return match && number, nil
+	return match, nil
+}
+
+func (o *options) wantedNumber(partition int32) bool {
+	return len(o.parts) == 0 ||
+		slices.ContainsFunc(o.parts, func(p [2]int32) bool { return p[0] <= partition && partition <= p[1] })
 }

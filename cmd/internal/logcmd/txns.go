@@ -48,22 +48,18 @@ func txnsCommand(o *options) *cobra.Command {
 }
 
 func (o *options) transactions(args, states []string) error {
-	zone, err := o.location()
+	in, err := o.openTargets(args)
 	if err != nil {
 		return err
 	}
-	targets, err := o.targets(args)
-	if err != nil {
-		return err
-	}
-	bar := o.startProgress("txns", targets)
+	bar := o.startProgress("txns", in.targets)
 	defer bar.end()
-	return o.each(targets, func(t target.Target) error {
+	return o.each(in.targets, func(t target.Target) error {
 		s, err := inspect.Transactions(o.fs, t, bar.add, func(x inspect.Transaction) error {
 			if len(states) > 0 && !slices.Contains(states, x.State) {
 				return nil
 			}
-			return o.printTransaction(x, zone)
+			return o.printTransaction(x, in.zone)
 		})
 		if err != nil {
 			return err

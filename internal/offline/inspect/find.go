@@ -1,11 +1,13 @@
 package inspect
 
 import (
+	"cmp"
 	"errors"
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
 
@@ -54,6 +56,16 @@ type Explanation struct {
 	// Blind says that the indexes did not lead to the answer. Without a Summary, the scan went on.
 	Blind   bool           `json:"blind"`
 	Summary *SummarySearch `json:"summary,omitempty"`
+	// Store is nil for a log without remote segments. The caller of [Find] counts the requests.
+	Store *StoreCost `json:"store,omitempty"`
+}
+
+// StoreCost counts the requests of a look-up to remote storage, and apart from them those that found the segments.
+type StoreCost struct {
+	Requests        int64 `json:"requests"`
+	Bytes           int64 `json:"bytes"`
+	ListingRequests int64 `json:"listingRequests"`
+	ListingBytes    int64 `json:"listingBytes"`
 }
 
 // SummarySearch is the step of a look-up by time that follows if the indexes are blind.
@@ -82,6 +94,7 @@ type ConsideredSegment struct {
 	SizeBytes        int64 `json:"sizeBytes"`
 	LargestTimestamp int64 `json:"largestTimestamp"`
 	Searched         bool  `json:"searched"`
+	Remote           bool  `json:"remote,omitempty"`
 }
 
 // Find looks up a record in one partition as a broker would. It skips damage and returns only I/O errors.
@@ -114,8 +127,7 @@ func Find(fsys vfs.FS, t target.Target, cfg commitlog.Config, q Query, explain b
 		}
 		return nil
 	})
-	f.show(log, nearest.Offset, nearest)
-	return f, err
+	return f, cmp.Or(err, f.show(log, nearest.Offset, nearest))
 }
 
 func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
@@ -134,8 +146,10 @@ func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
 		return err
 	}
 	if ok {
-		f.show(log, found.Offset, Record{Offset: found.Offset, Timestamp: found.Timestamp, LeaderEpoch: found.LeaderEpoch,
-			ProducerID: -1})
+		known := Record{Offset: found.Offset, Timestamp: found.Timestamp, LeaderEpoch: found.LeaderEpoch, ProducerID: -1}
+		if err := f.show(log, found.Offset, known); err != nil {
+			return err
+		}
 	} else if segments, err := log.Segments(); err == nil {
 		for _, s := range segments {
 			if s.SizeBytes > 0 {
@@ -161,7 +175,9 @@ func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
 
 func (f *FindResult) byOffset(log *commitlog.Reader, offset int64, explain bool) error {
 	if offset >= f.Start && offset < f.End {
-		f.show(log, offset, Record{Offset: -1, Timestamp: -1})
+		if err := f.show(log, offset, Record{Offset: -1, Timestamp: -1}); err != nil {
+			return err
+		}
 	}
 	if !explain {
 		return nil
@@ -180,15 +196,18 @@ func (f *FindResult) byOffset(log *commitlog.Reader, offset int64, explain bool)
 	return f.listSegments(log)
 }
 
-// show reads the record that was found. If it is unreadable, the result holds only the fields in known.
-func (f *FindResult) show(log *commitlog.Reader, offset int64, known Record) {
+// show reads the record that was found. If it is unreadable, the result holds only the fields in known. The only
+// error is a failure of remote storage, which says nothing about the record.
+func (f *FindResult) show(log *commitlog.Reader, offset int64, known Record) error {
 	r, ok, err := recordAt(log, offset)
 	var outside *commitlog.OffsetOutOfRangeError
 	switch {
+	case errors.Is(err, segment.ErrRemoteFailed):
+		return err
 	case err != nil && !errors.As(err, &outside):
 		f.Damage = err.Error()
 		if known.Offset < 0 {
-			return
+			return nil
 		}
 		f.Type, f.Record = "found", &known
 	case ok:
@@ -196,6 +215,7 @@ func (f *FindResult) show(log *commitlog.Reader, offset int64, known Record) {
 	case known.Offset >= 0:
 		f.Type, f.Record = "found", &known
 	}
+	return nil
 }
 
 func (f *FindResult) listSegments(log *commitlog.Reader) error {
@@ -207,7 +227,7 @@ func (f *FindResult) listSegments(log *commitlog.Reader) error {
 	for _, s := range segments {
 		f.Explain.Segments = append(f.Explain.Segments, ConsideredSegment{
 			BaseOffset: s.BaseOffset, NextOffset: s.NextOffset, SizeBytes: s.SizeBytes,
-			LargestTimestamp: s.LargestTimestamp, Searched: s.BaseOffset == f.Explain.SegmentBase,
+			LargestTimestamp: s.LargestTimestamp, Searched: s.BaseOffset == f.Explain.SegmentBase, Remote: s.Remote,
 		})
 	}
 	return nil

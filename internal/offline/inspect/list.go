@@ -48,9 +48,15 @@ type PartitionTotals struct {
 	FirstTimestamp   int64 `json:"firstTimestamp"` // of the first batch, ms; -1: none
 	LargestTimestamp int64 `json:"largestTimestamp"`
 	Mix              Mix   `json:"mix"`
+	// RemoteSegments and RemoteBytes are the part of SegmentCount and SizeBytes that only remote storage has.
+	RemoteSegments int   `json:"remoteSegmentCount,omitempty"`
+	RemoteBytes    int64 `json:"remoteSizeBytes,omitempty"`
 }
 
 func (p *PartitionTotals) add(s SegmentInfo) {
+	if s.Remote {
+		p.RemoteSegments, p.RemoteBytes = p.RemoteSegments+1, p.RemoteBytes+s.SizeBytes
+	}
 	p.SegmentCount++
 	p.SizeBytes += s.SizeBytes
 	p.IndexBytes += s.IndexBytes
@@ -71,6 +77,7 @@ type SegmentInfo struct {
 	LargestTimestamp int64 `json:"largestTimestamp"` // the modification time if no record has a timestamp
 	ModifiedMs       int64 `json:"modifiedMs"`
 	Active           bool  `json:"active,omitempty"` // the last one
+	Remote           bool  `json:"remote,omitempty"`
 	Mix              Mix   `json:"mix"`
 }
 
@@ -161,7 +168,7 @@ func named(counts []int64, name func(int) string) map[string]int64 {
 // ListOptions configures [List].
 type ListOptions struct {
 	// Scan reads every batch header, for exact counts. Otherwise List reads only the indexes and the start of each
-	// segment.
+	// segment, and of the remote segments only the start of the first.
 	Scan bool
 	// Segment, if not nil, receives the segments instead of PartitionInfo.Segments, so that they need no memory.
 	Segment  func(SegmentInfo) error
@@ -179,8 +186,11 @@ func List(fsys vfs.FS, t target.Target, cfg commitlog.Config, o ListOptions) (*P
 		if s.LastModified.IsZero() {
 			return nil // commitlog adds a segment without a file to an empty folder
 		}
-		info, err := describeSegment(fsys, t.Dir, s, o)
-		if err != nil {
+		info := SegmentInfo{
+			BaseOffset: s.BaseOffset, NextOffset: s.NextOffset, SizeBytes: s.SizeBytes, FirstTimestamp: -1,
+			LargestTimestamp: s.LargestTimestamp, ModifiedMs: s.LastModified.UnixMilli(), Active: s.Active, Remote: s.Remote,
+		}
+		if err := info.measure(fsys, t.Dir, o, p.SegmentCount == 0); err != nil {
 			return err
 		}
 		p.add(info)
@@ -197,31 +207,36 @@ func List(fsys vfs.FS, t target.Target, cfg commitlog.Config, o ListOptions) (*P
 	return p, nil
 }
 
-func describeSegment(fsys vfs.FS, dir string, s commitlog.SegmentInfo, o ListOptions) (SegmentInfo, error) {
-	info := SegmentInfo{
-		BaseOffset: s.BaseOffset, NextOffset: s.NextOffset, SizeBytes: s.SizeBytes, FirstTimestamp: -1,
-		LargestTimestamp: s.LargestTimestamp, ModifiedMs: s.LastModified.UnixMilli(), Active: s.Active,
+// measure reads the files. Each remote one costs a request, so only a scan looks at them all.
+func (s *SegmentInfo) measure(fsys vfs.FS, dir string, o ListOptions, first bool) error {
+	described := s.Remote && !o.Scan
+	if described && !first {
+		return nil
 	}
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
 		size, err := rawlog.FileSize(fsys, filepath.Join(dir, layout.FileName(s.BaseOffset, suffix)))
 		if err != nil {
-			return info, err
+			return err
 		}
-		info.IndexBytes += max(size, 0)
+		if !described {
+			s.IndexBytes += max(size, 0)
+		}
 	}
 	name := filepath.Join(dir, layout.FileName(s.BaseOffset, layout.Log))
 	size, err := rawlog.FileSize(fsys, name)
 	if err != nil || size <= 0 {
-		info.Mix.Whole = err == nil
-		return info, err
+		s.Mix.Whole = err == nil
+		return err
 	}
 	f, err := fsys.Open(name)
 	if err != nil {
-		return info, err
+		return err
 	}
 	defer f.Close()
-	err = info.readHeaders(f, min(size, s.SizeBytes), o)
-	return info, err
+	if s.Remote {
+		s.SizeBytes = size // it may be cut
+	}
+	return s.readHeaders(f, min(size, s.SizeBytes), o)
 }
 
 // readHeaders fills in Mix and FirstTimestamp. Only a scan continues after damage, because the search for the next good

@@ -65,7 +65,7 @@ func readChunks(log *commitlog.Reader, b bounds, progress func(int64), emit func
 	r := newSegmentReader(log.FS(), b, progress, emit)
 	for i, s := range segments {
 		r.name = filepath.Join(log.Dir(), layout.FileName(s.BaseOffset, layout.Log))
-		r.base, r.limit, r.size = s.BaseOffset, s.NextOffset, s.SizeBytes
+		r.base, r.limit, r.size, r.remote = s.BaseOffset, s.NextOffset, s.SizeBytes, s.Remote
 		if i == len(segments)-1 {
 			r.limit = batchlog.NoLimit
 		}

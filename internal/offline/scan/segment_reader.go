@@ -23,6 +23,7 @@ type segmentReader struct {
 	// These fields describe the current segment.
 	name              string
 	base, limit, size int64
+	remote            bool // size is then an upper bound, because the segment may be cut
 	file              vfs.File
 	pos               int64  // the bytes before it were read or skipped
 	next              int64  // the lowest offset that the next batch may have
@@ -49,8 +50,16 @@ func (r *segmentReader) read(stretches []commitlog.Stretch) (err error) {
 		}
 		defer r.file.Close()
 	}
+	if len(stretches) > 0 && r.remote {
+		info, err := r.file.Stat()
+		if err != nil {
+			return err
+		}
+		r.size = min(r.size, info.Size())
+	}
 	for _, s := range stretches {
-		if err := r.readStretch(max(s.Pos, r.pos), s.End); err != nil { // damage may reach into the stretch
+		from := max(s.Pos, r.pos) // damage may reach into the stretch
+		if err := r.readStretch(from, min(s.End, r.size)); err != nil {
 			return err
 		}
 	}

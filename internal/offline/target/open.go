@@ -24,10 +24,14 @@ func OpenLog(fsys vfs.FS, t Target, cfg commitlog.Config) (*commitlog.Reader, er
 
 // LogOptions returns the options for reading a target's log, with only the selected segments.
 func LogOptions(fsys vfs.FS, t Target, cfg commitlog.Config) commitlog.Options {
-	return commitlog.Options{
+	o := commitlog.Options{
 		FS: segmentsOnly(fsys, t), Dir: t.Dir, Topic: t.Topic, Partition: t.Partition, Config: cfg,
 		StartOffset: StartOffset(fsys, t),
 	}
+	if t.Remote != nil {
+		o.Described = t.Remote.Described
+	}
+	return o
 }
 
 // segmentsOnly hides the segments that the target does not select.

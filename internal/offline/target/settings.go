@@ -2,6 +2,7 @@ package target
 
 import (
 	"maps"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -52,6 +53,9 @@ func NewSettings(fsys vfs.FS, properties, overrides map[string]string) (*Setting
 
 // Topic returns the config of a target's topic, and the keys that the metadata log or the overrides set.
 func (s *Settings) Topic(t Target) (commitlog.Config, map[string]string) {
+	if t.Remote != nil && t.Remote.Alone {
+		return s.With(t.Remote.Configs)
+	}
 	if t.LogDir == "" {
 		return s.With(nil)
 	}
@@ -114,6 +118,24 @@ func IsTiered(set map[string]string) bool {
 func (s *Settings) PerhapsTiered(t Target, starts checkpoint.Offsets) bool {
 	_, listed := starts[t.TopicPartition()]
 	return listed && !s.Metadata(t.LogDir).Whole
+}
+
+// Tiered returns a function that tells whether a target is tiered. If its configs are unknown, sure is false, and
+// tiered is true unless the checkpoint of its directory rules that out.
+func (s *Settings) Tiered() func(t Target) (tiered, sure bool) {
+	starts := map[string]checkpoint.Offsets{}
+	return func(t Target) (tiered, sure bool) {
+		if IsTiered(s.overrides) || IsTiered(s.ClusterImage(t.LogDir).Config(metadata.TopicConfigs(t.Topic)).Map()) {
+			return true, true
+		}
+		if t.LogDir == "" {
+			return true, false
+		}
+		if _, read := starts[t.LogDir]; !read && !s.Metadata(t.LogDir).Whole {
+			starts[t.LogDir], _ = checkpoint.ReadOffsets(s.fsys, filepath.Join(t.LogDir, checkpoint.LogStartOffsetFile))
+		}
+		return s.PerhapsTiered(t, starts[t.LogDir]), s.Metadata(t.LogDir).Whole
+	}
 }
 
 // SeveralDirs reports whether the broker's settings name more than one log directory. If they name none, known is

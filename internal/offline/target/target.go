@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
 
@@ -22,10 +23,35 @@ type Target struct {
 	State layout.State `json:"mark,omitempty"`
 	// Segments holds the base offsets of the selected segments; nil selects all.
 	Segments []int64 `json:"segments,omitempty"`
+	// Remote is nil unless the file system shows remote segments in the folder.
+	Remote *Remote `json:"-"`
 
 	whole bool  // the user named the whole log directory
 	named bool  // the user named the folder or its files
 	lost  error // set if the folder is a broken link
+}
+
+// Remote is the part of a target that lies in a store of objects.
+type Remote struct {
+	// Described is as in commitlog.Options.
+	Described func(base int64) (segment.Remote, bool)
+	// Alone says that the folder only shows a bucket. Configs are then the topic's, if the bucket has them.
+	Alone   bool
+	Configs map[string]string
+}
+
+// InBucket describes the folder dir that shows a partition of a bucket. whole says that the user named more than it.
+func InBucket(logDir, dir string, tp kafka.TopicPartition, whole bool) Target {
+	return Target{Dir: dir, Topic: tp.Topic, Partition: tp.Partition, LogDir: logDir, whole: whole, named: !whole}
+}
+
+// IsRemote reports whether the segment at a base offset lies in a store of objects.
+func (t Target) IsRemote(base int64) bool {
+	if t.Remote == nil {
+		return false
+	}
+	_, remote := t.Remote.Described(base)
+	return remote
 }
 
 // Name returns "topic-partition".

@@ -1,0 +1,70 @@
+package logcmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"tidemark/internal/config"
+	"tidemark/internal/offline/mount"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/connect"
+	"tidemark/internal/storage/tier/objects"
+	"tidemark/vfs"
+)
+
+// storeSettings returns what --config says about remote storage, or the defaults.
+func (o *options) storeSettings() (tier.Settings, error) {
+	properties, err := o.configFile()
+	if err != nil {
+		return tier.Settings{}, err
+	}
+	s, err := config.StoreSettings(properties)
+	if err != nil {
+		return tier.Settings{}, fmt.Errorf("%s: %w", o.config, err)
+	}
+	return s, nil
+}
+
+// isBucket reports whether an argument is an s3:// address or lies in a folder with objects. It sends no request.
+func (o *options) isBucket(arg string) bool {
+	s, _ := o.storeSettings() // they matter only to those who open the store
+	return mount.IsBucket(vfs.OS(), arg, s)
+}
+
+// openBucket finds the place that such an argument names, with the endpoint and the keys of --config.
+func (o *options) openBucket(ctx context.Context, arg string) (*mount.Place, error) {
+	s, err := o.storeSettings()
+	if err != nil {
+		return nil, err
+	}
+	place, err := mount.Locate(ctx, vfs.OS(), arg, s, connect.Bucket)
+	if err == nil {
+		o.tiers.stores = append(o.tiers.stores, place.Store)
+	}
+	return place, err
+}
+
+// configuredStore returns the store that --config names, or nil if it names none. It sends no request.
+func (o *options) configuredStore() (*objects.Store, error) {
+	s, err := o.storeSettings()
+	if err != nil || s.Root == "" && s.S3.Bucket == "" {
+		return nil, err
+	}
+	store, err := mount.Connect(connect.Bucket).Open(vfs.OS(), s)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", o.config, err)
+	}
+	o.tiers.stores = append(o.tiers.stores, store)
+	return store, nil
+}
+
+// refuseBuckets is for the subcommands that need a real directory.
+func (o *options) refuseBuckets(args []string) error {
+	i := slices.IndexFunc(args, o.isBucket)
+	if i < 0 {
+		return nil
+	}
+	return fmt.Errorf("%s is a bucket, and this command needs a log directory: give that of a broker, copy records "+
+		"into one with tidemark log export, or make a node with tidemark log restore", args[i])
+}

@@ -1,0 +1,222 @@
+package logcmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/mount"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier/bucket"
+	"tidemark/internal/storage/tier/catalog"
+	"tidemark/internal/storage/tier/objects"
+	"tidemark/vfs"
+)
+
+// tiers holds the remote segments that a subcommand reads. It stays zero while there are none.
+type tiers struct {
+	fs      *mount.FS
+	mounted map[string]mount.Mounted   // by folder
+	buckets map[string][]target.Target // by argument
+	said    map[string]bool
+	stores  []*objects.Store
+}
+
+// close ends the downloads that read ahead.
+func (x *tiers) close() {
+	for _, store := range x.stores {
+		store.Close()
+	}
+}
+
+// mount makes o.fs a file system that can show remote segments.
+func (o *options) mount() *mount.FS {
+	if o.tiers.fs == nil {
+		o.tiers.fs = mount.New(o.ctx, o.fs)
+		o.tiers.mounted, o.tiers.buckets = map[string]mount.Mounted{}, map[string][]target.Target{}
+		o.fs = o.tiers.fs
+	}
+	return o.tiers.fs
+}
+
+func (x *tiers) takeFailure() error {
+	if x.fs == nil {
+		return nil
+	}
+	return x.fs.TakeFailure()
+}
+
+// watch calls do, and fails if the store did meanwhile, even if do has passed over that.
+func (x *tiers) watch(t target.Target, do func(target.Target) error) error {
+	_ = x.takeFailure() // it was not this target's
+	err := do(t)
+	return cmp.Or(err, x.takeFailure())
+}
+
+// measure returns a function that counts the requests since this call. That returns nil for a local target.
+func (x *tiers) measure(t target.Target) func() *inspect.StoreCost {
+	if t.Remote == nil {
+		return func() *inspect.StoreCost { return nil }
+	}
+	before, listing := x.fs.Cost(), x.mounted[t.Dir].Cost
+	return func() *inspect.StoreCost {
+		now := x.fs.Cost()
+		return &inspect.StoreCost{Requests: now.Requests - before.Requests, Bytes: now.Bytes - before.Bytes,
+			ListingRequests: listing.Requests, ListingBytes: listing.Bytes}
+	}
+}
+
+func (o *options) sayOnce(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !o.tiers.said[text] {
+		if o.tiers.said == nil {
+			o.tiers.said = map[string]bool{}
+		}
+		o.tiers.said[text] = true
+		fmt.Fprintln(o.env.Stderr, text)
+	}
+}
+
+// bothTiers returns the partitions in args that match --topic and --partition, with their remote segments.
+func (o *options) bothTiers(args []string, settings *target.Settings) ([]target.Target, error) {
+	var dirs []string
+	var remote []target.Target
+	for _, arg := range args {
+		if !o.isBucket(arg) {
+			dirs = append(dirs, arg)
+			continue
+		}
+		found, err := o.bucketTargets(arg)
+		if err != nil {
+			return nil, err
+		}
+		remote = append(remote, slices.DeleteFunc(slices.Clone(found), func(t target.Target) bool {
+			return slices.ContainsFunc(remote, func(other target.Target) bool { return other.Dir == t.Dir })
+		})...)
+	}
+	local, err := o.resolve(dirs)
+	if err != nil {
+		return nil, err
+	}
+	targets, err := o.filter(append(local, remote...), args)
+	if err != nil {
+		return nil, err
+	}
+	return targets, o.addOlder(targets, settings)
+}
+
+// bucketTargets shows the selected partitions of a bucket. If there are none, it names the others for the advice.
+func (o *options) bucketTargets(arg string) (targets []target.Target, err error) {
+	fsys := o.mount()
+	if targets, done := o.tiers.buckets[arg]; done {
+		return targets, nil
+	}
+	ctx, shared := bucket.Measure(o.ctx)
+	place, err := o.openBucket(ctx, arg)
+	if err != nil {
+		return nil, err
+	}
+	wanted := mount.Filter{Partition: o.wantedNumber, Topic: func(name string) bool {
+		ok, _ := o.wantedTopic(name) // filter reports a bad pattern
+		return ok
+	}}
+	entries, err := place.Partitions(ctx, wanted, func(t catalog.Topic) {
+		o.sayOnce("note: an earlier topic had the name %s too; it is shown as %s", t.Name, t)
+	})
+	if err == nil && len(entries) == 0 {
+		entries, err = place.Partitions(ctx, mount.Filter{}, func(catalog.Topic) {})
+		for _, e := range entries {
+			targets = append(targets, target.Target{Topic: e.Name.Topic, Partition: e.Name.Partition})
+		}
+		return targets, err
+	}
+	if err != nil {
+		return nil, err
+	}
+	all, err := fsys.Alone(place, entries)
+	o.sayOnce("note: %s", mount.Caveats)
+	for _, m := range all {
+		m.Cost.Requests, m.Cost.Bytes = m.Cost.Requests+shared.Requests.Load(), m.Cost.Bytes+shared.Bytes.Load()
+		targets = append(targets, o.keep(m))
+	}
+	o.tiers.buckets[arg] = targets
+	return targets, err
+}
+
+// keep remembers a partition, and warns of what is wrong with it.
+func (o *options) keep(m mount.Mounted) target.Target {
+	o.tiers.mounted[m.Target.Dir] = m
+	if m.Unusable != nil {
+		o.sayOnce("warning: %s: %v; reading every manifest instead", m.Target.Name(), m.Unusable)
+	}
+	if len(m.Gaps) > 0 {
+		var runs []string
+		for _, g := range m.Gaps {
+			runs = append(runs, fmt.Sprintf("%d to %d", g.From, g.To-1))
+		}
+		o.sayOnce("warning: %s: no segment has the offsets %s; tidemark log verify checks the bucket", m.Target.Name(),
+			abridged(runs))
+	}
+	return m.Target
+}
+
+// addOlder puts their remote segments beneath the local targets, or says how to see them if --config names no store.
+func (o *options) addOlder(targets []target.Target, settings *target.Settings) error {
+	older, surely := o.withOlder(targets, settings)
+	if len(older) == 0 {
+		return nil
+	}
+	store, err := o.configuredStore()
+	if err != nil {
+		return fmt.Errorf("%w; without --config, the local records can still be read", err)
+	}
+	if store == nil {
+		if len(surely) > 0 {
+			o.sayOnce("note: the older records of %s are in remote storage; to see them too, give the broker's "+
+				"server.properties with --config", abridged(surely))
+		}
+		return nil
+	}
+	var logDirs []string
+	for _, t := range targets {
+		if t.LogDir != "" && t.Remote == nil && !slices.Contains(logDirs, t.LogDir) {
+			logDirs = append(logDirs, t.LogDir)
+		}
+	}
+	directory := mount.NewDirectory(o.fs, settings, logDirs)
+	for i, t := range targets {
+		if m, done := o.tiers.mounted[t.Dir]; done {
+			targets[i].Remote = m.Target.Remote
+		} else if local, ok := older[i]; ok {
+			targets[i] = o.keep(o.mount().Beneath(directory, store, t, local))
+		}
+	}
+	return nil
+}
+
+// withOlder returns the folders that lack the first records of their logs, by their place in targets. It names those
+// of them that a log directory shows to be tiered; any other may just be an incomplete copy.
+func (o *options) withOlder(targets []target.Target, settings *target.Settings) (map[int]mount.Local, []string) {
+	older, isTiered := map[int]mount.Local{}, settings.Tiered()
+	var names []string
+	for i, t := range targets {
+		if t.Remote != nil || t.Segments != nil || t.State != layout.Live {
+			continue
+		}
+		tiered, sure := isTiered(t)
+		if !tiered {
+			continue
+		}
+		local, err := mount.ReadLocal(vfs.OS(), t)
+		if err != nil && sure {
+			o.sayOnce("warning: %s: cannot tell which remote segments belong to it: %v", t.Name(), err)
+		}
+		if local.HasOlder() {
+			if older[i] = local; sure || t.LogDir != "" {
+				names = append(names, t.Name())
+			}
+		}
+	}
+	return older, names
+}

@@ -1,0 +1,156 @@
+package mount
+
+import (
+	"cmp"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/catalog"
+	"tidemark/vfs"
+)
+
+const scheme = "s3://"
+
+// IsURL reports whether a path is the address of a bucket in S3.
+func IsURL(path string) bool { return strings.HasPrefix(path, scheme) }
+
+// IsBucket reports whether a path is meant as a place in a bucket: an s3:// address, or a path in a folder with the
+// objects of remote segments. configured may be zero. It sends no request.
+func IsBucket(fsys vfs.FS, path string, configured tier.Settings) bool {
+	if IsURL(path) {
+		return true
+	}
+	entries, err := fsys.ReadDir(path)
+	if err == nil && (layout.IsLogDir(entries) || layout.IsPartition(entries)) {
+		return false
+	}
+	if holdsTopics(fsys, path, entries) || isConfigured(path, configured) {
+		return true
+	}
+	_, missing := fsys.Stat(path)
+	for path, up := absolute(path), 0; up < 2; path, up = filepath.Dir(path), up+1 {
+		if _, named := catalog.ParseTopic(filepath.Base(path)); named || missing != nil {
+			around := filepath.Dir(path)
+			if entries, err := fsys.ReadDir(around); err == nil && holdsTopics(fsys, around, entries) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isConfigured reports whether a path is the folder that the settings name, with or without the key prefix. If that
+// prefix does not end with a slash, the folder in which it ends counts too.
+func isConfigured(path string, s tier.Settings) bool {
+	whole := s.Root + "/" + s.KeyPrefix
+	return s.Root != "" && slices.ContainsFunc([]string{s.Root, whole, filepath.Dir(whole)},
+		func(dir string) bool { return target.SameDir(path, dir) })
+}
+
+// holdsTopics looks into the folders too, because the name of a partition's folder can resemble TOPIC-ID.
+func holdsTopics(fsys vfs.FS, dir string, entries []fs.DirEntry) bool {
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		_, topic := catalog.ParseTopic(e.Name())
+		if !topic && e.Name()+"/" != catalog.Folder {
+			return false
+		}
+		inside, _ := fsys.ReadDir(filepath.Join(dir, e.Name())) // what cannot be listed is no sign of a bucket
+		return slices.ContainsFunc(inside, func(e fs.DirEntry) bool {
+			_, number := parseNumber(e.Name())
+			_, catalogs := catalog.ParseTopic(e.Name())
+			return e.IsDir() && (topic && number || !topic && catalogs)
+		})
+	})
+}
+
+func parseNumber(text string) (int32, bool) {
+	n, err := strconv.ParseUint(text, 10, 31)
+	return int32(n), err == nil
+}
+
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
+}
+
+// A reading is one way to understand an address. Nothing in an address says where the key prefix ends.
+type reading struct {
+	settings tier.Settings
+	dir      string // the address up to the end of the key prefix
+	rest     string // "", TOPIC, TOPIC-PARTITION or TOPIC/PARTITION; TOPIC may end with its id
+}
+
+// readingsOf returns the ways to understand an address, the likeliest first.
+func readingsOf(fsys vfs.FS, address string, configured tier.Settings) (all []reading) {
+	if !IsURL(address) {
+		return folderReadings(fsys, filepath.Clean(address), configured)
+	}
+	name, path, _ := strings.Cut(strings.TrimPrefix(address, scheme), "/")
+	path = strings.TrimRight(path, "/")
+	s := configured
+	s.Root, s.S3.Bucket = "", name
+	add := func(prefix, rest string) {
+		s.KeyPrefix = prefix
+		all = append(all, reading{s, strings.TrimRight(scheme+name+"/"+prefix, "/"), strings.Trim(rest, "/")})
+	}
+	if prefix := configured.KeyPrefix; prefix != "" && path == "" && configured.S3.Bucket == name {
+		add(prefix, "")
+		all[0].dir = scheme + name // the prefix may be a secret
+	} else if rest, ok := strings.CutPrefix(path+"/", prefix); ok && prefix != "" && strings.Count(rest, "/") <= 2 {
+		add(prefix, rest)
+	}
+	for _, slash := range []string{"/", ""} {
+		for head, rest := range splits(path) {
+			if head != "" {
+				add(head+slash, rest)
+			} else if slash != "" {
+				add("", rest)
+			}
+		}
+	}
+	return all
+}
+
+func folderReadings(fsys vfs.FS, path string, configured tier.Settings) (all []reading) {
+	for head, rest := range splits(absolute(path)) {
+		dir := path
+		for range strings.FieldsFunc(rest, func(r rune) bool { return r == '/' }) {
+			dir = filepath.Join(dir, "..")
+		}
+		s := configured
+		if !isConfigured(head, configured) {
+			s.Root, s.KeyPrefix = cmp.Or(head, "/"), ""
+		}
+		if info, err := fsys.Stat(s.Root); err == nil && info.IsDir() {
+			all = append(all, reading{s, dir, rest})
+		}
+	}
+	return all
+}
+
+// splits yields a path as a whole, and without its last one and two elements. It leaves out the first if the path is
+// plainly the folder of a partition, whose listing would be long.
+func splits(path string) func(yield func(head, rest string) bool) {
+	elements := strings.Split(path, "/")
+	n := len(elements)
+	_, numbered := parseNumber(elements[n-1])
+	_, inTopic := catalog.ParseTopic(elements[max(n-2, 0)])
+	return func(yield func(head, rest string) bool) {
+		for cut := n; cut >= max(n-2, 0); cut-- {
+			if cut == n && numbered && inTopic || cut == n-2 && !numbered || cut < n && path == "" {
+				continue
+			}
+			if !yield(strings.Join(elements[:cut], "/"), strings.Join(elements[cut:], "/")) {
+				return
+			}
+		}
+	}
+}

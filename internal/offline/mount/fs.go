@@ -1,0 +1,187 @@
+package mount
+
+import (
+	"context"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"tidemark/internal/storage/tier/bucket"
+	"tidemark/vfs"
+)
+
+// FS is a file system that also shows remote segments. What it adds cannot be changed; all else is passed on. Nothing
+// is downloaded before a file is opened or asked for its size.
+//
+// Once the calls of [FS.Alone] and [FS.Beneath] have returned, it is safe for concurrent use.
+type FS struct {
+	real    vfs.FS
+	ctx     context.Context // of every request; a file system's calls have none
+	meter   *bucket.Meter
+	workDir string
+
+	// own has the small files of the buckets that are shown alone. The keys of the maps are absolute paths.
+	own     *vfs.Mem
+	dirs    map[string]bool
+	folders map[string]*folder
+
+	failure atomic.Pointer[error]
+}
+
+// New returns a file system that shows real. All requests end when ctx does.
+func New(ctx context.Context, real vfs.FS) *FS {
+	m := &FS{real: real, workDir: absolute("."), own: vfs.NewMem(), dirs: map[string]bool{},
+		folders: map[string]*folder{}}
+	m.ctx, m.meter = bucket.Measure(ctx)
+	m.own.SetClock(func() time.Time { return time.Time{} }) // the tools take this for a segment without a file
+	return m
+}
+
+// Cost counts requests to a store.
+type Cost struct {
+	Requests int64 `json:"requests"`
+	Bytes    int64 `json:"bytes"`
+}
+
+func costOf(m *bucket.Meter) Cost { return Cost{m.Requests.Load(), m.Bytes.Load()} }
+
+// Cost returns the sum of all requests so far.
+func (m *FS) Cost() Cost { return costOf(m.meter) }
+
+// TakeFailure returns the first failure of a store since its last call, or nil. The tools pass over files that they
+// cannot read, so their result counts only if there was none.
+func (m *FS) TakeFailure() error {
+	if err := m.failure.Swap(nil); err != nil {
+		return *err
+	}
+	return nil
+}
+
+func (m *FS) note(err error) error {
+	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped EOF is a failure
+		m.failure.CompareAndSwap(nil, &err)
+	}
+	return err
+}
+
+func (m *FS) absolute(name string) string {
+	if filepath.IsAbs(name) {
+		return filepath.Clean(name)
+	}
+	return filepath.Join(m.workDir, name)
+}
+
+// below returns the file system that has a name unless a remote segment does, and the name there.
+func (m *FS) below(name string) (vfs.FS, string) {
+	path := m.absolute(name)
+	if f := m.folders[filepath.Dir(path)]; f != nil && f.alone {
+		return m.own, path
+	}
+	if m.dirs[path] {
+		return m.own, path
+	}
+	if m.dirs[filepath.Dir(path)] {
+		if _, err := m.own.Stat(path); err == nil {
+			return m.own, path
+		}
+	}
+	return m.real, name
+}
+
+// remote returns the file of a remote segment with a name, or nil.
+func (m *FS) remote(name string) *remoteName {
+	if f := m.folders[filepath.Dir(m.absolute(name))]; f != nil {
+		return f.find(filepath.Base(name))
+	}
+	return nil
+}
+
+// Open opens a file for reading.
+func (m *FS) Open(name string) (vfs.File, error) {
+	if r := m.remote(name); r != nil {
+		return r.open()
+	}
+	fsys, name := m.below(name)
+	return fsys.Open(name)
+}
+
+// Stat describes a file or folder.
+func (m *FS) Stat(name string) (fs.FileInfo, error) {
+	if r := m.remote(name); r != nil {
+		return r.Info()
+	}
+	fsys, name := m.below(name)
+	return fsys.Stat(name)
+}
+
+// ReadDir lists a folder, without a request.
+func (m *FS) ReadDir(name string) ([]fs.DirEntry, error) {
+	fsys, path := m.below(name)
+	entries, err := fsys.ReadDir(path)
+	if f := m.folders[m.absolute(name)]; f != nil && err == nil {
+		return f.list(entries)
+	}
+	return entries, err
+}
+
+// change calls do, unless one of the names is part of a bucket.
+func (m *FS) change(do func() error, names ...string) error {
+	for _, name := range names {
+		if fsys, _ := m.below(name); fsys != m.real || m.remote(name) != nil {
+			return &fs.PathError{Op: "change", Path: name, Err: syscall.EROFS}
+		}
+	}
+	return do()
+}
+
+// OpenFile opens a file. Only a real one can be written.
+func (m *FS) OpenFile(name string, flag int, perm fs.FileMode) (f vfs.File, err error) {
+	if flag == os.O_RDONLY {
+		return m.Open(name)
+	}
+	err = m.change(func() error {
+		f, err = m.real.OpenFile(name, flag, perm)
+		return err
+	}, name)
+	return f, err
+}
+
+// MkdirAll makes a real folder.
+func (m *FS) MkdirAll(name string, perm fs.FileMode) error {
+	return m.change(func() error { return m.real.MkdirAll(name, perm) }, name)
+}
+
+// Remove removes a real file or empty folder.
+func (m *FS) Remove(name string) error {
+	return m.change(func() error { return m.real.Remove(name) }, name)
+}
+
+// RemoveAll removes a real file or folder.
+func (m *FS) RemoveAll(name string) error {
+	return m.change(func() error { return m.real.RemoveAll(name) }, name)
+}
+
+// Rename moves a real file or folder.
+func (m *FS) Rename(oldName, newName string) error {
+	return m.change(func() error { return m.real.Rename(oldName, newName) }, oldName, newName)
+}
+
+// SyncDir syncs a real folder.
+func (m *FS) SyncDir(name string) error {
+	return m.change(func() error { return m.real.SyncDir(name) }, name)
+}
+
+// Chtimes sets the time of a real file.
+func (m *FS) Chtimes(name string, mtime time.Time) error {
+	return m.change(func() error { return m.real.Chtimes(name, mtime) }, name)
+}
+
+// Lock locks a real file.
+func (m *FS) Lock(name string) (io.Closer, error) { return m.real.Lock(name) }
+
+// Locked tells whether a broker uses a real directory.
+func (m *FS) Locked(name string) (*vfs.LockedError, error) { return vfs.Locked(m.real, name) }

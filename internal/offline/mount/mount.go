@@ -1,0 +1,120 @@
+package mount
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier/bucket"
+	"tidemark/internal/storage/tier/catalog"
+	"tidemark/internal/storage/tier/objects"
+	"tidemark/internal/storage/tier/state"
+)
+
+// Mounted is a partition with remote segments.
+type Mounted struct {
+	Target target.Target
+	// Cost is what it took to find the segments.
+	Cost Cost
+	// Gaps are the offsets from the log start on that neither tier has.
+	Gaps []catalog.Gap
+	// Unusable says what is wrong with the partition's catalog, if anything.
+	Unusable error
+}
+
+// parallelPartitions limits the partitions that are loaded at once. Each sends many requests at a time.
+const parallelPartitions = 4
+
+// Loaded is the result of [catalog.Load] for an entry. Either Partition or Err is nil.
+type Loaded struct {
+	Entry
+	Partition *catalog.Partition
+	Err       error
+	Cost      Cost
+}
+
+// Load finds the segments of some partitions, in parallel.
+func (p *Place) Load(ctx context.Context, entries []Entry) []Loaded {
+	loaded := make([]Loaded, len(entries))
+	var group errgroup.Group
+	group.SetLimit(parallelPartitions)
+	for i, e := range entries {
+		group.Go(func() error {
+			ctx, meter := bucket.Measure(ctx)
+			partition, err := catalog.Load(ctx, p.Store, e.ID)
+			if errors.Is(err, objects.ErrCorrupt) {
+				err = fmt.Errorf("%w; see that the address has the whole key.prefix, and run tidemark log verify on it", err)
+			}
+			loaded[i] = Loaded{e, partition, err, costOf(meter)}
+			return nil
+		})
+	}
+	_ = group.Wait() // the errors are in the result
+	return loaded
+}
+
+// FolderOf returns the path under which a partition is shown. It is a valid address too.
+func (p *Place) FolderOf(e Entry) string {
+	if IsURL(p.Dir) {
+		return strings.TrimRight(p.Dir, "/") + "/" + e.Name.String() // filepath would merge the slashes of the scheme
+	}
+	return filepath.Join(p.Dir, e.Name.String())
+}
+
+// Alone shows partitions of a place as the folders of its Dir. Each ends with an empty local segment. The folder of a
+// partition that cannot be loaded gives that error when it is listed, so the others can still be read.
+func (m *FS) Alone(p *Place, entries []Entry) ([]Mounted, error) {
+	dir := m.absolute(p.Dir)
+	if err := m.own.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	m.dirs[dir] = true
+	startsFile := filepath.Join(dir, checkpoint.LogStartOffsetFile)
+	starts, err := checkpoint.ReadOffsets(m.own, startsFile) // another address may have the same Dir
+	if err != nil {
+		return nil, err
+	}
+	all := make([]Mounted, len(entries))
+	for i, l := range p.Load(m.ctx, entries) {
+		f := &folder{mount: m, store: p.Store, alone: true, err: l.Err}
+		path := m.absolute(p.FolderOf(l.Entry))
+		m.folders[path] = f
+		all[i] = Mounted{Cost: l.Cost, Target: target.InBucket(p.Dir, p.FolderOf(l.Entry), l.Name, p.Whole())}
+		all[i].Target.Remote = &target.Remote{Described: f.described, Alone: true}
+		if l.Err != nil {
+			l.Partition = &catalog.Partition{ID: l.ID}
+		}
+		if err := l.Partition.WriteEmptyLog(m.own, path); err != nil {
+			return nil, err
+		}
+		f.pieces, starts[l.Name] = l.Partition.Pieces, l.Partition.StartOffset
+		all[i].Gaps, all[i].Unusable = catalog.Gaps(f.pieces), l.Partition.Unusable
+		if c := l.Partition.Catalog; c != nil {
+			all[i].Target.Remote.Configs = c.Configs
+		}
+	}
+	return all, checkpoint.WriteOffsets(m.own, startsFile, starts)
+}
+
+// Beneath adds to a real folder the remote segments before its first local one.
+func (m *FS) Beneath(d *Directory, store *objects.Store, t target.Target, local Local) Mounted {
+	ctx, meter := bucket.Measure(m.ctx)
+	f := &folder{mount: m, store: store}
+	m.folders[m.absolute(t.Dir)] = f
+	t.Remote = &target.Remote{Described: f.described}
+	var known *state.Partition
+	if known, f.err = d.Remote(ctx, store, t, local); f.err != nil {
+		return Mounted{Target: t}
+	}
+	f.pieces = local.pieces(known)
+	_, err := m.real.Stat(filepath.Join(t.Dir, layout.FileName(local.FirstBase, layout.Snapshot)))
+	f.localSnapshot = err == nil && len(f.pieces) > 0 && f.pieces[len(f.pieces)-1].Next == local.FirstBase
+	return Mounted{Target: t, Cost: costOf(meter), Gaps: local.gaps(f.pieces)}
+}

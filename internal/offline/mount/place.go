@@ -1,0 +1,166 @@
+package mount
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/bucket"
+	"tidemark/internal/storage/tier/catalog"
+	"tidemark/internal/storage/tier/objects"
+	"tidemark/vfs"
+)
+
+// Connect opens the store that some settings name, without a request.
+type Connect func(vfs.FS, tier.Settings) (bucket.Store, error)
+
+// Open returns the objects in the store that the settings name.
+func (connect Connect) Open(fsys vfs.FS, s tier.Settings) (*objects.Store, error) {
+	b, err := connect(fsys, s)
+	if err != nil {
+		return nil, err
+	}
+	return objects.New(fsys, b, s)
+}
+
+// Place is what an address names: all topics under a key prefix, one of them, or one partition.
+type Place struct {
+	Store    *objects.Store
+	Settings tier.Settings // those of Store
+	// Dir is the address up to the end of the key prefix. The partitions are shown as its folders.
+	Dir string
+	// Topics are all under the key prefix, whatever the address selects.
+	Topics []catalog.Topic
+
+	topic     string // a name, perhaps with an id; "" selects all
+	partition int32  // -1 selects all
+}
+
+// Locate finds the place of an address for which [IsBucket] is true. configured supplies the endpoint and the keys, and
+// may be zero. A place without any topic is an error, because the address is then probably wrong.
+func Locate(ctx context.Context, fsys vfs.FS, address string, configured tier.Settings, connect Connect,
+) (*Place, error) {
+	if name, _, _ := strings.Cut(strings.TrimPrefix(address, scheme), "/"); IsURL(address) &&
+		(name == "" || strings.ContainsAny(name, "@:")) { // the address is not shown, because it may hold a key
+		return nil, fmt.Errorf("write the address as %sBUCKET/PREFIX, and give the endpoint and the keys with --config "+
+			"or the AWS_ variables", scheme)
+	}
+	missing := fmt.Errorf("%s holds no remote segments: give the bucket with its key.prefix, as in %sBUCKET/PREFIX",
+		address, scheme)
+	for _, r := range readingsOf(fsys, address, configured) {
+		b, err := connect(fsys, r.settings)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", address, err)
+		}
+		p := &Place{Settings: r.settings, Dir: r.dir}
+		if p.Topics, err = catalog.Topics(ctx, b, r.settings.KeyPrefix); err != nil {
+			return nil, fmt.Errorf("%s: %w", address, err)
+		}
+		if len(p.Topics) == 0 {
+			continue
+		}
+		if p.selects(r.rest) {
+			p.Store, err = objects.New(fsys, b, r.settings)
+			return p, err
+		}
+		missing = fmt.Errorf("%s holds no remote segments: tidemark log ls %s lists those that are there", address, r.dir)
+	}
+	return nil, missing
+}
+
+// selects applies the rest of the address, and reports whether that names a topic.
+func (p *Place) selects(rest string) bool {
+	topic, number, numbered := strings.Cut(rest, "/")
+	p.topic, p.partition = topic, -1
+	if numbered {
+		var ok bool
+		p.partition, ok = parseNumber(number)
+		return ok && slices.ContainsFunc(p.Topics, p.mayName)
+	}
+	if folder, ok := layout.ParseFolder(rest); ok && !slices.ContainsFunc(p.Topics, p.mayName) {
+		p.topic, p.partition = folder.Topic, folder.Partition
+	}
+	return slices.ContainsFunc(p.Topics, p.mayName)
+}
+
+func (p *Place) mayName(t catalog.Topic) bool {
+	return p.topic == "" || p.topic == t.Name || p.topic == t.String()
+}
+
+// Whole reports whether the address names no single partition.
+func (p *Place) Whole() bool { return p.partition < 0 }
+
+// Entry is a partition of a place.
+type Entry struct {
+	// Name has the name of the topic. If a later topic has taken that name, it is followed by the id.
+	Name kafka.TopicPartition
+	ID   tier.PartitionID
+}
+
+// Filter selects among the partitions of a place. A nil function selects all.
+type Filter struct {
+	Topic     func(name string) bool
+	Partition func(int32) bool
+}
+
+// Partitions returns those that the address and the filter select. Other topics cost no request. renamed receives each
+// topic that has lost its name to a later one, if that name was selected.
+func (p *Place) Partitions(ctx context.Context, f Filter, renamed func(catalog.Topic)) (entries []Entry, err error) {
+	names, err := p.names(ctx, f, renamed)
+	if err != nil {
+		return nil, err
+	}
+	ids, err := catalog.Partitions(ctx, p.Store,
+		slices.DeleteFunc(slices.Clone(p.Topics), func(t catalog.Topic) bool { return names[t] == "" }))
+	for _, id := range ids {
+		if (p.Whole() || id.Partition == p.partition) && (f.Partition == nil || f.Partition(id.Partition)) {
+			name := names[catalog.Topic{Name: id.Topic, ID: id.TopicID}]
+			entries = append(entries, Entry{kafka.TopicPartition{Topic: name, Partition: id.Partition}, id})
+		}
+	}
+	return entries, err
+}
+
+// names returns the names under which the selected topics are shown.
+func (p *Place) names(ctx context.Context, f Filter, renamed func(catalog.Topic)) (map[catalog.Topic]string, error) {
+	selected := func(t catalog.Topic, name string) bool {
+		return (p.topic == "" || p.topic == name || p.topic == t.String()) && (f.Topic == nil || f.Topic(name))
+	}
+	byName := map[string][]catalog.Topic{}
+	for _, t := range p.Topics {
+		byName[t.Name] = append(byName[t.Name], t)
+	}
+	names, newest := map[catalog.Topic]string{}, map[string]catalog.Topic{}
+	for _, t := range p.Topics {
+		if !selected(t, t.Name) && !selected(t, t.String()) {
+			continue
+		}
+		owner, known := newest[t.Name]
+		if namesakes := byName[t.Name]; len(namesakes) == 1 {
+			owner = t
+		} else if !known {
+			var err error
+			if owner, err = catalog.Newest(ctx, p.Store, namesakes); err != nil {
+				return nil, err
+			}
+			newest[t.Name] = owner
+		}
+		name := t.Name
+		if owner != t {
+			name = t.String()
+			renamed(t)
+		}
+		if selected(t, name) {
+			names[t] = name
+		}
+	}
+	return names, nil
+}
+
+// Caveats says what a bucket alone cannot know. Whoever shows one passes it on.
+const Caveats = "a bucket lacks the newest records, and may still hold some that DeleteRecords has removed; " +
+	"read_committed stops before a transaction whose marker is not in the bucket"
