@@ -85,6 +85,9 @@ linters:
       - path: ^internal/observe/(admin|monitor)/
         text: the clock is passed in
         linters: [forbidigo]
+      # The S3 client wraps the real network, and finds credentials where AWS's tools do.
+      - path: ^internal/storage/tier/(s3/|bucket/observed\.go)
+        linters: [forbidigo]
       # A comment may begin with another word than the name.
       - text: should be of the form
         linters: [revive]

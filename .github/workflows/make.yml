@@ -44,6 +44,10 @@ jobs:
         with:
           go-version-file: go.mod
           cache-dependency-path: "**/go.sum"
+      - uses: mamba-org/setup-micromamba@v2 # .ci/install takes two S3 servers from conda-forge
+        with:
+          init-shell: none
+          micromamba-binary-path: /usr/local/bin/micromamba
       - name: Install what the tests need
         run: .ci/install
       - name: make ${{ inputs.verb }}

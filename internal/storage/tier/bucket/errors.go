@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 )
 
@@ -52,3 +53,6 @@ type reworded struct {
 
 func (r reworded) Error() string { return r.text }
 func (r reworded) Unwrap() error { return r.err }
+
+// IsEnd reports whether a reader has come to its proper end. A failure that merely wraps io.EOF is none.
+func IsEnd(err error) bool { return err == io.EOF } //nolint:errorlint // see above

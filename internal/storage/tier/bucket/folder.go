@@ -137,7 +137,7 @@ func (f *folder) open(ctx context.Context, key string, from, to int64) (io.ReadC
 }
 
 type fileBody struct {
-	ctx       context.Context //nolint:containedctx // the body belongs to the call of Get
+	ctx       context.Context // the body belongs to the call of Get
 	folder    *folder
 	key       string
 	file      vfs.File
@@ -225,7 +225,7 @@ func (f *folder) publish(temporary, name string) error {
 
 // sourceReader reads the body of a Put, and keeps its error apart from those of the store.
 type sourceReader struct {
-	ctx  context.Context //nolint:containedctx // it lives for one call of Put
+	ctx  context.Context // it lives for one call of Put
 	body io.Reader
 	left int64
 	err  error
@@ -240,7 +240,7 @@ func (s *sourceReader) Read(p []byte) (int, error) {
 	if s.left -= int64(n); s.left < 0 {
 		n, err = 0, ErrTooLong
 	}
-	if err != io.EOF { //nolint:errorlint // Read returns io.EOF itself
+	if !IsEnd(err) {
 		s.err = err
 	}
 	return n, err

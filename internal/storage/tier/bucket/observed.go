@@ -96,7 +96,7 @@ func (b *wrappedBody) Read(p []byte) (n int, err error) {
 	if b.err != nil {
 		return 0, b.err
 	}
-	if n, err = b.ReadCloser.Read(p); err != nil && err != io.EOF { //nolint:errorlint // Read returns io.EOF itself
+	if n, err = b.ReadCloser.Read(p); err != nil && !IsEnd(err) {
 		b.err = b.end(err)
 		return n, b.err
 	}

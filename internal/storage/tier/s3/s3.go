@@ -1,14 +1,118 @@
-// Package s3 is the store behind the S3 protocol.
+// Package s3 is the store behind the S3 protocol. It uses only what all such stores do alike: GET with a range, PUT
+// with Content-MD5, uploads in equal parts, single DELETE, and listings that it sorts itself.
+//
+// minio-go signs the requests and parses the answers. Retries, time-outs and the choice of credentials are done here,
+// so that every request is counted and ends with its context.
 package s3
 
 import (
+	"cmp"
+	"context"
+	"crypto/tls"
 	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
 
-	_ "github.com/minio/minio-go/v7" // the client
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+	"golang.org/x/sync/semaphore"
 
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 )
 
-// Open returns the store that the settings describe. It sends no request.
-func Open(tier.S3) (bucket.Store, error) { return nil, errors.ErrUnsupported }
+const (
+	usualPartBytes      = 25 << 20
+	usualAttemptTimeout = 30 * time.Second
+	// idleConnections exceeds the parallel requests of a broker, because each new connection costs round trips.
+	idleConnections = 256
+)
+
+type store struct {
+	settings  tier.S3
+	endpoint  *url.URL
+	region    atomic.Pointer[string]
+	transport *http.Transport
+	keys      *keyring
+	parts     *semaphore.Weighted // bytes of the parts that are in memory
+}
+
+// Open returns the store that the settings describe, which also implements [bucket.Unfinished]. It sends no request.
+func Open(settings tier.S3) (bucket.Store, error) {
+	if s3utils.CheckValidBucketName(settings.Bucket) != nil {
+		return nil, fmt.Errorf("%q is not the name of a bucket: correct storage.s3.bucket.name", settings.Bucket)
+	}
+	settings.PartBytes = cmp.Or(settings.PartBytes, usualPartBytes)
+	settings.AttemptTimeout = cmp.Or(settings.AttemptTimeout, usualAttemptTimeout)
+	s := &store{settings: settings, transport: newTransport(settings.SkipCertificateCheck),
+		parts: semaphore.NewWeighted(partsInMemory * settings.PartBytes)}
+	var err error
+	if s.endpoint, err = endpointOf(settings); err != nil {
+		return nil, err
+	}
+	region := cmp.Or(settings.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"),
+		s3utils.GetRegionFromURL(*s.endpoint), "us-east-1")
+	s.region.Store(&region) // without one, minio-go would ask for the bucket's location before each call
+	if s.keys, err = newKeyring(settings, region); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func endpointOf(settings tier.S3) (*url.URL, error) {
+	u, err := url.Parse(cmp.Or(settings.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"),
+		"https://s3.amazonaws.com"))
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" ||
+		strings.Trim(u.Path, "/") != "" { // the text may hold a password
+		return nil, errors.New("storage.s3.endpoint.url, or else AWS_ENDPOINT_URL, must have the form " +
+			"https://HOST[:PORT] or http://HOST[:PORT], without a user or a path")
+	}
+	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
+}
+
+// newTransport speaks HTTP/1.1, since parallel downloads are faster on connections of their own.
+func newTransport(skipCertificateCheck bool) *http.Transport {
+	return &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		DialContext:         (&net.Dialer{Timeout: usualAttemptTimeout}).DialContext,
+		TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: skipCertificateCheck},
+		TLSHandshakeTimeout: usualAttemptTimeout,
+		MaxIdleConnsPerHost: idleConnections,
+		IdleConnTimeout:     time.Minute,
+		DisableCompression:  true,
+	}
+}
+
+func (s *store) lookup() minio.BucketLookupType {
+	switch style := s.settings.PathStyle; {
+	case style == nil:
+		return minio.BucketLookupAuto
+	case *style:
+		return minio.BucketLookupPath
+	default:
+		return minio.BucketLookupDNS
+	}
+}
+
+func (s *store) fail(op bucket.Op, key string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &bucket.Error{Op: op, Key: key, Store: Scheme + s.settings.Bucket, Err: err}
+}
+
+func (s *store) Delete(ctx context.Context, key string) error {
+	return s.fail(bucket.OpDelete, key, s.call(ctx, bucket.OpDelete, func(ctx context.Context, c *minio.Core) error {
+		err := c.RemoveObject(ctx, s.settings.Bucket, key, minio.RemoveObjectOptions{})
+		if answer := minio.ToErrorResponse(err); answer.Code == minio.NoSuchKey || answer.StatusCode == http.StatusOK {
+			return nil // Amazon answers 204 in both cases
+		}
+		return err
+	}))
+}

@@ -1,0 +1,153 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"tidemark/internal/java/properties"
+	"tidemark/internal/storage/tier"
+)
+
+const howToSetKeys = "set storage.aws.access.key.id and storage.aws.secret.access.key, or AWS_ACCESS_KEY_ID and " +
+	"AWS_SECRET_ACCESS_KEY"
+
+func newKeyring(s tier.S3, region string) (*keyring, error) {
+	fixed := func(origin string) (*keyring, error) {
+		k := keys{credentials.Value{AccessKeyID: string(s.AccessKeyID), SecretAccessKey: string(s.SecretAccessKey),
+			SessionToken: string(s.SessionToken)}, origin}
+		return &keyring{local: func() (keys, error) { return k, nil }}, nil
+	}
+	switch {
+	case s.AccessKeyID != "":
+		return fixed("storage.aws.access.key.id and storage.aws.secret.access.key")
+	case s.CredentialsFile != "":
+		file := &keyFile{path: s.CredentialsFile}
+		_, err := file.read()
+		return &keyring{local: file.read}, err
+	case s.CredentialSource == tier.Anonymous:
+		return fixed("storage.aws.credentials.provider.class")
+	}
+	sources := sourcesOf(s.CredentialSource, region)
+	if len(sources) == 0 {
+		return nil, fmt.Errorf("storage.aws.credentials.provider.class asks for %s, but the AWS_ variables do not set that "+
+			"up, or name another role: correct them, or remove the key", s.CredentialSource)
+	}
+	return &keyring{sources: sources}, nil
+}
+
+// keyFile is the file of storage.aws.credentials.file. It is read for each request, which costs far less than that.
+type keyFile struct {
+	path string
+	last atomic.Pointer[keys]
+}
+
+// read returns the last complete keys while the file is being replaced.
+func (f *keyFile) read() (keys, error) {
+	k := keys{origin: "storage.aws.credentials.file"}
+	data, err := os.ReadFile(f.path)
+	entries, _ := properties.ParseSaved(data) // a file that cannot be parsed lacks the keys
+	for _, e := range entries {
+		for ending, field := range map[string]*string{"aws.access.key.id": &k.AccessKeyID,
+			"aws.secret.access.key": &k.SecretAccessKey, "aws.session.token": &k.SessionToken} {
+			if strings.HasSuffix(e.Key, ending) {
+				*field = strings.TrimSpace(e.Value)
+			}
+		}
+	}
+	if k.AccessKeyID != "" && k.SecretAccessKey != "" {
+		f.last.Store(&k)
+		return k, nil
+	}
+	if last := f.last.Load(); last != nil {
+		return *last, nil
+	}
+	return keys{}, fmt.Errorf("storage.aws.credentials.file: %w",
+		cmp.Or(err, fmt.Errorf("%s must set aws.access.key.id and aws.secret.access.key", f.path)))
+}
+
+// source is a place that may have credentials.
+type source struct {
+	name  tier.CredentialSource
+	fetch func() (credentials.Value, error)
+}
+
+var errNotSetUp = errors.New("not set up")
+
+// sourcesOf returns the sources that the environment offers, in the order of the AWS SDK for Java. It asks none.
+func sourcesOf(wanted tier.CredentialSource, region string) []source {
+	var sources []source
+	if v, _ := new(credentials.EnvAWS).RetrieveWithCredContext(nil); !v.SignerType.IsAnonymous() {
+		sources = append(sources, source{tier.FromEnvironment, func() (credentials.Value, error) { return v, nil }})
+	}
+	// minio-go chooses among the three roles by the same variables, in this order.
+	profile, role := source{tier.FromProfile, profileKeys}, source{fetch: roleKeys(region)}
+	switch {
+	case os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
+		role.name = tier.FromWebIdentity
+		sources = append(sources, role, profile)
+	case os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")+os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "":
+		role.name = tier.FromContainer
+		sources = append(sources, profile, role)
+	case strings.EqualFold(strings.TrimSpace(os.Getenv("AWS_EC2_METADATA_DISABLED")), "true"): // minio-go ignores it
+		sources = append(sources, profile)
+	default:
+		role.name = tier.FromInstance
+		sources = append(sources, profile, role)
+	}
+	return slices.DeleteFunc(sources, func(s source) bool { return wanted != tier.AnySource && s.name != wanted })
+}
+
+// fetchWith gives a provider little time to connect, because a machine outside a cloud never answers for its role.
+func fetchWith(provider credentials.Provider) (credentials.Value, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), usualAttemptTimeout)
+	defer cancel()
+	transport := &http.Transport{DialContext: (&net.Dialer{Timeout: 2 * time.Second}).DialContext, DisableKeepAlives: true,
+		Proxy: func(r *http.Request) (*url.URL, error) {
+			if r.URL.Scheme == "http" { // the roles of instances and containers are served on the machine itself
+				return nil, nil
+			}
+			return http.ProxyFromEnvironment(r)
+		}}
+	return provider.RetrieveWithCredContext(&credentials.CredContext{Client: &http.Client{Transport: transport},
+		Context: ctx})
+}
+
+func roleKeys(region string) func() (credentials.Value, error) {
+	return func() (credentials.Value, error) { return fetchWith(&credentials.IAM{Region: region}) }
+}
+
+// shownProfileErrors begin the errors that quote no line of the profile's files.
+var shownProfileErrors = []string{"profile ", "section ", "open ", "exec", "exit status", "cached SSO",
+	"reading cached SSO", "fetching SSO"}
+
+func profileKeys() (credentials.Value, error) {
+	v, err := fetchWith(new(credentials.FileAWSCredentials))
+	if err == nil && v.AccessKeyID != "" {
+		return v, nil
+	}
+	begins := func(prefix string) bool { return strings.HasPrefix(err.Error(), prefix) }
+	absent := err == nil || errors.Is(err, fs.ErrNotExist) && begins("open ") || begins("section ") || begins("$HOME")
+	switch {
+	case absent && os.Getenv("AWS_PROFILE") == "":
+		return v, errNotSetUp
+	case err == nil:
+		return v, errors.New("AWS_PROFILE has neither keys, nor a credential_process, nor single sign-on")
+	case slices.ContainsFunc(shownProfileErrors, begins):
+		return v, err
+	default:
+		return v, errors.New("~/.aws/credentials, ~/.aws/config or the output of credential_process cannot be parsed")
+	}
+}

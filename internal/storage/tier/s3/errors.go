@@ -1,0 +1,106 @@
+package s3
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/minio/minio-go/v7"
+
+	"tidemark/internal/storage/tier/bucket"
+)
+
+// judgeConnection explains a request that got no whole answer. It keeps only the text of err, so that nobody takes it
+// for the end of a body or for the end of a context.
+func (s *store) judgeConnection(err error) (again bool, _ error) {
+	text := err.Error()
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return false, fmt.Errorf("%s: %s; name its authority's certificate in SSL_CERT_FILE, or correct "+
+			"storage.s3.endpoint.url or storage.s3.path.style.access.enabled", s.endpoint, text)
+	}
+	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+		return false, fmt.Errorf("%s does not speak TLS: let storage.s3.endpoint.url begin with http://", s.endpoint)
+	}
+	return true, fmt.Errorf("%s: %s; check the store and storage.s3.endpoint.url", s.endpoint, text)
+}
+
+var errPastEnd = errors.New("the object ends before the range")
+
+// The codes of answers that call for more than their status says.
+var (
+	passingCodes = []string{"SlowDown", "InternalError", "RequestTimeout", "BadDigest", "OperationAborted"}
+	expiredCodes = []string{"ExpiredToken", "TokenRefreshRequired"}
+	refusedCodes = []string{"InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "InvalidSecurity"}
+	regionCodes  = []string{"AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion",
+		"IllegalLocationConstraintException"}
+)
+
+var regionName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9-]{1,40}$`) })
+
+// judge explains the store's answer to a request that was signed with keys for a region.
+func (s *store) judge(op bucket.Op, err error, keys keys, region string) (again bool, _ error) {
+	answer, ok := errors.AsType[minio.ErrorResponse](err)
+	if !ok {
+		return false, fmt.Errorf("%s gave an answer that is not of the S3 protocol (%q): check storage.s3.endpoint.url",
+			s.endpoint, keys.hiddenIn(err.Error()))
+	}
+	said, status := describe(answer, keys), answer.StatusCode
+	switch {
+	case answer.Code == minio.NoSuchKey:
+		return false, bucket.ErrNotFound
+	case status == http.StatusRequestedRangeNotSatisfiable:
+		return false, errPastEnd
+	case answer.Code == minio.NoSuchBucket:
+		return false, fmt.Errorf("%s has no such bucket: create it, or correct storage.s3.bucket.name", s.endpoint)
+	case answer.Region != region && regionName().MatchString(answer.Region) &&
+		(slices.Contains(regionCodes, answer.Code) || status == http.StatusMovedPermanently):
+		if s.settings.Region == "" {
+			s.region.Store(&answer.Region)
+		}
+		return s.settings.Region == "", fmt.Errorf("the bucket is in %s, not in %s: correct storage.s3.region",
+			answer.Region, region)
+	case slices.Contains(expiredCodes, answer.Code):
+		return s.keys.expire(), fmt.Errorf("%s: renew the credentials of %s", said, keys.origin)
+	case slices.Contains(refusedCodes, answer.Code):
+		return false, fmt.Errorf("%s: the store refuses the credentials of %s", said, keys.origin)
+	case slices.Contains(passingCodes, answer.Code), status >= 500 && status != http.StatusNotImplemented,
+		status == http.StatusTooManyRequests, status == http.StatusRequestTimeout:
+		return true, errors.New(said)
+	default:
+		return false, errors.New(said + advice(op, answer, keys.origin))
+	}
+}
+
+func advice(op bucket.Op, answer minio.ErrorResponse, origin string) string {
+	rights := map[bucket.Op]string{bucket.OpPut: "s3:PutObject", bucket.OpList: "s3:ListBucket",
+		bucket.OpDelete: "s3:DeleteObject",
+		bucket.OpGet:    "s3:GetObject, and s3:ListBucket, without which a missing object gives this answer too"}
+	switch {
+	case answer.Code == "InvalidObjectState":
+		return ": the object is in an archive class; restore it, and keep the bucket's lifecycle rules away from the prefix"
+	case answer.Code == "InvalidStorageClass":
+		return ": correct storage.s3.storage.class"
+	case answer.Code == "RequestTimeTooSkewed":
+		return ": set the clock of this machine"
+	case answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized:
+		return fmt.Sprintf(": the credentials of %s must be valid, and need the right %s", origin, rights[op])
+	case answer.StatusCode/100 == 3 || slices.Contains(regionCodes, answer.Code):
+		return ": check storage.s3.region and storage.s3.endpoint.url"
+	default:
+		return ""
+	}
+}
+
+// describe quotes an answer. Only one of the S3 protocol has a code of one word; the page of a proxy may show anything.
+func describe(answer minio.ErrorResponse, keys keys) string {
+	text := answer.Code
+	if answer.Message != "" && !strings.Contains(text, " ") {
+		text += ": " + answer.Message
+	}
+	return fmt.Sprintf("the store answered %q", keys.hiddenIn(text))
+}

@@ -1,0 +1,115 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"tidemark/internal/storage/tier"
+)
+
+// keys are credentials.
+type keys struct {
+	credentials.Value
+	origin string // for messages
+}
+
+// hiddenIn returns a text from a store without the keys, and cut to a length that suits a message.
+func (k keys) hiddenIn(text string) string {
+	for _, secret := range []string{k.SessionToken, k.SecretAccessKey, k.AccessKeyID} {
+		if secret != "" {
+			text = strings.ReplaceAll(text, secret, tier.Secret(secret).String())
+		}
+	}
+	return fmt.Sprintf("%.300s", text)
+}
+
+// renewalPause is the shortest time between two questions to a source, and the age at which keys without an end are
+// looked up again.
+const renewalPause = time.Minute
+
+// keyring keeps the credentials of a store fresh.
+type keyring struct {
+	// local answers at once. It is nil if the credentials come from sources, which may take seconds.
+	local   func() (keys, error)
+	sources []source
+
+	mu      sync.Mutex
+	current *keys
+	renewAt time.Time
+	pending *renewal
+}
+
+type renewal struct {
+	done chan struct{}
+	keys keys
+	err  error
+}
+
+// get waits for a renewal only if the keys that it has are no longer valid.
+func (r *keyring) get(ctx context.Context) (keys, error) {
+	if r.local != nil {
+		return r.local()
+	}
+	r.mu.Lock()
+	now, current := time.Now(), r.current
+	valid := current != nil && (current.Expiration.IsZero() || now.Before(current.Expiration))
+	if r.pending == nil && (!valid || now.After(r.renewAt)) {
+		r.pending = &renewal{done: make(chan struct{})}
+		go r.renew(r.pending)
+	}
+	pending := r.pending
+	r.mu.Unlock()
+	if valid {
+		return *current, nil
+	}
+	select {
+	case <-pending.done:
+		return pending.keys, pending.err
+	case <-ctx.Done():
+		return keys{}, ctx.Err()
+	}
+}
+
+func (r *keyring) renew(job *renewal) {
+	defer close(job.done)
+	job.keys, job.err = firstKeys(r.sources)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.pending, r.renewAt = nil, time.Now().Add(renewalPause)
+	if job.err != nil {
+		return
+	}
+	r.current = &job.keys
+	if life := time.Until(job.keys.Expiration); life > 2*renewalPause {
+		r.renewAt = time.Now().Add(life / 2)
+	}
+}
+
+// expire drops keys that the store calls expired, and reports whether others may be found.
+func (r *keyring) expire() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.current = nil
+	return r.local == nil
+}
+
+// firstKeys stops at a source that is set up and fails. Going on would act under another identity.
+func firstKeys(sources []source) (keys, error) {
+	for _, s := range sources {
+		value, err := s.fetch()
+		if errors.Is(err, errNotSetUp) {
+			continue
+		}
+		if err != nil {
+			return keys{}, fmt.Errorf("no credentials from %s: %s; %s", s.name, err.Error(), howToSetKeys)
+		}
+		return keys{value, string(s.name)}, nil
+	}
+	return keys{}, errors.New("no credentials: " + howToSetKeys)
+}

@@ -1,0 +1,86 @@
+package s3
+
+import (
+	"context"
+	"errors"
+
+	"github.com/minio/minio-go/v7"
+
+	"tidemark/internal/storage/tier/bucket"
+)
+
+const pageKeys = 1000
+
+var errEndlessListing = errors.New("the store sends the same page of the listing again")
+
+// List filters and sorts the keys itself, because some stores ignore start-after or list folders out of order.
+func (s *store) List(ctx context.Context, q bucket.Query) ([]bucket.Object, error) {
+	delimiter := ""
+	if q.Shallow {
+		delimiter = "/"
+	}
+	var objects []bucket.Object
+	seen := map[string]bool{}
+	for token := ""; !seen[token]; {
+		seen[token] = true
+		var page minio.ListBucketV2Result
+		err := s.call(ctx, bucket.OpList, func(_ context.Context, c *minio.Core) (err error) {
+			page, err = c.ListObjectsV2(s.settings.Bucket, q.Prefix, q.After, token, delimiter, pageKeys)
+			return err
+		})
+		if err != nil {
+			return nil, s.fail(bucket.OpList, q.Prefix, err)
+		}
+		for _, o := range page.Contents {
+			objects = append(objects, bucket.Object{Key: o.Key, SizeBytes: o.Size, Modified: o.LastModified})
+		}
+		for _, folder := range page.CommonPrefixes {
+			objects = append(objects, bucket.Object{Key: folder.Prefix})
+		}
+		if token = page.NextContinuationToken; !page.IsTruncated {
+			return q.Select(objects), nil
+		}
+	}
+	return nil, s.fail(bucket.OpList, q.Prefix, errEndlessListing)
+}
+
+func (s *store) ListUnfinished(ctx context.Context, prefix string) ([]bucket.Object, error) {
+	uploads, err := s.uploads(ctx, prefix)
+	var objects []bucket.Object
+	for _, u := range uploads {
+		objects = append(objects, bucket.Object{Key: u.Key, Modified: u.Initiated})
+	}
+	return bucket.Query{Prefix: prefix}.Select(objects), s.fail(bucket.OpList, prefix, err)
+}
+
+func (s *store) DeleteUnfinished(ctx context.Context, key string) error {
+	uploads, err := s.uploads(ctx, key)
+	for _, u := range uploads {
+		if u.Key == key && err == nil {
+			err = s.abort(ctx, key, u.UploadID)
+		}
+	}
+	return s.fail(bucket.OpDelete, key, err)
+}
+
+func (s *store) uploads(ctx context.Context, prefix string) ([]minio.ObjectMultipartInfo, error) {
+	type marker struct{ key, id string }
+	var uploads []minio.ObjectMultipartInfo
+	seen := map[marker]bool{}
+	for after := (marker{}); !seen[after]; {
+		seen[after] = true
+		var page minio.ListMultipartUploadsResult
+		err := s.call(ctx, bucket.OpList, func(ctx context.Context, c *minio.Core) (err error) {
+			page, err = c.ListMultipartUploads(ctx, s.settings.Bucket, prefix, after.key, after.id, "", pageKeys)
+			return unlessNoUpload(err) // rclone's answer before its first upload
+		})
+		if err != nil {
+			return nil, err
+		}
+		uploads = append(uploads, page.Uploads...)
+		if after = (marker{page.NextKeyMarker, page.NextUploadIDMarker}); !page.IsTruncated {
+			return uploads, nil
+		}
+	}
+	return nil, errEndlessListing
+}

@@ -1,0 +1,188 @@
+package s3
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/storage/tier/bucket"
+)
+
+const (
+	// partsInMemory holds for all uploads of a store together.
+	partsInMemory = 4
+	// smallBytes is the size up to which an object does not queue behind the parts of large ones.
+	smallBytes = 1 << 20
+	// abortTimeout is how long a failed Put tries to remove its parts, even if its context has ended.
+	abortTimeout = 2 * time.Second
+)
+
+func (s *store) Put(ctx context.Context, key string, body io.Reader, maxSize int64) (int64, error) {
+	u := &upload{store: s, key: key, body: bufio.NewReaderSize(body, 16), maxSize: max(maxSize, 0)}
+	first, err := u.nextPart(ctx)
+	switch {
+	case err != nil:
+	case first.last:
+		err = u.sendWhole(ctx, first)
+	default:
+		err = u.sendParts(ctx, first)
+	}
+	if err != nil {
+		return 0, s.fail(bucket.OpPut, key, err)
+	}
+	return u.size, nil
+}
+
+type upload struct {
+	*store
+	key           string
+	body          *bufio.Reader
+	size, maxSize int64
+}
+
+// part is a piece of a body in memory, where a retry finds it again.
+type part struct {
+	data    []byte
+	last    bool
+	release func()
+}
+
+func (p part) md5() string {
+	sum := md5.Sum(p.data)
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
+func (u *upload) nextPart(ctx context.Context) (part, error) {
+	size := min(u.settings.PartBytes, u.maxSize-u.size)
+	p := part{release: func() {}}
+	if u.maxSize > smallBytes {
+		if err := u.parts.Acquire(ctx, size); err != nil {
+			return p, err
+		}
+		p.release = func() { u.parts.Release(size) }
+	}
+	p.data = make([]byte, size)
+	var filled int
+	var err error
+	for filled < len(p.data) && err == nil { // io.ReadFull would hide an io.ErrUnexpectedEOF of the body
+		var n int
+		if err = ctx.Err(); err == nil {
+			n, err = u.body.Read(p.data[filled:])
+		}
+		filled += n
+	}
+	p.data, u.size = p.data[:filled], u.size+int64(filled)
+	if err == nil {
+		if _, err = u.body.Peek(1); err == nil && u.size == u.maxSize {
+			err = bucket.ErrTooLong
+		}
+	}
+	if p.last = bucket.IsEnd(err); p.last || err == nil {
+		return p, nil
+	}
+	p.release()
+	return p, err
+}
+
+// options leaves the payload unsigned: Content-MD5 is signed and covers it. The alternative is a chunked encoding that
+// not every store knows.
+func (u *upload) options() minio.PutObjectOptions {
+	o := minio.PutObjectOptions{DisableContentSha256: true}
+	if u.settings.StorageClass != "STANDARD" {
+		o.StorageClass = u.settings.StorageClass
+	}
+	return o
+}
+
+func (u *upload) sendWhole(ctx context.Context, p part) error {
+	defer p.release()
+	sum := p.md5()
+	return u.call(ctx, bucket.OpPut, func(ctx context.Context, c *minio.Core) error {
+		_, err := c.PutObject(ctx, u.settings.Bucket, u.key, bytes.NewReader(p.data), int64(len(p.data)), sum, "",
+			u.options())
+		return err
+	})
+}
+
+func (u *upload) sendParts(ctx context.Context, first part) error {
+	var id string
+	err := u.call(ctx, bucket.OpPut, func(ctx context.Context, c *minio.Core) (err error) {
+		id, err = c.NewMultipartUpload(ctx, u.settings.Bucket, u.key, u.options())
+		return err
+	})
+	if err != nil {
+		first.release()
+		return err
+	}
+	sent, err := u.sendEach(ctx, id, first)
+	if err == nil {
+		err = u.do(ctx, request{op: bucket.OpPut, slow: true, send: func(ctx context.Context, c *minio.Core) error {
+			_, err := c.CompleteMultipartUpload(ctx, u.settings.Bucket, u.key, id, sent, minio.PutObjectOptions{})
+			return err
+		}})
+	}
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+		defer cancel()
+		_ = u.abort(ctx, u.key, id) // what stays is listed as unfinished
+	}
+	return err
+}
+
+// sendEach reads the next part while earlier ones are on their way.
+func (u *upload) sendEach(ctx context.Context, id string, next part) ([]minio.CompletePart, error) {
+	var results []*minio.CompletePart
+	group, ctx := errgroup.WithContext(ctx)
+	send := func(p part) {
+		result := &minio.CompletePart{PartNumber: len(results) + 1}
+		results = append(results, result)
+		group.Go(func() error { return u.sendPart(ctx, id, p, result) })
+	}
+	var err error
+	for send(next); !next.last; send(next) {
+		if next, err = u.nextPart(ctx); err != nil {
+			group.Go(func() error { return err }) // ends the others, unless one of them is the cause
+			break
+		}
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	sent := make([]minio.CompletePart, len(results))
+	for i, result := range results {
+		sent[i] = *result
+	}
+	return sent, nil
+}
+
+func (u *upload) sendPart(ctx context.Context, id string, p part, result *minio.CompletePart) error {
+	defer p.release()
+	options := minio.PutObjectPartOptions{Md5Base64: p.md5(), DisableContentSha256: true}
+	return u.call(ctx, bucket.OpPut, func(ctx context.Context, c *minio.Core) error {
+		stored, err := c.PutObjectPart(ctx, u.settings.Bucket, u.key, id, result.PartNumber, bytes.NewReader(p.data),
+			int64(len(p.data)), options)
+		result.ETag = stored.ETag
+		return err
+	})
+}
+
+func (s *store) abort(ctx context.Context, key, id string) error {
+	return s.call(ctx, bucket.OpDelete, func(ctx context.Context, c *minio.Core) error {
+		return unlessNoUpload(c.AbortMultipartUpload(ctx, s.settings.Bucket, key, id))
+	})
+}
+
+func unlessNoUpload(err error) error {
+	if answer, ok := errors.AsType[minio.ErrorResponse](err); ok && answer.Code == minio.NoSuchUpload {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,176 @@
+// Package s3test gives tests an S3 server on loopback with static keys, and makes it or any store fail on demand.
+// [Fake] runs in the process. Rclone and Seaweed start the real programs, and have the build tag oracle.
+package s3test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/bucket"
+)
+
+// What every server has.
+const (
+	Bucket    = "shelf"
+	Region    = "us-east-1"
+	AccessKey = "tester"
+	SecretKey = "not-a-secret"
+)
+
+// Server is an S3 server with the bucket [Bucket]. It ends with its test.
+type Server struct {
+	Faults
+	URL string
+	// Requests counts all that have arrived, and Downloaded the bytes of objects that were sent.
+	Requests, Downloaded atomic.Int64
+
+	backend http.Handler
+}
+
+func serve(t testing.TB, backend http.Handler) *Server {
+	s := &Server{backend: backend}
+	front := httptest.NewServer(http.HandlerFunc(s.handle))
+	s.URL = front.URL
+	t.Cleanup(func() {
+		s.Heal()
+		front.CloseClientConnections()
+		front.Close()
+	})
+	return s
+}
+
+// Settings returns what reaches the server.
+func (s *Server) Settings() tier.S3 {
+	return tier.S3{Bucket: Bucket, Region: Region, Endpoint: s.URL, PathStyle: new(true), AccessKeyID: AccessKey,
+		SecretAccessKey: SecretKey}
+}
+
+// Properties returns the broker configs that turn on tiered storage with the server as the store.
+func (s *Server) Properties() map[string]string {
+	return map[string]string{
+		"remote.log.storage.system.enable":                "true",
+		"remote.log.storage.manager.class.name":           "io.aiven.kafka.tieredstorage.RemoteStorageManager",
+		"rsm.config.chunk.size":                           "4194304",
+		"rsm.config.storage.backend.class":                "io.aiven.kafka.tieredstorage.storage.s3.S3Storage",
+		"rsm.config.storage.s3.bucket.name":               Bucket,
+		"rsm.config.storage.s3.region":                    Region,
+		"rsm.config.storage.s3.endpoint.url":              s.URL,
+		"rsm.config.storage.s3.path.style.access.enabled": "true",
+		"rsm.config.storage.aws.access.key.id":            AccessKey,
+		"rsm.config.storage.aws.secret.access.key":        SecretKey,
+	}
+}
+
+// ConfigFile writes the properties to a file for --config, and returns its path.
+func (s *Server) ConfigFile(t testing.TB) string {
+	t.Helper()
+	var text strings.Builder
+	props := s.Properties()
+	for _, key := range slices.Sorted(maps.Keys(props)) {
+		fmt.Fprintf(&text, "%s=%s\n", key, props[key])
+	}
+	path := filepath.Join(t.TempDir(), "store.properties")
+	if err := os.WriteFile(path, []byte(text.String()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// classify returns the method of a store to which a request belongs, and its key.
+func classify(r *http.Request) (bucket.Op, string) {
+	_, key, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	switch {
+	case r.Method == http.MethodDelete:
+		return bucket.OpDelete, key
+	case r.Method == http.MethodPut || r.Method == http.MethodPost:
+		return bucket.OpPut, key
+	case key == "":
+		return bucket.OpList, r.URL.Query().Get("prefix")
+	default:
+		return bucket.OpGet, key
+	}
+}
+
+func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
+	s.Requests.Add(1)
+	// The context of a request ends with its connection only once the body is read.
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return
+	}
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	if len(body) == 0 {
+		r.Body = http.NoBody
+	}
+	op, key := classify(r)
+	h, err := s.meet(r.Context(), op, key)
+	switch {
+	case err != nil:
+		panic(http.ErrAbortHandler)
+	case h.Fail:
+		Refuse(w, http.StatusServiceUnavailable, "SlowDown", "Please reduce your request rate.")
+	case h.LoseAnswer:
+		s.backend.ServeHTTP(httptest.NewRecorder(), r)
+		panic(http.ErrAbortHandler)
+	case op == bucket.OpGet:
+		s.backend.ServeHTTP(&objectWriter{ResponseWriter: w, server: s, request: r, hit: h}, r)
+	default:
+		s.backend.ServeHTTP(w, r)
+	}
+}
+
+// Refuse answers with an error of the S3 protocol.
+func Refuse(w http.ResponseWriter, status int, code, message string) {
+	w.WriteHeader(status)
+	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", code, message)
+}
+
+// objectWriter counts the body of a Get, and applies a fault in its middle.
+type objectWriter struct {
+	http.ResponseWriter
+	server  *Server
+	request *http.Request
+	hit     hit
+	written int
+}
+
+// WriteHeader drops the error with which gofakes3 answers a client that has hung up.
+func (w *objectWriter) WriteHeader(status int) {
+	if w.written == 0 {
+		w.ResponseWriter.WriteHeader(status)
+	}
+}
+
+func (w *objectWriter) Write(p []byte) (int, error) {
+	size, _ := strconv.Atoi(w.Header().Get("Content-Length"))
+	before := max(size/2-w.written, 0)
+	if !w.hit.Cut && !w.hit.Stall || len(p) <= before {
+		return w.write(p)
+	}
+	n, err := w.write(p[:before])
+	if err != nil || http.NewResponseController(w.ResponseWriter).Flush() != nil || w.hit.Cut ||
+		w.hit.hang(w.request.Context()) != nil {
+		panic(http.ErrAbortHandler)
+	}
+	w.hit = hit{}
+	rest, err := w.write(p[before:])
+	return n + rest, err
+}
+
+func (w *objectWriter) write(p []byte) (int, error) {
+	w.server.Downloaded.Add(int64(len(p))) // first, so that a client that has the bytes finds them counted
+	w.written += len(p)
+	return w.ResponseWriter.Write(p)
+}
