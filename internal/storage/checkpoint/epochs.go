@@ -58,8 +58,8 @@ func OpenLeaderEpochs(fsys vfs.FS, name string) (*LeaderEpochs, error) {
 	return l, nil
 }
 
-// ParseEpochs reads the content of a leader-epoch-checkpoint as [OpenLeaderEpochs] does. name is for the error, which is
-// a *MalformedError.
+// ParseEpochs reads the content of a leader-epoch-checkpoint as [OpenLeaderEpochs] does. name is for the error, which
+// is a *MalformedError.
 func ParseEpochs(name string, data []byte) (entries []EpochEntry, err error) {
 	err = parseText(name, string(data), 2, func(fields []string) error {
 		e, err := parseEpochEntry(fields)
@@ -132,28 +132,42 @@ func assign(entries []EpochEntry, e EpochEntry) ([]EpochEntry, bool) {
 
 // TruncateFromEnd drops the entries that start at or after end, in memory.
 func (l *LeaderEpochs) TruncateFromEnd(end int64) (changed bool) {
-	return l.change(func(entries []EpochEntry) []EpochEntry {
-		n := len(entries)
-		for end >= 0 && n > 0 && entries[n-1].StartOffset >= end {
-			n--
-		}
-		return entries[:n]
-	})
+	return l.change(func(entries []EpochEntry) []EpochEntry { return EpochsIn(entries, -1, end) })
 }
 
 // TruncateFromStart moves the beginning of the history up to the offset start, in memory.
 func (l *LeaderEpochs) TruncateFromStart(start int64) (changed bool) {
-	return l.change(func(entries []EpochEntry) []EpochEntry {
-		n := 0
-		for n < len(entries) && entries[n].StartOffset <= start {
-			n++
+	return l.change(func(entries []EpochEntry) []EpochEntry { return EpochsIn(entries, start, -1) })
+}
+
+// EpochsIn returns the history of the offsets [start, end), without changing entries. A negative bound is none.
+//
+// Kafka: LeaderEpochFileCache.epochEntriesInRange.
+func EpochsIn(entries []EpochEntry, start, end int64) []EpochEntry {
+	n := 0
+	for n < len(entries) && entries[n].StartOffset <= start {
+		n++
+	}
+	if n > 1 || n == 1 && entries[0].StartOffset != start {
+		entries = slices.Clone(entries[n-1:])
+		entries[0].StartOffset = start
+	}
+	n = len(entries)
+	for end >= 0 && n > 0 && entries[n-1].StartOffset >= end {
+		n--
+	}
+	return entries[:n:n]
+}
+
+// Prepend lets the history begin earlier, in memory. It takes those of the older entries that lie before its first one.
+func (l *LeaderEpochs) Prepend(older []EpochEntry) (changed bool) {
+	return l.change(func(entries []EpochEntry) (all []EpochEntry) {
+		for _, e := range older {
+			if len(entries) == 0 || e.StartOffset < entries[0].StartOffset && e.Epoch <= entries[0].Epoch {
+				all, _ = assign(all, e)
+			}
 		}
-		if n == 0 || n == 1 && entries[0].StartOffset == start {
-			return entries
-		}
-		kept := slices.Clone(entries[n-1:])
-		kept[0].StartOffset = start
-		return kept
+		return slices.CompactFunc(append(all, entries...), func(a, b EpochEntry) bool { return a.Epoch == b.Epoch })
 	})
 }
 

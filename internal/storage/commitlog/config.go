@@ -106,6 +106,32 @@ func DefaultConfig() Config {
 	}
 }
 
+// Copies reports whether the log's segments are copied to remote storage.
+func (c *Config) Copies() bool { return c.RemoteStorageEnable && !c.RemoteLogCopyDisable }
+
+// mayHaveBeenTiered relies on the rule that only remote.log.delete.on.disable lets tiering be switched off.
+func (c *Config) mayHaveBeenTiered() bool { return c.RemoteStorageEnable || c.RemoteLogDeleteOnDisable }
+
+// sameAsTotal is the value of local.retention.ms and .bytes that stands for retention.ms and .bytes.
+const sameAsTotal = -2
+
+// Local returns the configs with the retention that applies to local segments. That differs only if the log
+// [Config.Copies] them. It then has the local limits, and they hold even with an empty cleanup.policy.
+func (c *Config) Local() *Config {
+	if !c.Copies() {
+		return c
+	}
+	local := *c
+	local.CleanupPolicy |= CleanupDelete
+	if c.LocalRetentionMs != sameAsTotal {
+		local.RetentionMs = c.LocalRetentionMs
+	}
+	if c.LocalRetentionBytes != sameAsTotal {
+		local.RetentionBytes = c.LocalRetentionBytes
+	}
+	return &local
+}
+
 // maxSegmentMs returns the age, in record time, at which a segment is rolled.
 func (c *Config) maxSegmentMs() int64 {
 	if c.CleanupPolicy.Compact() {

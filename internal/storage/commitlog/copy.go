@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+
+	"tidemark/internal/storage/checkpoint"
 )
 
 // A copy is a Log that follows another log of this process, so that it can take its place in another log directory. It
@@ -16,15 +18,12 @@ import (
 func (l *Log) CopyFrom(original *Log, maxBytes int) (int, error) {
 	for {
 		v, start, cut := original.stateToCopy()
-		if cut < l.EndOffset() {
-			if err := l.TruncateTo(cut); err != nil {
-				return 0, err
-			}
+		err := l.alignCopy(original, v, start, cut)
+		if errors.Is(err, errGone) && original.outdated(v, err) {
+			continue
 		}
-		if base := v.segments[max(v.floor(start), 0)].BaseOffset(); base > l.EndOffset() {
-			if err := l.TruncateFully(base); err != nil {
-				return 0, err
-			}
+		if err != nil {
+			return 0, closedError(err)
 		}
 		batches, base, err := original.readToCopy(v, l.EndOffset(), maxBytes)
 		if original.outdated(v, err) {
@@ -42,6 +41,32 @@ func (l *Log) CopyFrom(original *Log, maxBytes int) (int, error) {
 		}
 		return n, l.followStart(start)
 	}
+}
+
+// alignCopy makes a copy end at an offset from which view v of its original can fill it.
+func (l *Log) alignCopy(original *Log, v *view, start, cut int64) error {
+	if cfg := l.Config(); cfg.RemoteStorageEnable != original.Tiered() {
+		cfg.RemoteStorageEnable = !cfg.RemoteStorageEnable
+		l.UpdateConfig(cfg)
+	}
+	if cut < l.EndOffset() {
+		if err := l.TruncateTo(cut); err != nil {
+			return err
+		}
+	}
+	base := v.segments[max(v.floor(start), 0)].BaseOffset()
+	if base <= l.EndOffset() {
+		return nil
+	}
+	if base <= start || !l.Tiered() {
+		return l.TruncateFully(base)
+	}
+	// A transaction that began in remote storage may be aborted in a local segment, whose index needs its first offset.
+	snapshot, err := original.snapshotBefore(v, 0)
+	if err != nil {
+		return err
+	}
+	return l.continueAfter(remotePart{start, base, checkpoint.EpochsIn(original.Epochs(), start, base), snapshot})
 }
 
 // stateToCopy returns the view, the log start offset, and the lowest truncation since the last call. The lock keeps a
@@ -212,11 +237,11 @@ func (l *Log) CompareCopy(original *Log) (CopyState, error) {
 	if epoch, known := l.LatestEpoch(); known {
 		_, shared = original.EpochEnd(epoch)
 	}
-	start := original.StartOffset()
+	start := original.LocalStartOffset()
 	switch {
 	case v.end > shared:
 		return CopyDiverged, nil
-	case v.end <= start || l.StartOffset() > start:
+	case v.end <= start || l.LocalStartOffset() > start || l.StartOffset() > original.StartOffset():
 		return CopyStale, nil
 	}
 	want, err := original.bytesBetween(start, v.end)

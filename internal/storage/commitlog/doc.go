@@ -20,6 +20,12 @@
 // truncated or deleted. A look-up by time picks a segment by binary search and lets that segment search its indexes
 // (lookup.go).
 //
+// # Remote storage
+//
+// The log of a tiered topic may start below its first segment, and its leader epochs reach back to that start. It hands
+// out segments to copy (upload.go), asks its [Tier] which ones are copied before it deletes any (localretention.go), and
+// can continue after a remote segment (tierstart.go).
+//
 // # Concurrency
 //
 // Unless its comment says otherwise, any method may be called from any goroutine. The lock order is Log.flushMu,

@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"sort"
+
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 )
@@ -90,8 +92,8 @@ func (l *Log) trimEpochsAtOpen(end int64) error {
 	canWait := (l.o.Clean || l.o.SyncFollows) && !l.epochs.Dirty()
 	trimmed := l.epochs.TruncateFromEnd(end)
 	start := l.o.StartOffset
-	if l.o.Replicated && !l.HasHoles() {
-		start = l.StartOffset() // or the next start would take an interrupted deletion for a hole
+	if (l.o.Replicated || l.o.Config.mayHaveBeenTiered()) && !l.HasHoles() {
+		start = l.StartOffset() // or the next start would take what is gone for a hole, or for remote segments
 	}
 	if !l.epochs.TruncateFromStart(start) && canWait {
 		l.writer.epochsPending = trimmed
@@ -148,6 +150,19 @@ func (l *Log) epochsWritten(what string, err error) error {
 func (l *Log) LatestEpoch() (int32, bool) {
 	e, ok := l.epochs.Latest()
 	return e.Epoch, ok
+}
+
+// Epochs returns the leader epochs, oldest first. They reach back to the log start offset unless they were lost; see
+// [Log.ExtendEpochs]. Nobody changes the slice.
+func (l *Log) Epochs() []checkpoint.EpochEntry { return l.epochs.Entries() }
+
+// EpochAt returns the leader epoch of an offset, or -1 if it lies before all known epochs.
+func (l *Log) EpochAt(offset int64) int32 {
+	entries := l.epochs.Entries()
+	if i := sort.Search(len(entries), func(i int) bool { return entries[i].StartOffset > offset }); i > 0 {
+		return entries[i-1].Epoch
+	}
+	return checkpoint.UndefinedEpoch
 }
 
 // StartEpoch returns the leader epoch that ListOffsets reports with the log start offset: the oldest known epoch, or -1

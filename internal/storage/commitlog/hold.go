@@ -10,7 +10,7 @@ import (
 // Held is the state of a log at one moment, for compaction. Its segments keep their bytes until they are released.
 type Held struct {
 	Segments   []*segment.Segment // oldest first; the last one is active
-	Start, End int64              // log start and log end offset
+	Start, End int64              // local start and log end offset
 	LastStable int64              // last stable offset, at most the high watermark
 
 	log      *Log
@@ -23,7 +23,7 @@ func (l *Log) Hold() (*Held, error) {
 	for !l.closed.Load() {
 		v := l.view.Load()
 		h := &Held{
-			Segments: v.segments, Start: l.StartOffset(), End: v.end,
+			Segments: v.segments, Start: max(l.StartOffset(), v.segments[0].BaseOffset()), End: v.end,
 			LastStable: l.LastStableOffset(min(l.highWatermark.Load(), v.end)), log: l, view: v, released: len(v.segments),
 		}
 		for i, s := range slices.Backward(v.segments) {

@@ -28,6 +28,9 @@ func (r *Reader) findHoles(found *listing, epochs *checkpoint.LeaderEpochs) (*ho
 		return nil, nil
 	}
 	h, err := r.holesBetweenSegments(found)
+	if r.o.Config.mayHaveBeenTiered() {
+		return h, err // the epochs before its first segment are those of remote segments
+	}
 	first, known := epochs.Earliest()
 	if from := max(first.StartOffset, r.o.StartOffset); known && from < found.logs[0] && !wasDeleting(found) {
 		if h == nil {

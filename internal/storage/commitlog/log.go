@@ -23,6 +23,10 @@ import (
 //	first base offset ≤ log start ≤ last stable offset ≤ high watermark ≤ log end
 //	                                                     recovery point ≤ log end
 //
+// In a tiered log, the log start may lie below the first base offset. The larger of the two is the local start, which
+// is at most the high watermark. The last stable offset may lie below it, while a follower that has started from remote
+// storage lacks the marker of a transaction there.
+//
 // They are published one by one, so a reader without mu may see values from before and after a change. Only a
 // truncation lowers the log start, the recovery point or the log end. It publishes the lower end first and lowers the
 // others when the files are durable; until then, and for good if the log fails, they may lie beyond the end.
@@ -31,7 +35,7 @@ type Log struct {
 
 	// These fields can be read without a lock.
 
-	// highWatermark is the owner's value, see [Log.UpdateHighWatermark]. It is the log start after Open. The log itself
+	// highWatermark is the owner's value, see [Log.UpdateHighWatermark]. It is the local start after Open. The log
 	// only keeps it in range: a rising log start takes it along, and a truncation lowers it.
 	highWatermark atomic.Int64
 	// firstUnstable is the first offset of the oldest transaction that is open or whose marker is not below the high
@@ -51,6 +55,7 @@ type Log struct {
 	holes              atomic.Pointer[holes] // nil if the log has none
 	failure            atomic.Pointer[failure]
 	onRetention        atomic.Pointer[func()]
+	checkedUpload      atomic.Pointer[checkedUpload]
 
 	// flushMu allows one flush at a time. It is separate from mu so that appends continue during a sync.
 	flushMu sync.Mutex
@@ -100,7 +105,14 @@ func (l *Log) SetDir(dir string) {
 }
 
 // UpdateConfig replaces the configs. Index interval, index size, jitter and preallocation apply from the next segment.
-func (l *Log) UpdateConfig(c Config) { l.cfg.Store(&c) }
+// If remote storage is switched off, the log start offset moves to the local start.
+func (l *Log) UpdateConfig(c Config) {
+	if c.RemoteStorageEnable != l.Tiered() {
+		l.switchTiering(&c)
+		return
+	}
+	l.cfg.Store(&c)
+}
 
 // RecoveryPoint returns the offset below which everything is durable.
 func (l *Log) RecoveryPoint() int64 { return l.recoveryPoint.Load() }

@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"slices"
+
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/segment"
@@ -12,6 +14,8 @@ func (l *Log) knownEnd(found *listing) int64 {
 	switch {
 	case l.o.Gapless || l.o.refetches():
 		return 0
+	case l.Tiered() && len(found.logs) == 0: // remote storage has offsets, whatever became of the local segments
+		return max(l.closedAt(found, l.epochs), slices.Max(append([]int64{0}, found.snapshots...)))
 	case l.o.Clean:
 		return l.closedAt(found, l.epochs)
 	}
@@ -53,10 +57,16 @@ func (l *Log) establishEnd(segments []*segment.Segment) (e logEnd, err error) {
 		}
 		e.needsRoll = last.Damaged() && !l.o.Gapless
 	}
-	if l.o.Clean && e.offset < l.opening.knownEnd {
+	switch known := l.opening.knownEnd; {
+	case e.offset >= known:
+	case l.Tiered() && len(segments) == 0:
+		l.o.Logger.Error("all local segments of a tiered log are missing; records that were not copied are lost",
+			"next_offset", known)
+		e.offset = known
+	case l.o.Clean:
 		l.o.Logger.Error("records are missing at the end of a log that was closed cleanly; their offsets will not "+
-			"be reused", "first_offset", e.offset, "next_offset", l.opening.knownEnd)
-		e.offset, e.needsRoll = l.opening.knownEnd, true
+			"be reused", "first_offset", e.offset, "next_offset", known)
+		e.offset, e.needsRoll = known, true
 	}
 	return e, nil
 }

@@ -18,7 +18,7 @@ import (
 func Open(o Options) (*Log, error) {
 	l, err := open(o)
 	if errors.Is(err, errEndsBeforeStart) {
-		o.StartOffset = 0
+		o.StartOffset, o.StartListed = 0, false
 		return open(o)
 	}
 	return l, err
@@ -168,8 +168,8 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 	end := e.offset
 	l.opening.segments = segments
 	l.view.Store(&view{segments: segments, end: end, endPos: e.pos})
-	l.start.Store(max(l.o.StartOffset, segments[0].BaseOffset()))
-	l.highWatermark.Store(l.start.Load())
+	l.start.Store(l.startAtOpen(segments[0].BaseOffset()))
+	l.highWatermark.Store(l.LocalStartOffset())
 	l.recoveryPoint.Store(min(l.o.RecoveryPoint, end))
 	if l.o.Clean {
 		l.recoveryPoint.Store(end)

@@ -28,6 +28,8 @@ type Options struct {
 	// RecoveryPoint and StartOffset come from the checkpoint files; 0 if the partition has no entry.
 	RecoveryPoint int64
 	StartOffset   int64
+	// StartListed tells a line with the StartOffset 0 from none. Only a tiered log needs it.
+	StartListed bool
 	// HighWatermark comes from its checkpoint file. After a clean stop, a sole replica never ends below it.
 	HighWatermark int64
 	// FirstDirty comes from the cleaner's checkpoint. Below it, compaction may have left gaps. Only a replica needs it.

@@ -182,13 +182,8 @@ func (l *Log) extendEpochs(epochs *checkpoint.LeaderEpochs, found *listing) (*ch
 	if err := r.read(); err != nil {
 		return nil, err
 	}
-	older := slices.DeleteFunc(r.entries, func(e checkpoint.EpochEntry) bool {
-		return e.StartOffset >= first.StartOffset || e.Epoch > first.Epoch
-	})
-	all := slices.CompactFunc(append(older, epochs.Entries()...), func(a, b checkpoint.EpochEntry) bool {
-		return a.Epoch == b.Epoch
-	})
-	return checkpoint.NewLeaderEpochs(l.o.FS, l.path(checkpoint.LeaderEpochFile), all), nil
+	epochs.Prepend(r.entries)
+	return epochs, nil
 }
 
 // hasEpochs reports whether recent batches have leader epochs. It tries two segments because the last may be empty.

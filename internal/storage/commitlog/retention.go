@@ -8,73 +8,12 @@ import (
 	"tidemark/internal/storage/segment"
 )
 
-// Candidate describes a segment for the retention rules.
-type Candidate struct {
-	SizeBytes        int64
-	LargestTimestamp int64 // ms
-	// NextBase is the base offset of the next segment, or the log end offset for the last segment.
-	NextBase int64
-	Last     bool
-}
-
-// Retention applies the retention rules. It does no I/O, so the offline tools can use it for predictions.
-type Retention struct {
-	NowMs         int64
-	StartOffset   int64
-	HighWatermark int64
-	Config        *Config
-}
-
-// Reason names the rule under which a segment is deleted.
-type Reason string
-
-// The reasons, in the order in which they are checked.
-const (
-	BelowStart Reason = "log start offset"
-	TooLarge   Reason = "retention.bytes"
-	TooOld     Reason = "retention.ms"
-)
-
-// Expired returns how many of the oldest segments can be deleted for one reason. It stops at the first segment that
-// must stay. Records at or above the high watermark always stay, and so does an empty last segment.
-func (r Retention) Expired(why Reason, segments []Candidate) int {
-	goes := r.rule(why, segments)
-	n := 0
-	for _, c := range segments {
-		if c.Last && c.SizeBytes == 0 || r.HighWatermark < c.NextBase || !goes(c) {
-			break
-		}
-		n++
-	}
-	return n
-}
-
-func (r Retention) rule(why Reason, segments []Candidate) func(Candidate) bool {
-	switch {
-	case why == BelowStart:
-		return func(c Candidate) bool { return !c.Last && c.NextBase <= r.StartOffset }
-	case !r.Config.CleanupPolicy.Delete():
-	case why == TooLarge && r.Config.RetentionBytes >= 0:
-		excess := -r.Config.RetentionBytes
-		for _, c := range segments {
-			excess += c.SizeBytes
-		}
-		return func(c Candidate) bool {
-			excess -= c.SizeBytes // the remaining size must not fall below the limit
-			return excess >= 0
-		}
-	case why == TooOld && r.Config.RetentionMs >= 0:
-		return func(c Candidate) bool { return r.NowMs-c.LargestTimestamp > r.Config.RetentionMs }
-	}
-	return func(Candidate) bool { return false }
-}
-
 // maxPerDeletion limits the segments deleted in one step, because appends wait while they are taken out of the view.
 // Appends do not wait for the renaming of their files.
 const maxPerDeletion = 64
 
 // DeleteOldSegments deletes the expired segments and returns their number. If all have expired, it rolls first. The log
-// start offset moves up to the first remaining segment.
+// start offset moves up to the first remaining segment, unless the deleted ones have copies in remote storage.
 func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 	total := 0
 	for _, why := range []Reason{BelowStart, TooLarge, TooOld} {
@@ -84,22 +23,56 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 			return total, err
 		}
 	}
+	if l.cfg.Load().Copies() {
+		return total, l.rollExpired(now)
+	}
 	return total, nil
 }
 
-// OnRetention makes DeleteOldSegments call moved when it may have raised the log start offset. The log holds no lock
-// then. It is the only change of the offsets that the owner of the log does not make itself.
+// OnRetention makes DeleteOldSegments and UpdateConfig call moved when they may have raised the log start offset. The
+// log holds no lock then. These are the only changes of the offsets that the owner of the log does not make itself.
 func (l *Log) OnRetention(moved func()) { l.onRetention.Store(&moved) }
 
+func (l *Log) startMoved() {
+	if moved := l.onRetention.Load(); moved != nil {
+		(*moved)()
+	}
+}
+
+// expiry is one application of a rule of retention.
+type expiry struct {
+	why Reason
+	now time.Time
+	cfg *Config // for local segments
+	// below is the offset at which the segments that may go must end. Only a log that copies its segments has one.
+	below int64
+}
+
+// newExpiry uses the present configs. secured is the result of secureLocalStart.
+func (l *Log) newExpiry(why Reason, now time.Time, secured int64) expiry {
+	e := expiry{why: why, now: now, cfg: l.cfg.Load().Local(), below: math.MaxInt64}
+	if e.keepsStart() {
+		e.below = min(l.copiedBelow(), secured)
+	}
+	return e
+}
+
+// keepsStart reports whether the records stay in the log, because only their local segments go.
+func (e expiry) keepsStart() bool { return e.cfg.Copies() && e.why != BelowStart }
+
 func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error) {
-	// Load sizes and timestamps now, so that appends need not wait for that I/O later.
-	_, _ = l.expired(why, now, math.MaxInt)
+	secured := int64(0)
+	if e := l.newExpiry(why, now, math.MaxInt64); e.keepsStart() {
+		secured, err = l.secureLocalStart(e)
+	} else {
+		// Load sizes and timestamps now, so that appends need not wait for that I/O later.
+		_, _ = l.expired(e, math.MaxInt)
+	}
 	for more := true; more && err == nil; {
 		var n int
-		n, more, err = l.deleteSomeExpired(why, now)
-		total += n
-		if moved := l.onRetention.Load(); n > 0 && moved != nil {
-			(*moved)()
+		n, more, err = l.deleteSomeExpired(why, now, secured)
+		if total += n; n > 0 {
+			l.startMoved()
 		}
 	}
 	if total > 0 {
@@ -111,10 +84,10 @@ func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error)
 }
 
 // deleteSomeExpired deletes up to maxPerDeletion segments. If more is true, the caller should call it again.
-func (l *Log) deleteSomeExpired(why Reason, now time.Time) (n int, more bool, err error) {
+func (l *Log) deleteSomeExpired(why Reason, now time.Time, secured int64) (n int, more bool, err error) {
 	l.deleting.renameMu.Lock()
 	var done []removedSegment
-	if n, err = l.takeExpired(why, now); err == nil && n > 0 && l.o.Replicated {
+	if n, err = l.takeExpired(why, now, secured); err == nil && n > 0 && l.o.Replicated {
 		err = l.flushEpochs("delete segments of ") // epochs that outlast their segments are a sign of holes
 	}
 	if err == nil {
@@ -128,16 +101,17 @@ func (l *Log) deleteSomeExpired(why Reason, now time.Time) (n int, more bool, er
 }
 
 // takeExpired takes expired segments out of the view. The caller holds renameMu.
-func (l *Log) takeExpired(why Reason, now time.Time) (int, error) {
+func (l *Log) takeExpired(why Reason, now time.Time, secured int64) (int, error) {
 	l.mu.Lock()
 	defer l.unlock()
 	if err := l.writable(); err != nil {
 		return 0, err
 	}
-	expired, err := l.expired(why, now, maxPerDeletion)
+	e := l.newExpiry(why, now, secured)
+	expired, err := l.expired(e, maxPerDeletion)
 	n := 0
 	if err == nil {
-		n, err = l.takeFirst(min(expired, maxPerDeletion))
+		n, err = l.takeFirst(min(expired, maxPerDeletion), e.keepsStart())
 	}
 	if err != nil {
 		return n, l.failUnlessFull("delete segments of "+l.name, err)
@@ -145,9 +119,9 @@ func (l *Log) takeExpired(why Reason, now time.Time) (int, error) {
 	return n, nil
 }
 
-// expired returns how many segments have expired for a reason. It may stop counting at most.
-func (l *Log) expired(why Reason, now time.Time, most int) (int, error) {
-	cfg := l.cfg.Load()
+// expired returns how many segments have expired. It may stop counting at most.
+func (l *Log) expired(e expiry, most int) (int, error) {
+	cfg, why, now := e.cfg, e.why, e.now
 	if why == TooLarge && cfg.RetentionBytes < 0 || why == TooOld && cfg.RetentionMs < 0 {
 		return 0, nil // the rule is off, so avoid the I/O
 	}
@@ -156,7 +130,8 @@ func (l *Log) expired(why Reason, now time.Time, most int) (int, error) {
 		return 0, err
 	}
 	return Retention{
-		NowMs: now.UnixMilli(), StartOffset: l.StartOffset(), HighWatermark: l.highWatermark.Load(), Config: cfg,
+		NowMs: now.UnixMilli(), StartOffset: l.StartOffset(), Config: cfg,
+		HighWatermark: min(l.highWatermark.Load(), e.below),
 	}.Expired(why, segments), nil
 }
 
@@ -204,9 +179,9 @@ func largestOrModified(s *segment.Segment) (int64, error) {
 	return modified.UnixMilli(), err
 }
 
-// takeFirst takes the first n segments out of the view and returns how many it took. It raises the log start offset
-// first, so that a reader never finds a valid offset without its segment.
-func (l *Log) takeFirst(n int) (int, error) {
+// takeFirst takes the first n segments out of the view and returns how many it took. Unless they have copies, it
+// raises the log start offset first, so that a reader never finds a valid offset without its segment.
+func (l *Log) takeFirst(n int, copied bool) (int, error) {
 	if v := l.view.Load(); n == len(v.segments) {
 		if err := l.roll(v.end); IsFull(err) {
 			n-- // keep the active segment until there is space for a new one
@@ -220,7 +195,9 @@ func (l *Log) takeFirst(n int) (int, error) {
 	v := *l.view.Load()
 	gone := v.segments[:n]
 	v.segments = v.segments[n:]
-	l.moveStartInMemory(v.segments[0].BaseOffset())
+	if !copied {
+		l.moveStartInMemory(v.segments[0].BaseOffset())
+	}
 	l.view.Store(&v)
 	l.o.Metrics.SegmentsDeleted.Add(int64(n))
 	for _, s := range gone {

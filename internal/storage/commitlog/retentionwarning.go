@@ -49,25 +49,22 @@ func (t retentionClock) muchLater(ms, than int64) bool {
 //
 // Kafka applies the same rules, but warns only about timestamps in the future.
 func (l *Log) RetentionWarnings(now time.Time) ([]RetentionWarning, error) {
-	cfg := l.cfg.Load()
-	if cfg.RetentionMs < 0 || !cfg.CleanupPolicy.Delete() {
-		return nil, nil
-	}
-	t := retentionClock{now.UnixMilli(), cfg.RetentionMs}
-	v := l.view.Load()
-	kept := 0 // index of the first segment that stays
-	for ; kept < len(v.segments); kept++ {
-		largest, err := largestOrModified(v.segments[kept])
+	cfg, v := l.cfg.Load(), l.view.Load()
+	var warnings []RetentionWarning
+	// A tiered log loses records by the total retention, and fills its disk by the local one.
+	for _, check := range []struct {
+		cfg  *Config
+		warn func(*view, int, retentionClock) (*RetentionWarning, error)
+	}{{cfg, l.warnOfDeleted}, {cfg.Local(), l.warnOfKept}} {
+		if check.cfg.RetentionMs < 0 || !check.cfg.CleanupPolicy.Delete() {
+			continue
+		}
+		t := retentionClock{now.UnixMilli(), check.cfg.RetentionMs}
+		kept, err := firstKept(v, t)
 		if err != nil {
 			return nil, err
 		}
-		if !t.old(largest) {
-			break
-		}
-	}
-	var warnings []RetentionWarning
-	for _, check := range []func(*view, int, retentionClock) (*RetentionWarning, error){l.warnOfDeleted, l.warnOfKept} {
-		w, err := check(v, kept, t)
+		w, err := check.warn(v, kept, t)
 		if err != nil {
 			return nil, err
 		}
@@ -76,6 +73,16 @@ func (l *Log) RetentionWarnings(now time.Time) ([]RetentionWarning, error) {
 		}
 	}
 	return warnings, nil
+}
+
+// firstKept returns the index of the first segment that has not expired.
+func firstKept(v *view, t retentionClock) (int, error) {
+	for i, s := range v.segments {
+		if largest, err := largestOrModified(s); err != nil || !t.old(largest) {
+			return i, err
+		}
+	}
+	return len(v.segments), nil
 }
 
 // warnOfDeleted examines the segments before i, which have expired. The newest is enough: if it was written long enough

@@ -10,6 +10,9 @@ import (
 
 // TruncateTo removes the records from offset on, for a follower that has diverged from its leader. It never raises the
 // log end offset. Slices that are in use keep their bytes.
+//
+// A tiered log that keeps no local segment ends at its log start offset, because it knows no producers at offset. Its
+// leader then sends it to remote storage for them. Kafka moves the log start up to offset, and forgets the remote part.
 func (l *Log) TruncateTo(offset int64) error {
 	if offset < 0 {
 		return fmt.Errorf("truncate log %s: offset %d is negative", l.name, offset)
@@ -71,6 +74,10 @@ func (l *Log) truncateTo(offset int64, drop dropFunc) error {
 		return l.epochs.Flush()
 	}
 	if offset < v.segments[0].BaseOffset() {
+		if l.Tiered() {
+			offset = min(offset, l.StartOffset())
+			l.noteTruncation(offset)
+		}
 		return l.truncateFully(offset, drop)
 	}
 	keep := v.floor(offset)
@@ -164,6 +171,9 @@ func (l *Log) TruncateFully(start int64) error {
 }
 
 func (l *Log) truncateFully(start int64, drop dropFunc) error {
+	if l.Tiered() {
+		return l.restartTiered(remotePart{start: start, end: start}, drop)
+	}
 	v := l.view.Load()
 	for _, s := range v.segments { // rename first, because the new segment may need the same name
 		if err := drop(s); err != nil {

@@ -1,9 +1,12 @@
 package commitlog
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"sync"
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/segment"
@@ -25,53 +28,139 @@ type Upload struct {
 
 	// Damage is what the check of the segment has found. The log has already warned of it.
 	Damage []segment.Damage
+
+	log        *Log
+	generation uint64
+	release    func()
 }
 
+// ErrNoEpoch means that a segment cannot be copied, because remote segments are found by their leader epochs.
+var ErrNoEpoch = errors.New("its records have no leader epoch, as in a format before Kafka 0.11; " +
+	"delete them with kafka-delete-records, so that the later ones can be copied")
+
 // NextUpload returns the first inactive segment that has offsets from the offset from on, or nil if there is none or it
-// ends above lastStable. It may read the whole segment, and stops when ctx ends. The caller holds no lock, and must
-// call [Upload.Release].
+// ends above lastStable. It reads the whole segment, and stops when ctx ends. The caller holds no lock, and must call
+// [Upload.Release].
+//
+// Errors: [ErrNoEpoch], [ErrClosed], that of ctx, and I/O errors.
 func (l *Log) NextUpload(ctx context.Context, from, lastStable int64) (*Upload, error) {
-	return nil, errors.ErrUnsupported
+	for {
+		if l.closed.Load() {
+			return nil, ErrClosed
+		}
+		v := l.view.Load()
+		i := max(v.floor(max(from, l.StartOffset())), 0)
+		if i+1 == len(v.segments) || v.segments[i+1].BaseOffset() > lastStable {
+			return nil, nil
+		}
+		u, err := l.prepareUpload(ctx, v, i)
+		if l.outdated(v, err) && ctx.Err() == nil {
+			u.Release()
+			continue
+		}
+		if err != nil {
+			u.Release()
+			return nil, fmt.Errorf("prepare segment %020d of %s for remote storage: %w", u.Base, l.name, closedError(err))
+		}
+		if len(u.Damage) > 0 {
+			l.o.Logger.Warn("copying a damaged segment to remote storage, because its other records would hold up the "+
+				"log", "segment", u.Base, "first_offset", u.Damage[0].From, "places", len(u.Damage))
+		}
+		return u, nil
+	}
+}
+
+// prepareUpload returns an Upload to release also after an error.
+func (l *Log) prepareUpload(ctx context.Context, v *view, i int) (*Upload, error) {
+	s := v.segments[i]
+	u := &Upload{
+		Base: s.BaseOffset(), Next: v.segments[i+1].BaseOffset(), log: l, generation: v.generation, release: func() {},
+	}
+	if !l.acquire(v, s) {
+		return u, errGone
+	}
+	u.release = sync.OnceFunc(s.Release)
+	all := l.epochs.Entries()
+	if u.Epochs = checkpoint.EpochsIn(all, u.Base, u.Next); len(u.Epochs) == 0 {
+		return u, ErrNoEpoch
+	}
+	u.EpochFile = checkpoint.FormatEpochs(checkpoint.EpochsIn(all, -1, u.Next))
+	// After a power loss, the log must not end below its copies and give out their offsets again.
+	err := l.flushTo(u.Next, false)
+	if err == nil {
+		err = l.checkForUpload(ctx, v, s)
+	}
+	if err == nil {
+		u.Snapshot, err = l.snapshotBefore(v, i+1)
+	}
+	if err != nil {
+		return u, err
+	}
+	return u, u.open(s)
+}
+
+// checkedUpload names the segment that was last checked for an upload.
+type checkedUpload struct {
+	base       int64
+	generation uint64
+}
+
+// checkForUpload reads a segment and its indexes even if it has a seal: readers of remote storage trust the indexes, and
+// the files may have gone bad since. While a store is down, the attempts to copy one segment share one check.
+func (l *Log) checkForUpload(ctx context.Context, v *view, s *segment.Segment) error {
+	this := checkedUpload{s.BaseOffset(), v.generation}
+	if last := l.checkedUpload.Load(); last != nil && *last == this {
+		return ctx.Err()
+	}
+	if _, err := s.Largest(); err != nil { // loads the seal, with the damage that it lists
+		return err
+	}
+	defer l.afterRead()
+	if err := l.Reread(s, func(int) error { return ctx.Err() }); err != nil {
+		return err
+	}
+	l.checkedUpload.Store(&this)
+	return nil
+}
+
+// open pins the log, because the partition's folder may be renamed or removed during the copy.
+func (u *Upload) open(s *segment.Segment) error {
+	size, err := s.Size()
+	if err != nil {
+		return err
+	}
+	if u.MaxTimestamp, err = largestOrModified(s); err != nil {
+		return err
+	}
+	indexes, err := s.IndexFiles()
+	if err != nil {
+		return err
+	}
+	file, err := s.Pin()
+	if err != nil {
+		return err
+	}
+	u.release = sync.OnceFunc(func() {
+		s.Unpin()
+		s.Release()
+	})
+	u.Log, u.Damage = io.NewSectionReader(file, 0, size), s.Damage()
+	u.OffsetIndex, u.TimeIndex = section(indexes.Offsets), section(indexes.Times)
+	if len(indexes.Txns) > 0 {
+		u.TxnIndex = section(indexes.Txns)
+	}
+	return nil
+}
+
+func section(data []byte) *io.SectionReader {
+	return io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data)))
 }
 
 // Release lets the files go. It may be called more than once.
-func (u *Upload) Release() {}
+func (u *Upload) Release() { u.release() }
 
-// Outdated reports whether a truncation has taken records of the segment out of the log, or the log was closed. Ask
-// after the copy: if so, the copy must not count as finished.
-func (u *Upload) Outdated() bool { return false }
-
-// Backlog is the part of a log that is not in remote storage.
-type Backlog struct {
-	// Segments and Bytes count the inactive segments. They wait for a copy.
-	Segments int
-	Bytes    int64
-	// ActiveBytes is the size of the active segment.
-	ActiveBytes int64
-	// From is the first offset of a local segment that no complete copy holds, and at least the log start offset.
-	From int64
-}
-
-// Uncopied measures the local segments that complete copies do not cover. It returns [ErrTierUnknown] or I/O errors.
-func (l *Log) Uncopied() (Backlog, error) { return Backlog{}, errors.ErrUnsupported }
-
-// Epochs returns the leader epochs, oldest first. They reach back to the log start offset. Nobody changes the slice.
-func (l *Log) Epochs() []checkpoint.EpochEntry { return l.epochs.Entries() }
-
-// EpochAt returns the leader epoch of an offset, or -1 if it lies before all known epochs.
-func (l *Log) EpochAt(offset int64) int32 {
-	epoch := checkpoint.UndefinedEpoch
-	for _, e := range l.epochs.Entries() {
-		if e.StartOffset > offset {
-			break
-		}
-		epoch = e.Epoch
-	}
-	return epoch
-}
-
-// StartFromTier empties the log and continues it at localStart, after a remote segment with the given leader epochs and
-// producer snapshot. start is the leader's log start offset.
-func (l *Log) StartFromTier(start, localStart int64, epochs []checkpoint.EpochEntry, snapshot []byte) error {
-	return errors.ErrUnsupported
+// Outdated reports whether the log was truncated, compacted or closed since [Log.NextUpload]. Ask after the copy: if so,
+// its records may not be those of the log, and it must not count as finished.
+func (u *Upload) Outdated() bool {
+	return u.log.closed.Load() || u.log.view.Load().generation != u.generation
 }

@@ -133,8 +133,8 @@ func (s *Set) checkpointed(d *directory) iter.Seq2[kafka.TopicPartition, *commit
 func (s *Set) startOffsets(d *directory) checkpoint.Offsets {
 	starts := s.keptForLinks(d, d.startOffsets)
 	for tp, log := range s.checkpointed(d) {
-		if start := log.StartOffset(); start > log.FirstBaseOffset() {
-			starts[tp] = start
+		if listsStart(log) {
+			starts[tp] = log.StartOffset()
 		}
 	}
 	for tp, e := range s.inMemory() {
@@ -150,6 +150,11 @@ func (s *Set) startOffsets(d *directory) checkpoint.Offsets {
 		}
 	}
 	return starts
+}
+
+// listsStart reports whether a log needs a line for its start. That of a tiered log may lie below its first segment.
+func listsStart(log *commitlog.Log) bool {
+	return log.Tiered() || log.StartOffset() > log.FirstBaseOffset()
 }
 
 func (s *Set) checkpointRecoveryPoints(d *directory) error {

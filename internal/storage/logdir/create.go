@@ -138,7 +138,7 @@ func (s *Set) makeLog(c *creation) (*commitlog.Log, error) {
 	}
 	f := found{dir: c.dir, folder: c.Partition.String(), tp: c.Partition}
 	o := s.logOptions(f, c.whole, Assignment{Assigned: true, TopicID: c.TopicID, Config: c.Config})
-	o.RecoveryPoint, o.StartOffset, o.HighWatermark, o.Clean = 0, 0, 0, !c.existed
+	o.RecoveryPoint, o.StartOffset, o.StartListed, o.HighWatermark, o.Clean = 0, 0, false, 0, !c.existed
 	log, err := commitlog.Open(o)
 	if err != nil {
 		return nil, fmt.Errorf("create partition %s: %w", c.Partition, err)

@@ -217,12 +217,13 @@ func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Optio
 		VerifyTransactions:     settings.VerifyTransactions,
 		RereadAfter:            settings.ScrubSealedInterval,
 	}
+	_, o.StartListed = f.dir.startOffsets[f.tp]
 	if o.Replicated {
 		o.FirstDirty = firstDirty(s.cleaner.FirstDirty(d.path, tp))
 	}
 	if f.state != layout.Live && (f.state != layout.Future || !a.Assigned) {
 		// The checkpoint entries describe another folder of the same partition.
-		o.RecoveryPoint, o.StartOffset, o.HighWatermark = 0, 0, 0
+		o.RecoveryPoint, o.StartOffset, o.StartListed, o.HighWatermark = 0, 0, false, 0
 	}
 	if s.opts.ReadOnly == nil {
 		o.Retract = func(log *commitlog.Log) error { return s.retractFor(d, tp, log) }

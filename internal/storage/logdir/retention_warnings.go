@@ -78,7 +78,11 @@ func (w *retentionWarnings) check(logger *slog.Logger, tp kafka.TopicPartition, 
 
 func warningFields(tp kafka.TopicPartition, log *commitlog.Log, w commitlog.RetentionWarning,
 	now time.Time) []any {
-	retentionMs := log.Config().RetentionMs
+	cfg := log.Config()
+	retentionMs, holdsBack := cfg.RetentionMs, w.Kind == commitlog.FutureTimestamp || w.Kind == commitlog.YoungRecord
+	if holdsBack {
+		retentionMs = cfg.Local().RetentionMs
+	}
 	fields := []any{"topic", tp.Topic, "partition", tp.Partition,
 		"segment", layout.FileName(w.Segment, layout.Log), "offset", w.Offset,
 		"timestamp_ms", w.Timestamp, "timestamp", time.UnixMilli(w.Timestamp).UTC().Format(time.RFC3339),
@@ -86,7 +90,7 @@ func warningFields(tp kafka.TopicPartition, log *commitlog.Log, w commitlog.Rete
 	if w.Unit != "" {
 		fields = append(fields, "likely_unit", w.Unit)
 	}
-	if w.Kind == commitlog.FutureTimestamp || w.Kind == commitlog.YoungRecord {
+	if holdsBack {
 		held := time.Duration(min(w.Timestamp-now.UnixMilli()+retentionMs, int64(never/time.Millisecond))) * time.Millisecond
 		fields = append(fields, "held_for", held.Round(time.Second).String())
 	}

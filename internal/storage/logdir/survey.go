@@ -94,6 +94,8 @@ type Expected struct {
 	// BrokerEpoch is the last epoch in which the directory was in use, or -1 to accept a directory of any age.
 	BrokerEpoch int64
 	Sole        bool // the partition has no replica on another node
+	// Tiered means that the records before the first segment may be in remote storage, or were until recently.
+	Tiered bool
 }
 
 // Check returns why a log may have lost records. It returns nil if there is no sign of that, and also if the log is in
@@ -127,6 +129,7 @@ func (v *Survey) Check(e Expected) error {
 	o := commitlog.Options{FS: f.dir.fs, Dir: f.path(), Topic: f.tp.Topic, Partition: f.tp.Partition,
 		Config: commitlog.DefaultConfig(), Clean: in.marker.Found, RecoveryPoint: in.recoveryPoints[f.tp],
 		HighWatermark: in.highWatermarks[f.tp], StartOffset: in.startOffsets[f.tp], FirstDirty: in.firstDirty[f.tp]}
+	o.Config.RemoteStorageEnable = e.Tiered
 	if in.firstDirty == nil {
 		o.FirstDirty = math.MaxInt64
 	}

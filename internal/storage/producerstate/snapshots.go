@@ -45,11 +45,33 @@ func (m *Manager) Snapshot(sync bool) (offset int64, taken bool, err error) {
 	if err := writeSnapshot(m.o.FS, m.path(m.end), data, sync); err != nil {
 		return NoOffset, false, fmt.Errorf("write producer snapshot: %w", err)
 	}
-	if i, found := slices.BinarySearch(m.snapshots, m.end); !found {
-		m.snapshots = slices.Insert(m.snapshots, i, m.end)
-	}
+	m.list(m.end)
 	m.lastEnd = m.end
 	return m.end, true, nil
+}
+
+// AddSnapshot writes the snapshot of an earlier offset, without a sync. It leaves the state alone.
+func (m *Manager) AddSnapshot(offset int64, data []byte) error {
+	m.list(offset) // first, so that a truncation also removes what a failed write has left
+	if err := writeSnapshot(m.o.FS, m.path(offset), data, false); err != nil {
+		return fmt.Errorf("write producer snapshot: %w", err)
+	}
+	return nil
+}
+
+// Restore durably writes a snapshot from elsewhere, and loads it. Call it after [Manager.TruncateFully].
+func (m *Manager) Restore(offset int64, data []byte, nowMs int64) error {
+	m.list(offset)
+	if err := writeSnapshot(m.o.FS, m.path(offset), data, true); err != nil {
+		return fmt.Errorf("write producer snapshot: %w", err)
+	}
+	return m.load(offset, nowMs)
+}
+
+func (m *Manager) list(offset int64) {
+	if i, found := slices.BinarySearch(m.snapshots, offset); !found {
+		m.snapshots = slices.Insert(m.snapshots, i, offset)
+	}
 }
 
 // writeSnapshot needs no atomic rename: the checksum reveals a partial write, and the previous snapshot is used then.

@@ -1,0 +1,140 @@
+package commitlog
+
+import (
+	"time"
+
+	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/segment"
+)
+
+// A log that copies its segments has two kinds of retention. Its owner deletes remote segments and raises the log start
+// offset. The log itself deletes local segments by the limits of [Config.Local], but only those that complete copies
+// cover, and leaves the log start offset, the leader epochs and the producers alone.
+
+// coveredTo returns the end of the offsets from the offset from on that the copies hold without a gap, or from.
+func coveredTo(copies []segment.Remote, from int64) int64 {
+	for _, c := range copies {
+		if c.Base > from {
+			break
+		}
+		from = max(from, c.Next)
+	}
+	return from
+}
+
+// copiedBelow returns the offset below which local segments are not needed, or 0 while the tier is unknown.
+func (l *Log) copiedBelow() int64 {
+	copied, err := l.Copied()
+	if err != nil {
+		return 0
+	}
+	return coveredTo(copied.Segments, l.LocalStartOffset())
+}
+
+// secureLocalStart finds the segment that will be the first after an expiry, and returns its base offset, or 0 if no
+// segment can go. It makes that segment and the producer snapshot before it durable, because after a crash they are all
+// that tells where the log goes on and what its producers have written.
+func (l *Log) secureLocalStart(e expiry) (int64, error) {
+	v := l.view.Load()
+	n, err := l.expired(e, len(v.segments))
+	if n = min(n, len(v.segments)-1); err != nil || n == 0 {
+		return 0, err
+	}
+	base := v.segments[n].BaseOffset()
+	if _, err := l.snapshotBefore(v, n); err != nil {
+		if l.outdated(v, err) {
+			return 0, nil
+		}
+		return 0, closedError(err)
+	}
+	if err := l.flushTo(base, false); err != nil {
+		return 0, err
+	}
+	return base, l.syncSnapshot(base)
+}
+
+func (l *Log) syncSnapshot(offset int64) error {
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	if l.closed.Load() {
+		return ErrClosed
+	}
+	err := producerstate.SyncSnapshot(l.o.FS, l.Dir(), offset)
+	if err == nil {
+		err = l.o.FS.SyncDir(l.Dir())
+	}
+	if err != nil {
+		return l.failUnlessFull("delete segments of "+l.name, err)
+	}
+	return nil
+}
+
+// rollExpired rolls the active segment if it is the only one and has passed the local limits, so that the records of an
+// idle log get copied too.
+func (l *Log) rollExpired(now time.Time) error {
+	l.mu.Lock()
+	defer l.unlock()
+	v, cfg := l.view.Load(), l.cfg.Load()
+	if err := l.writable(); err != nil || !cfg.Copies() || len(v.segments) > 1 {
+		return err
+	}
+	for _, why := range []Reason{TooLarge, TooOld} {
+		n, err := l.expired(expiry{why: why, now: now, cfg: cfg.Local(), below: v.end}, 1)
+		if err == nil && n > 0 {
+			err = l.roll(v.end)
+		}
+		if err != nil && !IsFull(err) {
+			return l.fail("roll "+l.name, err)
+		}
+		if n > 0 {
+			break
+		}
+	}
+	return nil
+}
+
+// Backlog is the part of a log that is not in remote storage.
+type Backlog struct {
+	// Segments and Bytes count the inactive segments. They wait for a copy.
+	Segments int
+	Bytes    int64
+	// ActiveBytes is the size of the active segment.
+	ActiveBytes int64
+	// From is the first offset of a local segment that no complete copy holds, and at least the log start offset.
+	From int64
+}
+
+// Uncopied measures the local segments that complete copies do not cover. It returns [ErrTierUnknown] or I/O errors.
+func (l *Log) Uncopied() (Backlog, error) {
+	for {
+		v := l.view.Load()
+		copied, err := l.Copied()
+		if err != nil {
+			return Backlog{}, err
+		}
+		b, err := backlogOf(v, max(l.StartOffset(), v.segments[0].BaseOffset()), copied.Segments)
+		if !l.outdated(v, err) {
+			return b, err
+		}
+	}
+}
+
+func backlogOf(v *view, start int64, copies []segment.Remote) (Backlog, error) {
+	b := Backlog{ActiveBytes: v.endPos, From: coveredTo(copies, start)}
+	for i := v.floor(b.From); i < len(v.segments)-1; i++ {
+		from := max(v.segments[i].BaseOffset(), start)
+		for len(copies) > 0 && copies[0].Next <= from {
+			copies = copies[1:]
+		}
+		if coveredTo(copies, from) >= v.segments[i+1].BaseOffset() {
+			continue
+		}
+		size, err := v.segments[i].Size()
+		if err != nil {
+			return Backlog{}, err
+		}
+		b.Segments++
+		b.Bytes += size
+	}
+	return b, nil
+}

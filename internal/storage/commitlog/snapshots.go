@@ -1,0 +1,62 @@
+package commitlog
+
+import (
+	"errors"
+	"io/fs"
+
+	"tidemark/internal/storage/producerstate"
+	"tidemark/vfs"
+)
+
+// snapshotBefore returns the producer snapshot at the base offset of segment i. If the file is missing or bad, it
+// replays the local segments before, and stores the result for the next caller. The caller holds no lock.
+func (l *Log) snapshotBefore(v *view, i int) ([]byte, error) {
+	base := v.segments[i].BaseOffset()
+	data, err := vfs.ReadFile(l.o.FS, l.path(producerstate.SnapshotName(base)))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	if _, err := producerstate.DecodeSnapshot(data); err == nil {
+		return data, nil
+	}
+	l.o.Logger.Info("rebuilding a producer snapshot for remote storage", "offset", base)
+	if data, err = l.replayBefore(v, i); err != nil {
+		return nil, err
+	}
+	return data, l.addSnapshot(v, base, data)
+}
+
+// replayBefore runs on an overlay, so the snapshots on disk stay as they are.
+func (l *Log) replayBefore(v *view, i int) ([]byte, error) {
+	found, err := l.list()
+	if err != nil {
+		return nil, err
+	}
+	before, err := l.acquireBefore(v.segments[i])
+	if err != nil {
+		return nil, err
+	}
+	defer release(before)
+	replay := replayer{log: &l.Reader, producers: l.newProducers(vfs.Overlay(l.o.FS), found.snapshots)}
+	if err := replay.load(before, 0, v.segments[i].BaseOffset()); err != nil {
+		return nil, err
+	}
+	return producerstate.EncodeSnapshot(replay.producers.ActiveProducers()), nil
+}
+
+// addSnapshot stores a snapshot that was rebuilt from view v, unless the disk is full. It returns errGone if segments
+// have gone since, because the replay may then have missed them.
+func (l *Log) addSnapshot(v *view, offset int64, data []byte) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.writable(); err != nil {
+		return err
+	}
+	if now := l.view.Load(); now.generation != v.generation || now.segments[0] != v.segments[0] {
+		return errGone
+	}
+	if err := l.writer.producers.AddSnapshot(offset, data); err != nil && !IsFull(err) {
+		return l.fail("write a producer snapshot of "+l.name, err)
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package commitlog
+
+import (
+	"fmt"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/segment"
+)
+
+// startAtOpen returns the log start offset of a log whose first segment begins at first.
+//
+// A tiered log takes the checkpoint's word, even if its leader epochs begin later. They may have been lost, and a
+// start that is too high would have remote segments deleted. Without a line, tiering was switched on just before a
+// crash or the checkpoint is lost. The epochs then tell, because they go when the start rises.
+//
+// Kafka starts at 0 without a line.
+func (l *Log) startAtOpen(first int64) int64 {
+	if !l.Tiered() {
+		return max(l.o.StartOffset, first)
+	}
+	if l.o.StartListed {
+		return l.o.StartOffset
+	}
+	if e, known := l.epochs.Earliest(); known {
+		first = min(first, e.StartOffset)
+	}
+	return max(l.o.StartOffset, first)
+}
+
+// switchTiering replaces the configs if they switch remote storage on or off. Either way, the log and its leader
+// epochs begin at the local start afterwards.
+func (l *Log) switchTiering(c *Config) {
+	l.mu.Lock()
+	defer l.unlock()
+	defer l.cfg.Store(c) // last, so that no reader finds a start below the first segment of a log without tiers
+	if l.writable() != nil || l.Tiered() == c.RemoteStorageEnable {
+		return
+	}
+	l.moveStartInMemory(l.FirstBaseOffset())
+	if !l.HasHoles() {
+		l.epochs.TruncateFromStart(l.StartOffset())
+	}
+	l.writer.epochsPending = l.writer.epochsPending || l.epochs.Dirty()
+	l.afterUnlock(func() {
+		l.startMoved()
+		_ = l.FlushEpochs() // a failure has failed the log
+	})
+}
+
+// ExtendEpochs puts the epochs of remote segments before the known ones, down to the log start offset. It is for a
+// tiered log that has lost its leader-epoch-checkpoint, and could restore only the epochs of its local batches.
+func (l *Log) ExtendEpochs(older []checkpoint.EpochEntry) error {
+	l.mu.Lock()
+	err := l.writable()
+	if err == nil && l.epochs.Prepend(checkpoint.EpochsIn(older, l.StartOffset(), l.EndOffset())) {
+		l.writer.epochsPending = true
+	}
+	l.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return l.FlushEpochs()
+}
+
+// StartFromTier empties the log and continues it at localStart, after a remote segment with the given leader epochs and
+// producer snapshot. start is the leader's log start offset. If the arguments are invalid, the log stays as it is.
+//
+// A crash leaves a beginning of the old log, an empty log without epochs, or the complete new one.
+func (l *Log) StartFromTier(start, localStart int64, epochs []checkpoint.EpochEntry, snapshot []byte) error {
+	if !l.Tiered() || start < 0 || start > localStart {
+		return fmt.Errorf("%s cannot continue at offset %d with the log start offset %d while remote.storage.enable is %t",
+			l.name, localStart, start, l.Tiered())
+	}
+	if _, err := producerstate.DecodeSnapshot(snapshot); err != nil {
+		return fmt.Errorf("the remote producer snapshot of %s at offset %d: %w", l.name, localStart, err)
+	}
+	if epochs = checkpoint.EpochsIn(epochs, start, localStart); len(epochs) == 0 && start < localStart {
+		return fmt.Errorf("the remote segment of %s before offset %d has no leader epoch", l.name, localStart)
+	}
+	return l.continueAfter(remotePart{start, localStart, epochs, snapshot})
+}
+
+func (l *Log) continueAfter(p remotePart) error {
+	l.lockAll()
+	defer l.unlockAll()
+	if err := l.writable(); err != nil {
+		return err
+	}
+	l.noteTruncation(p.start)
+	if err := l.restartTiered(p, l.dropSegment); err != nil {
+		return l.fail("start from remote storage in "+l.name, err)
+	}
+	return nil
+}
+
+// remotePart is what an empty folder must know of the records [start, end) in remote storage.
+type remotePart struct {
+	start, end int64
+	epochs     []checkpoint.EpochEntry
+	snapshot   []byte // nil if no producer is known
+}
+
+// restartTiered replaces the whole log by an empty segment after a remote part. Whatever lies below the first segment of
+// a tiered log counts as copied and as described by its epochs. So the old segments go from the end, and the new one
+// comes last.
+func (l *Log) restartTiered(p remotePart, drop dropFunc) error {
+	v := l.view.Load()
+	if err := l.dropFromEnd(v.segments, drop); err != nil {
+		return err
+	}
+	if err := l.installRemotePart(p); err != nil {
+		return err
+	}
+	fresh, err := segment.Create(l.env, p.end, l.segmentConfig(l.cfg.Load()))
+	if err != nil {
+		return err
+	}
+	l.start.Store(p.start)
+	l.view.Store(&view{segments: []*segment.Segment{fresh}, end: p.end, generation: v.generation + 1})
+	l.scrub.restart.Store(true)
+	l.holes.Store(nil)
+	l.highWatermark.Store(p.end)
+	l.refreshFirstUnstable()
+	if err := l.o.FS.SyncDir(l.Dir()); err != nil {
+		return err
+	}
+	l.recoveryPoint.Store(p.end)
+	return nil
+}
+
+// installRemotePart durably replaces the leader epochs and the producer state.
+func (l *Log) installRemotePart(p remotePart) error {
+	producers := l.writer.producers
+	if err := producers.TruncateFully(p.end); err != nil {
+		return err
+	}
+	l.epochs.Clear()
+	l.epochs.Prepend(p.epochs)
+	if err := l.epochs.Flush(); err != nil {
+		return err
+	}
+	if p.snapshot != nil {
+		if err := producers.Restore(p.end, p.snapshot, l.now()); err != nil {
+			return err
+		}
+	}
+	return l.o.FS.SyncDir(l.Dir())
+}
