@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 
+	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
@@ -109,7 +110,7 @@ func (m *Member) unfitToLead(image *metadata.Image) (lost map[ownReplica]string,
 			continue
 		}
 		e := logdir.Expected{Partition: r.name, TopicID: r.id.TopicID, BrokerEpoch: checkpoint.UnknownBrokerEpoch,
-			Sole: len(r.Replicas) == 1}
+			Sole: len(r.Replicas) == 1, Tiered: settings.MayHaveBeenTiered(image, r.name.Topic)}
 		if !r.directory.Reserved() {
 			e.Directory = r.directory
 		}

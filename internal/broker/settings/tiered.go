@@ -24,6 +24,14 @@ func TieredTopics(image *metadata.Image) []string {
 
 // IsTiered reports whether a topic is one of [TieredTopics].
 func IsTiered(image *metadata.Image, topic string) bool {
-	return !config.NeverTiered(topic) &&
-		strings.EqualFold(config.Trim(image.Config(metadata.TopicConfigs(topic)).Map()[TieredKey]), "true")
+	return !config.NeverTiered(topic) && isTrue(image, topic, TieredKey)
+}
+
+// MayHaveBeenTiered reports whether a topic is tiered, or has the config that switching this off requires.
+func MayHaveBeenTiered(image *metadata.Image, topic string) bool {
+	return IsTiered(image, topic) || isTrue(image, topic, "remote.log.delete.on.disable")
+}
+
+func isTrue(image *metadata.Image, topic, key string) bool {
+	return strings.EqualFold(config.Trim(image.Config(metadata.TopicConfigs(topic)).Map()[key]), "true")
 }

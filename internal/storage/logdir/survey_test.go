@@ -17,7 +17,7 @@ func surveyAfter(t *testing.T, change func(vfs.FS) error) (*Survey, Expected) {
 	t.Helper()
 	fsys := vfs.NewMem()
 	s := openSet(t, testOptions(fsys, &byHand{}, "/a", "/b"))
-	e := Expected{kafka.TopicPartition{Topic: "t"}, kafka.UUID{1}, s.Directories()[0].ID, 7, false}
+	e := Expected{kafka.TopicPartition{Topic: "t"}, kafka.UUID{1}, s.Directories()[0].ID, 7, false, false}
 	log, err := s.Create(e.Partition, e.TopicID, commitlog.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
