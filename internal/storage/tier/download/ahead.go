@@ -15,8 +15,11 @@ const (
 	maxWindow   = 64 << 20
 	// windowRequests is the number of requests into which a window is cut. They run side by side.
 	windowRequests = 4
-	// maxSkip is how far a call may jump forward and still be in order, as when it reads only the headers of batches.
-	maxSkip = 64 << 10
+	// A call that reads only the headers of batches hops forward. Short hops are in order. Long ones are so only after
+	// freeHops of them, because a look-up makes a few too.
+	shortHop = 64 << 10
+	longHop  = 2 << 20
+	freeHops = 4
 	// inOrderCalls is how many calls must continue each other before their prefetched bytes count as read in order.
 	// One or two are look-ups.
 	inOrderCalls = 3
@@ -35,6 +38,7 @@ type stream struct {
 	unasked    int64 // the bytes of [start, end) that no Prefetch had asked for
 	call       *byte // the last file that moved it
 	calls      int
+	hops       int   // the long ones of that call
 	moved      int64 // when, counted in the moves of all streams
 
 	ordered int64 // the end of what was read ahead
@@ -63,7 +67,10 @@ func (f *File) follow(e *entry, from, to int64) {
 	defer c.mu.Unlock()
 	s := c.streamOf(e, f.call, from, to)
 	if s.call != f.call {
-		s.call, s.calls = f.call, s.calls+1
+		s.call, s.calls, s.hops = f.call, s.calls+1, 0
+	}
+	if from > max(s.end+shortHop, s.ordered) && s.hops < freeHops {
+		s.start, s.end, s.unasked, s.hops = from, from, 0, s.hops+1
 	}
 	run := s.run() // without this read: the first one says nothing about the reader, however large it is
 	if from < f.prefetchFrom || from >= f.prefetchedTo {
@@ -88,7 +95,7 @@ func (f *File) follow(e *entry, from, to int64) {
 // streamOf returns the longest stream that a read continues, or a new one. It removes the others that it continues.
 func (c *Cache) streamOf(e *entry, call *byte, from, to int64) *stream {
 	continues := func(s *stream) bool {
-		return s.end < to && (from <= max(s.end, s.ordered) || s.call == call && from <= s.end+maxSkip)
+		return s.end < to && (from <= s.end || s.call == call && from <= s.end+longHop)
 	}
 	var best *stream
 	for _, s := range e.streams {
