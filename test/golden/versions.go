@@ -20,3 +20,6 @@ func OlderKafka(t testing.TB, version string) string {
 	}
 	return dir
 }
+
+// TieredDir returns the folder of the case with tiered storage, which package tiertest reads.
+func TieredDir() string { return filepath.Join(ownDir(), "tiered") }

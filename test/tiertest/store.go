@@ -5,8 +5,12 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"testing"
 
@@ -82,4 +86,33 @@ func KeyPair(t testing.TB, id string) tier.KeyPair {
 func pairIn(dir, id string) tier.KeyPair {
 	return tier.KeyPair{PublicFile: filepath.Join(dir, id+".public.pem"),
 		PrivateFile: filepath.Join(dir, id+".private.pem")}
+}
+
+// Properties returns the keys of server.properties that say how segments are written and which key pairs open them.
+// The plug-in and Tidemark both take them. The plug-in reads encrypted segments only while it encrypts new ones.
+func Properties(s tier.Settings) map[string]string {
+	own := map[string]string{
+		"chunk.size":                    strconv.Itoa(int(s.ChunkBytes)),
+		"compression.enabled":           strconv.FormatBool(s.Compress),
+		"compression.heuristic.enabled": strconv.FormatBool(s.CompressPlainOnly),
+		"encryption.enabled":            strconv.FormatBool(s.EncryptWith != ""),
+
+		"key.prefix":                     s.KeyPrefix,
+		"custom.metadata.fields.include": strings.Join(s.CustomFields, ","),
+	}
+	if s.EncryptWith != "" {
+		own["encryption.key.pair.id"] = s.EncryptWith
+		own["encryption.key.pairs"] = strings.Join(slices.Sorted(maps.Keys(s.KeyPairs)), ",")
+		for id, pair := range s.KeyPairs {
+			own["encryption.key.pairs."+id+".public.key.file"] = pair.PublicFile
+			own["encryption.key.pairs."+id+".private.key.file"] = pair.PrivateFile
+		}
+	}
+	properties := make(map[string]string)
+	for key, value := range own {
+		if value != "" {
+			properties["rsm.config."+key] = value
+		}
+	}
+	return properties
 }
