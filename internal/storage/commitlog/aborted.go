@@ -3,7 +3,6 @@ package commitlog
 import (
 	"errors"
 	"io/fs"
-	"math"
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/producerstate"
@@ -32,21 +31,85 @@ func (r *Reader) abortedForRead(v *view, i int, offset, pos int64) ([]index.Abor
 // collectAborted returns the aborted transactions that overlap [from, to) and end in one of the segments. The first
 // segment must contain from.
 func (r *Reader) collectAborted(segments []*segment.Segment, from, to int64) ([]index.AbortedTxn, error) {
-	out := []index.AbortedTxn{}
-	for n, s := range segments {
-		if n > 0 && s.BaseOffset() >= to && !s.TxnsReady() && r.oldestOpenTxn(s) >= to {
-			break // every transaction in the range has ended, so the indexes of this segment need no check
-		}
-		txns, done, err := s.CollectAborted(from, to)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, txns...)
-		if done {
-			break
+	a := abortSearch{log: r, from: from, to: to, found: []index.AbortedTxn{}}
+	err := a.visitAll(segments)
+	return a.found, err
+}
+
+// collectAborted is [Reader.collectAborted] for a read of s, which is segment i of the remote range.
+func (t Tiers) collectAborted(v *view, p *remoteRange, i int, s *segment.Segment, from, to int64,
+) ([]index.AbortedTxn, error) {
+	a := abortSearch{log: t.log, from: from, to: to, found: []index.AbortedTxn{}}
+	err := a.visit(s)
+	for i++; err == nil && !a.done && i <= len(p.segments); i++ {
+		if missing := p.missingBefore(i, from); missing != nil {
+			a.unasked = t.open(p, i-1)
+			if err = a.askSnapshot(); err == nil && !a.done {
+				err = missing // the marker may be among those offsets
+			}
+		} else if i < len(p.segments) && !p.segments[i].NoAborts {
+			err = a.visit(t.open(p, i))
 		}
 	}
-	return out, nil
+	if err == nil {
+		err = a.visitAll(v.segments)
+	}
+	return a.found, err
+}
+
+// abortSearch collects the aborted transactions that overlap [from, to), from segments in the order of the log.
+type abortSearch struct {
+	log      *Reader
+	from, to int64
+	found    []index.AbortedTxn
+	done     bool // every transaction that began before to has ended
+
+	// unasked is the last remote segment that was used. Its producer snapshot costs one request, and may spare all
+	// later ones.
+	unasked *segment.Segment
+}
+
+func (a *abortSearch) visitAll(segments []*segment.Segment) error {
+	for _, s := range segments {
+		if err := a.visit(s); err != nil || a.done {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *abortSearch) visit(s *segment.Segment) error {
+	switch {
+	case a.done:
+	case !s.IsRemote():
+		// If every transaction in the range has ended, the indexes of this segment need no check.
+		a.done = s.BaseOffset() >= a.to && !s.TxnsReady() && a.log.oldestOpenTxn(s) >= a.to
+	case s.Description().NoAborts && a.unasked != nil:
+		return nil
+	default:
+		if err := a.askSnapshot(); err != nil {
+			return err
+		}
+		a.unasked = s
+	}
+	if a.done {
+		return nil
+	}
+	txns, done, err := s.CollectAborted(a.from, a.to)
+	if err == nil && a.log.Tiered() && s.Deleted() {
+		return errGone // without its files, it would seem to have no aborts
+	}
+	a.found, a.done = append(a.found, txns...), done
+	return err
+}
+
+func (a *abortSearch) askSnapshot() error {
+	if a.unasked == nil {
+		return nil
+	}
+	first, err := a.unasked.OpenTxnAtEnd()
+	a.done = first >= a.to
+	return err
 }
 
 // oldestOpenTxn returns the first offset of the oldest transaction that was open at the start of s: math.MaxInt64 if
@@ -59,15 +122,7 @@ func (r *Reader) oldestOpenTxn(s *segment.Segment) int64 {
 	first := int64(-1)
 	data, err := vfs.ReadFile(r.o.FS, r.path(producerstate.SnapshotName(s.BaseOffset())))
 	if err == nil {
-		var entries []producerstate.Entry
-		if entries, err = producerstate.DecodeSnapshot(data); err == nil {
-			first = math.MaxInt64
-			for _, e := range entries {
-				if e.CurrentTxnFirstOffset >= 0 {
-					first = min(first, e.CurrentTxnFirstOffset)
-				}
-			}
-		}
+		first, err = producerstate.OldestOpenTxn(data)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		r.o.Logger.Warn("a producer snapshot cannot be read", "segment", s.BaseOffset(), "error", err)

@@ -26,6 +26,15 @@
 // out segments to copy (upload.go), asks its [Tier] which ones are copied before it deletes any (localretention.go), and
 // can continue after a remote segment (tierstart.go).
 //
+// The offsets from the log start offset up to the first local segment lie in remote storage alone. The
+// view has only the local segments. For the others a call asks the log's [Tier], which answers from memory. A Reader
+// never waits for the store: it returns [ErrRemote], and the caller repeats the call on [Reader.Tiers] without its
+// locks. That opens the remote segments that it needs for this one call (tiers*.go). Offsets that no segment holds are
+// an error, because passing over them would look like a log without those records.
+//
+// The offline tools instead show remote segments as files of the folder, with Options.Described. They are then part of
+// the view.
+//
 // # Concurrency
 //
 // Unless its comment says otherwise, any method may be called from any goroutine. The lock order is Log.flushMu,

@@ -1,9 +1,11 @@
 package commitlog
 
 import (
+	"context"
 	"io/fs"
 	"slices"
 
+	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -62,6 +64,13 @@ func (r *Reader) openSegments(found *listing) []*segment.Segment {
 
 // openSegment returns segment i of a listing without touching its files.
 func (r *Reader) openSegment(found *listing, i int) *segment.Segment {
+	if d, remote := r.described(found, i); remote {
+		earlier := int64(index.Unknown)
+		if before, remote := r.described(found, i-1); remote {
+			earlier = before.LargestTimestamp
+		}
+		return segment.OpenRemote(context.Background(), r.env, d, earlier)
+	}
 	c := r.segmentConfig(r.cfg.Load())
 	c.PreallocateBytes = 0
 	s := segment.Open(r.env, found.logs[i], c, found.present[found.logs[i]])
@@ -69,4 +78,15 @@ func (r *Reader) openSegment(found *listing, i int) *segment.Segment {
 		s.SetLimit(found.logs[i+1])
 	}
 	return s
+}
+
+// described asks Options.Described for segment i of a listing. A remote segment ends where the next one begins.
+func (r *Reader) described(found *listing, i int) (d segment.Remote, remote bool) {
+	if r.o.Described == nil || !r.offline || i < 0 {
+		return d, false
+	}
+	if d, remote = r.o.Described(found.logs[i]); remote && i+1 < len(found.logs) {
+		d = d.Until(found.logs[i+1])
+	}
+	return d, remote
 }

@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"errors"
+
 	"tidemark/internal/storage/segment"
 )
 
@@ -29,15 +31,31 @@ type Found = segment.Found
 //
 // Kafka stops at that segment even if its matching records are below the log start offset. This look-up continues with
 // the next segment, so it never misses a record.
+//
+// If the descriptions of the remote segments allow a match there, the error is [ErrRemote].
 func (r *Reader) OffsetForTime(ts, upTo int64, trace *Trace) (Found, bool, error) {
+	return r.own().OffsetForTime(ts, upTo, trace)
+}
+
+// OffsetForTime is [Reader.OffsetForTime].
+func (t Tiers) OffsetForTime(ts, upTo int64, trace *Trace) (f Found, ok bool, err error) {
 	if trace == nil {
 		trace = new(Trace)
 	}
-	for {
+	for r := t.log; ; {
 		trace.reset()
 		v := r.view.Load()
-		f, ok, err := r.searchTime(v, ts, upTo, trace)
-		if r.outdated(v, err) {
+		p, err := r.remoteRange(v)
+		if err != nil {
+			return Found{}, false, err
+		}
+		if f, ok, err = t.searchRemoteTime(&p, ts, upTo, trace); !ok && err == nil {
+			f, ok, err = r.searchTime(v, ts, upTo, trace)
+		}
+		if errors.Is(err, ErrRemote) {
+			return Found{}, false, err
+		}
+		if t.outdated(v, &p, err) {
 			continue
 		}
 		m := r.o.Metrics
@@ -46,7 +64,7 @@ func (r *Reader) OffsetForTime(ts, upTo int64, trace *Trace) (Found, bool, error
 		m.SegmentsSearched.Add(int64(trace.SegmentsSearched))
 		m.BytesScanned.Add(trace.BytesScanned)
 		r.afterRead()
-		return f, ok, closedError(err)
+		return f, ok && f.Offset < upTo, closedError(err)
 	}
 }
 
@@ -92,7 +110,7 @@ func (r *Reader) searchSegment(v *view, i int, ts, from int64, trace *Trace) (Fo
 		return Found{}, false, err
 	}
 	trace.SegmentsSearched++
-	trace.SegmentBase = s.BaseOffset()
+	trace.SegmentBase, trace.Remote = s.BaseOffset(), s.IsRemote()
 	return s.OffsetForTime(ts, from, end, &trace.Trace)
 }
 
@@ -100,12 +118,20 @@ func (r *Reader) searchSegment(v *view, i int, ts, from int64, trace *Trace) (Fo
 // that record is at or above upTo.
 //
 // As in Kafka, records below the log start offset count until their segment is deleted.
-func (r *Reader) MaxTimestamp(upTo int64) (Found, bool, error) {
-	for {
+// If the descriptions of the remote segments allow that record to be there, the error is [ErrRemote].
+func (r *Reader) MaxTimestamp(upTo int64) (Found, bool, error) { return r.own().MaxTimestamp(upTo) }
+
+// MaxTimestamp is [Reader.MaxTimestamp].
+func (t Tiers) MaxTimestamp(upTo int64) (f Found, ok bool, err error) {
+	for r := t.log; ; {
 		v := r.view.Load()
+		p, err := r.remoteRange(v)
+		if err != nil {
+			return Found{}, false, err
+		}
 		lowered := r.env.Lowered()
-		f, ok, err := r.searchMax(v)
-		if r.outdated(v, err) || lowered != r.env.Lowered() {
+		f, ok, err = t.searchMax(v, &p)
+		if t.outdated(v, &p, err) || lowered != r.env.Lowered() {
 			continue
 		}
 		r.afterRead()
@@ -113,10 +139,14 @@ func (r *Reader) MaxTimestamp(upTo int64) (Found, bool, error) {
 	}
 }
 
-func (r *Reader) searchMax(v *view) (Found, bool, error) {
-	i, err := r.newestSegment(v)
+func (t Tiers) searchMax(v *view, p *remoteRange) (Found, bool, error) {
+	r := t.log
+	i, largest, err := r.newestSegment(v)
 	if err != nil {
 		return Found{}, false, err
+	}
+	if f, ok, err := t.searchRemoteMax(p, largest); ok || err != nil {
+		return f, ok, err
 	}
 	s := v.segments[i]
 	if !r.acquire(v, s) {

@@ -58,15 +58,15 @@ func (r *Reader) firstReaching(v *view, first int, ts int64, trace *Trace) (int,
 	}), err
 }
 
-// newestSegment returns the first segment that has the largest timestamp of the log.
-func (r *Reader) newestSegment(v *view) (int, error) {
+// newestSegment returns the first segment that has the largest timestamp of the view, and that timestamp.
+func (r *Reader) newestSegment(v *view) (newest int, largest int64, err error) {
 	last := len(v.segments) - 1
 	first := max(v.floor(r.StartOffset()), 0) + 1
 	running, err := r.runningMaxima(v, first, math.MaxInt64)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	newest, largest := 0, int64(math.MinInt64)
+	largest = math.MinInt64
 	for i := 0; i <= last; i++ {
 		if n := len(running); i == first && n > 0 { // the running maxima stand for these segments
 			if running[n-1] > largest {
@@ -76,11 +76,11 @@ func (r *Reader) newestSegment(v *view) (int, error) {
 		}
 		one, err := v.segments[i].Largest()
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		if one > largest {
 			newest, largest = i, one
 		}
 	}
-	return newest, nil
+	return newest, largest, nil
 }

@@ -47,6 +47,9 @@ func (r *Reader) loadOffline() error {
 	}
 	r.view.Store(&view{segments: segments, end: end, endPos: endPos})
 	r.start.Store(max(r.o.StartOffset, segments[0].BaseOffset()))
+	if r.Tiered() && r.o.Tier != nil {
+		r.start.Store(r.o.StartOffset)
+	}
 	return nil
 }
 
@@ -115,7 +118,7 @@ func (r *Reader) describeListed(found *listing, i int) (SegmentInfo, error) {
 		next = found.logs[i+1]
 	}
 	info, err := describeSegment(s, size)
-	info.NextOffset, info.Active = next, active
+	info.NextOffset, info.Active = next, active && !info.Remote
 	return info, errors.Join(err, s.Unload())
 }
 

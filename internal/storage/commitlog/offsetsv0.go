@@ -78,12 +78,15 @@ func belowHighWatermark(offsets []int64, highWatermark int64) []int64 {
 }
 
 // LegacyOffsets applies the function [LegacyOffsets] to this log; see [LegacyQuery] for the arguments. It reads the
-// modification time of every segment from disk.
+// modification time of every local segment from disk. For a remote one, the largest timestamp stands in.
 func (r *Reader) LegacyOffsets(ts int64, limit int, hw int64) ([]int64, error) {
 	for {
 		v := r.view.Load()
 		q := LegacyQuery{
 			LogStart: r.StartOffset(), LogEnd: v.end, NowMs: r.now(), Timestamp: ts, Max: limit, HighWatermark: hw,
+		}
+		if err := r.legacyRemote(v, &q); err != nil {
+			return nil, err
 		}
 		err := r.legacySegments(v, &q)
 		if r.outdated(v, err) {
@@ -94,6 +97,26 @@ func (r *Reader) LegacyOffsets(ts int64, limit int, hw int64) ([]int64, error) {
 		}
 		return LegacyOffsets(q), nil
 	}
+}
+
+// legacyRemote adds the remote segments. The earliest and the latest offset do not depend on them, so they are answered
+// even while those segments are unknown.
+func (r *Reader) legacyRemote(v *view, q *LegacyQuery) error {
+	if q.LogStart >= v.segments[0].BaseOffset() || !r.Tiered() {
+		return nil
+	}
+	if q.Timestamp == EarliestTimestamp || q.Timestamp == LatestTimestamp && q.Max <= len(v.segments) {
+		q.Segments = []LegacySegment{{BaseOffset: q.LogStart}}
+		return nil
+	}
+	p, err := r.remoteRange(v)
+	if err != nil || p.start >= p.local {
+		return err
+	}
+	for _, d := range p.segments {
+		q.Segments = append(q.Segments, LegacySegment{d.Base, d.LargestTimestamp, d.SizeBytes})
+	}
+	return p.whole()
 }
 
 func (r *Reader) legacySegments(v *view, q *LegacyQuery) error {

@@ -47,7 +47,7 @@ type Options struct {
 	Tier Tier
 	// Described is for [OpenReader] and [EachSegment], if FS shows remote segments as files of the folder. It returns
 	// the description of such a segment, and false for a local one. The segment is then read through the description's
-	// Files or, if that is nil, through FS. It may be nil.
+	// Files. A gap between segments is passed over, as in any folder. Described may be nil.
 	Described func(base int64) (segment.Remote, bool)
 
 	// Idle means that the log will probably not be used soon, so Open leaves no file of its last segment open.

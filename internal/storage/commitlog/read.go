@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -83,12 +85,20 @@ func (s *Slice) Bytes() ([]byte, error) { return s.AppendTo(nil) }
 //
 // An offset outside [log start offset, log end offset] gives an *[OffsetOutOfRangeError]. Any other offset at or above
 // UpTo gives an empty slice. If the batch at offset is damaged, the error wraps [ErrCorruptMessage] and a
-// *record.CorruptError; a read that starts earlier ends before the damage. All other errors are I/O errors.
+// *record.CorruptError; a read that starts earlier ends before the damage. An offset that only remote storage has gives
+// [ErrRemote] or [ErrTierUnknown]. All other errors are I/O errors.
 func (r *Reader) Read(offset int64, o ReadOptions) (Slice, error) {
+	if r.tier.shown != nil {
+		return r.tier.shown.Read(offset, o)
+	}
 	for {
 		v := r.view.Load()
 		if start := r.StartOffset(); offset < start || offset > v.end {
 			return Slice{}, &OffsetOutOfRangeError{Requested: offset, Start: start, End: v.end}
+		}
+		if offset < v.segments[0].BaseOffset() && offset < o.UpTo && r.Tiered() {
+			_, err := r.remoteRange(v)
+			return Slice{}, cmp.Or(err, ErrRemote)
 		}
 		s, err := r.readView(v, offset, o)
 		if !r.outdated(v, err) {
@@ -99,14 +109,18 @@ func (r *Reader) Read(offset int64, o ReadOptions) (Slice, error) {
 	}
 }
 
-func (r *Reader) readView(v *view, offset int64, o ReadOptions) (Slice, error) {
+func emptySlice(o ReadOptions) Slice {
 	empty := Slice{SegmentBase: -1}
 	if o.Isolation == ReadCommitted {
 		empty.AbortedTxns = []index.AbortedTxn{}
 	}
+	return empty
+}
+
+func (r *Reader) readView(v *view, offset int64, o ReadOptions) (Slice, error) {
 	upTo := min(o.UpTo, v.end)
 	if offset >= upTo {
-		return empty, nil
+		return emptySlice(o), nil
 	}
 	for i := max(v.floor(offset), 0); i < len(v.segments) && v.segments[i].BaseOffset() < upTo; i++ {
 		s, found, err := r.readSegment(v, i, offset, upTo, o)
@@ -114,7 +128,7 @@ func (r *Reader) readView(v *view, offset int64, o ReadOptions) (Slice, error) {
 			return s, err
 		}
 	}
-	return empty, nil
+	return emptySlice(o), nil
 }
 
 // readSegment reads from segment i. found is false if the segment has no batch at or after offset.
@@ -133,9 +147,16 @@ func (r *Reader) readSegment(v *view, i int, offset, upTo int64, o ReadOptions) 
 	if err != nil {
 		return out, false, err
 	}
-	at, size, err := r.findIn(v, i, offset, upTo, end, o)
+	part, err := r.findIn(v, i, offset, upTo, end, o)
+	at, size := part.first, part.size
 	if err != nil || at.SizeBytes == 0 {
 		return out, false, err
+	}
+	if s.IsRemote() {
+		if out = part.inMemory(s.BaseOffset(), o); o.Isolation == ReadCommitted && size > 0 {
+			out.AbortedTxns, err = r.collectAborted(v.segments[i:], offset, part.loaded.Next)
+		}
+		return out, err == nil, err
 	}
 	if o.Isolation == ReadCommitted {
 		if out.AbortedTxns, err = r.abortedForRead(v, i, offset, at.Pos+size); err != nil {
@@ -157,36 +178,59 @@ func (r *Reader) readSegment(v *view, i int, offset, upTo int64, o ReadOptions) 
 	return out, true, nil
 }
 
-// findIn returns the first batch of a read in segment i, and how many bytes from there are visible and proven. The
-// Location is zero if there is no such batch.
-func (r *Reader) findIn(v *view, i int, offset, upTo, end int64, o ReadOptions) (segment.Location, int64, error) {
+// readPart is the part of a segment that a read returns.
+type readPart struct {
+	first  segment.Location // zero if there is no batch to read
+	size   int64            // bytes from there that are visible and proven
+	loaded segment.Loaded   // those bytes, if the segment is remote
+}
+
+func (p *readPart) inMemory(base int64, o ReadOptions) Slice {
+	out := emptySlice(o)
+	if out.SegmentBase = base; p.size > 0 {
+		out.File = memoryRange{bytes.NewReader(p.loaded.Bytes), p.first.Pos}
+		out.Pos, out.SizeBytes, out.FirstBatchCut = p.first.Pos, int(p.size), p.size < p.first.SizeBytes
+	}
+	return out
+}
+
+// prove cuts the part before the first damage.
+func (p *readPart) prove(s *segment.Segment, end int64) (err error) {
+	pos := p.first.Pos
+	if s.IsRemote() {
+		p.loaded, err = s.Load(p.first, pos+p.size, end)
+		p.size = int64(len(p.loaded.Bytes))
+		return err
+	}
+	good, err := s.Prove(pos, pos+p.size, end)
+	p.size = good - pos
+	return err
+}
+
+// findIn returns the part of segment i that a read returns.
+func (r *Reader) findIn(v *view, i int, offset, upTo, end int64, o ReadOptions) (readPart, error) {
 	s := v.segments[i]
 	for bad := int64(-1); ; {
 		at, found, err := s.Find(offset, end)
 		if err != nil || !found {
-			return segment.Location{}, 0, damaged(err)
+			return readPart{}, damaged(err)
 		}
 		visible, err := r.visibleEnd(v, i, upTo, end)
 		if err != nil {
-			return at, 0, err
+			return readPart{}, err
 		}
-		size := int64(max(o.MaxBytes, 0))
+		part := readPart{first: at, size: int64(max(o.MaxBytes, 0))}
 		if o.MinOneBatch {
-			size = max(size, at.SizeBytes)
+			part.size = max(part.size, at.SizeBytes)
 		}
-		size = max(min(size, visible-at.Pos), 0)
-		if size == 0 {
-			return at, 0, nil
+		if part.size = max(min(part.size, visible-at.Pos), 0); part.size == 0 {
+			return part, nil
 		}
-		good, err := s.Prove(at.Pos, at.Pos+size, end)
-		if err != nil {
-			return at, 0, err
-		}
-		if good > at.Pos {
-			return at, good - at.Pos, nil
+		if err := part.prove(s, end); err != nil || part.size > 0 {
+			return part, err
 		}
 		if at.Pos == bad {
-			return at, 0, damaged(&record.CorruptError{
+			return readPart{}, damaged(&record.CorruptError{
 				File: s.LogName(), Pos: at.Pos, Offset: at.BaseOffset, Reason: "the batch cannot be read",
 			})
 		}
@@ -203,11 +247,17 @@ func damaged(err error) error {
 }
 
 // visibleEnd returns the position of the first batch in segment i that reaches upTo, or end if there is none.
-func (r *Reader) visibleEnd(v *view, i int, upTo, end int64) (int64, error) {
+func (r *Reader) visibleEnd(v *view, i int, upTo, end int64) (_ int64, err error) {
+	size := end
+	if v.segments[i].IsRemote() {
+		if end, err = v.segments[i].CutSize(); err != nil {
+			return 0, err
+		}
+	}
 	if upTo >= v.end || (i+1 < len(v.segments) && v.segments[i+1].BaseOffset() <= upTo) {
 		return end, nil
 	}
-	at, found, err := v.segments[i].Find(upTo, end)
+	at, found, err := v.segments[i].Find(upTo, size)
 	var c *record.CorruptError
 	if errors.As(err, &c) && c.Pos >= 0 { // upTo is inside damage
 		return min(c.Pos, end), nil

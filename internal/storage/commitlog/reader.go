@@ -138,7 +138,8 @@ func (r *Reader) SizeBytes() (int64, error) {
 	return total, nil
 }
 
-// SegmentInfo describes one segment.
+// SegmentInfo describes one segment. A remote one answers from its description, so its size and its largest timestamp
+// are upper bounds if it has a cut.
 type SegmentInfo struct {
 	BaseOffset       int64
 	NextOffset       int64 // the base of the next segment, or the log end offset
@@ -163,8 +164,8 @@ func (r *Reader) Segments() ([]SegmentInfo, error) {
 		if err != nil {
 			return nil, err
 		}
-		if info.Active = i == len(v.segments)-1; info.Active {
-			info.NextOffset = v.end
+		if i == len(v.segments)-1 {
+			info.NextOffset, info.Active = v.end, !info.Remote
 		} else {
 			info.NextOffset = v.segments[i+1].BaseOffset()
 		}
@@ -192,5 +193,6 @@ func describeSegment(s *segment.Segment, size int64) (SegmentInfo, error) {
 	}
 	return SegmentInfo{
 		BaseOffset: s.BaseOffset(), SizeBytes: size, LargestTimestamp: largest, LastModified: modified,
+		Remote: s.IsRemote(),
 	}, nil
 }

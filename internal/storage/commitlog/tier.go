@@ -51,6 +51,10 @@ func (r *Reader) LocalStartOffset() int64 { return max(r.StartOffset(), r.FirstB
 // tierState is what a Reader remembers for its tier. It stays empty unless the log is tiered.
 type tierState struct {
 	topicID atomic.Pointer[kafka.UUID]
+	env     atomic.Pointer[segment.Env] // see remoteEnv
+	maxima  atomic.Pointer[remoteMaxima]
+
+	shown *Tiers // set only in the result of [Tiers.Reader]
 }
 
 // Copied asks the log's [Tier], with the present leader epochs. A log that is not tiered has no copies. It takes no

@@ -3,37 +3,189 @@ package commitlog
 import (
 	"context"
 	"errors"
+	"log/slog"
+
+	"tidemark/internal/storage/segment"
 )
 
 // Tiers shows the remote and the local segments of a log as one. Its methods are those of [Reader], but they wait for
 // the store instead of returning [ErrRemote], so the caller must hold no lock. They return [ErrTierUnknown] as those
-// do. If the store fails, the context ends, or no segment holds offsets that the log should have, the error wraps
+// do. If the store fails, the context ends, or no segment holds offsets that the answer depends on, the error wraps
 // segment.ErrRemoteFailed.
 type Tiers struct {
 	log *Reader
-	ctx context.Context
+	ctx context.Context // nil for the Reader's own look-ups, which may not wait
 }
 
 // Tiers returns both tiers of the log. ctx ends the requests of all calls. It costs nothing.
-func (r *Reader) Tiers(ctx context.Context) Tiers { return Tiers{log: r, ctx: ctx} }
+func (r *Reader) Tiers(ctx context.Context) Tiers {
+	if r.tier.shown != nil {
+		r = r.tier.shown.log
+	}
+	return Tiers{log: r, ctx: ctx}
+}
+
+// own returns what the look-ups of a Reader work on.
+func (r *Reader) own() Tiers {
+	if r.tier.shown != nil {
+		return *r.tier.shown
+	}
+	return Tiers{log: r}
+}
+
+// open returns segment i for the present call.
+func (t Tiers) open(p *remoteRange, i int) *segment.Segment {
+	return segment.OpenRemote(t.ctx, t.log.remoteEnv(), p.at(i), p.earlier(i))
+}
+
+// remoteEnv returns the environment of the remote segments. It is not that of the local ones, because remote damage is
+// no reason to roll, and because pages of segments that live for one call would only crowd the cache.
+func (r *Reader) remoteEnv() *segment.Env {
+	if env := r.tier.env.Load(); env != nil {
+		return env
+	}
+	env := &segment.Env{
+		Logger: r.o.Logger.With(slog.Bool("remote", true)), Clock: r.o.Clock, Metrics: &r.o.Metrics.Segment,
+		MaxDecompressedBytes: r.o.MaxDecompressedBytes, Memory: r.o.Memory,
+	}
+	r.tier.env.CompareAndSwap(nil, env)
+	return r.tier.env.Load()
+}
 
 // Read is [Reader.Read]. A Slice of a remote segment is in memory, and holds only whole batches unless FirstBatchCut
 // is set.
-func (t Tiers) Read(offset int64, o ReadOptions) (Slice, error) { return t.log.Read(offset, o) }
-
-// OffsetForTime is [Reader.OffsetForTime].
-func (t Tiers) OffsetForTime(ts, upTo int64, trace *Trace) (Found, bool, error) {
-	return t.log.OffsetForTime(ts, upTo, trace)
+func (t Tiers) Read(offset int64, o ReadOptions) (Slice, error) {
+	r := t.log
+	for {
+		if s, err := r.Read(offset, o); !errors.Is(err, ErrRemote) {
+			return s, err
+		}
+		v := r.view.Load()
+		p, err := r.remoteRange(v)
+		if err != nil {
+			return Slice{}, err
+		}
+		if offset < p.start || offset >= p.local {
+			continue // one of the two starts has moved
+		}
+		s, found, err := t.readRemote(v, &p, offset, o)
+		switch {
+		case t.outdated(v, &p, err):
+		case found || err != nil:
+			r.afterRead()
+			return s, closedError(err)
+		default:
+			offset = p.local
+		}
+	}
 }
 
-// MaxTimestamp is [Reader.MaxTimestamp].
-func (t Tiers) MaxTimestamp(upTo int64) (Found, bool, error) { return t.log.MaxTimestamp(upTo) }
-
-// Reader returns a Reader of both tiers for one caller, who need not close it. Its FS shows the remote segments as
-// files of the log's folder. For a log without remote segments, it is the log's own Reader.
-func (t Tiers) Reader() (*Reader, error) {
-	if !t.log.Tiered() {
-		return t.log, nil
+// outdated is [Reader.outdated] for a call that has used remote segments. Their objects may be deleted as soon as the
+// log start offset has passed them.
+func (t Tiers) outdated(v *view, p *remoteRange, err error) bool {
+	if err != nil && (errors.Is(err, ErrRemote) || errors.Is(err, segment.ErrRemoteFailed) && t.isOver()) {
+		return false
 	}
-	return nil, errors.ErrUnsupported
+	return t.log.outdated(v, err) || err != nil && p.start < p.local && t.log.StartOffset() != p.start
+}
+
+func (t Tiers) isOver() bool { return t.ctx != nil && t.ctx.Err() != nil }
+
+// readRemote returns false if no remote segment has a batch at or after offset.
+func (t Tiers) readRemote(v *view, p *remoteRange, offset int64, o ReadOptions) (out Slice, found bool, err error) {
+	upTo := min(o.UpTo, v.end)
+	if o.MaxBytes <= 0 && !o.MinOneBatch {
+		return emptySlice(o), true, nil
+	}
+	for i := p.endingAfter(offset); ; i++ {
+		if offset >= upTo {
+			return emptySlice(o), true, nil
+		}
+		if err := p.missingBefore(i, offset); err != nil || i == len(p.segments) {
+			return Slice{}, false, err
+		}
+		s, d := t.open(p, i), p.at(i)
+		alone := &view{segments: []*segment.Segment{s}, end: d.Next, endPos: d.SizeBytes}
+		part, err := t.log.findIn(alone, 0, offset, upTo, d.SizeBytes, o)
+		if err != nil {
+			return Slice{}, false, err
+		}
+		if part.first.SizeBytes == 0 {
+			offset = d.Next
+			continue
+		}
+		if out = part.inMemory(d.Base, o); o.Isolation == ReadCommitted && part.size > 0 {
+			out.AbortedTxns, err = t.collectAborted(v, p, i, s, offset, part.loaded.Next)
+		}
+		return out, err == nil, err
+	}
+}
+
+// searchRemoteTime returns the first remote record that matches, whether or not it lies below upTo.
+func (t Tiers) searchRemoteTime(p *remoteRange, ts, upTo int64, trace *Trace) (Found, bool, error) {
+	for i := 0; p.start < p.local; i++ {
+		if i == 1 {
+			i = t.log.firstRemoteReaching(p, ts, trace)
+		}
+		if p.nextAfter(i-1) >= upTo {
+			break
+		}
+		if err := t.missingBefore(p, i); err != nil || i == len(p.segments) {
+			return Found{}, false, err
+		}
+		trace.SegmentsConsidered++
+		if p.segments[i].LargestTimestamp < ts {
+			continue
+		}
+		if t.ctx == nil {
+			return Found{}, false, ErrRemote
+		}
+		d := p.at(i)
+		trace.SegmentsSearched++
+		trace.SegmentBase, trace.Remote = d.Base, true
+		if f, ok, err := t.open(p, i).OffsetForTime(ts, p.start, d.SizeBytes, &trace.Trace); ok || err != nil {
+			return f, ok, err
+		}
+	}
+	return Found{}, false, nil
+}
+
+// missingBefore reports a gap before segment i. A caller that may not wait gets ErrRemote instead, so that only those
+// who are ready for a failure of remote storage meet one.
+func (t Tiers) missingBefore(p *remoteRange, i int) error {
+	err := p.missingBefore(i, p.start)
+	if err != nil && t.ctx == nil {
+		return ErrRemote
+	}
+	return err
+}
+
+// searchRemoteMax returns the first remote record with the largest timestamp, unless that is below least. The
+// descriptions give only upper bounds, so it searches the segments in the order of those until none can do better.
+func (t Tiers) searchRemoteMax(p *remoteRange, least int64) (best Found, found bool, err error) {
+	if p.start >= p.local || !t.log.mayReach(p, least) {
+		return Found{}, false, nil
+	}
+	if t.ctx == nil {
+		return Found{}, false, ErrRemote
+	}
+	candidates, err := p.reaching(least)
+	for _, i := range candidates {
+		d := p.at(i)
+		if found && !isBetter(Found{Timestamp: d.LargestTimestamp, Offset: d.Base}, best) {
+			break
+		}
+		f, ok, err := t.open(p, i).MaxTimestamp(d.SizeBytes)
+		if err != nil {
+			return Found{}, false, err
+		}
+		if ok && f.Timestamp >= least && (!found || isBetter(f, best)) {
+			best, found = f, true
+		}
+	}
+	return best, found, err
+}
+
+func isBetter(a, b Found) bool {
+	return a.Timestamp > b.Timestamp || a.Timestamp == b.Timestamp && a.Offset < b.Offset
 }

@@ -14,6 +14,7 @@ type Trace struct {
 	SegmentsConsidered int   // segments whose largest timestamp was compared
 	SegmentsSearched   int   // segments whose indexes and log were read
 	SegmentBase        int64 // of the last segment searched, or -1
+	Remote             bool  // that segment lies in remote storage
 	segment.Trace
 }
 
@@ -45,12 +46,8 @@ func (r *Reader) TraceOffset(offset int64) (Trace, bool, error) {
 }
 
 func (r *Reader) traceIn(s *segment.Segment, offset int64, found segment.Location) (Trace, error) {
-	t := Trace{SegmentsSearched: 1, SegmentBase: s.BaseOffset()}
-	offsets := index.OpenOffsetIndex(index.Options{
-		Files: r.o.Files, Name: r.path(layout.FileName(s.BaseOffset(), layout.OffsetIndex)), BaseOffset: s.BaseOffset(),
-		MaxSizeBytes: int64(r.cfg.Load().SegmentIndexBytes), ReadOnly: true,
-	})
-	e, _, err := offsets.Lookup(offset)
+	t := Trace{SegmentsSearched: 1, SegmentBase: s.BaseOffset(), Remote: s.IsRemote()}
+	e, err := r.offsetEntry(s, offset)
 	if err != nil {
 		return t, err
 	}
@@ -63,5 +60,18 @@ func (r *Reader) traceIn(s *segment.Segment, offset int64, found segment.Locatio
 		}
 	}
 	t.BytesScanned = sc.BytesRead()
-	return t, errors.Join(sc.Err(), offsets.Close())
+	return t, sc.Err()
+}
+
+// offsetEntry reads the index of a local segment by itself, because the segment would first check it against the log.
+func (r *Reader) offsetEntry(s *segment.Segment, offset int64) (index.OffsetEntry, error) {
+	if s.IsRemote() {
+		return s.OffsetFloor(offset, s.Description().SizeBytes)
+	}
+	offsets := index.OpenOffsetIndex(index.Options{
+		Files: r.o.Files, Name: r.path(layout.FileName(s.BaseOffset(), layout.OffsetIndex)), BaseOffset: s.BaseOffset(),
+		MaxSizeBytes: int64(r.cfg.Load().SegmentIndexBytes), ReadOnly: true,
+	})
+	e, _, err := offsets.Lookup(offset)
+	return e, errors.Join(err, offsets.Close())
 }

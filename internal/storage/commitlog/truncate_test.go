@@ -39,7 +39,7 @@ func TestStaleViewRecordsNoDamage(t *testing.T) {
 			return err
 		},
 		"largest timestamp": func(l *Log, v *view) error {
-			_, _, err := l.searchMax(v)
+			_, _, err := l.own().searchMax(v, new(remoteRange))
 			return err
 		},
 		"retention warning": func(l *Log, v *view) error {

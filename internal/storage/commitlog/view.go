@@ -57,6 +57,9 @@ func (r *Reader) acquire(v *view, s *segment.Segment) bool {
 	if !s.Acquire() {
 		return false
 	}
+	if r.tier.shown != nil {
+		r = r.tier.shown.log // only the log itself publishes new views
+	}
 	if r.view.Load().generation != v.generation {
 		s.Release()
 		return false

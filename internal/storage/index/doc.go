@@ -11,6 +11,8 @@
 // Until Trim cuts the file to its entries, their number exists only in memory, so after a crash the index must be
 // rebuilt.
 //
+// An index of a remote segment is read-only, and its search guesses where to read ([Remote]).
+//
 // Concurrency: all methods are safe for concurrent use. Writers exclude each other. Once an index is loaded, readers do
 // not wait for a writer's I/O: they copy the entry count and the generation, and start over if the generation has
 // changed. Lock order: table.wmu, table.mu, then the locks of package filecache.

@@ -42,6 +42,11 @@ type OffsetIndex struct{ preallocated[OffsetEntry] }
 func OpenOffsetIndex(o Options) *OffsetIndex {
 	x := &OffsetIndex{}
 	x.init(o, OffsetEntrySize, true)
+	if r := o.Remote; r != nil {
+		x.remote = &remoteTable[OffsetEntry]{
+			Remote: r, before: OffsetEntry{Offset: o.BaseOffset}, after: OffsetEntry{Offset: r.NextOffset, Pos: r.LogBytes},
+		}
+	}
 	return x
 }
 
@@ -65,32 +70,20 @@ func (x *OffsetIndex) Append(offset, pos int64) error {
 // Lookup returns the last entry at or below offset, which is where a scan for that offset should begin. If there is
 // none, ok is false and e is the start of the segment.
 func (x *OffsetIndex) Lookup(offset int64) (e OffsetEntry, ok bool, err error) {
-	err = x.read(func(s state[OffsetEntry]) error {
-		i, err := x.floor(s, offsetOf, offset)
-		if err != nil || i < 0 {
-			e, ok = OffsetEntry{Offset: x.o.BaseOffset}, false
-			return err
-		}
-		e, err = x.at(s, i)
-		ok = err == nil
-		return err
-	})
+	if e, ok, err = x.find(offsetOf, offset, false); !ok {
+		e = OffsetEntry{Offset: x.o.BaseOffset}
+	}
 	return e, ok, err
+}
+
+// After returns the first entry above offset.
+func (x *OffsetIndex) After(offset int64) (e OffsetEntry, ok bool, err error) {
+	return x.find(offsetOf, offset+1, true)
 }
 
 // LookupEnd returns the first entry at or after pos. Its offset is an upper bound for the offsets before pos.
 func (x *OffsetIndex) LookupEnd(pos int64) (e OffsetEntry, ok bool, err error) {
-	err = x.read(func(s state[OffsetEntry]) error {
-		i, err := x.ceil(s, posOf, pos)
-		if err != nil || i < 0 {
-			e, ok = OffsetEntry{}, false
-			return err
-		}
-		e, err = x.at(s, i)
-		ok = err == nil
-		return err
-	})
-	return e, ok, err
+	return x.find(posOf, pos, true)
 }
 
 // Entry reads entry i, counted from 0.
@@ -102,7 +95,8 @@ func (x *OffsetIndex) Last() (e OffsetEntry, ok bool, err error) {
 	if err != nil || s.n == 0 {
 		return OffsetEntry{Offset: x.o.BaseOffset}, false, err
 	}
-	return s.last, true, nil
+	e, err = x.lastOf(s)
+	return e, err == nil, err
 }
 
 // IsFull reports whether the segment must roll before the next entry. A trimmed index is full until Grow.

@@ -14,35 +14,17 @@ func (t *table[E]) floor(s state[E], key func(E) int64, target int64) (int64, er
 	return t.search(s, key, target, false)
 }
 
-// ceil returns the number of the first entry with a key ≥ target, or -1.
-func (t *table[E]) ceil(s state[E], key func(E) int64, target int64) (int64, error) {
-	return t.search(s, key, target, true)
-}
-
-func (t *table[E]) search(s state[E], key func(E) int64, target int64, up bool) (int64, error) {
+// search returns what floor does or, if up is set, the number of the first entry with a key ≥ target, or -1.
+func (t *table[E]) search(s state[E], key func(E) int64, target int64, up bool) (i int64, err error) {
 	if s.n == 0 {
 		return -1, nil
 	}
-	r := t.reader(s)
-	warm := max(0, s.n-1-warmBytes/t.entrySize)
-	first, err := r.at(warm)
-	if err != nil {
-		return 0, err
+	var exact bool
+	if r := t.reader(s); t.remote == nil {
+		i, exact, err = r.searchLocal(key, target)
+	} else {
+		i, exact, err = r.searchRemote(key, target)
 	}
-	lo, hi := warm, s.n-1
-	if key(first) >= target {
-		if first, err = r.at(0); err != nil {
-			return 0, err
-		}
-		if key(first) > target {
-			if up {
-				return 0, nil
-			}
-			return -1, nil
-		}
-		lo, hi = 0, warm
-	}
-	i, exact, err := r.bisect(key, target, lo, hi)
 	if err != nil || exact || !up {
 		return i, err
 	}
@@ -50,6 +32,34 @@ func (t *table[E]) search(s state[E], key func(E) int64, target int64, up bool) 
 		return -1, nil
 	}
 	return i + 1, nil
+}
+
+// searchLocal returns the last entry with a key ≤ target or -1, and whether the key equals target.
+func (r *reader[E]) searchLocal(key func(E) int64, target int64) (i int64, exact bool, err error) {
+	warm := max(0, r.s.n-1-warmBytes/r.t.entrySize)
+	first, err := r.at(warm)
+	if err != nil {
+		return 0, false, err
+	}
+	if key(first) < target {
+		return r.bisect(key, target, warm, r.s.n-1)
+	}
+	if first, err = r.at(0); err != nil || key(first) > target {
+		return -1, false, err
+	}
+	return r.bisect(key, target, 0, warm)
+}
+
+// find returns the entry that a search names, or false if there is none.
+func (t *table[E]) find(key func(E) int64, target int64, up bool) (e E, ok bool, err error) {
+	err = t.read(func(s state[E]) error {
+		i, err := t.search(s, key, target, up)
+		if ok = err == nil && i >= 0; ok {
+			e, err = t.at(s, i)
+		}
+		return err
+	})
+	return e, ok && err == nil, err
 }
 
 // bisect returns the last entry in [lo, hi] with a key ≤ target, and whether the key equals target. The key of entry lo

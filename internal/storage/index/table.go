@@ -14,11 +14,12 @@ import (
 // Options configures an index.
 type Options struct {
 	Files        *filecache.Cache
-	Pages        *Cache // may be nil
-	Name         string // path
-	BaseOffset   int64  // of the segment
-	MaxSizeBytes int64  // segment.index.bytes; the transaction index has no limit
-	ReadOnly     bool   // using a missing file returns fs.ErrNotExist instead of creating it
+	Pages        *Cache  // may be nil
+	Name         string  // path
+	BaseOffset   int64   // of the segment
+	MaxSizeBytes int64   // segment.index.bytes; the transaction index has no limit
+	ReadOnly     bool    // using a missing file returns fs.ErrNotExist instead of creating it
+	Remote       *Remote // nil for a local file
 }
 
 // entry is the codec of one kind of entry.
@@ -33,6 +34,7 @@ type table[E entry[E]] struct {
 	entrySize   int64
 	preallocate bool // create the file at full size on first use; otherwise the first append creates it
 	file        *filecache.File
+	remote      *remoteTable[E] // nil for a local file
 
 	wmu sync.Mutex // held by writers, and while loading
 
@@ -48,7 +50,7 @@ type state[E any] struct {
 	generation uint64 // changes when entries are removed; 0 if there is no file
 	n          int64  // entries
 	sizeBytes  int64  // of the file
-	last       E      // if n > 0
+	last       E      // if n > 0 and the file is local
 }
 
 func (t *table[E]) init(o Options, entrySize int64, preallocate bool) {
@@ -185,7 +187,7 @@ func (t *table[E]) open() (state[E], error) {
 // entry.
 func (t *table[E]) openExisting(size int64) (state[E], error) {
 	s := state[E]{generation: t.o.Pages.NewGeneration(), n: size / t.entrySize, sizeBytes: size}
-	if s.n == 0 {
+	if s.n == 0 || t.remote != nil {
 		return s, nil
 	}
 	last, err := t.at(s, s.n-1)

@@ -1,6 +1,9 @@
 package index
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // TimeEntrySize is the size in bytes of an entry of a time index.
 const TimeEntrySize = 12
@@ -47,6 +50,11 @@ type TimeIndex struct{ preallocated[TimeEntry] }
 func OpenTimeIndex(o Options) *TimeIndex {
 	x := &TimeIndex{}
 	x.init(o, TimeEntrySize, true)
+	if r := o.Remote; r != nil {
+		x.remote = &remoteTable[TimeEntry]{
+			Remote: r, before: TimeEntry{r.Earliest, o.BaseOffset}, after: TimeEntry{r.Latest, r.NextOffset},
+		}
+	}
 	return x
 }
 
@@ -94,17 +102,27 @@ func (x *TimeIndex) isFull(s state[TimeEntry]) bool { return s.n >= x.capacity(s
 // Lookup returns the last entry at or below ts. All batches before the one that it names are older than ts. If there is
 // no such entry, ok is false and e is (NoTimestamp, base offset).
 func (x *TimeIndex) Lookup(ts int64) (e TimeEntry, ok bool, err error) {
-	err = x.read(func(s state[TimeEntry]) error {
-		i, err := x.floor(s, timestampOf, ts)
-		if err != nil || i < 0 {
-			e, ok = TimeEntry{Timestamp: NoTimestamp, Offset: x.o.BaseOffset}, false
-			return err
-		}
-		e, err = x.at(s, i)
-		ok = err == nil
-		return err
-	})
+	return x.floorEntry(timestampOf, ts)
+}
+
+// Before is Lookup for the last entry that names a batch below an offset.
+func (x *TimeIndex) Before(offset int64) (e TimeEntry, ok bool, err error) {
+	return x.floorEntry(timeOffsetOf, offset-1)
+}
+
+func (x *TimeIndex) floorEntry(key func(TimeEntry) int64, target int64) (e TimeEntry, ok bool, err error) {
+	if e, ok, err = x.find(key, target, false); !ok {
+		e = TimeEntry{Timestamp: NoTimestamp, Offset: x.o.BaseOffset}
+	}
 	return e, ok, err
+}
+
+// After returns the first entry above ts.
+func (x *TimeIndex) After(ts int64) (e TimeEntry, ok bool, err error) {
+	if ts == math.MaxInt64 {
+		return e, false, nil
+	}
+	return x.find(timestampOf, ts+1, true)
 }
 
 // Entry reads entry i, counted from 0.
@@ -113,7 +131,11 @@ func (x *TimeIndex) Entry(i int) (TimeEntry, error) { return x.entryAt(i) }
 // Last returns the last entry. If there is none, ok is false and e is (NoTimestamp, base offset).
 func (x *TimeIndex) Last() (e TimeEntry, ok bool, err error) {
 	s, err := x.load()
-	return x.lastEntry(s), err == nil && s.n > 0, err
+	if err != nil || s.n == 0 {
+		return x.lastEntry(s), false, err
+	}
+	e, err = x.lastOf(s)
+	return e, err == nil, err
 }
 
 // IsFull reports whether the segment must roll because only the slot for the closing entry is left. A trimmed index is

@@ -84,6 +84,10 @@ type TxnIndex struct{ table[txnEntry] }
 func OpenTxnIndex(o Options) *TxnIndex {
 	x := &TxnIndex{}
 	x.init(o, TxnEntrySize, false)
+	if r := o.Remote; r != nil {
+		x.remote = &remoteTable[txnEntry]{Remote: r}
+		x.remote.before.LastOffset, x.remote.after.LastOffset = o.BaseOffset, r.NextOffset
+	}
 	return x
 }
 
@@ -105,6 +109,11 @@ func (x *TxnIndex) Append(a AbortedTxn) error {
 // Collect returns the transactions that overlap the offsets [from, to). done is true if it met an entry that settles
 // to, so later segments have no more.
 func (x *TxnIndex) Collect(from, to int64) (txns []AbortedTxn, done bool, err error) {
+	return x.CollectBelow(math.MaxInt64, from, to)
+}
+
+// CollectBelow is Collect without the entries whose markers lie at or after limit.
+func (x *TxnIndex) CollectBelow(limit, from, to int64) (txns []AbortedTxn, done bool, err error) {
 	err = x.read(func(s state[txnEntry]) error {
 		txns, done = nil, false
 		r := x.reader(s)
@@ -114,7 +123,7 @@ func (x *TxnIndex) Collect(from, to int64) (txns []AbortedTxn, done bool, err er
 		}
 		for i := start; i < s.n; i++ {
 			e, err := x.entry(r, i)
-			if err != nil {
+			if err != nil || e.LastOffset >= limit {
 				return err
 			}
 			if e.LastOffset >= from && e.FirstOffset < to {
@@ -133,6 +142,10 @@ func (x *TxnIndex) Collect(from, to int64) (txns []AbortedTxn, done bool, err er
 // firstEndingAt returns the number of the first entry with LastOffset ≥ offset, or the entry count. Collect may skip
 // the earlier entries, because they settle nothing above offset.
 func firstEndingAt(r *reader[txnEntry], offset int64) (int64, error) {
+	if r.t.remote != nil && r.s.n > 0 {
+		i, _, err := r.searchRemote(func(e txnEntry) int64 { return e.LastOffset }, offset-1)
+		return i + 1, err
+	}
 	var failed error
 	i := sort.Search(int(r.s.n), func(i int) bool {
 		if failed != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"iter"
+	"math"
 
 	"tidemark/internal/storage/layout"
 )
@@ -124,4 +125,20 @@ func decodeEntry(b []byte) Entry {
 		}}
 	}
 	return e
+}
+
+// OldestOpenTxn returns the first offset of the oldest transaction that a snapshot shows open, or math.MaxInt64 if it
+// shows none. With the errors of [DecodeSnapshot] it returns -1.
+func OldestOpenTxn(snapshot []byte) (int64, error) {
+	entries, err := DecodeSnapshot(snapshot)
+	if err != nil {
+		return -1, err
+	}
+	first := int64(math.MaxInt64)
+	for _, e := range entries {
+		if e.CurrentTxnFirstOffset >= 0 {
+			first = min(first, e.CurrentTxnFirstOffset)
+		}
+	}
+	return first, nil
 }

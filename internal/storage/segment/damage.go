@@ -60,7 +60,14 @@ func (s *Segment) knownDamage() damageList {
 }
 
 // Damage returns the known damage, sorted by position.
-func (s *Segment) Damage() []Damage { return slices.Clone(s.knownDamage()) }
+func (s *Segment) Damage() []Damage {
+	if s.remote != nil { // another call may have found it
+		if list := s.findings().damage; list != nil {
+			return slices.Clone(*list)
+		}
+	}
+	return slices.Clone(s.knownDamage())
+}
 
 // Damaged reports whether any damage is known.
 func (s *Segment) Damaged() bool { return len(s.knownDamage()) > 0 }
@@ -96,6 +103,9 @@ func (s *Segment) recordDamage(d Damage) {
 	slices.SortFunc(list, func(a, b Damage) int { return cmp.Compare(a.Pos, b.Pos) })
 	s.damage.list.Store(&list)
 	s.damage.count.Add(1)
+	if s.remote != nil {
+		s.note(func(f *findings) { f.damage = &list })
+	}
 	if s.disk.replaced.Load() {
 		return // the scan may have followed an index entry of the new segment, so this may be a false alarm
 	}

@@ -48,6 +48,16 @@
 // A background scrub completes both checks for inactive segments (scrub.go). Its result is stored as a [Seal], so that
 // the next run begins with a proven log and a level of at least txnsChecked.
 //
+// # Remote segments
+//
+// [OpenRemote] gives a segment whose files lie in a store of objects (remote*.go). It uses the same look-ups, but each
+// check above would download its log, so it trusts the store and confirms only the entries and batches that it uses. It
+// has no summary; instead it bounds the scan of step 3 with the following entry of the time index. A failure of the
+// store is an I/O error that wraps [ErrRemoteFailed].
+//
+// Such a segment lives for one call, whose context ends its requests. What a call has found at some cost, such as damage
+// or indexes that it rebuilt in memory, stays in the [Env]. If the segment has a cut, every scan ends there.
+//
 // # Concurrency
 //
 // One goroutine at a time is the writer: the holder of the log's append lock. Only the writer calls Activate,

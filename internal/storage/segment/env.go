@@ -38,9 +38,10 @@ type Env struct {
 	// Seal, if not nil, returns the stored seal of a segment. The segment checks whether the seal still matches.
 	Seal func(base int64) (Seal, bool)
 
-	dir     atomic.Pointer[string]
-	lowered atomic.Int64
-	damages atomic.Int64
+	dir      atomic.Pointer[string]
+	lowered  atomic.Int64
+	damages  atomic.Int64
+	findings findingsState
 }
 
 // Metrics counts events in segments. The counters may be read at any time.

@@ -79,6 +79,10 @@ func (s *Segment) filesLocked() *files {
 	if f := s.disk.handles.Load(); f != nil {
 		return f
 	}
+	if s.remote != nil {
+		s.disk.handles.Store(s.remoteFiles())
+		return s.disk.handles.Load()
+	}
 	options := func(suffix string) index.Options {
 		return index.Options{
 			Files: s.env.Files, Pages: s.env.Pages, Name: s.pathLocked(suffix),
@@ -147,6 +151,11 @@ func (s *Segment) Unload() error {
 	defer s.disk.mu.Unlock()
 	err := s.closeFilesLocked()
 	s.disk.handles.Store(nil)
+	if s.remote != nil {
+		s.remote.opened.Clear()
+		s.trustStore()
+		return err
+	}
 	s.summary.current.Store(nil)
 	rebuilt := false
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
@@ -158,8 +167,11 @@ func (s *Segment) Unload() error {
 	return err
 }
 
-// LastModified returns the modification time of the .log file.
+// LastModified returns the modification time of the .log file. For a remote segment, its largest timestamp stands in.
 func (s *Segment) LastModified() (time.Time, error) {
+	if s.remote != nil {
+		return time.UnixMilli(s.remote.LargestTimestamp), nil
+	}
 	info, err := s.env.Files.FS().Stat(s.path(layout.Log))
 	if err != nil {
 		return time.Time{}, err

@@ -40,6 +40,9 @@ func (s *Segment) rebuild(reason string) error {
 
 // rebuildLocked rebuilds regardless of the trust level. The caller holds check.mu.
 func (s *Segment) rebuildLocked(reason string) error {
+	if s.remote != nil {
+		return s.mendLocked(reason)
+	}
 	if s.disk.replaced.Load() {
 		return errReplaced
 	}
@@ -115,12 +118,13 @@ func (s *Segment) damagedSinceBuild() bool {
 
 // indexBuilder writes the offset and time index from the batches of the log.
 type indexBuilder struct {
-	s       *Segment
-	f       *files
-	largest index.TimeEntry
-	lastPos int64            // of the last batch that got an entry
-	full    bool             // an index has no room for more entries
-	summary *summary.Summary // gets the batches too, unless it is nil
+	s        *Segment
+	f        *files
+	interval int64 // bytes of log between two entries
+	largest  index.TimeEntry
+	lastPos  int64            // of the last batch that got an entry
+	full     bool             // an index has no room for more entries
+	summary  *summary.Summary // gets the batches too, unless it is nil
 }
 
 // startBuild empties both indexes. The caller holds check.mu and writer.mu.
@@ -134,7 +138,7 @@ func (s *Segment) startBuild() (*indexBuilder, error) {
 	if err := f.times.Reset(); err != nil {
 		return nil, err
 	}
-	return &indexBuilder{s: s, f: f, largest: s.noLargest()}, nil
+	return &indexBuilder{s: s, f: f, interval: s.cfg.IndexIntervalBytes, largest: s.noLargest()}, nil
 }
 
 // add indexes the next batch. If its offset is too far from the base offset, it gets no entry and look-ups scan for it.
@@ -143,7 +147,7 @@ func (b *indexBuilder) add(batch Batch) error {
 	if b.summary != nil {
 		b.summary.Add(batch.Batch)
 	}
-	if batch.Pos-b.lastPos <= b.s.cfg.IndexIntervalBytes || b.full || !b.s.CanHold(batch.LastOffset) {
+	if batch.Pos-b.lastPos <= b.interval || b.full || !b.s.CanHold(batch.LastOffset) {
 		return nil
 	}
 	err := b.f.offsets.Append(batch.LastOffset, batch.Pos)

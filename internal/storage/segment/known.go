@@ -13,6 +13,9 @@ type Known struct {
 // Known returns the results of the checks so far. It starts none.
 func (s *Segment) Known() Known {
 	k := Known{Largest: index.NoTimestamp, Verified: s.trusts(txnsChecked), Damaged: s.Damaged()}
+	if s.remote != nil {
+		k.Remote, k.Verified = true, s.trusts(compared)
+	}
 	if e, known := s.cachedLargest(); known {
 		k.Largest = e.Timestamp
 	}

@@ -88,6 +88,9 @@ func (s *Segment) MaxTimestamp(end int64) (Found, bool, error) {
 	if err := s.ensure(usable); err != nil {
 		return Found{}, false, err
 	}
+	if s.remote != nil {
+		return s.remoteMax(end)
+	}
 	// The largest timestamp may belong to a damaged batch, and the search itself may discover that. A rebuild then
 	// finds the largest timestamp of the good batches.
 	for {

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/summary"
 	"tidemark/record"
 )
@@ -49,6 +50,11 @@ func (s *Segment) searchBatch(sc *scanner, q summary.Query) (Found, bool, error)
 // I/O errors are returned. A batch with a wrong checksum is rejected as damage, and a batch that cannot be decoded is
 // logged.
 func (s *Segment) decodeBatch(sc *scanner, q summary.Query, steps *stepsBuilder) (Found, bool, error) {
+	if s.remote != nil {
+		if err := s.prefetch(layout.Log, sc.Pos(), min(sc.End(), sc.Pos()+trustedLengthBytes)); err != nil {
+			return Found{}, false, err
+		}
+	}
 	good, err := s.checksumOK(sc)
 	if err != nil {
 		return Found{}, false, err

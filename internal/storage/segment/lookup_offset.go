@@ -35,6 +35,7 @@ func (s *Segment) Find(offset, end int64) (Location, bool, error) {
 	sc := s.scan(start.Pos, end, scanOptions{})
 	defer sc.close()
 	found := sc.seek(offset)
+	s.noteScan(sc.Pos() - start.Pos)
 	lost := s.lostError(offset) // the scan may have found new damage
 	if !found {
 		return Location{}, false, cmp.Or(lost, sc.Err())
@@ -93,7 +94,7 @@ func (s *Segment) blockOf(sum *summary.Summary, offset int64) (block summary.Blo
 // Older versions of Kafka wrote one entry for several batches that were appended together, with the position of the
 // first and the last offset of the last. The batch may therefore end before the entry's offset, but never after it.
 func (s *Segment) confirmOffsetEntry(e index.OffsetEntry, end int64) (problem string, err error) {
-	if e.Pos >= end {
+	if e.Pos >= end && s.remote == nil {
 		return "", nil // the caller reads nothing there
 	}
 	h, ok, err := s.headerAt(e.Pos, end)
@@ -142,6 +143,9 @@ func (s *Segment) End(end int64) (next, pos int64, damage, err error) {
 // QuickEnd is End for a reader that may never need the segment again. It leaves the time index unchecked, which can
 // cost all headers of the log.
 func (s *Segment) QuickEnd(end int64) (next, pos int64, err error) {
+	if s.remote != nil {
+		return s.remote.Next, end, nil
+	}
 	if s.hasSoundOffsetEnd(end) {
 		if next, pos, damage, err := s.scanEnd(end); damage == nil {
 			return next, pos, err

@@ -123,16 +123,21 @@ func (l *timeLookup) byIndexes() error {
 	if err != nil {
 		return err
 	}
+	from, doubtful := max(entry.Offset, l.q.From), doubtful && entry.Offset >= l.q.From
+	if l.s.remote != nil {
+		if from, doubtful, err = l.plan(entry, doubtful); err != nil {
+			return err
+		}
+	}
 	// 2. The offset index gives a position at or shortly before that batch.
-	start, err := l.s.offsetFloor(max(entry.Offset, l.q.From), l.end)
+	start, err := l.s.offsetFloor(from, l.end)
 	if err != nil {
 		return err
 	}
 	l.trace.TimeEntry, l.trace.OffsetEntry = entry, start
-	doubtful = doubtful && entry.Offset >= l.q.From
 
 	// 3. The headers from there on show the first batch that is new enough.
-	sc := l.s.scan(start.Pos, l.end, scanOptions{})
+	sc := l.s.scan(start.Pos, l.end, scanOptions{pastCut: true}) // the batch of the entry may lie there
 	defer l.close(&sc)
 	for blind := false; !l.ok; {
 		if !blind && l.end > smallLogBytes && isFar(&sc, start.Pos) {
@@ -151,9 +156,18 @@ func (l *timeLookup) byIndexes() error {
 				return cmp.Or(l.s.rebuild(wrongTimeEntry(entry)), errAgain)
 			}
 		}
+		if l.s.remote != nil && l.s.isPastCut(sc.Header()) {
+			if doubtful {
+				continue
+			}
+			break
+		}
 		if err := l.visit(&sc); err != nil {
 			return err
 		}
+	}
+	if doubtful && l.s.remote != nil && sc.ioErr() == nil { // a local segment's check of its ends finds such an entry
+		return cmp.Or(l.s.rebuild(wrongTimeEntry(entry)), errAgain)
 	}
 	return sc.ioErr()
 }

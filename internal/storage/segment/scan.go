@@ -15,6 +15,7 @@ type scanOptions struct {
 	checksums, gaps bool // see batchlog.Options
 	noIndex         bool // the search after damage must not use the offset index, which may be under construction
 	stopAtDamage    bool
+	pastCut         bool // go on after the cut of a remote segment, which otherwise ends every scan
 	whole           bool // the caller reads every header up to the end, so large reads waste nothing
 	// mayBeTorn does not record damage that no good batch follows. A crash leaves such a tail, and the caller decides
 	// what becomes of it. A caller that holds writer.mu must set it, because recording the tail takes that lock.
@@ -36,15 +37,19 @@ type scanner struct {
 
 // scan returns a scanner over the bytes [pos, end). A batch must begin at pos. The caller closes the scanner.
 func (s *Segment) scan(pos, end int64, o scanOptions) scanner {
-	log, limit := s.files().log, s.limit.Load()
+	r := readers.Get().(*batchlog.Reader)
+	r.Reset(s.files().log, pos, end, s.batchOptions(o))
+	return scanner{Reader: r, s: s, opts: o, end: end}
+}
+
+func (s *Segment) batchOptions(o scanOptions) batchlog.Options {
+	limit := s.limit.Load()
 	if limit == 0 {
 		limit = batchlog.NoLimit
 	}
-	r := readers.Get().(*batchlog.Reader)
-	r.Reset(log, pos, end, batchlog.Options{
-		Name: log.Name(), Base: s.base, Limit: limit, Checksums: o.checksums, Gaps: o.gaps,
-	})
-	return scanner{Reader: r, s: s, opts: o, end: end}
+	// In a segment with a cut, a base offset that damage has raised would look like that cut.
+	gaps := o.gaps || s.remote != nil && s.remote.Cut
+	return batchlog.Options{Name: s.LogName(), Base: s.base, Limit: limit, Checksums: o.checksums, Gaps: gaps}
 }
 
 // close returns the buffer to the pool, which invalidates the batches that were loaded.
@@ -65,7 +70,8 @@ func (sc *scanner) next() bool {
 			break
 		}
 		if sc.Next() {
-			return true
+			sc.done = sc.s.remote != nil && !sc.opts.pastCut && sc.s.isPastCut(sc.Header())
+			return !sc.done
 		}
 		skipped := false
 		if !sc.opts.stopAtDamage && batchlog.AsDamage(sc.Err()) != nil {

@@ -17,7 +17,7 @@ type Config struct {
 	JitterMs           int64 // the segment rolls this much earlier than segment.ms
 }
 
-// Segment is one .log file with its indexes. Get one from [Create] or [Open].
+// Segment is one .log file with its indexes. Get one from [Create], [Open] or [OpenRemote].
 //
 // Its good batches have rising offsets, with gaps allowed, and every one of them satisfies
 //
@@ -26,9 +26,10 @@ type Config struct {
 // The second bound is that of an index entry. An old Kafka could exceed it; a start that reads such a segment splits
 // it, and otherwise it is served as it is.
 type Segment struct {
-	env  *Env
-	base int64
-	cfg  Config
+	env    *Env
+	base   int64
+	cfg    Config
+	remote *remoteState // nil unless the segment comes from OpenRemote
 
 	refs atomic.Int32
 	// size is the length of the log without preallocated space; -1 until Size has asked the disk. Write raises it before

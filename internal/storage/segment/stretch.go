@@ -20,6 +20,9 @@ func (s *Segment) Stretches(earliest, latest, end, next int64) ([]Stretch, error
 		return nil, nil
 	}
 	whole := Stretch{Segment: s.base, End: end, From: s.base, To: next}
+	if s.remote != nil {
+		return s.remoteStretches(earliest, whole)
+	}
 	if sum := s.peekSummary(); sum != nil {
 		found, err := s.stretchesBySummary(sum, summary.Query{Earliest: earliest, Latest: latest}, whole)
 		if err == nil {
@@ -57,6 +60,26 @@ func (s *Segment) stretchesByIndexes(earliest int64, whole Stretch) ([]Stretch, 
 	if largest, err := s.Largest(); err != nil || largest < earliest {
 		return nil, err
 	}
+	return s.stretchFrom(earliest, whole)
+}
+
+// remoteStretches makes no request for a segment that follows one with a record that is new enough.
+func (s *Segment) remoteStretches(earliest int64, whole Stretch) (found []Stretch, err error) {
+	if whole.End, err = s.CutSize(); err != nil || whole.End == 0 {
+		return nil, err
+	}
+	if whole.To = min(whole.To, s.remote.Next); earliest < 0 || s.remote.earlier >= earliest {
+		return []Stretch{whole}, nil
+	}
+	if found, err = s.stretchFrom(earliest, Stretch{End: s.remote.SizeBytes}); len(found) == 0 {
+		return nil, err
+	}
+	whole.Pos, whole.From = found[0].Pos, found[0].From
+	return []Stretch{whole}, nil
+}
+
+// stretchFrom returns the part of whole from the first record that is new enough.
+func (s *Segment) stretchFrom(earliest int64, whole Stretch) ([]Stretch, error) {
 	l := timeLookup{s: s, q: summary.Query{Earliest: earliest, Latest: math.MaxInt64}, end: whole.End, trace: new(Trace)}
 	if err := l.run(); err != nil || !l.ok {
 		return nil, err

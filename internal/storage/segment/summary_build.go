@@ -141,7 +141,7 @@ func (s *Segment) smallestOf(sc *scanner) (int64, error) {
 // summaryForLookup returns the summary for a look-up in the first end bytes that the indexes have left blind, or nil if
 // the look-up must scan. A missing summary is built if the allowance permits that, or once scans have cost as much.
 func (s *Segment) summaryForLookup(end int64) (*summary.Summary, error) {
-	if sum := s.loadSummary(); sum != nil {
+	if sum := s.loadSummary(); sum != nil || s.remote != nil { // a remote one would have to download all of its log
 		return sum, nil
 	}
 	start := s.env.Clock()

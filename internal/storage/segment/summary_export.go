@@ -10,7 +10,7 @@ import (
 // the whole summary file.
 func (s *Segment) LacksExactSummary() (bool, error) {
 	size, err := s.Size()
-	if err != nil || size <= smallLogBytes {
+	if err != nil || size <= smallLogBytes || s.remote != nil {
 		return false, err
 	}
 	sum := s.peekSummary()

@@ -7,7 +7,7 @@ import (
 )
 
 // trust says how far the indexes of a segment were checked against its log. An operation calls ensure with the level
-// that it needs. The level only rises, except that [Segment.Unload] may reset it.
+// that it needs. The level only rises, except that [Segment.Unload] and noteScan may reset it.
 //
 //	event                                                              level afterwards
 //	Open                                                               unchecked
@@ -18,6 +18,8 @@ import (
 //	first ensure, matching seal, an offset or time index > 2*sumPart   txnsChecked
 //	first ensure, matching seal, smaller index files                   compared
 //	Create, Recover, Recheck, a rebuild after any failed check         compared
+//	OpenRemote                                                         txnsChecked, on the word of the store
+//	OpenRemote, after a call has found an entry wrong                  unchecked; the first ensure rebuilds
 type trust int32
 
 const (
@@ -116,6 +118,9 @@ func (s *Segment) ensure(need trust) error {
 func (s *Segment) ensureEndsLocked() error {
 	if s.trusts(endsChecked) {
 		return nil
+	}
+	if s.remote != nil {
+		return s.mendLocked("its indexes were found wrong before")
 	}
 	if err := s.trySeal(); err != nil || s.trusts(endsChecked) {
 		return err

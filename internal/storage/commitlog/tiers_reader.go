@@ -1,0 +1,86 @@
+package commitlog
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+)
+
+// Reader returns a Reader of both tiers for one caller, who must not close it. For a log without remote segments, it is
+// the log's own Reader. It makes no request, and fails if offsets are missing.
+//
+// Its reads and look-ups are those of t. Its other methods show the segments as they were at this call, and its FS
+// opens the files of the remote ones by their usual names. The .log file of a segment with a cut goes on after it.
+func (t Tiers) Reader() (*Reader, error) {
+	log := t.log
+	v := log.view.Load()
+	p, err := log.remoteRange(v)
+	if err != nil {
+		return nil, err
+	}
+	if p.start >= p.local {
+		return log, nil
+	}
+	if err := p.whole(); err != nil {
+		return nil, err
+	}
+	both := *v
+	both.segments = make([]*segment.Segment, 0, len(p.segments)+len(v.segments))
+	for i := range p.segments {
+		both.segments = append(both.segments, t.open(&p, i))
+	}
+	both.segments = append(both.segments, v.segments...)
+
+	r := &Reader{o: log.o, name: log.name, env: log.env, afterRead: log.afterRead, epochs: log.epochs}
+	r.o.FS = tiersFS{FS: log.o.FS, dir: log.Dir(), both: &both}
+	r.tier.shown = &t
+	r.cfg.Store(log.cfg.Load())
+	r.view.Store(&both)
+	r.start.Store(p.start)
+	r.closed.Store(true) // so that Close releases nothing
+	return r, nil
+}
+
+// tiersFS adds the files of remote segments to a partition's folder, but not to its listing.
+type tiersFS struct {
+	vfs.FS
+	dir  string
+	both *view
+}
+
+// remote returns the remote segment that a file belongs to, or nil.
+func (t tiersFS) remote(name string) (s *segment.Segment, suffix string) {
+	base, suffix, ok := layout.ParseFile(filepath.Base(name))
+	if !ok || filepath.Dir(name) != t.dir || suffix != layout.Log && indexKinds[suffix] == 0 {
+		return nil, ""
+	}
+	if i := t.both.floor(base); i >= 0 && t.both.segments[i].BaseOffset() == base && t.both.segments[i].IsRemote() {
+		return t.both.segments[i], suffix
+	}
+	return nil, ""
+}
+
+func (t tiersFS) Open(name string) (vfs.File, error) { return t.OpenFile(name, os.O_RDONLY, 0) }
+
+func (t tiersFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	if s, suffix := t.remote(name); s != nil {
+		return s.OpenRemoteFile(suffix)
+	}
+	return t.FS.OpenFile(name, flag, perm)
+}
+
+func (t tiersFS) Stat(name string) (fs.FileInfo, error) {
+	s, suffix := t.remote(name)
+	if s == nil {
+		return t.FS.Stat(name)
+	}
+	f, err := s.OpenRemoteFile(suffix)
+	if err != nil {
+		return nil, err
+	}
+	return f.Stat()
+}

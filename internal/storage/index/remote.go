@@ -1,0 +1,158 @@
+package index
+
+import (
+	"math"
+	"slices"
+)
+
+// Remote says that an index lies in a store of objects, where a read costs a round trip whatever its length. Such an
+// index is read-only. A search guesses where its key lies and downloads a window around the guess, because a binary
+// search would need a request for each of its first steps.
+type Remote struct {
+	// Prefetch downloads the bytes [from, to) of the file in one request.
+	Prefetch func(from, to int64) error
+
+	// The other fields describe the segment. Wrong values cost requests, but change no result of a search.
+
+	LogBytes int64
+	// NextOffset follows the last record of the files, or is Unknown.
+	NextOffset int64
+	// Earliest is a timestamp at or shortly before the first one of the segment, or Unknown. Latest is the largest.
+	Earliest, Latest int64
+}
+
+// Unknown stands for an end of an index that nothing is known about.
+const Unknown = math.MinInt64
+
+// windowBytes are the lengths of the downloads of one search; the last one repeats. The first is short, because a
+// steady log needs no other. They grow, because after a miss the round trips count for more than the bytes.
+var windowBytes = [...]int64{48 << 10, 160 << 10, 320 << 10}
+
+// remoteTable is the state of the searches in a remote index.
+type remoteTable[E any] struct {
+	*Remote
+	before, after E // stand for the entries -1 and n
+
+	// windows are the last ones that were downloaded. They spare later searches their guesses. table.mu guards the
+	// slice, whose elements never change.
+	windows []window[E]
+}
+
+const maxWindows = 16
+
+// window is a downloaded run of entries, with those at its ends.
+type window[E any] struct {
+	first, last           int64
+	firstEntry, lastEntry E
+}
+
+// bound is an entry's number with its key.
+type bound struct{ i, key int64 }
+
+// bracket encloses the result of a search: lo.key ≤ target < hi.key, unless that end stands for no entry.
+type bracket struct {
+	lo, hi bound
+	target int64
+	// slope is the rise of the key from one entry to the next in the last window, or 0 before the first.
+	slope float64
+	// leftward counts the windows in a row that lay above the target, or is negative for those below it.
+	leftward int
+}
+
+func (b *bracket) narrow(at bound) {
+	switch {
+	case at.i <= b.lo.i || at.i >= b.hi.i:
+	case at.key <= b.target:
+		b.lo = at
+	default:
+		b.hi = at
+	}
+}
+
+// learn takes what a new window tells about the keys outside it.
+func (b *bracket) learn(first, last bound) {
+	b.slope = (float64(last.key) - float64(first.key)) / float64(max(last.i-first.i, 1))
+	if first.key > b.target {
+		b.leftward = max(b.leftward, 0) + 1
+	} else {
+		b.leftward = min(b.leftward, 0) - 1
+	}
+}
+
+// guess returns the number of the entry that most likely has the target.
+func (b *bracket) guess() int64 {
+	lo, hi, target := float64(b.lo.key), float64(b.hi.key), float64(b.target)
+	entries, share := float64(b.hi.i-b.lo.i), 0.5
+	switch {
+	case b.leftward > 1 || b.leftward < -1: // a long pause between the ends draws every guess to the same side
+	case b.lo.key != Unknown && b.hi.key != Unknown && lo < hi:
+		share = (target - lo) / (hi - lo)
+	case b.slope > 0 && b.lo.key != Unknown:
+		share = (target - lo) / b.slope / entries
+	case b.slope > 0 && b.hi.key != Unknown:
+		share = 1 - (hi-target)/b.slope/entries
+	}
+	return b.lo.i + int64(min(max(share, 0), 1)*entries)
+}
+
+// searchRemote is searchLocal for a remote index. It reads nothing that it has not prefetched.
+func (r *reader[E]) searchRemote(key func(E) int64, target int64) (i int64, exact bool, err error) {
+	t := r.t
+	b := bracket{lo: bound{-1, key(t.remote.before)}, hi: bound{r.s.n, key(t.remote.after)}, target: target}
+	t.mu.Lock()
+	windows := t.remote.windows
+	t.mu.Unlock()
+	for try := 0; ; try++ {
+		for _, w := range windows {
+			b.narrow(bound{w.first, key(w.firstEntry)})
+			b.narrow(bound{w.last, key(w.lastEntry)})
+		}
+		first, last := max(b.lo.i, 0), min(b.hi.i, r.s.n-1)
+		if slices.ContainsFunc(windows, func(w window[E]) bool { return w.first <= first && last <= w.last }) {
+			break
+		}
+		if entries := windowBytes[min(try, len(windowBytes)-1)] / t.entrySize; last-first > entries*3/2 {
+			first = min(max(b.guess()-entries/2, first), last-entries)
+			last = first + entries
+		}
+		w, err := r.download(first, last)
+		if err != nil {
+			return 0, false, err
+		}
+		b.learn(bound{w.first, key(w.firstEntry)}, bound{w.last, key(w.lastEntry)})
+		windows = []window[E]{w}
+	}
+	if b.lo.i < 0 {
+		return -1, false, nil
+	}
+	return r.bisect(key, target, b.lo.i, b.hi.i-1)
+}
+
+// download gets the pages with the entries from first to last.
+func (r *reader[E]) download(first, last int64) (w window[E], err error) {
+	t := r.t
+	perPage := pageBytes / t.entrySize
+	w.first, w.last = first/perPage*perPage, min((last/perPage+1)*perPage, r.s.n)-1
+	if err := t.remote.Prefetch(w.first*t.entrySize, (w.last+1)*t.entrySize); err != nil {
+		return w, err
+	}
+	if w.firstEntry, err = r.at(w.first); err != nil {
+		return w, err
+	}
+	if w.lastEntry, err = r.at(w.last); err != nil {
+		return w, err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	earlier := t.remote.windows
+	t.remote.windows = append([]window[E]{w}, earlier[:min(len(earlier), maxWindows-1)]...)
+	return w, nil
+}
+
+// lastOf returns the last entry of a state that has one. A remote index has not read it at its first use.
+func (t *table[E]) lastOf(s state[E]) (E, error) {
+	if t.remote == nil {
+		return s.last, nil
+	}
+	return t.at(s, s.n-1)
+}

@@ -1,0 +1,159 @@
+package segment
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"strings"
+	"time"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// remoteFiles returns the handles of a remote segment. They have a file cache of their own, because they take no
+// descriptors and belong to one caller's context.
+func (s *Segment) remoteFiles() *files {
+	r := s.remote
+	name := r.Files.String()
+	cache := filecache.New(remoteFS{FS: vfs.NewMem(), s: s, log: name}, len(fileKinds))
+	options := func(suffix string) index.Options {
+		described := index.Remote{
+			LogBytes: r.SizeBytes, NextOffset: r.Next, Earliest: r.earlier, Latest: r.LargestTimestamp,
+			Prefetch: func(from, to int64) error { return s.prefetch(suffix, from, to) },
+		}
+		if r.Cut {
+			described.NextOffset = index.Unknown
+		}
+		return index.Options{
+			Files: cache, Pages: s.env.Pages, Name: name + partMark + suffix, BaseOffset: s.base, ReadOnly: true,
+			Remote: &described,
+		}
+	}
+	return &files{
+		log:     cache.File(name, os.O_RDONLY),
+		offsets: index.OpenOffsetIndex(options(layout.OffsetIndex)),
+		times:   index.OpenTimeIndex(options(layout.TimeIndex)),
+		txns:    index.OpenTxnIndex(options(layout.TxnIndex)),
+		summary: cache.File("", os.O_RDONLY), // never opened
+	}
+}
+
+// partMark stands between the name of a remote log and the suffix of another of its files.
+const partMark = ", part "
+
+// remoteFS opens the files of one remote segment by the names that messages have for them.
+type remoteFS struct {
+	vfs.FS // empty
+	s      *Segment
+	log    string
+}
+
+func (r remoteFS) OpenFile(name string, _ int, _ fs.FileMode) (vfs.File, error) {
+	if suffix, ok := strings.CutPrefix(name, r.log+partMark); ok {
+		return r.s.OpenRemoteFile(suffix)
+	}
+	return r.s.OpenRemoteFile(layout.Log)
+}
+
+// OpenRemoteFile returns a file of a remote segment for reading; see [RemoteFiles.Open]. It goes on past a cut.
+func (s *Segment) OpenRemoteFile(suffix string) (vfs.File, error) {
+	f, err := s.remote.open(suffix)
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+func (r *remoteState) open(suffix string) (*storedFile, error) {
+	if f, ok := r.opened.Load(suffix); ok {
+		return f.(*storedFile), nil
+	}
+	f, err := r.Files.Open(r.ctx, suffix)
+	if err != nil {
+		return nil, storeFailure(err)
+	}
+	if suffix == layout.Log && f.Size() != r.SizeBytes {
+		return nil, fmt.Errorf("%w: %s has %d bytes, but its metadata says %d",
+			ErrRemoteFailed, r.Files, f.Size(), r.SizeBytes)
+	}
+	stored := &storedFile{file: f, of: r, suffix: suffix}
+	r.opened.Store(suffix, stored)
+	return stored, nil
+}
+
+func (s *Segment) prefetch(suffix string, from, to int64) error {
+	f, err := s.remote.open(suffix)
+	if err != nil {
+		return err
+	}
+	if to = min(to, f.Size()); from < 0 || from >= to {
+		return nil
+	}
+	return storeFailure(f.file.Prefetch(from, to))
+}
+
+// storeFailure returns err as an error that wraps [ErrRemoteFailed], and that nobody can take for damage, for the end
+// of a file or for a missing one. It returns nil for nil.
+func storeFailure(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, io.EOF) || isBadIndex(err) || batchlog.AsDamage(err) != nil:
+		return fmt.Errorf("%w: %s", ErrRemoteFailed, strings.TrimPrefix(err.Error(), ErrRemoteFailed.Error()+": "))
+	case errors.Is(err, ErrRemoteFailed):
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrRemoteFailed, err)
+}
+
+// storedFile shows a [RemoteFile] as a read-only vfs.File. It is its own fs.FileInfo.
+type storedFile struct {
+	file   RemoteFile
+	of     *remoteState
+	suffix string
+}
+
+// ReadAt delivers all that the file has of a range or nothing, because a scan takes a short read for a torn batch.
+func (f *storedFile) ReadAt(p []byte, pos int64) (int, error) {
+	if pos < 0 || pos >= f.Size() {
+		return 0, io.EOF
+	}
+	part := p[:min(int64(len(p)), f.Size()-pos)]
+	if err := readFull(f.file, part, pos); err != nil {
+		if errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, ErrRemoteFailed) {
+			err = fmt.Errorf("%s%s%s ends before byte %d", f.of.Files, partMark, f.suffix, pos+int64(len(part)))
+		}
+		return 0, storeFailure(err)
+	}
+	if len(part) < len(p) {
+		return len(part), io.EOF
+	}
+	return len(p), nil
+}
+
+func (f *storedFile) WriteAt([]byte, int64) (int, error) { return 0, fs.ErrPermission }
+func (f *storedFile) Truncate(int64) error               { return fs.ErrPermission }
+func (f *storedFile) Sync() error                        { return nil }
+func (f *storedFile) Close() error                       { return nil }
+func (f *storedFile) Fd() (fd uintptr, ok bool)          { return 0, false }
+func (f *storedFile) Stat() (fs.FileInfo, error)         { return f, nil }
+
+func (f *storedFile) Name() string       { return layout.FileName(f.of.Base, f.suffix) }
+func (f *storedFile) Size() int64        { return f.file.Size() }
+func (f *storedFile) Mode() fs.FileMode  { return 0o444 }
+func (f *storedFile) ModTime() time.Time { return time.UnixMilli(f.of.LargestTimestamp) }
+func (f *storedFile) IsDir() bool        { return false }
+func (f *storedFile) Sys() any           { return nil }
+
+// CutSize returns the length of a remote segment's log up to its cut. It costs requests only if there is a cut.
+func CutSize(ctx context.Context, d Remote) (int64, error) {
+	return OpenRemote(ctx, &Env{Logger: slog.New(slog.DiscardHandler), Metrics: new(Metrics)}, d, index.Unknown).CutSize()
+}

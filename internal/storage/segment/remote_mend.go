@@ -1,0 +1,117 @@
+package segment
+
+import (
+	"fmt"
+
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// mending is the rebuild of a remote segment's offset and time index, in memory. It downloads the whole log, which can
+// take longer than any one call may, so each call goes on where the last one ended. Later calls share the result.
+type mending struct {
+	turn chan struct{} // a lock that a context can end the wait for; it guards the other fields
+
+	builder indexBuilder
+	pos     int64 // after the last batch that the builder has
+	done    bool
+}
+
+const (
+	// mendedEntries bounds the memory of a mending. In a log of 1 GiB the entries lie 64 KiB apart, which costs no more
+	// requests than any shorter interval.
+	mendedEntries     = 16 << 10
+	minMendedInterval = 4 << 10
+
+	// sparseBytes is how far a scan for an offset may run before the offset index counts as wrong. Otherwise an index
+	// that has lost its entries would make each fetch download all that lies before it.
+	sparseBytes = 16 << 20
+)
+
+// beginMending returns the mending of the segment's files, which it creates if there is none.
+func (s *Segment) beginMending(reason string) (m *mending) {
+	fresh := false
+	s.note(func(f *findings) {
+		if fresh = f.mending == nil; fresh {
+			f.mending = &mending{turn: make(chan struct{}, 1)}
+		}
+		m = f.mending
+	})
+	if fresh {
+		s.env.Metrics.IndexesRebuilt.Add(1)
+		s.env.Logger.Warn("rebuild indexes of a remote segment in memory, which downloads its log",
+			"segment", s.LogName(), "reason", reason)
+	}
+	return m
+}
+
+// noteScan makes the next use of a remote segment rebuild its indexes if a scan for an offset has run too far.
+func (s *Segment) noteScan(bytes int64) {
+	if s.remote != nil && bytes > sparseBytes && !s.trusts(compared) {
+		s.beginMending(fmt.Sprintf("the offset index has no entry for %d bytes", bytes))
+		s.check.level.CompareAndSwap(int32(txnsChecked), int32(unchecked))
+	}
+}
+
+// mendLocked is rebuildLocked for a remote segment.
+func (s *Segment) mendLocked(reason string) error {
+	m := s.beginMending(reason)
+	select {
+	case m.turn <- struct{}{}:
+		defer func() { <-m.turn }()
+	case <-s.remote.ctx.Done():
+		return storeFailure(fmt.Errorf("wait for the new indexes of %s: %w", s.LogName(), s.remote.ctx.Err()))
+	}
+	if !m.done {
+		if err := m.advance(s); err != nil {
+			return fmt.Errorf("rebuild indexes of segment %020d: %w", s.base, err)
+		}
+	}
+	mended := *s.files()
+	mended.offsets, mended.times = m.builder.f.offsets, m.builder.f.times
+	s.disk.handles.Store(&mended)
+	s.setLargest(m.builder.largest)
+	s.trustOwnIndexes()
+	return nil
+}
+
+// advance reads the rest of the log through s. It takes the files as a whole, because their cut may change.
+func (m *mending) advance(s *Segment) (err error) {
+	b := &m.builder
+	if b.f == nil {
+		b.f, b.largest = memoryIndexes(s.base), s.noLargest()
+		b.interval = max(s.remote.SizeBytes/mendedEntries+1, minMendedInterval)
+	}
+	b.s = s
+	defer func() { b.s = nil }() // s holds a caller's context
+	sc := s.scan(m.pos, s.remote.SizeBytes, scanOptions{checksums: true, gaps: true, noIndex: true, pastCut: true})
+	defer sc.close()
+	for sc.next() {
+		if err := b.add(BatchOf(sc.Header(), sc.Pos())); err != nil {
+			return err
+		}
+		m.pos = sc.End()
+	}
+	if err := sc.ioErr(); err != nil {
+		return err
+	}
+	err = b.finish()
+	m.done = err == nil
+	return err
+}
+
+// memoryIndexes returns an empty offset and time index for a mending.
+func memoryIndexes(base int64) *files {
+	cache := filecache.New(vfs.Overlay(vfs.NewMem()), len(fileKinds))
+	options := func(suffix string) index.Options {
+		return index.Options{
+			Files: cache, Name: layout.FileName(base, suffix), BaseOffset: base,
+			MaxSizeBytes: (mendedEntries + 2) * index.TimeEntrySize, // with the closing entry and its spare slot
+		}
+	}
+	return &files{
+		offsets: index.OpenOffsetIndex(options(layout.OffsetIndex)), times: index.OpenTimeIndex(options(layout.TimeIndex)),
+	}
+}

@@ -1,0 +1,101 @@
+package segment
+
+import (
+	"context"
+	"sync"
+
+	"tidemark/internal/storage/index"
+	"tidemark/record"
+)
+
+// remoteState is what a remote segment has beyond a local one.
+type remoteState struct {
+	Remote
+	ctx     context.Context // ends every request
+	earlier int64           // see OpenRemote
+
+	// opened maps suffixes to *storedFile. Each file is opened once, so that the store's cache sees one reader.
+	opened sync.Map
+}
+
+// Until returns the description cut at next, if it reaches further.
+func (d Remote) Until(next int64) Remote {
+	if next < d.Next {
+		d.Next, d.Cut = next, true
+	}
+	return d
+}
+
+// OpenRemote returns a read-only segment whose requests end with ctx. It does no I/O, and need not be released.
+// earlier is the largest timestamp of the segment before, or index.Unknown; it tells a search where the times begin.
+//
+// [Segment.Size] and [Segment.Largest] answer from the description, so they are upper bounds if there is a cut.
+func OpenRemote(ctx context.Context, env *Env, d Remote, earlier int64) *Segment {
+	s := newSegment(env, d.Base, Config{})
+	if earlier < 0 || earlier > d.LargestTimestamp {
+		earlier = index.Unknown
+	}
+	s.remote = &remoteState{Remote: d, ctx: ctx, earlier: earlier}
+	s.size.Store(d.SizeBytes)
+	if !d.Cut {
+		s.limit.Store(d.Next)
+	}
+	s.largest.entry, s.largest.known = index.TimeEntry{Timestamp: d.LargestTimestamp, Offset: d.Base}, true
+	s.trustStore()
+	return s
+}
+
+// trustStore sets the level at which a remote segment begins. Any check of a whole index would download the log, so it
+// is txnsChecked, unless an earlier call has found the indexes wrong.
+func (s *Segment) trustStore() {
+	level, found := txnsChecked, s.findings()
+	if found.mending != nil {
+		level = unchecked
+	}
+	if found.damage != nil {
+		s.damage.list.Store(found.damage)
+	}
+	s.check.level.Store(int32(level))
+}
+
+// IsRemote reports whether the segment comes from [OpenRemote].
+func (s *Segment) IsRemote() bool { return s.remote != nil }
+
+// Description returns what [OpenRemote] was given.
+func (s *Segment) Description() Remote { return s.remote.Remote }
+
+// isPastCut reports whether a batch of the files is not part of the log.
+func (s *Segment) isPastCut(h record.Header) bool {
+	return s.remote != nil && s.remote.Cut && h.LastOffset >= s.remote.Next
+}
+
+// CutSize returns the length of a remote segment's log up to its cut.
+func (s *Segment) CutSize() (int64, error) {
+	r := s.remote
+	if !r.Cut {
+		return r.SizeBytes, nil
+	}
+	if found := s.findings(); found.cutAt == r.Next {
+		return found.cutPos, nil
+	}
+	start, err := s.offsetFloor(r.Next-1, r.SizeBytes)
+	if err != nil {
+		return 0, err
+	}
+	sc := s.scan(start.Pos, r.SizeBytes, scanOptions{pastCut: true})
+	defer sc.close()
+	pos := r.SizeBytes
+	if sc.seek(r.Next) {
+		pos = sc.Pos()
+	}
+	if err := sc.ioErr(); err != nil {
+		return 0, err
+	}
+	s.note(func(f *findings) { f.cutAt, f.cutPos = r.Next, pos })
+	return pos, nil
+}
+
+// OffsetFloor returns the entry of the offset index at which a scan for an offset begins, or the start of the segment.
+func (s *Segment) OffsetFloor(offset, end int64) (index.OffsetEntry, error) {
+	return s.offsetFloor(offset, end)
+}

@@ -1,0 +1,92 @@
+package segment
+
+import (
+	"io"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/record"
+)
+
+// Loaded is a part of a remote segment's log in memory.
+type Loaded struct {
+	Bytes []byte
+	Next  int64 // the offset after the last batch that begins in Bytes
+}
+
+// trustedLengthBytes is the size from which a batch is verified in pieces before it gets any memory, because damage may
+// have raised its length.
+const trustedLengthBytes = 16 << 20
+
+// Load is Prove for a remote segment, which also returns the bytes, from one read. They are the whole good batches from
+// first up to the position upTo, or the start of first if that reaches further. If first is bad, they are empty and the
+// damage is recorded.
+func (s *Segment) Load(first Location, upTo, end int64) (Loaded, error) {
+	pos, firstEnd := first.Pos, first.Pos+first.SizeBytes
+	if first.SizeBytes > trustedLengthBytes {
+		if good, err := s.Prove(pos, pos+1, end); err != nil || good == pos {
+			return Loaded{}, err
+		}
+	}
+	// The header after the last batch shows whether a gap before that batch is real.
+	part := loadedPart{log: s.Log(), pos: pos, bytes: make([]byte, min(upTo+record.HeaderSize, end)-pos)}
+	if err := readFull(part.log, part.bytes, pos); err != nil {
+		return Loaded{}, err
+	}
+	var batches batchlog.Reader
+	batches.Reset(&part, pos, pos+int64(len(part.bytes)), s.batchOptions(scanOptions{checksums: true, gaps: true}))
+	var out Loaded
+	for batches.Next() && batches.End() <= upTo && !s.isPastCut(batches.Header()) {
+		out = Loaded{Bytes: part.bytes[:batches.End()-pos], Next: batches.Header().NextOffset()}
+	}
+	if err := batchlog.IgnoreDamage(batches.Err()); err != nil || len(out.Bytes) > 0 {
+		return out, err
+	}
+	if good, err := s.Prove(pos, pos+1, end); err != nil || good == pos {
+		return Loaded{}, err
+	}
+	return Loaded{Bytes: part.bytes[:min(upTo, firstEnd)-pos], Next: first.LastOffset + 1}, nil
+}
+
+// loadedPart reads a log, of which it has a part in memory.
+type loadedPart struct {
+	log   io.ReaderAt
+	pos   int64
+	bytes []byte
+}
+
+func (l *loadedPart) ReadAt(p []byte, pos int64) (int, error) {
+	if at := pos - l.pos; at >= 0 && at+int64(len(p)) <= int64(len(l.bytes)) {
+		return copy(p, l.bytes[at:]), nil
+	}
+	return l.log.ReadAt(p, pos)
+}
+
+// maxSnapshotBytes holds the state of more than a million producers.
+const maxSnapshotBytes = 64 << 20
+
+// OpenTxnAtEnd returns the first offset of the oldest transaction that was open at the end of a remote segment:
+// math.MaxInt64 if none was, or -1 if that is unknown. The first call downloads the producer snapshot.
+func (s *Segment) OpenTxnAtEnd() (int64, error) {
+	if s.remote.Cut { // the snapshot describes the end of the files
+		return -1, nil
+	}
+	if found := s.findings(); found.openTxnKnown {
+		return found.openTxn, nil
+	}
+	f, err := s.remote.open(layout.Snapshot)
+	if err != nil || f.Size() <= 0 || f.Size() > maxSnapshotBytes {
+		return -1, err
+	}
+	data := make([]byte, f.Size())
+	if err := readFull(f, data, 0); err != nil {
+		return -1, err
+	}
+	first, err := producerstate.OldestOpenTxn(data)
+	if err != nil {
+		s.env.Logger.Warn("a producer snapshot cannot be read", "segment", s.LogName(), "error", err)
+	}
+	s.note(func(f *findings) { f.openTxn, f.openTxnKnown = first, true })
+	return first, nil
+}
