@@ -25,6 +25,8 @@ const (
 	inOrderCalls = 3
 	// maxStreams is the number of readers that are told apart in one object.
 	maxStreams = 16
+	// maxArrivals is the number of readers that are remembered between two objects.
+	maxArrivals = 256
 	// patience is how long blocks wait for a stream that does not move.
 	patience = time.Minute
 	// maxAheadRequests keeps some requests for the calls that wait.
@@ -52,6 +54,12 @@ type hold struct {
 	end, cost int64
 }
 
+// arrival is a stream that has reached the end of its object.
+type arrival struct {
+	at  Joint
+	run int64
+}
+
 // run returns how far the stream has gone in order.
 func (s *stream) run() int64 {
 	if s.calls >= inOrderCalls {
@@ -72,8 +80,13 @@ func (f *File) follow(e *entry, from, to int64) {
 	if from > max(s.end+shortHop, s.ordered) && s.hops < freeHops {
 		s.start, s.end, s.unasked, s.hops = from, from, 0, s.hops+1
 	}
+	asked := from >= f.prefetchFrom && from < f.prefetchedTo
+	if s.end == 0 && !asked {
+		s.unasked = c.depart(f.object.Begins)
+		s.start = -s.unasked
+	}
 	run := s.run() // without this read: the first one says nothing about the reader, however large it is
-	if from < f.prefetchFrom || from >= f.prefetchedTo {
+	if !asked {
 		s.unasked += to - s.end
 	} else {
 		s.unasked += max(to-max(s.end, f.prefetchedTo), 0)
@@ -83,6 +96,9 @@ func (f *File) follow(e *entry, from, to int64) {
 	for len(s.held) > 0 && s.held[0].end <= to {
 		c.letGo(s)
 	}
+	if to == f.to {
+		c.arrive(f.object.Ends, s.run())
+	}
 	if to == f.to || run < minRun {
 		c.retire(s)
 		return
@@ -90,6 +106,23 @@ func (f *File) follow(e *entry, from, to int64) {
 	c.expect(s)
 	window := min(4*run, max(usualWindow, run/4), maxWindow, c.limit/2/int64(c.holders))
 	f.readAhead(e, s, window)
+}
+
+func (c *Cache) arrive(at Joint, run int64) {
+	if at.Series != "" && run >= minRun {
+		c.arrivals = append(c.arrivals[max(len(c.arrivals)+1-maxArrivals, 0):], arrival{at, run})
+	}
+}
+
+// depart returns the run of a stream that has arrived at a joint, or 0.
+func (c *Cache) depart(at Joint) int64 {
+	i := slices.IndexFunc(c.arrivals, func(a arrival) bool { return a.at == at })
+	if i < 0 {
+		return 0
+	}
+	run := c.arrivals[i].run
+	c.arrivals = slices.Delete(c.arrivals, i, i+1)
+	return run
 }
 
 // streamOf returns the longest stream that a read continues, or a new one. It removes the others that it continues.

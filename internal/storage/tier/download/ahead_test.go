@@ -11,15 +11,15 @@ import (
 
 func TestConsumerDownloadsEachByteOnceAndKeepsTheLinkBusy(t *testing.T) {
 	for _, c := range []struct{ chunk, maxBytes int64 }{{0, mib}, {0, 50 * kib}, {4 * mib, mib}} {
-		inWorld(t, 128*mib, 200*mib, func(t *testing.T, w *world) {
-			w.rate = 100 * mib
+		inWorld(t, 128*mib, 100*mib, func(t *testing.T, w *world) {
+			w.rate = 50 * mib
 			began := time.Now() // of the simulated clock
 			w.consume(w.object("log", c.chunk), 0, w.size, c.maxBytes)
 			took := time.Since(began)
 			requests, bytes := w.cost()
 			t.Logf("%+v: %d requests, %d at once, %v", c, requests, w.mostOpen, took)
-			// The link needs 2 s. Without reading ahead, fetches of 1 MiB would need 22 s.
-			if bytes != w.size || requests > 90 || took > 3*time.Second {
+			// The link needs 2 s. Without reading ahead, fetches of 1 MiB would need 12 s.
+			if bytes != w.size || requests > 60 || took > 3*time.Second {
 				t.Errorf("%+v: %d requests for %d of %d bytes in %v", c, requests, bytes, w.size, took)
 			}
 		})
@@ -36,6 +36,20 @@ func TestWindowGrowsWithWhatWasRead(t *testing.T) {
 		t.Logf("64 fetches: %d requests, %d bytes", requests+2, bytes+mib+16*kib)
 		if ahead := bytes + mib - next; ahead < usualWindow/2 || ahead > usualWindow+mib {
 			t.Errorf("%d bytes were read ahead", ahead)
+		}
+	})
+}
+
+func TestConsumerKeepsItsWindowInTheNextObject(t *testing.T) {
+	inWorld(t, 128*mib, 12*mib, func(t *testing.T, w *world) {
+		for i := range int64(3) {
+			o, began := w.object(fmt.Sprint(i), 0), time.Now()
+			o.Begins, o.Ends = Joint{"orders", i}, Joint{"orders", i + 1}
+			w.consume(o, 0, w.size, mib)
+			waits := time.Since(began) / w.latency
+			if _, bytes := w.cost(); bytes != w.size || (waits == 1) != (i > 0) {
+				t.Errorf("object %d: %d bytes, and %d waits for a request", i, bytes, waits)
+			}
 		}
 	})
 }

@@ -15,6 +15,15 @@ type Object struct {
 	Blocks Blocks
 	// Decode returns the original bytes of block n, and may overwrite stored. It is nil if those are the same.
 	Decode func(n int, stored []byte) ([]byte, error)
+	// Begins and Ends are set for the objects of a series, in which each begins where another ends. A reader that
+	// goes from one to the next keeps its window.
+	Begins, Ends Joint
+}
+
+// Joint is a place between two objects of a series.
+type Joint struct {
+	Series string
+	At     int64
 }
 
 // Blocks cuts an object into blocks. None is empty, and each begins where the one before it ends.

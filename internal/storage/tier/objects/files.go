@@ -73,6 +73,9 @@ func (f *files) open(ctx context.Context, keys Keys, m *manifest, suffix string)
 	}
 	if suffix == layout.Log {
 		o, err := s.logObject(s.place(keys, keys.Log), m, key)
+		series := PartitionFolder(f.seg.Partition)
+		o.Begins = download.Joint{Series: series, At: f.seg.StartOffset}
+		o.Ends = download.Joint{Series: series, At: f.seg.EndOffset + 1}
 		return s.cache.Open(ctx, o, 0, o.Size), err
 	}
 	part := slices.Index(partSuffixes, suffix)
