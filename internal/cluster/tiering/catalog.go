@@ -25,12 +25,12 @@ type summary struct {
 	partitions   int
 }
 
-// writeCatalog brings the partition's catalog up to date. A partition has one from its first copy on.
+// writeCatalog brings the partition's catalog up to date.
 func (m *Manager) writeCatalog(t *term) error {
 	at, err := m.look(t)
 	image := m.image.Load()
 	topic := image.TopicByID(t.id.TopicID)
-	if err != nil || topic == nil || at.known.Reach() == 0 {
+	if err != nil || topic == nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, storePatience)

@@ -42,7 +42,7 @@ func (m *Manager) copyOne(p *partition, t *term) (again bool, err error) {
 	if t == nil {
 		return false, nil
 	}
-	if _, err := t.copies(); err != nil {
+	if err := t.copies(); err != nil {
 		return false, err
 	}
 	at, err := m.look(t)
@@ -66,13 +66,13 @@ func (m *Manager) copyOne(p *partition, t *term) (again bool, err error) {
 	return true, m.finish(p)
 }
 
-// copies returns the log, or errTermOver unless the node leads and the topic's config asks for copies.
-func (t *term) copies() (*commitlog.Log, error) {
+// copies returns errTermOver unless the node leads and the topic's config asks for copies.
+func (t *term) copies() error {
 	lead, err := t.leading()
-	if err != nil || !lead.Log.Tiered() || lead.Log.Config().RemoteLogCopyDisable {
-		return nil, errTermOver
+	if err == nil && !new(lead.Log.Config()).Copies() {
+		return errTermOver
 	}
-	return lead.Log, nil
+	return err
 }
 
 // unlessOver hides an error that only shows the end of the term, such as that of a closed log.
@@ -138,7 +138,7 @@ func (m *Manager) finish(p *partition) error {
 	t.caughtUp.Store(false) // the process may have stood still during the upload
 	at, err := m.look(t)
 	if err == nil && m.stateOf(s) == tier.CopyStarted && at.view.CopiedFrom(s.StartOffset) <= s.EndOffset {
-		if _, err = t.copies(); err == nil {
+		if err = t.copies(); err == nil {
 			c.proposed = true
 			err = m.record(t.ctx, s, tier.CopyFinished)
 		}

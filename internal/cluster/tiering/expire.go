@@ -30,6 +30,11 @@ func (m *Manager) expire(p *partition, t *term) (again bool, err error) {
 		t.lost.Store(nil)
 		return m.turnOff(p, t, at)
 	}
+	if missing := at.view.MissingEpochs(); len(missing) > 0 {
+		if err := at.Log.ExtendEpochs(missing); err != nil {
+			return false, t.unlessOver(err)
+		}
+	}
 	head, lost := at.view.Head()
 	if m.noteLoss(t, lost, at.view.Start, head); lost {
 		return false, nil

@@ -29,7 +29,7 @@ func (m *Manager) awaitQuota(t *term, bytes int64) error {
 		return errTermOver
 	}
 	for {
-		if _, err := t.copies(); err != nil {
+		if err := t.copies(); err != nil {
 			return err
 		}
 		wait := min(m.quota.take(m.o.Config().CopyQuota, time.Now(), bytes), quotaPoll)

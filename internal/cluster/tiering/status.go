@@ -140,7 +140,7 @@ func (m *Manager) measure(p *PartitionStatus, t *term) {
 		return
 	}
 	p.Tiered, p.Lost = lead.Log.Tiered(), t.lost.Load()
-	if p.Copying = p.Tiered && !lead.Log.Config().RemoteLogCopyDisable; !p.Copying {
+	if p.Copying = t.copies() == nil; !p.Copying {
 		return
 	}
 	if local, err := lead.Log.Uncopied(); err == nil {

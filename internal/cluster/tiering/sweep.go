@@ -39,23 +39,24 @@ func (p *partition) stopRetries() {
 const settleTime = 500 * time.Millisecond
 
 func (m *Manager) sweepRegularly() {
-	for {
-		m.sweep()
-		interval := m.o.Config().TaskInterval
+	interval := m.o.Config().TaskInterval
+	ticks := time.NewTicker(interval)
+	defer ticks.Stop()
+	for all := true; m.life.Err() == nil; {
+		m.sweep(all)
 		select {
 		case <-m.changed:
+			all = false
 			await.Sleep(m.life, min(interval, settleTime))
-		case <-time.After(interval):
+		case <-ticks.C:
+			all = true
 		case <-m.life.Done():
-		}
-		if m.life.Err() != nil {
-			return
 		}
 	}
 }
 
-// sweep finds the partitions that have jobs, and queues those.
-func (m *Manager) sweep() {
+// sweep finds the partitions that have jobs, and queues those. Unless all is set, it leaves out the terms that it knew.
+func (m *Manager) sweep(all bool) {
 	if m.image.Load() == nil {
 		return
 	}
@@ -72,8 +73,10 @@ func (m *Manager) sweep() {
 		m.obtain(id)
 	}
 	for id, p := range m.partitions {
+		before := p.term
 		m.setTerm(p, led[id])
 		switch p.doomed = doomed[id]; {
+		case p.term != nil && p.term == before && !all:
 		case p.term != nil:
 			for k := range kinds {
 				m.enqueue(p, k)
@@ -102,8 +105,11 @@ func (m *Manager) findLed() map[tier.PartitionID]*role {
 			local[id] = true
 		}
 		lead, err := r.Leading()
-		if err == nil && (lead.Log.Tiered() || known.Len() > 0 || known.Reach() > 0) {
-			led[id] = &role{r, lead.LeaderEpoch, lead.Log.Config().RetentionMs, lead.Log.Tiered()}
+		if err != nil {
+			continue
+		}
+		if c := lead.Log.Config(); c.RemoteStorageEnable || c.RemoteLogDeleteOnDisable || known.Len() > 0 {
+			led[id] = &role{r, lead.LeaderEpoch, c.RetentionMs, c.RemoteStorageEnable}
 		}
 	}
 	m.forgetMemos(local)

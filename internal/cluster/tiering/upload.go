@@ -28,7 +28,7 @@ type upload struct {
 
 // upload stores the objects of s, and returns its custom metadata.
 func (m *Manager) upload(p *partition, t *term, s tier.Segment, u *commitlog.Upload) ([]byte, error) {
-	if _, err := t.copies(); err != nil {
+	if err := t.copies(); err != nil {
 		return nil, err
 	}
 	up := &upload{segment: s, since: m.o.Clock()}
@@ -58,7 +58,7 @@ func (m *Manager) watch(ctx context.Context, t *term, up *upload) error {
 	var before int64
 	var stalled time.Duration
 	for await.Sleep(ctx, progressEvery) {
-		if _, err := t.copies(); err != nil {
+		if err := t.copies(); err != nil {
 			return err
 		}
 		done := up.done.Load()

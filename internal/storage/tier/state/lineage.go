@@ -46,7 +46,7 @@ func Lineage(finished []tier.Segment, epochs []checkpoint.EpochEntry, end int64)
 			candidates = append(candidates, candidate{s, next})
 		}
 	}
-	slices.SortFunc(candidates, func(a, b candidate) int { return compareSegments(a.Segment, b.Segment) })
+	slices.SortFunc(candidates, func(a, b candidate) int { return placeOf(a.Segment).compare(placeOf(b.Segment)) })
 
 	pieces := make([]Piece, 0, len(candidates))
 	var covered int64

@@ -7,13 +7,14 @@ import (
 	"sync/atomic"
 
 	"tidemark/internal/base/ordered"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/tier"
 )
 
 // Partition is what the metadata says about one partition at one moment. It never changes.
 type Partition struct {
-	segments ordered.Map[*tier.Segment, struct{}]
+	segments ordered.Map[place, *tier.Segment]
 	// For each leader epoch, the offset after the last one that was ever in a complete copy, and after the last one in
 	// a complete copy that was then deleted.
 	copied, deleted ordered.Map[int32, int64]
@@ -35,11 +36,19 @@ func (t *Total) Add(s *tier.Segment, n int) {
 	t.Bytes += int64(n) * int64(s.SizeBytes)
 }
 
-func compareSegments(a, b *tier.Segment) int {
-	if a.StartOffset != b.StartOffset {
-		return cmp.Compare(a.StartOffset, b.StartOffset)
+// place orders segments.
+type place struct {
+	start int64
+	id    kafka.UUID
+}
+
+func placeOf(s *tier.Segment) place { return place{s.StartOffset, s.ID} }
+
+func (a place) compare(b place) int {
+	if a.start != b.start {
+		return cmp.Compare(a.start, b.start)
 	}
-	return a.ID.Compare(b.ID)
+	return a.id.Compare(b.id)
 }
 
 // with returns the partition in which after has replaced before, which may be nil.
@@ -47,11 +56,13 @@ func (p *Partition) with(before, after *tier.Segment) *Partition {
 	next := &Partition{segments: p.segments, copied: p.copied, deleted: p.deleted, reach: p.reach, totals: p.totals}
 	if before != nil {
 		next.totals[before.State].Add(before, -1)
-		next.segments = next.segments.Delete(before)
+		if after.State == tier.DeleteFinished || before.StartOffset != after.StartOffset {
+			next.segments = next.segments.Delete(placeOf(before))
+		}
 	}
 	if after.State != tier.DeleteFinished {
 		next.totals[after.State].Add(after, 1)
-		next.segments = next.segments.Set(after, struct{}{})
+		next.segments = next.segments.Set(placeOf(after), after)
 	}
 	switch {
 	case after.State == tier.CopyFinished:
@@ -82,7 +93,7 @@ func (p *Partition) Total(in tier.State) Total { return p.totals[in] }
 // All yields the segments in any state, in the order of their start offsets.
 func (p *Partition) All() iter.Seq[tier.Segment] {
 	return func(yield func(tier.Segment) bool) {
-		for s := range p.segments.All() {
+		for _, s := range p.segments.All() {
 			if !yield(*s) {
 				return
 			}
@@ -126,7 +137,7 @@ func latestEnd(ends ordered.Map[int32, int64], epochs []checkpoint.EpochEntry, e
 // Holding returns the complete copy that has an offset under a leader epoch. Of several it takes the one that ends
 // first, because what follows the offset may be of another branch.
 func (p *Partition) Holding(epoch int32, offset int64) (found tier.Segment, ok bool) {
-	for s := range p.segments.All() {
+	for _, s := range p.segments.All() {
 		if s.StartOffset > offset {
 			break
 		}

@@ -65,7 +65,7 @@ func (v View) Condemned(r Retention) []Verdict {
 		return nil
 	}
 	var out []Verdict
-	for s := range v.partition.segments.All() {
+	for _, s := range v.partition.segments.All() {
 		if why := v.judge(s, r); why != "" {
 			out = append(out, Verdict{*s, why})
 		}
@@ -102,7 +102,7 @@ func (v View) superfluous(s *tier.Segment, nowMs int64) bool {
 // LatestEpoch returns the highest leader epoch in any segment, or -1. A leader of a lower epoch has been deposed.
 func (p *Partition) LatestEpoch() int32 {
 	latest := int32(-1)
-	for s := range p.segments.All() {
+	for _, s := range p.segments.All() {
 		latest = max(latest, s.Epochs[len(s.Epochs)-1].Epoch)
 	}
 	return latest

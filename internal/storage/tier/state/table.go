@@ -60,7 +60,7 @@ func (t *Table) addRow(id tier.PartitionID) *row {
 		t.partitions = map[tier.PartitionID]*row{}
 	}
 	r := &row{byID: map[kafka.UUID]*tier.Segment{}, now: &Partition{
-		segments: ordered.New[*tier.Segment, struct{}](compareSegments),
+		segments: ordered.New[place, *tier.Segment](place.compare),
 		copied:   ordered.New[int32, int64](cmp.Compare[int32]),
 		deleted:  ordered.New[int32, int64](cmp.Compare[int32]),
 	}}

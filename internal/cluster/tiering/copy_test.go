@@ -1,0 +1,288 @@
+package tiering
+
+import (
+	"errors"
+	"math"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/bucket"
+	"tidemark/internal/storage/tier/catalog"
+	"tidemark/internal/storage/tier/state"
+	"tidemark/test/s3test"
+)
+
+var puts = []bucket.Op{bucket.OpPut}
+
+func TestLeaderCopiesUpToTheLastStableOffset(t *testing.T) {
+	inWorld(t, 1, func(w *world, n *node) {
+		r := n.replicas[0]
+		r.unstable.Store(29)
+		r.produce(45, 10)
+		w.pass(1)
+		w.expectTidy(n, 2)
+		r.expectStarts(0, 20)
+		if s := n.status(0); s.Remote != (state.Total{Segments: 2, Bytes: 20 * batchBytes}) || s.Uncopied.Segments != 2 {
+			w.Errorf("the status is %+v", s)
+		}
+		r.unstable.Store(0)
+		w.pass(1)
+		r.expectStarts(0, 40)
+		c, err := catalog.Read(w.Context(), n.store, r.id)
+		if err != nil || len(c.Segments) != 4 || c.Partitions != 1 || c.Configs["remote.storage.enable"] != "true" {
+			w.Errorf("the catalog is %+v, %v", c, err)
+		}
+	})
+}
+
+func TestIdlePartitionsCostNothing(t *testing.T) {
+	inWorld(t, 40, func(w *world, n *node) {
+		for _, r := range n.replicas {
+			r.produce(3, 2)
+		}
+		w.pass(3)
+		n.faults.Heal()
+		n.set(func() {
+			n.hook = func(step string) error {
+				if step != "local retention" {
+					w.Errorf("an idle node is %s", step)
+				}
+				return nil
+			}
+		})
+		w.pass(5)
+		stacks := make([]byte, 1<<20)
+		running := strings.Count(string(stacks[:runtime.Stack(stacks, true)]), "tiering.(*Manager).")
+		if n.faults.Hits() > 0 || running != 1 {
+			w.Errorf("%d requests, and %d calls of the manager are running", n.faults.Hits(), running)
+		}
+	})
+}
+
+func TestCopiedWaitsForTheMetadataAndIsMemoized(t *testing.T) {
+	inWorld(t, 1, func(w *world, n *node) {
+		r := n.replicas[0]
+		r.produce(25, 10)
+		w.pass(1)
+		h := commitlog.History{Topic: "orders", TopicID: ordersID, Epochs: r.log.Epochs(), End: 25}
+		first, err := n.manager.Copied(h)
+		h.End++
+		if next, _ := n.manager.Copied(h); err != nil || first.Highest != 19 || &next.Segments[0] != &first.Segments[0] {
+			w.Errorf("got %+v, %v, and then another slice", first, err)
+		}
+		h.End = 15
+		if cut, _ := n.manager.Copied(h); cut.Highest != 14 || !cut.Segments[1].Cut {
+			w.Errorf("after a truncation: %+v", cut)
+		}
+		n.journal.unloaded.Store(true)
+		if _, err := n.manager.Copied(h); !errors.Is(err, commitlog.ErrTierUnknown) {
+			w.Errorf("without the metadata: %v", err)
+		}
+	})
+}
+
+func TestFailingStoreKeepsLocalSegmentsAndAddsFewRecords(t *testing.T) {
+	inWorld(t, 1, func(w *world, n *node) {
+		r := n.replicas[0]
+		n.faults.Set(s3test.Fault{Fail: true})
+		r.produce(30, 10)
+		began := time.Now()
+		w.pass(120)
+		r.expectStarts(0, 0)
+		s := n.manager.Status()
+		if s.Uncopied != (state.Total{Segments: 3, Bytes: 30 * batchBytes}) || s.Failing != 1 ||
+			s.Oldest.Since.Sub(began) > interval || !strings.Contains(s.Oldest.Err.Error(), "00000000000000000000-") {
+			w.Errorf("the status is %+v", s)
+		}
+		if len(w.journal) > 20 || n.faults.Hits() > 600 {
+			w.Errorf("an hour has cost %d records and %d requests", len(w.journal), n.faults.Hits())
+		}
+		n.faults.Heal()
+		w.pass(3)
+		w.expectTidy(n, 3)
+		if s := n.manager.Status(); s.Failing != 0 || s.Uncopied.Segments != 0 {
+			w.Errorf("the status stays %+v", s)
+		}
+	})
+}
+
+func TestUploadWhoseAnswerIsLostIsDeleted(t *testing.T) {
+	for _, suffix := range []string{".log", ".indexes", ".rsm-manifest"} {
+		inWorld(t, 1, func(w *world, n *node) {
+			n.faults.Set(s3test.Fault{Ops: puts, Key: suffix, LoseAnswer: true, Times: 2})
+			n.replicas[0].produce(10, 10)
+			w.pass(2)
+			w.expectTidy(n, 1)
+			if c := &n.manager.Counts; c.Copies.Load() != 3 || c.FailedCopies.Load() != 2 || c.Deletions.Load() != 2 {
+				w.Errorf("%d copies, of which %d failed", c.Copies.Load(), c.FailedCopies.Load())
+			}
+		})
+	}
+}
+
+// failAt makes a step fail some times.
+func (n *node) failAt(step string, times int) {
+	n.set(func() {
+		n.hook = func(name string) (err error) {
+			n.set(func() {
+				if name == step && times > 0 {
+					times, err = times-1, errors.New("injected failure")
+				}
+			})
+			return err
+		}
+	})
+}
+
+func TestFailingJournalCostsNoSecondUpload(t *testing.T) {
+	for _, step := range []string{"after catching up", "after state 0", "before state 1", "after state 1"} {
+		inWorld(t, 1, func(w *world, n *node) {
+			w.pass(1)
+			n.failAt(step, 3)
+			n.replicas[0].produce(10, 10)
+			w.pass(4)
+			w.expectTidy(n, 1)
+			if got := n.manager.Counts.Copies.Load(); got != 1 {
+				w.Errorf("a failure %s has cost %d uploads", step, got)
+			}
+		})
+	}
+}
+
+func TestHangingPartitionHoldsUpNeitherOthersNorAStop(t *testing.T) {
+	inWorld(t, 4, func(w *world, n *node) {
+		n.faults.Set(s3test.Fault{Key: "/0/", Hang: true})
+		for _, r := range n.replicas {
+			r.produce(30, 10)
+		}
+		w.pass(4)
+		for _, r := range n.replicas[1:] {
+			r.expectStarts(0, 30)
+		}
+		if up := n.status(0).Upload; up == nil || up.EndOffset != 9 || w.logged("copying a segment") == 0 {
+			w.Errorf("the upload is %+v", up)
+		}
+		w.pass(int(maxStall / interval))
+		if err := n.status(0).Copy.Err; err == nil || !strings.Contains(err.Error(), "has taken no byte") {
+			w.Errorf("the failure is %v", err)
+		}
+		before := time.Now()
+		if n.stop(); time.Since(before) > 0 {
+			w.Errorf("the stop has waited for %v", time.Since(before))
+		}
+	})
+}
+
+func TestThreadLimitChangesAtRunTime(t *testing.T) {
+	inWorld(t, 6, func(w *world, n *node) {
+		n.faults.Set(s3test.Fault{Ops: puts, Key: ".log", Hang: true})
+		for _, r := range n.replicas {
+			r.produce(10, 10)
+		}
+		for _, limit := range []int{2, 5} {
+			w.change(func() { w.tiers.CopierThreads = limit })
+			if w.pass(1); n.manager.Status().Uploads != limit {
+				w.Errorf("%d uploads, want %d", n.manager.Status().Uploads, limit)
+			}
+		}
+	})
+}
+
+func TestQuotaLimitsTheNodeAndChangesAtRunTime(t *testing.T) {
+	inWorld(t, 2, func(w *world, n *node) {
+		w.change(func() { w.tiers.CopyQuota.BytesPerSecond = 10 }) // a segment in 100 s
+		for _, r := range n.replicas {
+			r.produce(50, 10)
+		}
+		w.pass(11)
+		if a, b := n.status(0).Remote.Segments, n.status(1).Remote.Segments; a != 2 || b != 2 {
+			w.Errorf("300 s after the first copy, the partitions have %d and %d", a, b)
+		}
+		w.change(func() { w.tiers.CopyQuota.BytesPerSecond = math.MaxInt64 })
+		time.Sleep(2 * quotaPoll)
+		w.expectTidy(n, 10)
+	})
+}
+
+func TestCustomMetadata(t *testing.T) {
+	inWorld(t, 1, func(w *world, n *node) {
+		w.settings.CustomFields = []string{"OBJECT_KEY"}
+		w.change(func() { w.tiers.MaxCustomBytes = 10 })
+		n.restart(n.fs)
+		w.elect(n)
+		n.replicas[0].produce(10, 10)
+		w.pass(5)
+		w.expectTidy(n, 0)
+		if err := n.status(0).Copy.Err; n.manager.Counts.Copies.Load() != 1 || !strings.Contains(err.Error(), "max.bytes") {
+			w.Errorf("%d copies, and the failure %v", n.manager.Counts.Copies.Load(), err)
+		}
+		w.change(func() { w.tiers.MaxCustomBytes, w.topic.RetentionMs = 128, (2 * interval).Milliseconds() })
+		w.elect(n)
+		n.replicas[0].produce(10, 10)
+		w.pass(5)
+		for _, value := range w.journal {
+			if r, _ := state.Decode(value); r.Update && r.Segment.Custom == nil {
+				w.Errorf("the update to state %d drops the custom metadata", r.Segment.State)
+			}
+		}
+		w.expectTidy(n, 0)
+	})
+}
+
+func TestFailedCatalogBlocksNothing(t *testing.T) {
+	inWorld(t, 1, func(w *world, n *node) {
+		w.pass(1)
+		n.faults.Set(s3test.Fault{Key: catalog.Folder, Hang: true})
+		w.elect(n)
+		w.change(func() { w.topic.RetentionBytes = 20 * batchBytes })
+		n.replicas[0].produce(40, 10)
+		w.pass(4)
+		n.replicas[0].expectStarts(20, 40)
+		if s := n.manager.Status(); s.Partitions[0].Catalog.Err == nil || s.Failing != 0 {
+			w.Errorf("the status is %+v", s)
+		}
+		n.faults.Heal()
+		w.pass(3)
+		c, err := catalog.Read(w.Context(), n.store, orders(0))
+		if err != nil || c.StartOffset != 20 || len(c.Segments) != 2 || len(w.keys(".catalog")) != 1 {
+			w.Errorf("the catalog is %+v, %v, of %v", c, err, w.keys(".catalog"))
+		}
+	})
+}
+
+func TestNewLeaderEpochInTheMetadataInterruptsAnUpload(t *testing.T) {
+	inWorld(t, 1, func(w *world, n *node) {
+		n.faults.Set(s3test.Fault{Ops: puts, Key: ".indexes", Hang: true})
+		n.replicas[0].produce(10, 10)
+		w.pass(1)
+		change := metadata.NewPartitionChange(ordersID, 0)
+		change.Leader = 2
+		w.publish(change)
+		n.replicas[0].epoch.Store(-1)
+		synctest.Wait()
+		w.expectTidy(n, 0)
+		if w.pass(2); len(n.manager.partitions) > 0 || n.manager.Counts.FailedCopies.Load() > 0 {
+			w.Errorf("the node remembers %v", n.manager.partitions)
+		}
+	})
+}
+
+func TestWarnsOfAMetadataTopicThatExpires(t *testing.T) {
+	inWorld(t, 2, func(w *world, n *node) {
+		w.publish(&metadata.TopicRecord{Name: tier.MetadataTopic, TopicID: [16]byte{8}})
+		w.pass(3)
+		if got := n.manager.Status().Outliving; len(got) != 1 || w.logged("can expire before") != 1 {
+			w.Errorf("got %v, and %d warnings", got, w.logged("can expire before"))
+		}
+		w.change(func() { w.topic.RetentionMs = commitlog.DefaultConfig().RetentionMs })
+		if w.pass(1); len(n.manager.Status().Outliving) > 0 {
+			w.Error("equal retentions need no warning")
+		}
+	})
+}
