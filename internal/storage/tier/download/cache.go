@@ -12,7 +12,7 @@ import (
 const (
 	// minCacheBytes leaves room for a few plain blocks.
 	minCacheBytes = 8 * plainBlockBytes
-	// blockOverhead is what the bookkeeping of a block takes, with its share of an entry.
+	// blockOverhead is what the bookkeeping of a block takes, with its share of an entry and the spare end of its buffer.
 	blockOverhead = 512
 	// maxRequests limits the goroutines and connections that a silent store can tie up.
 	maxRequests = 64

@@ -86,5 +86,5 @@ func (o *Object) read(body io.Reader, n int) ([]byte, any, int64, error) {
 		return nil, nil, 0, Corrupt(fmt.Errorf("bytes %d to %d hold %d original bytes, but the manifest says %d",
 			from, to, len(data), want))
 	}
-	return data, nil, int64(cap(data)), nil
+	return data, nil, int64(len(data)), nil
 }
