@@ -126,8 +126,8 @@ func storeKeyNames(prefix string) []string {
 	return names
 }
 
-// isStoreKey reports whether the plug-in has a key, which is given without its prefix.
-func isStoreKey(name string) bool {
+// IsStoreKey reports whether the plug-in has a key, which is given without its prefix.
+func IsStoreKey(name string) bool {
 	_, isFile := keyPairOf(name)
 	return isFile || slices.Contains(storeKeyNames(""), name) ||
 		slices.ContainsFunc(idleStoreKeys, func(idle string) bool { return strings.HasPrefix(name, idle) })

@@ -20,7 +20,7 @@ func ParseProperties(data []byte) (props map[string]string, remarks []string, er
 	props = make(map[string]string)
 	unknown := 0
 	for _, e := range entries {
-		if !isBrokerKey(e.Key) && !isStoreKey(strings.TrimPrefix(e.Key, usualStorePrefix)) {
+		if !isBrokerKey(e.Key) && !IsStoreKey(strings.TrimPrefix(e.Key, usualStorePrefix)) {
 			if mayBeSecret(e) {
 				remarks = append(remarks, fmt.Sprintf("line %d sets no known key and is ignored: if it continues the "+
 					"previous line, end that line with a backslash", e.Line))

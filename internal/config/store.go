@@ -25,7 +25,7 @@ func StoreSettings(props map[string]string) (tier.Settings, error) {
 		reading: true}
 	placeholders := false
 	for name, text := range props {
-		if _, twice := props[r.prefix+name]; isStoreKey(name) && !twice {
+		if _, twice := props[r.prefix+name]; IsStoreKey(name) && !twice {
 			name = r.prefix + name
 		}
 		if strings.HasPrefix(name, r.prefix) || name == RemoteCacheKey || strings.HasPrefix(name, provider.Key) {
@@ -208,6 +208,6 @@ func (r storeReader) credentialSource(class string) (tier.CredentialSource, erro
 // isMistypedStoreKey reports whether a key has the prefix of a store in use, which does not know it.
 func (n *Node) isMistypedStoreKey(name string) bool {
 	rest, ok := strings.CutPrefix(name, n.text(storePrefixKey))
-	return ok && n.bool(TiersKey) && n.plugins.err == nil && !isStoreKey(rest) &&
+	return ok && n.bool(TiersKey) && n.plugins.err == nil && !IsStoreKey(rest) &&
 		!strings.HasPrefix(name, n.text(metadataPrefixKey))
 }

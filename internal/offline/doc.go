@@ -8,7 +8,8 @@
 //   - inspect: reads, searches, measures and exports records
 //   - verify: finds damage and losses
 //   - repair: mends what verify finds
-//   - rescue: restores topics and past states, removes records, and converts a broker of ZooKeeper mode
+//   - audit: compares a bucket with the metadata topic, and mends both
+//   - rescue: restores topics, nodes and past states, removes records, and converts a broker of ZooKeeper mode
 //   - zookeeper: reads what Kafka keeps in ZooKeeper
 //   - oldconfig: translates the configs of ZooKeeper mode
 //   - schemas: Avro, Protobuf and JSON Schema records as JSON

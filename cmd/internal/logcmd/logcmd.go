@@ -100,7 +100,7 @@ func Command(env *cli.Env) *cobra.Command {
 		exportCommand, cacheCommand, reportCommand, histogramCommand,
 		topCommand, diffCommand, summarizeCommand,
 		groupsCommand,
-		undeleteCommand, adoptCommand, asOfCommand, cutCommand,
+		undeleteCommand, adoptCommand, asOfCommand, cutCommand, restoreCommand,
 	} {
 		sub := add(o)
 		if !strings.Contains(sub.Long, exitPrefix) {

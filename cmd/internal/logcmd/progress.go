@@ -47,6 +47,15 @@ func (o *options) startProgressOf(what string, size func() int64) *progress {
 	return p
 }
 
+// bytesProgress shows a bar for the work of a tool, unless that has no bytes.
+func (o *options) bytesProgress(what string, total int64) (add func(int64), end func()) {
+	bar := noProgress()
+	if total > 0 {
+		bar = o.startProgressOf(what, func() int64 { return total })
+	}
+	return bar.add, bar.end
+}
+
 func noProgress() *progress { return &progress{stop: make(chan struct{})} }
 
 func (p *progress) show(total int64) {

@@ -8,6 +8,8 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/human/printable"
+	"tidemark/internal/kafka"
+	"tidemark/internal/offline/audit"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/verify"
 )
@@ -36,6 +38,13 @@ from the folder's real path, repair finds only a broker that it can see in Linux
 To rebuild indexes exactly, repair needs the topic's index.interval.bytes. It takes the value from
 the metadata log in the log directory, from --set, or from the intact indexes.
 
+` + auditHelp + ` Repair then writes lost records of the
+metadata topic again, from the manifests, and removes orphans: objects that are older than
+--min-age and that the log provably does not need. It removes nothing from a partition that has
+lost objects or records, nor from a topic that another cluster seems to write. The objects of a
+deleted topic go only with --forget, and not while "tidemark log undelete" could restore it. Of the
+bucket alone, it removes only the parts of abandoned multipart uploads. It never changes an object.
+
 --json: objects of type "action", a "finding" for each problem that remains, and a "summary".
 
 Exit status: 0 nothing to do, or all errors and warnings repaired; 1 there is something to do
@@ -43,56 +52,46 @@ Exit status: 0 nothing to do, or all errors and warnings repaired; 1 there is so
 
 const repairExample = `  tidemark log repair /var/lib/kafka/orders-0
   tidemark log repair --apply /var/lib/kafka/orders-0
-  tidemark log repair --apply --set index.interval.bytes=8192 /backup/orders-0`
+  tidemark log repair --apply --set index.interval.bytes=8192 /backup/orders-0
+  tidemark log repair --apply --config server.properties /var/lib/kafka
+  tidemark log repair --apply --config server.properties --bootstrap-server kafka1:9092`
 
 func repairCommand(o *options) *cobra.Command {
 	var apply bool
+	var remote auditFlags
+	var forget []string
 	c := &cobra.Command{
 		Use: "repair DIR...", Short: "Repair logs and indexes (a dry run without --apply)",
 		Long: repairHelp, Example: repairExample,
-		RunE: func(c *cobra.Command, args []string) error { return o.repair(c.Context(), args, apply) },
+		RunE: func(c *cobra.Command, args []string) error {
+			for _, text := range forget {
+				id, err := kafka.ParseUUID(text)
+				if err != nil {
+					return fmt.Errorf("--forget %s: give the id of a deleted topic, as tidemark log verify shows it", text)
+				}
+				remote.Forget = append(remote.Forget, id)
+			}
+			return o.repair(c.Context(), args, remote, apply)
+		},
 	}
+	remote.addTo(c)
+	c.Flags().StringSliceVar(&forget, "forget", nil, "remove the objects of the deleted topics with these `IDS`")
+	noFiles(c, "forget")
 	c.Flags().BoolVar(&apply, "apply", false, "make the changes")
 	return c
 }
 
-func (o *options) repair(ctx context.Context, args []string, apply bool) error {
-	targets, settings, err := o.targetsToChange(args)
+func (o *options) repair(ctx context.Context, args []string, remote auditFlags, apply bool) error {
+	dirs, err := o.findBucket(ctx, args, &remote)
 	if err != nil {
 		return err
 	}
-	var failed error
-	emit := func(v any) {
-		if failed == nil {
-			failed = o.emit(v)
-		}
+	summary := &repair.Summary{Type: "summary", Applied: apply}
+	if len(dirs) > 0 {
+		summary, err = o.repairDirs(ctx, dirs, apply)
 	}
-	left := "cannot repair: "
-	if apply {
-		left = "left: "
-	}
-	bar := o.startProgress("repair", targets)
-	summary, err := repair.Run(ctx, o.writing(apply), targets, repair.Options{
-		Settings: settings, Apply: apply, Progress: bar.add,
-		Report: func(a repair.Action) {
-			if o.json {
-				emit(a)
-			} else {
-				o.printAction(a)
-			}
-		},
-		Left: func(f verify.Finding) {
-			if o.json {
-				emit(f)
-			} else {
-				fmt.Fprint(o.env.Stdout, left)
-				o.printFinding(f)
-			}
-		},
-	})
-	bar.end()
-	if err == nil {
-		err = failed
+	if err == nil && remote.Store != nil {
+		err = o.audit(ctx, dirs, remote, apply, func(r *audit.Result) error { return o.repairBucket(ctx, r, summary) })
 	}
 	if err != nil {
 		return err
@@ -108,6 +107,59 @@ func (o *options) repair(ctx context.Context, args []string, apply bool) error {
 		return &cli.Exit{Code: 1}
 	}
 	return nil
+}
+
+func (o *options) repairDirs(ctx context.Context, args []string, apply bool) (*repair.Summary, error) {
+	targets, settings, err := o.targetsToChange(args)
+	if err != nil {
+		return nil, err
+	}
+	bar := o.startProgress("repair", targets)
+	defer bar.end()
+	return repair.Run(ctx, o.writing(apply), targets, repair.Options{Settings: settings, Apply: apply, Progress: bar.add,
+		Report: o.reportAction, Left: func(f verify.Finding) { o.reportLeft(f, apply) }})
+}
+
+// repairBucket adds its work to s.
+func (o *options) repairBucket(ctx context.Context, r *audit.Result, s *repair.Summary) error {
+	err := r.Repair(ctx, s.Applied, func(c audit.Change) {
+		s.Actions++
+		o.reportAction(repair.Action{Type: "action", Topic: c.Partition.Topic, Partition: c.Partition.Partition,
+			File: c.File, What: c.What, Applied: s.Applied})
+	})
+	if err != nil {
+		return fmt.Errorf("%w; run the same command again to finish", err)
+	}
+	for _, f := range r.Findings {
+		if s.Found++; f.Mendable() {
+			continue
+		}
+		if o.reportLeft(f.Finding, s.Applied); f.Severity != verify.Note {
+			s.Left++
+		}
+	}
+	return nil
+}
+
+func (o *options) reportAction(a repair.Action) {
+	if o.json {
+		_ = o.emit(a) // the output remembers a failed write
+	} else {
+		o.printAction(a)
+	}
+}
+
+func (o *options) reportLeft(f verify.Finding, applied bool) {
+	switch {
+	case o.json:
+		_ = o.emit(f)
+		return
+	case applied:
+		fmt.Fprint(o.env.Stdout, "left: ")
+	default:
+		fmt.Fprint(o.env.Stdout, "cannot repair: ")
+	}
+	o.printFinding(f)
 }
 
 func (o *options) printAction(a repair.Action) {

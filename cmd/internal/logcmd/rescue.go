@@ -44,14 +44,8 @@ func (o *options) rescue(dirs []string, apply bool, idle string,
 	settings.Near(target.LogDirs(o.fs, dirs))
 	summary, err := tool(rescue.Options{
 		FS: o.writing(apply), Clock: o.env.Now, Zone: zone, Settings: settings, Apply: apply,
-		Report: func(v any) { o.printRescue(v, zone) },
-		Progress: func(what string, total int64) (func(int64), func()) {
-			bar := noProgress()
-			if total > 0 {
-				bar = o.startProgressOf(what, func() int64 { return total })
-			}
-			return bar.add, bar.end
-		},
+		Report:   func(v any) { o.printRescue(v, zone) },
+		Progress: o.bytesProgress,
 	})
 	if err != nil {
 		return err
@@ -113,6 +107,10 @@ func (o *options) printRescue(v any, zone *time.Location) {
 		}
 		fmt.Fprintf(w, "%s-%d offset %d: %s, %s, %s\n", v.Topic, v.Partition, v.Offset,
 			human.FormatTime(v.Timestamp, zone), key, value)
+	case rescue.RestoredTopic:
+		o.printRestoredTopic(v, zone)
+	case rescue.Restored:
+		o.printRestored(v)
 	default:
 		o.printConversion(v)
 	}

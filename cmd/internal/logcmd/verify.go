@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/offline/audit"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
 )
@@ -37,23 +38,30 @@ the first is shown, with a count.
 If a node has several log.dirs, you can check one alone. It is better to name them all, because
 the metadata log in one of them describes the others too.
 
+` + auditHelp + ` Verify then also finds gaps, missing
+objects, wrong sizes, bad manifests, unfinished uploads, objects without a record and lost
+records. The bucket alone shows only the first five. It lists the objects and reads the manifests;
+--deep downloads and checks every segment too. A store that fails is no finding, but exit status 2.
+
 --json: objects of type "finding", then one of type "summary" with the field "whole".
 
 Unreadable files are reported on standard error, and the rest is still checked.
 
 Exit status: 0 no findings, 1 findings (with --fail-on: of at least that severity),
-2 not everything could be checked. A timestamp in the future is not a flaw of the copy, so it
-counts only if you give --fail-on.`
+2 not everything could be checked. A timestamp in the future and an upload that may still be
+running are no flaws, so they count only if you give --fail-on.`
 
 const verifyExample = `  tidemark log verify /var/lib/kafka
   tidemark log verify --fail-on error /backup/kafka
   tidemark log verify /disk1/kafka /disk2/kafka
   tidemark log verify /backup/orders-0
   tidemark log verify --json /var/lib/kafka | jq -r 'select(.severity == "error") | .file'
-  tidemark log verify --jobs 2 --topic orders /var/lib/kafka`
+  tidemark log verify --jobs 2 --topic orders /var/lib/kafka
+  tidemark log verify --deep s3://shelf/kafka
+  tidemark log verify --config server.properties --bootstrap-server kafka1:9092`
 
 func verifyCommand(o *options) *cobra.Command {
-	var jobs int
+	var remote auditFlags
 	var failOn string
 	c := &cobra.Command{
 		Use: "verify DIR...", Short: "Is this copy whole? Find damaged and missing data",
@@ -63,13 +71,14 @@ func verifyCommand(o *options) *cobra.Command {
 			if least < 0 {
 				return fmt.Errorf("--fail-on %s: must be error, warning or note", failOn)
 			}
-			return o.verify(c.Context(), args, jobs, func(f verify.Finding) bool {
+			return o.verify(c.Context(), args, remote, func(f verify.Finding) bool {
 				return slices.Index(verify.Severities, f.Severity) <= least &&
-					(f.Kind != verify.FutureTime || c.Flags().Changed("fail-on"))
+					(f.Kind != verify.FutureTime && f.Kind != audit.UploadRunning || c.Flags().Changed("fail-on"))
 			})
 		},
 	}
-	c.Flags().IntVar(&jobs, "jobs", 0, "segments to check in parallel (0: one per processor)")
+	remote.addTo(c)
+	c.Flags().IntVar(&remote.Jobs, "jobs", 0, "segments to check in parallel (0: one per processor)")
 	c.Flags().StringVar(&failOn, "fail-on", string(verify.Note),
 		"the lowest `SEVERITY` that makes the exit status 1: error, warning or note")
 	_ = c.RegisterFlagCompletionFunc("fail-on", cobra.FixedCompletions([]string{"error", "warning", "note"},
@@ -89,51 +98,48 @@ func pause(ctx context.Context) error {
 	}
 }
 
+// verdict is the summary of directories and of a bucket.
+type verdict struct {
+	*verify.Summary
+	Remote *audit.Summary `json:"remote,omitempty"`
+
+	local bool // directories were checked
+}
+
 // verify exits with status 1 if fails returns true for a finding.
-func (o *options) verify(ctx context.Context, args []string, jobs int, fails func(verify.Finding) bool) error {
-	settings, err := o.settings()
+func (o *options) verify(ctx context.Context, args []string, remote auditFlags, fails func(verify.Finding) bool) error {
+	dirs, err := o.findBucket(ctx, args, &remote)
 	if err != nil {
 		return err
 	}
-	dirs := target.LogDirs(o.fs, args)
-	targets, err := o.targets(args)
-	if err != nil && (len(dirs) == 0 || !errors.As(err, new(noPartitionError))) {
-		return err
-	}
-	settings.Near(dirs)
-	bar := o.startProgress("verify", targets)
-	var failed error
 	failing := false
-	summary, verifyErr := verify.Run(ctx, o.fs, targets, verify.Options{
-		Settings: settings, Jobs: jobs, Progress: bar.add, Unreadable: o.printFailure, LogDirs: dirs, Pause: pause,
-		Wanted: o.wantedPartition, NowMs: o.env.Now().UnixMilli(),
-		Report: func(f verify.Finding) {
-			failing = failing || fails(f)
-			if o.json && failed == nil {
-				failed = o.emit(f)
-			} else if !o.json {
-				o.printFinding(f)
-			}
-		},
-	})
-	bar.end()
-	switch {
-	case verifyErr != nil:
-		return verifyErr
-	case failed != nil:
-		return failed
-	case err != nil && summary.Found() == 0 && o.filterText() != "":
-		return err // the filters match no partition, not even a missing one
-	case o.json:
-		err = o.emit(summary)
-	default:
-		err = nil
-		o.printVerdict(summary)
+	report := func(f verify.Finding) {
+		if failing = failing || fails(f); o.json {
+			_ = o.emit(f) // the output remembers a failed write
+		} else {
+			o.printFinding(f)
+		}
+	}
+	v := verdict{Summary: &verify.Summary{Type: "summary", Findings: map[verify.Severity]int64{}, Whole: true}}
+	if v.local = len(dirs) > 0; v.local {
+		if v.Summary, err = o.verifyDirs(ctx, dirs, remote.Jobs, report); err != nil {
+			return err
+		}
+	}
+	if remote.Store != nil {
+		if err := o.audit(ctx, dirs, remote, false, func(r *audit.Result) error { return v.add(r, report) }); err != nil {
+			return err
+		}
+	}
+	if o.json {
+		err = o.emit(v)
+	} else {
+		o.printVerdict(v)
 	}
 	switch {
 	case err != nil:
 		return err
-	case summary.Unreadable > 0:
+	case v.Unreadable > 0:
 		return &cli.Exit{Code: 2}
 	case failing:
 		return &cli.Exit{Code: 1}
@@ -141,17 +147,57 @@ func (o *options) verify(ctx context.Context, args []string, jobs int, fails fun
 	return nil
 }
 
+// add reports and counts the findings of a bucket.
+func (v *verdict) add(r *audit.Result, report func(verify.Finding)) error {
+	for _, f := range r.Findings {
+		report(f.Finding)
+		v.Findings[f.Severity]++
+	}
+	v.Remote, v.Whole = &r.Summary, v.Whole && v.Findings[verify.Error] == 0
+	v.MissingRecords += r.Summary.MissingRecords
+	return nil
+}
+
+func (o *options) verifyDirs(ctx context.Context, args []string, jobs int, report func(verify.Finding),
+) (*verify.Summary, error) {
+	settings, err := o.settings()
+	if err != nil {
+		return nil, err
+	}
+	dirs := target.LogDirs(o.fs, args)
+	targets, unmatched := o.targets(args)
+	if unmatched != nil && (len(dirs) == 0 || !errors.As(unmatched, new(noPartitionError))) {
+		return nil, unmatched
+	}
+	settings.Near(dirs)
+	bar := o.startProgress("verify", targets)
+	defer bar.end()
+	summary, err := verify.Run(ctx, o.fs, targets, verify.Options{
+		Settings: settings, Jobs: jobs, Progress: bar.add, Unreadable: o.printFailure, LogDirs: dirs, Pause: pause,
+		Wanted: o.wantedPartition, NowMs: o.env.Now().UnixMilli(), Report: report,
+	})
+	if err == nil && summary.Found() == 0 && o.filterText() != "" {
+		err = unmatched // the filters match no partition, not even a missing one
+	}
+	return summary, err
+}
+
 // printVerdict prints the last line of verify, which says whether the data is whole.
-func (o *options) printVerdict(s *verify.Summary) {
-	verdict := "whole"
+func (o *options) printVerdict(s verdict) {
+	word := "whole"
 	switch {
 	case s.Findings[verify.Error] > 0:
-		verdict = "not whole"
+		word = "not whole"
 	case s.Unreadable > 0:
-		verdict = "not known to be whole"
+		word = "not known to be whole"
 	}
-	parts := []string{verdict + ": " + phrase.Count(int64(s.Partitions), "partition") + ", " +
-		phrase.Count(s.Records, "record") + " checked"}
+	var parts []string
+	if s.local {
+		parts = append(parts, phrase.Count(int64(s.Partitions), "partition")+", "+phrase.Count(s.Records, "record")+" checked")
+	}
+	if s.Remote != nil {
+		parts = append(parts, remoteVerdict(s.Remote))
+	}
 	if s.MissingPartitions > 0 {
 		parts = append(parts, phrase.Count(int64(s.MissingPartitions), "partition")+" missing")
 	}
@@ -179,5 +225,5 @@ func (o *options) printVerdict(s *verify.Summary) {
 	if s.InUse {
 		parts = append(parts, "a broker is using this directory")
 	}
-	fmt.Fprintln(o.env.Stdout, strings.Join(parts, "; "))
+	fmt.Fprintln(o.env.Stdout, word+": "+strings.Join(parts, "; "))
 }

@@ -79,17 +79,24 @@ func (p *Place) selects(rest string) bool {
 	if numbered {
 		var ok bool
 		p.partition, ok = parseNumber(number)
-		return ok && slices.ContainsFunc(p.Topics, p.mayName)
+		return ok && slices.ContainsFunc(p.Topics, p.HasTopic)
 	}
-	if folder, ok := layout.ParseFolder(rest); ok && !slices.ContainsFunc(p.Topics, p.mayName) {
+	if folder, ok := layout.ParseFolder(rest); ok && !slices.ContainsFunc(p.Topics, p.HasTopic) {
 		p.topic, p.partition = folder.Topic, folder.Partition
 	}
-	return slices.ContainsFunc(p.Topics, p.mayName)
+	return slices.ContainsFunc(p.Topics, p.HasTopic)
 }
 
-func (p *Place) mayName(t catalog.Topic) bool {
+// HasTopic reports whether the address selects a topic.
+func (p *Place) HasTopic(t catalog.Topic) bool {
 	return p.topic == "" || p.topic == t.Name || p.topic == t.String()
 }
+
+// AllTopics reports whether the address names no single topic.
+func (p *Place) AllTopics() bool { return p.topic == "" }
+
+// HasPartition reports whether the address selects a partition of its topics.
+func (p *Place) HasPartition(number int32) bool { return p.Whole() || number == p.partition }
 
 // Whole reports whether the address names no single partition.
 func (p *Place) Whole() bool { return p.partition < 0 }
@@ -117,7 +124,7 @@ func (p *Place) Partitions(ctx context.Context, f Filter, renamed func(catalog.T
 	ids, err := catalog.Partitions(ctx, p.Store,
 		slices.DeleteFunc(slices.Clone(p.Topics), func(t catalog.Topic) bool { return names[t] == "" }))
 	for _, id := range ids {
-		if (p.Whole() || id.Partition == p.partition) && (f.Partition == nil || f.Partition(id.Partition)) {
+		if p.HasPartition(id.Partition) && (f.Partition == nil || f.Partition(id.Partition)) {
 			name := names[catalog.Topic{Name: id.Topic, ID: id.TopicID}]
 			entries = append(entries, Entry{kafka.TopicPartition{Topic: name, Partition: id.Partition}, id})
 		}

@@ -8,9 +8,9 @@ import (
 	"unicode/utf16"
 )
 
-// File returns the content of the file, in the ASCII that both Java and Tidemark read.
-func (s Server) File() []byte {
-	text := []byte("# Written by tidemark log adopt, from the settings of a broker in ZooKeeper mode.\n")
+// File returns the content of the file, in the ASCII that both Java and Tidemark read. heading is its first line.
+func (s Server) File(heading string) []byte {
+	text := []byte("# " + heading + "\n")
 	for _, key := range slices.Sorted(maps.Keys(s.Written)) {
 		text = fmt.Appendf(text, "%s=%s\n", escape(key, " =:#!"), escape(s.Written[key], ""))
 	}

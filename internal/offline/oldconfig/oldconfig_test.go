@@ -32,7 +32,7 @@ func translate(t *testing.T, old map[string]string, f Facts) (map[string]string,
 	if err != nil {
 		t.Fatal(err)
 	}
-	written, _, err := config.ParseProperties(s.File())
+	written, _, err := config.ParseProperties(s.File("test"))
 	if diff := cmp.Diff(s.Values, written); err != nil || diff != "" {
 		t.Errorf("the file reads differently: %v\n%s", err, diff)
 	}
@@ -99,8 +99,8 @@ func TestUnknownFileLosesNothing(t *testing.T) {
 func TestPlaceholdersStay(t *testing.T) {
 	old := Server{pairs("ssl.key.password=${file:/f:key}"), pairs("ssl.key.password=hush")}
 	s, _, err := old.Translate(Facts{LogDirs: []string{"/new"}}, func(string, string) {})
-	if err != nil || !strings.Contains(string(s.File()), "\nssl.key.password=${file:/f:key}\n") {
-		t.Errorf("got %s, %v", s.File(), err)
+	if err != nil || !strings.Contains(string(s.File("test")), "\nssl.key.password=${file:/f:key}\n") {
+		t.Errorf("got %s, %v", s.File("test"), err)
 	}
 }
 

@@ -3,14 +3,12 @@ package rescue
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
-	"os"
 	"slices"
 
 	"tidemark/internal/cluster/controller"
-	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/human"
-	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/checkpoint"
@@ -175,19 +173,10 @@ func (c *conversion) producerRecords(folders []*folder) ([]metadata.Record, erro
 	return records, err
 }
 
-// brokerEpoch is the epoch of the registration in the new metadata, which is its offset.
-func brokerEpoch() int64 { return int64(len(controller.BootstrapFeatures())) }
-
 // allRecords returns the metadata of a node that has stopped cleanly.
 func (c *conversion) allRecords() ([]metadata.Record, error) {
-	records, id := controller.BootstrapFeatures(), c.result.NodeID
-	level := records[0].Body.(*metadata.FeatureLevelRecord).FeatureLevel
-	self := &metadata.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: brokerEpoch(), Fenced: true}
-	for _, d := range c.node.dirs {
-		self.LogDirs = append(self.LogDirs, c.out.target[d].meta.DirectoryID)
-	}
-	slices.SortFunc(self.LogDirs, kafka.UUID.Compare)
-	records = append(records, metadata.Record{Version: metadata.RegisterBrokerVersion(level), Body: self})
+	id := c.result.NodeID
+	records, level := firstRecords(id, slices.Collect(maps.Values(c.out.target)))
 	records = append(records, c.records...)
 	var folders []*folder
 	for _, t := range c.topics {
@@ -206,49 +195,19 @@ func (c *conversion) allRecords() ([]metadata.Record, error) {
 	return append(records, reserved...), err
 }
 
-// recordsPerBatch keeps a batch below maxMetadataBatch even if each record holds the longest text.
-const recordsPerBatch = 100
-
 func (c *conversion) writeMetadata() error {
 	records, err := c.allRecords()
 	if err != nil {
 		return err
 	}
-	f := c.home().metadataFolder()
-	if err := c.FS.MkdirAll(f.path, 0o755); err != nil {
-		return err
-	}
-	return c.changeLog(f, nil, 0, func(log *commitlog.Log) error {
-		for batch := range slices.Chunk(records, recordsPerBatch) {
-			if err := c.appendMetadata(log, 1, batch); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	return c.createMetadata(c.home(), records)
 }
 
-// writeServer keeps all other users out, because the file may hold passwords.
 func (c *conversion) writeServer() error {
-	out, err := c.FS.OpenFile(c.result.ConfigFile, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	if _, err = out.WriteAt(c.server.File(), 0); err == nil {
-		err = out.Sync()
-	}
-	return cmp.Or(err, out.Close(), c.FS.SyncDir(c.out.root))
+	const heading = "Written by tidemark log adopt, from the settings of a broker in ZooKeeper mode."
+	return c.writePrivate(c.result.ConfigFile, c.server.File(heading))
 }
 
-// finish marks the directories as clean, because every log was recovered and closed, and no other replica exists.
 func (c *conversion) finish() error {
-	return c.out.complete(func(_, to *directory) error {
-		if err := metalog.WriteBootstrap(c.FS, to.path, c.Clock()); err != nil {
-			return err
-		}
-		if err := checkpoint.WriteMetaProperties(c.FS, to.file(layout.MetaPropertiesFile), to.meta, c.Clock()); err != nil {
-			return err
-		}
-		return checkpoint.WriteCleanShutdown(c.FS, to.path, brokerEpoch())
-	})
+	return c.out.complete(func(_, to *directory) error { return c.format(to) })
 }

@@ -112,7 +112,11 @@ func (c *destination) isInside(path, dir string) bool {
 
 // begin marks the directories as unfinished, and removes what an earlier run has left.
 func (c *destination) begin(leftovers []fs.DirEntry) error {
-	if err := c.mark(c.root, c.sources[0]); err != nil {
+	var model *directory
+	if len(c.sources) > 0 {
+		model = c.sources[0]
+	}
+	if err := c.mark(c.root, model); err != nil {
 		return err
 	}
 	if err := c.lock(c.root); err != nil {
@@ -133,13 +137,13 @@ func (c *destination) begin(leftovers []fs.DirEntry) error {
 	return nil
 }
 
-// mark creates a directory of the copy. It and its new parents get the owner of the source.
+// mark creates a directory of the copy. It and its new parents get the owner of the source, if there is one.
 func (c *destination) mark(dir string, source *directory) error {
 	if err := c.FS.MkdirAll(filepath.Join(dir, c.marker), 0o755); err != nil {
 		return err
 	}
 	for ; ; dir = filepath.Dir(dir) {
-		if dir != c.disk || dir == c.root {
+		if source != nil && (dir != c.disk || dir == c.root) {
 			owner.Like(c.FS, dir, source.path)
 		}
 		if err := c.FS.SyncDir(dir); err != nil || dir == c.disk {

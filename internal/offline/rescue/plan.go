@@ -1,5 +1,5 @@
 // Package rescue gets data back from the log directories of a stopped node: [Undelete], [Adopt], [AsOf] and [Cut].
-// [Convert] makes a KRaft node of a broker in ZooKeeper mode.
+// [Convert] makes a KRaft node of a broker in ZooKeeper mode, and [Restore] makes one of a bucket.
 //
 // Each tool first reads the directories and makes a plan, which is a list of steps. A dry run only reports them. The
 // steps are ordered so that an interruption at any point loses no record, and so that the same call finishes the work.

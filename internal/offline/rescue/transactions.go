@@ -89,13 +89,7 @@ func (p *plan) endTransactions(log *commitlog.Log, tp kafka.TopicPartition, reac
 		}
 		end := record.EndTxn{Commit: d.state == txn.PrepareCommit || d.state == txn.CompleteCommit,
 			CoordinatorEpoch: max(e.CoordinatorEpoch, 0)}
-		o := nextBatch(log)
-		o.ProducerID, o.ProducerEpoch = e.ProducerID, d.markerEpoch
-		marker, err := record.EndTxnMarker(o, p.Clock().UnixMilli(), end)
-		if err != nil {
-			return err
-		}
-		if _, err := log.AppendAsFollower(marker); err != nil {
+		if err := p.appendMarker(log, e.ProducerID, d.markerEpoch, end); err != nil {
 			return err
 		}
 		reason := "as the coordinator decided"
@@ -106,4 +100,14 @@ func (p *plan) endTransactions(log *commitlog.Log, tp kafka.TopicPartition, reac
 			e.ProducerID, e.CurrentTxnFirstOffset, end.ControlType(), reason)
 	}
 	return nil
+}
+
+func (p *plan) appendMarker(log *commitlog.Log, producer int64, epoch int16, end record.EndTxn) error {
+	o := nextBatch(log)
+	o.ProducerID, o.ProducerEpoch = producer, epoch
+	marker, err := record.EndTxnMarker(o, p.Clock().UnixMilli(), end)
+	if err == nil {
+		_, err = log.AppendAsFollower(marker)
+	}
+	return err
 }

@@ -115,13 +115,15 @@ func (p *plan) metadataBatch(o record.BuilderOptions, records []metadata.Record)
 // one step, in which a topic inherits the configs of a namesake that the same step created and deleted. An inherited
 // retention could delete the records that were just restored.
 func (p *plan) planSnapshot(home *directory) {
-	p.add(step{file: home.metadataFolder().path, what: "write a snapshot", do: func() error {
-		stored, err := metalog.ReadStored(p.FS, home.path)
-		if err != nil {
-			return err
-		}
-		return stored.Snapshot(p.Clock())
-	}})
+	p.add(step{file: home.metadataFolder().path, what: "write a snapshot", do: func() error { return p.snapshot(home) }})
+}
+
+func (p *plan) snapshot(home *directory) error {
+	stored, err := metalog.ReadStored(p.FS, home.path)
+	if err != nil {
+		return err
+	}
+	return stored.Snapshot(p.Clock())
 }
 
 // soleReplica returns the state of a partition that one broker holds and leads, as the successor of old.

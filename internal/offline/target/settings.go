@@ -145,6 +145,9 @@ func (s *Settings) SeveralDirs() (several, known bool) {
 	return strings.Contains(dirs, ",") || s.properties["metadata.log.dir"] != "", dirs != ""
 }
 
+// Tiers returns the broker's settings of tiered storage.
+func (s *Settings) Tiers() config.Tiers { return s.node.Tiers() }
+
 // CleanerOff reports whether the broker's settings turn compaction off.
 func (s *Settings) CleanerOff() bool {
 	return !s.node.Broker().LogCleanerEnable || s.node.Broker().LogCleanerThreads == 0

@@ -1,0 +1,198 @@
+// Package livecluster asks a running cluster of Tidemark or Kafka what a check of its bucket needs: the topics, the
+// bounds and leader epochs of the tiered logs, and the metadata topic. It is an ordinary client. Only the leaders have
+// the newest records, and only they can append to all replicas, so no broker's directory could take its place.
+package livecluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/base/await"
+	"tidemark/internal/offline/audit"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/tier/state"
+)
+
+// Source is the [audit.Source] of a running cluster.
+type Source struct{ Admin *cli.Admin }
+
+// retry repeats work while leaders move, for as long as Kafka's admin client would.
+func (s Source) retry(ctx context.Context, work func(topics []kmsg.MetadataResponseTopic) error) error {
+	deadline := time.Now().Add(s.Admin.Timeout())
+	for tries := 1; ; tries++ {
+		topics, err := s.Admin.Topics(ctx)
+		if err == nil {
+			err = work(topics)
+		}
+		f, refused := errors.AsType[*cli.Failure](err)
+		if !refused || f.Code == 0 || !cli.Retriable(f.Code) || time.Now().After(deadline) ||
+			!await.Sleep(ctx, cli.Backoff(tries)) {
+			return err
+		}
+	}
+}
+
+// failure returns the error for a code in an answer about something, or nil.
+func failure(about any, code int16) error {
+	if code == 0 {
+		return nil
+	}
+	return fmt.Errorf("%v: %w", about, cli.APIFailure(code, nil))
+}
+
+const leaderNotAvailable = 5
+
+// Read implements [audit.Source].
+func (s Source) Read(ctx context.Context) (c *audit.Cluster, err error) {
+	err = s.retry(ctx, func(topics []kmsg.MetadataResponseTopic) error {
+		c = audit.NewCluster()
+		c.Running = true
+		if err := s.readJournal(ctx, c, topics); err != nil {
+			return err
+		}
+		if err := s.readConfigs(ctx, c, topics); err != nil {
+			return err
+		}
+		described := c.Described()
+		return s.readLogs(ctx, c, slices.DeleteFunc(topics, func(t kmsg.MetadataResponseTopic) bool {
+			return !c.Topics[t.TopicID].Tiered && !described[t.TopicID]
+		}))
+	})
+	return c, err
+}
+
+func (s Source) readConfigs(ctx context.Context, c *audit.Cluster, topics []kmsg.MetadataResponseTopic) error {
+	request, byName := kmsg.NewPtrDescribeConfigsRequest(), map[string]*audit.Topic{}
+	for _, t := range topics {
+		name := cli.OrNull(t.Topic)
+		if err := failure(name, t.ErrorCode); err != nil {
+			return err
+		}
+		byName[name] = &audit.Topic{Name: name, RetentionMs: -1, Logs: map[int32]state.Log{}}
+		c.Topics[t.TopicID] = byName[name]
+		request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{ResourceName: name,
+			ResourceType: kmsg.ConfigResourceTypeTopic, ConfigNames: []string{"remote.storage.enable", "retention.ms"}})
+	}
+	if len(topics) == 0 {
+		return nil
+	}
+	response, err := cli.Ask[*kmsg.DescribeConfigsResponse](ctx, s.Admin, "describeConfigs", request)
+	if err != nil {
+		return err
+	}
+	for _, r := range response.Resources {
+		if err := failure("the configs of "+r.ResourceName, r.ErrorCode); err != nil {
+			return err
+		}
+		configs, t := map[string]string{}, cmp.Or(byName[r.ResourceName], new(audit.Topic))
+		for _, one := range r.Configs {
+			configs[one.Name] = cli.OrNull(one.Value)
+		}
+		if ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64); err == nil {
+			t.RetentionMs = ms
+		}
+		t.Tiered = target.IsTiered(configs)
+	}
+	return nil
+}
+
+// The special times of ListOffsets.
+const (
+	latest        = -1
+	earliest      = -2
+	earliestLocal = -4
+)
+
+func (s Source) offsets(ctx context.Context, partitions []cli.Partition, times ...int64) (all [][]cli.Offset, err error) {
+	for _, at := range times {
+		found, err := s.Admin.ListOffsets(ctx, partitions, at)
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range found {
+			if o.Err != nil {
+				return nil, fmt.Errorf("%s: %w", cli.PartitionName(o.Partition), o.Err)
+			}
+		}
+		all = append(all, found)
+	}
+	return all, nil
+}
+
+func (s Source) readLogs(ctx context.Context, c *audit.Cluster, topics []kmsg.MetadataResponseTopic) error {
+	for _, t := range topics {
+		slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int {
+			return cmp.Compare(a.Partition, b.Partition)
+		})
+		partitions := cli.Partitions([]kmsg.MetadataResponseTopic{t})
+		found, err := s.offsets(ctx, partitions, earliest, earliestLocal, latest)
+		if err != nil {
+			return err
+		}
+		for i, p := range partitions {
+			log := state.Log{Start: found[0][i].Offset, End: found[2][i].Offset}
+			log.LocalStart = max(log.Start, found[1][i].Offset)
+			if log.Epochs, err = s.epochs(ctx, p, t.Partitions[i].LeaderEpoch, log.Start); err != nil {
+				return err
+			}
+			c.Topics[t.TopicID].Logs[p.ID] = log
+		}
+	}
+	return nil
+}
+
+// epochs returns the leader epochs of a log. A leader only tells where an epoch ends, which is where the next one
+// begins, so it takes one question for each, from the newest back.
+func (s Source) epochs(ctx context.Context, p cli.Partition, current int32, start int64) (all []checkpoint.EpochEntry,
+	err error) {
+	for epoch := current; ; {
+		earlier, end := checkpoint.UndefinedEpoch, start
+		if epoch > 0 {
+			if earlier, end, err = s.endOfEpoch(ctx, p, current, epoch-1); err != nil {
+				return nil, err
+			}
+		}
+		if len(all) > 0 && end >= all[0].StartOffset { // the leader's file begins there
+			return all, nil
+		}
+		all = slices.Insert(all, 0, checkpoint.EpochEntry{Epoch: epoch, StartOffset: max(end, start)})
+		if epoch = earlier; end <= start || epoch < 0 {
+			return all, nil
+		}
+	}
+}
+
+// endOfEpoch returns the log's last epoch up to the given one, and its end.
+func (s Source) endOfEpoch(ctx context.Context, p cli.Partition, current, epoch int32) (int32, int64, error) {
+	name := cli.PartitionName(p)
+	if p.Leader < 0 {
+		return 0, 0, failure(name, leaderNotAvailable)
+	}
+	request := kmsg.NewPtrOffsetForLeaderEpochRequest()
+	request.ReplicaID = -1
+	request.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: p.Topic,
+		Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{
+			{Partition: p.ID, CurrentLeaderEpoch: current, LeaderEpoch: epoch}}}}
+	response, err := cli.AskBroker[*kmsg.OffsetForLeaderEpochResponse](ctx, s.Admin, p.Leader, "offsetForLeaderEpoch",
+		request)
+	if err != nil {
+		return 0, 0, err
+	}
+	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+		return 0, 0, fmt.Errorf("%s: the leader did not answer for it", name)
+	}
+	answer := response.Topics[0].Partitions[0]
+	if answer.ErrorCode == 0 && (answer.EndOffset < 0 || answer.LeaderEpoch > epoch) {
+		return 0, 0, fmt.Errorf("%s: the leader does not know where epoch %d ends", name, epoch)
+	}
+	return answer.LeaderEpoch, answer.EndOffset, failure(name, answer.ErrorCode)
+}

@@ -1,0 +1,164 @@
+package logcmd
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/livecluster"
+	"tidemark/internal/offline/audit"
+	"tidemark/internal/offline/mount"
+	"tidemark/internal/offline/rescue"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/catalog"
+)
+
+const auditHelp = `With tiered storage, give s3://BUCKET/PREFIX or a folder of objects, and what knows the metadata
+topic: all log directories of a single node, or --bootstrap-server for a running node or cluster.
+With those, a --config that names the store replaces the address.`
+
+// auditFlags are the flags with which verify and repair check a bucket.
+type auditFlags struct {
+	audit.Options
+	bootstrap, clientConfig string
+}
+
+func (f *auditFlags) addTo(c *cobra.Command) {
+	c.Flags().StringVar(&f.bootstrap, "bootstrap-server", "", "`HOST:PORT` of a broker that is asked about the bucket")
+	c.Flags().StringVar(&f.clientConfig, "command-config", "", "`FILE` with settings for that client")
+	c.Flags().DurationVar(&f.MinAge, "min-age", audit.DefaultMinAge,
+		"`DURATION` after which an object without a record counts as abandoned")
+	c.Flags().BoolVar(&f.Deep, "deep", false, "download the remote segments, and check their batches and indexes")
+	noFiles(c, "bootstrap-server", "min-age")
+	c.Args = func(c *cobra.Command, args []string) error {
+		if f.bootstrap != "" {
+			return nil
+		}
+		return requireDirs(c, args)
+	}
+}
+
+// findBucket sets the store and the filters of f, and returns the arguments that are no bucket. f.Store stays nil if
+// there is no bucket to check.
+func (o *options) findBucket(ctx context.Context, args []string, f *auditFlags) (dirs []string, err error) {
+	dirs = slices.DeleteFunc(slices.Clone(args), o.isBucket)
+	var place *mount.Place
+	switch buckets := len(args) - len(dirs); {
+	case f.MinAge < 0:
+		return nil, errors.New("--min-age must not be negative")
+	case buckets > 1:
+		return nil, errors.New("give one bucket; --topic selects several of its topics")
+	case buckets == 1:
+		if place, err = o.openBucket(ctx, args[slices.IndexFunc(args, o.isBucket)]); err != nil {
+			return nil, err
+		}
+		f.Store = place.Store
+	case f.bootstrap != "" || len(target.LogDirs(o.fs, dirs)) > 0:
+		if f.Store, err = o.configuredStore(); err != nil && f.bootstrap == "" {
+			fmt.Fprintf(o.env.Stderr, "warning: remote storage is not checked: %v\n", err)
+			return dirs, nil
+		}
+	}
+	if err == nil && f.Store == nil && (f.bootstrap != "" || f.Deep || len(f.Forget) > 0) {
+		err = errors.New("which bucket? Give its address, or the broker's server.properties as --config")
+	}
+	if err != nil || f.Store == nil {
+		return dirs, err
+	}
+	f.Wanted = func(id tier.PartitionID) bool {
+		return o.wantedNumber(id.Partition) && (place == nil || place.HasPartition(id.Partition))
+	}
+	f.WantedTopic, err = o.topicsOf(place)
+	return dirs, err
+}
+
+// topicsOf returns the test of --topic and of a place, which may be nil. It returns nil if they select all topics.
+func (o *options) topicsOf(place *mount.Place) (func(catalog.Topic) bool, error) {
+	if _, err := o.wantedTopic(""); err != nil || len(o.topics) == 0 && (place == nil || place.AllTopics()) {
+		return nil, err
+	}
+	return func(t catalog.Topic) bool {
+		return (place == nil || place.HasTopic(t)) &&
+			(o.matchesTopic(t.Name) || slices.Contains(o.topics, t.String()))
+	}, nil
+}
+
+func (o *options) matchesTopic(name string) bool {
+	ok, _ := o.wantedTopic(name) // the caller has checked the patterns
+	return ok
+}
+
+// audit checks the bucket of f, and passes the result to use. With apply, a node's directories stay locked meanwhile.
+func (o *options) audit(ctx context.Context, dirs []string, f auditFlags, apply bool, use func(*audit.Result) error) error {
+	run := func(source audit.Source) error {
+		f.Source, f.Now, f.Progress = source, o.env.Now(), o.bytesProgress
+		result, err := audit.Run(ctx, f.Options)
+		if err != nil {
+			return err
+		}
+		for _, err := range result.Unchecked {
+			fmt.Fprintln(o.env.Stderr, "warning:", err)
+		}
+		if len(dirs) == 0 && result.Summary.Partitions+len(result.Findings) == 0 && o.filterText() != "" {
+			return errors.New("no partition in the bucket" + o.filterText() + "; tidemark log ls lists them")
+		}
+		return use(result)
+	}
+	if f.bootstrap != "" {
+		admin, err := o.connect(f)
+		if err != nil {
+			return err
+		}
+		defer admin.Close()
+		return run(livecluster.Source{Admin: admin})
+	}
+	if dirs := target.LogDirs(o.fs, dirs); len(dirs) > 0 {
+		settings, err := o.settings()
+		if err != nil {
+			return err
+		}
+		return rescue.WithSource(ctx, dirs, rescue.Options{FS: o.writing(apply), Clock: o.env.Now, Zone: time.UTC,
+			Settings: settings, Apply: apply, Report: func(any) {}, Progress: o.bytesProgress}, rand.Reader, run)
+	}
+	return run(nil)
+}
+
+func (o *options) connect(f auditFlags) (admin *cli.Admin, err error) {
+	settings := cli.Properties{}
+	if f.clientConfig != "" {
+		if settings, err = cli.LoadProperties(f.clientConfig); err != nil {
+			return nil, err
+		}
+	}
+	settings["bootstrap.servers"] = f.bootstrap
+	if admin, err = cli.NewAdmin(o.env, settings); err != nil {
+		if failure := cli.AsFailure(err); failure.Cause != nil {
+			err = failure.Cause
+		}
+		return nil, fmt.Errorf("--bootstrap-server %s: %w", f.bootstrap, err)
+	}
+	return admin, nil
+}
+
+// remoteVerdict says what was checked of a bucket.
+func remoteVerdict(s *audit.Summary) string {
+	text := []string{phrase.Count(int64(s.Segments), "remote segment") + " of " +
+		phrase.Count(int64(s.Partitions), "partition") + " checked"}
+	if s.Deep {
+		text[0] += ", with " + phrase.Count(s.Records, "record")
+	} else {
+		text[0] += ", but not read (--deep)"
+	}
+	if alone := s.Partitions - s.Compared; alone > 0 {
+		text = append(text, phrase.Count(int64(alone), "partition")+" without the metadata topic")
+	}
+	return strings.Join(text, "; ")
+}

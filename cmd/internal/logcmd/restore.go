@@ -1,0 +1,185 @@
+package logcmd
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/config/provider"
+	"tidemark/internal/human"
+	"tidemark/internal/human/shell"
+	"tidemark/internal/offline/rescue"
+	"tidemark/internal/storage/tier"
+)
+
+const restoreHelp = `Restore makes a single node of a bucket of tiered storage, for when the cluster that wrote it is
+lost. It downloads no records, and never writes to the bucket. Tidemark or Kafka with Aiven's
+plug-in can start on DIR, serve the old records and take new ones. Without --apply it only prints
+what it would do.
+
+BUCKET is s3://BUCKET/PREFIX, or a folder with such objects. DIR must be new or empty. It gets a
+server.properties, which is --config adapted to a single node. If the command is interrupted, run
+it again; no broker starts on DIR until it has finished.
+
+Topics keep their ids. Their partition counts and configs come from the catalog that Tidemark
+keeps in the bucket. A topic whose retention is not known from there keeps its records for ever.
+--set changes a config of every topic.
+
+The records that were never copied are lost, and their offsets will be used again. Transactions
+that are open at the end are aborted. Compacted topics, committed offsets, users and ACLs are not
+in a bucket.
+
+The new node deletes from the bucket as the old cluster did, so the two must never both run.
+--apply asks you to confirm that, unless you give --old-cluster-is-gone. Only to read a bucket, use
+"tidemark serve --read-only" instead.
+
+--json: objects of type "configChange", "restoredTopic", "restored", "action" and "warning", and a
+"summary".` + rescueExit
+
+const restoreExample = `  tidemark log restore --config server.properties s3://shelf/kafka /var/lib/tidemark
+  tidemark log restore --apply --old-cluster-is-gone s3://shelf/kafka /var/lib/tidemark
+  tidemark log restore --apply --topic orders --set retention.ms=-1 /mnt/shelf /var/lib/tidemark`
+
+func restoreCommand(o *options) *cobra.Command {
+	var to rescue.RestoreOptions
+	var apply, gone bool
+	c := &cobra.Command{
+		Use: "restore BUCKET DIR", Short: "Make a node of a bucket of tiered storage (a dry run without --apply)",
+		Long: restoreHelp, Example: restoreExample, PreRunE: o.refuseEmpty("topic", "config", "cluster-id"),
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 2 {
+				return errors.New("give a bucket and a new directory: tidemark log restore s3://BUCKET/PREFIX DIR")
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			if to.Confirm = o.confirmGone; gone {
+				to.Confirm = func() error { return nil }
+			}
+			return o.restore(c.Context(), args[0], args[1], to, apply)
+		},
+	}
+	f := c.Flags()
+	f.BoolVar(&apply, "apply", false, "make the node")
+	f.BoolVar(&gone, "old-cluster-is-gone", false, "confirm that no broker of the old cluster will use the bucket again")
+	f.BoolVar(&to.KeepDeleted, "keep-deleted", false, "also restore the segments below the log start offset")
+	f.StringVar(&to.ClusterID, "cluster-id", "", "the cluster `ID` of the node (default: a new one)")
+	noFiles(c, "cluster-id")
+	return c
+}
+
+func (o *options) restore(ctx context.Context, address, dir string, to rescue.RestoreOptions, apply bool) (err error) {
+	if to.To, err = filepath.Abs(dir); err != nil {
+		return err
+	}
+	if strings.Contains(to.To, ",") || strings.Contains(dir, "://") {
+		return fmt.Errorf("%s cannot be a log directory: give a local path without a comma", dir)
+	}
+	if err := cmp.Or(o.findRestored(ctx, address, &to), o.readRestoredServer(&to)); err != nil {
+		return err
+	}
+	to.Random = rand.Reader
+	to.Hostname, _ = os.Hostname()
+	o.config, o.properties = "", nil // they may be those of a controller, or of the store alone
+	done := false
+	err = o.rescue(nil, apply, "", func(r rescue.Options) (*rescue.Summary, error) {
+		summary, err := rescue.Restore(ctx, r, to)
+		done = apply && err == nil
+		return summary, err
+	})
+	if done && !o.json {
+		fmt.Fprintf(o.env.Stdout, "Check the listeners in the settings, and start the node:\n  tidemark serve --config %s\n",
+			shell.Quote(filepath.Join(to.To, rescue.ServerFile)))
+	}
+	return err
+}
+
+// findRestored sets the store and the topics.
+func (o *options) findRestored(ctx context.Context, address string, to *rescue.RestoreOptions) error {
+	if !o.isBucket(address) {
+		return fmt.Errorf("%s is not a bucket: give s3://BUCKET/PREFIX, or the folder that holds the folders TOPIC-ID",
+			address)
+	}
+	place, err := o.openBucket(ctx, address)
+	if err != nil {
+		return err
+	}
+	if len(o.parts) > 0 || !place.Whole() {
+		return errors.New("log restore works on whole topics: give no partition")
+	}
+	to.Store, to.StoreSettings = place.Store, withEnvironment(place.Settings)
+	if to.Wanted, err = o.topicsOf(place); err == nil && place.Settings.Root != "" {
+		to.StoreSettings.Root, err = filepath.Abs(place.Settings.Root)
+	}
+	return err
+}
+
+// withEnvironment adds where the AWS_ variables say that a bucket is, because the node may start without them.
+func withEnvironment(s tier.Settings) tier.Settings {
+	s.S3.Region = cmp.Or(s.S3.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-east-1")
+	s.S3.Endpoint = cmp.Or(s.S3.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
+	return s
+}
+
+func (o *options) readRestoredServer(to *rescue.RestoreOptions) (err error) {
+	if to.Configs, err = ParseSet(o.set); err != nil {
+		return err
+	}
+	for key := range to.Configs {
+		cli.SuggestTopicConfig(o.env, key)
+	}
+	o.set = nil // they are not for the metadata topic
+	if to.Server.Written, err = o.configFile(); err != nil || o.config == "" {
+		return err
+	}
+	if to.Server.Values, err = provider.Resolve(to.Server.Written, provider.Local()); err != nil {
+		return fmt.Errorf("%s: %w", o.config, err)
+	}
+	return nil
+}
+
+// confirmGone asks the person at the terminal.
+func (o *options) confirmGone() error {
+	const risk = "two clusters on one key prefix delete each other's objects"
+	if o.json || !cli.IsTerminal(o.env.Stdin) {
+		return errors.New("nothing was written: " + risk + ", so confirm with --old-cluster-is-gone that no broker of " +
+			"the old one will run again")
+	}
+	fmt.Fprintf(o.env.Stderr, "Careful: %s. Is the old one gone for good? Type yes: ", risk)
+	answer, _ := bufio.NewReader(o.env.Stdin).ReadString('\n') // anything else is a no
+	if strings.TrimSpace(answer) != "yes" {
+		return errors.New("nothing was written")
+	}
+	return nil
+}
+
+func (o *options) printRestoredTopic(t rescue.RestoredTopic, zone *time.Location) {
+	w := o.env.Stdout
+	fmt.Fprintf(w, "topic %s, id %s: %s\n", t.Topic, t.TopicID, phrase.Count(int64(len(t.Partitions)), "partition"))
+	o.printConfigs(t.Configs)
+	for _, p := range t.Partitions {
+		if p.Segments == 0 {
+			fmt.Fprintf(w, "  %s-%d: no records, ends at offset %d\n", t.Topic, p.Partition, p.EndOffset)
+			continue
+		}
+		fmt.Fprintf(w, "  %s-%d: from offset %d, ends at offset %d; %s, %s, up to %s\n", t.Topic, p.Partition, p.StartOffset,
+			p.EndOffset, phrase.Count(int64(p.Segments), "segment"), human.FormatBytes(p.SizeBytes),
+			human.FormatTime(p.LargestTimestamp, zone))
+	}
+}
+
+func (o *options) printRestored(r rescue.Restored) {
+	fmt.Fprintf(o.env.Stdout, "node %d of cluster %s gets %s with %s; their %s stay in the bucket\n", r.NodeID,
+		r.ClusterID, phrase.Count(int64(r.Topics), "topic"), phrase.Count(int64(r.Partitions), "partition"),
+		human.FormatBytes(r.SizeBytes))
+}

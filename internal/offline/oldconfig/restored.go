@@ -1,0 +1,97 @@
+package oldconfig
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"tidemark/internal/config"
+	"tidemark/internal/storage/tier"
+)
+
+// Restored returns the settings of a single node that takes the place of the cluster of s, and their meaning. s may be
+// of any node of that cluster, or hold only the settings of its store. The node uses store, wherever s points to.
+func (s Server) Restored(f Facts, store tier.Settings, note Note) (Server, *config.Node, error) {
+	t := translation{Server{map[string]string{}, map[string]string{}}, note}
+	maps.Copy(t.Written, s.Written)
+	maps.Copy(t.Values, s.Values)
+	t.useStore(store)
+	for _, key := range []string{"metadata.log.dir", "controller.quorum.bootstrap.servers",
+		"controller.quorum.auto.join.enable", "cordoned.log.dirs"} {
+		t.drop(key, "is left out, because it belongs to the old cluster")
+	}
+	t.identify(f)
+	if t.get("min.insync.replicas") != "" {
+		t.set("min.insync.replicas", "1", "")
+	}
+	t.removeControllers()
+	if t.get("listeners") == "" {
+		t.set("listeners", "PLAINTEXT://127.0.0.1:9092", "")
+	}
+	if err := t.addController(f); err != nil {
+		return Server{}, nil, err
+	}
+	node, err := config.NewNode(t.Values)
+	if err == nil {
+		err = node.CheckTiers()
+	}
+	if err != nil {
+		return Server{}, nil, fmt.Errorf("the settings do not suit a single node: %w; correct that in a copy of the "+
+			"file, and give the copy as --config", err)
+	}
+	if key := "remote.log.metadata.manager.listener.name"; t.get(key) == "" { // Kafka has no default
+		t.set(key, cmp.Or(node.Broker().InterBrokerListenerName, "PLAINTEXT"), "")
+	}
+	return t.Server, node, nil
+}
+
+// useStore turns tiered storage on. It never writes a credential, so those of the environment stay there.
+func (t translation) useStore(s tier.Settings) {
+	const plugIn = "io.aiven.kafka.tieredstorage."
+	store := cmp.Or(t.get("remote.log.storage.manager.impl.prefix"), "rsm.config.")
+	for _, key := range t.keys() { // the tools also accept the keys of the store without their prefix
+		if _, twice := t.Values[store+key]; config.IsStoreKey(key) && !twice {
+			t.Written[store+key], t.Values[store+key] = t.Written[key], t.Values[key]
+			t.drop(key, "is renamed to "+store+key)
+		}
+	}
+	t.set(config.TiersKey, "true", "")
+	t.set("remote.log.storage.manager.class.name", plugIn+"RemoteStorageManager", "")
+	t.set(store+"chunk.size", fmt.Sprint(s.ChunkBytes), "")
+	if t.Values[store+"key.prefix"] != s.KeyPrefix {
+		t.put(store+"key.prefix", s.KeyPrefix)
+		t.note(store+"key.prefix", "is set to that of the address") // it may be masked
+	}
+	if s.Root != "" {
+		t.set(store+"storage.backend.class", plugIn+"storage.filesystem.FileSystemStorage", "")
+		t.set(store+"storage.root", s.Root, "")
+	} else {
+		t.set(store+"storage.backend.class", plugIn+"storage.s3.S3Storage", "")
+		t.set(store+"storage.s3.bucket.name", s.S3.Bucket, "")
+		t.set(store+"storage.s3.region", s.S3.Region, "")
+		t.set(store+"storage.s3.endpoint.url", s.S3.Endpoint, "")
+	}
+	topic := cmp.Or(t.get("remote.log.metadata.manager.impl.prefix"), "rlmm.config.") + "remote.log.metadata.topic."
+	t.set(topic+"replication.factor", "1", "")
+	t.set(topic+"min.isr", "1", "")
+	if t.get(topic+"retention.ms") != "" {
+		t.set(topic+"retention.ms", "-1", ", because a copy is lost with its record")
+	}
+}
+
+// removeControllers leaves only the listeners of the broker.
+func (t translation) removeControllers() {
+	names := strings.FieldsFunc(strings.ToUpper(t.get("controller.listener.names")),
+		func(r rune) bool { return r == ',' || r == ' ' })
+	for _, key := range []string{"listeners", "advertised.listeners"} {
+		kept := slices.DeleteFunc(strings.Split(t.get(key), ","), func(listener string) bool {
+			name, _, _ := strings.Cut(strings.ToUpper(config.Trim(listener)), ":")
+			return name == "" || slices.Contains(names, name)
+		})
+		if t.remove(key); len(kept) > 0 {
+			t.put(key, strings.Join(kept, ","))
+		}
+	}
+}

@@ -1,0 +1,247 @@
+package rescue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/audit"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/state"
+	"tidemark/record"
+)
+
+// WithSource lets use compare a bucket with the log directories of one node. With o.Apply the node must be stopped, and
+// stays locked meanwhile. random gives the id of a metadata topic that must be created again.
+func WithSource(ctx context.Context, dirs []string, o Options, random io.Reader, use func(audit.Source) error) error {
+	_, err := run(ctx, o, func(p *plan) error {
+		for i := 0; i < len(dirs) && o.Apply; i++ {
+			if err := p.lock(dirs[i]); err != nil {
+				return err
+			}
+		}
+		return use(&nodeSource{plan: p, dirs: dirs, random: random})
+	})
+	return err
+}
+
+type nodeSource struct {
+	*plan
+	dirs    []string
+	random  io.Reader
+	node    *node
+	running bool
+}
+
+// readsInUse is the number of tries, because a running broker can remove a file between two reads.
+const readsInUse = 3
+
+// Read reads the metadata log, the metadata topic and the bounds of the tiered logs.
+func (s *nodeSource) Read(context.Context) (c *audit.Cluster, err error) {
+	for range readsInUse {
+		if c, err = s.read(); err == nil || !s.running {
+			break
+		}
+	}
+	return c, err
+}
+
+func (s *nodeSource) noteUse(dir string) error {
+	held, _, err := target.LockHolder(s.FS, dir)
+	s.running = s.running || held && !s.Apply
+	return err
+}
+
+func (s *nodeSource) read() (c *audit.Cluster, err error) {
+	if s.node, err = s.readNode(s.dirs, s.noteUse); err == nil && s.node.stored == nil {
+		err = errNoMetadata
+	}
+	if err == nil {
+		err = cmp.Or(s.node.checkOneNode(), s.node.checkFinished())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", audit.ErrNoMetadata, err)
+	}
+	n, c := s.node, audit.NewCluster()
+	if c.Running = s.running; n.inCluster() {
+		c.Partial = "this node is one of a cluster and may lack its newest records, so ask the cluster with " +
+			"--bootstrap-server in place of the directories"
+	} else if err := n.checkComplete(); err != nil {
+		c.Partial = err.Error()
+	}
+	if err := s.readJournal(c); err != nil {
+		return nil, err
+	}
+	described := c.Described()
+	for t := range n.stored.Image.Topics() {
+		if c.Topics[t.ID], err = s.readTopic(t, described[t.ID]); err != nil {
+			return nil, err
+		}
+	}
+	for _, f := range n.folders {
+		if c.Topics[f.id] == nil {
+			c.Kept[f.id] = f.path
+		}
+	}
+	return c, nil
+}
+
+func (s *nodeSource) liveFolder(t *metadata.Topic, number int32) *folder {
+	held := liveFolders(s.node.byID[kafka.TopicIDPartition{TopicID: t.ID, Partition: number}], t.Name)
+	if len(held) == 0 {
+		return nil
+	}
+	return held[0]
+}
+
+func (s *nodeSource) readJournal(c *audit.Cluster) error {
+	t := s.node.stored.Image.Topic(tier.MetadataTopic)
+	if c.Partial != "" {
+		c.Holds = func(id tier.PartitionID) bool {
+			return t != nil && s.liveFolder(t, state.PartitionFor(id, int32(t.NumPartitions()))) != nil
+		}
+	}
+	if t == nil {
+		return nil
+	}
+	for number := range t.Partitions() {
+		f := s.liveFolder(t, number)
+		if f == nil {
+			continue
+		}
+		start := f.checkpointed(checkpoint.LogStartOffsetFile)
+		err := s.eachRecord(f, func(h record.Header, r *record.Record) {
+			if !h.IsControl() && r.Offset >= start {
+				c.Replay(r.Value)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readTopic reads the logs of a topic that is tiered, or that the metadata topic describes.
+func (s *nodeSource) readTopic(t *metadata.Topic, described bool) (*audit.Topic, error) {
+	configs := topicConfigs(s.node.stored.Image, t.Name)
+	topic := &audit.Topic{Name: t.Name, Tiered: target.IsTiered(configs), RetentionMs: -1, Logs: map[int32]state.Log{}}
+	if _, own := configs["retention.ms"]; own { // the broker's default may not be that of --config
+		topic.RetentionMs = s.logConfig(configs).RetentionMs
+	}
+	for number := range t.Partitions() {
+		f := s.liveFolder(t, number)
+		if f == nil || !topic.Tiered && !described {
+			continue
+		}
+		err := s.readLog(f, func(l *storedLog) (err error) {
+			log := state.Log{End: l.EndOffset()}
+			if log.Epochs, err = l.epochs(); err != nil || !l.exists {
+				return err
+			}
+			_, listed := f.dir.checkpoints[checkpoint.LogStartOffsetFile][f.key()]
+			if log.Start, err = l.startOffset(f); !topic.Tiered {
+				log.Start = max(log.Start, l.FirstBaseOffset())
+			} else if !listed && len(log.Epochs) > 0 {
+				log.Start = log.Epochs[0].StartOffset
+			}
+			log.LocalStart = max(log.Start, l.FirstBaseOffset())
+			topic.Logs[number] = log
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return topic, nil
+}
+
+// Write appends to the folders of the metadata topic. It creates what is missing of that topic.
+func (s *nodeSource) Write(_ context.Context, records []state.Record) (err error) {
+	if s.node, err = s.readNode(s.dirs, s.noteUse); err != nil { // an earlier call may have added folders
+		return err
+	}
+	if s.node.stored.Image.Topic(tier.MetadataTopic) == nil {
+		if err := s.createJournal(); err != nil {
+			return err
+		}
+	}
+	t := s.node.stored.Image.Topic(tier.MetadataTopic)
+	for i, some := range audit.Route(records, int32(t.NumPartitions())) {
+		number := int32(i)
+		f := s.liveFolder(t, number)
+		if f != nil && len(some) == 0 {
+			continue
+		}
+		if f == nil {
+			f = s.directoryOf(t.Partition(number)).liveFolder(t.Name, number, t.ID)
+			if err := s.checkFree(f); err != nil {
+				return err
+			}
+			s.node.dropCheckpoints(f.key())
+		}
+		err := s.withoutCleanMarker(f.dir, func() error {
+			return cmp.Or(s.appendJournal(f, t.Partition(number).LeaderEpoch, some), s.writeCheckpoints(f.dir))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// directoryOf returns the log directory in which the metadata expects a partition.
+func (s *nodeSource) directoryOf(p *metadata.Partition) *directory {
+	for _, d := range s.node.dirs {
+		if len(p.Directories) == 1 && p.Directories[0] == d.meta.DirectoryID {
+			return d
+		}
+	}
+	return s.node.dataDirectory()
+}
+
+func (s *nodeSource) checkFree(f *folder) error {
+	for _, other := range s.node.folders {
+		if other.State == layout.Live && other.key() == f.key() {
+			return fmt.Errorf("%s belongs to an earlier topic of that name: start the node once, or move it away", other.path)
+		}
+	}
+	return nil
+}
+
+func (s *nodeSource) createJournal() (err error) {
+	n, m := s.node, s.Settings.Tiers().Metadata
+	if m.Partitions == 0 {
+		return errors.New("the topic does not exist: give the node's own server.properties as --config, which says how " +
+			"many partitions it must have")
+	}
+	id, err := controller.NewUUID(s.random)
+	if err != nil {
+		return err
+	}
+	records := journalRecords(id, m, n.dataDirectory(), n.stored.Image.MetadataVersion())
+	err = s.withoutCleanMarker(n.home, func() error {
+		return s.changeLog(n.home.metadataFolder(), nil, 0, func(log *commitlog.Log) error {
+			if log.EndOffset() != n.stored.End {
+				return fmt.Errorf("the metadata log in %s ends before its snapshot: restore its missing segments", n.home.path)
+			}
+			return s.appendMetadata(log, n.stored.Epoch, records)
+		})
+	})
+	if err == nil {
+		err = s.snapshot(n.home)
+	}
+	if err == nil {
+		err = n.readMetadata(s.FS)
+	}
+	return err
+}

@@ -1,0 +1,192 @@
+package rescue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/config"
+	"tidemark/internal/human"
+	"tidemark/internal/kafka"
+	"tidemark/internal/offline/audit"
+	"tidemark/internal/offline/oldconfig"
+	"tidemark/internal/offline/verify"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/catalog"
+	"tidemark/internal/storage/tier/objects"
+)
+
+// RestoreOptions describe a bucket, and the node that [Restore] makes of it.
+type RestoreOptions struct {
+	Store         *objects.Store
+	StoreSettings tier.Settings            // those of Store
+	Wanted        func(catalog.Topic) bool // nil selects all
+	// To is the absolute path of the new log directory.
+	To string
+	// Server holds the settings of a node of the old cluster, or only those of the store. It may be zero.
+	Server oldconfig.Server
+	// Configs are set for every topic.
+	Configs map[string]string
+	// KeepDeleted also restores the segments below the log start offset.
+	KeepDeleted bool
+	ClusterID   string // "" draws a new one
+	Hostname    string
+	Random      io.Reader // for new ids
+	// Confirm is called after the plan is reported and before the first write. It fails unless the old cluster is gone.
+	Confirm func() error
+}
+
+// Restored describes the result of Restore.
+type Restored struct {
+	Type       string `json:"type"` // "restored"
+	ClusterID  string `json:"clusterId"`
+	NodeID     int32  `json:"nodeId"`
+	LogDir     string `json:"logDir"`
+	ConfigFile string `json:"configFile"`
+	Topics     int    `json:"topics"`
+	Partitions int    `json:"partitions"`
+	Segments   int    `json:"segments"`
+	SizeBytes  int64  `json:"sizeBytes"` // of the logs in the store
+}
+
+// restoration is one run of Restore.
+type restoration struct {
+	*plan
+	RestoreOptions
+	out      *destination
+	home     *directory
+	server   oldconfig.Server
+	settings *config.Node
+
+	found     *audit.Result
+	topics    []*restoredTopic
+	journalID kafka.UUID
+	result    Restored
+}
+
+// Restore makes a single node whose topics continue those in a bucket. It reads manifests and producer snapshots but no
+// logs, and never writes to the bucket.
+func Restore(ctx context.Context, o Options, to RestoreOptions) (*Summary, error) {
+	return run(ctx, o, func(p *plan) error {
+		r := &restoration{plan: p, RestoreOptions: to, result: Restored{Type: "restored"}}
+		for _, prepare := range []func() error{r.planTarget, r.chooseIDs, r.translateServer, r.readBucket, r.findTopics,
+			r.readProducers, r.planTopics} {
+			if err := prepare(); err != nil {
+				return err
+			}
+		}
+		r.add(step{file: r.home.file(tier.MetadataTopic + "-*"), do: r.writeJournal,
+			what: "write the records of " + phrase.Count(int64(r.result.Segments), "segment")})
+		r.add(step{file: r.home.metadataFolder().path, what: "write the metadata", do: r.writeMetadata})
+		r.planSnapshot(r.home)
+		r.add(step{file: r.result.ConfigFile, what: "write the settings", do: func() error {
+			return r.writePrivate(r.result.ConfigFile, r.server.File("Written by tidemark log restore."))
+		}})
+		r.add(step{file: r.home.path, what: "write the checkpoints and meta.properties", do: r.finish})
+		r.Report(r.result)
+		if r.warnOfLosses(); r.Apply {
+			return r.Confirm()
+		}
+		return nil
+	})
+}
+
+const phrase = human.TerminalStyle
+
+func (r *restoration) planTarget() (err error) {
+	if r.out, err = r.planDestination("restore", nil, r.To); err != nil {
+		return err
+	}
+	if root := r.StoreSettings.Root; root != "" && (r.out.isInside(r.out.disk, root) || r.out.isInside(root, r.out.root)) {
+		return fmt.Errorf("%s and the store %s overlap: choose another place for the node", r.out.root, root)
+	}
+	r.home = &directory{path: r.out.root, checkpoints: map[string]checkpoint.Offsets{}}
+	for _, name := range checkpointFiles {
+		r.home.checkpoints[name] = checkpoint.Offsets{}
+	}
+	r.result.LogDir, r.result.ConfigFile = r.home.path, filepath.Join(r.home.path, ServerFile)
+	return nil
+}
+
+func (r *restoration) chooseIDs() error {
+	node, err := strconv.ParseUint(cmp.Or(config.Trim(r.Server.Values["node.id"]), "1"), 10, 31)
+	if err != nil {
+		return errors.New("node.id in --config is not a number from 0 to 2147483647")
+	}
+	var cluster kafka.UUID
+	for _, id := range []*kafka.UUID{&cluster, &r.home.meta.DirectoryID, &r.journalID} {
+		if *id, err = controller.NewUUID(r.Random); err != nil {
+			return err
+		}
+	}
+	r.result.ClusterID, r.result.NodeID = cmp.Or(r.ClusterID, cluster.String()), int32(node)
+	r.home.meta.ClusterID, r.home.meta.NodeID = r.result.ClusterID, r.result.NodeID
+	return AdoptOptions{ClusterID: r.result.ClusterID}.check()
+}
+
+func (r *restoration) translateServer() (err error) {
+	facts := oldconfig.Facts{NodeID: r.result.NodeID, LogDirs: []string{r.home.path}, Hostname: r.Hostname}
+	r.server, r.settings, err = r.Server.Restored(facts, r.StoreSettings, func(key, what string) {
+		if _, had := r.Server.Values[key]; had {
+			r.Report(ConfigChange{Type: "configChange", Owner: ServerFile, Key: key, What: what})
+		}
+	})
+	return err
+}
+
+// readBucket lists every object and reads every manifest, because a catalog may be out of date.
+func (r *restoration) readBucket() (err error) {
+	r.found, err = audit.Run(r.ctx, audit.Options{Store: r.Store, WantedTopic: r.Wanted, Now: r.Clock(),
+		MinAge: audit.DefaultMinAge, Progress: r.Progress})
+	return err
+}
+
+// reportDamage passes on what keeps the records of a restored topic from being read.
+func (r *restoration) reportDamage(t *restoredTopic) {
+	folder := t.Topic.String() + "/"
+	for _, f := range r.found.Findings {
+		switch text := fmt.Sprintf("%q: %s; %s", f.File, f.What, f.Breaks); {
+		case !strings.HasPrefix(strings.TrimPrefix(f.File, catalog.Folder), folder):
+		case f.Severity == verify.Error:
+			r.leave(string(f.Kind), "%s", text)
+		case f.Severity == verify.Warning:
+			r.warn(string(f.Kind), "%s", text)
+		}
+	}
+}
+
+// recently is the time within which a write to the bucket suggests that its cluster still runs.
+const recently = 15 * time.Minute
+
+func (r *restoration) warnOfLosses() {
+	r.warn("offsets-reused", "the records that were not copied to the bucket are lost, and their offsets will be used "+
+		"again: reset every consumer that keeps its offsets outside of Kafka to at most the ends above")
+	r.warn("not-in-bucket", "compacted and untiered topics, committed offsets, users, ACLs and quotas are not in a "+
+		"bucket; a deleted topic comes back if its objects are still there")
+	if r.server.Values["authorizer.class.name"] != "" {
+		r.warn("no-acls", "the node has an authorizer but no ACLs, so super.users and allow.everyone.if.no.acl.found "+
+			"alone decide who may read")
+	}
+	if age := r.Clock().Sub(r.found.Modified); age < recently {
+		r.warn("in-use", "the bucket was last written %s ago, so its cluster may still be running",
+			human.FormatSpan(max(age.Milliseconds(), 0)))
+	}
+}
+
+func (r *restoration) finish() error {
+	if err := r.writeCheckpoints(r.home); err != nil {
+		return err
+	}
+	if err := r.format(r.home); err != nil {
+		return err
+	}
+	return r.out.complete(nil)
+}

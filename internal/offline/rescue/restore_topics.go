@@ -1,0 +1,254 @@
+package rescue
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/config"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/catalog"
+	"tidemark/internal/storage/tier/state"
+)
+
+// RestoredTopic describes a topic in the result of Restore.
+type RestoredTopic struct {
+	Type       string              `json:"type"` // "restoredTopic"
+	Topic      string              `json:"topic"`
+	TopicID    string              `json:"topicId"`
+	Configs    map[string]string   `json:"configs"`
+	Partitions []RestoredPartition `json:"partitions"`
+}
+
+// RestoredPartition describes what a bucket has of a partition.
+type RestoredPartition struct {
+	Partition        int32 `json:"partition"`
+	StartOffset      int64 `json:"startOffset"`
+	EndOffset        int64 `json:"endOffset"`
+	Segments         int   `json:"segments"`
+	SizeBytes        int64 `json:"sizeBytes"`
+	LargestTimestamp int64 `json:"largestTimestamp"`
+	LeaderEpoch      int32 `json:"leaderEpoch"` // the first one of the new node
+}
+
+type restoredTopic struct {
+	catalog.Topic
+	logs      []*restoredLog // by number, after completeLogs
+	writtenMs int64
+	hint      *catalog.Catalog // the newest, or nil
+	configs   map[string]string
+	epoch     int32 // above those of the old cluster
+}
+
+type restoredLog struct {
+	*catalog.Partition
+	open         []producerstate.Entry // the producers with an open transaction
+	lastProducer int64
+	noProducers  error // why the snapshot cannot be used
+}
+
+// findTopics chooses the topics. Of those that share a name or an id, only the one that was written last can exist.
+func (r *restoration) findTopics() error {
+	var all []*restoredTopic
+	for _, p := range r.found.Logs {
+		if name := (catalog.Topic{Name: p.ID.Topic, ID: p.ID.TopicID}); len(all) == 0 || all[len(all)-1].Topic != name {
+			all = append(all, &restoredTopic{Topic: name})
+		}
+		t := all[len(all)-1]
+		t.logs, t.writtenMs = append(t.logs, &restoredLog{Partition: p}), max(t.writtenMs, p.WrittenMs())
+		if p.Catalog != nil && (t.hint == nil || p.Catalog.WrittenMs > t.hint.WrittenMs) {
+			t.hint = p.Catalog
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *restoredTopic) int { return cmp.Compare(b.writtenMs, a.writtenMs) })
+	for _, t := range all {
+		rival := slices.IndexFunc(r.topics, func(other *restoredTopic) bool { return other.Name == t.Name || other.ID == t.ID })
+		switch {
+		case rival >= 0:
+			r.warn("earlier-topic", "topic %s (id %v) is left out, because %v was written later; to restore it instead, "+
+				"give --topic %v", t.Name, t.ID, r.topics[rival].Topic, t.Topic)
+		case controller.CheckTopicName(t.Name) != nil || config.NeverTiered(t.Name) || t.ID.Reserved():
+			r.leave("bad-name", "topic %s (id %v) is left out, because no tiered topic can have that name or id", t.Name, t.ID)
+		default:
+			if err := cmp.Or(r.completeLogs(t), r.chooseConfigs(t)); err != nil {
+				return fmt.Errorf("topic %s: %w; --topic selects the others", t.Name, err)
+			}
+			r.topics = append(r.topics, t)
+		}
+	}
+	if len(r.topics) == 0 {
+		return errors.New("no topic in the bucket matches; tidemark log ls lists them")
+	}
+	slices.SortFunc(r.topics, func(a, b *restoredTopic) int { return cmp.Compare(a.Name, b.Name) })
+	return nil
+}
+
+// epochsAfterBucket covers the leader epochs that clients have seen, but that never reached the bucket. A client
+// ignores a leader whose epoch is lower than one that it knows.
+const epochsAfterBucket = 1000
+
+// completeLogs adds the partitions that have no objects, and sets the topic's epoch.
+func (r *restoration) completeLogs(t *restoredTopic) error {
+	count, epoch := int64(0), int64(0)
+	for _, l := range t.logs {
+		count, epoch = max(count, int64(l.ID.Partition)+1), max(epoch, int64(l.LeaderEpoch))
+		if l.Catalog != nil {
+			count = max(count, int64(l.Catalog.Partitions))
+		}
+	}
+	if count > maxPartitions || epoch > math.MaxInt32/2 {
+		return fmt.Errorf("the bucket names %d partitions and leader epoch %d, which cannot be right", count, epoch)
+	}
+	logs := make([]*restoredLog, count)
+	for _, l := range t.logs {
+		if logs[l.ID.Partition] = l; r.KeepDeleted {
+			l.reachBack()
+		}
+	}
+	for i, l := range logs {
+		if l == nil {
+			id := tier.PartitionID{Topic: t.Name, TopicID: t.ID, Partition: int32(i)}
+			logs[i] = &restoredLog{Partition: &catalog.Partition{ID: id}}
+		}
+	}
+	t.logs, t.epoch = logs, int32(epoch)+epochsAfterBucket
+	return nil
+}
+
+// reachBack lowers the log start offset as far as the segments go without a gap, and takes the epochs from them.
+func (l *restoredLog) reachBack() {
+	for {
+		var best []checkpoint.EpochEntry // of the segment with the latest leader before the start
+		for _, s := range l.Segments {
+			if s.StartOffset >= l.StartOffset || s.EndOffset+1 < l.StartOffset {
+				continue
+			}
+			own := slices.DeleteFunc(slices.Clone(s.Epochs), func(e checkpoint.EpochEntry) bool {
+				return e.StartOffset >= l.StartOffset
+			})
+			if len(own) == 0 || len(l.Epochs) > 0 && own[len(own)-1].Epoch > l.Epochs[0].Epoch {
+				continue
+			}
+			own[0].StartOffset = max(own[0].StartOffset, s.StartOffset)
+			if best == nil || own[len(own)-1].Epoch > best[len(best)-1].Epoch {
+				best = own
+			}
+		}
+		if best == nil {
+			break
+		}
+		l.StartOffset = best[0].StartOffset
+		l.Epochs = slices.CompactFunc(append(best, l.Epochs...), func(a, b checkpoint.EpochEntry) bool {
+			return a.Epoch == b.Epoch
+		})
+	}
+	l.Pieces = slices.DeleteFunc(state.Lineage(l.Segments, l.Epochs, l.EndOffset),
+		func(p state.Piece) bool { return p.Next <= l.StartOffset })
+}
+
+// kept returns the segments that get records. A broker would delete the others.
+func (l *restoredLog) kept() []tier.Segment {
+	return slices.DeleteFunc(slices.Clone(l.Segments), func(s tier.Segment) bool { return s.EndOffset < l.StartOffset })
+}
+
+// catalogLag is far more than a leader needs to write its catalog after a copy.
+const catalogLag = 10 * time.Minute
+
+// outdated reports whether a broker that writes no catalogs has led the topic since the last one.
+func (t *restoredTopic) outdated() bool {
+	return t.writtenMs > t.hint.WrittenMs+catalogLag.Milliseconds() || slices.ContainsFunc(t.logs, func(l *restoredLog) bool {
+		return l.Catalog != nil && l.LeaderEpoch > l.Catalog.LeaderEpoch
+	})
+}
+
+// ofOldCluster lists the configs that name brokers or count them.
+var ofOldCluster = []string{"min.insync.replicas", "leader.replication.throttled.replicas",
+	"follower.replication.throttled.replicas"}
+
+// chooseConfigs takes a limit of retention only from an up-to-date catalog or from the user. The default of the new node
+// need not be that of the old cluster.
+func (r *restoration) chooseConfigs(t *restoredTopic) error {
+	t.configs = map[string]string{}
+	why := "its retention was the default of the old brokers"
+	if t.hint == nil {
+		why = "the bucket has no catalog of it, so its configs are unknown, and it may have had more partitions"
+	} else if t.configs = r.settings.ValidOverrides(maps.Clone(t.hint.Configs)); t.outdated() {
+		why = "Kafka has led it since its catalog was written, so its configs and partitions may have changed"
+		for _, key := range []string{"retention.ms", "retention.bytes", "local.retention.ms", "local.retention.bytes"} {
+			delete(t.configs, key)
+		}
+	}
+	for _, key := range ofOldCluster {
+		delete(t.configs, key)
+	}
+	maps.Copy(t.configs, r.Configs)
+	t.configs["remote.storage.enable"] = "true"
+	defaults, err := r.settings.Topic(nil)
+	if err != nil {
+		return err
+	}
+	if _, known := t.configs["retention.ms"]; !known {
+		t.configs["retention.ms"] = "-1"
+		r.warn("no-retention", "topic %s keeps its records for ever, until you set retention.ms: %s", t.Name, why)
+		if own, err := r.settings.Topic(t.configs); err == nil && own.Local().RetentionMs < 0 && own.Copies() &&
+			defaults.RetentionMs >= 0 {
+			t.configs["local.retention.ms"] = strconv.FormatInt(defaults.RetentionMs, 10) // or the disk would fill up
+		}
+	}
+	if _, known := t.configs["retention.bytes"]; !known {
+		t.configs["retention.bytes"] = "-1"
+	}
+	if _, known := t.configs["cleanup.policy"]; !known {
+		t.configs["cleanup.policy"] = "delete"
+	}
+	if _, err := r.settings.Topic(t.configs); err != nil {
+		return fmt.Errorf("%w; correct that with --set", err)
+	}
+	return nil
+}
+
+// describe reports a topic, and what the user must know about it before the node starts.
+func (r *restoration) describe(t *restoredTopic) {
+	out := RestoredTopic{Type: "restoredTopic", Topic: t.Name, TopicID: t.ID.String(), Configs: t.configs}
+	c, _ := r.settings.Topic(t.configs) // chooseConfigs has checked them
+	below, expired := 0, 0
+	for _, l := range t.logs {
+		p := RestoredPartition{Partition: l.ID.Partition, StartOffset: l.StartOffset, EndOffset: l.EndOffset,
+			Segments: len(l.kept()), LargestTimestamp: -1, LeaderEpoch: t.epoch}
+		for _, piece := range l.Pieces {
+			p.SizeBytes += int64(piece.Segment.SizeBytes)
+			p.LargestTimestamp = max(p.LargestTimestamp, piece.Segment.MaxTimestamp)
+		}
+		left := p.SizeBytes
+		for _, piece := range l.Pieces {
+			left -= int64(piece.Segment.SizeBytes)
+			tooOld := c.RetentionMs >= 0 && piece.Segment.MaxTimestamp < r.Clock().UnixMilli()-c.RetentionMs
+			if !tooOld && (c.RetentionBytes < 0 || left < c.RetentionBytes) {
+				break
+			}
+			expired++
+		}
+		below += len(l.Segments) - p.Segments
+		out.Partitions = append(out.Partitions, p)
+		r.result.Segments, r.result.SizeBytes = r.result.Segments+p.Segments, r.result.SizeBytes+p.SizeBytes
+	}
+	r.result.Topics, r.result.Partitions = r.result.Topics+1, r.result.Partitions+len(t.logs)
+	r.Report(out)
+	if expired > 0 {
+		r.warn("expired", "topic %s: the node will at once delete %s from the bucket; --set retention.ms=-1 --set "+
+			"retention.bytes=-1 keeps them", t.Name, phrase.Count(int64(expired), "expired segment"))
+	}
+	if below > 0 {
+		r.warn("below-start", "topic %s: the node will not know %s below the log start offset; --keep-deleted restores "+
+			"what joins the log without a gap", t.Name, phrase.Count(int64(below), "segment"))
+	}
+	r.reportDamage(t)
+}

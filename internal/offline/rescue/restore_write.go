@@ -1,0 +1,147 @@
+package rescue
+
+import (
+	"cmp"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/audit"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/state"
+	"tidemark/record"
+)
+
+// parallelSnapshots is the number of producer snapshots that are downloaded at a time.
+const parallelSnapshots = 16
+
+// readProducers reads the last producer snapshot of each partition. So a missing key pair stops even a dry run.
+func (r *restoration) readProducers() error {
+	group, ctx := errgroup.WithContext(r.ctx)
+	group.SetLimit(parallelSnapshots)
+	for _, t := range r.topics {
+		for _, l := range t.logs {
+			group.Go(func() error {
+				entries, err := l.Producers(ctx, r.Store)
+				if err != nil && audit.StoreFailed(ctx, err) {
+					return err
+				}
+				l.noProducers = err
+				for _, e := range entries {
+					if e.ProducerID < maxReservedID {
+						l.lastProducer = max(l.lastProducer, e.ProducerID)
+					}
+					if err == nil && e.CurrentTxnFirstOffset >= 0 {
+						l.open = append(l.open, e)
+					}
+				}
+				return nil
+			})
+		}
+	}
+	return group.Wait()
+}
+
+// folderBytes is about the disk space of a partition without records.
+const folderBytes = 32 << 10
+
+func (r *restoration) planTopics() error {
+	for _, t := range r.topics {
+		r.describe(t)
+		for _, l := range t.logs {
+			if l.noProducers != nil {
+				r.leave("no-producers", "%v: %v; the records of a transaction that was open at offset %d will count as "+
+					"committed", l.ID, l.noProducers, l.EndOffset)
+			}
+			for _, e := range l.open {
+				r.warn("transaction", "%v: the transaction of producer %d from offset %d is aborted, because its marker "+
+					"is not in the bucket; other partitions may have it committed", l.ID, e.ProducerID, e.CurrentTxnFirstOffset)
+			}
+		}
+		size := int64(len(t.logs)) * folderBytes
+		r.add(step{file: r.home.file(t.Name + "-*"), disk: r.out.disk, writeBytes: size, readBytes: size,
+			what: "create " + phrase.Count(int64(len(t.logs)), "empty partition"), do: func() error {
+				for _, l := range t.logs {
+					if err := cmp.Or(r.ctx.Err(), r.writeLog(t, l)); err != nil {
+						return fmt.Errorf("%v: %w", l.ID, err)
+					}
+					r.advance(folderBytes)
+				}
+				return r.FS.SyncDir(r.home.path)
+			}})
+	}
+	return nil
+}
+
+func (r *restoration) writeLog(t *restoredTopic, l *restoredLog) (err error) {
+	f := r.home.liveFolder(t.Name, l.ID.Partition, t.ID)
+	if l.noProducers != nil {
+		err = l.WriteEmptyLog(r.FS, f.path)
+	} else {
+		err = l.WriteFolder(r.ctx, r.Store, r.FS, f.path)
+	}
+	if err == nil && len(l.open) > 0 {
+		err = r.abort(f, t, l)
+	}
+	end, points := l.EndOffset+int64(len(l.open)), r.home.checkpoints
+	points[checkpoint.RecoveryPointFile][f.key()], points[checkpoint.HighWatermarkFile][f.key()] = end, end
+	points[checkpoint.LogStartOffsetFile][f.key()] = l.StartOffset
+	return err
+}
+
+// abort ends the open transactions. The markers take offsets that the old log had too, so they need a new leader epoch:
+// only that tells clients, and copies of the old log, that the two differ.
+func (r *restoration) abort(f *folder, t *restoredTopic, l *restoredLog) error {
+	o := r.logOptions(f, t.configs, l.EndOffset)
+	o.StartOffset, o.StartListed, o.Config.RemoteStorageEnable = l.StartOffset, true, true
+	return withLog(o, func(log *commitlog.Log) error {
+		err := log.AssignEpoch(t.epoch)
+		for i := 0; i < len(l.open) && err == nil; i++ {
+			e := l.open[i]
+			err = r.appendMarker(log, e.ProducerID, e.ProducerEpoch, record.EndTxn{CoordinatorEpoch: max(e.CoordinatorEpoch, 0)})
+		}
+		return err
+	})
+}
+
+func (r *restoration) writeJournal() error {
+	var records []state.Record
+	for _, t := range r.topics {
+		for _, l := range t.logs {
+			segments := l.kept()
+			audit.SortForRecords(segments, func(s tier.Segment) tier.Segment { return s }, l.Pieces)
+			for _, s := range segments {
+				records = append(records, audit.Records(s)...)
+			}
+		}
+	}
+	for number, some := range audit.Route(records, r.settings.Tiers().Metadata.Partitions) {
+		f := r.home.liveFolder(tier.MetadataTopic, int32(number), r.journalID)
+		if err := cmp.Or(r.ctx.Err(), r.appendJournal(f, 0, some)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *restoration) writeMetadata() error {
+	records, level := firstRecords(r.result.NodeID, []*directory{r.home})
+	records = append(records, journalRecords(r.journalID, r.settings.Tiers().Metadata, r.home, level)...)
+	last := int64(0)
+	for _, t := range r.topics {
+		records = append(records, metadata.Record{Body: &metadata.TopicRecord{Name: t.Name, TopicID: t.ID}})
+		records = append(records, configRecords(metadata.TopicConfigs(t.Name), t.configs)...)
+		for _, l := range t.logs {
+			next := soleReplica(&metadata.Partition{LeaderEpoch: t.epoch}, r.result.NodeID, r.home)
+			records, last = append(records, next.Record(t.ID, l.ID.Partition, level)), max(last, l.lastProducer)
+		}
+	}
+	// Clients may still hold later ids than the bucket has seen.
+	next := last - last%controller.ProducerIDBlockLen + controller.ProducerIDBlockLen + spareProducerIDs
+	return r.createMetadata(r.home, append(records,
+		metadata.Record{Body: &metadata.ProducerIDsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: next}}))
+}
