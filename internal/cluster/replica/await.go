@@ -1,0 +1,35 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/storage/commitlog"
+)
+
+// AwaitReplicated waits until all in-sync replicas have an append. It is for the broker's own writes, which can spare a
+// goroutine.
+//
+// Errors: those of [Partition.Replicated]; kerr.RequestTimedOut after the timeout or the end of ctx.
+func (m *Manager) AwaitReplicated(ctx context.Context, p *Partition, info commitlog.AppendInfo, timeout time.Duration,
+) error {
+	settled := func(int) bool {
+		replicated, err := p.Replicated(info.LeaderEpoch, info.LastOffset)
+		return replicated || err != nil
+	}
+	if !settled(0) {
+		over := make(chan struct{})
+		m.Park(ctx, []*Partition{p}, timeout, settled, func(bool) { close(over) })
+		select {
+		case <-over:
+		case <-ctx.Done():
+		}
+	}
+	replicated, err := p.Replicated(info.LeaderEpoch, info.LastOffset)
+	if err == nil && !replicated {
+		return kerr.RequestTimedOut
+	}
+	return err
+}

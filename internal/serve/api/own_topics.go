@@ -1,0 +1,31 @@
+package api
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/cluster/controller"
+)
+
+// CreateOwnTopic creates a topic that the broker needs, with the broker's own rights. −1 stands for the default number
+// of partitions or replicas. It is no error if the topic exists. Every error wraps a *kerr.Error.
+func (a *API) CreateOwnTopic(name string, partitions int32, replicas int16, configs map[string]string) error {
+	topic := controller.NewTopic{Name: name, Partitions: partitions, ReplicationFactor: replicas}
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		topic.Configs = append(topic.Configs, controller.ConfigEntry{Key: key, Value: new(configs[key])})
+	}
+	result, err := a.submitAutomatic(controller.CreateTopics{Topics: []controller.NewTopic{topic}}, creator{})
+	if err != nil { // the controller has not decided
+		return fmt.Errorf("%s (%w)", err.Error(), kerr.NotController)
+	}
+	for _, t := range result.Topics {
+		if t.Err != nil && code(t.Err) != kerr.TopicAlreadyExists.Code {
+			a.noteNotCreated(name, t.Err)
+			return withCode(t.Err)
+		}
+	}
+	return nil
+}
