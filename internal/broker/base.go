@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/broker/settings"
+	"tidemark/internal/broker/tiers"
 	"tidemark/internal/cluster/inquiry"
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
@@ -28,6 +29,8 @@ type traits struct {
 	properties map[string]string
 	// servesClients demands a listener for clients.
 	servesClients bool
+	// usesTiers opens the store of tiered storage, if the configs name one.
+	usesTiers bool
 	// opensController and decidesChanges are those of access.Guards.
 	opensController, decidesChanges bool
 	// refusesWrites makes the authorizer refuse every change.
@@ -53,6 +56,7 @@ type base struct {
 	scheduler *scheduler.Scheduler
 	metrics   *monitor.Metrics
 	desk      *inquiry.Desk
+	tiers     *tiers.Storage // nil without tiered storage
 
 	files         *filecache.Cache
 	pages         *index.Cache
@@ -104,8 +108,17 @@ func newBase(p *process, t traits) (*base, error) {
 		SystemProperties: p.opts.SystemProperties, Users: t.users, Secret: t.secret,
 		Scheduler: b.scheduler, Log: p.log, Audit: b.audit, Metrics: b.metrics, WarnIfExposed: p.secrets.WarnIfExposed})
 	p.stops.add(closeListeners, func(context.Context) error { return b.listeners.All().Close() })
-	b.acls, err = b.newACLs(t.refusesWrites)
-	return b, err
+	if b.acls, err = b.newACLs(t.refusesWrites); err != nil || !t.usesTiers {
+		return b, err
+	}
+	return b, b.openTiers()
+}
+
+func (b *base) openTiers() (err error) {
+	if b.tiers, err = tiers.Open(b.opts.FS, b.settings, b.loggers.Logger(loggers.Tier)); err == nil {
+		b.stops.call(endWaits, b.tiers.Close)
+	}
+	return err
 }
 
 // newACLs creates the authorizer. It gets its ACLs once the metadata is open.

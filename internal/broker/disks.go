@@ -57,7 +57,7 @@ func openDisks(b *base, open func(ownership.Options) (*ownership.Dirs, error), r
 	storage := logdir.Options{FS: b.opts.FS, Dirs: c.LogDirs, Settings: settings.Directories(c), Replicated: replicated,
 		Clock: time.Now, Rand: rand.Uint64, NewID: ids.New, Scheduler: b.scheduler,
 		Logger: b.loggers.Logger(loggers.LogDir), Files: b.files, Pages: b.pages, Metrics: &b.logMetrics,
-		Memory: b.decompression, AcceptLost: b.opts.AcceptLostLogs,
+		Memory: b.decompression, AcceptLost: b.opts.AcceptLostLogs, Tier: b.tiers.ForLogs(),
 		Offline: d.directoryFailed, Online: d.directoryOnline, Hold: d.hold}
 	var err error
 	d.Dirs, err = open(ownership.Options{Storage: storage, MetadataDir: c.MetadataLogDir, NodeID: c.NodeID,

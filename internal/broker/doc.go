@@ -17,6 +17,7 @@
 //	access        ACLs in force, and refusals to drop a protection
 //	dryrun        stand-ins for the disk, the sockets and the log, with which [Check] runs the checks of a start
 //	coordination  the coordinators of transactions, groups and share state, as one
+//	tiers         the store of tiered storage, its metadata topic and its tasks, as one
 //	settings      the configs in force, and what the parts derive from them
 //	features      the feature levels that a node implements
 //	budget        memory, file descriptors and connections

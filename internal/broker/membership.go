@@ -140,6 +140,11 @@ func (m *membership) serve(ctx context.Context) error {
 	if err := m.service.serve(ctx); err != nil {
 		return err
 	}
+	if m.service.o.standby == nil {
+		if err := m.service.startTiering(m.member.ControllerSilence); err != nil {
+			return err
+		}
+	}
 	if err := m.member.Unfence(ctx); err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ type combinedRole struct {
 func (r *combinedRole) configure(p *process) (_ *base, err error) {
 	p.openController()
 	r.base, err = newBase(p, traits{properties: p.founderProperties(), servesClients: true, opensController: true,
-		decidesChanges: true, failure: memberFailure,
+		usesTiers: true, decidesChanges: true, failure: memberFailure,
 		users:  func() *metadata.Image { return r.control.users.Image() },
 		secret: func() []byte { return r.broker.dirs.secret() }})
 	return r.base, err

@@ -30,7 +30,7 @@ func (r *memberRole) configure(p *process) (_ *base, err error) {
 }
 
 func (r *memberRole) traits(p *process) traits {
-	return traits{properties: p.properties(), servesClients: true, failure: memberFailure,
+	return traits{properties: p.properties(), servesClients: true, usesTiers: true, failure: memberFailure,
 		users:  func() *metadata.Image { return r.broker.observer.Image() },
 		secret: func() []byte { return r.broker.dirs.secret() }}
 }

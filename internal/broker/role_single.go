@@ -30,7 +30,8 @@ type singleRole struct {
 
 func (r *singleRole) configure(p *process) (_ *base, err error) {
 	r.base, err = newBase(p, traits{properties: p.founderProperties(), servesClients: true, decidesChanges: true,
-		users: func() *metadata.Image { return r.quorum.Image() }, secret: func() []byte { return r.dirs.secret() }})
+		usesTiers: true,
+		users:     func() *metadata.Image { return r.quorum.Image() }, secret: func() []byte { return r.dirs.secret() }})
 	return r.base, err
 }
 
@@ -44,8 +45,8 @@ func (r *singleRole) check(ctx context.Context) (err error) {
 	if r.own, err = previewOwnLog(r.base, r.dirs); err != nil {
 		return err
 	}
-	if err := checkAll(r.own.expected, r.dirs.CheckAlone, r.guards.CheckStored, r.dirs.CheckStraysOfSingleNode,
-		r.dirs.FindLost); err != nil {
+	if err := checkAll(r.own.expected, r.dirs.CheckAlone, r.checkTiered, r.guards.CheckStored,
+		r.dirs.CheckStraysOfSingleNode, r.dirs.FindLost); err != nil {
 		return err
 	}
 	if r.dirs.ClusterID() == "" {
@@ -61,6 +62,10 @@ func (r *singleRole) check(ctx context.Context) (err error) {
 		return err
 	}
 	return r.listeners.CheckPorts(ctx)
+}
+
+func (r *singleRole) checkTiered(image *metadata.Image) error {
+	return r.dirs.CheckTiered(image, r.settings.Static())
 }
 
 func (r *singleRole) start(ctx context.Context) (err error) {
@@ -94,6 +99,9 @@ func (r *singleRole) start(ctx context.Context) (err error) {
 		return err
 	}
 	if err := r.service.serve(ctx); err != nil {
+		return err
+	}
+	if err := r.service.startTiering(nil); err != nil {
 		return err
 	}
 	control.ExpireTokens(r.settings.Static(), r.service.door, r.scheduler, r.log)

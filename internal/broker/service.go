@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/broker/coordination"
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/broker/settings"
+	"tidemark/internal/broker/tiers"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
@@ -87,7 +88,9 @@ func newService(b *base, dirs *disks, o serviceOptions) *service {
 	s.applyConfigs(o.metadata.Image())
 	s.replicas = replica.NewManager(replica.Options{NodeID: b.config().NodeID, Dirs: dirs.Logs(),
 		TopicConfig: b.settings.Topic, Timer: replica.RealTimer, Leadership: s.coordinators.Leadership,
-		Logger: b.loggers.Logger(loggers.Replica), Cluster: o.replication})
+		Logger: b.loggers.Logger(loggers.Replica), Cluster: o.replication, Tier: b.tiers.ForReplicas(),
+		TierSettings: func() replica.TierSettings { return tiers.ReadSettings(b.settings.Node()) }})
+	b.tiers.Read(s.replicas, o.connect)
 	b.stops.call(endWaits, s.replicas.EndWaits)
 	b.stops.call(closeReplicas, b.metrics.ForgetNode) // waits for a scrape that reads the logs
 	b.stops.call(closeReplicas, s.replicas.Close)
@@ -120,9 +123,11 @@ func (s *service) Follow(d *metadata.Delta, image *metadata.Image) {
 	}
 	b.settings.WarnOfFlushMs(image, d.Configs())
 	deadletter.WarnOfObstacles(b.log, image, b.settings.Node(), d.Configs())
+	b.tiers.Follow(d, image)
 	if err := s.replicas.Apply(d); err != nil {
 		b.log.Error("cannot apply a metadata change to the partitions", "error", err)
 	}
+	b.tiers.Followed(image)
 	s.coordinators.Follow(d, image)
 	b.quotas.Apply(image)
 	if budget.ChangesLimits(d) && b.ready.Load() {
@@ -154,4 +159,11 @@ func (s *service) reconfigure() {
 func (s *service) scheduleHighWatermarks() {
 	interval := s.base.config().ReplicaHighWatermarkCheckpointInterval
 	s.base.scheduler.Every(interval, interval, s.replicas.CheckpointHighWatermarks)
+}
+
+// startTiering begins to copy and delete remote segments. It comes after serve. controllerSilence is nil on a node that
+// needs no other.
+func (s *service) startTiering(controllerSilence func() time.Duration) error {
+	return s.base.tiers.Work(tiers.Leader{Replicas: s.replicas, Logs: s.dirs.Logs(), Home: s.dirs.Home().Path,
+		ControllerSilence: controllerSilence, CreateTopic: s.api.CreateOwnTopic})
 }

@@ -9,6 +9,7 @@
 //   - inquiry: questions from any node to any other, for the operator
 //   - quorum: the metadata of a running node: as a single node, as one of the controllers, or as a broker
 //   - replica: a partition with its role, high watermark and followers
+//   - tierlog: reads and writes the topic that lists the remote segments
 //   - tiering: copies segments to remote storage, and deletes them there
 //
 // May import: base, java, kafka, storage, security, config.

@@ -81,8 +81,8 @@ func (n *Node) Tiers() Tiers {
 	return t
 }
 
-// CheckTiers refuses settings of tiered storage that are invalid, or name a store that Tidemark cannot reach. Only a
-// broker that would use the store calls it: a controller and the tools work with any. The error is an [*Error].
+// CheckTiers refuses settings of tiered storage that are invalid, or name a store that Tidemark cannot reach. It
+// concerns only brokers: a controller and the tools work with any store. The error is an [*Error].
 func (n *Node) CheckTiers() error { return n.plugins.err }
 
 // pluginSettings is what the keys of Kafka's two plug-ins say.
@@ -166,6 +166,9 @@ func (n *Node) checkTiered(values map[string]value, old map[string]string) error
 	if !n.bool(TiersKey) {
 		return invalidConfig("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with " +
 			"remote log storage.")
+	}
+	if err := n.CheckTiers(); err != nil && !ControllerOnly(n.static) { // this node's broker could not serve the topic
+		return err
 	}
 	if slices.Contains(values["cleanup.policy"].list, "compact") {
 		return invalidConfig("Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy " +

@@ -19,6 +19,7 @@ const (
 	Quorum      = "tidemark.quorum"
 	Replica     = "tidemark.replica"
 	Server      = "tidemark.server"
+	Tier        = "tidemark.tier"
 )
 
 // Levels that slog has no name for.
@@ -73,7 +74,7 @@ func New(base *slog.Logger, start slog.Leveler) *Set {
 	root.own.Set(startLevel(base, start))
 	l := &Set{base: base.Handler(), all: map[string]*logLevel{Root: root}}
 	for _, name := range []string{API, Audit, Coordinator, LogDir, Quorum,
-		Replica, Server} {
+		Replica, Server, Tier} {
 		l.all[name] = &logLevel{root: root}
 	}
 	return l

@@ -19,7 +19,7 @@ import (
 // CheckCluster refuses a cluster in which this broker could not do its part.
 func (m *Member) CheckCluster(image *metadata.Image) error {
 	err := errors.Join(m.CheckFeatures(image), m.checkMembership(image), m.checkInterBrokerListener(image),
-		m.checkNotTiered(image, settings.TieredTopics(image)))
+		m.checkTiered(image, settings.TieredTopics(image)))
 	if err != nil {
 		return fmt.Errorf("cannot join the cluster: %w", err)
 	}
@@ -40,7 +40,7 @@ func (m *Member) checkChange(d *metadata.Delta, image *metadata.Image) error {
 		}
 	}
 	slices.Sort(changed)
-	return errors.Join(m.CheckFeatures(image), m.checkNotTiered(image, slices.Compact(changed)))
+	return errors.Join(m.CheckFeatures(image), m.checkTiered(image, slices.Compact(changed)))
 }
 
 // checkRegistered returns an error if the registration of this process is no longer the current one.
@@ -146,8 +146,12 @@ func (m *Member) checkInterBrokerListener(image *metadata.Image) error {
 	return nil
 }
 
-// checkNotTiered returns an error if one of the topics has tiered storage and a replica on this broker.
-func (m *Member) checkNotTiered(image *metadata.Image, topics []string) error {
+// checkTiered returns an error if this broker has a replica of one of the topics, but not the store that it needs.
+func (m *Member) checkTiered(image *metadata.Image, topics []string) error {
+	noStore := settings.CheckStore(m.o.Settings.Static())
+	if noStore == nil {
+		return nil
+	}
 	var names []string
 	for _, topic := range topics {
 		if settings.IsTiered(image, topic) {
@@ -157,8 +161,7 @@ func (m *Member) checkNotTiered(image *metadata.Image, topics []string) error {
 	if names == nil {
 		return nil
 	}
-	return fmt.Errorf("tiered storage (%s=true) is not supported, but this broker has replicas of %s; move them away "+
-		"with kafka-reassign-partitions, and set %s=%s to get no new ones", settings.TieredKey, human.List(names),
-		config.MembershipKey,
-		config.Chosen)
+	return fmt.Errorf("this broker has replicas of %s, which have tiered storage, but it has no store: %w\n"+
+		"or move them away with kafka-reassign-partitions, and set %s=%s to get no new ones", human.List(names), noStore,
+		config.MembershipKey, config.Chosen)
 }

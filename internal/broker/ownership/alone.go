@@ -7,7 +7,7 @@ import (
 )
 
 // CheckAlone refuses an image in which the records are not this node's alone: it has another controller, a replica on
-// another node, another active Tidemark, or topics in remote storage.
+// another node, or another active Tidemark.
 func (ds *Dirs) CheckAlone(image *metadata.Image) error {
 	node := ds.node
 	for c := range image.Controllers() {
@@ -29,5 +29,5 @@ func (ds *Dirs) CheckAlone(image *metadata.Image) error {
 				"other brokers while the controller runs", other.ID, controllerAdvice)
 		}
 	}
-	return ds.refuseTiered(image)
+	return nil
 }

@@ -6,17 +6,17 @@ import (
 	"slices"
 
 	"tidemark/internal/broker/settings"
+	"tidemark/internal/config"
 	"tidemark/internal/human"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 )
 
-// refuseTiered refuses log directories with tiered topics. Kafka finds their remote records through the leader epochs
-// in the partition's folder. Retention would remove the old epochs, and Kafka would then delete the remote records.
-func (ds *Dirs) refuseTiered(image *metadata.Image) error {
-	names := settings.TieredTopics(image)
-	if len(names) == 0 {
+// CheckTiered refuses log directories with tiered topics if the configs name no store that the node can use.
+func (ds *Dirs) CheckTiered(image *metadata.Image, node *config.Node) error {
+	names, noStore := settings.TieredTopics(image), settings.CheckStore(node)
+	if len(names) == 0 || noStore == nil {
 		return nil
 	}
 	cut, err := ds.cutTiered(image, names)
@@ -25,14 +25,12 @@ func (ds *Dirs) refuseTiered(image *metadata.Image) error {
 	}
 	warning := ""
 	if len(cut) > 0 {
-		warning = fmt.Sprintf("\nbefore Kafka starts on this directory again: an earlier version of Tidemark has cut "+
-			"the leader epochs of %s, so Kafka will delete the older records in remote storage. Restore the files "+
+		warning = fmt.Sprintf("\nbefore a broker with the store starts on this directory: an earlier version of Tidemark has cut "+
+			"the leader epochs of %s, so it will delete the older records in remote storage. Restore the files "+
 			"from a backup, or from the newest segment in remote storage, which has a copy", human.List(cut))
 	}
-	return ds.Refuse("these topics have tiered storage (%s=true), which is not supported: %s. Some of their records "+
-		"are in remote storage, and Tidemark's retention would make Kafka delete them. Keep using Kafka, or use "+
-		"Kafka to copy the records to topics without tiered storage and then delete the tiered topics%s",
-		settings.TieredKey, human.List(names), warning)
+	return ds.Refuse("these topics have tiered storage (%s=true): %s. The node cannot reach their older records, "+
+		"because %w%s", settings.TieredKey, human.List(names), noStore, warning)
 }
 
 // cutTiered returns the leader epoch files of tiered partitions that have lost their older epochs: Tidemark ran last,

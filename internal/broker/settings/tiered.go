@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"fmt"
 	"strings"
 
 	"tidemark/internal/config"
@@ -34,4 +35,12 @@ func MayHaveBeenTiered(image *metadata.Image, topic string) bool {
 
 func isTrue(image *metadata.Image, topic, key string) bool {
 	return strings.EqualFold(config.Trim(image.Config(metadata.TopicConfigs(topic)).Map()[key]), "true")
+}
+
+// CheckStore returns why a broker can have no replica of a tiered topic, or nil.
+func CheckStore(node *config.Node) error {
+	if !node.Tiers().Enabled {
+		return fmt.Errorf("%s is false: set it, and the keys of the store, as Kafka had them", config.TiersKey)
+	}
+	return node.CheckTiers()
 }

@@ -58,7 +58,7 @@ type Journal struct {
 }
 
 // New returns a Journal that has loaded nothing.
-func New() *Journal { return &Journal{table: new(state.Table), stop: func() {}} }
+func New() *Journal { return &Journal{table: state.NewTable(), stop: func() {}} }
 
 // Start begins to read. It must be called once, before Write and CatchUp.
 func (j *Journal) Start(o Options) {

@@ -1,0 +1,157 @@
+// Package tiers joins the parts of a broker's tiered storage: the store, the copy of the metadata topic, and the tasks
+// of a leader. It also creates that topic.
+package tiers
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/cluster/tiering"
+	"tidemark/internal/cluster/tierlog"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logdir"
+	"tidemark/internal/storage/tier/bucket"
+	"tidemark/internal/storage/tier/connect"
+	"tidemark/internal/storage/tier/objects"
+	"tidemark/vfs"
+)
+
+// Storage is the tiered storage of one broker. A nil *Storage stands for none: its methods then do nothing.
+type Storage struct {
+	Stats   bucket.Stats
+	Store   *objects.Store
+	Journal *tierlog.Journal
+	Manager *tiering.Manager
+
+	fs       vfs.FS
+	settings *settings.Live
+	log      *slog.Logger
+	image    await.Value[*metadata.Image]
+	stop     context.CancelFunc
+	creating sync.WaitGroup
+}
+
+// Open returns the storage that the configs describe, or nil if they turn it off or name a store that Tidemark cannot
+// use. It sends no request and writes nothing, so a store that is down never keeps a broker from starting.
+func Open(fsys vfs.FS, live *settings.Live, log *slog.Logger) (*Storage, error) {
+	node := live.Static()
+	if err := settings.CheckStore(node); err != nil {
+		if node.Tiers().Enabled {
+			log.Warn("tiered storage is off, so this broker can have no tiered topic", "reason", err.Error())
+		}
+		return nil, nil
+	}
+	s := &Storage{fs: fsys, settings: live, log: log, stop: func() {}, Journal: tierlog.New()}
+	store, err := connect.Bucket(fsys, node.Tiers().Store)
+	if err == nil {
+		s.Store, err = objects.New(fsys, bucket.Observed(store, &s.Stats), node.Tiers().Store)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("tiered storage: %w", err)
+	}
+	s.Manager = tiering.New(s.Journal, s.Store)
+	return s, nil
+}
+
+// ForLogs returns what tells the logs of their remote segments.
+func (s *Storage) ForLogs() commitlog.Tier {
+	if s == nil {
+		return nil
+	}
+	return s.Manager
+}
+
+// ForReplicas returns what lets a follower start from remote storage.
+func (s *Storage) ForReplicas() replica.Tier {
+	if s == nil {
+		return nil
+	}
+	return s.Manager
+}
+
+// Follow takes a change of the metadata. It comes before the replicas get it; see [tiering.Manager.Follow].
+func (s *Storage) Follow(d *metadata.Delta, image *metadata.Image) {
+	if s != nil {
+		s.Manager.Follow(d, image)
+	}
+}
+
+// Followed takes the image once the replicas have it, so that the journal finds the partitions that this broker leads.
+func (s *Storage) Followed(image *metadata.Image) {
+	if s != nil {
+		s.Journal.Follow(image)
+		s.image.Set(image)
+	}
+}
+
+// Read begins to read the metadata topic. connect is nil if there are no other brokers.
+func (s *Storage) Read(replicas *replica.Manager, connect func(*metadata.Broker, time.Duration) (*peer.Conn, error)) {
+	if s == nil {
+		return
+	}
+	o := tierlog.Options{NodeID: s.settings.Broker().NodeID, Replicas: replicas, Clock: time.Now, Logger: s.log}
+	if connect != nil {
+		o.Connect = func(other *metadata.Broker, timeout time.Duration) (tierlog.Conn, error) {
+			return connect(other, timeout)
+		}
+	}
+	s.Journal.Start(o)
+}
+
+// Leader holds what a broker needs to copy and delete segments.
+type Leader struct {
+	Replicas *replica.Manager
+	Logs     *logdir.Set
+	// Home is the directory of the metadata log.
+	Home string
+	// ControllerSilence is nil on a node that needs no other.
+	ControllerSilence func() time.Duration
+	CreateTopic       func(name string, partitions int32, replicas int16, configs map[string]string) error
+}
+
+// Work begins the tasks of a leader. It comes after Read.
+func (s *Storage) Work(l Leader) error {
+	if s == nil {
+		return nil
+	}
+	err := s.Manager.Start(tiering.Options{NodeID: s.settings.Broker().NodeID, Journal: s.Journal, Replicas: l.Replicas,
+		Folders: l.Logs, Config: s.config, TopicConfig: s.settings.Topic, KeepDeleted: s.keepDeleted,
+		Confirmed: func() bool { return l.ControllerSilence == nil || l.ControllerSilence() == 0 },
+		FS:        s.fs, Dir: l.Home, Clock: time.Now, Logger: s.log})
+	if err != nil {
+		return fmt.Errorf("tiered storage: %w", err)
+	}
+	var ctx context.Context
+	ctx, s.stop = context.WithCancel(context.Background())
+	s.creating.Go(func() { s.provideTopic(ctx, l) })
+	return nil
+}
+
+func (s *Storage) config() config.Tiers { return s.settings.Node().Tiers() }
+
+func (s *Storage) keepDeleted() time.Duration {
+	c := s.settings.Broker()
+	return *cmp.Or(c.KeepDeletedTopics, &c.LogSegmentDeleteDelay)
+}
+
+// Close ends the tasks, the reading and the downloads. It comes before the partitions close.
+func (s *Storage) Close() {
+	if s == nil {
+		return
+	}
+	s.stop()
+	s.Manager.Close()
+	s.creating.Wait()
+	s.Journal.Close()
+	s.Store.Close()
+}

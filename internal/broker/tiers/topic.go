@@ -1,0 +1,70 @@
+package tiers
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/tier"
+)
+
+const (
+	// creationPause is the time between attempts to create the metadata topic.
+	creationPause = time.Second
+	// warnEvery is the number of failed attempts for each warning.
+	warnEvery = 60
+)
+
+// provideTopic creates the metadata topic whenever a tiered topic lacks it. Kafka does so at its start, and exits if
+// the cluster has too few brokers by then.
+func (s *Storage) provideTopic(ctx context.Context, l Leader) {
+	var image *metadata.Image
+	for checked := false; ; {
+		var err error
+		if image, err = s.image.Await(ctx, func(now *metadata.Image) bool { return now != image }); err != nil {
+			return
+		}
+		switch t := image.Topic(tier.MetadataTopic); {
+		case t == nil:
+			s.createTopic(ctx, l)
+		case !checked:
+			checked = true
+			s.warnOfPartitions(t)
+		}
+		await.Sleep(ctx, lookPause)
+	}
+}
+
+// lookPause limits how often all topics are searched for a tiered one.
+const lookPause = 100 * time.Millisecond
+
+func lacksTopic(image *metadata.Image) bool {
+	return image.Topic(tier.MetadataTopic) == nil && len(settings.TieredTopics(image)) > 0
+}
+
+func (s *Storage) createTopic(ctx context.Context, l Leader) {
+	c := s.config().Metadata
+	configs := map[string]string{"cleanup.policy": "delete", settings.TieredKey: "false",
+		"retention.ms": strconv.FormatInt(c.RetentionMs, 10), "min.insync.replicas": strconv.Itoa(int(c.MinISR))}
+	for failures := 0; lacksTopic(s.image.Get()); failures++ {
+		err := l.CreateTopic(tier.MetadataTopic, c.Partitions, c.ReplicationFactor, configs)
+		if err != nil && failures%warnEvery == 0 && ctx.Err() == nil {
+			s.log.Warn("cannot create the list of remote segments, so nothing is copied. With fewer brokers than replicas, "+
+				"lower rlmm.config.remote.log.metadata.topic.replication.factor and .min.isr",
+				"topic", tier.MetadataTopic, "replicas", c.ReplicationFactor, "error", err)
+		}
+		if !await.Sleep(ctx, creationPause) {
+			return
+		}
+	}
+}
+
+func (s *Storage) warnOfPartitions(t *metadata.Topic) {
+	if want := int(s.config().Metadata.Partitions); t.NumPartitions() != want {
+		s.log.Warn("Kafka would not start with these configs: set rlmm.config.remote.log.metadata.topic.num.partitions "+
+			"to the partitions that the topic has", "topic", t.Name, "partitions", t.NumPartitions(), "configured", want)
+	}
+}
