@@ -19,7 +19,7 @@ import (
 
 // DeletionsFile lists the partitions of deleted topics whose objects may still exist. Each line has the topic, its id,
 // the partition, and the time in ms before which this node leaves the work to others.
-const DeletionsFile = "tidemark-remote-deletions"
+const DeletionsFile = "tidemark.remote-deletions"
 
 // deletions remembers the tiered topics whose deletion this node has seen. That a topic is absent from an image is no
 // proof, because the image may be old or come from a backup.

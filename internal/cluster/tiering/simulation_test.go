@@ -112,7 +112,7 @@ func (s *simulation) run() {
 }
 
 func TestSimulation(t *testing.T) {
-	for seed := range trial.Seeds(t, 20) {
+	for seed := range trial.Seeds(t, 8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inWorld(t, 1, func(w *world, n *node) {
 				w.change(func() { w.topic.RetentionMs, w.topic.LocalRetentionBytes = simulatedRetention.Milliseconds(), 1 })

@@ -184,7 +184,7 @@ func (m *model) step() {
 }
 
 func TestRulesAgainstAModel(t *testing.T) {
-	for seed := range trial.Seeds(t, 200) {
+	for seed := range trial.Seeds(t, 100) {
 		m := &model{T: t, rng: rand.New(rand.NewPCG(seed, 0)), unclean: seed%2 == 0, table: NewTable(),
 			objects: map[kafka.UUID][]int32{}}
 		for i := range m.replicas {

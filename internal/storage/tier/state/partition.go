@@ -14,14 +14,17 @@ import (
 
 // Partition is what the metadata says about one partition at one moment. It never changes.
 type Partition struct {
+	facts
+	memo atomic.Pointer[lineage]
+}
+
+type facts struct {
 	segments ordered.Map[place, *tier.Segment]
 	// For each leader epoch, the offset after the last one that was ever in a complete copy, and after the last one in
 	// a complete copy that was then deleted.
 	copied, deleted ordered.Map[int32, int64]
 	reach           int64
 	totals          [tier.DeleteFinished]Total // by state
-
-	memo atomic.Pointer[lineage]
 }
 
 // Total counts segments, and the bytes of their logs.
@@ -49,39 +52,6 @@ func (a place) compare(b place) int {
 		return cmp.Compare(a.start, b.start)
 	}
 	return a.id.Compare(b.id)
-}
-
-// with returns the partition in which after has replaced before, which may be nil.
-func (p *Partition) with(before, after *tier.Segment) *Partition {
-	next := &Partition{segments: p.segments, copied: p.copied, deleted: p.deleted, reach: p.reach, totals: p.totals}
-	if before != nil {
-		next.totals[before.State].Add(before, -1)
-		if after.State == tier.DeleteFinished || before.StartOffset != after.StartOffset {
-			next.segments = next.segments.Delete(placeOf(before))
-		}
-	}
-	if after.State != tier.DeleteFinished {
-		next.totals[after.State].Add(after, 1)
-		next.segments = next.segments.Set(placeOf(after), after)
-	}
-	switch {
-	case after.State == tier.CopyFinished:
-		next.copied = raised(next.copied, after)
-		next.reach = max(next.reach, after.EndOffset+1)
-	case after.State == tier.DeleteStarted && before.State == tier.CopyFinished:
-		next.deleted = raised(next.deleted, after)
-	}
-	return next
-}
-
-func raised(ends ordered.Map[int32, int64], s *tier.Segment) ordered.Map[int32, int64] {
-	for i, e := range s.Epochs {
-		known, _ := ends.Get(e.Epoch)
-		if end := epochEnd(s.Epochs, i, s.EndOffset+1); end > known {
-			ends = ends.Set(e.Epoch, end)
-		}
-	}
-	return ends
 }
 
 // Len returns the number of segments in any state.

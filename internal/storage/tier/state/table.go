@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 
-	"tidemark/internal/base/ordered"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/tier"
 )
@@ -19,11 +18,6 @@ type Table struct {
 
 // NewTable returns an empty table.
 func NewTable() *Table { return new(Table) }
-
-type row struct {
-	now  *Partition
-	byID map[kafka.UUID]*tier.Segment // an update does not carry the offset by which now is sorted
-}
 
 // Apply replays a record. Like Kafka, it drops one that is no valid transition, and then returns false.
 func (t *Table) Apply(r Record) bool {
@@ -46,12 +40,7 @@ func (t *Table) Apply(r Record) bool {
 		after.State, after.Custom = r.Segment.State, r.Segment.Custom
 		after.BrokerID, after.EventTimestamp = r.Segment.BrokerID, r.Segment.EventTimestamp
 	}
-	row.now = row.now.with(before, &after)
-	if after.State == tier.DeleteFinished {
-		delete(row.byID, after.ID)
-	} else {
-		row.byID[after.ID] = &after
-	}
+	row.replace(before, &after)
 	return true
 }
 
@@ -59,11 +48,7 @@ func (t *Table) addRow(id tier.PartitionID) *row {
 	if t.partitions == nil {
 		t.partitions = map[tier.PartitionID]*row{}
 	}
-	r := &row{byID: map[kafka.UUID]*tier.Segment{}, now: &Partition{
-		segments: ordered.New[place, *tier.Segment](place.compare),
-		copied:   ordered.New[int32, int64](cmp.Compare[int32]),
-		deleted:  ordered.New[int32, int64](cmp.Compare[int32]),
-	}}
+	r := newRow()
 	t.partitions[id] = r
 	return r
 }
@@ -88,11 +73,17 @@ var nothing = new(Partition)
 // Of returns the present state of a partition, never nil. It returns the same pointer until the partition changes.
 func (t *Table) Of(id tier.PartitionID) *Partition {
 	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if row := t.partitions[id]; row != nil {
-		return row.now
+	row, now := t.partitions[id], nothing
+	if row != nil {
+		now = row.now
 	}
-	return nothing
+	t.mu.RUnlock()
+	if now != nil {
+		return now
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return row.publish()
 }
 
 // Segment returns a segment, or false if it is unknown or its deletion has finished.

@@ -92,7 +92,9 @@ func TestLongReplayKeepsOnlyLiveSegments(t *testing.T) {
 		if i >= live {
 			advance(table, segment(i-live), tier.DeleteStarted, tier.DeleteFinished)
 		}
-		table.Of(orders)
+		if i%50_000 == 0 {
+			table.Of(orders)
+		}
 	}
 	p := table.Of(orders)
 	if got := p.Total(tier.CopyFinished); p.Len() != live || got != (Total{live, live * 10}) ||

@@ -1,0 +1,84 @@
+package state
+
+import (
+	"cmp"
+
+	"tidemark/internal/base/ordered"
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/tier"
+)
+
+// row is a partition inside the table. Its sorted segments change only when somebody asks, so a replay costs no more
+// than a hash table.
+type row struct {
+	facts
+	byID    map[kafka.UUID]*tier.Segment
+	pending map[place]*tier.Segment // what facts.segments lacks; nil removes
+	now     *Partition              // nil after a change
+}
+
+func newRow() *row {
+	return &row{byID: map[kafka.UUID]*tier.Segment{}, facts: facts{
+		segments: ordered.New[place, *tier.Segment](place.compare),
+		copied:   ordered.New[int32, int64](cmp.Compare[int32]),
+		deleted:  ordered.New[int32, int64](cmp.Compare[int32]),
+	}}
+}
+
+// replace puts after in the place of before, which may be nil.
+func (r *row) replace(before, after *tier.Segment) {
+	if r.now = nil; r.pending == nil {
+		r.pending = map[place]*tier.Segment{}
+	}
+	if before != nil {
+		r.totals[before.State].Add(before, -1)
+		if after.State == tier.DeleteFinished || before.StartOffset != after.StartOffset {
+			r.remove(before)
+		}
+	}
+	switch {
+	case after.State == tier.DeleteFinished:
+		return
+	case after.State == tier.CopyFinished:
+		r.copied, r.reach = raised(r.copied, after), max(r.reach, after.EndOffset+1)
+	case after.State == tier.DeleteStarted && before.State == tier.CopyFinished:
+		r.deleted = raised(r.deleted, after)
+	}
+	r.totals[after.State].Add(after, 1)
+	r.byID[after.ID], r.pending[placeOf(after)] = after, after
+}
+
+func (r *row) remove(s *tier.Segment) {
+	delete(r.byID, s.ID)
+	if _, sorted := r.segments.Get(placeOf(s)); sorted {
+		r.pending[placeOf(s)] = nil
+	} else {
+		delete(r.pending, placeOf(s))
+	}
+}
+
+func raised(ends ordered.Map[int32, int64], s *tier.Segment) ordered.Map[int32, int64] {
+	for i, e := range s.Epochs {
+		known, _ := ends.Get(e.Epoch)
+		if end := epochEnd(s.Epochs, i, s.EndOffset+1); end > known {
+			ends = ends.Set(e.Epoch, end)
+		}
+	}
+	return ends
+}
+
+// publish returns the present state.
+func (r *row) publish() *Partition {
+	if r.now != nil {
+		return r.now
+	}
+	for at, s := range r.pending {
+		if s == nil {
+			r.segments = r.segments.Delete(at)
+		} else {
+			r.segments = r.segments.Set(at, s)
+		}
+	}
+	r.pending, r.now = nil, &Partition{facts: r.facts}
+	return r.now
+}
