@@ -382,7 +382,7 @@ func (o *consumerOptions) newFormatter(env *cli.Env) (formatter, error) {
 		return formatter{}, cli.Usagef("%s", err)
 	}
 	name, ok := strings.CutPrefix(class, formatterPackage)
-	if !ok || !knownFormatter(name) {
+	if class != remoteFormatter && (!ok || !knownFormatter(name)) {
 		return formatter{}, cli.Usagef("%s", class)
 	}
 	if o.property.Has() && o.formatterProperty.Has() {

@@ -6,6 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli/clitest"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/state"
 	"tidemark/tidemarktest"
 )
 
@@ -27,4 +29,11 @@ func TestConsoleConsumer(t *testing.T) {
 	clitest.Expect(t, ConsoleTool,
 		server+" --topic orders --partition 0 --offset 1 --max-messages 1 --formatter-property print.offset=true",
 		0, "Offset:1 two")
+
+	update := state.Encode(state.Record{Update: true, Segment: tier.Segment{State: tier.CopyFinished}})
+	if err := client.ProduceSync(t.Context(), kgo.SliceRecord(update)).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	clitest.Expect(t, ConsoleTool, server+" --topic orders --partition 0 --offset 2 --max-messages 1 --formatter "+
+		remoteFormatter, 0, "partition: 0, offset: 2, value: RemoteLogSegmentMetadataUpdate{")
 }

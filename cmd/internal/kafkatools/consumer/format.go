@@ -39,6 +39,20 @@ var internalFormatters = map[string]func(io.Writer, *kgo.Record) error{
 	"ShareGroupMessageFormatter":     coordinatorFormatter(recordjson.GroupTopic, 10, 11, 12, 13, 14, 15),
 
 	"group.share.ShareGroupStateMessageFormatter": coordinatorFormatter(recordjson.ShareTopic),
+
+	remoteFormatter: formatRemote,
+}
+
+// remoteFormatter lies outside the package of the others.
+const remoteFormatter = "org.apache.kafka.server.log.remote.metadata.storage.serialization." +
+	"RemoteLogMetadataSerde$RemoteLogMetadataFormatter"
+
+func formatRemote(out io.Writer, r *kgo.Record) error {
+	text, err := recordjson.Remote(r.Value)
+	if err == nil {
+		_, err = fmt.Fprintf(out, "partition: %d, offset: %d, value: %s\n", r.Partition, r.Offset, text)
+	}
+	return err
 }
 
 // coordinatorFormatter shows records of a coordinator's topic as JSON, without a line

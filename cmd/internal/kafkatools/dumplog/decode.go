@@ -50,7 +50,7 @@ func (o *dumpOptions) decoder() (recordDecoder, error) {
 	case o.cluster.Has():
 		return decodeMetadata, nil
 	case o.remote.Has():
-		return nil, cli.Fail("java.lang.UnsupportedOperationException", "--%s is not available in this tool", o.remote.Name)
+		return decodeRemote, nil
 	case o.share.Has():
 		return coordinatorDecoder(recordjson.ShareTopic), nil
 	}
@@ -75,6 +75,14 @@ func decodeMetadata(r *record.Record) (key, value []byte, err error) {
 	text, err := recordjson.Metadata(r.Value)
 	if err != nil {
 		text = fmt.Sprintf("Error at %d, skipping. %s", r.Offset, err)
+	}
+	return nil, []byte(text), nil
+}
+
+func decodeRemote(r *record.Record) (key, value []byte, err error) {
+	text, err := recordjson.Remote(r.Value)
+	if err != nil {
+		text = fmt.Sprintf("Error at offset %d, skipping. %s", r.Offset, err)
 	}
 	return nil, []byte(text), nil
 }

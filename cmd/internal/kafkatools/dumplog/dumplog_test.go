@@ -9,6 +9,7 @@ import (
 	"tidemark/cmd/internal/cli/clitest"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/golden"
 )
 
 func TestDamagedSegment(t *testing.T) {
@@ -28,4 +29,18 @@ func TestDamagedSegment(t *testing.T) {
 		}
 		clitest.ExpectCombined(t, Tool, "--print-data-log --files "+name, 0, want)
 	}
+}
+
+// remoteMetadataArgs dumps what Kafka has written to __remote_log_metadata.
+func remoteMetadataArgs(t *testing.T) string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(golden.TieredDir(), "data", "__remote_log_metadata-*", "*.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return "--remote-log-metadata-decoder --files " + strings.Join(files, ",")
+}
+
+func TestRemoteMetadata(t *testing.T) {
+	clitest.Expect(t, Tool, remoteMetadataArgs(t), 0, "customMetadata=Optional.empty, state=DELETE_SEGMENT_FINISHED, ")
 }
