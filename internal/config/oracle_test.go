@@ -234,3 +234,29 @@ func compareRefusals(t *testing.T, version string) (answers string) {
 	}
 	return file.String()
 }
+
+// TestOracleRefusesWithTiers does the same on a broker with tiered storage.
+func TestOracleRefusesWithTiers(t *testing.T) {
+	k := oracle.Get(t, oracle.Version)
+	kafka := k.Start(t, oracle.NodeOptions{Dir: t.TempDir(), Properties: k.TieredStorage(t, t.TempDir())})
+	cl, err := kgo.NewClient(kgo.SeedBrokers(kafka.Addr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	createTopic(t, cl, "plain")
+	createTopic(t, cl, "tiered")
+	enable := []Change{{"remote.storage.enable", Set, "true"}}
+	if code, text := alter(t, cl, Resource{TopicResource, "tiered"}, false, enable); code != 0 {
+		t.Fatalf("error %d: %s", code, text)
+	}
+	n := alone(t, propsOf(withS3))
+	var got, want []string
+	for _, c := range tieredCases() {
+		got = append(got, judgeTiered(n, c))
+		c.Code, c.Message = alter(t, cl, c.Resource, true, c.Changes)
+		want = append(want, verdict(c))
+	}
+	compareLines(t, got, want)
+	writeAnswers(t, filepath.Join("testdata", "tiered-refusals.tsv"), strings.Join(want, "\n")+"\n")
+}

@@ -146,3 +146,14 @@ func TestOnlyTheVoterImportsRaft(t *testing.T) {
 		}
 	}
 }
+
+// The S3 client would add megabytes to every program that embeds a log. Others get a bucket.Store passed in.
+func TestOnlyProgramsLinkTheS3Client(t *testing.T) {
+	mayLink := regexp.MustCompile(`^(internal/storage/tier/(s3|connect)|internal/broker|cmd|tidemarktest|examples|test)(/|$)`)
+	for _, p := range list(t, "./...") {
+		name, _ := below(p.ImportPath)
+		if slices.Contains(p.Deps, "github.com/minio/minio-go/v7") && !mayLink.MatchString(name) {
+			t.Errorf("%s depends on minio-go: only the broker and the commands may import tier/connect or tier/s3", name)
+		}
+	}
+}

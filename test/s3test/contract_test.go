@@ -26,19 +26,20 @@ const partBytes = 5 << 20
 
 func TestContractOfFolder(t *testing.T) {
 	t.Parallel()
-	contract(t, bucket.Folder(vfs.OS(), t.TempDir()))
+	contract(t, bucket.Folder(vfs.OS(), t.TempDir()), nil)
 }
 
 func TestContractOfFolderInMemory(t *testing.T) {
 	t.Parallel()
 	fsys := vfs.NewMem()
 	must(t, fsys.MkdirAll("/shelf", 0o755))
-	contract(t, bucket.Observed(bucket.Masked(s3test.Faulty(bucket.Folder(fsys, "/shelf")), "other/"), new(bucket.Stats)))
+	wrapped := bucket.Masked(s3test.Faulty(bucket.Folder(fsys, "/shelf")), "other/")
+	contract(t, bucket.Observed(wrapped, new(bucket.Stats)), nil)
 }
 
 func TestContractOfFake(t *testing.T) {
 	t.Parallel()
-	contractOfServer(t, s3test.Fake(t))
+	contractOfServer(t, s3test.Fake(t), nil)
 }
 
 func must(t *testing.T, err error) {
@@ -48,13 +49,13 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func contractOfServer(t *testing.T, server *s3test.Server) {
+func contractOfServer(t *testing.T, server *s3test.Server, backDoor bucket.Store) {
 	settings := server.Settings()
 	settings.PartBytes = partBytes
 	store, err := s3.Open(settings)
 	must(t, err)
-	contract(t, store)
-	t.Run("unfinished", func(t *testing.T) { checker{t, store}.unfinished(server) })
+	contract(t, store, backDoor)
+	t.Run("unfinished", func(t *testing.T) { checker{T: t, store: store}.unfinished(server) })
 	t.Run("wrong settings", func(t *testing.T) {
 		secret, id, name := settings, settings, settings
 		secret.SecretAccessKey, id.AccessKeyID, name.Bucket = "wrong-secret", "wrong-id", "missing"
@@ -73,18 +74,21 @@ func contractOfServer(t *testing.T, server *s3test.Server) {
 	})
 }
 
-// contract checks what the comments of bucket.Store promise.
-func contract(t *testing.T, store bucket.Store) {
+// contract checks what the comments of bucket.Store promise. backDoor is a quicker way to the same objects, or nil.
+func contract(t *testing.T, store, backDoor bucket.Store) {
+	if backDoor == nil {
+		backDoor = store
+	}
 	for name, check := range map[string]func(checker){"ranges": checker.ranges, "sizes": checker.sizes,
 		"keys": checker.keys, "missing": checker.missing, "failed puts": checker.failedPuts, "listings": checker.listings,
 		"pages": checker.pages, "contexts": checker.contexts} {
-		t.Run(name, func(t *testing.T) { check(checker{t, store}) })
+		t.Run(name, func(t *testing.T) { check(checker{t, store, backDoor}) })
 	}
 }
 
 type checker struct {
 	*testing.T
-	store bucket.Store
+	store, backDoor bucket.Store
 }
 
 func noise(n int) []byte {
@@ -214,8 +218,9 @@ func (c checker) failedPuts() {
 
 // A hyphen and a dot sort before the slash, which stores with real folders get wrong.
 func (c checker) listings() {
-	keys := []string{"list/a-1/0/x", "list/a.log", "list/a/0/x", "list/a/0/y", "list/a/1/x", "list/a/10/x", "list/a0", "list/b/x"}
-	for _, key := range keys {
+	keys := []string{"list/a-1/0/x", "list/a.log", "list/a/0/x", "list/a/0/y", "list/a/1/x", "list/a/10/x", "list/a0",
+		"list/b/x"}
+	for _, key := range slices.Backward(keys) {
 		c.put(key, nil, 0)
 	}
 	c.put("listed", nil, 0)
@@ -247,13 +252,14 @@ func (c checker) pages() {
 		must(c.T, group.Wait())
 	}
 	each(keys, func(key string) error {
-		_, err := c.store.Put(c.Context(), key, strings.NewReader("x"), 1)
+		_, err := c.backDoor.Put(c.Context(), key, strings.NewReader("x"), 1)
 		return err
 	})
 	c.lists(bucket.Query{Prefix: "pages/"}, keys...)
 	c.lists(bucket.Query{Prefix: "pages/", After: keys[3]}, keys[4:]...)
-	each(keys[:100], func(key string) error { return c.store.Delete(c.Context(), key) })
-	c.lists(bucket.Query{Prefix: "pages/"}, keys[100:]...)
+	c.lists(bucket.Query{Prefix: "pages/b/", After: keys[900]}, keys[901:]...)
+	each(keys[:20], func(key string) error { return c.store.Delete(c.Context(), key) })
+	c.lists(bucket.Query{Prefix: "pages/"}, keys[20:]...)
 }
 
 func (c checker) contexts() {

@@ -3,17 +3,21 @@
 package s3test_test
 
 import (
+	"path/filepath"
 	"testing"
 
+	"tidemark/internal/storage/tier/bucket"
 	"tidemark/test/s3test"
+	"tidemark/vfs"
 )
 
 func TestContractOfRclone(t *testing.T) {
 	t.Parallel()
-	contractOfServer(t, s3test.Rclone(t, t.TempDir()))
+	root := t.TempDir()
+	contractOfServer(t, s3test.Rclone(t, root), bucket.Folder(vfs.OS(), filepath.Join(root, s3test.Bucket)))
 }
 
 func TestContractOfSeaweed(t *testing.T) {
 	t.Parallel()
-	contractOfServer(t, s3test.Seaweed(t))
+	contractOfServer(t, s3test.Seaweed(t), nil)
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+	"github.com/minio/minio-go/v7/pkg/signer"
 
 	"tidemark/internal/storage/tier/bucket"
 )
@@ -88,7 +90,7 @@ func (s *store) try(ctx, limit context.Context, r request) (again bool, err erro
 	if err != nil {
 		return false, err
 	}
-	a := &attempt{store: s, patience: s.settings.AttemptTimeout, streams: r.streams}
+	a := &attempt{store: s, keys: keys, region: *s.region.Load(), patience: s.settings.AttemptTimeout, streams: r.streams}
 	if r.slow {
 		a.patience = max(a.patience, 10*usualAttemptTimeout)
 	}
@@ -97,10 +99,9 @@ func (s *store) try(ctx, limit context.Context, r request) (again bool, err erro
 	defer a.watchdog.Stop()
 	defer context.AfterFunc(limit, a.cancel)()
 	// A client is cheap. One for each try binds even the methods without a context to ours.
-	region := *s.region.Load()
 	client, err := minio.NewCore(s.endpoint.Host, &minio.Options{Secure: s.endpoint.Scheme == "https", Transport: a,
 		Creds:  credentials.NewStaticV4(keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken),
-		Region: region, BucketLookup: s.lookup(), MaxRetries: 1})
+		Region: a.region, BucketLookup: s.lookup(), MaxRetries: 1})
 	if err == nil {
 		client.SetS3EnableDualstack(false) // firewalls that were set up for Kafka know only the usual host
 		err = r.send(a.ctx, client)
@@ -114,12 +115,14 @@ func (s *store) try(ctx, limit context.Context, r request) (again bool, err erro
 	if broken := a.broken.Load(); broken != nil {
 		return s.judgeConnection(*broken)
 	}
-	return s.judge(r.op, err, keys, region)
+	return s.judge(r.op, err, keys, a.region)
 }
 
 // attempt is the transport of one try. It counts the request and its bytes, and gives up when they stop moving.
 type attempt struct {
 	store    *store
+	keys     keys
+	region   string
 	ctx      context.Context // it lives for one request
 	cancel   context.CancelFunc
 	patience time.Duration
@@ -142,6 +145,13 @@ func (a *attempt) breaks(err error) error {
 
 func (a *attempt) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.WithContext(a.ctx)
+	if query := r.URL.Query(); query.Has("uploads") && query.Has("delimiter") {
+		// minio-go sends an empty delimiter, with which rclone lists no unfinished upload.
+		query.Del("delimiter")
+		r = r.Clone(a.ctx)
+		r.URL.RawQuery = s3utils.QueryEncode(query)
+		r = signer.SignV4(*r, a.keys.AccessKeyID, a.keys.SecretAccessKey, a.keys.SessionToken, a.region)
+	}
 	if r.Body != nil {
 		r.Body = sentBody{r.Body, a}
 	}

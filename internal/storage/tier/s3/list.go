@@ -3,6 +3,8 @@ package s3
 import (
 	"context"
 	"errors"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/minio/minio-go/v7"
 
@@ -25,7 +27,7 @@ func (s *store) List(ctx context.Context, q bucket.Query) ([]bucket.Object, erro
 		seen[token] = true
 		var page minio.ListBucketV2Result
 		err := s.call(ctx, bucket.OpList, func(_ context.Context, c *minio.Core) (err error) {
-			page, err = c.ListObjectsV2(s.settings.Bucket, q.Prefix, q.After, token, delimiter, pageKeys)
+			page, err = c.ListObjectsV2(s.settings.Bucket, q.Prefix, startAfter(q), token, delimiter, pageKeys)
 			return err
 		})
 		if err != nil {
@@ -42,6 +44,20 @@ func (s *store) List(ctx context.Context, q bucket.Query) ([]bucket.Object, erro
 		}
 	}
 	return nil, s.fail(bucket.OpList, q.Prefix, errEndlessListing)
+}
+
+// startAfter returns a text a little below q.After that is no key, or "". Some stores lose keys with q.After itself:
+// SeaweedFS puts the folder a/ before a-1, and rclone drops all that is older than the object with that key.
+func startAfter(q bucket.Query) string {
+	rest, ok := strings.CutPrefix(q.After, q.Prefix)
+	if end := strings.IndexFunc(rest, func(r rune) bool { return r <= '/' }); end >= 0 {
+		rest = rest[:end]
+	}
+	if !ok || rest == "" {
+		return ""
+	}
+	_, last := utf8.DecodeLastRuneInString(rest)
+	return q.Prefix + rest[:len(rest)-last] + "!"
 }
 
 func (s *store) ListUnfinished(ctx context.Context, prefix string) ([]bucket.Object, error) {

@@ -1,0 +1,146 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"tidemark/internal/storage/tier"
+	"tidemark/test/s3test"
+)
+
+// setEnvironment replaces the AWS_ variables and the home folder, which it returns. No role is set up.
+func setEnvironment(t *testing.T, variables string) (home string) {
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
+	}
+	home = t.TempDir()
+	t.Setenv("HOME", home)
+	for variable := range strings.FieldsSeq("AWS_EC2_METADATA_DISABLED=true " + variables) {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
+	return home
+}
+
+func write(t *testing.T, path, text string) {
+	must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	must(t, os.WriteFile(path, []byte(text), 0o600))
+}
+
+// No source is asked here, so nothing reaches the endpoint of a role.
+func TestChoiceOfSources(t *testing.T) {
+	const keys, instance = "AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b ", "AWS_EC2_METADATA_DISABLED= "
+	for _, c := range []struct {
+		variables string
+		wanted    tier.CredentialSource
+		want      string
+	}{
+		{"AWS_EC2_METADATA_DISABLED=TRUE", "", "the profile"},
+		{instance, "", "the profile, the instance's role"},
+		{instance + keys, "", "the environment, the profile, the instance's role"},
+		{"AWS_ACCESS_KEY_ID=a", "", "the profile"},
+		{instance + "AWS_WEB_IDENTITY_TOKEN_FILE=f", "", "the web identity, the profile"},
+		{instance + "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI=/a", "", "the profile, the container's role"},
+		{"AWS_CONTAINER_CREDENTIALS_FULL_URI=x", "", "the profile, the container's role"},
+		{instance + keys, tier.FromInstance, "the instance's role"},
+		{keys, tier.FromInstance, ""},
+		{instance, tier.FromContainer, ""},
+	} {
+		setEnvironment(t, c.variables)
+		var names []string
+		for _, s := range sourcesOf(c.wanted, "us-east-1") {
+			names = append(names, string(s.name))
+		}
+		if got := strings.Join(names, ", "); got != c.want {
+			t.Errorf("%s, %q: got %s, want %s", c.variables, c.wanted, got, c.want)
+		}
+		if _, err := newKeyring(tier.S3{CredentialSource: c.wanted}, "us-east-1"); (err != nil) != (c.want == "") {
+			t.Errorf("%s, %q: %v", c.variables, c.wanted, err)
+		}
+	}
+}
+
+func TestCredentialsOfEnvironmentAndProfile(t *testing.T) {
+	const good = "aws_access_key_id=" + s3test.AccessKey + "\naws_secret_access_key=" + s3test.SecretKey + "\n"
+	const variables = "AWS_ACCESS_KEY_ID=" + s3test.AccessKey + " AWS_SECRET_ACCESS_KEY="
+	settings := s3test.Fake(t).Settings()
+	settings.AccessKeyID, settings.SecretAccessKey = "", ""
+	for _, c := range []struct{ variables, file, want string }{
+		{variables + s3test.SecretKey, "", "<nil>"},
+		{variables + "hush", "[default]\n" + good, "refuses the credentials of the environment"},
+		{"", "[default]\n" + good, "<nil>"},
+		{"AWS_PROFILE=work", "[default]\n[work]\n" + good, "<nil>"},
+		{"AWS_PROFILE=wrok", "[default]\n" + good, `no credentials from the profile: section "wrok"`},
+		{"AWS_PROFILE=work", "[work]\nrole_arn=a\n", "AWS_PROFILE has neither"},
+		{"", "[default]\nhush\n", "cannot be parsed"},
+		{"", "[default]\nregion=a\n", "no credentials: set storage.aws.access.key.id"},
+		{"", "", "no credentials: set storage.aws.access.key.id"},
+	} {
+		if home := setEnvironment(t, c.variables); c.file != "" {
+			write(t, filepath.Join(home, ".aws", "credentials"), c.file)
+		}
+		mentions(t, open(t, settings).Delete(t.Context(), "a"), c.want)
+	}
+}
+
+func TestCredentialsFileIsReadAgain(t *testing.T) {
+	settings := s3test.Fake(t).Settings()
+	settings.AccessKeyID, settings.SecretAccessKey, settings.CredentialsFile = "", "", filepath.Join(t.TempDir(), "keys")
+	_, err := Open(settings)
+	mentions(t, err, "storage.aws.credentials.file: open")
+	const id = "rsm.config.storage.aws.access.key.id=" + s3test.AccessKey + "\n"
+	write(t, settings.CredentialsFile, id+"aws.secret.access.key=hush")
+	s := open(t, settings)
+	mentions(t, s.Delete(t.Context(), "a"), "refuses the credentials of storage.aws.credentials.file")
+	for _, text := range []string{id + "aws.secret.access.key=" + s3test.SecretKey, id} {
+		write(t, settings.CredentialsFile, text)
+		must(t, s.Delete(t.Context(), "a"))
+	}
+}
+
+func TestKeysAreRenewedBeforeTheyExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		answers, asked := make(chan error, 1), 0
+		ring := &keyring{sources: []source{{"a role", func() (credentials.Value, error) {
+			asked++
+			err := <-answers
+			return credentials.Value{AccessKeyID: fmt.Sprint(asked), Expiration: time.Now().Add(time.Hour)}, err
+		}}}}
+		expect := func(want string) {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			k, err := ring.get(ctx)
+			synctest.Wait()
+			if got := fmt.Sprint(k.AccessKeyID, " ", asked, " ", err); !strings.HasPrefix(got, want) {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		}
+		expect(" 1 context deadline exceeded")
+		answers <- nil
+		expect("1 1 <nil>")
+		time.Sleep(31 * time.Minute)
+		answers <- errors.New("down")
+		expect("1 2 <nil>")
+		expect("1 2 <nil>")
+		time.Sleep(30 * time.Minute)
+		answers <- errors.New("down")
+		expect(" 3 no credentials from a role: down")
+		answers <- nil
+		expect("4 4 <nil>")
+		answers <- nil
+		ring.expire()
+		expect("5 5 <nil>")
+	})
+}
