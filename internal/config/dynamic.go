@@ -276,7 +276,7 @@ func (n *Node) checkLocalRetention() error {
 	return firstError(
 		localWithin("log.local.retention.ms", n.long("log.local.retention.ms"), "log.retention.ms", n.retentionMs()),
 		localWithin("log.local.retention.bytes", n.long("log.local.retention.bytes"),
-			"log.retention.bytes", n.long("log.retention.bytes")),
+			"log.retention.bytes", max(n.long("log.retention.bytes"), -1)),
 		n.checkCopyLag("ms", n.retentionMs()), n.checkCopyLag("bytes", n.long("log.retention.bytes")),
 	)
 }

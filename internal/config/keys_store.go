@@ -73,7 +73,7 @@ var s3Keys = []Definition{
 	key("storage.s3.storage.class", String, "STANDARD", nonEmptyString, Low,
 		"The storage class of new objects. GLACIER and DEEP_ARCHIVE are refused, because they cannot be read."),
 	nullKey("storage.s3.api.call.timeout", Long, atLeast(1), Low,
-		"Time in ms for a request with its retries. If not set, a request is tried five times."),
+		"Time in ms for all five tries of a request together; no limit if not set."),
 	nullKey("storage.s3.api.call.attempt.timeout", Long, atLeast(1), Low,
 		"Time in ms after which a try that moves no byte is given up; 30 s if not set."),
 	nullKey(accessKeyKey, Password, nonEmptyPassword, Medium, "Static credentials: the id."),

@@ -236,11 +236,11 @@ func (c checker) listings() {
 	c.lists(bucket.Query{Prefix: "list/", After: "list/a/", Shallow: true}, "list/a0", "list/b/")
 }
 
-// The keys fill more than a page, in several folders. They are put and deleted side by side.
+// The keys fill more than a page. Their folders are small, because rclone reads a folder again for each of its files.
 func (c checker) pages() {
 	var keys []string
 	for i := range 1010 {
-		keys = append(keys, fmt.Sprintf("pages/%s/%04d", []string{"a", "a-1", "a-2", "b"}[i%4], i))
+		keys = append(keys, fmt.Sprintf("pages/%s/%x/%04d", []string{"a", "a-1", "a-2", "b"}[i%4], i/64, i))
 	}
 	slices.Sort(keys)
 	each := func(keys []string, do func(key string) error) {
@@ -255,11 +255,10 @@ func (c checker) pages() {
 		_, err := c.backDoor.Put(c.Context(), key, strings.NewReader("x"), 1)
 		return err
 	})
-	c.lists(bucket.Query{Prefix: "pages/"}, keys...)
-	c.lists(bucket.Query{Prefix: "pages/", After: keys[3]}, keys[4:]...)
-	c.lists(bucket.Query{Prefix: "pages/b/", After: keys[900]}, keys[901:]...)
-	each(keys[:20], func(key string) error { return c.store.Delete(c.Context(), key) })
-	c.lists(bucket.Query{Prefix: "pages/"}, keys[20:]...)
+	each(keys[:4], func(key string) error { return c.store.Delete(c.Context(), key) })
+	c.lists(bucket.Query{Prefix: "pages/"}, keys[4:]...)
+	c.lists(bucket.Query{Prefix: "pages/", After: keys[5]}, keys[6:]...)
+	c.lists(bucket.Query{Prefix: "pages/b/f/", After: keys[1000]}, keys[1001:]...)
 }
 
 func (c checker) contexts() {
