@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/producerstate"
 )
 
 // A follower whose next records are only in remote storage starts from the tier (KIP-405):
@@ -205,7 +206,7 @@ func (f *fetcher) leaveOtherBranch(one *followed) {
 	}
 	f.cluster.logger.Warn("an unclean election has cut the last remote segment, so the replica starts without the "+
 		"state of earlier producers and transactions", "partition", one.partition.Name().String(), "offset", t.target)
-	f.install(one, TierState{Next: t.target, Epochs: t.state.Epochs})
+	f.install(one, TierState{Next: t.target, Epochs: t.state.Epochs, Snapshot: producerstate.EncodeSnapshot(nil)})
 }
 
 func epochsBelow(epochs []checkpoint.EpochEntry, end int64) []checkpoint.EpochEntry {

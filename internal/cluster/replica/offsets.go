@@ -146,9 +146,5 @@ func (p *Partition) LegacyOffsets(timestamp int64, n int, replica int32) ([]int6
 	if replica != Consumer {
 		hw = log.EndOffset()
 	}
-	offsets, err := log.LegacyOffsets(timestamp, n, hw)
-	if timestamp == Earliest && log.Tiered() && len(offsets) > 0 { // the list knows only the local segments
-		offsets[0] = log.StartOffset()
-	}
-	return offsets, err
+	return log.LegacyOffsets(timestamp, n, hw)
 }

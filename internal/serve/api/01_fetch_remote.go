@@ -3,11 +3,9 @@ package api
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/replica"
@@ -24,6 +22,10 @@ import (
 // enough for what the cache has. The rest is downloaded meanwhile and comes with a later fetch.
 const patienceWithRecords = 10
 
+// remoteReadBytes limits one read, apart from its first batch. It bounds the memory of the readers, and lets a read
+// that needs several fetches fit into the smallest cache.
+const remoteReadBytes = 4 << 20
+
 // remotePart is a partition of a fetch whose records are remote. It stays zero if they are not to be read.
 type remotePart struct {
 	partition *replica.Partition
@@ -38,12 +40,9 @@ type remoteReads struct {
 	parts []*remotePart
 	began await.Signal // one of them has got a reader
 
-	mu      sync.Mutex
-	request *protocol.Request
-	// reserved counts the records that have arrived, and the limits of the reads under way. It is held in the server's
-	// memory budget.
-	reserved int
-	arrived  bool
+	request  *protocol.Request
+	arrived  int // bytes of records
+	allotted int // the limits of the reads under way
 }
 
 // readRemote stands in for the records of a partition that Read has found remote. The first read of a fetch plans
@@ -131,7 +130,7 @@ func (a *API) fetchRemote(f *fetching, ready bool) {
 			}
 		}
 		if f.c.ctx.Err() == nil {
-			f.inMemory = int64(f.remote.reserved)
+			f.inMemory = int64(f.remote.arrived)
 			a.readAgain(f)
 		}
 	}()
@@ -174,56 +173,50 @@ func (r *remoteReads) await(ctx context.Context, s replica.TierSettings, others 
 	return false
 }
 
-// run leaves most of its reads out of the broker's queue, so that a fetch of many partitions does not fill it.
+// run begins the reads in the order of the request. It leaves most of them out of the broker's queue, so that a fetch
+// of many partitions does not fill it.
 func (r *remoteReads) run(ctx context.Context, atOnce int) {
-	var group errgroup.Group
-	group.SetLimit(max(atOnce, 1))
+	done, running := make(chan *remotePart), 0
 	for _, p := range r.parts {
-		group.Go(func() error {
-			r.read(ctx, p)
-			return nil
-		})
+		for ; running > 0 && (running >= atOnce || r.arrived+r.allotted >= p.left); running-- {
+			r.settle(<-done)
+		}
+		if ctx.Err() == nil && r.allot(p) {
+			running++
+			go func() {
+				p.records, p.err = p.partition.ReadRemote(ctx, p.request, r.began.Raise)
+				done <- p
+			}()
+		}
 	}
-	_ = group.Wait()
-}
-
-// read leaves a partition without records and without an error if time, readers or memory are short.
-func (r *remoteReads) read(ctx context.Context, p *remotePart) {
-	if !r.reserve(p) {
-		return
-	}
-	records, err := p.partition.ReadRemote(ctx, p.request, r.began.Raise)
-	if r.settle(p, len(records.Batches)) {
-		p.records = records
-	}
-	if !errors.Is(err, replica.ErrRemoteLate) && !errors.Is(err, replica.ErrReadersBusy) {
-		p.err = err
+	for ; running > 0; running-- {
+		r.settle(<-done)
 	}
 }
 
-// reserve limits a read to what the other ones leave of the answer, and reports whether there is room for it.
-func (r *remoteReads) reserve(p *remotePart) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	q := &p.request
-	q.MaxBytes, q.MinOneBatch = min(q.MaxBytes, p.left-r.reserved), q.MinOneBatch && !r.arrived
-	if q.MaxBytes <= 0 && (r.reserved > 0 || !q.MinOneBatch) || !r.request.Reserve(int64(r.reserved+q.MaxBytes)) {
+// allot limits a read to what the other ones leave of the answer, and reports whether there is room for it.
+func (r *remoteReads) allot(p *remotePart) bool {
+	q, taken := &p.request, r.arrived+r.allotted
+	q.MaxBytes, q.MinOneBatch = min(q.MaxBytes, p.left-taken, remoteReadBytes), q.MinOneBatch && r.arrived == 0
+	if q.MaxBytes <= 0 && (taken > 0 || !q.MinOneBatch) {
 		return false
 	}
-	r.reserved += q.MaxBytes
+	r.allotted += q.MaxBytes
 	return true
 }
 
-// settle replaces the reservation of a read with its result, and reports whether there is room for that.
-func (r *remoteReads) settle(p *remotePart, bytes int) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.reserved -= p.request.MaxBytes
-	if bytes > p.request.MaxBytes && !r.request.Reserve(int64(r.reserved+bytes)) {
-		return false
+// settle takes the result of a read. If time, readers or memory were short, the partition gets neither records nor an
+// error. Only records that have arrived count in the server's budget, so that a hanging store takes none of it.
+func (r *remoteReads) settle(p *remotePart) {
+	if errors.Is(p.err, replica.ErrRemoteLate) || errors.Is(p.err, replica.ErrReadersBusy) {
+		p.err = nil
 	}
-	r.reserved, r.arrived = r.reserved+bytes, r.arrived || bytes > 0
-	return true
+	r.allotted -= p.request.MaxBytes
+	if bytes := len(p.records.Batches); bytes > 0 && r.request.Reserve(int64(r.arrived+bytes)) {
+		r.arrived += bytes
+	} else {
+		p.records = replica.RemoteRecords{}
+	}
 }
 
 // hasNews must be called after run.
