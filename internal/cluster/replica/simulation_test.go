@@ -14,7 +14,8 @@ import (
 	"tidemark/test/trial"
 )
 
-// simulation drives a world at random. Messages are lost, doubled and late, images lag, and brokers crash.
+// simulation drives a world at random. Messages are lost, doubled and late, images lag, and brokers crash. In some
+// worlds the leaders move their records to remote storage.
 type simulation struct {
 	*world
 	unclean bool // any broker may be elected, so only the final equality is promised
@@ -49,8 +50,9 @@ func TestSimulation(t *testing.T) {
 	}
 	for seed := range trial.Seeds(t, count) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			s := &simulation{world: newWorld(t, seed), unclean: seed%5 == 4, timeouts: map[any]*func(){},
+			s := &simulation{world: newWorldWith(t, seed, seed%3 == 2), unclean: seed%5 == 4, timeouts: map[any]*func(){},
 				committed: map[int64]string{}, leaders: map[int32]*node{}}
+			s.fromLastTiered = seed%2 == 1
 			s.simulate(1500)
 		})
 	}
@@ -128,7 +130,7 @@ func (s *simulation) startFetch(n *node) {
 	if x, _ := f.plan(); x != nil {
 		s.call(f, func() { f.finish(x, nil, os.ErrDeadlineExceeded) }, func(bool) func() {
 			response := s.nodes[f.leader].serve(x.request)
-			return func() { f.finish(x, response, nil) }
+			return func() { n.finish(f, x, response) }
 		})
 	}
 }
@@ -204,6 +206,10 @@ func (s *simulation) maintain(n *node) {
 		_, err := n.p.log.DeleteOldSegments(s.now)
 		s.must(err)
 	default:
+		if s.config.Log.RemoteStorageEnable && s.rand.IntN(4) > 0 {
+			s.leader().offload()
+			return
+		}
 		if start, err := n.p.DeleteRecords(n.p.HighWatermark() - s.rand.Int64N(8)); err == nil {
 			s.deleted = max(s.deleted, start)
 		}

@@ -21,6 +21,7 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/logdir"
 	"tidemark/record"
+	"tidemark/test/faketier"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -37,6 +38,9 @@ type world struct {
 	nodes    [3]*node // by broker id
 	written  int
 	looping  bool // the test has started the loops of the nodes
+	tier     *faketier.Tier
+	// fromLastTiered is follower.fetch.last.tiered.offset.enable.
+	fromLastTiered bool
 
 	records   []metadata.Body // the metadata log
 	partition metadata.PartitionRecord
@@ -65,13 +69,18 @@ func (idle) After(time.Duration, func())                {}
 func (idle) Every(time.Duration, time.Duration, func()) {}
 
 // newWorld starts with broker 0 as the leader, all brokers in sync, and min.insync.replicas=2.
-func newWorld(t *testing.T, seed uint64) *world {
-	w := &world{t: t, rand: newRand(seed), now: time.UnixMilli(baseTime),
+func newWorld(t *testing.T, seed uint64) *world { return newWorldWith(t, seed, false) }
+
+func newWorldWith(t *testing.T, seed uint64, tiered bool) *world {
+	w := &world{t: t, tier: faketier.New(), rand: newRand(seed), now: time.UnixMilli(baseTime),
 		config: TopicConfig{Log: commitlog.DefaultConfig(), MinInSyncReplicas: 2},
 		settings: Settings{LagTime: lagTime, FetchWait: time.Second, FetchBackoff: time.Second, Fetchers: 1,
 			FetchMaxBytes: 500, ResponseMaxBytes: 1 << 20},
 		partition: metadata.PartitionRecord{TopicID: kafka.UUID{1}, Replicas: []int32{0, 1, 2}}}
 	w.config.Log.SegmentBytes, w.config.Log.SegmentIndexBytes, w.config.Log.IndexIntervalBytes = 1200, 240, 200
+	if tiered {
+		w.config.Log.RemoteStorageEnable, w.config.Log.RetentionMs, w.config.Log.LocalRetentionMs = true, -1, 1
+	}
 	w.records = []metadata.Body{&metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, FeatureLevel: 30},
 		&metadata.TopicRecord{Name: "a", TopicID: w.partition.TopicID}}
 	w.setISR(0, 1, 2)
@@ -103,13 +112,13 @@ func (w *world) start(id int32, disk *vfs.Mem) {
 	fsys := faultfs.Wrap(disk, n)
 	dirs, err := logdir.Open(logdir.Options{FS: fsys, Dirs: []string{"/data"}, Settings: logdir.DefaultSettings(),
 		Clock: w.clock, NewID: func() kafka.UUID { return kafka.UUID{9} }, Scheduler: idle{}, Replicated: true,
-		Files: filecache.New(fsys, 1000), Pages: index.NewCache(64 << 10)})
+		Files: filecache.New(fsys, 1000), Pages: index.NewCache(64 << 10), Tier: w.tier})
 	w.must(err)
 	w.must(dirs.Format("cluster", id))
 	w.must(dirs.Load(w.t.Context(), func(kafka.TopicPartition, kafka.UUID) logdir.Assignment {
 		return logdir.Assignment{Assigned: true, TopicID: w.partition.TopicID, Config: w.config.Log}
 	}))
-	n.Manager = NewManager(Options{NodeID: id, Dirs: dirs, Timer: RealTimer,
+	n.Manager = NewManager(Options{NodeID: id, Dirs: dirs, Timer: RealTimer, Tier: w, TierSettings: w.tierSettings,
 		TopicConfig: func(*metadata.Image, string) TopicConfig { return w.config },
 		Cluster: &Cluster{BrokerEpoch: func() int64 { return epoch }, Clock: w.clock,
 			Settings: func() Settings { return w.settings }, Created: func() {}}})
@@ -238,12 +247,20 @@ func (n *node) write(records ...int) (last commitlog.AppendInfo) {
 
 // serve answers a follower as the handlers would, but never waits.
 func (n *node) serve(request kmsg.Request) kmsg.Response {
-	if r, ok := request.(*kmsg.ListOffsetsRequest); ok {
+	switch r := request.(type) {
+	case *kmsg.OffsetForLeaderEpochRequest:
+		in := r.Topics[0].Partitions[0]
+		end, err := n.p.EpochEnd(in.CurrentLeaderEpoch, in.LeaderEpoch)
+		return &kmsg.OffsetForLeaderEpochResponse{Topics: []kmsg.OffsetForLeaderEpochResponseTopic{{Topic: "a",
+			Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{{LeaderEpoch: end.Epoch, EndOffset: end.EndOffset,
+				ErrorCode: n.w.code(err)}}}}}
+	case *kmsg.ListOffsetsRequest:
 		in := r.Topics[0].Partitions[0]
 		found, err := n.p.ListOffset(OffsetQuery{Timestamp: in.Timestamp, LeaderEpoch: in.CurrentLeaderEpoch,
 			Replica: r.ReplicaID})
 		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Topic: "a",
-			Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: found.Offset, ErrorCode: n.w.code(err)}}}}}
+			Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: found.Offset, LeaderEpoch: found.LeaderEpoch,
+				ErrorCode: n.w.code(err)}}}}}
 	}
 	return n.serveFetch(request.(*kmsg.FetchRequest))
 }
@@ -270,6 +287,8 @@ func (w *world) code(err error) int16 {
 		return kerr.FencedLeaderEpoch.Code
 	case errors.Is(err, ErrUnknownLeaderEpoch):
 		return kerr.UnknownLeaderEpoch.Code
+	case errors.Is(err, ErrMovedToTier):
+		return kerr.OffsetMovedToTieredStorage.Code
 	case errors.As(err, new(*commitlog.OffsetOutOfRangeError)):
 		return kerr.OffsetOutOfRange.Code
 	}
@@ -287,9 +306,19 @@ func (n *node) fetch() bool {
 	}
 	x, _ := f.plan()
 	if x != nil {
-		f.finish(x, n.w.nodes[f.leader].serve(x.request), nil)
+		n.finish(f, x, n.w.nodes[f.leader].serve(x.request))
 	}
 	return x != nil
+}
+
+// finish passes a response to a fetcher, and runs the download that this begins.
+func (n *node) finish(f *fetcher, x *exchange, response kmsg.Response) {
+	before := len(n.loops)
+	f.finish(x, response, nil)
+	for _, download := range n.loops[before:] {
+		download()
+	}
+	n.loops = n.loops[:before]
 }
 
 // propose takes an open proposal to the controller and back, and reports whether there was one.
@@ -319,7 +348,7 @@ func (w *world) run(followers ...int32) {
 func (n *node) batches(offset int64) map[int64]string {
 	all, log := map[int64]string{}, n.p.log
 	for offset = max(offset, log.StartOffset()); offset < log.EndOffset(); {
-		slice, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1 << 20, UpTo: log.EndOffset()})
+		slice, err := log.Tiers(n.w.t.Context()).Read(offset, commitlog.ReadOptions{MaxBytes: 1 << 20, UpTo: log.EndOffset()})
 		n.w.must(err)
 		rest, err := slice.Bytes()
 		n.w.must(err)

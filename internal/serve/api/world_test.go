@@ -57,7 +57,9 @@ func (idle) Background(func())                          {}
 func (idle) After(time.Duration, func())                {}
 func (idle) Every(time.Duration, time.Duration, func()) {}
 
-func newWorld(t testing.TB) *world {
+func newWorld(t testing.TB) *world { return newWorldWith(t, nil, func(*replica.Options) {}) }
+
+func newWorldWith(t testing.TB, tier commitlog.Tier, change func(*replica.Options)) *world {
 	t.Helper()
 	w := &world{t: t, image: metadata.NewImage(), conn: &protocol.Conn{ID: 1, Listener: "PLAINTEXT",
 		Remote: netip.MustParseAddrPort("127.0.0.1:9")}}
@@ -65,7 +67,7 @@ func newWorld(t testing.TB) *world {
 	clock := func() time.Time { return time.UnixMilli(baseTime) }
 	fsys := vfs.NewMem()
 	dirs, err := logdir.Open(logdir.Options{FS: fsys, Dirs: []string{"/data"}, Settings: logdir.DefaultSettings(),
-		Clock: clock, NewID: func() kafka.UUID { return kafka.UUID{9} }, Scheduler: idle{},
+		Clock: clock, NewID: func() kafka.UUID { return kafka.UUID{9} }, Scheduler: idle{}, Tier: tier,
 		Files: filecache.New(fsys, 1000), Pages: index.NewCache(1 << 20)})
 	w.must(err)
 	w.must(dirs.Format("cluster", self))
@@ -78,10 +80,12 @@ func newWorld(t testing.TB) *world {
 	config.FillStandalone(props)
 	node, err := config.NewNode(props)
 	w.must(err)
-	replicas := replica.NewManager(replica.Options{NodeID: self, Dirs: dirs, Timer: w.timer,
+	o := replica.Options{NodeID: self, Dirs: dirs, Timer: w.timer,
 		TopicConfig: func(*metadata.Image, string) replica.TopicConfig {
 			return replica.TopicConfig{Log: commitlog.DefaultConfig(), MinInSyncReplicas: 1}
-		}})
+		}}
+	change(&o)
+	replicas := replica.NewManager(o)
 	w.API = New(Options{NodeID: self, ClusterID: "cluster", Profile: protocol.Wide, Metadata: w, Replicas: replicas,
 		Dirs: dirs, Quorum: func() Quorum { return Quorum{} },
 		Node: func() *config.Node { return node }, Authorizer: &auth.Authorizer{}, Clock: clock,
