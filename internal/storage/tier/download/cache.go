@@ -85,13 +85,6 @@ func (c *Cache) Close() {
 	c.running.Wait()
 }
 
-// Bytes returns how much of the limit is in use.
-func (c *Cache) Bytes() int64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.used
-}
-
 // charge returns the cost of a block that takes so many bytes.
 func (c *Cache) charge(bytes int64) int64 { return min(bytes+blockOverhead, c.limit/2) }
 

@@ -71,6 +71,12 @@ func (w *world) fail(fault func(ctx context.Context) error) {
 	w.fault = fault
 }
 
+func (c *Cache) inUse() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.used
+}
+
 func hang(ctx context.Context) error {
 	<-ctx.Done()
 	return ctx.Err()
@@ -81,7 +87,7 @@ func (w *world) Get(ctx context.Context, _ string, from, to int64) (io.ReadClose
 	w.mu.Lock()
 	w.requests++
 	w.open++
-	w.mostOpen, w.mostCached = max(w.mostOpen, w.open), max(w.mostCached, w.cache.Bytes())
+	w.mostOpen, w.mostCached = max(w.mostOpen, w.open), max(w.mostCached, w.cache.inUse())
 	fault := w.fault
 	w.mu.Unlock()
 	if to == bucket.ToEnd || to > w.size {

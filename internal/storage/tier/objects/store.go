@@ -71,9 +71,6 @@ func (s *Store) bucketOf(prefix string) bucket.Store {
 // Prefix returns what is put before the keys of new objects.
 func (s *Store) Prefix() string { return s.settings.KeyPrefix }
 
-// CachedBytes returns the memory that downloads take now.
-func (s *Store) CachedBytes() int64 { return s.cache.Bytes() }
-
 // Delete removes the objects of a segment, and what an interrupted upload has left of them. It succeeds if there are
 // none. The manifest goes first, because whoever has only the bucket takes it for proof of a whole segment.
 func (s *Store) Delete(ctx context.Context, seg tier.Segment) error {
