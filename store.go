@@ -86,13 +86,14 @@ const openFiles = 1024
 // Open opens a log directory for reading and appending, and creates it if needed. It recovers logs that were not closed
 // cleanly, and keeps any bytes that it cuts from a log in a file next to that log. Retention runs in the background.
 //
-// It can fail with [ErrOfNode], [ErrLocked], an invalid config or an I/O error.
+// It can fail with [ErrOfNode], [ErrLocked], an invalid config or an I/O error. It refuses logs that begin in the remote
+// storage of a broker, with ErrOfNode.
 func Open(dir string, o Options) (*Store, error) {
 	s, err := newStore(dir, o)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.refuseNode(); err != nil {
+	if err := cmp.Or(s.refuseNode(), s.refuseTiered()); err != nil {
 		return nil, err
 	}
 	s.openFilesOn(s.fs)
@@ -129,7 +130,8 @@ func (s *Store) advanceHighWatermarks() error {
 }
 
 // OpenReadOnly opens a log directory for reading, even while a broker uses it. It changes nothing on disk: missing or
-// wrong indexes are rebuilt in memory. Each log shows the records that existed when [Store.Log] first returned it.
+// wrong indexes are rebuilt in memory. Each log shows the records that existed when [Store.Log] first returned it. Of
+// a tiered topic, it shows only the local segments.
 //
 // It fails if a config is invalid, if dir is the folder of a single partition, or on an I/O error.
 func OpenReadOnly(dir string, o Options) (*Store, error) {
@@ -158,6 +160,7 @@ func newStore(dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.RemoteStorageEnable = false // a store has no remote storage, so its retention could never delete a segment
 	s := &Store{dir: dir, fs: o.FS, config: c, logs: map[Partition]*Log{}}
 	if s.fs == nil {
 		s.fs = vfs.OS()
@@ -169,17 +172,6 @@ func newStore(dir string, o Options) (*Store, error) {
 func (s *Store) openFilesOn(fsys vfs.FS) {
 	s.files = filecache.New(fsys, min(vfs.Descriptors()/4, openFiles))
 	s.fs = s.files.FS()
-}
-
-// refuseNode refuses the directory of a Kafka node. At its next start, the node would set aside any partition created
-// here.
-func (s *Store) refuseNode() error {
-	for _, name := range []string{layout.MetaPropertiesFile, layout.MetadataFolder} {
-		if _, err := s.fs.Stat(filepath.Join(s.dir, name)); err == nil {
-			return fmt.Errorf("open %s: found %s: %w", s.dir, name, ErrOfNode)
-		}
-	}
-	return nil
 }
 
 func newID() (id kafka.UUID) {

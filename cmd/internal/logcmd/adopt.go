@@ -37,6 +37,9 @@ If the command is interrupted, brokers refuse to start until you have run it aga
 A node of a larger cluster gets a new node id only with --standalone. It then becomes a cluster
 of its own, with the partitions that it holds.
 
+A node with tiered topics needs --own-store, your word that the old node is gone for good or that
+the new one gets its own copy of the store. Two nodes with one store delete each other's segments.
+
 --json: objects of type "action" and "warning", and a "summary". From ZooKeeper, also
 "configChange", "convertedTopic" and "converted".` + rescueExit
 
@@ -58,6 +61,7 @@ func adoptCommand(o *options) *cobra.Command {
 	node := c.Flags().Int32("node-id", 0, "the new node.id, a `NUMBER`")
 	c.Flags().StringVar(&to.ClusterID, "cluster-id", "", "the new cluster `ID`")
 	c.Flags().BoolVar(&to.Standalone, "standalone", false, "separate the node from its cluster")
+	c.Flags().BoolVar(&to.OwnStore, "own-store", false, "no other cluster will use the node's remote storage")
 	c.Flags().StringVarP(&z.output, "output", "o", "", "new `DIR` for the copy of a broker in ZooKeeper mode")
 	c.Flags().StringVar(&z.connect, "zookeeper", "", "`HOST:PORT,…/CHROOT` of ZooKeeper (default: from --config)")
 	c.Flags().StringVar(&z.digestFile, "zookeeper-digest-file", "", "`FILE` with USER:PASSWORD for the digest scheme")

@@ -39,8 +39,8 @@ func (o *options) adoptFromZooKeeper(ctx context.Context, dirs []string, z zooKe
 	case strings.Contains(z.output, ","):
 		return errors.New("--output takes one directory, without a comma; several log directories go to its folders 1, 2 " +
 			"and so on")
-	case ids.Standalone || len(o.set) > 0:
-		return errors.New("--standalone and --set do not apply to a broker in ZooKeeper mode")
+	case ids.Standalone || ids.OwnStore || len(o.set) > 0:
+		return errors.New("--standalone, --own-store and --set do not apply to a broker in ZooKeeper mode")
 	}
 	to := rescue.ConvertOptions{ClusterID: ids.ClusterID, NodeID: ids.NodeID, Random: rand.Reader}
 	to.Hostname, _ = os.Hostname()

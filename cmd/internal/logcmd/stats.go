@@ -162,7 +162,7 @@ func printRetention(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 	fmt.Fprintf(w, "  retention   cleanup.policy=%s %sretention.ms=%d %sretention.bytes=%d\n", r.Policy, local,
 		r.RetentionMs, local, r.RetentionBytes)
 	if r.Tiered {
-		fmt.Fprintln(w, "              the topic is tiered: Kafka deletes a local segment only after uploading it")
+		fmt.Fprintln(w, "              the topic is tiered: a local segment goes only once it is in remote storage")
 	}
 	if r.Assumed {
 		fmt.Fprintln(w, "              this assumes the defaults; give other settings with --set or --config")

@@ -157,10 +157,8 @@ func Compute(fsys vfs.FS, t target.Target, settings *target.Settings, now time.T
 		}
 		return &s.out, nil
 	}
-	if s.out.Retention.Tiered = target.IsTiered(set); s.out.Retention.Tiered {
-		cfg = localRetention(cfg)
-	}
-	s.retention(cfg, target.StartOffset(fsys, t))
+	s.out.Retention.Tiered = cfg.Copies()
+	s.retention(*cfg.Local(), target.StartOffset(fsys, t))
 	_, stored := settings.TopicID(t)
 	s.out.Retention.Assumed = cfg.CleanupPolicy.Delete() && set["retention.ms"] == "" &&
 		(!stored || !settings.HasProperties())

@@ -23,18 +23,6 @@ type Retention struct {
 	Tiered bool `json:"tiered,omitempty"`
 }
 
-// localRetention replaces the retention limits with the limits for the local segments of a tiered topic.
-func localRetention(cfg commitlog.Config) commitlog.Config {
-	const asAll = -2 // Kafka's value for "same as retention.ms or retention.bytes"
-	if cfg.LocalRetentionMs != asAll {
-		cfg.RetentionMs = cfg.LocalRetentionMs
-	}
-	if cfg.LocalRetentionBytes != asAll {
-		cfg.RetentionBytes = cfg.LocalRetentionBytes
-	}
-	return cfg
-}
-
 func (s *statistician) retention(cfg commitlog.Config, start int64) {
 	r := &s.out.Retention
 	*r = Retention{Policy: policyText(cfg.CleanupPolicy), RetentionMs: cfg.RetentionMs, RetentionBytes: cfg.RetentionBytes,

@@ -22,6 +22,8 @@ type AdoptOptions struct {
 	NodeID    *int32 // nil keeps it
 	// Standalone turns a node of a cluster into a cluster of its own, with the partitions that it holds.
 	Standalone bool
+	// OwnStore is the user's word that no other cluster will use the node's remote storage.
+	OwnStore bool
 }
 
 type adoption struct {
@@ -49,12 +51,14 @@ func Adopt(ctx context.Context, dirs []string, o Options, to AdoptOptions) (*Sum
 		}
 		n := a.node
 		if n.stored == nil || !n.adopting && n.id() == a.owner.NodeID && (!a.Standalone || a.isStandalone()) {
-			return a.planIdentityOnly()
+			err = a.planIdentityOnly()
+		} else if err = n.stored.Image.CheckVersioned(); err == nil {
+			err = a.planWithMetadata()
 		}
-		if err := n.stored.Image.CheckVersioned(); err != nil {
+		if err != nil || len(a.steps) == 0 {
 			return err
 		}
-		return a.planWithMetadata()
+		return a.checkStore()
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier"
 )
 
 // AsOfOptions describe the copy that [AsOf] makes.
@@ -22,7 +23,8 @@ type AsOfOptions struct {
 	TimeMs int64 // records of this millisecond are included
 	// To is the new log directory. Several log directories are copied to its folders 1, 2 and so on.
 	To string
-	// Wanted selects topics; nil selects all. Kafka's internal topics are always copied.
+	// Wanted selects topics; nil selects all. Kafka's internal topics are always copied, except for the
+	// metadata of remote storage, which never is.
 	Wanted func(topic string) bool
 	// CurrentTopics uses the newest metadata instead of that of the time.
 	CurrentTopics bool
@@ -45,6 +47,8 @@ type rewind struct {
 	namedMs map[string]int64 // when each topic got its name, if the metadata log still says so
 	reused  map[string]bool  // names that another topic had before
 	later   laterProducers
+	// everTiered holds the names of the topics that have remote segments, or may get some.
+	everTiered map[string]bool
 	// settledMs is a time of modification up to which a segment holds no batch from after TimeMs.
 	settledMs int64
 
@@ -60,7 +64,8 @@ func AsOf(ctx context.Context, dirs []string, o Options, as AsOfOptions) (*Summa
 			return err
 		}
 		for _, prepare := range []func() error{r.node.checkOneNode, r.node.checkFinished, r.planTarget, r.readMetadata,
-			r.findLogs, r.findLaterProducers, r.findSettled, r.findEnds, r.findMetadataEnd, r.keepProducerIDs} {
+			r.noteTiered, r.findLogs, r.findLaterProducers, r.findSettled, r.findEnds, r.findMetadataEnd,
+			r.keepProducerIDs} {
 			if err := prepare(); err != nil {
 				return err
 			}
@@ -146,7 +151,7 @@ func (r *rewind) keepProducerIDs() error {
 }
 
 func (r *rewind) wants(topic string) bool {
-	return r.Wanted == nil || r.Wanted(topic) || strings.HasPrefix(topic, "__")
+	return topic != tier.MetadataTopic && (r.Wanted == nil || r.Wanted(topic) || strings.HasPrefix(topic, "__"))
 }
 
 // findLogs fills r.copies with the partitions that the node had at the time.
@@ -155,7 +160,7 @@ func (r *rewind) findLogs() error {
 		for _, f := range r.node.folders {
 			if f.State == layout.Live && r.wants(f.Topic) {
 				r.copies = append(r.copies, &logCopy{from: f, to: r.out.target[f.dir].liveFolder(f.Topic, f.Partition, f.id),
-					epoch: math.MaxInt32})
+					epoch: math.MaxInt32, tiered: r.everTiered[f.Topic]})
 			}
 		}
 		return r.checkSelection()
@@ -188,11 +193,7 @@ func (r *rewind) checkSelection() error {
 }
 
 func (r *rewind) findTopic(t *metadata.Topic) error {
-	configs, self := topicConfigs(r.then.Image, t.Name), r.node.id()
-	if strings.EqualFold(configs["remote.storage.enable"], "true") {
-		r.leave("tiered", "topic %s has tiered storage: the copy has only its local records, and must not use the "+
-			"same remote storage", t.Name)
-	}
+	configs, self, tiered := topicConfigs(r.then.Image, t.Name), r.node.id(), r.untier(t)
 	for number, state := range t.Partitions() {
 		f, err := r.bestFolder(r.node, kafka.TopicIDPartition{TopicID: t.ID, Partition: number})
 		if err != nil {
@@ -209,7 +210,7 @@ func (r *rewind) findTopic(t *metadata.Topic) error {
 			r.leave("gone", "%s-%d existed at that time, but its folder is gone; it is empty in the copy", t.Name, number)
 		}
 		r.copies = append(r.copies, &logCopy{from: f, to: r.out.target[dir].liveFolder(t.Name, number, t.ID),
-			configs: configs, epoch: state.LeaderEpoch})
+			configs: configs, epoch: state.LeaderEpoch, tiered: tiered})
 	}
 	return nil
 }
@@ -255,7 +256,12 @@ func (r *rewind) copyStep(c *logCopy, finish func(*commitlog.Log) error) step {
 			if err := r.readLog(c.from, c.copyFiles); err != nil {
 				return err
 			}
-			return r.changeLog(c.to, c.configs, r.recoveryPoint(c), finish)
+			o := r.logOptions(c.to, c.configs, r.recoveryPoint(c))
+			o.Config.RemoteStorageEnable = c.tiered
+			return withLog(o, func(log *commitlog.Log) error {
+				dropRemotePart(log)
+				return finish(log)
+			})
 		}}
 }
 

@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"cmp"
 	"math"
 
 	"tidemark/internal/kafka"
@@ -25,6 +26,7 @@ type logCopy struct {
 	from, to *folder // from is nil if the folder is gone
 	configs  map[string]string
 	epoch    int32 // the leader epoch at the time
+	tiered   bool  // the source may begin in remote storage
 
 	end                    logEnd
 	start, sourceEnd, size int64
@@ -46,6 +48,7 @@ func (r *rewind) findStart(c *logCopy, l *storedLog) (err error) {
 		r.warn("deleted-records", "%v: the records before offset %d were deleted, at an unknown time; --keep-deleted "+
 			"includes those from offset %d", name, c.start, first)
 	}
+	err = cmp.Or(err, r.checkRemotePart(c, l))
 	if first > 0 && c.end.offset == first {
 		r.warn("expired", "%v: the log now begins at offset %d and has no record up to that time", name, first)
 	}

@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/segment"
+	"tidemark/internal/storage/tier"
 	"tidemark/record"
 )
 
@@ -62,7 +63,7 @@ func Cut(ctx context.Context, targets []target.Target, o Options, which CutOptio
 		c := &cutter{plan: p, CutOptions: which}
 		targets = slices.DeleteFunc(slices.Clone(targets), func(t target.Target) bool {
 			return t.Topic == kafka.MetadataTopic || t.Topic == kafka.TransactionsTopic ||
-				t.Topic == kafka.ShareStateTopic
+				t.Topic == kafka.ShareStateTopic || t.Topic == tier.MetadataTopic
 		})
 		if err := c.claim(targets); err != nil {
 			return err
@@ -88,7 +89,7 @@ func (c *cutter) claim(targets []target.Target) error {
 		return errors.New("--plain-keys says that no key has a schema: leave out --decode and --schemas")
 	case len(targets) == 0:
 		return errors.New("a broker needs every record of the metadata log, of " + kafka.TransactionsTopic +
-			" and of " + kafka.ShareStateTopic + ", so cutting them is not supported")
+			", of " + kafka.ShareStateTopic + " and of " + tier.MetadataTopic + ", so cutting them is not supported")
 	}
 	for _, t := range targets {
 		if len(c.Offsets) > 0 && t.Name() != targets[0].Name() {
@@ -161,8 +162,9 @@ func (c *cutter) planLog(t target.Target, progress func(int64)) error {
 	if total > 0 && c.Settings.Replicas(t) > 1 {
 		c.warn("cluster", "%s has other replicas, which keep the records until you cut them there too", t.Name())
 	}
-	if strings.EqualFold(set["remote.storage.enable"], "true") {
-		c.leave("tiered", "%s has tiered storage, whose records are not searched or changed", t.Name())
+	if target.IsTiered(set) {
+		c.leave("tiered", "%s has tiered storage, which is not searched or changed: a record that is there returns when "+
+			"its local segment goes. Only kafka-delete-records removes it, with all records before it", t.Name())
 	}
 	return nil
 }

@@ -10,7 +10,9 @@ import (
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier/state"
 	"tidemark/vfs"
 )
 
@@ -46,6 +48,7 @@ type undeletion struct {
 	node     *node
 	topics   []*deletedTopic
 	replaced []*deletedTopic // the existing topics that give up their names
+	remote   *state.Table    // set if a selected topic has folders
 }
 
 // Undelete restores deleted topics of a single node with their ids, configs and committed offsets.
@@ -145,6 +148,9 @@ func (u *undeletion) choose() error {
 	}
 	namesakes := map[string]int{}
 	all = slices.DeleteFunc(all, func(t *deletedTopic) bool { return u.Wanted != nil && !u.Wanted(t.name, t.id.String()) })
+	if err := u.findRemote(all); err != nil {
+		return err
+	}
 	for _, t := range all {
 		if t.hasFolders {
 			namesakes[t.name]++
@@ -188,6 +194,9 @@ func (u *undeletion) title(t *deletedTopic) string {
 func (u *undeletion) obstacle(t *deletedTopic) string {
 	const rename = "choose another name with --as"
 	switch rival := u.rival(t); {
+	case target.IsTiered(t.configs) && t.newName != t.name:
+		return "it has tiered storage, which finds its records by name; leave out --as, and add --replace if the name " +
+			"is taken"
 	case t.replaces != nil && u.whyIrreplaceable(t.replaces) != "":
 		return u.whyIrreplaceable(t.replaces) + "; choose another name"
 	case rival == "":
@@ -231,6 +240,10 @@ func (u *undeletion) take(t *deletedTopic) error {
 			u.leave("gone", "%s: the folders of the partitions %v are gone; --partial restores them as empty",
 				u.title(one), missing)
 			return nil
+		}
+		if len(missing) > 0 && target.IsTiered(one.configs) {
+			u.warn("tiered", "%s: the partitions %v begin again at offset 0, without their remote records; tidemark log "+
+				"export reads those from the store until retention deletes them", u.title(one), missing)
 		}
 	}
 	u.topics = append(u.topics, t)

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 )
@@ -38,7 +39,10 @@ func (u *undeletion) findPartition(t *deletedTopic, number int32) (part deletedP
 	part.to = part.from.dir.liveFolder(t.newName, number, t.id)
 	err = u.readLog(part.from, func(l *storedLog) (err error) {
 		part.end, part.size = l.EndOffset(), sizeOf(l.segments)
-		if part.start, err = l.deletedStart(); err != nil || !t.exists {
+		if part.start, err = l.deletedStart(); err == nil && target.IsTiered(t.configs) {
+			part.start, err = u.tieredStart(t, part.from, l, part.start)
+		}
+		if err != nil || !t.exists {
 			return err
 		}
 		start, err := l.startOffset(part.from)

@@ -10,7 +10,9 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/repair"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier"
 )
 
 // To free a name, Undelete treats the topic that has it like one more deleted topic, and restores that under another
@@ -63,9 +65,9 @@ func newerName(name string, n int) string {
 // whyIrreplaceable says what keeps an existing topic from taking its new name, or returns "".
 func (u *undeletion) whyIrreplaceable(newer *deletedTopic) string {
 	switch {
-	case isInternal(newer.name):
-		return "a coordinator needs the existing topic under its name"
-	case strings.EqualFold(newer.configs["remote.storage.enable"], "true"):
+	case isInternal(newer.name) || newer.name == tier.MetadataTopic:
+		return "the broker needs the existing topic under its name"
+	case target.IsTiered(newer.configs):
 		return "the existing topic has tiered storage, which finds its records by name"
 	case u.rival(newer) != "":
 		return u.rival(newer) + " is in the way of --keep-as"

@@ -139,7 +139,7 @@ func (d *directory) setCheckpoints(tp kafka.TopicPartition, log *commitlog.Log, 
 	d.dropCheckpoints(tp)
 	end := log.EndOffset()
 	d.checkpoints[checkpoint.RecoveryPointFile][tp], d.checkpoints[checkpoint.HighWatermarkFile][tp] = end, end
-	if start = min(start, end); start > log.FirstBaseOffset() {
+	if start = min(start, end); start > log.FirstBaseOffset() || log.Tiered() {
 		d.checkpoints[checkpoint.LogStartOffsetFile][tp] = start
 	}
 }

@@ -23,6 +23,9 @@ func (c *folderCheck) wholeLog(reports []SegmentReport, around surroundings, clo
 		c.lateEpochs(reports)
 	}
 	c.missingEpochs(reports)
+	if around.tiered {
+		c.remoteEpochs(around.dir)
+	}
 	return c.missingStart(around)
 }
 
@@ -113,4 +116,22 @@ func (c *folderCheck) missingEpochs(reports []SegmentReport) {
 	c.add(Warning, EpochsMissing, checkpoint.LeaderEpochFile, -1, what,
 		"followers and consumers that ask where an epoch ended get no answer, and may truncate too much or not notice a loss",
 		epochsRepair)
+}
+
+// remoteEpochs checks that the leader epochs of a tiered log reach back to its start, and corrects the advice of all
+// findings about them: the local batches do not show the epochs of remote segments.
+func (c *folderCheck) remoteEpochs(dir *dirState) {
+	if dir != nil && dir.clean && !c.inUse && c.target.State == layout.Live && len(c.epochs) > 0 {
+		start, listed := dir.start[c.target.TopicPartition()]
+		if first := c.epochs[0].StartOffset; listed && start < min(first, c.folder.Logs[0]) {
+			c.add(Error, EpochsWrong, checkpoint.LeaderEpochFile, start,
+				fmt.Sprintf("the log starts at offset %d in remote storage, but its first epoch at %d", start, first),
+				"Kafka deletes the remote segments before that epoch", epochsRepair)
+		}
+	}
+	for i := range c.finds.list {
+		if f := &c.finds.list[i]; f.Repair == epochsRepair {
+			f.Repair = "none: start Tidemark here before Kafka; it restores the epochs with those of the remote segments"
+		}
+	}
 }

@@ -31,6 +31,9 @@ type world struct {
 	// logger is the log's; nil: silent
 	logger        *slog.Logger
 	start         int64
+	listed        bool // the checkpoint has a line for start
+	tier          Tier
+	replicated    bool
 	point         int64 // recovery point in the checkpoint
 	highWatermark int64 // in the checkpoint
 	many          int   // so many files are synced by one sync of all; 0: none are
@@ -99,7 +102,7 @@ func (w *world) open() error {
 		SyncAll: syncAll, SyncAllMinFiles: w.many,
 		FS: w.fs, Dir: worldDir, Topic: "t", Config: w.cfg, Clock: w.clock, TopicID: kafka.UUID{1},
 		TimeStepsMinBytes: w.stepsMinBytes, RecoveryPoint: w.point, StartOffset: w.start,
-		Clean: w.clean, HighWatermark: w.highWatermark,
+		Clean: w.clean, HighWatermark: w.highWatermark, StartListed: w.listed, Tier: w.tier, Replicated: w.replicated,
 		Save:  func() { w.point = w.log.RecoveryPoint() },
 		Files: filecache.New(w.fs, 4), Pages: index.NewCache(64 << 10),
 		After: func(_ time.Duration, task func()) { w.later = append(w.later, task) }, Logger: w.logger,

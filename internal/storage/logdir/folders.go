@@ -192,6 +192,7 @@ func (s *Set) renameFolder(from, to string) error {
 	if err := s.opts.FS.Rename(from, to); err != nil {
 		return fmt.Errorf("rename folder of partition: %w", err)
 	}
+	s.noteIfStray(to)
 	return nil
 }
 

@@ -1,6 +1,8 @@
 package logdir
 
 import (
+	"io/fs"
+	"math"
 	"path/filepath"
 
 	"tidemark/internal/kafka"
@@ -69,6 +71,21 @@ func OwnStartOffset(fsys vfs.FS, logDir, folder string, line int64) int64 {
 		return own
 	}
 	return line
+}
+
+// StartsInTier reports whether the log in a folder begins in remote storage, for those who lack the topic's configs.
+// line is its checkpointed log start offset. Only in a tiered log do both that line and the leader epochs begin before
+// the first segment.
+func StartsInTier(fsys vfs.FS, folder string, line int64) bool {
+	first := int64(math.MaxInt64)
+	err := vfs.EachEntry(fsys, folder, func(e fs.DirEntry) error {
+		if base, suffix, _ := layout.ParseFile(e.Name()); suffix == layout.Log {
+			first = min(first, base)
+		}
+		return nil
+	})
+	start, hasEpochs := startByEpochs(fsys, folder, first)
+	return err == nil && first < math.MaxInt64 && hasEpochs && max(line, start) < first
 }
 
 // startByEpochs lowers a checkpointed log start offset to the start of the log's first leader epoch, or to 0 if it has

@@ -6,11 +6,13 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
 )
 
-// Keeps reports whether the node still has a folder of a partition, be it in use or a -delete folder that "tidemark log
-// undelete" could restore. The remote segments of a deleted topic must stay that long. Before Load is done and after
-// Close it answers true. It reads small files, so the caller holds no lock.
+// Keeps reports whether the node still has a folder of a partition: one in use, or a -delete or -stray folder that
+// "tidemark log undelete" could restore. The remote segments of a deleted topic must stay that long. The answer is true
+// while the set cannot know: before Load is done, after Close, and while a directory is offline. Keeps reads small
+// files, so the caller holds no lock.
 func (s *Set) Keeps(topicID kafka.UUID, tp kafka.TopicPartition) bool {
 	folders, sure := s.foldersOf(tp)
 	for _, folder := range folders {
@@ -19,32 +21,41 @@ func (s *Set) Keeps(topicID kafka.UUID, tp kafka.TopicPartition) bool {
 			return true
 		}
 	}
-	now, _ := s.foldersOf(tp)
-	return !sure || renamed(folders, now)
+	now, _ := s.foldersOf(tp) // a folder may have been renamed while its topic id was read
+	return !sure || slices.ContainsFunc(now, func(folder string) bool { return !slices.Contains(folders, folder) })
 }
 
-// renamed reports whether a folder has appeared, as when one is renamed while its topic id is read.
-func renamed(before, now []string) bool {
-	return slices.ContainsFunc(now, func(folder string) bool { return !slices.Contains(before, folder) })
-}
-
-// foldersOf lists the folders in use and the -delete folders that have the name of a partition. sure is false if the
-// set cannot know them all.
+// foldersOf lists the folders that have the name of a partition. sure is false if the set cannot know them all.
 func (s *Set) foldersOf(tp kafka.TopicPartition) (folders []string, sure bool) {
-	s.moves.mu.Lock() // a deletion holds it while its folder is in neither list
+	s.moves.mu.Lock() // a deletion holds it while its folder is in no list
 	defer s.moves.mu.Unlock()
 	s.mu.RLock()
+	folders = slices.Clone(s.strays[tp])
 	if e := s.logs[tp]; e != nil {
 		folders = append(folders, e.log.Dir())
 	}
-	sure = s.loaded && !s.closed
+	sure = s.loaded && !s.closed && !slices.ContainsFunc(s.dirs, func(d *directory) bool { return d.failure != nil })
 	s.mu.RUnlock()
 	s.kept.mu.Lock()
 	defer s.kept.mu.Unlock()
-	for _, f := range s.kept.all() {
-		if f.tp == tp {
+	for e := s.kept.waiting.Front(); e != nil; e = e.Next() {
+		if f := e.Value.(*keptFolder); f.tp == tp {
 			folders = append(folders, f.path)
 		}
 	}
 	return folders, sure
+}
+
+// noteIfStray remembers a folder that was found or renamed.
+func (s *Set) noteIfStray(path string) {
+	f, ok := layout.ParseFolder(filepath.Base(path))
+	if !ok || f.State != layout.Stray {
+		return
+	}
+	tp := kafka.TopicPartition{Topic: f.Topic, Partition: f.Partition}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !slices.Contains(s.strays[tp], path) {
+		s.strays[tp] = append(s.strays[tp], path)
+	}
 }

@@ -84,7 +84,7 @@ func (s *Set) retain() {
 		}
 		if n > 0 {
 			s.opts.Logger.Info("old segments deleted", "partition", tp.String(), "segments", n,
-				"log_start_offset", log.StartOffset())
+				"log_start_offset", log.StartOffset(), "local_start_offset", log.LocalStartOffset())
 		}
 	})
 	s.cleaner.Retain(context.Background())

@@ -33,6 +33,7 @@ type mover struct {
 	hand  *byHand
 	now   time.Time
 	epoch int32
+	tier  *copiedBelow // nil unless the partition is tiered
 
 	faultMu sync.Mutex
 	fault   func(faultfs.Op, string) error
@@ -63,6 +64,10 @@ func (m *mover) start() {
 	m.epoch++
 	o := testOptions(faultfs.Wrap(m.disk, m), m.hand, "/d", "/e", "/f")
 	o.Clock = func() time.Time { return m.now }
+	cfg := moveConfig()
+	if m.tier != nil {
+		o.Tier, cfg = m.tier, tieredConfig()
+	}
 	o.Settings.MoveBytesPerSecond = 2500 // three batches per step
 	o.Settings.Cleaner = cleaner.Config{DedupeBufferBytes: 1 << 10, LoadFactor: 0.9}
 	o.Hold = func(_ kafka.TopicPartition, work func(Record) error) error {
@@ -79,7 +84,7 @@ func (m *mover) start() {
 	must(m.t, err)
 	must(m.t, m.Format("testcluster", 1))
 	must(m.t, m.Load(context.Background(), func(kafka.TopicPartition, kafka.UUID) Assignment {
-		return Assignment{Assigned: true, TopicID: kafka.UUID{1}, Config: moveConfig(), Directory: m.recorded}
+		return Assignment{Assigned: true, TopicID: kafka.UUID{1}, Config: cfg, Directory: m.recorded}
 	}))
 	if log, err := m.Log(partitionA); err == nil {
 		must(m.t, log.AssignEpoch(m.epoch))
@@ -98,7 +103,7 @@ func (m *mover) Inject(op faultfs.Op, name string) error {
 // crash returns a stopped node with what a kill (keep 1) or a power loss (keep 0) leaves.
 func (m *mover) crash(keep float64) *mover {
 	return &mover{t: m.t, disk: m.disk.CrashClone(rand.New(rand.NewPCG(1, 2)), keep), now: m.now, epoch: m.epoch,
-		recorded: m.recorded, acked: m.acked}
+		recorded: m.recorded, acked: m.acked, tier: m.tier}
 }
 
 func (m *mover) log() *commitlog.Log {

@@ -16,6 +16,8 @@ type unserved struct {
 	copies map[kafka.TopicPartition]*entry
 	// spareCopies holds the -future folders that cannot be loaded, or whose partition has another copy.
 	spareCopies map[kafka.TopicPartition][]found
+	// strays holds the paths of the -stray folders. An operator may have removed them since.
+	strays map[kafka.TopicPartition][]string
 	// links holds the partitions whose folder is a broken link.
 	links map[kafka.TopicPartition]*brokenLink
 	// abandoned holds the logs that Close or a failed move has dropped, for their log start offsets.
@@ -28,7 +30,7 @@ type unserved struct {
 func newUnserved() unserved {
 	return unserved{copies: map[kafka.TopicPartition]*entry{}, links: map[kafka.TopicPartition]*brokenLink{},
 		abandoned: map[kafka.TopicPartition]*entry{}, unclean: map[*directory]string{},
-		spareCopies: map[kafka.TopicPartition][]found{}}
+		spareCopies: map[kafka.TopicPartition][]found{}, strays: map[kafka.TopicPartition][]string{}}
 }
 
 // leaveUnclean prevents Close from writing the directory's clean marker.
@@ -62,6 +64,7 @@ func (s *Set) sortFolders(folders []found, assign Assign) (partitions, others []
 			served[f.tp] = true
 			partitions = append(partitions, f)
 		default:
+			s.noteIfStray(f.path())
 			others = append(others, f)
 		}
 	}

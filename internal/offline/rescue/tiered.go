@@ -1,0 +1,173 @@
+package rescue
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"tidemark/internal/human"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logdir"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/state"
+	"tidemark/record"
+)
+
+// A broker deletes the remote segments that its __remote_log_metadata names, as soon as its own logs do not need them.
+// So two nodes with the same records in that topic must never share a store.
+
+const tieredKey = "remote.storage.enable"
+
+// untier makes a topic of a copy an ordinary one, and reports whether its folders may lack records that are remote. The
+// copy has no __remote_log_metadata either, so a broker on it knows none of the source's objects.
+func (r *rewind) untier(t *metadata.Topic) bool {
+	then := topicConfigs(r.then.Image, t.Name)
+	if target.IsTiered(then) {
+		r.changes = append(r.changes, metadata.Record{Body: &metadata.ConfigRecord{
+			ResourceType: metadata.ResourceTopic, ResourceName: t.Name, Name: tieredKey}})
+		r.warn("tiered", "topic %s has no tiered storage in the copy, so that no broker there deletes the source's "+
+			"remote segments", t.Name)
+	}
+	return target.IsTiered(then) || r.everTiered[t.Name]
+}
+
+// noteTiered finds the topics that were tiered at any time, also after that of the copy.
+func (r *rewind) noteTiered() (err error) {
+	r.everTiered = map[string]bool{}
+	remote, err := r.readRemote(r.node)
+	for _, id := range remote.Partitions() {
+		r.everTiered[id.Topic] = true
+	}
+	if r.node.stored != nil {
+		for _, name := range tieredTopics(r.node.stored.Image) {
+			r.everTiered[name] = true
+		}
+	}
+	return err
+}
+
+// checkRemotePart reports the records that a copy lacks because they are remote.
+func (r *rewind) checkRemotePart(c *logCopy, l *storedLog) error {
+	if line, listed := c.from.dir.checkpoints[checkpoint.LogStartOffsetFile][c.from.key()]; listed && r.then == nil {
+		c.tiered = c.tiered || logdir.StartsInTier(l.fs, c.from.path, line)
+	}
+	epochs, err := l.epochs()
+	if first := l.FirstBaseOffset(); c.tiered && len(epochs) > 0 && epochs[0].StartOffset < first {
+		r.leave("tiered", "%v: the copy lacks the offsets %d to %d, which are in remote storage alone; tidemark log cat "+
+			"and export read them from the source with --config", c.to.key(), epochs[0].StartOffset, first-1)
+	}
+	return err
+}
+
+// dropRemotePart makes a log that was opened as tiered begin at its first segment, with its leader epochs.
+func dropRemotePart(log *commitlog.Log) {
+	c := log.Config()
+	c.RemoteStorageEnable = false
+	log.UpdateConfig(c)
+}
+
+func tieredTopics(image *metadata.Image) (names []string) {
+	for t := range image.Topics() {
+		if target.IsTiered(topicConfigs(image, t.Name)) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// readRemote replays the node's replicas of __remote_log_metadata. The table is never nil.
+func (p *plan) readRemote(n *node) (*state.Table, error) {
+	table := state.NewTable()
+	for _, f := range liveFolders(n.folders, tier.MetadataTopic) {
+		err := p.eachRecord(f, func(_ record.Header, stored *record.Record) {
+			if r, err := state.Decode(stored.Value); err == nil { // a broker skips the others too
+				table.Apply(r)
+			}
+		})
+		if err != nil {
+			return table, err
+		}
+	}
+	return table, nil
+}
+
+// checkStore refuses new ids for a node with remote segments without the user's word, because such a node is usually a
+// copy of one that still runs.
+func (a *adoption) checkStore() error {
+	remote, err := a.readRemote(a.node)
+	if err != nil {
+		return err
+	}
+	topics := map[string]bool{}
+	for _, id := range remote.Partitions() {
+		topics[id.Topic] = true
+	}
+	if a.node.stored != nil {
+		for _, name := range tieredTopics(a.node.stored.Image) {
+			topics[name] = true
+		}
+	}
+	names := human.List(slices.Sorted(maps.Keys(topics)))
+	switch {
+	case len(topics) == 0:
+	case !a.OwnStore:
+		return fmt.Errorf("the node has topics in remote storage (%s), and two nodes with one store would delete each "+
+			"other's segments: add --own-store if the old node is gone for good, or if the new one gets its own copy of "+
+			"the store; or adopt a copy from tidemark log as-of, which has only the local records", names)
+	case a.Standalone && a.node.inCluster():
+		a.warn("tiered", "this node may hold only a part of %s: before the first start, check %s with tidemark log "+
+			"verify --config", tier.MetadataTopic, names)
+	}
+	return nil
+}
+
+// findRemote gives each deleted topic its remote segments. One whose configs are unknown is tiered if it has any.
+func (u *undeletion) findRemote(topics []*deletedTopic) error {
+	if !slices.ContainsFunc(topics, func(t *deletedTopic) bool { return t.hasFolders }) {
+		return nil
+	}
+	var err error
+	if u.remote, err = u.readRemote(u.node); err != nil {
+		return err
+	}
+	for _, id := range u.remote.Partitions() {
+		for _, t := range topics {
+			if t.id == id.TopicID && t.deletedMs < 0 {
+				t.configs[tieredKey] = "true"
+			}
+		}
+	}
+	return nil
+}
+
+// tieredStart returns the log start offset of a tiered log whose checkpoint line is gone. start is that of its local
+// records. It warns if the broker has deleted remote segments already, as Kafka does at once.
+func (u *undeletion) tieredStart(t *deletedTopic, f *folder, l *storedLog, start int64) (int64, error) {
+	epochs, err := l.epochs()
+	if err != nil {
+		return 0, err
+	}
+	first := l.FirstBaseOffset()
+	finished := u.remote.Of(tier.PartitionID{Topic: t.name, TopicID: t.id, Partition: f.Partition}).Finished()
+	if len(epochs) == 0 { // the broker takes them from the remote segments
+		for _, s := range finished {
+			start = min(start, s.StartOffset)
+		}
+		return start, nil
+	}
+	if epochs[0].StartOffset >= first {
+		return start, nil
+	}
+	start, copied := epochs[0].StartOffset, first
+	if pieces := state.Lineage(finished, epochs, l.EndOffset()); len(pieces) > 0 {
+		copied = min(first, pieces[0].Segment.StartOffset)
+	}
+	if copied > start {
+		u.leave("tiered", "%v: the offsets %d to %d were in remote storage alone, and %s no longer lists their segments; "+
+			"the broker has probably deleted them with the topic", f.key(), start, copied-1, tier.MetadataTopic)
+	}
+	return start, nil
+}

@@ -1,0 +1,251 @@
+package commitlog
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/test/trial"
+	"tidemark/vfs/faultfs"
+)
+
+func (w *tieredWorld) configure(change func(*Config)) {
+	change(&w.cfg)
+	w.log.UpdateConfig(w.cfg)
+}
+
+func TestLocalRetentionDeletesOnlyWhatCopiesCover(t *testing.T) {
+	w := fourEpochs(t)
+	w.retain()
+	w.wantOffsets(0, 0, 13)
+	w.upload(4)
+	all := w.shelf.copies
+
+	w.shelf.unknown = true
+	w.retain()
+	w.wantOffsets(0, 0, 13)
+	if _, err := w.log.Uncopied(); !errors.Is(err, ErrTierUnknown) {
+		t.Errorf("backlog of an unknown tier: %v", err)
+	}
+
+	// Another replica has rolled elsewhere, and the offsets 4 and 5 have no copy.
+	w.shelf.unknown, w.shelf.copies = false, []shelved{{base: 0, next: 4}, all[2], all[3]}
+	w.retain()
+	w.wantOffsets(0, 3, 13)
+	want := Backlog{Segments: 1, Bytes: int64(len(all[1].log)), ActiveBytes: int64(len(w.history[12])), From: 4}
+	if got, err := w.log.Uncopied(); got != want || err != nil {
+		t.Errorf("backlog %+v, %v; want %+v", got, err, want)
+	}
+
+	w.shelf.copies = all
+	w.retain()
+	w.wantOffsets(0, 12, 13)
+	must(t, w.checkLog(w.log, 0))
+}
+
+func TestIdleTieredLogIsRolledAndEmptied(t *testing.T) {
+	for _, policy := range []CleanupPolicy{CleanupDelete, 0} {
+		w := fourEpochs(t)
+		w.configure(func(c *Config) { c.CleanupPolicy, c.LocalRetentionBytes, c.LocalRetentionMs = policy, -2, 1000 })
+		w.nowMs += 1000
+		w.offload(9)
+		w.wantOffsets(0, 0, 13)
+		w.nowMs++
+		w.retain()
+		w.wantOffsets(0, 12, 13)
+		w.offload(9)
+		w.wantOffsets(0, 13, 13)
+		w.offload(9)
+		w.restart(func() {})
+		w.wantOffsets(0, 13, 13)
+		must(t, w.checkLog(w.log, 0))
+	}
+}
+
+func TestActiveSegmentIsNotRolledBehindABacklog(t *testing.T) {
+	w := fourEpochs(t)
+	w.offload(3)
+	if base := w.log.ActiveBaseOffset(); base != 12 {
+		t.Errorf("the active segment begins at %d", base)
+	}
+}
+
+func TestTotalRetentionAppliesWithoutCopying(t *testing.T) {
+	w := fourEpochs(t)
+	w.offload(1)
+	w.configure(func(c *Config) { c.RemoteLogCopyDisable = true })
+	w.retain()
+	w.wantOffsets(0, 3, 13)
+	w.configure(func(c *Config) { c.RetentionBytes = 600 })
+	w.retain()
+	w.wantOffsets(9, 9, 13)
+	if first := w.log.Epochs()[0]; first.Epoch != 4 || first.StartOffset != 9 {
+		t.Errorf("first epoch %v", first)
+	}
+}
+
+func TestDeletedRecordsNeedNoCopy(t *testing.T) {
+	w := fourEpochs(t)
+	w.offload(1)
+	must(t, w.log.SetStartOffset(1))
+	w.retain()
+	w.wantOffsets(1, 3, 13)
+	must(t, w.log.SetStartOffset(7))
+	w.shelf.unknown = true
+	if n := w.retain(); n != 1 || w.log.FirstBaseOffset() != 6 {
+		t.Errorf("%d segments deleted, the first begins at %d", n, w.log.FirstBaseOffset())
+	}
+}
+
+func TestTieringIsSwitchedOffAndOn(t *testing.T) {
+	w := fourEpochs(t)
+	w.offload(2)
+	moved := 0
+	w.log.OnRetention(func() { moved++ })
+	w.configure(func(c *Config) { c.RemoteStorageEnable = false })
+	w.wantOffsets(6, 6, 13)
+	if moved != 1 {
+		t.Errorf("the owner was told %d times", moved)
+	}
+	w.shelf.copies = nil
+	w.configure(func(c *Config) { c.RemoteStorageEnable = true })
+	l, err := w.afterCrash(0) // before any checkpoint
+	if must(t, err); l.StartOffset() != 6 {
+		t.Errorf("after a crash the log starts at %d", l.StartOffset())
+	}
+	w.offload(1)
+	w.wantOffsets(6, 9, 13)
+}
+
+func TestTieringWasSwitchedOffWhileTheLogWasClosed(t *testing.T) {
+	for _, replicated := range []bool{false, true} {
+		w := fourEpochs(t)
+		w.offload(2)
+		w.restart(func() {
+			w.replicated, w.cfg.RemoteStorageEnable, w.cfg.RemoteLogDeleteOnDisable = replicated, false, true
+		})
+		w.wantOffsets(6, 6, 13)
+		if w.log.HasHoles() || w.log.Epochs()[0].StartOffset != 6 {
+			t.Errorf("replicated %t: holes %t, epochs %v", replicated, w.log.HasHoles(), w.log.Epochs())
+		}
+	}
+}
+
+func TestFullDiskDeletesOnlyCopiedSegments(t *testing.T) {
+	w := fourEpochs(t)
+	w.upload(2)
+	full := false
+	w.restart(func() {
+		must(t, w.mem.Remove(worldDir+"/"+layout.FileName(6, layout.Snapshot)))
+		w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, _ string) error {
+			if full && op == faultfs.WriteAt {
+				return syscall.ENOSPC
+			}
+			return nil
+		}))
+	})
+	full = true
+	w.retain()
+	w.wantOffsets(0, 6, 13)
+	w.offload(2) // the copies that free the disk need no room on it
+	w.wantOffsets(0, 12, 13)
+	full = false
+	w.write(1, false)
+	must(t, w.checkLog(w.log, 0))
+}
+
+func TestRetentionWarningsOfTieredLogs(t *testing.T) {
+	w := fourEpochs(t)
+	kinds := func() (all []WarningKind) {
+		warnings, err := w.log.RetentionWarnings(w.clock())
+		must(t, err)
+		for _, one := range warnings {
+			all = append(all, one.Kind)
+		}
+		return all
+	}
+	w.configure(func(c *Config) { c.LocalRetentionMs = 1000 })
+	w.nowMs -= 3_600_000
+	if got := kinds(); !slices.Equal(got, []WarningKind{FutureTimestamp}) {
+		t.Errorf("timestamps in the future hold back local retention: %q", got)
+	}
+	w.nowMs += 7_200_000
+	must(t, w.mem.Chtimes(worldDir+"/"+layout.FileName(12, layout.Log), w.clock()))
+	if got := kinds(); got != nil {
+		t.Errorf("old records only move to remote storage: %q", got)
+	}
+	w.configure(func(c *Config) { c.RetentionMs = 2000 })
+	if got := kinds(); !slices.Equal(got, []WarningKind{OldOnArrival}) {
+		t.Errorf("old records are deleted: %q", got)
+	}
+}
+
+// TestTieredLogAgainstItsHistory works on a log at random, and opens what a crash leaves before every sync, rename and
+// removal. The checkpoint is as old as the last clean stop.
+func TestTieredLogAgainstItsHistory(t *testing.T) {
+	for seed := range trial.Seeds(t, 6) {
+		rng := rand.New(rand.NewPCG(seed, 7))
+		w := newTieredWorld(t)
+		start, busy, crashes := int64(0), true, 0
+		w.restart(func() {
+			w.listed = seed%2 == 0
+			w.atEachSync(func(op faultfs.Op, name string) {
+				if busy || strings.HasSuffix(name, "index.deleted") {
+					return
+				}
+				crashes++
+				l, err := w.afterCrash(float64(crashes % 2))
+				if err == nil {
+					err = errors.Join(w.checkLog(l, start), l.Abandon())
+				}
+				if n := len(w.shelf.copies); err == nil && n > 0 && l.EndOffset() < w.shelf.copies[n-1].next {
+					err = errors.New("the log ends below its copies")
+				}
+				if err != nil {
+					t.Fatalf("seed %d: crash before %s %s: %v", seed, op, name, err)
+				}
+			})
+		})
+		for step := range 150 {
+			busy = false
+			switch n := rng.IntN(20); {
+			case n < 12:
+				busy = true // the history learns of a batch only after its append
+				w.writeAtRandom(rng)
+			case n < 14:
+				w.upload(1 + rng.IntN(3))
+			case n < 17:
+				w.retain()
+			case n < 18:
+				w.tick()
+			case n < 19 && step > 100:
+				start = max(start, rng.Int64N(w.log.LocalStartOffset()+1))
+				must(t, w.log.SetStartOffset(start))
+			default:
+				busy = true
+				w.restart(func() {})
+			}
+			must(t, w.checkLog(w.log, start))
+		}
+		if crashes < 20 || w.log.LocalStartOffset() == 0 {
+			t.Errorf("seed %d: %d crashes, local start %d", seed, crashes, w.log.LocalStartOffset())
+		}
+	}
+}
+
+func (w *tieredWorld) writeAtRandom(rng *rand.Rand) {
+	if rng.IntN(8) == 0 {
+		w.epoch++
+	}
+	const transactional = 2
+	pid := rng.Int64N(transactional+2) - 1
+	if e, known := w.log.Producer(transactional); known && e.CurrentTxnFirstOffset >= 0 && rng.IntN(3) == 0 {
+		w.abort(transactional)
+		return
+	}
+	w.write(pid, pid == transactional)
+}

@@ -1,0 +1,299 @@
+package commitlog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"math/rand/v2"
+	"os"
+	"reflect"
+	"slices"
+	"sync"
+	"testing"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// shelf is a Tier that keeps the uploads of a log in memory.
+type shelf struct {
+	unknown bool
+	copies  []shelved
+}
+
+type shelved struct {
+	base, next    int64
+	log, snapshot []byte
+	epochs        []checkpoint.EpochEntry // of the uploaded file
+}
+
+func (s *shelf) Copied(History) (Copied, error) {
+	c := Copied{Highest: -1}
+	if s.unknown {
+		return c, ErrTierUnknown
+	}
+	for _, one := range s.copies {
+		c.Segments, c.Highest = append(c.Segments, segment.Remote{Base: one.base, Next: one.next}), one.next-1
+	}
+	return c, nil
+}
+
+// tieredWorld is a tiered log with all that was ever written to it.
+type tieredWorld struct {
+	*world
+	t       *testing.T
+	shelf   *shelf
+	epoch   int32
+	history []record.Batch // as stored
+}
+
+func tieredConfig() Config {
+	cfg := smallConfig()
+	cfg.RemoteStorageEnable, cfg.LocalRetentionBytes = true, 0
+	return cfg
+}
+
+func newTieredWorld(t *testing.T) *tieredWorld {
+	w := &tieredWorld{world: newWorld(tieredConfig()), t: t, shelf: new(shelf)}
+	w.tier = w.shelf
+	must(t, w.open())
+	return w
+}
+
+// fourEpochs returns a log with the inactive segments 0, 3, 6 and 9, each in its own epoch and with its own producer,
+// and an active one with the offset 12.
+func fourEpochs(t *testing.T) *tieredWorld {
+	w := newTieredWorld(t)
+	for pid := range int64(4) {
+		w.epoch = int32(pid) + 1
+		for range 3 {
+			w.write(pid, false)
+		}
+		must(t, w.log.Roll())
+	}
+	w.write(-1, false)
+	return w
+}
+
+func (w *tieredWorld) store(batch []byte, origin Origin) {
+	w.t.Helper()
+	info, err := w.log.AppendAsLeader(bytes.Clone(batch), AppendOptions{LeaderEpoch: w.epoch, Origin: origin})
+	must(w.t, err)
+	stored := record.Batch(bytes.Clone(batch))
+	stored.SetBaseOffset(info.BaseOffset)
+	stored.SetLeaderEpoch(w.epoch)
+	w.history = append(w.history, stored)
+	w.log.UpdateHighWatermark(w.log.EndOffset())
+}
+
+func (w *tieredWorld) builder(pid int64) record.BuilderOptions {
+	o := record.DefaultBuilderOptions()
+	if pid >= 0 {
+		o.ProducerID, o.ProducerEpoch, o.BaseSequence = pid, 0, w.seq[pid]
+	}
+	return o
+}
+
+// write appends a batch of one record, so that the history has the batch of each offset at that index.
+func (w *tieredWorld) write(pid int64, transactional bool) {
+	w.t.Helper()
+	o := w.builder(pid)
+	o.Transactional = transactional
+	b := record.NewBuilder(o)
+	must(w.t, b.Append(w.nowMs, nil, bytes.Repeat([]byte{'v'}, 100), nil))
+	w.store(b.Bytes(), OriginClient)
+	w.seq[pid]++
+}
+
+func (w *tieredWorld) abort(pid int64) {
+	w.t.Helper()
+	marker, err := record.EndTxnMarker(w.builder(pid), w.nowMs, record.EndTxn{})
+	must(w.t, err)
+	w.store(marker, OriginCoordinator)
+}
+
+func sectionBytes(t *testing.T, r *io.SectionReader) []byte {
+	t.Helper()
+	data, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size()))
+	must(t, err)
+	return data
+}
+
+func (w *tieredWorld) nextUpload(from int64) *Upload {
+	w.t.Helper()
+	u, err := w.log.NextUpload(w.t.Context(), from, w.log.LastStableOffset(w.log.EndOffset()))
+	must(w.t, err)
+	return u
+}
+
+// upload copies up to n segments, and compares each with the history.
+func (w *tieredWorld) upload(n int) {
+	w.t.Helper()
+	for ; n > 0; n-- {
+		backlog, err := w.log.Uncopied()
+		must(w.t, err)
+		u := w.nextUpload(backlog.From)
+		if u == nil {
+			return
+		}
+		one := shelved{base: u.Base, next: u.Next, log: sectionBytes(w.t, u.Log), snapshot: u.Snapshot}
+		u.Release()
+		one.epochs, err = checkpoint.ParseEpochs("upload", u.EpochFile)
+		must(w.t, err)
+		if !bytes.Equal(one.log, slices.Concat(w.history[u.Base:u.Next]...)) {
+			w.t.Fatalf("the upload of segment %d has other bytes than were written", u.Base)
+		}
+		producers, err := producerstate.DecodeSnapshot(u.Snapshot)
+		must(w.t, errors.Join(err, w.checkProducers(producers, u.Next)))
+		w.shelf.copies = append(w.shelf.copies, one)
+	}
+}
+
+func (w *tieredWorld) retain() int {
+	w.t.Helper()
+	n, err := w.log.DeleteOldSegments(w.clock())
+	must(w.t, err)
+	return n
+}
+
+// offload copies up to n segments, and lets retention run.
+func (w *tieredWorld) offload(n int) {
+	w.t.Helper()
+	w.upload(n)
+	w.retain()
+}
+
+// replay returns the producers after the history up to end.
+func (w *tieredWorld) replay(end int64) *producerstate.Manager {
+	m := producerstate.New(producerstate.Options{ExpirationMs: math.MaxInt64}, nil)
+	for _, batch := range w.history[:end] {
+		h, err := record.ParseHeader(batch)
+		must(w.t, err)
+		r := replayer{producers: m}
+		must(w.t, r.batch(h, func() ([]byte, error) { return batch, nil }, nil))
+	}
+	m.UpdateHighWatermark(end)
+	return m
+}
+
+// checkProducers compares what a snapshot keeps of each producer.
+func (w *tieredWorld) checkProducers(got []producerstate.Entry, end int64) error {
+	kept := func(entries []producerstate.Entry) map[int64]string {
+		out := map[int64]string{}
+		for _, e := range entries {
+			last, _ := e.LastBatch()
+			out[e.ProducerID] = fmt.Sprintf("%+v, open at %d", last, e.CurrentTxnFirstOffset)
+		}
+		return out
+	}
+	if got, want := kept(got), kept(w.replay(end).ActiveProducers()); !reflect.DeepEqual(got, want) {
+		return fmt.Errorf("producers at offset %d:\n got  %v\n want %v", end, got, want)
+	}
+	return nil
+}
+
+// checkLog compares a log with the history: each offset from start on has its epoch, and is local or on the shelf.
+func (w *tieredWorld) checkLog(l *Log, start int64) error {
+	end := l.EndOffset()
+	copied, _ := w.shelf.Copied(History{})
+	if l.StartOffset() > start || coveredTo(copied.Segments, start) < l.LocalStartOffset() {
+		return fmt.Errorf("records from %d on are lost: the log starts at %d, locally at %d, copies %v",
+			start, l.StartOffset(), l.LocalStartOffset(), copied.Segments)
+	}
+	for offset := start; offset < end; offset++ {
+		if h, _ := record.ParseHeader(w.history[offset]); l.EpochAt(offset) != h.LeaderEpoch {
+			return fmt.Errorf("offset %d has the epoch %d, but the log knows %v", offset, h.LeaderEpoch, l.Epochs())
+		}
+		if offset < l.LocalStartOffset() {
+			continue
+		}
+		s, err := l.Read(offset, ReadOptions{MinOneBatch: true, UpTo: end})
+		if err != nil {
+			return err
+		}
+		data, err := s.Bytes()
+		if s.Release(); err != nil || !bytes.Equal(data, w.history[offset]) {
+			return fmt.Errorf("offset %d has other bytes than were written: %w", offset, err)
+		}
+	}
+	if l.StartOffset() > 0 {
+		return nil // a log may forget the producers of deleted records
+	}
+	l.UpdateHighWatermark(end)
+	stable, open := w.replay(end).FirstUnstableOffset()
+	if !open {
+		stable = end
+	}
+	if l.LastStableOffset(end) != stable {
+		return fmt.Errorf("the last stable offset is %d, want %d", l.LastStableOffset(end), stable)
+	}
+	return w.checkProducers(l.ActiveProducers(), end)
+}
+
+func (w *tieredWorld) wantOffsets(start, localStart, end int64) {
+	w.t.Helper()
+	got := []int64{w.log.StartOffset(), w.log.LocalStartOffset(), w.log.EndOffset()}
+	if want := []int64{start, localStart, end}; !slices.Equal(got, want) {
+		w.t.Fatalf("start, local start and end: %v, want %v", got, want)
+	}
+}
+
+// restart stops the log cleanly, changes its files and opens it.
+func (w *tieredWorld) restart(change func()) {
+	w.t.Helper()
+	must(w.t, w.close())
+	w.tick()
+	w.listed = true
+	change()
+	must(w.t, w.open())
+}
+
+func (w *tieredWorld) removeFiles(suffix string) {
+	w.t.Helper()
+	entries, err := w.mem.ReadDir(worldDir)
+	must(w.t, err)
+	for _, e := range entries {
+		if _, kind, _ := layout.ParseFile(e.Name()); kind == suffix {
+			must(w.t, w.mem.Remove(worldDir+"/"+e.Name()))
+		}
+	}
+}
+
+func (w *tieredWorld) flipByte(base int64, suffix string, at int) {
+	w.t.Helper()
+	name := worldDir + "/" + layout.FileName(base, suffix)
+	data, err := vfs.ReadFile(w.mem, name)
+	must(w.t, err)
+	data[at] ^= 1
+	f, err := w.mem.OpenFile(name, os.O_RDWR, 0)
+	must(w.t, err)
+	_, err = f.WriteAt(data, 0)
+	must(w.t, errors.Join(err, f.Close()))
+}
+
+// afterCrash opens what a power loss (keep 0) or a kill (keep 1) leaves at this moment.
+func (w *world) afterCrash(keep float64) (*Log, error) {
+	after := w.crash(rand.New(rand.NewPCG(1, 2)), keep)
+	err := after.open()
+	return after.log, err
+}
+
+// atEachSync calls check before each call that makes something durable, renames it or removes it.
+func (w *world) atEachSync(check func(op faultfs.Op, name string)) {
+	var mu sync.Mutex // several files are synced at a time
+	w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
+		if op == faultfs.Sync || op == faultfs.SyncDir || op == faultfs.Rename || op == faultfs.Remove {
+			mu.Lock()
+			defer mu.Unlock()
+			check(op, name)
+		}
+		return nil
+	}))
+}

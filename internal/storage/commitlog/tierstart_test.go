@@ -1,0 +1,232 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+	"testing"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+func TestStartOfATieredLogAtOpen(t *testing.T) {
+	for name, c := range map[string]struct {
+		line   int64
+		listed bool
+		want   int64
+	}{
+		"its line": {2, true, 2}, "a stale line": {0, true, 0}, "no line": {0, false, 2}, "a local start": {7, true, 7},
+	} {
+		for _, replicated := range []bool{false, true} {
+			for _, clean := range []bool{false, true} {
+				w := fourEpochs(t)
+				w.offload(2)
+				must(t, w.log.SetStartOffset(2))
+				w.restart(func() { w.start, w.listed, w.replicated, w.clean, w.point = c.line, c.listed, replicated, clean, 0 })
+				if w.log.StartOffset() != c.want || w.log.HasHoles() {
+					t.Errorf("%s, replicated %t, clean %t: start %d, holes %t", name, replicated, clean,
+						w.log.StartOffset(), w.log.HasHoles())
+				}
+				must(t, w.checkLog(w.log, max(c.want, 2)))
+			}
+		}
+	}
+}
+
+func TestLostEpochsDoNotRaiseTheStart(t *testing.T) {
+	w := fourEpochs(t)
+	w.offload(2)
+	want := w.log.Epochs()
+	w.restart(func() { must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+checkpoint.LeaderEpochFile, []byte("junk"))) })
+	w.restart(func() {})
+	w.wantOffsets(0, 6, 13)
+	must(t, w.log.ExtendEpochs(w.shelf.copies[1].epochs))
+	l, err := w.afterCrash(0)
+	if must(t, err); !slices.Equal(l.Epochs(), want) {
+		t.Errorf("epochs %v, want %v", l.Epochs(), want)
+	}
+}
+
+func TestTieredLogWithoutSegmentsKeepsItsOffsets(t *testing.T) {
+	for _, clean := range []bool{false, true} {
+		w := fourEpochs(t)
+		w.offload(4)
+		w.offload(1)
+		w.restart(func() {
+			w.clean, w.point = clean, 0
+			w.removeFiles(layout.Log)
+		})
+		w.wantOffsets(0, 13, 13)
+		must(t, w.checkLog(w.log, 0))
+	}
+}
+
+// follow returns a replica of the leader that has its first n batches.
+func follow(leader *tieredWorld, n int) *tieredWorld {
+	w := &tieredWorld{world: newWorld(tieredConfig()), t: leader.t, shelf: leader.shelf, history: leader.history}
+	w.tier, w.replicated = leader.shelf, true
+	must(w.t, w.open())
+	for offset := range n {
+		must(w.t, errors.Join(w.log.Replicate(w.history[offset], leader.epoch, 0), w.log.Roll()))
+	}
+	return w
+}
+
+// withTransaction returns a leader whose first five segments are remote. A transaction begins at offset 13 in the last
+// of them, and is aborted at offset 14 in the first local one.
+func withTransaction(t *testing.T) *tieredWorld {
+	w := fourEpochs(t)
+	w.write(9, true)
+	must(t, w.log.Roll())
+	w.abort(9)
+	w.upload(5)
+	w.configure(func(c *Config) { c.LocalRetentionBytes = 1 })
+	w.retain()
+	w.wantOffsets(0, 14, 15)
+	return w
+}
+
+func (w *tieredWorld) startFromTier() error {
+	last := w.shelf.copies[len(w.shelf.copies)-1]
+	return w.log.StartFromTier(0, last.next, last.epochs, last.snapshot)
+}
+
+func wantAbortedFrom(t *testing.T, l *Log, first int64) {
+	t.Helper()
+	s, err := l.Read(14, ReadOptions{MinOneBatch: true, UpTo: 15, Isolation: ReadCommitted})
+	must(t, err)
+	if s.Release(); len(s.AbortedTxns) != 1 || s.AbortedTxns[0].FirstOffset != first {
+		t.Errorf("aborted transactions %+v", s.AbortedTxns)
+	}
+}
+
+func TestFollowerStartsFromTheTier(t *testing.T) {
+	leader := withTransaction(t)
+	w := follow(leader, 2)
+	last := w.shelf.copies[4]
+	for name, err := range map[string]error{
+		"bad snapshot": w.log.StartFromTier(0, 14, last.epochs, []byte("junk")),
+		"no epochs":    w.log.StartFromTier(0, 14, nil, last.snapshot),
+		"late start":   w.log.StartFromTier(15, 14, last.epochs, last.snapshot),
+	} {
+		if err == nil {
+			t.Errorf("%s was accepted", name)
+		}
+	}
+	w.wantOffsets(0, 0, 2)
+
+	must(t, w.startFromTier())
+	w.wantOffsets(0, 14, 14)
+	must(t, w.checkLog(w.log, 0))
+	w.restart(func() {})
+	must(t, w.log.Replicate(w.history[14], leader.epoch, 0))
+	must(t, w.checkLog(w.log, 0))
+	wantAbortedFrom(t, w.log, 13)
+	repeated := slices.Clone(w.history[2])
+	repeated.SetBaseOffset(0)
+	info, err := w.log.AppendAsLeader(repeated, AppendOptions{LeaderEpoch: 9})
+	if err != nil || info.BaseOffset != 2 || w.log.EndOffset() != 15 {
+		t.Errorf("the repetition of a remote batch: %+v, %v", info, err)
+	}
+}
+
+// checkInterrupted accepts a beginning of the history, or the log after StartFromTier.
+func (w *tieredWorld) checkInterrupted(keep float64) error {
+	l, err := w.afterCrash(keep)
+	if err != nil {
+		return err
+	}
+	if local, end := l.LocalStartOffset(), l.EndOffset(); local != 0 && (local != 14 || end != 14) {
+		return fmt.Errorf("the local log has the offsets %d to %d", local, end)
+	}
+	return errors.Join(w.checkLog(l, 0), l.Abandon())
+}
+
+func TestCrashesWhileStartingFromTheTier(t *testing.T) {
+	w, crashes := follow(withTransaction(t), 3), -1
+	w.restart(func() {
+		w.atEachSync(func(op faultfs.Op, name string) {
+			if crashes < 0 {
+				return
+			}
+			crashes++
+			for _, keep := range []float64{0, 0.5, 1} {
+				if err := w.checkInterrupted(keep); err != nil {
+					t.Errorf("keep %g: crash before %s %s: %v", keep, op, name, err)
+				}
+			}
+		})
+	})
+	crashes = 0
+	must(t, w.startFromTier())
+	l, err := w.afterCrash(0)
+	if must(t, err); l.EndOffset() != 14 || crashes < 10 {
+		t.Errorf("after %d crashes, a power loss leaves the end %d", crashes, l.EndOffset())
+	}
+}
+
+func TestFailuresWhileStartingFromTheTier(t *testing.T) {
+	leader := withTransaction(t)
+	for n, failed := 1, true; failed; n++ {
+		w, calls := follow(leader, 2), n
+		w.restart(func() {
+			w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(faultfs.Op, string) error {
+				if calls++; calls == n {
+					return syscall.EIO
+				}
+				return nil
+			}))
+		})
+		calls = 0
+		err := w.startFromTier()
+		failed = calls >= n
+		if err != nil && !errors.Is(err, ErrFailed) {
+			t.Fatalf("call %d: %v", n, err)
+		}
+		if err := w.checkInterrupted(1); err != nil {
+			t.Fatalf("call %d: %v", n, err)
+		}
+	}
+}
+
+func TestTruncationOfATieredLog(t *testing.T) {
+	w := fourEpochs(t)
+	w.offload(2)
+	must(t, w.log.TruncateReplica(6, false))
+	w.wantOffsets(0, 6, 6)
+	must(t, w.checkLog(w.log, 0))
+
+	must(t, w.log.SetStartOffset(1))
+	must(t, w.log.TruncateReplica(4, true))
+	w.wantOffsets(1, 1, 1)
+	if to, _ := w.log.TruncatedTo(); to != 1 || len(w.log.Epochs()) > 0 {
+		t.Errorf("truncated to %d, with the epochs %v", to, w.log.Epochs())
+	}
+}
+
+func TestHoleInATieredLog(t *testing.T) {
+	w := fourEpochs(t)
+	w.offload(1)
+	w.restart(func() {
+		w.replicated = true
+		must(t, w.mem.Remove(worldDir+"/"+layout.FileName(6, layout.Log)))
+	})
+	must(t, w.log.CutHoles())
+	w.wantOffsets(0, 3, 6)
+	must(t, w.checkLog(w.log, 0))
+}
+
+func TestCopyOfATieredLog(t *testing.T) {
+	w := withTransaction(t)
+	copied := openToCopy(t, w.mem, "copy") // its configs are older than the tiering
+	must(t, copied.CompleteCopy(w.log))
+	must(t, w.checkLog(copied, 0))
+	wantAbortedFrom(t, copied, 13)
+	if state, err := copied.CompareCopy(w.log); state != CopyCurrent || err != nil {
+		t.Errorf("the state of a complete copy: %v, %v", state, err)
+	}
+}

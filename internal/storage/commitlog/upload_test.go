@@ -1,0 +1,172 @@
+package commitlog
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+func TestUploadDescribesItsSegment(t *testing.T) {
+	w := newTieredWorld(t)
+	for offset, epoch := range []int32{1, 1, 2, 2, 2, 4, 4, 5} {
+		if offset == 3 || offset == 7 {
+			must(t, w.log.Roll())
+		}
+		w.epoch = epoch
+		w.nowMs++
+		w.write(-1, false)
+	}
+	must(t, w.log.SetStartOffset(1))
+	u := w.nextUpload(5)
+	defer u.Release()
+	want := []checkpoint.EpochEntry{{Epoch: 2, StartOffset: 3}, {Epoch: 4, StartOffset: 5}}
+	if u.Base != 3 || u.Next != 7 || u.MaxTimestamp != w.nowMs-1 || !slices.Equal(u.Epochs, want) || u.TxnIndex != nil ||
+		string(u.EpochFile) != "0\n3\n1 1\n2 2\n4 5\n" {
+		t.Errorf("upload %+v with the epoch file %q", u, u.EpochFile)
+	}
+	if w.nextUpload(7) != nil {
+		t.Error("the active segment was handed out")
+	}
+}
+
+func TestUploadWaitsForTheLastStableOffset(t *testing.T) {
+	w := newTieredWorld(t)
+	w.write(7, true)
+	must(t, w.log.Roll())
+	if w.nextUpload(0) != nil {
+		t.Fatal("a segment with an open transaction was handed out")
+	}
+	w.abort(7)
+	must(t, w.log.Roll())
+	for base, aborts := range []bool{false, true} {
+		u := w.nextUpload(int64(base))
+		if u.Release(); u.TxnIndex != nil != aborts {
+			t.Errorf("segment %d has the transaction index %v", base, u.TxnIndex)
+		}
+	}
+}
+
+func TestUploadOfRecordsWithoutTimestamps(t *testing.T) {
+	w := newTieredWorld(t)
+	w.store(newBatch(record.None, -1, 0, []row{{ts: record.NoTimestamp}}), OriginClient)
+	must(t, w.log.Roll())
+	written := w.nowMs
+	w.nowMs += 5000
+	u := w.nextUpload(0)
+	if u.Release(); u.MaxTimestamp != written {
+		t.Errorf("largest timestamp %d, want the time of the file, %d", u.MaxTimestamp, written)
+	}
+}
+
+func TestUploadRebuildsSnapshots(t *testing.T) {
+	w := fourEpochs(t)
+	w.restart(func() { w.removeFiles(layout.Snapshot) })
+	w.flipByte(9, layout.Snapshot, 12)
+	w.offload(4) // compares the snapshots
+	w.wantOffsets(0, 12, 13)
+}
+
+// A follower uploads nothing, so only retention can see to the snapshot that outlasts the local segments.
+func TestLocalRetentionLeavesASnapshot(t *testing.T) {
+	w := fourEpochs(t)
+	w.upload(2)
+	w.restart(func() { w.removeFiles(layout.Snapshot) })
+	w.retain()
+	must(t, w.log.TruncateReplica(7, false))
+	must(t, w.checkLog(w.log, 0))
+}
+
+// The faults arise after the segment was sealed, while its indexes are cached.
+func TestUploadHasRightIndexes(t *testing.T) {
+	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
+		w := newTieredWorld(t)
+		for range 3 {
+			w.nowMs++
+			w.write(7, true)
+		}
+		w.abort(7)
+		must(t, w.log.Roll())
+		want, err := vfs.ReadFile(w.mem, worldDir+"/"+layout.FileName(0, suffix))
+		must(t, err)
+		w.flipByte(0, suffix, 7)
+		u := w.nextUpload(0)
+		got := sectionBytes(t, map[string]*io.SectionReader{
+			layout.OffsetIndex: u.OffsetIndex, layout.TimeIndex: u.TimeIndex, layout.TxnIndex: u.TxnIndex}[suffix])
+		if u.Release(); !bytes.Equal(got, want) {
+			t.Errorf("%s:\n got  %x\n want %x", suffix, got, want)
+		}
+	}
+}
+
+func TestDamagedSegmentIsUploadedWithAWarning(t *testing.T) {
+	w := fourEpochs(t)
+	var logged bytes.Buffer
+	w.restart(func() {
+		w.logger = slog.New(slog.NewTextHandler(&logged, nil))
+		w.flipByte(3, layout.Log, len(w.history[3])+100)
+	})
+	u := w.nextUpload(3)
+	defer u.Release()
+	if len(u.Damage) != 1 || u.Damage[0].From != 4 || u.Log.Size() != int64(3*len(w.history[3])) ||
+		!strings.Contains(logged.String(), "copying a damaged segment") {
+		t.Errorf("damage %v, %d bytes, log:\n%s", u.Damage, u.Log.Size(), &logged)
+	}
+}
+
+func TestUploadOutlastsChanges(t *testing.T) {
+	for name, c := range map[string]struct {
+		change   func(*Log) error
+		outdated bool
+	}{
+		"deletion": {func(l *Log) error {
+			err := l.SetStartOffset(9)
+			_, deleteErr := l.DeleteOldSegments(l.o.Clock())
+			return errors.Join(err, deleteErr)
+		}, false},
+		"truncation inside": {func(l *Log) error { return l.TruncateTo(4) }, true},
+		"truncation before": {func(l *Log) error { return l.TruncateTo(1) }, true},
+		"close":             {(*Log).Close, true},
+	} {
+		w := fourEpochs(t)
+		u := w.nextUpload(3)
+		must(t, c.change(w.log))
+		w.tick()
+		if !bytes.Equal(sectionBytes(t, u.Log), slices.Concat(w.history[3:6]...)) || u.Outdated() != c.outdated {
+			t.Errorf("%s: the bytes have changed, or outdated is %t", name, u.Outdated())
+		}
+		u.Release()
+		u.Release()
+	}
+}
+
+func TestUploadRefusals(t *testing.T) {
+	w := newTieredWorld(t)
+	_, err := w.log.AppendAsFollower(fetched(0, t0, -1))
+	must(t, errors.Join(err, w.log.Roll()))
+	if _, err := w.log.NextUpload(t.Context(), 0, 1); !errors.Is(err, ErrNoEpoch) {
+		t.Errorf("records without an epoch: %v", err)
+	}
+	w = fourEpochs(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := w.log.NextUpload(ctx, 0, 13); !errors.Is(err, context.Canceled) {
+		t.Errorf("cancelled: %v", err)
+	}
+	if w.log.view.Load().segments[0].Shared() {
+		t.Error("the segment is still held")
+	}
+	must(t, w.close())
+	if _, err := w.log.NextUpload(t.Context(), 0, 13); !errors.Is(err, ErrClosed) {
+		t.Errorf("closed: %v", err)
+	}
+}

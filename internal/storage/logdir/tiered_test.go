@@ -1,0 +1,166 @@
+package logdir
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// copiedBelow is a tier that has all records below an offset.
+type copiedBelow struct{ next int64 }
+
+func (c *copiedBelow) Copied(commitlog.History) (commitlog.Copied, error) {
+	return commitlog.Copied{Segments: []segment.Remote{{Next: c.next}}, Highest: c.next - 1}, nil
+}
+
+func tieredConfig() commitlog.Config {
+	c := moveConfig()
+	c.RemoteStorageEnable, c.LocalRetentionBytes, c.RetentionMs = true, 1, -1
+	return c
+}
+
+// newTieredMover returns a partition with 20 records in each of two epochs, whose local log begins in the second.
+func newTieredMover(t *testing.T) *mover {
+	m := newMover(t, 20)
+	must(t, m.Close(-1))
+	m.tier = &copiedBelow{next: 25}
+	m.start()
+	m.write(20)
+	m.retain()
+	m.wantRemotePart()
+	return m
+}
+
+func (m *mover) wantRemotePart() {
+	m.t.Helper()
+	log := m.log()
+	if log.StartOffset() != 0 || log.LocalStartOffset() != m.tier.next || log.EndOffset() < m.acked ||
+		log.EpochAt(0) != 1 || log.EpochAt(20) != 2 {
+		m.t.Fatalf("start %d, local start %d, end %d, epochs %v", log.StartOffset(), log.LocalStartOffset(),
+			log.EndOffset(), log.Epochs())
+	}
+}
+
+func (m *mover) wantStartLine(dir string) {
+	m.t.Helper()
+	lines, err := checkpoint.ReadOffsets(m.disk, dir+"/"+checkpoint.LogStartOffsetFile)
+	if must(m.t, err); !maps.Equal(lines, checkpoint.Offsets{partitionA: 0}) {
+		m.t.Errorf("the start offsets of %s: %v", dir, lines)
+	}
+}
+
+func TestTieredStartOutlastsRestarts(t *testing.T) {
+	m := newTieredMover(t)
+	early := m.crash(1) // before a checkpoint has listed the partition
+	early.start()
+	early.wantRemotePart()
+
+	m.Checkpoint()
+	m.wantStartLine("/d")
+	must(t, m.Close(-1))
+	m.wantStartLine("/d")
+	if !StartsInTier(m.disk, "/d/"+partitionA.String(), 0) || StartsInTier(m.disk, "/d/"+partitionA.String(), 25) {
+		t.Error("StartsInTier is wrong")
+	}
+	must(t, vfs.WriteFileAtomic(m.disk, "/d/"+checkpoint.LogStartOffsetFile, []byte("junk")))
+	m.start()
+	m.wantRemotePart()
+}
+
+func TestTieredLogOnAFullDisk(t *testing.T) {
+	m := newTieredMover(t).crash(1)
+	m.fault = func(op faultfs.Op, name string) error {
+		if op == faultfs.WriteAt && strings.Contains(name, partitionA.String()) {
+			return syscall.ENOSPC
+		}
+		return nil
+	}
+	m.start()
+	m.log().UpdateHighWatermark(m.acked)
+	m.tier.next = 30
+	m.retain()
+	m.wantRemotePart()
+	if len(m.inMemory()) != 1 {
+		t.Fatal("the log is not in memory")
+	}
+	m.fault = nil
+	m.persistInMemory()
+	m.wantRemotePart()
+	m.wantStartLine("/d")
+}
+
+func TestTieredPartitionMoves(t *testing.T) {
+	m := newTieredMover(t)
+	var crashes []*mover
+	m.fault = func(op faultfs.Op, _ string) error {
+		if op == faultfs.SyncDir || op == faultfs.Rename {
+			crashes = append(crashes, m.crash(1))
+		}
+		return nil
+	}
+	must(t, m.Move(partitionA, "/e"))
+	m.finish()
+	m.fault = nil
+	m.wantRemotePart()
+	m.wantStartLine("/e")
+	for _, after := range crashes {
+		after.start()
+		after.finish()
+		after.wantRemotePart()
+	}
+}
+
+func TestSurveyKnowsTheRemotePart(t *testing.T) {
+	m := newTieredMover(t)
+	e := Expected{Partition: partitionA, TopicID: kafka.UUID{1}, Directory: m.recorded, BrokerEpoch: -1}
+	m.hand.runAfter()
+	must(t, m.Close(-1))
+	s, err := Open(testOptions(m.disk, &byHand{}, "/d", "/e", "/f"))
+	must(t, err)
+	v, err := s.Survey()
+	must(t, err)
+	if v.Check(e) == nil {
+		t.Error("without tiers, the first segments are lost")
+	}
+	e.Tiered = true
+	must(t, errors.Join(v.Check(e), s.Close(-1)))
+}
+
+func TestKeepsWhatUndeleteCouldRestore(t *testing.T) {
+	m := newMover(t, 1)
+	id := kafka.UUID{1}
+	keeps := func(when string, want ...bool) {
+		t.Helper()
+		if got := []bool{m.Keeps(id, partitionA), m.Keeps(kafka.UUID{2}, partitionA)}; !slices.Equal(got, want) {
+			t.Errorf("%s: keeps the topic and its namesake: %v", when, got)
+		}
+	}
+	keeps("in use", true, false)
+	must(t, m.Delete(partitionA))
+	keeps("deleted", true, false)
+	must(t, m.Close(-1))
+	keeps("closed", true, true)
+	stray := m.crash(1)
+	m.start()
+	keeps("after a restart", true, false)
+	m.hand.runAfter()
+	keeps("removed", false, false)
+	m.fail(m.all()[1], syscall.EIO)
+	keeps("a directory is offline", true, true)
+
+	m = stray
+	must(t, m.disk.Rename(m.folders(layout.Deleted)[0], "/d/"+folderName(partitionA, id, layout.Stray)))
+	m.start()
+	keeps("stray", true, false)
+}

@@ -1,0 +1,35 @@
+package tidemark
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
+)
+
+// refuseNode refuses the directory of a Kafka node. At its next start, the node would set aside any partition created
+// here.
+func (s *Store) refuseNode() error {
+	for _, name := range []string{layout.MetaPropertiesFile, layout.MetadataFolder} {
+		if _, err := s.fs.Stat(filepath.Join(s.dir, name)); err == nil {
+			return fmt.Errorf("open %s: found %s: %w", s.dir, name, ErrOfNode)
+		}
+	}
+	return nil
+}
+
+// refuseTiered refuses the logs of a node that begin in its remote storage. A store would drop their older leader epochs
+// and their start offsets, and the node would then delete the remote segments.
+func (s *Store) refuseTiered() error {
+	name := filepath.Join(s.dir, checkpoint.LogStartOffsetFile)
+	starts, _ := checkpoint.ReadOffsets(s.fs, name) // loading deals with an unreadable file
+	for tp, start := range starts {
+		if logdir.StartsInTier(s.fs, filepath.Join(s.dir, tp.String()), start) {
+			return fmt.Errorf("open %s: the log of %s begins in remote storage (to give those records up, delete %s): %w",
+				s.dir, tp, name, ErrOfNode)
+		}
+	}
+	return nil
+}
