@@ -22,4 +22,11 @@ func TestRetentionOfTieredTopics(t *testing.T) {
 			t.Errorf("tiered %s: %+v", tiered, r)
 		}
 	}
+	paused, err := target.NewSettings(fsys, nil, map[string]string{"remote.storage.enable": "true",
+		"remote.log.copy.disable": "true", "retention.ms": "1"})
+	must(t, err)
+	s, err := inspect.Compute(fsys, targets[0], paused, now, nil)
+	if must(t, err); s.Retention.Tiered || s.Retention.Expired == 0 {
+		t.Errorf("without copies, the total retention deletes for good: %+v", s.Retention)
+	}
 }
