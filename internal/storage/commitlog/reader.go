@@ -25,9 +25,9 @@ type Reader struct {
 	// The writer changes these fields under Log.mu. Readers load them without a lock.
 	view atomic.Pointer[view]
 	// start is the log start offset. It lies between the first base offset and the end of the view, and may lie inside a
-	// batch. Retention and SetStartOffset raise it before the segments leave the view, so every offset from start on
-	// has its segment. [Log] says how a truncation breaks this order. A Reader from [OpenReader] takes the checkpoint's
-	// word, so there start lies beyond the end if the log has lost records.
+	// batch. Only in a tiered log can it lie lower. Retention and SetStartOffset raise it before the segments go, so
+	// every offset from start on has its segment in one of the tiers. [Log] says how a truncation breaks this order. A
+	// Reader from [OpenReader] takes the checkpoint's word, so there start lies beyond the end if records were lost.
 	start                atomic.Int64
 	producerExpirationMs atomic.Int64
 	closed               atomic.Bool

@@ -105,6 +105,11 @@ func (t Tiers) readRemote(v *view, p *remoteRange, offset int64, o ReadOptions) 
 			return Slice{}, false, err
 		}
 		s, d := t.open(p, i), p.at(i)
+		if upTo >= d.Next {
+			if err := s.Expect(offset, int64(max(o.MaxBytes, 0))); err != nil {
+				return Slice{}, false, err
+			}
+		}
 		alone := &view{segments: []*segment.Segment{s}, end: d.Next, endPos: d.SizeBytes}
 		part, err := t.log.findIn(alone, 0, offset, upTo, d.SizeBytes, o)
 		if err != nil {

@@ -26,16 +26,19 @@ const Unknown = math.MinInt64
 
 // windowBytes are the lengths of the downloads of one search; the last one repeats. The first is short, because a
 // steady log needs no other. They grow, because after a miss the round trips count for more than the bytes.
-var windowBytes = [...]int64{48 << 10, 160 << 10, 320 << 10}
+var windowBytes = [...]int64{48 << 10, 224 << 10, 320 << 10}
 
 // remoteTable is the state of the searches in a remote index.
 type remoteTable[E any] struct {
 	*Remote
 	before, after E // stand for the entries -1 and n
 
-	// windows are the last ones that were downloaded. They spare later searches their guesses. table.mu guards the
-	// slice, whose elements never change.
+	// table.mu guards the other fields.
+
+	// windows are the last ones that were downloaded, and never change. They spare later searches their guesses.
 	windows []window[E]
+	found   int64   // the result of the last search
+	hint    float64 // where the next search looks first, as a share of the entries; 0 if it must guess
 }
 
 const maxWindows = 16
@@ -57,6 +60,24 @@ type bracket struct {
 	slope float64
 	// leftward counts the windows in a row that lay above the target, or is negative for those below it.
 	leftward int
+}
+
+// Follow tells a remote offset index that its next search is for an entry that times has just given. While timestamps
+// rise, both indexes get their entries together, so the place in one is the best guess for the other.
+func (x *OffsetIndex) Follow(times *TimeIndex) error {
+	if x.remote == nil || times.remote == nil {
+		return nil
+	}
+	n, err := x.Len()
+	times.mu.Lock()
+	found, samples := times.remote.found, times.st.n
+	times.mu.Unlock()
+	if err == nil && samples > int64(n/2) {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.remote.hint = float64(found+1) / float64(samples)
+	}
+	return err
 }
 
 func (b *bracket) narrow(at bound) {
@@ -100,7 +121,8 @@ func (r *reader[E]) searchRemote(key func(E) int64, target int64) (i int64, exac
 	t := r.t
 	b := bracket{lo: bound{-1, key(t.remote.before)}, hi: bound{r.s.n, key(t.remote.after)}, target: target}
 	t.mu.Lock()
-	windows := t.remote.windows
+	windows, hint := t.remote.windows, t.remote.hint
+	t.remote.hint = 0
 	t.mu.Unlock()
 	for try := 0; ; try++ {
 		for _, w := range windows {
@@ -112,7 +134,11 @@ func (r *reader[E]) searchRemote(key func(E) int64, target int64) (i int64, exac
 			break
 		}
 		if entries := windowBytes[min(try, len(windowBytes)-1)] / t.entrySize; last-first > entries*3/2 {
-			first = min(max(b.guess()-entries/2, first), last-entries)
+			guess := b.guess()
+			if try == 0 && hint > 0 {
+				guess = int64(hint * float64(r.s.n))
+			}
+			first = min(max(guess-entries/2, first), last-entries)
 			last = first + entries
 		}
 		w, err := r.download(first, last)
@@ -122,10 +148,13 @@ func (r *reader[E]) searchRemote(key func(E) int64, target int64) (i int64, exac
 		b.learn(bound{w.first, key(w.firstEntry)}, bound{w.last, key(w.lastEntry)})
 		windows = []window[E]{w}
 	}
-	if b.lo.i < 0 {
-		return -1, false, nil
+	if i = b.lo.i; i >= 0 {
+		i, exact, err = r.bisect(key, target, b.lo.i, b.hi.i-1)
 	}
-	return r.bisect(key, target, b.lo.i, b.hi.i-1)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.remote.found = i
+	return i, exact, err
 }
 
 // download gets the pages with the entries from first to last.

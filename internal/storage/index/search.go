@@ -14,7 +14,7 @@ func (t *table[E]) floor(s state[E], key func(E) int64, target int64) (int64, er
 	return t.search(s, key, target, false)
 }
 
-// search returns what floor does or, if up is set, the number of the first entry with a key ≥ target, or -1.
+// search is floor. If up is set, it returns the first entry with a key ≥ target instead.
 func (t *table[E]) search(s state[E], key func(E) int64, target int64, up bool) (i int64, err error) {
 	if s.n == 0 {
 		return -1, nil

@@ -55,8 +55,8 @@
 // has no summary; instead it bounds the scan of step 3 with the following entry of the time index. A failure of the
 // store is an I/O error that wraps [ErrRemoteFailed].
 //
-// Such a segment lives for one call, whose context ends its requests. What a call has found at some cost, such as damage
-// or indexes that it rebuilt in memory, stays in the [Env]. If the segment has a cut, every scan ends there.
+// Such a segment lives for one call, whose context ends its requests. What a call has found at some cost, such as
+// damage or indexes that it rebuilt in memory, stays in the [Env]. If the segment has a cut, every scan ends there.
 //
 // # Concurrency
 //

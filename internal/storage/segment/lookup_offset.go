@@ -101,6 +101,12 @@ func (s *Segment) confirmOffsetEntry(e index.OffsetEntry, end int64) (problem st
 	if !ok || h.LastOffset < s.base {
 		return wrongOffsetEntry(e), err
 	}
+	if s.remote != nil && h.LastOffset != e.Offset { // other bytes can look like a header by chance
+		first := batchlog.Search{Log: s.Log(), End: end, Base: s.base, Offsets: batchlog.Offsets{Limit: batchlog.NoLimit}}
+		if _, good, err := first.Between(e.Pos, e.Pos+1); !good {
+			return wrongOffsetEntry(e), err
+		}
+	}
 	return offsetEntryProblem(e, h), err
 }
 

@@ -119,7 +119,7 @@ func (l *timeLookup) traceIndexes() (err error) {
 // byIndexes searches as Kafka does, and changes to the summary if that takes too long.
 func (l *timeLookup) byIndexes() error {
 	// 1. The time index names a batch. All batches before that one are older than the time.
-	entry, doubtful, err := l.s.timeFloor(l.q.Earliest)
+	entry, doubtful, err := l.s.timeFloor(l.floorTime())
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"cmp"
+	"errors"
 	"math"
 
 	"tidemark/internal/storage/index"
@@ -14,7 +15,18 @@ const (
 	oneRequestBytes = 256 << 10
 	// confirmBytes holds the headers from an offset entry to the next one, at the default interval.
 	confirmBytes = 8 << 10
+	// maxWideBytes limits what a look-up downloads of one wide index interval before its scan has come there.
+	maxWideBytes = 4 << 20
 )
+
+// floorTime returns the time for step 1. A remote segment passes over an entry with the very time: if its offset were
+// too high, a later batch with the same timestamp would confirm it.
+func (l *timeLookup) floorTime() int64 {
+	if l.s.remote == nil || l.q.Earliest < 0 {
+		return l.q.Earliest
+	}
+	return l.q.Earliest - 1
+}
 
 // plan prepares the scan of a remote segment after step 1 has found entry. It returns the offset for step 2, and
 // whether the scan must still confirm entry. It downloads the part of the log with the answer in one request.
@@ -25,12 +37,12 @@ const (
 func (l *timeLookup) plan(entry index.TimeEntry, doubtful bool) (from int64, unconfirmed bool, err error) {
 	s := l.s
 	from = max(entry.Offset, l.q.From)
-	next, ok, err := s.files().times.After(l.q.Earliest)
+	next, ok, err := s.files().times.After(l.floorTime())
 	if err != nil {
 		return 0, false, err
 	}
-	if entry.Timestamp == l.q.Earliest {
-		next, ok = entry, true
+	if ok && next.Offset < entry.Offset && !s.trusts(compared) {
+		return 0, false, cmp.Or(s.rebuild(wrongTimeEntry(entry)), errAgain)
 	}
 	if !ok && entry.Timestamp == index.NoTimestamp && l.q.Earliest > index.NoTimestamp {
 		if timeless, err := s.isTimeless(); timeless || err != nil {
@@ -40,46 +52,75 @@ func (l *timeLookup) plan(entry index.TimeEntry, doubtful bool) (from int64, unc
 	if !ok || next.Offset < from { // the indexes are blind, and the scan reads ahead
 		return from, doubtful, nil
 	}
-	start, near, stop, err := s.around(from, next.Offset)
+	if err := s.files().offsets.Follow(s.files().times); err != nil {
+		return 0, false, err
+	}
+	at, err := s.around(from, next.Offset)
 	if err != nil {
 		return 0, false, err
 	}
-	if stop-start.Pos <= oneRequestBytes {
-		return from, doubtful, s.prefetch(layout.Log, start.Pos, stop)
+	if at.stop-at.start.Pos <= oneRequestBytes {
+		return from, doubtful, s.prefetchScan(at.start.Pos, at.stop)
 	}
-	if near.Pos <= start.Pos { // large batches, or a wide interval
-		return from, doubtful, s.prefetch(layout.Log, start.Pos, start.Pos+oneRequestBytes)
+	if at.near.Pos <= at.start.Pos {
+		before, after := float64(entry.Timestamp), float64(next.Timestamp)
+		return from, doubtful, s.prefetchWide(at, (float64(l.q.Earliest)-before)/max(after-before, 1))
 	}
-	if err := s.prefetch(layout.Log, near.Pos, min(stop, near.Pos+oneRequestBytes)); err != nil {
+	if err := s.prefetchScan(at.near.Pos, min(at.stop+confirmBytes, at.near.Pos+oneRequestBytes)); err != nil {
 		return 0, false, err
 	}
-	if sound, err := l.confirmLeap(entry, next, near); !sound || err != nil {
+	if sound, err := l.confirmLeap(entry, next, at.near); !sound || err != nil {
 		return from, doubtful, err
 	}
-	return near.Offset, false, nil
+	return at.near.Offset, false, nil
 }
 
-// around returns the offset index entry for from, the one from which a scan meets every batch of the index interval
-// with the offset to, and the position after that interval. It confirms nothing.
-//
-// near lies one entry further back than that interval. An index that ran full, or that an old Kafka's cleaner wrote,
-// can have an offset entry before the batch with no sample of its own.
-func (s *Segment) around(from, to int64) (start, near index.OffsetEntry, stop int64, err error) {
+// places is what the offset index says about a scan from one offset to the batch with another. Nothing is confirmed.
+type places struct {
+	start index.OffsetEntry // where the scan begins
+	// near is where a scan of the last index interval begins, but one entry further back. An index that ran full, or that
+	// an old Kafka's cleaner wrote, can have an entry before the batch for which the maximum was not sampled.
+	near index.OffsetEntry
+	// The batch begins at or before the position last, and ends at or before stop.
+	last, stop int64
+}
+
+func (s *Segment) around(from, to int64) (at places, err error) {
 	offsets := s.files().offsets
-	if start, _, err = offsets.Lookup(from); err != nil {
-		return start, near, 0, err
+	lookup := func(offset int64) (e index.OffsetEntry) {
+		if err == nil {
+			e, _, err = offsets.Lookup(offset)
+		}
+		return e
 	}
-	if near, _, err = offsets.Lookup(to - 1); err != nil {
-		return start, near, 0, err
+	after := func(offset int64) int64 {
+		e, ok := index.OffsetEntry{}, false
+		if err == nil {
+			e, ok, err = offsets.After(offset)
+		}
+		if !ok {
+			return s.remote.SizeBytes
+		}
+		return e.Pos
 	}
-	if near, _, err = offsets.Lookup(near.Offset - 1); err != nil {
-		return start, near, 0, err
+	at = places{start: lookup(from), near: lookup(lookup(to-1).Offset - 1), last: after(to - 1), stop: after(to)}
+	return at, err
+}
+
+// prefetchScan downloads the bytes [from, to) of the log, and as many after them as a scanner may have read ahead.
+func (s *Segment) prefetchScan(from, to int64) error {
+	return s.prefetch(layout.Log, from, to+min(to-from, readAheadBytes))
+}
+
+// prefetchWide is for index entries that lie far apart. If large batches are the cause, the scan needs only their
+// headers. Otherwise it needs all up to the answer, which it expects after that share of the interval.
+func (s *Segment) prefetchWide(at places, share float64) error {
+	from, span := at.start.Pos, min(at.last-at.start.Pos, maxWideBytes)
+	h, ok, err := s.headerAt(from, s.remote.SizeBytes)
+	if err != nil || !ok || h.SizeBytes > readAheadBytes {
+		return err
 	}
-	after, ok, err := offsets.After(to)
-	if !ok {
-		return start, near, s.remote.SizeBytes, err
-	}
-	return start, near, after.Pos, err
+	return s.prefetchScan(from, from+int64(share*float64(span))+confirmBytes)
 }
 
 // confirmLeap reports whether the scan may begin at near. It rebuilds the indexes if a time entry is wrong.
@@ -105,7 +146,7 @@ func (s *Segment) confirmTimeEntry(e index.TimeEntry) error {
 	size := s.remote.SizeBytes
 	at, _, err := s.files().offsets.Lookup(e.Offset)
 	if err == nil {
-		err = s.prefetch(layout.Log, at.Pos, at.Pos+confirmBytes)
+		err = s.prefetchScan(at.Pos, at.Pos+confirmBytes)
 	}
 	if err == nil {
 		at, err = s.offsetFloor(e.Offset, size)
@@ -128,13 +169,26 @@ func (s *Segment) confirmTimeEntry(e index.TimeEntry) error {
 	return cmp.Or(s.rebuild(wrongTimeEntry(e)), errAgain)
 }
 
-// isTimeless reports whether no record has a timestamp, so that the description has the time of the file instead.
+// isTimeless reports whether no record has a timestamp, so that the description has the time of the file instead. It
+// confirms an empty time index with as many batches as one request brings.
 func (s *Segment) isTimeless() (bool, error) {
 	if n, err := s.files().times.Len(); n > 0 || err != nil {
 		return false, err
 	}
-	h, ok, err := s.headerAt(0, s.remote.SizeBytes)
-	return s.trusts(compared) || !ok || h.MaxTimestamp <= record.NoTimestamp, err
+	if s.trusts(compared) {
+		return true, nil
+	}
+	if err := s.prefetchScan(0, oneRequestBytes); err != nil {
+		return false, err
+	}
+	sc := s.scan(0, s.remote.SizeBytes, scanOptions{pastCut: true})
+	defer sc.close()
+	for sc.End() < oneRequestBytes && sc.next() {
+		if sc.Header().MaxTimestamp > record.NoTimestamp {
+			return false, nil
+		}
+	}
+	return true, sc.ioErr()
 }
 
 // remoteMax is MaxTimestamp for a remote segment. Afterwards [Segment.Largest] is exact.
@@ -142,6 +196,9 @@ func (s *Segment) remoteMax(end int64) (found Found, ok bool, err error) {
 	for {
 		trusted := s.trusts(compared)
 		largest, err := s.largestBeforeCut(end)
+		if errors.Is(err, errAgain) {
+			continue
+		}
 		if err == nil && largest >= 0 {
 			found, ok, err = s.OffsetForTime(largest, s.base, end, nil)
 		}
@@ -170,7 +227,7 @@ func (s *Segment) largestBeforeCut(end int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	largest, _, err := s.files().times.Before(s.remote.Next)
+	largest, err := s.timeEntryBeforeCut()
 	if err != nil {
 		return 0, err
 	}
@@ -180,4 +237,26 @@ func (s *Segment) largestBeforeCut(end int64) (int64, error) {
 		largest = larger(largest, sc.Header().MaxTimestamp, sc.Header().LastOffset)
 	}
 	return largest.Timestamp, sc.ioErr()
+}
+
+// timeEntryBeforeCut confirms that entry, and that the index goes on after the cut or ends with the largest timestamp.
+func (s *Segment) timeEntryBeforeCut() (index.TimeEntry, error) {
+	trusted, times := s.trusts(compared), s.files().times
+	e, ok, err := times.Before(s.remote.Next)
+	if err != nil || trusted {
+		return e, err
+	}
+	if ok {
+		if err := s.confirmTimeEntry(e); err != nil || e.Timestamp == s.remote.LargestTimestamp {
+			return e, err
+		}
+	}
+	next, ok, err := times.After(e.Timestamp)
+	if err != nil {
+		return e, err
+	}
+	if !ok || next.Offset < s.remote.Next {
+		return e, cmp.Or(s.rebuild("the time index does not go on to the largest timestamp"), errAgain)
+	}
+	return e, s.confirmTimeEntry(next)
 }

@@ -19,6 +19,30 @@ type Loaded struct {
 // have raised its length.
 const trustedLengthBytes = 16 << 20
 
+// Expect downloads what a read of so many bytes at offset will need of a remote log, in one request instead of one for
+// each step of [Segment.Find] and [Segment.Load].
+func (s *Segment) Expect(offset, bytes int64) error {
+	end, err := s.CutSize()
+	if err == nil {
+		err = s.ensure(usable)
+	}
+	if err != nil {
+		return err
+	}
+	start, _, err := s.files().offsets.Lookup(offset)
+	if err != nil {
+		return err
+	}
+	next, ok, err := s.files().offsets.After(offset)
+	if err != nil {
+		return err
+	}
+	if !ok {
+		next.Pos = end
+	}
+	return s.prefetch(layout.Log, start.Pos, min(min(next.Pos, start.Pos+oneRequestBytes)+bytes+record.HeaderSize, end))
+}
+
 // Load is Prove for a remote segment, which also returns the bytes, from one read. They are the whole good batches from
 // first up to the position upTo, or the start of first if that reaches further. If first is bad, they are empty and the
 // damage is recorded.

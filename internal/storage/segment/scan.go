@@ -243,6 +243,9 @@ func (s *Segment) firstOffset(h record.Header, pos, lowest int64) int64 {
 
 // headerAt reads the header at pos. It returns false if the bytes there are not a header.
 func (s *Segment) headerAt(pos, end int64) (record.Header, bool, error) {
+	if pos < 0 || pos >= end {
+		return record.Header{}, false, nil
+	}
 	h, err := batchlog.HeaderAt(s.files().log, pos, end)
 	if errors.Is(err, record.ErrShort) {
 		return h, false, nil
