@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -19,6 +20,10 @@ import (
 	"tidemark/test/eventually"
 	"tidemark/test/proc"
 )
+
+// rcloneMemory is how long rclone keeps the listing of a folder. With 0 it burns the cores after parallel writes, and
+// takes minutes for a request.
+const rcloneMemory = 2 * time.Millisecond
 
 // Rclone serves the folder root/shelf as the bucket, and creates it if need be. Kafka's plug-in can use the same folder.
 func Rclone(t testing.TB, root string) *Server {
@@ -28,9 +33,14 @@ func Rclone(t testing.TB, root string) *Server {
 	}
 	addr := fmt.Sprintf("127.0.0.1:%d", proc.FreePorts(t, 1)[0])
 	proc.Start(t, "rclone", program(t, "rclone"), "serve", "s3", root, "--addr", addr,
-		"--auth-key", AccessKey+","+SecretKey, "--dir-cache-time", "0s", "--etag-hash", "", "--config", os.DevNull,
+		"--auth-key", AccessKey+","+SecretKey, "--dir-cache-time", rcloneMemory.String(), "--etag-hash", "",
+		"--config", os.DevNull,
 	).WaitListening(t, addr)
-	return serve(t, proxy(t, addr))
+	rclone := proxy(t, addr)
+	return serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		time.Sleep(rcloneMemory) // so that the request sees all that was done to the folder before it
+		rclone.ServeHTTP(w, r)
+	}))
 }
 
 // Seaweed starts SeaweedFS, which is stricter than rclone and takes some seconds to start.
