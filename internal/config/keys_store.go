@@ -98,8 +98,6 @@ var tierMetadataKeys = []Definition{
 	key(tierMinISRKey, Short, "2", atLeast(1), Low, "Its min.insync.replicas; 1 on a single node."),
 	key("remote.log.metadata.topic.retention.ms", Long, "-1", nil, Low,
 		"Its retention.ms, which must exceed that of every tiered topic."),
-	key("remote.log.metadata.consume.wait.ms", Long, "120000", atLeast(0), Low,
-		"Time in ms for which a broker waits to read back what it wrote there."),
 }
 
 // parsePrefixed returns the values of keys that props has under a prefix, by their names without it.

@@ -15,8 +15,8 @@ import (
 const usualChunkBytes = 4 << 20
 
 // StoreSettings returns the store that the properties of a tool describe. They may be a whole server.properties, or
-// only the keys that reading needs, with or without their prefix. None is required: Root and S3.Bucket are both empty if
-// the properties name no store. The error is an [*Error], or one of a config provider.
+// only the keys that reading needs, with or without their prefix. None is required: Root and S3.Bucket are both empty
+// if the properties name no store. The error is an [*Error], or one of a config provider.
 func StoreSettings(props map[string]string) (tier.Settings, error) {
 	if class := Trim(props[managerKey]); class != "" && class != aivenManager {
 		return tier.Settings{}, checkManager(class)

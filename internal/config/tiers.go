@@ -52,8 +52,6 @@ type TierMetadata struct {
 	ReplicationFactor int16
 	MinISR            int32
 	RetentionMs       int64
-	// ConsumeWait limits the wait for a record that this broker has written to come back.
-	ConsumeWait time.Duration
 }
 
 // Tiers returns the settings of tiered storage. Its maps and slices must not be changed.
@@ -137,7 +135,6 @@ func tierMetadata(prefix string, props map[string]string) (TierMetadata, error) 
 		ReplicationFactor: int16(values[tierReplicationKey].i),
 		MinISR:            int32(values[tierMinISRKey].i),
 		RetentionMs:       values["remote.log.metadata.topic.retention.ms"].i,
-		ConsumeWait:       saturated(values["remote.log.metadata.consume.wait.ms"].i, time.Millisecond),
 	}
 	if m.RetentionMs != -1 && m.RetentionMs <= 0 {
 		return m, invalidConfig("Invalid metadata topic retention in millis: %d. Set "+

@@ -60,7 +60,7 @@ func TestEveryKeyOfTheStoreArrives(t *testing.T) {
 		if diff := cmp.Diff(want, n.Tiers().Store); diff != "" || n.CheckTiers() != nil {
 			t.Errorf("%v\n%s", n.CheckTiers(), diff)
 		}
-		if got := n.Tiers().Metadata; got != (TierMetadata{7, 1, 1, -1, 2 * time.Minute}) {
+		if got := n.Tiers().Metadata; got != (TierMetadata{7, 1, 1, -1}) {
 			t.Errorf("got %+v", got)
 		}
 		if named := slices.Concat(n.Unknown(), n.WithoutEffect()); len(named) > 0 {
@@ -84,22 +84,24 @@ func TestStoresThatAreRefused(t *testing.T) {
 		"~storage.s3.region":                `"rsm.config.storage.s3.region"`,
 		"~storage.s3.storage.class=GLACIER": "cannot be read",
 
-		class + "gcs.GcsStorage ~storage.gcs.bucket.name=old":                  "rsm.config.storage.s3.bucket.name=old\n",
-		class + "filesystem.FileSystemStorage":                                 `"rsm.config.storage.root"`,
-		"~compression.heuristic.enabled=true":                                  "compression.enabled must be enabled if",
-		"~custom.metadata.fields.include=SIZE":                                 "String must be one of: REMOTE_SIZE",
-		"~storage.s3.multipart.upload.part.size=1":                             "Value must be at least 5242880",
-		"~storage.s3.endpoint.url=https://me:hush@127.0.0.1":                   "without a user",
-		"~storage.s3.endpoint.url=127.0.0.1:9000":                              "https://HOST[:PORT]",
-		"~storage.aws.secret.access.key=hush":                                  "must be defined together",
-		withKeys + "~storage.aws.session.token=":                               "session.token value must not be empty",
-		withKeys + "~storage.aws.credentials.file=f":                           "both name credentials",
+		class + "gcs.GcsStorage ~storage.gcs.bucket.name=old": "rsm.config.storage.s3.bucket.name=old\n",
+		class + "filesystem.FileSystemStorage":                `"rsm.config.storage.root"`,
+		"~compression.heuristic.enabled=true":                 "compression.enabled must be enabled if",
+		"~custom.metadata.fields.include=SIZE":                "String must be one of: REMOTE_SIZE",
+		"~storage.s3.multipart.upload.part.size=1":            "Value must be at least 5242880",
+		"~storage.s3.endpoint.url=https://me:hush@127.0.0.1":  "without a user",
+		"~storage.s3.endpoint.url=127.0.0.1:9000":             "https://HOST[:PORT]",
+		"~storage.aws.secret.access.key=hush":                 "must be defined together",
+		withKeys + "~storage.aws.session.token=":              "session.token value must not be empty",
+		withKeys + "~storage.aws.credentials.file=f":          "both name credentials",
+
 		"~storage.aws.credentials.provider.class=a.DefaultCredentialsProvider": "Remove the key",
-		"~encryption.enabled=true":                                             `"rsm.config.encryption.key.pair.id"`,
-		withPair + "~encryption.key.pair.id=b":                                 "Encryption key 'b' must be provided",
-		withPair + "~encryption.key.pairs.a.1.private.key.file":                `"rsm.config.encryption.key.pairs.a.1.private.key.file"`,
-		"rlmm.config.remote.log.metadata.topic.retention.ms=0":                 "Invalid metadata topic retention in millis: 0",
-		"rlmm.config.remote.log.metadata.topic.num.partitions=0":               "Value must be at least 1",
+
+		"~encryption.enabled=true":                               `"rsm.config.encryption.key.pair.id"`,
+		withPair + "~encryption.key.pair.id=b":                   "Encryption key 'b' must be provided",
+		withPair + "~encryption.key.pairs.a.1.private.key.file":  `"rsm.config.encryption.key.pairs.a.1.private.key.file"`,
+		"rlmm.config.remote.log.metadata.topic.retention.ms=0":   "Invalid metadata topic retention in millis: 0",
+		"rlmm.config.remote.log.metadata.topic.num.partitions=0": "Value must be at least 1",
 		// A backslash has joined two lines.
 		"~chunk.size=1~storage.aws.session.token=hush": "rsm.config.chunk.size: Not a number",
 		"~chunk.size=1~storage.aws.access.key.id=hush": "rsm.config.chunk.size: Not a number",
@@ -122,7 +124,8 @@ func TestOldKeyPairsStayWhenEncryptionEnds(t *testing.T) {
 }
 
 func TestCredentialsClassNamesItsSource(t *testing.T) {
-	n := alone(t, propsOf(withS3+"~"+credentialsClass+"=software.amazon.awssdk.auth.credentials.ProfileCredentialsProvider"))
+	const class = "software.amazon.awssdk.auth.credentials.ProfileCredentialsProvider"
+	n := alone(t, propsOf(withS3+"~"+credentialsClass+"="+class))
 	if got := n.Tiers().Store.S3.CredentialSource; got != tier.FromProfile || n.CheckTiers() != nil {
 		t.Errorf("got %q, %v", got, n.CheckTiers())
 	}
@@ -176,7 +179,8 @@ func TestStoreSettingsOfATool(t *testing.T) {
 	if err := os.WriteFile(secrets, []byte("key=hush\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	provided := `config.providers=file config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider
+	provided := `config.providers=file
+		config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider
 		ssl.key.password=${file:/missing:x} ~storage.aws.secret.access.key=${file:` + secrets + ":key}"
 	for lines, want := range map[string]func(tier.Settings) bool{
 		"":                 func(s tier.Settings) bool { return s.Root == "" && s.S3.Bucket == "" },
@@ -184,7 +188,9 @@ func TestStoreSettingsOfATool(t *testing.T) {
 		"storage.s3.endpoint.url=http://127.0.0.1:1 storage.s3.region=a ~storage.s3.region=b": func(s tier.Settings) bool {
 			return s.S3.Endpoint == "http://127.0.0.1:1" && s.S3.Region == "b"
 		},
-		"~encryption.key.pairs.a.private.key.file=f": func(s tier.Settings) bool { return s.KeyPairs["a"].PrivateFile == "f" },
+		"~encryption.key.pairs.a.private.key.file=f": func(s tier.Settings) bool {
+			return s.KeyPairs["a"].PrivateFile == "f"
+		},
 		withS3 + withKeys + provided: func(s tier.Settings) bool {
 			return s.S3.Bucket == "shelf" && s.S3.SecretAccessKey == "hush"
 		},

@@ -149,7 +149,8 @@ func TestOnlyTheVoterImportsRaft(t *testing.T) {
 
 // The S3 client would add megabytes to every program that embeds a log. Others get a bucket.Store passed in.
 func TestOnlyProgramsLinkTheS3Client(t *testing.T) {
-	mayLink := regexp.MustCompile(`^(internal/storage/tier/(s3|connect)|internal/broker|cmd|tidemarktest|examples|test)(/|$)`)
+	mayLink := regexp.MustCompile(
+		`^(internal/storage/tier/(s3|connect)|internal/broker|cmd|tidemarktest|examples|test)(/|$)`)
 	for _, p := range list(t, "./...") {
 		name, _ := below(p.ImportPath)
 		if slices.Contains(p.Deps, "github.com/minio/minio-go/v7") && !mayLink.MatchString(name) {

@@ -25,7 +25,7 @@ import (
 // takes minutes for a request.
 const rcloneMemory = 2 * time.Millisecond
 
-// Rclone serves the folder root/shelf as the bucket, and creates it if need be. Kafka's plug-in can use the same folder.
+// Rclone serves the folder root/shelf as the bucket, and creates it if need be. Kafka's plug-in can share the folder.
 func Rclone(t testing.TB, root string) *Server {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Join(root, Bucket), 0o755); err != nil {

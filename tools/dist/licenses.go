@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-var licenseName = regexp.MustCompile(`(?i)^((un)?licen[cs]e|copying|notice|patents)(\.(md|txt))?$`)
+var licenseName = regexp.MustCompile(`(?i)^((un)?licen[cs]e|copying|notice|patents)(\.(md|txt|golang))?$`)
 
 // readLicenses returns Tidemark's licence and the notices of all code that is linked into the binary.
 func (r *release) readLicenses() (tree, error) {

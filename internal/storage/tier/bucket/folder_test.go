@@ -87,7 +87,8 @@ func TestPowerLossLeavesTheOldOrTheNewObject(t *testing.T) {
 			}
 		}
 	}
-	store := bucket.Folder(faultfs.Wrap(fsys, faultfs.Func(func(faultfs.Op, string) error { check(); return nil })), "/shelf")
+	checking := faultfs.Func(func(faultfs.Op, string) error { check(); return nil })
+	store := bucket.Folder(faultfs.Wrap(fsys, checking), "/shelf")
 	for _, text := range []string{"old", "newer", ""} {
 		if after = ""; text == "" {
 			must(t, store.Delete(t.Context(), "a/b/c"))
@@ -130,7 +131,8 @@ func TestKeysStayInsideTheFolder(t *testing.T) {
 	fsys := shelf(t)
 	must(t, put(bucket.Folder(fsys, "/"), "outside", "x"))
 	store := bucket.Folder(fsys, "/shelf")
-	for _, key := range []string{"../outside", "a/../../outside", "..", ".", "", "/", "a/", "a\x00", "a.12345678.unfinished"} {
+	for _, key := range []string{"../outside", "a/../../outside", "..", ".", "", "/", "a/", "a\x00",
+		"a.12345678.unfinished"} {
 		_, getErr := get(store, key)
 		for _, err := range []error{getErr, put(store, key, "y"), store.Delete(t.Context(), key)} {
 			if err == nil || errors.Is(err, bucket.ErrNotFound) {

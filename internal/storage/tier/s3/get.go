@@ -50,13 +50,14 @@ func (d *download) request() error {
 		options.Set("Range", fmt.Sprintf("bytes=%d-", d.next))
 	}
 	var header http.Header
-	err := d.store.do(d.ctx, request{op: bucket.OpGet, streams: true, send: func(ctx context.Context, c *minio.Core) error {
+	send := func(ctx context.Context, c *minio.Core) error {
 		body, _, h, err := c.GetObject(ctx, d.store.settings.Bucket, d.key, options)
 		if err == nil {
 			d.body, header = body, h
 		}
 		return err
-	}})
+	}
+	err := d.store.do(d.ctx, request{op: bucket.OpGet, streams: true, send: send})
 	if errors.Is(err, errPastEnd) && d.breaks == 0 {
 		d.body, d.end = http.NoBody, d.next
 		return nil

@@ -88,11 +88,13 @@ var calls = map[bucket.Op]func(context.Context, bucket.Store) error{
 }
 
 // eachFault runs each method against each fault that can meet it, side by side.
-func eachFault(t *testing.T, check func(*testing.T, *s3test.Server, s3test.Fault, func(context.Context, tier.S3) error)) {
+func eachFault(t *testing.T,
+	check func(*testing.T, *s3test.Server, s3test.Fault, func(context.Context, tier.S3) error),
+) {
 	var all sync.WaitGroup
 	defer all.Wait()
-	for name, fault := range map[string]s3test.Fault{"fail": {Fail: true}, "hang": {Hang: true}, "lose": {LoseAnswer: true},
-		"cut": {Cut: true}, "stall": {Stall: true}} {
+	for name, fault := range map[string]s3test.Fault{"fail": {Fail: true}, "hang": {Hang: true},
+		"lose": {LoseAnswer: true}, "cut": {Cut: true}, "stall": {Stall: true}} {
 		for op, call := range calls {
 			if op != bucket.OpGet && (fault.Cut || fault.Stall) {
 				continue
