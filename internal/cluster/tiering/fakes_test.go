@@ -209,7 +209,8 @@ func (r *testReplica) expectWhole(from int64) {
 		from = p.Next
 	}
 	if from < localStart || r.log.EndOffset() != int64(len(r.batches)) {
-		w.Fatalf("node %d lacks offset %d: it has %d to %d of %d", r.n.id, from, localStart, r.log.EndOffset(), len(r.batches))
+		w.Fatalf("node %d lacks offset %d: it has %d to %d of %d", r.n.id, from, localStart, r.log.EndOffset(),
+			len(r.batches))
 	}
 }
 

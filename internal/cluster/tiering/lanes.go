@@ -3,7 +3,6 @@ package tiering
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
 )
 
@@ -152,7 +151,7 @@ func (m *Manager) backOff(p *partition, k kind) {
 	for n := 1; n < j.failure.Attempts && pause < c.RetryBackoffMax; n++ {
 		pause *= 2
 	}
-	jitter := 1 + c.RetryJitter*(2*rand.Float64()-1)
+	jitter := 1 + c.RetryJitter*(2*m.jitter.Float64()-1)
 	var timer *time.Timer
 	timer = time.AfterFunc(time.Duration(float64(min(pause, c.RetryBackoffMax))*jitter), func() {
 		m.mu.Lock()

@@ -3,6 +3,7 @@ package tiering
 import (
 	"context"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -95,6 +96,7 @@ type Manager struct {
 	mu         sync.Mutex
 	partitions map[tier.PartitionID]*partition
 	lanes      [kinds]lane
+	jitter     *rand.Rand
 }
 
 // New returns a manager that answers logs and followers. Without [Manager.Start] it never writes.
@@ -122,6 +124,7 @@ func (m *Manager) Start(o Options) error {
 func (m *Manager) prepare(o Options, replicas func() []leader) error {
 	m.mu.Lock()
 	m.o, m.replicas = o, replicas
+	m.jitter = rand.New(rand.NewPCG(uint64(o.Clock().UnixNano()), uint64(o.NodeID)))
 	m.mu.Unlock()
 	return m.deletions.open(o)
 }

@@ -32,7 +32,7 @@ func (m *Manager) awaitQuota(t *term, bytes int64) error {
 		if err := t.copies(); err != nil {
 			return err
 		}
-		wait := min(m.quota.take(m.o.Config().CopyQuota, time.Now(), bytes), quotaPoll)
+		wait := min(m.quota.take(m.o.Config().CopyQuota, m.o.Clock(), bytes), quotaPoll)
 		if wait == 0 {
 			return nil
 		}
@@ -48,7 +48,7 @@ func (q *quota) take(limit config.TierQuota, now time.Time, bytes int64) time.Du
 		return 0
 	}
 	rate := float64(limit.BytesPerSecond)
-	q.used, q.at = max(0, q.used-rate*now.Sub(q.at).Seconds()), now
+	q.used, q.at = max(0, q.used-rate*max(0, now.Sub(q.at)).Seconds()), now
 	burst := time.Duration(limit.Windows-1) * limit.Window
 	if seconds := q.used/rate - burst.Seconds(); seconds > 0 {
 		return time.Duration(math.Ceil(seconds*1000)) * time.Millisecond

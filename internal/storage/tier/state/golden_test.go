@@ -29,7 +29,8 @@ func must(t *testing.T, err error) {
 // replay applies a partition of the metadata topic that Kafka has written, and checks the codec on the way.
 func replay(t *testing.T, table *state.Table, dir string, partition int32) {
 	t.Helper()
-	rest, err := os.ReadFile(fmt.Sprintf("%s/%s-%d/%s", dir, tier.MetadataTopic, partition, layout.FileName(0, layout.Log)))
+	folder := fmt.Sprint(tier.MetadataTopic, "-", partition)
+	rest, err := os.ReadFile(filepath.Join(dir, folder, layout.FileName(0, layout.Log)))
 	must(t, err)
 	for len(rest) > 0 {
 		var entry []byte

@@ -28,7 +28,7 @@ func (p Piece) Remote(files segment.RemoteFiles) segment.Remote {
 }
 
 // Lineage returns the fewest pieces that hold all that the complete copies have of a log with these leader epochs and
-// this end offset. They are in order and do not overlap, but can have gaps between them. It does not look at the states.
+// this end offset. They are in order and do not overlap, but can have gaps between them. It ignores the states.
 //
 // A segment that straddles the point where the log left its branch is cut there. Of two that overlap, the earlier one
 // is cut. The log's first epoch counts for all lower offsets too, so pieces can lie below the log start offset.

@@ -89,8 +89,8 @@ func (v View) judge(s *tier.Segment, r Retention) Reason {
 	return ""
 }
 
-// superfluous reports whether the log can do without an unfinished copy even if it is finished the next moment. A former
-// leader can do that just before the deletion is recorded, and replicas then drop their local segments at once.
+// superfluous reports whether the log can do without an unfinished copy even if it is finished the next moment. A
+// former leader can do that just before the deletion is recorded, and replicas then drop their local segments at once.
 func (v View) superfluous(s *tier.Segment, nowMs int64) bool {
 	next := shared(s, v.history, v.End)
 	if next <= s.EndOffset && nowMs-s.EventTimestamp < branchGrace.Milliseconds() {

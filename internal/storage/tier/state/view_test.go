@@ -45,7 +45,8 @@ func TestLineage(t *testing.T) {
 			[]int64{0, 0, 2, 6}, 30, "1:0-4!", 3},
 		"follower behind":     {[]tier.Segment{copyOf(1, 0, 9, 0, 0)}, []int64{0, 0}, 7, "1:0-7!", 6},
 		"empty epoch in copy": {[]tier.Segment{copyOf(1, 0, 9, 0, 0, 1, 4, 2, 4)}, []int64{0, 0, 2, 4}, 20, "1:0-10", 9},
-		"empty epochs in log": {[]tier.Segment{copyOf(1, 0, 9, 0, 0, 2, 4)}, []int64{0, 0, 1, 4, 2, 4, 3, 10}, 10, "1:0-10", 9},
+		"empty epochs in log": {[]tier.Segment{copyOf(1, 0, 9, 0, 0, 2, 4)},
+			[]int64{0, 0, 1, 4, 2, 4, 3, 10}, 10, "1:0-10", 9},
 		"epochs cut inside it": {[]tier.Segment{copyOf(1, 14, 150, 5, 14, 7, 15, 9, 100)},
 			[]int64{7, 51, 9, 100}, 200, "1:14-151", 150},
 	} {
