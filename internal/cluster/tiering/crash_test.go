@@ -178,7 +178,11 @@ func TestFormerLeaderFinishesJustBeforeTheNewOneWouldDelete(t *testing.T) {
 		next.faults.Set(s3test.Fault{Ops: puts, Hang: true})
 		w.elect(next)
 		w.pass(3)
+		kept := w.keys(".rsm-manifest")
 		thaw()
+		if len(kept) != 1 {
+			w.Fatal("the new leader has deleted a copy that could still be finished")
+		}
 		w.pass(1)
 		b.expectStarts(0, 10)
 		next.faults.Heal()
