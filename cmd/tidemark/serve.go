@@ -64,6 +64,10 @@ authorized. If a log needs repair before it can be read, the repair happens in m
 The *-delete folders of deleted topics are served if they are given one by one, or lie in
 a DIR that is no log directory. "tidemark copy-topic" writes their records to a cluster.
 
+A DIR may also be the bucket of tiered storage, as s3://BUCKET/PREFIX or a folder with such
+objects; add /TOPIC for less. The endpoint and the keys come from --config or the AWS_
+variables. If --config names the store of a log directory, both tiers are served as one log.
+
 With --check, nothing starts and nothing changes. The command prints the warnings of a
 start with the same options, its refusal if there is one, and what it could not check.
 Kafka or Tidemark may be running on the directories. Run it as the broker's user.
@@ -105,6 +109,7 @@ const serveExample = `  tidemark serve
   tidemark serve --config server.properties --set num.partitions=3
   tidemark serve --config server.properties --check
   tidemark serve --read-only /mnt/snapshot/kafka-logs
+  tidemark serve --read-only s3://shelf/cluster-1 --config server.properties
   tidemark serve --read-only /tmp/orders-0 /tmp/orders-1 --listen 127.0.0.1:9192`
 
 // everyLevel lets everything through: the broker's loggers have levels of their own.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -61,12 +62,19 @@ func (d *readOnlyDisk) Locked(name string) (*vfs.LockedError, error) { return vf
 // startReadOnly serves the paths, and fails the test if the broker tries to change anything.
 func startReadOnly(t *testing.T, paths ...string) *Broker {
 	t.Helper()
+	return startReadOnlyWith(t, nil, paths...)
+}
+
+func startReadOnlyWith(t *testing.T, more map[string]string, paths ...string) *Broker {
+	t.Helper()
 	before := treeHash(t, paths...)
 	disk := &readOnlyDisk{FS: vfs.OS()}
-	b, err := Start(t.Context(), Options{FS: disk, ReadOnly: paths, Properties: map[string]string{
+	properties := map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": "", "log.initial.task.delay.ms": "0",
 		"group.initial.rebalance.delay.ms": "0",
-		"tidemark.scrub.interval.ms":       "1"}})
+		"tidemark.scrub.interval.ms":       "1"}
+	maps.Copy(properties, more)
+	b, err := Start(t.Context(), Options{FS: disk, ReadOnly: paths, Properties: properties})
 	if err != nil {
 		t.Fatalf("start: %v", err)
 	}

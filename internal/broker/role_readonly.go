@@ -8,7 +8,6 @@ import (
 	"tidemark/internal/broker/readonly"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/observe/admin"
-	"tidemark/vfs"
 )
 
 // readOnlyRole serves the partitions in any folders, and changes nothing on disk. An authorizer refuses all changes,
@@ -25,10 +24,10 @@ type readOnlyRole struct {
 
 // configure looks for the partitions first, because the configs depend on the result.
 func (r *readOnlyRole) configure(p *process) (_ *base, err error) {
-	p.opts.FS = vfs.Overlay(p.opts.FS)
-	if r.found, err = readonly.Find(p.opts.FS, p.opts.ReadOnly, p.log); err != nil {
+	if r.found, err = readonly.Find(p.opts.FS, p.opts.ReadOnly, p.opts.Properties, p.log); err != nil {
 		return nil, err
 	}
+	p.opts.FS = r.found.FS()
 	r.base, err = newBase(p, traits{properties: r.found.Properties(p.opts.Properties), servesClients: true,
 		refusesWrites: true, users: r.found.Stored,
 		secret: func() []byte { return nil }}) // the ids of its directories are made up from paths
@@ -37,6 +36,10 @@ func (r *readOnlyRole) configure(p *process) (_ *base, err error) {
 
 func (r *readOnlyRole) check(ctx context.Context) (err error) {
 	if err := r.found.CheckGuards(r.guards); err != nil {
+		return err
+	}
+	r.stops.call(closeDirectories, r.found.CloseStores)
+	if err := r.found.ReadStores(ctx, r.settings.Node()); err != nil {
 		return err
 	}
 	if r.dirs, err = openDisks(r.base, r.found.Open, false); err != nil {

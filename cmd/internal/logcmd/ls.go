@@ -151,25 +151,33 @@ func (l *lister) print(p *inspect.PartitionInfo) error {
 		count += fmt.Sprintf(" (%d remote)", p.RemoteSegments)
 	}
 	err := l.row(append([]string{partitionText(p), count, itoa(p.StartOffset), itoa(p.EndOffset),
-		human.FormatBytes(p.SizeBytes), human.FormatBytes(p.IndexBytes), human.FormatTime(p.FirstTimestamp, l.zone),
-		human.FormatTime(p.LargestTimestamp, l.zone)}, mixText(p.Mix)...)...)
+		human.FormatBytes(p.SizeBytes), indexText(p.IndexBytes, p.RemoteSegments > 0),
+		human.FormatTime(p.FirstTimestamp, l.zone), human.FormatTime(p.LargestTimestamp, l.zone)}, mixText(p.Mix)...)...)
 	if !l.segments {
 		return err
 	}
 	for i := 0; i < len(p.Segments) && err == nil; i++ {
 		s := &p.Segments[i]
-		name, indexes := layout.FileName(s.BaseOffset, ""), human.FormatBytes(s.IndexBytes)
+		name, first := layout.FileName(s.BaseOffset, ""), human.FormatTime(s.FirstTimestamp, l.zone)
 		if s.Remote {
 			name += " (remote)"
 		}
-		if s.Remote && s.IndexBytes == 0 {
-			indexes = "-"
+		if s.Remote && s.Mix.Batches == 0 {
+			first = "-"
 		}
 		err = l.row(append([]string{"", name, itoa(s.BaseOffset), itoa(s.NextOffset),
-			human.FormatBytes(s.SizeBytes), indexes, human.FormatTime(s.FirstTimestamp, l.zone),
+			human.FormatBytes(s.SizeBytes), indexText(s.IndexBytes, s.Remote), first,
 			human.FormatTime(s.LargestTimestamp, l.zone)}, mixText(s.Mix)...)...)
 	}
 	return err
+}
+
+// indexText does not claim that remote indexes are empty, which only a scan measures.
+func indexText(bytes int64, remote bool) string {
+	if remote && bytes == 0 {
+		return "-"
+	}
+	return human.FormatBytes(bytes)
 }
 
 func partitionText(p *inspect.PartitionInfo) string {

@@ -66,6 +66,7 @@ func namesIn(v any, names map[string]bool) {
 // rarelySeen lists documented fields that the directories in this test do not produce.
 var rarelySeen = []string{"unknownBecause", "error", "mark", "damage", "kept", "max", "severity", "count", "base64",
 	"tiered", "decodedKey", "decodedValue", "record", "fields", "zooKeeperMode",
+	"remote", "remoteSegmentCount", "remoteSizeBytes", "store", "requests", "bytes", "listingRequests", "listingBytes",
 	"summary", "blocks", "blocksScanned", "blockPosition"}
 
 // TestLogSchema checks that the commands write exactly the documented fields.

@@ -11,16 +11,20 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/mount"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logdir"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/objects"
 	"tidemark/vfs"
 )
 
 // Found describes the contents of the paths that are to be served.
 type Found struct {
-	fs  vfs.FS
-	log *slog.Logger
+	base, fs vfs.FS // fs is an overlay of base
+	log      *slog.Logger
 
 	given       []string                   // the paths to serve
 	dirs        []string                   // log directories, in the order they were found
@@ -35,15 +39,34 @@ type Found struct {
 	storedIn    string                // the log directory with that metadata log, or ""
 	// unreadable is the reason why stored may lack the latest changes, or nil.
 	unreadable error
+
+	node      *config.Node // set by ReadStores
+	store     tier.Settings
+	storeErr  error
+	buckets   []bucketDir
+	inBuckets map[string]bucketTopic
+	tiered    map[string]bool // the topics whose remote segments are served
+	tier      frozenTier
+	stores    []*objects.Store
 }
 
-// Find looks for partitions in paths. overlay must keep changes in memory, as a vfs.Overlay does.
-func Find(overlay vfs.FS, paths []string, log *slog.Logger) (*Found, error) {
-	f := &Found{fs: overlay, log: log, given: paths,
+// Find looks for partitions in paths. It leaves those in remote storage to [Found.ReadStores], with the store that the
+// properties name.
+func Find(fsys vfs.FS, paths []string, properties map[string]string, log *slog.Logger) (*Found, error) {
+	f := &Found{base: fsys, fs: vfs.Overlay(fsys), log: log, given: paths,
 		folders: map[string][]logdir.Folder{}, places: map[kafka.TopicPartition]string{},
-		ids: map[string]kafka.UUID{}, idFrom: map[string]string{}, nodeID: -1}
+		ids: map[string]kafka.UUID{}, idFrom: map[string]string{}, nodeID: -1,
+		inBuckets: map[string]bucketTopic{}, tiered: map[string]bool{},
+		tier: frozenTier{fixed: map[partitionKey]commitlog.Copied{}}}
+	f.store, f.storeErr = config.StoreSettings(properties)
 	var deleted []layout.Location
 	for _, path := range paths {
+		if mount.IsBucket(fsys, path, f.store) {
+			if err := f.addBucket(path); err != nil {
+				return nil, fmt.Errorf("serve read-only: %w", err)
+			}
+			continue
+		}
 		path, err := filepath.Abs(path)
 		if err != nil {
 			return nil, err
@@ -76,6 +99,9 @@ func Find(overlay vfs.FS, paths []string, log *slog.Logger) (*Found, error) {
 	f.readStoredMetadata()
 	return f, f.checkTopicIDs()
 }
+
+// FS returns the file system on which the partitions must be opened. It keeps every change in memory.
+func (f *Found) FS() vfs.FS { return f.fs }
 
 func findFolders(fsys vfs.FS, path string) ([]layout.Location, error) {
 	info, err := layout.Stat(fsys, path)

@@ -85,6 +85,9 @@ func (f *Found) topics(c *config.Broker) []servedTopic {
 	for tp := range f.places {
 		if byName[tp.Topic] == nil {
 			byName[tp.Topic] = &servedTopic{name: tp.Topic, count: f.storedPartitions(tp.Topic)}
+			if topic := f.inBuckets[tp.Topic]; topic.whole {
+				byName[tp.Topic].fill = topic.partitions
+			}
 		}
 		byName[tp.Topic].found = append(byName[tp.Topic].found, tp.Partition)
 	}

@@ -48,7 +48,7 @@ func (f *Found) ClusterID() string {
 
 // Open opens the log directories, limited to the folders that were found.
 func (f *Found) Open(o ownership.Options) (*ownership.Dirs, error) {
-	o.Storage.Dirs, o.Storage.ReadOnly = f.dirs, f.folders
+	o.Storage.Dirs, o.Storage.ReadOnly, o.Storage.Tier = f.dirs, f.folders, &f.tier
 	return ownership.OpenReadOnly(o)
 }
 

@@ -8,10 +8,8 @@ import (
 	"slices"
 	"strconv"
 
-	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/config"
-	"tidemark/internal/human"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -35,6 +33,9 @@ func (f *Found) readStoredMetadata() {
 			f.stored, f.storedIn = image, dir
 		}
 	}
+	if f.storedIn == "" && len(f.buckets) == len(f.given) {
+		return
+	}
 	if f.storedIn == "" {
 		f.log.Info("there is no metadata log: topics get the default configs, and their folders decide the number of " +
 			"partitions")
@@ -42,11 +43,6 @@ func (f *Found) readStoredMetadata() {
 	}
 	f.log.Info("using the topic configs from the metadata log", "dir", f.storedIn, "offset", f.stored.Offset(),
 		"topics", f.stored.NumTopics())
-	tiered := slices.DeleteFunc(settings.TieredTopics(f.stored), func(name string) bool { return !f.has(name) })
-	if len(tiered) > 0 {
-		f.log.Warn("topics have tiered storage: records that are only in remote storage are not served, so each "+
-			"partition begins with the first record in its folder", "topics", human.List(tiered))
-	}
 	for _, topic := range slices.Sorted(maps.Keys(f.ids)) {
 		if stored := f.stored.Topic(topic); stored != nil && f.storedTopic(topic) == nil {
 			f.log.Warn("the folders belong to an older topic of that name than the one in the metadata log, so its "+
@@ -76,21 +72,22 @@ func (f *Found) storedTopic(topic string) *metadata.Topic {
 	return stored
 }
 
-// storedPartitions returns a topic's partition count from the metadata log, or 0 if the topic is unknown.
+// storedPartitions returns a topic's partition count from the metadata log or a bucket, or 0 if it is unknown.
 func (f *Found) storedPartitions(topic string) int32 {
 	stored := f.storedTopic(topic)
 	if stored == nil {
-		return 0
+		return f.inBuckets[topic].partitions
 	}
 	return int32(stored.NumPartitions())
 }
 
-// topicConfigs returns a topic's configs from the metadata log.
+// topicConfigs returns a topic's configs from the metadata log or a bucket.
 func (f *Found) topicConfigs(topic string) map[string]string {
-	if f.storedTopic(topic) == nil {
-		return nil
+	configs := f.inBuckets[topic].configs
+	if f.storedTopic(topic) != nil {
+		configs = f.stored.Config(metadata.TopicConfigs(topic)).Map()
 	}
-	return f.stored.Config(metadata.TopicConfigs(topic)).Map()
+	return f.withTiering(topic, maps.Clone(configs))
 }
 
 // storedConfigs returns the configs in the metadata log that affect the served data: configs of the topics that were
@@ -106,13 +103,16 @@ func (f *Found) storedConfigs(node int32) []metadata.Record {
 	for tp := range f.places {
 		found[tp.Topic] = true
 	}
+	for topic := range found {
+		for key, value := range f.topicConfigs(topic) {
+			add(metadata.TopicConfigs(topic), key, value)
+		}
+	}
 	self := strconv.Itoa(int(node))
 	for r, stored := range f.stored.ConfigResources() {
 		for key, value := range stored.All() {
-			switch {
-			case r.Type == metadata.ResourceTopic && found[r.Name] && f.storedTopic(r.Name) != nil,
-				r.Type == metadata.ResourceGroup,
-				r.Type == metadata.ResourceBroker && (r.Name == "" || r.Name == self) && config.IsTopicDefault(key):
+			if r.Type == metadata.ResourceGroup ||
+				r.Type == metadata.ResourceBroker && (r.Name == "" || r.Name == self) && config.IsTopicDefault(key) {
 				add(r, key, value)
 			}
 		}

@@ -189,6 +189,9 @@ func (g *gatherer) readPartitions(ctx context.Context, all []candidate, position
 		default:
 			p := &c.known
 			p.TopicPartition, p.Profile, p.folder = tp, profile, c.Dir
+			if c.OnlyInBucket() {
+				p.OpenTxn = nil // its marker may just not be copied yet
+			}
 			if topic := g.image.Topic(c.Topic); topic != nil && g.inUse[c.LogDir] {
 				p.state = topic.Partition(c.Partition)
 			}

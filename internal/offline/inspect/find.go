@@ -225,6 +225,9 @@ func (f *FindResult) listSegments(log *commitlog.Reader) error {
 	}
 	f.Explain.Segments = make([]ConsideredSegment, 0, len(segments))
 	for _, s := range segments {
+		if s.LastModified.IsZero() && len(segments) > 1 {
+			continue // the empty segment after those of a bucket has no file
+		}
 		f.Explain.Segments = append(f.Explain.Segments, ConsideredSegment{
 			BaseOffset: s.BaseOffset, NextOffset: s.NextOffset, SizeBytes: s.SizeBytes,
 			LargestTimestamp: s.LargestTimestamp, Searched: s.BaseOffset == f.Explain.SegmentBase, Remote: s.Remote,

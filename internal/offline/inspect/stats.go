@@ -138,7 +138,7 @@ func Compute(fsys vfs.FS, t target.Target, settings *target.Settings, now time.T
 	}
 	_, s.out.IntervalKnown = set["index.interval.bytes"]
 	for i, base := range f.Logs {
-		if !t.Selects(base) {
+		if !t.Selects(base) || t.MadeUp(base) {
 			continue
 		}
 		if err := s.segment(base, f.NextBase(i)); err != nil {
@@ -157,8 +157,10 @@ func Compute(fsys vfs.FS, t target.Target, settings *target.Settings, now time.T
 		}
 		return &s.out, nil
 	}
-	s.out.Retention.Tiered = cfg.Copies()
-	s.retention(*cfg.Local(), target.StartOffset(fsys, t))
+	if s.out.Retention.Tiered = cfg.Copies() && t.Remote == nil; s.out.Retention.Tiered {
+		cfg = *cfg.Local()
+	}
+	s.retention(cfg, target.StartOffset(fsys, t))
 	_, stored := settings.TopicID(t)
 	s.out.Retention.Assumed = cfg.CleanupPolicy.Delete() && set["retention.ms"] == "" &&
 		(!stored || !settings.HasProperties())

@@ -37,7 +37,8 @@ func IsBucket(fsys vfs.FS, path string, configured tier.Settings) bool {
 	for path, up := absolute(path), 0; up < 2; path, up = filepath.Dir(path), up+1 {
 		if _, named := catalog.ParseTopic(filepath.Base(path)); named || missing != nil {
 			around := filepath.Dir(path)
-			if entries, err := fsys.ReadDir(around); err == nil && holdsTopics(fsys, around, entries) {
+			entries, _ := fsys.ReadDir(around)
+			if holdsTopics(fsys, around, entries) || isConfigured(around, configured) {
 				return true
 			}
 		}
@@ -101,11 +102,12 @@ func readingsOf(fsys vfs.FS, address string, configured tier.Settings) (all []re
 		s.KeyPrefix = prefix
 		all = append(all, reading{s, strings.TrimRight(scheme+name+"/"+prefix, "/"), strings.Trim(rest, "/")})
 	}
-	if prefix := configured.KeyPrefix; prefix != "" && path == "" && configured.S3.Bucket == name {
-		add(prefix, "")
-		all[0].dir = scheme + name // the prefix may be a secret
-	} else if rest, ok := strings.CutPrefix(path+"/", prefix); ok && prefix != "" && strings.Count(rest, "/") <= 2 {
-		add(prefix, rest)
+	prefix := configured.KeyPrefix
+	rest, typed := strings.CutPrefix(path+"/", prefix)
+	if prefix != "" && (typed || configured.S3.Bucket == name) && strings.Count(rest, "/") <= 2 {
+		if add(prefix, rest); !typed {
+			all[0].dir = scheme + name // the prefix may be a secret
+		}
 	}
 	for _, slash := range []string{"/", ""} {
 		for head, rest := range splits(path) {

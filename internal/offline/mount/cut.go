@@ -1,28 +1,109 @@
 package mount
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
+	"io"
 	"sort"
 
+	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
+	"tidemark/record"
 )
 
-// sizeAtCut returns the length of the part of f that describes the offsets of a cut segment.
-func sizeAtCut(ctx context.Context, r segment.Remote, suffix string, f segment.RemoteFile) (int64, error) {
-	be := binary.BigEndian
+// cutFile returns the part of f that describes the offsets of a cut segment.
+func cutFile(ctx context.Context, r segment.Remote, suffix string, f segment.RemoteFile) (*io.SectionReader, error) {
+	var size int64
+	var err error
 	switch suffix {
 	case layout.OffsetIndex:
-		return entriesBelow(f, index.OffsetEntrySize, r.Next, func(e []byte) int64 { return r.Base + int64(be.Uint32(e)) })
+		size, err = entriesBelow(f, index.OffsetEntrySize, r.Next, func(e []byte) int64 { return r.Base + number(e) })
 	case layout.TimeIndex:
-		return entriesBelow(f, index.TimeEntrySize, r.Next, func(e []byte) int64 { return r.Base + int64(be.Uint32(e[8:])) })
+		return cutTimeIndex(ctx, r, f)
 	case layout.TxnIndex: // the marker follows the version, the producer and the first offset
-		return entriesBelow(f, index.TxnEntrySize, r.Next, func(e []byte) int64 { return int64(be.Uint64(e[2+8+8:])) })
+		size, err = entriesBelow(f, index.TxnEntrySize, r.Next, func(e []byte) int64 { return long(e[2+8+8:]) })
+	default:
+		size, err = segment.CutSize(ctx, r)
 	}
-	return 0, errors.ErrUnsupported
+	return io.NewSectionReader(f, 0, size), err
+}
+
+func number(b []byte) int64 { return int64(binary.BigEndian.Uint32(b)) }
+func long(b []byte) int64   { return int64(binary.BigEndian.Uint64(b)) }
+
+// cutTimeIndex ends with the largest timestamp, as the time index of an inactive segment must.
+func cutTimeIndex(ctx context.Context, r segment.Remote, f segment.RemoteFile) (*io.SectionReader, error) {
+	size, err := entriesBelow(f, index.TimeEntrySize, r.Next, func(e []byte) int64 { return r.Base + number(e[8:]) })
+	if err != nil {
+		return nil, err
+	}
+	kept := io.NewSectionReader(f, 0, size)
+	last, err := lastEntry(kept, index.TimeEntrySize)
+	if err != nil {
+		return nil, err
+	}
+	largest, err := largestAtEnd(ctx, r)
+	if err != nil || largest.Timestamp < 0 || size > 0 && largest.Timestamp <= long(last) {
+		return kept, err
+	}
+	entry := binary.BigEndian.AppendUint64(nil, uint64(largest.Timestamp))
+	entry = binary.BigEndian.AppendUint32(entry, uint32(largest.Offset-r.Base))
+	return io.NewSectionReader(extended{kept, entry}, 0, size+index.TimeEntrySize), nil
+}
+
+// largestAtEnd looks at the batches from the last entry of the offset index on. The time index knows all earlier ones.
+func largestAtEnd(ctx context.Context, r segment.Remote) (largest index.TimeEntry, err error) {
+	offsets, err := openFile(ctx, r, layout.OffsetIndex)
+	if err != nil {
+		return largest, err
+	}
+	last, err := lastEntry(offsets, index.OffsetEntrySize)
+	if err != nil {
+		return largest, err
+	}
+	log, err := openFile(ctx, r, layout.Log)
+	if err != nil {
+		return largest, err
+	}
+	largest.Timestamp = record.NoTimestamp
+	batches := record.NewScanner(log, min(number(last[4:]), log.Size()), log.Size())
+	for batches.Next() {
+		if h := batches.Header(); h.MaxTimestamp > largest.Timestamp {
+			largest = index.TimeEntry{Timestamp: h.MaxTimestamp, Offset: h.LastOffset}
+		}
+	}
+	return largest, batchlog.IgnoreDamage(batches.Err())
+}
+
+// lastEntry returns zeros if the index is empty.
+func lastEntry(f *io.SectionReader, width int64) ([]byte, error) {
+	entry := make([]byte, width)
+	if f.Size() < width {
+		return entry, nil
+	}
+	_, err := io.ReadFull(io.NewSectionReader(f, f.Size()-width, width), entry)
+	return entry, err
+}
+
+// extended is a file that goes on with some bytes.
+type extended struct {
+	head *io.SectionReader
+	tail []byte
+}
+
+func (e extended) ReadAt(p []byte, pos int64) (int, error) {
+	n, err := e.head.ReadAt(p, pos)
+	if n == len(p) {
+		return n, nil
+	}
+	if pos+int64(n) < e.head.Size() {
+		return n, err
+	}
+	more, err := bytes.NewReader(e.tail).ReadAt(p[n:], pos+int64(n)-e.head.Size())
+	return n + more, err
 }
 
 // entriesBelow returns the bytes of the entries of an index whose offsets are below next.

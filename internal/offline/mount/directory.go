@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
@@ -52,35 +53,41 @@ func ReadLocal(fsys vfs.FS, t target.Target) (Local, error) {
 		Start: max(target.StartOffset(fsys, t), epochs[0].StartOffset), FirstBase: files.Logs[0]}, nil
 }
 
-// pieces returns those that the folder lacks. A local copy is preferred.
-func (l Local) pieces(known *state.Partition) []state.Piece {
-	return slices.DeleteFunc(state.Lineage(known.Finished(), l.Epochs, l.FirstBase),
-		func(p state.Piece) bool { return p.Next <= l.Start })
+// Older is the part of a log before its first local segment.
+type Older struct {
+	Pieces []state.Piece
+	// Start is the log start offset. It is not below the first piece, because the folder may lag behind retention.
+	Start int64
+	// Gaps are the offsets from Start on that neither tier has.
+	Gaps []catalog.Gap
 }
 
-// gaps leaves out what is missing before the first piece, because the folder may not know the latest log start offset.
-func (l Local) gaps(pieces []state.Piece) []catalog.Gap {
+// older prefers a local copy, so it cuts a segment that reaches into the folder.
+func (l Local) older(known *state.Partition) Older {
+	o := Older{Start: l.Start, Pieces: slices.DeleteFunc(state.Lineage(known.Finished(), l.Epochs, l.FirstBase),
+		func(p state.Piece) bool { return p.Next <= l.Start })}
 	reach := l.Start
-	if len(pieces) > 0 {
-		reach = pieces[len(pieces)-1].Next
+	if n := len(o.Pieces); n > 0 {
+		o.Start, reach = max(l.Start, o.Pieces[0].Segment.StartOffset), o.Pieces[n-1].Next
 	}
-	if reach < l.FirstBase {
-		return append(catalog.Gaps(pieces), catalog.Gap{From: reach, To: l.FirstBase})
+	if o.Gaps = catalog.Gaps(o.Pieces); reach < l.FirstBase {
+		o.Gaps = append(o.Gaps, catalog.Gap{From: reach, To: l.FirstBase})
 	}
-	return catalog.Gaps(pieces)
+	return o
 }
 
-// Directory finds the remote segments of the partitions in real log directories. One goroutine uses it.
+// Directory finds the remote segments of the partitions in real log directories. Its Table is safe for concurrent use.
 type Directory struct {
 	fs       vfs.FS
-	settings *target.Settings
+	image    func(logDir string) *metadata.Image
 	journals []target.Target // the folders of the metadata topic that are not read yet
 	table    *state.Table
 }
 
-// NewDirectory looks for the metadata topic in some log directories.
-func NewDirectory(fsys vfs.FS, settings *target.Settings, logDirs []string) *Directory {
-	d := &Directory{fs: fsys, settings: settings, table: state.NewTable()}
+// NewDirectory looks for the metadata topic in some log directories. image returns the cluster's metadata, which may be
+// empty.
+func NewDirectory(fsys vfs.FS, logDirs []string, image func(logDir string) *metadata.Image) *Directory {
+	d := &Directory{fs: fsys, image: image, table: state.NewTable()}
 	for _, dir := range logDirs {
 		found, _ := layout.FindFolders(fsys, dir) // the bucket stands in for what cannot be read
 		for _, f := range found {
@@ -92,19 +99,24 @@ func NewDirectory(fsys vfs.FS, settings *target.Settings, logDirs []string) *Dir
 	return d
 }
 
-// Remote returns what is known of the remote segments of a partition. The metadata topic decides, if its folders here
-// account for all offsets before the local ones. A node need not have that topic, so otherwise the bucket is asked.
-func (d *Directory) Remote(ctx context.Context, store *objects.Store, t target.Target, l Local,
-) (*state.Partition, error) {
+// Table holds what the calls of [Directory.Older] have found.
+func (d *Directory) Table() *state.Table { return d.table }
+
+// Loaded is always true, because the folders do not change.
+func (d *Directory) Loaded(tier.PartitionID) bool { return true }
+
+// Older finds the remote segments that the folder of t lacks. The metadata topic decides, if its folders here account
+// for all offsets before the local ones. A node need not have that topic, so otherwise the bucket is asked.
+func (d *Directory) Older(ctx context.Context, store *objects.Store, t target.Target, l Local) (Older, error) {
 	if err := d.readJournals(t, l.ID); err != nil {
-		return nil, err
+		return Older{}, err
 	}
-	if known := d.table.Of(l.ID); len(l.gaps(l.pieces(known))) == 0 {
-		return known, nil
+	if o := l.older(d.table.Of(l.ID)); len(o.Gaps) == 0 {
+		return o, nil
 	}
 	p, err := catalog.Load(ctx, store, l.ID)
 	if err != nil {
-		return nil, err
+		return Older{}, err
 	}
 	for _, s := range p.Segments {
 		if _, known := d.table.Segment(l.ID, s.ID); !known {
@@ -116,13 +128,13 @@ func (d *Directory) Remote(ctx context.Context, store *objects.Store, t target.T
 			d.table.Apply(state.Record{Update: true, Segment: s})
 		}
 	}
-	return d.table.Of(l.ID), nil
+	return l.older(d.table.Of(l.ID)), nil
 }
 
 // readJournals reads the partition of the metadata topic that has the records of id, or all if their count is unknown.
 func (d *Directory) readJournals(t target.Target, id tier.PartitionID) (err error) {
 	wanted := int32(-1)
-	if topic := d.settings.ClusterImage(t.LogDir).Topic(tier.MetadataTopic); topic != nil && topic.NumPartitions() > 0 {
+	if topic := d.image(t.LogDir).Topic(tier.MetadataTopic); topic != nil && topic.NumPartitions() > 0 {
 		wanted = state.PartitionFor(id, int32(topic.NumPartitions()))
 	}
 	d.journals = slices.DeleteFunc(d.journals, func(journal target.Target) bool {

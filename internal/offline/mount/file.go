@@ -38,19 +38,24 @@ func (w watchedFile) Prefetch(from, to int64) error {
 	return w.mount.note(w.RemoteFile.Prefetch(from, to))
 }
 
-func (r *remoteName) open() (vfs.File, error) {
-	ctx, remote := r.folder.mount.ctx, r.folder.remote(r.piece)
-	f, err := remote.Files.Open(ctx, r.suffix)
+// openFile ends a file at the cut, if there is one.
+func openFile(ctx context.Context, r segment.Remote, suffix string) (*io.SectionReader, error) {
+	f, err := r.Files.Open(ctx, suffix)
 	if err != nil {
 		return nil, err
 	}
-	size := f.Size()
-	if remote.Cut {
-		if size, err = sizeAtCut(ctx, remote, r.suffix, f); err != nil {
-			return nil, err
-		}
+	if r.Cut {
+		return cutFile(ctx, r, suffix, f)
 	}
-	return &file{io.NewSectionReader(f, 0, size), remoteInfo{r, size}}, nil
+	return io.NewSectionReader(f, 0, f.Size()), nil
+}
+
+func (r *remoteName) open() (vfs.File, error) {
+	f, err := openFile(r.folder.mount.ctx, r.folder.remote(r.piece), r.suffix)
+	if err != nil {
+		return nil, err
+	}
+	return &file{f, remoteInfo{r, f.Size()}}, nil
 }
 
 // file is an open file of a remote segment.

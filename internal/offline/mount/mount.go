@@ -15,7 +15,6 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/objects"
-	"tidemark/internal/storage/tier/state"
 )
 
 // Mounted is a partition with remote segments.
@@ -109,12 +108,9 @@ func (m *FS) Beneath(d *Directory, store *objects.Store, t target.Target, local 
 	f := &folder{mount: m, store: store}
 	m.folders[m.absolute(t.Dir)] = f
 	t.Remote = &target.Remote{Described: f.described}
-	var known *state.Partition
-	if known, f.err = d.Remote(ctx, store, t, local); f.err != nil {
-		return Mounted{Target: t}
-	}
-	f.pieces = local.pieces(known)
-	_, err := m.real.Stat(filepath.Join(t.Dir, layout.FileName(local.FirstBase, layout.Snapshot)))
+	older, err := d.Older(ctx, store, t, local)
+	f.pieces, f.err = older.Pieces, err
+	_, err = m.real.Stat(filepath.Join(t.Dir, layout.FileName(local.FirstBase, layout.Snapshot)))
 	f.localSnapshot = err == nil && len(f.pieces) > 0 && f.pieces[len(f.pieces)-1].Next == local.FirstBase
-	return Mounted{Target: t, Cost: costOf(meter), Gaps: local.gaps(f.pieces)}
+	return Mounted{Target: t, Cost: costOf(meter), Gaps: older.Gaps}
 }

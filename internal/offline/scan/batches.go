@@ -66,6 +66,9 @@ func readChunks(log *commitlog.Reader, b bounds, progress func(int64), emit func
 	for i, s := range segments {
 		r.name = filepath.Join(log.Dir(), layout.FileName(s.BaseOffset, layout.Log))
 		r.base, r.limit, r.size, r.remote = s.BaseOffset, s.NextOffset, s.SizeBytes, s.Remote
+		if s.Remote { // Join would spoil an s3:// address for messages
+			r.name = log.Dir() + "/" + filepath.Base(r.name)
+		}
 		if i == len(segments)-1 {
 			r.limit = batchlog.NoLimit
 		}

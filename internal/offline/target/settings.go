@@ -53,7 +53,7 @@ func NewSettings(fsys vfs.FS, properties, overrides map[string]string) (*Setting
 
 // Topic returns the config of a target's topic, and the keys that the metadata log or the overrides set.
 func (s *Settings) Topic(t Target) (commitlog.Config, map[string]string) {
-	if t.Remote != nil && t.Remote.Alone {
+	if t.OnlyInBucket() {
 		return s.With(t.Remote.Configs)
 	}
 	if t.LogDir == "" {

@@ -45,13 +45,16 @@ func InBucket(logDir, dir string, tp kafka.TopicPartition, whole bool) Target {
 	return Target{Dir: dir, Topic: tp.Topic, Partition: tp.Partition, LogDir: logDir, whole: whole, named: !whole}
 }
 
-// IsRemote reports whether the segment at a base offset lies in a store of objects.
-func (t Target) IsRemote(base int64) bool {
-	if t.Remote == nil {
+// OnlyInBucket reports whether the folder shows a bucket alone.
+func (t Target) OnlyInBucket() bool { return t.Remote != nil && t.Remote.Alone }
+
+// MadeUp reports whether a segment is the empty one with which such a folder ends.
+func (t Target) MadeUp(base int64) bool {
+	if !t.OnlyInBucket() {
 		return false
 	}
 	_, remote := t.Remote.Described(base)
-	return remote
+	return !remote
 }
 
 // Name returns "topic-partition".

@@ -103,7 +103,7 @@ func (p *Partition) arrange(ctx context.Context, store *objects.Store, segments 
 	if p.EndOffset = p.StartOffset; len(p.Pieces) > 0 {
 		p.StartOffset, p.EndOffset = max(p.StartOffset, p.Pieces[0].Segment.StartOffset), p.Pieces[len(p.Pieces)-1].Next
 	}
-	p.Epochs = within(epochs, p.StartOffset, p.EndOffset)
+	p.Epochs = checkpoint.EpochsIn(epochs, p.StartOffset, p.EndOffset)
 	return nil
 }
 
@@ -112,20 +112,6 @@ func lastEpoch(epochs []checkpoint.EpochEntry) int32 {
 		return checkpoint.UndefinedEpoch
 	}
 	return epochs[len(epochs)-1].Epoch
-}
-
-// within returns the epochs that have offsets in [start, end).
-func within(epochs []checkpoint.EpochEntry, start, end int64) (kept []checkpoint.EpochEntry) {
-	for _, e := range epochs {
-		if e.StartOffset = max(e.StartOffset, start); e.StartOffset >= end {
-			break
-		}
-		if n := len(kept); n > 0 && kept[n-1].StartOffset == e.StartOffset {
-			kept = kept[:n-1]
-		}
-		kept = append(kept, e)
-	}
-	return kept
 }
 
 // epochsOf returns the leader epochs of the log from which a segment was copied.

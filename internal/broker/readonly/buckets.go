@@ -1,0 +1,125 @@
+package readonly
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path/filepath"
+
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/offline/mount"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier/catalog"
+	"tidemark/internal/storage/tier/connect"
+)
+
+// bucketDir is a place in a bucket, and the log directory in memory that stands for it.
+type bucketDir struct{ address, dir string }
+
+// bucketTopic is what the catalogs in a bucket say about a topic.
+type bucketTopic struct {
+	configs    map[string]string
+	writtenMs  int64 // of the catalog that has the configs
+	partitions int32
+	whole      bool // a partition that was not found has no remote segment
+}
+
+// addBucket reserves a log directory for an address. It sends no request.
+func (f *Found) addBucket(address string) error {
+	dir, err := filepath.Abs(address)
+	if mount.IsURL(address) {
+		dir, err = filepath.Clean("/"+address), nil
+	}
+	if err != nil {
+		return err
+	}
+	f.buckets = append(f.buckets, bucketDir{address, dir})
+	if err := f.fs.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return f.addDir(dir)
+}
+
+// parallelFolders limits the producer snapshots that are downloaded at once.
+const parallelFolders = 16
+
+// readBucket shows each partition as an empty local log that continues its remote segments.
+func (f *Found) readBucket(ctx context.Context, b bucketDir) error {
+	place, err := mount.Locate(ctx, f.base, b.address, f.store, connect.Bucket)
+	if err != nil {
+		return err
+	}
+	f.stores = append(f.stores, place.Store)
+	entries, err := place.Partitions(ctx, mount.Filter{}, func(t catalog.Topic) {
+		f.log.Warn("several topics have had this name, so an earlier one is served under another", "topic", t.Name,
+			"served_as", t.String())
+	})
+	if err != nil {
+		return err
+	}
+	if len(entries) == 0 {
+		return fmt.Errorf("%s holds no remote segments: tidemark log ls %s lists those that are there", b.address, place.Dir)
+	}
+	f.log.Info("reading the list of remote segments", "bucket", b.address, "partitions", len(entries))
+	loaded := place.Load(ctx, entries)
+	var group errgroup.Group
+	group.SetLimit(parallelFolders)
+	for i, l := range loaded {
+		if l.Err == nil {
+			group.Go(func() error {
+				loaded[i].Err = l.Partition.WriteFolder(ctx, place.Store, f.fs, filepath.Join(b.dir, l.Name.String()))
+				return nil
+			})
+		}
+	}
+	_ = group.Wait() // the errors are in loaded
+	starts := checkpoint.Offsets{}
+	for _, l := range loaded {
+		if err := f.addRemote(b, place, l); err != nil {
+			return err
+		}
+		starts[l.Name] = l.Partition.StartOffset
+	}
+	return checkpoint.WriteOffsets(f.fs, filepath.Join(b.dir, checkpoint.LogStartOffsetFile), starts)
+}
+
+func (f *Found) addRemote(b bucketDir, place *mount.Place, l mount.Loaded) error {
+	if l.Err != nil {
+		return fmt.Errorf("%s: %w", place.FolderOf(l.Entry), l.Err)
+	}
+	p := l.Partition
+	if p.Unusable != nil {
+		f.log.Warn("read every manifest instead of the catalog", "partition", l.Name.String(), "error", p.Unusable)
+	}
+	f.warnOfGaps(l.Name, catalog.Gaps(p.Pieces))
+	f.tier.fixed[partitionKey{p.ID.TopicID, p.ID.Partition}] = commitlog.Copied{Segments: p.Remotes(place.Store),
+		Highest: p.EndOffset - 1}
+
+	topic := f.inBuckets[l.Name.Topic]
+	topic.partitions, topic.whole = max(topic.partitions, l.Name.Partition+1), topic.whole || place.Whole()
+	if c := p.Catalog; c != nil && c.WrittenMs >= topic.writtenMs {
+		topic.configs, topic.writtenMs, topic.partitions = c.Configs, c.WrittenMs, max(topic.partitions, c.Partitions)
+	}
+	f.inBuckets[l.Name.Topic], f.tiered[l.Name.Topic] = topic, true
+	return f.addFolder(b.dir, layout.Location{Path: filepath.Join(b.dir, l.Name.String()),
+		Folder: layout.Folder{Topic: l.Name.Topic, Partition: l.Name.Partition}})
+}
+
+// withTiering makes the configs of a topic say whether this broker serves its remote segments.
+func (f *Found) withTiering(topic string, configs map[string]string) map[string]string {
+	if !f.tiered[topic] {
+		delete(configs, settings.TieredKey)
+		return configs
+	}
+	valid := map[string]string{} // a catalog may hold anything, and one bad value would void the others
+	maps.Copy(valid, f.node.ValidOverrides(configs))
+	if cfg, err := f.node.Topic(valid); err == nil && cfg.CleanupPolicy.Compact() {
+		valid["cleanup.policy"] = "delete"
+	}
+	valid[settings.TieredKey] = "true"
+	return valid
+}

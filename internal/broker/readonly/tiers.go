@@ -1,0 +1,162 @@
+package readonly
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/tiering"
+	"tidemark/internal/config"
+	"tidemark/internal/human"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/mount"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/tier/catalog"
+	"tidemark/internal/storage/tier/connect"
+)
+
+type partitionKey struct {
+	topic     kafka.UUID
+	partition int32
+}
+
+// frozenTier is the [commitlog.Tier] of a read-only broker. It does not change once the logs are open.
+type frozenTier struct {
+	fixed   map[partitionKey]commitlog.Copied // of the buckets that are served alone
+	folders commitlog.Tier                    // of the real folders; nil if none of them is tiered
+}
+
+// Copied implements [commitlog.Tier].
+func (t *frozenTier) Copied(h commitlog.History) (commitlog.Copied, error) {
+	if copied, ok := t.fixed[partitionKey{h.TopicID, h.Partition}]; ok {
+		return copied, nil
+	}
+	if t.folders == nil {
+		return commitlog.Copied{Highest: -1}, nil
+	}
+	return t.folders.Copied(h)
+}
+
+// ReadStores finds the remote segments of the folders and of the buckets. It only gets and lists objects. The caller
+// must call [Found.CloseStores], also after an error.
+func (f *Found) ReadStores(ctx context.Context, node *config.Node) error {
+	f.node = node
+	err := f.addOlder(ctx)
+	if len(f.buckets) > 0 && err == nil {
+		err = f.storeErr
+	}
+	for i := 0; i < len(f.buckets) && err == nil; i++ {
+		err = f.readBucket(ctx, f.buckets[i])
+	}
+	if err != nil {
+		return fmt.Errorf("serve read-only: %w", err)
+	}
+	if len(f.buckets) > 0 {
+		f.log.Warn(mount.Caveats)
+	}
+	return f.checkTopicIDs()
+}
+
+// CloseStores ends all downloads.
+func (f *Found) CloseStores() {
+	for _, store := range f.stores {
+		store.Close()
+	}
+}
+
+// addOlder finds the remote segments of the real folders.
+func (f *Found) addOlder(ctx context.Context) error {
+	if f.storeErr != nil || f.store.Root == "" && f.store.S3.Bucket == "" {
+		f.warnOfNoStore()
+		return nil
+	}
+	locals, err := f.tieredFolders()
+	if err != nil || len(locals) == 0 {
+		return err
+	}
+	store, err := mount.Connect(connect.Bucket).Open(f.base, f.store)
+	if err != nil {
+		return err
+	}
+	f.stores = append(f.stores, store)
+	directory := mount.NewDirectory(f.fs, f.dirs, func(string) *metadata.Image { return f.stored })
+	starts := map[string]checkpoint.Offsets{} // by log directory
+	for _, tp := range slices.SortedFunc(maps.Keys(locals), kafka.TopicPartition.Compare) {
+		t := f.target(tp)
+		older, err := directory.Older(ctx, store, t, locals[tp])
+		if err != nil {
+			return fmt.Errorf("%s: %w; without the settings of the store, the local records can still be served", t.Dir, err)
+		}
+		f.warnOfGaps(tp, older.Gaps)
+		if starts[t.LogDir] == nil {
+			starts[t.LogDir] = checkpoint.Offsets{}
+		}
+		starts[t.LogDir][tp], f.tiered[tp.Topic] = older.Start, true
+	}
+	f.tier.folders = tiering.New(directory, store)
+	return f.raiseStarts(starts)
+}
+
+// raiseStarts does what a new leader would, because the checkpoint may lag behind retention, or be missing.
+func (f *Found) raiseStarts(byDir map[string]checkpoint.Offsets) error {
+	for dir, starts := range byDir {
+		name := filepath.Join(dir, checkpoint.LogStartOffsetFile)
+		stored, _ := checkpoint.ReadOffsets(f.fs, name) // a broker would replace a malformed file too
+		all := checkpoint.Offsets{}
+		maps.Copy(all, stored)
+		maps.Copy(all, starts)
+		if err := checkpoint.WriteOffsets(f.fs, name, all); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *Found) target(tp kafka.TopicPartition) target.Target {
+	return target.Target{Dir: f.places[tp], LogDir: filepath.Dir(f.places[tp]), Topic: tp.Topic, Partition: tp.Partition}
+}
+
+// tieredFolders reads the folders of the tiered topics. If the metadata log does not know a topic, it counts as tiered
+// when the leader epochs of one of its folders begin before the segments.
+func (f *Found) tieredFolders() (map[kafka.TopicPartition]mount.Local, error) {
+	locals, tiered := map[kafka.TopicPartition]mount.Local{}, map[string]bool{}
+	for tp := range f.places {
+		known := f.storedTopic(tp.Topic) != nil
+		if known && !settings.IsTiered(f.stored, tp.Topic) {
+			continue
+		}
+		local, err := mount.ReadLocal(f.fs, f.target(tp))
+		if err != nil && known {
+			return nil, fmt.Errorf("cannot tell which remote segments belong to %s: %w", tp, err)
+		}
+		locals[tp], tiered[tp.Topic] = local, tiered[tp.Topic] || known || local.HasOlder()
+	}
+	maps.DeleteFunc(locals, func(tp kafka.TopicPartition, _ mount.Local) bool { return !tiered[tp.Topic] })
+	return locals, nil
+}
+
+func (f *Found) warnOfNoStore() {
+	tiered := slices.DeleteFunc(settings.TieredTopics(f.stored), func(name string) bool { return !f.has(name) })
+	if len(tiered) == 0 {
+		return
+	}
+	advice := "to serve them too, give the broker's server.properties with --config"
+	if f.storeErr != nil {
+		advice = f.storeErr.Error()
+	}
+	f.log.Warn("topics have tiered storage: records that are only in remote storage are not served, so each "+
+		"partition begins with the first record in its folder", "topics", human.List(tiered), "advice", advice)
+}
+
+func (f *Found) warnOfGaps(tp kafka.TopicPartition, gaps []catalog.Gap) {
+	if len(gaps) > 0 {
+		f.log.Warn("no segment has some offsets, so reading them fails; tidemark log verify checks the bucket",
+			"partition", tp.String(), "first", gaps[0].From, "last", gaps[len(gaps)-1].To-1, "gaps", len(gaps))
+	}
+}
