@@ -112,7 +112,8 @@ const (
 	earliestLocal = -4
 )
 
-func (s Source) offsets(ctx context.Context, partitions []cli.Partition, times ...int64) (all [][]cli.Offset, err error) {
+func (s Source) offsets(ctx context.Context, partitions []cli.Partition, times ...int64,
+) (all [][]cli.Offset, err error) {
 	for _, at := range times {
 		found, err := s.Admin.ListOffsets(ctx, partitions, at)
 		if err != nil {

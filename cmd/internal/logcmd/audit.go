@@ -97,7 +97,8 @@ func (o *options) matchesTopic(name string) bool {
 }
 
 // audit checks the bucket of f, and passes the result to use. With apply, a node's directories stay locked meanwhile.
-func (o *options) audit(ctx context.Context, dirs []string, f auditFlags, apply bool, use func(*audit.Result) error) error {
+func (o *options) audit(ctx context.Context, dirs []string, f auditFlags, apply bool,
+	use func(*audit.Result) error) error {
 	run := func(source audit.Source) error {
 		f.Source, f.Now, f.Progress = source, o.env.Now(), o.bytesProgress
 		result, err := audit.Run(ctx, f.Options)

@@ -3,6 +3,7 @@ package logcmd
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +13,7 @@ import (
 	"tidemark/internal/offline/audit"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/verify"
+	"tidemark/internal/storage/tier"
 )
 
 const repairHelp = `Repair fixes the problems that "tidemark log verify" finds, as far as the data allows. Without
@@ -87,11 +89,24 @@ func (o *options) repair(ctx context.Context, args []string, remote auditFlags, 
 		return err
 	}
 	summary := &repair.Summary{Type: "summary", Applied: apply}
+	var left []verify.Finding
 	if len(dirs) > 0 {
-		summary, err = o.repairDirs(ctx, dirs, apply)
+		summary, err = o.repairDirs(ctx, dirs, apply, func(f verify.Finding) { left = append(left, f) })
 	}
 	if err == nil && remote.Store != nil {
-		err = o.audit(ctx, dirs, remote, apply, func(r *audit.Result) error { return o.repairBucket(ctx, r, summary) })
+		err = o.audit(ctx, dirs, remote, apply, func(r *audit.Result) error {
+			if remote.bootstrap == "" && r.Rebuilds() { // that creates the missing folders of the metadata topic
+				before := len(left)
+				left = slices.DeleteFunc(left, func(f verify.Finding) bool {
+					return f.Topic == tier.MetadataTopic && f.Kind == verify.PartitionMissing
+				})
+				summary.Left -= int64(before - len(left))
+			}
+			return o.repairBucket(ctx, r, summary)
+		})
+	}
+	for _, f := range left {
+		o.reportLeft(f, apply)
 	}
 	if err != nil {
 		return err
@@ -109,7 +124,8 @@ func (o *options) repair(ctx context.Context, args []string, remote auditFlags, 
 	return nil
 }
 
-func (o *options) repairDirs(ctx context.Context, args []string, apply bool) (*repair.Summary, error) {
+func (o *options) repairDirs(ctx context.Context, args []string, apply bool, left func(verify.Finding),
+) (*repair.Summary, error) {
 	targets, settings, err := o.targetsToChange(args)
 	if err != nil {
 		return nil, err
@@ -117,7 +133,7 @@ func (o *options) repairDirs(ctx context.Context, args []string, apply bool) (*r
 	bar := o.startProgress("repair", targets)
 	defer bar.end()
 	return repair.Run(ctx, o.writing(apply), targets, repair.Options{Settings: settings, Apply: apply, Progress: bar.add,
-		Report: o.reportAction, Left: func(f verify.Finding) { o.reportLeft(f, apply) }})
+		Report: o.reportAction, Left: left})
 }
 
 // repairBucket adds its work to s.

@@ -193,7 +193,8 @@ func (o *options) printVerdict(s verdict) {
 	}
 	var parts []string
 	if s.local {
-		parts = append(parts, phrase.Count(int64(s.Partitions), "partition")+", "+phrase.Count(s.Records, "record")+" checked")
+		parts = append(parts, phrase.Count(int64(s.Partitions), "partition")+", "+
+			phrase.Count(s.Records, "record")+" checked")
 	}
 	if s.Remote != nil {
 		parts = append(parts, remoteVerdict(s.Remote))

@@ -139,7 +139,8 @@ func (a *audit) groupRecorded(ctx context.Context) error {
 
 // liesElsewhere reports whether custom metadata puts the objects of a copy under an earlier key prefix.
 func (a *audit) liesElsewhere(s tier.Segment) bool {
-	return s.Custom != nil && !strings.HasPrefix(a.Store.Keys(s).Log, a.Store.Prefix()+objects.PartitionFolder(s.Partition))
+	return s.Custom != nil &&
+		!strings.HasPrefix(a.Store.Keys(s).Log, a.Store.Prefix()+objects.PartitionFolder(s.Partition))
 }
 
 func (a *audit) listElsewhere(ctx context.Context, s tier.Segment) error {

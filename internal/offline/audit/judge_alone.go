@@ -20,7 +20,8 @@ func (j *judgement) judgeAlone(ctx context.Context, hint *catalog.Catalog) error
 		return err
 	}
 	j.Logs = append(j.Logs, p)
-	j.pieces, j.log = p.Pieces, state.Log{Epochs: p.Epochs, Start: p.StartOffset, LocalStart: p.EndOffset, End: p.EndOffset}
+	j.pieces = p.Pieces
+	j.log = state.Log{Epochs: p.Epochs, Start: p.StartOffset, LocalStart: p.EndOffset, End: p.EndOffset}
 	advice := withSource
 	if j.cluster != nil && j.cluster.Partial != "" {
 		advice = j.cluster.Partial
@@ -101,7 +102,7 @@ func (j *judgement) reportHead(c *segmentCopy, hint *catalog.Catalog, advice str
 func (j *judgement) compareCatalog(hint *catalog.Catalog) {
 	listed := state.Lineage(hint.Segments, hint.Epochs, math.MaxInt64)
 	own := j.log.Epochs
-	// A later leader may be Kafka, which deletes without a word in the catalog. And a catalog can be newer than the listing.
+	// A later leader may be Kafka, which does not update the catalog. And a catalog can be newer than the listing.
 	if len(listed) == 0 || len(own) > 0 && own[len(own)-1].Epoch > hint.LeaderEpoch || hint.WrittenMs > j.Now.UnixMilli() {
 		return
 	}

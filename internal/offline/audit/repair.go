@@ -3,6 +3,7 @@ package audit
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"tidemark/internal/human"
 	"tidemark/internal/offline/verify"
@@ -23,6 +24,11 @@ type remedy struct {
 
 // Mendable reports whether [Result.Repair] mends the finding.
 func (f Finding) Mendable() bool { return len(f.remedies) > 0 }
+
+// Rebuilds reports whether [Result.Repair] writes lost records again.
+func (r *Result) Rebuilds() bool {
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Kind == MetadataLost && f.Mendable() })
+}
 
 // Change is one step of a repair.
 type Change struct {

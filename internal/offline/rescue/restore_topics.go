@@ -70,7 +70,7 @@ func (r *restoration) findTopics() error {
 	}
 	slices.SortStableFunc(all, func(a, b *restoredTopic) int { return cmp.Compare(b.writtenMs, a.writtenMs) })
 	for _, t := range all {
-		rival := slices.IndexFunc(r.topics, func(other *restoredTopic) bool { return other.Name == t.Name || other.ID == t.ID })
+		rival := slices.IndexFunc(r.topics, func(o *restoredTopic) bool { return o.Name == t.Name || o.ID == t.ID })
 		switch {
 		case rival >= 0:
 			r.warn("earlier-topic", "topic %s (id %v) is left out, because %v was written later; to restore it instead, "+
@@ -164,17 +164,18 @@ const catalogLag = 10 * time.Minute
 
 // outdated reports whether a broker that writes no catalogs has led the topic since the last one.
 func (t *restoredTopic) outdated() bool {
-	return t.writtenMs > t.hint.WrittenMs+catalogLag.Milliseconds() || slices.ContainsFunc(t.logs, func(l *restoredLog) bool {
-		return l.Catalog != nil && l.LeaderEpoch > l.Catalog.LeaderEpoch
-	})
+	return t.writtenMs > t.hint.WrittenMs+catalogLag.Milliseconds() ||
+		slices.ContainsFunc(t.logs, func(l *restoredLog) bool {
+			return l.Catalog != nil && l.LeaderEpoch > l.Catalog.LeaderEpoch
+		})
 }
 
 // ofOldCluster lists the configs that name brokers or count them.
 var ofOldCluster = []string{"min.insync.replicas", "leader.replication.throttled.replicas",
 	"follower.replication.throttled.replicas"}
 
-// chooseConfigs takes a limit of retention only from an up-to-date catalog or from the user. The default of the new node
-// need not be that of the old cluster.
+// chooseConfigs takes a limit of retention only from an up-to-date catalog or from the user. The default of the new
+// node need not be that of the old cluster.
 func (r *restoration) chooseConfigs(t *restoredTopic) error {
 	t.configs = map[string]string{}
 	why := "its retention was the default of the old brokers"
