@@ -25,7 +25,7 @@ func TestTieredGuide(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Chdir(t.TempDir())
-	ports, store := proc.FreePorts(t, 1), s3test.Rclone(t, t.TempDir())
+	ports, store := proc.FreePorts(t, 2), s3test.Rclone(t, t.TempDir())
 	text := strings.NewReplacer("127.0.0.1:9092", fmt.Sprint("127.0.0.1:", ports[0]), "http://127.0.0.1:9000", store.URL,
 		"=tester", "="+s3test.AccessKey, "=not-a-secret", "="+s3test.SecretKey, "\\\n", "").Replace(string(page))
 	settings := regexp.MustCompile("(?s)```properties\n(.*?)```").FindStringSubmatch(text)[1]
@@ -52,6 +52,7 @@ func TestTieredGuide(t *testing.T) {
 		case args[0] == "kill":
 			stop()
 		case args[len(args)-1] == "&":
+			moveController(t, args[3], ports[1])
 			stop = serveUntilStopped(t, args[:len(args)-1])
 		case args[1] == "kafka-get-offsets":
 			eventually.NoError(t, try)
@@ -60,6 +61,17 @@ func TestTieredGuide(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+	}
+}
+
+// moveController replaces the port that a restore gives the controller, which another test may have.
+func moveController(t *testing.T, file string, port int) {
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = os.WriteFile(file, []byte(strings.ReplaceAll(string(text), ":9093\n", fmt.Sprint(":", port, "\n"))), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
