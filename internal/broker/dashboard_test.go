@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"tidemark/test/certs"
+	"tidemark/test/s3test"
 	"tidemark/test/scraper"
 )
 
@@ -31,6 +32,7 @@ func TestDashboardAndAlertsUseServedMetrics(t *testing.T) {
 	settings["listeners"] = "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0"
 	withTLS := scraper.Get(t, startBroker(t, t.TempDir(), settings).AdminAddress()).Text
 	page += withTLS + scrapeText(startBroker(t, t.TempDir(), bothRoles("127.0.0.1:0")), time.Minute)
+	page += scrapeText(startBroker(t, t.TempDir(), s3test.Fake(t).Properties()), time.Minute)
 
 	dashboard := must(os.ReadFile("../../packaging/monitoring/dashboard.json"))
 	if !json.Valid(dashboard) {

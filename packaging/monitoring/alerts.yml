@@ -167,6 +167,48 @@ groups:
         annotations:
           summary: "{{ $value }} moves to another log directory have stopped"
           description: "The broker's log names the partition and the cause. Repeat the reassignment, or cancel it."
+      - alert: TidemarkRemoteCopyLags
+        expr: min_over_time(tidemark_remote_copy_lag_bytes[30m]) > 0 and deriv(tidemark_remote_copy_lag_bytes[30m]) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "More and more segments wait for their copy, now {{ $value | humanize1024 }}B or more"
+          description: "They stay on the disk until they are copied. tidemark why names a store that fails; otherwise check the network, remote.log.manager.copy.max.bytes.per.second and remote.log.manager.copier.thread.pool.size."
+      - alert: TidemarkRemoteTasksFail
+        expr: tidemark_remote_failing_partitions > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions cannot copy or delete remote segments"
+          description: "tidemark why shows the store's error. Segments without a copy stay on the disk, and can fill it."
+      - alert: TidemarkRemoteReadsFail
+        expr: rate(tidemark_remote_failed_reads_total[5m]) > 0 or sum without (operation) (rate(tidemark_store_errors_total{operation="get"}[5m])) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "Clients cannot read remote records"
+          description: "tidemark why names the object and the store's error. Local records are not affected."
+      - alert: TidemarkRemoteMetadataUnreadable
+        expr: tidemark_remote_metadata_unreadable == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "The broker cannot read __remote_log_metadata"
+          description: "Remote records may be out of reach, and local segments stay. tidemark why says what the topic lacks."
+      - alert: TidemarkRemoteMetadataLost
+        expr: tidemark_remote_metadata_lost_partitions > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "__remote_log_metadata does not list the remote segments of {{ $value }} partitions"
+          description: "tidemark why names the offsets. Rebuild the list from the store with tidemark log repair."
+      - alert: TidemarkRemoteMetadataExpires
+        expr: tidemark_remote_metadata_outliving_topics > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "__remote_log_metadata can expire before the segments that it lists"
+          description: "Set its retention.ms and retention.bytes to -1."
       - alert: TidemarkHangingTransaction
         expr: tidemark_partitions_with_late_transactions > 0
         for: 5m

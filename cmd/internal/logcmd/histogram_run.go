@@ -56,6 +56,9 @@ func (r *histogramRun) eachLog(ctx context.Context, targets []target.Target,
 		}
 		defer reader.Close()
 		log, err := new(timeline.Cache).Open(ctx, reader)
+		if err == nil { // no description says when the first remote segment begins
+			err = log.RefineOne(&log.Placed[0])
+		}
 		if err != nil {
 			return err
 		}
@@ -136,7 +139,7 @@ func (r *histogramRun) count(ctx context.Context, log *timeline.Log) (err error)
 	bars := slices.Clone(r.out.Bars) // a log that fails must add nothing
 	if r.q.exact {
 		err = log.CountInto(ctx, bars, r.reading())
-	} else {
+	} else if err = refine(log, bars); err == nil {
 		r.warnOfTimeless(log)
 		err = log.AddTo(ctx, bars)
 	}
@@ -144,6 +147,14 @@ func (r *histogramRun) count(ctx context.Context, log *timeline.Log) (err error)
 		r.out.Bars, r.out.Outside = bars, r.out.Outside+log.End-log.Start
 	}
 	return err
+}
+
+// refine reads the indexes of the remote segments in the bars, if they are few.
+func refine(log *timeline.Log, bars []timeline.Bar) error {
+	if len(bars) == 0 {
+		return nil
+	}
+	return timeline.Refine([]*timeline.Log{log}, bars[0].From, bars[len(bars)-1].To)
 }
 
 func (r *histogramRun) warnOfTimeless(log *timeline.Log) {

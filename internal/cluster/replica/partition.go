@@ -69,6 +69,8 @@ type Partition struct {
 
 	verifyMu      sync.Mutex // taken after mu; held during transactional appends, because they end verifications
 	verifications verifications
+
+	remoteFailure atomic.Pointer[RemoteFailure]
 }
 
 // State is a partition's part of the cluster metadata.

@@ -145,12 +145,22 @@ func (s TierSettings) windows() quota.Windows {
 	return s.FetchWindows
 }
 
+// RemoteFailure is a read or a look-up that remote storage has failed.
+type RemoteFailure struct {
+	Err  error
+	Time time.Time
+}
+
+// LastRemoteFailure returns the partition's latest one, or nil if there was none.
+func (p *Partition) LastRemoteFailure() *RemoteFailure { return p.remoteFailure.Load() }
+
 // noteFailure counts and logs an error if it is the store's. Such an error names the object.
 func (r *readers) noteFailure(p *Partition, err error) {
 	if !errors.Is(err, segment.ErrRemoteFailed) {
 		return
 	}
 	failures, now := r.counts.Failed.Add(1), time.Now()
+	p.remoteFailure.Store(&RemoteFailure{Err: err, Time: now})
 	r.mu.Lock()
 	if now.Sub(r.warnedSince) >= warningPeriod {
 		r.warned, r.warnedSince = nil, now

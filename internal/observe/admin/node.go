@@ -11,7 +11,7 @@ import (
 	"tidemark/vfs"
 )
 
-// Node holds what the page and /why read. Only StoredTransactionalIDs may be nil.
+// Node holds what the page and /why read. Only Tiers and StoredTransactionalIDs may be nil.
 type Node struct {
 	ID           int32
 	FS           vfs.FS
@@ -24,6 +24,7 @@ type Node struct {
 	CleanerOff   func() bool
 	Settings     func() *config.Node
 	Setup        survey.Setup
+	Tiers        *survey.Storage
 
 	// ReadOnly says that the logs never change: nothing is appended, deleted or compacted.
 	ReadOnly bool

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/observe/survey"
@@ -19,7 +20,7 @@ func (s *pageSource) Partitions(topic string) (out []web.Partition) {
 	if s.node() == nil { // only a controller
 		return nil
 	}
-	image := s.node().Image()
+	image, tasks := s.node().Image(), s.tasks(topic)
 	for _, p := range s.node().Replicas.Partitions() {
 		if p.Topic != topic {
 			continue
@@ -33,6 +34,9 @@ func (s *pageSource) Partitions(topic string) (out []web.Partition) {
 			continue
 		default:
 			one.Log = &log.Reader
+			if tasks != nil && log.Tiered() {
+				one.Task = func() survey.Task { return tasks()[p.ID] }
+			}
 		}
 		if s.node().ReadOnly {
 			one.RetentionNote = "That applies to a broker that runs on this directory. This one is read-only and " +
@@ -42,6 +46,23 @@ func (s *pageSource) Partitions(topic string) (out []web.Partition) {
 	}
 	slices.SortFunc(out, func(a, b web.Partition) int { return int(a.ID - b.ID) })
 	return out
+}
+
+// tasks returns nil without tiered storage. The status covers the whole node, so it is taken once, and only on demand.
+func (s *pageSource) tasks(topic string) func() map[int32]survey.Task {
+	storage := s.node().Tiers
+	if storage == nil {
+		return nil
+	}
+	return sync.OnceValue(func() map[int32]survey.Task {
+		tasks := map[int32]survey.Task{}
+		for _, p := range storage.Tasks.Status().Partitions {
+			if p.ID.Topic == topic && !p.Deleted {
+				tasks[p.ID.Partition] = survey.TaskOf(p)
+			}
+		}
+		return tasks
+	})
 }
 
 func (s *pageSource) Positions(ctx context.Context, topic string) (out []web.Position, _ error) {

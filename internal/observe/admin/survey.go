@@ -31,7 +31,8 @@ func (p *Port) readyBroker() *survey.Broker {
 	if n == nil || !p.o.Health.Ready() {
 		return nil
 	}
-	return &survey.Broker{Replicas: n.Replicas, Groups: n.Groups, Alone: !n.GroupsElsewhere, Standby: n.Standby}
+	return &survey.Broker{Replicas: n.Replicas, Groups: n.Groups, Tiers: n.Tiers, Alone: !n.GroupsElsewhere,
+		Standby: n.Standby}
 }
 
 func (p *Port) state(startedMs int64) survey.State {

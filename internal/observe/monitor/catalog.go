@@ -14,6 +14,7 @@ type section string
 const (
 	ofTraffic      section = "Traffic"
 	ofLogs         section = "Logs and disks"
+	ofTiers        section = "Tiered storage"
 	ofReplication  section = "Replication"
 	ofControllers  section = "Controllers"
 	ofGroups       section = "Groups"

@@ -14,7 +14,7 @@ import (
 var rewrite = flag.Bool("rewrite", false, "write the tables of doc/reference/metrics.md")
 
 // sections has the order of the manual.
-var sections = []section{ofTraffic, ofLogs, ofReplication, ofControllers, ofGroups, ofShares, ofTransactions,
+var sections = []section{ofTraffic, ofLogs, ofTiers, ofReplication, ofControllers, ofGroups, ofShares, ofTransactions,
 	ofRequests, ofConnections, ofSecurity, ofLookups, ofDamage, ofCompaction, ofBroker, ofProcess}
 
 func catalogTables(t *testing.T) string {

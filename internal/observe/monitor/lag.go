@@ -24,7 +24,7 @@ var (
 		"Largest lag of any group.")
 	lagUnmeasured = ofGroups.gauge("tidemark_lag_unmeasured_offsets",
 		"Committed offsets whose lag this scrape could not measure, for lack of time or because no broker "+
-			"answers for the partition.")
+			"answers for the partition. In remote segments, the lag in seconds is only a lower bound.")
 )
 
 // readingTime limits how long each broker reads for the lag of one scrape.

@@ -11,12 +11,13 @@ import (
 )
 
 // Node holds the parts from which a scrape reads the metrics of single directories, topics, partitions and groups.
-// All fields are required.
+// Only Tiers may be nil.
 type Node struct {
 	Dirs          *logdir.Set
 	Replicas      *replica.Manager
 	Groups        *coordinator.Groups
 	Surveyor      *survey.Surveyor // measures lag
+	Tiers         *survey.Storage
 	Clock         func() time.Time
 	MaxTxnTimeout time.Duration // transaction.max.timeout.ms
 }
@@ -43,4 +44,5 @@ func (n *Node) read(ctx context.Context, s *nodeSamples) {
 	n.readTraffic(&s.totals, topics)
 	n.readPartitions(&s.totals, topics, partitions)
 	n.readReplication(&s.totals, partitions)
+	n.readTiers(s)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/observe/survey"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -18,7 +19,8 @@ var (
 	partitionSize = ofLogs.gauge("tidemark_partition_size_bytes",
 		"Size of a partition's .log files. Kafka: Size.", "topic", "partition")
 	partitionSizeRatio = ofLogs.gauge("tidemark_partition_retention_size_ratio",
-		"Size divided by retention.bytes, if that is set. Kafka: RetentionSizeInPercent.", "topic", "partition")
+		"Size in both tiers divided by retention.bytes, if that is set. Kafka: RetentionSizeInPercent.",
+		"topic", "partition")
 	partitionStart = ofLogs.gauge("tidemark_partition_start_offset",
 		"First offset that can be read. Kafka: LogStartOffset.", "topic", "partition")
 	partitionEnd = ofLogs.gauge("tidemark_partition_end_offset",
@@ -79,7 +81,7 @@ func (n *Node) readLog(s *samples, p *replica.Partition, log *commitlog.Log, sum
 		sums.topicBytes[p.Topic] += float64(size)
 		s.add(partitionSize, float64(size), labels...)
 		if limit := log.Config().RetentionBytes; limit > 0 {
-			s.add(partitionSizeRatio, float64(size)/float64(limit), labels...)
+			s.add(partitionSizeRatio, float64(size+survey.OnlyRemoteBytes(&log.Reader))/float64(limit), labels...)
 		}
 	}
 	_, segments := log.Proven()

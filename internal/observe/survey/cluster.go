@@ -88,6 +88,8 @@ type State struct {
 	Unusable []Partition
 	// Served says that a client has produced or fetched here since the start.
 	Served bool
+	// Tiers is nil without tiered storage, and in the answer of an older release.
+	Tiers *Tiers `json:",omitempty"`
 	Setup
 }
 
@@ -116,6 +118,8 @@ type Partition struct {
 
 	Start, Stable, HighWatermark, End int64 `json:",omitempty"`
 	Bytes                             int64 `json:",omitempty"`
+	// RemoteOffsets and RemoteBytes measure the part from Start on that has no local copy. Bytes leaves it out.
+	RemoteOffsets, RemoteBytes int64 `json:",omitempty"`
 	// NewestMs is the largest timestamp of the newest records, or 0.
 	NewestMs int64 `json:",omitempty"`
 	// Rate is the number of offsets per second, by the timestamps of the last minutes.
@@ -135,17 +139,25 @@ type Retention struct {
 	// RetentionMs and RetentionBytes are 0 if they set no limit, also because the cleanup.policy lacks delete.
 	RetentionMs, RetentionBytes int64 `json:",omitempty"`
 	Compacted                   bool  `json:",omitempty"`
+	// Copies says that segments go to remote storage. LocalMs and LocalBytes then limit the local ones, or are 0.
+	Copies              bool  `json:",omitempty"`
+	LocalMs, LocalBytes int64 `json:",omitempty"`
 }
 
 // RetentionOf returns the retention of a log. A limit of 0 becomes 1.
 func RetentionOf(c commitlog.Config) Retention {
-	limit := func(value int64) int64 {
+	limit := func(c *commitlog.Config, value int64) int64 {
 		if value < 0 || !c.CleanupPolicy.Delete() {
 			return 0
 		}
 		return max(value, 1)
 	}
-	return Retention{limit(c.RetentionMs), limit(c.RetentionBytes), c.CleanupPolicy.Compact()}
+	r := Retention{RetentionMs: limit(&c, c.RetentionMs), RetentionBytes: limit(&c, c.RetentionBytes),
+		Compacted: c.CleanupPolicy.Compact(), Copies: c.Copies()}
+	if local := c.Local(); r.Copies {
+		r.LocalMs, r.LocalBytes = limit(local, local.RetentionMs), limit(local, local.RetentionBytes)
+	}
+	return r
 }
 
 // Group is a group of any type with its lag.

@@ -59,6 +59,9 @@ func (r *leaderReader) describe(p *replica.Partition) Partition {
 	out.Start, out.HighWatermark = log.StartOffset(), p.HighWatermark()
 	out.Stable, out.End = log.LastStableOffset(out.HighWatermark), log.EndOffset()
 	out.Retention = RetentionOf(log.Config())
+	if log.Tiered() {
+		out.RemoteOffsets, out.RemoteBytes = max(log.LocalStartOffset()-out.Start, 0), OnlyRemoteBytes(&log.Reader)
+	}
 	out.MinInSync, out.Stragglers = p.State().MinInSyncReplicas, p.Stragglers()
 	segments, _ := log.Outline() // a disk that fails goes offline
 	for _, s := range segments {
@@ -94,15 +97,32 @@ func (r *leaderReader) date(p *Partition, end place, log *commitlog.Log) bool {
 		return false
 	}
 	first, found, err := log.OffsetForTime(sinceMs, p.End, nil)
+	if needsTier(err) {
+		return r.localRate(p, log)
+	}
 	if found && first.Timestamp <= r.now.UnixMilli() { // a record from the future would count for ever
 		p.Rate = float64(p.End-first.Offset) / rateSpan.Seconds()
 	}
 	return err == nil
 }
 
-// timestampAt returns the largest timestamp of the batch that holds an offset, or 0.
+// localRate is for a log whose last minutes begin in remote storage. It takes the pace of the local records.
+func (r *leaderReader) localRate(p *Partition, log *commitlog.Log) bool {
+	local := log.LocalStartOffset()
+	sinceMs := timestampAt(log, local)
+	if ms := r.now.UnixMilli() - sinceMs; sinceMs > 0 && ms >= 1000 && local < p.End {
+		p.Rate = 1000 * float64(p.End-local) / float64(ms)
+	}
+	return p.Rate > 0
+}
+
+// timestampAt returns the largest timestamp of the batch that holds an offset, or 0. That of a remote segment stands
+// for all its batches.
 func timestampAt(log *commitlog.Log, offset int64) int64 {
 	s, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: offset + 1})
+	if needsTier(err) {
+		return remoteLargest(&log.Reader, offset)
+	}
 	if err != nil {
 		return 0
 	}

@@ -38,7 +38,7 @@ func (s *Surveyor) describe(ctx context.Context, b *Broker, q stateQuestion) (de
 	s.addShareStarts(ctx, b, d.Groups)
 	d.Disks, d.Unusable = s.disks(b), unusable(b)
 	d.Served = b.Replicas.Traffic.Produces.Load()+b.Replicas.Traffic.Fetches.Load() > 0
-	d.Led = s.describeLed(ctx, b)
+	d.Led, d.Tiers = s.describeLed(ctx, b), b.Tiers.describe(b.Replicas)
 	return d, nil
 }
 

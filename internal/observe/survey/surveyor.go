@@ -33,6 +33,7 @@ type Options struct {
 type Broker struct {
 	Replicas *replica.Manager
 	Groups   *coordinator.Groups
+	Tiers    *Storage // nil without tiered storage
 	// Alone says that the node is the whole cluster, whichever other nodes its metadata names.
 	Alone bool
 	// Standby says that its groups read its own copies, although those are not in sync.

@@ -69,7 +69,11 @@ func (s *Surveyor) dateBacklog(ctx context.Context, l backlog, allowed *allowanc
 		if l.lag.Undated = !allowed.take(); !l.lag.Undated {
 			var err error
 			r, err = unread.Next(ctx, &l.log.Reader, r.Offset, l.end, s.o.Memory)
-			l.lag.Undated = err != nil
+			if l.lag.Undated = err != nil; needsTier(err) { // the description of the segment gives the least age
+				l.lag.Waiting, l.lag.OldestMs = true, remoteLargest(&l.log.Reader, r.Offset)
+				s.unread.young[l.from] = r
+				return
+			}
 		}
 	}
 	if l.lag.Waiting = r.Found; r.Found && r.Timestamp >= 0 {

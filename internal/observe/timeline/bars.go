@@ -61,7 +61,7 @@ func (l *Log) AddTo(ctx context.Context, bars []Bar) error {
 			continue
 		}
 		some := bars[first:end]
-		if whole := some[0].From <= s.floor && s.To < some[0].To; whole || s.Timeless || budget == 0 {
+		if whole := some[0].From <= s.floor && s.To < some[0].To; whole || s.Timeless || s.Described() || budget == 0 {
 			l.addSegment(some, s, nil)
 			continue
 		}
@@ -88,7 +88,9 @@ func (l *Log) addSegment(bars []Bar, s *Segment, x *indexes) {
 			p = place{exactly(s.NextOffset), exactly(s.SizeBytes)}
 		case ms <= s.floor:
 		case x == nil:
-			p.offset.Most, p.pos.Most = s.NextOffset, s.SizeBytes
+			if p.offset.Most, p.pos.Most = s.NextOffset, s.SizeBytes; s.Described() {
+				p.offset.About, p.pos.About = s.spread(ms)
+			}
 		default:
 			p = x.find(ms, step)
 		}
@@ -147,6 +149,9 @@ func (l *Log) Near(ms, nowMs int64) (int64, error) {
 	for i := range l.Placed {
 		s := &l.Placed[i]
 		if _, to := s.Extent(nowMs); to >= ms && s.SizeBytes > 0 && !s.Timeless {
+			if err := l.RefineOne(s); err != nil {
+				return 0, err
+			}
 			var x indexes
 			x.open(l, s)
 			offset := x.find(ms, 0).offset.Least

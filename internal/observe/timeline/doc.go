@@ -9,4 +9,6 @@
 // bounds hold for this count in every log. How late a record is leaves no trace in an index. Each segment is placed on
 // its own, so one wrong clock cannot move the rest of the log. [Log.CountInto] reads the records instead, and counts
 // each at its own timestamp; a [Tally] does so before the bars are known.
+//
+// Remote segments cost no request: they are placed by their descriptions, until [Refine] reads their indexes.
 package timeline

@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -19,11 +20,32 @@ const blockEntries = 128 // read at a time
 // entries reads an index file that may be missing, preallocated, wrong or changing. It bypasses the caches of the
 // broker, so that a picture of old segments does not evict the descriptors and pages that clients use.
 type entries struct {
-	file  vfs.File // nil if there is none
+	file  indexFile // nil if there is none
 	width int
 	block int // the number of the block in buf, or -1
 	buf   [blockEntries * index.TimeEntrySize]byte
 	err   error // the first one
+}
+
+// indexFile is a vfs.File or a heldFile.
+type indexFile interface {
+	io.ReaderAt
+	io.Closer
+}
+
+func (e *entries) openHeld(data []byte, width int) {
+	e.file, e.width, e.block, e.err = heldFile{bytes.NewReader(data)}, width, -1, nil
+}
+
+func (e *entries) size() (int64, error) {
+	if held, ok := e.file.(heldFile); ok {
+		return held.Size(), nil
+	}
+	info, err := e.file.(vfs.File).Stat()
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
 }
 
 func (e *entries) open(fsys vfs.FS, name string, width int) {
@@ -62,13 +84,13 @@ func (e *entries) count(tooNew func(i int) bool) int {
 	if e.file == nil {
 		return 0
 	}
-	info, err := e.file.Stat()
+	size, err := e.size()
 	if err != nil {
 		e.err = err
 		return 0
 	}
 	unused := func(i int) bool { return slices.Max(e.at(i)) == 0 || tooNew(i) }
-	n := int(info.Size()) / e.width
+	n := int(size) / e.width
 	if n == 0 || !unused(n-1) {
 		return n
 	}
@@ -82,7 +104,12 @@ type indexes struct {
 }
 
 func (x *indexes) open(l *Log, s *Segment) {
-	x.Segment = s
+	if x.Segment = s; s.Remote {
+		held := cmp.Or(s.held, new(heldIndexes))
+		x.offsets.openHeld(held.offsets, index.OffsetEntrySize)
+		x.times.openHeld(held.times, index.TimeEntrySize)
+		return
+	}
 	x.offsets.open(l.FS(), l.path(s.BaseOffset, layout.OffsetIndex), index.OffsetEntrySize)
 	x.times.open(l.FS(), l.path(s.BaseOffset, layout.TimeIndex), index.TimeEntrySize)
 }
@@ -160,6 +187,9 @@ func (l *Log) Neighbours(s *Segment, ms, offset int64) ([]index.TimeEntry, []ind
 	var x indexes
 	var times []index.TimeEntry
 	var offsets []index.OffsetEntry
+	if err := l.RefineOne(s); err != nil {
+		return nil, nil, err
+	}
 	x.open(l, s)
 	for i := max(x.timesBelow(ms+1)-2, 0); i < s.TimeEntries && len(times) < 3; i++ {
 		times = append(times, x.timeEntry(i))

@@ -3,6 +3,7 @@ package timeline
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"sync"
 	"weak"
 
@@ -19,6 +20,11 @@ type Log struct {
 	Placed     []Segment // oldest first; shared with the other users of the Cache
 	Start, End int64     // offsets
 	Bytes      int64
+	// RemoteSegments counts the segments without a local copy, which come first. Bytes includes RemoteBytes.
+	RemoteSegments int
+	RemoteBytes    int64
+	// RemoteErr says why the remote part is unknown. The Log then begins with the local one.
+	RemoteErr error
 
 	cached float64 // the share of the index pages that were in the page cache; -1: unknown
 }
@@ -36,6 +42,8 @@ type Segment struct {
 	Timeless bool  // the indexes show no timestamp
 	NoIndex  bool  // an index file is missing
 	GoesBack bool  // it begins before the previous segment ends
+
+	held *heldIndexes // nil unless the segment is remote and its indexes were read
 }
 
 // skewMs is the disorder that the clocks and buffers of ordinary producers cause.
@@ -56,7 +64,8 @@ func (s *Segment) Extent(nowMs int64) (from, to int64) {
 	return from, max(from, s.ceiling)
 }
 
-// Cache remembers the ends of the indexes between calls of Open. Its zero value is empty, and safe for concurrent use.
+// Cache remembers the ends of the local indexes between calls of Open. Its zero value is empty, and safe for concurrent
+// use.
 type Cache struct {
 	mu       sync.Mutex
 	logs     map[weak.Pointer[commitlog.Reader]][]Segment
@@ -73,6 +82,9 @@ func (c *Cache) get(r *commitlog.Reader) []Segment {
 }
 
 func (c *Cache) put(r *commitlog.Reader, segments []Segment) {
+	if slices.ContainsFunc(segments, isRemote) { // refining changes them, and their neighbours
+		segments = slices.DeleteFunc(slices.Clone(segments), isRemote)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := weak.Make(r)
@@ -82,19 +94,33 @@ func (c *Cache) put(r *commitlog.Reader, segments []Segment) {
 	c.logs[key] = segments
 }
 
-// Open places the segments of a log in time. It reads a few entries of the indexes of each segment that is new or
+func isRemote(s Segment) bool { return s.Remote }
+
+// Open places the segments of a log in time. It reads a few entries of the indexes of each local segment that is new or
 // has changed. If ctx ends, the next call continues the work.
 func (c *Cache) Open(ctx context.Context, r *commitlog.Reader) (*Log, error) {
-	outline, err := r.Outline()
+	return c.OpenTiers(ctx, r, r.Tiers(ctx))
+}
+
+// OpenTiers is Open with tiers of r that have their own context, which ends the later requests of the Log.
+func (c *Cache) OpenTiers(ctx context.Context, r *commitlog.Reader, tiers commitlog.Tiers) (*Log, error) {
+	l := new(Log)
+	if l.Reader, l.RemoteErr = tiers.Reader(); l.RemoteErr != nil {
+		l.Reader = r
+	}
+	outline, err := l.Outline()
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{Reader: r, Placed: make([]Segment, len(outline)), End: outline[len(outline)-1].NextOffset}
-	l.Start = min(r.StartOffset(), l.End)
+	l.Placed, l.End = make([]Segment, len(outline)), outline[len(outline)-1].NextOffset
+	l.Start = min(max(l.StartOffset(), outline[0].BaseOffset), l.End)
 	l.cached = l.indexResidency(outline[:len(outline)-1]) // first, because reading the indexes changes it
 	old, x := c.get(r), new(indexes)
 	for i, o := range outline {
-		l.Bytes += o.SizeBytes
+		if l.Bytes += o.SizeBytes; o.Remote {
+			l.Placed[i].SegmentOutline, l.RemoteSegments, l.RemoteBytes = o, l.RemoteSegments+1, l.RemoteBytes+o.SizeBytes
+			continue
+		}
 		for len(old) > 0 && old[0].BaseOffset < o.BaseOffset {
 			old = old[1:]
 		}
@@ -111,6 +137,7 @@ func (c *Cache) Open(ctx context.Context, r *commitlog.Reader) (*Log, error) {
 			return nil, err
 		}
 	}
+	l.placeDescribed()
 	l.chain()
 	c.put(r, l.Placed)
 	return l, nil
@@ -193,6 +220,9 @@ const sampledSegments = 16
 // indexResidency takes only inactive segments, because the indexes of the active one are mostly holes.
 func (l *Log) indexResidency(inactive []commitlog.SegmentOutline) float64 {
 	var cached, total float64
+	for len(inactive) > 0 && inactive[0].Remote {
+		inactive = inactive[1:]
+	}
 	n := min(len(inactive), sampledSegments)
 	for i := range n {
 		s := inactive[(2*i+1)*len(inactive)/(2*n)]
@@ -210,5 +240,8 @@ func (l *Log) indexResidency(inactive []commitlog.SegmentOutline) float64 {
 
 // Residency estimates the share of a segment's log that is in the page cache. It returns -1 if that is unknown.
 func (l *Log) Residency(s *Segment) float64 {
+	if s.Remote {
+		return -1
+	}
 	return inspect.SampleResidency(l.FS(), l.path(s.BaseOffset, layout.Log), s.SizeBytes)
 }

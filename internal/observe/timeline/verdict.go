@@ -51,6 +51,9 @@ func Measure(logs []*Log, nowMs int64) Lookups {
 			switch {
 			case s.SizeBytes == 0:
 				continue
+			case s.Described():
+				m.LogBytes -= s.SizeBytes
+				continue
 			case s.NoIndex:
 				m.missing++
 				continue

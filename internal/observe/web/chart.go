@@ -26,7 +26,8 @@ type chart struct {
 	Marks      []mark
 	Ticks      []tick
 	Lanes      []lane
-	Partitions int // may be more than the lanes
+	Partitions int  // may be more than the lanes
+	Remote     bool // some segments are
 	Accuracy   accuracy
 }
 
@@ -42,7 +43,7 @@ func (v *view) chart(r readers) *chart {
 	from, to := v.window()
 	c := &chart{InFile: v.inFile(), Exact: v.exact, Step: v.step, Zone: v.format(max(from, 0), "MST"), End: to,
 		Address: v.address(), Flags: v.flags(r), Marks: v.marks(), Ticks: v.ticks(), Lanes: v.lanes(),
-		Partitions: len(v.loaded), Accuracy: v.accuracy()}
+		Partitions: len(v.loaded), Remote: v.remoteBytes > 0, Accuracy: v.accuracy()}
 	c.Bars, c.Grid = v.scaleBars()
 	c.Parameters = v.parameters(keptKeys...)
 	return c

@@ -22,9 +22,12 @@ func (v *view) lookups() *lookups {
 }
 
 func (v *view) measureLookups() timeline.Lookups {
-	var logs []*timeline.Log
+	return timeline.Measure(v.timelines(), v.now.UnixMilli())
+}
+
+func (v *view) timelines() (logs []*timeline.Log) {
 	for _, p := range v.loaded {
 		logs = append(logs, p.timeline)
 	}
-	return timeline.Measure(logs, v.now.UnixMilli())
+	return logs
 }

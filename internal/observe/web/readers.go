@@ -75,8 +75,9 @@ func (v *view) loadReaders(ctx context.Context) (r readers) {
 }
 
 func (v *view) addPosition(ctx context.Context, g *progress, p *loadedPartition, offset int64) {
-	g.deleted += max(p.timeline.Start-offset, 0)
-	offset = max(offset, p.timeline.Start)
+	start := min(p.timeline.Start, p.Log.StartOffset()) // the picture may lack the remote part
+	g.deleted += max(start-offset, 0)
+	offset = max(offset, start)
 	g.unread += max(p.HighWatermark-offset, 0)
 	ms, known := v.nextTimestamp(ctx, p, offset)
 	g.unknown = g.unknown || !known || offset > p.Log.EndOffset()
@@ -86,8 +87,13 @@ func (v *view) addPosition(ctx context.Context, g *progress, p *loadedPartition,
 }
 
 // nextTimestamp returns the timestamp of the next record from offset on, or unset. It skips markers and aborted
-// records, because a group that stands before those has read everything.
+// records, because a group that stands before those has read everything. For a remote segment that is drawn from its
+// description, the page takes the largest timestamp.
 func (v *view) nextTimestamp(ctx context.Context, p *loadedPartition, offset int64) (ms int64, known bool) {
-	r, err := unread.Next(ctx, p.Log, max(offset, p.Log.StartOffset()), p.HighWatermark, v.memory)
+	offset = max(offset, p.Log.StartOffset())
+	if s := p.timeline.Holding(offset); s != nil && s.Described() && !v.inFile() {
+		return s.To, false
+	}
+	r, err := unread.Next(ctx, p.timeline.Reader, offset, p.HighWatermark, v.memory)
 	return max(r.Timestamp, unset), err == nil && (r.Timestamp >= 0 || r.Offset >= p.HighWatermark)
 }

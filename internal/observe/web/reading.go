@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"tidemark/internal/observe/timeline"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
 
@@ -136,6 +138,8 @@ func (r *reading) step(ctx context.Context, partitions []Partition) {
 	if r.matcher != nil {
 		limit = searchStepTime
 	}
+	store, cancelStore := context.WithTimeout(ctx, storeTime)
+	defer cancelStore()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for _, p := range partitions {
@@ -144,11 +148,7 @@ func (r *reading) step(ctx context.Context, partitions []Partition) {
 			continue
 		}
 		at := place{Next: from, Start: p.Log.StartOffset(), End: p.HighWatermark}
-		read := r.readOn
-		if r.Show == showTail {
-			read = r.readNewest
-		}
-		rows, err := read(ctx, p, &at)
+		rows, err := r.readTiers(ctx, store, p, &at)
 		if err != nil {
 			at.Problem = fmt.Sprintf("%s: %v", p.name(), err)
 		}
@@ -189,7 +189,7 @@ func (r *reading) readOn(ctx context.Context, p Partition, at *place) (rows []ro
 	if r.matcher != nil && (!at.finished() || len(rows) > 0) {
 		at.Near, at.Far = r.extent(p)
 	}
-	if errors.Is(err, context.DeadlineExceeded) {
+	if errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, segment.ErrRemoteFailed) {
 		err = nil // Next keeps the place
 	}
 	return rows, err
@@ -247,7 +247,7 @@ func (r *reading) offsetAt(ctx context.Context, p Partition, ms int64) (int64, e
 	if !strays(found.Timestamp) {
 		return found.Offset, nil
 	}
-	log, err := r.cache.Open(ctx, p.Log)
+	log, err := r.cache.Open(ctx, cmp.Or(p.own, p.Log))
 	if err != nil {
 		return 0, err
 	}

@@ -3,6 +3,7 @@ package web
 import (
 	"fmt"
 	"slices"
+	"sort"
 
 	"tidemark/internal/observe/timeline"
 )
@@ -22,7 +23,7 @@ type lane struct {
 
 // block is one segment, or several in a row.
 type block struct {
-	State       string // verified, unverified or damaged
+	State       string // verified, unverified, remote or damaged
 	Text        string
 	Left, Width percent
 	Height      int64   // in percent of the largest segment
@@ -48,8 +49,11 @@ func (v *view) lanes() (lanes []lane) {
 		if len(next.in) < len(v.loaded) && slices.Contains(next.in, p.ID) {
 			one.Doomed = v.x(p.deletion.UpTo + 1)
 		}
-		for some := range slices.Chunk(visible[n], max((len(visible[n])+blocks-1)/blocks, 1)) {
-			one.Blocks = append(one.Blocks, v.block(p, some, largest))
+		remote := sort.Search(len(visible[n]), func(i int) bool { return !visible[n][i].Remote })
+		for _, tier := range [][]*timeline.Segment{visible[n][:remote], visible[n][remote:]} {
+			for some := range slices.Chunk(tier, max((len(visible[n])+blocks-1)/blocks, 1)) {
+				one.Blocks = append(one.Blocks, v.block(p, some, largest))
+			}
 		}
 		lanes = append(lanes, one)
 	}
@@ -62,9 +66,12 @@ func (v *view) block(p *loadedPartition, some []*timeline.Segment, largest int64
 	for _, s := range some {
 		first, last := s.Extent(v.now.UnixMilli())
 		from, to, bytes = min(from, first), max(to, last), bytes+s.SizeBytes
-		if s.Damaged {
+		switch {
+		case s.Damaged || state == "damaged":
 			state = "damaged"
-		} else if !s.Verified && state != "damaged" {
+		case s.Remote:
+			state = "remote"
+		case !s.Verified:
 			state = "unverified"
 		}
 	}

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 
+	"tidemark/internal/observe/survey"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -37,6 +38,10 @@ type Partition struct {
 	Damaged map[int64]bool
 	// RetentionNote qualifies what the page says about retention.
 	RetentionNote string
+	// Task returns the state of copying, which only a leader knows. It is nil for a log that is not tiered.
+	Task func() survey.Task
+
+	own *commitlog.Reader // the log itself, while Log is one step's view of both tiers
 }
 
 // Position is a committed offset.

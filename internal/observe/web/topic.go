@@ -23,6 +23,7 @@ type TopicPage struct {
 	Consumers  *consumers
 	Lookups    *lookups
 	Retention  *retention
+	Tiers      *tiers
 	Partitions *partitionTable
 }
 
@@ -32,13 +33,20 @@ type heading struct {
 	Partition string // its number, if Name is only that of its topic
 
 	Bytes, Offsets, Segments int64
+	RemoteBytes              int64 // the part of Bytes that has no local copy
 	Partitions               int
 	Newest                   string // the time of the newest record, if there is one
 }
 
 // topicPage computes the parts that need the indexes, and shows no record.
 func (v *view) topicPage(ctx context.Context, all []Partition) (*TopicPage, error) {
-	if err := v.load(ctx, all); err != nil {
+	store := ctx
+	if !v.inFile() {
+		var cancel context.CancelFunc
+		store, cancel = context.WithTimeout(ctx, storeTime)
+		defer cancel()
+	}
+	if err := v.load(ctx, store, all); err != nil {
 		return nil, err
 	}
 	readers := v.loadReaders(ctx)
@@ -53,7 +61,7 @@ func (v *view) topicPage(ctx context.Context, all []Partition) (*TopicPage, erro
 	if v.at != unset && len(v.loaded) > 0 {
 		page.Walk = v.walk()
 	}
-	page.Consumers = v.consumers(readers)
+	page.Consumers, page.Tiers = v.consumers(readers), v.tiers()
 	if v.bars != nil {
 		page.Lookups, page.Retention = v.lookups(), v.retention()
 	}
@@ -65,7 +73,7 @@ func (v *view) topicPage(ctx context.Context, all []Partition) (*TopicPage, erro
 
 func (v *view) heading() heading {
 	h := heading{Anchor: v.anchor, Name: link{Text: v.name()}, Bytes: v.bytes, Segments: int64(v.segments),
-		Partitions: len(v.loaded)}
+		RemoteBytes: v.remoteBytes, Partitions: len(v.loaded)}
 	if !v.inFile() && v.partition != unset {
 		h.Name, h.Partition = link{Text: v.topic, Address: v.address("partition", "")}, itoa(v.partition)
 	}

@@ -18,13 +18,14 @@ type topicFacts struct {
 	offsets, newestMs        int64
 	rate                     float64
 	undated                  bool // newestMs and rate may be too small
+	remote                   bool // some records have no local copy
 
 	laggard *survey.Group // the group with the most unread records, or nil
 	lag     survey.Lag    // its lag in the topic
 }
 
 // isSmall reports whether the time picture should count the topic's records.
-func (t topicFacts) isSmall() bool { return t.Bytes <= smallLogBytes && t.unknown == 0 }
+func (t topicFacts) isSmall() bool { return t.Bytes <= smallLogBytes && t.unknown == 0 && !t.remote }
 
 func (c *console) factsOf(topic *metadata.Topic) topicFacts {
 	t := topicFacts{Topic: Topic{Name: topic.Name, Partitions: topic.NumPartitions()}}
@@ -41,6 +42,7 @@ func (c *console) factsOf(topic *metadata.Topic) topicFacts {
 			continue
 		}
 		t.Bytes, t.offsets = t.Bytes+p.log.Bytes, t.offsets+p.log.End-p.log.Start
+		t.remote = t.remote || p.log.RemoteOffsets > 0
 		t.newestMs, t.rate, t.undated = max(t.newestMs, p.log.NewestMs), t.rate+p.log.Rate, t.undated || p.log.Undated
 	}
 	return t

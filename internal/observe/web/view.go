@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"tidemark/internal/observe/timeline"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
 
@@ -22,6 +23,7 @@ type view struct {
 	loaded      []*loadedPartition
 	problems    []string // of the partitions that are not loaded
 	bytes       int64
+	remoteBytes int64 // the part of bytes that has no local copy
 	segments    int
 	first, last int64 // the times of the data; unset if there is none
 	step        int64
@@ -31,6 +33,7 @@ type view struct {
 // loadedPartition is a partition that can be read.
 type loadedPartition struct {
 	Partition
+	tiers    commitlog.Tiers
 	timeline *timeline.Log
 	last     int64 // the newest timestamp that is not in the future, or unset
 	deletion timeline.Deletion
@@ -60,15 +63,15 @@ func (v *view) selected(all []Partition) ([]Partition, error) {
 	return some, nil
 }
 
-// load reads everything that the bars need.
-func (v *view) load(ctx context.Context, all []Partition) error {
+// load reads everything that the bars need. store ends the requests to remote storage, also those of later parts.
+func (v *view) load(ctx, store context.Context, all []Partition) error {
 	some, err := v.selected(all)
 	if err != nil {
 		return err
 	}
 	v.first, v.last = unset, unset
 	for _, p := range some {
-		if err := v.loadPartition(ctx, p); err != nil {
+		if err := v.loadPartition(ctx, store, p); err != nil {
 			v.problems = append(v.problems, fmt.Sprintf("%s cannot be read: %v", p.name(), err))
 		}
 	}
@@ -86,6 +89,7 @@ func (v *view) load(ctx context.Context, all []Partition) error {
 	}
 	v.exact = false
 	v.makeBars()
+	v.refine()
 	for _, p := range v.loaded {
 		if err := p.timeline.AddTo(ctx, v.bars); err != nil {
 			return err
@@ -94,13 +98,20 @@ func (v *view) load(ctx context.Context, all []Partition) error {
 	return nil
 }
 
-func (v *view) loadPartition(ctx context.Context, p Partition) error {
+func (v *view) loadPartition(ctx, store context.Context, p Partition) error {
 	if p.Offline != nil {
 		return p.Offline
 	}
-	log, err := v.cache.Open(ctx, p.Log)
+	tiers := p.Log.Tiers(store)
+	log, err := v.cache.OpenTiers(ctx, p.Log, tiers)
+	if err == nil && v.inFile() { // nobody can zoom in to find where the first remote segment begins
+		err = log.RefineOne(&log.Placed[0])
+	}
 	if err != nil {
 		return err
+	}
+	if log.RemoteErr != nil {
+		v.problems = append(v.problems, fmt.Sprintf("Only the local part of %s is shown: %v", p.name(), log.RemoteErr))
 	}
 	first, last, err := log.Span(v.now.UnixMilli())
 	if err != nil {
@@ -116,8 +127,9 @@ func (v *view) loadPartition(ctx context.Context, p Partition) error {
 		v.first = first
 	}
 	v.last, v.bytes, v.segments = max(v.last, last), v.bytes+log.Bytes, v.segments+len(log.Placed)
+	v.remoteBytes += log.RemoteBytes
 	deletion := log.NextDeletion(log.Config(), p.HighWatermark, v.now.UnixMilli())
-	v.loaded = append(v.loaded, &loadedPartition{p, log, last, deletion})
+	v.loaded = append(v.loaded, &loadedPartition{p, tiers, log, last, deletion})
 	return nil
 }
 

@@ -20,7 +20,7 @@ type walk struct {
 type walkSteps struct {
 	Segments, TimeIndex, OffsetIndex, Log step
 	BatchesDecoded, BytesScanned          int64
-	Blind                                 bool
+	Blind, Remote                         bool
 	Summary                               *summaryStep // nil if the look-up used none
 }
 
@@ -86,12 +86,12 @@ func (v *view) lookUp(p *loadedPartition, w *walk) (err error) {
 		}
 	}
 	var trace commitlog.Trace
-	found, ok, err := p.Log.OffsetForTime(v.at, upTo, &trace)
+	found, ok, err := p.tiers.OffsetForTime(v.at, upTo, &trace)
 	if err != nil || !ok {
 		return err
 	}
 	w.Steps = &walkSteps{BatchesDecoded: int64(trace.BatchesDecoded), BytesScanned: trace.BytesScanned,
-		Blind: trace.Blind, Summary: newSummaryStep(&trace, p.OnlyTidemark)}
+		Blind: trace.Blind, Remote: trace.Remote, Summary: newSummaryStep(&trace, p.OnlyTidemark)}
 	var chosen *timeline.Segment
 	w.Steps.Segments, chosen = v.segmentStep(p.timeline.Placed, trace.SegmentBase)
 	w.Steps.TimeIndex, w.Steps.OffsetIndex, err = v.indexSteps(p, chosen, &trace)
@@ -144,7 +144,7 @@ func (v *view) indexSteps(p *loadedPartition, s *timeline.Segment, trace *commit
 }
 
 func findAborted(p *loadedPartition, offset int64) (*transactionStep, error) {
-	slice, err := p.Log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: p.HighWatermark,
+	slice, err := p.tiers.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: p.HighWatermark,
 		Isolation: commitlog.ReadCommitted})
 	if err != nil {
 		return nil, err

@@ -30,6 +30,8 @@ const (
 // causes is the order of findings of equal severity. The names are documented output.
 var causes = []cause{
 	{"damaged-batch", Consumers, deep, []rule{eachOffset(standsAtDamage), eachReplica(damagedBatch)}},
+	{"missing-object", Consumers, quick, []rule{failedReads(true)}},
+	{"remote-read-fails", Consumers, quick, []rule{failedReads(false), eachNode(failedDownload)}},
 	{"acl", Consumers, quick, []rule{eachIncident(denied)}},
 	{"open-transaction", Consumers, deep, []rule{eachPartition(openTransaction)}},
 	{"record-too-large", Consumers, deep, []rule{eachOffset(standsAtLargeBatch), eachIncident(refetchesLargeBatch)}},
@@ -53,6 +55,9 @@ var causes = []cause{
 	{"evicted-member", Consumers, quick, []rule{eachGroup(evictedMember)}},
 	{"no-offset", Consumers, quick, []rule{eachMember(noOffset)}},
 
+	{"stuck-copy", Disks, quick, []rule{eachTask(stuckCopy)}},
+	{"stuck-remote-deletion", Disks, quick, []rule{eachTask(stuckRemoteDeletion)}},
+	{"remote-metadata-expires", Disks, quick, []rule{remoteMetadataExpires}},
 	{"old-timestamps", Disks, quick, []rule{eachMeasured(oldTimestamps)}},
 	{"future-timestamp", Disks, deep, []rule{eachPartition(futureTimestamp)}},
 	{"uncompacted-offsets", Disks, deep, []rule{eachPartition(uncompactedOffsets)}},
@@ -99,6 +104,8 @@ var symptomOf = map[string][]string{
 	"obsolete-records": {"stuck-cleaner"},
 	"never-rolls":      {"future-timestamp", "unique-keys"},
 	"future-record":    {"future-timestamp"},
+
+	"remote-read-fails": {"remote-metadata-lost"},
 }
 
 // subject identifies a finding.

@@ -72,7 +72,7 @@ func (f *facts) timeLeft(p *survey.Partition, l survey.Lag, reads, arrive float6
 		}
 	}
 	if p.RetentionBytes > 0 && p.Bytes > 0 && arrive > 0 {
-		kept := float64(p.RetentionBytes) / float64(p.Bytes) * float64(p.End-p.Start)
+		kept := float64(p.RetentionBytes) / float64(p.Bytes+p.RemoteBytes) * float64(p.End-p.Start)
 		leftMs = min(leftMs, 1000*(kept-float64(l.Records))/(arrive-reads))
 	}
 	return int64(max(0, min(leftMs, foreverMs)))

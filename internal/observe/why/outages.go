@@ -18,6 +18,8 @@ var outages = []cause{
 	{"full-disk", Disks, quick, []rule{fullDisks}},
 	{"offline-partition", Consumers, quick, []rule{offlinePartitions}},
 	{"too-few-replicas", Consumers, quick, []rule{tooFewReplicas}},
+	{"remote-metadata-lost", Consumers, quick, []rule{eachTask(remoteMetadataLost)}},
+	{"remote-metadata-unreadable", Cluster, quick, []rule{eachNode(remoteMetadataUnreadable)}},
 	{"writes-wait", Cluster, quick, []rule{eachNode(writesWait)}},
 	{"under-replicated", Cluster, quick, []rule{eachNode(underReplicated)}},
 	{"slow-reassignment", Cluster, quick, []rule{eachNode(slowReassignment)}},

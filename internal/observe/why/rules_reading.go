@@ -195,8 +195,9 @@ func offsetsExpired(f *facts, g *group.Status, r group.Removal) *Finding {
 			resetAdvice(g, r.Topic), r.Offset, r.Partition).at(r.Topic, -1)
 }
 
-func offsetDeleted(_ *facts, g *group.Status, c group.Committed, p *partition) *Finding {
-	if c.Offset >= p.Start || p.tiered {
+// offsetDeleted leaves out a tiered log in a directory, which may show only the start of its local part.
+func offsetDeleted(f *facts, g *group.Status, c group.Committed, p *partition) *Finding {
+	if c.Offset >= p.Start || p.tiered && (f.survey == nil || f.readOnly) {
 		return nil
 	}
 	severity := Error

@@ -81,14 +81,15 @@ func writesWait(f *facts, n *node) *Finding {
 // uncopied estimates what a follower lacks of some partitions, and the bytes per second by which those grow.
 func uncopied(follower int32, all []*placed) (bytes int64, growth float64) {
 	for _, p := range all {
-		if p.led == nil || p.led.End <= p.led.Start {
+		if p.led == nil || p.led.End <= p.led.Start+p.led.RemoteOffsets {
 			continue
 		}
-		perOffset := float64(p.led.Bytes) / float64(p.led.End-p.led.Start)
+		start := p.led.Start + p.led.RemoteOffsets // a follower leaves out what is only remote
+		perOffset := float64(p.led.Bytes) / float64(p.led.End-start)
 		growth += p.led.Rate * perOffset
 		for _, s := range p.led.Stragglers {
 			if s.ID == follower {
-				bytes += int64(float64(max(p.led.End-max(s.End, p.led.Start), 0)) * perOffset)
+				bytes += int64(float64(max(p.led.End-max(s.End, start), 0)) * perOffset)
 			}
 		}
 	}

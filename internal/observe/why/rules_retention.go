@@ -48,8 +48,10 @@ func futureTimestamp(f *facts, p *partition) *Finding {
 func noRetention(f *facts, all []*partition) *Finding {
 	p, setting := all[0], "neither retention.ms nor retention.bytes limits it"
 	switch policy := p.config.CleanupPolicy; {
-	case policy.Compact() || p.tiered || p.Topic == kafka.OffsetsTopic:
+	case policy.Compact() || p.Topic == kafka.OffsetsTopic:
 		return nil
+	case p.config.Copies():
+		return noLocalRetention(f, all)
 	case p.Topic == kafka.ShareStateTopic: // its coordinator prunes it, and a retention would lose state
 		return nil
 	case !policy.Delete():
@@ -64,6 +66,16 @@ func noRetention(f *facts, all []*partition) *Finding {
 	return f.wasted(bytes, "Topic %s holds %s and never shrinks because %s.", p.Topic, size(bytes), setting).
 		advise("Unless it is an archive, give it cleanup.policy=delete and a retention.ms with kafka-configs --alter; " +
 			"that deletes all older records.").chosen()
+}
+
+func noLocalRetention(f *facts, all []*partition) *Finding {
+	local, bytes := all[0].config.Local(), bytesOf(all)
+	if local.RetentionMs >= 0 && local.RetentionMs < foreverMs || local.RetentionBytes >= 0 || bytes == 0 {
+		return nil
+	}
+	return f.wasted(bytes, "Topic %s is tiered, but keeps all its %s on the disk too, because neither local.retention.ms "+
+		"nor local.retention.bytes limits it.", all[0].Topic, size(bytes)).
+		advise("Set one of them with kafka-configs --alter; that deletes only local segments that have a copy.").chosen()
 }
 
 func bytesOf(all []*partition) (bytes int64) {

@@ -48,6 +48,13 @@ func (f *facts) fullDisk(d *survey.Disk, where string) *Finding {
 	}
 	advice := "Enlarge the disk, move partitions with kafka-reassign-partitions, or lower retention.ms or " +
 		"retention.bytes of those topics with kafka-configs --alter, which deletes their oldest records."
+	for topic := range d.TopicBytes {
+		if r := f.retentionOf(topic); r != nil && r.Copies {
+			advice = "For tiered topics, lower local.retention.ms or local.retention.bytes, which deletes only segments " +
+				"that have a copy. " + advice
+			break
+		}
+	}
 	if logBytes < (d.TotalBytes-d.FreeBytes)/2 {
 		advice = "Most of the disk holds other files than these logs; du shows which. " + advice
 	}
@@ -72,9 +79,8 @@ func (f *facts) largestTopics(d *survey.Disk) string {
 	return ": " + strings.Join(parts, "; ")
 }
 
-// limitsOf describes the retention of a topic in parentheses, or returns "" if it is unknown.
-func (f *facts) limitsOf(topic string) string {
-	var r *survey.Retention
+// retentionOf returns the retention of a topic, or nil if it is unknown.
+func (f *facts) retentionOf(topic string) (r *survey.Retention) {
 	if all := f.topics[topic]; len(all) > 0 {
 		r = new(survey.RetentionOf(all[0].config))
 	}
@@ -84,8 +90,16 @@ func (f *facts) limitsOf(topic string) string {
 			r = &p.Retention
 		}
 	}
+	return r
+}
+
+// limitsOf describes the retention of a topic in parentheses, or returns "" if it is unknown.
+func (f *facts) limitsOf(topic string) string {
+	r := f.retentionOf(topic)
 	if r == nil {
 		return ""
+	} else if r.Copies {
+		return " (" + f.tierLimits(topic, r) + ")"
 	}
 	var limits []string
 	if r.RetentionMs > 0 {

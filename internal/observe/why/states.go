@@ -111,18 +111,24 @@ func (f *facts) topicState(name string) string {
 	if len(all) < count {
 		text += fmt.Sprintf(", of which %d could be examined,", len(all))
 	}
-	var bytes, newestMs int64
+	var bytes, remoteBytes, newestMs int64
 	for _, p := range all {
-		bytes, newestMs = bytes+p.Bytes, max(newestMs, p.NewestMs)
+		bytes, remoteBytes, newestMs = bytes+p.Bytes, remoteBytes+p.RemoteBytes, max(newestMs, p.NewestMs)
 	}
 	text += " and holds " + size(bytes)
 	if p := largest(all); p != nil {
 		text += fmt.Sprintf(", %s of it in partition %d", size(p.Bytes), p.Partition)
 	}
+	if remoteBytes > 0 {
+		text += ", and " + size(remoteBytes) + " more in remote storage"
+	}
 	if newestMs > f.nowMs+minuteMs {
 		text += "; its newest record is dated " + phrase.Span(newestMs-f.nowMs) + " ahead"
 	} else if newestMs > 0 {
 		text += "; its newest record is " + phrase.Span(max(f.nowMs-newestMs, 0)) + " old"
+	}
+	if all[0].Copies {
+		text += ". It is tiered, and its segments stay local " + localLimits(&all[0].Retention)
 	}
 	return text + ". " + f.describeEmpty(all) + f.describeRetention(name, all[0].Retention) + f.describeReaders(name) +
 		f.missingReaders()

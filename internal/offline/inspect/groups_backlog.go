@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"errors"
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/batchlog"
@@ -37,6 +38,9 @@ func backlogOf(ctx context.Context, log *commitlog.Reader, offsets []int64, m re
 		if err == nil && r.Offset < b.End {
 			next.BatchBytes, next.Damaged, err = checkBatchAt(log, r.Offset)
 		}
+		if needsTier(err) {
+			err = nil // a record waits there, of which nothing more is known
+		}
 		if err != nil && !rawlog.IsDamage(err) {
 			return b, err
 		}
@@ -45,6 +49,11 @@ func backlogOf(ctx context.Context, log *commitlog.Reader, offsets []int64, m re
 		}
 	}
 	return b, nil
+}
+
+// needsTier reports whether the log of a running broker has declined a call because it would have to ask a store.
+func needsTier(err error) bool {
+	return errors.Is(err, commitlog.ErrRemote) || errors.Is(err, commitlog.ErrTierUnknown)
 }
 
 // checkBatchAt verifies the checksum itself, because a log does not notice damage that is newer than its seal.

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,7 +25,7 @@ type Profile struct {
 	SizeBytes int64
 	Samples   []SegmentSample // newest first
 	Keys      KeySample       `json:",omitzero"` // of a compacted log
-	// FirstMs is the timestamp of the first record, or -1.
+	// FirstMs is the timestamp of the first record, or -1, also if that is remote.
 	FirstMs int64
 	// LatestMs is ProfileOptions.WrittenMs, or a later timestamp of the log that is not in the future.
 	LatestMs int64
@@ -84,7 +85,7 @@ func ReadProfile(ctx context.Context, fsys vfs.FS, t target.Target, o ProfileOpt
 	}
 	p.listFiles()
 	for _, step := range []func() error{p.sample, p.sampleKeys, p.findTimes, p.findOpenTxn, p.findUnsummarized} {
-		if err := step(); err != nil && !rawlog.IsDamage(err) {
+		if err := step(); err != nil && !rawlog.IsDamage(err) && !needsTier(err) {
 			return nil, err
 		}
 	}
@@ -179,10 +180,11 @@ func (p *profiler) findTimes() error {
 		}
 	}
 	first, ok, err := p.log.OffsetForTime(0, p.End, nil)
-	if !ok {
+	if ok {
+		p.FirstMs = first.Timestamp
+	} else if !needsTier(err) {
 		return err
 	}
-	p.FirstMs = first.Timestamp
 	future, ok, err := p.log.OffsetForTime(p.o.NowMs+time.Hour.Milliseconds()+1, p.End, nil) // as human.InFuture
 	if ok {
 		p.Future = &future
@@ -195,7 +197,9 @@ func (p *profiler) findTimes() error {
 
 func (p *profiler) bytesSince(ms int64) (int64, error) {
 	found, ok, err := p.log.OffsetForTime(ms, p.End, nil)
-	if !ok {
+	if errors.Is(err, commitlog.ErrRemote) {
+		return p.SizeBytes, nil
+	} else if !ok {
 		return 0, err
 	}
 	at, err := p.log.Read(found.Offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: p.End})

@@ -1,0 +1,279 @@
+package broker
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/observe/why"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/bucket"
+	"tidemark/test/eventually"
+	"tidemark/test/s3test"
+	"tidemark/test/tiertest"
+)
+
+// watchedTiers is a broker whose topic "a" has a record for each of the last hours, in a segment of its own. Only the
+// newest is local.
+type watchedTiers struct {
+	*Broker
+	t     *testing.T
+	store *s3test.Server
+	now   time.Time
+}
+
+const watchedHours = 24
+
+func watchedTierSettings(store *s3test.Server) map[string]string {
+	props := store.Properties()
+	maps.Copy(props, map[string]string{"offsets.topic.num.partitions": "1", "log.initial.task.delay.ms": "0",
+		"log.retention.check.interval.ms": "20", "remote.log.manager.task.interval.ms": "20",
+		"remote.log.manager.task.retry.backoff.ms": "10", "remote.log.manager.task.retry.backoff.max.ms": "20",
+		"rlmm.config.remote.log.metadata.topic.num.partitions":     "1",
+		"rlmm.config.remote.log.metadata.topic.replication.factor": "1",
+		"rlmm.config.remote.log.metadata.topic.min.isr":            "1"})
+	return props
+}
+
+func startWatchedTiers(t *testing.T, more map[string]string) *watchedTiers {
+	t.Parallel()
+	w := &watchedTiers{t: t, store: s3test.Fake(t), now: time.Now()}
+	props := watchedTierSettings(w.store)
+	maps.Copy(props, more)
+	w.Broker = startBroker(t, t.TempDir(), props)
+	c := client(t, w.Broker)
+	must(kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, map[string]*string{"remote.storage.enable": new("true"),
+		"segment.ms": new("60000"), "retention.ms": new("-1"), "local.retention.ms": new("1800000")}, "a"))
+	for hours := watchedHours; hours >= 0; hours-- {
+		w.produce(c, time.Duration(-hours)*time.Hour)
+	}
+	return w
+}
+
+func (w *watchedTiers) produce(c *kgo.Client, after time.Duration) {
+	must(0, c.ProduceSync(w.t.Context(), &kgo.Record{Topic: "a", Timestamp: w.now.Add(after),
+		Value: fmt.Appendf(nil, "age %d h.", -after/time.Hour)}).FirstErr())
+}
+
+func (w *watchedTiers) awaitSample(series string, want float64) {
+	w.t.Helper()
+	eventually.NoError(w.t, func() error {
+		if got, ok := scrape(w.t, w.Broker)[series]; !ok || got != want {
+			return fmt.Errorf("%s is %v (present: %t), want %v", series, got, ok, want)
+		}
+		return nil
+	})
+}
+
+func (w *watchedTiers) awaitRemote() {
+	w.t.Helper()
+	w.awaitSample("remote_segments", watchedHours)
+	w.awaitSample(`partition_segments{topic="a",partition="0"}`, 1)
+}
+
+func (w *watchedTiers) get(path string) string {
+	w.t.Helper()
+	request := must(http.NewRequestWithContext(w.t.Context(), http.MethodGet, "http://"+w.AdminAddress()+path, nil))
+	response := must(http.DefaultClient.Do(request))
+	defer response.Body.Close()
+	body := string(must(io.ReadAll(response.Body)))
+	if response.StatusCode != http.StatusOK {
+		w.t.Fatalf("%s: %s\n%s", path, response.Status, body)
+	}
+	return body
+}
+
+// page returns the number of downloads that a page has caused. It must have all the parts, except those after a "!".
+func (w *watchedTiers) page(query string, parts ...string) int64 {
+	w.t.Helper()
+	before := w.base.tiers.Stats.Get.Requests.Load()
+	body := w.get("/?topic=a" + query)
+	_, body, _ = strings.Cut(body, "<h1")
+	for _, part := range parts {
+		if text, absent := strings.CutPrefix(part, "!"); strings.Contains(body, text) == absent {
+			w.t.Errorf("the page %q is wrong about %q", query, part)
+		}
+	}
+	return w.base.tiers.Stats.Get.Requests.Load() - before
+}
+
+func (w *watchedTiers) ago(hours time.Duration) int64 {
+	return w.now.Add(-hours * time.Hour).UnixMilli()
+}
+
+func (w *watchedTiers) why(query string) (r why.Report) {
+	w.t.Helper()
+	must(0, json.Unmarshal([]byte(w.get("/why?for=1ms&"+query)), &r))
+	return r
+}
+
+func (w *watchedTiers) awaitCause(cause, severity string, parts ...string) {
+	w.t.Helper()
+	eventually.NoError(w.t, func() error {
+		r := w.why("all=true")
+	next:
+		for _, f := range r.Findings {
+			text := f.Sentence + " " + f.Advice
+			for _, part := range parts {
+				if !strings.Contains(text, part) {
+					continue next
+				}
+			}
+			if f.Cause == cause && f.Severity == severity && len(r.Gaps) == 0 && !strings.Contains(text, "%!") {
+				w.t.Log(text)
+				return nil
+			}
+		}
+		return fmt.Errorf("no %s %s with %q in %+v", severity, cause, parts, r)
+	})
+}
+
+// consumeInVain lets a consumer ask for the first record of a topic until the test ends.
+func (w *watchedTiers) consumeInVain(topic string) {
+	client(w.t, w.Broker, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+}
+
+func TestPageAsksTheStoreOnlyForDetails(t *testing.T) {
+	w := startWatchedTiers(t, nil)
+	w.awaitRemote()
+	commitOffset(t, client(t, w.Broker), "g", 2)
+	if n := w.page("", "25 offsets", "of it only remote", "only remote, in 24 segments", `class="block remote"`,
+		"spread evenly", "lags by at least 22", "!deleted unread", "!card error"); n != 0 {
+		t.Errorf("the whole picture took %d requests", n)
+	}
+	if n := w.page(fmt.Sprintf("&from=%d&to=%d", w.ago(23), w.ago(1)), "spread evenly"); n != 0 {
+		t.Errorf("a wide span took %d requests", n)
+	}
+	// The span touches four segments. Each has a manifest and two indexes.
+	if n := w.page(fmt.Sprintf("&from=%d&to=%d", w.ago(12)+60_000, w.ago(9)+60_000), "!spread evenly",
+		"!card error"); n == 0 || n > 3*5 {
+		t.Errorf("a narrow span took %d requests", n)
+	}
+	w.page(fmt.Sprintf("&at=%d", w.ago(20)), "It lies in remote storage", "!look-up failed")
+	w.page(fmt.Sprintf("&at=%d&show=records", w.ago(2)), "age 2 h.", "age 0 h.", "!age 3 h.", "!left out")
+	w.page("&exact=1", "Each record was read", "!card error")
+}
+
+func TestPageShowsTheLocalPartWhileTheStoreFails(t *testing.T) {
+	w := startWatchedTiers(t, nil)
+	w.awaitRemote()
+	w.store.Set(s3test.Fault{Fail: true})
+	w.page(fmt.Sprintf("&from=%d&to=%d", w.ago(3), w.ago(-1)), "drawn without their indexes", "Segment 24:",
+		`class="block remote"`)
+	w.page(fmt.Sprintf("&at=%d&show=records", w.ago(5)), "look-up failed", "remote records are left out", "age 0 h.")
+}
+
+func TestWhyAndMetricsKnowBothTiersWithoutTheStore(t *testing.T) {
+	w := startWatchedTiers(t, nil)
+	w.awaitRemote()
+	commitOffset(t, client(t, w.Broker), "g", 2)
+	w.store.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpGet}, Hang: true})
+	r := w.why("topic=a")
+	for _, f := range r.Findings {
+		if f.Severity != why.Note || f.Cause == "offset-deleted" {
+			t.Errorf("a sound topic has %+v", f)
+		}
+	}
+	if len(r.Gaps) > 0 || len(r.States) != 1 || !strings.Contains(r.States[0].Sentence, "more in remote storage") {
+		t.Errorf("got %+v", r.Summary)
+	}
+	checkLag(t, w.Broker, "g", 23, 22)
+	checkSamples(t, w.Broker, samples{`store_requests_total{operation="put"}`: positive, "remote_copy_lag_bytes": 0,
+		`store_bytes_total{operation="put"}`: positive, "remote_copied_bytes_total": positive,
+		`topic_remote_segments{topic="a"}`: watchedHours, "remote_metadata_unreadable": 0})
+	if n := w.store.Hits(); n > 0 {
+		t.Errorf("%d requests went to the store", n)
+	}
+
+	var offsets kadm.Offsets
+	offsets.AddOffset("a", 0, 5, -1)
+	must(kadm.NewClient(client(t, w.Broker)).DeleteRecords(t.Context(), offsets))
+	w.awaitCause("offset-deleted", why.Error, "before offset 5")
+}
+
+func TestUploadsAndTheirFailuresAreShown(t *testing.T) {
+	w := startWatchedTiers(t, nil)
+	w.awaitRemote()
+	w.store.Set(s3test.Fault{Hang: true})
+	w.produce(client(t, w.Broker), 2*time.Minute)
+	w.awaitSample("remote_uploads", 1)
+	if _, ok := scrape(t, w.Broker)[`remote_upload_ratio{topic="a",partition="0"}`]; !ok {
+		t.Error("the progress of the upload is not served")
+	}
+	w.page("", "Uploading segment 24 of a-0", "to be copied, in 1 segment")
+	w.awaitCause("stuck-copy", why.Note, "upload of segment 24")
+
+	w.store.Set(s3test.Fault{Fail: true})
+	w.awaitCause("stuck-copy", why.Warning, "a-0", s3test.Bucket, "in 1 segment")
+	w.page("", "a-0 cannot be copied")
+	checkSamples(t, w.Broker, samples{"remote_failing_partitions": 1, "remote_copy_lag_segments": 1,
+		"remote_failed_copies_total": positive, `store_errors_total{operation="put"}`: positive})
+
+	w.store.Heal()
+	w.awaitSample("remote_copy_lag_segments", 0)
+	w.awaitSample("remote_failing_partitions", 0)
+}
+
+func TestWhyFindsFailingReads(t *testing.T) {
+	w := startWatchedTiers(t, map[string]string{"remote.fetch.max.wait.ms": "60000"})
+	w.awaitRemote()
+	w.store.Set(s3test.Fault{Fail: true})
+	w.consumeInVain("a")
+	w.awaitCause("remote-read-fails", why.Error, "a-0", s3test.Bucket)
+}
+
+func TestWhyFindsAMetadataTopicThatExpires(t *testing.T) {
+	w := startWatchedTiers(t, map[string]string{"rlmm.config.remote.log.metadata.topic.retention.ms": "86400000"})
+	w.awaitCause("remote-metadata-expires", why.Warning, "remote segments of a,")
+	w.awaitSample("remote_metadata_outliving_topics", 1)
+}
+
+func TestWhyFindsAMetadataTopicThatCannotBeCreated(t *testing.T) {
+	w := startWatchedTiers(t, map[string]string{"rlmm.config.remote.log.metadata.topic.replication.factor": "3"})
+	w.awaitCause("remote-metadata-unreadable", why.Warning, "topic.replication.factor")
+	w.awaitSample("remote_metadata_unreadable", 1)
+}
+
+func TestWhyFindsLostRemoteMetadata(t *testing.T) {
+	w := startWatchedTiers(t, nil)
+	w.awaitRemote()
+	var all kadm.Offsets
+	all.AddOffset(tier.MetadataTopic, 0, -1, -1)
+	must(0, must(kadm.NewClient(client(t, w.Broker)).DeleteRecords(t.Context(), all)).Error())
+	dir := w.base.config().LogDirs[0]
+	stopBroker(t, w.Broker)
+	w.Broker = startBroker(t, dir, watchedTierSettings(w.store))
+	w.awaitCause("remote-metadata-lost", why.Error, "Offsets 0 to 23 of a-0", "tidemark log repair --config")
+	w.awaitSample("remote_metadata_lost_partitions", 1)
+	w.page("", "Only the local part of a-0 is shown", "Segment 24:")
+	w.page("&partition=0&offset=3&show=records", "remote records are left out", "age 0 h.")
+}
+
+func TestWhyNamesAMissingObjectOfKafka(t *testing.T) {
+	t.Parallel()
+	g := tiertest.CopyGolden(t)
+	for _, name := range must(filepath.Glob(filepath.Join(g.Root, "kafka", "orders-*", "0", "00000000000000000000-*.log"))) {
+		must(0, os.Remove(name))
+	}
+	w := &watchedTiers{t: t, Broker: startBroker(t, g.Dir, g.Properties)}
+	w.consumeInVain("orders")
+	w.awaitCause("missing-object", why.Error, "orders-0", "00000000000000000000-")
+}
+
+func TestBrokerWithoutTiersServesNoneOfTheirMetrics(t *testing.T) {
+	t.Parallel()
+	page := scrapeText(startWatched(t, t.TempDir(), nil), time.Minute)
+	if strings.Contains(page, "tidemark_remote_") || strings.Contains(page, "tidemark_store_") {
+		t.Error("metrics of tiered storage are served")
+	}
+}

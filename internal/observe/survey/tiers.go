@@ -1,0 +1,157 @@
+package survey
+
+import (
+	"errors"
+	"slices"
+	"sort"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/cluster/tiering"
+	"tidemark/internal/cluster/tierlog"
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/segment"
+	"tidemark/internal/storage/tier/bucket"
+)
+
+// Storage holds the parts of a broker's tiered storage. Looking at them asks no store.
+type Storage struct {
+	Stats   *bucket.Stats
+	Journal *tierlog.Journal
+	Tasks   *tiering.Manager
+}
+
+// MetadataProblem returns why the metadata topic cannot be read, or nil. Its absence is no problem until a partition
+// needs it.
+func (s *Storage) MetadataProblem(status *tiering.Status) error {
+	err := s.Journal.Problem()
+	if errors.Is(err, tierlog.ErrNoTopic) && len(status.Partitions) == 0 {
+		return nil
+	}
+	return err
+}
+
+// Tiers is what a broker says of its tiered storage.
+type Tiers struct {
+	// MetadataProblem says why the metadata topic cannot be read, or is "".
+	MetadataProblem string `json:",omitempty"`
+	// Outliving names the topics that keep their records longer than the metadata topic does.
+	Outliving []string `json:",omitempty"`
+	// Download is the last call to the store, if that was a download and has failed.
+	Download Failure `json:",omitzero"`
+	// Tasks holds the led partitions that have work to do, or a trouble.
+	Tasks []Task `json:",omitempty"`
+	// Reads holds the last failed read of each replica that has had one.
+	Reads []FailedRead `json:",omitempty"`
+}
+
+// Task is the state of copying and deleting in one partition.
+type Task struct {
+	kafka.TopicPartition
+	Unknown bool `json:",omitempty"` // its metadata is not read, so the sizes are too low
+	// These count the inactive local segments that wait for a copy, and the remote ones that wait for their deletion.
+	UncopiedSegments, UncopiedBytes   int64   `json:",omitempty"`
+	CondemnedSegments, CondemnedBytes int64   `json:",omitempty"`
+	Copy, Delete                      Failure `json:",omitzero"`
+	Upload                            Upload  `json:",omitzero"`
+	// The offsets [LostFrom, LostTo) are neither local nor in the metadata topic.
+	LostFrom, LostTo int64 `json:",omitempty"`
+}
+
+// Failure is an error of tiered storage. The zero value means none.
+type Failure struct {
+	Text string
+	AtMs int64 // of a task, the time of the first failure since its last success
+}
+
+// Upload is the running upload of a segment. The zero value means none.
+type Upload struct{ StartOffset, DoneBytes, SizeBytes, SinceMs int64 }
+
+// FailedRead is a read or a look-up that remote storage has failed.
+type FailedRead struct {
+	kafka.TopicPartition
+	Failure
+	Missing bool `json:",omitempty"` // the store has answered that there is no such object
+}
+
+// TaskOf converts the status of a partition.
+func TaskOf(p tiering.PartitionStatus) Task {
+	failure := func(f tiering.Failure) Failure {
+		if f.Err == nil {
+			return Failure{}
+		}
+		return Failure{f.Err.Error(), f.Since.UnixMilli()}
+	}
+	t := Task{TopicPartition: kafka.TopicPartition{Topic: p.ID.Topic, Partition: p.ID.Partition}, Unknown: !p.Loaded,
+		UncopiedSegments: int64(p.Uncopied.Segments), UncopiedBytes: p.Uncopied.Bytes, Copy: failure(p.Copy),
+		CondemnedSegments: int64(p.Condemned.Segments), CondemnedBytes: p.Condemned.Bytes, Delete: failure(p.Delete)}
+	if u := p.Upload; u != nil {
+		t.Upload = Upload{u.StartOffset, min(u.DoneBytes, u.SizeBytes), u.SizeBytes, u.Since.UnixMilli()}
+	}
+	if p.Lost != nil {
+		t.LostFrom, t.LostTo = p.Lost.From, p.Lost.To
+	}
+	return t
+}
+
+func (s *Storage) describe(replicas *replica.Manager) *Tiers {
+	if s == nil {
+		return nil
+	}
+	status := s.Tasks.Status()
+	t := &Tiers{Outliving: status.Outliving}
+	if err := s.MetadataProblem(&status); err != nil {
+		t.MetadataProblem = err.Error()
+	}
+	if f := s.Stats.LastFailure(); f != nil && f.Time.After(s.Stats.LastSuccess()) {
+		if call, ok := errors.AsType[*bucket.Error](f.Err); ok && call.Op == bucket.OpGet {
+			t.Download = Failure{f.Err.Error(), f.Time.UnixMilli()}
+		}
+	}
+	for _, p := range status.Partitions {
+		if task := TaskOf(p); task != (Task{TopicPartition: task.TopicPartition}) {
+			t.Tasks = append(t.Tasks, task)
+		}
+	}
+	for _, p := range replicas.Partitions() {
+		if f := p.LastRemoteFailure(); f != nil {
+			t.Reads = append(t.Reads,
+				FailedRead{p.Name(), Failure{f.Err.Error(), f.Time.UnixMilli()}, errors.Is(f.Err, bucket.ErrNotFound)})
+		}
+	}
+	return t
+}
+
+// onlyRemote returns the segments of a log that have no local copy. There are none while its metadata is unknown.
+func onlyRemote(log *commitlog.Reader) []segment.Remote {
+	start, local := log.StartOffset(), log.LocalStartOffset()
+	if start >= local {
+		return nil
+	}
+	copied, _ := log.Copied()
+	all := copied.Segments
+	all = all[sort.Search(len(all), func(i int) bool { return all[i].Next > start }):]
+	return all[:sort.Search(len(all), func(i int) bool { return all[i].Base >= local })]
+}
+
+// OnlyRemoteBytes returns the size of the segments of a log that have no local copy, as far as they are known.
+func OnlyRemoteBytes(log *commitlog.Reader) (bytes int64) {
+	for _, s := range onlyRemote(log) {
+		bytes += s.SizeBytes
+	}
+	return bytes
+}
+
+// remoteLargest returns the largest timestamp of the remote segment that holds an offset, or 0.
+func remoteLargest(log *commitlog.Reader, offset int64) int64 {
+	all := onlyRemote(log)
+	if i := slices.IndexFunc(all, func(s segment.Remote) bool { return s.Next > offset }); i >= 0 {
+		return max(all[i].LargestTimestamp, 0)
+	}
+	return 0
+}
+
+// needsTier reports whether a log has declined a call because the answer may lie in remote storage.
+func needsTier(err error) bool {
+	return errors.Is(err, commitlog.ErrRemote) || errors.Is(err, commitlog.ErrTierUnknown)
+}

@@ -1,0 +1,146 @@
+package timeline
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"sort"
+
+	"tidemark/internal/storage/layout"
+)
+
+// A remote segment is placed by its description, which has its offsets, its size and its largest timestamp. It is taken
+// to begin where the previous one ends, and to be filled evenly. Reading its indexes makes it as exact as a local one.
+
+// The limits of one call of [Refine].
+const (
+	RefinedSegments = 16
+	refinedBytes    = 64 << 20 // of indexes
+)
+
+// heldIndexes are the index files of a remote segment. Each is downloaded whole, because a picture searches all of it.
+type heldIndexes struct{ offsets, times []byte }
+
+// heldFile is one of them, open.
+type heldFile struct{ *bytes.Reader }
+
+func (heldFile) Close() error { return nil }
+
+// Described reports whether the segment is placed by its description alone. From is then an estimate.
+func (s *Segment) Described() bool { return s.Remote && s.held == nil }
+
+// placeDescribed sets the times of the described segments.
+func (l *Log) placeDescribed() {
+	for i := range l.Placed {
+		s := &l.Placed[i]
+		if !s.Described() {
+			continue
+		}
+		s.To = Clamp(s.Largest)
+		if i > 0 {
+			s.From = min(l.Placed[i-1].To, s.To)
+		} else {
+			s.From = max(s.To-l.guessFirstDuration(), 0)
+		}
+	}
+}
+
+// guessFirstDuration assumes that the first segment was written at the pace of the second.
+func (l *Log) guessFirstDuration() int64 {
+	if len(l.Placed) < 2 || l.Placed[1].SizeBytes == 0 {
+		return 0
+	}
+	first, second := &l.Placed[0], &l.Placed[1]
+	ms := max(max(second.To, Clamp(second.Largest))-first.To, 0)
+	return int64(float64(ms) * min(float64(first.SizeBytes)/float64(second.SizeBytes), 4))
+}
+
+// spread returns where a described segment reaches a time if it was filled evenly.
+func (s *Segment) spread(ms int64) (offset, pos int64) {
+	share := float64(max(ms-s.From, 0)) / float64(s.To+1-s.From)
+	return s.BaseOffset + int64(share*float64(s.NextOffset-s.BaseOffset)), int64(share * float64(s.SizeBytes))
+}
+
+// Refine reads the indexes of the described segments that touch [from, to), unless there are more than
+// [RefinedSegments] in all logs. After an error the logs are still usable, and the other segments stay described.
+func Refine(logs []*Log, from, to int64) error {
+	type chosen struct {
+		*Log
+		s *Segment
+	}
+	var all []chosen
+	for _, l := range logs {
+		for i := range l.Placed {
+			if s := &l.Placed[i]; s.Described() && s.floor < to && s.To >= from && s.NextOffset > l.Start {
+				all = append(all, chosen{l, s})
+			}
+		}
+		if len(all) > RefinedSegments {
+			return nil
+		}
+	}
+	room := int64(refinedBytes)
+	for _, one := range all {
+		if err := one.hold(one.s, &room); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RefineOne reads the indexes of one of the log's segments, if it is described.
+func (l *Log) RefineOne(s *Segment) error { return l.hold(s, new(int64(refinedBytes))) }
+
+// hold leaves a segment described if its indexes do not fit into room.
+func (l *Log) hold(s *Segment, room *int64) (err error) {
+	if !s.Described() {
+		return nil
+	}
+	var held heldIndexes
+	if held.offsets, err = l.download(s, layout.OffsetIndex, room); err == nil {
+		held.times, err = l.download(s, layout.TimeIndex, room)
+	}
+	if err != nil || *room < 0 {
+		return err
+	}
+	s.held = &held
+	err = l.readEnds(new(indexes), s)
+	l.chain()
+	return err
+}
+
+func (l *Log) download(s *Segment, suffix string, room *int64) (data []byte, err error) {
+	if *room < 0 {
+		return nil, nil
+	}
+	f, err := l.FS().Open(l.path(s.BaseOffset, suffix))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if *room -= info.Size(); *room < 0 {
+		return nil, nil
+	}
+	data = make([]byte, info.Size())
+	if _, err := io.ReadFull(io.NewSectionReader(f, 0, info.Size()), data); err != nil {
+		return nil, fmt.Errorf("read the %s of segment %d: %w", suffix, s.BaseOffset, err)
+	}
+	return data, nil
+}
+
+// Holding returns the segment with an offset, or nil.
+func (l *Log) Holding(offset int64) *Segment {
+	i := sort.Search(len(l.Placed), func(i int) bool { return l.Placed[i].NextOffset > offset })
+	if i == len(l.Placed) || l.Placed[i].BaseOffset > offset {
+		return nil
+	}
+	return &l.Placed[i]
+}

@@ -1,0 +1,124 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"tidemark/internal/observe/timeline"
+	"tidemark/internal/storage/segment"
+)
+
+// storeTime limits how long a picture or a step waits for remote storage, so that there is time left for the rest.
+const storeTime = 10 * time.Second
+
+// tiers is the card of a topic that has remote segments, or copies them.
+type tiers struct {
+	LocalBytes, RemoteBytes, RemoteSegments int64 // a remote segment with a local copy counts as local
+	UncopiedBytes, UncopiedSegments         int64
+	// LocalMs and LocalLimit are the limits of local segments; negative if there is none.
+	LocalMs, LocalLimit int64
+	Copies              bool
+	Uploads             []upload
+	Failures            []string
+}
+
+type upload struct {
+	Partition, Since              string
+	Segment, DoneBytes, SizeBytes int64
+}
+
+func (v *view) tiers() *tiers {
+	t := &tiers{LocalBytes: v.bytes - v.remoteBytes, RemoteBytes: v.remoteBytes}
+	for _, p := range v.loaded {
+		t.RemoteSegments += int64(p.timeline.RemoteSegments)
+		if cfg := p.Log.Config(); cfg.Copies() {
+			t.Copies, t.LocalMs, t.LocalLimit = true, cfg.Local().RetentionMs, cfg.Local().RetentionBytes
+		}
+		if p.Task == nil {
+			continue
+		}
+		task := p.Task()
+		t.UncopiedBytes, t.UncopiedSegments = t.UncopiedBytes+task.UncopiedBytes, t.UncopiedSegments+task.UncopiedSegments
+		if u := task.Upload; u.SinceMs > 0 {
+			t.Uploads = append(t.Uploads, upload{p.name(), v.moment(u.SinceMs), u.StartOffset, u.DoneBytes, u.SizeBytes})
+		}
+		if task.Copy.Text != "" {
+			t.Failures = append(t.Failures, fmt.Sprintf("%s cannot be copied: %s", p.name(), task.Copy.Text))
+		}
+	}
+	if t.RemoteSegments == 0 && !t.Copies {
+		return nil
+	}
+	t.Uploads, t.Failures = atMost(t.Uploads, maxRows), atMost(t.Failures, maxLanes)
+	return t
+}
+
+// refine reads the indexes of remote segments for a file, and for a page that has zoomed in.
+func (v *view) refine() {
+	if v.remoteBytes == 0 || v.from == unset && v.to == unset && !v.inFile() {
+		return
+	}
+	from, to := v.window()
+	if err := timeline.Refine(v.timelines(), from, to); err != nil {
+		v.problems = append(v.problems, fmt.Sprintf("Remote segments are drawn without their indexes: %v", err))
+	}
+}
+
+// hasDescribed reports whether the chart has a remote segment whose indexes were not read.
+func (v *view) hasDescribed() bool {
+	from, to := v.window()
+	for _, p := range v.loaded {
+		for i := range p.timeline.RemoteSegments {
+			if s := &p.timeline.Placed[i]; s.Described() && s.From < to && s.To >= from {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// readTiers reads a partition in both tiers. If remote storage fails, it returns the local rows with the error. store
+// ends the requests.
+func (r *reading) readTiers(ctx, store context.Context, p Partition, at *place) ([]row, error) {
+	read, from, local := r.readOn, at.Next, p.Log.LocalStartOffset()
+	if r.Show == showTail {
+		read, from = r.readNewest, max(from, at.End-pageRecords)
+	}
+	if at.Start >= local || from >= local && r.Show == showTail {
+		return read(ctx, p, at)
+	}
+	both := p
+	both.own = p.Log
+	var rows []row
+	var err error
+	if both.Log, err = p.Log.Tiers(store).Reader(); err == nil {
+		if rows, err = read(ctx, both, at); !errors.Is(err, segment.ErrRemoteFailed) {
+			return rows, err
+		}
+		if store.Err() != nil && at.Next > max(from, at.Start) && !at.finished() { // slow, but the next step goes on
+			return rows, nil
+		}
+	} else if from >= local {
+		return read(ctx, p, at)
+	} else if from == unset {
+		local = max(local, r.nearLocal(ctx, p))
+	}
+	if r.Show == showRecord {
+		return rows, err
+	}
+	at.Next = local
+	more, localErr := read(ctx, p, at)
+	return append(rows, more...), errors.Join(fmt.Errorf("remote records are left out: %w", err), localErr)
+}
+
+// nearLocal returns an offset shortly before the moment of the question in a log whose remote part is unknown, or 0.
+func (r *reading) nearLocal(ctx context.Context, p Partition) int64 {
+	log, err := r.cache.Open(ctx, p.Log)
+	if err != nil {
+		return 0
+	}
+	offset, _ := log.Near(timeline.Clamp(r.At), r.now.UnixMilli()) // reading there reports a disk that fails
+	return offset
+}

@@ -1,0 +1,186 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"tidemark/internal/observe/survey"
+	"tidemark/internal/storage/tier"
+)
+
+// These rules find what goes wrong between a broker and its store. They know only what the brokers have met, and a
+// broker without tiered storage or of an older release says nothing.
+
+// failedReadMs is how long a failed read is reported. A client that still waits repeats it far more often.
+const failedReadMs = 5 * minuteMs
+
+const storeAdvice = "Check that the store runs, and its address, credentials and permissions in the broker's " +
+	"rsm.config.storage settings."
+
+// eachTask applies a check to the tasks of the question's partitions.
+func eachTask(check func(*facts, *node, *survey.Task) *Finding) rule {
+	return func(f *facts, add func(*Finding)) {
+		for _, n := range f.nodes {
+			for i := 0; n.Tiers != nil && i < len(n.Tiers.Tasks); i++ {
+				t := &n.Tiers.Tasks[i]
+				if one := check(f, n, t); one != nil && f.wants(t.Topic) {
+					add(f.located(one, n.ID).at(t.Topic, t.Partition))
+				}
+			}
+		}
+	}
+}
+
+func remoteMetadataLost(_ *facts, _ *node, t *survey.Task) *Finding {
+	if t.LostFrom >= t.LostTo {
+		return nil
+	}
+	return found(Error, "Offsets %d to %d of %s-%d cannot be read: they are no longer local, and %s does not list their "+
+		"remote segments. Nothing remote is deleted meanwhile.", t.LostFrom, t.LostTo-1, t.Topic, t.Partition,
+		tier.MetadataTopic).
+		advise("Rebuild the list from the store: stop the broker and run tidemark log repair --config server.properties " +
+			"DIR, or give that command --bootstrap-server while the cluster runs.")
+}
+
+func remoteMetadataUnreadable(f *facts, n *node) *Finding {
+	if n.Tiers == nil || n.Tiers.MetadataProblem == "" || !f.lasted(n.StartedMs) {
+		return nil
+	}
+	concerned, hidden := !f.q.narrowed(), int64(0)
+	for _, t := range n.Tiers.Tasks {
+		if t.Unknown && f.wants(t.Topic) {
+			concerned = true
+			if p := f.offsets(t.Topic, t.Partition); p != nil && p.RemoteOffsets > 0 {
+				hidden++
+			}
+		}
+	}
+	if !concerned {
+		return nil
+	}
+	effect := "Local segments stay until it can, and fill the disk."
+	if hidden > 0 {
+		effect = fmt.Sprintf("The remote records of %s cannot be read, and local segments stay.",
+			phrase.Count(hidden, "partition"))
+	}
+	advice := "Bring all partitions of " + tier.MetadataTopic + " back into service; kafka-topics --describe shows them."
+	if f.image.Topic(tier.MetadataTopic) == nil {
+		advice = "The broker's log says why it cannot create the topic. With fewer brokers than replicas, lower " +
+			"rlmm.config.remote.log.metadata.topic.replication.factor and .min.isr."
+	}
+	return found(errorIf(hidden > 0), "Broker %d cannot read the list of remote segments (%s). %s", n.ID,
+		n.Tiers.MetadataProblem, effect).advise("%s", advice)
+}
+
+func remoteMetadataExpires(f *facts, add func(*Finding)) {
+	var topics []string
+	for _, n := range f.nodes {
+		if n.Tiers != nil {
+			topics = append(topics, n.Tiers.Outliving...)
+		}
+	}
+	slices.Sort(topics)
+	for _, topic := range slices.Compact(topics) {
+		if f.wants(topic) {
+			add(found(Warning, "%s can expire before the remote segments of %s, which then can be neither read nor deleted.",
+				tier.MetadataTopic, topic).
+				advise("Run kafka-configs --alter --topic %s --add-config retention.ms=-1,retention.bytes=-1.",
+					tier.MetadataTopic).at(topic, -1))
+		}
+	}
+}
+
+// failedReads finds those that have missed an object, or else the others.
+func failedReads(missing bool) rule {
+	return func(f *facts, add func(*Finding)) {
+		for _, n := range f.nodes {
+			for i := 0; n.Tiers != nil && i < len(n.Tiers.Reads); i++ {
+				if r := &n.Tiers.Reads[i]; r.Missing == missing && f.nowMs-r.AtMs < failedReadMs && f.wants(r.Topic) {
+					add(f.located(f.failedRead(r), n.ID).at(r.Topic, r.Partition))
+				}
+			}
+		}
+	}
+}
+
+func (f *facts) failedRead(r *survey.FailedRead) *Finding {
+	agoMs := max(f.nowMs-r.AtMs, 0)
+	one := found(errorIf(agoMs < minuteMs), "A client could not read remote records of %s-%d %s ago: %s.", r.Topic,
+		r.Partition, phrase.Span(agoMs), r.Text)
+	if !r.Missing {
+		return one.advise(storeAdvice + " If the object is damaged, put it back from a backup. Clients retry by themselves.")
+	}
+	return one.advise("Check rsm.config.key.prefix and the bucket's lifecycle rules, and put the object back from a " +
+		"backup or an earlier version. If it is gone for good, run kafka-delete-records with an offset after its " +
+		"segment, which deletes all earlier records too.")
+}
+
+// failedDownload finds a store that is so slow to fail that the clients' requests have ended before.
+func failedDownload(f *facts, n *node) *Finding {
+	if n.Tiers == nil || n.Tiers.Download.Text == "" || f.q.narrowed() || f.nowMs-n.Tiers.Download.AtMs >= failedReadMs ||
+		slices.ContainsFunc(n.Tiers.Reads, func(r survey.FailedRead) bool { return f.nowMs-r.AtMs < failedReadMs }) {
+		return nil
+	}
+	return found(Warning, "The last download of broker %d failed %s ago, so remote records may be out of reach: %s.", n.ID,
+		phrase.Span(max(f.nowMs-n.Tiers.Download.AtMs, 0)), n.Tiers.Download.Text).advise(storeAdvice)
+}
+
+func stuckCopy(f *facts, _ *node, t *survey.Task) *Finding {
+	waiting := fmt.Sprintf("The disk keeps %s in %s until they are copied, whatever local.retention.ms and "+
+		"local.retention.bytes say.", size(t.UncopiedBytes), phrase.Count(t.UncopiedSegments, "segment"))
+	var one *Finding
+	switch u := t.Upload; {
+	case t.Unknown:
+		return nil
+	case f.lasted(t.Copy.AtMs):
+		one = found(Warning, "Copying %s-%d to remote storage has failed for %s: %s. %s", t.Topic, t.Partition,
+			phrase.Span(f.nowMs-t.Copy.AtMs), t.Copy.Text, waiting).
+			advise(storeAdvice + " The broker retries by itself; enlarge the disk if it would fill before.")
+	case f.lasted(u.SinceMs) && f.nowMs-u.SinceMs >= 5*f.patienceMs:
+		one = found(Note, "The upload of segment %d of %s-%d has taken %s for %s of %s. %s", u.StartOffset, t.Topic,
+			t.Partition, phrase.Span(f.nowMs-u.SinceMs), size(u.DoneBytes), size(u.SizeBytes), waiting).
+			advise("Check the network to the store, and remote.log.manager.copy.max.bytes.per.second.")
+		one.prominent = true
+	default:
+		return nil
+	}
+	one.bytes = t.UncopiedBytes
+	return one
+}
+
+func stuckRemoteDeletion(f *facts, _ *node, t *survey.Task) *Finding {
+	if t.Unknown || !f.lasted(t.Delete.AtMs) {
+		return nil
+	}
+	return found(Warning, "Deleting remote segments of %s-%d has failed for %s: %s.", t.Topic, t.Partition,
+		phrase.Span(f.nowMs-t.Delete.AtMs), t.Delete.Text).advise(storeAdvice + " The broker retries by itself.")
+}
+
+// tierLimits describes what keeps the segments of a tiered topic on a disk.
+func (f *facts) tierLimits(topic string, r *survey.Retention) string {
+	var uncopied int64
+	for _, n := range f.nodes {
+		for i := 0; n.Tiers != nil && i < len(n.Tiers.Tasks); i++ {
+			if t := &n.Tiers.Tasks[i]; t.Topic == topic {
+				uncopied += t.UncopiedBytes
+			}
+		}
+	}
+	text := "tiered, and local " + localLimits(r)
+	if uncopied > 0 {
+		text += ", with " + size(uncopied) + " still to be copied"
+	}
+	return text
+}
+
+func localLimits(r *survey.Retention) string {
+	var byTime, bySize, joint string
+	if r.LocalMs > 0 {
+		byTime, joint = "for "+phrase.Span(r.LocalMs), " and "
+	}
+	if r.LocalBytes > 0 {
+		bySize = joint + "up to " + size(r.LocalBytes) + " a partition"
+	}
+	return cmp.Or(byTime+bySize, "for ever")
+}
