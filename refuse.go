@@ -20,8 +20,8 @@ func (s *Store) refuseNode() error {
 	return nil
 }
 
-// refuseTiered refuses the logs of a node that begin in its remote storage. A store would drop their older leader epochs
-// and their start offsets, and the node would then delete the remote segments.
+// refuseTiered refuses the logs of a node that begin in its remote storage. A store would drop their older leader
+// epochs and their start offsets, and the node would then delete the remote segments.
 func (s *Store) refuseTiered() error {
 	name := filepath.Join(s.dir, checkpoint.LogStartOffsetFile)
 	starts, _ := checkpoint.ReadOffsets(s.fs, name) // loading deals with an unreadable file

@@ -23,8 +23,8 @@
 // # Remote storage
 //
 // The log of a tiered topic may start below its first segment, and its leader epochs reach back to that start. It hands
-// out segments to copy (upload.go), asks its [Tier] which ones are copied before it deletes any (localretention.go), and
-// can continue after a remote segment (tierstart.go).
+// out segments to copy (upload.go), asks its [Tier] which ones are copied before it deletes any (localretention.go),
+// and can continue after a remote segment (tierstart.go).
 //
 // The offsets from the log start offset up to the first local segment lie in remote storage alone. The
 // view has only the local segments. For the others a call asks the log's [Tier], which answers from memory. A Reader

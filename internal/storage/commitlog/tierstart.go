@@ -101,8 +101,8 @@ type remotePart struct {
 	snapshot   []byte // nil if no producer is known
 }
 
-// restartTiered replaces the whole log by an empty segment after a remote part. Whatever lies below the first segment of
-// a tiered log counts as copied and as described by its epochs. So the old segments go from the end, and the new one
+// restartTiered replaces the whole log by an empty segment after a remote part. Whatever lies below the first segment
+// of a tiered log counts as copied and as described by its epochs. So the old segments go from the end, and the new one
 // comes last.
 func (l *Log) restartTiered(p remotePart, drop dropFunc) error {
 	v := l.view.Load()

@@ -105,8 +105,8 @@ type checkedUpload struct {
 	generation uint64
 }
 
-// checkForUpload reads a segment and its indexes even if it has a seal: readers of remote storage trust the indexes, and
-// the files may have gone bad since. While a store is down, the attempts to copy one segment share one check.
+// checkForUpload reads a segment and its indexes even if it has a seal: readers of remote storage trust the indexes,
+// and the files may have gone bad since. While a store is down, the attempts to copy one segment share one check.
 func (l *Log) checkForUpload(ctx context.Context, v *view, s *segment.Segment) error {
 	this := checkedUpload{s.BaseOffset(), v.generation}
 	if last := l.checkedUpload.Load(); last != nil && *last == this {
@@ -159,8 +159,8 @@ func section(data []byte) *io.SectionReader {
 // Release lets the files go. It may be called more than once.
 func (u *Upload) Release() { u.release() }
 
-// Outdated reports whether the log was truncated, compacted or closed since [Log.NextUpload]. Ask after the copy: if so,
-// its records may not be those of the log, and it must not count as finished.
+// Outdated reports whether the log was truncated, compacted or closed since [Log.NextUpload]. Ask after the copy: if
+// so, its records may not be those of the log, and it must not count as finished.
 func (u *Upload) Outdated() bool {
 	return u.log.closed.Load() || u.log.view.Load().generation != u.generation
 }

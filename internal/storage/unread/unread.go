@@ -21,12 +21,13 @@ type Record struct {
 const headerPrecisionMs = 1000
 
 // Next returns the first record in [from, end) that a consumer gets. If there is none, the offset is at least end.
-// After an error, the offset is where the search stopped.
+// After an error, the offset is where the search stopped. It may wait for remote storage until ctx ends, so the caller
+// holds no lock of a partition.
 func Next(ctx context.Context, log *commitlog.Reader, from, end int64, m record.Memory) (r Record, err error) {
 	r.Offset = from
 	for !r.Found && r.Offset < end && err == nil {
 		if err = ctx.Err(); err == nil {
-			r, err = inBatch(log, r.Offset, end, m)
+			r, err = inBatch(log.Tiers(ctx), r.Offset, end, m)
 		}
 	}
 	if !r.Found {
@@ -37,7 +38,7 @@ func Next(ctx context.Context, log *commitlog.Reader, from, end int64, m record.
 
 // inBatch looks at the batch that holds offset. It skips markers and aborted records: a consumer that has read
 // everything often commits the offset of a marker, and its lag in seconds would grow for ever.
-func inBatch(log *commitlog.Reader, offset, hw int64, m record.Memory) (Record, error) {
+func inBatch(log commitlog.Tiers, offset, hw int64, m record.Memory) (Record, error) {
 	s, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: hw,
 		Isolation: commitlog.ReadCommitted})
 	if err != nil {
