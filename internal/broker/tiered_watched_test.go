@@ -277,3 +277,16 @@ func TestBrokerWithoutTiersServesNoneOfTheirMetrics(t *testing.T) {
 		t.Error("metrics of tiered storage are served")
 	}
 }
+
+func TestDefaultOfCompactionCostsNoRemoteRecords(t *testing.T) {
+	w := startWatchedTiers(t, nil)
+	w.awaitRemote()
+	admin := kadm.NewClient(client(t, w.Broker))
+	for _, policy := range []string{"compact", "delete"} {
+		answers := must(admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.cleanup.policy", Value: &policy}}))
+		must(0, answers[0].Err)
+	}
+	if start, _ := must(admin.ListStartOffsets(t.Context(), "a")).Lookup("a", 0); start.Err != nil || start.Offset != 0 {
+		t.Errorf("the log starts at %+v", start)
+	}
+}

@@ -212,7 +212,12 @@ func TestTieredTopicConfigs(t *testing.T) {
 	if err != nil || !c.RemoteStorageEnable || !c.RemoteLogCopyDisable || !c.RemoteLogDeleteOnDisable {
 		t.Errorf("got %+v, %v", c, err)
 	}
-	if c, err = alone(t, propsOf("log.cleanup.policy=compact,delete")).Topic(set); err != nil || c.RemoteStorageEnable {
+	c, err = alone(t, propsOf("log.cleanup.policy=compact,delete")).Topic(set)
+	if err != nil || !c.RemoteStorageEnable || c.CleanupPolicy.Compact() || !c.CleanupPolicy.Delete() {
+		t.Errorf("compaction as the default: got %+v, %v", c, err)
+	}
+	c, err = alone(t, nil).Topic(propsOf("remote.storage.enable=true cleanup.policy=compact"))
+	if err != nil || c.RemoteStorageEnable || !c.CleanupPolicy.Compact() {
 		t.Errorf("compacted: got %+v, %v", c, err)
 	}
 	if c, err = TopicDefaults(set); err != nil || c.RemoteStorageEnable {

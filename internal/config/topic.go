@@ -123,6 +123,10 @@ func (n *Node) Topic(overrides map[string]string) (commitlog.Config, error) {
 		return commitlog.Config{}, err
 	}
 	c := logConfig(values)
+	// A topic that stopped being tiered would move its log start past all remote records, so no default may cause that.
+	if _, own := overrides["cleanup.policy"]; !own && values["remote.storage.enable"].b {
+		c.CleanupPolicy &^= commitlog.CleanupCompact
+	}
 	// The broker's own switch does not count: the records are in the store even if this node cannot reach it.
 	c.RemoteStorageEnable = values["remote.storage.enable"].b && !c.CleanupPolicy.Compact()
 	c.RemoteLogCopyDisable = values["remote.log.copy.disable"].b

@@ -62,6 +62,18 @@ func TestRetentionByTime(t *testing.T) {
 	})
 }
 
+func TestEmptyCleanupPolicyKeepsRemoteSegments(t *testing.T) {
+	withCopies(t, func(w *world, n *node, r *testReplica) {
+		w.change(func() {
+			w.topic.CleanupPolicy, w.topic.RetentionMs, w.topic.RetentionBytes = 0, 1, 1
+			w.topic.LocalRetentionMs, w.topic.LocalRetentionBytes = -1, -1
+		})
+		w.pass(2)
+		r.expectStarts(0, 40)
+		w.expectTidy(n, 4)
+	})
+}
+
 func TestDeleteRecordsRemovesWholeSegments(t *testing.T) {
 	withCopies(t, func(w *world, n *node, r *testReplica) {
 		must(w, r.log.SetStartOffset(29))

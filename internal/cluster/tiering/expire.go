@@ -55,7 +55,10 @@ func (m *Manager) expire(p *partition, t *term) (again bool, err error) {
 // retention must follow the look at the table. A copy that finishes between the two then counts never instead of twice.
 func (m *Manager) retention(log *commitlog.Log) (state.Retention, error) {
 	c := log.Config()
-	rules := state.Retention{Ms: c.RetentionMs, Bytes: c.RetentionBytes, NowMs: m.nowMs()}
+	rules := state.Retention{Ms: -1, Bytes: -1, NowMs: m.nowMs()}
+	if c.CleanupPolicy.Delete() {
+		rules.Ms, rules.Bytes = c.RetentionMs, c.RetentionBytes
+	}
 	if rules.Bytes < 0 {
 		return rules, nil
 	}

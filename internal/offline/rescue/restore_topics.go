@@ -232,7 +232,7 @@ func (r *restoration) describe(t *restoredTopic) {
 		for _, piece := range l.Pieces {
 			left -= int64(piece.Segment.SizeBytes)
 			tooOld := c.RetentionMs >= 0 && piece.Segment.MaxTimestamp < r.Clock().UnixMilli()-c.RetentionMs
-			if !tooOld && (c.RetentionBytes < 0 || left < c.RetentionBytes) {
+			if !c.CleanupPolicy.Delete() || !tooOld && (c.RetentionBytes < 0 || left < c.RetentionBytes) {
 				break
 			}
 			expired++
