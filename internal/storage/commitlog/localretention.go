@@ -53,6 +53,30 @@ func (l *Log) secureLocalStart(e expiry) (int64, error) {
 	return base, l.syncSnapshot(base)
 }
 
+// secureStart is secureLocalStart for segments whose records leave the log, and which may have no copy. It saves a log
+// start offset above them. With the earlier one, a crash would leave them as a gap at which every consumer stops.
+func (l *Log) secureStart(e expiry) (int64, error) {
+	v := l.view.Load()
+	n, err := l.expired(e, len(v.segments))
+	if err != nil || n == 0 {
+		return 0, err
+	}
+	start := v.end
+	if n < len(v.segments) {
+		start = v.segments[n].BaseOffset()
+	}
+	if start > l.StartOffset() {
+		if err := l.SetStartOffset(start); err != nil && !IsFull(err) {
+			return 0, err
+		}
+		l.startMoved()
+	}
+	if l.o.Save != nil {
+		l.o.Save()
+	}
+	return start, nil
+}
+
 func (l *Log) syncSnapshot(offset int64) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()

@@ -76,7 +76,8 @@ type Options struct {
 	Failed func(error)
 
 	// Save, if set, is called when the recovery point has moved past damage, or past a leader's gap. The caller should
-	// checkpoint it, because a recovery may delete everything from there on. No lock is held during the call.
+	// checkpoint it, because a recovery may delete everything from there on. A tiered log also calls it to have its log
+	// start offset checkpointed. No lock is held during the call.
 	Save func()
 	// Retract, if set, is called before the first append after Open or a truncation. It must durably lower whatever the
 	// checkpoints say beyond the present state of the log, or they would seem to describe the new records. If it fails,

@@ -44,15 +44,17 @@ type expiry struct {
 	why Reason
 	now time.Time
 	cfg *Config // for local segments
-	// below is the offset at which the segments that may go must end. Only a log that copies its segments has one.
+	// below is the offset at which the segments that may go must end. Only a tiered log has one.
 	below int64
 }
 
-// newExpiry uses the present configs. secured is the result of secureLocalStart.
+// newExpiry uses the present configs. secured is the result of secureLocalStart or secureStart.
 func (l *Log) newExpiry(why Reason, now time.Time, secured int64) expiry {
 	e := expiry{why: why, now: now, cfg: l.cfg.Load().Local(), below: math.MaxInt64}
 	if e.keepsStart() {
 		e.below = min(l.copiedBelow(), secured)
+	} else if e.cfg.RemoteStorageEnable {
+		e.below = secured
 	}
 	return e
 }
@@ -62,9 +64,12 @@ func (e expiry) keepsStart() bool { return e.cfg.Copies() && e.why != BelowStart
 
 func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error) {
 	secured := int64(0)
-	if e := l.newExpiry(why, now, math.MaxInt64); e.keepsStart() {
+	switch e := l.newExpiry(why, now, math.MaxInt64); {
+	case e.keepsStart():
 		secured, err = l.secureLocalStart(e)
-	} else {
+	case e.cfg.RemoteStorageEnable:
+		secured, err = l.secureStart(e)
+	default:
 		// Load sizes and timestamps now, so that appends need not wait for that I/O later.
 		_, _ = l.expired(e, math.MaxInt)
 	}

@@ -160,7 +160,7 @@ func (s *Set) loadLinked(l *brokenLink) error {
 		s.logs[f.tp] = e
 	}
 	s.mu.Unlock()
-	s.saveRecoveryPoints(f.dir)
+	s.saveOffsets(f.dir)
 	s.opts.Logger.Info("the link of a partition can be followed again", "partition", f.tp.String(), "folder", f.path())
 	return nil
 }

@@ -94,8 +94,8 @@ func (s *Set) recoveryPoints(d *directory) checkpoint.Offsets {
 	return points
 }
 
-// saveRecoveryPoints writes the checkpoint immediately, after a log has moved its recovery point past damage.
-func (s *Set) saveRecoveryPoints(d *directory) {
+// saveOffsets writes the recovery points and the log start offsets at once, for a log that must not lose its own.
+func (s *Set) saveOffsets(d *directory) {
 	s.mu.RLock()
 	// Writing before Load is done would drop the entries of the logs that are not open yet.
 	ready := s.loaded && !s.closed && s.opts.ReadOnly == nil
@@ -105,6 +105,9 @@ func (s *Set) saveRecoveryPoints(d *directory) {
 	}
 	if err := s.checkpointRecoveryPoints(d); err != nil {
 		s.opts.Logger.Warn("cannot write recovery points; the next checkpoint will retry", "dir", d.path, "error", err)
+	}
+	if err := s.checkpointStartOffsets(d); err != nil {
+		s.opts.Logger.Warn("cannot write log start offsets; the next checkpoint will retry", "dir", d.path, "error", err)
 	}
 }
 

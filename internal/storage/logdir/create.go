@@ -167,7 +167,7 @@ func (s *Set) commitCreated(begun []*creation) {
 	}
 	if s.opts.Replicated {
 		for d := range synced {
-			s.saveRecoveryPoints(d)
+			s.saveOffsets(d)
 		}
 	}
 }

@@ -208,7 +208,7 @@ func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Optio
 		Background:             s.opts.Scheduler.Background,
 		After:                  func(delay time.Duration, task func()) { s.afterOnDisk(s.removalDelay(d, delay), task) },
 		Failed:                 func(err error) { s.fail(d, err) },
-		Save:                   func() { s.saveRecoveryPoints(d) },
+		Save:                   func() { s.saveOffsets(d) },
 		Tier:                   s.opts.Tier,
 		Metrics:                s.opts.Metrics,
 		Allowance:              &s.allowance,

@@ -78,6 +78,28 @@ func TestTieredStartOutlastsRestarts(t *testing.T) {
 	m.wantRemotePart()
 }
 
+func TestCrashLeavesNoGapWhereUncopiedSegmentsWere(t *testing.T) {
+	for name, expire := range map[string]func(*commitlog.Log){
+		"DeleteRecords": func(log *commitlog.Log) { must(t, log.SetStartOffset(35)) },
+		"retention without copies": func(log *commitlog.Log) {
+			c := log.Config()
+			c.RemoteLogCopyDisable, c.RetentionBytes = true, 1
+			log.UpdateConfig(c)
+		},
+	} {
+		m := newTieredMover(t)
+		m.Checkpoint()
+		expire(m.log())
+		m.retain()
+		start := m.log().StartOffset()
+		after := m.crash(1)
+		after.start()
+		if got := after.log().StartOffset(); start <= m.tier.next || got != start {
+			t.Errorf("%s: the log started at %d, and starts at %d after the crash", name, start, got)
+		}
+	}
+}
+
 func TestTieredLogOnAFullDisk(t *testing.T) {
 	m := newTieredMover(t).crash(1)
 	m.fault = func(op faultfs.Op, name string) error {
