@@ -11,7 +11,6 @@ import (
 
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/state"
@@ -275,7 +274,6 @@ func TestNewLeaderEpochInTheMetadataInterruptsAnUpload(t *testing.T) {
 
 func TestWarnsOfAMetadataTopicThatExpires(t *testing.T) {
 	inWorld(t, 2, func(w *world, n *node) {
-		w.publish(&metadata.TopicRecord{Name: tier.MetadataTopic, TopicID: [16]byte{8}})
 		w.pass(3)
 		if got := n.manager.Status().Outliving; len(got) != 1 || w.logged("can expire before") != 1 {
 			w.Errorf("got %v, and %d warnings", got, w.logged("can expire before"))

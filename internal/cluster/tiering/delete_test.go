@@ -284,3 +284,18 @@ func TestOtherBrokersDeleteATopicWhoseLeaderIsDown(t *testing.T) {
 		w.expectNothingLeft(stranger)
 	})
 }
+
+func TestUntieredTopicsNeedNoMetadataTopic(t *testing.T) {
+	inWorld(t, 1, func(w *world, n *node) {
+		w.publish(&metadata.RemoveTopicRecord{TopicID: journalID})
+		w.change(func() { w.topic.RemoteStorageEnable, w.topic.RemoteLogDeleteOnDisable = false, true })
+		w.pass(1)
+		if led := n.manager.findLed(); len(led) > 0 {
+			w.Errorf("%d partitions have jobs", len(led))
+		}
+		w.publish(&metadata.RemoveTopicRecord{TopicID: ordersID})
+		if noted := n.manager.deletions.list(); len(noted) > 0 {
+			w.Errorf("the objects of %v are to be deleted", noted)
+		}
+	})
+}

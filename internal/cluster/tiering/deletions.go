@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/tier"
@@ -37,11 +38,12 @@ type deletions struct {
 // deletedTopics returns the topics that are deleted by changes and may have objects.
 func (m *Manager) deletedTopics(before *metadata.Image, changes []metadata.TopicChange) (out []*metadata.Topic) {
 	for _, c := range changes {
-		if c.After != nil {
+		if c.After != nil || config.NeverTiered(c.Before.Name) {
 			continue
 		}
 		// A topic whose tiering was turned off has the key too. The table may not be loaded yet.
 		_, tiered := before.Config(metadata.TopicConfigs(c.Before.Name)).Get("remote.storage.enable")
+		tiered = tiered && hasJournal(before)
 		for n := range c.Before.Partitions() {
 			id := tier.PartitionID{Topic: c.Before.Name, TopicID: c.Before.ID, Partition: n}
 			tiered = tiered || m.metadata.Table().Of(id).Len() > 0

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/state"
 )
@@ -98,6 +99,7 @@ func (m *Manager) sweep(all bool) {
 // findLed returns the partitions that the node leads and that are tiered, or were.
 func (m *Manager) findLed() map[tier.PartitionID]*role {
 	led, local := map[tier.PartitionID]*role{}, map[tier.PartitionID]bool{}
+	journal := hasJournal(m.image.Load())
 	for _, r := range m.replicas() {
 		id := r.TierID()
 		known := m.metadata.Table().Of(id)
@@ -108,13 +110,17 @@ func (m *Manager) findLed() map[tier.PartitionID]*role {
 		if err != nil {
 			continue
 		}
-		if c := lead.Log.Config(); c.RemoteStorageEnable || c.RemoteLogDeleteOnDisable || known.Len() > 0 {
+		if c := lead.Log.Config(); c.RemoteStorageEnable || journal && c.RemoteLogDeleteOnDisable || known.Len() > 0 {
 			led[id] = &role{r, lead.LeaderEpoch, c.RetentionMs, c.RemoteStorageEnable}
 		}
 	}
 	m.forgetMemos(local)
 	return led
 }
+
+// hasJournal reports whether the metadata topic exists. It comes with the first tiered topic, so before that nothing
+// was copied, and a job that waited for it would wait for ever.
+func hasJournal(image *metadata.Image) bool { return image.Topic(tier.MetadataTopic) != nil }
 
 // role is a led partition as a sweep has found it.
 type role struct {

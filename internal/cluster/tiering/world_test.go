@@ -26,7 +26,7 @@ import (
 
 const interval = 30 * time.Second
 
-var ordersID = kafka.UUID{7, 7}
+var ordersID, journalID = kafka.UUID{7, 7}, kafka.UUID{8, 8}
 
 func orders(n int) tier.PartitionID {
 	return tier.PartitionID{Topic: "orders", TopicID: ordersID, Partition: int32(n)}
@@ -70,7 +70,7 @@ func inWorld(t *testing.T, partitions int, test func(*world, *node)) {
 		w.topic.RemoteStorageEnable, w.topic.RetentionMs, w.topic.LocalRetentionBytes = true, -1, 0
 		w.topic.SegmentIndexBytes = 1 << 10
 		w.image = metadata.NewImage()
-		w.publish(w.creation()...)
+		w.publish(append(w.creation(), &metadata.TopicRecord{Name: tier.MetadataTopic, TopicID: journalID})...)
 		defer func() {
 			for _, n := range w.nodes {
 				n.stop()
