@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/observe/why"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
+	"tidemark/record"
 	"tidemark/test/eventually"
 	"tidemark/test/s3test"
 	"tidemark/test/tiertest"
@@ -232,6 +233,14 @@ func TestWhyFindsFailingReads(t *testing.T) {
 	w.awaitCause("remote-read-fails", why.Error, "a-0", s3test.Bucket)
 }
 
+func TestWhyAdvisesNoRetentionForTheMetadataTopic(t *testing.T) {
+	w := startWatchedTiers(t, nil)
+	w.awaitRemote()
+	if r := w.why("all=true&topic=" + tier.MetadataTopic); len(r.Findings) > 0 {
+		t.Errorf("got %+v", r.Findings)
+	}
+}
+
 func TestWhyFindsAMetadataTopicThatExpires(t *testing.T) {
 	w := startWatchedTiers(t, map[string]string{"rlmm.config.remote.log.metadata.topic.retention.ms": "86400000"})
 	w.awaitCause("remote-metadata-expires", why.Warning, "remote segments of a,")
@@ -268,6 +277,19 @@ func TestWhyNamesAMissingObjectOfKafka(t *testing.T) {
 	w := &watchedTiers{t: t, Broker: startBroker(t, g.Dir, g.Properties)}
 	w.consumeInVain("orders")
 	w.awaitCause("missing-object", why.Error, "orders-0", "00000000000000000000-")
+}
+
+func TestWhyNamesADamagedObject(t *testing.T) {
+	t.Parallel()
+	g := tiertest.CopyGolden(t)
+	for _, name := range must(filepath.Glob(filepath.Join(g.Root, "kafka", "orders-*", "0", "00000000000000000000-*.log"))) {
+		log := must(os.ReadFile(name))
+		log[record.HeaderSize] ^= 1
+		write(t, name, string(log))
+	}
+	w := &watchedTiers{t: t, Broker: startBroker(t, g.Dir, g.Properties)}
+	w.consumeInVain("orders")
+	w.awaitCause("remote-read-fails", why.Error, "orders-0", "00000000000000000000-", "checksum")
 }
 
 func TestBrokerWithoutTiersServesNoneOfTheirMetrics(t *testing.T) {

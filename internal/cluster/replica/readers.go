@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/security/quota"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/segment"
 )
 
@@ -156,6 +157,9 @@ func (p *Partition) LastRemoteFailure() *RemoteFailure { return p.remoteFailure.
 
 // noteFailure counts and logs an error if it is the store's. Such an error names the object.
 func (r *readers) noteFailure(p *Partition, err error) {
+	if errors.Is(err, commitlog.ErrCorruptMessage) { // the log has counted and logged the damage
+		p.remoteFailure.Store(&RemoteFailure{Err: err, Time: time.Now()})
+	}
 	if !errors.Is(err, segment.ErrRemoteFailed) {
 		return
 	}

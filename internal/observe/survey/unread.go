@@ -86,7 +86,7 @@ func (s *Surveyor) dateBacklog(ctx context.Context, l backlog, allowed *allowanc
 	if !r.Found && r.Offset < l.end {
 		if l.lag.Undated = !allowed.take(); !l.lag.Undated {
 			var err error
-			r, err = unread.Next(ctx, &l.log.Reader, r.Offset, l.end, s.o.Memory)
+			r, err = unread.Next(ctx, l.log.Tiers(ctx), r.Offset, l.end, s.o.Memory)
 			if l.lag.Undated = err != nil; needsTier(err) { // the description of the segment gives the least age
 				l.lag.Waiting, l.lag.OldestMs = true, remoteLargest(&l.log.Reader, r.Offset)
 				s.unread.young[l.from] = r

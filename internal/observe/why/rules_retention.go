@@ -5,6 +5,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier"
 )
 
 // These rules find bytes that retention does not delete.
@@ -53,6 +54,8 @@ func noRetention(f *facts, all []*partition) *Finding {
 	case p.config.Copies():
 		return noLocalRetention(f, all)
 	case p.Topic == kafka.ShareStateTopic: // its coordinator prunes it, and a retention would lose state
+		return nil
+	case p.Topic == tier.MetadataTopic: // a retention would lose remote segments
 		return nil
 	case !policy.Delete():
 		setting = "its cleanup.policy is empty"

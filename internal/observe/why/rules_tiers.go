@@ -109,7 +109,8 @@ func (f *facts) failedRead(r *survey.FailedRead) *Finding {
 	one := found(errorIf(agoMs < minuteMs), "A client could not read remote records of %s-%d %s ago: %s.", r.Topic,
 		r.Partition, phrase.Span(agoMs), r.Text)
 	if !r.Missing {
-		return one.advise(storeAdvice + " If the object is damaged, put it back from a backup. Clients retry by themselves.")
+		return one.advise(storeAdvice + " Clients retry by themselves. If the object is damaged, put it back from a " +
+			"backup, and restart the broker, which remembers the damage.")
 	}
 	return one.advise("Check rsm.config.key.prefix and the bucket's lifecycle rules, and put the object back from a " +
 		"backup or an earlier version. If it is gone for good, run kafka-delete-records with an offset after its " +
