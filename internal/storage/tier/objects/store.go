@@ -71,8 +71,11 @@ func (s *Store) bucketOf(prefix string) bucket.Store {
 // Prefix returns what is put before the keys of new objects.
 func (s *Store) Prefix() string { return s.settings.KeyPrefix }
 
-// Delete removes the objects of a segment, and what an interrupted upload has left of them. It succeeds if there are
-// none. The manifest goes first, because whoever has only the bucket takes it for proof of a whole segment.
+// Delete removes the objects of a segment. It succeeds if there are none. The manifest goes first, because whoever has
+// only the bucket takes it for proof of a whole segment.
+//
+// It also tries to remove the parts of an interrupted upload. Finding them takes a right of its own, without which no
+// deletion would ever end, and "log verify" reports those that stay.
 func (s *Store) Delete(ctx context.Context, seg tier.Segment) error {
 	keys := s.Keys(seg)
 	b, order := s.bucketOf(keys.prefix), []string{keys.Manifest, keys.Log, keys.Indexes}
@@ -81,10 +84,10 @@ func (s *Store) Delete(ctx context.Context, seg tier.Segment) error {
 			return err
 		}
 	}
-	if unfinished, ok := b.(bucket.Unfinished); ok {
+	if unfinished, ok := b.(bucket.Unfinished); ok && seg.State != tier.CopyFinished {
 		for _, key := range order {
-			if err := unfinished.DeleteUnfinished(ctx, key); err != nil {
-				return err
+			if unfinished.DeleteUnfinished(ctx, key) != nil {
+				return ctx.Err()
 			}
 		}
 	}

@@ -131,11 +131,21 @@ func TestManifestComesLastAndGoesFirst(t *testing.T) {
 		store := tiertest.Open(t, d, tier.Settings{KeyPrefix: "p/", MaskPrefix: i%2 == 0})
 		_, err := store.Upload(t.Context(), s.Segment, s.source())
 		if err == nil {
+			s.State = tier.CopyStarted
 			err = store.Delete(t.Context(), s.Segment)
 		}
-		if (err == nil) != (failAt == "") || !slices.Equal(d.lines, want[:min(i+1, len(want))]) {
+		harmless := failAt == "" || strings.HasPrefix(failAt, "abort")
+		if (err == nil) != harmless || !slices.Equal(d.lines, want[:min(i+1, len(want))]) {
 			t.Errorf("with a failure at %q: %v after %q", failAt, err, d.lines)
 		}
+	}
+}
+
+func TestFinishedCopyIsDeletedInThreeRequests(t *testing.T) {
+	d := new(diary)
+	err := tiertest.Open(t, d, tier.Settings{}).Delete(t.Context(), tier.Segment{State: tier.CopyFinished})
+	if err != nil || len(d.lines) != 3 {
+		t.Errorf("got %v after %q", err, d.lines)
 	}
 }
 
