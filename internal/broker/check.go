@@ -84,6 +84,10 @@ func foreseeService(ctx context.Context, b *base, dirs *disks, image *metadata.I
 		return err
 	}
 	b.fds.WarnOfLimit(len(folders))
+	if b.tiers != nil {
+		b.dry.Skip("whether remote storage answers, and has the remote segments", "a start does not ask it; tidemark log "+
+			"verify does, with this --config and the log directories")
+	}
 	if len(folders) > 0 {
 		skipLogs(b)
 	}

@@ -32,3 +32,18 @@ func (s Signal) Wait(ctx context.Context, d time.Duration) bool {
 	}
 	return ctx.Err() == nil
 }
+
+// AtMost runs work, and reports whether it has ended within d. If not, it goes on in the background.
+func AtMost(d time.Duration, work func()) bool {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		work()
+	}()
+	select {
+	case <-done:
+		return true
+	case <-time.After(d):
+		return false
+	}
+}

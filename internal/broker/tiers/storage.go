@@ -144,6 +144,9 @@ func (s *Storage) keepDeleted() time.Duration {
 	return *cmp.Or(c.KeepDeletedTopics, &c.LogSegmentDeleteDelay)
 }
 
+// downloadPatience limits the wait for a download that cannot be interrupted, as from a folder whose server is gone.
+const downloadPatience = time.Second
+
 // Close ends the tasks, the reading and the downloads. It comes before the partitions close.
 func (s *Storage) Close() {
 	if s == nil {
@@ -153,5 +156,7 @@ func (s *Storage) Close() {
 	s.Manager.Close()
 	s.creating.Wait()
 	s.Journal.Close()
-	s.Store.Close()
+	if !await.AtMost(downloadPatience, s.Store.Close) {
+		s.log.Warn("stopping without a download that does not end")
+	}
 }

@@ -165,14 +165,7 @@ func (m *Manager) Close() {
 		p.stopRetries()
 	}
 	m.mu.Unlock()
-	done := make(chan struct{})
-	go func() {
-		m.running.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-	case <-time.After(closePatience):
+	if !await.AtMost(closePatience, m.running.Wait) {
 		m.o.Logger.Warn("stopping without a call to remote storage that does not end")
 	}
 }

@@ -1,0 +1,54 @@
+package broker
+
+import (
+	"io/fs"
+	"slices"
+	"strings"
+	"testing"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/broker/dryrun"
+	"tidemark/test/tiertest"
+	"tidemark/vfs"
+)
+
+// goneServer is a disk on which a look at a manifest hangs like one on a network file system without its server.
+type goneServer struct {
+	vfs.FS
+	hangs await.Signal
+	back  chan struct{}
+}
+
+func (g goneServer) Stat(name string) (fs.FileInfo, error) {
+	if strings.HasSuffix(name, ".rsm-manifest") {
+		g.hangs.Raise()
+		<-g.back
+	}
+	return g.FS.Stat(name)
+}
+
+func goldenOptions(t *testing.T) Options {
+	g := tiertest.CopyGolden(t)
+	props := g.Properties
+	props["log.dirs"], props["listeners"], props["tidemark.admin.listener"] = g.Dir, "PLAINTEXT://127.0.0.1:0", ""
+	return Options{Properties: props}
+}
+
+func TestStopDoesNotWaitForAFolderThatHangs(t *testing.T) {
+	t.Parallel()
+	disk, o := goneServer{vfs.OS(), await.NewSignal(), make(chan struct{})}, goldenOptions(t)
+	defer close(disk.back)
+	o.FS = disk
+	b := must(Start(t.Context(), o))
+	(&watchedTiers{t: t, Broker: b}).consumeInVain("orders")
+	<-disk.hangs
+	stopBroker(t, b)
+}
+
+func TestCheckSaysThatItAsksNoStore(t *testing.T) {
+	t.Parallel()
+	checked := must(Check(t.Context(), goldenOptions(t)))
+	if !slices.ContainsFunc(checked.Gaps, func(g dryrun.Gap) bool { return strings.Contains(g.What, "remote storage") }) {
+		t.Errorf("got %+v", checked.Gaps)
+	}
+}
