@@ -20,10 +20,16 @@ const scheme = "s3://"
 // IsURL reports whether a path is the address of a bucket in S3.
 func IsURL(path string) bool { return strings.HasPrefix(path, scheme) }
 
-// IsBucket reports whether a path is meant as a place in a bucket: an s3:// address, or a path in a folder with the
-// objects of remote segments. configured may be zero. It sends no request.
+// hasScheme reports whether a path is an address of any kind, such as that of an endpoint or of another cloud.
+func hasScheme(path string) bool {
+	before, _, found := strings.Cut(path, "://")
+	return found && !strings.Contains(before, "/")
+}
+
+// IsBucket reports whether a path is meant as a place in a bucket: an address, or a path in a folder with the objects
+// of remote segments. configured may be zero. It sends no request.
 func IsBucket(fsys vfs.FS, path string, configured tier.Settings) bool {
-	if IsURL(path) {
+	if hasScheme(path) {
 		return true
 	}
 	entries, err := fsys.ReadDir(path)
@@ -109,7 +115,11 @@ func readingsOf(fsys vfs.FS, address string, configured tier.Settings) (all []re
 			all[0].dir = scheme + name // the prefix may be a secret
 		}
 	}
-	for _, slash := range []string{"/", ""} {
+	slashes := []string{"/", ""}
+	if typed && strings.HasSuffix(prefix, "/") { // or a mistyped topic would pass for a prefix and the rest of a name
+		slashes = slashes[:1]
+	}
+	for _, slash := range slashes {
 		for head, rest := range splits(path) {
 			if head != "" {
 				add(head+slash, rest)

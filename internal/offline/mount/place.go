@@ -44,7 +44,7 @@ type Place struct {
 // may be zero. A place without any topic is an error, because the address is then probably wrong.
 func Locate(ctx context.Context, fsys vfs.FS, address string, configured tier.Settings, connect Connect,
 ) (*Place, error) {
-	if name, _, _ := strings.Cut(strings.TrimPrefix(address, scheme), "/"); IsURL(address) &&
+	if name, _, _ := strings.Cut(strings.TrimPrefix(address, scheme), "/"); hasScheme(address) &&
 		(name == "" || strings.ContainsAny(name, "@:")) { // the address is not shown, because it may hold a key
 		return nil, fmt.Errorf("write the address as %sBUCKET/PREFIX, and give the endpoint and the keys with --config "+
 			"or the AWS_ variables", scheme)

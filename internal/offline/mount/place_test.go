@@ -81,7 +81,10 @@ func TestAddresses(t *testing.T) {
 		{"/shelf/tidemark-0", tier.Settings{Root: "/shelf", KeyPrefix: "b/x-"}, "/shelf: tidemark-0"},
 		{"/shelf/b", tier.Settings{Root: "/shelf", KeyPrefix: "b/x-"}, "/shelf/b: tidemark-0"},
 		{"s3://shelf/a/nothing", tier.Settings{}, "tidemark log ls s3://shelf/a lists"},
+		{"s3://shelf/a/order", inA, "tidemark log ls s3://shelf/a lists"},
 		{"s3://shelf", tier.Settings{}, "with its key.prefix"},
+		{"gs://shelf/a", tier.Settings{}, "write the address as"},
+		{"https://key:secret@host/shelf/a", inA, "write the address as"},
 		{"s3://key:secret@shelf/a", tier.Settings{}, "write the address as"},
 	} {
 		if !mount.IsBucket(fsys, c.address, c.configured) {
