@@ -57,28 +57,10 @@ func (s *Surveyor) measureHere(ctx context.Context, b *Broker, q lagQuestion) ([
 	// A long run of aborted records must not keep the answer from arriving.
 	ctx, cancel := context.WithTimeout(ctx, s.timeLeft(ctx)*3/4)
 	defer cancel()
-	s.dateBacklogs(ctx, backlogs, allowed)
-	return lags, nil
-}
-
-// remotePatience is how long one question waits for remote storage. Downloads go on, so the next one finds their bytes.
-const remotePatience = 500 * time.Millisecond
-
-// dateBacklogs takes those that begin in remote storage last, so that a slow store costs only their own timestamps.
-func (s *Surveyor) dateBacklogs(ctx context.Context, backlogs []backlog, allowed *allowance) {
-	var remote []backlog
 	for _, l := range backlogs {
-		if l.from.offset < l.log.LocalStartOffset() {
-			remote = append(remote, l)
-		} else {
-			s.dateBacklog(ctx, l, allowed)
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, remotePatience)
-	defer cancel()
-	for _, l := range remote {
 		s.dateBacklog(ctx, l, allowed)
 	}
+	return lags, nil
 }
 
 func (s *Surveyor) dateBacklog(ctx context.Context, l backlog, allowed *allowance) {
@@ -86,7 +68,7 @@ func (s *Surveyor) dateBacklog(ctx context.Context, l backlog, allowed *allowanc
 	if !r.Found && r.Offset < l.end {
 		if l.lag.Undated = !allowed.take(); !l.lag.Undated {
 			var err error
-			r, err = unread.Next(ctx, l.log.Tiers(ctx), r.Offset, l.end, s.o.Memory)
+			r, err = unread.Next(ctx, &l.log.Reader, r.Offset, l.end, s.o.Memory)
 			if l.lag.Undated = err != nil; needsTier(err) { // the description of the segment gives the least age
 				l.lag.Waiting, l.lag.OldestMs = true, remoteLargest(&l.log.Reader, r.Offset)
 				s.unread.young[l.from] = r

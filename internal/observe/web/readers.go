@@ -94,6 +94,6 @@ func (v *view) nextTimestamp(ctx context.Context, p *loadedPartition, offset int
 	if s := p.timeline.Holding(offset); s != nil && s.Described() && !v.inFile() {
 		return s.To, false
 	}
-	r, err := unread.Next(ctx, p.timeline.Reader.Tiers(ctx), offset, p.HighWatermark, v.memory)
+	r, err := unread.Next(ctx, p.timeline.Reader, offset, p.HighWatermark, v.memory)
 	return max(r.Timestamp, unset), err == nil && (r.Timestamp >= 0 || r.Offset >= p.HighWatermark)
 }

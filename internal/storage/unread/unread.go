@@ -20,14 +20,9 @@ type Record struct {
 // headerPrecisionMs is the span of timestamps up to which a batch's header stands for all its records.
 const headerPrecisionMs = 1000
 
-// Log is a *commitlog.Reader, or commitlog.Tiers for a caller that may wait for remote storage.
-type Log interface {
-	Read(offset int64, o commitlog.ReadOptions) (commitlog.Slice, error)
-}
-
 // Next returns the first record in [from, end) that a consumer gets. If there is none, the offset is at least end.
 // After an error, the offset is where the search stopped.
-func Next(ctx context.Context, log Log, from, end int64, m record.Memory) (r Record, err error) {
+func Next(ctx context.Context, log *commitlog.Reader, from, end int64, m record.Memory) (r Record, err error) {
 	r.Offset = from
 	for !r.Found && r.Offset < end && err == nil {
 		if err = ctx.Err(); err == nil {
@@ -42,7 +37,7 @@ func Next(ctx context.Context, log Log, from, end int64, m record.Memory) (r Rec
 
 // inBatch looks at the batch that holds offset. It skips markers and aborted records: a consumer that has read
 // everything often commits the offset of a marker, and its lag in seconds would grow for ever.
-func inBatch(log Log, offset, hw int64, m record.Memory) (Record, error) {
+func inBatch(log *commitlog.Reader, offset, hw int64, m record.Memory) (Record, error) {
 	s, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: hw,
 		Isolation: commitlog.ReadCommitted})
 	if err != nil {
