@@ -75,7 +75,11 @@ func (o *options) groups(ctx context.Context, args, ids []string) error {
 	for _, p := range all {
 		byTopic[p.Topic] = append(byTopic[p.Topic], p)
 	}
-	err = o.each(in.targets, func(t target.Target) error {
+	read := slices.DeleteFunc(in.targets, func(t target.Target) bool { return byTopic[t.Topic] == nil })
+	if err := o.addOlder(read, settings); err != nil {
+		return err
+	}
+	err = o.each(read, func(t target.Target) error {
 		return inspect.MeasureLag(ctx, o.fs, t, settings, byTopic[t.Topic])
 	})
 	return cmp.Or(o.printPositions(all, in), status, err)

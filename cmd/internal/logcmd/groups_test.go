@@ -2,14 +2,20 @@ package logcmd
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"tidemark/internal/broker"
 	"tidemark/internal/offline/inspect"
 	"tidemark/test/golden"
+	"tidemark/test/tiertest"
 )
 
 // TestGroupsAgreeWithKafka covers both protocols, a deleted offset, and a committed and an aborted transaction.
@@ -70,6 +76,28 @@ func TestGroupsWithMissingAndDamagedParts(t *testing.T) {
 	expect("groups --group g-tx", "", 2, 2, "may be wrong or out of date")
 	remove("__consumer_offsets-0")
 	expect("groups", "", 2, 0, "give all log directories")
+}
+
+func TestGroupInRemoteStorageHasLostNothing(t *testing.T) {
+	g := tiertest.CopyGolden(t)
+	props := maps.Clone(g.Properties)
+	props["log.dirs"], props["listeners"], props["tidemark.admin.listener"] = g.Dir, "PLAINTEXT://127.0.0.1:0", ""
+	props["offsets.topic.num.partitions"] = "1"
+	s := shelf{T: t}
+	b, err := broker.Start(t.Context(), broker.Options{Properties: props})
+	s.must(err)
+	var offsets kadm.Offsets
+	offsets.AddOffset("orders", 0, 30, -1)
+	err = kadm.NewClient(s.dial(b.Addresses()[0])).CommitAllOffsets(t.Context(), "g", offsets)
+	s.must(errors.Join(err, b.Stop(t.Context())))
+
+	if out, errs, status := callLog(t, "groups --json", g.Dir); status != 0 || !strings.Contains(out, `"remote"`) {
+		t.Errorf("without the store: status %d\n%s%s", status, out, errs)
+	}
+	got := objectsOf[inspect.GroupPosition](t, source{g.Dir, g.Config}, "groups")
+	if len(got) != 1 || got[0].Status != "lagging" || got[0].UnreadTimestamp <= 0 {
+		t.Errorf("with the store: %+v", got)
+	}
 }
 
 func TestGroupsOfSeveralReplicas(t *testing.T) {

@@ -20,7 +20,8 @@ type GroupPosition struct {
 	Offset          int64  `json:"offset"`
 	CommitTimestamp int64  `json:"commitTimestamp"`
 
-	// Status is "caught-up", "lagging", "deleted", "damaged", "beyond-end", "recreated", or "unknown" without the log.
+	// Status is "caught-up", "lagging", "deleted", "damaged", "beyond-end", "recreated", "unknown" without the log, or
+	// "remote" without the store that has the next record.
 	Status          string `json:"status"`
 	EndOffset       int64  `json:"endOffset"`
 	Lag             int64  `json:"lag"` // in offsets, including markers
@@ -74,6 +75,8 @@ func MeasureLag(ctx context.Context, fsys vfs.FS, t target.Target, settings *tar
 			p.Status, p.Lag = "recreated", -1
 		case p.Offset > b.End:
 			p.Status, p.Lag = "beyond-end", -1
+		case p.Offset < b.Start && cfg.RemoteStorageEnable && t.Remote == nil && p.Offset >= target.StartOffset(fsys, t):
+			p.Status = "remote"
 		case p.Offset < b.Start:
 			p.Status = "deleted"
 		case next.Damaged:
