@@ -268,12 +268,14 @@ func TestWhyFindsLostRemoteMetadata(t *testing.T) {
 	w.page("&partition=0&offset=3&show=records", "remote records are left out", "age 0 h.")
 }
 
+func firstLogOfOrders(g tiertest.Golden) string {
+	return must(filepath.Glob(filepath.Join(g.Root, "kafka", "orders-*", "0", "00000000000000000000-*.log")))[0]
+}
+
 func TestWhyNamesAMissingObjectOfKafka(t *testing.T) {
 	t.Parallel()
 	g := tiertest.CopyGolden(t)
-	for _, name := range must(filepath.Glob(filepath.Join(g.Root, "kafka", "orders-*", "0", "00000000000000000000-*.log"))) {
-		must(0, os.Remove(name))
-	}
+	must(0, os.Remove(firstLogOfOrders(g)))
 	w := &watchedTiers{t: t, Broker: startBroker(t, g.Dir, g.Properties)}
 	w.consumeInVain("orders")
 	w.awaitCause("missing-object", why.Error, "orders-0", "00000000000000000000-")
@@ -282,11 +284,9 @@ func TestWhyNamesAMissingObjectOfKafka(t *testing.T) {
 func TestWhyNamesADamagedObject(t *testing.T) {
 	t.Parallel()
 	g := tiertest.CopyGolden(t)
-	for _, name := range must(filepath.Glob(filepath.Join(g.Root, "kafka", "orders-*", "0", "00000000000000000000-*.log"))) {
-		log := must(os.ReadFile(name))
-		log[record.HeaderSize] ^= 1
-		write(t, name, string(log))
-	}
+	log := must(os.ReadFile(firstLogOfOrders(g)))
+	log[record.HeaderSize] ^= 1
+	write(t, firstLogOfOrders(g), string(log))
 	w := &watchedTiers{t: t, Broker: startBroker(t, g.Dir, g.Properties)}
 	w.consumeInVain("orders")
 	w.awaitCause("remote-read-fails", why.Error, "orders-0", "00000000000000000000-", "checksum")
@@ -305,8 +305,8 @@ func TestDefaultOfCompactionCostsNoRemoteRecords(t *testing.T) {
 	w.awaitRemote()
 	admin := kadm.NewClient(client(t, w.Broker))
 	for _, policy := range []string{"compact", "delete"} {
-		answers := must(admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.cleanup.policy", Value: &policy}}))
-		must(0, answers[0].Err)
+		change := []kadm.AlterConfig{{Name: "log.cleanup.policy", Value: &policy}}
+		must(0, must(admin.AlterBrokerConfigs(t.Context(), change))[0].Err)
 	}
 	if start, _ := must(admin.ListStartOffsets(t.Context(), "a")).Lookup("a", 0); start.Err != nil || start.Offset != 0 {
 		t.Errorf("the log starts at %+v", start)
