@@ -25,7 +25,12 @@ type folder struct {
 }
 
 func (f *folder) remote(i int) segment.Remote {
-	return f.pieces[i].Remote(watchedFiles{f.store.Files(f.pieces[i].Segment), f.mount})
+	r := f.pieces[i].Remote(f.store.Files(f.pieces[i].Segment))
+	if i+1 < len(f.pieces) {
+		r = r.Before(f.store.Files(f.pieces[i+1].Segment))
+	}
+	r.Files = watchedFiles{r.Files, f.mount}
+	return r
 }
 
 func (f *folder) index(base int64) (int, bool) {

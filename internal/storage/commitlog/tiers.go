@@ -33,9 +33,13 @@ func (r *Reader) own() Tiers {
 	return Tiers{log: r}
 }
 
-// open returns segment i for the present call.
+// open returns segment i for the present call. Nothing is read ahead past the range, where the records are local.
 func (t Tiers) open(p *remoteRange, i int) *segment.Segment {
-	return segment.OpenRemote(t.ctx, t.log.remoteEnv(), p.at(i), p.earlier(i))
+	d := p.at(i)
+	if i+1 < len(p.segments) {
+		d = d.Before(p.segments[i+1].Files)
+	}
+	return segment.OpenRemote(t.ctx, t.log.remoteEnv(), d, p.earlier(i))
 }
 
 // remoteEnv returns the environment of the remote segments. It is not that of the local ones, because remote damage is

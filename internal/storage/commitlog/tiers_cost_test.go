@@ -85,6 +85,7 @@ func TestColdLookUpCostsFewRequests(t *testing.T) {
 			v := newVirtualSegment(t, gib, shape.batchBytes, shape.interval, shape.clock(rng))
 			l := openVirtual(t, v, virtualBase)
 			var most, sum [2]int64
+			over := 0
 			rounds := 40 * trial.Scale(t)
 			for round := range rounds {
 				l.earlier = int64(round%2) * (virtualStart - 1)
@@ -94,9 +95,12 @@ func TestColdLookUpCostsFewRequests(t *testing.T) {
 				}
 				requests, bytes := l.cost(t, func(tiers commitlog.Tiers) { wantAnswer(t, tiers, ts, v.answer(ts, 0)) })
 				most, sum = [2]int64{max(most[0], requests), max(most[1], bytes)}, [2]int64{sum[0] + requests, sum[1] + bytes}
+				if requests > 6 || bytes > 1_000_000 {
+					over++
+				}
 			}
-			t.Logf("%.1f requests and %d bytes on average, at most %d and %d",
-				float64(sum[0])/float64(rounds), sum[1]/int64(rounds), most[0], most[1])
+			t.Logf("%.1f requests and %d bytes on average, at most %d and %d; %d of %d above 6 requests or 1 MB",
+				float64(sum[0])/float64(rounds), sum[1]/int64(rounds), most[0], most[1], over, rounds)
 			if most[0] > shape.requests || most[1] > shape.bytes {
 				t.Errorf("want at most %d requests and %d bytes", shape.requests, shape.bytes)
 			}

@@ -29,6 +29,12 @@ type RemoteFiles interface {
 	String() string
 }
 
+// ChainedFiles are [RemoteFiles] that can read ahead past the end of their log.
+type ChainedFiles interface {
+	// Before returns the same files, but what reads ahead in their log goes on in the log of next.
+	Before(next RemoteFiles) RemoteFiles
+}
+
 // RemoteFile is a file of a remote segment, with its original bytes. What it downloads stays in a cache that all
 // remote files share, and a download goes on when the caller's context ends.
 //

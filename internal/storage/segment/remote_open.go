@@ -26,6 +26,14 @@ func (d Remote) Until(next int64) Remote {
 	return d
 }
 
+// Before returns the description for a reader that will go on with the segment that has the files next.
+func (d Remote) Before(next RemoteFiles) Remote {
+	if files, ok := d.Files.(ChainedFiles); ok {
+		d.Files = files.Before(next)
+	}
+	return d
+}
+
 // OpenRemote returns a read-only segment whose requests end with ctx. It does no I/O, and need not be released.
 // earlier is the largest timestamp of the segment before, or index.Unknown; it tells a search where the times begin.
 //

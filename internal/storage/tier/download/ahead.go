@@ -25,8 +25,6 @@ const (
 	inOrderCalls = 3
 	// maxStreams is the number of readers that are told apart in one object.
 	maxStreams = 16
-	// maxArrivals is the number of readers that are remembered between two objects.
-	maxArrivals = 256
 	// patience is how long blocks wait for a stream that does not move.
 	patience = time.Minute
 	// maxAheadRequests keeps some requests for the calls that wait.
@@ -43,21 +41,16 @@ type stream struct {
 	hops       int   // the long ones of that call
 	moved      int64 // when, counted in the moves of all streams
 
-	ordered int64 // the end of what was read ahead
-	held    []hold
-	expiry  *time.Timer // set while it reads ahead
+	ordered  int64 // the end of what was read ahead
+	held     []hold
+	expiry   *time.Timer // set while it reads ahead
+	handedOn bool        // to the next object
 }
 
 // hold is a pin on a block that was read ahead.
 type hold struct {
 	block     *block
 	end, cost int64
-}
-
-// arrival is a stream that has reached the end of its object.
-type arrival struct {
-	at  Joint
-	run int64
 }
 
 // run returns how far the stream has gone in order.
@@ -81,10 +74,6 @@ func (f *File) follow(e *entry, from, to int64) {
 		s.start, s.end, s.unasked, s.hops = from, from, 0, s.hops+1
 	}
 	asked := from >= f.prefetchFrom && from < f.prefetchedTo
-	if s.end == 0 && !asked {
-		s.unasked = c.depart(f.object.Begins)
-		s.start = -s.unasked
-	}
 	run := s.run() // without this read: the first one says nothing about the reader, however large it is
 	if !asked {
 		s.unasked += to - s.end
@@ -96,33 +85,14 @@ func (f *File) follow(e *entry, from, to int64) {
 	for len(s.held) > 0 && s.held[0].end <= to {
 		c.letGo(s)
 	}
-	if to == f.to {
-		c.arrive(f.object.Ends, s.run())
-	}
 	if to == f.to || run < minRun {
 		c.retire(s)
-		return
+	} else {
+		f.readAhead(e, s, run)
 	}
-	c.expect(s)
-	window := min(4*run, max(usualWindow, run/4), maxWindow, c.limit/2/int64(c.holders))
-	f.readAhead(e, s, window)
-}
-
-func (c *Cache) arrive(at Joint, run int64) {
-	if at.Series != "" && run >= minRun {
-		c.arrivals = append(c.arrivals[max(len(c.arrivals)+1-maxArrivals, 0):], arrival{at, run})
+	if max(to, s.ordered) >= f.to && s.run() >= minRun {
+		f.handOn(s)
 	}
-}
-
-// depart returns the run of a stream that has arrived at a joint, or 0.
-func (c *Cache) depart(at Joint) int64 {
-	i := slices.IndexFunc(c.arrivals, func(a arrival) bool { return a.at == at })
-	if i < 0 {
-		return 0
-	}
-	run := c.arrivals[i].run
-	c.arrivals = slices.Delete(c.arrivals, i, i+1)
-	return run
 }
 
 // streamOf returns the longest stream that a read continues, or a new one. It removes the others that it continues.
@@ -157,9 +127,11 @@ func (c *Cache) streamOf(e *entry, call *byte, from, to int64) *stream {
 	return best
 }
 
-// readAhead fills the window of a stream, as far as that needs no waiting.
-func (f *File) readAhead(e *entry, s *stream, window int64) {
+// readAhead fills the window of a stream that has gone run bytes in order, as far as that needs no waiting.
+func (f *File) readAhead(e *entry, s *stream, run int64) {
 	c, o := f.cache, f.object
+	c.expect(s)
+	window := min(4*run, max(usualWindow, run/4), maxWindow, c.limit/2/int64(c.holders))
 	piece := max(window/windowRequests, 1)
 	for c.queued == 0 {
 		from := max(s.ordered, s.end)
@@ -187,6 +159,7 @@ func (f *File) readAhead(e *entry, s *stream, window int64) {
 			s.held = append(s.held, hold{b, o.start(b.n + 1), o.start(b.n+1) - o.start(b.n) + blockOverhead})
 		}
 		s.ordered, c.heldBytes = o.start(end), c.heldBytes+cost
+		f.readIndexAhead(from, s.ordered)
 	}
 }
 

@@ -40,20 +40,6 @@ func TestWindowGrowsWithWhatWasRead(t *testing.T) {
 	})
 }
 
-func TestConsumerKeepsItsWindowInTheNextObject(t *testing.T) {
-	inWorld(t, 128*mib, 12*mib, func(t *testing.T, w *world) {
-		for i := range int64(3) {
-			o, began := w.object(fmt.Sprint(i), 0), time.Now()
-			o.Begins, o.Ends = Joint{"orders", i}, Joint{"orders", i + 1}
-			w.consume(o, 0, w.size, mib)
-			waits := time.Since(began) / w.latency
-			if _, bytes := w.cost(); bytes != w.size || (waits == 1) != (i > 0) {
-				t.Errorf("object %d: %d bytes, and %d waits for a request", i, bytes, waits)
-			}
-		}
-	})
-}
-
 func TestFetchesThatPrefetchReadAheadToo(t *testing.T) {
 	inWorld(t, 128*mib, 32*mib, func(t *testing.T, w *world) {
 		o, began := w.object("log", 0), time.Now()

@@ -38,8 +38,7 @@ type Cache struct {
 	queued    int // calls that wait for room
 	holders   int // streams that read ahead
 	heldBytes int64
-	moves     int64     // of all streams so far
-	arrivals  []arrival // the last ones, oldest first
+	moves     int64 // of all streams so far
 }
 
 // name tells entries apart. room is 0 unless the object is parsed as a whole.

@@ -1,6 +1,7 @@
 package download
 
 import (
+	"context"
 	"fmt"
 	"io"
 )
@@ -15,15 +16,16 @@ type Object struct {
 	Blocks Blocks
 	// Decode returns the original bytes of block n, and may overwrite stored. It is nil if those are the same.
 	Decode func(n int, stored []byte) ([]byte, error)
-	// Begins and Ends are set for the objects of a series, in which each begins where another ends. A reader that
-	// goes from one to the next keeps its window.
-	Begins, Ends Joint
+	// Index is where readers look up their positions in this object, or nil. Its entries are in the order of the bytes.
+	Index *Part
+	// Next returns the object that readers go on with, and may send requests. It is nil if there is none.
+	Next func(context.Context) (*Object, error)
 }
 
-// Joint is a place between two objects of a series.
-type Joint struct {
-	Series string
-	At     int64
+// Part is the original bytes [From, To) of an object.
+type Part struct {
+	Object   *Object
+	From, To int64
 }
 
 // Blocks cuts an object into blocks. None is empty, and each begins where the one before it ends.

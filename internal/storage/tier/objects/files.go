@@ -16,7 +16,7 @@ const maxBlockBytes = 64 << 20
 
 // Files returns the files of a segment, which also has one with the suffix [LeaderEpochs]. It sends no request;
 // opening the first file reads the manifest.
-func (s *Store) Files(seg tier.Segment) segment.RemoteFiles { return &files{s, seg} }
+func (s *Store) Files(seg tier.Segment) segment.RemoteFiles { return &files{store: s, seg: seg} }
 
 // ReadFile returns a whole file of a segment, for the small ones: the producer snapshot and the leader epochs. It
 // refuses one that is too large to be downloaded at once.
@@ -39,6 +39,13 @@ func (s *Store) ReadFile(ctx context.Context, seg tier.Segment, suffix string) (
 type files struct {
 	store *Store
 	seg   tier.Segment
+	next  *files // the segment that a reader of the log goes on with, or nil
+}
+
+// Before implements [segment.ChainedFiles].
+func (f *files) Before(next segment.RemoteFiles) segment.RemoteFiles {
+	following, _ := next.(*files)
+	return &files{f.store, f.seg, following}
 }
 
 func (f *files) String() string {
@@ -47,19 +54,28 @@ func (f *files) String() string {
 }
 
 func (f *files) Open(ctx context.Context, suffix string) (segment.RemoteFile, error) {
+	part, err := f.part(ctx, suffix)
+	if err != nil {
+		return nil, err
+	}
+	return f.store.cache.Open(ctx, part.Object, part.From, part.To), nil
+}
+
+// part returns where a file lies.
+func (f *files) part(ctx context.Context, suffix string) (*download.Part, error) {
 	s, keys := f.store, f.store.Keys(f.seg)
 	m, err := s.manifest(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
-	file, err := f.open(ctx, keys, m, suffix)
+	part, err := f.partIn(keys, m, suffix)
 	if err != nil {
 		return nil, download.Failed(s.show(keys.prefix, keys.Manifest), err)
 	}
-	return file, nil
+	return part, nil
 }
 
-func (f *files) open(ctx context.Context, keys Keys, m *manifest, suffix string) (_ *download.File, err error) {
+func (f *files) partIn(keys Keys, m *manifest, suffix string) (_ *download.Part, err error) {
 	s := f.store
 	if size := int64(f.seg.SizeBytes); size != 0 && size != m.chunks.fileBytes {
 		return nil, download.Corrupt(fmt.Errorf("the manifest is for a log of %d bytes, but the segment has %d",
@@ -73,17 +89,28 @@ func (f *files) open(ctx context.Context, keys Keys, m *manifest, suffix string)
 	}
 	if suffix == layout.Log {
 		o, err := s.logObject(s.place(keys, keys.Log), m, key)
-		series := PartitionFolder(f.seg.Partition)
-		o.Begins = download.Joint{Series: series, At: f.seg.StartOffset}
-		o.Ends = download.Joint{Series: series, At: f.seg.EndOffset + 1}
-		return s.cache.Open(ctx, o, 0, o.Size), err
+		if index, err := f.partIn(keys, m, layout.OffsetIndex); err == nil { // a scan can do without
+			o.Index = index
+		}
+		if f.next != nil {
+			o.Next = f.next.log
+		}
+		return &download.Part{Object: o, To: o.Size}, err
 	}
-	part := slices.Index(partSuffixes, suffix)
-	if part < 0 {
+	n := slices.Index(partSuffixes, suffix)
+	if n < 0 {
 		return nil, fmt.Errorf("a segment has no file %q", suffix)
 	}
 	o, err := s.indexesObject(s.place(keys, keys.Indexes), m, key)
-	return s.cache.Open(ctx, o, m.parts[part].original, m.parts[part+1].original), err
+	return &download.Part{Object: o, From: m.parts[n].original, To: m.parts[n+1].original}, err
+}
+
+func (f *files) log(ctx context.Context) (*download.Object, error) {
+	part, err := f.part(ctx, layout.Log)
+	if err != nil {
+		return nil, err
+	}
+	return part.Object, nil
 }
 
 func (s *Store) logObject(place download.Place, m *manifest, key *dataKey) (*download.Object, error) {

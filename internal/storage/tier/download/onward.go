@@ -1,0 +1,71 @@
+package download
+
+import (
+	"context"
+	"slices"
+)
+
+// A reader in order needs more than the next bytes of its object. Each of its calls looks into the index, and at the
+// end it opens the next object. Nothing is read ahead while it waits for either, so both are read ahead too.
+
+// indexStep is how far an index is read ahead at a time. It is more than a search reads around its guess.
+const indexStep = 64 << 10
+
+// readIndexAhead requests the part of the index that most likely has the entries for the object's bytes [from, to). The
+// blocks get no hold: if they are the wrong ones or are dropped, that costs only a request.
+func (f *File) readIndexAhead(from, to int64) {
+	c, x := f.cache, f.object.Index
+	if x == nil || x.From >= x.To {
+		return
+	}
+	entryFor := func(pos int64) int64 { return int64(float64(pos) / float64(f.object.Size) * float64(x.To-x.From)) }
+	block := func(pos int64) int { return x.Object.Blocks.At(min(x.From+pos, x.To-1)) }
+	first, last := block(entryFor(from)), block((entryFor(to)/indexStep+2)*indexStep)
+	for _, b := range c.claim(f.ctx, x.Object, first, last+1, maxAheadRequests) {
+		c.unpin(b)
+	}
+}
+
+// handOn opens the next object in the background, once for each stream, and continues the stream there.
+func (f *File) handOn(s *stream) {
+	c, open, run := f.cache, f.object.Next, s.run()
+	if open == nil || s.handedOn || c.life.Err() != nil {
+		return
+	}
+	s.handedOn = true
+	c.running.Go(func() {
+		ctx, cancel := context.WithCancel(context.WithoutCancel(f.ctx))
+		defer cancel()
+		defer context.AfterFunc(c.life, cancel)()
+		if next, err := open(ctx); err == nil { // the reader meets a failure itself, if it comes that far
+			c.Open(ctx, next, 0, next.Size).takeOver(run)
+		}
+	})
+}
+
+// takeOver reads ahead for a reader that has gone run bytes in order before the beginning of the file.
+func (f *File) takeOver(run int64) {
+	c, name := f.cache, f.object.name()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.entries[name]
+	if e == nil {
+		e = &entry{name: name, blocks: make(map[int]*block)}
+		c.entries[name] = e
+	}
+	var s *stream
+	if i := slices.IndexFunc(e.streams, func(s *stream) bool { return s.start == 0 && s.end <= usualWindow }); i >= 0 {
+		s = e.streams[i] // the reader was quicker
+	} else {
+		s = c.streamOf(e, f.call, 0, 0)
+	}
+	c.moves++
+	s.start, s.calls, s.moved = -run, inOrderCalls, c.moves
+	f.readAhead(e, s, run)
+	if len(s.held) == 0 {
+		c.retire(s)
+	}
+	if len(e.blocks) == 0 {
+		delete(c.entries, name)
+	}
+}
