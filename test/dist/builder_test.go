@@ -19,7 +19,7 @@ func TestDebianPackagesFromElsewhere(t *testing.T) {
 	cache, err := os.UserCacheDir()
 	check(t, err)
 	mux := http.NewServeMux()
-	mux.HandleFunc("/good/pool/main/b/{source}/{file}", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("/good/pool/main/{letter}/{source}/{file}", func(w http.ResponseWriter, r *http.Request) {
 		http.ServeFile(w, r, path.Join(cache, "tidemark-dist", r.PathValue("file")))
 	})
 	mux.HandleFunc("/changed/", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("other bytes")) })

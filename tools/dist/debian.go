@@ -19,10 +19,10 @@ type pin struct {
 	source, sourceVersion string
 	license               string            // as an SPDX identifier
 	texts                 []string          // in packaging/licenses
-	sha256                map[string]string // by architecture
+	sha256                map[string]string // by architecture, or for "all"
 }
 
-// pins are the programs in the image besides Tidemark. "apt-cache show NAME:ARCH" has the values for a newer version.
+// pins are the packages in the image besides Tidemark. "apt-cache show NAME:ARCH" has the values for a newer version.
 var pins = []pin{{
 	name: "bash-static", version: "5.2.15-2+b13", source: "bash", sourceVersion: "5.2.15-2",
 	license: "GPL-3.0-or-later", texts: []string{"GPL-3", "LGPL-2.1", "ncurses"},
@@ -37,7 +37,21 @@ var pins = []pin{{
 		"amd64": "3d3fdbe91d4660c873e14b092c213fe81c1da6362daa236eb25d0171eb108744",
 		"arm64": "732c9135564fc71337e0e05fb4da4d11e6c28c1834bce3e405e575afef2a52f5",
 	},
-}}
+}, authorities}
+
+// authorities has Mozilla's root certificates. Its version must be in a mirror's main pool, where DEBS_FROM looks.
+var authorities = pin{
+	name: "ca-certificates", version: "20230311+deb12u1", source: "ca-certificates", license: "MPL-2.0",
+	sha256: map[string]string{"all": "0d5f444f594e48c1e16a41d8fc628a09b24c658916a1274025c2330f2a802bed"},
+}
+
+// archFor returns the architecture of the package's file for a machine.
+func (p pin) archFor(machine string) string {
+	if p.sha256["all"] != "" {
+		return "all"
+	}
+	return machine
+}
 
 // glibcVersion is the C library that is linked into the pinned programs, from their field Built-Using.
 const glibcVersion = "2.36-9+deb12u14"
@@ -79,6 +93,21 @@ func (r *release) debianProgram(name, file, arch string) (program []byte, notice
 		notices[text] = texts[text]
 	}
 	return program, notices, err
+}
+
+// rootCertificates returns the authorities in one PEM file, and the notices that have to go with it.
+func (r *release) rootCertificates(arch string) (bundle []byte, notices tree, err error) {
+	deb, err := r.fetch(authorities, arch)
+	if err != nil {
+		return nil, nil, err
+	}
+	files, err := unpackDeb(deb)
+	for _, name := range files.names() {
+		if path.Dir(name) == "usr/share/ca-certificates/mozilla" {
+			bundle = append(bundle, files[name].data...)
+		}
+	}
+	return bundle, tree{"copyright": files["usr/share/doc/ca-certificates/copyright"]}, err
 }
 
 func unpackDeb(deb []byte) (tree, error) {

@@ -37,10 +37,11 @@ func (r *release) fetch(p pin, arch string) ([]byte, error) {
 		cache = r.scratch
 	}
 	withoutEpoch := p.version[strings.Index(p.version, ":")+1:]
-	name := p.name + "_" + withoutEpoch + "_" + arch + ".deb"
+	name := p.name + "_" + withoutEpoch + "_" + p.archFor(arch) + ".deb"
+	pinned := p.sha256[p.archFor(arch)]
 	cached := filepath.Join(cache, "tidemark-dist", name)
 	data, err := os.ReadFile(cached)
-	if err == nil && checksum(data) == p.sha256[arch] {
+	if err == nil && checksum(data) == pinned {
 		return data, nil
 	}
 	fmt.Println("fetching", name)
@@ -52,8 +53,8 @@ func (r *release) fetch(p pin, arch string) ([]byte, error) {
 	default:
 		data, err = os.ReadFile(filepath.Join(from, name))
 	}
-	if err == nil && checksum(data) != p.sha256[arch] {
-		err = fmt.Errorf("its SHA-256 is %s, but the pinned checksum is %s", checksum(data), p.sha256[arch])
+	if err == nil && checksum(data) != pinned {
+		err = fmt.Errorf("its SHA-256 is %s, but the pinned checksum is %s", checksum(data), pinned)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot get %s: %w\n%s", name, err, fetchAdvice)
@@ -90,7 +91,7 @@ func fetchWithApt(dir string, p pin, arch string) ([]byte, error) {
 			return nil, err
 		}
 	}
-	name := p.name + "_" + strings.Replace(p.version, ":", "%3a", 1) + "_" + arch + ".deb"
+	name := p.name + "_" + strings.Replace(p.version, ":", "%3a", 1) + "_" + p.archFor(arch) + ".deb"
 	return os.ReadFile(filepath.Join(dir, name))
 }
 

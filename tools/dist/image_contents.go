@@ -21,7 +21,7 @@ var directives = map[string]struct {
 }{
 	"user": {1, false}, "workdir": {1, false}, "env": {1, false}, "port": {1, false}, "volume": {1, false},
 	"command": {1, true}, "binary": {1, false}, "debian": {3, false}, "file": {3, false}, "dir": {2, true},
-	"link": {2, true}, "links": {3, true}, "tools": {1, false},
+	"link": {2, true}, "links": {3, true}, "tools": {1, false}, "authorities": {1, false},
 }
 
 // contents collects the image of one architecture.
@@ -82,6 +82,13 @@ func (c *contents) apply(directive string, args []string) error {
 		}
 		c.files.add("usr/share/doc/"+args[1], notices)
 		return c.put(executable(program), "/", args[0])
+	case "authorities":
+		bundle, notices, err := c.release.rootCertificates(c.binary.arch)
+		if err != nil {
+			return err
+		}
+		c.files.add("usr/share/doc/"+authorities.name, notices)
+		return c.put(regular(bundle), "/", args[0])
 	case "file":
 		data, err := os.ReadFile(filepath.Join(filepath.Dir(contentsFile), "files", args[2]))
 		if err != nil {

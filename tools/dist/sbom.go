@@ -32,7 +32,7 @@ func (r *release) buildSBOMs() error {
 		}
 		for _, p := range pins {
 			*bom.Components = append(*bom.Components,
-				debianComponent(cdx.ComponentTypeApplication, p.name, p.version, b.arch, p.license))
+				debianComponent(cdx.ComponentTypeApplication, p.name, p.version, p.archFor(b.arch), p.license))
 		}
 		*bom.Components = append(*bom.Components,
 			debianComponent(cdx.ComponentTypeLibrary, "libc6", glibcVersion, b.arch, "LGPL-2.1-or-later"))
