@@ -44,7 +44,7 @@ jobs:
         with:
           go-version-file: go.mod
           cache-dependency-path: "**/go.sum"
-      - uses: mamba-org/setup-micromamba@v2 # .ci/install takes two S3 servers from conda-forge
+      - uses: mamba-org/setup-micromamba@v2 # .ci/install takes S3 servers, Helm and Kubernetes from conda-forge
         with:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba

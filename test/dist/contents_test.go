@@ -15,7 +15,7 @@ import (
 func TestChecksums(t *testing.T) {
 	t.Parallel()
 	out := place{dir: top(t, "dist")}.run(t, "sha256sum", "--check", "--strict", "SHA256SUMS")
-	contains(t, out, "tidemark-image.tar: OK")
+	contains(t, out, "tidemark-image.tar: OK", "tidemark-chart.tgz: OK")
 	for _, name := range []string{"%s.deb", "%s.rpm", "linux-%s.tar.gz", "darwin-%s.tar.gz", "linux-%s.cdx.json",
 		"darwin-%s.cdx.json", "image-%s.cdx.json"} {
 		line := "tidemark-" + name + ": OK"

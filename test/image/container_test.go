@@ -33,9 +33,16 @@ type spec struct {
 	User     string
 	Names    []string // the host name, then aliases
 	Volumes  []string // mount points of new named volumes
+	Mounts   []mount
 	ReadOnly bool
 
 	Root, Dir string // set by create
+}
+
+// mount shows a folder of the host in the container.
+type mount struct {
+	From, To string
+	ReadOnly bool
 }
 
 type container struct {
@@ -68,7 +75,7 @@ func create(t testing.TB, s spec) *container {
 	c := &container{spec: s, t: t, network: newNetwork(t), logs: t.TempDir()}
 	c.copyIn("/etc/hosts", "127.0.0.1 localhost\n"+containerIP+" "+strings.Join(s.Names, " ")+"\n")
 	c.copyIn("/dev/null", "")
-	must(t, os.Symlink("/proc/self/fd", s.Root+"/dev/fd"))
+	must(t, os.Symlink("/proc/self/fd", s.Root+"/dev/fd"), os.Symlink("/proc/self/fd/0", s.Root+"/dev/stdin"))
 	return c
 }
 
@@ -122,8 +129,17 @@ func containerInit(encoded string) error {
 		_ = os.MkdirAll(s.Root+volume, 0o755) // fails for a mounted file; bind reports any other problem
 		errs = append(errs, bind(s.Root+volume, s.Root+volume))
 	}
+	protect := func(path string) error {
+		return syscall.Mount("", path, "", syscall.MS_REMOUNT|syscall.MS_BIND|syscall.MS_RDONLY, "")
+	}
+	for _, m := range s.Mounts {
+		errs = append(errs, os.MkdirAll(s.Root+m.To, 0o755), bind(m.From, s.Root+m.To))
+		if m.ReadOnly {
+			errs = append(errs, protect(s.Root+m.To))
+		}
+	}
 	if s.ReadOnly {
-		errs = append(errs, syscall.Mount("", s.Root, "", syscall.MS_REMOUNT|syscall.MS_BIND|syscall.MS_RDONLY, ""))
+		errs = append(errs, protect(s.Root))
 	}
 	errs = append(errs, syscall.Chroot(s.Root), os.Chdir(s.Dir), syscall.Setgroups(nil), syscall.Setgid(id),
 		syscall.Setuid(id))

@@ -3,6 +3,8 @@
 package image
 
 import (
+	"crypto/x509"
+	"encoding/pem"
 	"os"
 	"strings"
 	"syscall"
@@ -81,6 +83,20 @@ func TestDataSurvivesRestarts(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Go looks for the system's authorities in this file first.
+func TestImageTrustsAmazon(t *testing.T) {
+	t.Parallel()
+	rest, err := os.ReadFile(unpack(t) + "/etc/ssl/certs/ca-certificates.crt")
+	must(t, err)
+	var names strings.Builder
+	for block, rest := pem.Decode(rest); block != nil; block, rest = pem.Decode(rest) {
+		root, err := x509.ParseCertificate(block.Bytes)
+		must(t, err)
+		names.WriteString(root.Subject.CommonName + "\n")
+	}
+	mentions(t, names.String(), "Amazon Root CA 1\n", "ISRG Root X1\n")
 }
 
 func TestVolumeOfAnotherUser(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -68,10 +69,11 @@ func (n *network) do(f func() error) error {
 	return switchNetwork(func() error { return unix.Setns(int(n.namespace.Fd()), unix.CLONE_NEWNET) }, f)
 }
 
-// dial takes an IP address, because a name would be resolved on other threads.
+// dial takes an IP address, because a name would be resolved on other threads. Nothing answers at the address of a
+// container that is gone, and the kernel would try for minutes.
 func (n *network) dial(address string) (conn net.Conn, err error) {
 	err = n.do(func() error {
-		conn, err = net.Dial("tcp", address)
+		conn, err = net.DialTimeout("tcp", address, 2*time.Second)
 		return err
 	})
 	return conn, err

@@ -27,10 +27,11 @@ var steps = map[string]func(*release) error{
 	"deb":     func(r *release) error { return r.buildPackages("deb") },
 	"rpm":     func(r *release) error { return r.buildPackages("rpm") },
 	"image":   (*release).buildImage,
+	"chart":   (*release).buildChart,
 	"sbom":    (*release).buildSBOMs,
 }
 
-const allKinds = "archive,deb,rpm,image,sbom"
+const allKinds = "archive,deb,rpm,image,chart,sbom"
 
 type options struct {
 	goCommand, out, only, wantedVersion, imageName string

@@ -1,0 +1,17 @@
+#!/bin/bash
+# await-others.sh SECONDS delays a stop until the cluster can spare this node, but no longer than that. An update needs it
+# because Kubernetes looks only at the pods that it has already replaced, and "kubectl delete" ignores the budget.
+ready() { timeout 5 wget -q -Y off -O /dev/null "http://$1:9464/ready"; }
+
+others_are_in_sync() {
+	for ((id = 0; id < NODES; id++)); do
+		((id != ${HOSTNAME##*-})) || continue
+		ready "${HOSTNAME%-*}-$id.$DOMAIN" && bash "${0%/*}/in-sync.sh" $id || return
+	done
+}
+
+until others_are_in_sync || ((SECONDS >= $1)); do
+	ready 127.0.0.1 || break                            # this node serves nobody
+	[[ $(nslookup "$DOMAIN.") != *NXDOMAIN* ]] || break # the release is being uninstalled
+	sleep 1
+done

@@ -1,0 +1,76 @@
+#!/bin/bash
+# Completes the settings of this pod, and runs the node with them. The arguments go to "tidemark serve".
+set -euo pipefail
+shopt -s nullglob
+umask 007
+etc=/etc/tidemark run=/run/tidemark data=/var/lib/kafka/data
+id=${HOSTNAME##*-}
+
+refuse() { echo "$*" >&2 && exit 1; }
+
+# setting KEY VALUE prints a line of a properties file.
+setting() {
+	local value=${2//\\/\\\\}
+	value=${value//$'\n'/\\n}
+	printf '%s=%s\n' "$1" "${value//$'\r'/\\r}"
+}
+
+# A properties file is read as ISO-8859-1. This filter writes the characters of UTF-8 as escapes of UTF-16.
+escape_unicode() {
+	od -An -v -tu1 | awk 'BEGIN { RS = "[ \n]+" } /./ {
+		if ($1 < 128) printf "%c", $1 + 0
+		else if ($1 >= 192) { left = 1 + ($1 >= 224) + ($1 >= 240); code = $1 % (left == 1 ? 32 : 16) }
+		else if ((code = code * 64 + $1 - 128) && --left > 0) next
+		else if (code < 65536) printf "\\u%04x", code
+		else printf "\\u%04x\\u%04x", 55232 + int(code / 1024), 56320 + code % 1024 }'
+}
+
+# password USER prints it as a text of JAAS.
+password() {
+	local text
+	text=$(<"$etc/users/$1")
+	[[ $text && $text != *[$'\r\n']* ]] || refuse "the password of $1 in sasl.secret must be one line of text"
+	text=${text//\\/\\\\}
+	printf '"%s"' "${text//\"/\\\"}"
+}
+
+# The broker wants the key and its chain in one file. It notices when that file is replaced.
+join_certificate() {
+	{ cat $etc/tls/tls.key && echo && cat $etc/tls/tls.crt; } >$run/next.pem || return
+	cmp -s $run/next.pem $run/keystore.pem || mv $run/next.pem $run/keystore.pem
+}
+
+# Volumes outlast a release, and other voters than theirs would split the cluster.
+((id < NODES)) || refuse "this cluster has $NODES nodes for good: scale the StatefulSet back"
+[[ -s $data/nodes ]] || echo "$NODES" >$data/nodes
+[[ $(<$data/nodes) == "$NODES" ]] ||
+	refuse "this volume is from a release with nodes=$(<$data/nodes): set that, or delete the claim and its data"
+
+external=EXTERNAL_$id
+{
+	cat $etc/settings/server.properties
+	setting node.id "$id"
+	setting advertised.listeners "CLIENT://$HOSTNAME.$DOMAIN:9092${!external:+,EXTERNAL://${!external}}"
+	for file in "$etc"/config/*; do setting "${file##*/}" "$(<"$file")"; done
+} | escape_unicode >$run/server.properties
+setting security.protocol "$PROTOCOL" >$run/client.properties # for Kafka's tools in this pod
+
+if [[ $PROTOCOL == SASL_* ]]; then
+	[[ -f $etc/users/$NODE_USER ]] || refuse "add the key $NODE_USER to the Secret in sasl.secret, or set sasl.nodeUser"
+	login="org.apache.kafka.common.security.plain.PlainLoginModule required username=\"$NODE_USER\" password="
+	login+=$(password "$NODE_USER")
+	users=
+	for file in "$etc"/users/*; do users+=" \"user_${file##*/}\"=$(password "${file##*/}")"; done
+	for listener in client controller ${!external:+external}; do
+		setting "listener.name.$listener.plain.sasl.jaas.config" "$login$users;"
+	done | escape_unicode >>$run/server.properties
+	{ setting sasl.mechanism PLAIN && setting sasl.jaas.config "$login;"; } | escape_unicode >>$run/client.properties
+fi
+
+if [[ $PROTOCOL == *SSL ]]; then
+	[[ -s $etc/tls/ca.crt ]] && join_certificate || refuse "the Secret in tls.secret needs tls.crt, tls.key and ca.crt"
+	grep -E '^ssl\.(key|keystore|truststore)\.' $run/server.properties >>$run/client.properties
+	while sleep 10; do join_certificate || true; done &
+fi
+
+exec tidemark serve --config $run/server.properties "$@"

@@ -1,0 +1,24 @@
+{{- /* The rules that span several values. A schema could not say what to do about them. */ -}}
+{{- $v := .Values -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "tidemark.name" .) -}}
+{{- $nodes := dig "spec" "selector" "matchLabels" "tidemark/nodes" (toString $v.nodes) $running -}}
+{{- if ne $nodes (toString $v.nodes) -}}
+  {{- fail (printf "keep nodes=%s: the voters are fixed. For another number, install a second release and copy the topics" $nodes) -}}
+{{- else if and $v.tls.requireClientCertificate (not $v.tls.secret) -}}
+  {{- fail "tls.requireClientCertificate needs tls.secret" -}}
+{{- else if and (or $v.tiers.prefix $v.tiers.endpoint $v.tiers.secret) (not $v.tiers.bucket) -}}
+  {{- fail "the values in tiers need tiers.bucket" -}}
+{{- else if and $v.external.sourceRanges (ne $v.external.type "LoadBalancer") -}}
+  {{- fail "external.sourceRanges needs external.type=LoadBalancer" -}}
+{{- else if and $v.external.nodes (not $v.external.type) -}}
+  {{- fail "external.nodes needs external.type" -}}
+{{- else if and $v.external.type (ne (len $v.external.nodes) (int $v.nodes)) -}}
+  {{- fail (printf "external.nodes needs a host and a port for each node, so %v entries" $v.nodes) -}}
+{{- else if and $v.external.type (not (or $v.sasl.secret $v.tls.requireClientCertificate $v.external.allowAnonymous)) -}}
+  {{- fail "anybody outside could read and delete all topics: set sasl.secret, tls.requireClientCertificate or external.allowAnonymous" -}}
+{{- end -}}
+{{- $addresses := list -}}
+{{- range $v.external.nodes }}{{ $addresses = append $addresses (printf "%s:%v" .host .port) }}{{ end -}}
+{{- if ne (len (uniq $addresses)) (len $addresses) -}}
+  {{- fail "give each of external.nodes another host or port: clients must be able to choose a node" -}}
+{{- end -}}
