@@ -9,7 +9,7 @@ TESTFLAGS ?=
 BENCH     ?= .
 BENCHFLAGS ?=
 export ONLY ?=
-SIDE_BY_SIDE := $(or $(ONLY),SideBySide|Growth|LookUps|Scans|Security|Latency|ShareGroup)
+SIDE_BY_SIDE := $(or $(ONLY),SideBySide|Growth|LookUps|Remote|Scans|Security|Latency|ShareGroup)
 
 # Tests and the binary share compiled packages only if they agree on these.
 export CGO_ENABLED := 0

@@ -68,7 +68,8 @@ func TestPageHasABlockForEachTable(t *testing.T) {
 	if err := copyFile(filepath.Join("../..", pageFile), name); err != nil {
 		t.Fatal(err)
 	}
-	blocks := []string{"headline", "latency", "growth", "lookups", "scans", "security", "share", "machine"}
+	blocks := []string{"headline", "latency", "growth", "lookups", "scans", "security", "share", "machine",
+		"remote-requests", "remote-catalog", "remote-link", "remote-memory"}
 	for _, block := range append(blocks, blocks...) {
 		replaceBlock(t, name, block, row)
 	}

@@ -56,6 +56,8 @@ func (l *shapedLog) answer(at int64) int64 {
 	return l.peaks[i].offset + int64(inside)
 }
 
+func (l *shapedLog) latest() int64 { return l.peaks[len(l.peaks)-1].last() }
+
 // timeFrom is a time whose answer is the first that can be had from an offset on.
 func (l *shapedLog) timeFrom(offset int64) int64 {
 	i := sort.Search(len(l.peaks)-1, func(i int) bool { return l.peaks[i].offset >= offset })
@@ -150,7 +152,7 @@ func (w *shapeWriter) writeAll(size int64) {
 // prepare makes the records of a batch, and returns how many batches fill the log. The records of a batch share the
 // time until the next batch evenly.
 func (w *shapeWriter) prepare(size int64, rng *rand.Rand) (batches int64) {
-	o, records, value := record.DefaultBuilderOptions(), 5, func() []byte { return words(rng, 184) }
+	o, records, value := record.DefaultBuilderOptions(), cmp.Or(w.records, 5), func() []byte { return words(rng, 184) }
 	if w.zstd {
 		fixed := strings.Repeat(`"note":null,`, 54)
 		o.Codec, records, value = record.Zstd, 1000, func() []byte { return append(words(rng, 1000-len(fixed)), fixed...) }

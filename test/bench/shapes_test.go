@@ -19,6 +19,7 @@ type shape struct {
 	name string
 	// skew is how far the clock of batch i of n is ahead, in ms.
 	skew         func(i, n int64, rng *rand.Rand) int64
+	records      int  // of a batch, at about 200 bytes each
 	zstd         bool // batches of 1 000 records of 1 000 bytes, compressed
 	segmentBytes int32
 	indexBytes   int32 // index.interval.bytes
@@ -67,6 +68,20 @@ func replay(i, n int64, _ *rand.Rand) int64 {
 		return 0
 	}
 	return -24 * hour
+}
+
+// bursts has about that many bursts, each with its own rate, and pauses of ten minutes on average between them.
+func bursts(count int64) func(i, n int64, rng *rand.Rand) int64 {
+	var now, stepMs float64
+	return func(i, n int64, rng *rand.Rand) int64 {
+		if i == 0 {
+			now, stepMs = 0, 1
+		} else if rng.Int64N(max(n/count, 1)) == 0 {
+			now, stepMs = now+rng.ExpFloat64()*float64(10*minute), 0.2+10*rng.Float64()
+		}
+		now += stepMs
+		return int64(now) - i*hour/n
+	}
 }
 
 func firstAhead(i, _ int64, _ *rand.Rand) int64 {

@@ -220,12 +220,13 @@ func (k *Kafka) compile(dir string) error {
 }
 
 // javac compiles one source file against Kafka's jars into dir.
-func (k *Kafka) javac(dir, name string, text []byte) error {
+func (k *Kafka) javac(dir, name string, text []byte, more ...string) error {
 	source := filepath.Join(dir, name)
 	if err := os.WriteFile(source, text, 0o644); err != nil {
 		return err
 	}
-	cmd := exec.Command("javac", "-proc:none", "-cp", filepath.Join(k.libs, "*"), "-d", dir, source)
+	path := strings.Join(append([]string{filepath.Join(k.libs, "*")}, more...), string(os.PathListSeparator))
+	cmd := exec.Command("javac", "-proc:none", "-cp", path, "-d", dir, source)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("javac %s: %w\n%s", name, err, out)
 	}

@@ -17,6 +17,9 @@ const aivenVersion = "1.0.0"
 //go:embed runner/Plugin.java
 var pluginSource []byte
 
+//go:embed runner/CountingStorage.java
+var countingSource []byte
+
 // pluginDependency leaves out what a plug-in must share with the server, whose loader would prefer the plug-in's copy.
 const pluginDependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version><exclusions>
 <exclusion><groupId>org.apache.kafka</groupId><artifactId>*</artifactId></exclusion>
@@ -56,6 +59,23 @@ func (k *Kafka) AivenStorage(t testing.TB, root string) map[string]string {
 	settings["rsm.config.storage.root"] = root
 	settings["rsm.config.chunk.size"] = "4194304"
 	return settings
+}
+
+// CountingStorage returns settings that, on top of those of [Kafka.AivenStorage], make the plug-in add a line to a file
+// for each download, with the number of its bytes.
+func (k *Kafka) CountingStorage(t testing.TB, file string) map[string]string {
+	t.Helper()
+	jars := filepath.Join(k.aivenLibs(t), "*")
+	classes := filepath.Join(filepath.Dir(k.libs), fmt.Sprintf("counting-%.6x", sha256.Sum256(countingSource)))
+	compile := func(dir string) error { return k.javac(dir, "CountingStorage.java", countingSource, jars) }
+	if err := produceOnce(classes, compile); err != nil {
+		t.Fatal(err)
+	}
+	return map[string]string{
+		"remote.log.storage.manager.class.path": jars + string(os.PathListSeparator) + classes,
+		"rsm.config.storage.backend.class":      "CountingStorage",
+		"rsm.config.storage.counts.file":        file,
+	}
 }
 
 // aivenLibs returns the folder with the jars of the plug-in.

@@ -14,8 +14,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
@@ -35,8 +37,12 @@ type Server struct {
 	URL string
 	// Requests counts all that have arrived, and Downloaded the bytes of objects that were sent.
 	Requests, Downloaded atomic.Int64
+	// LinkRate is the bytes per second that all downloads share; 0 is no limit.
+	LinkRate atomic.Int64
 
 	backend http.Handler
+	link    sync.Mutex
+	linkAt  time.Time // when the link is free again
 }
 
 func serve(t testing.TB, backend http.Handler) *Server {
@@ -170,7 +176,24 @@ func (w *objectWriter) Write(p []byte) (int, error) {
 }
 
 func (w *objectWriter) write(p []byte) (int, error) {
+	w.server.awaitLink(len(p))
 	w.server.Downloaded.Add(int64(len(p))) // first, so that a client that has the bytes finds them counted
 	w.written += len(p)
 	return w.ResponseWriter.Write(p)
+}
+
+// linkSlack is how much idle time the link makes up for, because a sleep ends later than it should.
+const linkSlack = 5 * time.Millisecond
+
+// awaitLink returns when the link has carried so many bytes, after those that came before.
+func (s *Server) awaitLink(bytes int) {
+	rate := s.LinkRate.Load()
+	if rate == 0 {
+		return
+	}
+	s.link.Lock()
+	wait := max(time.Until(s.linkAt), -linkSlack) + time.Duration(int64(bytes)*int64(time.Second)/rate)
+	s.linkAt = time.Now().Add(wait)
+	s.link.Unlock()
+	time.Sleep(wait)
 }
