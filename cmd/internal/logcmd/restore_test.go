@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -153,7 +152,9 @@ func TestRestoredNodeServesAndExtends(t *testing.T) {
 func TestRestoreTrustsOnlyACurrentCatalog(t *testing.T) {
 	s := newShelf(t)
 	store := s.Open(t)
-	ids, err := catalog.List(t.Context(), store)
+	topics, err := catalog.Topics(t.Context(), store.Bucket(), store.Prefix())
+	s.must(err)
+	ids, err := catalog.Partitions(t.Context(), store, topics)
 	s.must(err)
 	p, err := catalog.Load(t.Context(), store, ids[0])
 	s.must(err)
@@ -201,10 +202,9 @@ func (s shelf) loseMetadata() {
 }
 
 func (s shelf) servesAsKafkaDid(addr string) {
-	anyOrder := cmpopts.SortSlices(func(a, b ask.Aborted) bool { return a.FirstOffset < b.FirstOffset })
 	for _, p := range ask.Golden(s) {
 		p.Offsets = nil
-		if diff := cmp.Diff(p, ask.Again(s, s.dial(addr), p), anyOrder); diff != "" {
+		if diff := cmp.Diff(p, ask.Again(s, s.dial(addr), p), ask.AbortedInAnyOrder); diff != "" {
 			s.Errorf("(-Kafka +now):\n%s", diff)
 		}
 	}
@@ -243,7 +243,18 @@ func TestRepairOfADeletedMetadataTopic(t *testing.T) {
 				topics, _ := kadm.NewClient(s.dial(b.Addr())).ListTopics(t.Context())
 				return topics.Has(tier.MetadataTopic)
 			})
-			s.expect("repair --apply --bootstrap-server "+b.Addr(), 0, "write the records of")
+			// Meanwhile the broker copies its local segments once more, and a later repair removes the first copies.
+			var done string
+			eventually.NoError(t, func() error {
+				out, errs, status := callLog(t, "repair --apply --min-age 0 --bootstrap-server "+b.Addr(), "--config", s.Config)
+				if done += out; status != 0 {
+					return errors.New(out + errs)
+				}
+				return nil
+			})
+			if !strings.Contains(done, "write the records of") {
+				t.Errorf("the repairs have said:\n%s", done)
+			}
 		}
 		s.servesAsKafkaDid(b.Addr())
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,6 +53,9 @@ type Fetch struct {
 
 // Aborted is an aborted transaction.
 type Aborted struct{ ProducerID, FirstOffset int64 }
+
+// AbortedInAnyOrder is for comparisons with Kafka, which lists the transactions of a remote fetch in hash order.
+var AbortedInAnyOrder = cmpopts.SortSlices(func(a, b Aborted) bool { return a.FirstOffset < b.FirstOffset })
 
 // Record is a record as a consumer gets it.
 type Record struct {
