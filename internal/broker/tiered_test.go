@@ -29,7 +29,7 @@ func TestTieredTopicsAreRefusedUntouched(t *testing.T) {
 		{"one topic", []string{"d"}, func(t *testing.T, dirs []string) ([]string, map[string]string) {
 			setTopicConfig(t, dirs[0], "a", settings.TieredKey, "true")
 			return dirs, nil
-		}, "these topics have tiered storage (remote.storage.enable=true), which is not supported: a. "},
+		}, "these topics have tiered storage (remote.storage.enable=true): a. The node cannot reach"},
 		{"beside a config that is not usable", []string{"d"}, func(t *testing.T, dirs []string) ([]string,
 			map[string]string) {
 			setTopicConfig(t, dirs[0], "a", "retention.ms", "a week")

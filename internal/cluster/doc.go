@@ -12,5 +12,5 @@
 //   - tierlog: reads and writes the topic that lists the remote segments
 //   - tiering: copies segments to remote storage, and deletes them there
 //
-// May import: base, java, kafka, storage, security, config.
+// May import: base, human, java, kafka, storage, security, config.
 package cluster

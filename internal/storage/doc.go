@@ -12,6 +12,7 @@
 //   - cleaner: compaction
 //   - unread: the first record that a group has not read
 //   - logdir: all partitions under log.dirs
+//   - tier: remote segments: their objects in a store, their records, and the cache of their bytes
 //
-// May import: human, java, kafka.
+// May import: base, human, java, kafka.
 package storage

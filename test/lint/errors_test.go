@@ -37,6 +37,8 @@ var neverAnswered = map[string]string{
 	"wire.ErrLength":                     "malformed requests close the connection",
 	"wire.ErrTag":                        "malformed requests close the connection",
 	"commitlog.ErrChanged":               "of the cleaner, which begins anew",
+	"commitlog.ErrNoEpoch":               "of an upload",
+	"commitlog.ErrRemote":                "the handler repeats the call with remote storage",
 	"logdir.IdentityError":               "start only",
 	"index.ErrFull":                      "rolls the segment",
 	"segment.ErrSeal":                    "the seal is void, its segment is checked",

@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -34,9 +35,11 @@ func TestMemberRefusesAClusterByName(t *testing.T) {
 			Features:  []metadata.FeatureRange{{Name: "metadata.version", Min: 1, Max: highest}}})
 	}
 	tiered := func(node int32) records {
-		on := "true"
-		return append(ownOffsetsTopic(node), &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic,
-			ResourceName: "__consumer_offsets", Name: settings.TieredKey, Value: &on})
+		id, self := kafka.UUID{7}, []int32{node}
+		return records{&metadata.TopicRecord{Name: "old", TopicID: id},
+			&metadata.PartitionRecord{TopicID: id, Replicas: self, ISR: self, Leader: node},
+			&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "old", Name: settings.TieredKey,
+				Value: new("true")}}
 	}
 	for _, c := range []struct {
 		membership string

@@ -13,7 +13,7 @@ import (
 	"tidemark/vfs/faultfs"
 )
 
-func (w *tieredWorld) configure(change func(*Config)) {
+func (w *uploadWorld) configure(change func(*Config)) {
 	change(&w.cfg)
 	w.log.UpdateConfig(w.cfg)
 }
@@ -23,9 +23,9 @@ func TestLocalRetentionDeletesOnlyWhatCopiesCover(t *testing.T) {
 	w.retain()
 	w.wantOffsets(0, 0, 13)
 	w.upload(4)
-	all := w.shelf.copies
+	all := w.uploads.copies
 
-	w.shelf.unknown = true
+	w.uploads.unknown = true
 	w.retain()
 	w.wantOffsets(0, 0, 13)
 	if _, err := w.log.Uncopied(); !errors.Is(err, ErrTierUnknown) {
@@ -33,7 +33,7 @@ func TestLocalRetentionDeletesOnlyWhatCopiesCover(t *testing.T) {
 	}
 
 	// Another replica has rolled elsewhere, and the offsets 4 and 5 have no copy.
-	w.shelf.unknown, w.shelf.copies = false, []shelved{{base: 0, next: 4}, all[2], all[3]}
+	w.uploads.unknown, w.uploads.copies = false, []keptUpload{{base: 0, next: 4}, all[2], all[3]}
 	w.retain()
 	w.wantOffsets(0, 3, 13)
 	want := Backlog{Segments: 1, Bytes: int64(len(all[1].log)), ActiveBytes: int64(len(w.history[12])), From: 4}
@@ -41,7 +41,7 @@ func TestLocalRetentionDeletesOnlyWhatCopiesCover(t *testing.T) {
 		t.Errorf("backlog %+v, %v; want %+v", got, err, want)
 	}
 
-	w.shelf.copies = all
+	w.uploads.copies = all
 	w.retain()
 	w.wantOffsets(0, 12, 13)
 	must(t, w.checkLog(w.log, 0))
@@ -95,7 +95,7 @@ func TestDeletedRecordsNeedNoCopy(t *testing.T) {
 	w.retain()
 	w.wantOffsets(1, 3, 13)
 	must(t, w.log.SetStartOffset(7))
-	w.shelf.unknown = true
+	w.uploads.unknown = true
 	if n := w.retain(); n != 1 || w.log.FirstBaseOffset() != 6 {
 		t.Errorf("%d segments deleted, the first begins at %d", n, w.log.FirstBaseOffset())
 	}
@@ -111,7 +111,7 @@ func TestTieringIsSwitchedOffAndOn(t *testing.T) {
 	if moved != 1 {
 		t.Errorf("the owner was told %d times", moved)
 	}
-	w.shelf.copies = nil
+	w.uploads.copies = nil
 	w.configure(func(c *Config) { c.RemoteStorageEnable = true })
 	l, err := w.afterCrash(0) // before any checkpoint
 	if must(t, err); l.StartOffset() != 6 {
@@ -189,7 +189,7 @@ func TestRetentionWarningsOfTieredLogs(t *testing.T) {
 func TestTieredLogAgainstItsHistory(t *testing.T) {
 	for seed := range trial.Seeds(t, 6) {
 		rng := rand.New(rand.NewPCG(seed, 7))
-		w := newTieredWorld(t)
+		w := newUploadWorld(t)
 		start, busy, crashes := int64(0), true, 0
 		w.restart(func() {
 			w.listed = seed%2 == 0
@@ -202,7 +202,7 @@ func TestTieredLogAgainstItsHistory(t *testing.T) {
 				if err == nil {
 					err = errors.Join(w.checkLog(l, start), l.Abandon())
 				}
-				if n := len(w.shelf.copies); err == nil && n > 0 && l.EndOffset() < w.shelf.copies[n-1].next {
+				if n := len(w.uploads.copies); err == nil && n > 0 && l.EndOffset() < w.uploads.copies[n-1].next {
 					err = errors.New("the log ends below its copies")
 				}
 				if err != nil {
@@ -237,7 +237,7 @@ func TestTieredLogAgainstItsHistory(t *testing.T) {
 	}
 }
 
-func (w *tieredWorld) writeAtRandom(rng *rand.Rand) {
+func (w *uploadWorld) writeAtRandom(rng *rand.Rand) {
 	if rng.IntN(8) == 0 {
 		w.epoch++
 	}

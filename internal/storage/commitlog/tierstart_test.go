@@ -44,7 +44,7 @@ func TestLostEpochsDoNotRaiseTheStart(t *testing.T) {
 	w.restart(func() { must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+checkpoint.LeaderEpochFile, []byte("junk"))) })
 	w.restart(func() {})
 	w.wantOffsets(0, 6, 13)
-	must(t, w.log.ExtendEpochs(w.shelf.copies[1].epochs))
+	must(t, w.log.ExtendEpochs(w.uploads.copies[1].epochs))
 	l, err := w.afterCrash(0)
 	if must(t, err); !slices.Equal(l.Epochs(), want) {
 		t.Errorf("epochs %v, want %v", l.Epochs(), want)
@@ -66,9 +66,9 @@ func TestTieredLogWithoutSegmentsKeepsItsOffsets(t *testing.T) {
 }
 
 // follow returns a replica of the leader that has its first n batches.
-func follow(leader *tieredWorld, n int) *tieredWorld {
-	w := &tieredWorld{world: newWorld(tieredConfig()), t: leader.t, shelf: leader.shelf, history: leader.history}
-	w.tier, w.replicated = leader.shelf, true
+func follow(leader *uploadWorld, n int) *uploadWorld {
+	w := &uploadWorld{world: newWorld(tieredConfig()), t: leader.t, uploads: leader.uploads, history: leader.history}
+	w.tier, w.replicated = leader.uploads, true
 	must(w.t, w.open())
 	for offset := range n {
 		must(w.t, errors.Join(w.log.Replicate(w.history[offset], leader.epoch, 0), w.log.Roll()))
@@ -78,7 +78,7 @@ func follow(leader *tieredWorld, n int) *tieredWorld {
 
 // withTransaction returns a leader whose first five segments are remote. A transaction begins at offset 13 in the last
 // of them, and is aborted at offset 14 in the first local one.
-func withTransaction(t *testing.T) *tieredWorld {
+func withTransaction(t *testing.T) *uploadWorld {
 	w := fourEpochs(t)
 	w.write(9, true)
 	must(t, w.log.Roll())
@@ -90,8 +90,8 @@ func withTransaction(t *testing.T) *tieredWorld {
 	return w
 }
 
-func (w *tieredWorld) startFromTier() error {
-	last := w.shelf.copies[len(w.shelf.copies)-1]
+func (w *uploadWorld) startFromTier() error {
+	last := w.uploads.copies[len(w.uploads.copies)-1]
 	return w.log.StartFromTier(0, last.next, last.epochs, last.snapshot)
 }
 
@@ -107,7 +107,7 @@ func wantAbortedFrom(t *testing.T, l *Log, first int64) {
 func TestFollowerStartsFromTheTier(t *testing.T) {
 	leader := withTransaction(t)
 	w := follow(leader, 2)
-	last := w.shelf.copies[4]
+	last := w.uploads.copies[4]
 	for name, err := range map[string]error{
 		"bad snapshot": w.log.StartFromTier(0, 14, last.epochs, []byte("junk")),
 		"no epochs":    w.log.StartFromTier(0, 14, nil, last.snapshot),
@@ -135,7 +135,7 @@ func TestFollowerStartsFromTheTier(t *testing.T) {
 }
 
 // checkInterrupted accepts a beginning of the history, or the log after StartFromTier.
-func (w *tieredWorld) checkInterrupted(keep float64) error {
+func (w *uploadWorld) checkInterrupted(keep float64) error {
 	l, err := w.afterCrash(keep)
 	if err != nil {
 		return err

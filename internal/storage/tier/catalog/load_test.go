@@ -162,7 +162,9 @@ func TestTopicsOfABucket(t *testing.T) {
 		s.put(prefix+"notes/readme", "no topic")
 		s.put(prefix+Topic{"orders", orders.TopicID}.String()+"/007/x", "no partition")
 
-		ids, err := List(t.Context(), s.store)
+		topics, err := Topics(t.Context(), s.store.Bucket(), s.store.Prefix())
+		must(t, err)
+		ids, err := Partitions(t.Context(), s.store, topics)
 		must(t, err)
 		want := []tier.PartitionID{orders, tenth, named, later, empty}
 		if slices.SortFunc(want, state.ComparePartitions); !slices.Equal(ids, want) {

@@ -96,15 +96,6 @@ func Partitions(ctx context.Context, store *objects.Store, topics []Topic) (ids 
 	return slices.Compact(ids), nil
 }
 
-// List returns all partitions of a bucket.
-func List(ctx context.Context, store *objects.Store) ([]tier.PartitionID, error) {
-	topics, err := Topics(ctx, store.Bucket(), store.Prefix())
-	if err != nil {
-		return nil, err
-	}
-	return Partitions(ctx, store, topics)
-}
-
 // Newest tells which of several topics with one name was written last. Such topics never exist at the same time, so
 // one partition of each decides.
 func Newest(ctx context.Context, store *objects.Store, topics []Topic) (newest Topic, err error) {

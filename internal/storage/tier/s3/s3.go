@@ -104,7 +104,7 @@ func (s *store) fail(op bucket.Op, key string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &bucket.Error{Op: op, Key: key, Store: Scheme + s.settings.Bucket, Err: err}
+	return &bucket.Error{Op: op, Key: key, Store: "s3://" + s.settings.Bucket, Err: err}
 }
 
 func (s *store) Delete(ctx context.Context, key string) error {

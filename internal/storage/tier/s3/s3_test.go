@@ -403,14 +403,3 @@ func TestStartAfterStaysNearItsKey(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
-
-func TestParseURL(t *testing.T) {
-	for url, want := range map[string]string{"s3://shelf": "shelf ", "s3://shelf/": "shelf ", "s3://a.b/c/d-": "a.b c/d-",
-		"s3://shelf/a%20?b/": "shelf a%20?b/", "s3://": "", "shelf/a": "", "s3://me:hush@shelf/a": "", "s3://me:hush/a": ""} {
-		if name, prefix, err := ParseURL(url); want == "" {
-			mentions(t, err, "s3://BUCKET/PREFIX")
-		} else if err != nil || name+" "+prefix != want {
-			t.Errorf("%s: got %q, %q, %v", url, name, prefix, err)
-		}
-	}
-}

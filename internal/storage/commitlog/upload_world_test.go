@@ -22,19 +22,19 @@ import (
 	"tidemark/vfs/faultfs"
 )
 
-// shelf is a Tier that keeps the uploads of a log in memory.
-type shelf struct {
+// uploads is a Tier that keeps the uploads of a log in memory.
+type uploads struct {
 	unknown bool
-	copies  []shelved
+	copies  []keptUpload
 }
 
-type shelved struct {
+type keptUpload struct {
 	base, next    int64
 	log, snapshot []byte
 	epochs        []checkpoint.EpochEntry // of the uploaded file
 }
 
-func (s *shelf) Copied(History) (Copied, error) {
+func (s *uploads) Copied(History) (Copied, error) {
 	c := Copied{Highest: -1}
 	if s.unknown {
 		return c, ErrTierUnknown
@@ -45,11 +45,11 @@ func (s *shelf) Copied(History) (Copied, error) {
 	return c, nil
 }
 
-// tieredWorld is a tiered log with all that was ever written to it.
-type tieredWorld struct {
+// uploadWorld is a tiered log with all that was ever written to it.
+type uploadWorld struct {
 	*world
 	t       *testing.T
-	shelf   *shelf
+	uploads *uploads
 	epoch   int32
 	history []record.Batch // as stored
 }
@@ -60,17 +60,17 @@ func tieredConfig() Config {
 	return cfg
 }
 
-func newTieredWorld(t *testing.T) *tieredWorld {
-	w := &tieredWorld{world: newWorld(tieredConfig()), t: t, shelf: new(shelf)}
-	w.tier = w.shelf
+func newUploadWorld(t *testing.T) *uploadWorld {
+	w := &uploadWorld{world: newWorld(tieredConfig()), t: t, uploads: new(uploads)}
+	w.tier = w.uploads
 	must(t, w.open())
 	return w
 }
 
 // fourEpochs returns a log with the inactive segments 0, 3, 6 and 9, each in its own epoch and with its own producer,
 // and an active one with the offset 12.
-func fourEpochs(t *testing.T) *tieredWorld {
-	w := newTieredWorld(t)
+func fourEpochs(t *testing.T) *uploadWorld {
+	w := newUploadWorld(t)
 	for pid := range int64(4) {
 		w.epoch = int32(pid) + 1
 		for range 3 {
@@ -82,7 +82,7 @@ func fourEpochs(t *testing.T) *tieredWorld {
 	return w
 }
 
-func (w *tieredWorld) store(batch []byte, origin Origin) {
+func (w *uploadWorld) store(batch []byte, origin Origin) {
 	w.t.Helper()
 	info, err := w.log.AppendAsLeader(bytes.Clone(batch), AppendOptions{LeaderEpoch: w.epoch, Origin: origin})
 	must(w.t, err)
@@ -93,7 +93,7 @@ func (w *tieredWorld) store(batch []byte, origin Origin) {
 	w.log.UpdateHighWatermark(w.log.EndOffset())
 }
 
-func (w *tieredWorld) builder(pid int64) record.BuilderOptions {
+func (w *uploadWorld) builder(pid int64) record.BuilderOptions {
 	o := record.DefaultBuilderOptions()
 	if pid >= 0 {
 		o.ProducerID, o.ProducerEpoch, o.BaseSequence = pid, 0, w.seq[pid]
@@ -102,7 +102,7 @@ func (w *tieredWorld) builder(pid int64) record.BuilderOptions {
 }
 
 // write appends a batch of one record, so that the history has the batch of each offset at that index.
-func (w *tieredWorld) write(pid int64, transactional bool) {
+func (w *uploadWorld) write(pid int64, transactional bool) {
 	w.t.Helper()
 	o := w.builder(pid)
 	o.Transactional = transactional
@@ -112,7 +112,7 @@ func (w *tieredWorld) write(pid int64, transactional bool) {
 	w.seq[pid]++
 }
 
-func (w *tieredWorld) abort(pid int64) {
+func (w *uploadWorld) abort(pid int64) {
 	w.t.Helper()
 	marker, err := record.EndTxnMarker(w.builder(pid), w.nowMs, record.EndTxn{})
 	must(w.t, err)
@@ -126,7 +126,7 @@ func sectionBytes(t *testing.T, r *io.SectionReader) []byte {
 	return data
 }
 
-func (w *tieredWorld) nextUpload(from int64) *Upload {
+func (w *uploadWorld) nextUpload(from int64) *Upload {
 	w.t.Helper()
 	u, err := w.log.NextUpload(w.t.Context(), from, w.log.LastStableOffset(w.log.EndOffset()))
 	must(w.t, err)
@@ -134,7 +134,7 @@ func (w *tieredWorld) nextUpload(from int64) *Upload {
 }
 
 // upload copies up to n segments, and compares each with the history.
-func (w *tieredWorld) upload(n int) {
+func (w *uploadWorld) upload(n int) {
 	w.t.Helper()
 	for ; n > 0; n-- {
 		backlog, err := w.log.Uncopied()
@@ -143,7 +143,7 @@ func (w *tieredWorld) upload(n int) {
 		if u == nil {
 			return
 		}
-		one := shelved{base: u.Base, next: u.Next, log: sectionBytes(w.t, u.Log), snapshot: u.Snapshot}
+		one := keptUpload{base: u.Base, next: u.Next, log: sectionBytes(w.t, u.Log), snapshot: u.Snapshot}
 		u.Release()
 		one.epochs, err = checkpoint.ParseEpochs("upload", u.EpochFile)
 		must(w.t, err)
@@ -152,11 +152,11 @@ func (w *tieredWorld) upload(n int) {
 		}
 		producers, err := producerstate.DecodeSnapshot(u.Snapshot)
 		must(w.t, errors.Join(err, w.checkProducers(producers, u.Next)))
-		w.shelf.copies = append(w.shelf.copies, one)
+		w.uploads.copies = append(w.uploads.copies, one)
 	}
 }
 
-func (w *tieredWorld) retain() int {
+func (w *uploadWorld) retain() int {
 	w.t.Helper()
 	n, err := w.log.DeleteOldSegments(w.clock())
 	must(w.t, err)
@@ -164,14 +164,14 @@ func (w *tieredWorld) retain() int {
 }
 
 // offload copies up to n segments, and lets retention run.
-func (w *tieredWorld) offload(n int) {
+func (w *uploadWorld) offload(n int) {
 	w.t.Helper()
 	w.upload(n)
 	w.retain()
 }
 
 // replay returns the producers after the history up to end.
-func (w *tieredWorld) replay(end int64) *producerstate.Manager {
+func (w *uploadWorld) replay(end int64) *producerstate.Manager {
 	m := producerstate.New(producerstate.Options{ExpirationMs: math.MaxInt64}, nil)
 	for _, batch := range w.history[:end] {
 		h, err := record.ParseHeader(batch)
@@ -184,7 +184,7 @@ func (w *tieredWorld) replay(end int64) *producerstate.Manager {
 }
 
 // checkProducers compares what a snapshot keeps of each producer.
-func (w *tieredWorld) checkProducers(got []producerstate.Entry, end int64) error {
+func (w *uploadWorld) checkProducers(got []producerstate.Entry, end int64) error {
 	kept := func(entries []producerstate.Entry) map[int64]string {
 		out := map[int64]string{}
 		for _, e := range entries {
@@ -199,10 +199,10 @@ func (w *tieredWorld) checkProducers(got []producerstate.Entry, end int64) error
 	return nil
 }
 
-// checkLog compares a log with the history: each offset from start on has its epoch, and is local or on the shelf.
-func (w *tieredWorld) checkLog(l *Log, start int64) error {
+// checkLog compares a log with the history: each offset from start on has its epoch, and is local or uploaded.
+func (w *uploadWorld) checkLog(l *Log, start int64) error {
 	end := l.EndOffset()
-	copied, _ := w.shelf.Copied(History{})
+	copied, _ := w.uploads.Copied(History{})
 	if l.StartOffset() > start || coveredTo(copied.Segments, start) < l.LocalStartOffset() {
 		return fmt.Errorf("records from %d on are lost: the log starts at %d, locally at %d, copies %v",
 			start, l.StartOffset(), l.LocalStartOffset(), copied.Segments)
@@ -237,7 +237,7 @@ func (w *tieredWorld) checkLog(l *Log, start int64) error {
 	return w.checkProducers(l.ActiveProducers(), end)
 }
 
-func (w *tieredWorld) wantOffsets(start, localStart, end int64) {
+func (w *uploadWorld) wantOffsets(start, localStart, end int64) {
 	w.t.Helper()
 	got := []int64{w.log.StartOffset(), w.log.LocalStartOffset(), w.log.EndOffset()}
 	if want := []int64{start, localStart, end}; !slices.Equal(got, want) {
@@ -246,7 +246,7 @@ func (w *tieredWorld) wantOffsets(start, localStart, end int64) {
 }
 
 // restart stops the log cleanly, changes its files and opens it.
-func (w *tieredWorld) restart(change func()) {
+func (w *uploadWorld) restart(change func()) {
 	w.t.Helper()
 	must(w.t, w.close())
 	w.tick()
@@ -255,7 +255,7 @@ func (w *tieredWorld) restart(change func()) {
 	must(w.t, w.open())
 }
 
-func (w *tieredWorld) removeFiles(suffix string) {
+func (w *uploadWorld) removeFiles(suffix string) {
 	w.t.Helper()
 	entries, err := w.mem.ReadDir(worldDir)
 	must(w.t, err)
@@ -266,7 +266,7 @@ func (w *tieredWorld) removeFiles(suffix string) {
 	}
 }
 
-func (w *tieredWorld) flipByte(base int64, suffix string, at int) {
+func (w *uploadWorld) flipByte(base int64, suffix string, at int) {
 	w.t.Helper()
 	name := worldDir + "/" + layout.FileName(base, suffix)
 	data, err := vfs.ReadFile(w.mem, name)
