@@ -89,6 +89,7 @@ func newService(b *base, dirs *disks, o serviceOptions) *service {
 	s.replicas = replica.NewManager(replica.Options{NodeID: b.config().NodeID, Dirs: dirs.Logs(),
 		TopicConfig: b.settings.Topic, Timer: replica.RealTimer, Leadership: s.coordinators.Leadership,
 		Logger: b.loggers.Logger(loggers.Replica), Cluster: o.replication, Tier: b.tiers.ForReplicas(),
+		Clock:        time.Now,
 		TierSettings: func() replica.TierSettings { return tiers.ReadSettings(b.settings.Node()) }})
 	b.tiers.Read(s.replicas, o.connect)
 	b.stops.call(endWaits, s.replicas.EndWaits)

@@ -133,8 +133,8 @@ func (s *session) sample(broker *counted, p probe) (all downloads) {
 	return all
 }
 
-// askCold asks one partition, and checks the answer. The samples cover the log evenly, in turn by its records and by its
-// time. A broker that has not loaded the partition yet refuses without a download.
+// askCold asks one partition, and checks the answer. The samples cover the log evenly, in turn by its records and by
+// its time. A broker that has not loaded the partition yet refuses without a download.
 func (s *session) askCold(addr string, p probe, partition int32) error {
 	_, share := math.Modf(0.5 + float64(partition)*math.Phi)
 	offset := int64(share * float64(p.log.end))

@@ -75,7 +75,7 @@ func objects(t *testing.T, cluster *kubernetes) {
 
 	n.apply(fixed + otherValues)
 	n.awaitPods(3)
-	mentions(t, fmt.Sprintf("%s", list[json.RawMessage](n, "v1", "pods")[2]), `"runAsUser":1000690000`, `"team":"7"`,
+	mentions(t, string(list[json.RawMessage](n, "v1", "pods")[2]), `"runAsUser":1000690000`, `"team":"7"`,
 		`"memory":"2147483648"`, `"86340"`, "kafka-tidemark-2.kafka-tidemark-nodes."+n.name+".svc.example.org:9093")
 	mentions(t, fmt.Sprintf("%s", list[json.RawMessage](n, "v1", "services")), `"nodePort":30102`)
 	checkMonitor(n)

@@ -25,9 +25,9 @@ func (ds *Dirs) CheckTiered(image *metadata.Image, node *config.Node) error {
 	}
 	warning := ""
 	if len(cut) > 0 {
-		warning = fmt.Sprintf("\nbefore a broker with the store starts on this directory: an earlier version of Tidemark has cut "+
-			"the leader epochs of %s, so it will delete the older records in remote storage. Restore the files "+
-			"from a backup, or from the newest segment in remote storage, which has a copy", human.List(cut))
+		warning = fmt.Sprintf("\nbefore a broker with the store starts on this directory: an earlier version of "+
+			"Tidemark has cut the leader epochs of %s, so it will delete the older records in remote storage. Restore "+
+			"the files from a backup, or from the newest segment in remote storage, which has a copy", human.List(cut))
 	}
 	return ds.Refuse("these topics have tiered storage (%s=true): %s. The node cannot reach their older records, "+
 		"because %w%s", settings.TieredKey, human.List(names), noStore, warning)

@@ -4,16 +4,15 @@ import (
 	"context"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"tidemark/internal/storage/commitlog"
 )
 
 // AwaitReplicated waits until all in-sync replicas have an append. It is for the broker's own writes, which can spare a
 // goroutine.
 //
-// Errors: those of [Partition.Replicated]; kerr.RequestTimedOut after the timeout or the end of ctx.
+// Errors: those of [Partition.Replicated]; late after the timeout or the end of ctx.
 func (m *Manager) AwaitReplicated(ctx context.Context, p *Partition, info commitlog.AppendInfo, timeout time.Duration,
+	late error,
 ) error {
 	settled := func(int) bool {
 		replicated, err := p.Replicated(info.LeaderEpoch, info.LastOffset)
@@ -29,7 +28,7 @@ func (m *Manager) AwaitReplicated(ctx context.Context, p *Partition, info commit
 	}
 	replicated, err := p.Replicated(info.LeaderEpoch, info.LastOffset)
 	if err == nil && !replicated {
-		return kerr.RequestTimedOut
+		return late
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -38,6 +39,8 @@ type Options struct {
 	Tier Tier
 	// TierSettings is called for each read from remote storage, so it must be quick; nil: Kafka's defaults.
 	TierSettings func() TierSettings
+	// Clock dates the reads from remote storage.
+	Clock func() time.Time
 }
 
 // Manager holds this broker's replicas, as the last applied metadata image lists them.

@@ -18,6 +18,7 @@ type readers struct {
 	settings func() TierSettings
 	counts   *RemoteCounts
 	logger   *slog.Logger
+	clock    func() time.Time
 	ctx      context.Context // ends when the broker stops
 	stop     context.CancelFunc
 
@@ -35,7 +36,7 @@ const (
 )
 
 func newReaders(m *Manager) *readers {
-	r := &readers{settings: m.TierSettings, counts: &m.Remote, logger: m.opts.Logger}
+	r := &readers{settings: m.TierSettings, counts: &m.Remote, logger: m.opts.Logger, clock: m.opts.Clock}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	return r
 }
@@ -122,7 +123,7 @@ func (r *readers) delivered(bytes int) {
 	windows := r.settings().windows()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.rate.Add(windows, time.Now().UnixMilli(), float64(bytes))
+	r.rate.Add(windows, r.clock().UnixMilli(), float64(bytes))
 }
 
 func (r *readers) throttled() bool {
@@ -132,7 +133,7 @@ func (r *readers) throttled() bool {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	exceeded := r.rate.Excess(s.windows(), time.Now().UnixMilli(), float64(s.FetchBytesPerSecond)) > 0
+	exceeded := r.rate.Excess(s.windows(), r.clock().UnixMilli(), float64(s.FetchBytesPerSecond)) > 0
 	if exceeded {
 		r.counts.Throttled.Add(1)
 	}
@@ -158,12 +159,12 @@ func (p *Partition) LastRemoteFailure() *RemoteFailure { return p.remoteFailure.
 // noteFailure counts and logs an error if it is the store's. Such an error names the object.
 func (r *readers) noteFailure(p *Partition, err error) {
 	if errors.Is(err, commitlog.ErrCorruptMessage) { // the log has counted and logged the damage
-		p.remoteFailure.Store(&RemoteFailure{Err: err, Time: time.Now()})
+		p.remoteFailure.Store(&RemoteFailure{Err: err, Time: r.clock()})
 	}
 	if !errors.Is(err, segment.ErrRemoteFailed) {
 		return
 	}
-	failures, now := r.counts.Failed.Add(1), time.Now()
+	failures, now := r.counts.Failed.Add(1), r.clock()
 	p.remoteFailure.Store(&RemoteFailure{Err: err, Time: now})
 	r.mu.Lock()
 	if now.Sub(r.warnedSince) >= warningPeriod {

@@ -119,6 +119,7 @@ func (w *world) start(id int32, disk *vfs.Mem) {
 		return logdir.Assignment{Assigned: true, TopicID: w.partition.TopicID, Config: w.config.Log}
 	}))
 	n.Manager = NewManager(Options{NodeID: id, Dirs: dirs, Timer: RealTimer, Tier: w, TierSettings: w.tierSettings,
+		Clock:       time.Now,
 		TopicConfig: func(*metadata.Image, string) TopicConfig { return w.config },
 		Cluster: &Cluster{BrokerEpoch: func() int64 { return epoch }, Clock: w.clock,
 			Settings: func() Settings { return w.settings }, Created: func() {}}})

@@ -80,7 +80,7 @@ func newWorldWith(t testing.TB, tier commitlog.Tier, change func(*replica.Option
 	config.FillStandalone(props)
 	node, err := config.NewNode(props)
 	w.must(err)
-	o := replica.Options{NodeID: self, Dirs: dirs, Timer: w.timer,
+	o := replica.Options{NodeID: self, Dirs: dirs, Timer: w.timer, Clock: time.Now,
 		TopicConfig: func(*metadata.Image, string) replica.TopicConfig {
 			return replica.TopicConfig{Log: commitlog.DefaultConfig(), MinInSyncReplicas: 1}
 		}}

@@ -175,11 +175,12 @@ func TestLogChangesDuringRemoteCall(t *testing.T) {
 	for name, change := range changes {
 		for at, happened := int64(1), true; happened; at += 3 {
 			w := rolled(t, 6, func(w *writer, i int64) bool {
-				if i == 2 {
+				switch i {
+				case 2:
 					w.inTxn(1, t0+i)
-				} else if i == 44 {
+				case 44:
 					w.end(1, t0+i, false)
-				} else if i == 7 {
+				case 7:
 					w.plain(t0+1000, 50)
 				}
 				return i == 2 || i == 44 || i == 7

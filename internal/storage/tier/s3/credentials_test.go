@@ -81,7 +81,7 @@ func TestCredentialsOfEnvironmentAndProfile(t *testing.T) {
 		{variables + "hush", "[default]\n" + good, "refuses the credentials of the environment"},
 		{"", "[default]\n" + good, "<nil>"},
 		{"AWS_PROFILE=work", "[default]\n[work]\n" + good, "<nil>"},
-		{"AWS_PROFILE=wrok", "[default]\n" + good, `no credentials from the profile: section "wrok"`},
+		{"AWS_PROFILE=other", "[default]\n" + good, `no credentials from the profile: section "other"`},
 		{"AWS_PROFILE=work", "[work]\nrole_arn=a\n", "AWS_PROFILE has neither"},
 		{"", "[default]\nhush\n", "cannot be parsed"},
 		{"", "[default]\nregion=a\n", "no credentials: set storage.aws.access.key.id"},
