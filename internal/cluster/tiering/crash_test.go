@@ -55,14 +55,17 @@ func (n *node) freezeAt(step string) (thaw func()) {
 }
 
 // crashAt cuts the power at a step within the next rounds, and restarts the node. It returns the step, or "".
-func (n *node) crashAt(number, rounds int) (step string) {
+func (n *node) crashAt(number, rounds int) string {
 	var disk *vfs.Mem
+	var step string
+	var crashed bool
 	end := n.stopAt(func(name string) bool {
 		step, number = name, number-1
 		return number < 0
 	}, func() { disk = n.powerCut() })
 	n.w.pass(rounds)
-	if disk == nil {
+	n.set(func() { crashed = disk != nil }) // the hook outlives this call
+	if !crashed {
 		end(nil)
 		return ""
 	}
