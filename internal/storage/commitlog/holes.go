@@ -28,17 +28,33 @@ func (r *Reader) findHoles(found *listing, epochs *checkpoint.LeaderEpochs) (*ho
 		return nil, nil
 	}
 	h, err := r.holesBetweenSegments(found)
-	if r.o.Config.mayHaveBeenTiered() {
-		return h, err // the epochs before its first segment are those of remote segments
-	}
-	first, known := epochs.Earliest()
-	if from := max(first.StartOffset, r.o.StartOffset); known && from < found.logs[0] && !wasDeleting(found) {
+	if from := max(r.formerFirst(found, epochs), r.o.StartOffset); from < found.logs[0] {
 		if h == nil {
 			h = new(holes)
 		}
 		h.first = from
 	}
 	return h, err
+}
+
+// formerFirst returns where the segments began when the log was last used, as far as there is evidence.
+func (r *Reader) formerFirst(found *listing, epochs *checkpoint.LeaderEpochs) int64 {
+	first, known := epochs.Earliest()
+	switch {
+	case r.o.FirstAtStop != nil:
+		return *r.o.FirstAtStop
+	case !known || wasDeleting(found) || r.o.Config.mayHaveBeenTiered(): // remote segments have epochs too
+		return found.logs[0]
+	}
+	return first.StartOffset
+}
+
+// ExpectedFirstOffset returns the base offset of the first segment, or the start of a hole before it.
+func (l *Log) ExpectedFirstOffset() int64 {
+	if h := l.holes.Load(); h != nil {
+		return min(h.first, l.FirstBaseOffset())
+	}
+	return l.FirstBaseOffset()
 }
 
 // wasDeleting reports whether retention had just taken segments from the start of the log, perhaps too shortly before

@@ -30,6 +30,9 @@ type Options struct {
 	StartOffset   int64
 	// StartListed tells a line with the StartOffset 0 from none. Only a tiered log needs it.
 	StartListed bool
+	// FirstAtStop is the result of [Log.ExpectedFirstOffset] at the last stop, if nobody has opened the log since. Only a
+	// tiered replica needs it.
+	FirstAtStop *int64
 	// HighWatermark comes from its checkpoint file. After a clean stop, a sole replica never ends below it.
 	HighWatermark int64
 	// FirstDirty comes from the cleaner's checkpoint. Below it, compaction may have left gaps. Only a replica needs it.

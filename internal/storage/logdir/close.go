@@ -77,6 +77,9 @@ func (s *Set) closeDirectory(d *directory, loaded bool, brokerEpoch int64) error
 			"the next start recovers the log directory", "dir", d.path, "folder", folder)
 		return nil
 	}
+	if err := s.saveLocalStarts(d, brokerEpoch); err != nil {
+		return err
+	}
 	return checkpoint.WriteCleanShutdown(s.opts.FS, d.path, brokerEpoch)
 }
 

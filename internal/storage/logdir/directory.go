@@ -47,6 +47,7 @@ type directory struct {
 	recoveryPoints checkpoint.Offsets
 	startOffsets   checkpoint.Offsets
 	highWatermarks checkpoint.Offsets
+	localStarts    localStarts
 }
 
 // makeDirectory creates a missing log directory. It syncs the parent, because a power loss could otherwise remove the
@@ -140,6 +141,7 @@ func (d *directory) readCheckpoints(logger *slog.Logger) (err error) {
 	if d.clean, err = checkpoint.TakeCleanShutdown(d.fs, d.path); err != nil {
 		return err
 	}
+	d.localStarts = d.readLocalStarts(d.clean)
 	for name, into := range map[string]*checkpoint.Offsets{checkpoint.RecoveryPointFile: &d.recoveryPoints,
 		checkpoint.LogStartOffsetFile: &d.startOffsets, checkpoint.HighWatermarkFile: &d.highWatermarks} {
 		kept := ""

@@ -221,6 +221,9 @@ func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Optio
 	if o.Replicated {
 		o.FirstDirty = firstDirty(s.cleaner.FirstDirty(d.path, tp))
 	}
+	if f.state == layout.Live {
+		o.FirstAtStop = d.localStarts.of(tp)
+	}
 	if f.state != layout.Live && (f.state != layout.Future || !a.Assigned) {
 		// The checkpoint entries describe another folder of the same partition.
 		o.RecoveryPoint, o.StartOffset, o.StartListed, o.HighWatermark = 0, 0, false, 0

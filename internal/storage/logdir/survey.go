@@ -26,7 +26,8 @@ type surveyed struct {
 	marker                         checkpoint.CleanShutdown
 	recoveryPoints, highWatermarks checkpoint.Offsets
 	startOffsets, firstDirty       checkpoint.Offsets // firstDirty is nil if it is unreadable
-	listsLogs                      bool               // it has a checkpoint, and none is unreadable
+	localStarts                    localStarts
+	listsLogs                      bool // it has a checkpoint, and none is unreadable
 }
 
 // Survey lists the folders and reads the clean markers. A directory that cannot be read goes offline.
@@ -65,7 +66,7 @@ func surveyCheckpoints(d *directory, marker checkpoint.CleanShutdown) surveyed {
 	marks, marksErr := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.HighWatermarkFile))
 	starts, _ := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.LogStartOffsetFile))
 	dirty, _ := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.CleanerOffsetFile))
-	return surveyed{marker, points, marks, starts, dirty, pointsErr == nil && marksErr == nil &&
+	return surveyed{marker, points, marks, starts, dirty, d.readLocalStarts(marker), pointsErr == nil && marksErr == nil &&
 		(exists(checkpoint.RecoveryPointFile) || exists(checkpoint.HighWatermarkFile))}
 }
 
@@ -129,7 +130,7 @@ func (v *Survey) Check(e Expected) error {
 	o := commitlog.Options{FS: f.dir.fs, Dir: f.path(), Topic: f.tp.Topic, Partition: f.tp.Partition,
 		Config: commitlog.DefaultConfig(), Clean: in.marker.Found, RecoveryPoint: in.recoveryPoints[f.tp],
 		HighWatermark: in.highWatermarks[f.tp], StartOffset: in.startOffsets[f.tp], FirstDirty: in.firstDirty[f.tp]}
-	o.Config.RemoteStorageEnable = e.Tiered
+	o.Config.RemoteStorageEnable, o.FirstAtStop = e.Tiered, in.localStarts.of(f.tp)
 	if in.firstDirty == nil {
 		o.FirstDirty = math.MaxInt64
 	}
@@ -187,6 +188,9 @@ func (v *Survey) Restamp(brokerEpoch int64) {
 	v.set.eachOnline(func(d *directory) error {
 		if !v.dirs[d].marker.Found {
 			return nil
+		}
+		if err := d.writeLocalStarts(localStarts{brokerEpoch, v.dirs[d].localStarts.Offsets}); err != nil {
+			return err
 		}
 		return checkpoint.WriteCleanShutdown(d.fs, d.path, brokerEpoch)
 	})

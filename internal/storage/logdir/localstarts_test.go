@@ -1,0 +1,54 @@
+package logdir
+
+import (
+	"testing"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// startTieredReplica starts as a member of a cluster does. It reports whether the survey and the log find a hole.
+func startTieredReplica(t *testing.T, disk vfs.FS, brokerEpoch int64) (s *Set, lost, holes bool) {
+	o := testOptions(disk, &byHand{}, "/d", "/e", "/f")
+	o.Replicated, o.Tier = true, &copiedBelow{next: 25}
+	s, err := Open(o)
+	must(t, err)
+	must(t, s.Format("testcluster", 1))
+	survey, err := s.Survey()
+	must(t, err)
+	lost = survey.Check(Expected{Partition: partitionA, TopicID: kafka.UUID{1}, BrokerEpoch: -1, Tiered: true}) != nil
+	survey.Restamp(brokerEpoch)
+	must(t, s.Load(t.Context(), func(kafka.TopicPartition, kafka.UUID) Assignment {
+		return Assignment{Assigned: true, TopicID: kafka.UUID{1}, Config: tieredConfig()}
+	}))
+	log, err := s.Log(partitionA)
+	must(t, err)
+	return s, lost, log.HasHoles()
+}
+
+func TestLostFirstSegmentOfATieredReplica(t *testing.T) {
+	for name, kafkaRan := range map[string]bool{"from outside": false, "by Kafka": true} {
+		t.Run(name, func(t *testing.T) {
+			m := newTieredMover(t)
+			must(t, m.Close(1))
+			for epoch := range int64(2) {
+				s, lost, holes := startTieredReplica(t, m.disk, 2+epoch)
+				if must(t, s.Close(2+epoch)); lost || holes {
+					t.Fatalf("the remote records count as lost (%t) or as a hole (%t)", lost, holes)
+				}
+			}
+			must(t, m.disk.Remove("/d/"+partitionA.String()+"/"+layout.FileName(m.tier.next, layout.Log)))
+			if kafkaRan {
+				must(t, checkpoint.WriteCleanShutdown(m.disk, "/d", 4))
+			}
+			for epoch := range int64(2) { // the evidence stays until the replica follows
+				s, lost, holes := startTieredReplica(t, m.disk, 5+epoch)
+				if must(t, s.Close(5+epoch)); lost == kafkaRan || holes == kafkaRan {
+					t.Fatalf("start %d: lost is %t, and holes is %t", epoch, lost, holes)
+				}
+			}
+		})
+	}
+}
