@@ -40,6 +40,7 @@ type Options struct {
 	Dynamic     bool              // the metadata log names the voters, and the settings only bootstrap servers
 	Secured     bool              // SASL_SSL with SCRAM on all listeners, and an authorizer
 	Racks       bool              // broker n is in "rack-n", and consumers may read there
+	Tiered      bool              // remote storage; see store
 	Measured    bool              // Kafka's default settings and JVM options, and no proxies
 	Kafka       string            // the version of the Java nodes and tools; oracle.Version if empty
 	Release     string            // metadata.version; the newest if empty
@@ -61,6 +62,7 @@ type Cluster struct {
 	owner     testing.TB
 	options   Options
 	security  *security          // nil: PLAINTEXT
+	store     *store             // nil without remote storage
 	afterStop []func(testing.TB) // see Finish
 	committed chronicle
 }
@@ -82,6 +84,9 @@ func New(t testing.TB, o Options) *Cluster {
 	c := &Cluster{Kafka: java, network: newNetwork(t), owner: t, options: o}
 	if o.Secured {
 		c.security = newSecurity(t)
+	}
+	if o.Tiered {
+		c.store = c.newStore(t)
 	}
 	if len(o.Combined) == 0 {
 		o.Controllers = max(o.Controllers, 1)
@@ -230,7 +235,8 @@ func (c *Cluster) configure(n *Node, role map[string]string) {
 	if !c.options.Measured {
 		maps.Copy(n.Settings, quickSettings)
 	}
-	for _, more := range []map[string]string{commonSettings, role, c.security.nodeSettings(), c.options.Settings} {
+	for _, more := range []map[string]string{commonSettings, role, c.security.nodeSettings(), c.store.nodeSettings(),
+		c.options.Settings} {
 		maps.Copy(n.Settings, more)
 	}
 }

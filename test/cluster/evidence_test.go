@@ -36,6 +36,7 @@ type claim struct {
 // storedLog is the content of a replica's .log files. The client library decodes it, not the code under test.
 type storedLog struct {
 	node    int32
+	start   int64 // of the first segment
 	bytes   []byte
 	records []*kgo.Record
 }
@@ -54,6 +55,7 @@ func (n *Node) storedLog(topic string, partition int32) (storedLog, error) {
 	if len(files) == 0 {
 		return l, fmt.Errorf("%v has no log of %s-%d", n, topic, partition)
 	}
+	_, _ = fmt.Sscanf(filepath.Base(files[0]), "%d", &l.start) // the pattern has checked it
 	for _, file := range files {
 		content, err := os.ReadFile(file)
 		if err != nil {
@@ -61,10 +63,15 @@ func (n *Node) storedLog(topic string, partition int32) (storedLog, error) {
 		}
 		l.bytes = append(l.bytes, content...)
 	}
+	err := l.decode(partition)
+	return l, err
+}
+
+func (l *storedLog) decode(partition int32) error {
 	decoded, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Partition: partition},
 		&kmsg.FetchResponseTopicPartition{Partition: partition, RecordBatches: l.bytes}, kgo.DefaultDecompressor(), nil)
 	l.records = decoded.Records
-	return l, decoded.Err
+	return decoded.Err
 }
 
 func (c *Cluster) storedReplicas(topic string, partitions []Partition) (all [][]storedLog, err error) {
@@ -76,6 +83,32 @@ func (c *Cluster) storedReplicas(topic string, partitions []Partition) (all [][]
 		}
 	}
 	return all, err
+}
+
+// storedTiers is storedReplicas with the remote records before those of each replica.
+func (w *Load) storedTiers(partitions []Partition) ([][]storedLog, error) {
+	all, err := w.cluster.storedReplicas(w.topic, partitions)
+	if err != nil || !w.tiered {
+		return all, err
+	}
+	for partition, replicas := range all {
+		copies, err := w.cluster.store.copies(w.topic, int32(partition))
+		for i := 0; i < len(replicas) && err == nil; i++ {
+			replicas[i], err = beneath(replicas[i], copies, int32(partition))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// logs returns one replica of each partition.
+func (e *evidence) logs() (logs []storedLog) {
+	for _, replicas := range e.replicas {
+		logs = append(logs, replicas[0])
+	}
+	return logs
 }
 
 // electedLeaders returns which broker has led a topic's partitions in each epoch.

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"tidemark/internal/storage/tier"
 	"tidemark/test/ledger"
 	"tidemark/test/proc"
 )
@@ -66,7 +67,7 @@ func halve(file string) error {
 // loseFiles takes files from each replica of a cleanly stopped broker, and later lets it lead. The other replicas are
 // in sync, so no record may be missing in the end.
 func (s *strike) loseFiles() {
-	c, t, topics := s.cluster, s.t, append(coordinatorTopics, s.topic)
+	c, t := s.cluster, s.t
 	retry(t, "three segments", func(context.Context) error {
 		if len(s.node.segmentFiles(s.topic, 0)) < 3 {
 			return errors.New("the log is shorter")
@@ -75,7 +76,7 @@ func (s *strike) loseFiles() {
 	})
 	s.awaitReplicas()
 	s.node.stopCleanly(t)
-	for _, topic := range topics {
+	for _, topic := range s.topics() {
 		for _, p := range c.WaitFor(t, topic, "partitions", func(Partition) bool { return true }) {
 			loss := losses[s.rng.IntN(len(losses))]
 			t.Logf("%s-%d loses %s", topic, p.Partition, loss.name)
@@ -84,13 +85,24 @@ func (s *strike) loseFiles() {
 	}
 	s.after = func() {
 		s.awaitReplicas()
-		c.ElectPreferred(t, s.topic)
-		s.Progress(t)
+		s.leadAgain()
 	}
 }
 
+// topics returns all that the loads depend on.
+func (s *strike) topics() []string {
+	topics := append(slices.Clone(coordinatorTopics), s.topic)
+	if s.remote != nil {
+		topics = append(topics, s.remote.topic, tier.MetadataTopic)
+	}
+	return topics
+}
+
+// awaitReplicas lets the store work meanwhile, because a replica may need it.
 func (s *strike) awaitReplicas() {
-	for _, topic := range append(coordinatorTopics, s.topic) {
+	defer s.setStore(s.store)
+	s.setStore(storeFault{})
+	for _, topic := range s.topics() {
 		s.cluster.WaitInSync(s.t, topic)
 	}
 }
@@ -145,8 +157,13 @@ func (s *strike) reassign() {
 		i := s.rng.IntN(len(replicas))
 		fewer = append(fewer, slices.Delete(slices.Clone(replicas), i, i+1))
 	}
-	c.moveReplicas(t, s.topic, fewer...)
-	s.after = func() { c.moveReplicas(t, s.topic, loadReplicas...) }
+	move := func(replicas [][]int32) {
+		for _, w := range s.loads() {
+			c.moveReplicas(t, w.topic, replicas...)
+		}
+	}
+	move(fewer)
+	s.after = func() { move(loadReplicas) }
 }
 
 // reassignUnderVerification raises a leader's epoch while it asks a frozen coordinator about a transaction's first

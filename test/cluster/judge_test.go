@@ -25,7 +25,7 @@ func (w *Load) Judge(t testing.TB) *evidence {
 	partitions := c.WaitInSync(t, w.topic)
 	e := &evidence{history: w.history}
 	retry(t, "the last records and markers to reach all replicas", func(context.Context) (err error) {
-		if e.replicas, err = c.storedReplicas(w.topic, partitions); err != nil {
+		if e.replicas, err = w.storedTiers(partitions); err != nil {
 			return err
 		}
 		if _, open := e.bookings(); open > 0 || equalReplicas(e.replicas) != nil {
@@ -48,11 +48,14 @@ func (w *Load) Judge(t testing.TB) *evidence {
 	if len(w.changes) > 0 {
 		w.judgeMetadata(t)
 	}
+	if w.tiered {
+		w.judgeTiers(t, e)
+	}
 	c.checkOutput(t)
 	t.Logf("passed: %d records acknowledged, %d consumed, %d transfers committed, %d leader epochs (%d on Tidemark)",
 		len(e.acknowledged), len(e.consumed[plainConsumer]), len(booked), len(e.leaders), len(e.claims))
 	c.afterStop = append(c.afterStop, func(t testing.TB) {
-		e.replicas, err = c.storedReplicas(w.topic, partitions)
+		e.replicas, err = w.storedTiers(partitions)
 		must(t, err)
 		must(t, e.verdict())
 	})
@@ -118,8 +121,10 @@ func (c *Cluster) checkOutput(t testing.TB) {
 	t.Helper()
 	for _, n := range c.Nodes() {
 		output := n.History()
-		if at := harm.FindStringIndex(output); at != nil {
-			t.Errorf("%v reports:\n%s", n, output[max(0, at[0]-300):min(len(output), at[1]+1000)])
+		for _, pattern := range []*regexp.Regexp{harm, tierHarm} {
+			if at := pattern.FindStringIndex(output); at != nil {
+				t.Errorf("%v reports:\n%s", n, output[max(0, at[0]-300):min(len(output), at[1]+1000)])
+			}
 		}
 	}
 }

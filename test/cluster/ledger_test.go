@@ -14,6 +14,8 @@ import (
 // strike is one fault of the ledger scenario.
 type strike struct {
 	*Load
+	remote *Load      // on a tiered topic; nil if the cluster has no store
+	store  storeFault // what the store does at present
 	t      *testing.T
 	rng    *rand.Rand
 	node   *Node         // the broker that the fault hits
@@ -62,18 +64,31 @@ func (c *Cluster) runFaults(t *testing.T, topic string, rng *rand.Rand, sequence
 	if c.combined() {
 		w.ChangeMetadata()
 	}
+	var remote *Load
+	if c.store != nil {
+		remote = c.startTieredLoad(t, topic+"-tiered")
+	}
+	troubles := c.drawStoreFaults(t, len(sequence))
 	for i, f := range sequence {
 		victims := slices.DeleteFunc(slices.Clone(c.Brokers), func(n *Node) bool { return f.onlyGo && n.Kind != Go })
-		s := &strike{Load: w, t: t, rng: rng, node: victims[rng.IntN(len(victims))], after: func() {},
+		s := &strike{Load: w, remote: remote, t: t, rng: rng, node: victims[rng.IntN(len(victims))], after: func() {},
 			length: time.Duration(rng.Int64N(2*sessionTimeout.Milliseconds())) * time.Millisecond}
 		if c.combined() {
 			f.name += s.aim()
 		}
 		t.Logf("%s round %d: %s, %v", time.Now().Format(time.TimeOnly), i+1, f.name, s.node)
+		if troubles != nil {
+			t.Logf("the store %s", troubles[i].name)
+			s.setStore(troubles[i])
+			counts["store "+troubles[i].name]++
+		}
 		s.run(f)
 		counts[f.name]++
 	}
 	t.Logf("%d rounds: %v", len(sequence), counts)
+	if remote != nil { // first, because the other judge compares the coordinators' logs
+		remote.Judge(t)
+	}
 	w.Judge(t)
 }
 
@@ -95,17 +110,37 @@ func (s *strike) run(f fault) {
 	time.Sleep(s.length)
 	if f.survivable && s.length > sessionTimeout && c.canFailOver(t, s.topic, s.node) {
 		s.Flow(t)
+		s.flowsWithoutTheStore()
 	}
 	if !f.takesMajority && s.length > sessionTimeout {
 		s.progressOf(t, changer)
 	}
 	c.restore(t)
+	s.healStore()
 	s.after()
-	c.awaitAgreement(t, s.topic)
+	for _, w := range s.loads() {
+		c.awaitAgreement(t, w.topic)
+	}
 	if s.rng.IntN(3) > 0 { // otherwise the next fault meets replicas that are still catching up
-		c.WaitInSync(t, s.topic)
-		c.ElectPreferred(t, s.topic)
-		s.Progress(t)
+		s.leadAgain()
+	}
+}
+
+func (s *strike) loads() []*Load {
+	if s.remote == nil {
+		return []*Load{s.Load}
+	}
+	return []*Load{s.Load, s.remote}
+}
+
+// leadAgain gives each partition back to its first replica.
+func (s *strike) leadAgain() {
+	for _, w := range s.loads() {
+		s.cluster.WaitInSync(s.t, w.topic)
+		s.cluster.ElectPreferred(s.t, w.topic)
+	}
+	for _, w := range s.loads() {
+		w.Progress(s.t)
 	}
 }
 

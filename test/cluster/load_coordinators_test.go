@@ -36,6 +36,11 @@ func (w *Load) UseCoordinators(t testing.TB) {
 		w.startConsumer(t, "consumer in rack 3", kgo.Rack("rack-3"))
 	}
 	w.startCommitter()
+	w.startTellers(t, w.tellers(t))
+	w.Progress(t)
+}
+
+func (w *Load) tellers(t testing.TB) (all []*teller) {
 	newest, implicit := kversion.V3_9_0(), w.cluster.Level(t, "transaction.version") >= 2
 	if implicit {
 		newest = kversion.V4_1_0()
@@ -45,9 +50,15 @@ func (w *Load) UseCoordinators(t testing.TB) {
 		e := &teller{Load: w, id: id, old: i == 0 || !implicit, options: append(w.cluster.clientOptions(appUser),
 			kgo.TransactionalID(id), kgo.MaxVersions(versions), kgo.TransactionTimeout(15*time.Second),
 			kgo.ProduceRequestTimeout(2*time.Second), kgo.RequestTimeoutOverhead(time.Minute))}
-		w.repeat(id, 300*time.Millisecond, e.step, func() { e.finish(t) })
+		all = append(all, e)
 	}
-	w.Progress(t)
+	return all
+}
+
+func (w *Load) startTellers(t testing.TB, tellers []*teller) {
+	for _, e := range tellers {
+		w.repeat(e.id, 300*time.Millisecond, e.step, func() { e.finish(t) })
+	}
 }
 
 // startCommitter commits rising offsets and reads them back. It never abandons a request, because a commit that arrives

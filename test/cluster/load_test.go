@@ -20,6 +20,7 @@ type Load struct {
 	cluster    *Cluster
 	topic      string
 	partitions int32
+	tiered     bool
 	ctx        context.Context
 	stop       func() // ends the clients and waits for them
 	running    sync.WaitGroup
@@ -42,6 +43,7 @@ type history struct {
 	changes      []change
 	reigns       map[reign]bool
 	complaints   []string
+	readings
 }
 
 // sighting says that a record is at an offset. All records of a load have different keys.

@@ -24,8 +24,8 @@ const electionTimeout = 2 * time.Second
 
 // startCombined starts three nodes with both roles. They take snapshots often, so a node that returns may need one.
 func startCombined(t *testing.T, dynamic bool) *Cluster {
-	return Start(t, Options{Combined: AllGo, Dynamic: dynamic, Settings: map[string]string{"min.insync.replicas": "2",
-		"metadata.log.max.record.bytes.between.snapshots": "20000"}})
+	return Start(t, Options{Combined: AllGo, Dynamic: dynamic, Tiered: true, Settings: map[string]string{
+		"min.insync.replicas": "2", "metadata.log.max.record.bytes.between.snapshots": "20000"}})
 }
 
 // inBothQuorums runs a test with static voters and with dynamic ones.

@@ -15,7 +15,7 @@ import (
 // verdict returns the first violation of each rule.
 func (e *evidence) verdict() error {
 	err := errors.Join(e.nothingLost(), e.nothingTwice(), e.oneLeaderPerEpoch(), equalReplicas(e.replicas),
-		e.consumersSawTheLog(), e.transfersAreWhole())
+		e.consumersSawTheLog(), e.transfersAreWhole(), e.agreeWith(e.logs()))
 	if len(e.complaints) > 0 {
 		err = errors.Join(err, errors.New(e.complaints[0]))
 	}
@@ -24,8 +24,8 @@ func (e *evidence) verdict() error {
 
 // findSighted returns the index of a record in a list that is sorted by offset, or -1.
 func findSighted(records []*kgo.Record, s sighting) int {
-	i, found := slices.BinarySearchFunc(records, s.offset, func(r *kgo.Record, o int64) int { return int(r.Offset - o) })
-	if !found || string(records[i].Key) != s.key {
+	i := firstFrom(records, s.offset)
+	if i == len(records) || records[i].Offset != s.offset || string(records[i].Key) != s.key {
 		return -1
 	}
 	return i

@@ -51,7 +51,7 @@ func TestMixedBrokers(t *testing.T) {
 
 func TestSecuredBrokers(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Brokers: Mixed, Secured: true})
+	c := Start(t, Options{Brokers: Mixed, Secured: true, Tiered: true})
 	c.Run("relay", relayScenario)
 	c.Run("ledger", ledgerScenario(1))
 	c.Finish(t)

@@ -92,8 +92,15 @@ func (s *security) toolArgs(t testing.TB) []string {
 	if s == nil {
 		return nil
 	}
+	return []string{"--command-config", propertiesFile(t, s.clientSettings(adminUser))}
+}
+
+func (s *security) clientSettings(user string) map[string]string {
+	if s == nil {
+		return nil
+	}
 	settings := map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": mechanism,
-		"sasl.jaas.config": jaasConfig(adminUser)}
+		"sasl.jaas.config": jaasConfig(user)}
 	maps.Copy(settings, s.stores)
-	return []string{"--command-config", propertiesFile(t, settings)}
+	return settings
 }

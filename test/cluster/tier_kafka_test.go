@@ -5,7 +5,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -18,33 +17,29 @@ import (
 	"tidemark/test/proc"
 )
 
-// A partition whose records are all remote moves from Tidemark to Kafka, to Tidemark, and to Tidemark again. Each new
-// replica starts from the tier, and then leads alone. At last a standby starts from it.
-func TestFollowersStartFromTheTier(t *testing.T) {
+func TestTiersBesideKafka(t *testing.T) {
 	t.Parallel()
-	const topic = "moving"
-	c := New(t, Options{Brokers: []Kind{Go, Java, Go, Go}, Controller: Go})
-	tiers := c.Kafka.AivenStorage(t, t.TempDir())
-	tiers["remote.log.metadata.manager.listener.name"] = "CLIENT"
-	for _, n := range c.Nodes() {
-		maps.Copy(n.Settings, tiers)
-	}
-	standby := c.Broker(4)
-	standby.Settings["tidemark.membership"] = "standby"
+	c := New(t, Options{Brokers: []Kind{Go, Java, Go, Go}, Controller: Go, Tiered: true})
+	c.Broker(4).Settings["tidemark.membership"] = "standby"
 	c.Format(t)
 	c.Launch(t)
+	c.Run("followers", tierFollowersScenario)
+	c.Run("turns", turnsScenario)
+	c.checkOutput(t)
+}
+
+// tierFollowersScenario moves a partition whose records are all remote from Tidemark to Kafka, to Tidemark, and to
+// Tidemark again. Each new replica starts from the tier, and then leads alone. At last a standby starts from it.
+func tierFollowersScenario(t *testing.T, c *Cluster) {
+	const topic = "moving"
+	standby := c.Broker(4)
 	c.CreateTopic(t, topic, map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1",
 		"min.insync.replicas": "1"}, []int32{1})
 	client, leader := c.Client(t), c.Broker(1)
 	for step, id := range []int32{2, 3, 1} {
 		end := int64(step + 1)
 		produceNumbered(t, client, topic, step)
-		retry(t, fmt.Sprint("local retention on ", leader), func(context.Context) error {
-			if l, err := leader.storedLog(topic, 0); err != nil || len(l.records) > 0 {
-				return fmt.Errorf("%d records are local (%v)", len(l.records), err)
-			}
-			return nil
-		})
+		awaitEviction(t, topic, 0, leader)
 		leader = c.Broker(id)
 		retry(t, fmt.Sprint("the move to ", leader), func(ctx context.Context) error {
 			_, err := c.Request(ctx, reassignment(topic, 0, []int32{id}, true))
@@ -112,4 +107,26 @@ func (c *Cluster) wantNumbered(t *testing.T, seed *Node, topic string, end int64
 			next++
 		}
 	}
+}
+
+// turnsScenario passes the leadership between Tidemark and Java. Each leader copies segments, and lets those of the
+// other one expire.
+func turnsScenario(t *testing.T, c *Cluster) {
+	s := c.newStory(t, "turns", map[string]string{"retention.ms": "-1"}, 1, 2)
+	both := []*Node{c.Broker(1), c.Broker(2)}
+	for _, leader := range slices.Repeat(both, 2) {
+		c.lead(t, s.topic, leader)
+		s.check(leader)
+		s.start = s.end()
+		s.began = s.began.Add(20 * time.Minute)
+		s.write(6)
+		s.evict(both...)
+		s.awaitCopy(leader, s.end()-1)
+		s.configure("retention.ms", fmt.Sprint((time.Since(s.began) + 15*time.Minute).Milliseconds()))
+		s.awaitCopies("the expiry of the former leader's copies", func(all []remoteCopy) bool {
+			return len(all) > 0 && all[0].Start == s.start
+		})
+		s.check(leader)
+	}
+	s.checkEach(both...)
 }
