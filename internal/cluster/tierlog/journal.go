@@ -8,7 +8,6 @@
 package tierlog
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,7 +125,10 @@ func (j *Journal) reach(ctx context.Context, id tier.PartitionID, verb string, a
 			cause = err
 		}
 		if !await.Sleep(limited, pause) {
-			return fmt.Errorf("%s %s: %w", verb, tier.MetadataTopic, cmp.Or(ctx.Err(), cause))
+			if errors.Is(ctx.Err(), context.Canceled) { // after a deadline, the caller still needs the cause
+				cause = ctx.Err()
+			}
+			return fmt.Errorf("%s %s: %w", verb, tier.MetadataTopic, cause)
 		}
 	}
 }

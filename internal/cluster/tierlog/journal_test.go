@@ -1,6 +1,7 @@
 package tierlog
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -74,7 +75,9 @@ func TestFailuresNameTheirCause(t *testing.T) {
 	} {
 		inWorld(t, func(t *testing.T, w *world) {
 			cause(w)
-			for _, err := range []error{w.Write(t.Context(), started(2)), w.CatchUp(t.Context(), orders), w.Problem()} {
+			brief, cancel := context.WithTimeout(t.Context(), patience/3)
+			defer cancel()
+			for _, err := range []error{w.CatchUp(brief, orders), w.Write(t.Context(), started(2)), w.Problem()} {
 				if err == nil || !strings.Contains(err.Error(), want) {
 					t.Errorf("got %v, want %q", err, want)
 				}
