@@ -39,10 +39,11 @@ var forgeries = map[string]func(e *evidence){
 	"the sum is wrong": func(e *evidence) {
 		e.dropRecords(func(r *kgo.Record) bool { return strings.HasSuffix(string(r.Key), " credit") })
 	},
-	"wrong outcome":                func(e *evidence) { e.dropRecords(func(r *kgo.Record) bool { return r.Attrs.IsTransactional() }) },
+	"wrong outcome": func(e *evidence) { e.dropRecords(func(r *kgo.Record) bool { return r.Attrs.IsTransactional() }) },
+	"never ended":   func(e *evidence) { e.dropRecords(func(r *kgo.Record) bool { return r.Attrs.IsControl() }) },
+
 	"are not the 1 committed ones": func(e *evidence) { e.excerpts = []excerpt{{next: 1}} },
 	"has missed the first record":  func(e *evidence) { e.lookUps = []lookUp{{offset: 1}} },
-	"never ended":                  func(e *evidence) { e.dropRecords(func(r *kgo.Record) bool { return r.Attrs.IsControl() }) },
 }
 
 // plantFaults tests the judge. It forges the evidence of a run that has passed, in one way at a time.
