@@ -93,7 +93,7 @@ test-versions: ## run every way from every version of Kafka, and print the table
 	  $(GO) test -tags oracle,cluster -count=1 -p 1 -parallel 2 -timeout 3h -run '^TestVersions' $(TESTFLAGS) $(VERSIONED); \
 	  tested=$$?; TIDEMARK_VERSIONS='$(or $(ONLY),all)' $(GO) run ./test/versions/report bin/versions.txt && exit $$tested
 
-lint: bin/golangci-lint bin/actionlint ## check that go.mod is tidy, vet the darwin build, and run the pinned linters
+lint: bin/golangci-lint bin/actionlint lint-python lint-npm ## check that go.mod is tidy, vet the darwin build, and run the pinned linters
 	$(GO) mod tidy -diff
 	GOOS=darwin GOARCH=arm64 $(GO) vet -tags long ./...
 	bin/golangci-lint run ./...

@@ -1,17 +1,44 @@
 # The verbs for releases. The Makefile includes this file.
-.PHONY: dist rename test-dist test-dist-long
+.PHONY: dist lint-npm lint-python rename test-dist test-dist-long
 
 GO ?= go
 
-dist: ## build archives, deb, rpm and the image into dist/; VERSION=1.2.3 sets the version, DISTFLAGS=-h lists options
+# The go command ignores a folder whose name begins with "_". Some npm packages hold Go files.
+TOOLS          := bin/_tools
+PYTHON_TOOLS   := $(TOOLS)/python/installed
+NODE_TOOLS     := $(TOOLS)/node/installed
+PYTHON_SOURCES := packaging/python/tidemark_kafka test/dist/testdata/python
+
+dist: ## build the archives, the packages and the image into dist/; VERSION=1.2.3 sets the version, DISTFLAGS=-h lists options
 	CGO_ENABLED=0 $(GO) -C tools/dist build -trimpath -buildvcs=false -o ../../bin/dist .
 	bin/dist -go '$(GO)' -version '$(VERSION)' $(DISTFLAGS)
 
-test-dist: dist ## test the packages and the image: needs Linux, root, ip, dpkg, rpm, skopeo and systemd-analyze
+test-dist: dist ## test the packages and the image: needs Linux, root, ip, dpkg, rpm, skopeo, systemd-analyze, Python and Node
+	$(GO) -C tools/dist test -count=1 $(TESTFLAGS) .
 	$(GO) test -tags dist -count=1 -timeout $(HANG) $(TESTFLAGS) ./test/dist ./test/image
 
 test-dist-long: dist ## run those tests, and those that compile everything again: a second build, the module, "make rename"
 	$(GO) test -tags dist,long -count=1 -timeout $(HANG) $(TESTFLAGS) ./test/dist ./test/image
+
+lint-python: $(PYTHON_TOOLS) ## run ruff and mypy on the Python package and its tests; needs Python 3.11
+	$(TOOLS)/python/bin/ruff check --no-cache --config tools/lint/ruff.toml $(PYTHON_SOURCES)
+	$(TOOLS)/python/bin/ruff format --no-cache --config tools/lint/ruff.toml --diff $(PYTHON_SOURCES)
+	$(TOOLS)/python/bin/mypy --strict --cache-dir $(TOOLS)/mypy $(PYTHON_SOURCES)
+
+lint-npm: $(NODE_TOOLS) ## run eslint and tsc on the npm package and its tests; needs Node 20.19
+	NODE_PATH=$(TOOLS)/node/node_modules $(TOOLS)/node/node_modules/.bin/eslint --max-warnings 0 \
+	  --config tools/lint/eslint.config.js packaging/npm test/dist/testdata/npm tools/lint
+	$(TOOLS)/node/node_modules/.bin/tsc --project tools/lint
+
+$(PYTHON_TOOLS): tools/lint/requirements.txt test/dist/testdata/python/requirements.txt
+	python3 -m venv --clear $(@D)
+	$(@D)/bin/python -m pip install --quiet --no-deps $(addprefix -r ,$^)
+	touch $@
+
+$(NODE_TOOLS): tools/lint/package.json tools/lint/package-lock.json
+	mkdir -p $(@D) && cp $^ $(@D)
+	npm ci --ignore-scripts --no-audit --no-fund --prefix $(@D)
+	touch $@
 
 rename: ## change the Go module path: MODULE=example.org/team/tidemark
 	$(GO) run tools/rename/main.go '$(MODULE)'

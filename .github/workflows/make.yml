@@ -44,6 +44,9 @@ jobs:
         with:
           go-version-file: go.mod
           cache-dependency-path: "**/go.sum"
+      - uses: actions/setup-node@v6 # Debian's is too old for eslint
+        with:
+          node-version: 22
       - uses: mamba-org/setup-micromamba@v2 # .ci/install takes S3 servers, Helm and Kubernetes from conda-forge
         with:
           init-shell: none

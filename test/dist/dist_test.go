@@ -18,7 +18,7 @@ const (
 	hostPackage = "tidemark-" + runtime.GOARCH
 )
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -26,7 +26,7 @@ func check(t *testing.T, err error) {
 }
 
 // top returns the absolute path of a file in the checkout.
-func top(t *testing.T, name string) string {
+func top(t testing.TB, name string) string {
 	t.Helper()
 	path, err := filepath.Abs(filepath.Join("../..", name))
 	check(t, err)
@@ -47,14 +47,14 @@ func exists(path string) bool {
 	return err == nil
 }
 
-func read(t *testing.T, path string) string {
+func read(t testing.TB, path string) string {
 	t.Helper()
 	data, err := os.ReadFile(path)
 	check(t, err)
 	return string(data)
 }
 
-func write(t *testing.T, path, text string, mode os.FileMode) {
+func write(t testing.TB, path, text string, mode os.FileMode) {
 	t.Helper()
 	check(t, os.MkdirAll(filepath.Dir(path), 0o755))
 	check(t, os.WriteFile(path, []byte(text), mode))
@@ -90,7 +90,7 @@ func (p place) command(args ...string) *exec.Cmd {
 }
 
 // run runs a command that must succeed and returns its trimmed standard output.
-func (p place) run(t *testing.T, args ...string) string {
+func (p place) run(t testing.TB, args ...string) string {
 	t.Helper()
 	var stderr strings.Builder
 	cmd := p.command(args...)
@@ -112,7 +112,7 @@ func (p place) fail(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-func run(t *testing.T, args ...string) string {
+func run(t testing.TB, args ...string) string {
 	t.Helper()
 	return place{}.run(t, args...)
 }

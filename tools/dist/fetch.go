@@ -13,7 +13,7 @@ import (
 
 const fetchAdvice = `Set DEBS_FROM to the URL of a Debian mirror, or to a directory that holds this file.
 If Debian has replaced this version, use a URL in Debian's snapshot archive, or move the pin in tools/dist/debian.go.
-Only the image needs this file: DISTFLAGS='-only archive,deb,rpm' builds the rest`
+Only the image needs this file: DISTFLAGS='-only archive,deb,rpm,wheel,npm' builds the packages`
 
 // fetchAll fills the cache, so that a missing package ends the run before the compilers start.
 func (r *release) fetchAll(platforms []platform) error {

@@ -26,12 +26,14 @@ var steps = map[string]func(*release) error{
 	"archive": (*release).buildArchives,
 	"deb":     func(r *release) error { return r.buildPackages("deb") },
 	"rpm":     func(r *release) error { return r.buildPackages("rpm") },
+	"wheel":   (*release).buildWheels,
+	"npm":     (*release).buildNPM,
 	"image":   (*release).buildImage,
 	"chart":   (*release).buildChart,
 	"sbom":    (*release).buildSBOMs,
 }
 
-const allKinds = "archive,deb,rpm,image,chart,sbom"
+const allKinds = "archive,deb,rpm,wheel,npm,image,chart,sbom"
 
 type options struct {
 	goCommand, out, only, wantedVersion, imageName string
@@ -103,8 +105,10 @@ func (o options) platforms(kinds []string) []platform {
 	if o.host {
 		return []platform{{"linux", runtime.GOARCH}}
 	}
-	if slices.Contains(kinds, "archive") || slices.Contains(kinds, "sbom") {
-		return allPlatforms
+	for _, kind := range []string{"archive", "wheel", "npm", "sbom"} {
+		if slices.Contains(kinds, kind) {
+			return allPlatforms
+		}
 	}
 	return slices.DeleteFunc(slices.Clone(allPlatforms), func(p platform) bool { return p.os != "linux" })
 }

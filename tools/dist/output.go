@@ -44,7 +44,7 @@ func removePrevious(dir string) error {
 		return err
 	}
 	for name := range strings.FieldsSeq(string(sums)) {
-		if !strings.HasPrefix(name, "tidemark-") || name != filepath.Base(name) {
+		if !strings.HasPrefix(name, "tidemark") || name != filepath.Base(name) {
 			continue
 		}
 		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -20,7 +20,9 @@ type stamp struct {
 }
 
 // validVersion matches the semantic versions that deb and rpm can also express.
-var validVersion = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.]+)?(\+[0-9A-Za-z.]+)?$`)
+var validVersion = regexp.MustCompile(strings.NewReplacer(
+	"NUMBER", `(0|[1-9]\d*)`, "PRE", `(0|[1-9]\d*|\d*[A-Za-z][0-9A-Za-z]*)`, "BUILD", `[0-9A-Za-z]+`,
+).Replace(`^NUMBER\.NUMBER\.NUMBER(-PRE(\.PRE)*)?(\+BUILD(\.BUILD)*)?$`))
 
 func git(args ...string) (string, error) {
 	out, err := output(exec.Command("git", args...))

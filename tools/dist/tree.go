@@ -4,10 +4,13 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"time"
 )
@@ -40,6 +43,31 @@ func readTree(dir string) (tree, error) {
 	})
 }
 
+// readFiles reads the files that match the patterns, under their base names. Unlike [readTree], it leaves out what
+// editors and interpreters have put beside them.
+func readFiles(patterns ...string) (tree, error) {
+	t := tree{}
+	for _, pattern := range patterns {
+		names, err := filepath.Glob(pattern)
+		if err != nil || len(names) == 0 {
+			return nil, errors.Join(fmt.Errorf("no file matches %s; run this at the top of the checkout", pattern), err)
+		}
+		for _, name := range names {
+			data, err := os.ReadFile(name)
+			if err != nil {
+				return nil, err
+			}
+			t[filepath.Base(name)] = regular(data)
+		}
+	}
+	return t, nil
+}
+
+// withVersion returns the text of a file with the version in place of @VERSION@.
+func withVersion(file entry, version string) []byte {
+	return bytes.ReplaceAll(file.data, []byte("@VERSION@"), []byte(version))
+}
+
 // add copies the entries of another tree to dir.
 func (t tree) add(dir string, other tree) {
 	for name, e := range other {
@@ -58,10 +86,14 @@ func (t tree) tar(modified time.Time) ([]byte, error) {
 		}
 	}
 	maps.Copy(all, t)
+	return all.tarWithoutParents(modified)
+}
+
+func (t tree) tarWithoutParents(modified time.Time) ([]byte, error) {
 	var out bytes.Buffer
 	w := tar.NewWriter(&out)
-	for _, name := range all.names() {
-		e := all[name]
+	for _, name := range t.names() {
+		e := t[name]
 		if e.kind == tar.TypeDir {
 			name += "/"
 		}

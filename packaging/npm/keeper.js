@@ -1,0 +1,103 @@
+// The process that runs a broker, and ends it when this process ends. keeper.sh is the other half.
+"use strict";
+
+const { spawn } = require("node:child_process");
+const { randomBytes } = require("node:crypto");
+const { once } = require("node:events");
+const fs = require("node:fs");
+const os = require("node:os");
+const path = require("node:path");
+const { clearTimeout, setTimeout } = require("node:timers"); // tests often replace the global ones
+const { environment } = require("./command.js");
+
+/** Returns a path that does not exist yet. */
+function temporaryPath() {
+  return path.resolve(os.tmpdir(), `tidemark-${randomBytes(8).toString("hex")}`);
+}
+
+/** A running keeper.sh. */
+class Keeper {
+  #process;
+  #log;
+  /** @type {string | undefined} */
+  #finalLog;
+
+  /**
+   * Runs a command. Unless temporary is empty, that directory exists for as long.
+   * @param {string[]} command
+   * @param {string} temporary
+   */
+  static async start(command, temporary) {
+    // Unlike a pipe, a file never fills up. It has no name, so nobody has to remove it.
+    const name = temporaryPath();
+    const log = fs.openSync(name, "wx+", 0o600);
+    try {
+      fs.unlinkSync(name);
+      const child = spawn("/bin/sh", [path.join(__dirname, "keeper.sh"), temporary, ...command], {
+        stdio: ["pipe", "pipe", log],
+        env: environment(),
+        detached: true,
+      });
+      await once(child, "spawn");
+      return new Keeper(child, log);
+    } catch (error) {
+      fs.closeSync(log);
+      throw error;
+    }
+  }
+
+  /**
+   * @param {import("node:child_process").ChildProcess} child
+   * @param {number} log
+   */
+  constructor(child, log) {
+    this.#process = child;
+    this.#log = log;
+    child.stdin?.on("error", () => {}); // the keeper has ended, and stop reports how
+    child.unref();
+  }
+
+  /**
+   * Returns the broker's first output: "" if it has ended, and undefined if the time is up.
+   * @param {number} timeout
+   * @returns {Promise<string | undefined>}
+   */
+  firstOutput(timeout) {
+    const output = /** @type {import("node:net").Socket} */ (this.#process.stdout);
+    return new Promise((resolve) => {
+      /** @param {string} [text] */
+      const finish = (text) => {
+        clearTimeout(timer);
+        output.unref();
+        resolve(text);
+      };
+      const timer = setTimeout(finish, Math.min(timeout, 2 ** 31 - 1)); // a longer one would end at once
+      output.setEncoding("utf8").once("data", finish).once("close", () => finish(""));
+    });
+  }
+
+  /** Returns what the broker has logged. */
+  log() {
+    if (this.#finalLog !== undefined) {
+      return this.#finalLog;
+    }
+    const text = Buffer.alloc(fs.fstatSync(this.#log).size);
+    return text.toString("utf8", 0, fs.readSync(this.#log, text, 0, text.length, 0)); // the broker shares the position
+  }
+
+  /** Stops the broker, waits, and returns its exit status or the signal that ended the keeper. Call it once. */
+  async stop() {
+    const child = this.#process;
+    if (child.exitCode === null && child.signalCode === null) {
+      child.ref();
+      child.stdin?.end();
+      await once(child, "exit");
+    }
+    child.stdout?.destroy();
+    this.#finalLog = this.log();
+    fs.closeSync(this.#log);
+    return child.exitCode ?? child.signalCode;
+  }
+}
+
+module.exports = { Keeper, temporaryPath };

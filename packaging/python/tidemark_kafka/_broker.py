@@ -1,0 +1,136 @@
+"""The class Broker."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import socket
+import struct
+import tempfile
+import time
+from collections.abc import Mapping
+from pathlib import Path
+
+from tidemark_kafka import _command
+from tidemark_kafka._keeper import Keeper
+
+_READY = "tidemark is ready on "
+_LINES_IN_ERROR = 20
+
+# Size, API key, version, correlation id, no client id, and the group "g".
+_FIND_COORDINATOR = struct.pack(">ihhihh1s", 13, 10, 0, 0, -1, 1, b"g")
+_COORDINATOR_NOT_AVAILABLE = struct.pack(">h", 15)
+
+
+class BrokerError(RuntimeError):
+    """A broker did not start, or did not stop cleanly. The message ends with the broker's own."""
+
+
+class Broker:
+    """A Kafka broker in a process of its own, which ends at the latest when this process does.
+
+    Use it in a `with` statement, or call `start` and `stop`.
+    """
+
+    def __init__(
+        self,
+        config: Mapping[str, object] | None = None,
+        *,
+        directory: str | os.PathLike[str] | None = None,
+        port: int = 0,
+        timeout: float = 60,
+    ) -> None:
+        """Describe a broker, without starting it.
+
+        Args:
+            config: The keys of server.properties. A value is a str, int, float, bool or path.
+            directory: The log directory, which is created if needed, and kept. The default is a temporary one.
+            port: The port on 127.0.0.1. The default is a free one.
+            timeout: How many seconds a start may take.
+        """
+        if directory == "":
+            raise ValueError("directory is empty: give a path, or None for a temporary directory")
+        self._options = _command.settings(config or {}, port)
+        self._plaintext = "listeners" not in (config or {})
+        self._given = None if directory is None else Path(directory).absolute()
+        self._timeout = timeout
+        self._keeper: Keeper | None = None
+        self._running = False
+        self._place: tuple[str, Path] | None = None
+
+    @property
+    def bootstrap_servers(self) -> str:
+        """The HOST:PORT for clients."""
+        return self._started()[0]
+
+    @property
+    def port(self) -> int:
+        """The port for clients."""
+        return int(self.bootstrap_servers.rpartition(":")[2])
+
+    @property
+    def directory(self) -> Path:
+        """The log directory."""
+        return self._started()[1]
+
+    @property
+    def log(self) -> str:
+        """What the broker has logged since its last start. It can also be read after the stop."""
+        return self._keeper.log() if self._keeper else ""
+
+    def start(self) -> Broker:
+        """Start the broker, and return it once it serves clients. A failed start raises BrokerError."""
+        if self._running:
+            raise BrokerError("the broker is already running: stop it first")
+        directory = self._given or Path(tempfile.gettempdir(), f"tidemark-{os.urandom(8).hex()}").absolute()
+        keeper = self._keeper = Keeper(_command.serve(directory, self._options), "" if self._given else str(directory))
+        try:
+            line = keeper.first_line(self._timeout)
+            if line and line.startswith(_READY):
+                self._place = line.removeprefix(_READY).split(",")[0].strip(), directory
+                if self._plaintext:
+                    _prepare_groups(self.port)
+                self._running = True
+                return self
+        finally:
+            if not self._running:  # also after Ctrl-C
+                status = keeper.stop()
+        if line is None:
+            raise self._error(f"was not ready within the timeout of {self._timeout} s")
+        raise self._error(f"did not start (exit status {status})")
+
+    def stop(self) -> None:
+        """Stop the broker, and remove its temporary directory. If it is not running, do nothing.
+
+        Raises BrokerError if the broker has crashed or could not stop cleanly.
+        """
+        self._running = False
+        if self._keeper and (status := self._keeper.stop()):
+            raise self._error(f"did not stop cleanly (exit status {status})")
+
+    def __enter__(self) -> Broker:
+        return self if self._running else self.start()
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    def _started(self) -> tuple[str, Path]:
+        if self._place is None:
+            raise BrokerError("the broker has not started: use it in a with statement, or call start()")
+        return self._place
+
+    def _error(self, what: str) -> BrokerError:
+        return BrokerError("\n".join([f"the broker {what}:", *self.log.splitlines()[-_LINES_IN_ERROR:]]))
+
+
+def _prepare_groups(port: int) -> None:
+    """Have the broker create the topic for groups, if that takes no more than about a second.
+
+    As in Kafka, the first request for a coordinator does that and is refused. A consumer would then pause for a second.
+    """
+    with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=1) as connection:
+        for _ in range(500):
+            connection.sendall(_FIND_COORDINATOR)
+            if connection.recv(1024)[8:10] != _COORDINATOR_NOT_AVAILABLE:
+                return
+            time.sleep(0.002)
