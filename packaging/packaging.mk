@@ -1,5 +1,5 @@
 # The verbs for releases. The Makefile includes this file.
-.PHONY: dist lint-npm lint-python rename test-dist test-dist-long
+.PHONY: bench-packages dist lint-npm lint-python publish rename test-dist test-dist-long
 
 GO ?= go
 
@@ -19,6 +19,12 @@ test-dist: dist ## test the packages and the image: needs Linux, root, ip, dpkg,
 
 test-dist-long: dist ## run those tests, and those that compile everything again: a second build, the module, "make rename"
 	$(GO) test -tags dist,long -count=1 -timeout $(HANG) $(TESTFLAGS) ./test/dist ./test/image
+
+bench-packages: dist ## print the times from an empty Python or npm project to the first consumed record
+	$(GO) test -tags dist -run '^$$' -bench FirstRecord -benchtime 5x ./test/dist
+
+publish: dist $(PYTHON_TOOLS) ## build VERSION=1.2.3 and upload its wheels to PYPI=URL, its npm package to NPM=URL and its chart to CHARTS=oci://…
+	PATH="$(CURDIR)/$(TOOLS)/python/bin:$$PATH" PYPI='$(PYPI)' NPM='$(NPM)' CHARTS='$(CHARTS)' packaging/publish '$(VERSION)' dist
 
 lint-python: $(PYTHON_TOOLS) ## run ruff and mypy on the Python package and its tests; needs Python 3.11
 	$(TOOLS)/python/bin/ruff check --no-cache --config tools/lint/ruff.toml $(PYTHON_SOURCES)

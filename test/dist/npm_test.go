@@ -5,7 +5,6 @@ package dist
 import (
 	"encoding/json"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"testing"
 )
@@ -58,6 +57,10 @@ func checkNPMPackage(t *testing.T, dir string) {
 	contains(t, read(t, artefact(t, "SHA256SUMS")), name)
 	contains(t, read(t, dir+"LICENSE"), "Apache License")
 	contains(t, read(t, dir+"THIRD-PARTY-NOTICES"), "franz-go")
-	binary := dir + "bin/linux-" + run(t, "node", "-p", "process.arch") + "/tidemark"
-	checkPlatform(t, read(t, binary), "linux-"+runtime.GOARCH)
+	for folder, platform := range map[string]string{"linux-x64": "linux-amd64", "linux-arm64": "linux-arm64",
+		"darwin-x64": "darwin-amd64", "darwin-arm64": "darwin-arm64"} {
+		binary := dir + "bin/" + folder + "/tidemark"
+		run(t, "test", "-x", binary)
+		checkPlatform(t, read(t, binary), platform)
+	}
 }

@@ -4,13 +4,14 @@ package dist
 
 import (
 	"archive/zip"
+	"bytes"
 	"crypto/sha256"
 	"debug/buildinfo"
+	"debug/macho"
 	"encoding/base64"
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -46,12 +47,18 @@ func TestPython(t *testing.T) {
 			}
 		}
 	})
-	t.Run("contents", func(t *testing.T) {
-		dir := t.TempDir()
-		p.run(t, "venv/bin/pip", "download", "--no-index", "--find-links", "dist", "--dest", dir, "tidemark-kafka")
-		wheels, err := filepath.Glob(dir + "/*.whl")
-		check(t, err)
-		checkWheel(t, wheels[0], "linux-"+runtime.GOARCH)
+	t.Run("platforms", func(t *testing.T) {
+		for tag, platform := range map[string]string{
+			"manylinux2014_x86_64": "linux-amd64", "musllinux_1_1_aarch64": "linux-arm64",
+			"macosx_14_0_x86_64": "darwin-amd64", "macosx_12_0_arm64": "darwin-arm64",
+		} {
+			dir := t.TempDir()
+			p.run(t, "venv/bin/pip", "download", "--no-index", "--find-links", "dist", "--only-binary", ":all:",
+				"--platform", tag, "--dest", dir, "tidemark-kafka")
+			wheels, err := filepath.Glob(dir + "/*.whl")
+			check(t, err)
+			checkWheel(t, wheels[0], platform)
+		}
 	})
 }
 
@@ -83,6 +90,9 @@ func checkWheel(t *testing.T, path, platform string) {
 	contains(t, read(t, artefact(t, "SHA256SUMS")), filepath.Base(path))
 	binary := file("tidemark_kafka/tidemark")
 	checkPlatform(t, binary, platform)
+	if strings.HasPrefix(platform, "darwin") {
+		contains(t, tags, "macosx_"+oldestMacOS(t, binary)+"_")
+	}
 }
 
 func checkPlatform(t *testing.T, binary, platform string) {
@@ -91,4 +101,18 @@ func checkPlatform(t *testing.T, binary, platform string) {
 	check(t, err)
 	goos, arch, _ := strings.Cut(platform, "-")
 	contains(t, info.String(), "GOOS="+goos, "GOARCH="+arch)
+}
+
+// oldestMacOS returns the version that a binary requires, as in "12_0". A newer Go can raise it.
+func oldestMacOS(t *testing.T, binary string) string {
+	t.Helper()
+	file, err := macho.NewFile(strings.NewReader(binary))
+	check(t, err)
+	buildVersion := []byte{0x32, 0, 0, 0}
+	for _, load := range file.Loads {
+		if raw := load.Raw(); bytes.HasPrefix(raw, buildVersion) {
+			return fmt.Sprintf("%d_%d", raw[14], raw[13])
+		}
+	}
+	return "unknown"
 }

@@ -19,7 +19,7 @@ var banned = []string{
 
 func TestBannedWords(t *testing.T) {
 	text := []string{".go", ".md", ".txt", ".yml", ".yaml", ".java", ".mod", "Makefile", ".ci/run", ".ci/install",
-		".gitignore", ".sh", ".py", ".js", ".mjs", ".ts", "package-lock.json"}
+		".gitignore", ".sh", ".py", ".js", ".mjs", ".ts", "package-lock.json", "packaging/publish"}
 	for _, name := range files(t, text...) {
 		for i, line := range strings.Split(read(t, name), "\n") {
 			for _, word := range banned {
