@@ -10,9 +10,9 @@ import (
 // AwaitReplicated waits until all in-sync replicas have an append. It is for the broker's own writes, which can spare a
 // goroutine.
 //
-// Errors: those of [Partition.Replicated]; late after the timeout or the end of ctx.
-func (m *Manager) AwaitReplicated(ctx context.Context, p *Partition, info commitlog.AppendInfo, timeout time.Duration,
-	late error,
+// Errors: those of [Partition.Replicated]; [ErrNotReplicated] after the timeout or the end of ctx.
+func (m *Manager) AwaitReplicated(
+	ctx context.Context, p *Partition, info commitlog.AppendInfo, timeout time.Duration,
 ) error {
 	settled := func(int) bool {
 		replicated, err := p.Replicated(info.LeaderEpoch, info.LastOffset)
@@ -28,7 +28,7 @@ func (m *Manager) AwaitReplicated(ctx context.Context, p *Partition, info commit
 	}
 	replicated, err := p.Replicated(info.LeaderEpoch, info.LastOffset)
 	if err == nil && !replicated {
-		return late
+		return ErrNotReplicated
 	}
 	return err
 }

@@ -21,6 +21,8 @@ var (
 	// ErrTooFewAfterAppend: the records are on all in-sync replicas, but these became fewer than min.insync.replicas.
 	// NOT_ENOUGH_REPLICAS_AFTER_APPEND (20).
 	ErrTooFewAfterAppend = errors.New("fewer in-sync replicas than min.insync.replicas after the append")
+	// ErrNotReplicated: the caller's time was over before all in-sync replicas had an append. REQUEST_TIMED_OUT (7).
+	ErrNotReplicated = errors.New("the in-sync replicas have not fetched the append in time")
 	// ErrNotDeletable: the topic is compacted, and its cleanup.policy does not include delete. POLICY_VIOLATION (44).
 	ErrNotDeletable = errors.New("records of a compacted topic cannot be deleted: its cleanup.policy lacks delete")
 	// ErrOffsetNotAvailable: the high watermark has not yet reached the start of the leader's epoch.

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/storage/commitlog"
@@ -46,7 +44,7 @@ func (o ownLogs) append(ctx context.Context, p *partition, batch []byte) (int64,
 	if err != nil {
 		return 0, err
 	}
-	return info.LastOffset, o.replicas.AwaitReplicated(ctx, own, info, requestTimeout, kerr.RequestTimedOut)
+	return info.LastOffset, o.replicas.AwaitReplicated(ctx, own, info, requestTimeout)
 }
 
 func (o ownLogs) read(ctx context.Context, partitions []*partition, wait time.Duration) ([]fetched, error) {

@@ -33,7 +33,7 @@ func (d deadLetterTopics) Append(ctx context.Context, to kafka.TopicIDPartition,
 	if err != nil {
 		return withCode(err)
 	}
-	return withCode(d.a.Replicas.AwaitReplicated(ctx, partition, info, timeout, kerr.RequestTimedOut))
+	return withCode(d.a.Replicas.AwaitReplicated(ctx, partition, info, timeout))
 }
 
 // withCode adds Kafka's code to an error, so that it counts like the answer of another broker.

@@ -54,6 +54,7 @@ var codes = []errorCode{
 	{replica.ErrUnknownLeaderEpoch, kerr.UnknownLeaderEpoch.Code},
 	{replica.ErrNotEnoughReplicas, kerr.NotEnoughReplicas.Code},
 	{replica.ErrTooFewAfterAppend, kerr.NotEnoughReplicasAfterAppend.Code},
+	{replica.ErrNotReplicated, kerr.RequestTimedOut.Code},
 	{replica.ErrNotDeletable, kerr.PolicyViolation.Code},
 	{replica.ErrOffsetNotAvailable, kerr.OffsetNotAvailable.Code},
 
