@@ -28,6 +28,7 @@ type Cache struct {
 	running sync.WaitGroup
 	turn    chan struct{} // held by the first of the calls that wait for room
 	freed   await.Signal  // wakes that call
+	pages   *pages
 
 	mu        sync.Mutex
 	entries   map[name]*entry
@@ -62,7 +63,7 @@ type block struct {
 	idle  *list.Element
 
 	ready chan struct{} // closed once the fields below are set
-	data  []byte
+	data  paged
 	value any
 	err   error
 }
@@ -71,7 +72,7 @@ type block struct {
 // two of those.
 func New(limit int64) *Cache {
 	c := &Cache{limit: max(limit, minCacheBytes), entries: make(map[name]*entry), turn: make(chan struct{}, 1),
-		freed: await.NewSignal()}
+		freed: await.NewSignal(), pages: new(pages)}
 	c.life, c.end = context.WithCancel(context.Background())
 	return c
 }
@@ -210,6 +211,7 @@ func (c *Cache) trim() {
 // drop removes a pinned block.
 func (c *Cache) drop(b *block) {
 	c.used -= b.cost
+	c.pages.free(b.data)
 	if delete(b.entry.blocks, b.n); len(b.entry.blocks) == 0 {
 		delete(c.entries, b.entry.name)
 	}

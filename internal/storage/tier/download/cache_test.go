@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -213,6 +214,25 @@ func TestManyReadersGetOnInAnyCache(t *testing.T) {
 				})
 			}
 			readers.Wait()
+		})
+	}
+}
+
+func TestBlocksAreNotOnTheHeap(t *testing.T) {
+	live := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	for _, chunk := range []int64{0, mib} {
+		inWorld(t, 32*mib, 1<<30, func(t *testing.T, w *world) {
+			before := live()
+			w.consume(w.object("log", chunk), 0, 48*mib, mib)
+			w.cost()
+			if grown, used := live()-before, w.cache.inUse(); used < 16*mib || grown > used/10 {
+				t.Errorf("chunks of %d: %d bytes in the cache take %d of the heap", chunk, used, grown)
+			}
 		})
 	}
 }

@@ -92,10 +92,10 @@ func (f *File) step(from, to int64, p []byte) (int64, error) {
 			return 0, err
 		}
 		start := o.start(b.n)
-		if int64(len(b.data)) != o.start(b.n+1)-start {
+		if b.data.size() != o.start(b.n+1)-start {
 			return 0, errors.New("its manifest has changed")
 		}
-		p = p[copy(p, b.data[max(from-start, 0):min(to-start, int64(len(b.data)))]):]
+		p = b.data.copyTo(p, max(from-start, 0), min(to-start, b.data.size()))
 	}
 	return to, nil
 }

@@ -1,6 +1,7 @@
 package download
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -72,21 +73,34 @@ func (o *Object) room(n int) int64 {
 	return to - from + o.start(n+1) - o.start(n)
 }
 
-func (o *Object) read(body io.Reader, n int) ([]byte, any, int64, error) {
+func (o *Object) read(body io.Reader, n int, into *pages) (paged, any, int64, error) {
 	from, to := o.stored(n)
-	data := make([]byte, to-from)
-	_, err := io.ReadFull(body, data)
-	if err != nil {
-		return nil, nil, 0, shortOf(err, to)
-	}
+	size := to - from
 	if o.Decode != nil {
-		if data, err = o.Decode(n, data); err != nil {
-			return nil, nil, 0, Corrupt(fmt.Errorf("bytes %d to %d: %w", from, to, err))
+		original, err := o.decode(body, n)
+		if err != nil {
+			return paged{}, nil, 0, err
 		}
+		body, size = bytes.NewReader(original), int64(len(original))
 	}
-	if want := o.start(n+1) - o.start(n); int64(len(data)) != want {
-		return nil, nil, 0, Corrupt(fmt.Errorf("bytes %d to %d hold %d original bytes, but the manifest says %d",
-			from, to, len(data), want))
+	if want := o.start(n+1) - o.start(n); size != want {
+		return paged{}, nil, 0, Corrupt(fmt.Errorf("bytes %d to %d hold %d original bytes, but the manifest says %d",
+			from, to, size, want))
 	}
-	return data, nil, int64(len(data)), nil
+	data, err := into.read(body, size)
+	return data, nil, size, shortOf(err, to)
+}
+
+// decode takes block n from body, and returns its original bytes.
+func (o *Object) decode(body io.Reader, n int) ([]byte, error) {
+	from, to := o.stored(n)
+	stored := make([]byte, to-from)
+	if _, err := io.ReadFull(body, stored); err != nil {
+		return nil, shortOf(err, to)
+	}
+	original, err := o.Decode(n, stored)
+	if err != nil {
+		return nil, Corrupt(fmt.Errorf("bytes %d to %d: %w", from, to, err))
+	}
+	return original, nil
 }

@@ -36,7 +36,7 @@ func (w *whole) name() name                { return name{w.at.Key, w.bytes} }
 func (w *whole) room(int) int64            { return w.bytes }
 func (w *whole) stored(int) (int64, int64) { return 0, bucket.ToEnd }
 
-func (w *whole) read(body io.Reader, _ int) ([]byte, any, int64, error) {
+func (w *whole) read(body io.Reader, _ int, _ *pages) (paged, any, int64, error) {
 	value, bytes, err := w.parse(body)
-	return nil, value, bytes, err
+	return paged{}, value, bytes, err
 }

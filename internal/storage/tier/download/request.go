@@ -31,7 +31,7 @@ type source interface {
 	// stored returns the bytes of the object that hold block n.
 	stored(n int) (from, to int64)
 	// read takes block n from body, and returns the memory that it keeps.
-	read(body io.Reader, n int) (data []byte, value any, bytes int64, err error)
+	read(body io.Reader, n int, into *pages) (data paged, value any, bytes int64, err error)
 }
 
 // start downloads blocks of one object, which are in order, in one request. The caller holds mu.
@@ -75,7 +75,7 @@ func (c *Cache) download(ctx context.Context, src source, blocks []*block, watch
 		if _, err := io.CopyN(io.Discard, body, from-pos); err != nil { // blocks that the cache has already
 			return i, shortOf(err, to)
 		}
-		data, value, bytes, err := src.read(body, b.n)
+		data, value, bytes, err := src.read(body, b.n, c.pages)
 		if err != nil {
 			return i, err
 		}
@@ -85,7 +85,7 @@ func (c *Cache) download(ctx context.Context, src source, blocks []*block, watch
 	return len(blocks), nil
 }
 
-func (c *Cache) deliver(b *block, data []byte, value any, bytes int64) {
+func (c *Cache) deliver(b *block, data paged, value any, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.used += c.charge(bytes) - b.cost

@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,6 +37,8 @@ type world struct {
 	cache *Cache
 	size  int64 // of every object
 
+	largestChunk atomic.Int64
+
 	latency time.Duration
 	rate    int64      // of the link that all requests share, in bytes per second; 0 is no limit
 	mu      sync.Mutex // guards the rest
@@ -59,10 +63,32 @@ func inWorld(t *testing.T, limit, size int64, test func(t *testing.T, w *world))
 			t.Errorf("at rest: %d bytes pinned, %d held by %d streams, %d requests, %d calls, %d bodies",
 				c.used-c.idleBytes, c.heldBytes, c.holders, c.requests, c.queued, w.open)
 		}
+		allowed := max(c.limit, 2*w.largestChunk.Load())/plainBlockBytes + slabPages
+		if all := countPages(t, c); all%slabPages != 0 || all >= allowed {
+			t.Errorf("%d pages are kept for a limit of %d bytes", all, c.limit)
+		}
 		if w.mostCached > c.limit || w.mostOpen > maxRequests {
 			t.Errorf("up to %d of %d bytes in use, and %d requests at once", w.mostCached, c.limit, w.mostOpen)
 		}
 	})
+}
+
+// countPages returns the number of pages, of which each must be spare or belong to one block.
+func countPages(t *testing.T, c *Cache) int64 {
+	all := slices.Clone(c.pages.spare)
+	for _, e := range c.entries {
+		for _, b := range e.blocks {
+			all = append(all, b.data.pages...)
+		}
+	}
+	seen := map[*page]bool{}
+	for _, p := range all {
+		if seen[p] {
+			t.Fatal("a page has two owners")
+		}
+		seen[p] = true
+	}
+	return int64(len(all))
 }
 
 func (w *world) fail(fault func(ctx context.Context) error) {
@@ -166,6 +192,7 @@ func (c chunked) Start(n int) (original, stored int64) {
 func (w *world) object(key string, chunk int64) *Object {
 	o := &Object{Place: Place{Store: w, Key: key, Shown: key}, Size: w.size, Blocks: Plain(w.size)}
 	if chunk > 0 {
+		w.largestChunk.Store(max(w.largestChunk.Load(), chunk))
 		o.Blocks, o.Decode = chunked{chunk, w.size}, func(_ int, stored []byte) ([]byte, error) { return stored, nil }
 	}
 	return o
