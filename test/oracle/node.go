@@ -145,6 +145,8 @@ var (
 	// late does so if a move between log directories has asked the controller twice, and has ended before the second
 	// answer. The callback of that answer finds no move to update (ReplicaAlterLogDirsThread.updateReassignmentState).
 	late = regexp.MustCompile(`AssignmentsManager .* unexpected callback exception .*\njava\.lang\.NullPointerException`)
+	// unready does so if a remote read has come before the broker has read the topic of remote log metadata.
+	unready = regexp.MustCompile(`\n.*(Remote log metadata cache is not initialized|invalid state, initialized: false)`)
 )
 
 // Errors returns the lines that the node logged as errors.
@@ -158,7 +160,8 @@ func Errors(log string) []string {
 		if !complaint.MatchString(line) || busy.MatchString(line) || canceled.MatchString(line) {
 			continue
 		}
-		if withCause := line + "\n" + lines[i+1]; !early.MatchString(withCause) && !late.MatchString(withCause) {
+		withCause := line + "\n" + lines[i+1]
+		if !early.MatchString(withCause) && !late.MatchString(withCause) && !unready.MatchString(withCause) {
 			out = append(out, line)
 		}
 	}

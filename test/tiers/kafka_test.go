@@ -58,10 +58,7 @@ func (w *world) kafkasTurn(node *oracle.Node, first bool) {
 	w.awaitStore()
 	node.Stop(w.t)
 	for _, line := range node.Errors() {
-		// Kafka logs an error for each remote read that comes before it has read the metadata topic.
-		if !strings.Contains(line, "while reading the remote data") && !strings.Contains(line, "not initialized") {
-			w.t.Errorf("Kafka has logged: %s", line)
-		}
+		w.t.Errorf("Kafka has logged: %s", line)
 	}
 }
 
