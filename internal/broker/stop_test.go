@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/eventually"
+	"tidemark/test/proc"
 )
 
 // dial opens a raw connection to the broker.
@@ -38,7 +39,9 @@ func send(t *testing.T, c net.Conn, r kmsg.Request) {
 
 func createTopic(t *testing.T, b *Broker, name string) {
 	t.Helper()
-	if _, err := kadm.NewClient(client(t, b)).CreateTopic(t.Context(), 1, 1, nil, name); err != nil {
+	admin := kadm.NewClient(client(t, b))
+	admin.SetTimeoutMillis(int32(proc.Patience.Milliseconds()))
+	if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, name); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -42,7 +43,8 @@ func (d disk) properties() map[string]string {
 func tryTidemark(t *testing.T, d disk) (*broker.Broker, error) {
 	props := d.properties()
 	props["listeners"], props["log.segment.delete.delay.ms"] = "PLAINTEXT://127.0.0.1:0", "0"
-	return broker.Start(t.Context(), broker.Options{Properties: props, FS: d.fs})
+	logger := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
+	return broker.Start(t.Context(), broker.Options{Properties: props, FS: d.fs, Logger: logger})
 }
 
 func startTidemark(t *testing.T, d disk) (string, func()) {
