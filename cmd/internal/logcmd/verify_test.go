@@ -12,6 +12,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/offline/verify"
+	"tidemark/internal/storage/layout"
 	"tidemark/test/golden"
 )
 
@@ -54,7 +55,13 @@ func TestLogRefusesFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	all, err := filepath.Glob(filepath.Join(golden.Load(t, "13-data").CopyDir(t, golden.Data), "*"))
+	top := golden.Load(t, "13-data").CopyDir(t, golden.Data)
+	for _, name := range []string{layout.LocalStartsFile, layout.RemoteDeletionsFile} {
+		if err := os.WriteFile(filepath.Join(top, name), nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	all, err := filepath.Glob(filepath.Join(top, "*"))
 	if err != nil || len(all) < 10 {
 		t.Fatalf("%d files, %v", len(all), err)
 	}

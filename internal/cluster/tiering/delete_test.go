@@ -228,7 +228,7 @@ func (w *world) deleteTopic() {
 func (w *world) expectNothingLeft(n *node) {
 	w.Helper()
 	w.expectTidy(n, 0)
-	_, err := n.fs.Stat("/" + DeletionsFile)
+	_, err := n.fs.Stat("/" + layout.RemoteDeletionsFile)
 	if left := w.keys(""); len(left) > 0 || !errors.Is(err, fs.ErrNotExist) {
 		w.Errorf("%v stay, and the file gives %v", left, err)
 	}

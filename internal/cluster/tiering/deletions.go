@@ -13,14 +13,11 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/vfs"
 )
-
-// DeletionsFile lists the partitions of deleted topics whose objects may still exist. Each line has the topic, its id,
-// the partition, and the time in ms before which this node leaves the work to others.
-const DeletionsFile = "tidemark.remote-deletions"
 
 // deletions remembers the tiered topics whose deletion this node has seen. That a topic is absent from an image is no
 // proof, because the image may be old or come from a backup.
@@ -58,7 +55,7 @@ func (m *Manager) deletedTopics(before *metadata.Image, changes []metadata.Topic
 func (d *deletions) open(o Options) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	name := filepath.Join(o.Dir, DeletionsFile)
+	name := filepath.Join(o.Dir, layout.RemoteDeletionsFile)
 	text, err := vfs.ReadFile(o.FS, name)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -131,7 +128,7 @@ func (d *deletions) save() {
 		text = fmt.Appendf(text, "%s %s %d %d\n", id.Topic, id.TopicID, id.Partition, d.waiting[id])
 	}
 	var err error
-	if name := filepath.Join(d.o.Dir, DeletionsFile); len(text) > 0 {
+	if name := filepath.Join(d.o.Dir, layout.RemoteDeletionsFile); len(text) > 0 {
 		err = vfs.WriteFileAtomic(d.o.FS, name, text)
 	} else if err = d.o.FS.Remove(name); err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = d.o.FS.SyncDir(d.o.Dir)

@@ -57,7 +57,7 @@ type Options struct {
 	// Confirmed reports whether the node has lately heard from the controller and has its metadata. Nothing is deleted
 	// otherwise, because a node that was frozen may have outdated roles and configs. nil means always.
 	Confirmed func() bool
-	// Dir is a folder of FS in which [DeletionsFile] lies.
+	// Dir is a folder of FS for the file of deletions.
 	FS     vfs.FS
 	Dir    string
 	Clock  func() time.Time
@@ -107,7 +107,8 @@ func New(from Metadata, store *objects.Store) *Manager {
 	return m
 }
 
-// Start begins the tasks. Call it at most once, when the logs are loaded. It fails if [DeletionsFile] cannot be read.
+// Start begins the tasks. Call it at most once, when the logs are loaded. It fails if the file of deletions is
+// unreadable.
 func (m *Manager) Start(o Options) error {
 	err := m.prepare(o, func() (all []leader) {
 		for _, p := range o.Replicas.Partitions() {

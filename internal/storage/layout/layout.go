@@ -126,6 +126,8 @@ const (
 	BootstrapFile         = "bootstrap.checkpoint"             // in a log directory
 	MetaPropertiesFile    = "meta.properties"                  // in a log directory
 	RecoveryPointFile     = "recovery-point-offset-checkpoint" // in a log directory
+	LocalStartsFile       = "tidemark.local-starts"            // in a log directory
+	RemoteDeletionsFile   = "tidemark.remote-deletions"        // in a log directory
 	LeaderEpochFile       = "leader-epoch-checkpoint"          // in a partition's folder
 	PartitionMetadataFile = "partition.metadata"               // in a partition's folder
 	QuorumStateFile       = "quorum-state"                     // in MetadataFolder

@@ -60,18 +60,29 @@ func (f *memoryLog) WriteAt(p []byte, pos int64) (int, error) {
 }
 
 // openInMemory opens a log on a full disk, so that it can be read. It writes nothing to the disk.
-func (s *Set) openInMemory(f found, a Assignment, start int64) (*entry, error) {
+func (s *Set) openInMemory(f found, a Assignment, former *commitlog.Log) (*entry, error) {
 	disk := &memoryDisk{FS: vfs.Overlay(s.opts.FS)}
 	o := s.logOptions(f, nil, a)
 	o.FS, o.Files, o.Pages, o.Save, o.Retract = disk, filecache.New(disk, memoryFiles), nil, nil, nil
-	o.Clean, o.StartOffset = false, max(o.StartOffset, start)
-	log, err := commitlog.Open(o)
+	log, err := commitlog.Open(reopening(o, former))
 	if err != nil {
 		return nil, err
 	}
 	disk.full.Store(true)
 	f.dir.full.Store(true)
 	return &entry{log: log, dir: f.dir, memory: &f, first: log.FirstBaseOffset()}, nil
+}
+
+// reopening adapts the options of a folder that has changed since the start. former is the log that had it open, if
+// any; retention may have moved its start.
+func reopening(o commitlog.Options, former *commitlog.Log) commitlog.Options {
+	if o.Clean = false; former == nil {
+		return o
+	}
+	if o.StartOffset = max(o.StartOffset, former.StartOffset()); o.FirstAtStop != nil {
+		o.FirstAtStop = new(former.ExpectedFirstOffset())
+	}
+	return o
 }
 
 // openWithFallback opens the log in a folder, and falls back to memory if the disk is full.
@@ -86,7 +97,7 @@ func (s *Set) openWithFallback(f found, a Assignment) (*entry, error) {
 	s.opts.Logger.Error("the disk is full: the partition can be read, but refuses writes until space is freed",
 		"partition", f.tp.String(), "dir", f.dir.path, "error", err)
 	s.watchingSpace.Do(s.watchSpace)
-	return s.openInMemory(f, a, 0)
+	return s.openInMemory(f, a, nil)
 }
 
 // watchSpace schedules persistInMemory. A broker that never found its disk full need not wake up for it.
@@ -164,7 +175,6 @@ func (s *Set) reopenOnDisk(tp kafka.TopicPartition, e *entry) error {
 		return nil // a move is switching to its copy
 	}
 	defer e.replacing.Unlock()
-	start := e.log.StartOffset()
 	if err := e.log.Abandon(); err != nil {
 		return err
 	}
@@ -173,12 +183,10 @@ func (s *Set) reopenOnDisk(tp kafka.TopicPartition, e *entry) error {
 		return s.unlessDeleted(tp, e, err)
 	}
 	whole := e.dir.wholeOf(e.memory.path())
-	o := s.logOptions(*e.memory, whole, a)
-	o.Clean, o.StartOffset = false, max(o.StartOffset, start)
 	next := &entry{dir: e.dir, whole: whole}
-	next.log, err = commitlog.Open(o)
+	next.log, err = commitlog.Open(reopening(s.logOptions(*e.memory, whole, a), e.log))
 	if vfs.IsFull(err) {
-		next, err = s.openInMemory(*e.memory, a, start)
+		next, err = s.openInMemory(*e.memory, a, e.log)
 	}
 	if err != nil {
 		return s.unlessDeleted(tp, e, err)

@@ -7,15 +7,13 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 
-// localStartsFile says where the local segments of each tiered replica began at a clean stop. Nothing else tells a
-// first segment that was removed from outside from one that local retention has deleted after its copy.
-const localStartsFile = "tidemark.local-starts"
-
-// localStarts is the content of localStartsFile. Kafka deletes segments and leaves the file as it is, so it counts only
-// beside the clean marker of the same broker epoch.
+// localStarts says where the local segments of each tiered replica began at a clean stop. Nothing else tells a first
+// segment that was removed from outside from one that local retention has deleted after its copy. Kafka deletes
+// segments and leaves the file as it is, so it counts only beside the clean marker of the same broker epoch.
 type localStarts struct {
 	BrokerEpoch int64            `json:"brokerEpoch"`
 	Offsets     map[string]int64 `json:"offsets"` // by the name of the folder
@@ -26,7 +24,7 @@ func (d *directory) readLocalStarts(marker checkpoint.CleanShutdown) (found loca
 	if !marker.Found || marker.BrokerEpoch < 0 {
 		return found
 	}
-	text, err := vfs.ReadFile(d.fs, d.file(localStartsFile))
+	text, err := vfs.ReadFile(d.fs, d.file(layout.LocalStartsFile))
 	if err != nil || json.Unmarshal(text, &found) != nil || found.BrokerEpoch != marker.BrokerEpoch {
 		return localStarts{}
 	}
@@ -49,7 +47,7 @@ func (d *directory) writeLocalStarts(l localStarts) error {
 	if err != nil {
 		return err
 	}
-	return vfs.WriteFileAtomic(d.fs, d.file(localStartsFile), text)
+	return vfs.WriteFileAtomic(d.fs, d.file(layout.LocalStartsFile), text)
 }
 
 // saveLocalStarts describes the closed logs of a directory.
@@ -63,7 +61,7 @@ func (s *Set) saveLocalStarts(d *directory, brokerEpoch int64) error {
 	if len(now.Offsets) > 0 || len(d.localStarts.Offsets) == 0 {
 		return d.writeLocalStarts(now)
 	}
-	if err := d.fs.Remove(d.file(localStartsFile)); !errors.Is(err, fs.ErrNotExist) { // it has this run's epoch
+	if err := d.fs.Remove(d.file(layout.LocalStartsFile)); !errors.Is(err, fs.ErrNotExist) { // it has this run's epoch
 		return err
 	}
 	return nil

@@ -1,12 +1,16 @@
 package logdir
 
 import (
+	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
 )
 
 // startTieredReplica starts as a member of a cluster does. It reports whether the survey and the log find a hole.
@@ -50,5 +54,34 @@ func TestLostFirstSegmentOfATieredReplica(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestRetentionOnAFullDiskLeavesNoHole(t *testing.T) {
+	m := newTieredMover(t)
+	must(t, m.Close(1))
+	m.replicated = true
+	m.start()
+	active := layout.FileName(m.log().EndOffset()-5, layout.OffsetIndex)
+	must(t, m.Close(2))
+	must(t, m.disk.Remove("/d/"+partitionA.String()+"/"+active)) // so the start must write
+	m.fault = func(op faultfs.Op, name string) error {
+		if op == faultfs.WriteAt && strings.Contains(name, partitionA.String()) {
+			return syscall.ENOSPC
+		}
+		return nil
+	}
+	m.start()
+	m.log().UpdateHighWatermark(m.acked)
+	m.tier.next = 30
+	if m.retain(); len(m.inMemory()) != 1 {
+		t.Fatal("the log is not in memory")
+	}
+	m.persistInMemory()
+	m.fault = nil
+	m.now = m.now.Add(time.Hour)
+	m.persistInMemory()
+	if m.wantRemotePart(); len(m.inMemory()) != 0 || m.log().HasHoles() {
+		t.Errorf("%d logs are in memory, and holes is %t", len(m.inMemory()), m.log().HasHoles())
 	}
 }

@@ -35,6 +35,8 @@ type mover struct {
 	epoch int32
 	tier  *copiedBelow // nil unless the partition is tiered
 
+	replicated bool
+
 	faultMu sync.Mutex
 	fault   func(faultfs.Op, string) error
 
@@ -63,7 +65,7 @@ func (m *mover) start() {
 	m.hand = &byHand{}
 	m.epoch++
 	o := testOptions(faultfs.Wrap(m.disk, m), m.hand, "/d", "/e", "/f")
-	o.Clock = func() time.Time { return m.now }
+	o.Clock, o.Replicated = func() time.Time { return m.now }, m.replicated
 	cfg := moveConfig()
 	if m.tier != nil {
 		o.Tier, cfg = m.tier, tieredConfig()
