@@ -3,11 +3,13 @@ package broker
 import (
 	"encoding/json"
 	"fmt"
+	"html"
 	"io"
 	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -174,6 +176,36 @@ func TestPageShowsTheLocalPartWhileTheStoreFails(t *testing.T) {
 	w.page(fmt.Sprintf("&at=%d&show=records", w.ago(5)), "look-up failed", "remote records are left out", "age 0 h.")
 }
 
+// The store is too slow for one step to reach all partitions.
+func TestPageLeavesOutNothingOfASlowStore(t *testing.T) {
+	const partitions = 4
+	w := startWatchedTiers(t, nil)
+	c := client(t, w.Broker, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	must(kadm.NewClient(c).CreateTopic(t.Context(), partitions, 1, map[string]*string{"retention.ms": new("-1"),
+		"remote.storage.enable": new("true"), "local.retention.ms": new("1")}, "b"))
+	for id := range int32(partitions) {
+		must(0, c.ProduceSync(t.Context(), &kgo.Record{Topic: "b", Partition: id, Timestamp: w.now.Add(-time.Hour),
+			Value: fmt.Append(nil, "value of ", id)}).FirstErr())
+	}
+	eventually.True(t, "only remote records are left", func() bool {
+		var remote int64
+		must(kadm.NewClient(c).ListLocalLogStartOffsets(t.Context(), "b")).Each(func(o kadm.ListedOffset) {
+			remote += o.Offset
+		})
+		return remote == partitions
+	})
+	w.store.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpGet}, Delay: 1500 * time.Millisecond})
+	var all string
+	next := regexp.MustCompile(`href="(\?[^"#]*)#records">(More records|Search on)`)
+	for link := []string{"", "?topic=b&show=records"}; link != nil; {
+		page := w.get("/" + html.UnescapeString(link[1]))
+		all, link = all+page, next.FindStringSubmatch(page)
+	}
+	if n := strings.Count(all, "<bdi>value of "); n != partitions || strings.Contains(all, "left out") {
+		t.Errorf("%d records are shown:\n%s", n, all)
+	}
+}
+
 func TestWhyAndMetricsKnowBothTiersWithoutTheStore(t *testing.T) {
 	w := startWatchedTiers(t, nil)
 	w.awaitRemote()
@@ -223,6 +255,12 @@ func TestUploadsAndTheirFailuresAreShown(t *testing.T) {
 	w.store.Heal()
 	w.awaitSample("remote_copy_lag_segments", 0)
 	w.awaitSample("remote_failing_partitions", 0)
+}
+
+func TestWhyNamesTheCopyQuota(t *testing.T) {
+	const quota = "remote.log.manager.copy.max.bytes.per.second"
+	w := startWatchedTiers(t, map[string]string{quota: "1"})
+	w.awaitCause("stuck-copy", why.Note, "held copies back", "a-0", quota)
 }
 
 func TestWhyFindsFailingReads(t *testing.T) {

@@ -200,7 +200,8 @@ func TestQuotaLimitsTheNodeAndChangesAtRunTime(t *testing.T) {
 			r.produce(50, 10)
 		}
 		w.pass(11)
-		if a, b := n.status(0).Remote.Segments, n.status(1).Remote.Segments; a != 2 || b != 2 {
+		// They take turns, but one may ask twice before the other has begun.
+		if a, b := n.status(0).Remote.Segments, n.status(1).Remote.Segments; a+b != 4 || min(a, b) == 0 {
 			w.Errorf("300 s after the first copy, the partitions have %d and %d", a, b)
 		}
 		w.change(func() { w.tiers.CopyQuota.BytesPerSecond = math.MaxInt64 })

@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -15,7 +16,12 @@ type quota struct {
 
 	used float64 // bytes that the rate has not paid off yet
 	at   time.Time
+
+	heldSince, heldUntil time.Time // copies have waited time and again; guarded by Manager.mu
 }
+
+// quotaRest is how long no copy must wait for the quota to count as sufficient again.
+const quotaRest = 10 * time.Second
 
 // quotaPoll is how soon a waiting copy notices a new limit.
 const quotaPoll = time.Second
@@ -36,9 +42,25 @@ func (m *Manager) awaitQuota(t *term, bytes int64) error {
 		if wait == 0 {
 			return nil
 		}
-		m.Counts.ThrottledMs.Add(wait.Milliseconds())
+		m.noteWait(wait)
 		await.Sleep(t.ctx, wait)
 	}
+}
+
+func (m *Manager) noteWait(wait time.Duration) {
+	m.Counts.ThrottledMs.Add(wait.Milliseconds())
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.o.Clock()
+	m.quota.heldSince, m.quota.heldUntil = cmp.Or(m.quota.throttledSince(now), now), now.Add(wait)
+}
+
+// throttledSince returns the zero time unless copies are being held back.
+func (q *quota) throttledSince(now time.Time) time.Time {
+	if now.Sub(q.heldUntil) > quotaRest {
+		return time.Time{}
+	}
+	return q.heldSince
 }
 
 // take counts some bytes and returns 0, or returns how long they must still wait.

@@ -29,6 +29,8 @@ type Status struct {
 	Uploads, Failing, Lost int
 	// Oldest is the failure of copying or deleting that has lasted longest.
 	Oldest Failure
+	// ThrottledSince is the zero time unless the quota is holding copies back.
+	ThrottledSince time.Time
 	// Outliving names the tiered topics that keep their records longer than the metadata topic does.
 	Outliving []string
 }
@@ -109,6 +111,7 @@ func (m *Manager) jobStatus(s *Status) (terms []*term) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	s.ThrottledSince = m.quota.throttledSince(m.o.Clock())
 	for id, p := range m.partitions {
 		if p.term == nil && !deleted[id] {
 			continue

@@ -37,6 +37,8 @@ type Tiers struct {
 	MetadataProblem string `json:",omitempty"`
 	// Outliving names the topics that keep their records longer than the metadata topic does.
 	Outliving []string `json:",omitempty"`
+	// ThrottledMs is the time since which the quota has held copies back, or 0.
+	ThrottledMs int64 `json:",omitempty"`
 	// Download is the last call to the store, if that was a download and has failed.
 	Download Failure `json:",omitzero"`
 	// Tasks holds the led partitions that have work to do, or a trouble.
@@ -100,6 +102,9 @@ func (s *Storage) describe(replicas *replica.Manager) *Tiers {
 	}
 	status := s.Tasks.Status()
 	t := &Tiers{Outliving: status.Outliving}
+	if !status.ThrottledSince.IsZero() {
+		t.ThrottledMs = status.ThrottledSince.UnixMilli()
+	}
 	if err := s.MetadataProblem(&status); err != nil {
 		t.MetadataProblem = err.Error()
 	}

@@ -13,7 +13,7 @@ import (
 // The zero value is the start of the list.
 type bookmark struct {
 	begun   int32           // the partitions with lower numbers were begun
-	offsets map[int32]int64 // the next offset in those of them that are not finished
+	offsets map[int32]int64 // the next offset in those of them that are not finished; unset before a look-up
 }
 
 // maxSideBySide limits the unfinished partitions of a list, and so the length of an address.
@@ -43,11 +43,11 @@ func parseBookmark(text string) (bookmark, error) {
 	for _, part := range parts[1:] {
 		left, right, _ := strings.Cut(part, ".")
 		id, idErr := strconv.ParseUint(left, 10, 31)
-		offset, offsetErr := strconv.ParseUint(right, 10, 63)
-		if idErr != nil || offsetErr != nil || id >= begun {
+		offset, offsetErr := strconv.ParseInt(right, 10, 64)
+		if idErr != nil || offsetErr != nil || id >= begun || offset < 0 && offset != unset {
 			return bookmark{}, errBookmark
 		}
-		b.offsets[int32(id)] = int64(offset)
+		b.offsets[int32(id)] = offset
 	}
 	return b, nil
 }

@@ -87,7 +87,7 @@ func TestListsAreExactInAnyOrder(t *testing.T) {
 			t.Errorf("%s:\n got %v\nwant %v", query, got, want)
 		}
 	}
-	for _, next := range []string{"x", "1_1.5", "2_0", "2_0.-1", "2" + strings.Repeat("_0.1", maxSideBySide+1)} {
+	for _, next := range []string{"x", "1_1.5", "2_0", "2_0.-2", "2" + strings.Repeat("_0.1", maxSideBySide+1)} {
 		visit(t, s, spanQuery(0, 1)+"&next="+next, 400, "remove it")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/segment"
+	"tidemark/internal/storage/tier/bucket"
 	"tidemark/record"
 )
 
@@ -86,6 +87,8 @@ type reading struct {
 	matcher *matcher          // nil unless the step is a search
 	cache   *timeline.Cache
 	now     time.Time
+
+	downloads *bucket.Meter // of the step
 }
 
 func (s *Site) answerRecords(ctx context.Context, q recordsQuestion) (harvest, error) {
@@ -140,6 +143,7 @@ func (r *reading) step(ctx context.Context, partitions []Partition) {
 	}
 	store, cancelStore := context.WithTimeout(ctx, storeTime)
 	defer cancelStore()
+	store, r.downloads = bucket.Measure(store)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for _, p := range partitions {

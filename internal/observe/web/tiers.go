@@ -97,7 +97,7 @@ func (r *reading) readTiers(ctx, store context.Context, p Partition, at *place) 
 		if rows, err = read(ctx, both, at); !errors.Is(err, segment.ErrRemoteFailed) {
 			return rows, err
 		}
-		if store.Err() != nil && at.Next > max(from, at.Start) && !at.finished() { // slow, but the next step goes on
+		if store.Err() != nil && r.leaveToNextStep(from, at) {
 			return rows, nil
 		}
 	} else if from >= local {
@@ -111,6 +111,19 @@ func (r *reading) readTiers(ctx, store context.Context, p Partition, at *place) 
 	at.Next = local
 	more, localErr := read(ctx, p, at)
 	return append(rows, more...), errors.Join(fmt.Errorf("remote records are left out: %w", err), localErr)
+}
+
+// leaveToNextStep reports whether a store whose time is up is merely slow, and then keeps the place. All partitions of
+// a step share that time, so the later ones may have had none of it.
+func (r *reading) leaveToNextStep(from int64, at *place) bool {
+	if at.Next > max(from, at.Start) && !at.finished() {
+		return true
+	}
+	if r.Show == showTail || r.Show == showRecord || r.downloads.Bytes.Load() == 0 {
+		return false
+	}
+	at.Next = from
+	return true
 }
 
 // nearLocal returns an offset shortly before the moment of the question in a log whose remote part is unknown, or 0.

@@ -127,7 +127,7 @@ func failedDownload(f *facts, n *node) *Finding {
 		phrase.Span(max(f.nowMs-n.Tiers.Download.AtMs, 0)), n.Tiers.Download.Text).advise(storeAdvice)
 }
 
-func stuckCopy(f *facts, _ *node, t *survey.Task) *Finding {
+func stuckCopy(f *facts, n *node, t *survey.Task) *Finding {
 	waiting := fmt.Sprintf("The disk keeps %s in %s until they are copied, whatever local.retention.ms and "+
 		"local.retention.bytes say.", size(t.UncopiedBytes), phrase.Count(t.UncopiedSegments, "segment"))
 	var one *Finding
@@ -141,7 +141,12 @@ func stuckCopy(f *facts, _ *node, t *survey.Task) *Finding {
 	case f.lasted(u.SinceMs) && f.nowMs-u.SinceMs >= 5*f.patienceMs:
 		one = found(Note, "The upload of segment %d of %s-%d has taken %s for %s of %s. %s", u.StartOffset, t.Topic,
 			t.Partition, phrase.Span(f.nowMs-u.SinceMs), size(u.DoneBytes), size(u.SizeBytes), waiting).
-			advise("Check the network to the store, and remote.log.manager.copy.max.bytes.per.second.")
+			advise("Check the network to the store, and rsm.config.upload.rate.limit.bytes.per.second.")
+		one.prominent = true
+	case f.lasted(n.Tiers.ThrottledMs) && t.UncopiedSegments > 0:
+		one = found(Note, "The quota of broker %d has held copies back for %s, including those of %s-%d. %s", n.ID,
+			phrase.Span(f.nowMs-n.Tiers.ThrottledMs), t.Topic, t.Partition, waiting).
+			advise("If these bytes keep growing, raise remote.log.manager.copy.max.bytes.per.second with kafka-configs.")
 		one.prominent = true
 	default:
 		return nil
