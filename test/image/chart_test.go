@@ -3,6 +3,7 @@
 package image
 
 import (
+	"maps"
 	"os"
 	"regexp"
 	"strings"
@@ -18,6 +19,7 @@ func TestChart(t *testing.T) {
 	for name, part := range map[string]func(*testing.T, *kubernetes){
 		"rolling_update": rollingUpdate, "new_address": newAddress, "one_node": oneNode, "secured": secured,
 		"tls_alone": tlsAlone, "sasl_alone": saslAlone, "objects": objects, "fixed_nodes": fixedNodes,
+		"failed_install": failedInstall,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -168,6 +170,24 @@ func (k *kubelet) awaitCrash(name string) (output string) {
 		return p != nil && !p.running() && !p.signalled
 	})
 	return k.pods[name].output()
+}
+
+// An upgrade replaces only the last pod, which cannot get ready alone. The others must be deleted, as the guide says.
+func failedInstall(t *testing.T, cluster *kubernetes) {
+	k := cluster.newKubelet(t, "tidemark")
+	k.mayCrash = true
+	k.apply("config: {num.partitions: many}")
+	for _, name := range []string{"tidemark-0", "tidemark-1", "tidemark-2"} {
+		mentions(t, k.awaitCrash(name), "num.partitions")
+	}
+	failed := maps.Clone(k.pods)
+	k.apply("")
+	k.until("the last pod is replaced", func() bool { return k.pods["tidemark-2"] != failed["tidemark-2"] })
+	for _, name := range []string{"tidemark-0", "tidemark-1"} {
+		must(t, k.try("DELETE", k.path("v1", "pods/"+name), nil, nil))
+		k.until(name+" is replaced", func() bool { return k.pods[name] != nil && k.pods[name] != failed[name] })
+	}
+	k.rollOut()
 }
 
 func oneNode(t *testing.T, cluster *kubernetes) {

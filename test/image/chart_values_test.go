@@ -160,6 +160,7 @@ func TestChartRefusesWrongValues(t *testing.T) {
 		{"config: {ssl.key.password: a}", "configSecret"},
 		{"config: {rsm.config.storage.aws.secret.access.key: a}", "configSecret"},
 		{`config: {listener.name.client.plain.sasl.jaas.config: 'A required user_a="b";'}`, "configSecret"},
+		{"config: {authorizer.class.name: a}", "super.users"},
 		{"tls: {requireClientCertificate: true}", "needs tls.secret"},
 		{"tiers: {bucket: a}", "set tiers.prefix"}, {"tiers: {secret: a}", "need tiers.bucket"},
 		{"tiers: {bucket: a, prefix: a, endpoint: 'https://user:password@a'}", "endpoint"},

@@ -72,6 +72,8 @@
   {{- /* The voters elect before they know any ACL. */ -}}
   {{- if and $v.sasl.secret (get $all "authorizer.class.name") -}}
     {{- $_ := set $all "super.users" (printf "User:%s;%v" $v.sasl.nodeUser (get $all "super.users") | trimSuffix ";") -}}
+  {{- else if and (gt (int $v.nodes) 1) (get $all "authorizer.class.name") (not (or (get $all "super.users") $v.configSecret)) -}}
+    {{- fail "with ACLs the nodes would refuse each other: set sasl.secret, or name their principal in super.users" -}}
   {{- end -}}
 
   {{- /* toJson writes a number in full, where a template would write 6.048e+08. */ -}}

@@ -28,7 +28,8 @@ spec:
   replicas: {{ $v.nodes }}
   serviceName: {{ $name }}-nodes
   podManagementPolicy: Parallel # no voter gets ready alone
-  updateStrategy: {type: RollingUpdate}
+  # Without a partition, a pod that is deleted before its turn returns with the old template.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   selector:
     matchLabels: {{- toYaml $fixedSelector | nindent 6 }}
   volumeClaimTemplates:
@@ -51,6 +52,7 @@ spec:
       serviceAccountName: {{ quote $name }}
       automountServiceAccountToken: false
       enableServiceLinks: false
+      shareProcessNamespace: true # the pod's first process then reaps what the probes and the hook leave behind
       terminationGracePeriodSeconds: {{ $v.terminationGracePeriodSeconds }}
       securityContext: {{- toYaml $v.podSecurityContext | nindent 8 }}
       {{- range $field := list "nodeSelector" "tolerations" "priorityClassName" }}
