@@ -10,7 +10,7 @@ import (
 var (
 	// fileReference matches names of source files and documents, and paths into the main folders of the tree.
 	fileReference = regexp.MustCompile(`(?:^|[\s("\x60])(\w[\w./-]*\.(?:go|md)|` +
-		`(?:internal|cmd|test|doc|spec|packaging)/[\w/-]*\w(?:\.txt|\.json|\.mk|\.png)?)\b`)
+		`(?:internal|cmd|test|doc|spec|packaging)/[\w/-]*\w(?:\.txt|\.json|\.mk|\.sh|\.png)?)\b`)
 	// partReference matches the form in which a comment cites a part of a document: its title in quotes, then "in".
 	partReference = regexp.MustCompile(`(table\s+)?"([^"]+)"\s+in\s+(doc/[\w/-]+\.md)`)
 	// namelessTable matches a reference that no test could follow.
