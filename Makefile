@@ -11,9 +11,10 @@ BENCHFLAGS ?=
 export ONLY ?=
 SIDE_BY_SIDE := $(or $(ONLY),SideBySide|Growth|LookUps|Remote|Scans|Security|Latency|ShareGroup)
 
-# Tests and the binary share compiled packages only if they agree on these.
+# Tests and the binary share compiled packages only if they agree on these. "make lint" vets; in the tests that would
+# cost nearly as much as compiling them.
 export CGO_ENABLED := 0
-export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
+export GOFLAGS := -trimpath -vet=off $(shell $(GO) env GOFLAGS)
 
 # TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/trial.
 ifdef TIDEMARK_SEED
@@ -50,7 +51,7 @@ test-long: ## run those tests at full size, and the load and crash tests (needs 
 	$(GO) test -tags long -timeout $(HANG) $(TESTFLAGS) ./...
 
 race: ## run the quick, load and crash tests with the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race -vet=off -short -tags long -timeout $(HANG) $(TESTFLAGS) $(RACY)
+	CGO_ENABLED=1 $(GO) test -race -short -tags long -timeout $(HANG) $(TESTFLAGS) $(RACY)
 
 test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the clients that .ci/install installs
 	$(GO) test -tags oracle -count=1 -p 2 -timeout $(HANG) $(TESTFLAGS) $(ORACLE)
