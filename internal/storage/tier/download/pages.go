@@ -13,8 +13,8 @@ const slabPages = 64
 
 type page = [plainBlockBytes]byte
 
-// pages hands out memory that the garbage collector does not see. The collector lets the heap reach twice its live size,
-// so a cache on the heap would take twice its limit.
+// pages hands out memory that the garbage collector does not see. The collector lets the heap reach twice its live
+// size, so a cache on the heap would take twice its limit.
 type pages struct {
 	mu    sync.Mutex
 	spare []*page
