@@ -21,12 +21,12 @@ import (
 
 // file is one file of a partition's folder.
 type file struct {
-	size   int64
-	sum    string
-	sealed bool // its segment is not the last one
+	size int64
+	sum  string
 }
 
-// listFiles reads every partition's folder, by path relative to the directories' parent.
+// listFiles reads every partition's folder, by path relative to the directories' parent. It leaves out the indexes of
+// the last segment.
 func (w *world) listFiles() map[string]file {
 	w.t.Helper()
 	out := make(map[string]file)
@@ -39,6 +39,9 @@ func (w *world) listFiles() map[string]file {
 			}
 		}
 		for _, name := range names {
+			if strings.HasSuffix(name, "index") && name > last[:min(20, len(last))] {
+				continue // a start may change it, and Kafka makes it 10 MiB long
+			}
 			b, err := os.ReadFile(filepath.Join(folder, name))
 			if errors.Is(err, fs.ErrNotExist) {
 				continue // the server that runs has just renamed or removed it
@@ -46,8 +49,7 @@ func (w *world) listFiles() map[string]file {
 			if err != nil {
 				w.t.Fatal(err)
 			}
-			out[filepath.Join(filepath.Base(folder), name)] = file{size: int64(len(b)), sum: fmt.Sprintf("%x", sha256.Sum256(b)),
-				sealed: name[:min(20, len(name))] < last[:min(20, len(last))]}
+			out[filepath.Join(filepath.Base(folder), name)] = file{size: int64(len(b)), sum: fmt.Sprintf("%x", sha256.Sum256(b))}
 		}
 	}
 	return out
@@ -102,7 +104,7 @@ func (w *world) checkUntouched() {
 		got, ok := now[name]
 		kind := filepath.Ext(name)
 		index := slices.Contains([]string{".index", ".timeindex", ".txnindex"}, kind)
-		if kind != ".log" && kind != ".metadata" && !(index && before.sealed && w.clean) {
+		if kind != ".log" && kind != ".metadata" && !(index && w.clean) {
 			continue
 		}
 		if !ok {
