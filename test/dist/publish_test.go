@@ -18,6 +18,7 @@ import (
 type registries struct {
 	mu       sync.Mutex
 	received strings.Builder
+	manifest []byte // helm reads it back to tag it
 }
 
 func (s *registries) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -25,12 +26,18 @@ func (s *registries) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
+	case r.Method == http.MethodGet && s.manifest != nil && strings.Contains(r.URL.Path, "/manifests/"):
+		w.Header().Set("Content-Type", "application/vnd.oci.image.manifest.v1+json")
+		_, _ = w.Write(s.manifest)
 	case r.Method == http.MethodGet || r.Method == http.MethodHead:
 		http.NotFound(w, r)
 	case strings.HasSuffix(r.URL.Path, "/blobs/uploads/"):
 		w.Header().Set("Location", r.URL.Path+"1")
 		w.WriteHeader(http.StatusAccepted)
 	default:
+		if strings.Contains(r.URL.Path, "/manifests/") {
+			s.manifest = body
+		}
 		fmt.Fprintf(&s.received, "%s %s %.8000s\n", r.Method, r.URL.Path, body)
 		w.Header().Set("Docker-Content-Digest", fmt.Sprintf("sha256:%x", sha256.Sum256(body)))
 		w.WriteHeader(http.StatusCreated)
