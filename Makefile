@@ -8,6 +8,7 @@ ARGS      ?=
 TESTFLAGS ?=
 BENCH     ?= .
 BENCHFLAGS ?=
+NO_RACE   ?=
 export ONLY ?=
 SIDE_BY_SIDE := $(or $(ONLY),SideBySide|Growth|LookUps|Remote|Scans|Security|Latency|ShareGroup)
 
@@ -32,7 +33,7 @@ ORACLE    = $(shell grep -rlE '^//go:build oracle' --include='*_test.go' . | xar
 # Packages with tests of the ways from other versions of Kafka; see test/versions.
 VERSIONED = $(shell grep -rl '"tidemark/test/versions"' --include='*_test.go' . | xargs -n1 dirname | sort -u)
 # The race detector finds nothing in the checks of the source and of the released names, and makes them compile it all again.
-RACY      = $(filter-out %/test/lint %/test/released,$(shell $(GO) list -tags long ./...))
+RACY      = $(filter-out %/test/lint %/test/released $(NO_RACE),$(shell $(GO) list -tags long ./...))
 
 help: ## list the verbs
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | sort | expand -t 19
@@ -50,7 +51,7 @@ test: ## run the quick tests (needs only Go; the first run compiles for some min
 test-long: ## run those tests at full size, and the load and crash tests (needs only Go)
 	$(GO) test -tags long -timeout $(HANG) $(TESTFLAGS) ./...
 
-race: ## run the quick, load and crash tests with the race detector (needs a C compiler)
+race: ## run the quick, load and crash tests with the race detector (needs a C compiler); NO_RACE=%/record leaves packages out
 	CGO_ENABLED=1 $(GO) test -race -short -tags long -timeout $(HANG) $(TESTFLAGS) $(RACY)
 
 test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the clients that .ci/install installs
