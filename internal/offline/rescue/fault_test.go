@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -116,6 +117,25 @@ func TestInterruptedUndelete(t *testing.T) {
 		d.apply(t, run)
 		restored(d)
 	}, restored)
+}
+
+// Of two writes without a flush, a power loss could keep only the second. The log would then count as damaged.
+func TestEachAppendIsFlushedBeforeTheNext(t *testing.T) {
+	n, _ := newRecreatedNode(t, "/a")
+	for _, f := range n.folders(t, func(f *folder) bool { return f.Topic == "lost" && f.Partition == 0 }) {
+		n.addForeignBatch(t, f, 5000) // so the metadata log gets a batch of producer ids too
+	}
+	var unflushed sync.Map
+	n.on(faultfs.Wrap(n.fs, faultfs.Func(func(op faultfs.Op, name string) error {
+		if op == faultfs.Sync {
+			unflushed.Delete(name)
+		} else if op == faultfs.WriteAt && strings.HasSuffix(name, ".log") {
+			if _, again := unflushed.Swap(name, true); again {
+				t.Errorf("%s is written twice without a flush", name)
+			}
+		}
+		return nil
+	}))).apply(t, replace)
 }
 
 func TestInterruptedAdopt(t *testing.T) {

@@ -121,14 +121,20 @@ func (t *deletedTopic) owns(c commit) bool {
 	return t.deletedMs >= 0 && t.createdMs <= c.timeMs && c.timeMs < t.reusedMs
 }
 
+// commitsPerBatch keeps the flushes few, and a batch below the size that a coordinator loads at once.
+const commitsPerBatch = 100
+
 func (u *undeletion) appendCommits(log *commitlog.Log, commits []commit) error {
-	for _, c := range commits {
-		b, value := record.NewBuilder(nextBatch(log)), []byte(nil)
-		if c.offset != nil {
-			value = c.offset.AppendTo(nil)
-		}
-		if err := b.Append(u.Clock().UnixMilli(), c.key.AppendTo(nil), value, nil); err != nil {
-			return err
+	for some := range slices.Chunk(commits, commitsPerBatch) {
+		b := record.NewBuilder(nextBatch(log))
+		for _, c := range some {
+			var value []byte
+			if c.offset != nil {
+				value = c.offset.AppendTo(nil)
+			}
+			if err := b.Append(u.Clock().UnixMilli(), c.key.AppendTo(nil), value, nil); err != nil {
+				return err
+			}
 		}
 		if _, err := log.AppendAsFollower(b.Bytes()); err != nil {
 			return err

@@ -40,7 +40,8 @@ func withLog(o commitlog.Options, change func(*commitlog.Log) error) error {
 
 func (p *plan) logConfig(configs map[string]string) commitlog.Config {
 	c, _ := p.Settings.With(configs)
-	c.Preallocate = false
+	// A power loss can keep a later write and lose an earlier one, which recovery would take for damage.
+	c.Preallocate, c.FlushMessages = false, 1
 	return c
 }
 
