@@ -4,7 +4,7 @@ from pathlib import Path
 
 import kafka  # type: ignore[import-untyped]
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient
 
 from tidemark_kafka import Broker
@@ -19,18 +19,14 @@ def produce(broker: Broker, value: bytes) -> None:
 
 
 def consume(broker: Broker) -> bytes | None:
-    consumer = Consumer(
-        {"bootstrap.servers": broker.bootstrap_servers, "group.id": "billing", "auto.offset.reset": "earliest"}
-    )
-    consumer.subscribe(["orders"])
-    message = consumer.poll(60)
-    assert message is not None
-    consumer.commit(
-        offsets=[TopicPartition("orders", 0, (message.offset() or 0) + 1)],
-        asynchronous=False,
-    )
-    consumer.close()
-    return message.value()
+    """Read and commit one record. An automatic commit could move the group past the next one."""
+    config = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
+    with Consumer({"bootstrap.servers": broker.bootstrap_servers, **config}) as consumer:
+        consumer.subscribe(["orders"])
+        message = consumer.poll(60)
+        assert message is not None, broker.log
+        consumer.commit(message=message, asynchronous=False)
+        return message.value()
 
 
 @pytest.mark.parametrize("value", [b"one", b"two", b"three"])
