@@ -66,6 +66,9 @@ public final class Driver {
             }
         });
         connection.put("fetch.max.wait.ms", "100"); // closing a consumer waits for its fetch
+        // A broker closes the connection if a request arrives just after its session has expired. By default a client
+        // of a single broker then forgets its metadata, rejoins its group, and reads uncommitted records again.
+        connection.put("metadata.recovery.strategy", "none");
         connection.put("ssl.truststore.type", "PEM");
         connection.put("ssl.keystore.type", "PEM");
         if (l.has("tokenURL")) {
