@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"math"
 	"net"
 	"testing"
 	"time"
@@ -13,10 +14,10 @@ import (
 // parkedFetches is how many consumers wait in the test below.
 const parkedFetches = 1000
 
-// waitingFetch is the frame of a fetch at offset 0 of topic a that waits for a minute.
+// waitingFetch is the frame of a fetch at offset 0 of topic a that waits longer than any test runs.
 func waitingFetch() []byte {
 	r := kmsg.NewPtrFetchRequest()
-	r.Version, r.ReplicaID, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = 11, -1, 60_000, 1, 1<<20
+	r.Version, r.ReplicaID, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = 11, -1, math.MaxInt32, 1, 1<<20
 	r.SessionEpoch = -1
 	t := kmsg.NewFetchRequestTopic()
 	t.Topic = "a"

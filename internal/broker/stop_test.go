@@ -46,7 +46,7 @@ func createTopic(t *testing.T, b *Broker, name string) {
 	}
 }
 
-// A fetch that waits for a minute is answered when the broker stops, and does not hold it up.
+// A fetch that waits is answered when the broker stops, and does not hold it up.
 func TestStopAnswersAWaitingFetch(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, t.TempDir(), nil)
