@@ -133,4 +133,8 @@ func TestSavedOAuthFiles(t *testing.T) {
 		sign(name, certs.File(t, []byte(template))))
 	savedFile{"key set", string(keys) + "\n", "logged in", json}.check(t, name,
 		run(name, "file:"+certs.File(t, []byte(token))))
+	if got := sign("-----BEGIN PRIVATE KEY----- hush", "")(); !strings.Contains(got, "key.file holds a private key") ||
+		strings.Contains(got, "hush") {
+		t.Errorf("a key in place of its file's name: %s", got)
+	}
 }

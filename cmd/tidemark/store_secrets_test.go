@@ -36,7 +36,11 @@ remote.log.manager.task.interval.ms=50
 
 func TestCheckShowsNoSecretOfTheStore(t *testing.T) {
 	server := s3test.Fake(t)
+	const pair = "rsm.config.encryption.enabled=true\nrsm.config.encryption.key.pair.id=a\n" +
+		"rsm.config.encryption.key.pairs=a\nrsm.config.encryption.key.pairs.a.public.key.file=a.pub\n" +
+		"rsm.config.encryption.key.pairs.a.private.key.file="
 	for more, want := range map[string]string{
+		pair + "-----BEGIN PRIVATE KEY----- hush": "private.key.file holds a private key",
 		"": "a start would go ahead",
 		"rsm.config.storage.aws.secret.acess.key=hush":                         "did_you_mean",
 		"rsm.config.storage.s3.endpoint.url=http://me:hush@127.0.0.1":          "without a user",

@@ -73,7 +73,10 @@ func (m *material) failure(from source, cause error) error {
 	if errors.Is(cause, errPassword) {
 		cause = fmt.Errorf("%s is wrong, or the file is damaged", from.passwordKey)
 	}
-	switch path := m.settings.text(from.locationKey); {
+	path := m.settings.text(from.locationKey)
+	switch pasted := textfile.CheckName(from.locationKey, path); {
+	case pasted != nil:
+		return invalid(pasted.Error())
 	case from.text != "":
 		return &Error{classInvalid, "Invalid PEM " + from.name + " configs", cause}
 	case m.settings.isPEM(from.typeKey):

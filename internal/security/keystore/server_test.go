@@ -16,6 +16,7 @@ func TestListenerSettings(t *testing.T) {
 	props := ca.Settings(t, certs.JKS, ca.Issue(t, "broker"))
 	const suite12, suite13 = "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "TLS_AES_256_GCM_SHA384"
 	noTrust := certs.File(t, ca.KeyPEM(t))
+	const pasted = "-----BEGIN PRIVATE KEY----- topsecret -----END PRIVATE KEY-----"
 	for want, changes := range map[string][]string{
 		"TLS 1.2 to TLS 1.3 []":                                   nil,
 		"TLS 1.2 to TLS 1.2 [ssl.enabled.protocols lists TLSv1.1": {enabledProtocols, "TLSv1.2, TLSv1.1"},
@@ -30,6 +31,8 @@ func TestListenerSettings(t *testing.T) {
 		"ssl.key.password is missing":                             {keyPassword, "topsecret"},
 		"truststore.password is wrong":                            {trustStorePassword, "topsecret"},
 		"look-around `(?!`":                                       {mappingRules, "RULE:(?!a).*/a/"},
+		"ssl.keystore.location holds a private key":               {keyStoreLocation, pasted},
+		"ssl.truststore.location holds a private key":             {trustStoreLocation, pasted},
 		"use required":                                            {clientAuth, "true"},
 		"[there is no trust store": {clientAuth, "requested",
 			trustStoreLocation, "", trustStorePassword, ""},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"tidemark/internal/java/textfile"
 	"tidemark/internal/security/keystore"
 )
 
@@ -27,7 +28,7 @@ func (in inputs) assertion() (tokenSource, error) {
 	if in.setting(assertionKeyFile) == "" {
 		return nil, optionRequired(assertionKeyFile)
 	}
-	return in.signAssertion, nil
+	return in.signAssertion, textfile.CheckName(assertionKeyFile, in.setting(assertionKeyFile))
 }
 
 // assertionTemplate is the content of sasl.oauthbearer.assertion.template.file.

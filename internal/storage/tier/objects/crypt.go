@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
@@ -15,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/java/textfile"
 	"tidemark/internal/storage/tier"
 	"tidemark/vfs"
 )
@@ -58,6 +60,10 @@ func readKeyPairs(fsys vfs.FS, settings tier.Settings) (map[string]keyPair, erro
 
 func readKeyPair(fsys vfs.FS, id string, files tier.KeyPair) (pair keyPair, err error) {
 	public, private := pairSetting(id, "public"), pairSetting(id, "private")
+	err = cmp.Or(textfile.CheckName(public, files.PublicFile), textfile.CheckName(private, files.PrivateFile))
+	if err != nil {
+		return pair, err
+	}
 	if files.PublicFile != "" {
 		pair.public, err = readKey[rsa.PublicKey](fsys, files.PublicFile, "PUBLIC KEY", x509.ParsePKIXPublicKey)
 		if err != nil {

@@ -1,0 +1,15 @@
+package textfile
+
+import (
+	"fmt"
+	"strings"
+)
+
+// CheckName refuses a private key that was pasted into a setting for the name of its file. It comes before the file is
+// opened, because every error about a file quotes its name.
+func CheckName(setting, name string) error {
+	if !strings.Contains(name, "PRIVATE KEY-----") {
+		return nil
+	}
+	return fmt.Errorf("%s holds a private key in place of a file name: save the key in a file, and name that", setting)
+}
