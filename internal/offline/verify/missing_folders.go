@@ -42,6 +42,9 @@ func (v *verifier) noSegment(p *partitionCheck) error {
 	}
 	if p.dir != nil && t.State == layout.Live {
 		known := p.dir.evidence(t.TopicPartition())
+		if p.folder.inUse && v.mayBeNew(t, known) {
+			return nil
+		}
 		if known.file != "" {
 			v.report([]Finding{partitionMissing(t, "has a folder without a segment", known)})
 			return nil
@@ -53,6 +56,17 @@ func (v *verifier) noSegment(p *partitionCheck) error {
 	}
 	v.report([]Finding{emptyFolder(t, f)})
 	return nil
+}
+
+// mayBeNew reports whether a running broker may still be making a partition, which a slow disk can drag out over any
+// pause. A checkpoint disproves that only if the metadata shows that its line is not from a deleted topic of that name.
+func (v *verifier) mayBeNew(t target.Target, known evidence) bool {
+	if known.file == "" {
+		return true
+	}
+	v.o.Settings.ForgetMetadata(t.LogDir)
+	topic := v.o.Settings.Metadata(t.LogDir).Image.Topic(t.Topic)
+	return topic == nil || v.histories.of(t.LogDir).replacedTopic(topic)
 }
 
 func emptyFolder(t target.Target, f *rawlog.Folder) Finding {

@@ -4,6 +4,7 @@ package verify_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -21,6 +22,7 @@ import (
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/test/eventually"
 	"tidemark/test/offlinetest"
 	"tidemark/tidemarktest"
 	"tidemark/vfs"
@@ -180,6 +182,30 @@ func TestSeveralLogDirs(t *testing.T) {
 	}
 	if tried != 7 {
 		t.Errorf("%d partitions were taken away", tried)
+	}
+}
+
+// A running broker's folder without a segment is a loss only if the partition is known to be older than the look.
+func TestFolderWithoutSegmentInUse(t *testing.T) {
+	n := startNode(t, 1)
+	dir := n.dirs[0]
+	hollow := func(name string) {
+		folder := filepath.Join(dir, name)
+		if err := errors.Join(os.RemoveAll(folder), os.Mkdir(folder, 0o755),
+			os.WriteFile(filepath.Join(folder, "partition.metadata.tmp"), nil, 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hollow("new-0")
+	expectWhole(t, "a directory with a partition in the making", dir)
+
+	if err := n.topic("old", 1, 1, nil); err != nil {
+		t.Fatal(err)
+	}
+	eventually.True(t, "a checkpoint", func() bool { return inCheckpoint(t, dir, kafka.TopicPartition{Topic: "old"}) })
+	hollow("old-0")
+	if summary, found := look(t, dir); summary.MissingPartitions != 1 {
+		t.Errorf("a partition has lost its segments:\n%s", offlinetest.Texts(found))
 	}
 }
 
