@@ -32,8 +32,8 @@ func keepMoving(ctx context.Context, b *Broker, dirs []string) {
 	}
 }
 
+// The test keeps every core busy, so it does not run beside the others.
 func TestMovesRaceWithRetentionAndDeletion(t *testing.T) {
-	t.Parallel()
 	base := t.TempDir()
 	dirs := []string{base + "/1", base + "/2"}
 	b := startBroker(t, strings.Join(dirs, ","), map[string]string{"log.initial.task.delay.ms": "0",
