@@ -23,7 +23,8 @@ func (p *partition[S]) load() {
 		return // errors are expected while the partition is unloaded
 	}
 	if err != nil {
-		p.o.Logger.Error("coordinator cannot load its partition", "partition", name, "epoch", p.env.epoch, "error", err)
+		p.o.Logger.Error("coordinator cannot load its partition: tidemark log verify shows damage in it, and tidemark "+
+			"log repair removes it", "partition", name, "epoch", p.env.epoch, "error", err)
 		return
 	}
 	p.activateAt(end, func() {

@@ -125,7 +125,8 @@ func (g *gatherer) addNode(broker int32, a *logsAnswer) {
 func (g *gatherer) admitMissingGroups() {
 	for _, n := range g.nodes {
 		if n.GroupsMissing != "" && (g.q.Group == "" || n.ID == g.survey.CoordinatorOf(g.q.Group)) {
-			g.gap("some groups of node %d are missing: %s", n.ID, n.GroupsMissing)
+			g.gap("some groups of node %d are missing: %s; if that lasts, ask with --topic %s", n.ID, n.GroupsMissing,
+				kafka.OffsetsTopic)
 		}
 	}
 	if g.q.Group == "" || len(g.groups) > 0 || g.readOnly || g.image.Topic(kafka.OffsetsTopic) == nil {

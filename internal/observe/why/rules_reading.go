@@ -31,6 +31,10 @@ func damagedBatch(_ *facts, p *partition) *Finding {
 	if p.DamagedAt < 0 {
 		return nil
 	}
+	if p.ofCoordinator() {
+		return found(Error, "No %s that is stored in %s finds a coordinator, because the batch at offset %d is damaged.",
+			coordinated[p.Topic].clients, p, p.DamagedAt).advise(repairAdvice, shell.Quote(p.folder))
+	}
 	return found(Error, "Consumers of %s stop at offset %d because the batch there is damaged.", p, p.DamagedAt).
 		advise(repairAdvice, shell.Quote(p.folder))
 }
