@@ -111,6 +111,28 @@ func TestAcknowledgementWaitsForTheStore(t *testing.T) {
 	}
 }
 
+// Members often leave together. If the first to be done dropped the share partition, the release of another would not
+// be stored, and its delivery would not count.
+func TestGroupOutlastsTheReleasesOfItsMembers(t *testing.T) {
+	d := newDeliveries(t)
+	m := d.ShareFetches
+	busy, disconnectBusy := context.WithCancel(t.Context())
+	idle, disconnectIdle := context.WithCancel(t.Context())
+	d.answer(d.fetch(busy, 1, false))
+	_, err := m.Open(idle, "g", "idle", nil)
+	d.must(err)
+	disconnectBusy()
+	stored := <-d.writes
+	disconnectIdle()
+	eventually.True(t, "no session", func() bool { return m.Census().Sessions == 0 })
+	time.Sleep(50 * time.Millisecond)
+	if m.Census().Partitions != 1 {
+		t.Error("the share partition was dropped during a release")
+	}
+	stored(nil)
+	eventually.True(t, "no share partition", func() bool { return m.Census() == sharefetch.Census{} })
+}
+
 func TestShareFetchNamesTheNewLeader(t *testing.T) {
 	d := newDeliveries(t)
 	d.answer(d.fetch(t.Context(), 1, false))

@@ -70,6 +70,9 @@ type group struct {
 	partitions map[kafka.TopicIDPartition]*partition
 	// unwatch stops watching the connection of the session that was closed last; see Manager.leave.
 	unwatch func() bool
+	// releases counts those of closed sessions that are not stored yet. They delay a sweep, which is then due.
+	releases int
+	sweepDue bool
 }
 
 // NewManager returns a Manager. It starts no goroutine.

@@ -141,20 +141,33 @@ func (s *Session) Close(resume Resume, done func()) {
 				held = append(held, p)
 			}
 		}
+		s.group.releases += len(held)
 		m.leave(s)
 	}
 	m.mu.Unlock()
 	var left atomic.Int64
 	left.Store(int64(len(held)) + 1)
-	one := func(error) {
+	one := func() {
 		if left.Add(-1) == 0 {
 			done()
 		}
 	}
 	for _, p := range held {
-		p.release(s.member, resume, one)
+		p.release(s.member, resume, func(error) {
+			m.released(s.group)
+			one()
+		})
 	}
-	one(nil)
+	one()
+}
+
+// released ends one release of a closed session.
+func (m *Manager) released(g *group) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if g.releases--; g.sweepDue {
+		m.sweep(g)
+	}
 }
 
 // leave removes a session. The share partitions of a group without sessions stay until the connection of the last one
@@ -192,7 +205,8 @@ func (s *Session) disconnected() {
 // sweep forgets a group if it has no session. Its offsets may be changed then, so its next member must load them again.
 // The caller holds mu.
 func (m *Manager) sweep(g *group) {
-	if len(g.sessions) > 0 || m.groups[g.name] != g {
+	deserted := len(g.sessions) == 0 && m.groups[g.name] == g
+	if g.sweepDue = deserted && g.releases > 0; !deserted || g.sweepDue {
 		return
 	}
 	for _, p := range g.partitions {
