@@ -8,7 +8,7 @@ ARGS      ?=
 TESTFLAGS ?=
 BENCH     ?= .
 BENCHFLAGS ?=
-NO_RACE   ?=
+PACKAGES  ?= ./...
 export ONLY ?=
 SIDE_BY_SIDE := $(or $(ONLY),SideBySide|Growth|LookUps|Remote|Scans|Security|Latency|ShareGroup)
 
@@ -28,12 +28,13 @@ HANG := 1h
 
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 STRIPPED  := -ldflags '-s -w'
-# Packages with tests that need a real Kafka.
-ORACLE    = $(shell grep -rlE '^//go:build oracle' --include='*_test.go' . | xargs -n1 dirname | sort -u)
+# Packages with tests that need a real Kafka. The slowest begin first, so that none is left to run alone at the end.
+ORACLE    = ./cmd/tidemark ./test/relay ./test/differential \
+            $(shell grep -rlE '^//go:build oracle' --include='*_test.go' . | xargs -n1 dirname | sort -u)
 # Packages with tests of the ways from other versions of Kafka; see test/versions.
 VERSIONED = $(shell grep -rl '"tidemark/test/versions"' --include='*_test.go' . | xargs -n1 dirname | sort -u)
 # The race detector finds nothing in the checks of the source and of the released names, and makes them compile it all again.
-RACY      = $(filter-out %/test/lint %/test/released $(NO_RACE),$(shell $(GO) list -tags long ./...))
+RACY      = $(filter-out %/test/lint %/test/released,$(shell $(GO) list -tags long $(PACKAGES)))
 
 help: ## list the verbs
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | sort | expand -t 19
@@ -48,14 +49,15 @@ build: ## build bin/tidemark, static and stripped
 test: ## run the quick tests (needs only Go; the first run compiles for some minutes, later ones take about two)
 	$(GO) test -short $(TESTFLAGS) ./...
 
-test-long: ## run those tests at full size, and the load and crash tests (needs only Go)
-	$(GO) test -tags long -timeout $(HANG) $(TESTFLAGS) ./...
+test-long: ## run those tests at full size, and the load and crash tests (needs only Go); PACKAGES=./test/crash selects
+	$(GO) test -tags long -timeout $(HANG) $(TESTFLAGS) $(PACKAGES)
 
-race: ## run the quick, load and crash tests with the race detector (needs a C compiler); NO_RACE=%/record leaves packages out
+race: ## run the quick, load and crash tests with the race detector (needs a C compiler); PACKAGES selects
 	CGO_ENABLED=1 $(GO) test -race -short -tags long -timeout $(HANG) $(TESTFLAGS) $(RACY)
 
+# These tests wait for JVMs half of the time, so four packages at once fill two cores.
 test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the clients that .ci/install installs
-	$(GO) test -tags oracle -count=1 -p 2 -timeout $(HANG) $(TESTFLAGS) $(ORACLE)
+	$(GO) test -tags oracle -count=1 -p 4 -timeout $(HANG) $(TESTFLAGS) $(ORACLE)
 
 .PHONY: test-rescue
 test-rescue: ## check log as-of at 240 moments, log undelete on 90 deletions, and every interruption; needs Kafka
@@ -81,7 +83,7 @@ test-cluster: ## run Tidemark in clusters of Kafka, with crashes and network cut
 
 test-cluster-long: ## run 200 faults and 20 relays per cluster, with a fresh seed, and print the figures
 	TIDEMARK_SEED=$(or $(TIDEMARK_SEED),$(FRESH_SEED)) TIDEMARK_SCALE=50 \
-	  $(GO) test -tags cluster -count=1 -parallel 3 -timeout 4h -v $(TESTFLAGS) ./test/cluster -full
+	  $(GO) test -tags cluster,long -count=1 -parallel 3 -timeout 4h -v $(TESTFLAGS) ./test/cluster -full
 
 .PHONY: test-ledger
 test-ledger: ## run 200 faults on three combined nodes, with a fresh seed, which it prints (15 min); needs what test-cluster needs
@@ -92,12 +94,11 @@ test-ledger: ## run 200 faults on three combined nodes, with a fresh seed, which
 test-versions: ## run every way from every version of Kafka, and print the table (about an hour; ONLY="3.9.2 4.4.0" selects); needs what test-cluster needs
 	@mkdir -p bin && rm -f bin/versions.txt
 	TIDEMARK_VERSIONS='$(or $(ONLY),all)' TIDEMARK_VERSIONS_RESULTS=$(CURDIR)/bin/versions.txt \
-	  $(GO) test -tags oracle,cluster -count=1 -p 1 -parallel 2 -timeout 3h -run '^TestVersions' $(TESTFLAGS) $(VERSIONED); \
+	  $(GO) test -tags oracle,cluster,long -count=1 -p 1 -parallel 2 -timeout 3h -run '^TestVersions' $(TESTFLAGS) $(VERSIONED); \
 	  tested=$$?; TIDEMARK_VERSIONS='$(or $(ONLY),all)' $(GO) run ./test/versions/report bin/versions.txt && exit $$tested
 
-lint: bin/golangci-lint bin/actionlint lint-python lint-npm ## check that go.mod is tidy, vet the darwin build, and run the pinned linters
+lint: bin/golangci-lint bin/actionlint lint-python lint-npm ## check that go.mod is tidy, and run the pinned linters
 	$(GO) mod tidy -diff
-	GOOS=darwin GOARCH=arm64 $(GO) vet -tags long ./...
 	bin/golangci-lint run ./...
 	cd test/clients/go && $(GO) mod tidy -diff && ../../../bin/golangci-lint run ./...
 	cd tools/dist && $(GO) mod tidy -diff && ../../bin/golangci-lint run ./...
@@ -117,7 +118,8 @@ bin/actionlint: tools/ci/go.mod tools/ci/go.sum
 bin/govulncheck: tools/ci/go.mod tools/ci/go.sum
 	cd tools/ci && $(GO) build -o ../../$@ golang.org/x/vuln/cmd/govulncheck
 
-cross: ## build for every platform
+cross: ## vet the code and tests for darwin, and build for every platform
+	GOOS=darwin GOARCH=arm64 $(GO) vet -tags long ./...
 	@for p in $(PLATFORMS); do \
 	  echo "bin/tidemark-$${p%/*}-$${p#*/}"; \
 	  GOOS=$${p%/*} GOARCH=$${p#*/} \

@@ -1,4 +1,5 @@
-# Checks each change with the make verbs of .ci/run. The seed is fixed, so a failure belongs to the change.
+# Checks each change with the make verbs of .ci/run, on all packages, and with "make cross". The seed is fixed, so a
+# failure belongs to the change.
 name: Change
 
 on:
@@ -19,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        verb: [test, lint, test-long, race, fuzz, test-oracle, test-cluster, test-dist]
+        verb: [test, lint, cross, test-long, race, fuzz, test-oracle, test-cluster, test-dist]
     uses: ./.github/workflows/make.yml
     with:
       verb: ${{ matrix.verb }}

@@ -6,9 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
+	"io/fs"
 	"maps"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -158,6 +161,20 @@ func (n *Node) refusedWith(t *testing.T, wanted ...string) (message string) {
 	}
 	t.Log(message)
 	return message
+}
+
+// filesOf returns the checksum of each file below a directory.
+func filesOf(t *testing.T, dir string) map[string]uint32 {
+	sums := map[string]uint32{}
+	must(t, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		var content []byte
+		if err == nil && !e.IsDir() {
+			content, err = os.ReadFile(path)
+		}
+		sums[path] = crc32.ChecksumIEEE(content)
+		return err
+	}))
+	return sums
 }
 
 var advisedCommand = regexp.MustCompile(`kafka-features.sh (--bootstrap-server .*)`)

@@ -1,12 +1,10 @@
-//go:build cluster
+//go:build cluster && long
 
 package cluster
 
 import (
 	"context"
 	"fmt"
-	"hash/crc32"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -233,18 +231,4 @@ func (n *Node) refusalOn(t *testing.T, dir string) (advice string) {
 		t.Errorf("the files have changed from\n%v\nto\n%v", before, after)
 	}
 	return advice
-}
-
-// filesOf returns the checksum of each file below a directory.
-func filesOf(t *testing.T, dir string) map[string]uint32 {
-	sums := map[string]uint32{}
-	must(t, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		var content []byte
-		if err == nil && !e.IsDir() {
-			content, err = os.ReadFile(path)
-		}
-		sums[path] = crc32.ChecksumIEEE(content)
-		return err
-	}))
-	return sums
 }
