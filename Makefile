@@ -55,9 +55,13 @@ test-long: ## run those tests at full size, and the load and crash tests (needs 
 race: ## run the quick, load and crash tests with the race detector (needs a C compiler); PACKAGES selects
 	CGO_ENABLED=1 $(GO) test -race -short -tags long -timeout $(HANG) $(TESTFLAGS) $(RACY)
 
-# These tests wait for JVMs half of the time, so four packages at once fill two cores.
+# These tests wait for JVMs half of the time, so three packages at once fill two cores.
 test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the clients that .ci/install installs
-	$(GO) test -tags oracle -count=1 -p 4 -timeout $(HANG) $(TESTFLAGS) $(ORACLE)
+	$(GO) test -tags oracle -count=1 -p 3 -timeout $(HANG) $(TESTFLAGS) $(ORACLE)
+
+.PHONY: test-oracle-long
+test-oracle-long: ## run those tests, and the slow ones that only ask Kafka again for a known answer
+	$(GO) test -tags oracle,long -count=1 -p 2 -timeout $(HANG) $(TESTFLAGS) $(ORACLE)
 
 .PHONY: test-rescue
 test-rescue: ## check log as-of at 240 moments, log undelete on 90 deletions, and every interruption; needs Kafka

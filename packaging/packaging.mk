@@ -13,7 +13,7 @@ dist: ## build the archives, the packages and the image into dist/; VERSION=1.2.
 	CGO_ENABLED=0 $(GO) -C tools/dist build -trimpath -buildvcs=false -o ../../bin/dist .
 	bin/dist -go '$(GO)' -version '$(VERSION)' $(DISTFLAGS)
 
-test-dist: dist ## test the packages and the image: needs Linux, root, ip, dpkg, rpm, skopeo, systemd-analyze, Python and Node
+test-dist: dist ## test the packages and the image: needs Linux, root, ip, dpkg, rpm, skopeo, systemd-analyze, Python and Node; DISTFLAGS=-host builds one platform
 	$(GO) -C tools/dist test -count=1 $(TESTFLAGS) .
 	$(GO) test -tags dist -count=1 -timeout $(HANG) $(TESTFLAGS) ./test/dist ./test/image
 

@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        verb: [vulncheck, test-long, race, fuzz, test-oracle, test-rescue, test-queues, test-versions, test-cluster-long, test-dist-long]
+        verb: [vulncheck, test-long, race, fuzz, test-oracle-long, test-rescue, test-queues, test-versions, test-cluster-long, test-dist-long]
     uses: ./.github/workflows/make.yml
     with:
       verb: ${{ matrix.verb }}

@@ -16,16 +16,17 @@ func TestChecksums(t *testing.T) {
 	t.Parallel()
 	out := place{dir: top(t, "dist")}.run(t, "sha256sum", "--check", "--strict", "SHA256SUMS")
 	contains(t, out, "tidemark-image.tar: OK", "tidemark-chart.tgz: OK")
-	for _, name := range []string{"%s.deb", "%s.rpm", "linux-%s.tar.gz", "darwin-%s.tar.gz", "linux-%s.cdx.json",
-		"darwin-%s.cdx.json", "image-%s.cdx.json"} {
-		line := "tidemark-" + name + ": OK"
-		contains(t, out, fmt.Sprintf(line, "amd64"), fmt.Sprintf(line, "arm64"))
+	for _, platform := range platforms() {
+		contains(t, out, "tidemark-"+platform+".tar.gz: OK", "tidemark-"+platform+".cdx.json: OK")
+	}
+	for _, arch := range architectures() {
+		contains(t, out, "tidemark-"+arch+".deb: OK", "tidemark-"+arch+".rpm: OK", "tidemark-image-"+arch+".cdx.json: OK")
 	}
 }
 
 func TestArchivesMatchTheirSBOMsAndNotices(t *testing.T) {
 	t.Parallel()
-	for _, platform := range []string{"linux-amd64", "linux-arm64", "darwin-amd64", "darwin-arm64"} {
+	for _, platform := range platforms() {
 		dir := untar(t, artefact(t, "tidemark-"+platform+".tar.gz")) + "/tidemark/"
 		info, err := buildinfo.ReadFile(dir + "bin/kafka-topics.sh")
 		check(t, err)
@@ -67,14 +68,15 @@ func checkStatic(t *testing.T, path, arch string) {
 
 func TestPackageArchitectures(t *testing.T) {
 	t.Parallel()
-	for arch, rpmArch := range map[string]string{"amd64": "x86_64", "arm64": "aarch64"} {
+	inRPM := map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
+	for _, arch := range architectures() {
 		dir, deb := t.TempDir(), artefact(t, "tidemark-"+arch+".deb")
 		run(t, "dpkg-deb", "--extract", deb, dir)
 		checkStatic(t, dir+"/usr/bin/tidemark", arch)
 		equal(t, "the deb's architecture", run(t, "dpkg-deb", "--field", deb, "Architecture"), arch)
 		rpm := run(t, "rpm", "--dbpath", t.TempDir(), "-qp", "--queryformat", "%{ARCH} [%{FILEDIGESTS} ]",
 			artefact(t, "tidemark-"+arch+".rpm"))
-		contains(t, rpm, rpmArch, fmt.Sprintf("%x", sha256.Sum256([]byte(read(t, dir+"/usr/bin/tidemark")))))
+		contains(t, rpm, inRPM[arch], fmt.Sprintf("%x", sha256.Sum256([]byte(read(t, dir+"/usr/bin/tidemark")))))
 	}
 }
 
@@ -82,7 +84,7 @@ func TestPackageArchitectures(t *testing.T) {
 func TestImageIsBothAnOCIAndADockerArchive(t *testing.T) {
 	t.Parallel()
 	archive := artefact(t, "tidemark-image.tar")
-	for arch := range machines {
+	for _, arch := range architectures() {
 		for _, source := range []string{"oci-archive:" + archive, "docker-archive:" + archive + ":tidemark:latest-" + arch} {
 			dir := t.TempDir()
 			run(t, "skopeo", "--override-arch", arch, "copy", source, "dir:"+dir)

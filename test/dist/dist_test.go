@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -17,6 +18,24 @@ const (
 	hostArchive = "tidemark-linux-" + runtime.GOARCH + ".tar.gz"
 	hostPackage = "tidemark-" + runtime.GOARCH
 )
+
+// platforms returns those that "make dist" was asked for: all four, or with DISTFLAGS=-host this machine's.
+func platforms() []string {
+	if slices.Contains(strings.Fields(os.Getenv("DISTFLAGS")), "-host") {
+		return []string{"linux-" + runtime.GOARCH}
+	}
+	return []string{"linux-amd64", "linux-arm64", "darwin-amd64", "darwin-arm64"}
+}
+
+// architectures returns those of the Linux platforms.
+func architectures() (all []string) {
+	for _, platform := range platforms() {
+		if arch, ok := strings.CutPrefix(platform, "linux-"); ok {
+			all = append(all, arch)
+		}
+	}
+	return all
+}
 
 func check(t testing.TB, err error) {
 	t.Helper()

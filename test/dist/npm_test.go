@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -57,9 +58,8 @@ func checkNPMPackage(t *testing.T, dir string) {
 	contains(t, read(t, artefact(t, "SHA256SUMS")), name)
 	contains(t, read(t, dir+"LICENSE"), "Apache License")
 	contains(t, read(t, dir+"THIRD-PARTY-NOTICES"), "franz-go")
-	for folder, platform := range map[string]string{"linux-x64": "linux-amd64", "linux-arm64": "linux-arm64",
-		"darwin-x64": "darwin-amd64", "darwin-arm64": "darwin-arm64"} {
-		binary := dir + "bin/" + folder + "/tidemark"
+	for _, platform := range platforms() {
+		binary := dir + "bin/" + strings.Replace(platform, "amd64", "x64", 1) + "/tidemark"
 		run(t, "test", "-x", binary)
 		checkPlatform(t, read(t, binary), platform)
 	}

@@ -48,13 +48,14 @@ func TestPython(t *testing.T) {
 		}
 	})
 	t.Run("platforms", func(t *testing.T) {
-		for tag, platform := range map[string]string{
-			"manylinux2014_x86_64": "linux-amd64", "musllinux_1_1_aarch64": "linux-arm64",
-			"macosx_14_0_x86_64": "darwin-amd64", "macosx_12_0_arm64": "darwin-arm64",
-		} {
+		tags := map[string]string{
+			"linux-amd64": "manylinux2014_x86_64", "linux-arm64": "musllinux_1_1_aarch64",
+			"darwin-amd64": "macosx_14_0_x86_64", "darwin-arm64": "macosx_12_0_arm64",
+		}
+		for _, platform := range platforms() {
 			dir := t.TempDir()
 			p.run(t, "venv/bin/pip", "download", "--no-index", "--find-links", "dist", "--only-binary", ":all:",
-				"--platform", tag, "--dest", dir, "tidemark-kafka")
+				"--platform", tags[platform], "--dest", dir, "tidemark-kafka")
 			wheels, err := filepath.Glob(dir + "/*.whl")
 			check(t, err)
 			checkWheel(t, wheels[0], platform)
