@@ -33,7 +33,8 @@ func TestChainsGetJavasVerdict(t *testing.T) {
 	cases, own := chainCases(t), certs.NewCA(t).Issue(t, "broker")
 	lines := strings.Split(strings.TrimSpace(string(must(os.ReadFile(verdictFile)))), "\n")
 	if len(lines) != len(cases) {
-		t.Fatalf("%d verdicts for %d chains: run TestJavaJudgesChains with -tags oracle,long -rewrite", len(lines), len(cases))
+		t.Fatalf("%d verdicts for %d chains: run TestJavaJudgesChains with -tags oracle,long -rewrite",
+			len(lines), len(cases))
 	}
 	for i, c := range cases {
 		want := lines[i]
