@@ -1,5 +1,5 @@
-# Checks each change with the make verbs of .ci/run, on all packages and platforms, and with "make cross". The seed is
-# fixed, so a failure belongs to the change.
+# Checks each change with the make verbs of .ci/run, on all packages and platforms, and with "cross" and "fuzz". The seed
+# is fixed, so a failure belongs to the change.
 name: Change
 
 on:
