@@ -17,7 +17,7 @@ SIDE_BY_SIDE := $(or $(ONLY),SideBySide|Growth|LookUps|Remote|Scans|Security|Lat
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -vet=off $(shell $(GO) env GOFLAGS)
 
-# TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/trial.
+# TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/harness/trial.
 ifdef TIDEMARK_SEED
 export RAPID_SEED := $(TIDEMARK_SEED)
 endif
@@ -29,10 +29,10 @@ HANG := 1h
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 STRIPPED  := -ldflags '-s -w'
 # Packages with tests that need a real Kafka. The slowest begin first, so that none is left to run alone at the end.
-ORACLE    = ./cmd/tidemark ./test/relay ./test/differential \
+ORACLE    = ./cmd/tidemark ./test/interop/relay ./test/compat/differential \
             $(shell grep -rlE '^//go:build oracle' --include='*_test.go' . | xargs -n1 dirname | sort -u)
-# Packages with tests of the ways from other versions of Kafka; see test/versions.
-VERSIONED = $(shell grep -rl '"tidemark/test/versions"' --include='*_test.go' . | xargs -n1 dirname | sort -u)
+# Packages with tests of the ways from other versions of Kafka; see test/harness/versions.
+VERSIONED = $(shell grep -rl '"tidemark/test/harness/versions"' --include='*_test.go' . | xargs -n1 dirname | sort -u)
 # The race detector finds nothing in the checks of the source and of the released names, and makes them compile it all again.
 RACY      = $(filter-out %/test/lint %/test/released,$(shell $(GO) list -tags long $(PACKAGES)))
 
@@ -49,7 +49,7 @@ build: ## build bin/tidemark, static and stripped
 test: ## run the quick tests (needs only Go; the first run compiles for some minutes, later ones take about two)
 	$(GO) test -short $(TESTFLAGS) ./...
 
-test-long: ## run those tests at full size, and the load and crash tests (needs only Go); PACKAGES=./test/crash selects
+test-long: ## run those tests at full size, and the load and crash tests (needs only Go); PACKAGES=./test/process/crash selects
 	$(GO) test -tags long -timeout $(HANG) $(TESTFLAGS) $(PACKAGES)
 
 race: ## run the quick, load and crash tests with the race detector (needs a C compiler); PACKAGES selects
@@ -71,10 +71,10 @@ test-rescue: ## check log as-of at 240 moments, log undelete on 90 deletions, an
 test-queues: ## compare share and streams groups with Kafka in long random histories; needs Kafka
 	TIDEMARK_SCALE=200 $(GO) test -count=1 $(TESTFLAGS) -run TestModel ./internal/coordinators/share
 	TIDEMARK_SCALE=10 $(GO) test -tags oracle -count=1 -timeout 3h $(TESTFLAGS) \
-	  -run 'TestShareGroups$$|TestShareState|TestShareDelivery' ./test/differential
-	TIDEMARK_SCALE=17 $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareGroupUnderKills ./test/clients
+	  -run 'TestShareGroups$$|TestShareState|TestShareDelivery' ./test/compat/differential
+	TIDEMARK_SCALE=17 $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareGroupUnderKills ./test/interop/clients
 	TIDEMARK_SCALE=20 $(GO) test -tags oracle -count=1 -p 1 -timeout 1h $(TESTFLAGS) \
-	  -run TestStreamsGroup ./test/differential ./test/apps
+	  -run TestStreamsGroup ./test/compat/differential ./test/interop/apps
 
 .PHONY: test-consensus
 test-consensus: ## simulate 10 000 quorums under faults, and check that planted bugs are caught (7 min; needs only Go)
@@ -82,29 +82,29 @@ test-consensus: ## simulate 10 000 quorums under faults, and check that planted 
 	  -run 'TestSimulation$$|TestPlantedBugs' ./internal/cluster/voter
 
 test-cluster: ## run Tidemark in clusters of Kafka, with crashes and network cuts: needs Linux, a JDK 17 and Maven
-	$(GO) test -tags cluster -count=1 -parallel 5 -timeout $(HANG) $(TESTFLAGS) ./test/cluster
-	$(GO) test -tags cluster -count=1 -timeout $(HANG) $(TESTFLAGS) ./test/reports
+	$(GO) test -tags cluster -count=1 -parallel 5 -timeout $(HANG) $(TESTFLAGS) ./test/interop/cluster
+	$(GO) test -tags cluster -count=1 -timeout $(HANG) $(TESTFLAGS) ./test/process/reports
 
 test-cluster-long: ## run 200 faults and 20 relays per cluster, with a fresh seed, and print the figures
 	TIDEMARK_SEED=$(or $(TIDEMARK_SEED),$(FRESH_SEED)) TIDEMARK_SCALE=50 \
-	  $(GO) test -tags cluster,long -count=1 -parallel 3 -timeout 4h -v $(TESTFLAGS) ./test/cluster -full
+	  $(GO) test -tags cluster,long -count=1 -parallel 3 -timeout 4h -v $(TESTFLAGS) ./test/interop/cluster -full
 
 .PHONY: test-ledger
 test-ledger: ## run 200 faults on three combined nodes, with a fresh seed, which it prints (15 min); needs what test-cluster needs
 	TIDEMARK_SEED=$(or $(TIDEMARK_SEED),$(FRESH_SEED)) TIDEMARK_SCALE=25 \
-	  $(GO) test -tags cluster -count=1 -parallel 2 -timeout 1h -v -run LedgerOfCombinedNodes $(TESTFLAGS) ./test/cluster
+	  $(GO) test -tags cluster -count=1 -parallel 2 -timeout 1h -v -run LedgerOfCombinedNodes $(TESTFLAGS) ./test/interop/cluster
 
 .PHONY: test-versions
 test-versions: ## run every way from every version of Kafka, and print the table (about an hour; ONLY="3.9.2 4.4.0" selects); needs what test-cluster needs
 	@mkdir -p bin && rm -f bin/versions.txt
 	TIDEMARK_VERSIONS='$(or $(ONLY),all)' TIDEMARK_VERSIONS_RESULTS=$(CURDIR)/bin/versions.txt \
 	  $(GO) test -tags oracle,cluster,long -count=1 -p 1 -parallel 2 -timeout 3h -run '^TestVersions' $(TESTFLAGS) $(VERSIONED); \
-	  tested=$$?; TIDEMARK_VERSIONS='$(or $(ONLY),all)' $(GO) run ./test/versions/report bin/versions.txt && exit $$tested
+	  tested=$$?; TIDEMARK_VERSIONS='$(or $(ONLY),all)' $(GO) run ./test/harness/versions/report bin/versions.txt && exit $$tested
 
 lint: bin/golangci-lint bin/actionlint lint-python lint-npm ## check that go.mod is tidy, and run the pinned linters
 	$(GO) mod tidy -diff
 	bin/golangci-lint run ./...
-	cd test/clients/go && $(GO) mod tidy -diff && ../../../bin/golangci-lint run ./...
+	cd test/interop/clients/go && $(GO) mod tidy -diff && ../../../../bin/golangci-lint run ./...
 	cd tools/dist && $(GO) mod tidy -diff && ../../bin/golangci-lint run ./...
 	cd tools && ../bin/golangci-lint run ./...
 	bin/actionlint .github/workflows/*.yml
@@ -141,7 +141,7 @@ bench-kafka: ## print the figures of Kafka and Tidemark side by side (35 min; ON
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench '$(SIDE_BY_SIDE)' -test.benchtime 1x $(PAGE) $(BENCHFLAGS)
 
 bench-cluster: ## print those of three nodes of each kind (12 min; ONLY=Failover or Speed; SPEEDFLAGS="-speed-kafka none" selects)
-	$(GO) test -tags cluster -run '^$$' -bench '$(or $(ONLY),Speed|Failover)' -benchtime 1x -timeout 30m ./test/cluster $(SPEEDFLAGS)
+	$(GO) test -tags cluster -run '^$$' -bench '$(or $(ONLY),Speed|Failover)' -benchtime 1x -timeout 30m ./test/interop/cluster $(SPEEDFLAGS)
 
 bench-page: ## run both, and write all figures of doc/reference/benchmarks.md (50 min; ONLY=LookUps or Failover writes those tables alone)
 ifeq ($(filter Speed Failover,$(ONLY)),)

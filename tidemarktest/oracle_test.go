@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/oracle"
+	"tidemark/test/harness/oracle"
 )
 
 func TestOracleClientFindsInjectedErrors(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"tidemark/internal/config"
-	"tidemark/test/eventually"
-	"tidemark/test/oracle"
-	"tidemark/test/pair"
-	"tidemark/test/proc"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/pair"
+	"tidemark/test/harness/proc"
 	"tidemark/tidemarktest"
 )
 

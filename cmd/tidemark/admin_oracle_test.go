@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"tidemark/test/oracle"
-	"tidemark/test/pair"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/pair"
 )
 
 // fourWays runs command lines with both tools against both servers.

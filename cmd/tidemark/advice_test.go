@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 	"tidemark/tidemarktest"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/eventually"
-	"tidemark/test/proc"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
 )
 
 // clusterGuide is doc/guides/cluster.md, for a reader whose addresses are free ports on loopback.

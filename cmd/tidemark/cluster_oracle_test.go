@@ -12,9 +12,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"tidemark/test/oracle"
-	"tidemark/test/pair"
-	"tidemark/test/proc"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/pair"
+	"tidemark/test/harness/proc"
 )
 
 // varying matches numbers of clients, random ids, times, and checksums that cover them.

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/test/oracle"
+	"tidemark/test/harness/oracle"
 )
 
 // TestConsumerGroupsAgainstKafka compares the tool of consumer groups with Kafka's: groups without members, a group

@@ -14,9 +14,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"tidemark/test/eventually"
-	"tidemark/test/oracle"
-	"tidemark/test/proc"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/proc"
 )
 
 func (n levelsNode) startKafka(t *testing.T, kafka *oracle.Kafka) *oracle.Node {

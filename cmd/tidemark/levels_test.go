@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka/metadata"
-	"tidemark/test/eventually"
-	"tidemark/test/proc"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
 )
 
 // levelsTranscript holds command lines after a $, each with what the tool of Kafka 4.4.0 prints at a Kafka 4.4.0. The

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"tidemark/test/golden"
-	"tidemark/test/ledger"
-	"tidemark/test/oracle"
+	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/oracle"
 )
 
 // gone are the cases whose bytes are not in the folder, with the records that are left. (The swap file of leftover-swap

@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"tidemark/test/oracle"
-	"tidemark/test/proc"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/proc"
 )
 
 var clientNumber = regexp.MustCompile(`adminclient-\d+`)

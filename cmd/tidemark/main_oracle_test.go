@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 func TestMain(m *testing.M) {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"tidemark/test/oracle"
-	"tidemark/test/pair"
-	"tidemark/test/proc"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/pair"
+	"tidemark/test/harness/proc"
 )
 
 // digits are what differs from one measurement to the next.

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/pair"
-	"tidemark/test/proc"
+	"tidemark/test/harness/pair"
+	"tidemark/test/harness/proc"
 )
 
 // queueSettings make share and streams groups settle at once, and keep members that send no more heartbeats.

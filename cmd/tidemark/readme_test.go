@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 // consoleStep matches a command after its prompt, with the lines that continue it, and then its output.

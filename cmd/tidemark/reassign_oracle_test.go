@@ -10,9 +10,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"tidemark/test/eventually"
-	"tidemark/test/oracle"
-	"tidemark/test/proc"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/proc"
 )
 
 // featureNoise matches the offset of the metadata.

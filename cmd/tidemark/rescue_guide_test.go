@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/test/eventually"
-	"tidemark/test/proc"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
 )
 
 // serveInTest runs a node until the test ends.

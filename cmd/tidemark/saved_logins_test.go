@@ -17,8 +17,8 @@ import (
 
 	"tidemark/internal/java/jaas"
 	"tidemark/internal/security/oauth"
-	"tidemark/test/certs"
-	"tidemark/test/issuer"
+	"tidemark/test/harness/certs"
+	"tidemark/test/harness/issuer"
 	"tidemark/tidemarktest"
 )
 

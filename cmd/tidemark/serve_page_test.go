@@ -10,7 +10,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
-	"tidemark/test/manual"
+	"tidemark/test/harness/manual"
 )
 
 // rewritesPages reports whether the tests run with -rewrite, which package datadriven defines.

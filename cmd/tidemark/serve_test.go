@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 	"tidemark/tidemarktest"
 )
 

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/test/eventually"
-	"tidemark/test/proc"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/test/eventually"
-	"tidemark/test/proc"
-	"tidemark/test/s3test"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
+	"tidemark/test/harness/s3test"
 )
 
 // secretConfig returns a file for the server whose secrets all begin with "hush". The server refuses them.

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/test/eventually"
-	"tidemark/test/proc"
-	"tidemark/test/s3test"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
+	"tidemark/test/harness/s3test"
 )
 
 // TestTieredGuide runs the commands of doc/guides/tiered-storage.md against rclone.

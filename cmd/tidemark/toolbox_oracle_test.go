@@ -15,10 +15,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/test/eventually"
-	"tidemark/test/oracle"
-	"tidemark/test/pair"
-	"tidemark/test/proc"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/pair"
+	"tidemark/test/harness/proc"
 )
 
 // toolbox runs the lines of toolbox.tsv, queues.tsv and metadata_shell.tsv. The first file explains their form.

@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/test/golden"
-	"tidemark/test/oracle"
-	"tidemark/test/proc"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/proc"
 )
 
 // These tests run Kafka's tools and the copies of them against one Kafka and compare what

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/manual"
+	"tidemark/test/harness/manual"
 )
 
 func readText(t *testing.T, name string) string {

@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"tidemark/record"
-	"tidemark/test/oracle"
-	"tidemark/test/pair"
-	"tidemark/test/proc"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/pair"
+	"tidemark/test/harness/proc"
 )
 
 var changing = regexp.MustCompile(`adminclient-\d+|\b\d{4,}\b`)

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/peer"
-	"tidemark/test/eventually"
-	"tidemark/test/proc"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 )
 

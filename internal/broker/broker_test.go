@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/test/eventually"
-	"tidemark/test/scraper"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/scraper"
 )
 
 // startBroker starts a broker on a free loopback port and stops it at the end of the test.

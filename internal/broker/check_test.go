@@ -21,8 +21,8 @@ import (
 	"tidemark/internal/broker/member"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/test/eventually"
-	"tidemark/test/proc"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/test/eventually"
-	"tidemark/test/scraper"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/scraper"
 	"tidemark/vfs"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"tidemark/test/eventually"
-	"tidemark/test/ledger"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/ledger"
 )
 
 func TestConsoleOnAController(t *testing.T) {

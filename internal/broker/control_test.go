@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/config"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 func bothRoles(controllerAddress string) map[string]string {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"tidemark/test/certs"
-	"tidemark/test/s3test"
-	"tidemark/test/scraper"
+	"tidemark/test/harness/certs"
+	"tidemark/test/harness/s3test"
+	"tidemark/test/harness/scraper"
 )
 
 // Every metric and label that the dashboard or an alert rule uses is served by a broker at work.

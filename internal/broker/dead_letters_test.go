@@ -18,7 +18,7 @@ import (
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 // letterTrio has the queue on node 0, and its dead-letter topic on node 1 alone.

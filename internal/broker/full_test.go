@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/eventually"
-	"tidemark/test/ledger"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/ledger"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

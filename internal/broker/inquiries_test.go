@@ -18,9 +18,9 @@ import (
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/protocol"
-	"tidemark/test/certs"
-	"tidemark/test/eventually"
-	"tidemark/test/proc"
+	"tidemark/test/harness/certs"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"tidemark/test/ledger"
+	"tidemark/test/harness/ledger"
 )
 
 // unmountedPartition returns a log directory in which a-0, with one record, is a link to a missing target.

@@ -19,7 +19,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
-	"tidemark/test/ledger"
+	"tidemark/test/harness/ledger"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

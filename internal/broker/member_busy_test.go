@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 	"tidemark/vfs"
 )
 

@@ -18,7 +18,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 	"tidemark/vfs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/test/ledger"
+	"tidemark/test/harness/ledger"
 	"tidemark/vfs"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"tidemark/test/eventually"
-	"tidemark/test/scraper"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/scraper"
 )
 
 // samples maps series, without the prefix "tidemark_", to their values.

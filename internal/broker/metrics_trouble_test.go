@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/kafka"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

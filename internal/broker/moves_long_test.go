@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/kafka"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 // keepMoving sends partition a-0 back and forth, and scrapes the metrics in between.

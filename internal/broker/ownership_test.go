@@ -18,8 +18,8 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
-	"tidemark/test/eventually"
 	"tidemark/test/golden"
+	"tidemark/test/harness/eventually"
 	"tidemark/vfs"
 )
 

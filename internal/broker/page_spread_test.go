@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 func TestSearchCoversTheReplicasOfOtherBrokers(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/config"
-	"tidemark/test/ledger"
+	"tidemark/test/harness/ledger"
 )
 
 // wantPage asks the admin port for a path with one header, given as "Name: value".

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

@@ -24,7 +24,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 )
 

@@ -16,9 +16,9 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/connect"
-	"tidemark/test/s3test"
-	"tidemark/test/tiertest"
-	tierask "tidemark/test/tiertest/ask"
+	"tidemark/test/harness/s3test"
+	"tidemark/test/harness/tiertest"
+	tierask "tidemark/test/harness/tiertest/ask"
 	"tidemark/vfs"
 )
 

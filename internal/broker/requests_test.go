@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/eventually"
-	"tidemark/test/scraper"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/scraper"
 )
 
 // sum is the sum of a histogram of an API, in seconds.

@@ -5,7 +5,7 @@ package broker
 import (
 	"testing"
 
-	"tidemark/test/ledger"
+	"tidemark/test/harness/ledger"
 	"tidemark/vfs"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/scraper"
+	"tidemark/test/harness/scraper"
 )
 
 // Logs, responses and metrics never show a secret from the static or dynamic configs.

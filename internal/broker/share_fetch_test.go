@@ -18,7 +18,7 @@ import (
 	"tidemark/internal/coordinators/share/sharefetch"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 // queue is a broker whose share group "g" begins at offset 0 of the topic "a".

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

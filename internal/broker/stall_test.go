@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

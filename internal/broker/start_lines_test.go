@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/eventually"
-	"tidemark/test/proc"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 )
 

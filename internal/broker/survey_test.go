@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/observe/survey"
 	"tidemark/internal/security/auth"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 func (b *Broker) survey(t *testing.T) *survey.Cluster {

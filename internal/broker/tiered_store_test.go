@@ -8,7 +8,7 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/broker/dryrun"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
 

@@ -21,9 +21,9 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/record"
-	"tidemark/test/eventually"
-	"tidemark/test/s3test"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/s3test"
+	"tidemark/test/harness/tiertest"
 )
 
 // watchedTiers is a broker whose topic "a" has a record for each of the last hours, in a segment of its own. Only the

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/certs"
-	"tidemark/test/scraper"
+	"tidemark/test/harness/certs"
+	"tidemark/test/harness/scraper"
 )
 
 func replaceFile(t *testing.T, path string, data []byte) {

@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

@@ -20,7 +20,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 	"tidemark/vfs"
 )
 

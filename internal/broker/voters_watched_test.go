@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 func (n *voterNode) awaitAnswer(path, want string) {

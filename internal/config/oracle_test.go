@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/oracle"
+	"tidemark/test/harness/oracle"
 )
 
 // The tests of this file ask a real Kafka that runs under the settings of a scenario. With -record they write its

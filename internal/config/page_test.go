@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/manual"
+	"tidemark/test/harness/manual"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the tables of doc/reference/configuration.md")

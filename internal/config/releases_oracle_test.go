@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka/metadata"
-	"tidemark/test/oracle"
-	"tidemark/test/versions"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/versions"
 )
 
 func releaseOf(version string) metadata.Release {

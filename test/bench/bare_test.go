@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 // The bare server does only what no broker can leave out: for a produce request it receives the bytes, computes the

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"testing"
 
-	"tidemark/test/oracle"
-	"tidemark/test/proc"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/proc"
 )
 
 // contender is a broker that is measured.

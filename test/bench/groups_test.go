@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 // BenchmarkRebalance is the time from the moment that all members of a classic group begin to join again until the

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/storage/layout"
-	"tidemark/test/proc"
-	"tidemark/test/scraper"
+	"tidemark/test/harness/proc"
+	"tidemark/test/harness/scraper"
 )
 
 var lengthFlag = flag.Duration("length", time.Hour, "how long make bench-hour runs")

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 var kfakeFlag = flag.Int("kfake", 0, "run kfake on this `port` instead of the tests; used by the benchmark itself")

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tidemark/record"
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 // rig is one contender, running.

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tidemark/test/oracle"
-	"tidemark/test/proc"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/proc"
 )
 
 // machine describes where the figures were measured.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"tidemark/test/oracle"
+	"tidemark/test/harness/oracle"
 )
 
 // curveLabels name the figures of growth curves on the page; "operation" at the end stands for the curve's unit.

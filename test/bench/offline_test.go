@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"tidemark"
-	"tidemark/test/oracle"
-	"tidemark/test/proc"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/proc"
 )
 
 // The offline tools are measured over logs of the size that -mib gives:

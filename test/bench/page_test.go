@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/manual"
+	"tidemark/test/harness/manual"
 )
 
 const latencyHead = "| records/s | broker | p50, ms | p99, ms | p99.9, ms | CPU per record, µs | received/s |\n" +

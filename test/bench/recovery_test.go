@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"tidemark/record"
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 var (

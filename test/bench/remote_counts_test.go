@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/test/oracle"
-	"tidemark/test/proc"
-	"tidemark/test/scraper"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/proc"
+	"tidemark/test/harness/scraper"
 )
 
 // download is what a broker has asked of the store.

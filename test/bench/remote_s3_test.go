@@ -15,8 +15,8 @@ import (
 	stores "tidemark/internal/storage/tier/connect"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/record"
-	"tidemark/test/s3test"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/s3test"
+	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
 

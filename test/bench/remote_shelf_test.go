@@ -19,9 +19,9 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
-	"tidemark/test/oracle"
-	"tidemark/test/proc"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/proc"
+	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
 

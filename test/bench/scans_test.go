@@ -16,7 +16,7 @@ import (
 
 	"tidemark"
 	"tidemark/internal/human"
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 // scan is a row of the table of scans.

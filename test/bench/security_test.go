@@ -13,9 +13,9 @@ import (
 
 	"tidemark/internal/config"
 	"tidemark/record"
-	"tidemark/test/certs"
-	"tidemark/test/oracle"
-	"tidemark/test/proc"
+	"tidemark/test/harness/certs"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/proc"
 )
 
 // ACLs cost less than the machine's speed drifts in a second, and less than two processes of one binary can differ.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"tidemark/record"
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 // broker is a running broker with one topic, driven through Kafka's tools.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 // ending is a way in which the program "owner" of testdata starts a broker, and how that program then ends.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 type broker struct{ address, admin string }

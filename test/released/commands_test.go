@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"tidemark/test/golden"
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 var listedFlag = regexp.MustCompile(`(?m)^ {0,6}(?:(-[a-zA-Z]), )?(--[a-z][a-z0-9.-]*[a-z0-9])`)

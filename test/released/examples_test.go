@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 // noSymbols makes linking faster.

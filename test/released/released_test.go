@@ -2,7 +2,7 @@
 //
 // Each folder in testdata belongs to one release. It holds the release's example programs, unchanged, and lists of the
 // names that the release offered. The current tree may add names, but it must keep every listed one. The archives hold
-// log directories that the release wrote; test/cluster starts on them.
+// log directories that the release wrote; test/interop/cluster starts on them.
 //
 // To add a release, copy those of its examples that differ from earlier ones to testdata/NAME/examples, and record the
 // lists from its source and its binary:
@@ -19,7 +19,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 var (

@@ -16,14 +16,14 @@ import (
 	"tidemark/internal/kafka"
 )
 
-// TestPublicClusters translates the compose files that test/image runs as clusters.
+// TestPublicClusters translates the compose files that test/dist/image runs as clusters.
 func TestPublicClusters(t *testing.T) {
 	var projects []struct {
 		Repository string
 		Env        []string
 		Services   []struct{ Names, Env []string }
 	}
-	data, err := os.ReadFile("../../../test/image/testdata/clusters.json")
+	data, err := os.ReadFile("../../../test/dist/image/testdata/clusters.json")
 	if err == nil {
 		err = json.Unmarshal(data, &projects)
 	}

@@ -9,7 +9,7 @@ import (
 	"unicode/utf16"
 
 	"tidemark/test/golden"
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 )
 
 func TestAdoptFromZooKeeperMode(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/offline/inspect"
 	"tidemark/test/golden"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/tiertest"
 )
 
 // TestGroupsAgreeWithKafka covers both protocols, a deleted offset, and a committed and an aborted transaction.

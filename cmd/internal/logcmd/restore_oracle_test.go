@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tidemark/internal/config"
-	"tidemark/test/oracle"
+	"tidemark/test/harness/oracle"
 )
 
 // Kafka starts with the settings that the restore has written. Only its ports and the path of the plug-in differ.

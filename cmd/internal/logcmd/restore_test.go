@@ -18,10 +18,10 @@ import (
 	"tidemark/internal/offline/rescue"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/catalog"
-	"tidemark/test/eventually"
-	"tidemark/test/proc"
-	"tidemark/test/tiertest"
-	"tidemark/test/tiertest/ask"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
+	"tidemark/test/harness/tiertest"
+	"tidemark/test/harness/tiertest/ask"
 	"tidemark/tidemarktest"
 )
 

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"tidemark/test/s3test"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/s3test"
+	"tidemark/test/harness/tiertest"
 )
 
 func TestBucketOfKafkaOnRclone(t *testing.T) {

@@ -18,10 +18,10 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/connect"
-	"tidemark/test/eventually"
-	"tidemark/test/s3test"
-	"tidemark/test/tiertest"
-	"tidemark/test/tiertest/ask"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/s3test"
+	"tidemark/test/harness/tiertest"
+	"tidemark/test/harness/tiertest/ask"
 	"tidemark/vfs"
 )
 

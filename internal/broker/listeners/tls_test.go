@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/security/secretfile"
-	"tidemark/test/certs"
+	"tidemark/test/harness/certs"
 )
 
 func replaceFile(t *testing.T, path string, data []byte) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/certs"
+	"tidemark/test/harness/certs"
 )
 
 // publicSocket pretends that other machines can reach it.

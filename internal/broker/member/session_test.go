@@ -17,7 +17,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/logdir"
-	"tidemark/test/proc"
+	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 )
 

@@ -15,7 +15,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/test/oracle"
+	"tidemark/test/harness/oracle"
 )
 
 // codes are the wire codes of the reasons that the test meets.

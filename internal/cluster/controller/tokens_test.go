@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
-// test/security/tokens compares the ordinary cases with Kafka.
+// test/compat/tokens compares the ordinary cases with Kafka.
 func TestTokenLimits(t *testing.T) {
 	node, err := config.NewNode(map[string]string{"node.id": "1", "process.roles": "broker,controller",
 		"listeners": "PLAINTEXT://localhost:1,C://localhost:2", "controller.listener.names": "C",

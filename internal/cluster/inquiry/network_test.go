@@ -16,7 +16,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
-	"tidemark/test/scripted"
+	"tidemark/test/harness/scripted"
 )
 
 const ping Kind[int, int] = "ping"

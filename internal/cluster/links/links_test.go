@@ -17,8 +17,8 @@ import (
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
-	"tidemark/test/eventually"
-	"tidemark/test/scripted"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/scripted"
 )
 
 const self, other = 1, 2

@@ -22,7 +22,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
-	"tidemark/test/scripted"
+	"tidemark/test/harness/scripted"
 )
 
 // link is a Conn to a scripted node that records its requests.

@@ -23,9 +23,9 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
-	"tidemark/test/eventually"
-	"tidemark/test/oracle"
-	"tidemark/test/proc"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 )
 

@@ -21,7 +21,7 @@ import (
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/layout"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

@@ -23,8 +23,8 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
-	"tidemark/test/eventually"
-	"tidemark/test/oracle"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/oracle"
 	"tidemark/vfs"
 )
 

@@ -20,8 +20,8 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
-	"tidemark/test/eventually"
-	"tidemark/test/scripted"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/scripted"
 	"tidemark/vfs"
 )
 

@@ -16,7 +16,7 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/record"
-	"tidemark/test/faketier"
+	"tidemark/test/harness/faketier"
 )
 
 // StateAfter makes world a Tier.

@@ -15,7 +15,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 )
 
 // simulation drives a world at random. Messages are lost, doubled and late, images lag, and brokers crash. In some

@@ -21,7 +21,7 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/logdir"
 	"tidemark/record"
-	"tidemark/test/faketier"
+	"tidemark/test/harness/faketier"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/state"
-	"tidemark/test/s3test"
+	"tidemark/test/harness/s3test"
 )
 
 var puts = []bucket.Op{bucket.OpPut}

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"tidemark/test/s3test"
+	"tidemark/test/harness/s3test"
 	"tidemark/vfs"
 )
 

@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier/bucket"
-	"tidemark/test/s3test"
+	"tidemark/test/harness/s3test"
 )
 
 // withCopies runs a test on a partition that has the offsets 0 to 39 in four remote segments, and 40 to 44 locally.

@@ -17,7 +17,7 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/record"
-	"tidemark/test/s3test"
+	"tidemark/test/harness/s3test"
 )
 
 // journal is a node's copy of the world's records. It lags until the node reads.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"tidemark/record"
-	"tidemark/test/s3test"
-	"tidemark/test/trial"
+	"tidemark/test/harness/s3test"
+	"tidemark/test/harness/trial"
 )
 
 // simulation has three nodes with clean elections, in which nothing may be lost before it has expired.

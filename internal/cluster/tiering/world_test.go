@@ -20,7 +20,7 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/internal/storage/tier/state"
-	"tidemark/test/s3test"
+	"tidemark/test/harness/s3test"
 	"tidemark/vfs"
 )
 

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 )
 
 // plantedBug replaces one piece of the source. In the replacement, PLANTED is true while this bug is the one that runs.

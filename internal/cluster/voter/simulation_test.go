@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"tidemark/internal/cluster/metalog"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 )
 
 var tracing = flag.Bool("events", false, "print every event of the simulation")

@@ -16,7 +16,7 @@ import (
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 )
 
 // prunedLog is a memLog whose start can move.

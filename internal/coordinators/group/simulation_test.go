@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"tidemark/internal/coordinators/group/stored"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 )
 
 // The simulation runs consumers against a machine while the network loses, duplicates and reorders messages, the log is

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"tidemark/internal/coordinators/share/sharestate"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 )
 
 // cell is the model's state of one offset.

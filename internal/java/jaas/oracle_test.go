@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/oracle"
+	"tidemark/test/harness/oracle"
 )
 
 func randomTexts(n int) (all []string) {

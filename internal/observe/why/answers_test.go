@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/observe/why"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 func TestCommonTroubles(t *testing.T) { play(t, common) }

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/broker"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 // startNode starts the world's broker as a node of a cluster.

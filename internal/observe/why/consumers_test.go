@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/storage/layout"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 func TestObstaclesInTheLog(t *testing.T) { play(t, obstacles) }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"tidemark/test/eventually"
-	"tidemark/test/oracle"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/oracle"
 )
 
 // TestCausesOnKafka plays scenarios on one Kafka, and reads its directory while it runs.

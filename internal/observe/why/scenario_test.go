@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/observe/why"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 // scenario brings about a cause, or a healthy state that is close to it.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tidemark/internal/observe/why"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 func TestRecreatedTopicAdvisesUndelete(t *testing.T) {

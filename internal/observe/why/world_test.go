@@ -25,7 +25,7 @@ import (
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 	"tidemark/tidemarktest"
 	"tidemark/vfs"
 )

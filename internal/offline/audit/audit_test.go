@@ -21,9 +21,9 @@ import (
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/internal/storage/tier/state"
-	"tidemark/test/s3test"
-	"tidemark/test/tiertest"
-	"tidemark/test/trial"
+	"tidemark/test/harness/s3test"
+	"tidemark/test/harness/tiertest"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 

@@ -13,7 +13,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
 

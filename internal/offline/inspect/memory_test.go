@@ -25,8 +25,8 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
-	"tidemark/test/offlinetest"
-	"tidemark/test/proc"
+	"tidemark/test/harness/offlinetest"
+	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 )
 
 // The local segments of a tiered topic expire by local.retention.ms.

@@ -21,8 +21,8 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/record"
-	"tidemark/test/tiertest"
-	"tidemark/test/trial"
+	"tidemark/test/harness/tiertest"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 

@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/objects"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/test/golden"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

@@ -9,7 +9,7 @@ import (
 	"tidemark/internal/offline/verify"
 	"tidemark/record"
 	"tidemark/test/golden"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
 

@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
 

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 )
 
 // The local batches do not show all epochs, and Kafka deletes remote segments with unlisted epochs.

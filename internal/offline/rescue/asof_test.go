@@ -17,7 +17,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

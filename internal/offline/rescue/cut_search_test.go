@@ -8,7 +8,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

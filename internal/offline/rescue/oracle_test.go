@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/test/oracle"
-	"tidemark/test/proc"
-	"tidemark/test/trial"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/proc"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 

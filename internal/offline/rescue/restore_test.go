@@ -6,7 +6,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier/catalog"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
 

@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 	"tidemark/vfs"
 )
 

@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 // withStore starts a broker whose remote storage is the folder /store.

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"tidemark/record"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
 

@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/test/golden"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
 

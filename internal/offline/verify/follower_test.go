@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/test/golden"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 )
 
 // Where its leader notes the offset after an abort marker, a Java follower may note that of a later transaction.

@@ -13,7 +13,7 @@ import (
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/test/golden"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
 

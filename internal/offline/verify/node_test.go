@@ -22,8 +22,8 @@ import (
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/test/eventually"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/offlinetest"
 	"tidemark/tidemarktest"
 	"tidemark/vfs"
 )

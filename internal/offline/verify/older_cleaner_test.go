@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
 

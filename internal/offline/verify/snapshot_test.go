@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/test/golden"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
 

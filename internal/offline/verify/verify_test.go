@@ -11,7 +11,7 @@ import (
 
 	"tidemark/internal/offline/verify"
 	"tidemark/test/golden"
-	"tidemark/test/offlinetest"
+	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
 

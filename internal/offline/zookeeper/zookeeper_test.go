@@ -21,7 +21,7 @@ func same[T any](t *testing.T, what string, want, got T) {
 	}
 }
 
-// The files come from TestVersionsAdopt in test/adopt, which writes them with -update.
+// The files come from TestVersionsAdopt in test/interop/adopt, which writes them with -update.
 func TestNodesOfRealBrokers(t *testing.T) {
 	for version, broker := range map[string]string{"2.8.2": "1001", "3.9.2": "0"} {
 		var nodes Nodes

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/oracle"
+	"tidemark/test/harness/oracle"
 )
 
 var rewrite = flag.Bool("rewrite", false, "record Kafka's decisions in testdata")

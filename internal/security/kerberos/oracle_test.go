@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/oracle"
+	"tidemark/test/harness/oracle"
 )
 
 func TestRulesAgainstKafka(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/test/certs"
+	"tidemark/test/harness/certs"
 )
 
 func TestLimitedIssuerCannotNameAForbiddenHost(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"tidemark/test/certs"
-	"tidemark/test/oracle"
+	"tidemark/test/harness/certs"
+	"tidemark/test/harness/oracle"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write Java's verdicts to "+verdictFile)

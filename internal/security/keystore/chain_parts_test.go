@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"tidemark/test/certs"
+	"tidemark/test/harness/certs"
 )
 
 // change alters a certificate before it is signed.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/test/certs"
+	"tidemark/test/harness/certs"
 )
 
 // chainCase holds the chain that a peer sends, and the trust store of the other side.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/test/certs"
+	"tidemark/test/harness/certs"
 )
 
 // verdictFile has Java's verdict on each chain: C if a listener accepts it with TLS 1.3, and S if a client accepts it

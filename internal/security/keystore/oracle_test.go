@@ -17,7 +17,7 @@ import (
 
 	"tidemark/internal/config/provider"
 	"tidemark/internal/java/properties"
-	"tidemark/test/oracle"
+	"tidemark/test/harness/oracle"
 )
 
 // question is one line for testdata/Judge.java, with Tidemark's answer.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/test/certs"
+	"tidemark/test/harness/certs"
 )
 
 func TestListenerSettings(t *testing.T) {

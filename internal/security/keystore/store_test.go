@@ -13,7 +13,7 @@ import (
 
 	"software.sslmate.com/src/go-pkcs12"
 
-	"tidemark/test/certs"
+	"tidemark/test/harness/certs"
 )
 
 func must[T any](value T, err error) T {

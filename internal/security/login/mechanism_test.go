@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/java/textfile"
 	"tidemark/internal/security/kerberos"
 	"tidemark/internal/security/oauth"
-	"tidemark/test/certs"
+	"tidemark/test/harness/certs"
 )
 
 // machine is the real one, without its Kerberos configuration.
@@ -19,7 +19,7 @@ var machine = Environment{Properties: map[string]string{"java.security.krb5.conf
 	ReadText: textfile.Read, ReadBytes: textfile.ReadBytes, ReadDir: os.ReadDir, Stat: os.Stat, Now: time.Now,
 	RandomText: rand.Text}
 
-// test/security/tokens compares the logins with those of Kafka's tools.
+// test/compat/tokens compares the logins with those of Kafka's tools.
 func TestLoginMistakesAreNamed(t *testing.T) {
 	junk := certs.File(t, []byte(`{"access_token": "top.secret.x"}`))
 	const krb5 = "sasl.jaas.config=" + kerberos.LoginModule + " required serviceName=kafka "

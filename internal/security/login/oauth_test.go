@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"tidemark/test/issuer"
+	"tidemark/test/harness/issuer"
 )
 
 func TestTokensAreRenewed(t *testing.T) {

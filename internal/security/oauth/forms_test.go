@@ -16,7 +16,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"tidemark/test/issuer"
+	"tidemark/test/harness/issuer"
 )
 
 // form is a key set and a token in an unusual form, with Kafka's verdict. TestKafkaJudgesForms checks that verdict.

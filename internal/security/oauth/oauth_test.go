@@ -15,10 +15,10 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"tidemark/test/issuer"
+	"tidemark/test/harness/issuer"
 )
 
-// test/security/tokens compares the checks of messages and claims with Kafka.
+// test/compat/tokens compares the checks of messages and claims with Kafka.
 
 func must[T any](value T, err error) T {
 	if err != nil {

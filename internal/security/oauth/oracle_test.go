@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/oracle"
+	"tidemark/test/harness/oracle"
 )
 
 func TestKafkaJudgesForms(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/kafka/protocol"
 )
 
-// test/security/sasl compares the frames with Kafka's. The tests here cover what depends on the time.
+// test/compat/sasl compares the frames with Kafka's. The tests here cover what depends on the time.
 
 func allVersions() *protocol.Table {
 	var all []protocol.Range

@@ -19,7 +19,7 @@ import (
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 )
 
 // pendingFetch is a fetch whose wait ends only when the test says so.

@@ -15,7 +15,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/record"
-	"tidemark/test/faketier"
+	"tidemark/test/harness/faketier"
 )
 
 // longPoll asks for partitions of "remote", and waits much longer than a remote read may.

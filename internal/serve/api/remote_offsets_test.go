@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/replica"
-	"tidemark/test/faketier"
+	"tidemark/test/harness/faketier"
 )
 
 func offsetsRequest(timestamp int64, partitions int32) *kmsg.ListOffsetsRequest {

@@ -19,7 +19,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/record"
-	"tidemark/test/faketier"
+	"tidemark/test/harness/faketier"
 )
 
 // newGroups is a store in which no group has begun.

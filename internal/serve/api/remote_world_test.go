@@ -18,7 +18,7 @@ import (
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
-	"tidemark/test/faketier"
+	"tidemark/test/harness/faketier"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 // deliveries is a world with one record in the topic "a", and a store whose writes end when the test says so.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka/protocol"
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 // steppedClock stands still between steps, so that no client falls behind on a busy machine.

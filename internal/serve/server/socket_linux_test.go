@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/test/eventually"
+	"tidemark/test/harness/eventually"
 )
 
 // After large frames have raised SO_RCVLOWAT, a small frame must still wake the reader, wherever the sender pauses.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka/protocol"
-	"tidemark/test/certs"
+	"tidemark/test/harness/certs"
 )
 
 // withTLS returns the handshake for a listener, and a function that connects to the newest listener with TLS.

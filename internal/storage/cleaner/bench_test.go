@@ -13,8 +13,8 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
-	"tidemark/test/proc"
-	"tidemark/test/trial"
+	"tidemark/test/harness/proc"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs/faultfs"
 )
 

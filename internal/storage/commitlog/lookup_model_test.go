@@ -15,7 +15,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs/faultfs"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 )
 
 const (

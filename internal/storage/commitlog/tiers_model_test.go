@@ -13,7 +13,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 )
 
 // asked is what a Reader and Tiers have in common.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/filecache"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"tidemark/cmd/internal/cli/clitest"
 	"tidemark/internal/kafka"
-	"tidemark/test/scripted"
+	"tidemark/test/harness/scripted"
 )
 
 const someDirectory = "AAAAAAAAAAAAAAAAAAABAA"

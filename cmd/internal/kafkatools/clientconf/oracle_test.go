@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/oracle"
+	"tidemark/test/harness/oracle"
 )
 
 // The key tables must have all of Kafka's keys, with its defaults and its errors.

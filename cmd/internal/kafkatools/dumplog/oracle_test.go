@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tidemark/cmd/internal/cli/clitest"
-	"tidemark/test/oracle"
+	"tidemark/test/harness/oracle"
 )
 
 func TestRemoteMetadataLooksAsInKafka(t *testing.T) {

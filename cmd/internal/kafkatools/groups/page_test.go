@@ -16,8 +16,8 @@ import (
 
 	"tidemark/cmd/internal/cli/clitest"
 	"tidemark/internal/broker"
-	"tidemark/test/eventually"
-	"tidemark/test/proc"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 )
 

@@ -16,12 +16,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/storage/tier/bucket"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
 
-// The promises that all stores share are tested in test/s3test.
+// The promises that all stores share are tested in test/harness/s3test.
 
 func must(t *testing.T, err error) {
 	t.Helper()

@@ -13,8 +13,8 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/record"
-	"tidemark/test/s3test"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/s3test"
+	"tidemark/test/harness/tiertest"
 )
 
 func TestRequestsDoNotGrowWithTheLog(t *testing.T) {

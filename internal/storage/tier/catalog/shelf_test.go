@@ -18,7 +18,7 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/tiertest"
 )
 
 var orders = tier.PartitionID{Topic: "orders", TopicID: kafka.UUID{0xfb, 0xef, 0xbe, 15: 1}}

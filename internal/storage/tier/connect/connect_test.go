@@ -8,7 +8,7 @@ import (
 
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
-	"tidemark/test/s3test"
+	"tidemark/test/harness/s3test"
 	"tidemark/vfs"
 )
 

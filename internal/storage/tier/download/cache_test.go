@@ -17,7 +17,7 @@ import (
 
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/tier/bucket"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 )
 
 func TestFileIsAReaderAt(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/record"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/tiertest"
 )
 
 func download(t *testing.T, store *objects.Store, seg tier.Segment) *sample {

@@ -13,7 +13,7 @@ import (
 
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/objects"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
 

@@ -19,7 +19,7 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/tiertest"
 )
 
 func frame(t *testing.T, content []byte) []byte {

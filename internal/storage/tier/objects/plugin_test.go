@@ -17,8 +17,8 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
-	"tidemark/test/oracle"
-	"tidemark/test/tiertest"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
 

@@ -24,8 +24,8 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/record"
-	"tidemark/test/tiertest"
-	"tidemark/test/trial"
+	"tidemark/test/harness/tiertest"
+	"tidemark/test/harness/trial"
 )
 
 func TestOneStoreReadsWhatAnySettingsWrote(t *testing.T) {

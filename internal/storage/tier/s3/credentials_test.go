@@ -14,7 +14,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"tidemark/internal/storage/tier"
-	"tidemark/test/s3test"
+	"tidemark/test/harness/s3test"
 )
 
 // setEnvironment replaces the AWS_ variables and the home folder, which it returns. No role is set up.

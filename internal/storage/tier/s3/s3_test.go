@@ -19,11 +19,11 @@ import (
 
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
-	"tidemark/test/eventually"
-	"tidemark/test/s3test"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/s3test"
 )
 
-// The promises that all stores share are tested in test/s3test.
+// The promises that all stores share are tested in test/harness/s3test.
 
 func must(t *testing.T, err error) {
 	t.Helper()

@@ -13,8 +13,8 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/record"
-	"tidemark/test/tiertest"
-	"tidemark/test/tiertest/ask"
+	"tidemark/test/harness/tiertest"
+	"tidemark/test/harness/tiertest/ask"
 )
 
 const goldenPartitions = 3

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/tier"
-	"tidemark/test/trial"
+	"tidemark/test/harness/trial"
 )
 
 // replica is a log in which a record is only its leader epoch. It remembers them all, also those that it has deleted.

@@ -1,0 +1,326 @@
+//go:build oracle
+
+package differential
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/record"
+	"tidemark/test/harness/trial"
+)
+
+// TestShareDelivery compares ShareFetch and ShareAcknowledge, and the records that they leave in __share_group_state.
+// Then it kills both servers, and the groups go on with each server in the other's directory.
+func TestShareDelivery(t *testing.T) {
+	w := newWorld(t, "transaction.partition.verification.enable", "false", "log.cleaner.backoff.ms", "100",
+		"group.share.min.record.lock.duration.ms", "1000", "group.share.record.lock.duration.ms", "3600000",
+		"group.share.max.record.lock.duration.ms", "3600000", "share.coordinator.state.topic.num.partitions", "2",
+		"share.coordinator.cold.partition.snapshot.interval.ms", "3600000")
+	w.run(t, "sessions", w.testShareSessions)
+	w.run(t, "bad acknowledgements", w.testBadAcks)
+	w.run(t, "first offset", w.testFirstShareOffset)
+	w.run(t, "locks", w.testRecordLocks)
+	w.run(t, "compaction", w.testCompactedQueue)
+	w.run(t, "fenced state", w.testFencedQueue)
+	var histories []*deliveryHistory
+	for seed := range trial.Seeds(t, 9) {
+		histories = append(histories, runDeliveryHistory(t, w, seed))
+	}
+	for _, s := range w.sides {
+		s.Process.Kill(t)
+	}
+	kafka, tidemark := w.sides[0], w.sides[1]
+	kafka.Server, tidemark.Server = kafka.Restart(t, tidemark.Dir), tidemark.Restart(t, kafka.Dir)
+	kafka.ids, tidemark.ids, kafka.conn, tidemark.conn = tidemark.ids, kafka.ids, nil, nil
+	continueDeliveryHistories(t, histories)
+	checkQueueVariety(t, histories)
+}
+
+// queue is a topic and a share group of the same name on both sides.
+type queue struct {
+	*world
+	t       *testing.T
+	name    string
+	epochs  map[string]int32 // of the next request of each member
+	lines   []string         // what has happened
+	differs bool
+}
+
+// newQueue sets the group's configs, given as keys and values, and creates the topic. Kafka applies the metadata in
+// order, so it has the configs when it leads the topic.
+func (w *world) newQueue(t *testing.T, name string, partitions int32, group []string, topic ...string) *queue {
+	t.Helper()
+	q := &queue{world: w, t: t, name: name, epochs: map[string]int32{}}
+	c := alterCase{kind: kmsg.ConfigResourceTypeGroupConfig, name: name}
+	for pair := range slices.Chunk(group, 2) {
+		c.ops = append(c.ops, configOp{key: pair[0], value: pair[1]})
+	}
+	answer := w.same(t, "group configs", c.incremental(1)).(*kmsg.IncrementalAlterConfigsResponse)
+	if answer.Resources[0].ErrorCode != 0 {
+		t.Fatalf("group configs: %+v", answer)
+	}
+	w.create(t, name, partitions, append(topic, "retention.ms", "-1")...)
+	return q
+}
+
+// initialize does for a partition what the group coordinator does when a member subscribes.
+func (q *queue) initialize(partition, stateEpoch int32, start int64) {
+	for _, s := range q.sides {
+		s.waitFor(q.t, "share state initialized", func() bool {
+			s.ask(q.t, &kmsg.FindCoordinatorRequest{Version: 6, CoordinatorType: 2,
+				CoordinatorKeys: []string{sharestate.Key{Group: q.name, TopicID: s.topicID(q.name)}.String()}})
+			answer, ok := s.ask(q.t, &kmsg.InitializeShareGroupStateRequest{GroupID: q.name,
+				Topics: []kmsg.InitializeShareGroupStateRequestTopic{{TopicID: s.topicID(q.name),
+					Partitions: []kmsg.InitializeShareGroupStateRequestTopicPartition{
+						{Partition: partition, StateEpoch: stateEpoch, StartOffset: start}}}},
+			}).(*kmsg.InitializeShareGroupStateResponse)
+			return ok && answer.Topics[0].Partitions[0].ErrorCode == 0
+		})
+	}
+}
+
+func (q *queue) append(partition int32, b batch) {
+	q.t.Helper()
+	for _, s := range q.sides {
+		req := produce(11, q.name, partition, -1, b.encode())(s).(*kmsg.ProduceRequest)
+		if b.attributes != 0 {
+			req.TransactionID = &q.name
+		}
+		if code := produceCode(s.ask(q.t, req)); code != 0 {
+			q.t.Fatalf("%s: produce: error %d", s.Name, code)
+		}
+	}
+}
+
+// shareAsk is a ShareFetch or, with onlyAcks, a ShareAcknowledge.
+type shareAsk struct {
+	member     string
+	partitions []int32 // of the queue's topic; the first one gets the acks
+	acks       []share.Ack
+	onlyAcks   bool
+	renews     bool
+	epoch      *int32 // nil: the next one
+	edit       func(*kmsg.ShareFetchRequest)
+}
+
+// The waits of a fetch. With MinBytes 0 it waits only while no share partition can hand out records: during the
+// loading, while too many are in flight, and in Kafka for a moment after each answer.
+const shortShareWait, longShareWait = 30, 30_000
+
+func (q *queue) request(s *side, a shareAsk, waitMs int32) kmsg.Request {
+	r := &kmsg.ShareFetchRequest{Version: 2, GroupID: &q.name, MemberID: &a.member, IsRenewAck: a.renews,
+		ShareSessionEpoch: or(a.epoch, q.epochs[a.member])}
+	if len(a.acks) == 0 {
+		r.MaxWaitMillis, r.MaxBytes, r.MaxRecords, r.BatchSize = waitMs, 1<<20, 500, 500
+	}
+	for i, p := range a.partitions {
+		if i == 0 {
+			r.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: s.topicID(q.name)}}
+		}
+		r.Topics[0].Partitions = append(r.Topics[0].Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
+	}
+	for _, ack := range a.acks {
+		p := &r.Topics[0].Partitions[0]
+		p.AcknowledgementBatches = append(p.AcknowledgementBatches,
+			kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{FirstOffset: ack.First, LastOffset: ack.Last,
+				AcknowledgeTypes: ack.Verdicts})
+	}
+	if a.edit != nil {
+		a.edit(r)
+	}
+	if a.onlyAcks {
+		return acksOf(r)
+	}
+	return r
+}
+
+func acksOf(f *kmsg.ShareFetchRequest) kmsg.Request {
+	r := &kmsg.ShareAcknowledgeRequest{Version: f.Version, GroupID: f.GroupID, MemberID: f.MemberID,
+		ShareSessionEpoch: f.ShareSessionEpoch, IsRenewAck: f.IsRenewAck}
+	for _, t := range f.Topics {
+		topic := kmsg.ShareAcknowledgeRequestTopic{TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			one := kmsg.ShareAcknowledgeRequestTopicPartition{Partition: p.Partition}
+			for _, b := range p.AcknowledgementBatches {
+				one.AcknowledgementBatches = append(one.AcknowledgementBatches,
+					kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch(b))
+			}
+			topic.Partitions = append(topic.Partitions, one)
+		}
+		r.Topics = append(r.Topics, topic)
+	}
+	return r
+}
+
+// shareAnswer is an answer of either kind.
+type shareAnswer struct {
+	text     string // every field; Kafka lists the partitions in the order of a hash table
+	code     int16
+	failed   bool // the request or a partition
+	acquired []share.Range
+}
+
+func readShareAnswer(t *testing.T, answer kmsg.Response) (a shareAnswer) {
+	t.Helper()
+	var lines []string
+	switch r := answer.(type) {
+	case *kmsg.ShareFetchResponse:
+		a.code, a.text = r.ErrorCode, fmt.Sprint(or(r.ErrorMessage, "-"), " lock ", r.AcquisitionLockTimeoutMillis,
+			" nodes ", len(r.NodeEndpoints))
+		for _, topic := range r.Topics {
+			for _, p := range topic.Partitions {
+				var ranges []share.Range
+				for _, one := range p.AcquiredRecords {
+					ranges = append(ranges, share.Range{First: one.FirstOffset, Last: one.LastOffset, Count: one.DeliveryCount})
+				}
+				a.acquired, a.failed = append(a.acquired, ranges...), a.failed || p.ErrorCode|p.AcknowledgeErrorCode != 0
+				lines = append(lines, fmt.Sprintf("%d: error %d %s, acks %d %s, leader %d %d, acquired %v in %v", p.Partition,
+					p.ErrorCode, or(p.ErrorMessage, "-"), p.AcknowledgeErrorCode, or(p.AcknowledgeErrorMessage, "-"),
+					p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch, ranges, batchesIn(t, p.Records)))
+			}
+		}
+	case *kmsg.ShareAcknowledgeResponse:
+		a.code, a.text = r.ErrorCode, fmt.Sprint(or(r.ErrorMessage, "-"), " lock ", r.AcquisitionLockTimeoutMillis,
+			" nodes ", len(r.NodeEndpoints))
+		for _, topic := range r.Topics {
+			for _, p := range topic.Partitions {
+				a.failed = a.failed || p.ErrorCode != 0
+				lines = append(lines, fmt.Sprintf("%d: acks %d %s, leader %d %d", p.Partition, p.ErrorCode,
+					or(p.ErrorMessage, "-"), p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch))
+			}
+		}
+	default:
+		t.Fatal("no answer")
+	}
+	slices.Sort(lines)
+	a.text, a.failed = fmt.Sprintf("error %d %s; %s", a.code, a.text, strings.Join(lines, "; ")), a.failed || a.code != 0
+	return a
+}
+
+// batchesIn lists the offsets and sizes of the whole batches. Kafka may add the beginning of another one.
+func batchesIn(t *testing.T, data []byte) (list []string) {
+	for {
+		h, entry, rest, err := record.NextEntry(data)
+		if err != nil || len(entry) == 0 {
+			return list
+		}
+		if !record.ValidCRC(entry) {
+			t.Errorf("batch at offset %d has a wrong checksum", h.BaseOffset)
+		}
+		list, data = append(list, fmt.Sprintf("%d-%d/%d", h.BaseOffset, h.LastOffset, h.SizeBytes)), rest
+	}
+}
+
+// do sends a request to both sides and compares the answers. Tidemark goes first: if it has read the log, Kafka gets
+// all the time that it needs for that.
+func (q *queue) do(what string, a shareAsk) shareAnswer {
+	q.t.Helper()
+	for _, s := range q.sides {
+		s.dial(q.t).timeout = patience
+	}
+	wait := int32(shortShareWait)
+	if len(q.epochs) == 0 {
+		wait = longShareWait
+	}
+	ours := readShareAnswer(q.t, q.sides[1].ask(q.t, q.request(q.sides[1], a, wait)))
+	if len(ours.acquired) > 0 || strings.Contains(ours.text, "error 0 -, acks") {
+		wait = longShareWait
+	}
+	theirs := readShareAnswer(q.t, q.sides[0].ask(q.t, q.request(q.sides[0], a, wait)))
+	if epoch := or(a.epoch, q.epochs[a.member]); ours.code == 0 {
+		q.epochs[a.member] = epoch + 1
+	}
+	q.lines = append(q.lines, fmt.Sprintf("%s %s %v: %s", a.member, what, a.acks, theirs.text))
+	q.compare(what, theirs.text, ours.text)
+	return ours
+}
+
+func (q *queue) compare(what, kafka, tidemark string) {
+	q.t.Helper()
+	if kafka != tidemark {
+		q.differs = true
+		q.t.Errorf("%s, %s:\nKafka    %s\nTidemark %s\nafter\n%s", q.name, what, kafka, tidemark,
+			strings.Join(q.lines[max(0, len(q.lines)-20):], "\n"))
+	}
+}
+
+// stored lists the group's records in __share_group_state, without their times.
+func (q *queue) stored(s *side) (list []string) {
+	files, _ := filepath.Glob(filepath.Join(s.Dir, "__share_group_state-*", "*.log"))
+	var it record.Iterator
+	for _, name := range files {
+		data, err := os.ReadFile(name)
+		for err == nil && len(data) > 0 {
+			var entry []byte
+			if _, entry, data, err = record.NextEntry(data); err != nil || it.Reset(entry, record.IterOptions{}) != nil {
+				break // it is being written
+			}
+			for it.Next() {
+				r, err := sharestate.Decode(it.Record().Key, it.Record().Value)
+				if err != nil {
+					q.t.Fatal(err)
+				}
+				if r.Key.Group == q.name && r.Key.Partition == 0 {
+					list = append(list, fmt.Sprintf("update %t, snapshot %d: %+v", r.Update, r.SnapshotEpoch, r.State))
+				}
+			}
+		}
+	}
+	return list
+}
+
+// sameOnDisk compares the stored records of partition 0. Kafka answers some requests before it has written.
+func (q *queue) sameOnDisk() {
+	q.t.Helper()
+	var kafka, tidemark []string
+	for try := 0; try < 3000 && (try == 0 || len(kafka) < len(tidemark) && !q.differs); try++ {
+		if try > 0 {
+			time.Sleep(20 * time.Millisecond)
+		}
+		kafka, tidemark = q.stored(q.sides[0]), q.stored(q.sides[1])
+	}
+	kafka, tidemark = append(kafka, "no more"), append(tidemark, "no more")
+	for i := range min(len(kafka), len(tidemark)) {
+		if kafka[i] != tidemark[i] {
+			q.compare(fmt.Sprint("stored record ", i), kafka[i], tidemark[i])
+			return
+		}
+	}
+}
+
+var fromEarliest = []string{"share.auto.offset.reset", "earliest"}
+
+// The members fetch partition 0 unless a case says otherwise.
+var firstPartition = []int32{0}
+
+func verdictOn(first, last int64, verdicts ...int8) []share.Ack {
+	return []share.Ack{{First: first, Last: last, Verdicts: verdicts}}
+}
+
+func (q *queue) fetch(what, member string) shareAnswer {
+	q.t.Helper()
+	return q.do(what, shareAsk{member: member, partitions: firstPartition})
+}
+
+func (q *queue) acknowledge(what, member string, acks []share.Ack) shareAnswer {
+	q.t.Helper()
+	return q.do(what, shareAsk{member: member, partitions: firstPartition, acks: acks, onlyAcks: true})
+}
+
+// want checks that a case reaches the state that it is about.
+func (q *queue) want(a shareAnswer, acquired string) {
+	q.t.Helper()
+	if got := fmt.Sprint(a.acquired); got != acquired {
+		q.t.Errorf("%s: acquired %s, want %s; %s", q.name, got, acquired, a.text)
+	}
+}

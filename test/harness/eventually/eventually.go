@@ -1,0 +1,41 @@
+// Package eventually lets a test wait for something that another goroutine or process does.
+//
+// The condition runs on the test's goroutine, so it may end the test early, for example when a server has died.
+package eventually
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"tidemark/test/harness/proc"
+)
+
+// longestPause limits the time between two attempts.
+const longestPause = 100 * time.Millisecond
+
+// NoError repeats try until it returns nil. After [proc.Patience] it ends the test with the last error.
+func NoError(t testing.TB, try func() error) {
+	t.Helper()
+	began := time.Now()
+	for err := try(); err != nil; err = try() {
+		waited := time.Since(began)
+		if waited > proc.Patience {
+			t.Fatalf("gave up after %v: %v", proc.Patience, err)
+		}
+		// A short wait ends soon after its cause, and a long one leaves the cores to those that it waits for.
+		time.Sleep(min(time.Millisecond+waited/10, longestPause))
+	}
+}
+
+// True is [NoError] for a condition that has nothing to report but what the test waits for.
+func True(t testing.TB, what string, holds func() bool) {
+	t.Helper()
+	unmet := errors.New("still waiting for: " + what)
+	NoError(t, func() error {
+		if holds() {
+			return nil
+		}
+		return unmet
+	})
+}

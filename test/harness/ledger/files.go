@@ -1,0 +1,38 @@
+package ledger
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"tidemark/internal/offline/verify"
+	"tidemark/test/harness/proc"
+)
+
+// VerifyFiles has Tidemark check everything in log directories against everything else. A write that a kill cut short
+// is no fault: NAME.tmp lies beside what it should have replaced, and stays in folders that no start looks into.
+func VerifyFiles(t testing.TB, dirs ...string) {
+	t.Helper()
+	VerifyFilesExcept(t, nil, dirs...)
+}
+
+// VerifyFilesExcept is like [VerifyFiles], but expects some kinds of findings.
+func VerifyFilesExcept(t testing.TB, expected []verify.Kind, dirs ...string) {
+	t.Helper()
+	expected = append(slices.Clip(expected), verify.FutureTime) // the tests choose their timestamps freely
+	r := proc.Run(t, "", proc.Tidemark(t), append([]string{"log", "verify", "--json"}, dirs...)...)
+	if r.Exit > 1 {
+		t.Errorf("tidemark log verify: exit status %d\n%s", r.Exit, r.Stderr)
+	}
+	for line := range strings.Lines(r.Stdout) {
+		var f verify.Finding
+		if err := json.Unmarshal([]byte(line), &f); err != nil {
+			t.Fatalf("tidemark log verify: %v in %s", err, line)
+		}
+		cut := f.Severity == verify.Note && f.Kind == verify.Leftover && strings.HasSuffix(f.File, ".tmp")
+		if f.Type == "finding" && !cut && !slices.Contains(expected, f.Kind) {
+			t.Errorf("tidemark log verify: %s", line)
+		}
+	}
+}

@@ -1,0 +1,223 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka"
+	"tidemark/test/harness/proc"
+)
+
+var coordinatorTopics = []string{kafka.OffsetsTopic, kafka.TransactionsTopic}
+
+// UseCoordinators adds a group of each protocol that the cluster's levels allow, a client that commits offsets, and
+// transactions. The ids of the three tellers hash to the three partitions of the internal topics.
+func (w *Load) UseCoordinators(t testing.TB) {
+	t.Helper()
+	commits := kgo.AutoCommitInterval(time.Second)
+	w.startConsumer(t, "classic group", kgo.ConsumerGroup(w.topic+"-classic"), commits,
+		kgo.SessionTimeout(10*time.Second), kgo.RebalanceTimeout(10*time.Second), kgo.HeartbeatInterval(time.Second))
+	if w.cluster.Level(t, "group.version") > 0 {
+		w.startConsumer(t, "consumer group", kgo.ConsumerGroup(w.topic+"-consumer"), commits,
+			kgo.ServerSideBalancer(), kgo.Balancers(kgo.RangeBalancer()))
+	}
+	if w.cluster.options.Racks { // a follower needs its own index of the tellers' aborted transactions
+		w.startConsumer(t, "consumer in rack 3", kgo.Rack("rack-3"))
+	}
+	w.startCommitter()
+	w.startTellers(t, w.tellers(t))
+	w.Progress(t)
+}
+
+func (w *Load) tellers(t testing.TB) (all []*teller) {
+	newest, implicit := kversion.V3_9_0(), w.cluster.Level(t, "transaction.version") >= 2
+	if implicit {
+		newest = kversion.V4_1_0()
+	}
+	for i, versions := range []*kversion.Versions{kversion.V3_7_0(), newest, newest} {
+		id := fmt.Sprint(w.topic, "-teller-", i)
+		e := &teller{Load: w, id: id, old: i == 0 || !implicit, options: append(w.cluster.clientOptions(appUser),
+			kgo.TransactionalID(id), kgo.MaxVersions(versions), kgo.TransactionTimeout(15*time.Second),
+			kgo.ProduceRequestTimeout(2*time.Second), kgo.RequestTimeoutOverhead(time.Minute))}
+		all = append(all, e)
+	}
+	return all
+}
+
+func (w *Load) startTellers(t testing.TB, tellers []*teller) {
+	for _, e := range tellers {
+		w.repeat(e.id, 300*time.Millisecond, e.step, func() { e.finish(t) })
+	}
+}
+
+// startCommitter commits rising offsets and reads them back. It never abandons a request, because a commit that arrives
+// late would rightly lower the offset.
+func (w *Load) startCommitter() {
+	brokers, group := w.cluster.rotate(proc.Patience), w.topic+"-committer"
+	known := int64(-1)
+	var epoch int32 // of the coordinator that showed or took the known offset
+	step := func(conn *peer.Conn, broker int32) error {
+		before, err := coordinatorEpoch(w.ctx, conn, group)
+		if err != nil {
+			return err
+		}
+		if before < epoch { // it may not know that it was deposed, and then shows old offsets, in Kafka too
+			return fmt.Errorf("broker %d has old metadata", broker)
+		}
+		offset, err := w.fetchOffset(w.ctx, conn, group)
+		if err != nil {
+			return err
+		}
+		if offset < known {
+			w.complain("the committed offset went back from %d to %d at broker %d", known, offset, broker)
+		}
+		refused := w.commitOffset(w.ctx, conn, group, offset+1)
+		if refused == nil {
+			offset++
+		}
+		if after, err := coordinatorEpoch(w.ctx, conn, group); err == nil {
+			known, epoch = offset, after
+		}
+		return refused
+	}
+	w.repeat("committer", 200*time.Millisecond, func() error { return brokers.try(step) }, brokers.close)
+}
+
+// coordinatorEpoch returns the leader epoch of a group's partition, as one broker knows it.
+func coordinatorEpoch(ctx context.Context, conn *peer.Conn, group string) (int32, error) {
+	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(kafka.OffsetsTopic)}}}
+	resp, err := req.RequestWith(ctx, conn)
+	if err != nil {
+		return 0, err
+	}
+	partitions := resp.Topics[0].Partitions
+	for _, p := range partitions {
+		if p.Partition == coordinator.PartitionFor(group, int32(len(partitions))) {
+			return p.LeaderEpoch, nil
+		}
+	}
+	return 0, kerr.CoordinatorNotAvailable
+}
+
+func (w *Load) commitOffset(ctx context.Context, conn *peer.Conn, group string, offset int64) error {
+	resp, err := conn.RequestPinned(ctx, &kmsg.OffsetCommitRequest{Version: 8, Group: group, Generation: -1,
+		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: w.topic,
+			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}})
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+}
+
+func (w *Load) fetchOffset(ctx context.Context, conn *peer.Conn, group string) (int64, error) {
+	resp, err := conn.RequestPinned(ctx, &kmsg.OffsetFetchRequest{Version: 7, Group: group, RequireStable: true,
+		Topics: []kmsg.OffsetFetchRequestTopic{{Topic: w.topic, Partitions: []int32{0}}}})
+	if err != nil {
+		return 0, err
+	}
+	answer := resp.(*kmsg.OffsetFetchResponse)
+	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+		return 0, err
+	}
+	p := answer.Topics[0].Partitions[0]
+	return p.Offset, kerr.ErrorForCode(p.ErrorCode)
+}
+
+// teller makes transfers. Each is a transaction with a debit and a credit in two partitions, and commits its own number
+// as an offset. Every fourth is aborted.
+type teller struct {
+	*Load
+	id      string
+	old     bool // adds its partitions itself, so that leaders only verify them
+	options []kgo.Opt
+	client  *kgo.Client
+	number  int32
+}
+
+func (e *teller) step() (err error) {
+	if e.client == nil {
+		if e.client, err = kgo.NewClient(e.options...); err != nil {
+			return err
+		}
+	}
+	// The end of the load does not interrupt a transfer, which would stay open until its timeout.
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	defer context.AfterFunc(ctx, e.client.Close)()
+	e.number++
+	if err = e.transfer(ctx, fmt.Sprintf("%s/%d", e.id, e.number), e.number%4 != 0); err != nil {
+		e.close()
+	}
+	return err
+}
+
+func (e *teller) transfer(ctx context.Context, name string, commit bool) error {
+	e.locked(func() { e.transfers[name] = false })
+	if err := e.client.BeginTransaction(); err != nil {
+		return err
+	}
+	debit, credit := e.record(e.number, name+" debit"), e.record(e.number+1, name+" credit")
+	if err := e.client.ProduceSync(ctx, debit, credit).FirstErr(); err != nil {
+		return err
+	}
+	if err := e.commitNumber(ctx); err != nil {
+		return err
+	}
+	err := e.client.EndTransaction(ctx, kgo.TransactionEndTry(commit))
+	e.locked(func() {
+		if e.transfers[name] = commit; commit && err != nil {
+			delete(e.transfers, name)
+		}
+	})
+	return err
+}
+
+func (e *teller) commitNumber(ctx context.Context) error {
+	id, epoch, err := e.client.ProducerID(ctx)
+	if err != nil {
+		return err
+	}
+	if e.old {
+		add := kmsg.AddOffsetsToTxnRequest{TransactionalID: e.id, ProducerID: id, ProducerEpoch: epoch, Group: e.id}
+		if resp, err := add.RequestWith(ctx, e.client); err != nil {
+			return err
+		} else if resp.ErrorCode != 0 {
+			return kerr.ErrorForCode(resp.ErrorCode)
+		}
+	}
+	req := kmsg.TxnOffsetCommitRequest{TransactionalID: e.id, ProducerID: id, ProducerEpoch: epoch, Group: e.id,
+		Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: e.topic,
+			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(e.number), LeaderEpoch: -1}}}}}
+	resp, err := req.RequestWith(ctx, e.client)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+// finish repeats a last transfer that has failed. Its timeout could otherwise write a marker while the brokers stop,
+// which only some replicas would get.
+func (e *teller) finish(t testing.TB) {
+	defer e.close()
+	for began := time.Now(); e.client == nil && !t.Failed() && time.Since(began) < proc.Patience && e.step() != nil; {
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+func (e *teller) close() {
+	if e.client != nil {
+		e.client.Close()
+		e.client = nil
+	}
+}

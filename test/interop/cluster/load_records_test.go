@@ -1,0 +1,151 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/peer"
+	"tidemark/test/harness/ledger"
+)
+
+const plainConsumer = "consumer"
+
+// payload is the value of the record with a key.
+func payload(key string) []byte { return bytes.Repeat([]byte(key), 20) }
+
+// rotation talks to one broker until that fails, and then to the next. It reads no metadata, so every broker gets the
+// chance to accept a request that it should refuse.
+type rotation struct {
+	conns   []*peer.Conn
+	current int
+}
+
+func (c *Cluster) rotate(timeout time.Duration) *rotation {
+	r := &rotation{}
+	for _, n := range c.Brokers {
+		r.conns = append(r.conns, c.security.dialer().To(n.Addr, timeout))
+	}
+	return r
+}
+
+func (r *rotation) try(request func(conn *peer.Conn, broker int32) error) error {
+	err := request(r.conns[r.current], int32(r.current+1))
+	if err != nil {
+		r.current = (r.current + 1) % len(r.conns)
+	}
+	return err
+}
+
+func (r *rotation) close() {
+	for _, conn := range r.conns {
+		conn.Close()
+	}
+}
+
+// send produces one record at one broker. The batch names the producer and the sequence. In a
+// transaction, the key is also the transactional id.
+func (w *Load) send(conn *peer.Conn, partition int32, acks int16, b ledger.Batch, key string) (sighting, error) {
+	b.Records = []ledger.Record{{Timestamp: time.Now().UnixMilli(), Key: []byte(key), Value: payload(key)}}
+	batch, err := b.Encode()
+	if err != nil {
+		return sighting{}, err
+	}
+	req := &kmsg.ProduceRequest{Version: 9, Acks: acks, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{{
+		Topic: w.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}}}}
+	if b.Transactional {
+		req.TransactionID = &key
+	}
+	resp, err := conn.RequestPinned(w.ctx, req)
+	if err != nil {
+		return sighting{}, err
+	}
+	p := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+	// A leader that does not know yet that it was deposed lacks its successor's records, and sees a gap. If the real
+	// leader saw one, the writer would be stuck, which fails the test.
+	gap := p.ErrorCode == kerr.OutOfOrderSequenceNumber.Code
+	if err = kerr.ErrorForCode(p.ErrorCode); err != nil && !kerr.IsRetriable(err) && !gap {
+		w.complain("%s was refused: %v", key, err)
+	}
+	return sighting{partition, p.BaseOffset, key}, err
+}
+
+// startWriter starts a producer that knows which broker has acknowledged each record.
+func (w *Load) startWriter(t testing.TB, partition int32) {
+	var batch ledger.Batch
+	retry(t, "a producer id", func(ctx context.Context) error {
+		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, w.cluster)
+		if err != nil {
+			return err
+		}
+		batch.ProducerID = resp.ProducerID
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	name, brokers, retried := fmt.Sprint("writer-", partition), w.cluster.rotate(2*time.Second), false
+	write := func(conn *peer.Conn, broker int32) error {
+		at, err := w.send(conn, partition, -1, batch, fmt.Sprintf("%s/%d", name, batch.Sequence))
+		if err == nil {
+			w.locked(func() { w.acknowledged = append(w.acknowledged, acknowledgement{at, broker, retried}) })
+			batch.Sequence++
+		}
+		retried = err != nil
+		return err
+	}
+	w.repeat(name, 100*time.Millisecond, func() error { return brokers.try(write) }, brokers.close)
+}
+
+// startProducer starts an ordinary client, which must never see an error.
+func (w *Load) startProducer(t testing.TB) {
+	client := w.cluster.clientOf(t, appUser, kgo.ProduceRequestTimeout(2*time.Second))
+	context.AfterFunc(w.ctx, client.Close)
+	var sent int32
+	w.repeat("producer", 150*time.Millisecond, func() error {
+		var records []*kgo.Record
+		for range 12 {
+			sent++
+			records = append(records, w.record(sent, fmt.Sprint("producer/", sent)))
+		}
+		results := client.ProduceSync(w.ctx, records...)
+		for _, r := range results {
+			if r.Err == nil {
+				w.locked(func() { w.acknowledged = append(w.acknowledged, acknowledgement{sighting: sightingOf(r.Record)}) })
+			} else if w.ctx.Err() == nil && !errors.Is(r.Err, kgo.ErrClientClosed) {
+				w.complain("%s failed: %v", r.Record.Key, r.Err)
+			}
+		}
+		return results.FirstErr()
+	}, func() {})
+}
+
+func (w *Load) record(n int32, key string) *kgo.Record {
+	return &kgo.Record{Topic: w.topic, Partition: n % w.partitions, Key: []byte(key), Value: payload(key)}
+}
+
+func sightingOf(r *kgo.Record) sighting { return sighting{r.Partition, r.Offset, string(r.Key)} }
+
+// startConsumer reads the topic with read_committed.
+func (w *Load) startConsumer(t testing.TB, name string, options ...kgo.Opt) {
+	client := w.cluster.clientOf(t, appUser, append(options, kgo.ConsumeTopics(w.topic),
+		kgo.FetchMaxWait(500*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+	w.repeat(name, 200*time.Millisecond, func() error {
+		fetches := client.PollFetches(w.ctx)
+		fetches.EachError(func(_ string, _ int32, err error) {
+			if _, lost := errors.AsType[*kgo.ErrDataLoss](err); lost {
+				w.complain("%s: %v", name, err)
+			}
+		})
+		for r := range fetches.RecordsAll() {
+			w.locked(func() { w.consumed[name] = append(w.consumed[name], sightingOf(r)) })
+		}
+		return fetches.Err()
+	}, client.Close)
+}

@@ -1,0 +1,105 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/test/harness/proc"
+)
+
+// ownMounts is set in the environment of a test process that has a mount namespace of its own.
+const ownMounts = "TIDEMARK_TEST_OWN_MOUNTS"
+
+// TestFullDisks gives each of three combined nodes a small file system. It fills one, and then all.
+func TestFullDisks(t *testing.T) {
+	t.Parallel()
+	if os.Getenv(ownMounts) == "" {
+		repeatWithOwnMounts(t)
+		return
+	}
+	c := New(t, Options{Combined: AllGo})
+	for _, n := range c.Nodes() {
+		disk := filepath.Dir(n.Dir)
+		must(t, syscall.Mount("none", disk, "tmpfs", 0, "size=96m"))
+		t.Cleanup(func() { must(t, syscall.Unmount(disk, syscall.MNT_DETACH)) })
+	}
+	c.Format(t)
+	c.Launch(t)
+	c.Run("one", oneFullDiskScenario)
+	c.Run("all", allFullDisksScenario)
+	c.Finish(t)
+}
+
+// repeatWithOwnMounts needs root, or a kernel that gives users namespaces of their own.
+func repeatWithOwnMounts(t *testing.T) {
+	p := proc.Start(t, "test", "env", ownMounts+"=1", proc.BinaryEnv+"="+proc.Tidemark(t),
+		"unshare", "--map-root-user", "--mount", os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v",
+		"-test.timeout=20m")
+	<-p.Ended()
+	if t.Log(strings.ReplaceAll(p.Log(), "--- ", "")); p.Stop(t) != 0 { // CI would count those lines as tests
+		t.Fail()
+	}
+}
+
+// fillDisk takes every free byte of a node's file system, and returns the file that holds them.
+func (n *Node) fillDisk(t *testing.T) (filler string) {
+	f, err := os.CreateTemp(filepath.Dir(n.Dir), "filler")
+	must(t, err)
+	defer f.Close()
+	for page := make([]byte, os.Getpagesize()); err == nil; {
+		_, err = f.Write(page)
+	}
+	if !errors.Is(err, syscall.ENOSPC) {
+		t.Fatal(err)
+	}
+	return f.Name()
+}
+
+// oneFullDiskScenario fills the disk of the active controller, and writes more metadata than any reserve holds.
+func oneFullDiskScenario(t *testing.T, c *Cluster) {
+	w := c.StartLoad(t, "one-full")
+	w.ChangeMetadata()
+	c.AwaitVoters(t)
+	n := c.ActiveController(t)
+	filler := n.fillDisk(t)
+	c.growMetadataLog(t, w.topic, 4<<20)
+	w.Progress(t)
+	must(t, os.Remove(filler))
+	w.Judge(t)
+	c.needVoteOf(t, n, "after-one-full")
+}
+
+// allFullDisksScenario deletes a topic when no node has room, while producers try to take what becomes free. The
+// deletion also needs an election first, and so the voters' quorum-state.
+func allFullDisksScenario(t *testing.T, c *Cluster) {
+	const ballast = "ballast"
+	c.CreateTopic(t, ballast, map[string]string{"min.insync.replicas": "3"}, c.firstBrokers())
+	client := c.Client(t, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for range 32 {
+		must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: ballast, Value: make([]byte, 1<<19)}).FirstErr())
+	}
+	client.Close()
+	w := c.StartLoad(t, "all-full")
+	c.AwaitVoters(t)
+	for _, n := range c.Nodes() {
+		n.fillDisk(t)
+	}
+	c.ActiveController(t).Kill(t)
+	c.restore(t)
+	c.deleteTopic(t, ballast)
+	w.ChangeMetadata()
+	w.Judge(t)
+	for _, n := range c.Nodes() {
+		if files := n.segmentFiles(ballast, 0); len(files) > 0 {
+			t.Errorf("%v still has %q", n, files)
+		}
+	}
+}

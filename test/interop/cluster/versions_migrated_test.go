@@ -1,0 +1,70 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"context"
+	"maps"
+	"testing"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/test/harness/proc"
+)
+
+// migratingRelease is the last one that can migrate a cluster from ZooKeeper.
+const migratingRelease = "3.9.2"
+
+// joinMigratedCluster takes a cluster through Kafka's migration from ZooKeeper. Tidemark is refused in both of its
+// phases, and then takes the broker's place, with the leftovers of the migration in its settings.
+func joinMigratedCluster(t *testing.T) {
+	const topic, migration = "migrated", "zookeeper.metadata.migration.enable"
+	c := New(t, Options{Brokers: []Kind{Java}, Kafka: migratingRelease,
+		Settings: map[string]string{"offsets.topic.replication.factor": "1"}})
+	zooKeeper := c.Kafka.StartZooKeeper(t, t.TempDir(), nil)
+	broker, controller, newcomer := c.Broker(1), c.Controllers[0], c.AddBroker(Go)
+	c.Brokers = c.Brokers[:1]
+	broker.Settings["zookeeper.connect"], broker.Settings["broker.id"] = zooKeeper.Addr, "1"
+	inKRaftMode := maps.Clone(broker.Settings)
+
+	delete(broker.Settings, "process.roles")
+	migrating := maps.Clone(broker.Settings)
+	delete(broker.Settings, "controller.listener.names")
+	delete(broker.Settings, "controller.quorum.voters")
+	broker.Start(t)
+	c.CreateTopic(t, topic, nil, []int32{1}, []int32{1})
+	c.fillTopic(t, topic, 10, 20)
+	described, err := broker.Metadata(t.Context())
+	must(t, err)
+
+	controller.Settings["zookeeper.connect"], controller.Settings[migration] = zooKeeper.Addr, "true"
+	c.Kafka.MustTool(t, "kafka-storage", "format", "--cluster-id="+*described.ClusterID, "-c",
+		propertiesFile(t, controller.Settings))
+	controller.Start(t)
+	newcomer.refusedWith(t, "in the middle of a migration from ZooKeeper")
+
+	broker.stopCleanly(t)
+	broker.refusedWith(t, "tidemark log adopt", "Kafka 3.9")
+	onNewDisk := proc.Run(t, "", proc.Tidemark(t), "serve", "--check", "--config", propertiesFile(t, broker.Settings),
+		"--set", "log.dirs="+t.TempDir())
+	must(t, lacks(onNewDisk.Stdout+onNewDisk.Stderr, "does not join the brokers of that ZooKeeper"))
+	broker.Settings, migrating[migration], migrating["inter.broker.protocol.version"] = migrating, "true", "3.9"
+	broker.Start(t)
+	controller.awaitOutput(t, "to DUAL_WRITE")
+	newcomer.refusedWith(t, "in the middle of a migration from ZooKeeper")
+
+	broker.Settings = inKRaftMode
+	broker.Become(t, Java)
+	delete(controller.Settings, migration)
+	controller.Become(t, Java)
+	retry(t, "the end of the migration", func(context.Context) error {
+		return controller.storedImage(t).CheckMigrated()
+	})
+	broker.Become(t, Go)
+	c.checkTopic(t, topic, 10, 20)
+	c.Brokers = append(c.Brokers, newcomer)
+	newcomer.Start(t)
+	c.moveReplicas(t, topic, []int32{2, 1}, []int32{1, 2})
+	broker.handOver(t, Java)
+	c.checkTopic(t, topic, 10, 20)
+	c.wantLevels(t, map[string]int16{metadata.MetadataVersionFeature: 21})
+}

@@ -1,0 +1,287 @@
+//go:build oracle
+
+// Package handback damages logs between two starts of Tidemark, and gives the directory to Kafka: what was acknowledged
+// before and after must be there.
+package handback
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"tidemark/record"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/proc"
+)
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	proc.RemoveTidemark()
+	os.Exit(code)
+}
+
+const baseMs = 1_700_000_000_000
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// one is a batch of one record.
+func one(t *testing.T, ts int64, value string) []byte {
+	t.Helper()
+	b := ledger.Batch{ProducerID: -1, Records: []ledger.Record{{Timestamp: ts, Key: []byte("k"), Value: []byte(value)}}}
+	data, err := b.Encode()
+	must(t, err)
+	return bytes.Clone(data)
+}
+
+// damage changes the only segment of a topic, whose six batches have the same size.
+type damage struct {
+	topic string
+	clean bool // after a clean stop, else after a kill
+	spoil func(log []byte, size int) []byte
+	bad   []int64 // offsets that are lost
+}
+
+func flip(offsets ...int) func([]byte, int) []byte {
+	return func(log []byte, size int) []byte {
+		for _, offset := range offsets {
+			log[offset*size+record.HeaderSize] ^= 1
+		}
+		return log
+	}
+}
+
+var damages = []damage{
+	{"killed-middle", false, flip(2), []int64{2}},
+	{"killed-two", false, flip(1, 4), []int64{1, 4}},
+	{"killed-end", false, flip(5), []int64{5}},
+	{"clean-end", true, flip(5), []int64{5}},
+	{"clean-two-at-the-end", true, flip(4, 5), []int64{4, 5}},
+	{"clean-length", true, func(log []byte, size int) []byte {
+		binary.BigEndian.PutUint32(log[5*size+8:], uint32(size))
+		return log
+	}, []int64{5}},
+	{"clean-torn", true, func(log []byte, size int) []byte { return log[:6*size-9] }, []int64{5}},
+	{"clean-garbage", true, func(log []byte, size int) []byte { return append(log, "garbage"...) }, nil},
+}
+
+// TestKafkaKeepsWhatFollowsDamage appends after damage and kills the broker. Every append is flushed, and the recovery
+// point has passed the damage.
+func TestKafkaKeepsWhatFollowsDamage(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	p, client := serve(t, dir)
+	for _, d := range damages {
+		client.CreateTopic(t, d.topic, 1, "flush.messages", "1", "retention.ms", "-1")
+		produce(t, client, d.topic, "first", 6)
+	}
+	waitDurable(t, dir)
+	p.Kill(t)
+	spoil(t, dir, false)
+	p, client = serve(t, dir)
+	for _, d := range damages {
+		if !d.clean {
+			checkEnd(t, client, d, 6)
+			produce(t, client, d.topic, "second", 3)
+		}
+	}
+	if exit := p.Stop(t); exit != 0 {
+		t.Errorf("exit status %d", exit)
+	}
+	spoil(t, dir, true)
+	p, client = serve(t, dir)
+	for _, d := range damages {
+		if d.clean {
+			checkEnd(t, client, d, 6)
+			produce(t, client, d.topic, "second", 3)
+		}
+	}
+	p.Kill(t)
+
+	n := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{Dir: dir})
+	client = ledger.Dial(t, n.Addr)
+	for _, d := range damages {
+		client.WaitLed(t, d.topic, 1)
+		checkEnd(t, client, d, 9)
+		for offset := range int64(9) {
+			if got := fetch(t, client, d.topic, offset); !slices.Contains(d.bad, offset) && got != offset {
+				t.Errorf("Kafka, %s: at offset %d it has %d", d.topic, offset, got)
+			}
+		}
+	}
+	n.Stop(t)
+}
+
+func serve(t *testing.T, dir string) (*proc.Process, *ledger.Client) {
+	t.Helper()
+	p, addr := proc.Serve(t, dir, 0, "--set", "tidemark.admin.listener=", "--set", "log.initial.task.delay.ms=100",
+		"--set", "log.flush.offset.checkpoint.interval.ms=100")
+	oracle.WaitReady(t, p, addr)
+	return p, ledger.Dial(t, addr)
+}
+
+// waitDurable waits until the checkpoint says that all records of all topics are durable.
+func waitDurable(t *testing.T, dir string) {
+	t.Helper()
+	eventually.NoError(t, func() error {
+		data, err := os.ReadFile(filepath.Join(dir, "recovery-point-offset-checkpoint"))
+		points := string(data)
+		if err == nil && !slices.ContainsFunc(damages, func(d damage) bool {
+			return !strings.Contains(points, "\n"+d.topic+" 0 6\n")
+		}) {
+			return nil
+		}
+		return fmt.Errorf("recovery points %q", points)
+	})
+}
+
+func produce(t *testing.T, c *ledger.Client, topic, value string, n int) {
+	t.Helper()
+	c.WaitLed(t, topic, 1)
+	for i := range n {
+		answer, err := c.Produce(topic, 0, one(t, baseMs+int64(i), value))
+		must(t, errors.Join(err, answer.Err()))
+	}
+}
+
+// spoil damages the logs of those topics whose turn it is.
+func spoil(t *testing.T, dir string, clean bool) {
+	t.Helper()
+	for _, d := range damages {
+		if d.clean != clean {
+			continue
+		}
+		name := filepath.Join(dir, d.topic+"-0", "00000000000000000000.log")
+		log, err := os.ReadFile(name)
+		must(t, err)
+		must(t, os.WriteFile(name, d.spoil(log, len(log)/6), 0o644))
+	}
+}
+
+func checkEnd(t *testing.T, c *ledger.Client, d damage, want int64) {
+	t.Helper()
+	c.WaitLed(t, d.topic, 1)
+	if end := c.EndOffset(t, d.topic, 0); end != want {
+		t.Errorf("%s: %s ends at %d, not %d", c.Addr, d.topic, end, want)
+	}
+}
+
+// fetch is the base offset of the first intact batch of an answer; −1 when there is none.
+func fetch(t *testing.T, c *ledger.Client, topic string, offset int64) int64 {
+	t.Helper()
+	data := c.FetchOne(t, topic, 0, offset, 1<<20, 0).RecordBatches
+	h, entry, _, err := record.NextEntry(data)
+	if err != nil || !record.ValidCRC(entry) {
+		return -1
+	}
+	return h.BaseOffset
+}
+
+// TestSplitSegments gives both brokers the same logs with offsets far apart, not closed in good order, and compares
+// what they leave.
+func TestSplitSegments(t *testing.T) {
+	dirs := [2]string{filepath.Join(t.TempDir(), "kafka"), filepath.Join(t.TempDir(), "tidemark")}
+	topics := map[string][]int64{
+		"dense":     {0, 1, 2},
+		"far":       {0, 1, 1<<31 - 1, 1 << 31, 3_000_000_000, 1 << 33},
+		"compacted": {57, 58, 1 << 32, 1<<32 + 1},
+		"moved":     {1 << 32, 1<<32 + 1, 1<<32 + 2, 1<<32 + 3},
+	}
+	p, client := serve(t, dirs[1])
+	for topic := range topics {
+		client.CreateTopic(t, topic, 1, "retention.ms", "-1", "index.interval.bytes", "100")
+	}
+	p.Stop(t)
+	for topic, offsets := range topics {
+		put(t, filepath.Join(dirs[1], topic+"-0"), offsets)
+	}
+	must(t, os.Remove(filepath.Join(dirs[1], ".kafka_cleanshutdown")))
+	must(t, os.WriteFile(filepath.Join(dirs[1], "recovery-point-offset-checkpoint"), []byte("0\n0\n"), 0o644))
+	must(t, os.CopyFS(dirs[0], os.DirFS(dirs[1])))
+
+	p, client = serve(t, dirs[1])
+	checkFar(t, client, topics)
+	p.Stop(t)
+	n := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{Dir: dirs[0]})
+	checkFar(t, ledger.Dial(t, n.Addr), topics)
+	n.Stop(t)
+	for topic := range topics {
+		kafka, ours := listing(t, dirs[0], topic), listing(t, dirs[1], topic)
+		if kafka != ours {
+			t.Errorf("%s:\nKafka\n%sTidemark\n%s", topic, kafka, ours)
+		}
+	}
+}
+
+// put makes one segment of a partition, of a batch at each offset. Its indexes are there: without them Kafka forgets to
+// delete what it has split when that has another name than the parts.
+func put(t *testing.T, folder string, offsets []int64) {
+	t.Helper()
+	names, err := filepath.Glob(filepath.Join(folder, "0*"))
+	must(t, err)
+	for _, name := range names {
+		must(t, os.Remove(name))
+	}
+	var log []byte
+	for i, offset := range offsets {
+		b := record.Batch(one(t, baseMs+int64(i), "v"))
+		b.SetBaseOffset(offset)
+		b.SetLeaderEpoch(0)
+		log = append(log, b...)
+	}
+	for suffix, data := range map[string][]byte{".log": log, ".index": nil, ".timeindex": nil} {
+		must(t, os.WriteFile(filepath.Join(folder, "00000000000000000000"+suffix), data, 0o644))
+	}
+}
+
+func checkFar(t *testing.T, c *ledger.Client, topics map[string][]int64) {
+	t.Helper()
+	for topic, offsets := range topics {
+		c.WaitLed(t, topic, 1)
+		if end := c.EndOffset(t, topic, 0); end != offsets[len(offsets)-1]+1 {
+			t.Errorf("%s: %s ends at %d", c.Addr, topic, end)
+		}
+		for i, offset := range offsets {
+			found, code := c.ForTime(t, topic, 0, baseMs+int64(i), 0)
+			if got := fetch(t, c, topic, offset); got != offset || found.Offset != offset || code != 0 {
+				t.Errorf("%s: %s at %d: a batch at %d, by its time %d", c.Addr, topic, offset, got, found.Offset)
+			}
+		}
+	}
+}
+
+// listing is the files of a partition's segments, the logs by their size, the others by their bytes.
+func listing(t *testing.T, dir, topic string) string {
+	t.Helper()
+	folder := filepath.Join(dir, topic+"-0")
+	entries, err := os.ReadDir(folder)
+	must(t, err)
+	var out strings.Builder
+	for _, e := range entries {
+		data, err := os.ReadFile(filepath.Join(folder, e.Name()))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		must(t, err)
+		switch filepath.Ext(e.Name()) {
+		case ".log":
+			fmt.Fprintln(&out, e.Name(), len(data))
+		case ".index", ".timeindex", ".txnindex":
+			fmt.Fprintln(&out, e.Name(), hex.EncodeToString(data))
+		}
+	}
+	return out.String()
+}

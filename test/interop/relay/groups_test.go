@@ -1,0 +1,316 @@
+//go:build oracle
+
+package relay
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/proc"
+)
+
+// The members of these groups never leave by themselves, and their sessions outlast the test.
+const (
+	sessionMs  = 1_800_000
+	groupTopic = "codecs"
+)
+
+// classicGroup is the part with a member of the classic protocol, which goes on in its generation.
+type classicGroup struct {
+	w          *world
+	name       string
+	member     string
+	generation int32
+	assignment []byte
+}
+
+func (g *classicGroup) sync(s *server, assignments ...kmsg.SyncGroupRequestGroupAssignment) {
+	g.w.t.Helper()
+	req := kmsg.NewPtrSyncGroupRequest()
+	req.Group, req.MemberID, req.Generation, req.GroupAssignment = g.name, g.member, g.generation, assignments
+	req.ProtocolType, req.Protocol = new("consumer"), new("range")
+	answer := ledger.Ask[*kmsg.SyncGroupResponse](g.w.t, s.Client, req)
+	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil || !slices.Equal(answer.MemberAssignment, g.assignment) {
+		g.w.t.Fatalf("assignment in group %s: %q (%v), want %q", g.name, answer.MemberAssignment, err, g.assignment)
+	}
+}
+
+func (g *classicGroup) check(s *server) {
+	if g.member != "" {
+		g.w.awaitCoordinator(s, g.name)
+		g.sync(s)
+	}
+}
+
+// change begins a new generation, as a leader does by joining again.
+func (g *classicGroup) change(s *server) {
+	g.w.awaitCoordinator(s, g.name)
+	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{groupTopic}, UserData: fmt.Append(nil, g.w.legs)}
+	req := kmsg.NewPtrJoinGroupRequest()
+	req.Group, req.MemberID, req.ProtocolType, req.InstanceID = g.name, g.member, "consumer", new("static")
+	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = sessionMs, sessionMs
+	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}}
+	answer := ledger.Ask[*kmsg.JoinGroupResponse](g.w.t, s.Client, req)
+	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil || answer.Generation != g.generation+1 {
+		g.w.t.Fatalf("join %s: generation %d after %d, %v", g.name, answer.Generation, g.generation, err)
+	}
+	assignment := kmsg.ConsumerMemberAssignment{UserData: subscription.UserData}
+	g.member, g.generation, g.assignment = answer.MemberID, answer.Generation, assignment.AppendTo(nil)
+	g.sync(s, kmsg.SyncGroupRequestGroupAssignment{MemberID: g.member, MemberAssignment: g.assignment})
+}
+
+// assignee is a member of a group whose coordinator assigns the partitions.
+type assignee struct {
+	id    string
+	epoch int32
+	owns  []int32
+}
+
+// heartbeat sends what a member has, and gives it the epoch and the partitions of the answer.
+type heartbeat func(w *world, s *server, group string, m *assignee) error
+
+// assignedGroup is the part with a group of two assignees. In each leg, a new one replaces the older one.
+type assignedGroup struct {
+	w       *world
+	name    string
+	beat    heartbeat
+	members []*assignee
+}
+
+// settle sends heartbeats until all members are in one epoch, and share the partitions. None may be fenced.
+func (g *assignedGroup) settle(s *server) {
+	g.w.awaitCoordinator(s, g.name)
+	eventually.NoError(g.w.t, func() error {
+		var all []int32
+		even := true
+		for _, m := range g.members {
+			if err := g.beat(g.w, s, g.name, m); err != nil {
+				g.w.t.Fatalf("heartbeat of %+v in %s: %v", m, g.name, err)
+			}
+			all, even = append(all, m.owns...), even && len(m.owns) > 0 && m.epoch == g.members[0].epoch
+		}
+		if slices.Sort(all); !even || !slices.Equal(all, []int32{0, 1, 2, 3, 4}) {
+			return fmt.Errorf("the members of %s own %v; all of them in one epoch: %v", g.name, all, even)
+		}
+		return nil
+	})
+}
+
+func (g *assignedGroup) check(s *server) {
+	if len(g.members) == 0 {
+		return
+	}
+	before := g.members[0].owns
+	if g.settle(s); !slices.Equal(g.members[0].owns, before) {
+		g.w.t.Errorf("a member of %s owns %v, and owned %v", g.name, g.members[0].owns, before)
+	}
+}
+
+func (g *assignedGroup) change(s *server) {
+	if len(g.members) == 2 {
+		g.members[0].epoch = -1
+		if err := g.beat(g.w, s, g.name, g.members[0]); err != nil {
+			g.w.t.Fatalf("leave %s: %v", g.name, err)
+		}
+		g.members = g.members[1:]
+	}
+	g.members = append(g.members, &assignee{id: fmt.Sprint("member-", g.w.legs)})
+	g.settle(s)
+}
+
+// consumerBeat subscribes with a pattern if that is the group's name.
+func consumerBeat(w *world, s *server, group string, m *assignee) error {
+	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	req.Group, req.MemberID, req.MemberEpoch, req.RebalanceTimeoutMillis = group, m.id, m.epoch, sessionMs
+	if req.SubscribedTopicNames = []string{groupTopic}; group == "pattern" {
+		req.SubscribedTopicNames, req.SubscribedTopicRegex = []string{}, new(groupTopic[:3]+".*")
+	}
+	if req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}; len(m.owns) > 0 {
+		req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: w.topics[groupTopic].id,
+			Partitions: m.owns})
+	}
+	resp, err := s.Try(req)
+	if err != nil {
+		return err
+	}
+	answer := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
+	if m.epoch = answer.MemberEpoch; answer.Assignment != nil {
+		m.owns = nil
+		for _, topic := range answer.Assignment.Topics {
+			m.owns = slices.Sorted(slices.Values(topic.Partitions))
+		}
+	}
+	return kerr.ErrorForCode(answer.ErrorCode)
+}
+
+func streamsBeat(_ *world, s *server, group string, m *assignee) error {
+	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+	req.Group, req.MemberID, req.MemberEpoch, req.ProcessID = group, m.id, m.epoch, &m.id
+	req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+	if len(m.owns) > 0 {
+		req.ActiveTasks = []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: m.owns}}
+	}
+	if req.RebalanceTimeoutMillis = sessionMs; m.epoch == 0 {
+		req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0",
+				SourceTopics: []string{groupTopic}}}}
+	}
+	resp, err := s.Try(req)
+	if err != nil {
+		return err
+	}
+	answer := resp.(*kmsg.StreamsGroupHeartbeatResponse)
+	if m.epoch = answer.MemberEpoch; answer.ActiveTasks != nil {
+		m.owns = nil
+		for _, tasks := range answer.ActiveTasks {
+			m.owns = slices.Sorted(slices.Values(tasks.Partitions))
+		}
+	}
+	return kerr.ErrorForCode(answer.ErrorCode)
+}
+
+func shareBeat(_ *world, s *server, group string, m *assignee) error {
+	req := kmsg.NewPtrShareGroupHeartbeatRequest()
+	req.GroupID, req.MemberID, req.SubscribedTopicNames = group, m.id, []string{groupTopic}
+	resp, err := s.Try(req)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode)
+}
+
+// closedGroup is the part with a type of group whose feature is off, so that nobody may join.
+type closedGroup struct {
+	w    *world
+	beat heartbeat
+}
+
+func (closedGroup) check(*server) {}
+
+func (g closedGroup) change(s *server) {
+	if s.kafka {
+		return
+	}
+	g.w.awaitCoordinator(s, "closed")
+	if err := g.beat(g.w, s, "closed", &assignee{id: "member"}); err != kerr.UnsupportedVersion {
+		g.w.t.Errorf("join a group whose feature is off: %v", err)
+	}
+}
+
+// queue is the part with a share group, which must get each record of a topic once.
+type queue struct {
+	w    *world
+	next int64
+}
+
+func (*queue) check(*server) {}
+
+func (q *queue) change(s *server) {
+	const name = "queue"
+	t := q.w.t
+	if q.w.legs == 1 {
+		q.w.create(s, &topic{name: name, partitions: 1, codecs: allCodecs, step: 1, batches: 3,
+			configs: []string{"retention.ms", "-1"}})
+		if err := (config{kmsg.ConfigResourceTypeGroupConfig, name, "share.auto.offset.reset"}).set(q.w, s,
+			"earliest"); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	q.w.awaitCoordinator(s, name)
+	client := dial(t, s.Addr, kgo.ShareGroup(name), kgo.ConsumeTopics(name), kgo.FetchMaxWait(100e6),
+		kgo.MetadataMinAge(100e6))
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), proc.Patience)
+	defer cancel()
+	for q.next < q.w.book.Partition(name, 0).End {
+		for r := range client.PollFetches(ctx).RecordsAll() {
+			if r.Offset != q.next {
+				t.Fatalf("the share group got offset %d, want %d", r.Offset, q.next)
+			}
+			r.Ack(kgo.AckAccept)
+			q.next++
+		}
+		if err := cmp.Or(client.FlushAcks(ctx), ctx.Err()); err != nil {
+			t.Fatalf("the share group is at offset %d: %v", q.next, err)
+		}
+	}
+}
+
+// pendingOffset is the part with a transaction that has committed an offset, and that the next leg commits.
+type pendingOffset struct {
+	w        *world
+	producer *kmsg.InitProducerIDResponse
+}
+
+const pendingName = "pending"
+
+// ask repeats a request until it succeeds. It uses the versions of Kafka 3.3, in which the epoch does not change.
+func (p *pendingOffset) ask(s *server, req kmsg.Request, code func(kmsg.Response) int16) {
+	p.w.t.Helper()
+	client := dial(p.w.t, s.Addr, kgo.MaxVersions(kversion.V3_3_0()))
+	eventually.NoError(p.w.t, func() error {
+		resp, err := client.Request(p.w.t.Context(), req)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(code(resp))
+	})
+}
+
+// stable returns the offset for readers of committed records.
+func (p *pendingOffset) stable(s *server) (int64, error) {
+	req := kmsg.NewPtrOffsetFetchRequest()
+	req.RequireStable = true
+	req.Groups = []kmsg.OffsetFetchRequestGroup{{Group: pendingName, MemberEpoch: -1,
+		Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: groupTopic, TopicID: p.w.topics[groupTopic].id,
+			Partitions: []int32{0}}}}}
+	found := ledger.Ask[*kmsg.OffsetFetchResponse](p.w.t, s.Client, req).Groups[0].Topics[0].Partitions[0]
+	return found.Offset, kerr.ErrorForCode(found.ErrorCode)
+}
+
+func (p *pendingOffset) check(s *server) {
+	if p.producer == nil {
+		return
+	}
+	p.w.awaitCoordinator(s, pendingName)
+	if offset, err := p.stable(s); err != kerr.UnstableOffsetCommit {
+		p.w.t.Errorf("the offset of an open transaction is %d: %v", offset, err)
+	}
+	p.ask(s, &kmsg.EndTxnRequest{TransactionalID: pendingName, ProducerID: p.producer.ProducerID,
+		ProducerEpoch: p.producer.ProducerEpoch, Commit: true},
+		func(r kmsg.Response) int16 { return r.(*kmsg.EndTxnResponse).ErrorCode })
+	eventually.NoError(p.w.t, func() error {
+		if offset, err := p.stable(s); err != nil || offset != int64(p.w.legs-1) {
+			return fmt.Errorf("the offset of the committed transaction is %d: %v", offset, err)
+		}
+		return nil
+	})
+}
+
+func (p *pendingOffset) change(s *server) {
+	p.w.awaitCoordinator(s, pendingName)
+	p.ask(s, &kmsg.InitProducerIDRequest{TransactionalID: new(pendingName), TransactionTimeoutMillis: 900_000,
+		ProducerID: -1, ProducerEpoch: -1}, func(r kmsg.Response) int16 {
+		p.producer = r.(*kmsg.InitProducerIDResponse)
+		return p.producer.ErrorCode
+	})
+	id, epoch := p.producer.ProducerID, p.producer.ProducerEpoch
+	p.ask(s, &kmsg.AddOffsetsToTxnRequest{TransactionalID: pendingName, ProducerID: id, ProducerEpoch: epoch,
+		Group: pendingName}, func(r kmsg.Response) int16 { return r.(*kmsg.AddOffsetsToTxnResponse).ErrorCode })
+	p.ask(s, &kmsg.TxnOffsetCommitRequest{TransactionalID: pendingName, ProducerID: id, ProducerEpoch: epoch,
+		Group: pendingName, Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: groupTopic,
+			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(p.w.legs), LeaderEpoch: -1}}}}},
+		func(r kmsg.Response) int16 {
+			return r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+		})
+}

@@ -1,0 +1,136 @@
+//go:build long
+
+package crash
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/test/harness/proc"
+)
+
+// limited is a broker in a process that may have few files open.
+type limited struct {
+	*proc.Process
+	addr string
+}
+
+func startLimited(t *testing.T, descriptors int, dir string) limited {
+	t.Helper()
+	addr := fmt.Sprintf("127.0.0.1:%d", proc.FreePorts(t, 1)[0])
+	p := proc.Start(t, "tidemark", "sh", "-c", fmt.Sprintf("ulimit -n %d && exec \"$@\"", descriptors), "sh",
+		proc.Tidemark(t), "serve", "--data", dir, "--listen", addr, "--set", "tidemark.admin.listener=",
+		"--set", "log.initial.task.delay.ms=100", "--set", "log.retention.check.interval.ms=100")
+	p.WaitListening(t, addr)
+	return limited{p, addr}
+}
+
+func (l limited) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(l.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchMaxBytes(1<<20), kgo.RecordDeliveryTimeout(proc.Patience))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+// crowd opens connections that do nothing, as many as the broker lets stay.
+func (l limited) crowd(t *testing.T, n int) (leave func()) {
+	t.Helper()
+	var conns []net.Conn
+	for range n {
+		c, err := net.Dial("tcp", l.addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		conns = append(conns, c)
+	}
+	return func() {
+		for _, c := range conns {
+			c.Close()
+		}
+	}
+}
+
+// writeAll writes a record to each partition of the topic and makes sure that all were taken.
+func writeAll(t *testing.T, c *kgo.Client, topic string, partitions int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), proc.Patience)
+	defer cancel()
+	records := make([]*kgo.Record, partitions)
+	for i := range records {
+		records[i] = &kgo.Record{Topic: topic, Partition: int32(i), Value: make([]byte, 2000)}
+	}
+	if err := c.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		t.Fatalf("write to every partition: %v", err)
+	}
+}
+
+// readAll reads as many records as there must be, from all partitions at once.
+func readAll(t *testing.T, l limited, topic string, want int) {
+	t.Helper()
+	c := l.client(t, kgo.ConsumeTopics(topic))
+	ctx, cancel := context.WithTimeout(t.Context(), proc.Patience)
+	defer cancel()
+	for got := 0; got < want; {
+		fetches := c.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			t.Fatalf("%d of %d records read: %v", got, want, err)
+		}
+		got += fetches.NumRecords()
+	}
+}
+
+// TestFewDescriptors serves more partitions than the process may have files open, and is met by more clients than that.
+// Each partition can be written and read at any time by those who are connected, each roll of a segment succeeds, and
+// when the idle clients have gone new ones are let in.
+func TestFewDescriptors(t *testing.T) {
+	const descriptors, partitions, idle = 160, 200, 200
+	dir := t.TempDir()
+	l := startLimited(t, descriptors, dir)
+	client := l.client(t)
+	small := "2048" // each record begins a segment
+	_, err := kadm.NewClient(client).CreateTopic(t.Context(), partitions, 1,
+		map[string]*string{"internal.segment.bytes": &small}, "many")
+	if err != nil {
+		t.Fatal(err)
+	}
+	writeAll(t, client, "many", partitions)
+	leave := l.crowd(t, idle)
+	writeAll(t, client, "many", partitions)
+	leave()
+	readAll(t, l, "many", 2*partitions)
+	if code := l.Stop(t); code != 0 {
+		t.Errorf("exit status %d", code)
+	}
+	checkCalm(t, l, "connections refused")
+
+	l = startLimited(t, descriptors, dir)
+	writeAll(t, l.client(t), "many", partitions)
+	readAll(t, l, "many", 3*partitions)
+	checkCalm(t, l, "limit=160 needed=350 partitions=200")
+}
+
+// checkCalm looks for what must not be in the log, and for what must.
+func checkCalm(t *testing.T, l limited, want ...string) {
+	t.Helper()
+	log := l.Log()
+	for _, bad := range []string{"offline", "disk failed", "level=ERROR"} {
+		if strings.Contains(log, bad) {
+			t.Errorf("%q is in the log:\n%s", bad, proc.Tail(log, 20))
+		}
+	}
+	for _, text := range want {
+		if !strings.Contains(log, text) {
+			t.Errorf("%q is not in the log:\n%s", text, proc.Tail(log, 20))
+		}
+	}
+}
