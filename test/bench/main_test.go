@@ -11,8 +11,6 @@ import (
 	"fmt"
 	"os"
 	"testing"
-
-	"tidemark/test/harness/proc"
 )
 
 func TestMain(m *testing.M) {
@@ -25,7 +23,5 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, serveKfake(*kfakeFlag))
 		os.Exit(1)
 	}
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
+	m.Run()
 }

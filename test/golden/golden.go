@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"tidemark/test/harness/repo"
 )
 
 // Env is the environment variable that names another golden directory.
@@ -60,16 +62,7 @@ func Dir() string {
 }
 
 // ownDir returns the folder of this package.
-func ownDir() string {
-	dir, err := os.Getwd() // a test runs in the folder of its package
-	for err == nil && dir != filepath.Dir(dir) {
-		if _, missing := os.Stat(filepath.Join(dir, "go.mod")); missing == nil {
-			break
-		}
-		dir = filepath.Dir(dir)
-	}
-	return filepath.Join(dir, "test", "golden")
-}
+func ownDir() string { return repo.Path("test/golden") }
 
 // Cases returns the cases whose name starts with one of the prefixes, sorted by name; all cases when none is given.
 // A prefix that selects nothing fails the test.

@@ -27,11 +27,6 @@ var (
 	source   = flag.String("source", "../..", "the source tree to read the Go API and the manual from")
 )
 
-func TestMain(m *testing.M) {
-	defer proc.RemoveTidemark()
-	m.Run()
-}
-
 // names is a set of lines for one list.
 type names map[string]bool
 

@@ -23,15 +23,8 @@ import (
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/oracle"
-	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 )
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
-}
 
 // brokerSettings make a broker compact at once and take batches of producers that it does not know.
 var brokerSettings = map[string]string{

@@ -12,7 +12,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
-	"os"
 	"testing"
 	"time"
 
@@ -22,12 +21,6 @@ import (
 	"tidemark/test/harness/pair"
 	"tidemark/test/harness/proc"
 )
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
-}
 
 // TestDifferential runs every comparison against one pair of servers, in this order.
 func TestDifferential(t *testing.T) {

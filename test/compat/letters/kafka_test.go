@@ -4,7 +4,6 @@ package letters
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -15,12 +14,6 @@ import (
 
 // judge is the first Kafka with dead letters.
 const judge = "4.4.0"
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
-}
 
 func TestScriptsWithKafka(t *testing.T) {
 	runScripts(t, oracle.Get(t, judge).Start(t, oracle.NodeOptions{Properties: settings}).Addr)

@@ -9,7 +9,6 @@ package quota
 import (
 	"fmt"
 	"math"
-	"os"
 	"strings"
 	"testing"
 
@@ -19,14 +18,7 @@ import (
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/pair"
-	"tidemark/test/harness/proc"
 )
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
-}
 
 const windowMs = 10_000_000
 

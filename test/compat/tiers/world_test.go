@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -32,12 +31,6 @@ import (
 	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
-}
 
 const topic = "events"
 

@@ -27,11 +27,6 @@ import (
 	"tidemark/test/harness/proc"
 )
 
-func TestMain(m *testing.M) {
-	defer proc.RemoveTidemark()
-	m.Run()
-}
-
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)

@@ -14,15 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/oracle"
-	"tidemark/test/harness/proc"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write Kafka's answers to testdata")
-
-func TestMain(m *testing.M) {
-	defer proc.RemoveTidemark()
-	m.Run()
-}
 
 func (w *world) kafka(t *testing.T, kafka *oracle.Kafka, dir string) *server {
 	s := w.plan(t, dir)

@@ -5,60 +5,59 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
-	"reflect"
 	"strconv"
 	"sync"
+	"syscall"
 	"testing"
+
+	"tidemark/test/harness/repo"
 )
 
 // BinaryEnv is the environment variable that names a tidemark binary to test instead of one built from the tree.
 const BinaryEnv = "TIDEMARK_BINARY"
 
-var build struct {
-	once sync.Once
-	path string
-	err  error
-}
-
-// Tidemark returns the path of the tidemark binary, built from the tree once a test process; with the race detector
-// when the test has it.
+// Tidemark returns the path of the tidemark binary. It has the race detector if the test has it.
 func Tidemark(t testing.TB) string {
 	t.Helper()
 	if path := os.Getenv(BinaryEnv); path != "" {
 		return path
 	}
-	build.once.Do(func() {
-		dir, err := os.MkdirTemp("", "tidemark-binary")
-		if err != nil {
-			build.err = err
-			return
-		}
-		build.path = filepath.Join(dir, "tidemark")
-		args, cgo := []string{"build", "-ldflags=-w", "-o", build.path}, "CGO_ENABLED=0" // -w halves the linking
-		if raceDetector {
-			args, cgo = append(args, "-race"), "CGO_ENABLED=1"
-		}
-		// The module's path comes from this package's, because "make rename" can change it.
-		program := path.Join(reflect.TypeFor[Process]().PkgPath(), "../../../cmd/tidemark")
-		cmd := exec.Command("go", append(args, program)...)
-		cmd.Env = append(os.Environ(), cgo)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			build.err = fmt.Errorf("go build %s: %w\n%s", program, err, out)
-		}
-	})
-	if build.err != nil {
-		t.Fatal(build.err)
+	path, err := buildOnce()
+	if err != nil {
+		t.Fatal(err)
 	}
-	return build.path
+	return path
 }
 
-// RemoveTidemark deletes the binary that Tidemark built; a TestMain calls it last.
-func RemoveTidemark() {
-	if build.path != "" {
-		os.RemoveAll(filepath.Dir(build.path))
+var buildOnce = sync.OnceValues(build)
+
+// build brings the binary up to date. All test packages share one file, and the go command links it only if the source
+// has changed.
+func build() (path string, err error) {
+	dir, cgo := repo.Path("bin/test"), "CGO_ENABLED=0"
+	if raceDetector {
+		dir, cgo = repo.Path("bin/race"), "CGO_ENABLED=1"
 	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", err
+	}
+	lock, err := os.Open(dir)
+	if err != nil {
+		return "", err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return "", fmt.Errorf("lock %s: %w", dir, err)
+	}
+	path = filepath.Join(dir, "tidemark")
+	// Without debug information (-w), linking takes half as long.
+	cmd := exec.Command("go", "build", "-ldflags=-w", fmt.Sprint("-race=", raceDetector), "-o", path, "./cmd/tidemark")
+	cmd.Dir, cmd.Env = repo.Path("."), append(os.Environ(), cgo)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("%v: %w\n%s", cmd, err, out)
+	}
+	return path, nil
 }
 
 // Serve starts "tidemark serve" over the data directory dir on a loopback port, a free one when port is 0, and waits

@@ -22,11 +22,6 @@ import (
 
 var update = flag.Bool("update", false, "store ZooKeeper's nodes for the tests of package zookeeper")
 
-func TestMain(m *testing.M) {
-	defer proc.RemoveTidemark()
-	m.Run()
-}
-
 // site is a broker in ZooKeeper mode.
 type site struct {
 	t         *testing.T

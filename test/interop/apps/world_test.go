@@ -23,12 +23,6 @@ import (
 	"tidemark/test/harness/proc"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
-}
-
 // patience bounds everything that is waited for.
 const patience = 3 * time.Minute
 

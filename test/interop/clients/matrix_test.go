@@ -20,8 +20,6 @@ import (
 	"os"
 	"os/exec"
 	"testing"
-
-	"tidemark/test/harness/proc"
 )
 
 func TestMain(m *testing.M) {
@@ -31,9 +29,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	_ = flag.Set("test.parallel", "32") // the clients wait for each other more than they work
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
+	m.Run()
 }
 
 // client is one client library and what it can do.

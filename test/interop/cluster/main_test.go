@@ -9,20 +9,12 @@ package cluster
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"testing"
 	"time"
 
 	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/proc"
 )
-
-func TestMain(m *testing.M) {
-	flag.Parse()
-	defer proc.RemoveTidemark()
-	m.Run()
-}
 
 func must(t testing.TB, err error) {
 	t.Helper()

@@ -24,12 +24,6 @@ import (
 	"tidemark/test/harness/proc"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
-}
-
 const baseMs = 1_700_000_000_000
 
 func must(t *testing.T, err error) {

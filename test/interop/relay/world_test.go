@@ -7,7 +7,6 @@ package relay
 
 import (
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -17,12 +16,6 @@ import (
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 )
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
-}
 
 // leg is one server's time with the directory.
 type leg struct {

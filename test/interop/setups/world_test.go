@@ -14,12 +14,6 @@ import (
 
 const security = "org.apache.kafka.common.security."
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
-}
-
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

@@ -9,7 +9,6 @@ package crash
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -22,12 +21,6 @@ import (
 	"tidemark/test/harness/proc"
 	"tidemark/test/harness/trial"
 )
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
-}
 
 // kind is how the topics of the test differ.
 type kind struct {

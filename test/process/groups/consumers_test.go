@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -20,12 +19,6 @@ import (
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/proc"
 )
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
-}
 
 const (
 	topic      = "shared"

@@ -14,7 +14,6 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,12 +25,6 @@ import (
 )
 
 var tally = flag.Bool("tally", false, "print each answer and its verdict, and demand nothing")
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
-}
 
 const (
 	// minimumDuration is the value of --for.

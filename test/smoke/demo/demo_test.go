@@ -4,7 +4,6 @@ package demo
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,14 +15,7 @@ import (
 
 	"tidemark/record"
 	"tidemark/test/harness/oracle"
-	"tidemark/test/harness/proc"
 )
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	proc.RemoveTidemark()
-	os.Exit(code)
-}
 
 // scenario is one topic of the demo: what is produced, and what is asked afterwards.
 type scenario struct {
