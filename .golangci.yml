@@ -3,7 +3,7 @@
 version: "2"
 
 run:
-  build-tags: [oracle, long, dist, cluster]
+  build-tags: [oracle, long, dist]
 
 linters:
   default: none

@@ -1,4 +1,4 @@
-//go:build dist && long && linux
+//go:build dist && linux
 
 package dist
 

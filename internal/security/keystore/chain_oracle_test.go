@@ -1,4 +1,4 @@
-//go:build oracle && long
+//go:build oracle
 
 package keystore
 

@@ -1,4 +1,4 @@
-//go:build oracle || cluster
+//go:build oracle
 
 package s3test
 

@@ -1,4 +1,4 @@
-//go:build cluster
+//go:build oracle
 
 // Package cluster runs Tidemark's brokers in clusters of Apache Kafka, as processes on loopback.
 //

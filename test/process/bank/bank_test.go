@@ -1,5 +1,3 @@
-//go:build long
-
 // Package bank moves money between accounts in transactions while brokers and clients are killed, and checks that no
 // reader of committed records ever sees a transfer by half.
 package bank

@@ -1,5 +1,3 @@
-//go:build long
-
 // Package crash kills the real process under load, again and again, and proves after each restart that every
 // acknowledged record is there, in its place, once, and that every look-up answers.
 //

@@ -1,4 +1,4 @@
-//go:build long && !race
+//go:build !race
 
 // The race detector's shadow memory would count as the broker's.
 

@@ -1,5 +1,3 @@
-//go:build long
-
 // Package damage serves every golden folder that was damaged, and judges the answers of Kafka 4.3.1, which the case
 // holds, and of Tidemark against what the intact batches of the folder say. The table of both is in
 // doc/internals/testing.md:

@@ -1,5 +1,3 @@
-//go:build long || oracle
-
 // Package groups runs consumers as applications do, with a stock client, against the program: they share topics, come
 // and go, die, and outlive the broker.
 package groups

@@ -1,5 +1,3 @@
-//go:build long || oracle
-
 package groups
 
 import (

@@ -1,5 +1,3 @@
-//go:build cluster
-
 package reports
 
 import (

@@ -1,5 +1,3 @@
-//go:build cluster
-
 // Package reports reproduces public reports in which somebody asks why Kafka stands still or fills up, and judges what
 // "tidemark why" answers. An answer is right if it names the report's cause or the thing to look at, wrong if it has an
 // error or a warning that leads elsewhere, and otherwise silent.
