@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"regexp"
 	"testing"
+
+	"tidemark/test/harness/release"
 )
 
 // oldestCommit is the oldest version that doc/guides/upgrade.md promises to share a log directory with.
@@ -14,15 +16,7 @@ const oldestCommit = "de0028ec7561"
 
 func TestUpgradeAndDowngrade(t *testing.T) {
 	t.Parallel()
-	archive := t.TempDir() + "/old.tar"
-	git := place{dir: top(t, ".")}.command("git", "archive", "-o", archive, oldestCommit)
-	if out, err := git.CombinedOutput(); err != nil {
-		t.Fatalf("this test needs the full history (git fetch --unshallow): %v\n%s", err, out)
-	}
-	source := place{untar(t, archive), []string{"CGO_ENABLED=0"}}
-	source.env = append(source.env, quickFlags(source.run(t, "go", "list", "-m")))
-	source.run(t, "go", "build", "-o", "old", "./cmd/tidemark")
-	old, current := source.dir+"/old", releasedBinary(t)
+	old, current := release.Binary(t, oldestCommit), releasedBinary(t)
 
 	for name, binaries := range map[string][]string{"old first": {old, current}, "current first": {current, old}} {
 		t.Run(name, func(t *testing.T) {
