@@ -10,7 +10,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	_ "embed"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -18,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -110,13 +110,24 @@ func prepare(version string) (*Kafka, error) {
 }
 
 // produceOnce makes the directory path by calling produce with a temporary one beside it, which is then renamed: it is
-// whole or absent, whatever runs at the same time.
+// complete or absent. Concurrent test processes wait for the first one instead of repeating its work.
 func produceOnce(path string, produce func(dir string) error) error {
 	if _, err := os.Stat(path); err == nil {
 		return nil
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
+	}
+	lock, err := os.Create(path + ".lock")
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return fmt.Errorf("lock %s: %w", lock.Name(), err)
+	}
+	if _, err := os.Stat(path); err == nil {
+		return nil
 	}
 	dir, err := os.MkdirTemp(filepath.Dir(path), "."+filepath.Base(path)+"-")
 	if err != nil {
@@ -126,10 +137,7 @@ func produceOnce(path string, produce func(dir string) error) error {
 	if err := produce(dir); err != nil {
 		return err
 	}
-	if err := os.Rename(dir, path); err != nil && !errors.Is(err, os.ErrExist) {
-		return err
-	}
-	return nil
+	return os.Rename(dir, path)
 }
 
 // pom names the two modules that hold the broker and the tools. Kafka before 4.0 brings its logging with it.
