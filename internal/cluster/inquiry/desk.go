@@ -1,7 +1,8 @@
 // Package inquiry lets a node put questions to the other nodes of its cluster, for the operator's eyes. No answer to a
 // client and no decision of the cluster depends on it.
 //
-// Questions and answers are JSON, so that nodes of different versions ignore the fields that they do not know.
+// Questions and answers are JSON, so that nodes of different versions ignore the fields that they do not know. The
+// names of fields and the values of constants are therefore fixed, and test/released holds those of each release.
 package inquiry
 
 import (

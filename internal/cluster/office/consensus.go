@@ -23,26 +23,26 @@ type Consensus interface {
 
 // Peer is what this node knows of another controller.
 type Peer struct {
-	ID      int32
-	Address string
+	ID      int32  `json:"ID"`
+	Address string `json:"Address"`
 
-	Answered bool      // its last request got an answer
-	Trouble  error     // why it got none; nil before the first request has ended
-	Java     bool      // it lacks the request of Tidemark's voters
-	Gone     bool      // its listener refuses connections
-	Since    time.Time // when Gone became true, or when Incarnation was first seen
-	Heard    time.Time // its last message or answer; zero: never
+	Answered bool      `json:"Answered"` // its last request got an answer
+	Trouble  error     `json:"Trouble"`  // why it got none; nil before the first request has ended
+	Java     bool      `json:"Java"`     // it lacks the request of Tidemark's voters
+	Gone     bool      `json:"Gone"`     // its listener refuses connections
+	Since    time.Time `json:"Since"`    // when Gone became true, or when Incarnation was first seen
+	Heard    time.Time `json:"Heard"`    // its last message or answer; zero: never
 
-	Incarnation kafka.UUID // that with which the broker of its process registers; zero if unknown
-	DirectoryID kafka.UUID
-	Endpoints   []record.Endpoint
-	HasVote     bool
-	LowOnSpace  bool // see [metalog.Copy.LowOnSpace]
+	Incarnation kafka.UUID        `json:"Incarnation"` // of the broker in the same process; zero if unknown
+	DirectoryID kafka.UUID        `json:"DirectoryID"`
+	Endpoints   []record.Endpoint `json:"Endpoints"`
+	HasVote     bool              `json:"HasVote"`
+	LowOnSpace  bool              `json:"LowOnSpace"` // see [metalog.Copy.LowOnSpace]
 	// FirstVoters are those with which it would begin a cluster; nil if it knows none, or has seen an election.
-	FirstVoters []int32
+	FirstVoters []int32 `json:"FirstVoters"`
 
-	EndOffset int64     // of its log; -1 if unknown
-	CaughtUp  time.Time // when it last had the leader's whole log; zero: never
+	EndOffset int64     `json:"EndOffset"` // of its log; -1 if unknown
+	CaughtUp  time.Time `json:"CaughtUp"`  // when it last had the leader's whole log; zero: never
 }
 
 func findPeer(peers []Peer, id int32) (Peer, bool) {

@@ -12,9 +12,9 @@ import (
 
 // Namesake is a process that was refused because another one runs with its node id.
 type Namesake struct {
-	ID      int32
-	Address string // of its first listener
-	Refused time.Time
+	ID      int32     `json:"ID"`
+	Address string    `json:"Address"` // of its first listener
+	Refused time.Time `json:"Refused"`
 }
 
 // claim is a run of refused registrations of one process. A broker that restarts after a crash makes one too, until the

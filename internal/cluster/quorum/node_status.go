@@ -7,17 +7,17 @@ import (
 	"tidemark/record"
 )
 
-// Standing says how a controller takes part in the quorum.
+// Standing says how a controller takes part in the quorum. Its numbers are part of the protocol between nodes.
 type Standing int
 
 // Only a node that is Voting helps to elect and to commit. In every other standing it copies the log from the leader.
 const (
-	Voting     Standing = iota
-	NoVote              // it is new or may have lost records, and must first hear from all voters and catch up
-	NotAVoter           // the quorum does not list it
-	BesideJava          // a Java controller leads
-	CatchingUp          // it needs a snapshot, or the leader cannot reach it
-	DiskFull
+	Voting     Standing = 0
+	NoVote     Standing = 1 // it is new or may have lost records, and must first hear from all voters and catch up
+	NotAVoter  Standing = 2 // the quorum does not list it
+	BesideJava Standing = 3 // a Java controller leads
+	CatchingUp Standing = 4 // it needs a snapshot, or the leader cannot reach it
+	DiskFull   Standing = 5
 )
 
 func (s Standing) String() string {
@@ -26,16 +26,17 @@ func (s Standing) String() string {
 
 // Status is what a controller knows of its quorum.
 type Status struct {
-	Epoch, Leader int32 // Leader is -1 if none is known
-	Active        bool  // this node is the active controller
-	Voters        []int32
-	Self          office.Peer
-	Peers         []office.Peer // the other voters
+	Epoch  int32         `json:"Epoch"`
+	Leader int32         `json:"Leader"` // -1 if none is known
+	Active bool          `json:"Active"` // this node is the active controller
+	Voters []int32       `json:"Voters"`
+	Self   office.Peer   `json:"Self"`
+	Peers  []office.Peer `json:"Peers"` // the other voters
 
-	Standing Standing
-	Awaited  []int32 // with NoVote: the voters that have not answered, or that disagree
+	Standing Standing `json:"Standing"`
+	Awaited  []int32  `json:"Awaited"` // with NoVote: the voters that have not answered, or that disagree
 
-	Namesakes []office.Namesake // only the active controller knows them
+	Namesakes []office.Namesake `json:"Namesakes"` // only the active controller knows them
 }
 
 // Status never blocks.

@@ -4,11 +4,11 @@ import "time"
 
 // Straggler is a follower that is out of sync, or for which writes wait.
 type Straggler struct {
-	ID int32
+	ID int32 `json:"ID"`
 	// End is its log end, or -1 if it has not fetched from this leader.
-	End int64
+	End int64 `json:"End"`
 	// BehindMs is the time since it last had all records, or 0 if it never had them from this leader.
-	BehindMs int64
+	BehindMs int64 `json:"BehindMs"`
 }
 
 // usualDelay is the longest that a follower in good health takes to catch up.

@@ -22,9 +22,9 @@ type Census struct {
 
 // Position is a committed offset.
 type Position struct {
-	Topic     string
-	Partition int32
-	Offset    int64
+	Topic     string `json:"Topic"`
+	Partition int32  `json:"Partition"`
+	Offset    int64  `json:"Offset"`
 }
 
 // Census returns all groups, in no particular order. It takes time in proportion to the number of offsets.

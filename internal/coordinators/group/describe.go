@@ -10,10 +10,10 @@ import (
 
 // Listed is a group in a list.
 type Listed struct {
-	ID           string
-	ProtocolType string
-	State        string
-	Kind         string // the type, such as ClassicType
+	ID           string `json:"ID"`
+	ProtocolType string `json:"ProtocolType"`
+	State        string `json:"State"`
+	Kind         string `json:"Kind"` // the type, such as ClassicType
 }
 
 // Filter selects the groups to list. An empty list matches all groups. States and kinds are case-insensitive.
@@ -116,9 +116,9 @@ type DescribedConsumer struct {
 
 // DescribedPartitions are partitions of a topic.
 type DescribedPartitions struct {
-	Topic      string
-	TopicID    kafka.UUID
-	Partitions []int32
+	Topic      string     `json:"Topic"`
+	TopicID    kafka.UUID `json:"TopicID"`
+	Partitions []int32    `json:"Partitions"`
 }
 
 // DescribeConsumers describes a consumer group. It omits the partitions of deleted topics.

@@ -10,16 +10,16 @@ import (
 
 // History is the recent past of a group, for diagnosis. It outlives the group, and no answer to a client depends on it.
 type History struct {
-	Rebalances []Rebalance // oldest first
-	Removals   []Removal   // at most one per topic
+	Rebalances []Rebalance `json:"Rebalances"` // oldest first
+	Removals   []Removal   `json:"Removals"`   // at most one per topic
 	// PauseMs is how long the group was without members before it last got one, or 0.
-	PauseMs int64 `json:",omitempty"`
+	PauseMs int64 `json:"PauseMs,omitempty"`
 
 	// The log does not store the following fields.
 
-	Departures []Departure `json:",omitempty"` // oldest first
+	Departures []Departure `json:"Departures,omitempty"` // oldest first
 	// Trigger says why a classic group last began a rebalance.
-	Trigger string `json:",omitempty"`
+	Trigger string `json:"Trigger,omitempty"`
 
 	emptiedMs int64 // when the last member left; 0 while there is one
 }
@@ -33,11 +33,12 @@ func (h *History) clone() History {
 
 // Departure is the end of a membership.
 type Departure struct {
-	AtMs                 int64
-	ClientID, ClientHost string
-	Exit                 Exit
-	Reason               string // in the words of the client or the coordinator
-	LimitMs              int32  // the timeout that it has exceeded, or 0
+	AtMs       int64  `json:"AtMs"`
+	ClientID   string `json:"ClientID"`
+	ClientHost string `json:"ClientHost"`
+	Exit       Exit   `json:"Exit"`
+	Reason     string `json:"Reason"`  // in the words of the client or the coordinator
+	LimitMs    int32  `json:"LimitMs"` // the timeout that it has exceeded, or 0
 }
 
 // Exit is the way in which a member has gone.
@@ -52,16 +53,16 @@ const (
 
 // Rebalance is a generation or group epoch that had members.
 type Rebalance struct {
-	AtMs    int64
-	Epoch   int32
-	Members int
+	AtMs    int64 `json:"AtMs"`
+	Epoch   int32 `json:"Epoch"`
+	Members int   `json:"Members"`
 }
 
 // Removal is an offset that a tombstone has removed.
 type Removal struct {
 	Committed
-	AtMs    int64
-	Expired bool // its retention had passed
+	AtMs    int64 `json:"AtMs"`
+	Expired bool  `json:"Expired"` // its retention had passed
 }
 
 const (

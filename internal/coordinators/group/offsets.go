@@ -15,7 +15,8 @@ type Offset struct {
 
 // Mark is an offset that a group had committed at some time.
 type Mark struct {
-	Offset, AtMs int64
+	Offset int64 `json:"Offset"`
+	AtMs   int64 `json:"AtMs"`
 }
 
 const (

@@ -12,41 +12,42 @@ import (
 type Status struct {
 	Listed
 	History
-	AssignedMs int64 // when the members got their partitions; not positive if unknown
+	AssignedMs int64 `json:"AssignedMs"` // when the members got their partitions; not positive if unknown
 	// SinceMs is when the last member left, or the latest rebalance began or moved on; not positive if unknown.
-	SinceMs    int64
-	Subscribed []string // topics
-	Obstacle   string   // why a streams group is not ready, if a heartbeat has found out
-	Members    []MemberStatus
-	Offsets    []Committed // by topic and partition
+	SinceMs    int64          `json:"SinceMs"`
+	Subscribed []string       `json:"Subscribed"` // topics
+	Obstacle   string         `json:"Obstacle"`   // why a streams group is not ready, if a heartbeat has found out
+	Members    []MemberStatus `json:"Members"`
+	Offsets    []Committed    `json:"Offsets"` // by topic and partition
 	// Shared lists the partitions in which a share group has a position. The share coordinator knows it.
-	Shared []DescribedPartitions `json:",omitempty"`
+	Shared []DescribedPartitions `json:"Shared,omitempty"`
 }
 
 // MemberStatus describes a member.
 type MemberStatus struct {
-	ClientID, ClientHost string
-	InstanceID           *string  // of a static member
-	Assignors            []string // that a member of the classic protocol offers
-	Assigned             []DescribedPartitions
-	HeardMs              int64 // when its session was last renewed; 0 if unknown
+	ClientID   string                `json:"ClientID"`
+	ClientHost string                `json:"ClientHost"`
+	InstanceID *string               `json:"InstanceID"` // of a static member
+	Assignors  []string              `json:"Assignors"`  // that a member of the classic protocol offers
+	Assigned   []DescribedPartitions `json:"Assigned"`
+	HeardMs    int64                 `json:"HeardMs"` // when its session was last renewed; 0 if unknown
 	// Awaited says that a rebalance cannot go on until it joins again, assigns or gives up partitions.
-	Awaited bool `json:",omitempty"`
+	Awaited bool `json:"Awaited,omitempty"`
 	// RebalanceTimeoutMs is how long a rebalance waits for it. A consumer sends its max.poll.interval.ms.
-	RebalanceTimeoutMs int32 `json:",omitempty"`
+	RebalanceTimeoutMs int32 `json:"RebalanceTimeoutMs,omitempty"`
 }
 
 // Committed is a committed offset with its times.
 type Committed struct {
 	Position
-	TopicID  kafka.UUID // zero if unknown
-	CommitMs int64      // of the last commit
-	MovedMs  int64      // of the first commit of this offset
+	TopicID  kafka.UUID `json:"TopicID"`  // zero if unknown
+	CommitMs int64      `json:"CommitMs"` // of the last commit
+	MovedMs  int64      `json:"MovedMs"`  // of the first commit of this offset
 	// Earlier is a commit of some minutes before, or else the first of the present run. It shows the group's pace.
 	// It is zero if there is none.
-	Earlier Mark `json:",omitzero"`
+	Earlier Mark `json:"Earlier,omitzero"`
 	// Done counts the offsets after it that a share group has finished out of order.
-	Done int32 `json:",omitempty"`
+	Done int32 `json:"Done,omitempty"`
 }
 
 func (o Offset) committed(topic string, partition int32) Committed {

@@ -14,7 +14,9 @@ import (
 // askConfigs asks for the configs of a topic. Only a broker can answer, because its own settings give the defaults.
 const askConfigs inquiry.Kind[configsQuestion, []web.Config] = "topic-configs"
 
-type configsQuestion struct{ Topic string }
+type configsQuestion struct {
+	Topic string `json:"Topic"`
+}
 
 // pageCluster gives the console its cluster.
 type pageCluster struct{ p *Port }

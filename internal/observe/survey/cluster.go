@@ -65,83 +65,84 @@ type Node struct {
 
 // State is what a node says of itself.
 type State struct {
-	StartedMs int64
+	StartedMs int64 `json:"StartedMs"`
 	// Trouble says why the node is not ready, as /ready does. While it starts or stops, it has no disks,
 	// partitions and groups.
-	Trouble string
+	Trouble string `json:"Trouble"`
 	// Standby says that the broker stays fenced on purpose.
-	Standby bool
+	Standby bool `json:"Standby"`
 	// Alone says that the node is the whole cluster, and its own controller.
-	Alone bool
+	Alone bool `json:"Alone"`
 	// ReadOnly says that it serves directories that never change. Their missing partitions have no leader.
-	ReadOnly bool
+	ReadOnly bool `json:"ReadOnly"`
 	// Remarks names the problems that leave it ready, as /ready does.
-	Remarks []string
+	Remarks []string `json:"Remarks"`
 	// ControllerSilenceMs is how long no active controller has answered this broker, if that exceeds its session.
-	ControllerSilenceMs int64
-	Quorum              *quorum.Status // nil unless it is a controller of a cluster
-	Disks               []Disk
-	Incidents           []incident.Incident
+	ControllerSilenceMs int64               `json:"ControllerSilenceMs"`
+	Quorum              *quorum.Status      `json:"Quorum"` // nil unless it is a controller of a cluster
+	Disks               []Disk              `json:"Disks"`
+	Incidents           []incident.Incident `json:"Incidents"`
 	// GroupsMissing says why the node's coordinator has not listed all its groups, or is "".
-	GroupsMissing string
+	GroupsMissing string `json:"GroupsMissing"`
 	// Unusable holds the first replicas whose logs the broker cannot use. Only their names and Offline are set.
-	Unusable []Partition
+	Unusable []Partition `json:"Unusable"`
 	// Served says that a client has produced or fetched here since the start.
-	Served bool
+	Served bool `json:"Served"`
 	// Tiers is nil without tiered storage, and in the answer of an older release.
-	Tiers *Tiers `json:",omitempty"`
+	Tiers *Tiers `json:"Tiers,omitempty"`
 	Setup
 }
 
 // Setup holds the settings of a broker that the metadata does not show.
 type Setup struct {
 	// InternalReplicas holds the replication factors with which it creates the coordinators' topics, by topic.
-	InternalReplicas map[string]int
+	InternalReplicas map[string]int `json:"InternalReplicas"`
 	// Sockets holds the addresses on which it accepts clients, by listener.
-	Sockets map[string]netip.AddrPort
+	Sockets map[string]netip.AddrPort `json:"Sockets"`
 	// DeadLetters holds its rules for dead-letter topics. It is nil in the answer of an older release.
-	DeadLetters *config.DeadLetterTopics
+	DeadLetters *config.DeadLetterTopics `json:"DeadLetters"`
 }
 
 // Disk is a log directory.
 type Disk struct {
-	Path                  string
-	Offline               string           // the error, or ""
-	TotalBytes, FreeBytes int64            // of its file system; 0 if unknown
-	TopicBytes            map[string]int64 // of all replicas in it
+	Path       string           `json:"Path"`
+	Offline    string           `json:"Offline"`    // the error, or ""
+	TotalBytes int64            `json:"TotalBytes"` // of its file system; 0 if unknown
+	FreeBytes  int64            `json:"FreeBytes"`  // of its file system; 0 if unknown
+	TopicBytes map[string]int64 `json:"TopicBytes"` // of all replicas in it
 }
 
 // Partition is what a leader says of its partition.
 type Partition struct {
 	kafka.TopicPartition
-	Offline string `json:",omitempty"` // why the leader cannot use its log; the other fields are then 0
+	Offline string `json:"Offline,omitempty"` // why the leader cannot use its log; the other fields are then 0
 
-	Start, Stable, HighWatermark, End int64 `json:",omitempty"`
-	Bytes                             int64 `json:",omitempty"`
+	Start, Stable, HighWatermark, End int64 `json:"Start,omitempty"`
+	Bytes                             int64 `json:"Bytes,omitempty"`
 	// RemoteOffsets and RemoteBytes measure the part from Start on that has no local copy. Bytes leaves it out.
-	RemoteOffsets, RemoteBytes int64 `json:",omitempty"`
+	RemoteOffsets, RemoteBytes int64 `json:"RemoteOffsets,omitempty"`
 	// NewestMs is the largest timestamp of the newest records, or 0.
-	NewestMs int64 `json:",omitempty"`
+	NewestMs int64 `json:"NewestMs,omitempty"`
 	// Rate is the number of offsets per second, by the timestamps of the last minutes.
-	Rate float64 `json:",omitempty"`
+	Rate float64 `json:"Rate,omitempty"`
 	// MinInSync is the min.insync.replicas that the leader applies.
-	MinInSync  int                 `json:",omitempty"`
-	Stragglers []replica.Straggler `json:",omitempty"`
+	MinInSync  int                 `json:"MinInSync,omitempty"`
+	Stragglers []replica.Straggler `json:"Stragglers,omitempty"`
 	// Undated says that there was no time to read NewestMs or Rate.
-	Undated bool `json:",omitempty"`
+	Undated bool `json:"Undated,omitempty"`
 
 	Retention
-	DeletedEarly logdir.EarlyDeletion `json:",omitzero"`
+	DeletedEarly logdir.EarlyDeletion `json:"DeletedEarly,omitzero"`
 }
 
 // Retention holds what removes records from a log, with the defaults of its broker applied.
 type Retention struct {
 	// RetentionMs and RetentionBytes are 0 if they set no limit, also because the cleanup.policy lacks delete.
-	RetentionMs, RetentionBytes int64 `json:",omitempty"`
-	Compacted                   bool  `json:",omitempty"`
+	RetentionMs, RetentionBytes int64 `json:"RetentionMs,omitempty"`
+	Compacted                   bool  `json:"Compacted,omitempty"`
 	// Copies says that segments go to remote storage. LocalMs and LocalBytes then limit the local ones, or are 0.
-	Copies              bool  `json:",omitempty"`
-	LocalMs, LocalBytes int64 `json:",omitempty"`
+	Copies              bool  `json:"Copies,omitempty"`
+	LocalMs, LocalBytes int64 `json:"LocalMs,omitempty"`
 }
 
 // RetentionOf returns the retention of a log. A limit of 0 becomes 1.
@@ -170,15 +171,15 @@ type Group struct {
 
 // Lag is how far committed offsets are from the high watermarks.
 type Lag struct {
-	Records int64 `json:",omitempty"`
+	Records int64 `json:"Records,omitempty"`
 	// OldestMs is the timestamp of the first unread record, or 0 if there is none or it is unknown.
-	OldestMs int64 `json:",omitempty"`
+	OldestMs int64 `json:"OldestMs,omitempty"`
 	// Waiting says that an unread record was found. Without it, the offsets may hold only markers and aborted records.
-	Waiting bool `json:",omitempty"`
+	Waiting bool `json:"Waiting,omitempty"`
 	// Undated says that the first unread record could not be read in time, so OldestMs and Waiting may say too little.
-	Undated bool `json:",omitempty"`
+	Undated bool `json:"Undated,omitempty"`
 	// Partial says that no broker has answered for some partition, so the lag is at least this.
-	Partial bool `json:",omitempty"`
+	Partial bool `json:"Partial,omitempty"`
 }
 
 // Plus returns the lag in the partitions of both.

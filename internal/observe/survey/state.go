@@ -15,15 +15,15 @@ import (
 const askState inquiry.Kind[stateQuestion, description] = "state"
 
 type stateQuestion struct {
-	Group string // the only group to list, or "" for all
+	Group string `json:"Group"` // the only group to list, or "" for all
 }
 
 type description struct {
 	State
 	// PeerTroubles holds the Trouble of each of Quorum.Peers, since an error cannot travel.
-	PeerTroubles []string
-	Led          []Partition
-	Groups       []group.Status
+	PeerTroubles []string       `json:"PeerTroubles"`
+	Led          []Partition    `json:"Led"`
+	Groups       []group.Status `json:"Groups"`
 }
 
 func (s *Surveyor) describe(ctx context.Context, b *Broker, q stateQuestion) (description, error) {

@@ -34,46 +34,51 @@ func (s *Storage) MetadataProblem(status *tiering.Status) error {
 // Tiers is what a broker says of its tiered storage.
 type Tiers struct {
 	// MetadataProblem says why the metadata topic cannot be read, or is "".
-	MetadataProblem string `json:",omitempty"`
+	MetadataProblem string `json:"MetadataProblem,omitempty"`
 	// Outliving names the topics that keep their records longer than the metadata topic does.
-	Outliving []string `json:",omitempty"`
+	Outliving []string `json:"Outliving,omitempty"`
 	// ThrottledMs is the time since which the quota has held copies back, or 0.
-	ThrottledMs int64 `json:",omitempty"`
+	ThrottledMs int64 `json:"ThrottledMs,omitempty"`
 	// Download is the last call to the store, if that was a download and has failed.
-	Download Failure `json:",omitzero"`
+	Download Failure `json:"Download,omitzero"`
 	// Tasks holds the led partitions that have work to do, or a trouble.
-	Tasks []Task `json:",omitempty"`
+	Tasks []Task `json:"Tasks,omitempty"`
 	// Reads holds the last failed read of each replica that has had one.
-	Reads []FailedRead `json:",omitempty"`
+	Reads []FailedRead `json:"Reads,omitempty"`
 }
 
 // Task is the state of copying and deleting in one partition.
 type Task struct {
 	kafka.TopicPartition
-	Unknown bool `json:",omitempty"` // its metadata is not read, so the sizes are too low
+	Unknown bool `json:"Unknown,omitempty"` // its metadata is not read, so the sizes are too low
 	// These count the inactive local segments that wait for a copy, and the remote ones that wait for their deletion.
-	UncopiedSegments, UncopiedBytes   int64   `json:",omitempty"`
-	CondemnedSegments, CondemnedBytes int64   `json:",omitempty"`
-	Copy, Delete                      Failure `json:",omitzero"`
-	Upload                            Upload  `json:",omitzero"`
+	UncopiedSegments, UncopiedBytes   int64   `json:"UncopiedSegments,omitempty"`
+	CondemnedSegments, CondemnedBytes int64   `json:"CondemnedSegments,omitempty"`
+	Copy, Delete                      Failure `json:"Copy,omitzero"`
+	Upload                            Upload  `json:"Upload,omitzero"`
 	// The offsets [LostFrom, LostTo) are neither local nor in the metadata topic.
-	LostFrom, LostTo int64 `json:",omitempty"`
+	LostFrom, LostTo int64 `json:"LostFrom,omitempty"`
 }
 
 // Failure is an error of tiered storage. The zero value means none.
 type Failure struct {
-	Text string
-	AtMs int64 // of a task, the time of the first failure since its last success
+	Text string `json:"Text"`
+	AtMs int64  `json:"AtMs"` // of a task, the time of the first failure since its last success
 }
 
 // Upload is the running upload of a segment. The zero value means none.
-type Upload struct{ StartOffset, DoneBytes, SizeBytes, SinceMs int64 }
+type Upload struct {
+	StartOffset int64 `json:"StartOffset"`
+	DoneBytes   int64 `json:"DoneBytes"`
+	SizeBytes   int64 `json:"SizeBytes"`
+	SinceMs     int64 `json:"SinceMs"`
+}
 
 // FailedRead is a read or a look-up that remote storage has failed.
 type FailedRead struct {
 	kafka.TopicPartition
 	Failure
-	Missing bool `json:",omitempty"` // the store has answered that there is no such object
+	Missing bool `json:"Missing,omitempty"` // the store has answered that there is no such object
 }
 
 // TaskOf converts the status of a partition.

@@ -17,8 +17,8 @@ import (
 const askLags inquiry.Kind[lagQuestion, []Lag] = "lags"
 
 type lagQuestion struct {
-	Positions []group.Position
-	Reading   time.Duration // how long the broker may read timestamps
+	Positions []group.Position `json:"Positions"`
+	Reading   time.Duration    `json:"Reading"` // how long the broker may read timestamps
 }
 
 var errNotReady = errors.New("the broker is not ready")

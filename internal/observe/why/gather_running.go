@@ -47,47 +47,51 @@ type Node struct {
 
 type logsQuestion struct {
 	Question
-	GroupTopics map[string]bool
-	Positions   []positions
+	GroupTopics map[string]bool `json:"GroupTopics"`
+	Positions   []positions     `json:"Positions"`
 	// Asked holds the brokers that get the question, each of which describes the partitions that it leads.
-	Asked   []int32
-	Reading time.Duration // after which the answer is due; 0: no limit
+	Asked   []int32       `json:"Asked"`
+	Reading time.Duration `json:"Reading"` // after which the answer is due; 0: no limit
 }
 
 type positions struct {
 	kafka.TopicPartition
-	Offsets []int64
+	Offsets []int64 `json:"Offsets"`
 }
 
 type logsAnswer struct {
-	Replicas         []describedReplica
-	Configs          map[string]commitlog.Config // by topic
-	Leftovers        []describedLeftover
-	LogDirs, Gaps    []string
-	Bytes, BytesRead int64
-	CleanerOff       bool
+	Replicas   []describedReplica          `json:"Replicas"`
+	Configs    map[string]commitlog.Config `json:"Configs"` // by topic
+	Leftovers  []describedLeftover         `json:"Leftovers"`
+	LogDirs    []string                    `json:"LogDirs"`
+	Gaps       []string                    `json:"Gaps"`
+	Bytes      int64                       `json:"Bytes"`
+	BytesRead  int64                       `json:"BytesRead"`
+	CleanerOff bool                        `json:"CleanerOff"`
 }
 
 type describedReplica struct {
 	kafka.TopicPartition
-	Profile     *inspect.Profile
-	Folder      string
-	Follows     bool `json:",omitempty"`
-	CleanedTo   int64
-	Uncleanable string `json:",omitempty"`
+	Profile     *inspect.Profile `json:"Profile"`
+	Folder      string           `json:"Folder"`
+	Follows     bool             `json:"Follows,omitempty"`
+	CleanedTo   int64            `json:"CleanedTo"`
+	Uncleanable string           `json:"Uncleanable,omitempty"`
 }
 
 type describedLeftover struct {
-	Location         layout.Location
-	Bytes, RenamedMs int64
-	TopicID          kafka.UUID
+	Location  layout.Location `json:"Location"`
+	Bytes     int64           `json:"Bytes"`
+	RenamedMs int64           `json:"RenamedMs"`
+	TopicID   kafka.UUID      `json:"TopicID"`
 }
 
 type describedTransaction struct {
-	ID                  string
-	ProducerID, StartMs int64
-	State               txn.State
-	TimeoutMs           int64
+	ID         string    `json:"ID"`
+	ProducerID int64     `json:"ProducerID"`
+	StartMs    int64     `json:"StartMs"`
+	State      txn.State `json:"State"`
+	TimeoutMs  int64     `json:"TimeoutMs"`
 }
 
 // Serve lets a desk answer the questions of [Running]. ready returns the node's broker, or why it has none at present.

@@ -15,13 +15,13 @@ const DefaultPatience = time.Minute
 
 // Question narrows a diagnosis. The zero value asks for everything that needs attention.
 type Question struct {
-	Area   Area
-	Group  string
-	Topics []string // patterns for path.Match
+	Area   Area     `json:"Area"`
+	Group  string   `json:"Group"`
+	Topics []string `json:"Topics"` // patterns for path.Match
 	// Notes includes the findings of severity Note. Naming an area or a group does so too.
-	Notes bool
+	Notes bool `json:"Notes"`
 	// Patience is how long a state that normally passes must have lasted; 0 means DefaultPatience.
-	Patience time.Duration
+	Patience time.Duration `json:"Patience"`
 }
 
 // ErrNotFound means that the group or topic of a question does not exist. Silence would pass for good health.

@@ -34,19 +34,19 @@ const (
 
 // Subject identifies an incident. Fields that do not apply to its kind are zero.
 type Subject struct {
-	Kind       Kind
-	Principal  auth.Principal
-	ClientID   string
-	Host       netip.Addr
-	Resource   auth.Resource
-	Operation  auth.Operation
-	Quota      quota.Kind
-	Partition  int32
-	LimitBytes int32
-	Assignors  string
-	Code       int16
-	Listener   string
-	Reason     Reason
+	Kind       Kind           `json:"Kind"`
+	Principal  auth.Principal `json:"Principal"`
+	ClientID   string         `json:"ClientID"`
+	Host       netip.Addr     `json:"Host"`
+	Resource   auth.Resource  `json:"Resource"`
+	Operation  auth.Operation `json:"Operation"`
+	Quota      quota.Kind     `json:"Quota"`
+	Partition  int32          `json:"Partition"`
+	LimitBytes int32          `json:"LimitBytes"`
+	Assignors  string         `json:"Assignors"`
+	Code       int16          `json:"Code"`
+	Listener   string         `json:"Listener"`
+	Reason     Reason         `json:"Reason"`
 }
 
 // Reason says why a connection was ended.
@@ -65,11 +65,12 @@ const (
 // Incident is a run of requests with the same subject and offset.
 type Incident struct {
 	Subject
-	Offset      int64
-	Wait        time.Duration // the sum of the throttle times
-	Count       int64
-	Detail      string    // the error of the last request
-	First, Last time.Time // Last includes the last throttle time
+	Offset int64         `json:"Offset"`
+	Wait   time.Duration `json:"Wait"` // the sum of the throttle times
+	Count  int64         `json:"Count"`
+	Detail string        `json:"Detail"` // the error of the last request
+	First  time.Time     `json:"First"`
+	Last   time.Time     `json:"Last"` // includes the last throttle time
 }
 
 const (

@@ -1,0 +1,11 @@
+package admin
+
+import (
+	"testing"
+
+	"tidemark/test/harness/release"
+)
+
+func TestMessagesOfReleases(t *testing.T) {
+	release.CheckMessages(t, askConfigs)
+}

@@ -1,0 +1,12 @@
+package survey
+
+import (
+	"testing"
+
+	"tidemark/test/harness/release"
+)
+
+func TestMessagesOfReleases(t *testing.T) {
+	release.CheckMessages(t, askState)
+	release.CheckMessages(t, askLags)
+}
