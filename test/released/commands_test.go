@@ -11,6 +11,7 @@ import (
 
 	"tidemark/test/golden"
 	"tidemark/test/harness/proc"
+	"tidemark/test/harness/tiertest"
 )
 
 var listedFlag = regexp.MustCompile(`(?m)^ {0,6}(?:(-[a-zA-Z]), )?(--[a-z][a-z0-9.-]*[a-z0-9])`)
@@ -66,7 +67,7 @@ func TestJSONFields(t *testing.T) {
 	node := golden.Cases(t, "13-data")[0].TreePath(t, golden.Data)
 	for _, command := range []string{
 		"log groups", "log undelete", "log cut --topic t-a --partition 0 --offset 1", "log adopt --node-id 7",
-		"why --about disks",
+		"why --about disks", "log summarize",
 		"log cat --control --topic __cluster_metadata", "log find --time 0 --topic __cluster_metadata",
 	} {
 		addOutput(t, fields, node, command)
@@ -75,6 +76,13 @@ func TestJSONFields(t *testing.T) {
 	for _, c := range golden.Cases(t, "10-") {
 		addOutput(t, fields, dirOf(t, c), "log verify")
 	}
+	tiered := tiertest.CopyGolden(t)
+	config := " --config " + tiered.Config
+	for _, command := range []string{"ls", "ls --segments", "find --time 0 --explain", "verify --deep"} {
+		addOutput(t, fields, tiered.Dir, "log "+command+config)
+		addOutput(t, fields, tiered.Root+"/kafka", "log "+command+config)
+	}
+	addOutput(t, fields, filepath.Join(t.TempDir(), "node"), "log restore "+tiered.Root+"/kafka"+config)
 	checkKept(t, "json.txt", fields)
 }
 

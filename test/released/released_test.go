@@ -2,12 +2,17 @@
 //
 // Each folder in testdata belongs to one release. It holds the release's example programs, unchanged, and lists of the
 // names that the release offered. The current tree may add names, but it must keep every listed one. The archives hold
-// log directories that the release wrote; test/interop/cluster starts on them.
+// log directories that the release wrote; test/sim starts on them. The folder "messages" holds the JSON that its nodes
+// exchange, which the packages that define those messages check.
 //
 // To add a release, copy those of its examples that differ from earlier ones to testdata/NAME/examples, and record the
 // lists from its source and its binary:
 //
 //	TIDEMARK_BINARY=BINARY go test ./test/released -record NAME -source CHECKOUT
+//
+// Then store its messages, at the commit of the release:
+//
+//	TIDEMARK_RELEASE=NAME go test ./internal/observe/... -run TestMessagesOfReleases
 package released
 
 import (
