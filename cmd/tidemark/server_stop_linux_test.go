@@ -115,7 +115,7 @@ func TestServerStopAnswersAsKafkasScript(t *testing.T) {
 	frozen := func(pid int) bool {
 		return strings.Contains(readText(t, fmt.Sprintf("/proc/%d/status", pid)), "State:\tT")
 	}
-	for line := range strings.Lines(readText(t, "testdata/oracle/server_stop.tsv")) {
+	for line := range strings.Lines(readText(t, "../../test/compat/tools/testdata/server_stop.tsv")) {
 		if line[0] == '#' {
 			continue
 		}
@@ -145,7 +145,7 @@ func TestServerStopAnswersAsKafkasScript(t *testing.T) {
 	}
 }
 
-// These are the answers of Kafka's start script, in the version of testdata/oracle/server_stop.tsv.
+// These are the answers of Kafka's start script, in the version of server_stop.tsv.
 func TestDaemonReportsOnlyInItsFile(t *testing.T) {
 	file, previous := t.TempDir()+"/kafkaServer.out", ""
 	t.Setenv("LOG_DIR", filepath.Dir(file))

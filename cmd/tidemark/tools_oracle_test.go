@@ -88,7 +88,7 @@ var stdinSigns = strings.NewReplacer(`\n`, "\n", `\t`, "\t", `\r`, "\r", "LONG",
 // script is the list of command lines of a file in testdata/oracle: standard input, then the
 // command line; ADDR stands for the broker.
 func script(t *testing.T, name, addr string) (lines [][2]string) {
-	data, err := os.ReadFile(filepath.Join("testdata", "oracle", name))
+	data, err := os.ReadFile(filepath.Join("../../test/compat/tools/testdata", name))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ var (
 
 // comparedLines returns the distinct command lines of each tool, and for each line whether it runs at both brokers.
 func comparedLines(t *testing.T) map[string]map[string]bool {
-	files, err := filepath.Glob("testdata/oracle/*.tsv")
+	files, err := filepath.Glob("../../test/compat/tools/testdata/*.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -90,7 +90,7 @@ func (c *clients) compareCommandLines(t *testing.T, theirs, ours *server) {
 		fill := strings.NewReplacer("HMAC", hmac, "UNPADDED", strings.TrimRight(hmac, "="),
 			"LOGIN", "--bootstrap-server "+on.addr["LOGIN"]+" --command-config "+c.config(t, "sasl.mechanism=PLAIN"),
 			"ADDR", "--bootstrap-server "+on.addr["PLAINTEXT"])
-		for line := range strings.Lines(read(t, "../../../cmd/tidemark/testdata/oracle/tokens.tsv")) {
+		for line := range strings.Lines(read(t, "../tools/testdata/tokens.tsv")) {
 			if !strings.HasPrefix(line, "#") {
 				results[line] = c.run(t, java, strings.Fields(fill.Replace(line))...)
 				if results[line].Exit == 0 {
