@@ -16,7 +16,7 @@ import (
 	"tidemark/vfs/faultfs"
 )
 
-// slowConn reaches a node of a world after 100 ms, or hangs while it is cut.
+// slowConn reaches a node of a cluster after 100 ms, or hangs while it is cut.
 type slowConn struct {
 	to   *node
 	cut  *atomic.Bool
@@ -38,7 +38,7 @@ func (c slowConn) Borrow(ctx context.Context, r kmsg.Request) (kmsg.Response, er
 // The real loops survive a connection that hangs and a controller that fails every other request.
 func TestLoopsRecoverAndEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 0)
+		w := newTestCluster(t, 0)
 		w.looping = true
 		var cut [3]atomic.Bool
 		var open, requests atomic.Int32
@@ -80,7 +80,7 @@ func TestLoopsRecoverAndEnd(t *testing.T) {
 
 // No image follows, so nothing else makes the broker record the directory of the log.
 func TestLogThatWaitedForDiskSpaceIsReportedAsCreated(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	n, reports := w.leader(), 0
 	var retry func()
 	n.opts.Timer = func(_ time.Duration, task func()) func() {

@@ -17,7 +17,7 @@ import (
 )
 
 // setPartitions gives the partitions below n the state of the first one.
-func (w *world) setPartitions(n int32) {
+func (w *testCluster) setPartitions(n int32) {
 	for id := int32(1); id < n; id++ {
 		p := w.partition
 		p.PartitionID = id
@@ -47,7 +47,7 @@ func (n *node) expectDurableEpochs(partition int32, want string) {
 
 func TestFailoverOfManyPartitionsDoesNotWaitForTheDisk(t *testing.T) {
 	for _, partitions := range []int32{manyLeaders - 1, manyLeaders} {
-		w := newWorld(t, 0)
+		w := newTestCluster(t, 0)
 		w.setPartitions(partitions)
 		w.publish()
 		heir := w.nodes[1]
@@ -66,7 +66,7 @@ func TestFailoverOfManyPartitionsDoesNotWaitForTheDisk(t *testing.T) {
 }
 
 func TestFormerLeaderOfAnIdlePartitionNeedsNoTruncation(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.leader().write(2)
 	w.expectEqual()
 	w.elect(1, 0, 1, 2)
@@ -86,7 +86,7 @@ func TestFormerLeaderOfAnIdlePartitionNeedsNoTruncation(t *testing.T) {
 
 // Records in an old format have no leader epoch, so only the empty one shows the next leader where they end.
 func TestFormerLeaderKeepsItsOnlyEpoch(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	for offset, holders := range [][]*node{w.nodes[1:], w.nodes[1:2]} {
 		o := record.DefaultBuilderOptions()
 		o.BaseOffset, o.LeaderEpoch = int64(offset), NoEpoch
@@ -108,7 +108,7 @@ func TestFormerLeaderKeepsItsOnlyEpoch(t *testing.T) {
 func TestFollowerSyncsItsNewEpochsAtTheSameTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const rounds = 3
-		w := newWorld(t, 0)
+		w := newTestCluster(t, 0)
 		w.setPartitions(rounds * epochsAtOnce)
 		w.publish()
 		n, f := w.nodes[1], w.nodes[1].fetcher()

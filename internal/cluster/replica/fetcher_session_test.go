@@ -99,7 +99,7 @@ func (n *node) checkSkip(r *kmsg.FetchRequest, s *leaderSession) {
 }
 
 func TestSessionListsOnlyChanges(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	l, f := w.leader(), w.nodes[1].fetcher()
 	expect := func(when string, failure error, epoch int32, topics int) {
 		t.Helper()
@@ -141,7 +141,7 @@ func TestSessionForgetsAPartitionThatPauses(t *testing.T) {
 
 // The session sends the high watermark only once, in the answer that makes broker 0 truncate.
 func TestHighWatermarkArrivesAfterATruncation(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.leader().write(2)
 	w.nodes[1].fetch()
 	w.leader().write(2)

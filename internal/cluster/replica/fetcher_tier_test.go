@@ -19,14 +19,14 @@ import (
 	"tidemark/test/harness/faketier"
 )
 
-// StateAfter makes world a Tier.
-func (w *world) StateAfter(ctx context.Context, id tier.PartitionID, epoch int32, offset int64,
+// StateAfter makes testCluster a Tier.
+func (w *testCluster) StateAfter(ctx context.Context, id tier.PartitionID, epoch int32, offset int64,
 ) (s TierState, err error) {
 	s.Next, s.Epochs, s.Snapshot, err = w.tier.After(ctx, id, epoch, offset)
 	return s, err
 }
 
-func (w *world) tierSettings() TierSettings {
+func (w *testCluster) tierSettings() TierSettings {
 	return TierSettings{Readers: 1, LookUpTimeout: time.Minute, FromLastTiered: w.fromLastTiered}
 }
 
@@ -59,10 +59,10 @@ func (n *node) expectStarts(start, localStart int64) {
 	}
 }
 
-// leftBehind returns a world in which broker 0 leads alone. Offsets 0 to 4 are of epoch 1, and 5 to 9 of epoch 3; the
+// leftBehind returns a cluster in which broker 0 leads alone. Offsets 0 to 4 are of epoch 1, and 5 to 9 of epoch 3; the
 // last is from producer 7. They are only remote. Offsets 10 and 11 are of epoch 4.
-func leftBehind(t *testing.T) *world {
-	w := newWorldWith(t, 0, true)
+func leftBehind(t *testing.T) *testCluster {
+	w := newTestClusterWith(t, 0, true)
 	next := func() {
 		w.elect(0, 0)
 		w.publish()
@@ -178,10 +178,10 @@ func TestHangingStoreLeavesTheFetcherFree(t *testing.T) {
 	})
 }
 
-// forked returns a world in which broker 1 leads after an unclean election at offset 3. The only copy of the offsets
+// forked returns a cluster in which broker 1 leads after an unclean election at offset 3. The only copy of the offsets
 // before it goes on to offset 6, on the old branch. Broker 2 is empty.
-func forked(t *testing.T) *world {
-	w := newWorldWith(t, 0, true)
+func forked(t *testing.T) *testCluster {
+	w := newTestClusterWith(t, 0, true)
 	w.config.MinInSyncReplicas = 1
 	w.elect(0, 0)
 	w.publish()

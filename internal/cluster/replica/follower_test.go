@@ -35,7 +35,7 @@ func (n *node) files(part string) (all []string) {
 }
 
 func TestNewFollowerKeepsRecordsAboveItsHighWatermark(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.leader().write(3)
 	w.nodes[1].fetch()
 	w.nodes[1].expectHighWatermark(0)
@@ -48,7 +48,7 @@ func TestNewFollowerKeepsRecordsAboveItsHighWatermark(t *testing.T) {
 // The followers have the records, but not yet the high watermark that covers them. The next leader dies too, so the
 // last broker would lose them if it had truncated to its own mark.
 func TestLeaderDiesRightAfterEachAcknowledgement(t *testing.T) {
-	w, rounds := newWorld(t, 0), 500
+	w, rounds := newTestCluster(t, 0), 500
 	if testing.Short() {
 		rounds = 20
 	}
@@ -72,13 +72,13 @@ func TestLeaderDiesRightAfterEachAcknowledgement(t *testing.T) {
 }
 
 func TestAnswersThatMustNotBeAppended(t *testing.T) {
-	for name, spoil := range map[string]func(*world, record.Batch){
-		"batch of a later epoch": func(_ *world, b record.Batch) { b.SetLeaderEpoch(2) },
-		"damaged batch":          func(_ *world, b record.Batch) { b[len(b)-2]++ },
-		"new leader":             func(w *world, _ record.Batch) { w.elect(2, 0, 1, 2) },
-		"own election":           func(w *world, _ record.Batch) { w.elect(1, 0, 1, 2) },
+	for name, spoil := range map[string]func(*testCluster, record.Batch){
+		"batch of a later epoch": func(_ *testCluster, b record.Batch) { b.SetLeaderEpoch(2) },
+		"damaged batch":          func(_ *testCluster, b record.Batch) { b[len(b)-2]++ },
+		"new leader":             func(w *testCluster, _ record.Batch) { w.elect(2, 0, 1, 2) },
+		"own election":           func(w *testCluster, _ record.Batch) { w.elect(1, 0, 1, 2) },
 	} {
-		w := newWorld(t, 0)
+		w := newTestCluster(t, 0)
 		w.leader().write(3)
 		f := w.nodes[1].fetcher()
 		x, _ := f.plan()
@@ -94,7 +94,7 @@ func TestAnswersThatMustNotBeAppended(t *testing.T) {
 
 func TestLogStartInsideABatch(t *testing.T) {
 	for _, start := range []int64{3, 5, 7, 25, 26} {
-		w := newWorld(t, 0)
+		w := newTestCluster(t, 0)
 		l := w.leader()
 		l.write(5)
 		w.expectEqual()
@@ -114,7 +114,7 @@ func TestLogStartInsideABatch(t *testing.T) {
 }
 
 func TestUncleanElectionKeepsTheCutRecords(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.leader().write(1)
 	w.expectEqual()
 	w.leader().write(slices.Repeat([]int{10}, 12)...)
@@ -130,7 +130,7 @@ func TestUncleanElectionKeepsTheCutRecords(t *testing.T) {
 
 // A producer repeats its batch after each change of leader. Half of the first attempts are truncated.
 func TestProducerStateFollowsTruncations(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	for sequence := range int32(100) {
 		o, copied := record.BuilderOptions{ProducerID: 7, BaseSequence: sequence}, sequence%2 == 0
 		_, _, err := w.leader().produce(1, o)
@@ -158,7 +158,7 @@ func TestProducerStateFollowsTruncations(t *testing.T) {
 }
 
 func TestFollowerWritesTheFilesOfItsLeader(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	l, f := w.leader(), w.nodes[1]
 	w.config.Log.MessageTimestampType = record.LogAppendTime
 	l.p.reconfigure(w.config)
@@ -189,7 +189,7 @@ func TestFollowerWritesTheFilesOfItsLeader(t *testing.T) {
 }
 
 func TestFollowerWithSmallerSegments(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.leader().write(1, 1, 1, 30, 1, 1)
 	w.config.Log.SegmentBytes = 200
 	w.nodes[1].p.reconfigure(w.config)
@@ -197,7 +197,7 @@ func TestFollowerWithSmallerSegments(t *testing.T) {
 }
 
 func TestRetentionOnAFollowerWhoseClockIsAhead(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.leader().write(50, 50)
 	w.expectEqual()
 	w.leader().write(50, 50)
@@ -215,7 +215,7 @@ func TestRetentionOnAFollowerWhoseClockIsAhead(t *testing.T) {
 
 // The refused answer spans two leader epochs, which must not confuse the next attempt.
 func TestFollowerOnAFullDisk(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	l, f := w.leader(), w.nodes[1]
 	l.write(2)
 	w.expectEqual()
@@ -243,7 +243,7 @@ func TestFollowerOnAFullDisk(t *testing.T) {
 
 func TestPowerLossLeavesNoHole(t *testing.T) {
 	for seed := range trial.Seeds(t, 20) {
-		w := newWorld(t, seed)
+		w := newTestCluster(t, seed)
 		w.leader().write(slices.Repeat([]int{5}, 30)...)
 		w.expectEqual()
 		w.crash(1, 0.8)
@@ -256,7 +256,7 @@ func TestPowerLossLeavesNoHole(t *testing.T) {
 
 // The second batch keeps its checksum, but now claims the offsets of the first.
 func TestPowerLossZeroesABaseOffset(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.leader().write(2, 2, 2)
 	w.expectEqual()
 	f, err := w.nodes[1].disk.OpenFile("/data/a-0/00000000000000000000.log", os.O_WRONLY, 0)
@@ -271,7 +271,7 @@ func TestPowerLossZeroesABaseOffset(t *testing.T) {
 }
 
 func TestDivergenceBelowALogStartThatACrashUndid(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.leader().write(2) // no other broker gets it
 	w.elect(1, 1, 2)
 	w.publish()
@@ -285,7 +285,7 @@ func TestDivergenceBelowALogStartThatACrashUndid(t *testing.T) {
 }
 
 func TestConsumersOnAFollower(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.leader().write(2)
 	w.expectEqual()
 	w.leader().write(2)
@@ -325,7 +325,7 @@ func TestConsumersOnAFollower(t *testing.T) {
 }
 
 func TestFetchersShareAndRotatePartitions(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	second := w.partition
 	second.PartitionID = 1
 	w.records = append(w.records, &second)

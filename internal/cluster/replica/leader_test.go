@@ -20,7 +20,7 @@ func (n *node) expectHighWatermark(want int64) {
 	}
 }
 
-func (w *world) expectISR(want ...int32) {
+func (w *testCluster) expectISR(want ...int32) {
 	w.t.Helper()
 	if got := w.leader().p.State().ISR; !slices.Equal(got, want) {
 		w.t.Fatalf("in sync: %v, want %v", got, want)
@@ -35,7 +35,7 @@ func (n *node) catchUp() {
 }
 
 func TestHighWatermarkStandsStillBelowMinISR(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	l := w.leader()
 	l.write(3)
 	w.run()
@@ -58,7 +58,7 @@ func TestHighWatermarkStandsStillBelowMinISR(t *testing.T) {
 }
 
 func TestShrinkCountsOnlyWhenAnswered(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	l := w.leader()
 	l.write(3)
 	w.pass(2 * lagTime)
@@ -73,7 +73,7 @@ func TestShrinkCountsOnlyWhenAnswered(t *testing.T) {
 }
 
 func TestFollowerStaysInSyncWithoutEverSeeingTheEnd(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	for range 10 {
 		w.pass(lagTime / 3)
 		w.leader().write(1)
@@ -84,9 +84,9 @@ func TestFollowerStaysInSyncWithoutEverSeeingTheEnd(t *testing.T) {
 	w.expectISR(0, 1)
 }
 
-// joining returns a world whose leader has just proposed broker 2.
-func joining(t *testing.T) *world {
-	w := newWorld(t, 0)
+// joining returns a cluster whose leader has just proposed broker 2.
+func joining(t *testing.T) *testCluster {
+	w := newTestCluster(t, 0)
 	w.setISR(0, 1)
 	w.publish()
 	w.nodes[2].fetch()
@@ -128,7 +128,7 @@ func TestIneligibleFollowerIsProposedOncePerSecond(t *testing.T) {
 }
 
 func TestFetchOfAnEarlierIncarnationDoesNotCount(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.leader().write(3)
 	w.expectEqual()
 	late, _ := w.nodes[2].fetcher().plan()
@@ -142,7 +142,7 @@ func TestFetchOfAnEarlierIncarnationDoesNotCount(t *testing.T) {
 }
 
 func TestFollowerMustReachTheStartOfTheEpoch(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.setISR(0, 1)
 	w.publish()
 	w.leader().write(3)
@@ -156,7 +156,7 @@ func TestFollowerMustReachTheStartOfTheEpoch(t *testing.T) {
 }
 
 func TestRegainedLeadershipConfirmsNoEarlierAppend(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	lost := w.leader().write(1)
 	w.elect(1, 0, 1, 2)
 	w.publish()
@@ -171,8 +171,8 @@ func TestRegainedLeadershipConfirmsNoEarlierAppend(t *testing.T) {
 
 // Whenever a new leader loses power, it later finds where its log differs.
 func TestCrashAtEveryStepOfBecomingLeader(t *testing.T) {
-	elected := func() *world {
-		w := newWorld(t, 0)
+	elected := func() *testCluster {
+		w := newTestCluster(t, 0)
 		w.leader().write(2)
 		w.expectEqual()
 		w.elect(1, 0, 1, 2)
@@ -208,7 +208,7 @@ func TestCrashAtEveryStepOfBecomingLeader(t *testing.T) {
 }
 
 func TestImageOfAnAnsweredProposalLeavesTheNextOneOpen(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.setISR(0)
 	w.publish()
 	w.nodes[1].fetch()

@@ -19,7 +19,7 @@ import (
 
 // folder is the partition's folder on the disk of a stopped broker.
 type folder struct {
-	w     *world
+	w     *testCluster
 	disk  *vfs.Mem
 	bases []int64
 }
@@ -90,15 +90,15 @@ var losses = []struct {
 }
 
 // stopWithSegments fills the partition and stops broker 1.
-func stopWithSegments(t *testing.T, clean bool) (*world, folder) {
-	w := newWorld(t, 0)
+func stopWithSegments(t *testing.T, clean bool) (*testCluster, folder) {
+	w := newTestCluster(t, 0)
 	w.leader().write(slices.Repeat([]int{5}, 38)...)
 	w.expectEqual()
 	return w, w.stop(1, clean)
 }
 
 // stop ends a broker with everything flushed, sealed and checkpointed. Unless clean is set, it leaves no clean marker.
-func (w *world) stop(id int32, clean bool) folder {
+func (w *testCluster) stop(id int32, clean bool) folder {
 	n := w.nodes[id]
 	f := folder{w: w, disk: n.disk}
 	segments, err := n.p.log.Segments()

@@ -13,7 +13,7 @@ import (
 
 // The write of the transaction index lies between the move of the log end and the end of the append.
 func TestTheLogEndNeverPassesATransactionThatLooksStable(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	n, stable := w.nodes[1], int64(-1)
 	abort, err := record.EndTxnMarker(record.BuilderOptions{ProducerID: 7}, baseTime, record.EndTxn{})
 	w.must(err)
@@ -34,7 +34,7 @@ func TestTheLogEndNeverPassesATransactionThatLooksStable(t *testing.T) {
 
 // The append stops in its flush, after it has moved the log end.
 func TestTheHighWatermarkWaitsForAnUnfinishedAppend(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.partition.Replicas = []int32{0}
 	w.elect(0, 0)
 	l := w.leader()

@@ -8,7 +8,7 @@ import (
 )
 
 func TestNearerReplica(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	for id, rack := range []string{"east", "west", "west"} {
 		w.brokers[id].Rack, w.brokers[id].EndPoints = &rack, []metadata.Endpoint{{Name: "CLIENT"}}
 		w.setFenced(int32(id), false)

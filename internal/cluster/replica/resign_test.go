@@ -8,7 +8,7 @@ import (
 )
 
 func TestLeaderOnAFullDiskResigns(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	old := w.leader()
 	old.cluster.Resign = func(context.Context, []*Partition) error {
 		w.elect(1, 1, 2)

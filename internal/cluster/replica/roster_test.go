@@ -14,7 +14,7 @@ import (
 )
 
 // expectRest lets the followers fetch for several lag times, and checks that the leader no longer reads for them.
-func (w *world) expectRest(followers ...int32) {
+func (w *testCluster) expectRest(followers ...int32) {
 	w.t.Helper()
 	w.run(followers...)
 	before := w.leader().sessions.visits
@@ -25,7 +25,7 @@ func (w *world) expectRest(followers ...int32) {
 
 // The record arrives right before the leader checks its followers.
 func TestSkippedFetchesKeepAFollowerInSync(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	l := w.leader()
 	w.expectRest(1, 2)
 	check := func(after time.Duration, want ...int32) {
@@ -44,7 +44,7 @@ func TestSkippedFetchesKeepAFollowerInSync(t *testing.T) {
 }
 
 func TestFollowerThatStoppedLongAgoLeavesWithTheNextRecord(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.expectRest(1, 2)
 	w.run(1)
 	w.expectISR(0, 1, 2)
@@ -55,7 +55,7 @@ func TestFollowerThatStoppedLongAgoLeavesWithTheNextRecord(t *testing.T) {
 }
 
 func TestFetchesOfOtherPartitionsDoNotCount(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	l := w.leader()
 	w.expectRest(1, 2)
 	session := l.sessions.byID[w.nodes[2].fetcher().session.id]
@@ -69,7 +69,7 @@ func TestFetchesOfOtherPartitionsDoNotCount(t *testing.T) {
 }
 
 func TestFollowerRejoinsOnAnIdlePartition(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.leader().write(1)
 	w.expectRest(1, 2)
 	w.fence(2)
@@ -91,7 +91,7 @@ func TestFollowerRejoinsOnAnIdlePartition(t *testing.T) {
 }
 
 func TestRetentionReachesRestingSessions(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.leader().write(50, 50)
 	w.expectRest(1, 2)
 	for _, n := range []*node{w.nodes[1], w.leader()} {
@@ -109,7 +109,7 @@ func TestRetentionReachesRestingSessions(t *testing.T) {
 
 func TestFetcherVisitsOnlyWhatChanged(t *testing.T) {
 	const partitions = 100
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	for id := int32(1); id < partitions; id++ {
 		more := w.partition
 		more.PartitionID = id
@@ -169,7 +169,7 @@ func TestNoChangeIsSleptThrough(t *testing.T) {
 
 // Retention can reach the log of a move before the partition has taken it over.
 func TestHoldWakesRestingSessions(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	l := w.leader()
 	l.write(5)
 	w.expectRest(1, 2)
@@ -182,7 +182,7 @@ func TestHoldWakesRestingSessions(t *testing.T) {
 
 // The session of a consumer that was killed stays until it is evicted, and with it the partitions on which it rested.
 func TestDeletedPartitionLetsGoOfItsLog(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	w.expectRest(1, 2)
 	w.records = append(w.records, &metadata.RemoveTopicRecord{TopicID: w.partition.TopicID})
 	w.publish()

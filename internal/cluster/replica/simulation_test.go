@@ -14,10 +14,10 @@ import (
 	"tidemark/test/harness/trial"
 )
 
-// simulation drives a world at random. Messages are lost, doubled and late, images lag, and brokers crash. In some
-// worlds the leaders move their records to remote storage.
+// simulation drives a cluster at random. Messages are lost, doubled and late, images lag, and brokers crash. In some
+// clusters the leaders move their records to remote storage.
 type simulation struct {
-	*world
+	*testCluster
 	unclean bool // any broker may be elected, so only the final equality is promised
 
 	network  []func()
@@ -50,7 +50,8 @@ func TestSimulation(t *testing.T) {
 	}
 	for seed := range trial.Seeds(t, count) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			s := &simulation{world: newWorldWith(t, seed, seed%3 == 2), unclean: seed%5 == 4, timeouts: map[any]*func(){},
+			s := &simulation{testCluster: newTestClusterWith(t, seed, seed%3 == 2), unclean: seed%5 == 4,
+				timeouts:  map[any]*func(){},
 				committed: map[int64]string{}, leaders: map[int32]*node{}}
 			s.fromLastTiered = seed%2 == 1
 			s.simulate(1500)

@@ -23,7 +23,7 @@ func TestThrottles(t *testing.T) {
 		"in sync, at leader":   {side: "leader", replicas: "*", inSync: true},
 		"in sync, at follower": {side: "follower", replicas: "*", inSync: true},
 	} {
-		w := newWorld(t, 0)
+		w := newTestCluster(t, 0)
 		w.settings.ThrottleWindows = quota.Windows{Num: 2, Size: time.Second}
 		w.leader().write(slices.Repeat([]int{10}, 50)...)
 		if !c.inSync {

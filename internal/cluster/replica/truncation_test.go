@@ -11,8 +11,8 @@ import (
 
 // A follower that kept the last of the removed segments would match a later leader that has them, despite the gap.
 func TestCrashAtEveryStepOfATruncation(t *testing.T) {
-	diverge := func() *world {
-		w := newWorld(t, 0)
+	diverge := func() *testCluster {
+		w := newTestCluster(t, 0)
 		w.leader().write(2)
 		w.expectEqual()
 		w.leader().write(slices.Repeat([]int{5}, 30)...)
@@ -55,7 +55,7 @@ func (n *node) fillDisk() {
 }
 
 func TestTruncationWaitsForDiskSpace(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	old := w.leader()
 	old.write(2)
 	w.expectEqual()

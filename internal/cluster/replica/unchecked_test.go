@@ -15,9 +15,9 @@ func oldMessage(offset int64) []byte {
 	return append(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(body)), body...)
 }
 
-// newOldWorld gives each broker its number of old messages, of which the first two are committed.
-func newOldWorld(t *testing.T, messages [3]int64) *world {
-	w := newWorld(t, 0)
+// newOldCluster gives each broker its number of old messages, of which the first two are committed.
+func newOldCluster(t *testing.T, messages [3]int64) *testCluster {
+	w := newTestCluster(t, 0)
 	for id, n := range w.nodes {
 		for offset := range messages[id] {
 			w.must(n.p.log.Replicate(oldMessage(offset), 0, 0))
@@ -42,7 +42,7 @@ func (n *node) cutFiles() (count int) {
 
 func TestFollowerWithoutEpochsReturnsToItsHighWatermark(t *testing.T) {
 	for _, restart := range []bool{false, true} {
-		w := newOldWorld(t, [3]int64{2, 4, 2})
+		w := newOldCluster(t, [3]int64{2, 4, 2})
 		w.elect(2, 0, 2)
 		w.publish()
 		w.leader().write(1, 1, 1)
@@ -58,7 +58,7 @@ func TestFollowerWithoutEpochsReturnsToItsHighWatermark(t *testing.T) {
 
 // The high watermark may lag, so the records above it are needed if the leader is gone and this replica takes over.
 func TestFollowerWithoutEpochsKeepsItsRecordsUntilTheLeaderAnswers(t *testing.T) {
-	w := newOldWorld(t, [3]int64{4, 4, 4})
+	w := newOldCluster(t, [3]int64{4, 4, 4})
 	w.elect(2, 0, 1, 2)
 	w.publish()
 	if x, _ := w.nodes[1].fetcher().plan(); x == nil {
@@ -73,7 +73,7 @@ func TestFollowerWithoutEpochsKeepsItsRecordsUntilTheLeaderAnswers(t *testing.T)
 
 // Within one leader epoch, the records above the high watermark come from that leader, which counts on them.
 func TestFollowerWithoutEpochsIsCutOnceInALeaderEpoch(t *testing.T) {
-	w := newOldWorld(t, [3]int64{2, 3, 4})
+	w := newOldCluster(t, [3]int64{2, 3, 4})
 	w.elect(2, 0, 1, 2)
 	w.publish()
 	f := w.nodes[1]

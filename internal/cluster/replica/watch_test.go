@@ -9,7 +9,7 @@ import (
 )
 
 func TestWatchersWakeOnlyForWhatTheyCanSee(t *testing.T) {
-	w := newWorld(t, 0)
+	w := newTestCluster(t, 0)
 	l, wakeUps := w.leader(), 0
 	l.write(3)
 	w.run(1, 2)

@@ -20,7 +20,7 @@ import (
 var puts = []bucket.Op{bucket.OpPut}
 
 func TestLeaderCopiesUpToTheLastStableOffset(t *testing.T) {
-	inWorld(t, 1, func(w *world, n *node) {
+	inCluster(t, 1, func(w *testCluster, n *node) {
 		r := n.replicas[0]
 		r.unstable.Store(29)
 		r.produce(45, 10)
@@ -41,7 +41,7 @@ func TestLeaderCopiesUpToTheLastStableOffset(t *testing.T) {
 }
 
 func TestIdlePartitionsCostNothing(t *testing.T) {
-	inWorld(t, 40, func(w *world, n *node) {
+	inCluster(t, 40, func(w *testCluster, n *node) {
 		for _, r := range n.replicas {
 			r.produce(3, 2)
 		}
@@ -65,7 +65,7 @@ func TestIdlePartitionsCostNothing(t *testing.T) {
 }
 
 func TestCopiedWaitsForTheMetadataAndIsMemoized(t *testing.T) {
-	inWorld(t, 1, func(w *world, n *node) {
+	inCluster(t, 1, func(w *testCluster, n *node) {
 		r := n.replicas[0]
 		r.produce(25, 10)
 		w.pass(1)
@@ -87,7 +87,7 @@ func TestCopiedWaitsForTheMetadataAndIsMemoized(t *testing.T) {
 }
 
 func TestFailingStoreKeepsLocalSegmentsAndAddsFewRecords(t *testing.T) {
-	inWorld(t, 1, func(w *world, n *node) {
+	inCluster(t, 1, func(w *testCluster, n *node) {
 		r := n.replicas[0]
 		n.faults.Set(s3test.Fault{Fail: true})
 		r.produce(30, 10)
@@ -113,7 +113,7 @@ func TestFailingStoreKeepsLocalSegmentsAndAddsFewRecords(t *testing.T) {
 
 func TestUploadWhoseAnswerIsLostIsDeleted(t *testing.T) {
 	for _, suffix := range []string{".log", ".indexes", ".rsm-manifest"} {
-		inWorld(t, 1, func(w *world, n *node) {
+		inCluster(t, 1, func(w *testCluster, n *node) {
 			n.faults.Set(s3test.Fault{Ops: puts, Key: suffix, LoseAnswer: true, Times: 2})
 			n.replicas[0].produce(10, 10)
 			w.pass(2)
@@ -141,7 +141,7 @@ func (n *node) failAt(step string, times int) {
 
 func TestFailingJournalCostsNoSecondUpload(t *testing.T) {
 	for _, step := range []string{"after catching up", "after state 0", "before state 1", "after state 1"} {
-		inWorld(t, 1, func(w *world, n *node) {
+		inCluster(t, 1, func(w *testCluster, n *node) {
 			w.pass(1)
 			n.failAt(step, 3)
 			n.replicas[0].produce(10, 10)
@@ -155,7 +155,7 @@ func TestFailingJournalCostsNoSecondUpload(t *testing.T) {
 }
 
 func TestHangingPartitionHoldsUpNeitherOthersNorAStop(t *testing.T) {
-	inWorld(t, 4, func(w *world, n *node) {
+	inCluster(t, 4, func(w *testCluster, n *node) {
 		n.faults.Set(s3test.Fault{Key: "/0/", Hang: true})
 		for _, r := range n.replicas {
 			r.produce(30, 10)
@@ -179,7 +179,7 @@ func TestHangingPartitionHoldsUpNeitherOthersNorAStop(t *testing.T) {
 }
 
 func TestThreadLimitChangesAtRunTime(t *testing.T) {
-	inWorld(t, 6, func(w *world, n *node) {
+	inCluster(t, 6, func(w *testCluster, n *node) {
 		n.faults.Set(s3test.Fault{Ops: puts, Key: ".log", Hang: true})
 		for _, r := range n.replicas {
 			r.produce(10, 10)
@@ -194,7 +194,7 @@ func TestThreadLimitChangesAtRunTime(t *testing.T) {
 }
 
 func TestQuotaLimitsTheNodeAndChangesAtRunTime(t *testing.T) {
-	inWorld(t, 2, func(w *world, n *node) {
+	inCluster(t, 2, func(w *testCluster, n *node) {
 		w.change(func() { w.tiers.CopyQuota.BytesPerSecond = 10 }) // a segment in 100 s
 		for _, r := range n.replicas {
 			r.produce(50, 10)
@@ -211,7 +211,7 @@ func TestQuotaLimitsTheNodeAndChangesAtRunTime(t *testing.T) {
 }
 
 func TestCustomMetadata(t *testing.T) {
-	inWorld(t, 1, func(w *world, n *node) {
+	inCluster(t, 1, func(w *testCluster, n *node) {
 		w.settings.CustomFields = []string{"OBJECT_KEY"}
 		w.change(func() { w.tiers.MaxCustomBytes = 10 })
 		n.restart(n.fs)
@@ -236,7 +236,7 @@ func TestCustomMetadata(t *testing.T) {
 }
 
 func TestFailedCatalogBlocksNothing(t *testing.T) {
-	inWorld(t, 1, func(w *world, n *node) {
+	inCluster(t, 1, func(w *testCluster, n *node) {
 		w.pass(1)
 		n.faults.Set(s3test.Fault{Key: catalog.Folder, Hang: true})
 		w.elect(n)
@@ -257,7 +257,7 @@ func TestFailedCatalogBlocksNothing(t *testing.T) {
 }
 
 func TestNewLeaderEpochInTheMetadataInterruptsAnUpload(t *testing.T) {
-	inWorld(t, 1, func(w *world, n *node) {
+	inCluster(t, 1, func(w *testCluster, n *node) {
 		n.faults.Set(s3test.Fault{Ops: puts, Key: ".indexes", Hang: true})
 		n.replicas[0].produce(10, 10)
 		w.pass(1)
@@ -274,7 +274,7 @@ func TestNewLeaderEpochInTheMetadataInterruptsAnUpload(t *testing.T) {
 }
 
 func TestWarnsOfAMetadataTopicThatExpires(t *testing.T) {
-	inWorld(t, 2, func(w *world, n *node) {
+	inCluster(t, 2, func(w *testCluster, n *node) {
 		w.pass(3)
 		if got := n.manager.Status().Outliving; len(got) != 1 || w.logged("can expire before") != 1 {
 			w.Errorf("got %v, and %d warnings", got, w.logged("can expire before"))

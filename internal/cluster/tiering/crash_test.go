@@ -91,7 +91,7 @@ func crashEverywhere(t *testing.T, steps string, test func(t *testing.T, number 
 func TestCrashAtEveryStepOfACopy(t *testing.T) {
 	const steps = "state 0, put .log, put .indexes, put .rsm-manifest, state 1"
 	crashEverywhere(t, steps, func(t *testing.T, number int) (step string) {
-		inWorld(t, 1, func(w *world, n *node) {
+		inCluster(t, 1, func(w *testCluster, n *node) {
 			r := n.replicas[0]
 			w.pass(1)
 			r.produce(20, 10)
@@ -111,7 +111,7 @@ const deletionSteps = "state 2, delete .rsm-manifest, delete .indexes, delete .l
 
 func TestCrashAtEveryStepOfAnExpiry(t *testing.T) {
 	crashEverywhere(t, "raising the start, checkpoint, "+deletionSteps, func(t *testing.T, number int) (step string) {
-		withCopies(t, func(w *world, n *node, r *testReplica) {
+		withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 			w.change(func() { w.topic.RetentionBytes = 25 * batchBytes })
 			step = n.crashAt(number, 1)
 			r.expectWhole(r.log.StartOffset())
@@ -126,7 +126,7 @@ func TestCrashAtEveryStepOfAnExpiry(t *testing.T) {
 
 func TestCrashAtEveryStepOfATopicsDeletion(t *testing.T) {
 	crashEverywhere(t, "delete .catalog, "+deletionSteps, func(t *testing.T, number int) (step string) {
-		inWorld(t, 1, func(w *world, n *node) {
+		inCluster(t, 1, func(w *testCluster, n *node) {
 			n.replicas[0].produce(20, 10)
 			w.pass(1)
 			w.deleteTopic()
@@ -143,7 +143,7 @@ func TestLeaderThawsAfterAnotherWasElected(t *testing.T) {
 		"after catching up", "before state 1", "after state 1"} {
 		for _, produced := range []int{0, 9} { // with 0, no copy shows the new leader epoch
 			t.Run(fmt.Sprint(step, produced), func(t *testing.T) {
-				inWorld(t, 1, func(w *world, old *node) {
+				inCluster(t, 1, func(w *testCluster, old *node) {
 					w.change(func() { w.topic.LocalRetentionBytes = 1 })
 					next := w.addNode()
 					w.pass(1)
@@ -171,7 +171,7 @@ func TestLeaderThawsAfterAnotherWasElected(t *testing.T) {
 
 // The new leader must not take an unfinished copy for a failed one.
 func TestFormerLeaderFinishesJustBeforeTheNewOneWouldDelete(t *testing.T) {
-	inWorld(t, 1, func(w *world, old *node) {
+	inCluster(t, 1, func(w *testCluster, old *node) {
 		next := w.addNode()
 		a, b := old.replicas[0], next.replicas[0]
 		a.produce(10, 10)
@@ -195,7 +195,7 @@ func TestFormerLeaderFinishesJustBeforeTheNewOneWouldDelete(t *testing.T) {
 }
 
 func TestUncleanElectionLeavesTheOtherBranchUnread(t *testing.T) {
-	inWorld(t, 1, func(w *world, old *node) {
+	inCluster(t, 1, func(w *testCluster, old *node) {
 		next := w.addNode()
 		a, b := old.replicas[0], next.replicas[0]
 		a.produce(14, 10)

@@ -14,9 +14,9 @@ import (
 )
 
 // withCopies runs a test on a partition that has the offsets 0 to 39 in four remote segments, and 40 to 44 locally.
-func withCopies(t *testing.T, test func(*world, *node, *testReplica)) {
+func withCopies(t *testing.T, test func(*testCluster, *node, *testReplica)) {
 	t.Helper()
-	inWorld(t, 1, func(w *world, n *node) {
+	inCluster(t, 1, func(w *testCluster, n *node) {
 		r := n.replicas[0]
 		r.produce(15, 10)
 		w.elect(n)
@@ -33,7 +33,7 @@ func withCopies(t *testing.T, test func(*world, *node, *testReplica)) {
 }
 
 func TestRetentionBySizeCountsBothTiersOnce(t *testing.T) {
-	withCopies(t, func(w *world, n *node, r *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		r.produce(10, 10) // one more copy, which stays local too
 		w.pass(1)
 		n.set(func() {
@@ -52,7 +52,7 @@ func TestRetentionBySizeCountsBothTiersOnce(t *testing.T) {
 }
 
 func TestRetentionByTime(t *testing.T) {
-	withCopies(t, func(w *world, n *node, r *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		w.pass(10)
 		r.produce(10, 10)
 		w.change(func() { w.topic.RetentionMs = (5 * interval).Milliseconds() })
@@ -63,7 +63,7 @@ func TestRetentionByTime(t *testing.T) {
 }
 
 func TestEmptyCleanupPolicyKeepsRemoteSegments(t *testing.T) {
-	withCopies(t, func(w *world, n *node, r *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		w.change(func() {
 			w.topic.CleanupPolicy, w.topic.RetentionMs, w.topic.RetentionBytes = 0, 1, 1
 			w.topic.LocalRetentionMs, w.topic.LocalRetentionBytes = -1, -1
@@ -75,7 +75,7 @@ func TestEmptyCleanupPolicyKeepsRemoteSegments(t *testing.T) {
 }
 
 func TestDeleteRecordsRemovesWholeSegments(t *testing.T) {
-	withCopies(t, func(w *world, n *node, r *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		must(w, r.log.SetStartOffset(29))
 		w.pass(1)
 		r.expectStarts(29, 40)
@@ -84,7 +84,7 @@ func TestDeleteRecordsRemovesWholeSegments(t *testing.T) {
 }
 
 func TestObjectThatCannotBeDeletedHoldsUpNoOthers(t *testing.T) {
-	withCopies(t, func(w *world, n *node, r *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		n.faults.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpDelete}, Key: "/00000000000000000000-", Fail: true})
 		must(w, r.log.SetStartOffset(40))
 		w.pass(2)
@@ -98,7 +98,7 @@ func TestObjectThatCannotBeDeletedHoldsUpNoOthers(t *testing.T) {
 }
 
 func TestCopyDisableKeepsReadingAndExpiring(t *testing.T) {
-	withCopies(t, func(w *world, n *node, r *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		w.change(func() { w.topic.RemoteLogCopyDisable = true })
 		r.produce(20, 10)
 		w.pass(2)
@@ -112,7 +112,7 @@ func TestCopyDisableKeepsReadingAndExpiring(t *testing.T) {
 }
 
 func TestTurningOffDeletesAndTurningOnCopiesAgain(t *testing.T) {
-	withCopies(t, func(w *world, n *node, r *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		r.produce(10, 10)
 		w.pass(1)
 		w.change(func() { w.topic.RemoteStorageEnable = false })
@@ -134,7 +134,7 @@ func TestTurningOffDeletesAndTurningOnCopiesAgain(t *testing.T) {
 }
 
 func TestTurningOnInTheMiddleOfTurningOffLosesNothing(t *testing.T) {
-	inWorld(t, 1, func(w *world, n *node) {
+	inCluster(t, 1, func(w *testCluster, n *node) {
 		r := n.replicas[0]
 		w.change(func() { w.topic.LocalRetentionBytes = -2 })
 		r.produce(20, 10)
@@ -152,7 +152,7 @@ func TestTurningOnInTheMiddleOfTurningOffLosesNothing(t *testing.T) {
 }
 
 func TestNewLeaderRaisesTheStartPastWhatWasDeleted(t *testing.T) {
-	withCopies(t, func(w *world, n *node, r *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		other := w.addNode()
 		other.replicas[0].follow(r, 7)
 		must(w, r.log.SetStartOffset(20))
@@ -165,7 +165,7 @@ func TestNewLeaderRaisesTheStartPastWhatWasDeleted(t *testing.T) {
 }
 
 func TestLostMetadataKeepsTheStartAndStopsDeleting(t *testing.T) {
-	withCopies(t, func(w *world, n *node, r *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		n.stop()
 		records := w.journal
 		w.journal, w.topic.RetentionBytes = nil, 10*batchBytes
@@ -190,7 +190,7 @@ func TestLostMetadataKeepsTheStartAndStopsDeleting(t *testing.T) {
 }
 
 func TestLostLeaderEpochsDeleteNothing(t *testing.T) {
-	withCopies(t, func(w *world, n *node, r *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		want := r.log.Epochs()
 		n.stop()
 		must(w, n.fs.Remove("/orders-0/"+layout.LeaderEpochFile))
@@ -206,7 +206,7 @@ func TestLostLeaderEpochsDeleteNothing(t *testing.T) {
 }
 
 func TestNodeThatHasNotHeardFromTheControllerDeletesNothing(t *testing.T) {
-	withCopies(t, func(w *world, n *node, r *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		n.set(func() { n.unconfirmed = true })
 		must(w, r.log.SetStartOffset(10))
 		w.change(func() { w.topic.RetentionBytes = 15 * batchBytes })
@@ -218,14 +218,14 @@ func TestNodeThatHasNotHeardFromTheControllerDeletesNothing(t *testing.T) {
 	})
 }
 
-func (w *world) deleteTopic() {
+func (w *testCluster) deleteTopic() {
 	w.publish(&metadata.RemoveTopicRecord{TopicID: ordersID})
 	for _, n := range w.nodes {
 		n.replicas[0].epoch.Store(-1)
 	}
 }
 
-func (w *world) expectNothingLeft(n *node) {
+func (w *testCluster) expectNothingLeft(n *node) {
 	w.Helper()
 	w.expectTidy(n, 0)
 	_, err := n.fs.Stat("/" + layout.RemoteDeletionsFile)
@@ -235,7 +235,7 @@ func (w *world) expectNothingLeft(n *node) {
 }
 
 func TestDeletedTopicGoesWithItsFolderAlsoAfterARestart(t *testing.T) {
-	withCopies(t, func(w *world, n *node, _ *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, _ *testReplica) {
 		n.set(func() { n.keeps = true })
 		w.deleteTopic()
 		n.restart(n.powerCut())
@@ -250,7 +250,7 @@ func TestDeletedTopicGoesWithItsFolderAlsoAfterARestart(t *testing.T) {
 }
 
 func TestUndeletedTopicKeepsItsObjects(t *testing.T) {
-	withCopies(t, func(w *world, n *node, _ *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, _ *testReplica) {
 		n.set(func() { n.keeps = true })
 		w.deleteTopic()
 		n.stop()
@@ -263,7 +263,7 @@ func TestUndeletedTopicKeepsItsObjects(t *testing.T) {
 }
 
 func TestTopicThatIsMerelyAbsentKeepsItsObjects(t *testing.T) {
-	withCopies(t, func(w *world, n *node, _ *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, _ *testReplica) {
 		n.stop()
 		w.image = metadata.NewImage()
 		n.start()
@@ -273,7 +273,7 @@ func TestTopicThatIsMerelyAbsentKeepsItsObjects(t *testing.T) {
 }
 
 func TestOtherBrokersDeleteATopicWhoseLeaderIsDown(t *testing.T) {
-	withCopies(t, func(w *world, n *node, _ *testReplica) {
+	withCopies(t, func(w *testCluster, n *node, _ *testReplica) {
 		follower, stranger := w.addNode(), w.addNode()
 		n.stop()
 		follower.set(func() { follower.keeps = true })
@@ -286,7 +286,7 @@ func TestOtherBrokersDeleteATopicWhoseLeaderIsDown(t *testing.T) {
 }
 
 func TestUntieredTopicsNeedNoMetadataTopic(t *testing.T) {
-	inWorld(t, 1, func(w *world, n *node) {
+	inCluster(t, 1, func(w *testCluster, n *node) {
 		w.publish(&metadata.RemoveTopicRecord{TopicID: journalID})
 		w.change(func() { w.topic.RemoteStorageEnable, w.topic.RemoteLogDeleteOnDisable = false, true })
 		w.pass(1)

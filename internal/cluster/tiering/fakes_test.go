@@ -20,7 +20,7 @@ import (
 	"tidemark/test/harness/s3test"
 )
 
-// journal is a node's copy of the world's records. It lags until the node reads.
+// journal is a node's copy of the cluster's records. It lags until the node reads.
 type journal struct {
 	n        *node
 	table    *state.Table

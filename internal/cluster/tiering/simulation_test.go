@@ -14,7 +14,7 @@ import (
 
 // simulation has three nodes with clean elections, in which nothing may be lost before it has expired.
 type simulation struct {
-	*world
+	*testCluster
 	rng     *rand.Rand
 	leader  *node
 	thaws   map[*node]func(error)
@@ -115,11 +115,11 @@ func (s *simulation) run() {
 func TestSimulation(t *testing.T) {
 	for seed := range trial.Seeds(t, 8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			inWorld(t, 1, func(w *world, n *node) {
+			inCluster(t, 1, func(w *testCluster, n *node) {
 				w.change(func() { w.topic.RetentionMs, w.topic.LocalRetentionBytes = simulatedRetention.Milliseconds(), 1 })
 				w.addNode()
 				w.addNode()
-				s := simulation{world: w, rng: rand.New(rand.NewPCG(seed, 0)), leader: n, thaws: map[*node]func(error){}}
+				s := simulation{testCluster: w, rng: rand.New(rand.NewPCG(seed, 0)), leader: n, thaws: map[*node]func(error){}}
 				s.run()
 			})
 		})

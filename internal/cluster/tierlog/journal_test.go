@@ -15,7 +15,7 @@ import (
 )
 
 func TestLoadsAllEarlierRecordsFirst(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	inCluster(t, func(t *testing.T, w *testCluster) {
 		w.store(state.Encode(started(1)))
 		w.store([]byte("no segment"))
 		w.store(state.Encode(started(2)))
@@ -34,7 +34,7 @@ func TestLoadsAllEarlierRecordsFirst(t *testing.T) {
 }
 
 func TestWriteOutlastsLostAnswers(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	inCluster(t, func(t *testing.T, w *testCluster) {
 		w.lose = 2
 		w.elect(2)
 		must(t, w.Write(t.Context(), started(1)))
@@ -45,7 +45,7 @@ func TestWriteOutlastsLostAnswers(t *testing.T) {
 }
 
 func TestWriteLeavesASilentLeaderAtTheElection(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	inCluster(t, func(t *testing.T, w *testCluster) {
 		w.silent = 2
 		w.elect(2)
 		result, began := make(chan error), time.Now()
@@ -60,20 +60,20 @@ func TestWriteLeavesASilentLeaderAtTheElection(t *testing.T) {
 }
 
 func TestFailuresNameTheirCause(t *testing.T) {
-	for want, cause := range map[string]func(*world){
-		"the topic does not exist": func(*world) {},
-		"it has no leader":         func(w *world) { w.elect(-1) },
-		"Allow the user of inter.broker.listener.name": func(w *world) {
+	for want, cause := range map[string]func(*testCluster){
+		"the topic does not exist": func(*testCluster) {},
+		"it has no leader":         func(w *testCluster) { w.elect(-1) },
+		"Allow the user of inter.broker.listener.name": func(w *testCluster) {
 			w.refusal = kerr.TopicAuthorizationFailed.Code
 			w.elect(2)
 		},
-		"a batch is damaged": func(w *world) {
+		"a batch is damaged": func(w *testCluster) {
 			w.store(state.Encode(started(1)))
 			w.batches[0][len(w.batches[0])-1]++
 			w.elect(2)
 		},
 	} {
-		inWorld(t, func(t *testing.T, w *world) {
+		inCluster(t, func(t *testing.T, w *testCluster) {
 			cause(w)
 			brief, cancel := context.WithTimeout(t.Context(), patience/3)
 			defer cancel()
@@ -90,7 +90,7 @@ func TestFailuresNameTheirCause(t *testing.T) {
 }
 
 func TestWarnsOnlyOfLastingFailures(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	inCluster(t, func(t *testing.T, w *testCluster) {
 		w.refusal = kerr.NotLeaderForPartition.Code
 		w.elect(2)
 		for want, pause := range []time.Duration{warnAfter, warnEvery / 2, warnEvery} {
@@ -106,7 +106,7 @@ func TestWarnsOnlyOfLastingFailures(t *testing.T) {
 }
 
 func TestGoesOnAfterLostRecords(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	inCluster(t, func(t *testing.T, w *testCluster) {
 		for n := range byte(3) {
 			w.store(state.Encode(started(n + 1)))
 		}
@@ -126,7 +126,7 @@ func TestGoesOnAfterLostRecords(t *testing.T) {
 }
 
 func TestKeepsTheTableOfADeletedTopic(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	inCluster(t, func(t *testing.T, w *testCluster) {
 		w.elect(2)
 		must(t, w.Write(t.Context(), started(1)))
 		w.Follow(metadata.NewImage())

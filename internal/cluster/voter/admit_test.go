@@ -12,7 +12,7 @@ import (
 )
 
 func TestAdmit(t *testing.T) {
-	w := newWorld(t, 1, 1, 1)
+	w := newTestQuorum(t, 1, 1, 1)
 	three, sole := []int32{0, 1, 2}, []int32{0}
 	copied := []record.Batch{dataBatch(w, 0, 2, 5)}
 	leader := Report{ID: 1, Epoch: 2, Leads: true, EndOffset: 5}
@@ -69,7 +69,7 @@ func TestNoVoteInMemory(t *testing.T) {
 
 // Only A and B have a batch. With an empty B, C could win an election and erase it.
 func TestEmptyDiskDecidesNoElection(t *testing.T) {
-	w := quietWorld(t, 3, 3)
+	w := quietQuorum(t, 3, 3)
 	a, b, c := w.nodes[0], w.nodes[1], w.nodes[2]
 	c.stop(c.disk.files, 0)
 	a.propose(3)
@@ -89,7 +89,7 @@ func TestEmptyDiskDecidesNoElection(t *testing.T) {
 
 // Three nodes hold the same replicas, so their disks fill together.
 func TestFullDisksKeepTheirVotes(t *testing.T) {
-	w := quietWorld(t, 3, 3)
+	w := quietQuorum(t, 3, 3)
 	w.nodes[0].propose(3)
 	for _, n := range w.nodes {
 		n.disk.fullUntil = patience
@@ -104,7 +104,7 @@ func TestFullDisksKeepTheirVotes(t *testing.T) {
 
 // Retention deletes several segments with one sync, and all voters apply it at about the same time.
 func TestGapBeforeASnapshotCostsNoVote(t *testing.T) {
-	w := quietWorld(t, 3, 3)
+	w := quietQuorum(t, 3, 3)
 	n := w.nodes[0]
 	for range 3 {
 		w.now += 100 // the next batch begins a segment
@@ -121,7 +121,7 @@ func TestGapBeforeASnapshotCostsNoVote(t *testing.T) {
 }
 
 func TestRecover(t *testing.T) {
-	w := newWorld(t, 1, 1, 1)
+	w := newTestQuorum(t, 1, 1, 1)
 	const segment = folder + "/00000000000000000000.log"
 	flip := func(at func(size int) int) func(vfs.FS) error {
 		return func(files vfs.FS) error {

@@ -12,7 +12,7 @@ func TestStatesForKafka(t *testing.T) {
 	const none = metalog.None
 	three := []int32{0, 1, 2}
 	static := logOf(t, emptyFiles(), three)
-	dynamic := logOf(t, emptyFiles(), nil, votersBatch(newWorld(t, 1, 1, 1), 0, 1, three...))
+	dynamic := logOf(t, emptyFiles(), nil, votersBatch(newTestQuorum(t, 1, 1, 1), 0, 1, three...))
 	for name, c := range map[string]struct {
 		o    Options
 		b    ballot

@@ -33,8 +33,8 @@ func appendFrom(from int32, epoch, index, logEpoch, commit uint64, batches ...re
 
 // busyLeader returns node 0 as the leader of epoch 1. It has the batches [0, 1) and [1, 4), which are committed, and
 // [4, 9), which is not. It waits for one confirmation.
-func busyLeader(t testing.TB) (*world, *Voter) {
-	w := quietWorld(t, 3, 3)
+func busyLeader(t testing.TB) (*testQuorum, *Voter) {
+	w := quietQuorum(t, 3, 3)
 	leader := w.nodes[0]
 	leader.propose(3)
 	w.flush()
@@ -43,7 +43,7 @@ func busyLeader(t testing.TB) (*world, *Voter) {
 	return w, leader.voter
 }
 
-func malformedMessages(w *world) map[string]*pb.Message {
+func malformedMessages(w *testQuorum) map[string]*pb.Message {
 	confirming := func(context []byte) *pb.Message {
 		m := messageFrom(pb.MsgHeartbeatResp, 1, 1, 0, 0, 0)
 		m.Context = context
@@ -102,7 +102,7 @@ type oddMessage struct {
 	end, committed int64
 }
 
-func oddMessages(w *world) map[string]oddMessage {
+func oddMessages(w *testQuorum) map[string]oddMessage {
 	own, next := dataBatch(w, 4, 1, 5), dataBatch(w, 9, 2, 1)
 	return map[string]oddMessage{
 		"a probe inside a batch":          {appendFrom(1, 2, 6, 1, 10, own, next), nil, 10, 10},
@@ -118,7 +118,7 @@ func oddMessages(w *world) map[string]oddMessage {
 }
 
 func TestOddMessages(t *testing.T) {
-	for name, c := range oddMessages(newWorld(t, 1, 1, 1)) {
+	for name, c := range oddMessages(newTestQuorum(t, 1, 1, 1)) {
 		_, v := busyLeader(t)
 		err, log := v.Receive(encode(t, c.Message)), v.o.Log
 		if !errors.Is(err, c.err) || log.EndOffset() != c.end || log.Committed() != c.committed {
@@ -128,7 +128,7 @@ func TestOddMessages(t *testing.T) {
 }
 
 func TestOldCopyIsRecognized(t *testing.T) {
-	w := newWorld(t, 1, 1, 1)
+	w := newTestQuorum(t, 1, 1, 1)
 	for name, c := range map[string]struct {
 		heartbeat *pb.Message
 		err       error

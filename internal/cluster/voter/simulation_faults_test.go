@@ -32,7 +32,7 @@ type climate struct {
 	forgetfulness                                   float64 // of a restart right after a vote
 
 	faults float64 // for each tick
-	kinds  []func(*world, *node)
+	kinds  []func(*testQuorum, *node)
 }
 
 func drawClimate(rng *rand.Rand) climate {
@@ -42,19 +42,21 @@ func drawClimate(rng *rand.Rand) climate {
 		largeBatches: one(0, 0, 0, 0, 0, 0, 0, 0.02), lateSnapshots: one(0, 0.8), oldCopies: one(0, 0.03),
 		forgetfulness: one(0, 0, 0.3), lastRoom: one(0, 0.9), copyFirst: one(0, 0.5), faults: one(0.1, 0.25, 0.5)}
 	for _, kind := range faultKinds {
-		c.kinds = append(c.kinds, slices.Repeat([]func(*world, *node){kind}, rng.IntN(3))...)
+		c.kinds = append(c.kinds, slices.Repeat([]func(*testQuorum, *node){kind}, rng.IntN(3))...)
 	}
 	return c
 }
 
-var faultKinds = []func(*world, *node){
-	(*world).isolate, (*world).cutOneWay, (*world).reconnect, (*world).reconnect, (*world).freeze, (*world).lightFuse,
-	(*world).cutPower, (*world).cutAllPower, (*world).fillDisk, (*world).wipe, (*world).damage, (*world).takeBackup,
-	(*world).handOver, (*world).rush, (*world).meetJava,
+var faultKinds = []func(*testQuorum, *node){
+	(*testQuorum).isolate, (*testQuorum).cutOneWay, (*testQuorum).reconnect, (*testQuorum).reconnect,
+	(*testQuorum).freeze, (*testQuorum).lightFuse,
+	(*testQuorum).cutPower, (*testQuorum).cutAllPower, (*testQuorum).fillDisk,
+	(*testQuorum).wipe, (*testQuorum).damage, (*testQuorum).takeBackup,
+	(*testQuorum).handOver, (*testQuorum).rush, (*testQuorum).meetJava,
 }
 
 // disturb causes a fault, with some chance. Leaders get more than their share.
-func (w *world) disturb(chance float64) {
+func (w *testQuorum) disturb(chance float64) {
 	if !w.chance(chance) || len(w.climate.kinds) == 0 {
 		return
 	}
@@ -65,7 +67,7 @@ func (w *world) disturb(chance float64) {
 	w.climate.kinds[w.rng.IntN(len(w.climate.kinds))](w, n)
 }
 
-func (w *world) isolate(n *node) {
+func (w *testQuorum) isolate(n *node) {
 	clear(w.cut)
 	side := []*node{n, w.anyNode()}[:1+w.rng.IntN(2)]
 	for _, a := range side {
@@ -78,7 +80,7 @@ func (w *world) isolate(n *node) {
 	}
 }
 
-func (w *world) cutOneWay(n *node) {
+func (w *testQuorum) cutOneWay(n *node) {
 	deaf := w.chance(0.5)
 	for _, other := range w.nodes {
 		link := [2]int32{n.id, other.id}
@@ -90,14 +92,14 @@ func (w *world) cutOneWay(n *node) {
 	w.note(n, "one-way cut")
 }
 
-func (w *world) reconnect(*node) { clear(w.cut) }
+func (w *testQuorum) reconnect(*node) { clear(w.cut) }
 
-func (w *world) freeze(n *node) {
+func (w *testQuorum) freeze(n *node) {
 	n.frozenUntil = w.now + w.rng.IntN(5*electionTicks)
 	w.note(n, "frozen")
 }
 
-func (w *world) handOver(n *node) {
+func (w *testQuorum) handOver(n *node) {
 	if n.awake() && n.leads() {
 		w.note(n, "hand-over")
 		n.act(func() error { n.voter.HandOver(w.anyNode().id); return nil })
@@ -105,7 +107,7 @@ func (w *world) handOver(n *node) {
 }
 
 // rush makes the followers give up their leader at the same moment, as if it had refused a connection.
-func (w *world) rush(*node) {
+func (w *testQuorum) rush(*node) {
 	for _, n := range w.nodes {
 		if n.awake() && n.voter != nil {
 			n.act(func() error { n.voter.ForgetLeader(); n.voter.Campaign(); return nil })
@@ -114,7 +116,7 @@ func (w *world) rush(*node) {
 }
 
 // meetJava does what a Java voter can cause: a later epoch, or a time of copying.
-func (w *world) meetJava(n *node) {
+func (w *testQuorum) meetJava(n *node) {
 	switch {
 	case !n.awake() || n.voter == nil || w.end() == 0:
 	case w.chance(0.5):
@@ -195,9 +197,9 @@ func (n *node) losesVoteOn(files *vfs.Mem) bool {
 	return err != nil
 }
 
-func (w *world) lightFuse(n *node) { n.disk.fuse = 1 + w.rng.IntN(1<<w.rng.IntN(5)) }
+func (w *testQuorum) lightFuse(n *node) { n.disk.fuse = 1 + w.rng.IntN(1<<w.rng.IntN(5)) }
 
-func (w *world) cutPower(n *node) {
+func (w *testQuorum) cutPower(n *node) {
 	if n.log == nil {
 		return
 	}
@@ -206,14 +208,14 @@ func (w *world) cutPower(n *node) {
 	}
 }
 
-func (w *world) cutAllPower(*node) {
+func (w *testQuorum) cutAllPower(*node) {
 	for _, n := range w.nodes {
 		w.cutPower(n)
 	}
 }
 
 // crash stops a node whose fuse has blown.
-func (w *world) crash(n *node) {
+func (w *testQuorum) crash(n *node) {
 	if n.disk.remains == n.disk.files {
 		w.note(n, "kill")
 	} else {
@@ -223,7 +225,7 @@ func (w *world) crash(n *node) {
 }
 
 // bounce restarts a node so quickly that the election in which it has just taken part is still going on.
-func (w *world) bounce(n *node) {
+func (w *testQuorum) bounce(n *node) {
 	w.note(n, "bounce")
 	if w.chance(0.2) && w.mayLose(n) {
 		n.hasVote = false
@@ -234,7 +236,7 @@ func (w *world) bounce(n *node) {
 	n.turn()
 }
 
-func (w *world) fillDisk(n *node) {
+func (w *testQuorum) fillDisk(n *node) {
 	until := w.now + w.rng.IntN(6*electionTicks)
 	all := w.chance(0.3)
 	for _, other := range w.nodes {
@@ -245,7 +247,7 @@ func (w *world) fillDisk(n *node) {
 }
 
 // withoutVote counts the voters that have lost their vote, or never had it.
-func (w *world) withoutVote() (count int) {
+func (w *testQuorum) withoutVote() (count int) {
 	for _, id := range w.voters {
 		if !w.nodes[id].hasVote {
 			count++
@@ -256,7 +258,7 @@ func (w *world) withoutVote() (count int) {
 
 // mayLose reports whether the quorum is meant to survive the loss of a node's files. A majority must keep its votes,
 // also of the voters with which a node would start.
-func (w *world) mayLose(n *node) bool {
+func (w *testQuorum) mayLose(n *node) bool {
 	if w.end() == 0 {
 		return false // a new cluster needs all its voters once
 	}
@@ -275,7 +277,7 @@ func (w *world) mayLose(n *node) bool {
 	return !n.hasVote || !slices.Contains(w.voters, n.id) || w.withoutVote() < (len(w.voters)-1)/2
 }
 
-func (w *world) wipe(n *node) {
+func (w *testQuorum) wipe(n *node) {
 	if w.mayLose(n) {
 		w.note(n, "wiped")
 		n.hasVote = false
@@ -284,7 +286,7 @@ func (w *world) wipe(n *node) {
 }
 
 // damage harms the folder of a stopped node, in one of the ways that a start can see.
-func (w *world) damage(n *node) {
+func (w *testQuorum) damage(n *node) {
 	if !n.hasVote || !w.mayLose(n) {
 		return
 	}
@@ -314,7 +316,7 @@ func (w *world) damage(n *node) {
 }
 
 // flipInside flips a bit under the checksum of a segment's first batch, if another batch follows.
-func (w *world) flipInside(files *vfs.Mem, name string) bool {
+func (w *testQuorum) flipInside(files *vfs.Mem, name string) bool {
 	content, err := vfs.ReadFile(files, name)
 	w.must(err)
 	_, first, rest, err := record.NextEntry(content)
@@ -336,7 +338,7 @@ type backup struct {
 	report Report
 }
 
-func (w *world) takeBackup(n *node) {
+func (w *testQuorum) takeBackup(n *node) {
 	if n.voter != nil && n.log.EndOffset() > 0 {
 		n.backup = &backup{n.disk.files.CrashClone(w.rng, 1), n.report()}
 	}
@@ -344,7 +346,7 @@ func (w *world) takeBackup(n *node) {
 
 // restoreOldCopy may start a node on its backup, if the message that it is about to get can show that. An old copy that
 // meets no such leader cannot be recognized.
-func (w *world) restoreOldCopy(n *node, message []byte) bool {
+func (w *testQuorum) restoreOldCopy(n *node, message []byte) bool {
 	if n.backup == nil || n.disk.fullUntil > w.now || !w.chance(w.climate.oldCopies) {
 		return false
 	}

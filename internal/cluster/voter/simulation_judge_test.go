@@ -34,7 +34,7 @@ type judge struct {
 	questions   []question       // by token
 }
 
-// question is the world at a call of Confirm.
+// question is the state of the quorum at a call of Confirm.
 type question struct {
 	asker       *Voter
 	committed   int64
@@ -64,7 +64,7 @@ func decode(t testing.TB, message []byte) *pb.Message {
 }
 
 // judgeNode runs after each step of a node, before anybody sees its output.
-func (w *world) judgeNode(n *node, out Output) {
+func (w *testQuorum) judgeNode(n *node, out Output) {
 	w.judgeLog(n, max(n.judged, n.log.Start().EndOffset))
 	n.logEpoch = n.log.LastEpoch()
 	if n.leads() {
@@ -80,7 +80,7 @@ func (w *world) judgeNode(n *node, out Output) {
 }
 
 // judgeLog compares the committed batches of a node with those of all others, past and present.
-func (w *world) judgeLog(n *node, from int64) {
+func (w *testQuorum) judgeLog(n *node, from int64) {
 	for from < n.log.Committed() {
 		batches, err := read(n.log, from, maxReadBytes)
 		w.must(err)
@@ -101,7 +101,7 @@ func (w *world) judgeLog(n *node, from int64) {
 	}
 }
 
-func (w *world) extendHistory(n *node, b batch) {
+func (w *testQuorum) extendHistory(n *node, b batch) {
 	w.history = append(w.history, b.bytes)
 	if b.voters == nil {
 		return
@@ -120,7 +120,7 @@ func (w *world) extendHistory(n *node, b batch) {
 }
 
 // judgeImage checks what a node has replayed, or has got from a snapshot.
-func (w *world) judgeImage(n *node) {
+func (w *testQuorum) judgeImage(n *node) {
 	var want string
 	for _, b := range slices.Backward(w.history[:w.find(n.replay.Next())]) {
 		if !b.IsControl() {
@@ -134,7 +134,7 @@ func (w *world) judgeImage(n *node) {
 }
 
 // judgeLeader also refuses a node that leads an epoch again after a restart.
-func (w *world) judgeLeader(n *node) {
+func (w *testQuorum) judgeLeader(n *node) {
 	epoch := n.voter.Status().Epoch
 	switch first := w.leaders[epoch]; {
 	case first == n.voter:
@@ -152,7 +152,7 @@ func (w *world) judgeLeader(n *node) {
 
 // judgeVotes lets a node change its vote only to the winner. One that has lost its files may have forgotten a vote that
 // no other voter knows of.
-func (w *world) judgeVotes(n *node, messages []Message) {
+func (w *testQuorum) judgeVotes(n *node, messages []Message) {
 	if !n.hasVote {
 		n.votes = map[int32]int32{}
 	}
@@ -175,7 +175,7 @@ func (w *world) judgeVotes(n *node, messages []Message) {
 }
 
 // ask returns a token for Confirm.
-func (w *world) ask(n *node) uint64 {
+func (w *testQuorum) ask(n *node) uint64 {
 	q := question{asker: n.voter, committed: w.end()}
 	if epoch := n.voter.Status().Epoch; n.leads() && epoch < w.latestEpoch {
 		q.deposedFrom = epoch
@@ -184,7 +184,7 @@ func (w *world) ask(n *node) uint64 {
 	return uint64(len(w.questions) - 1)
 }
 
-func (w *world) judgeConfirmation(n *node, c Confirmation) {
+func (w *testQuorum) judgeConfirmation(n *node, c Confirmation) {
 	w.events["confirmation"]++
 	switch q := w.questions[c.Token]; {
 	case q.asker.o.NodeID != n.id:
@@ -197,7 +197,7 @@ func (w *world) judgeConfirmation(n *node, c Confirmation) {
 }
 
 // judgeState checks that a vote is lost only with files, and that Kafka would start on quorum-state and keep its word.
-func (w *world) judgeState(n *node) {
+func (w *testQuorum) judgeState(n *node) {
 	s, found, err := n.log.ReadState()
 	w.must(err)
 	if n.hasVote && !found {

@@ -19,7 +19,7 @@ import (
 
 // node is a controller with the least driver that the package needs.
 type node struct {
-	w    *world
+	w    *testQuorum
 	id   int32
 	disk *disk
 
@@ -53,7 +53,7 @@ type answer struct {
 	status Status
 }
 
-func newNode(w *world, id int32) *node {
+func newNode(w *testQuorum, id int32) *node {
 	n := &node{w: w, id: id}
 	n.disk = newDisk(n, emptyFiles())
 	return n
@@ -362,7 +362,7 @@ func (n *node) propose(records int) (accepted bool) {
 	return n.offer(dataBatch(n.w, offset, epoch, records))
 }
 
-func dataBatch(w *world, offset int64, epoch int32, records int) record.Batch {
+func dataBatch(w *testQuorum, offset int64, epoch int32, records int) record.Batch {
 	d := controller.Decision{Records: slices.Repeat([]metadata.Record{{Body: &metadata.NoOpRecord{}}}, records)}
 	d.Records[0].Body = &metadata.ConfigRecord{ResourceType: marked.Type, Name: markName, Value: new(mark(offset, epoch))}
 	batch, _, err := metalog.Encode(d, offset, epoch, w.clock())
@@ -370,7 +370,7 @@ func dataBatch(w *world, offset int64, epoch int32, records int) record.Batch {
 	return batch
 }
 
-func votersBatch(w *world, offset int64, epoch int32, ids ...int32) record.Batch {
+func votersBatch(w *testQuorum, offset int64, epoch int32, ids ...int32) record.Batch {
 	var list record.Voters
 	for _, id := range ids {
 		list.Voters = append(list.Voters, record.VoterInfo{Voter: record.Voter{ID: id}, MaxKRaftVersion: 1})

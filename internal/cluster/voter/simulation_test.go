@@ -63,8 +63,8 @@ func TestSameSeedSameRun(t *testing.T) {
 	}
 }
 
-// world is one run.
-type world struct {
+// testQuorum is the simulated quorum of one run.
+type testQuorum struct {
 	t      testing.TB
 	seed   uint64
 	rng    *rand.Rand
@@ -91,8 +91,8 @@ type parcel struct {
 	due int
 }
 
-func newWorld(t testing.TB, seed uint64, nodes, voters int) *world {
-	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), events: map[string]int{}, digest: fnv.New64a(),
+func newTestQuorum(t testing.TB, seed uint64, nodes, voters int) *testQuorum {
+	w := &testQuorum{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), events: map[string]int{}, digest: fnv.New64a(),
 		growing: voters < nodes, cut: map[[2]int32]bool{}, judge: newJudge()}
 	for id := range int32(nodes) {
 		w.nodes = append(w.nodes, newNode(w, id))
@@ -108,7 +108,7 @@ func newWorld(t testing.TB, seed uint64, nodes, voters int) *world {
 func simulate(t *testing.T, seed uint64, events map[string]int) uint64 {
 	cryptotest.SetGlobalRandom(t, seed) // from which the library draws its election time-outs
 	shape := [][2]int{{3, 3}, {3, 3}, {5, 5}, {4, 1}, {5, 1}}[seed%5]
-	w := newWorld(t, seed, shape[0], shape[1])
+	w := newTestQuorum(t, seed, shape[0], shape[1])
 	w.events, w.reckless = events, shape == [2]int{5, 1}
 	w.climate = drawClimate(w.rng)
 	for range troubledTicks {
@@ -127,22 +127,22 @@ func simulate(t *testing.T, seed uint64, events map[string]int) uint64 {
 	return w.digest.Sum64()
 }
 
-func (w *world) clock() time.Time {
+func (w *testQuorum) clock() time.Time {
 	return time.UnixMilli(1_700_000_000_000).Add(time.Duration(w.now) * 100 * time.Millisecond)
 }
 
-func (w *world) chance(p float64) bool { return p > 0 && w.rng.Float64() < p }
+func (w *testQuorum) chance(p float64) bool { return p > 0 && w.rng.Float64() < p }
 
-func (w *world) anyNode() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
+func (w *testQuorum) anyNode() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
 
-func (w *world) note(n *node, event string) {
+func (w *testQuorum) note(n *node, event string) {
 	w.events[event]++
 	if *tracing {
 		fmt.Printf("%4d %-20s %s\n", w.now, event, n)
 	}
 }
 
-func (w *world) fail(format string, arguments ...any) {
+func (w *testQuorum) fail(format string, arguments ...any) {
 	w.t.Helper()
 	for _, n := range w.nodes {
 		w.t.Log(n)
@@ -151,7 +151,7 @@ func (w *world) fail(format string, arguments ...any) {
 }
 
 // tick gives each node a turn, and delivers the messages that are due, in any order. A fault can come between any two.
-func (w *world) tick() {
+func (w *testQuorum) tick() {
 	w.now++
 	for _, i := range w.rng.Perm(len(w.nodes)) {
 		w.nodes[i].turn()
@@ -168,7 +168,7 @@ func (w *world) tick() {
 	}
 }
 
-func (w *world) post(from int32, m Message) {
+func (w *testQuorum) post(from int32, m Message) {
 	_, _ = w.digest.Write(m.Bytes)
 	for copies := 1; copies > 0; copies-- {
 		p := parcel{from, m, w.now}
@@ -184,7 +184,7 @@ func (w *world) post(from int32, m Message) {
 	}
 }
 
-func (w *world) nextParcel() (parcel, bool) {
+func (w *testQuorum) nextParcel() (parcel, bool) {
 	if len(w.flying) == 0 {
 		return parcel{}, false
 	}
@@ -199,7 +199,7 @@ func (w *world) nextParcel() (parcel, bool) {
 	return parcel{}, false
 }
 
-func (w *world) deliver(p parcel) {
+func (w *testQuorum) deliver(p parcel) {
 	from, to := w.nodes[p.from], w.nodes[p.To]
 	switch {
 	case to.voter == nil || w.cut[[2]int32{p.from, p.To}]:
@@ -220,13 +220,13 @@ func (w *world) deliver(p parcel) {
 }
 
 // talks reports whether a request of one node gets an answer from another.
-func (w *world) talks(a, b *node) bool {
+func (w *testQuorum) talks(a, b *node) bool {
 	return a != b && b.log != nil && b.frozenUntil <= w.now && !w.cut[[2]int32{a.id, b.id}] &&
 		!w.cut[[2]int32{b.id, a.id}] && !w.chance(w.climate.losses)
 }
 
 // work is what the users of a quorum do. Every node that takes itself for the leader gets its share.
-func (w *world) work() {
+func (w *testQuorum) work() {
 	for _, n := range w.nodes {
 		if n.awake() && n.leads() && w.chance(w.climate.proposals) {
 			n.propose(w.batchSize())
@@ -240,7 +240,7 @@ func (w *world) work() {
 	}
 }
 
-func (w *world) batchSize() int {
+func (w *testQuorum) batchSize() int {
 	if w.chance(w.climate.largeBatches) {
 		w.events["large batch"]++
 		return []int{1000, 10_000}[w.rng.IntN(2)]
@@ -249,7 +249,7 @@ func (w *world) batchSize() int {
 }
 
 // heal ends all faults. The messages that are on their way still arrive.
-func (w *world) heal() {
+func (w *testQuorum) heal() {
 	w.climate = climate{}
 	clear(w.cut)
 	for _, n := range w.nodes {
@@ -257,7 +257,7 @@ func (w *world) heal() {
 	}
 }
 
-func (w *world) await(what string, done func() bool) {
+func (w *testQuorum) await(what string, done func() bool) {
 	for deadline := w.now + patience; !done(); w.tick() {
 		if w.now > deadline {
 			w.fail("stuck: %s", what)
@@ -266,7 +266,7 @@ func (w *world) await(what string, done func() bool) {
 }
 
 // commitOnce waits until a new batch is committed.
-func (w *world) commitOnce(what string) {
+func (w *testQuorum) commitOnce(what string) {
 	var proposed int64
 	w.await(what, func() bool {
 		for _, n := range w.nodes {
@@ -286,7 +286,7 @@ func (w *world) commitOnce(what string) {
 }
 
 // outliveMinority checks that any majority of voters that have their vote gets on alone, however far one is behind.
-func (w *world) outliveMinority() {
+func (w *testQuorum) outliveMinority() {
 	if w.growing || w.withoutVote() > 0 {
 		return
 	}
@@ -299,7 +299,7 @@ func (w *world) outliveMinority() {
 }
 
 // settle waits until all nodes have a vote and the same log.
-func (w *world) settle() {
+func (w *testQuorum) settle() {
 	w.commitOnce("the healed quorum commits nothing")
 	w.await("the logs do not become equal", func() bool {
 		return !slices.ContainsFunc(w.nodes, func(n *node) bool {
@@ -312,7 +312,7 @@ func (w *world) settle() {
 }
 
 // loseAllStates follows a common piece of advice for Kafka: delete quorum-state everywhere.
-func (w *world) loseAllStates() {
+func (w *testQuorum) loseAllStates() {
 	if w.growing || !w.chance(0.1) {
 		return
 	}
@@ -325,7 +325,7 @@ func (w *world) loseAllStates() {
 	w.settle()
 }
 
-func (w *world) must(err error) {
+func (w *testQuorum) must(err error) {
 	if err != nil {
 		w.t.Helper()
 		w.fail("%v", err)

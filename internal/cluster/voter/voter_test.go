@@ -23,10 +23,10 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// quietWorld returns a quorum without faults in which node 0 leads epoch 1. Only the test makes time pass.
-func quietWorld(t testing.TB, nodes, voters int) *world {
+// quietQuorum returns a quorum without faults in which node 0 leads epoch 1. Only the test makes time pass.
+func quietQuorum(t testing.TB, nodes, voters int) *testQuorum {
 	const fewSnapshots = 20
-	w := newWorld(t, fewSnapshots, nodes, voters)
+	w := newTestQuorum(t, fewSnapshots, nodes, voters)
 	for range 2 {
 		for _, n := range w.nodes {
 			if n.voter == nil {
@@ -42,7 +42,7 @@ func quietWorld(t testing.TB, nodes, voters int) *world {
 	return w
 }
 
-func (w *world) flush() {
+func (w *testQuorum) flush() {
 	for p, found := w.nextParcel(); found; p, found = w.nextParcel() {
 		w.deliver(p)
 	}
@@ -50,7 +50,7 @@ func (w *world) flush() {
 
 // logOf returns the options of node 0 with a log of these batches, and without quorum-state.
 func logOf(t testing.TB, files vfs.FS, static []int32, batches ...record.Batch) Options {
-	w := newWorld(t, 1, 1, 1)
+	w := newTestQuorum(t, 1, 1, 1)
 	o := Options{Log: w.nodes[0].newLog(files), Static: static, ElectionTicks: electionTicks, Now: w.clock}
 	_, err := o.Log.Load()
 	check(t, err)
@@ -92,7 +92,7 @@ func TestSoleVoterLeadsAtOnce(t *testing.T) {
 }
 
 func TestDroppedProposals(t *testing.T) {
-	w := quietWorld(t, 3, 3)
+	w := quietQuorum(t, 3, 3)
 	leader := w.nodes[0]
 	dropped := func(why string, n *node, epoch int32, b record.Batch) {
 		t.Helper()
@@ -115,13 +115,13 @@ func TestDroppedProposals(t *testing.T) {
 	leader.voter.HandOver(1)
 	dropped("during a hand-over", leader, 1, dataBatch(w, 3, 1, 2))
 
-	leader = quietWorld(t, 3, 3).nodes[0]
+	leader = quietQuorum(t, 3, 3).nodes[0]
 	check(t, leader.voter.Propose(1, votersBatch(w, 1, 1, 1, 2)))
 	dropped("after the leader's removal", leader, 1, dataBatch(w, 3, 1, 2))
 }
 
 func TestPositions(t *testing.T) {
-	w := quietWorld(t, 3, 3)
+	w := quietQuorum(t, 3, 3)
 	w.cut[[2]int32{1, 2}] = true
 	w.nodes[0].act(func() error { w.nodes[0].voter.HandOver(1); return nil })
 	w.flush()
@@ -135,7 +135,7 @@ func TestPositions(t *testing.T) {
 
 // The library counts entries, and the last one of a batch carries all its bytes.
 func TestMessagesHoldWholeBatches(t *testing.T) {
-	w := quietWorld(t, 3, 3)
+	w := quietQuorum(t, 3, 3)
 	leader, late := w.nodes[0], w.nodes[2]
 	w.cut[[2]int32{0, 2}], w.climate.lateSnapshots = true, 1
 	for range 12 {
@@ -162,7 +162,7 @@ func TestMessagesHoldWholeBatches(t *testing.T) {
 
 // The library panics if its storage fails. That must reach the caller as the disk's error, and without a message.
 func TestFailingDisk(t *testing.T) {
-	w := newWorld(t, 1, 1, 1)
+	w := newTestQuorum(t, 1, 1, 1)
 	for _, op := range []faultfs.Op{faultfs.ReadAt, faultfs.WriteAt, faultfs.Sync} {
 		failing := false
 		files := faultfs.Wrap(emptyFiles(), faultfs.Func(func(called faultfs.Op, _ string) error {
@@ -183,7 +183,7 @@ func TestFailingDisk(t *testing.T) {
 
 // Otherwise a power cut of the whole cluster could cost a majority its votes.
 func TestFewBatchesAreSyncedSingly(t *testing.T) {
-	w := newWorld(t, 1, 1, 1)
+	w := newTestQuorum(t, 1, 1, 1)
 	var ops []faultfs.Op
 	files := faultfs.Wrap(emptyFiles(), faultfs.Func(func(op faultfs.Op, name string) error {
 		if strings.HasSuffix(name, ".log") && (op == faultfs.WriteAt || op == faultfs.Sync) {
@@ -200,7 +200,7 @@ func TestFewBatchesAreSyncedSingly(t *testing.T) {
 }
 
 func TestVotersAtTheStart(t *testing.T) {
-	w := newWorld(t, 1, 1, 1)
+	w := newTestQuorum(t, 1, 1, 1)
 	opening := func(offset int64, epoch int32) record.Batch {
 		b, err := metalog.EncodeControl(offset, epoch, w.clock(), record.LeaderChange{})
 		check(t, err)

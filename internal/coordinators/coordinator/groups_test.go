@@ -10,16 +10,16 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
-// groupWorld is a group coordinator on a log in memory. Commands wait in its queue until the test settles them.
-type groupWorld struct {
+// groupFixture is a group coordinator on a log in memory. Commands wait in its queue until the test settles them.
+type groupFixture struct {
 	*machinery
 	*Groups
 	t   *testing.T
 	log *memLog
 }
 
-func newGroupWorld(t *testing.T) *groupWorld {
-	w := &groupWorld{machinery: newMachinery(), t: t, log: newMemLog()}
+func newGroupFixture(t *testing.T) *groupFixture {
+	w := &groupFixture{machinery: newMachinery(), t: t, log: newMemLog()}
 	image := testImage(t, map[string]int{kafka.OffsetsTopic: 1})
 	config := group.Config{RetentionMs: 1 << 40, MaxSize: 10, MaxSessionTimeoutMs: 1 << 20}
 	w.Groups = NewGroups(GroupsOptions{Machine: group.Options{Config: func() group.Config { return config },
@@ -30,7 +30,7 @@ func newGroupWorld(t *testing.T) *groupWorld {
 	return w
 }
 
-func (w *groupWorld) commitOffset(topicID kafka.UUID, offset, retentionMs int64) {
+func (w *groupFixture) commitOffset(topicID kafka.UUID, offset, retentionMs int64) {
 	w.Commit(&group.CommitRequest{Group: "g", Generation: -1, RetentionMs: retentionMs, Topics: []group.CommitTopic{
 		{Topic: "d", TopicID: topicID, Partitions: []group.CommitPartition{{Offset: offset, CommitMs: -1}}}}},
 		func(_ []error, err error) {
@@ -41,14 +41,14 @@ func (w *groupWorld) commitOffset(topicID kafka.UUID, offset, retentionMs int64)
 }
 
 // queueExpiry lets the timer of the next check ring, but does not run the check.
-func (w *groupWorld) queueExpiry() {
+func (w *groupFixture) queueExpiry() {
 	w.settle(w.t)
 	w.now = w.now.Add(time.Hour)
 	w.nextTimer(w.now).f()
 }
 
 // expectOffset also checks the log, by loading it again.
-func (w *groupWorld) expectOffset(want int64) {
+func (w *groupFixture) expectOffset(want int64) {
 	w.t.Helper()
 	for epoch := range int32(2) {
 		w.runtime.Elect(0, epoch, w.log)
@@ -67,7 +67,7 @@ func (w *groupWorld) expectOffset(want int64) {
 }
 
 func TestExpiryLeavesALaterCommit(t *testing.T) {
-	w := newGroupWorld(t)
+	w := newGroupFixture(t)
 	w.commitOffset(kafka.UUID{1}, 1, 0)
 	w.queueExpiry()
 	w.commitOffset(kafka.UUID{1}, 2, -1)
@@ -76,7 +76,7 @@ func TestExpiryLeavesALaterCommit(t *testing.T) {
 }
 
 func TestExpiryLeavesAGroupThatAMemberHasJustJoined(t *testing.T) {
-	w := newGroupWorld(t)
+	w := newGroupFixture(t)
 	w.commitOffset(kafka.UUID{1}, 1, 0)
 	w.queueExpiry()
 	w.Join(&group.JoinRequest{Group: "g", SessionTimeoutMs: 1 << 20, RebalanceTimeoutMs: 1 << 20, ProtocolType: "other",
@@ -90,7 +90,7 @@ func TestExpiryLeavesAGroupThatAMemberHasJustJoined(t *testing.T) {
 }
 
 func TestADeletedTopicLeavesTheOffsetsOfItsSuccessor(t *testing.T) {
-	w := newGroupWorld(t)
+	w := newGroupFixture(t)
 	w.commitOffset(kafka.UUID{1}, 1, -1)
 	w.TopicsDeleted([]group.DeletedTopic{{Name: "d", ID: kafka.UUID{1}}})
 	w.commitOffset(kafka.UUID{2}, 2, -1)

@@ -27,8 +27,8 @@ func (l prunedLog) Prune(offset int64) error {
 	return nil
 }
 
-// shareWorld is a store and its coordinator, with one partition of __share_group_state.
-type shareWorld struct {
+// shareFixture is a store and its coordinator, with one partition of __share_group_state.
+type shareFixture struct {
 	*machinery
 	*ShareStore
 	t       *testing.T
@@ -40,8 +40,8 @@ type shareWorld struct {
 
 const upkeepEvery = time.Minute
 
-func newShareWorld(t *testing.T) *shareWorld {
-	w := &shareWorld{machinery: newMachinery(), t: t, log: prunedLog{newMemLog()},
+func newShareFixture(t *testing.T) *shareFixture {
+	w := &shareFixture{machinery: newMachinery(), t: t, log: prunedLog{newMemLog()},
 		image: testImage(t, map[string]int{"data": 3, kafka.ShareStateTopic: 1})}
 	w.ShareStore = NewShareStore(NewShares(SharesOptions{Image: func() *metadata.Image { return w.image },
 		Clock: w.clock, Timer: w.timer, Go: w.run, UpdatesPerSnapshot: 5, SnapshotEvery: upkeepEvery,
@@ -50,33 +50,33 @@ func newShareWorld(t *testing.T) *shareWorld {
 	return w
 }
 
-func (w *shareWorld) elect() {
+func (w *shareFixture) elect() {
 	w.epoch++
 	w.local.runtime.Elect(0, w.epoch, w.log)
 }
 
-func (w *shareWorld) key(partition int32) sharestate.Key {
+func (w *shareFixture) key(partition int32) sharestate.Key {
 	return sharestate.Key{Group: "g", TopicID: w.image.Topic("data").ID, Partition: partition}
 }
 
-func (w *shareWorld) note(err error) { w.answers = append(w.answers, err) }
+func (w *shareFixture) note(err error) { w.answers = append(w.answers, err) }
 
 // expect lets time pass, and compares the answers since the last call.
-func (w *shareWorld) expect(d time.Duration, want ...error) {
+func (w *shareFixture) expect(d time.Duration, want ...error) {
 	w.t.Helper()
 	w.pass(w.t, d)
 	wantAnswers(w.t, w.answers, want...)
 	w.answers = nil
 }
 
-func (w *shareWorld) read(k sharestate.Key) (state sharestate.State) {
+func (w *shareFixture) read(k sharestate.Key) (state sharestate.State) {
 	w.t.Helper()
 	w.Read(k, sharestate.Unset, func(s sharestate.State, err error) { state = s; w.note(err) })
 	w.expect(time.Second, nil)
 	return state
 }
 
-func (w *shareWorld) expectNoTimers() {
+func (w *shareFixture) expectNoTimers() {
 	w.t.Helper()
 	if next := w.nextTimer(w.now.Add(1000 * time.Hour)); next != nil {
 		w.t.Fatalf("a timer is due in %v", next.at.Sub(w.now))
@@ -89,7 +89,7 @@ func acknowledged(start, offset int64) sharestate.State {
 }
 
 func TestShareUpkeepEnds(t *testing.T) {
-	w := newShareWorld(t)
+	w := newShareFixture(t)
 	w.expect(0)
 	w.expectNoTimers()
 	for partition := range int32(3) {
@@ -108,7 +108,7 @@ func TestShareUpkeepEnds(t *testing.T) {
 }
 
 func TestShareLogIsPrunedOnlyBehindReplicatedSnapshots(t *testing.T) {
-	w := newShareWorld(t)
+	w := newShareFixture(t)
 	w.Initialize(w.key(0), 0, 0, w.note)
 	w.expect(time.Second, nil)
 	w.log.behind = true
@@ -124,7 +124,7 @@ func TestShareLogIsPrunedOnlyBehindReplicatedSnapshots(t *testing.T) {
 
 func TestShareStateOfDeletedTopicsIsDropped(t *testing.T) {
 	for _, told := range []bool{true, false} {
-		w := newShareWorld(t)
+		w := newShareFixture(t)
 		k := w.key(0)
 		w.Initialize(k, 0, 0, w.note)
 		w.expect(time.Second, nil)
@@ -147,7 +147,7 @@ func TestShareStateOfDeletedTopicsIsDropped(t *testing.T) {
 
 // A new coordinator may load state before its metadata has the topic.
 func TestShareStateStaysIfItsTopicArrivesBeforeTheTombstone(t *testing.T) {
-	w := newShareWorld(t)
+	w := newShareFixture(t)
 	k, newer := w.key(0), w.image
 	w.Initialize(k, 0, 0, w.note)
 	w.expect(time.Second, nil)
@@ -167,7 +167,7 @@ func TestShareStateStaysIfItsTopicArrivesBeforeTheTombstone(t *testing.T) {
 }
 
 func TestShareStoreCreatesTheTopicAndGivesUp(t *testing.T) {
-	w := newShareWorld(t)
+	w := newShareFixture(t)
 	k, complete, asked := w.key(0), w.image, 0
 	w.image = metadata.NewImage()
 	w.CreateTopicWith(func() { asked++ })
@@ -190,7 +190,7 @@ func TestShareStoreCreatesTheTopicAndGivesUp(t *testing.T) {
 func TestShareWritesKeepTheirOrder(t *testing.T) {
 	const writes = 60
 	for seed := range trial.Seeds(t, 20) {
-		w := newShareWorld(t)
+		w := newShareFixture(t)
 		w.rng = rand.New(rand.NewPCG(seed, 85))
 		w.Initialize(w.key(0), 0, 0, w.note)
 		var order []int64
@@ -233,7 +233,7 @@ func TestClosedShareStoreStopsWaiting(t *testing.T) {
 }
 
 func TestShareStateInMemory(t *testing.T) {
-	w := newShareWorld(t)
+	w := newShareFixture(t)
 	o := w.local.o
 	o.InMemory, o.InitializeOnRead = true, true
 	w.ShareStore = NewShareStore(NewShares(o), nil)

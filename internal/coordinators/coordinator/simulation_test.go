@@ -33,9 +33,9 @@ type simClient struct {
 	asked   int  // counts requests, to recognise late answers
 }
 
-// simulation is a world with clients, in which everything is lost, doubled and reordered.
+// simulation is a coordinator with clients, in which everything is lost, doubled and reordered.
 type simulation struct {
-	*txnWorld
+	*txnFixture
 	rt       *rapid.T
 	clients  []*simClient
 	outcomes map[string]string // of transactions whose end was confirmed
@@ -167,7 +167,7 @@ func (c *simClient) end() {
 	})
 }
 
-// move is one random step of the world.
+// move is one random step of the simulation.
 func (s *simulation) move() {
 	switch n := s.rng.IntN(100); {
 	case n < 60:
@@ -234,10 +234,10 @@ func (s *simulation) checkAtomic() {
 func TestSimulation(t *testing.T) {
 	committed := 0
 	rapid.Check(t, func(rt *rapid.T) {
-		w := newTxnWorld(t, 3)
+		w := newTxnFixture(t, 3)
 		w.version = rapid.SampledFrom([]int16{0, 2}).Draw(rt, "version")
 		w.rng = rand.New(rand.NewPCG(rapid.Uint64().Draw(rt, "seed"), 1))
-		s := &simulation{txnWorld: w, rt: rt, outcomes: map[string]string{}, faults: true}
+		s := &simulation{txnFixture: w, rt: rt, outcomes: map[string]string{}, faults: true}
 		w.failMarker = func(bool) error {
 			if s.chance(10) {
 				return errBroken

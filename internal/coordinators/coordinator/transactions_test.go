@@ -74,8 +74,8 @@ func (d *dataPartition) marker(m Marker) error {
 	return nil
 }
 
-// txnWorld is a transaction coordinator on a log in memory, with partitions to write to.
-type txnWorld struct {
+// txnFixture is a transaction coordinator on a log in memory, with partitions to write to.
+type txnFixture struct {
 	*machinery
 	t       testing.TB
 	log     *memLog
@@ -91,8 +91,8 @@ type txnWorld struct {
 	failMarker func(before bool) error
 }
 
-func newTxnWorld(t testing.TB, partitions int) *txnWorld {
-	w := &txnWorld{machinery: newMachinery(), t: t, log: newMemLog(), nextID: 1000, version: 2,
+func newTxnFixture(t testing.TB, partitions int) *txnFixture {
+	w := &txnFixture{machinery: newMachinery(), t: t, log: newMemLog(), nextID: 1000, version: 2,
 		data: map[kafka.TopicPartition]*dataPartition{}, point: func() {},
 		failMarker: func(bool) error { return nil }}
 	w.log.before = func() { w.point() }
@@ -132,7 +132,7 @@ func testImage(t testing.TB, topics map[string]int) *metadata.Image {
 }
 
 // start begins a process that leads the partition of __transaction_state in a new leader epoch.
-func (w *txnWorld) start() {
+func (w *txnFixture) start() {
 	w.forget()
 	w.log.mu.Lock()
 	clear(w.log.watchers)
@@ -153,7 +153,7 @@ func (w *txnWorld) start() {
 }
 
 // Write implements [Markers]; each partition answers in its own time.
-func (w *txnWorld) Write(m Marker, partitions []kafka.TopicPartition, done func(errs []error)) {
+func (w *txnFixture) Write(m Marker, partitions []kafka.TopicPartition, done func(errs []error)) {
 	g := newGathering(len(partitions), done)
 	for i, tp := range partitions {
 		w.run(func() {
@@ -196,7 +196,7 @@ func alive(f func()) (ok bool) {
 }
 
 // until asks again and again, over the deaths of processes, until an answer is final.
-func (w *txnWorld) until(ask func(done func(error))) error {
+func (w *txnFixture) until(ask func(done func(error))) error {
 	for range 100 {
 		answered, result := false, error(nil)
 		lives := alive(func() {
@@ -214,7 +214,7 @@ func (w *txnWorld) until(ask func(done func(error))) error {
 	return nil
 }
 
-func (w *txnWorld) must(ask func(done func(error))) {
+func (w *txnFixture) must(ask func(done func(error))) {
 	w.t.Helper()
 	if err := w.until(ask); err != nil {
 		w.t.Fatal(err)
@@ -222,7 +222,7 @@ func (w *txnWorld) must(ask func(done func(error))) {
 }
 
 // round runs one transaction over all partitions, from a new producer to the end.
-func (w *txnWorld) round(id, name string, commit bool) {
+func (w *txnFixture) round(id, name string, commit bool) {
 	var p txn.Producer
 	w.must(func(done func(error)) {
 		w.coord.Init(id, 60_000, txn.NoProducer, func(got txn.Producer, err error) { p = got; done(err) })
@@ -247,7 +247,7 @@ func (w *txnWorld) round(id, name string, commit bool) {
 }
 
 // quiet waits until every transaction is complete, over the deaths of processes.
-func (w *txnWorld) quiet(id string) txn.Description {
+func (w *txnFixture) quiet(id string) txn.Description {
 	var d txn.Description
 	w.must(func(done func(error)) {
 		w.coord.Describe(id, func(got txn.Description, err error) {
@@ -287,7 +287,7 @@ func TestMarkersReachEveryPartitionWhateverIsLost(t *testing.T) {
 
 // runWithDeaths dies at the first-th point, and then at the second-th from there (0: not).
 func runWithDeaths(t *testing.T, version int16, first, second int) (died1, died2 bool) {
-	w := newTxnWorld(t, 3)
+	w := newTxnFixture(t, 3)
 	w.version = version
 	points := 0
 	w.point = func() {
@@ -315,7 +315,7 @@ func runWithDeaths(t *testing.T, version int16, first, second int) (died1, died2
 }
 
 func TestMarkersAreTriedAgain(t *testing.T) {
-	w := newTxnWorld(t, 2)
+	w := newTxnFixture(t, 2)
 	left := 3
 	w.failMarker = func(before bool) error {
 		if left > 0 && before == (left != 1) { // at last the answer is lost, not the marker
@@ -334,7 +334,7 @@ func TestMarkersAreTriedAgain(t *testing.T) {
 }
 
 func TestRetriesOfATransactionAreLoggedOnce(t *testing.T) {
-	w := newTxnWorld(t, 3)
+	w := newTxnFixture(t, 3)
 	var logged strings.Builder
 	w.coord.o.Logger = slog.New(slog.NewTextHandler(&logged, nil))
 	for round := 1; round <= 2; round++ {
@@ -349,7 +349,7 @@ func TestRetriesOfATransactionAreLoggedOnce(t *testing.T) {
 }
 
 func TestPartitionsThatAreGoneNeedNoMarker(t *testing.T) {
-	w := newTxnWorld(t, 2)
+	w := newTxnFixture(t, 2)
 	w.failMarker = func(bool) error { return errBroken }
 	w.round("t1", "a", true)
 	w.image = testImage(t, map[string]int{kafka.TransactionsTopic: 1, "d": 1})
@@ -361,7 +361,7 @@ func TestPartitionsThatAreGoneNeedNoMarker(t *testing.T) {
 }
 
 func TestMarkerIsFencedByALaterEpoch(t *testing.T) {
-	w := newTxnWorld(t, 1)
+	w := newTxnFixture(t, 1)
 	w.failMarker = func(bool) error { return &producerstate.InvalidProducerEpochError{} }
 	w.round("t1", "a", true)
 	if d := w.quiet("t1"); d.State != txn.CompleteCommit {
@@ -370,7 +370,7 @@ func TestMarkerIsFencedByALaterEpoch(t *testing.T) {
 }
 
 func TestOpenTransactionsAreAbortedInTime(t *testing.T) {
-	w := newTxnWorld(t, 1)
+	w := newTxnFixture(t, 1)
 	w.failMarker = func(bool) error { return nil }
 	var p txn.Producer
 	w.must(func(done func(error)) {
@@ -401,7 +401,7 @@ func TestOpenTransactionsAreAbortedInTime(t *testing.T) {
 }
 
 func TestIDsExpire(t *testing.T) {
-	w := newTxnWorld(t, 1)
+	w := newTxnFixture(t, 1)
 	for i := range 3 {
 		w.round(fmt.Sprintf("t%d", i), "a", true)
 	}
@@ -426,7 +426,7 @@ func TestIDsExpire(t *testing.T) {
 }
 
 func TestListIsInTheOrderOfIDs(t *testing.T) {
-	w := newTxnWorld(t, 1)
+	w := newTxnFixture(t, 1)
 	w.image = testImage(t, map[string]int{kafka.TransactionsTopic: 5, "d": 1})
 	for i := range int32(4) {
 		w.coord.runtime.Elect(i+1, w.epoch, newMemLog())
@@ -455,7 +455,7 @@ func TestListIsInTheOrderOfIDs(t *testing.T) {
 
 // Copying the list of partitions for each marker would allocate more than 1 GiB.
 func TestEndingALargeTransactionIsLinear(t *testing.T) {
-	w := newTxnWorld(t, 10_000)
+	w := newTxnFixture(t, 10_000)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	w.round("t1", "a", true)

@@ -25,7 +25,7 @@ func TestConsumerSimulation(t *testing.T) {
 var simulatedTopics = []string{"t", "u", "v"}
 
 func simulateConsumers(t *testing.T, seed uint64) {
-	w := newWorld()
+	w := newTestHost()
 	w.quiet = true
 	w.config.ConsumerAssignors = [][]string{{UniformAssignor}, {RangeAssignor}}[seed%2]
 	for i, name := range simulatedTopics {
@@ -99,7 +99,7 @@ func checkReplay(s *simulation, c *consumer) {
 	if len(s.w.held) > 0 {
 		return
 	}
-	again := newWorld()
+	again := newTestHost()
 	again.quiet = true
 	for _, r := range s.w.log {
 		s.require(again.m.Replay(r) == nil, "record cannot be replayed")

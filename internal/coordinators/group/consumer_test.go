@@ -13,15 +13,15 @@ import (
 
 func init() {
 	commands["consume"] = consumeCommand
-	commands["topic"] = func(w *world, a *args) { w.setTopic(a.who(), int32(a.int("partitions", 1))) }
-	commands["consumers"] = func(w *world, a *args) { w.describeConsumers(a.text("group", "g")) }
+	commands["topic"] = func(w *testHost, a *args) { w.setTopic(a.who(), int32(a.int("partitions", 1))) }
+	commands["consumers"] = func(w *testHost, a *args) { w.describeConsumers(a.text("group", "g")) }
 }
 
 // consume WHO epoch=N [member=ID] [topics=(A,B)] [regex=R] [owned=(A:0+1)] [instance=ID] [rack=R] [rebalance=MS]
 // [assignor=A] [hides=TOPIC]
 //
 // A member joins at epoch 0, with no partitions and with its rebalance timeout.
-func consumeCommand(w *world, a *args) {
+func consumeCommand(w *testHost, a *args) {
 	r := &ConsumerHeartbeat{Group: a.text("group", "g"), MemberID: a.text("member", a.who()),
 		Epoch: int32(a.int("epoch", 0)), InstanceID: a.optional("instance"), RackID: a.optional("rack"),
 		ClientID: a.who(), ClientHost: "/10.0.0.1", RebalanceTimeoutMs: -1, Topics: a.list("topics"),
@@ -137,7 +137,7 @@ func showConsumerRecord(key stored.Key, value []byte) string {
 	return name
 }
 
-func (w *world) describeConsumers(id string) {
+func (w *testHost) describeConsumers(id string) {
 	d, err := w.m.DescribeConsumers(id)
 	if err != nil {
 		w.printf("%v", err)

@@ -24,7 +24,7 @@ func init() {
 }
 
 // crowd n=N [from=M]: N members join at once, or join again; those below M are dead.
-func crowdCommand(w *world, a *args) {
+func crowdCommand(w *testHost, a *args) {
 	n := int(a.int("n", 1000))
 	if w.crowd == nil || len(w.crowd.ids) != n {
 		w.crowd = &crowd{ids: make([]string, n), tally: map[string]int{}}
@@ -36,7 +36,7 @@ func crowdCommand(w *world, a *args) {
 	w.quiet = false
 }
 
-func (c *crowd) join(w *world, i int) {
+func (c *crowd) join(w *testHost, i int) {
 	r := &JoinRequest{Group: "g", MemberID: c.ids[i], ClientID: fmt.Sprintf("m%d", i), ClientHost: "/10.0.0.1",
 		SessionTimeoutMs: 10_000, RebalanceTimeoutMs: 60_000, ProtocolType: "consumer",
 		Protocols: []stored.Protocol{{Name: "range", Metadata: subscribed("t")}}}
@@ -55,7 +55,7 @@ func (c *crowd) join(w *world, i int) {
 }
 
 // crowd-sync: all ask for their assignment, the leader last.
-func crowdSyncCommand(w *world, _ *args) {
+func crowdSyncCommand(w *testHost, _ *args) {
 	c := w.crowd
 	w.quiet = true
 	ids := slices.Clone(c.ids[c.from:])
@@ -90,7 +90,7 @@ func crowdSyncCommand(w *world, _ *args) {
 }
 
 // crowd-silent plus=MS: time passes, in which all but the first n give signs of life every three seconds.
-func crowdSilentCommand(w *world, a *args) {
+func crowdSilentCommand(w *testHost, a *args) {
 	c := w.crowd
 	w.quiet = true
 	for range a.int("plus", 0) / 3000 {
@@ -105,7 +105,7 @@ func crowdSilentCommand(w *world, a *args) {
 }
 
 // tally prints and resets the counts of answers.
-func tallyCommand(w *world, _ *args) {
+func tallyCommand(w *testHost, _ *args) {
 	var lines []string
 	for what, n := range w.crowd.tally {
 		lines = append(lines, fmt.Sprintf("%d × %s", n, what))

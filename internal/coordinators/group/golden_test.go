@@ -80,7 +80,7 @@ func goldenBatch(t *testing.T, h record.Header, entry []byte) (all []Replayed) {
 func TestGoldenOffsets(t *testing.T) {
 	for _, c := range golden.Cases(t, "13-") {
 		t.Run(c.Name, func(t *testing.T) {
-			w := newWorld()
+			w := newTestHost()
 			for _, r := range goldenRecords(t, c) {
 				if commit, ok := asMarker(r); ok {
 					w.m.ReplayMarker(r.ProducerID, commit)

@@ -33,7 +33,7 @@ func TestCommonProtocolAmongMany(t *testing.T) {
 }
 
 func TestProtocolsThatNobodyOffersAreForgotten(t *testing.T) {
-	c, one := newClassic(newWorld().m, "g"), &member{id: "m", protocols: protocolsNamed("a", 3)}
+	c, one := newClassic(newTestHost().m, "g"), &member{id: "m", protocols: protocolsNamed("a", 3)}
 	c.add(one, ConsumerProtocolType, nil)
 	if c.update(one, protocolsNamed("b", 2), 0, 0); len(c.supporters) != 2 {
 		t.Errorf("the group counts %v", c.supporters)
@@ -42,7 +42,7 @@ func TestProtocolsThatNobodyOffersAreForgotten(t *testing.T) {
 
 func TestLongFilterOfManyGroups(t *testing.T) {
 	const n = 50_000
-	m := newWorld().m
+	m := newTestHost().m
 	for i := range n {
 		m.groups[strconv.Itoa(i)] = &classic{state: []State{Empty, Stable}[i%2]}
 	}

@@ -29,7 +29,7 @@ func FuzzReplay(f *testing.F) {
 	f.Add(shared.key(stored.KindShareStates, ""),
 		(&stored.ShareStates{Initializing: one, Initialized: one, Deleting: one}).Encode())
 	f.Fuzz(func(t *testing.T, key, value []byte) {
-		w := newWorld()
+		w := newTestHost()
 		w.quiet = true
 		if w.m.Replay(Replayed{ProducerID: noProducer, Key: key, Value: value}) != nil {
 			return
@@ -62,7 +62,7 @@ func FuzzReplay(f *testing.F) {
 
 // seedGroup is a consumer group with a member of each protocol.
 func seedGroup() *consumer {
-	c := newConsumer(newWorld().m, "g")
+	c := newConsumer(newTestHost().m, "g")
 	one := newConsumerMember("a")
 	one.Topics, one.Epoch, one.Assigned = []string{"t"}, 3, stored.Owned{topicID("t"): {0: 2, 1: 3}}
 	c.put(one)
@@ -78,7 +78,7 @@ func seedGroup() *consumer {
 // checkConsumerAgain checks that replaying a group's records gives the same group.
 func checkConsumerAgain(t *testing.T, c *consumer) {
 	t.Helper()
-	again := newWorld()
+	again := newTestHost()
 	again.quiet = true
 	for _, r := range c.records() {
 		if err := again.m.Replay(Replayed{ProducerID: noProducer, Key: r.Key, Value: r.Value}); err != nil {

@@ -17,7 +17,7 @@ import (
 // under the name of the member that asked.
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		w := newWorld()
+		w := newTestHost()
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			w.out.Reset()
 			command, ok := commands[d.Cmd]
@@ -151,19 +151,19 @@ func (a *args) subscription() []byte {
 	return b
 }
 
-var commands = map[string]func(w *world, a *args){
+var commands = map[string]func(w *testHost, a *args){
 	"join":      joinCommand,
 	"sync":      syncCommand,
 	"heartbeat": heartbeatCommand,
 	"leave":     leaveCommand,
 	"commit":    commitCommand,
-	"txn": func(w *world, a *args) {
+	"txn": func(w *testHost, a *args) {
 		producer := a.int("producer", 1)
 		each, write, err := w.m.CommitTransactional(a.commit(), producer)
 		w.each(each, errors.Join(err, w.writeFor(write, producer)))
 	},
-	"marker": func(w *world, a *args) { w.marker(a.int("producer", 1), a.d.HasArg("commit")) },
-	"fetch": func(w *world, a *args) {
+	"marker": func(w *testHost, a *args) { w.marker(a.int("producer", 1), a.d.HasArg("commit")) },
+	"fetch": func(w *testHost, a *args) {
 		r := &FetchRequest{Group: a.text("group", "g"), MemberID: a.optional("member"),
 			MemberEpoch: int32(a.int("epoch", -1)), Topics: a.partitions(), Stable: a.d.HasArg("stable")}
 		r.All = r.Topics == nil
@@ -171,15 +171,15 @@ var commands = map[string]func(w *world, a *args){
 		w.each(nil, err)
 		w.fetched(topics)
 	},
-	"delete": func(w *world, a *args) {
+	"delete": func(w *testHost, a *args) {
 		each, write := w.m.Delete([]string{a.text("group", "g")})
 		w.each(each, w.write(write))
 	},
-	"delete-offsets": func(w *world, a *args) {
+	"delete-offsets": func(w *testHost, a *args) {
 		each, write, err := w.m.DeleteOffsets(a.text("group", "g"), a.partitions())
 		w.each(each, errors.Join(err, w.write(write)))
 	},
-	"topic-deleted": func(w *world, a *args) {
+	"topic-deleted": func(w *testHost, a *args) {
 		id := kafka.ZeroUUID
 		id[15] = byte(a.int("id", 0))
 		for i, write := range w.m.TopicsDeleted([]DeletedTopic{{a.who(), id}}, int(a.int("batch", 16384))) {
@@ -187,21 +187,21 @@ var commands = map[string]func(w *world, a *args){
 			_ = w.write(write)
 		}
 	},
-	"expire": func(w *world, a *args) {
+	"expire": func(w *testHost, a *args) {
 		for i, write := range w.m.Expire(int(a.int("batch", 16384))) {
 			w.printf("batch %d", i)
 			_ = w.write(write)
 		}
 	},
-	"describe": func(w *world, a *args) { w.describe(a.text("group", "g")) },
-	"list":     func(w *world, a *args) { w.list(Filter{States: a.list("states"), Kinds: a.list("kinds")}) },
-	"now":      func(w *world, a *args) { w.advance(a.int("plus", 0)) },
-	"restart":  func(w *world, a *args) { w.restart() },
-	"hold":     func(w *world, a *args) { w.hold = true },
-	"release":  func(w *world, a *args) { w.release(nil) },
-	"fail":     func(w *world, a *args) { w.release(errLost) },
-	"lose":     func(w *world, a *args) { w.lose = true },
-	"set": func(w *world, a *args) {
+	"describe": func(w *testHost, a *args) { w.describe(a.text("group", "g")) },
+	"list":     func(w *testHost, a *args) { w.list(Filter{States: a.list("states"), Kinds: a.list("kinds")}) },
+	"now":      func(w *testHost, a *args) { w.advance(a.int("plus", 0)) },
+	"restart":  func(w *testHost, a *args) { w.restart() },
+	"hold":     func(w *testHost, a *args) { w.hold = true },
+	"release":  func(w *testHost, a *args) { w.release(nil) },
+	"fail":     func(w *testHost, a *args) { w.release(errLost) },
+	"lose":     func(w *testHost, a *args) { w.lose = true },
+	"set": func(w *testHost, a *args) {
 		w.config.MaxSize = int32(a.int("size", int64(w.config.MaxSize)))
 		w.config.InitialRebalanceDelayMs = int32(a.int("delay", int64(w.config.InitialRebalanceDelayMs)))
 		w.config.MetadataMaxBytes = int32(a.int("metadata", int64(w.config.MetadataMaxBytes)))
@@ -213,7 +213,7 @@ var commands = map[string]func(w *world, a *args){
 }
 
 // join WHO [member=ID] [instance=ID] [session=MS] [rebalance=MS] [topics=A+B] [has=t-0+t-1] [protocols=(P,Q)] [v=N]
-func joinCommand(w *world, a *args) {
+func joinCommand(w *testHost, a *args) {
 	version := a.int("v", 9)
 	r := &JoinRequest{Group: a.text("group", "g"), MemberID: a.text("member", ""), InstanceID: a.optional("instance"),
 		ClientID: a.text("client", a.who()), ClientHost: "/10.0.0.1", SessionTimeoutMs: int32(a.int("session", 10000)),
@@ -247,7 +247,7 @@ func readShare(s string) (all []topicPartitionsByName) {
 }
 
 // sync WHO generation=N [member=ID] [assign=(ID:BYTES,…)] [give=(ID:t-0+t-1,…)]
-func syncCommand(w *world, a *args) {
+func syncCommand(w *testHost, a *args) {
 	r := &SyncRequest{Group: a.text("group", "g"), MemberID: a.text("member", a.who()),
 		InstanceID: a.optional("instance"), Generation: int32(a.int("generation", 1)), ProtocolType: a.optional("type"),
 		Protocol: a.optional("protocol")}
@@ -261,13 +261,13 @@ func syncCommand(w *world, a *args) {
 	_ = w.write(w.m.Sync(r, w.synced(a.who())))
 }
 
-func heartbeatCommand(w *world, a *args) {
+func heartbeatCommand(w *testHost, a *args) {
 	err := w.m.Heartbeat(a.text("group", "g"), a.text("member", a.who()), a.optional("instance"),
 		int32(a.int("generation", 1)))
 	w.each([]error{err}, nil)
 }
 
-func leaveCommand(w *world, a *args) {
+func leaveCommand(w *testHost, a *args) {
 	l := Leaving{MemberID: a.text("member", a.who()), InstanceID: a.optional("instance")}
 	each, write, err := w.m.Leave(a.text("group", "g"), []Leaving{l})
 	w.each(each, errors.Join(err, w.write(write)))
@@ -279,7 +279,7 @@ func (a *args) commit() *CommitRequest {
 		RetentionMs: a.int("retention", -1), Topics: a.topics()}
 }
 
-func commitCommand(w *world, a *args) {
+func commitCommand(w *testHost, a *args) {
 	each, write, err := w.m.Commit(a.commit())
 	w.each(each, errors.Join(err, w.write(write)))
 }

@@ -15,7 +15,7 @@ import (
 // the faults end, every member reads and every partition is read.
 func TestShareSimulation(t *testing.T) {
 	for seed := range seeds(t, 100) {
-		s := &shareSimulation{t: t, seed: seed, w: newWorld(), rng: rand.New(rand.NewPCG(seed, 0)),
+		s := &shareSimulation{t: t, seed: seed, w: newTestHost(), rng: rand.New(rand.NewPCG(seed, 0)),
 			epochs: map[string]int32{}, stored: map[kafka.TopicIDPartition]bool{}}
 		s.w.quiet, s.w.consumers.AssignmentIntervalMs = true, int32(seed%2)*1000
 		for range 300 {
@@ -29,7 +29,7 @@ func TestShareSimulation(t *testing.T) {
 type shareSimulation struct {
 	t      *testing.T
 	seed   uint64
-	w      *world
+	w      *testHost
 	rng    *rand.Rand
 	topics []string                        // that exist; a name is used only once
 	made   int                             // topics so far

@@ -15,7 +15,7 @@ import (
 
 func init() {
 	commands["share"] = shareCommand
-	commands["shares"] = func(w *world, a *args) {
+	commands["shares"] = func(w *testHost, a *args) {
 		d, err := w.m.DescribeShares(a.text("group", "g"))
 		w.each(nil, err)
 		if err == nil {
@@ -27,8 +27,8 @@ func init() {
 		}
 	}
 	// initialized [fails=PARTITION] reports the outcome of the oldest initialization.
-	commands["initialized"] = func(w *world, a *args) { w.initialized(int32(a.int("fails", -1))) }
-	commands["alter-starts"] = func(w *world, a *args) {
+	commands["initialized"] = func(w *testHost, a *args) { w.initialized(int32(a.int("fails", -1))) }
+	commands["alter-starts"] = func(w *testHost, a *args) {
 		var starts []ShareStart
 		for _, t := range a.topics() {
 			for _, p := range t.Partitions {
@@ -40,22 +40,22 @@ func init() {
 		w.begin(task, write, err)
 	}
 	// delete-starts topics=(A,B) [crash] deletes state. With crash, the second step is missing.
-	commands["delete-starts"] = func(w *world, a *args) {
+	commands["delete-starts"] = func(w *testHost, a *args) {
 		all, write, err := w.m.DeleteShareOffsets("g", a.list("topics"))
 		w.each(nil, errors.Join(err, w.write(write)))
 		if w.deletes(all); !a.d.HasArg("crash") {
 			_ = w.write(w.m.ShareOffsetsDeleted("g", all))
 		}
 	}
-	commands["delete-states"] = func(w *world, _ *args) {
+	commands["delete-states"] = func(w *testHost, _ *args) {
 		all, write := w.m.DeleteShareStates("g")
 		_ = w.write(write)
 		w.deletes(all)
 	}
 	// drop-topic NAME [unseen] deletes a topic. With unseen, that happens while the group has no coordinator.
-	commands["drop-topic"] = func(w *world, a *args) { w.dropTopic(a.who(), !a.d.HasArg("unseen")) }
+	commands["drop-topic"] = func(w *testHost, a *args) { w.dropTopic(a.who(), !a.d.HasArg("unseen")) }
 	// namesake NAME makes a topic with one partition and the id NAME2.
-	commands["namesake"] = func(w *world, a *args) {
+	commands["namesake"] = func(w *testHost, a *args) {
 		id := topicID(a.who() + "2")
 		w.replay(metadata.NewDelta(w.image), []metadata.Body{&metadata.TopicRecord{Name: a.who(), TopicID: id},
 			&metadata.PartitionRecord{TopicID: id, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1}})
@@ -63,7 +63,7 @@ func init() {
 }
 
 // share WHO [epoch=N] [topics=(A,B)] [rack=R]
-func shareCommand(w *world, a *args) {
+func shareCommand(w *testHost, a *args) {
 	r := &ShareHeartbeat{Group: a.text("group", "g"), MemberID: a.who(), Epoch: int32(a.int("epoch", 0)),
 		RackID: a.optional("rack"), ClientID: a.who(), ClientHost: "/10.0.0.1", Topics: a.list("topics")}
 	if err := r.Check(); err != nil {
@@ -85,7 +85,7 @@ func shareCommand(w *world, a *args) {
 }
 
 // begin writes the records of a command, queues its initialization, and reports whether the command succeeded.
-func (w *world) begin(task Initialization, write *Write, err error) bool {
+func (w *testHost) begin(task Initialization, write *Write, err error) bool {
 	if w.each(nil, err); err != nil || w.write(write) != nil {
 		return false
 	}
@@ -98,7 +98,7 @@ func (w *world) begin(task Initialization, write *Write, err error) bool {
 	return true
 }
 
-func (w *world) initialized(failingPartition int32) {
+func (w *testHost) initialized(failingPartition int32) {
 	task := w.initializations[0]
 	w.initializations = w.initializations[1:]
 	each := make([]error, len(task.Starts))
@@ -110,13 +110,13 @@ func (w *world) initialized(failingPartition int32) {
 	_ = w.write(w.m.Initialized(task, each))
 }
 
-func (w *world) deletes(all []ShareDeletion) {
+func (w *testHost) deletes(all []ShareDeletion) {
 	for _, t := range all {
 		w.printf("delete %s%v%s", t.Topic, t.Partitions, showError(t.Err))
 	}
 }
 
-func (w *world) dropTopic(name string, seen bool) {
+func (w *testHost) dropTopic(name string, seen bool) {
 	deleted := []DeletedTopic{{name, w.image.Topic(name).ID}}
 	w.replay(metadata.NewDelta(w.image), []metadata.Body{&metadata.RemoveTopicRecord{TopicID: deleted[0].ID}})
 	for _, id := range w.m.SharesOf(deleted) {
@@ -133,7 +133,7 @@ func showShareRecord(key stored.Key, value []byte) string {
 	if name += key.Member; value == nil {
 		return name + " tombstone"
 	}
-	g := newShareGroup(newWorld().m, key.Group)
+	g := newShareGroup(newTestHost().m, key.Group)
 	if err := g.replay(key, value); err != nil {
 		return name + showError(err)
 	}

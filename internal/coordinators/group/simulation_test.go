@@ -33,7 +33,7 @@ const (
 
 type simulation struct {
 	t      *testing.T
-	w      *world
+	w      *testHost
 	rng    *rand.Rand
 	bad    bool
 	events events
@@ -69,7 +69,7 @@ func (e *events) Pop() any {
 }
 
 func simulate(t *testing.T, seed uint64, members int, badMs int64) {
-	w := newWorld()
+	w := newTestHost()
 	w.quiet = true
 	w.config.MaxSize = 2000
 	s := &simulation{t: t, w: w, rng: rand.New(rand.NewPCG(seed, 1)), bad: true, stable: map[int32]string{}}

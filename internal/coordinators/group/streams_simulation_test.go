@@ -11,7 +11,7 @@ import (
 
 // application is a Kafka Streams application whose threads come, go, crash and miss answers.
 type application struct {
-	*world
+	*testHost
 	t        *testing.T
 	dice     *rand.Rand
 	topology *streams.Topology
@@ -29,7 +29,7 @@ type streamThread struct {
 // a compacted log must change nothing, and in the end the threads must run all tasks.
 func TestStreamsSimulation(t *testing.T) {
 	for seed := range seeds(t, 40) {
-		a := &application{world: newWorld(), t: t, dice: rand.New(rand.NewPCG(seed, 1071)), topology: &streams.Topology{
+		a := &application{testHost: newTestHost(), t: t, dice: rand.New(rand.NewPCG(seed, 1071)), topology: &streams.Topology{
 			Subtopologies: []streams.Subtopology{{ID: "0", Sources: []string{"in"}, Sinks: []string{"keyed"}},
 				{ID: "1", Repartitions: []streams.InternalTopic{{Name: "keyed"}},
 					Changelogs: []streams.InternalTopic{{Name: "store"}}},
@@ -157,7 +157,7 @@ func (a *application) settle() {
 }
 
 func TestDamagedStreamsRecordsChangeNothing(t *testing.T) {
-	a := &application{world: newWorld(), t: t, topology: &streams.Topology{Subtopologies: []streams.Subtopology{
+	a := &application{testHost: newTestHost(), t: t, topology: &streams.Topology{Subtopologies: []streams.Subtopology{
 		{ID: "0", Sources: []string{"in"}, Copartitions: []streams.Copartition{{Sources: []int16{0}}}}}}}
 	a.setTopic("in", 2)
 	a.heartbeat(0, true)

@@ -12,8 +12,8 @@ import (
 
 func init() {
 	commands["stream"] = streamCommand
-	commands["streams"] = func(w *world, a *args) { w.printf("%s", w.showStreams(a.text("group", "g"))) }
-	commands["set-streams"] = func(w *world, a *args) {
+	commands["streams"] = func(w *testHost, a *args) { w.printf("%s", w.showStreams(a.text("group", "g"))) }
+	commands["set-streams"] = func(w *testHost, a *args) {
 		c := &w.streams
 		for name, value := range map[string]*int32{"delay": &c.InitialRebalanceDelayMs, "size": &c.MaxSize,
 			"interval": &c.AssignmentIntervalMs, "standbys": &c.StandbyReplicas} {
@@ -26,7 +26,7 @@ func init() {
 // [active=(0,1)] [standby=(2)] [shutdown]
 //
 // The topology has one subtopology. A member joins at epoch 0.
-func streamCommand(w *world, a *args) {
+func streamCommand(w *testHost, a *args) {
 	r := &StreamsHeartbeat{Group: a.text("group", "g"), MemberID: a.who(), Epoch: int32(a.int("epoch", 0)),
 		ClientID: a.who(), RebalanceTimeoutMs: -1, EndpointEpoch: int32(a.int("endpoints", 0)),
 		Shutdown: a.d.HasArg("shutdown")}
@@ -68,7 +68,7 @@ func streamCommand(w *world, a *args) {
 	}
 }
 
-func (w *world) stream(r *StreamsHeartbeat) (StreamsAnswer, error) {
+func (w *testHost) stream(r *StreamsHeartbeat) (StreamsAnswer, error) {
 	if err := r.Check(); err != nil {
 		return StreamsAnswer{}, err
 	}
@@ -131,7 +131,7 @@ func showStreamsRecord(key stored.Key, value []byte) string {
 	return name + detail + showError(err)
 }
 
-func (w *world) showStreams(id string) string {
+func (w *testHost) showStreams(id string) string {
 	d, err := w.m.DescribeStreams(id)
 	if err != nil {
 		return err.Error()
@@ -144,7 +144,7 @@ func (w *world) showStreams(id string) string {
 }
 
 // keepLastRecords compacts the first n records of the log.
-func (w *world) keepLastRecords(n int, dropTombstones bool) {
+func (w *testHost) keepLastRecords(n int, dropTombstones bool) {
 	last := map[string]int64{}
 	for i := range w.log {
 		w.log[i].Offset = int64(i)

@@ -24,7 +24,7 @@ func TestDraftsAreLeftAlone(t *testing.T) {
 		{stored.KindShareTargetEpoch, 25, metadata.ShareVersionFeature, false},
 		{stored.KindShareTargetEpoch, 27, "", false},
 	} {
-		w := newWorld()
+		w := newTestHost()
 		w.replay(metadata.NewDelta(w.image), []metadata.Body{
 			&metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, FeatureLevel: c.level},
 			&metadata.FeatureLevelRecord{Name: c.feature, FeatureLevel: 1}})
@@ -37,7 +37,7 @@ func TestDraftsAreLeftAlone(t *testing.T) {
 }
 
 func TestLaterTagsOfStreamsGroupsStay(t *testing.T) {
-	w := newWorld()
+	w := newTestHost()
 	w.setTopic("t", 2)
 	key := stored.Key{Kind: stored.KindStreamsEpoch, Group: "g"}.AppendTo(nil)
 	described := wire.Tag{Tag: 2, Data: []byte{0, 0, 0, 5}}

@@ -26,7 +26,7 @@ func (c cell) complete() bool {
 // model keeps one cell for each offset, in memory and in the store. It allows any choice of records that is safe, and
 // in the end it demands that no record is left.
 type model struct {
-	*world
+	*testPartition
 	t            *testing.T
 	rng          *rand.Rand
 	live, stored []cell
@@ -38,7 +38,7 @@ type model struct {
 // TestModel runs random histories with failing writes, time-outs, compaction, deletion, dead letters and new leaders.
 func TestModel(t *testing.T) {
 	for seed := range trial.Seeds(t, 100) {
-		m := &model{world: newWorld(), t: t, rng: rand.New(rand.NewPCG(seed, 0)), unsent: map[int64]bool{}}
+		m := &model{testPartition: newTestPartition(), t: t, rng: rand.New(rand.NewPCG(seed, 0)), unsent: map[int64]bool{}}
 		m.c.DeadLetters = seed%3 > 0
 		m.c.DeliveryLimit, m.c.MaxInFlight = int16(2+seed%6), int64(10+seed%50)
 		for range 200 {

@@ -17,8 +17,8 @@ var (
 	deliveryNames = []string{"available", "acquired", "acknowledged", "archiving", "archived"}
 )
 
-// world is a partition with its log and its clock.
-type world struct {
+// testPartition is a partition with its log and its clock.
+type testPartition struct {
 	p       *Partition
 	c       Config
 	log     []Batch
@@ -28,13 +28,13 @@ type world struct {
 	scanned int      // batches that the last acquisition has read
 }
 
-func newWorld() *world {
+func newTestPartition() *testPartition {
 	p, _ := Restore(0, nil)
-	return &world{p: p, c: Config{LockMs: 1000, DeliveryLimit: 5, MaxInFlight: 100, Renew: true}}
+	return &testPartition{p: p, c: Config{LockMs: 1000, DeliveryLimit: 5, MaxInFlight: 100, Renew: true}}
 }
 
 // acquire reads at most the given number of batches.
-func (w *world) acquire(d Demand, batches int) []Range {
+func (w *testPartition) acquire(d Demand, batches int) []Range {
 	offset, ok := w.p.Next(w.c)
 	i := slices.IndexFunc(w.log, func(b Batch) bool { return b.Last >= offset })
 	if w.scanned = 0; !ok || i < 0 {
@@ -62,7 +62,7 @@ func (w *world) acquire(d Demand, batches int) []Range {
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			w := newWorld()
+			w := newTestPartition()
 			var out strings.Builder
 			for line := range strings.Lines(d.Input) {
 				f := strings.Fields(line)
@@ -86,7 +86,7 @@ func span(text string) (first, last int64, words []string) {
 	return number(words[0]), number(words[1]), words[2:]
 }
 
-func (w *world) command(t *testing.T, name string, args []string) string {
+func (w *testPartition) command(t *testing.T, name string, args []string) string {
 	switch name {
 	case "config":
 		n := number(args[1])
@@ -132,7 +132,7 @@ func (w *world) command(t *testing.T, name string, args []string) string {
 	return ""
 }
 
-func (w *world) restore(start int64, args []string) string {
+func (w *testPartition) restore(start int64, args []string) string {
 	var batches []sharestate.Batch
 	for _, text := range args {
 		first, last, words := span(text)
@@ -147,14 +147,14 @@ func (w *world) restore(start int64, args []string) string {
 	return w.showLetters()
 }
 
-func (w *world) showLetters() string {
+func (w *testPartition) showLetters() string {
 	if len(w.letters) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("due %+v", w.letters)
 }
 
-func (w *world) acknowledge(member string, args []string) string {
+func (w *testPartition) acknowledge(member string, args []string) string {
 	var acks []Ack
 	for _, text := range args {
 		first, last, words := span(text)
@@ -174,7 +174,7 @@ func (w *world) acknowledge(member string, args []string) string {
 	return w.note(write)
 }
 
-func (w *world) note(write *Write) string {
+func (w *testPartition) note(write *Write) string {
 	if write == nil {
 		return "no write"
 	}
@@ -186,7 +186,7 @@ func (w *world) note(write *Write) string {
 	return text
 }
 
-func (w *world) show() string {
+func (w *testPartition) show() string {
 	text := fmt.Sprint("start ", w.p.Start())
 	for r := range w.p.runs {
 		if text += fmt.Sprintf(", %d-%d %s %d", r.first, r.last, deliveryNames[r.delivery], r.count); r.locked() {

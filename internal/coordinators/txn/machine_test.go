@@ -24,8 +24,8 @@ func sorted(tps []kafka.TopicPartition) []kafka.TopicPartition {
 	return out
 }
 
-// world is a machine with its log, its partitions' markers left to the script.
-type world struct {
+// testShard is a machine with its log, its partitions' markers left to the script.
+type testShard struct {
 	m       *Machine
 	log     []Record
 	nowMs   int64
@@ -37,13 +37,13 @@ type world struct {
 	out     strings.Builder
 }
 
-func newWorld() *world {
-	w := &world{version: 2, nextID: 1000, nowMs: 1_000_000}
+func newTestShard() *testShard {
+	w := &testShard{version: 2, nextID: 1000, nowMs: 1_000_000}
 	w.m = New(w.options())
 	return w
 }
 
-func (w *world) options() Options {
+func (w *testShard) options() Options {
 	return Options{MaxTimeoutMs: 900_000, ExpirationMs: 604_800_000, Version: func() int16 { return w.version },
 		NewProducerID: func() (int64, error) {
 			if w.nextID < 0 {
@@ -54,10 +54,10 @@ func (w *world) options() Options {
 		}}
 }
 
-func (w *world) printf(format string, args ...any) { fmt.Fprintf(&w.out, format+"\n", args...) }
+func (w *testShard) printf(format string, args ...any) { fmt.Fprintf(&w.out, format+"\n", args...) }
 
 // write appends what a command wants, and commits it unless the script holds writes back.
-func (w *world) write(write *Write) {
+func (w *testShard) write(write *Write) {
 	if write == nil {
 		return
 	}
@@ -78,7 +78,7 @@ func (w *world) write(write *Write) {
 	w.committed(write)
 }
 
-func (w *world) committed(write *Write) {
+func (w *testShard) committed(write *Write) {
 	for _, m := range w.m.Committed(write, w.nowMs) {
 		w.printf("%s", showMarkers(m))
 		if len(m.Partitions) == 0 {
@@ -127,7 +127,7 @@ func showRecord(r Record) string {
 		v.ClientVersion, showPartitions(v.Partitions))
 }
 
-func (w *world) answer(err error, format string, args ...any) {
+func (w *testShard) answer(err error, format string, args ...any) {
 	if err != nil {
 		w.printf("error: %v", err)
 		return
@@ -177,7 +177,7 @@ func parsePartition(t *testing.T, s string) kafka.TopicPartition {
 	return kafka.TopicPartition{Topic: s[:i], Partition: int32(n)}
 }
 
-func (w *world) run(t *testing.T, d *datadriven.TestData) string {
+func (w *testShard) run(t *testing.T, d *datadriven.TestData) string {
 	w.out.Reset()
 	if !w.request(parseRequest(t, d), d) && !w.control(t, d) {
 		t.Fatalf("%s: unknown command %s", d.Pos, d.Cmd)
@@ -186,7 +186,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 }
 
 // request runs what clients ask.
-func (w *world) request(r request, d *datadriven.TestData) bool {
+func (w *testShard) request(r request, d *datadriven.TestData) bool {
 	switch d.Cmd {
 	case "init":
 		p, write, err := w.m.Init(r.id, r.timeoutMs, r.producer, w.nowMs)
@@ -214,7 +214,7 @@ func (w *world) request(r request, d *datadriven.TestData) bool {
 }
 
 // control runs what happens around the machine.
-func (w *world) control(t *testing.T, d *datadriven.TestData) bool {
+func (w *testShard) control(t *testing.T, d *datadriven.TestData) bool {
 	switch d.Cmd {
 	case "marked":
 		r := parseRequest(t, d)
@@ -266,7 +266,7 @@ func (w *world) control(t *testing.T, d *datadriven.TestData) bool {
 }
 
 // restart loads a new machine from the log.
-func (w *world) restart(t *testing.T) {
+func (w *testShard) restart(t *testing.T) {
 	w.m, w.held, w.hold = New(w.options()), nil, false
 	for _, r := range w.log {
 		if err := w.m.Replay(r.Key, r.Value); err != nil {
@@ -281,7 +281,7 @@ func (w *world) restart(t *testing.T) {
 // TestTranscripts runs conversations with the machine.
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		w := newWorld()
+		w := newTestShard()
 		datadriven.RunTest(t, path, w.run)
 	})
 }

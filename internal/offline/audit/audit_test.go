@@ -29,9 +29,9 @@ import (
 
 var orders = tier.PartitionID{Topic: "orders", TopicID: kafka.UUID{1, 2, 3}}
 
-// world is a bucket and the [Source] of its cluster. The log has the offsets 0 to 49 in epoch 0, those from 30 on also
-// locally.
-type world struct {
+// testBucket is a bucket and the [Source] of its cluster. The log has the offsets 0 to 49 in epoch 0, those from 30
+// on also locally.
+type testBucket struct {
 	*testing.T
 	faults  *s3test.FaultyStore
 	store   *objects.Store
@@ -43,9 +43,9 @@ type world struct {
 	options Options
 }
 
-func newWorld(t *testing.T) *world {
+func newTestBucket(t *testing.T) *testBucket {
 	disk := vfs.NewMem()
-	w := &world{T: t, change: func(*Cluster) {}, faults: s3test.Faulty(bucket.Folder(disk, "/shelf")),
+	w := &testBucket{T: t, change: func(*Cluster) {}, faults: s3test.Faulty(bucket.Folder(disk, "/shelf")),
 		log: state.Log{Epochs: []checkpoint.EpochEntry{{}}, LocalStart: 30, End: 50}}
 	w.must(disk.MkdirAll("/shelf", 0o755))
 	w.options = Options{Source: w, Now: time.Now().AddDate(0, 0, 2), MinAge: DefaultMinAge,
@@ -58,13 +58,13 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-func (w *world) must(err error) {
+func (w *testBucket) must(err error) {
 	if w.Helper(); err != nil {
 		w.Fatal(err)
 	}
 }
 
-func (w *world) upload(start, next int64, epoch int32) tier.Segment {
+func (w *testBucket) upload(start, next int64, epoch int32) tier.Segment {
 	w.ids++
 	s := tier.Segment{Partition: orders, ID: kafka.UUID{9, w.ids}, StartOffset: start, EndOffset: next - 1, SizeBytes: 5,
 		MaxTimestamp: 1000, Epochs: []checkpoint.EpochEntry{{Epoch: epoch, StartOffset: start}}}
@@ -75,14 +75,14 @@ func (w *world) upload(start, next int64, epoch int32) tier.Segment {
 	return s
 }
 
-func (w *world) put(key, content string) {
+func (w *testBucket) put(key, content string) {
 	_, err := w.faults.Put(w.Context(), key, bytes.NewReader([]byte(content)), int64(len(content)))
 	w.must(err)
 }
 
-func (w *world) remove(key string) { w.must(w.faults.Delete(w.Context(), key)) }
+func (w *testBucket) remove(key string) { w.must(w.faults.Delete(w.Context(), key)) }
 
-func (w *world) keys() (keys []string) {
+func (w *testBucket) keys() (keys []string) {
 	all, err := w.faults.List(w.Context(), bucket.Query{})
 	w.must(err)
 	for _, o := range all {
@@ -91,7 +91,7 @@ func (w *world) keys() (keys []string) {
 	return keys
 }
 
-func (w *world) Read(context.Context) (*Cluster, error) {
+func (w *testBucket) Read(context.Context) (*Cluster, error) {
 	c := NewCluster()
 	c.Topics[orders.TopicID] = &Topic{Name: orders.Topic, Tiered: true, RetentionMs: -1,
 		Logs: map[int32]state.Log{0: w.log}}
@@ -102,18 +102,18 @@ func (w *world) Read(context.Context) (*Cluster, error) {
 	return c, nil
 }
 
-func (w *world) Write(_ context.Context, records []state.Record) error {
+func (w *testBucket) Write(_ context.Context, records []state.Record) error {
 	w.journal = append(w.journal, records...)
 	return nil
 }
 
-func (w *world) run() (*Result, error) {
+func (w *testBucket) run() (*Result, error) {
 	w.options.Store = tiertest.Open(w, w.faults, tier.Settings{KeyPrefix: "k/"})
 	return Run(w.Context(), w.options)
 }
 
 // repair returns the findings before the repair, as "severity kind".
-func (w *world) repair(apply bool) string {
+func (w *testBucket) repair(apply bool) string {
 	r, err := w.run()
 	w.must(err)
 	w.must(r.Repair(w.Context(), apply, func(Change) {}))
@@ -124,7 +124,7 @@ func (w *world) repair(apply bool) string {
 	return strings.Join(found, ", ")
 }
 
-func (w *world) deleteTopic(more func(*Cluster)) {
+func (w *testBucket) deleteTopic(more func(*Cluster)) {
 	w.options.Forget = []kafka.UUID{orders.TopicID}
 	w.change = func(c *Cluster) {
 		clear(c.Topics)
@@ -132,7 +132,7 @@ func (w *world) deleteTopic(more func(*Cluster)) {
 	}
 }
 
-func (w *world) writeCatalog() {
+func (w *testBucket) writeCatalog() {
 	w.must(catalog.Write(w.Context(), w.store, catalog.Catalog{Partition: orders, Epochs: w.log.Epochs,
 		Segments: w.copies, Partitions: 1}))
 }
@@ -143,81 +143,83 @@ func partial(c *Cluster) { c.Partial = "ask the cluster" }
 
 var cases = []struct {
 	name    string
-	prepare func(w *world)
+	prepare func(w *testBucket)
 	found   string
 	removed int // objects
 	mended  bool
 }{
-	{"whole", func(*world) {}, "", 0, true},
-	{"a second copy", func(w *world) { w.upload(10, 20, 0) }, "warning orphan-object", 3, true},
-	{"a young second copy", func(w *world) { w.upload(10, 20, 0); w.options.MinAge = longerThanAny },
+	{"whole", func(*testBucket) {}, "", 0, true},
+	{"a second copy", func(w *testBucket) { w.upload(10, 20, 0) }, "warning orphan-object", 3, true},
+	{"a young second copy", func(w *testBucket) { w.upload(10, 20, 0); w.options.MinAge = longerThanAny },
 		"note orphan-object", 0, false},
-	{"half a copy", func(w *world) { w.remove(w.store.Keys(w.upload(10, 20, 0)).Manifest) },
+	{"half a copy", func(w *testBucket) { w.remove(w.store.Keys(w.upload(10, 20, 0)).Manifest) },
 		"warning upload-unfinished", 2, true},
-	{"a deleted copy is back", func(w *world) {
+	{"a deleted copy is back", func(w *testBucket) {
 		s := w.upload(10, 20, 0)
 		w.journal = slices.Concat(w.journal, Records(s), deletion(s, 1))
 	}, "warning orphan-object", 3, true},
-	{"a running upload", func(w *world) {
+	{"a running upload", func(w *testBucket) {
 		s := w.upload(30, 40, 0)
 		w.remove(w.store.Keys(s).Manifest)
 		w.journal, w.options.MinAge = append(w.journal, Records(s)[0]), longerThanAny
 		w.change = func(c *Cluster) { c.Running = true }
 	}, "note upload-running", 0, false},
-	{"an upload that ends during the run", func(w *world) {
+	{"an upload that ends during the run", func(w *testBucket) {
 		s := w.upload(30, 40, 0)
 		w.remove(w.store.Keys(s).Manifest)
 		w.change = func(c *Cluster) { c.Running, w.journal = true, append(w.journal, Records(s)...) }
 	}, "", 0, false},
-	{"lost metadata", func(w *world) { w.journal = nil }, "error metadata-lost", 0, true},
-	{"a lost last record", func(w *world) { w.journal = w.journal[:5] }, "error metadata-lost", 0, true},
-	{"lost metadata, and Kafka has moved the start", func(w *world) { w.journal, w.log.Start = nil, 30 },
+	{"lost metadata", func(w *testBucket) { w.journal = nil }, "error metadata-lost", 0, true},
+	{"a lost last record", func(w *testBucket) { w.journal = w.journal[:5] }, "error metadata-lost", 0, true},
+	{"lost metadata, and Kafka has moved the start", func(w *testBucket) { w.journal, w.log.Start = nil, 30 },
 		"warning orphan-object", 0, false},
-	{"expired without records", func(w *world) {
+	{"expired without records", func(w *testBucket) {
 		w.journal, w.log.Start = nil, 30
 		w.change = func(c *Cluster) { c.Topics[orders.TopicID].RetentionMs = 1000 }
 	}, "warning orphan-object", 9, true},
-	{"a stale replica", func(w *world) { w.journal, w.change = w.journal[:2], partial },
+	{"a stale replica", func(w *testBucket) { w.journal, w.change = w.journal[:2], partial },
 		"warning metadata-lost", 0, false},
-	{"a node without that part of the metadata", func(w *world) {
+	{"a node without that part of the metadata", func(w *testBucket) {
 		w.journal = nil
 		w.change = func(c *Cluster) { partial(c); c.Holds = func(tier.PartitionID) bool { return false } }
 	}, "", 0, false},
-	{"another cluster with the topic", func(w *world) { w.upload(10, 20, 0); w.upload(30, 40, 7) },
+	{"another cluster with the topic", func(w *testBucket) { w.upload(10, 20, 0); w.upload(30, 40, 7) },
 		"warning foreign-object, warning orphan-object", 0, false},
-	{"another cluster's topic", func(w *world) { w.journal = nil; w.deleteTopic(func(*Cluster) {}) },
+	{"another cluster's topic", func(w *testBucket) { w.journal = nil; w.deleteTopic(func(*Cluster) {}) },
 		"warning topic-unknown", 0, false},
-	{"a deleted topic", func(w *world) { w.deleteTopic(func(*Cluster) {}); w.options.Forget = nil },
+	{"a deleted topic", func(w *testBucket) { w.deleteTopic(func(*Cluster) {}); w.options.Forget = nil },
 		"warning topic-deleted", 0, false},
-	{"a forgotten topic", func(w *world) { w.writeCatalog(); w.deleteTopic(func(*Cluster) {}) },
+	{"a forgotten topic", func(w *testBucket) { w.writeCatalog(); w.deleteTopic(func(*Cluster) {}) },
 		"warning topic-deleted", 10, true},
-	{"a topic to undelete", func(w *world) { w.deleteTopic(func(c *Cluster) { c.Kept[orders.TopicID] = "/x" }) },
+	{"a topic to undelete", func(w *testBucket) { w.deleteTopic(func(c *Cluster) { c.Kept[orders.TopicID] = "/x" }) },
 		"note topic-deleted", 0, false},
-	{"a topic that one node lacks", func(w *world) { w.deleteTopic(partial) }, "note topic-unknown", 0, false},
-	{"a missing object keeps the second copy", func(w *world) {
+	{"a topic that one node lacks", func(w *testBucket) { w.deleteTopic(partial) }, "note topic-unknown", 0, false},
+	{"a missing object keeps the second copy", func(w *testBucket) {
 		w.upload(10, 20, 0)
 		w.remove(w.store.Keys(w.copies[1]).Log)
 	}, "error object-missing, warning orphan-object", 0, false},
-	{"a short object", func(w *world) { w.put(w.store.Keys(w.copies[1]).Log, "b") }, "error object-size", 0, false},
-	{"a bad manifest", func(w *world) { w.put(w.store.Keys(w.copies[1]).Manifest, "{") }, "error manifest-bad", 0, false},
-	{"a strange key", func(w *world) { w.put("k/notes.txt", "x") }, "note strange-object", 0, false},
-	{"alone, a gap", func(w *world) { w.options.Source = nil; w.must(w.store.Delete(w.Context(), w.copies[1])) },
+	{"a short object", func(w *testBucket) { w.put(w.store.Keys(w.copies[1]).Log, "b") }, "error object-size", 0, false},
+	{"a bad manifest", func(w *testBucket) { w.put(w.store.Keys(w.copies[1]).Manifest, "{") },
+		"error manifest-bad", 0, false},
+	{"a strange key", func(w *testBucket) { w.put("k/notes.txt", "x") }, "note strange-object", 0, false},
+	{"alone, a gap", func(w *testBucket) { w.options.Source = nil; w.must(w.store.Delete(w.Context(), w.copies[1])) },
 		"error remote-gap", 0, false},
-	{"alone, the last indexes", func(w *world) { w.options.Source = nil; w.remove(w.store.Keys(w.copies[2]).Indexes) },
+	{"alone, the last indexes",
+		func(w *testBucket) { w.options.Source = nil; w.remove(w.store.Keys(w.copies[2]).Indexes) },
 		"error object-missing", 0, false},
-	{"alone, the catalog has more", func(w *world) {
+	{"alone, the catalog has more", func(w *testBucket) {
 		w.options.Source = nil
 		w.writeCatalog()
 		w.must(errors.Join(w.store.Delete(w.Context(), w.copies[0]), w.store.Delete(w.Context(), w.copies[2])))
 	}, "warning remote-gap, error remote-gap", 0, false},
-	{"alone, a bad catalog", func(w *world) { w.options.Source = nil; w.put(catalog.Key("k/", orders, 0), "x") },
+	{"alone, a bad catalog", func(w *testBucket) { w.options.Source = nil; w.put(catalog.Key("k/", orders, 0), "x") },
 		"warning catalog-bad", 0, false},
 }
 
 func TestFindingsAndRepairs(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newTestBucket(t)
 			c.prepare(w)
 			before, journal := w.keys(), w.journal
 			if got := w.repair(false); got != c.found || !slices.Equal(before, w.keys()) {
@@ -236,7 +238,7 @@ func TestFindingsAndRepairs(t *testing.T) {
 }
 
 func TestPartsOfAnUpload(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBucket(t)
 	s := tier.Segment{Partition: orders, ID: kafka.UUID{7}, StartOffset: 30, EndOffset: 39, Epochs: w.log.Epochs}
 	body, feed := io.Pipe()
 	var upload sync.WaitGroup
@@ -262,7 +264,7 @@ func TestPartsOfAnUpload(t *testing.T) {
 func TestFailingStoreIsNoFinding(t *testing.T) {
 	for _, fault := range []s3test.Fault{{Fail: true}, {Cut: true}, {Fail: true, Ops: []bucket.Op{bucket.OpGet}},
 		{Fail: true, Key: objects.IndexesSuffix}, {Fail: true, Key: ".catalog"}} {
-		w := newWorld(t)
+		w := newTestBucket(t)
 		w.options.Source, w.options.Deep = nil, true
 		w.writeCatalog()
 		w.faults.Set(fault)
@@ -276,7 +278,7 @@ func TestFailingStoreIsNoFinding(t *testing.T) {
 // metadata topic that names one.
 func TestRepairKeepsEveryOffset(t *testing.T) {
 	for seed := range trial.Seeds(t, 40) {
-		w, random := newWorld(t), rand.New(rand.NewPCG(seed, 0))
+		w, random := newTestBucket(t), rand.New(rand.NewPCG(seed, 0))
 		for range random.IntN(6) {
 			start := random.Int64N(45)
 			s := w.upload(start, min(start+1+random.Int64N(20), 50), 0)

@@ -12,8 +12,8 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
-// world is a manager whose clock and metadata the test moves.
-type world struct {
+// testManager is a manager whose clock and metadata the test moves.
+type testManager struct {
 	*Manager
 	t      *testing.T
 	now    time.Time
@@ -26,16 +26,16 @@ var (
 	alice = Client{"alice", "app"}
 )
 
-func newWorld(t *testing.T, windows Windows) *world {
-	w := &world{t: t, now: time.Unix(1_700_000_000, 0), loader: metadata.NewLoader(metadata.NewImage())}
+func newTestManager(t *testing.T, windows Windows) *testManager {
+	w := &testManager{t: t, now: time.Unix(1_700_000_000, 0), loader: metadata.NewLoader(metadata.NewImage())}
 	w.Manager = NewManager(Options{Windows: windows, MutationWindows: windows, Clock: func() time.Time { return w.now }})
 	return w
 }
 
-func (w *world) pass(d time.Duration) { w.now = w.now.Add(d) }
+func (w *testManager) pass(d time.Duration) { w.now = w.now.Add(d) }
 
 // set sets a quota, or removes it if value is 0. A dash is an absent name, and a star is the default.
-func (w *world) set(key, user, id string, value float64) {
+func (w *testManager) set(key, user, id string, value float64) {
 	r := &metadata.ClientQuotaRecord{Key: key, Value: value, Remove: value == 0}
 	for kind, name := range map[string]string{"user": user, "client-id": id} {
 		if name == "*" {
@@ -53,7 +53,7 @@ func (w *world) set(key, user, id string, value float64) {
 	w.Apply(w.loader.Publish().Image())
 }
 
-func (w *world) charge(key string, c Client, amount int, strict bool) time.Duration {
+func (w *testManager) charge(key string, c Client, amount int, strict bool) time.Duration {
 	switch key {
 	case Produce.String():
 		return w.Account(Produce, c).ChargeProduce(amount)
@@ -75,13 +75,13 @@ func TestThrottleTimes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var w *world
+	var w *testManager
 	var key, user, id string
 	throttled := map[string]int{}
 	for i, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
 		var windows, seconds, pause, amount, strict, want int
 		if _, err := fmt.Sscanf(line, "series %s %d %d", &key, &windows, &seconds); err == nil {
-			w = newWorld(t, Windows{windows, time.Duration(seconds) * time.Second})
+			w = newTestManager(t, Windows{windows, time.Duration(seconds) * time.Second})
 			continue
 		}
 		if _, err := fmt.Sscanf(line, "limit %s %s %d", &user, &id, &amount); err == nil {
@@ -106,7 +106,7 @@ func TestThrottleTimes(t *testing.T) {
 }
 
 func TestLevels(t *testing.T) {
-	w := newWorld(t, usual)
+	w := newTestManager(t, usual)
 	byUser, byID := Client{User: "alice"}, Client{ID: "app"}
 	cases := []struct {
 		user, id string
@@ -137,7 +137,7 @@ func TestLargeBatchesArrive(t *testing.T) {
 	for _, windows := range []Windows{usual, {Num: 1, Size: time.Second}} {
 		for _, size := range []int64{25_060, 60_072, 1 << 20, 20 << 20} {
 			for _, patience := range []time.Duration{1, 10} {
-				w := newWorld(t, windows)
+				w := newTestManager(t, windows)
 				w.set(Fetch.String(), "alice", "-", limit)
 				began, served := w.now, int64(0)
 				for tries := 0; served < 40 && tries < 10_000; tries++ {
@@ -156,7 +156,7 @@ func TestLargeBatchesArrive(t *testing.T) {
 
 // Other consumers of the account use a little of its quota by polling. They delay a large batch only by that much.
 func TestLargeBatchBesideIdleConsumer(t *testing.T) {
-	w := newWorld(t, usual)
+	w := newTestManager(t, usual)
 	w.set(Fetch.String(), "alice", "-", 2500)
 	account, began := w.Account(Fetch, alice), w.now
 	for account.ChargeFetch(60_072, false) > 0 {
@@ -171,7 +171,7 @@ func TestLargeBatchBesideIdleConsumer(t *testing.T) {
 }
 
 func TestAccountsAreBounded(t *testing.T) {
-	w := newWorld(t, usual)
+	w := newTestManager(t, usual)
 	w.set(Produce.String(), "-", "*", 1)
 	w.Account(Produce, alice).ChargeProduce(100)
 	long, l := strings.Repeat("x", 1000), &w.ledgers[Produce]
@@ -199,7 +199,7 @@ func TestAccountsAreBounded(t *testing.T) {
 func TestExtremeLimits(t *testing.T) {
 	for limit, want := range map[float64]int64{math.NaN(): 0, math.Inf(1): 0, math.MaxFloat64: 0, 1e-300: math.MaxInt32} {
 		for _, kind := range []Kind{Produce, Fetch, Mutation} {
-			w := newWorld(t, usual)
+			w := newTestManager(t, usual)
 			w.set(kind.String(), "alice", "-", limit)
 			if got := w.charge(kind.String(), alice, 1000, false); got.Milliseconds() != want {
 				t.Errorf("%v=%v: throttled for %v", kind, limit, got)
@@ -209,7 +209,7 @@ func TestExtremeLimits(t *testing.T) {
 }
 
 func TestMostThrottled(t *testing.T) {
-	w := newWorld(t, usual)
+	w := newTestManager(t, usual)
 	w.Throttled(Fetch, "alice", time.Minute)
 	for i := range 1000 {
 		w.Throttled(Produce, strconv.Itoa(i), time.Second)

@@ -11,7 +11,7 @@ import (
 )
 
 // useACLs turns on an authorizer with 1 000 ACLs, of which one gives the test's client the topic "a".
-func (w *world) useACLs() {
+func (w *testBroker) useACLs() {
 	acls := make([]auth.ACL, 1000)
 	for i := range acls {
 		acls[i].Pattern = auth.Pattern{Type: auth.TopicType, Name: fmt.Sprint("topic-", i/4),
@@ -40,7 +40,7 @@ func BenchmarkACLs(b *testing.B) {
 	} {
 		for _, acls := range []bool{false, true} {
 			b.Run(fmt.Sprint(c.name, "/acls=", acls), func(b *testing.B) {
-				w := newWorld(b)
+				w := newTestBroker(b)
 				w.topic("a", 100, self)
 				w.prepare(produceRequest(b, "a", acksAll, partitionRange(100)...)).run()
 				if acls {

@@ -14,7 +14,7 @@ import (
 func name(s string) *string { return &s }
 
 func TestClientQuotaFilter(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	user := func(s *string) metadata.QuotaEntity { return metadata.QuotaEntity{Type: "user", Name: s} }
 	client := func(s *string) metadata.QuotaEntity { return metadata.QuotaEntity{Type: "client-id", Name: s} }
 	for _, entity := range [][]metadata.QuotaEntity{{user(name("u"))}, {user(nil)}, {user(name("u")), client(name("c"))},
@@ -55,7 +55,7 @@ func TestClientQuotaFilter(t *testing.T) {
 
 // A client that tries to log in gets an error instead of a closed connection.
 func TestLoginsAreRefused(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	for v := int16(0); v <= 1; v++ {
 		handshake := kmsg.NewPtrSASLHandshakeRequest()
 		handshake.SetVersion(v)
@@ -75,7 +75,7 @@ func TestLoginsAreRefused(t *testing.T) {
 }
 
 func TestScramCredentialsAreTold(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.replay(&metadata.UserScramCredentialRecord{Name: "a", Mechanism: 1, Iterations: 4096},
 		&metadata.UserScramCredentialRecord{Name: "a", Mechanism: 2, Iterations: 8192})
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
@@ -93,7 +93,7 @@ func TestScramCredentialsAreTold(t *testing.T) {
 }
 
 func TestLogDirectories(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("t", 2, self)
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.SetVersion(5)
@@ -122,7 +122,7 @@ func TestLogDirectories(t *testing.T) {
 }
 
 func TestListReassignments(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("t", 1, self)
 	w.replay(&metadata.TopicRecord{Name: "moving", TopicID: topicID("moving")}, &metadata.PartitionRecord{PartitionID: 0,
 		TopicID: topicID("moving"), Replicas: []int32{2, 1}, ISR: []int32{1}, AddingReplicas: []int32{2},

@@ -13,7 +13,7 @@ import (
 	"tidemark/internal/security/auth"
 )
 
-func (w *world) recordAudit() *strings.Builder {
+func (w *testBroker) recordAudit() *strings.Builder {
 	var log strings.Builder
 	w.Audit = auth.NewAudit(slog.New(slog.NewTextHandler(&log, nil)), idle{}.After)
 	return &log
@@ -53,7 +53,7 @@ func TestAuditReadsAnswers(t *testing.T) {
 		{kmsg.AlterClientQuotas, `{"Entries": [{"Ops": [{"Key": "k"}]}, {}]}`, `{"Entries": [{"ErrorCode": 42}]}`,
 			`change="quota changed"`, "set.k=0"},
 	} {
-		w, request, response := newWorld(t), c.key.Request(), c.key.Response()
+		w, request, response := newTestBroker(t), c.key.Request(), c.key.Response()
 		w.topic("a", 1, self)
 		w.must(json.Unmarshal([]byte(c.request), request))
 		w.must(json.Unmarshal([]byte(c.response), response))
@@ -69,7 +69,7 @@ func TestAuditReadsAnswers(t *testing.T) {
 }
 
 func TestDoubtsCannotFillTheDisk(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	log, trail := w.recordAudit(), w.newTrail(&auth.Context{})
 	trail.doubtful = true
 	lost := kmsg.DeleteTopicsResponseTopic{Topic: new(strings.Repeat("x", 30000)), ErrorCode: kerr.RequestTimedOut.Code}

@@ -19,13 +19,13 @@ func partitionRange(n int32) []int32 {
 
 // prepared is an encoded request; run hands it in, and discards the answer.
 type prepared struct {
-	w      *world
+	w      *testBroker
 	header protocol.RequestHeader
 	frame  []byte
 	body   []byte
 }
 
-func (w *world) prepare(req kmsg.Request) *prepared {
+func (w *testBroker) prepare(req kmsg.Request) *prepared {
 	frame := req.AppendTo(nil)
 	return &prepared{w: w, header: protocol.RequestHeader{Key: req.Key(), Version: req.GetVersion()}, frame: frame,
 		body: make([]byte, len(frame))}
@@ -47,9 +47,9 @@ func (p *prepared) run() {
 }
 
 // perPartition is how many allocations more a request makes for each partition more.
-func perPartition(t *testing.T, ask func(w *world, partitions []int32) *prepared) float64 {
+func perPartition(t *testing.T, ask func(w *testBroker, partitions []int32) *prepared) float64 {
 	t.Helper()
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("a", 100, self)
 	ask(w, partitionRange(100)).run()
 	few := testing.AllocsPerRun(20, ask(w, partitionRange(10)).run)
@@ -62,21 +62,21 @@ func TestAllocationsPerPartition(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		most float64
-		ask  func(w *world, partitions []int32) *prepared
+		ask  func(w *testBroker, partitions []int32) *prepared
 	}{
-		{"fetch of nothing new", 0.5, func(w *world, partitions []int32) *prepared {
+		{"fetch of nothing new", 0.5, func(w *testBroker, partitions []int32) *prepared {
 			return w.prepare(fetchRequest("a", -1, 1, partitions...))
 		}},
-		{"produce", 4, func(w *world, partitions []int32) *prepared {
+		{"produce", 4, func(w *testBroker, partitions []int32) *prepared {
 			return w.prepare(produceRequest(t, "a", acksAll, partitions...))
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			seed := func(w *world) *prepared {
+			seed := func(w *testBroker) *prepared {
 				return w.prepare(produceRequest(t, "a", acksAll, partitionRange(100)...))
 			}
 			first := true
-			got := perPartition(t, func(w *world, partitions []int32) *prepared {
+			got := perPartition(t, func(w *testBroker, partitions []int32) *prepared {
 				if first {
 					seed(w).run() // the end of the logs is 1
 					first = false
@@ -91,7 +91,7 @@ func TestAllocationsPerPartition(t *testing.T) {
 }
 
 func BenchmarkProduce(b *testing.B) {
-	w := newWorld(b)
+	w := newTestBroker(b)
 	w.topic("a", 1, self)
 	p := w.prepare(produceRequest(b, "a", acksAll, 0))
 	b.ReportAllocs()
@@ -101,7 +101,7 @@ func BenchmarkProduce(b *testing.B) {
 }
 
 func BenchmarkFetch(b *testing.B) {
-	w := newWorld(b)
+	w := newTestBroker(b)
 	w.topic("a", 1, self)
 	w.prepare(produceRequest(b, "a", acksAll, 0)).run()
 	p := w.prepare(fetchRequest("a", -1, 0, 0))
@@ -112,7 +112,7 @@ func BenchmarkFetch(b *testing.B) {
 }
 
 func BenchmarkFetchNothingNew100(b *testing.B) {
-	w := newWorld(b)
+	w := newTestBroker(b)
 	w.topic("a", 100, self)
 	w.prepare(produceRequest(b, "a", acksAll, partitionRange(100)...)).run()
 	p := w.prepare(fetchRequest("a", -1, 1, partitionRange(100)...))

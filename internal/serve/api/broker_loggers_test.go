@@ -16,7 +16,7 @@ func (f fakeLoggers) SetLevel(name, level string) { f[name] = level }
 func (f fakeLoggers) UnsetLevel(name string)      { f[name] = f[rootLogger] }
 
 func TestLoggerLevels(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	levels := fakeLoggers{"root": "INFO", "a": "WARN"}
 	w.Loggers = levels
 	alter := func(validateOnly bool, broker string, ops ...kmsg.IncrementalAlterConfigsRequestResourceConfig) int16 {

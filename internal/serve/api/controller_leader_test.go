@@ -29,7 +29,7 @@ func metadataFetch(asker, epoch int32) *kmsg.FetchRequest {
 }
 
 func (s *seat) fetch(asker, epoch int32) told {
-	r := ask[*kmsg.FetchResponse](s.world, metadataFetch(asker, epoch))
+	r := ask[*kmsg.FetchResponse](s.testBroker, metadataFetch(asker, epoch))
 	p := r.Topics[0].Partitions[0]
 	got := told{p.ErrorCode, p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch, ""}
 	for _, node := range r.Brokers {
@@ -39,7 +39,7 @@ func (s *seat) fetch(asker, epoch int32) told {
 }
 
 func (s *seat) fetchSnapshot(asker, epoch int32) told {
-	r := ask[*kmsg.FetchSnapshotResponse](s.world, newest(&kmsg.FetchSnapshotRequest{ReplicaID: asker,
+	r := ask[*kmsg.FetchSnapshotResponse](s.testBroker, newest(&kmsg.FetchSnapshotRequest{ReplicaID: asker,
 		Topics: []kmsg.FetchSnapshotRequestTopic{{Topic: kafka.MetadataTopic,
 			Partitions: []kmsg.FetchSnapshotRequestTopicPartition{{CurrentLeaderEpoch: epoch}}}}}))
 	p := r.Topics[0].Partitions[0]
@@ -51,7 +51,7 @@ func (s *seat) fetchSnapshot(asker, epoch int32) told {
 }
 
 func (s *seat) vote(asker, epoch int32) told {
-	r := ask[*kmsg.VoteResponse](s.world, newest(&kmsg.VoteRequest{Topics: []kmsg.VoteRequestTopic{{
+	r := ask[*kmsg.VoteResponse](s.testBroker, newest(&kmsg.VoteRequest{Topics: []kmsg.VoteRequestTopic{{
 		Topic:      kafka.MetadataTopic,
 		Partitions: []kmsg.VoteRequestTopicPartition{{CandidateID: asker, CandidateEpoch: epoch, LastOffset: 1 << 40}}}}}))
 	p := r.Topics[0].Partitions[0]
@@ -66,7 +66,7 @@ func (s *seat) vote(asker, epoch int32) told {
 }
 
 func (s *seat) beginEpoch(asker, epoch int32) told {
-	r := ask[*kmsg.BeginQuorumEpochResponse](s.world, newest(&kmsg.BeginQuorumEpochRequest{
+	r := ask[*kmsg.BeginQuorumEpochResponse](s.testBroker, newest(&kmsg.BeginQuorumEpochRequest{
 		Topics: []kmsg.BeginQuorumEpochRequestTopic{{Topic: kafka.MetadataTopic,
 			Partitions: []kmsg.BeginQuorumEpochRequestTopicPartition{{LeaderID: asker, LeaderEpoch: epoch}}}}}))
 	p := r.Topics[0].Partitions[0]
@@ -78,7 +78,7 @@ func (s *seat) beginEpoch(asker, epoch int32) told {
 }
 
 func (s *seat) endEpoch(asker, epoch int32) told {
-	r := ask[*kmsg.EndQuorumEpochResponse](s.world, newest(&kmsg.EndQuorumEpochRequest{
+	r := ask[*kmsg.EndQuorumEpochResponse](s.testBroker, newest(&kmsg.EndQuorumEpochRequest{
 		Topics: []kmsg.EndQuorumEpochRequestTopic{{Topic: kafka.MetadataTopic,
 			Partitions: []kmsg.EndQuorumEpochRequestTopicPartition{{LeaderID: asker, LeaderEpoch: epoch}}}}}))
 	p := r.Topics[0].Partitions[0]
@@ -90,7 +90,7 @@ func (s *seat) endEpoch(asker, epoch int32) told {
 }
 
 func (s *seat) updateVoter(asker, epoch int32) told {
-	r := ask[*kmsg.UpdateRaftVoterResponse](s.world,
+	r := ask[*kmsg.UpdateRaftVoterResponse](s.testBroker,
 		&kmsg.UpdateRaftVoterRequest{VoterID: asker, CurrentLeaderEpoch: epoch})
 	return told{r.ErrorCode, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch, r.CurrentLeader.Host}
 }
@@ -187,7 +187,7 @@ func TestQuestionForTheEpochIsNotHeld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, request, began := newSeat(t).follow(-1, 0), metadataFetch(-1, 0), time.Now()
 		request.MaxWaitMillis = 0
-		got := ask[*kmsg.FetchResponse](s.world, request).Topics[0].Partitions[0].CurrentLeader
+		got := ask[*kmsg.FetchResponse](s.testBroker, request).Topics[0].Partitions[0].CurrentLeader
 		if got.LeaderID != -1 || got.LeaderEpoch != 0 || time.Since(began) > 0 {
 			t.Errorf("%+v after %v", got, time.Since(began))
 		}

@@ -72,7 +72,7 @@ func TestFollowerRefusesEveryChange(t *testing.T) {
 			s.expect("in an envelope", enveloped(request, superUser), notController)
 		}
 	}
-	got := ask[*kmsg.UpdateFeaturesResponse](s.world, &kmsg.UpdateFeaturesRequest{})
+	got := ask[*kmsg.UpdateFeaturesResponse](s.testBroker, &kmsg.UpdateFeaturesRequest{})
 	if *got.ErrorMessage != "The active controller appears to be node 2." {
 		t.Error(*got.ErrorMessage)
 	}
@@ -93,7 +93,7 @@ func TestEnvelopeOfADeposedController(t *testing.T) {
 		s.expect("without a commit", enveloped(request, superUser), notController)
 		s = newSeat(t).lead()
 		s.proposed = func() error { s.follow(other, theEpoch+1); return nil }
-		got := ask[*kmsg.EnvelopeResponse](s.world, enveloped(request, superUser))
+		got := ask[*kmsg.EnvelopeResponse](s.testBroker, enveloped(request, superUser))
 		if got.ErrorCode != none || protocol.Decided(got) <= 0 {
 			t.Errorf("%T was committed, but is answered with %+v", request, got)
 		}
@@ -108,7 +108,7 @@ func TestChangesOfVoters(t *testing.T) {
 	s.expect("a new node", voterAddition(4), succeeds)
 	s.expect("again", voterAddition(4), "[ErrorCode:126]")
 	s.expect("an old node", voterRemoval(third), succeeds)
-	r := ask[*kmsg.DescribeQuorumResponse](s.world, describeQuorumRequest())
+	r := ask[*kmsg.DescribeQuorumResponse](s.testBroker, describeQuorumRequest())
 	p, got := r.Topics[0].Partitions[0], ""
 	for i, v := range p.CurrentVoters {
 		got += fmt.Sprintf(" %d:%d@%s", v.ReplicaID, v.ReplicaDirectoryID[0], r.Nodes[i].Listeners[0].Host)
@@ -126,7 +126,7 @@ func TestChangesOfVoters(t *testing.T) {
 
 func TestEveryControllerListsAll(t *testing.T) {
 	list := func(s *seat) string {
-		r := ask[*kmsg.DescribeClusterResponse](s.world, newest(&kmsg.DescribeClusterRequest{EndpointType: 2}))
+		r := ask[*kmsg.DescribeClusterResponse](s.testBroker, newest(&kmsg.DescribeClusterRequest{EndpointType: 2}))
 		text := fmt.Sprint(r.ControllerID)
 		for _, b := range r.Brokers {
 			text += fmt.Sprintf(" %d@%s", b.NodeID, b.Host)
@@ -204,7 +204,7 @@ func TestVoterRequest(t *testing.T) {
 	s.Quotas = exhaustedQuotas(t)
 	s.expect("another cluster", &protocol.VoterRequest{ClusterID: "another", Messages: messages}, otherCluster)
 	s.expect("an unformatted node's message", &protocol.VoterRequest{Messages: messages}, otherCluster)
-	got := ask[*protocol.VoterResponse](s.world, &protocol.VoterRequest{From: other, Address: "elsewhere:1"})
+	got := ask[*protocol.VoterResponse](s.testBroker, &protocol.VoterRequest{From: other, Address: "elsewhere:1"})
 	if got.ClusterID != "cluster" || got.Epoch != theEpoch || len(s.heard) != 1 || s.heard[0].From != -1 {
 		t.Errorf("an unformatted node's probe arrives as %+v, and is answered with %+v", s.heard, got)
 	}
@@ -222,7 +222,7 @@ func TestVoterRequest(t *testing.T) {
 
 // exhaustedQuotas throttles every request of the super user.
 func exhaustedQuotas(t *testing.T) *quota.Manager {
-	w := newMeteredWorld(t)
+	w := newMeteredBroker(t)
 	w.limit(quota.Request, 0.001)
 	w.Quotas.Account(quota.Request, quota.Client{User: superUser.Name}).ChargeRequest(time.Second)
 	return w.Quotas
@@ -232,8 +232,8 @@ func TestUnformattedNode(t *testing.T) {
 	s := newSeat(t)
 	s.API = New(Options{NodeID: self, Profile: protocol.Controller, Authorizer: s.Authorizer, Clock: time.Now})
 	s.expect("unformatted", kmsg.NewPtrApiVersionsRequest(), succeeds)
-	if got := ask[*protocol.VoterResponse](s.world, &protocol.VoterRequest{ClusterID: "cluster"}); got.ErrorCode != none ||
-		got.ClusterID != "" || got.NodeID != self || got.Leader != -1 || got.HasVote {
+	got := ask[*protocol.VoterResponse](s.testBroker, &protocol.VoterRequest{ClusterID: "cluster"})
+	if got.ErrorCode != none || got.ClusterID != "" || got.NodeID != self || got.Leader != -1 || got.HasVote {
 		t.Errorf("a probe is answered with %+v", got)
 	}
 	for _, request := range []kmsg.Request{&protocol.VoterRequest{Messages: [][]byte{{1}}}, metadataFetch(other, 0),
@@ -263,7 +263,7 @@ func (n *neighbour) Forward(ctx context.Context, client *protocol.Conn, h protoc
 }
 
 func TestClientsOfACombinedNode(t *testing.T) {
-	s, broker := newSeat(t).lead(), newWorld(t)
+	s, broker := newSeat(t).lead(), newTestBroker(t)
 	s.Quotas = exhaustedQuotas(t)
 	broker.Forwarder, broker.Audit, broker.Quotas = &neighbour{seat: s}, s.Audit, s.Quotas
 	broker.API = New(broker.Options)

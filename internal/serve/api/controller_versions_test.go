@@ -18,7 +18,7 @@ func TestBrokersOfKafka3MayForwardDroppedVersions(t *testing.T) {
 		s := newSeat(t)
 		s.bootstrap = []metadata.Record{
 			{Body: &metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, FeatureLevel: level}}}
-		for _, k := range ask[*kmsg.ApiVersionsResponse](s.lead().world, &kmsg.ApiVersionsRequest{}).ApiKeys {
+		for _, k := range ask[*kmsg.ApiVersionsResponse](s.lead().testBroker, &kmsg.ApiVersionsRequest{}).ApiKeys {
 			if !isForwardable(k.ApiKey) || protocol.KafkaRange(k.ApiKey).Min == 0 {
 				continue
 			}
@@ -34,7 +34,7 @@ func TestCandidateOfKafka3IsToldOfTheNextLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSeat(t).lead()
 		vote := func(epoch int32) told {
-			p := ask[*kmsg.VoteResponse](s.world, &kmsg.VoteRequest{Topics: []kmsg.VoteRequestTopic{{
+			p := ask[*kmsg.VoteResponse](s.testBroker, &kmsg.VoteRequest{Topics: []kmsg.VoteRequestTopic{{
 				Topic:      kafka.MetadataTopic,
 				Partitions: []kmsg.VoteRequestTopicPartition{{CandidateID: other, CandidateEpoch: epoch}}}}},
 			).Topics[0].Partitions[0]

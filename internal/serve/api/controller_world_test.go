@@ -40,7 +40,7 @@ var (
 
 // seat is the listener of controller 1, one of three. The test plays its quorum, which commits at once.
 type seat struct {
-	*world
+	*testBroker
 	log   *metalog.Copy
 	audit strings.Builder
 	// proposed decides the outcome of a proposal, and doubt that of a confirmation.
@@ -58,7 +58,7 @@ type seat struct {
 
 // newSeat returns a controller without metadata or leader. Its caller is a super user.
 func newSeat(t *testing.T) *seat {
-	s := &seat{world: &world{t: t, conn: &protocol.Conn{Listener: "CONTROLLER",
+	s := &seat{testBroker: &testBroker{t: t, conn: &protocol.Conn{Listener: "CONTROLLER",
 		Remote: netip.MustParseAddrPort("127.0.0.1:9")}}, proposed: func() error { return nil },
 		status: quorum.Status{Epoch: theEpoch, Leader: -1, Voters: []int32{self, other, third}, Self: peerOf(self),
 			Peers: []office.Peer{peerOf(other), peerOf(third)}}}
@@ -206,7 +206,7 @@ func enveloped(request kmsg.Request, user protocol.Principal) *kmsg.EnvelopeRequ
 
 func (s *seat) expect(what string, request kmsg.Request, want string) {
 	s.t.Helper()
-	if got := errorCodes(ask[kmsg.Response](s.world, request)); got != want {
+	if got := errorCodes(ask[kmsg.Response](s.testBroker, request)); got != want {
 		s.t.Errorf("%s: %s is answered with %s, want %s", what, protocol.Name(request.Key()), got, want)
 	}
 }

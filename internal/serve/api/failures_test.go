@@ -15,7 +15,7 @@ import (
 
 // A mistake of a client is not an error of the broker: it is logged as a warning if the answer contains no reason.
 func TestMistakesOfClientsAreNoErrors(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("a", 1, self)
 	var log bytes.Buffer
 	w.Logger = slog.New(slog.NewTextHandler(&log, nil))

@@ -10,7 +10,7 @@ import (
 )
 
 func TestFetchSessionsStayWithinTheirBudget(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("a", 5, self)
 	now := time.UnixMilli(baseTime)
 	w.Clock, w.Rand = func() time.Time { return now }, rand.Uint64

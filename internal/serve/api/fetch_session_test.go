@@ -24,7 +24,7 @@ import (
 
 // pendingFetch is a fetch whose wait ends only when the test says so.
 type pendingFetch struct {
-	w       *world
+	w       *testBroker
 	request *kmsg.FetchRequest
 	resumed chan func()
 	answer  chan protocol.Response
@@ -35,7 +35,7 @@ func (*pendingFetch) Reserve(int64) bool    { return true }
 func (*pendingFetch) AwaitRoom(int64) error { return nil }
 func (p *pendingFetch) Resume(work func())  { p.resumed <- work }
 
-func (w *world) beginFetch(r *kmsg.FetchRequest) *pendingFetch {
+func (w *testBroker) beginFetch(r *kmsg.FetchRequest) *pendingFetch {
 	p := &pendingFetch{w, r, make(chan func(), 1), make(chan protocol.Response, 1)}
 	w.Handle(w.t.Context(), &protocol.Request{Header: protocol.RequestHeader{Key: r.Key(), Version: r.Version},
 		Body: r.AppendTo(nil), Conn: w.conn, Owner: p}, func(r protocol.Response) { p.answer <- r })
@@ -56,7 +56,8 @@ func (p *pendingFetch) finish() *kmsg.FetchResponse {
 }
 
 // openSession returns the next request of a session whose partitions have all gone to rest.
-func (w *world) openSession(reader, partitions int32) (next func(offset int64, listed ...int32) *kmsg.FetchRequest) {
+func (w *testBroker) openSession(reader, partitions int32,
+) (next func(offset int64, listed ...int32) *kmsg.FetchRequest) {
 	var id, epoch int32
 	next = func(offset int64, listed ...int32) *kmsg.FetchRequest {
 		r := fetchRequest("a", reader, offset, listed...)
@@ -72,7 +73,7 @@ func (w *world) openSession(reader, partitions int32) (next func(offset int64, l
 
 func TestFetchVisitsOnlyWhatChanged(t *testing.T) {
 	for _, reader := range []int32{replica.Consumer, other} {
-		w := newWorld(t)
+		w := newTestBroker(t)
 		w.topic("a", 200, slices.Compact([]int32{self, max(self, reader)})...)
 		next := w.openSession(reader, 200)
 		session := w.sessions.shards[0].byID[4]
@@ -102,7 +103,7 @@ func TestFetchVisitsOnlyWhatChanged(t *testing.T) {
 }
 
 func TestSkippedPartitionsCountAsFetched(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("a", 2, self)
 	next := w.openSession(replica.Consumer, 2)
 	w.beginFetch(next(0)).finish()
@@ -118,19 +119,19 @@ func TestSkippedPartitionsCountAsFetched(t *testing.T) {
 func TestWaitOnRestingPartitionsEnds(t *testing.T) {
 	type nextRequest = func(int64, ...int32) *kmsg.FetchRequest
 	for name, c := range map[string]struct {
-		end  func(*world, nextRequest)
+		end  func(*testBroker, nextRequest)
 		code int16
 	}{
-		"broker stops": {end: func(w *world, _ nextRequest) { w.Replicas.EndWaits() }},
-		"overtaken": {end: func(w *world, next nextRequest) { w.beginFetch(next(0)).finish() },
+		"broker stops": {end: func(w *testBroker, _ nextRequest) { w.Replicas.EndWaits() }},
+		"overtaken": {end: func(w *testBroker, next nextRequest) { w.beginFetch(next(0)).finish() },
 			code: kerr.InvalidFetchSessionEpoch.Code},
-		"session closed": {end: func(w *world, next nextRequest) {
+		"session closed": {end: func(w *testBroker, next nextRequest) {
 			r := next(0)
 			r.SessionEpoch = finalEpoch
 			w.beginFetch(r).finish()
 		}},
 	} {
-		w := newWorld(t)
+		w := newTestBroker(t)
 		w.topic("a", 2, self)
 		next := w.openSession(replica.Consumer, 2)
 		parked := w.beginFetch(next(0))
@@ -146,10 +147,10 @@ func TestWaitOnRestingPartitionsEnds(t *testing.T) {
 // twins are two brokers that go through the same changes. A client reads from the first in a session, and from the
 // second with full fetches.
 type twins struct {
-	t      *testing.T
-	rand   *rand.Rand
-	worlds [2]*world
-	denied []auth.ACL
+	t       *testing.T
+	rand    *rand.Rand
+	brokers [2]*testBroker
+	denied  []auth.ACL
 
 	base  kmsg.FetchRequest // without partitions
 	order []*assigned       // as the session must have it
@@ -170,11 +171,11 @@ func TestSessionTellsTheSameAsFullFetches(t *testing.T) {
 			s := &twins{t: t, rand: rand.New(rand.NewPCG(seed, 0)),
 				base: *fetchRequest("a", []int32{replica.Consumer, other}[seed%2], 0)}
 			s.base.Version, s.base.Topics, s.base.SessionEpoch = []int16{11, 12, 14}[seed%3], nil, initialEpoch
-			for i := range s.worlds {
-				w := newWorld(t)
+			for i := range s.brokers {
+				w := newTestBroker(t)
 				w.Authorizer = auth.NewAuthorizer(auth.Options{Settings: &auth.Settings{AllowIfNoACL: true}})
 				w.Authorizer.Change(nil, nil, false)
-				w.sessions, s.worlds[i] = newFetchSessions(w.Options), w
+				w.sessions, s.brokers[i] = newFetchSessions(w.Options), w
 				w.topic("a", twinPartitions, self, other)
 				w.topic("b", twinPartitions, self, other)
 			}
@@ -196,7 +197,7 @@ func (s *twins) fetch() {
 		s.base.IsolationLevel ^= 1
 	}
 	incremental, full := s.requests()
-	inSession, alone := s.worlds[0].beginFetch(incremental), s.worlds[1].beginFetch(full)
+	inSession, alone := s.brokers[0].beginFetch(incremental), s.brokers[1].beginFetch(full)
 	if inSession.waits() != alone.waits() {
 		s.t.Fatalf("the session waits: %v; the full fetch waits: %v", inSession.waits(), alone.waits())
 	}
@@ -290,7 +291,7 @@ func (s *twins) take(a answered) {
 	for h, _, rest, err := record.NextEntry(a.RecordBatches); err == nil; h, _, rest, err = record.NextEntry(rest) {
 		p.in.FetchOffset, p.in.LastFetchedEpoch, p.in.CurrentLeaderEpoch = h.LastOffset+1, h.LeaderEpoch, -1
 	}
-	partition, err := s.worlds[0].Replicas.Partition(a.name.Topic, a.name.Partition)
+	partition, err := s.brokers[0].Replicas.Partition(a.name.Topic, a.name.Partition)
 	if err != nil || a.ErrorCode == none && a.DivergingEpoch.EndOffset < 0 {
 		return
 	}
@@ -307,7 +308,7 @@ func (s *twins) change() {
 		s.denyOrAllow(tp.Topic)
 		return
 	}
-	for _, w := range s.worlds {
+	for _, w := range s.brokers {
 		p, err := w.Replicas.Partition(tp.Topic, tp.Partition)
 		if err != nil {
 			w.topic(tp.Topic, twinPartitions, self, other)
@@ -329,7 +330,7 @@ func (s *twins) change() {
 	}
 }
 
-func (w *world) changeLog(p *replica.Partition, log *commitlog.Log, kind int) {
+func (w *testBroker) changeLog(p *replica.Partition, log *commitlog.Log, kind int) {
 	how := replica.AppendOptions{LeaderEpoch: replica.NoEpoch}
 	producer := record.BuilderOptions{ProducerID: log.EndOffset(), Transactional: true}
 	switch {
@@ -368,7 +369,7 @@ func (s *twins) denyOrAllow(topic string) {
 	if removed != nil {
 		added = nil
 	}
-	for _, w := range s.worlds {
+	for _, w := range s.brokers {
 		w.Authorizer.Change(removed, added, false)
 	}
 	s.denied = added

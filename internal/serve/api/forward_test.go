@@ -38,8 +38,8 @@ func (r *remote) ControllerVersions() []protocol.Range { return r.versions }
 func (r *remote) Decided() int64                       { return r.decided }
 func (r *remote) Await(context.Context, int64) error   { r.arrive(); return nil }
 
-func forwardingWorld(t *testing.T, r *remote) *world {
-	w := newWorld(t)
+func forwardingBroker(t *testing.T, r *remote) *testBroker {
+	w := newTestBroker(t)
 	w.Forwarder = r
 	w.API = New(w.Options)
 	w.conn.SetPrincipal(protocol.Principal{Type: "User", Name: "alice"}, false)
@@ -63,7 +63,7 @@ func errorCodes(response kmsg.Response) string {
 
 func TestUnansweredForwardNeverLooksLikeSuccess(t *testing.T) {
 	r := &remote{}
-	w := forwardingWorld(t, r)
+	w := forwardingBroker(t, r)
 	for _, key := range forwardedKeys {
 		versions := protocol.KafkaRange(key.Int16())
 		for version := min(max(versions.Min, 1), versions.Max); version <= versions.Max; version++ {
@@ -84,7 +84,7 @@ func TestUnansweredForwardNeverLooksLikeSuccess(t *testing.T) {
 
 func TestTokenLoginCannotManageTokensThroughTheController(t *testing.T) {
 	r := &remote{err: context.Canceled}
-	w := forwardingWorld(t, r)
+	w := forwardingBroker(t, r)
 	w.conn.SetPrincipal(w.conn.Principal(), true)
 	for _, key := range []kmsg.Key{kmsg.CreateDelegationToken, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken} {
 		if got := errorCodes(ask[kmsg.Response](w, withOneOfEach(key, 2))); got != "[ErrorCode:64]" || len(r.got) > 0 {
@@ -94,7 +94,7 @@ func TestTokenLoginCannotManageTokensThroughTheController(t *testing.T) {
 }
 
 func TestControllersThrottleMutesTheClient(t *testing.T) {
-	w := forwardingWorld(t, &remote{answer: &kmsg.CreateTopicsResponse{ThrottleMillis: 3000}})
+	w := forwardingBroker(t, &remote{answer: &kmsg.CreateTopicsResponse{ThrottleMillis: 3000}})
 	request := withOneOfEach(kmsg.CreateTopics, 7)
 	reply := <-w.send(t.Context(), request)
 	if ms := read[*kmsg.CreateTopicsResponse](t, request, reply).ThrottleMillis; ms != 3000 ||
@@ -107,7 +107,7 @@ func TestOnlyAcceptedConfigsAreForwarded(t *testing.T) {
 	const topic = kmsg.ConfigResourceTypeTopic
 	r := &remote{answer: &kmsg.IncrementalAlterConfigsResponse{Resources: []kmsg.IncrementalAlterConfigsResponseResource{
 		{ResourceType: topic, ResourceName: "b", ErrorCode: 40}, {ResourceType: topic, ResourceName: "a"}}}}
-	got := errorCodes(ask[kmsg.Response](forwardingWorld(t, r), &kmsg.IncrementalAlterConfigsRequest{
+	got := errorCodes(ask[kmsg.Response](forwardingBroker(t, r), &kmsg.IncrementalAlterConfigsRequest{
 		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: topic, ResourceName: "a"},
 			{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "2"}, {ResourceType: topic, ResourceName: "b"},
 			{ResourceType: topic, ResourceName: "unanswered"}}}))
@@ -118,7 +118,7 @@ func TestOnlyAcceptedConfigsAreForwarded(t *testing.T) {
 }
 
 func TestAdvertisedVersionsFollowTheController(t *testing.T) {
-	w := forwardingWorld(t, &remote{versions: []protocol.Range{{Key: 19, Min: 0, Max: 6}, {Key: 80, Max: 9}}})
+	w := forwardingBroker(t, &remote{versions: []protocol.Range{{Key: 19, Min: 0, Max: 6}, {Key: 80, Max: 9}}})
 	got := map[int16][2]int16{}
 	for _, k := range ask[*kmsg.ApiVersionsResponse](w, kmsg.NewPtrApiVersionsRequest()).ApiKeys {
 		if slices.Contains([]int16{3, 19, 20, 44, 80}, k.ApiKey) {
@@ -132,7 +132,7 @@ func TestAdvertisedVersionsFollowTheController(t *testing.T) {
 
 func TestAutomaticCreationIsForwardedAndAwaited(t *testing.T) {
 	r := &remote{answer: &kmsg.CreateTopicsResponse{Topics: []kmsg.CreateTopicsResponseTopic{{Topic: "a"}}}}
-	w := forwardingWorld(t, r)
+	w := forwardingBroker(t, r)
 	r.arrive = func() { w.topic("a", 1, self) }
 	<-w.createAutomatic([]string{"a"}, creator{conn: w.conn}, nil)[0]
 	if len(r.got) != 1 || w.image.Topic("a") == nil {
@@ -146,7 +146,7 @@ func TestVersionsThatKafkaDroppedAreForwarded(t *testing.T) {
 		for version := range oldest {
 			request := withOneOfEach(key, version)
 			r := &remote{answer: key.Response()}
-			w := forwardingWorld(t, r)
+			w := forwardingBroker(t, r)
 			w.must(json.Unmarshal([]byte(`{"ErrorCode": 40, "Topics": [{"ErrorCode": 40}], "Results": [{"ErrorCode": 40}]}`),
 				r.answer))
 			if got := errorCodes(ask[kmsg.Response](w, request)); got != "[ErrorCode:40]" ||
@@ -163,7 +163,7 @@ func TestVersionsThatKafkaDroppedAreForwarded(t *testing.T) {
 
 func TestClientReadsItsForwardedChange(t *testing.T) {
 	r := &remote{answer: &kmsg.CreateTopicsResponse{}, decided: 1}
-	w := forwardingWorld(t, r)
+	w := forwardingBroker(t, r)
 	r.arrive = func() { w.topic("a", 1, self) }
 	if ask[kmsg.Response](w, withOneOfEach(kmsg.CreateTopics, 7)); w.image.Topic("a") == nil {
 		t.Error("the answer came before the topic")

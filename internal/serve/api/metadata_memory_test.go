@@ -25,7 +25,7 @@ func (h *heldImage) Image() *metadata.Image {
 }
 
 func TestFewMetadataResponsesAreBuiltAtOnce(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	synctest.Test(t, func(t *testing.T) {
 		const clients = 20
 		held := &heldImage{Metadata: w, release: make(chan struct{})}
@@ -47,7 +47,7 @@ func TestFewMetadataResponsesAreBuiltAtOnce(t *testing.T) {
 }
 
 func TestOneClientsQueriesDoNotBuryAnothers(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	synctest.Test(t, func(t *testing.T) {
 		held := &heldImage{Metadata: w, release: make(chan struct{})}
 		w.Metadata = held

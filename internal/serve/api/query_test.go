@@ -24,14 +24,14 @@ func (b *fullBudget) AwaitRoom(n int64) error {
 	return nil
 }
 
-func (b *fullBudget) ask(w *world, req kmsg.Request) (answer protocol.Response) {
+func (b *fullBudget) ask(w *testBroker, req kmsg.Request) (answer protocol.Response) {
 	w.Handle(w.t.Context(), &protocol.Request{Header: protocol.RequestHeader{Key: req.Key(), Version: req.GetVersion()},
 		Body: req.AppendTo(nil), Conn: w.conn, Owner: b}, func(r protocol.Response) { answer = r })
 	return answer
 }
 
 func TestQueriesWaitForRoomForTheirAnswers(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("t", 2, self)
 	topic := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t"}
 	for _, req := range []kmsg.Request{
@@ -58,7 +58,7 @@ func describing(kind kmsg.ConfigResourceType, n int, name func(int) string) *kms
 }
 
 func TestMadeUpNamesGetConfigsUpToALimit(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	kinds := []kmsg.ConfigResourceType{kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics}
 	for _, kind := range kinds {
 		for n, want := range map[int]int16{maxUnconfigured: none, maxUnconfigured + 1: kerr.InvalidRequest.Code} {
@@ -75,7 +75,7 @@ func TestMadeUpNamesGetConfigsUpToALimit(t *testing.T) {
 }
 
 func TestOldFetchConvertsOnlyWithRoom(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("t", 1, self)
 	ask[*kmsg.ProduceResponse](w, produceRequest(t, "t", 1, 0))
 	req := fetchRequest("t", -1, 0, 0)

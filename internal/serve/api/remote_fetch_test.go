@@ -115,7 +115,7 @@ func TestRemoteFetchKeepsItsLimits(t *testing.T) {
 		slices.Reverse(r.Topics)
 		r.MaxBytes = 3 * batch
 		wait := start[*kmsg.FetchResponse](w, r)
-		ask[*kmsg.ProduceResponse](w.world, produceRequest(t, "local", acksLeader, 0))
+		ask[*kmsg.ProduceResponse](w.testBroker, produceRequest(t, "local", acksLeader, 0))
 		w.tier.Set(faketier.Faults{})
 		w.expectFetched("a local partition grows meanwhile", wait, 0, fetched{to: 1}, fetched{to: 2})
 	})
@@ -180,8 +180,8 @@ func TestHangingStoreDelaysNobodyElse(t *testing.T) {
 		r.MaxBytes = 1 // which the remote partition must not keep
 		wait := start[*kmsg.FetchResponse](w, r)
 		time.Sleep(time.Millisecond)
-		ask[*kmsg.ProduceResponse](w.world, produceRequest(t, "local", acksLeader, 0))
-		ask[*kmsg.ProduceResponse](w.world, produceRequest(t, "remote", acksLeader, 0))
+		ask[*kmsg.ProduceResponse](w.testBroker, produceRequest(t, "local", acksLeader, 0))
+		ask[*kmsg.ProduceResponse](w.testBroker, produceRequest(t, "remote", acksLeader, 0))
 		w.expectFetch("the local part of the same log", longPoll(29, 0), 0, fetched{from: 29, to: 31})
 		w.expectFetched("local records arrive", wait, time.Millisecond+patience, fetched{}, fetched{to: 1})
 		w.expectFetch("local records are there", r, patience, fetched{}, fetched{to: 1})
@@ -238,7 +238,7 @@ func TestRemoteFetchQuota(t *testing.T) {
 	inTiers(t, 1, func(t *testing.T, w *tiered) {
 		w.expectFetch("without a quota", longPoll(0, 0), 0, fetched{to: 10})
 		w.change(func(s *replica.TierSettings) { s.FetchBytesPerSecond = 10 })
-		ask[*kmsg.ProduceResponse](w.world, produceRequest(t, "local", acksLeader, 0))
+		ask[*kmsg.ProduceResponse](w.testBroker, produceRequest(t, "local", acksLeader, 0))
 		w.expectFetch("beside a local partition", withLocal(longPoll(0, 0), 0), 0, fetched{}, fetched{to: 1})
 		w.expectFetch("alone", longPoll(0, 0), 10*time.Second, fetched{})
 		time.Sleep(2 * time.Second)
@@ -258,7 +258,7 @@ func TestRemotePartitionStaysAwakeInASession(t *testing.T) {
 		w.expectFetch("nothing new", r, fetchWait)
 		r.SessionEpoch++
 		wait := start[*kmsg.FetchResponse](w, r)
-		ask[*kmsg.ProduceResponse](w.world, produceRequest(t, "local", acksLeader, 0))
+		ask[*kmsg.ProduceResponse](w.testBroker, produceRequest(t, "local", acksLeader, 0))
 		w.expectFetched("a resting partition wakes", wait, fetchWait/patienceWithRecords, fetched{to: 1})
 		w.tier.Set(faketier.Faults{})
 		r.SessionEpoch++

@@ -53,12 +53,12 @@ func TestOffsetsOfBothTiers(t *testing.T) {
 			0: "0@0", baseTime + 2: "2@0", baseTime + 25: "3@0", baseTime + 1001: "-1@-1"})
 		old := offsetsRequest(replica.Earliest, 1)
 		old.Version = 0
-		got := ask[*kmsg.ListOffsetsResponse](w.world, old).Topics[0].Partitions[0]
+		got := ask[*kmsg.ListOffsetsResponse](w.testBroker, old).Topics[0].Partitions[0]
 		if !slices.Equal(got.OldStyleOffsets, []int64{0}) {
 			t.Errorf("version 0: %+v", got)
 		}
 
-		deleted := ask[*kmsg.DeleteRecordsResponse](w.world, &kmsg.DeleteRecordsRequest{
+		deleted := ask[*kmsg.DeleteRecordsResponse](w.testBroker, &kmsg.DeleteRecordsRequest{
 			Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "remote",
 				Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 5}}}}})
 		if got := deleted.Topics[0].Partitions[0]; got.ErrorCode != none || got.LowWatermark != 5 {
@@ -66,7 +66,7 @@ func TestOffsetsOfBothTiers(t *testing.T) {
 		}
 		w.expectOffsets("with matches below the start", map[int64]string{-2: "5@0", -4: "20@2", 0: "5@0",
 			baseTime + 15: "15@1", baseTime + 25: "25@2", baseTime + 500: "-1@-1"})
-		epochs := ask[*kmsg.OffsetForLeaderEpochResponse](w.world, &kmsg.OffsetForLeaderEpochRequest{Version: 4,
+		epochs := ask[*kmsg.OffsetForLeaderEpochResponse](w.testBroker, &kmsg.OffsetForLeaderEpochRequest{Version: 4,
 			ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "remote",
 				Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: -1, LeaderEpoch: 0}}}}})
 		if got := epochs.Topics[0].Partitions[0]; got.LeaderEpoch != 0 || got.EndOffset != 10 {

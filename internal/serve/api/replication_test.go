@@ -35,7 +35,7 @@ func produced(t *testing.T, req *kmsg.ProduceRequest, answer <-chan protocol.Res
 }
 
 func TestAcksAllWaitsForTheFollower(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("a", 1, self, other)
 	req := produceRequest(t, "a", acksAll, 0)
 	answer := w.send(context.Background(), req)
@@ -49,7 +49,7 @@ func TestAcksAllWaitsForTheFollower(t *testing.T) {
 }
 
 func TestAcksLeaderDoesNotWait(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("a", 1, self, other)
 	got := ask[*kmsg.ProduceResponse](w, produceRequest(t, "a", acksLeader, 0)).Topics[0].Partitions[0]
 	if got.ErrorCode != none || got.BaseOffset != 0 {
@@ -59,7 +59,7 @@ func TestAcksLeaderDoesNotWait(t *testing.T) {
 
 // The batch is in the log: Kafka keeps its offset in the answer.
 func TestAcksAllTimesOut(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("a", 1, self, other)
 	req := produceRequest(t, "a", acksAll, 0)
 	answer := w.send(context.Background(), req)
@@ -71,7 +71,7 @@ func TestAcksAllTimesOut(t *testing.T) {
 }
 
 func TestAcksAllEndsWithTheLeadership(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("a", 1, self, other)
 	req := produceRequest(t, "a", acksAll, 0)
 	answer := w.send(context.Background(), req)
@@ -83,7 +83,7 @@ func TestAcksAllEndsWithTheLeadership(t *testing.T) {
 }
 
 func TestAcksAllEndsWithTheTopic(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("a", 1, self, other)
 	req := produceRequest(t, "a", acksAll, 0)
 	answer := w.send(context.Background(), req)
@@ -95,7 +95,7 @@ func TestAcksAllEndsWithTheTopic(t *testing.T) {
 }
 
 func TestConsumersReadBelowTheHighWatermark(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("a", 1, self, other)
 	ask[*kmsg.ProduceResponse](w, produceRequest(t, "a", acksLeader, 0))
 	got := ask[*kmsg.FetchResponse](w, fetchRequest("a", -1, 0, 0)).Topics[0].Partitions[0]
@@ -115,7 +115,7 @@ func TestConsumersReadBelowTheHighWatermark(t *testing.T) {
 
 // A former leader names the new one if the request's version has a field for it.
 func TestErrorsNameTheNewLeader(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.replay(&metadata.RegisterBrokerRecord{BrokerID: other, EndPoints: []metadata.Endpoint{{Name: "PLAINTEXT",
 		Host: "there", Port: 99}}, LogDirs: []kafka.UUID{{8}}})
 	w.topic("a", 1, self, other)
@@ -150,7 +150,7 @@ func TestErrorsNameTheNewLeader(t *testing.T) {
 }
 
 func TestFollowersAreNoClientTraffic(t *testing.T) {
-	w := newWorld(t)
+	w := newTestBroker(t)
 	w.topic("a", 1, self, other)
 	ask[*kmsg.ProduceResponse](w, produceRequest(t, "a", acksLeader, 0))
 	sent := len(ask[*kmsg.FetchResponse](w, fetchRequest("a", other, 0, 0)).Topics[0].Partitions[0].RecordBatches)

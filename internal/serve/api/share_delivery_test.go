@@ -22,9 +22,9 @@ import (
 	"tidemark/test/harness/eventually"
 )
 
-// deliveries is a world with one record in the topic "a", and a store whose writes end when the test says so.
+// deliveries is a broker with one record in the topic "a", and a store whose writes end when the test says so.
 type deliveries struct {
-	*world
+	*testBroker
 	epoch  int32
 	writes chan func(error)
 	armed  atomic.Int32 // timers
@@ -37,12 +37,12 @@ func (d *deliveries) Read(_ sharestate.Key, _ int32, done func(sharestate.State,
 func (d *deliveries) Write(_ sharestate.Key, _ sharestate.State, done func(error)) { d.writes <- done }
 
 func newDeliveries(t *testing.T) *deliveries {
-	d := &deliveries{world: newWorld(t), writes: make(chan func(error), 10)}
+	d := &deliveries{testBroker: newTestBroker(t), writes: make(chan func(error), 10)}
 	d.replay(&metadata.FeatureLevelRecord{Name: shareVersionFeature, FeatureLevel: 1},
 		&metadata.RegisterBrokerRecord{BrokerID: other,
 			EndPoints: []metadata.Endpoint{{Name: "PLAINTEXT", Host: "other", Port: 9092}}})
 	d.topic("a", 1, self)
-	ask[*kmsg.ProduceResponse](d.world, produceRequest(t, "a", acksLeader, 0))
+	ask[*kmsg.ProduceResponse](d.testBroker, produceRequest(t, "a", acksLeader, 0))
 	d.ShareFetches = sharefetch.NewManager(sharefetch.Options{Store: d, MaxSessions: 10, MaxBytes: 10_000,
 		Config: func(string) config.ShareDelivery {
 			return d.Node().ShareDelivery(metadata.Config{}.Get)

@@ -15,7 +15,7 @@ import (
 
 // createCounter counts the records of each CreateTopics.
 type createCounter struct {
-	*world
+	*testBroker
 	records []int
 }
 
@@ -30,8 +30,8 @@ func (c *createCounter) Submit(_ context.Context, command controller.Command, _ 
 
 func TestALargeTopologyIsCreatedInSeveralCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		sent := &createCounter{world: w}
+		w := newTestBroker(t)
+		sent := &createCounter{testBroker: w}
 		w.Metadata = sent
 		var answer group.StreamsAnswer
 		for i := range 130 {

@@ -13,16 +13,16 @@ import (
 	"tidemark/internal/security/quota"
 )
 
-// meteredWorld is a world with quotas and a topic "t" of two partitions. Its handlers see the time advance by tick at
+// meteredBroker is a broker with quotas and a topic "t" of two partitions. Its handlers see the time advance by tick at
 // each look at the clock.
-type meteredWorld struct {
-	*world
+type meteredBroker struct {
+	*testBroker
 	now  time.Time
 	tick time.Duration
 }
 
-func newMeteredWorld(t *testing.T) *meteredWorld {
-	w := &meteredWorld{world: newWorld(t), now: time.UnixMilli(baseTime)}
+func newMeteredBroker(t *testing.T) *meteredBroker {
+	w := &meteredBroker{testBroker: newTestBroker(t), now: time.UnixMilli(baseTime)}
 	w.Clock = func() time.Time { w.now = w.now.Add(w.tick); return w.now }
 	windows := quota.Windows{Num: 11, Size: time.Second}
 	w.Quotas = quota.NewManager(quota.Options{Windows: windows, MutationWindows: windows,
@@ -31,13 +31,13 @@ func newMeteredWorld(t *testing.T) *meteredWorld {
 	return w
 }
 
-func (w *meteredWorld) limit(kind quota.Kind, value float64) {
+func (w *meteredBroker) limit(kind quota.Kind, value float64) {
 	w.replay(&metadata.ClientQuotaRecord{Entity: []metadata.QuotaEntity{{Type: "user"}}, Key: kind.String(), Value: value})
 	w.Quotas.Apply(w.image)
 }
 
 // throttleOf returns the throttle time of a request, after checking that the response and the server get the same.
-func (w *meteredWorld) throttleOf(req kmsg.Request) time.Duration {
+func (w *meteredBroker) throttleOf(req kmsg.Request) time.Duration {
 	w.t.Helper()
 	r := <-w.send(w.t.Context(), req)
 	if r.NoReply {
@@ -52,7 +52,7 @@ func (w *meteredWorld) throttleOf(req kmsg.Request) time.Duration {
 
 func TestProduceQuota(t *testing.T) {
 	for _, acks := range []int16{acksNone, acksLeader, acksAll} {
-		w := newMeteredWorld(t)
+		w := newMeteredBroker(t)
 		w.limit(quota.Produce, 1)
 		w.limit(quota.Request, 0.001) // exceeded too, but its throttle time is shorter
 		w.tick = 200 * time.Microsecond
@@ -68,7 +68,7 @@ func TestProduceQuota(t *testing.T) {
 }
 
 func TestRequestQuota(t *testing.T) {
-	w := newMeteredWorld(t)
+	w := newMeteredBroker(t)
 	w.limit(quota.Request, 0.001)
 	w.tick = time.Millisecond
 	unknownSession, refused := fetchRequest("t", -1, 0, 0), fetchRequest("t", -1, 0, 0)
@@ -87,7 +87,7 @@ func TestRequestQuota(t *testing.T) {
 }
 
 func TestOnlyBrokersAreExempt(t *testing.T) {
-	w := newMeteredWorld(t)
+	w := newMeteredBroker(t)
 	w.limit(quota.Request, 0.001)
 	w.tick, w.Authorizer = time.Millisecond, auth.NewAuthorizer(auth.Options{Settings: &auth.Settings{}})
 	for _, req := range []kmsg.Request{fetchRequest("t", other, 0, 0), &kmsg.WriteTxnMarkersRequest{Version: 1}} {
@@ -98,12 +98,12 @@ func TestOnlyBrokersAreExempt(t *testing.T) {
 }
 
 func TestRequestQuotaStarvesNoConsumer(t *testing.T) {
-	w := newMeteredWorld(t)
+	w := newMeteredBroker(t)
 	w.throttleOf(produceRequest(t, "t", acksAll, 0))
 	w.limit(quota.Request, 0.001)
 	w.tick = time.Millisecond
 	for i, want := range []bool{false, true, false, true} {
-		r := ask[*kmsg.FetchResponse](w.world, fetchRequest("t", -1, 0, 0))
+		r := ask[*kmsg.FetchResponse](w.testBroker, fetchRequest("t", -1, 0, 0))
 		got := len(r.Topics) > 0 && len(r.Topics[0].Partitions[0].RecordBatches) > 0
 		if got != want || r.ThrottleMillis != 1000 {
 			t.Errorf("fetch %d has records: %v, and is throttled for %d ms", i, got, r.ThrottleMillis)
@@ -113,7 +113,7 @@ func TestRequestQuotaStarvesNoConsumer(t *testing.T) {
 }
 
 func TestWaitingIsFree(t *testing.T) {
-	w := newMeteredWorld(t)
+	w := newMeteredBroker(t)
 	w.limit(quota.Request, 1)
 	req := fetchRequest("t", -1, 0, 0)
 	req.MinBytes, req.MaxWaitMillis = 1, 5000
@@ -130,21 +130,21 @@ func TestWaitingIsFree(t *testing.T) {
 
 // A change that an emptied response withheld is in the next one, even if it comes without records.
 func TestEmptiedFetchKeepsSession(t *testing.T) {
-	w := newMeteredWorld(t)
+	w := newMeteredBroker(t)
 	req := fetchRequest("t", -1, 0, 0, 1)
 	req.SessionEpoch = initialEpoch
-	id := ask[*kmsg.FetchResponse](w.world, req).SessionID
+	id := ask[*kmsg.FetchResponse](w.testBroker, req).SessionID
 	w.throttleOf(produceRequest(t, "t", acksAll, 0, 1))
 	w.limit(quota.Fetch, 1)
 	req = fetchRequest("t", -1, 1, 1) // partition 1 has only a new high watermark to report
 	req.SessionID, req.SessionEpoch = id, 1
-	r := ask[*kmsg.FetchResponse](w.world, req)
+	r := ask[*kmsg.FetchResponse](w.testBroker, req)
 	if r.ThrottleMillis == 0 || r.SessionID != id || r.ErrorCode != none || len(r.Topics) > 0 {
 		t.Fatalf("above the quota: %+v", r)
 	}
 	w.now = w.now.Add(time.Duration(r.ThrottleMillis) * time.Millisecond)
 	req.SessionEpoch, req.Topics = 2, nil
-	r = ask[*kmsg.FetchResponse](w.world, req)
+	r = ask[*kmsg.FetchResponse](w.testBroker, req)
 	if r.ThrottleMillis != 0 || len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 2 {
 		t.Fatalf("after the wait: %+v", r)
 	}
@@ -165,7 +165,7 @@ func TestEveryResponseCanBeThrottled(t *testing.T) {
 }
 
 func TestNoCostWithoutQuotas(t *testing.T) {
-	w := newMeteredWorld(t)
+	w := newMeteredBroker(t)
 	w.handlers[2] = handler{serve: func(_ *API, c *call) {
 		if c.meter != nil {
 			t.Error("the request is metered")

@@ -19,8 +19,8 @@ import (
 	"tidemark/record"
 )
 
-// world is a broker whose topic takes two letters in a batch. Each append takes 10 s.
-type world struct {
+// testBroker is a broker whose topic takes two letters in a batch. Each append takes 10 s.
+type testBroker struct {
 	*Sender
 	answers []error // of the next appends; the last one repeats
 	appends []int32 // their numbers of letters
@@ -28,14 +28,14 @@ type world struct {
 	log     strings.Builder
 }
 
-func (w *world) Create(string, map[string]string) error { return kerr.InvalidReplicationFactor }
+func (w *testBroker) Create(string, map[string]string) error { return kerr.InvalidReplicationFactor }
 
-func (w *world) Append(_ context.Context, _ kafka.TopicIDPartition, batch []byte, _ time.Duration) error {
+func (w *testBroker) Append(_ context.Context, _ kafka.TopicIDPartition, batch []byte, _ time.Duration) error {
 	w.appends, w.now = append(w.appends, record.Batch(batch).Count()), w.now.Add(10*time.Second)
 	return w.answers[min(len(w.appends), len(w.answers))-1]
 }
 
-func newWorld(t *testing.T, topic string, answers ...error) *world {
+func newTestBroker(t *testing.T, topic string, answers ...error) *testBroker {
 	props := map[string]string{"node.id": "1", "listeners": "PLAINTEXT://localhost:9092", "message.max.bytes": "500",
 		"errors.deadletterqueue.auto.create.topics.enable": "true"}
 	config.FillStandalone(props)
@@ -53,7 +53,7 @@ func newWorld(t *testing.T, topic string, answers ...error) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, image := &world{answers: answers, now: time.UnixMilli(1_700_000_000_000)}, delta.Image()
+	w, image := &testBroker{answers: answers, now: time.UnixMilli(1_700_000_000_000)}, delta.Image()
 	w.Sender = NewSender(Options{Image: func() *metadata.Image { return image }, Node: func() *config.Node { return node },
 		Clock: func() time.Time { return w.now }, Logger: slog.New(slog.NewTextHandler(&w.log, nil))})
 	w.Use(w)
@@ -61,7 +61,7 @@ func newWorld(t *testing.T, topic string, answers ...error) *world {
 }
 
 // send sends five letters, and returns the offsets that are dealt with.
-func (w *world) send(ctx context.Context) (ended []int64, err error) {
+func (w *testBroker) send(ctx context.Context) (ended []int64, err error) {
 	err = w.Send(ctx, "g", &replica.Partition{Topic: "a"}, []share.Letter{{First: 0, Last: 2}, {First: 7, Last: 8}},
 		func(letters []share.Letter) {
 			for offset := range offsets(letters) {
@@ -88,7 +88,7 @@ func TestFailures(t *testing.T) {
 		"uncreated":  {"dlq.b", nil, nil, 0, 5, "create the topic: INVALID_REPLICATION_FACTOR"},
 		"white name": {" dlq.a ", []error{nil}, []int32{2, 2, 1}, 5, 0, ""},
 	} {
-		w := newWorld(t, c.topic, c.answers...)
+		w := newTestBroker(t, c.topic, c.answers...)
 		ended, err := w.send(t.Context())
 		if err != nil || !slices.Equal(ended, []int64{0, 1, 2, 7, 8}) || !slices.Equal(w.appends, c.appends) ||
 			w.Written.Load() != c.written || w.Dropped.Load() != c.dropped {
@@ -102,7 +102,7 @@ func TestFailures(t *testing.T) {
 }
 
 func TestStopDropsNoLetter(t *testing.T) {
-	w := newWorld(t, "dlq.a", nil, kerr.NotLeaderForPartition)
+	w := newTestBroker(t, "dlq.a", nil, kerr.NotLeaderForPartition)
 	ctx, cancel := context.WithCancel(t.Context())
 	w.o.Clock = func() time.Time {
 		if len(w.appends) == 2 {
@@ -116,7 +116,7 @@ func TestStopDropsNoLetter(t *testing.T) {
 }
 
 func TestDiscard(t *testing.T) {
-	w := newWorld(t, "dlq.a", nil)
+	w := newTestBroker(t, "dlq.a", nil)
 	w.o.Discard = true
 	if ended, err := w.send(t.Context()); err != nil || len(ended) != 5 || w.appends != nil {
 		t.Errorf("error %v, ended %v, appends %v", err, ended, w.appends)
@@ -124,7 +124,7 @@ func TestDiscard(t *testing.T) {
 }
 
 func TestWarningBelowTheLevel(t *testing.T) {
-	w := newWorld(t, "dlq.a")
+	w := newTestBroker(t, "dlq.a")
 	group := metadata.ConfigResource{Type: metadata.ResourceGroup, Name: "g"}
 	WarnOfObstacles(w.o.Logger, w.o.Image(), w.o.Node(), append(slices.Repeat([]metadata.ConfigResource{group}, 12),
 		metadata.ConfigResource{Type: metadata.ResourceGroup, Name: "other"}))

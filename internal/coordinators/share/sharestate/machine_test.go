@@ -12,8 +12,8 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
-// world is a machine with its log. The topics a and b have two partitions each.
-type world struct {
+// testShard is a machine with its log. The topics a and b have two partitions each.
+type testShard struct {
 	m     *Machine
 	image *metadata.Image
 	nowMs int64
@@ -27,8 +27,8 @@ func topicID(name string) (id kafka.UUID) {
 	return id
 }
 
-func newWorld(t *testing.T) *world {
-	w := &world{image: metadata.NewImage(), nowMs: 1000}
+func newTestShard(t *testing.T) *testShard {
+	w := &testShard{image: metadata.NewImage(), nowMs: 1000}
 	for _, name := range []string{"a", "b"} {
 		w.publish(t, &metadata.TopicRecord{Name: name, TopicID: topicID(name)})
 		for id := range int32(2) {
@@ -40,7 +40,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-func (w *world) publish(t *testing.T, body metadata.Body) {
+func (w *testShard) publish(t *testing.T, body metadata.Body) {
 	d := metadata.NewDelta(w.image)
 	if err := d.Replay(metadata.Record{Body: body}); err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func (w *world) publish(t *testing.T, body metadata.Body) {
 	w.image = d.Image()
 }
 
-func (w *world) load(t *testing.T) {
+func (w *testShard) load(t *testing.T) {
 	w.m = New(Options{Image: func() *metadata.Image { return w.image }, NowMs: func() int64 { return w.nowMs },
 		UpdatesPerSnapshot: 3})
 	for offset := w.start; offset < int64(len(w.log)); offset++ {
@@ -56,13 +56,13 @@ func (w *world) load(t *testing.T) {
 	}
 }
 
-func (w *world) replay(t *testing.T, offset int64) {
+func (w *testShard) replay(t *testing.T, offset int64) {
 	if err := w.m.Replay(offset, w.log[offset][0], w.log[offset][1]); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (w *world) append(t *testing.T, r *Record) {
+func (w *testShard) append(t *testing.T, r *Record) {
 	if r == nil {
 		return
 	}
@@ -107,7 +107,7 @@ func parse(t *testing.T, d *datadriven.TestData, op Op) Request {
 
 var ops = map[string]Op{"initialize": Initialize, "read": Read, "write": Write, "delete": Delete, "summary": Summary}
 
-func (w *world) run(t *testing.T, d *datadriven.TestData) string {
+func (w *testShard) run(t *testing.T, d *datadriven.TestData) string {
 	w.out.Reset()
 	switch op := ops[d.Cmd]; d.Cmd {
 	case "refresh": // a second passes
@@ -139,12 +139,12 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
-		datadriven.RunTest(t, path, newWorld(t).run)
+		datadriven.RunTest(t, path, newTestShard(t).run)
 	})
 }
 
 func TestLimits(t *testing.T) {
-	w, k := newWorld(t), Key{Group: "g", TopicID: topicID("a")}
+	w, k := newTestShard(t), Key{Group: "g", TopicID: topicID("a")}
 	_, r, _ := w.m.Do(Request{Op: Initialize, Key: k})
 	w.append(t, r)
 	var nested, apart []Batch

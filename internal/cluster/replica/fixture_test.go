@@ -28,8 +28,8 @@ import (
 
 const lagTime = 10 * time.Second
 
-// world is a cluster of three brokers with one partition and a scripted controller. Nothing in it runs by itself.
-type world struct {
+// testCluster is a cluster of three brokers with one partition and a scripted controller. Nothing in it runs by itself.
+type testCluster struct {
 	t        *testing.T
 	rand     *rand.Rand
 	now      time.Time
@@ -50,7 +50,7 @@ type world struct {
 // node is one run of a broker.
 type node struct {
 	*Manager
-	w        *world
+	w        *testCluster
 	id       int32
 	disk     *vfs.Mem
 	fault    atomic.Pointer[faultfs.Func]
@@ -68,11 +68,13 @@ func (idle) Background(func())                          {}
 func (idle) After(time.Duration, func())                {}
 func (idle) Every(time.Duration, time.Duration, func()) {}
 
-// newWorld starts with broker 0 as the leader, all brokers in sync, and min.insync.replicas=2.
-func newWorld(t *testing.T, seed uint64) *world { return newWorldWith(t, seed, false) }
+// newTestCluster starts with broker 0 as the leader, all brokers in sync, and min.insync.replicas=2.
+func newTestCluster(t *testing.T, seed uint64) *testCluster {
+	return newTestClusterWith(t, seed, false)
+}
 
-func newWorldWith(t *testing.T, seed uint64, tiered bool) *world {
-	w := &world{t: t, tier: faketier.New(), rand: newRand(seed), now: time.UnixMilli(baseTime),
+func newTestClusterWith(t *testing.T, seed uint64, tiered bool) *testCluster {
+	w := &testCluster{t: t, tier: faketier.New(), rand: newRand(seed), now: time.UnixMilli(baseTime),
 		config: TopicConfig{Log: commitlog.DefaultConfig(), MinInSyncReplicas: 2},
 		settings: Settings{LagTime: lagTime, FetchWait: time.Second, FetchBackoff: time.Second, Fetchers: 1,
 			FetchMaxBytes: 500, ResponseMaxBytes: 1 << 20},
@@ -93,18 +95,18 @@ func newWorldWith(t *testing.T, seed uint64, tiered bool) *world {
 
 func newRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
 
-func (w *world) must(err error) {
+func (w *testCluster) must(err error) {
 	if err != nil {
 		w.t.Helper()
 		w.t.Fatal(err)
 	}
 }
 
-func (w *world) clock() time.Time     { return w.now }
-func (w *world) pass(d time.Duration) { w.now = w.now.Add(d) }
-func (w *world) leader() *node        { return w.nodes[w.partition.Leader] }
+func (w *testCluster) clock() time.Time     { return w.now }
+func (w *testCluster) pass(d time.Duration) { w.now = w.now.Add(d) }
+func (w *testCluster) leader() *node        { return w.nodes[w.partition.Leader] }
 
-func (w *world) start(id int32, disk *vfs.Mem) {
+func (w *testCluster) start(id int32, disk *vfs.Mem) {
 	epoch := int64(len(w.records))
 	w.brokers[id] = metadata.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: epoch}
 	w.setFenced(id, false)
@@ -138,30 +140,30 @@ func (n *node) Inject(op faultfs.Op, name string) error {
 }
 
 // crash restarts a broker that keeps the given share of its unsynced data.
-func (w *world) crash(id int32, keep float64) {
+func (w *testCluster) crash(id int32, keep float64) {
 	w.fence(id)
 	w.start(id, w.nodes[id].disk.CrashClone(newRand(w.rand.Uint64()), keep))
 }
 
-func (w *world) setFenced(id int32, fenced bool) {
+func (w *testCluster) setFenced(id int32, fenced bool) {
 	w.brokers[id].Fenced = fenced
 	w.records = append(w.records, new(w.brokers[id]))
 }
 
-func (w *world) setISR(isr ...int32) {
+func (w *testCluster) setISR(isr ...int32) {
 	w.partition.ISR = isr
 	w.partition.PartitionEpoch++
 	w.records = append(w.records, new(w.partition))
 }
 
-func (w *world) elect(id int32, isr ...int32) {
+func (w *testCluster) elect(id int32, isr ...int32) {
 	w.partition.Leader = id
 	w.partition.LeaderEpoch++
 	w.setISR(isr...)
 }
 
 // fence takes a broker out of the ISR. The last member gets a new leader epoch instead.
-func (w *world) fence(id int32) {
+func (w *testCluster) fence(id int32) {
 	rest := slices.DeleteFunc(slices.Clone(w.partition.ISR), func(member int32) bool { return member == id })
 	switch {
 	case len(rest) == 0:
@@ -176,7 +178,7 @@ func (w *world) fence(id int32) {
 }
 
 // decide checks a proposal in the order of Kafka's controller.
-func (w *world) decide(c controller.AlterPartition) (controller.AlterPartitionResult, error) {
+func (w *testCluster) decide(c controller.AlterPartition) (controller.AlterPartitionResult, error) {
 	if c.BrokerEpoch != w.brokers[c.BrokerID].BrokerEpoch {
 		return controller.AlterPartitionResult{}, kerr.StaleBrokerEpoch
 	}
@@ -213,7 +215,7 @@ func (n *node) learn(upTo int) {
 	n.cluster.createBacklog()
 }
 
-func (w *world) publish() {
+func (w *testCluster) publish() {
 	for _, n := range w.nodes {
 		n.learn(len(w.records))
 	}
@@ -280,7 +282,7 @@ func (n *node) readFor(r ReadRequest) (kmsg.FetchResponseTopicPartition, Lull) {
 	return out, read.Lull
 }
 
-func (w *world) code(err error) int16 {
+func (w *testCluster) code(err error) int16 {
 	switch {
 	case errors.Is(err, ErrNotLeader):
 		return kerr.NotLeaderForPartition.Code
@@ -333,7 +335,7 @@ func (n *node) propose() bool {
 }
 
 // run lets the leader and the given followers work for several lag times.
-func (w *world) run(followers ...int32) {
+func (w *testCluster) run(followers ...int32) {
 	for range 60 {
 		w.pass(time.Second)
 		w.publish()
@@ -366,7 +368,7 @@ func (n *node) batches(offset int64) map[int64]string {
 }
 
 // expectEqual lets all brokers work, and checks that they end in sync and with the same log.
-func (w *world) expectEqual() {
+func (w *testCluster) expectEqual() {
 	w.t.Helper()
 	w.run(0, 1, 2)
 	start, end := int64(0), w.leader().p.log.EndOffset()

@@ -39,8 +39,8 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// world is some nodes that each have a replica of all partitions of one topic. Its time is that of a bubble.
-type world struct {
+// testCluster is some nodes that each have a replica of all partitions of one topic. Its time is that of a bubble.
+type testCluster struct {
 	*testing.T
 	partitions int
 	bucket     bucket.Store
@@ -56,13 +56,13 @@ type world struct {
 	lines   strings.Builder
 }
 
-// inWorld runs a test with one node that leads in epoch 0. Copied local segments go at once, and nothing expires.
-func inWorld(t *testing.T, partitions int, test func(*world, *node)) {
+// inCluster runs a test with one node that leads in epoch 0. Copied local segments go at once, and nothing expires.
+func inCluster(t *testing.T, partitions int, test func(*testCluster, *node)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		shelf := vfs.NewMem()
 		must(t, shelf.MkdirAll("/shelf", 0o755))
-		w := &world{T: t, partitions: partitions, bucket: bucket.Folder(shelf, "/shelf"), epoch: -1,
+		w := &testCluster{T: t, partitions: partitions, bucket: bucket.Folder(shelf, "/shelf"), epoch: -1,
 			settings: tier.Settings{ChunkBytes: 1 << 10, CacheBytes: 16 << 20}, topic: commitlog.DefaultConfig(),
 			tiers: config.Tiers{TaskInterval: interval, RetryBackoff: time.Second, RetryBackoffMax: interval,
 				MaxCustomBytes: 128, CopierThreads: 2, ExpirationThreads: 2,
@@ -85,7 +85,7 @@ func inWorld(t *testing.T, partitions int, test func(*world, *node)) {
 	})
 }
 
-func (w *world) creation() []metadata.Body {
+func (w *testCluster) creation() []metadata.Body {
 	bodies := []metadata.Body{&metadata.TopicRecord{Name: "orders", TopicID: ordersID}, &metadata.ConfigRecord{
 		ResourceType: metadata.ResourceTopic, ResourceName: "orders", Name: "remote.storage.enable", Value: new("true")}}
 	for i := range w.partitions {
@@ -96,7 +96,7 @@ func (w *world) creation() []metadata.Body {
 }
 
 // publish changes the metadata, and tells the nodes that run.
-func (w *world) publish(bodies ...metadata.Body) {
+func (w *testCluster) publish(bodies ...metadata.Body) {
 	d := metadata.NewDelta(w.image)
 	for _, body := range bodies {
 		must(w, d.Replay(metadata.Record{Body: body}))
@@ -110,7 +110,7 @@ func (w *world) publish(bodies ...metadata.Body) {
 }
 
 // change alters what mu guards, and gives the topic's config to the logs.
-func (w *world) change(f func()) {
+func (w *testCluster) change(f func()) {
 	w.mu.Lock()
 	f()
 	w.mu.Unlock()
@@ -122,20 +122,20 @@ func (w *world) change(f func()) {
 }
 
 // Write takes the log lines of the nodes.
-func (w *world) Write(line []byte) (int, error) {
+func (w *testCluster) Write(line []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.lines.Write(line)
 }
 
-func (w *world) logged(text string) int {
+func (w *testCluster) logged(text string) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return strings.Count(w.lines.String(), text)
 }
 
 // elect makes a node the leader of all partitions. A former leader is not told.
-func (w *world) elect(n *node) {
+func (w *testCluster) elect(n *node) {
 	w.epoch++
 	for _, r := range n.replicas {
 		must(w, r.log.AssignEpoch(w.epoch))
@@ -144,7 +144,7 @@ func (w *world) elect(n *node) {
 }
 
 // pass lets some rounds of the tasks and of local retention go by.
-func (w *world) pass(rounds int) {
+func (w *testCluster) pass(rounds int) {
 	for range rounds {
 		time.Sleep(interval)
 		synctest.Wait()
@@ -154,7 +154,7 @@ func (w *world) pass(rounds int) {
 	}
 }
 
-func (w *world) keys(suffix string) (keys []string) {
+func (w *testCluster) keys(suffix string) (keys []string) {
 	all, err := w.bucket.List(context.Background(), bucket.Query{})
 	must(w, err)
 	for _, o := range all {
@@ -166,7 +166,7 @@ func (w *world) keys(suffix string) (keys []string) {
 }
 
 // expectTidy checks that the metadata has that many complete copies and no others, and the bucket their objects alone.
-func (w *world) expectTidy(n *node, want int) {
+func (w *testCluster) expectTidy(n *node, want int) {
 	w.Helper()
 	n.journal.read()
 	finished, all := 0, 0
@@ -181,7 +181,7 @@ func (w *world) expectTidy(n *node, want int) {
 
 // node is a broker.
 type node struct {
-	w        *world
+	w        *testCluster
 	id       int32
 	fs       *vfs.Mem
 	replicas []*testReplica
@@ -196,7 +196,7 @@ type node struct {
 	unconfirmed bool
 }
 
-func (w *world) addNode() *node {
+func (w *testCluster) addNode() *node {
 	n := &node{w: w, id: int32(len(w.nodes) + 1), fs: vfs.NewMem(), faults: s3test.Faulty(w.bucket)}
 	for i := range w.partitions {
 		n.replicas = append(n.replicas, &testReplica{n: n, id: orders(i)})

@@ -26,9 +26,9 @@ const (
 	lookUpTimeout = 30 * time.Second
 )
 
-// tiered is a world on the clock of synctest, in which the topic "remote" is tiered and "local" is not.
+// tiered is a broker on the clock of synctest, in which the topic "remote" is tiered and "local" is not.
 type tiered struct {
-	*world
+	*testBroker
 	tier     *faketier.Tier
 	settings atomic.Pointer[replica.TierSettings]
 	logged   logLines
@@ -61,7 +61,7 @@ func inTiers(t *testing.T, partitions int32, test func(t *testing.T, w *tiered))
 		w.settings.Store(&replica.TierSettings{Readers: 4, PendingReads: 4, FetchWait: fetchWait,
 			LookUpTimeout: lookUpTimeout})
 		logger := slog.New(slog.NewTextHandler(&w.logged, nil))
-		w.world = newWorldWith(t, w.tier, func(o *replica.Options) {
+		w.testBroker = newTestBrokerWith(t, w.tier, func(o *replica.Options) {
 			o.Timer, o.Logger, o.TopicConfig = replica.RealTimer, logger, tieredConfig
 			o.TierSettings = func() replica.TierSettings { return *w.settings.Load() }
 		})

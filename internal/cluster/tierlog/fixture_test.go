@@ -30,8 +30,8 @@ var (
 	orders  = tier.PartitionID{Topic: "orders", TopicID: kafka.UUID{1}}
 )
 
-// world is a journal, and two other brokers that share the only partition of the metadata topic.
-type world struct {
+// testCluster is a journal, and two other brokers that share the only partition of the metadata topic.
+type testCluster struct {
 	*Journal
 	t   *testing.T
 	end await.Value[int64]
@@ -45,10 +45,10 @@ type world struct {
 	output  strings.Builder
 }
 
-// inWorld runs a test with a clock of its own.
-func inWorld(t *testing.T, test func(*testing.T, *world)) {
+// inCluster runs a test with a clock of its own.
+func inCluster(t *testing.T, test func(*testing.T, *testCluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{Journal: New(), t: t}
+		w := &testCluster{Journal: New(), t: t}
 		w.Start(Options{NodeID: 1, Clock: time.Now, Logger: slog.New(slog.NewTextHandler(output{w}, nil)),
 			Connect: func(b *metadata.Broker, _ time.Duration) (Conn, error) { return conn{w, b.ID}, nil }})
 		defer w.Close()
@@ -63,26 +63,26 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func (w *world) locked(f func()) {
+func (w *testCluster) locked(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f()
 }
 
-type output struct{ *world }
+type output struct{ *testCluster }
 
 func (o output) Write(p []byte) (n int, err error) {
 	o.locked(func() { n, err = o.output.Write(p) })
 	return n, err
 }
 
-func (w *world) logged(text string) (times int) {
+func (w *testCluster) logged(text string) (times int) {
 	w.locked(func() { times = strings.Count(w.output.String(), text) })
 	return times
 }
 
 // elect publishes an image in which a broker leads the topic.
-func (w *world) elect(leader int32) {
+func (w *testCluster) elect(leader int32) {
 	d := metadata.NewDelta(metadata.NewImage())
 	for _, r := range []metadata.Record{
 		{Body: &metadata.RegisterBrokerRecord{BrokerID: 2}}, {Body: &metadata.RegisterBrokerRecord{BrokerID: 3}},
@@ -102,13 +102,13 @@ func started(n byte) state.Record {
 }
 
 // store appends a value as another broker would.
-func (w *world) store(value []byte) {
+func (w *testCluster) store(value []byte) {
 	b := record.NewBuilder(record.DefaultBuilderOptions())
 	must(w.t, b.Append(0, nil, value, nil))
 	w.locked(func() { w.append(b.Bytes()) })
 }
 
-func (w *world) append(batch []byte) (offset int64) {
+func (w *testCluster) append(batch []byte) (offset int64) {
 	offset, batch = int64(len(w.batches)), slices.Clone(batch)
 	binary.BigEndian.PutUint64(batch, uint64(offset))
 	w.batches = append(w.batches, batch)
@@ -116,7 +116,7 @@ func (w *world) append(batch []byte) (offset int64) {
 	return offset
 }
 
-func (w *world) wantSegments(want ...byte) {
+func (w *testCluster) wantSegments(want ...byte) {
 	w.t.Helper()
 	var got []byte
 	for s := range w.Table().Of(orders).All() {
@@ -128,7 +128,7 @@ func (w *world) wantSegments(want ...byte) {
 }
 
 type conn struct {
-	w      *world
+	w      *testCluster
 	broker int32
 }
 
@@ -149,7 +149,7 @@ func (c conn) Request(ctx context.Context, r kmsg.Request) (response kmsg.Respon
 	return response, errors.Join(err, ctx.Err())
 }
 
-func (w *world) answer(r kmsg.Request) (kmsg.Response, error) {
+func (w *testCluster) answer(r kmsg.Request) (kmsg.Response, error) {
 	switch r := r.(type) {
 	case *kmsg.ListOffsetsRequest:
 		p := kmsg.ListOffsetsResponseTopicPartition{ErrorCode: w.refusal, Offset: int64(len(w.batches))}

@@ -14,8 +14,8 @@ import (
 
 var errLost = errors.New("not replicated in time")
 
-// world is a machine with its log, its clock and its clients.
-type world struct {
+// testHost is a machine with its log, its clock and its clients.
+type testHost struct {
 	m      *Machine
 	config Config
 	log    []Replayed
@@ -36,8 +36,8 @@ type world struct {
 	streams         StreamsConfig
 }
 
-func newWorld() *world {
-	w := &world{nowMs: 1_000_000, config: Config{MinSessionTimeoutMs: 6000, MaxSessionTimeoutMs: 1_800_000,
+func newTestHost() *testHost {
+	w := &testHost{nowMs: 1_000_000, config: Config{MinSessionTimeoutMs: 6000, MaxSessionTimeoutMs: 1_800_000,
 		InitialRebalanceDelayMs: 3000, MaxSize: 100, MetadataMaxBytes: 4096, RetentionMs: 604_800_000,
 		ConsumerMaxSize: 100, ConsumerAssignors: []string{UniformAssignor, RangeAssignor},
 		ConsumerMigration: MigrateEither, PatternRefreshMs: 600_000, ShareMaxSize: 5, ShareRetryMs: 30_000},
@@ -49,7 +49,7 @@ func newWorld() *world {
 }
 
 // restart rebuilds the machine from the log.
-func (w *world) restart() {
+func (w *testHost) restart() {
 	if w.m != nil {
 		w.m.Unloaded(errors.New("not the coordinator"))
 	}
@@ -74,19 +74,19 @@ func (w *world) restart() {
 	}
 }
 
-func (w *world) newID() string {
+func (w *testHost) newID() string {
 	w.nextID++
 	return fmt.Sprint(w.nextID)
 }
 
-// topicID is the id of a topic of the world: its name.
+// topicID is the id of a topic of the host: its name.
 func topicID(name string) (id kafka.UUID) {
 	copy(id[:], name)
 	return id
 }
 
 // setTopic makes a topic, or gives it more partitions.
-func (w *world) setTopic(name string, partitions int32) {
+func (w *testHost) setTopic(name string, partitions int32) {
 	d := metadata.NewDelta(w.image)
 	records := []metadata.Body{}
 	from := int32(0)
@@ -103,7 +103,7 @@ func (w *world) setTopic(name string, partitions int32) {
 	w.replay(d, records)
 }
 
-func (w *world) replay(d *metadata.Delta, records []metadata.Body) {
+func (w *testHost) replay(d *metadata.Delta, records []metadata.Body) {
 	for _, r := range records {
 		if err := d.Replay(metadata.Record{Body: r}); err != nil {
 			panic(err)
@@ -116,7 +116,7 @@ func (w *world) replay(d *metadata.Delta, records []metadata.Body) {
 // Markers stand in the log as records with a key of one byte.
 func asMarker(r Replayed) (commit, ok bool) { return len(r.Key) == 1 && r.Key[0] == 1, len(r.Key) == 1 }
 
-func (w *world) marker(producer int64, commit bool) {
+func (w *testHost) marker(producer int64, commit bool) {
 	key := []byte{0}
 	if commit {
 		key[0] = 1
@@ -125,12 +125,12 @@ func (w *world) marker(producer int64, commit bool) {
 	w.m.ReplayMarker(producer, commit)
 }
 
-func (w *world) NowMs() int64                    { return w.nowMs }
-func (w *world) SetTimer(key string, atMs int64) { w.timers[key] = atMs }
-func (w *world) StopTimer(key string)            { delete(w.timers, key) }
+func (w *testHost) NowMs() int64                    { return w.nowMs }
+func (w *testHost) SetTimer(key string, atMs int64) { w.timers[key] = atMs }
+func (w *testHost) StopTimer(key string)            { delete(w.timers, key) }
 
 // advance lets time pass; what is due goes off in order.
-func (w *world) advance(ms int64) {
+func (w *testHost) advance(ms int64) {
 	until := w.nowMs + ms
 	for {
 		next, at := "", until+1
@@ -149,16 +149,16 @@ func (w *world) advance(ms int64) {
 	w.nowMs = until
 }
 
-func (w *world) printf(format string, args ...any) {
+func (w *testHost) printf(format string, args ...any) {
 	if !w.quiet {
 		fmt.Fprintf(&w.out, format+"\n", args...)
 	}
 }
 
 // write appends what a command wants, and stores it unless the script holds writes back.
-func (w *world) write(one *Write) error { return w.writeFor(one, noProducer) }
+func (w *testHost) write(one *Write) error { return w.writeFor(one, noProducer) }
 
-func (w *world) writeFor(one *Write, producer int64) error {
+func (w *testHost) writeFor(one *Write, producer int64) error {
 	if one == nil {
 		return nil
 	}
@@ -182,7 +182,7 @@ func (w *world) writeFor(one *Write, producer int64) error {
 	return nil
 }
 
-func (w *world) release(err error) {
+func (w *testHost) release(err error) {
 	held := w.held
 	w.hold, w.held = false, nil
 	for _, one := range held {
@@ -270,7 +270,7 @@ func showInstance(s *string) string {
 	return " instance=" + *s
 }
 
-func (w *world) joined(name string) func(JoinResponse) {
+func (w *testHost) joined(name string) func(JoinResponse) {
 	return func(r JoinResponse) {
 		if r.Err != nil {
 			w.printf("%s: %v, member %q", name, r.Err, r.MemberID)
@@ -288,7 +288,7 @@ func (w *world) joined(name string) func(JoinResponse) {
 	}
 }
 
-func (w *world) synced(name string) func(SyncResponse) {
+func (w *testHost) synced(name string) func(SyncResponse) {
 	return func(r SyncResponse) {
 		if r.Err != nil {
 			w.printf("%s: %v", name, r.Err)
@@ -311,7 +311,7 @@ func showAssignment(b []byte) string {
 	return strings.Join(s, " ")
 }
 
-func (w *world) each(each []error, err error) {
+func (w *testHost) each(each []error, err error) {
 	if err != nil {
 		w.printf("error: %v", err)
 		return
@@ -325,7 +325,7 @@ func (w *world) each(each []error, err error) {
 	}
 }
 
-func (w *world) list(f Filter) {
+func (w *testHost) list(f Filter) {
 	all := w.m.List(f)
 	slices.SortFunc(all, func(a, b Listed) int { return cmp.Compare(a.ID, b.ID) })
 	for _, l := range all {
@@ -333,7 +333,7 @@ func (w *world) list(f Filter) {
 	}
 }
 
-func (w *world) describe(id string) {
+func (w *testHost) describe(id string) {
 	d, err := w.m.Describe(id)
 	if err != nil {
 		w.printf("%s: %v", d.State, err)
@@ -346,7 +346,7 @@ func (w *world) describe(id string) {
 	}
 }
 
-func (w *world) fetched(topics []FetchedTopic) {
+func (w *testHost) fetched(topics []FetchedTopic) {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			w.printf("%s-%d %d epoch=%d %q%s", t.Topic, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata,

@@ -29,8 +29,8 @@ const (
 	baseTime = 1790214409427
 )
 
-// world is a broker in memory without a server or controller. The test replays its metadata.
-type world struct {
+// testBroker is a broker in memory without a server or controller. The test replays its metadata.
+type testBroker struct {
 	*API
 	t      testing.TB
 	loader *metadata.Loader
@@ -41,11 +41,11 @@ type world struct {
 	timers []func()
 }
 
-// Image makes world a Metadata.
-func (w *world) Image() *metadata.Image { return w.image }
+// Image makes testBroker a Metadata.
+func (w *testBroker) Image() *metadata.Image { return w.image }
 
-// Submit makes world a Metadata; no command is expected.
-func (w *world) Submit(context.Context, controller.Command, auth.Principal) (any, error) {
+// Submit makes testBroker a Metadata; no command is expected.
+func (w *testBroker) Submit(context.Context, controller.Command, auth.Principal) (any, error) {
 	w.t.Fatal("unexpected command")
 	return nil, nil
 }
@@ -57,11 +57,13 @@ func (idle) Background(func())                          {}
 func (idle) After(time.Duration, func())                {}
 func (idle) Every(time.Duration, time.Duration, func()) {}
 
-func newWorld(t testing.TB) *world { return newWorldWith(t, nil, func(*replica.Options) {}) }
+func newTestBroker(t testing.TB) *testBroker {
+	return newTestBrokerWith(t, nil, func(*replica.Options) {})
+}
 
-func newWorldWith(t testing.TB, tier commitlog.Tier, change func(*replica.Options)) *world {
+func newTestBrokerWith(t testing.TB, tier commitlog.Tier, change func(*replica.Options)) *testBroker {
 	t.Helper()
-	w := &world{t: t, image: metadata.NewImage(), conn: &protocol.Conn{ID: 1, Listener: "PLAINTEXT",
+	w := &testBroker{t: t, image: metadata.NewImage(), conn: &protocol.Conn{ID: 1, Listener: "PLAINTEXT",
 		Remote: netip.MustParseAddrPort("127.0.0.1:9")}}
 	w.loader = metadata.NewLoader(w.image)
 	clock := func() time.Time { return time.UnixMilli(baseTime) }
@@ -93,20 +95,20 @@ func newWorldWith(t testing.TB, tier commitlog.Tier, change func(*replica.Option
 	return w
 }
 
-func (w *world) must(err error) {
+func (w *testBroker) must(err error) {
 	w.t.Helper()
 	if err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-func (w *world) timer(_ time.Duration, f func()) (stop func()) {
+func (w *testBroker) timer(_ time.Duration, f func()) (stop func()) {
 	w.timers = append(w.timers, f)
 	return func() {}
 }
 
 // replay publishes metadata records.
-func (w *world) replay(bodies ...metadata.Body) {
+func (w *testBroker) replay(bodies ...metadata.Body) {
 	w.t.Helper()
 	b := metadata.Batch{BaseOffset: w.offset, LastOffset: w.offset + int64(len(bodies)) - 1}
 	for _, body := range bodies {
@@ -122,7 +124,7 @@ func (w *world) replay(bodies ...metadata.Body) {
 func topicID(name string) kafka.UUID { return kafka.UUID{0: 1, 1: name[0]} }
 
 // topic makes a topic that this broker leads; its replicas are in sync.
-func (w *world) topic(name string, partitions int32, replicas ...int32) {
+func (w *testBroker) topic(name string, partitions int32, replicas ...int32) {
 	w.t.Helper()
 	bodies := []metadata.Body{&metadata.TopicRecord{Name: name, TopicID: topicID(name)}}
 	for p := range partitions {
@@ -133,7 +135,7 @@ func (w *world) topic(name string, partitions int32, replicas ...int32) {
 }
 
 // send hands a request to its handler; the answer comes through the channel.
-func (w *world) send(ctx context.Context, req kmsg.Request) <-chan protocol.Response {
+func (w *testBroker) send(ctx context.Context, req kmsg.Request) <-chan protocol.Response {
 	answer := make(chan protocol.Response, 1)
 	w.Handle(ctx, &protocol.Request{Header: protocol.RequestHeader{Key: req.Key(), Version: req.GetVersion()},
 		Body: req.AppendTo(nil), Conn: w.conn}, func(r protocol.Response) { answer <- r })
@@ -166,7 +168,7 @@ func read[R kmsg.Response](t testing.TB, req kmsg.Request, r protocol.Response) 
 }
 
 // ask is send for a request that is answered at once.
-func ask[R kmsg.Response](w *world, req kmsg.Request) R {
+func ask[R kmsg.Response](w *testBroker, req kmsg.Request) R {
 	w.t.Helper()
 	select {
 	case r := <-w.send(context.Background(), req):
