@@ -33,7 +33,7 @@ func openAdminPort(ctx context.Context, b *base, dirs *disks, h health, note str
 	c := b.config()
 	b.metrics.WatchDirectories(dirs.Logs())
 	port, err := admin.Open(ctx, admin.Options{
-		Address: c.AdminListener, Listen: b.sockets.Listen, Optional: b.opts.Properties[admin.ListenerKey] == "",
+		Address: c.AdminListener, Listen: b.opts.Network.Listen, Optional: b.opts.Properties[admin.ListenerKey] == "",
 		TokenFile: c.AdminTokenFile, WarnIfExposed: b.secrets.WarnIfExposed, Protection: b.protection,
 		Subject: fmt.Sprintf("node %d%s", c.NodeID, note), Metrics: b.metrics, Memory: b.decompression, Spare: b.fds.Spare,
 		Desk: b.desk,

@@ -104,7 +104,7 @@ func newBase(p *process, t traits) (*base, error) {
 	b.metrics.WatchDecompression(b.decompression.Taken)
 	b.metrics.WatchQuotas(b.quotas)
 
-	b.listeners = listeners.New(listeners.Options{Static: static, Config: b.settings.Node, Sockets: p.sockets,
+	b.listeners = listeners.New(listeners.Options{Static: static, Config: b.settings.Node, Network: p.opts.Network,
 		SystemProperties: p.opts.SystemProperties, Users: t.users, Secret: t.secret,
 		Scheduler: b.scheduler, Log: p.log, Audit: b.audit, Metrics: b.metrics, WarnIfExposed: p.secrets.WarnIfExposed})
 	p.stops.add(closeListeners, func(context.Context) error { return b.listeners.All().Close() })
@@ -115,7 +115,7 @@ func newBase(p *process, t traits) (*base, error) {
 }
 
 func (b *base) openTiers() (err error) {
-	if b.tiers, err = tiers.Open(b.opts.FS, b.settings, b.loggers.Logger(loggers.Tier)); err == nil {
+	if b.tiers, err = tiers.Open(b.opts.FS, b.opts.Network, b.settings, b.loggers.Logger(loggers.Tier)); err == nil {
 		b.stops.call(endWaits, b.tiers.Close)
 	}
 	return err

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
@@ -24,7 +25,8 @@ type Options struct {
 	// LogLevel is the initial level of all loggers; nil means the level of Logger. An operator can change the levels at
 	// run time, but not to below that of Logger.
 	LogLevel slog.Leveler
-	FS       vfs.FS // nil: the operating system's
+	FS       vfs.FS          // nil: the operating system's
+	Network  network.Network // nil: the operating system's
 	// Version is the version of the program.
 	Version string
 	// ReadOnly lists paths to serve without changing anything on disk: log directories, other directories that contain
@@ -54,6 +56,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.FS == nil {
 		o.FS = vfs.OS()
+	}
+	if o.Network == nil {
+		o.Network = network.System
 	}
 	return o
 }

@@ -52,9 +52,9 @@ func Check(ctx context.Context, o Options) (Checked, error) {
 }
 
 func newDryProcess(o Options, run *dryrun.Run) *process {
-	o.FS = run.Disk(o.FS)
+	o.FS, o.Network = run.Disk(o.FS), run.Network(o.Network)
 	p := newProcess(o)
-	p.dry, p.sockets, p.patience = run, run.Sockets(), checkPatience
+	p.dry, p.patience = run, checkPatience
 	return p
 }
 

@@ -50,7 +50,7 @@ func (c *controllership) preview(ctx context.Context, dirs *disks, servesClients
 	if err := control.CheckListeners(static, servesClients); err != nil {
 		return err
 	}
-	c.dirs, c.servesClients, c.joins = dirs, servesClients, control.Joins(ctx, static)
+	c.dirs, c.servesClients, c.joins = dirs, servesClients, control.Joins(ctx, c.base.opts.Network, static)
 	if err := dirs.CheckForController(c.joins); err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func newMembership(b *base, o member.Options) (*membership, error) {
 		return nil, err
 	}
 	o.Settings, o.Dirs, o.AcceptLostLogs = b.settings, dirs.Dirs, b.opts.AcceptLostLogs
-	o.Fail, o.Scheduler, o.Log = b.fail, b.scheduler, b.log
+	o.Fail, o.Scheduler, o.Network, o.Log = b.fail, b.scheduler, b.opts.Network, b.log
 	m := member.New(o)
 	b.stops.add(leaveCluster, func(ctx context.Context) error {
 		m.Leave(ctx)

@@ -11,7 +11,6 @@ import (
 	"tidemark/internal/broker/budget"
 	"tidemark/internal/broker/dryrun"
 	"tidemark/internal/broker/ids"
-	"tidemark/internal/broker/listeners"
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/broker/settings"
@@ -27,7 +26,6 @@ type process struct {
 	log     *slog.Logger // the root logger
 	fds     *budget.Descriptors
 	secrets *settings.SecretFiles
-	sockets listeners.Sockets
 
 	// Set only for [Check].
 	dry      *dryrun.Run
@@ -44,7 +42,6 @@ type process struct {
 func newProcess(o Options) *process {
 	o = o.withDefaults()
 	p := &process{opts: o, started: time.Now(), loggers: loggers.New(o.Logger, o.LogLevel)}
-	p.sockets = listeners.SystemSockets
 	p.log = p.loggers.Logger(loggers.Root)
 	p.secrets = &settings.SecretFiles{Log: p.log}
 	p.fds = budget.NewDescriptors(vfs.Descriptors(), p.log)

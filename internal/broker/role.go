@@ -69,7 +69,7 @@ func needsOtherControllers(ctx context.Context, p *process) bool {
 		return false
 	}
 	static, err := config.NewNodeOfAnyRelease(p.founderProperties()) // configure reports a mistake
-	return err == nil && control.NeedsOthers(ctx, static, p.opts.FS, p.opts.ClusterID)
+	return err == nil && control.NeedsOthers(ctx, p.opts.Network, static, p.opts.FS, p.opts.ClusterID)
 }
 
 // checkAll runs checks of an image in order, until one fails.

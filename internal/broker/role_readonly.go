@@ -24,7 +24,7 @@ type readOnlyRole struct {
 
 // configure looks for the partitions first, because the configs depend on the result.
 func (r *readOnlyRole) configure(p *process) (_ *base, err error) {
-	if r.found, err = readonly.Find(p.opts.FS, p.opts.ReadOnly, p.opts.Properties, p.log); err != nil {
+	if r.found, err = readonly.Find(p.opts.FS, p.opts.Network, p.opts.ReadOnly, p.opts.Properties, p.log); err != nil {
 		return nil, err
 	}
 	p.opts.FS = r.found.FS()

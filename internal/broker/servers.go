@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"time"
 
@@ -70,7 +69,7 @@ func (s *service) serve(ctx context.Context) error {
 func (s *service) limitConnections() {
 	s.limiting.Lock()
 	defer s.limiting.Unlock()
-	s.server.SetLimits(s.base.fds.ConnectionLimits(s.base.settings.Node(), s.o.metadata.Image()))
+	s.server.SetLimits(s.base.fds.ConnectionLimits(s.base.opts.Network, s.base.settings.Node(), s.o.metadata.Image()))
 }
 
 // serveQuorum lets a controller take part in its quorum, and begins to answer on its listeners. It has a server of its
@@ -105,7 +104,7 @@ func serveUnformatted(b *base) (stop func(context.Context) error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	sockets, err := b.listeners.Controller().Duplicate()
+	sockets, err := b.listeners.Controller().Duplicate(b.opts.Network)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +124,7 @@ func withinGrace(stop func(context.Context)) func(context.Context) error {
 // apiOptions returns the options that the handlers for clients and those of the controller share.
 func apiOptions(b *base, clusterID string) api.Options {
 	return api.Options{NodeID: b.config().NodeID, ClusterID: clusterID, Node: b.settings.Node,
-		Authorizer: b.acls.Authorizer, Audit: b.audit, Quotas: b.quotas, LookupHost: lookupHost, Clock: time.Now,
+		Authorizer: b.acls.Authorizer, Audit: b.audit, Quotas: b.quotas, LookupHost: b.lookupHost, Clock: time.Now,
 		Rand: rand.Uint64, Logger: b.loggers.Logger(loggers.API), Loggers: b.loggers, Metrics: b.metrics.Handlers()}
 }
 
@@ -138,12 +137,12 @@ func newServer(b *base, handler protocol.Handler, versions *protocol.Table, quot
 		Metrics: b.fds.Counting(b.metrics.Server()), Spare: b.fds.Spare,
 		MaxRequestBytes: c.SocketRequestMaxBytes, TLSBufferBytes: budget.TLSBytes(c),
 		MaxQueuedBytes: budget.QueuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle,
-		Limits:          b.fds.ConnectionLimits(b.settings.Node(), quotas),
+		Limits:          b.fds.ConnectionLimits(b.opts.Network, b.settings.Node(), quotas),
 		Windows:         quota.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
 		SendBufferBytes: int(c.SocketSendBufferBytes), ReceiveBufferBytes: int(c.SocketReceiveBufferBytes)})
 }
 
-func lookupHost(ctx context.Context, host string) error {
-	_, err := net.DefaultResolver.LookupHost(ctx, host)
+func (b *base) lookupHost(ctx context.Context, host string) error {
+	_, err := b.opts.Network.LookupIP(ctx, host)
 	return err
 }

@@ -3,10 +3,10 @@ package budget
 import (
 	"context"
 	"math"
-	"net"
 	"net/netip"
 	"slices"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/serve/server"
@@ -20,7 +20,7 @@ const (
 
 // ConnectionLimits returns the limits for a server, from the configs, the quotas of an image and the descriptors. It
 // resolves the host names in them.
-func (d *Descriptors) ConnectionLimits(n *config.Node, image *metadata.Image) server.Limits {
+func (d *Descriptors) ConnectionLimits(nw network.Network, n *config.Node, image *metadata.Image) server.Limits {
 	c := n.Broker()
 	l := server.Limits{
 		MaxConnections: bound(int(c.MaxConnections)), PerListener: bounds(n.PerListener("max.connections")),
@@ -34,12 +34,12 @@ func (d *Descriptors) ConnectionLimits(n *config.Node, image *metadata.Image) se
 		l.Protected = c.InterBrokerListenerName
 	}
 	for host, n := range c.MaxConnectionsPerIPOverrides {
-		for _, addr := range addresses(host) {
+		for _, addr := range addresses(nw, host) {
 			l.PerIPOverrides[addr] = int(n)
 		}
 	}
 	for q := range image.ClientQuotas() {
-		limitAddress(&l, q)
+		limitAddress(nw, &l, q)
 	}
 	return l
 }
@@ -48,7 +48,7 @@ func (d *Descriptors) ConnectionLimits(n *config.Node, image *metadata.Image) se
 func ChangesLimits(d *metadata.Delta) bool { return d.QuotasChangedFor(ipQuotas) }
 
 // limitAddress adds q to l if it is the quota of an IP address or the default for all addresses.
-func limitAddress(l *server.Limits, q *metadata.ClientQuota) {
+func limitAddress(nw network.Network, l *server.Limits, q *metadata.ClientQuota) {
 	rate, ok := q.Get(creationRateQuota)
 	if !ok || len(q.Entity) != 1 || q.Entity[0].Type != ipQuotas {
 		return
@@ -56,7 +56,7 @@ func limitAddress(l *server.Limits, q *metadata.ClientQuota) {
 	perSecond := bound(int(min(rate, math.MaxInt32)))
 	if host := q.Entity[0].Name; host == nil {
 		l.IPCreationRate = perSecond
-	} else if found := addresses(*host); len(found) > 0 {
+	} else if found := addresses(nw, *host); len(found) > 0 {
 		l.IPCreationRates[found[0]] = perSecond // Kafka: the first address of a name
 	}
 }
@@ -81,14 +81,11 @@ func bounds(perListener map[string]int) map[string]int {
 }
 
 // addresses resolves a host. It returns nil for an unknown name.
-func addresses(host string) []netip.Addr {
+func addresses(nw network.Network, host string) []netip.Addr {
 	if addr, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{addr.Unmap()}
 	}
-	found, _ := net.DefaultResolver.LookupNetIP(context.Background(), "ip", host)
-	for i := range found {
-		found[i] = found[i].Unmap()
-	}
+	found, _ := nw.LookupIP(context.Background(), host)
 	return found
 }
 

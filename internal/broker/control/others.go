@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/broker/listeners"
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/broker/settings"
@@ -17,10 +18,10 @@ import (
 
 // Joins reports whether the settings name other controllers. Such a node never begins a quorum by itself, because it
 // may be a voter that has lost its disk.
-func Joins(ctx context.Context, static *config.Node) bool {
+func Joins(ctx context.Context, nw network.Network, static *config.Node) bool {
 	c, others := static.Broker(), otherAddresses(static)
 	if len(others) == 1 { // a longer list is that of a quorum, whose start need not wait for a name server
-		return !listeners.MayBeController(ctx, static.Controller(), others[0])
+		return !listeners.MayBeController(ctx, nw, static.Controller(), others[0])
 	}
 	return len(c.QuorumVoters) > 1 || len(others) > 0
 }
@@ -28,10 +29,10 @@ func Joins(ctx context.Context, static *config.Node) bool {
 // NeedsOthers is [Joins] for settings that could also be those of a single node, which often keep one bootstrap server
 // that leads nowhere. That address counts only if the node is not the sole voter of its metadata log, and has been
 // prepared for a cluster: it has a cluster id, or is to join automatically. clusterID is the configured one.
-func NeedsOthers(ctx context.Context, static *config.Node, fsys vfs.FS, clusterID string) bool {
+func NeedsOthers(ctx context.Context, nw network.Network, static *config.Node, fsys vfs.FS, clusterID string) bool {
 	c := static.Broker()
 	if len(bootstrapServers(static)) != 1 || len(otherAddresses(static)) == 0 {
-		return Joins(ctx, static)
+		return Joins(ctx, nw, static)
 	}
 	switch stored, err := metalog.ReadStored(fsys, c.MetadataLogDir); {
 	case err == nil && slices.Equal(stored.VoterIDs(), []int32{c.NodeID}):
@@ -42,7 +43,7 @@ func NeedsOthers(ctx context.Context, static *config.Node, fsys vfs.FS, clusterI
 		return false // the start of a single node judges this log, and refuses that of other voters
 	}
 	_, formatted := ownership.StoredNodeID(fsys, []string{c.MetadataLogDir})
-	return (formatted || clusterID != "" || static.Controller().AutoJoin) && Joins(ctx, static)
+	return (formatted || clusterID != "" || static.Controller().AutoJoin) && Joins(ctx, nw, static)
 }
 
 // WarnOfOthers is for a single node that is about to begin a cluster.

@@ -4,34 +4,36 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"sync"
 	"syscall"
 
-	"tidemark/internal/broker/listeners"
+	"tidemark/internal/base/network"
 )
 
-// Sockets returns sockets that only probe their addresses. Nobody can connect to them, and they keep no port.
-func (r *Run) Sockets() listeners.Sockets { return &sockets{run: r} }
+// Network returns nw with listeners that only probe their addresses. Nobody can connect to them, and they keep no port.
+func (r *Run) Network(nw network.Network) network.Network { return &sockets{Network: nw, run: r} }
 
 type sockets struct {
+	network.Network
 	run *Run
 
 	mu     sync.Mutex
 	opened []*net.TCPAddr
 }
 
-// Probe implements listeners.Sockets. The process that has the directories will also free its ports, so a port in use
+// Probe implements network.Network. The process that has the directories will also free its ports, so a port in use
 // counts only if there is no such process.
 func (s *sockets) Probe(ctx context.Context, address string) error {
-	err := listeners.SystemSockets.Probe(ctx, address)
+	err := s.Network.Probe(ctx, address)
 	if holder := s.run.Holder(); holder != "" && errors.Is(err, syscall.EADDRINUSE) {
 		s.run.Skip("whether "+address+" is free", "it is in use, presumably by "+holder+", which has the log directory")
 	} else if err != nil {
 		return err
 	}
-	at, err := net.ResolveTCPAddr("tcp", address)
+	at, err := s.resolve(ctx, address)
 	if err != nil {
 		return err
 	}
@@ -43,12 +45,12 @@ func (s *sockets) Probe(ctx context.Context, address string) error {
 	return nil
 }
 
-// Listen implements listeners.Sockets.
+// Listen implements network.Network.
 func (s *sockets) Listen(ctx context.Context, address string) (net.Listener, error) {
 	if err := s.Probe(ctx, address); err != nil {
 		return nil, err
 	}
-	at, err := net.ResolveTCPAddr("tcp", address)
+	at, err := s.resolve(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -57,6 +59,18 @@ func (s *sockets) Listen(ctx context.Context, address string) (net.Listener, err
 	s.opened = append(s.opened, at)
 	open, shut := context.WithCancel(context.Background())
 	return &deafListener{at: at, closed: open.Done(), shut: shut}, nil
+}
+
+// resolve prefers IPv4, as net.Listen does.
+func (s *sockets) resolve(ctx context.Context, address string) (*net.TCPAddr, error) {
+	if host, port, _ := net.SplitHostPort(address); host != "" {
+		found, err := s.LookupIP(ctx, host)
+		if err != nil {
+			return nil, err
+		}
+		address = net.JoinHostPort(found[max(0, slices.IndexFunc(found, netip.Addr.Is4))].String(), port)
+	}
+	return net.ResolveTCPAddr("tcp", address)
 }
 
 func collide(a, b *net.TCPAddr) bool {

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 )
@@ -91,7 +93,7 @@ const resolveTimeout = 2 * time.Second
 
 // MayBeController reports whether an address has the port of a controller's listener on all interfaces, and another
 // name of this machine: one that it advertises to clients, or one that resolves to it, as the name of a container does.
-func MayBeController(ctx context.Context, own config.Controller, address string) bool {
+func MayBeController(ctx context.Context, nw network.Network, own config.Controller, address string) bool {
 	host, port, _ := net.SplitHostPort(address)
 	if !slices.ContainsFunc(own.Listeners, func(l config.Listener) bool {
 		return isWildcard(l.Host) && port == strconv.Itoa(l.Port)
@@ -103,21 +105,21 @@ func MayBeController(ctx context.Context, own config.Controller, address string)
 	}
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
-	resolved, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // an unknown name is that of a node yet to start
+	resolved, _ := nw.LookupIP(ctx, host) // an unknown name is that of a node yet to start
 	interfaces, _ := net.InterfaceAddrs()
 	return leadOnlyHere(resolved, interfaces)
 }
 
 // leadOnlyHere is false for the addresses of a name that all controllers share, such as a headless service of
 // Kubernetes. A node that took that name for its own would begin a second cluster.
-func leadOnlyHere(resolved []net.IP, interfaces []net.Addr) bool {
-	here := func(ip net.IP) bool {
+func leadOnlyHere(resolved []netip.Addr, interfaces []net.Addr) bool {
+	here := func(ip netip.Addr) bool {
 		return slices.ContainsFunc(interfaces, func(a net.Addr) bool {
-			network, ok := a.(*net.IPNet)
-			return ok && network.IP.Equal(ip)
+			subnet, ok := a.(*net.IPNet)
+			return ok && subnet.IP.Equal(ip.AsSlice())
 		})
 	}
-	elsewhere := func(ip net.IP) bool { return !here(ip) && !ip.IsLoopback() }
+	elsewhere := func(ip netip.Addr) bool { return !here(ip) && !ip.IsLoopback() }
 	return slices.ContainsFunc(resolved, here) && !slices.ContainsFunc(resolved, elsewhere)
 }
 

@@ -2,6 +2,7 @@ package listeners
 
 import (
 	"net"
+	"net/netip"
 	"strings"
 	"testing"
 )
@@ -16,9 +17,9 @@ func TestANameOfSeveralMachinesIsNotThisOnes(t *testing.T) {
 		"192.0.2.2":                     false,
 		"192.0.2.1 192.0.2.2 192.0.2.3": false,
 	} {
-		var resolved []net.IP
+		var resolved []netip.Addr
 		for address := range strings.FieldsSeq(addresses) {
-			resolved = append(resolved, net.ParseIP(address))
+			resolved = append(resolved, netip.MustParseAddr(address))
 		}
 		if got := leadOnlyHere(resolved, interfaces); got != want {
 			t.Errorf("%q: got %v", addresses, got)

@@ -35,7 +35,7 @@ func (s *Set) SoleControllerDialer() *peer.Dialer {
 	d, err := s.dialerWithoutLogin(l)
 	if err != nil { // no request may pass without the encryption
 		late.prepare = func() (sasl.Mechanism, error) { return nil, err }
-		return &peer.Dialer{Clock: time.Now, SASL: late}
+		return &peer.Dialer{Clock: time.Now, Network: s.opts.Network, SASL: late}
 	}
 	if l.UsesSASL() {
 		d.SASL = late
@@ -65,7 +65,7 @@ func (s *Set) dialer(listener, mechanismKey string) (d *peer.Dialer, err error) 
 }
 
 func (s *Set) dialerWithoutLogin(l config.Listener) (d *peer.Dialer, err error) {
-	d = &peer.Dialer{ClientID: fmt.Sprintf("tidemark-%d", s.config().NodeID), Clock: time.Now}
+	d = &peer.Dialer{ClientID: fmt.Sprintf("tidemark-%d", s.config().NodeID), Clock: time.Now, Network: s.opts.Network}
 	if l.UsesTLS() {
 		stores := &clientStores{opts: &s.opts, listener: l.Name}
 		d.TLS, err = stores.forHost, stores.load()
@@ -81,7 +81,7 @@ func (s *Set) clientLogin(l config.Listener, mechanismKey string) (mechanism sas
 	if err == nil {
 		env := login.Environment{Properties: s.opts.SystemProperties, Getenv: os.Getenv,
 			ReadText: textfile.Read, ReadBytes: textfile.ReadBytes, ReadDir: os.ReadDir, Stat: os.Stat, Now: time.Now,
-			RandomText: rand.Text}
+			RandomText: rand.Text, Network: s.opts.Network}
 		log := s.opts.Log.With("listener", l.Name, "mechanism", name)
 		mechanism, err = login.ForNode(s.opts.Scheduler.Context(), log, env, name, modules, settings.OfMechanism(name).SASL())
 	}

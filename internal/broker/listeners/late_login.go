@@ -2,11 +2,11 @@ package listeners
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/peer"
 )
 
@@ -15,7 +15,7 @@ type lateLogin struct {
 	name    string
 	prepare func() (sasl.Mechanism, error)
 
-	preparing sync.Mutex
+	preparing await.Mutex
 	prepared  atomic.Value // a sasl.Mechanism
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/serve/server"
@@ -46,24 +47,15 @@ func (g Group) Addresses() []string {
 }
 
 // Duplicate returns second handles of the open sockets. A server may close them, and the ports stay open for the next.
-func (g Group) Duplicate() (copies Group, err error) {
+func (g Group) Duplicate(nw network.Network) (copies Group, err error) {
 	for _, l := range g {
 		twin := *l
-		if twin.Net, err = duplicate(l.Net.(*net.TCPListener)); err != nil {
+		if twin.Net, err = nw.Duplicate(l.Net); err != nil {
 			return nil, errors.Join(fmt.Errorf("listener %s: %w", l.Name, err), copies.Close())
 		}
 		copies = append(copies, &twin)
 	}
 	return copies, nil
-}
-
-func duplicate(l *net.TCPListener) (net.Listener, error) {
-	file, err := l.File()
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = file.Close() }() // the listener has a descriptor of its own
-	return net.FileListener(file)
 }
 
 // Close closes the sockets that are open. A server closes those that it serves, so some remain only after a failed

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/config"
 	"tidemark/internal/java/jaas"
@@ -39,6 +40,7 @@ func enabledMechanisms(settings config.ListenerSettings) ([]string, error) {
 type mechanisms struct {
 	scheduler *scheduler.Scheduler
 	log       *slog.Logger
+	network   network.Network
 	system    map[string]string
 	users     *users
 	replays   *kerberos.Replays

@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/config"
 	"tidemark/internal/security/oauth"
@@ -33,6 +33,7 @@ func (m mechanisms) signingKeys(settings config.ListenerSettings, options map[st
 	}
 	endpoint, err := oauth.ParseEndpoint(settings.Text(jwksKey))
 	if err == nil {
+		endpoint.Network = m.network
 		err = endpoint.UseTLS(options, m.system, secretfile.Read, time.Now)
 	}
 	if err == nil {
@@ -72,7 +73,7 @@ type remoteKeys struct {
 	keys   atomic.Pointer[oauth.Keys]
 	paused atomic.Bool // an unknown key id has just caused a request
 
-	mu      sync.Mutex // held during a request, so that an older answer never replaces a newer one
+	mu      await.Mutex // held during a request, so that an older answer never replaces a newer one
 	failing bool
 }
 

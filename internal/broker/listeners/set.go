@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
@@ -21,7 +22,7 @@ type Options struct {
 	// SystemProperties are the -D options of KAFKA_OPTS, which may name the JAAS file, krb5.conf and stores.
 	SystemProperties map[string]string
 
-	Sockets Sockets
+	Network network.Network
 
 	// Users returns the metadata that holds the SCRAM users and delegation tokens. It is first called at a login.
 	Users func() *metadata.Image
@@ -61,7 +62,7 @@ type Set struct {
 
 // New returns a set without listeners. It reads no file and starts nothing.
 func New(o Options) *Set {
-	return &Set{opts: o, mechanisms: mechanisms{scheduler: o.Scheduler, log: o.Log,
+	return &Set{opts: o, mechanisms: mechanisms{scheduler: o.Scheduler, log: o.Log, network: o.Network,
 		system: o.SystemProperties, replays: new(kerberos.Replays),
 		users: &users{image: o.Users, secret: o.Secret, tokens: o.Static.Tokens()}}}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
@@ -44,7 +45,7 @@ func open(t *testing.T, props map[string]string) *testNode {
 	tasks := scheduler.New(1)
 	tasks.Stop()
 	n.Set = New(Options{Static: node, Config: func() *config.Node { return node }, Users: metadata.NewImage,
-		Sockets: SystemSockets,
+		Network: network.System,
 		Secret:  func() []byte { return nil }, Scheduler: tasks, Log: log,
 		Audit: auth.NewAudit(log, tasks.After), Metrics: n, WarnIfExposed: func(path string) {
 			if secretfile.Exposed(path) {

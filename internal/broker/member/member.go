@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/network"
 	"tidemark/internal/broker/features"
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/broker/scheduler"
@@ -58,6 +59,7 @@ type Options struct {
 	// Fail is called with the reason when the broker cannot stay in the cluster.
 	Fail func(error)
 
+	Network   network.Network
 	Scheduler *scheduler.Scheduler
 	Log       *slog.Logger
 }
@@ -83,9 +85,9 @@ type Member struct {
 	assign   await.Signal  // asks for a check of the directory assignments
 	released chan struct{} // closed when the heartbeats have ended
 
-	assigning sync.Mutex // orders the requests that assign directories
+	assigning await.Mutex // orders the requests that assign directories
 
-	uncordoning sync.Mutex // held while AddCopies has set uncordoned
+	uncordoning await.Mutex // held while AddCopies has set uncordoned
 	uncordoned  atomic.Bool
 
 	// The evidence for lost logs, from Observe until the end of Register.

@@ -3,10 +3,10 @@ package member
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -34,7 +34,7 @@ func (m *Member) hasNamesake(ctx context.Context, own []metadata.Endpoint, since
 	if slices.ContainsFunc(own, func(e metadata.Endpoint) bool { return e.Address() == address }) {
 		return false
 	}
-	conn, err := (&net.Dialer{Timeout: knockTimeout}).DialContext(ctx, "tcp", address)
+	conn, err := network.Dialer(m.o.Network, knockTimeout)(ctx, "tcp", address)
 	if err != nil {
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -52,13 +53,15 @@ type Found struct {
 
 // Find looks for partitions in paths. It leaves those in remote storage to [Found.ReadStores], with the store that the
 // properties name.
-func Find(fsys vfs.FS, paths []string, properties map[string]string, log *slog.Logger) (*Found, error) {
+func Find(fsys vfs.FS, nw network.Network, paths []string, properties map[string]string, log *slog.Logger,
+) (*Found, error) {
 	f := &Found{base: fsys, fs: vfs.Overlay(fsys), log: log, given: paths,
 		folders: map[string][]logdir.Folder{}, places: map[kafka.TopicPartition]string{},
 		ids: map[string]kafka.UUID{}, idFrom: map[string]string{}, nodeID: -1,
 		inBuckets: map[string]bucketTopic{}, tiered: map[string]bool{},
 		tier: frozenTier{fixed: map[partitionKey]commitlog.Copied{}}}
 	f.store, f.storeErr = config.StoreSettings(properties)
+	f.store.S3.Network = nw
 	var deleted []layout.Location
 	for _, path := range paths {
 		if mount.IsBucket(fsys, path, f.store) {

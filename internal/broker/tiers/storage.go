@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/network"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/cluster/replica"
@@ -43,7 +44,7 @@ type Storage struct {
 
 // Open returns the storage that the configs describe, or nil if they turn it off or name a store that Tidemark cannot
 // use. It sends no request and writes nothing, so a store that is down never keeps a broker from starting.
-func Open(fsys vfs.FS, live *settings.Live, log *slog.Logger) (*Storage, error) {
+func Open(fsys vfs.FS, nw network.Network, live *settings.Live, log *slog.Logger) (*Storage, error) {
 	node := live.Static()
 	if err := settings.CheckStore(node); err != nil {
 		if node.Tiers().Enabled {
@@ -52,9 +53,11 @@ func Open(fsys vfs.FS, live *settings.Live, log *slog.Logger) (*Storage, error) 
 		return nil, nil
 	}
 	s := &Storage{fs: fsys, settings: live, log: log, stop: func() {}, Journal: tierlog.New()}
-	store, err := connect.Bucket(fsys, node.Tiers().Store)
+	place := node.Tiers().Store
+	place.S3.Network = nw
+	store, err := connect.Bucket(fsys, place)
 	if err == nil {
-		s.Store, err = objects.New(fsys, bucket.Observed(store, &s.Stats), node.Tiers().Store)
+		s.Store, err = objects.New(fsys, bucket.Observed(store, &s.Stats), place)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("tiered storage: %w", err)

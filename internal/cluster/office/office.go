@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -65,7 +64,7 @@ type Office struct {
 	followers followers
 	history   history
 
-	tending sync.Mutex
+	tending await.Mutex
 	failing bool // the last round of Tend has failed; guarded by tending
 }
 

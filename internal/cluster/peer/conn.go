@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/kafka/protocol"
 )
 
@@ -25,6 +26,7 @@ const maxIdle = 9 * time.Minute
 type Dialer struct {
 	ClientID string
 	Clock    func() time.Time
+	Network  network.Network // nil: the operating system's
 	// TLS returns the config for a new connection to host. If it is nil, connections are not encrypted.
 	TLS func(host string) *tls.Config
 	// SASL logs in. It may be nil.

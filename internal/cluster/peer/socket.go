@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/kafka/protocol"
 )
 
@@ -36,7 +37,7 @@ type socket struct {
 
 // open connects, asks for the node's versions, and logs in.
 func (d *Dialer) open(ctx context.Context, address string, timeout time.Duration) (*socket, error) {
-	tcp, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", address)
+	tcp, err := network.Dialer(d.Network, timeout)(ctx, "tcp", address)
 	if err != nil {
 		return nil, dialError{err}
 	}

@@ -3,6 +3,8 @@ package login
 import (
 	"io/fs"
 	"time"
+
+	"tidemark/internal/base/network"
 )
 
 // Environment is what a login takes from its machine. All functions are required.
@@ -17,4 +19,7 @@ type Environment struct {
 
 	Now        func() time.Time
 	RandomText func() string // for the ids of assertions
+
+	// Network leads to the identity provider; nil means the operating system's. The Kerberos library does not use it.
+	Network network.Network
 }

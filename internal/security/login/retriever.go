@@ -55,6 +55,7 @@ func (in inputs) retriever() (tokenSource, error) {
 	if endpoint.File != "" {
 		return in.tokenFile(endpointKey, endpoint.File)
 	}
+	endpoint.Network = in.env.Network
 	r := &tokenRequest{endpoint: endpoint, now: in.env.Now, form: url.Values{}, header: http.Header{
 		"Accept": {"application/json"}, "Cache-Control": {"no-cache"},
 		"Content-Type": {"application/x-www-form-urlencoded"}}}

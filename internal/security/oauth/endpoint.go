@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"time"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/security/keystore"
 )
 
@@ -24,9 +25,10 @@ const (
 // Endpoint is the source of keys or tokens: a file, or the URL of an identity provider.
 type Endpoint struct {
 	url     *url.URL
-	File    string        // "" unless the URL begins with file:
-	tls     *tls.Config   // nil: the system's CAs
-	Timeout time.Duration // of a whole request; 0: the default
+	File    string          // "" unless the URL begins with file:
+	tls     *tls.Config     // nil: the system's CAs
+	Timeout time.Duration   // of a whole request; 0: the default
+	Network network.Network // nil: the operating system's
 }
 
 // ParseEndpoint reads an http:, https: or file: URL.
@@ -55,7 +57,9 @@ func (e Endpoint) Request(ctx context.Context, method string, header http.Header
 	}
 	request.Header = header
 	client := http.Client{Timeout: cmp.Or(e.Timeout, defaultTimeout), CheckRedirect: e.checkRedirect,
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: e.tls, DisableKeepAlives: true}}
+		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: e.tls, DisableKeepAlives: true,
+			DialContext:       cmp.Or(e.Network, network.System).DialContext,
+			ForceAttemptHTTP2: e.tls == nil}} // the default of a transport without DialContext
 	response, err := client.Do(request)
 	if err != nil {
 		return 0, nil, errors.Unwrap(err) // the outer error repeats the whole URL

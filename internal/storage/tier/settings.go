@@ -1,6 +1,10 @@
 package tier
 
-import "time"
+import (
+	"time"
+
+	"tidemark/internal/base/network"
+)
 
 // Settings describe the store, and how new segments are written to it. They mirror the keys of Aiven's plug-in.
 type Settings struct {
@@ -46,6 +50,8 @@ type S3 struct {
 	CredentialsFile                            string
 	CredentialSource                           CredentialSource // if there are neither keys nor a file
 	SkipCertificateCheck                       bool
+
+	Network network.Network // nil: the operating system's
 }
 
 // CredentialSource is a place where AWS's own tools look for credentials.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/java/properties"
 	"tidemark/internal/storage/tier"
 )
@@ -40,7 +40,7 @@ func newKeyring(s tier.S3, region string) (*keyring, error) {
 	case s.CredentialSource == tier.Anonymous:
 		return fixed("storage.aws.credentials.provider.class")
 	}
-	sources := sourcesOf(s.CredentialSource, region)
+	sources := sourcesOf(s.Network, s.CredentialSource, region)
 	if len(sources) == 0 {
 		return nil, fmt.Errorf("storage.aws.credentials.provider.class asks for %s, but the AWS_ variables do not set that "+
 			"up, or name another role: correct them, or remove the key", s.CredentialSource)
@@ -87,13 +87,14 @@ type source struct {
 var errNotSetUp = errors.New("not set up")
 
 // sourcesOf returns the sources that the environment offers, in the order of the AWS SDK for Java. It asks none.
-func sourcesOf(wanted tier.CredentialSource, region string) []source {
+func sourcesOf(nw network.Network, wanted tier.CredentialSource, region string) []source {
 	var sources []source
 	if v, _ := new(credentials.EnvAWS).RetrieveWithCredContext(nil); !v.SignerType.IsAnonymous() {
 		sources = append(sources, source{tier.FromEnvironment, func() (credentials.Value, error) { return v, nil }})
 	}
+	profile := source{tier.FromProfile, func() (credentials.Value, error) { return profileKeys(nw) }}
+	role := source{fetch: func() (credentials.Value, error) { return fetchWith(nw, &credentials.IAM{Region: region}) }}
 	// minio-go chooses among the three roles by the same variables, in this order.
-	profile, role := source{tier.FromProfile, profileKeys}, source{fetch: roleKeys(region)}
 	switch {
 	case os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
 		role.name = tier.FromWebIdentity
@@ -111,10 +112,10 @@ func sourcesOf(wanted tier.CredentialSource, region string) []source {
 }
 
 // fetchWith gives a provider little time to connect, because a machine outside a cloud never answers for its role.
-func fetchWith(provider credentials.Provider) (credentials.Value, error) {
+func fetchWith(nw network.Network, provider credentials.Provider) (credentials.Value, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), usualAttemptTimeout)
 	defer cancel()
-	transport := &http.Transport{DialContext: (&net.Dialer{Timeout: 2 * time.Second}).DialContext, DisableKeepAlives: true,
+	transport := &http.Transport{DialContext: network.Dialer(nw, 2*time.Second), DisableKeepAlives: true,
 		Proxy: func(r *http.Request) (*url.URL, error) {
 			if r.URL.Scheme == "http" { // the roles of instances and containers are served on the machine itself
 				return nil, nil
@@ -125,16 +126,12 @@ func fetchWith(provider credentials.Provider) (credentials.Value, error) {
 		Context: ctx})
 }
 
-func roleKeys(region string) func() (credentials.Value, error) {
-	return func() (credentials.Value, error) { return fetchWith(&credentials.IAM{Region: region}) }
-}
-
 // shownProfileErrors begin the errors that quote no line of the profile's files.
 var shownProfileErrors = []string{"profile ", "section ", "open ", "exec", "exit status", "cached SSO",
 	"reading cached SSO", "fetching SSO"}
 
-func profileKeys() (credentials.Value, error) {
-	v, err := fetchWith(new(credentials.FileAWSCredentials))
+func profileKeys(nw network.Network) (credentials.Value, error) {
+	v, err := fetchWith(nw, new(credentials.FileAWSCredentials))
 	if err == nil && v.AccessKeyID != "" {
 		return v, nil
 	}

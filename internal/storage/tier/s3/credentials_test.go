@@ -59,7 +59,7 @@ func TestChoiceOfSources(t *testing.T) {
 	} {
 		setEnvironment(t, c.variables)
 		var names []string
-		for _, s := range sourcesOf(c.wanted, "us-east-1") {
+		for _, s := range sourcesOf(nil, c.wanted, "us-east-1") {
 			names = append(names, string(s.name))
 		}
 		if got := strings.Join(names, ", "); got != c.want {

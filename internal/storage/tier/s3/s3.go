@@ -11,7 +11,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -23,6 +22,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 	"golang.org/x/sync/semaphore"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 )
@@ -50,7 +50,7 @@ func Open(settings tier.S3) (bucket.Store, error) {
 	}
 	settings.PartBytes = cmp.Or(settings.PartBytes, usualPartBytes)
 	settings.AttemptTimeout = cmp.Or(settings.AttemptTimeout, usualAttemptTimeout)
-	s := &store{settings: settings, transport: newTransport(settings.SkipCertificateCheck),
+	s := &store{settings: settings, transport: newTransport(settings),
 		parts: semaphore.NewWeighted(partsInMemory * settings.PartBytes)}
 	var err error
 	if s.endpoint, err = endpointOf(settings); err != nil {
@@ -77,11 +77,11 @@ func endpointOf(settings tier.S3) (*url.URL, error) {
 }
 
 // newTransport speaks HTTP/1.1, since parallel downloads are faster on connections of their own.
-func newTransport(skipCertificateCheck bool) *http.Transport {
+func newTransport(settings tier.S3) *http.Transport {
 	return &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         (&net.Dialer{Timeout: usualAttemptTimeout}).DialContext,
-		TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: skipCertificateCheck},
+		DialContext:         network.Dialer(settings.Network, usualAttemptTimeout),
+		TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: settings.SkipCertificateCheck},
 		TLSHandshakeTimeout: usualAttemptTimeout,
 		MaxIdleConnsPerHost: idleConnections,
 		IdleConnTimeout:     time.Minute,

@@ -1,0 +1,34 @@
+// Package network is the interface between a node and TCP, as package vfs is between it and the file system. Tests
+// replace it to run whole clusters on a simulated clock.
+package network
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/netip"
+	"time"
+)
+
+// Network opens TCP sockets and resolves host names. Addresses have the form HOST:PORT, and those of listeners and
+// connections are *net.TCPAddr.
+type Network interface {
+	Listen(ctx context.Context, address string) (net.Listener, error)
+	// Probe returns the error that Listen would. Nobody can connect meanwhile.
+	Probe(ctx context.Context, address string) error
+	// Duplicate returns a second handle of a listener. The port stays open until both are closed.
+	Duplicate(l net.Listener) (net.Listener, error)
+	// DialContext is that of net.Dialer.
+	DialContext(ctx context.Context, protocol, address string) (net.Conn, error)
+	// LookupIP returns the addresses of a host.
+	LookupIP(ctx context.Context, host string) ([]netip.Addr, error)
+}
+
+// Dialer returns a function that connects through n, or through [System] if n is nil, and gives up after timeout.
+func Dialer(n Network, timeout time.Duration) func(ctx context.Context, protocol, address string) (net.Conn, error) {
+	return func(ctx context.Context, protocol, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return cmp.Or(n, System).DialContext(ctx, protocol, address)
+	}
+}

@@ -1,0 +1,70 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"os"
+	"strings"
+	"syscall"
+)
+
+// System is the network of the operating system.
+var System Network = system{}
+
+type system struct{}
+
+func (system) Listen(ctx context.Context, address string) (net.Listener, error) {
+	return new(net.ListenConfig).Listen(ctx, "tcp", address)
+}
+
+func (system) Duplicate(l net.Listener) (net.Listener, error) {
+	file, err := l.(*net.TCPListener).File()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }() // the listener has a descriptor of its own
+	return net.FileListener(file)
+}
+
+func (system) DialContext(ctx context.Context, protocol, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, protocol, address)
+}
+
+func (system) LookupIP(ctx context.Context, host string) ([]netip.Addr, error) {
+	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	for i := range found {
+		found[i] = found[i].Unmap()
+	}
+	return found, err
+}
+
+func (system) Probe(ctx context.Context, address string) error {
+	probe := net.ListenConfig{Control: bindOnly}
+	if _, err := probe.Listen(ctx, "tcp", address); !errors.Is(err, errProbed) {
+		return err
+	}
+	return nil
+}
+
+var errProbed = errors.New("the probe found no obstacle")
+
+// bindOnly binds a socket and then fails, so that it never listens: scripts take an open port for a ready broker.
+func bindOnly(network, address string, socket syscall.RawConn) error {
+	if strings.HasPrefix(address, ":") {
+		address = map[string]string{"tcp4": "0.0.0.0", "tcp6": "[::]"}[network] + address
+	}
+	at, err := netip.ParseAddrPort(address)
+	if err != nil || at.Addr().Zone() != "" {
+		return errProbed
+	}
+	var to syscall.Sockaddr = &syscall.SockaddrInet6{Port: int(at.Port()), Addr: at.Addr().As16()}
+	if network == "tcp4" {
+		to = &syscall.SockaddrInet4{Port: int(at.Port()), Addr: at.Addr().As4()}
+	}
+	if socket.Control(func(fd uintptr) { err = syscall.Bind(int(fd), to) }) != nil || err == nil {
+		return errProbed
+	}
+	return os.NewSyscallError("bind", err)
+}
