@@ -140,6 +140,9 @@ func (p *Process) Ended() <-chan struct{} { return p.ended }
 // PID is the process id.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
+// ExitStatus returns the exit status of a process that has ended, or -1 if a signal ended it.
+func (p *Process) ExitStatus() int { return p.cmd.ProcessState.ExitCode() }
+
 // TotalCPU returns the processor time of a process that has ended.
 func (p *Process) TotalCPU() time.Duration {
 	return p.cmd.ProcessState.UserTime() + p.cmd.ProcessState.SystemTime()
@@ -176,7 +179,7 @@ func (p *Process) signal(t testing.TB, s syscall.Signal) int {
 	case <-time.After(Patience):
 		t.Fatalf("%s still runs %v after %v; its log:\n%s", p.Name, Patience, s, Tail(p.Log(), 40))
 	}
-	return p.cmd.ProcessState.ExitCode()
+	return p.ExitStatus()
 }
 
 // WaitListening waits until a TCP connection to addr succeeds, and fails the test when the process ends first or does

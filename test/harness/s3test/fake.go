@@ -11,23 +11,36 @@ import (
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
+
+	"tidemark/test/harness/simnet"
 )
 
 // Fake starts a server that keeps its objects in memory.
 func Fake(t testing.TB) *Server {
+	t.Helper()
+	return serve(t, inMemory(t))
+}
+
+// FakeOn is [Fake] on a host of a simulated network.
+func FakeOn(t testing.TB, host *simnet.Host) *Server {
+	t.Helper()
+	return serveOn(t, host.NewProcess(), host.Addr(0), inMemory(t))
+}
+
+func inMemory(t testing.TB) http.Handler {
 	t.Helper()
 	objects := s3mem.New()
 	if err := objects.CreateBucket(Bucket); err != nil {
 		t.Fatal(err)
 	}
 	fake := gofakes3.New(objects, gofakes3.WithoutVersioning()).Server()
-	return serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if code := judgeKeys(r); code != "" {
 			Refuse(w, http.StatusForbidden, code, "The credentials are not valid.")
 			return
 		}
 		fake.ServeHTTP(w, r)
-	}))
+	})
 }
 
 // judgeKeys returns the code with which Amazon would refuse the credentials of a request, or "". gofakes3 takes any.

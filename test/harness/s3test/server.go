@@ -4,6 +4,7 @@ package s3test
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -19,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 )
@@ -40,14 +42,24 @@ type Server struct {
 	// LinkRate is the bytes per second that all downloads share; 0 is no limit.
 	LinkRate atomic.Int64
 
+	network network.Network // nil: the operating system's
 	backend http.Handler
 	link    sync.Mutex
 	linkAt  time.Time // when the link is free again
 }
 
 func serve(t testing.TB, backend http.Handler) *Server {
-	s := &Server{backend: backend}
-	front := httptest.NewServer(http.HandlerFunc(s.handle))
+	return serveOn(t, nil, "127.0.0.1:0", backend)
+}
+
+func serveOn(t testing.TB, nw network.Network, address string, backend http.Handler) *Server {
+	l, err := cmp.Or(nw, network.System).Listen(t.Context(), address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Server{network: nw, backend: backend}
+	front := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(s.handle)}}
+	front.Start()
 	s.URL = front.URL
 	t.Cleanup(func() {
 		s.Heal()
@@ -60,7 +72,7 @@ func serve(t testing.TB, backend http.Handler) *Server {
 // Settings returns what reaches the server.
 func (s *Server) Settings() tier.S3 {
 	return tier.S3{Bucket: Bucket, Region: Region, Endpoint: s.URL, PathStyle: new(true), AccessKeyID: AccessKey,
-		SecretAccessKey: SecretKey}
+		SecretAccessKey: SecretKey, Network: s.network}
 }
 
 // Properties returns the broker configs that turn on tiered storage with the server as the store.

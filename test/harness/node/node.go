@@ -1,0 +1,146 @@
+// Package node configures, formats, starts, stops, kills and pauses the brokers and controllers of tests.
+//
+// A [Node] is a server.properties with its directories and addresses. Its [Kind] is the program that runs on them, and
+// may change between two starts. [New] puts a node on loopback and the real disk. [Simulated] puts it on a simulated
+// network and a disk in memory, where timeouts cost no real time.
+//
+// A simulated node still reads key stores and JAAS files from the real disk. It cannot use Kerberos, whose library
+// opens its own sockets, nor zstd, whose pooled encoders and decoders hold channels that must not leave their bubble.
+package node
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/base/network"
+	"tidemark/internal/config"
+	"tidemark/test/harness/proc"
+	"tidemark/test/harness/simnet"
+	"tidemark/vfs"
+)
+
+// The ports of a simulated node.
+const (
+	BrokerPort     = 9092
+	ControllerPort = 9093
+	AdminPort      = 9094
+)
+
+// Quick holds the settings that shorten the first use of groups and transactions.
+var Quick = map[string]string{
+	"group.initial.rebalance.delay.ms":             "0",
+	"offsets.topic.num.partitions":                 "4",
+	"transaction.state.log.num.partitions":         "4",
+	"share.coordinator.state.topic.num.partitions": "4",
+}
+
+// Node is a broker, a controller, or both. A test may change the fields between two starts. One goroutine at a time
+// controls a node, but any may read its state and its log.
+type Node struct {
+	Name     string // for messages
+	Kind     Kind
+	Settings map[string]string // the whole server.properties, without escapes
+	// FS holds the directories. Kill and PowerOff replace that of a simulated node.
+	FS vfs.FS
+	// The addresses that the default settings use.
+	Addr, ControllerAddr, AdminAddr string
+	// LogLines is how many of the last lines of the log a failed test prints.
+	LogLines int
+
+	Host    *simnet.Host    // nil on loopback
+	Network network.Network // on which the test reaches the node
+
+	owner      testing.TB
+	extraPorts int
+	paused     atomic.Bool
+	mu         sync.Mutex // guards runs
+	runs       []run
+}
+
+// New returns a node on loopback with a temporary directory. It has both roles and is the only node of its cluster,
+// unless the settings say otherwise. It ends with t.
+func New(t testing.TB, kind Kind, settings ...map[string]string) *Node {
+	t.Helper()
+	n := &Node{Name: "node", Kind: kind, FS: vfs.OS(), Network: network.System, owner: t}
+	n.Addr, n.ControllerAddr, n.AdminAddr = n.NewAddr(), n.NewAddr(), n.NewAddr()
+	n.setUp(filepath.Join(t.TempDir(), "data"), settings)
+	return n
+}
+
+// Simulated is [New] for a host of a simulated network. The kind must remain [InProcess].
+func Simulated(t testing.TB, host *simnet.Host, settings ...map[string]string) *Node {
+	disk := vfs.NewMem()
+	disk.SetClock(time.Now)
+	n := &Node{Name: host.Name, Kind: InProcess{}, FS: disk, Host: host, Network: host.Network().Client(), owner: t,
+		Addr: host.Addr(BrokerPort), ControllerAddr: host.Addr(ControllerPort), AdminAddr: host.Addr(AdminPort)}
+	n.setUp("/data", settings)
+	return n
+}
+
+// Start is [New] followed by [Node.Start].
+func Start(t testing.TB, kind Kind, settings ...map[string]string) *Node {
+	t.Helper()
+	n := New(t, kind, settings...)
+	n.Start(t)
+	return n
+}
+
+func (n *Node) setUp(dir string, settings []map[string]string) {
+	n.LogLines = 60
+	n.Settings = map[string]string{
+		"node.id":                  "1",
+		"log.dirs":                 dir,
+		"listeners":                "PLAINTEXT://" + n.Addr + ",CONTROLLER://" + n.ControllerAddr,
+		"advertised.listeners":     "PLAINTEXT://" + n.Addr,
+		"controller.quorum.voters": "1@" + n.ControllerAddr,
+		"tidemark.admin.listener":  n.AdminAddr,
+	}
+	for _, more := range settings {
+		maps.Copy(n.Settings, more)
+	}
+	config.FillStandalone(n.Settings)
+	n.owner.Cleanup(func() {
+		if n.owner.Failed() && n.LogLines > 0 && n.last() != nil {
+			n.owner.Logf("the log of %v:\n%s", n, proc.Tail(n.History(), n.LogLines))
+		}
+	})
+}
+
+func (n *Node) String() string { return fmt.Sprintf("%s (%v)", n.Name, n.Kind) }
+
+// NewAddr reserves an address for another listener.
+func (n *Node) NewAddr() string {
+	if n.Host == nil {
+		return fmt.Sprint("127.0.0.1:", proc.FreePorts(n.owner, 1)[0])
+	}
+	n.extraPorts++
+	return n.Host.Addr(AdminPort + n.extraPorts)
+}
+
+// Client returns a client that begins at Addr, and is closed at the end of t.
+func (n *Node) Client(t testing.TB, options ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	defaults := []kgo.Opt{kgo.SeedBrokers(n.Addr)}
+	if n.Host != nil {
+		const dialTimeout = 10 * time.Second // the default of kgo
+		defaults = append(defaults, kgo.Dialer(network.Dialer(n.Network, dialTimeout)))
+	}
+	client, err := kgo.NewClient(append(defaults, options...)...)
+	n.check(t, "create a client of", err)
+	t.Cleanup(client.Close)
+	return client
+}
+
+func (n *Node) check(t testing.TB, action string, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("%s %v: %v", action, n, err)
+	}
+}
