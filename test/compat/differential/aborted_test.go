@@ -19,7 +19,7 @@ import (
 // stable offset. So batches of all sizes and several index intervals are drawn; after a restart the bytes between two
 // index entries are counted from zero.
 func TestAbortedTransactions(t *testing.T) {
-	w := newWorld(t, "transaction.partition.verification.enable", "false")
+	w := newWireTest(t, "transaction.partition.verification.enable", "false")
 	var logs []*abortedLog
 	for seed := range trial.Seeds(t, 6) {
 		logs = append(logs, newAbortedLog(t, w, seed))
@@ -51,7 +51,7 @@ func TestAbortedTransactions(t *testing.T) {
 
 // abortedLog is a topic of one partition. Producers have the same ids on both sides: no coordinator knows them.
 type abortedLog struct {
-	*world
+	*wireTest
 	seed      uint64
 	rng       *rand.Rand
 	topic     string
@@ -62,9 +62,9 @@ type abortedLog struct {
 	above     int // of these, the ones that begin at or above the last stable offset
 }
 
-func newAbortedLog(t *testing.T, w *world, seed uint64) *abortedLog {
+func newAbortedLog(t *testing.T, w *wireTest, seed uint64) *abortedLog {
 	t.Helper()
-	l := &abortedLog{world: w, seed: seed, rng: rand.New(rand.NewPCG(seed, 57)), topic: fmt.Sprintf("aborted-%d", seed)}
+	l := &abortedLog{wireTest: w, seed: seed, rng: rand.New(rand.NewPCG(seed, 57)), topic: fmt.Sprintf("aborted-%d", seed)}
 	interval := []string{"0", "200", "4096"}[seed%3]
 	w.create(t, l.topic, 1, "retention.ms", "-1", "index.interval.bytes", interval, "segment.bytes", "1048576")
 	return l

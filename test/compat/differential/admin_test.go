@@ -13,7 +13,7 @@ import (
 
 // TestApiVersions compares the table of versions. Tidemark may lack a key that is not built; what it lists must be
 // Kafka's range.
-func (w *world) testApiVersions(t *testing.T) {
+func (w *wireTest) testApiVersions(t *testing.T) {
 	listed := func(_ *side, tree any) any {
 		m, ok := tree.(map[string]any)
 		if !ok {
@@ -89,7 +89,7 @@ func byTopic(_ *side, tree any) any {
 	return tree
 }
 
-func (w *world) testMetadata(t *testing.T) {
+func (w *wireTest) testMetadata(t *testing.T) {
 	w.create(t, "one", 3)
 	w.create(t, "two", 1)
 	for v := int16(0); v <= 13; v++ {
@@ -208,7 +208,7 @@ func createCases() map[string]createCase {
 	return out
 }
 
-func (w *world) testCreateTopics(t *testing.T) {
+func (w *wireTest) testCreateTopics(t *testing.T) {
 	w.create(t, "exists", 1)
 	w.create(t, "with.dot", 1)
 	for name, c := range createCases() {
@@ -285,7 +285,7 @@ func byName(_ *side, tree any) any {
 	return tree
 }
 
-func (w *world) testDescribeConfigs(t *testing.T) {
+func (w *wireTest) testDescribeConfigs(t *testing.T) {
 	w.create(t, "plain", 1)
 	w.create(t, "set", 1, "retention.ms", "12345", "cleanup.policy", "compact,delete", "segment.bytes", "2000000")
 	for v := int16(1); v <= 4; v++ {
@@ -312,7 +312,7 @@ func initProducerID(version int16, txn *string, id int64, epoch int16) request {
 	}
 }
 
-func (w *world) testInitProducerID(t *testing.T) {
+func (w *wireTest) testInitProducerID(t *testing.T) {
 	for _, s := range w.sides { // Kafka answers "loading" until it has fetched its first block of ids; id 0 is a default
 		s.waitFor(t, "a producer id above 0", func() bool {
 			answer, ok := s.ask(t, initProducerID(4, nil, -1, -1)(s)).(*kmsg.InitProducerIDResponse)

@@ -47,7 +47,7 @@ func asText(v any) string {
 	return string(b)
 }
 
-func (w *world) testACLs(t *testing.T) {
+func (w *wireTest) testACLs(t *testing.T) {
 	for v := int16(1); v <= 3; v++ {
 		w.same(t, "DescribeAcls", func(*side) kmsg.Request {
 			req := kmsg.NewPtrDescribeACLsRequest()
@@ -80,7 +80,7 @@ type topicPartitions struct {
 	partitions []int32
 }
 
-func (w *world) testElectLeaders(t *testing.T) {
+func (w *wireTest) testElectLeaders(t *testing.T) {
 	w.create(t, "elect", 2)
 	for name, topics := range map[string][]topicPartitions{
 		"all":        nil,
@@ -117,7 +117,7 @@ type reassignment struct {
 	replicas  []int32
 }
 
-func (w *world) testReassignments(t *testing.T) {
+func (w *wireTest) testReassignments(t *testing.T) {
 	w.create(t, "reassign", 2)
 	for name, moves := range map[string][]reassignment{
 		"nothing":           nil,
@@ -167,7 +167,7 @@ func (w *world) testReassignments(t *testing.T) {
 	}
 }
 
-func (w *world) testLogDirs(t *testing.T) {
+func (w *wireTest) testLogDirs(t *testing.T) {
 	w.create(t, "dirs", 2)
 	for i := range 3 {
 		w.same(t, "produce", produce(9, "dirs", int32(i%2), 1, batch{records: some(i + 1)}.encode()), hideTimes)
@@ -218,7 +218,7 @@ func only(topics any, name string) any {
 	return out
 }
 
-func (w *world) alterLogDirs(t *testing.T) {
+func (w *wireTest) alterLogDirs(t *testing.T) {
 	long := strings.Repeat("x", 240)
 	for name, dir := range map[string]func(*side) string{
 		"the same":  func(s *side) string { return s.Dir },
@@ -244,7 +244,7 @@ func (w *world) alterLogDirs(t *testing.T) {
 	}
 }
 
-func (w *world) testDescribeQuorum(t *testing.T) {
+func (w *wireTest) testDescribeQuorum(t *testing.T) {
 	// Offsets and epochs count what each has written.
 	own := hide("LogEndOffset", "HighWatermark", "LeaderEpoch", "LastFetchTimestamp", "LastCaughtUpTimestamp")
 	noListener := func(_ *side, tree any) any { // Tidemark opens none for controllers
@@ -279,7 +279,7 @@ func (w *world) testDescribeQuorum(t *testing.T) {
 	}
 }
 
-func (w *world) testListConfigResources(t *testing.T) {
+func (w *wireTest) testListConfigResources(t *testing.T) {
 	w.create(t, "listed", 1)
 	for _, c := range []alterCase{
 		{kind: 32, name: "listed-group", ops: []configOp{{key: "consumer.session.timeout.ms", value: "50000"}}},

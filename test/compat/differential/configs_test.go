@@ -164,7 +164,7 @@ func loggerCases() map[string]alterCase {
 	}
 }
 
-func (w *world) testIncrementalAlterConfigs(t *testing.T) {
+func (w *wireTest) testIncrementalAlterConfigs(t *testing.T) {
 	w.create(t, "alter", 1, "cleanup.policy", "compact,delete")
 	for name, c := range alterCases() {
 		for v := int16(0); v <= 1; v++ {
@@ -197,7 +197,7 @@ func (w *world) testIncrementalAlterConfigs(t *testing.T) {
 }
 
 // alterOthers changes what is not a topic's, looks at it and takes it back.
-func (w *world) alterOthers(t *testing.T) {
+func (w *wireTest) alterOthers(t *testing.T) {
 	w.create(t, "alter-default", 1)
 	for _, c := range []alterCase{
 		{kind: kmsg.ConfigResourceTypeBroker, ops: []configOp{{key: "log.retention.ms", value: "7777"}}},
@@ -225,7 +225,7 @@ func (w *world) alterOthers(t *testing.T) {
 
 // waitDynamic waits until the first config of a case is set, or is not: Kafka answers before its broker has taken on a
 // change of its own configs.
-func (w *world) waitDynamic(t *testing.T, c alterCase, set bool) {
+func (w *wireTest) waitDynamic(t *testing.T, c alterCase, set bool) {
 	t.Helper()
 	for _, s := range w.sides {
 		s.waitFor(t, c.ops[0].key+" taken on", func() bool {
@@ -242,7 +242,7 @@ func (w *world) waitDynamic(t *testing.T, c alterCase, set bool) {
 	}
 }
 
-func (w *world) testAlterConfigs(t *testing.T) {
+func (w *wireTest) testAlterConfigs(t *testing.T) {
 	w.create(t, "alter-whole", 1, "cleanup.policy", "compact", "retention.ms", "5000")
 	for name, c := range alterCases() {
 		if c.name == "alter" {

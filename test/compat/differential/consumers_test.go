@@ -13,7 +13,7 @@ import (
 // TestConsumerGroups compares groups of the consumer protocol (KIP-848), request by request. Members of the new
 // protocol name themselves, so that both sides have the same ids.
 func TestConsumerGroups(t *testing.T) {
-	w := newGroupWorld(t, "group.consumer.assignment.interval.ms", "0")
+	w := newGroupTest(t, "group.consumer.assignment.interval.ms", "0")
 	w.create(t, "t", 4)
 	w.create(t, "u", 3)
 	w.create(t, "logs-a", 1)
@@ -68,7 +68,7 @@ func (b beatSpec) has(owned string) beatSpec {
 	return b
 }
 
-func (w *groupWorld) beatRequest(b beatSpec) request {
+func (w *groupTest) beatRequest(b beatSpec) request {
 	filled := func(s string) *string {
 		if s == "" {
 			return nil
@@ -98,12 +98,12 @@ func (w *groupWorld) beatRequest(b beatSpec) request {
 	}
 }
 
-func (w *groupWorld) beat(t *testing.T, name string, b beatSpec) kmsg.Response {
+func (w *groupTest) beat(t *testing.T, name string, b beatSpec) kmsg.Response {
 	t.Helper()
 	return w.group(t, name, w.beatRequest(b))
 }
 
-func (w *groupWorld) describeConsumers(t *testing.T, name string, groups ...string) {
+func (w *groupTest) describeConsumers(t *testing.T, name string, groups ...string) {
 	t.Helper()
 	for v := int16(0); v <= 1; v++ {
 		w.same(t, name, func(*side) kmsg.Request {
@@ -142,7 +142,7 @@ func described(s *side, tree any) any {
 	return tree
 }
 
-func (w *groupWorld) testRefusedConsumers(t *testing.T) {
+func (w *groupTest) testRefusedConsumers(t *testing.T) {
 	for v := int16(0); v <= 1; v++ {
 		try := func(name string, f func(b *beatSpec)) {
 			w.beat(t, name, joins("refused", "m", "t").with(func(b *beatSpec) { b.version = v }).with(f))
@@ -171,7 +171,7 @@ func (w *groupWorld) testRefusedConsumers(t *testing.T) {
 	w.describeConsumers(t, "describe nothing")
 }
 
-func (w *groupWorld) testOneConsumer(t *testing.T) {
+func (w *groupTest) testOneConsumer(t *testing.T) {
 	w.beat(t, "joins", joins("one", "a", "t", "t", "nowhere"))
 	w.describeConsumers(t, "describe", "one", "none")
 	w.group(t, "describe as classic", describeGroups(6, "one"))
@@ -240,7 +240,7 @@ func (w *groupWorld) testOneConsumer(t *testing.T) {
 }
 
 // testTwoConsumers has a second member get its share from the first.
-func (w *groupWorld) testTwoConsumers(t *testing.T) {
+func (w *groupTest) testTwoConsumers(t *testing.T) {
 	w.beat(t, "first joins", joins("two", "a", "t"))
 	w.beat(t, "second joins", joins("two", "b", "t"))
 	w.describeConsumers(t, "describe", "two")
@@ -265,7 +265,7 @@ func (w *groupWorld) testTwoConsumers(t *testing.T) {
 	w.beat(t, "third leaves", beats("two", "c", -1))
 }
 
-func (w *groupWorld) testRangeConsumers(t *testing.T) {
+func (w *groupTest) testRangeConsumers(t *testing.T) {
 	by := func(member, instance string, topics ...string) beatSpec {
 		return joins("ranges", member, topics...).with(func(b *beatSpec) { b.assignor, b.instance = "range", instance })
 	}
@@ -281,14 +281,14 @@ func (w *groupWorld) testRangeConsumers(t *testing.T) {
 }
 
 // testDifferentConsumers has members with different topics share them.
-func (w *groupWorld) testDifferentConsumers(t *testing.T) {
+func (w *groupTest) testDifferentConsumers(t *testing.T) {
 	w.create(t, "v", 6)
 	w.beat(t, "first", joins("different", "a", "t", "u"))
 	w.beat(t, "second", joins("different", "b", "u", "v"))
 	w.describeConsumers(t, "describe", "different")
 }
 
-func (w *groupWorld) testStaticConsumers(t *testing.T) {
+func (w *groupTest) testStaticConsumers(t *testing.T) {
 	static := func(b beatSpec) beatSpec {
 		b.instance = "i"
 		return b
@@ -313,7 +313,7 @@ func (w *groupWorld) testStaticConsumers(t *testing.T) {
 	w.describeConsumers(t, "describe", "static")
 }
 
-func (w *groupWorld) testPatterns(t *testing.T) {
+func (w *groupTest) testPatterns(t *testing.T) {
 	w.beat(t, "joins", joins("patterns", "a").with(func(b *beatSpec) { b.topics, b.regex = nil, "logs-.*" }))
 	w.settle(t, "patterns", 2)
 	w.beat(t, "gets it", beats("patterns", "a", 1))
@@ -334,7 +334,7 @@ func (w *groupWorld) testPatterns(t *testing.T) {
 }
 
 // settle waits until a group has reached an epoch, on both sides.
-func (w *groupWorld) settle(t *testing.T, group string, epoch int32) {
+func (w *groupTest) settle(t *testing.T, group string, epoch int32) {
 	t.Helper()
 	for _, s := range w.sides {
 		s.waitFor(t, fmt.Sprintf("group %s at epoch %d", group, epoch), func() bool {
@@ -366,7 +366,7 @@ func owning(partitions ...byte) string {
 }
 
 // testUpgrade has a member of the consumer protocol join a classic group, and the last one leave again.
-func (w *groupWorld) testUpgrade(t *testing.T) {
+func (w *groupTest) testUpgrade(t *testing.T) {
 	w.join(t, newJoin(3, "up", ""), "p")
 	w.group(t, "sync", w.syncRequest(3, "up", "p", "", 1, "p", shares(0, 1, 2, 3)))
 	w.beat(t, "consumer joins", joins("up", "b", "t"))
@@ -398,7 +398,7 @@ func (w *groupWorld) testUpgrade(t *testing.T) {
 }
 
 // testDowngrade has a consumer group be left by all but a member of the classic protocol.
-func (w *groupWorld) testDowngrade(t *testing.T) {
+func (w *groupTest) testDowngrade(t *testing.T) {
 	w.beat(t, "consumer joins", joins("down", "a", "t"))
 	w.join(t, newJoin(9, "down", ""), "q")
 	w.describeConsumers(t, "describe", "down")
@@ -417,7 +417,7 @@ func (w *groupWorld) testDowngrade(t *testing.T) {
 }
 
 // testClassicRequests sends requests of the classic protocol to a group of the other.
-func (w *groupWorld) testClassicRequests(t *testing.T) {
+func (w *groupTest) testClassicRequests(t *testing.T) {
 	w.beat(t, "consumer joins", joins("mixed", "a", "t"))
 	for v := int16(0); v <= 4; v++ {
 		w.group(t, "heartbeat", w.heartbeatRequest(v, "mixed", "a", "", 2))
@@ -450,7 +450,7 @@ func (w *groupWorld) testClassicRequests(t *testing.T) {
 }
 
 // testMorePartitions gives a topic more partitions, and has one disappear.
-func (w *groupWorld) testMorePartitions(t *testing.T) {
+func (w *groupTest) testMorePartitions(t *testing.T) {
 	w.create(t, "w", 1)
 	w.beat(t, "joins", joins("more", "a", "w", "x"))
 	w.same(t, "more partitions", func(*side) kmsg.Request {
@@ -468,7 +468,7 @@ func (w *groupWorld) testMorePartitions(t *testing.T) {
 
 // beatUntil is beat, again and again until the answer has an epoch: the coordinators hear of a change of topics after
 // those who asked for it.
-func (w *groupWorld) beatUntil(t *testing.T, name string, b beatSpec, epoch int32) {
+func (w *groupTest) beatUntil(t *testing.T, name string, b beatSpec, epoch int32) {
 	t.Helper()
 	ask := w.beatRequest(b)
 	var trees [2]any

@@ -21,7 +21,7 @@ func hoursAgo(hours int64) int64 {
 	return time.Now().Add(-time.Duration(hours) * time.Hour).UnixMilli()
 }
 
-func (w *world) testShareSessions(t *testing.T) {
+func (w *wireTest) testShareSessions(t *testing.T) {
 	q := w.newQueue(t, "share-sessions", 2, fromEarliest)
 	q.initialize(0, 1, -1)
 	q.initialize(1, 1, -1)
@@ -97,7 +97,7 @@ func patiently(r *kmsg.ShareFetchRequest) { r.MinBytes, r.MaxWaitMillis = 1, lon
 
 func unknownQueue(r *kmsg.ShareFetchRequest) { r.Topics[0].TopicID = [16]byte{7} }
 
-func (w *world) testBadAcks(t *testing.T) {
+func (w *wireTest) testBadAcks(t *testing.T) {
 	q := w.newQueue(t, "share-acks", 2, append(fromEarliest, "share.renew.acknowledge.enable", "false"))
 	q.initialize(0, 1, -1)
 	q.fetch("open", "a")
@@ -130,7 +130,7 @@ func (w *world) testBadAcks(t *testing.T) {
 	q.sameOnDisk()
 }
 
-func (w *world) testFirstShareOffset(t *testing.T) {
+func (w *wireTest) testFirstShareOffset(t *testing.T) {
 	for i, c := range []struct{ reset, want string }{
 		{"latest", "[]"}, {"earliest", "[{1 5 1}]"}, {"by_duration:P30000D", "[{1 5 1}]"},
 		{"by_duration:PT10H30M", "[{4 5 1}]"}, {"by_duration:PT1.5S", ""},
@@ -166,7 +166,7 @@ func (q *queue) failsToLoad(partition int32) {
 	q.compare("no state", answers[0].text, answers[1].text)
 }
 
-func (w *world) testRecordLocks(t *testing.T) {
+func (w *wireTest) testRecordLocks(t *testing.T) {
 	q := w.newQueue(t, "share-locks", 1, append(fromEarliest, "share.record.lock.duration.ms", "1000",
 		"share.delivery.count.limit", "2"))
 	q.initialize(0, 1, -1)
@@ -180,7 +180,7 @@ func (w *world) testRecordLocks(t *testing.T) {
 	q.sameOnDisk()
 }
 
-func (w *world) testCompactedQueue(t *testing.T) {
+func (w *wireTest) testCompactedQueue(t *testing.T) {
 	q := w.newQueue(t, "share-compacted", 1, fromEarliest, "cleanup.policy", "compact", "segment.ms", "1",
 		"min.cleanable.dirty.ratio", "0")
 	q.initialize(0, 1, -1)
@@ -221,7 +221,7 @@ func (w *world) testCompactedQueue(t *testing.T) {
 	q.sameOnDisk()
 }
 
-func (w *world) testFencedQueue(t *testing.T) {
+func (w *wireTest) testFencedQueue(t *testing.T) {
 	q := w.newQueue(t, "share-fenced", 2, fromEarliest)
 	q.initialize(0, 1, -1)
 	q.append(0, batch{records: some(6)})

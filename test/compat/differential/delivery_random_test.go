@@ -29,7 +29,7 @@ type deliveryHistory struct {
 
 var queueMembers = []string{"a", "b", "c"}
 
-func runDeliveryHistory(t *testing.T, w *world, seed uint64) *deliveryHistory {
+func runDeliveryHistory(t *testing.T, w *wireTest, seed uint64) *deliveryHistory {
 	group := append(fromEarliest, "share.partition.max.record.locks", "100",
 		"share.delivery.count.limit", []string{"5", "2", "3", "8", "4"}[seed%5],
 		"share.isolation.level", []string{"read_uncommitted", "read_committed"}[seed%2])
@@ -119,7 +119,7 @@ func (h *deliveryHistory) write() {
 	i, n := h.rng.IntN(len(h.open)), 1+h.rng.IntN([]int{3, 12, 30}[h.rng.IntN(3)])
 	switch b, id := (batch{records: some(n)}), int64(1000+i); {
 	case h.open[i] && h.rng.IntN(3) > 0:
-		(&abortedLog{world: h.world, topic: h.name}).marker(h.t, id, h.rng.IntN(2) == 0)
+		(&abortedLog{wireTest: h.wireTest, topic: h.name}).marker(h.t, id, h.rng.IntN(2) == 0)
 		h.open[i], n = false, 1
 	case h.rng.IntN(4) == 0:
 		b.attributes, b.producerID, b.sequence = transactional, id+1, h.sequences[i]

@@ -22,7 +22,7 @@ import (
 // TestShareDelivery compares ShareFetch and ShareAcknowledge, and the records that they leave in __share_group_state.
 // Then it kills both servers, and the groups go on with each server in the other's directory.
 func TestShareDelivery(t *testing.T) {
-	w := newWorld(t, "transaction.partition.verification.enable", "false", "log.cleaner.backoff.ms", "100",
+	w := newWireTest(t, "transaction.partition.verification.enable", "false", "log.cleaner.backoff.ms", "100",
 		"group.share.min.record.lock.duration.ms", "1000", "group.share.record.lock.duration.ms", "3600000",
 		"group.share.max.record.lock.duration.ms", "3600000", "share.coordinator.state.topic.num.partitions", "2",
 		"share.coordinator.cold.partition.snapshot.interval.ms", "3600000")
@@ -48,7 +48,7 @@ func TestShareDelivery(t *testing.T) {
 
 // queue is a topic and a share group of the same name on both sides.
 type queue struct {
-	*world
+	*wireTest
 	t       *testing.T
 	name    string
 	epochs  map[string]int32 // of the next request of each member
@@ -58,9 +58,9 @@ type queue struct {
 
 // newQueue sets the group's configs, given as keys and values, and creates the topic. Kafka applies the metadata in
 // order, so it has the configs when it leads the topic.
-func (w *world) newQueue(t *testing.T, name string, partitions int32, group []string, topic ...string) *queue {
+func (w *wireTest) newQueue(t *testing.T, name string, partitions int32, group []string, topic ...string) *queue {
 	t.Helper()
-	q := &queue{world: w, t: t, name: name, epochs: map[string]int32{}}
+	q := &queue{wireTest: w, t: t, name: name, epochs: map[string]int32{}}
 	c := alterCase{kind: kmsg.ConfigResourceTypeGroupConfig, name: name}
 	for pair := range slices.Chunk(group, 2) {
 		c.ops = append(c.ops, configOp{key: pair[0], value: pair[1]})

@@ -9,7 +9,7 @@ import (
 )
 
 // testFeatures changes no level, because other tests share the brokers.
-func (w *world) testFeatures(t *testing.T) {
+func (w *wireTest) testFeatures(t *testing.T) {
 	type updates = []kmsg.UpdateFeaturesRequestFeatureUpdate
 	for name, list := range map[string]updates{
 		"none":      nil,

@@ -92,7 +92,7 @@ func fetchCases() map[string]fetchSpec {
 	return out
 }
 
-func (w *world) testFetch(t *testing.T) {
+func (w *wireTest) testFetch(t *testing.T) {
 	w.create(t, "filled", 3, "retention.ms", "-1")
 	w.fill(t, "filled")
 	for i := range 2 {
@@ -112,7 +112,7 @@ func (w *world) testFetch(t *testing.T) {
 }
 
 // testFetchSession opens a session on both sides and goes on in it.
-func (w *world) testFetchSession(t *testing.T) {
+func (w *wireTest) testFetchSession(t *testing.T) {
 	session := make(map[*side]int32)
 	step := func(name string, epoch int32, f fetchSpec) {
 		t.Helper()

@@ -34,7 +34,7 @@ func TestFlushSettings(t *testing.T) {
 			[3]string{"4 0 4 4 4", "7 7 7 7 7", "8 7 8 8 8"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := newWorld(t, append(c.settings, "log.initial.task.delay.ms", "100",
+			w := newWireTest(t, append(c.settings, "log.initial.task.delay.ms", "100",
 				"log.flush.offset.checkpoint.interval.ms", "100")...)
 			w.create(t, "witness", 1, "flush.messages", "1")
 			w.create(t, "probe", 1)
@@ -54,7 +54,7 @@ func TestFlushSettings(t *testing.T) {
 }
 
 // flushEach sets log.flush.interval.messages while both sides run, and waits until logs obey it: Kafka answers before.
-func (w *world) flushEach(t *testing.T, messages string) {
+func (w *wireTest) flushEach(t *testing.T, messages string) {
 	t.Helper()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.SetVersion(1)
@@ -70,7 +70,7 @@ func (w *world) flushEach(t *testing.T, messages string) {
 
 // fillAndCompare appends records and waits for the recovery points: those in want, and no others when a flush that
 // comes later has been written down.
-func (w *world) fillAndCompare(t *testing.T, topics map[string][]string, n int, want string) {
+func (w *wireTest) fillAndCompare(t *testing.T, topics map[string][]string, n int, want string) {
 	t.Helper()
 	for topic := range topics {
 		for range n {

@@ -16,7 +16,7 @@ import (
 
 // TestGroups compares classic groups and their offsets, request by request.
 func TestGroups(t *testing.T) {
-	w := newGroupWorld(t)
+	w := newGroupTest(t)
 	w.create(t, "t", 3)
 	w.create(t, "u", 1)
 	w.loaded(t)
@@ -31,16 +31,16 @@ func TestGroups(t *testing.T) {
 	w.stop(t)
 }
 
-// groupWorld adds what groups need: member ids differ between the sides, and each has a name.
-type groupWorld struct {
-	*world
+// groupTest adds what groups need: member ids differ between the sides, and each has a name.
+type groupTest struct {
+	*wireTest
 	ids map[*side]map[string]string // name → member id
 }
 
-// newGroupWorld starts both sides and waits until each has coordinators of groups.
-func newGroupWorld(t *testing.T, settings ...string) *groupWorld {
+// newGroupTest starts both sides and waits until each has coordinators of groups.
+func newGroupTest(t *testing.T, settings ...string) *groupTest {
 	t.Helper()
-	w := &groupWorld{world: newWorld(t, settings...), ids: map[*side]map[string]string{}}
+	w := &groupTest{wireTest: newWireTest(t, settings...), ids: map[*side]map[string]string{}}
 	for _, s := range w.sides {
 		w.ids[s] = map[string]string{}
 		s.waitFor(t, "coordinator found", func() bool {
@@ -52,7 +52,7 @@ func newGroupWorld(t *testing.T, settings ...string) *groupWorld {
 }
 
 // stop stops both sides; Tidemark must end in good order.
-func (w *groupWorld) stop(t *testing.T) {
+func (w *groupTest) stop(t *testing.T) {
 	t.Helper()
 	for _, s := range w.sides {
 		if exit := s.Process.Stop(t); exit != 0 && s.Name == "Tidemark" {
@@ -62,7 +62,7 @@ func (w *groupWorld) stop(t *testing.T) {
 }
 
 // loaded waits until every coordinator of the groups that are used has loaded its partition.
-func (w *groupWorld) loaded(t *testing.T) {
+func (w *groupTest) loaded(t *testing.T) {
 	t.Helper()
 	for _, s := range w.sides {
 		for _, group := range []string{"g", "none", "", "simple", "one", "two", "static", "j0", "other", "refused",
@@ -76,7 +76,7 @@ func (w *groupWorld) loaded(t *testing.T) {
 }
 
 // names replaces member ids by their names, and random parts of those without.
-func (w *groupWorld) names(s *side, tree any) any {
+func (w *groupTest) names(s *side, tree any) any {
 	switch v := tree.(type) {
 	case map[string]any:
 		for key, value := range v {
@@ -102,7 +102,7 @@ func (w *groupWorld) names(s *side, tree any) any {
 	return tree
 }
 
-func (w *groupWorld) group(t *testing.T, name string, ask request) kmsg.Response {
+func (w *groupTest) group(t *testing.T, name string, ask request) kmsg.Response {
 	t.Helper()
 	return w.same(t, name, ask, w.names, ordered)
 }
@@ -127,7 +127,7 @@ func ordered(s *side, tree any) any {
 }
 
 // member is the id of a member on a side; a name that stands for none is an id itself.
-func (w *groupWorld) member(s *side, name string) string {
+func (w *groupTest) member(s *side, name string) string {
 	if id, ok := w.ids[s][name]; ok {
 		return id
 	}
@@ -140,7 +140,7 @@ type pending struct {
 	answer chan kmsg.Response
 }
 
-func (w *groupWorld) begin(t *testing.T, ask request) [2]pending {
+func (w *groupTest) begin(t *testing.T, ask request) [2]pending {
 	t.Helper()
 	var both [2]pending
 	for i, s := range w.sides {
@@ -156,7 +156,7 @@ func (w *groupWorld) begin(t *testing.T, ask request) [2]pending {
 }
 
 // end waits for the answers to what was begun and compares them.
-func (w *groupWorld) end(t *testing.T, name string, ask request, both [2]pending) [2]kmsg.Response {
+func (w *groupTest) end(t *testing.T, name string, ask request, both [2]pending) [2]kmsg.Response {
 	t.Helper()
 	var answers [2]kmsg.Response
 	var trees [2]any
@@ -190,7 +190,7 @@ func newJoin(version int16, group, member string) joinSpec {
 		protocols: []string{"range"}, metadata: "\x00\x00\x00\x00\x00\x01\x00\x01t\xff\xff\xff\xff"}
 }
 
-func (w *groupWorld) joinRequest(j joinSpec) request {
+func (w *groupTest) joinRequest(j joinSpec) request {
 	return func(s *side) kmsg.Request {
 		req := kmsg.NewPtrJoinGroupRequest()
 		req.SetVersion(j.version)
@@ -207,7 +207,7 @@ func (w *groupWorld) joinRequest(j joinSpec) request {
 }
 
 // learn gives the member ids of a join's answers a name.
-func (w *groupWorld) learn(answers [2]kmsg.Response, name string) {
+func (w *groupTest) learn(answers [2]kmsg.Response, name string) {
 	for i, s := range w.sides {
 		if joined, ok := answers[i].(*kmsg.JoinGroupResponse); ok {
 			w.ids[s][name] = joined.MemberID
@@ -216,7 +216,7 @@ func (w *groupWorld) learn(answers [2]kmsg.Response, name string) {
 }
 
 // join joins, with the id that is given out when the version asks for it, and waits for the rebalance.
-func (w *groupWorld) join(t *testing.T, j joinSpec, name string) {
+func (w *groupTest) join(t *testing.T, j joinSpec, name string) {
 	t.Helper()
 	ask := w.joinRequest(j)
 	if j.version >= 4 && j.member == "" && j.instance == "" {
@@ -227,7 +227,7 @@ func (w *groupWorld) join(t *testing.T, j joinSpec, name string) {
 	w.learn(w.end(t, "join", ask, w.begin(t, ask)), name)
 }
 
-func (w *groupWorld) syncRequest(version int16, group, member, instance string, generation int32,
+func (w *groupTest) syncRequest(version int16, group, member, instance string, generation int32,
 	assign ...string) request {
 	return func(s *side) kmsg.Request {
 		req := kmsg.NewPtrSyncGroupRequest()
@@ -245,7 +245,7 @@ func (w *groupWorld) syncRequest(version int16, group, member, instance string, 
 	}
 }
 
-func (w *groupWorld) heartbeatRequest(version int16, group, member, instance string, generation int32) request {
+func (w *groupTest) heartbeatRequest(version int16, group, member, instance string, generation int32) request {
 	return func(s *side) kmsg.Request {
 		req := kmsg.NewPtrHeartbeatRequest()
 		req.SetVersion(version)
@@ -257,7 +257,7 @@ func (w *groupWorld) heartbeatRequest(version int16, group, member, instance str
 	}
 }
 
-func (w *groupWorld) leaveRequest(version int16, group string, members ...string) request {
+func (w *groupTest) leaveRequest(version int16, group string, members ...string) request {
 	return func(s *side) kmsg.Request {
 		req := kmsg.NewPtrLeaveGroupRequest()
 		req.SetVersion(version)
@@ -292,7 +292,7 @@ type commitSpec struct {
 	retention  int64
 }
 
-func (w *groupWorld) commitRequest(c commitSpec) request {
+func (w *groupTest) commitRequest(c commitSpec) request {
 	return func(s *side) kmsg.Request {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.SetVersion(c.version)
@@ -375,7 +375,7 @@ func deleteOffsets(group string, topics ...string) request {
 }
 
 // testNobody asks for a group that does not exist.
-func (w *groupWorld) testNobody(t *testing.T) {
+func (w *groupTest) testNobody(t *testing.T) {
 	for v := int16(0); v <= 4; v++ {
 		w.group(t, "heartbeat", w.heartbeatRequest(v, "none", "m", "", 1))
 		w.group(t, "heartbeat without group", w.heartbeatRequest(v, "", "m", "", 1))
@@ -418,7 +418,7 @@ func (w *groupWorld) testNobody(t *testing.T) {
 }
 
 // testSimpleOffsets commits without membership.
-func (w *groupWorld) testSimpleOffsets(t *testing.T) {
+func (w *groupTest) testSimpleOffsets(t *testing.T) {
 	note, long, longest := "note", strings.Repeat("x", 4097), strings.Repeat("é", 4096)
 	for v := int16(2); v <= 10; v++ {
 		commit := commitSpec{version: v, group: "simple", generation: -1, topic: "t", partitions: []int32{0, 1},
@@ -454,7 +454,7 @@ func (w *groupWorld) testSimpleOffsets(t *testing.T) {
 	w.group(t, "describe", describeGroups(6, "simple"))
 }
 
-func (w *groupWorld) testRefusedJoins(t *testing.T) {
+func (w *groupTest) testRefusedJoins(t *testing.T) {
 	for v := int16(0); v <= 9; v++ {
 		refused := newJoin(v, "j0", "")
 		change := func(f func(j *joinSpec)) request {
@@ -480,7 +480,7 @@ func (w *groupWorld) testRefusedJoins(t *testing.T) {
 }
 
 // testOneMember follows a member through its life, with every version.
-func (w *groupWorld) testOneMember(t *testing.T) {
+func (w *groupTest) testOneMember(t *testing.T) {
 	w.join(t, newJoin(9, "one", ""), "a")
 	for v := int16(0); v <= 5; v++ {
 		w.group(t, "sync of another generation", w.syncRequest(v, "one", "a", "", 2))
@@ -534,7 +534,7 @@ func (w *groupWorld) testOneMember(t *testing.T) {
 }
 
 // testTwoMembers has a second member come and go.
-func (w *groupWorld) testTwoMembers(t *testing.T) {
+func (w *groupTest) testTwoMembers(t *testing.T) {
 	w.join(t, newJoin(3, "two", ""), "c")
 	w.group(t, "sync", w.syncRequest(3, "two", "c", "", 1, "c", "C"))
 	second := w.joinRequest(newJoin(2, "two", ""))
@@ -568,7 +568,7 @@ func (w *groupWorld) testTwoMembers(t *testing.T) {
 }
 
 // testStaticMembers has static members come back.
-func (w *groupWorld) testStaticMembers(t *testing.T) {
+func (w *groupTest) testStaticMembers(t *testing.T) {
 	static := newJoin(9, "static", "")
 	static.instance = "i1"
 	w.join(t, static, "s1")
@@ -597,7 +597,7 @@ func (w *groupWorld) testStaticMembers(t *testing.T) {
 	w.group(t, "describe an empty group", describeGroups(6, "static"))
 }
 
-func (w *groupWorld) testDeletions(t *testing.T) {
+func (w *groupTest) testDeletions(t *testing.T) {
 	w.group(t, "offsets", deleteOffsets("simple", "t", "u", "nowhere"))
 	w.group(t, "offsets twice", deleteOffsets("simple", "t"))
 	w.group(t, "fetch all", fetchCommitted(8, "simple"))
@@ -608,7 +608,7 @@ func (w *groupWorld) testDeletions(t *testing.T) {
 	w.group(t, "describe", describeGroups(6, "simple"))
 }
 
-func (w *groupWorld) testLists(t *testing.T) {
+func (w *groupTest) testLists(t *testing.T) {
 	for v := int16(0); v <= 5; v++ {
 		for _, filter := range [][2][]string{{}, {{"Empty"}}, {{"empty", "x"}}, {{"Stable"}}, {nil, {"classic"}},
 			{nil, {"Consumer"}}, {nil, {"no such"}}} {

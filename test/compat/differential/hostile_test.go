@@ -100,7 +100,7 @@ func (s *side) hostileOutcome(t *testing.T, data []byte, wait time.Duration) str
 	return "answer " + hex.EncodeToString(got)
 }
 
-func (w *world) hostileOutcomes(t *testing.T, data []byte) (kafka, tidemark string) {
+func (w *wireTest) hostileOutcomes(t *testing.T, data []byte) (kafka, tidemark string) {
 	t.Helper()
 	for _, wait := range []time.Duration{hostileWait, longHostile} {
 		kafka, tidemark = w.sides[0].hostileOutcome(t, data, wait), w.sides[1].hostileOutcome(t, data, wait)
@@ -111,7 +111,7 @@ func (w *world) hostileOutcomes(t *testing.T, data []byte) (kafka, tidemark stri
 	return kafka, tidemark
 }
 
-func (w *world) testHostileBytes(t *testing.T) {
+func (w *wireTest) testHostileBytes(t *testing.T) {
 	for name, data := range hostile() {
 		if kafka, tidemark := w.hostileOutcomes(t, data); kafka != tidemark {
 			t.Errorf("%s: Kafka %s; Tidemark %s", name, kafka, tidemark)

@@ -20,7 +20,7 @@ func inTransaction(topic string, partition int32, id string, p producer, sequenc
 }
 
 // testIsolation compares what readers see of transactions that are open, aborted and committed.
-func (w *txnWorld) testIsolation(t *testing.T) {
+func (w *txnTest) testIsolation(t *testing.T) {
 	w.create(t, "isolated", 2, "retention.ms", "-1")
 	p := w.init(t, "isolation")
 	w.append(t, "begin", addPartitions(3, "isolation", p, "isolated", 0))
@@ -53,7 +53,7 @@ func (w *txnWorld) testIsolation(t *testing.T) {
 }
 
 // look asks for offsets and records with each isolation.
-func (w *txnWorld) look(t *testing.T, when string) {
+func (w *txnTest) look(t *testing.T, when string) {
 	t.Helper()
 	for isolation := range int8(3) {
 		for partition := range int32(2) {
@@ -74,7 +74,7 @@ func (w *txnWorld) look(t *testing.T, when string) {
 }
 
 // hideMarkerTime hides the time of a marker, which is the broker's.
-func (w *txnWorld) hideMarkerTime(_ *side, tree any) any {
+func (w *txnTest) hideMarkerTime(_ *side, tree any) any {
 	m, _ := tree.(map[string]any)
 	topics, _ := m["Topics"].([]any)
 	for _, topic := range topics {

@@ -22,7 +22,7 @@ type live struct {
 }
 
 // testLiveConfigs sets configs of the cluster and of the broker, sees that they work at once, and takes them back.
-func (w *world) testLiveConfigs(t *testing.T) {
+func (w *wireTest) testLiveConfigs(t *testing.T) {
 	for _, l := range []live{
 		{key: "message.max.bytes", value: "500", try: w.tryLarge},
 		{key: "message.max.bytes", value: "500", topic: []string{"max.message.bytes", "5000"}, try: w.tryLarge},
@@ -38,7 +38,7 @@ func (w *world) testLiveConfigs(t *testing.T) {
 	}
 }
 
-func (w *world) tryLive(t *testing.T, l live) {
+func (w *wireTest) tryLive(t *testing.T, l live) {
 	defer w.report.flush(t)
 	topic := "live-" + l.key
 	if l.topic != nil {
@@ -64,7 +64,7 @@ func (w *world) tryLive(t *testing.T, l live) {
 
 // eventually compares when both answer as is expected of Kafka: it takes on changes of its configs a while after the
 // answer.
-func (w *world) eventually(t *testing.T, what string, ask request, expected func(kmsg.Response) bool,
+func (w *wireTest) eventually(t *testing.T, what string, ask request, expected func(kmsg.Response) bool,
 	changes ...change,
 ) {
 	t.Helper()
@@ -82,7 +82,7 @@ func produceCode(r kmsg.Response) int16 {
 }
 
 // tryProduce appends a batch until it is answered with a code, and compares.
-func (w *world) tryProduce(t *testing.T, topic string, acks int16, code int16, b batch) {
+func (w *wireTest) tryProduce(t *testing.T, topic string, acks int16, code int16, b batch) {
 	t.Helper()
 	w.eventually(t, topic, produce(9, topic, 0, acks, b.encode()),
 		func(r kmsg.Response) bool { return produceCode(r) == code }, hideTimes, hide("BaseOffset", "LogAppendTime"))
@@ -95,31 +95,31 @@ func codeIf(set bool, code int16) int16 {
 	return 0
 }
 
-func (w *world) tryLarge(t *testing.T, topic string, set bool) {
+func (w *wireTest) tryLarge(t *testing.T, topic string, set bool) {
 	own := topic == "live-message.max.bytes-own"
 	w.tryProduce(t, topic, 1, codeIf(set && !own, 10), batch{records: []rec{{ts: base, value: make([]byte, 1000)}}})
 }
 
-func (w *world) tryAppendTime(t *testing.T, topic string, set bool) {
+func (w *wireTest) tryAppendTime(t *testing.T, topic string, set bool) {
 	ask := produce(9, topic, 0, 1, batch{records: some(1)}.encode())
 	w.eventually(t, topic, ask, func(r kmsg.Response) bool {
 		return r.(*kmsg.ProduceResponse).Topics[0].Partitions[0].LogAppendTime >= 0 == set
 	}, hide("LogAppendTime", "BaseOffset"))
 }
 
-func (w *world) tryOld(t *testing.T, topic string, set bool) {
+func (w *wireTest) tryOld(t *testing.T, topic string, set bool) {
 	w.tryProduce(t, topic, 1, codeIf(set, 32), batch{records: some(1)})
 }
 
-func (w *world) tryNoKey(t *testing.T, topic string, set bool) {
+func (w *wireTest) tryNoKey(t *testing.T, topic string, set bool) {
 	w.tryProduce(t, topic, 1, codeIf(set, 87), batch{records: nullKeys(1)})
 }
 
-func (w *world) tryAcksAll(t *testing.T, topic string, _ bool) {
+func (w *wireTest) tryAcksAll(t *testing.T, topic string, _ bool) {
 	w.tryProduce(t, topic, -1, 0, batch{records: some(1)}) // at most as many as there are replicas must be in sync
 }
 
-func (w *world) tryCordoned(t *testing.T, topic string, set bool) {
+func (w *wireTest) tryCordoned(t *testing.T, topic string, set bool) {
 	dirs := func(*side) kmsg.Request {
 		req := kmsg.NewPtrDescribeLogDirsRequest()
 		req.SetVersion(5)
@@ -143,19 +143,19 @@ func (w *world) tryCordoned(t *testing.T, topic string, set bool) {
 }
 
 // tryConnections opens more connections than may be: one more than three is closed at once.
-func (w *world) tryConnections(t *testing.T, _ string, set bool) {
+func (w *wireTest) tryConnections(t *testing.T, _ string, set bool) {
 	w.openMany(t, 6, set, func(answered bool, _ time.Duration) bool { return !answered })
 }
 
 // tryCreationRate opens more connections at once than may be: those above ten are answered one a second.
-func (w *world) tryCreationRate(t *testing.T, _ string, set bool) {
+func (w *wireTest) tryCreationRate(t *testing.T, _ string, set bool) {
 	w.openMany(t, 12, set, func(answered bool, took time.Duration) bool {
 		return answered && took > 400*time.Millisecond
 	})
 }
 
 // openMany opens connections, one after the other, until one of them is limited, or none is.
-func (w *world) openMany(t *testing.T, n int, want bool, limited func(answered bool, took time.Duration) bool) {
+func (w *wireTest) openMany(t *testing.T, n int, want bool, limited func(answered bool, took time.Duration) bool) {
 	for _, s := range w.sides {
 		s.waitFor(t, "connections limited or not", func() bool {
 			got := false

@@ -9,7 +9,7 @@ import (
 )
 
 // testLoggers changes the level of the one logger that both have. It ends with Kafka's level of before.
-func (w *world) testLoggers(t *testing.T) {
+func (w *wireTest) testLoggers(t *testing.T) {
 	root := func(version int16, broker string, names ...string) request {
 		return func(*side) kmsg.Request {
 			req := kmsg.NewPtrDescribeConfigsRequest()

@@ -14,7 +14,7 @@ import (
 )
 
 // testLogins logs in where no listener wants it, request by request and with Kafka's own client.
-func (w *world) testLogins(t *testing.T) {
+func (w *wireTest) testLogins(t *testing.T) {
 	for v := int16(0); v <= 1; v++ {
 		w.same(t, "SaslHandshake", func(*side) kmsg.Request {
 			req := kmsg.NewPtrSASLHandshakeRequest()

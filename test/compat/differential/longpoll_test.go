@@ -75,7 +75,7 @@ const (
 	longWait  = 20_000 // ms; nothing here waits that long
 )
 
-func (w *world) testLongPoll(t *testing.T) {
+func (w *wireTest) testLongPoll(t *testing.T) {
 	w.create(t, "poll", 3, "retention.ms", "-1")
 	w.create(t, "poll-deleted", 1)
 	for p := range int32(2) {
@@ -129,7 +129,7 @@ func (w *world) testLongPoll(t *testing.T) {
 
 // longPoll runs a case on both sides and compares the answers, and whether they waited for all of maxWait. On a busy
 // machine an answer without a wait may take as long: where nothing happens meanwhile, a difference must show each time.
-func (w *world) longPoll(t *testing.T, c longPoll) {
+func (w *wireTest) longPoll(t *testing.T, c longPoll) {
 	t.Helper()
 	d := w.longPollOnce(t, c)
 	for tries := 1; d != "" && len(c.meanwhile) == 0 && tries < 10; tries++ {
@@ -141,7 +141,7 @@ func (w *world) longPoll(t *testing.T, c longPoll) {
 }
 
 // longPollOnce runs a case on both sides at once and returns the difference.
-func (w *world) longPollOnce(t *testing.T, c longPoll) string {
+func (w *wireTest) longPollOnce(t *testing.T, c longPoll) string {
 	t.Helper()
 	var trees [2]any
 	var all sync.WaitGroup
@@ -183,7 +183,7 @@ func (s *side) askOn(t *testing.T, c *conn, req kmsg.Request) kmsg.Response {
 }
 
 // testSessions opens sessions on both sides and goes on in them.
-func (w *world) testSessions(t *testing.T) {
+func (w *wireTest) testSessions(t *testing.T) {
 	w.create(t, "session-a", 3, "retention.ms", "-1")
 	w.create(t, "session-b", 1, "retention.ms", "-1")
 	for p := range int32(3) {
@@ -196,7 +196,7 @@ func (w *world) testSessions(t *testing.T) {
 	t.Run("pipelined", w.pipelinedSession)
 }
 
-func (w *world) sessions(t *testing.T, version int16) {
+func (w *wireTest) sessions(t *testing.T, version int16) {
 	a := func(partition int32, offset int64) part {
 		return part{topic: "session-a", partition: partition, offset: offset}
 	}
@@ -266,7 +266,7 @@ func (w *world) sessions(t *testing.T, version int16) {
 }
 
 // sessionTopics deletes and makes again a topic that a session reads.
-func (w *world) sessionTopics(t *testing.T) {
+func (w *wireTest) sessionTopics(t *testing.T) {
 	for _, version := range []int16{12, 13} {
 		name := fmt.Sprintf("coming%d", version)
 		w.create(t, name, 1)
@@ -320,7 +320,7 @@ func (s *side) fetchCode(t *testing.T, topic string) int16 {
 const invalidFetchSessionEpoch = 71
 
 // pipelinedSession sends the fetches of a session without waiting for the answers, and from two connections.
-func (w *world) pipelinedSession(t *testing.T) {
+func (w *wireTest) pipelinedSession(t *testing.T) {
 	w.create(t, "pipe", 1, "retention.ms", "-1")
 	var outcomes [2][]string
 	for i, s := range w.sides {

@@ -107,7 +107,7 @@ func lookups() []lookup {
 }
 
 // testLookups are time look-ups that other brokers got wrong.
-func (w *world) testLookups(t *testing.T) {
+func (w *wireTest) testLookups(t *testing.T) {
 	for i, l := range lookups() {
 		topic := fmt.Sprintf("lookup-%d", i)
 		w.create(t, topic, 1, append([]string{"retention.ms", "-1"}, l.configs...)...)
@@ -130,7 +130,7 @@ func (w *world) testLookups(t *testing.T) {
 }
 
 // lookUp asks both sides for a time, relative to t0.
-func (w *world) lookUp(t *testing.T, l lookup, topic string, d, want int64) {
+func (w *wireTest) lookUp(t *testing.T, l lookup, topic string, d, want int64) {
 	t.Helper()
 	ts := t0 + d
 	if d == maxTime {
@@ -186,7 +186,7 @@ func cutBatches(_ *side, tree any) any {
 	return tree
 }
 
-func (w *world) testDeleteRecords(t *testing.T) {
+func (w *wireTest) testDeleteRecords(t *testing.T) {
 	w.create(t, "trimmed", 2, "retention.ms", "-1")
 	w.create(t, "trimmed-compacted", 1, "cleanup.policy", "compact")
 	w.create(t, "trimmed-both", 1, "cleanup.policy", "compact,delete", "retention.ms", "-1")
@@ -218,7 +218,7 @@ func (w *world) testDeleteRecords(t *testing.T) {
 }
 
 // testReports tries fields of a client's batch that a broker must check, and frames that clients send.
-func (w *world) testReports(t *testing.T) {
+func (w *wireTest) testReports(t *testing.T) {
 	w.create(t, "reports", 1, "retention.ms", "-1")
 	w.create(t, "reports-large", 1, "retention.ms", "-1")
 	w.same(t, "append time set by the client",

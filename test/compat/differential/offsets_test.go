@@ -10,7 +10,7 @@ import (
 )
 
 // fill produces to both sides: three batches of three records, disordered, then one of a compressed body.
-func (w *world) fill(t *testing.T, topic string) {
+func (w *wireTest) fill(t *testing.T, topic string) {
 	t.Helper()
 	for i := range 4 {
 		b := batch{gzip: i == 3}
@@ -47,7 +47,7 @@ func listOffsets(version int16, replica int32, isolation int8, topic string, que
 	}
 }
 
-func (w *world) testListOffsets(t *testing.T) {
+func (w *wireTest) testListOffsets(t *testing.T) {
 	w.create(t, "offsets", 2, "retention.ms", "-1")
 	w.fill(t, "offsets")
 	times := []int64{-1, -2, -3, -4, -5, -6, -7, -8, -1 << 63, 0, base - 1, base, base + 1, base + 1000, base + 3500,
@@ -76,7 +76,7 @@ func (w *world) testListOffsets(t *testing.T) {
 	}
 }
 
-func (w *world) testOffsetForLeaderEpoch(t *testing.T) {
+func (w *wireTest) testOffsetForLeaderEpoch(t *testing.T) {
 	w.create(t, "epochs", 2, "retention.ms", "-1")
 	w.fill(t, "epochs")
 	for v := int16(2); v <= 4; v++ {

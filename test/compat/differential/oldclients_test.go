@@ -27,7 +27,7 @@ const oldKafka = "3.9.2"
 // TestOldClients compares the versions that Kafka 4 does not serve any more with a Kafka that did.
 func TestOldClients(t *testing.T) {
 	kafka, tidemark := pair.StartVersion(t, oldKafka, quiet())
-	w := worldOf(t, kafka, tidemark)
+	w := wireTestOf(t, kafka, tidemark)
 	w.run(t, "ApiVersions", w.oldVersions)
 	w.run(t, "topics", w.oldTopics)
 	w.run(t, "Produce", w.oldProduce)
@@ -37,7 +37,7 @@ func TestOldClients(t *testing.T) {
 }
 
 // oldVersions compares the first version of every key that both list.
-func (w *world) oldVersions(t *testing.T) {
+func (w *wireTest) oldVersions(t *testing.T) {
 	var first [2]map[int16]int16
 	for i, s := range w.sides {
 		req := kmsg.NewPtrApiVersionsRequest()
@@ -58,7 +58,7 @@ func (w *world) oldVersions(t *testing.T) {
 	}
 }
 
-func (w *world) oldTopics(t *testing.T) {
+func (w *wireTest) oldTopics(t *testing.T) {
 	for v := int16(0); v <= 1; v++ {
 		name := fmt.Sprintf("old%d", v)
 		w.same(t, "create", createCase{topic: name, partitions: 2, replication: 1}.request(v))
@@ -185,7 +185,7 @@ func oldSets() map[string][]byte {
 	return out
 }
 
-func (w *world) oldProduce(t *testing.T) {
+func (w *wireTest) oldProduce(t *testing.T) {
 	const after, hour = "message.timestamp.after.max.ms", "3600000" // the default since 4.0
 	w.create(t, "old-sets", 1, "max.message.bytes", "1000", "retention.ms", "-1", after, hour)
 	w.create(t, "old-compacted", 1, "cleanup.policy", "compact")
@@ -217,7 +217,7 @@ func (w *world) oldProduce(t *testing.T) {
 //
 // A Kafka that converts cuts the last message where Tidemark sends it whole: what Kafka lacks at the end is not
 // compared.
-func (w *world) sameRecords(t *testing.T, name string, f fetchSpec, version int16, changes ...change) {
+func (w *wireTest) sameRecords(t *testing.T, name string, f fetchSpec, version int16, changes ...change) {
 	t.Helper()
 	var lengths []int // of Kafka's sets
 	decode := func(s *side, tree any) any {
@@ -298,7 +298,7 @@ func describeSet(set []byte) []any {
 	return out
 }
 
-func (w *world) oldFetch(t *testing.T) {
+func (w *wireTest) oldFetch(t *testing.T) {
 	w.create(t, "old-fetch", 2, "retention.ms", "-1")
 	w.fill(t, "old-fetch")
 	mixed := batch{records: []rec{{ts: base, key: []byte("k"), tail: []byte{2, 2, 'h', 2, 'v'}}, {ts: -1},
@@ -328,7 +328,7 @@ func (w *world) oldFetch(t *testing.T) {
 	}
 }
 
-func (w *world) oldListOffsets(t *testing.T) {
+func (w *wireTest) oldListOffsets(t *testing.T) {
 	w.create(t, "old-offsets", 2, "retention.ms", "-1", "segment.ms", "100")
 	for i := range 5 { // a segment each
 		b := batch{records: some(3)}
@@ -355,7 +355,7 @@ func (w *world) oldListOffsets(t *testing.T) {
 	w.same(t, "unknown topic", listOffsets(0, -1, 0, "nope", offsetQuery{0, -1, -1}))
 }
 
-func (w *world) oldEpochs(t *testing.T) {
+func (w *wireTest) oldEpochs(t *testing.T) {
 	w.create(t, "old-epochs", 1, "retention.ms", "-1")
 	w.fill(t, "old-epochs")
 	for v := int16(0); v <= 1; v++ {

@@ -58,7 +58,7 @@ func byPartition(_ *side, tree any) any {
 	return tree
 }
 
-func (w *world) testProduceMany(t *testing.T) {
+func (w *wireTest) testProduceMany(t *testing.T) {
 	w.create(t, "many-a", 3, "retention.ms", "-1")
 	w.create(t, "many-b", 2, "retention.ms", "-1", "max.message.bytes", "200")
 	one := batch{records: some(1)}.encode()
@@ -106,7 +106,7 @@ func (w *world) testProduceMany(t *testing.T) {
 }
 
 // unanswered sends a request that gets no answer, and then another one: is it answered, or is the connection closed?
-func (w *world) unanswered(t *testing.T, name string, ask request) {
+func (w *wireTest) unanswered(t *testing.T, name string, ask request) {
 	t.Helper()
 	var outcomes [2]string
 	for i, s := range w.sides {
@@ -124,7 +124,7 @@ func (w *world) unanswered(t *testing.T, name string, ask request) {
 }
 
 // testAppendLimits is the rest of the rules of appends: those that hang on the topic.
-func (w *world) testAppendLimits(t *testing.T) {
+func (w *wireTest) testAppendLimits(t *testing.T) {
 	w.create(t, "limit-unpacked", 1, "compression.type", "uncompressed", "max.message.bytes", "200", "retention.ms", "-1")
 	w.create(t, "limit-segment", 1, "segment.bytes", "1048576", "max.message.bytes", "3000000", "retention.ms", "-1")
 	w.create(t, "limit-insync", 1, "min.insync.replicas", "2", "retention.ms", "-1")

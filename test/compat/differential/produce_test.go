@@ -97,7 +97,7 @@ func produceCases() []produceCase {
 
 // sameAppend compares the answers to a Produce for partition 0. The base offset counts from the end before it, so that
 // one append that only one side took does not make all later answers differ.
-func (w *world) sameAppend(t *testing.T, name, topic string, ask request) {
+func (w *wireTest) sameAppend(t *testing.T, name, topic string, ask request) {
 	t.Helper()
 	ends := make(map[*side]int64)
 	for _, s := range w.sides {
@@ -162,7 +162,7 @@ func hideTimes(_ *side, tree any) any {
 	return tree
 }
 
-func (w *world) testProduce(t *testing.T) {
+func (w *wireTest) testProduce(t *testing.T) {
 	w.create(t, "produce", 1, "max.message.bytes", "2000", "retention.ms", "-1")
 	w.create(t, "compacted", 1, "cleanup.policy", "compact")
 	w.create(t, "append-time", 1, "message.timestamp.type", "LogAppendTime", "retention.ms", "-1")
@@ -194,7 +194,7 @@ func (w *world) testProduce(t *testing.T) {
 }
 
 // testIdempotence is the sequence rules: each step is one batch of an own producer id and sequence.
-func (w *world) testIdempotence(t *testing.T) {
+func (w *wireTest) testIdempotence(t *testing.T) {
 	w.create(t, "sequences", 1, "retention.ms", "-1")
 	steps := []struct {
 		name          string

@@ -131,7 +131,7 @@ func entityText(_ *side, tree any) any {
 	return tree
 }
 
-func (w *world) testClientQuotas(t *testing.T) {
+func (w *wireTest) testClientQuotas(t *testing.T) {
 	for i, changes := range quotaSteps() {
 		name := fmt.Sprintf("change %d", i)
 		order := append([]change{entityText}, quotaOrder...)
@@ -164,7 +164,7 @@ func (w *world) testClientQuotas(t *testing.T) {
 
 // testAddressRate makes more connections than the quota of their address lets in, ten at once and then one a second;
 // others are closed.
-func (w *world) testAddressRate(t *testing.T) {
+func (w *wireTest) testAddressRate(t *testing.T) {
 	closed := func(answered bool, _ time.Duration) bool { return !answered }
 	for _, name := range []string{"<default>", "127.0.0.1"} {
 		const creation = "connection_creation_rate"

@@ -13,7 +13,7 @@ import (
 
 // TestRepeats compares the answers to requests that name something twice, or that leave no time.
 func TestRepeats(t *testing.T) {
-	w := &txnWorld{world: newWorld(t, "offsets.topic.num.partitions", "7", "transaction.state.log.num.partitions", "7")}
+	w := &txnTest{wireTest: newWireTest(t, "offsets.topic.num.partitions", "7", "transaction.state.log.num.partitions", "7")}
 	w.run(t, "FindCoordinator", w.testFindCoordinator)
 	w.create(t, "data", 2)
 	w.create(t, "more", 2)
@@ -45,7 +45,7 @@ var inOrder = sorted("Topics", "Partitions", "Groups", "UnknownStateFilters", "T
 // aboutPartitions makes a request of a version that names partitions.
 type aboutPartitions func(s *side, version int16, topics []topicPartitions) kmsg.Request
 
-func (w *txnWorld) testRepeats(t *testing.T) {
+func (w *txnTest) testRepeats(t *testing.T) {
 	p := w.init(t, "repeats")
 	w.same(t, "a group", func(s *side) kmsg.Request { return commitOf(s, 8, repeats["partition twice"]) }, inOrder)
 	for name, r := range map[string]struct {
@@ -209,7 +209,7 @@ func txnCommitOf(id string, producer producer) aboutPartitions {
 	}
 }
 
-func (w *txnWorld) testRepeatedNames(t *testing.T) {
+func (w *txnTest) testRepeatedNames(t *testing.T) {
 	w.txn(t, "states twice", listTxns(2, func(r *kmsg.ListTransactionsRequest) {
 		r.StateFilters = []string{"Nope", "Ongoing", "Nope", "Ongoing", "Other"}
 	}), inOrder)
@@ -246,7 +246,7 @@ func (w *txnWorld) testRepeatedNames(t *testing.T) {
 }
 
 // testTwoProducers has requests with batches of several producers, and with wrong acks.
-func (w *txnWorld) testTwoProducers(t *testing.T) {
+func (w *txnTest) testTwoProducers(t *testing.T) {
 	one, two := w.init(t, "one"), w.init(t, "two")
 	id := "one"
 	for _, v := range []int16{8, 11, 12} {
@@ -272,7 +272,7 @@ func (w *txnWorld) testTwoProducers(t *testing.T) {
 }
 
 // testNoTime has changes whose time is over before they begin: nothing is done.
-func (w *txnWorld) testNoTime(t *testing.T) {
+func (w *txnTest) testNoTime(t *testing.T) {
 	for _, ms := range []int32{0, -1} {
 		for v := int16(2); v <= 7; v++ {
 			w.same(t, fmt.Sprintf("time-out %d", ms), func(s *side) kmsg.Request {
@@ -325,7 +325,7 @@ func (w *txnWorld) testNoTime(t *testing.T) {
 	w.same(t, "nothing was done", metadata(12, []string{"late", "more"}, false), hide("ClusterID"), byTopic)
 }
 
-func (w *txnWorld) testEmptyNames(t *testing.T) {
+func (w *txnTest) testEmptyNames(t *testing.T) {
 	for v := int16(1); v <= 4; v++ {
 		w.same(t, "group without a name", describeConfigs(v, 32, ""), byName)
 		w.same(t, "metrics without a name", describeConfigs(v, 16, ""), byName)
@@ -339,7 +339,7 @@ func (w *txnWorld) testEmptyNames(t *testing.T) {
 
 // TestFewSessionsAndNoDeletion compares what two settings change.
 func TestFewSessionsAndNoDeletion(t *testing.T) {
-	w := newWorld(t, "delete.topic.enable", "false", "max.incremental.fetch.session.cache.slots", "2")
+	w := newWireTest(t, "delete.topic.enable", "false", "max.incremental.fetch.session.cache.slots", "2")
 	w.create(t, "kept", 1)
 	w.run(t, "DeleteTopics", func(t *testing.T) {
 		for v := int16(1); v <= 6; v++ {
@@ -367,7 +367,7 @@ func TestFewSessionsAndNoDeletion(t *testing.T) {
 
 // TestNoCoordinator compares what is answered before there is __consumer_offsets.
 func TestNoCoordinator(t *testing.T) {
-	w := &groupWorld{world: newWorld(t, "group.initial.rebalance.delay.ms", "30000"), ids: map[*side]map[string]string{}}
+	w := &groupTest{wireTest: newWireTest(t, "group.initial.rebalance.delay.ms", "30000"), ids: map[*side]map[string]string{}}
 	for _, s := range w.sides {
 		w.ids[s] = map[string]string{}
 	}

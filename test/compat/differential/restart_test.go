@@ -10,7 +10,7 @@ import (
 )
 
 // restart stops both sides cleanly and starts them again over their directories, until the end of t.
-func (w *world) restart(t *testing.T) {
+func (w *wireTest) restart(t *testing.T) {
 	t.Helper()
 	for _, s := range w.sides {
 		s.Process.Stop(t)
@@ -20,13 +20,13 @@ func (w *world) restart(t *testing.T) {
 	}
 }
 
-func (w *world) testBeforeRestart(t *testing.T) {
+func (w *wireTest) testBeforeRestart(t *testing.T) {
 	w.create(t, "again", 2, "retention.ms", "-1", "flush.messages", "5")
 	w.fill(t, "again")
 }
 
 // testAfterRestart compares the leader epochs, which a restart raises, and checks that all else is as before.
-func (w *world) testAfterRestart(t *testing.T) {
+func (w *wireTest) testAfterRestart(t *testing.T) {
 	for _, s := range w.sides {
 		s.waitLed(t, "again", 2)
 	}

@@ -67,7 +67,7 @@ func retentionCases() []retentionCase {
 
 // TestRetention has both look for old segments often, and compares what is left in the folders.
 func TestRetention(t *testing.T) {
-	w := newWorld(t, "log.retention.check.interval.ms", "300", "log.initial.task.delay.ms", "300",
+	w := newWireTest(t, "log.retention.check.interval.ms", "300", "log.initial.task.delay.ms", "300",
 		"log.segment.delete.delay.ms", "500", "log.cleaner.enable", "true")
 	cases := retentionCases()
 	now := time.Now().UnixMilli()
@@ -106,7 +106,7 @@ func TestRetention(t *testing.T) {
 
 // checkStopped stops both and compares all files of the partitions with their sizes; then each starts on the other's
 // directory, and has nothing to complain of.
-func (w *world) checkStopped(t *testing.T, cases []retentionCase) {
+func (w *wireTest) checkStopped(t *testing.T, cases []retentionCase) {
 	for round := range 2 {
 		for _, s := range w.sides {
 			s.Process.Stop(t)
@@ -158,7 +158,7 @@ func (s *side) sizes(t *testing.T, folder string) map[string]int64 {
 }
 
 // checkRetention waits until both have what the case says and the files of what went are gone, and compares the rest.
-func (w *world) checkRetention(t *testing.T, c retentionCase) {
+func (w *wireTest) checkRetention(t *testing.T, c retentionCase) {
 	for _, s := range w.sides {
 		s.waitFor(t, fmt.Sprintf("%s from %d to %d, alone in its folder", c.name, c.start, c.end), func() bool {
 			files := s.listing(t, c.name+"-0")
@@ -247,7 +247,7 @@ func (s *side) offset(t *testing.T, topic string, ts int64) int64 {
 }
 
 // testTopicDeletion deletes a topic: its folder is renamed and goes after the delay.
-func (w *world) testTopicDeletion(t *testing.T) {
+func (w *wireTest) testTopicDeletion(t *testing.T) {
 	w.create(t, "dropped", 2)
 	w.same(t, "produce", produce(9, "dropped", 1, 1, batch{records: some(3)}.encode()), hideTimes)
 	w.same(t, "delete", deleteTopics(5, deletion{name: "dropped"}))
@@ -271,7 +271,7 @@ func (w *world) testTopicDeletion(t *testing.T) {
 }
 
 // checkExplained looks for Tidemark's warnings of what blocks or hastens deletion.
-func (w *world) checkExplained(t *testing.T) {
+func (w *wireTest) checkExplained(t *testing.T) {
 	for _, want := range []string{
 		"future holds back deletion\" topic=future-first partition=0 segment=00000000000000000000.log offset=0",
 		"future holds back deletion\" topic=microseconds partition=0 segment=00000000000000000001.log offset=1",

@@ -89,7 +89,7 @@ func scramSteps() (steps []request) {
 // scramOrder sorts what Kafka keeps in hash tables.
 var scramOrder = sorted("CredentialInfos", "Results")
 
-func (w *world) testScramCredentials(t *testing.T) {
+func (w *wireTest) testScramCredentials(t *testing.T) {
 	order := scramOrder
 	w.same(t, "none", describeScram(), order)
 	for i, step := range scramSteps() {
@@ -107,7 +107,7 @@ func (w *world) testScramCredentials(t *testing.T) {
 // scramAfterRestart compares what is there after a restart. Kafka has lost a credential, whatever its user is called:
 // its ScramDelta, which has read the whole log, drops all of a mechanism when it comes upon the removed one of another
 // user first, and what it adds then goes into a table that is no longer used. Tidemark must have it still.
-func (w *world) scramAfterRestart(t *testing.T) {
+func (w *wireTest) scramAfterRestart(t *testing.T) {
 	t.Helper()
 	w.same(t, "SCRAM credentials", describeScram("a", "b", "c", "no-salt", oddUser), scramOrder)
 	for _, s := range w.sides {

@@ -23,7 +23,7 @@ import (
 
 // compareStateRecords compares the bytes of the records of each share partition. The sides have other topic ids, so
 // they spread the share partitions differently over __share_group_state.
-func (w *world) compareStateRecords(t *testing.T) {
+func (w *wireTest) compareStateRecords(t *testing.T) {
 	kafka, tidemark := w.sides[0].stateRecords(t), w.sides[1].stateRecords(t)
 	if len(kafka) == 0 || len(kafka) != len(tidemark) {
 		t.Errorf("Kafka has records of %d share partitions, Tidemark of %d", len(kafka), len(tidemark))
@@ -70,7 +70,7 @@ func (s *side) stateRecords(t *testing.T) map[string][]any {
 }
 
 // testPrunedState lets Tidemark take snapshots and prune until nothing that the histories wrote is needed any more.
-func (w *world) testPrunedState(t *testing.T, histories []*stateHistory) {
+func (w *wireTest) testPrunedState(t *testing.T, histories []*stateHistory) {
 	kafka, s := w.sides[0], w.sides[1]
 	kept := len(s.stateRecords(t))
 	s.Process, s.Addr = proc.Serve(t, s.Dir, 0, "--set", "share.coordinator.state.topic.prune.interval.ms=20",

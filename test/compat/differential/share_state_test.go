@@ -26,7 +26,7 @@ const (
 // Kafka must find the same state in what is left.
 func TestShareState(t *testing.T) {
 	steps := min(200*trial.Scale(t), 500) // of each history, in each phase
-	w := newWorld(t, "share.coordinator.state.topic.num.partitions", fmt.Sprint(stateTopicPartitions),
+	w := newWireTest(t, "share.coordinator.state.topic.num.partitions", fmt.Sprint(stateTopicPartitions),
 		"share.coordinator.snapshot.update.records.per.snapshot", "7", "share.coordinator.append.linger.ms", "0",
 		"share.coordinator.state.topic.prune.interval.ms", "3600000",
 		"share.coordinator.cold.partition.snapshot.interval.ms", "3600000")
@@ -34,7 +34,7 @@ func TestShareState(t *testing.T) {
 	w.run(t, "FindCoordinator", w.testFindShareCoordinator)
 	var histories []*stateHistory
 	for seed := range trial.Seeds(t, 3) {
-		h := &stateHistory{world: w, rng: rand.New(rand.NewPCG(seed, 83)), codes: map[int16]int{},
+		h := &stateHistory{wireTest: w, rng: rand.New(rand.NewPCG(seed, 83)), codes: map[int16]int{},
 			topics: []string{fmt.Sprint("kept-", seed), fmt.Sprint("deleted-", seed)}}
 		for _, topic := range h.topics {
 			w.create(t, topic, sharedPartitions)
@@ -56,13 +56,13 @@ func TestShareState(t *testing.T) {
 	w.run(t, "pruned", func(t *testing.T) { w.testPrunedState(t, histories) })
 }
 
-func (w *world) testNoStateTopic(t *testing.T) {
+func (w *wireTest) testNoStateTopic(t *testing.T) {
 	for key := int16(83); key <= 87; key++ {
 		w.same(t, "no coordinator", stateRequest(key, 0, "g", []statePart{{topic: "none"}}))
 	}
 }
 
-func (w *world) testFindShareCoordinator(t *testing.T) {
+func (w *wireTest) testFindShareCoordinator(t *testing.T) {
 	const share = 2
 	id := base64.RawURLEncoding.EncodeToString([]byte("sixteen bytes..."))
 	w.same(t, "creates the topic", findCoordinator(6, share, "g:"+id+":0"))
@@ -78,7 +78,7 @@ func (w *world) testFindShareCoordinator(t *testing.T) {
 }
 
 // swapDirectories starts each of the stopped sides on the directory of the other.
-func (w *world) swapDirectories(t *testing.T) {
+func (w *wireTest) swapDirectories(t *testing.T) {
 	a, b := w.sides[0], w.sides[1]
 	a.Server, b.Server = a.Restart(t, b.Dir), b.Restart(t, a.Dir)
 	a.ids, b.ids, a.names, b.names = b.ids, a.ids, b.names, a.names
@@ -87,7 +87,7 @@ func (w *world) swapDirectories(t *testing.T) {
 
 // stateHistory draws the requests of one seed, on topics of its own.
 type stateHistory struct {
-	*world
+	*wireTest
 	rng    *rand.Rand
 	topics []string
 	steps  int

@@ -23,7 +23,7 @@ const (
 
 // shareHistory sends the requests that a seed draws to one share group, which has its own topics.
 type shareHistory struct {
-	*membersWorld
+	*shareTest
 	rng        *rand.Rand
 	kind       string
 	group      string
@@ -33,9 +33,9 @@ type shareHistory struct {
 	epochs     map[string]int32 // of the members in the group
 }
 
-func (w *membersWorld) newHistory(t *testing.T, seed uint64) *shareHistory {
+func (w *shareTest) newHistory(t *testing.T, seed uint64) *shareHistory {
 	kind := []string{soloHistory, queueHistory, slowHistory, crowdHistory}[seed%4]
-	h := &shareHistory{membersWorld: w, rng: rand.New(rand.NewPCG(seed, 0)), kind: kind,
+	h := &shareHistory{shareTest: w, rng: rand.New(rand.NewPCG(seed, 0)), kind: kind,
 		group: fmt.Sprint(kind, "-", seed), members: []string{"a", "b", "c", "d"}, partitions: map[string]int32{},
 		epochs: map[string]int32{}}
 	sizes := []int32{3, 4}

@@ -16,7 +16,7 @@ import (
 // exchange their directories twice in the middle of the random histories, so each continues the other's groups and
 // later gets its own back.
 func TestShareGroups(t *testing.T) {
-	w := newMembersWorld(t)
+	w := newShareTest(t)
 	w.run(t, "refused", w.testRefusedMembers)
 	w.run(t, "other types", w.testOtherTypes)
 	w.run(t, "offsets", w.testShareOffsets)
@@ -85,7 +85,7 @@ func deleteStarts(group string, topics ...string) kmsg.Request {
 }
 
 // askEverything sends each request about share groups. The member joins and leaves again.
-func (w *membersWorld) askEverything(t *testing.T, group string, topics ...string) {
+func (w *shareTest) askEverything(t *testing.T, group string, topics ...string) {
 	t.Helper()
 	for _, req := range []kmsg.Request{shareBeat(group, "z", 1), shareBeat(group, "z", -1), describeShares(group),
 		describeStarts(1, group), deleteStarts(group, topics...), alterStarts(group, 1, topics...),
@@ -95,7 +95,7 @@ func (w *membersWorld) askEverything(t *testing.T, group string, topics ...strin
 	}
 }
 
-func (w *membersWorld) testRefusedMembers(t *testing.T) {
+func (w *shareTest) testRefusedMembers(t *testing.T) {
 	blankRack, noTopics := shareBeat("refused", "a", 0, "t"), shareBeat("refused", "a", 0)
 	blankRack.RackID, noTopics.SubscribedTopicNames = ptr(" "), []string{}
 	for _, req := range []kmsg.Request{blankRack, noTopics, shareBeat("refused", "a", 0), shareBeat("", "a", 0, "t"),
@@ -118,7 +118,7 @@ func (w *membersWorld) testRefusedMembers(t *testing.T) {
 }
 
 // testOtherTypes sends the requests of one type of group to groups of the others, with members and without.
-func (w *membersWorld) testOtherTypes(t *testing.T) {
+func (w *shareTest) testOtherTypes(t *testing.T) {
 	w.group(t, "commit", w.commitRequest(commitSpec{version: 9, group: "simple", generation: -1, topic: "t",
 		partitions: []int32{0}}))
 	w.askEverything(t, "simple", "t")
@@ -150,7 +150,7 @@ func (w *membersWorld) testOtherTypes(t *testing.T) {
 	w.beat(t, "a consumer takes the free id", joins("queue", "a", "t"))
 }
 
-func (w *membersWorld) testShareOffsets(t *testing.T) {
+func (w *shareTest) testShareOffsets(t *testing.T) {
 	w.askEverything(t, "offsets", "t", "nowhere")
 	for _, offset := range []int64{0, 3, 5, 9, -1} { // the log ends at 5
 		w.step(t, "offsets", alterStarts("offsets", offset, "t"))
@@ -161,7 +161,7 @@ func (w *membersWorld) testShareOffsets(t *testing.T) {
 	w.step(t, "offsets", describeStarts(1, "offsets", "t"))
 }
 
-func (w *membersWorld) testShareSession(t *testing.T) {
+func (w *shareTest) testShareSession(t *testing.T) {
 	w.configure(t, kmsg.ConfigResourceTypeGroupConfig, "brief", "share.heartbeat.interval.ms", "100")
 	w.configure(t, kmsg.ConfigResourceTypeGroupConfig, "brief", "share.session.timeout.ms", "200")
 	w.barrier(t)
@@ -176,7 +176,7 @@ func (w *membersWorld) testShareSession(t *testing.T) {
 }
 
 // testShareACLs gives each resource one right. Resources without an ACL are open to everybody.
-func (w *membersWorld) testShareACLs(t *testing.T) {
+func (w *shareTest) testShareACLs(t *testing.T) {
 	rights := []kmsg.ACLOperation{kmsg.ACLOperationAlterConfigs, kmsg.ACLOperationDescribe, kmsg.ACLOperationRead,
 		kmsg.ACLOperationDelete}
 	acls := &kmsg.CreateACLsRequest{Version: 3}
@@ -207,7 +207,7 @@ func (w *membersWorld) testShareACLs(t *testing.T) {
 	}
 }
 
-func (w *membersWorld) testSharesOff(t *testing.T) {
+func (w *shareTest) testSharesOff(t *testing.T) {
 	w.same(t, "downgrade", always(&kmsg.UpdateFeaturesRequest{Version: 2, TimeoutMillis: 30_000,
 		FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "share.version", UpgradeType: 2}}}))
 	w.barrier(t)

@@ -9,7 +9,7 @@ import (
 )
 
 // testStrangerFetch fetches as a broker that has no replica of the partition.
-func (w *world) testStrangerFetch(t *testing.T) {
+func (w *wireTest) testStrangerFetch(t *testing.T) {
 	w.create(t, "stranger", 1)
 	for _, epoch := range []int32{-1, 0} {
 		w.same(t, "no replica", func(*side) kmsg.Request {

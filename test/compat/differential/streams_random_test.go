@@ -15,7 +15,7 @@ import (
 
 // streamsHistory is the random life of one application.
 type streamsHistory struct {
-	*streamsWorld
+	*streamsTest
 	*rand.Rand
 	seed     uint64
 	app      string
@@ -33,8 +33,8 @@ type thread struct {
 	active, standby      []kmsg.TaskIDs
 }
 
-func newStreamsHistory(w *streamsWorld, seed uint64) *streamsHistory {
-	return &streamsHistory{streamsWorld: w, Rand: rand.New(rand.NewPCG(seed, 1071)), seed: seed,
+func newStreamsHistory(w *streamsTest, seed uint64) *streamsHistory {
+	return &streamsHistory{streamsTest: w, Rand: rand.New(rand.NewPCG(seed, 1071)), seed: seed,
 		app:   fmt.Sprint("app", seed),
 		sizes: map[string]int32{}, members: map[string]*thread{}, endpoints: seed%2 == 0}
 }

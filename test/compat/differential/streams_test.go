@@ -17,7 +17,7 @@ import (
 // random histories, the brokers exchange their directories.
 func TestStreamsGroups(t *testing.T) {
 	const hour = "3600000"
-	w := &streamsWorld{seen: map[string]int{}, groupWorld: newGroupWorld(t, "offsets.topic.num.partitions", "1",
+	w := &streamsTest{seen: map[string]int{}, groupTest: newGroupTest(t, "offsets.topic.num.partitions", "1",
 		"transaction.state.log.num.partitions", "1", "group.streams.max.size", "7",
 		"group.streams.initial.rebalance.delay.ms", "0", "group.streams.assignment.interval.ms", "0",
 		"group.streams.max.assignment.interval.ms", hour, "group.streams.session.timeout.ms", hour,
@@ -54,7 +54,7 @@ func TestStreamsGroups(t *testing.T) {
 	w.stop(t)
 }
 
-func (w *streamsWorld) testRefusedStreams(t *testing.T) {
+func (w *streamsTest) testRefusedStreams(t *testing.T) {
 	some, blank := []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: []int32{0}}}, kmsg.StringPtr(" ")
 	first := func(b *streamsBeat) *subtopology { return &b.Topology.Subtopologies[0] }
 	for name, edit := range map[string]func(b *streamsBeat){
@@ -100,7 +100,7 @@ func (w *streamsWorld) testRefusedStreams(t *testing.T) {
 }
 
 // Kafka fails with an internal error where Tidemark names the fault.
-func (w *streamsWorld) testMalformedTopologies(t *testing.T) {
+func (w *streamsTest) testMalformedTopologies(t *testing.T) {
 	twice := []kmsg.TopicInfoConfig{{Key: "retention.ms", Value: "1"}, {Key: "retention.ms", Value: "2"}}
 	for name, edit := range map[string]func(*topology, *subtopology){
 		"negative epoch": func(t *topology, _ *subtopology) { t.Epoch = -1 },
@@ -128,7 +128,7 @@ func (w *streamsWorld) testMalformedTopologies(t *testing.T) {
 	}
 }
 
-func (w *streamsWorld) testOneStreamsMember(t *testing.T) {
+func (w *streamsTest) testOneStreamsMember(t *testing.T) {
 	at := func(epoch int32, subs ...subtopology) *topology {
 		all := topologyOf(subs...)
 		all.Epoch = epoch
@@ -149,7 +149,7 @@ func (w *streamsWorld) testOneStreamsMember(t *testing.T) {
 	w.stream(t, "is told so again", streamsAt("one", "b", 3))
 	w.stream(t, "is to give up tasks", streamsAt("one", "a", 2))
 	w.stream(t, "has done so", holding(streamsAt("one", "a", 2), nil, nil))
-	txns := &txnWorld{world: w.world}
+	txns := &txnTest{wireTest: w.wireTest}
 	for _, s := range w.sides {
 		s.waitFor(t, "coordinator of transactions", func() bool {
 			return s.ask(t, findCoordinator(4, 1, "tx")(s)).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode == 0
@@ -187,7 +187,7 @@ func (w *streamsWorld) testOneStreamsMember(t *testing.T) {
 	w.describe(t, "describe", "one")
 }
 
-func (w *streamsWorld) testStreamsAndOtherTypes(t *testing.T) {
+func (w *streamsTest) testStreamsAndOtherTypes(t *testing.T) {
 	join := streamsJoin("mixed", "a", topologyOf(reads("s2")))
 	join.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: "a", Port: 65535}
 	w.join(t, newJoin(3, "mixed", ""), "p")
@@ -216,7 +216,7 @@ func (w *streamsWorld) testStreamsAndOtherTypes(t *testing.T) {
 }
 
 // awaitState polls, because the timers of the two sides do not fire together.
-func (w *streamsWorld) awaitState(t *testing.T, id, state string, members int) {
+func (w *streamsTest) awaitState(t *testing.T, id, state string, members int) {
 	t.Helper()
 	for _, s := range w.sides {
 		s.waitFor(t, id+" is "+state, func() bool {
@@ -227,7 +227,7 @@ func (w *streamsWorld) awaitState(t *testing.T, id, state string, members int) {
 	w.describe(t, "describe", id)
 }
 
-func (w *streamsWorld) testStreamsDelays(t *testing.T) {
+func (w *streamsTest) testStreamsDelays(t *testing.T) {
 	of := topologyOf(reads("s4"))
 	w.configure(t, "initial", "streams.initial.rebalance.delay.ms", 3_600_000)
 	w.configure(t, "interval", "streams.assignment.interval.ms", 3_600_000)
@@ -252,7 +252,7 @@ func (w *streamsWorld) testStreamsDelays(t *testing.T) {
 	w.stream(t, "gets its tasks", streamsAt("initial", "a", epoch))
 }
 
-func (w *streamsWorld) testStreamsTimeouts(t *testing.T) {
+func (w *streamsTest) testStreamsTimeouts(t *testing.T) {
 	of := topologyOf(reads("s4"))
 	slow := streamsJoin("late", "a", of)
 	slow.RebalanceTimeoutMillis = 1
@@ -266,7 +266,7 @@ func (w *streamsWorld) testStreamsTimeouts(t *testing.T) {
 	w.awaitState(t, "late", "Empty", 0)
 }
 
-func (w *streamsWorld) testFailedCreation(t *testing.T) {
+func (w *streamsTest) testFailedCreation(t *testing.T) {
 	s := reads("s1")
 	s.StateChangelogTopics = []kmsg.TopicInfo{{Topic: "wide", ReplicationFactor: 3},
 		{Topic: "odd", Configs: []kmsg.TopicInfoConfig{{Key: "no.such", Value: "1"}}}}
@@ -283,7 +283,7 @@ func (w *streamsWorld) testFailedCreation(t *testing.T) {
 	}
 }
 
-func (w *streamsWorld) testStreamsLists(t *testing.T) {
+func (w *streamsTest) testStreamsLists(t *testing.T) {
 	for _, filter := range [][2][]string{{}, {{"Stable"}, {"Streams"}}, {{"not_ready"}}, {{"NOT_READY", "empty"}}} {
 		w.same(t, fmt.Sprint("list ", filter), always(&kmsg.ListGroupsRequest{Version: 5, StatesFilter: filter[0],
 			TypesFilter: filter[1]}), ordered)

@@ -37,7 +37,7 @@ func deleteTopics(version int16, topics ...deletion) request {
 	}
 }
 
-func (w *world) testDeleteTopics(t *testing.T) {
+func (w *wireTest) testDeleteTopics(t *testing.T) {
 	for v := int16(1); v <= 6; v++ {
 		topic := fmt.Sprintf("delete%d", v)
 		w.create(t, topic, 1)
@@ -89,7 +89,7 @@ func (c moreCase) request(version int16) request {
 	}
 }
 
-func (w *world) testCreatePartitions(t *testing.T) {
+func (w *wireTest) testCreatePartitions(t *testing.T) {
 	w.create(t, "more", 3)
 	for name, c := range map[string]moreCase{
 		"unknown topic":      {topic: "nope", count: 5},
@@ -119,7 +119,7 @@ func (w *world) testCreatePartitions(t *testing.T) {
 	w.same(t, "described", metadata(12, []string{"more"}, false), hide("ClusterID"), byTopic)
 }
 
-func (w *world) testDescribeCluster(t *testing.T) {
+func (w *wireTest) testDescribeCluster(t *testing.T) {
 	for v := int16(0); v <= 2; v++ {
 		for endpoints := int8(-1); endpoints <= 3; endpoints++ {
 			for _, more := range []bool{false, true} {
@@ -153,7 +153,7 @@ func cursor(topic string, partition int32) *kmsg.DescribeTopicPartitionsRequestC
 	return &c
 }
 
-func (w *world) testDescribeTopicPartitions(t *testing.T) {
+func (w *wireTest) testDescribeTopicPartitions(t *testing.T) {
 	w.create(t, "page-a", 3)
 	w.create(t, "page-b", 2)
 	w.create(t, "page-c", 4)
@@ -177,7 +177,7 @@ func (w *world) testDescribeTopicPartitions(t *testing.T) {
 }
 
 // pages follows the cursor from page to page, on each side with its own.
-func (w *world) pages(t *testing.T) {
+func (w *wireTest) pages(t *testing.T) {
 	all := []string{"page-a", "page-b", "page-c"}
 	next := make(map[*side]*kmsg.DescribeTopicPartitionsRequestCursor)
 	for page := range 6 {
@@ -199,7 +199,7 @@ func (w *world) pages(t *testing.T) {
 }
 
 // metadataTopics asks for topics by name, id or both.
-func (w *world) testMetadataTopics(t *testing.T) {
+func (w *wireTest) testMetadataTopics(t *testing.T) {
 	w.create(t, "named", 1)
 	w.create(t, "numbered", 2)
 	type asked struct {

@@ -19,7 +19,7 @@ import (
 
 // TestTransactions compares transactions, request by request, in both protocols.
 func TestTransactions(t *testing.T) {
-	w := &txnWorld{world: newWorld(t, "offsets.topic.num.partitions", "7", "transaction.state.log.num.partitions", "7")}
+	w := &txnTest{wireTest: newWireTest(t, "offsets.topic.num.partitions", "7", "transaction.state.log.num.partitions", "7")}
 	w.run(t, "FindCoordinator", w.testFindCoordinator)
 	w.create(t, "data", 2)
 	w.run(t, "InitProducerId", w.testInit)
@@ -57,22 +57,22 @@ func (p producer) on(s *side) int64 {
 	return p.id[s]
 }
 
-// txnWorld adds what transactions need: producer ids are named by the order in which they come up.
-type txnWorld struct {
-	*world
+// txnTest adds what transactions need: producer ids are named by the order in which they come up.
+type txnTest struct {
+	*wireTest
 }
 
 // hideTxn hides what differs in transactional answers.
 var hideTxn = hide("ProducerID", "StartTimestamp", "LastTimestamp")
 
 // txn asks until both sides have completed what is under way, so that answers do not depend on the speed of markers.
-func (w *txnWorld) txn(t *testing.T, name string, ask request, changes ...change) kmsg.Response {
+func (w *txnTest) txn(t *testing.T, name string, ask request, changes ...change) kmsg.Response {
 	t.Helper()
 	return w.same(t, name, ask, append(changes, hideTxn)...)
 }
 
 // settle waits until no transaction of an id is being completed.
-func (w *txnWorld) settle(t *testing.T, id string) {
+func (w *txnTest) settle(t *testing.T, id string) {
 	t.Helper()
 	for _, s := range w.sides {
 		s.waitFor(t, "transaction of "+id+" complete", func() bool {
@@ -95,7 +95,7 @@ func describeTxn(ids ...string) request {
 }
 
 // init asks both sides for a producer, and again while they are busy.
-func (w *txnWorld) init(t *testing.T, id string) producer {
+func (w *txnTest) init(t *testing.T, id string) producer {
 	t.Helper()
 	p := producer{id: map[*side]int64{}}
 	for i, s := range w.sides {
@@ -170,7 +170,7 @@ func findCoordinator(version int16, kind int8, keys ...string) request {
 	}
 }
 
-func (w *txnWorld) testFindCoordinator(t *testing.T) {
+func (w *txnTest) testFindCoordinator(t *testing.T) {
 	const groups, transactions, unknown = 0, 1, 9
 	for _, s := range w.sides {
 		for _, kind := range []int8{groups, transactions} {
@@ -195,7 +195,7 @@ func (w *txnWorld) testFindCoordinator(t *testing.T) {
 
 // coordinatorsLoaded waits until every partition of both coordinators' topics is loaded. The names fall into all of
 // them: their hashes are consecutive numbers.
-func (w *txnWorld) coordinatorsLoaded(t *testing.T) {
+func (w *txnTest) coordinatorsLoaded(t *testing.T) {
 	t.Helper()
 	for _, s := range w.sides {
 		for name := 'a'; name <= 'z'; name++ {
@@ -209,7 +209,7 @@ func (w *txnWorld) coordinatorsLoaded(t *testing.T) {
 	}
 }
 
-func (w *txnWorld) testInit(t *testing.T) {
+func (w *txnTest) testInit(t *testing.T) {
 	w.init(t, "i0")
 	for v := int16(0); v <= 5; v++ {
 		for _, timeout := range []int32{0, -1, 900_001} {
@@ -234,7 +234,7 @@ func (w *txnWorld) testInit(t *testing.T) {
 	}
 }
 
-func (w *txnWorld) testClassic(t *testing.T) {
+func (w *txnTest) testClassic(t *testing.T) {
 	for v := int16(0); v <= 4; v++ {
 		id := fmt.Sprintf("classic-%d", v)
 		p := w.init(t, id)
@@ -269,7 +269,7 @@ func (w *txnWorld) testClassic(t *testing.T) {
 	}
 }
 
-func (w *txnWorld) classicRound(t *testing.T, v int16, id string, p producer) {
+func (w *txnTest) classicRound(t *testing.T, v int16, id string, p producer) {
 	add, write := min(v, 3), v+7 // produce 7 to 11
 	w.txn(t, "not added", produceTxn(write, &id, p, 0, 0))
 	w.txn(t, "no transactional id", produceTxn(write, nil, p, 0, 0))
@@ -299,12 +299,12 @@ func (w *txnWorld) classicRound(t *testing.T, v int16, id string, p producer) {
 }
 
 // append compares an append of which the offset does not matter.
-func (w *txnWorld) append(t *testing.T, name string, ask request) {
+func (w *txnTest) append(t *testing.T, name string, ask request) {
 	t.Helper()
 	w.sameAppend(t, name, "data", ask)
 }
 
-func (w *txnWorld) testRaising(t *testing.T) {
+func (w *txnTest) testRaising(t *testing.T) {
 	id := "raising"
 	p := w.init(t, id)
 	for v := int16(12); v <= 13; v++ {
@@ -343,7 +343,7 @@ func (w *txnWorld) testRaising(t *testing.T) {
 	w.txn(t, "describe", describeTxn(fresh))
 }
 
-func (w *txnWorld) testFencing(t *testing.T) {
+func (w *txnTest) testFencing(t *testing.T) {
 	id := "fencing"
 	p := w.init(t, id)
 	w.append(t, "first", produceTxn(12, &id, p, 0, 0))
@@ -410,7 +410,7 @@ func fetchOffsets(group string, stable bool) request {
 	}
 }
 
-func (w *txnWorld) testOffsets(t *testing.T) {
+func (w *txnTest) testOffsets(t *testing.T) {
 	for v := int16(0); v <= 5; v++ {
 		id, group := fmt.Sprintf("offsets-%d", v), fmt.Sprintf("group-%d", v)
 		p := w.init(t, id)
@@ -454,7 +454,7 @@ func verify(version int16, p producer, id string, verifyOnly bool, partitions ..
 	}
 }
 
-func (w *txnWorld) testBrokers(t *testing.T) {
+func (w *txnTest) testBrokers(t *testing.T) {
 	id := "brokers"
 	p := w.init(t, id)
 	for v := int16(4); v <= 5; v++ {
@@ -494,7 +494,7 @@ func describeProducers(topic string, partitions ...int32) request {
 	}
 }
 
-func (w *txnWorld) testMarkers(t *testing.T) {
+func (w *txnTest) testMarkers(t *testing.T) {
 	w.create(t, "marked", 1)
 	for v := int16(1); v <= 2; v++ {
 		p := producer{epoch: 3}
@@ -539,7 +539,7 @@ func writeMarkers(version int16, markers ...marker) request {
 }
 
 // hostileMarkers are such as no coordinator sends.
-func (w *txnWorld) hostileMarkers(t *testing.T) {
+func (w *txnTest) hostileMarkers(t *testing.T) {
 	w.create(t, "hostile", 3)
 	all := []int32{0, 1, 2}
 	for v := int16(1); v <= 2; v++ {
@@ -620,7 +620,7 @@ func byID(s *side, tree any) any {
 	return tree
 }
 
-func (w *txnWorld) testListings(t *testing.T) {
+func (w *txnTest) testListings(t *testing.T) {
 	for v := int16(0); v <= 2; v++ {
 		for name, edit := range map[string]func(*kmsg.ListTransactionsRequest){
 			"all":      func(*kmsg.ListTransactionsRequest) {},
@@ -641,7 +641,7 @@ func (w *txnWorld) testListings(t *testing.T) {
 
 // testTransactionLog compares what both sides wrote to __transaction_state, record by record: the same requests must
 // leave the same states.
-func (w *txnWorld) testTransactionLog(t *testing.T) {
+func (w *txnTest) testTransactionLog(t *testing.T) {
 	var logs [2]map[string][]string
 	for i, s := range w.sides {
 		logs[i] = s.transactionLog(t)

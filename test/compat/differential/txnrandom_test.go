@@ -25,7 +25,7 @@ import (
 // Steps are made one at a time and what they set going is waited for, so that the layout of the logs is the same.
 func TestRandomTransactions(t *testing.T) {
 	const steps = 100 // between two restarts
-	w := &txnWorld{world: newWorld(t, "offsets.topic.num.partitions", "3", "transaction.state.log.num.partitions", "3",
+	w := &txnTest{wireTest: newWireTest(t, "offsets.topic.num.partitions", "3", "transaction.state.log.num.partitions", "3",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms", "100")}
 	w.wakeCoordinators(t)
 	var runs []*randomRun
@@ -63,7 +63,7 @@ func TestRandomTransactions(t *testing.T) {
 }
 
 // wakeCoordinators waits until both sides coordinate groups and transactions.
-func (w *txnWorld) wakeCoordinators(t *testing.T) {
+func (w *txnTest) wakeCoordinators(t *testing.T) {
 	t.Helper()
 	for _, s := range w.sides {
 		for kind := range int8(2) {
@@ -76,7 +76,7 @@ func (w *txnWorld) wakeCoordinators(t *testing.T) {
 }
 
 // killAndRestart ends both sides as a crash does.
-func (w *txnWorld) killAndRestart(t *testing.T) {
+func (w *txnTest) killAndRestart(t *testing.T) {
 	t.Helper()
 	for _, s := range w.sides {
 		s.Process.Kill(t)
@@ -88,7 +88,7 @@ func (w *txnWorld) killAndRestart(t *testing.T) {
 
 // randomRun holds the steps that one seed draws, on topics and ids of its own.
 type randomRun struct {
-	*txnWorld
+	*txnTest
 	t      *testing.T // of the phase
 	seed   int
 	rng    *rand.Rand
@@ -127,9 +127,9 @@ type plainProducer struct {
 
 const randomPartitions = 2
 
-func newRandomRun(t *testing.T, w *txnWorld, seed int) *randomRun {
+func newRandomRun(t *testing.T, w *txnTest, seed int) *randomRun {
 	t.Helper()
-	r := &randomRun{txnWorld: w, t: t, seed: seed, rng: rand.New(rand.NewPCG(uint64(seed), 56)),
+	r := &randomRun{txnTest: w, t: t, seed: seed, rng: rand.New(rand.NewPCG(uint64(seed), 56)),
 		start: time.Now().Add(-time.Minute).UnixMilli(), topic: fmt.Sprintf("random-%d", seed),
 		names: map[*side]map[int64]string{}, now: base, times: map[int64]bool{}, seen: map[string]int{}}
 	for _, s := range w.sides {

@@ -42,16 +42,16 @@ func newSetup(t *testing.T) *pair.Setup {
 func TestAgainstKafka(t *testing.T) {
 	relay := newSetup(t)
 	p := relay.StartTidemark(t)
-	w := newWorld(t, relay)
-	w.ask("free", create(7, 2, "relay"))
-	w.ask("free", w.produce("relay", 30_000))
-	w.storeQuotas("before")
+	tr := newTranscript(t, relay)
+	tr.ask("free", create(7, 2, "relay"))
+	tr.ask("free", tr.produce("relay", 30_000))
+	tr.storeQuotas("before")
 	stored := [4]float64{4, 2, 3, 1}
-	apis := w.ask("free", &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys
+	apis := tr.ask("free", &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys
 	p.Stop(t)
 
 	p = relay.StartKafka(t, oracle.Get(t, oracle.Version))
-	kafka := newWorld(t, relay)
+	kafka := newTranscript(t, relay)
 	kafka.storeQuotas("after")
 	if got := kafka.storedQuotas("before"); got != stored {
 		t.Errorf("Tidemark's quotas throttle for %v on Kafka, want %v", got, stored)
@@ -60,132 +60,132 @@ func TestAgainstKafka(t *testing.T) {
 	p.Stop(t)
 
 	relay.StartTidemark(t)
-	if got := newWorld(t, relay).storedQuotas("after"); got != stored {
+	if got := newTranscript(t, relay).storedQuotas("after"); got != stored {
 		t.Errorf("Kafka's quotas throttle for %v on Tidemark, want %v", got, stored)
 	}
 
 	fresh := newSetup(t)
 	fresh.StartTidemark(t)
-	tidemark := newWorld(t, fresh)
+	tidemark := newTranscript(t, fresh)
 	tidemark.scenarios(apis)
 	if diff := cmp.Diff(kafka.lines, tidemark.lines); diff != "" {
 		t.Errorf("-Kafka +Tidemark:\n%s", diff)
 	}
 }
 
-func (w *world) storeQuotas(user string) {
-	w.set(user, "producer_byte_rate", 1)
-	w.set(user+"/*", "consumer_byte_rate", 1)
-	w.set(user+"/app", "controller_mutation_rate", 0.0001)
-	w.set("/"+user, "request_percentage", 1e-12)
+func (tr *transcript) storeQuotas(user string) {
+	tr.set(user, "producer_byte_rate", 1)
+	tr.set(user+"/*", "consumer_byte_rate", 1)
+	tr.set(user+"/app", "controller_mutation_rate", 0.0001)
+	tr.set("/"+user, "request_percentage", 1e-12)
 }
 
 // storedQuotas returns a throttle time, in windows, for each quota of storeQuotas.
-func (w *world) storedQuotas(user string) [4]float64 {
-	eventually.True(w.t, "the topic", func() bool {
-		return len(w.ask("free", fetch("relay", 0)).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches) > 0
+func (tr *transcript) storedQuotas(user string) [4]float64 {
+	eventually.True(tr.t, "the topic", func() bool {
+		return len(tr.ask("free", fetch("relay", 0)).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches) > 0
 	})
 	check := create(5, 8, "unused")
 	check.ValidateOnly = true
 	return [4]float64{
-		windows(w.ask(user+"/app", w.produce("relay", 50_000))), windows(w.ask(user+"/app", fetch("relay", 0))),
-		windows(w.ask(user+"/app", check)), windows(w.ask("free/"+user, &kmsg.MetadataRequest{Version: 9})),
+		windows(tr.ask(user+"/app", tr.produce("relay", 50_000))), windows(tr.ask(user+"/app", fetch("relay", 0))),
+		windows(tr.ask(user+"/app", check)), windows(tr.ask("free/"+user, &kmsg.MetadataRequest{Version: 9})),
 	}
 }
 
-func (w *world) scenarios(apis []kmsg.ApiVersionsResponseApiKey) {
-	w.ask("free", create(7, 2, "in", "out", "small", "late"))
-	w.set("writer/*", "producer_byte_rate", 1)
-	w.set("reader/*", "consumer_byte_rate", 1)
-	w.set("creator/*", "controller_mutation_rate", 0.0001)
-	w.set("busy", "request_percentage", 1e-12)
-	w.set("/tight", "request_percentage", 1e-12)
-	w.settle()
-	w.producers()
-	w.consumers()
-	w.sessions()
-	w.mutations()
-	w.automaticTopics()
-	w.requests(apis)
-	w.levels()
+func (tr *transcript) scenarios(apis []kmsg.ApiVersionsResponseApiKey) {
+	tr.ask("free", create(7, 2, "in", "out", "small", "late"))
+	tr.set("writer/*", "producer_byte_rate", 1)
+	tr.set("reader/*", "consumer_byte_rate", 1)
+	tr.set("creator/*", "controller_mutation_rate", 0.0001)
+	tr.set("busy", "request_percentage", 1e-12)
+	tr.set("/tight", "request_percentage", 1e-12)
+	tr.settle()
+	tr.producers()
+	tr.consumers()
+	tr.sessions()
+	tr.mutations()
+	tr.automaticTopics()
+	tr.requests(apis)
+	tr.levels()
 }
 
-func (w *world) producers() {
+func (tr *transcript) producers() {
 	for version := int16(3); version <= 12; version++ {
-		req := w.produce("in", 20_000)
+		req := tr.produce("in", 20_000)
 		req.Version = version
-		r := w.ask(fmt.Sprint("writer/v", version), req).(*kmsg.ProduceResponse)
-		w.note("Produce v%d: %d ms, offset %d", version, r.ThrottleMillis, r.Topics[0].Partitions[0].BaseOffset)
+		r := tr.ask(fmt.Sprint("writer/v", version), req).(*kmsg.ProduceResponse)
+		tr.note("Produce v%d: %d ms, offset %d", version, r.ThrottleMillis, r.Topics[0].Partitions[0].BaseOffset)
 	}
-	w.note("refused records: %d ms", throttle(w.ask("writer/lost", w.produce("unknown", 20_000))))
-	w.note("no client id: %d ms", throttle(w.ask("writer", w.produce("in", 20_000))))
-	w.note("two quotas: %d ms", throttle(w.ask("writer/tight", w.produce("in", 15_000))))
-	c := w.login("writer/app")
-	w.note("below the quota: %d ms", throttle(c.ask(w.produce("in", 9000))))
-	w.note("above it: %v windows", windows(c.ask(w.produce("in", 21_000))))
+	tr.note("refused records: %d ms", throttle(tr.ask("writer/lost", tr.produce("unknown", 20_000))))
+	tr.note("no client id: %d ms", throttle(tr.ask("writer", tr.produce("in", 20_000))))
+	tr.note("two quotas: %d ms", throttle(tr.ask("writer/tight", tr.produce("in", 15_000))))
+	c := tr.login("writer/app")
+	tr.note("below the quota: %d ms", throttle(c.ask(tr.produce("in", 9000))))
+	tr.note("above it: %v windows", windows(c.ask(tr.produce("in", 21_000))))
 	c.expectMuted()
-	w.note("another connection: %d ms", throttle(w.ask("writer/app", fetch("out", 0))))
-	c, unacknowledged := w.login("writer/acks0"), w.produce("in", 20_000)
+	tr.note("another connection: %d ms", throttle(tr.ask("writer/app", fetch("out", 0))))
+	c, unacknowledged := tr.login("writer/acks0"), tr.produce("in", 20_000)
 	unacknowledged.Acks = 0
 	c.send(unacknowledged)
 	c.expectMuted()
 }
 
-func (w *world) noteFetch(what string, response kmsg.Response) *kmsg.FetchResponse {
+func (tr *transcript) noteFetch(what string, response kmsg.Response) *kmsg.FetchResponse {
 	r := response.(*kmsg.FetchResponse)
-	w.note("%s: %d ms, error %d, session %v", what, r.ThrottleMillis, r.ErrorCode, r.SessionID != 0)
+	tr.note("%s: %d ms, error %d, session %v", what, r.ThrottleMillis, r.ErrorCode, r.SessionID != 0)
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
-			w.note("  %d: error %d, high watermark %d, %d bytes", p.Partition, p.ErrorCode, p.HighWatermark,
+			tr.note("  %d: error %d, high watermark %d, %d bytes", p.Partition, p.ErrorCode, p.HighWatermark,
 				len(p.RecordBatches))
 		}
 	}
 	return r
 }
 
-func (w *world) consumers() {
-	w.ask("free", w.produce("out", 30_000))
+func (tr *transcript) consumers() {
+	tr.ask("free", tr.produce("out", 30_000))
 	for range 5 {
-		w.ask("free", w.produce("small", 4000))
+		tr.ask("free", tr.produce("small", 4000))
 	}
-	topics, err := w.admin.ListTopics(w.t.Context(), "out")
-	w.must(err)
+	topics, err := tr.admin.ListTopics(tr.t.Context(), "out")
+	tr.must(err)
 	for version := int16(4); version <= 18; version++ {
 		req := fetch("out", 0)
 		req.Version, req.Topics[0].TopicID = version, topics["out"].ID
-		w.noteFetch(fmt.Sprint("Fetch v", version), w.ask(fmt.Sprint("reader/v", version), req))
+		tr.noteFetch(fmt.Sprint("Fetch v", version), tr.ask(fmt.Sprint("reader/v", version), req))
 	}
-	w.noteFetch("an emptied response is not counted", w.ask("reader/v12", fetch("small", 3)))
-	w.noteFetch("limited to the burst", w.ask("reader/burst", fetch("small", 0)))
-	c, parked := w.login("reader/parked"), fetch("late", 0)
+	tr.noteFetch("an emptied response is not counted", tr.ask("reader/v12", fetch("small", 3)))
+	tr.noteFetch("limited to the burst", tr.ask("reader/burst", fetch("small", 0)))
+	c, parked := tr.login("reader/parked"), fetch("late", 0)
 	parked.MinBytes, parked.MaxWaitMillis = 1, 120_000
 	c.send(parked)
-	w.ask("free", w.produce("late", 30_000))
-	w.noteFetch("after waiting", c.receive(parked))
+	tr.ask("free", tr.produce("late", 30_000))
+	tr.noteFetch("after waiting", c.receive(parked))
 	c.expectMuted()
 }
 
 // sessions uses one fetch session under two names, of which only one has a quota.
-func (w *world) sessions() {
+func (tr *transcript) sessions() {
 	req := fetch("out", 0)
 	req.SessionEpoch = 0
-	w.noteFetch("throttled full fetch", w.ask("reader/full", req))
-	req.SessionID = w.noteFetch("full fetch", w.ask("free", req)).SessionID
-	w.ask("free", w.produce("out", 30_000))
+	tr.noteFetch("throttled full fetch", tr.ask("reader/full", req))
+	req.SessionID = tr.noteFetch("full fetch", tr.ask("free", req)).SessionID
+	tr.ask("free", tr.produce("out", 30_000))
 	req.SessionEpoch, req.Topics = 1, fetch("out", 1).Topics
-	w.noteFetch("throttled incremental fetch", w.ask("reader/incremental", req))
+	tr.noteFetch("throttled incremental fetch", tr.ask("reader/incremental", req))
 	req.SessionEpoch, req.Topics = 2, fetch("out", 2).Topics
-	w.noteFetch("the withheld high watermark", w.ask("free", req))
-	w.noteFetch("wrong epoch", w.ask("reader/epoch", req))
-	w.noteFetch("wrong epoch, throttled", w.ask("busy", req))
+	tr.noteFetch("the withheld high watermark", tr.ask("free", req))
+	tr.noteFetch("wrong epoch", tr.ask("reader/epoch", req))
+	tr.noteFetch("wrong epoch, throttled", tr.ask("busy", req))
 }
 
-func (w *world) mutate(who string, req kmsg.Request) {
-	response := w.ask(who, req)
-	w.note("%s v%d: %v windows", kmsg.NameForKey(req.Key()), req.GetVersion(), windows(response))
+func (tr *transcript) mutate(who string, req kmsg.Request) {
+	response := tr.ask(who, req)
+	tr.note("%s v%d: %v windows", kmsg.NameForKey(req.Key()), req.GetVersion(), windows(response))
 	topic := func(name string, code int16, message *string) {
-		if w.note("  %s: error %d", name, code); message != nil {
-			w.note("    %s", *message)
+		if tr.note("  %s: error %d", name, code); message != nil {
+			tr.note("    %s", *message)
 		}
 	}
 	switch r := response.(type) {
@@ -200,7 +200,7 @@ func (w *world) mutate(who string, req kmsg.Request) {
 	}
 }
 
-func (w *world) mutations() {
+func (tr *transcript) mutations() {
 	grow := func(version int16, count int32) kmsg.Request {
 		return &kmsg.CreatePartitionsRequest{Version: version, TimeoutMillis: 60_000,
 			Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "a", Count: count}}}
@@ -212,33 +212,33 @@ func (w *world) mutations() {
 		create(7, 3, "a", "b", "c"), create(6, 1, "c"), create(7, 1, "a"), create(7, 0, "c"), create(5, 2, "c"),
 		grow(3, 5), grow(3, 2), grow(2, 5), remove(5, "b"), remove(5, "unknown"), remove(4, "b"),
 	} {
-		w.mutate("creator/app", req)
+		tr.mutate("creator/app", req)
 	}
-	c := w.login("creator/app")
+	c := tr.login("creator/app")
 	c.ask(create(7, 1, "d"))
 	c.expectMuted()
 	check := create(7, 9, "d")
 	check.ValidateOnly = true
-	w.mutate("creator/check", check)
-	w.mutate("creator/check", check)
+	tr.mutate("creator/check", check)
+	tr.mutate("creator/check", check)
 }
 
 // automaticTopics runs after mutations, so the client "app" is in debt.
-func (w *world) automaticTopics() {
+func (tr *transcript) automaticTopics() {
 	lookUp := func(who, topic string, create bool) *kmsg.MetadataResponse {
-		return w.ask(who, &kmsg.MetadataRequest{Version: 9, AllowAutoTopicCreation: create,
+		return tr.ask(who, &kmsg.MetadataRequest{Version: 9, AllowAutoTopicCreation: create,
 			Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).(*kmsg.MetadataResponse)
 	}
 	r := lookUp("creator/app", "refused", true)
-	w.note("automatic topic above the quota: %d ms, error %d", r.ThrottleMillis, r.Topics[0].ErrorCode)
+	tr.note("automatic topic above the quota: %d ms, error %d", r.ThrottleMillis, r.Topics[0].ErrorCode)
 	lookUp("creator/automatic", "created", true)
-	eventually.True(w.t, "the topic", func() bool { return lookUp("free", "created", false).Topics[0].ErrorCode == 0 })
-	w.note("later: error %d", lookUp("free", "refused", false).Topics[0].ErrorCode)
-	w.mutate("creator/automatic", create(5, 6, "e"))
+	eventually.True(tr.t, "the topic", func() bool { return lookUp("free", "created", false).Topics[0].ErrorCode == 0 })
+	tr.note("later: error %d", lookUp("free", "refused", false).Topics[0].ErrorCode)
+	tr.mutate("creator/automatic", create(5, 6, "e"))
 }
 
 // requests sends an empty request of every API that both brokers serve and whose response has a throttle time.
-func (w *world) requests(apis []kmsg.ApiVersionsResponseApiKey) {
+func (tr *transcript) requests(apis []kmsg.ApiVersionsResponseApiKey) {
 	for _, api := range apis {
 		req := kmsg.RequestForKey(api.ApiKey)
 		if _, ok := req.ResponseKind().(kmsg.ThrottleResponse); !ok || api.ApiKey == kmsg.UnregisterController.Int16() {
@@ -247,33 +247,33 @@ func (w *world) requests(apis []kmsg.ApiVersionsResponseApiKey) {
 		req.SetVersion(min(api.MaxVersion, req.MaxVersion()))
 		switch r := req.(type) {
 		case *kmsg.ProduceRequest:
-			req = w.produce("in", 1)
+			req = tr.produce("in", 1)
 		case *kmsg.AddPartitionsToTxnRequest:
 			r.Version = 3 // Kafka never answers an empty list of transactions
 		case *kmsg.DescribeACLsRequest:
 			r.ResourceType, r.Operation, r.PermissionType = 1, 1, 1 // any
 		}
-		w.note("%s: %d ms", kmsg.NameForKey(api.ApiKey), throttle(w.ask("busy", req)))
+		tr.note("%s: %d ms", kmsg.NameForKey(api.ApiKey), throttle(tr.ask("busy", req)))
 	}
 }
 
 // levels sets a quota at each level and all below it, and checks which one applies and who shares its account.
-func (w *world) levels() {
+func (tr *transcript) levels() {
 	levels := []string{"U/C", "U/*", "U", "*/C", "*/*", "*", "/C", "/*"}
 	for first := len(levels) - 1; first >= 0; first-- {
 		user, id := fmt.Sprint("u", first), fmt.Sprint("c", first)
 		for i := first; i < len(levels); i++ {
-			w.set(strings.NewReplacer("U", user, "C", id).Replace(levels[i]), "producer_byte_rate", float64(i+1))
+			tr.set(strings.NewReplacer("U", user, "C", id).Replace(levels[i]), "producer_byte_rate", float64(i+1))
 		}
-		w.settle()
-		w.note("level %s: %d ms", levels[first], throttle(w.ask(user+"/"+id, w.produce("in", 200_000))))
+		tr.settle()
+		tr.note("level %s: %d ms", levels[first], throttle(tr.ask(user+"/"+id, tr.produce("in", 200_000))))
 		for _, who := range []string{user + "/" + id, user + "/other", user, "bystander/" + id} {
-			w.note("  %s shares it: %v", who, throttle(w.ask(who, w.produce("in", 1))) > 0)
+			tr.note("  %s shares it: %v", who, throttle(tr.ask(who, tr.produce("in", 1))) > 0)
 		}
 	}
 	for _, who := range []string{"u0/c0", "u0/*", "u0", "*/c0", "*/*", "*", "/c0", "/*"} {
-		w.set(who, "producer_byte_rate", 0)
+		tr.set(who, "producer_byte_rate", 0)
 	}
-	w.settle()
-	w.note("without quotas: %d ms", throttle(w.ask("u0/c0", w.produce("in", 200_000))))
+	tr.settle()
+	tr.note("without quotas: %d ms", throttle(tr.ask("u0/c0", tr.produce("in", 200_000))))
 }

@@ -15,9 +15,9 @@ import (
 	"tidemark/internal/kafka/wire"
 )
 
-// membersWorld follows each side's __consumer_offsets, which has one partition.
-type membersWorld struct {
-	*groupWorld
+// shareTest follows each side's __consumer_offsets, which has one partition.
+type shareTest struct {
+	*groupTest
 	tails    [2]*groupTail
 	barriers int
 	compared int // records
@@ -32,8 +32,8 @@ type groupTail struct {
 	hashes       map[int64]int       // numbered, because they depend on the topics' ids
 }
 
-func newMembersWorld(t *testing.T) *membersWorld {
-	w := &membersWorld{groupWorld: newGroupWorld(t, "offsets.topic.num.partitions", "1",
+func newShareTest(t *testing.T) *shareTest {
+	w := &shareTest{groupTest: newGroupTest(t, "offsets.topic.num.partitions", "1",
 		"share.coordinator.state.topic.num.partitions", "1", "group.share.max.size", "4",
 		"group.share.assignment.interval.ms", "0", "group.share.max.assignment.interval.ms", "3600000",
 		"group.share.session.timeout.ms", "3600000", "group.share.max.session.timeout.ms", "3600000",
@@ -67,7 +67,7 @@ func hasFirstStart(t *testing.T, s *side) bool {
 
 func always(req kmsg.Request) request { return func(*side) kmsg.Request { return req } }
 
-func (w *membersWorld) configure(t *testing.T, kind kmsg.ConfigResourceType, name, key, value string) {
+func (w *shareTest) configure(t *testing.T, kind kmsg.ConfigResourceType, name, key, value string) {
 	t.Helper()
 	answer := w.same(t, key, alterCase{kind: kind, name: name, ops: oneOp(key, set, value)}.incremental(1))
 	if r, ok := answer.(*kmsg.IncrementalAlterConfigsResponse); !ok || r.Resources[0].ErrorCode != 0 {
@@ -77,7 +77,7 @@ func (w *membersWorld) configure(t *testing.T, kind kmsg.ConfigResourceType, nam
 
 // barrier waits until the coordinators know all earlier changes of metadata. Kafka shows a change to clients before it
 // notifies its coordinators, but finishes one batch of changes before it shows the next. So this takes two changes.
-func (w *membersWorld) barrier(t *testing.T) {
+func (w *shareTest) barrier(t *testing.T) {
 	t.Helper()
 	for range 2 {
 		w.barriers++
@@ -94,7 +94,7 @@ func (w *membersWorld) barrier(t *testing.T) {
 }
 
 // exchange restarts each broker in the other's directory.
-func (w *membersWorld) exchange(t *testing.T) {
+func (w *shareTest) exchange(t *testing.T) {
 	t.Helper()
 	a, b := w.sides[0], w.sides[1]
 	a.Dir, a.ids, a.names, b.Dir, b.ids, b.names = b.Dir, b.ids, b.names, a.Dir, a.ids, a.names
@@ -108,7 +108,7 @@ func (w *membersWorld) exchange(t *testing.T) {
 }
 
 // step compares the answers to a request, and then the group's new records. It returns Kafka's answer.
-func (w *membersWorld) step(t *testing.T, group string, req kmsg.Request, changes ...change) kmsg.Response {
+func (w *shareTest) step(t *testing.T, group string, req kmsg.Request, changes ...change) kmsg.Response {
 	t.Helper()
 	name := asText(req)
 	changes = append(changes, withoutRefusedIDs,
@@ -134,7 +134,7 @@ func withoutRefusedIDs(s *side, tree any) any {
 }
 
 // sameRecords waits until the group has no initialization under way, and compares its new records.
-func (w *membersWorld) sameRecords(t *testing.T, name, group string) {
+func (w *shareTest) sameRecords(t *testing.T, name, group string) {
 	t.Helper()
 	for i, s := range w.sides {
 		s.waitFor(t, "initialization after "+name, func() bool {

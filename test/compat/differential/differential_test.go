@@ -24,7 +24,7 @@ import (
 
 // TestDifferential runs every comparison against one pair of servers, in this order.
 func TestDifferential(t *testing.T) {
-	w := newWorld(t)
+	w := newWireTest(t)
 	w.run(t, "ApiVersions", w.testApiVersions)
 	w.run(t, "Metadata", w.testMetadata)
 	w.run(t, "CreateTopics", w.testCreateTopics)
@@ -75,7 +75,7 @@ func TestDifferential(t *testing.T) {
 	}
 }
 
-func (w *world) run(t *testing.T, name string, test func(*testing.T)) {
+func (w *wireTest) run(t *testing.T, name string, test func(*testing.T)) {
 	t.Run(name, func(t *testing.T) {
 		defer w.report.flush(t)
 		test(t)
@@ -92,8 +92,8 @@ type side struct {
 	outcome string
 }
 
-// world is both sides, Kafka first.
-type world struct {
+// wireTest is both sides, Kafka first.
+type wireTest struct {
 	sides  [2]*side
 	report report
 }
@@ -105,19 +105,19 @@ func quiet() map[string]string {
 		"log.cleaner.backoff.ms": "3600000"}
 }
 
-// newWorld starts both sides; settings are keys and values that both take besides the usual ones.
-func newWorld(t *testing.T, settings ...string) *world {
+// newWireTest starts both sides; settings are keys and values that both take besides the usual ones.
+func newWireTest(t *testing.T, settings ...string) *wireTest {
 	both := quiet()
 	both["tidemark.api.versions"] = "kafka"
 	for i := 0; i+1 < len(settings); i += 2 {
 		both[settings[i]] = settings[i+1]
 	}
 	kafka, tidemark := pair.Start(t, both)
-	return worldOf(t, kafka, tidemark)
+	return wireTestOf(t, kafka, tidemark)
 }
 
-func worldOf(t *testing.T, kafka, tidemark *pair.Server) *world {
-	w := &world{}
+func wireTestOf(t *testing.T, kafka, tidemark *pair.Server) *wireTest {
+	w := &wireTest{}
 	for i, s := range []*pair.Server{kafka, tidemark} {
 		w.sides[i] = &side{Server: s, names: make(map[string]string), ids: make(map[string][16]byte)}
 		w.sides[i].learnAddress(t)
@@ -147,7 +147,7 @@ func (s *side) dial(t *testing.T) *conn {
 func (s *side) topicID(name string) [16]byte { return s.ids[name] }
 
 // create makes a topic on both sides and learns its ids.
-func (w *world) create(t *testing.T, topic string, partitions int32, configs ...string) {
+func (w *wireTest) create(t *testing.T, topic string, partitions int32, configs ...string) {
 	t.Helper()
 	for _, s := range w.sides {
 		req := kmsg.NewPtrCreateTopicsRequest()
@@ -230,7 +230,7 @@ type request func(s *side) kmsg.Request
 type change func(s *side, tree any) any
 
 // same sends what ask makes for each side and compares the answers. It returns Kafka's, nil when none came.
-func (w *world) same(t *testing.T, name string, ask request, changes ...change) kmsg.Response {
+func (w *wireTest) same(t *testing.T, name string, ask request, changes ...change) kmsg.Response {
 	t.Helper()
 	var answers [2]kmsg.Response
 	var trees [2]any
@@ -253,7 +253,7 @@ func (w *world) same(t *testing.T, name string, ask request, changes ...change) 
 }
 
 // sameSoon is same after a change: Kafka answers a change before its broker has taken it on.
-func (w *world) sameSoon(t *testing.T, name string, ask request, changes ...change) {
+func (w *wireTest) sameSoon(t *testing.T, name string, ask request, changes ...change) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		var trees [2]any

@@ -23,9 +23,9 @@ type (
 	copartition = kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup
 )
 
-// streamsWorld adds what streams groups need. Both sides have one partition of __consumer_offsets.
-type streamsWorld struct {
-	*groupWorld
+// streamsTest adds what streams groups need. Both sides have one partition of __consumer_offsets.
+type streamsTest struct {
+	*groupTest
 	barriers int
 	seen     map[string]int // the statuses, errors and states that Kafka has answered
 }
@@ -58,7 +58,7 @@ func holding(b *streamsBeat, active, standby []kmsg.TaskIDs) *streamsBeat {
 }
 
 // stream sends a heartbeat to both sides and returns Kafka's answer.
-func (w *streamsWorld) stream(t *testing.T, name string, b *streamsBeat) *streamsNews {
+func (w *streamsTest) stream(t *testing.T, name string, b *streamsBeat) *streamsNews {
 	t.Helper()
 	// Only Tidemark repeats the assignment for a member that reports other tasks.
 	repeated := false
@@ -93,7 +93,7 @@ func describeStreams(groups ...string) request {
 	return always(&kmsg.StreamsGroupDescribeRequest{Groups: groups, IncludeAuthorizedOperations: true})
 }
 
-func (w *streamsWorld) describe(t *testing.T, name string, groups ...string) {
+func (w *streamsTest) describe(t *testing.T, name string, groups ...string) {
 	t.Helper()
 	ask := describeStreams(groups...)
 	var trees [2]any
@@ -136,13 +136,13 @@ func settledStreams(s *side, tree any) any {
 }
 
 // configure sets a config of a group, and waits until it is in force.
-func (w *streamsWorld) configure(t *testing.T, id, key string, value int) {
+func (w *streamsTest) configure(t *testing.T, id, key string, value int) {
 	t.Helper()
 	w.setGroupConfig(t, id, key, value)
 	w.barrier(t)
 }
 
-func (w *streamsWorld) setGroupConfig(t *testing.T, id, key string, value int) {
+func (w *streamsTest) setGroupConfig(t *testing.T, id, key string, value int) {
 	t.Helper()
 	c := alterCase{kind: kmsg.ConfigResourceTypeGroupConfig, name: id, ops: oneOp(key, set, strconv.Itoa(value))}
 	w.same(t, key, c.incremental(1))
@@ -151,7 +151,7 @@ func (w *streamsWorld) setGroupConfig(t *testing.T, id, key string, value int) {
 
 // barrier waits until the coordinators know all changes of metadata so far. Kafka shows a change before its
 // coordinator has it, but passes it on before it shows the next change.
-func (w *streamsWorld) barrier(t *testing.T) {
+func (w *streamsTest) barrier(t *testing.T) {
 	t.Helper()
 	for range 2 {
 		w.barriers++
@@ -160,7 +160,7 @@ func (w *streamsWorld) barrier(t *testing.T) {
 }
 
 // awaitInternal waits until the internal topics of a topology exist, and compares them.
-func (w *streamsWorld) awaitInternal(t *testing.T, of *topology) {
+func (w *streamsTest) awaitInternal(t *testing.T, of *topology) {
 	t.Helper()
 	var names []string
 	for _, s := range of.Subtopologies {
@@ -238,7 +238,7 @@ func (s *side) streamsLog(t *testing.T) map[string][]string {
 	return all
 }
 
-func (w *streamsWorld) testStreamsLog(t *testing.T) {
+func (w *streamsTest) testStreamsLog(t *testing.T) {
 	kafka, ours := w.sides[0].streamsLog(t), w.sides[1].streamsLog(t)
 	n := 0
 	for id, want := range kafka {
@@ -258,7 +258,7 @@ func (w *streamsWorld) testStreamsLog(t *testing.T) {
 }
 
 // swap gives each side the directory of the other.
-func (w *streamsWorld) swap(t *testing.T) {
+func (w *streamsTest) swap(t *testing.T) {
 	t.Helper()
 	w.stop(t)
 	dirs := []string{w.sides[1].Dir, w.sides[0].Dir}

@@ -23,8 +23,8 @@ import (
 	"tidemark/test/harness/proc"
 )
 
-// world is a running broker and the transcript of its answers.
-type world struct {
+// transcript is a running broker and the transcript of its answers.
+type transcript struct {
 	t       *testing.T
 	setup   *pair.Setup
 	admin   *kadm.Client
@@ -32,29 +32,29 @@ type world struct {
 	lines   []string
 }
 
-func newWorld(t *testing.T, setup *pair.Setup) *world {
-	w := &world{t: t, setup: setup}
+func newTranscript(t *testing.T, setup *pair.Setup) *transcript {
+	tr := &transcript{t: t, setup: setup}
 	client, err := kgo.NewClient(kgo.SeedBrokers(setup.Addr("PLAINTEXT")), kgo.RequestTimeoutOverhead(time.Minute))
-	w.must(err)
+	tr.must(err)
 	t.Cleanup(client.Close)
-	w.admin = kadm.NewClient(client)
-	return w
+	tr.admin = kadm.NewClient(client)
+	return tr
 }
 
-func (w *world) must(err error) {
-	w.t.Helper()
+func (tr *transcript) must(err error) {
+	tr.t.Helper()
 	if err != nil {
-		w.t.Fatal(err)
+		tr.t.Fatal(err)
 	}
 }
 
-func (w *world) note(format string, args ...any) {
-	w.lines = append(w.lines, fmt.Sprintf(format, args...))
+func (tr *transcript) note(format string, args ...any) {
+	tr.lines = append(tr.lines, fmt.Sprintf(format, args...))
 }
 
 // set sets a quota of "USER/CLIENT", or removes it if value is 0. An empty name is absent, and a star is the default.
-func (w *world) set(who, key string, value float64) {
-	w.t.Helper()
+func (tr *transcript) set(who, key string, value float64) {
+	tr.t.Helper()
 	var entity kadm.ClientQuotaEntity
 	user, id, _ := strings.Cut(who, "/")
 	for kind, name := range map[string]string{"user": user, "client-id": id} {
@@ -64,24 +64,24 @@ func (w *world) set(who, key string, value float64) {
 			entity = append(entity, kadm.ClientQuotaEntityComponent{Type: kind, Name: &name})
 		}
 	}
-	altered, err := w.admin.AlterClientQuotas(w.t.Context(), []kadm.AlterClientQuotaEntry{{Entity: entity,
+	altered, err := tr.admin.AlterClientQuotas(tr.t.Context(), []kadm.AlterClientQuotaEntry{{Entity: entity,
 		Ops: []kadm.AlterClientQuotaOp{{Key: key, Value: value, Remove: value == 0}}}})
-	w.must(err)
-	w.must(altered[0].Err)
+	tr.must(err)
+	tr.must(altered[0].Err)
 }
 
 // settle waits until all changes are in force. Kafka describes a change just before it applies it, but applies it
 // before it describes the next one.
-func (w *world) settle() {
-	w.t.Helper()
+func (tr *transcript) settle() {
+	tr.t.Helper()
 	name := "barrier"
 	for range 2 {
-		w.barrier++
-		w.set(name, "consumer_byte_rate", w.barrier)
-		eventually.True(w.t, "a quota", func() bool {
-			found, err := w.admin.DescribeClientQuotas(w.t.Context(), true,
+		tr.barrier++
+		tr.set(name, "consumer_byte_rate", tr.barrier)
+		eventually.True(tr.t, "a quota", func() bool {
+			found, err := tr.admin.DescribeClientQuotas(tr.t.Context(), true,
 				[]kadm.DescribeClientQuotaComponent{{Type: "user", MatchName: &name}})
-			return err == nil && len(found) == 1 && found[0].Values[0].Value == w.barrier
+			return err == nil && len(found) == 1 && found[0].Values[0].Value == tr.barrier
 		})
 	}
 }
@@ -89,21 +89,21 @@ func (w *world) settle() {
 // conn is a connection that ignores throttle times.
 type conn struct {
 	net.Conn
-	w      *world
+	tr     *transcript
 	format *kmsg.RequestFormatter
 }
 
 // login connects as "USER/CLIENT".
-func (w *world) login(who string) *conn {
-	w.t.Helper()
+func (tr *transcript) login(who string) *conn {
+	tr.t.Helper()
 	user, id, _ := strings.Cut(who, "/")
-	nc, err := net.Dial("tcp", w.setup.Addr("USERS"))
-	w.must(err)
-	w.t.Cleanup(func() { _ = nc.Close() })
-	w.must(nc.SetDeadline(time.Now().Add(proc.Patience)))
-	c := &conn{nc, w, kmsg.NewRequestFormatter(kmsg.FormatterClientID(id))}
+	nc, err := net.Dial("tcp", tr.setup.Addr("USERS"))
+	tr.must(err)
+	tr.t.Cleanup(func() { _ = nc.Close() })
+	tr.must(nc.SetDeadline(time.Now().Add(proc.Patience)))
+	c := &conn{nc, tr, kmsg.NewRequestFormatter(kmsg.FormatterClientID(id))}
 	if ms := throttle(c.ask(&kmsg.ApiVersionsRequest{Version: 2})); ms != 0 {
-		w.t.Fatalf("%s is throttled for %d ms before the login", who, ms)
+		tr.t.Fatalf("%s is throttled for %d ms before the login", who, ms)
 	}
 	c.ask(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
 	c.ask(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte("\x00" + user + "\x00secret")})
@@ -111,46 +111,46 @@ func (w *world) login(who string) *conn {
 }
 
 // ask sends a request on a new connection, because the last one may be muted.
-func (w *world) ask(who string, req kmsg.Request) kmsg.Response {
-	w.t.Helper()
-	return w.login(who).ask(req)
+func (tr *transcript) ask(who string, req kmsg.Request) kmsg.Response {
+	tr.t.Helper()
+	return tr.login(who).ask(req)
 }
 
 func (c *conn) send(req kmsg.Request) {
 	_, err := c.Write(c.format.AppendRequest(nil, req, 1))
-	c.w.must(err)
+	c.tr.must(err)
 }
 
 func (c *conn) ask(req kmsg.Request) kmsg.Response {
-	c.w.t.Helper()
+	c.tr.t.Helper()
 	c.send(req)
 	return c.receive(req)
 }
 
 func (c *conn) receive(req kmsg.Request) kmsg.Response {
-	c.w.t.Helper()
+	c.tr.t.Helper()
 	var size int32
 	if err := binary.Read(c, binary.BigEndian, &size); err != nil {
-		c.w.t.Fatalf("%T: %v", req, err)
+		c.tr.t.Fatalf("%T: %v", req, err)
 	}
 	frame := make([]byte, size)
 	_, err := io.ReadFull(c, frame)
-	c.w.must(err)
+	c.tr.must(err)
 	response, body := req.ResponseKind(), frame[4:]
 	if req.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
 		body = body[1:]
 	}
-	c.w.must(response.ReadFrom(body))
+	c.tr.must(response.ReadFrom(body))
 	return response
 }
 
 // expectMuted fails the test if the next request is answered soon. A slow machine cannot make it fail.
 func (c *conn) expectMuted() {
-	c.w.t.Helper()
+	c.tr.t.Helper()
 	c.send(&kmsg.ApiVersionsRequest{})
-	c.w.must(c.SetReadDeadline(time.Now().Add(200 * time.Millisecond)))
+	c.tr.must(c.SetReadDeadline(time.Now().Add(200 * time.Millisecond)))
 	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-		c.w.t.Errorf("the connection is not muted: the read returned %v", err)
+		c.tr.t.Errorf("the connection is not muted: the read returned %v", err)
 	}
 }
 
@@ -160,9 +160,9 @@ func throttle(r kmsg.Response) int32 {
 }
 
 // produce returns a request with one record of the given size.
-func (w *world) produce(topic string, size int) *kmsg.ProduceRequest {
+func (tr *transcript) produce(topic string, size int) *kmsg.ProduceRequest {
 	b := record.NewBuilder(record.DefaultBuilderOptions())
-	w.must(b.Append(time.Now().UnixMilli(), nil, make([]byte, size), nil))
+	tr.must(b.Append(time.Now().UnixMilli(), nil, make([]byte, size), nil))
 	return &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Bytes()}}}}}
 }
