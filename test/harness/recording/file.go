@@ -36,7 +36,7 @@ type entry struct {
 }
 
 func (r *Recording) load() error {
-	text, err := readFile(r.path)
+	text, err := readRecording(r.path)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (r *Recording) save() error {
 			return err
 		}
 	}
-	return writeFile(r.path, text.Bytes())
+	return writeRecording(r.path, text.Bytes())
 }
 
 // localNames matches the temporary directories of tests, the source tree, the home directory and the host name.
@@ -92,8 +92,8 @@ func localNames() *regexp.Regexp {
 	return regexp.MustCompile(strings.Join(patterns, "|"))
 }
 
-// readFile reads path or its compressed form.
-func readFile(path string) ([]byte, error) {
+// readRecording reads path or its compressed form.
+func readRecording(path string) ([]byte, error) {
 	compressed, err := os.ReadFile(path + ".gz")
 	if errors.Is(err, fs.ErrNotExist) {
 		return os.ReadFile(path)
@@ -107,8 +107,8 @@ func readFile(path string) ([]byte, error) {
 	return io.ReadAll(reader)
 }
 
-// writeFile atomically writes path or its compressed form, and removes the other one.
-func writeFile(path string, data []byte) error {
+// writeRecording atomically writes path or its compressed form, and removes the other one.
+func writeRecording(path string, data []byte) error {
 	obsolete := path + ".gz"
 	if len(data) > maxPlainSize {
 		var compressed bytes.Buffer

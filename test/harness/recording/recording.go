@@ -11,12 +11,15 @@ package recording
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"flag"
 	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -138,6 +141,12 @@ func Value[T any](t testing.TB, r *Recording, key string, fromKafka func() T) T 
 	return value
 }
 
+// Digest returns a short hash, which represents large or binary input in a key.
+func Digest(input []byte) string {
+	sum := sha256.Sum256(input)
+	return fmt.Sprintf("%x", sum[:5])
+}
+
 func (r *Recording) add(e entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -161,6 +170,14 @@ func (r *Recording) take(id entryID) json.RawMessage {
 func (r *Recording) Seed(t testing.TB) uint64 {
 	t.Helper()
 	return Value(t, r, "seed", func() uint64 { return trial.Seed(t) })
+}
+
+// Seeds returns the [trial.Seeds] of the run against Kafka.
+func (r *Recording) Seeds(t testing.TB, n int) iter.Seq[uint64] {
+	t.Helper()
+	return slices.Values(Value(t, r, fmt.Sprint(n, " seeds"), func() []uint64 {
+		return slices.Collect(trial.Seeds(t, n))
+	}))
 }
 
 // Scale returns the [trial.Scale] of the run against Kafka.
