@@ -117,10 +117,14 @@ type Partition struct {
 	kafka.TopicPartition
 	Offline string `json:"Offline,omitempty"` // why the leader cannot use its log; the other fields are then 0
 
-	Start, Stable, HighWatermark, End int64 `json:"Start,omitempty"`
-	Bytes                             int64 `json:"Bytes,omitempty"`
+	Start         int64 `json:"Start,omitempty"`
+	Stable        int64 `json:"Stable,omitempty"`
+	HighWatermark int64 `json:"HighWatermark,omitempty"`
+	End           int64 `json:"End,omitempty"`
+	Bytes         int64 `json:"Bytes,omitempty"`
 	// RemoteOffsets and RemoteBytes measure the part from Start on that has no local copy. Bytes leaves it out.
-	RemoteOffsets, RemoteBytes int64 `json:"RemoteOffsets,omitempty"`
+	RemoteOffsets int64 `json:"RemoteOffsets,omitempty"`
+	RemoteBytes   int64 `json:"RemoteBytes,omitempty"`
 	// NewestMs is the largest timestamp of the newest records, or 0.
 	NewestMs int64 `json:"NewestMs,omitempty"`
 	// Rate is the number of offsets per second, by the timestamps of the last minutes.
@@ -138,11 +142,13 @@ type Partition struct {
 // Retention holds what removes records from a log, with the defaults of its broker applied.
 type Retention struct {
 	// RetentionMs and RetentionBytes are 0 if they set no limit, also because the cleanup.policy lacks delete.
-	RetentionMs, RetentionBytes int64 `json:"RetentionMs,omitempty"`
-	Compacted                   bool  `json:"Compacted,omitempty"`
+	RetentionMs    int64 `json:"RetentionMs,omitempty"`
+	RetentionBytes int64 `json:"RetentionBytes,omitempty"`
+	Compacted      bool  `json:"Compacted,omitempty"`
 	// Copies says that segments go to remote storage. LocalMs and LocalBytes then limit the local ones, or are 0.
-	Copies              bool  `json:"Copies,omitempty"`
-	LocalMs, LocalBytes int64 `json:"LocalMs,omitempty"`
+	Copies     bool  `json:"Copies,omitempty"`
+	LocalMs    int64 `json:"LocalMs,omitempty"`
+	LocalBytes int64 `json:"LocalBytes,omitempty"`
 }
 
 // RetentionOf returns the retention of a log. A limit of 0 becomes 1.

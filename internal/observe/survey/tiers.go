@@ -52,12 +52,16 @@ type Task struct {
 	kafka.TopicPartition
 	Unknown bool `json:"Unknown,omitempty"` // its metadata is not read, so the sizes are too low
 	// These count the inactive local segments that wait for a copy, and the remote ones that wait for their deletion.
-	UncopiedSegments, UncopiedBytes   int64   `json:"UncopiedSegments,omitempty"`
-	CondemnedSegments, CondemnedBytes int64   `json:"CondemnedSegments,omitempty"`
-	Copy, Delete                      Failure `json:"Copy,omitzero"`
-	Upload                            Upload  `json:"Upload,omitzero"`
+	UncopiedSegments  int64   `json:"UncopiedSegments,omitempty"`
+	UncopiedBytes     int64   `json:"UncopiedBytes,omitempty"`
+	CondemnedSegments int64   `json:"CondemnedSegments,omitempty"`
+	CondemnedBytes    int64   `json:"CondemnedBytes,omitempty"`
+	Copy              Failure `json:"Copy,omitzero"`
+	Delete            Failure `json:"Delete,omitzero"`
+	Upload            Upload  `json:"Upload,omitzero"`
 	// The offsets [LostFrom, LostTo) are neither local nor in the metadata topic.
-	LostFrom, LostTo int64 `json:"LostFrom,omitempty"`
+	LostFrom int64 `json:"LostFrom,omitempty"`
+	LostTo   int64 `json:"LostTo,omitempty"`
 }
 
 // Failure is an error of tiered storage. The zero value means none.
