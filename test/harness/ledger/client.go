@@ -28,12 +28,12 @@ type Client struct {
 const askTimeout = time.Minute
 
 // Dial returns a client of the server at addr, which must be ready. It is closed at the end of the test.
-func Dial(t testing.TB, addr string) *Client {
+func Dial(t testing.TB, addr string, options ...kgo.Opt) *Client {
 	t.Helper()
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(0, 12) // later ones name topics by id
 	versions.SetMaxKeyVersion(1, 12)
-	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.MaxVersions(versions))
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.MaxVersions(versions)}, options...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
