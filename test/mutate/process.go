@@ -37,8 +37,8 @@ func (t *test) String() string { return filepath.Base(t.dir) + "." + t.name }
 
 type result struct {
 	usage
-	failure string       // empty if the test passed
-	reached map[int]bool // by the id of the mutant
+	failure string      // empty if the test passed
+	reached map[int]int // the order in which mutants were first reached, from 1, by their id
 }
 
 // run runs the test in a process of its own, with the given mutants active.
@@ -50,7 +50,7 @@ func (t *test) run(ctx context.Context, active []*mutant) (result, error) {
 	defer os.RemoveAll(tmp)
 	limit := usage{cpu: 5 * time.Minute, asleep: 5 * time.Minute}
 	if len(active) > 0 {
-		limit = usage{cpu: 4*t.baseline.cpu + 300*time.Millisecond, asleep: 4*t.baseline.total() + time.Second}
+		limit = usage{cpu: 4*t.baseline.cpu + 150*time.Millisecond, asleep: 4*t.baseline.total() + time.Second}
 	}
 	var ids []string
 	for _, m := range active {
@@ -73,13 +73,13 @@ func (t *test) run(ctx context.Context, active []*mutant) (result, error) {
 	if err != nil {
 		return r, fmt.Errorf("%s does not use the mutated package: %w", t, err)
 	}
-	r.reached = make(map[int]bool)
+	r.reached = make(map[int]int)
 	for field := range strings.FieldsSeq(string(reached)) {
 		id, err := strconv.Atoi(field)
 		if err != nil {
 			return r, err
 		}
-		r.reached[id] = true
+		r.reached[id] = len(r.reached) + 1
 	}
 	return r, ctx.Err()
 }

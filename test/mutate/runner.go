@@ -85,7 +85,7 @@ func (r *runner) tryMutants(ctx context.Context, t *test) error {
 	s := search{test: t, killed: make(map[*mutant]string)}
 	r.mu.Lock()
 	for _, m := range r.mutants {
-		if m.KilledBy == "" && t.baseline.reached[m.id] {
+		if m.KilledBy == "" && t.baseline.reached[m.id] > 0 {
 			m.Reached = true
 			s.pending = append(s.pending, m)
 		}
@@ -144,7 +144,7 @@ func (s *search) try(ctx context.Context, group []*mutant, failedBefore bool) er
 	s.cpu += r.cpu
 	var reached, missed []*mutant
 	for _, m := range group {
-		if r.reached[m.id] {
+		if r.reached[m.id] > 0 {
 			reached = append(reached, m)
 		} else {
 			missed = append(missed, m)
@@ -159,10 +159,25 @@ func (s *search) try(ctx context.Context, group []*mutant, failedBefore bool) er
 	case len(reached) == 1 && failedBefore:
 		s.killed[reached[0]] = r.failure
 	default:
-		for half := range slices.Chunk(reached, (len(reached)+1)/2) {
-			if err := s.try(ctx, half, true); err != nil {
-				return err
-			}
+		return s.split(ctx, reached, r)
+	}
+	return nil
+}
+
+// split tries the parts of a group that has failed, until one of them explains the failure.
+func (s *search) split(ctx context.Context, group []*mutant, r result) error {
+	// The mutant that was reached last is the most likely cause.
+	slices.SortFunc(group, func(a, b *mutant) int { return r.reached[b.id] - r.reached[a.id] })
+	size := (len(group) + 1) / 2
+	if 3*r.total() > time.Duration(size)*s.test.baseline.total() {
+		size = 1 // cheaper than repeating a slow failure, such as a hang
+	}
+	kills := len(s.killed)
+	for part := range slices.Chunk(group, size) {
+		if len(s.killed) > kills {
+			s.pending = append(s.pending, part...)
+		} else if err := s.try(ctx, part, true); err != nil {
+			return err
 		}
 	}
 	return nil
