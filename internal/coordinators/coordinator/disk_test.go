@@ -115,7 +115,7 @@ func (d *disk) start() {
 	markers.Offsets = d.groups.EndTransaction
 	d.replicas = replica.NewManager(replica.Options{NodeID: 1, Dirs: set, Timer: d.timer,
 		TopicConfig: func(*metadata.Image, string) replica.TopicConfig {
-			return replica.TopicConfig{Log: commitlog.DefaultConfig(), MinInSyncReplicas: 1}
+			return replica.TopicConfig{Log: commitlog.DefaultConfig(), MinInSyncReplicas: 2}
 		},
 		Leadership: func(p *replica.Partition, leaderEpoch int32, leads bool) {
 			d.coord.Leadership(p, leaderEpoch, leads)

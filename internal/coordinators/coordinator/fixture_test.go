@@ -5,8 +5,10 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
+	"testing"
 	"time"
 
+	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 )
 
@@ -208,3 +210,27 @@ func (m *machinery) nextTimer(until time.Time) *virtualTimer {
 func (m *machinery) forget() { m.tasks, m.timers = nil, nil }
 
 var errBroken = errors.New("broken")
+
+// responses collects the errors with which requests complete.
+type responses []error
+
+func (r *responses) add(err error) { *r = append(*r, err) }
+
+// expect compares the responses since the last call.
+func (r *responses) expect(t *testing.T, want ...error) {
+	t.Helper()
+	wantAnswers(t, *r, want...)
+	*r = nil
+}
+
+// errorTo returns a callback that keeps only the error of a response.
+func errorTo[T any](r *responses) func(T, error) { return func(_ T, err error) { r.add(err) } }
+
+func deltaOf(t testing.TB, image *metadata.Image, change metadata.Body) *metadata.Delta {
+	t.Helper()
+	d := metadata.NewDelta(image)
+	if err := d.Replay(metadata.Record{Body: change}); err != nil {
+		t.Fatal(err)
+	}
+	return d
+}

@@ -21,9 +21,11 @@ type groupFixture struct {
 func newGroupFixture(t *testing.T) *groupFixture {
 	w := &groupFixture{machinery: newMachinery(), t: t, log: newMemLog()}
 	image := testImage(t, map[string]int{kafka.OffsetsTopic: 1})
-	config := group.Config{RetentionMs: 1 << 40, MaxSize: 10, MaxSessionTimeoutMs: 1 << 20}
+	config := group.Config{RetentionMs: 1 << 40, MaxSize: 10, MaxSessionTimeoutMs: 1 << 20,
+		ConsumerMaxSize: 10, ShareMaxSize: 10, ConsumerAssignors: []string{group.UniformAssignor}}
+	session := func(string) group.ConsumerConfig { return group.ConsumerConfig{SessionTimeoutMs: 10_000} }
 	w.Groups = NewGroups(GroupsOptions{Machine: group.Options{Config: func() group.Config { return config },
-		NewID: func() string { return "id" }},
+		NewID: func() string { return "id" }, ConsumerConfig: session, ShareConfig: session},
 		Image: func() *metadata.Image { return image }, Clock: w.clock, Timer: w.timer, Go: w.run, ExpireEvery: time.Hour})
 	w.runtime.Elect(0, 0, w.log)
 	w.settle(t)

@@ -46,3 +46,19 @@ func TestProducerIDsAreReservedInTheBackground(t *testing.T) {
 	expect(15_000, 1000, nil, 4)
 	expect(0, 1, ErrLoading, 4)
 }
+
+func TestSingleNodeReservesProducerIDsOnDemand(t *testing.T) {
+	door := &blockDoor{err: errBroken}
+	ids := &ProducerIDs{Door: door, Image: metadata.NewImage}
+	if id, err := ids.New(); !errors.Is(err, errBroken) {
+		t.Fatalf("got %d, %v without a block", id, err)
+	}
+	door.err = nil
+	for _, first := range []int64{10_000, 15_000} {
+		for want := first; want < first+1000; want++ {
+			if id, err := ids.New(); id != want || err != nil {
+				t.Fatalf("got %d, %v; want %d", id, err, want)
+			}
+		}
+	}
+}

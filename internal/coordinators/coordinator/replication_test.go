@@ -1,8 +1,13 @@
 package coordinator
 
 import (
+	"errors"
 	"testing"
 	"time"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logdir"
 )
 
 func look(done *[]error) Command[*listShard] {
@@ -89,4 +94,65 @@ func TestHighWatermarkMovesDuringTheCheck(t *testing.T) {
 	b.rt.Do(0, put("a", "1", &answers))
 	b.settle(t)
 	wantAnswers(t, answers, nil)
+}
+
+func TestHighWatermarkCompletesOnlyTheWritesBelowIt(t *testing.T) {
+	b := elected(t)
+	b.log.behind = true
+	var got []error
+	b.rt.Do(0, put("a", "1", &got))
+	b.rt.Do(0, put("b", "1", &got))
+	b.rt.Do(0, look(&got))
+	b.settle(t)
+	b.log.highWatermark = 1
+	b.rt.partitions[0].moved()
+	b.settle(t)
+	wantAnswers(t, got, nil)
+	b.log.commit()
+	b.settle(t)
+	wantAnswers(t, got, nil, nil, nil)
+}
+
+func TestEachCommandHasItsOwnTimeout(t *testing.T) {
+	b := elected(t)
+	b.log.behind = true
+	var got []error
+	for _, c := range []Command[*listShard]{put("a", "1", &got), look(&got), put("b", "1", &got)} {
+		b.rt.Do(0, c)
+		b.pass(t, time.Second)
+	}
+	b.pass(t, time.Second)
+	for expired := range 4 {
+		wantAnswers(t, got, repeated(ErrNotAvailable, expired)...)
+		b.pass(t, time.Second)
+	}
+}
+
+// The high watermark may now cover the next leader's records at the same offsets.
+func TestWriteIsNotCommittedAfterTheUnload(t *testing.T) {
+	b := elected(t)
+	b.log.behind = true
+	b.rt.Do(0, Command[*listShard]{Run: func(s *listShard) *Write {
+		return &Write{Records: []Record{{Key: []byte("a")}}, Committed: func() { s.note("committed") }}
+	}})
+	b.settle(t)
+	b.rt.Resign(0)
+	b.log.commit()
+	b.settle(t)
+	b.expect("0:a= unloaded")
+}
+
+// Kafka: CoordinatorOperationExceptionHelper.handleOperationException.
+func TestAppendErrorsBecomeCoordinatorErrors(t *testing.T) {
+	for cause, want := range map[error]error{
+		replica.ErrUnknownPartition:            ErrNotAvailable,
+		commitlog.ErrFailed:                    ErrNotCoordinator,
+		commitlog.ErrClosed:                    ErrNotCoordinator,
+		&logdir.OfflineError{Cause: errBroken}: ErrNotCoordinator,
+		commitlog.ErrRecordListTooLarge:        ErrCannotWrite,
+	} {
+		if got := appendError(cause); !errors.Is(got, want) {
+			t.Errorf("%v: got %v, want %v", cause, got, want)
+		}
+	}
 }

@@ -2,9 +2,12 @@ package coordinator
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -95,5 +98,61 @@ func TestAdmissionAtAnotherBroker(t *testing.T) {
 		respond(kerr.ConcurrentTransactions.Code)
 		respond(code)
 		wantAnswers(t, <-answers, want)
+	}
+}
+
+func sendMarker(r *Routes, m Marker) <-chan []error {
+	got := make(chan []error, 1)
+	r.Write(m, []kafka.TopicPartition{dataTP(0)}, func(errs []error) { got <- errs })
+	return got
+}
+
+func TestWriteTxnMarkersCarriesEpochsAndErrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, other := newRoutes(t)
+		got := sendMarker(r, Marker{Producer: txn.Producer{ID: 7, Epoch: 3}, Commit: true, CoordinatorEpoch: 5, Version: 2})
+		want := []kmsg.WriteTxnMarkersRequestMarker{{ProducerID: 7, ProducerEpoch: 3, Committed: true, CoordinatorEpoch: 5,
+			TransactionVersion: 2, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "d", Partitions: []int32{0}}}}}
+		if sent := (<-other.requests).(*kmsg.WriteTxnMarkersRequest).Markers; fmt.Sprint(sent) != fmt.Sprint(want) {
+			t.Errorf("sent %+v, want %+v", sent, want)
+		}
+		r.Apply(nil, r.Image()) // keeps the connection
+		other.responses <- &kmsg.WriteTxnMarkersResponse{Markers: []kmsg.WriteTxnMarkersResponseMarker{{ProducerID: 7,
+			Topics: []kmsg.WriteTxnMarkersResponseMarkerTopic{{Topic: "d",
+				Partitions: []kmsg.WriteTxnMarkersResponseMarkerTopicPartition{{ErrorCode: kerr.NotEnoughReplicas.Code}}}}}}}
+		wantAnswers(t, <-got, kerr.NotEnoughReplicas)
+	})
+}
+
+func TestMarkerDoesNotWaitForAFencedOrRestartedBroker(t *testing.T) {
+	for _, b := range []*metadata.RegisterBrokerRecord{{BrokerID: 1, Fenced: true}, {BrokerID: 1, BrokerEpoch: 9}} {
+		synctest.Test(t, func(t *testing.T) {
+			r, other := newRoutes(t)
+			got := sendMarker(r, Marker{})
+			<-other.requests
+			r.Apply(nil, deltaOf(t, r.Image(), b).Image())
+			wantAnswers(t, <-got, kerr.NetworkException)
+		})
+	}
+}
+
+func TestMarkersThatAreNotSent(t *testing.T) {
+	fence := &metadata.RegisterBrokerRecord{BrokerID: 1, Fenced: true}
+	unreachable := func(*metadata.Broker) (Conn, error) { return nil, net.ErrClosed }
+	for name, c := range map[string]struct {
+		change func(*Routes)
+		want   error // errBroken comes from the local partitions
+	}{
+		"own partition": {func(r *Routes) { r.NodeID = 1 }, errBroken},
+		"deleted topic": {func(r *Routes) { r.Image = metadata.NewImage }, errBroken},
+		"fenced leader": {func(r *Routes) { r.Image = deltaOf(t, r.Image(), fence).Image }, errBroken},
+		"no connection": {func(r *Routes) { r.Connect = unreachable }, kerr.NetworkException},
+		"closed":        {(*Routes).Close, kerr.NetworkException},
+	} {
+		r, _ := newRoutes(t)
+		c.change(r)
+		if got := sendMarker(r, Marker{}); len(got) == 0 || !errors.Is((<-got)[0], c.want) {
+			t.Errorf("%s: the marker did not fail at once with %v", name, c.want)
+		}
 	}
 }

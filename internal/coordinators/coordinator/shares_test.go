@@ -300,3 +300,21 @@ func TestShareStateAtAnotherBroker(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+// Merging a stale write into a valid one would let it pass the fencing.
+func TestQueuedShareWritesAreFencedOneByOne(t *testing.T) {
+	for want, stale := range map[error]sharestate.State{
+		sharestate.ErrFencedStateEpoch:  {StateEpoch: 1, LeaderEpoch: 2, StartOffset: 9},
+		sharestate.ErrFencedLeaderEpoch: {StateEpoch: 2, LeaderEpoch: 1, StartOffset: 9},
+	} {
+		w := newShareFixture(t)
+		w.Initialize(w.key(0), 2, 0, w.note)
+		w.Read(w.key(0), 2, func(_ sharestate.State, err error) { w.note(err) })
+		w.Write(w.key(0), sharestate.State{StateEpoch: 2, LeaderEpoch: 2, StartOffset: 5}, w.note)
+		w.Write(w.key(0), stale, w.note)
+		w.expect(time.Second, nil, nil, nil, want)
+		if got := w.read(w.key(0)); got.StartOffset != 5 {
+			t.Errorf("the start offset is %d, want 5", got.StartOffset)
+		}
+	}
+}
