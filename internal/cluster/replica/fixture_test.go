@@ -206,13 +206,18 @@ func (w *testCluster) decide(c controller.AlterPartition) (controller.AlterParti
 
 // learn applies the metadata records below an index as one change.
 func (n *node) learn(upTo int) {
+	n.applyUpTo(upTo)
+	n.cluster.createBacklog()
+}
+
+// applyUpTo is like learn, but leaves new partitions without their logs.
+func (n *node) applyUpTo(upTo int) {
 	d := metadata.NewDelta(n.image)
 	for ; n.applied < upTo; n.applied++ {
 		n.w.must(d.Replay(metadata.Record{Body: n.w.records[n.applied]}))
 	}
 	n.image = d.Image()
 	n.w.must(n.Apply(d))
-	n.cluster.createBacklog()
 }
 
 func (w *testCluster) publish() {
