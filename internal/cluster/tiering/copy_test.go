@@ -196,12 +196,20 @@ func TestThreadLimitChangesAtRunTime(t *testing.T) {
 func TestQuotaLimitsTheNodeAndChangesAtRunTime(t *testing.T) {
 	inCluster(t, 2, func(w *testCluster, n *node) {
 		w.change(func() { w.tiers.CopyQuota.BytesPerSecond = 10 }) // a segment in 100 s
+		// A copy takes time, so the other partition is waiting for the quota before the first one asks again.
+		n.set(func() {
+			n.hook = func(step string) error {
+				if step == "before put .log" {
+					time.Sleep(time.Millisecond)
+				}
+				return nil
+			}
+		})
 		for _, r := range n.replicas {
 			r.produce(50, 10)
 		}
 		w.pass(11)
-		// They take turns, but one may ask twice before the other has begun.
-		if a, b := n.status(0).Remote.Segments, n.status(1).Remote.Segments; a+b != 4 || min(a, b) == 0 {
+		if a, b := n.status(0).Remote.Segments, n.status(1).Remote.Segments; a != 2 || b != 2 {
 			w.Errorf("300 s after the first copy, the partitions have %d and %d", a, b)
 		}
 		w.change(func() { w.tiers.CopyQuota.BytesPerSecond = math.MaxInt64 })
