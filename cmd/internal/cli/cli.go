@@ -13,6 +13,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Version is the Kafka release whose command lines are copied.
@@ -27,6 +29,8 @@ type Env struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 	Now            func() time.Time
+	// ClientOptions override those of each Kafka client, for example to connect it to a simulated network.
+	ClientOptions []kgo.Opt
 }
 
 // Log writes a log line to the error output, at the present time.

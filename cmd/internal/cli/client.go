@@ -89,7 +89,7 @@ func newClient(env *Env, kind Kind, settings Properties, more []kgo.Opt) (*kgo.C
 		kgo.WithHooks(&connectLog{env: env, kind: kind, prefix: logPrefix(kind, settings), brief: IsTerminal(env.Stderr)}),
 		kgo.WithHooks(&protocolAdvice{env: env, protocol: strings.ToUpper(settings.Get("security.protocol", "PLAINTEXT"))}),
 	}
-	return kgo.NewClient(append(append(options, security...), more...)...)
+	return kgo.NewClient(slices.Concat(options, security, more, env.ClientOptions)...)
 }
 
 // logPrefix names a client in log lines.

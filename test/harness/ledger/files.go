@@ -30,9 +30,13 @@ func VerifyFilesExcept(t testing.TB, expected []verify.Kind, dirs ...string) {
 		if err := json.Unmarshal([]byte(line), &f); err != nil {
 			t.Fatalf("tidemark log verify: %v in %s", err, line)
 		}
-		cut := f.Severity == verify.Note && f.Kind == verify.Leftover && strings.HasSuffix(f.File, ".tmp")
-		if f.Type == "finding" && !cut && !slices.Contains(expected, f.Kind) {
+		if f.Type == "finding" && !InterruptedWrite(f) && !slices.Contains(expected, f.Kind) {
 			t.Errorf("tidemark log verify: %s", line)
 		}
 	}
+}
+
+// InterruptedWrite reports whether a finding is only the temporary file of a write that a kill has interrupted.
+func InterruptedWrite(f verify.Finding) bool {
+	return f.Severity == verify.Note && f.Kind == verify.Leftover && strings.HasSuffix(f.File, ".tmp")
 }

@@ -36,19 +36,22 @@ func (n *Node) ConfigFile(t testing.TB) string {
 	if _, java := n.Kind.(Kafka); java {
 		maps.DeleteFunc(settings, func(key, _ string) bool { return strings.HasPrefix(key, "tidemark.") })
 	}
-	return n.writeConfig(t, settings)
+	return WriteProperties(n.owner, settings)
 }
 
 var escaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`)
 
-func (n *Node) writeConfig(t testing.TB, settings map[string]string) string {
+// WriteProperties writes settings to a file that lasts until the end of t, and returns its path.
+func WriteProperties(t testing.TB, settings map[string]string) string {
 	t.Helper()
 	var text []byte
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		text = fmt.Appendf(text, "%s=%s\n", key, escaper.Replace(settings[key]))
 	}
-	path := filepath.Join(n.owner.TempDir(), "server.properties")
-	n.check(t, "write the settings of", os.WriteFile(path, text, 0o600))
+	path := filepath.Join(t.TempDir(), "server.properties")
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	return path
 }
 
@@ -66,7 +69,7 @@ func (n *Node) Format(t testing.TB, flags ...string) {
 			settings[key] = root + "/" + strings.ReplaceAll(dirs, ",", ","+root+"/")
 		}
 	}
-	n.format(t, n.writeConfig(t, settings), flags)
+	n.format(t, WriteProperties(n.owner, settings), flags)
 	n.CopyFrom(t, root, "/")
 }
 

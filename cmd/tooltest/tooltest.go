@@ -1,0 +1,73 @@
+// Package tooltest runs Tidemark's command-line tools inside a test process, so that they can reach a simulated
+// cluster. It exists because test/harness cannot import cmd/internal, and is not a supported API.
+package tooltest
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/kafkatools/admin"
+	"tidemark/cmd/internal/kafkatools/configs"
+	"tidemark/cmd/internal/kafkatools/consumer"
+	"tidemark/cmd/internal/kafkatools/groups"
+	"tidemark/cmd/internal/kafkatools/producer"
+	"tidemark/cmd/internal/kafkatools/reassign"
+	"tidemark/cmd/internal/kafkatools/storage"
+	"tidemark/cmd/internal/kafkatools/topics"
+	"tidemark/cmd/internal/kafkatools/transactions"
+	"tidemark/cmd/internal/livecluster"
+	"tidemark/cmd/internal/standby"
+	"tidemark/internal/offline/audit"
+)
+
+// Env holds the streams, the clock and the client options of a tool.
+type Env = cli.Env
+
+var tools = []cli.Tool{admin.ClusterTool, admin.GetOffsetsTool, admin.LogDirsTool, admin.QuorumTool, configs.Tool,
+	consumer.ConsoleTool, groups.Tool, producer.ConsoleTool, reassign.Tool, storage.FeaturesTool, storage.Tool,
+	topics.Tool, transactions.Tool, {Name: "standby", Run: runStandby}}
+
+// The first use of os/signal starts goroutines that never end, so it must happen outside a testing/synctest bubble.
+func init() {
+	_, stop := cli.Interruptible(context.Background())
+	stop(0)
+}
+
+// Run runs a subcommand of the tidemark binary and returns its exit status.
+func Run(ctx context.Context, env *Env, name string, args ...string) int {
+	for _, tool := range tools {
+		if tool.Name == name {
+			return tool.Run(ctx, env, args)
+		}
+	}
+	panic("tooltest: add " + name + " to the list of tools")
+}
+
+func runStandby(ctx context.Context, env *Env, args []string) int {
+	command := standby.Command(env)
+	command.SilenceErrors, command.SilenceUsage = true, true
+	command.SetArgs(args)
+	if err := command.ExecuteContext(ctx); err != nil {
+		fmt.Fprintln(env.Stderr, err)
+		return 1
+	}
+	return 0
+}
+
+// AuditBucket compares a bucket with a running cluster, as "tidemark log verify --bootstrap-server" does.
+func AuditBucket(ctx context.Context, o audit.Options, bootstrap string, client ...kgo.Opt) (*audit.Result, error) {
+	env := &Env{Stdout: io.Discard, Stderr: io.Discard, Now: time.Now, ClientOptions: client}
+	cluster, err := cli.NewAdmin(env, cli.Properties{"bootstrap.servers": bootstrap})
+	if err != nil {
+		return nil, err
+	}
+	defer cluster.Close()
+	o.Source, o.Now = livecluster.Source{Admin: cluster}, env.Now()
+	o.Progress = func(string, int64) (func(int64), func()) { return func(int64) {}, func() {} }
+	return audit.Run(ctx, o)
+}
