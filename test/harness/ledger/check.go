@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/record"
+	"tidemark/test/harness/proc"
 )
 
 // Check compares all that the server at addr answers with the ledger: ends, records at both isolation levels,
@@ -59,7 +60,7 @@ func (l *Ledger) queries(ask func(*Partition) int64) map[string]map[int32]int64 
 
 func (l *Ledger) checkRecords(t testing.TB, c *Client, committed bool) {
 	t.Helper()
-	got := Consume(t, c.Addr, l.Partitions(), committed)
+	got := Consume(t, c.Addr, l.Partitions(), committed, c.options...)
 	for _, p := range l.Partitions() {
 		want, have := p.Read(committed), slices.DeleteFunc(got[p.Name()], func(r Record) bool { return r.Control })
 		for i := range want {
@@ -81,12 +82,10 @@ func head(text string, n int) string {
 	return string(bytes.Join(lines[:min(n, len(lines))], nil))
 }
 
-// consumeTimeout bounds how long reading all partitions may take.
-const consumeTimeout = 2 * time.Minute
-
 // Consume reads partitions from their start to their end with the client library, which checks every batch's CRC.
 // Markers are among the records.
-func Consume(t testing.TB, addr string, partitions []*Partition, committed bool) map[string][]Record {
+func Consume(t testing.TB, addr string, partitions []*Partition, committed bool,
+	options ...kgo.Opt) map[string][]Record {
 	t.Helper()
 	from, open := make(map[string]map[int32]kgo.Offset), make(map[string]int64)
 	for _, p := range partitions {
@@ -103,13 +102,14 @@ func Consume(t testing.TB, addr string, partitions []*Partition, committed bool)
 	if committed {
 		isolation = kgo.ReadCommitted()
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumePartitions(from), kgo.KeepControlRecords(),
-		kgo.FetchIsolationLevel(isolation), kgo.FetchMaxWait(100*time.Millisecond))
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.ConsumePartitions(from),
+		kgo.KeepControlRecords(), kgo.FetchIsolationLevel(isolation), kgo.FetchMaxWait(100 * time.Millisecond)},
+		options...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), consumeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), proc.Patience)
 	defer cancel()
 	got := make(map[string][]Record)
 	for len(open) > 0 {

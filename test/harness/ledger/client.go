@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
 )
 
 // Client sends single requests to the one server of a cluster.
@@ -20,12 +22,13 @@ type Client struct {
 	// NoLatest leaves out the look-up of the largest timestamp, which Kafka before 3.8 can answer wrongly (KAFKA-16310).
 	NoLatest bool
 
-	Addr   string
-	client *kgo.Client
+	Addr    string
+	client  *kgo.Client
+	options []kgo.Opt
 }
 
-// askTimeout bounds one request.
-const askTimeout = time.Minute
+// timeoutMs is the timeout in requests that have one.
+const timeoutMs = int32(proc.Patience / time.Millisecond)
 
 // Dial returns a client of the server at addr, which must be ready. It is closed at the end of the test.
 func Dial(t testing.TB, addr string, options ...kgo.Opt) *Client {
@@ -33,17 +36,18 @@ func Dial(t testing.TB, addr string, options ...kgo.Opt) *Client {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(0, 12) // later ones name topics by id
 	versions.SetMaxKeyVersion(1, 12)
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.MaxVersions(versions)}, options...)...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.MaxVersions(versions),
+		kgo.RequestTimeoutOverhead(proc.Patience)}, options...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	return &Client{Addr: addr, client: client}
+	return &Client{Addr: addr, client: client, options: options}
 }
 
 // Try sends a request in the highest version that both know. It does not retry.
 func (c *Client) Try(req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), proc.Patience)
 	defer cancel()
 	return c.client.SeedBrokers()[0].Request(ctx, req)
 }
@@ -75,7 +79,7 @@ func (p Produced) Err() error { return kerr.ErrorForCode(p.Code) }
 // Produce sends one batch with acks=all.
 func (c *Client) Produce(topic string, partition int32, batch []byte) (Produced, error) {
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = -1, 30_000
+	req.Acks, req.TimeoutMillis = -1, timeoutMs
 	rt := kmsg.NewProduceRequestTopic()
 	rt.Topic = topic
 	rp := kmsg.NewProduceRequestTopicPartition()
@@ -98,7 +102,7 @@ func (c *Client) Produce(topic string, partition int32, batch []byte) (Produced,
 func (c *Client) CreateTopic(t testing.TB, topic string, partitions int32, configs ...string) {
 	t.Helper()
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis = 30_000
+	req.TimeoutMillis = timeoutMs
 	rt := kmsg.NewCreateTopicsRequestTopic()
 	rt.Topic, rt.NumPartitions, rt.ReplicationFactor = topic, partitions, 1
 	for i := 0; i+1 < len(configs); i += 2 {
@@ -118,7 +122,7 @@ func (c *Client) CreateTopic(t testing.TB, topic string, partitions int32, confi
 func (c *Client) DeleteTopic(t testing.TB, topic string) {
 	t.Helper()
 	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TimeoutMillis, req.TopicNames = 30_000, []string{topic}
+	req.TimeoutMillis, req.TopicNames = timeoutMs, []string{topic}
 	rt := kmsg.NewDeleteTopicsRequestTopic()
 	rt.Topic = kmsg.StringPtr(topic)
 	req.Topics = append(req.Topics, rt)
@@ -126,6 +130,30 @@ func (c *Client) DeleteTopic(t testing.TB, topic string) {
 	if err := kerr.ErrorForCode(answer.Topics[0].ErrorCode); err != nil {
 		t.Fatalf("%s: delete %s: %v", c.Addr, topic, err)
 	}
+}
+
+// SetConfigs sets configs of a resource, given as key, value, …, and returns the error in the response.
+func (c *Client) SetConfigs(t testing.TB, kind kmsg.ConfigResourceType, name string, configs ...string) error {
+	t.Helper()
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
+	for pair := range slices.Chunk(configs, 2) {
+		resource.Configs = append(resource.Configs,
+			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: pair[0], Value: &pair[1]})
+	}
+	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
+	return kerr.ErrorForCode(Ask[*kmsg.IncrementalAlterConfigsResponse](t, c, req).Resources[0].ErrorCode)
+}
+
+// DeleteRecords moves the log start offset of a partition, on the broker and in the ledger.
+func (c *Client) DeleteRecords(t testing.TB, p *Partition, before int64) {
+	t.Helper()
+	req := &kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: p.Topic,
+		Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: p.ID, Offset: before}}}}}
+	got := Ask[*kmsg.DeleteRecordsResponse](t, c, req).Topics[0].Partitions[0]
+	if err := kerr.ErrorForCode(got.ErrorCode); err != nil || got.LowWatermark != before {
+		t.Fatalf("delete the records of %s before %d: low watermark %d, %v", p.Name(), before, got.LowWatermark, err)
+	}
+	p.DeleteBefore(before)
 }
 
 // WaitLed waits until the partitions of a topic answer look-ups.

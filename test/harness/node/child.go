@@ -48,7 +48,8 @@ func (k Binary) command(t testing.TB, args ...string) []string {
 func (n *Node) Command(t testing.TB, flags ...string) []string {
 	t.Helper()
 	k, _ := n.Kind.(Binary)
-	return slices.Concat(k.Wrapper, k.command(t, "serve", "--config", WriteProperties(n.owner, n.Settings)), k.Flags, flags)
+	file := WriteProperties(n.owner, n.tidemarkSettings())
+	return slices.Concat(k.Wrapper, k.command(t, "serve", "--config", file), k.Flags, flags)
 }
 
 // Kafka is Apache Kafka in a JVM. It does not get Tidemark's own settings. If no directory of the node is formatted,

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -49,7 +48,7 @@ type inProcessRun struct {
 func (k InProcess) launch(_ testing.TB, n *Node) run {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &inProcessRun{node: n, cancel: cancel, ready: make(chan struct{}), done: make(chan struct{})}
-	o := broker.Options{Properties: maps.Clone(n.Settings), FS: n.FS,
+	o := broker.Options{Properties: n.tidemarkSettings(), FS: n.FS,
 		Logger: slog.New(slog.NewTextHandler(r, &slog.HandlerOptions{Level: slog.LevelDebug})), LogLevel: slog.LevelInfo}
 	if n.Host != nil {
 		r.sockets = n.Host.NewProcess()

@@ -77,6 +77,13 @@ func (n *Node) Start(t testing.TB) {
 	n.AwaitReady(t)
 }
 
+// StartAs changes the kind of the node, and starts it.
+func (n *Node) StartAs(t testing.TB, kind Kind) {
+	t.Helper()
+	n.Kind = kind
+	n.Start(t)
+}
+
 // TryStart is [Node.Start] for a start that may fail. The error of a child process includes the end of its output.
 func (n *Node) TryStart(t testing.TB) error {
 	t.Helper()

@@ -9,9 +9,11 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -47,6 +49,9 @@ type Node struct {
 	Name     string // for messages
 	Kind     Kind
 	Settings map[string]string // the whole server.properties, without escapes
+	// Standalone hides the controller listener and the voters from Tidemark, which then runs as it does after a plain
+	// "tidemark serve". Kafka still gets them.
+	Standalone bool
 	// FS holds the directories. Kill and PowerOff replace that of a simulated node.
 	FS vfs.FS
 	// The addresses that the default settings use.
@@ -71,6 +76,14 @@ func New(t testing.TB, kind Kind, settings ...map[string]string) *Node {
 	n := &Node{Name: "node", Kind: kind, FS: vfs.OS(), Network: network.System, owner: t}
 	n.Addr, n.ControllerAddr, n.AdminAddr = n.NewAddr(), n.NewAddr(), n.NewAddr()
 	n.setUp(filepath.Join(t.TempDir(), "data"), settings)
+	return n
+}
+
+// NewStandalone is [New] for a node with [Node.Standalone] set and no admin listener.
+func NewStandalone(t testing.TB, kind Kind, settings ...map[string]string) *Node {
+	t.Helper()
+	n := New(t, kind, append([]map[string]string{{"tidemark.admin.listener": ""}}, settings...)...)
+	n.Standalone = true
 	return n
 }
 
@@ -122,6 +135,27 @@ func (n *Node) NewAddr() string {
 	}
 	n.extraPorts++
 	return n.Host.Addr(AdminPort + n.extraPorts)
+}
+
+// AddListener adds an advertised listener to the settings, and returns its address.
+func (n *Node) AddListener(name, protocol string) string {
+	const protocols = "listener.security.protocol.map"
+	addr := n.NewAddr()
+	n.Settings["listeners"] += "," + name + "://" + addr
+	n.Settings["advertised.listeners"] += "," + name + "://" + addr
+	n.Settings[protocols] = cmp.Or(n.Settings[protocols], "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT") +
+		"," + name + ":" + protocol
+	return addr
+}
+
+// tidemarkSettings returns a copy of the settings for a start of Tidemark.
+func (n *Node) tidemarkSettings() map[string]string {
+	settings := maps.Clone(n.Settings)
+	if n.Standalone {
+		delete(settings, "controller.quorum.voters")
+		settings["listeners"] = strings.Replace(settings["listeners"], ",CONTROLLER://"+n.ControllerAddr, "", 1)
+	}
+	return settings
 }
 
 // Client returns a client that begins at Addr, and is closed at the end of t.
