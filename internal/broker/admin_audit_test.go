@@ -30,7 +30,7 @@ func TestWrongAdminTokenIsAuditedOnEveryPath(t *testing.T) {
 		{"/ready", []string{"", "Authorization: Bearer right", basic("right")}, 200, false},
 	} {
 		var log bytes.Buffer
-		b := must(Start(t.Context(), Options{Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		b := must(tryStart(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)),
 			Properties: map[string]string{"log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0",
 				adminKey: "127.0.0.1:0", adminTokenKey: file}}))
 		for _, header := range c.headers {

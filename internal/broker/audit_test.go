@@ -29,9 +29,9 @@ type auditedNode struct {
 func startAudited(t *testing.T, props map[string]string) auditedNode {
 	t.Helper()
 	maps.Copy(props, map[string]string{"log.dirs": "/data", "log.index.size.max.bytes": "1024",
-		"broker.heartbeat.interval.ms": "50", "offsets.topic.num.partitions": "1"})
+		"offsets.topic.num.partitions": "1"})
 	n := auditedNode{log: new(sharedLog)}
-	n.Broker = must(Start(t.Context(), Options{FS: vfs.NewMem(), Properties: props,
+	n.Broker = must(tryStart(t, Options{FS: vfs.NewMem(), Properties: props,
 		Logger: slog.New(slog.NewTextHandler(n.log, nil))}))
 	t.Cleanup(func() { stopBroker(t, n.Broker) })
 	return n
@@ -108,7 +108,8 @@ type auditedClient struct {
 }
 
 func newAuditedClient(t *testing.T, n auditedNode) *auditedClient {
-	c := &auditedClient{t: t, node: n, conn: (&peer.Dialer{Clock: time.Now}).To(n.Addresses()[0], proc.Patience)}
+	dialer := &peer.Dialer{Clock: time.Now, Network: networkOf(t)}
+	c := &auditedClient{t: t, node: n, conn: dialer.To(n.Addresses()[0], proc.Patience)}
 	t.Cleanup(c.conn.Close)
 	return c
 }
@@ -146,44 +147,49 @@ func (c *auditedClient) changeMetadata() {
 
 func TestChangesLeaveOneLine(t *testing.T) {
 	t.Parallel()
-	n := startAudited(t, map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", adminKey: "",
-		"tidemark.deleted.topics.keep.ms": "36000000"})
-	c, began := newAuditedClient(t, n), time.Now()
-	c.changeMetadata()
-	until := must(time.Parse(time.RFC3339, regexp.MustCompile(`rescue_until=(\S+)`).FindStringSubmatch(n.log.String())[1]))
-	if deleted := until.Add(-10 * time.Hour); deleted.Before(began.Add(-time.Second)) || deleted.After(time.Now()) {
-		t.Errorf("a topic that is kept for ten hours can be rescued until %v", until)
-	}
+	simulate(t, func(t *testing.T) {
+		n := startAudited(t, map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", adminKey: "",
+			"tidemark.deleted.topics.keep.ms": "36000000"})
+		c, began := newAuditedClient(t, n), time.Now()
+		c.changeMetadata()
+		logged := regexp.MustCompile(`rescue_until=(\S+)`).FindStringSubmatch(n.log.String())
+		until := must(time.Parse(time.RFC3339, logged[1]))
+		if deleted := until.Add(-10 * time.Hour); deleted.Before(began.Add(-time.Second)) || deleted.After(time.Now()) {
+			t.Errorf("a topic that is kept for ten hours can be rescued until %v", until)
+		}
 
-	producer := client(t, n.Broker, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite())
-	if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "a"}, &kgo.Record{Topic: "a"}).FirstErr(); err != nil {
-		t.Fatal(err)
-	}
-	const records = `"Topics": [{"Topic": "a", "Partitions": [{"Offset": 1}, {"Partition": 1, "Offset": 9}]}]`
-	c.send(kmsg.DeleteRecords, records, "records deleted: topic=a partition=0 from_offset=0 log_start_offset=1")
-	c.send(kmsg.DeleteRecords, records, "")
+		producer := client(t, n.Broker, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite())
+		if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "a"}, &kgo.Record{Topic: "a"}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		const records = `"Topics": [{"Topic": "a", "Partitions": [{"Offset": 1}, {"Partition": 1, "Offset": 9}]}]`
+		c.send(kmsg.DeleteRecords, records, "records deleted: topic=a partition=0 from_offset=0 log_start_offset=1")
+		c.send(kmsg.DeleteRecords, records, "")
 
-	var offsets kadm.Offsets
-	offsets.AddOffset("a", 0, 1, -1)
-	offsets.AddOffset("a", 1, 0, -1)
-	eventually.NoError(t, func() error { return kadm.NewClient(producer).CommitAllOffsets(t.Context(), "g", offsets) })
-	c.send(kmsg.OffsetDelete, `"Group": "g", "Topics": [{"Topic": "a", "Partitions": [{}, {"Partition": 7}]}]`,
-		"offsets deleted: group=g topic=a partitions=[0]")
-	c.send(kmsg.DeleteGroups, `"Groups": ["g", "g", "none"]`, "group deleted: group=g")
+		var offsets kadm.Offsets
+		offsets.AddOffset("a", 0, 1, -1)
+		offsets.AddOffset("a", 1, 0, -1)
+		eventually.NoError(t, func() error { return kadm.NewClient(producer).CommitAllOffsets(t.Context(), "g", offsets) })
+		c.send(kmsg.OffsetDelete, `"Group": "g", "Topics": [{"Topic": "a", "Partitions": [{}, {"Partition": 7}]}]`,
+			"offsets deleted: group=g topic=a partitions=[0]")
+		c.send(kmsg.DeleteGroups, `"Groups": ["g", "g", "none"]`, "group deleted: group=g")
+	})
 }
 
 func TestOnlyTheAskedNodeLogsAChange(t *testing.T) {
 	t.Parallel()
-	for _, asked := range []int{0, 1} {
-		props := bothRoles("127.0.0.1:0")
-		props["offsets.topic.replication.factor"] = "1"
-		nodes := []auditedNode{startAudited(t, props)}
-		props = memberProperties(t, nodes[0].Addresses()[1])
-		props["offsets.topic.replication.factor"] = "1"
-		nodes = append(nodes, startAudited(t, props))
-		newAuditedClient(t, nodes[asked]).changeMetadata()
-		if other := nodes[1-asked].log.String(); strings.Contains(other, "tidemark.audit") {
-			t.Errorf("the node that was not asked has logged:\n%s", other)
+	simulate(t, func(t *testing.T) {
+		for _, asked := range []int{0, 1} {
+			props := bothRoles("127.0.0.1:0")
+			props["offsets.topic.replication.factor"] = "1"
+			nodes := []auditedNode{startAudited(t, props)}
+			props = memberProperties(t, nodes[0].Addresses()[1])
+			props["offsets.topic.replication.factor"] = "1"
+			nodes = append(nodes, startAudited(t, props))
+			newAuditedClient(t, nodes[asked]).changeMetadata()
+			if other := nodes[1-asked].log.String(); strings.Contains(other, "tidemark.audit") {
+				t.Errorf("the node that was not asked has logged:\n%s", other)
+			}
 		}
-	}
+	})
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/scraper"
 )
 
 // startBroker starts a broker on a free loopback port and stops it at the end of the test.
@@ -26,7 +25,7 @@ func startBroker(t *testing.T, dir string, more map[string]string) *Broker {
 	for k, v := range more {
 		props[k] = v
 	}
-	b, err := Start(t.Context(), Options{Properties: props})
+	b, err := tryStart(t, Options{Properties: props})
 	if err != nil {
 		t.Fatalf("start: %v", err)
 	}
@@ -45,7 +44,7 @@ func stopBroker(t *testing.T, b *Broker) {
 
 func client(t *testing.T, b *Broker, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.Addresses()...)}, opts...)...)
+	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.Addresses()...), kgoDialer(t)}, opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +112,7 @@ func TestAdminPort(t *testing.T) {
 	b := startBroker(t, t.TempDir(), nil)
 	for path, want := range map[string]string{"/live": "live", "/ready": "ready",
 		"/metrics": "tidemark_start_milliseconds"} {
-		resp, err := http.Get("http://" + b.AdminAddress() + path)
+		resp, err := httpClient(t).Get("http://" + b.AdminAddress() + path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -128,7 +127,7 @@ func TestAdminPort(t *testing.T) {
 // get requests a path from the admin port.
 func get(t *testing.T, b *Broker, path string) (status int, body string) {
 	t.Helper()
-	resp, err := http.Get("http://" + b.AdminAddress() + path)
+	resp, err := httpClient(t).Get("http://" + b.AdminAddress() + path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +161,7 @@ func TestScrubProves(t *testing.T) {
 	}
 	b = startBroker(t, dir, map[string]string{"log.initial.task.delay.ms": "0", "tidemark.scrub.interval.ms": "1"})
 	eventually.True(t, "all segments but the active one are proven", func() bool {
-		all := scraper.Get(t, b.AdminAddress()).Samples
+		all := metricsPage(t, b).Samples
 		return all["tidemark_seals_total"] == 9 && all["tidemark_segments_unproven"] == 1
 	})
 }
@@ -171,7 +170,7 @@ func TestASecondBrokerOnTheDirectoryIsRefused(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	startBroker(t, dir, nil)
-	_, err := Start(t.Context(), Options{Properties: map[string]string{"log.dirs": dir,
+	_, err := tryStart(t, Options{Properties: map[string]string{"log.dirs": dir,
 		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
 	if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("process %d", os.Getpid())) {
 		t.Errorf("got %v, want an error that names process %d", err, os.Getpid())
@@ -184,7 +183,7 @@ func TestNoNewClusterBesidePartitions(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "a-0"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	_, err := Start(t.Context(), Options{Properties: map[string]string{"log.dirs": dir,
+	_, err := tryStart(t, Options{Properties: map[string]string{"log.dirs": dir,
 		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
 	if err == nil || !strings.Contains(err.Error(), "a-0") {
 		t.Errorf("got %v, want a refusal that names a-0", err)

@@ -42,6 +42,6 @@ func TestCancelledControllerDoesNotServe(t *testing.T) {
 	t.Parallel()
 	props := bothRoles("127.0.0.1:0")
 	props["process.roles"], props["listeners"], props["log.dirs"] = "controller", "CONTROLLER://127.0.0.1:0", t.TempDir()
-	stopBroker(t, must(Start(t.Context(), Options{Properties: props}))) // later starts have no feature to change
+	stopBroker(t, must(tryStart(t, Options{Properties: props}))) // later starts have no feature to change
 	startCancelledAt(t, "metadata log is open", Options{Properties: props})
 }

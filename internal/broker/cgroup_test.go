@@ -68,7 +68,7 @@ func TestMemoryBudgetFollowsTheCgroup(t *testing.T) {
 				props[config.MemoryKey] = c.set
 			}
 			var logged strings.Builder
-			b := must(Start(t.Context(), Options{FS: kernelFiles{mem}, Properties: props,
+			b := must(tryStart(t, Options{FS: kernelFiles{mem}, Properties: props,
 				Logger: slog.New(slog.NewTextHandler(&logged, nil))}))
 			stopBroker(t, b)
 			if got := b.config().MemoryBytes; got != c.wantMiB<<20 {

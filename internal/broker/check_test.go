@@ -83,7 +83,7 @@ func TestCheckGivesTheWarningsOfTheStart(t *testing.T) {
 			compare := func(wanted ...string) {
 				t.Helper()
 				foreseen := warningsOf(a.Options, func(o Options) { must(checkUnchanged(t, root, o)) })
-				given := warningsOf(a.Options, func(o Options) { stopBroker(t, must(Start(t.Context(), o))) })
+				given := warningsOf(a.Options, func(o Options) { stopBroker(t, must(tryStart(t, o))) })
 				for _, part := range wanted {
 					has := func(line string) bool { return strings.Contains(line, part) }
 					i := slices.IndexFunc(given, has)
@@ -172,28 +172,30 @@ func TestCheckBesideARunningNode(t *testing.T) {
 
 func TestCheckOfOneOfThreeVoters(t *testing.T) {
 	t.Parallel()
-	root := t.TempDir() // it must outlast the nodes
-	nodes := newTrio(t, nil)
-	n := nodes[0]
-	n.FS, n.Properties["log.dirs"] = vfs.OS(), root+"/data"
-	if checked, err := checkUnchanged(t, root, n.Options); err != nil || !skips(checked, "cluster id") {
-		t.Errorf("unformatted: got %+v, %v", checked, err)
-	}
-	nodes.start()
-	nodes.create("a")
-	if checked, err := Check(t.Context(), n.Options); err != nil || !skips(checked, n.address) {
-		t.Errorf("running: got %+v, %v", checked, err)
-	}
-	eventually.True(t, "a replica", func() bool { return len(must(filepath.Glob(root+"/data/a-?"))) > 0 })
-	nodes.stop()
-	if checked, err := checkUnchanged(t, root, n.Options); err != nil || !skips(checked, "other controllers") {
-		t.Errorf("stopped: got %+v, %v", checked, err)
-	}
-	appendMetadata(t, root+"/data", must(metadata.Record{Body: &metadata.ConfigRecord{ResourceName: "a",
-		ResourceType: metadata.ResourceTopic, Name: settings.TieredKey, Value: new("true")}}.AppendTo(nil)))
-	if _, err := checkUnchanged(t, root, n.Options); err == nil || !strings.Contains(err.Error(), "tiered storage") {
-		t.Errorf("with a tiered topic: got %v", err)
-	}
+	simulate(t, func(t *testing.T) {
+		root := t.TempDir() // it must outlast the nodes
+		nodes := newTrio(t, nil)
+		n := nodes[0]
+		n.FS, n.Properties["log.dirs"] = vfs.OS(), root+"/data"
+		if checked, err := checkUnchanged(t, root, n.Options); err != nil || !skips(checked, "cluster id") {
+			t.Errorf("unformatted: got %+v, %v", checked, err)
+		}
+		nodes.start()
+		nodes.create("a")
+		if checked, err := Check(t.Context(), n.Options); err != nil || !skips(checked, n.address) {
+			t.Errorf("running: got %+v, %v", checked, err)
+		}
+		eventually.True(t, "a replica", func() bool { return len(must(filepath.Glob(root+"/data/a-?"))) > 0 })
+		nodes.stop()
+		if checked, err := checkUnchanged(t, root, n.Options); err != nil || !skips(checked, "other controllers") {
+			t.Errorf("stopped: got %+v, %v", checked, err)
+		}
+		appendMetadata(t, root+"/data", must(metadata.Record{Body: &metadata.ConfigRecord{ResourceName: "a",
+			ResourceType: metadata.ResourceTopic, Name: settings.TieredKey, Value: new("true")}}.AppendTo(nil)))
+		if _, err := checkUnchanged(t, root, n.Options); err == nil || !strings.Contains(err.Error(), "tiered storage") {
+			t.Errorf("with a tiered topic: got %v", err)
+		}
+	})
 }
 
 func TestCheckGoesOnWithoutAController(t *testing.T) {
@@ -238,7 +240,7 @@ func TestCheckMeetsTheObstaclesOfTheSystem(t *testing.T) {
 			a.Properties = propertiesOf(singleNode, root, "")
 			setUp(a)
 			_, foreseen := checkUnchanged(t, root, a.Options)
-			_, err := Start(t.Context(), a.Options)
+			_, err := tryStart(t, a.Options)
 			if err == nil || foreseen == nil || foreseen.Error() != err.Error() ||
 				errors.Is(err, vfs.ErrLocked) != errors.Is(foreseen, vfs.ErrLocked) {
 				t.Errorf("the check gave %q, but the start %q", foreseen, err)

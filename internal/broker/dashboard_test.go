@@ -12,8 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"tidemark/test/harness/certs"
-	"tidemark/test/harness/s3test"
-	"tidemark/test/harness/scraper"
 )
 
 // Every metric and label that the dashboard or an alert rule uses is served by a broker at work.
@@ -30,9 +28,9 @@ func TestDashboardAndAlertsUseServedMetrics(t *testing.T) {
 	ca := certs.NewCA(t)
 	settings := ca.Settings(t, certs.PEM, ca.Issue(t, "broker"))
 	settings["listeners"] = "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0"
-	withTLS := scraper.Get(t, startBroker(t, t.TempDir(), settings).AdminAddress()).Text
+	withTLS := metricsPage(t, startBroker(t, t.TempDir(), settings)).Text
 	page += withTLS + scrapeText(startBroker(t, t.TempDir(), bothRoles("127.0.0.1:0")), time.Minute)
-	page += scrapeText(startBroker(t, t.TempDir(), s3test.Fake(t).Properties()), time.Minute)
+	page += scrapeText(startBroker(t, t.TempDir(), fakeS3(t).Properties()), time.Minute)
 
 	dashboard := must(os.ReadFile("../../packaging/monitoring/dashboard.json"))
 	if !json.Valid(dashboard) {

@@ -29,7 +29,6 @@ type letterTrio struct {
 }
 
 func startLetterTrio(t *testing.T) letterTrio {
-	t.Parallel()
 	c := letterTrio{t: t, trio: newTrio(t, map[string]string{"share.coordinator.state.topic.num.partitions": "1",
 		"group.share.record.lock.duration.ms": "3600000", "group.share.max.record.lock.duration.ms": "3600000"})}
 	c.start()
@@ -162,68 +161,80 @@ func (c letterTrio) awaitArchived(offset int64) {
 }
 
 func TestDeadLettersForAnotherBroker(t *testing.T) {
-	c := startLetterTrio(t)
-	m := c.member(0)
-	m.reject(0)
-	c.wantLetters("dlq.a", "v0")
-	c.awaitArchived(0)
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		c := startLetterTrio(t)
+		m := c.member(0)
+		m.reject(0)
+		c.wantLetters("dlq.a", "v0")
+		c.awaitArchived(0)
 
-	c.createOn("dlq.here", 0, 2)
-	c.rejectWithoutLeader(m, 1)
-	_ = m.conn.Close() // the letter outlives the group's last member
-	m.waitFor(sharefetch.Census{})
-	c.setGroup("errors.deadletterqueue.topic.name", "dlq.here")
-	c.wantLetters("dlq.here", "v1")
-	c.awaitArchived(1)
+		c.createOn("dlq.here", 0, 2)
+		c.rejectWithoutLeader(m, 1)
+		_ = m.conn.Close() // the letter outlives the group's last member
+		m.waitFor(sharefetch.Census{})
+		c.setGroup("errors.deadletterqueue.topic.name", "dlq.here")
+		c.wantLetters("dlq.here", "v1")
+		c.awaitArchived(1)
 
-	m = c.member(0)
-	m.reject(2)
-	c.wantLetters("dlq.here", "v1", "v2")
-	eventually.True(t, "the count", func() bool { return m.coordinators().ShareFetches.Letters.Written.Load() == 3 })
+		m = c.member(0)
+		m.reject(2)
+		c.wantLetters("dlq.here", "v1", "v2")
+		eventually.True(t, "the count", func() bool { return m.coordinators().ShareFetches.Letters.Written.Load() == 3 })
 
-	c.setGroup("errors.deadletterqueue.topic.name", "dlq.missing")
-	c.trio[0].awaitLine(`msg="a share group gets no dead letters"`)
-	m.reject(3)
-	c.trio[0].awaitLine(`msg="dead letters are dropped"`)
-	checkSamples(t, m.Broker, samples{"share_dead_letters_total": 3, "share_dead_letters_dropped_total": 1,
-		"share_dead_letters_uncopied_total": 0, "share_dead_letter_retries_total": positive})
+		c.setGroup("errors.deadletterqueue.topic.name", "dlq.missing")
+		c.trio[0].awaitLine(`msg="a share group gets no dead letters"`)
+		m.reject(3)
+		c.trio[0].awaitLine(`msg="dead letters are dropped"`)
+		checkSamples(t, m.Broker, samples{"share_dead_letters_total": 3, "share_dead_letters_dropped_total": 1,
+			"share_dead_letters_uncopied_total": 0, "share_dead_letter_retries_total": positive})
+	})
 }
 
 func TestDeadLettersOutlastAStop(t *testing.T) {
-	c := startLetterTrio(t)
-	c.rejectWithoutLeader(c.member(0), 0)
-	c.stop()
-	c.start()
-	c.member(0).send().expect("1#1")
-	c.wantLetters("dlq.a", "v0")
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		c := startLetterTrio(t)
+		c.rejectWithoutLeader(c.member(0), 0)
+		c.stop()
+		c.start()
+		c.member(0).send().expect("1#1")
+		c.wantLetters("dlq.a", "v0")
+	})
 }
 
 func TestDeadLettersFollowTheirPartition(t *testing.T) {
-	c := startLetterTrio(t)
-	c.rejectWithoutLeader(c.member(0), 0)
-	var move kadm.AlterPartitionAssignmentsReq
-	move.Assign("a", 0, []int32{2})
-	eventually.True(t, "the move", func() bool {
-		_, _ = c.trio[0].admin().AlterPartitionAssignments(t.Context(), move) // the folder tells whether it has worked
-		return !c.trio[0].has("a-0")
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		c := startLetterTrio(t)
+		c.rejectWithoutLeader(c.member(0), 0)
+		var move kadm.AlterPartitionAssignmentsReq
+		move.Assign("a", 0, []int32{2})
+		eventually.True(t, "the move", func() bool {
+			_, _ = c.trio[0].admin().AlterPartitionAssignments(t.Context(), move) // the folder tells whether it has worked
+			return !c.trio[0].has("a-0")
+		})
+		c.trio[1].launch()
+		c.trio[1].awaitReady()
+		c.member(2).send().expect("1#1")
+		c.wantLetters("dlq.a", "v0")
 	})
-	c.trio[1].launch()
-	c.trio[1].awaitReady()
-	c.member(2).send().expect("1#1")
-	c.wantLetters("dlq.a", "v0")
 }
 
 // A new group of the same name begins with low epochs again, so nothing fences a write for the old one.
 func TestLateLetterLeavesANewGroupAlone(t *testing.T) {
-	c := startLetterTrio(t)
-	c.createOn("dlq.here", 0, 2)
-	m := c.member(0)
-	c.rejectWithoutLeader(m, 0)
-	_ = m.conn.Close()
-	m.waitFor(sharefetch.Census{})
-	c.change((*coordinator.ShareStore).Delete)
-	c.change(initialize)
-	c.setGroup("errors.deadletterqueue.topic.name", "dlq.here")
-	c.wantLetters("dlq.here", "v0")
-	c.member(0).send().expect("0#1")
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		c := startLetterTrio(t)
+		c.createOn("dlq.here", 0, 2)
+		m := c.member(0)
+		c.rejectWithoutLeader(m, 0)
+		_ = m.conn.Close()
+		m.waitFor(sharefetch.Census{})
+		c.change((*coordinator.ShareStore).Delete)
+		c.change(initialize)
+		c.setGroup("errors.deadletterqueue.topic.name", "dlq.here")
+		c.wantLetters("dlq.here", "v0")
+		c.member(0).send().expect("0#1")
+	})
 }

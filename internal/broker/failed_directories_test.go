@@ -23,24 +23,21 @@ import (
 	"tidemark/vfs/faultfs"
 )
 
-// startUnreachable starts a broker inside a bubble and closes its socket, which would keep the bubble's clock still.
-func startUnreachable(t *testing.T, fsys vfs.FS, dirs, metadataDir string) *Broker {
-	b, err := Start(t.Context(), Options{FS: fsys, Properties: map[string]string{"log.dirs": dirs,
+// startIdle starts a broker whose stop may fail.
+func startIdle(t *testing.T, fsys vfs.FS, dirs, metadataDir string) *Broker {
+	b, err := tryStart(t, Options{FS: fsys, Properties: map[string]string{"log.dirs": dirs,
 		"metadata.log.dir": metadataDir, "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.Stop(context.Background()) }) // it fails on a failed disk
-	if err := b.server().Shutdown(t.Context()); err != nil {
-		t.Fatal(err)
-	}
 	return b
 }
 
 func TestHighWatermarkIsWrittenOneIntervalAfterAChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		mem := vfs.NewMem()
-		b := startUnreachable(t, mem, "/data", "/data")
+		b := startIdle(t, mem, "/data", "/data")
 		expect := func(when string, want checkpoint.Offsets) {
 			t.Helper()
 			time.Sleep(b.config().ReplicaHighWatermarkCheckpointInterval)
@@ -94,9 +91,9 @@ func TestIdleNodeReportsADirectoryThatRefusesWrites(t *testing.T) {
 		{"/a", "/a", "/a", faultfs.Sync, syscall.ENOSPC, http.StatusOK, false},
 		{"/a", "/m", "/m", faultfs.Open, syscall.EDQUOT, http.StatusOK, false},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		simulate(t, func(t *testing.T) {
 			fsys, disk := laterBroken(c.broken, c.op, c.err)
-			b := startUnreachable(t, fsys, c.dirs, c.metadataDir)
+			b := startIdle(t, fsys, c.dirs, c.metadataDir)
 			time.Sleep(2*time.Minute + time.Second) // every checkpoint has been written
 			disk.well.Store(false)
 			time.Sleep(b.config().ReplicaHighWatermarkCheckpointInterval)
@@ -112,25 +109,26 @@ func TestIdleNodeReportsADirectoryThatRefusesWrites(t *testing.T) {
 
 func TestIdleNodeOfAClusterStopsWithoutItsMetadataDirectory(t *testing.T) {
 	t.Parallel()
-	first := startNode(t, vfs.NewMem(), bothRoles("127.0.0.1:0"))
-	member, separate := memberProperties(t, first.Addresses()[1]), memberProperties(t, first.Addresses()[1])
-	separate["node.id"], separate["metadata.log.dir"] = "3", "/metadata"
-	controllerOnly := bothRoles("127.0.0.1:0")
-	controllerOnly["process.roles"], controllerOnly["listeners"] = "controller", "CONTROLLER://127.0.0.1:0"
-	for _, props := range []map[string]string{member, separate, controllerOnly} {
-		props["log.dirs"], props["replica.high.watermark.checkpoint.interval.ms"] = "/data", "20"
-		props["broker.heartbeat.interval.ms"] = "50"
-		home := cmp.Or(props["metadata.log.dir"], "/data")
-		fsys, disk := laterBroken(home+"/"+checkpoint.HighWatermarkFile+".", faultfs.Open, syscall.EACCES)
-		b := must(Start(t.Context(), Options{FS: fsys, Properties: props}))
-		time.Sleep(60 * time.Millisecond) // past the first checkpoint
-		disk.well.Store(false)
-		select {
-		case <-b.Failed():
-		case <-time.After(30 * time.Second):
+	simulate(t, func(t *testing.T) {
+		first := startNode(t, vfs.NewMem(), bothRoles("127.0.0.1:0"))
+		member, separate := memberProperties(t, first.Addresses()[1]), memberProperties(t, first.Addresses()[1])
+		separate["node.id"], separate["metadata.log.dir"] = "3", "/metadata"
+		controllerOnly := bothRoles("127.0.0.1:0")
+		controllerOnly["process.roles"], controllerOnly["listeners"] = "controller", "CONTROLLER://127.0.0.1:0"
+		for _, props := range []map[string]string{member, separate, controllerOnly} {
+			props["log.dirs"] = "/data"
+			home := cmp.Or(props["metadata.log.dir"], "/data")
+			fsys, disk := laterBroken(home+"/"+checkpoint.HighWatermarkFile+".", faultfs.Open, syscall.EACCES)
+			b := must(tryStart(t, Options{FS: fsys, Properties: props}))
+			time.Sleep(3 * b.config().ReplicaHighWatermarkCheckpointInterval) // past the first checkpoint
+			disk.well.Store(false)
+			select {
+			case <-b.Failed():
+			case <-time.After(30 * time.Second):
+			}
+			if err := b.Stop(t.Context()); !errors.Is(err, syscall.EACCES) {
+				t.Errorf("%v: the node ends with %v", props, err)
+			}
 		}
-		if err := b.Stop(t.Context()); !errors.Is(err, syscall.EACCES) {
-			t.Errorf("%v: the node ends with %v", props, err)
-		}
-	}
+	})
 }

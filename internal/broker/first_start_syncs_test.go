@@ -21,7 +21,7 @@ func TestSyncsOfAFirstStart(t *testing.T) {
 		}
 		return nil
 	}))
-	b, err := Start(t.Context(), Options{FS: counted, Properties: map[string]string{"log.dirs": "/data",
+	b, err := tryStart(t, Options{FS: counted, Properties: map[string]string{"log.dirs": "/data",
 		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": "",
 		"replica.high.watermark.checkpoint.interval.ms": "3600000", "log.initial.task.delay.ms": "3600000"}})
 	if err != nil {

@@ -32,7 +32,7 @@ func TestFlushMsWithoutEffectIsNamed(t *testing.T) {
 			for key, value := range c.more {
 				props[key] = value
 			}
-			b, err := Start(t.Context(), Options{Properties: props, Logger: slog.New(slog.NewTextHandler(&logged,
+			b, err := tryStart(t, Options{Properties: props, Logger: slog.New(slog.NewTextHandler(&logged,
 				&slog.HandlerOptions{Level: slog.LevelWarn}))})
 			if err != nil {
 				t.Fatal(err)

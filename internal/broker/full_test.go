@@ -71,13 +71,13 @@ func TestFullDisk(t *testing.T) {
 
 func startFull(t *testing.T, d smallDisk) (*Broker, *ledger.Client) {
 	t.Helper()
-	b, err := Start(t.Context(), Options{FS: d.fsys, Properties: map[string]string{
+	b, err := tryStart(t, Options{FS: d.fsys, Properties: map[string]string{
 		"log.dirs": filepath.Join(d.dir, "data"), "listeners": "PLAINTEXT://127.0.0.1:0",
 		"tidemark.admin.listener": "", "log.segment.delete.delay.ms": "0"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return b, ledger.Dial(t, b.Addresses()[0])
+	return b, ledgerClient(t, b)
 }
 
 func checkFullDisk(t *testing.T, d smallDisk) {

@@ -28,7 +28,7 @@ func startsWith(t *testing.T, o Options, more map[string]string) (log string, er
 	maps.Copy(o.Properties, more)
 	var lines bytes.Buffer
 	o.Logger = slog.New(slog.NewTextHandler(&lines, nil))
-	b, err := Start(t.Context(), o)
+	b, err := tryStart(t, o)
 	if err == nil {
 		stopBroker(t, b)
 		t.Fatal("started, though its port is taken")
@@ -125,7 +125,7 @@ func TestManyUnknownKeysAreSummedUp(t *testing.T) {
 // A change without effect causes a warning when it is stored, but not when it is only validated.
 func TestSubscriptionsOfClientMetricsAreWarnedOf(t *testing.T) {
 	var log bytes.Buffer
-	b, err := Start(t.Context(), Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Properties: map[string]string{
+	b, err := tryStart(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Properties: map[string]string{
 		"log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
 	if err != nil {
 		t.Fatal(err)

@@ -26,7 +26,7 @@ func startLogged(t *testing.T, o Options) (b *Broker, logged string) {
 		o.Properties = map[string]string{}
 	}
 	o.Properties["listeners"], o.Properties["tidemark.admin.listener"] = "PLAINTEXT://127.0.0.1:0", ""
-	b, err := Start(t.Context(), o)
+	b, err := tryStart(t, o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -62,112 +62,116 @@ func expectSilence(t *testing.T, asker *voterNode, node int32, part string) {
 
 func TestCombinedNodesAskEachOther(t *testing.T) {
 	t.Parallel()
-	nodes := newTrio(t, nil)
-	nodes.start()
-	expectAllAnswer(t, nodes, 1)
-	desk := nodes[0].base.desk
-	if _, err := inquiry.Kind[int, int]("test.later").Ask(t.Context(), desk, 1, 0); !errors.Is(err, inquiry.ErrUnknown) {
-		t.Errorf("an unknown question: %v", err)
-	}
-	repeatID.Handle(nodes[1].base.desk, func(context.Context, int) (string, error) { panic("planted") })
-	expectSilence(t, nodes[0], 1, "hit a bug")
+	simulate(t, func(t *testing.T) {
+		nodes := newTrio(t, nil)
+		nodes.start()
+		expectAllAnswer(t, nodes, 1)
+		desk := nodes[0].base.desk
+		if _, err := inquiry.Kind[int, int]("test.later").Ask(t.Context(), desk, 1, 0); !errors.Is(err, inquiry.ErrUnknown) {
+			t.Errorf("an unknown question: %v", err)
+		}
+		repeatID.Handle(nodes[1].base.desk, func(context.Context, int) (string, error) { panic("planted") })
+		expectSilence(t, nodes[0], 1, "hit a bug")
 
-	entered := make(chan struct{})
-	repeatID.Handle(nodes[2].base.desk, func(ctx context.Context, _ int) (string, error) {
-		close(entered)
-		<-ctx.Done()
-		return "", ctx.Err()
+		entered := make(chan struct{})
+		repeatID.Handle(nodes[2].base.desk, func(ctx context.Context, _ int) (string, error) {
+			close(entered)
+			<-ctx.Done()
+			return "", ctx.Err()
+		})
+		var asking sync.WaitGroup
+		asking.Go(func() { _, _ = repeatID.Ask(t.Context(), desk, 2, 1) })
+		<-entered
+		nodes[2].stop()
+		asking.Wait()
+		expectSilence(t, nodes[0], 2, "nothing listens on")
 	})
-	var asking sync.WaitGroup
-	asking.Go(func() { _, _ = repeatID.Ask(t.Context(), desk, 2, 1) })
-	<-entered
-	nodes[2].stop()
-	asking.Wait()
-	expectSilence(t, nodes[0], 2, "nothing listens on")
 }
 
 // Node 0 is only a controller, node 1 has both roles, and node 2 is only a broker.
 func TestSecuredNodesOfAllRolesAskEachOther(t *testing.T) {
 	t.Parallel()
-	const jaas = `org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret" ` +
-		`user_node="secret" user_alice="secret";`
-	ca := certs.NewCA(t)
-	nodes := newTrio(t, securedController(t, ca, "PLAIN", jaas))
-	for i, n := range nodes {
-		const forBrokers = "PLAINTEXT://127.0.0.1:0,INNER://127.0.0.1:0"
-		own := "CONTROLLER://" + n.address
-		maps.Copy(n.Properties, map[string]string{"allow.everyone.if.no.acl.found": "false",
-			"process.roles":                  []string{"controller", "broker,controller", "broker"}[i],
-			"listeners":                      []string{own, forBrokers + "," + own, forBrokers}[i],
-			"controller.quorum.voters":       "0@" + nodes[0].address + ",1@" + nodes[1].address,
-			"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,INNER:SASL_SSL,CONTROLLER:SASL_SSL"})
-		if i > 0 {
-			maps.Copy(n.Properties, map[string]string{"inter.broker.listener.name": "INNER",
-				"sasl.mechanism.inter.broker.protocol": "PLAIN", "listener.name.inner.plain.sasl.jaas.config": jaas})
-		}
-	}
-	nodes[:2].start()
-	nodes[2].ClusterID = nodes[1].clusterID()
-	nodes[2].launch()
-	nodes[2].awaitReady()
-	expectAllAnswer(t, nodes, 200_000)
-
-	ask := func(user, address, cluster string, to int32) (*protocol.InquiryResponse, error) {
-		dialer := peer.Dialer{Clock: time.Now}
-		if user != "" {
-			dialer.SASL = plain.Auth{User: user, Pass: "secret"}.AsMechanism()
-			dialer.TLS = func(host string) *tls.Config {
-				c := ca.ClientConfig(nil)
-				c.ServerName = host
-				return c
+	simulate(t, func(t *testing.T) {
+		const jaas = `org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret" ` +
+			`user_node="secret" user_alice="secret";`
+		ca := certs.NewCA(t)
+		nodes := newTrio(t, securedController(t, ca, "PLAIN", jaas))
+		for i, n := range nodes {
+			const forBrokers = "PLAINTEXT://127.0.0.1:0,INNER://127.0.0.1:0"
+			own := "CONTROLLER://" + n.address
+			maps.Copy(n.Properties, map[string]string{"allow.everyone.if.no.acl.found": "false",
+				"process.roles":                  []string{"controller", "broker,controller", "broker"}[i],
+				"listeners":                      []string{own, forBrokers + "," + own, forBrokers}[i],
+				"controller.quorum.voters":       "0@" + nodes[0].address + ",1@" + nodes[1].address,
+				"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,INNER:SASL_SSL,CONTROLLER:SASL_SSL"})
+			if i > 0 {
+				maps.Copy(n.Properties, map[string]string{"inter.broker.listener.name": "INNER",
+					"sasl.mechanism.inter.broker.protocol": "PLAIN", "listener.name.inner.plain.sasl.jaas.config": jaas})
 			}
 		}
-		conn := dialer.To(address, proc.Patience)
-		defer conn.Close()
-		response, err := conn.RequestPinned(t.Context(), &protocol.InquiryRequest{ClusterID: cluster, To: to,
-			Letter: protocol.Letter{Kind: string(repeatID), TimeoutMs: 60_000, Body: []byte("1")}})
-		answer, _ := response.(*protocol.InquiryResponse)
-		return answer, err
-	}
-	cluster, forClients, inner := nodes[1].clusterID(), nodes[1].Addresses()[0], nodes[1].Addresses()[1]
-	for name, c := range map[string]struct {
-		user, address, cluster string
-		to                     int32
-		want                   *kerr.Error
-	}{
-		"a user at a broker":           {"alice", inner, cluster, 1, kerr.ClusterAuthorizationFailed},
-		"a user at a controller":       {"alice", nodes[0].address, cluster, 0, kerr.ClusterAuthorizationFailed},
-		"another cluster":              {"node", inner, "other", 1, kerr.InconsistentClusterID},
-		"another node":                 {"node", inner, cluster, 2, kerr.InvalidRequest},
-		"the voter of a combined node": {"node", nodes[1].address, cluster, 1, kerr.BrokerNotAvailable},
-	} {
-		if got, err := ask(c.user, c.address, c.cluster, c.to); err != nil || got.ErrorCode != c.want.Code {
-			t.Errorf("%s: %+v, %v", name, got, err)
+		nodes[:2].start()
+		nodes[2].ClusterID = nodes[1].clusterID()
+		nodes[2].launch()
+		nodes[2].awaitReady()
+		expectAllAnswer(t, nodes, 200_000)
+
+		ask := func(user, address, cluster string, to int32) (*protocol.InquiryResponse, error) {
+			dialer := peer.Dialer{Clock: time.Now, Network: networkOf(t)}
+			if user != "" {
+				dialer.SASL = plain.Auth{User: user, Pass: "secret"}.AsMechanism()
+				dialer.TLS = func(host string) *tls.Config {
+					c := ca.ClientConfig(nil)
+					c.ServerName = host
+					return c
+				}
+			}
+			conn := dialer.To(address, proc.Patience)
+			defer conn.Close()
+			response, err := conn.RequestPinned(t.Context(), &protocol.InquiryRequest{ClusterID: cluster, To: to,
+				Letter: protocol.Letter{Kind: string(repeatID), TimeoutMs: 60_000, Body: []byte("1")}})
+			answer, _ := response.(*protocol.InquiryResponse)
+			return answer, err
 		}
-	}
-	if got, err := ask("", forClients, cluster, 1); !errors.Is(err, peer.ErrHungUp) {
-		t.Errorf("a super user on a listener for clients: %+v, %v", got, err)
-	}
+		cluster, forClients, inner := nodes[1].clusterID(), nodes[1].Addresses()[0], nodes[1].Addresses()[1]
+		for name, c := range map[string]struct {
+			user, address, cluster string
+			to                     int32
+			want                   *kerr.Error
+		}{
+			"a user at a broker":           {"alice", inner, cluster, 1, kerr.ClusterAuthorizationFailed},
+			"a user at a controller":       {"alice", nodes[0].address, cluster, 0, kerr.ClusterAuthorizationFailed},
+			"another cluster":              {"node", inner, "other", 1, kerr.InconsistentClusterID},
+			"another node":                 {"node", inner, cluster, 2, kerr.InvalidRequest},
+			"the voter of a combined node": {"node", nodes[1].address, cluster, 1, kerr.BrokerNotAvailable},
+		} {
+			if got, err := ask(c.user, c.address, c.cluster, c.to); err != nil || got.ErrorCode != c.want.Code {
+				t.Errorf("%s: %+v, %v", name, got, err)
+			}
+		}
+		if got, err := ask("", forClients, cluster, 1); !errors.Is(err, peer.ErrHungUp) {
+			t.Errorf("a super user on a listener for clients: %+v, %v", got, err)
+		}
 
-	repeatID.Handle(nodes[0].base.desk, func(ctx context.Context, times int) (string, error) {
-		return repeatID.Ask(ctx, nodes[0].base.desk, 2, times)
+		repeatID.Handle(nodes[0].base.desk, func(ctx context.Context, times int) (string, error) {
+			return repeatID.Ask(ctx, nodes[0].base.desk, 2, times)
+		})
+		expectSilence(t, nodes[1], 0, "does not pass on")
+
+		nodes[2].stop()
+		expectSilence(t, nodes[0], 2, "has stopped calling in")
+
+		nodes[2].FS = vfs.NewMem()
+		maps.Copy(nodes[2].Properties, map[string]string{"node.id": "3", config.MembershipKey: config.Standby})
+		nodes[2].launch()
+		nodes[2].awaitReady()
+		expectAllAnswer(t, nodes, 1)
+
+		nodes[0].stop()
+		expectSilence(t, nodes[1], 0, "nothing listens on")
+		nodes[0].launch()
+		nodes[0].awaitReady()
+		expectAllAnswer(t, nodes, 1)
+		nodes[2].stop() // a broker that stops after its controllers waits for them
+		nodes[1].stop()
 	})
-	expectSilence(t, nodes[1], 0, "does not pass on")
-
-	nodes[2].stop()
-	expectSilence(t, nodes[0], 2, "has stopped calling in")
-
-	nodes[2].FS = vfs.NewMem()
-	maps.Copy(nodes[2].Properties, map[string]string{"node.id": "3", config.MembershipKey: config.Standby})
-	nodes[2].launch()
-	nodes[2].awaitReady()
-	expectAllAnswer(t, nodes, 1)
-
-	nodes[0].stop()
-	expectSilence(t, nodes[1], 0, "nothing listens on")
-	nodes[0].launch()
-	nodes[0].awaitReady()
-	expectAllAnswer(t, nodes, 1)
-	nodes[2].stop() // a broker that stops after its controllers waits for them
-	nodes[1].stop()
 }

@@ -36,7 +36,7 @@ func TestDeletedTopicsGoBeforeAWriteFails(t *testing.T) {
 		return nil
 	}))
 	kept := func(topic string) []string { return must(filepath.Glob(dir + "/" + topic + "-0.*-delete")) }
-	b := must(Start(t.Context(), o))
+	b := must(tryStart(t, o))
 	admin := kadm.NewClient(client(t, b))
 	must(admin.CreateTopics(t.Context(), 1, 1, nil, "older", "newer", "live"))
 	for _, topic := range []string{"older", "newer"} {
@@ -53,7 +53,7 @@ func TestDeletedTopicsGoBeforeAWriteFails(t *testing.T) {
 	})
 
 	o.Logger = slog.New(slog.NewTextHandler(log, nil))
-	b = must(Start(t.Context(), o))
+	b = must(tryStart(t, o))
 	defer stopBroker(t, b)
 	produceValues(t, client(t, b), "live", 0, 1)
 	full.Store(true)

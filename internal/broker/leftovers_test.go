@@ -127,7 +127,7 @@ func TestCheckNamesWhatDiffersFromTheOlderKafka(t *testing.T) {
 		"key=log.message.downconversion.enable type=brokers resources=[<default>]", "key=num.io.threads",
 		"key=my.password type=brokers resources=[1]", `key=log.roll.ms type=brokers resources=[1] reason="it is not valid"`,
 		"!key=segment.bytes")...)
-	expect(warningsOf(o, func(o Options) { stopBroker(t, must(Start(t.Context(), o))) }), append(both,
+	expect(warningsOf(o, func(o Options) { stopBroker(t, must(tryStart(t, o))) }), append(both,
 		`keys="[log.message.downconversion.enable log.roll.ms message.downconversion.enable `+
 			`message.timestamp.difference.max.ms my.password]"`, "!resources=")...)
 

@@ -10,8 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"tidemark/test/harness/ledger"
 )
 
 // unmountedPartition returns a log directory in which a-0, with one record, is a link to a missing target.
@@ -19,7 +17,7 @@ func unmountedPartition(t *testing.T) (dir string, mount func()) {
 	t.Helper()
 	dir, target := t.TempDir(), filepath.Join(t.TempDir(), "target")
 	b := startBroker(t, dir, nil)
-	c := ledger.Dial(t, b.Addresses()[0])
+	c := ledgerClient(t, b)
 	c.CreateTopic(t, "a", 1)
 	if code := produceOne(t, c, 0); code != 0 {
 		t.Fatal(kerr.ErrorForCode(code))
@@ -36,9 +34,9 @@ func TestLinkedPartitionIsServedOnceMounted(t *testing.T) {
 	t.Parallel()
 	dir, mount := unmountedPartition(t)
 	b := startBroker(t, dir, nil)
-	c := ledger.Dial(t, b.Addresses()[0])
+	c := ledgerClient(t, b)
 	want := "ready\npartition a-0 is offline: " + filepath.Join(dir, "a-0") + " is a link that leads nowhere"
-	if code, body := ask(t, b, "/ready"); code != http.StatusOK || !strings.HasPrefix(body, want) {
+	if code, body := get(t, b, "/ready"); code != http.StatusOK || !strings.HasPrefix(body, want) {
 		t.Errorf("/ready: %d %s", code, body)
 	}
 	if code := produceOne(t, c, 0); code != kerr.KafkaStorageError.Code {
@@ -50,7 +48,7 @@ func TestLinkedPartitionIsServedOnceMounted(t *testing.T) {
 	if code, end := produceOne(t, c, 0), c.EndOffset(t, "a", 0); code != 0 || end != 2 {
 		t.Errorf("produce with the disk: %v; the log ends at %d, want 2", kerr.ErrorForCode(code), end)
 	}
-	if _, body := ask(t, b, "/ready"); body != "ready\n" {
+	if _, body := get(t, b, "/ready"); body != "ready\n" {
 		t.Errorf("/ready with the disk: %s", body)
 	}
 }
@@ -60,7 +58,7 @@ func TestLinkToAnEarlierTopicBecomesStray(t *testing.T) {
 	t.Parallel()
 	dir, mount := unmountedPartition(t)
 	b := startBroker(t, dir, nil)
-	c := ledger.Dial(t, b.Addresses()[0])
+	c := ledgerClient(t, b)
 	c.DeleteTopic(t, "a")
 	if _, err := kadm.NewClient(client(t, b)).CreateTopic(t.Context(), 1, 1, nil, "a"); err != nil {
 		t.Fatal(err)
@@ -82,11 +80,11 @@ func TestReadOnlyExplainsABrokenLink(t *testing.T) {
 	var logged strings.Builder
 	o := Options{ReadOnly: []string{link}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
 		Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", adminKey: ""}}
-	if _, err := Start(t.Context(), o); err == nil || !strings.Contains(err.Error(), want) {
+	if _, err := tryStart(t, o); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %q", err, want)
 	}
 	o.ReadOnly = []string{dir}
-	stopBroker(t, must(Start(t.Context(), o)))
+	stopBroker(t, must(tryStart(t, o)))
 	if !strings.Contains(logged.String(), want) {
 		t.Errorf("the log lacks %q:\n%s", want, &logged)
 	}

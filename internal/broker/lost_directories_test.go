@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"io"
 	"io/fs"
 	"net/http"
 	"os"
@@ -35,7 +34,7 @@ func makeTwoDisks(t *testing.T) twoDisks {
 	base := t.TempDir()
 	d := twoDisks{first: filepath.Join(base, "first"), second: filepath.Join(base, "second")}
 	b := startBroker(t, d.first+","+d.second, nil)
-	c := ledger.Dial(t, b.Addresses()[0])
+	c := ledgerClient(t, b)
 	c.CreateTopic(t, "a", 4)
 	for p := range int32(4) {
 		if code := produceOne(t, c, p); code != 0 {
@@ -69,7 +68,7 @@ func produceOne(t *testing.T, c *ledger.Client, partition int32) int16 {
 // startOn starts a broker over a file system.
 func startOn(t *testing.T, fsys vfs.FS, accept bool, dirs ...string) (*Broker, error) {
 	t.Helper()
-	b, err := Start(t.Context(), Options{FS: fsys, AcceptLostLogs: accept, Properties: map[string]string{
+	b, err := tryStart(t, Options{FS: fsys, AcceptLostLogs: accept, Properties: map[string]string{
 		"log.dirs": strings.Join(dirs, ","), "listeners": "PLAINTEXT://127.0.0.1:0",
 		"tidemark.admin.listener": "127.0.0.1:0"}})
 	if err == nil {
@@ -82,7 +81,7 @@ func startOn(t *testing.T, fsys vfs.FS, accept bool, dirs ...string) (*Broker, e
 // offline, or not.
 func (d twoDisks) check(t *testing.T, b *Broker, offline bool, records int64) {
 	t.Helper()
-	c := ledger.Dial(t, b.Addresses()[0])
+	c := ledgerClient(t, b)
 	on := map[int32]bool{}
 	for _, p := range d.onSecond {
 		on[p] = true
@@ -174,7 +173,7 @@ func (c lossCase) check(t *testing.T) {
 	}
 	d.check(t, b, true, 1)
 	d.checkNotMade(t)
-	if code, body := ask(t, b, "/ready"); code != http.StatusOK || !strings.HasPrefix(body, "ready\n") ||
+	if code, body := get(t, b, "/ready"); code != http.StatusOK || !strings.HasPrefix(body, "ready\n") ||
 		!strings.Contains(body, d.second+" is offline") {
 		t.Errorf("/ready: %d %s", code, body)
 	}
@@ -187,37 +186,23 @@ func (c lossCase) check(t *testing.T) {
 		move(t, aside, d.second)
 	}
 	b.dirs().RetryOffline()
-	client := ledger.Dial(t, b.Addresses()[0])
+	client := ledgerClient(t, b)
 	client.WaitLed(t, "a", 4)
 	for _, p := range d.onSecond {
 		if end := client.EndOffset(t, "a", p); end != 1 {
 			t.Errorf("a-%d ends at %d after its disk came back, want 1", p, end)
 		}
 	}
-	if code, body := ask(t, b, "/ready"); code != http.StatusOK || body != "ready\n" {
+	if code, body := get(t, b, "/ready"); code != http.StatusOK || body != "ready\n" {
 		t.Errorf("/ready with all disks: %d %s", code, body)
 	}
 	stopBroker(t, b)
 	if b, err = startOn(t, vfs.OS(), false, d.first, d.second); err != nil {
 		t.Fatal(err)
 	}
-	if _, body := ask(t, b, "/ready"); body != "ready\n" {
+	if _, body := get(t, b, "/ready"); body != "ready\n" {
 		t.Errorf("directories are lost after all: %s", body)
 	}
-}
-
-func ask(t *testing.T, b *Broker, path string) (code int, body string) {
-	t.Helper()
-	resp, err := http.Get("http://" + b.AdminAddress() + path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return resp.StatusCode, string(text)
 }
 
 // If all disks fail at run time, the broker is live but not ready.
@@ -232,17 +217,17 @@ func TestNotReadyWithoutADisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	disk.well.Store(false)
-	c := ledger.Dial(t, b.Addresses()[0])
+	c := ledgerClient(t, b)
 	for p := range int32(4) {
 		if code := produceOne(t, c, p); code != kerr.KafkaStorageError.Code {
 			t.Errorf("produce to a-%d on a failed disk: %v", p, kerr.ErrorForCode(code))
 		}
 	}
-	if code, body := ask(t, b, "/ready"); code != http.StatusServiceUnavailable || !strings.Contains(body, d.first) ||
+	if code, body := get(t, b, "/ready"); code != http.StatusServiceUnavailable || !strings.Contains(body, d.first) ||
 		!strings.Contains(body, d.second) {
 		t.Errorf("/ready: %d %s", code, body)
 	}
-	if code, body := ask(t, b, "/live"); code != http.StatusOK || body != "live\n" {
+	if code, body := get(t, b, "/live"); code != http.StatusOK || body != "live\n" {
 		t.Errorf("/live: %d %s", code, body)
 	}
 	_ = b.Stop(t.Context()) // a clean stop cannot write its files
@@ -299,7 +284,7 @@ func TestLostLogsAreAccepted(t *testing.T) {
 			if b, err = startOn(t, vfs.OS(), true, dirs...); err != nil {
 				t.Fatal(err)
 			}
-			client := ledger.Dial(t, b.Addresses()[0])
+			client := ledgerClient(t, b)
 			client.WaitLed(t, "a", 4)
 			for _, p := range d.onSecond {
 				if end := client.EndOffset(t, "a", p); end != 0 {

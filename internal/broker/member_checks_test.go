@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -25,26 +24,27 @@ func memberProperties(t *testing.T, controller string) map[string]string {
 
 func TestMemberDoesNotStartWithoutAController(t *testing.T) {
 	t.Parallel()
-	silent, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = silent.Close() })
-	props := memberProperties(t, silent.Addr().String())
-	props["initial.broker.registration.timeout.ms"] = "30"
-	for _, cluster := range []string{"", "4L6g3nShT-eMCtK--X86sw", ""} {
-		_, err := Start(t.Context(), Options{Properties: props, ClusterID: cluster})
-		if want := "controllers at " + silent.Addr().String(); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("got %v, want %q", err, want)
+	simulate(t, func(t *testing.T) {
+		silent, err := networkOf(t).Listen(t.Context(), "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		t.Cleanup(func() { _ = silent.Close() })
+		props := memberProperties(t, silent.Addr().String())
+		for _, cluster := range []string{"", "4L6g3nShT-eMCtK--X86sw", ""} {
+			_, err := tryStart(t, Options{Properties: props, ClusterID: cluster})
+			if want := "controllers at " + silent.Addr().String(); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+	})
 }
 
 func TestMembershipNeedsTheBrokerRole(t *testing.T) {
 	props := memberProperties(t, "")
 	delete(props, "process.roles")
 	props[config.MembershipKey] = config.Standby
-	_, err := Start(t.Context(), Options{Properties: props})
+	_, err := tryStart(t, Options{Properties: props})
 	if !strings.Contains(fmt.Sprint(err), "process.roles=broker") {
 		t.Errorf("got %v, want advice on process.roles", err)
 	}
@@ -53,7 +53,7 @@ func TestMembershipNeedsTheBrokerRole(t *testing.T) {
 // oldController answers ApiVersions with the requests that a controller of Kafka 3.6 has for a broker, and hangs up on
 // any other.
 func oldController(t *testing.T) (address string) {
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	listener, err := networkOf(t).Listen(t.Context(), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,14 +76,16 @@ func oldController(t *testing.T) (address string) {
 
 func TestMemberRefusesAnOldControllerAtOnce(t *testing.T) {
 	t.Parallel()
-	props := memberProperties(t, oldController(t))
-	for _, cluster := range []string{"", "4L6g3nShT-eMCtK--X86sw"} {
-		_, err := Start(t.Context(), Options{Properties: props, ClusterID: cluster})
-		if !errors.Is(err, features.ErrTooOld) || !strings.Contains(err.Error(), "before 3.7 to 3.9") {
-			t.Errorf("got %v, want the advice to upgrade", err)
+	simulate(t, func(t *testing.T) {
+		props := memberProperties(t, oldController(t))
+		for _, cluster := range []string{"", "4L6g3nShT-eMCtK--X86sw"} {
+			_, err := tryStart(t, Options{Properties: props, ClusterID: cluster})
+			if !errors.Is(err, features.ErrTooOld) || !strings.Contains(err.Error(), "before 3.7 to 3.9") {
+				t.Errorf("got %v, want the advice to upgrade", err)
+			}
+			if files, err := os.ReadDir(props["log.dirs"]); err != nil || len(files) > 0 {
+				t.Errorf("the directory has %v (%v)", files, err)
+			}
 		}
-		if files, err := os.ReadDir(props["log.dirs"]); err != nil || len(files) > 0 {
-			t.Errorf("the directory has %v (%v)", files, err)
-		}
-	}
+	})
 }

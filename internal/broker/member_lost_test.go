@@ -32,7 +32,7 @@ type crashing struct {
 
 func newCrashing(t *testing.T, dirs string) *crashing {
 	c := &crashing{T: t, firstDisk: vfs.NewMem(), disk: vfs.NewMem(), dirs: dirs}
-	c.first = startNode(t, c.firstDisk, bothRoles("127.0.0.1:0"))
+	c.first = startNode(t, c.firstDisk, withLongSessions(bothRoles("127.0.0.1:0")))
 	c.startSecond()
 	return c
 }
@@ -40,13 +40,13 @@ func newCrashing(t *testing.T, dirs string) *crashing {
 func (c *crashing) secondOptions() Options {
 	props := memberProperties(c.T, c.first.Addresses()[1])
 	maps.Copy(props, map[string]string{"log.dirs": c.dirs, "log.index.size.max.bytes": "1024",
-		"broker.heartbeat.interval.ms": "50", "controlled.shutdown.enable": "false",
+		"controlled.shutdown.enable":                    "false",
 		"replica.high.watermark.checkpoint.interval.ms": "3600000"})
-	return Options{FS: c.disk, Properties: props}
+	return Options{FS: c.disk, Network: networkOf(c.T), Properties: props}
 }
 
 func (c *crashing) startSecond() {
-	b := must(Start(c.Context(), c.secondOptions()))
+	b := must(tryStart(c.T, c.secondOptions()))
 	c.Cleanup(func() { stopBroker(c.T, b) })
 	c.second = b
 }
@@ -76,7 +76,7 @@ func (c *crashing) restart() {
 	for !c.first.newest().Image().Broker(2).Fenced { // a heartbeat that was under way can unfence it once more
 		c.submit(controller.FenceBroker{BrokerID: 2, BrokerEpoch: c.second.member().Epoch()})
 		stopBroker(c.T, c.first)
-		c.first = startNode(c.T, c.firstDisk, bothRoles("127.0.0.1:0"))
+		c.first = startNode(c.T, c.firstDisk, withLongSessions(bothRoles("127.0.0.1:0")))
 	}
 	c.startSecond()
 }
@@ -110,21 +110,23 @@ func TestPartitionsPlacedOnACrashedBrokerAreNotLost(t *testing.T) {
 	for _, dirs := range []string{"/data", "/data,/more"} {
 		t.Run(dirs, func(t *testing.T) {
 			t.Parallel()
-			c := newCrashing(t, dirs)
-			c.create("again", "grown", "removed")
-			removed, _ := c.second.dirs().DirectoryOf(kafka.TopicPartition{Topic: "removed"})
-			produceValues(t, client(t, c.second), "again", 0, 3)
-			c.crash()
-			c.submit(controller.DeleteTopics{Names: []string{"again"}})
-			createOn(t, c.first, "again", 2)
-			createOn(t, c.first, "new", 2)
-			c.submit(controller.CreatePartitions{Topics: []controller.MorePartitions{
-				{Topic: "grown", Count: 2, Assignments: [][]int32{{2}}}}})
-			c.remove(removed.Path + "/removed-0")
-			c.restart()
-			c.wantLeaderless("removed-0")
-			must(c.second.replicas().Partition("grown", 1))
-			produceValues(t, client(t, c.second), "again", 0, 1)
+			simulate(t, func(t *testing.T) {
+				c := newCrashing(t, dirs)
+				c.create("again", "grown", "removed")
+				removed, _ := c.second.dirs().DirectoryOf(kafka.TopicPartition{Topic: "removed"})
+				produceValues(t, client(t, c.second), "again", 0, 3)
+				c.crash()
+				c.submit(controller.DeleteTopics{Names: []string{"again"}})
+				createOn(t, c.first, "again", 2)
+				createOn(t, c.first, "new", 2)
+				c.submit(controller.CreatePartitions{Topics: []controller.MorePartitions{
+					{Topic: "grown", Count: 2, Assignments: [][]int32{{2}}}}})
+				c.remove(removed.Path + "/removed-0")
+				c.restart()
+				c.wantLeaderless("removed-0")
+				must(c.second.replicas().Partition("grown", 1))
+				produceValues(t, client(t, c.second), "again", 0, 1)
+			})
 		})
 	}
 }
@@ -133,23 +135,25 @@ func TestPartitionsPlacedOnACrashedBrokerAreNotLost(t *testing.T) {
 // name, and is ended while it waits for the old session.
 func TestATopicThatIsCreatedAgainOutlivesAFailedStart(t *testing.T) {
 	t.Parallel()
-	c := newCrashing(t, "/data")
-	c.create("a")
-	c.submit(controller.DeleteTopics{Names: []string{"a"}})
-	if err := c.second.observer().Await(t.Context(), c.first.newest().Image().Offset()); err != nil {
-		t.Fatal(err)
-	}
-	c.crash()
-	createOn(t, c.first, "a", 2)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	options := c.secondOptions()
-	options.Logger = slog.New(slog.NewTextHandler(cancelAt{"ends the last session", cancel}, nil))
-	if _, err := Start(ctx, options); !errors.Is(err, context.Canceled) {
-		t.Fatalf("the start within the old session: %v", err)
-	}
-	c.restart()
-	c.wantLeaderless()
+	simulate(t, func(t *testing.T) {
+		c := newCrashing(t, "/data")
+		c.create("a")
+		c.submit(controller.DeleteTopics{Names: []string{"a"}})
+		if err := c.second.observer().Await(t.Context(), c.first.newest().Image().Offset()); err != nil {
+			t.Fatal(err)
+		}
+		c.crash()
+		createOn(t, c.first, "a", 2)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		options := c.secondOptions()
+		options.Logger = slog.New(slog.NewTextHandler(cancelAt{"ends the last session", cancel}, nil))
+		if _, err := Start(ctx, options); !errors.Is(err, context.Canceled) {
+			t.Fatalf("the start within the old session: %v", err)
+		}
+		c.restart()
+		c.wantLeaderless()
+	})
 }
 
 // cancelAt is a log that calls cancel at a line with some text.
@@ -168,17 +172,19 @@ func (c cancelAt) Write(line []byte) (int, error) {
 // The broker has had no partition at all. It sees the new ones, and crashes before it has created their logs.
 func TestLogsThatACrashKeptFromBeingCreatedAreNotLost(t *testing.T) {
 	t.Parallel()
-	c := newCrashing(t, "/data")
-	before := c.copyOfDisk()
-	c.create("begun", "seen")
-	c.crash()
-	const points = "/data/" + checkpoint.RecoveryPointFile
-	c.remove("/data/seen-0", "/data/begun-0/00000000000000000000.log")
-	if err := checkpoint.WriteOffsets(c.disk, points, must(checkpoint.ReadOffsets(before, points))); err != nil {
-		t.Fatal(err)
-	}
-	c.restart()
-	c.wantLeaderless()
+	simulate(t, func(t *testing.T) {
+		c := newCrashing(t, "/data")
+		before := c.copyOfDisk()
+		c.create("begun", "seen")
+		c.crash()
+		const points = "/data/" + checkpoint.RecoveryPointFile
+		c.remove("/data/seen-0", "/data/begun-0/00000000000000000000.log")
+		if err := checkpoint.WriteOffsets(c.disk, points, must(checkpoint.ReadOffsets(before, points))); err != nil {
+			t.Fatal(err)
+		}
+		c.restart()
+		c.wantLeaderless()
+	})
 }
 
 func TestDirectoriesWithoutEvidenceHaveLostTheirLogs(t *testing.T) {
@@ -191,15 +197,17 @@ func TestDirectoriesWithoutEvidenceHaveLostTheirLogs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCrashing(t, "/data")
-			ofEarlierRun := c.copyOfDisk()
-			c.crash()
-			c.restart()
-			c.create("a")
-			c.crash()
-			change(c, ofEarlierRun)
-			c.restart()
-			c.wantLeaderless("a-0")
+			simulate(t, func(t *testing.T) {
+				c := newCrashing(t, "/data")
+				ofEarlierRun := c.copyOfDisk()
+				c.crash()
+				c.restart()
+				c.create("a")
+				c.crash()
+				change(c, ofEarlierRun)
+				c.restart()
+				c.wantLeaderless("a-0")
+			})
 		})
 	}
 }
@@ -207,33 +215,35 @@ func TestDirectoriesWithoutEvidenceHaveLostTheirLogs(t *testing.T) {
 // Commands stand in for broker 3, which leads only long enough to take the lost log into the in-sync set.
 func TestALostLogThatIsInSyncAgainLeadsAfterItsLeaderHasLeft(t *testing.T) {
 	t.Parallel()
-	c := newCrashing(t, "/data")
-	other := controller.Registration{BrokerID: 3, ClusterID: c.first.clusterID(), IncarnationID: kafka.UUID{3},
-		Endpoints: c.first.base.listeners.Clients().Endpoints(), Features: features.OfMember,
-		PreviousEpoch: checkpoint.UnknownBrokerEpoch, LogDirs: []kafka.UUID{{3, 1}}}
-	epoch := c.submit(controller.RegisterBroker{Registration: other}).(controller.BrokerRegistered).Epoch
-	createOn(t, c.first, "a", 2, 3)
-	eventually.True(t, "the log", func() bool { return leads(c.second, "a") })
-	c.crash()
-	c.remove("/data/a-0")
-	c.restart()
-	c.wantLeaderless("a-0")
+	simulate(t, func(t *testing.T) {
+		c := newCrashing(t, "/data")
+		other := controller.Registration{BrokerID: 3, ClusterID: c.first.clusterID(), IncarnationID: kafka.UUID{3},
+			Endpoints: c.first.base.listeners.Clients().Endpoints(), Features: features.OfMember,
+			PreviousEpoch: checkpoint.UnknownBrokerEpoch, LogDirs: []kafka.UUID{{3, 1}}}
+		epoch := c.submit(controller.RegisterBroker{Registration: other}).(controller.BrokerRegistered).Epoch
+		createOn(t, c.first, "a", 2, 3)
+		eventually.True(t, "the log", func() bool { return leads(c.second, "a") })
+		c.crash()
+		c.remove("/data/a-0")
+		c.restart()
+		c.wantLeaderless("a-0")
 
-	resume := c.second.member().PauseAssignments()
-	c.submit(controller.BrokerHeartbeat{BrokerID: 3, BrokerEpoch: epoch, CurrentOffset: epoch})
-	c.submit(controller.ElectLeaders{Type: 1, All: true})
-	topic := c.first.newest().Image().Topic("a")
-	p := topic.Partition(0)
-	expand := controller.AlterPartition{BrokerID: 3, BrokerEpoch: epoch, Proposals: []controller.ISRProposal{
-		{TopicID: topic.ID, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
-			ISR: []controller.ISRMember{{BrokerID: 3, BrokerEpoch: epoch},
-				{BrokerID: 2, BrokerEpoch: c.second.member().Epoch()}}}}}
-	result := must(quorum.Ask[controller.AlterPartitionResult](t.Context(), c.first.newest(), expand, auth.Anonymous))
-	c.submit(controller.FenceBroker{BrokerID: 3, BrokerEpoch: epoch})
-	err := c.second.observer().Await(t.Context(), c.first.newest().Image().Offset())
-	resume()
-	if err != nil || result.Partitions[0].Err != nil {
-		t.Fatal(err, result.Partitions[0].Err)
-	}
-	eventually.True(t, "the election", func() bool { return leads(c.second, "a") })
+		resume := c.second.member().PauseAssignments()
+		c.submit(controller.BrokerHeartbeat{BrokerID: 3, BrokerEpoch: epoch, CurrentOffset: epoch})
+		c.submit(controller.ElectLeaders{Type: 1, All: true})
+		topic := c.first.newest().Image().Topic("a")
+		p := topic.Partition(0)
+		expand := controller.AlterPartition{BrokerID: 3, BrokerEpoch: epoch, Proposals: []controller.ISRProposal{
+			{TopicID: topic.ID, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+				ISR: []controller.ISRMember{{BrokerID: 3, BrokerEpoch: epoch},
+					{BrokerID: 2, BrokerEpoch: c.second.member().Epoch()}}}}}
+		result := must(quorum.Ask[controller.AlterPartitionResult](t.Context(), c.first.newest(), expand, auth.Anonymous))
+		c.submit(controller.FenceBroker{BrokerID: 3, BrokerEpoch: epoch})
+		err := c.second.observer().Await(t.Context(), c.first.newest().Image().Offset())
+		resume()
+		if err != nil || result.Partitions[0].Err != nil {
+			t.Fatal(err, result.Partitions[0].Err)
+		}
+		eventually.True(t, "the election", func() bool { return leads(c.second, "a") })
+	})
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/test/harness/ledger"
 	"tidemark/vfs"
 )
 
@@ -28,9 +27,9 @@ func TestMalformedFilesOfANode(t *testing.T) {
 					if err != nil {
 						t.Fatalf("start %d: %v", start, err)
 					}
-					ledger.Dial(t, b.Addresses()[0]).WaitLed(t, "a", 4)
+					ledgerClient(t, b).WaitLed(t, "a", 4)
 					d.check(t, b, false, 1+start)
-					if _, body := ask(t, b, "/ready"); body != "ready\n" {
+					if _, body := get(t, b, "/ready"); body != "ready\n" {
 						t.Errorf("start %d: directories are missing: %s", start, body)
 					}
 					stopBroker(t, b)

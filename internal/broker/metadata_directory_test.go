@@ -18,7 +18,7 @@ func startFails(t *testing.T, dir string, more map[string]string, want string) {
 	t.Helper()
 	props := map[string]string{"log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}
 	maps.Copy(props, more)
-	b, err := Start(t.Context(), Options{Properties: props})
+	b, err := tryStart(t, Options{Properties: props})
 	if err == nil {
 		stopBroker(t, b)
 	}

@@ -144,69 +144,75 @@ func TestConversionMetrics(t *testing.T) {
 
 func TestLagMetrics(t *testing.T) {
 	t.Parallel()
-	b := startWatched(t, t.TempDir(), nil)
-	c := client(t, b, kgo.ManualFlushing())
-	produceAged(t, c, 9, 8, 7)
-	produceAged(t, c, 5, 5)
-	const group = "odd \"name\"\n"
-	for offset, hours := range []float64{9, 8, 7, 5, 5, 0, 0} {
-		commitOffset(t, c, group, int64(offset))
-		checkLag(t, b, group, float64(max(0, 5-offset)), hours)
-	}
-	commitOffset(t, c, group, 0)
-	checkLag(t, b, group, 5, 9)
-	var before kadm.Offsets
-	before.AddOffset("a", 0, 2, -1)
-	must(kadm.NewClient(c).DeleteRecords(t.Context(), before))
-	checkLag(t, b, group, 5, 7)
-	checkSamples(t, b, samples{"lag_records": 5, "group_offsets": 1, "group_offset_commits_total": 8,
-		`groups{protocol="classic",state="Empty"}`: 1, `coordinator_load_seconds_count{coordinator="group"}`: 1})
-	must(kadm.NewClient(c).DeleteOffsets(t.Context(), group, before.TopicsSet()))
-	checkSamples(t, b, samples{"lag_records": 0, "group_offsets": 0, "group_offset_deletions_total": 1})
+	simulate(t, func(t *testing.T) {
+		b := startWatched(t, t.TempDir(), nil)
+		c := client(t, b, kgo.ManualFlushing())
+		produceAged(t, c, 9, 8, 7)
+		produceAged(t, c, 5, 5)
+		const group = "odd \"name\"\n"
+		for offset, hours := range []float64{9, 8, 7, 5, 5, 0, 0} {
+			commitOffset(t, c, group, int64(offset))
+			checkLag(t, b, group, float64(max(0, 5-offset)), hours)
+		}
+		commitOffset(t, c, group, 0)
+		checkLag(t, b, group, 5, 9)
+		var before kadm.Offsets
+		before.AddOffset("a", 0, 2, -1)
+		must(kadm.NewClient(c).DeleteRecords(t.Context(), before))
+		checkLag(t, b, group, 5, 7)
+		checkSamples(t, b, samples{"lag_records": 5, "group_offsets": 1, "group_offset_commits_total": 8,
+			`groups{protocol="classic",state="Empty"}`: 1, `coordinator_load_seconds_count{coordinator="group"}`: 1})
+		must(kadm.NewClient(c).DeleteOffsets(t.Context(), group, before.TopicsSet()))
+		checkSamples(t, b, samples{"lag_records": 0, "group_offsets": 0, "group_offset_deletions_total": 1})
+	})
 }
 
 func TestTransactionMetrics(t *testing.T) {
 	t.Parallel()
-	b := startWatched(t, t.TempDir(), nil)
-	c := client(t, b, kgo.ManualFlushing(), kgo.TransactionalID("x"), kgo.TransactionTimeout(10*time.Minute))
-	commitOffset(t, c, "g", 0)
-	must(0, c.BeginTransaction())
-	produceAged(t, c, 3, 3)
-	checkSamples(t, b, samples{"partitions_with_late_transactions": 1, "max_last_stable_offset_lag": 2,
-		`partition_last_stable_offset_lag{topic="a",partition="0"}`: 2})
-	checkLag(t, b, "g", 2, 3)
+	simulate(t, func(t *testing.T) {
+		b := startWatched(t, t.TempDir(), nil)
+		c := client(t, b, kgo.ManualFlushing(), kgo.TransactionalID("x"), kgo.TransactionTimeout(10*time.Minute))
+		commitOffset(t, c, "g", 0)
+		must(0, c.BeginTransaction())
+		produceAged(t, c, 3, 3)
+		checkSamples(t, b, samples{"partitions_with_late_transactions": 1, "max_last_stable_offset_lag": 2,
+			`partition_last_stable_offset_lag{topic="a",partition="0"}`: 2})
+		checkLag(t, b, "g", 2, 3)
 
-	must(0, c.EndTransaction(t.Context(), kgo.TryAbort))
-	eventually.True(t, "the marker", func() bool { return scrape(t, b)["max_last_stable_offset_lag"] == 0 })
-	checkLag(t, b, "g", 3, 0)
-	checkSamples(t, b, samples{"partitions_with_late_transactions": 0})
-	must(0, c.BeginTransaction())
-	produceAged(t, c, 2)
-	checkLag(t, b, "g", 4, 2)
+		must(0, c.EndTransaction(t.Context(), kgo.TryAbort))
+		eventually.True(t, "the marker", func() bool { return scrape(t, b)["max_last_stable_offset_lag"] == 0 })
+		checkLag(t, b, "g", 3, 0)
+		checkSamples(t, b, samples{"partitions_with_late_transactions": 0})
+		must(0, c.BeginTransaction())
+		produceAged(t, c, 2)
+		checkLag(t, b, "g", 4, 2)
+	})
 }
 
 func TestRebalanceMetrics(t *testing.T) {
 	t.Parallel()
-	b := startWatched(t, t.TempDir(), nil)
-	c := client(t, b, kgo.ConsumerGroup("old"), kgo.ConsumeTopics("a"))
-	produceValues(t, c, "a", 0, 1)
-	must(0, c.PollFetches(t.Context()).Err())
-	join := &kmsg.ConsumerGroupHeartbeatRequest{Group: "new", MemberID: "m", RebalanceTimeoutMillis: 600000,
-		SubscribedTopicNames: []string{"a"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
-	must(join.RequestWith(t.Context(), c))
-	none := []kmsg.TaskIDs{}
-	app := &kmsg.StreamsGroupHeartbeatRequest{Group: "app", MemberID: "m", ActiveTasks: none, StandbyTasks: none,
-		WarmupTasks: none, Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
-			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SourceTopics: []string{"absent"}}}}}
-	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(app.Key(), 0)
-	node := client(t, b, kgo.MaxVersions(versions)).SeedBrokers()[0]
-	for must(app.RequestWith(t.Context(), node)).ErrorCode == kerr.CoordinatorLoadInProgress.Code {
-		time.Sleep(time.Millisecond)
-	}
-	checkSamples(t, b, samples{`group_members{group="app"}`: 1, `group_rebalances_total{protocol="streams"}`: 1,
-		`groups{protocol="streams",state="NotReady"}`: 1})
-	checkSamples(t, b, samples{`group_members{group="old"}`: 1, `group_members{group="new"}`: 1,
-		`group_rebalances_total{protocol="classic"}`: positive, `group_rebalances_total{protocol="consumer"}`: 1,
-		`groups{protocol="consumer",state="Stable"}`: 1})
+	simulate(t, func(t *testing.T) {
+		b := startWatched(t, t.TempDir(), nil)
+		c := client(t, b, kgo.ConsumerGroup("old"), kgo.ConsumeTopics("a"))
+		produceValues(t, c, "a", 0, 1)
+		must(0, c.PollFetches(t.Context()).Err())
+		join := &kmsg.ConsumerGroupHeartbeatRequest{Group: "new", MemberID: "m", RebalanceTimeoutMillis: 600000,
+			SubscribedTopicNames: []string{"a"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
+		must(join.RequestWith(t.Context(), c))
+		none := []kmsg.TaskIDs{}
+		app := &kmsg.StreamsGroupHeartbeatRequest{Group: "app", MemberID: "m", ActiveTasks: none, StandbyTasks: none,
+			WarmupTasks: none, Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
+				Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SourceTopics: []string{"absent"}}}}}
+		versions := kversion.Stable()
+		versions.SetMaxKeyVersion(app.Key(), 0)
+		node := client(t, b, kgo.MaxVersions(versions)).SeedBrokers()[0]
+		for must(app.RequestWith(t.Context(), node)).ErrorCode == kerr.CoordinatorLoadInProgress.Code {
+			time.Sleep(time.Millisecond)
+		}
+		checkSamples(t, b, samples{`group_members{group="app"}`: 1, `group_rebalances_total{protocol="streams"}`: 1,
+			`groups{protocol="streams",state="NotReady"}`: 1})
+		checkSamples(t, b, samples{`group_members{group="old"}`: 1, `group_members{group="new"}`: 1,
+			`group_rebalances_total{protocol="classic"}`: positive, `group_rebalances_total{protocol="consumer"}`: 1,
+			`groups{protocol="consumer",state="Stable"}`: 1})
+	})
 }

@@ -32,7 +32,7 @@ func startTroubled(t *testing.T) *troubled {
 		}
 		return nil
 	}))
-	b.Broker = must(Start(t.Context(), Options{FS: fsys, Properties: map[string]string{
+	b.Broker = must(tryStart(t, Options{FS: fsys, Properties: map[string]string{
 		"log.dirs": b.first + "," + b.second, "listeners": "PLAINTEXT://127.0.0.1:0", adminKey: "127.0.0.1:0",
 		"offsets.topic.num.partitions": "1"}}))
 	t.Cleanup(func() { stopBroker(t, b.Broker) })
@@ -96,7 +96,7 @@ func TestScrapeOfAReadOnlyBroker(t *testing.T) {
 	t.Parallel()
 	old := startTroubled(t)
 	stopBroker(t, old.Broker)
-	b := must(Start(t.Context(), Options{ReadOnly: []string{old.first, old.second},
+	b := must(tryStart(t, Options{ReadOnly: []string{old.first, old.second},
 		Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", adminKey: "127.0.0.1:0"}}))
 	defer stopBroker(t, b)
 	eventually.True(t, "the lag", func() bool { return scrape(t, b)["lag_records"] == 2 })

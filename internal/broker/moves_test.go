@@ -115,7 +115,7 @@ func TestMoveOffAFullDisk(t *testing.T) {
 		}
 		return nil
 	}))
-	b, err := Start(t.Context(), Options{FS: full, Properties: map[string]string{"log.dirs": first + "," + second,
+	b, err := tryStart(t, Options{FS: full, Properties: map[string]string{"log.dirs": first + "," + second,
 		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
 	if err != nil {
 		t.Fatal(err)

@@ -142,7 +142,7 @@ func (c refusedCase) check(t *testing.T) {
 	for key, value := range more {
 		props[key] = value
 	}
-	b, err := Start(t.Context(), Options{Properties: props})
+	b, err := tryStart(t, Options{Properties: props})
 	if err == nil {
 		stopBroker(t, b)
 		t.Fatal("the broker started")
@@ -276,7 +276,7 @@ func TestStraysAfterAdoption(t *testing.T) {
 		return n
 	}
 	start := func(accept bool) error {
-		b, err := Start(t.Context(), Options{AcceptStrays: accept, Properties: map[string]string{"log.dirs": dir,
+		b, err := tryStart(t, Options{AcceptStrays: accept, Properties: map[string]string{"log.dirs": dir,
 			"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
 		if err == nil {
 			stopBroker(t, b)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 	"testing"
 
@@ -16,43 +15,45 @@ import (
 
 func TestSearchCoversTheReplicasOfOtherBrokers(t *testing.T) {
 	t.Parallel()
-	nodes := newTrio(t, nil)
-	nodes.start()
-	admin := nodes[0].admin()
-	eventually.NoError(t, func() error {
-		_, err := admin.CreateTopic(t.Context(), 3, 1, nil, "spread")
-		if errors.Is(err, kerr.TopicAlreadyExists) { // a request is repeated after an election
-			return nil
-		}
-		return err
-	})
-	producer := client(t, nodes[0].Broker, kgo.SeedBrokers(nodes[0].Addresses()[0]),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	for id := range int32(3) {
+	simulate(t, func(t *testing.T) {
+		nodes := newTrio(t, nil)
+		nodes.start()
+		admin := nodes[0].admin()
 		eventually.NoError(t, func() error {
-			record := &kgo.Record{Topic: "spread", Partition: id, Value: fmt.Append(nil, "needle-", id)}
-			return producer.ProduceSync(t.Context(), record).FirstErr()
-		})
-	}
-	for _, n := range nodes {
-		eventually.NoError(t, func() error {
-			response, err := http.Get("http://" + n.AdminAddress() + "/?topic=spread&text=needle&node=1")
-			if err != nil {
-				return err
-			}
-			defer response.Body.Close()
-			page, err := io.ReadAll(response.Body)
-			for _, want := range []string{"needle-0", "needle-1", "needle-2", "The search is complete", `class="plot"`} {
-				if !strings.Contains(string(page), want) {
-					return fmt.Errorf("no %q in:\n%s", want, page)
-				}
+			_, err := admin.CreateTopic(t.Context(), 3, 1, nil, "spread")
+			if errors.Is(err, kerr.TopicAlreadyExists) { // a request is repeated after an election
+				return nil
 			}
 			return err
 		})
-	}
-	for _, n := range nodes {
-		if log := n.log.String(); strings.Contains(log, "needle") || !strings.Contains(log, "client=127.0.0.1") {
-			t.Errorf("want the visitor, and no term:\n%s", log)
+		producer := client(t, nodes[0].Broker, kgo.SeedBrokers(nodes[0].Addresses()[0]),
+			kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		for id := range int32(3) {
+			eventually.NoError(t, func() error {
+				record := &kgo.Record{Topic: "spread", Partition: id, Value: fmt.Append(nil, "needle-", id)}
+				return producer.ProduceSync(t.Context(), record).FirstErr()
+			})
 		}
-	}
+		for _, n := range nodes {
+			eventually.NoError(t, func() error {
+				response, err := httpClient(t).Get("http://" + n.AdminAddress() + "/?topic=spread&text=needle&node=1")
+				if err != nil {
+					return err
+				}
+				defer response.Body.Close()
+				page, err := io.ReadAll(response.Body)
+				for _, want := range []string{"needle-0", "needle-1", "needle-2", "The search is complete", `class="plot"`} {
+					if !strings.Contains(string(page), want) {
+						return fmt.Errorf("no %q in:\n%s", want, page)
+					}
+				}
+				return err
+			})
+		}
+		for _, n := range nodes {
+			if log := n.log.String(); strings.Contains(log, "needle") || !strings.Contains(log, "client=127.0.0.1") {
+				t.Errorf("want the visitor, and no term:\n%s", log)
+			}
+		}
+	})
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/config"
-	"tidemark/test/harness/ledger"
 )
 
 // wantPage asks the admin port for a path with one header, given as "Name: value".
@@ -29,7 +28,7 @@ func wantPage(t *testing.T, b *Broker, path, header string, status int) {
 		r.Header.Set(name, value)
 	}
 	r.Close = true
-	response, err := http.DefaultClient.Do(r)
+	response, err := httpClient(t).Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,13 +62,13 @@ func TestPageAsksForTokenAndAudits(t *testing.T) {
 		t.Fatal(err)
 	}
 	var log bytes.Buffer
-	b, err := Start(t.Context(), Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Properties: map[string]string{
+	b, err := tryStart(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Properties: map[string]string{
 		"log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0", adminKey: "127.0.0.1:0", adminTokenKey: file}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer stopBroker(t, b)
-	ledger.Dial(t, b.Addresses()[0]).CreateTopic(t, "a", 1)
+	ledgerClient(t, b).CreateTopic(t, "a", 1)
 	if err := client(t, b).ProduceSync(t.Context(), &kgo.Record{Topic: "a"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}

@@ -32,53 +32,48 @@ func waitingFetch() []byte {
 // connection runs and no parked fetch is looked at. One record then answers them all.
 func TestThousandWaitingConsumersCostNothing(t *testing.T) {
 	t.Parallel()
-	quiet := 5 * time.Second
-	if testing.Short() {
-		quiet = time.Second / 2
-	}
-	b := startBroker(t, t.TempDir(), nil)
-	if _, err := kadm.NewClient(client(t, b)).CreateTopic(t.Context(), 1, 1, nil, "a"); err != nil {
-		t.Fatal(err)
-	}
-	producer := client(t, b, kgo.DefaultProduceTopic("a"))
-	if err := producer.Ping(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	frame, before := waitingFetch(), b.server().Wakeups()
-	conns := make([]net.Conn, parkedFetches)
-	for i := range conns {
-		c, err := net.Dial("tcp", b.Addresses()[0])
-		if err != nil {
+	simulate(t, func(t *testing.T) {
+		const quiet = 5 * time.Second
+		b := startBroker(t, t.TempDir(), nil)
+		if _, err := kadm.NewClient(client(t, b)).CreateTopic(t.Context(), 1, 1, nil, "a"); err != nil {
 			t.Fatal(err)
 		}
-		defer func() { _ = c.Close() }()
-		if _, err := c.Write(frame); err != nil {
+		producer := client(t, b, kgo.DefaultProduceTopic("a"))
+		if err := producer.Ping(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		conns[i] = c
-	}
-	// Wait until every connection has run at least once and all have been quiet for a second.
-	settled, still := b.server().Wakeups(), 0
-	for deadline := time.Now().Add(time.Minute); still < 5 && time.Now().Before(deadline); {
-		time.Sleep(200 * time.Millisecond)
-		now := b.server().Wakeups()
-		if still++; now != settled || now-before < parkedFetches {
-			settled, still = now, 0
+		frame, before := waitingFetch(), b.server().Wakeups()
+		conns := make([]net.Conn, parkedFetches)
+		for i := range conns {
+			c, err := networkOf(t).DialContext(t.Context(), "tcp", b.Addresses()[0])
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = c.Close() }()
+			if _, err := c.Write(frame); err != nil {
+				t.Fatal(err)
+			}
+			conns[i] = c
 		}
-	}
-	looks := b.replicas().WakeUps()
-	time.Sleep(quiet)
-	if woken, looked := b.server().Wakeups()-settled, b.replicas().WakeUps()-looks; woken != 0 || looked != 0 {
-		t.Errorf("in %v with %d waiting fetches: %d runs of connections and %d looks at fetches, want none",
-			quiet, parkedFetches, woken, looked)
-	}
-	if err := producer.ProduceSync(t.Context(), kgo.StringRecord("wake up")).FirstErr(); err != nil {
-		t.Fatal(err)
-	}
-	for i, c := range conns {
-		_ = c.SetReadDeadline(time.Now().Add(time.Minute))
-		if _, err := c.Read(make([]byte, 4)); err != nil {
-			t.Fatalf("answer to waiting fetch %d: %v", i, err)
+		time.Sleep(time.Second)
+		settled := b.server().Wakeups()
+		if settled-before < parkedFetches {
+			t.Fatalf("only %d connections have run", settled-before)
 		}
-	}
+		looks := b.replicas().WakeUps()
+		time.Sleep(quiet)
+		if woken, looked := b.server().Wakeups()-settled, b.replicas().WakeUps()-looks; woken != 0 || looked != 0 {
+			t.Errorf("in %v with %d waiting fetches: %d runs of connections and %d looks at fetches, want none",
+				quiet, parkedFetches, woken, looked)
+		}
+		if err := producer.ProduceSync(t.Context(), kgo.StringRecord("wake up")).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		for i, c := range conns {
+			_ = c.SetReadDeadline(time.Now().Add(time.Minute))
+			if _, err := c.Read(make([]byte, 4)); err != nil {
+				t.Fatalf("answer to waiting fetch %d: %v", i, err)
+			}
+		}
+	})
 }

@@ -113,7 +113,7 @@ func portOpensLast(t *testing.T, dir string) {
 // readiness is the status of /ready.
 func readiness(t *testing.T, port int) int {
 	t.Helper()
-	resp, err := http.Get("http://" + net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) + "/ready")
+	resp, err := httpClient(t).Get("http://" + net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) + "/ready")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -249,6 +249,8 @@ var directoryRefusals = []refusal{
 
 func propertiesOf(kind rune, root, controller string) map[string]string {
 	props := bothRoles("127.0.0.1:0")
+	// On the real clock, no session may expire because the machine is slow.
+	props["broker.heartbeat.interval.ms"], props["broker.session.timeout.ms"] = "50", "600000"
 	switch kind {
 	case singleNode:
 		delete(props, config.OpenControllerKey)
@@ -300,7 +302,7 @@ func (r refusal) try(t *testing.T, kind rune, used, controller string) {
 	r.setUp(a)
 	before := wholeTree(t, root)
 	_, foreseen := checkUnchanged(t, root, a.Options)
-	b, err := Start(t.Context(), a.Options)
+	b, err := tryStart(t, a.Options)
 	if err == nil {
 		stopBroker(t, b)
 		t.Fatal("the node started")

@@ -74,7 +74,7 @@ func startReadOnlyWith(t *testing.T, more map[string]string, paths ...string) *B
 		"group.initial.rebalance.delay.ms": "0",
 		"tidemark.scrub.interval.ms":       "1"}
 	maps.Copy(properties, more)
-	b, err := Start(t.Context(), Options{FS: disk, ReadOnly: paths, Properties: properties})
+	b, err := tryStart(t, Options{FS: disk, ReadOnly: paths, Properties: properties})
 	if err != nil {
 		t.Fatalf("start: %v", err)
 	}
@@ -316,7 +316,7 @@ func TestReadOnlyRefusesConflicts(t *testing.T) {
 			if name == "an unusable port" {
 				port = "1"
 			}
-			b, err := Start(t.Context(), Options{ReadOnly: c.paths, Properties: map[string]string{
+			b, err := tryStart(t, Options{ReadOnly: c.paths, Properties: map[string]string{
 				"listeners": "PLAINTEXT://192.0.2.1:" + port, "tidemark.admin.listener": ""}})
 			if err == nil {
 				stopBroker(t, b)
@@ -352,7 +352,7 @@ func TestReadOnlyNotesTheHighWatermark(t *testing.T) {
 	dir := writtenDirs(t, 20, false, "d")[0]
 	write(t, filepath.Join(dir, "replication-offset-checkpoint"), "0\n2\na 0 7\na 1 20\n")
 	var logged bytes.Buffer
-	b, err := Start(t.Context(), Options{ReadOnly: []string{dir}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
+	b, err := tryStart(t, Options{ReadOnly: []string{dir}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
 		Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
 	if err != nil {
 		t.Fatal(err)
@@ -488,7 +488,7 @@ func TestReadOnlyTellsWhatTheMetadataLogLacks(t *testing.T) {
 	t.Parallel()
 	start := func(dir string) (*Broker, string) {
 		var logged bytes.Buffer
-		b, err := Start(t.Context(), Options{ReadOnly: []string{dir}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
+		b, err := tryStart(t, Options{ReadOnly: []string{dir}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
 			Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
 		if err != nil {
 			t.Fatal(err)

@@ -95,31 +95,34 @@ func TestReadOnlyServesABucketAlone(t *testing.T) {
 }
 
 func TestReadOnlyServesAnS3Address(t *testing.T) {
-	server := s3test.Fake(t)
-	settings := tier.Settings{S3: server.Settings(), KeyPrefix: "cluster-", ChunkBytes: 1 << 10}
-	shelf, err := connect.Bucket(vfs.OS(), settings)
-	if err != nil {
-		t.Fatal(err)
-	}
-	folder := filepath.Join(tiertest.CopyGolden(t).Dir, "click-events-0")
-	copied := tiertest.Upload(t, vfs.OS(), folder, tiertest.Open(t, shelf, settings))
-	server.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpPut, bucket.OpDelete}, Fail: true})
-	properties := server.Properties()
-	properties["listeners"], properties["tidemark.admin.listener"] = "PLAINTEXT://127.0.0.1:0", ""
-	disk := &readOnlyDisk{FS: vfs.OS()}
-	b, err := Start(t.Context(), Options{FS: disk, ReadOnly: []string{"s3://shelf/cluster-"}, Properties: properties})
-	if err != nil {
-		t.Fatal(err)
-	}
-	first, last := copied[0].StartOffset, copied[len(copied)-1].EndOffset
-	if got := readAll(t, b, "click-events", int(last-first+1)); got[0].Offset != first || got[len(got)-1].Offset != last {
-		t.Errorf("got offsets %d to %d, want %d to %d", got[0].Offset, got[len(got)-1].Offset, first, last)
-	}
-	dirs, err := kadm.NewClient(client(t, b)).DescribeAllLogDirs(t.Context(), nil)
-	dirs.Each(func(d kadm.DescribedLogDir) { err = errors.Join(err, d.Err) })
-	if stopBroker(t, b); err != nil || server.Hits() > 0 || len(disk.tried) > 0 {
-		t.Errorf("log directories: %v; %d changes of the bucket; of the disk: %q", err, server.Hits(), disk.tried)
-	}
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		server := fakeS3(t)
+		settings := tier.Settings{S3: server.Settings(), KeyPrefix: "cluster-", ChunkBytes: 1 << 10}
+		shelf, err := connect.Bucket(vfs.OS(), settings)
+		if err != nil {
+			t.Fatal(err)
+		}
+		folder := filepath.Join(tiertest.CopyGolden(t).Dir, "click-events-0")
+		copied := tiertest.Upload(t, vfs.OS(), folder, tiertest.Open(t, shelf, settings))
+		server.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpPut, bucket.OpDelete}, Fail: true})
+		properties := server.Properties()
+		properties["listeners"], properties["tidemark.admin.listener"] = "PLAINTEXT://127.0.0.1:0", ""
+		disk := &readOnlyDisk{FS: vfs.OS()}
+		b, err := tryStart(t, Options{FS: disk, ReadOnly: []string{"s3://shelf/cluster-"}, Properties: properties})
+		if err != nil {
+			t.Fatal(err)
+		}
+		first, last := copied[0].StartOffset, copied[len(copied)-1].EndOffset
+		if got := readAll(t, b, "click-events", int(last-first+1)); got[0].Offset != first || got[len(got)-1].Offset != last {
+			t.Errorf("got offsets %d to %d, want %d to %d", got[0].Offset, got[len(got)-1].Offset, first, last)
+		}
+		dirs, err := kadm.NewClient(client(t, b)).DescribeAllLogDirs(t.Context(), nil)
+		dirs.Each(func(d kadm.DescribedLogDir) { err = errors.Join(err, d.Err) })
+		if stopBroker(t, b); err != nil || server.Hits() > 0 || len(disk.tried) > 0 {
+			t.Errorf("log directories: %v; %d changes of the bucket; of the disk: %q", err, server.Hits(), disk.tried)
+		}
+	})
 }
 
 func TestReadOnlyNamesWhatABucketLacks(t *testing.T) {
@@ -130,7 +133,7 @@ func TestReadOnlyNamesWhatABucketLacks(t *testing.T) {
 	for address, want := range map[string]string{
 		g.Root: "encryption.key.pairs", g.Root + "/kafka/x": "no remote segments",
 	} {
-		b, err := Start(t.Context(), Options{ReadOnly: []string{address}, Properties: keyless})
+		b, err := tryStart(t, Options{ReadOnly: []string{address}, Properties: keyless})
 		if err == nil {
 			stopBroker(t, b)
 		}

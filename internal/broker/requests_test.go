@@ -10,14 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/scraper"
 )
 
 // sum is the sum of a histogram of an API, in seconds.
 func sum(t *testing.T, b *Broker, histogram, api string) float64 {
 	t.Helper()
 	series := fmt.Sprintf("%s_sum{api=%q}", histogram, api)
-	seconds, ok := scraper.Get(t, b.AdminAddress()).Samples[series]
+	seconds, ok := metricsPage(t, b).Samples[series]
 	if !ok {
 		t.Fatalf("no %s", series)
 	}
@@ -27,22 +26,24 @@ func sum(t *testing.T, b *Broker, histogram, api string) float64 {
 // The time for which a fetch waits for data counts in one histogram, not in the other.
 func TestWaitingIsNoWork(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t, t.TempDir(), nil)
-	createTopic(t, b, "a")
-	r := kmsg.NewPtrFetchRequest()
-	r.ReplicaID, r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.SessionEpoch = -1, 1000, 1, 1<<20, -1
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.PartitionMaxBytes, p.CurrentLeaderEpoch = 1<<20, -1
-	r.Topics = []kmsg.FetchRequestTopic{{Topic: "a", TopicID: b.quorum().Image().Topic("a").ID,
-		Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	if _, err := r.RequestWith(t.Context(), client(t, b)); err != nil {
-		t.Fatal(err)
-	}
-	eventually.True(t, "the fetch is counted", func() bool { return sum(t, b, "tidemark_request_seconds", "Fetch") > 0 })
-	whole, work := sum(t, b, "tidemark_request_seconds", "Fetch"), sum(t, b, "tidemark_request_work_seconds", "Fetch")
-	if whole < 1 || whole-work < 1 || work < 0 {
-		t.Errorf("a fetch that waited for 1 s: %v s in all, %v s of work", whole, work)
-	}
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t, t.TempDir(), nil)
+		createTopic(t, b, "a")
+		r := kmsg.NewPtrFetchRequest()
+		r.ReplicaID, r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.SessionEpoch = -1, 1000, 1, 1<<20, -1
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.PartitionMaxBytes, p.CurrentLeaderEpoch = 1<<20, -1
+		r.Topics = []kmsg.FetchRequestTopic{{Topic: "a", TopicID: b.quorum().Image().Topic("a").ID,
+			Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+		if _, err := r.RequestWith(t.Context(), client(t, b)); err != nil {
+			t.Fatal(err)
+		}
+		eventually.True(t, "the fetch is counted", func() bool { return sum(t, b, "tidemark_request_seconds", "Fetch") > 0 })
+		whole, work := sum(t, b, "tidemark_request_seconds", "Fetch"), sum(t, b, "tidemark_request_work_seconds", "Fetch")
+		if whole < 1 || whole-work < 1 || work < 0 {
+			t.Errorf("a fetch that waited for 1 s: %v s in all, %v s of work", whole, work)
+		}
+	})
 }
 
 // With a codec for __consumer_offsets, a commit that is too large for a batch uncompressed is taken, and is there after
@@ -86,7 +87,7 @@ func TestSlowLookupThreshold(t *testing.T) {
 	t.Parallel()
 	for ms, want := range map[string]int{"0": 1, "-1": 0, "3600000": 0} {
 		var log strings.Builder
-		b, err := Start(t.Context(), Options{Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		b, err := tryStart(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)),
 			Properties: map[string]string{"log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0",
 				"tidemark.admin.listener": "", "tidemark.lookup.slow.ms": ms}})
 		if err != nil {

@@ -8,8 +8,6 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"tidemark/test/harness/scraper"
 )
 
 // Logs, responses and metrics never show a secret from the static or dynamic configs.
@@ -26,7 +24,7 @@ func TestSecretsAreNeverShown(t *testing.T) {
 		"config.providers.vault.param.token", "my.own.key"} {
 		props[key] = secret
 	}
-	b, err := Start(t.Context(), Options{Properties: props, Logger: slog.New(slog.NewTextHandler(&log,
+	b, err := tryStart(t, Options{Properties: props, Logger: slog.New(slog.NewTextHandler(&log,
 		&slog.HandlerOptions{Level: slog.LevelDebug}))})
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +60,7 @@ func TestSecretsAreNeverShown(t *testing.T) {
 		}
 		answers.WriteString("\n")
 	}
-	page := scraper.Get(t, b.AdminAddress())
+	page := metricsPage(t, b)
 	stopBroker(t, b)
 	for _, shown := range []string{log.String(), answers.String(), page.Text} {
 		for line := range strings.Lines(shown) {

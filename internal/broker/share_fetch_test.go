@@ -30,7 +30,6 @@ type queue struct {
 }
 
 func startQueue(t *testing.T, more map[string]string) *queue {
-	t.Parallel()
 	more["share.coordinator.state.topic.num.partitions"] = "1"
 	q := &queue{Broker: startBroker(t, t.TempDir(), more), t: t}
 	q.client = client(t, q.Broker)
@@ -58,7 +57,7 @@ type shareMember struct {
 }
 
 func (q *queue) member(id string) *shareMember {
-	conn := must(net.Dial("tcp", q.Addresses()[0]))
+	conn := must(networkOf(q.t).DialContext(q.t.Context(), "tcp", q.Addresses()[0]))
 	q.t.Cleanup(func() { _ = conn.Close() })
 	return &shareMember{queue: q, conn: conn, id: id}
 }
@@ -122,100 +121,120 @@ func (m *shareMember) expect(want ...any) *kmsg.ShareFetchResponse {
 }
 
 func TestShareFetchesAreServedInOrder(t *testing.T) {
-	q := startQueue(t, map[string]string{})
-	var members []*shareMember
-	for i := range 4 {
-		members = append(members, q.member(fmt.Sprint("m", i)).send())
-		q.waitFor(sharefetch.Census{Sessions: i + 1, Partitions: 1, Waiting: i + 1})
-	}
-	members[0].send(withoutWait) // a newer request ends the wait of the older one
-	members[0].expect()
-	members[0].expect()
-	produceValues(t, q.client, "a", 0, 1)
-	members[1].expect("0#1")
-	members[1].send(judging(0, share.Release)).expect()
-	members[2].expect("0#2")
-	_ = members[2].conn.Close()
-	members[3].expect("0#3")
-	members[3].send(judging(0, share.Accept)).expect()
-	checkSamples(t, q.Broker, samples{"share_sessions": 3, "share_loaded_partitions": 1, "share_waiting_fetches": 0,
-		"share_acquired_total": 3, `share_acknowledgements_total{type="accept"}`: 1,
-		`share_acknowledgements_total{type="release"}`: 1, "bytes_out_total": positive})
-	for _, m := range members {
-		_ = m.conn.Close()
-	}
-	q.waitFor(sharefetch.Census{})
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		q := startQueue(t, map[string]string{})
+		var members []*shareMember
+		for i := range 4 {
+			members = append(members, q.member(fmt.Sprint("m", i)).send())
+			q.waitFor(sharefetch.Census{Sessions: i + 1, Partitions: 1, Waiting: i + 1})
+		}
+		members[0].send(withoutWait) // a newer request ends the wait of the older one
+		members[0].expect()
+		members[0].expect()
+		produceValues(t, q.client, "a", 0, 1)
+		members[1].expect("0#1")
+		members[1].send(judging(0, share.Release)).expect()
+		members[2].expect("0#2")
+		_ = members[2].conn.Close()
+		members[3].expect("0#3")
+		members[3].send(judging(0, share.Accept)).expect()
+		checkSamples(t, q.Broker, samples{"share_sessions": 3, "share_loaded_partitions": 1, "share_waiting_fetches": 0,
+			"share_acquired_total": 3, `share_acknowledgements_total{type="accept"}`: 1,
+			`share_acknowledgements_total{type="release"}`: 1, "bytes_out_total": positive})
+		for _, m := range members {
+			_ = m.conn.Close()
+		}
+		q.waitFor(sharefetch.Census{})
+	})
 }
 
 func TestShareFetchWaitsForMinBytes(t *testing.T) {
-	q := startQueue(t, map[string]string{})
-	produceValues(t, q.client, "a", 0, 1)
-	m := q.member("m").send(func(r *kmsg.ShareFetchRequest) { r.MinBytes, r.MaxRecords = 150, 10 })
-	q.waitFor(sharefetch.Census{Sessions: 1, Partitions: 1, Waiting: 1})
-	produceValues(t, q.client, "a", 1, 2) // a batch has 70 bytes
-	m.expect("0#1", "1#1", "2#1")
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		q := startQueue(t, map[string]string{})
+		produceValues(t, q.client, "a", 0, 1)
+		m := q.member("m").send(func(r *kmsg.ShareFetchRequest) { r.MinBytes, r.MaxRecords = 150, 10 })
+		q.waitFor(sharefetch.Census{Sessions: 1, Partitions: 1, Waiting: 1})
+		produceValues(t, q.client, "a", 1, 2) // a batch has 70 bytes
+		m.expect("0#1", "1#1", "2#1")
+	})
 }
 
 func TestRecordLockRunsOut(t *testing.T) {
-	q := startQueue(t, map[string]string{"group.share.min.record.lock.duration.ms": "1000",
-		"group.share.record.lock.duration.ms": "1000"})
-	produceValues(t, q.client, "a", 0, 1)
-	slow := q.member("slow")
-	slow.send().expect("0#1")
-	q.member("next").send().expect("0#2")
-	slow.send(judging(0, share.Accept)).expect(kerr.InvalidRecordState)
-	checkSamples(t, q.Broker, samples{"share_expired_locks_total": positive})
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		q := startQueue(t, map[string]string{})
+		produceValues(t, q.client, "a", 0, 1)
+		slow := q.member("slow")
+		slow.send().expect("0#1")
+		q.member("next").send().expect("0#2")
+		slow.send(judging(0, share.Accept)).expect(kerr.InvalidRecordState)
+		checkSamples(t, q.Broker, samples{"share_expired_locks_total": positive})
+	})
 }
 
 func TestShareFetchOfADeletedTopic(t *testing.T) {
-	q := startQueue(t, map[string]string{})
-	produceValues(t, q.client, "a", 0, 1)
-	m := q.member("m")
-	m.send().expect("0#1")
-	m.send()
-	q.waitFor(sharefetch.Census{Sessions: 1, Partitions: 1, Waiting: 1})
-	must(kadm.NewClient(q.client).DeleteTopic(t.Context(), "a"))
-	m.expect(kerr.UnknownTopicOrPartition)
-	q.waitFor(sharefetch.Census{Sessions: 1})
-	q.member("new").send().expect(kerr.UnknownTopicID)
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		q := startQueue(t, map[string]string{})
+		produceValues(t, q.client, "a", 0, 1)
+		m := q.member("m")
+		m.send().expect("0#1")
+		m.send()
+		q.waitFor(sharefetch.Census{Sessions: 1, Partitions: 1, Waiting: 1})
+		must(kadm.NewClient(q.client).DeleteTopic(t.Context(), "a"))
+		m.expect(kerr.UnknownTopicOrPartition)
+		q.waitFor(sharefetch.Census{Sessions: 1})
+		q.member("new").send().expect(kerr.UnknownTopicID)
+	})
 }
 
 func TestShareSessionLimitAndStop(t *testing.T) {
-	q := startQueue(t, map[string]string{"group.share.max.size": "1", "group.share.max.share.sessions": "1"})
-	first := q.member("first").send()
-	q.waitFor(sharefetch.Census{Sessions: 1, Partitions: 1, Waiting: 1})
-	q.member("second").send(withoutWait).expect(kerr.ShareSessionLimitReached)
-	third := q.member("third").send()
-	q.waitFor(sharefetch.Census{Sessions: 1, Partitions: 1, Waiting: 2})
-	stopBroker(t, q.Broker)
-	first.expect()
-	third.expect(kerr.ShareSessionLimitReached)
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		q := startQueue(t, map[string]string{"group.share.max.size": "1", "group.share.max.share.sessions": "1"})
+		first := q.member("first").send()
+		q.waitFor(sharefetch.Census{Sessions: 1, Partitions: 1, Waiting: 1})
+		q.member("second").send(withoutWait).expect(kerr.ShareSessionLimitReached)
+		third := q.member("third").send()
+		q.waitFor(sharefetch.Census{Sessions: 1, Partitions: 1, Waiting: 2})
+		stopBroker(t, q.Broker)
+		first.expect()
+		third.expect(kerr.ShareSessionLimitReached)
+	})
 }
 
 // A member over its quota gets the records that were locked for it, and has to wait afterwards.
 func TestShareFetchQuota(t *testing.T) {
-	q := startQueue(t, map[string]string{})
-	produceValues(t, q.client, "a", 0, 1)
-	must(kadm.NewClient(q.client).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("member")}},
-		Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 1}}}}))
-	if r := q.member("m").send().expect("0#1"); r.ThrottleMillis <= 0 {
-		t.Errorf("throttle time %d", r.ThrottleMillis)
-	}
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		q := startQueue(t, map[string]string{})
+		produceValues(t, q.client, "a", 0, 1)
+		must(kadm.NewClient(q.client).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("member")}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 1}}}}))
+		if r := q.member("m").send().expect("0#1"); r.ThrottleMillis <= 0 {
+			t.Errorf("throttle time %d", r.ThrottleMillis)
+		}
+	})
 }
 
 func TestShareFetchNeedsRights(t *testing.T) {
-	q := startQueue(t, map[string]string{"allow.everyone.if.no.acl.found": "true",
-		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
-	deny := func(b *kadm.ACLBuilder) {
-		must(kadm.NewClient(q.client).CreateACLs(t.Context(),
-			b.Deny("User:ANONYMOUS").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)))
-	}
-	produceValues(t, q.client, "a", 0, 2)
-	m := q.member("m")
-	m.send().expect("0#1")
-	deny(kadm.NewACLs().Topics("a"))
-	m.send(judging(0, share.Accept)).expect(kerr.TopicAuthorizationFailed, kerr.TopicAuthorizationFailed)
-	deny(kadm.NewACLs().Groups("g"))
-	m.send().expect(kerr.GroupAuthorizationFailed)
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		q := startQueue(t, map[string]string{"allow.everyone.if.no.acl.found": "true",
+			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
+		deny := func(b *kadm.ACLBuilder) {
+			must(kadm.NewClient(q.client).CreateACLs(t.Context(),
+				b.Deny("User:ANONYMOUS").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)))
+		}
+		produceValues(t, q.client, "a", 0, 2)
+		m := q.member("m")
+		m.send().expect("0#1")
+		deny(kadm.NewACLs().Topics("a"))
+		m.send(judging(0, share.Accept)).expect(kerr.TopicAuthorizationFailed, kerr.TopicAuthorizationFailed)
+		deny(kadm.NewACLs().Groups("g"))
+		m.send().expect(kerr.GroupAuthorizationFailed)
+	})
 }

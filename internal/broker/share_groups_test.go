@@ -59,61 +59,65 @@ func checkShareStart(t *testing.T, c *kgo.Client, start, lag int64) {
 
 func TestShareGroupOffsetsAndMetrics(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	b := startBroker(t, dir, map[string]string{"offsets.topic.num.partitions": "1",
-		"share.coordinator.state.topic.num.partitions": "1"})
-	c := client(t, b, kgo.AllowAutoTopicCreation())
-	produceValues(t, c, "a", 0, 5)
-	for _, p := range alterShareStart(t, c, 2, 0, -1, 0, 1).Topics[0].Partitions {
-		if (p.Partition != 0) != (p.ErrorCode == kerr.UnknownTopicOrPartition.Code) {
-			t.Errorf("unexpected result %+v", p)
+	simulate(t, func(t *testing.T) {
+		dir := t.TempDir()
+		b := startBroker(t, dir, map[string]string{"offsets.topic.num.partitions": "1",
+			"share.coordinator.state.topic.num.partitions": "1"})
+		c := client(t, b, kgo.AllowAutoTopicCreation())
+		produceValues(t, c, "a", 0, 5)
+		for _, p := range alterShareStart(t, c, 2, 0, -1, 0, 1).Topics[0].Partitions {
+			if (p.Partition != 0) != (p.ErrorCode == kerr.UnknownTopicOrPartition.Code) {
+				t.Errorf("unexpected result %+v", p)
+			}
 		}
-	}
-	checkShareStart(t, c, 2, 3)
-	join := kmsg.ShareGroupHeartbeatRequest{GroupID: "queue", MemberID: "m", SubscribedTopicNames: []string{"a"}}
-	if answer := must(join.RequestWith(t.Context(), c)); len(answer.Assignment.TopicPartitions) != 1 {
-		t.Errorf("the member did not get the initialized partition: %+v", answer)
-	}
-	checkSamples(t, b, samples{`groups{protocol="share",state="Stable"}`: 1, `group_members{group="queue"}`: 1,
-		`group_rebalances_total{protocol="share"}`: 1})
-	if lag, shown := scrape(t, b)[`group_lag_records{group="queue"}`]; shown {
-		t.Errorf("a lag of %v was derived from committed offsets, which a share group lacks", lag)
-	}
-	stopBroker(t, b)
+		checkShareStart(t, c, 2, 3)
+		join := kmsg.ShareGroupHeartbeatRequest{GroupID: "queue", MemberID: "m", SubscribedTopicNames: []string{"a"}}
+		if answer := must(join.RequestWith(t.Context(), c)); len(answer.Assignment.TopicPartitions) != 1 {
+			t.Errorf("the member did not get the initialized partition: %+v", answer)
+		}
+		checkSamples(t, b, samples{`groups{protocol="share",state="Stable"}`: 1, `group_members{group="queue"}`: 1,
+			`group_rebalances_total{protocol="share"}`: 1})
+		if lag, shown := scrape(t, b)[`group_lag_records{group="queue"}`]; shown {
+			t.Errorf("a lag of %v was derived from committed offsets, which a share group lacks", lag)
+		}
+		stopBroker(t, b)
 
-	c = client(t, startReadOnly(t, dir))
-	checkShareStart(t, c, 2, 3)
-	if code := alterShareStart(t, c, 0, 0).ErrorCode; code != kerr.GroupAuthorizationFailed.Code {
-		t.Errorf("a read-only broker answers a change of offsets with %d", code)
-	}
+		c = client(t, startReadOnly(t, dir))
+		checkShareStart(t, c, 2, 3)
+		if code := alterShareStart(t, c, 0, 0).ErrorCode; code != kerr.GroupAuthorizationFailed.Code {
+			t.Errorf("a read-only broker answers a change of offsets with %d", code)
+		}
+	})
 }
 
 // TestShareGroupReadsAgain checks that the partition's leader notices each way of resetting a group.
 func TestShareGroupReadsAgain(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t, t.TempDir(), map[string]string{"offsets.topic.num.partitions": "1",
-		"share.coordinator.state.topic.num.partitions": "1", "group.share.assignment.interval.ms": "0"})
-	c := client(t, b, kgo.AllowAutoTopicCreation())
-	produceValues(t, c, "a", 0, 5)
-	for _, start := range []int64{3, 1, 2} {
-		if start == 2 {
-			must(0, must(kadm.NewClient(c).DeleteGroups(t.Context(), "queue")).Error())
-			checkShareStart(t, c, -1, -1)
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t, t.TempDir(), map[string]string{"offsets.topic.num.partitions": "1",
+			"share.coordinator.state.topic.num.partitions": "1", "group.share.assignment.interval.ms": "0"})
+		c := client(t, b, kgo.AllowAutoTopicCreation())
+		produceValues(t, c, "a", 0, 5)
+		for _, start := range []int64{3, 1, 2} {
+			if start == 2 {
+				must(0, must(kadm.NewClient(c).DeleteGroups(t.Context(), "queue")).Error())
+				checkShareStart(t, c, -1, -1)
+			}
+			must(0, kerr.ErrorForCode(alterShareStart(t, c, start, 0).ErrorCode))
+			consumer := client(t, b, kgo.ShareGroup("queue"), kgo.ConsumeTopics("a"), kgo.FetchMaxWait(10*time.Millisecond))
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			var records []*kgo.Record
+			for len(records) == 0 && ctx.Err() == nil {
+				records = consumer.PollFetches(ctx).Records()
+			}
+			cancel()
+			if len(records) == 0 || records[0].Offset != start {
+				t.Fatalf("after a reset to %d, the group got %+v", start, records)
+			}
+			for _, r := range records {
+				r.Ack(kgo.AckAccept)
+			}
+			consumer.Close()
 		}
-		must(0, kerr.ErrorForCode(alterShareStart(t, c, start, 0).ErrorCode))
-		consumer := client(t, b, kgo.ShareGroup("queue"), kgo.ConsumeTopics("a"), kgo.FetchMaxWait(10*time.Millisecond))
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		var records []*kgo.Record
-		for len(records) == 0 && ctx.Err() == nil {
-			records = consumer.PollFetches(ctx).Records()
-		}
-		cancel()
-		if len(records) == 0 || records[0].Offset != start {
-			t.Fatalf("after a reset to %d, the group got %+v", start, records)
-		}
-		for _, r := range records {
-			r.Ack(kgo.AckAccept)
-		}
-		consumer.Close()
-	}
+	})
 }

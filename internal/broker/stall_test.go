@@ -57,7 +57,7 @@ func (d *stalledDisk) awaitBlocked(t *testing.T, name string) {
 
 func (d *stalledDisk) start(t *testing.T) *Broker {
 	t.Helper()
-	b, err := Start(t.Context(), Options{FS: faultfs.Wrap(d.mem, d), Properties: map[string]string{
+	b, err := tryStart(t, Options{FS: faultfs.Wrap(d.mem, d), Properties: map[string]string{
 		"log.dirs": "/data", "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": "",
 		"log.index.size.max.bytes": "1024", "log.roll.ms": "1", "replica.high.watermark.checkpoint.interval.ms": "10"}})
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 // dial opens a raw connection to the broker.
 func dial(t *testing.T, b *Broker) net.Conn {
 	t.Helper()
-	c, err := net.Dial("tcp", b.Addresses()[0])
+	c, err := networkOf(t).DialContext(t.Context(), "tcp", b.Addresses()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,23 +49,25 @@ func createTopic(t *testing.T, b *Broker, name string) {
 // A fetch that waits is answered when the broker stops, and does not hold it up.
 func TestStopAnswersAWaitingFetch(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t, t.TempDir(), nil)
-	createTopic(t, b, "a")
-	c := dial(t, b)
-	looks := b.server().Wakeups()
-	if _, err := c.Write(waitingFetch()); err != nil {
-		t.Fatal(err)
-	}
-	eventually.True(t, "the fetch arrives", func() bool { return b.server().Wakeups() > looks })
-	began := time.Now()
-	stopBroker(t, b)
-	if took := time.Since(began); took > 30*time.Second {
-		t.Errorf("the stop took %v", took)
-	}
-	answer, err := io.ReadAll(c)
-	if good := []byte{0, 0, 0, 7, 0, 0, 0, 0, 0, 0}; err != nil || !bytes.HasPrefix(answer[min(4, len(answer)):], good) {
-		t.Errorf("got % x, %v, want an answer without an error", answer, err)
-	}
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t, t.TempDir(), nil)
+		createTopic(t, b, "a")
+		c := dial(t, b)
+		looks := b.server().Wakeups()
+		if _, err := c.Write(waitingFetch()); err != nil {
+			t.Fatal(err)
+		}
+		eventually.True(t, "the fetch arrives", func() bool { return b.server().Wakeups() > looks })
+		began := time.Now()
+		stopBroker(t, b)
+		if took := time.Since(began); took > 30*time.Second {
+			t.Errorf("the stop took %v", took)
+		}
+		answer, err := io.ReadAll(c)
+		if good := []byte{0, 0, 0, 7, 0, 0, 0, 0, 0, 0}; err != nil || !bytes.HasPrefix(answer[min(4, len(answer)):], good) {
+			t.Errorf("got % x, %v, want an answer without an error", answer, err)
+		}
+	})
 }
 
 // A client that does not read its responses cannot prevent a clean stop.
@@ -96,33 +98,35 @@ func TestStopCutsOffAClientThatDoesNotRead(t *testing.T) {
 // A member that waits for the others of its group is answered when the broker stops.
 func TestStopAnswersAMemberThatJoins(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t, t.TempDir(), map[string]string{"group.initial.rebalance.delay.ms": "600000"})
-	c := client(t, b)
-	find := kmsg.NewPtrFindCoordinatorRequest()
-	find.CoordinatorKey = "g"
-	eventually.True(t, "the coordinator is there", func() bool {
-		r, err := find.RequestWith(t.Context(), c)
-		if err != nil || r.ErrorCode != 0 {
-			return false
+	simulate(t, func(t *testing.T) {
+		b := startBroker(t, t.TempDir(), map[string]string{"group.initial.rebalance.delay.ms": "600000"})
+		c := client(t, b)
+		find := kmsg.NewPtrFindCoordinatorRequest()
+		find.CoordinatorKey = "g"
+		eventually.True(t, "the coordinator is there", func() bool {
+			r, err := find.RequestWith(t.Context(), c)
+			if err != nil || r.ErrorCode != 0 {
+				return false
+			}
+			d, err := kadm.NewClient(c).DescribeGroups(t.Context(), "g")
+			return err == nil && (d["g"].Err == nil || errors.Is(d["g"].Err, kerr.GroupIDNotFound))
+		})
+		join := kmsg.NewPtrJoinGroupRequest()
+		join.Version, join.Group, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 3, "g", 60_000, 600_000
+		join.ProtocolType = "consumer"
+		join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
+		conn := dial(t, b)
+		send(t, conn, join)
+		eventually.True(t, "the member joins", func() bool {
+			r, err := kadm.NewClient(c).DescribeGroups(t.Context(), "g")
+			return err == nil && r["g"].State == "PreparingRebalance"
+		})
+		stopBroker(t, b)
+		answer, err := io.ReadAll(conn)
+		if err != nil || len(answer) < 14 {
+			t.Errorf("got % x, %v, want an answer", answer, err)
 		}
-		d, err := kadm.NewClient(c).DescribeGroups(t.Context(), "g")
-		return err == nil && (d["g"].Err == nil || errors.Is(d["g"].Err, kerr.GroupIDNotFound))
 	})
-	join := kmsg.NewPtrJoinGroupRequest()
-	join.Version, join.Group, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 3, "g", 60_000, 600_000
-	join.ProtocolType = "consumer"
-	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
-	conn := dial(t, b)
-	send(t, conn, join)
-	eventually.True(t, "the member joins", func() bool {
-		r, err := kadm.NewClient(c).DescribeGroups(t.Context(), "g")
-		return err == nil && r["g"].State == "PreparingRebalance"
-	})
-	stopBroker(t, b)
-	answer, err := io.ReadAll(conn)
-	if err != nil || len(answer) < 14 {
-		t.Errorf("got % x, %v, want an answer", answer, err)
-	}
 }
 
 // While a request's topics are being created, the metadata can be changed and the broker stopped.

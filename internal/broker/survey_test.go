@@ -24,46 +24,48 @@ func (b *Broker) survey(t *testing.T) *survey.Cluster {
 // The group's coordinator is the first broker, and only the second has the topic.
 func TestLagInAPartitionOfAnotherBroker(t *testing.T) {
 	t.Parallel()
-	nodes := newTrio(t, nil)
-	nodes.start()
-	for topic, broker := range map[string]int32{kafka.OffsetsTopic: 0, "a": 1} {
-		create := controller.CreateTopics{Topics: []controller.NewTopic{{Name: topic, Partitions: -1, ReplicationFactor: -1,
-			Assignments: []controller.Assignment{{Brokers: []int32{broker}}}}}}
-		eventually.NoError(t, func() error { // an election can depose the controller that is asked
-			active, _ := nodes.active()
-			_, err := quorum.Ask[controller.CreateTopicsResult](t.Context(), active.newest(), create, auth.Anonymous)
-			return err
+	simulate(t, func(t *testing.T) {
+		nodes := newTrio(t, nil)
+		nodes.start()
+		for topic, broker := range map[string]int32{kafka.OffsetsTopic: 0, "a": 1} {
+			create := controller.CreateTopics{Topics: []controller.NewTopic{{Name: topic, Partitions: -1, ReplicationFactor: -1,
+				Assignments: []controller.Assignment{{Brokers: []int32{broker}}}}}}
+			eventually.NoError(t, func() error { // an election can depose the controller that is asked
+				active, _ := nodes.active()
+				_, err := quorum.Ask[controller.CreateTopicsResult](t.Context(), active.newest(), create, auth.Anonymous)
+				return err
+			})
+			eventually.True(t, "the leader of "+topic, func() bool { return leads(nodes[broker].Broker, topic) })
+		}
+		c := client(t, nodes[1].Broker, kgo.SeedBrokers(nodes[1].Addresses()[0]))
+		produceAged(t, c, 9, 7, 5, 0, 0)
+		var offsets kadm.Offsets
+		offsets.AddOffset("a", 0, 2, -1)
+		eventually.NoError(t, func() error { return kadm.NewClient(c).CommitAllOffsets(t.Context(), "g", offsets) })
+
+		eventually.True(t, "the lag in the coordinator's metrics", func() bool {
+			all := scrape(t, nodes[0].Broker)
+			return all[`group_lag_records{group="g"}`] == 3 && math.Round(all[`group_lag_seconds{group="g"}`]/3600) == 5
 		})
-		eventually.True(t, "the leader of "+topic, func() bool { return leads(nodes[broker].Broker, topic) })
-	}
-	c := client(t, nodes[1].Broker, kgo.SeedBrokers(nodes[1].Addresses()[0]))
-	produceAged(t, c, 9, 7, 5, 0, 0)
-	var offsets kadm.Offsets
-	offsets.AddOffset("a", 0, 2, -1)
-	eventually.NoError(t, func() error { return kadm.NewClient(c).CommitAllOffsets(t.Context(), "g", offsets) })
+		eventually.NoError(t, func() error {
+			cluster := nodes[2].survey(t)
+			g, p := cluster.Group("g"), cluster.Partitions[kafka.TopicPartition{Topic: "a"}]
+			if g == nil || p == nil || len(g.Lags) == 0 || g.Lags[0].Partial || g.Lags[0].Undated {
+				return errors.New("a node has not answered in time")
+			}
+			age := time.Duration(g.Lags[0].AgeMs(cluster.AtMs)) * time.Millisecond
+			if g.Coordinator != 0 || g.Lags[0].Records != 3 || age.Round(time.Hour) != 5*time.Hour || p.HighWatermark != 5 {
+				t.Errorf("the third node sees the group %+v and the partition %+v", g, p)
+			}
+			return nil
+		})
 
-	eventually.True(t, "the lag in the coordinator's metrics", func() bool {
-		all := scrape(t, nodes[0].Broker)
-		return all[`group_lag_records{group="g"}`] == 3 && math.Round(all[`group_lag_seconds{group="g"}`]/3600) == 5
+		nodes[1].stop()
+		eventually.True(t, "a lag that does not pass for 0", func() bool {
+			cluster := nodes[2].survey(t)
+			g := cluster.Group("g")
+			return g != nil && len(g.Lags) > 0 && g.Lags[0].Partial && cluster.Node(1).Silence != nil
+		})
+		checkAbsent(t, scrape(t, nodes[0].Broker), "group_lag")
 	})
-	eventually.NoError(t, func() error {
-		cluster := nodes[2].survey(t)
-		g, p := cluster.Group("g"), cluster.Partitions[kafka.TopicPartition{Topic: "a"}]
-		if g == nil || p == nil || len(g.Lags) == 0 || g.Lags[0].Partial || g.Lags[0].Undated {
-			return errors.New("a node has not answered in time")
-		}
-		age := time.Duration(g.Lags[0].AgeMs(cluster.AtMs)) * time.Millisecond
-		if g.Coordinator != 0 || g.Lags[0].Records != 3 || age.Round(time.Hour) != 5*time.Hour || p.HighWatermark != 5 {
-			t.Errorf("the third node sees the group %+v and the partition %+v", g, p)
-		}
-		return nil
-	})
-
-	nodes[1].stop()
-	eventually.True(t, "a lag that does not pass for 0", func() bool {
-		cluster := nodes[2].survey(t)
-		g := cluster.Group("g")
-		return g != nil && len(g.Lags) > 0 && g.Lags[0].Partial && cluster.Node(1).Silence != nil
-	})
-	checkAbsent(t, scrape(t, nodes[0].Broker), "group_lag")
 }

@@ -39,7 +39,7 @@ func TestStopDoesNotWaitForAFolderThatHangs(t *testing.T) {
 	disk, o := goneServer{vfs.OS(), await.NewSignal(), make(chan struct{})}, goldenOptions(t)
 	defer close(disk.back)
 	o.FS = disk
-	b := must(Start(t.Context(), o))
+	b := must(tryStart(t, o))
 	(&watchedTiers{t: t, Broker: b}).consumeInVain("orders")
 	<-disk.hangs
 	stopBroker(t, b)

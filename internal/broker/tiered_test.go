@@ -64,7 +64,7 @@ func TestCutEpochsOfTieredTopicsAreNamed(t *testing.T) {
 		}
 		write(t, filepath.Join(dir, folder, "leader-epoch-checkpoint"), epochs)
 	}
-	_, err := Start(t.Context(), Options{Properties: map[string]string{"log.dirs": dir,
+	_, err := tryStart(t, Options{Properties: map[string]string{"log.dirs": dir,
 		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
 	if err == nil || !strings.Contains(err.Error(), "has cut the leader epochs of "+
 		filepath.Join(dir, "a-0", "leader-epoch-checkpoint")+", so") {

@@ -35,13 +35,15 @@ type watchedTiers struct {
 	now   time.Time
 }
 
-const watchedHours = 24
+const (
+	watchedHours = 24
+	// pollPause is simulated time. A scrape costs more CPU than several seconds of an idle broker.
+	pollPause = 5 * time.Second
+)
 
 func watchedTierSettings(store *s3test.Server) map[string]string {
 	props := store.Properties()
-	maps.Copy(props, map[string]string{"offsets.topic.num.partitions": "1", "log.initial.task.delay.ms": "0",
-		"log.retention.check.interval.ms": "20", "remote.log.manager.task.interval.ms": "20",
-		"remote.log.manager.task.retry.backoff.ms": "10", "remote.log.manager.task.retry.backoff.max.ms": "20",
+	maps.Copy(props, map[string]string{"offsets.topic.num.partitions": "1", "log.retention.check.interval.ms": "30000",
 		"rlmm.config.remote.log.metadata.topic.num.partitions":     "1",
 		"rlmm.config.remote.log.metadata.topic.replication.factor": "1",
 		"rlmm.config.remote.log.metadata.topic.min.isr":            "1"})
@@ -49,8 +51,7 @@ func watchedTierSettings(store *s3test.Server) map[string]string {
 }
 
 func startWatchedTiers(t *testing.T, more map[string]string) *watchedTiers {
-	t.Parallel()
-	w := &watchedTiers{t: t, store: s3test.Fake(t), now: time.Now()}
+	w := &watchedTiers{t: t, store: fakeS3(t), now: time.Now()}
 	props := watchedTierSettings(w.store)
 	maps.Copy(props, more)
 	w.Broker = startBroker(t, t.TempDir(), props)
@@ -72,6 +73,7 @@ func (w *watchedTiers) awaitSample(series string, want float64) {
 	w.t.Helper()
 	eventually.NoError(w.t, func() error {
 		if got, ok := scrape(w.t, w.Broker)[series]; !ok || got != want {
+			time.Sleep(pollPause)
 			return fmt.Errorf("%s is %v (present: %t), want %v", series, got, ok, want)
 		}
 		return nil
@@ -87,7 +89,7 @@ func (w *watchedTiers) awaitRemote() {
 func (w *watchedTiers) get(path string) string {
 	w.t.Helper()
 	request := must(http.NewRequestWithContext(w.t.Context(), http.MethodGet, "http://"+w.AdminAddress()+path, nil))
-	response := must(http.DefaultClient.Do(request))
+	response := must(httpClient(w.t).Do(request))
 	defer response.Body.Close()
 	body := string(must(io.ReadAll(response.Body)))
 	if response.StatusCode != http.StatusOK {
@@ -147,163 +149,196 @@ func (w *watchedTiers) consumeInVain(topic string) {
 }
 
 func TestPageAsksTheStoreOnlyForDetails(t *testing.T) {
-	w := startWatchedTiers(t, nil)
-	w.awaitRemote()
-	commitOffset(t, client(t, w.Broker), "g", 2)
-	if n := w.page("", "25 offsets", "of it only remote", "only remote, in 24 segments", `class="block remote"`,
-		"spread evenly", "lags by at least 22", "!deleted unread", "!card error"); n != 0 {
-		t.Errorf("the whole picture took %d requests", n)
-	}
-	if n := w.page(fmt.Sprintf("&from=%d&to=%d", w.ago(23), w.ago(1)), "spread evenly"); n != 0 {
-		t.Errorf("a wide span took %d requests", n)
-	}
-	// The span touches four segments. Each has a manifest and two indexes.
-	if n := w.page(fmt.Sprintf("&from=%d&to=%d", w.ago(12)+60_000, w.ago(9)+60_000), "!spread evenly",
-		"!card error"); n == 0 || n > 3*5 {
-		t.Errorf("a narrow span took %d requests", n)
-	}
-	w.page(fmt.Sprintf("&at=%d", w.ago(20)), "It lies in remote storage", "!look-up failed")
-	w.page(fmt.Sprintf("&at=%d&show=records", w.ago(2)), "age 2 h.", "age 0 h.", "!age 3 h.", "!left out")
-	w.page("&exact=1", "Each record was read", "!card error")
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		w := startWatchedTiers(t, nil)
+		w.awaitRemote()
+		commitOffset(t, client(t, w.Broker), "g", 2)
+		if n := w.page("", "25 offsets", "of it only remote", "only remote, in 24 segments", `class="block remote"`,
+			"spread evenly", "lags by at least 22", "!deleted unread", "!card error"); n != 0 {
+			t.Errorf("the whole picture took %d requests", n)
+		}
+		if n := w.page(fmt.Sprintf("&from=%d&to=%d", w.ago(23), w.ago(1)), "spread evenly"); n != 0 {
+			t.Errorf("a wide span took %d requests", n)
+		}
+		// The span touches four segments. Each has a manifest and two indexes.
+		if n := w.page(fmt.Sprintf("&from=%d&to=%d", w.ago(12)+60_000, w.ago(9)+60_000), "!spread evenly",
+			"!card error"); n == 0 || n > 3*5 {
+			t.Errorf("a narrow span took %d requests", n)
+		}
+		w.page(fmt.Sprintf("&at=%d", w.ago(20)), "It lies in remote storage", "!look-up failed")
+		w.page(fmt.Sprintf("&at=%d&show=records", w.ago(2)), "age 2 h.", "age 0 h.", "!age 3 h.", "!left out")
+		w.page("&exact=1", "Each record was read", "!card error")
+	})
 }
 
 func TestPageShowsTheLocalPartWhileTheStoreFails(t *testing.T) {
-	w := startWatchedTiers(t, nil)
-	w.awaitRemote()
-	w.store.Set(s3test.Fault{Fail: true})
-	w.page(fmt.Sprintf("&from=%d&to=%d", w.ago(3), w.ago(-1)), "drawn without their indexes", "Segment 24:",
-		`class="block remote"`)
-	w.page(fmt.Sprintf("&at=%d&show=records", w.ago(5)), "look-up failed", "remote records are left out", "age 0 h.")
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		w := startWatchedTiers(t, nil)
+		w.awaitRemote()
+		w.store.Set(s3test.Fault{Fail: true})
+		w.page(fmt.Sprintf("&from=%d&to=%d", w.ago(3), w.ago(-1)), "drawn without their indexes", "Segment 24:",
+			`class="block remote"`)
+		w.page(fmt.Sprintf("&at=%d&show=records", w.ago(5)), "look-up failed", "remote records are left out", "age 0 h.")
+	})
 }
 
 // The store is too slow for one step to reach all partitions.
 func TestPageLeavesOutNothingOfASlowStore(t *testing.T) {
-	const partitions = 4
-	w := startWatchedTiers(t, nil)
-	c := client(t, w.Broker, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	must(kadm.NewClient(c).CreateTopic(t.Context(), partitions, 1, map[string]*string{"retention.ms": new("-1"),
-		"remote.storage.enable": new("true"), "local.retention.ms": new("1")}, "b"))
-	for id := range int32(partitions) {
-		must(0, c.ProduceSync(t.Context(), &kgo.Record{Topic: "b", Partition: id, Timestamp: w.now.Add(-time.Hour),
-			Value: fmt.Append(nil, "value of ", id)}).FirstErr())
-	}
-	eventually.True(t, "only remote records are left", func() bool {
-		var remote int64
-		must(kadm.NewClient(c).ListLocalLogStartOffsets(t.Context(), "b")).Each(func(o kadm.ListedOffset) {
-			remote += o.Offset
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		const partitions = 4
+		w := startWatchedTiers(t, nil)
+		c := client(t, w.Broker, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		must(kadm.NewClient(c).CreateTopic(t.Context(), partitions, 1, map[string]*string{"retention.ms": new("-1"),
+			"remote.storage.enable": new("true"), "local.retention.ms": new("1")}, "b"))
+		for id := range int32(partitions) {
+			must(0, c.ProduceSync(t.Context(), &kgo.Record{Topic: "b", Partition: id, Timestamp: w.now.Add(-time.Hour),
+				Value: fmt.Append(nil, "value of ", id)}).FirstErr())
+		}
+		eventually.True(t, "only remote records are left", func() bool {
+			var remote int64
+			must(kadm.NewClient(c).ListLocalLogStartOffsets(t.Context(), "b")).Each(func(o kadm.ListedOffset) {
+				remote += o.Offset
+			})
+			return remote == partitions
 		})
-		return remote == partitions
+		w.store.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpGet}, Delay: 1500 * time.Millisecond})
+		var all string
+		next := regexp.MustCompile(`href="(\?[^"#]*)#records">(More records|Search on)`)
+		for link := []string{"", "?topic=b&show=records"}; link != nil; {
+			page := w.get("/" + html.UnescapeString(link[1]))
+			all, link = all+page, next.FindStringSubmatch(page)
+		}
+		if n := strings.Count(all, "<bdi>value of "); n != partitions || strings.Contains(all, "left out") {
+			t.Errorf("%d records are shown:\n%s", n, all)
+		}
 	})
-	w.store.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpGet}, Delay: 1500 * time.Millisecond})
-	var all string
-	next := regexp.MustCompile(`href="(\?[^"#]*)#records">(More records|Search on)`)
-	for link := []string{"", "?topic=b&show=records"}; link != nil; {
-		page := w.get("/" + html.UnescapeString(link[1]))
-		all, link = all+page, next.FindStringSubmatch(page)
-	}
-	if n := strings.Count(all, "<bdi>value of "); n != partitions || strings.Contains(all, "left out") {
-		t.Errorf("%d records are shown:\n%s", n, all)
-	}
 }
 
 func TestWhyAndMetricsKnowBothTiersWithoutTheStore(t *testing.T) {
-	w := startWatchedTiers(t, nil)
-	w.awaitRemote()
-	commitOffset(t, client(t, w.Broker), "g", 2)
-	w.store.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpGet}, Hang: true})
-	r := w.why("topic=a")
-	for _, f := range r.Findings {
-		if f.Severity != why.Note || f.Cause == "offset-deleted" {
-			t.Errorf("a sound topic has %+v", f)
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		w := startWatchedTiers(t, nil)
+		w.awaitRemote()
+		commitOffset(t, client(t, w.Broker), "g", 2)
+		w.store.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpGet}, Hang: true})
+		r := w.why("topic=a")
+		for _, f := range r.Findings {
+			if f.Severity != why.Note || f.Cause == "offset-deleted" {
+				t.Errorf("a sound topic has %+v", f)
+			}
 		}
-	}
-	if len(r.Gaps) > 0 || len(r.States) != 1 || !strings.Contains(r.States[0].Sentence, "more in remote storage") {
-		t.Errorf("got %+v", r.Summary)
-	}
-	checkLag(t, w.Broker, "g", 23, 22)
-	checkSamples(t, w.Broker, samples{`store_requests_total{operation="put"}`: positive, "remote_copy_lag_bytes": 0,
-		`store_bytes_total{operation="put"}`: positive, "remote_copied_bytes_total": positive,
-		`topic_remote_segments{topic="a"}`: watchedHours, "remote_metadata_unreadable": 0})
-	if n := w.store.Hits(); n > 0 {
-		t.Errorf("%d requests went to the store", n)
-	}
+		if len(r.Gaps) > 0 || len(r.States) != 1 || !strings.Contains(r.States[0].Sentence, "more in remote storage") {
+			t.Errorf("got %+v", r.Summary)
+		}
+		checkLag(t, w.Broker, "g", 23, 22)
+		checkSamples(t, w.Broker, samples{`store_requests_total{operation="put"}`: positive, "remote_copy_lag_bytes": 0,
+			`store_bytes_total{operation="put"}`: positive, "remote_copied_bytes_total": positive,
+			`topic_remote_segments{topic="a"}`: watchedHours, "remote_metadata_unreadable": 0})
+		if n := w.store.Hits(); n > 0 {
+			t.Errorf("%d requests went to the store", n)
+		}
 
-	var offsets kadm.Offsets
-	offsets.AddOffset("a", 0, 5, -1)
-	must(kadm.NewClient(client(t, w.Broker)).DeleteRecords(t.Context(), offsets))
-	w.awaitCause("offset-deleted", why.Error, "before offset 5")
+		var offsets kadm.Offsets
+		offsets.AddOffset("a", 0, 5, -1)
+		must(kadm.NewClient(client(t, w.Broker)).DeleteRecords(t.Context(), offsets))
+		w.awaitCause("offset-deleted", why.Error, "before offset 5")
+	})
 }
 
 func TestUploadsAndTheirFailuresAreShown(t *testing.T) {
-	w := startWatchedTiers(t, nil)
-	w.awaitRemote()
-	w.store.Set(s3test.Fault{Hang: true})
-	w.produce(client(t, w.Broker), 2*time.Minute)
-	w.awaitSample("remote_uploads", 1)
-	if _, ok := scrape(t, w.Broker)[`remote_upload_ratio{topic="a",partition="0"}`]; !ok {
-		t.Error("the progress of the upload is not served")
-	}
-	w.page("", "Uploading segment 24 of a-0", "to be copied, in 1 segment")
-	w.awaitCause("stuck-copy", why.Note, "upload of segment 24")
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		w := startWatchedTiers(t, nil)
+		w.awaitRemote()
+		w.store.Set(s3test.Fault{Hang: true})
+		w.produce(client(t, w.Broker), 2*time.Minute)
+		w.awaitSample("remote_uploads", 1)
+		if _, ok := scrape(t, w.Broker)[`remote_upload_ratio{topic="a",partition="0"}`]; !ok {
+			t.Error("the progress of the upload is not served")
+		}
+		w.page("", "Uploading segment 24 of a-0", "to be copied, in 1 segment")
+		w.awaitCause("stuck-copy", why.Note, "upload of segment 24")
 
-	w.store.Set(s3test.Fault{Fail: true})
-	w.awaitCause("stuck-copy", why.Warning, "a-0", s3test.Bucket, "in 1 segment")
-	w.page("", "a-0 cannot be copied")
-	checkSamples(t, w.Broker, samples{"remote_failing_partitions": 1, "remote_copy_lag_segments": 1,
-		"remote_failed_copies_total": positive, `store_errors_total{operation="put"}`: positive})
+		w.store.Set(s3test.Fault{Fail: true})
+		w.awaitCause("stuck-copy", why.Warning, "a-0", s3test.Bucket, "in 1 segment")
+		w.page("", "a-0 cannot be copied")
+		checkSamples(t, w.Broker, samples{"remote_failing_partitions": 1, "remote_copy_lag_segments": 1,
+			"remote_failed_copies_total": positive, `store_errors_total{operation="put"}`: positive})
 
-	w.store.Heal()
-	w.awaitSample("remote_copy_lag_segments", 0)
-	w.awaitSample("remote_failing_partitions", 0)
+		w.store.Heal()
+		w.awaitSample("remote_copy_lag_segments", 0)
+		w.awaitSample("remote_failing_partitions", 0)
+	})
 }
 
 func TestWhyNamesTheCopyQuota(t *testing.T) {
-	const quota = "remote.log.manager.copy.max.bytes.per.second"
-	w := startWatchedTiers(t, map[string]string{quota: "1"})
-	w.awaitCause("stuck-copy", why.Note, "held copies back", "a-0", quota)
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		const quota = "remote.log.manager.copy.max.bytes.per.second"
+		w := startWatchedTiers(t, map[string]string{quota: "1"})
+		w.awaitCause("stuck-copy", why.Note, "held copies back", "a-0", quota)
+	})
 }
 
 func TestWhyFindsFailingReads(t *testing.T) {
-	w := startWatchedTiers(t, map[string]string{"remote.fetch.max.wait.ms": "60000"})
-	w.awaitRemote()
-	w.store.Set(s3test.Fault{Fail: true})
-	w.consumeInVain("a")
-	w.awaitCause("remote-read-fails", why.Error, "a-0", s3test.Bucket)
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		w := startWatchedTiers(t, map[string]string{"remote.fetch.max.wait.ms": "60000"})
+		w.awaitRemote()
+		w.store.Set(s3test.Fault{Fail: true})
+		w.consumeInVain("a")
+		w.awaitCause("remote-read-fails", why.Error, "a-0", s3test.Bucket)
+	})
 }
 
 func TestWhyAdvisesNoRetentionForTheMetadataTopic(t *testing.T) {
-	w := startWatchedTiers(t, nil)
-	w.awaitRemote()
-	if r := w.why("all=true&topic=" + tier.MetadataTopic); len(r.Findings) > 0 {
-		t.Errorf("got %+v", r.Findings)
-	}
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		w := startWatchedTiers(t, nil)
+		w.awaitRemote()
+		if r := w.why("all=true&topic=" + tier.MetadataTopic); len(r.Findings) > 0 {
+			t.Errorf("got %+v", r.Findings)
+		}
+	})
 }
 
 func TestWhyFindsAMetadataTopicThatExpires(t *testing.T) {
-	w := startWatchedTiers(t, map[string]string{"rlmm.config.remote.log.metadata.topic.retention.ms": "86400000"})
-	w.awaitCause("remote-metadata-expires", why.Warning, "remote segments of a,")
-	w.awaitSample("remote_metadata_outliving_topics", 1)
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		w := startWatchedTiers(t, map[string]string{"rlmm.config.remote.log.metadata.topic.retention.ms": "86400000"})
+		w.awaitCause("remote-metadata-expires", why.Warning, "remote segments of a,")
+		w.awaitSample("remote_metadata_outliving_topics", 1)
+	})
 }
 
 func TestWhyFindsAMetadataTopicThatCannotBeCreated(t *testing.T) {
-	w := startWatchedTiers(t, map[string]string{"rlmm.config.remote.log.metadata.topic.replication.factor": "3"})
-	w.awaitCause("remote-metadata-unreadable", why.Warning, "topic.replication.factor")
-	w.awaitSample("remote_metadata_unreadable", 1)
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		w := startWatchedTiers(t, map[string]string{"rlmm.config.remote.log.metadata.topic.replication.factor": "3"})
+		w.awaitCause("remote-metadata-unreadable", why.Warning, "topic.replication.factor")
+		w.awaitSample("remote_metadata_unreadable", 1)
+	})
 }
 
 func TestWhyFindsLostRemoteMetadata(t *testing.T) {
-	w := startWatchedTiers(t, nil)
-	w.awaitRemote()
-	var all kadm.Offsets
-	all.AddOffset(tier.MetadataTopic, 0, -1, -1)
-	must(0, must(kadm.NewClient(client(t, w.Broker)).DeleteRecords(t.Context(), all)).Error())
-	dir := w.base.config().LogDirs[0]
-	stopBroker(t, w.Broker)
-	w.Broker = startBroker(t, dir, watchedTierSettings(w.store))
-	w.awaitCause("remote-metadata-lost", why.Error, "Offsets 0 to 23 of a-0", "tidemark log repair --config")
-	w.awaitSample("remote_metadata_lost_partitions", 1)
-	w.page("", "Only the local part of a-0 is shown", "Segment 24:")
-	w.page("&partition=0&offset=3&show=records", "remote records are left out", "age 0 h.")
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		w := startWatchedTiers(t, nil)
+		w.awaitRemote()
+		var all kadm.Offsets
+		all.AddOffset(tier.MetadataTopic, 0, -1, -1)
+		must(0, must(kadm.NewClient(client(t, w.Broker)).DeleteRecords(t.Context(), all)).Error())
+		dir := w.base.config().LogDirs[0]
+		stopBroker(t, w.Broker)
+		w.Broker = startBroker(t, dir, watchedTierSettings(w.store))
+		w.awaitCause("remote-metadata-lost", why.Error, "Offsets 0 to 23 of a-0", "tidemark log repair --config")
+		w.awaitSample("remote_metadata_lost_partitions", 1)
+		w.page("", "Only the local part of a-0 is shown", "Segment 24:")
+		w.page("&partition=0&offset=3&show=records", "remote records are left out", "age 0 h.")
+	})
 }
 
 func firstLogOfOrders(g tiertest.Golden) string {
@@ -332,21 +367,26 @@ func TestWhyNamesADamagedObject(t *testing.T) {
 
 func TestBrokerWithoutTiersServesNoneOfTheirMetrics(t *testing.T) {
 	t.Parallel()
-	page := scrapeText(startWatched(t, t.TempDir(), nil), time.Minute)
-	if strings.Contains(page, "tidemark_remote_") || strings.Contains(page, "tidemark_store_") {
-		t.Error("metrics of tiered storage are served")
-	}
+	simulate(t, func(t *testing.T) {
+		page := scrapeText(startWatched(t, t.TempDir(), nil), time.Minute)
+		if strings.Contains(page, "tidemark_remote_") || strings.Contains(page, "tidemark_store_") {
+			t.Error("metrics of tiered storage are served")
+		}
+	})
 }
 
 func TestDefaultOfCompactionCostsNoRemoteRecords(t *testing.T) {
-	w := startWatchedTiers(t, nil)
-	w.awaitRemote()
-	admin := kadm.NewClient(client(t, w.Broker))
-	for _, policy := range []string{"compact", "delete"} {
-		change := []kadm.AlterConfig{{Name: "log.cleanup.policy", Value: &policy}}
-		must(0, must(admin.AlterBrokerConfigs(t.Context(), change))[0].Err)
-	}
-	if start, _ := must(admin.ListStartOffsets(t.Context(), "a")).Lookup("a", 0); start.Err != nil || start.Offset != 0 {
-		t.Errorf("the log starts at %+v", start)
-	}
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		w := startWatchedTiers(t, nil)
+		w.awaitRemote()
+		admin := kadm.NewClient(client(t, w.Broker))
+		for _, policy := range []string{"compact", "delete"} {
+			change := []kadm.AlterConfig{{Name: "log.cleanup.policy", Value: &policy}}
+			must(0, must(admin.AlterBrokerConfigs(t.Context(), change))[0].Err)
+		}
+		if start, _ := must(admin.ListStartOffsets(t.Context(), "a")).Lookup("a", 0); start.Err != nil || start.Offset != 0 {
+			t.Errorf("the log starts at %+v", start)
+		}
+	})
 }

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"tidemark/test/harness/certs"
-	"tidemark/test/harness/scraper"
 )
 
 func replaceFile(t *testing.T, path string, data []byte) {
@@ -24,7 +23,7 @@ func TestListenersHaveMetrics(t *testing.T) {
 	props := ca.Settings(t, certs.JKS, ca.Issue(t, "broker"))
 	props["listeners"], props["inter.broker.listener.name"] = "SSL://127.0.0.1:0", "SSL"
 	b := startBroker(t, t.TempDir(), props)
-	page := scraper.Get(t, b.AdminAddress()).Text
+	page := metricsPage(t, b).Text
 	for _, want := range []string{"tidemark_open_listeners 0\n",
 		`tidemark_certificate_expiry_seconds{listener="SSL"} 3`} { // a year has 31 million seconds
 		if !strings.Contains(page, want) {
@@ -41,7 +40,7 @@ func TestAdminToken(t *testing.T) {
 		t.Helper()
 		request := must(http.NewRequest(http.MethodGet, "http://"+b.AdminAddress()+path, nil))
 		request.Header.Set("Authorization", authorization)
-		response := must(http.DefaultClient.Do(request))
+		response := must(httpClient(t).Do(request))
 		defer response.Body.Close()
 		if response.StatusCode != want {
 			t.Errorf("%s with %q: got %d, want %d", path, authorization, response.StatusCode, want)

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/base/network"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/proc"
 	"tidemark/vfs"
@@ -57,15 +58,17 @@ func (l *sharedLog) String() string {
 }
 
 func newTrio(t *testing.T, more map[string]string) (nodes trio) {
-	ports := proc.FreePorts(t, 6)
-	voters := fmt.Sprintf("0@127.0.0.1:%d,1@127.0.0.1:%d,2@127.0.0.1:%d", ports[0], ports[1], ports[2])
+	if networkOf(t) == network.System {
+		t.Fatal("a trio has fixed ports, so it must run within simulate")
+	}
+	const voters = "0@127.0.0.1:9100,1@127.0.0.1:9101,2@127.0.0.1:9102"
 	for id := range 3 {
-		n := &voterNode{t: t, address: fmt.Sprint("127.0.0.1:", ports[id]), adminPort: ports[3+id]}
+		n := &voterNode{t: t, address: fmt.Sprint("127.0.0.1:", 9100+id), adminPort: 9200 + id}
+		n.Network = networkOf(t)
 		n.FS, n.Properties = vfs.NewMem(), map[string]string{"process.roles": "broker,controller",
 			"node.id": fmt.Sprint(id), "controller.quorum.voters": voters, "controller.listener.names": "CONTROLLER",
 			"listeners": "PLAINTEXT://127.0.0.1:0,CONTROLLER://" + n.address, "log.dirs": "/data",
-			adminKey: fmt.Sprint("127.0.0.1:", n.adminPort), "log.index.size.max.bytes": "1024",
-			"broker.heartbeat.interval.ms": "50", "broker.session.timeout.ms": "600000"}
+			adminKey: fmt.Sprint("127.0.0.1:", n.adminPort), "log.index.size.max.bytes": "1024"}
 		maps.Copy(n.Properties, more)
 		nodes = append(nodes, n)
 	}
@@ -85,6 +88,7 @@ func (n *voterNode) launch() {
 	var ctx context.Context
 	ctx, n.cancel = context.WithTimeout(context.Background(), proc.Patience)
 	n.log, n.started = new(sharedLog), make(chan struct{})
+	n.Network = networkOf(n.t)
 	n.Logger = slog.New(slog.NewTextHandler(n.log, nil))
 	go func() {
 		defer close(n.started)
