@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/kafka/protocol"
 )
 
@@ -102,13 +103,20 @@ func (e *events) await(t *testing.T, what string, cond func() bool) {
 type harness struct {
 	*Server
 	events
-	addr string
+	addr    string
+	network network.Network
 }
 
 // start runs a server on a loopback port until the end of the test.
 func start(t *testing.T, h handlerFunc, change func(*Options)) *harness {
 	t.Helper()
-	s := &harness{}
+	return startOn(t, network.System, h, change)
+}
+
+// startOn is start on any network. A test that a timeout could disturb uses a simulated one.
+func startOn(t *testing.T, nw network.Network, h handlerFunc, change func(*Options)) *harness {
+	t.Helper()
+	s := &harness{network: nw}
 	s.changed = make(chan struct{})
 	o := Options{
 		Handler: h, Versions: everything(), Now: time.Now, Metrics: s,
@@ -121,7 +129,7 @@ func start(t *testing.T, h handlerFunc, change func(*Options)) *harness {
 	if s.Server, err = New(o); err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := nw.Listen(t.Context(), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +153,7 @@ type client struct {
 
 func (s *harness) dial(t *testing.T) *client {
 	t.Helper()
-	c, err := net.Dial("tcp", s.addr)
+	c, err := s.network.DialContext(t.Context(), "tcp", s.addr)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka/protocol"
+	"tidemark/test/harness/simnet"
 )
 
 // The reader already waits for the next request when a parked one is answered.
@@ -41,9 +42,11 @@ func TestMutedClientDisconnects(t *testing.T) {
 }
 
 func TestMutedConnectionGetsIdle(t *testing.T) {
-	s := start(t, func(_ context.Context, _ *protocol.Request, reply func(protocol.Response)) {
-		reply(protocol.Response{Throttle: 24 * time.Hour, NoReply: true}) // a write could time out first
-	}, func(o *Options) { o.IdleTimeout = 100 * time.Millisecond })
-	s.dial(t).send(append(request(1), request(2)...))
-	s.await(t, "the idle timeout", func() bool { return len(s.closed) == 1 && s.closed[0] == IdleTimeout })
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		s := startOn(t, nw.Client(), func(_ context.Context, _ *protocol.Request, reply func(protocol.Response)) {
+			reply(protocol.Response{Throttle: 24 * time.Hour, NoReply: true}) // a write could time out first
+		}, func(o *Options) { o.IdleTimeout = 100 * time.Millisecond })
+		s.dial(t).send(append(request(1), request(2)...))
+		s.await(t, "the idle timeout", func() bool { return len(s.closed) == 1 && s.closed[0] == IdleTimeout })
+	})
 }

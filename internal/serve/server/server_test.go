@@ -5,14 +5,15 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tidemark/internal/kafka/protocol"
+	"tidemark/test/harness/simnet"
 )
 
 // Responses come in the order of their requests, in whatever order handlers
@@ -313,62 +314,68 @@ func TestStalledFrame(t *testing.T) {
 
 // A client that does not read its responses is dropped and does not delay other clients.
 func TestSlowReader(t *testing.T) {
-	t.Parallel()
-	big := make([]byte, 8<<20)
-	s := start(t, func(ctx context.Context, r *protocol.Request, reply func(protocol.Response)) {
-		if len(r.Body) > 0 {
-			echo(ctx, r, reply)
-			return
-		}
-		reply(protocol.Response{Body: protocol.Parts{protocol.BytesPart(big)}})
-	}, func(o *Options) { o.IdleTimeout = 2 * time.Second })
-	slow := s.dial(t)
-	for i := range int32(8) {
-		slow.send(request(i))
-	}
-	quick := s.dial(t)
-	quick.expect(1, "served meanwhile")
-	_ = quick.Close()
-	s.await(t, "end", func() bool {
-		for _, r := range s.closed {
-			if r == WriteTimeout {
-				return true
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		big := make([]byte, 8<<20)
+		s := startOn(t, nw.Client(), func(ctx context.Context, r *protocol.Request, reply func(protocol.Response)) {
+			if len(r.Body) > 0 {
+				echo(ctx, r, reply)
+				return
 			}
+			reply(protocol.Response{Body: protocol.Parts{protocol.BytesPart(big)}})
+		}, func(o *Options) { o.IdleTimeout = 2 * time.Second })
+		slow := s.dial(t)
+		for i := range int32(8) {
+			slow.send(request(i))
 		}
-		return false
+		quick := s.dial(t)
+		quick.expect(1, "served meanwhile")
+		_ = quick.Close()
+		s.await(t, "end", func() bool {
+			for _, r := range s.closed {
+				if r == WriteTimeout {
+					return true
+				}
+			}
+			return false
+		})
 	})
 }
 
 // Shutdown answers the requests that were read, and accepts no new ones.
 func TestShutdown(t *testing.T) {
-	replies := make(chan func(protocol.Response), 2)
-	s := start(t, func(_ context.Context, _ *protocol.Request, reply func(protocol.Response)) { replies <- reply }, nil)
-	busy, idle := s.dial(t), s.dial(t)
-	busy.send(request(1))
-	busy.send(request(2))
-	first, second := <-replies, <-replies
-	s.await(t, "two connections", func() bool { return s.opened == 2 })
-	done := make(chan error, 1)
-	go func() { done <- s.Shutdown(context.Background()) }()
-	idle.ended()
-	if c, err := net.Dial("tcp", s.addr); err == nil {
-		_ = c.Close()
-		t.Error("accepted after Shutdown")
-	}
-	busy.send(request(3)) // not read any more
-	second(protocol.Response{})
-	first(protocol.Response{})
-	for want := range int32(2) {
-		if id, _ := busy.receive(); id != want+1 {
-			t.Fatalf("response %d, want %d", id, want+1)
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		replies := make(chan func(protocol.Response), 2)
+		s := startOn(t, nw.Client(), func(_ context.Context, _ *protocol.Request, reply func(protocol.Response)) {
+			replies <- reply
+		}, nil)
+		busy, idle := s.dial(t), s.dial(t)
+		busy.send(request(1))
+		busy.send(request(2))
+		first, second := <-replies, <-replies
+		s.await(t, "two connections", func() bool { return s.opened == 2 })
+		done := make(chan error, 1)
+		go func() { done <- s.Shutdown(context.Background()) }()
+		synctest.Wait() // until Shutdown has reached both connections
+		idle.ended()
+		if c, err := s.network.DialContext(t.Context(), "tcp", s.addr); err == nil {
+			_ = c.Close()
+			t.Error("accepted after Shutdown")
 		}
-	}
-	busy.ended()
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
-	s.await(t, "two ends", func() bool {
-		return len(s.closed) == 2 && s.closed[0] == ServerClosed && s.closed[1] == ServerClosed
+		busy.send(request(3)) // not read any more
+		second(protocol.Response{})
+		first(protocol.Response{})
+		for want := range int32(2) {
+			if id, _ := busy.receive(); id != want+1 {
+				t.Fatalf("response %d, want %d", id, want+1)
+			}
+		}
+		busy.ended()
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		s.await(t, "two ends", func() bool {
+			return len(s.closed) == 2 && s.closed[0] == ServerClosed && s.closed[1] == ServerClosed
+		})
 	})
 }
 

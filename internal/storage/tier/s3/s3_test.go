@@ -21,6 +21,7 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/s3test"
+	"tidemark/test/harness/simnet"
 )
 
 // The promises that all stores share are tested in test/harness/s3test.
@@ -87,21 +88,19 @@ var calls = map[bucket.Op]func(context.Context, bucket.Store) error{
 	},
 }
 
-// eachFault runs each method against each fault that can meet it, side by side.
+// eachFault runs each method against each fault that can meet it.
 func eachFault(t *testing.T,
 	check func(*testing.T, *s3test.Server, s3test.Fault, func(context.Context, tier.S3) error),
 ) {
-	var all sync.WaitGroup
-	defer all.Wait()
 	for name, fault := range map[string]s3test.Fault{"fail": {Fail: true}, "hang": {Hang: true},
 		"lose": {LoseAnswer: true}, "cut": {Cut: true}, "stall": {Stall: true}} {
 		for op, call := range calls {
 			if op != bucket.OpGet && (fault.Cut || fault.Stall) {
 				continue
 			}
-			all.Go(func() {
-				t.Run(name+" "+string(op), func(t *testing.T) {
-					server := s3test.Fake(t)
+			t.Run(name+" "+string(op), func(t *testing.T) {
+				simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+					server := s3test.FakeOn(t, nw.Host("s3"))
 					must(t, put(t.Context(), open(t, server.Settings()), "hush/a", text))
 					check(t, server, fault, func(ctx context.Context, settings tier.S3) error {
 						return call(ctx, bucket.Masked(open(t, settings), "hush/"))
@@ -168,22 +167,23 @@ func TestCallsEndWithTheirContextOrTheirTimeout(t *testing.T) {
 }
 
 func TestSlowReaderIsNoSlowStore(t *testing.T) {
-	t.Parallel()
-	server := s3test.Fake(t)
-	long := strings.Repeat(text, 100)
-	must(t, put(t.Context(), open(t, server.Settings()), "a", long))
-	settings := server.Settings()
-	settings.AttemptTimeout, settings.CallTimeout = 2*time.Second, 2*time.Second
-	ctx, meter := bucket.Measure(t.Context())
-	body, err := open(t, settings).Get(ctx, "a", 0, bucket.ToEnd)
-	must(t, err)
-	defer body.Close()
-	_, err = body.Read(make([]byte, 1))
-	must(t, err)
-	time.Sleep(settings.CallTimeout + 200*time.Millisecond)
-	if rest, err := io.ReadAll(body); err != nil || string(rest) != long[1:] || meter.Requests.Load() != 1 {
-		t.Errorf("%d bytes in %d requests, %v", len(rest), meter.Requests.Load(), err)
-	}
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		server := s3test.FakeOn(t, nw.Host("s3"))
+		long := strings.Repeat(text, 100)
+		must(t, put(t.Context(), open(t, server.Settings()), "a", long))
+		settings := server.Settings()
+		settings.AttemptTimeout, settings.CallTimeout = 2*time.Second, 2*time.Second
+		ctx, meter := bucket.Measure(t.Context())
+		body, err := open(t, settings).Get(ctx, "a", 0, bucket.ToEnd)
+		must(t, err)
+		defer body.Close()
+		_, err = body.Read(make([]byte, 1))
+		must(t, err)
+		time.Sleep(settings.CallTimeout + 200*time.Millisecond)
+		if rest, err := io.ReadAll(body); err != nil || string(rest) != long[1:] || meter.Requests.Load() != 1 {
+			t.Errorf("%d bytes in %d requests, %v", len(rest), meter.Requests.Load(), err)
+		}
+	})
 }
 
 func TestDownloadDoesNotMixTwoObjects(t *testing.T) {
