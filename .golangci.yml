@@ -3,7 +3,7 @@
 version: "2"
 
 run:
-  build-tags: [oracle, long, dist]
+  build-tags: [oracle, long, dist, synctests]
 
 linters:
   default: none

@@ -1,5 +1,5 @@
-# The verbs for releases. The Makefile includes this file.
-.PHONY: bench-packages dist lint-npm lint-python publish rename test-dist test-dist-long
+# The targets for releases. The Makefile includes this file.
+.PHONY: bench-packages dist lint-npm lint-python publish rename
 
 GO ?= go
 
@@ -12,13 +12,6 @@ PYTHON_SOURCES := packaging/python/tidemark_kafka test/dist/testdata/python
 dist: ## build the archives, the packages and the image into dist/; VERSION=1.2.3 sets the version, DISTFLAGS=-h lists options
 	CGO_ENABLED=0 $(GO) -C tools/dist build -trimpath -buildvcs=false -o ../../bin/dist .
 	bin/dist -go '$(GO)' -version '$(VERSION)' $(DISTFLAGS)
-
-test-dist: dist ## test the packages and the image: needs Linux, root, ip, dpkg, rpm, skopeo, systemd-analyze, Python and Node; DISTFLAGS=-host builds one platform
-	$(GO) -C tools/dist test -count=1 $(TESTFLAGS) .
-	$(GO) test -tags dist -count=1 -timeout $(HANG) $(TESTFLAGS) ./test/dist ./test/dist/image
-
-test-dist-long: dist ## run those tests, and those that compile everything again: a second build, the module, "make rename"
-	$(GO) test -tags dist,long -count=1 -timeout $(HANG) $(TESTFLAGS) ./test/dist ./test/dist/image
 
 bench-packages: dist ## print the times from an empty Python or npm project to the first consumed record
 	$(GO) test -tags dist -run '^$$' -bench FirstRecord -benchtime 5x ./test/dist

@@ -1,5 +1,4 @@
-# Checks each change with the make verbs of .ci/run, on all packages and platforms, and with "cross" and "fuzz". The seed
-# is fixed, so a failure belongs to the change.
+# Checks each change with .ci/run. The seed is fixed, so a failure belongs to the change.
 name: Change
 
 on:
@@ -15,15 +14,9 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  make:
-    name: make ${{ matrix.verb }}
-    strategy:
-      fail-fast: false
-      matrix:
-        verb: [test, lint, cross, test-long, race, fuzz, test-oracle, test-cluster, test-dist]
+  ci:
     uses: ./.github/workflows/make.yml
     with:
-      verb: ${{ matrix.verb }}
+      arguments: ci
       seed: "1"
-      fuzztime: 1000x
       minutes: 60

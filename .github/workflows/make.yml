@@ -1,18 +1,14 @@
-# Runs one make verb for the other workflows.
+# Runs make for the other workflows.
 name: Make
 
 on:
   workflow_call:
     inputs:
-      verb:
+      arguments:
         required: true
         type: string
       seed:
         description: TIDEMARK_SEED; empty for a fresh one
-        required: true
-        type: string
-      fuzztime:
-        description: FUZZTIME, for each fuzz target
         required: true
         type: string
       minutes:
@@ -29,12 +25,11 @@ jobs:
     # packages and the image need root and create namespaces, as does that of a cluster's full disks.
     container:
       image: buildpack-deps:bookworm-scm
-      options: --init ${{ (startsWith(inputs.verb, 'test-dist') || startsWith(inputs.verb, 'test-cluster')) && '--privileged' || '' }}
+      options: --init --privileged
     timeout-minutes: ${{ inputs.minutes }}
     env:
-      VERB: ${{ inputs.verb }}
+      ARGUMENTS: ${{ inputs.arguments }}
       SEED: ${{ inputs.seed }}
-      FUZZTIME: ${{ inputs.fuzztime }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -53,10 +48,10 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
       - name: Install what the tests need
         run: .ci/install
-      - name: make ${{ inputs.verb }}
+      - name: make ${{ inputs.arguments }}
         shell: bash
         run: |
           git config --global --add safe.directory "$PWD" # the checkout belongs to a user outside the container
           export TIDEMARK_SEED=${SEED:-$((RANDOM * 32768 + RANDOM + 1))}
-          echo "To repeat this run: TIDEMARK_SEED=$TIDEMARK_SEED make $VERB" | tee -a "$GITHUB_STEP_SUMMARY"
-          make "$VERB" TESTFLAGS=-count=1
+          echo "To repeat this run: TIDEMARK_SEED=$TIDEMARK_SEED make $ARGUMENTS" | tee -a "$GITHUB_STEP_SUMMARY"
+          xargs make <<<"$ARGUMENTS"

@@ -1,4 +1,4 @@
-# Tries new cases: runs the long tests with a fresh seed, and looks for known vulnerabilities.
+# Tries new cases: runs each part of "make test-full" with a fresh seed, and looks for known vulnerabilities.
 name: Nightly
 
 on:
@@ -14,15 +14,21 @@ permissions:
   contents: read
 
 jobs:
-  make:
-    name: make ${{ matrix.verb }}
+  test-full:
     strategy:
       fail-fast: false
       matrix:
-        verb: [vulncheck, test-long, race, fuzz, test-oracle-long, test-rescue, test-queues, test-versions, test-cluster-long, test-dist-long]
+        part: [live, interop, clusters, versions-early, versions-3, versions-4, packages, builds, fuzz, seeds, models,
+               histories, mutants, race]
     uses: ./.github/workflows/make.yml
     with:
-      verb: ${{ matrix.verb }}
+      arguments: test-full PART=${{ matrix.part }}
       seed: ${{ inputs.seed || '' }}
-      fuzztime: 1m
-      minutes: 300
+      minutes: 90
+
+  vulncheck:
+    uses: ./.github/workflows/make.yml
+    with:
+      arguments: vulncheck
+      seed: ""
+      minutes: 30

@@ -12,9 +12,8 @@ jobs:
   test:
     uses: ./.github/workflows/make.yml
     with:
-      verb: test-dist
+      arguments: test-full PART=packages
       seed: "1"
-      fuzztime: 1000x
       minutes: 60
 
   publish:

@@ -56,7 +56,7 @@ func run(t *testing.T, way Way, open bool, test func(*testing.T, Release)) {
 	}
 }
 
-// Thorough reports whether releases were asked for by name. A test then adds the cases for which CI has no time.
+// Thorough reports whether releases were asked for by name. A test then adds its slow cases.
 func Thorough() bool { return os.Getenv(selectionVariable) != "" }
 
 func selected(releases []string) []string {
@@ -65,7 +65,9 @@ func selected(releases []string) []string {
 		wanted = usual
 	}
 	return slices.DeleteFunc(slices.Clone(releases), func(version string) bool {
-		return !slices.Contains(wanted, version) && !slices.Contains(wanted, "all")
+		return !slices.ContainsFunc(wanted, func(prefix string) bool {
+			return prefix == "all" || strings.HasPrefix(version+".", prefix+".")
+		})
 	})
 }
 

@@ -2,7 +2,7 @@
 // it. The table "Choose a way" in doc/guides/migrate.md is made from it.
 //
 // A test of a way has a name that begins with TestVersions, and calls [Open] or [Closed]. It runs with one old and the
-// newest release, unless TIDEMARK_VERSIONS lists others or says "all", as "make test-versions" does.
+// newest release, unless TIDEMARK_VERSIONS says "all" or lists others, as in "3.9.2 4".
 package versions
 
 import (

@@ -1,4 +1,4 @@
-// Report prints the table of a run of "make test-versions" from its file of results. It exits with 1 if a selected
+// Report prints the table of a run of the version tests from its file of results. It exits with 1 if a selected
 // release has failed or has not run.
 package main
 

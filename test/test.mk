@@ -1,0 +1,121 @@
+# The targets for tests. The Makefile includes this file, and doc/internals/testing.md describes the suites.
+.PHONY: record test test-full
+
+SUITE     ?= quick
+PART      ?= $(PARTS)
+TESTFLAGS ?=
+FUZZTIME  ?= 30s
+
+SUITES := quick unit sim compat process smoke race
+VERSION_PARTS := versions-early versions-3 versions-4
+PARTS  := live interop clusters $(VERSION_PARTS) packages builds fuzz seeds models histories mutants race
+.PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
+
+# TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/harness/trial.
+ifdef TIDEMARK_SEED
+export RAPID_SEED := $(TIDEMARK_SEED)
+endif
+
+# The timeout only ends a package that hangs.
+GOTEST = $(GO) test -timeout 1h $(TESTFLAGS)
+# $(call one_of,VARIABLE,CHOICES) stops make if the variable names something else.
+one_of = $(if $(filter-out $2,$($1)),$(error $1=$($1) is unknown; choose from: $2))
+# $(call containing,REGEXP,FOLDERS) lists the packages that have a matching test file.
+containing = $(sort $(dir $(shell grep -rlE $1 --include='*_test.go' $2)))
+
+# Everything outside the folders of the other suites.
+UNIT = $(shell $(GO) list -e ./... | grep -vE '/test/(sim|compat|process|smoke|interop|dist)(/|$$)')
+
+test: ## run the quick tests, which need only Go; SUITE=unit, sim, compat, process, smoke or race runs a suite of CI
+	@$(call one_of,SUITE,$(SUITES))$(MAKE) --no-print-directory $(addprefix suite-,$(SUITE))
+
+suite-quick:
+	@$(GOTEST) -short $(UNIT)
+
+suite-unit:
+	@$(GOTEST) -tags long $(UNIT)
+
+suite-sim:
+	$(GOTEST) -tags synctests ./test/sim/...
+
+suite-compat suite-process: suite-%:
+	$(GOTEST) ./test/$*/...
+
+suite-smoke:
+	$(GOTEST) -tags oracle ./test/smoke/...
+
+# The layers of a running broker. The part "race" of test-full has the rest.
+SERVER = . $(patsubst %,./internal/%/...,storage cluster coordinators serve broker) ./internal/observe/admin
+
+suite-race part-race: export CGO_ENABLED := 1
+suite-race:
+	$(GOTEST) -race -short -tags long,synctests $(SERVER) ./test/sim/...
+
+record: PACKAGES ?= $(patsubst %/testdata/recordings,%,$(shell find . -path '*/testdata/recordings'))
+record: ## run the comparisons against a live Kafka and store its responses; PACKAGES=./test/compat/tools selects
+	TIDEMARK_RECORD=1 $(GOTEST) -tags oracle -count=1 $(PACKAGES)
+
+test-full: ## run what CI leaves out, with a fresh seed (hours; needs .ci/install); PART=NAME selects a part
+	@$(call one_of,PART,$(PARTS))seed=$${TIDEMARK_SEED:-$$(($$(od -An -N3 -tu4 /dev/urandom) + 1))}; failed=0; \
+	for part in $(PART); do \
+	  echo "== TIDEMARK_SEED=$$seed make test-full PART=$$part"; start=$$(date +%s); result=passed; \
+	  TIDEMARK_SEED=$$seed $(MAKE) --no-print-directory part-$$part || { result=FAILED; failed=1; }; \
+	  summary="$$summary== $$part: $$result after $$(($$(date +%s) - start)) s with seed $$seed\n"; \
+	done; printf "$$summary"; exit $$failed
+
+# Cached results would ignore the programs that these tests start.
+suite-compat suite-process suite-smoke $(addprefix part-,$(PARTS)): GOTEST += -count=1
+
+# These tests wait for JVMs half of the time, so three packages at once fill two cores.
+LIVE = $(GOTEST) -tags oracle -p 3 -skip '^TestVersions'
+
+part-live:
+	$(LIVE) ./test/compat/... ./test/bench \
+	  $(call containing,'^//go:build .*oracle|/harness/recording"',./cmd ./internal ./tidemarktest ./test/harness)
+
+part-interop:
+	$(LIVE) $(filter-out %/cluster,$(wildcard ./test/interop/*))
+
+part-clusters:
+	$(LIVE) -parallel 4 ./test/interop/cluster -full
+
+part-versions-early: export TIDEMARK_VERSIONS ?= 2 3.2 3.3 3.4 3.5 3.6
+part-versions-3: export TIDEMARK_VERSIONS ?= 3.7 3.8 3.9
+part-versions-4: export TIDEMARK_VERSIONS ?= 4
+$(addprefix part-,$(VERSION_PARTS)):
+	@mkdir -p bin && rm -f bin/$@.txt
+	TIDEMARK_VERSIONS_RESULTS=$(CURDIR)/bin/$@.txt $(GOTEST) -tags oracle -p 2 -parallel 2 -run '^TestVersions' \
+	  $(call containing,/harness/versions,./internal ./test); \
+	tested=$$?; $(GO) run ./test/harness/versions/report bin/$@.txt && exit $$tested
+
+# These tests compile everything again.
+REBUILDS := '^Test(ReplaceRecipe|Rename|SecondMachineBuildsTheSameBytes|Publish)$$'
+
+part-packages: dist
+	cd tools/dist && $(GOTEST) .
+	$(GOTEST) -tags dist -skip $(REBUILDS) ./test/dist/...
+
+part-builds: dist cross
+	$(GOTEST) -tags dist -run $(REBUILDS) ./test/dist
+
+part-fuzz:
+	tools/fuzz $(FUZZTIME)
+
+part-seeds: export TIDEMARK_SCALE ?= 50
+part-seeds:
+	$(GOTEST) -tags synctests -run '^TestRandomFaults$$' ./test/sim
+
+part-models:
+	TIDEMARK_SCALE=200 $(GOTEST) -tags long -run 'TestSimulation$$|TestPlantedBugs|TestModel' \
+	  ./internal/cluster/voter ./internal/coordinators/share
+	$(GOTEST) -tags long $(call containing,'trial\.(Fresh)?Seed|rapid\.Check',./internal ./record ./vfs ./test/process)
+
+part-histories: export TIDEMARK_SCALE ?= 10
+part-histories:
+	$(LIVE) -run 'TestKafkaJudges$$|TestShare(Groups$$|State|Delivery|GroupUnderKills)|TestStreamsGroup' \
+	  ./internal/offline/rescue ./test/compat/differential ./test/interop/clients ./test/interop/apps
+
+# The checks of the source and of released names would compile everything again, and have no concurrency.
+part-race:
+	$(GOTEST) -race -short -tags long ./test/compat/... ./test/process/... \
+	  $(filter-out %/test/lint %/test/released $(shell $(GO) list $(SERVER)),$(UNIT))
