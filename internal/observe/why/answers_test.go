@@ -17,7 +17,7 @@ import (
 func TestCommonTroubles(t *testing.T) { play(t, common) }
 
 var common = []scenario{
-	{"no-members", "lags by 3 records and 2h", both, func(w *world) {
+	{"no-members", "lags by 3 records and 2h", both, func(w *fixture) {
 		w.note = true // and listed without being asked for
 		w.create(1)
 		w.write(ago(2*time.Hour), 5, 10)
@@ -25,12 +25,12 @@ var common = []scenario{
 		w.commitAs(m, either[int64](w, 2, 5), -1)
 		w.leave(m, "closed")
 	}},
-	{"no-members", "Retention may delete unread records", both, func(w *world) {
+	{"no-members", "Retention may delete unread records", both, func(w *fixture) {
 		w.create(1)
 		w.writeAged(10, either(w, 7*day-time.Hour, day))
 		w.commit(0)
 	}},
-	{"stuck-offset", "stood at offset 1 of orders-0", both, func(w *world) {
+	{"stuck-offset", "stood at offset 1 of orders-0", both, func(w *fixture) {
 		w.create(1)
 		w.write(ago(0), 3, 10)
 		m := w.join(nil)
@@ -39,33 +39,33 @@ var common = []scenario{
 			time.Sleep(10 * time.Millisecond)
 		}
 	}},
-	{"missing-topic", `"ordres", which does not exist (did you mean "orders"?)`, both, func(w *world) {
+	{"missing-topic", `"ordres", which does not exist (did you mean "orders"?)`, both, func(w *fixture) {
 		w.create(1)
 		w.topic = either(w, "ordres", w.topic)
 		w.join(nil)
 	}},
-	{"old-timestamps", "are in seconds", both, func(w *world) {
+	{"old-timestamps", "are in seconds", both, func(w *fixture) {
 		w.create(1)
 		w.write(ago(0)/either[int64](w, 1000, 1), 3, 10)
 	}},
-	{"retention-waits", "whole segments", both, func(w *world) {
+	{"retention-waits", "whole segments", both, func(w *fixture) {
 		w.expectNote(true)
 		w.create(1, "retention.ms=3600000")
 		w.writeAged(10, either(w, 90*time.Minute, time.Minute), 0)
 	}},
-	{"retention-waits", "only at its next check", both, func(w *world) {
+	{"retention-waits", "only at its next check", both, func(w *fixture) {
 		w.expectNote(true)
 		w.create(1, "retention.ms=3600000")
 		w.writeAged(10, either(w, 90*time.Minute, time.Minute))
 	}},
-	{"old-timestamps", "are in seconds", online, func(w *world) { // after retention has removed the evidence
+	{"old-timestamps", "are in seconds", online, func(w *fixture) { // after retention has removed the evidence
 		w.start("log.initial.task.delay.ms=0", "log.retention.check.interval.ms=10")
 		w.create(1)
 		if w.write(ago(0)/either[int64](w, 1000, 1), 3, 10); w.sick {
 			w.awaitStart(3)
 		}
 	}},
-	{"size-limit", "retention.bytes limits each partition", both, func(w *world) {
+	{"size-limit", "retention.bytes limits each partition", both, func(w *fixture) {
 		w.expectNote(true)
 		w.start("log.initial.task.delay.ms=0", "log.retention.check.interval.ms=10")
 		w.create(1, hourly, either(w, "retention.bytes=1000", "retention.bytes=-1"))
@@ -73,26 +73,26 @@ var common = []scenario{
 			w.awaitStart(1)
 		}
 	}},
-	{"skewed-partition", "orders-0 holds 1.2 MiB", both, func(w *world) {
+	{"skewed-partition", "orders-0 holds 1.2 MiB", both, func(w *fixture) {
 		w.expectNote(true)
 		w.create(either[int32](w, 3, 1))
 		w.writeAged(600*kib, 0, 0)
 	}},
-	{"unique-keys", "200 records have 200 keys", both, func(w *world) {
+	{"unique-keys", "200 records have 200 keys", both, func(w *fixture) {
 		w.expectNote(true)
 		w.create(1, compacted)
 		now := ago(0)
 		w.write(now, 100, 10)
 		w.write(now+either[int64](w, 1000, 0), 100, 10)
 	}},
-	{"obsolete-records", "3 outdated values and 0 tombstones, because compaction leaves", both, func(w *world) {
+	{"obsolete-records", "3 outdated values and 0 tombstones, because compaction leaves", both, func(w *fixture) {
 		w.expectNote(true)
 		w.create(1, compacted)
 		now := ago(0)
 		w.write(now, 3, 10)
 		w.write(now+either[int64](w, 0, 1000), 3, 10)
 	}},
-	{"no-offset", "auto.offset.reset decides", both, func(w *world) {
+	{"no-offset", "auto.offset.reset decides", both, func(w *fixture) {
 		w.expectNote(true)
 		w.create(1)
 		w.writeAged(10, time.Hour)
@@ -100,14 +100,14 @@ var common = []scenario{
 			w.commitAs(m, 1, -1)
 		}
 	}},
-	{"never-commits", "has committed nothing", both, func(w *world) { // a group that starts at the end is healthy
+	{"never-commits", "has committed nothing", both, func(w *fixture) { // a group that starts at the end is healthy
 		w.create(1)
 		w.writeAged(10, time.Hour)
 		if w.join(nil); w.sick {
 			w.writeAged(10, 0)
 		}
 	}},
-	{"offset-deleted", "wants offset 3", both, func(w *world) { // a group that has moved to another topic is healthy
+	{"offset-deleted", "wants offset 3", both, func(w *fixture) { // a group that has moved to another topic is healthy
 		w.create(1)
 		w.write(ago(0), 10, 10)
 		w.commit(3)
@@ -120,7 +120,7 @@ var common = []scenario{
 	}},
 }
 
-func (w *world) awaitStart(offset int64) {
+func (w *fixture) awaitStart(offset int64) {
 	eventually.NoError(w, func() error {
 		starts, err := w.admin.ListStartOffsets(w.Context(), w.topic)
 		if start, _ := starts.Lookup(w.topic, 0); err == nil && start.Offset != offset {
@@ -131,7 +131,7 @@ func (w *world) awaitStart(offset int64) {
 }
 
 func TestShareGroupGetsItsLag(t *testing.T) {
-	w := newWorld(t, true)
+	w := newFixture(t, true)
 	w.create(1)
 	w.write(ago(2*time.Hour), 5, 10)
 	w.awaitCoordinator()
@@ -148,7 +148,7 @@ func TestShareGroupGetsItsLag(t *testing.T) {
 }
 
 func TestManyTopicsGetOneSentence(t *testing.T) {
-	w := newWorld(t, true)
+	w := newFixture(t, true)
 	for i := range 6 {
 		w.topic = fmt.Sprint("orders", i)
 		w.create(1)
@@ -160,7 +160,7 @@ func TestManyTopicsGetOneSentence(t *testing.T) {
 }
 
 func TestNamedGroupAndTopicGetTheirState(t *testing.T) {
-	w := newWorld(t, true)
+	w := newFixture(t, true)
 	w.create(2, "retention.ms=86400000")
 	w.write(ago(2*time.Hour), 5, 10)
 	w.commit(2)

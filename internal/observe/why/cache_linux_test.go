@@ -12,7 +12,7 @@ import (
 )
 
 func TestColdCache(t *testing.T) {
-	play(t, []scenario{{"cold-cache", "of its newest indexes", both, func(w *world) {
+	play(t, []scenario{{"cold-cache", "of its newest indexes", both, func(w *fixture) {
 		w.dir = diskDir(w)
 		w.create(1, hourly)
 		w.writeAged(5*kib, day, day, day, 0)
@@ -35,7 +35,7 @@ func TestColdCache(t *testing.T) {
 }
 
 // diskDir returns a directory whose pages can leave the cache, which those of a tmpfs cannot.
-func diskDir(w *world) string {
+func diskDir(w *fixture) string {
 	var stat unix.Statfs_t
 	if w.must(unix.Statfs(w.dir, &stat)); stat.Type != unix.TMPFS_MAGIC {
 		return w.dir

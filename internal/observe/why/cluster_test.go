@@ -18,8 +18,8 @@ import (
 	"tidemark/test/harness/eventually"
 )
 
-// startNode starts the world's broker as a node of a cluster.
-func (w *world) startNode(settings ...string) *broker.Broker {
+// startNode starts the fixture's broker as a node of a cluster.
+func (w *fixture) startNode(settings ...string) *broker.Broker {
 	props := pairs(append(settings, "log.dirs="+w.dir, "tidemark.admin.listener=127.0.0.1:0",
 		"offsets.topic.replication.factor=1", "broker.heartbeat.interval.ms=50", "broker.session.timeout.ms=600000"))
 	maps.Copy(props, pairs(baseSettings))
@@ -32,7 +32,7 @@ func (w *world) startNode(settings ...string) *broker.Broker {
 }
 
 // createOn creates a topic whose one partition needs all its replicas.
-func (w *world) createOn(topic string, replicas ...int32) {
+func (w *fixture) createOn(topic string, replicas ...int32) {
 	r := w.send(&kmsg.CreateTopicsRequest{Version: 5, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: topic, NumPartitions: -1, ReplicationFactor: -1,
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
@@ -40,7 +40,7 @@ func (w *world) createOn(topic string, replicas ...int32) {
 	w.must(kerr.ErrorForCode(r.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode))
 }
 
-func (w *world) awaitAnswer(query, want string) {
+func (w *fixture) awaitAnswer(query, want string) {
 	w.Helper()
 	eventually.NoError(w, func() error {
 		response, err := http.Get("http://" + w.port + "/why?" + query)
@@ -56,7 +56,7 @@ func (w *world) awaitAnswer(query, want string) {
 
 // TestCluster asks a node that is only a controller, and two brokers that each have half of the facts.
 func TestCluster(t *testing.T) {
-	zero, one, two := newWorld(t, true), newWorld(t, true), newWorld(t, true)
+	zero, one, two := newFixture(t, true), newFixture(t, true), newFixture(t, true)
 	controller := zero.startNode("listeners=CONTROLLER://127.0.0.1:0", "process.roles=controller", "node.id=0",
 		"controller.listener.names=CONTROLLER", "controller.quorum.bootstrap.servers=127.0.0.1:0")
 	member := func(id string) []string {
@@ -71,13 +71,13 @@ func TestCluster(t *testing.T) {
 	one.awaitAnswer("topic=shared", `"findings":[]`)
 	one.awaitAnswer("topic=orders", `"partitions":1`)
 	one.commit(5)
-	for _, w := range []*world{zero, one, two} {
+	for _, w := range []*fixture{zero, one, two} {
 		w.awaitAnswer("group=billing", "has offset 5 for orders-0, which ends at 0")
 		w.awaitAnswer("group=typo", `there is no group "typo"`)
 	}
 
 	one.must(second.Stop(t.Context()))
-	for _, w := range []*world{zero, one} {
+	for _, w := range []*fixture{zero, one} {
 		w.awaitAnswer("", `{"findings":[{"type":"cause","area":"cluster","cause":"broker-down","severity":"error"`)
 	}
 	one.awaitAnswer("topic=orders", "Partition orders-0 is offline")
@@ -85,7 +85,7 @@ func TestCluster(t *testing.T) {
 }
 
 func TestRefusalsReachTheReport(t *testing.T) {
-	w := newWorld(t, true)
+	w := newFixture(t, true)
 	w.start("offsets.topic.replication.factor=3")
 	w.create(1, "max.message.bytes=100")
 	eventually.NoError(w, func() error { // an incident is dropped while the report reads the others

@@ -24,7 +24,7 @@ func TestMembers(t *testing.T)           { play(t, members) }
 func TestClients(t *testing.T)           { play(t, clients) }
 
 var obstacles = []scenario{
-	{"open-transaction", `stop at offset 2 of 3 because transaction "orders-7"`, all, func(w *world) {
+	{"open-transaction", `stop at offset 2 of 3 because transaction "orders-7"`, all, func(w *fixture) {
 		w.expectNote(true)
 		w.create(1)
 		w.write(ago(0), 2, 10)
@@ -33,20 +33,20 @@ var obstacles = []scenario{
 			w.must(c.EndTransaction(w.Context(), kgo.TryAbort))
 		}
 	}},
-	{"open-transaction", "has been open for", both, func(w *world) { // a young one with old timestamps is healthy
+	{"open-transaction", "has been open for", both, func(w *fixture) { // a young one with old timestamps is healthy
 		w.expectNote(true)
 		w.create(1)
 		w.beginTransaction(time.Now().Add(-day))
 		w.question.Patience = either(w, time.Millisecond, time.Hour)
 	}},
-	{"record-too-large", "stood at offset 5 of orders-0", all, func(w *world) {
+	{"record-too-large", "stood at offset 5 of orders-0", all, func(w *fixture) {
 		w.create(1, "max.message.bytes=9000000")
 		w.write(ago(0), 5, 10)
 		w.writeAged(2048*kib, 0)
 		w.write(ago(0), 5, 10)
 		w.commit(either[int64](w, 5, 6))
 	}},
-	{"damaged-batch", `"billing" cannot read on in orders-0 because the batch at offset 1`, both, func(w *world) {
+	{"damaged-batch", `"billing" cannot read on in orders-0 because the batch at offset 1`, both, func(w *fixture) {
 		w.create(1)
 		w.writeAged(1000, 0, 0, 0)
 		w.commit(1)
@@ -54,12 +54,12 @@ var obstacles = []scenario{
 			w.edit(w.file(0, layout.Log), either(w, flipMiddle, func(b []byte) []byte { return append(b, b[:40]...) }))
 		})
 	}},
-	{"damaged-batch", "Consumers of orders-0 stop at offset 1", both, func(w *world) {
+	{"damaged-batch", "Consumers of orders-0 stop at offset 1", both, func(w *fixture) {
 		w.create(1, "segment.ms=3600000")
 		w.writeAged(5000, day, day, day, 0)
 		w.whileStopped(func() { w.edit(w.file(0, either(w, layout.Log, layout.TimeIndex)), flipMiddle) })
 	}},
-	{"offline-partition", "Partition orders-0 is offline", both, func(w *world) {
+	{"offline-partition", "Partition orders-0 is offline", both, func(w *fixture) {
 		w.create(2)
 		w.writeAged(10, 0)
 		w.whileStopped(func() {
@@ -68,7 +68,7 @@ var obstacles = []scenario{
 			w.must(os.Symlink(elsewhere+either(w, ".unmounted", ""), w.folder()))
 		})
 	}},
-	{"offline-partition", "orders-0 is missing", onDisk, func(w *world) {
+	{"offline-partition", "orders-0 is missing", onDisk, func(w *fixture) {
 		w.create(2)
 		w.writeAged(10, 0)
 		if !w.sick {
@@ -85,7 +85,7 @@ func flipMiddle(b []byte) []byte {
 }
 
 var offsets = []scenario{
-	{"recreated-topic", "lost its offsets for orders", both, func(w *world) {
+	{"recreated-topic", "lost its offsets for orders", both, func(w *fixture) {
 		w.create(1)
 		w.write(ago(0), 5, 10)
 		w.commit(5)
@@ -96,7 +96,7 @@ var offsets = []scenario{
 			w.commit(2)
 		}
 	}},
-	{"recreated-topic", "has offset 5 for orders-0, which ends at 2", both, func(w *world) {
+	{"recreated-topic", "has offset 5 for orders-0, which ends at 2", both, func(w *fixture) {
 		w.create(1)
 		w.write(ago(0), 5, 10)
 		w.done(w.admin.DeleteTopic(w.Context(), w.topic))
@@ -104,13 +104,13 @@ var offsets = []scenario{
 		w.write(ago(0), 2, 10)
 		w.commit(either[int64](w, 5, 2)) // from a consumer that did not notice
 	}},
-	{"offset-deleted", "wants offset 3 of orders-0, but everything before offset 7", both, func(w *world) {
+	{"offset-deleted", "wants offset 3 of orders-0, but everything before offset 7", both, func(w *fixture) {
 		w.create(1)
 		w.write(ago(0), 10, 10)
 		w.commit(either[int64](w, 3, 7))
 		w.done(w.admin.DeleteRecords(w.Context(), kadm.OffsetsList{{Topic: w.topic, At: 7}}.Offsets()))
 	}},
-	{"offsets-expired", `offsets of group "billing" for orders expired`, both, func(w *world) {
+	{"offsets-expired", `offsets of group "billing" for orders expired`, both, func(w *fixture) {
 		w.start("offsets.retention.check.interval.ms=10")
 		w.create(1)
 		w.write(ago(0), 10, 10)
@@ -122,14 +122,14 @@ var offsets = []scenario{
 }
 
 var members = []scenario{
-	{"rebalance-loop", "keeps rebalancing, 6 times", all, func(w *world) {
+	{"rebalance-loop", "keeps rebalancing, 6 times", all, func(w *fixture) {
 		w.create(1)
 		for range either(w, 5, 2) {
 			w.leave(w.join(nil), "consumer poll timeout has expired.")
 		}
 		w.join(nil)
 	}},
-	{"rebalance-loop", "keeps rebalancing", all, func(w *world) { // a group that grows is healthy
+	{"rebalance-loop", "keeps rebalancing", all, func(w *fixture) { // a group that grows is healthy
 		w.create(8)
 		for i := range 7 {
 			w.must(w.beat(strconv.Itoa(i), 0, nil, "uniform"))
@@ -138,7 +138,7 @@ var members = []scenario{
 			}
 		}
 	}},
-	{"streams-not-ready", `Streams group "billing" has had no tasks`, both, func(w *world) {
+	{"streams-not-ready", `Streams group "billing" has had no tasks`, both, func(w *fixture) {
 		w.create(1)
 		w.awaitCoordinator()
 		r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
@@ -149,7 +149,7 @@ var members = []scenario{
 				{SubtopologyID: "0", SourceTopics: []string{either(w, "absent", w.topic)}}}}
 		w.must(kerr.ErrorForCode(w.send(r).(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode))
 	}},
-	{"dead-letter-topic", `leave no dead letter in "dlq.billing", because the topic does not agree`, both, func(w *world) {
+	{"dead-letter-topic", `leave no dead letter in "dlq.billing", because the topic does not agree`, both, func(w *fixture) {
 		w.create(1)
 		w.awaitCoordinator()
 		w.send(&kmsg.UpdateFeaturesRequest{Version: 2, TimeoutMillis: 60_000,
@@ -166,7 +166,7 @@ var members = []scenario{
 			SubscribedTopicNames: []string{w.topic}})
 		w.must(kerr.ErrorForCode(joined.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode))
 	}},
-	{"idle-members", "has 3 members but only 2 partitions", all, func(w *world) {
+	{"idle-members", "has 3 members but only 2 partitions", all, func(w *fixture) {
 		w.expectNote(true)
 		w.create(either[int32](w, 2, 3))
 		w.awaitCoordinator()
@@ -188,7 +188,7 @@ var members = []scenario{
 			return err
 		})
 	}},
-	{"never-commits", `Member "app" at 127.0.0.1 of group "billing" has committed nothing`, all, func(w *world) {
+	{"never-commits", `Member "app" at 127.0.0.1 of group "billing" has committed nothing`, all, func(w *fixture) {
 		w.create(1)
 		m := w.join(nil)
 		w.write(ago(0), 3, 10)
@@ -196,13 +196,13 @@ var members = []scenario{
 			w.commitAs(m, 3, -1)
 		}
 	}},
-	{"never-commits", "orders-0 has records for it", all, func(w *world) {
+	{"never-commits", "orders-0 has records for it", all, func(w *fixture) {
 		w.create(1)
 		w.write(ago(0), 3, 10)
 		w.commit(either[int64](w, 1, 3))
 		w.joinFirst(nil)
 	}},
-	{"never-commits", "has committed nothing", both, func(w *world) { // a share group does not commit
+	{"never-commits", "has committed nothing", both, func(w *fixture) { // a share group does not commit
 		w.create(1)
 		if w.sick {
 			w.joinFirst(nil)
@@ -223,12 +223,12 @@ var members = []scenario{
 			return nil
 		})
 	}},
-	{"stale-static-member", `Static member "pod-1" of group "billing"`, online, func(w *world) {
+	{"stale-static-member", `Static member "pod-1" of group "billing"`, online, func(w *fixture) {
 		w.create(1)
 		w.join(new("pod-1"))
 		w.question.Patience = either(w, time.Millisecond, time.Hour)
 	}},
-	{"stale-static-member", "keeps 2 partitions", all, func(w *world) {
+	{"stale-static-member", "keeps 2 partitions", all, func(w *fixture) {
 		w.create(2)
 		w.write(ago(0), 3, 10)
 		w.joinFirst(new("pod-1"))
@@ -237,7 +237,7 @@ var members = []scenario{
 }
 
 var clients = []scenario{
-	{"acl", `do not let User:ANONYMOUS read topic "orders"`, online, func(w *world) {
+	{"acl", `do not let User:ANONYMOUS read topic "orders"`, online, func(w *fixture) {
 		tokenFile := w.TempDir() + "/token"
 		w.must(os.WriteFile(tokenFile, []byte(token), 0o600))
 		w.start("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -252,7 +252,7 @@ var clients = []scenario{
 			allow("User:ANONYMOUS")
 		}
 	}},
-	{"quota", "exceeds its quota consumer_byte_rate", online, func(w *world) {
+	{"quota", "exceeds its quota consumer_byte_rate", online, func(w *fixture) {
 		w.expectNote(true)
 		w.create(1)
 		w.writeAged(100*kib, 0)
@@ -261,27 +261,27 @@ var clients = []scenario{
 			Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: either(w, 1e3, 1e5)}}}}))
 		w.fetch(11, 0, 1024*kib)
 	}},
-	{"no-common-assignor", "assignors [sticky], and the consumer members share [range]", online, func(w *world) {
+	{"no-common-assignor", "assignors [sticky], and the consumer members share [range]", online, func(w *fixture) {
 		w.create(1)
 		first := w.join(nil)
 		if w.tryJoin(nil, "sticky"); !w.sick {
 			w.leave(first, "replaced")
 		}
 	}},
-	{"no-common-assignor", `does not offer the assignor "sticky"`, online, func(w *world) {
+	{"no-common-assignor", `does not offer the assignor "sticky"`, online, func(w *fixture) {
 		w.create(1)
 		if err := w.beat("a", 0, nil, either(w, "sticky", "range")); (err != nil) != w.sick {
 			w.Fatalf("the heartbeat returned %v", err)
 		}
 	}},
-	{"record-too-large", "has 50.1 KiB, and it accepts 1.0 KiB", online, func(w *world) {
+	{"record-too-large", "has 50.1 KiB, and it accepts 1.0 KiB", online, func(w *fixture) {
 		w.create(1)
 		w.writeAged(50*kib, 0)
 		for i := range 4 {
 			w.fetch(2, 0, kib<<either(w, 0, 2*i)) // a healthy old client raises its limit
 		}
 	}},
-	{"record-too-large", "fetched offset 0 of orders-0 3 times", online, func(w *world) {
+	{"record-too-large", "fetched offset 0 of orders-0 3 times", online, func(w *fixture) {
 		w.create(1)
 		w.writeAged(50*kib, 0, 0, 0)
 		for i := range int64(3) {

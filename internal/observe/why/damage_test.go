@@ -13,7 +13,7 @@ import (
 
 // The answers lead from a group without a coordinator to the repair, after which the group has its last offset.
 func TestDamagedOffsetsLeadToTheRepair(t *testing.T) {
-	w := newWorld(t, true)
+	w := newFixture(t, true)
 	w.create(1)
 	w.write(ago(0), 5, 10)
 	for offset := range int64(3) {
@@ -34,7 +34,7 @@ func TestDamagedOffsetsLeadToTheRepair(t *testing.T) {
 	}
 }
 
-func (w *world) repair(path string) {
+func (w *fixture) repair(path string) {
 	settings, err := target.NewSettings(vfs.OS(), w.config, nil)
 	w.must(err)
 	targets, err := target.Resolve(vfs.OS(), []string{path})

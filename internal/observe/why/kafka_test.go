@@ -25,7 +25,7 @@ func TestCausesOnKafka(t *testing.T) {
 		for _, sick := range []bool{true, false} {
 			suffix := fmt.Sprint(i, "-", sick)
 			t.Run(s.cause+suffix, func(t *testing.T) {
-				w, s := newWorld(t, sick), s
+				w, s := newFixture(t, sick), s
 				w.dir, w.address, w.topic, w.group = node.Dir, node.Addr, "orders"+suffix, "billing"+suffix
 				w.admin, w.question.Topics = kadm.NewClient(w.client()), []string{w.topic}
 				s.says = strings.NewReplacer("orders", w.topic, "billing", w.group).Replace(s.says)

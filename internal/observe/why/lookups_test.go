@@ -18,23 +18,23 @@ import (
 func TestLookups(t *testing.T) { play(t, lookups) }
 
 var lookups = []scenario{
-	{"huge-batches", "reads about 2.0 MiB", all, func(w *world) {
+	{"huge-batches", "reads about 2.0 MiB", all, func(w *fixture) {
 		w.expectNote(false)
 		w.create(1, "max.message.bytes=9000000")
 		w.write(ago(0), either(w, 2000, 900), kib)
 		w.write(ago(0), 1, 10)
 	}},
-	{"wide-index-interval", "index.interval.bytes is 10000000", all, func(w *world) {
+	{"wide-index-interval", "index.interval.bytes is 10000000", all, func(w *fixture) {
 		w.expectNote(true)
 		w.create(1, either(w, "index.interval.bytes=10000000", "index.interval.bytes=16384"))
 		w.writeAged(200*kib, 0, 0, 0)
 	}},
-	{"wide-index-interval", "segment 0 of orders-0 can scan 400", onDisk, func(w *world) {
+	{"wide-index-interval", "segment 0 of orders-0 can scan 400", onDisk, func(w *fixture) {
 		w.create(1, hourly, "index.interval.bytes=10000000")
 		w.writeAged(either(w, 200*kib, kib), 2*time.Hour, 2*time.Hour, 2*time.Hour, 0)
 		w.alter(w.topic, "index.interval.bytes", "4096")
 	}},
-	{"missing-index", "starting with 00000000000000000000.timeindex", both, func(w *world) {
+	{"missing-index", "starting with 00000000000000000000.timeindex", both, func(w *fixture) {
 		w.create(1, hourly)
 		w.writeAged(5*kib, day, day, 0)
 		name := either(w, w.file(0, layout.TimeIndex), w.file(2, layout.Snapshot))
@@ -42,17 +42,17 @@ var lookups = []scenario{
 		w.again = func() { w.must(os.RemoveAll(name)) } // the broker rebuilds it
 	}},
 	{"timestamps-out-of-order", "after offset 0", onKafka, replay},
-	{"future-record", "gets past offset 1 of orders-0", all, func(w *world) {
+	{"future-record", "gets past offset 1 of orders-0", all, func(w *fixture) {
 		w.create(1, anyClock)
 		w.writeAged(either(w, 100*kib, kib), 0, either(w, -400*day, -5*time.Minute), 0, 0)
 	}},
-	{"no-timestamps", "have no timestamp", all, func(w *world) {
+	{"no-timestamps", "have no timestamp", all, func(w *fixture) {
 		w.create(1, "message.timestamp.type="+either(w, "CreateTime", "LogAppendTime"))
 		w.write(-1, 10, 100)
 	}},
 }
 
-func replay(w *world) {
+func replay(w *fixture) {
 	w.create(1)
 	now := ago(0)
 	for i := range int64(4) {
@@ -60,12 +60,12 @@ func replay(w *world) {
 	}
 }
 
-func fastClock(w *world) {
+func fastClock(w *fixture) {
 	w.create(1)
 	w.writeAged(100*kib, 0, -10*time.Minute, 0, 0, 0)
 }
 
-func deleteNewest(w *world) {
+func deleteNewest(w *fixture) {
 	w.create(1)
 	w.writeAged(100*kib, -59*time.Minute, 0, 0, 0)
 	var below kadm.Offsets
@@ -78,7 +78,7 @@ func deleteNewest(w *world) {
 // Disorder makes only Kafka scan. What it does to the answers holds for both.
 func TestScansAreReportedUnlessOnlyTidemarkServes(t *testing.T) {
 	for name, c := range map[string]struct {
-		build            func(*world)
+		build            func(*fixture)
 		tidemark, others string
 	}{
 		"replay":     {replay, "note timestamps-out-of-order", "warning timestamps-out-of-order, Kafka"},
@@ -87,7 +87,7 @@ func TestScansAreReportedUnlessOnlyTidemarkServes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, true)
+			w := newFixture(t, true)
 			w.question.Area = why.Lookups
 			expect := func(source string, r *why.Report, want string) {
 				var got []string
@@ -115,7 +115,7 @@ func TestScansAreReportedUnlessOnlyTidemarkServes(t *testing.T) {
 }
 
 func TestMissingSummaryIsNotedUntilItsFirstUse(t *testing.T) {
-	w := newWorld(t, true)
+	w := newFixture(t, true)
 	w.question.Area = why.Lookups
 	expect := func(r *why.Report, want bool) {
 		t.Helper()

@@ -7,7 +7,7 @@ import (
 )
 
 func TestNamesAreSafeToPrintAndPaste(t *testing.T) {
-	w := newWorld(t, true)
+	w := newFixture(t, true)
 	w.group = "it's $HOME\n\x1b[2J"
 	w.create(1)
 	w.commit(5)

@@ -16,7 +16,7 @@ type scenario struct {
 	cause string
 	says  string // part of the sentence
 	seen  sources
-	build func(w *world)
+	build func(w *fixture)
 }
 
 type sources int
@@ -48,13 +48,13 @@ func play(t *testing.T, scenarios []scenario) {
 }
 
 // expectNote says that the cause must be a note. A near miss may have one too, unless strict is set.
-func (w *world) expectNote(strict bool) {
+func (w *fixture) expectNote(strict bool) {
 	w.note = w.sick || strict
 	w.question.Notes = w.note
 }
 
 func (s scenario) play(t *testing.T, sick bool) {
-	w := newWorld(t, sick)
+	w := newFixture(t, sick)
 	s.build(w)
 	time.Sleep(longestPatience)
 	if s.seen&online != 0 {
@@ -64,7 +64,7 @@ func (s scenario) play(t *testing.T, sick bool) {
 	eventually.NoError(w, func() error { w.again(); return s.check(w, w.askDirectory(), sick && s.seen&onDisk != 0) })
 }
 
-func (s scenario) check(w *world, r *why.Report, expected bool) error {
+func (s scenario) check(w *fixture, r *why.Report, expected bool) error {
 	r.Findings = slices.DeleteFunc(r.Findings, func(f why.Finding) bool {
 		return f.Severity == why.Note && (!w.note || f.Cause != s.cause)
 	})

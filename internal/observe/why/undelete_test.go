@@ -12,7 +12,7 @@ import (
 )
 
 func TestRecreatedTopicAdvisesUndelete(t *testing.T) {
-	w := newWorld(t, true)
+	w := newFixture(t, true)
 	w.start("tidemark.deleted.topics.keep.ms=86400000")
 	w.create(1)
 	w.write(ago(0), 5, 10)

@@ -36,8 +36,8 @@ const (
 	kib   = 1 << 10
 )
 
-// world is a broker with one topic and one group, on which a scenario acts through ordinary requests.
-type world struct {
+// fixture is a broker with one topic and one group, on which a scenario acts through ordinary requests.
+type fixture struct {
 	*testing.T
 	topic, group string
 	address      string // of the broker
@@ -52,13 +52,13 @@ type world struct {
 	again        func() // runs before each question
 }
 
-func newWorld(t *testing.T, sick bool) *world {
-	return &world{T: t, topic: "orders", group: "billing", sick: sick, dir: t.TempDir(),
+func newFixture(t *testing.T, sick bool) *fixture {
+	return &fixture{T: t, topic: "orders", group: "billing", sick: sick, dir: t.TempDir(),
 		question: why.Question{Patience: time.Millisecond}, again: func() {}}
 }
 
 // either returns the value for the cause or for its near miss.
-func either[T any](w *world, sick, healthy T) T {
+func either[T any](w *fixture, sick, healthy T) T {
 	if w.sick {
 		return sick
 	}
@@ -74,14 +74,14 @@ func pairs(settings []string) map[string]string {
 	return all
 }
 
-func (w *world) must(err error) {
+func (w *fixture) must(err error) {
 	w.Helper()
 	if err != nil {
 		w.Fatal(err)
 	}
 }
 
-func (w *world) done(_ any, err error) {
+func (w *fixture) done(_ any, err error) {
 	w.Helper()
 	w.must(err)
 }
@@ -93,7 +93,7 @@ var baseSettings = []string{"group.initial.rebalance.delay.ms=0", "offsets.topic
 	"share.coordinator.state.topic.num.partitions=1", "group.share.assignment.interval.ms=0",
 	"group.streams.initial.rebalance.delay.ms=0"}
 
-func (w *world) start(settings ...string) {
+func (w *fixture) start(settings ...string) {
 	w.config = pairs(baseSettings)
 	maps.Copy(w.config, pairs(settings))
 	w.config["tidemark.admin.listener"] = "127.0.0.1:0"
@@ -118,7 +118,7 @@ func (p portFinder) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-func (w *world) client(options ...kgo.Opt) *kgo.Client {
+func (w *fixture) client(options ...kgo.Opt) *kgo.Client {
 	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(w.address), kgo.ClientID("app"),
 		kgo.MetadataMinAge(10 * time.Millisecond), kgo.RequestTimeoutOverhead(time.Minute),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.RequestRetries(3000)},
@@ -129,7 +129,7 @@ func (w *world) client(options ...kgo.Opt) *kgo.Client {
 }
 
 // send sends a request in exactly its version, without retries.
-func (w *world) send(r kmsg.Request) kmsg.Response {
+func (w *fixture) send(r kmsg.Request) kmsg.Response {
 	w.Helper()
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(r.Key(), r.GetVersion())
@@ -139,7 +139,7 @@ func (w *world) send(r kmsg.Request) kmsg.Response {
 }
 
 // create creates the topic, and starts the broker if the scenario has not.
-func (w *world) create(partitions int32, configs ...string) {
+func (w *fixture) create(partitions int32, configs ...string) {
 	if w.address == "" {
 		w.start()
 	}
@@ -151,7 +151,7 @@ func (w *world) create(partitions int32, configs ...string) {
 	eventually.NoError(w, func() error { return kerr.ErrorForCode(w.fetch(11, 0, kib).Topics[0].Partitions[0].ErrorCode) })
 }
 
-func (w *world) alter(name, key, value string) {
+func (w *fixture) alter(name, key, value string) {
 	results, err := w.admin.AlterTopicConfigs(w.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}, name)
 	w.must(err)
 	w.must(results[0].Err)
@@ -160,7 +160,7 @@ func (w *world) alter(name, key, value string) {
 func ago(d time.Duration) int64 { return time.Now().Add(-d).UnixMilli() }
 
 // write appends one batch to partition 0. Its keys differ from all others unless the timestamp repeats.
-func (w *world) write(ms int64, records, valueBytes int) {
+func (w *fixture) write(ms int64, records, valueBytes int) {
 	w.Helper()
 	b := record.NewBuilder(record.DefaultBuilderOptions())
 	for i := range records {
@@ -172,14 +172,14 @@ func (w *world) write(ms int64, records, valueBytes int) {
 }
 
 // writeAged appends one record for each age.
-func (w *world) writeAged(valueBytes int, ages ...time.Duration) {
+func (w *fixture) writeAged(valueBytes int, ages ...time.Duration) {
 	w.Helper()
 	for _, age := range ages {
 		w.write(ago(age), 1, valueBytes)
 	}
 }
 
-func (w *world) fetch(version int16, offset int64, limit int32) *kmsg.FetchResponse {
+func (w *fixture) fetch(version int16, offset int64, limit int32) *kmsg.FetchResponse {
 	r, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	p.FetchOffset, p.PartitionMaxBytes = offset, limit
 	r.Version, r.ReplicaID = version, -1
@@ -188,7 +188,7 @@ func (w *world) fetch(version int16, offset int64, limit int32) *kmsg.FetchRespo
 }
 
 // awaitCoordinator returns once the group's partition is loaded.
-func (w *world) awaitCoordinator() {
+func (w *fixture) awaitCoordinator() {
 	eventually.NoError(w, func() error {
 		w.send(&kmsg.FindCoordinatorRequest{CoordinatorKey: w.group})
 		r := w.send(&kmsg.OffsetFetchRequest{Version: 3, Group: w.group}).(*kmsg.OffsetFetchResponse)
@@ -201,9 +201,9 @@ type member struct {
 	generation int32
 }
 
-func (w *world) commit(offset int64) { w.commitAs(member{generation: -1}, offset, -1) }
+func (w *fixture) commit(offset int64) { w.commitAs(member{generation: -1}, offset, -1) }
 
-func (w *world) commitAs(m member, offset, retentionMs int64) {
+func (w *fixture) commitAs(m member, offset, retentionMs int64) {
 	w.awaitCoordinator()
 	r := w.send(&kmsg.OffsetCommitRequest{Version: 4, Group: w.group, MemberID: m.id, Generation: m.generation,
 		RetentionTimeMillis: retentionMs, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: w.topic,
@@ -211,7 +211,7 @@ func (w *world) commitAs(m member, offset, retentionMs int64) {
 	w.must(kerr.ErrorForCode(r.Topics[0].Partitions[0].ErrorCode))
 }
 
-func (w *world) tryJoin(instance *string, assignor string) *kmsg.JoinGroupResponse {
+func (w *fixture) tryJoin(instance *string, assignor string) *kmsg.JoinGroupResponse {
 	w.awaitCoordinator()
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{w.topic}}
 	r := &kmsg.JoinGroupRequest{Version: 3, Group: w.group, InstanceID: instance, ProtocolType: "consumer",
@@ -224,7 +224,7 @@ func (w *world) tryJoin(instance *string, assignor string) *kmsg.JoinGroupRespon
 }
 
 // join adds the only member of a classic group, and gives it partition 0.
-func (w *world) join(instance *string) member {
+func (w *fixture) join(instance *string) member {
 	joined := w.tryJoin(instance, "range")
 	w.must(kerr.ErrorForCode(joined.ErrorCode))
 	assignment := kmsg.ConsumerMemberAssignment{
@@ -236,13 +236,13 @@ func (w *world) join(instance *string) member {
 	return member{joined.MemberID, joined.Generation}
 }
 
-func (w *world) leave(m member, reason string) {
+func (w *fixture) leave(m member, reason string) {
 	w.send(&kmsg.LeaveGroupRequest{Version: 5, Group: w.group,
 		Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id, Reason: &reason}}})
 }
 
 // beat sends a heartbeat of the consumer protocol. Epoch 0 joins, -1 leaves, and -2 leaves for a while.
-func (w *world) beat(id string, epoch int32, instance *string, assignor string) error {
+func (w *fixture) beat(id string, epoch int32, instance *string, assignor string) error {
 	w.awaitCoordinator()
 	r := w.send(&kmsg.ConsumerGroupHeartbeatRequest{Group: w.group, MemberID: id, MemberEpoch: epoch,
 		InstanceID: instance, ServerAssignor: &assignor, RebalanceTimeoutMillis: 600_000,
@@ -251,7 +251,7 @@ func (w *world) beat(id string, epoch int32, instance *string, assignor string) 
 }
 
 // joinFirst adds member "a" to an empty consumer group. Kafka's coordinator may learn of the topic only later.
-func (w *world) joinFirst(instance *string) {
+func (w *fixture) joinFirst(instance *string) {
 	eventually.NoError(w, func() error {
 		w.must(w.beat("a", 0, instance, "uniform"))
 		r := w.send(&kmsg.ConsumerGroupDescribeRequest{Groups: []string{w.group}}).(*kmsg.ConsumerGroupDescribeResponse)
@@ -265,33 +265,33 @@ func (w *world) joinFirst(instance *string) {
 	})
 }
 
-func (w *world) beginTransaction(stamp time.Time) *kgo.Client {
+func (w *fixture) beginTransaction(stamp time.Time) *kgo.Client {
 	c := w.client(kgo.TransactionalID(w.topic+"-7"), kgo.TransactionTimeout(10*time.Minute))
 	w.must(c.BeginTransaction())
 	w.must(c.ProduceSync(w.Context(), &kgo.Record{Topic: w.topic, Key: []byte("k"), Timestamp: stamp}).FirstErr())
 	return c
 }
 
-func (w *world) folder() string { return filepath.Join(w.dir, w.topic+"-0") }
+func (w *fixture) folder() string { return filepath.Join(w.dir, w.topic+"-0") }
 
-func (w *world) file(base int64, suffix string) string {
+func (w *fixture) file(base int64, suffix string) string {
 	return filepath.Join(w.folder(), layout.FileName(base, suffix))
 }
 
-func (w *world) edit(name string, change func([]byte) []byte) {
+func (w *fixture) edit(name string, change func([]byte) []byte) {
 	data, err := os.ReadFile(name)
 	w.must(err)
 	w.must(os.WriteFile(name, change(data), 0o600))
 }
 
-func (w *world) whileStopped(do func()) {
+func (w *fixture) whileStopped(do func()) {
 	w.must(w.broker.Close())
 	do()
 	w.start() // on a new port, because another test may have taken the old one
 }
 
 // awaitCleaner returns once the cleaner has reached an offset of partition 0.
-func (w *world) awaitCleaner(offset int64) {
+func (w *fixture) awaitCleaner(offset int64) {
 	eventually.NoError(w, func() error {
 		data, _ := os.ReadFile(filepath.Join(w.dir, "cleaner-offset-checkpoint"))
 		if !strings.Contains(string(data), fmt.Sprintln(w.topic, 0, offset)) {
@@ -301,7 +301,7 @@ func (w *world) awaitCleaner(offset int64) {
 	})
 }
 
-func (w *world) askBroker() *why.Report {
+func (w *fixture) askBroker() *why.Report {
 	request, err := http.NewRequest(http.MethodGet, "http://"+w.port+"/why?"+w.question.Query(), nil)
 	w.must(err)
 	request.Header.Set("Authorization", "Bearer "+token)
@@ -317,7 +317,7 @@ func (w *world) askBroker() *why.Report {
 	return report
 }
 
-func (w *world) askDirectory() *why.Report {
+func (w *fixture) askDirectory() *why.Report {
 	settings, err := target.NewSettings(vfs.OS(), w.config, nil)
 	w.must(err)
 	return askFiles(w.T, w.dir, settings, time.Now(), w.question)
