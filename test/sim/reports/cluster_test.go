@@ -1,14 +1,16 @@
+//go:build synctests
+
 package reports
 
 import (
 	"errors"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/simnet"
 )
 
 const (
@@ -21,20 +23,22 @@ var ofTheDeadBroker = []string{"broker-down", "offline-partition", "missing-vote
 // TestDeadBroker kills the third of three nodes, and asks the first.
 func TestDeadBroker(t *testing.T) {
 	t.Parallel()
-	nodes := launchVoters(t, 3, "offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1")
-	n := nodes[0]
-	n.awaitBrokers(t, 3)
-	reports := []report{topicWithOneReplica(t, n), offsetsWithOneReplica(t, n), offlineFollower(t, n)}
-	n.placeTopic(t, "moving", [][]int32{{1, 2}})
-	n.write(t, records{topic: "moving", count: 20})
-	nodes[2].Kill(t)
-	n.awaitBrokers(t, 2)
-	check(t, n, append(reports, reassignmentToADeadBroker(t, n))...)
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		nodes := launchVoters(t, nw, 3, "offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1")
+		n := nodes[0]
+		n.awaitBrokers(t, 3)
+		reports := []report{topicWithOneReplica(t, n), offsetsWithOneReplica(t, n), offlineFollower(t, n)}
+		n.placeTopic(t, "moving", [][]int32{{1, 2}})
+		n.write(t, records{topic: "moving", count: 20})
+		nodes[2].Kill(t)
+		n.awaitBrokers(t, 2)
+		check(t, n, append(reports, reassignmentToADeadBroker(t, n))...)
+	})
 }
 
 // https://github.com/confluentinc/confluent-kafka-dotnet/issues/1011
 // With a broker down, a part of the writes fails, because each partition has one replica.
-func topicWithOneReplica(t *testing.T, n *node) report {
+func topicWithOneReplica(t *testing.T, n *server) report {
 	n.placeTopic(t, "readings", [][]int32{{1}, {3}, {1}, {3}})
 	n.write(t, records{topic: "readings", partition: 1, count: 20})
 	return report{name: "topic with one replica", about: aboutTopic("readings"),
@@ -43,7 +47,7 @@ func topicWithOneReplica(t *testing.T, n *node) report {
 
 // https://www.besthub.dev/articles/why-does-a-single-kafka-broker-failure-break-the-whole-cluster-3283761ea151
 // One of three brokers fails, and consumers of a replicated topic stop, because __consumer_offsets has one replica.
-func offsetsWithOneReplica(t *testing.T, n *node) report {
+func offsetsWithOneReplica(t *testing.T, n *server) report {
 	n.placeTopic(t, offsetsTopic, [][]int32{{3}}, "cleanup.policy=compact")
 	n.placeTopic(t, "logs", [][]int32{{1, 2, 3}})
 	n.write(t, records{topic: "logs", count: 20})
@@ -56,7 +60,7 @@ func offsetsWithOneReplica(t *testing.T, n *node) report {
 
 // https://github.com/bpot/poseidon/issues/115
 // Every partition has a leader, but the client writes to none that has a replica offline.
-func offlineFollower(t *testing.T, n *node) report {
+func offlineFollower(t *testing.T, n *server) report {
 	n.placeTopic(t, "clicks", [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})
 	n.write(t, records{topic: "clicks", count: 20})
 	return report{name: "offline follower", about: aboutTopic("clicks"),
@@ -65,7 +69,7 @@ func offlineFollower(t *testing.T, n *node) report {
 
 // https://github.com/cruise-control-for-kafka/cruise-control/issues/664
 // A reassignment never ends, because a broker that is to get a replica has failed.
-func reassignmentToADeadBroker(t *testing.T, n *node) report {
+func reassignmentToADeadBroker(t *testing.T, n *server) report {
 	var plan kadm.AlterPartitionAssignmentsReq
 	plan.Assign("moving", 0, []int32{2, 3})
 	eventually.NoError(t, func() error {
@@ -81,29 +85,31 @@ func reassignmentToADeadBroker(t *testing.T, n *node) report {
 // Long timeouts hold the moment before that follower leaves the in-sync replicas.
 func TestSlowFollower(t *testing.T) {
 	t.Parallel()
-	controller := freeAddress(t)
-	settings := []string{"offsets.topic.num.partitions=1", "broker.session.timeout.ms=1500000",
-		"replica.lag.time.max.ms=1500000"}
-	n := launch(t, roomyDisk, []string{"--controller", controller}, settings...)
-	n.WaitListening(t, n.addr)
-	follower := launch(t, roomyDisk, []string{"--join", controller}, append(settings, "node.id=3")...)
-	n.awaitBrokers(t, 2)
-	n.placeTopic(t, offsetsTopic, [][]int32{{1, 3}}, "cleanup.policy=compact")
-	n.createTopic(t, "tracks", 1)
-	n.write(t, records{topic: "tracks", count: 20, age: time.Hour})
-	m := n.join(t, "localize", "tracks", 0)
-	m.commit(t, 10)
-	must(t, syscall.Kill(follower.PID(), syscall.SIGSTOP))
-	keep(t, pace, func() { _ = m.rejoin() }) // the coordinator cannot store the assignment
-	check(t, n, report{name: "of the offsets", about: aboutGroup("localize"),
-		facts: []string{broker3, "wait|sync|behind|not answer"}})
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		settings := []string{"offsets.topic.num.partitions=1", "broker.session.timeout.ms=1500000",
+			"replica.lag.time.max.ms=1500000"}
+		n := startBroker(t, nw, roomyDisk, append(settings, "tidemark.controller.open=true")...)
+		follower := launch(t, nw, 3, roomyDisk, append(settings, "process.roles=broker",
+			"listeners=PLAINTEXT://node3:9092", "controller.quorum.voters=1@"+n.ControllerAddr)...)
+		n.awaitBrokers(t, 2)
+		n.placeTopic(t, offsetsTopic, [][]int32{{1, 3}}, "cleanup.policy=compact")
+		n.createTopic(t, "tracks", 1)
+		n.write(t, records{topic: "tracks", count: 20, age: time.Hour})
+		m := n.join(t, "localize", "tracks", 0)
+		m.commit(t, 10)
+		follower.Pause(t)
+		keep(t, pace, func() { _ = m.rejoin() }) // the coordinator cannot store the assignment
+		check(t, n, report{name: "of the offsets", about: aboutGroup("localize"),
+			facts: []string{broker3, "wait|sync|behind|not answer"}})
+	})
 }
 
 // https://github.com/kroxylicious/kroxylicious-junit5-extension/issues/165
 // A new cluster never comes up, because its first controller reaches neither of the other two.
 func TestLoneVoter(t *testing.T) {
 	t.Parallel()
-	n := launchVoters(t, 1)[0]
-	n.WaitListening(t, n.admin)
-	check(t, n, report{name: "at the first start", facts: []string{"controller|voter", `\b2\b`, `\b3\b`}})
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		n := launchVoters(t, nw, 1)[0]
+		check(t, n, report{name: "at the first start", facts: []string{"controller|voter", `\b2\b`, `\b3\b`}})
+	})
 }

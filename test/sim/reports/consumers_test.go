@@ -1,3 +1,5 @@
+//go:build synctests
+
 package reports
 
 import (
@@ -10,26 +12,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/simnet"
 )
 
 func TestConsumers(t *testing.T) {
 	t.Parallel()
-	n := startBroker(t, roomyDisk, "offsets.topic.num.partitions=3", "group.min.session.timeout.ms=100",
-		"log.cleaner.backoff.ms=200", "allow.everyone.if.no.acl.found=true",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
-	var reports []report
-	for _, reproduce := range []func(*testing.T, *node) report{allIsRead, consumerDroppedOut, commitOneShort,
-		filteredRecordsNotCommitted, offsetCompactedAway, sharedGroupID, onlyPartitionZero, startAtTheEnd,
-		overtakenByRetention, noRightForTheGroup, killedPredecessor, blockedOnEmptyPartitions, wrongBootstrapAddress,
-		endlessRejoin, processingOutlastsSession} {
-		reports = append(reports, reproduce(t, n))
-	}
-	check(t, n, reports...)
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		n := startBroker(t, nw, roomyDisk, "offsets.topic.num.partitions=3", "allow.everyone.if.no.acl.found=true",
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+		var reports []report
+		for _, reproduce := range []func(*testing.T, *server) report{allIsRead, consumerDroppedOut, commitOneShort,
+			filteredRecordsNotCommitted, offsetCompactedAway, sharedGroupID, onlyPartitionZero, startAtTheEnd,
+			overtakenByRetention, noRightForTheGroup, killedPredecessor, blockedOnEmptyPartitions, wrongBootstrapAddress,
+			endlessRejoin, processingOutlastsSession} {
+			reports = append(reports, reproduce(t, n))
+		}
+		check(t, n, reports...)
+	})
 }
 
 // https://github.com/dpkp/kafka-python/issues/1556
 // A consumer gets nothing until a new record is written, because its group has committed all the old ones.
-func allIsRead(t *testing.T, n *node) report {
+func allIsRead(t *testing.T, n *server) report {
 	n.createTopic(t, "events", 1)
 	n.write(t, records{topic: "events", count: 20, age: time.Hour})
 	n.consume(t, "handlers", "events")
@@ -40,7 +44,7 @@ func allIsRead(t *testing.T, n *node) report {
 
 // https://github.com/dpkp/kafka-python/issues/1554
 // A deadlock in the client takes the only consumer out of its group, which is left 3324 records behind.
-func consumerDroppedOut(t *testing.T, n *node) report {
+func consumerDroppedOut(t *testing.T, n *server) report {
 	n.createTopic(t, "samples", 1)
 	n.write(t, records{topic: "samples", count: 4393 + 3324, age: time.Hour})
 	m := n.join(t, "analysis", "samples", 0)
@@ -52,7 +56,7 @@ func consumerDroppedOut(t *testing.T, n *node) report {
 
 // https://github.com/oleksiyk/kafka/issues/125
 // The lag never reaches 0, because the client commits the offset of the last record instead of the next.
-func commitOneShort(t *testing.T, n *node) report {
+func commitOneShort(t *testing.T, n *server) report {
 	n.createTopic(t, "pipeline", 3)
 	for p := range int32(3) {
 		n.write(t, records{topic: "pipeline", partition: p, count: 50, age: time.Hour})
@@ -67,7 +71,7 @@ func commitOneShort(t *testing.T, n *node) report {
 
 // https://portfolio-rishabh-rahul.web.app/post/the-600-million-offset-trap
 // The lag exceeds what the topic holds. The consumer keeps up, but never acknowledges records that its filter drops.
-func filteredRecordsNotCommitted(t *testing.T, n *node) report {
+func filteredRecordsNotCommitted(t *testing.T, n *server) report {
 	n.createTopic(t, "tenants", 1)
 	n.write(t, records{topic: "tenants", count: 1000, age: time.Hour})
 	m := n.join(t, "filter", "tenants", 0)
@@ -81,7 +85,7 @@ func filteredRecordsNotCommitted(t *testing.T, n *node) report {
 
 // https://github.com/tulios/kafkajs/issues/562
 // Compaction has removed the record at a consumer's offset, and the client asks for that offset again and again.
-func offsetCompactedAway(t *testing.T, n *node) report {
+func offsetCompactedAway(t *testing.T, n *server) report {
 	n.createTopic(t, "accounts", 1, "cleanup.policy=compact", "segment.ms=60000", "min.cleanable.dirty.ratio=0.01")
 	key := func(i int) string { return strconv.Itoa(min(i, 7)) } // offsets 7 to 19 are overwritten
 	n.write(t, records{topic: "accounts", count: 21, age: 2 * time.Hour, key: key, size: 100})
@@ -99,7 +103,7 @@ func offsetCompactedAway(t *testing.T, n *node) report {
 
 // https://github.com/confluentinc/parallel-consumer/issues/96
 // Two different consumers have the same group id by mistake, and the other one gets the records.
-func sharedGroupID(t *testing.T, n *node) report {
+func sharedGroupID(t *testing.T, n *server) report {
 	n.createTopic(t, "jobs", 1)
 	n.write(t, records{topic: "jobs", count: 20})
 	n.consume(t, "workers", "jobs", kgo.ClientID("first"))
@@ -112,7 +116,7 @@ func sharedGroupID(t *testing.T, n *node) report {
 
 // https://github.com/SOHU-Co/kafka-node/issues/534
 // A consumer without a group reads only partition 0, and the records are in the others.
-func onlyPartitionZero(t *testing.T, n *node) report {
+func onlyPartitionZero(t *testing.T, n *server) report {
 	n.createTopic(t, "queue", 4)
 	for p := range int32(3) {
 		n.write(t, records{topic: "queue", partition: p + 1, count: 5, age: time.Hour})
@@ -125,7 +129,7 @@ func onlyPartitionZero(t *testing.T, n *node) report {
 
 // https://github.com/confluentinc/confluent-kafka-python/issues/1158
 // A new group with auto.offset.reset=latest skips what the topic holds.
-func startAtTheEnd(t *testing.T, n *node) report {
+func startAtTheEnd(t *testing.T, n *server) report {
 	n.createTopic(t, "greetings", 1)
 	n.write(t, records{topic: "greetings", count: 20, age: time.Hour})
 	n.consume(t, "newcomer", "greetings", kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
@@ -136,7 +140,7 @@ func startAtTheEnd(t *testing.T, n *node) report {
 
 // https://github.com/segmentio/kafka-go/issues/365
 // Retention overtakes a slow consumer, which then stops reading.
-func overtakenByRetention(t *testing.T, n *node) report {
+func overtakenByRetention(t *testing.T, n *server) report {
 	n.createTopic(t, "objects", 1)
 	n.write(t, records{topic: "objects", count: 1000, age: time.Hour})
 	m := n.join(t, "indexer", "objects", 0)
@@ -149,7 +153,7 @@ func overtakenByRetention(t *testing.T, n *node) report {
 
 // https://github.com/confluentinc/confluent-kafka-python/issues/250
 // A consumer may read its topic, but no ACL gives it its group.
-func noRightForTheGroup(t *testing.T, n *node) report {
+func noRightForTheGroup(t *testing.T, n *server) report {
 	n.createTopic(t, "machines", 1)
 	n.write(t, records{topic: "machines", count: 20, age: time.Hour})
 	eventually.NoError(t, func() error {
@@ -169,7 +173,7 @@ func noRightForTheGroup(t *testing.T, n *node) report {
 
 // https://github.com/tulios/kafkajs/issues/701
 // A restarted consumer gets no partitions until the session of its killed predecessor ends.
-func killedPredecessor(t *testing.T, n *node) report {
+func killedPredecessor(t *testing.T, n *server) report {
 	n.createTopic(t, "tracking", 1)
 	n.write(t, records{topic: "tracking", count: 20, age: time.Hour})
 	n.join(t, "tracker", "tracking", 0).commit(t, 10)
@@ -182,7 +186,7 @@ func killedPredecessor(t *testing.T, n *node) report {
 // https://github.com/dpkp/kafka-python/issues/327
 // Only one of four partitions has records, and the client waits on the three empty ones. That client joined no group;
 // this one does, as today's would.
-func blockedOnEmptyPartitions(t *testing.T, n *node) report {
+func blockedOnEmptyPartitions(t *testing.T, n *server) report {
 	n.createTopic(t, "source", 4)
 	n.write(t, records{topic: "source", partition: 2, count: 20, age: time.Hour})
 	n.join(t, "simple", "source", 0, 1, 2, 3).stay(t, 0, 0, 1, 3)
@@ -192,7 +196,7 @@ func blockedOnEmptyPartitions(t *testing.T, n *node) report {
 
 // https://github.com/cakesolutions/scala-kafka-client/issues/109
 // A consumer with a wrong bootstrap address prints nothing. All that a broker can know is that nobody has come.
-func wrongBootstrapAddress(t *testing.T, n *node) report {
+func wrongBootstrapAddress(t *testing.T, n *server) report {
 	n.createTopic(t, "anything", 1)
 	n.write(t, records{topic: "anything", count: 20, age: time.Hour})
 	return report{name: "wrong bootstrap address", about: aboutTopic("anything"),
@@ -201,7 +205,7 @@ func wrongBootstrapAddress(t *testing.T, n *node) report {
 
 // https://github.com/easy-swoole/kafka/issues/17
 // A member joins again and again with changed metadata, so its group does nothing but rebalance.
-func endlessRejoin(t *testing.T, n *node) report {
+func endlessRejoin(t *testing.T, n *server) report {
 	n.createTopic(t, "users", 1)
 	n.write(t, records{topic: "users", count: 20, age: time.Hour})
 	m := n.join(t, "center", "users", 0)
@@ -216,7 +220,7 @@ func endlessRejoin(t *testing.T, n *node) report {
 
 // https://github.com/dpkp/kafka-python/issues/987
 // A consumer gets the same records forever: it loses its membership while it works on them, and its commit is refused.
-func processingOutlastsSession(t *testing.T, n *node) report {
+func processingOutlastsSession(t *testing.T, n *server) report {
 	n.createTopic(t, "resumes", 1)
 	n.write(t, records{topic: "resumes", count: 2, age: time.Hour})
 	m := n.join(t, "parser", "resumes", 0)

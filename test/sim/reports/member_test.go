@@ -1,3 +1,5 @@
+//go:build synctests
+
 package reports
 
 import (
@@ -17,19 +19,19 @@ import (
 const (
 	// pace is the pause between a client's requests: well below the minimum duration.
 	pace = minimumDuration / 4
-	// longSession outlasts the test on any machine.
+	// longSession outlasts the test.
 	longSession = 25 * time.Minute
 )
 
 // consume starts a consumer without faults, which reads and commits until the test ends.
-func (n *node) consume(t *testing.T, group, topic string, options ...kgo.Opt) {
+func (n *server) consume(t *testing.T, group, topic string, options ...kgo.Opt) {
 	client := n.connect(t, append([]kgo.Opt{kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
 		kgo.SessionTimeout(longSession), kgo.RebalanceTimeout(longSession), kgo.HeartbeatInterval(pace),
 		kgo.Balancers(kgo.RangeBalancer()), kgo.AutoCommitInterval(pace), kgo.FetchMaxWait(2 * pace)}, options...)...)
 	keep(t, pace, func() { client.PollFetches(t.Context()) })
 }
 
-func (n *node) awaitGroup(t *testing.T, group, state string, members int) {
+func (n *server) awaitGroup(t *testing.T, group, state string, members int) {
 	eventually.NoError(t, func() error {
 		described, err := n.adm.DescribeGroups(t.Context(), group)
 		if g := described[group]; err == nil && (g.State != state || len(g.Members) != members) {
@@ -39,7 +41,7 @@ func (n *node) awaitGroup(t *testing.T, group, state string, members int) {
 	})
 }
 
-func (n *node) awaitCommit(t *testing.T, group, topic string, offset int64) {
+func (n *server) awaitCommit(t *testing.T, group, topic string, offset int64) {
 	eventually.True(t, "a commit of "+group, func() bool {
 		offsets, _ := n.adm.FetchOffsets(t.Context(), group)
 		committed, found := offsets.Lookup(topic, 0)
@@ -61,7 +63,7 @@ type member struct {
 }
 
 // join returns a member that holds the partitions, and does nothing yet. Its client id is the group's with "-app".
-func (n *node) join(t *testing.T, group, topic string, partitions ...int32) *member {
+func (n *server) join(t *testing.T, group, topic string, partitions ...int32) *member {
 	m := &member{ctx: t.Context(), client: n.connect(t, kgo.ClientID(group+"-app")), group: group, topic: topic,
 		partitions: partitions, session: longSession}
 	eventually.NoError(t, m.rejoin)

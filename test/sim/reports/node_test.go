@@ -1,10 +1,11 @@
+//go:build synctests
+
 package reports
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,82 +17,74 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"tidemark/internal/broker"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
+	"tidemark/test/harness/simnet"
 )
 
-// node is a tidemark process on a file system of its own, so that the machine's disk plays no part in an answer. The
-// mount needs root, or a kernel that gives users namespaces of their own.
-type node struct {
-	*proc.Process
-	addr, admin string
-	client      *kgo.Client
-	adm         *kadm.Client
+// server is a simulated node with the clients that set up a report.
+type server struct {
+	*node.Node
+	client *kgo.Client
+	adm    *kadm.Client
 }
 
-const (
-	// roomyDisk takes only as much memory as its files need.
-	roomyDisk = "200g"
-	mountDisk = `mount -t tmpfs -o size="$1" none "$0" && shift && exec "$@"`
-)
+// adminAddr is on the node's own host, because only that may ask for /why without a token.
+const adminAddr = "127.0.0.1:9464"
 
-func freeAddress(t *testing.T) string { return fmt.Sprintf("127.0.0.1:%d", proc.FreePorts(t, 1)[0]) }
-
-// launch starts a node, and does not wait for it.
-func launch(t *testing.T, diskSize string, flags []string, settings ...string) *node {
-	n, disk := &node{addr: freeAddress(t), admin: freeAddress(t)}, t.TempDir()
-	args := append([]string{"--map-root-user", "--mount", "sh", "-c", mountDisk, disk, diskSize,
-		proc.Tidemark(t), "serve", "--data", filepath.Join(disk, "data"), "--listen", n.addr}, flags...)
-	for _, setting := range append(settings, "tidemark.admin.listener="+n.admin, "group.initial.rebalance.delay.ms=0") {
-		args = append(args, "--set", setting)
+// launch starts a node on the host "node" + id, and does not wait for it. The settings have the form key=value.
+func launch(t *testing.T, nw *simnet.Network, id int, diskBytes int64, settings ...string) *server {
+	n := &server{Node: node.Simulated(t, nw.Host(fmt.Sprint("node", id)),
+		map[string]string{"node.id": strconv.Itoa(id), "tidemark.admin.listener": adminAddr})}
+	for _, setting := range settings {
+		key, value, _ := strings.Cut(setting, "=")
+		n.Settings[key] = value
 	}
-	n.Process = proc.Start(t, "tidemark", "unshare", args...)
+	n.Kind = node.InProcess{Configure: func(o *broker.Options) { o.FS = sizedDisk{o.FS, diskBytes} }}
+	n.Launch(t)
 	n.client = n.connect(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(64<<10))
 	n.adm = kadm.NewClient(n.client)
 	return n
 }
 
-func startBroker(t *testing.T, diskSize string, settings ...string) *node {
-	n := launch(t, diskSize, nil, settings...)
-	n.WaitListening(t, n.addr)
+func startBroker(t *testing.T, nw *simnet.Network, diskBytes int64, settings ...string) *server {
+	n := launch(t, nw, 1, diskBytes, settings...)
+	n.AwaitReady(t)
 	return n
 }
 
 // launchVoters starts the first few of three nodes that are both brokers and controllers.
-func launchVoters(t *testing.T, running int, settings ...string) (nodes []*node) {
-	controllers := []string{freeAddress(t), freeAddress(t), freeAddress(t)}
-	voters := fmt.Sprintf("controller.quorum.voters=1@%s,2@%s,3@%s", controllers[0], controllers[1], controllers[2])
+func launchVoters(t *testing.T, nw *simnet.Network, running int, settings ...string) (nodes []*server) {
+	settings = append(settings, "controller.quorum.voters=1@node1:9093,2@node2:9093,3@node3:9093")
 	for i := range running {
-		own := append([]string{voters, "node.id=" + strconv.Itoa(i+1)}, settings...)
-		nodes = append(nodes, launch(t, roomyDisk, []string{"--controller", controllers[i]}, own...))
+		nodes = append(nodes, launch(t, nw, i+1, roomyDisk, settings...))
 	}
 	return nodes
 }
 
-func (n *node) awaitBrokers(t *testing.T, count int) {
-	n.WaitListening(t, n.addr)
+func (n *server) awaitBrokers(t *testing.T, count int) {
+	n.AwaitReady(t)
 	eventually.True(t, fmt.Sprint(count, " brokers"), func() bool {
 		described, err := n.client.SeedBrokers()[0].Request(t.Context(), kmsg.NewPtrMetadataRequest())
 		return err == nil && len(described.(*kmsg.MetadataResponse).Brokers) == count
 	})
 }
 
-// connect returns a client that ends with the test, and takes no leave.
-func (n *node) connect(t *testing.T, options ...kgo.Opt) *kgo.Client {
+// connect returns a client that ends with the test without leaving its group.
+func (n *server) connect(t *testing.T, options ...kgo.Opt) *kgo.Client {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), 12) // later versions name topics by id
 	versions.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), 9)
 	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 12)
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(n.addr), kgo.MaxVersions(versions),
-		kgo.WithContext(t.Context()), kgo.MetadataMinAge(100*time.Millisecond))...)
-	must(t, err)
-	t.Cleanup(client.Close)
-	return client
+	return n.Client(t, append(options, kgo.MaxVersions(versions), kgo.WithContext(t.Context()))...)
 }
 
 // createTopic makes a topic on a single broker. The configs have the form key=value.
-func (n *node) createTopic(t *testing.T, topic string, partitions int, configs ...string) {
+func (n *server) createTopic(t *testing.T, topic string, partitions int, configs ...string) {
 	replicas := make([][]int32, partitions)
 	for i := range replicas {
 		replicas[i] = []int32{1}
@@ -100,7 +93,7 @@ func (n *node) createTopic(t *testing.T, topic string, partitions int, configs .
 }
 
 // placeTopic makes a topic with the given replicas for each partition.
-func (n *node) placeTopic(t *testing.T, topic string, replicas [][]int32, configs ...string) {
+func (n *server) placeTopic(t *testing.T, topic string, replicas [][]int32, configs ...string) {
 	wanted := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: -1, ReplicationFactor: -1}
 	for i, brokers := range replicas {
 		wanted.ReplicaAssignment = append(wanted.ReplicaAssignment,
@@ -134,7 +127,7 @@ type records struct {
 	key       func(i int) string // nil: no keys
 }
 
-func (n *node) write(t *testing.T, r records) {
+func (n *server) write(t *testing.T, r records) {
 	value, all := make([]byte, max(r.size, 1)), make([]*kgo.Record, r.count)
 	for i := range all {
 		all[i] = &kgo.Record{Topic: r.topic, Partition: r.partition, Value: value, Timestamp: time.Now().Add(-r.age)}
@@ -144,11 +137,11 @@ func (n *node) write(t *testing.T, r records) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), proc.Patience)
 	defer cancel()
-	must(t, n.client.ProduceSync(ctx, all...).FirstErr())
+	must.Succeed(t, n.client.ProduceSync(ctx, all...).FirstErr())
 }
 
 // expire removes the oldest records of partition 0, as retention does.
-func (n *node) expire(t *testing.T, topic string, before int64) {
+func (n *server) expire(t *testing.T, topic string, before int64) {
 	var offsets kadm.Offsets
 	offsets.AddOffset(topic, 0, before, -1)
 	eventually.NoError(t, func() error {

@@ -1,3 +1,5 @@
+//go:build synctests
+
 package reports
 
 import (
@@ -9,17 +11,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/simnet"
 )
 
 func TestProducers(t *testing.T) {
 	t.Parallel()
-	n := startBroker(t, roomyDisk, "auto.create.topics.enable=false")
-	check(t, n, noKeyForACompactedTopic(t, n), topicIsNotCreated(t, n))
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		n := startBroker(t, nw, roomyDisk, "auto.create.topics.enable=false")
+		check(t, n, noKeyForACompactedTopic(t, n), topicIsNotCreated(t, n))
+	})
 }
 
 // https://github.com/wurstmeister/kafka-docker/issues/100, the last comment
 // Records without keys do not arrive, because the topic is compacted.
-func noKeyForACompactedTopic(t *testing.T, n *node) report {
+func noKeyForACompactedTopic(t *testing.T, n *server) report {
 	n.createTopic(t, "console", 1, "cleanup.policy=compact")
 	client := n.connect(t, kgo.DisableIdempotentWrite())
 	send := func() error {
@@ -33,7 +38,7 @@ func noKeyForACompactedTopic(t *testing.T, n *node) report {
 
 // https://github.com/MicrosoftDocs/azure-docs/issues/73949
 // A producer times out, because its topic does not exist and auto.create.topics.enable is false.
-func topicIsNotCreated(t *testing.T, n *node) report {
+func topicIsNotCreated(t *testing.T, n *server) report {
 	request := kmsg.MetadataRequest{AllowAutoTopicCreation: true,
 		Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("testtopic")}}}
 	client := n.connect(t)
@@ -47,8 +52,10 @@ func topicIsNotCreated(t *testing.T, n *node) report {
 // There it was a name that does not resolve; here it is a port on which nobody listens.
 func TestAdvertisedAddress(t *testing.T) {
 	t.Parallel()
-	n := startBroker(t, roomyDisk, "advertised.listeners=PLAINTEXT://"+freeAddress(t))
-	n.createTopic(t, "legacy", 1)
-	n.connect(t).Produce(t.Context(), &kgo.Record{Topic: "legacy", Value: []byte("text")}, nil)
-	check(t, n, report{name: "unreachable", about: aboutTopic("legacy"), facts: []string{"advertise"}})
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		n := startBroker(t, nw, roomyDisk, "advertised.listeners=PLAINTEXT://node1:1")
+		n.createTopic(t, "legacy", 1)
+		n.connect(t).Produce(t.Context(), &kgo.Record{Topic: "legacy", Value: []byte("text")}, nil)
+		check(t, n, report{name: "unreachable", about: aboutTopic("legacy"), facts: []string{"advertise"}})
+	})
 }

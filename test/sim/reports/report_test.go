@@ -1,50 +1,50 @@
-// Package reports reproduces public reports in which somebody asks why Kafka stands still or fills up, and judges what
-// "tidemark why" answers. An answer is right if it names the report's cause or the thing to look at, wrong if it has an
-// error or a warning that leads elsewhere, and otherwise silent.
+//go:build synctests
+
+// Package reports reproduces public reports in which somebody asks why Kafka stands still or fills up, and checks the
+// answer that "tidemark why" gets from a simulated node. An answer is right if it names the report's cause or the thing
+// to look at, wrong if it has an error or a warning that leads elsewhere, and otherwise silent.
 //
-// To count the verdicts of any binary, and to read its answers:
+// To read the answers:
 //
-//	TIDEMARK_BINARY=/path/to/tidemark go test -tags cluster ./test/process/reports -v -tally
+//	go test -tags synctests ./test/sim/reports -v
 package reports
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
+	"io"
 	"maps"
+	"net/http"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/proc"
+	"tidemark/internal/observe/why"
+	"tidemark/test/harness/must"
 )
-
-var tally = flag.Bool("tally", false, "print each answer and its verdict, and demand nothing")
 
 const (
 	// minimumDuration is the value of --for.
-	minimumDuration = time.Second
-	// ripe is the age at which a trouble has outlasted every multiple of --for that a rule about consumers waits for.
+	minimumDuration = why.DefaultPatience
+	// settled is the age at which a problem has outlasted every multiple of --for that a rule about consumers waits for.
 	// An earlier answer would be free of wrong alarms only because it is early.
-	ripe = 6 * minimumDuration
+	settled = 6 * minimumDuration
 )
 
 // report is one reproduced report.
 type report struct {
 	name string
-	// about has the flags for the group or topic, if the reporter knew its name.
-	about []string
+	// about names the group or topic, if the reporter knew its name.
+	about why.Question
 	// facts are regular expressions. One statement of a right answer matches all of them.
 	facts []string
 	// beside lists the causes of errors and warnings that are true in this situation, and lead nobody astray.
 	beside []string
 }
 
-func aboutGroup(id string) []string   { return []string{"--group", id} }
-func aboutTopic(name string) []string { return []string{"--topic", name} }
+func aboutGroup(id string) why.Question   { return why.Question{Group: id} }
+func aboutTopic(name string) why.Question { return why.Question{Topics: []string{name}} }
 
 type verdict string
 
@@ -54,7 +54,7 @@ const (
 	silent verdict = "silent"
 )
 
-// statement is one object of the answer, or its standard error.
+// statement is a finding, the summary, or the text of an error response.
 type statement struct {
 	cause, severity string
 	text            string // all its values
@@ -68,7 +68,7 @@ func (s statement) has(facts []string) bool {
 	})
 }
 
-func (r report) judge(answer []statement) verdict {
+func (r report) grade(answer []statement) verdict {
 	result := silent
 	for _, s := range answer {
 		switch {
@@ -81,34 +81,32 @@ func (r report) judge(answer []statement) verdict {
 	return result
 }
 
-// check asks a node about reports whose troubles have just been set up.
-func check(t *testing.T, n *node, reports ...report) {
-	began := time.Now()
-	eventually.True(t, "the troubles have lasted", func() bool { return time.Since(began) > ripe })
+// check asks a node about reports whose problems have just been set up.
+func check(t *testing.T, n *server, reports ...report) {
+	time.Sleep(settled)
 	for _, r := range reports {
-		t.Run(r.name, func(t *testing.T) {
-			if *tally {
-				answer, printed := ask(t, n, r)
-				t.Logf("verdict: %s %s\n%s", r.judge(answer), r.name, printed)
-				return
-			}
-			eventually.NoError(t, func() error {
-				answer, printed := ask(t, n, r)
-				if got := r.judge(answer); got != right {
-					return fmt.Errorf("the answer is %s; the facts are %q:\n%s", got, r.facts, printed)
-				}
-				return nil
-			})
-		})
+		answer, body := ask(t, n, r.about)
+		t.Logf("%s: %s", r.name, body)
+		if got := r.grade(answer); got != right {
+			t.Errorf("%s: the answer is %s; the facts are %q", r.name, got, r.facts)
+		}
 	}
 }
 
-func ask(t *testing.T, n *node, r report) (answer []statement, printed string) {
-	args := append([]string{"why", "--json", "--admin", n.admin, "--for", minimumDuration.String()}, r.about...)
-	result := proc.Run(t, "", proc.Tidemark(t), args...)
-	for line := range strings.Lines(result.Stdout) {
-		var object map[string]any
-		must(t, json.Unmarshal([]byte(line), &object))
+func ask(t *testing.T, n *server, q why.Question) (answer []statement, body []byte) {
+	client := http.Client{Transport: &http.Transport{DialContext: n.Host.NewProcess().DialContext}}
+	response, err := client.Get("http://" + adminAddr + "/why?" + q.Query())
+	must.Succeed(t, err)
+	defer response.Body.Close()
+	body = must.Value(io.ReadAll(response.Body))
+	if response.StatusCode != http.StatusOK {
+		return []statement{{text: string(body)}}, body
+	}
+	var summary map[string]any
+	var list struct{ Findings []map[string]any }
+	must.Succeed(t, json.Unmarshal(body, &summary), json.Unmarshal(body, &list))
+	delete(summary, "findings")
+	for _, object := range append(list.Findings, summary) {
 		s := statement{}
 		s.cause, _ = object["cause"].(string)
 		s.severity, _ = object["severity"].(string)
@@ -117,12 +115,5 @@ func ask(t *testing.T, n *node, r report) (answer []statement, printed string) {
 		}
 		answer = append(answer, s)
 	}
-	return append(answer, statement{text: result.Stderr}), result.Stdout + result.Stderr
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	return answer, body
 }
