@@ -20,6 +20,9 @@ var simulatedHosts sync.Map
 
 // simulate runs a test on a simulated clock and network. All its nodes and clients share the loopback interface of one
 // simulated host, so it must open sockets only through [networkOf] and the helpers that use it.
+//
+// These tests run without franz-go's build tag synctests, so a mutex in kgo can stop the clock. A client must get its
+// producer id before it writes to a topic with several leaders, and must not commit offsets while it rejoins a group.
 func simulate(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {

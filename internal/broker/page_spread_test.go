@@ -28,6 +28,10 @@ func TestSearchCoversTheReplicasOfOtherBrokers(t *testing.T) {
 		})
 		producer := client(t, nodes[0].Broker, kgo.SeedBrokers(nodes[0].Addresses()[0]),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		eventually.NoError(t, func() error { // see simulate
+			_, _, err := producer.ProducerID(t.Context())
+			return err
+		})
 		for id := range int32(3) {
 			eventually.NoError(t, func() error {
 				record := &kgo.Record{Topic: "spread", Partition: id, Value: fmt.Append(nil, "needle-", id)}

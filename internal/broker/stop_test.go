@@ -57,6 +57,7 @@ func TestStopAnswersAWaitingFetch(t *testing.T) {
 		if _, err := c.Write(waitingFetch()); err != nil {
 			t.Fatal(err)
 		}
+		time.Sleep(time.Second)
 		eventually.True(t, "the fetch arrives", func() bool { return b.server().Wakeups() > looks })
 		began := time.Now()
 		stopBroker(t, b)

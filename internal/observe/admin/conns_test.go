@@ -2,16 +2,16 @@ package admin
 
 import (
 	"io"
-	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"tidemark/test/harness/simnet"
 )
 
 func TestProbesGetPastOtherConnections(t *testing.T) {
 	t.Parallel()
-	p := open(t)
 	for name, sent := range map[string]string{
 		"silent":         "",
 		"idle":           "GET /live HTTP/1.1\r\nHost: a\r\n\r\n",
@@ -20,16 +20,32 @@ func TestProbesGetPastOtherConnections(t *testing.T) {
 		"unread answers": strings.Repeat("GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n", 10),
 	} {
 		t.Run(name, func(t *testing.T) {
-			for range maxConns + 4 {
-				c := must(net.Dial("tcp", p.Address()))
-				defer c.Close()
-				must(io.WriteString(c, sent))
-			}
-			for _, path := range []string{"/live", "/ready", "/metrics"} {
-				wantOK(t, p, path)
-			}
+			simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+				p := open(t, nw)
+				for range maxConns + 4 {
+					c := must(nw.Client().DialContext(t.Context(), "tcp", p.Address()))
+					defer c.Close()
+					must(io.WriteString(c, sent))
+				}
+				for _, path := range []string{"/live", "/ready", "/metrics"} {
+					wantOK(t, nw, p, path)
+				}
+			})
 		})
 	}
+}
+
+// A few such requests would otherwise hold all connections of the admin port.
+func TestPortEndsARequestWithoutItsBody(t *testing.T) {
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		conn := must(nw.Client().DialContext(t.Context(), "tcp", open(t, nw).Address()))
+		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(2 * readTimeout))
+		must(io.WriteString(conn, "GET /live HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n"))
+		if _, err := io.ReadAll(conn); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestWhichConnectionGivesWay(t *testing.T) {

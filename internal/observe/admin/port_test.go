@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"log/slog"
 	"net"
 	"net/http"
@@ -14,6 +13,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/observe/monitor"
 	"tidemark/internal/storage/logdir"
+	"tidemark/test/harness/simnet"
 	"tidemark/vfs"
 )
 
@@ -31,9 +31,6 @@ func options(t *testing.T) Options {
 	t.Cleanup(func() { _ = dirs.Close(-1) })
 	log, ready, nothing := slog.New(slog.DiscardHandler), func() bool { return true }, func() string { return "" }
 	return Options{Address: "127.0.0.1:0", Protection: nothing, Logger: log, Spare: func() bool { return false },
-		Listen: func(ctx context.Context, address string) (net.Listener, error) {
-			return new(net.ListenConfig).Listen(ctx, "tcp", address)
-		},
 		Metrics: monitor.New(monitor.Options{Ready: ready, Logger: log}), Desk: inquiry.NewDesk(1),
 		Health: Health{Ready: ready, Trouble: nothing, Dirs: dirs, MetadataFailure: func() error { return nil },
 			Remarks: func() []string { return nil }, ControllerSilence: func() time.Duration { return 0 }}}
@@ -42,17 +39,20 @@ func options(t *testing.T) Options {
 // idle is a scheduler that runs nothing.
 type idle struct{ logdir.Scheduler }
 
-func open(t *testing.T) *Port {
-	p := must(Open(t.Context(), options(t)))
+func open(t *testing.T, nw *simnet.Network) *Port {
+	o := options(t)
+	o.Listen = nw.Client().Listen
+	p := must(Open(t.Context(), o))
 	t.Cleanup(func() { _ = p.Close() })
 	return p
 }
 
-func wantOK(t *testing.T, p *Port, path string) {
+func wantOK(t *testing.T, nw *simnet.Network, p *Port, path string) {
 	t.Helper()
 	r := must(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+p.Address()+path, nil))
 	r.Close = true
-	response := must(http.DefaultClient.Do(r))
+	client := http.Client{Transport: &http.Transport{DialContext: nw.Client().DialContext}}
+	response := must(client.Do(r))
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		t.Errorf("%s: %s", path, response.Status)

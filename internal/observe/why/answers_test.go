@@ -131,55 +131,58 @@ func (w *fixture) awaitStart(offset int64) {
 }
 
 func TestShareGroupGetsItsLag(t *testing.T) {
-	w := newFixture(t, true)
-	w.create(1)
-	w.write(ago(2*time.Hour), 5, 10)
-	w.awaitCoordinator()
-	w.question = why.Question{Group: w.group}
-	eventually.NoError(w, func() error {
-		w.send(&kmsg.AlterShareGroupOffsetsRequest{GroupID: w.group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
-			Topic: w.topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 2}}}}})
-		if r := w.askBroker(); len(r.States) != 1 || !strings.Contains(r.States[0].Sentence, "3 records and 2h") {
-			return fmt.Errorf("got %+v", r)
-		}
-		return nil
+	simulate(t, true, func(t *testing.T, w *fixture) {
+		w.create(1)
+		w.write(ago(2*time.Hour), 5, 10)
+		w.awaitCoordinator()
+		w.question = why.Question{Group: w.group}
+		eventually.NoError(w, func() error {
+			w.send(&kmsg.AlterShareGroupOffsetsRequest{GroupID: w.group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
+				Topic: w.topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 2}}}}})
+			if r := w.askBroker(); len(r.States) != 1 || !strings.Contains(r.States[0].Sentence, "3 records and 2h") {
+				return fmt.Errorf("got %+v", r)
+			}
+			return nil
+		})
+		w.awaitAnswer("group=biling", `did you mean "billing"`)
 	})
-	w.awaitAnswer("group=biling", `did you mean "billing"`)
 }
 
 func TestManyTopicsGetOneSentence(t *testing.T) {
-	w := newFixture(t, true)
-	for i := range 6 {
-		w.topic = fmt.Sprint("orders", i)
-		w.create(1)
-	}
-	w.question.Topics = []string{"orders*"}
-	if r := w.askBroker(); len(r.States) != 1 || !strings.Contains(r.States[0].Sentence, "6 topics") {
-		t.Errorf("got %+v", r)
-	}
+	simulate(t, true, func(t *testing.T, w *fixture) {
+		for i := range 6 {
+			w.topic = fmt.Sprint("orders", i)
+			w.create(1)
+		}
+		w.question.Topics = []string{"orders*"}
+		if r := w.askBroker(); len(r.States) != 1 || !strings.Contains(r.States[0].Sentence, "6 topics") {
+			t.Errorf("got %+v", r)
+		}
+	})
 }
 
 func TestNamedGroupAndTopicGetTheirState(t *testing.T) {
-	w := newFixture(t, true)
-	w.create(2, "retention.ms=86400000")
-	w.write(ago(2*time.Hour), 5, 10)
-	w.commit(2)
-	w.done(w.admin.DeleteOffsets(w.Context(), w.group, kadm.TopicsSet{w.topic: {0: {}}})) // and restored below
-	w.question = why.Question{Group: w.group, Topics: []string{"ord*"}}
-	w.commit(2)
-	check := func(r *why.Report) {
-		for i, facts := range [][]string{{"no members", "3 records and 2h", "offset 2 of orders-0"},
-			{"2 partitions", "1 replica", "topic's retention.ms", `"billing"`, "3 records"}} {
-			lacks := func(fact string) bool { return !strings.Contains(r.States[i].Sentence, fact) }
-			if len(r.States) != 2 || slices.ContainsFunc(facts, lacks) {
-				t.Errorf("want %q in %+v", facts, r.States)
+	simulate(t, true, func(t *testing.T, w *fixture) {
+		w.create(2, "retention.ms=86400000")
+		w.write(ago(2*time.Hour), 5, 10)
+		w.commit(2)
+		w.done(w.admin.DeleteOffsets(w.Context(), w.group, kadm.TopicsSet{w.topic: {0: {}}})) // and restored below
+		w.question = why.Question{Group: w.group, Topics: []string{"ord*"}}
+		w.commit(2)
+		check := func(r *why.Report) {
+			for i, facts := range [][]string{{"no members", "3 records and 2h", "offset 2 of orders-0"},
+				{"2 partitions", "1 replica", "topic's retention.ms", `"billing"`, "3 records"}} {
+				lacks := func(fact string) bool { return !strings.Contains(r.States[i].Sentence, fact) }
+				if len(r.States) != 2 || slices.ContainsFunc(facts, lacks) {
+					t.Errorf("want %q in %+v", facts, r.States)
+				}
+			}
+			if slices.ContainsFunc(r.Findings, func(f why.Finding) bool { return f.Cause == "offsets-expired" }) {
+				t.Errorf("an offset that exists is reported as removed: %+v", r.Findings)
 			}
 		}
-		if slices.ContainsFunc(r.Findings, func(f why.Finding) bool { return f.Cause == "offsets-expired" }) {
-			t.Errorf("an offset that exists is reported as removed: %+v", r.Findings)
-		}
-	}
-	check(w.askBroker())
-	w.must(w.broker.Close())
-	check(w.askDirectory())
+		check(w.askBroker())
+		w.node.Stop(w)
+		check(w.askDirectory())
+	})
 }

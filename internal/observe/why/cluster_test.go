@@ -1,12 +1,8 @@
 package why_test
 
 import (
-	"context"
 	"fmt"
 	"io"
-	"log/slog"
-	"maps"
-	"net/http"
 	"strings"
 	"testing"
 
@@ -14,22 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/broker"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/simnet"
 )
-
-// startNode starts the fixture's broker as a node of a cluster.
-func (w *fixture) startNode(settings ...string) *broker.Broker {
-	props := pairs(append(settings, "log.dirs="+w.dir, "tidemark.admin.listener=127.0.0.1:0",
-		"offsets.topic.replication.factor=1", "broker.heartbeat.interval.ms=50", "broker.session.timeout.ms=600000"))
-	maps.Copy(props, pairs(baseSettings))
-	b, err := broker.Start(w.Context(), broker.Options{Properties: props,
-		Logger: slog.New(portFinder{slog.NewTextHandler(io.Discard, nil), &w.port})})
-	w.must(err)
-	w.Cleanup(func() { w.must(b.Stop(context.Background())) })
-	w.address = b.Addresses()[0]
-	return b
-}
 
 // createOn creates a topic whose one partition needs all its replicas.
 func (w *fixture) createOn(topic string, replicas ...int32) {
@@ -43,7 +26,7 @@ func (w *fixture) createOn(topic string, replicas ...int32) {
 func (w *fixture) awaitAnswer(query, want string) {
 	w.Helper()
 	eventually.NoError(w, func() error {
-		response, err := http.Get("http://" + w.port + "/why?" + query)
+		response, err := w.httpClient().Get("http://" + adminAddr + "/why?" + query)
 		w.must(err)
 		defer response.Body.Close()
 		body, err := io.ReadAll(response.Body)
@@ -56,16 +39,21 @@ func (w *fixture) awaitAnswer(query, want string) {
 
 // TestCluster asks a node that is only a controller, and two brokers that each have half of the facts.
 func TestCluster(t *testing.T) {
-	zero, one, two := newFixture(t, true), newFixture(t, true), newFixture(t, true)
-	controller := zero.startNode("listeners=CONTROLLER://127.0.0.1:0", "process.roles=controller", "node.id=0",
-		"controller.listener.names=CONTROLLER", "controller.quorum.bootstrap.servers=127.0.0.1:0")
+	simnet.Run(t, testCluster)
+}
+
+func testCluster(t *testing.T, nw *simnet.Network) {
+	on := func(host string) *fixture { return newFixture(t, true).on(nw.Host(host)) }
+	zero, one, two := on("node0"), on("node1"), on("node2")
+	const voters = "controller.quorum.voters=0@node0:9093"
+	zero.startNode("listeners=CONTROLLER://node0:9093", "advertised.listeners=CONTROLLER://node0:9093",
+		"process.roles=controller", "node.id=0", voters)
 	member := func(id string) []string {
-		return []string{"listeners=PLAINTEXT://127.0.0.1:0", "process.roles=broker", "node.id=" + id,
-			"controller.listener.names=CONTROLLER", "controller.quorum.bootstrap.servers=" + controller.Addresses()[0]}
+		return []string{"listeners=PLAINTEXT://node" + id + ":9092", "process.roles=broker", "node.id=" + id, voters}
 	}
 	one.startNode(member("1")...)
 	one.awaitCoordinator()
-	second := two.startNode(member("2")...)
+	two.startNode(member("2")...)
 	one.createOn(one.topic, 2)
 	one.createOn("shared", 1, 2)
 	one.awaitAnswer("topic=shared", `"findings":[]`)
@@ -76,7 +64,7 @@ func TestCluster(t *testing.T) {
 		w.awaitAnswer("group=typo", `there is no group "typo"`)
 	}
 
-	one.must(second.Stop(t.Context()))
+	two.node.Stop(t)
 	for _, w := range []*fixture{zero, one} {
 		w.awaitAnswer("", `{"findings":[{"type":"cause","area":"cluster","cause":"broker-down","severity":"error"`)
 	}
@@ -85,16 +73,17 @@ func TestCluster(t *testing.T) {
 }
 
 func TestRefusalsReachTheReport(t *testing.T) {
-	w := newFixture(t, true)
-	w.start("offsets.topic.replication.factor=3")
-	w.create(1, "max.message.bytes=100")
-	eventually.NoError(w, func() error { // an incident is dropped while the report reads the others
-		record := &kgo.Record{Topic: w.topic, Value: make([]byte, kib)}
-		err := w.client(kgo.ProducerBatchCompression(kgo.NoCompression())).ProduceSync(w.Context(), record).FirstErr()
-		if all := w.askBroker().Findings; len(all) != 2 || all[0].Cause != "internal-topic" ||
-			all[1].Cause != "refused-write" {
-			return fmt.Errorf("after %w: %+v", err, all)
-		}
-		return nil
+	simulate(t, true, func(t *testing.T, w *fixture) {
+		w.start("offsets.topic.replication.factor=3")
+		w.create(1, "max.message.bytes=100")
+		eventually.NoError(w, func() error { // an incident is dropped while the report reads the others
+			record := &kgo.Record{Topic: w.topic, Value: make([]byte, kib)}
+			err := w.client(kgo.ProducerBatchCompression(kgo.NoCompression())).ProduceSync(w.Context(), record).FirstErr()
+			if all := w.askBroker().Findings; len(all) != 2 || all[0].Cause != "internal-topic" ||
+				all[1].Cause != "refused-write" {
+				return fmt.Errorf("after %w: %+v", err, all)
+			}
+			return nil
+		})
 	})
 }

@@ -1,9 +1,7 @@
 package why_test
 
 import (
-	"context"
 	"fmt"
-	"net"
 	"os"
 	"strconv"
 	"testing"
@@ -74,7 +72,7 @@ var obstacles = []scenario{
 		if !w.sick {
 			w.done(w.admin.DeleteTopic(w.Context(), w.topic))
 		}
-		w.must(w.broker.Close())
+		w.node.Stop(w)
 		w.must(os.RemoveAll(w.folder()))
 	}},
 }
@@ -149,36 +147,31 @@ var members = []scenario{
 				{SubtopologyID: "0", SourceTopics: []string{either(w, "absent", w.topic)}}}}
 		w.must(kerr.ErrorForCode(w.send(r).(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode))
 	}},
-	{"dead-letter-topic", `leave no dead letter in "dlq.billing", because the topic does not agree`, both, func(w *fixture) {
-		w.create(1)
-		w.awaitCoordinator()
-		w.send(&kmsg.UpdateFeaturesRequest{Version: 2, TimeoutMillis: 60_000,
-			FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
-				{Feature: "share.version", MaxVersionLevel: 2, UpgradeType: 1}}})
-		w.send(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{
-			Topic: "dlq.billing", NumPartitions: 1, ReplicationFactor: 1, Configs: []kmsg.CreateTopicsRequestTopicConfig{
-				{Name: "errors.deadletterqueue.group.enable", Value: new(either(w, "false", "true"))}}}}})
-		w.send(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: w.group,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-				{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.billing")}}}}})
-		joined := w.send(&kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: w.group, MemberID: "a",
-			SubscribedTopicNames: []string{w.topic}})
-		w.must(kerr.ErrorForCode(joined.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode))
-	}},
+	{"dead-letter-topic", `leave no dead letter in "dlq.billing", because the topic does not agree`,
+		both, func(w *fixture) {
+			w.create(1)
+			w.awaitCoordinator()
+			w.send(&kmsg.UpdateFeaturesRequest{Version: 2, TimeoutMillis: 60_000,
+				FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+					{Feature: "share.version", MaxVersionLevel: 2, UpgradeType: 1}}})
+			w.send(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{
+				Topic: "dlq.billing", NumPartitions: 1, ReplicationFactor: 1, Configs: []kmsg.CreateTopicsRequestTopicConfig{
+					{Name: "errors.deadletterqueue.group.enable", Value: new(either(w, "false", "true"))}}}}})
+			w.send(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: w.group,
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+					{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.billing")}}}}})
+			joined := w.send(&kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: w.group, MemberID: "a",
+				SubscribedTopicNames: []string{w.topic}})
+			w.must(kerr.ErrorForCode(joined.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode))
+		}},
 	{"idle-members", "has 3 members but only 2 partitions", all, func(w *fixture) {
 		w.expectNote(true)
 		w.create(either[int32](w, 2, 3))
 		w.awaitCoordinator()
-		// The members must not follow the port to the broker of another test.
-		joining, joined := context.WithCancel(w.Context())
-		defer joined()
-		dial := func(_ context.Context, network, address string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(joining, network, address)
-		}
 		for range 3 {
 			w.client(kgo.ConsumerGroup(w.group), kgo.ConsumeTopics(w.topic), kgo.Balancers(kgo.RangeBalancer()),
-				kgo.HeartbeatInterval(20*time.Millisecond), kgo.RequestRetries(1), kgo.Dialer(dial))
+				kgo.HeartbeatInterval(20*time.Millisecond), kgo.RequestRetries(1), kgo.DisableAutoCommit())
 		}
 		eventually.NoError(w, func() error {
 			all, err := w.admin.DescribeGroups(w.Context(), w.group)

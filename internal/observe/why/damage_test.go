@@ -13,25 +13,26 @@ import (
 
 // The answers lead from a group without a coordinator to the repair, after which the group has its last offset.
 func TestDamagedOffsetsLeadToTheRepair(t *testing.T) {
-	w := newFixture(t, true)
-	w.create(1)
-	w.write(ago(0), 5, 10)
-	for offset := range int64(3) {
-		w.commit(offset + 1)
-	}
-	folder := filepath.Join(w.dir, kafka.OffsetsTopic+"-0")
-	w.whileStopped(func() { w.edit(filepath.Join(folder, layout.FileName(0, layout.Log)), flipMiddle) })
+	simulate(t, true, func(t *testing.T, w *fixture) {
+		w.create(1)
+		w.write(ago(0), 5, 10)
+		for offset := range int64(3) {
+			w.commit(offset + 1)
+		}
+		folder := filepath.Join(w.dir, kafka.OffsetsTopic+"-0")
+		w.whileStopped(func() { w.edit(filepath.Join(folder, layout.FileName(0, layout.Log)), flipMiddle) })
 
-	w.awaitAnswer("group="+w.group, "ask with --topic "+kafka.OffsetsTopic)
-	w.awaitAnswer("topic="+kafka.OffsetsTopic, "No group that is stored in __consumer_offsets-0")
-	w.awaitAnswer("topic="+kafka.OffsetsTopic, "tidemark log verify "+folder)
+		w.awaitAnswer("group="+w.group, "ask with --topic "+kafka.OffsetsTopic)
+		w.awaitAnswer("topic="+kafka.OffsetsTopic, "No group that is stored in __consumer_offsets-0")
+		w.awaitAnswer("topic="+kafka.OffsetsTopic, "tidemark log verify "+folder)
 
-	w.whileStopped(func() { w.repair(folder) })
-	w.awaitCoordinator()
-	offsets, err := w.admin.FetchOffsets(w.Context(), w.group)
-	if got, _ := offsets.Lookup(w.topic, 0); err != nil || got.At != 3 {
-		t.Errorf("after the repair, the offset is %d, %v", got.At, err)
-	}
+		w.whileStopped(func() { w.repair(folder) })
+		w.awaitCoordinator()
+		offsets, err := w.admin.FetchOffsets(w.Context(), w.group)
+		if got, _ := offsets.Lookup(w.topic, 0); err != nil || got.At != 3 {
+			t.Errorf("after the repair, the offset is %d, %v", got.At, err)
+		}
+	})
 }
 
 func (w *fixture) repair(path string) {

@@ -1,16 +1,14 @@
 package why_test
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,19 +19,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"tidemark/internal/base/network"
 	"tidemark/internal/observe/why"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
-	"tidemark/tidemarktest"
+	"tidemark/test/harness/node"
+	"tidemark/test/harness/simnet"
 	"tidemark/vfs"
 )
 
 const (
-	token = "only-for-this-test"
-	day   = 24 * time.Hour
-	kib   = 1 << 10
+	token     = "only-for-this-test"
+	adminAddr = "127.0.0.1:9464"
+	day       = 24 * time.Hour
+	kib       = 1 << 10
 )
 
 // fixture is a broker with one topic and one group, on which a scenario acts through ordinary requests.
@@ -45,16 +46,32 @@ type fixture struct {
 	note         bool   // the cause is a note
 	dir          string
 	config       map[string]string
-	broker       *tidemarktest.Broker
-	port         string // the address of the admin port
+	host         *simnet.Host // of the broker and its clients; nil for Kafka
+	node         *node.Node
+	network      network.Network
 	admin        *kadm.Client
 	question     why.Question
 	again        func() // runs before each question
 }
 
 func newFixture(t *testing.T, sick bool) *fixture {
-	return &fixture{T: t, topic: "orders", group: "billing", sick: sick, dir: t.TempDir(),
+	return &fixture{T: t, topic: "orders", group: "billing", sick: sick, dir: t.TempDir(), network: network.System,
 		question: why.Question{Patience: time.Millisecond}, again: func() {}}
+}
+
+// simulate runs a test on a simulated clock and network. The files are on the real disk, so the clock starts at the
+// real time.
+func simulate(t *testing.T, sick bool, test func(*testing.T, *fixture)) {
+	now := time.Now()
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		time.Sleep(time.Until(now))
+		test(t, newFixture(t, sick).on(nw.Host("node1")))
+	})
+}
+
+func (w *fixture) on(host *simnet.Host) *fixture {
+	w.host, w.network = host, host.NewProcess()
+	return w
 }
 
 // either returns the value for the cause or for its near miss.
@@ -93,33 +110,30 @@ var baseSettings = []string{"group.initial.rebalance.delay.ms=0", "offsets.topic
 	"share.coordinator.state.topic.num.partitions=1", "group.share.assignment.interval.ms=0",
 	"group.streams.initial.rebalance.delay.ms=0"}
 
+// start starts a single node on the loopback interface of its host.
 func (w *fixture) start(settings ...string) {
-	w.config = pairs(baseSettings)
-	maps.Copy(w.config, pairs(settings))
-	w.config["tidemark.admin.listener"] = "127.0.0.1:0"
-	w.broker = tidemarktest.Start(w.T, tidemarktest.Options{Dir: w.dir, Config: w.config,
-		Logger: slog.New(portFinder{slog.NewTextHandler(io.Discard, nil), &w.port})})
-	w.address = w.broker.Addr()
+	w.startNode(append(settings, "listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://node1:9093",
+		"advertised.listeners=PLAINTEXT://127.0.0.1:9092")...)
 	w.admin = kadm.NewClient(w.client())
 }
 
-// portFinder takes the address of the admin port from the broker's log.
-type portFinder struct {
-	slog.Handler
-	address *string
+func (w *fixture) startNode(settings ...string) {
+	w.config = pairs(slices.Concat(baseSettings, settings))
+	w.node = node.Simulated(w, w.host, w.config,
+		map[string]string{"log.dirs": w.dir, "tidemark.admin.listener": adminAddr})
+	w.node.FS = vfs.OS()
+	w.node.Start(w)
+	w.Cleanup(func() { w.node.Stop(w) })
+	w.address = w.node.Broker().Addresses()[0]
 }
 
-func (p portFinder) Handle(_ context.Context, r slog.Record) error {
-	for a := range r.Attrs {
-		if r.Message == "admin port is open" && a.Key == "address" {
-			*p.address = a.Value.String()
-		}
-	}
-	return nil
+func (w *fixture) httpClient() *http.Client {
+	return &http.Client{Transport: &http.Transport{DialContext: w.network.DialContext, DisableKeepAlives: true}}
 }
 
 func (w *fixture) client(options ...kgo.Opt) *kgo.Client {
 	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(w.address), kgo.ClientID("app"),
+		kgo.Dialer(w.network.DialContext),
 		kgo.MetadataMinAge(10 * time.Millisecond), kgo.RequestTimeoutOverhead(time.Minute),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.RequestRetries(3000)},
 		options...)...)
@@ -285,9 +299,9 @@ func (w *fixture) edit(name string, change func([]byte) []byte) {
 }
 
 func (w *fixture) whileStopped(do func()) {
-	w.must(w.broker.Close())
+	w.node.Stop(w)
 	do()
-	w.start() // on a new port, because another test may have taken the old one
+	w.start()
 }
 
 // awaitCleaner returns once the cleaner has reached an offset of partition 0.
@@ -302,10 +316,10 @@ func (w *fixture) awaitCleaner(offset int64) {
 }
 
 func (w *fixture) askBroker() *why.Report {
-	request, err := http.NewRequest(http.MethodGet, "http://"+w.port+"/why?"+w.question.Query(), nil)
+	request, err := http.NewRequest(http.MethodGet, "http://"+adminAddr+"/why?"+w.question.Query(), nil)
 	w.must(err)
 	request.Header.Set("Authorization", "Bearer "+token)
-	response, err := http.DefaultClient.Do(request)
+	response, err := w.httpClient().Do(request)
 	w.must(err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)

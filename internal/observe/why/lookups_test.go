@@ -87,53 +87,55 @@ func TestScansAreReportedUnlessOnlyTidemarkServes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newFixture(t, true)
-			w.question.Area = why.Lookups
-			expect := func(source string, r *why.Report, want string) {
-				var got []string
-				for _, f := range r.Findings {
-					if f.Cause == "cold-cache" {
-						continue
+			simulate(t, true, func(t *testing.T, w *fixture) {
+				w.question.Area = why.Lookups
+				expect := func(source string, r *why.Report, want string) {
+					var got []string
+					for _, f := range r.Findings {
+						if f.Cause == "cold-cache" {
+							continue
+						}
+						got = append(got, f.Severity+" "+f.Cause)
+						if strings.Contains(f.Sentence+f.Advice, "scan") {
+							got = append(got, regexp.MustCompile("Kafka|$").FindString(f.Sentence))
+						}
 					}
-					got = append(got, f.Severity+" "+f.Cause)
-					if strings.Contains(f.Sentence+f.Advice, "scan") {
-						got = append(got, regexp.MustCompile("Kafka|$").FindString(f.Sentence))
+					if strings.Join(got, ", ") != want {
+						t.Errorf("%s: want %q, got %+v", source, want, r.Findings)
 					}
 				}
-				if strings.Join(got, ", ") != want {
-					t.Errorf("%s: want %q, got %+v", source, want, r.Findings)
-				}
-			}
-			c.build(w)
-			expect("broker", w.askBroker(), c.tidemark)
-			w.must(w.broker.Close())
-			expect("its directory", w.askDirectory(), c.tidemark)
-			w.must(os.RemoveAll(filepath.Join(w.dir, layout.MetadataFolder)))
-			expect("without metadata", w.askDirectory(), c.others)
+				c.build(w)
+				expect("broker", w.askBroker(), c.tidemark)
+				w.node.Stop(w)
+				expect("its directory", w.askDirectory(), c.tidemark)
+				w.must(os.RemoveAll(filepath.Join(w.dir, layout.MetadataFolder)))
+				expect("without metadata", w.askDirectory(), c.others)
+			})
 		})
 	}
 }
 
 func TestMissingSummaryIsNotedUntilItsFirstUse(t *testing.T) {
-	w := newFixture(t, true)
-	w.question.Area = why.Lookups
-	expect := func(r *why.Report, want bool) {
-		t.Helper()
-		if slices.ContainsFunc(r.Findings, func(f why.Finding) bool { return f.Cause == "missing-summary" }) != want {
-			t.Errorf("want %v, got %+v", want, r.Findings)
+	simulate(t, true, func(t *testing.T, w *fixture) {
+		w.question.Area = why.Lookups
+		expect := func(r *why.Report, want bool) {
+			t.Helper()
+			if slices.ContainsFunc(r.Findings, func(f why.Finding) bool { return f.Cause == "missing-summary" }) != want {
+				t.Errorf("want %v, got %+v", want, r.Findings)
+			}
 		}
-	}
-	deleteNewest(w)
-	w.writeAged(900*kib, make([]time.Duration, 10)...)
-	for range 200 { // enough blocks for a page of the summary
-		w.writeAged(16*kib, 0)
-	}
-	expect(w.askBroker(), false)
-	w.whileStopped(func() {
-		expect(w.askDirectory(), false)
-		w.must(os.Remove(filepath.Join(w.folder(), layout.SummaryName(0))))
-		expect(w.askDirectory(), true)
+		deleteNewest(w)
+		w.writeAged(900*kib, make([]time.Duration, 10)...)
+		for range 200 { // enough blocks for a page of the summary
+			w.writeAged(16*kib, 0)
+		}
+		expect(w.askBroker(), false)
+		w.whileStopped(func() {
+			expect(w.askDirectory(), false)
+			w.must(os.Remove(filepath.Join(w.folder(), layout.SummaryName(0))))
+			expect(w.askDirectory(), true)
+		})
+		w.done(w.admin.ListOffsetsAfterMilli(w.Context(), ago(0), w.topic))
+		expect(w.askBroker(), false)
 	})
-	w.done(w.admin.ListOffsetsAfterMilli(w.Context(), ago(0), w.topic))
-	expect(w.askBroker(), false)
 }

@@ -7,13 +7,14 @@ import (
 )
 
 func TestNamesAreSafeToPrintAndPaste(t *testing.T) {
-	w := newFixture(t, true)
-	w.group = "it's $HOME\n\x1b[2J"
-	w.create(1)
-	w.commit(5)
-	all := w.askBroker().Findings
-	if len(all) != 1 || all[0].Group != w.group || !strings.Contains(all[0].Advice, `--group 'it'\''s $HOME`) ||
-		strings.ContainsFunc(all[0].Sentence+all[0].Advice, unicode.IsControl) {
-		t.Errorf("got %#v", all)
-	}
+	simulate(t, true, func(t *testing.T, w *fixture) {
+		w.group = "it's $HOME\n\x1b[2J"
+		w.create(1)
+		w.commit(5)
+		all := w.askBroker().Findings
+		if len(all) != 1 || all[0].Group != w.group || !strings.Contains(all[0].Advice, `--group 'it'\''s $HOME`) ||
+			strings.ContainsFunc(all[0].Sentence+all[0].Advice, unicode.IsControl) {
+			t.Errorf("got %#v", all)
+		}
+	})
 }

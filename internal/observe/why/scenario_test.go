@@ -54,14 +54,15 @@ func (w *fixture) expectNote(strict bool) {
 }
 
 func (s scenario) play(t *testing.T, sick bool) {
-	w := newFixture(t, sick)
-	s.build(w)
-	time.Sleep(longestPatience)
-	if s.seen&online != 0 {
-		eventually.NoError(w, func() error { w.again(); return s.check(w, w.askBroker(), sick) })
-	}
-	w.must(w.broker.Close())
-	eventually.NoError(w, func() error { w.again(); return s.check(w, w.askDirectory(), sick && s.seen&onDisk != 0) })
+	simulate(t, sick, func(t *testing.T, w *fixture) {
+		s.build(w)
+		time.Sleep(longestPatience)
+		if s.seen&online != 0 {
+			eventually.NoError(w, func() error { w.again(); return s.check(w, w.askBroker(), sick) })
+		}
+		w.node.Stop(w)
+		eventually.NoError(w, func() error { w.again(); return s.check(w, w.askDirectory(), sick && s.seen&onDisk != 0) })
+	})
 }
 
 func (s scenario) check(w *fixture, r *why.Report, expected bool) error {

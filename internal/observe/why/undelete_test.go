@@ -12,28 +12,29 @@ import (
 )
 
 func TestRecreatedTopicAdvisesUndelete(t *testing.T) {
-	w := newFixture(t, true)
-	w.start("tidemark.deleted.topics.keep.ms=86400000")
-	w.create(1)
-	w.write(ago(0), 5, 10)
-	w.commit(5)
-	w.done(w.admin.DeleteTopic(w.Context(), w.topic))
-	w.create(1)
-	begins := func(r *why.Report, want string) error {
-		for _, f := range r.Findings {
-			if f.Cause == "recreated-topic" && strings.HasPrefix(f.Advice, want) {
-				return nil
+	simulate(t, true, func(t *testing.T, w *fixture) {
+		w.start("tidemark.deleted.topics.keep.ms=86400000")
+		w.create(1)
+		w.write(ago(0), 5, 10)
+		w.commit(5)
+		w.done(w.admin.DeleteTopic(w.Context(), w.topic))
+		w.create(1)
+		begins := func(r *why.Report, want string) error {
+			for _, f := range r.Findings {
+				if f.Cause == "recreated-topic" && strings.HasPrefix(f.Advice, want) {
+					return nil
+				}
 			}
+			return fmt.Errorf("no advice begins with %q in %+v", want, r)
 		}
-		return fmt.Errorf("no advice begins with %q in %+v", want, r)
-	}
-	want := "Stop the broker and run tidemark log undelete --replace --topic orders " + w.dir + " "
-	eventually.NoError(w, func() error { return begins(w.askBroker(), want) })
-	w.must(w.broker.Close())
-	w.must(begins(w.askDirectory(), want))
+		want := "Stop the broker and run tidemark log undelete --replace --topic orders " + w.dir + " "
+		eventually.NoError(w, func() error { return begins(w.askBroker(), want) })
+		w.node.Stop(w)
+		w.must(begins(w.askDirectory(), want))
 
-	deleted, err := filepath.Glob(w.dir + "/*-delete")
-	w.must(err)
-	w.must(os.RemoveAll(deleted[0]))
-	w.must(begins(w.askDirectory(), "Stop the consumers"))
+		deleted, err := filepath.Glob(w.dir + "/*-delete")
+		w.must(err)
+		w.must(os.RemoveAll(deleted[0]))
+		w.must(begins(w.askDirectory(), "Stop the consumers"))
+	})
 }
