@@ -200,3 +200,19 @@ func TestGroupRequestsThatReachNoShard(t *testing.T) {
 	w.Close()
 	w.expectStates()
 }
+
+func TestStableGroupOutlivesTheTimersOfItsRebalance(t *testing.T) {
+	w, got := newGroupFixture(t), new(responses)
+	w.join("g", got)
+	w.pass(t, 0)
+	w.log.refuse = replica.ErrNotEnoughReplicas
+	w.sync("g", got) // its failure starts the rebalance timer
+	w.settle(t)
+	w.log.refuse = nil
+	w.Join(&group.JoinRequest{Group: "g", MemberID: "c-id", SessionTimeoutMs: 1 << 20, RebalanceTimeoutMs: 60_000,
+		ProtocolType: "other", Protocols: []stored.Protocol{{Name: "p"}}}, func(r group.JoinResponse) { got.add(r.Err) })
+	w.Sync(&group.SyncRequest{Group: "g", MemberID: "c-id", Generation: 2}, func(r group.SyncResponse) { got.add(r.Err) })
+	w.pass(t, 2*time.Minute)
+	got.expect(t, nil, ErrNotAvailable, nil, nil)
+	w.expectStates("Stable")
+}

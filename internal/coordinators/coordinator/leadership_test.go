@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/logdir"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -163,5 +164,18 @@ func TestPruningMakesTheRemainingRecordsDurable(t *testing.T) {
 	d.start()
 	if _, end, err := PartitionLog(d.partition(kafka.ShareStateTopic), 0).Bounds(); end != 2 {
 		t.Errorf("after a power loss the log ends at %d (%v), want 2", end, err)
+	}
+}
+
+func TestOfflineLogDoesNotLookEmpty(t *testing.T) {
+	d := newLeader(t)
+	log := partitionLog{d.partition("d"), 0}
+	d.replicas.Offline("/data", []kafka.TopicPartition{dataTP(0)}, errBroken)
+	_, _, boundsErr := log.Bounds()
+	_, readErr := log.Read(nil, 0, 100)
+	for i, err := range []error{boundsErr, readErr, log.Prune(1)} {
+		if !errors.As(err, new(*logdir.OfflineError)) {
+			t.Errorf("call %d: %v", i, err)
+		}
 	}
 }

@@ -109,3 +109,12 @@ func TestUnloadedShardCannotWrite(t *testing.T) {
 		t.Error("the old shard has appended a record")
 	}
 }
+
+// A log directory can fail and return within one leader epoch.
+func TestPartitionIsLoadedAgainInTheSameEpoch(t *testing.T) {
+	b := withRecords(t, "a")
+	b.rt.Resign(0)
+	b.rt.Elect(0, 1, b.log)
+	b.settle(t)
+	b.expect("0:a=1 loaded")
+}

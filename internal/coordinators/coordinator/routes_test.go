@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -155,4 +156,55 @@ func TestMarkersThatAreNotSent(t *testing.T) {
 			t.Errorf("%s: the marker did not fail at once with %v", name, c.want)
 		}
 	}
+}
+
+func TestDeadLettersAreProducedWithAcksAll(t *testing.T) {
+	for want, topics := range map[error][]kmsg.ProduceResponseTopic{
+		nil:                   {{Partitions: []kmsg.ProduceResponseTopicPartition{{}}}},
+		kerr.RequestTimedOut:  {{Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: kerr.RequestTimedOut.Code}}}},
+		kerr.NetworkException: {{}},
+		context.Canceled:      nil,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, other := newRoutes(t)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			got := make(chan error, 1)
+			go func() {
+				got <- r.Produce(ctx, r.Image().Broker(1), r.Image().Topic("d"), 1, []byte("batch"), time.Second)
+			}()
+			sent := (<-other.requests).(*kmsg.ProduceRequest)
+			if p := sent.Topics[0].Partitions[0]; sent.Acks != -1 || p.Partition != 1 || string(p.Records) != "batch" {
+				t.Errorf("sent %+v", sent)
+			}
+			if topics == nil {
+				cancel()
+			} else {
+				other.responses <- &kmsg.ProduceResponse{Topics: topics}
+			}
+			wantAnswers(t, []error{<-got}, want)
+		})
+	}
+}
+
+func TestShareWritesToAnotherBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, other := newRoutes(t)
+		got := make(chan error, 2)
+		for range 2 {
+			r.share(r.Image().Broker(1), sharestate.Request{Op: sharestate.Write, State: acknowledged(2, 4)},
+				func(_ sharestate.State, err error) { got <- err })
+		}
+		if synctest.Wait(); len(other.requests) != 1 {
+			t.Fatalf("%d requests are in flight on one connection", len(other.requests))
+		}
+		p := (<-other.requests).(*kmsg.WriteShareGroupStateRequest).Topics[0].Partitions[0]
+		if b := p.StateBatches[0]; p.StartOffset != 2 || b.FirstOffset != 4 || b.DeliveryState != 2 {
+			t.Errorf("sent %+v", p)
+		}
+		other.responses <- &kmsg.WriteShareGroupStateResponse{Topics: []kmsg.WriteShareGroupStateResponseTopic{{
+			Partitions: []kmsg.WriteShareGroupStateResponseTopicPartition{{ErrorCode: kerr.FencedStateEpoch.Code}}}}}
+		r.Close()
+		wantAnswers(t, []error{<-got, <-got}, sharestate.ErrFencedStateEpoch, ErrNotAvailable)
+	})
 }

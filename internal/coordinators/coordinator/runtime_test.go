@@ -265,3 +265,12 @@ func TestPartitionFor(t *testing.T) {
 		}
 	}
 }
+
+func TestOneGoroutineAtATimeRunsAShard(t *testing.T) {
+	b := elected(t)
+	b.rt.Do(0, look(new([]error)))
+	b.rt.Do(0, look(new([]error)))
+	if len(b.tasks) != 1 {
+		t.Errorf("%d goroutines were started", len(b.tasks))
+	}
+}

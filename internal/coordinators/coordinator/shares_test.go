@@ -318,3 +318,36 @@ func TestQueuedShareWritesAreFencedOneByOne(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyShareWritesThatMoveForwardAreMerged(t *testing.T) {
+	request := func(op sharestate.Op, start int64) sharestate.Request {
+		return sharestate.Request{Op: op, State: acknowledged(start, 9)}
+	}
+	write := request(sharestate.Write, 5)
+	for _, pair := range [][2]sharestate.Request{
+		{write, request(sharestate.Write, 4)},
+		{write, request(sharestate.Initialize, 5)},
+		{request(sharestate.Initialize, 5), write},
+	} {
+		if c := (shareCall{Request: pair[0]}); c.absorb(pair[1], nil) {
+			t.Errorf("merged %+v", pair)
+		}
+	}
+}
+
+func TestReadDoesNotCreateShareState(t *testing.T) {
+	w := newShareFixture(t)
+	w.Read(w.key(0), 0, func(_ sharestate.State, err error) { w.note(err) })
+	w.expect(time.Second, sharestate.ErrEarlyRead)
+}
+
+func TestBusyShareLogIsPruned(t *testing.T) {
+	w := newShareFixture(t)
+	for range 3 {
+		w.Initialize(w.key(0), 0, 0, w.note)
+		w.expect(upkeepEvery/2, nil)
+	}
+	if w.log.start == 0 {
+		t.Error("each write has postponed the pruning")
+	}
+}

@@ -253,3 +253,22 @@ func TestTransactionRequestsThatReachNoShard(t *testing.T) {
 	w.image = metadata.NewImage()
 	expect("t", ErrNotCoordinator)
 }
+
+func TestCloseFailsWaitingTransactions(t *testing.T) {
+	w, p := openTransaction(t)
+	w.log.behind = true
+	got := w.commit(p)
+	w.coord.Close()
+	w.settle(t)
+	got.expect(t, ErrNotCoordinator)
+}
+
+// Each request of an id must see the one before it, even if both would fit into one batch.
+func TestQueuedRequestsCannotBothEndATransaction(t *testing.T) {
+	w, p := openTransaction(t)
+	got := new(responses)
+	w.coord.End("t", p, true, 2, errorTo[txn.Producer](got))
+	w.coord.End("t", p, false, 2, errorTo[txn.Producer](got))
+	w.expectState(txn.CompleteCommit)
+	got.expect(t, nil, txn.ErrConcurrent)
+}

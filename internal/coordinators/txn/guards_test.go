@@ -189,3 +189,34 @@ func TestFencingNeverOverflowsTheEpoch(t *testing.T) {
 		}
 	}
 }
+
+// Under transactions v2 the producer may recover with the epoch that the timeout has ended. Before, it is fenced.
+//
+// Kafka: TransactionMetadata.prepareAbortOrCommit, TransactionCoordinator.endTransactionWithTV1.
+func TestInitAfterATimeout(t *testing.T) {
+	for version, wantOfLast := range map[int16]error{version0: ErrFenced, version2: nil} {
+		w := shardIn(t, Empty, firstProducer)
+		w.version = version
+		last, write, _ := w.m.Init("t", 1000, firstProducer, 0)
+		w.write(write)
+		write, _ = w.m.Add("t", last, nil, version, 0)
+		w.write(write)
+		write, _ = w.m.AbortTimedOut("t", w.nowMs)
+		w.write(write)
+		for p, want := range map[Producer]error{firstProducer: ErrFenced, last: wantOfLast} {
+			if _, _, err := w.m.Init("t", 1000, p, 0); !errors.Is(err, want) {
+				t.Errorf("version %d, %v: got %v, want %v", version, p, err, want)
+			}
+		}
+	}
+}
+
+func TestNewProducerFencesAPredecessorInItsLastEpoch(t *testing.T) {
+	old := Producer{1000, maxEpoch - 1}
+	w := shardIn(t, Empty, old)
+	_, write, _ := w.m.Init("t", 1000, NoProducer, 0)
+	w.write(write)
+	if p, _, err := w.m.Init("t", 1000, old, 0); !errors.Is(err, ErrFenced) {
+		t.Errorf("got %v, %v", p, err)
+	}
+}
