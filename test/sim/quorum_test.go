@@ -1,6 +1,6 @@
-//go:build oracle
+//go:build synctests
 
-package cluster
+package sim
 
 import (
 	"context"
@@ -14,63 +14,60 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/office"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/cluster/scenario"
 	"tidemark/test/harness/proc"
 )
 
-// The tests in the files quorum_* run several controllers, and no JVM.
-
-// electionTimeout is the default of controller.quorum.fetch.timeout.ms.
-const electionTimeout = 2 * time.Second
-
-// startCombined starts three nodes with both roles. They take snapshots often, so a node that returns may need one.
-func startCombined(t *testing.T, dynamic bool) *Cluster {
-	return Start(t, Options{Combined: AllGo, Dynamic: dynamic, Tiered: true, Settings: map[string]string{
-		"min.insync.replicas": "2", "metadata.log.max.record.bytes.between.snapshots": "20000"}})
-}
-
-// inBothQuorums runs a test with static voters and with dynamic ones.
-func inBothQuorums(t *testing.T, test func(t *testing.T, c *Cluster, number int)) {
+func TestCombinedNodes(t *testing.T) {
 	t.Parallel()
-	for i, name := range []string{"static", "dynamic"} {
+	for name, dynamic := range map[string]bool{"static": false, "dynamic": true} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := startCombined(t, name == "dynamic")
-			test(t, c, i)
-			c.Finish(t)
+			runEach(t, scenario.CombinedOptions(dynamic), scenarios{
+				"rolling":     scenario.RollingRestart,
+				"deposed":     deposedScenario,
+				"uncommitted": uncommittedScenario,
+				"empty disk":  emptyDiskScenario,
+				"old copy":    oldCopyScenario,
+				"far behind":  farBehindScenario,
+			})
 		})
 	}
 }
 
-func TestLedgerOfCombinedNodes(t *testing.T) {
-	inBothQuorums(t, func(_ *testing.T, c *Cluster, part int) { c.Run("ledger", ledgerScenario(part)) })
+func TestOneController(t *testing.T) {
+	runEach(t, cluster.Options{Brokers: cluster.AllGo, Secured: true}, scenarios{
+		"kills":   scenario.KillOnlyController,
+		"restore": scenario.RestoreController,
+	})
 }
 
-func TestCombinedNodes(t *testing.T) {
-	inBothQuorums(t, func(_ *testing.T, c *Cluster, _ int) {
-		c.Run("rolling", rollingScenario)
-		c.Run("deposed", deposedScenario)
-		c.Run("empty disk", emptyDiskScenario)
-		c.Run("old copy", oldCopyScenario)
-		c.Run("far behind", farBehindScenario)
+func TestThreeControllers(t *testing.T) {
+	runEach(t, cluster.Options{Controllers: 3, Brokers: cluster.AllGo, Racks: true}, scenarios{
+		"rolling":  scenario.RollingRestart,
+		"failover": scenario.ControllerFailover,
 	})
 }
 
 func TestFiveControllers(t *testing.T) {
-	t.Parallel()
-	c := Start(t, Options{Controllers: 5, Controller: Go, Brokers: AllGo})
-	c.Run("majority", majorityScenario)
-	c.Run("handover", frozenSuccessorScenario)
-	c.Finish(t)
+	runEach(t, cluster.Options{Controllers: 5, Brokers: cluster.AllGo}, scenarios{
+		"majority": majorityScenario,
+		"handover": pausedSuccessorScenario,
+	})
 }
 
-// deposedScenario asks a leader that cannot know whether it still leads for answers that need no record.
-func deposedScenario(t *testing.T, c *Cluster) {
+func TestChangesOfVoters(t *testing.T) {
+	run(t, cluster.Options{Combined: cluster.AllGo}, scenario.ChangeVoters)
+}
+
+// deposedScenario asks a leader that cannot know whether it still leads for responses that need no record.
+func deposedScenario(t *testing.T, c *cluster.Cluster) {
 	const topic = "deposed"
-	c.CreateTopic(t, topic, nil, c.firstBrokers())
+	c.CreateTopic(t, topic, nil, c.FirstBrokers())
 	leader, q := c.Quorum(t)
-	broker := leader.storedImage(t).Broker(c.Others(leader)[0].ID)
+	broker := leader.StoredImage(t).Broker(c.Others(leader)[0].ID)
 	for _, n := range c.Others(leader) {
-		n.Freeze(t)
+		n.Pause(t)
 	}
 	questions := []func(context.Context, kmsg.Requestor) (int16, error){
 		func(ctx context.Context, to kmsg.Requestor) (int16, error) {
@@ -89,20 +86,41 @@ func deposedScenario(t *testing.T, c *Cluster) {
 	var asking sync.WaitGroup
 	for i, ask := range questions { // at once, because the leader soon steps down
 		asking.Go(func() {
-			conn := c.security.dialer().To(leader.ControllerAddr, proc.Patience)
+			conn := c.Dial(leader.ControllerAddr, proc.Patience)
 			defer conn.Close()
 			if code, err := ask(t.Context(), conn); err != nil || code != kerr.NotController.Code {
 				t.Errorf("question %d got %v, %v; want NOT_CONTROLLER", i, kerr.ErrorForCode(code), err)
 			}
 		})
 	}
-	if _, err := leader.describeQuorum(t.Context()); err == nil {
+	if _, err := leader.DescribeQuorum(t.Context()); err == nil {
 		t.Errorf("%v says that it leads", leader)
 	}
 	asking.Wait()
-	c.restore(t)
-	c.CreateTopic(t, "after-"+topic, nil, c.firstBrokers())
-	c.JudgeQuorum(t)
+	c.EndFaults(t)
+	c.CreateTopic(t, "after-"+topic, nil, c.FirstBrokers())
+	c.CheckQuorum(t)
+}
+
+// uncommittedScenario lets an isolated leader write a topic for its own broker. No broker may act on it, and the record
+// must go when the node follows its successor.
+func uncommittedScenario(t *testing.T, c *cluster.Cluster) {
+	const topic = "uncommitted"
+	c.AwaitVoters(t)
+	leader := c.ActiveController(t)
+	c.Isolate(leader)
+	if !c.WriteUncommitted(leader, leader, topic) {
+		t.Fatalf("%v has not written the topic", leader)
+	}
+	c.WantMetadataWritable(t)
+	leader.WantNoTopic(t, topic)
+	c.EndFaults(t)
+	c.CheckQuorum(t)
+	for _, n := range c.Brokers {
+		if n.WantNoTopic(t, topic); n.StoresTopic(topic) {
+			t.Errorf("%v keeps the topic in its metadata log", n)
+		}
+	}
 }
 
 // createOnController asks once for a topic whose partitions have one replica, and returns the error code.
@@ -117,56 +135,56 @@ func createOnController(ctx context.Context, to kmsg.Requestor, topic string, pa
 }
 
 // majorityScenario kills the active one of five controllers three times. Four and three go on, and two do not.
-func majorityScenario(t *testing.T, c *Cluster) {
-	w := c.StartLoad(t, "majority")
+func majorityScenario(t *testing.T, c *cluster.Cluster) {
+	w := c.StartWorkload(t, "majority")
 	w.ChangeMetadata()
 	for range 2 {
 		c.ActiveController(t).Kill(t)
-		w.Progress(t)
+		w.AwaitProgress(t)
 	}
 	c.ActiveController(t).Kill(t)
-	c.wantNoActiveController(t)
-	c.restore(t)
-	w.Judge(t)
-	plantQuorumFaults(t, w)
+	wantNoActiveController(t, c)
+	c.EndFaults(t)
+	w.Check(t)
+	cluster.CheckPlantedQuorumFaults(t, w)
 }
 
 // wantNoActiveController watches the controllers for the time of several elections.
-func (c *Cluster) wantNoActiveController(t *testing.T) {
+func wantNoActiveController(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	for end := time.Now().Add(3 * electionTimeout); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		if n, q, err := c.findActive(t.Context()); err == nil {
+	for end := time.Now().Add(3 * cluster.ElectionTimeout); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		if n, q, err := c.FindActive(t.Context()); err == nil {
 			t.Fatalf("%v is active in epoch %d", n, q.LeaderEpoch)
 		}
 	}
 }
 
-// frozenSuccessorScenario stops the active controller of a quiet cluster just after its successor was frozen. A change
+// pausedSuccessorScenario stops the active controller of a quiet cluster just after its successor was paused. A change
 // that arrives during that handover is dropped, so its repetition must not find it in the leader's image.
-func frozenSuccessorScenario(t *testing.T, c *Cluster) {
-	for round := range roundCount(t) {
+func pausedSuccessorScenario(t *testing.T, c *cluster.Cluster) {
+	for round := range scenario.RoundCount(t) {
 		topic := fmt.Sprint("handover-", round)
 		c.AwaitVoters(t)
 		leader := c.ActiveController(t)
-		c.Others(leader)[0].Freeze(t) // of equal logs, the lowest id succeeds
+		c.Others(leader)[0].Pause(t) // of equal logs, the lowest id succeeds
 		acknowledged := make(chan bool, 1)
 		go func() {
 			time.Sleep(office.StopTogether + 200*time.Millisecond)
 			for ; ; time.Sleep(50 * time.Millisecond) {
 				code, err := createOnController(t.Context(), leader.ControllerConn, topic, 1)
-				if err != nil || errorExcept(code, kerr.TopicAlreadyExists) == nil {
+				if err != nil || cluster.ErrorExcept(code, kerr.TopicAlreadyExists) == nil {
 					acknowledged <- err == nil
 					return
 				}
 			}
 		}()
-		leader.stopCleanly(t)
-		c.CreateTopic(t, "after-"+topic, nil, c.firstBrokers())
-		if <-acknowledged && !storesTopic(c.ActiveController(t), topic) {
+		leader.Stop(t)
+		c.CreateTopic(t, "after-"+topic, nil, c.FirstBrokers())
+		if <-acknowledged && !c.ActiveController(t).StoresTopic(topic) {
 			t.Errorf("%v has acknowledged %s, which does not exist", leader, topic)
 		}
 		t.Logf("changes that were dropped: %d", strings.Count(leader.Log(), "was not committed"))
-		c.restore(t)
+		c.EndFaults(t)
 	}
-	c.JudgeQuorum(t)
+	c.CheckQuorum(t)
 }

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package cluster
 
 import (
@@ -16,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
@@ -28,98 +27,57 @@ func (c *Cluster) Client(t testing.TB, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	patient := []kgo.Opt{kgo.RequestTimeoutOverhead(proc.Patience), kgo.RetryTimeout(proc.Patience),
 		kgo.RequestRetries(math.MaxInt32), kgo.TransactionTimeout(2 * proc.Patience)}
-	return c.clientOf(t, adminUser, append(patient, options...)...)
+	return c.clientOf(t, AdminUser, append(patient, options...)...)
 }
 
 func (c *Cluster) clientOf(t testing.TB, user string, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	client, err := kgo.NewClient(append(c.clientOptions(user), options...)...)
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(client.Close)
 	return client
 }
 
 func (c *Cluster) clientOptions(user string) []kgo.Opt {
 	var seeds []string
-	for _, n := range c.live() {
+	for _, n := range c.LiveBrokers() {
 		seeds = append(seeds, n.Addr)
 	}
-	return append(c.security.clientOptions(user), kgo.SeedBrokers(seeds...), kgo.DisableClientMetrics(),
+	return append(c.connectionOptions(user), kgo.SeedBrokers(seeds...), kgo.DisableClientMetrics(),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1), kgo.AlwaysRetryEOF(),
-		kgo.MetadataMinAge(200*time.Millisecond), kgo.MetadataMaxAge(2*time.Second),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))
+		kgo.MetadataMinAge(200*time.Millisecond*c.slowdown), kgo.MetadataMaxAge(2*time.Second*c.slowdown),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond * c.slowdown }))
 }
 
-// Tool runs one of Kafka's own tools against a broker.
-func (n *Node) Tool(t testing.TB, name string, args ...string) proc.Result {
-	t.Helper()
-	c := n.cluster
-	return c.Kafka.Tool(t, name, slices.Concat([]string{"--bootstrap-server", n.Addr}, c.security.toolArgs(t), args)...)
-}
-
-// live returns the brokers that run, are not frozen, and reach a majority of the controllers. A standby is not among
-// them, because it shows clients another cluster.
-func (c *Cluster) live() []*Node {
+// LiveBrokers returns the brokers that run, are not paused, and reach a majority of the controllers. A standby is not
+// among them, because it shows clients another cluster.
+func (c *Cluster) LiveBrokers() []*Node {
 	return slices.DeleteFunc(slices.Clone(c.Brokers), func(n *Node) bool {
-		reached := slices.DeleteFunc(c.Others(), func(voter *Node) bool { return !c.reaches(n, voter) })
-		return !n.awake() || n.Settings["tidemark.membership"] == "standby" || 2*len(reached) <= len(c.Controllers)
+		reached := slices.DeleteFunc(c.Others(), func(voter *Node) bool { return !c.env.reaches(n, voter) })
+		return !n.responsive() || n.Settings["tidemark.membership"] == "standby" || 2*len(reached) <= len(c.Controllers)
 	})
 }
 
 // Request sends a request to the last live broker, in the highest version. It implements kmsg.Requestor.
 func (c *Cluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	live := c.live()
+	live := c.LiveBrokers()
 	if len(live) == 0 {
 		return nil, errors.New("no broker is live")
 	}
 	return live[len(live)-1].Conn.Request(ctx, req)
 }
 
-// levels holds levels of features by name. A feature that is off has no finalized one.
-type levels struct{ finalized, highest map[string]int16 }
-
-// featureLevels returns the cluster's levels as a broker knows them, and the highest ones that the broker supports.
-func (n *Node) featureLevels(t testing.TB) levels {
-	t.Helper()
-	l := levels{map[string]int16{}, map[string]int16{}}
-	retry(t, "the features of "+n.String(), func(ctx context.Context) error {
-		req := kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}
-		resp, err := req.RequestWith(ctx, n.Conn)
-		if err != nil {
-			return err
-		}
-		for _, f := range resp.FinalizedFeatures {
-			if f.MaxVersionLevel > 0 {
-				l.finalized[f.Name] = f.MaxVersionLevel
-			}
-		}
-		for _, f := range resp.SupportedFeatures {
-			l.highest[f.Name] = f.MaxVersion
-		}
-		return kerr.ErrorForCode(resp.ErrorCode)
-	})
-	return l
-}
-
-// Level returns the finalized level of a feature, as a broker knows it.
-func (n *Node) Level(t testing.TB, feature string) int16 {
-	return n.featureLevels(t).finalized[feature]
-}
-
-// Level is [Node.Level] of the first live broker.
-func (c *Cluster) Level(t testing.TB, feature string) int16 { return c.live()[0].Level(t, feature) }
-
 // CreateTopic creates one partition for each list of replicas, and waits for their leaders.
 func (c *Cluster) CreateTopic(t testing.TB, name string, configs map[string]string, replicas ...[]int32) {
 	t.Helper()
-	retry(t, "the creation of "+name, func(ctx context.Context) error {
-		return c.requestTopic(ctx, name, configs, replicas...)
+	Retry(t, "the creation of "+name, func(ctx context.Context) error {
+		return c.RequestTopic(ctx, name, configs, replicas...)
 	})
 	c.WaitFor(t, name, "leaders", func(p Partition) bool { return p.Leader >= 0 })
 }
 
-// requestTopic asks once for a topic. It is no error if the topic exists.
-func (c *Cluster) requestTopic(ctx context.Context, name string, configs map[string]string, replicas ...[]int32) error {
+// RequestTopic asks once for a topic. It is no error if the topic exists.
+func (c *Cluster) RequestTopic(ctx context.Context, name string, configs map[string]string, replicas ...[]int32) error {
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 	for i, ids := range replicas {
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment,
@@ -139,15 +97,17 @@ func (c *Cluster) requestTopic(ctx context.Context, name string, configs map[str
 // WaitFor waits until a condition holds for all partitions of a topic, on all live brokers. It returns the partitions.
 func (c *Cluster) WaitFor(t testing.TB, topic, what string, holds func(Partition) bool) (all []Partition) {
 	t.Helper()
-	retry(t, what+" in "+topic, func(ctx context.Context) (err error) {
-		all, err = c.check(ctx, topic, holds)
+	Retry(t, what+" in "+topic, func(ctx context.Context) (err error) {
+		all, err = c.CheckPartitions(ctx, topic, holds)
 		return err
 	})
 	return all
 }
 
-func (c *Cluster) check(ctx context.Context, topic string, holds func(Partition) bool) (all []Partition, err error) {
-	for _, n := range c.live() {
+// CheckPartitions is one attempt of [Cluster.WaitFor].
+func (c *Cluster) CheckPartitions(ctx context.Context, topic string, holds func(Partition) bool) (all []Partition,
+	err error) {
+	for _, n := range c.LiveBrokers() {
 		m, err := n.Metadata(ctx, topic)
 		if err == nil {
 			err = kerr.ErrorForCode(m.Topics[0].ErrorCode)
@@ -170,31 +130,38 @@ func (c *Cluster) check(ctx context.Context, topic string, holds func(Partition)
 // WaitInSync waits until all replicas of a topic are in sync. It returns the partitions.
 func (c *Cluster) WaitInSync(t testing.TB, topic string) []Partition {
 	t.Helper()
-	return c.WaitFor(t, topic, "full in-sync sets", inSync)
+	return c.WaitFor(t, topic, "full ISRs", InSync)
 }
 
-func inSync(p Partition) bool { return p.Leader >= 0 && len(p.ISR) == len(p.Replicas) }
+// InSync reports whether a partition has a leader and a full ISR.
+func InSync(p Partition) bool { return p.Leader >= 0 && len(p.ISR) == len(p.Replicas) }
 
 // ElectPreferred makes the first replica of each partition its leader. The election covers all topics.
 func (c *Cluster) ElectPreferred(t testing.TB, topic string) {
 	t.Helper()
-	retry(t, "the preferred leaders of "+topic, func(ctx context.Context) error {
+	Retry(t, "the preferred leaders of "+topic, func(ctx context.Context) error {
 		_, err := c.Request(ctx, kmsg.NewPtrElectLeadersRequest())
 		if err == nil {
-			_, err = c.check(ctx, topic, func(p Partition) bool { return p.Leader == p.Replicas[0] })
+			_, err = c.CheckPartitions(ctx, topic, func(p Partition) bool { return p.Leader == p.Replicas[0] })
 		}
 		return err
 	})
 }
 
-// electUnclean gives each partition without a leader one, and waits until a topic is in sync. It covers all topics.
-func (c *Cluster) electUnclean(t testing.TB, topic string) {
+// ElectUnclean gives each partition without a leader one, and waits until a topic is in sync. It covers all topics.
+func (c *Cluster) ElectUnclean(t testing.TB, topic string) {
 	t.Helper()
-	retry(t, "an unclean election", func(ctx context.Context) error {
+	Retry(t, "an unclean election", func(ctx context.Context) error {
 		_, err := c.Request(ctx, &kmsg.ElectLeadersRequest{ElectionType: 1, TimeoutMillis: 10_000})
 		if err == nil {
-			_, err = c.check(ctx, topic, inSync)
+			_, err = c.CheckPartitions(ctx, topic, InSync)
 		}
 		return err
 	})
+}
+
+// Partitions waits until all live brokers know a topic, and returns its partitions.
+func (c *Cluster) Partitions(t testing.TB, topic string) []Partition {
+	t.Helper()
+	return c.WaitFor(t, topic, "partitions", func(Partition) bool { return true })
 }

@@ -1,80 +1,81 @@
-//go:build oracle
-
 package cluster
 
 import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"tidemark/internal/cluster/peer"
-	"tidemark/test/harness/ledger"
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/oracle"
 )
 
-// Judge stops the clients and checks their history against the files of all replicas. All nodes must be running.
-func (w *Load) Judge(t testing.TB) *evidence {
+// Check stops the clients and checks their history against the files of all replicas. All nodes must be running.
+func (w *Workload) Check(t testing.TB) *Evidence {
 	t.Helper()
-	c := w.cluster
-	c.WaitInSync(t, w.topic)
-	w.Progress(t)
+	c := w.Cluster
+	c.WaitInSync(t, w.Topic)
+	w.AwaitProgress(t)
 	w.stop()
-	partitions := c.WaitInSync(t, w.topic)
-	e := &evidence{history: w.history}
-	retry(t, "the last records and markers to reach all replicas", func(context.Context) (err error) {
+	partitions := c.WaitInSync(t, w.Topic)
+	e := &Evidence{history: w.history}
+	Retry(t, "the last records and markers to reach all replicas", func(context.Context) (err error) {
 		if e.replicas, err = w.storedTiers(partitions); err != nil {
 			return err
 		}
-		if _, open := e.bookings(); open > 0 || equalReplicas(e.replicas) != nil {
-			return e.verdict()
+		if _, open := e.committedTransfers(); open > 0 || equalReplicas(e.replicas) != nil {
+			return e.violations()
 		}
 		return nil
 	})
 	var err error
-	e.claims = c.leadershipClaims(w.topic)
-	e.leaders, err = c.recordMetadata(t).electedLeaders(w.topic)
-	must(t, err)
-	must(t, e.verdict())
-	booked, _ := e.bookings()
+	e.claims = c.leadershipClaims(w.Topic)
+	e.leaders, err = c.recordMetadata(t).electedLeaders(w.Topic)
+	must.Succeed(t, err)
+	must.Succeed(t, e.violations())
+	booked, _ := e.committedTransfers()
 	if len(booked) > 0 {
-		w.checkTellerOffsets(t, booked)
-		for _, topic := range coordinatorTopics {
+		w.CheckTransactionOffsets(t, e)
+		for _, topic := range CoordinatorTopics {
 			c.CompareReplicas(t, topic)
 		}
 	}
 	if len(w.changes) > 0 {
-		w.judgeMetadata(t)
+		w.checkMetadata(t)
 	}
 	if w.tiered {
-		w.judgeTiers(t, e)
+		w.checkTiers(t, e)
 	}
-	c.checkOutput(t)
+	c.CheckOutput(t)
 	t.Logf("passed: %d records acknowledged, %d consumed, %d transfers committed, %d leader epochs (%d on Tidemark)",
 		len(e.acknowledged), len(e.consumed[plainConsumer]), len(booked), len(e.leaders), len(e.claims))
 	c.afterStop = append(c.afterStop, func(t testing.TB) {
 		e.replicas, err = w.storedTiers(partitions)
-		must(t, err)
-		must(t, e.verdict())
+		must.Succeed(t, err)
+		must.Succeed(t, e.violations())
 	})
 	return e
 }
 
-// checkTellerOffsets checks that each teller's offset is the number of its last committed transfer.
-func (w *Load) checkTellerOffsets(t testing.TB, booked map[string]int) {
+// CheckTransactionOffsets checks that each transactional producer's offset is the number of its last committed
+// transfer.
+func (w *Workload) CheckTransactionOffsets(t testing.TB, e *Evidence) {
 	t.Helper()
+	booked, _ := e.committedTransfers()
 	last := map[string]int64{}
 	for name := range booked {
 		id, text, _ := strings.Cut(name, "/")
 		number, err := strconv.ParseInt(text, 10, 64)
-		must(t, err)
+		must.Succeed(t, err)
 		last[id] = max(last[id], number)
 	}
 	for group, want := range last {
-		w.cluster.atAnyBroker(t, "the offset of "+group, func(ctx context.Context, conn *peer.Conn) error {
-			got, err := w.fetchOffset(ctx, conn, group)
+		w.Cluster.AtAnyBroker(t, "the offset of "+group, func(ctx context.Context, conn *peer.Conn) error {
+			got, err := w.FetchOffset(ctx, conn, group)
 			if err == nil && got != want {
 				err = fmt.Errorf("it is %d, want %d", got, want)
 			}
@@ -83,12 +84,12 @@ func (w *Load) checkTellerOffsets(t testing.TB, booked map[string]int) {
 	}
 }
 
-// atAnyBroker tries a request at the live brokers until it succeeds, and returns that broker.
-func (c *Cluster) atAnyBroker(t testing.TB, what string, try func(context.Context, *peer.Conn) error) (n *Node) {
+// AtAnyBroker tries a request at the live brokers until it succeeds, and returns that broker.
+func (c *Cluster) AtAnyBroker(t testing.TB, what string, try func(context.Context, *peer.Conn) error) (n *Node) {
 	t.Helper()
-	retry(t, what, func(ctx context.Context) error {
+	Retry(t, what, func(ctx context.Context) error {
 		var errs []error
-		for _, n = range c.live() {
+		for _, n = range c.LiveBrokers() {
 			err := try(ctx, n.Conn)
 			if err == nil {
 				return nil
@@ -103,8 +104,8 @@ func (c *Cluster) atAnyBroker(t testing.TB, what string, try func(context.Contex
 // CompareReplicas waits until the .log files of all replicas of a topic hold the same bytes. A replica may start later.
 func (c *Cluster) CompareReplicas(t testing.TB, topic string) {
 	t.Helper()
-	partitions := c.WaitFor(t, topic, "partitions", func(Partition) bool { return true })
-	retry(t, "equal replicas of "+topic, func(context.Context) error {
+	partitions := c.Partitions(t, topic)
+	Retry(t, "equal replicas of "+topic, func(context.Context) error {
 		replicas, err := c.storedReplicas(topic, partitions)
 		if err != nil {
 			return err
@@ -113,15 +114,25 @@ func (c *Cluster) CompareReplicas(t testing.TB, topic string) {
 	})
 }
 
-// harm matches the lines that no crash and no network cut explains.
-var harm = regexp.MustCompile(`panic|\] FATAL |fatal fault|InvalidRequestException|CorruptRecordException|` +
-	`UnexpectedAppendOffsetException|OffsetsOutOfOrderException|Unexpected error .* while sending txn marker`)
+// unexpectedErrors matches the lines that no crash and no network partition explains.
+var unexpectedErrors = compileEach(`panic`, `\] FATAL `, `fatal fault`, `InvalidRequestException`,
+	`CorruptRecordException`, `UnexpectedAppendOffsetException`, `OffsetsOutOfOrderException`,
+	`Unexpected error .* while sending txn marker`)
 
-func (c *Cluster) checkOutput(t testing.TB) {
+// compileEach is for long texts, in which a pattern with a literal prefix is much faster than one with alternatives.
+func compileEach(patterns ...string) (all []*regexp.Regexp) {
+	for _, pattern := range patterns {
+		all = append(all, regexp.MustCompile(pattern))
+	}
+	return all
+}
+
+// CheckOutput fails the test if a node has logged an error that no fault explains.
+func (c *Cluster) CheckOutput(t testing.TB) {
 	t.Helper()
-	for _, n := range c.Nodes() {
+	for _, n := range append(c.Nodes(), c.removed...) {
 		output := n.History()
-		for _, pattern := range []*regexp.Regexp{harm, tierHarm} {
+		for _, pattern := range slices.Concat(unexpectedErrors, unexpectedTierErrors) {
 			if at := pattern.FindStringIndex(output); at != nil {
 				t.Errorf("%v reports:\n%s", n, output[max(0, at[0]-300):min(len(output), at[1]+1000)])
 			}
@@ -129,30 +140,48 @@ func (c *Cluster) checkOutput(t testing.TB) {
 	}
 }
 
-// Finish stops the brokers cleanly, judges all loads once more, and verifies the indexes of Tidemark's brokers.
+// Finish stops the brokers cleanly, checks all workloads once more, and verifies the indexes of Tidemark's brokers.
 func (c *Cluster) Finish(t testing.TB) {
 	t.Helper()
 	for _, n := range c.Brokers {
-		n.stopCleanly(t)
+		n.Stop(t)
 	}
-	for _, judge := range c.afterStop {
-		judge(t)
-	}
+	c.CheckAgain(t)
 	for _, n := range c.Brokers {
-		if n.Kind == Go {
-			ledger.VerifyFiles(t, n.Dir)
+		if n.Program == Go {
+			c.env.verifyFiles(t, n)
 		}
 	}
-	c.checkOutput(t)
+	c.CheckOutput(t)
 }
 
-func (n *Node) stopCleanly(t testing.TB) {
+// CheckAgain compares the histories of all checked workloads with the files as they are now.
+func (c *Cluster) CheckAgain(t testing.TB) {
 	t.Helper()
-	const terminatedJVM = 143
-	if !n.Running() {
-		t.Fatalf("%v has ended by itself:\n%s", n, proc.Tail(n.Log(), 30))
+	for _, check := range c.afterStop {
+		check(t)
 	}
-	if status := n.Stop(t); status != 0 && status != terminatedJVM {
-		t.Fatalf("%v stopped with status %d:\n%s", n, status, proc.Tail(n.Log(), 30))
+}
+
+var (
+	// ofQuorum matches the names of Java's loggers for the quorum and the metadata.
+	ofQuorum = regexp.MustCompile(`\((org\.apache\.kafka\.(raft|controller|image|snapshot|server\.fault)|kafka\.raft)\.`)
+	// unavoidable matches the errors of a leader that stops while the others cannot elect, of a slow machine, and of a
+	// voter that introduces itself to a Java leader before that has committed a record. Tidemark never answers so.
+	// A controller of Kafka 3 also reports the timers that its own stop cancels.
+	unavoidable = regexp.MustCompile(`Graceful shutdown of RaftClient failed|controller event queue overloaded|` +
+		`Unexpected error REQUEST_TIMED_OUT in UPDATE_RAFT_VOTER response|because the event queue is now closed`)
+)
+
+// CheckWithJava also checks that Java has had no complaint about the quorum.
+func (w *Workload) CheckWithJava(t *testing.T) {
+	t.Helper()
+	w.Check(t)
+	for _, n := range w.Cluster.Nodes() {
+		for _, line := range oracle.Errors(n.History()) {
+			if ofQuorum.MatchString(line) && !unavoidable.MatchString(line) {
+				t.Errorf("node %d reports: %s", n.ID, line)
+			}
+		}
 	}
 }

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package cluster
 
 import (
@@ -12,18 +10,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// verdict returns the first violation of each rule.
-func (e *evidence) verdict() error {
+// violations returns the first violation of each rule.
+func (e *Evidence) violations() error {
 	err := errors.Join(e.nothingLost(), e.nothingTwice(), e.oneLeaderPerEpoch(), equalReplicas(e.replicas),
-		e.consumersSawTheLog(), e.transfersAreWhole(), e.agreeWith(e.logs()))
-	if len(e.complaints) > 0 {
-		err = errors.Join(err, errors.New(e.complaints[0]))
+		e.consumersSawTheLog(), e.transfersAreWhole(), e.AgreeWith(e.logs()))
+	if len(e.clientViolations) > 0 {
+		err = errors.Join(err, errors.New(e.clientViolations[0]))
 	}
 	return err
 }
 
-// findSighted returns the index of a record in a list that is sorted by offset, or -1.
-func findSighted(records []*kgo.Record, s sighting) int {
+// findRecord returns the index of a record in a list that is sorted by offset, or -1.
+func findRecord(records []*kgo.Record, s Position) int {
 	i := firstFrom(records, s.offset)
 	if i == len(records) || records[i].Offset != s.offset || string(records[i].Key) != s.key {
 		return -1
@@ -31,10 +29,10 @@ func findSighted(records []*kgo.Record, s sighting) int {
 	return i
 }
 
-func (e *evidence) nothingLost() error {
+func (e *Evidence) nothingLost() error {
 	for _, a := range e.acknowledged {
 		for _, l := range e.replicas[a.partition] {
-			if i := findSighted(l.records, a.sighting); i < 0 || !bytes.Equal(l.records[i].Value, payload(a.key)) {
+			if i := findRecord(l.Records, a.Position); i < 0 || !bytes.Equal(l.Records[i].Value, Payload(a.key)) {
 				return fmt.Errorf("broker %d has lost the acknowledged record %+v", l.node, a)
 			}
 		}
@@ -42,12 +40,12 @@ func (e *evidence) nothingLost() error {
 	return nil
 }
 
-func (e *evidence) nothingTwice() error {
+func (e *Evidence) nothingTwice() error {
 	stored := map[string]bool{}
 	for _, replicas := range e.replicas {
-		for _, r := range replicas[0].records {
+		for _, r := range replicas[0].Records {
 			if stored[string(r.Key)] && r.ProducerID >= 0 && len(r.Key) > 0 && !r.Attrs.IsControl() {
-				return fmt.Errorf("%+v is stored twice", sightingOf(r))
+				return fmt.Errorf("%+v is stored twice", positionOf(r))
 			}
 			stored[string(r.Key)] = true
 		}
@@ -55,15 +53,15 @@ func (e *evidence) nothingTwice() error {
 	return nil
 }
 
-func (e *evidence) oneLeaderPerEpoch() error {
+func (e *Evidence) oneLeaderPerEpoch() error {
 	for _, c := range e.claims {
 		if e.leaders[c.term] != c.broker {
 			return fmt.Errorf("%+v had two leaders: %d and %d", c.term, e.leaders[c.term], c.broker)
 		}
 	}
 	for _, a := range e.acknowledged {
-		records := e.replicas[a.partition][0].records
-		i := findSighted(records, a.sighting)
+		records := e.replicas[a.partition][0].Records
+		i := findRecord(records, a.Position)
 		if i < 0 || a.broker == 0 {
 			continue
 		}
@@ -80,9 +78,9 @@ func (e *evidence) oneLeaderPerEpoch() error {
 }
 
 // equalReplicas compares the bytes from the latest start to the end.
-func equalReplicas(partitions [][]storedLog) error {
+func equalReplicas(partitions [][]StoredLog) error {
 	for partition, replicas := range partitions {
-		longest := slices.MaxFunc(replicas, func(a, b storedLog) int { return len(a.bytes) - len(b.bytes) })
+		longest := slices.MaxFunc(replicas, func(a, b StoredLog) int { return len(a.bytes) - len(b.bytes) })
 		for _, l := range replicas {
 			if !bytes.HasSuffix(longest.bytes, l.bytes) || len(l.bytes) == 0 && len(longest.bytes) > 0 {
 				return fmt.Errorf("the replicas of partition %d differ: broker %d has %d bytes, broker %d has %d",
@@ -94,9 +92,9 @@ func equalReplicas(partitions [][]storedLog) error {
 }
 
 // committed returns the records that read_committed shows, and the number of records in open transactions.
-func (l storedLog) committed() (records []*kgo.Record, open int) {
+func (l StoredLog) committed() (records []*kgo.Record, open int) {
 	commits := map[int64]bool{} // the next marker of each producer
-	for _, r := range slices.Backward(l.records) {
+	for _, r := range slices.Backward(l.Records) {
 		commit, ended := commits[r.ProducerID]
 		switch {
 		case r.Attrs.IsControl():
@@ -112,7 +110,7 @@ func (l storedLog) committed() (records []*kgo.Record, open int) {
 }
 
 // consumersSawTheLog allows only the members of a group to go back, because they resume at a committed offset.
-func (e *evidence) consumersSawTheLog() error {
+func (e *Evidence) consumersSawTheLog() error {
 	logs := make([][]*kgo.Record, len(e.replicas))
 	for i, replicas := range e.replicas {
 		logs[i], _ = replicas[0].committed()
@@ -120,7 +118,7 @@ func (e *evidence) consumersSawTheLog() error {
 	for name, seen := range e.consumed {
 		unread := make([]int, len(logs))
 		for _, s := range seen {
-			i, next := findSighted(logs[s.partition], s), unread[s.partition]
+			i, next := findRecord(logs[s.partition], s), unread[s.partition]
 			switch {
 			case i < 0:
 				return fmt.Errorf("the %s saw %+v, which is not committed in the final log", name, s)
@@ -133,8 +131,8 @@ func (e *evidence) consumersSawTheLog() error {
 	return nil
 }
 
-// bookings counts the committed records of each transfer, and the records in open transactions.
-func (e *evidence) bookings() (booked map[string]int, open int) {
+// committedTransfers counts the committed records of each transfer, and the records in open transactions.
+func (e *Evidence) committedTransfers() (booked map[string]int, open int) {
 	booked = map[string]int{}
 	for _, replicas := range e.replicas {
 		records, undecided := replicas[0].committed()
@@ -148,8 +146,8 @@ func (e *evidence) bookings() (booked map[string]int, open int) {
 	return booked, open
 }
 
-func (e *evidence) transfersAreWhole() error {
-	booked, open := e.bookings()
+func (e *Evidence) transfersAreWhole() error {
+	booked, open := e.committedTransfers()
 	if open > 0 {
 		return fmt.Errorf("%d records are in transactions that never ended", open)
 	}

@@ -1,42 +1,34 @@
-//go:build oracle
-
 package cluster
 
 import (
 	"cmp"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"tidemark/internal/kafka"
 	"tidemark/test/harness/oracle"
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/simnet"
 )
 
-// Kind is the program that a node runs.
-type Kind string
+// Program is the program that a node runs.
+type Program string
 
+// The programs.
 const (
-	Java Kind = "kafka"
-	Go   Kind = "tidemark"
-)
-
-const (
-	sessionTimeout = 3 * time.Second // broker.session.timeout.ms
-	maxLag         = 3 * time.Second // replica.lag.time.max.ms
+	Java Program = "kafka"
+	Go   Program = "tidemark"
 )
 
 // Options describes a cluster.
 type Options struct {
-	Combined    []Kind            // nodes with both roles; their ids begin at 1
-	Brokers     []Kind            // their ids follow
+	Combined    []Program         // nodes with both roles; their ids begin at 1
+	Brokers     []Program         // their ids follow
 	Controllers int               // nodes with only that role; their ids begin at 101. 1 if there would be none
-	Controller  Kind              // of those; Java if empty
+	Controller  Program           // of those; Java if empty
 	Dynamic     bool              // the metadata log names the voters, and the settings only bootstrap servers
 	Secured     bool              // SASL_SSL with SCRAM on all listeners, and an authorizer
 	Racks       bool              // broker n is in "rack-n", and consumers may read there
@@ -45,26 +37,36 @@ type Options struct {
 	Kafka       string            // the version of the Java nodes and tools; oracle.Version if empty
 	Release     string            // metadata.version; the newest if empty
 	Settings    map[string]string // for all nodes
+	Network     *simnet.Network   // if set, the nodes are simulated; otherwise they are processes on loopback
 }
 
 // The usual sets of brokers.
 var (
-	Mixed = []Kind{Java, Go, Go}
-	AllGo = []Kind{Go, Go, Go}
+	Mixed = []Program{Java, Go, Go}
+	AllGo = []Program{Go, Go, Go}
 )
 
 // Cluster is a set of nodes. They end with the test that started the cluster.
 type Cluster struct {
 	Controllers, Brokers []*Node // a combined node is in both
-	Kafka                *oracle.Kafka
-	*network
+	KafkaVersion         string  // of the Java nodes and tools, from their next start on
+	Options              Options
+	Store                *Store // nil without remote storage
+	timing
 
 	owner     testing.TB
-	options   Options
-	security  *security          // nil: PLAINTEXT
-	store     *store             // nil without remote storage
-	afterStop []func(testing.TB) // see Finish
-	committed chronicle
+	env       environment
+	security  *security                  // nil: PLAINTEXT
+	removed   []*Node                    // brokers that have left the cluster
+	endpoints atomic.Pointer[[]endpoint] // of the brokers, for clients on other goroutines
+	steps     []string                   // see Logf
+	afterStop []func(testing.TB)         // see Finish
+	committed metadataHistory
+}
+
+type endpoint struct {
+	broker int32
+	addr   string
 }
 
 // Start starts a cluster and waits until all brokers serve.
@@ -79,28 +81,35 @@ func Start(t testing.TB, o Options) *Cluster {
 // New configures a cluster. Its nodes are neither formatted nor started.
 func New(t testing.TB, o Options) *Cluster {
 	t.Helper()
-	proc.Tidemark(t) // builds it before any session runs
-	java := oracle.Get(t, cmp.Or(o.Kafka, oracle.Version))
-	c := &Cluster{Kafka: java, network: newNetwork(t), owner: t, options: o}
+	c := &Cluster{KafkaVersion: cmp.Or(o.Kafka, oracle.Version), owner: t, Options: o}
+	if c.Simulated() {
+		c.env, c.timing = newSimulation(c), simulatedTiming
+	} else {
+		c.env, c.timing = newLoopback(c), realTiming
+	}
 	if o.Secured {
 		c.security = newSecurity(t)
 	}
 	if o.Tiered {
-		c.store = c.newStore(t)
+		c.Store = c.newStore(t)
 	}
 	if len(o.Combined) == 0 {
 		o.Controllers = max(o.Controllers, 1)
 	}
-	for _, kind := range o.Combined {
-		c.AddCombined(kind)
+	for _, program := range o.Combined {
+		c.AddCombined(program)
 	}
 	for range o.Controllers {
 		c.AddController(cmp.Or(o.Controller, Java))
 	}
-	for _, kind := range o.Brokers {
-		c.AddBroker(kind)
+	for _, program := range o.Brokers {
+		c.AddBroker(program)
 	}
-	t.Cleanup(c.keepLogs)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(c.Report())
+		}
+	})
 	return c
 }
 
@@ -113,7 +122,7 @@ func (c *Cluster) Format(t testing.TB) {
 		voters = append(voters, fmt.Sprintf("%d@%s:%v", n.ID, n.VoterAddr, directory))
 	}
 	for _, n := range c.Nodes() {
-		n.format(t, "--initial-controllers", strings.Join(voters, ","))
+		n.format(t, oracle.ClusterID, "--initial-controllers", strings.Join(voters, ","))
 	}
 }
 
@@ -126,19 +135,19 @@ func (c *Cluster) Launch(t testing.TB) {
 		}
 	}
 	for _, n := range c.Nodes() {
-		n.WaitReady(t)
+		n.AwaitReady(t)
 	}
 }
 
 // AddBroker configures one more broker. It is neither formatted nor started.
-func (c *Cluster) AddBroker(kind Kind) *Node {
-	n := c.newNode(int32(len(c.Brokers)+1), kind)
-	c.Brokers = append(c.Brokers, n)
-	inner := "," + cmp.Or(c.options.Settings["inter.broker.listener.name"], "BROKER") + "://"
+func (c *Cluster) AddBroker(program Program) *Node {
+	n := c.newNode(int32(len(c.Brokers)+len(c.removed)+1), program)
+	c.setBrokers(append(c.Brokers, n))
+	inner := "," + cmp.Or(c.Options.Settings["inter.broker.listener.name"], "BROKER") + "://"
 	c.configure(n, map[string]string{"process.roles": "broker", "tidemark.admin.listener": n.AdminAddr,
 		"listeners":            "CLIENT://" + n.Addr + inner + n.innerAddr,
 		"advertised.listeners": "CLIENT://" + n.Addr + inner + n.proxyAddr})
-	if c.options.Racks {
+	if c.Options.Racks {
 		n.Settings["broker.rack"] = fmt.Sprint("rack-", n.ID)
 		n.Settings["replica.selector.class"] = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 	}
@@ -146,8 +155,8 @@ func (c *Cluster) AddBroker(kind Kind) *Node {
 }
 
 // AddCombined is AddBroker for a node that is a controller too. The settings of all nodes then name it.
-func (c *Cluster) AddCombined(kind Kind) *Node {
-	n := c.AddBroker(kind)
+func (c *Cluster) AddCombined(program Program) *Node {
+	n := c.AddBroker(program)
 	n.Settings["process.roles"] = "broker,controller"
 	n.Settings["listeners"] += ",CONTROLLER://" + n.ControllerAddr
 	if c.advertisesControllers() {
@@ -158,8 +167,8 @@ func (c *Cluster) AddCombined(kind Kind) *Node {
 }
 
 // AddController is AddCombined without the broker role.
-func (c *Cluster) AddController(kind Kind) *Node {
-	n := c.newNode(int32(101+len(c.Nodes())-len(c.Brokers)), kind)
+func (c *Cluster) AddController(program Program) *Node {
+	n := c.newNode(int32(101+len(c.Nodes())-len(c.Brokers)), program)
 	n.Addr = n.ControllerAddr
 	c.configure(n, map[string]string{"process.roles": "controller", "tidemark.admin.listener": n.AdminAddr,
 		"listeners": "CONTROLLER://" + n.ControllerAddr})
@@ -171,89 +180,53 @@ func (c *Cluster) AddController(kind Kind) *Node {
 }
 
 // advertisesControllers reports whether the Java nodes accept a controller's listener among the advertised ones.
-func (c *Cluster) advertisesControllers() bool { return !oracle.Before(c.Kafka.Version, "3.9") }
+func (c *Cluster) advertisesControllers() bool { return !oracle.Before(c.KafkaVersion, "3.9") }
 
 func (c *Cluster) enlist(controller *Node) {
 	c.Controllers = append(c.Controllers, controller)
 	for _, n := range c.Nodes() {
-		maps.Copy(n.Settings, c.quorumSetting())
+		maps.Copy(n.Settings, c.QuorumSetting())
 	}
 }
 
-func (c *Cluster) quorumSetting() map[string]string {
-	var voters, addresses []string
-	for _, n := range c.Controllers {
-		voters, addresses = append(voters, fmt.Sprintf("%d@%s", n.ID, n.VoterAddr)), append(addresses, n.VoterAddr)
+func (c *Cluster) setBrokers(brokers []*Node) {
+	var endpoints []endpoint
+	for _, n := range brokers {
+		endpoints = append(endpoints, endpoint{n.ID, n.Addr})
 	}
-	if c.options.Dynamic {
-		return map[string]string{"controller.quorum.bootstrap.servers": strings.Join(addresses, ",")}
-	}
-	return map[string]string{"controller.quorum.voters": strings.Join(voters, ",")}
+	c.Brokers = brokers
+	c.endpoints.Store(&endpoints)
+}
+
+// RemoveBroker stops a broker that has no replicas, and unregisters it.
+func (c *Cluster) RemoveBroker(t testing.TB, n *Node) {
+	t.Helper()
+	n.Stop(t)
+	c.setBrokers(without(c.Brokers, n))
+	c.removed = append(c.removed, n)
+	c.MustTidemark(t, "kafka-cluster", slices.Concat([]string{"unregister", "--bootstrap-server", c.Broker(2).Addr,
+		"--id", fmt.Sprint(n.ID)}, c.ToolArgs(t))...)
 }
 
 // Broker returns the broker with an id.
-func (c *Cluster) Broker(id int32) *Node { return c.Brokers[id-1] }
+func (c *Cluster) Broker(id int32) *Node {
+	return c.Brokers[slices.IndexFunc(c.Brokers, func(n *Node) bool { return n.ID == id })]
+}
 
 // Nodes returns the brokers, then the other controllers.
 func (c *Cluster) Nodes() []*Node { return slices.Concat(c.Brokers, c.Others(c.Brokers...)) }
 
 // Others returns the controllers that are not among some nodes.
-func (c *Cluster) Others(nodes ...*Node) []*Node {
-	return slices.DeleteFunc(slices.Clone(c.Controllers), func(n *Node) bool { return slices.Contains(nodes, n) })
+func (c *Cluster) Others(nodes ...*Node) []*Node { return without(c.Controllers, nodes...) }
+
+func without[T comparable](all []T, unwanted ...T) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return slices.Contains(unwanted, one) })
 }
 
-var commonSettings = map[string]string{
-	"controller.listener.names":      "CONTROLLER",
-	"inter.broker.listener.name":     "BROKER",
-	"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,BROKER:PLAINTEXT,CLIENT:PLAINTEXT",
-}
+// Simulated reports whether the nodes run in a testing/synctest bubble.
+func (c *Cluster) Simulated() bool { return c.Options.Network != nil }
 
-var quickSettings = map[string]string{
-	"broker.session.timeout.ms":              fmt.Sprint(sessionTimeout.Milliseconds()),
-	"broker.heartbeat.interval.ms":           "500",
-	"replica.lag.time.max.ms":                fmt.Sprint(maxLag.Milliseconds()),
-	"replica.fetch.backoff.ms":               "200",
-	"initial.broker.registration.timeout.ms": fmt.Sprint(proc.Patience.Milliseconds()),
-	"auto.leader.rebalance.enable":           "false",
+// Kafka returns the distribution that the Java nodes run. Nothing else in this package needs a JDK.
+func (c *Cluster) Kafka(t testing.TB) *oracle.Kafka { return oracle.Get(t, c.KafkaVersion) }
 
-	"group.initial.rebalance.delay.ms":         "0",
-	"group.consumer.heartbeat.interval.ms":     "500",
-	"group.consumer.min.heartbeat.interval.ms": "500",
-	"offsets.topic.num.partitions":             "3",
-	"transaction.state.log.num.partitions":     "3",
-	"log.cleaner.dedupe.buffer.size":           "4194304",
-	"num.network.threads":                      "1",
-
-	"share.coordinator.state.topic.num.partitions": "3",
-	"group.share.heartbeat.interval.ms":            "500",
-	"group.share.min.heartbeat.interval.ms":        "500",
-}
-
-func (c *Cluster) configure(n *Node, role map[string]string) {
-	n.Settings = map[string]string{"node.id": fmt.Sprint(n.ID), "log.dirs": n.Dir}
-	maps.Copy(n.Settings, c.quorumSetting())
-	if !c.options.Measured {
-		maps.Copy(n.Settings, quickSettings)
-	}
-	for _, more := range []map[string]string{commonSettings, role, c.security.nodeSettings(), c.store.nodeSettings(),
-		c.options.Settings} {
-		maps.Copy(n.Settings, more)
-	}
-}
-
-// keepLogs saves the output of all nodes if the test has failed.
-func (c *Cluster) keepLogs() {
-	t := c.owner
-	if !t.Failed() {
-		return
-	}
-	dir, err := os.MkdirTemp("", "tidemark-cluster-")
-	must(t, err)
-	for _, n := range c.Nodes() {
-		must(t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("%d.log", n.ID)), []byte(n.History()), 0o600))
-		if n.Kind == Go {
-			t.Logf("the last lines of %v:\n%s", n, proc.Tail(n.History(), 8))
-		}
-	}
-	t.Logf("the output of all nodes is in %s", dir)
-}
+func (c *Cluster) hasJava() bool { return slices.ContainsFunc(c.Nodes(), (*Node).runsJava) }

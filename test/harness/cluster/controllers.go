@@ -1,5 +1,3 @@
-//go:build oracle
-
 package cluster
 
 import (
@@ -7,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -16,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/proc"
 )
 
 // Quorum is the state of the quorum, as the active controller reports it.
@@ -32,8 +28,8 @@ func (c *Cluster) ActiveController(t testing.TB) *Node {
 // Quorum waits for an active controller that knows its high watermark, and returns it with its report.
 func (c *Cluster) Quorum(t testing.TB) (leader *Node, q Quorum) {
 	t.Helper()
-	retry(t, "an active controller", func(ctx context.Context) (err error) {
-		if leader, q, err = c.findActive(ctx); err == nil && q.HighWatermark < 0 {
+	Retry(t, "an active controller", func(ctx context.Context) (err error) {
+		if leader, q, err = c.FindActive(ctx); err == nil && q.HighWatermark < 0 {
 			return fmt.Errorf("%v has not committed a record yet", leader)
 		}
 		return err
@@ -41,13 +37,14 @@ func (c *Cluster) Quorum(t testing.TB) (leader *Node, q Quorum) {
 	return leader, q
 }
 
-func (c *Cluster) findActive(ctx context.Context) (*Node, Quorum, error) {
+// FindActive asks each responsive controller once whether it is the active one.
+func (c *Cluster) FindActive(ctx context.Context) (*Node, Quorum, error) {
 	refusals := errors.New("no controller leads")
 	for _, n := range c.Controllers {
-		if !n.awake() {
+		if !n.responsive() {
 			continue
 		}
-		q, err := n.describeQuorum(ctx)
+		q, err := n.DescribeQuorum(ctx)
 		if err == nil {
 			return n, q, nil
 		}
@@ -56,8 +53,8 @@ func (c *Cluster) findActive(ctx context.Context) (*Node, Quorum, error) {
 	return nil, Quorum{}, refusals
 }
 
-// describeQuorum asks the node's own controller, so it succeeds only if that is the active one.
-func (n *Node) describeQuorum(ctx context.Context) (Quorum, error) {
+// DescribeQuorum asks the node's own controller, so it succeeds only if that is the active one.
+func (n *Node) DescribeQuorum(ctx context.Context) (Quorum, error) {
 	return describeQuorum(ctx, n.ControllerConn)
 }
 
@@ -69,7 +66,7 @@ func describeQuorum(ctx context.Context, controller kmsg.Requestor) (Quorum, err
 		return Quorum{}, err
 	}
 	if len(resp.Topics) != 1 {
-		return Quorum{}, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the answer is empty"))
+		return Quorum{}, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the response is empty"))
 	}
 	q := resp.Topics[0].Partitions[0]
 	return q, kerr.ErrorForCode(q.ErrorCode)
@@ -80,31 +77,45 @@ func (c *Cluster) AwaitVoters(t testing.TB) {
 	t.Helper()
 	c.recordMetadata(t)
 	for _, n := range c.Controllers {
-		if n.awake() {
-			retry(t, "the vote of "+n.String(), func(context.Context) error {
-				_, err := os.Stat(n.metadataFile("quorum-state"))
+		if n.responsive() {
+			Retry(t, "the vote of "+n.String(), func(context.Context) error {
+				_, err := n.FS.Stat(n.MetadataFile("quorum-state"))
 				return err
 			})
 		}
 	}
 }
 
-func (n *Node) metadataFile(name string) string {
-	return filepath.Join(cmp.Or(n.Settings["metadata.log.dir"], n.Dir), layout.MetadataFolder, name)
-}
-
-// reign says that a controller was the active one in an epoch.
-type reign struct{ epoch, controller int32 }
+// leadership says that a controller was the active one in an epoch.
+type leadership struct{ epoch, controller int32 }
 
 // watchControllers asks each controller again and again whether it is active.
-func (w *Load) watchControllers() {
-	for _, n := range w.cluster.Controllers {
-		conn, id := w.cluster.security.dialer().To(n.ControllerAddr, 2*time.Second), n.ID
+func (w *Workload) watchControllers() {
+	for _, n := range w.Cluster.Controllers {
+		conn, id := w.Cluster.Dial(n.ControllerAddr, 2*time.Second), n.ID
 		w.repeat(fmt.Sprint("watcher-", id), 200*time.Millisecond, func() error {
 			if q, err := describeQuorum(w.ctx, conn); err == nil {
-				w.locked(func() { w.reigns[reign{q.LeaderEpoch, id}] = true })
+				w.locked(func() { w.leaderships[leadership{q.LeaderEpoch, id}] = true })
 			}
 			return nil
 		}, conn.Close)
 	}
+}
+
+// WriteUncommitted asks a controller for a topic on broker n, and reports whether the record reaches n's log. It
+// avoids the broker of a combined node, which forwards one request at a time and may be waiting for a commit.
+func (c *Cluster) WriteUncommitted(leader, n *Node, topic string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	conn := c.Dial(leader.ControllerAddr, proc.Patience)
+	defer conn.Close()
+	go func() {
+		defer cancel()
+		_, _ = conn.Request(ctx, &kmsg.CreateTopicsRequest{TimeoutMillis: 5000, Topics: []kmsg.CreateTopicsRequestTopic{{
+			Topic: topic, NumPartitions: -1, ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{n.ID}}}}}})
+	}()
+	for ctx.Err() == nil && !n.StoresTopic(topic) {
+		time.Sleep(20 * time.Millisecond)
+	}
+	return n.StoresTopic(topic)
 }

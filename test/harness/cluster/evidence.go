@@ -1,26 +1,24 @@
-//go:build oracle
-
 package cluster
 
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/vfs"
 )
 
-// evidence holds the facts about one topic on which the judge decides.
-type evidence struct {
+// Evidence holds the facts about one topic on which the checker decides.
+type Evidence struct {
 	history
-	replicas [][]storedLog  // by partition
+	replicas [][]StoredLog  // by partition
 	leaders  map[term]int32 // from the controller's log
 	claims   []claim        // from the output of Tidemark's brokers
 }
@@ -33,31 +31,24 @@ type claim struct {
 	broker int32
 }
 
-// storedLog is the content of a replica's .log files. The client library decodes it, not the code under test.
-type storedLog struct {
+// StoredLog is the content of a replica's .log files. The client library decodes it, not the code under test.
+type StoredLog struct {
 	node    int32
 	start   int64 // of the first segment
 	bytes   []byte
-	records []*kgo.Record
+	Records []*kgo.Record
 }
 
-func (n *Node) segmentFiles(topic string, partition int32) (files []string) {
-	for dir := range strings.SplitSeq(n.Settings["log.dirs"], ",") {
-		found, _ := filepath.Glob(fmt.Sprintf("%s/%s-%d/[0-9]*.log", dir, topic, partition)) // the pattern is valid
-		files = append(files, found...)
-	}
-	return files
-}
-
-func (n *Node) storedLog(topic string, partition int32) (storedLog, error) {
-	l := storedLog{node: n.ID}
-	files := n.segmentFiles(topic, partition)
+// StoredLog reads a replica from the node's disk.
+func (n *Node) StoredLog(topic string, partition int32) (StoredLog, error) {
+	l := StoredLog{node: n.ID}
+	files := n.SegmentFiles(topic, partition)
 	if len(files) == 0 {
 		return l, fmt.Errorf("%v has no log of %s-%d", n, topic, partition)
 	}
 	_, _ = fmt.Sscanf(filepath.Base(files[0]), "%d", &l.start) // the pattern has checked it
 	for _, file := range files {
-		content, err := os.ReadFile(file)
+		content, err := vfs.ReadFile(n.FS, file)
 		if err != nil {
 			return l, err
 		}
@@ -67,18 +58,18 @@ func (n *Node) storedLog(topic string, partition int32) (storedLog, error) {
 	return l, err
 }
 
-func (l *storedLog) decode(partition int32) error {
+func (l *StoredLog) decode(partition int32) error {
 	decoded, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Partition: partition},
 		&kmsg.FetchResponseTopicPartition{Partition: partition, RecordBatches: l.bytes}, kgo.DefaultDecompressor(), nil)
-	l.records = decoded.Records
+	l.Records = decoded.Records
 	return decoded.Err
 }
 
-func (c *Cluster) storedReplicas(topic string, partitions []Partition) (all [][]storedLog, err error) {
-	all = make([][]storedLog, len(partitions))
+func (c *Cluster) storedReplicas(topic string, partitions []Partition) (all [][]StoredLog, err error) {
+	all = make([][]StoredLog, len(partitions))
 	for i, p := range partitions {
 		for _, id := range p.Replicas {
-			l, failed := c.Broker(id).storedLog(topic, p.Partition)
+			l, failed := c.Broker(id).StoredLog(topic, p.Partition)
 			all[i], err = append(all[i], l), errors.Join(err, failed)
 		}
 	}
@@ -86,15 +77,15 @@ func (c *Cluster) storedReplicas(topic string, partitions []Partition) (all [][]
 }
 
 // storedTiers is storedReplicas with the remote records before those of each replica.
-func (w *Load) storedTiers(partitions []Partition) ([][]storedLog, error) {
-	all, err := w.cluster.storedReplicas(w.topic, partitions)
+func (w *Workload) storedTiers(partitions []Partition) ([][]StoredLog, error) {
+	all, err := w.Cluster.storedReplicas(w.Topic, partitions)
 	if err != nil || !w.tiered {
 		return all, err
 	}
 	for partition, replicas := range all {
-		copies, err := w.cluster.store.copies(w.topic, int32(partition))
+		copies, err := w.Cluster.Store.Copies(w.Topic, int32(partition))
 		for i := 0; i < len(replicas) && err == nil; i++ {
-			replicas[i], err = beneath(replicas[i], copies, int32(partition))
+			replicas[i], err = withRemoteBatches(replicas[i], copies, int32(partition))
 		}
 		if err != nil {
 			return nil, err
@@ -104,7 +95,7 @@ func (w *Load) storedTiers(partitions []Partition) ([][]storedLog, error) {
 }
 
 // logs returns one replica of each partition.
-func (e *evidence) logs() (logs []storedLog) {
+func (e *Evidence) logs() (logs []StoredLog) {
 	for _, replicas := range e.replicas {
 		logs = append(logs, replicas[0])
 	}
@@ -112,7 +103,7 @@ func (e *evidence) logs() (logs []storedLog) {
 }
 
 // electedLeaders returns which broker has led a topic's partitions in each epoch.
-func (ch chronicle) electedLeaders(topic string) (map[term]int32, error) {
+func (ch metadataHistory) electedLeaders(topic string) (map[term]int32, error) {
 	leaders, epochs := map[term]int32{}, map[int32]int32{}
 	var id kafka.UUID
 	for _, stored := range ch {
@@ -144,7 +135,7 @@ func (ch chronicle) electedLeaders(topic string) (map[term]int32, error) {
 
 func (c *Cluster) leadershipClaims(topic string) (claims []claim) {
 	line := regexp.MustCompile(`leading a partition.* partition=` + regexp.QuoteMeta(topic) + `-(\d+ epoch=\d+)`)
-	for _, n := range c.Brokers {
+	for _, n := range slices.Concat(c.Brokers, c.removed) {
 		for _, match := range line.FindAllStringSubmatch(n.History(), -1) {
 			one := claim{broker: n.ID}
 			_, _ = fmt.Sscanf(match[1], "%d epoch=%d", &one.partition, &one.epoch) // the pattern has checked it
@@ -152,4 +143,9 @@ func (c *Cluster) leadershipClaims(topic string) (claims []claim) {
 		}
 	}
 	return claims
+}
+
+// Holds reports whether the final log has a record.
+func (e *Evidence) Holds(s Position) bool {
+	return findRecord(e.replicas[s.partition][0].Records, s) >= 0
 }

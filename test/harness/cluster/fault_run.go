@@ -1,5 +1,3 @@
-//go:build oracle
-
 package cluster
 
 import (
@@ -7,152 +5,132 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"tidemark/test/harness/trial"
 )
 
-// strike is one fault of the ledger scenario.
-type strike struct {
-	*Load
-	remote *Load      // on a tiered topic; nil if the cluster has no store
-	store  storeFault // what the store does at present
-	t      *testing.T
-	rng    *rand.Rand
-	node   *Node         // the broker that the fault hits
+// FaultRun injects faults one after another while workloads run.
+type FaultRun struct {
+	*Workload
+	remote      *Workload          // on a tiered topic; nil if the cluster has no store
+	compacted   *compactedWorkload // nil beside Java
+	t           *testing.T
+	rng         *rand.Rand
+	storeFaults []storeFault   // those that have not had their turn yet
+	counts      map[string]int // by the name of the fault
+}
+
+// injection is one occurrence of a fault.
+type injection struct {
+	*FaultRun
+	rng    *rand.Rand    // its own, so that later faults do not depend on how many numbers it draws
+	store  storeFault    // what the store does at present
+	node   *Node         // the target
 	length time.Duration // how long the fault lasts once it has begun
 	after  func()        // what the fault has left to do and to check when all nodes run again
 }
 
-// ledgerScenario hits random brokers with faults. The clusters share one sequence of faults, in which all kinds are
-// equally frequent, and each takes its own part of it. Clusters of combined nodes share another one.
-func ledgerScenario(part int) func(*testing.T, *Cluster) {
-	return func(t *testing.T, c *Cluster) {
-		rng, kinds := newDice(t), slices.Concat(brokerFaults, dataFaults)
-		if c.combined() {
-			kinds = combinedFaults
-		}
-		var sequence []fault
-		for len(sequence) < (part+1)*faultCount(t) {
-			for _, kind := range rng.Perm(len(kinds)) {
-				sequence = append(sequence, kinds[kind])
-			}
-		}
-		c.runFaults(t, "ledger", rng, sequence[part*faultCount(t):][:faultCount(t)])
-	}
-}
-
-func (c *Cluster) combined() bool { return len(c.options.Combined) > 0 }
-
-// repeatedFault runs one kind of fault alone, so that a failure names it.
-func repeatedFault(topic string, f fault) func(*testing.T, *Cluster) {
-	return func(t *testing.T, c *Cluster) {
-		c.runFaults(t, topic, newDice(t), slices.Repeat([]fault{f}, roundCount(t)))
-	}
-}
-
-func newDice(t *testing.T) *rand.Rand {
-	seed := trial.Seed(t)
-	t.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
-
-func (c *Cluster) runFaults(t *testing.T, topic string, rng *rand.Rand, sequence []fault) {
+// StartFaultRun starts all workloads that the cluster supports, on topics whose names begin with topic.
+func (c *Cluster) StartFaultRun(t *testing.T, topic string, rng *rand.Rand) *FaultRun {
+	t.Helper()
 	c.allowApplication(t, topic)
-	c.CreateTopic(t, topic, map[string]string{"min.insync.replicas": "2", "segment.ms": "2000"}, loadReplicas...)
-	w, counts := c.StartLoad(t, topic), map[string]int{}
-	w.UseCoordinators(t)
-	if c.combined() {
-		w.ChangeMetadata()
+	c.CreateTopic(t, topic, map[string]string{"min.insync.replicas": "2", "segment.ms": c.interval(2 * time.Second)},
+		c.spreadAssignment()...)
+	r := &FaultRun{Workload: c.StartWorkload(t, topic), t: t, rng: rng, counts: map[string]int{}}
+	if !c.hasJava() {
+		r.ChangeMetadata()
+		r.startRereaders(rng)
+		r.compacted = c.startCompactedWorkload(t, topic+"-compacted", replicasFrom(pick(rng, c.Brokers)))
 	}
-	var remote *Load
-	if c.store != nil {
-		remote = c.startTieredLoad(t, topic+"-tiered")
+	r.UseCoordinators(t)
+	if c.Store != nil {
+		r.remote = c.startTieredLoad(t, topic+"-tiered", rng)
 	}
-	troubles := c.drawStoreFaults(t, len(sequence))
-	for i, f := range sequence {
-		victims := slices.DeleteFunc(slices.Clone(c.Brokers), func(n *Node) bool { return f.onlyGo && n.Kind != Go })
-		s := &strike{Load: w, remote: remote, t: t, rng: rng, node: victims[rng.IntN(len(victims))], after: func() {},
-			length: time.Duration(rng.Int64N(2*sessionTimeout.Milliseconds())) * time.Millisecond}
-		if c.combined() {
-			f.name += s.aim()
-		}
-		t.Logf("%s round %d: %s, %v", time.Now().Format(time.TimeOnly), i+1, f.name, s.node)
-		if troubles != nil {
-			t.Logf("the store %s", troubles[i].name)
-			s.setStore(troubles[i])
-			counts["store "+troubles[i].name]++
-		}
-		s.run(f)
-		counts[f.name]++
-	}
-	t.Logf("%d rounds: %v", len(sequence), counts)
-	if remote != nil { // first, because the other judge compares the coordinators' logs
-		remote.Judge(t)
-	}
-	w.Judge(t)
+	return r
 }
 
-// aim turns half of the faults against the active controller. It returns a remark if that is the one hit.
-func (s *strike) aim() string {
-	active := s.cluster.ActiveController(s.t)
-	others := s.cluster.Others(active)
-	if s.node = others[s.rng.IntN(len(others))]; s.rng.IntN(2) == 0 {
-		s.node = active
-		return " (active)"
+// Inject hits one of the nodes with a fault, and returns when all run again. If the active controller is among the
+// possible targets, it gets half of the faults. An S3 store fails at the same time.
+func (r *FaultRun) Inject(f Fault, among []*Node) {
+	c, t := r.Cluster, r.t
+	rng := rand.New(rand.NewPCG(r.rng.Uint64(), 0))
+	s := &injection{FaultRun: r, rng: rng, after: func() {},
+		length: time.Duration(rng.Int64N(2*c.SessionTimeout.Milliseconds())) * time.Millisecond}
+	targets, active, preferActive := f.Targets(among), c.ActiveController(t), rng.IntN(2) == 0
+	if slices.Contains(targets, active) && (preferActive || len(targets) == 1) {
+		targets = []*Node{active}
+	} else {
+		targets = without(targets, active)
 	}
-	return ""
+	s.node = pick(rng, targets)
+	c.Logf(t, "fault: %s, on %v; the active controller is %v", f.Name, s.node, active)
+	s.breakStore()
+	s.run(f)
+	r.counts[f.Name]++
 }
 
-func (s *strike) run(f fault) {
-	c, t := s.cluster, s.t
+// Check stops the workloads and checks their histories.
+func (r *FaultRun) Check() {
+	r.t.Helper()
+	r.Cluster.Logf(r.t, "checking after the faults %v", r.counts)
+	if r.compacted != nil {
+		r.compacted.verify(r.t)
+	}
+	if r.remote != nil { // before the main workload, whose check compares the coordinators' logs
+		r.remote.Check(r.t)
+	}
+	r.Workload.Check(r.t)
+}
+
+func pick[T any](rng *rand.Rand, all []T) T { return all[rng.IntN(len(all))] }
+
+func (s *injection) run(f Fault) {
+	c, t := s.Cluster, s.t
+	s.startRequests()
 	f.begin(s)
-	t.Logf("it lasts %v", s.length)
+	c.Logf(t, "it lasts %v", s.length)
 	time.Sleep(s.length)
-	if f.survivable && s.length > sessionTimeout && c.canFailOver(t, s.topic, s.node) {
-		s.Flow(t)
-		s.flowsWithoutTheStore()
+	failsOver := s.length > c.SessionTimeout && !s.node.isOnlyController()
+	if f.survivable && failsOver && c.CanFailOver(t, s.Topic, s.node) {
+		s.AwaitWrites(t)
+		s.awaitTieredWrites()
 	}
-	if !f.takesMajority && s.length > sessionTimeout {
-		s.progressOf(t, changer)
+	if !f.takesMajority && failsOver {
+		s.AwaitProgressOf(t, MetadataClient)
 	}
-	c.restore(t)
+	c.Logf(t, "the fault ends")
+	c.EndFaults(t)
 	s.healStore()
 	s.after()
 	for _, w := range s.loads() {
-		c.awaitAgreement(t, w.topic)
+		c.awaitAgreement(t, w.Topic)
 	}
 	if s.rng.IntN(3) > 0 { // otherwise the next fault meets replicas that are still catching up
 		s.leadAgain()
 	}
 }
 
-func (s *strike) loads() []*Load {
-	if s.remote == nil {
-		return []*Load{s.Load}
+// startRequests returns at a random moment while all clients have requests in flight. Otherwise a fault would nearly
+// always meet an idle cluster.
+func (s *injection) startRequests() {
+	for _, w := range s.loads() {
+		w.wakeClients()
 	}
-	return []*Load{s.Load, s.remote}
+	time.Sleep(time.Duration(s.rng.ExpFloat64() * float64(8*time.Millisecond)))
+}
+
+func (s *injection) loads() []*Workload {
+	if s.remote == nil {
+		return []*Workload{s.Workload}
+	}
+	return []*Workload{s.Workload, s.remote}
 }
 
 // leadAgain gives each partition back to its first replica.
-func (s *strike) leadAgain() {
+func (s *injection) leadAgain() {
 	for _, w := range s.loads() {
-		s.cluster.WaitInSync(s.t, w.topic)
-		s.cluster.ElectPreferred(s.t, w.topic)
+		s.Cluster.WaitInSync(s.t, w.Topic)
+		s.Cluster.ElectPreferred(s.t, w.Topic)
 	}
 	for _, w := range s.loads() {
-		w.Progress(s.t)
-	}
-}
-
-// awaitAgreement waits until all brokers know the same leader epochs. If the next fault left only a broker with old
-// metadata, the client library would return to a deposed leader, and reset its producer there.
-func (c *Cluster) awaitAgreement(t testing.TB, topic string) {
-	t.Helper()
-	newest := map[int32]int32{}
-	for range 2 { // the first pass finds the newest epochs
-		c.WaitFor(t, topic, "the same leader epochs", func(p Partition) bool {
-			newest[p.Partition] = max(newest[p.Partition], p.LeaderEpoch)
-			return p.LeaderEpoch == newest[p.Partition]
-		})
+		w.AwaitProgress(s.t)
 	}
 }

@@ -1,57 +1,61 @@
-//go:build oracle
-
 package cluster
 
-import (
-	"testing"
-)
+import "testing"
 
-// combinedFaults hit nodes that are brokers and controllers at once.
-var combinedFaults = []fault{killOne, stopOne, freezeOne, isolateOne, killTwo, cutFromLeaders, cutFromFollowers,
-	loseFiles,
-	{name: "kill all", takesMajority: true, begin: func(s *strike) { s.cluster.killAll(s.t) }},
-	{name: "mute", survivable: true, begin: func(s *strike) { s.cluster.Mute(s.node, s.cluster.Nodes()...) }},
-	{name: "deafen", survivable: true, begin: func(s *strike) {
-		for _, n := range s.cluster.Nodes() {
-			s.cluster.Mute(n, s.node)
+// CombinedFaults are for real clusters whose nodes are brokers and controllers at once.
+var CombinedFaults = []Fault{KillOne, stopOne, pauseOne, isolateOne, killTwo, partitionFromLeaders,
+	partitionFromFollowers, LoseFiles,
+	{Name: "kill all", takesMajority: true, begin: func(s *injection) { s.Cluster.killAll(s.t) }},
+	{Name: "block outgoing", survivable: true, begin: func(s *injection) {
+		s.Cluster.BlockOutgoing(s.node, s.Cluster.Nodes()...)
+	}},
+	{Name: "block incoming", survivable: true, begin: func(s *injection) {
+		for _, n := range s.Cluster.Nodes() {
+			s.Cluster.BlockOutgoing(n, s.node)
 		}
 	}},
-	{name: "cut from one controller", begin: func(s *strike) {
-		other := s.cluster.Broker(s.node.ID%3 + 1)
-		s.cluster.CutQuorum(s.node, other)
-		s.cluster.CutQuorum(other, s.node)
-	}},
-	{name: "wipe", survivable: true, begin: (*strike).wipe},
-	{name: "wipe, then kill all", survivable: true, begin: func(s *strike) {
+	{Name: "partition from one controller", applies: func(n *Node) bool { return !n.isOnlyController() },
+		begin: func(s *injection) {
+			other := pick(s.rng, s.Cluster.Others(s.node))
+			s.Cluster.BlockQuorum(s.node, other)
+			s.Cluster.BlockQuorum(other, s.node)
+		}},
+	{Name: "wipe", survivable: true, applies: canLoseDisk, begin: (*injection).wipe},
+	{Name: "wipe and kill all", survivable: true, applies: canLoseDisk, begin: func(s *injection) {
 		s.wipe()
 		await := s.after
 		s.after = func() { // the node may be in the middle of its copies
-			s.cluster.killAll(s.t)
-			s.cluster.restore(s.t)
+			s.Cluster.killAll(s.t)
+			s.Cluster.EndFaults(s.t)
 			await()
 		}
 	}},
 }
 
-// killAll freezes the nodes first, so that none can react to the end of another.
+// killAll pauses the nodes first, so that none can react to the end of another.
 func (c *Cluster) killAll(t testing.TB) {
 	t.Helper()
 	for _, n := range c.Nodes() {
-		n.Freeze(t)
+		n.Pause(t)
 	}
 	for _, n := range c.Nodes() {
 		n.Kill(t)
 	}
 }
 
-// wipe replaces the disk of a node while the two others have everything.
-func (s *strike) wipe() {
+// wipe replaces the disk of a node while the others have everything.
+func (s *injection) wipe() {
 	await := func() {
 		s.awaitReplicas()
-		s.cluster.AwaitVoters(s.t)
+		s.Cluster.AwaitVoters(s.t)
 	}
 	await()
+	s.startRequests()
 	s.node.Kill(s.t)
 	s.node.Wipe(s.t)
 	s.after = await
 }
+
+func (n *Node) isOnlyController() bool { return len(n.Cluster.Others(n)) == 0 }
+
+func canLoseDisk(n *Node) bool { return !n.isOnlyController() }

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package cluster
 
 import (
@@ -15,13 +13,13 @@ import (
 	"tidemark/internal/kafka"
 )
 
-// chronicle holds the committed records of the metadata log, without a gap. It outlasts the nodes' disks.
-type chronicle []*kgo.Record
+// metadataHistory holds the committed records of the metadata log, without a gap. It outlasts the nodes' disks.
+type metadataHistory []*kgo.Record
 
-// with returns the chronicle, continued by the records of a log that lie below an offset.
-func (ch chronicle) with(l storedLog, end int64) (chronicle, error) {
+// with returns the history, continued by the records of a log that lie below an offset.
+func (ch metadataHistory) with(l StoredLog, end int64) (metadataHistory, error) {
 	ch = slices.Clip(ch)
-	for _, r := range l.records {
+	for _, r := range l.Records {
 		if r.Offset >= end {
 			break
 		}
@@ -47,21 +45,21 @@ func sameRecord(a, b *kgo.Record) bool {
 		bytes.Equal(a.Value, b.Value)
 }
 
-// recordMetadata waits until all running controllers agree with the chronicle and with each other up to the high
-// watermark, and continues the chronicle to there.
-func (c *Cluster) recordMetadata(t testing.TB) chronicle {
+// recordMetadata waits until all running controllers agree with the history and with each other up to the high
+// watermark, and continues the history to there.
+func (c *Cluster) recordMetadata(t testing.TB) metadataHistory {
 	t.Helper()
 	_, q := c.Quorum(t)
-	retry(t, "the controllers to store the committed records", func(context.Context) error {
+	Retry(t, "the controllers to store the committed records", func(context.Context) error {
 		logs, err := metadataLogs(c.Controllers)
 		if err != nil {
 			return err
 		}
-		slices.SortFunc(logs, func(a, b storedLog) int { return len(b.bytes) - len(a.bytes) }) // the earliest start first
+		slices.SortFunc(logs, func(a, b StoredLog) int { return len(b.bytes) - len(a.bytes) }) // the earliest start first
 		continued := c.committed
 		for _, l := range logs {
 			// A log without records has just begun anew at a snapshot.
-			if last := len(l.records) - 1; last >= 0 && l.records[last].Offset+1 < q.HighWatermark {
+			if last := len(l.Records) - 1; last >= 0 && l.Records[last].Offset+1 < q.HighWatermark {
 				return fmt.Errorf("node %d has not reached offset %d", l.node, q.HighWatermark)
 			}
 			if continued, err = continued.with(l, q.HighWatermark); err != nil {
@@ -75,10 +73,10 @@ func (c *Cluster) recordMetadata(t testing.TB) chronicle {
 }
 
 // metadataLogs reads the copies of those nodes that run.
-func metadataLogs(nodes []*Node) (logs []storedLog, err error) {
+func metadataLogs(nodes []*Node) (logs []StoredLog, err error) {
 	for _, n := range nodes {
-		if n.awake() {
-			l, failed := n.storedLog(kafka.MetadataTopic, 0)
+		if n.responsive() {
+			l, failed := n.StoredLog(kafka.MetadataTopic, 0)
 			logs, err = append(logs, l), errors.Join(err, failed)
 		}
 	}

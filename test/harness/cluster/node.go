@@ -1,161 +1,169 @@
-//go:build oracle
-
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
+	"io"
+	"math/rand/v2"
+	"net/http"
 	"slices"
-	"strings"
-	"syscall"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/broker"
 	"tidemark/internal/cluster/peer"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/pair"
 	"tidemark/test/harness/proc"
 )
 
-// Node is a broker, a controller, or both. A test may change Kind and Settings between two starts.
+// Node is a broker, a controller, or both. A test may change Program, Binary, Configure and Settings between two
+// starts.
+//
+// Network partitions do not affect the test's own connections. Without the broker role, Addr equals ControllerAddr.
 type Node struct {
-	*proc.Process // of the last start
-	ID            int32
-	Kind          Kind
-	Settings      map[string]string // its server.properties
-	Dir           string            // log.dirs
-	Addr          string            // for clients; network cuts do not affect it
-	AdminAddr     string
-	Conn          *peer.Conn // to Addr
+	*node.Node
+	Cluster *Cluster
+	ID      int32
+	Program Program
+	Binary  string // another build of Tidemark than today's
+	// Configure changes the options of Tidemark. If it is set, the node runs inside the test process.
+	Configure func(*broker.Options)
 
-	VoterAddr      string     // other nodes connect to its controller here
-	ControllerAddr string     // that proxy connects here. Without the broker role it is also Addr
-	ControllerConn *peer.Conn // to ControllerAddr
+	Conn           *peer.Conn      // to Addr
+	ControllerConn *peer.Conn      // to ControllerAddr
+	VoterAddr      string          // other nodes connect to its controller here
+	Processes      []*proc.Process // of all starts
 
-	cluster   *Cluster
 	proxyAddr string // other nodes connect to its broker here
-	innerAddr string // that proxy connects here
-	proxies   []*proxy
-	runs      []*proc.Process
-	frozen    bool
-	signalled bool // the test has ended the last process
+	innerAddr string // its broker listens for them here
+	signalled bool   // the test has ended the last process
 }
 
-func (c *Cluster) newNode(id int32, kind Kind) *Node {
-	n := &Node{ID: id, Kind: kind, Dir: filepath.Join(c.owner.TempDir(), "data"), cluster: c}
-	for _, addr := range []*string{&n.Addr, &n.AdminAddr, &n.proxyAddr, &n.innerAddr, &n.VoterAddr, &n.ControllerAddr} {
-		*addr = fmt.Sprintf("127.0.0.1:%d", proc.FreePorts(c.owner, 1)[0])
-	}
-	if c.options.Measured {
-		n.proxyAddr, n.VoterAddr = n.innerAddr, n.ControllerAddr
-	} else {
-		n.proxies = []*proxy{c.newProxy(c.owner, id, toBroker, n.proxyAddr, n.innerAddr),
-			c.newProxy(c.owner, id, toController, n.VoterAddr, n.ControllerAddr)}
-	}
+func (c *Cluster) newNode(id int32, program Program) *Node {
+	n := &Node{ID: id, Program: program, Cluster: c}
+	c.env.place(n)
+	n.Name, n.LogLines = fmt.Sprint("node", id), 0 // Cluster.Report shows the logs
 	return n
 }
 
-func (n *Node) String() string { return fmt.Sprintf("%s-%d", n.Kind, n.ID) }
+func (n *Node) isBroker() bool { return slices.Contains(n.Cluster.Brokers, n) }
+
+func (n *Node) isController() bool { return slices.Contains(n.Cluster.Controllers, n) }
+
+func (n *Node) runsJava() bool { return n.Program == Java || pair.Twin() && !n.Cluster.Simulated() }
+
+func (n *Node) String() string { return fmt.Sprintf("%s-%d", n.Program, n.ID) }
 
 // Format prepares the log directories. A controller of a dynamic quorum learns the voters from the others.
 func (n *Node) Format(t testing.TB) {
 	t.Helper()
-	n.format(t, "--no-initial-controllers")
+	n.FormatFor(t, oracle.ClusterID)
 }
 
-// format uses Kafka's tool if the cluster has a Java node. The flags are for the controllers of a dynamic quorum.
-func (n *Node) format(t testing.TB, voterFlags ...string) {
+// FormatFor is Format with another cluster id than the usual one.
+func (n *Node) FormatFor(t testing.TB, clusterID string) {
 	t.Helper()
-	c := n.cluster
-	args := append([]string{"format", "-t", oracle.ClusterID, "-c", propertiesFile(t, n.Settings)},
+	n.format(t, clusterID, "--no-initial-controllers")
+}
+
+// format passes voterFlags only for the controllers of a dynamic quorum.
+func (n *Node) format(t testing.TB, clusterID string, voterFlags ...string) {
+	t.Helper()
+	c := n.Cluster
+	args := append([]string{"format", "--cluster-id=" + clusterID},
 		c.security.formatArgs()...)
-	if c.options.Release != "" {
-		args = append(args, "--release-version", c.options.Release)
+	if c.Options.Release != "" {
+		args = append(args, "--release-version", c.Options.Release)
 	}
-	if c.options.Dynamic && slices.Contains(c.Controllers, n) {
+	if c.Options.Dynamic && n.isController() {
 		args = append(args, voterFlags...)
 	}
-	if pair.Twin() || slices.ContainsFunc(c.Nodes(), func(n *Node) bool { return n.Kind == Java }) {
-		c.Kafka.MustTool(t, "kafka-storage", args...)
-	} else if r := proc.Run(t, "", proc.Tidemark(t), append([]string{"kafka-storage"}, args...)...); r.Exit != 0 {
-		t.Fatalf("cannot format %v: %+v", n, r)
-	}
+	c.env.onRealDisk(t, n, func(config string) {
+		if r := c.tool(t, "kafka-storage", append(args, "--config", config)...); r.Exit != 0 {
+			t.Fatalf("cannot format %v: %+v", n, r)
+		}
+	})
 }
 
 // Wipe gives a stopped node an empty disk, and formats it.
 func (n *Node) Wipe(t testing.TB) {
 	t.Helper()
-	must(t, os.RemoveAll(n.Dir))
+	n.Node.Wipe(t)
 	n.Format(t)
 }
 
-// Become stops the node, and starts a program on its directories.
-func (n *Node) Become(t testing.TB, kind Kind) {
+// RestartAs stops the node, and starts a program on its directories.
+func (n *Node) RestartAs(t testing.TB, program Program) {
 	t.Helper()
-	n.stopCleanly(t)
-	n.Kind = kind
+	n.Stop(t)
+	n.Program = program
 	n.Start(t)
-}
-
-func propertiesFile(t testing.TB, settings map[string]string) string {
-	t.Helper()
-	var text []byte
-	for key, value := range settings {
-		text = fmt.Appendf(text, "%s=%s\n", key, value)
-	}
-	path := filepath.Join(t.TempDir(), "server.properties")
-	must(t, os.WriteFile(path, text, 0o600))
-	return path
 }
 
 // Start starts the node and waits until it serves. The flags are for "tidemark serve".
 func (n *Node) Start(t testing.TB, flags ...string) {
 	t.Helper()
 	n.Launch(t, flags...)
-	n.WaitReady(t)
+	n.AwaitReady(t)
 }
 
 // Launch is Start without the wait.
 func (n *Node) Launch(t testing.TB, flags ...string) {
 	t.Helper()
-	c := n.cluster
-	config := propertiesFile(c.owner, n.Settings)
-	program, args := proc.Tidemark(t), append([]string{"serve", "--config", config}, flags...)
-	if n.Kind == Java || pair.Twin() {
-		program, args = "java", c.Kafka.ServerArgs(config, 384)
-		if c.options.Measured {
-			args = c.Kafka.PlainServerArgs(config)
-		}
+	n.Kind, n.signalled = n.kind(t, flags), false
+	n.Node.Launch(t)
+	if p := n.Process(); p != nil {
+		n.Processes = append(n.Processes, p)
 	}
-	n.Process, n.frozen, n.signalled = proc.Start(c.owner, n.String(), program, args...), false, false
-	n.runs = append(n.runs, n.Process)
-	c.started(t, n)
+	n.Cluster.env.started(t, n)
 	n.connect()
 }
 
+func (n *Node) kind(t testing.TB, flags []string) node.Kind {
+	t.Helper()
+	c := n.Cluster
+	switch {
+	case n.runsJava():
+		return node.Kafka{Kafka: c.Kafka(t), HeapMB: 384, Plain: c.Options.Measured}
+	case !c.Simulated() && n.Configure == nil:
+		return node.Binary{Path: n.Binary, Flags: flags}
+	}
+	const acceptLostLogs = "--accept-lost-logs"
+	if others := without(flags, acceptLostLogs); len(others) > 0 {
+		t.Fatalf("%v runs inside the test, and cannot take the flags %q", n, others)
+	}
+	configure := n.Configure
+	return node.InProcess{Configure: func(o *broker.Options) {
+		o.AcceptLostLogs = slices.Contains(flags, acceptLostLogs)
+		if configure != nil {
+			configure(o)
+		}
+	}}
+}
+
 func (n *Node) connect() {
-	c := n.cluster
-	n.Conn = c.security.dialer().To(n.Addr, proc.Patience)
-	n.ControllerConn = c.security.dialer().To(n.ControllerAddr, proc.Patience)
+	c := n.Cluster
+	n.Conn = c.Dial(n.Addr, proc.Patience)
+	n.ControllerConn = c.Dial(n.ControllerAddr, proc.Patience)
 	c.owner.Cleanup(n.Conn.Close)
 	c.owner.Cleanup(n.ControllerConn.Close)
 }
 
-// WaitReady waits until a broker lists itself as live, or until a controller listens.
-func (n *Node) WaitReady(t testing.TB) {
+// AwaitReady waits until a broker lists itself as live, or until a controller listens.
+func (n *Node) AwaitReady(t testing.TB) {
 	t.Helper()
-	if !slices.Contains(n.cluster.Brokers, n) {
-		n.WaitListening(t, n.Addr)
+	if !n.isBroker() {
+		n.AwaitListening(t, n.Addr)
 		return
 	}
-	retry(t, n.String()+" to serve", func(ctx context.Context) error {
-		if !n.Running() {
-			t.Fatalf("%v has ended:\n%s", n, proc.Tail(n.Log(), 30))
-		}
+	Retry(t, n.String()+" to serve", func(ctx context.Context) error {
+		n.wantRunning(t)
 		m, err := n.Metadata(ctx)
 		if err == nil && !slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool {
 			return b.NodeID == n.ID
@@ -166,78 +174,76 @@ func (n *Node) WaitReady(t testing.TB) {
 	})
 }
 
-// Running reports whether the node's process exists.
-func (n *Node) Running() bool {
-	if n.Process == nil {
-		return false
-	}
-	select {
-	case <-n.Ended():
-		return false
-	default:
-		return true
-	}
-}
-
-func (n *Node) awake() bool { return n.Running() && !n.frozen }
-
-// Kill sends SIGKILL and waits for the end.
-func (n *Node) Kill(t testing.TB) {
+// AwaitListening waits until one of the node's ports accepts connections.
+func (n *Node) AwaitListening(t testing.TB, addr string) {
 	t.Helper()
-	n.signalled = n.signalled || n.Running()
-	n.Process.Kill(t)
-	n.frozen = false
-}
-
-// Stop sends SIGTERM and returns the exit status.
-func (n *Node) Stop(t testing.TB) int {
-	t.Helper()
-	n.signalled = n.signalled || n.Running()
-	return n.Process.Stop(t)
-}
-
-// Freeze sends SIGSTOP.
-func (n *Node) Freeze(t testing.TB) { n.setFrozen(t, true, syscall.SIGSTOP) }
-
-// Thaw sends SIGCONT.
-func (n *Node) Thaw(t testing.TB) { n.setFrozen(t, false, syscall.SIGCONT) }
-
-func (n *Node) setFrozen(t testing.TB, frozen bool, s syscall.Signal) {
-	t.Helper()
-	if !n.Running() {
-		t.Fatalf("%v has ended:\n%s", n, proc.Tail(n.History(), 30))
-	}
-	must(t, syscall.Kill(n.PID(), s))
-	n.frozen = frozen
-	retry(t, "the signal to take effect", func(context.Context) error {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
-		if err == nil && strings.Contains(string(status), "(stopped)") != frozen {
-			return errors.New("the state is unchanged")
+	Retry(t, n.String()+" to listen", func(ctx context.Context) error {
+		n.wantRunning(t)
+		conn, err := n.Network.DialContext(ctx, "tcp", addr)
+		if err != nil {
+			return err
 		}
-		return err
+		return conn.Close()
 	})
 }
 
-// awaitOutput waits until the last start has printed all of the texts.
-func (n *Node) awaitOutput(t testing.TB, texts ...string) {
+func (n *Node) wantRunning(t testing.TB) {
 	t.Helper()
-	for _, text := range texts {
-		retry(t, fmt.Sprintf("%v to print %q", n, text), func(context.Context) error {
-			if output := n.Log(); !strings.Contains(output, text) {
-				return errors.New(proc.Tail(output, 30))
-			}
-			return nil
-		})
+	if !n.Running() {
+		t.Fatalf("%v has ended by itself:\n%s", n, proc.Tail(n.Log(), 30))
 	}
 }
 
-// History returns the output of all the node's starts.
-func (n *Node) History() string {
-	var all strings.Builder
-	for _, p := range n.runs {
-		all.WriteString(p.Log())
+func (n *Node) responsive() bool { return n.Running() && !n.Paused() }
+
+// Kill ends the node as SIGKILL does.
+func (n *Node) Kill(t testing.TB) {
+	t.Helper()
+	n.signalled = n.signalled || n.Running()
+	n.Node.Kill(t)
+}
+
+// PowerOff ends a simulated node without closing its connections. It loses a random part of its unsynced writes.
+func (n *Node) PowerOff(t testing.TB, rng *rand.Rand) {
+	t.Helper()
+	n.signalled = n.signalled || n.Running()
+	n.Node.PowerOff(t, rng)
+}
+
+// Stop shuts the node down, and fails the test unless that succeeds.
+func (n *Node) Stop(t testing.TB) {
+	t.Helper()
+	n.wantRunning(t)
+	n.signalled = true
+	n.Node.Stop(t)
+}
+
+// Get requests a page from the admin port.
+func (n *Node) Get(ctx context.Context, path string) (status int, body string, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.AdminAddr+path, nil)
+	if err != nil {
+		return 0, "", err
 	}
-	return all.String()
+	client := http.Client{Transport: &http.Transport{DialContext: n.Network.DialContext, DisableKeepAlives: true}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return 0, "", err
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(text), err
+}
+
+// AwaitPage waits until a page of the admin port has a status and contains all of the texts.
+func (n *Node) AwaitPage(t testing.TB, path string, wantStatus int, texts ...string) {
+	t.Helper()
+	Retry(t, fmt.Sprintf("%s of %v", path, n), func(ctx context.Context) error {
+		status, body, err := n.Get(ctx, path)
+		if err == nil && status != wantStatus {
+			err = fmt.Errorf("status %d: %s", status, body)
+		}
+		return cmp.Or(err, ContainsAll(body, texts...))
+	})
 }
 
 // Metadata returns the broker's own view of the live brokers and of some topics.
@@ -247,4 +253,18 @@ func (n *Node) Metadata(ctx context.Context, topics ...string) (*kmsg.MetadataRe
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
 	}
 	return req.RequestWith(ctx, n.Conn)
+}
+
+// FirstMetadata asks a broker for a topic until it answers.
+func (n *Node) FirstMetadata(ctx context.Context, topic string) <-chan *kmsg.MetadataResponse {
+	first := make(chan *kmsg.MetadataResponse, 1)
+	go func() {
+		for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+			if answer, err := n.Metadata(ctx, topic); err == nil {
+				first <- answer
+				return
+			}
+		}
+	}()
+	return first
 }

@@ -1,24 +1,25 @@
-//go:build oracle
-
 package cluster
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"net"
+	"os"
 	"sync"
 	"testing"
 )
 
 // proxy stands in front of one listener of a node.
 type proxy struct {
-	network      *network
+	network      *proxyNetwork
 	node         int32
 	listener     traffic // toBroker or toController
 	addr, target string
 	socket       net.Listener
 }
 
-func (w *network) newProxy(t testing.TB, node int32, listener traffic, addr, target string) *proxy {
+func (w *proxyNetwork) newProxy(t testing.TB, node int32, listener traffic, addr, target string) *proxy {
 	p := &proxy{network: w, node: node, listener: listener, addr: addr, target: target}
 	p.open(t)
 	t.Cleanup(func() { p.socket.Close() })
@@ -30,7 +31,7 @@ func (p *proxy) open(t testing.TB) (socket net.Listener) {
 	if p.socket != nil {
 		p.socket.Close()
 	}
-	retry(t, "a proxy's port", func(context.Context) (err error) { // a child holds the old socket between fork and exec
+	Retry(t, "a proxy's port", func(context.Context) (err error) { // a child holds the old socket between fork and exec
 		socket, err = net.Listen("tcp", p.addr)
 		return err
 	})
@@ -71,4 +72,32 @@ func carry(dst, src net.Conn, pass func([]byte) bool) {
 			return
 		}
 	}
+}
+
+// origin returns the node that opened a connection, or false if it has closed its end.
+//
+// It must be quick. A node that waits too long opens another connection, which waits again, and on a busy machine a cut
+// of one node would then cut them all. That rules out /proc/net/tcp, which lists every socket of the machine.
+func (w *proxyNetwork) origin(conn net.Conn) (int32, bool) {
+	inode, err := peerInode(conn)
+	if err != nil {
+		panic(fmt.Sprintf("cannot ask the kernel for the other end of a connection: %v", err))
+	}
+	if inode == 0 {
+		return 0, false
+	}
+	w.mu.Lock()
+	pids := maps.Clone(w.pids)
+	w.mu.Unlock()
+	socket := fmt.Sprintf("socket:[%d]", inode)
+	for id, pid := range pids {
+		dir := fmt.Sprintf("/proc/%d/fd/", pid)
+		descriptors, _ := os.ReadDir(dir) // the process may have ended
+		for _, d := range descriptors {
+			if target, _ := os.Readlink(dir + d.Name()); target == socket {
+				return id, true
+			}
+		}
+	}
+	return 0, false
 }

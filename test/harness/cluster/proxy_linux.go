@@ -1,44 +1,11 @@
-//go:build oracle
-
 package cluster
 
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"maps"
 	"net"
-	"os"
 	"syscall"
 )
-
-// origin returns the node that opened a connection, or false if it has closed its end.
-//
-// It must be quick. A node that waits too long opens another connection, which waits again, and on a busy machine a cut
-// of one node would then cut them all. That rules out /proc/net/tcp, which lists every socket of the machine.
-func (w *network) origin(conn net.Conn) (int32, bool) {
-	inode, err := peerInode(conn)
-	if err != nil {
-		panic(fmt.Sprintf("cannot ask the kernel for the other end of a connection: %v", err))
-	}
-	if inode == 0 {
-		return 0, false
-	}
-	w.mu.Lock()
-	pids := maps.Clone(w.pids)
-	w.mu.Unlock()
-	socket := fmt.Sprintf("socket:[%d]", inode)
-	for id, pid := range pids {
-		dir := fmt.Sprintf("/proc/%d/fd/", pid)
-		descriptors, _ := os.ReadDir(dir) // the process may have ended
-		for _, d := range descriptors {
-			if target, _ := os.Readlink(dir + d.Name()); target == socket {
-				return id, true
-			}
-		}
-	}
-	return 0, false
-}
 
 // peerInode returns the inode of the other end of a connection on loopback, or 0 if that is closed. See sock_diag(7).
 func peerInode(conn net.Conn) (uint32, error) {

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package cluster
 
 import (
@@ -22,27 +20,30 @@ import (
 	"tidemark/test/harness/eventually"
 )
 
-var errNoRecords = errors.New("the answer has no records")
+var errNoRecords = errors.New("the response has no records")
 
-// source asks one broker about one partition, without a client library that would hide errors.
-type source struct {
+// Reader asks one broker about one partition, without a client library that would hide errors.
+type Reader struct {
 	conn      *peer.Conn
 	topic     string
 	partition int32
 }
 
-// excerpt is a leader's answer to a fetch with read_committed. It covers the offsets [from, next).
-type excerpt struct {
+// Reader returns a reader of a partition on this broker.
+func (n *Node) Reader(topic string, partition int32) Reader { return Reader{n.Conn, topic, partition} }
+
+// FetchResult is a leader's response to a fetch with read_committed. It covers the offsets [from, next).
+type FetchResult struct {
 	partition     int32
 	from, next    int64
 	records       []*kgo.Record
 	start, stable int64 // the log start offset and the last stable offset
 }
 
-// lookUp is a leader's answer to a look-up by time.
-type lookUp struct {
+// LookupResult is a leader's response to a lookup by time.
+type LookupResult struct {
 	partition    int32
-	time, offset int64
+	time, Offset int64
 }
 
 // batchAt returns the first offset of a batch, the offset after it, and its size.
@@ -51,8 +52,8 @@ func batchAt(b []byte) (first, after int64, size int) {
 	return first, first + int64(binary.BigEndian.Uint32(b[23:])) + 1, 12 + int(binary.BigEndian.Uint32(b[8:]))
 }
 
-// fetch uses the last version that followers refuse. It returns errNoRecords if the store has not answered in time.
-func (s source) fetch(ctx context.Context, offset int64) (excerpt, error) {
+// Fetch uses the last version that followers refuse. It returns errNoRecords if the store has not answered in time.
+func (s Reader) Fetch(ctx context.Context, offset int64) (FetchResult, error) {
 	in := kmsg.NewFetchRequestTopicPartition()
 	in.Partition, in.FetchOffset, in.PartitionMaxBytes = s.partition, offset, 1<<20
 	req := kmsg.NewPtrFetchRequest()
@@ -60,7 +61,7 @@ func (s source) fetch(ctx context.Context, offset int64) (excerpt, error) {
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: s.topic, Partitions: []kmsg.FetchRequestTopicPartition{in}}}
 	resp, err := s.conn.RequestPinned(ctx, req)
 	if err != nil {
-		return excerpt{}, err
+		return FetchResult{}, err
 	}
 	p := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 	decoded, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, Partition: s.partition,
@@ -68,10 +69,11 @@ func (s source) fetch(ctx context.Context, offset int64) (excerpt, error) {
 	if decoded.Err == nil && next <= offset {
 		decoded.Err = errNoRecords
 	}
-	return excerpt{s.partition, offset, next, decoded.Records, p.LogStartOffset, p.LastStableOffset}, decoded.Err
+	return FetchResult{s.partition, offset, next, decoded.Records, p.LogStartOffset, p.LastStableOffset}, decoded.Err
 }
 
-func (s source) lookUp(ctx context.Context, at int64) (lookUp, error) {
+// Lookup requests the offset for a timestamp.
+func (s Reader) Lookup(ctx context.Context, at int64) (LookupResult, error) {
 	in := kmsg.NewListOffsetsRequestTopicPartition()
 	in.Partition, in.Timestamp = s.partition, at
 	req := kmsg.NewPtrListOffsetsRequest()
@@ -79,23 +81,23 @@ func (s source) lookUp(ctx context.Context, at int64) (lookUp, error) {
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: s.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{in}}}
 	resp, err := req.RequestWith(ctx, s.conn)
 	if err != nil {
-		return lookUp{}, err
+		return LookupResult{}, err
 	}
 	p := resp.Topics[0].Partitions[0]
-	return lookUp{s.partition, at, p.Offset}, kerr.ErrorForCode(p.ErrorCode)
+	return LookupResult{s.partition, at, p.Offset}, kerr.ErrorForCode(p.ErrorCode)
 }
 
-// isFinal reports whether a broker has refused with an error after which a client gives up or moves its position.
-func isFinal(err error) bool {
+// IsFinal reports whether a broker has refused with an error after which a client gives up or moves its position.
+func IsFinal(err error) bool {
 	refusal, refused := errors.AsType[*kerr.Error](err)
 	return refused && (!refusal.Retriable || refusal == kerr.CorruptMessage)
 }
 
-// patiently repeats a request to a node. Java's plug-in also fails with final errors until it has read its metadata.
-func patiently[T any](t testing.TB, n *Node, ask func(context.Context, int64) (T, error), at int64) (answer T) {
+// RetryRead repeats a request to a node. Java's plug-in also fails with final errors until it has read its metadata.
+func RetryRead[T any](t testing.TB, n *Node, ask func(context.Context, int64) (T, error), at int64) (answer T) {
 	t.Helper()
-	retry(t, fmt.Sprintf("the answer of %v for %d", n, at), func(ctx context.Context) (err error) {
-		if answer, err = ask(ctx, at); isFinal(err) && n.Kind == Go {
+	Retry(t, fmt.Sprintf("the response of %v for %d", n, at), func(ctx context.Context) (err error) {
+		if answer, err = ask(ctx, at); IsFinal(err) && n.Program == Go {
 			t.Fatalf("%v refuses a request for %d: %v", n, at, err)
 		}
 		return err
@@ -103,42 +105,42 @@ func patiently[T any](t testing.TB, n *Node, ask func(context.Context, int64) (T
 	return answer
 }
 
-// readThrough reads the offsets [start, end) from a leader, whose log must begin there. It also looks up a time and
-// fetches again in the middle of each answer.
-func (n *Node) readThrough(t testing.TB, topic string, partition int32, start, end int64) (read readings) {
+// ReadThrough reads the offsets [start, end) from a leader, whose log must begin there. It also looks up a time and
+// fetches again in the middle of each response.
+func (n *Node) ReadThrough(t testing.TB, topic string, partition int32, start, end int64) (read Reads) {
 	t.Helper()
-	s := source{n.Conn, topic, partition}
+	s := n.Reader(topic, partition)
 	eventually.NoError(t, func() error { // a new leader may not have heard of the last expiry yet
-		if got := patiently(t, n, s.lookUp, replica.Earliest).offset; got != start {
+		if got := RetryRead(t, n, s.Lookup, replica.Earliest).Offset; got != start {
 			return fmt.Errorf("%s-%d starts at offset %d on %v, want %d", topic, partition, got, n, start)
 		}
 		return nil
 	})
 	for next := start; next < end; {
-		e := patiently(t, n, s.fetch, next)
-		read.excerpts, next = append(read.excerpts, e), e.next
+		e := RetryRead(t, n, s.Fetch, next)
+		read.Fetches, next = append(read.Fetches, e), e.next
 		if len(e.records) > 0 {
 			middle := e.records[len(e.records)/2]
-			read.excerpts = append(read.excerpts, patiently(t, n, s.fetch, middle.Offset))
-			read.lookUps = append(read.lookUps, patiently(t, n, s.lookUp, middle.Timestamp.UnixMilli()))
+			read.Fetches = append(read.Fetches, RetryRead(t, n, s.Fetch, middle.Offset))
+			read.Lookups = append(read.Lookups, RetryRead(t, n, s.Lookup, middle.Timestamp.UnixMilli()))
 		}
 	}
 	return read
 }
 
-// readings holds answers about old records.
-type readings struct {
-	excerpts []excerpt
-	lookUps  []lookUp
+// Reads holds responses about old records.
+type Reads struct {
+	Fetches []FetchResult
+	Lookups []LookupResult
 }
 
-// agreeWith compares the answers with the logs of a topic's partitions.
-func (r readings) agreeWith(logs []storedLog) error {
+// AgreeWith compares the responses with the logs of a topic's partitions.
+func (r Reads) AgreeWith(logs []StoredLog) error {
 	committed := make([][]*kgo.Record, len(logs))
 	for i, l := range logs {
 		committed[i], _ = l.committed()
 	}
-	for _, e := range r.excerpts {
+	for _, e := range r.Fetches {
 		all := committed[e.partition]
 		want := all[firstFrom(all, e.from):firstFrom(all, e.next)]
 		if !slices.EqualFunc(e.records, want, func(a, b *kgo.Record) bool {
@@ -148,11 +150,11 @@ func (r readings) agreeWith(logs []storedLog) error {
 				"committed ones", e.partition, len(e.records), e.from, e.next-1, len(want))
 		}
 	}
-	for _, l := range r.lookUps {
-		all := logs[l.partition].records
+	for _, l := range r.Lookups {
+		all := logs[l.partition].Records
 		i := slices.IndexFunc(all, func(r *kgo.Record) bool { return r.Timestamp.UnixMilli() >= l.time })
-		if i < 0 || all[i].Offset != l.offset {
-			return fmt.Errorf("the look-up %+v has missed the first record of that time, number %d of the log", l, i)
+		if i < 0 || all[i].Offset != l.Offset {
+			return fmt.Errorf("the lookup %+v has missed the first record of that time, number %d of the log", l, i)
 		}
 	}
 	return nil
@@ -166,31 +168,31 @@ func firstFrom(records []*kgo.Record, offset int64) int {
 
 // startRereader starts a client that fetches old records, and looks up their times. It asks each broker only for
 // offsets that this broker has shown, so even a deposed leader has no reason to call one out of range.
-func (w *Load) startRereader(partition int32, rng *rand.Rand) {
-	brokers, shown := w.cluster.rotate(2*time.Second), map[int32]int64{}
-	java := w.cluster.javaBrokers()
-	ask := func(s source, broker int32) error {
-		e, err := s.fetch(w.ctx, rng.Int64N(max(shown[broker], 1)))
+func (w *Workload) startRereader(partition int32, rng *rand.Rand) {
+	brokers, shown := w.Cluster.rotate(2*time.Second), map[int32]int64{}
+	java := w.Cluster.javaBrokers()
+	ask := func(s Reader, broker int32) error {
+		e, err := s.Fetch(w.ctx, rng.Int64N(max(shown[broker], 1)))
 		if err != nil {
 			return err
 		}
 		if shown[broker] = e.stable; e.start != 0 {
-			w.complain("partition %d starts at offset %d on broker %d", partition, e.start, broker)
+			w.reportViolation("partition %d starts at offset %d on broker %d", partition, e.start, broker)
 		}
-		w.locked(func() { w.excerpts = append(w.excerpts, e) })
+		w.locked(func() { w.Fetches = append(w.Fetches, e) })
 		if len(e.records) == 0 {
 			return nil
 		}
-		l, err := s.lookUp(w.ctx, e.records[rng.IntN(len(e.records))].Timestamp.UnixMilli()-rng.Int64N(2))
+		l, err := s.Lookup(w.ctx, e.records[rng.IntN(len(e.records))].Timestamp.UnixMilli()-rng.Int64N(2))
 		if err == nil {
-			w.locked(func() { w.lookUps = append(w.lookUps, l) })
+			w.locked(func() { w.Lookups = append(w.Lookups, l) })
 		}
 		return err
 	}
 	step := func(conn *peer.Conn, broker int32) error {
-		err := ask(source{conn, w.topic, partition}, broker)
-		if isFinal(err) && !slices.Contains(java, broker) {
-			w.complain("broker %d refuses to read partition %d: %v", broker, partition, err)
+		err := ask(Reader{conn, w.Topic, partition}, broker)
+		if IsFinal(err) && !slices.Contains(java, broker) {
+			w.reportViolation("broker %d refuses to read partition %d: %v", broker, partition, err)
 		}
 		return err
 	}
@@ -200,9 +202,15 @@ func (w *Load) startRereader(partition int32, rng *rand.Rand) {
 
 func (c *Cluster) javaBrokers() (ids []int32) {
 	for _, n := range c.Brokers {
-		if n.Kind == Java {
+		if n.Program == Java {
 			ids = append(ids, n.ID)
 		}
 	}
 	return ids
+}
+
+func (w *Workload) startRereaders(rng *rand.Rand) {
+	for partition := range w.partitions {
+		w.startRereader(partition, rand.New(rand.NewPCG(rng.Uint64(), 0)))
+	}
 }

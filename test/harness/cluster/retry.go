@@ -1,39 +1,48 @@
-//go:build oracle
-
-// Package cluster runs Tidemark's brokers in clusters of Apache Kafka, as processes on loopback.
-//
-// Starting a JVM costs more than most scenarios, so a test starts one cluster and runs several scenarios on it, each
-// with its own topics. Sessions and lag times are short. A busy machine can therefore fence a healthy broker at any
-// moment, and a scenario must hold even then.
 package cluster
 
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/proc"
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// retry repeats try until it succeeds. The first attempt has ten seconds. Later ones have more, in case the
+// Retry repeats try until it succeeds. The first attempt has ten seconds. Later ones have more, in case the
 // machine is slow and not the node stuck.
-func retry(t testing.TB, what string, try func(ctx context.Context) error) {
+func Retry(t testing.TB, what string, try func(ctx context.Context) error) {
 	t.Helper()
 	began := time.Now()
 	eventually.NoError(t, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second+time.Since(began)/2)
 		defer cancel()
 		if err := try(ctx); err != nil {
+			time.Sleep(10 * time.Millisecond) // an attempt may ask all nodes, or read whole logs
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		return nil
 	})
+}
+
+// ContainsAll returns an error unless a text has all of some others.
+func ContainsAll(text string, wanted ...string) error {
+	for _, want := range wanted {
+		if !strings.Contains(text, want) {
+			return fmt.Errorf("%q is missing in:\n%s", want, proc.Tail(text, 30))
+		}
+	}
+	return nil
+}
+
+// ErrorExcept returns the error for a code, unless it is the harmless one.
+func ErrorExcept(code int16, harmless *kerr.Error) error {
+	if code == harmless.Code {
+		return nil
+	}
+	return kerr.ErrorForCode(code)
 }

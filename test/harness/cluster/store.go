@@ -1,5 +1,3 @@
-//go:build oracle
-
 package cluster
 
 import (
@@ -12,67 +10,53 @@ import (
 	"io"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"tidemark/internal/offline/audit"
-	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/connect"
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
 	"tidemark/vfs"
 )
 
-// store is the remote storage of a cluster. Tidemark's brokers alone get an S3 server. Java's plug-in has no back end
+// Store is the remote storage of a cluster. Tidemark's brokers alone get an S3 server. Java's plug-in has no back end
 // for that, so a cluster with a Java broker shares a folder, which never fails.
-type store struct {
+type Store struct {
 	*s3test.Faults
-	bucket   bucket.Store
+	Bucket   bucket.Store
 	settings map[string]string
-	read     map[string]remoteCopy // by the key of the manifest; objects never change
+	read     map[string]RemoteCopy // by the key of the manifest; objects never change
 }
 
-var quickTiers = map[string]string{
-	"remote.log.manager.task.interval.ms":                      "300",
-	"remote.log.manager.task.retry.backoff.max.ms":             "1000",
-	"log.retention.check.interval.ms":                          "300",
-	"log.initial.task.delay.ms":                                "300",
-	"log.segment.delete.delay.ms":                              "1000",
-	"remote.log.metadata.manager.listener.name":                "CLIENT",
-	"rlmm.config.remote.log.metadata.topic.num.partitions":     "3",
-	"rlmm.config.remote.log.metadata.topic.replication.factor": "3",
-	"rlmm.config.remote.log.metadata.topic.min.isr":            "2",
-}
-
-func (c *Cluster) newStore(t testing.TB) *store {
-	s := &store{Faults: new(s3test.Faults), read: map[string]remoteCopy{}}
+func (c *Cluster) newStore(t testing.TB) *Store {
+	s := &Store{Faults: new(s3test.Faults), read: map[string]RemoteCopy{}}
 	var place tier.Settings
 	if c.hasJavaBrokers() {
 		place.Root = t.TempDir()
-		s.settings = c.Kafka.AivenStorage(t, place.Root)
-		for key, value := range c.security.clientSettings(nodeUser) {
+		s.settings = c.Kafka(t).AivenStorage(t, place.Root)
+		for key, value := range c.security.clientSettings(NodeUser) {
 			s.settings["rlmm.config.remote.log.metadata.common.client."+key] = value
 		}
 	} else {
-		server := s3test.Fake(t)
+		server := c.env.startS3(t)
 		s.Faults, s.settings, place.S3 = &server.Faults, server.Properties(), server.Settings()
 	}
-	maps.Copy(s.settings, quickTiers)
+	maps.Copy(s.settings, c.tierSettings())
 	var err error
-	s.bucket, err = connect.Bucket(vfs.OS(), place)
-	must(t, err)
+	s.Bucket, err = connect.Bucket(vfs.OS(), place)
+	must.Succeed(t, err)
 	return s
 }
 
 func (c *Cluster) hasJavaBrokers() bool {
-	return slices.Contains(slices.Concat(c.options.Combined, c.options.Brokers), Java)
+	return slices.Contains(slices.Concat(c.Options.Combined, c.Options.Brokers), Java)
 }
 
-func (s *store) nodeSettings() map[string]string {
+func (s *Store) nodeSettings() map[string]string {
 	if s == nil {
 		return nil
 	}
@@ -80,9 +64,9 @@ func (s *store) nodeSettings() map[string]string {
 }
 
 // keys lists the objects of all topics that have had a name, but not their catalogs.
-func (s *store) keys(topic string) (keys []string, err error) {
+func (s *Store) keys(topic string) (keys []string, err error) {
 	const idLength = 22
-	objects, err := s.bucket.List(context.Background(), bucket.Query{Prefix: topic + "-"})
+	objects, err := s.Bucket.List(context.Background(), bucket.Query{Prefix: topic + "-"})
 	for _, o := range objects {
 		if strings.Index(o.Key, "/") == len(topic)+1+idLength {
 			keys = append(keys, o.Key)
@@ -91,18 +75,18 @@ func (s *store) keys(topic string) (keys []string, err error) {
 	return keys, err
 }
 
-// remoteCopy is a segment whose three objects are in the store.
-type remoteCopy struct {
+// RemoteCopy is a segment whose three objects are in the store.
+type RemoteCopy struct {
 	Start   int64 `json:"startOffset"`
 	End     int64 `json:"endOffset"`
 	Broker  int32 `json:"brokerId"`
 	content []byte
 }
 
-func (c remoteCopy) String() string { return fmt.Sprintf("%d-%d by %d", c.Start, c.End, c.Broker) }
+func (c RemoteCopy) String() string { return fmt.Sprintf("%d-%d by %d", c.Start, c.End, c.Broker) }
 
-// copies returns those of a partition by their start offsets, whatever the metadata topic says about them.
-func (s *store) copies(topic string, partition int32) (all []remoteCopy, err error) {
+// Copies returns those of a partition by their start offsets, whatever the metadata topic says about them.
+func (s *Store) Copies(topic string, partition int32) (all []RemoteCopy, err error) {
 	keys, err := s.keys(topic)
 	for _, key := range keys {
 		name, isManifest := strings.CutSuffix(key, ".rsm-manifest")
@@ -110,7 +94,7 @@ func (s *store) copies(topic string, partition int32) (all []remoteCopy, err err
 			continue
 		}
 		if _, known := s.read[key]; !known {
-			var manifest struct{ RemoteLogSegmentMetadata remoteCopy }
+			var manifest struct{ RemoteLogSegmentMetadata RemoteCopy }
 			text, err := s.get(key)
 			if err == nil {
 				manifest.RemoteLogSegmentMetadata.content, err = s.get(name + ".log")
@@ -125,12 +109,12 @@ func (s *store) copies(topic string, partition int32) (all []remoteCopy, err err
 		}
 		all = append(all, s.read[key])
 	}
-	slices.SortFunc(all, func(a, b remoteCopy) int { return cmp.Compare(a.Start, b.Start) })
+	slices.SortFunc(all, func(a, b RemoteCopy) int { return cmp.Compare(a.Start, b.Start) })
 	return all, err
 }
 
-func (s *store) get(key string) ([]byte, error) {
-	body, err := s.bucket.Get(context.Background(), key, 0, bucket.ToEnd)
+func (s *Store) get(key string) ([]byte, error) {
+	body, err := s.Bucket.Get(context.Background(), key, 0, bucket.ToEnd)
 	if err != nil {
 		return nil, err
 	}
@@ -138,9 +122,9 @@ func (s *store) get(key string) ([]byte, error) {
 	return io.ReadAll(body)
 }
 
-// beneath puts the remote batches before those of a replica. Without an unclean election there is only one history, so
-// all copies must agree with each other, and leave no gap from offset 0 on.
-func beneath(l storedLog, copies []remoteCopy, partition int32) (storedLog, error) {
+// withRemoteBatches puts the remote batches before those of a replica. Without an unclean election there is only one
+// history, so all copies must agree with each other, and leave no gap from offset 0 on.
+func withRemoteBatches(l StoredLog, copies []RemoteCopy, partition int32) (StoredLog, error) {
 	var remote []byte
 	var next int64
 	places := map[int64]int{} // of the batches in remote
@@ -167,55 +151,36 @@ func beneath(l storedLog, copies []remoteCopy, partition int32) (storedLog, erro
 	return l, err
 }
 
-// tierHarm matches the lines that neither a fault of a node nor one of the store explains.
-var tierHarm = regexp.MustCompile(`(WARN|ERROR).* remote=true|does not list records|records about remote segments ` +
-	`are gone|describes no remote segment|copying a damaged segment`)
+// unexpectedTierErrors matches the lines that neither a fault of a node nor one of the store explains.
+var unexpectedTierErrors = compileEach(`WARN.* remote=true`, `ERROR.* remote=true`, `does not list records`,
+	`records about remote segments are gone`, `describes no remote segment`, `copying a damaged segment`)
 
-// verifyBucket waits until "log verify" has read all copies of a topic without a finding. It allows only objects that
+// VerifyBucket waits until "log verify" has read all copies of a topic without a finding. It allows only objects that
 // a leader has stored after its successor had deleted the copy: if it then dies, nobody knows of them.
-func (c *Cluster) verifyBucket(t testing.TB, topic string) {
+func (c *Cluster) VerifyBucket(t testing.TB, topic string) {
 	t.Helper()
-	args := slices.Concat([]string{"log", "verify", "--json", "--deep", "--min-age", "0", "--topic", topic, "--config",
-		propertiesFile(t, c.store.settings), "--bootstrap-server", c.live()[0].Addr}, c.security.toolArgs(t))
-	retry(t, "a clean bucket", func(context.Context) error {
-		r := proc.Run(t, "", proc.Tidemark(t), args...)
-		if r.Exit > 1 || r.Stderr != "" {
-			return fmt.Errorf("%+v", r)
-		}
-		for line := range strings.Lines(r.Stdout) {
-			var f verify.Finding
-			must(t, json.Unmarshal([]byte(line), &f))
+	Retry(t, "a clean bucket", func(context.Context) error {
+		findings, err := c.env.auditBucket(t, topic)
+		for _, f := range findings {
 			if f.Kind == audit.OrphanObject && strings.Contains(f.What, "this copy is deleted") {
 				t.Logf("%d copies of %s-%d were stored after their deletion", f.Count, topic, f.Partition)
-			} else if f.Type == "finding" {
-				return errors.New(line)
+			} else {
+				return fmt.Errorf("%+v", f)
 			}
 		}
-		return nil
+		return err
 	})
 }
 
-// awaitEviction waits until some replicas have no local record of a partition.
-func awaitEviction(t testing.TB, topic string, partition int32, nodes ...*Node) {
+// AwaitEviction waits until some replicas have no local record of a partition.
+func AwaitEviction(t testing.TB, topic string, partition int32, nodes ...*Node) {
 	t.Helper()
 	for _, n := range nodes {
-		retry(t, fmt.Sprint("local retention on ", n), func(context.Context) error {
-			if l, err := n.storedLog(topic, partition); err != nil || len(l.records) > 0 {
-				return errors.Join(err, fmt.Errorf("%d records of %s are local", len(l.records), topic))
+		Retry(t, fmt.Sprint("local retention on ", n), func(context.Context) error {
+			if l, err := n.StoredLog(topic, partition); err != nil || len(l.Records) > 0 {
+				return errors.Join(err, fmt.Errorf("%d records of %s are local", len(l.Records), topic))
 			}
 			return nil
 		})
 	}
-}
-
-// lead makes a broker the leader of all partitions of a topic.
-func (c *Cluster) lead(t testing.TB, topic string, n *Node) {
-	t.Helper()
-	var orders [][]int32
-	for _, p := range c.WaitInSync(t, topic) {
-		others := slices.DeleteFunc(p.Replicas, func(id int32) bool { return id == n.ID })
-		orders = append(orders, append([]int32{n.ID}, others...))
-	}
-	c.moveReplicas(t, topic, orders...)
-	c.ElectPreferred(t, topic)
 }

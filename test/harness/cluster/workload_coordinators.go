@@ -1,5 +1,3 @@
-//go:build oracle
-
 package cluster
 
 import (
@@ -19,35 +17,36 @@ import (
 	"tidemark/test/harness/proc"
 )
 
-var coordinatorTopics = []string{kafka.OffsetsTopic, kafka.TransactionsTopic}
+// CoordinatorTopics hold the state of groups and transactions.
+var CoordinatorTopics = []string{kafka.OffsetsTopic, kafka.TransactionsTopic}
 
 // UseCoordinators adds a group of each protocol that the cluster's levels allow, a client that commits offsets, and
-// transactions. The ids of the three tellers hash to the three partitions of the internal topics.
-func (w *Load) UseCoordinators(t testing.TB) {
+// transactions. The ids of the three transactional producers hash to the three partitions of the internal topics.
+func (w *Workload) UseCoordinators(t testing.TB) {
 	t.Helper()
-	commits := kgo.AutoCommitInterval(time.Second)
-	w.startConsumer(t, "classic group", kgo.ConsumerGroup(w.topic+"-classic"), commits,
+	commits := kgo.AutoCommitInterval(time.Second * w.Cluster.slowdown)
+	w.startConsumer(t, "classic group", kgo.ConsumerGroup(w.Topic+"-classic"), commits,
 		kgo.SessionTimeout(10*time.Second), kgo.RebalanceTimeout(10*time.Second), kgo.HeartbeatInterval(time.Second))
-	if w.cluster.Level(t, "group.version") > 0 {
-		w.startConsumer(t, "consumer group", kgo.ConsumerGroup(w.topic+"-consumer"), commits,
+	if w.Cluster.Level(t, "group.version") > 0 {
+		w.startConsumer(t, "consumer group", kgo.ConsumerGroup(w.Topic+"-consumer"), commits,
 			kgo.ServerSideBalancer(), kgo.Balancers(kgo.RangeBalancer()))
 	}
-	if w.cluster.options.Racks { // a follower needs its own index of the tellers' aborted transactions
+	if w.Cluster.Options.Racks { // a follower needs its own index of the transactional producers' aborted transactions
 		w.startConsumer(t, "consumer in rack 3", kgo.Rack("rack-3"))
 	}
 	w.startCommitter()
-	w.startTellers(t, w.tellers(t))
-	w.Progress(t)
+	w.startTransactors(t, w.transactors(t))
+	w.AwaitProgress(t)
 }
 
-func (w *Load) tellers(t testing.TB) (all []*teller) {
-	newest, implicit := kversion.V3_9_0(), w.cluster.Level(t, "transaction.version") >= 2
+func (w *Workload) transactors(t testing.TB) (all []*transactor) {
+	newest, implicit := kversion.V3_9_0(), w.Cluster.Level(t, "transaction.version") >= 2
 	if implicit {
 		newest = kversion.V4_1_0()
 	}
 	for i, versions := range []*kversion.Versions{kversion.V3_7_0(), newest, newest} {
-		id := fmt.Sprint(w.topic, "-teller-", i)
-		e := &teller{Load: w, id: id, old: i == 0 || !implicit, options: append(w.cluster.clientOptions(appUser),
+		id := fmt.Sprint(w.Topic, "-transactor-", i)
+		e := &transactor{Workload: w, id: id, old: i == 0 || !implicit, options: append(w.Cluster.clientOptions(AppUser),
 			kgo.TransactionalID(id), kgo.MaxVersions(versions), kgo.TransactionTimeout(15*time.Second),
 			kgo.ProduceRequestTimeout(2*time.Second), kgo.RequestTimeoutOverhead(time.Minute))}
 		all = append(all, e)
@@ -55,16 +54,16 @@ func (w *Load) tellers(t testing.TB) (all []*teller) {
 	return all
 }
 
-func (w *Load) startTellers(t testing.TB, tellers []*teller) {
-	for _, e := range tellers {
+func (w *Workload) startTransactors(t testing.TB, transactors []*transactor) {
+	for _, e := range transactors {
 		w.repeat(e.id, 300*time.Millisecond, e.step, func() { e.finish(t) })
 	}
 }
 
 // startCommitter commits rising offsets and reads them back. It never abandons a request, because a commit that arrives
 // late would rightly lower the offset.
-func (w *Load) startCommitter() {
-	brokers, group := w.cluster.rotate(proc.Patience), w.topic+"-committer"
+func (w *Workload) startCommitter() {
+	brokers, group := w.Cluster.rotate(proc.Patience), w.Topic+"-committer"
 	known := int64(-1)
 	var epoch int32 // of the coordinator that showed or took the known offset
 	step := func(conn *peer.Conn, broker int32) error {
@@ -75,14 +74,14 @@ func (w *Load) startCommitter() {
 		if before < epoch { // it may not know that it was deposed, and then shows old offsets, in Kafka too
 			return fmt.Errorf("broker %d has old metadata", broker)
 		}
-		offset, err := w.fetchOffset(w.ctx, conn, group)
+		offset, err := w.FetchOffset(w.ctx, conn, group)
 		if err != nil {
 			return err
 		}
 		if offset < known {
-			w.complain("the committed offset went back from %d to %d at broker %d", known, offset, broker)
+			w.reportViolation("the committed offset went back from %d to %d at broker %d", known, offset, broker)
 		}
-		refused := w.commitOffset(w.ctx, conn, group, offset+1)
+		refused := w.CommitOffset(w.ctx, conn, group, offset+1)
 		if refused == nil {
 			offset++
 		}
@@ -110,9 +109,10 @@ func coordinatorEpoch(ctx context.Context, conn *peer.Conn, group string) (int32
 	return 0, kerr.CoordinatorNotAvailable
 }
 
-func (w *Load) commitOffset(ctx context.Context, conn *peer.Conn, group string, offset int64) error {
+// CommitOffset commits a group's offset for partition 0 at one broker.
+func (w *Workload) CommitOffset(ctx context.Context, conn *peer.Conn, group string, offset int64) error {
 	resp, err := conn.RequestPinned(ctx, &kmsg.OffsetCommitRequest{Version: 8, Group: group, Generation: -1,
-		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: w.topic,
+		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: w.Topic,
 			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}})
 	if err != nil {
 		return err
@@ -120,9 +120,10 @@ func (w *Load) commitOffset(ctx context.Context, conn *peer.Conn, group string, 
 	return kerr.ErrorForCode(resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
 }
 
-func (w *Load) fetchOffset(ctx context.Context, conn *peer.Conn, group string) (int64, error) {
+// FetchOffset returns the stable offset that CommitOffset has set.
+func (w *Workload) FetchOffset(ctx context.Context, conn *peer.Conn, group string) (int64, error) {
 	resp, err := conn.RequestPinned(ctx, &kmsg.OffsetFetchRequest{Version: 7, Group: group, RequireStable: true,
-		Topics: []kmsg.OffsetFetchRequestTopic{{Topic: w.topic, Partitions: []int32{0}}}})
+		Topics: []kmsg.OffsetFetchRequestTopic{{Topic: w.Topic, Partitions: []int32{0}}}})
 	if err != nil {
 		return 0, err
 	}
@@ -134,10 +135,10 @@ func (w *Load) fetchOffset(ctx context.Context, conn *peer.Conn, group string) (
 	return p.Offset, kerr.ErrorForCode(p.ErrorCode)
 }
 
-// teller makes transfers. Each is a transaction with a debit and a credit in two partitions, and commits its own number
-// as an offset. Every fourth is aborted.
-type teller struct {
-	*Load
+// transactor makes transfers. Each is a transaction with a debit and a credit in two partitions, and commits its own
+// number as an offset. Every fourth is aborted.
+type transactor struct {
+	*Workload
 	id      string
 	old     bool // adds its partitions itself, so that leaders only verify them
 	options []kgo.Opt
@@ -145,13 +146,13 @@ type teller struct {
 	number  int32
 }
 
-func (e *teller) step() (err error) {
+func (e *transactor) step() (err error) {
 	if e.client == nil {
 		if e.client, err = kgo.NewClient(e.options...); err != nil {
 			return err
 		}
 	}
-	// The end of the load does not interrupt a transfer, which would stay open until its timeout.
+	// The end of the workload does not interrupt a transfer, which would stay open until its timeout.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	defer context.AfterFunc(ctx, e.client.Close)()
@@ -162,7 +163,7 @@ func (e *teller) step() (err error) {
 	return err
 }
 
-func (e *teller) transfer(ctx context.Context, name string, commit bool) error {
+func (e *transactor) transfer(ctx context.Context, name string, commit bool) error {
 	e.locked(func() { e.transfers[name] = false })
 	if err := e.client.BeginTransaction(); err != nil {
 		return err
@@ -183,7 +184,7 @@ func (e *teller) transfer(ctx context.Context, name string, commit bool) error {
 	return err
 }
 
-func (e *teller) commitNumber(ctx context.Context) error {
+func (e *transactor) commitNumber(ctx context.Context) error {
 	id, epoch, err := e.client.ProducerID(ctx)
 	if err != nil {
 		return err
@@ -197,7 +198,7 @@ func (e *teller) commitNumber(ctx context.Context) error {
 		}
 	}
 	req := kmsg.TxnOffsetCommitRequest{TransactionalID: e.id, ProducerID: id, ProducerEpoch: epoch, Group: e.id,
-		Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: e.topic,
+		Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: e.Topic,
 			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(e.number), LeaderEpoch: -1}}}}}
 	resp, err := req.RequestWith(ctx, e.client)
 	if err != nil {
@@ -208,14 +209,14 @@ func (e *teller) commitNumber(ctx context.Context) error {
 
 // finish repeats a last transfer that has failed. Its timeout could otherwise write a marker while the brokers stop,
 // which only some replicas would get.
-func (e *teller) finish(t testing.TB) {
+func (e *transactor) finish(t testing.TB) {
 	defer e.close()
 	for began := time.Now(); e.client == nil && !t.Failed() && time.Since(began) < proc.Patience && e.step() != nil; {
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-func (e *teller) close() {
+func (e *transactor) close() {
 	if e.client != nil {
 		e.client.Close()
 		e.client = nil

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package cluster
 
 import (
@@ -14,13 +12,14 @@ import (
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/test/harness/proc"
 )
 
 // change is a change of metadata that the cluster has acknowledged.
 type change struct {
 	kind  changeKind
 	topic string
-	id    kafka.UUID // zero if the answer to the creation was lost
+	id    kafka.UUID // zero if the response to the creation was lost
 }
 
 type changeKind string
@@ -31,24 +30,26 @@ const (
 	topicDeleted    changeKind = "deletion"
 )
 
+// MetadataClient is the name of the client that [Workload.ChangeMetadata] starts.
+const MetadataClient = "metadata client"
+
 const (
-	changer      = "changer"
 	changedKey   = "retention.ms"
 	changedValue = "123456789"
 	keptTopics   = 8
 )
 
 // ChangeMetadata starts a client that creates topics, configures them, and deletes the older ones. It repeats each
-// change at one broker after another until it is acknowledged. The judge then also checks the quorum.
-func (w *Load) ChangeMetadata() {
+// change at one broker after another until it is acknowledged. The checker then also checks the quorum.
+func (w *Workload) ChangeMetadata() {
 	w.watchControllers()
-	brokers, number := w.cluster.rotate(2*time.Second), 0
-	replicas := w.cluster.firstBrokers()
+	brokers, number := w.Cluster.rotate(2*time.Second), 0
+	replicas := w.Cluster.FirstBrokers()
 	var due, kept []change
-	w.repeat(changer, 100*time.Millisecond, func() error {
+	w.repeat(MetadataClient, 100*time.Millisecond, func() error {
 		if len(due) == 0 {
 			number++
-			topic := fmt.Sprint(w.topic, "-changed-", number)
+			topic := fmt.Sprint(w.Topic, "-changed-", number)
 			due = []change{{kind: topicCreated, topic: topic}, {kind: topicConfigured, topic: topic}}
 			if kept = append(kept, due[0]); len(kept) > keptTopics {
 				due, kept = append(due, change{kind: topicDeleted, topic: kept[0].topic}), kept[1:]
@@ -63,8 +64,8 @@ func (w *Load) ChangeMetadata() {
 	}, brokers.close)
 }
 
-// firstBrokers returns the ids of up to three brokers.
-func (c *Cluster) firstBrokers() []int32 { return loadReplicas[0][:min(3, len(c.Brokers))] }
+// FirstBrokers returns the ids of up to three brokers.
+func (c *Cluster) FirstBrokers() []int32 { return DefaultAssignment[0][:min(3, len(c.Brokers))] }
 
 // request takes a refusal for an acknowledgement if it says that an earlier attempt has succeeded.
 func (ch *change) request(ctx context.Context, conn kmsg.Requestor, replicas []int32) error {
@@ -78,15 +79,16 @@ func (ch *change) request(ctx context.Context, conn kmsg.Requestor, replicas []i
 			return err
 		}
 		ch.id = resp.Topics[0].TopicID
-		return errorExcept(resp.Topics[0].ErrorCode, kerr.TopicAlreadyExists)
+		return ErrorExcept(resp.Topics[0].ErrorCode, kerr.TopicAlreadyExists)
 	case topicConfigured:
-		return requestConfig(ctx, conn, ch.topic, changedKey, changedValue)
+		return RequestConfig(ctx, conn, ch.topic, changedKey, changedValue)
 	default:
-		return requestDeletion(ctx, conn, ch.topic)
+		return RequestDeletion(ctx, conn, ch.topic)
 	}
 }
 
-func requestConfig(ctx context.Context, conn kmsg.Requestor, topic, key, value string) error {
+// RequestConfig asks once to set a config of a topic.
+func RequestConfig(ctx context.Context, conn kmsg.Requestor, topic, key, value string) error {
 	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}}}}}
@@ -97,7 +99,8 @@ func requestConfig(ctx context.Context, conn kmsg.Requestor, topic, key, value s
 	return kerr.ErrorForCode(resp.Resources[0].ErrorCode)
 }
 
-func requestDeletion(ctx context.Context, conn kmsg.Requestor, topic string) error {
+// RequestDeletion asks once to delete a topic. It is no error if the topic does not exist.
+func RequestDeletion(ctx context.Context, conn kmsg.Requestor, topic string) error {
 	req := kmsg.DeleteTopicsRequest{TimeoutMillis: 1500, TopicNames: []string{topic},
 		Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &topic}}}
 	resp, err := req.RequestWith(ctx, conn)
@@ -122,15 +125,8 @@ func confirmAbsence(ctx context.Context, conn kmsg.Requestor, topic string) erro
 	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 }
 
-func errorExcept(code int16, harmless *kerr.Error) error {
-	if code == harmless.Code {
-		return nil
-	}
-	return kerr.ErrorForCode(code)
-}
-
 // changes returns what the records have done to topics.
-func (ch chronicle) changes() (all []change, err error) {
+func (ch metadataHistory) changes() (all []change, err error) {
 	names := map[kafka.UUID]string{}
 	for _, stored := range ch {
 		if stored.Attrs.IsControl() {
@@ -188,4 +184,26 @@ func (n *Node) shows(ctx context.Context, committed []change) error {
 		}
 	}
 	return nil
+}
+
+// KeepCreatingTopics returns the acknowledged topics by name. The map may be read when the workload has stopped.
+func (w *Workload) KeepCreatingTopics(via *Node) map[string]kafka.UUID {
+	created, number := map[string]kafka.UUID{}, 0
+	conn := w.Cluster.Dial(via.Addr, proc.Patience)
+	w.repeat("creator", 200*time.Millisecond, func() error {
+		number++
+		topic := kmsg.CreateTopicsRequestTopic{Topic: fmt.Sprint("created-", number), NumPartitions: -1,
+			ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{
+				{Replicas: []int32{via.ID}}}}
+		req := kmsg.CreateTopicsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
+		resp, err := req.RequestWith(w.ctx, conn)
+		if err == nil && resp.Topics[0].ErrorCode != 0 {
+			err = fmt.Errorf("error %d", resp.Topics[0].ErrorCode)
+		}
+		if err == nil {
+			created[topic.Topic] = resp.Topics[0].TopicID
+		}
+		return err
+	}, conn.Close)
+	return created
 }

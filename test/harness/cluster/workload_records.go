@@ -1,5 +1,3 @@
-//go:build oracle
-
 package cluster
 
 import (
@@ -20,28 +18,31 @@ import (
 
 const plainConsumer = "consumer"
 
-// payload is the value of the record with a key.
-func payload(key string) []byte { return bytes.Repeat([]byte(key), 20) }
+// Payload is the value of the record with a key.
+func Payload(key string) []byte { return bytes.Repeat([]byte(key), 20) }
 
 // rotation talks to one broker until that fails, and then to the next. It reads no metadata, so every broker gets the
 // chance to accept a request that it should refuse.
 type rotation struct {
-	conns   []*peer.Conn
+	cluster *Cluster
+	timeout time.Duration
+	conns   map[endpoint]*peer.Conn
 	current int
 }
 
 func (c *Cluster) rotate(timeout time.Duration) *rotation {
-	r := &rotation{}
-	for _, n := range c.Brokers {
-		r.conns = append(r.conns, c.security.dialer().To(n.Addr, timeout))
-	}
-	return r
+	return &rotation{cluster: c, timeout: timeout, conns: map[endpoint]*peer.Conn{}}
 }
 
 func (r *rotation) try(request func(conn *peer.Conn, broker int32) error) error {
-	err := request(r.conns[r.current], int32(r.current+1))
+	all := *r.cluster.endpoints.Load()
+	to := all[r.current%len(all)]
+	if r.conns[to] == nil {
+		r.conns[to] = r.cluster.Dial(to.addr, r.timeout)
+	}
+	err := request(r.conns[to], to.broker)
 	if err != nil {
-		r.current = (r.current + 1) % len(r.conns)
+		r.current++
 	}
 	return err
 }
@@ -52,47 +53,48 @@ func (r *rotation) close() {
 	}
 }
 
-// send produces one record at one broker. The batch names the producer and the sequence. In a
+// Send produces one record at one broker. The batch names the producer and the sequence. In a
 // transaction, the key is also the transactional id.
-func (w *Load) send(conn *peer.Conn, partition int32, acks int16, b ledger.Batch, key string) (sighting, error) {
-	b.Records = []ledger.Record{{Timestamp: time.Now().UnixMilli(), Key: []byte(key), Value: payload(key)}}
+func (w *Workload) Send(ctx context.Context, conn *peer.Conn, partition int32, acks int16, b ledger.Batch, key string,
+) (Position, error) {
+	b.Records = []ledger.Record{{Timestamp: time.Now().UnixMilli(), Key: []byte(key), Value: Payload(key)}}
 	batch, err := b.Encode()
 	if err != nil {
-		return sighting{}, err
+		return Position{}, err
 	}
 	req := &kmsg.ProduceRequest{Version: 9, Acks: acks, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{{
-		Topic: w.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}}}}
+		Topic: w.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}}}}
 	if b.Transactional {
 		req.TransactionID = &key
 	}
-	resp, err := conn.RequestPinned(w.ctx, req)
+	resp, err := conn.RequestPinned(ctx, req)
 	if err != nil {
-		return sighting{}, err
+		return Position{}, err
 	}
 	p := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 	// A leader that does not know yet that it was deposed lacks its successor's records, and sees a gap. If the real
 	// leader saw one, the writer would be stuck, which fails the test.
 	gap := p.ErrorCode == kerr.OutOfOrderSequenceNumber.Code
 	if err = kerr.ErrorForCode(p.ErrorCode); err != nil && !kerr.IsRetriable(err) && !gap {
-		w.complain("%s was refused: %v", key, err)
+		w.reportViolation("%s was refused: %v", key, err)
 	}
-	return sighting{partition, p.BaseOffset, key}, err
+	return Position{partition, p.BaseOffset, key}, err
 }
 
 // startWriter starts a producer that knows which broker has acknowledged each record.
-func (w *Load) startWriter(t testing.TB, partition int32) {
+func (w *Workload) startWriter(t testing.TB, partition int32) {
 	var batch ledger.Batch
-	retry(t, "a producer id", func(ctx context.Context) error {
-		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, w.cluster)
+	Retry(t, "a producer id", func(ctx context.Context) error {
+		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, w.Cluster)
 		if err != nil {
 			return err
 		}
 		batch.ProducerID = resp.ProducerID
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
-	name, brokers, retried := fmt.Sprint("writer-", partition), w.cluster.rotate(2*time.Second), false
+	name, brokers, retried := fmt.Sprint("writer-", partition), w.Cluster.rotate(2*time.Second), false
 	write := func(conn *peer.Conn, broker int32) error {
-		at, err := w.send(conn, partition, -1, batch, fmt.Sprintf("%s/%d", name, batch.Sequence))
+		at, err := w.Send(w.ctx, conn, partition, -1, batch, fmt.Sprintf("%s/%d", name, batch.Sequence))
 		if err == nil {
 			w.locked(func() { w.acknowledged = append(w.acknowledged, acknowledgement{at, broker, retried}) })
 			batch.Sequence++
@@ -104,8 +106,8 @@ func (w *Load) startWriter(t testing.TB, partition int32) {
 }
 
 // startProducer starts an ordinary client, which must never see an error.
-func (w *Load) startProducer(t testing.TB) {
-	client := w.cluster.clientOf(t, appUser, kgo.ProduceRequestTimeout(2*time.Second))
+func (w *Workload) startProducer(t testing.TB) {
+	client := w.Cluster.clientOf(t, AppUser, kgo.ProduceRequestTimeout(2*time.Second))
 	context.AfterFunc(w.ctx, client.Close)
 	var sent int32
 	w.repeat("producer", 150*time.Millisecond, func() error {
@@ -117,34 +119,34 @@ func (w *Load) startProducer(t testing.TB) {
 		results := client.ProduceSync(w.ctx, records...)
 		for _, r := range results {
 			if r.Err == nil {
-				w.locked(func() { w.acknowledged = append(w.acknowledged, acknowledgement{sighting: sightingOf(r.Record)}) })
+				w.locked(func() { w.acknowledged = append(w.acknowledged, acknowledgement{Position: positionOf(r.Record)}) })
 			} else if w.ctx.Err() == nil && !errors.Is(r.Err, kgo.ErrClientClosed) {
-				w.complain("%s failed: %v", r.Record.Key, r.Err)
+				w.reportViolation("%s failed: %v", r.Record.Key, r.Err)
 			}
 		}
 		return results.FirstErr()
 	}, func() {})
 }
 
-func (w *Load) record(n int32, key string) *kgo.Record {
-	return &kgo.Record{Topic: w.topic, Partition: n % w.partitions, Key: []byte(key), Value: payload(key)}
+func (w *Workload) record(n int32, key string) *kgo.Record {
+	return &kgo.Record{Topic: w.Topic, Partition: n % w.partitions, Key: []byte(key), Value: Payload(key)}
 }
 
-func sightingOf(r *kgo.Record) sighting { return sighting{r.Partition, r.Offset, string(r.Key)} }
+func positionOf(r *kgo.Record) Position { return Position{r.Partition, r.Offset, string(r.Key)} }
 
 // startConsumer reads the topic with read_committed.
-func (w *Load) startConsumer(t testing.TB, name string, options ...kgo.Opt) {
-	client := w.cluster.clientOf(t, appUser, append(options, kgo.ConsumeTopics(w.topic),
-		kgo.FetchMaxWait(500*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+func (w *Workload) startConsumer(t testing.TB, name string, options ...kgo.Opt) {
+	client := w.Cluster.clientOf(t, AppUser, append(options, kgo.ConsumeTopics(w.Topic),
+		kgo.FetchMaxWait(500*time.Millisecond*w.Cluster.slowdown), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	w.repeat(name, 200*time.Millisecond, func() error {
 		fetches := client.PollFetches(w.ctx)
 		fetches.EachError(func(_ string, _ int32, err error) {
 			if _, lost := errors.AsType[*kgo.ErrDataLoss](err); lost {
-				w.complain("%s: %v", name, err)
+				w.reportViolation("%s: %v", name, err)
 			}
 		})
 		for r := range fetches.RecordsAll() {
-			w.locked(func() { w.consumed[name] = append(w.consumed[name], sightingOf(r)) })
+			w.locked(func() { w.consumed[name] = append(w.consumed[name], positionOf(r)) })
 		}
 		return fetches.Err()
 	}, client.Close)

@@ -1,6 +1,6 @@
 //go:build oracle
 
-package cluster
+package cluster_test
 
 import (
 	"fmt"
@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/oracle"
 )
 
@@ -77,18 +78,11 @@ func (d dice) request(firstTopic int) kmsg.Request {
 		return &kmsg.ElectLeadersRequest{ElectionType: int8(d.IntN(2)), TimeoutMillis: 60_000,
 			Topics: []kmsg.ElectLeadersRequestTopic{{Topic: name, Partitions: []int32{id}}}}
 	case roll < 68:
-		return reassignment(name, id, d.someBrokers(d.IntN(5)), !d.oneIn(5))
+		return cluster.ReassignmentRequest(name, id, d.someBrokers(d.IntN(5)), !d.oneIn(5))
 	case roll < 75:
 		return d.directoryChange(broker, topic, id)
 	}
 	return d.proposal(topic, id)
-}
-
-func reassignment(topic string, id int32, replicas []int32, mayChangeFactor bool) kmsg.Request {
-	target := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: id, Replicas: replicas}
-	return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 60_000, AllowReplicationFactorChange: mayChangeFactor,
-		Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
-			{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{target}}}}
 }
 
 // returnOfFormerLeader moves a partition back to its last known leader if that is no longer a replica, or returns nil.
@@ -98,7 +92,7 @@ func (d dice) returnOfFormerLeader() kmsg.Request {
 		for id, p := range topic.Partitions() {
 			last := p.LastKnownELR
 			if len(last) == 1 && !slices.Contains(p.Replicas, last[0]) && d.image.Broker(last[0]) != nil {
-				return reassignment(topic.Name, id, last, true)
+				return cluster.ReassignmentRequest(topic.Name, id, last, true)
 			}
 		}
 	}

@@ -1,6 +1,6 @@
 //go:build oracle
 
-package cluster
+package cluster_test
 
 import (
 	"cmp"
@@ -18,12 +18,15 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/cluster/scenario"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
 )
 
 // twin is one of two controllers that get the same requests. The test plays their brokers.
 type twin struct {
-	*Node
+	*cluster.Node
 	epoch    int32
 	image    *metadata.Image
 	replaced kafka.UUID     // the incarnation before the last start
@@ -62,15 +65,15 @@ var timeless = map[string]string{"broker.session.timeout.ms": "86400000", "broke
 	"unclean.leader.election.interval.ms": "86400000", "metadata.max.idle.interval.ms": "0",
 	"controller.quorum.append.linger.ms": "0", "delegation.token.secret.key": "key"}
 
-// TestSameDecisions compares the answers and the metadata of a Java and a Go controller after each of many random
+// TestSameDecisions compares the responses and the metadata of a Java and a Go controller after each of many random
 // requests. After each round, the two programs exchange their directories, which also ends the sessions.
 func TestSameDecisions(t *testing.T) {
 	t.Parallel()
 	var twins [2]*twin
-	for i, kind := range []Kind{Java, Go} {
-		c := New(t, Options{Secured: true, Settings: timeless})
+	for i, kind := range []cluster.Program{cluster.Java, cluster.Go} {
+		c := cluster.New(t, cluster.Options{Secured: true, Settings: timeless})
 		c.Format(t) // with Kafka's tool
-		c.Controllers[0].Kind = kind
+		c.Controllers[0].Program = kind
 		c.Launch(t)
 		twins[i] = &twin{Node: c.Controllers[0], image: metadata.NewImage(), released: map[int64]bool{}}
 		twins[i].follow(t)
@@ -78,9 +81,9 @@ func TestSameDecisions(t *testing.T) {
 	sameAnswers(t, twins)
 	const steps = 500
 	seed := trial.Seed(t)
-	for step := range steps * (roundCount(t) + 1) {
+	for step := range steps * (scenario.RoundCount(t) + 1) {
 		if step > 0 && step%steps == 0 {
-			twins[0].Kind, twins[1].Kind = twins[1].Kind, twins[0].Kind
+			twins[0].Program, twins[1].Program = twins[1].Program, twins[0].Program
 			for _, w := range twins {
 				w.replaced, w.released = w.incarnation(), map[int64]bool{}
 				w.Kill(t)
@@ -112,7 +115,7 @@ func TestSameDecisions(t *testing.T) {
 				diff)
 		}
 	}
-	t.Logf("seed %d: %d requests, %d records", seed, steps*(roundCount(t)+1), twins[0].image.Offset())
+	t.Logf("seed %d: %d requests, %d records", seed, steps*(scenario.RoundCount(t)+1), twins[0].image.Offset())
 }
 
 // ownValues matches the random ids, offsets and ports in answers, the configs, which come in the order of a hash, and
@@ -130,7 +133,7 @@ func (w *twin) fetchRequest() *kmsg.FetchRequest {
 
 // follow fetches the new records. After a start, it waits until the controller has registered, and so takes requests.
 func (w *twin) follow(t *testing.T) {
-	retry(t, "the metadata of "+w.String(), func(ctx context.Context) error {
+	cluster.Retry(t, "the metadata of "+w.String(), func(ctx context.Context) error {
 		resp, err := w.fetchRequest().RequestWith(ctx, w.Conn)
 		if err != nil || len(resp.Topics) == 0 {
 			return fmt.Errorf("%+v: %w", resp, err)
@@ -144,10 +147,10 @@ func (w *twin) follow(t *testing.T) {
 			batch := metadata.Batch{BaseOffset: r.Offset, LastOffset: r.Offset, Epoch: r.LeaderEpoch}
 			if !r.Attrs.IsControl() {
 				decoded, err := metadata.DecodeRecord(r.Value)
-				must(t, err)
+				must.Succeed(t, err)
 				batch.Records = append(batch.Records, decoded)
 			}
-			must(t, loader.Replay(batch))
+			must.Succeed(t, loader.Replay(batch))
 		}
 		w.image = loader.Publish().Image()
 		if p.ErrorCode != 0 || w.image.Offset()+1 != p.HighWatermark || w.incarnation() == w.replaced {
@@ -200,11 +203,11 @@ func (w *twin) refusals(t *testing.T) (all []kmsg.Request) {
 	}
 	for _, key := range []kmsg.Key{kmsg.DeleteACLs, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken,
 		kmsg.ListPartitionReassignments, kmsg.AlterUserSCRAMCredentials, kmsg.DescribeQuorum, kmsg.UnregisterBroker} {
-		all = append(all, envelopeFrom(adminUser, requestFrom(t, key, repeatable[key])))
+		all = append(all, envelopeFrom(cluster.AdminUser, scenario.RequestFrom(t, key, repeatable[key])))
 	}
 	for _, key := range []kmsg.Key{kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.Metadata} {
-		inner := requestFrom(t, key, cmp.Or(repeatable[key], "{}"))
-		all = append(all, envelopeFrom(appUser, inner), envelopeFrom(adminUser, inner))
+		inner := scenario.RequestFrom(t, key, cmp.Or(repeatable[key], "{}"))
+		all = append(all, envelopeFrom(cluster.AppUser, inner), envelopeFrom(cluster.AdminUser, inner))
 	}
 	return all
 }
@@ -221,10 +224,10 @@ var quorumValues = regexp.MustCompile(`"(LeaderEpoch|Epoch|EndOffset)":\d+|"(…
 
 // sameAnswers sends the refusals with the rights of a broker and without any.
 func sameAnswers(t *testing.T, twins [2]*twin) {
-	for _, user := range []string{nodeUser, appUser} {
+	for _, user := range []string{cluster.NodeUser, cluster.AppUser} {
 		var answers [2][]string
 		for i, w := range twins {
-			conn := w.connAs(t, login(user))
+			conn := w.ConnAs(t, cluster.Login(user))
 			for _, req := range w.refusals(t) {
 				req.SetVersion(protocol.KafkaRange(req.Key()).Max)
 				text := quorumValues.ReplaceAllString(ownValues.ReplaceAllString(answerText(t, conn, req), ""), "")

@@ -1,6 +1,6 @@
 //go:build oracle
 
-package cluster
+package cluster_test
 
 import (
 	"cmp"
@@ -16,6 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/cluster/scenario"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
@@ -28,11 +31,11 @@ type question struct {
 // answer holds a response as text, without what depends on the moment and on who is active.
 type answer struct{ question, text string }
 
-// recordAnswers asks the active controller and another one, until a time-out or an election no longer interferes.
-func (c *Cluster) recordAnswers(t *testing.T) (answers []answer) {
+// recordAnswers asks the active controller and another one, until a timeout or an election no longer interferes.
+func recordAnswers(t *testing.T, c *cluster.Cluster) (answers []answer) {
 	t.Helper()
-	retry(t, "the same answers twice", func(ctx context.Context) error {
-		again, err := c.askControllers(ctx, t)
+	cluster.Retry(t, "the same responses twice", func(ctx context.Context) error {
+		again, err := askControllers(ctx, t, c)
 		if err == nil && !slices.Equal(answers, again) {
 			answers, err = again, errors.New("they still change")
 		}
@@ -42,10 +45,10 @@ func (c *Cluster) recordAnswers(t *testing.T) (answers []answer) {
 }
 
 // wantAnswers compares Tidemark's answers with those that Kafka gave on the same directories.
-func (c *Cluster) wantAnswers(t *testing.T, kafkas []answer) {
+func wantAnswers(t *testing.T, c *cluster.Cluster, kafkas []answer) {
 	t.Helper()
-	retry(t, "Kafka's answers", func(ctx context.Context) error {
-		ours, err := c.askControllers(ctx, t)
+	cluster.Retry(t, "Kafka's answers", func(ctx context.Context) error {
+		ours, err := askControllers(ctx, t, c)
 		for i, a := range ours {
 			if a != kafkas[i] {
 				err = errors.Join(err, fmt.Errorf("%s:\nKafka    %s\nTidemark %s", a.question, kafkas[i].text, a.text))
@@ -55,17 +58,17 @@ func (c *Cluster) wantAnswers(t *testing.T, kafkas []answer) {
 	})
 }
 
-func (c *Cluster) askControllers(ctx context.Context, t *testing.T) (answers []answer, err error) {
+func askControllers(ctx context.Context, t *testing.T, c *cluster.Cluster) (answers []answer, err error) {
 	active, q := c.Quorum(t)
 	if len(q.Observers) != len(c.Brokers)-len(c.Controllers) || slices.ContainsFunc(
 		slices.Concat(q.CurrentVoters, q.Observers), func(r replicaState) bool { return r.LastCaughtUpTimestamp <= 0 }) {
 		return nil, fmt.Errorf("not all nodes follow %v: %+v", active, q)
 	}
 	inactive := c.Others(active)[0]
-	both := slices.Concat(c.voterChanges(t), questionsOfVoters(c.Others(active, inactive)[0].ID, q.LeaderEpoch))
+	both := slices.Concat(voterChanges(t, c), questionsOfVoters(c.Others(active, inactive)[0].ID, q.LeaderEpoch))
 	for _, asked := range []struct {
 		role      string
-		node      *Node
+		node      *cluster.Node
 		questions []question
 	}{{"active", active, both}, {"inactive", inactive, slices.Concat(both, questionsForTheActive(t, q.LeaderEpoch))}} {
 		for _, one := range asked.questions {
@@ -87,7 +90,7 @@ func (c *Cluster) askControllers(ctx context.Context, t *testing.T) (answers []a
 }
 
 // voterChanges returns changes of the voters that must be refused.
-func (c *Cluster) voterChanges(t *testing.T) (all []question) {
+func voterChanges(t *testing.T, c *cluster.Cluster) (all []question) {
 	const stranger = 9
 	directory, voter := kafka.UUID{0: 1, 15: stranger}, c.Controllers[0]
 	nowhere := kmsg.AddRaftVoterRequestListener{Name: "CONTROLLER", Host: "127.0.0.1",
@@ -141,17 +144,18 @@ func questionsOfVoters(from, epoch int32) []question {
 // answers differently on purpose; see doc/reference/compatibility.md.
 func questionsForTheActive(t *testing.T, epoch int32) []question {
 	all := []question{{"a fetch", fetchIn(epoch)},
-		{"AlterPartition", requestFrom(t, kmsg.AlterPartition, `{"Topics": [{"Partitions": [{}]}]}`)}}
+		{"AlterPartition", scenario.RequestFrom(t, kmsg.AlterPartition, `{"Topics": [{"Partitions": [{}]}]}`)}}
 	for _, key := range []kmsg.Key{kmsg.BrokerRegistration, kmsg.BrokerHeartbeat, kmsg.AllocateProducerIDs,
 		kmsg.AssignReplicasToDirs} {
 		all = append(all, question{key.Name(), key.Request()})
 	}
 	for _, key := range []kmsg.Key{kmsg.CreateTopics, kmsg.CreatePartitions, kmsg.ElectLeaders, kmsg.UnregisterBroker} {
-		req := requestFrom(t, key, repeatable[key])
+		req := scenario.RequestFrom(t, key, repeatable[key])
 		if timed, ok := req.(kmsg.SetTimeoutRequest); ok {
 			timed.SetTimeout(int32(proc.Patience.Milliseconds()))
 		}
-		all = append(all, question{key.Name(), req}, question{"a forwarded " + key.Name(), envelopeFrom(adminUser, req)})
+		all = append(all, question{key.Name(), req},
+			question{"a forwarded " + key.Name(), envelopeFrom(cluster.AdminUser, req)})
 	}
 	return all
 }
@@ -170,7 +174,7 @@ type replicaState = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 var momentary = regexp.MustCompile(`("(?:HighWatermark|LogEndOffset|\w+Timestamp)":)\d+|(set of voters )\[[^]]*\]|` +
 	`("ErrorCode":7,"ErrorMessage":)"[^"]*"`)
 
-func comparableText(t *testing.T, resp kmsg.Response, active *Node, epoch int32) string {
+func comparableText(t *testing.T, resp kmsg.Response, active *cluster.Node, epoch int32) string {
 	ofActive := fmt.Sprintf(`("(?:LeaderID|ControllerID|NodeID)":|node )%d\b|("Port":)%s\b`, active.ID,
 		active.VoterAddr[strings.LastIndex(active.VoterAddr, ":")+1:])
 	switch r := resp.(type) {
@@ -187,7 +191,7 @@ func comparableText(t *testing.T, resp kmsg.Response, active *Node, epoch int32)
 		ofActive = fmt.Sprintf(`("ControllerID":)%d\b`, active.ID)
 	}
 	encoded, err := json.Marshal(resp)
-	must(t, err)
+	must.Succeed(t, err)
 	text := regexp.MustCompile(ofActive).ReplaceAllString(string(encoded), "$1${2}ACTIVE")
 	text = strings.ReplaceAll(text, fmt.Sprintf(`"LeaderEpoch":%d,`, epoch), `"LeaderEpoch":CURRENT,`)
 	return momentary.ReplaceAllString(text, "$1$2$3…")

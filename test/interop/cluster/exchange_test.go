@@ -1,6 +1,6 @@
 //go:build oracle
 
-package cluster
+package cluster_test
 
 import (
 	"context"
@@ -15,6 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/cluster/scenario"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
@@ -26,215 +29,222 @@ var patientJava = map[string]string{"broker.heartbeat.interval.ms": "2000", "bro
 // TestExchangeStatic passes a static quorum that Kafka began between the two programs. Broker 4 stays with Java.
 func TestExchangeStatic(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Combined: []Kind{Java, Java, Java}, Brokers: []Kind{Java}, Settings: patientJava})
-	w := c.StartLoad(t, "exchange")
+	c := cluster.Start(t, cluster.Options{Combined: []cluster.Program{cluster.Java, cluster.Java, cluster.Java},
+		Brokers: []cluster.Program{cluster.Java}, Settings: patientJava})
+	w := c.StartWorkload(t, "exchange")
 	w.ChangeMetadata()
-	answers := c.recordAnswers(t)
-	w.exchangeWithDeletedTopic(t, c.ActiveController(t))
-	w.exchange(t, Go, activeFirst)
-	c.wantAnswers(t, answers)
-	w.changeLeaders(t)
-	w.exchange(t, Java, activeFirst)
-	w.succeedKilledLeader(t)
-	w.takeOverKilled(t, Java)
-	w.exchangeAtRandom(t)
-	w.judgeWithJava(t)
+	answers := recordAnswers(t, c)
+	exchangeWithDeletedTopic(t, w, c.ActiveController(t))
+	exchange(t, w, cluster.Go, activeFirst)
+	wantAnswers(t, c, answers)
+	changeLeaders(t, w)
+	exchange(t, w, cluster.Java, activeFirst)
+	succeedKilledLeader(t, w)
+	scenario.TakeOverKilled(t, w, cluster.Java)
+	exchangeAtRandom(t, w)
+	w.CheckWithJava(t)
 }
 
 // TestExchangeDynamic does so with a dynamic quorum that Tidemark began.
 func TestExchangeDynamic(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Combined: AllGo, Dynamic: true, Settings: patientJava})
-	broker := c.AddBroker(Java)
+	c := cluster.Start(t, cluster.Options{Combined: cluster.AllGo, Dynamic: true, Settings: patientJava})
+	broker := c.AddBroker(cluster.Java)
 	broker.Format(t)
 	broker.Start(t)
-	w := c.StartLoad(t, "exchange")
+	w := c.StartWorkload(t, "exchange")
 	w.ChangeMetadata()
-	w.changeLeaders(t)
-	renewed := w.renewDirectoryID(t)
-	w.exchange(t, Java, activeLast)
-	answers := c.recordAnswers(t)
-	w.needVoteOf(t, renewed)
-	w.exchange(t, Go, activeLast)
-	c.wantAnswers(t, answers)
-	c.changeVotersWithKafkasTool(t)
-	w.takeOverKilled(t, Java)
-	w.takeOverKilled(t, Go)
-	w.exchangeAtRandom(t)
-	w.judgeWithJava(t)
-	if *fullFlag {
+	changeLeaders(t, w)
+	renewed := renewDirectoryID(t, w)
+	exchange(t, w, cluster.Java, activeLast)
+	answers := recordAnswers(t, c)
+	needVoteOf(t, w, renewed)
+	exchange(t, w, cluster.Go, activeLast)
+	wantAnswers(t, c, answers)
+	changeVotersWithKafkasTool(t, c)
+	scenario.TakeOverKilled(t, w, cluster.Java)
+	scenario.TakeOverKilled(t, w, cluster.Go)
+	exchangeAtRandom(t, w)
+	w.CheckWithJava(t)
+	if *scenario.Full {
 		t.Run("begun by Kafka", exchangeKafkasDynamicQuorum)
 	}
 }
 
 func exchangeKafkasDynamicQuorum(t *testing.T) {
-	c := Start(t, Options{Combined: []Kind{Java, Java, Java}, Dynamic: true, Secured: true, Settings: patientJava})
-	w := c.StartLoad(t, "exchange")
+	c := cluster.Start(t, cluster.Options{Combined: []cluster.Program{cluster.Java, cluster.Java, cluster.Java},
+		Dynamic: true, Secured: true, Settings: patientJava})
+	w := c.StartWorkload(t, "exchange")
 	w.ChangeMetadata()
 	w.UseCoordinators(t)
-	w.exchange(t, Go, activeFirst)
-	w.exchange(t, Java, activeFirst)
-	w.judgeWithJava(t)
+	exchange(t, w, cluster.Go, activeFirst)
+	exchange(t, w, cluster.Java, activeFirst)
+	w.CheckWithJava(t)
 }
 
 // order picks the next of the nodes that still run the old program. The active controller may not be among them.
-type order func(due []*Node, active *Node) *Node
+type order func(due []*cluster.Node, active *cluster.Node) *cluster.Node
 
-func activeFirst(due []*Node, active *Node) *Node { return due[max(slices.Index(due, active), 0)] }
+func activeFirst(due []*cluster.Node, active *cluster.Node) *cluster.Node {
+	return due[max(slices.Index(due, active), 0)]
+}
 
-func activeLast(due []*Node, active *Node) *Node { return due[(slices.Index(due, active)+1)%len(due)] }
+func activeLast(due []*cluster.Node, active *cluster.Node) *cluster.Node {
+	return due[(slices.Index(due, active)+1)%len(due)]
+}
 
 // exchange restarts one voter after another with a program. After each, all clients must get on.
-func (w *Load) exchange(t *testing.T, kind Kind, next order) {
+func exchange(t *testing.T, w *cluster.Workload, kind cluster.Program, next order) {
 	t.Helper()
-	c := w.cluster
+	c := w.Cluster
 	for {
-		due := slices.DeleteFunc(c.Others(), func(n *Node) bool { return n.Kind == kind })
+		due := slices.DeleteFunc(c.Others(), func(n *cluster.Node) bool { return n.Program == kind })
 		if len(due) == 0 {
 			return
 		}
 		active := c.ActiveController(t)
 		n := next(due, active)
-		logStep(t, "%v becomes %s while %v is active", n, kind, active)
+		w.Cluster.Logf(t, "%v becomes %s while %v is active", n, kind, active)
 		if n.Running() {
-			n.stopCleanly(t)
+			n.Stop(t)
 		}
-		n.Kind = kind
+		n.Program = kind
 		n.Start(t)
-		w.settle(t)
+		w.Recover(t)
 	}
 }
 
 // exchangeWithDeletedTopic gives a node to Tidemark with the folder of a topic whose deletion is in its own metadata
 // log. Kafka leaves that behind whenever a deletion falls between the stops of its broker and of its controller.
-func (w *Load) exchangeWithDeletedTopic(t *testing.T, n *Node) {
+func exchangeWithDeletedTopic(t *testing.T, w *cluster.Workload, n *cluster.Node) {
 	t.Helper()
-	c, folder, kept := w.cluster, filepath.Join(n.Dir, "deleted-0"), t.TempDir()
+	c, folder, kept := w.Cluster, filepath.Join(n.Dir(), "deleted-0"), t.TempDir()
 	c.CreateTopic(t, "deleted", nil, []int32{n.ID})
-	must(t, c.Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "deleted"}).FirstErr())
-	for _, name := range []string{checkpoint.PartitionMetadataFile, filepath.Base(n.segmentFiles("deleted", 0)[0])} {
-		must(t, os.Link(filepath.Join(folder, name), filepath.Join(kept, name)))
+	must.Succeed(t, c.Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "deleted"}).FirstErr())
+	for _, name := range []string{checkpoint.PartitionMetadataFile, filepath.Base(n.SegmentFiles("deleted", 0)[0])} {
+		must.Succeed(t, os.Link(filepath.Join(folder, name), filepath.Join(kept, name)))
 	}
-	retry(t, "the deletion", func(ctx context.Context) error { return requestDeletion(ctx, c, "deleted") })
+	cluster.Retry(t, "the deletion", func(ctx context.Context) error { return cluster.RequestDeletion(ctx, c, "deleted") })
 	c.AwaitVoters(t)
-	logStep(t, "%v becomes %s", n, Go)
-	n.stopCleanly(t)
-	must(t, errors.Join(os.RemoveAll(folder), os.CopyFS(folder, os.DirFS(kept))))
-	n.Kind = Go
-	w.settle(t)
+	w.Cluster.Logf(t, "%v becomes %s", n, cluster.Go)
+	n.Stop(t)
+	must.Succeed(t, errors.Join(os.RemoveAll(folder), os.CopyFS(folder, os.DirFS(kept))))
+	n.Program = cluster.Go
+	w.Recover(t)
 }
 
 // exchangeAtRandom adds the rounds of a larger scale.
-func (w *Load) exchangeAtRandom(t *testing.T) {
-	rng := newDice(t)
-	for range roundCount(t) - 1 {
-		other := map[Kind]Kind{Java: Go, Go: Java}[w.cluster.Controllers[0].Kind]
-		w.exchange(t, other, func(due []*Node, _ *Node) *Node { return due[rng.IntN(len(due))] })
+func exchangeAtRandom(t *testing.T, w *cluster.Workload) {
+	rng := scenario.NewRand(t)
+	for range scenario.RoundCount(t) - 1 {
+		other := map[cluster.Program]cluster.Program{cluster.Java: cluster.Go,
+			cluster.Go: cluster.Java}[w.Cluster.Controllers[0].Program]
+		exchange(t, w, other, func(due []*cluster.Node, _ *cluster.Node) *cluster.Node { return due[rng.IntN(len(due))] })
 	}
 }
 
 // changeLeaders ends the active controller in each way. The last broker, which is Java's, must find the next one.
-func (w *Load) changeLeaders(t *testing.T) {
+func changeLeaders(t *testing.T, w *cluster.Workload) {
 	t.Helper()
-	c := w.cluster
-	ends := []func(*Node, testing.TB){(*Node).Kill, (*Node).stopCleanly}
-	if *fullFlag { // Java waits half a minute for a request that it has forwarded to a frozen controller
-		ends = append(ends, (*Node).Freeze)
+	c := w.Cluster
+	ends := []func(*cluster.Node, testing.TB){(*cluster.Node).Kill, (*cluster.Node).Stop}
+	if *scenario.Full { // Java waits half a minute for a request that it has forwarded to a paused controller
+		ends = append(ends, (*cluster.Node).Pause)
 	}
 	for _, end := range ends {
 		active := c.ActiveController(t)
-		logStep(t, "%v leaves", active)
+		w.Cluster.Logf(t, "%v leaves", active)
 		end(active, t)
-		c.wantChanges(t)
-		w.settle(t)
+		c.WantMetadataWritable(t)
+		w.Recover(t)
 	}
 }
 
 // succeedKilledLeader lets a Java leader give the last broker a record that no other voter has. Tidemark then leads
 // without it, so the broker's log diverges, and later that of the old leader.
-func (w *Load) succeedKilledLeader(t *testing.T) {
+func succeedKilledLeader(t *testing.T, w *cluster.Workload) {
 	t.Helper()
-	c, broker := w.cluster, w.cluster.Brokers[len(w.cluster.Brokers)-1]
-	var leader *Node
+	c, broker := w.Cluster, w.Cluster.Brokers[len(w.Cluster.Brokers)-1]
+	var leader *cluster.Node
 	var ghost string
 	round := 0
-	retry(t, "a record that is not committed", func(context.Context) error {
-		c.restore(t)
-		c.wantChanges(t) // a thaw causes an election, and the broker must have found its winner
+	cluster.Retry(t, "a record that is not committed", func(context.Context) error {
+		c.EndFaults(t)
+		c.WantMetadataWritable(t) // the end of a pause causes an election, and the broker must have found its winner
 		round++
 		leader, ghost = c.ActiveController(t), fmt.Sprint("ghost-", round)
 		for _, n := range c.Others(leader) {
-			n.Freeze(t)
+			n.Pause(t)
 		}
-		if !c.writeUncommitted(leader, broker, ghost) {
+		if !c.WriteUncommitted(leader, broker, ghost) {
 			return fmt.Errorf("%v has not given %s to %v", leader, ghost, broker)
 		}
 		return nil
 	})
-	logStep(t, "%v is killed with %s, and Tidemark takes over", leader, ghost)
-	c.killVoters(t, Go)
+	w.Cluster.Logf(t, "%v is killed with %s, and Tidemark takes over", leader, ghost)
+	c.KillVoters(t, cluster.Go)
 	for _, n := range c.Others(leader) {
 		n.Launch(t)
 	}
-	retry(t, "the broker to drop "+ghost, func(context.Context) error {
-		if broker.storedImage(t).Topic(ghost) != nil {
+	cluster.Retry(t, "the broker to drop "+ghost, func(context.Context) error {
+		if broker.StoredImage(t).Topic(ghost) != nil {
 			return fmt.Errorf("%v still stores it", broker)
 		}
 		return nil
 	})
-	w.settle(t)
+	w.Recover(t)
 	for _, n := range c.Brokers {
-		wantNoTopic(t, n, ghost)
+		n.WantNoTopic(t, ghost)
 	}
 }
 
 // renewDirectoryID takes a partition's only replica from a voter, whose directory then gets a new id. The quorum must
 // record it.
-func (w *Load) renewDirectoryID(t *testing.T) *Node {
+func renewDirectoryID(t *testing.T, w *cluster.Workload) *cluster.Node {
 	t.Helper()
-	c := w.cluster
+	c := w.Cluster
 	n := c.Others(c.ActiveController(t))[0]
-	old := n.identity(t).DirectoryID
+	old := n.Identity(t).DirectoryID
 	c.CreateTopic(t, "lost", nil, []int32{n.ID})
-	must(t, c.Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "lost"}).FirstErr())
-	n.stopCleanly(t)
-	must(t, os.RemoveAll(filepath.Join(n.Dir, "lost-0")))
-	w.settle(t)
-	if n.identity(t).DirectoryID == old {
+	must.Succeed(t, c.Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "lost"}).FirstErr())
+	n.Stop(t)
+	must.Succeed(t, os.RemoveAll(filepath.Join(n.Dir(), "lost-0")))
+	w.Recover(t)
+	if n.Identity(t).DirectoryID == old {
 		t.Fatalf("%v keeps the directory id %v", n, old)
 	}
-	c.wantVoters(t, c.Controllers...)
+	c.WantVoters(t, c.Controllers...)
 	c.AwaitVoters(t)
 	return n
 }
 
 // needVoteOf stops another voter, and gives it to Tidemark. In between, there is no majority without n.
-func (w *Load) needVoteOf(t *testing.T, n *Node) {
+func needVoteOf(t *testing.T, w *cluster.Workload, n *cluster.Node) {
 	t.Helper()
-	c := w.cluster
+	c := w.Cluster
 	other := activeLast(c.Others(n), c.ActiveController(t))
-	logStep(t, "%v stops", other)
-	other.stopCleanly(t)
-	c.wantChanges(t)
-	other.Kind = Go
-	w.settle(t)
+	w.Cluster.Logf(t, "%v stops", other)
+	other.Stop(t)
+	c.WantMetadataWritable(t)
+	other.Program = cluster.Go
+	w.Recover(t)
 }
 
 // changeVotersWithKafkasTool removes a voter and adds it again.
-func (c *Cluster) changeVotersWithKafkasTool(t *testing.T) {
+func changeVotersWithKafkasTool(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	active := c.ActiveController(t)
 	n := c.Others(active)[0]
 	tool := func(args ...string) proc.Result { return active.Tool(t, "kafka-metadata-quorum", args...) }
-	n.leaveQuorum(t, tool)
-	c.wantVoters(t, c.Others(n)...)
-	n.joinQuorum(t, tool)
-	c.wantVoters(t, c.Controllers...)
-	retry(t, "the description of the quorum", func(context.Context) error {
+	n.LeaveQuorum(t, tool)
+	c.WantVoters(t, c.Others(n)...)
+	n.JoinQuorum(t, tool)
+	c.WantVoters(t, c.Controllers...)
+	cluster.Retry(t, "the description of the quorum", func(context.Context) error {
 		r := tool("describe", "--status")
 		for _, voter := range c.Controllers {
 			if !strings.Contains(r.Stdout, fmt.Sprintf(`{"id": %d, "directoryId": "%v", "endpoints": ["CONTROLLER://%s"]}`,
-				voter.ID, voter.identity(t).DirectoryID, voter.VoterAddr)) {
+				voter.ID, voter.Identity(t).DirectoryID, voter.VoterAddr)) {
 				return fmt.Errorf("%v is missing in %+v", voter, r)
 			}
 		}

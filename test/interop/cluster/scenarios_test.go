@@ -1,97 +1,120 @@
 //go:build oracle
 
-package cluster
+package cluster_test
 
 import (
-	"flag"
-	"fmt"
-	"slices"
 	"testing"
-	"time"
 
-	"tidemark/test/harness/trial"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/cluster/scenario"
+	"tidemark/test/harness/oracle"
 )
-
-var fullFlag = flag.Bool("full", false, "add the scenarios that take too long for CI, or need a machine of their own")
-
-// faultCount returns the rounds of the ledger scenario, in each cluster.
-func faultCount(t *testing.T) int { return 4 * trial.Scale(t) }
-
-// roundCount returns the rounds of the relay and controllers scenarios, and of each fault that runs alone. It grows
-// more slowly than the scale, because a round restarts several nodes.
-func roundCount(t *testing.T) int { return max(1, 2*trial.Scale(t)/5) }
-
-// lasting returns how long a fault lasts: just long enough to take effect, or with -full as long as a real one.
-func lasting(quick, full time.Duration) time.Duration {
-	if *fullFlag {
-		return full
-	}
-	return quick
-}
-
-// Run runs a scenario, which must leave all nodes running. A failure ends the test, because it may leave some down.
-func (c *Cluster) Run(name string, scenario func(*testing.T, *Cluster)) {
-	if !c.owner.(*testing.T).Run(name, func(t *testing.T) { scenario(t, c) }) {
-		c.owner.FailNow()
-	}
-}
 
 func TestMixedBrokers(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Brokers: Mixed, Release: "4.2-IV1"})
-	c.Run("upgrade", upgradeScenario)
+	c := cluster.Start(t, cluster.Options{Brokers: cluster.Mixed, Release: "4.2-IV1"})
+	c.Run("upgrade", scenario.UpgradeMetadataVersion)
 	c.Run("verification", verificationScenario)
-	c.Run("isolated", isolatedScenario)
-	c.Run("reassign", reassignScenario)
-	c.Run("shares", sharesScenario)
+	c.Run("isolated", scenario.IsolatedLeader)
+	c.Run("reassign", scenario.Reassignment)
+	c.Run("shares", scenario.ShareGroups)
 	c.Run("relay", relayScenario)
-	c.Run("ledger", ledgerScenario(0))
+	c.Run("ledger", scenario.RandomFaults(0))
 	c.Finish(t)
 }
 
 func TestSecuredBrokers(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Brokers: Mixed, Secured: true, Tiered: true})
+	c := cluster.Start(t, cluster.Options{Brokers: cluster.Mixed, Secured: true, Tiered: true})
 	c.Run("relay", relayScenario)
-	c.Run("ledger", ledgerScenario(1))
+	c.Run("ledger", scenario.RandomFaults(1))
 	c.Finish(t)
 }
 
 func TestGoBrokers(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Brokers: AllGo, Racks: *fullFlag,
+	c := cluster.Start(t, cluster.Options{Brokers: cluster.AllGo, Racks: *scenario.Full,
 		Settings: map[string]string{"offsets.commit.timeout.ms": "2000", "min.insync.replicas": "2"}})
-	c.Run("rolling", rollingScenario)
-	c.Run("coordinators", coordinatorsScenario)
-	c.Run("offsets", offsetsScenario)
-	c.Run("lag", lagScenario)
-	if *fullFlag {
-		c.Run("reassign", reassignScenario)
-		c.Run("tools", toolsScenario)
+	c.Run("rolling", scenario.RollingRestart)
+	c.Run("coordinators", scenario.CoordinatorFailover)
+	c.Run("offsets", scenario.UnreplicatedOffsets)
+	c.Run("lag", scenario.ConsumerLag)
+	if *scenario.Full {
+		c.Run("reassign", scenario.Reassignment)
+		c.Run("tools", scenario.AdminTools)
 	}
-	c.Run("ledger", ledgerScenario(2))
-	c.Finish(t)
-}
-
-// This cluster has no JVM, and Kafka's default session.
-func TestGoNodes(t *testing.T) {
-	t.Parallel()
-	c := Start(t, Options{Controller: Go, Brokers: AllGo,
-		Settings: map[string]string{"broker.session.timeout.ms": fmt.Sprint(defaultSession.Milliseconds())}})
-	for i, f := range slices.Concat(dataFaults, []fault{longFreeze}) {
-		c.Run(f.name, repeatedFault(fmt.Sprint("alone-", i), f))
-	}
-	if *fullFlag {
-		c.Run("ledger", ledgerScenario(4))
-	}
+	c.Run("ledger", scenario.RandomFaults(2))
 	c.Finish(t)
 }
 
 func TestThreeControllers(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Controllers: 3, Brokers: AllGo, Racks: true})
-	c.Run("uncommitted", ignoresUncommittedMetadata)
-	c.Run("rolling", rollingScenario)
-	c.Run("controllers", controllersScenario)
+	c := cluster.Start(t, cluster.Options{Controllers: 3, Brokers: cluster.AllGo, Racks: true})
+	c.Run("uncommitted", uncommittedScenario)
+	c.Run("rolling", scenario.RollingRestart)
+	c.Run("controllers", scenario.ControllerFailover)
 	c.Finish(t)
+}
+
+func TestGoController(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Options{Controller: cluster.Go, Brokers: cluster.Mixed, Secured: true})
+	c.Run("kills", scenario.KillOnlyController)
+	c.Run("restore", scenario.RestoreController)
+	c.Run("ledger", scenario.RandomFaults(3))
+	c.Finish(t)
+}
+
+func TestGrowth(t *testing.T) {
+	t.Parallel()
+	scenario.GrowSingleNode(t, cluster.Options{Controller: cluster.Go, Brokers: []cluster.Program{cluster.Go, cluster.Go,
+		cluster.Java}})
+}
+
+func TestReplication(t *testing.T) {
+	t.Parallel()
+	scenario.Replication(t, cluster.Start(t, scenario.ReplicationOptions(cluster.Java)))
+}
+
+func TestMembership(t *testing.T) {
+	if !*scenario.Full { // with it, a step measures a time, and other clusters must not take the cores
+		t.Parallel()
+	}
+	scenario.NewMembership(cluster.Start(t, scenario.MembershipOptions(cluster.Java, oracle.Version))).RunAll()
+}
+
+func TestFullDiskBesideAMetadataDirectory(t *testing.T) {
+	t.Parallel()
+	scenario.FullDataDisk(t, cluster.Start(t, scenario.FullDataDiskOptions))
+}
+
+func TestDeadLetters(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Options{Combined: []cluster.Program{cluster.Java},
+		Brokers: []cluster.Program{cluster.Go, cluster.Go}, Kafka: "4.4.0", Secured: true})
+	scenario.DeadLetters(t, c)
+	c.Finish(t)
+}
+
+func TestTiersBesideKafka(t *testing.T) {
+	t.Parallel()
+	scenario.SharedTiers(t, cluster.New(t, scenario.SharedTiersOptions(cluster.Java)))
+}
+
+// In this test and the next two, Kafka takes over the voters at the end if the flag -full is set.
+func TestChangesOfVoters(t *testing.T) {
+	t.Parallel()
+	scenario.ChangeVoters(t, cluster.Start(t, cluster.Options{Combined: cluster.AllGo}))
+}
+
+func TestGrowthOfReleasedNodes(t *testing.T) {
+	t.Parallel()
+	for name, from := range scenario.ReleasedNodes {
+		t.Run(name, func(t *testing.T) { scenario.GrowReleasedNode(t, cluster.New(t, scenario.ReleasedNodeOptions), from) })
+	}
+}
+
+func TestGrowthOfReleasedController(t *testing.T) {
+	t.Parallel()
+	scenario.GrowReleasedController(t, cluster.New(t, scenario.ReleasedControllerOptions))
 }

@@ -1,6 +1,6 @@
 //go:build oracle
 
-package cluster
+package cluster_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/ledger"
 	"tidemark/test/harness/proc"
 )
@@ -20,13 +21,13 @@ var failoverRounds = flag.Int("failover-rounds", 3, "how often the benchmark of 
 // outage is a fault that the benchmark of the failover measures.
 type outage struct {
 	signal string
-	begin  func(*Node, testing.TB)
+	begin  func(*cluster.Node, testing.TB)
 	active bool // it hits the active controller
 }
 
 var outages = []outage{
-	{"SIGKILL", (*Node).Kill, true}, {"SIGKILL", (*Node).Kill, false},
-	{"SIGSTOP", (*Node).Freeze, true}, {"SIGSTOP", (*Node).Freeze, false},
+	{"SIGKILL", (*cluster.Node).Kill, true}, {"SIGKILL", (*cluster.Node).Kill, false},
+	{"SIGSTOP", (*cluster.Node).Pause, true}, {"SIGSTOP", (*cluster.Node).Pause, false},
 }
 
 const failoverTopic = "failover"
@@ -34,24 +35,24 @@ const failoverTopic = "failover"
 // BenchmarkFailover measures how long acks=all writes fail when one of three combined nodes is lost. The clusters
 // mostly wait for timeouts then, so they get each fault at the same moment.
 func BenchmarkFailover(b *testing.B) {
-	clusters := map[Kind]*Cluster{}
+	clusters := map[cluster.Program]*cluster.Cluster{}
 	for kind, rows := range speedRows {
 		if *rows != "none" {
-			c := Start(b, Options{Combined: []Kind{kind, kind, kind}, Measured: true})
-			c.CreateTopic(b, failoverTopic, map[string]string{"min.insync.replicas": "2"}, loadReplicas...)
+			c := cluster.Start(b, cluster.Options{Combined: []cluster.Program{kind, kind, kind}, Measured: true})
+			c.CreateTopic(b, failoverTopic, map[string]string{"min.insync.replicas": "2"}, cluster.DefaultAssignment...)
 			clusters[kind] = c
 		}
 	}
 	report, seconds := tableHead("fault"), figure{decimals: 2, of: func(r round) float64 { return r.elapsed.Seconds() }}
 	for _, o := range outages {
-		rounds := map[Kind][]round{}
+		rounds := map[cluster.Program][]round{}
 		for range *failoverRounds {
 			for kind, elapsed := range o.measure(b, clusters) {
 				rounds[kind] = append(rounds[kind], round{elapsed: *elapsed})
 			}
 		}
-		theirs, theirCell := seconds.summarize(rounds[Java])
-		own, ownCell := seconds.summarize(rounds[Go])
+		theirs, theirCell := seconds.summarize(rounds[cluster.Java])
+		own, ownCell := seconds.summarize(rounds[cluster.Go])
 		report = fmt.Appendf(report, "| %v | until writes work, s | %s | %s | %s |\n", o, theirCell, ownCell,
 			ratioCell(own, theirs))
 	}
@@ -65,14 +66,15 @@ func (o outage) String() string {
 	return o.signal + " of another node"
 }
 
-func (o outage) measure(b *testing.B, clusters map[Kind]*Cluster) map[Kind]*time.Duration {
-	victims, elapsed := map[Kind]*Node{}, map[Kind]*time.Duration{}
+func (o outage) measure(b *testing.B,
+	clusters map[cluster.Program]*cluster.Cluster) map[cluster.Program]*time.Duration {
+	victims, elapsed := map[cluster.Program]*cluster.Node{}, map[cluster.Program]*time.Duration{}
 	for kind, c := range clusters {
-		c.restore(b)
+		c.EndFaults(b)
 		c.WaitInSync(b, failoverTopic)
 		c.ElectPreferred(b, failoverTopic)
 		c.AwaitVoters(b)
-		c.awaitWrites(b, c.Brokers)
+		awaitWrites(b, c, c.Brokers)
 		if victims[kind] = c.ActiveController(b); !o.active {
 			victims[kind] = c.Others(victims[kind])[rand.IntN(2)]
 		}
@@ -84,7 +86,7 @@ func (o outage) measure(b *testing.B, clusters map[Kind]*Cluster) map[Kind]*time
 		o.begin(n, b)
 		elapsed[kind] = took
 		waiting.Go(func() {
-			n.cluster.awaitWrites(b, n.cluster.Others(n))
+			awaitWrites(b, n.Cluster, n.Cluster.Others(n))
 			*took = time.Since(began)
 		})
 	}
@@ -96,21 +98,21 @@ func (o outage) measure(b *testing.B, clusters map[Kind]*Cluster) map[Kind]*time
 
 // awaitWrites returns when each partition has acknowledged a record. It offers one to each of the brokers every 20 ms,
 // so no client library's timeouts or old metadata count.
-func (c *Cluster) awaitWrites(b *testing.B, brokers []*Node) {
+func awaitWrites(b *testing.B, c *cluster.Cluster, brokers []*cluster.Node) {
 	patience, giveUp := context.WithTimeout(b.Context(), proc.Patience)
 	defer giveUp()
 	var writers sync.WaitGroup
-	for partition := range int32(len(loadReplicas)) {
+	for partition := range int32(len(cluster.DefaultAssignment)) {
 		ctx, done := context.WithCancel(patience)
 		defer done()
-		w := &Load{topic: failoverTopic, ctx: ctx}
+		w := c.NewWorkload(b, failoverTopic)
 		for _, n := range brokers {
 			writers.Go(func() {
 				defer done()
-				conn := c.security.dialer().To(n.Addr, proc.Patience)
+				conn := c.Dial(n.Addr, proc.Patience)
 				defer conn.Close()
 				for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-					if _, err := w.send(conn, partition, -1, ledger.Batch{ProducerID: -1}, "probe"); err == nil {
+					if _, err := w.Send(ctx, conn, partition, -1, ledger.Batch{ProducerID: -1}, "probe"); err == nil {
 						return
 					}
 				}

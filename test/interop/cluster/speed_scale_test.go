@@ -1,6 +1,6 @@
 //go:build oracle
 
-package cluster
+package cluster_test
 
 import (
 	"context"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
@@ -55,9 +57,7 @@ func (c *contender) measureScale(b *testing.B) {
 	}
 	if c.wants("stop") {
 		c.measureStep(b, "controlled shutdown", func() {
-			if status := n.Stop(b); status != 0 && n.Kind == Go {
-				b.Fatalf("%v ended with status %d:\n%s", n, status, proc.Tail(n.Log(), 30))
-			}
+			n.Stop(b)
 		})
 		c.measureReturn(b, "return after a clean stop", n, topics)
 	}
@@ -81,20 +81,20 @@ func (c *contender) createIdle(b *testing.B) (topics []idleTopic) {
 			replicas = append(replicas, []int32{1 + first, 1 + (first+step)%3, 1 + (first+2*step)%3})
 		}
 		topic := idleTopic{fmt.Sprint("idle-", len(topics)), int32(len(replicas))}
-		retry(b, "the creation of "+topic.name, func(ctx context.Context) error {
-			return c.requestTopic(ctx, topic.name, nil, replicas...)
+		cluster.Retry(b, "the creation of "+topic.name, func(ctx context.Context) error {
+			return c.RequestTopic(ctx, topic.name, nil, replicas...)
 		})
 		topics = append(topics, topic)
 	}
-	c.awaitAll(b, topics, "full in-sync sets", inSync)
+	c.awaitAll(b, topics, "full in-sync sets", cluster.InSync)
 	c.writeToAll(b, topics)
-	c.awaitAll(b, topics, "full in-sync sets", inSync)
+	c.awaitAll(b, topics, "full in-sync sets", cluster.InSync)
 	c.electPreferred(b, topics) // a broker that was too busy for its heartbeats leads nothing
 	return topics
 }
 
 // awaitAll asks for one topic at a time, so that the waiting costs the brokers little.
-func (c *contender) awaitAll(b *testing.B, topics []idleTopic, what string, holds func(Partition) bool) {
+func (c *contender) awaitAll(b *testing.B, topics []idleTopic, what string, holds func(cluster.Partition) bool) {
 	for _, topic := range topics {
 		c.WaitFor(b, topic.name, what, holds)
 	}
@@ -102,9 +102,9 @@ func (c *contender) awaitAll(b *testing.B, topics []idleTopic, what string, hold
 }
 
 func (c *contender) electPreferred(b *testing.B, topics []idleTopic) {
-	preferred := func(p Partition) bool { return p.Leader == p.Replicas[0] }
+	preferred := func(p cluster.Partition) bool { return p.Leader == p.Replicas[0] }
 	for _, topic := range topics {
-		if _, err := c.check(b.Context(), topic.name, preferred); err != nil {
+		if _, err := c.CheckPartitions(b.Context(), topic.name, preferred); err != nil {
 			c.ElectPreferred(b, topic.name) // one election moves only a limited number of leaders
 		}
 	}
@@ -122,7 +122,7 @@ func (c *contender) writeToAll(b *testing.B, topics []idleTopic) {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(b.Context(), proc.Patience)
 	defer cancel()
-	must(b, client.ProduceSync(ctx, records...).FirstErr())
+	must.Succeed(b, client.ProduceSync(ctx, records...).FirstErr())
 }
 
 // writes holds the figures of writes that follow each other. The processor time is that of all nodes for one write.
@@ -148,7 +148,7 @@ func (c *contender) writeInTurn(b *testing.B) (latencies []time.Duration) {
 	for began := time.Now(); time.Since(began) < *speedRound/3; {
 		record := &kgo.Record{Topic: "paced", Partition: int32(len(latencies) % 3), Value: make([]byte, 100)}
 		handed := time.Now()
-		must(b, c.client.ProduceSync(ctx, record).FirstErr())
+		must.Succeed(b, c.client.ProduceSync(ctx, record).FirstErr())
 		latencies = append(latencies, time.Since(handed))
 	}
 	return latencies
@@ -176,26 +176,26 @@ func (c *contender) measureIdle(b *testing.B) {
 }
 
 // measureReturn starts a broker that has missed one record in each partition.
-func (c *contender) measureReturn(b *testing.B, subject string, n *Node, topics []idleTopic) {
-	c.awaitAll(b, topics, "the broker's absence", func(p Partition) bool { return !slices.Contains(p.ISR, n.ID) })
+func (c *contender) measureReturn(b *testing.B, subject string, n *cluster.Node, topics []idleTopic) {
+	c.awaitAll(b, topics, "the broker's absence", func(p cluster.Partition) bool { return !slices.Contains(p.ISR, n.ID) })
 	c.writeToAll(b, topics)
 	c.measureStep(b, subject, func() {
 		n.Start(b)
-		c.awaitAll(b, topics, "full in-sync sets", inSync)
+		c.awaitAll(b, topics, "full in-sync sets", cluster.InSync)
 	})
 }
 
 func (c *contender) measureStep(b *testing.B, subject string, step func()) {
-	used := map[*Node]time.Duration{}
+	used := map[*cluster.Node]time.Duration{}
 	for _, n := range c.Nodes() {
-		used[n] = -n.cpu(b)
+		used[n] = -totalCPU(b, n)
 	}
 	began := time.Now()
 	step()
 	c.note(subject, "elapsed, s", time.Since(began).Seconds())
 	var busiest time.Duration
 	for _, n := range c.Nodes() {
-		if used[n] += n.cpu(b); slices.Contains(c.Brokers, n) {
+		if used[n] += totalCPU(b, n); slices.Contains(c.Brokers, n) {
 			busiest = max(busiest, used[n])
 		}
 	}

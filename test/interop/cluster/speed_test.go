@@ -1,6 +1,6 @@
 //go:build oracle
 
-package cluster
+package cluster_test
 
 import (
 	"context"
@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
@@ -27,10 +29,10 @@ var (
 	speedPage   = flag.String("speed-page", "", "the Markdown file whose tables the benchmark replaces")
 
 	speedPartitions = flag.Int("speed-partitions", 10_000, "the number of idle partitions")
-	speedRows       = map[Kind]*string{
-		Go: flag.String("speed-tidemark", "loads,write,idle,kill,stop", "the rows to measure for Tidemark"),
+	speedRows       = map[cluster.Program]*string{
+		cluster.Go: flag.String("speed-tidemark", "loads,write,idle,kill,stop", "the rows to measure for Tidemark"),
 		// Kafka's restarts would add several minutes.
-		Java: flag.String("speed-kafka", "loads,write,idle", "the rows to measure for Kafka; none leaves it out"),
+		cluster.Java: flag.String("speed-kafka", "loads,write,idle", "the rows to measure for Kafka; none leaves it out"),
 	}
 )
 
@@ -53,8 +55,8 @@ type memory struct{ residentMiB, anonymousMiB float64 }
 
 // contender is a cluster under measurement.
 type contender struct {
-	*Cluster
-	kind   Kind
+	*cluster.Cluster
+	kind   cluster.Program
 	rows   []string // those that the flags ask for
 	client *kgo.Client
 	floods int
@@ -64,7 +66,7 @@ type contender struct {
 
 // BenchmarkSpeed measures three Java brokers and three Go brokers.
 func BenchmarkSpeed(b *testing.B) {
-	kafka, ours := newContender(b, Java), newContender(b, Go)
+	kafka, ours := newContender(b, cluster.Java), newContender(b, cluster.Go)
 	measureLoads(b, slices.DeleteFunc([]*contender{kafka, ours}, func(c *contender) bool { return !c.wants("loads") }))
 	for _, c := range []*contender{ours, kafka} {
 		c.measureScale(b)
@@ -73,7 +75,7 @@ func BenchmarkSpeed(b *testing.B) {
 }
 
 // newContender starts no cluster if the flags ask for none of its rows.
-func newContender(b *testing.B, kind Kind) *contender {
+func newContender(b *testing.B, kind cluster.Program) *contender {
 	c := &contender{kind: kind, rounds: map[pace][]round{}}
 	if *speedRows[kind] == "none" {
 		return c
@@ -84,7 +86,8 @@ func newContender(b *testing.B, kind Kind) *contender {
 			b.Fatalf("there is no row %q; choose among loads and %v, or none", row, scaleChoices)
 		}
 	}
-	c.Cluster = Start(b, Options{Brokers: []Kind{kind, kind, kind}, Controller: kind, Measured: true,
+	c.Cluster = cluster.Start(b, cluster.Options{Brokers: []cluster.Program{kind, kind, kind}, Controller: kind,
+		Measured: true,
 		Settings: map[string]string{"log.segment.delete.delay.ms": "100", "log.initial.task.delay.ms": "0",
 			"auto.leader.rebalance.enable": "false"}})
 	c.client = c.Client(b, kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
@@ -120,7 +123,7 @@ func (c *contender) prepare(b *testing.B, topic string) {
 // warmUp repeats a load for one of so many shares of the warm-up.
 func (c *contender) warmUp(shares int, load func()) {
 	length := *speedWarmUp / time.Duration(shares)
-	if c.kind == Go {
+	if c.kind == cluster.Go {
 		length /= 20
 	}
 	for began := time.Now(); time.Since(began) < length; {
@@ -150,10 +153,10 @@ func (c *contender) measure(b *testing.B, p pace) round {
 func (c *contender) discard(b *testing.B, topic string) {
 	c.client.PurgeTopicsFromClient(topic)
 	_, err := kadm.NewClient(c.client).DeleteTopic(b.Context(), topic)
-	must(b, err)
+	must.Succeed(b, err)
 	for _, n := range c.Brokers {
-		retry(b, "the removal of "+topic, func(context.Context) error {
-			entries, err := os.ReadDir(n.Dir)
+		cluster.Retry(b, "the removal of "+topic, func(context.Context) error {
+			entries, err := os.ReadDir(n.Dir())
 			if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), topic) }) {
 				return fmt.Errorf("%v still has it", n)
 			}
@@ -186,30 +189,30 @@ func (c *contender) produce(b *testing.B, topic string, p pace, length time.Dura
 			c.client.Produce(ctx, &kgo.Record{Topic: topic, Partition: int32(sent % 3), Value: value}, acknowledged)
 		}
 	}
-	must(b, c.client.Flush(ctx))
-	must(b, failure)
+	must.Succeed(b, c.client.Flush(ctx))
+	must.Succeed(b, failure)
 	return latencies
 }
 
 func (c *contender) usage(b *testing.B) (cpu time.Duration, held memory) {
 	for _, n := range c.Nodes() {
-		cpu += n.cpu(b)
-		held.residentMiB += statusMiB(b, n.PID(), "VmRSS")
-		held.anonymousMiB += statusMiB(b, n.PID(), "RssAnon")
+		cpu += totalCPU(b, n)
+		held.residentMiB += statusMiB(b, n.Process().PID(), "VmRSS")
+		held.anonymousMiB += statusMiB(b, n.Process().PID(), "RssAnon")
 	}
 	return cpu, held
 }
 
-// cpu returns the processor time of all the node's starts.
-func (n *Node) cpu(b *testing.B) (sum time.Duration) {
-	for _, p := range n.runs {
+// totalCPU returns the processor time of all the node's starts.
+func totalCPU(b *testing.B, n *cluster.Node) (sum time.Duration) {
+	for _, p := range n.Processes {
 		select {
 		case <-p.Ended():
 			sum += p.TotalCPU()
 		default:
 			var used unix.Timespec
 			processClock := int32(^p.PID()<<3 | 2) // as clock_getcpuclockid computes it
-			must(b, unix.ClockGettime(processClock, &used))
+			must.Succeed(b, unix.ClockGettime(processClock, &used))
 			sum += time.Duration(used.Nano())
 		}
 	}
@@ -219,14 +222,14 @@ func (n *Node) cpu(b *testing.B) (sum time.Duration) {
 func statusMiB(b *testing.B, pid int, name string) float64 {
 	var kiB float64
 	_, err := fmt.Sscan(procField(b, fmt.Sprint(pid, "/status"), name), &kiB)
-	must(b, err)
+	must.Succeed(b, err)
 	return kiB / 1024
 }
 
 // procField returns the text after a name and a colon in a file of /proc.
 func procField(b *testing.B, file, name string) string {
 	text, err := os.ReadFile("/proc/" + file)
-	must(b, err)
+	must.Succeed(b, err)
 	for line := range strings.Lines(string(text)) {
 		if key, value, _ := strings.Cut(line, ":"); strings.TrimSpace(key) == name {
 			return strings.TrimSpace(value)

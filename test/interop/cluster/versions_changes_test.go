@@ -1,6 +1,6 @@
 //go:build oracle
 
-package cluster
+package cluster_test
 
 import (
 	"context"
@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/cluster/scenario"
 	"tidemark/test/harness/oracle"
 )
 
@@ -30,7 +32,7 @@ var (
 		"Operation": "READ", "PermissionType": "ALLOW", "Principal": `
 )
 
-// everyChange makes a controller write each kind of record that the load and the restarts leave out.
+// everyChange makes a controller write each kind of record that the workload and the restarts leave out.
 var everyChange = []call{
 	{kmsg.CreateTopics, `{"Topics": [{"Topic": "kept", "NumPartitions": 1, "ReplicationFactor": 2},
 		{"Topic": "gone", "NumPartitions": 1, "ReplicationFactor": 1}]}`},
@@ -48,7 +50,7 @@ var everyChange = []call{
 		"Salt": "` + bytes32 + `", "SaltedPassword": "` + bytes32 + `"}]}`},
 }
 
-// everyResult maps questions to a pattern for their answers after everyChange.
+// everyResult maps questions to a pattern for their responses after everyChange.
 var everyResult = map[call]string{
 	{kmsg.Metadata, `{"Topics": [{"Topic": "kept"}]}`}: `"Replicas":\[4,1,2\]`,
 	{kmsg.Metadata, `{"Topics": [{"Topic": "gone"}]}`}: `"ErrorCode":3\b`,
@@ -64,34 +66,34 @@ var refused = regexp.MustCompile(`"ErrorCode":(-1|[124-9]|[124-9]\d|3[0-589]|\d{
 
 // changeEverything sends everyChange to a broker, in the oldest versions that it has. It must offer those of its own
 // Kafka, whichever controller it has.
-func (n *Node) changeEverything(t *testing.T) {
+func changeEverything(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	oldest := kversion.Tip()
 	for key, version := range map[kmsg.Key]int16{kmsg.CreateTopics: 2, kmsg.DeleteTopics: 1, kmsg.CreateACLs: 1,
 		kmsg.DeleteACLs: 1} {
-		if oracle.Before(n.cluster.Kafka.Version, "4.0") {
+		if oracle.Before(n.Cluster.KafkaVersion, "4.0") {
 			version = 0
 		}
 		oldest.SetMaxKeyVersion(key.Int16(), version)
 	}
-	broker := n.cluster.Client(t, kgo.MaxVersions(oldest)).Broker(int(n.ID))
+	broker := n.Cluster.Client(t, kgo.MaxVersions(oldest)).Broker(int(n.ID))
 	for _, change := range everyChange {
-		retry(t, change.key.Name(), func(ctx context.Context) error {
+		cluster.Retry(t, change.key.Name(), func(ctx context.Context) error {
 			answer, err := change.send(ctx, t, broker)
 			if err == nil && refused.MatchString(answer) {
-				return fmt.Errorf("the answer is %s", answer)
+				return fmt.Errorf("the response is %s", answer)
 			}
 			return err
 		})
 	}
-	n.wantEverything(t)
+	wantEverything(t, n)
 }
 
 // wantEverything waits until a broker shows the results of everyChange.
-func (n *Node) wantEverything(t *testing.T) {
+func wantEverything(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	for question, pattern := range everyResult {
-		retry(t, fmt.Sprint(question.key.Name(), " at ", n), func(ctx context.Context) error {
+		cluster.Retry(t, fmt.Sprint(question.key.Name(), " at ", n), func(ctx context.Context) error {
 			answer, err := question.send(ctx, t, n.Conn)
 			if err == nil && !regexp.MustCompile(pattern).MatchString(answer) {
 				return fmt.Errorf("%s is missing in %s", pattern, answer)
@@ -101,9 +103,9 @@ func (n *Node) wantEverything(t *testing.T) {
 	}
 }
 
-// send returns the answer as JSON.
+// send returns the response as JSON.
 func (c call) send(ctx context.Context, t *testing.T, to kmsg.Requestor) (string, error) {
-	resp, err := to.Request(ctx, requestFrom(t, c.key, c.request))
+	resp, err := to.Request(ctx, scenario.RequestFrom(t, c.key, c.request))
 	if err != nil {
 		return "", err
 	}

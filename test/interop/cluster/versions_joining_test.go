@@ -1,6 +1,6 @@
 //go:build oracle
 
-package cluster
+package cluster_test
 
 import (
 	"context"
@@ -17,6 +17,10 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka/metadata"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/cluster/scenario"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 	"tidemark/test/harness/versions"
@@ -26,28 +30,9 @@ import (
 func TestVersionsStandby(t *testing.T) {
 	t.Parallel()
 	versions.Open(t, versions.Standby, func(t *testing.T, r versions.Release) {
-		m := startMembership(t, r.Version)
-		_ = t.Run("standby", m.standby) && t.Run("assigned", m.assignedByHand) && t.Run("chosen", m.chosen) &&
-			t.Run("hand-back", m.handBack)
+		m := scenario.NewMembership(cluster.Start(t, scenario.MembershipOptions(cluster.Java, r.Version)))
+		m.RunPromotion()
 	})
-}
-
-// assignedByHand gives a chosen broker a partition. Kafka 4.4 allows that only while its cordon is lifted.
-func (m membership) assignedByHand(t *testing.T) {
-	m.stop(t)
-	m.ours.Settings["tidemark.membership"] = "chosen"
-	m.ours.Start(t)
-	alter := func(cordoned int, change ...string) {
-		m.java.waitForTool(t, "Completed", "kafka-configs",
-			append([]string{"--alter", "--entity-type", "brokers", "--entity-name", "2"}, change...)...)
-		m.awaitRecord(t, "the cordon", func(i *metadata.Image) bool { return len(i.Broker(2).CordonedLogDirs) == cordoned })
-	}
-	m.seed(t, "assigned", 1)
-	alter(0, "--add-config", "cordoned.log.dirs=")
-	m.awaitProbe(t, m.ours, http.StatusOK, "takes any new partition")
-	m.moveReplicas(t, "assigned", []int32{2, 1})
-	alter(2, "--delete-config", "cordoned.log.dirs")
-	m.checkTopic(t, "assigned", seeded)
 }
 
 // TestVersionsDirectories gives a release the directories of a broker that Tidemark has begun, and Tidemark those of a
@@ -56,11 +41,14 @@ func TestVersionsDirectories(t *testing.T) {
 	t.Parallel()
 	versions.Open(t, versions.Brokers, func(t *testing.T, r versions.Release) {
 		t.Run("begun by Tidemark", func(t *testing.T) {
-			m := startMembership(t, r.Version)
-			m.ours.Start(t)
-			m.seed(t, "copied", 1, 2)
-			_ = t.Run("forwarding", m.forwardsAlike) && (!versions.Thorough() || m.loseFiles(t)) &&
-				t.Run("hand-back", m.handBack)
+			m := scenario.NewMembership(cluster.Start(t, scenario.MembershipOptions(cluster.Java, r.Version)))
+			m.Joiner.Start(t)
+			m.Seed(t, "copied", 1, 2)
+			m.Step("forwarding", func(t *testing.T) { forwardsAlike(t, m) })
+			if versions.Thorough() {
+				m.LoseFiles()
+			}
+			m.Step("hand-back", m.HandBack)
 		})
 		if r.Version == migratingRelease {
 			t.Run("begun with ZooKeeper", joinMigratedCluster)
@@ -72,18 +60,18 @@ func TestVersionsDirectories(t *testing.T) {
 func TestVersionsRefusedStandby(t *testing.T) {
 	t.Parallel()
 	versions.Closed(t, versions.Standby, func(t *testing.T, r versions.Release) {
-		c := Start(t, Options{Brokers: []Kind{Java}, Kafka: r.Version})
-		n := c.AddBroker(Go)
+		c := cluster.Start(t, cluster.Options{Brokers: []cluster.Program{cluster.Java}, Kafka: r.Version})
+		n := c.AddBroker(cluster.Go)
 		n.Settings["tidemark.membership"] = "standby"
 		if oracle.Before(r.Version, "3.7") {
-			n.refusedWith(t, "the cluster is too old")
+			refusedWith(t, n, "the cluster is too old")
 			return
 		}
-		n.refusedWith(t, "needs cordoned", "upgrade every node that runs a Kafka before 4.3", "level: 1, 101")
-		c.upgradeJava(t, oracle.Version)
-		c.follow(t, n.refusedWith(t, "needs cordoned", "or raise the level"))
+		refusedWith(t, n, "needs cordoned", "upgrade every node that runs a Kafka before 4.3", "level: 1, 101")
+		upgradeJava(t, c, oracle.Version)
+		follow(t, c, refusedWith(t, n, "needs cordoned", "or raise the level"))
 		n.Launch(t)
-		membership{Cluster: c}.awaitProbe(t, n, http.StatusOK, "ready")
+		n.AwaitPage(t, "/ready", http.StatusOK, "ready")
 	})
 }
 
@@ -92,60 +80,60 @@ func TestVersionsRefusedStandby(t *testing.T) {
 func TestVersionsRefusedBrokers(t *testing.T) {
 	t.Parallel()
 	versions.Closed(t, versions.Brokers, func(t *testing.T, r versions.Release) {
-		c := Start(t, Options{Brokers: []Kind{Java, Java}, Kafka: r.Version})
+		c := cluster.Start(t, cluster.Options{Brokers: []cluster.Program{cluster.Java, cluster.Java}, Kafka: r.Version})
 		c.CreateTopic(t, "old", nil, []int32{1, 2}, []int32{2, 1})
-		c.fillTopic(t, "old", 10, 20)
+		c.FillTopic(t, "old", 10, 20)
 		c.CreateTopic(t, "sole", nil, []int32{2})
-		c.fillTopic(t, "sole", 30)
-		own, empty, formatted := c.Broker(2), c.AddBroker(Go), c.AddBroker(Go)
+		c.FillTopic(t, "sole", 30)
+		own, empty, formatted := c.Broker(2), c.AddBroker(cluster.Go), c.AddBroker(cluster.Go)
 		formatted.Format(t)
 		c.Brokers = c.Brokers[:2]
 		refuseAll := func(wanted ...string) string {
-			own.stopCleanly(t)
+			own.Stop(t)
 			defer own.Start(t)
-			empty.refusedWith(t, wanted...)
-			formatted.refusedWith(t, wanted...)
-			return own.refusedWith(t, wanted...)
+			refusedWith(t, empty, wanted...)
+			refusedWith(t, formatted, wanted...)
+			return refusedWith(t, own, wanted...)
 		}
 		refuseAll("runs Kafka 3.6 or older", "upgrade every node that runs a Kafka before 3.7 to 3.9")
-		c.upgradeJava(t, "3.9.2")
+		upgradeJava(t, c, "3.9.2")
 		if oracle.Before(r.Version, "3.3") { // its level is one that no node of Tidemark reads
-			c.follow(t, refuseAll("metadata.version"))
+			follow(t, c, refuseAll("metadata.version"))
 		} else {
-			c.follow(t, refuseAll("the cluster is too old: it has metadata.version=", "; raise the level"))
+			follow(t, c, refuseAll("the cluster is too old: it has metadata.version=", "; raise the level"))
 		}
-		own.handOver(t, Go)
-		c.checkTopic(t, "sole", 30)
-		c.checkTopic(t, "old", 10, 20)
+		handOver(t, own, cluster.Go)
+		c.CheckTopic(t, "sole", 30)
+		c.CheckTopic(t, "old", 10, 20)
 		c.Brokers = append(c.Brokers, empty, formatted)
 		c.Launch(t)
-		c.moveReplicas(t, "old", []int32{3, 2}, []int32{4, 1})
-		c.checkTopic(t, "old", 10, 20)
-		own.handOver(t, Java)
-		c.checkTopic(t, "old", 10, 20)
+		c.MoveReplicas(t, "old", []int32{3, 2}, []int32{4, 1})
+		c.CheckTopic(t, "old", 10, 20)
+		handOver(t, own, cluster.Java)
+		c.CheckTopic(t, "old", 10, 20)
 	})
 }
 
 // upgradeJava restarts the Java nodes with the binaries of another version.
-func (c *Cluster) upgradeJava(t *testing.T, version string) {
+func upgradeJava(t *testing.T, c *cluster.Cluster, version string) {
 	t.Helper()
-	c.Kafka = oracle.Get(t, version)
+	c.KafkaVersion = version
 	for _, n := range append(c.Others(), c.Brokers...) {
-		if n.Kind == Java {
-			n.Become(t, Java)
+		if n.Program == cluster.Java {
+			n.RestartAs(t, cluster.Java)
 		}
 	}
 }
 
 // refusedWith checks that a start of Tidemark on the node's directory ends with a message, and changes no file, and
 // that a check says the same. It returns the message. The start would wait for a controller longer than the test.
-func (n *Node) refusedWith(t *testing.T, wanted ...string) (message string) {
+func refusedWith(t *testing.T, n *cluster.Node, wanted ...string) (message string) {
 	t.Helper()
-	must(t, os.MkdirAll(n.Dir, 0o700))
-	before := filesOf(t, n.Dir)
+	must.Succeed(t, os.MkdirAll(n.Dir(), 0o700))
+	before := filesOf(t, n.Dir())
 	for _, flags := range [][]string{{"--check"}, nil} {
-		retry(t, "a refusal", func(context.Context) error {
-			r := proc.Run(t, "", proc.Tidemark(t), append([]string{"serve", "--config", propertiesFile(t, n.Settings),
+		cluster.Retry(t, "a refusal", func(context.Context) error {
+			r := proc.Run(t, "", proc.Tidemark(t), append([]string{"serve", "--config", node.WriteProperties(t, n.Settings),
 				"--set", "initial.broker.registration.timeout.ms=3600000"}, flags...)...)
 			if message = r.Stdout + r.Stderr; r.Exit == 2 { // a check has little patience with a busy machine
 				return errors.New(message)
@@ -154,8 +142,8 @@ func (n *Node) refusedWith(t *testing.T, wanted ...string) (message string) {
 			}
 			return nil
 		})
-		must(t, lacks(message, wanted...))
-		if after := filesOf(t, n.Dir); !maps.Equal(before, after) {
+		must.Succeed(t, cluster.ContainsAll(message, wanted...))
+		if after := filesOf(t, n.Dir()); !maps.Equal(before, after) {
 			t.Fatalf("the files have changed from %v to %v", before, after)
 		}
 	}
@@ -166,7 +154,7 @@ func (n *Node) refusedWith(t *testing.T, wanted ...string) (message string) {
 // filesOf returns the checksum of each file below a directory.
 func filesOf(t *testing.T, dir string) map[string]uint32 {
 	sums := map[string]uint32{}
-	must(t, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+	must.Succeed(t, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		var content []byte
 		if err == nil && !e.IsDir() {
 			content, err = os.ReadFile(path)
@@ -180,15 +168,15 @@ func filesOf(t *testing.T, dir string) map[string]uint32 {
 var advisedCommand = regexp.MustCompile(`kafka-features.sh (--bootstrap-server .*)`)
 
 // follow runs the command in a message with Kafka's tool, and waits until the brokers know the new level.
-func (c *Cluster) follow(t *testing.T, message string) {
+func follow(t *testing.T, c *cluster.Cluster, message string) {
 	t.Helper()
 	match, n := advisedCommand.FindStringSubmatch(message), c.Broker(1)
 	if match == nil {
 		t.Fatal("no command in:", message)
 	}
 	before := n.Level(t, metadata.MetadataVersionFeature)
-	c.Kafka.MustTool(t, "kafka-features", strings.Fields(strings.Replace(match[1], "HOST:PORT", n.Addr, 1))...)
-	retry(t, "a higher level", func(context.Context) error {
+	c.Kafka(t).MustTool(t, "kafka-features", strings.Fields(strings.Replace(match[1], "HOST:PORT", n.Addr, 1))...)
+	cluster.Retry(t, "a higher level", func(context.Context) error {
 		if now := n.Level(t, metadata.MetadataVersionFeature); now <= before {
 			return fmt.Errorf("it is %d", now)
 		}

@@ -1,6 +1,6 @@
 //go:build oracle
 
-package cluster
+package cluster_test
 
 import (
 	"context"
@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka/metadata"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
 )
 
@@ -18,10 +21,10 @@ const migratingRelease = "3.9.2"
 // phases, and then takes the broker's place, with the leftovers of the migration in its settings.
 func joinMigratedCluster(t *testing.T) {
 	const topic, migration = "migrated", "zookeeper.metadata.migration.enable"
-	c := New(t, Options{Brokers: []Kind{Java}, Kafka: migratingRelease,
+	c := cluster.New(t, cluster.Options{Brokers: []cluster.Program{cluster.Java}, Kafka: migratingRelease,
 		Settings: map[string]string{"offsets.topic.replication.factor": "1"}})
-	zooKeeper := c.Kafka.StartZooKeeper(t, t.TempDir(), nil)
-	broker, controller, newcomer := c.Broker(1), c.Controllers[0], c.AddBroker(Go)
+	zooKeeper := c.Kafka(t).StartZooKeeper(t, t.TempDir(), nil)
+	broker, controller, newcomer := c.Broker(1), c.Controllers[0], c.AddBroker(cluster.Go)
 	c.Brokers = c.Brokers[:1]
 	broker.Settings["zookeeper.connect"], broker.Settings["broker.id"] = zooKeeper.Addr, "1"
 	inKRaftMode := maps.Clone(broker.Settings)
@@ -32,39 +35,39 @@ func joinMigratedCluster(t *testing.T) {
 	delete(broker.Settings, "controller.quorum.voters")
 	broker.Start(t)
 	c.CreateTopic(t, topic, nil, []int32{1}, []int32{1})
-	c.fillTopic(t, topic, 10, 20)
+	c.FillTopic(t, topic, 10, 20)
 	described, err := broker.Metadata(t.Context())
-	must(t, err)
+	must.Succeed(t, err)
 
 	controller.Settings["zookeeper.connect"], controller.Settings[migration] = zooKeeper.Addr, "true"
-	c.Kafka.MustTool(t, "kafka-storage", "format", "--cluster-id="+*described.ClusterID, "-c",
-		propertiesFile(t, controller.Settings))
+	c.Kafka(t).MustTool(t, "kafka-storage", "format", "--cluster-id="+*described.ClusterID, "-c",
+		node.WriteProperties(t, controller.Settings))
 	controller.Start(t)
-	newcomer.refusedWith(t, "in the middle of a migration from ZooKeeper")
+	refusedWith(t, newcomer, "in the middle of a migration from ZooKeeper")
 
-	broker.stopCleanly(t)
-	broker.refusedWith(t, "tidemark log adopt", "Kafka 3.9")
-	onNewDisk := proc.Run(t, "", proc.Tidemark(t), "serve", "--check", "--config", propertiesFile(t, broker.Settings),
-		"--set", "log.dirs="+t.TempDir())
-	must(t, lacks(onNewDisk.Stdout+onNewDisk.Stderr, "does not join the brokers of that ZooKeeper"))
+	broker.Stop(t)
+	refusedWith(t, broker, "tidemark log adopt", "Kafka 3.9")
+	onNewDisk := proc.Run(t, "", proc.Tidemark(t), "serve", "--check", "--config",
+		node.WriteProperties(t, broker.Settings), "--set", "log.dirs="+t.TempDir())
+	must.Succeed(t, cluster.ContainsAll(onNewDisk.Stdout+onNewDisk.Stderr, "does not join the brokers of that ZooKeeper"))
 	broker.Settings, migrating[migration], migrating["inter.broker.protocol.version"] = migrating, "true", "3.9"
 	broker.Start(t)
-	controller.awaitOutput(t, "to DUAL_WRITE")
-	newcomer.refusedWith(t, "in the middle of a migration from ZooKeeper")
+	controller.AwaitLog(t, "to DUAL_WRITE")
+	refusedWith(t, newcomer, "in the middle of a migration from ZooKeeper")
 
 	broker.Settings = inKRaftMode
-	broker.Become(t, Java)
+	broker.RestartAs(t, cluster.Java)
 	delete(controller.Settings, migration)
-	controller.Become(t, Java)
-	retry(t, "the end of the migration", func(context.Context) error {
-		return controller.storedImage(t).CheckMigrated()
+	controller.RestartAs(t, cluster.Java)
+	cluster.Retry(t, "the end of the migration", func(context.Context) error {
+		return controller.StoredImage(t).CheckMigrated()
 	})
-	broker.Become(t, Go)
-	c.checkTopic(t, topic, 10, 20)
+	broker.RestartAs(t, cluster.Go)
+	c.CheckTopic(t, topic, 10, 20)
 	c.Brokers = append(c.Brokers, newcomer)
 	newcomer.Start(t)
-	c.moveReplicas(t, topic, []int32{2, 1}, []int32{1, 2})
-	broker.handOver(t, Java)
-	c.checkTopic(t, topic, 10, 20)
-	c.wantLevels(t, map[string]int16{metadata.MetadataVersionFeature: 21})
+	c.MoveReplicas(t, topic, []int32{2, 1}, []int32{1, 2})
+	handOver(t, broker, cluster.Java)
+	c.CheckTopic(t, topic, 10, 20)
+	c.WantLevels(t, map[string]int16{metadata.MetadataVersionFeature: 21})
 }

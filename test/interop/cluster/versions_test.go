@@ -1,18 +1,16 @@
 //go:build oracle
 
-package cluster
+package cluster_test
 
 import (
-	"context"
-	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/cluster/scenario"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/versions"
 )
@@ -24,59 +22,38 @@ const securedRelease = "3.9.2"
 func TestVersionsBrokers(t *testing.T) {
 	t.Parallel()
 	versions.Open(t, versions.Brokers, func(t *testing.T, r versions.Release) {
-		c := Start(t, Options{Brokers: Mixed, Kafka: r.Version, Secured: r.Version == securedRelease})
-		levels := c.Broker(1).featureLevels(t).finalized
+		c := cluster.Start(t, cluster.Options{Brokers: cluster.Mixed, Kafka: r.Version, Secured: r.Version == securedRelease})
+		levels := c.Broker(1).FeatureLevels(t).Finalized
 		if r.Version != securedRelease { // with an authorizer, the page needs a token
 			c.Run("why", whyScenario)
 		}
 		c.Run("new tools", newToolsScenario)
-		c.spareOldCoordinators(t)
+		spareOldCoordinators(t, c)
 		c.Run("replacement", replacementScenario)
-		c.wantQuietJava(t)
-		c.Run("reassign", reassignScenario)
+		wantQuietJava(t, c)
+		c.Run("reassign", scenario.Reassignment)
 		if levels[metadata.ShareVersionFeature] > 0 {
-			c.Run("shares", sharesScenario)
+			c.Run("shares", scenario.ShareGroups)
 		}
 		if versions.Thorough() {
-			c.Run("coordinators", coordinatorsScenario)
-			c.Run("ledger", ledgerScenario(0))
-			c.Run("lose files", repeatedFault("lost", loseFiles))
+			c.Run("coordinators", scenario.CoordinatorFailover)
+			c.Run("ledger", scenario.RandomFaults(0))
+			c.Run("lose files", scenario.RepeatedFault("lost", cluster.LoseFiles))
 		} else {
-			c.Run("kill", repeatedFault("kill", killOne))
+			c.Run("kill", scenario.RepeatedFault("kill", cluster.KillOne))
 		}
-		c.Run("stray writes", strayWritesScenario)
-		c.Run("departure", departureScenario)
-		c.wantLevels(t, levels)
+		c.Run("stray writes", scenario.WritesOutsideTransaction)
+		c.Run("departure", scenario.JoinAndLeave)
+		c.WantLevels(t, levels)
 		c.Finish(t)
 	})
 }
 
 // spareOldCoordinators lets Tidemark's brokers coordinate all transactions beside Kafka 3.7. That Kafka loads its
-// transactions again at each change of the in-sync set, and can then hang for good (KAFKA-15468).
-func (c *Cluster) spareOldCoordinators(t *testing.T) {
-	if oracle.Before(c.Kafka.Version, "3.8") {
-		c.placeTransactions(t, slices.Repeat([][]int32{{3, 2, 1}}, 3)...)
-	}
-}
-
-// placeTransactions moves the partitions of the transaction log, and lets their first replicas lead.
-func (c *Cluster) placeTransactions(t *testing.T, replicas ...[]int32) {
-	t.Helper()
-	c.transactionCoordinator(t, "any") // this creates the topic
-	c.moveReplicas(t, kafka.TransactionsTopic, replicas...)
-	c.ElectPreferred(t, kafka.TransactionsTopic)
-}
-
-// wantLevels waits until all brokers show these finalized levels, and no others.
-func (c *Cluster) wantLevels(t *testing.T, want map[string]int16) {
-	t.Helper()
-	for _, n := range c.live() {
-		retry(t, "the levels on "+n.String(), func(context.Context) error {
-			if got := n.featureLevels(t).finalized; !maps.Equal(got, want) {
-				return fmt.Errorf("they are %v, want %v", got, want)
-			}
-			return nil
-		})
+// transactions again at each change of the ISR, and can then hang for good (KAFKA-15468).
+func spareOldCoordinators(t *testing.T, c *cluster.Cluster) {
+	if oracle.Before(c.KafkaVersion, "3.8") {
+		c.PlaceTransactions(t, slices.Repeat([][]int32{{3, 2, 1}}, 3)...)
 	}
 }
 
@@ -86,11 +63,11 @@ var ofReloads = regexp.MustCompile(`(?m)^.* ERROR (TransactionMetadata\(.*this s
 	`.*\njava\.lang\.IllegalStateException: (TransactionalId |Transaction metadata's ).*)$`)
 
 // wantQuietJava checks that no Java node has logged an error.
-func (c *Cluster) wantQuietJava(t *testing.T) {
+func wantQuietJava(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	for _, n := range c.Nodes() {
 		output := n.History()
-		if oracle.Before(c.Kafka.Version, "3.8") {
+		if oracle.Before(c.KafkaVersion, "3.8") {
 			output = ofReloads.ReplaceAllString(output, "")
 		}
 		for _, line := range oracle.Errors(output) {

@@ -1,6 +1,6 @@
 //go:build oracle
 
-package cluster
+package cluster_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka/metadata"
+	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/versions"
 )
 
@@ -17,26 +18,26 @@ import (
 func TestVersionsUpgrade(t *testing.T) {
 	t.Parallel()
 	versions.Open(t, versions.Brokers, func(t *testing.T, r versions.Release) {
-		c := Start(t, Options{Brokers: Mixed, Kafka: "3.7.0", Release: "3.7-IV2"})
-		w, java := c.StartLoad(t, "old"), c.Broker(1)
-		c.spareOldCoordinators(t)
+		c := cluster.Start(t, cluster.Options{Brokers: cluster.Mixed, Kafka: "3.7.0", Release: "3.7-IV2"})
+		w, java := c.StartWorkload(t, "old"), c.Broker(1)
+		spareOldCoordinators(t, c)
 		w.UseCoordinators(t)
-		if r.Version != c.Kafka.Version {
-			c.upgradeJava(t, r.Version)
-			w.settle(t)
+		if r.Version != c.KafkaVersion {
+			upgradeJava(t, c, r.Version)
+			w.Recover(t)
 		}
-		c.wantLevels(t, map[string]int16{metadata.MetadataVersionFeature: 17})
-		c.wantSameVersions(t)
+		c.WantLevels(t, map[string]int16{metadata.MetadataVersionFeature: 17})
+		wantSameVersions(t, c)
 
-		levels := java.featureLevels(t).highest
+		levels := java.FeatureLevels(t).Highest
 		delete(levels, metadata.KRaftVersionFeature) // the quorum stays static
 		others := slices.DeleteFunc(slices.Sorted(maps.Keys(levels)), isMetadataVersion)
 		for _, name := range append([]string{metadata.MetadataVersionFeature}, others...) {
-			c.Broker(2).waitForTool(t, "upgraded to", "kafka-features", "upgrade", "--feature",
+			c.Broker(2).WaitForTool(t, "upgraded to", "kafka-features", "upgrade", "--feature",
 				fmt.Sprint(name, "=", levels[name]))
 		}
-		c.wantLevels(t, levels)
-		w.Judge(t)
+		c.WantLevels(t, levels)
+		w.Check(t)
 		c.Run("relay", relayScenario)
 		c.Finish(t)
 	})

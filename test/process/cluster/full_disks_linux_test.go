@@ -1,6 +1,4 @@
-//go:build oracle
-
-package cluster
+package cluster_test
 
 import (
 	"errors"
@@ -12,6 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/cluster/scenario"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
@@ -25,11 +26,11 @@ func TestFullDisks(t *testing.T) {
 		repeatWithOwnMounts(t)
 		return
 	}
-	c := New(t, Options{Combined: AllGo})
+	c := cluster.New(t, cluster.Options{Combined: cluster.AllGo, Settings: longTimeouts})
 	for _, n := range c.Nodes() {
-		disk := filepath.Dir(n.Dir)
-		must(t, syscall.Mount("none", disk, "tmpfs", 0, "size=96m"))
-		t.Cleanup(func() { must(t, syscall.Unmount(disk, syscall.MNT_DETACH)) })
+		disk := filepath.Dir(n.Dir())
+		must.Succeed(t, syscall.Mount("none", disk, "tmpfs", 0, "size=96m"))
+		t.Cleanup(func() { must.Succeed(t, syscall.Unmount(disk, syscall.MNT_DETACH)) })
 	}
 	c.Format(t)
 	c.Launch(t)
@@ -50,9 +51,9 @@ func repeatWithOwnMounts(t *testing.T) {
 }
 
 // fillDisk takes every free byte of a node's file system, and returns the file that holds them.
-func (n *Node) fillDisk(t *testing.T) (filler string) {
-	f, err := os.CreateTemp(filepath.Dir(n.Dir), "filler")
-	must(t, err)
+func fillDisk(t *testing.T, n *cluster.Node) (filler string) {
+	f, err := os.CreateTemp(filepath.Dir(n.Dir()), "filler")
+	must.Succeed(t, err)
 	defer f.Close()
 	for page := make([]byte, os.Getpagesize()); err == nil; {
 		_, err = f.Write(page)
@@ -64,41 +65,41 @@ func (n *Node) fillDisk(t *testing.T) (filler string) {
 }
 
 // oneFullDiskScenario fills the disk of the active controller, and writes more metadata than any reserve holds.
-func oneFullDiskScenario(t *testing.T, c *Cluster) {
-	w := c.StartLoad(t, "one-full")
+func oneFullDiskScenario(t *testing.T, c *cluster.Cluster) {
+	w := c.StartWorkload(t, "one-full")
 	w.ChangeMetadata()
 	c.AwaitVoters(t)
 	n := c.ActiveController(t)
-	filler := n.fillDisk(t)
-	c.growMetadataLog(t, w.topic, 4<<20)
-	w.Progress(t)
-	must(t, os.Remove(filler))
-	w.Judge(t)
-	c.needVoteOf(t, n, "after-one-full")
+	filler := fillDisk(t, n)
+	c.GrowMetadataLog(t, w.Topic, 4<<20)
+	w.AwaitProgress(t)
+	must.Succeed(t, os.Remove(filler))
+	w.Check(t)
+	scenario.NeedVoteOf(t, c, n, "after-one-full")
 }
 
 // allFullDisksScenario deletes a topic when no node has room, while producers try to take what becomes free. The
 // deletion also needs an election first, and so the voters' quorum-state.
-func allFullDisksScenario(t *testing.T, c *Cluster) {
+func allFullDisksScenario(t *testing.T, c *cluster.Cluster) {
 	const ballast = "ballast"
-	c.CreateTopic(t, ballast, map[string]string{"min.insync.replicas": "3"}, c.firstBrokers())
+	c.CreateTopic(t, ballast, map[string]string{"min.insync.replicas": "3"}, c.FirstBrokers())
 	client := c.Client(t, kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 32 {
-		must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: ballast, Value: make([]byte, 1<<19)}).FirstErr())
+		must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: ballast, Value: make([]byte, 1<<19)}).FirstErr())
 	}
 	client.Close()
-	w := c.StartLoad(t, "all-full")
+	w := c.StartWorkload(t, "all-full")
 	c.AwaitVoters(t)
 	for _, n := range c.Nodes() {
-		n.fillDisk(t)
+		fillDisk(t, n)
 	}
 	c.ActiveController(t).Kill(t)
-	c.restore(t)
-	c.deleteTopic(t, ballast)
+	c.EndFaults(t)
+	c.DeleteTopic(t, ballast)
 	w.ChangeMetadata()
-	w.Judge(t)
+	w.Check(t)
 	for _, n := range c.Nodes() {
-		if files := n.segmentFiles(ballast, 0); len(files) > 0 {
+		if files := n.SegmentFiles(ballast, 0); len(files) > 0 {
 			t.Errorf("%v still has %q", n, files)
 		}
 	}

@@ -1,13 +1,10 @@
-//go:build oracle
-
-package cluster
+package scenario
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -15,33 +12,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/cluster/metalog"
-	"tidemark/internal/kafka"
-	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 )
 
-func TestGoController(t *testing.T) {
-	t.Parallel()
-	c := Start(t, Options{Controller: Go, Brokers: Mixed, Secured: true})
-	c.Run("kills", controllerKillsScenario)
-	c.Run("restore", restoreScenario)
-	c.Run("ledger", ledgerScenario(3))
-	c.Finish(t)
-}
-
-// controllerKillsScenario kills the only controller three times per round, while clients write and topics are created.
+// KillOnlyController kills the only controller three times per round, while clients write and topics are created.
 // A broker dies with every third one, so that its successor has leaders to elect.
-func controllerKillsScenario(t *testing.T, c *Cluster) {
-	w, controller, kills := c.StartLoad(t, "kills"), c.Controllers[0], 3*roundCount(t)
+func KillOnlyController(t *testing.T, c *cluster.Cluster) {
+	w, controller, kills := c.StartWorkload(t, "kills"), c.Controllers[0], 3*RoundCount(t)
 	w.UseCoordinators(t)
-	created := w.keepCreatingTopics(c.Broker(2))
-	rng := newDice(t)
+	created := w.KeepCreatingTopics(c.Broker(2))
+	rng := NewRand(t)
 	for kill := range kills {
 		if kill%3 == 1 {
-			c.ElectPreferred(t, w.topic)
+			c.ElectPreferred(t, w.Topic)
 		}
 		time.Sleep(time.Duration(rng.IntN(300)) * time.Millisecond)
 		controller.Kill(t)
@@ -49,91 +34,120 @@ func controllerKillsScenario(t *testing.T, c *Cluster) {
 			c.Broker(3).Kill(t)
 		}
 		time.Sleep(time.Duration(rng.IntN(500)) * time.Millisecond)
-		c.restore(t)
-		w.progressOf(t, "creator")
-		w.Flow(t)
+		c.EndFaults(t)
+		w.AwaitProgressOf(t, "creator")
+		w.AwaitWrites(t)
 	}
-	w.Judge(t)
-	image := controller.storedImage(t)
+	w.Check(t)
+	image := controller.StoredImage(t)
 	for name, id := range created {
 		if image.TopicByID(id) == nil {
 			t.Errorf("the creation of topic %s was acknowledged, but it does not exist", name)
 		}
 	}
-	c.compareMetadataLogs(t)
+	c.CompareMetadataLogs(t)
 	t.Logf("the controller was killed %d times, and %d topics were created", kills, len(created))
 }
 
-// keepCreatingTopics returns the acknowledged topics by name. The map may be read when the load has stopped.
-func (w *Load) keepCreatingTopics(via *Node) map[string]kafka.UUID {
-	created, number := map[string]kafka.UUID{}, 0
-	conn := w.cluster.security.dialer().To(via.Addr, proc.Patience)
-	w.repeat("creator", 200*time.Millisecond, func() error {
-		number++
-		topic := kmsg.CreateTopicsRequestTopic{Topic: fmt.Sprint("created-", number), NumPartitions: -1,
-			ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{
-				{Replicas: []int32{via.ID}}}}
-		req := kmsg.CreateTopicsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
-		resp, err := req.RequestWith(w.ctx, conn)
-		if err == nil && resp.Topics[0].ErrorCode != 0 {
-			err = fmt.Errorf("error %d", resp.Topics[0].ErrorCode)
-		}
-		if err == nil {
-			created[topic.Topic] = resp.Topics[0].TopicID
-		}
-		return err
-	}, conn.Close)
-	return created
-}
-
-func (n *Node) storedImage(t testing.TB) (image *metadata.Image) {
-	retry(t, "the metadata of "+n.String(), func(context.Context) (err error) {
-		image, err = metalog.ReadImage(vfs.OS(), n.Dir)
-		return err
-	})
-	return image
-}
-
-// restoreScenario replaces the controller's disk while the brokers run. An old backup must be refused, and the copy of
-// a broker must work.
-func restoreScenario(t *testing.T, c *Cluster) {
-	w, controller, backup := c.StartLoad(t, "restore"), c.Controllers[0], t.TempDir()
-	copyMetadata := func(to, from string) {
-		to, from = filepath.Join(to, layout.MetadataFolder), filepath.Join(from, layout.MetadataFolder)
-		retry(t, "a copy during which no file is renamed", func(context.Context) error {
-			return errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(from)))
+// RestoreController replaces the controller's disk while the brokers run. An old backup must be refused, and the copy
+// of a broker must work.
+func RestoreController(t *testing.T, c *cluster.Cluster) {
+	w, controller, backup := c.StartWorkload(t, "restore"), c.Controllers[0], vfs.NewMem()
+	folder := controller.MetadataFile("")
+	copyMetadata := func(dst, src vfs.FS, from string) {
+		cluster.Retry(t, "a copy during which no file is renamed", func(context.Context) error {
+			return errors.Join(dst.RemoveAll(folder), cluster.CopyTree(dst, folder, src, from))
 		})
 	}
-	restoreFrom := func(dir string) {
-		must(t, os.RemoveAll(controller.Dir))
-		controller.Format(t)
-		copyMetadata(controller.Dir, dir)
+	restoreFrom := func(src vfs.FS, from string) {
+		controller.Wipe(t)
+		copyMetadata(controller.FS, src, from)
 		controller.Launch(t)
 	}
-	copyMetadata(backup, controller.Dir)
+	copyMetadata(backup, controller.FS, folder)
 	c.CreateTopic(t, "after-backup", nil, []int32{1, 2, 3})
-	var source *Node
-	retry(t, "a stop after which a broker has all metadata", func(context.Context) error {
-		c.restore(t)
-		controller.stopCleanly(t)
-		end := controller.storedImage(t).Offset()
-		i := slices.IndexFunc(c.Brokers, func(n *Node) bool { return n.storedImage(t).Offset() == end })
+	var source *cluster.Node
+	cluster.Retry(t, "a stop after which a broker has all metadata", func(context.Context) error {
+		c.EndFaults(t)
+		controller.Stop(t)
+		end := controller.StoredImage(t).Offset()
+		i := slices.IndexFunc(c.Brokers, func(n *cluster.Node) bool { return n.StoredImage(t).Offset() == end })
 		if i < 0 {
 			return errors.New("all brokers lag")
 		}
 		source = c.Brokers[i]
 		return nil
 	})
-	restoreFrom(backup)
-	retry(t, "the controller to refuse the backup", func(context.Context) error {
+	restoreFrom(backup, folder)
+	cluster.Retry(t, "the controller to refuse the backup", func(context.Context) error {
 		if controller.Running() || !strings.Contains(controller.Log(), "metadata is older than a broker's") {
 			return errors.New(proc.Tail(controller.Log(), 5))
 		}
 		return nil
 	})
-	restoreFrom(source.Dir)
+	restoreFrom(source.FS, source.MetadataFile(""))
 	c.CreateTopic(t, "after-restore", nil, []int32{1, 2, 3})
 	c.WaitInSync(t, "after-backup")
-	w.Judge(t)
-	c.compareMetadataLogs(t)
+	w.Check(t)
+	c.CompareMetadataLogs(t)
+}
+
+// ControllerFailover kills the active controller, and then takes the majority away.
+func ControllerFailover(t *testing.T, c *cluster.Cluster) {
+	w := c.StartWorkload(t, "controllers")
+	for round := range RoundCount(t) {
+		c.ActiveController(t).Kill(t)
+		c.CreateTopic(t, fmt.Sprint("after-kill-", round), nil, []int32{1, 2, 3})
+		w.AwaitProgress(t)
+		c.EndFaults(t)
+	}
+	// A busy machine can fence a broker just before the majority goes. Its partitions may then stand still.
+	cluster.Retry(t, "a loss of the majority with all replicas in sync", func(context.Context) error {
+		c.EndFaults(t)
+		c.WaitInSync(t, w.Topic)
+		c.Controllers[0].Pause(t)
+		c.Controllers[1].Pause(t)
+		failToCreateTopic(t, c)
+		leaders := map[int32]int32{}
+		_, err := c.CheckPartitions(t.Context(), w.Topic, func(p cluster.Partition) bool {
+			leaders[p.Partition] = cmp.Or(leaders[p.Partition], p.Leader)
+			return cluster.InSync(p) && p.Leader == leaders[p.Partition]
+		})
+		return err
+	})
+	w.AwaitProgress(t)
+	for end := time.Now().Add(FaultDuration(0, 30*time.Second)); time.Now().Before(end); w.AwaitProgress(t) {
+		failToCreateTopic(t, c)
+	}
+	c.EndFaults(t)
+	c.CreateTopic(t, "majority", nil, []int32{1, 2, 3})
+	t.Logf("%d active controllers were killed", RoundCount(t))
+	w.Check(t)
+}
+
+// failToCreateTopic takes longer than a session.
+func failToCreateTopic(t *testing.T, c *cluster.Cluster) {
+	name := fmt.Sprint("no-majority-", time.Now().UnixNano())
+	ctx, cancel := context.WithTimeout(t.Context(), 2*c.SessionTimeout)
+	defer cancel()
+	req := kmsg.CreateTopicsRequest{TimeoutMillis: 1000,
+		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: 1}}}
+	if resp, err := req.RequestWith(ctx, c); err == nil && resp.Topics[0].ErrorCode == 0 {
+		t.Fatalf("the topic %s was created", name)
+	}
+	<-ctx.Done()
+}
+
+// NeedVoteOf kills another voter, the active controller if possible, so that only this one's vote makes a majority.
+func NeedVoteOf(t *testing.T, c *cluster.Cluster, n *cluster.Node, topic string) {
+	t.Helper()
+	c.AwaitVoters(t)
+	victim := c.ActiveController(t)
+	if victim == n {
+		victim = c.Others(n)[0]
+	}
+	victim.Kill(t)
+	c.CreateTopic(t, topic, nil, c.FirstBrokers())
+	c.EndFaults(t)
+	c.CheckQuorum(t)
 }

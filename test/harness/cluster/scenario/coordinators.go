@@ -1,25 +1,27 @@
-//go:build oracle
-
-package cluster
+package scenario
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/peer"
-	"tidemark/test/harness/scraper"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
 )
 
-// coordinatorsScenario kills each broker in turn, so that every group and every transaction changes its coordinator.
-func coordinatorsScenario(t *testing.T, c *Cluster) {
-	w := c.StartLoad(t, "coordinators")
+// CoordinatorFailover kills each broker in turn, so that every group and every transaction changes its coordinator.
+func CoordinatorFailover(t *testing.T, c *cluster.Cluster) {
+	w := c.StartWorkload(t, "coordinators")
 	w.UseCoordinators(t)
-	topics := append(coordinatorTopics, w.topic)
+	topics := append(cluster.CoordinatorTopics, w.Topic)
 	for _, n := range c.Brokers {
 		for _, topic := range topics {
 			c.WaitInSync(t, topic)
@@ -27,64 +29,64 @@ func coordinatorsScenario(t *testing.T, c *Cluster) {
 		n.Kill(t)
 		available := true
 		for _, topic := range topics {
-			available = available && c.canFailOver(t, topic, n)
+			available = available && c.CanFailOver(t, topic, n)
 		}
 		if available {
-			w.Progress(t)
+			w.AwaitProgress(t)
 		}
 		n.Start(t)
 	}
-	e := w.Judge(t)
-	t.Run("the judge finds planted faults", func(t *testing.T) { plantFaults(t, e) })
+	cluster.CheckPlantedFaults(t, w.Check(t))
 }
 
 // commitAnywhere commits an offset and returns the group's coordinator.
-func (w *Load) commitAnywhere(t *testing.T, group string, offset int64) *Node {
-	return w.cluster.atAnyBroker(t, "a commit", func(ctx context.Context, conn *peer.Conn) error {
+func commitAnywhere(t *testing.T, w *cluster.Workload, group string, offset int64) *cluster.Node {
+	return w.Cluster.AtAnyBroker(t, "a commit", func(ctx context.Context, conn *peer.Conn) error {
 		if _, err := conn.Request(ctx, &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{group}}); err != nil {
 			return err // this request creates the offsets topic
 		}
-		return w.commitOffset(ctx, conn, group, offset)
+		return w.CommitOffset(ctx, conn, group, offset)
 	})
 }
 
-// offsetsScenario checks that a coordinator does not show an offset that only it has.
-func offsetsScenario(t *testing.T, c *Cluster) {
+// UnreplicatedOffsets checks that a coordinator does not show an offset that only it has.
+func UnreplicatedOffsets(t *testing.T, c *cluster.Cluster) {
 	const group = "offsets"
-	w := c.StartLoad(t, "offsets")
-	first := w.commitAnywhere(t, group, 1)
-	c.WaitInSync(t, coordinatorTopics[0])
+	w := c.StartWorkload(t, "offsets")
+	first := commitAnywhere(t, w, group, 1)
+	c.WaitInSync(t, cluster.CoordinatorTopics[0])
 	c.Isolate(first)
-	if err := w.commitOffset(t.Context(), first.Conn, group, 2); err == nil {
+	if err := w.CommitOffset(t.Context(), first.Conn, group, 2); err == nil {
 		t.Fatal("an isolated coordinator acknowledged a commit")
 	}
-	if offset, err := w.fetchOffset(t.Context(), first.Conn, group); err == nil && offset != 1 {
+	if offset, err := w.FetchOffset(t.Context(), first.Conn, group); err == nil && offset != 1 {
 		t.Fatalf("an isolated coordinator shows the offset %d, but only 1 is replicated", offset)
 	}
 	first.Kill(t)
-	c.restore(t)
-	c.atAnyBroker(t, "the next coordinator", func(ctx context.Context, conn *peer.Conn) error {
-		offset, err := w.fetchOffset(ctx, conn, group)
+	c.EndFaults(t)
+	c.AtAnyBroker(t, "the next coordinator", func(ctx context.Context, conn *peer.Conn) error {
+		offset, err := w.FetchOffset(ctx, conn, group)
 		if err == nil && offset < 1 {
 			t.Fatalf("the offset went back from 1 to %d", offset)
 		}
 		return err
 	})
-	w.Judge(t)
+	w.Check(t)
 }
 
-// lagScenario checks that a coordinator shows the lag in every topic, although each has its only replica on
+// ConsumerLag checks that a coordinator shows the lag in every topic, although each has its only replica on
 // a different broker.
-func lagScenario(t *testing.T, c *Cluster) {
+func ConsumerLag(t *testing.T, c *cluster.Cluster) {
 	for _, n := range c.Brokers {
-		w := &Load{cluster: c, topic: fmt.Sprint("lag-", n.ID)}
-		c.CreateTopic(t, w.topic, nil, []int32{n.ID})
-		w.commitAnywhere(t, "lag", 0)
+		w := c.NewWorkload(t, fmt.Sprint("lag-", n.ID))
+		c.CreateTopic(t, w.Topic, nil, []int32{n.ID})
+		commitAnywhere(t, w, "lag", 0)
 	}
-	retry(t, "the coordinator's metrics", func(context.Context) error {
+	cluster.Retry(t, "the coordinator's metrics", func(ctx context.Context) error {
 		for _, n := range c.Brokers {
-			page := scraper.Get(t, n.AdminAddr).Text
-			lacks := func(owner *Node) bool {
+			_, page, err := n.Get(ctx, "/metrics")
+			must.Succeed(t, err)
+			lacks := func(owner *cluster.Node) bool {
 				return !strings.Contains(page, fmt.Sprintf(`lag_records{group="lag",topic="lag-%d"} 0`, owner.ID))
 			}
 			if !slices.ContainsFunc(c.Brokers, lacks) {
@@ -93,4 +95,38 @@ func lagScenario(t *testing.T, c *Cluster) {
 		}
 		return fmt.Errorf("none of %v shows the lag in all topics", c.Brokers)
 	})
+}
+
+// WritesOutsideTransaction writes to partitions that are not in the producer's transaction. The leader asks the
+// coordinator, and each program plays both parts. The producer must get an error that its version knows.
+func WritesOutsideTransaction(t *testing.T, c *cluster.Cluster) {
+	w := c.NewWorkload(t, "stray")
+	c.CreateTopic(t, w.Topic, nil, []int32{1}, []int32{2})
+	c.PlaceTransactions(t, []int32{1, 2, 3}, []int32{2, 3, 1}, []int32{3, 1, 2})
+	for i := range 3 { // the ids hash to different partitions
+		id := fmt.Sprint("stray-", i)
+		batch := ledger.Batch{Transactional: true, Records: []ledger.Record{{}}}
+		c.AtAnyBroker(t, "a producer id", func(ctx context.Context, conn *peer.Conn) error {
+			req := kmsg.NewPtrInitProducerIDRequest()
+			req.TransactionalID, req.TransactionTimeoutMillis = &id, 60_000
+			resp, err := req.RequestWith(ctx, conn)
+			if err != nil {
+				return err
+			}
+			batch.ProducerID, batch.Epoch = resp.ProducerID, resp.ProducerEpoch
+			return kerr.ErrorForCode(resp.ErrorCode)
+		})
+		for partition := range int32(2) {
+			cluster.Retry(t, "the refusal of "+id, func(context.Context) error {
+				_, err := w.Send(t.Context(), c.Broker(partition+1).Conn, partition, 1, batch, id)
+				switch {
+				case errors.Is(err, kerr.InvalidTxnState):
+					return nil
+				case !kerr.IsRetriable(err):
+					t.Fatalf("broker %d answers %v, and %v coordinates", partition+1, err, c.TransactionCoordinator(t, id))
+				}
+				return err
+			})
+		}
+	}
 }

@@ -1,6 +1,4 @@
-//go:build oracle
-
-package cluster
+package scenario
 
 import (
 	"context"
@@ -12,15 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
-// TestDeadLetters lets Kafka and Tidemark send each other dead letters, over a listener with TLS and logins.
-func TestDeadLetters(t *testing.T) {
-	t.Parallel()
-	c := Start(t, Options{Combined: []Kind{Java}, Brokers: []Kind{Go, Go}, Kafka: "4.4.0", Secured: true})
+// DeadLetters lets three brokers send each other dead letters.
+func DeadLetters(t *testing.T, c *cluster.Cluster) {
 	const group, letters = "rejecters", "dlq.queue"
-	retry(t, "the config of the group", func(ctx context.Context) error {
+	cluster.Retry(t, "the config of the group", func(ctx context.Context) error {
 		req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
@@ -33,7 +31,7 @@ func TestDeadLetters(t *testing.T) {
 		}
 		return kerr.ErrorForCode(resp.Resources[0].ErrorCode)
 	})
-	// Java leads two partitions of the queue and Go four. Their letters go to Java, to Go, and to the same broker.
+	// Each broker leads partitions of the queue. Their letters go to other brokers, and to the same one.
 	one, two, three := []int32{1, 2, 3}, []int32{2, 3, 1}, []int32{3, 1, 2}
 	c.CreateTopic(t, letters, map[string]string{"errors.deadletterqueue.group.enable": "true"}, one, two, three)
 	c.CreateTopic(t, queueTopic, nil, one, one, two, two, two, three)
@@ -47,7 +45,7 @@ func TestDeadLetters(t *testing.T) {
 		records = append(records, r)
 		missing[fmt.Sprintf("%s of %d at %d in %d", r.Value, r.Partition, i/queuePartitions, r.Partition%3)] = true
 	}
-	must(t, c.Client(t).ProduceSync(ctx, records...).FirstErr())
+	must.Succeed(t, c.Client(t).ProduceSync(ctx, records...).FirstErr())
 	member := c.Client(t, kgo.ShareGroup(group), kgo.ConsumeTopics(queueTopic), kgo.FetchMaxWait(200*time.Millisecond))
 	reader := c.Client(t, kgo.ConsumeTopics(letters), kgo.FetchMaxWait(200*time.Millisecond))
 	poll := func(client *kgo.Client) []*kgo.Record {
@@ -62,7 +60,7 @@ func TestDeadLetters(t *testing.T) {
 		for _, r := range poll(member) {
 			r.Ack(kgo.AckReject)
 		}
-		must(t, member.FlushAcks(ctx))
+		must.Succeed(t, member.FlushAcks(ctx))
 		for _, r := range poll(reader) {
 			delete(missing, fmt.Sprintf("%s of %s at %s in %d", r.Value, r.Headers[1].Value, r.Headers[2].Value, r.Partition))
 		}
@@ -70,5 +68,5 @@ func TestDeadLetters(t *testing.T) {
 	member.Close()
 	c.WaitInSync(t, letters)
 	c.CompareReplicas(t, letters)
-	c.Finish(t)
+
 }

@@ -1,9 +1,6 @@
-//go:build oracle
-
-package cluster
+package scenario
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,108 +9,94 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
+	"tidemark/test/harness/repo"
 )
 
 // singleNode returns a cluster in which only node 1 runs, on its own. Its controller is the same node without the
 // broker role. The other brokers know only the controller's address, and they find a snapshot there.
-func singleNode(t *testing.T) *Cluster {
-	c := &Cluster{Kafka: oracle.Get(t, oracle.Version), network: newNetwork(t), owner: t}
-	controller, first := c.newNode(1, Go), c.AddBroker(Go)
-	controller.Dir, controller.Addr = first.Dir, controller.ControllerAddr
-	c.configure(controller, map[string]string{"process.roles": "controller", "tidemark.admin.listener": ""})
-	c.Controllers = []*Node{controller}
-	t.Cleanup(c.keepLogs)
-	for _, n := range []*Node{c.AddBroker(Go), c.AddBroker(Java)} {
+func singleNode(t *testing.T, o cluster.Options) *cluster.Cluster {
+	c := cluster.New(t, o)
+	controller, first := c.Controllers[0], c.Broker(1)
+	controller.ID, first.ControllerAddr = first.ID, controller.Addr
+	first.Settings["controller.quorum.voters"] = ""
+	for _, key := range []string{"node.id", "log.dirs", "controller.quorum.voters"} {
+		controller.Settings[key] = first.Settings[key]
+	}
+	delete(controller.Settings, "listeners")
+	delete(controller.Settings, "advertised.listeners")
+	for _, n := range c.Brokers[1:] {
 		delete(n.Settings, "controller.quorum.voters")
 		n.Settings["controller.quorum.bootstrap.servers"] = controller.Addr
 	}
 	first.Settings["process.roles"] = "broker,controller"
 	first.Start(t)
 	user := []string{"--bootstrap-server", first.Addr, "--alter", "--entity-type", "users", "--entity-name", "u"}
-	runOwnTool(t, "kafka-configs", append(user, "--add-config", mechanism+"=[password=p]")...)
-	runOwnTool(t, "kafka-configs", append(user, "--delete-config", mechanism)...) // this causes the snapshot
+	c.MustTidemark(t, "kafka-configs", append(user, "--add-config", cluster.Mechanism+"=[password=p]")...)
+	c.MustTidemark(t, "kafka-configs", append(user, "--delete-config", cluster.Mechanism)...) // this causes the snapshot
 	return c
 }
 
-// runOwnTool runs one of Tidemark's command lines with the input "hello", and returns its output.
-func runOwnTool(t *testing.T, name string, args ...string) string {
-	t.Helper()
-	return runUntilSuccess(t, "hello\n", proc.Tidemark(t), append([]string{name}, args...)...)
-}
-
-// runUntilSuccess repeats a command, because tools refuse to use a broker that a busy machine has fenced.
-func runUntilSuccess(t *testing.T, stdin, program string, args ...string) string {
-	t.Helper()
-	var r proc.Result
-	retry(t, fmt.Sprint(args), func(context.Context) error {
-		if r = proc.Run(t, stdin, program, args...); r.Exit != 0 {
-			return fmt.Errorf("%+v", r)
-		}
-		return nil
-	})
-	return r.Stdout
-}
-
 // spread moves all partitions with the commands of the manual.
-func (c *Cluster) spread(t *testing.T, brokers string, topics ...string) {
+func spread(t *testing.T, c *cluster.Cluster, brokers string, topics ...string) {
 	script := strings.NewReplacer("127.0.0.1:9092", c.Broker(2).Addr, "brokers=1,2,3", "brokers="+brokers,
 		"tidemark ", proc.Tidemark(t)+" ", "plan.json", filepath.Join(t.TempDir(), "plan.json"),
 	).Replace(manualBlock(t, "brokers=1,2,3"))
-	runUntilSuccess(t, "", "sh", "-ec", script)
+	cluster.UntilSuccess(t, script, func() proc.Result { return proc.Run(t, "", "sh", "-ec", script) })
 	for _, topic := range topics {
-		c.WaitFor(t, topic, "replicas on "+brokers, func(p Partition) bool {
-			return inSync(p) && fmt.Sprint(slices.Sorted(slices.Values(p.Replicas))) ==
+		c.WaitFor(t, topic, "replicas on "+brokers, func(p cluster.Partition) bool {
+			return cluster.InSync(p) && fmt.Sprint(slices.Sorted(slices.Values(p.Replicas))) ==
 				"["+strings.ReplaceAll(brokers, ",", " ")+"]"
 		})
 	}
 }
 
-func TestGrowth(t *testing.T) {
-	t.Parallel()
-	c := singleNode(t)
+// GrowSingleNode follows the manual from a single node to a controller with two brokers, under load. The options must
+// describe real processes: one controller and three brokers, of which only the last may run Java.
+func GrowSingleNode(t *testing.T, o cluster.Options) {
+	c := singleNode(t, o)
 	first, controller := c.Broker(1), c.Controllers[0]
 	open := []string{"--controller", controller.Addr}
 	c.CreateTopic(t, "grown", nil, []int32{1}, []int32{1}, []int32{1})
-	w := c.StartLoad(t, "grown")
+	w := c.StartWorkload(t, "grown")
 	w.UseCoordinators(t)
-	topics := append([]string{w.topic}, coordinatorTopics...)
+	topics := append([]string{w.Topic}, cluster.CoordinatorTopics...)
 
-	first.stopCleanly(t)
+	first.Stop(t)
 	first.Start(t, open...)
-	id := strings.Fields(runOwnTool(t, "kafka-cluster", "cluster-id", "--bootstrap-server", first.Addr))[2]
-	runOwnTool(t, "kafka-storage", "format", "-t", id, "-c", propertiesFile(t, c.Broker(3).Settings))
+	id := strings.Fields(c.MustTidemark(t, "kafka-cluster", "cluster-id", "--bootstrap-server", first.Addr))[2]
+	c.MustTidemark(t, "kafka-storage", "format", "--cluster-id="+id, "-c", node.WriteProperties(t, c.Broker(3).Settings))
 	c.Broker(2).Start(t)
 	c.Broker(3).Start(t)
-	c.spread(t, "1,2,3", topics...)
-	w.Progress(t)
+	spread(t, c, "1,2,3", topics...)
+	w.AwaitProgress(t)
 	first.Kill(t)
 	first.Start(t, open...)
-	w.Progress(t)
-	c.spread(t, "2,3", topics...)
-	controller.Process = first.Process
-	controller.connect()
-	booked, _ := w.Judge(t).bookings()
+	w.AwaitProgress(t)
+	spread(t, c, "2,3", topics...)
+	c.Controllers[0] = first
+	grown := w.Check(t)
 
 	c.CreateTopic(t, "later", nil, []int32{2, 3}, []int32{3, 2})
-	later := c.StartLoad(t, "later")
-	first.stopCleanly(t)
+	later := c.StartWorkload(t, "later")
+	first.Stop(t)
+	c.Controllers[0] = controller
 	controller.Start(t, open...)
-	runOwnTool(t, "kafka-cluster", "unregister", "--bootstrap-server", c.Broker(3).Addr, "--id", "1")
+	c.MustTidemark(t, "kafka-cluster", "unregister", "--bootstrap-server", c.Broker(3).Addr, "--id", "1")
 	c.Broker(2).Kill(t)
 	c.Broker(2).Start(t)
-	later.Judge(t)
-	w.checkTellerOffsets(t, booked)
-	for _, judge := range c.afterStop {
-		judge(t)
-	}
+	later.Check(t)
+	w.CheckTransactionOffsets(t, grown)
+	c.CheckAgain(t)
 }
 
 // manualBlock returns the first block of commands in the manual that contains a text.
 func manualBlock(t *testing.T, text string) string {
-	page, err := os.ReadFile("../../../doc/guides/cluster.md")
-	must(t, err)
+	page, err := os.ReadFile(repo.Path("doc/guides/cluster.md"))
+	must.Succeed(t, err)
 	for _, block := range regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(string(page), -1) {
 		if strings.Contains(block, text) {
 			return block

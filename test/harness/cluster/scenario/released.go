@@ -1,149 +1,156 @@
-//go:build oracle
-
-package cluster
+package scenario
 
 import (
-	"context"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 	"testing"
 
 	"tidemark/internal/kafka"
+	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/proc"
+	"tidemark/test/harness/repo"
 )
 
-// keepOldData makes the released directories look the same on every date.
-var keepOldData = map[string]string{"offsets.retention.minutes": "2147483647",
-	"transactional.id.expiration.ms": "2147483647"}
+// ReleasedSettings makes the released directories look the same on every date, and enforces their ACLs.
+var ReleasedSettings = map[string]string{"offsets.retention.minutes": "2147483647",
+	"transactional.id.expiration.ms": "2147483647", "super.users": "User:ANONYMOUS",
+	"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
 
-// TestGrowthOfReleasedNodes gives the single node of each release two peers, which then do without it.
-func TestGrowthOfReleasedNodes(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct {
-		name, release string
-		start         func(*Node, *testing.T)
-	}{
-		{"de0028e", "de0028e", func(n *Node, t *testing.T) { n.Start(t) }},
-		{"c98f511", "c98f511", func(n *Node, t *testing.T) { n.Start(t) }},
-		{"static voter", "c98f511", (*Node).startAsStaticVoter},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			c := New(t, Options{Combined: AllGo, Dynamic: true, Settings: keepOldData})
-			unpack(t, tc.release+"/data.tar.gz", map[string]*Node{"data": c.Broker(1)})
-			tc.start(c.Broker(1), t)
-			c.growAndLoseFirst(t, func() {
-				c.Broker(3).WaitReady(t)
-				c.spread(t, "1,2,3", "orders", kafka.OffsetsTopic)
-				c.CompareReplicas(t, "orders")
-			})
-			c.Broker(2).wantPrinted(t, "orders:0:177 orders:1:212 orders:2:211", "kafka-get-offsets", "--topic", "orders")
-			c.Broker(2).wantPrinted(t, "billing orders 1 57 212", "kafka-consumer-groups", "--describe", "--group", "billing")
-			c.Broker(3).wantPrinted(t, "'alice' are SCRAM-SHA-256", "kafka-configs", "--describe", "--entity-type", "users")
-			c.judgeGrown(t)
-		})
+// ReleasedNodeOptions describes the cluster of [GrowReleasedNode].
+var ReleasedNodeOptions = cluster.Options{Combined: cluster.AllGo, Dynamic: true, Settings: ReleasedSettings}
+
+// ReleasedNode is the single node of a release.
+type ReleasedNode struct {
+	Release     string
+	StaticVoter bool // it first becomes the only voter of a static quorum
+}
+
+// ReleasedNodes lists the cases of [GrowReleasedNode] by name.
+var ReleasedNodes = map[string]ReleasedNode{"de0028e": {Release: "de0028e"}, "c98f511": {Release: "c98f511"},
+	"9b3b8f68": {Release: "9b3b8f68"}, "static voter": {Release: "c98f511", StaticVoter: true}}
+
+// GrowReleasedNode gives the single node of a release two peers, which then do without it. The cluster must be new.
+func GrowReleasedNode(t *testing.T, c *cluster.Cluster, from ReleasedNode) {
+	Unpack(t, from.Release+"/data.tar.gz", map[string]*cluster.Node{"data": c.Broker(1)})
+	if from.StaticVoter {
+		startAsStaticVoter(t, c.Broker(1))
+	} else {
+		c.Broker(1).Start(t)
 	}
+	growAndLoseFirst(t, c, func() {
+		c.Broker(3).AwaitReady(t)
+		if c.Simulated() { // the manual's commands need a shell
+			for _, topic := range []string{"orders", kafka.OffsetsTopic} {
+				c.MoveReplicas(t, topic, slices.Repeat([][]int32{{1, 2, 3}}, len(c.Partitions(t, topic)))...)
+				c.WaitInSync(t, topic)
+			}
+		} else {
+			spread(t, c, "1,2,3", "orders", kafka.OffsetsTopic)
+		}
+		c.CompareReplicas(t, "orders")
+	})
+	c.Broker(2).WantPrinted(t, "orders:0:177 orders:1:212 orders:2:211", "kafka-get-offsets", "--topic", "orders")
+	c.Broker(2).WantPrinted(t, "billing orders 1 57 212", "kafka-consumer-groups", "--describe", "--group", "billing")
+	c.Broker(3).WantPrinted(t, "'alice' are SCRAM-SHA-256", "kafka-configs", "--describe", "--entity-type", "users")
+	checkGrown(t, c)
 }
 
 // startAsStaticVoter runs the node as the only static voter, raises kraft.version, and restarts it with its settings.
-func (n *Node) startAsStaticVoter(t *testing.T) {
+func startAsStaticVoter(t *testing.T, n *cluster.Node) {
 	dynamic := maps.Clone(n.Settings)
 	delete(n.Settings, "controller.quorum.bootstrap.servers")
 	n.Settings["controller.quorum.voters"] = fmt.Sprintf("%d@%s", n.ID, n.VoterAddr)
 	n.Settings["tidemark.controller.open"] = "true"
 	n.Start(t)
-	runOwnTool(t, "kafka-features", "--bootstrap-server", n.Addr, "upgrade", "--feature", "kraft.version=1")
+	n.Cluster.MustTidemark(t, "kafka-features", "--bootstrap-server", n.Addr, "upgrade", "--feature", "kraft.version=1")
 	n.Settings = dynamic
-	n.Become(t, Go)
+	n.RestartAs(t, cluster.Go)
 }
 
-// TestGrowthOfReleasedController grows the controller of a released cluster, and then leaves only the newest voter.
-func TestGrowthOfReleasedController(t *testing.T) {
-	t.Parallel()
-	c := New(t, Options{Controllers: 3, Controller: Go, Brokers: []Kind{Go, Go}, Dynamic: true, Settings: keepOldData})
+// ReleasedControllerOptions describes the cluster of [GrowReleasedController].
+var ReleasedControllerOptions = cluster.Options{Controllers: 3, Controller: cluster.Go,
+	Brokers: []cluster.Program{cluster.Go, cluster.Go}, Dynamic: true, Settings: ReleasedSettings}
+
+// GrowReleasedController grows the controller of a released cluster, and then leaves only the newest voter.
+// The cluster must be new.
+func GrowReleasedController(t *testing.T, c *cluster.Cluster) {
 	first := c.Controllers[0]
 	first.ID, first.Settings["node.id"] = 100, "100"
-	unpack(t, "c98f511/cluster.tar.gz", map[string]*Node{"c": first, "b1": c.Broker(1), "b2": c.Broker(2)})
+	Unpack(t, "c98f511/cluster.tar.gz", map[string]*cluster.Node{"c": first, "b1": c.Broker(1), "b2": c.Broker(2)})
 	first.Start(t)
 	c.Broker(1).Start(t)
 	c.Broker(2).Start(t)
-	c.growAndLoseFirst(t, func() {})
-	c.Broker(1).wantPrinted(t, "copies:0:177 copies:1:212 copies:2:211", "kafka-get-offsets", "--topic", "copies")
-	c.Broker(1).wantPrinted(t, "readers copies 1 212 212", "kafka-consumer-groups", "--describe", "--group", "readers")
-	c.Broker(2).wantPrinted(t, "'carol' are SCRAM-SHA-512", "kafka-configs", "--describe", "--entity-type", "users")
-	c.judgeGrown(t)
+	growAndLoseFirst(t, c, func() {})
+	WantReleasedClusterData(t, c)
+	checkGrown(t, c)
 
 	last := c.Controllers[2]
 	for _, n := range c.Others(last) {
-		n.leaveQuorum(t, c.Broker(1).quorumTool(t))
-		c.wantVoters(t, c.Others(n)...)
-		n.stopCleanly(t)
+		n.LeaveQuorum(t, c.Broker(1).QuorumTool(t))
+		c.WantVoters(t, c.Others(n)...)
+		n.Stop(t)
 		c.Controllers = c.Others(n)
 	}
-	c.wantChanges(t)
-	c.judgeGrown(t)
+	c.WantMetadataWritable(t)
+	checkGrown(t, c)
 }
 
-// unpack gives nodes the directories that a release has written.
-func unpack(t *testing.T, archive string, owners map[string]*Node) {
+// Unpack gives nodes the directories that a release has written. It returns the directory with the whole archive.
+func Unpack(t *testing.T, archive string, owners map[string]*cluster.Node) string {
 	t.Helper()
 	dir := t.TempDir()
-	if r := proc.Run(t, "", "tar", "-xzf", "../../released/testdata/"+archive, "-C", dir); r.Exit != 0 {
+	if r := proc.Run(t, "", "tar", "-xzf", repo.Path("test/released/testdata/"+archive), "-C", dir); r.Exit != 0 {
 		t.Fatalf("cannot unpack %s: %+v", archive, r)
 	}
 	for name, n := range owners {
-		must(t, os.Rename(filepath.Join(dir, name), n.Dir))
+		n.CopyFrom(t, filepath.Join(dir, name), n.Dir())
 	}
+	return dir
 }
 
 // growAndLoseFirst adds two controllers with the commands of the manual, and kills the first one right after the last
 // command. prepare runs before that command.
-func (c *Cluster) growAndLoseFirst(t *testing.T, prepare func()) {
+func growAndLoseFirst(t *testing.T, c *cluster.Cluster, prepare func()) {
 	t.Helper()
-	first, tool := c.Controllers[0], c.Broker(1).quorumTool(t)
-	launch := func(n *Node) {
-		runOwnTool(t, "kafka-storage", "format", "--config", propertiesFile(t, n.Settings),
-			"--cluster-id="+first.identity(t).ClusterID, "--no-initial-controllers")
+	first, tool := c.Controllers[0], c.Broker(1).QuorumTool(t)
+	launch := func(n *cluster.Node) {
+		n.FormatFor(t, first.Identity(t).ClusterID)
 		n.Launch(t)
 	}
 	launch(c.Controllers[1])
-	c.Controllers[1].joinQuorum(t, tool)
+	c.Controllers[1].JoinQuorum(t, tool)
 	launch(c.Controllers[2])
 	prepare()
-	c.Controllers[2].joinQuorum(t, tool)
+	c.Controllers[2].JoinQuorum(t, tool)
 	first.Kill(t)
-	c.wantVoters(t, c.Controllers...)
-	c.wantChanges(t)
+	c.WantVoters(t, c.Controllers...)
+	c.WantMetadataWritable(t)
 }
 
-// judgeGrown lets the first controller return, and then restarts all of them.
-func (c *Cluster) judgeGrown(t *testing.T) {
+// checkGrown lets the first controller return, and then restarts all of them.
+func checkGrown(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	kinds := []Kind{Go}
-	if *fullFlag {
-		kinds = []Kind{Java, Go}
+	programs := []cluster.Program{cluster.Go}
+	if *Full && !c.Simulated() {
+		programs = []cluster.Program{cluster.Java, cluster.Go}
 	}
-	c.restore(t)
-	for _, kind := range kinds {
-		c.killVoters(t, kind)
-		c.restore(t)
-		c.wantVoters(t, c.Controllers...)
-		c.wantChanges(t)
+	c.EndFaults(t)
+	for _, program := range programs {
+		c.KillVoters(t, program)
+		c.EndFaults(t)
+		c.WantVoters(t, c.Controllers...)
+		c.WantMetadataWritable(t)
 	}
-	c.JudgeQuorum(t)
-	c.checkOutput(t)
+	c.CheckQuorum(t)
+	c.CheckOutput(t)
 }
 
-// wantPrinted waits until one of Tidemark's tools prints a text, in which a blank stands for any white space.
-func (n *Node) wantPrinted(t *testing.T, want, tool string, args ...string) {
+// WantReleasedClusterData checks the topic, the group and the user that the cluster of each release has.
+func WantReleasedClusterData(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	retry(t, fmt.Sprintf("%s to print %q", tool, want), func(context.Context) error {
-		r := proc.Run(t, "", proc.Tidemark(t), append([]string{tool, "--bootstrap-server", n.Addr}, args...)...)
-		if !strings.Contains(strings.Join(strings.Fields(r.Stdout), " "), want) {
-			return fmt.Errorf("%+v", r)
-		}
-		return nil
-	})
+	c.Broker(1).WantPrinted(t, "copies:0:177 copies:1:212 copies:2:211", "kafka-get-offsets", "--topic", "copies")
+	c.Broker(1).WantPrinted(t, "readers copies 1 212 212", "kafka-consumer-groups", "--describe", "--group", "readers")
+	c.Broker(2).WantPrinted(t, "'carol' are SCRAM-SHA-512", "kafka-configs", "--describe", "--entity-type", "users")
 }

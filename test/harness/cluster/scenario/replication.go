@@ -1,6 +1,4 @@
-//go:build oracle
-
-package cluster
+package scenario
 
 import (
 	"bytes"
@@ -8,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -19,19 +15,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/record"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 	"tidemark/test/harness/scraper"
+	"tidemark/vfs"
 )
 
-// In each scenario Kafka leads one partition and Tidemark another, so both must meet the same expectations. Broker 3
-// has two log directories. Sessions are long, so that leaders change only when a scenario asks for it.
-func TestReplication(t *testing.T) {
-	t.Parallel()
-	c := Start(t, Options{Brokers: []Kind{Java, Go}, Racks: true, Settings: map[string]string{
+// ReplicationOptions describes the cluster of [Replication]. Sessions are long, so that leaders change only when a step
+// asks for it.
+func ReplicationOptions(reference cluster.Program) cluster.Options {
+	return cluster.Options{Brokers: []cluster.Program{reference, cluster.Go}, Racks: true, Settings: map[string]string{
 		"broker.session.timeout.ms": "300000", "log.cleaner.backoff.ms": "200", "replica.fetch.wait.max.ms": "100",
-		"replication.quota.window.size.seconds": "3600"}})
-	third := c.AddBroker(Go)
-	third.Settings["log.dirs"] += "," + third.Dir + "2"
+		"replication.quota.window.size.seconds": "3600"}}
+}
+
+// Replication tests the rules between leaders and followers. In each step broker 1, the reference, leads one partition
+// and Tidemark another, so both must meet the same expectations. Broker 3 has two log directories.
+func Replication(t *testing.T, c *cluster.Cluster) {
+	third := c.AddBroker(cluster.Go)
+	third.Settings["log.dirs"] += "," + third.Dir() + "2"
 	third.Settings["replica.lag.time.max.ms"] = "300000"
 	third.Format(t)
 	third.Start(t)
@@ -42,9 +45,9 @@ func TestReplication(t *testing.T) {
 		{"equal-files", twoLeaders.equalFiles}, {"log-start", twoLeaders.logStart}, {"min-isr", twoLeaders.belowMinISR},
 		{"compaction", twoLeaders.compaction}, {"move", twoLeaders.moveWhileDiverging},
 		{"leader-throttle", twoLeaders.leaderThrottle}, {"follower-throttle", twoLeaders.followerThrottle},
-		{"sessions", twoLeaders.sessions}, {"racks", twoLeaders.racks}, {"prompt-mark", twoLeaders.promptMark},
+		{"sessions", twoLeaders.sessions}, {"racks", twoLeaders.racks}, {"prompt-mark", twoLeaders.promptHighWatermark},
 	} {
-		t.Run(s.name, func(t *testing.T) {
+		c.Step(s.name, func(t *testing.T) {
 			defer c.Heal()
 			ctx, cancel := context.WithTimeout(t.Context(), 2*proc.Patience)
 			defer cancel()
@@ -57,7 +60,7 @@ func TestReplication(t *testing.T) {
 
 // twoLeaders is a scenario on a topic with two partitions.
 type twoLeaders struct {
-	*Cluster
+	*cluster.Cluster
 	t     *testing.T
 	ctx   context.Context
 	topic string
@@ -73,7 +76,7 @@ func (s twoLeaders) producer(options ...kgo.Opt) *kgo.Client {
 		kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 }
 
-func (s twoLeaders) hastyProducer() *kgo.Client {
+func (s twoLeaders) leaderAckProducer() *kgo.Client {
 	return s.producer(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
 }
 
@@ -83,71 +86,65 @@ func (s twoLeaders) write(producer *kgo.Client, n int, value []byte) {
 	for i := range int32(2 * n) {
 		producer.Produce(s.ctx, &kgo.Record{Partition: i % 2, Key: fmt.Append(nil, i/2), Value: value}, promise.Promise())
 	}
-	must(s.t, errors.Join(producer.Flush(s.ctx), promise.Err()))
+	must.Succeed(s.t, errors.Join(producer.Flush(s.ctx), promise.Err()))
 }
 
-type fetchAnswer = kmsg.FetchResponseTopicPartition
+type fetchResponse = kmsg.FetchResponseTopicPartition
 
 // read fetches from one replica as a read_committed consumer.
-func (s twoLeaders) read(n *Node, partition int32, offset int64) fetchAnswer {
+func (s twoLeaders) read(n *cluster.Node, partition int32, offset int64) fetchResponse {
 	return s.readIn("", n, partition, offset)
 }
 
-func (s twoLeaders) readIn(rack string, n *Node, partition int32, offset int64) fetchAnswer {
+func (s twoLeaders) readIn(rack string, n *cluster.Node, partition int32, offset int64) fetchResponse {
 	req, in := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	in.Partition, in.FetchOffset, in.PartitionMaxBytes = partition, offset, 2<<20
 	req.Version, req.IsolationLevel, req.Rack = 12, 1, rack
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: s.topic, Partitions: []kmsg.FetchRequestTopicPartition{in}}}
 	resp, err := n.Conn.RequestPinned(s.ctx, req)
-	must(s.t, err)
+	must.Succeed(s.t, err)
 	return resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 }
 
 // onAll waits until a condition holds for both partitions on all brokers.
-func (s twoLeaders) onAll(what string, check func(n *Node, partition int32) error) {
+func (s twoLeaders) onAll(what string, check func(n *cluster.Node, partition int32) error) {
 	s.t.Helper()
 	for _, n := range s.Brokers {
 		for p := range int32(2) {
-			retry(s.t, fmt.Sprintf("%s in partition %d on %v", what, p, n), func(context.Context) error {
+			cluster.Retry(s.t, fmt.Sprintf("%s in partition %d on %v", what, p, n), func(context.Context) error {
 				return check(n, p)
 			})
 		}
 	}
 }
 
-// expectRange waits until all replicas serve these offsets, and answer a fetch of the first as Kafka does.
+// expectRange waits until all replicas serve these offsets, and answer a fetch of the first as broker 1 does.
 func (s twoLeaders) expectRange(start, end int64) {
 	s.t.Helper()
-	describe := func(a fetchAnswer) string {
+	describe := func(a fetchResponse) string {
 		return fmt.Sprintf("code %d, offsets %d to %d, %d bytes, aborted %v", a.ErrorCode, a.LogStartOffset,
 			a.LastStableOffset, len(a.RecordBatches), a.AbortedTransactions)
 	}
-	s.onAll(fmt.Sprintf("offsets %d to %d", start, end), func(n *Node, p int32) error {
+	s.onAll(fmt.Sprintf("offsets %d to %d", start, end), func(n *cluster.Node, p int32) error {
 		got, want := s.read(n, p, start), s.read(s.Broker(1), p, start)
 		if got.LogStartOffset != start || got.LastStableOffset != end || describe(got) != describe(want) ||
 			!bytes.Equal(got.RecordBatches, want.RecordBatches) {
-			return fmt.Errorf("%s; Kafka has %s", describe(got), describe(want))
+			return fmt.Errorf("%s; broker 1 has %s", describe(got), describe(want))
 		}
 		return nil
 	})
 }
 
-func (s twoLeaders) files(n *Node, partition int32, pattern string) []string {
-	paths, err := filepath.Glob(fmt.Sprintf("%s*/%s-%d/%s", n.Dir, s.topic, partition, pattern))
-	must(s.t, err)
-	return paths
-}
-
 func (s twoLeaders) stopReplication() {
 	for _, n := range s.Brokers {
-		s.Cut(n, s.Brokers...)
+		s.Block(n, s.Brokers...)
 	}
 }
 
 func (s twoLeaders) reassign(first, second []int32) {
 	result, err := s.admin.AlterPartitionAssignments(s.ctx,
 		kadm.AlterPartitionAssignmentsReq{s.topic: {0: first, 1: second}})
-	must(s.t, errors.Join(err, result.Error()))
+	must.Succeed(s.t, errors.Join(err, result.Error()))
 }
 
 // Broker 3 catches up in large pieces, and the other follower copies batch by batch.
@@ -157,26 +154,26 @@ func (s twoLeaders) equalFiles() {
 	const rounds = 12
 	s.reassign([]int32{1, 2}, []int32{2, 1})
 	for i := range rounds {
-		must(s.t, transactional.BeginTransaction())
+		must.Succeed(s.t, transactional.BeginTransaction())
 		s.write(transactional, 10, make([]byte, 10_000))
 		s.write(plain, 10, make([]byte, 10_000))
-		must(s.t, transactional.EndTransaction(s.ctx, i%2 == 0))
+		must.Succeed(s.t, transactional.EndTransaction(s.ctx, i%2 == 0))
 	}
 	s.reassign([]int32{1, 2, 3}, []int32{2, 1, 3})
 	s.expectRange(0, rounds*21)
-	s.onAll("Kafka's files", func(n *Node, p int32) error {
+	s.onAll("equal files", func(n *cluster.Node, p int32) error {
 		// Kafka's follower may write another last stable offset if a fetch brings more than one transaction.
-		kinds := map[string]*Node{"log": s.Broker(1), "index": s.Broker(1), "timeindex": s.Broker(1),
+		kinds := map[string]*cluster.Node{"log": s.Broker(1), "index": s.Broker(1), "timeindex": s.Broker(1),
 			"txnindex": s.Broker(p + 1), "snapshot": s.Broker(1)}
 		for kind, model := range kinds {
-			got, want := s.files(n, p, "*."+kind), s.files(model, p, "*."+kind)
+			got, want := n.PartitionFiles(s.topic, p, "*."+kind), model.PartitionFiles(s.topic, p, "*."+kind)
 			if len(got) != len(want) || len(want) < 2 {
 				return fmt.Errorf("%v, want %v", got, want)
 			}
 			for i := range 2 { // the third segment is active
-				a, errA := os.ReadFile(got[i])
-				b, errB := os.ReadFile(want[i])
-				if must(s.t, errors.Join(errA, errB)); n.Kind == Go && !bytes.Equal(a, b) {
+				a, errA := vfs.ReadFile(n.FS, got[i])
+				b, errB := vfs.ReadFile(model.FS, want[i])
+				if must.Succeed(s.t, errors.Join(errA, errB)); n.Program == cluster.Go && !bytes.Equal(a, b) {
 					return fmt.Errorf("%s differs from %s", got[i], want[i])
 				}
 			}
@@ -189,7 +186,7 @@ func (s twoLeaders) deleteUpTo(partition int32, offset int64, timeoutMs int32) (
 	req := kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: s.topic,
 		Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: partition, Offset: offset}}}}}
 	resp, err := req.RequestWith(s.ctx, s.Broker(partition+1).Conn)
-	must(s.t, err)
+	must.Succeed(s.t, err)
 	return resp.Topics[0].Partitions[0].LowWatermark, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }
 
@@ -223,9 +220,9 @@ func (s twoLeaders) belowMinISR() {
 	s.write(s.producer(), 5, nil)
 	s.expectRange(0, 5)
 	s.stopReplication()
-	s.write(s.hastyProducer(), 5, nil)
-	s.WaitFor(s.t, s.topic, "lone leaders", func(p Partition) bool { return len(p.ISR) == 1 })
-	s.write(s.hastyProducer(), 5, nil)
+	s.write(s.leaderAckProducer(), 5, nil)
+	s.WaitFor(s.t, s.topic, "lone leaders", func(p cluster.Partition) bool { return len(p.ISR) == 1 })
+	s.write(s.leaderAckProducer(), 5, nil)
 	s.expectRange(0, 5)
 	s.expectCounted(s.Broker(2), "partitions_under_min_isr", "partitions_under_replicated", "isr_shrinks_total")
 	s.Heal()
@@ -234,9 +231,13 @@ func (s twoLeaders) belowMinISR() {
 }
 
 // expectCounted waits until metrics are above zero.
-func (s twoLeaders) expectCounted(n *Node, names ...string) {
-	retry(s.t, "the metrics of "+n.String(), func(context.Context) error {
-		page, err := scraper.Fetch(n.AdminAddr)
+func (s twoLeaders) expectCounted(n *cluster.Node, names ...string) {
+	cluster.Retry(s.t, "the metrics of "+n.String(), func(ctx context.Context) error {
+		_, text, err := n.Get(ctx, "/metrics")
+		if err != nil {
+			return err
+		}
+		page, err := scraper.Parse(text)
 		if err != nil {
 			return err
 		}
@@ -250,13 +251,13 @@ func (s twoLeaders) expectCounted(n *Node, names ...string) {
 }
 
 // latest returns the last value of each key that has one, and the number of records.
-func (s twoLeaders) latest(n *Node, partition int32) (values map[string]string, count int) {
+func (s twoLeaders) latest(n *cluster.Node, partition int32) (values map[string]string, count int) {
 	values = map[string]string{}
 	for rest := s.read(n, partition, 0).RecordBatches; len(rest) > 0; {
 		h, entry, more, err := record.NextEntry(rest)
-		must(s.t, err)
+		must.Succeed(s.t, err)
 		it, err := record.NewIterator(entry, record.IterOptions{})
-		for must(s.t, err); it.Next(); count++ {
+		for must.Succeed(s.t, err); it.Next(); count++ {
 			values[string(it.Record().Key)] = string(it.Record().Value)
 		}
 		it.Close()
@@ -277,14 +278,14 @@ func (s twoLeaders) compaction() {
 	s.write(producer, 1000, []byte("gone"))
 	s.write(producer, 1000, nil)
 	s.write(producer, 3, []byte("new"))
-	compacted := func(n *Node, p int32) error {
+	compacted := func(n *cluster.Node, p int32) error {
 		s.write(producer, 1, nil) // rolls the segment
 		if got, count := s.latest(n, p); count >= 2000 || !maps.Equal(got, map[string]string{"1": "new", "2": "new"}) {
 			return fmt.Errorf("%d values in %d records", len(got), count)
 		}
 		return nil
 	}
-	retry(s.t, "the leaders to compact", func(context.Context) error {
+	cluster.Retry(s.t, "the leaders to compact", func(context.Context) error {
 		return errors.Join(compacted(s.Broker(1), 0), compacted(s.Broker(2), 1))
 	})
 	s.Heal()
@@ -293,13 +294,13 @@ func (s twoLeaders) compaction() {
 }
 
 // setMoveRate returns when the broker uses the rate, which a later topic proves.
-func (s twoLeaders) setMoveRate(n *Node, rate string) {
+func (s twoLeaders) setMoveRate(n *cluster.Node, rate string) {
 	result, err := s.admin.AlterBrokerConfigs(s.ctx,
 		[]kadm.AlterConfig{{Name: "replica.alter.log.dirs.io.max.bytes.per.second", Value: &rate}}, n.ID)
-	must(s.t, err)
-	must(s.t, result[0].Err)
+	must.Succeed(s.t, err)
+	must.Succeed(s.t, result[0].Err)
 	s.CreateTopic(s.t, "rate-"+rate, nil, []int32{n.ID})
-	must(s.t, s.Client(s.t).ProduceSync(s.ctx, &kgo.Record{Topic: "rate-" + rate}).FirstErr())
+	must.Succeed(s.t, s.Client(s.t).ProduceSync(s.ctx, &kgo.Record{Topic: "rate-" + rate}).FirstErr())
 }
 
 // Broker 3 leads, takes records that no follower gets, and begins to move them to its other log directory. Then it
@@ -310,16 +311,16 @@ func (s twoLeaders) moveWhileDiverging() {
 	s.setMoveRate(n, "1") // copies one batch
 	s.stopReplication()
 	for range 2 {
-		s.write(s.hastyProducer(), 1, make([]byte, 100_000))
+		s.write(s.leaderAckProducer(), 1, make([]byte, 100_000))
 	}
-	target := n.Dir
-	if strings.HasPrefix(s.files(n, 0, "*.log")[0], n.Dir+"/") {
+	target := n.Dir()
+	if strings.HasPrefix(n.PartitionFiles(s.topic, 0, "*.log")[0], n.Dir()+"/") {
 		target += "2"
 	}
 	moved, err := s.admin.AlterBrokerReplicaLogDirs(s.ctx, n.ID, kadm.AlterReplicaLogDirsReq{target: {s.topic: {0: {}}}})
-	must(s.t, errors.Join(err, moved[s.topic][0].Err))
+	must.Succeed(s.t, errors.Join(err, moved[s.topic][0].Err))
 	waitForCopy := func(future bool) {
-		retry(s.t, "records in "+target, func(ctx context.Context) error {
+		cluster.Retry(s.t, "records in "+target, func(ctx context.Context) error {
 			dirs, err := s.admin.DescribeBrokerLogDirs(ctx, n.ID, nil)
 			if got := dirs[target].Topics[s.topic][0]; err == nil && (got.Size == 0 || got.IsFuture != future) {
 				return fmt.Errorf("%+v", got)
@@ -329,9 +330,9 @@ func (s twoLeaders) moveWhileDiverging() {
 	}
 	waitForCopy(true)
 	s.reassign([]int32{1, 2, 3}, []int32{2, 1, 3})
-	s.WaitFor(s.t, s.topic, "the new order", func(p Partition) bool { return p.Replicas[0] != n.ID })
+	s.WaitFor(s.t, s.topic, "the new order", func(p cluster.Partition) bool { return p.Replicas[0] != n.ID })
 	s.ElectPreferred(s.t, s.topic)
-	s.write(s.hastyProducer(), 7, nil)
+	s.write(s.leaderAckProducer(), 7, nil)
 	s.Heal()
 	s.expectRange(0, 7)
 	s.expectCounted(n, "truncations_total")

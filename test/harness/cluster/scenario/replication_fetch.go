@@ -1,6 +1,4 @@
-//go:build oracle
-
-package cluster
+package scenario
 
 import (
 	"context"
@@ -13,19 +11,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/must"
 )
 
 func (s twoLeaders) leaderThrottle()   { s.throttle("leader") }
 func (s twoLeaders) followerThrottle() { s.throttle("follower") }
 
-// Kafka and Tidemark copy 3 MB from each other. The cluster measures rates over ten hours, so one full fetch uses up
+// The first two brokers copy 3 MB from each other. The cluster measures rates over ten hours, so one full fetch uses up
 // the allowance however slow the machine is.
 func (s twoLeaders) throttle(side string) {
 	setRate := func(op kadm.IncrementalOp, rate *string) {
 		result, err := s.admin.AlterBrokerConfigs(s.ctx,
 			[]kadm.AlterConfig{{Op: op, Name: side + ".replication.throttled.rate", Value: rate}})
-		must(s.t, err)
-		must(s.t, result[0].Err)
+		must.Succeed(s.t, err)
+		must.Succeed(s.t, result[0].Err)
 	}
 	setRate(kadm.SetConfig, new("20"))
 	s.CreateTopic(s.t, s.topic, map[string]string{side + ".replication.throttled.replicas": "*"}, []int32{1}, []int32{2})
@@ -33,13 +34,13 @@ func (s twoLeaders) throttle(side string) {
 	s.reassign([]int32{1, 2}, []int32{2, 1})
 	expectOneFetch := func(context.Context) error {
 		for p := range int32(2) {
-			if l, err := s.Broker(2-p).storedLog(s.topic, p); len(l.records) != 10 {
-				return errors.Join(err, fmt.Errorf("%v has %d records", s.Broker(2-p), len(l.records)))
+			if l, err := s.Broker(2-p).StoredLog(s.topic, p); len(l.Records) != 10 {
+				return errors.Join(err, fmt.Errorf("%v has %d records", s.Broker(2-p), len(l.Records)))
 			}
 		}
 		return nil
 	}
-	retry(s.t, "the first fetch", expectOneFetch)
+	cluster.Retry(s.t, "the first fetch", expectOneFetch)
 	s.expectCounted(s.Broker(2), "max_fetch_lag", fmt.Sprintf(`partition_fetch_lag{topic=%q,partition="0"}`, s.topic))
 
 	// Each of these writes takes another fetch on the same connections.
@@ -49,7 +50,7 @@ func (s twoLeaders) throttle(side string) {
 	for producer, i := other.producer(), 0; i < 5; i++ {
 		other.write(producer, 1, nil)
 	}
-	must(s.t, expectOneFetch(s.ctx))
+	must.Succeed(s.t, expectOneFetch(s.ctx))
 	setRate(kadm.DeleteConfig, nil)
 	s.WaitInSync(s.t, s.topic)
 	s.CompareReplicas(s.t, s.topic)
@@ -62,11 +63,11 @@ func (s twoLeaders) sessions() {
 	for end := range int64(2) {
 		s.write(producer, 1, nil)
 		s.expectRange(0, end+1)
-		s.onAll("an empty fetch", func(n *Node, p int32) error {
+		s.onAll("an empty fetch", func(n *cluster.Node, p int32) error {
 			if n.ID == p+1 {
 				return nil
 			}
-			r, err := decodeFetch(s.lastSent(n, s.Broker(p+1)))
+			r, err := decodeFetch(s.LastSent(n, s.Broker(p+1)))
 			if err == nil && (r.SessionID == 0 || r.SessionEpoch < 3 || len(r.Topics) > 0) {
 				return fmt.Errorf("the last one was %+v", r)
 			}
@@ -93,7 +94,7 @@ func (s twoLeaders) racks() {
 	s.create(nil)
 	s.write(s.producer(), 5, nil)
 	expect := func(rack int32, offset int64, inSync bool) {
-		s.onAll(fmt.Sprint("the answer for rack ", rack), func(n *Node, p int32) error {
+		s.onAll(fmt.Sprint("the response for rack ", rack), func(n *cluster.Node, p int32) error {
 			want := int32(-1)
 			if n.ID == p+1 && n.ID != rack && inSync {
 				want = rack
@@ -110,7 +111,7 @@ func (s twoLeaders) racks() {
 		expect(rack, 0, rack <= 3)
 		expect(rack, 5, rack <= 3)
 	}
-	retry(s.t, "a consumer that reads only in its rack", func(ctx context.Context) error {
+	cluster.Retry(s.t, "a consumer that reads only in its rack", func(ctx context.Context) error {
 		var from sources
 		consumer := s.Client(s.t, kgo.ConsumeTopics(s.topic), kgo.Rack("rack-3"), kgo.WithHooks(&from))
 		defer consumer.Close()
@@ -122,13 +123,13 @@ func (s twoLeaders) racks() {
 		}
 		return ctx.Err()
 	})
-	s.Cut(s.Broker(3), s.Brokers...)
-	s.write(s.hastyProducer(), 1, nil)
+	s.Block(s.Broker(3), s.Brokers...)
+	s.write(s.leaderAckProducer(), 1, nil)
 	expect(3, 0, false)
 }
 
 // A fetch in the name of broker 3 would wait for weeks, but Tidemark has a new high watermark for its session.
-func (s twoLeaders) promptMark() {
+func (s twoLeaders) promptHighWatermark() {
 	s.create(nil)
 	req, in := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.Version, req.ReplicaID, req.MinBytes, in.Partition = 12, 3, 1, 1
@@ -139,7 +140,7 @@ func (s twoLeaders) promptMark() {
 		req.SessionEpoch, req.MaxWaitMillis = int32(i), wait
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: s.topic, Partitions: []kmsg.FetchRequestTopicPartition{in}}}
 		resp, err := s.Broker(2).Conn.RequestPinned(s.ctx, req)
-		must(s.t, err)
+		must.Succeed(s.t, err)
 		a := resp.(*kmsg.FetchResponse)
 		if req.SessionID = a.SessionID; len(a.Topics) != 1 || a.Topics[0].Partitions[0].HighWatermark != in.FetchOffset {
 			s.t.Fatalf("%+v", a)

@@ -1,6 +1,4 @@
-//go:build oracle
-
-package cluster
+package scenario
 
 import (
 	"context"
@@ -20,6 +18,8 @@ import (
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
@@ -31,7 +31,7 @@ const (
 
 // queue is a topic and the share groups that consume it.
 type queue struct {
-	*Cluster
+	*cluster.Cluster
 	groups    []string
 	ends      map[int32]int64           // of the earlier rounds, by partition
 	confirmed map[string]map[place]bool // the acknowledgements of the earlier rounds, by group
@@ -50,12 +50,12 @@ type worker struct {
 	refused   [queuePartitions]atomic.Bool // an acknowledgement has failed since the last poll
 }
 
-// sharesScenario runs share groups on a mixed cluster. Consecutive partitions have consecutive share coordinators, so
-// Java and Go each lead partitions whose state is at each broker. The same holds for the coordinators of the groups.
-// Between the rounds the roles move, and no record may come again whose acknowledgement was confirmed.
-func sharesScenario(t *testing.T, c *Cluster) {
-	java, ours := []int32{1, 2, 3}, []int32{2, 1, 3}
-	c.CreateTopic(t, queueTopic, nil, java, java, java, ours, ours, ours)
+// ShareGroups runs share groups on three brokers. Consecutive partitions have consecutive share coordinators, so
+// brokers 1 and 2 each lead partitions whose state is at each broker. The same holds for the coordinators of the
+// groups. Between the rounds the roles move, and no record may come again whose acknowledgement was confirmed.
+func ShareGroups(t *testing.T, c *cluster.Cluster) {
+	first, second := []int32{1, 2, 3}, []int32{2, 1, 3}
+	c.CreateTopic(t, queueTopic, nil, first, first, first, second, second, second)
 	q := &queue{Cluster: c, groups: []string{"workers-0", "workers-1", "workers-2"}, ends: map[int32]int64{},
 		confirmed: map[string]map[place]bool{}}
 	q.configureGroups(t)
@@ -81,7 +81,7 @@ func sharesScenario(t *testing.T, c *Cluster) {
 // configureGroups lets the groups begin at the earliest record.
 func (q *queue) configureGroups(t *testing.T) {
 	for _, group := range q.groups {
-		retry(t, "the config of "+group, func(ctx context.Context) error {
+		cluster.Retry(t, "the config of "+group, func(ctx context.Context) error {
 			req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
 				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset",
@@ -105,7 +105,7 @@ func (q *queue) round(t *testing.T) {
 	for i := range int32(queuePartitions * queueRound) {
 		records = append(records, &kgo.Record{Topic: queueTopic, Partition: i % queuePartitions})
 	}
-	must(t, q.Client(t).ProduceSync(ctx, records...).FirstErr())
+	must.Succeed(t, q.Client(t).ProduceSync(ctx, records...).FirstErr())
 	errs := make(chan error, len(q.groups))
 	var workers []*worker
 	for _, group := range q.groups {
@@ -115,7 +115,7 @@ func (q *queue) round(t *testing.T) {
 		workers = append(workers, w)
 		go func() {
 			err := q.finish(ctx, w, len(records))
-			w.Close() // before the next step, or a lost farewell would keep the member for a whole session
+			w.Close() // before the next step, or a lost leave request would keep the member for a whole session
 			errs <- err
 		}()
 	}
@@ -123,7 +123,7 @@ func (q *queue) round(t *testing.T) {
 	for range q.groups {
 		all = errors.Join(all, <-errs)
 	}
-	must(t, all)
+	must.Succeed(t, all)
 	for _, r := range records {
 		q.ends[r.Partition] = max(q.ends[r.Partition], r.Offset+1)
 	}
@@ -217,11 +217,11 @@ func (q *queue) rotateLeaders(t *testing.T, topics ...string) {
 		for _, p := range q.WaitInSync(t, topic) {
 			req.Assign(topic, p.Partition, slices.Concat(p.Replicas[1:], p.Replicas[:1]))
 		}
-		retry(t, "the new order of replicas", func(ctx context.Context) error {
+		cluster.Retry(t, "the new order of replicas", func(ctx context.Context) error {
 			resp, err := admin.AlterPartitionAssignments(ctx, req)
 			return errors.Join(err, resp.Error())
 		})
-		q.WaitFor(t, topic, "the new order", func(p Partition) bool {
+		q.WaitFor(t, topic, "the new order", func(p cluster.Partition) bool {
 			return slices.Equal(p.Replicas, req[topic][p.Partition])
 		})
 		q.ElectPreferred(t, topic)
@@ -232,9 +232,9 @@ func (q *queue) rotateLeaders(t *testing.T, topics ...string) {
 func (q *queue) deleteGroups(t *testing.T) {
 	admin := kadm.NewClient(q.Client(t))
 	topics, err := admin.ListTopics(t.Context(), queueTopic)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, group := range q.groups {
-		retry(t, "the deletion of "+group, func(ctx context.Context) error {
+		cluster.Retry(t, "the deletion of "+group, func(ctx context.Context) error {
 			if _, err := admin.DeleteGroup(ctx, group); !errors.Is(err, kerr.GroupIDNotFound) {
 				return err
 			}
@@ -244,7 +244,7 @@ func (q *queue) deleteGroups(t *testing.T) {
 			req := kmsg.ReadShareGroupStateSummaryRequest{GroupID: group,
 				Topics: []kmsg.ReadShareGroupStateSummaryRequestTopic{{TopicID: topics[queueTopic].ID,
 					Partitions: []kmsg.ReadShareGroupStateSummaryRequestTopicPartition{{Partition: partition}}}}}
-			q.atAnyBroker(t, "a share partition without state", func(ctx context.Context, conn *peer.Conn) error {
+			q.AtAnyBroker(t, "a share partition without state", func(ctx context.Context, conn *peer.Conn) error {
 				resp, err := req.RequestWith(ctx, conn)
 				if err != nil {
 					return err

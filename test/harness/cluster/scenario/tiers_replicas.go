@@ -1,6 +1,4 @@
-//go:build oracle
-
-package cluster
+package scenario
 
 import (
 	"context"
@@ -16,61 +14,61 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
+	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
 )
 
-// The first two brokers have the tiered topics, and the third has the metadata topic. So each can fail alone.
-func TestTieredReplicas(t *testing.T) {
-	t.Parallel()
-	c := Start(t, Options{Controller: Go, Brokers: AllGo, Tiered: true})
+// TieredReplicas tests leader changes around remote storage. The first two brokers have the tiered topics, and the
+// third has the metadata topic, so each can fail alone.
+func TieredReplicas(t *testing.T, c *cluster.Cluster) {
 	c.CreateTopic(t, tier.MetadataTopic, map[string]string{"retention.ms": "-1"}, []int32{3}, []int32{3}, []int32{3})
-	c.Run("frozen in mid-copy", frozenCopyScenario)
+	c.Run("paused in mid-copy", pausedCopyScenario)
 	c.Run("different rolls", rollsScenario)
 	c.Run("unclean election", branchScenario)
 	c.Run("lost first segment", lostSegmentScenario)
 	c.Run("late metadata", lateMetadataScenario)
 	c.Run("deletion", tieredDeletionScenario)
-	c.Finish(t)
 }
 
-// frozenCopyScenario thaws a leader that is about to finish a copy, and does not learn that it was deposed. It also
+// pausedCopyScenario resumes a leader that is about to finish a copy, and does not learn that it was deposed. It also
 // misses that retention.ms was lifted, so it takes its successor's copies for expired.
-func frozenCopyScenario(t *testing.T, c *Cluster) {
+func pausedCopyScenario(t *testing.T, c *cluster.Cluster) {
 	old, successor := c.Broker(1), c.Broker(2)
-	s := c.newStory(t, "frozen", map[string]string{"retention.ms": "3600000"}, 1, 2)
-	c.lead(t, s.topic, old)
-	c.store.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpPut}, Key: ".rsm-manifest", Hang: true})
+	s := newTieredTopic(t, c, "paused", map[string]string{"retention.ms": "3600000"}, 1, 2)
+	c.MakeLeader(t, s.topic, old)
+	c.Store.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpPut}, Key: ".rsm-manifest", Hang: true})
 	s.write(6)
-	eventually.True(t, "the upload of a manifest", func() bool { return c.store.Hits() > 0 })
+	eventually.True(t, "the upload of a manifest", func() bool { return c.Store.Hits() > 0 })
 	c.WaitInSync(t, s.topic)
-	c.Cut(old, c.Controllers...)
-	old.Freeze(t)
+	c.Block(old, c.Controllers...)
+	old.Pause(t)
 	s.configure("retention.ms", "-1")
-	c.WaitFor(t, s.topic, "a successor", func(p Partition) bool { return p.Leader == successor.ID })
-	c.store.Heal()
+	c.WaitFor(t, s.topic, "a successor", func(p cluster.Partition) bool { return p.Leader == successor.ID })
+	c.Store.Heal()
 	s.evict(successor)
-	old.Thaw(t)
-	old.awaitOutput(t, "remote segment deleted")
+	old.Resume(t)
+	old.AwaitLog(t, "remote segment deleted")
 	s.check(successor)
-	c.restore(t)
+	c.EndFaults(t)
 	s.write(6)
 	s.evict(old, successor)
 	s.checkEach(old, successor)
 }
 
 // rollsScenario lets a replica catch up with a larger segment.ms, so that its segment spans several copies.
-func rollsScenario(t *testing.T, c *Cluster) {
+func rollsScenario(t *testing.T, c *cluster.Cluster) {
 	first, second := c.Broker(1), c.Broker(2)
-	s := c.newStory(t, "rolls", nil, 1, 2)
+	s := newTieredTopic(t, c, "rolls", nil, 1, 2)
 	s.write(2)
 	c.WaitInSync(t, s.topic)
-	second.stopCleanly(t)
+	second.Stop(t)
 	s.write(12)
 	s.awaitCopy(first, 11)
 	s.configure("segment.ms", "14500")
 	second.Start(t)
-	c.lead(t, s.topic, second)
+	c.MakeLeader(t, s.topic, second)
 	s.write(3)
 	s.awaitCopy(second, 11)
 	s.evict(first, second)
@@ -78,21 +76,21 @@ func rollsScenario(t *testing.T, c *Cluster) {
 }
 
 // branchScenario elects a replica that ends in the middle of a remote segment. The former leader has nothing local.
-func branchScenario(t *testing.T, c *Cluster) {
+func branchScenario(t *testing.T, c *cluster.Cluster) {
 	first, second := c.Broker(1), c.Broker(2)
-	s := c.newStory(t, "branches", nil, 1, 2)
+	s := newTieredTopic(t, c, "branches", nil, 1, 2)
 	s.write(6)
 	c.CompareReplicas(t, s.topic)
-	second.stopCleanly(t)
+	second.Stop(t)
 	s.write(10)
 	s.evict(first)
-	first.stopCleanly(t)
+	first.Stop(t)
 	second.Start(t)
-	retry(t, "an unclean election", func(ctx context.Context) error {
+	cluster.Retry(t, "an unclean election", func(ctx context.Context) error {
 		_, err := c.Request(ctx, &kmsg.ElectLeadersRequest{ElectionType: 1, TimeoutMillis: 10_000,
 			Topics: []kmsg.ElectLeadersRequestTopic{{Topic: s.topic, Partitions: []int32{0}}}})
 		if err == nil {
-			_, err = c.check(ctx, s.topic, func(p Partition) bool { return p.Leader == second.ID })
+			_, err = c.CheckPartitions(ctx, s.topic, func(p cluster.Partition) bool { return p.Leader == second.ID })
 		}
 		return err
 	})
@@ -106,41 +104,41 @@ func branchScenario(t *testing.T, c *Cluster) {
 }
 
 // lostSegmentScenario takes a segment that has no copy yet from a stopped replica, which must not take it for remote.
-func lostSegmentScenario(t *testing.T, c *Cluster) {
+func lostSegmentScenario(t *testing.T, c *cluster.Cluster) {
 	first, second := c.Broker(1), c.Broker(2)
-	s := c.newStory(t, "lost", nil, 1, 2)
+	s := newTieredTopic(t, c, "lost", nil, 1, 2)
 	s.write(4)
 	s.evict(first, second)
-	c.store.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpPut}, Fail: true})
+	c.Store.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpPut}, Fail: true})
 	s.write(10)
 	c.WaitInSync(t, s.topic)
-	second.stopCleanly(t)
-	must(t, removeSegments(second.segmentFiles(s.topic, 0)[:1]))
+	second.Stop(t)
+	must.Succeed(t, second.RemoveSegments(second.SegmentFiles(s.topic, 0)[:1]))
 	second.Start(t)
-	c.lead(t, s.topic, second)
+	c.MakeLeader(t, s.topic, second)
 	s.check(second)
-	c.store.Heal()
+	c.Store.Heal()
 	s.evict(first, second)
 	s.checkEach(second, first)
 }
 
 // lateMetadataScenario starts a leader that cannot reach the metadata topic.
-func lateMetadataScenario(t *testing.T, c *Cluster) {
+func lateMetadataScenario(t *testing.T, c *cluster.Cluster) {
 	leader := c.Broker(1)
-	s := c.newStory(t, "late", nil, 1)
+	s := newTieredTopic(t, c, "late", nil, 1)
 	s.write(6)
 	s.evict(leader)
-	leader.stopCleanly(t)
-	c.Cut(leader, c.Broker(3))
+	leader.Stop(t)
+	c.Block(leader, c.Broker(3))
 	leader.Start(t)
 	s.write(6)
-	from := source{leader.Conn, s.topic, 0}
+	from := leader.Reader(s.topic, 0)
 	for _, r := range s.records[:6] {
-		retry(t, "a refusal that consumers retry", func(ctx context.Context) error {
-			_, fetch := from.fetch(ctx, r.Offset)
-			_, lookUp := from.lookUp(ctx, r.Timestamp.UnixMilli())
-			if fetch == nil || lookUp == nil || isFinal(fetch) || isFinal(lookUp) {
-				t.Fatalf("without the metadata, a fetch gives %v and a look-up %v", fetch, lookUp)
+		cluster.Retry(t, "a refusal that consumers retry", func(ctx context.Context) error {
+			_, fetch := from.Fetch(ctx, r.Offset)
+			_, lookUp := from.Lookup(ctx, r.Timestamp.UnixMilli())
+			if fetch == nil || lookUp == nil || cluster.IsFinal(fetch) || cluster.IsFinal(lookUp) {
+				t.Fatalf("without the metadata, a fetch gives %v and a lookup %v", fetch, lookUp)
 			}
 			if errors.Is(fetch, kerr.ReplicaNotAvailable) && errors.Is(lookUp, kerr.ReplicaNotAvailable) {
 				return nil
@@ -148,37 +146,37 @@ func lateMetadataScenario(t *testing.T, c *Cluster) {
 			return errors.Join(fetch, lookUp)
 		})
 	}
-	if start := patiently(t, leader, from.lookUp, replica.Earliest).offset; start != 0 {
+	if start := cluster.RetryRead(t, leader, from.Lookup, replica.Earliest).Offset; start != 0 {
 		t.Fatalf("without the metadata, the log starts at offset %d", start)
 	}
-	local := readings{excerpts: []excerpt{patiently(t, leader, from.fetch, 6)}}
-	must(t, local.agreeWith([]storedLog{{records: s.records}}))
-	c.restore(t)
+	local := cluster.Reads{Fetches: []cluster.FetchResult{cluster.RetryRead(t, leader, from.Fetch, 6)}}
+	must.Succeed(t, local.AgreeWith([]cluster.StoredLog{{Records: s.records}}))
+	c.EndFaults(t)
 	s.checkEach(leader)
 }
 
 // tieredDeletionScenario deletes a topic whose leader runs, and one whose only replica is dead. A new topic takes the
 // first name at once, and must keep its objects when the dead broker comes back.
-func tieredDeletionScenario(t *testing.T, c *Cluster) {
+func tieredDeletionScenario(t *testing.T, c *cluster.Cluster) {
 	alive, dead := c.Broker(1), c.Broker(2)
-	led, orphaned := c.newStory(t, "deleted", nil, 1, 2), c.newStory(t, "orphaned", nil, 2)
+	led, orphaned := newTieredTopic(t, c, "deleted", nil, 1, 2), newTieredTopic(t, c, "orphaned", nil, 2)
 	led.write(6)
 	orphaned.write(6)
 	led.evict(alive, dead)
 	orphaned.evict(dead)
-	doomed := c.topicFolders(t, led.topic, orphaned.topic)
+	doomed := topicFolders(t, c, led.topic, orphaned.topic)
 	if len(doomed) != 4 {
 		t.Fatalf("want a folder of segments and one of catalogs for each topic, got %v", doomed)
 	}
 	dead.Kill(t)
-	c.deleteTopic(t, orphaned.topic)
-	c.deleteTopic(t, led.topic)
-	again := c.newStory(t, led.topic, nil, 1)
+	c.DeleteTopic(t, orphaned.topic)
+	c.DeleteTopic(t, led.topic)
+	again := newTieredTopic(t, c, led.topic, nil, 1)
 	again.written = led.written
 	again.write(6)
 	again.evict(alive)
-	retry(t, "the objects of the deleted topics to go", func(context.Context) error {
-		if left := c.topicFolders(t, led.topic, orphaned.topic); slices.ContainsFunc(left, func(folder string) bool {
+	cluster.Retry(t, "the objects of the deleted topics to go", func(context.Context) error {
+		if left := topicFolders(t, c, led.topic, orphaned.topic); slices.ContainsFunc(left, func(folder string) bool {
 			return slices.Contains(doomed, folder)
 		}) {
 			return fmt.Errorf("the store has %v", left)
@@ -186,14 +184,14 @@ func tieredDeletionScenario(t *testing.T, c *Cluster) {
 		return nil
 	})
 	dead.Start(t)
-	c.moveReplicas(t, again.topic, []int32{1, 2})
+	c.MoveReplicas(t, again.topic, []int32{1, 2})
 	again.checkEach(dead, alive)
 }
 
 // topicFolders lists the folders in which the store has segments or catalogs of some topics.
-func (c *Cluster) topicFolders(t *testing.T, topics ...string) (folders []string) {
-	objects, err := c.store.bucket.List(t.Context(), bucket.Query{})
-	must(t, err)
+func topicFolders(t *testing.T, c *cluster.Cluster, topics ...string) (folders []string) {
+	objects, err := c.Store.Bucket.List(t.Context(), bucket.Query{})
+	must.Succeed(t, err)
 	for _, o := range objects {
 		folder, _, _ := strings.Cut(o.Key, "/0/")
 		if slices.ContainsFunc(topics, func(topic string) bool {

@@ -1,6 +1,4 @@
-//go:build oracle
-
-package cluster
+package scenario
 
 import (
 	"context"
@@ -13,24 +11,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
-func TestTiersBesideKafka(t *testing.T) {
-	t.Parallel()
-	c := New(t, Options{Brokers: []Kind{Go, Java, Go, Go}, Controller: Go, Tiered: true})
+// SharedTiersOptions describes the cluster of [SharedTiers].
+func SharedTiersOptions(second cluster.Program) cluster.Options {
+	return cluster.Options{Brokers: []cluster.Program{cluster.Go, second, cluster.Go, cluster.Go}, Controller: cluster.Go,
+		Tiered: true}
+}
+
+// SharedTiers lets brokers and a standby use each other's remote segments. The cluster must be new.
+func SharedTiers(t *testing.T, c *cluster.Cluster) {
 	c.Broker(4).Settings["tidemark.membership"] = "standby"
 	c.Format(t)
 	c.Launch(t)
 	c.Run("followers", tierFollowersScenario)
 	c.Run("turns", turnsScenario)
-	c.checkOutput(t)
+	c.CheckOutput(t)
 }
 
-// tierFollowersScenario moves a partition whose records are all remote from Tidemark to Kafka, to Tidemark, and to
-// Tidemark again. Each new replica starts from the tier, and then leads alone. At last a standby starts from it.
-func tierFollowersScenario(t *testing.T, c *Cluster) {
+// tierFollowersScenario moves a partition whose records are all remote from broker 1 to 2, to 3, and
+// back. Each new replica starts from the tier, and then leads alone. At last a standby starts from it.
+func tierFollowersScenario(t *testing.T, c *cluster.Cluster) {
 	const topic = "moving"
 	standby := c.Broker(4)
 	c.CreateTopic(t, topic, map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1",
@@ -39,26 +44,28 @@ func tierFollowersScenario(t *testing.T, c *Cluster) {
 	for step, id := range []int32{2, 3, 1} {
 		end := int64(step + 1)
 		produceNumbered(t, client, topic, step)
-		awaitEviction(t, topic, 0, leader)
+		cluster.AwaitEviction(t, topic, 0, leader)
 		leader = c.Broker(id)
-		retry(t, fmt.Sprint("the move to ", leader), func(ctx context.Context) error {
-			_, err := c.Request(ctx, reassignment(topic, 0, []int32{id}, true))
+		cluster.Retry(t, fmt.Sprint("the move to ", leader), func(ctx context.Context) error {
+			_, err := c.Request(ctx, cluster.ReassignmentRequest(topic, 0, []int32{id}, true))
 			if err == nil {
-				_, err = c.check(ctx, topic, func(p Partition) bool { return p.Leader == id && len(p.Replicas) == 1 })
+				_, err = c.CheckPartitions(ctx, topic, func(p cluster.Partition) bool {
+					return p.Leader == id && len(p.Replicas) == 1
+				})
 			}
 			return err
 		})
-		if leader.Kind == Go { // Kafka 4.3.1 deletes the producer snapshot that it has just downloaded
+		if leader.Program == cluster.Go { // Kafka 4.3.1 deletes the producer snapshot that it has just downloaded
 			produceNumbered(t, client, topic, step)
 		}
-		if l, err := leader.storedLog(topic, 0); err != nil || len(l.records) > 0 {
-			t.Fatalf("%v has copied records, or has stored a repeated batch: %d (%v)", leader, len(l.records), err)
+		if l, err := leader.StoredLog(topic, 0); err != nil || len(l.Records) > 0 {
+			t.Fatalf("%v has copied records, or has stored a repeated batch: %d (%v)", leader, len(l.Records), err)
 		}
-		c.wantNumbered(t, leader, topic, end)
+		wantNumbered(t, c, leader, topic, end)
 	}
-	runOwnTool(t, "standby", "add", "--bootstrap-server", leader.Addr, "--node", "4", topic)
-	standby.awaitOutput(t, "replica starts after the records in remote storage")
-	c.wantNumbered(t, standby, topic, 3)
+	c.MustTidemark(t, "standby", "add", "--bootstrap-server", leader.Addr, "--node", "4", topic)
+	standby.AwaitLog(t, "replica starts after the records in remote storage")
+	wantNumbered(t, c, standby, topic, 3)
 }
 
 // produceNumbered sends the only batch of producer n, which must get offset n.
@@ -67,9 +74,9 @@ func produceNumbered(t *testing.T, client *kgo.Client, topic string, n int) {
 	batch := ledger.Batch{ProducerID: int64(n),
 		Records: []ledger.Record{{Timestamp: time.Now().UnixMilli(), Value: []byte{byte(n)}}}}
 	records, err := batch.Encode()
-	must(t, err)
+	must.Succeed(t, err)
 	var answer kmsg.ProduceResponseTopicPartition
-	retry(t, fmt.Sprint("batch ", n), func(ctx context.Context) error {
+	cluster.Retry(t, fmt.Sprint("batch ", n), func(ctx context.Context) error {
 		ask := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
 		known, err := ask.RequestWith(ctx, client)
 		if err != nil || len(known.Topics[0].Partitions) == 0 {
@@ -91,7 +98,7 @@ func produceNumbered(t *testing.T, client *kgo.Client, topic string, n int) {
 }
 
 // wantNumbered reads the batches of produceNumbered from the earliest offset on.
-func (c *Cluster) wantNumbered(t *testing.T, seed *Node, topic string, end int64) {
+func wantNumbered(t *testing.T, c *cluster.Cluster, seed *cluster.Node, topic string, end int64) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), proc.Patience)
 	defer cancel()
@@ -99,7 +106,7 @@ func (c *Cluster) wantNumbered(t *testing.T, seed *Node, topic string, end int64
 	defer consumer.Close()
 	for next := int64(0); next < end; {
 		fetches := consumer.PollFetches(ctx)
-		must(t, fetches.Err())
+		must.Succeed(t, fetches.Err())
 		for _, r := range fetches.Records() {
 			if r.Offset != next || !slices.Equal(r.Value, []byte{byte(next)}) {
 				t.Fatalf("want record %d, got %v at offset %d", next, r.Value, r.Offset)
@@ -109,13 +116,13 @@ func (c *Cluster) wantNumbered(t *testing.T, seed *Node, topic string, end int64
 	}
 }
 
-// turnsScenario passes the leadership between Tidemark and Java. Each leader copies segments, and lets those of the
+// turnsScenario passes the leadership between brokers 1 and 2. Each leader copies segments, and lets those of the
 // other one expire.
-func turnsScenario(t *testing.T, c *Cluster) {
-	s := c.newStory(t, "turns", map[string]string{"retention.ms": "-1"}, 1, 2)
-	both := []*Node{c.Broker(1), c.Broker(2)}
+func turnsScenario(t *testing.T, c *cluster.Cluster) {
+	s := newTieredTopic(t, c, "turns", map[string]string{"retention.ms": "-1"}, 1, 2)
+	both := []*cluster.Node{c.Broker(1), c.Broker(2)}
 	for _, leader := range slices.Repeat(both, 2) {
-		c.lead(t, s.topic, leader)
+		c.MakeLeader(t, s.topic, leader)
 		s.check(leader)
 		s.start = s.end()
 		s.began = s.began.Add(20 * time.Minute)
@@ -123,7 +130,7 @@ func turnsScenario(t *testing.T, c *Cluster) {
 		s.evict(both...)
 		s.awaitCopy(leader, s.end()-1)
 		s.configure("retention.ms", fmt.Sprint((time.Since(s.began) + 15*time.Minute).Milliseconds()))
-		s.awaitCopies("the expiry of the former leader's copies", func(all []remoteCopy) bool {
+		s.awaitCopies("the expiry of the former leader's copies", func(all []cluster.RemoteCopy) bool {
 			return len(all) > 0 && all[0].Start == s.start
 		})
 		s.check(leader)

@@ -1,196 +1,136 @@
-//go:build oracle
-
-package cluster
+package scenario
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
-	"tidemark/test/harness/proc"
-	"tidemark/vfs"
+	"tidemark/test/harness/cluster"
 )
 
-// TestChangesOfVoters makes a static quorum dynamic, and then changes its voters in every way, under load.
-func TestChangesOfVoters(t *testing.T) {
-	t.Parallel()
-	c := Start(t, Options{Combined: AllGo})
-	w := c.StartLoad(t, "voters")
+// ChangeVoters makes a static quorum of three combined nodes dynamic, and then changes its voters in every way, under
+// load.
+func ChangeVoters(t *testing.T, c *cluster.Cluster) {
+	w := c.StartWorkload(t, "voters")
 	w.ChangeMetadata()
 	for _, step := range []struct {
 		name string
-		run  func(*Load, *testing.T)
+		run  func(*testing.T, *cluster.Workload)
 	}{
-		{"other static voters", (*Load).refuseOtherVoters},
-		{"upgrade", (*Load).makeDynamic},
-		{"remove a follower", (*Load).removeFollower},
-		{"replace the leader", (*Load).replaceLeader},
-		{"add and kill", (*Load).addAndKillLeader},
+		{"other static voters", refuseOtherVoters},
+		{"upgrade", makeDynamic},
+		{"remove a follower", removeFollower},
+		{"replace the leader", replaceLeader},
+		{"add and kill", addAndKillLeader},
 	} {
-		c.Run(step.name, func(t *testing.T, _ *Cluster) {
-			step.run(w, t)
-			w.settle(t)
+		c.Step(step.name, func(t *testing.T) {
+			step.run(t, w)
+			w.Recover(t)
 		})
 	}
-	w.takeOverKilled(t, Go)
-	c.wantVoters(t, c.Controllers...)
-	if *fullFlag {
-		w.takeOverKilled(t, Java)
-		c.wantVoters(t, c.Controllers...)
+	TakeOverKilled(t, w, cluster.Go)
+	c.WantVoters(t, c.Controllers...)
+	if *Full && !c.Simulated() {
+		TakeOverKilled(t, w, cluster.Java)
+		c.WantVoters(t, c.Controllers...)
 	}
-	w.judgeWithJava(t)
+	w.CheckWithJava(t)
 }
 
 // refuseOtherVoters starts a node with one static voter less, and with one more.
-func (w *Load) refuseOtherVoters(t *testing.T) {
+func refuseOtherVoters(t *testing.T, w *cluster.Workload) {
 	const key = "controller.quorum.voters"
-	n := w.cluster.Broker(1)
-	w.cluster.AwaitVoters(t) // quorum-state names the voters
-	n.stopCleanly(t)
+	n := w.Cluster.Broker(1)
+	w.Cluster.AwaitVoters(t) // quorum-state names the voters
+	n.Stop(t)
 	stored := n.Settings[key]
 	voters := strings.Split(stored, ",")
-	more := fmt.Sprintf("%s,9@127.0.0.1:%d", stored, proc.FreePorts(t, 1)[0])
+	more := stored + ",9@" + n.NewAddr()
 	for _, n.Settings[key] = range []string{voters[0], voters[0] + "," + voters[1], more} {
-		r := proc.Run(t, "", proc.Tidemark(t), "serve", "--config", propertiesFile(t, n.Settings))
-		if r.Exit == 0 || !strings.Contains(r.Stderr, key) {
-			t.Errorf("%s=%s: %+v", key, n.Settings[key], r)
+		n.Launch(t)
+		if err := n.AwaitExit(t); err == nil || !strings.Contains(err.Error(), key) {
+			t.Errorf("%s=%s: %v", key, n.Settings[key], err)
 		}
 	}
 	n.Settings[key] = stored
+	n.Launch(t)
 }
 
 // makeDynamic raises kraft.version, and then restarts each node with bootstrap servers in place of the static voters.
-func (w *Load) makeDynamic(t *testing.T) {
-	c := w.cluster
-	runOwnTool(t, "kafka-features", "--bootstrap-server", c.Broker(1).Addr, "upgrade", "--feature", "kraft.version=1")
-	c.wantVoters(t, c.Controllers...)
-	c.options.Dynamic = true
+func makeDynamic(t *testing.T, w *cluster.Workload) {
+	c := w.Cluster
+	c.MustTidemark(t, "kafka-features", "--bootstrap-server", c.Broker(1).Addr, "upgrade", "--feature", "kraft.version=1")
+	c.WantVoters(t, c.Controllers...)
+	c.Options.Dynamic = true
 	for _, n := range c.Nodes() {
 		delete(n.Settings, "controller.quorum.voters")
-		maps.Copy(n.Settings, c.quorumSetting())
-		n.stopCleanly(t)
-		w.settle(t)
+		maps.Copy(n.Settings, c.QuorumSetting())
+		n.Stop(t)
+		w.Recover(t)
 	}
 }
 
 // removeFollower takes the vote from a node, whose broker must go on, also after a restart. Then it gives it back.
-func (w *Load) removeFollower(t *testing.T) {
-	c := w.cluster
+func removeFollower(t *testing.T, w *cluster.Workload) {
+	c := w.Cluster
 	n := c.Others(c.ActiveController(t))[0]
-	n.leaveQuorum(t, n.quorumTool(t))
-	w.settle(t)
+	n.LeaveQuorum(t, n.QuorumTool(t))
+	w.Recover(t)
 	n.Kill(t)
-	w.settle(t)
-	c.wantVoters(t, c.Others(n)...)
-	n.joinQuorum(t, n.quorumTool(t))
-	c.wantVoters(t, c.Controllers...)
+	w.Recover(t)
+	c.WantVoters(t, c.Others(n)...)
+	n.JoinQuorum(t, n.QuorumTool(t))
+	c.WantVoters(t, c.Controllers...)
 }
 
 // replaceLeader removes the active controller, and lets a new one join by itself. In the end, both are voters.
-func (w *Load) replaceLeader(t *testing.T) {
-	c := w.cluster
+func replaceLeader(t *testing.T, w *cluster.Workload) {
+	c := w.Cluster
 	leader := c.ActiveController(t)
-	leader.leaveQuorum(t, leader.quorumTool(t))
-	retry(t, "another active controller", func(context.Context) error {
+	leader.LeaveQuorum(t, leader.QuorumTool(t))
+	cluster.Retry(t, "another active controller", func(context.Context) error {
 		if c.ActiveController(t) == leader {
 			return fmt.Errorf("%v still leads", leader)
 		}
 		return nil
 	})
-	c.wantVoters(t, c.Others(leader)...)
+	c.WantVoters(t, c.Others(leader)...)
 
-	joiner := c.AddController(Go)
+	joiner := c.AddController(cluster.Go)
 	joiner.Settings["controller.quorum.auto.join.enable"] = "true"
 	joiner.Format(t)
 	joiner.Start(t)
-	c.wantVoters(t, c.Others(leader)...)
-	w.settle(t)
+	c.WantVoters(t, c.Others(leader)...)
+	w.Recover(t)
 	c.Others(leader, joiner)[0].Kill(t) // there is no majority without the new voter
-	c.wantChanges(t)
-	w.settle(t)
+	c.WantMetadataWritable(t)
+	w.Recover(t)
 
-	leader.joinQuorum(t, leader.quorumTool(t))
-	c.wantVoters(t, c.Controllers...)
+	leader.JoinQuorum(t, leader.QuorumTool(t))
+	c.WantVoters(t, c.Controllers...)
 }
 
 // addAndKillLeader adds a fifth voter as early as the leader allows, and kills the leader and another voter at once.
 // The three that are left all need their vote.
-func (w *Load) addAndKillLeader(t *testing.T) {
-	c := w.cluster
+func addAndKillLeader(t *testing.T, w *cluster.Workload) {
+	c := w.Cluster
 	leader := c.ActiveController(t)
-	other, n := c.Others(leader, c.Controllers[len(c.Controllers)-1])[0], c.AddController(Go)
+	other, n := c.Others(leader, c.Controllers[len(c.Controllers)-1])[0], c.AddController(cluster.Go)
 	n.Format(t)
 	n.Launch(t)
-	n.joinQuorum(t, c.Broker(1).quorumTool(t))
+	n.JoinQuorum(t, c.Broker(1).QuorumTool(t))
 	leader.Kill(t)
 	other.Kill(t)
-	c.wantChanges(t)
-	c.wantVoters(t, c.Controllers...)
+	c.WantMetadataWritable(t)
+	c.WantVoters(t, c.Controllers...)
 }
 
-// quorumTool runs kafka-metadata-quorum against some broker.
-type quorumTool func(args ...string) proc.Result
-
-// quorumTool returns Tidemark's.
-func (n *Node) quorumTool(t *testing.T) quorumTool {
-	return func(args ...string) proc.Result {
-		return proc.Run(t, "", proc.Tidemark(t), append([]string{"kafka-metadata-quorum", "--bootstrap-server", n.Addr},
-			args...)...)
-	}
-}
-
-func (n *Node) joinQuorum(t *testing.T, tool quorumTool) {
+// TakeOverKilled kills all voters, and starts a program on their directories.
+func TakeOverKilled(t *testing.T, w *cluster.Workload, program cluster.Program) {
 	t.Helper()
-	tool.change(t, "DuplicateVoterException", "--command-config", propertiesFile(t, n.Settings), "add-controller")
-}
-
-func (n *Node) leaveQuorum(t *testing.T, tool quorumTool) {
-	t.Helper()
-	tool.change(t, "VoterNotFoundException", "remove-controller", "--controller-id", fmt.Sprint(n.ID),
-		"--controller-directory-id="+n.identity(t).DirectoryID.String())
-}
-
-// change repeats a command until it succeeds, or until its refusal says that an earlier attempt has.
-func (tool quorumTool) change(t *testing.T, done string, args ...string) {
-	t.Helper()
-	retry(t, fmt.Sprint(args), func(context.Context) error {
-		if r := tool(args...); r.Exit != 0 && !strings.Contains(r.Stdout+r.Stderr, done) {
-			return fmt.Errorf("%+v", r)
-		}
-		return nil
-	})
-}
-
-func (n *Node) identity(t *testing.T) checkpoint.MetaProperties {
-	t.Helper()
-	identity, err := checkpoint.ReadMetaProperties(vfs.OS(), filepath.Join(n.Dir, layout.MetaPropertiesFile))
-	must(t, err)
-	return identity
-}
-
-// wantVoters waits until the active controller lists exactly some nodes, each with the id of its directory.
-func (c *Cluster) wantVoters(t *testing.T, nodes ...*Node) {
-	t.Helper()
-	want := map[int32]kafka.UUID{}
-	for _, n := range nodes {
-		want[n.ID] = n.identity(t).DirectoryID
-	}
-	retry(t, fmt.Sprint("the voters ", want), func(ctx context.Context) error {
-		_, q, err := c.findActive(ctx)
-		got := map[int32]kafka.UUID{}
-		for _, voter := range q.CurrentVoters {
-			got[voter.ReplicaID] = voter.ReplicaDirectoryID
-		}
-		if !maps.Equal(got, want) {
-			return errors.Join(err, fmt.Errorf("they are %v", got))
-		}
-		return nil
-	})
+	w.Cluster.Logf(t, "%s takes over the killed nodes", program)
+	w.Cluster.KillVoters(t, program)
+	w.Recover(t)
 }

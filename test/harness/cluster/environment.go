@@ -1,0 +1,32 @@
+package cluster
+
+import (
+	"testing"
+
+	"tidemark/internal/base/network"
+	"tidemark/internal/offline/verify"
+	"tidemark/test/harness/proc"
+	"tidemark/test/harness/s3test"
+)
+
+// environment is where the nodes run: as processes on loopback, or in a simulation.
+type environment interface {
+	// place gives a new node its host, disk and addresses.
+	place(n *Node)
+	started(t testing.TB, n *Node)
+	clientNetwork() network.Network
+	startS3(t testing.TB) *s3test.Server
+
+	hold(held traffic, from, to *Node)
+	heal()
+	// reaches reports whether a node gets responses from a controller.
+	reaches(from, controller *Node) bool
+	lastSent(from, to *Node) []byte
+
+	runTool(t testing.TB, stdin, name string, args []string) proc.Result
+	// onRealDisk passes a server.properties to a tool that formats the node's log directories or reads their ids.
+	onRealDisk(t testing.TB, n *Node, tool func(config string))
+	// verifyFiles and auditBucket do the work of "tidemark log verify".
+	verifyFiles(t testing.TB, n *Node)
+	auditBucket(t testing.TB, topic string) ([]verify.Finding, error)
+}

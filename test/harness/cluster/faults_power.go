@@ -1,0 +1,19 @@
+package cluster
+
+// powerLoss can destroy acknowledged records on one replica, because brokers acknowledge before they sync.
+var powerLoss = Fault{Name: "power loss", survivable: true,
+	applies: func(n *Node) bool { return n.Cluster.Simulated() },
+	begin: func(s *injection) {
+		s.awaitReplicas()
+		s.startRequests()
+		s.node.PowerOff(s.t, s.rng)
+	}}
+
+// PowerLossOfAll is safe only if brokers sync each record.
+var PowerLossOfAll = Fault{Name: "power loss of all", takesMajority: true,
+	applies: func(n *Node) bool { return n.Cluster.Simulated() && n.Settings["log.flush.interval.messages"] == "1" },
+	begin: func(s *injection) {
+		for _, n := range s.Cluster.Nodes() {
+			n.PowerOff(s.t, s.rng)
+		}
+	}}

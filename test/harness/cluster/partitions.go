@@ -1,0 +1,41 @@
+package cluster
+
+// traffic is a set of the things that pass over a link.
+type traffic int
+
+const (
+	toBroker     traffic = 1 << iota // the connections that from opens to the broker, with their responses
+	toController                     // those that it opens to the controller
+	outgoing                         // the bytes that from writes, whoever has opened the connection
+)
+
+// Block stalls the connections that from opens to the other nodes. Those that they open to from keep working.
+func (c *Cluster) Block(from *Node, to ...*Node) { c.hold(toBroker|toController, from, to) }
+
+// BlockQuorum is Block for the controllers' listeners alone.
+func (c *Cluster) BlockQuorum(from *Node, to ...*Node) { c.hold(toController, from, to) }
+
+// BlockOutgoing holds back the requests and the responses of from. It still gets what the other nodes send.
+func (c *Cluster) BlockOutgoing(from *Node, to ...*Node) { c.hold(outgoing, from, to) }
+
+func (c *Cluster) hold(held traffic, from *Node, to []*Node) {
+	for _, n := range without(to, from) {
+		c.env.hold(held, from, n)
+	}
+}
+
+// Isolate partitions a node from all others, in both directions. Clients still reach it.
+func (c *Cluster) Isolate(n *Node) {
+	for _, other := range c.Nodes() {
+		c.Block(n, other)
+		c.Block(other, n)
+	}
+}
+
+// Heal ends all network partitions. The bytes that they held back are delivered, as TCP does after lost packets, so
+// nodes also meet stale requests and responses.
+func (c *Cluster) Heal() { c.env.heal() }
+
+// LastSent returns the last bytes that one node has written to another. Usually they are one request. The first
+// call starts the recording.
+func (c *Cluster) LastSent(from, to *Node) []byte { return c.env.lastSent(from, to) }

@@ -1,0 +1,60 @@
+//go:build oracle
+
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/cluster/scenario"
+	"tidemark/test/harness/proc"
+	"tidemark/test/harness/release"
+)
+
+// TestRollingUpgrade replaces three nodes of the last release one by one under load, and then rolls them back.
+func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	released, current := release.Binary(t, "9b3b8f68"), proc.Tidemark(t)
+	c := cluster.New(t, scenario.CombinedOptions(false))
+	for _, n := range c.Brokers {
+		n.Binary = released
+	}
+	c.Launch(t) // the release formats the directories itself
+	run := c.StartFaultRun(t, "upgrade", scenario.NewRand(t))
+	for _, binary := range []string{current, released} {
+		for _, n := range c.Brokers {
+			c.Logf(t, "%v restarts with %s", n, binary)
+			n.Binary = binary
+			n.RestartAs(t, cluster.Go)
+			run.Recover(t)
+			c.ElectPreferred(t, run.Topic)
+			for _, asked := range c.Brokers {
+				wantViewOfAllNodes(t, asked, run.Topic)
+			}
+		}
+	}
+	run.Check()
+	c.Finish(t)
+}
+
+// wantViewOfAllNodes checks the reports for which a node queries the other nodes.
+func wantViewOfAllNodes(t *testing.T, n *cluster.Node, topic string) {
+	t.Helper()
+	c := n.Cluster
+	cluster.Retry(t, "the report of why on "+n.String(), func(context.Context) error {
+		r := c.Tidemark(t, "why", "--admin", n.AdminAddr, "--for", "1s", "--topic", topic)
+		report := r.Stdout + r.Stderr
+		t.Log("DEBUG", report)
+		if strings.Contains(report, "could be examined") {
+			return fmt.Errorf("it leaves out replicas:\n%s", report)
+		}
+		return cluster.ContainsAll(report, "3 partitions with 3 replicas")
+	})
+	n.AwaitPage(t, "/?view=nodes", http.StatusOK, c.Broker(1).Dir(), c.Broker(2).Dir(), c.Broker(3).Dir())
+	n.AwaitPage(t, "/?view=groups", http.StatusOK, topic+"-classic", topic+"-consumer", topic+"-committer")
+	n.AwaitPage(t, "/ready", http.StatusOK)
+}
