@@ -64,7 +64,7 @@ func BenchmarkRound(b *testing.B) {
 func benchCleaner(log *commitlog.Log, root string, keys int) *Cleaner {
 	cfg := DefaultConfig()
 	cfg.DedupeBufferBytes = max(cfg.DedupeBufferBytes, int64(float64(keys)*slotBytes/cfg.LoadFactor*1.01))
-	part := Partition{Name: worldName, Log: log, Dir: root}
+	part := Partition{Name: testName, Log: log, Dir: root}
 	return New(Options{FS: vfs.OS(), Config: cfg, Clock: time.Now,
 		Sleep: func(ctx context.Context, _ time.Duration) error { return ctx.Err() },
 		Logs:  func() []Partition { return []Partition{part} }})
@@ -72,13 +72,13 @@ func benchCleaner(log *commitlog.Log, root string, keys int) *Cleaner {
 
 // writeKeys makes a log with two records of each key, the later ones in another order.
 func writeKeys(b *testing.B, root string, keys, size int, codec record.Codec) *commitlog.Log {
-	dir := filepath.Join(root, worldName.String())
+	dir := filepath.Join(root, testName.String())
 	must(b, os.MkdirAll(dir, 0o755))
 	cfg := commitlog.DefaultConfig()
 	cfg.CleanupPolicy, cfg.MinCleanableDirtyRatio = commitlog.CleanupCompact, 0
 	cfg.MessageTimestampAfterMaxMs = 1 << 62
 	cfg.SegmentBytes = 256 << 20
-	log, err := commitlog.Open(commitlog.Options{FS: vfs.OS(), Dir: dir, Topic: worldName.Topic, Config: cfg,
+	log, err := commitlog.Open(commitlog.Options{FS: vfs.OS(), Dir: dir, Topic: testName.Topic, Config: cfg,
 		Clock: time.Now, Clean: true})
 	must(b, err)
 	value := bytes.Repeat([]byte("v"), size)

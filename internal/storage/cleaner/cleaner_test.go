@@ -11,13 +11,13 @@ import (
 	"tidemark/vfs"
 )
 
-func pass(w *world) bool {
+func pass(w *testLog) bool {
 	w.t.Helper()
 	return w.c.Pass(context.Background())
 }
 
 func TestLastRecordOfEachKeyStays(t *testing.T) {
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	w.mustAppend(kv{"a", value("1")}, kv{"b", value("1")}, kv{"c", value("1")})
 	w.mustAppend(kv{"a", value("2")}, kv{"b", nil})
@@ -56,7 +56,7 @@ func TestLastRecordOfEachKeyStays(t *testing.T) {
 }
 
 func TestAbortedDataGoesAndMarkersFollow(t *testing.T) {
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	txn := func(rows ...kv) {
 		_, err := w.append(w.batchOptions(7, record.None, true), rows...)
@@ -92,7 +92,7 @@ func TestAbortedDataGoesAndMarkersFollow(t *testing.T) {
 }
 
 func TestOpenTransactionHoldsBack(t *testing.T) {
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	w.mustAppend(kv{"a", value("1")})
 	must(t, w.log.Roll())
@@ -114,7 +114,7 @@ func TestOpenTransactionHoldsBack(t *testing.T) {
 }
 
 func TestLastBatchOfProducerStaysAsHeader(t *testing.T) {
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	for range 3 {
 		_, err := w.append(w.batchOptions(5, record.None, false), kv{"a", value("x")}, kv{"b", value("x")})
@@ -140,7 +140,7 @@ func TestLastBatchOfProducerStaysAsHeader(t *testing.T) {
 func equalStrings(a, b []string) bool { return strings.Join(a, "|") == strings.Join(b, "|") }
 
 func TestSegmentsAreGrouped(t *testing.T) {
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	for i := range 40 {
 		w.mustAppend(kv{"k", value("%0100d", i)})
@@ -182,7 +182,7 @@ func TestSegmentsAreGrouped(t *testing.T) {
 }
 
 func TestFullMapEndsTheRound(t *testing.T) {
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	cfg := DefaultConfig()
 	cfg.DedupeBufferBytes, cfg.LoadFactor = 5*slotBytes, 1
@@ -209,7 +209,7 @@ func TestFullMapEndsTheRound(t *testing.T) {
 func TestLags(t *testing.T) {
 	cfg := smallLog()
 	cfg.MinCompactionLagMs = 1000
-	w := newWorld(t, cfg)
+	w := newTestLog(t, cfg)
 	must(t, w.open())
 	w.mustAppend(kv{"a", value("1")}, kv{"a", value("2")})
 	must(t, w.log.Roll())
@@ -224,7 +224,7 @@ func TestLags(t *testing.T) {
 
 	cfg = smallLog()
 	cfg.MinCleanableDirtyRatio, cfg.MaxCompactionLagMs = 1, 1000
-	w = newWorld(t, cfg)
+	w = newTestLog(t, cfg)
 	must(t, w.open())
 	w.mustAppend(kv{"a", value("1")}, kv{"a", value("2")})
 	must(t, w.log.Roll())
@@ -257,7 +257,7 @@ func TestLags(t *testing.T) {
 // TestOverflowedSegmentIsSplit uses a segment from an old broker whose relative offsets exceed 31 bits. It has indexes
 // and was closed cleanly, so Open does not split it. Kafka splits it first and then compacts it.
 func TestOverflowedSegmentIsSplit(t *testing.T) {
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	far := int64(1<<31 + 10)
 	var data []byte
 	for _, base := range []int64{0, far, far + 1} {
@@ -267,9 +267,9 @@ func TestOverflowedSegmentIsSplit(t *testing.T) {
 		must(t, b.Append(w.nowMs, value("key %d", min(base, far)), value("%d", base), nil))
 		data = append(data, b.Bytes()...)
 	}
-	must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+layout.FileName(0, layout.Log), data))
+	must(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+layout.FileName(0, layout.Log), data))
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
-		must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+layout.FileName(0, suffix), nil))
+		must(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+layout.FileName(0, suffix), nil))
 	}
 	w.clean = true
 	must(t, w.open())

@@ -19,7 +19,7 @@ import (
 func TestRetentionIsFaster(t *testing.T) {
 	cfg := smallLog()
 	cfg.CleanupPolicy |= commitlog.CleanupDelete
-	w := newWorld(t, cfg)
+	w := newTestLog(t, cfg)
 	watching := false
 	deleted := make(chan struct{})
 	w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
@@ -76,7 +76,7 @@ func TestRetentionIsFaster(t *testing.T) {
 // TestReadersAndWritersMeanwhile appends, reads and looks up while rounds go on: readers see whole
 // batches, in order, and no failure.
 func TestReadersAndWritersMeanwhile(t *testing.T) {
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	const batches, keys = 600, 7
 	stop := make(chan struct{})

@@ -18,7 +18,7 @@ import (
 
 // fillForRounds writes what makes a round interesting: segments that go together, and some that become empty, with
 // tombstones, producers, transactions of both ends, and an active segment.
-func fillForRounds(w *world) error {
+func fillForRounds(w *testLog) error {
 	steps := []func() error{
 		func() error { return w.some(-1, record.None, false, kv{"a", value("1")}, kv{"b", value("1")}) },
 		func() error {
@@ -44,17 +44,17 @@ func fillForRounds(w *world) error {
 	return nil
 }
 
-func (w *world) some(id int64, codec record.Codec, transactional bool, rows ...kv) error {
+func (w *testLog) some(id int64, codec record.Codec, transactional bool, rows ...kv) error {
 	_, err := w.append(w.batchOptions(id, codec, transactional), rows...)
 	return err
 }
 
-func (w *world) roll() error { return w.log.Roll() }
+func (w *testLog) roll() error { return w.log.Roll() }
 
 // survivors are the records that a round of fillForRounds leaves, by a run without trouble.
 func survivors(t *testing.T, passes int) (before, after []row) {
 	t.Helper()
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	must(t, fillForRounds(w))
 	before = rows(t, w.log)
@@ -67,7 +67,7 @@ func survivors(t *testing.T, passes int) (before, after []row) {
 
 // checkSurvivors makes sure that a log has all records that must survive, and no others than it had, in order, and that
 // nothing of an interrupted round is in the folder.
-func checkSurvivors(t *testing.T, w *world, before, after []row) {
+func checkSurvivors(t *testing.T, w *testLog, before, after []row) {
 	t.Helper()
 	got := rows(t, w.log)
 	for i, r := range got {
@@ -102,7 +102,7 @@ func checkSurvivors(t *testing.T, w *world, before, after []row) {
 // synced kept, starts on what is left, and compacts again.
 func TestCrashAtEveryStep(t *testing.T) {
 	before, after := survivors(t, 1)
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	var clones []*vfs.Mem
 	var steps []string
 	watching := false
@@ -111,7 +111,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 			for seed := range 4 {
 				rng := rand.New(rand.NewPCG(uint64(len(clones)), uint64(seed)))
 				clones = append(clones, w.mem.CrashClone(rng, []float64{0, 0.3, 0.7, 1}[seed]))
-				steps = append(steps, fmt.Sprintf("%s %s, disk %d", op, strings.TrimPrefix(name, worldDir+"/"), seed))
+				steps = append(steps, fmt.Sprintf("%s %s, disk %d", op, strings.TrimPrefix(name, testDir+"/"), seed))
 			}
 		}
 		return nil
@@ -129,7 +129,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 	}
 	for i, clone := range clones {
 		t.Run(steps[i], func(t *testing.T) {
-			c := newWorld(t, smallLog())
+			c := newTestLog(t, smallLog())
 			c.mem, c.fs = clone, clone
 			c.mem.SetClock(c.clock)
 			must(t, c.open())
@@ -174,7 +174,7 @@ func TestEveryFailure(t *testing.T) {
 // failNth is one run; it is false when the round made fewer calls.
 func failNth(t *testing.T, n int64, full bool, before, after []row) bool {
 	t.Helper()
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	calls, watching := int64(0), false
 	w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
 		if !watching || full && op != faultfs.WriteAt && op != faultfs.Truncate && op != faultfs.Open {

@@ -63,22 +63,22 @@ func withChecksums(data []byte) []byte {
 }
 
 func fuzzRound(t *testing.T, data []byte, skew int64) {
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	base := int64(0)
 	if h, err := record.ParseHeader(data); err == nil && h.BaseOffset >= 0 && h.BaseOffset < 1<<50 {
 		base = max(h.BaseOffset-skew, 0)
 	}
 	w.nowMs += skew
-	name := worldDir + "/" + layout.FileName(base, layout.Log)
+	name := testDir + "/" + layout.FileName(base, layout.Log)
 	must(t, vfs.WriteFileAtomic(w.mem, name, data))
-	log, err := commitlog.Open(commitlog.Options{FS: w.mem, Dir: worldDir, Topic: worldName.Topic, Config: w.cfg,
+	log, err := commitlog.Open(commitlog.Options{FS: w.mem, Dir: testDir, Topic: testName.Topic, Config: w.cfg,
 		Clock: w.clock, Files: filecache.New(w.mem, 8), MaxDecompressedBytes: 1 << 20})
 	if err != nil {
 		return
 	}
 	w.log = log
 	w.c = New(Options{FS: w.mem, Config: DefaultConfig(), Clock: w.clock, MaxDecompressedBytes: 1 << 20,
-		Logs: func() []Partition { return []Partition{{Name: worldName, Log: w.log, Dir: worldRoot}} }})
+		Logs: func() []Partition { return []Partition{{Name: testName, Log: w.log, Dir: testRoot}} }})
 	if log.Roll() != nil {
 		return
 	}
@@ -103,12 +103,12 @@ func fuzzRound(t *testing.T, data []byte, skew int64) {
 
 // logFiles returns the content of every segment, because opening a log can split or rename the fuzzed one.
 func logFiles(t *testing.T, mem *vfs.Mem) map[string][]byte {
-	entries, err := mem.ReadDir(worldDir)
+	entries, err := mem.ReadDir(testDir)
 	must(t, err)
 	out := make(map[string][]byte)
 	for _, e := range entries {
 		if path.Ext(e.Name()) == layout.Log {
-			out[e.Name()], err = vfs.ReadFile(mem, path.Join(worldDir, e.Name()))
+			out[e.Name()], err = vfs.ReadFile(mem, path.Join(testDir, e.Name()))
 			must(t, err)
 		}
 	}

@@ -42,7 +42,7 @@ func openGoldenTree(t *testing.T, c golden.Case, tree golden.Tree, retentionMs i
 	cfg.SegmentBytes, cfg.IndexIntervalBytes, cfg.SegmentIndexBytes = 3000, 200, 10<<20
 	cfg.DeleteRetentionMs = retentionMs
 	g := &goldenLog{mem: vfs.NewMem(), name: kafka.TopicPartition{Topic: c.Info.Topic}, now: now}
-	dir := filepath.Join(worldRoot, g.name.String())
+	dir := filepath.Join(testRoot, g.name.String())
 	c.CopyTo(t, g.mem, tree, dir)
 	clock := func() time.Time { return g.now }
 	var err error
@@ -52,7 +52,7 @@ func openGoldenTree(t *testing.T, c golden.Case, tree golden.Tree, retentionMs i
 	g.log.UpdateHighWatermark(g.log.EndOffset())
 	g.c = New(Options{FS: g.mem, Config: DefaultConfig(), Clock: clock,
 		Sleep: func(ctx context.Context, _ time.Duration) error { return ctx.Err() },
-		Logs:  func() []Partition { return []Partition{{Name: g.name, Log: g.log, Dir: worldRoot}} }})
+		Logs:  func() []Partition { return []Partition{{Name: g.name, Log: g.log, Dir: testRoot}} }})
 	return g
 }
 
@@ -80,7 +80,7 @@ func TestGoldenIsClean(t *testing.T) {
 			if len(line) != 1 {
 				t.Fatalf("lines of the checkpoint: %v", line)
 			}
-			must(t, vfs.WriteFileAtomic(g.mem, filepath.Join(worldRoot, checkpoint.CleanerOffsetFile),
+			must(t, vfs.WriteFileAtomic(g.mem, filepath.Join(testRoot, checkpoint.CleanerOffsetFile),
 				[]byte("0\n1\n"+line[0]+"\n")))
 			before := rows(t, g.log)
 			if g.c.Pass(context.Background()) {

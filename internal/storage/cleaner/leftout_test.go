@@ -16,8 +16,8 @@ import (
 )
 
 // flip changes a bit of a segment's log.
-func (w *world) flip(base, pos int64) error {
-	f, err := w.mem.OpenFile(worldDir+"/"+layout.FileName(base, layout.Log), os.O_RDWR, 0)
+func (w *testLog) flip(base, pos int64) error {
+	f, err := w.mem.OpenFile(testDir+"/"+layout.FileName(base, layout.Log), os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func state(log *commitlog.Log) (string, error) {
 	return fmt.Sprint(got), err
 }
 
-func (w *world) wantState(when, want string) {
+func (w *testLog) wantState(when, want string) {
 	w.t.Helper()
 	got, err := state(w.log)
 	must(w.t, err)
@@ -100,7 +100,7 @@ func (w *world) wantState(when, want string) {
 }
 
 // addSegment appends one batch for each row and rolls.
-func (w *world) addSegment(rows ...kv) {
+func (w *testLog) addSegment(rows ...kv) {
 	w.t.Helper()
 	for _, r := range rows {
 		w.mustAppend(r)
@@ -111,13 +111,13 @@ func (w *world) addSegment(rows ...kv) {
 // TestDamagedSegmentIsLeftOut has one bad batch in a log of several segments: the others are compacted, in this round
 // and in all that follow, and the segment stays as it is.
 func TestDamagedSegmentIsLeftOut(t *testing.T) {
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	w.addSegment(kv{"a", value("1")}, kv{"b", value("1")}, kv{"c", value("1")}) // 0
 	w.addSegment(kv{"a", value("2")}, kv{"b", value("2")})                      // 3
 	w.addSegment(kv{"c", value("2")}, kv{"d", value("1")}, kv{"d", value("2")}) // 5
 	must(t, w.flip(3, 70))
-	name := worldDir + "/" + layout.FileName(3, layout.Log)
+	name := testDir + "/" + layout.FileName(3, layout.Log)
 	spoiled, err := vfs.ReadFile(w.mem, name)
 	must(t, err)
 	if !pass(w) || w.dirty() != 8 || len(w.c.Uncleanable()) > 0 {
@@ -150,14 +150,14 @@ func TestDamagedSegmentIsLeftOut(t *testing.T) {
 
 // TestUncleanableLogObeysRetention has logs that cannot be compacted, each for another reason: their old segments go.
 func TestUncleanableLogObeysRetention(t *testing.T) {
-	for name, spoil := range map[string]func(w *world){
-		"no room for keys": func(w *world) {
+	for name, spoil := range map[string]func(w *testLog){
+		"no room for keys": func(w *testLog) {
 			cfg := DefaultConfig()
 			cfg.DedupeBufferBytes = 0
 			w.c.Configure(cfg)
 		},
-		"a damaged segment": func(w *world) { must(w.t, w.flip(0, 70)) },
-		"a batch over the bound": func(w *world) {
+		"a damaged segment": func(w *testLog) { must(w.t, w.flip(0, 70)) },
+		"a batch over the bound": func(w *testLog) {
 			w.c.o.MaxDecompressedBytes = 1000
 			_, err := w.append(w.batchOptions(-1, record.Zstd, false), kv{"a", make([]byte, 5000)})
 			must(w.t, err)
@@ -167,7 +167,7 @@ func TestUncleanableLogObeysRetention(t *testing.T) {
 			cfg := smallLog()
 			cfg.CleanupPolicy |= commitlog.CleanupDelete
 			cfg.RetentionMs = 1000
-			w := newWorld(t, cfg)
+			w := newTestLog(t, cfg)
 			must(t, w.open())
 			w.addSegment(kv{"a", value("1")}, kv{"b", value("1")})
 			spoil(w)
@@ -191,7 +191,7 @@ func TestUncleanableLogObeysRetention(t *testing.T) {
 func TestBatchOverTheBoundIsLeftOut(t *testing.T) {
 	cfg := smallLog()
 	cfg.DeleteRetentionMs = 0
-	w := newWorld(t, cfg)
+	w := newTestLog(t, cfg)
 	must(t, w.open())
 	w.c.o.MaxDecompressedBytes = 1000
 	w.addSegment(kv{"a", value("1")}, kv{"b", value("1")})
@@ -214,7 +214,7 @@ func TestBatchOverTheBoundIsLeftOut(t *testing.T) {
 func TestTombstonesBehindALeftOutSegment(t *testing.T) {
 	cfg := smallLog()
 	cfg.DeleteRetentionMs = 0
-	w := newWorld(t, cfg)
+	w := newTestLog(t, cfg)
 	must(t, w.open())
 	w.addSegment(kv{"a", value("1")}, kv{"b", value("1")})
 	w.addSegment(kv{"a", nil}, kv{"b", nil}, kv{"c", nil}) // 2
@@ -245,7 +245,7 @@ func TestTombstonesBehindALeftOutSegment(t *testing.T) {
 func TestMarkerOfALeftOutSegment(t *testing.T) {
 	cfg := smallLog()
 	cfg.DeleteRetentionMs = 0
-	w := newWorld(t, cfg)
+	w := newTestLog(t, cfg)
 	must(t, w.open())
 	_, err := w.append(w.batchOptions(7, record.None, true), kv{"a", value("aborted")}) // 0
 	must(t, err)
@@ -277,7 +277,7 @@ func (m *model) spoil(r *rapid.T) {
 		return
 	}
 	base := segments[rapid.IntRange(0, len(segments)-2).Draw(r, "segment")].BaseOffset
-	data, err := vfs.ReadFile(m.mem, worldDir+"/"+layout.FileName(base, layout.Log))
+	data, err := vfs.ReadFile(m.mem, testDir+"/"+layout.FileName(base, layout.Log))
 	m.must(r, err)
 	var at []int64
 	for rest := data; len(rest) > 0; {
@@ -314,10 +314,10 @@ func (m *model) spoil(r *rapid.T) {
 // round changes what readers of committed records learn of the keys.
 func TestDamageCostsNoLiveKey(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		m := &model{world: newWorld(t, smallLog()), open: make(map[int64]int64), seen: make(map[int64]int64)}
+		m := &model{testLog: newTestLog(t, smallLog()), open: make(map[int64]int64), seen: make(map[int64]int64)}
 		m.cfg.SegmentBytes = rapid.Int32Range(250, 2000).Draw(r, "segment bytes")
 		m.cfg.DeleteRetentionMs = rapid.SampledFrom([]int64{0, 1_000_000}).Draw(r, "delete.retention.ms")
-		m.must(r, m.world.open())
+		m.must(r, m.testLog.open())
 		defer func() { _ = m.log.Abandon() }()
 		for range rapid.IntRange(10, 80).Draw(r, "steps") {
 			switch rapid.SampledFrom([]string{"write", "write", "transactional", "transactional", "end", "roll", "clock",
@@ -348,7 +348,7 @@ func TestDamageCostsNoLiveKey(t *testing.T) {
 func (m *model) compactAmidDamage(r *rapid.T) {
 	before, err := state(m.log)
 	m.must(r, err)
-	pass(m.world)
+	pass(m.testLog)
 	after, err := state(m.log)
 	m.must(r, err)
 	if after != before || len(m.c.Uncleanable()) > 0 {

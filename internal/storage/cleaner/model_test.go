@@ -14,7 +14,7 @@ import (
 
 // model holds all records ever written and the outcomes of their transactions.
 type model struct {
-	*world
+	*testLog
 	written []written
 	open    map[int64]int64 // first offset of the open transaction of each producer
 	seen    map[int64]int64 // offset of a tombstone → when a round may first have given it a delete horizon, ms
@@ -97,7 +97,7 @@ func (m *model) finish(r *rapid.T, id int64, commit bool) {
 // compact lets the cleaner do its rounds.
 func (m *model) compact(rounds int) {
 	for range rounds {
-		if !pass(m.world) {
+		if !pass(m.testLog) {
 			break
 		}
 		for _, w := range m.written {
@@ -269,9 +269,9 @@ func (m *model) checkIdle(r *rapid.T) {
 // TestModel writes, rolls, compacts, restarts and changes configs at random, and compares with the model.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		m := &model{world: newWorld(t, smallLog()), open: make(map[int64]int64), seen: make(map[int64]int64)}
+		m := &model{testLog: newTestLog(t, smallLog()), open: make(map[int64]int64), seen: make(map[int64]int64)}
 		m.cfg.SegmentBytes = rapid.Int32Range(250, 2000).Draw(r, "segment bytes")
-		if err := m.world.open(); err != nil {
+		if err := m.testLog.open(); err != nil {
 			r.Fatal(err)
 		}
 		defer func() { _ = m.log.Abandon() }()

@@ -20,7 +20,7 @@ func blocked(asleep chan<- time.Duration) func(context.Context, time.Duration) e
 
 func TestThreadsRestAndStop(t *testing.T) {
 	defer goleak.VerifyNone(t)
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	asleep := make(chan time.Duration, 10)
 	w.c.o.Sleep = blocked(asleep)
@@ -49,7 +49,7 @@ func TestThreadsRestAndStop(t *testing.T) {
 
 func TestNoThreads(t *testing.T) {
 	defer goleak.VerifyNone(t)
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	w.c.Configure(Config{})
 	w.c.Start()
@@ -59,7 +59,7 @@ func TestNoThreads(t *testing.T) {
 // TestPauseEndsARound: a round that waits for its throttle ends when its partition is taken away, and leaves nothing.
 func TestPauseEndsARound(t *testing.T) {
 	defer goleak.VerifyNone(t)
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	w.mustAppend(kv{"a", value("1")})
 	w.mustAppend(kv{"a", value("2")})
@@ -75,7 +75,7 @@ func TestPauseEndsARound(t *testing.T) {
 	done := make(chan bool)
 	go func() { done <- pass(w) }()
 	<-asleep
-	resume := w.c.Pause(worldName)
+	resume := w.c.Pause(testName)
 	if <-done {
 		t.Error("the round came to its end")
 	}
@@ -127,7 +127,7 @@ func TestThrottle(t *testing.T) {
 }
 
 func TestForgottenPartitionLeavesTheCheckpoint(t *testing.T) {
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	w.mustAppend(kv{"a", value("1")})
 	must(t, w.log.Roll())
@@ -135,7 +135,7 @@ func TestForgottenPartitionLeavesTheCheckpoint(t *testing.T) {
 	if w.dirty() != 1 {
 		t.Fatalf("first dirty offset: got %d, want 1", w.dirty())
 	}
-	w.c.Forget(worldRoot, worldName)
+	w.c.Forget(testRoot, testName)
 	if w.dirty() != 0 {
 		t.Errorf("first dirty offset of a partition that is gone: got %d", w.dirty())
 	}
@@ -143,11 +143,11 @@ func TestForgottenPartitionLeavesTheCheckpoint(t *testing.T) {
 
 // TestCheckpointOutsideOfTheLog: a checkpoint that is not within the log does not count, and is mended.
 func TestCheckpointOutsideOfTheLog(t *testing.T) {
-	w := newWorld(t, smallLog())
+	w := newTestLog(t, smallLog())
 	must(t, w.open())
 	w.mustAppend(kv{"a", value("1")}, kv{"a", value("2")})
 	must(t, w.log.Roll())
-	f, err := w.mem.OpenFile(worldRoot+"/cleaner-offset-checkpoint", 0x42, 0o644)
+	f, err := w.mem.OpenFile(testRoot+"/cleaner-offset-checkpoint", 0x42, 0o644)
 	must(t, err)
 	_, err = f.WriteAt([]byte("0\n2\nt 0 99\nother 3 5\n"), 0)
 	must(t, err)

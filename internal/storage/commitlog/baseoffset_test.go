@@ -16,7 +16,7 @@ import (
 func TestWrongBaseOffsetCostsOneBatch(t *testing.T) {
 	const batches = 10
 	for _, interval := range []int32{150, 4096} {
-		w := newWorld(smallConfig())
+		w := newTestLog(smallConfig())
 		w.cfg.IndexIntervalBytes = interval
 		must(t, w.open())
 		for range batches {
@@ -35,11 +35,11 @@ func TestWrongBaseOffsetCostsOneBatch(t *testing.T) {
 	}
 }
 
-// withBaseOffset checks a copy of the world in which one batch of its only segment has another base offset.
-func (w *world) withBaseOffset(t *testing.T, hurt, as int64, clean bool) error {
+// withBaseOffset checks a copy of the log in which one batch of its only segment has another base offset.
+func (w *testLog) withBaseOffset(t *testing.T, hurt, as int64, clean bool) error {
 	after := w.crash(rand.New(rand.NewPCG(1, 1)), 1)
 	after.clean, after.point = clean, 0
-	name := filepath.Join(worldDir, layout.FileName(0, layout.Log))
+	name := filepath.Join(testDir, layout.FileName(0, layout.Log))
 	data, err := vfs.ReadFile(after.mem, name)
 	must(t, err)
 	binary.BigEndian.PutUint64(data[positionOf(data, hurt):], uint64(as))

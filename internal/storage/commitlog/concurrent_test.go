@@ -16,11 +16,11 @@ import (
 // TestReadersBesideChanges reads and looks up while the log is appended to, rolled, truncated, trimmed and flushed.
 func TestReadersBesideChanges(t *testing.T) {
 	mem := vfs.NewMem()
-	must(t, mem.MkdirAll(worldDir, 0o755))
+	must(t, mem.MkdirAll(testDir, 0o755))
 	cfg := smallConfig()
 	var background sync.WaitGroup
 	l, err := Open(Options{
-		FS: mem, Dir: worldDir, Topic: "t", Config: cfg, TimeStepsMinBytes: 1,
+		FS: mem, Dir: testDir, Topic: "t", Config: cfg, TimeStepsMinBytes: 1,
 		Clock:      func() time.Time { return time.UnixMilli(nowMs) },
 		Background: func(task func()) { background.Go(task) },
 		After:      func(_ time.Duration, task func()) { background.Go(task) },

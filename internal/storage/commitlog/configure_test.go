@@ -12,7 +12,7 @@ import (
 
 // TestProducerSettingsChange: they hold for the next append, and for the next look for producers to forget.
 func TestProducerSettingsChange(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	transactional := func(pid int64) []byte {
 		o := record.DefaultBuilderOptions()
@@ -56,13 +56,13 @@ func TestProducerSettingsChange(t *testing.T) {
 // TestProducerSettingsChangeBesideReads is for the race detector: a fetch that rebuilds a transaction index replays the
 // producer state and reads the current settings.
 func TestProducerSettingsChangeBesideReads(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	must(t, abortOne(w.log, 5, 0))
 	must(t, w.log.Roll())
 	must(t, w.close())
 	for _, name := range []string{layout.FileName(0, layout.TxnIndex), SealsFile} {
-		must(t, w.mem.Remove(filepath.Join(worldDir, name)))
+		must(t, w.mem.Remove(filepath.Join(testDir, name)))
 	}
 	must(t, w.open())
 	var beside sync.WaitGroup

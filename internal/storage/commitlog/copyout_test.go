@@ -16,7 +16,7 @@ import (
 // TestReadWhileCrowded reads while nearly as many files are in use as may be open: the reader gets the same first
 // bytes, and keeps no file open.
 func TestReadWhileCrowded(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	for i := range int64(4) {
 		_, err := w.append(record.None, -1, []row{{ts: i, value: strings.Repeat("v", 200)}})
@@ -54,7 +54,7 @@ func TestReadWhileCrowded(t *testing.T) {
 
 // TestNoDescriptorIsNoFailure: an append for which no file can be opened is refused, and the next one is taken.
 func TestNoDescriptorIsNoFailure(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	none := false
 	w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
 		if none && op == faultfs.Open {

@@ -19,7 +19,7 @@ import (
 // out twice, all other records are served, and Kafka's recovery would leave them.
 func TestDamageAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &damageModel{world: newWorld(smallConfig()), bad: make(map[int64]bool)}
+		m := &damageModel{testLog: newTestLog(smallConfig()), bad: make(map[int64]bool)}
 		m.cfg.SegmentBytes = rapid.Int32Range(200, 2000).Draw(t, "segment.bytes")
 		m.cfg.FlushMessages = rapid.SampledFrom([]int64{1, 3, 1 << 62}).Draw(t, "flush.messages")
 		must := func(err error) {
@@ -58,16 +58,16 @@ func TestDamageAgainstModel(t *testing.T) {
 	})
 }
 
-// damageModel is a world that knows which batches are bad.
+// damageModel is a log that knows which batches are bad.
 type damageModel struct {
-	*world
+	*testLog
 	bad map[int64]bool
 	end int64 // of the offsets given out
 }
 
 // append checks that the offset is new.
 func (m *damageModel) append(codec record.Codec, pid int64, rows []row) (AppendInfo, error) {
-	info, err := m.world.append(codec, pid, rows)
+	info, err := m.testLog.append(codec, pid, rows)
 	if err == nil && info.BaseOffset != m.end {
 		return info, fmt.Errorf("offset %d was given out, %d was to come", info.BaseOffset, m.end)
 	}
@@ -86,7 +86,7 @@ func (m *damageModel) spoilOne(t *rapid.T) error {
 		return nil
 	}
 	m.bad[offset] = true
-	entries, err := m.mem.ReadDir(worldDir)
+	entries, err := m.mem.ReadDir(testDir)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (m *damageModel) spoilOne(t *rapid.T) error {
 		if _, kind, ok := layout.ParseFile(e.Name()); !ok || kind != layout.Log {
 			continue
 		}
-		name := filepath.Join(worldDir, e.Name())
+		name := filepath.Join(testDir, e.Name())
 		data, err := vfs.ReadFile(m.mem, name)
 		if err != nil {
 			return err
@@ -106,7 +106,7 @@ func (m *damageModel) spoilOne(t *rapid.T) error {
 			}
 		}
 	}
-	if err := m.mem.Remove(filepath.Join(worldDir, SealsFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := m.mem.Remove(filepath.Join(testDir, SealsFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -152,7 +152,7 @@ func (m *damageModel) checkAll() error {
 	if !slices.Equal(got, want) {
 		return fmt.Errorf("records:\n got  %v\n want %v", got, want)
 	}
-	kept, err := kafkaLeaves(m.world, m.point)
+	kept, err := kafkaLeaves(m.testLog, m.point)
 	if err != nil {
 		return err
 	}

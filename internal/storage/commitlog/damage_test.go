@@ -17,8 +17,8 @@ import (
 
 // kafkaLeaves returns the offsets that Kafka's recovery leaves in a folder after an unclean stop: it begins with the
 // segment that holds the recovery point, and deletes all from the first bad batch on.
-func kafkaLeaves(w *world, point int64) (kept []int64, err error) {
-	entries, err := w.mem.ReadDir(worldDir)
+func kafkaLeaves(w *testLog, point int64) (kept []int64, err error) {
+	entries, err := w.mem.ReadDir(testDir)
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +29,7 @@ func kafkaLeaves(w *world, point int64) (kept []int64, err error) {
 		}
 	}
 	for i, base := range bases {
-		rest, err := vfs.ReadFile(w.mem, filepath.Join(worldDir, layout.FileName(base, layout.Log)))
+		rest, err := vfs.ReadFile(w.mem, filepath.Join(testDir, layout.FileName(base, layout.Log)))
 		if err != nil {
 			return nil, err
 		}
@@ -49,9 +49,9 @@ func kafkaLeaves(w *world, point int64) (kept []int64, err error) {
 }
 
 // spoilBatch changes one byte of the batch with an offset; all batches of the test have one record.
-func spoilBatch(t *testing.T, w *world, base, offset, at int64) {
+func spoilBatch(t *testing.T, w *testLog, base, offset, at int64) {
 	t.Helper()
-	name := filepath.Join(worldDir, layout.FileName(base, layout.Log))
+	name := filepath.Join(testDir, layout.FileName(base, layout.Log))
 	log, err := vfs.ReadFile(w.mem, name)
 	must(t, err)
 	for pos := int64(0); ; {
@@ -68,7 +68,7 @@ func spoilBatch(t *testing.T, w *world, base, offset, at int64) {
 
 const inRecord = record.HeaderSize // a byte that the checksum covers
 
-func appendOne(t *testing.T, w *world, value string) {
+func appendOne(t *testing.T, w *testLog, value string) {
 	t.Helper()
 	_, err := w.append(record.None, -1, []row{{ts: t0 + int64(len(w.acked)), value: value}})
 	must(t, err)
@@ -93,7 +93,7 @@ func TestKafkaKeepsWhatFollowsDamage(t *testing.T) {
 		"everywhere":                      {3, 6, []int64{0, 2, 3, 5}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(smallConfig())
+			w := newTestLog(smallConfig())
 			must(t, w.open())
 			for i := range int64(6) {
 				if i > 0 && i%c.rolls == 0 {
@@ -105,8 +105,8 @@ func TestKafkaKeepsWhatFollowsDamage(t *testing.T) {
 			for _, offset := range c.bad {
 				spoilBatch(t, w, offset/c.rolls*c.rolls, offset, inRecord)
 			}
-			if _, err := w.mem.Stat(filepath.Join(worldDir, SealsFile)); err == nil { // a sealed segment is not read again
-				must(t, w.mem.Remove(filepath.Join(worldDir, SealsFile)))
+			if _, err := w.mem.Stat(filepath.Join(testDir, SealsFile)); err == nil { // a sealed segment is not read again
+				must(t, w.mem.Remove(filepath.Join(testDir, SealsFile)))
 			}
 			w.point = c.point
 			must(t, w.open())
@@ -128,7 +128,7 @@ func TestKafkaKeepsWhatFollowsDamage(t *testing.T) {
 
 // checkAfter checks that Kafka's recovery leaves all records but the bad ones, and that the log serves them, after a
 // kill and after a clean stop.
-func (w *world) checkAfter(t *testing.T, bad []int64) {
+func (w *testLog) checkAfter(t *testing.T, bad []int64) {
 	t.Helper()
 	var want []int64
 	for _, r := range w.acked {
@@ -174,7 +174,7 @@ func TestDamageFoundWhileRunning(t *testing.T) {
 	for name, find := range finders {
 		for _, point := range []int64{0, 6} {
 			t.Run(fmt.Sprint(name, point), func(t *testing.T) {
-				w := newWorld(smallConfig())
+				w := newTestLog(smallConfig())
 				must(t, w.open())
 				for range 6 {
 					appendOne(t, w, "v")
@@ -242,7 +242,7 @@ func TestCleanEndStays(t *testing.T) {
 		}
 		for _, witness := range witnesses {
 			t.Run(name+", by "+witness, func(t *testing.T) {
-				w := newWorld(smallConfig())
+				w := newTestLog(smallConfig())
 				must(t, w.open())
 				for range 6 {
 					appendOne(t, w, "v")
@@ -251,7 +251,7 @@ func TestCleanEndStays(t *testing.T) {
 					must(t, w.log.AssignEpoch(3))
 				}
 				must(t, w.close())
-				file := filepath.Join(worldDir, layout.FileName(0, layout.Log))
+				file := filepath.Join(testDir, layout.FileName(0, layout.Log))
 				log, err := vfs.ReadFile(w.mem, file)
 				must(t, err)
 				must(t, vfs.WriteFileAtomic(w.mem, file, d.spoil(int64(len(log)/6), log)))
@@ -274,7 +274,7 @@ func TestCleanEndStays(t *testing.T) {
 }
 
 // leaveOnly removes every record of where the log ended, except one.
-func (w *world) leaveOnly(t *testing.T, witness string) {
+func (w *testLog) leaveOnly(t *testing.T, witness string) {
 	t.Helper()
 	if witness == "all" {
 		return
@@ -285,10 +285,10 @@ func (w *world) leaveOnly(t *testing.T, witness string) {
 	if witness == "high watermark" {
 		w.highWatermark = 6
 	}
-	for name := range files(t, w.mem, worldDir) {
+	for name := range files(t, w.mem, testDir) {
 		if strings.HasSuffix(name, ".snapshot") && witness != "snapshot" ||
 			name == checkpoint.LeaderEpochFile && witness != "epoch" {
-			must(t, w.mem.Remove(filepath.Join(worldDir, name)))
+			must(t, w.mem.Remove(filepath.Join(testDir, name)))
 		}
 	}
 }

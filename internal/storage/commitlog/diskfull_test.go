@@ -42,7 +42,7 @@ func (d *fullDisk) met() bool { return d.calls >= d.n }
 // whole after a clean stop and after a kill.
 func TestFullDisk(t *testing.T) {
 	for n := 1; ; n++ {
-		w := newWorld(smallConfig())
+		w := newTestLog(smallConfig())
 		disk := &fullDisk{mem: w.mem, room: true}
 		w.fs = faultfs.Wrap(w.mem, disk)
 		must(t, w.open())
@@ -69,7 +69,7 @@ func TestFullDisk(t *testing.T) {
 }
 
 // appendUntilFull appends until an append is refused, which must be for the disk.
-func appendUntilFull(t *testing.T, w *world, n int) bool {
+func appendUntilFull(t *testing.T, w *testLog, n int) bool {
 	t.Helper()
 	for i := range int64(20) {
 		_, err := w.append(record.None, i%2*8-1, []row{{ts: 1000 + i*7%30, value: strings.Repeat("v", 150)}})
@@ -84,7 +84,7 @@ func appendUntilFull(t *testing.T, w *world, n int) bool {
 	return false
 }
 
-func checkFull(t *testing.T, w *world, n int) {
+func checkFull(t *testing.T, w *testLog, n int) {
 	t.Helper()
 	if err := w.check(); err != nil {
 		t.Fatalf("write %d: the disk is full: %v", n, err)
@@ -109,7 +109,7 @@ func checkFull(t *testing.T, w *world, n int) {
 }
 
 // checkAfterFull opens the log again after a kill, and after a clean stop.
-func checkAfterFull(t *testing.T, w *world, n int) {
+func checkAfterFull(t *testing.T, w *testLog, n int) {
 	t.Helper()
 	w.kill()
 	if err := w.open(); err != nil {
@@ -129,7 +129,7 @@ func checkAfterFull(t *testing.T, w *world, n int) {
 // TestFailedRollLeavesNoSegment has room for the .log file of a new segment, but not for its index. A smaller batch
 // then fits into the old segment, and takes the offset in the name of that file.
 func TestFailedRollLeavesNoSegment(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	disk := &fullDisk{mem: w.mem, room: true}
 	w.fs = faultfs.Wrap(w.mem, disk)
 	must(t, w.open())
@@ -153,7 +153,7 @@ func TestFailedRollLeavesNoSegment(t *testing.T) {
 // TestFullDiskKeepsAborts aborts a transaction while there is no space for its index entry. Readers must still see the
 // abort, and the entry must reach the index later.
 func TestFullDiskKeepsAborts(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	full := false
 	w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
 		if full && op == faultfs.WriteAt && strings.HasSuffix(name, ".txnindex") {

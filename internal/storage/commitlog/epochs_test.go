@@ -32,9 +32,9 @@ func TestDeferredEpochs(t *testing.T) {
 		"flush of the epochs":     {2, (*Log).FlushEpochs, noted},
 		"close":                   {2, (*Log).CloseUnsynced, noted},
 	} {
-		w := newWorld(smallConfig())
+		w := newTestLog(smallConfig())
 		expect := func(when, want string) {
-			got, err := vfs.ReadFile(w.mem, worldDir+"/"+checkpoint.LeaderEpochFile)
+			got, err := vfs.ReadFile(w.mem, testDir+"/"+checkpoint.LeaderEpochFile)
 			if err != nil || string(got) != want {
 				t.Errorf("%s, %s: the file has %q, want %q (%v)", name, when, got, want, err)
 			}

@@ -59,12 +59,12 @@ func TestIntactIndexesAreKept(t *testing.T) {
 	}
 }
 
-// unsealedWorld has three segments of three batches, the last one active, as Kafka would have left them: without seals.
-func unsealedWorld(t *testing.T) *world {
+// unsealedLog has three segments of three batches, the last one active, as Kafka would have left them: without seals.
+func unsealedLog(t *testing.T) *testLog {
 	t.Helper()
 	w := threeSegments(t)
 	must(t, w.close())
-	must(t, w.mem.Remove(worldDir+"/"+SealsFile))
+	must(t, w.mem.Remove(testDir+"/"+SealsFile))
 	must(t, w.open())
 	return w
 }
@@ -81,7 +81,7 @@ func scrubAll(t *testing.T, l *Log) {
 
 // TestScrubSeals proves every segment and seals it; the next opening takes the seals, unless they are void.
 func TestScrubSeals(t *testing.T) {
-	w := unsealedWorld(t)
+	w := unsealedLog(t)
 	if n, total := w.log.Proven(); n != 0 || total != 3 {
 		t.Errorf("%d of %d proven at the start", n, total)
 	}
@@ -131,7 +131,7 @@ func TestScrubSeals(t *testing.T) {
 // TestSealsRememberDamage has a batch with a flipped bit, which a scrub finds: the next opening knows of it by the
 // seal.
 func TestSealsRememberDamage(t *testing.T) {
-	w := unsealedWorld(t)
+	w := unsealedLog(t)
 	must(t, w.spoil(command{"spoil", map[string]string{
 		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",
 	}}))

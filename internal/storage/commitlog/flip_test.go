@@ -22,9 +22,9 @@ func TestEveryByteFlipped(t *testing.T) {
 	if testing.Short() {
 		step = 5
 	}
-	w := unsealedWorld(t)
+	w := unsealedLog(t)
 	must(t, w.close())
-	for name, content := range files(t, w.mem, worldDir) {
+	for name, content := range files(t, w.mem, testDir) {
 		kind := filepath.Ext(name)
 		if !slices.Contains([]string{".log", ".index", ".timeindex"}, kind) {
 			continue
@@ -41,16 +41,16 @@ func TestEveryByteFlipped(t *testing.T) {
 	}
 }
 
-// withFlip checks a copy of the world in which one byte is spoiled.
-func (w *world) withFlip(t *testing.T, name string, at int, bit byte, clean bool) error {
+// withFlip checks a copy of the log in which one byte is spoiled.
+func (w *testLog) withFlip(t *testing.T, name string, at int, bit byte, clean bool) error {
 	after := w.crash(rand.New(rand.NewPCG(1, 1)), 1)
 	after.clean, after.point = clean, 0
-	data, err := vfs.ReadFile(after.mem, worldDir+"/"+name)
+	data, err := vfs.ReadFile(after.mem, testDir+"/"+name)
 	if err != nil {
 		return err
 	}
 	data[at] ^= bit
-	if err := vfs.WriteFileAtomic(after.mem, worldDir+"/"+name, data); err != nil {
+	if err := vfs.WriteFileAtomic(after.mem, testDir+"/"+name, data); err != nil {
 		return err
 	}
 	base, kind, _ := layout.ParseFile(name)
@@ -69,7 +69,7 @@ func (w *world) withFlip(t *testing.T, name string, at int, bit byte, clean bool
 }
 
 // checkBut checks that all records but perhaps one are served and found.
-func (w *world) checkBut(hurt int64) error {
+func (w *testLog) checkBut(hurt int64) error {
 	got, err := w.readAround()
 	if err != nil {
 		return err
@@ -98,18 +98,18 @@ func TestFirstUseFailures(t *testing.T) {
 	}
 	must(t, w.log.Roll())
 	must(t, w.close())
-	must(t, w.mem.Remove(worldDir+"/"+SealsFile))
-	must(t, w.mem.Remove(worldDir+"/"+layout.FileName(0, layout.OffsetIndex)))
+	must(t, w.mem.Remove(testDir+"/"+SealsFile))
+	must(t, w.mem.Remove(testDir+"/"+layout.FileName(0, layout.OffsetIndex)))
 	must(t, w.spoil(command{"spoil", map[string]string{
 		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",
 	}}))
 	must(t, w.spoil(command{"spoil", map[string]string{"file": layout.FileName(3, layout.TimeIndex), "size": "12"}}))
-	for name, content := range files(t, w.mem, worldDir) {
+	for name, content := range files(t, w.mem, testDir) {
 		if strings.HasSuffix(name, layout.TxnIndex) {
 			must(t, w.spoil(command{"spoil", map[string]string{"file": name, "size": fmt.Sprint(len(content) - 34)}}))
 		}
 	}
-	var after *world
+	var after *testLog
 	fresh := func() vfs.FS {
 		after = w.crash(rand.New(rand.NewPCG(1, 1)), 1)
 		after.clean = true
@@ -138,7 +138,7 @@ func TestFirstUseFailures(t *testing.T) {
 }
 
 // useAll reads and looks up everything in both isolation levels, and scrubs.
-func (w *world) useAll() error {
+func (w *testLog) useAll() error {
 	s, err := w.log.Read(5, ReadOptions{MaxBytes: 1 << 20, UpTo: w.log.EndOffset(), Isolation: ReadCommitted})
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ func fetched(offset, ts int64, epoch int32) []byte {
 
 // TestFollowerTakesWholeBatches gives a follower what fetches end with: a batch that was cut anywhere.
 func TestFollowerTakesWholeBatches(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	next := fetched(1, t0, 2)
 	for _, cut := range []int{1, 11, 12, 16, 17, record.HeaderSize, len(next) - 1} {
@@ -43,7 +43,7 @@ func TestFollowerTakesWholeBatches(t *testing.T) {
 
 // TestFollowerLeavesOutLaterEpochs fetches from a leader that lost its leadership while it answered.
 func TestFollowerLeavesOutLaterEpochs(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	var answer []byte
 	for i, epoch := range []int32{3, 3, 4, 3} {
@@ -71,7 +71,7 @@ func TestAgeCountsFromTheFirstBatch(t *testing.T) {
 	cfg := smallConfig()
 	cfg.SegmentMs = 100
 	for _, restart := range []bool{false, true} {
-		w := newWorld(cfg)
+		w := newTestLog(cfg)
 		must(t, w.open())
 		_, err := w.log.AppendAsFollower(append(fetched(0, t0, 0), fetched(1, t0+90, 0)...))
 		must(t, err)

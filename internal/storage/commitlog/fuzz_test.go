@@ -38,12 +38,12 @@ func FuzzOpen(f *testing.F) {
 			return
 		}
 		mem := vfs.NewMem()
-		must(t, mem.MkdirAll(worldDir, 0o755))
-		must(t, vfs.WriteFileAtomic(mem, filepath.Join(worldDir, layout.FileName(0, ".log")), data))
+		must(t, mem.MkdirAll(testDir, 0o755))
+		must(t, vfs.WriteFileAtomic(mem, filepath.Join(testDir, layout.FileName(0, ".log")), data))
 		cfg := DefaultConfig()
 		cfg.SegmentIndexBytes = 4096 // allocating the default size would take most of each run
 		l, err := Open(Options{
-			FS: mem, Dir: worldDir, Topic: "t", Config: cfg, Clean: clean,
+			FS: mem, Dir: testDir, Topic: "t", Config: cfg, Clean: clean,
 			Clock: func() time.Time { return time.UnixMilli(nowMs) },
 		})
 		if err != nil {
@@ -102,7 +102,7 @@ func lookAround(t *testing.T, l *Log) {
 // checkKept puts the log and what was cut from it together again.
 func checkKept(t *testing.T, mem *vfs.Mem, data []byte) {
 	var got []byte
-	all := files(t, mem, worldDir)
+	all := files(t, mem, testDir)
 	for _, name := range slices.Sorted(maps.Keys(all)) { // a segment with a wide range of offsets is split
 		if strings.HasSuffix(name, layout.Log) || strings.HasPrefix(name, "cut-") {
 			got = append(got, all[name]...)

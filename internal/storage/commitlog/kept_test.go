@@ -15,14 +15,14 @@ import (
 // preallocated space after it. Once repaired and copied back, the batch must be served again.
 func TestCutBytesAreWhole(t *testing.T) {
 	for _, zeros := range []int64{0, 1 << 20} {
-		w := newWorld(smallConfig())
+		w := newTestLog(smallConfig())
 		must(t, w.open())
 		for i := range int64(3) {
 			_, err := w.append(record.None, -1, []row{{ts: t0 + i, value: "v"}})
 			must(t, err)
 		}
 		w.kill()
-		name := filepath.Join(worldDir, layout.FileName(0, layout.Log))
+		name := filepath.Join(testDir, layout.FileName(0, layout.Log))
 		log, err := vfs.ReadFile(w.mem, name)
 		must(t, err)
 		from := len(log) / 3 * 2
@@ -48,10 +48,10 @@ func TestCutBytesAreWhole(t *testing.T) {
 }
 
 // keptBytes is the content of the one cut file.
-func keptBytes(t *testing.T, w *world) string {
+func keptBytes(t *testing.T, w *testLog) string {
 	t.Helper()
 	var out []string
-	for name, content := range files(t, w.mem, worldDir) {
+	for name, content := range files(t, w.mem, testDir) {
 		if strings.HasPrefix(name, "cut-") {
 			out = append(out, content)
 		}
@@ -65,15 +65,15 @@ func keptBytes(t *testing.T, w *world) string {
 // TestBytesAreKeptOnce has a crash between keeping bytes and cutting them: the next start finds them kept. Half a copy
 // goes.
 func TestBytesAreKeptOnce(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: t0, value: "v"}})
 	must(t, err)
 	w.kill()
-	name := filepath.Join(worldDir, layout.FileName(0, layout.Log))
+	name := filepath.Join(testDir, layout.FileName(0, layout.Log))
 	log, err := vfs.ReadFile(w.mem, name)
 	must(t, err)
-	cut := filepath.Join(worldDir, segment.CutName(0, int64(len(log))))
+	cut := filepath.Join(testDir, segment.CutName(0, int64(len(log))))
 	must(t, vfs.WriteFileAtomic(w.mem, name, append(log, "half"...)))
 	must(t, vfs.WriteFileAtomic(w.mem, cut, []byte("half")))
 	must(t, vfs.WriteFileAtomic(w.mem, cut+segment.TemporarySuffix, []byte("ha")))
@@ -84,7 +84,7 @@ func TestBytesAreKeptOnce(t *testing.T) {
 	w.kill()
 	must(t, vfs.WriteFileAtomic(w.mem, name, append(log, "hard"...)))
 	must(t, w.open())
-	found := files(t, w.mem, worldDir)
+	found := files(t, w.mem, testDir)
 	if a, b := found[filepath.Base(cut)], found[filepath.Base(cut)+".1"]; a != "half" || b != "hard" {
 		t.Errorf("kept %q and %q", a, b)
 	}
@@ -94,7 +94,7 @@ func TestBytesAreKeptOnce(t *testing.T) {
 // TestEmptiedLogHasItsIndexes lets retention empty a log. A clean stop leaves the index files that Kafka leaves, for a
 // start that misses one complains and reads the log.
 func TestEmptiedLogHasItsIndexes(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	w.cfg.RetentionMs = 60000
 	must(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: t0 - 600000}})
@@ -104,7 +104,7 @@ func TestEmptiedLogHasItsIndexes(t *testing.T) {
 	w.tick()
 	must(t, w.close())
 	for range 2 {
-		found := files(t, w.mem, worldDir)
+		found := files(t, w.mem, testDir)
 		for _, suffix := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex} {
 			if content, ok := found[layout.FileName(1, suffix)]; !ok || len(content) > 0 {
 				t.Errorf("%s: there %v, %d bytes", suffix, ok, len(content))

@@ -13,7 +13,7 @@ import (
 	"tidemark/vfs/faultfs"
 )
 
-func (w *uploadWorld) configure(change func(*Config)) {
+func (w *uploadLog) configure(change func(*Config)) {
 	change(&w.cfg)
 	w.log.UpdateConfig(w.cfg)
 }
@@ -140,7 +140,7 @@ func TestFullDiskDeletesOnlyCopiedSegments(t *testing.T) {
 	w.upload(2)
 	full := false
 	w.restart(func() {
-		must(t, w.mem.Remove(worldDir+"/"+layout.FileName(6, layout.Snapshot)))
+		must(t, w.mem.Remove(testDir+"/"+layout.FileName(6, layout.Snapshot)))
 		w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, _ string) error {
 			if full && op == faultfs.WriteAt {
 				return syscall.ENOSPC
@@ -174,7 +174,7 @@ func TestRetentionWarningsOfTieredLogs(t *testing.T) {
 		t.Errorf("timestamps in the future hold back local retention: %q", got)
 	}
 	w.nowMs += 7_200_000
-	must(t, w.mem.Chtimes(worldDir+"/"+layout.FileName(12, layout.Log), w.clock()))
+	must(t, w.mem.Chtimes(testDir+"/"+layout.FileName(12, layout.Log), w.clock()))
 	if got := kinds(); got != nil {
 		t.Errorf("old records only move to remote storage: %q", got)
 	}
@@ -189,7 +189,7 @@ func TestRetentionWarningsOfTieredLogs(t *testing.T) {
 func TestTieredLogAgainstItsHistory(t *testing.T) {
 	for seed := range trial.Seeds(t, 6) {
 		rng := rand.New(rand.NewPCG(seed, 7))
-		w := newUploadWorld(t)
+		w := newUploadLog(t)
 		start, busy, crashes := int64(0), true, 0
 		w.restart(func() {
 			w.listed = seed%2 == 0
@@ -237,7 +237,7 @@ func TestTieredLogAgainstItsHistory(t *testing.T) {
 	}
 }
 
-func (w *uploadWorld) writeAtRandom(rng *rand.Rand) {
+func (w *uploadLog) writeAtRandom(rng *rand.Rand) {
 	if rng.IntN(8) == 0 {
 		w.epoch++
 	}

@@ -70,7 +70,7 @@ func TestFirstLookupStopsAtItsAnswer(t *testing.T) {
 				}
 			}
 			q := m.ask(r, lookup{ts: m.someTime(), upTo: r.EndOffset()})
-			m.judge(q, 0, nil)
+			m.checkLookup(q, 0, nil)
 			want, ok := m.truth.first(q.ts, 0)
 			for base, read := range q.read {
 				if ok && base > want.segment {
@@ -84,9 +84,9 @@ func TestFirstLookupStopsAtItsAnswer(t *testing.T) {
 	})
 }
 
-// lookupModel is a world whose reads are counted, and whose truth is a scan of its files.
+// lookupModel is a log whose reads are counted, and whose truth is a scan of its files.
 type lookupModel struct {
-	*world
+	*testLog
 	t          *testing.T
 	rng        *rand.Rand
 	traffic    *traffic
@@ -116,7 +116,7 @@ func eachLookupModel(t *testing.T, few, many int, test func(*lookupModel)) {
 				cfg.MessageTimestampType = record.LogAppendTime
 			}
 			m := &lookupModel{
-				world: newWorld(cfg), t: t, rng: rng, traffic: newTraffic(rng), histories: histories{},
+				testLog: newTestLog(cfg), t: t, rng: rng, traffic: newTraffic(rng), histories: histories{},
 				burstBytes: pick(rng, 60<<10, 600<<10, 3<<20), summaries: make(map[int64][]byte),
 			}
 			m.stepsMinBytes = pick[int32](rng, 0, 1)
@@ -229,7 +229,7 @@ func (m *lookupModel) writeBesideLookups() {
 		h = nil // a roll reads too, and the meter cannot tell who reads
 	}
 	for _, q := range asked {
-		m.judge(q, m.log.StartOffset(), h)
+		m.checkLookup(q, m.log.StartOffset(), h)
 	}
 }
 
@@ -249,7 +249,7 @@ func (m *lookupModel) truncateBesideLookups() {
 	})
 	m.did("write and truncate beside look-ups")
 	for _, q := range asked {
-		m.judge(q, m.log.StartOffset(), nil)
+		m.checkLookup(q, m.log.StartOffset(), nil)
 	}
 }
 
@@ -358,7 +358,7 @@ func (m *lookupModel) scrub() {
 }
 
 func (m *lookupModel) openOffline() *Reader {
-	r, err := OpenReader(Options{FS: m.fs, Dir: worldDir, Topic: "t", Config: m.cfg, StartOffset: m.log.StartOffset()})
+	r, err := OpenReader(Options{FS: m.fs, Dir: testDir, Topic: "t", Config: m.cfg, StartOffset: m.log.StartOffset()})
 	must(m.t, err)
 	return r
 }
@@ -399,7 +399,7 @@ func (m *lookupModel) crashAndRecover() {
 		after := m.crash(m.rng, pick(m.rng, 0, 0.5, 0.999))
 		m.kill()
 		after.start, after.point, after.log = m.start, m.point, m.log
-		m.world, how = after, "power loss"
+		m.testLog, how = after, "power loss"
 		m.mount()
 	} else {
 		m.kill()

@@ -33,7 +33,7 @@ type scannedRecords struct {
 }
 
 func (l *scannedLog) scan(fsys vfs.FS) error {
-	entries, err := fsys.ReadDir(worldDir)
+	entries, err := fsys.ReadDir(testDir)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (l *scannedLog) scan(fsys vfs.FS) error {
 		if !ok || kind != layout.Log || e.Name() != layout.FileName(base, kind) {
 			continue
 		}
-		data, err := vfs.ReadFile(fsys, filepath.Join(worldDir, e.Name()))
+		data, err := vfs.ReadFile(fsys, filepath.Join(testDir, e.Name()))
 		if err != nil {
 			return err
 		}

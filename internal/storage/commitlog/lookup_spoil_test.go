@@ -15,7 +15,7 @@ import (
 
 // readFile returns nil for a missing file.
 func (m *lookupModel) readFile(name string) []byte {
-	data, err := vfs.ReadFile(m.mem, filepath.Join(worldDir, name))
+	data, err := vfs.ReadFile(m.mem, filepath.Join(testDir, name))
 	if !errors.Is(err, fs.ErrNotExist) {
 		must(m.t, err)
 	}
@@ -24,7 +24,7 @@ func (m *lookupModel) readFile(name string) []byte {
 
 // overwrite changes a file in place, so that those who have it open see the change too. nil removes the file.
 func (m *lookupModel) overwrite(name string, data []byte) {
-	name = filepath.Join(worldDir, name)
+	name = filepath.Join(testDir, name)
 	if data == nil {
 		must(m.t, m.mem.RemoveAll(name))
 		return
@@ -139,13 +139,13 @@ func (m *lookupModel) spoilBatch() {
 	at := pick(m.rng, length+m.rng.Int64N(4), magic, lastOffsetDelta+m.rng.Int64N(4), maxTimestamp+m.rng.Int64N(8),
 		record.HeaderSize+m.rng.Int64N(b.size-record.HeaderSize))
 	name := layout.FileName(s.base, layout.Log)
-	info, err := m.mem.Stat(filepath.Join(worldDir, name))
+	info, err := m.mem.Stat(filepath.Join(testDir, name))
 	must(m.t, err)
 	data := m.readFile(name)
 	m.flipBit(data[b.pos+at:][:1])
 	m.overwrite(name, data)
 	if m.rng.IntN(2) == 0 {
-		must(m.t, m.mem.Chtimes(filepath.Join(worldDir, name), info.ModTime()))
+		must(m.t, m.mem.Chtimes(filepath.Join(testDir, name), info.ModTime()))
 	}
 	m.removeSeals()
 	m.histories.of(s.base).loose = true

@@ -18,7 +18,7 @@ import (
 // each: what is read, and every look-up by time.
 func TestAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newWorld(drawConfig(t))
+		w := newTestLog(drawConfig(t))
 		w.stepsMinBytes = rapid.SampledFrom([]int32{1, 0}).Draw(t, "marked")
 		check := func(err error) {
 			if err != nil {
@@ -87,13 +87,13 @@ func TestAgainstModel(t *testing.T) {
 // beyondModel reports two results of a power loss that the model cannot follow. One is a good batch after a lost one;
 // TestCrashesAtEverySync covers that. The other is a batch that lost only its base offset, which no checksum covers and
 // which cannot be detected after other damage.
-func (w *world) beyondModel(after *world) bool {
-	names, err := w.mem.ReadDir(worldDir)
+func (w *testLog) beyondModel(after *testLog) bool {
+	names, err := w.mem.ReadDir(testDir)
 	if err != nil {
 		panic(err)
 	}
 	for _, e := range names {
-		name := filepath.Join(worldDir, e.Name())
+		name := filepath.Join(testDir, e.Name())
 		kept, err := vfs.ReadFile(after.mem, name)
 		if err != nil || filepath.Ext(name) != ".log" {
 			continue
@@ -130,7 +130,7 @@ func drawConfig(t *rapid.T) Config {
 	return cfg
 }
 
-func drawAppend(t *rapid.T, w *world) error {
+func drawAppend(t *rapid.T, w *testLog) error {
 	n := rapid.IntRange(1, 4).Draw(t, "records")
 	base := rapid.Int64Range(0, 20000).Draw(t, "ts")
 	rows := make([]row, n)

@@ -14,10 +14,10 @@ import (
 	"tidemark/vfs"
 )
 
-// unsealedWorlds returns logs without seals. Their timestamps rise, go back within a segment, or have an outlier in the
+// unsealedLogs returns logs without seals. Their timestamps rise, go back within a segment, or have an outlier in the
 // middle or at the end of the first segment.
-func unsealedWorlds(t *testing.T) map[string]*world {
-	worlds := make(map[string]*world)
+func unsealedLogs(t *testing.T) map[string]*testLog {
+	logs := make(map[string]*testLog)
 	for name, times := range map[string][]int64{
 		"rising":         {0, 10, 20, 1000, 1010, 1020, 2000, 2010, 2020, 3000, 3010},
 		"back within":    {0, 20, 10, 1000, 1020, 1010, 2020, 2010, 2000, 3000, 3010},
@@ -27,7 +27,7 @@ func unsealedWorlds(t *testing.T) map[string]*world {
 	} {
 		cfg := smallConfig()
 		cfg.IndexIntervalBytes, cfg.SegmentBytes = 0, 1<<20
-		w := newWorld(cfg)
+		w := newTestLog(cfg)
 		must(t, w.open())
 		for i, ms := range times {
 			if i > 0 && i%3 == 0 {
@@ -37,10 +37,10 @@ func unsealedWorlds(t *testing.T) map[string]*world {
 			must(t, err)
 		}
 		must(t, w.close())
-		must(t, w.mem.Remove(worldDir+"/"+SealsFile))
-		worlds[name] = w
+		must(t, w.mem.Remove(testDir+"/"+SealsFile))
+		logs[name] = w
 	}
-	return worlds
+	return logs
 }
 
 // TestOfflineLookUp looks up every time with intact and with damaged time indexes: one flipped bit of any byte,
@@ -76,10 +76,10 @@ func TestOfflineLookUp(t *testing.T) {
 			return b
 		}
 	}
-	worlds := unsealedWorlds(t)
-	for _, name := range Sample(2, slices.Sorted(maps.Keys(worlds))) {
-		w := worlds[name]
-		indexes := files(t, w.mem, worldDir)
+	logs := unsealedLogs(t)
+	for _, name := range Sample(2, slices.Sorted(maps.Keys(logs))) {
+		w := logs[name]
+		indexes := files(t, w.mem, testDir)
 		for file := range indexes {
 			if !strings.HasSuffix(file, layout.TimeIndex) {
 				delete(indexes, file)
@@ -104,16 +104,16 @@ func TestOfflineLookUp(t *testing.T) {
 
 func spoilFile(fsys vfs.FS, file string, content []byte) error {
 	if content == nil {
-		return fsys.Remove(worldDir + "/" + file)
+		return fsys.Remove(testDir + "/" + file)
 	}
-	return vfs.WriteFileAtomic(fsys, worldDir+"/"+file, content)
+	return vfs.WriteFileAtomic(fsys, testDir+"/"+file, content)
 }
 
 // checkOfflineLookUp looks each time up in a log of its own.
-func (w *world) checkOfflineLookUp(what ...string) error {
+func (w *testLog) checkOfflineLookUp(what ...string) error {
 	for i, r := range append(slices.Clone(w.acked), row{ts: 0}, row{ts: 1 << 60}) {
 		ts := r.ts + int64(i%2)
-		l, err := OpenReader(Options{FS: w.mem, Dir: worldDir, Topic: "t", Config: w.cfg})
+		l, err := OpenReader(Options{FS: w.mem, Dir: testDir, Topic: "t", Config: w.cfg})
 		if err != nil {
 			return err
 		}

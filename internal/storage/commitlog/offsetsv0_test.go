@@ -58,7 +58,7 @@ func TestLegacyOffsets(t *testing.T) {
 
 // TestLegacyOffsetsOfLog takes the times of the files.
 func TestLegacyOffsetsOfLog(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	for i := range int64(3) {
 		w.nowMs = 1_700_000_000_000 + i*1000

@@ -14,8 +14,8 @@ import (
 	"tidemark/vfs/faultfs"
 )
 
-// openQueued opens the world's log with a queue for what is done in the background, and counts the syncs.
-func openQueued(t *testing.T, w *world, many int) (queue *[]func(), syncs, whole *int) {
+// openQueued opens the log with a queue for what is done in the background, and counts the syncs.
+func openQueued(t *testing.T, w *testLog, many int) (queue *[]func(), syncs, whole *int) {
 	t.Helper()
 	queue, syncs, whole = new([]func()), new(int), new(int)
 	var mu sync.Mutex // several files are synced at a time; who reads the counts waits for all of them
@@ -34,7 +34,7 @@ func openQueued(t *testing.T, w *world, many int) (queue *[]func(), syncs, whole
 	syncAll, err := w.syncAll()
 	must(t, err)
 	w.log, err = Open(Options{
-		FS: w.fs, Dir: worldDir, Topic: "t", Config: w.cfg, Clock: w.clock, Clean: true,
+		FS: w.fs, Dir: testDir, Topic: "t", Config: w.cfg, Clock: w.clock, Clean: true,
 		SyncAll: syncAll, SyncAllMinFiles: many,
 		Files: filecache.New(w.fs, 4), Pages: index.NewCache(64 << 10),
 		Background: func(task func()) { *queue = append(*queue, task) },
@@ -44,7 +44,7 @@ func openQueued(t *testing.T, w *world, many int) (queue *[]func(), syncs, whole
 	return queue, syncs, whole
 }
 
-func rollTimes(t *testing.T, w *world, n int) {
+func rollTimes(t *testing.T, w *testLog, n int) {
 	t.Helper()
 	for range n {
 		_, err := w.append(record.None, -1, []row{{ts: 1000, value: "v"}})
@@ -55,7 +55,7 @@ func rollTimes(t *testing.T, w *world, n int) {
 
 // TestRollsAreMadeDurableTogether: many rolls are one task of the background, which syncs the file system once.
 func TestRollsAreMadeDurableTogether(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	queue, syncs, whole := openQueued(t, w, 8)
 	rollTimes(t, w, 20)
 	if len(*queue) != 1 || w.log.RecoveryPoint() != 0 {
@@ -79,7 +79,7 @@ func TestRollsAreMadeDurableTogether(t *testing.T) {
 
 // TestCloseMakesRollsDurable: a stop comes before the background's turn, which then finds nothing to do.
 func TestCloseMakesRollsDurable(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	queue, _, _ := openQueued(t, w, 0)
 	rollTimes(t, w, 5)
 	must(t, w.log.Close())
@@ -87,7 +87,7 @@ func TestCloseMakesRollsDurable(t *testing.T) {
 		t.Errorf("recovery point %d, want 5", w.log.RecoveryPoint())
 	}
 	(*queue)[0]()
-	seals, err := ReadSeals(w.mem, worldDir)
+	seals, err := ReadSeals(w.mem, testDir)
 	if must(t, err); len(seals) != 5 {
 		t.Errorf("%d seals, want 5", len(seals))
 	}
@@ -95,7 +95,7 @@ func TestCloseMakesRollsDurable(t *testing.T) {
 
 // TestDeletedSegmentsAreRemovedAtAPace: no step removes many files.
 func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	w.cfg.RetentionMs = 1000
 	queue, _, _ := openQueued(t, w, 8)
 	const n = 3*maxPerRemoval + 1
@@ -107,7 +107,7 @@ func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
 		t.Fatalf("%d deleted, want %d", got, n)
 	}
 	deleted := func() (count int) {
-		for name := range files(t, w.mem, worldDir) {
+		for name := range files(t, w.mem, testDir) {
 			if strings.HasSuffix(name, layout.Log+segment.DeletedSuffix) {
 				count++
 			}

@@ -11,11 +11,11 @@ import (
 )
 
 // preallocated appends to a log of preallocated segments, rolls twice and leaves the files as a kill leaves them.
-func preallocated(t *testing.T) *world {
+func preallocated(t *testing.T) *testLog {
 	t.Helper()
 	c := smallConfig()
 	c.Preallocate, c.SegmentBytes = true, 4096
-	w := newWorld(c)
+	w := newTestLog(c)
 	must(t, w.open())
 	for i := range int64(3) {
 		_, err := w.append(0, -1, []row{{ts: 1000 + i, value: "v"}})
@@ -44,18 +44,18 @@ func TestKillInARollLeavesNothing(t *testing.T) {
 		end := w.log.EndOffset()
 		must(t, w.log.Abandon())
 		w.clean, w.logger = false, slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
-		grow(t, w.mem, worldDir+"/00000000000000000003.log", 4096)
+		grow(t, w.mem, testDir+"/00000000000000000003.log", 4096)
 		if trimmed {
-			info, err := w.mem.Stat(worldDir + "/00000000000000000001.log")
+			info, err := w.mem.Stat(testDir + "/00000000000000000001.log")
 			must(t, err)
-			grow(t, w.mem, worldDir+"/00000000000000000002.log", info.Size())
+			grow(t, w.mem, testDir+"/00000000000000000002.log", info.Size())
 		}
 		must(t, w.open())
 		if w.log.EndOffset() != end {
 			t.Errorf("trimmed %v: the log ends at %d, want %d", trimmed, w.log.EndOffset(), end)
 		}
 		must(t, w.check())
-		for name := range files(t, w.mem, worldDir) {
+		for name := range files(t, w.mem, testDir) {
 			if strings.Contains(name, "cut-") {
 				t.Errorf("trimmed %v: %s was kept", trimmed, name)
 			}

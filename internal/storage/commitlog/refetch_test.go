@@ -23,12 +23,12 @@ func TestReplicaRefetchesAbortedTransactions(t *testing.T) {
 	must(t, err)
 	refetched := func(t *testing.T, keep, whole int) []index.AbortedTxn {
 		fsys := vfs.NewMem()
-		c.CopyTo(t, fsys, golden.Dir0, worldDir)
-		f, err := fsys.OpenFile(filepath.Join(worldDir, last), os.O_RDWR, 0)
+		c.CopyTo(t, fsys, golden.Dir0, testDir)
+		f, err := fsys.OpenFile(filepath.Join(testDir, last), os.O_RDWR, 0)
 		must(t, err)
 		must(t, f.Truncate(int64(keep)))
 		must(t, f.Close())
-		l, err := Open(Options{FS: fsys, Dir: worldDir, Topic: "t", Config: DefaultConfig(), Clean: true,
+		l, err := Open(Options{FS: fsys, Dir: testDir, Topic: "t", Config: DefaultConfig(), Clean: true,
 			Replicated: true, Files: filecache.New(fsys, 16), Pages: index.NewCache(64 << 10)})
 		must(t, err)
 		defer func() { must(t, l.Abandon()) }()

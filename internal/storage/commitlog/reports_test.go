@@ -18,11 +18,11 @@ import (
 const t0 = 1_700_000_000_000
 
 // threeSegments has segments 0, 3, 6 of single-record batches at t0+0, 10, 20, +1000, 1010, 1020, +2000, 2010, 2020.
-func threeSegments(t *testing.T) *world {
+func threeSegments(t *testing.T) *testLog {
 	t.Helper()
 	cfg := smallConfig()
 	cfg.SegmentMs, cfg.IndexIntervalBytes, cfg.SegmentBytes = 100, 0, 1<<20
-	w := newWorld(cfg)
+	w := newTestLog(cfg)
 	must(t, w.open())
 	for i := range int64(9) {
 		_, err := w.append(record.None, -1, []row{{ts: t0 + i/3*1000 + i%3*10, value: "v"}})
@@ -53,7 +53,7 @@ func TestDamagedTimeIndexHidesNothing(t *testing.T) {
 				w := threeSegments(t)
 				must(t, w.close())
 				w.clean = clean
-				must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+layout.FileName(0, ".timeindex"), content))
+				must(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+layout.FileName(0, ".timeindex"), content))
 				must(t, w.open())
 				must(t, w.check())
 				must(t, w.log.Abandon())
@@ -66,13 +66,13 @@ func TestDamagedTimeIndexHidesNothing(t *testing.T) {
 func TestStartBehindTheEnd(t *testing.T) {
 	w := threeSegments(t)
 	must(t, w.close())
-	before := files(t, w.mem, worldDir)
+	before := files(t, w.mem, testDir)
 	w.start = 100
 	must(t, w.open())
 	if w.log.StartOffset() != 100 || w.log.EndOffset() != 100 {
 		t.Errorf("start %d, end %d", w.log.StartOffset(), w.log.EndOffset())
 	}
-	checkLost(t, before, files(t, w.mem, worldDir))
+	checkLost(t, before, files(t, w.mem, testDir))
 	info, err := w.append(record.None, -1, []row{{ts: t0, value: "v"}})
 	if err != nil || info.BaseOffset != 100 {
 		t.Errorf("%+v, %v", info, err)
@@ -95,12 +95,12 @@ func TestRecoveryPointBehindTheEnd(t *testing.T) {
 
 // TestOffsetsThatGoBack has a log whose last batch repeats offsets, as a power loss may leave it.
 func TestOffsetsThatGoBack(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: 1, value: "a"}, {ts: 2, value: "b"}})
 	must(t, err)
 	w.kill()
-	name := worldDir + "/" + layout.FileName(0, ".log")
+	name := testDir + "/" + layout.FileName(0, ".log")
 	data, err := vfs.ReadFile(w.mem, name)
 	must(t, err)
 	twice := append(data, data...)
@@ -111,13 +111,13 @@ func TestOffsetsThatGoBack(t *testing.T) {
 		t.Errorf("end %d", w.log.EndOffset())
 	}
 	must(t, w.check())
-	checkLost(t, map[string]string{layout.FileName(0, ".log"): string(twice)}, files(t, w.mem, worldDir))
+	checkLost(t, map[string]string{layout.FileName(0, ".log"): string(twice)}, files(t, w.mem, testDir))
 	must(t, w.log.Abandon())
 }
 
 // TestFollowerLeapsAhead appends as a follower of a compacted log does: the next batch may be far away.
 func TestFollowerLeapsAhead(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	send := func(base int64) error {
 		b := record.Batch(newBatch(record.None, -1, 0, []row{{ts: t0, value: "v"}}))
@@ -153,7 +153,7 @@ func TestFollowerLeapsAhead(t *testing.T) {
 
 // TestTrimmedInsideABatch asks for times and for the largest timestamp after DeleteRecords.
 func TestTrimmedInsideABatch(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: t0}, {ts: t0 + 10}, {ts: t0 + 20}})
 	must(t, err)
@@ -180,7 +180,7 @@ func TestTrimmedInsideABatch(t *testing.T) {
 // In TestSearchGoesOn, the largest timestamp of the first segment is below the log start offset. Kafka then finds
 // nothing, although a later record matches.
 func TestSearchGoesOn(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: t0 + 100}, {ts: t0 + 10}})
 	must(t, err)
@@ -197,7 +197,7 @@ func TestSearchGoesOn(t *testing.T) {
 
 // TestRetentionOfActiveSegment deletes the only segment, as it is too old, and one that a future time protects not.
 func TestRetentionOfActiveSegment(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	w.cfg.RetentionMs = 60000
 	must(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: t0 - 600000}})
@@ -215,7 +215,7 @@ func TestOffsetsBeyondTheIndexes(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		cfg := smallConfig()
 		cfg.IndexIntervalBytes = 0
-		w := newWorld(cfg)
+		w := newTestLog(cfg)
 		w.clean = clean
 		var data []byte
 		for i, base := range []int64{0, 2147483000, 2147483700, 2147483701} {
@@ -226,7 +226,7 @@ func TestOffsetsBeyondTheIndexes(t *testing.T) {
 			data = append(data, b...)
 			w.acked, w.bases = append(w.acked, rows...), append(w.bases, base)
 		}
-		must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+layout.FileName(0, ".log"), data))
+		must(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+layout.FileName(0, ".log"), data))
 		must(t, w.open())
 		if end := w.log.EndOffset(); end != 2147483702 {
 			t.Fatalf("clean %v: the log ends at %d", clean, end)
@@ -238,7 +238,7 @@ func TestOffsetsBeyondTheIndexes(t *testing.T) {
 		}
 		must(t, w.check())
 		must(t, w.close())
-		must(t, w.mem.Remove(worldDir+"/"+SealsFile))
+		must(t, w.mem.Remove(testDir+"/"+SealsFile))
 		must(t, w.open())
 		must(t, w.check())
 		must(t, w.log.Abandon())

@@ -15,7 +15,7 @@ import (
 func TestEpochsAreRestored(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 1))
 	for round := range 30 {
-		w := newWorld(smallConfig())
+		w := newTestLog(smallConfig())
 		must(t, w.open())
 		epoch := int32(random.IntN(3))
 		must(t, w.log.AssignEpoch(epoch))

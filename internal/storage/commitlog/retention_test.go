@@ -52,7 +52,7 @@ func TestExpired(t *testing.T) {
 }
 
 func TestEvictionHurriesAtItsDeadlineOrAtClose(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	hurry := w.log.hurryAfter(maxEvictionMs)
 	if w.nowMs += maxEvictionMs - 1; hurry() {

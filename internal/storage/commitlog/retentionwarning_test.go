@@ -51,7 +51,7 @@ func TestRetentionWarnings(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			w := newWorld(smallConfig())
+			w := newTestLog(smallConfig())
 			w.cfg.RetentionMs = test.retention
 			must(t, w.open())
 			for i, s := range test.segments {
@@ -85,7 +85,7 @@ func TestRetentionWarnings(t *testing.T) {
 func TestManySegmentsGoInSteps(t *testing.T) {
 	for _, n := range []int{maxPerDeletion - 1, maxPerDeletion, maxPerDeletion + 1, 3*maxPerDeletion + 7} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			w := newWorld(smallConfig())
+			w := newTestLog(smallConfig())
 			w.cfg.RetentionMs = 1000
 			must(t, w.open())
 			for i := range n {

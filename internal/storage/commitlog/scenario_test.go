@@ -23,7 +23,7 @@ import (
 // arguments; each command prints what it did.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
-		w := newWorld(smallConfig())
+		w := newTestLog(smallConfig())
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			out, err := w.run(command{d.Cmd, argsOf(d)})
 			if err != nil {
@@ -59,7 +59,7 @@ func (c command) num(key string, otherwise int64) int64 {
 }
 
 // run performs a command and says what came of it.
-func (w *world) run(c command) (string, error) {
+func (w *testLog) run(c command) (string, error) {
 	switch c.name {
 	case "open":
 		return w.runOpen(c)
@@ -95,7 +95,7 @@ func (w *world) run(c command) (string, error) {
 	return w.runChange(c)
 }
 
-func (w *world) runChange(c command) (string, error) {
+func (w *testLog) runChange(c command) (string, error) {
 	switch c.name {
 	case "roll":
 		return "", w.log.Roll()
@@ -128,7 +128,7 @@ func (w *world) runChange(c command) (string, error) {
 	return "", fmt.Errorf("no command %q", c.name)
 }
 
-func (w *world) runOpen(c command) (string, error) {
+func (w *testLog) runOpen(c command) (string, error) {
 	w.cfg.SegmentBytes = int32(c.num("segment.bytes", int64(w.cfg.SegmentBytes)))
 	w.cfg.SegmentMs = c.num("segment.ms", w.cfg.SegmentMs)
 	w.cfg.IndexIntervalBytes = int32(c.num("index.interval.bytes", int64(w.cfg.IndexIntervalBytes)))
@@ -142,7 +142,7 @@ func (w *world) runOpen(c command) (string, error) {
 }
 
 // runAppend appends one batch with a record for each of ts, times over, with step added to every timestamp.
-func (w *world) runAppend(c command) (string, error) {
+func (w *testLog) runAppend(c command) (string, error) {
 	codec, _ := record.ParseCodec(c.args["codec"])
 	var out strings.Builder
 	for i := range c.num("times", 1) {
@@ -165,7 +165,7 @@ func (w *world) runAppend(c command) (string, error) {
 	return out.String(), nil
 }
 
-func (w *world) runRead(c command) (string, error) {
+func (w *testLog) runRead(c command) (string, error) {
 	s, err := w.log.Read(c.num("offset", 0), ReadOptions{
 		MaxBytes: int(c.num("bytes", 1<<20)), MinOneBatch: c.args["min-one"] != "no",
 		UpTo: c.num("up-to", w.log.EndOffset()),
@@ -178,7 +178,7 @@ func (w *world) runRead(c command) (string, error) {
 	return fmt.Sprintf("segment %d position %d: %d bytes\n", s.SegmentBase, s.Pos, len(data)), err
 }
 
-func (w *world) runTime(c command) (string, error) {
+func (w *testLog) runTime(c command) (string, error) {
 	var trace Trace
 	f, ok, err := w.log.OffsetForTime(c.num("ts", 0), c.num("up-to", w.log.EndOffset()), &trace)
 	if err != nil {
@@ -195,8 +195,8 @@ func (w *world) runTime(c command) (string, error) {
 }
 
 // spoil changes a file directly: "file", and "at" with "xor", or "append" hex bytes, or "size".
-func (w *world) spoil(c command) error {
-	f, err := w.mem.OpenFile(worldDir+"/"+c.args["file"], os.O_RDWR, 0)
+func (w *testLog) spoil(c command) error {
+	f, err := w.mem.OpenFile(testDir+"/"+c.args["file"], os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
@@ -296,9 +296,9 @@ func TestEachFailure(t *testing.T) {
 }
 
 func failEverywhere(t *testing.T, commands []command, many int) {
-	var w *world
+	var w *testLog
 	fresh := func() vfs.FS {
-		w = newWorld(smallConfig())
+		w = newTestLog(smallConfig())
 		w.many = many
 		return w.mem
 	}
@@ -327,7 +327,7 @@ func failEverywhere(t *testing.T, commands []command, many int) {
 }
 
 // abandon ends a run that failed at a command.
-func (w *world) abandon(failed command) {
+func (w *testLog) abandon(failed command) {
 	if failed.name == "truncate" { // it may have come half way
 		w.truncated(failed.num("to", 0))
 	}
@@ -342,7 +342,7 @@ func (w *world) abandon(failed command) {
 }
 
 // reopened opens the log again on the disk without faults, as after a crash of the process, and checks it.
-func (w *world) reopened(failed string) error {
+func (w *testLog) reopened(failed string) error {
 	end := int64(0)
 	if n := len(w.acked); n > 0 {
 		end = w.acked[n-1].offset + 1
@@ -360,7 +360,7 @@ func (w *world) reopened(failed string) error {
 
 // checkAcknowledged checks that all that is in the model is in the log, and that the log answers for itself. Batches
 // that were written but not acknowledged may be there too.
-func (w *world) checkAcknowledged() error {
+func (w *testLog) checkAcknowledged() error {
 	got, err := readAll(w.log)
 	if err != nil {
 		return err
@@ -379,7 +379,7 @@ func (w *world) checkAcknowledged() error {
 
 // checkHoles checks a log after a power loss. Everything below durable must be there, and reads must report any hole in
 // the rest.
-func (w *world) checkHoles(durable int64) error {
+func (w *testLog) checkHoles(durable int64) error {
 	got, err := w.readAround()
 	if err != nil {
 		return err
@@ -391,7 +391,7 @@ func (w *world) checkHoles(durable int64) error {
 }
 
 // compareHoles compares what was read with the model.
-func (w *world) compareHoles(got []row, durable int64) error {
+func (w *testLog) compareHoles(got []row, durable int64) error {
 	want := w.visible(w.log.StartOffset(), w.log.EndOffset())
 	i := 0
 	for _, r := range want {
@@ -408,7 +408,7 @@ func (w *world) compareHoles(got []row, durable int64) error {
 }
 
 // readAround is like readAll but continues after damage.
-func (w *world) readAround() ([]row, error) {
+func (w *testLog) readAround() ([]row, error) {
 	var all []row
 	for offset := w.log.StartOffset(); offset < w.log.EndOffset(); {
 		got, err := readFrom(w.log, offset)
@@ -443,7 +443,7 @@ func TestCrashes(t *testing.T) {
 func crashEverywhere(t *testing.T, commands []command, seed uint64, keep float64) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 1))
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	for i, c := range commands {
 		_, _ = w.run(c) // TestScenarios looks at the outcome
 		durable := w.log.RecoveryPoint()

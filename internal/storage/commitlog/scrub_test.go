@@ -21,8 +21,8 @@ import (
 // month is how old a seal may become in these tests.
 const month = 30 * 24 * time.Hour
 
-// after closes a world's log and opens it again, as a broker does some time later.
-func (w *world) after(t *testing.T, later time.Duration) {
+// after closes the log and opens it again, as a broker does some time later.
+func (w *testLog) after(t *testing.T, later time.Duration) {
 	t.Helper()
 	must(t, w.close())
 	w.nowMs += later.Milliseconds()
@@ -31,7 +31,7 @@ func (w *world) after(t *testing.T, later time.Duration) {
 }
 
 // spoilSealed flips a bit in the middle batch of the second segment, where a seal has no sum.
-func (w *world) spoilSealed(t *testing.T) {
+func (w *testLog) spoilSealed(t *testing.T) {
 	t.Helper()
 	must(t, w.spoil(command{"spoil", map[string]string{
 		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",
@@ -100,7 +100,7 @@ func TestScrubFindsRotInIndexes(t *testing.T) {
 		w := threeSegments(t)
 		w.after(t, month)
 		must(t, w.check())
-		name := worldDir + "/" + layout.FileName(3, suffix)
+		name := testDir + "/" + layout.FileName(3, suffix)
 		good, err := vfs.ReadFile(w.mem, name)
 		must(t, err)
 		must(t, w.spoil(command{"spoil", map[string]string{"file": layout.FileName(3, suffix), "at": "3", "xor": "1"}}))
@@ -119,7 +119,7 @@ func TestVoidSeal(t *testing.T) {
 	w.after(t, 0)
 	must(t, w.log.seals.void(3, w.nowMs))
 	must(t, w.close())
-	seals, err := ReadSeals(w.mem, worldDir)
+	seals, err := ReadSeals(w.mem, testDir)
 	must(t, err)
 	if _, ok := seals[0]; !ok || len(seals) != 1 {
 		t.Errorf("seals of %v, want that of segment 0 alone", seals)
@@ -130,7 +130,7 @@ func TestVoidSeal(t *testing.T) {
 // scrub reads the segment at once. What is written then the first release can read: to it dates are seals of no
 // segment.
 func TestSealsOfDataFormat1(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	w.nowMs, w.clean = 1_798_000_000_000, true
 	const folder = "testdata/data-format-1"
 	entries, err := os.ReadDir(folder)
@@ -138,7 +138,7 @@ func TestSealsOfDataFormat1(t *testing.T) {
 	for _, e := range entries {
 		data, err := os.ReadFile(filepath.Join(folder, e.Name()))
 		must(t, err)
-		must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+e.Name(), data))
+		must(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+e.Name(), data))
 	}
 	for run, want := range []int64{1, 0} {
 		must(t, w.open())
@@ -151,7 +151,7 @@ func TestSealsOfDataFormat1(t *testing.T) {
 		}
 		must(t, w.close())
 	}
-	data, err := vfs.ReadFile(w.mem, worldDir+"/"+SealsFile)
+	data, err := vfs.ReadFile(w.mem, testDir+"/"+SealsFile)
 	must(t, err)
 	last := map[int64][]byte{} // as the first release reads the file
 	for rest := data[8:]; len(rest) > 0; {
@@ -173,7 +173,7 @@ func TestSealsFileStaysSmall(t *testing.T) {
 		w.nowMs += 10
 		scrubAll(t, w.log)
 	}
-	info, err := w.mem.Stat(worldDir + "/" + SealsFile)
+	info, err := w.mem.Stat(testDir + "/" + SealsFile)
 	must(t, err)
 	if info.Size() > 20_000 {
 		t.Errorf("%d bytes for 2 segments", info.Size())
@@ -193,7 +193,7 @@ func TestRereadFailures(t *testing.T) {
 	must(t, w.close())
 	w.spoilSealed(t)
 	w.nowMs += month.Milliseconds()
-	var after *world
+	var after *testLog
 	fresh := func() vfs.FS {
 		after = w.crash(rand.New(rand.NewPCG(1, 1)), 1)
 		after.clean = true

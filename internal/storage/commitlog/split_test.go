@@ -19,12 +19,12 @@ import (
 // farOffsets span more than one index can hold.
 var farOffsets = []int64{0, 1, 2147483646, 2147483647, 2147483648, 3000000000, 3000000001, 9000000000}
 
-// farWorld returns a log with one wide segment and, if more is set, a second segment. Every batch has one record.
-func farWorld(t *testing.T, offsets []int64, more bool) *world {
+// wideLog returns a log with one wide segment and, if more is set, a second segment. Every batch has one record.
+func wideLog(t *testing.T, offsets []int64, more bool) *testLog {
 	t.Helper()
 	cfg := smallConfig()
 	cfg.IndexIntervalBytes, cfg.SegmentBytes, cfg.SegmentIndexBytes = 100, 1<<20, 10<<20
-	w := newWorld(cfg)
+	w := newTestLog(cfg)
 	put := func(base int64, offsets ...int64) {
 		var data []byte
 		for _, offset := range offsets {
@@ -32,7 +32,7 @@ func farWorld(t *testing.T, offsets []int64, more bool) *world {
 			data = append(data, fetched(offset, r.ts, 0)...)
 			w.acked, w.bases = append(w.acked, r), append(w.bases, offset)
 		}
-		must(t, vfs.WriteFileAtomic(w.mem, filepath.Join(worldDir, layout.FileName(base, layout.Log)), data))
+		must(t, vfs.WriteFileAtomic(w.mem, filepath.Join(testDir, layout.FileName(base, layout.Log)), data))
 	}
 	put(0, offsets...)
 	if next := offsets[len(offsets)-1] + 5; more {
@@ -71,11 +71,11 @@ func TestSplitAsKafka(t *testing.T) {
 		for _, clean := range []bool{false, true} {
 			for _, indexed := range []bool{false, true} {
 				t.Run(fmt.Sprintf("more %v, clean %v, indexed %v", more, clean, indexed), func(t *testing.T) {
-					w := farWorld(t, farOffsets, more)
+					w := wideLog(t, farOffsets, more)
 					w.clean = clean
 					if indexed {
 						for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
-							must(t, vfs.WriteFileAtomic(w.mem, filepath.Join(worldDir, layout.FileName(0, suffix)), nil))
+							must(t, vfs.WriteFileAtomic(w.mem, filepath.Join(testDir, layout.FileName(0, suffix)), nil))
 						}
 					}
 					must(t, w.open())
@@ -99,9 +99,9 @@ func TestSplitAsKafka(t *testing.T) {
 }
 
 // segmentFiles lists the files of the segments.
-func segmentFiles(t *testing.T, w *world) string {
+func segmentFiles(t *testing.T, w *testLog) string {
 	t.Helper()
-	found := files(t, w.mem, worldDir)
+	found := files(t, w.mem, testDir)
 	var out strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		switch _, kind, _ := layout.ParseFile(name); kind {
@@ -130,7 +130,7 @@ func TestSplitOfACompactedSegment(t *testing.T) {
 		"one far and alone": {[]int64{0, 1 << 31}, nil, []int64{0, 1 << 31}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := farWorld(t, c.offsets, true)
+			w := wideLog(t, c.offsets, true)
 			for _, offset := range c.bad {
 				spoilBatch(t, w, 0, offset, inRecord)
 			}
@@ -157,12 +157,12 @@ func TestSplitOfACompactedSegment(t *testing.T) {
 // TestSplitKeepsTransactions aborts a transaction whose offsets are copied far away: Kafka's split loses the
 // transaction index.
 func TestSplitKeepsTransactions(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	must(t, abortOne(w.log, 5, 0))
 	must(t, abortOne(w.log, 5, 1))
 	must(t, w.close())
-	name := filepath.Join(worldDir, layout.FileName(0, layout.Log))
+	name := filepath.Join(testDir, layout.FileName(0, layout.Log))
 	data, err := vfs.ReadFile(w.mem, name)
 	must(t, err)
 	const far = 5_000_000_000
@@ -175,7 +175,7 @@ func TestSplitKeepsTransactions(t *testing.T) {
 		}
 		rest = more
 	}
-	fresh := newWorld(smallConfig())
+	fresh := newTestLog(smallConfig())
 	must(t, vfs.WriteFileAtomic(fresh.mem, name, data))
 	for _, clean := range []bool{true, false} {
 		fresh.clean = clean
@@ -195,9 +195,9 @@ func TestSplitKeepsTransactions(t *testing.T) {
 // there: the next start has every record.
 func TestSplitSurvivesFailures(t *testing.T) {
 	for _, offsets := range Sample(2, [][]int64{{57, 58, 5_000_000_000, 5_000_000_007}, farOffsets}) {
-		var w *world
+		var w *testLog
 		fresh := func() vfs.FS {
-			w = farWorld(t, offsets, true)
+			w = wideLog(t, offsets, true)
 			syncAll(t, w)
 			return w.mem
 		}
@@ -229,9 +229,9 @@ func TestSplitSurvivesFailures(t *testing.T) {
 }
 
 // syncAll makes durable what a test has written.
-func syncAll(t *testing.T, w *world) {
+func syncAll(t *testing.T, w *testLog) {
 	t.Helper()
-	whole, err := vfs.OpenWhole(w.mem, worldDir)
+	whole, err := vfs.OpenWhole(w.mem, testDir)
 	must(t, err)
 	must(t, whole.Sync())
 	must(t, whole.Close())

@@ -15,7 +15,7 @@ import (
 
 // TestStartLooksAtTheLastSegmentOnly counts what a start after a clean stop asks of the disk.
 func TestStartLooksAtTheLastSegmentOnly(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	for i := range int64(400) {
 		_, err := w.append(0, -1, []row{{ts: 1000 + i, value: strings.Repeat("v", 300)}})
@@ -23,7 +23,7 @@ func TestStartLooksAtTheLastSegmentOnly(t *testing.T) {
 	}
 	must(t, w.close())
 	last := ""
-	for name := range files(t, w.mem, worldDir) {
+	for name := range files(t, w.mem, testDir) {
 		if strings.HasSuffix(name, ".log") && name > last {
 			last = name
 		}
@@ -55,7 +55,7 @@ func TestStartLooksAtTheLastSegmentOnly(t *testing.T) {
 
 // TestManySegmentsFewDescriptors visits every segment of a log with a small descriptor cache.
 func TestManySegmentsFewDescriptors(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	for i := range int64(600) {
 		_, err := w.append(0, -1, []row{{ts: 1000 + i, value: strings.Repeat("v", 900)}})

@@ -16,7 +16,7 @@ func TestCrashesAtEverySync(t *testing.T) {
 	for name, commands := range scripts(t) {
 		t.Run(name, func(t *testing.T) {
 			for seed, keep := range []float64{0, 0.5, 1} {
-				crashAtSyncs(t, newWorld(smallConfig()), commands, uint64(seed), keep)
+				crashAtSyncs(t, newTestLog(smallConfig()), commands, uint64(seed), keep)
 			}
 		})
 	}
@@ -25,13 +25,13 @@ func TestCrashesAtEverySync(t *testing.T) {
 // TestCrashesWhereAllIsSyncedTogether is the same where flushes sync the file system and not each file.
 func TestCrashesWhereAllIsSyncedTogether(t *testing.T) {
 	for seed, keep := range []float64{0, 0.5, 1} {
-		w := newWorld(smallConfig())
+		w := newTestLog(smallConfig())
 		w.many = 1
 		crashAtSyncs(t, w, script, uint64(seed), keep)
 	}
 }
 
-func crashAtSyncs(t *testing.T, w *world, commands []command, seed uint64, keep float64) {
+func crashAtSyncs(t *testing.T, w *testLog, commands []command, seed uint64, keep float64) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 2))
 	step, clones := command{}, 0
@@ -61,7 +61,7 @@ func crashAtSyncs(t *testing.T, w *world, commands []command, seed uint64, keep 
 
 // crashNow opens what a power loss leaves at this moment, in the middle of a step. What an append under way has written
 // may be there.
-func (w *world) crashNow(rng *rand.Rand, keep float64, step command) error {
+func (w *testLog) crashNow(rng *rand.Rand, keep float64, step command) error {
 	after := w.crash(rng, keep)
 	durable := int64(0)
 	if w.log != nil {

@@ -30,7 +30,7 @@ func wrong(format string, args ...any) error {
 }
 
 // questions returns random calls that check their answers. Each returns the log's error, or else errWrongAnswer.
-func (w *tierWorld) questions(n int) (all []func(asked) error) {
+func (w *tieredPair) questions(n int) (all []func(asked) error) {
 	start, end := w.log.StartOffset(), w.log.EndOffset()
 	all = append(all, w.askMax)
 	for range n {
@@ -48,7 +48,7 @@ func (w *tierWorld) questions(n int) (all []func(asked) error) {
 	return all
 }
 
-func (w *tierWorld) askTime(l asked, ts, upTo int64) error {
+func (w *tieredPair) askTime(l asked, ts, upTo int64) error {
 	f, found, err := l.OffsetForTime(ts, upTo, nil)
 	visible := w.rows[w.log.StartOffset():upTo]
 	i := slices.IndexFunc(visible, func(r row) bool { return r.ts >= ts })
@@ -59,7 +59,7 @@ func (w *tierWorld) askTime(l asked, ts, upTo int64) error {
 }
 
 // askMax counts the records below the log start offset whose segment is still there.
-func (w *tierWorld) askMax(l asked) error {
+func (w *tieredPair) askMax(l asked) error {
 	f, found, err := l.MaxTimestamp(w.log.EndOffset())
 	first := w.log.FirstBaseOffset()
 	if start := w.log.StartOffset(); start < first {
@@ -72,7 +72,7 @@ func (w *tierWorld) askMax(l asked) error {
 	return err
 }
 
-func (w *tierWorld) askRead(l asked, offset int64, o ReadOptions) error {
+func (w *tieredPair) askRead(l asked, offset int64, o ReadOptions) error {
 	s, err := l.Read(offset, o)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (w *tierWorld) askRead(l asked, offset int64, o ReadOptions) error {
 }
 
 // checkAborted wants all aborted transactions that overlap [from, to), and none that the log lacks.
-func (w *tierWorld) checkAborted(got []index.AbortedTxn, from, to int64) error {
+func (w *tieredPair) checkAborted(got []index.AbortedTxn, from, to int64) error {
 	all, err := w.whole.log.collectAborted(w.whole.log.view.Load().segments, 0, w.log.EndOffset())
 	must(w.t, err)
 	same := func(a index.AbortedTxn) func(index.AbortedTxn) bool {
@@ -125,14 +125,14 @@ func (w *tierWorld) checkAborted(got []index.AbortedTxn, from, to int64) error {
 	return nil
 }
 
-func eachTierWorld(t *testing.T, n int, test func(*tierWorld)) {
+func eachTieredPair(t *testing.T, n int, test func(*tieredPair)) {
 	for seed := range trial.Seeds(t, n) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { test(newTierWorld(t, seed)) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { test(newTieredPair(t, seed)) })
 	}
 }
 
 func TestBothTiersAnswerAsOneLog(t *testing.T) {
-	eachTierWorld(t, 6, func(w *tierWorld) {
+	eachTieredPair(t, 6, func(w *tieredPair) {
 		t, tiers := w.t, w.log.Tiers(w.t.Context())
 		page, err := tiers.Reader()
 		must(t, err)
@@ -159,7 +159,7 @@ func TestBothTiersAnswerAsOneLog(t *testing.T) {
 }
 
 // checkStretches reads the remote stretches of random spans from the store, and wants all records of each span in them.
-func (w *tierWorld) checkStretches(r *Reader) {
+func (w *tieredPair) checkStretches(r *Reader) {
 	start, local := w.log.StartOffset(), w.log.FirstBaseOffset()
 	for range 5 {
 		earliest, covered := pick(w.rng, w.rows...).ts, map[int64]bool{}
@@ -186,7 +186,7 @@ func (w *tierWorld) checkStretches(r *Reader) {
 // The store fails at each of its uses in turn, with errors that mean something else if they come from a disk.
 func TestFailingStoreIsNeverDamage(t *testing.T) {
 	failures := []error{segment.ErrRemoteFailed, fs.ErrNotExist, io.EOF, io.ErrUnexpectedEOF, &record.CorruptError{}}
-	eachTierWorld(t, 3, func(w *tierWorld) {
+	eachTieredPair(t, 3, func(w *tieredPair) {
 		tiers := w.log.Tiers(w.t.Context())
 		for _, ask := range w.questions(25) {
 			for failAt := int64(1); ; failAt += 1 + failAt/20 {
@@ -216,7 +216,7 @@ func TestFailingStoreIsNeverDamage(t *testing.T) {
 }
 
 func TestWrongRemoteIndexesGiveRightAnswers(t *testing.T) {
-	eachTierWorld(t, 6, func(w *tierWorld) {
+	eachTieredPair(t, 6, func(w *tieredPair) {
 		for _, d := range w.shelf.copies {
 			suffix := pick(w.rng, layout.OffsetIndex, layout.TimeIndex)
 			data := filesOf(d)[suffix]
@@ -247,7 +247,7 @@ func TestWrongRemoteIndexesGiveRightAnswers(t *testing.T) {
 
 // With a segment gone from the metadata, an answer is right or says what is missing.
 func TestGapIsNeverPassedOver(t *testing.T) {
-	eachTierWorld(t, 3, func(w *tierWorld) {
+	eachTieredPair(t, 3, func(w *tieredPair) {
 		questions, all, refused := w.questions(100), w.shelf.copies, 0
 		start, local := w.log.StartOffset(), w.log.FirstBaseOffset()
 		for i, d := range all {

@@ -17,10 +17,10 @@ import (
 	"tidemark/vfs"
 )
 
-// rolled returns a world of segments with ten batches each. Batch i has offset i; write may add another one instead of
+// rolled returns a log of segments with ten batches each. Batch i has offset i; write may add another one instead of
 // the usual, which has the timestamp t0+i. All segments are copied, and the last two are local too.
-func rolled(t *testing.T, segments int64, write func(w *writer, i int64) bool) *tierWorld {
-	w := &tierWorld{t: t, whole: newWriter(t, tierOptions(1<<20, 200)), shelf: new(shelf)}
+func rolled(t *testing.T, segments int64, write func(w *writer, i int64) bool) *tieredPair {
+	w := &tieredPair{t: t, whole: newWriter(t, tierOptions(1<<20, 200)), shelf: new(shelf)}
 	for i := range 10 * segments {
 		if write == nil || !write(w.whole, i) {
 			w.whole.plain(t0+i, 50)
@@ -41,10 +41,10 @@ func rolled(t *testing.T, segments int64, write func(w *writer, i int64) bool) *
 
 var everything = ReadOptions{MaxBytes: 1 << 20, MinOneBatch: true, UpTo: math.MaxInt64, Isolation: ReadCommitted}
 
-func (w *tierWorld) tiers() Tiers { return w.log.Tiers(w.t.Context()) }
+func (w *tieredPair) tiers() Tiers { return w.log.Tiers(w.t.Context()) }
 
 // opened returns the files but logs and offset indexes that were opened since the last call.
-func (w *tierWorld) opened() string {
+func (w *tieredPair) opened() string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(w.shelf.opened)) {
 		if !strings.HasSuffix(name, layout.Log) && !strings.HasSuffix(name, layout.OffsetIndex) {
@@ -162,15 +162,15 @@ func TestReadCommittedAsksFewSegments(t *testing.T) {
 
 // The log changes at each use of the store in turn.
 func TestLogChangesDuringRemoteCall(t *testing.T) {
-	changes := map[string]func(*tierWorld) error{
-		"local retention": func(w *tierWorld) error {
+	changes := map[string]func(*tieredPair) error{
+		"local retention": func(w *tieredPair) error {
 			_, err := w.log.DeleteOldSegments(w.log.o.Clock())
 			if err == nil && w.log.FirstBaseOffset() < 50 {
 				err = errors.New("no segment was deleted")
 			}
 			return err
 		},
-		"truncation": func(w *tierWorld) error { return w.log.TruncateTo(48) },
+		"truncation": func(w *tieredPair) error { return w.log.TruncateTo(48) },
 	}
 	for name, change := range changes {
 		for at, happened := int64(1), true; happened; at += 3 {
@@ -242,10 +242,10 @@ func TestRemoteDamageIsReportedOnce(t *testing.T) {
 	}
 }
 
-// large returns a world whose first segment has 100 batches with values of a size.
-func large(t *testing.T, valueBytes int) *tierWorld {
+// large returns a log whose first segment has 100 batches with values of a size.
+func large(t *testing.T, valueBytes int) *tieredPair {
 	o := tierOptions(1<<30, 4096)
-	w := &tierWorld{t: t, whole: newWriter(t, o), shelf: new(shelf)}
+	w := &tieredPair{t: t, whole: newWriter(t, o), shelf: new(shelf)}
 	for i := range int64(100) {
 		w.whole.plain(t0+i, valueBytes)
 	}

@@ -41,7 +41,7 @@ func TestLostEpochsDoNotRaiseTheStart(t *testing.T) {
 	w := fourEpochs(t)
 	w.offload(2)
 	want := w.log.Epochs()
-	w.restart(func() { must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+checkpoint.LeaderEpochFile, []byte("junk"))) })
+	w.restart(func() { must(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+checkpoint.LeaderEpochFile, []byte("junk"))) })
 	w.restart(func() {})
 	w.wantOffsets(0, 6, 13)
 	must(t, w.log.ExtendEpochs(w.uploads.copies[1].epochs))
@@ -66,8 +66,8 @@ func TestTieredLogWithoutSegmentsKeepsItsOffsets(t *testing.T) {
 }
 
 // follow returns a replica of the leader that has its first n batches.
-func follow(leader *uploadWorld, n int) *uploadWorld {
-	w := &uploadWorld{world: newWorld(tieredConfig()), t: leader.t, uploads: leader.uploads, history: leader.history}
+func follow(leader *uploadLog, n int) *uploadLog {
+	w := &uploadLog{testLog: newTestLog(tieredConfig()), t: leader.t, uploads: leader.uploads, history: leader.history}
 	w.tier, w.replicated = leader.uploads, true
 	must(w.t, w.open())
 	for offset := range n {
@@ -78,7 +78,7 @@ func follow(leader *uploadWorld, n int) *uploadWorld {
 
 // withTransaction returns a leader whose first five segments are remote. A transaction begins at offset 13 in the last
 // of them, and is aborted at offset 14 in the first local one.
-func withTransaction(t *testing.T) *uploadWorld {
+func withTransaction(t *testing.T) *uploadLog {
 	w := fourEpochs(t)
 	w.write(9, true)
 	must(t, w.log.Roll())
@@ -90,7 +90,7 @@ func withTransaction(t *testing.T) *uploadWorld {
 	return w
 }
 
-func (w *uploadWorld) startFromTier() error {
+func (w *uploadLog) startFromTier() error {
 	last := w.uploads.copies[len(w.uploads.copies)-1]
 	return w.log.StartFromTier(0, last.next, last.epochs, last.snapshot)
 }
@@ -135,7 +135,7 @@ func TestFollowerStartsFromTheTier(t *testing.T) {
 }
 
 // checkInterrupted accepts a beginning of the history, or the log after StartFromTier.
-func (w *uploadWorld) checkInterrupted(keep float64) error {
+func (w *uploadLog) checkInterrupted(keep float64) error {
 	l, err := w.afterCrash(keep)
 	if err != nil {
 		return err
@@ -213,7 +213,7 @@ func TestHoleInATieredLog(t *testing.T) {
 	w.offload(1)
 	w.restart(func() {
 		w.replicated = true
-		must(t, w.mem.Remove(worldDir+"/"+layout.FileName(6, layout.Log)))
+		must(t, w.mem.Remove(testDir+"/"+layout.FileName(6, layout.Log)))
 	})
 	must(t, w.log.CutHoles())
 	w.wantOffsets(0, 3, 6)

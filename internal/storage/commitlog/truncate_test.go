@@ -9,7 +9,7 @@ import (
 )
 
 // appendValues appends n batches of one record each, with values of the given size and rising timestamps.
-func appendValues(t *testing.T, w *world, n, size int) {
+func appendValues(t *testing.T, w *testLog, n, size int) {
 	t.Helper()
 	for range n {
 		_, err := w.append(record.None, -1, []row{{ts: t0 + w.log.EndOffset(), value: strings.Repeat("v", size)}})
@@ -17,7 +17,7 @@ func appendValues(t *testing.T, w *world, n, size int) {
 	}
 }
 
-func wantNoDamage(t *testing.T, w *world) {
+func wantNoDamage(t *testing.T, w *testLog) {
 	t.Helper()
 	if n := w.log.o.Metrics.Segment.Damages.Load(); n != 0 {
 		t.Errorf("damage was recorded %d times in an intact log", n)
@@ -50,7 +50,7 @@ func TestStaleViewRecordsNoDamage(t *testing.T) {
 	for name, use := range uses {
 		for after, appended := range map[string]int{"shorter": 0, "written again": 2} {
 			t.Run(name+"/"+after, func(t *testing.T) {
-				w := newWorld(smallConfig())
+				w := newTestLog(smallConfig())
 				must(t, w.open())
 				appendValues(t, w, 3, 10)
 				stale := w.log.view.Load()
@@ -69,7 +69,7 @@ func TestStaleViewRecordsNoDamage(t *testing.T) {
 
 // A scrub keeps its position between calls. After a truncation that position may lie in the middle of a new batch.
 func TestScrubStartsOverAfterTruncation(t *testing.T) {
-	w := newWorld(smallConfig())
+	w := newTestLog(smallConfig())
 	must(t, w.open())
 	w.log.o.RereadAfter = month
 	appendValues(t, w, 3, 10)

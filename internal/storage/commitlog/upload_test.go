@@ -17,7 +17,7 @@ import (
 )
 
 func TestUploadDescribesItsSegment(t *testing.T) {
-	w := newUploadWorld(t)
+	w := newUploadLog(t)
 	for offset, epoch := range []int32{1, 1, 2, 2, 2, 4, 4, 5} {
 		if offset == 3 || offset == 7 {
 			must(t, w.log.Roll())
@@ -40,7 +40,7 @@ func TestUploadDescribesItsSegment(t *testing.T) {
 }
 
 func TestUploadWaitsForTheLastStableOffset(t *testing.T) {
-	w := newUploadWorld(t)
+	w := newUploadLog(t)
 	w.write(7, true)
 	must(t, w.log.Roll())
 	if w.nextUpload(0) != nil {
@@ -57,7 +57,7 @@ func TestUploadWaitsForTheLastStableOffset(t *testing.T) {
 }
 
 func TestUploadOfRecordsWithoutTimestamps(t *testing.T) {
-	w := newUploadWorld(t)
+	w := newUploadLog(t)
 	w.store(newBatch(record.None, -1, 0, []row{{ts: record.NoTimestamp}}), OriginClient)
 	must(t, w.log.Roll())
 	written := w.nowMs
@@ -89,14 +89,14 @@ func TestLocalRetentionLeavesASnapshot(t *testing.T) {
 // The faults arise after the segment was sealed, while its indexes are cached.
 func TestUploadHasRightIndexes(t *testing.T) {
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
-		w := newUploadWorld(t)
+		w := newUploadLog(t)
 		for range 3 {
 			w.nowMs++
 			w.write(7, true)
 		}
 		w.abort(7)
 		must(t, w.log.Roll())
-		want, err := vfs.ReadFile(w.mem, worldDir+"/"+layout.FileName(0, suffix))
+		want, err := vfs.ReadFile(w.mem, testDir+"/"+layout.FileName(0, suffix))
 		must(t, err)
 		w.flipByte(0, suffix, 7)
 		u := w.nextUpload(0)
@@ -150,7 +150,7 @@ func TestUploadOutlastsChanges(t *testing.T) {
 }
 
 func TestUploadRefusals(t *testing.T) {
-	w := newUploadWorld(t)
+	w := newUploadLog(t)
 	_, err := w.log.AppendAsFollower(fetched(0, t0, -1))
 	must(t, errors.Join(err, w.log.Roll()))
 	if _, err := w.log.NextUpload(t.Context(), 0, 1); !errors.Is(err, ErrNoEpoch) {

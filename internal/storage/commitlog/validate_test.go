@@ -247,12 +247,12 @@ func noKey(i int) string {
 // memLog is an empty log of T-0 in memory, at nowMs.
 func memLog(t testing.TB, change func(*Config)) *Log {
 	t.Helper()
-	w := newWorld(DefaultConfig())
+	w := newTestLog(DefaultConfig())
 	if change != nil {
 		change(&w.cfg)
 	}
 	l, err := Open(Options{
-		FS: w.fs, Dir: worldDir, Topic: "T", Config: w.cfg, Clock: func() time.Time { return time.UnixMilli(nowMs) },
+		FS: w.fs, Dir: testDir, Topic: "T", Config: w.cfg, Clock: func() time.Time { return time.UnixMilli(nowMs) },
 	})
 	must(t, err)
 	t.Cleanup(func() { _ = l.Abandon() })

@@ -11,7 +11,7 @@ import (
 
 func TestConsumerDownloadsEachByteOnceAndKeepsTheLinkBusy(t *testing.T) {
 	for _, c := range []struct{ chunk, maxBytes int64 }{{0, mib}, {0, 50 * kib}, {4 * mib, mib}} {
-		inWorld(t, 128*mib, 100*mib, func(t *testing.T, w *world) {
+		withCache(t, 128*mib, 100*mib, func(t *testing.T, w *testCache) {
 			w.rate = 50 * mib
 			began := time.Now() // of the simulated clock
 			w.consume(w.object("log", c.chunk), 0, w.size, c.maxBytes)
@@ -27,7 +27,7 @@ func TestConsumerDownloadsEachByteOnceAndKeepsTheLinkBusy(t *testing.T) {
 }
 
 func TestWindowGrowsWithWhatWasRead(t *testing.T) {
-	inWorld(t, 128*mib, 1<<30, func(t *testing.T, w *world) {
+	withCache(t, 128*mib, 1<<30, func(t *testing.T, w *testCache) {
 		o := w.object("log", 0)
 		next := w.fetch(o, 0, mib)
 		w.wantCost("the first fetch", 2, mib+16*kib)
@@ -41,7 +41,7 @@ func TestWindowGrowsWithWhatWasRead(t *testing.T) {
 }
 
 func TestFetchesThatPrefetchReadAheadToo(t *testing.T) {
-	inWorld(t, 128*mib, 32*mib, func(t *testing.T, w *world) {
+	withCache(t, 128*mib, 32*mib, func(t *testing.T, w *testCache) {
 		o, began := w.object("log", 0), time.Now()
 		for pos := int64(0); pos < w.size; pos += mib - 5000 {
 			f := w.file(o)
@@ -57,7 +57,7 @@ func TestFetchesThatPrefetchReadAheadToo(t *testing.T) {
 }
 
 func TestLookUpsNeverReadAhead(t *testing.T) {
-	inWorld(t, 128*mib, 1<<30, func(t *testing.T, w *world) {
+	withCache(t, 128*mib, 1<<30, func(t *testing.T, w *testCache) {
 		o := w.object("log", 0)
 		lookUp := func(from, to int64) {
 			f := w.file(o)
@@ -84,7 +84,7 @@ func TestLookUpsNeverReadAhead(t *testing.T) {
 
 func TestScanOfHeadersReadsAhead(t *testing.T) {
 	for _, batch := range []int64{kib, 30 * kib, mib} {
-		inWorld(t, 128*mib, 32*mib, func(t *testing.T, w *world) {
+		withCache(t, 128*mib, 32*mib, func(t *testing.T, w *testCache) {
 			f, began := w.file(w.object("log", 0)), time.Now()
 			for pos := int64(0); pos < w.size; pos += batch {
 				w.read(f, pos, 61)
@@ -98,7 +98,7 @@ func TestScanOfHeadersReadsAhead(t *testing.T) {
 
 func TestBytesReadAheadWaitForTheirReader(t *testing.T) {
 	for _, chunk := range []int64{0, 256 * kib} {
-		inWorld(t, 8*mib, 16*mib, func(t *testing.T, w *world) {
+		withCache(t, 8*mib, 16*mib, func(t *testing.T, w *testCache) {
 			o, own := w.object("log", chunk), int64(0)
 			for pos := int64(0); pos < w.size; {
 				f := w.file(o)
@@ -119,7 +119,7 @@ func TestBytesReadAheadWaitForTheirReader(t *testing.T) {
 }
 
 func TestConsumersShareTheCache(t *testing.T) {
-	inWorld(t, 32*mib, 24*mib, func(t *testing.T, w *world) {
+	withCache(t, 32*mib, 24*mib, func(t *testing.T, w *testCache) {
 		const count = 8
 		var consumers sync.WaitGroup
 		for i := range count {
@@ -135,7 +135,7 @@ func TestConsumersShareTheCache(t *testing.T) {
 }
 
 func TestLookUpsDoNotPushOutAConsumer(t *testing.T) {
-	inWorld(t, 128*mib, 1<<30, func(t *testing.T, w *world) {
+	withCache(t, 128*mib, 1<<30, func(t *testing.T, w *testCache) {
 		o := w.object("log", 0)
 		next := w.consume(o, 0, 8*mib, mib)
 		for i := range int64(3 * maxStreams) {
@@ -150,7 +150,7 @@ func TestLookUpsDoNotPushOutAConsumer(t *testing.T) {
 }
 
 func TestConsumerGoesOnAfterAFailedReadAhead(t *testing.T) {
-	inWorld(t, 128*mib, 40*mib, func(t *testing.T, w *world) {
+	withCache(t, 128*mib, 40*mib, func(t *testing.T, w *testCache) {
 		o := w.object("log", 0)
 		next := w.consume(o, 0, 8*mib, mib)
 		w.cost()

@@ -21,7 +21,7 @@ import (
 )
 
 func TestFileIsAReaderAt(t *testing.T) {
-	inWorld(t, mib, 40_000, func(t *testing.T, w *world) {
+	withCache(t, mib, 40_000, func(t *testing.T, w *testCache) {
 		want := make([]byte, 2000)
 		content(want, 15_500)
 		for _, chunk := range []int64{0, 1, 777} {
@@ -40,7 +40,7 @@ func TestFileIsAReaderAt(t *testing.T) {
 }
 
 func TestRandomReadsCostSmallBlocks(t *testing.T) {
-	inWorld(t, 64*mib, 1<<30, func(t *testing.T, w *world) {
+	withCache(t, 64*mib, 1<<30, func(t *testing.T, w *testCache) {
 		o := w.object("log", 0)
 		w.read(w.file(o), 500*mib+100, 61)
 		w.wantCost("a header", 1, 16*kib)
@@ -54,7 +54,7 @@ func TestRandomReadsCostSmallBlocks(t *testing.T) {
 }
 
 func TestReadersShareARequest(t *testing.T) {
-	inWorld(t, 64*mib, 1<<30, func(t *testing.T, w *world) {
+	withCache(t, 64*mib, 1<<30, func(t *testing.T, w *testCache) {
 		var readers sync.WaitGroup
 		for range 200 {
 			readers.Go(func() { w.read(w.file(w.object("log", 0)), mib, 64*kib) })
@@ -66,7 +66,7 @@ func TestReadersShareARequest(t *testing.T) {
 
 // With a store that takes longer than a fetch may wait, Kafka's consumers get nothing for ever.
 func TestDownloadOutlivesItsCaller(t *testing.T) {
-	inWorld(t, 64*mib, 1<<30, func(t *testing.T, w *world) {
+	withCache(t, 64*mib, 1<<30, func(t *testing.T, w *testCache) {
 		w.latency = 600 * time.Millisecond
 		o := w.object("log", 0)
 		ctx, meter := bucket.Measure(t.Context())
@@ -85,7 +85,7 @@ func TestDownloadOutlivesItsCaller(t *testing.T) {
 }
 
 func TestFailuresAreNotKeptAndLookLikeNoDamage(t *testing.T) {
-	inWorld(t, mib, mib, func(t *testing.T, w *world) {
+	withCache(t, mib, mib, func(t *testing.T, w *testCache) {
 		for i, cause := range []error{bucket.ErrNotFound, io.EOF, io.ErrUnexpectedEOF, fs.ErrNotExist} {
 			f := w.file(w.object(fmt.Sprint("log", i), 0))
 			w.fail(func(context.Context) error { return fmt.Errorf("the store says: %w", cause) })
@@ -101,7 +101,7 @@ func TestFailuresAreNotKeptAndLookLikeNoDamage(t *testing.T) {
 }
 
 func TestShortObjectServesWhatItHas(t *testing.T) {
-	inWorld(t, mib, 100*kib, func(t *testing.T, w *world) {
+	withCache(t, mib, 100*kib, func(t *testing.T, w *testCache) {
 		f := w.file(w.object("log", 0))
 		w.size = 40 * kib
 		if _, err := f.ReadAt(make([]byte, 100*kib), 0); !errors.Is(err, ErrCorrupt) || errors.Is(err, io.EOF) {
@@ -113,7 +113,7 @@ func TestShortObjectServesWhatItHas(t *testing.T) {
 }
 
 func TestHangingStoreTiesUpLittleAndNotForEver(t *testing.T) {
-	inWorld(t, 16*mib, 1<<30, func(t *testing.T, w *world) {
+	withCache(t, 16*mib, 1<<30, func(t *testing.T, w *testCache) {
 		w.read(w.file(w.object("warm", 0)), 0, 10)
 		w.fail(hang)
 		for i := range 1000 {
@@ -134,14 +134,14 @@ func TestHangingStoreTiesUpLittleAndNotForEver(t *testing.T) {
 }
 
 func TestSlowBodyIsNotSilence(t *testing.T) {
-	inWorld(t, 16*mib, mib, func(t *testing.T, w *world) {
+	withCache(t, 16*mib, mib, func(t *testing.T, w *testCache) {
 		w.rate = 4 * kib
 		w.read(w.file(w.object("log", mib)), 0, 10)
 	})
 }
 
 func TestCloseEndsDownloadsAndCalls(t *testing.T) {
-	inWorld(t, mib, 1<<30, func(t *testing.T, w *world) {
+	withCache(t, mib, 1<<30, func(t *testing.T, w *testCache) {
 		w.fail(hang)
 		var calls sync.WaitGroup
 		call := func(key int) {
@@ -160,7 +160,7 @@ func TestCloseEndsDownloadsAndCalls(t *testing.T) {
 }
 
 func TestParsedValuesAreSharedAndEvicted(t *testing.T) {
-	inWorld(t, mib, 500, func(t *testing.T, w *world) {
+	withCache(t, mib, 500, func(t *testing.T, w *testCache) {
 		get := func(key int) {
 			value, err := w.cache.Parsed(t.Context(), w.object(fmt.Sprint(key), 0).Place, 16*kib,
 				func(body io.Reader) (any, int64, error) {
@@ -188,7 +188,7 @@ func TestParsedValuesAreSharedAndEvicted(t *testing.T) {
 
 // A chunk that is larger than the cache stays until another one needs its place.
 func TestChunkLargerThanTheCache(t *testing.T) {
-	inWorld(t, 1, 4*mib, func(t *testing.T, w *world) {
+	withCache(t, 1, 4*mib, func(t *testing.T, w *testCache) {
 		log, index := w.object("log", mib), w.object("index", 0)
 		for pos := int64(0); pos < w.size; pos += 64 * kib {
 			w.read(w.file(index), 0, 8)
@@ -201,7 +201,7 @@ func TestChunkLargerThanTheCache(t *testing.T) {
 func TestManyReadersGetOnInAnyCache(t *testing.T) {
 	for seed := range trial.Seeds(t, 8) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		inWorld(t, 1<<(15+random.IntN(9)), 2*mib, func(t *testing.T, w *world) {
+		withCache(t, 1<<(15+random.IntN(9)), 2*mib, func(t *testing.T, w *testCache) {
 			var readers sync.WaitGroup
 			for range 30 {
 				kind, from, maxBytes := random.IntN(4), random.Int64N(w.size), 20*kib+random.Int64N(mib)
@@ -226,7 +226,7 @@ func TestBlocksAreNotOnTheHeap(t *testing.T) {
 		return int64(m.HeapAlloc)
 	}
 	for _, chunk := range []int64{0, mib} {
-		inWorld(t, 32*mib, 1<<30, func(t *testing.T, w *world) {
+		withCache(t, 32*mib, 1<<30, func(t *testing.T, w *testCache) {
 			before := live()
 			w.consume(w.object("log", chunk), 0, 48*mib, mib)
 			w.cost()

@@ -9,7 +9,7 @@ import (
 )
 
 // series returns objects that follow each other. Opening the next one takes a round trip, as a manifest does.
-func (w *world) series(count int) []*Object {
+func (w *testCache) series(count int) []*Object {
 	all := make([]*Object, count)
 	for i := range all {
 		all[i] = w.object(fmt.Sprint(i), 0)
@@ -24,7 +24,7 @@ func (w *world) series(count int) []*Object {
 }
 
 // consumeAsBroker asks for the bytes of each fetch before it reads them, and for a part of the index before that.
-func (w *world) consumeAsBroker(o *Object) {
+func (w *testCache) consumeAsBroker(o *Object) {
 	w.t.Helper()
 	for pos := int64(0); pos < o.Size; pos += mib - 5000 {
 		var err error
@@ -42,7 +42,7 @@ func (w *world) consumeAsBroker(o *Object) {
 
 func TestLinkStaysBusyFromOneObjectToTheNext(t *testing.T) {
 	for _, size := range []int64{12 * mib, 40 * mib} {
-		inWorld(t, 128*mib, size, func(t *testing.T, w *world) {
+		withCache(t, 128*mib, size, func(t *testing.T, w *testCache) {
 			w.rate = 50 * mib
 			all := w.series(4)
 			w.consumeAsBroker(all[0])
@@ -62,7 +62,7 @@ func TestIndexIsReadAheadWithItsObject(t *testing.T) {
 	const size, indexSize = 96 * mib, 768 * kib
 	var took [2]time.Duration
 	for i := range took {
-		inWorld(t, 128*mib, size, func(t *testing.T, w *world) {
+		withCache(t, 128*mib, size, func(t *testing.T, w *testCache) {
 			o, began, want := w.object("log", 0), time.Now(), int64(size)
 			if i == 1 {
 				o.Index, want = &Part{w.object("index", 0), 0, indexSize}, size+indexSize
@@ -80,7 +80,7 @@ func TestIndexIsReadAheadWithItsObject(t *testing.T) {
 }
 
 func TestOnlyReadersInOrderOpenTheNextObject(t *testing.T) {
-	inWorld(t, 128*mib, 8*mib, func(t *testing.T, w *world) {
+	withCache(t, 128*mib, 8*mib, func(t *testing.T, w *testCache) {
 		o := w.series(2)[0]
 		f := w.file(o)
 		if err := f.Prefetch(7*mib, 8*mib); err != nil {
@@ -93,7 +93,7 @@ func TestOnlyReadersInOrderOpenTheNextObject(t *testing.T) {
 
 func TestNextObjectThatFailsHarmsNobody(t *testing.T) {
 	for _, open := range []func(context.Context) error{hang, func(context.Context) error { return errors.New("gone") }} {
-		inWorld(t, 128*mib, 8*mib, func(t *testing.T, w *world) {
+		withCache(t, 128*mib, 8*mib, func(t *testing.T, w *testCache) {
 			o, opened := w.object("log", 0), make(chan struct{}, 100)
 			o.Next = func(ctx context.Context) (*Object, error) {
 				opened <- struct{}{}

@@ -30,8 +30,8 @@ func content(p []byte, pos int64) {
 	}
 }
 
-// world is a cache before a store that makes up its objects.
-type world struct {
+// testCache is a cache before a store that makes up its objects.
+type testCache struct {
 	bucket.Store
 	t     *testing.T
 	cache *Cache
@@ -48,10 +48,10 @@ type world struct {
 	requests, bytes, open, mostOpen, mostCached int64
 }
 
-// inWorld runs a test in which the store answers after 100 ms, and checks what must hold after any test.
-func inWorld(t *testing.T, limit, size int64, test func(t *testing.T, w *world)) {
+// withCache runs a test in which the store answers after 100 ms, and checks what must hold after any test.
+func withCache(t *testing.T, limit, size int64, test func(t *testing.T, w *testCache)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, cache: New(limit), size: size, latency: 100 * time.Millisecond}
+		w := &testCache{t: t, cache: New(limit), size: size, latency: 100 * time.Millisecond}
 		defer w.cache.Close()
 		test(t, w)
 		time.Sleep(time.Hour)
@@ -91,7 +91,7 @@ func countPages(t *testing.T, c *Cache) int64 {
 	return int64(len(all))
 }
 
-func (w *world) fail(fault func(ctx context.Context) error) {
+func (w *testCache) fail(fault func(ctx context.Context) error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.fault = fault
@@ -108,7 +108,7 @@ func hang(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (w *world) Get(ctx context.Context, _ string, from, to int64) (io.ReadCloser, error) {
+func (w *testCache) Get(ctx context.Context, _ string, from, to int64) (io.ReadCloser, error) {
 	bucket.Count(ctx, 1, 0)
 	w.mu.Lock()
 	w.requests++
@@ -131,7 +131,7 @@ func (w *world) Get(ctx context.Context, _ string, from, to int64) (io.ReadClose
 }
 
 type body struct {
-	w        *world
+	w        *testCache
 	ctx      context.Context
 	pos, end int64
 }
@@ -163,7 +163,7 @@ func (b *body) Close() error {
 }
 
 // cost returns the requests and bytes since the last call, once the downloads under way have ended.
-func (w *world) cost() (requests, bytes int64) {
+func (w *testCache) cost() (requests, bytes int64) {
 	time.Sleep(10 * time.Second)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -171,7 +171,7 @@ func (w *world) cost() (requests, bytes int64) {
 	return requests, bytes
 }
 
-func (w *world) wantCost(what string, requests, bytes int64) {
+func (w *testCache) wantCost(what string, requests, bytes int64) {
 	w.t.Helper()
 	if r, b := w.cost(); r != requests || b != bytes {
 		w.t.Errorf("%s: %d requests and %d bytes, want %d and %d", what, r, b, requests, bytes)
@@ -189,7 +189,7 @@ func (c chunked) Start(n int) (original, stored int64) {
 }
 
 // object returns a plain object if chunk is 0, and otherwise one that must be decoded in chunks.
-func (w *world) object(key string, chunk int64) *Object {
+func (w *testCache) object(key string, chunk int64) *Object {
 	o := &Object{Place: Place{Store: w, Key: key, Shown: key}, Size: w.size, Blocks: Plain(w.size)}
 	if chunk > 0 {
 		w.largestChunk.Store(max(w.largestChunk.Load(), chunk))
@@ -198,10 +198,10 @@ func (w *world) object(key string, chunk int64) *Object {
 	return o
 }
 
-func (w *world) file(o *Object) *File { return w.cache.Open(w.t.Context(), o, 0, o.Size) }
+func (w *testCache) file(o *Object) *File { return w.cache.Open(w.t.Context(), o, 0, o.Size) }
 
 // read reads up to n bytes and checks them.
-func (w *world) read(f *File, pos, n int64) {
+func (w *testCache) read(f *File, pos, n int64) {
 	w.t.Helper()
 	n = min(n, f.Size()-pos)
 	got, want := make([]byte, n), make([]byte, n)
@@ -213,7 +213,7 @@ func (w *world) read(f *File, pos, n int64) {
 
 // fetch reads as a consumer's fetch does: some headers before its position, and then its bytes, of which the last
 // batch is incomplete. It returns the position of the next fetch.
-func (w *world) fetch(o *Object, pos, maxBytes int64) int64 {
+func (w *testCache) fetch(o *Object, pos, maxBytes int64) int64 {
 	w.t.Helper()
 	const batch = 10_000
 	f := w.file(o)
@@ -223,7 +223,7 @@ func (w *world) fetch(o *Object, pos, maxBytes int64) int64 {
 	return pos + maxBytes/batch*batch
 }
 
-func (w *world) consume(o *Object, from, to, maxBytes int64) (next int64) {
+func (w *testCache) consume(o *Object, from, to, maxBytes int64) (next int64) {
 	w.t.Helper()
 	for from < to {
 		from = w.fetch(o, from, maxBytes)

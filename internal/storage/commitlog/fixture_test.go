@@ -20,8 +20,8 @@ import (
 	"tidemark/vfs"
 )
 
-// world is a log on an in-memory disk with what is known to be in it: the model that tests compare with.
-type world struct {
+// testLog is a log on an in-memory disk with what is known to be in it: the model that tests compare with.
+type testLog struct {
 	mem   *vfs.Mem
 	fs    vfs.FS // mem, perhaps with faults
 	cfg   Config
@@ -58,31 +58,31 @@ type held struct {
 	want  []byte
 }
 
-const worldDir = "/data/t-0"
+const testDir = "/data/t-0"
 
-func newWorld(cfg Config) *world {
-	w := &world{mem: vfs.NewMem(), cfg: cfg, nowMs: 1_700_000_000_000, stepsMinBytes: 1, seq: make(map[int64]int32)}
+func newTestLog(cfg Config) *testLog {
+	w := &testLog{mem: vfs.NewMem(), cfg: cfg, nowMs: 1_700_000_000_000, stepsMinBytes: 1, seq: make(map[int64]int32)}
 	w.fs = w.mem
 	w.mem.SetClock(w.clock)
-	_ = w.mem.MkdirAll(worldDir, 0o755)
+	_ = w.mem.MkdirAll(testDir, 0o755)
 	_ = w.mem.SyncDir("/data")
 	_ = w.mem.SyncDir("/")
 	return w
 }
 
 // syncAll is Options.SyncAll.
-func (w *world) syncAll() (func() error, error) {
+func (w *testLog) syncAll() (func() error, error) {
 	if w.many == 0 {
 		return nil, nil
 	}
-	whole, err := vfs.OpenWhole(w.fs, worldDir)
+	whole, err := vfs.OpenWhole(w.fs, testDir)
 	if err != nil {
 		return nil, err
 	}
 	return whole.Sync, nil
 }
 
-func (w *world) clock() time.Time { return time.UnixMilli(w.nowMs) }
+func (w *testLog) clock() time.Time { return time.UnixMilli(w.nowMs) }
 
 // smallConfig rolls and indexes often.
 func smallConfig() Config {
@@ -93,14 +93,14 @@ func smallConfig() Config {
 	return cfg
 }
 
-func (w *world) open() error {
+func (w *testLog) open() error {
 	syncAll, err := w.syncAll()
 	if err != nil {
 		return err
 	}
 	l, err := Open(Options{
 		SyncAll: syncAll, SyncAllMinFiles: w.many,
-		FS: w.fs, Dir: worldDir, Topic: "t", Config: w.cfg, Clock: w.clock, TopicID: kafka.UUID{1},
+		FS: w.fs, Dir: testDir, Topic: "t", Config: w.cfg, Clock: w.clock, TopicID: kafka.UUID{1},
 		TimeStepsMinBytes: w.stepsMinBytes, RecoveryPoint: w.point, StartOffset: w.start,
 		Clean: w.clean, HighWatermark: w.highWatermark, StartListed: w.listed, Tier: w.tier, Replicated: w.replicated,
 		Save:  func() { w.point = w.log.RecoveryPoint() },
@@ -116,7 +116,7 @@ func (w *world) open() error {
 }
 
 // close ends the log in good order and keeps what the checkpoints would.
-func (w *world) close() error {
+func (w *testLog) close() error {
 	if err := w.log.Close(); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (w *world) close() error {
 }
 
 // kill ends the log as a killed process does. The checkpoints are a while old.
-func (w *world) kill() {
+func (w *testLog) kill() {
 	w.start = w.log.StartOffset()
 	w.point = min(w.point, w.log.EndOffset())
 	_ = w.log.Abandon()
@@ -148,7 +148,7 @@ func newBatch(codec record.Codec, pid int64, seq int32, rows []row) []byte {
 }
 
 // append produces one batch; rows get their offsets.
-func (w *world) append(codec record.Codec, pid int64, rows []row) (AppendInfo, error) {
+func (w *testLog) append(codec record.Codec, pid int64, rows []row) (AppendInfo, error) {
 	info, err := w.log.AppendAsLeader(newBatch(codec, pid, w.seq[pid], rows), AppendOptions{})
 	if err != nil {
 		return info, err
@@ -165,7 +165,7 @@ func (w *world) append(codec record.Codec, pid int64, rows []row) (AppendInfo, e
 }
 
 // truncated drops the batches from the one that holds an offset on.
-func (w *world) truncated(to int64) {
+func (w *testLog) truncated(to int64) {
 	if i, found := slices.BinarySearch(w.bases, to); !found && i > 0 && w.lastOffset(i-1) >= to {
 		to = w.bases[i-1]
 	}
@@ -174,7 +174,7 @@ func (w *world) truncated(to int64) {
 }
 
 // lastOffset is the last offset of the i-th batch.
-func (w *world) lastOffset(i int) int64 {
+func (w *testLog) lastOffset(i int) int64 {
 	last := w.bases[i]
 	for _, r := range w.acked {
 		if r.offset >= last && (i+1 == len(w.bases) || r.offset < w.bases[i+1]) {
@@ -240,7 +240,7 @@ func decodeRows(entry []byte, from int64) ([]row, error) {
 }
 
 // visible is the part of the model that a log with these bounds must serve.
-func (w *world) visible(start, end int64) []row {
+func (w *testLog) visible(start, end int64) []row {
 	var out []row
 	for _, r := range w.acked {
 		if r.offset >= start && r.offset < end {
@@ -251,7 +251,7 @@ func (w *world) visible(start, end int64) []row {
 }
 
 // check compares the log with the model: records, and the look-up of every interesting time.
-func (w *world) check() error {
+func (w *testLog) check() error {
 	if err := w.checkOffsetOrder(); err != nil {
 		return err
 	}
@@ -267,7 +267,7 @@ func (w *world) check() error {
 }
 
 // checkOffsetOrder asserts the order that the comment of Log promises.
-func (w *world) checkOffsetOrder() error {
+func (w *testLog) checkOffsetOrder() error {
 	l := w.log
 	hw, end := l.highWatermark.Load(), l.EndOffset()
 	chain := []int64{l.FirstBaseOffset(), l.StartOffset(), l.LastStableOffset(hw), hw, end}
@@ -278,7 +278,7 @@ func (w *world) checkOffsetOrder() error {
 	return nil
 }
 
-func (w *world) checkTimes(rows []row) error {
+func (w *testLog) checkTimes(rows []row) error {
 	times := []int64{0, 1 << 60}
 	for _, r := range rows {
 		times = append(times, r.ts, r.ts+1)
@@ -300,7 +300,7 @@ func (w *world) checkTimes(rows []row) error {
 }
 
 // keepSlice starts a read that is to be checked later.
-func (w *world) keepSlice(offset int64) error {
+func (w *testLog) keepSlice(offset int64) error {
 	s, err := w.log.Read(offset, ReadOptions{MaxBytes: 1 << 20, MinOneBatch: true, UpTo: w.log.EndOffset()})
 	if err != nil {
 		return err
@@ -311,7 +311,7 @@ func (w *world) keepSlice(offset int64) error {
 }
 
 // checkSlices reads the slices in flight again and releases them.
-func (w *world) checkSlices() error {
+func (w *testLog) checkSlices() error {
 	defer func() { w.hold = nil }()
 	for i := range w.hold {
 		h := &w.hold[i]
@@ -328,7 +328,7 @@ func (w *world) checkSlices() error {
 }
 
 // tick runs the tasks that were put off.
-func (w *world) tick() {
+func (w *testLog) tick() {
 	tasks := w.later
 	w.later = nil
 	for _, t := range tasks {
@@ -337,8 +337,8 @@ func (w *world) tick() {
 }
 
 // dump prints the folder: files with their sizes, and what is in the indexes.
-func (w *world) dump() (string, error) {
-	entries, err := w.mem.ReadDir(worldDir)
+func (w *testLog) dump() (string, error) {
+	entries, err := w.mem.ReadDir(testDir)
 	if err != nil {
 		return "", err
 	}
@@ -354,14 +354,14 @@ func (w *world) dump() (string, error) {
 	return b.String(), nil
 }
 
-func (w *world) dumpIndex(b *strings.Builder, name string) {
+func (w *testLog) dumpIndex(b *strings.Builder, name string) {
 	base, kind, ok := layout.ParseFile(name)
 	if !ok {
 		return
 	}
 	o := index.Options{
 		Files: filecache.New(w.mem, 1), Pages: index.NewCache(1 << 16),
-		Name: filepath.Join(worldDir, name), BaseOffset: base, ReadOnly: true,
+		Name: filepath.Join(testDir, name), BaseOffset: base, ReadOnly: true,
 	}
 	switch kind {
 	case layout.OffsetIndex:
@@ -385,8 +385,8 @@ func (w *world) dumpIndex(b *strings.Builder, name string) {
 	}
 }
 
-// crash makes the world after a power loss: keep is the chance that a byte not synced is there all the same.
-func (w *world) crash(rng *rand.Rand, keep float64) *world {
+// crash makes the log after a power loss: keep is the chance that a byte not synced is there all the same.
+func (w *testLog) crash(rng *rand.Rand, keep float64) *testLog {
 	after := *w
 	after.mem = w.mem.CrashClone(rng, keep)
 	after.fs, after.log, after.clean, after.hold, after.later = after.mem, nil, false, nil, nil

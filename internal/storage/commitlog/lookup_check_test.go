@@ -113,8 +113,9 @@ func (m *lookupModel) ask(r *Reader, q lookup) lookup {
 	return q
 }
 
-// judge compares an answer with the scan, and the bytes read with the bounds. Without histories it ignores the bytes.
-func (m *lookupModel) judge(q lookup, start int64, h histories) {
+// checkLookup compares an answer with the scan, and the bytes read with the bounds. Without histories it ignores
+// the bytes.
+func (m *lookupModel) checkLookup(q lookup, start int64, h histories) {
 	m.t.Helper()
 	ts := q.ts
 	if q.max {
@@ -169,7 +170,7 @@ func (m *lookupModel) examine(r *Reader, h histories) {
 		if m.rng.IntN(8) == 0 {
 			q.upTo = m.someOffset(r)
 		}
-		m.judge(m.ask(r, q), r.StartOffset(), h)
+		m.checkLookup(m.ask(r, q), r.StartOffset(), h)
 	}
 	for range m.rng.IntN(3) {
 		q := timeSpan{earliest: m.someTime(), from: r.StartOffset(), to: r.EndOffset()}
@@ -182,7 +183,7 @@ func (m *lookupModel) examine(r *Reader, h histories) {
 		case 2:
 			q.from, q.to = m.someOffset(r), m.someOffset(r)
 		}
-		if err := m.judgeSpan(r, q, h); err != nil {
+		if err := m.checkSpan(r, q, h); err != nil {
 			m.t.Fatalf("EachStretch%+v: %v", q, err)
 		}
 	}
@@ -194,8 +195,8 @@ func (q timeSpan) holds(r row) bool {
 	return q.earliest <= r.ts && r.ts <= q.latest && q.from <= r.offset && r.offset < q.to
 }
 
-// judgeSpan checks that the stretches are in order and hold every record of the span.
-func (m *lookupModel) judgeSpan(r *Reader, q timeSpan, h histories) error {
+// checkSpan checks that the stretches are in order and hold every record of the span.
+func (m *lookupModel) checkSpan(r *Reader, q timeSpan, h histories) error {
 	var stretches []Stretch
 	err := r.EachStretch(q.earliest, q.latest, q.from, q.to, func(s Stretch) error {
 		if n := len(stretches) - 1; n >= 0 &&

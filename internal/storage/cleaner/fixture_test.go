@@ -19,8 +19,8 @@ import (
 	"tidemark/vfs"
 )
 
-// world is a compacted log in memory and the cleaner that works on it, with a clock that a test moves.
-type world struct {
+// testLog is a compacted log in memory and the cleaner that works on it, with a clock that a test moves.
+type testLog struct {
 	t     testing.TB
 	mem   *vfs.Mem
 	fs    vfs.FS // mem, perhaps with faults
@@ -36,11 +36,11 @@ type world struct {
 }
 
 const (
-	worldRoot = "/data"
-	worldDir  = "/data/t-0"
+	testRoot = "/data"
+	testDir  = "/data/t-0"
 )
 
-var worldName = kafka.TopicPartition{Topic: "t"}
+var testName = kafka.TopicPartition{Topic: "t"}
 
 // smallLog is a compacted topic with small segments, which is compacted whenever anything is dirty.
 func smallLog() commitlog.Config {
@@ -52,12 +52,12 @@ func smallLog() commitlog.Config {
 	return cfg
 }
 
-func newWorld(t testing.TB, cfg commitlog.Config) *world {
-	w := &world{t: t, mem: vfs.NewMem(), cfg: cfg, nowMs: 1_700_000_000_000, seq: make(map[int64]int32)}
+func newTestLog(t testing.TB, cfg commitlog.Config) *testLog {
+	w := &testLog{t: t, mem: vfs.NewMem(), cfg: cfg, nowMs: 1_700_000_000_000, seq: make(map[int64]int32)}
 	w.fs = w.mem
 	w.mem.SetClock(w.clock)
-	must(t, w.mem.MkdirAll(worldDir, 0o755))
-	must(t, w.mem.SyncDir(worldRoot))
+	must(t, w.mem.MkdirAll(testDir, 0o755))
+	must(t, w.mem.SyncDir(testRoot))
 	must(t, w.mem.SyncDir("/"))
 	return w
 }
@@ -69,16 +69,16 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func (w *world) clock() time.Time { return time.UnixMilli(w.nowMs) }
+func (w *testLog) clock() time.Time { return time.UnixMilli(w.nowMs) }
 
-func (w *world) logger() *slog.Logger {
+func (w *testLog) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(&w.out, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
 // open opens the log and makes a cleaner for it.
-func (w *world) open() error {
+func (w *testLog) open() error {
 	l, err := commitlog.Open(commitlog.Options{
-		FS: w.fs, Dir: worldDir, Topic: worldName.Topic, Config: w.cfg, Clock: w.clock, TopicID: kafka.UUID{1},
+		FS: w.fs, Dir: testDir, Topic: testName.Topic, Config: w.cfg, Clock: w.clock, TopicID: kafka.UUID{1},
 		Clean: w.clean, StartOffset: w.start, Files: filecache.New(w.fs, 8), Pages: index.NewCache(64 << 10),
 		Logger: w.logger(),
 		After:  func(_ time.Duration, task func()) { w.later = append(w.later, task) },
@@ -91,13 +91,13 @@ func (w *world) open() error {
 	w.c = New(Options{
 		FS: w.fs, Config: DefaultConfig(), Clock: w.clock, Logger: w.logger(),
 		Sleep: func(ctx context.Context, _ time.Duration) error { return ctx.Err() },
-		Logs:  func() []Partition { return []Partition{{Name: worldName, Log: w.log, Dir: worldRoot}} },
+		Logs:  func() []Partition { return []Partition{{Name: testName, Log: w.log, Dir: testRoot}} },
 	})
 	return nil
 }
 
 // reopen ends the log, as a clean stop or as a killed process does, and opens it again.
-func (w *world) reopen(clean bool) error {
+func (w *testLog) reopen(clean bool) error {
 	w.start = w.log.StartOffset()
 	if clean {
 		if err := w.log.Close(); err != nil {
@@ -111,7 +111,7 @@ func (w *world) reopen(clean bool) error {
 }
 
 // tick runs the tasks that were put off.
-func (w *world) tick() {
+func (w *testLog) tick() {
 	tasks := w.later
 	w.later = nil
 	for _, task := range tasks {
@@ -128,7 +128,7 @@ type kv struct {
 func value(format string, args ...any) []byte { return fmt.Appendf(nil, format, args...) }
 
 // batchOptions are those of a batch of a producer; id -1: of none.
-func (w *world) batchOptions(id int64, codec record.Codec, transactional bool) record.BuilderOptions {
+func (w *testLog) batchOptions(id int64, codec record.Codec, transactional bool) record.BuilderOptions {
 	o := record.DefaultBuilderOptions()
 	o.Codec, o.Transactional = codec, transactional
 	if id >= 0 {
@@ -138,7 +138,7 @@ func (w *world) batchOptions(id int64, codec record.Codec, transactional bool) r
 }
 
 // append appends one batch and returns its base offset.
-func (w *world) append(o record.BuilderOptions, rows ...kv) (int64, error) {
+func (w *testLog) append(o record.BuilderOptions, rows ...kv) (int64, error) {
 	b := record.NewBuilder(o)
 	for i, r := range rows {
 		header := []record.RecordHeader{{Key: []byte("n"), Value: []byte{byte(i)}}}
@@ -158,7 +158,7 @@ func (w *world) append(o record.BuilderOptions, rows ...kv) (int64, error) {
 }
 
 // mustAppend appends a batch of no producer.
-func (w *world) mustAppend(rows ...kv) int64 {
+func (w *testLog) mustAppend(rows ...kv) int64 {
 	w.t.Helper()
 	at, err := w.append(w.batchOptions(-1, record.None, false), rows...)
 	must(w.t, err)
@@ -166,7 +166,7 @@ func (w *world) mustAppend(rows ...kv) int64 {
 }
 
 // end ends a transaction of a producer.
-func (w *world) end(id int64, commit bool) error {
+func (w *testLog) end(id int64, commit bool) error {
 	o := record.DefaultBuilderOptions()
 	o.ProducerID, o.ProducerEpoch = id, 0
 	marker, err := record.EndTxnMarker(o, w.nowMs, record.EndTxn{Commit: commit})
@@ -249,17 +249,17 @@ func show(rows []row) string {
 }
 
 // dirty is the first dirty offset in the checkpoint.
-func (w *world) dirty() int64 {
+func (w *testLog) dirty() int64 {
 	w.t.Helper()
-	all, err := checkpoint.ReadOffsets(w.fs, worldRoot+"/"+checkpoint.CleanerOffsetFile)
+	all, err := checkpoint.ReadOffsets(w.fs, testRoot+"/"+checkpoint.CleanerOffsetFile)
 	must(w.t, err)
-	return all[worldName]
+	return all[testName]
 }
 
 // names lists the files of the partition.
-func (w *world) names() []string {
+func (w *testLog) names() []string {
 	w.t.Helper()
-	entries, err := w.mem.ReadDir(worldDir)
+	entries, err := w.mem.ReadDir(testDir)
 	must(w.t, err)
 	var out []string
 	for _, e := range entries {

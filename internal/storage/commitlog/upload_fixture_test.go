@@ -45,9 +45,9 @@ func (s *uploads) Copied(History) (Copied, error) {
 	return c, nil
 }
 
-// uploadWorld is a tiered log with all that was ever written to it.
-type uploadWorld struct {
-	*world
+// uploadLog is a tiered log with all that was ever written to it.
+type uploadLog struct {
+	*testLog
 	t       *testing.T
 	uploads *uploads
 	epoch   int32
@@ -60,8 +60,8 @@ func tieredConfig() Config {
 	return cfg
 }
 
-func newUploadWorld(t *testing.T) *uploadWorld {
-	w := &uploadWorld{world: newWorld(tieredConfig()), t: t, uploads: new(uploads)}
+func newUploadLog(t *testing.T) *uploadLog {
+	w := &uploadLog{testLog: newTestLog(tieredConfig()), t: t, uploads: new(uploads)}
 	w.tier = w.uploads
 	must(t, w.open())
 	return w
@@ -69,8 +69,8 @@ func newUploadWorld(t *testing.T) *uploadWorld {
 
 // fourEpochs returns a log with the inactive segments 0, 3, 6 and 9, each in its own epoch and with its own producer,
 // and an active one with the offset 12.
-func fourEpochs(t *testing.T) *uploadWorld {
-	w := newUploadWorld(t)
+func fourEpochs(t *testing.T) *uploadLog {
+	w := newUploadLog(t)
 	for pid := range int64(4) {
 		w.epoch = int32(pid) + 1
 		for range 3 {
@@ -82,7 +82,7 @@ func fourEpochs(t *testing.T) *uploadWorld {
 	return w
 }
 
-func (w *uploadWorld) store(batch []byte, origin Origin) {
+func (w *uploadLog) store(batch []byte, origin Origin) {
 	w.t.Helper()
 	info, err := w.log.AppendAsLeader(bytes.Clone(batch), AppendOptions{LeaderEpoch: w.epoch, Origin: origin})
 	must(w.t, err)
@@ -93,7 +93,7 @@ func (w *uploadWorld) store(batch []byte, origin Origin) {
 	w.log.UpdateHighWatermark(w.log.EndOffset())
 }
 
-func (w *uploadWorld) builder(pid int64) record.BuilderOptions {
+func (w *uploadLog) builder(pid int64) record.BuilderOptions {
 	o := record.DefaultBuilderOptions()
 	if pid >= 0 {
 		o.ProducerID, o.ProducerEpoch, o.BaseSequence = pid, 0, w.seq[pid]
@@ -102,7 +102,7 @@ func (w *uploadWorld) builder(pid int64) record.BuilderOptions {
 }
 
 // write appends a batch of one record, so that the history has the batch of each offset at that index.
-func (w *uploadWorld) write(pid int64, transactional bool) {
+func (w *uploadLog) write(pid int64, transactional bool) {
 	w.t.Helper()
 	o := w.builder(pid)
 	o.Transactional = transactional
@@ -112,7 +112,7 @@ func (w *uploadWorld) write(pid int64, transactional bool) {
 	w.seq[pid]++
 }
 
-func (w *uploadWorld) abort(pid int64) {
+func (w *uploadLog) abort(pid int64) {
 	w.t.Helper()
 	marker, err := record.EndTxnMarker(w.builder(pid), w.nowMs, record.EndTxn{})
 	must(w.t, err)
@@ -126,7 +126,7 @@ func sectionBytes(t *testing.T, r *io.SectionReader) []byte {
 	return data
 }
 
-func (w *uploadWorld) nextUpload(from int64) *Upload {
+func (w *uploadLog) nextUpload(from int64) *Upload {
 	w.t.Helper()
 	u, err := w.log.NextUpload(w.t.Context(), from, w.log.LastStableOffset(w.log.EndOffset()))
 	must(w.t, err)
@@ -134,7 +134,7 @@ func (w *uploadWorld) nextUpload(from int64) *Upload {
 }
 
 // upload copies up to n segments, and compares each with the history.
-func (w *uploadWorld) upload(n int) {
+func (w *uploadLog) upload(n int) {
 	w.t.Helper()
 	for ; n > 0; n-- {
 		backlog, err := w.log.Uncopied()
@@ -156,7 +156,7 @@ func (w *uploadWorld) upload(n int) {
 	}
 }
 
-func (w *uploadWorld) retain() int {
+func (w *uploadLog) retain() int {
 	w.t.Helper()
 	n, err := w.log.DeleteOldSegments(w.clock())
 	must(w.t, err)
@@ -164,14 +164,14 @@ func (w *uploadWorld) retain() int {
 }
 
 // offload copies up to n segments, and lets retention run.
-func (w *uploadWorld) offload(n int) {
+func (w *uploadLog) offload(n int) {
 	w.t.Helper()
 	w.upload(n)
 	w.retain()
 }
 
 // replay returns the producers after the history up to end.
-func (w *uploadWorld) replay(end int64) *producerstate.Manager {
+func (w *uploadLog) replay(end int64) *producerstate.Manager {
 	m := producerstate.New(producerstate.Options{ExpirationMs: math.MaxInt64}, nil)
 	for _, batch := range w.history[:end] {
 		h, err := record.ParseHeader(batch)
@@ -184,7 +184,7 @@ func (w *uploadWorld) replay(end int64) *producerstate.Manager {
 }
 
 // checkProducers compares what a snapshot keeps of each producer.
-func (w *uploadWorld) checkProducers(got []producerstate.Entry, end int64) error {
+func (w *uploadLog) checkProducers(got []producerstate.Entry, end int64) error {
 	kept := func(entries []producerstate.Entry) map[int64]string {
 		out := map[int64]string{}
 		for _, e := range entries {
@@ -200,7 +200,7 @@ func (w *uploadWorld) checkProducers(got []producerstate.Entry, end int64) error
 }
 
 // checkLog compares a log with the history: each offset from start on has its epoch, and is local or uploaded.
-func (w *uploadWorld) checkLog(l *Log, start int64) error {
+func (w *uploadLog) checkLog(l *Log, start int64) error {
 	end := l.EndOffset()
 	copied, _ := w.uploads.Copied(History{})
 	if l.StartOffset() > start || coveredTo(copied.Segments, start) < l.LocalStartOffset() {
@@ -237,7 +237,7 @@ func (w *uploadWorld) checkLog(l *Log, start int64) error {
 	return w.checkProducers(l.ActiveProducers(), end)
 }
 
-func (w *uploadWorld) wantOffsets(start, localStart, end int64) {
+func (w *uploadLog) wantOffsets(start, localStart, end int64) {
 	w.t.Helper()
 	got := []int64{w.log.StartOffset(), w.log.LocalStartOffset(), w.log.EndOffset()}
 	if want := []int64{start, localStart, end}; !slices.Equal(got, want) {
@@ -246,7 +246,7 @@ func (w *uploadWorld) wantOffsets(start, localStart, end int64) {
 }
 
 // restart stops the log cleanly, changes its files and opens it.
-func (w *uploadWorld) restart(change func()) {
+func (w *uploadLog) restart(change func()) {
 	w.t.Helper()
 	must(w.t, w.close())
 	w.tick()
@@ -255,20 +255,20 @@ func (w *uploadWorld) restart(change func()) {
 	must(w.t, w.open())
 }
 
-func (w *uploadWorld) removeFiles(suffix string) {
+func (w *uploadLog) removeFiles(suffix string) {
 	w.t.Helper()
-	entries, err := w.mem.ReadDir(worldDir)
+	entries, err := w.mem.ReadDir(testDir)
 	must(w.t, err)
 	for _, e := range entries {
 		if _, kind, _ := layout.ParseFile(e.Name()); kind == suffix {
-			must(w.t, w.mem.Remove(worldDir+"/"+e.Name()))
+			must(w.t, w.mem.Remove(testDir+"/"+e.Name()))
 		}
 	}
 }
 
-func (w *uploadWorld) flipByte(base int64, suffix string, at int) {
+func (w *uploadLog) flipByte(base int64, suffix string, at int) {
 	w.t.Helper()
-	name := worldDir + "/" + layout.FileName(base, suffix)
+	name := testDir + "/" + layout.FileName(base, suffix)
 	data, err := vfs.ReadFile(w.mem, name)
 	must(w.t, err)
 	data[at] ^= 1
@@ -279,14 +279,14 @@ func (w *uploadWorld) flipByte(base int64, suffix string, at int) {
 }
 
 // afterCrash opens what a power loss (keep 0) or a kill (keep 1) leaves at this moment.
-func (w *world) afterCrash(keep float64) (*Log, error) {
+func (w *testLog) afterCrash(keep float64) (*Log, error) {
 	after := w.crash(rand.New(rand.NewPCG(1, 2)), keep)
 	err := after.open()
 	return after.log, err
 }
 
 // atEachSync calls check before each call that makes something durable, renames it or removes it.
-func (w *world) atEachSync(check func(op faultfs.Op, name string)) {
+func (w *testLog) atEachSync(check func(op faultfs.Op, name string)) {
 	var mu sync.Mutex // several files are synced at a time
 	w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
 		if op == faultfs.Sync || op == faultfs.SyncDir || op == faultfs.Rename || op == faultfs.Remove {

@@ -113,8 +113,8 @@ func tierOptions(segmentBytes, interval int32) Options {
 	cfg.SegmentMs, cfg.FileDeleteDelayMs = 1<<60, 0
 	clock := func() time.Time { return time.UnixMilli(1_700_000_500_000) }
 	mem.SetClock(clock)
-	_ = mem.MkdirAll(worldDir, 0o755)
-	return Options{FS: mem, Dir: worldDir, Topic: "t", TopicID: kafka.UUID{1}, Config: cfg, Clock: clock}
+	_ = mem.MkdirAll(testDir, 0o755)
+	return Options{FS: mem, Dir: testDir, Topic: "t", TopicID: kafka.UUID{1}, Config: cfg, Clock: clock}
 }
 
 func openWith(t testing.TB, o Options) *Log {
@@ -217,8 +217,8 @@ func (s *shelf) tiered(t testing.TB, o Options, batches [][]byte, start, local i
 	return openWith(t, o)
 }
 
-// tierWorld has a log in both tiers, and the same log on a disk to compare it with.
-type tierWorld struct {
+// tieredPair has a log in both tiers, and the same log on a disk to compare it with.
+type tieredPair struct {
 	t     *testing.T
 	rng   *rand.Rand
 	whole *writer
@@ -227,9 +227,9 @@ type tierWorld struct {
 	log   *Log
 }
 
-// newTierWorld takes the copies from replicas that roll differently. One of them has left the log for a branch with
+// newTieredPair takes the copies from replicas that roll differently. One of them has left the log for a branch with
 // newer records, on which all transactions abort.
-func newTierWorld(t *testing.T, seed uint64) *tierWorld {
+func newTieredPair(t *testing.T, seed uint64) *tieredPair {
 	rng := rand.New(rand.NewPCG(seed, 7))
 	traffic, batches, size := newTraffic(rng), 400, int32(12<<10)
 	traffic.sizes = allBatchSizes[2*rng.IntN(2)]
@@ -237,7 +237,7 @@ func newTierWorld(t *testing.T, seed uint64) *tierWorld {
 		traffic.sizes, batches, size = allBatchSizes[2], 2500, 700<<10
 	}
 	options := func() Options { return tierOptions(size+rng.Int32N(size), pick[int32](rng, 100, 4096)) }
-	w := &tierWorld{t: t, rng: rng, whole: newWriter(t, options()), shelf: new(shelf)}
+	w := &tieredPair{t: t, rng: rng, whole: newWriter(t, options()), shelf: new(shelf)}
 	other, branch := openWith(t, options()), openWith(t, options())
 	fork := rng.IntN(batches / 2)
 	forkOffset := int64(0)
@@ -265,7 +265,7 @@ func newTierWorld(t *testing.T, seed uint64) *tierWorld {
 	return w
 }
 
-func (w *tierWorld) write(traffic *traffic) {
+func (w *tieredPair) write(traffic *traffic) {
 	pid := w.rng.Int64N(3)
 	switch n := w.rng.IntN(100); {
 	case n < 8:
@@ -282,7 +282,7 @@ func (w *tierWorld) write(traffic *traffic) {
 }
 
 // chain picks copies up to the end of the log, and cuts each where the next begins.
-func (w *tierWorld) chain(a, b, branch []segment.Remote, fork int64) {
+func (w *tieredPair) chain(a, b, branch []segment.Remote, fork int64) {
 	branch = slices.DeleteFunc(branch, func(d segment.Remote) bool { return d.Base >= fork })
 	branch[len(branch)-1] = branch[len(branch)-1].Until(fork)
 	var chain []segment.Remote
@@ -303,7 +303,7 @@ func (w *tierWorld) chain(a, b, branch []segment.Remote, fork int64) {
 }
 
 // described opens the local folder with the remote segments as empty files in it. Without local, it has only those.
-func (w *tierWorld) described(local bool) Options {
+func (w *tieredPair) described(local bool) Options {
 	o := tierOptions(1<<20, 4096)
 	if local {
 		o.FS = vfs.Overlay(w.log.FS())
