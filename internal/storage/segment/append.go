@@ -92,7 +92,7 @@ func (s *Segment) Write(batches []byte, firstTs int64) (pos int64, err error) {
 		return 0, err
 	}
 	s.continueSummary(pos)
-	s.flush.dirty.Store(true)
+	defer s.flush.dirty.Store(true)
 	if _, err := f.log.WriteAt(batches, pos); err != nil {
 		return 0, err
 	}
@@ -127,6 +127,7 @@ func (s *Segment) Index(b Batch) error {
 	s.extendSummary(b.Batch)
 	largest := s.raiseLargest(b)
 	if s.writer.sinceEntry > s.cfg.IndexIntervalBytes {
+		defer s.flush.dirty.Store(true)
 		f := s.files()
 		if err := f.offsets.Append(b.LastOffset, b.Pos); err != nil {
 			return err
@@ -168,7 +169,7 @@ func (s *Segment) Finish() error {
 	}
 	s.writer.mu.Lock()
 	defer s.writer.mu.Unlock()
-	s.flush.dirty.Store(true)
+	defer s.flush.dirty.Store(true)
 	f := s.files()
 	if err := s.makeOffsetIndex(f); err != nil { // Kafka leaves one even for an empty segment
 		return err

@@ -9,7 +9,9 @@ import (
 
 // flushState records whether the files of a segment need a sync.
 type flushState struct {
-	dirty atomic.Bool // set without the lock, so that appends do not wait for a sync
+	// dirty is set without the lock, so that appends do not wait for a sync. A change sets it after its last write:
+	// a flush that runs before that write clears it, and the next flush would then skip the change.
+	dirty atomic.Bool
 
 	// mu is held during a sync. Otherwise a second Flush could find dirty cleared, and return before the data is durable.
 	mu sync.Mutex

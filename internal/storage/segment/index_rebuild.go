@@ -72,6 +72,7 @@ func (s *Segment) rebuildIndexes() (txnProblem string, err error) {
 	if err != nil {
 		return "", err
 	}
+	defer s.flush.dirty.Store(true)
 	b, err := s.startBuild()
 	if err != nil {
 		return "", err
@@ -130,7 +131,6 @@ type indexBuilder struct {
 // startBuild empties both indexes. The caller holds check.mu and writer.mu.
 func (s *Segment) startBuild() (*indexBuilder, error) {
 	f := s.files()
-	s.flush.dirty.Store(true)
 	s.setPresent(HasIndex | HasTime)
 	if err := f.offsets.Reset(); err != nil {
 		return nil, err

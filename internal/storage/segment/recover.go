@@ -49,6 +49,7 @@ func (s *Segment) recoverLocked(strict bool, limit int64, each Each) (Recovered,
 		return r, err
 	}
 	s.size.Store(size)
+	defer s.flush.dirty.Store(true)
 	b, err := s.startBuild()
 	if err != nil {
 		return r, err
@@ -117,7 +118,7 @@ func (s *Segment) KeepTail(r Recovered, next int64) {
 func (s *Segment) Cut(size int64) error {
 	defer s.dropTimeSteps()
 	s.continueSummary(size)
-	s.flush.dirty.Store(true)
+	defer s.flush.dirty.Store(true)
 	if err := s.files().log.Truncate(size); err != nil {
 		return fmt.Errorf("cut segment %020d: %w", s.base, err)
 	}

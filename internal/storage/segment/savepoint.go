@@ -34,6 +34,7 @@ func (s *Segment) Undo(p Savepoint, from int64) error {
 	s.writer.mu.Lock()
 	defer s.writer.mu.Unlock()
 	defer s.dropTimeSteps()
+	defer s.flush.dirty.Store(true)
 	f := s.files()
 	err := f.log.Truncate(p.size)
 	if err == nil && s.writer.preallocated {

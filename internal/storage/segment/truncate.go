@@ -61,7 +61,7 @@ func (s *Segment) truncateIndexes(offset int64) error {
 	if err := s.writePendingTxns(); err != nil {
 		return err
 	}
-	s.flush.dirty.Store(true)
+	defer s.flush.dirty.Store(true)
 	f := s.files()
 	if err := f.offsets.Truncate(offset); err != nil {
 		return err

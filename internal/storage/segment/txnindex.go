@@ -18,6 +18,7 @@ type pendingTxns struct {
 // AppendAborted records an aborted transaction whose marker lies in this segment. The marker is already in the log, so
 // a full disk is not an error: the entry stays in memory, visible to readers, and is written later.
 func (s *Segment) AppendAborted(t index.AbortedTxn) error {
+	defer s.flush.dirty.Store(true)
 	s.setPresent(HasTxn)
 	s.pending.mu.Lock()
 	defer s.pending.mu.Unlock()
