@@ -3,13 +3,9 @@ package segment
 import (
 	"bytes"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
-	"tidemark/internal/storage/filecache"
-	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -49,16 +45,22 @@ func restart(t testing.TB, s *Segment) *Segment {
 	return reopen(s)
 }
 
-// reopen opens the files as they are, as after a crash of the process.
+// reopen opens the files as they are, as after a crash of the process. It ignores the summary.
 func reopen(s *Segment) *Segment {
 	s.Release()
-	var present Present
-	for i, p := range []Present{HasIndex, HasTime, HasTxn} {
-		if _, err := s.env.Files.FS().Stat(s.path(fileKinds[i+1])); err == nil {
+	return Open(s.env, s.base, s.cfg, presentFiles(s.env, s.base)&^HasSummary)
+}
+
+func presentFiles(env *Env, base int64) (present Present) {
+	for p, name := range map[Present]string{
+		HasIndex: layout.FileName(base, layout.OffsetIndex), HasTime: layout.FileName(base, layout.TimeIndex),
+		HasTxn: layout.FileName(base, layout.TxnIndex), HasSummary: layout.SummaryName(base),
+	} {
+		if _, err := env.Files.FS().Stat(env.join(name)); err == nil {
 			present |= p
 		}
 	}
-	return Open(s.env, s.base, s.cfg, present)
+	return present
 }
 
 // sealed scrubs the segment, stores its seal, and opens it again.
@@ -149,17 +151,7 @@ func recheck(s *Segment) error {
 }
 
 func testEnv(t testing.TB) *Env {
-	t.Helper()
-	mem := vfs.NewMem()
-	if err := mem.MkdirAll("/d", 0o755); err != nil {
-		t.Fatal(err)
-	}
-	e := &Env{
-		Files: filecache.New(mem, 8), Pages: index.NewCache(1 << 20), Logger: slog.New(slog.DiscardHandler),
-		Clock: func() time.Time { return time.UnixMilli(1_700_000_000_000) }, Metrics: new(Metrics),
-	}
-	e.SetDir("/d")
-	return e
+	return newDisk(t).env()
 }
 
 // sized returns a batch of exactly size bytes, with one record for each timestamp.
@@ -191,13 +183,15 @@ func sized(t testing.TB, base int64, size int, timestamps ...int64) record.Batch
 // add appends a batch as the log does.
 func add(t testing.TB, s *Segment, b record.Batch) {
 	t.Helper()
+	must(t, appendBatch(s, b))
+}
+
+func appendBatch(s *Segment, b record.Batch) error {
 	pos, err := s.Write(b, b.MaxTimestamp())
-	if err == nil {
-		err = s.Index(BatchOf(b.Header(), pos))
-	}
 	if err != nil {
-		t.Fatal(err)
+		return err
 	}
+	return s.Index(BatchOf(b.Header(), pos))
 }
 
 // wantFound looks up a time and expects the offset want, or no record if want is negative.

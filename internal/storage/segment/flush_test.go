@@ -3,6 +3,9 @@ package segment
 import (
 	"errors"
 	"testing"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs/faultfs"
 )
 
 // If FlushTogether stops at an earlier failure of one segment, the other segments stay dirty.
@@ -22,4 +25,92 @@ func TestFlushTogetherKeepsDirt(t *testing.T) {
 	if err := FlushTogether([]*Segment{good}, sync); err != nil || syncs != 1 || good.flush.dirty.Load() {
 		t.Errorf("alone: error %v, %d syncs, dirty %v", err, syncs, good.flush.dirty.Load())
 	}
+}
+
+func TestFlushMakesEveryChangeDurable(t *testing.T) {
+	for name, c := range changes(t) {
+		t.Run(name, func(t *testing.T) {
+			d, s := c.start(t)
+			s, err := c.apply(s)
+			must(t, errors.Join(err, s.Flush()))
+			d.wantDurable(t)
+		})
+	}
+}
+
+func TestFlushMakesANewSegmentDurable(t *testing.T) {
+	d := newDisk(t)
+	s := d.create(t)
+	for i := range int64(5) {
+		must(t, s.Flush())
+		d.wantDurable(t)
+		add(t, s, nth(t, i))
+	}
+}
+
+// Appends continue during a flush, so one can run between any two steps of an append.
+func TestFlushCoversWhatAnOverlappingFlushMissed(t *testing.T) {
+	d := newDisk(t)
+	s := d.create(t)
+	d.inject = func(op faultfs.Op, name string) error {
+		if op == faultfs.WriteAt && name == "/d/"+layout.FileName(100, layout.Log) {
+			return s.Flush()
+		}
+		return nil
+	}
+	for i := range int64(10) {
+		marker := abortMarker(t, 100+i, i)
+		pos, err := s.Write(marker, 1000)
+		must(t, errors.Join(err, s.Flush()))
+		d.wantDurable(t)
+		must(t, errors.Join(s.Index(BatchOf(marker.Header(), pos)), s.Flush()))
+		d.wantDurable(t)
+		must(t, errors.Join(s.AppendAborted(abortEntry(marker.Header())), s.Flush()))
+		d.wantDurable(t)
+	}
+}
+
+// The kernel may drop the pages that it failed to write, so a second sync would succeed without them.
+func TestFailedSyncFailsEveryLaterFlush(t *testing.T) {
+	for _, kind := range append(fileKinds[:], "file system") {
+		d := newDisk(t)
+		s := d.create(t)
+		must(t, appendAbort(s, abortMarker(t, 100, 1)))
+		together := func(err error) error { return FlushTogether([]*Segment{s}, func() error { return err }) }
+		var first error
+		if d.inject = failing(faultfs.Sync, kind, faultfs.ErrInjected); kind == "file system" {
+			first = together(faultfs.ErrInjected)
+		} else {
+			first = s.Flush()
+		}
+		d.inject = nil
+		unchanged := s.Flush()
+		add(t, s, nth(t, 1))
+		for i, err := range []error{first, unchanged, s.Flush(), together(nil)} {
+			if !errors.Is(err, faultfs.ErrInjected) {
+				t.Errorf("failed sync of %s, flush %d: %v", kind, i, err)
+			}
+		}
+	}
+}
+
+// A copy must be durable before it gets its final name, because the original may be gone from then on.
+func TestCopiesAreDurableWithoutAFlush(t *testing.T) {
+	d := storedSegment(t, 200)
+	s := d.open()
+	log := string(content(t, s, layout.Log))
+	wantKept := func(name, want string) {
+		t.Helper()
+		if got := d.afterPowerLoss().files(t)[name]; got != want {
+			t.Errorf("%s has %d bytes after a power loss, want %d", name, len(got), len(want))
+		}
+	}
+	_, err := Keep(d.Mem, s.Log(), "/d/cut", 200, 600)
+	must(t, err)
+	wantKept("cut", log[200:600])
+	must(t, errors.Join(s.CopyPart(Part{Base: 102, Pos: 200, End: 400}), d.SyncDir("/d")))
+	wantKept(layout.FileName(102, layout.Log+CleanedSuffix), log[200:400])
+	_, err = s.Replace(104, 400)
+	must(t, errors.Join(err, d.SyncDir("/d")))
+	wantKept(layout.FileName(100, layout.Log), log[:400])
 }

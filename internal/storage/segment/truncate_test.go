@@ -114,3 +114,68 @@ func TestReplacedSegmentLeavesItsSuccessorAlone(t *testing.T) {
 	}
 	wantFound(t, fresh, 2010, 120)
 }
+
+func TestTruncatedSegmentGrowsPastItsFormerSuccessor(t *testing.T) {
+	eachTruncation(t, func(t *testing.T, truncate func(*Segment, int64) *Segment) {
+		s := unsealed(t, 4)
+		s.SetLimit(108)
+		s = truncate(s, 104)
+		add(t, s, nth(t, 9))
+		wantFound(t, s, 1009, 118)
+	})
+}
+
+func TestTruncationKeepsOnlyTheDamageBeforeIt(t *testing.T) {
+	eachTruncation(t, func(t *testing.T, truncate func(*Segment, int64) *Segment) {
+		s := unsealed(t, 10)
+		spoil(t, s, layout.Log, flip(2*200+150))
+		spoil(t, s, layout.Log, flip(6*200+150))
+		must(t, recheck(s))
+		s = truncate(s, 110)
+		for i := int64(5); i < 10; i++ {
+			add(t, s, nth(t, i))
+		}
+		wantFound(t, s, 1006, 112)
+		if good, err := s.Prove(0, 2000, 2000); good != 400 || err != nil || len(s.Damage()) != 1 {
+			t.Errorf("good up to %d, %v, damage %v; want only that at 400", good, err, s.Damage())
+		}
+		if roll, err := s.ShouldRoll(Roll{LastOffset: 120, SegmentBytes: 1 << 20}); !roll || err != nil {
+			t.Errorf("a damaged segment takes more appends: %v", err)
+		}
+	})
+}
+
+// Whatever was read before, and in whatever order, a read ends before the corrupt batch.
+func TestUnreadBatchesAreStillVerifiedAfterATruncation(t *testing.T) {
+	eachTruncation(t, func(t *testing.T, truncate func(*Segment, int64) *Segment) {
+		for bad := range int64(4) {
+			s := unsealed(t, 6)
+			spoil(t, s, layout.Log, flip(int(bad)*200+150))
+			for _, i := range []int64{3, 0, 2, 1, 5} {
+				if i != bad {
+					_, err := s.Prove(200*i, 200*i+200, 1200)
+					must(t, err)
+				}
+			}
+			if good, err := truncate(s, 108).Prove(0, 800, 800); good != 200*bad || err != nil {
+				t.Errorf("good up to %d, %v, want %d", good, err, 200*bad)
+			}
+		}
+	})
+}
+
+func TestPreallocatedLogEndsWithItsLastBatch(t *testing.T) {
+	cfg := testConfig
+	cfg.PreallocateBytes = 1000
+	s, err := Create(testEnv(t), 100, cfg)
+	must(t, err)
+	add(t, s, nth(t, 0))
+	before := content(t, s, layout.Log)
+	point, err := s.Savepoint()
+	add(t, s, nth(t, 1))
+	must(t, errors.Join(err, s.Undo(point, 102)))
+	if len(before) != 1000 || !bytes.Equal(content(t, s, layout.Log), before) {
+		t.Error("the undo has not restored the preallocated file")
+	}
+	wantSameFiles(t, s, written(t, 1))
+}

@@ -3,38 +3,53 @@ package segment
 import (
 	"bytes"
 	"slices"
+	"syscall"
 	"testing"
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/vfs/faultfs"
 )
 
-// withAborts returns a restarted segment with three abort markers, and their index entries. Its Env treats each marker
-// as the end of a transaction that began at offset 100.
+// abortEntry treats a marker as the end of a transaction that began at offset 100.
+func abortEntry(h record.Header) index.AbortedTxn {
+	return index.AbortedTxn{ProducerID: h.ProducerID, FirstOffset: 100, LastOffset: h.LastOffset, LastStableOffset: 100}
+}
+
+// replayAborts is Env.Aborted.
+func replayAborts(_ *Segment, each func(Each) error) (found []index.AbortedTxn, err error) {
+	err = each(func(h record.Header, _ func() ([]byte, error)) error {
+		if h.IsControl() {
+			found = append(found, abortEntry(h))
+		}
+		return nil
+	})
+	return found, err
+}
+
+func abortMarker(t testing.TB, offset, producer int64) record.Batch {
+	o := record.DefaultBuilderOptions()
+	o.BaseOffset, o.ProducerID, o.ProducerEpoch = offset, producer, 0
+	marker, err := record.EndTxnMarker(o, 1000, record.EndTxn{})
+	must(t, err)
+	return marker
+}
+
+func appendAbort(s *Segment, marker record.Batch) error {
+	if err := appendBatch(s, marker); err != nil {
+		return err
+	}
+	return s.AppendAborted(abortEntry(marker.Header()))
+}
+
+// withAborts returns a restarted segment with three abort markers, and their index entries.
 func withAborts(t *testing.T) (s *Segment, txns []index.AbortedTxn) {
-	entry := func(h record.Header) index.AbortedTxn {
-		return index.AbortedTxn{ProducerID: h.ProducerID, FirstOffset: 100, LastOffset: h.LastOffset, LastStableOffset: 100}
-	}
 	s = written(t, 1)
-	s.env.Aborted = func(_ *Segment, each func(Each) error) (found []index.AbortedTxn, err error) {
-		err = each(func(h record.Header, _ func() ([]byte, error)) error {
-			if h.IsControl() {
-				found = append(found, entry(h))
-			}
-			return nil
-		})
-		return found, err
-	}
 	for i := range int64(3) {
-		o := record.DefaultBuilderOptions()
-		o.BaseOffset, o.ProducerID, o.ProducerEpoch, o.Transactional, o.Control = 102+i, i, 0, true, true
-		b := record.NewBuilder(o)
-		must(t, b.Append(1000, make([]byte, 4), make([]byte, 6), nil)) // version 0, type 0: abort
-		marker := record.Batch(bytes.Clone(b.Bytes()))
-		add(t, s, marker)
-		txns = append(txns, entry(marker.Header()))
-		must(t, s.AppendAborted(txns[i]))
+		marker := abortMarker(t, 102+i, i)
+		must(t, appendAbort(s, marker))
+		txns = append(txns, abortEntry(marker.Header()))
 	}
 	must(t, s.AppendAborted(txns[2])) // a repeated entry is ignored
 	return restart(t, s), txns
@@ -85,4 +100,55 @@ func TestTransactionIndexOfAJavaFollower(t *testing.T) {
 	if n := s.env.Metrics.TxnIndexesRebuilt.Load(); !slices.Equal(got, want) || n != 0 || err != nil {
 		t.Errorf("%v after %d rebuilds (%v), want %v", got, n, err, want)
 	}
+}
+
+func TestActivationDropsAbortsBeyondTheLogEnd(t *testing.T) {
+	s, txns := withAborts(t)
+	spoil(t, s, layout.Log, shorten(len(abortMarker(t, 104, 2))))
+	must(t, s.Activate(104))
+	if got := collect(t, s); !slices.Equal(got, txns[:2]) {
+		t.Errorf("%v, want %v", got, txns[:2])
+	}
+}
+
+// withPendingAborts returns a segment with three aborts, of which only the first ones fitted on the disk.
+func withPendingAborts(t *testing.T, fitted int64) (s *Segment, txns []index.AbortedTxn) {
+	d := newDisk(t)
+	s = d.create(t)
+	for i := range int64(3) {
+		offset := 101 + 2*i
+		add(t, s, abortMarker(t, offset, i))
+		if i >= fitted {
+			d.inject = failing(faultfs.WriteAt, layout.TxnIndex, syscall.ENOSPC)
+		}
+		txns = append(txns,
+			index.AbortedTxn{ProducerID: i, FirstOffset: offset - 1, LastOffset: offset, LastStableOffset: offset + 1})
+		must(t, s.AppendAborted(txns[i]))
+	}
+	d.inject = nil
+	return s, txns
+}
+
+func TestAbortsOnAFullDiskAreVisibleAndWrittenLater(t *testing.T) {
+	stored, _ := withPendingAborts(t, 3)
+	s, _ := withPendingAborts(t, 1)
+	for from := int64(100); from < 107; from++ {
+		for to := from + 1; to < 108; to++ {
+			want, wantDone, err := stored.CollectAborted(from, to)
+			must(t, err)
+			if got, done, err := s.CollectAborted(from, to); !slices.Equal(got, want) || done != wantDone || err != nil {
+				t.Errorf("[%d, %d): %v, %v, %v, want %v, %v", from, to, got, done, err, want, wantDone)
+			}
+		}
+	}
+	must(t, s.Finish())
+	if !bytes.Equal(content(t, s, layout.TxnIndex), content(t, stored, layout.TxnIndex)) {
+		t.Error("the index of the finished segment lacks entries")
+	}
+	eachTruncation(t, func(t *testing.T, truncate func(*Segment, int64) *Segment) {
+		s, txns := withPendingAborts(t, 1)
+		if got := collect(t, truncate(s, 104)); !slices.Equal(got, txns[:2]) {
+			t.Errorf("%v, want %v", got, txns[:2])
+		}
+	})
 }

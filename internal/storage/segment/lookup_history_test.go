@@ -1,0 +1,144 @@
+package segment
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"tidemark/internal/storage/layout"
+)
+
+// historyBatchBytes puts five batches in a block of the summary. Seventeen make a log large enough to have one.
+const historyBatchBytes = 4000
+
+// history is an active segment with the list of its records. Each batch has two.
+type history struct {
+	t       *testing.T
+	disk    *disk
+	s       *Segment
+	records []rec
+	appends int64
+}
+
+func (h *history) next() int64 { return 100 + int64(len(h.records)) }
+func (h *history) size() int64 { return int64(len(h.records)) / 2 * historyBatchBytes }
+
+// append adds batches whose timestamps repeat and go back, and reach a new maximum only now and then.
+func (h *history) append(batches int) {
+	for range batches {
+		h.appends++
+		a, b := h.appends*7%5+h.appends/8*3, h.appends*3%4+h.appends/8
+		add(h.t, h.s, sized(h.t, h.next(), historyBatchBytes, a, b))
+		h.records = append(h.records, rec{h.next(), a}, rec{h.next() + 1, b})
+	}
+}
+
+func (h *history) forget(batches int) { h.records = h.records[:len(h.records)-2*batches] }
+
+// restart stops cleanly, removes some files, and checks the segment while it is inactive.
+func (h *history) restart(lost ...string) {
+	must(h.t, h.s.Finish())
+	h.s.StoreSummary()
+	for _, name := range lost {
+		must(h.t, h.disk.RemoveAll("/d/"+name))
+	}
+	h.s = h.disk.clone().open()
+	h.check()
+	h.s = h.disk.open()
+	must(h.t, h.s.Activate(h.next()))
+}
+
+var historySteps = map[string]func(*history){
+	"look up": (*history).check,
+	"append":  func(h *history) { h.append(7) },
+	"undo": func(h *history) {
+		point, err := h.s.Savepoint()
+		h.append(9)
+		h.forget(9)
+		must(h.t, errors.Join(err, h.s.Undo(point, h.next())))
+	},
+	"truncate": func(h *history) {
+		h.forget(6)
+		must(h.t, h.s.Truncate(h.next(), h.size()))
+	},
+	"replace": func(h *history) {
+		h.forget(7)
+		var err error
+		h.s, err = h.s.Replace(h.next(), h.size())
+		must(h.t, err)
+	},
+	"restart":      func(h *history) { h.restart() },
+	"lose summary": func(h *history) { h.restart(layout.SummaryName(100)) },
+	"lose indexes": func(h *history) { h.restart(layout.SummaryName(100), layout.FileName(100, layout.TimeIndex)) },
+	"recover": func(h *history) {
+		h.s = h.disk.open()
+		_, err := h.s.Recover(true, 0, noAction)
+		must(h.t, errors.Join(err, h.s.Activate(h.next())))
+	},
+	"recheck": func(h *history) { must(h.t, errors.Join(h.s.Finish(), recheck(h.s), h.s.Activate(h.next()))) },
+}
+
+func (h *history) check() {
+	newest := slices.MaxFunc(h.records, func(a, b rec) int { return int(a.timestamp - b.timestamp) })
+	for ts := range newest.timestamp + 2 {
+		h.checkStretches(ts, ts+ts%2)
+		for _, from := range []int64{0, 101 + 2*ts, h.next() - 3} {
+			want, some := first(h.records, func(r rec) bool { return r.timestamp >= ts && r.offset >= from })
+			got, ok, err := h.s.OffsetForTime(ts, from, h.size(), nil)
+			if err != nil || ok != some || (rec{got.Offset, got.Timestamp}) != want {
+				h.t.Fatalf("time %d from offset %d: %+v, %v, %v, want %+v", ts, from, got, ok, err, want)
+			}
+		}
+	}
+	wantLargest(h.t, h.s, newest.timestamp)
+	wantNewest(h.t, h.s, newest.offset)
+	if sizeOf(h.t, h.s) != h.size() || h.s.Damaged() {
+		h.t.Fatalf("%d bytes with damage %v, want %d without", sizeOf(h.t, h.s), h.s.Damage(), h.size())
+	}
+}
+
+func (h *history) checkStretches(earliest, latest int64) {
+	stretches, err := h.s.Stretches(earliest, latest, h.size(), h.next())
+	must(h.t, err)
+	for i, r := range h.records {
+		pos := int64(i/2) * historyBatchBytes
+		holds := func(s Stretch) bool { return s.From <= r.offset && r.offset < s.To && s.Pos <= pos && pos < s.End }
+		if earliest <= r.timestamp && r.timestamp <= latest && !slices.ContainsFunc(stretches, holds) {
+			h.t.Fatalf("times [%d, %d]: %+v is in none of %+v", earliest, latest, r, stretches)
+		}
+	}
+}
+
+func TestLookupsAfterEveryPairOfChanges(t *testing.T) {
+	for firstName, firstStep := range historySteps {
+		for secondName, secondStep := range historySteps {
+			t.Run(firstName+", "+secondName, func(t *testing.T) {
+				h := &history{t: t, disk: newDisk(t)}
+				h.s = h.disk.create(t)
+				h.append(26)
+				firstStep(h)
+				secondStep(h)
+				h.check()
+				h.append(8)
+				h.check()
+				h.restart()
+				if h.s.peekSummary() == nil {
+					t.Error("no valid summary was stored")
+				}
+			})
+		}
+	}
+}
+
+// Any reader can start a rebuild. It must leave the batch between Write and Index to the writer.
+func TestRebuildInTheMiddleOfAnAppend(t *testing.T) {
+	for n := range int64(8) {
+		s, batch := written(t, n), nth(t, n)
+		pos, err := s.Write(batch, batch.MaxTimestamp())
+		must(t, errors.Join(err, s.rebuildLocked("test"), s.Index(BatchOf(batch.Header(), pos))))
+		for i := n + 1; i < 12; i++ {
+			add(t, s, nth(t, i))
+		}
+		wantSameFiles(t, s, written(t, 12))
+	}
+}

@@ -1,0 +1,97 @@
+package segment
+
+import (
+	"errors"
+	"testing"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs/faultfs"
+)
+
+// A leftover .log file would make the later records of the previous segment look corrupt.
+func TestFailedCreationLeavesNoFiles(t *testing.T) {
+	cfg := diskConfig
+	cfg.PreallocateBytes = 1000
+	for _, create := range []func(*Env, int64, Config) (*Segment, error){Create, CreateCleaned} {
+		complete := newDisk(t)
+		_, err := create(complete.env(), 100, cfg)
+		must(t, err)
+		eachFailure(t, func(inject faultfs.Func) {
+			d := newDisk(t)
+			d.inject = inject
+			if _, err := create(d.env(), 100, cfg); err != nil {
+				d.wantFiles(t, nil)
+			} else {
+				d.wantFiles(t, complete.files(t))
+			}
+		})
+	}
+}
+
+func TestReplacementInheritsNothingFromAnEarlierAttempt(t *testing.T) {
+	used, empty := storedSegment(t, 200), newDisk(t)
+	must(t, used.open().Rename(CleanedSuffix))
+	for _, d := range []*disk{used, empty} {
+		_, err := CreateCleaned(d.env(), 100, diskConfig)
+		must(t, err)
+	}
+	used.wantFiles(t, empty.files(t))
+}
+
+func TestFailedRenameRestoresAllNames(t *testing.T) {
+	for _, kind := range fileKinds {
+		d := storedSegment(t, 200)
+		s, before := d.open(), d.files(t)
+		d.inject = failing(faultfs.Rename, kind, faultfs.ErrInjected)
+		if err := s.Rename(SwapSuffix); !errors.Is(err, faultfs.ErrInjected) {
+			t.Errorf("%s: %v", kind, err)
+		}
+		d.wantFiles(t, before)
+		wantFound(t, s, 1011, 134)
+	}
+}
+
+// Retention can delete a replacement before compaction has given it its final name.
+func TestLateRenameDoesNotRestoreADeletedSegment(t *testing.T) {
+	d := storedSegment(t, 200)
+	s := d.open()
+	must(t, errors.Join(s.Rename(SwapSuffix), s.Delete()))
+	deleted := d.files(t)
+	must(t, s.Rename(""))
+	d.wantFiles(t, deleted)
+}
+
+// The name of the summary may belong to a successor by the time a late reader builds one.
+func TestRemovedSegmentLeavesNoSummary(t *testing.T) {
+	for name, remove := range map[string]func(*Segment) error{
+		"delete":    (*Segment).Delete,
+		"discard":   func(s *Segment) error { s.Discard(); return nil },
+		"set aside": func(s *Segment) error { return s.SetAside("aside") },
+	} {
+		d := storedSegment(t, 4000)
+		s := d.open()
+		wantFound(t, s, 1000, 100)
+		s.Acquire()
+		must(t, remove(s))
+		_, err := s.summaryForLookup(sizeOf(t, s))
+		must(t, err)
+		if _, err := d.Stat("/d/" + layout.SummaryName(100)); err == nil {
+			t.Errorf("%s: the summary exists", name)
+		}
+	}
+}
+
+func TestSegmentFollowsItsFolder(t *testing.T) {
+	d := storedSegment(t, 4000)
+	s := d.open()
+	wantLargest(t, s, 1013)
+	must(t, errors.Join(s.CloseFiles(), d.Rename("/d", "/moved")))
+	s.env.SetDir("/moved")
+	s.DirMoved()
+	if s.peekSummary() == nil {
+		t.Error("the summary is lost")
+	}
+	wantFound(t, s, 1011, 134)
+	collect(t, s)
+	wantTrust(t, s, compared, 0)
+}
