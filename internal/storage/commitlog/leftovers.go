@@ -17,11 +17,8 @@ import (
 // belong to an unfinished split. Any other .swap file replaces the segments in its offset range.
 func (r *Reader) finishSwap(found *listing) (*listing, error) {
 	leftovers, swaps := r.classifyLeftovers(found)
-	for _, name := range leftovers {
-		r.o.Logger.Info("removing a leftover file", "file", name)
-		if err := r.o.FS.Remove(r.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, err
-		}
+	if err := r.discardLeftovers(leftovers); err != nil {
+		return nil, err
 	}
 	if len(swaps) == 0 {
 		return found, nil
@@ -60,6 +57,27 @@ func (r *Reader) finishSwap(found *listing) (*listing, error) {
 		return nil, err
 	}
 	return r.list()
+}
+
+// discardLeftovers durably removes the .swap files before the others. Without the .cleaned files, the next start would
+// take them for complete.
+func (r *Reader) discardLeftovers(names []string) error {
+	for _, swap := range []bool{true, false} {
+		for _, name := range names {
+			if strings.HasSuffix(name, segment.SwapSuffix) != swap {
+				continue
+			}
+			r.o.Logger.Info("removing a leftover file", "file", name)
+			err := r.o.FS.Remove(r.path(name))
+			if err == nil && swap {
+				err = r.o.FS.SyncDir(r.Dir())
+			}
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // classifyLeftovers separates the files to remove from the .swap files to complete.
