@@ -50,7 +50,7 @@ type directory struct {
 	localStarts    localStarts
 }
 
-// makeDirectory creates a missing log directory. It syncs the parent, because a power loss could otherwise remove the
+// makeDirectory creates a missing log directory. It syncs the parents, because a power loss could otherwise remove the
 // directory together with data that was already synced. It returns the directories that it created, innermost first.
 func makeDirectory(fsys vfs.FS, path string) (made []string, err error) {
 	for dir := path; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
@@ -61,7 +61,9 @@ func makeDirectory(fsys vfs.FS, path string) (made []string, err error) {
 	}
 	if made != nil {
 		if err = fsys.MkdirAll(path, 0o755); err == nil {
-			err = fsys.SyncDir(filepath.Dir(path))
+			for _, dir := range made {
+				err = errors.Join(err, fsys.SyncDir(filepath.Dir(dir)))
+			}
 		} else if errors.Is(err, fs.ErrExist) {
 			err = fmt.Errorf("%s is a broken link: mount the disk that it points to, or fix the link: %w", path, err)
 		}
