@@ -170,20 +170,27 @@ func TestSearchOfFalseHeadersIsLinear(t *testing.T) {
 
 // Recovery cuts off a damaged tail, so a failed read must never look like one.
 func TestFailedReadIsNotDamage(t *testing.T) {
-	log := logOf(t, 0, 1, 2)
-	log[116] = 9
-	for failAt := 1; ; failAt++ {
-		m := &meter{log: log, failAt: failAt}
-		var r Reader
-		r.Reset(m, 0, 300, Options{Limit: NoLimit})
-		for more := true; more; {
-			more = r.Next() || r.SkipDamage()
+	for _, size := range []int{32, 70 << 10} { // the larger batches need reads of their own
+		var log []byte
+		for offset := range int64(3) {
+			log = append(log, batch(t, offset, bytes.Repeat([]byte("v"), size))...)
 		}
-		if m.reads < failAt {
-			return
-		}
-		if !errors.Is(r.Err(), errDisk) {
-			t.Errorf("read %d failed: %v", failAt, r.Err())
+		log[len(log)/3+magicAt] = 9
+		for _, checksums := range []bool{false, true} {
+			for failAt := 1; ; failAt++ {
+				m := &meter{log: log, failAt: failAt}
+				var r Reader
+				r.Reset(m, 0, int64(len(log)), Options{Limit: NoLimit, Checksums: checksums})
+				for more := true; more; {
+					more = r.Next() || r.SkipDamage()
+				}
+				if m.reads < failAt {
+					break
+				}
+				if !errors.Is(r.Err(), errDisk) {
+					t.Errorf("values of %d bytes, checksums %v, read %d failed: %v", size, checksums, failAt, r.Err())
+				}
+			}
 		}
 	}
 }

@@ -181,3 +181,24 @@ func TestGoldenEpochEnds(t *testing.T) {
 		t.Errorf("only %d answers", n)
 	}
 }
+
+func TestPrependKeepsTheKnownEpochs(t *testing.T) {
+	for _, c := range []struct{ known, older, want []EpochEntry }{
+		{nil, []EpochEntry{{1, 0}, {2, 5}}, []EpochEntry{{1, 0}, {2, 5}}},
+		{[]EpochEntry{{3, 9}}, []EpochEntry{{1, 0}, {3, 5}}, []EpochEntry{{1, 0}, {3, 5}}},
+		{[]EpochEntry{{3, 9}}, []EpochEntry{{1, 0}, {2, 9}}, []EpochEntry{{1, 0}, {3, 9}}},
+		{[]EpochEntry{{3, 9}}, []EpochEntry{{1, 0}, {4, 5}}, []EpochEntry{{1, 0}, {3, 9}}},
+	} {
+		l := NewLeaderEpochs(nil, "", c.known)
+		if l.Prepend(c.older); !slices.Equal(l.Entries(), c.want) {
+			t.Errorf("%v before %v: %v, want %v", c.older, c.known, l.Entries(), c.want)
+		}
+	}
+}
+
+func TestLowerEpochReplacesHigherOnes(t *testing.T) {
+	got, err := ParseEpochs("test", []byte("0\n4\n1 0\n2 3\n5 7\n2 9\n"))
+	if want := []EpochEntry{{1, 0}, {2, 9}}; !slices.Equal(got, want) {
+		t.Errorf("%v, %v, want %v", got, err, want)
+	}
+}

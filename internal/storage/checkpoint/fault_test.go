@@ -95,3 +95,22 @@ func TestAssignedEpochSurvives(t *testing.T) {
 		return nil
 	})
 }
+
+func TestSmallFilesAreDurableOrReportTheIOError(t *testing.T) {
+	for name, write := range map[string]func(fsys vfs.FS, path string) error{
+		CleanShutdownFile: func(fsys vfs.FS, _ string) error { return WriteCleanShutdown(fsys, "/d", 1) },
+		PartitionMetadataFile: func(fsys vfs.FS, path string) error {
+			return WritePartitionMetadata(fsys, path, [16]byte{1})
+		},
+	} {
+		var disk *vfs.Mem
+		faultfs.EachFailure(t, func() vfs.FS { disk = freshDisk(t); return disk }, func(fsys vfs.FS) error {
+			err := write(fsys, "/d/"+name)
+			data, _ := vfs.ReadFile(disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 0), "/d/"+name)
+			if err == nil && len(data) == 0 {
+				t.Errorf("%s is lost in a power loss", name)
+			}
+			return err
+		})
+	}
+}

@@ -291,3 +291,51 @@ func TestOverflowedSegmentIsSplit(t *testing.T) {
 		must(t, w.reopen(clean))
 	}
 }
+
+// Records below the checkpoint count as compacted, so a tombstone there would expire and leave the value it deleted.
+func TestTruncationLowersTheCheckpoint(t *testing.T) {
+	w := newTestLog(t, smallLog())
+	must(t, w.open())
+	compact := func(records ...kv) {
+		for _, r := range records {
+			w.mustAppend(r)
+		}
+		must(t, w.log.Roll())
+		pass(w)
+	}
+	compact(kv{"a", value("1")}, kv{"b", value("1")}, kv{"c", value("1")})
+	must(t, w.log.TruncateTo(1))
+	compact(kv{"a", nil}, kv{"d", value("1")}, kv{"e", value("1")})
+	if got, want := show(rows(t, w.log)), "1:a! 2:d=1 3:e=1"; got != want {
+		t.Errorf("records: got %s, want %s", got, want)
+	}
+}
+
+func TestRebuiltBatchKeepsItsDeleteHorizon(t *testing.T) {
+	w := newTestLog(t, smallLog())
+	must(t, w.open())
+	w.mustAppend(kv{"a", nil}, kv{"b", value("1")})
+	want := w.nowMs + w.cfg.DeleteRetentionMs
+	for _, records := range []int32{2, 1} {
+		must(t, w.log.Roll())
+		pass(w)
+		if h := batches(t, w.log)[0].Header(); h.Count != records || !h.HasDeleteHorizon() || h.BaseTimestamp != want {
+			t.Errorf("%+v, want %d records and the delete horizon %d", h, records, want)
+		}
+		w.nowMs += 1000
+		w.mustAppend(kv{"b", value("2")})
+	}
+}
+
+func TestProducerWhoseOnlyRecordIsAtOffsetZeroKeepsItsHeader(t *testing.T) {
+	w := newTestLog(t, smallLog())
+	must(t, w.open())
+	_, err := w.append(w.batchOptions(5, record.None, false), kv{"a", value("1")})
+	must(t, err)
+	w.mustAppend(kv{"a", value("2")})
+	must(t, w.log.Roll())
+	pass(w)
+	if first := batches(t, w.log)[0]; first.Count() != 0 || first.ProducerID() != 5 {
+		t.Errorf("first batch: %+v", first.Header())
+	}
+}

@@ -1,6 +1,8 @@
 package index
 
 import (
+	"errors"
+	"math/rand/v2"
 	"syscall"
 	"testing"
 
@@ -105,5 +107,48 @@ func TestSyncReachesTheDiskOnlyAfterAChangeOrAFailure(t *testing.T) {
 		if syncs != 1 {
 			t.Errorf("change %d: %d syncs, want 1", i, syncs)
 		}
+	}
+}
+
+func TestLookupIsCorrectOrReportsTheIOError(t *testing.T) {
+	open := func(fsys vfs.FS) (*OffsetIndex, *TimeIndex, *TxnIndex) {
+		o := Options{Files: filecache.New(fsys, 3), MaxSizeBytes: 1 << 16}
+		named := func(name string) Options { o.Name = name; return o }
+		return OpenOffsetIndex(named("/index")), OpenTimeIndex(named("/time")), OpenTxnIndex(named("/txn"))
+	}
+	disk := vfs.NewMem()
+	x, y, z := open(disk)
+	for i := int64(1); i <= 2000; i++ { // several pages
+		_, err := y.Append(2*i, 2*i, false)
+		must(t, errors.Join(err, x.Append(2*i, i), z.Append(AbortedTxn{1, 2 * i, 2 * i, 2*i + 1})))
+	}
+	must(t, errors.Join(x.Trim(), y.Trim()))
+	fresh := func() vfs.FS { return disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 1) }
+	for _, key := range []int64{101, 3901} {
+		faultfs.EachFailure(t, fresh, func(fsys vfs.FS) error {
+			x, y, z := open(fsys)
+			floor, _, err1 := x.Lookup(key)
+			after, _, err2 := y.After(key)
+			txns, _, err3 := z.CollectBelow(key+3, key, key+9)
+			err4 := errors.Join(x.Check(CheckOptions{}), x.Truncate(key), y.Truncate(key), z.Truncate(key))
+			last, _, err5 := y.Last()
+			kept, err6 := OpenTxnIndex(z.o).All()
+			err := errors.Join(err1, err2, err3, err4, err5, err6)
+			got := [...]int64{floor.Offset, after.Offset, int64(len(txns)), last.Offset, int64(len(kept)), x.snapshot().n}
+			if want := [...]int64{key - 1, key + 1, 1, key - 1, key / 2, key / 2}; err == nil && got != want {
+				t.Errorf("%v, want %v", got, want)
+			}
+			return err
+		})
+	}
+}
+
+func TestSyncMakesAbortedTransactionsDurable(t *testing.T) {
+	disk := vfs.NewMem()
+	open := func(fsys vfs.FS) *TxnIndex { return OpenTxnIndex(Options{Files: filecache.New(fsys, 1), Name: "/txn"}) }
+	x := open(disk)
+	must(t, errors.Join(x.Sync(), x.Reset(), x.Append(AbortedTxn{1, 0, 0, 1}), x.Sync(), disk.SyncDir("/")))
+	if got, err := open(disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 0)).All(); len(got) != 1 {
+		t.Errorf("after a power loss: %v, %v", got, err)
 	}
 }

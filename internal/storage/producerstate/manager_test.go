@@ -453,3 +453,28 @@ func TestRuler(t *testing.T) {
 		t.Errorf("%x", got)
 	}
 }
+
+func TestSimilarBatchIsNeitherADuplicateNorInSequence(t *testing.T) {
+	for name, c := range map[string]struct{ stored, next Batch }{
+		"same last sequence":    {data(1, 0, 4, 2, 0), data(1, 0, 5, 1, 2)},
+		"early wrap-around":     {data(1, 0, 4, 2, 0), data(1, 0, 0, 1, 2)},
+		"gap after the maximum": {data(1, 0, math.MaxInt32, 1, 0), data(1, 0, 1, 1, 1)},
+	} {
+		m := diskManager(t, nil)
+		must(t, appendAs(m, Client, c.stored))
+		_, duplicate := m.Duplicate(c.next)
+		if err := appendAs(m, Client, c.next); duplicate || !errors.As(err, new(*OutOfOrderSequenceError)) {
+			t.Errorf("%s: duplicate %v, error %v", name, duplicate, err)
+		}
+	}
+}
+
+func TestLateMarkerDoesNotLowerTheEpoch(t *testing.T) {
+	m := diskManager(t, nil)
+	must(t, appendAs(m, Client, data(1, 5, 0, 1, 0)))
+	late := end(1, 4, 1, true, 0)
+	late.Marker.TransactionVersion = txnV2
+	if err := appendAs(m, Coordinator, late); !errors.As(err, new(*InvalidProducerEpochError)) {
+		t.Errorf("error %v", err)
+	}
+}

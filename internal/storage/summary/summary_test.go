@@ -2,6 +2,7 @@ package summary
 
 import (
 	"bytes"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -11,6 +12,7 @@ import (
 
 	"tidemark/test/harness/trial"
 	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
 )
 
 func newFile(t testing.TB, content []byte) vfs.File {
@@ -185,4 +187,61 @@ func FuzzRead(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestCutAtEveryBatch(t *testing.T) {
+	var batches []Batch
+	for i := range int64(2*pageBlocks + 8) {
+		batches = append(batches, Batch{Pos: i * BlockBytes / 2, BaseOffset: i, LastOffset: i, Smallest: i, Largest: i})
+	}
+	for n := 1; n < len(batches); n++ {
+		s, file := New(0), newFile(t, nil)
+		for _, b := range batches {
+			s.Add(b)
+		}
+		must(t, s.WritePages(file))
+		pos, err := s.Cut(file, batches[n].Pos)
+		must(t, err)
+		for _, b := range batches[2*pos/BlockBytes : n] {
+			s.Add(b)
+		}
+		got, err := search(s, file, everything)
+		smallest, largest := s.Bounds()
+		if !slices.Equal(got, wantBlocks(batches[:n], everything)) || smallest != 0 || largest != int64(n-1) {
+			t.Fatalf("%d batches: timestamps [%d, %d], blocks %v, %v", n, smallest, largest, got, err)
+		}
+	}
+}
+
+func TestSummaryIsCompleteOrReportsTheIOError(t *testing.T) {
+	faultfs.EachFailure(t, func() vfs.FS { return vfs.NewMem() }, func(fsys vfs.FS) error {
+		file, err := fsys.OpenFile("/summary", os.O_RDWR|os.O_CREATE, 0o644)
+		if err != nil {
+			return err
+		}
+		s, stamp := sample()
+		if err := errors.Join(file.Truncate(3*pageSize), s.Store(file, stamp)); err != nil {
+			return err
+		}
+		if s, _, err = read(t, file); err != nil {
+			return err
+		}
+		if found, err := search(s, file, everything); err != nil {
+			return err
+		} else if len(found) != pageBlocks+2 {
+			t.Errorf("%d blocks", len(found))
+		}
+		pos, err := s.Cut(file, BlockBytes+1)
+		if err == nil && pos != BlockBytes {
+			t.Errorf("cut at %d", pos)
+		}
+		return err
+	})
+}
+
+func TestQueryIncludesItsBounds(t *testing.T) {
+	q := Query{Earliest: 5, Latest: 5, From: 9}
+	if !q.Matches(9, 5) || q.Matches(8, 5) || q.Matches(9, 4) || q.Matches(9, 6) {
+		t.Errorf("%+v must match offset 9 at time 5, but no lower offset and no other time", q)
+	}
 }

@@ -1,0 +1,238 @@
+package commitlog
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+	"tidemark/vfs/faultfs"
+)
+
+func TestTruncatedReplicaEqualsOneThatFetchedLess(t *testing.T) {
+	whole := newReplica(t, 17).state()
+	for offset := range int64(17) {
+		shorter := newReplica(t, offset)
+		r := newReplica(t, 17)
+		r.wantState(whole)
+		if offset == 0 {
+			must(t, r.log.TruncateFully(0))
+		} else {
+			must(t, r.log.TruncateReplica(offset, false))
+		}
+		must(t, r.checkOffsetOrder())
+		if to, ok := r.log.TruncatedTo(); !ok || to != offset {
+			t.Errorf("truncation to %d is reported as %d, %v", offset, to, ok)
+		}
+		if got, want := r.log.LastStableOffset(99), shorter.log.LastStableOffset(99); got > want {
+			t.Errorf("last stable offset %d after a truncation to %d, want at most %d", got, offset, want)
+		}
+		r.wantState(shorter.state())
+		must(t, errors.Join(r.fetchTo(17), r.log.Flush()))
+		r.wantState(whole)
+		r.wantDurable()
+	}
+}
+
+func TestCheckpointsAreLoweredBeforeOffsetsAreReused(t *testing.T) {
+	for name, appendBatch := range map[string]func(*Log) error{
+		"leader":    func(l *Log) error { _, err := l.AppendAsLeader(fetched(0, 1, 0), AppendOptions{}); return err },
+		"follower":  func(l *Log) error { _, err := l.AppendAsFollower(leaderBatch(t, 6)); return err },
+		"replicate": func(l *Log) error { return l.Replicate(leaderBatch(t, 6), 99, 0) },
+	} {
+		r := newReplica(t, 15)
+		must(t, r.log.TruncateTo(6))
+		r.log.o.Retract = func(*Log) error { return syscall.ENOSPC }
+		for range 2 {
+			if err := appendBatch(r.log); !errors.Is(err, ErrDiskFull) || r.log.EndOffset() != 6 {
+				t.Errorf("%s: log end offset %d, error %v", name, r.log.EndOffset(), err)
+			}
+		}
+		r.log.o.Retract = func(*Log) error { return nil }
+		must(t, appendBatch(r.log))
+		if seals, err := ReadSeals(r.mem, testDir); len(seals) != 1 {
+			t.Errorf("%s: seals %v, %v; want only that of segment 0", name, seals, err)
+		}
+	}
+}
+
+func TestFetchIsRepeatedAfterAFullDisk(t *testing.T) {
+	want := newReplica(t, 15).state()
+	fetch := func(l *Log) error {
+		var batches []byte
+		for offset := l.EndOffset(); offset < 15; offset++ {
+			batches = append(batches, leaderBatch(t, offset)...)
+		}
+		return l.Replicate(batches, 99, 0)
+	}
+	for n, met := 1, true; met; n++ {
+		r := newReplica(t, 2)
+		r.log.o.Background = func(func()) {}
+		disk := &fullDisk{mem: r.mem, n: n}
+		r.inject = disk.Inject
+		if err := fetch(r.log); !errors.Is(err, ErrDiskFull) {
+			must(t, err)
+		}
+		r.inject, met = nil, disk.met()
+		r.wantState(newReplica(t, r.log.EndOffset()).state())
+		must(t, fetch(r.log))
+		r.wantState(want)
+	}
+}
+
+func TestReplicaFollowsOffsetsInsideABatch(t *testing.T) {
+	r := newReplica(t, 2)
+	batch := record.Batch(newBatch(record.None, -1, 0, make([]row, 3)))
+	batch.SetBaseOffset(2)
+	wantOffsets := func(err error, start, end int64) {
+		t.Helper()
+		if err != nil || r.log.StartOffset() != start || r.log.EndOffset() != end {
+			t.Fatalf("[%d, %d), %v, want [%d, %d)", r.log.StartOffset(), r.log.EndOffset(), err, start, end)
+		}
+	}
+	wantOffsets(r.log.Replicate(batch, 0, 1), 1, 5)
+	wantOffsets(r.log.TruncateReplica(4, false), 1, 2)
+	wantOffsets(r.fetchTo(3), 1, 3)
+	if err := r.log.Replicate(batch, 0, 2); !errors.Is(err, ErrUnexpectedOffset) {
+		t.Errorf("a batch that overlaps records: %v", err)
+	}
+	wantOffsets(r.log.TruncateFully(4), 4, 4)
+	wantOffsets(r.log.Replicate(batch, 0, 4), 4, 5)
+	wantOffsets(r.log.TruncateTo(2), 2, 2)
+	wantOffsets(r.log.TruncateTo(1), 1, 1)
+}
+
+func TestOnlyAnEmptyEpochAfterRecordsIsDropped(t *testing.T) {
+	for end, want := range map[int64]int32{0: 9, 4: 1} {
+		r := newReplica(t, end)
+		must(t, r.log.AssignEpoch(9))
+		r.log.DropEmptyEpoch()
+		if got, _ := r.log.LatestEpoch(); got != want {
+			t.Errorf("%d records: latest epoch %d, want %d", end, got, want)
+		}
+		if replicate(t, r.log, fetched(end, 1, want)); r.log.EpochsPending() {
+			t.Errorf("%d records: the append has not written the epochs", end)
+		}
+	}
+}
+
+func TestRecoveryPointCoversOnlyWhatIsDurable(t *testing.T) {
+	for name, run := range map[string]func(r *replicaLog) (want int64){
+		"append during the flush": func(r *replicaLog) int64 {
+			must(r.t, r.fetchTo(19))
+			r.once(faultfs.Sync, "16.log", func() { must(r.t, r.fetchTo(20)) })
+			must(r.t, r.log.Flush())
+			return 19
+		},
+		"append during a shared sync": func(r *replicaLog) int64 {
+			must(r.t, r.fetchTo(19))
+			must(r.t, FlushAll([]*Log{r.log}, func() error { return r.fetchTo(20) }))
+			return 19
+		},
+		"truncation before the flush of a roll": func(r *replicaLog) int64 {
+			r.leaveUnflushed()
+			must(r.t, errors.Join(r.log.TruncateTo(9), r.fetchTo(11)))
+			r.tick()
+			return 8
+		},
+		"flush before the flush of a roll": func(r *replicaLog) int64 {
+			r.leaveUnflushed()
+			must(r.t, r.log.Flush())
+			r.tick()
+			return 19
+		},
+		"no space for the epochs": func(r *replicaLog) int64 {
+			r.leaveUnflushed()
+			r.inject = func(_ faultfs.Op, name string) error {
+				if strings.Contains(name, checkpoint.LeaderEpochFile) {
+					return syscall.ENOSPC
+				}
+				return nil
+			}
+			must(r.t, errors.Join(r.log.FlushEpochs(), r.log.Flush(), FlushAll([]*Log{r.log}, r.syncFileSystem)))
+			return 12
+		},
+		"failed sync": func(r *replicaLog) int64 {
+			r.leaveUnflushed()
+			r.inject = (&faultfs.Nth{N: 1, Match: func(op faultfs.Op, name string) bool {
+				return op == faultfs.Sync && strings.HasSuffix(name, layout.Snapshot)
+			}}).Inject
+			r.tick()
+			for _, err := range []error{r.log.Flush(), FlushAll([]*Log{r.log}, r.syncFileSystem), r.log.Close()} {
+				if !errors.Is(err, ErrFailed) {
+					r.t.Errorf("after a failed sync: %v", err)
+				}
+			}
+			return 12
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newReplica(t, 15)
+			if want := run(r); r.log.RecoveryPoint() != want {
+				t.Errorf("recovery point %d, want %d", r.log.RecoveryPoint(), want)
+			}
+		})
+	}
+}
+
+func TestLateCompactionRestoresNoRecords(t *testing.T) {
+	retain := func(r *replicaLog) {
+		must(r.t, r.log.SetStartOffset(8))
+		_, _, err := r.log.deleteSomeExpired(BelowStart, r.clock(), 0)
+		must(r.t, err)
+	}
+	for name, overtake := range map[string]func(*replicaLog){
+		"truncation":             func(r *replicaLog) { must(r.t, r.log.TruncateTo(9)) },
+		"truncation and appends": func(r *replicaLog) { must(r.t, errors.Join(r.log.TruncateTo(7), r.fetchTo(15))) },
+		"retention":              retain,
+		"retention during the renames": func(r *replicaLog) {
+			r.once(faultfs.Rename, "04.log.cleaned", func() { retain(r) })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newReplica(t, 15)
+			compact := r.prepareCompaction()
+			overtake(r)
+			if err := compact(); !errors.Is(err, ErrChanged) {
+				t.Fatal(err)
+			}
+			for name := range files(t, r.mem, testDir) {
+				if strings.HasSuffix(name, segment.CleanedSuffix) || strings.HasSuffix(name, segment.SwapSuffix) {
+					t.Errorf("%s remains", name)
+				}
+			}
+			r.wantDurable("00.", "04.log", "index", "12.", layout.Snapshot, segment.CleanedSuffix)
+		})
+	}
+}
+
+func TestCompletedCopyEqualsItsOriginal(t *testing.T) {
+	original, r := newReplica(t, 15), newReplica(t, 0)
+	wantComparison := func(want CopyState) {
+		t.Helper()
+		if got, err := r.log.CompareCopy(original.log); got != want || err != nil {
+			t.Errorf("comparison %v, %v, want %v", got, err, want)
+		}
+	}
+	wantComparison(CopyStale)
+	must(t, r.log.CompleteCopy(original.log))
+	wantComparison(CopyCurrent)
+	must(t, original.log.TruncateTo(14))
+	wantComparison(CopyDiverged)
+	replicate(t, original.log, fetched(14, 1, 5))
+	must(t, errors.Join(original.fetchTo(19), original.log.SetStartOffset(2), original.log.AssignEpoch(9)))
+	must(t, r.log.CompleteCopy(original.log))
+	r.wantState(original.state())
+	r.wantDurable()
+	got, err := readAll(r.log)
+	if want, _ := readAll(original.log); !slices.Equal(got, want) {
+		t.Errorf("records %v, %v, want %v", got, err, want)
+	}
+	must(t, original.prepareCompaction()())
+	wantComparison(CopyStale)
+}

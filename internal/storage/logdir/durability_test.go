@@ -1,0 +1,124 @@
+package logdir
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+func afterPowerLoss(disk *vfs.Mem) *vfs.Mem { return disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 0) }
+
+func anyOffline(s *Set) bool {
+	return slices.ContainsFunc(s.Directories(), func(d Directory) bool { return d.Err != nil })
+}
+
+func TestFolderChangeIsDurableOrReportsTheFailedSync(t *testing.T) {
+	for name, c := range map[string]struct {
+		folder string // if set, it gets a copy of /one/a-0
+		change func(s *Set) error
+	}{
+		"create": {change: func(s *Set) error {
+			_, err := s.Create(partitionB, kafka.UUID{2}, commitlog.DefaultConfig())
+			return err
+		}},
+		"delete":       {change: func(s *Set) error { return s.Delete(partitionA) }},
+		"begin a move": {change: func(s *Set) error { return s.Move(partitionA, "/two") }},
+		"cancel a move": {change: func(s *Set) error {
+			return errors.Join(s.Move(partitionA, "/two"), s.Move(partitionA, "/one"))
+		}},
+		"unassigned":    {},
+		"duplicate":     {folder: "/two/a-0"},
+		"promoted copy": {folder: "/two/b-0" + unique + "-future"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for n, failed := int64(1), true; failed; n++ {
+				disk := vfs.NewMem()
+				if fillPartition(t, disk, partitionA, 1, "/one", "/two"); c.folder != "" {
+					copyFolder(t, disk, "/one/a-0", c.folder)
+				}
+				disk.SyncAll()
+				fault := &faultfs.Nth{N: n, Match: func(op faultfs.Op, _ string) bool { return op == faultfs.SyncDir }}
+				s, err := Open(testOptions(faultfs.Wrap(disk, fault), &byHand{}, "/one", "/two"))
+				must(t, err)
+				a := Assignment{Assigned: name != "unassigned", Config: commitlog.DefaultConfig()}
+				if c.folder != "" {
+					a.Directory = s.Directories()[1].ID
+				}
+				err = s.Load(t.Context(), func(kafka.TopicPartition, kafka.UUID) Assignment { return a })
+				if anyOffline(s) {
+					err = faultfs.ErrInjected
+				} else if err == nil && c.change != nil {
+					err = c.change(s)
+				}
+				if failed = fault.Fired(); failed != (err != nil) {
+					t.Errorf("sync %d has failed: %v; error: %v", n, failed, err)
+				}
+				for _, dir := range []string{"/one", "/two"} {
+					if got, want := names(t, afterPowerLoss(disk), dir), names(t, disk, dir); !failed && !slices.Equal(got, want) {
+						t.Errorf("%s after a power loss: %v, want %v", dir, got, want)
+					}
+				}
+				_ = s.Close(-1)
+			}
+		})
+	}
+}
+
+func TestNewLogDirectoryIsDurableWithItsParents(t *testing.T) {
+	disk := vfs.NewMem()
+	fillPartition(t, disk, partitionA, 1, "/var/kafka/data")
+	if !exists(t, afterPowerLoss(disk), "/var/kafka/data/a-0/"+firstSegment) {
+		t.Error("a power loss after a clean stop has removed the log")
+	}
+}
+
+// The marker makes the next start skip recovery.
+func TestCleanMarkerIsWrittenOnlyAfterEveryLogIsDurable(t *testing.T) {
+	for _, partitions := range []int{1, syncedTogether} {
+		stopped := stoppedDisk(t, partitions)
+		for n, failed := int64(1), true; failed; n++ {
+			disk := afterPowerLoss(stopped)
+			var closing atomic.Bool
+			fault := &faultfs.Nth{N: n, Match: func(op faultfs.Op, name string) bool {
+				return closing.Load() &&
+					(op == faultfs.SyncAll || op.Mutates() && op != faultfs.Open && strings.Contains(name, "/a-0"))
+			}}
+			s := openSet(t, testOptions(faultfs.Wrap(disk, fault), &byHand{}, "/data"))
+			log, err := s.Log(partitionA)
+			must(t, err)
+			appendIn(t, log, "v", 0)
+			closing.Store(true)
+			err, failed = s.Close(1), fault.Fired()
+			if clean := exists(t, disk, "/data/"+cleanMarker); clean == failed || failed != (err != nil) {
+				t.Errorf("%d partitions, write %d has failed: %v; clean marker: %v; error: %v", partitions, n, failed, clean, err)
+			}
+			name := "/data/a-0/" + firstSegment
+			if !failed && !slices.Equal(mustRead(t, afterPowerLoss(disk), name), mustRead(t, disk, name)) {
+				t.Errorf("%d partitions: the log is not durable", partitions)
+			}
+		}
+	}
+}
+
+func TestProbeFindsADiskThatFailsOnlyToSync(t *testing.T) {
+	var broken atomic.Bool
+	disk := faultfs.Wrap(vfs.NewMem(), &faultfs.Nth{N: 1, Match: func(op faultfs.Op, _ string) bool {
+		return broken.Load() && op == faultfs.Sync
+	}})
+	s := openSet(t, testOptions(disk, &byHand{}, "/one", "/two"))
+	for _, want := range []bool{false, true} {
+		broken.Store(want)
+		if s.Probe(); anyOffline(s) != want {
+			t.Errorf("sync fails: %v; directories: %+v", want, s.Directories())
+		}
+	}
+	must(t, s.Close(1))
+}
