@@ -93,3 +93,16 @@ func checkConsumerAgain(t *testing.T, c *consumer) {
 		}
 	}
 }
+
+// Compaction can remove the record in which a member gave a partition up, so that the new owner is replayed first.
+func TestReplayKeepsThePartitionOfItsNewOwner(t *testing.T) {
+	c := newConsumer(newTestHost().m, "g")
+	c.put(&stored.ConsumerMember{ID: "old", Epoch: 2, Assigned: stored.Owned{topicID("t"): {0: 2}}})
+	c.put(&stored.ConsumerMember{ID: "new", Epoch: 3, Assigned: stored.Owned{topicID("t"): {0: 3}}})
+	if c.remove("old"); !c.isHeld(topicID("t"), 0) {
+		t.Error("a third member could get the partition")
+	}
+	if c.remove("new"); c.isHeld(topicID("t"), 0) {
+		t.Error("no member can get the partition")
+	}
+}

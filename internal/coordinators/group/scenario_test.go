@@ -36,6 +36,11 @@ var scenarios = map[string]string{
 	// The classic members a-1 and b-2 are still in epoch 1 of a consumer group, and c is in epoch 2.
 	"mixed": `given stable
 		consume c topics=t`,
+	// The member a of a streams group is in epoch 2. It has 10 s to revoke task 1, for which b waits in epoch 3.
+	"streams": `given empty
+		stream a
+		stream b
+		stream a epoch=2`,
 }
 
 func init() {
