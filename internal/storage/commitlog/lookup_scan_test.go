@@ -1,6 +1,9 @@
 package commitlog
 
 import (
+	"bytes"
+	"hash/maphash"
+	"io"
 	"math"
 	"path/filepath"
 	"slices"
@@ -14,10 +17,12 @@ import (
 type scannedLog struct {
 	segments []scannedSegment
 	decoded  map[[2]int64]*scannedRecords // by base offset and checksum; kept from scan to scan
+	buffer   bytes.Buffer
 }
 
 type scannedSegment struct {
 	base, size int64
+	hash       uint64         // of the file
 	batches    []scannedBatch // the good ones
 	damages    int            // runs of other bytes
 }
@@ -32,28 +37,50 @@ type scannedRecords struct {
 	smallest, largest int64
 }
 
+var scanSeed = maphash.MakeSeed()
+
+// scan reads all files, and parses those whose content has changed.
 func (l *scannedLog) scan(fsys vfs.FS) error {
 	entries, err := fsys.ReadDir(testDir)
 	if err != nil {
 		return err
 	}
+	previous := l.segments
 	l.segments = nil
 	for _, e := range entries {
 		base, kind, ok := layout.ParseFile(e.Name())
 		if !ok || kind != layout.Log || e.Name() != layout.FileName(base, kind) {
 			continue
 		}
-		data, err := vfs.ReadFile(fsys, filepath.Join(testDir, e.Name()))
+		data, err := l.readFile(fsys, filepath.Join(testDir, e.Name()))
 		if err != nil {
 			return err
+		}
+		hash := maphash.Bytes(scanSeed, data)
+		if i := slices.IndexFunc(previous, func(s scannedSegment) bool { return s.base == base && s.hash == hash }); i >= 0 {
+			l.segments = append(l.segments, previous[i])
+			continue
 		}
 		s, err := l.scanSegment(base, data)
 		if err != nil {
 			return err
 		}
+		s.hash = hash
 		l.segments = append(l.segments, s)
 	}
 	return nil
+}
+
+// readFile returns bytes that are valid until the next call.
+func (l *scannedLog) readFile(fsys vfs.FS, name string) ([]byte, error) {
+	file, err := fsys.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	l.buffer.Reset()
+	_, err = l.buffer.ReadFrom(io.NewSectionReader(file, 0, math.MaxInt64))
+	return l.buffer.Bytes(), err
 }
 
 func (l *scannedLog) scanSegment(base int64, data []byte) (scannedSegment, error) {
