@@ -19,8 +19,10 @@
 // an environment variable activates them. Each test first runs without any, to find those that would change a value
 // that it computes. Then the tests run against only these, the cheapest test first.
 //
-// Several mutants share a run until it fails. One can mask another, which then wrongly survives; -group 1 rules that
-// out. Some mutants do not change the behavior at all, so no package reaches 100 %.
+// Several mutants share a run until it fails. One can mask another, which then wrongly survives, so the score is a
+// lower bound. Confirm survivors with -survivors and -group 1, which is exact but slower.
+//
+// Some mutants do not change the behavior at all, so no package reaches 100 %.
 package main
 
 import (

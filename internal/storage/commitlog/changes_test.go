@@ -96,6 +96,11 @@ var logChanges = map[string]logChange{
 		r.configure(func(c *Config) { c.RetentionBytes = 300 })
 		return func() error { _, err := r.log.DeleteOldSegments(r.clock()); return err }
 	}, []string{"00.", "04."}},
+	"retention without replicas": {func(r *replicaLog) func() error {
+		r.log.o.Replicated = false
+		r.configure(func(c *Config) { c.RetentionBytes = 300 })
+		return func() error { _, err := r.log.DeleteOldSegments(r.clock()); return err }
+	}, nil},
 	"truncate": {func(r *replicaLog) func() error { return func() error { return r.log.TruncateTo(2) } }, snapshots},
 	"truncate an empty epoch": {func(r *replicaLog) func() error {
 		must(r.t, r.log.AssignEpoch(9))
@@ -218,7 +223,7 @@ func (r *replicaLog) atEachPowerLoss(check func([]row)) {
 	r.inject = func(op faultfs.Op, _ string) error {
 		mu.Lock()
 		defer mu.Unlock()
-		for seed := uint64(0); op == faultfs.SyncDir && seed < 16; seed++ {
+		for seed := uint64(0); op == faultfs.SyncDir && seed < 32; seed++ {
 			rows, err := readAll(r.afterPowerLoss(seed, 0.5).opened().log)
 			must(r.t, err)
 			check(rows)
@@ -248,4 +253,14 @@ func TestPowerLossDuringCompactionLeavesTheOldOrTheNewSegments(t *testing.T) {
 		}
 	})
 	must(t, compact())
+	r.inject = nil
+	r.tick()
+	for name := range files(t, r.mem, testDir) {
+		if isLeftover(name) || strings.HasPrefix(name, layout.FileName(8, "")) {
+			t.Errorf("%s remains", name)
+		}
+	}
+	if must(t, r.close()); r.opened().log.HasHoles() {
+		t.Error("the compacted segments count as lost")
+	}
 }

@@ -148,3 +148,20 @@ func TestLargestTimestampMovesOnFromACorruptBatch(t *testing.T) {
 		t.Errorf("%+v, %v, want offset 4", f, err)
 	}
 }
+
+func TestLookupContinuesAfterRetentionRemovesItsSegments(t *testing.T) {
+	l := newSmallLog(t, 2, 2, 2, 1)
+	must(t, l.close())
+	must(t, l.opened().log.SetStartOffset(1))
+	_, _, err := l.log.OffsetForTime(2, 8, nil) // checks the indexes, which would hold a lock during the read below
+	must(t, err)
+	l.once(faultfs.ReadAt, layout.Log, func() {
+		must(t, l.log.SetStartOffset(4))
+		_, err := l.log.DeleteOldSegments(l.clock())
+		must(t, err)
+		l.tick()
+	})
+	if f, _, err := l.log.OffsetForTime(2, 8, nil); f.Offset != 4 {
+		t.Errorf("%+v, %v, want offset 4", f, err)
+	}
+}

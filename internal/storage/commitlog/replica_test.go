@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
 
@@ -146,6 +147,11 @@ func TestRecoveryPointCoversOnlyWhatIsDurable(t *testing.T) {
 			r.tick()
 			return 19
 		},
+		"flush.messages": func(r *replicaLog) int64 {
+			r.configure(func(c *Config) { c.FlushMessages = 2 })
+			must(r.t, r.fetchTo(19))
+			return 18
+		},
 		"no space for the epochs": func(r *replicaLog) int64 {
 			r.leaveUnflushed()
 			r.inject = func(_ faultfs.Op, name string) error {
@@ -190,6 +196,9 @@ func TestLateCompactionRestoresNoRecords(t *testing.T) {
 		"truncation":             func(r *replicaLog) { must(r.t, r.log.TruncateTo(9)) },
 		"truncation and appends": func(r *replicaLog) { must(r.t, errors.Join(r.log.TruncateTo(7), r.fetchTo(15))) },
 		"retention":              retain,
+		"truncation of the second segment": func(r *replicaLog) {
+			must(r.t, errors.Join(r.keepSlice(8), r.log.TruncateTo(9), r.fetchTo(15)))
+		},
 		"retention during the renames": func(r *replicaLog) {
 			r.once(faultfs.Rename, "04.log.cleaned", func() { retain(r) })
 		},
@@ -235,4 +244,48 @@ func TestCompletedCopyEqualsItsOriginal(t *testing.T) {
 	}
 	must(t, original.prepareCompaction()())
 	wantComparison(CopyStale)
+}
+
+func TestTruncationBeyondTheEndDropsOnlyEmptyEpochs(t *testing.T) {
+	r := newReplica(t, 6)
+	want := r.state()
+	must(t, errors.Join(r.log.AssignEpoch(9), r.log.TruncateTo(50)))
+	if r.log.TruncateTo(-1) == nil || r.log.SetStartOffset(7) == nil {
+		t.Error("an offset outside the log was accepted")
+	}
+	r.wantState(want)
+}
+
+func TestRetentionKeepsWhatIsNotReplicated(t *testing.T) {
+	r := newReplica(t, 15)
+	r.configure(func(c *Config) { c.RetentionBytes = 0 })
+	announced := int64(0)
+	r.log.OnRetention(func() { announced = r.log.StartOffset() })
+	r.inject = func(op faultfs.Op, name string) error {
+		if op == faultfs.Rename && strings.HasSuffix(name, layout.Log) && r.log.EpochsPending() {
+			t.Errorf("%s goes before its leader epochs, so after a crash it would count as lost", name)
+		}
+		return nil
+	}
+	for highWatermark := range int64(15) {
+		r.log.UpdateHighWatermark(highWatermark)
+		_, err := r.log.DeleteOldSegments(r.clock())
+		if want := highWatermark / 4 * 4; err != nil || r.log.FirstBaseOffset() != want || announced != want {
+			t.Errorf("high watermark %d: first segment %d, announced %d, %v",
+				highWatermark, r.log.FirstBaseOffset(), announced, err)
+		}
+	}
+	must(t, errors.Join(r.log.SetStartOffset(15), r.checkOffsetOrder()))
+}
+
+func TestNewSegmentInheritsNoStrayFiles(t *testing.T) {
+	r := newReplica(t, 8)
+	for _, kind := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
+		must(t, vfs.WriteFileAtomic(r.mem, segmentPath(8, kind), []byte(strings.Repeat("x", 408))))
+	}
+	must(t, errors.Join(r.fetchTo(12), r.log.Roll(), r.log.Roll(), r.fetchTo(15), r.close()))
+	want := files(t, stoppedReplica(t).mem, testDir)
+	if diff := diffFiles(want, files(t, r.mem, testDir), layout.Log, "index"); diff != "" {
+		t.Error(diff)
+	}
 }

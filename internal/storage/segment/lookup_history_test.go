@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
 )
 
 // historyBatchBytes puts five batches in a block of the summary. Seventeen make a log large enough to have one.
@@ -18,6 +20,13 @@ type history struct {
 	s       *Segment
 	records []rec
 	appends int64
+}
+
+func newHistory(t *testing.T, batches int) *history {
+	h := &history{t: t, disk: newDisk(t)}
+	h.s = h.disk.create(t)
+	h.append(batches)
+	return h
 }
 
 func (h *history) next() int64 { return 100 + int64(len(h.records)) }
@@ -113,9 +122,7 @@ func TestLookupsAfterEveryPairOfChanges(t *testing.T) {
 	for firstName, firstStep := range historySteps {
 		for secondName, secondStep := range historySteps {
 			t.Run(firstName+", "+secondName, func(t *testing.T) {
-				h := &history{t: t, disk: newDisk(t)}
-				h.s = h.disk.create(t)
-				h.append(26)
+				h := newHistory(t, 26)
 				firstStep(h)
 				secondStep(h)
 				h.check()
@@ -140,5 +147,66 @@ func TestRebuildInTheMiddleOfAnAppend(t *testing.T) {
 			add(t, s, nth(t, i))
 		}
 		wantSameFiles(t, s, written(t, 12))
+	}
+}
+
+func TestLookupsWithoutASummary(t *testing.T) {
+	newHistory(t, 12).restart() // too small to get one
+	for _, interval := range []int64{500, 1 << 20} {
+		for _, allowance := range []*Allowance{nil, new(Allowance)} {
+			h := newHistory(t, 0)
+			h.s.cfg.IndexIntervalBytes, h.s.env.Allowance = interval, allowance
+			h.append(40)
+			h.s.setSummary(nil)
+			// The summary that a reader builds must also cover the batches that it may not see yet.
+			if _, ok, err := h.s.OffsetForTime(15, 0, 20*historyBatchBytes, nil); ok || err != nil {
+				t.Errorf("found a record beyond the visible end: %v, %v", ok, err)
+			}
+			h.check()
+		}
+	}
+}
+
+func TestSummaryThatMissedATruncationIsNotUsed(t *testing.T) {
+	eachFailure(t, func(inject faultfs.Func) {
+		h := newHistory(t, 30)
+		h.forget(1)
+		h.disk.inject = inject
+		err := h.s.Truncate(h.next(), h.size())
+		if h.disk.inject = nil; !errors.Is(err, faultfs.ErrInjected) {
+			must(t, err)
+			h.check()
+		}
+	})
+}
+
+func TestSummaryWithACorruptPageIsNotUsed(t *testing.T) {
+	h := newHistory(t, 0)
+	h.s.cfg.IndexIntervalBytes = 1 << 16
+	h.append(650) // more than one page of blocks
+	must(t, h.s.Finish())
+	h.s.StoreSummary()
+	name := "/d/" + layout.SummaryName(100)
+	data, err := vfs.ReadFile(h.disk.Mem, name)
+	must(t, errors.Join(err, vfs.WriteFileAtomic(h.disk.Mem, name, flip(100)(data))))
+	want, _ := first(h.records, func(r rec) bool { return r.timestamp >= 50 })
+	wantFound(t, h.disk.clone().open(), 50, want.offset)
+	h.s = h.disk.open()
+	h.checkStretches(50, 60)
+}
+
+// Otherwise lookups would pass over the segment, and retention would delete it early.
+func TestLargestTimestampOutlastsTheEndOfTheTimeIndex(t *testing.T) {
+	d := newDisk(t)
+	s := d.create(t)
+	for i := range int64(40) {
+		add(t, s, sized(t, 100+i, 4000, map[int64]int64{0: 5, 20: 9}[i]))
+	}
+	must(t, s.Finish())
+	for range 2 { // without a summary, and with one
+		for _, change := range []fault{shorten(0), shorten(12), emptied} {
+			wantLargest(t, d.with(t, layout.TimeIndex, change).open(), 9)
+		}
+		s.StoreSummary()
 	}
 }

@@ -57,6 +57,9 @@ func TestLateRenameDoesNotRestoreADeletedSegment(t *testing.T) {
 	s := d.open()
 	must(t, errors.Join(s.Rename(SwapSuffix), s.Delete()))
 	deleted := d.files(t)
+	if deleted[layout.FileName(100, layout.Log+DeletedSuffix)] == "" || !s.Deleted() {
+		t.Fatal("the segment is not deleted")
+	}
 	must(t, s.Rename(""))
 	d.wantFiles(t, deleted)
 }

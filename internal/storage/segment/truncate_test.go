@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/vfs/faultfs"
 )
 
 func TestUndoLeavesNoTrace(t *testing.T) {
@@ -178,4 +179,57 @@ func TestPreallocatedLogEndsWithItsLastBatch(t *testing.T) {
 		t.Error("the undo has not restored the preallocated file")
 	}
 	wantSameFiles(t, s, written(t, 1))
+}
+
+func TestLateReaderOfAReplacedSegmentWritesNothing(t *testing.T) {
+	d := storedSegment(t, 4000)
+	old := d.open()
+	fresh, err := old.Replace(106, 12000)
+	must(t, errors.Join(err, fresh.Flush()))
+	d.inject = func(op faultfs.Op, name string) error {
+		if op.Mutates() && op != faultfs.Open {
+			t.Errorf("%s %s", op, name)
+		}
+		return nil
+	}
+	_, exportErr := old.IndexFiles()
+	for i, err := range []error{exportErr, old.rebuildTxns("test"), old.rebuild("test"), recheck(old)} {
+		if !errors.Is(err, errReplaced) {
+			t.Errorf("call %d: %v", i, err)
+		}
+	}
+	old.StoreSummary()
+	old.flush.dirty.Store(true)
+	must(t, old.Flush())
+	old.Release()
+}
+
+func TestTruncationAtALostOffsetRemovesTheDamage(t *testing.T) {
+	for _, bad := range []int64{2, 5} {
+		s := unsealed(t, 6)
+		spoil(t, s, layout.Log, flip(int(bad)*200+16))
+		if pos, err := s.CutPosition(100+2*bad, 1200); pos != 200*bad || err != nil {
+			t.Errorf("position %d, %v, want %d", pos, err, 200*bad)
+		}
+	}
+}
+
+func TestAgeCountsFromTheBatchThatIsFirstNow(t *testing.T) {
+	eachTruncation(t, func(t *testing.T, truncate func(*Segment, int64) *Segment) {
+		wantFirst := func(s *Segment, ts int64) {
+			t.Helper()
+			for _, age := range []int64{10, 11} {
+				roll, err := s.ShouldRoll(Roll{MaxTimestamp: ts + age, LastOffset: 200, SegmentBytes: 1 << 20, SegmentMs: 10})
+				if roll != (age > 10) || err != nil {
+					t.Errorf("%d ms after the first batch: roll %v, %v", age, roll, err)
+				}
+			}
+		}
+		s := truncate(unsealed(t, 3), 104)
+		wantFirst(s, 1000)
+		s = truncate(s, 100)
+		add(t, s, nth(t, 5))
+		add(t, s, nth(t, 6))
+		wantFirst(s, 1005)
+	})
 }

@@ -152,3 +152,22 @@ func TestAbortsOnAFullDiskAreVisibleAndWrittenLater(t *testing.T) {
 		}
 	})
 }
+
+// A false entry would hide committed records from consumers.
+func TestAbortWithoutItsMarkerIsRemovedFromTheIndex(t *testing.T) {
+	o := record.DefaultBuilderOptions()
+	o.BaseOffset, o.ProducerID, o.ProducerEpoch = 102, 7, 0
+	commit, err := record.EndTxnMarker(o, 1000, record.EndTxn{Commit: true})
+	must(t, err)
+	for name, b := range map[string]record.Batch{
+		"commit": commit, "data": sized(t, 102, 200, 1000), "another producer's abort": abortMarker(t, 102, 8),
+	} {
+		s := written(t, 1)
+		s.env.Aborted = func(_ *Segment, each func(Each) error) ([]index.AbortedTxn, error) { return nil, each(noAction) }
+		add(t, s, b)
+		must(t, s.AppendAborted(abortEntry(abortMarker(t, 102, 7).Header())))
+		if got := collect(t, restart(t, s)); len(got) > 0 {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
