@@ -1,7 +1,7 @@
-//go:build oracle
-
 // Package compaction compares what compaction leaves: Tidemark's with Kafka's, byte for byte from the same folder, and
 // record by record after the same requests.
+//
+// Without a build tag, Kafka's files and records come from a recording. With the tag "oracle", Kafka runs.
 package compaction
 
 import (
@@ -19,10 +19,11 @@ import (
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/recording"
 	"tidemark/vfs"
 )
 
@@ -91,22 +92,29 @@ func (s *subject) config() commitlog.Config {
 
 // TestCompaction starts Kafka once for all comparisons.
 func TestCompaction(t *testing.T) {
-	kafka := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{Properties: brokerSettings})
-	t.Run("same bytes", func(t *testing.T) { sameBytes(t, kafka) })
-	t.Run("same survivors", func(t *testing.T) { sameSurvivors(t, kafka) })
-	for _, line := range kafka.Errors() {
-		t.Errorf("Kafka complains: %s", line)
+	rec := recording.Open(t)
+	var kafka *side // nil in a replay
+	if recording.Live {
+		kafka = startSide(t, node.Kafka{})
+	}
+	t.Run("same bytes", func(t *testing.T) { sameBytes(t, rec, kafka) })
+	t.Run("same survivors", func(t *testing.T) { sameSurvivors(t, rec, kafka) })
+	if recording.Live {
+		for _, line := range oracle.Errors(kafka.node.Log()) {
+			t.Errorf("Kafka complains: %s", line)
+		}
 	}
 }
 
 // sameBytes lets Kafka write topics, then compact them; Tidemark compacts a copy made in between, by a clock that shows
 // what Kafka's showed. All files must be the same, except what a compressor made.
-func sameBytes(t *testing.T, kafka *oracle.Node) {
-	client := dial(t, kafka.Addr)
+func sameBytes(t *testing.T, rec *recording.Recording, kafka *side) {
 	all := subjects()
 	for i, s := range all {
 		s.traffic = newTraffic(uint64(i), s.kind)
-		client.CreateTopic(t, s.topic, 1, s.topicConfigs()...)
+		if recording.Live {
+			kafka.CreateTopic(t, s.topic, 1, s.topicConfigs()...)
+		}
 	}
 	for round := 0; ; round++ {
 		any := false
@@ -115,7 +123,7 @@ func sameBytes(t *testing.T, kafka *oracle.Node) {
 				continue
 			}
 			any = true
-			t.Run(fmt.Sprintf("%s/%d", s.topic, round), func(t *testing.T) { s.round(t, kafka, client) })
+			t.Run(fmt.Sprintf("%s/%d", s.topic, round), func(t *testing.T) { s.round(t, rec, kafka) })
 		}
 		if !any {
 			break
@@ -123,32 +131,19 @@ func sameBytes(t *testing.T, kafka *oracle.Node) {
 	}
 }
 
-func (s *subject) round(t *testing.T, node *oracle.Node, client *conn) {
+func (s *subject) round(t *testing.T, rec *recording.Recording, reference *side) {
+	var steps []step
 	for range s.steps {
-		send(t, client, s.topic, s.traffic.next())
+		steps = append(steps, s.traffic.next())
 	}
-	for _, one := range s.traffic.closing() {
-		send(t, client, s.topic, one)
-	}
-	send(t, client, s.topic, s.traffic.filler(int(s.config().SegmentBytes)/2+100))
-	send(t, client, s.topic, s.traffic.filler(int(s.config().SegmentBytes)/2+100))
-	time.Sleep(2 * time.Millisecond) // lets the delete horizons of the previous round pass
-
+	filler := s.traffic.filler(int(s.config().SegmentBytes)/2 + 100)
+	steps = append(append(steps, s.traffic.closing()...), filler, filler)
+	before, after := s.kafkaDirectories(t, rec, reference, steps)
 	folder := s.topic + "-0"
-	before := t.TempDir()
-	copyFolder(t, filepath.Join(node.Dir, folder), filepath.Join(before, folder))
-	points := checkpoint.CleanerOffsetFile
-	copyFile(t, filepath.Join(node.Dir, points), filepath.Join(before, points))
-	setConfigs(t, client.Client, s.topic, "cleanup.policy", "compact")
-	waitCompacted(t, node.Dir, s.topic)
-	setConfigs(t, client.Client, s.topic, "cleanup.policy", "delete")
-	after := t.TempDir()
-	copyFolder(t, filepath.Join(node.Dir, folder), filepath.Join(after, folder))
-
-	now := cleanedAt(t, before, after, folder, s.config().DeleteRetentionMs)
+	now := cleanedAt(t, before, after, folder, s.config().DeleteRetentionMs, rec.Now(t))
 	s.compact(t, before, now)
 	compareFolders(t, filepath.Join(after, folder), filepath.Join(before, folder))
-	want, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(node.Dir, checkpoint.CleanerOffsetFile))
+	want, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(after, checkpoint.CleanerOffsetFile))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,8 +161,9 @@ func (s *subject) round(t *testing.T, node *oracle.Node, client *conn) {
 func (s *subject) compact(t *testing.T, root string, now time.Time) {
 	t.Helper()
 	name := kafka.TopicPartition{Topic: s.topic}
+	clock := func() time.Time { return now }
 	log, err := commitlog.Open(commitlog.Options{FS: vfs.OS(), Dir: filepath.Join(root, name.String()), Topic: s.topic,
-		Config: s.config(), Clock: time.Now, ProducerIDExpirationMs: 1 << 50,
+		Config: s.config(), Clock: clock, ProducerIDExpirationMs: 1 << 50,
 		RecoveryPoint: activeBase(t, filepath.Join(root, name.String()))})
 	if err != nil {
 		t.Fatal(err)
@@ -175,7 +171,7 @@ func (s *subject) compact(t *testing.T, root string, now time.Time) {
 	log.UpdateHighWatermark(log.EndOffset())
 	config := cleaner.DefaultConfig()
 	config.DedupeBufferBytes = mapBytes
-	c := cleaner.New(cleaner.Options{FS: vfs.OS(), Config: config, Clock: func() time.Time { return now },
+	c := cleaner.New(cleaner.Options{FS: vfs.OS(), Config: config, Clock: clock,
 		Sleep: func(ctx context.Context, _ time.Duration) error { return ctx.Err() },
 		Logs:  func() []cleaner.Partition { return []cleaner.Partition{{Name: name, Log: log, Dir: root}} }})
 	rounds := 0
@@ -190,8 +186,8 @@ func (s *subject) compact(t *testing.T, root string, now time.Time) {
 	}
 }
 
-// cleanedAt derives the time of Kafka's compaction from a delete horizon. Without one it returns the present.
-func cleanedAt(t *testing.T, before, after, folder string, retentionMs int64) time.Time {
+// cleanedAt derives the time of Kafka's compaction from a delete horizon. Without one it returns fallback.
+func cleanedAt(t *testing.T, before, after, folder string, retentionMs int64, fallback time.Time) time.Time {
 	t.Helper()
 	had := horizons(t, filepath.Join(before, folder))
 	for base, at := range horizons(t, filepath.Join(after, folder)) {
@@ -199,7 +195,7 @@ func cleanedAt(t *testing.T, before, after, folder string, retentionMs int64) ti
 			return time.UnixMilli(at - retentionMs)
 		}
 	}
-	return time.Now()
+	return fallback
 }
 
 // horizons are the delete horizons in the logs of a folder, by base offset.
@@ -285,35 +281,4 @@ func waitCompacted(t *testing.T, root, topic string) {
 		return fmt.Errorf("%s is not compacted: first dirty offset %d, active segment %d", topic, at,
 			activeBase(t, filepath.Join(root, name.String())))
 	})
-}
-
-func copyFolder(t *testing.T, from, to string) {
-	t.Helper()
-	if err := os.MkdirAll(to, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range filesOf(t, from) {
-		if !strings.HasSuffix(name, segment.DeletedSuffix) {
-			copyFile(t, filepath.Join(from, name), filepath.Join(to, name))
-		}
-	}
-}
-
-// copyFile copies a file with its time of last change.
-func copyFile(t *testing.T, from, to string) {
-	t.Helper()
-	data, err := os.ReadFile(from)
-	if err != nil {
-		t.Fatal(err)
-	}
-	info, err := os.Stat(from)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(to, data, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Chtimes(to, info.ModTime(), info.ModTime()); err != nil {
-		t.Fatal(err)
-	}
 }

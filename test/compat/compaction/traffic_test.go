@@ -1,5 +1,3 @@
-//go:build oracle
-
 package compaction
 
 import (
@@ -50,6 +48,11 @@ type step struct {
 	batch []byte
 	txnID string  // of a batch in a transaction
 	end   *marker // instead of a batch
+}
+
+// appendTo appends all that defines the step, for the key of a recorded value.
+func (s step) appendTo(input []byte) []byte {
+	return fmt.Append(append(input, s.batch...), s.txnID, s.end)
 }
 
 // marker ends the transaction of a producer.

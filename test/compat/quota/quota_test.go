@@ -1,6 +1,5 @@
-//go:build oracle
-
-// Package quota compares the throttling of Tidemark with that of a running Kafka.
+// Package quota compares the throttling of Tidemark with that of Kafka: a recorded one without a build tag, and a
+// running one with the tag "oracle". Tidemark uses the real clock, because a request takes no time on a simulated one.
 //
 // No result depends on speed. The first charge of an account has an exact throttle time. The windows are 10 000 seconds
 // long, so an account that is charged again has regained nothing, and its throttle time is compared in whole windows.
@@ -16,60 +15,87 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/oracle"
-	"tidemark/test/harness/pair"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
+	"tidemark/test/harness/recording"
 )
 
 const windowMs = 10_000_000
 
 func windows(r kmsg.Response) float64 { return math.Round(float64(throttle(r)) / windowMs) }
 
-// newSetup returns settings under which 1 byte a second admits 10 000 bytes, and 0.0001 mutations a second admit 5.
-func newSetup(t *testing.T) *pair.Setup {
+// server is a node with a second listener, on which users log in.
+type server struct {
+	*node.Node
+	usersAddr string
+}
+
+// newServer returns a node on which 1 byte a second admits 10 000 bytes, and 0.0001 mutations a second admit 5.
+func newServer(t *testing.T) server {
 	jaas := "org.apache.kafka.common.security.plain.PlainLoginModule required"
 	for _, user := range strings.Fields("u0 u1 u2 u3 u4 u5 u6 u7 free writer reader creator busy before after bystander") {
 		jaas += " user_" + user + "=secret"
 	}
-	return pair.NewSetup(t, map[string]string{"USERS": "SASL_PLAINTEXT"}, map[string]string{
+	n := node.New(t, node.InProcess{}, node.Quick, map[string]string{
+		"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT",
+
 		"sasl.enabled.mechanisms": "PLAIN", "listener.name.users.plain.sasl.jaas.config": jaas + ";",
 		"quota.window.num": "2", "quota.window.size.seconds": "10000",
 		"controller.quota.window.num": "5", "controller.quota.window.size.seconds": "10000",
+		"log.retention.ms": "-1", // the recorded directory may be years old
 	})
+	s := server{n, n.NewAddr()}
+	n.Settings["listeners"] += ",USERS://" + s.usersAddr
+	n.Settings["advertised.listeners"] += ",USERS://" + s.usersAddr
+	return s
+}
+
+// kafkaRun is what a run of Kafka leaves.
+type kafkaRun struct {
+	Transcript []string
+	Files      recording.Directory
 }
 
 // TestAgainstKafka hands one directory from Tidemark to Kafka and back. Quotas that one broker stored must hold on the
-// other. Kafka also answers all scenarios, and so does a second Tidemark.
+// other; a replay checks only the way back. Kafka also runs all scenarios, and so does a second Tidemark.
 func TestAgainstKafka(t *testing.T) {
-	relay := newSetup(t)
-	p := relay.StartTidemark(t)
+	rec := recording.Open(t)
+	relay := newServer(t)
+	relay.Start(t)
 	tr := newTranscript(t, relay)
 	tr.ask("free", create(7, 2, "relay"))
 	tr.ask("free", tr.produce("relay", 30_000))
 	tr.storeQuotas("before")
 	stored := [4]float64{4, 2, 3, 1}
 	apis := tr.ask("free", &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys
-	p.Stop(t)
+	relay.Stop(t)
 
-	p = relay.StartKafka(t, oracle.Get(t, oracle.Version))
-	kafka := newTranscript(t, relay)
-	kafka.storeQuotas("after")
-	if got := kafka.storedQuotas("before"); got != stored {
-		t.Errorf("Tidemark's quotas throttle for %v on Kafka, want %v", got, stored)
-	}
-	kafka.scenarios(apis)
-	p.Stop(t)
+	kafka := recording.Value(t, rec, "scenarios for the APIs "+recording.Digest(fmt.Append(nil, apis)), func() kafkaRun {
+		relay.Kind = node.Kafka{}
+		relay.Start(t)
+		tr := newTranscript(t, relay)
+		tr.storeQuotas("after")
+		if got := tr.storedQuotas("before"); got != stored {
+			t.Errorf("Tidemark's quotas throttle for %v on Kafka, want %v", got, stored)
+		}
+		tr.scenarios(apis)
+		relay.Stop(t)
+		return kafkaRun{tr.lines, recording.ReadDirectory(t, relay.Dir())}
+	})
 
-	relay.StartTidemark(t)
+	kafka.Files.Restore(t, relay.FS, relay.Dir())
+	relay.Kind = node.InProcess{}
+	relay.Start(t)
 	if got := newTranscript(t, relay).storedQuotas("after"); got != stored {
 		t.Errorf("Kafka's quotas throttle for %v on Tidemark, want %v", got, stored)
 	}
 
-	fresh := newSetup(t)
-	fresh.StartTidemark(t)
+	fresh := newServer(t)
+	fresh.Start(t)
 	tidemark := newTranscript(t, fresh)
 	tidemark.scenarios(apis)
-	if diff := cmp.Diff(kafka.lines, tidemark.lines); diff != "" {
-		t.Errorf("-Kafka +Tidemark:\n%s", diff)
+	if diff := cmp.Diff(kafka.Transcript, tidemark.lines); diff != "" {
+		t.Errorf("-Kafka +Tidemark (after changing a scenario, run `make record PACKAGES=./test/compat/quota`):\n%s", diff)
 	}
 }
 
@@ -149,7 +175,7 @@ func (tr *transcript) consumers() {
 		tr.ask("free", tr.produce("small", 4000))
 	}
 	topics, err := tr.admin.ListTopics(tr.t.Context(), "out")
-	tr.must(err)
+	must.Succeed(tr.t, err)
 	for version := int16(4); version <= 18; version++ {
 		req := fetch("out", 0)
 		req.Version, req.Topics[0].TopicID = version, topics["out"].ID
@@ -161,7 +187,7 @@ func (tr *transcript) consumers() {
 	parked.MinBytes, parked.MaxWaitMillis = 1, 120_000
 	c.send(parked)
 	tr.ask("free", tr.produce("late", 30_000))
-	tr.noteFetch("after waiting", c.receive(parked))
+	tr.noteFetch("after waiting", must.Value(c.Receive(parked)))
 	c.expectMuted()
 }
 

@@ -1,13 +1,8 @@
-//go:build oracle
-
 package quota
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"strings"
 	"testing"
@@ -19,33 +14,21 @@ import (
 
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/pair"
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/rawclient"
 )
 
-// transcript is a running broker and the transcript of its answers.
+// transcript sends requests to a running broker and describes the responses.
 type transcript struct {
 	t       *testing.T
-	setup   *pair.Setup
+	server  server
 	admin   *kadm.Client
 	barrier float64
 	lines   []string
 }
 
-func newTranscript(t *testing.T, setup *pair.Setup) *transcript {
-	tr := &transcript{t: t, setup: setup}
-	client, err := kgo.NewClient(kgo.SeedBrokers(setup.Addr("PLAINTEXT")), kgo.RequestTimeoutOverhead(time.Minute))
-	tr.must(err)
-	t.Cleanup(client.Close)
-	tr.admin = kadm.NewClient(client)
-	return tr
-}
-
-func (tr *transcript) must(err error) {
-	tr.t.Helper()
-	if err != nil {
-		tr.t.Fatal(err)
-	}
+func newTranscript(t *testing.T, s server) *transcript {
+	return &transcript{t: t, server: s, admin: kadm.NewClient(s.Client(t, kgo.RequestTimeoutOverhead(time.Minute)))}
 }
 
 func (tr *transcript) note(format string, args ...any) {
@@ -66,8 +49,8 @@ func (tr *transcript) set(who, key string, value float64) {
 	}
 	altered, err := tr.admin.AlterClientQuotas(tr.t.Context(), []kadm.AlterClientQuotaEntry{{Entity: entity,
 		Ops: []kadm.AlterClientQuotaOp{{Key: key, Value: value, Remove: value == 0}}}})
-	tr.must(err)
-	tr.must(altered[0].Err)
+	must.Succeed(tr.t, err)
+	must.Succeed(tr.t, altered[0].Err)
 }
 
 // settle waits until all changes are in force. Kafka describes a change just before it applies it, but applies it
@@ -88,20 +71,16 @@ func (tr *transcript) settle() {
 
 // conn is a connection that ignores throttle times.
 type conn struct {
-	net.Conn
-	tr     *transcript
-	format *kmsg.RequestFormatter
+	*rawclient.Conn
+	t *testing.T
 }
 
 // login connects as "USER/CLIENT".
 func (tr *transcript) login(who string) *conn {
 	tr.t.Helper()
 	user, id, _ := strings.Cut(who, "/")
-	nc, err := net.Dial("tcp", tr.setup.Addr("USERS"))
-	tr.must(err)
-	tr.t.Cleanup(func() { _ = nc.Close() })
-	tr.must(nc.SetDeadline(time.Now().Add(proc.Patience)))
-	c := &conn{nc, tr, kmsg.NewRequestFormatter(kmsg.FormatterClientID(id))}
+	c := &conn{rawclient.Dial(tr.t, tr.server.usersAddr), tr.t}
+	c.ClientID = &id
 	if ms := throttle(c.ask(&kmsg.ApiVersionsRequest{Version: 2})); ms != 0 {
 		tr.t.Fatalf("%s is throttled for %d ms before the login", who, ms)
 	}
@@ -116,41 +95,20 @@ func (tr *transcript) ask(who string, req kmsg.Request) kmsg.Response {
 	return tr.login(who).ask(req)
 }
 
-func (c *conn) send(req kmsg.Request) {
-	_, err := c.Write(c.format.AppendRequest(nil, req, 1))
-	c.tr.must(err)
-}
+func (c *conn) send(req kmsg.Request) { must.Succeed(c.t, c.Send(req)) }
 
 func (c *conn) ask(req kmsg.Request) kmsg.Response {
-	c.tr.t.Helper()
-	c.send(req)
-	return c.receive(req)
-}
-
-func (c *conn) receive(req kmsg.Request) kmsg.Response {
-	c.tr.t.Helper()
-	var size int32
-	if err := binary.Read(c, binary.BigEndian, &size); err != nil {
-		c.tr.t.Fatalf("%T: %v", req, err)
-	}
-	frame := make([]byte, size)
-	_, err := io.ReadFull(c, frame)
-	c.tr.must(err)
-	response, body := req.ResponseKind(), frame[4:]
-	if req.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
-		body = body[1:]
-	}
-	c.tr.must(response.ReadFrom(body))
-	return response
+	c.t.Helper()
+	return c.Do(c.t, req)
 }
 
 // expectMuted fails the test if the next request is answered soon. A slow machine cannot make it fail.
 func (c *conn) expectMuted() {
-	c.tr.t.Helper()
+	c.t.Helper()
 	c.send(&kmsg.ApiVersionsRequest{})
-	c.tr.must(c.SetReadDeadline(time.Now().Add(200 * time.Millisecond)))
+	must.Succeed(c.t, c.SetReadDeadline(time.Now().Add(200*time.Millisecond)))
 	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-		c.tr.t.Errorf("the connection is not muted: the read returned %v", err)
+		c.t.Errorf("the connection is not muted: the read returned %v", err)
 	}
 }
 
@@ -162,7 +120,7 @@ func throttle(r kmsg.Response) int32 {
 // produce returns a request with one record of the given size.
 func (tr *transcript) produce(topic string, size int) *kmsg.ProduceRequest {
 	b := record.NewBuilder(record.DefaultBuilderOptions())
-	tr.must(b.Append(time.Now().UnixMilli(), nil, make([]byte, size), nil))
+	must.Succeed(tr.t, b.Append(time.Now().UnixMilli(), nil, make([]byte, size), nil))
 	return &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Bytes()}}}}}
 }
