@@ -1,11 +1,8 @@
-//go:build oracle
-
 package clients
 
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -16,32 +13,32 @@ import (
 
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/pair"
 	"tidemark/test/harness/proc"
 )
 
-// judge looks at the broker from outside, whatever the clients say.
-type judge struct {
-	client *kgo.Client
-	admin  *kadm.Client
+// Checker reads the broker's state with a client of its own.
+type Checker struct {
+	Client *kgo.Client
+	Admin  *kadm.Client
 }
 
-func newJudge(t *testing.T, addr string) *judge {
+// NewChecker returns a checker of the broker at addr.
+func NewChecker(t *testing.T, addr string) *Checker {
 	t.Helper()
 	c, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.MetadataMinAge(50*time.Millisecond))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	t.Cleanup(c.Close)
-	return &judge{client: c, admin: kadm.NewClient(c)}
+	return &Checker{Client: c, Admin: kadm.NewClient(c)}
 }
 
 // waitTopic waits until a new topic has its leaders: Kafka answers the request that makes it some time before.
-func (j *judge) waitTopic(t *testing.T, topic string, partitions int) {
+func (ch *Checker) waitTopic(t *testing.T, topic string, partitions int) {
 	t.Helper()
 	eventually.NoError(t, func() error {
-		found, err := j.admin.ListTopics(t.Context(), topic)
+		found, err := ch.Admin.ListTopics(t.Context(), topic)
 		if err != nil || found[topic].Err != nil {
 			return fmt.Errorf("topic %s has no leaders: %v, %+v", topic, err, found)
 		}
@@ -59,57 +56,45 @@ func (j *judge) waitTopic(t *testing.T, topic string, partitions int) {
 }
 
 // batches are the batches of partition 0 of a topic, as they lie in the log.
-func (j *judge) batches(t *testing.T, topic string) (all []record.Batch) {
+func (ch *Checker) batches(t *testing.T, topic string) (all []record.Batch) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), proc.Patience)
 	defer cancel()
-	topics, err := j.admin.ListTopics(ctx, topic)
-	if err != nil {
-		t.Fatal(err)
-	}
+	topics, err := ch.Admin.ListTopics(ctx, topic)
+	must.Succeed(t, err)
 	partition := kmsg.NewFetchRequestTopicPartition()
 	partition.PartitionMaxBytes = 10 << 20
 	of := kmsg.NewFetchRequestTopic()
 	of.Topic, of.TopicID, of.Partitions = topic, topics[topic].ID, []kmsg.FetchRequestTopicPartition{partition}
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxBytes, req.Topics = 10<<20, []kmsg.FetchRequestTopic{of}
-	answer, err := req.RequestWith(ctx, j.client)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := answer.Topics[0].Partitions[0]
-	if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
-		t.Fatal(err)
-	}
+	response, err := req.RequestWith(ctx, ch.Client)
+	must.Succeed(t, err)
+	got := response.Topics[0].Partitions[0]
+	must.Succeed(t, kerr.ErrorForCode(got.ErrorCode))
 	for rest := got.RecordBatches; len(rest) > 0; {
 		var entry []byte
 		if _, entry, rest, err = record.NextEntry(rest); err != nil {
 			t.Fatal(err)
 		}
 		b, err := record.ParseBatch(entry)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, err)
 		all = append(all, b)
 	}
 	return all
 }
 
 // values are the values of partition 0 of a topic that a reader sees, up to the end.
-func (j *judge) values(t *testing.T, addr, topic string, level kgo.IsolationLevel) (values []string) {
+func (ch *Checker) values(t *testing.T, addr, topic string, level kgo.IsolationLevel) (values []string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), proc.Patience)
 	defer cancel()
-	ends, err := j.admin.ListEndOffsets(ctx, topic)
-	if err != nil {
-		t.Fatal(err)
-	}
+	ends, err := ch.Admin.ListEndOffsets(ctx, topic)
+	must.Succeed(t, err)
 	end, _ := ends.Lookup(topic, 0)
 	c, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	defer c.Close()
 	for next := int64(0); next < end.Offset; {
 		fetches := c.PollFetches(ctx)
@@ -125,15 +110,13 @@ func (j *judge) values(t *testing.T, addr, topic string, level kgo.IsolationLeve
 	return values
 }
 
-// committed is the offset that a group has committed for a partition; −1 is none.
-func (j *judge) committed(t *testing.T, group, topic string, partition int32) int64 {
+// Committed is the offset that a group has committed for a partition; −1 is none.
+func (ch *Checker) Committed(t *testing.T, group, topic string, partition int32) int64 {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), proc.Patience)
 	defer cancel()
-	found, err := j.admin.FetchOffsets(ctx, group)
-	if err != nil {
-		t.Fatal(err)
-	}
+	found, err := ch.Admin.FetchOffsets(kadm.RequireStable(ctx), group)
+	must.Succeed(t, err)
 	o, ok := found.Lookup(topic, partition)
 	if !ok {
 		return -1
@@ -142,10 +125,10 @@ func (j *judge) committed(t *testing.T, group, topic string, partition int32) in
 }
 
 // members waits until a group has so many members, in the protocol given.
-func (j *judge) members(t *testing.T, group, protocol string, want int) {
+func (ch *Checker) members(t *testing.T, group, protocol string, want int) {
 	t.Helper()
 	eventually.NoError(t, func() error {
-		n, err := j.count(t, group, protocol)
+		n, err := ch.count(t, group, protocol)
 		if err == nil && n == want {
 			return nil
 		}
@@ -153,17 +136,17 @@ func (j *judge) members(t *testing.T, group, protocol string, want int) {
 	})
 }
 
-func (j *judge) count(t *testing.T, group, protocol string) (int, error) {
+func (ch *Checker) count(t *testing.T, group, protocol string) (int, error) {
 	if protocol == "consumer" {
 		req := kmsg.NewPtrConsumerGroupDescribeRequest()
 		req.Groups = []string{group}
-		answer, err := req.RequestWith(t.Context(), j.client)
+		response, err := req.RequestWith(t.Context(), ch.Client)
 		if err != nil {
 			return -1, err
 		}
-		return len(answer.Groups[0].Members), kerr.ErrorForCode(answer.Groups[0].ErrorCode)
+		return len(response.Groups[0].Members), kerr.ErrorForCode(response.Groups[0].ErrorCode)
 	}
-	found, err := j.admin.DescribeGroups(t.Context(), group)
+	found, err := ch.Admin.DescribeGroups(t.Context(), group)
 	if err != nil {
 		return -1, err
 	}
@@ -173,11 +156,10 @@ func (j *judge) count(t *testing.T, group, protocol string) (int, error) {
 	return len(found[group].Members), found[group].Err
 }
 
-// world is a broker that can be killed and started again in its place.
-type world struct {
-	addr  string
-	kill  func(t *testing.T) // and starts it again
-	judge *judge
+// Broker is a running node with its checker.
+type Broker struct {
+	*node.Node
+	Checker *Checker
 }
 
 // settings make groups settle without the pauses that are meant for large ones.
@@ -186,32 +168,18 @@ var settings = map[string]string{"group.initial.rebalance.delay.ms": "100", "off
 	"group.consumer.heartbeat.interval.ms": "300", "group.share.min.heartbeat.interval.ms": "100",
 	"group.share.heartbeat.interval.ms": "300", "share.coordinator.state.topic.num.partitions": "3"}
 
-// newWorld starts a broker: Tidemark, or Kafka when Kafka plays its part (see package pair).
-func newWorld(t *testing.T) *world {
-	dir := filepath.Join(t.TempDir(), "data")
-	w := &world{}
+// StartBroker starts Tidemark, or Kafka if TIDEMARK_TWIN is set.
+func StartBroker(t *testing.T) *Broker {
+	n := node.NewStandalone(t, node.Binary{}, settings)
 	if pair.Twin() {
-		n := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{Dir: dir, Properties: settings})
-		w.addr = n.Addr
-		w.kill = func(t *testing.T) {
-			n.Kill(t)
-			n = n.Restart(t, settings)
-		}
-	} else {
-		var flags []string
-		for key, value := range settings {
-			flags = append(flags, "--set", key+"="+value)
-		}
-		port := proc.FreePorts(t, 1)[0]
-		p, addr := proc.Serve(t, dir, port, flags...)
-		oracle.WaitReady(t, p, addr)
-		w.addr = addr
-		w.kill = func(t *testing.T) {
-			p.Kill(t)
-			p, _ = proc.Serve(t, dir, port, flags...)
-			oracle.WaitReady(t, p, addr)
-		}
+		n.Kind = node.Kafka{}
 	}
-	w.judge = newJudge(t, w.addr)
-	return w
+	n.Start(t)
+	return &Broker{n, NewChecker(t, n.Addr)}
+}
+
+// KillAndRestart sends SIGKILL, and starts the broker again at the same address.
+func (b *Broker) KillAndRestart(t *testing.T) {
+	b.Kill(t)
+	b.Start(t)
 }

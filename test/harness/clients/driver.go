@@ -1,5 +1,3 @@
-//go:build oracle
-
 package clients
 
 import (
@@ -13,14 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
-// patience bounds everything that is waited for: no client needs it when all goes well.
-const patience = 2 * time.Minute
-
-// request is one request to a driver; which fields it has depends on what is to be done.
-type request struct {
+// Request is one request to a driver; which fields it has depends on what is to be done.
+type Request struct {
 	Do            string   `json:"do"`
 	ID            string   `json:"id,omitempty"` // of a producer or consumer
 	Topic         string   `json:"topic,omitempty"`
@@ -43,29 +39,29 @@ type request struct {
 	Time          int64    `json:"time,omitempty"`  // milliseconds
 	From          string   `json:"from,omitempty"`  // the topic that is copied
 	Count         int      `json:"count,omitempty"` // of records to copy
-	Login         *login   `json:"login,omitempty"`
+	Login         *Login   `json:"login,omitempty"`
 }
 
-// answer is the answer to a request.
-type answer struct {
+// Response is the response to a request.
+type Response struct {
 	Error    string
 	Version  string
 	Topics   []string
-	Records  []seen
+	Records  []Record
 	Assigned []string // "topic-partition"; nil: the client does not report them
 	Offset   int64
 }
 
-// seen is a record that a consumer has read.
-type seen struct {
+// Record is a record that a consumer has read.
+type Record struct {
 	Topic     string
 	Partition int32
 	Offset    int64
 	Value     string
 }
 
-// driver is a process that runs a client: it answers one request after another, each a line of JSON.
-type driver struct {
+// Driver is a process that runs a client: it answers one request after another, each a line of JSON.
+type Driver struct {
 	name    string
 	cmd     *exec.Cmd
 	stdin   io.WriteCloser
@@ -73,23 +69,19 @@ type driver struct {
 	logPath string      // what it writes to standard error
 }
 
-// startDriver starts the program of a client. It ends with the test, or when its standard input is closed.
-func startDriver(t *testing.T, name string, cmd *exec.Cmd) *driver {
+// StartDriver starts the program of a client. It ends with the test, or when its standard input is closed.
+func StartDriver(t *testing.T, name string, cmd *exec.Cmd) *Driver {
 	t.Helper()
-	d := &driver{name: name, cmd: cmd, lines: make(chan []byte), logPath: filepath.Join(t.TempDir(), "stderr")}
+	d := &Driver{name: name, cmd: cmd, lines: make(chan []byte), logPath: filepath.Join(t.TempDir(), "stderr")}
 	log, err := os.Create(d.logPath)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	defer log.Close()
 	cmd.Stderr = log
 	if d.stdin, err = cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}
 	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
@@ -107,7 +99,7 @@ func startDriver(t *testing.T, name string, cmd *exec.Cmd) *driver {
 	return d
 }
 
-func (d *driver) read(stdout io.Reader, over <-chan struct{}) {
+func (d *Driver) read(stdout io.Reader, over <-chan struct{}) {
 	defer close(d.lines)
 	scanner := bufio.NewScanner(stdout)
 	scanner.Buffer(nil, 16<<20)
@@ -121,13 +113,11 @@ func (d *driver) read(stdout io.Reader, over <-chan struct{}) {
 	}
 }
 
-// try sends a request and returns the answer, or the error that the client met.
-func (d *driver) try(t *testing.T, r request) (answer, error) {
+// Try sends a request and returns the response, or the error that the client met.
+func (d *Driver) Try(t *testing.T, r Request) (Response, error) {
 	t.Helper()
 	b, err := json.Marshal(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	if _, err := d.stdin.Write(append(b, '\n')); err != nil {
 		t.Fatalf("%s: %+v: %v; its log:\n%s", d.name, r, err, d.log())
 	}
@@ -136,7 +126,7 @@ func (d *driver) try(t *testing.T, r request) (answer, error) {
 		if !ok {
 			t.Fatalf("%s ended at %s; its log:\n%s", d.name, b, d.log())
 		}
-		var a answer
+		var a Response
 		if err := json.Unmarshal(line, &a); err != nil {
 			t.Fatalf("%s: %s: %v: %s", d.name, b, err, line)
 		}
@@ -144,27 +134,56 @@ func (d *driver) try(t *testing.T, r request) (answer, error) {
 			return a, errors.New(a.Error)
 		}
 		return a, nil
-	case <-time.After(patience):
+	case <-time.After(proc.Patience):
 		_ = d.cmd.Process.Kill()
-		t.Fatalf("%s does not answer %s within %v; its log:\n%s", d.name, b, patience, d.log())
+		t.Fatalf("%s does not answer %s within %v; its log:\n%s", d.name, b, proc.Patience, d.log())
 	}
 	panic("not reached")
 }
 
-// call is try for requests that must succeed.
-func (d *driver) call(t *testing.T, r request) answer {
+// Call is [Driver.Try] for requests that must succeed.
+func (d *Driver) Call(t *testing.T, r Request) Response {
 	t.Helper()
-	a, err := d.try(t, r)
+	a, err := d.Try(t, r)
 	if err != nil {
 		t.Fatalf("%s: %+v: %v; its log:\n%s", d.name, r, err, d.log())
 	}
 	return a
 }
 
-func (d *driver) log() string {
+func (d *Driver) log() string {
 	b, err := os.ReadFile(d.logPath)
 	if err != nil {
 		return err.Error()
 	}
 	return proc.Tail(string(b), 60)
+}
+
+// Login says how a driver connects its next producers and consumers.
+type Login struct {
+	Addr        string `json:"addr"`
+	Protocol    string `json:"protocol"`
+	CA          string `json:"ca,omitempty"`          // a PEM file
+	Certificate string `json:"certificate,omitempty"` // a PEM file with the key and the certificate
+	Mechanism   string `json:"mechanism,omitempty"`
+	User        string `json:"user,omitempty"`
+	// Secret is a password, the HMAC of a delegation token, a JWT, or the path of a keytab.
+	Secret    string `json:"secret,omitempty"`
+	Delegated bool   `json:"delegated,omitempty"`
+	TokenURL  string `json:"tokenURL,omitempty"` // where clients that can do so get their JWT
+	ClientID  string `json:"clientID,omitempty"`
+	Service   string `json:"service,omitempty"` // of Kerberos
+}
+
+// PollUntil polls a consumer until it has read all that is wanted.
+func (d *Driver) PollUntil(t *testing.T, id string, enough func(all []Record) bool) (all []Record) {
+	t.Helper()
+	for deadline := time.Now().Add(proc.Patience); time.Now().Before(deadline); {
+		all = append(all, d.Call(t, Request{Do: "poll", ID: id}).Records...)
+		if enough(all) {
+			return all
+		}
+	}
+	t.Fatalf("consumer %s waits for more than %d records; its log:\n%s", id, len(all), d.log())
+	return nil
 }

@@ -1,19 +1,18 @@
-//go:build oracle
-
 package clients
 
 import (
+	"cmp"
 	"flag"
-	"fmt"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"tidemark/test/harness/manual"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/pair"
+	"tidemark/test/harness/repo"
 )
-
-var update = flag.Bool("update", false, "write the table into doc/reference/compatibility.md")
 
 // column is a column of the table.
 type column int
@@ -35,61 +34,40 @@ const (
 var titles = [columns]string{"topics made, listed, deleted", "codecs", "idempotent", "transactions", "look-ups by time",
 	"assignors, classic", "assignors, consumer protocol", "static members", "patterns of topics", "offsets resumed"}
 
-const document = "../../../doc/reference/compatibility.md"
+var rewrite = flag.Bool("rewrite", false, "update the tables of clients in doc/reference/compatibility.md")
 
-// table formats the results, one row per client.
-func table(runs []*run) string {
-	var b strings.Builder
-	b.WriteString("| client | version |")
-	for _, title := range titles {
-		fmt.Fprintf(&b, " %s |", title)
-	}
-	b.WriteString("\n|" + strings.Repeat("---|", int(columns)+2) + "\n")
-	for _, r := range runs {
-		fmt.Fprintf(&b, "| %s | %s |", r.client.title, strings.TrimPrefix(r.version, "v"))
-		for c := range columns {
-			cell := strings.Join(r.saw[c], ", ")
-			if cell == "" {
-				cell = "—"
-			}
-			fmt.Fprintf(&b, " %s |", cell)
-		}
-		b.WriteString("\n")
-	}
-	return b.String()
-}
+var document = repo.Path("doc/reference/compatibility.md")
 
-// compareTable compares the table with the document, or writes it there.
+// compareTable checks the header of the table and the rows of these runs. Other tests check the other rows.
 func compareTable(t *testing.T, runs []*run) {
 	t.Helper()
-	for _, r := range runs {
-		if t.Failed() || len(r.saw[offsetsColumn]) < 2 || pair.Twin() {
-			return // a part of the matrix only, or not Tidemark
+	_, table, _ := strings.Cut(string(must.Value(os.ReadFile(document))), "<!-- clients:begin -->\n")
+	table, _, _ = strings.Cut(table, "<!-- clients:end -->")
+	rows := slices.Collect(strings.Lines(table))
+	setRow := func(cells []string) {
+		row := "| " + strings.Join(cells, " | ") + " |\n"
+		if i := slices.IndexFunc(rows, func(old string) bool { return strings.HasPrefix(old, "| "+cells[0]+" |") }); i >= 0 {
+			rows[i] = row
+		} else {
+			rows = append(rows, row)
 		}
 	}
-	compareSection(t, "clients", table(runs))
+	setRow(append([]string{"client", "version"}, titles[:]...))
+	for _, r := range runs {
+		if t.Failed() || len(r.saw[offsetsColumn]) < 2 || pair.Twin() {
+			return // only some steps have run, or not against Tidemark
+		}
+		cells := []string{r.client.Title, strings.TrimPrefix(r.version, "v")}
+		for c := range columns {
+			cells = append(cells, cmp.Or(strings.Join(r.saw[c], ", "), "—"))
+		}
+		setRow(cells)
+	}
+	CompareSection(t, "clients", strings.Join(rows, ""))
 }
 
-// compareSection compares text with a marked section of the document, or writes it there.
-func compareSection(t *testing.T, name, text string) {
+// CompareSection compares text with a marked section of doc/reference/compatibility.md, or writes it there.
+func CompareSection(t *testing.T, name, text string) {
 	t.Helper()
-	begin, end := "<!-- "+name+":begin -->\n", "<!-- "+name+":end -->\n"
-	b, err := os.ReadFile(filepath.FromSlash(document))
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, rest, found := strings.Cut(string(b), begin)
-	old, after, foundEnd := strings.Cut(rest, end)
-	if !found || !foundEnd {
-		t.Fatalf("%s has no place for the table", document)
-	}
-	if old == text {
-		return
-	}
-	if !*update {
-		t.Fatalf("%s is not what this test finds; -update writes it. It finds:\n%s", document, text)
-	}
-	if err := os.WriteFile(filepath.FromSlash(document), []byte(before+begin+text+end+after), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	manual.Section(t, document, name, text, *rewrite)
 }

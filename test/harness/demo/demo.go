@@ -1,10 +1,13 @@
-//go:build oracle
-
-// Package demo proves the published demo of the time index on four combinations: Kafka's own command lines and
+// Package demo runs the published demo of the time index, and variants of it, on four combinations: Kafka's tools and
 // Tidemark's, against Kafka and against Tidemark. All four must print the same and end with the same exit status.
+//
+// In a replay, Tidemark's tools against Tidemark are compared with a recording of Kafka's tools against Kafka.
 package demo
 
 import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,50 +17,63 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/pair"
 	"tidemark/test/harness/proc"
+	"tidemark/test/harness/recording"
 )
 
-// tools is one of the two sets of command lines.
-type tools struct {
+// toolset is Kafka's command-line tools or Tidemark's.
+type toolset struct {
 	name string
-	run  func(t *testing.T, stdin, name string, args ...string) proc.Result
+	run  func(t testing.TB, name string, args ...string) proc.Result
 }
 
-// world is both servers and both sets of tools, Kafka's first.
-type world struct {
-	kafka   *oracle.Kafka
-	servers [2]*pair.Server
-	tools   [2]tools
+// Demo holds the brokers and the tools. Kafka's come first, and are absent in a replay.
+type Demo struct {
+	Nodes     []*node.Node
+	tools     []toolset
+	recording *recording.Recording
 }
 
-func newWorld(t *testing.T) *world {
-	w := &world{kafka: oracle.Get(t, oracle.Version)}
-	w.servers[0], w.servers[1] = pair.Start(t, nil)
-	w.tools[0] = tools{"Kafka's tools", func(t *testing.T, stdin, name string, args ...string) proc.Result {
-		t.Helper()
-		return w.kafka.ToolInput(t, stdin, name, args...)
-	}}
-	if pair.Twin() {
-		w.tools[1] = w.tools[0]
-		return w
+// Start starts the brokers on empty directories. rec is nil for a test that always runs Kafka.
+func Start(t *testing.T, rec *recording.Recording) *Demo {
+	d := &Demo{recording: rec}
+	add := func(kind node.Kind, tools toolset) {
+		n := node.NewStandalone(t, kind, node.LongSessions)
+		n.Start(t)
+		d.Nodes, d.tools = append(d.Nodes, n), append(d.tools, tools)
 	}
-	binary := proc.Tidemark(t)
-	w.tools[1] = tools{"Tidemark's tools", func(t *testing.T, stdin, name string, args ...string) proc.Result {
-		t.Helper()
-		return proc.Run(t, stdin, binary, append([]string{name}, args...)...)
-	}}
-	return w
+	if recording.Live {
+		add(node.Kafka{}, toolset{"Kafka's tools", oracle.Get(t, oracle.Version).Tool})
+		if pair.Twin() {
+			add(node.Kafka{}, d.tools[0])
+			return d
+		}
+	}
+	add(node.Binary{}, toolset{"Tidemark's tools", func(t testing.TB, name string, args ...string) proc.Result {
+		return proc.Run(t, "", proc.Tidemark(t), append([]string{name}, args...)...)
+	}})
+	return d
+}
+
+func fromKafka[T any](t *testing.T, d *Demo, key string, get func() T) T {
+	t.Helper()
+	if d.recording == nil {
+		return get()
+	}
+	return recording.Value(t, d.recording, key, get)
 }
 
 // stop stops both servers cleanly.
-func (w *world) stop(t *testing.T) {
+func (d *Demo) stop(t *testing.T) {
 	t.Helper()
-	for _, s := range w.servers {
-		if exit := s.Process.Stop(t); exit != 0 && s.Name == "Tidemark" {
-			t.Errorf("%s ended with status %d; its log:\n%s", s.Name, exit, proc.Tail(s.Process.Log(), 20))
-		}
+	for _, n := range d.Nodes {
+		n.Stop(t)
 	}
 }
 
@@ -67,130 +83,138 @@ var (
 	dropped = regexp.MustCompile(`^\[TIME\] (INFO|WARN) |^\tat |^\t\.\.\. \d+ more`)
 )
 
-// normalise replaces what must differ: directories, addresses, topic ids, the time of a logged error; and drops the
-// Java client's own warnings and the frames of Java stack traces.
-func normalise(s *pair.Server, text string) []string {
-	text = strings.NewReplacer(s.Dir, "DIR", s.Addr, "ADDR").Replace(text)
+// normalize masks directories, addresses, topic ids and the time of a logged error. It drops the Java client's own
+// warnings and the frames of stack traces.
+func normalize(n *node.Node, text string) string {
+	text = strings.NewReplacer(n.Dir(), "DIR", n.Addr, "ADDR").Replace(text)
 	text = topicID.ReplaceAllString(text, "${1}ID")
 	text = logTime.ReplaceAllString(text, "[TIME]")
-	return slices.DeleteFunc(strings.Split(text, "\n"), dropped.MatchString)
+	return strings.Join(slices.DeleteFunc(strings.Split(text, "\n"), dropped.MatchString), "\n")
 }
 
-// output holds what a command printed and how it ended, without what must differ.
-type output struct {
-	Stdout, Stderr []string
-	Exit           int
+// command is a command line. ADDR and DIR stand for the broker's address and directory, and NEW_TOPIC for a name that
+// only one combination uses.
+type command struct {
+	tool string
+	args []string
+	mask func(output string) string // optional
+	poll bool                       // Kafka may not have applied an earlier change yet
 }
 
-// same runs a command line on all four combinations, fails the test where one differs from Kafka's tool against Kafka,
-// and returns that one. In the arguments, ADDR and DIR stand for the server's address and directory.
-func (w *world) same(t *testing.T, name string, args ...string) proc.Result {
+func (d *Demo) run(t *testing.T, c command, n *node.Node, tools int) proc.Result {
 	t.Helper()
-	return w.sameBut(t, func(lines []string) []string { return lines }, name, args...)
+	topic := fmt.Sprint("made-by-", tools)
+	var args []string
+	for _, arg := range c.args {
+		args = append(args, strings.NewReplacer("ADDR", n.Addr, "DIR", n.Dir(), "NEW_TOPIC", topic).Replace(arg))
+	}
+	r := d.tools[tools].run(t, c.tool, args...)
+	for _, text := range []*string{&r.Stdout, &r.Stderr} {
+		if *text = normalize(n, strings.ReplaceAll(*text, topic, "NEW_TOPIC")); c.mask != nil {
+			*text = c.mask(*text)
+		}
+	}
+	return r
 }
 
-// sameBut is same with a further change of the lines before they are compared.
-func (w *world) sameBut(t *testing.T, change func([]string) []string, name string, args ...string) proc.Result {
+// differences runs a command on all combinations except the one that gave want.
+func (d *Demo) differences(t *testing.T, c command, want proc.Result) (err error) {
 	t.Helper()
-	var first proc.Result
-	var want output
-	for i, s := range w.servers {
-		for j, set := range w.tools {
-			var own []string
-			for _, a := range args {
-				own = append(own, strings.NewReplacer("ADDR", s.Addr, "DIR", s.Dir).Replace(a))
-			}
-			r := set.run(t, "", name, own...)
-			got := output{change(normalise(s, r.Stdout)), change(normalise(s, r.Stderr)), r.Exit}
-			if i == 0 && j == 0 {
-				first, want = r, got
+	for i, n := range d.Nodes {
+		for j, tools := range d.tools {
+			if recording.Live && i == 0 && j == 0 {
 				continue
 			}
-			if d := cmp.Diff(want, got); d != "" {
-				t.Errorf("%s %q: %s against %s differ from Kafka's tools against Kafka (-want +got):\n%s",
-					name, args, set.name, s.Name, d)
+			if diff := cmp.Diff(want, d.run(t, c, n, j)); diff != "" {
+				err = errors.Join(err, fmt.Errorf("%s %q (-Kafka +%s against %v):\n%s", c.tool, c.args, tools.name, n.Kind, diff))
 			}
 		}
 	}
-	return first
+	return err
 }
 
-// bootstrap prefixes the arguments of a tool that talks to a server.
-func bootstrap(args ...string) []string {
+func (d *Demo) compare(t *testing.T, c command) proc.Result {
+	t.Helper()
+	want := fromKafka(t, d, c.tool+" "+strings.Join(c.args, " "), func() proc.Result {
+		if c.poll {
+			eventually.NoError(t, func() error { return d.differences(t, c, d.run(t, c, d.Nodes[0], 0)) })
+		}
+		return d.run(t, c, d.Nodes[0], 0)
+	})
+	if err := d.differences(t, c, want); err != nil {
+		t.Error(err)
+	}
+	return want
+}
+
+// Same runs a command line on all combinations, and returns the normalized result of Kafka's tool against Kafka.
+func (d *Demo) Same(t *testing.T, tool string, args ...string) proc.Result {
+	t.Helper()
+	return d.compare(t, command{tool: tool, args: args})
+}
+
+// SameAfterChange is [Demo.Same] for a command that reads what the previous one has changed.
+func (d *Demo) SameAfterChange(t *testing.T, tool string, args ...string) {
+	t.Helper()
+	d.compare(t, command{tool: tool, args: args, poll: true})
+}
+
+// Bootstrap prefixes the arguments of a tool that talks to a server.
+func Bootstrap(args ...string) []string {
 	return append([]string{"--bootstrap-server", "ADDR"}, args...)
 }
 
-// create makes a topic of one partition on both servers with Kafka's tool.
-func (w *world) create(t *testing.T, topic string, configs ...string) {
+// CreateTopic makes a topic of one partition on each broker, and waits until it has a leader.
+func (d *Demo) CreateTopic(t *testing.T, topic string, configs ...string) {
 	t.Helper()
 	args := []string{"--create", "--topic", topic, "--partitions", "1", "--replication-factor", "1"}
 	for _, c := range configs {
 		args = append(args, "--config", c)
 	}
-	for _, s := range w.servers {
+	for _, s := range d.Nodes {
 		all := append([]string{"--bootstrap-server", s.Addr}, args...)
-		if out := w.kafka.MustTool(t, "kafka-topics", all...); !strings.Contains(out, "Created topic "+topic+".") {
-			t.Fatalf("%s: create %s printed %q", s.Name, topic, out)
+		if r := d.tools[0].run(t, "kafka-topics", all...); r.Exit != 0 ||
+			!strings.Contains(r.Stdout, "Created topic "+topic+".") {
+			t.Fatalf("%s: create %s gave %+v", s.Kind, topic, r)
 		}
+		ledger.Dial(t, s.Addr).WaitLed(t, topic, 1)
 	}
 }
 
-// file returns the path of a file of a topic's partition 0, with DIR for the server's directory.
-func file(topic, name string) string { return "DIR/" + topic + "-0/" + name }
+// Path returns the path of a file of a topic's partition 0, with DIR for the server's directory.
+func Path(topic, name string) string { return "DIR/" + topic + "-0/" + name }
 
-// sizes returns the size of every file of a topic's partition 0 but the snapshots, by name.
-func sizes(t *testing.T, s *pair.Server, topic string) map[string]int64 {
+// Summary describes the content of a file.
+type Summary struct {
+	Size   int
+	SHA256 string
+}
+
+// Files describes the files of a topic's partition 0 by name, except those that only Tidemark writes.
+func Files(t *testing.T, n *node.Node, topic string) map[string]Summary {
 	t.Helper()
-	dir := filepath.Join(s.Dir, topic+"-0")
+	dir := filepath.Join(n.Dir(), topic+"-0")
 	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	out := make(map[string]int64)
+	must.Succeed(t, err)
+	files := make(map[string]Summary)
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), "tidemark.") {
-			continue // Tidemark's own, beside Kafka's files
-		}
-		info, err := e.Info()
-		if err != nil {
-			t.Fatal(err)
-		}
-		out[e.Name()] = info.Size()
-	}
-	return out
-}
-
-// sameFiles compares the files of a topic on both servers byte for byte; partition.metadata holds the topic's id.
-func (w *world) sameFiles(t *testing.T, topic string, but ...string) {
-	t.Helper()
-	want, got := sizes(t, w.servers[0], topic), sizes(t, w.servers[1], topic)
-	if d := cmp.Diff(want, got); d != "" {
-		t.Errorf("%s: files and sizes differ (-Kafka +Tidemark):\n%s", topic, d)
-		return
-	}
-	for name := range want {
-		if name == "partition.metadata" || slices.Contains(but, filepath.Ext(name)) {
 			continue
 		}
-		var data [2]string
-		for i, s := range w.servers {
-			b, err := os.ReadFile(filepath.Join(s.Dir, topic+"-0", name))
-			if err != nil {
-				t.Fatal(err)
-			}
-			data[i] = string(b)
+		data, err := os.ReadFile(filepath.Join(dir, e.Name()))
+		must.Succeed(t, err)
+		if e.Name() == "partition.metadata" { // it holds the random topic id
+			clear(data)
 		}
-		if data[0] != data[1] {
-			t.Errorf("%s: %s differs from byte %d on", topic, name, firstDifference(data[0], data[1]))
-		}
+		files[e.Name()] = Summary{len(data), fmt.Sprintf("%x", sha256.Sum256(data))}
 	}
+	return files
 }
 
-func firstDifference(a, b string) int {
-	for i := range min(len(a), len(b)) {
-		if a[i] != b[i] {
-			return i
-		}
+func (d *Demo) sameFiles(t *testing.T, topic string) {
+	t.Helper()
+	want := fromKafka(t, d, "files", func() map[string]Summary { return Files(t, d.Nodes[0], topic) })
+	if diff := cmp.Diff(want, Files(t, d.Nodes[len(d.Nodes)-1], topic)); diff != "" {
+		t.Errorf("the files of %s (-Kafka +Tidemark):\n%s", topic, diff)
 	}
-	return min(len(a), len(b))
 }

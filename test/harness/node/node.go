@@ -43,6 +43,10 @@ var Quick = map[string]string{
 	"share.coordinator.state.topic.num.partitions": "4",
 }
 
+// LongSessions keeps a controller from fencing a broker on a starved machine. After a kill, Kafka would wait that long
+// before it registers again.
+var LongSessions = map[string]string{"broker.session.timeout.ms": "120000"}
+
 // Node is a broker, a controller, or both. A test may change the fields between two starts. One goroutine at a time
 // controls a node, but any may read its state and its log.
 type Node struct {

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package relay
 
 import (
@@ -14,75 +12,77 @@ import (
 
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/proc"
 )
 
 // checkMetadata compares cluster id, topics, their ids and configs.
-func (w *world) checkMetadata(s *server) {
-	w.t.Helper()
+func (rl *Relay) checkMetadata(s *Broker) {
+	rl.T.Helper()
 	req := kmsg.NewPtrMetadataRequest()
-	cluster := ledger.Ask[*kmsg.MetadataResponse](w.t, s.Client, req).ClusterID
+	cluster := ledger.Ask[*kmsg.MetadataResponse](rl.T, s.Client, req).ClusterID
 	switch {
 	case cluster == nil:
-		w.t.Error("no cluster id")
-	case w.clusterID == "":
-		w.clusterID = *cluster
-	case w.clusterID != *cluster:
-		w.t.Errorf("cluster id %s, was %s", *cluster, w.clusterID)
+		rl.T.Error("no cluster id")
+	case rl.clusterID == "":
+		rl.clusterID = *cluster
+	case rl.clusterID != *cluster:
+		rl.T.Errorf("cluster id %s, was %s", *cluster, rl.clusterID)
 	}
-	got := s.Metadata(w.t)
+	got := s.Metadata(rl.T)
 	for _, internal := range []string{"__consumer_offsets", "__transaction_state", "__share_group_state"} {
 		delete(got, internal)
 	}
-	if len(got) != len(w.topics) {
-		w.t.Errorf("%d topics, want %d", len(got), len(w.topics))
+	if len(got) != len(rl.topics) {
+		rl.T.Errorf("%d topics, want %d", len(got), len(rl.topics))
 	}
-	for name, tp := range w.topics {
+	for name, tp := range rl.topics {
 		if g, ok := got[name]; !ok || g.TopicID != tp.id || len(g.Partitions) != int(tp.partitions) {
-			w.t.Errorf("%s: id %x, %d partitions; want %x, %d", name, g.TopicID, len(g.Partitions), tp.id, tp.partitions)
+			rl.T.Errorf("%s: id %x, %d partitions; want %x, %d", name, g.TopicID, len(g.Partitions), tp.id, tp.partitions)
 		}
-		w.checkConfigs(s, tp)
+		rl.checkConfigs(s, tp)
 	}
 }
 
-func (w *world) checkConfigs(s *server, tp *topic) {
-	w.t.Helper()
+func (rl *Relay) checkConfigs(s *Broker, tp *topic) {
+	rl.T.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	rr := kmsg.NewDescribeConfigsRequestResource()
 	rr.ResourceType, rr.ResourceName = kmsg.ConfigResourceTypeTopic, tp.name
 	req.Resources = append(req.Resources, rr)
 	got := make(map[string]string)
-	for _, c := range ledger.Ask[*kmsg.DescribeConfigsResponse](w.t, s.Client, req).Resources[0].Configs {
+	for _, c := range ledger.Ask[*kmsg.DescribeConfigsResponse](rl.T, s.Client, req).Resources[0].Configs {
 		if c.Value != nil && c.Source == kmsg.ConfigSourceDynamicTopicConfig {
 			got[c.Name] = *c.Value
 		}
 	}
 	for i := 0; i < len(tp.configs); i += 2 {
 		if got[tp.configs[i]] != tp.configs[i+1] {
-			w.t.Errorf("%s: %s is %q, want %q", tp.name, tp.configs[i], got[tp.configs[i]], tp.configs[i+1])
+			rl.T.Errorf("%s: %s is %q, want %q", tp.name, tp.configs[i], got[tp.configs[i]], tp.configs[i+1])
 		}
 	}
 	if len(got) != len(tp.configs)/2 {
-		w.t.Errorf("%s: configs %v, want %v", tp.name, got, tp.configs)
+		rl.T.Errorf("%s: configs %v, want %v", tp.name, got, tp.configs)
 	}
 }
 
-// lead waits until every partition is led and notes the epochs.
-func (w *world) lead(s *server) {
-	w.t.Helper()
-	for name, tp := range w.topics {
-		s.WaitLed(w.t, name, tp.partitions)
+// AwaitLeaders waits until every partition is led and notes the epochs.
+func (rl *Relay) AwaitLeaders(s *Broker) {
+	rl.T.Helper()
+	for name, tp := range rl.topics {
+		s.WaitLed(rl.T, name, tp.partitions)
 	}
-	w.learnLeaders(s)
+	rl.learnLeaders(s)
 }
 
-func (w *world) learnLeaders(s *server) {
-	w.t.Helper()
-	for name, m := range s.Metadata(w.t) {
-		if w.topics[name] == nil {
+func (rl *Relay) learnLeaders(s *Broker) {
+	rl.T.Helper()
+	for name, m := range s.Metadata(rl.T) {
+		if rl.topics[name] == nil {
 			continue
 		}
 		for _, p := range m.Partitions {
-			w.book.Partition(name, p.Partition).Lead(p.LeaderEpoch)
+			rl.ledger.Partition(name, p.Partition).Lead(p.LeaderEpoch)
 		}
 	}
 }
@@ -91,53 +91,44 @@ func (w *world) learnLeaders(s *server) {
 const transactions = "transactions"
 
 // transactions commits some and aborts some.
-func (w *world) transactions(s *server) {
-	w.t.Helper()
-	if w.topics[transactions] == nil {
-		w.create(s, &topic{name: transactions, partitions: 1, configs: []string{"retention.ms", "-1",
+func (rl *Relay) transactions(s *Broker) {
+	rl.T.Helper()
+	if rl.topics[transactions] == nil {
+		rl.create(s, &topic{name: transactions, partitions: 1, configs: []string{"retention.ms", "-1",
 			"internal.segment.bytes", "2000"}})
 	}
-	client := w.transactional(s)
+	client := rl.transactional(s)
 	for i := range 6 {
-		w.transaction(s, client, i%2 == 0)
+		rl.transaction(s, client, i%2 == 0)
 	}
 }
 
-// transactionTimeout bounds what is done with transactions.
-const transactionTimeout = time.Minute
-
 // transactional returns a producer that continues the one of the leg before: the server ends what that left open.
-func (w *world) transactional(s *server) *kgo.Client {
-	w.t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.TransactionalID("relay"),
+func (rl *Relay) transactional(s *Broker) *kgo.Client {
+	rl.T.Helper()
+	client := rl.Node.Client(rl.T, kgo.TransactionalID("relay"),
 		kgo.DefaultProduceTopic(transactions), kgo.ProducerBatchCompression(kgo.Lz4Compression()),
-		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.TransactionTimeout(10*time.Minute))
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.t.Cleanup(client.Close)
-	ctx, cancel := context.WithTimeout(context.Background(), transactionTimeout)
+		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.TransactionTimeout(10*time.Minute), kgo.RequestTimeoutOverhead(proc.Patience))
+	ctx, cancel := context.WithTimeout(context.Background(), proc.Patience)
 	defer cancel()
 	if _, _, err := client.ProducerID(ctx); err != nil {
-		w.t.Fatalf("begin to be a transactional producer: %v", err)
+		rl.T.Fatalf("begin to be a transactional producer: %v", err)
 	}
 	return client
 }
 
 // begin starts a transaction with three records in it, whose end is still open.
-func (w *world) begin(client *kgo.Client) {
-	w.t.Helper()
-	if err := client.BeginTransaction(); err != nil {
-		w.t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), transactionTimeout)
+func (rl *Relay) begin(client *kgo.Client) {
+	rl.T.Helper()
+	must.Succeed(rl.T, client.BeginTransaction())
+	ctx, cancel := context.WithTimeout(context.Background(), proc.Patience)
 	defer cancel()
-	p := w.book.Partition(transactions, 0)
-	w.opened = len(p.Records)
+	p := rl.ledger.Partition(transactions, 0)
+	rl.opened = len(p.Records)
 	for i := range 3 {
-		r := &kgo.Record{Key: fmt.Appendf(nil, "leg %d", w.legs), Value: fmt.Appendf(nil, "%d", i)}
+		r := &kgo.Record{Key: fmt.Appendf(nil, "leg %d", rl.Leg), Value: fmt.Appendf(nil, "%d", i)}
 		if err := client.ProduceSync(ctx, r).FirstErr(); err != nil {
-			w.t.Fatalf("produce in a transaction: %v", err)
+			rl.T.Fatalf("produce in a transaction: %v", err)
 		}
 		p.Add(ledger.Record{Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value,
 			Epoch: p.Epoch()})
@@ -145,62 +136,62 @@ func (w *world) begin(client *kgo.Client) {
 }
 
 // ended notes how the transaction ended.
-func (w *world) ended(s *server, commit bool) {
-	w.t.Helper()
-	p := w.book.Partition(transactions, 0)
-	for i := range p.Records[w.opened:] {
-		p.Records[w.opened+i].Aborted = !commit
+func (rl *Relay) ended(s *Broker, commit bool) {
+	rl.T.Helper()
+	p := rl.ledger.Partition(transactions, 0)
+	for i := range p.Records[rl.opened:] {
+		p.Records[rl.opened+i].Aborted = !commit
 	}
-	w.opened = 0
-	w.learnMarker(s, p)
+	rl.opened = 0
+	rl.learnMarker(s, p)
 }
 
 // leaveOpen begins a transaction that this leg does not end.
-func (w *world) leaveOpen(s *server) {
-	w.t.Helper()
-	w.begin(w.transactional(s))
+func (rl *Relay) leaveOpen(s *Broker) {
+	rl.T.Helper()
+	rl.begin(rl.transactional(s))
 }
 
 // endOpen proves that the transaction is open that the leg before left, and ends it: a new producer of the same name
 // has it aborted.
-func (w *world) endOpen(s *server) {
-	w.t.Helper()
-	if w.opened == 0 {
+func (rl *Relay) endOpen(s *Broker) {
+	rl.T.Helper()
+	if rl.opened == 0 {
 		return
 	}
-	p := w.book.Partition(transactions, 0)
-	first := p.Records[w.opened].Offset
-	got := s.FetchOne(w.t, transactions, 0, first, 1<<20, 1)
+	p := rl.ledger.Partition(transactions, 0)
+	first := p.Records[rl.opened].Offset
+	got := s.FetchOne(rl.T, transactions, 0, first, 1<<20, 1)
 	if got.ErrorCode != 0 || got.LastStableOffset != first || got.HighWatermark != p.End || len(got.RecordBatches) > 0 {
-		w.t.Errorf("a transaction is open from %d on: last stable offset %d, high watermark %d, %d bytes, error %d", first,
+		rl.T.Errorf("a transaction is open from %d on: last stable offset %d, high watermark %d, %d bytes, error %d", first,
 			got.LastStableOffset, got.HighWatermark, len(got.RecordBatches), got.ErrorCode)
 	}
-	w.transactional(s)
-	w.ended(s, false)
+	rl.transactional(s)
+	rl.ended(s, false)
 }
 
-func (w *world) transaction(s *server, client *kgo.Client, commit bool) {
-	w.t.Helper()
-	w.begin(client)
-	ctx, cancel := context.WithTimeout(context.Background(), transactionTimeout)
+func (rl *Relay) transaction(s *Broker, client *kgo.Client, commit bool) {
+	rl.T.Helper()
+	rl.begin(client)
+	ctx, cancel := context.WithTimeout(context.Background(), proc.Patience)
 	defer cancel()
 	if err := client.EndTransaction(ctx, kgo.TransactionEndTry(commit)); err != nil {
-		w.t.Fatalf("end a transaction: %v", err)
+		rl.T.Fatalf("end a transaction: %v", err)
 	}
-	w.ended(s, commit)
+	rl.ended(s, commit)
 }
 
 // learnMarker reads the marker that ended a transaction: its time is the server's.
-func (w *world) learnMarker(s *server, p *ledger.Partition) {
-	w.t.Helper()
+func (rl *Relay) learnMarker(s *Broker, p *ledger.Partition) {
+	rl.T.Helper()
 	at := p.End
-	eventually.True(w.t, fmt.Sprintf("a marker at offset %d of %s", at, p.Name()), func() bool {
-		return s.EndOffset(w.t, p.Topic, p.ID) != at
+	eventually.True(rl.T, fmt.Sprintf("a marker at offset %d of %s", at, p.Name()), func() bool {
+		return s.EndOffset(rl.T, p.Topic, p.ID) != at
 	})
 	tail := &ledger.Partition{Topic: p.Topic, ID: p.ID, Start: at, End: at + 1}
-	for _, r := range ledger.Consume(w.t, s.Addr, []*ledger.Partition{tail}, false)[p.Name()] {
+	for _, r := range ledger.Consume(rl.T, s.Addr, []*ledger.Partition{tail}, false)[p.Name()] {
 		if !r.Control {
-			w.t.Fatalf("record at %d of %s is no marker", r.Offset, p.Name())
+			rl.T.Fatalf("record at %d of %s is no marker", r.Offset, p.Name())
 		}
 		p.Add(r)
 	}
@@ -208,87 +199,73 @@ func (w *world) learnMarker(s *server, p *ledger.Partition) {
 
 // deleteRecords moves the log start of one partition. It has one segment, because Kafka's look-ups by time end in a
 // segment that lies below the start.
-func (w *world) deleteRecords(s *server) {
-	w.t.Helper()
-	if s.kill {
+func (rl *Relay) deleteRecords(s *Broker) {
+	rl.T.Helper()
+	if s.Kill {
 		return // both programs store the new start only once a minute, and when they stop
 	}
-	p := w.book.Partition("codecs", 2)
-	to := p.Start + (p.End-p.Start)/4
-	req := kmsg.NewPtrDeleteRecordsRequest()
-	req.TimeoutMillis = 30_000
-	rt := kmsg.NewDeleteRecordsRequestTopic()
-	rt.Topic = p.Topic
-	rp := kmsg.NewDeleteRecordsRequestTopicPartition()
-	rp.Partition, rp.Offset = p.ID, to
-	rt.Partitions = append(rt.Partitions, rp)
-	req.Topics = append(req.Topics, rt)
-	answer := ledger.Ask[*kmsg.DeleteRecordsResponse](w.t, s.Client, req).Topics[0].Partitions[0]
-	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil || answer.LowWatermark != to {
-		w.t.Fatalf("delete records before %d: low watermark %d, %v", to, answer.LowWatermark, err)
-	}
-	p.DeleteBefore(to)
+	p := rl.ledger.Partition("codecs", 2)
+	s.DeleteRecords(rl.T, p, p.Start+(p.End-p.Start)/4)
 }
 
 // group commits offsets in each leg.
 const group = "relay"
 
-func (w *world) commitGroup(s *server) {
-	w.t.Helper()
-	w.awaitCoordinator(s, group)
+func (rl *Relay) commitGroup(s *Broker) {
+	rl.T.Helper()
+	rl.AwaitCoordinator(s, group)
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.Generation = group, -1
-	for name, partitions := range w.book.Topics() {
+	for name, partitions := range rl.ledger.Topics() {
 		rt := kmsg.NewOffsetCommitRequestTopic()
-		rt.Topic, rt.TopicID = name, w.topics[name].id
+		rt.Topic, rt.TopicID = name, rl.topics[name].id
 		for id := range partitions {
-			p := w.book.Partition(name, id)
+			p := rl.ledger.Partition(name, id)
 			rp := kmsg.NewOffsetCommitRequestTopicPartition()
-			rp.Partition, rp.Offset = id, p.End+int64(w.legs)
-			w.committed[p.Name()] = rp.Offset
+			rp.Partition, rp.Offset = id, p.End+int64(rl.Leg)
+			rl.committed[p.Name()] = rp.Offset
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		req.Topics = append(req.Topics, rt)
 	}
-	for _, topic := range ledger.Ask[*kmsg.OffsetCommitResponse](w.t, s.Client, req).Topics {
+	for _, topic := range ledger.Ask[*kmsg.OffsetCommitResponse](rl.T, s.Client, req).Topics {
 		for _, p := range topic.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				w.t.Errorf("commit offset of %s-%d: %v", topic.Topic, p.Partition, err)
+				rl.T.Errorf("commit offset of %s-%d: %v", topic.Topic, p.Partition, err)
 			}
 		}
 	}
 }
 
-func (w *world) checkGroup(s *server) {
-	w.t.Helper()
-	if len(w.committed) == 0 {
+func (rl *Relay) checkGroup(s *Broker) {
+	rl.T.Helper()
+	if len(rl.committed) == 0 {
 		return
 	}
-	w.awaitCoordinator(s, group)
-	offsets, err := kadm.NewClient(dial(w.t, s.Addr)).FetchOffsets(w.t.Context(), group)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	rl.AwaitCoordinator(s, group)
+	offsets, err := kadm.NewClient(rl.Node.Client(rl.T)).FetchOffsets(rl.T.Context(), group)
+	must.Succeed(rl.T, err)
 	got := make(map[string]int64)
 	offsets.Each(func(o kadm.OffsetResponse) { got[fmt.Sprintf("%s-%d", o.Topic, o.Partition)] = o.At })
-	for _, p := range w.book.Partitions() {
-		if want, ok := w.committed[p.Name()]; ok && got[p.Name()] != want {
-			w.t.Errorf("committed offset of %s is %d, want %d", p.Name(), got[p.Name()], want)
+	for _, p := range rl.ledger.Partitions() {
+		if want, ok := rl.committed[p.Name()]; ok && got[p.Name()] != want {
+			rl.T.Errorf("committed offset of %s is %d, want %d", p.Name(), got[p.Name()], want)
 		}
 	}
 }
 
-func (w *world) awaitCoordinator(s *server, group string) {
-	w.t.Helper()
-	eventually.NoError(w.t, func() error {
+// AwaitCoordinator waits until the coordinator of a group has loaded its partition.
+func (rl *Relay) AwaitCoordinator(s *Broker, group string) {
+	rl.T.Helper()
+	eventually.NoError(rl.T, func() error {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.CoordinatorKeys, req.CoordinatorKey = []string{group}, group
-		answer := ledger.Ask[*kmsg.FindCoordinatorResponse](w.t, s.Client, req)
-		last := kerr.ErrorForCode(answer.ErrorCode)
-		if len(answer.Coordinators) > 0 {
-			last = kerr.ErrorForCode(answer.Coordinators[0].ErrorCode)
+		response := ledger.Ask[*kmsg.FindCoordinatorResponse](rl.T, s.Client, req)
+		last := kerr.ErrorForCode(response.ErrorCode)
+		if len(response.Coordinators) > 0 {
+			last = kerr.ErrorForCode(response.Coordinators[0].ErrorCode)
 		}
-		if last == nil && w.loaded(s, group) {
+		if last == nil && rl.loaded(s, group) {
 			return nil
 		}
 		return fmt.Errorf("no coordinator of group %s: %v", group, last)
@@ -296,12 +273,12 @@ func (w *world) awaitCoordinator(s *server, group string) {
 }
 
 // loaded reports whether the group's coordinator has read its log.
-func (w *world) loaded(s *server, group string) bool {
-	w.t.Helper()
+func (rl *Relay) loaded(s *Broker, group string) bool {
+	rl.T.Helper()
 	req := kmsg.NewPtrOffsetFetchRequest()
 	rg := kmsg.NewOffsetFetchRequestGroup()
 	rg.Group = group
 	req.Groups = append(req.Groups, rg)
-	answer := ledger.Ask[*kmsg.OffsetFetchResponse](w.t, s.Client, req)
-	return answer.ErrorCode == 0 && len(answer.Groups) == 1 && answer.Groups[0].ErrorCode == 0
+	response := ledger.Ask[*kmsg.OffsetFetchResponse](rl.T, s.Client, req)
+	return response.ErrorCode == 0 && len(response.Groups) == 1 && response.Groups[0].ErrorCode == 0
 }

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package relay
 
 import (
@@ -16,6 +14,7 @@ import (
 
 	"tidemark/internal/offline/verify"
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 )
 
@@ -27,11 +26,11 @@ type file struct {
 
 // listFiles reads every partition's folder, by path relative to the directories' parent. It leaves out the indexes of
 // the last segment.
-func (w *world) listFiles() map[string]file {
-	w.t.Helper()
+func (rl *Relay) listFiles() map[string]file {
+	rl.T.Helper()
 	out := make(map[string]file)
-	for _, folder := range w.folders() {
-		names := w.names(folder)
+	for _, folder := range rl.Folders() {
+		names := rl.FileNames(folder)
 		last := ""
 		for _, name := range names {
 			if strings.HasSuffix(name, ".log") {
@@ -46,27 +45,23 @@ func (w *world) listFiles() map[string]file {
 			if errors.Is(err, fs.ErrNotExist) {
 				continue // the server that runs has just renamed or removed it
 			}
-			if err != nil {
-				w.t.Fatal(err)
-			}
+			must.Succeed(rl.T, err)
 			out[filepath.Join(filepath.Base(folder), name)] = file{size: int64(len(b)), sum: fmt.Sprintf("%x", sha256.Sum256(b))}
 		}
 	}
 	return out
 }
 
-// folders are those of the partitions, without deleted ones.
-func (w *world) folders() []string {
-	w.t.Helper()
+// Folders are those of the partitions, without deleted ones.
+func (rl *Relay) Folders() []string {
+	rl.T.Helper()
 	var out []string
-	for _, dir := range w.dirs {
+	for _, dir := range rl.Node.Dirs() {
 		entries, err := os.ReadDir(dir)
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		must.Succeed(rl.T, err)
 		for _, e := range entries {
 			if strings.HasSuffix(e.Name(), "-stray") {
-				w.t.Errorf("%s was taken for a stray", e.Name())
+				rl.T.Errorf("%s was taken for a stray", e.Name())
 			}
 			if e.IsDir() && !strings.HasSuffix(e.Name(), "-delete") && e.Name() != "__cluster_metadata-0" {
 				out = append(out, filepath.Join(dir, e.Name()))
@@ -76,12 +71,11 @@ func (w *world) folders() []string {
 	return out
 }
 
-func (w *world) names(folder string) []string {
-	w.t.Helper()
+// FileNames lists the files in a folder.
+func (rl *Relay) FileNames(folder string) []string {
+	rl.T.Helper()
 	entries, err := os.ReadDir(folder)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	must.Succeed(rl.T, err)
 	var out []string
 	for _, e := range entries {
 		out = append(out, e.Name())
@@ -91,26 +85,26 @@ func (w *world) names(folder string) []string {
 
 // checkUntouched compares the files after the start with those before it: a start after a clean stop rewrites no log
 // and no index of a sealed segment; one after a kill no log.
-func (w *world) checkUntouched() {
-	w.t.Helper()
-	if w.files == nil {
+func (rl *Relay) checkUntouched() {
+	rl.T.Helper()
+	if rl.files == nil {
 		return
 	}
-	now := w.listFiles()
-	for name, before := range w.files {
+	now := rl.listFiles()
+	for name, before := range rl.files {
 		if strings.HasPrefix(name, "__") {
 			continue // the coordinators append to theirs
 		}
 		got, ok := now[name]
 		kind := filepath.Ext(name)
 		index := slices.Contains([]string{".index", ".timeindex", ".txnindex"}, kind)
-		if kind != ".log" && kind != ".metadata" && !(index && w.clean) {
+		if kind != ".log" && kind != ".metadata" && !(index && rl.clean) {
 			continue
 		}
 		if !ok {
-			w.t.Errorf("%s is gone after the start", name)
+			rl.T.Errorf("%s is gone after the start", name)
 		} else if got.sum != before.sum {
-			w.t.Errorf("%s was changed by the start: %d bytes, were %d", name, got.size, before.size)
+			rl.T.Errorf("%s was changed by the start: %d bytes, were %d", name, got.size, before.size)
 		}
 	}
 }
@@ -129,26 +123,26 @@ var (
 
 // checkComplaints reads the server's log. The line after a complaint has the details, such as the first line of a Java
 // error.
-func (w *world) checkComplaints(s *server) {
-	w.t.Helper()
-	lines := strings.Split(s.Log(), "\n")
+func (rl *Relay) checkComplaints(s *Broker) {
+	rl.T.Helper()
+	lines := strings.Split(rl.Node.Log(), "\n")
 	for i, line := range lines[:len(lines)-1] {
-		if s.kafka && w.kafkaComplains(line, lines[i+1]) || !s.kafka && w.tidemarkComplains(line) {
-			w.t.Errorf("logged: %s\n%s", line, lines[i+1])
+		if s.Kafka && rl.kafkaComplains(line, lines[i+1]) || !s.Kafka && rl.tidemarkComplains(line) {
+			rl.T.Errorf("logged: %s\n%s", line, lines[i+1])
 		}
 	}
 }
 
-func (w *world) kafkaComplains(line, next string) bool {
+func (rl *Relay) kafkaComplains(line, next string) bool {
 	if strings.Contains(line, "] ERROR ") && len(oracle.Errors(line+"\n"+next)) == 0 {
 		return false
 	}
 	return complaint.MatchString(line) && !harmless.MatchString(line) && !harmless.MatchString(next) &&
-		!slices.ContainsFunc(w.excused, func(text string) bool { return strings.Contains(line, text) })
+		!slices.ContainsFunc(rl.Excused, func(text string) bool { return strings.Contains(line, text) })
 }
 
-func (w *world) tidemarkComplains(line string) bool {
-	return ourComplaint.MatchString(line) && (w.expected == nil || !w.expected.MatchString(line))
+func (rl *Relay) tidemarkComplains(line string) bool {
+	return ourComplaint.MatchString(line) && (rl.Expected == nil || !rl.Expected.MatchString(line))
 }
 
 // decoders are the options by which Kafka's tool reads the records of its own topics.
@@ -158,17 +152,17 @@ var decoders = map[string]string{
 }
 
 // dump has Kafka's tool read every segment and, after a clean stop, check every index.
-func (w *world) dump() {
-	w.t.Helper()
+func (rl *Relay) dump() {
+	rl.T.Helper()
 	paths := make(map[string][]string) // by what is to be done with them
-	for _, folder := range append(w.folders(), filepath.Join(w.dirs[0], "__cluster_metadata-0")) {
-		for _, name := range w.names(folder) {
+	for _, folder := range append(rl.Folders(), filepath.Join(rl.Node.Dir(), "__cluster_metadata-0")) {
+		for _, name := range rl.FileNames(folder) {
 			path := filepath.Join(folder, name)
 			switch kind := filepath.Ext(name); kind {
 			case ".log", ".checkpoint":
 				paths[decoder(folder)] = append(paths[decoder(folder)], path)
 			case ".index", ".timeindex":
-				if w.leavesMetadataOpen() && filepath.Base(folder) == "__cluster_metadata-0" {
+				if rl.leavesMetadataOpen() && filepath.Base(folder) == "__cluster_metadata-0" {
 					continue
 				}
 				paths["indexes"] = append(paths["indexes"], path)
@@ -178,26 +172,26 @@ func (w *world) dump() {
 		}
 	}
 	for _, option := range append(slices.Collect(maps.Values(decoders)), "--deep-iteration") {
-		w.dumpFiles(paths[option], "--deep-iteration", option)
+		rl.dumpFiles(paths[option], "--deep-iteration", option)
 	}
-	w.dumpFiles(paths["others"])
-	if w.clean {
-		w.dumpFiles(paths["indexes"], "--index-sanity-check")
-		if !w.oldIndexes {
-			w.dumpFiles(paths["indexes"], "--verify-index-only")
-			w.dumpFiles(paths["indexes"])
+	rl.dumpFiles(paths["others"])
+	if rl.clean {
+		rl.dumpFiles(paths["indexes"], "--index-sanity-check")
+		if !rl.oldIndexes {
+			rl.dumpFiles(paths["indexes"], "--verify-index-only")
+			rl.dumpFiles(paths["indexes"])
 		}
 		var expected []verify.Kind
-		if w.oldIndexes && w.compacts { // that cleaner writes one entry for all that it keeps of a buffer
+		if rl.oldIndexes && rl.Compacts { // that cleaner writes one entry for all that it keeps of a buffer
 			expected = append(expected, verify.IndexSparse)
 		}
-		ledger.VerifyFilesExcept(w.t, expected, w.dirs...)
-		w.offlineTools()
+		ledger.VerifyFilesExcept(rl.T, expected, rl.Node.Dirs()...)
+		rl.offlineTools()
 	}
 }
 
 // leavesMetadataOpen: Kafka 4.4 does not close its metadata log when it stops: its indexes keep their full size.
-func (w *world) leavesMetadataOpen() bool { return w.kafka.Version >= "4.4" }
+func (rl *Relay) leavesMetadataOpen() bool { return rl.Kafka.Version >= "4.4" }
 
 // decoder is the option for the logs of a partition.
 func decoder(folder string) string {
@@ -221,28 +215,28 @@ var gaps = regexp.MustCompile(`Non-consecutive offsets in .*\n(?:  -?\d+ is foll
 	`Found timestamp mismatch in .*\n(?:  Index timestamp: \d+, log timestamp: -1\n)+`)
 
 // dumpFiles runs the tool on some files; it exits with 0 whatever it finds, so its words are looked at.
-func (w *world) dumpFiles(files []string, options ...string) {
-	w.t.Helper()
+func (rl *Relay) dumpFiles(files []string, options ...string) {
+	rl.T.Helper()
 	if len(files) == 0 {
 		return
 	}
-	r := w.kafka.Tool(w.t, "kafka-dump-log", append([]string{"--files", strings.Join(files, ",")}, options...)...)
+	r := rl.Kafka.Tool(rl.T, "kafka-dump-log", append([]string{"--files", strings.Join(files, ",")}, options...)...)
 	expected := firstOffset
-	if w.compacts {
+	if rl.Compacts {
 		expected = gaps
 	}
 	if complaints := expected.ReplaceAllString(r.Stderr, ""); r.Exit != 0 || complaints != "" {
-		w.t.Errorf("dump %q: exit status %d: %s", options, r.Exit, complaints)
+		rl.T.Errorf("dump %q: exit status %d: %s", options, r.Exit, complaints)
 	}
 	dumped, current := 0, ""
 	for line := range strings.SplitSeq(r.Stdout, "\n") {
 		if name, ok := strings.CutPrefix(line, "Dumping "); ok {
 			dumped, current = dumped+1, name
 		} else if !strings.HasPrefix(line, "|") && bad.MatchString(line) {
-			w.t.Errorf("dump %q of %s: %s", options, current, line)
+			rl.T.Errorf("dump %q of %s: %s", options, current, line)
 		}
 	}
 	if dumped != len(files) {
-		w.t.Errorf("dump %q: %d of %d files", options, dumped, len(files))
+		rl.T.Errorf("dump %q: %d of %d files", options, dumped, len(files))
 	}
 }

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package relay
 
 import (
@@ -17,6 +15,7 @@ import (
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 )
 
@@ -66,100 +65,90 @@ func firstTopics() []*topic {
 	}
 }
 
-// changeTopics makes the topics of the first leg, or deletes, makes, extends and reconfigures some.
-func (w *world) changeTopics(s *server) {
-	w.t.Helper()
-	if len(w.topics) == 0 {
+// ChangeTopics makes the topics of the first leg, or deletes, makes, extends and reconfigures some.
+func (rl *Relay) ChangeTopics(s *Broker) {
+	rl.T.Helper()
+	if len(rl.topics) == 0 {
 		for _, tp := range firstTopics() {
-			w.create(s, tp)
+			rl.create(s, tp)
 		}
 		return
 	}
-	if old := fmt.Sprintf("leg-%d", w.legs-2); w.topics[old] != nil {
-		s.DeleteTopic(w.t, old)
-		w.book.Forget(old)
-		delete(w.topics, old)
+	if old := fmt.Sprintf("leg-%d", rl.Leg-2); rl.topics[old] != nil {
+		s.DeleteTopic(rl.T, old)
+		rl.ledger.Forget(old)
+		delete(rl.topics, old)
 	}
-	w.create(s, &topic{name: fmt.Sprintf("leg-%d", w.legs), partitions: 2, configs: []string{"retention.ms", "-1",
-		"max.message.bytes", strconv.Itoa(100_000 + w.legs)}, codecs: allCodecs, step: 11, idempotent: true, batches: 4})
-	w.recreate(s)
-	w.extend(s, "empty")
-	w.reconfigure(s, "codecs", "max.message.bytes", strconv.Itoa(200_000+w.legs))
+	rl.create(s, &topic{name: fmt.Sprintf("leg-%d", rl.Leg), partitions: 2, configs: []string{"retention.ms", "-1",
+		"max.message.bytes", strconv.Itoa(100_000 + rl.Leg)}, codecs: allCodecs, step: 11, idempotent: true, batches: 4})
+	rl.recreate(s)
+	rl.extend(s, "empty")
+	rl.reconfigure(s, "codecs", "max.message.bytes", strconv.Itoa(200_000+rl.Leg))
 }
 
 // recreate replaces a topic with a new one of the same name.
-func (w *world) recreate(s *server) {
-	w.t.Helper()
+func (rl *Relay) recreate(s *Broker) {
+	rl.T.Helper()
 	const name = "recreated"
-	if w.topics[name] != nil {
-		s.DeleteTopic(w.t, name)
-		w.book.Forget(name)
-		eventually.True(w.t, "the topic is gone", func() bool { return s.Metadata(w.t)[name].Topic == nil })
+	if rl.topics[name] != nil {
+		s.DeleteTopic(rl.T, name)
+		rl.ledger.Forget(name)
+		eventually.True(rl.T, "the topic is gone", func() bool { return s.Metadata(rl.T)[name].Topic == nil })
 	}
-	w.create(s, &topic{name: name, partitions: 1, configs: []string{"retention.ms", strconv.Itoa(100_000_000 + w.legs)},
+	rl.create(s, &topic{name: name, partitions: 1, configs: []string{"retention.ms", strconv.Itoa(100_000_000 + rl.Leg)},
 		codecs: allCodecs, step: 5, idempotent: true, batches: 3})
 }
 
-func (w *world) create(s *server, tp *topic) {
-	w.t.Helper()
-	if oracle.Before(w.kafka.Version, "4.1") { // such small segments were allowed by another name, and are not any more
+func (rl *Relay) create(s *Broker, tp *topic) {
+	rl.T.Helper()
+	if oracle.Before(rl.Kafka.Version, "4.1") { // such small segments were allowed by another name, and are not any more
 		if i := slices.Index(tp.configs, "internal.segment.bytes"); i >= 0 {
 			tp.configs = slices.Delete(tp.configs, i, i+2)
 		}
 	}
-	s.CreateTopic(w.t, tp.name, tp.partitions, tp.configs...)
-	w.topics[tp.name] = tp
+	s.CreateTopic(rl.T, tp.name, tp.partitions, tp.configs...)
+	rl.topics[tp.name] = tp
 	for p := range tp.partitions {
-		w.addProducer(tp, p)
+		rl.addProducer(tp, p)
 	}
-	w.learnLeaders(s)
-	tp.id = s.Metadata(w.t, tp.name)[tp.name].TopicID
+	rl.learnLeaders(s)
+	tp.id = s.Metadata(rl.T, tp.name)[tp.name].TopicID
 }
 
-func (w *world) addProducer(tp *topic, partition int32) {
-	w.book.Partition(tp.name, partition)
-	n := int64(len(w.book.Partitions()))
+func (rl *Relay) addProducer(tp *topic, partition int32) {
+	rl.ledger.Partition(tp.name, partition)
+	n := int64(len(rl.ledger.Partitions()))
 	p := &producer{id: -1, clock: time.Now().Add(-6 * time.Hour).UnixMilli(), rng: rand.New(rand.NewPCG(uint64(n), 1))}
 	if tp.idempotent {
-		p.id = 700_000 + n + 1000*int64(w.legs)
+		p.id = 700_000 + n + 1000*int64(rl.Leg)
 	}
 	tp.producers = append(tp.producers, p)
 }
 
 // extend adds a partition to a topic.
-func (w *world) extend(s *server, name string) {
-	w.t.Helper()
-	tp := w.topics[name]
+func (rl *Relay) extend(s *Broker, name string) {
+	rl.T.Helper()
+	tp := rl.topics[name]
 	req := kmsg.NewPtrCreatePartitionsRequest()
 	req.TimeoutMillis = 30_000
 	rt := kmsg.NewCreatePartitionsRequestTopic()
 	rt.Topic, rt.Count = name, tp.partitions+1
 	req.Topics = append(req.Topics, rt)
-	answer := ledger.Ask[*kmsg.CreatePartitionsResponse](w.t, s.Client, req)
-	if err := kerr.ErrorForCode(answer.Topics[0].ErrorCode); err != nil {
-		w.t.Fatalf("extend %s: %v", name, err)
+	response := ledger.Ask[*kmsg.CreatePartitionsResponse](rl.T, s.Client, req)
+	if err := kerr.ErrorForCode(response.Topics[0].ErrorCode); err != nil {
+		rl.T.Fatalf("extend %s: %v", name, err)
 	}
-	s.WaitLed(w.t, name, tp.partitions+1)
-	w.addProducer(tp, tp.partitions)
-	w.excused = append(w.excused, fmt.Sprintf("Expected partition %s-%d ", name, tp.partitions))
+	s.WaitLed(rl.T, name, tp.partitions+1)
+	rl.addProducer(tp, tp.partitions)
+	rl.Excused = append(rl.Excused, fmt.Sprintf("Expected partition %s-%d ", name, tp.partitions))
 	tp.partitions++
-	w.learnLeaders(s)
+	rl.learnLeaders(s)
 }
 
-func (w *world) reconfigure(s *server, name, key, value string) {
-	w.t.Helper()
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	rr := kmsg.NewIncrementalAlterConfigsRequestResource()
-	rr.ResourceType, rr.ResourceName = kmsg.ConfigResourceTypeTopic, name
-	rc := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-	rc.Name, rc.Value = key, &value
-	rr.Configs = append(rr.Configs, rc)
-	req.Resources = append(req.Resources, rr)
-	answer := ledger.Ask[*kmsg.IncrementalAlterConfigsResponse](w.t, s.Client, req)
-	if err := kerr.ErrorForCode(answer.Resources[0].ErrorCode); err != nil {
-		w.t.Fatalf("configs of %s: %v", name, err)
-	}
-	tp := w.topics[name]
+func (rl *Relay) reconfigure(s *Broker, name, key, value string) {
+	rl.T.Helper()
+	must.Succeed(rl.T, s.SetConfigs(rl.T, kmsg.ConfigResourceTypeTopic, name, key, value))
+	tp := rl.topics[name]
 	for i := 0; i < len(tp.configs); i += 2 {
 		if tp.configs[i] == key {
 			tp.configs[i+1] = value
@@ -201,22 +190,13 @@ func (p *producer) bytes(n int) []byte {
 	return b
 }
 
-func (w *world) encode(b *ledger.Batch) []byte {
-	w.t.Helper()
-	encoded, err := b.Encode()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	return encoded
-}
-
 // send sends the producer's next batch, which must be taken.
-func (w *world) send(s *server, tp *topic, partition int32, b *ledger.Batch) {
-	w.t.Helper()
-	p, book := tp.producers[partition], w.book.Partition(tp.name, partition)
-	got, err := s.Produce(tp.name, partition, w.encode(b))
+func (rl *Relay) send(s *Broker, tp *topic, partition int32, b *ledger.Batch) {
+	rl.T.Helper()
+	p, book := tp.producers[partition], rl.ledger.Partition(tp.name, partition)
+	got, err := s.Produce(tp.name, partition, must.Value(b.Encode()))
 	if err != nil || got.Err() != nil || got.Base != book.End {
-		w.t.Fatalf("produce to %s: offset %d, want %d; %v %v", book.Name(), got.Base, book.End, got.Err(), err)
+		rl.T.Fatalf("produce to %s: offset %d, want %d; %v %v", book.Name(), got.Base, book.End, got.Err(), err)
 	}
 	book.Added(*b, got)
 	if p.id >= 0 {
@@ -224,13 +204,13 @@ func (w *world) send(s *server, tp *topic, partition int32, b *ledger.Batch) {
 	}
 }
 
-// write sends batches to every partition.
-func (w *world) write(s *server) {
-	w.t.Helper()
-	for _, tp := range w.topics {
+// produce sends batches to every partition.
+func (rl *Relay) produce(s *Broker) {
+	rl.T.Helper()
+	for _, tp := range rl.topics {
 		for partition, p := range tp.producers {
 			for i := range tp.batches {
-				w.send(s, tp, int32(partition), p.batch(tp, i+partition))
+				rl.send(s, tp, int32(partition), p.batch(tp, i+partition))
 			}
 		}
 	}
@@ -238,27 +218,27 @@ func (w *world) write(s *server) {
 
 // continueProducers checks that the producers' state came across: the last batch again is a duplicate, one after a gap
 // is refused, and the next sequence is taken.
-func (w *world) continueProducers(s *server) {
-	w.t.Helper()
-	for _, tp := range w.topics {
+func (rl *Relay) continueProducers(s *Broker) {
+	rl.T.Helper()
+	for _, tp := range rl.topics {
 		for partition, p := range tp.producers {
 			if p.last == nil {
 				continue
 			}
-			got, err := s.Produce(tp.name, int32(partition), w.encode(p.last))
+			got, err := s.Produce(tp.name, int32(partition), must.Value(p.last.Encode()))
 			if err != nil || got.Err() != nil || got.Base != p.base {
-				w.t.Errorf("the last batch of %s-%d again: offset %d, want %d; %v %v", tp.name, partition, got.Base, p.base,
+				rl.T.Errorf("the last batch of %s-%d again: offset %d, want %d; %v %v", tp.name, partition, got.Base, p.base,
 					got.Err(), err)
 			}
-			w.excused = append(w.excused, fmt.Sprintf("Error processing append operation on partition %s:%s-%d ",
+			rl.Excused = append(rl.Excused, fmt.Sprintf("Error processing append operation on partition %s:%s-%d ",
 				kafka.UUID(tp.id), tp.name, partition))
 			gap := p.batch(tp, 0)
 			gap.Sequence += 5
-			got, err = s.Produce(tp.name, int32(partition), w.encode(gap))
+			got, err = s.Produce(tp.name, int32(partition), must.Value(gap.Encode()))
 			if err != nil || got.Code != kerr.OutOfOrderSequenceNumber.Code {
-				w.t.Errorf("a batch of %s-%d behind a gap: %+v %v", tp.name, partition, got, err)
+				rl.T.Errorf("a batch of %s-%d behind a gap: %+v %v", tp.name, partition, got, err)
 			}
-			w.send(s, tp, int32(partition), p.batch(tp, 1))
+			rl.send(s, tp, int32(partition), p.batch(tp, 1))
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/clients"
 	"tidemark/test/harness/issuer"
 	"tidemark/test/harness/kdc"
 )
@@ -18,26 +19,10 @@ const (
 	password = "alice-secret"
 )
 
-// login says how a driver connects its next producers and consumers.
-type login struct {
-	Addr        string `json:"addr"`
-	Protocol    string `json:"protocol"`
-	CA          string `json:"ca,omitempty"`          // a PEM file
-	Certificate string `json:"certificate,omitempty"` // a PEM file with the key and the certificate
-	Mechanism   string `json:"mechanism,omitempty"`
-	User        string `json:"user,omitempty"`
-	// Secret is a password, the HMAC of a delegation token, a JWT, or the path of a keytab.
-	Secret    string `json:"secret,omitempty"`
-	Delegated bool   `json:"delegated,omitempty"`
-	TokenURL  string `json:"tokenURL,omitempty"` // where clients that can do so get their JWT
-	ClientID  string `json:"clientID,omitempty"`
-	Service   string `json:"service,omitempty"` // of Kerberos
-}
-
 // way is one cell of a client's row: a listener and a login.
 type way struct {
 	column       string
-	right, wrong login
+	right, wrong clients.Login
 	refusal      string // matches the error for the wrong login; empty: there is no secret
 }
 
@@ -92,22 +77,22 @@ const (
 )
 
 // ways returns all cells for a broker that has issued the given delegation token.
-func (s *secrets) ways(t *testing.T, b *guardedBroker, tokenID, hmac string) []way {
+func (s *secrets) ways(t *testing.T, b *securedBroker, tokenID, hmac string) []way {
 	ca := certs.File(t, s.ca.PEM())
-	mutual := func(by *certs.Certificate) login {
+	mutual := func(by *certs.Certificate) clients.Login {
 		own := by.Issue(t, user)
-		return login{Addr: b.Addr("MUTUAL"), Protocol: "SSL", CA: ca,
+		return clients.Login{Addr: b.addrs["MUTUAL"], Protocol: "SSL", CA: ca,
 			Certificate: certs.File(t, append(own.KeyPEM(t), own.PEM()...))}
 	}
 	all := []way{
-		{column: "PLAINTEXT", right: login{Addr: b.Addr("PLAINTEXT"), Protocol: "PLAINTEXT"}},
-		{"SSL", login{Addr: b.Addr("SSL"), Protocol: "SSL", CA: ca},
-			login{Addr: b.Addr("SSL"), Protocol: "SSL", CA: certs.File(t, s.otherCA.PEM())}, "certificate|handshake"},
+		{column: "PLAINTEXT", right: clients.Login{Addr: b.addrs["PLAINTEXT"], Protocol: "PLAINTEXT"}},
+		{"SSL", clients.Login{Addr: b.addrs["SSL"], Protocol: "SSL", CA: ca},
+			clients.Login{Addr: b.addrs["SSL"], Protocol: "SSL", CA: certs.File(t, s.otherCA.PEM())}, "certificate|handshake"},
 		{withCertificate, mutual(s.ca), mutual(s.otherCA), refusedCertificate},
 	}
-	for _, base := range []login{{Protocol: "SASL_PLAINTEXT"}, {Protocol: "SASL_SSL", CA: ca}} {
-		base.Addr = b.Addr(base.Protocol)
-		add := func(column, refusal string, right, wrong login) {
+	for _, base := range []clients.Login{{Protocol: "SASL_PLAINTEXT"}, {Protocol: "SASL_SSL", CA: ca}} {
+		base.Addr = b.addrs[base.Protocol]
+		add := func(column, refusal string, right, wrong clients.Login) {
 			right.Addr, right.Protocol, right.CA = base.Addr, base.Protocol, base.CA
 			right.Mechanism, right.User = cmp.Or(right.Mechanism, column), cmp.Or(right.User, user)
 			w := way{column, right, right, refusal}
@@ -115,15 +100,17 @@ func (s *secrets) ways(t *testing.T, b *guardedBroker, tokenID, hmac string) []w
 			all = append(all, w)
 		}
 		const invalid = "invalid credentials"
-		guess := login{Secret: "wrong"}
-		add("PLAIN", "Invalid username or password", login{Secret: password}, guess)
-		add("SCRAM-SHA-256", invalid, login{Secret: password}, guess)
-		add("SCRAM-SHA-512", invalid, login{Secret: password}, guess)
-		add("OAUTHBEARER", "invalid_token", login{Secret: s.issuer.Token(user), TokenURL: s.issuer.TokenURL},
-			login{Secret: s.forger.Token(user), TokenURL: s.forger.TokenURL})
-		add(withToken, invalid, login{Mechanism: "SCRAM-SHA-256", User: tokenID, Secret: hmac, Delegated: true}, guess)
+		guess := clients.Login{Secret: "wrong"}
+		add("PLAIN", "Invalid username or password", clients.Login{Secret: password}, guess)
+		add("SCRAM-SHA-256", invalid, clients.Login{Secret: password}, guess)
+		add("SCRAM-SHA-512", invalid, clients.Login{Secret: password}, guess)
+		add("OAUTHBEARER", "invalid_token", clients.Login{Secret: s.issuer.Token(user), TokenURL: s.issuer.TokenURL},
+			clients.Login{Secret: s.forger.Token(user), TokenURL: s.forger.TokenURL})
+		add(withToken, invalid, clients.Login{Mechanism: "SCRAM-SHA-256", User: tokenID, Secret: hmac, Delegated: true},
+			guess)
 		// A wrong keytab would not get past the Kerberos server. A ticket for another service reaches the broker.
-		add(withKerberos, invalid, login{Secret: s.keytab, Service: "kafka"}, login{Secret: s.keytab, Service: "other"})
+		add(withKerberos, invalid, clients.Login{Secret: s.keytab, Service: "kafka"},
+			clients.Login{Secret: s.keytab, Service: "other"})
 	}
 	return all
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/test/harness/clients"
 	"tidemark/test/harness/pair"
 )
 
@@ -34,11 +35,17 @@ type loginClient struct {
 	renews bool // it takes part in the test of re-authentication
 }
 
+// loginRun is the running driver of a loginClient.
+type loginRun struct {
+	*clients.Driver
+	name string
+}
+
 var loginClients = []loginClient{
-	{name: "java", title: "Kafka's own (Java)", start: javaClient, renews: true},
+	{name: "java", title: "Kafka's own (Java)", start: clients.Java, renews: true},
 	{name: "franz", title: "franz-go", start: goClient("franz-go")},
 	{name: "sarama", title: "sarama", start: goClient("sarama"), vague: "invalid credentials"},
-	{name: "librdkafka", title: "confluent-kafka from PyPI", start: pythonClient("librdkafka"),
+	{name: "librdkafka", title: "confluent-kafka from PyPI", start: clients.Python("librdkafka"),
 		lacks: []string{withToken, withKerberos}, renews: true},
 	{name: "librdkafka-debian", title: "confluent-kafka from Debian", start: systemPythonClient("librdkafka"),
 		lacks: []string{"OAUTHBEARER", withToken}, notOnKafka: []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}},
@@ -52,14 +59,14 @@ var loginClients = []loginClient{
 // both is a fault of the client or of this test.
 func TestLogins(t *testing.T) {
 	s := newSecrets(t)
-	brokers := []*guardedBroker{s.startBroker(t, "kafka"), s.startBroker(t, "tidemark")}
+	brokers := []*securedBroker{s.startBroker(t, "kafka"), s.startBroker(t, "tidemark")}
 	t.Run("clients", func(t *testing.T) {
 		for _, c := range loginClients {
-			cmd := c.start(t, brokers[1].Addr("PLAINTEXT"))
+			cmd := c.start(t, brokers[1].addrs["PLAINTEXT"])
 			cmd.Env = append(cmd.Environ(), s.environment()...)
 			t.Run(c.name, func(t *testing.T) {
 				t.Parallel()
-				r := &run{driver: startDriver(t, c.name, cmd), client: client{name: c.name}}
+				r := &loginRun{clients.StartDriver(t, c.name, cmd), c.name}
 				for _, b := range brokers {
 					t.Run(b.name, func(t *testing.T) { r.logins(t, c, b) })
 				}
@@ -67,12 +74,12 @@ func TestLogins(t *testing.T) {
 		}
 	})
 	if !t.Failed() {
-		compareSection(t, "logins", loginTable())
+		clients.CompareSection(t, "logins", loginTable())
 	}
 }
 
-func (r *run) logins(t *testing.T, c loginClient, b *guardedBroker) {
-	r.call(t, request{Do: "version"}) // waits until the driver has started
+func (r *loginRun) logins(t *testing.T, c loginClient, b *securedBroker) {
+	r.Call(t, clients.Request{Do: "version"}) // waits until the driver has started
 	tidemark := b.name == "tidemark" && !pair.Twin()
 	for _, w := range b.ways {
 		if !slices.Contains(c.lacks, w.column) && (tidemark || !slices.Contains(c.notOnKafka, w.column)) {
@@ -91,34 +98,34 @@ func (r *run) logins(t *testing.T, c loginClient, b *guardedBroker) {
 }
 
 // workAs logs in, produces, reads the records in a group, and commits the offset.
-func (r *run) workAs(t *testing.T, b *guardedBroker, w way) {
-	topic, sent := w.topic(r.client.name), values(w.name(), 0, 100) // more than one TLS record
-	r.call(t, request{Do: "login", Login: &w.right})
-	r.call(t, request{Do: "producer", ID: topic})
-	r.call(t, request{Do: "produce", ID: topic, Topic: topic, Values: sent})
-	r.call(t, request{Do: "close", ID: topic})
-	r.call(t, request{Do: "consumer", ID: topic, Group: topic, Topics: []string{topic}})
-	if got := valuesOf(r.pollUntil(t, topic, atLeast(len(sent)))); !slices.Equal(got, sent) {
+func (r *loginRun) workAs(t *testing.T, b *securedBroker, w way) {
+	topic, sent := w.topic(r.name), clients.Values(w.name(), 0, 100) // more than one TLS record
+	r.Call(t, clients.Request{Do: "login", Login: &w.right})
+	r.Call(t, clients.Request{Do: "producer", ID: topic})
+	r.Call(t, clients.Request{Do: "produce", ID: topic, Topic: topic, Values: sent})
+	r.Call(t, clients.Request{Do: "close", ID: topic})
+	r.Call(t, clients.Request{Do: "consumer", ID: topic, Group: topic, Topics: []string{topic}})
+	if got := clients.ValuesOf(r.PollUntil(t, topic, clients.AtLeast(len(sent)))); !slices.Equal(got, sent) {
 		t.Errorf("read %q, sent %q", got, sent)
 	}
-	r.call(t, request{Do: "commit", ID: topic})
-	r.call(t, request{Do: "close", ID: topic})
-	if got := b.judge.committed(t, topic, topic, 0); got != int64(len(sent)) {
+	r.Call(t, clients.Request{Do: "commit", ID: topic})
+	r.Call(t, clients.Request{Do: "close", ID: topic})
+	if got := b.checker.Committed(t, topic, topic, 0); got != int64(len(sent)) {
 		t.Errorf("the committed offset is %d, want %d", got, len(sent))
 	}
 }
 
 // expectRefusal connects with the wrong secret. A refusal can race with the end of its connection, or with a client's
 // timeout, so the client may try again until it reports the reason. It must never get in.
-func (r *run) expectRefusal(t *testing.T, c loginClient, w way) {
+func (r *loginRun) expectRefusal(t *testing.T, c loginClient, w way) {
 	if w.refusal == "" {
 		return
 	}
-	r.call(t, request{Do: "login", Login: &w.wrong})
+	r.Call(t, clients.Request{Do: "login", Login: &w.wrong})
 	want := regexp.MustCompile("(?i)" + strings.TrimSuffix(w.refusal+"|"+c.vague, "|"))
 	var err error
 	for range 8 {
-		if _, err = r.try(t, request{Do: "connect"}); err == nil {
+		if _, err = r.Try(t, clients.Request{Do: "connect"}); err == nil {
 			t.Fatal("the wrong secret is accepted")
 		}
 		if want.MatchString(err.Error()) {

@@ -14,25 +14,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka/protocol"
+	"tidemark/test/harness/clients"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 func renewalTopic(client string) string { return user + "-" + client + "-renewal" }
 
 // reauthenticate produces and consumes without a pause, until one connection of the producer and one of the consumer
 // are at work in their third session. Every record must arrive once and in order.
-func (r *run) reauthenticate(t *testing.T, b *guardedBroker) {
-	name, topic := r.client.name, renewalTopic(r.client.name)
-	r.call(t, request{Do: "login", Login: &login{Addr: b.tap.addr, Protocol: "SASL_PLAINTEXT", Mechanism: "SCRAM-SHA-512",
-		User: user, Secret: password, ClientID: name}})
-	r.call(t, request{Do: "producer", ID: "producer", Idempotent: true})
-	r.call(t, request{Do: "consumer", ID: "consumer", Group: topic, Topics: []string{topic}})
+func (r *loginRun) reauthenticate(t *testing.T, b *securedBroker) {
+	name, topic := r.name, renewalTopic(r.name)
+	r.Call(t, clients.Request{Do: "login", Login: &clients.Login{Addr: b.tap.addr, Protocol: "SASL_PLAINTEXT",
+		Mechanism: "SCRAM-SHA-512",
+		User:      user, Secret: password, ClientID: name}})
+	r.Call(t, clients.Request{Do: "producer", ID: "producer", Idempotent: true})
+	r.Call(t, clients.Request{Do: "consumer", ID: "consumer", Group: topic, Topics: []string{topic}})
 	n := 0
 	eventually.NoError(t, func() error {
-		sent := values(name, n, n+500)
-		r.call(t, request{Do: "produce", ID: "producer", Topic: topic, Values: sent})
-		if got := valuesOf(r.pollUntil(t, "consumer", atLeast(len(sent)))); !slices.Equal(got, sent) {
-			t.Fatalf("after %d records, read %d from %q on", n, len(got), short(got[0]))
+		sent := clients.Values(name, n, n+500)
+		r.Call(t, clients.Request{Do: "produce", ID: "producer", Topic: topic, Values: sent})
+		if got := clients.ValuesOf(r.PollUntil(t, "consumer", clients.AtLeast(len(sent)))); !slices.Equal(got, sent) {
+			t.Fatalf("after %d records, read %d from %q on", n, len(got), clients.Short(got[0]))
 		}
 		n += len(sent)
 		if p, c := b.tap.sessions(name, kmsg.Produce), b.tap.sessions(name, kmsg.Fetch); min(p, c) < 3 {
@@ -41,8 +44,8 @@ func (r *run) reauthenticate(t *testing.T, b *guardedBroker) {
 		return nil
 	})
 	t.Logf("%d records", n)
-	r.call(t, request{Do: "close", ID: "producer"})
-	r.call(t, request{Do: "close", ID: "consumer"})
+	r.Call(t, clients.Request{Do: "close", ID: "producer"})
+	r.Call(t, clients.Request{Do: "close", ID: "consumer"})
 }
 
 // tap forwards connections to a listener and counts their logins. Without it, a client that reconnects would look the
@@ -60,7 +63,7 @@ type tapped struct {
 
 func startTap(t *testing.T, target string) *tap {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	p := &tap{addr: l.Addr().String(), most: map[tapped]int{}}
 	go func() {

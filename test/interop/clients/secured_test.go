@@ -14,26 +14,23 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/clients"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/kdc"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/pair"
+	"tidemark/test/harness/proc"
 )
 
-// guardedBroker is Kafka or Tidemark with every type of listener and every mechanism.
-type guardedBroker struct {
-	*pair.Setup
-	name  string
-	judge *judge
-	tap   *tap // in front of the listener RENEW
-	ways  []way
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+// securedBroker is Kafka or Tidemark with every type of listener and every mechanism.
+type securedBroker struct {
+	addrs   map[string]string // by listener
+	name    string
+	checker *clients.Checker
+	tap     *tap // in front of the listener RENEW
+	ways    []way
 }
 
 func (s *secrets) brokerSettings(t *testing.T) map[string]string {
@@ -71,29 +68,34 @@ func (s *secrets) brokerSettings(t *testing.T) map[string]string {
 }
 
 // startBroker starts "kafka" or "tidemark", and creates the user, a delegation token, the topics and their ACLs.
-func (s *secrets) startBroker(t *testing.T, name string) *guardedBroker {
-	b := &guardedBroker{name: name, Setup: pair.NewSetup(t, map[string]string{"SSL": "SSL", "MUTUAL": "SSL",
-		"SASL_PLAINTEXT": "SASL_PLAINTEXT", "SASL_SSL": "SASL_SSL", "RENEW": "SASL_PLAINTEXT"}, s.brokerSettings(t))}
-	b.tap = startTap(t, b.Addr("RENEW"))
-	b.Settings["advertised.listeners"] = strings.Replace(b.Settings["advertised.listeners"],
-		"RENEW://"+b.Addr("RENEW"), "RENEW://"+b.tap.addr, 1)
+func (s *secrets) startBroker(t *testing.T, name string) *securedBroker {
+	n := node.New(t, node.Binary{Env: []string{"KRB5_CONFIG=" + s.kdc.Config, "KAFKA_OPTS=" + s.kdc.JavaOption()}},
+		node.Quick, s.brokerSettings(t), map[string]string{"tidemark.admin.listener": ""})
 	if name == "kafka" || pair.Twin() {
-		b.StartKafka(t, oracle.Get(t, oracle.Version).WithOptions(t, s.javaOptions()...))
-	} else {
-		b.StartTidemark(t, "KRB5_CONFIG="+s.kdc.Config, "KAFKA_OPTS="+s.kdc.JavaOption())
+		n.Kind = node.Kafka{Kafka: oracle.Get(t, oracle.Version).WithOptions(t, s.javaOptions()...)}
 	}
-	b.judge = newJudge(t, b.Addr("PLAINTEXT"))
-	b.judge.admin.SetTimeoutMillis(int32(patience.Milliseconds()))
+	withHostName := strings.NewReplacer("127.0.0.1", "localhost").Replace // Kerberos needs one
+	b := &securedBroker{name: name, addrs: map[string]string{"PLAINTEXT": withHostName(n.Addr)}}
+	for listener, protocol := range map[string]string{"SSL": "SSL", "MUTUAL": "SSL", "SASL_PLAINTEXT": "SASL_PLAINTEXT",
+		"SASL_SSL": "SASL_SSL", "RENEW": "SASL_PLAINTEXT"} {
+		b.addrs[listener] = withHostName(n.AddListener(listener, protocol))
+	}
+	b.tap = startTap(t, b.addrs["RENEW"])
+	n.Settings["advertised.listeners"] = strings.Replace(withHostName(n.Settings["advertised.listeners"]),
+		b.addrs["RENEW"], b.tap.addr, 1)
+	n.Start(t)
+	b.checker = clients.NewChecker(t, b.addrs["PLAINTEXT"])
+	b.checker.Admin.SetTimeoutMillis(int32(proc.Patience.Milliseconds()))
 	b.createACLs(t)
 	for _, mechanism := range []kadm.ScramMechanism{kadm.ScramSha512, kadm.ScramSha256} {
-		altered, err := b.judge.admin.AlterUserSCRAMs(t.Context(), nil,
+		altered, err := b.checker.Admin.AlterUserSCRAMs(t.Context(), nil,
 			[]kadm.UpsertSCRAM{{User: user, Mechanism: mechanism, Iterations: 4096, Password: password}})
-		must(t, err)
-		must(t, altered.Error())
+		must.Succeed(t, err)
+		must.Succeed(t, altered.Error())
 	}
 	owner := b.awaitLogin(t, scram.Auth{User: user, Pass: password})
 	token, err := owner.CreateDelegationToken(t.Context(), kadm.CreateDelegationToken{})
-	must(t, err)
+	must.Succeed(t, err)
 	hmac := base64.StdEncoding.EncodeToString(token.HMAC)
 	b.awaitLogin(t, scram.Auth{User: token.TokenID, Pass: hmac, IsToken: true})
 	b.ways = s.ways(t, b, token.TokenID, hmac)
@@ -101,30 +103,30 @@ func (s *secrets) startBroker(t *testing.T, name string) *guardedBroker {
 	return b
 }
 
-// createACLs lets only the principal in the name of a topic read and write it. The judge may describe all topics.
-func (b *guardedBroker) createACLs(t *testing.T) {
+// createACLs lets only the principal in the name of a topic read and write it. The checker may describe all topics.
+func (b *securedBroker) createACLs(t *testing.T) {
 	for _, acl := range []*kadm.ACLBuilder{
 		kadm.NewACLs().Topics(user + "-").Allow("User:" + user).Operations(kadm.OpAll),
 		kadm.NewACLs().Topics(user + "-").Allow("User:ANONYMOUS").Operations(kadm.OpDescribe),
 		kadm.NewACLs().Topics("ANONYMOUS-").Allow("User:ANONYMOUS").Operations(kadm.OpAll),
 	} {
-		created, err := b.judge.admin.CreateACLs(t.Context(), acl.ResourcePatternType(kadm.ACLPatternPrefixed))
-		must(t, err)
-		must(t, created[0].Err)
+		created, err := b.checker.Admin.CreateACLs(t.Context(), acl.ResourcePatternType(kadm.ACLPatternPrefixed))
+		must.Succeed(t, err)
+		must.Succeed(t, created[0].Err)
 	}
 }
 
 // awaitLogin waits until the broker accepts a new credential.
-func (b *guardedBroker) awaitLogin(t *testing.T, auth scram.Auth) *kadm.Client {
-	c, err := kgo.NewClient(kgo.SeedBrokers(b.Addr("SASL_PLAINTEXT")), kgo.SASL(auth.AsSha256Mechanism()))
-	must(t, err)
+func (b *securedBroker) awaitLogin(t *testing.T, auth scram.Auth) *kadm.Client {
+	c, err := kgo.NewClient(kgo.SeedBrokers(b.addrs["SASL_PLAINTEXT"]), kgo.SASL(auth.AsSha256Mechanism()))
+	must.Succeed(t, err)
 	t.Cleanup(c.Close)
 	eventually.NoError(t, func() error { return c.Ping(t.Context()) })
 	return kadm.NewClient(c)
 }
 
 // createTopics creates a topic for each cell, and waits until they and the group coordinator are ready.
-func (b *guardedBroker) createTopics(t *testing.T) {
+func (b *securedBroker) createTopics(t *testing.T) {
 	var topics []string
 	for _, c := range loginClients {
 		topics = append(topics, renewalTopic(c.name))
@@ -132,11 +134,11 @@ func (b *guardedBroker) createTopics(t *testing.T) {
 			topics = append(topics, w.topic(c.name))
 		}
 	}
-	created, err := b.judge.admin.CreateTopics(t.Context(), 1, 1, nil, topics...)
-	must(t, err)
-	must(t, created.Error())
+	created, err := b.checker.Admin.CreateTopics(t.Context(), 1, 1, nil, topics...)
+	must.Succeed(t, err)
+	must.Succeed(t, created.Error())
 	eventually.NoError(t, func() error {
-		ends, err := b.judge.admin.ListEndOffsets(t.Context(), topics...)
-		return errors.Join(err, ends.Error(), b.judge.admin.FindGroupCoordinators(t.Context(), "any").Error())
+		ends, err := b.checker.Admin.ListEndOffsets(t.Context(), topics...)
+		return errors.Join(err, ends.Error(), b.checker.Admin.FindGroupCoordinators(t.Context(), "any").Error())
 	})
 }

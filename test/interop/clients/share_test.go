@@ -16,11 +16,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/harness/clients"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 	"tidemark/test/harness/trial"
@@ -67,27 +69,18 @@ func franzWorker(addr, name string) error {
 
 // queue is a topic with three partitions, and the share group of the same name.
 type queue struct {
-	*world
+	*clients.Broker
 	t       *testing.T
 	name    string
 	workers []*proc.Process
 }
 
-func (w *world) newQueue(t *testing.T, name string, configs map[string]string) *queue {
-	change := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig,
-		ResourceName: name}
-	configs["share.auto.offset.reset"] = "earliest"
-	for key, value := range configs {
-		change.Configs = append(change.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
-	}
-	request := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{change}}
-	answer, err := request.RequestWith(t.Context(), w.judge.client)
-	must(t, err)
-	must(t, kerr.ErrorForCode(answer.Resources[0].ErrorCode))
-	_, err = w.judge.admin.CreateTopic(t.Context(), 3, 1, nil, name)
-	must(t, err)
-	w.judge.waitTopic(t, name, 3)
-	return &queue{world: w, t: t, name: name}
+func newQueue(t *testing.T, b *clients.Broker, name string, configs ...string) *queue {
+	c := ledger.Dial(t, b.Addr)
+	must.Succeed(t, c.SetConfigs(t, kmsg.ConfigResourceTypeGroupConfig, name,
+		append(configs, "share.auto.offset.reset", "earliest")...))
+	c.CreateTopic(t, name, 3)
+	return &queue{Broker: b, t: t, name: name}
 }
 
 func (q *queue) start(library string) *proc.Process {
@@ -97,9 +90,9 @@ func (q *queue) start(library string) *proc.Process {
 		command = oracle.Get(q.t, oracle.Version).PlainTool("com.sun.tools.javac.launcher.Main",
 			filepath.Join("java", "ShareWorker.java")).Args
 	case "librdkafka":
-		command = []string{pythonClient(library)(q.t, q.addr).Path, "-B", filepath.Join("python", "share_worker.py")}
+		command = []string{clients.Python(library)(q.t, q.Addr).Path, "-B", filepath.Join("python", "share_worker.py")}
 	}
-	p := proc.Start(q.t, library, command[0], append(command[1:], q.addr, q.name)...)
+	p := proc.Start(q.t, library, command[0], append(command[1:], q.Addr, q.name)...)
 	q.workers = append(q.workers, p)
 	return p
 }
@@ -109,7 +102,7 @@ func (q *queue) send(ctx context.Context, values ...string) error {
 	for _, v := range values {
 		records = append(records, &kgo.Record{Topic: q.name, Key: []byte(v), Value: []byte(v)})
 	}
-	return q.judge.client.ProduceSync(ctx, records...).FirstErr()
+	return q.Checker.Client.ProduceSync(ctx, records...).FirstErr()
 }
 
 // reports returns the delivery counts that the workers have printed after a word, by value.
@@ -137,7 +130,7 @@ func (q *queue) waitFor(what string, is func() bool) {
 
 // finished reports whether the stored state has no record left that is available or locked.
 func (q *queue) finished() bool {
-	groups, err := q.judge.admin.DescribeShareGroupOffsets(q.t.Context(), q.name)
+	groups, err := q.Checker.Admin.DescribeShareGroupOffsets(q.t.Context(), q.name)
 	done := 0
 	groups[q.name].Offsets.Each(func(o kadm.ShareOffset) {
 		if o.Err == nil && o.Lag == 0 {
@@ -149,19 +142,18 @@ func (q *queue) finished() bool {
 
 // TestShareConsumers lets each library accept, release and reject records, before and after a SIGKILL of the broker.
 func TestShareConsumers(t *testing.T) {
-	w := newWorld(t)
+	b := clients.StartBroker(t)
 	deliveries := map[string]string{"good": "[1]", "bad": "[1]", "again": "[1 2]", "never": "[1 2 3]"}
 	var queues []*queue
 	for _, library := range []string{"java", "franz-go", "librdkafka"} {
-		q := w.newQueue(t, library, map[string]string{"share.delivery.count.limit": "3",
-			"share.record.lock.duration.ms": "60000"})
+		q := newQueue(t, b, library, "share.delivery.count.limit", "3", "share.record.lock.duration.ms", "60000")
 		q.start(library)
 		queues = append(queues, q)
 	}
 	want := map[string]string{}
 	for round := range 2 {
 		if round > 0 {
-			w.kill(t)
+			b.KillAndRestart(t)
 		}
 		var values []string
 		for i := range 10 {
@@ -171,7 +163,7 @@ func TestShareConsumers(t *testing.T) {
 			}
 		}
 		for _, q := range queues {
-			must(t, q.send(t.Context(), values...))
+			must.Succeed(t, q.send(t.Context(), values...))
 		}
 		for _, q := range queues {
 			q.waitFor(q.name+" has no lag", q.finished)
@@ -190,9 +182,8 @@ func TestShareConsumers(t *testing.T) {
 // TestShareGroupUnderKills kills workers and the broker while records flow. Afterwards a worker has had every record,
 // none is available or locked, and none was accepted twice.
 func TestShareGroupUnderKills(t *testing.T) {
-	w := newWorld(t)
-	q := w.newQueue(t, "killed", map[string]string{"share.delivery.count.limit": "10",
-		"share.record.lock.duration.ms": "15000"})
+	b := clients.StartBroker(t)
+	q := newQueue(t, b, "killed", "share.delivery.count.limit", "10", "share.record.lock.duration.ms", "15000")
 	alive := []*proc.Process{q.start("franz-go"), q.start("franz-go"), q.start("franz-go")}
 	var stop atomic.Bool
 	sent, produced := 0, make(chan error, 1)
@@ -213,14 +204,14 @@ func TestShareGroupUnderKills(t *testing.T) {
 		before := len(alive[i].Log())
 		q.waitFor("a worker makes progress", func() bool { return len(alive[i].Log()) > before+2000 })
 		if kill%3 == 1 {
-			w.kill(t)
+			b.KillAndRestart(t)
 			continue
 		}
 		alive[i].Kill(t)
 		alive[i] = q.start("franz-go")
 	}
 	stop.Store(true)
-	must(t, <-produced)
+	must.Succeed(t, <-produced)
 	q.waitFor("no lag", q.finished)
 	got, done, repeated := q.reports("got"), q.reports("done"), 0
 	for i := range sent {

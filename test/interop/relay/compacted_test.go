@@ -21,13 +21,15 @@ import (
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/relay"
 	"tidemark/vfs"
 )
 
 // compactedTopic is a topic that every leg's server compacts, with the expected value of each key.
 type compactedTopic struct {
-	w       *world
+	rl      *relay.Relay
 	rng     *rand.Rand
 	state   map[string]string
 	next    map[int64]int32 // sequence numbers of the idempotent producers
@@ -44,38 +46,37 @@ const (
 // TestRelayOfCompaction hands a directory around in which topics are compacted all the time, those of the coordinators
 // among them.
 func TestRelayOfCompaction(t *testing.T) {
-	w := newWorld(t, oracle.Version, 1)
-	w.settings = eagerCleaner
-	w.relayCompacted("K T K! T! K")
+	rl := relay.New(t, oracle.Version, 1, eagerCleaner)
+	relayCompacted(rl, "K T K! T! K")
 }
 
 var eagerCleaner = map[string]string{"log.cleaner.backoff.ms": "100"}
 
-func (w *world) relayCompacted(order string) {
-	t := w.t
-	w.compacts = true
-	c := &compactedTopic{w: w, rng: rand.New(rand.NewPCG(7, 7)), state: make(map[string]string),
+func relayCompacted(rl *relay.Relay, order string) {
+	t := rl.T
+	rl.Compacts = true
+	c := &compactedTopic{rl: rl, rng: rand.New(rand.NewPCG(7, 7)), state: make(map[string]string),
 		next: make(map[int64]int32)}
-	for _, l := range legs(order) {
-		w.legs++
+	for _, l := range relay.Legs(order) {
+		rl.Leg++
 		t.Run(l.String(), func(t *testing.T) {
-			w.t, w.excused = t, nil
-			s := w.start(l)
-			if w.legs == 1 {
+			rl.T, rl.Excused = t, nil
+			s := rl.Start(l)
+			if rl.Leg == 1 {
 				c.create(s)
-				w.create(s, &topic{name: groupTopic, partitions: 5})
+				rl.CreateGroupTopic(s)
 			}
-			c.check(s)
-			for _, p := range w.parts {
-				p.check(s)
-				p.change(s)
+			c.Check(s)
+			for _, p := range rl.Parts {
+				p.Check(s)
+				p.Change(s)
 			}
 			c.write(s)
 			c.transact(s)
 			c.commit(s)
 			c.idle()
-			c.check(s)
-			w.end(s)
+			c.Check(s)
+			rl.End(s)
 		})
 		if t.Failed() {
 			t.FailNow()
@@ -83,31 +84,19 @@ func (w *world) relayCompacted(order string) {
 	}
 }
 
-func (c *compactedTopic) create(s *server) {
+func (c *compactedTopic) create(s *relay.Broker) {
 	roll, at := "internal.segment.bytes", "3000"
-	if oracle.Before(c.w.kafka.Version, "4.1") {
+	if oracle.Before(c.rl.Kafka.Version, "4.1") {
 		roll, at = "segment.ms", "50"
 	}
-	s.CreateTopic(c.w.t, compactedName, 1, "cleanup.policy", "compact", roll, at,
+	s.CreateTopic(c.rl.T, compactedName, 1, "cleanup.policy", "compact", roll, at,
 		"index.interval.bytes", "200", "min.cleanable.dirty.ratio", "0", "delete.retention.ms", "2000",
 		"file.delete.delay.ms", "100")
 	c.commit(s)
 	c.transact(s)
 	for _, internal := range []string{"__consumer_offsets", "__transaction_state"} {
-		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-		r := kmsg.NewIncrementalAlterConfigsRequestResource()
-		r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, internal
-		for key, value := range map[string]string{"segment.ms": "50", "min.cleanable.dirty.ratio": "0",
-			"file.delete.delay.ms": "100", "delete.retention.ms": "500"} {
-			rc := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-			rc.Name, rc.Value = key, &value
-			r.Configs = append(r.Configs, rc)
-		}
-		req.Resources = append(req.Resources, r)
-		answer := ledger.Ask[*kmsg.IncrementalAlterConfigsResponse](c.w.t, s.Client, req)
-		if err := kerr.ErrorForCode(answer.Resources[0].ErrorCode); err != nil {
-			c.w.t.Fatalf("configs of %s: %v", internal, err)
-		}
+		must.Succeed(c.rl.T, s.SetConfigs(c.rl.T, kmsg.ConfigResourceTypeTopic, internal, "segment.ms", "50",
+			"min.cleanable.dirty.ratio", "0", "file.delete.delay.ms", "100", "delete.retention.ms", "500"))
 	}
 }
 
@@ -121,7 +110,7 @@ func (c *compactedTopic) note(key string, value []byte) {
 }
 
 // write sends batches of idempotent producers, whose sequence numbers go on from leg to leg, and of none.
-func (c *compactedTopic) write(s *server) {
+func (c *compactedTopic) write(s *relay.Broker) {
 	for range 60 {
 		b := ledger.Batch{Codec: []record.Codec{record.None, record.LZ4, record.Zstd}[c.rng.IntN(3)], ProducerID: -1}
 		if who := c.rng.IntN(4); who > 0 {
@@ -131,13 +120,13 @@ func (c *compactedTopic) write(s *server) {
 		for range 1 + c.rng.IntN(6) {
 			r := ledger.Record{Timestamp: time.Now().UnixMilli(), Key: fmt.Appendf(nil, "key-%d", c.rng.IntN(40))}
 			if c.rng.IntN(5) > 0 {
-				r.Value = fmt.Appendf(nil, "%d-%d", c.w.legs, c.batches)
+				r.Value = fmt.Appendf(nil, "%d-%d", c.rl.Leg, c.batches)
 			}
 			b.Records = append(b.Records, r)
 		}
-		got, err := s.Produce(compactedName, 0, c.w.encode(&b))
+		got, err := s.Produce(compactedName, 0, must.Value(b.Encode()))
 		if err != nil || got.Err() != nil {
-			c.w.t.Fatalf("produce: %v %v", err, got.Err())
+			c.rl.T.Fatalf("produce: %v %v", err, got.Err())
 		}
 		for _, r := range b.Records {
 			c.note(string(r.Key), r.Value)
@@ -150,31 +139,27 @@ func (c *compactedTopic) write(s *server) {
 }
 
 // transact does transactions as a stock client does; every other one is aborted.
-func (c *compactedTopic) transact(s *server) {
-	c.w.t.Helper()
+func (c *compactedTopic) transact(s *relay.Broker) {
+	c.rl.T.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.TransactionalID(compactedTxn),
 		kgo.DefaultProduceTopic(compactedName))
-	if err != nil {
-		c.w.t.Fatal(err)
-	}
+	must.Succeed(c.rl.T, err)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for i := range 8 {
-		if err := client.BeginTransaction(); err != nil {
-			c.w.t.Fatal(err)
-		}
+		must.Succeed(c.rl.T, client.BeginTransaction())
 		written := make(map[string][]byte)
 		for range 3 {
 			key := fmt.Sprintf("key-%d", c.rng.IntN(40))
-			written[key] = fmt.Appendf(nil, "txn-%d-%d", c.w.legs, i)
+			written[key] = fmt.Appendf(nil, "txn-%d-%d", c.rl.Leg, i)
 			r := &kgo.Record{Key: []byte(key), Value: written[key]}
 			if err := client.ProduceSync(ctx, r).FirstErr(); err != nil {
-				c.w.t.Fatalf("produce in a transaction: %v", err)
+				c.rl.T.Fatalf("produce in a transaction: %v", err)
 			}
 		}
 		if err := client.EndTransaction(ctx, kgo.TransactionEndTry(i%2 == 0)); err != nil {
-			c.w.t.Fatalf("end a transaction: %v", err)
+			c.rl.T.Fatalf("end a transaction: %v", err)
 		}
 		if i%2 == 0 {
 			for key, value := range written {
@@ -185,10 +170,10 @@ func (c *compactedTopic) transact(s *server) {
 }
 
 // commit commits offsets of a group, again and again, so that the segments of its topic are rolled.
-func (c *compactedTopic) commit(s *server) {
-	c.w.t.Helper()
-	c.w.awaitCoordinator(s, compactedGroup)
-	id := s.Metadata(c.w.t, compactedName)[compactedName].TopicID
+func (c *compactedTopic) commit(s *relay.Broker) {
+	c.rl.T.Helper()
+	c.rl.AwaitCoordinator(s, compactedGroup)
+	id := s.Metadata(c.rl.T, compactedName)[compactedName].TopicID
 	for range 20 {
 		c.offset++
 		req := kmsg.NewPtrOffsetCommitRequest()
@@ -196,17 +181,17 @@ func (c *compactedTopic) commit(s *server) {
 		req.SetVersion(8)
 		req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: compactedName, TopicID: id,
 			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: c.offset, LeaderEpoch: -1}}}}
-		answer := ledger.Ask[*kmsg.OffsetCommitResponse](c.w.t, s.Client, req)
-		if err := kerr.ErrorForCode(answer.Topics[0].Partitions[0].ErrorCode); err != nil {
-			c.w.t.Fatalf("commit: %v", err)
+		response := ledger.Ask[*kmsg.OffsetCommitResponse](c.rl.T, s.Client, req)
+		if err := kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode); err != nil {
+			c.rl.T.Fatalf("commit: %v", err)
 		}
 		time.Sleep(10 * time.Millisecond) // the time of the records goes on, and with it segment.ms
 	}
 }
 
-// check reads the topic as a consumer of committed records does, and the group's offset.
-func (c *compactedTopic) check(s *server) {
-	t := c.w.t
+// Check reads the topic as a consumer of committed records does, and the group's offset.
+func (c *compactedTopic) Check(s *relay.Broker) {
+	t := c.rl.T
 	t.Helper()
 	s.WaitLed(t, compactedName, 1)
 	end := s.EndOffset(t, compactedName, 0)
@@ -227,29 +212,27 @@ func (c *compactedTopic) check(s *server) {
 	if c.offset == 0 {
 		return
 	}
-	c.w.awaitCoordinator(s, compactedGroup)
+	c.rl.AwaitCoordinator(s, compactedGroup)
 	req := kmsg.NewPtrOffsetFetchRequest()
 	rg := kmsg.NewOffsetFetchRequestGroup()
 	rg.Group = compactedGroup
 	req.Groups = append(req.Groups, rg)
-	answer := ledger.Ask[*kmsg.OffsetFetchResponse](t, s.Client, req)
-	if n := len(answer.Groups[0].Topics); n != 1 || answer.Groups[0].Topics[0].Partitions[0].Offset != c.offset {
-		t.Errorf("committed offset: want %d, got %+v", c.offset, answer.Groups[0])
+	response := ledger.Ask[*kmsg.OffsetFetchResponse](t, s.Client, req)
+	if n := len(response.Groups[0].Topics); n != 1 || response.Groups[0].Topics[0].Partitions[0].Offset != c.offset {
+		t.Errorf("committed offset: want %d, got %+v", c.offset, response.Groups[0])
 	}
 }
 
 // idle waits until every log with the policy compact is compacted up to its last segment, and what was replaced is
 // gone.
 func (c *compactedTopic) idle() {
-	t := c.w.t
+	t := c.rl.T
 	t.Helper()
 	eventually.NoError(t, func() error {
-		all, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(c.w.dirs[0], checkpoint.CleanerOffsetFile))
-		if err != nil {
-			t.Fatal(err)
-		}
+		all, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(c.rl.Node.Dir(), checkpoint.CleanerOffsetFile))
+		must.Succeed(t, err)
 		var dirty []string
-		for _, folder := range c.w.folders() {
+		for _, folder := range c.rl.Folders() {
 			name := filepath.Base(folder)
 			i := strings.LastIndex(name, "-")
 			var partition int32
@@ -258,7 +241,7 @@ func (c *compactedTopic) idle() {
 			}
 			bases := c.bases(folder)
 			at := all[kafka.TopicPartition{Topic: name[:i], Partition: partition}]
-			for _, file := range c.w.names(folder) {
+			for _, file := range c.rl.FileNames(folder) {
 				if strings.HasSuffix(file, ".deleted") {
 					dirty = append(dirty, file)
 				}
@@ -277,7 +260,7 @@ func (c *compactedTopic) idle() {
 // bases are the base offsets of the segments in a folder, ascending.
 func (c *compactedTopic) bases(folder string) []int64 {
 	var out []int64
-	for _, name := range c.w.names(folder) {
+	for _, name := range c.rl.FileNames(folder) {
 		var base int64
 		if n, _ := fmt.Sscanf(name, "%020d.log", &base); n == 1 && strings.HasSuffix(name, ".log") {
 			out = append(out, base)

@@ -1,8 +1,6 @@
 //go:build oracle
 
-// Package handback damages logs between two starts of Tidemark, and gives the directory to Kafka: what was acknowledged
-// before and after must be there.
-package handback
+package relay
 
 import (
 	"bytes"
@@ -20,25 +18,18 @@ import (
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/ledger"
-	"tidemark/test/harness/oracle"
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 )
 
 const baseMs = 1_700_000_000_000
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// one is a batch of one record.
-func one(t *testing.T, ts int64, value string) []byte {
+// singleRecord is a batch of one record.
+func singleRecord(t *testing.T, ts int64, value string) []byte {
 	t.Helper()
 	b := ledger.Batch{ProducerID: -1, Records: []ledger.Record{{Timestamp: ts, Key: []byte("k"), Value: []byte(value)}}}
 	data, err := b.Encode()
-	must(t, err)
+	must.Succeed(t, err)
 	return bytes.Clone(data)
 }
 
@@ -76,37 +67,35 @@ var damages = []damage{
 // TestKafkaKeepsWhatFollowsDamage appends after damage and kills the broker. Every append is flushed, and the recovery
 // point has passed the damage.
 func TestKafkaKeepsWhatFollowsDamage(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "data")
-	p, client := serve(t, dir)
+	n := node.NewStandalone(t, checkpointing, node.Quick)
+	dir := n.Dir()
+	client := serve(t, n, checkpointing)
 	for _, d := range damages {
 		client.CreateTopic(t, d.topic, 1, "flush.messages", "1", "retention.ms", "-1")
 		produce(t, client, d.topic, "first", 6)
 	}
 	waitDurable(t, dir)
-	p.Kill(t)
+	n.Kill(t)
 	spoil(t, dir, false)
-	p, client = serve(t, dir)
+	client = serve(t, n, checkpointing)
 	for _, d := range damages {
 		if !d.clean {
 			checkEnd(t, client, d, 6)
 			produce(t, client, d.topic, "second", 3)
 		}
 	}
-	if exit := p.Stop(t); exit != 0 {
-		t.Errorf("exit status %d", exit)
-	}
+	n.Stop(t)
 	spoil(t, dir, true)
-	p, client = serve(t, dir)
+	client = serve(t, n, checkpointing)
 	for _, d := range damages {
 		if d.clean {
 			checkEnd(t, client, d, 6)
 			produce(t, client, d.topic, "second", 3)
 		}
 	}
-	p.Kill(t)
+	n.Kill(t)
 
-	n := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{Dir: dir})
-	client = ledger.Dial(t, n.Addr)
+	client = serve(t, n, node.Kafka{})
 	for _, d := range damages {
 		client.WaitLed(t, d.topic, 1)
 		checkEnd(t, client, d, 9)
@@ -119,13 +108,9 @@ func TestKafkaKeepsWhatFollowsDamage(t *testing.T) {
 	n.Stop(t)
 }
 
-func serve(t *testing.T, dir string) (*proc.Process, *ledger.Client) {
-	t.Helper()
-	p, addr := proc.Serve(t, dir, 0, "--set", "tidemark.admin.listener=", "--set", "log.initial.task.delay.ms=100",
-		"--set", "log.flush.offset.checkpoint.interval.ms=100")
-	oracle.WaitReady(t, p, addr)
-	return p, ledger.Dial(t, addr)
-}
+// checkpointing is a Tidemark that writes its recovery points often.
+var checkpointing = node.Binary{Flags: []string{"--set", "log.initial.task.delay.ms=100",
+	"--set", "log.flush.offset.checkpoint.interval.ms=100"}}
 
 // waitDurable waits until the checkpoint says that all records of all topics are durable.
 func waitDurable(t *testing.T, dir string) {
@@ -146,8 +131,8 @@ func produce(t *testing.T, c *ledger.Client, topic, value string, n int) {
 	t.Helper()
 	c.WaitLed(t, topic, 1)
 	for i := range n {
-		answer, err := c.Produce(topic, 0, one(t, baseMs+int64(i), value))
-		must(t, errors.Join(err, answer.Err()))
+		response, err := c.Produce(topic, 0, singleRecord(t, baseMs+int64(i), value))
+		must.Succeed(t, errors.Join(err, response.Err()))
 	}
 }
 
@@ -160,8 +145,8 @@ func spoil(t *testing.T, dir string, clean bool) {
 		}
 		name := filepath.Join(dir, d.topic+"-0", "00000000000000000000.log")
 		log, err := os.ReadFile(name)
-		must(t, err)
-		must(t, os.WriteFile(name, d.spoil(log, len(log)/6), 0o644))
+		must.Succeed(t, err)
+		must.Succeed(t, os.WriteFile(name, d.spoil(log, len(log)/6), 0o644))
 	}
 }
 
@@ -194,50 +179,53 @@ func TestSplitSegments(t *testing.T) {
 		"compacted": {57, 58, 1 << 32, 1<<32 + 1},
 		"moved":     {1 << 32, 1<<32 + 1, 1<<32 + 2, 1<<32 + 3},
 	}
-	p, client := serve(t, dirs[1])
+	n := node.NewStandalone(t, checkpointing, node.Quick)
+	n.Settings["log.dirs"] = dirs[1]
+	client := serve(t, n, checkpointing)
 	for topic := range topics {
 		client.CreateTopic(t, topic, 1, "retention.ms", "-1", "index.interval.bytes", "100")
 	}
-	p.Stop(t)
+	n.Stop(t)
 	for topic, offsets := range topics {
-		put(t, filepath.Join(dirs[1], topic+"-0"), offsets)
+		writeSegment(t, filepath.Join(dirs[1], topic+"-0"), offsets)
 	}
-	must(t, os.Remove(filepath.Join(dirs[1], ".kafka_cleanshutdown")))
-	must(t, os.WriteFile(filepath.Join(dirs[1], "recovery-point-offset-checkpoint"), []byte("0\n0\n"), 0o644))
-	must(t, os.CopyFS(dirs[0], os.DirFS(dirs[1])))
+	must.Succeed(t, os.Remove(filepath.Join(dirs[1], ".kafka_cleanshutdown")))
+	must.Succeed(t, os.WriteFile(filepath.Join(dirs[1], "recovery-point-offset-checkpoint"), []byte("0\n0\n"), 0o644))
+	must.Succeed(t, os.CopyFS(dirs[0], os.DirFS(dirs[1])))
 
-	p, client = serve(t, dirs[1])
+	client = serve(t, n, checkpointing)
 	checkFar(t, client, topics)
-	p.Stop(t)
-	n := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{Dir: dirs[0]})
+	n.Stop(t)
+	n.Settings["log.dirs"] = dirs[0]
+	n.StartAs(t, node.Kafka{})
 	checkFar(t, ledger.Dial(t, n.Addr), topics)
 	n.Stop(t)
 	for topic := range topics {
-		kafka, ours := listing(t, dirs[0], topic), listing(t, dirs[1], topic)
+		kafka, ours := listSegments(t, dirs[0], topic), listSegments(t, dirs[1], topic)
 		if kafka != ours {
 			t.Errorf("%s:\nKafka\n%sTidemark\n%s", topic, kafka, ours)
 		}
 	}
 }
 
-// put makes one segment of a partition, of a batch at each offset. Its indexes are there: without them Kafka forgets to
+// writeSegment writes a segment with a batch at each offset. It has indexes: without them Kafka forgets to
 // delete what it has split when that has another name than the parts.
-func put(t *testing.T, folder string, offsets []int64) {
+func writeSegment(t *testing.T, folder string, offsets []int64) {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(folder, "0*"))
-	must(t, err)
+	must.Succeed(t, err)
 	for _, name := range names {
-		must(t, os.Remove(name))
+		must.Succeed(t, os.Remove(name))
 	}
 	var log []byte
 	for i, offset := range offsets {
-		b := record.Batch(one(t, baseMs+int64(i), "v"))
+		b := record.Batch(singleRecord(t, baseMs+int64(i), "v"))
 		b.SetBaseOffset(offset)
 		b.SetLeaderEpoch(0)
 		log = append(log, b...)
 	}
 	for suffix, data := range map[string][]byte{".log": log, ".index": nil, ".timeindex": nil} {
-		must(t, os.WriteFile(filepath.Join(folder, "00000000000000000000"+suffix), data, 0o644))
+		must.Succeed(t, os.WriteFile(filepath.Join(folder, "00000000000000000000"+suffix), data, 0o644))
 	}
 }
 
@@ -257,19 +245,19 @@ func checkFar(t *testing.T, c *ledger.Client, topics map[string][]int64) {
 	}
 }
 
-// listing is the files of a partition's segments, the logs by their size, the others by their bytes.
-func listing(t *testing.T, dir, topic string) string {
+// listSegments is the files of a partition's segments, the logs by their size, the others by their bytes.
+func listSegments(t *testing.T, dir, topic string) string {
 	t.Helper()
 	folder := filepath.Join(dir, topic+"-0")
 	entries, err := os.ReadDir(folder)
-	must(t, err)
+	must.Succeed(t, err)
 	var out strings.Builder
 	for _, e := range entries {
 		data, err := os.ReadFile(filepath.Join(folder, e.Name()))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		must(t, err)
+		must.Succeed(t, err)
 		switch filepath.Ext(e.Name()) {
 		case ".log":
 			fmt.Fprintln(&out, e.Name(), len(data))

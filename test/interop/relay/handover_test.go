@@ -6,57 +6,51 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
-	"tidemark/test/harness/proc"
 )
 
 // A partition that was moved to another disk, with a link in its place, is the same to both.
 func TestLinkedPartition(t *testing.T) {
-	k := oracle.Get(t, oracle.Version)
-	base := t.TempDir()
-	dirs := []string{filepath.Join(base, "one"), filepath.Join(base, "two")}
-	all := strings.Join(dirs, ",")
-	node := k.Start(t, oracle.NodeOptions{Dir: dirs[0], Properties: map[string]string{"log.dirs": all}})
-	c := dial(t, node.Addr)
+	n := twoDisks(t)
+	n.Start(t)
+	c := n.Client(t)
 	if _, err := kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
 	writeRecords(t, c, "t", 10, 10)
 	deleteBefore(t, c, "t", 4)
-	node.Stop(t)
-	found, err := filepath.Glob(filepath.Join(base, "*", "t-0"))
+	n.Stop(t)
+	found, err := filepath.Glob(filepath.Join(filepath.Dir(n.Dir()), "*", "t-0"))
 	if err != nil || len(found) != 1 {
 		t.Fatalf("folders of t-0: %v, %v", found, err)
 	}
 	target := filepath.Join(t.TempDir(), "moved")
-	if err := errors.Join(os.Rename(found[0], target), os.Symlink(target, found[0])); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, errors.Join(os.Rename(found[0], target), os.Symlink(target, found[0])))
 
-	p, addr := proc.Serve(t, all, 0, "--set", "tidemark.admin.listener=")
-	oracle.WaitReady(t, p, addr)
-	c = dial(t, addr)
+	n.StartAs(t, node.Binary{})
+	c = n.Client(t)
 	if start := startOffset(t, c, "t"); start != 4 {
 		t.Errorf("Tidemark: the log starts at %d, want 4", start)
 	}
 	if end := writeRecords(t, c, "t", 5, 10); end != 15 {
 		t.Errorf("Tidemark: the log ends at %d, want 15", end)
 	}
-	p.Kill(t)
+	n.Kill(t)
 
-	node = k.Start(t, oracle.NodeOptions{Dir: dirs[0], Properties: map[string]string{"log.dirs": all}})
-	if start, n := startOffset(t, dial(t, node.Addr), "t"), readAll(t, node.Addr, "t", 4, 15); start != 4 || n != 11 {
-		t.Errorf("Kafka: %d records from %d on, want 11 from 4 on", n, start)
+	n.StartAs(t, node.Kafka{})
+	if start, got := startOffset(t, n.Client(t), "t"), readAll(t, n.Addr, "t", 4, 15); start != 4 || got != 11 {
+		t.Errorf("Kafka: %d records from %d on, want 11 from 4 on", got, start)
 	}
-	node.Stop(t)
-	if errs := node.Errors(); len(errs) > 0 {
+	n.Stop(t)
+	if errs := oracle.Errors(n.Log()); len(errs) > 0 {
 		t.Errorf("Kafka complains: %q", errs)
 	}
 }
@@ -84,9 +78,7 @@ func setMoveRate(t *testing.T, c *kgo.Client, rate string) {
 func placeOf(t *testing.T, c *kgo.Client, topic string) (dir string) {
 	t.Helper()
 	all, err := kadm.NewClient(c).DescribeBrokerLogDirs(t.Context(), 1, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	all.EachPartition(func(p kadm.DescribedLogDirPartition) {
 		if p.Topic == topic && !p.IsFuture {
 			dir = p.Dir
@@ -98,13 +90,10 @@ func placeOf(t *testing.T, c *kgo.Client, topic string) (dir string) {
 // Kafka is killed while it moves a partition to another disk, and loses a block of the copy that was not written yet.
 // Tidemark starts and stops. Then Kafka ends the move, and every record is there.
 func TestHalfMovedPartition(t *testing.T) {
-	k := oracle.Get(t, oracle.Version)
-	base := t.TempDir()
-	dirs := []string{filepath.Join(base, "one"), filepath.Join(base, "two")}
-	all := strings.Join(dirs, ",")
-	options := oracle.NodeOptions{Dir: dirs[0], Properties: map[string]string{"log.dirs": all}}
-	node := k.Start(t, options)
-	c := dial(t, node.Addr)
+	n := twoDisks(t)
+	n.Start(t)
+	dirs := n.Dirs()
+	c := n.Client(t)
 	if _, err := kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
@@ -129,28 +118,21 @@ func TestHalfMovedPartition(t *testing.T) {
 		info, err := os.Stat(copied)
 		return err == nil && info.Size() > 200_000
 	})
-	node.Kill(t)
+	n.Kill(t)
 	f, err := os.OpenFile(copied, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	_, err = f.WriteAt(make([]byte, 4096), 100_000)
-	if err := errors.Join(err, f.Close()); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, errors.Join(err, f.Close()))
 
-	p, addr := proc.Serve(t, all, 0, "--set", "tidemark.admin.listener=")
-	oracle.WaitReady(t, p, addr)
-	if exit := p.Stop(t); exit != 0 {
-		t.Errorf("Tidemark: exit status %d", exit)
-	}
+	n.StartAs(t, node.Binary{})
+	n.Stop(t)
 
-	node = k.Start(t, options)
-	c = dial(t, node.Addr)
+	n.StartAs(t, node.Kafka{})
+	c = n.Client(t)
 	setMoveRate(t, c, "100000000")
 	eventually.True(t, "the move has ended", func() bool { return placeOf(t, c, "t") == to })
-	if got := readAll(t, node.Addr, "t", 0, end); int64(got) != end {
+	if got := readAll(t, n.Addr, "t", 0, end); int64(got) != end {
 		t.Errorf("%d records after the move, want %d", got, end)
 	}
-	node.Stop(t)
+	n.Stop(t)
 }

@@ -12,35 +12,36 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/relay"
 )
 
 // logins is the part that logs in with what the legs before have stored: the password of a user, and tokens. It needs
 // the part with [users] before it.
 type logins struct {
-	w      *world
+	rl     *relay.Relay
 	addr   string // of a listener with SCRAM
 	tokens []kadm.DelegationToken
 }
 
 // as returns a client that has logged in.
 func (p *logins) as(who scram.Auth) *kadm.Client {
-	client := dial(p.w.t, p.addr, kgo.SASL(who.AsSha256Mechanism()))
-	eventually.NoError(p.w.t, func() error { return client.Ping(p.w.t.Context()) })
+	client := dial(p.rl.T, p.addr, kgo.SASL(who.AsSha256Mechanism()))
+	eventually.NoError(p.rl.T, func() error { return client.Ping(p.rl.T.Context()) })
 	return kadm.NewClient(client)
 }
 
 func (p *logins) user() *kadm.Client { return p.as(scram.Auth{User: "always", Pass: password}) }
 
-func (p *logins) check(*server) {
-	if p.w.legs == 1 {
+func (p *logins) Check(*relay.Broker) {
+	if p.rl.Leg == 1 {
 		return
 	}
 	user := p.user()
-	if !p.w.has("3.6") {
+	if !p.rl.AtLeast("3.6") {
 		return
 	}
-	eventually.NoError(p.w.t, func() error {
-		found, err := user.DescribeDelegationTokens(p.w.t.Context())
+	eventually.NoError(p.rl.T, func() error {
+		found, err := user.DescribeDelegationTokens(p.rl.T.Context())
 		got := map[string]time.Time{}
 		for _, token := range found {
 			got[token.TokenID] = token.ExpiryTimestamp
@@ -57,10 +58,10 @@ func (p *logins) check(*server) {
 	}
 }
 
-// change ends the oldest of two tokens, renews the other, and makes a new one.
-func (p *logins) change(s *server) {
-	t, user := p.w.t, p.user()
-	if !p.w.has("3.6") && s.kafka {
+// Change ends the oldest of two tokens, renews the other, and makes a new one.
+func (p *logins) Change(s *relay.Broker) {
+	t, user := p.rl.T, p.user()
+	if !p.rl.AtLeast("3.6") && s.Kafka {
 		return
 	}
 	if len(p.tokens) == 2 {
@@ -76,11 +77,11 @@ func (p *logins) change(s *server) {
 		}
 	}
 	token, err := user.CreateDelegationToken(t.Context(), kadm.CreateDelegationToken{})
-	if (err == nil) != p.w.has("3.6") {
+	if (err == nil) != p.rl.AtLeast("3.6") {
 		t.Fatalf("make a token: %v", err)
 	}
 	if err == nil {
 		p.tokens = append(p.tokens, token)
 	}
-	p.check(s)
+	p.Check(s)
 }

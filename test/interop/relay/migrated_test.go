@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 	"tidemark/vfs"
@@ -44,9 +45,7 @@ func (m *migration) start(kafka bool, lines ...string) *proc.Process {
 
 func (m *migration) file(lines ...string) string {
 	path := filepath.Join(m.t.TempDir(), "server.properties")
-	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
-		m.t.Fatal(err)
-	}
+	must.Succeed(m.t, os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600))
 	return path
 }
 
@@ -65,9 +64,7 @@ func (m *migration) use(broker *proc.Process) {
 			ledger.Dial(t, m.addr).CreateTopic(t, topic, 1, "message.format.version", topic, "retention.ms", "-1")
 		}
 		r := &kgo.Record{Topic: topic, Value: fmt.Append(nil, m.records)}
-		if err := client.ProduceSync(t.Context(), r).FirstErr(); err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, client.ProduceSync(t.Context(), r).FirstErr())
 		p := &ledger.Partition{Topic: topic, End: int64(m.records + 1)}
 		var values []string
 		for _, r := range ledger.Consume(t, m.addr, []*ledger.Partition{p}, false)[p.Name()] {
@@ -108,9 +105,7 @@ func relayMigrated(t *testing.T, version string) {
 	m.use(broker)
 	broker.Stop(t)
 	identity, err := checkpoint.ReadAnyMetaProperties(vfs.OS(), filepath.Join(base, "a", checkpoint.MetaPropertiesFile))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	m.kafka.MustTool(t, "kafka-storage", "format", "--cluster-id="+identity.ClusterID, "-c", m.file(m.controller, quorum))
 	controller := m.start(true, m.controller, quorum, connect, migrate, "inter.broker.listener.name=PLAINTEXT")
 	broker = m.start(true, m.broker, "broker.id=1", quorum, connect, migrate)

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
@@ -32,9 +33,7 @@ func TestReadOnlyMount(t *testing.T) {
 		proc.Tidemark(t), "serve", "--read-only", dir, "--listen", addr, "--set", "tidemark.admin.listener=")
 	p.WaitListening(t, addr)
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DisableIdempotentWrite(), kgo.RecordRetries(0))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -56,9 +55,7 @@ func sameLookups(ctx context.Context, t *testing.T, c golden.Case, admin *kadm.C
 			continue
 		}
 		found, err := admin.ListOffsetsAfterMilli(ctx, q.Query, q.Topic)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, err)
 		got, ok := found.Lookup(q.Topic, q.Partition)
 		if !ok || got.Err != nil || got.Timestamp != q.Timestamp || q.Offset >= 0 && got.Offset != q.Offset {
 			t.Errorf("look-up of %d in %s: %+v, want offset %d of %d", q.Query, q.Topic, got, q.Offset, q.Timestamp)

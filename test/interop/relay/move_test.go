@@ -3,6 +3,7 @@
 package relay
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 )
@@ -36,9 +39,9 @@ func (r *moveRelay) begin(c *kgo.Client, topic string) {
 	r.targets[topic] = r.other(placeOf(r.t, c, topic))
 	move := kadm.AlterReplicaLogDirsReq{}
 	move.Add(r.targets[topic], kadm.TopicsSet{topic: {0: {}}})
-	answer, err := kadm.NewClient(c).AlterBrokerReplicaLogDirs(r.t.Context(), 1, move)
-	if err != nil || answer[topic][0].Err != nil {
-		r.t.Fatalf("move %s: %v, %v", topic, err, answer)
+	response, err := kadm.NewClient(c).AlterBrokerReplicaLogDirs(r.t.Context(), 1, move)
+	if err != nil || response[topic][0].Err != nil {
+		r.t.Fatalf("move %s: %v, %v", topic, err, response)
 	}
 }
 
@@ -50,8 +53,8 @@ func (r *moveRelay) await(c *kgo.Client, topic string) {
 }
 
 // interrupt moves all topics and kills the broker. A kill cannot hit the moments of the switch, so it undoes renames.
-func (r *moveRelay) interrupt(p *proc.Process, addr string) {
-	t, c := r.t, dial(r.t, addr)
+func (r *moveRelay) interrupt(n *node.Node) {
+	t, c := r.t, n.Client(r.t)
 	for _, topic := range stages[:3] {
 		r.begin(c, topic)
 		r.await(c, topic)
@@ -76,16 +79,12 @@ func (r *moveRelay) interrupt(p *proc.Process, addr string) {
 			return strings.Contains(string(text), topic) || trimmed != nil
 		})
 	}
-	p.Kill(t)
+	n.Kill(t)
 	from, to := r.other(r.targets["recorded"]), r.targets["recorded"]
-	if err := os.CopyFS(from+"/recorded-0", os.DirFS(to+"/recorded-0")); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, os.CopyFS(from+"/recorded-0", os.DirFS(to+"/recorded-0")))
 	for _, topic := range stages[:2] {
 		folder := r.targets[topic] + "/" + topic + "-0"
-		if err := os.Rename(folder, folder+".6f7caada4be843dbaf633b7373e811e9-future"); err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, os.Rename(folder, folder+".6f7caada4be843dbaf633b7373e811e9-future"))
 	}
 }
 
@@ -106,20 +105,17 @@ func (r *moveRelay) finish(addr string) {
 // Each broker finishes the moves of the other. The cluster was upgraded by Tidemark, from a release without directory
 // ids and from a static quorum, so Kafka judges those records too.
 func TestMovesChangeHands(t *testing.T) {
-	k, base := oracle.Get(t, oracle.Version), t.TempDir()
-	r := &moveRelay{t: t, a: base + "/a", b: base + "/b", targets: map[string]string{}, ends: map[string]int64{}}
-	all := r.a + "," + r.b
+	n, base := twoDisks(t), t.TempDir()
+	r := &moveRelay{t: t, a: n.Dirs()[0], b: n.Dirs()[1], targets: map[string]string{}, ends: map[string]int64{}}
+	all, addr, defaults := n.Settings["log.dirs"], n.Addr, maps.Clone(n.Settings)
 	tool := func(args ...string) {
 		if result := proc.Run(t, "", proc.Tidemark(t), args...); result.Exit != 0 {
 			t.Fatalf("%v: %+v", args, result)
 		}
 	}
-	if err := os.WriteFile(base+"/config", []byte("log.dirs="+all), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, os.WriteFile(base+"/config", []byte("log.dirs="+all), 0o644))
 	tool("kafka-storage", "format", "-t", oracle.ClusterID, "-r", "3.6", "-c", base+"/config")
-	p, addr := proc.Serve(t, all, 0, "--set", "tidemark.admin.listener=")
-	oracle.WaitReady(t, p, addr)
+	n.StartAs(t, node.Binary{})
 	c := dial(t, addr, kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for i, topic := range stages {
 		tool("kafka-topics", "--bootstrap-server", addr, "--create", "--topic", topic)
@@ -127,23 +123,24 @@ func TestMovesChangeHands(t *testing.T) {
 		deleteBefore(t, c, topic, 1)
 	}
 	tool("kafka-features", "--bootstrap-server", addr, "upgrade", "--release-version", "4.3")
-	r.interrupt(p, addr)
+	r.interrupt(n)
 
-	node := k.Start(t, oracle.NodeOptions{Dir: r.a, Properties: map[string]string{"log.dirs": all,
+	maps.Copy(n.Settings, map[string]string{
 		"replica.fetch.backoff.ms": "50", "replica.fetch.max.bytes": "20000",
 		"alter.log.dirs.replication.quota.window.num": "2", "log.initial.task.delay.ms": "0",
 		// Without a delay, Kafka's first run of retention can race with the creation of its cleaner and log an error.
-		"log.cleaner.enable": "false", "log.flush.start.offset.checkpoint.interval.ms": "100"}})
-	r.finish(node.Addr)
-	if errs := node.Errors(); len(errs) > 0 {
+		"log.cleaner.enable": "false", "log.flush.start.offset.checkpoint.interval.ms": "100"})
+	n.StartAs(t, node.Kafka{})
+	r.finish(n.Addr)
+	if errs := oracle.Errors(n.Log()); len(errs) > 0 {
 		t.Errorf("Kafka complains: %q", errs)
 	}
-	r.interrupt(node.Process, node.Addr)
+	r.interrupt(n)
 
-	p, addr = proc.Serve(t, all, 0, "--set", "tidemark.admin.listener=")
-	oracle.WaitReady(t, p, addr)
+	n.Settings = defaults
+	n.StartAs(t, node.Binary{})
 	r.finish(addr)
-	if exit := p.Stop(t); exit != 0 || strings.Contains(p.Log(), "level=ERROR") {
-		t.Errorf("exit status %d:\n%s", exit, p.Log())
+	if n.Stop(t); strings.Contains(n.Log(), "level=ERROR") {
+		t.Errorf("Tidemark logged errors:\n%s", n.Log())
 	}
 }

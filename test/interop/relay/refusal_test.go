@@ -11,6 +11,7 @@ import (
 	"tidemark/test/golden"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
+	"tidemark/test/harness/relay"
 	"tidemark/test/harness/versions"
 )
 
@@ -46,31 +47,28 @@ var upgradeAdvice = regexp.MustCompile(`start Kafka 3\.9 on these directories, a
 
 // upgradeAsAdvised takes a directory without a metadata.version the way that the refusal names.
 func upgradeAsAdvised(t *testing.T, version string) {
-	w, _ := install(t, version, installation{dirs: 1})
-	s := w.start(leg{kafka: true})
-	w.changeTopics(s)
-	w.write(s)
-	w.transactions(s)
-	w.commitGroup(s)
-	kept := newSettings(w, acls, quotas)
-	w.level = "3.3" // Kafka 3.2 has these settings too
-	kept.change(s)
-	s.Stop(t)
+	rl, _ := install(t, version, installation{dirs: 1})
+	s := rl.Start(relay.Leg{Kafka: true})
+	rl.ChangeTopics(s)
+	rl.Write(s)
+	kept := newSettings(rl, acls, quotas)
+	rl.Level = "3.3" // Kafka 3.2 has these settings too
+	kept.Change(s)
+	rl.Node.Stop(t)
 
-	said := refusal(t, w.dirs[0], w.serveArgs()...)
+	said := refusal(t, rl.Node.Dir(), rl.Node.Command(t)[1:]...)
 	advice := upgradeAdvice.FindStringSubmatch(said)
 	if advice == nil {
 		t.Fatalf("no advice in: %s", said)
 	}
-	w.kafka, w.level = oracle.Get(t, "3.9.2"), ""
-	w.node.Kafka = w.kafka
-	s = w.start(leg{kafka: true})
-	w.kafka.MustTool(t, "kafka-features", strings.Fields(strings.ReplaceAll(advice[1], "HOST:PORT", s.Addr))...)
-	w.lead(s)
-	s.Stop(t)
+	rl.Kafka, rl.Level = oracle.Get(t, "3.9.2"), ""
+	s = rl.Start(relay.Leg{Kafka: true})
+	rl.Kafka.MustTool(t, "kafka-features", strings.Fields(strings.ReplaceAll(advice[1], "HOST:PORT", s.Addr))...)
+	rl.AwaitLeaders(s)
+	rl.Node.Stop(t)
 
-	w.parts = []part{kept}
-	for _, l := range legs("T K") {
-		w.run(l)
+	rl.Parts = []relay.Part{kept}
+	for _, l := range relay.Legs("T K") {
+		rl.Run(l)
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/ledger"
-	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/relay"
 )
 
 // setting is a kind of thing that administrators store in the metadata. Each one of a kind has a name and a number.
@@ -24,35 +24,30 @@ type setting struct {
 	what  string
 	since string // the first release whose level has it
 	// set stores a number under a name, or removes the name if the number is 0.
-	set func(w *world, s *server, name string, number int) error
+	set func(rl *relay.Relay, s *relay.Broker, name string, number int) error
 	// get returns 0 if there is no such name.
-	get func(w *world, s *server, name string) int
+	get func(rl *relay.Relay, s *relay.Broker, name string) int
 }
 
 // settings is the part that adds, changes and removes settings in each leg.
 type settings struct {
-	w     *world
+	rl    *relay.Relay
 	kinds []setting
 	want  map[string]int
 }
 
-func newSettings(w *world, kinds ...setting) *settings {
-	return &settings{w: w, kinds: kinds, want: map[string]int{}}
+func newSettings(rl *relay.Relay, kinds ...setting) *settings {
+	return &settings{rl: rl, kinds: kinds, want: map[string]int{}}
 }
 
-// has reports whether the directory's level is at least that of a release.
-func (w *world) has(release string) bool {
-	return !oracle.Before(cmp.Or(w.level, w.kafka.Version), release)
-}
-
-func (p *settings) check(s *server) {
+func (p *settings) Check(s *relay.Broker) {
 	for _, kind := range p.kinds {
-		if !p.w.has(kind.since) {
+		if !p.rl.AtLeast(kind.since) {
 			continue
 		}
-		eventually.NoError(p.w.t, func() error { // Kafka's broker learns of a change after the controller's answer
+		eventually.NoError(p.rl.T, func() error { // Kafka's broker learns of a change after the controller's answer
 			for name, want := range p.want {
-				if got := kind.get(p.w, s, name); got != want {
+				if got := kind.get(p.rl, s, name); got != want {
 					return fmt.Errorf("%s %s has %d, want %d", kind.what, name, got, want)
 				}
 			}
@@ -61,8 +56,8 @@ func (p *settings) check(s *server) {
 	}
 }
 
-func (p *settings) change(s *server) {
-	leg := p.w.legs
+func (p *settings) Change(s *relay.Broker) {
+	leg := p.rl.Leg
 	changes := map[string]int{"always": 5000 + leg, fmt.Sprint("leg-", leg): 6000 + leg}
 	if leg > 2 {
 		changes[fmt.Sprint("leg-", leg-2)] = 0
@@ -70,17 +65,17 @@ func (p *settings) change(s *server) {
 	for _, kind := range p.kinds {
 		for name, number := range changes {
 			switch {
-			case p.w.has(kind.since):
-				if err := kind.set(p.w, s, name, number); err != nil {
-					p.w.t.Fatalf("set %s %s to %d: %v", kind.what, name, number, err)
+			case p.rl.AtLeast(kind.since):
+				if err := kind.set(p.rl, s, name, number); err != nil {
+					p.rl.T.Fatalf("set %s %s to %d: %v", kind.what, name, number, err)
 				}
-			case !s.kafka && number > 0 && kind.set(p.w, s, name, number) == nil:
-				p.w.t.Errorf("Tidemark has stored a %s, which the level does not have", kind.what)
+			case !s.Kafka && number > 0 && kind.set(p.rl, s, name, number) == nil:
+				p.rl.T.Errorf("Tidemark has stored a %s, which the level does not have", kind.what)
 			}
 		}
 	}
 	maps.Copy(p.want, changes)
-	p.check(s)
+	p.Check(s)
 }
 
 const (
@@ -90,18 +85,18 @@ const (
 
 // users have the number as their iterations.
 var users = setting{what: "SCRAM user", since: "3.5",
-	set: func(w *world, s *server, name string, number int) error {
+	set: func(rl *relay.Relay, s *relay.Broker, name string, number int) error {
 		remove, upsert := []kadm.DeleteSCRAM{{User: name, Mechanism: scramSHA256}}, []kadm.UpsertSCRAM(nil)
 		if number > 0 {
 			remove, upsert = nil, []kadm.UpsertSCRAM{{User: name, Mechanism: scramSHA256, Iterations: int32(number),
 				Password: password}}
 		}
-		altered, err := kadm.NewClient(dial(w.t, s.Addr)).AlterUserSCRAMs(w.t.Context(), remove, upsert)
+		altered, err := kadm.NewClient(dial(rl.T, s.Addr)).AlterUserSCRAMs(rl.T.Context(), remove, upsert)
 		return cmp.Or(err, altered.Error())
 	},
-	get: func(w *world, s *server, name string) int {
+	get: func(rl *relay.Relay, s *relay.Broker, name string) int {
 		req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-		for _, r := range ledger.Ask[*kmsg.DescribeUserSCRAMCredentialsResponse](w.t, s.Client, req).Results {
+		for _, r := range ledger.Ask[*kmsg.DescribeUserSCRAMCredentialsResponse](rl.T, s.Client, req).Results {
 			if r.User == name && len(r.CredentialInfos) == 1 {
 				return int(r.CredentialInfos[0].Iterations)
 			}
@@ -110,18 +105,18 @@ var users = setting{what: "SCRAM user", since: "3.5",
 	}}
 
 var quotas = setting{what: "quota", since: "3.3",
-	set: func(w *world, s *server, name string, number int) error {
+	set: func(rl *relay.Relay, s *relay.Broker, name string, number int) error {
 		req := kmsg.NewPtrAlterClientQuotasRequest()
 		req.Entries = []kmsg.AlterClientQuotasRequestEntry{{
 			Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id", Name: &name}},
 			Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: float64(number),
 				Remove: number == 0}}}}
-		return kerr.ErrorForCode(ledger.Ask[*kmsg.AlterClientQuotasResponse](w.t, s.Client, req).Entries[0].ErrorCode)
+		return kerr.ErrorForCode(ledger.Ask[*kmsg.AlterClientQuotasResponse](rl.T, s.Client, req).Entries[0].ErrorCode)
 	},
-	get: func(w *world, s *server, name string) int {
+	get: func(rl *relay.Relay, s *relay.Broker, name string) int {
 		req := kmsg.NewPtrDescribeClientQuotasRequest()
 		req.Components = []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "client-id", Match: &name}}
-		for _, e := range ledger.Ask[*kmsg.DescribeClientQuotasResponse](w.t, s.Client, req).Entries {
+		for _, e := range ledger.Ask[*kmsg.DescribeClientQuotasResponse](rl.T, s.Client, req).Entries {
 			return int(e.Values[0].Value)
 		}
 		return 0
@@ -129,12 +124,12 @@ var quotas = setting{what: "quota", since: "3.3",
 
 // acls let the user with the number read the topics whose names begin with the name.
 var acls = setting{what: "ACL", since: "3.3",
-	set: func(w *world, s *server, name string, number int) error {
+	set: func(rl *relay.Relay, s *relay.Broker, name string, number int) error {
 		remove := kmsg.NewPtrDeleteACLsRequest()
 		remove.Filters = []kmsg.DeleteACLsRequestFilter{{ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: &name,
 			ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny,
 			PermissionType: kmsg.ACLPermissionTypeAny}}
-		code := ledger.Ask[*kmsg.DeleteACLsResponse](w.t, s.Client, remove).Results[0].ErrorCode
+		code := ledger.Ask[*kmsg.DeleteACLsResponse](rl.T, s.Client, remove).Results[0].ErrorCode
 		if code != 0 || number == 0 {
 			return kerr.ErrorForCode(code)
 		}
@@ -142,14 +137,14 @@ var acls = setting{what: "ACL", since: "3.3",
 		add.Creations = []kmsg.CreateACLsRequestCreation{{ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: name,
 			ResourcePatternType: kmsg.ACLResourcePatternTypePrefixed, Principal: fmt.Sprint("User:", number), Host: "*",
 			Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow}}
-		return kerr.ErrorForCode(ledger.Ask[*kmsg.CreateACLsResponse](w.t, s.Client, add).Results[0].ErrorCode)
+		return kerr.ErrorForCode(ledger.Ask[*kmsg.CreateACLsResponse](rl.T, s.Client, add).Results[0].ErrorCode)
 	},
-	get: func(w *world, s *server, name string) (sum int) {
+	get: func(rl *relay.Relay, s *relay.Broker, name string) (sum int) {
 		req := kmsg.NewPtrDescribeACLsRequest()
 		req.ResourceType, req.ResourceName = kmsg.ACLResourceTypeTopic, &name
 		req.ResourcePatternType = kmsg.ACLResourcePatternTypePrefixed
 		req.Operation, req.PermissionType = kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
-		for _, r := range ledger.Ask[*kmsg.DescribeACLsResponse](w.t, s.Client, req).Resources {
+		for _, r := range ledger.Ask[*kmsg.DescribeACLsResponse](rl.T, s.Client, req).Resources {
 			for _, acl := range r.ACLs {
 				n, _ := strconv.Atoi(strings.TrimPrefix(acl.Principal, "User:"))
 				sum += n
@@ -165,7 +160,7 @@ type config struct {
 }
 
 // set stores a value, or removes the key if the value is empty.
-func (c config) set(w *world, s *server, value string) error {
+func (c config) set(rl *relay.Relay, s *relay.Broker, value string) error {
 	one := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c.key, Value: &value}
 	if value == "" {
 		one.Op, one.Value = kmsg.IncrementalAlterConfigOpDelete, nil
@@ -173,16 +168,16 @@ func (c config) set(w *world, s *server, value string) error {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: c.kind, ResourceName: c.resource,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{one}}}
-	answer := ledger.Ask[*kmsg.IncrementalAlterConfigsResponse](w.t, s.Client, req).Resources[0]
-	return kerr.ErrorForCode(answer.ErrorCode)
+	response := ledger.Ask[*kmsg.IncrementalAlterConfigsResponse](rl.T, s.Client, req).Resources[0]
+	return kerr.ErrorForCode(response.ErrorCode)
 }
 
 // get returns the stored value, and 0 for a default.
-func (c config) get(w *world, s *server) int {
+func (c config) get(rl *relay.Relay, s *relay.Broker) int {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: c.kind, ResourceName: c.resource}}
 	defaults := []kmsg.ConfigSource{kmsg.ConfigSourceDefaultConfig, kmsg.ConfigSourceStaticBrokerConfig}
-	for _, found := range ledger.Ask[*kmsg.DescribeConfigsResponse](w.t, s.Client, req).Resources[0].Configs {
+	for _, found := range ledger.Ask[*kmsg.DescribeConfigsResponse](rl.T, s.Client, req).Resources[0].Configs {
 		if found.Name == c.key && found.Value != nil && !slices.Contains(defaults, found.Source) {
 			n, _ := strconv.Atoi(*found.Value)
 			return n
@@ -194,13 +189,13 @@ func (c config) get(w *world, s *server) int {
 // configs makes a setting of the config that a name stands for.
 func configs(what, since string, of func(name string) config) setting {
 	return setting{what: what, since: since,
-		set: func(w *world, s *server, name string, number int) error {
+		set: func(rl *relay.Relay, s *relay.Broker, name string, number int) error {
 			if number == 0 {
-				return of(name).set(w, s, "")
+				return of(name).set(rl, s, "")
 			}
-			return of(name).set(w, s, strconv.Itoa(number))
+			return of(name).set(rl, s, strconv.Itoa(number))
 		},
-		get: func(w *world, s *server, name string) int { return of(name).get(w, s) }}
+		get: func(rl *relay.Relay, s *relay.Broker, name string) int { return of(name).get(rl, s) }}
 }
 
 var (

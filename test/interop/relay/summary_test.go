@@ -19,8 +19,10 @@ import (
 
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
+	"tidemark/test/harness/relay"
 )
 
 // summarized are topics with summaries, named for what Kafka does to them.
@@ -28,7 +30,7 @@ var summarized = []string{"appended", "truncated", "compacted", "deleted"}
 
 // summaryRelay is a directory whose time indexes are blind, so that Tidemark's look-ups need the summaries.
 type summaryRelay struct {
-	*world
+	*relay.Relay
 	rng  *rand.Rand
 	ends map[string]int64
 }
@@ -36,87 +38,85 @@ type summaryRelay struct {
 // Kafka serves and changes logs that have summaries, and leaves those files alone. Tidemark is then not misled by the
 // outdated ones, and removes those whose segments are gone.
 func TestSummariesChangeHands(t *testing.T) {
-	r := &summaryRelay{newWorld(t, oracle.Version, 1), rand.New(rand.NewPCG(1, 1)), map[string]int64{}}
-	r.settings = map[string]string{"log.cleaner.backoff.ms": "100", "log.retention.check.interval.ms": "200",
-		"log.initial.task.delay.ms": "5000"}
-	r.compacts = true
+	r := &summaryRelay{relay.New(t, oracle.Version, 1), rand.New(rand.NewPCG(1, 1)), map[string]int64{}}
+	maps.Copy(r.Node.Settings, map[string]string{"log.cleaner.backoff.ms": "100", "log.retention.check.interval.ms": "200",
+		"log.initial.task.delay.ms": "5000"})
+	r.Compacts = true
 
-	s := r.start(leg{})
+	s := r.Start(relay.Leg{})
 	for _, topic := range summarized {
 		s.CreateTopic(t, topic, 1, "segment.bytes", "1048576", "index.interval.bytes", "1000000", "retention.ms", "-1",
 			"file.delete.delay.ms", "0", "min.cleanable.dirty.ratio", "0")
 		r.produce(s, topic, 3500)
 	}
-	r.end(s)
+	r.End(s)
 	written := r.summaries()
 	if len(written) != 4*len(summarized) {
 		t.Fatalf("want four summaries of each topic, got %v", slices.Sorted(maps.Keys(written)))
 	}
 
-	s = r.start(leg{kafka: true, kill: true})
+	s = r.Start(relay.Leg{Kafka: true, Kill: true})
 	r.checkLookups(s)
 	r.produce(s, "appended", 200)
 	r.produce(s, "truncated", 1)
 	r.compactAndDelete(s)
 	r.checkLookups(s)
-	r.end(s)
+	r.End(s)
 
 	// A broker on its own truncates only in a recovery. New records then take the offsets that the summary describes.
-	logs, _ := filepath.Glob(filepath.Join(r.dirs[0], "truncated-0", "*.log"))
-	if err := os.Truncate(logs[len(logs)-1], 100_000); err != nil {
-		t.Fatal(err)
-	}
-	s = r.start(leg{kafka: true})
-	r.excused = []string{"Found invalid messages in log segment", "Corruption found in segment"}
+	logs, _ := filepath.Glob(filepath.Join(r.Node.Dir(), "truncated-0", "*.log"))
+	must.Succeed(t, os.Truncate(logs[len(logs)-1], 100_000))
+	s = r.Start(relay.Leg{Kafka: true})
+	r.Excused = []string{"Found invalid messages in log segment", "Corruption found in segment"}
 	r.produce(s, "truncated", 450)
-	r.end(s)
+	r.End(s)
 	if !maps.EqualFunc(r.summaries(), written, bytes.Equal) || len(r.orphans()) < 2 {
 		t.Fatalf("Kafka has changed the summaries, or has orphaned only %v", r.orphans())
 	}
 
-	s = r.start(leg{})
+	s = r.Start(relay.Leg{})
 	r.checkLookups(s)
 	for _, topic := range summarized {
 		r.produce(s, topic, 100)
 	}
 	r.checkLookups(s)
-	r.end(s)
+	r.End(s)
 	if left := r.orphans(); len(left) > 0 {
 		t.Errorf("summaries without a segment: %v", left)
 	}
 }
 
 // produce writes batches of about 1 KiB. Their timestamps rise, but many lie up to a minute back.
-func (r *summaryRelay) produce(s *server, topic string, n int) {
+func (r *summaryRelay) produce(s *relay.Broker, topic string, n int) {
 	for range n {
 		ts := 1_700_000_000_000 + r.ends[topic]*100 - r.rng.Int64N(2)*r.rng.Int64N(60_000)
 		b := ledger.Batch{ProducerID: -1, Records: []ledger.Record{
 			{Timestamp: ts, Key: fmt.Append(nil, r.rng.IntN(1500)), Value: make([]byte, 1000)},
 		}}
-		got, err := s.Produce(topic, 0, r.encode(&b))
+		got, err := s.Produce(topic, 0, must.Value(b.Encode()))
 		if err != nil || got.Err() != nil {
-			r.t.Fatalf("produce to %s: %v %v", topic, err, got.Err())
+			r.T.Fatalf("produce to %s: %v %v", topic, err, got.Err())
 		}
 		r.ends[topic] = got.Base + 1
 	}
 }
 
-func (r *summaryRelay) compactAndDelete(s *server) {
-	t, c := r.t, dial(r.t, s.Addr)
+func (r *summaryRelay) compactAndDelete(s *relay.Broker) {
+	t, c := r.T, dial(r.T, s.Addr)
 	policy := []kadm.AlterConfig{{Name: "cleanup.policy", Value: kadm.StringPtr("compact")}}
 	if got, err := kadm.NewClient(c).AlterTopicConfigs(t.Context(), policy, "compacted"); err != nil || got[0].Err != nil {
 		t.Fatalf("turn compaction on: %v, %v", err, got)
 	}
 	deleteBefore(t, c, "deleted", 2100)
 	eventually.True(t, "Kafka has compacted and deleted segments", func() bool {
-		cleaned, _ := os.ReadFile(filepath.Join(r.dirs[0], "cleaner-offset-checkpoint"))
+		cleaned, _ := os.ReadFile(filepath.Join(r.Node.Dir(), "cleaner-offset-checkpoint"))
 		return strings.Contains(string(cleaned), "compacted") && len(r.orphans()) >= 2
 	})
 }
 
 // checkLookups compares look-ups with what a consumer reads.
-func (r *summaryRelay) checkLookups(s *server) {
-	t, admin := r.t, kadm.NewClient(dial(r.t, s.Addr))
+func (r *summaryRelay) checkLookups(s *relay.Broker) {
+	t, admin := r.T, kadm.NewClient(dial(r.T, s.Addr))
 	for _, topic := range summarized {
 		records := r.consume(s, topic)
 		for range 100 {
@@ -125,21 +125,21 @@ func (r *summaryRelay) checkLookups(s *server) {
 			listed, err := admin.ListOffsetsAfterMilli(t.Context(), ts.UnixMilli(), topic)
 			got, _ := listed.Lookup(topic, 0)
 			if err != nil || got.Err != nil || got.Offset != want.Offset || got.Timestamp != want.Timestamp.UnixMilli() {
-				t.Fatalf("%v: %s at %d: %+v, %v; want offset %d", s.leg, topic, ts.UnixMilli(), got, err, want.Offset)
+				t.Fatalf("%v: %s at %d: %+v, %v; want offset %d", s.Leg, topic, ts.UnixMilli(), got, err, want.Offset)
 			}
 		}
 	}
 }
 
-func (r *summaryRelay) consume(s *server, topic string) (records []*kgo.Record) {
-	c := dial(r.t, s.Addr, kgo.ConsumeTopics(topic))
+func (r *summaryRelay) consume(s *relay.Broker, topic string) (records []*kgo.Record) {
+	c := dial(r.T, s.Addr, kgo.ConsumeTopics(topic))
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(r.t.Context(), proc.Patience)
+	ctx, cancel := context.WithTimeout(r.T.Context(), proc.Patience)
 	defer cancel()
 	for len(records) == 0 || records[len(records)-1].Offset < r.ends[topic]-1 {
 		fetches := c.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
-			r.t.Fatalf("read %s: %v", topic, err)
+			r.T.Fatalf("read %s: %v", topic, err)
 		}
 		records = append(records, fetches.Records()...)
 	}
@@ -150,11 +150,11 @@ func (r *summaryRelay) consume(s *server, topic string) (records []*kgo.Record) 
 func (r *summaryRelay) summaries() map[string][]byte {
 	all := make(map[string][]byte)
 	for _, topic := range summarized {
-		paths, _ := filepath.Glob(filepath.Join(r.dirs[0], topic+"-0", "tidemark.*.summary"))
+		paths, _ := filepath.Glob(filepath.Join(r.Node.Dir(), topic+"-0", "tidemark.*.summary"))
 		for _, path := range paths {
 			var err error
 			if all[path], err = os.ReadFile(path); err != nil {
-				r.t.Fatal(err)
+				r.T.Fatal(err)
 			}
 		}
 	}

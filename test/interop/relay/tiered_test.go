@@ -20,6 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 )
@@ -36,9 +38,7 @@ func contents(t *testing.T, dir string) map[string]string {
 		sums[path] = fmt.Sprintf("%x", sha256.Sum256(data))
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	return sums
 }
 
@@ -46,9 +46,7 @@ func contents(t *testing.T, dir string) map[string]string {
 func dial(t *testing.T, addr string, o ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	c, err := kgo.NewClient(append(o, kgo.SeedBrokers(addr))...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	t.Cleanup(c.Close)
 	return c
 }
@@ -60,9 +58,7 @@ func writeRecords(t *testing.T, c *kgo.Client, topic string, n, size int) int64 
 	for range n {
 		r := &kgo.Record{Topic: topic, Value: make([]byte, size)}
 		_, _ = rand.Read(r.Value) // so that it cannot be compressed
-		if err := c.ProduceSync(t.Context(), r).FirstErr(); err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, c.ProduceSync(t.Context(), r).FirstErr())
 		end = r.Offset + 1
 	}
 	return end
@@ -89,9 +85,7 @@ func readAll(t *testing.T, addr, topic string, from, end int64) (n int) {
 func startOffset(t *testing.T, c *kgo.Client, topic string) int64 {
 	t.Helper()
 	listed, err := kadm.NewClient(c).ListStartOffsets(t.Context(), topic)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	o, _ := listed.Lookup(topic, 0)
 	if o.Err != nil {
 		t.Fatal(o.Err)
@@ -112,11 +106,9 @@ func firstSegment(t *testing.T, folder string) string {
 // Kafka has the first records of a topic in remote storage alone. Tidemark does not lead the directory, serves the rest
 // of it read-only, and nothing is lost when Kafka has it again.
 func TestTieredTopic(t *testing.T) {
-	k := oracle.Get(t, oracle.Version)
-	dir := filepath.Join(t.TempDir(), "data")
-	settings := k.TieredStorage(t, t.TempDir())
-	node := k.Start(t, oracle.NodeOptions{Dir: dir, Properties: settings})
-	c := dial(t, node.Addr)
+	n := node.Start(t, node.Kafka{}, node.Quick, oracle.Get(t, oracle.Version).TieredStorage(t, t.TempDir()))
+	dir := n.Dir()
+	c := n.Client(t)
 	configs := map[string]*string{}
 	for key, value := range map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1",
 		"segment.bytes": "1048576", "file.delete.delay.ms": "1"} {
@@ -130,7 +122,7 @@ func TestTieredTopic(t *testing.T) {
 	eventually.True(t, "segments are in remote storage alone", func() bool {
 		return firstSegment(t, folder) > "00000000000000000005"
 	})
-	node.Stop(t)
+	n.Stop(t)
 
 	before := contents(t, dir)
 	refused := proc.Run(t, "", proc.Tidemark(t), "serve", "--data", dir, "--listen", "127.0.0.1:0")
@@ -151,9 +143,9 @@ func TestTieredTopic(t *testing.T) {
 		t.Error("the directory was changed")
 	}
 
-	node = k.Start(t, oracle.NodeOptions{Dir: dir, Properties: settings})
-	if got := readAll(t, node.Addr, "tiered", 0, end); int64(got) != end {
+	n.StartAs(t, node.Kafka{})
+	if got := readAll(t, n.Addr, "tiered", 0, end); int64(got) != end {
 		t.Errorf("Kafka reads %d records afterwards, want %d", got, end)
 	}
-	node.Stop(t)
+	n.Stop(t)
 }

@@ -15,13 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
 )
 
 func connect(t *testing.T, addr string, more ...kgo.Opt) *kgo.Client {
 	c, err := kgo.NewClient(append(more, kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchMaxBytes(2500), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0),
 		kgo.RequestTimeoutOverhead(2*time.Minute), kgo.RetryTimeout(3*time.Minute))...)
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(c.Close)
 	return c
 }
@@ -46,7 +47,7 @@ func traffic(topic string, partition int32, n int, now time.Time) (records []*kg
 func fill(t *testing.T, addr string) string {
 	admin, c, now := ledger.Dial(t, addr), connect(t, addr), time.Now()
 	produce := func(c *kgo.Client, records ...*kgo.Record) {
-		must(t, c.ProduceSync(t.Context(), records...).FirstErr())
+		must.Succeed(t, c.ProduceSync(t.Context(), records...).FirstErr())
 	}
 	admin.CreateTopic(t, "orders", 2, "internal.segment.bytes", "500000", "retention.ms", "86400000")
 	produce(c, traffic("orders", 1, 9000, now)...)
@@ -54,13 +55,13 @@ func fill(t *testing.T, addr string) string {
 	open := len(orders) - 500
 	produce(c, orders[:open]...)
 	holder := connect(t, addr, kgo.TransactionalID("orders-7"), kgo.TransactionTimeout(2*time.Hour))
-	must(t, holder.BeginTransaction())
+	must.Succeed(t, holder.BeginTransaction())
 	produce(holder, orders[open])
 	produce(c, orders[open+1:]...)
 	for group, offset := range map[string]int{"billing": open - 5000, "search": len(orders)} {
 		var offsets kadm.Offsets
 		offsets.AddOffset("orders", 0, int64(offset), -1)
-		must(t, kadm.NewClient(c).CommitAllOffsets(t.Context(), group, offsets))
+		must.Succeed(t, kadm.NewClient(c).CommitAllOffsets(t.Context(), group, offsets))
 	}
 	for topic, n := range map[string]int{"payments": 4000, "sensors": 6000, "mails": 100} {
 		admin.CreateTopic(t, topic, 1, "internal.segment.bytes", "300000", "message.timestamp.after.max.ms", "99999999999")

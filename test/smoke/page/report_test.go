@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 )
 
 // TestReportOfDamage opens a report at desktop and phone width, in light and dark mode. No screenshot may be blank, and
@@ -32,9 +33,9 @@ func TestReportOfDamage(t *testing.T) {
 func brightness(t *testing.T, name string) float64 {
 	t.Helper()
 	data, err := os.ReadFile(name)
-	must(t, err)
+	must.Succeed(t, err)
 	picture, err := png.Decode(bytes.NewReader(data))
-	must(t, err)
+	must.Succeed(t, err)
 	colours, sum, n := map[[3]uint32]bool{}, 0.0, 0.0
 	for y := picture.Bounds().Min.Y; y < picture.Bounds().Max.Y; y += 3 {
 		for x := picture.Bounds().Min.X; x < picture.Bounds().Max.X; x += 3 {
