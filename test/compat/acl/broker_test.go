@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/security/auth"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 const (
@@ -108,7 +109,7 @@ func TestAuditLog(t *testing.T) {
 	s.insist(t, `AlterUserSCRAMCredentials 0 {Upsertions:[{Name:"bob", Mechanism:2, Iterations:4096, Salt:"AAAA",
 		SaltedPassword:"AAAA"}]}`)
 	s.insist(t, `AlterUserSCRAMCredentials 0 {Deletions:[{Name:"bob", Mechanism:2}]}`)
-	s.stop()
+	s.Stop(t)
 	const (
 		by   = " logger=tidemark.audit principal=User:admin api="
 		acl  = ` client=127.0.0.1 acl="ALLOW User:none from localhost READ on Topic:PREFIXED:s"`
@@ -122,8 +123,8 @@ func TestAuditLog(t *testing.T) {
 		"the host of a new ACL matches no client":                   1,
 		"principal=User:none op=READ resource=Topic:seen api=Fetch": 2, // the stop writes the count
 	} {
-		if strings.Count(s.log(), want) != times {
-			t.Errorf("want %d times %s in:\n%s", times, want, s.log())
+		if strings.Count(s.Log(), want) != times {
+			t.Errorf("want %d times %s in:\n%s", times, want, s.Log())
 		}
 	}
 }
@@ -138,8 +139,8 @@ func TestRiskySettingsAreNamed(t *testing.T) {
 		{"authorizer.class.name", "", "no effect without an authorizer"},
 	} {
 		s := startTidemark(t, broker.Options{Properties: map[string]string{c.key: c.value}})
-		if !strings.Contains(s.log(), c.want) {
-			t.Errorf("%s=%s: want %q in:\n%s", c.key, c.value, c.want, s.log())
+		if !strings.Contains(s.Log(), c.want) {
+			t.Errorf("%s=%s: want %q in:\n%s", c.key, c.value, c.want, s.Log())
 		}
 	}
 	_, err := tryTidemark(t, broker.Options{Properties: map[string]string{"super.users": "alice"}})
@@ -153,7 +154,7 @@ func TestReadOnlyEnforcesStoredACLs(t *testing.T) {
 	dir := t.TempDir()
 	writer := startTidemark(t, broker.Options{Properties: map[string]string{"log.dirs": dir}})
 	writer.populate(t)
-	writer.stop()
+	writer.Stop(t)
 
 	o := broker.Options{ReadOnly: []string{dir}}
 	s := startTidemark(t, o)
@@ -165,13 +166,13 @@ func TestReadOnlyEnforcesStoredACLs(t *testing.T) {
 	if got := toJSON(t, s.insist(t, "DescribeACLs 3 "+everyACL)); !strings.Contains(got, "User:named") {
 		t.Errorf("the stored ACLs are not listed: %s", got)
 	}
-	s.stop()
+	s.Stop(t)
 
 	segment := filepath.Join(dir, "__cluster_metadata-0", "00000000000000000000.log")
 	data, err := os.ReadFile(segment)
-	check(t, err)
+	must.Succeed(t, err)
 	data[len(data)/2] ^= 0xff
-	check(t, os.WriteFile(segment, data, 0o600))
+	must.Succeed(t, os.WriteFile(segment, data, 0o600))
 	if _, err := tryTidemark(t, o); err == nil || !strings.Contains(err.Error(), "tidemark.without.guards=acls") {
 		t.Errorf("with a damaged metadata log: %v", err)
 	}
@@ -208,8 +209,9 @@ func TestReadOnlyNeedsTheMetadataDirectory(t *testing.T) {
 	o := broker.Options{Properties: map[string]string{"log.dirs": data, "allow.everyone.if.no.acl.found": "true"}}
 	writer := startTidemark(t, o)
 	writer.populate(t)
-	writer.stop()
-	check(t, os.Rename(filepath.Join(data, "__cluster_metadata-0"), filepath.Join(metadata, "__cluster_metadata-0")))
+	writer.Stop(t)
+	must.Succeed(t, os.Rename(filepath.Join(data, "__cluster_metadata-0"),
+		filepath.Join(metadata, "__cluster_metadata-0")))
 	o.ReadOnly = []string{data}
 	if _, err := tryTidemark(t, o); err == nil || !strings.Contains(err.Error(), "no metadata log") {
 		t.Errorf("without the ACLs: %v", err)

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package acl
 
 import (
@@ -10,15 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/trial"
+	"tidemark/test/harness/recording"
 )
 
 // send compares the responses to a request, and returns Kafka's.
 func (b both) send(t *testing.T, user string, request kmsg.Request) string {
 	t.Helper()
-	theirs := b.kafka.send(t, user, request)
+	key := user + " " + kmsg.NameForKey(request.Key()) + " " + recording.Digest(request.AppendTo(nil))
+	theirs := fromKafka(t, b, key, func() string { return comparableForm(t, b.kafka.send(t, user, request)) })
 	same(t, fmt.Sprintf("%s sent %.600s", user, toJSON(t, request)), theirs, b.tidemark.send(t, user, request))
-	return comparableForm(t, theirs)
+	return theirs
 }
 
 type filter = kmsg.DeleteACLsRequestFilter
@@ -43,10 +42,13 @@ func describing(f filter) kmsg.Request {
 func (b both) change(t *testing.T, request kmsg.Request) {
 	t.Helper()
 	b.send(t, admin, request)
-	want := comparableForm(t, b.tidemark.send(t, admin, describing(anyACL)))
-	eventually.True(t, "equal ACLs", func() bool {
-		return comparableForm(t, b.kafka.send(t, admin, describing(anyACL))) == want
-	})
+	if recording.Live {
+		want := comparableForm(t, b.tidemark.send(t, admin, describing(anyACL)))
+		eventually.True(t, "equal ACLs", func() bool {
+			return comparableForm(t, b.kafka.send(t, admin, describing(anyACL))) == want
+		})
+	}
+	b.send(t, admin, describing(anyACL))
 }
 
 func (b both) oddACLs(t *testing.T) {
@@ -92,7 +94,9 @@ var (
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 func (b both) randomACLs(t *testing.T) {
-	for seed := range trial.Seeds(t, 300) {
+	first := b.recording.Seed(t)
+	for i := range uint64(300 * b.recording.Scale(t)) {
+		seed := first + i
 		if b.randomSet(t, seed); t.Failed() {
 			t.Fatal("seed", seed)
 		}

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package acl
 
 import (
@@ -18,43 +16,62 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/broker"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/recording"
 )
 
 var rewrite = flag.Bool("rewrite", false, "record Kafka's answers in testdata")
 
 // both sends each request to Kafka and to Tidemark.
-type both struct{ kafka, tidemark *server }
+type both struct {
+	kafka, tidemark *server              // kafka is nil in a replay
+	recording       *recording.Recording // nil for steps that only a live run has
+}
 
-func startBoth(t *testing.T, kafkaDir, tidemarkDir string) both {
-	ports, props := proc.FreePorts(t, 3), settings()
-	at := func(i int) string { return fmt.Sprint("127.0.0.1:", ports[i]) }
-	props["advertised.listeners"] = "PLAINTEXT://" + at(0) + ",SASL_PLAINTEXT://" + at(1)
-	props["listeners"] = props["advertised.listeners"] + ",CONTROLLER://" + at(2)
-	props["controller.quorum.voters"] = "1@" + at(2)
-	props["controller.quorum.append.linger.ms"] = "0"
-	node := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{Dir: kafkaDir, Port: ports[0], Properties: props})
-	return both{newServer(t, at(1), node.Log, func() { node.Stop(t) }),
-		startTidemark(t, broker.Options{ClusterID: oracle.ClusterID, LogLevel: slog.LevelDebug,
-			Properties: map[string]string{"log.dirs": tidemarkDir}})}
+func fromKafka[T any](t *testing.T, b both, key string, get func() T) T {
+	t.Helper()
+	if b.recording == nil {
+		return get()
+	}
+	return recording.Value(t, b.recording, key, get)
+}
+
+func startBoth(t *testing.T, rec *recording.Recording, kafkaDir, tidemarkDir string) both {
+	b := both{recording: rec, tidemark: startTidemark(t, broker.Options{ClusterID: oracle.ClusterID,
+		LogLevel: slog.LevelDebug, Properties: map[string]string{"log.dirs": tidemarkDir}})}
+	if recording.Live {
+		b.kafka = newServer(t, node.Kafka{}, map[string]string{"log.dirs": kafkaDir,
+			"controller.quorum.append.linger.ms": "0"})
+		b.kafka.Start(t)
+	}
+	return b
 }
 
 func TestAgainstKafka(t *testing.T) {
+	rec := recording.Open(t)
 	first, second := t.TempDir(), t.TempDir()
-	b := startBoth(t, first, second)
-	b.kafka.populate(t)
+	b := startBoth(t, rec, first, second)
+	if recording.Live {
+		b.kafka.populate(t)
+	}
 	b.tidemark.populate(t)
 	t.Run("every API", b.everyAPI)
 	t.Run("audited refusals", b.auditedRefusals)
-	t.Run("effects", b.kafka.checkEffects)
+	if recording.Live {
+		t.Run("effects", b.kafka.checkEffects)
+	}
 	t.Run("odd ACLs", b.oddACLs)
 	t.Run("random ACLs", b.randomACLs)
 
 	before := b.decisions(t)
-	b.kafka.stop()
-	b.tidemark.stop()
-	b = startBoth(t, second, first)
+	if !recording.Live {
+		return
+	}
+	b.kafka.Stop(t)
+	b.tidemark.Stop(t)
+	b = startBoth(t, nil, second, first)
 	t.Run("directories swapped", func(t *testing.T) {
 		b.kafka.insist(t, `DescribeGroups 5 {Groups:["a"]}`)
 		b.tidemark.insist(t, `DescribeGroups 5 {Groups:["a"]}`)
@@ -75,21 +92,25 @@ func (b both) everyAPI(t *testing.T) {
 				version = r.oldest
 			}
 			for ; version <= r.newest; version++ {
-				theirs = b.kafka.sendRow(t, u.name, r, version)
+				what := fmt.Sprintf("%s, v%d by %s", r.title, version, u.name)
+				want := fromKafka(t, b, what+" "+recording.Digest([]byte(r.fields)), func() string {
+					theirs = b.kafka.sendRow(t, u.name, r, version)
+					return comparableForm(t, theirs)
+				})
 				ours := b.tidemark.sendRow(t, u.name, r, version)
-				equal = equal && same(t, fmt.Sprintf("%s, v%d by %s", r.title, version, u.name), theirs, ours)
+				equal = equal && same(t, what, want, ours)
 			}
 			return theirs
 		}))
 	}
-	if *rewrite {
-		check(t, os.WriteFile(recordedAnswers, []byte(summary.String()), 0o644))
+	if *rewrite && recording.Live {
+		must.Succeed(t, os.WriteFile(recordedAnswers, []byte(summary.String()), 0o644))
 	}
 }
 
-func same(t *testing.T, what string, theirs, ours kmsg.Response) bool {
+func same(t *testing.T, what, want string, ours kmsg.Response) bool {
 	t.Helper()
-	want, got := comparableForm(t, theirs), comparableForm(t, ours)
+	got := comparableForm(t, ours)
 	if want != got {
 		t.Errorf("%s:\nKafka:    %.1500s\nTidemark: %.1500s", what, want, got)
 	}
@@ -98,7 +119,7 @@ func same(t *testing.T, what string, theirs, ours kmsg.Response) bool {
 
 func comparableForm(t *testing.T, r kmsg.Response) string {
 	var tree any
-	check(t, json.Unmarshal([]byte(toJSON(t, r)), &tree))
+	must.Succeed(t, json.Unmarshal([]byte(toJSON(t, r)), &tree))
 	return describe(tree)
 }
 
@@ -146,7 +167,8 @@ var (
 
 // auditedRefusals compares the audit logs of everyAPI.
 func (b both) auditedRefusals(t *testing.T) {
-	theirs, ours := refusals(theirRefusal, b.kafka.log()), refusals(ourRefusal, b.tidemark.log())
+	theirs := fromKafka(t, b, "refusals", func() map[string]bool { return refusals(theirRefusal, b.kafka.Log()) })
+	ours := refusals(ourRefusal, b.tidemark.Log())
 	if len(theirs) < 1000 {
 		t.Fatalf("Kafka logged only %d refusals", len(theirs))
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 // row is a line in the form of testdata/requests.txt.
@@ -47,7 +48,7 @@ func parseRow(t *testing.T, line string) row {
 
 func rows(t *testing.T) (all []row) {
 	text, err := os.ReadFile("testdata/requests.txt")
-	check(t, err)
+	must.Succeed(t, err)
 	for line := range strings.SplitSeq(string(text), "\n") {
 		if line != "" && line[0] != '#' {
 			all = append(all, parseRow(t, line))
@@ -100,7 +101,7 @@ func (s *server) insist(t *testing.T, line string) (r kmsg.Response) {
 
 func toJSON(t *testing.T, v any) string {
 	text, err := json.Marshal(v)
-	check(t, err)
+	must.Succeed(t, err)
 	return string(text)
 }
 

@@ -1,26 +1,22 @@
-// Package acl tests access control on a running broker. With the tag oracle, Kafka gets the same requests.
+// Package acl tests access control on a running broker. It replays Kafka's responses, and runs Kafka with the tag
+// oracle.
 package acl
 
 import (
-	"context"
-	"encoding/binary"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"maps"
 	"net"
-	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/broker"
 	"tidemark/internal/config"
-	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
+	"tidemark/test/harness/rawclient"
 	"tidemark/vfs"
 )
 
@@ -31,15 +27,17 @@ const (
 
 // server is Kafka or Tidemark, with one connection for each user.
 type server struct {
+	*node.Node
 	addr   string // of the SASL listener
-	log    func() string
-	stop   func()
-	conns  map[string]net.Conn
+	conns  map[string]*rawclient.Conn
 	values map[string]any // for the $names in requests
 }
 
-func newServer(t *testing.T, addr string, log func() string, stop func()) *server {
-	s := &server{addr: addr, log: log, stop: stop, conns: map[string]net.Conn{}, values: map[string]any{}}
+// newServer returns a broker that is not started yet.
+func newServer(t *testing.T, kind node.Kind, overrides map[string]string) *server {
+	n := node.NewStandalone(t, kind, node.Quick, settings(), overrides)
+	s := &server{Node: n, addr: n.AddListener("SASL_PLAINTEXT", "SASL_PLAINTEXT"), conns: map[string]*rawclient.Conn{},
+		values: map[string]any{}}
 	t.Cleanup(func() {
 		for _, c := range s.conns {
 			_ = c.Close()
@@ -60,8 +58,6 @@ func settings() map[string]string {
 		"sasl.enabled.mechanisms": "PLAIN",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config": jaas + ";",
 
-		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
-
 		"delegation.token.secret.key":           password,
 		"offsets.topic.num.partitions":          "1",
 		"transaction.state.log.num.partitions":  "1",
@@ -70,54 +66,22 @@ func settings() map[string]string {
 	}
 }
 
-// lines collects a broker's log.
-type lines struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *lines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *lines) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
 // tryTidemark starts a broker whose settings are overridden by o.Properties.
 func tryTidemark(t *testing.T, o broker.Options) (*server, error) {
-	props, log := settings(), &lines{}
-	props["listeners"], props["tidemark.admin.listener"] = "SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0", ""
-	maps.Copy(props, o.Properties)
-	o.Properties, o.Logger = props, slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: o.LogLevel}))
-	if props["log.dirs"] == "" && o.ReadOnly == nil {
-		props["log.dirs"], o.FS = "/data", vfs.NewMem()
+	s := newServer(t, node.InProcess{Configure: func(to *broker.Options) {
+		to.ReadOnly, to.ClusterID, to.LogLevel = o.ReadOnly, o.ClusterID, cmp.Or(o.LogLevel, to.LogLevel)
+	}}, o.Properties)
+	if o.Properties["log.dirs"] == "" && o.ReadOnly == nil {
+		s.FS = vfs.NewMem()
 	}
-	b, err := broker.Start(t.Context(), o)
-	if err != nil {
-		return nil, err
-	}
-	stop := func() { check(t, b.Stop(context.Background())) }
-	t.Cleanup(stop)
-	return newServer(t, b.Addresses()[0], log.String, stop), nil
+	return s, s.TryStart(t)
 }
 
 func startTidemark(t *testing.T, o broker.Options) *server {
 	t.Helper()
 	s, err := tryTidemark(t, o)
-	check(t, err)
+	must.Succeed(t, err)
 	return s
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // send returns the response to a user's request, or nil if the broker closes the connection.
@@ -127,35 +91,22 @@ func (s *server) send(t *testing.T, user string, request kmsg.Request) kmsg.Resp
 	if c == nil {
 		c = s.login(t, user)
 	}
-	check(t, c.SetDeadline(time.Now().Add(proc.Patience)))
-	_, err := c.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, request, 1))
-	check(t, err)
-	var size int32
-	if err = binary.Read(c, binary.BigEndian, &size); errors.Is(err, io.EOF) {
+	response, err := c.RoundTrip(request)
+	if errors.Is(err, io.EOF) {
 		delete(s.conns, user)
-		check(t, c.Close())
+		must.Succeed(t, c.Close())
 		return nil
 	} else if err != nil {
 		t.Fatalf("%s sent %T%+[2]v: %v", user, request, err)
 	}
-	frame := make([]byte, size)
-	_, err = io.ReadFull(c, frame)
-	check(t, err)
-	response, header := request.ResponseKind(), 4
-	if response.IsFlexible() {
-		header++
-	}
-	check(t, response.ReadFrom(frame[header:]))
 	return response
 }
 
-func (s *server) login(t *testing.T, user string) (c net.Conn) {
+func (s *server) login(t *testing.T, user string) *rawclient.Conn {
 	t.Helper()
-	eventually.True(t, "the SASL listener", func() bool { // Kafka opens its listeners one by one
-		var err error
-		c, err = net.Dial("tcp", s.addr)
-		return err == nil
-	})
+	conn, err := net.Dial("tcp", s.addr)
+	must.Succeed(t, err)
+	c := rawclient.New(conn)
 	s.conns[user] = c
 	s.send(t, user, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
 	r := s.send(t, user, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00" + user + "\x00" + password)})

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/broker"
+	"tidemark/test/harness/must"
 )
 
 // recordedAnswers is the summary of Kafka's answers. TestAgainstKafka writes it with -rewrite.
@@ -41,7 +42,7 @@ func TestRecordedAnswers(t *testing.T) {
 		got.WriteString(summarize(t, r, func(u user) kmsg.Response { return s.sendRow(t, u.name, r, r.newest) }))
 	}
 	want, err := os.ReadFile(recordedAnswers)
-	check(t, err)
+	must.Succeed(t, err)
 	if d := cmp.Diff(string(want), got.String()); d != "" {
 		t.Errorf("(-Kafka +Tidemark):\n%s", d)
 	}

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/security/auth"
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 type creation = kmsg.CreateACLsRequestCreation
@@ -129,6 +130,6 @@ func batch(t *testing.T, producer int64) []byte {
 		o.Transactional, o.ProducerID, o.ProducerEpoch, o.BaseSequence = true, producer, 0, 0
 	}
 	b := record.NewBuilder(o)
-	check(t, b.Append(time.Now().UnixMilli(), nil, []byte("v"), nil))
+	must.Succeed(t, b.Append(time.Now().UnixMilli(), nil, []byte("v"), nil))
 	return b.Bytes()
 }

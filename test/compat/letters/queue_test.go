@@ -10,11 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka"
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/rawclient"
 )
 
 const (
@@ -26,7 +25,7 @@ const (
 // queue is a share group with one member, and a topic of the same name.
 type queue struct {
 	t         *testing.T
-	conn      *peer.Conn
+	conn      *rawclient.Conn
 	name      string
 	partition int32
 	epoch     int32 // of the member's next request
@@ -36,18 +35,12 @@ type queue struct {
 }
 
 func connect(t *testing.T, address, name string) *queue {
-	conn := (&peer.Dialer{ClientID: "letters", Clock: time.Now}).To(address, proc.Patience)
-	t.Cleanup(conn.Close)
-	return &queue{t: t, conn: conn, name: name, beganMs: time.Now().UnixMilli()}
+	return &queue{t: t, conn: rawclient.Dial(t, address), name: name, beganMs: time.Now().UnixMilli()}
 }
 
 func ask[R kmsg.Response](q *queue, request kmsg.Request) R {
 	q.t.Helper()
-	response, err := q.conn.RequestPinned(q.t.Context(), request)
-	if err != nil {
-		q.t.Fatal(err)
-	}
-	return response.(R)
+	return q.conn.Do(q.t, request).(R)
 }
 
 func (q *queue) require(what string, code int16) {

@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 var deliveryNames = []string{"available", "acquired", "acknowledged", "archiving", "archived"}
@@ -107,9 +108,7 @@ func (q *queue) history() history {
 	var start int64
 	for _, one := range q.read(kafka.ShareStateTopic, 0) {
 		r, err := sharestate.Decode(one.Key, one.Value)
-		if err != nil {
-			q.t.Fatal(err)
-		}
+		must.Succeed(q.t, err)
 		if r.Key != key {
 			continue
 		}

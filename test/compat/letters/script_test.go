@@ -1,16 +1,14 @@
 package letters
 
 import (
-	"context"
 	"fmt"
-	"maps"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
 
-	"tidemark/internal/broker"
+	"tidemark/test/harness/node"
 	"tidemark/vfs"
 )
 
@@ -26,18 +24,10 @@ var settings = map[string]string{"auto.create.topics.enable": "false", "num.part
 // startTidemark starts a broker in this process, and returns its address.
 func startTidemark(t *testing.T, disk vfs.FS) string {
 	t.Helper()
-	props := map[string]string{"log.dirs": "/data", "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}
-	maps.Copy(props, settings)
-	b, err := broker.Start(t.Context(), broker.Options{Properties: props, FS: disk})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := b.Stop(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
-	return b.Addresses()[0]
+	n := node.NewStandalone(t, node.InProcess{}, settings, map[string]string{"log.dirs": "/data"})
+	n.FS = disk
+	n.Start(t)
+	return n.Addr
 }
 
 func TestScripts(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 func TestFrames(t *testing.T) {
 	n := start(t, broker.Options{})
 	n.replayFrames(t)
-	n.stop()
+	n.Stop(t)
 	for _, line := range []string{
 		`accepted" logger=tidemark.audit user=alice mechanism=PLAIN listener=SASL client=127.0.0.1 principal=User:alice`,
 		`user=carol mechanism=SCRAM-SHA-256 listener=SASL client=127.0.0.1 reason="wrong password"`,
@@ -22,19 +22,19 @@ func TestFrames(t *testing.T) {
 		"the client speaks TLS, this listener does not: it needs security.protocol=SASL_PLAINTEXT",
 		`reason="session expired"`,
 	} {
-		if !strings.Contains(n.log.String(), line) {
+		if !strings.Contains(n.Log(), line) {
 			t.Errorf("the log lacks: %s", line)
 		}
 	}
 }
 
-func (n *node) replayFrames(t *testing.T) {
+func (n *server) replayFrames(t *testing.T) {
 	for _, user := range []string{"a=b,c", "jürgen", "carol"} {
 		n.setUser(t, user, "topsecret3")
 	}
 	eventually.True(t, "the last user", func() bool { return n.admits(t, "SCRAM-SHA-512", "carol", "topsecret3") })
 	datadriven.RunTest(t, "testdata/frames.txt", func(t *testing.T, d *datadriven.TestData) string {
-		if d.Cmd != "both" && d.Cmd != n.name {
+		if d.Cmd != "both" && d.Cmd != n.Name {
 			return d.Expected
 		}
 		c := dial(t, n.addresses[d.CmdArgs[0].Key])

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/broker"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/proc"
+	"tidemark/test/harness/rawclient"
 )
 
 func liveBytes() int64 {
@@ -24,16 +26,16 @@ func liveBytes() int64 {
 }
 
 // roundTrip logs in on new connections, writes a record and reads it.
-func (n *node) roundTrip(t *testing.T, offset int64) {
+func (n *server) roundTrip(t *testing.T, offset int64) {
 	c := n.client(t, "SASL", kgo.SASL(mechanismOf("SCRAM-SHA-512", "carol", "topsecret3")), kgo.AllowAutoTopicCreation(),
 		kgo.MetadataMinAge(10*time.Millisecond),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(offset)}}))
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), proc.Patience)
 	defer cancel()
-	must(t, c.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 100_000)}).FirstErr())
+	must.Succeed(t, c.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 100_000)}).FirstErr())
 	for c.PollFetches(ctx).NumRecords() == 0 {
-		must(t, ctx.Err())
+		must.Succeed(t, ctx.Err())
 	}
 }
 
@@ -50,7 +52,7 @@ func TestBadNeighbours(t *testing.T) {
 	for range neighbours {
 		c := dial(t, n.addresses["SASL"])
 		_, err := c.Write(append([]byte{0, 8, 0, 0}, make([]byte, 20<<10)...))
-		must(t, err)
+		must.Succeed(t, err)
 		slow = append(slow, c)
 	}
 	for round := range int64(rounds) {
@@ -65,7 +67,7 @@ func TestBadNeighbours(t *testing.T) {
 		}
 		n.roundTrip(t, round+1)
 	}
-	grown, log := liveBytes()-before, n.log.String()
+	grown, log := liveBytes()-before, n.Log()
 	lines, intervals := strings.Count(log, "\n"), int(time.Since(began)/(10*time.Second))+1
 	t.Logf("memory grew by %d KiB; the log has %d lines and %d bytes", grown>>10, lines, len(log))
 	if grown > neighbours*bytesPerNeighbour || lines > 200*intervals || len(log) > 500*lines {
@@ -80,8 +82,7 @@ func TestRequestsBeforeALoginAreNotKept(t *testing.T) {
 	for range clients {
 		c := dial(t, n.addresses["SASL"])
 		for id := range 7 {
-			format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(strings.Repeat("c", 32_000+id)))
-			c.exchange(format.AppendRequest(nil, newRequest("ApiVersions", 3, "?"), 1))
+			c.exchange(rawclient.Frame(newRequest("ApiVersions", 3, "?"), 1, new(strings.Repeat("c", 32_000+id))))
 		}
 		if got := c.run("ask ApiVersions 3 " + strings.Repeat("s", 32_000)); got != "ApiVersions 0" {
 			t.Fatal(got)

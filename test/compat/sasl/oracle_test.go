@@ -3,28 +3,18 @@
 package sasl
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"tidemark/internal/broker"
-	"tidemark/test/harness/oracle"
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 )
 
-func startKafka(t *testing.T, dir string) *node {
-	ports := proc.FreePorts(t, len(listeners)+1)
-	props, controller := settings(ports), fmt.Sprint("127.0.0.1:", ports[len(listeners)])
-	props["advertised.listeners"] = props["listeners"]
-	props["listeners"] += ",CONTROLLER://" + controller
-	props["controller.quorum.voters"] = "1@" + controller
-	kafka := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{Dir: dir, Port: ports[0], Properties: props})
-	n := &node{name: "kafka", addresses: map[string]string{}, stop: func() { kafka.Stop(t) }}
-	for i, name := range listeners {
-		n.addresses[name] = fmt.Sprint("127.0.0.1:", ports[i])
-		kafka.WaitListening(t, n.addresses[name])
-	}
+func startKafka(t *testing.T, dir string) *server {
+	n := newServer(t, node.Kafka{}, map[string]string{"log.dirs": dir})
+	n.Start(t)
 	return n
 }
 
@@ -39,20 +29,20 @@ func TestWithKafka(t *testing.T) {
 	}
 	n.setUser(t, "a", "")
 	n.setUser(t, "d", "topsecret3")
-	n.stop()
-	must(t, os.CopyFS(withoutSnapshot, os.DirFS(dir)))
+	n.Stop(t)
+	must.Succeed(t, os.CopyFS(withoutSnapshot, os.DirFS(dir)))
 
 	kafka := startKafka(t, dir)
 	kafka.expectUsers(t, map[string]bool{"a": false, "b": true, "c": true, "d": true})
 	t.Run("frames", kafka.replayFrames)
 	kafka.setUser(t, "b", "")
-	kafka.stop()
+	kafka.Stop(t)
 	start(t, options).expectUsers(t, map[string]bool{"a": false, "b": false, "c": true, "carol": true, "a=b,c": true})
 
 	snapshots, err := filepath.Glob(filepath.Join(withoutSnapshot, "__cluster_metadata-0", "*-*[1-9].checkpoint"))
-	must(t, err)
+	must.Succeed(t, err)
 	for _, name := range snapshots {
-		must(t, os.Remove(name))
+		must.Succeed(t, os.Remove(name))
 	}
 	startKafka(t, withoutSnapshot).expectUsers(t, map[string]bool{"b": false, "c": false})
 }

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/java/jaas"
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/must"
 )
 
 const plainKey = "listener.name.sasl.plain.sasl.jaas.config"
@@ -80,13 +81,13 @@ func TestDynamicChangesApplyAtTheNextStart(t *testing.T) {
 		{plainKey, plainModule + `user_dave="topsecret4";`, ""},
 	} {
 		r, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: c.key, Value: &c.value}}, 1)
-		must(t, err)
+		must.Succeed(t, err)
 		if (r[0].Err == nil) != (c.refusal == "") || !strings.Contains(r[0].ErrMessage, c.refusal) {
 			t.Errorf("%s: %v: %s", c.key, r[0].Err, r[0].ErrMessage)
 		}
 	}
-	n.stop()
-	if !strings.Contains(n.log.String(), "takes effect at the next start") {
+	n.Stop(t)
+	if !strings.Contains(n.Log(), "takes effect at the next start") {
 		t.Error("the log does not say that the old passwords still work")
 	}
 	if n = start(t, options); n.admits(t, "PLAIN", "alice", "topsecret1") || !n.admits(t, "PLAIN", "dave", "topsecret4") {
@@ -101,23 +102,23 @@ func TestUsersAcrossRestarts(t *testing.T) {
 	want := map[string]bool{"kept": true, "changed": false, "deleted": false}
 	n := start(t, options)
 	_, err := kadm.NewClient(n.client(t, "PLAINTEXT")).CreateTopic(t.Context(), 1, 1, nil, "t")
-	must(t, err)
+	must.Succeed(t, err)
 	n.setUser(t, "changed", "topsecret4")
 	n.setUser(t, "deleted", "")
 	n.expectUsers(t, want)
 	salt := n.saltOf(t, "unknown")
-	n.stop()
+	n.Stop(t)
 
 	n = start(t, options)
 	n.expectUsers(t, want)
 	if n.saltOf(t, "unknown") != salt {
 		t.Error("a restart changes the salt of an unknown user, which gives it away")
 	}
-	n.stop()
+	n.Stop(t)
 	start(t, broker.Options{ReadOnly: []string{dir}}).expectUsers(t, want)
 }
 
-func (n *node) saltOf(t *testing.T, user string) string {
+func (n *server) saltOf(t *testing.T, user string) string {
 	c := dial(t, n.addresses["SASL"])
 	c.handshake(1, "SCRAM-SHA-256")
 	challenge, _, _ := c.send([]byte("n,,n=" + user + ",r=x"))
@@ -131,7 +132,7 @@ listener.name.other.connections.max.reauth.ms=1
 listener.name.sasl.PLAIN.connections.max.reauth.ms=1
 listener.name.sasl.oauth.sasl.oauthbearer.expected.issuer=a
 delegation.token.secret.key=${env:topsecret}`)
-	log := start(t, broker.Options{Properties: props, LogLevel: slog.LevelWarn}).log.String()
+	log := start(t, broker.Options{Properties: props, LogLevel: slog.LevelWarn}).Log()
 	for key := range props {
 		if strings.Count(log, " key="+key+"\n") != 1 || strings.Count(log, " key=") != len(props) {
 			t.Errorf("want one warning about %s, and none about other keys:\n%s", key, log)

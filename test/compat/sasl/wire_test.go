@@ -6,11 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,13 +17,16 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/rawclient"
 )
 
 const closed = "closed"
 
 // conn is a client that sends frames in any order, and describes the answers.
 type conn struct {
-	net.Conn
+	*rawclient.Conn
 	t         *testing.T
 	mechanism string // of the last handshake
 	bare      bool   // the last handshake had version 0
@@ -32,11 +34,7 @@ type conn struct {
 
 func dial(t *testing.T, address string) *conn {
 	t.Helper()
-	c, err := net.Dial("tcp", address)
-	must(t, err)
-	must(t, c.SetDeadline(time.Now().Add(patience)))
-	t.Cleanup(func() { _ = c.Close() })
-	return &conn{Conn: c, t: t}
+	return &conn{Conn: rawclient.Dial(t, address), t: t}
 }
 
 // run carries out a line of testdata/frames.txt.
@@ -44,12 +42,12 @@ func (c *conn) run(line string) string {
 	words := append(strings.Fields(line), "", "")
 	version := func(i int) int16 {
 		v, err := strconv.ParseInt(words[i], 10, 16)
-		must(c.t, err)
+		must.Succeed(c.t, err)
 		return int16(v)
 	}
 	quoted := func() []byte {
 		text, err := strconv.Unquote(line[strings.IndexByte(line, '"'):])
-		must(c.t, err)
+		must.Succeed(c.t, err)
 		return []byte(text)
 	}
 	switch words[0] {
@@ -93,38 +91,28 @@ func newRequest(name string, version int16, detail string) kmsg.Request {
 // exchange sends bytes and returns the next frame, or nil if the connection ends.
 func (c *conn) exchange(b []byte) []byte {
 	_, _ = c.Write(b) // if the connection has ended, the read fails too
-	var size uint32
-	err := binary.Read(c, binary.BigEndian, &size)
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		c.t.Fatal("the broker neither answers nor closes the connection")
-	} else if err != nil {
-		return nil
+	frame, err := c.ReadFrame()
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
+		c.t.Fatalf("the broker neither responds nor closes the connection: %v", err)
 	}
-	frame := make([]byte, size)
-	_, err = io.ReadFull(c, frame)
-	must(c.t, err)
 	return frame
 }
 
 // ask returns nil if the connection ends.
 func (c *conn) ask(request kmsg.Request) kmsg.Response {
 	const correlationID = 7
-	frame := c.exchange(kmsg.NewRequestFormatter().AppendRequest(nil, request, correlationID))
+	frame := c.exchange(rawclient.Frame(request, correlationID, nil))
 	if frame == nil {
 		return nil
 	}
-	if id := binary.BigEndian.Uint32(frame); id != correlationID {
-		c.t.Fatalf("correlation id %d", id)
-	}
-	response, body := request.ResponseKind(), frame[4:]
+	body, err := rawclient.Body(frame, request, correlationID)
+	must.Succeed(c.t, err)
+	response := request.ResponseKind()
 	if versions, ok := response.(*kmsg.ApiVersionsResponse); ok { // the tables of the two brokers differ
 		versions.ErrorCode = int16(binary.BigEndian.Uint16(body))
 		return versions
 	}
-	if response.IsFlexible() {
-		body = body[1:]
-	}
-	must(c.t, response.ReadFrom(body))
+	must.Succeed(c.t, response.ReadFrom(body))
 	return response
 }
 
@@ -146,7 +134,7 @@ func mechanismOf(name, user, password string) sasl.Mechanism {
 // logIn exchanges the messages of the last handshake's mechanism. With SCRAM it checks the server's signature.
 func (c *conn) logIn(user, password string) string {
 	session, message, err := mechanismOf(c.mechanism, user, password).Authenticate(c.t.Context(), "")
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	var lines []string
 	for done := false; !done; {
 		answer, text, ok := c.send(message)
@@ -154,7 +142,7 @@ func (c *conn) logIn(user, password string) string {
 			break
 		}
 		done, message, err = session.Challenge(answer)
-		must(c.t, err)
+		must.Succeed(c.t, err)
 	}
 	return strings.Join(lines, "\n")
 }

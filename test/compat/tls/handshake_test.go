@@ -14,14 +14,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/rawclient"
 )
 
 func TestTidemark(t *testing.T) {
-	s, dir := newSite(t), t.TempDir()
-	stop := s.startTidemark(t, dir)
+	s := newSite(t)
+	s.start(t, verboseTidemark)
 	s.check(t)
 	last := s.served(t)
-	log := stop()
+	s.Stop(t)
+	log := s.Log()
 	for _, want := range []string{"it has expired", "no rule matches", "principal=User:alice",
 		"key=listener.name.login.ssl.client.auth"} {
 		if !strings.Contains(log, want) {
@@ -31,7 +34,7 @@ func TestTidemark(t *testing.T) {
 	if strings.Contains(log, "topsecret") {
 		t.Errorf("the log shows a secret:\n%s", log)
 	}
-	if s.startTidemark(t, dir); !s.served(t).Equal(last) {
+	if s.start(t, verboseTidemark); !s.served(t).Equal(last) {
 		t.Error("the dynamic key store is gone after a restart")
 	}
 }
@@ -123,9 +126,9 @@ func (s *site) checkProtocols(t *testing.T) {
 
 func (s *site) checkWrongPort(t *testing.T) {
 	silent := s.dial(t, "ONEWAY")
-	for _, plain := range [][]byte{frame(&kmsg.ApiVersionsRequest{}), []byte("GET / HTTP/1.1\r\n\r\n")} {
+	for _, plain := range [][]byte{rawclient.Frame(&kmsg.ApiVersionsRequest{}, 1, nil), []byte("GET / HTTP/1.1\r\n\r\n")} {
 		conn := s.dial(t, "ONEWAY")
-		must(conn.Write(plain))
+		must.Value(conn.Write(plain))
 		// A Java client reads Kafka's alert as a size and runs out of memory.
 		got, err := io.ReadAll(conn)
 		if errors.Is(err, os.ErrDeadlineExceeded) || string(got[:min(len(got), 2)]) != s.differs("\x15\x03", "") {

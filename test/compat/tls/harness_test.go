@@ -2,16 +2,12 @@
 package tls
 
 import (
-	"context"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/tls"
-	"encoding/binary"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -24,28 +20,24 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/test/harness/certs"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
+	"tidemark/test/harness/rawclient"
 )
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 // site is a broker with a listener for each way to set up TLS.
 type site struct {
-	kafka    bool
-	ca, own  *certs.Certificate
-	ports    map[string]int // by listener
-	settings map[string]string
-	secrets  string // the file of the config provider
-	admin    *kadm.Client
+	*node.Node
+	kafka   bool
+	ca, own *certs.Certificate
+	addrs   map[string]string // by listener
+	secrets string            // the file of the config provider
+	admin   *kadm.Client
 }
 
-var listeners = []string{"PLAINTEXT:PLAINTEXT", "ONEWAY:SSL", "REQUIRED:SSL", "REQUESTED:SSL", "NARROW:SSL",
-	"RELOADED:SSL", "LOGIN:SASL_SSL", "BOTH:SASL_SSL", "CLEAR:SASL_PLAINTEXT", "CONTROLLER:PLAINTEXT"}
+var listeners = []string{"ONEWAY:SSL", "REQUIRED:SSL", "REQUESTED:SSL", "NARROW:SSL",
+	"RELOADED:SSL", "LOGIN:SASL_SSL", "BOTH:SASL_SSL", "CLEAR:SASL_PLAINTEXT"}
 
 const siteSettings = `authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 allow.everyone.if.no.acl.found=true
@@ -67,49 +59,29 @@ listener.name.login.plain.sasl.jaas.config=JAAS
 listener.name.clear.plain.sasl.jaas.config=JAAS`
 
 func newSite(t *testing.T) *site {
-	s := &site{ca: certs.NewCA(t), ports: map[string]int{}, secrets: certs.File(t, []byte("password="+certs.Password))}
+	s := &site{ca: certs.NewCA(t), secrets: certs.File(t, []byte("password="+certs.Password))}
 	s.own = s.ca.Issue(t, "broker", func(r *certs.Request) {
-		r.Key, r.IPAddresses = must(rsa.GenerateKey(rand.Reader, 2048)), nil
+		r.Key, r.IPAddresses = must.Value(rsa.GenerateKey(rand.Reader, 2048)), nil
 	})
-	s.settings = s.ca.Settings(t, certs.PKCS12, s.own)
+	s.Node = node.New(t, verboseTidemark, s.ca.Settings(t, certs.PKCS12, s.own))
 	text := strings.NewReplacer("SECRETS", s.secrets, "JAAS",
 		`org.apache.kafka.common.security.plain.PlainLoginModule required user_carol="topsecret";`).Replace(siteSettings)
 	for line := range strings.SplitSeq(text, "\n") {
 		key, value, _ := strings.Cut(line, "=")
-		s.settings[key] = value
+		s.Settings[key] = value
 	}
-	var bound []string
-	for i, port := range proc.FreePorts(t, len(listeners)) {
-		name, _, _ := strings.Cut(listeners[i], ":")
-		s.ports[name] = port
-		bound = append(bound, name+"://"+s.address(name))
+	s.addrs = map[string]string{"PLAINTEXT": s.Addr}
+	for _, listener := range listeners {
+		name, protocol, _ := strings.Cut(listener, ":")
+		s.addrs[name] = s.AddListener(name, protocol)
 	}
-	s.settings["listeners"] = strings.Join(bound, ",")
-	s.settings["advertised.listeners"] = strings.ReplaceAll(s.settings["listeners"], "127.0.0.1", "localhost")
-	s.settings["listener.security.protocol.map"] = strings.Join(listeners, ",")
-	s.settings["controller.quorum.voters"] = "1@" + s.address("CONTROLLER")
+	s.Settings["advertised.listeners"] = strings.ReplaceAll(s.Settings["listeners"], "127.0.0.1", "localhost")
+	s.Settings["tidemark.admin.listener"] = ""
 	return s
 }
 
-func (s *site) address(listener string) string { return fmt.Sprint("127.0.0.1:", s.ports[listener]) }
-
-// startTidemark returns a function that stops the broker and returns its log.
-func (s *site) startTidemark(t *testing.T, dir string) (stop func() string) {
-	s.settings["log.dirs"], s.settings["tidemark.admin.listener"] = dir, ""
-	log := must(os.Create(t.TempDir() + "/log"))
-	b := must(broker.Start(t.Context(), broker.Options{Properties: s.settings,
-		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))}))
-	stop = func() string {
-		if err := b.Stop(context.Background()); err != nil {
-			t.Error(err)
-		}
-		_ = log.Close()
-		return string(must(os.ReadFile(log.Name())))
-	}
-	t.Cleanup(func() { stop() })
-	s.connect(t)
-	return stop
-}
+// verboseTidemark logs everything, so that a test can look for secrets.
+var verboseTidemark = node.InProcess{Configure: func(o *broker.Options) { o.LogLevel = slog.LevelDebug }}
 
 const (
 	anonymous = "ANONYMOUS"
@@ -121,12 +93,14 @@ const (
 // users are the principals that the tests can recognize. Each may describe only the topic with its number.
 var users = []string{aliceDN, bobDN, "alice", "carol", anonymous}
 
-func (s *site) connect(t *testing.T) {
-	s.admin = must(kadm.NewOptClient(kgo.SeedBrokers(s.address("PLAINTEXT"))))
-	t.Cleanup(s.admin.Close)
+// start starts the broker, and creates the ACLs of the users.
+func (s *site) start(t *testing.T, kind node.Kind) {
+	_, s.kafka = kind.(node.Kafka)
+	s.StartAs(t, kind)
+	s.admin = kadm.NewClient(s.Client(t, kgo.RequestTimeoutOverhead(proc.Patience)))
 	for i, user := range users {
 		acl := kadm.NewACLs().Allow("User:" + user).AllowHosts("*").Topics(fmt.Sprint(i)).Operations(kadm.OpDescribe)
-		must(s.admin.CreateACLs(t.Context(), acl.ResourcePatternType(kadm.ACLPatternLiteral)))
+		must.Value(s.admin.CreateACLs(t.Context(), acl.ResourcePatternType(kadm.ACLPatternLiteral)))
 	}
 	conn, secure := s.dial(t, "PLAINTEXT"), s.ca.ClientConfig(s.ca.Issue(t, "unknown"))
 	eventually.True(t, "the ACLs", func() bool {
@@ -135,26 +109,14 @@ func (s *site) connect(t *testing.T) {
 }
 
 func (s *site) dial(t *testing.T, listener string) net.Conn {
-	conn := must(net.Dial("tcp", s.address(listener)))
-	t.Cleanup(func() { _ = conn.Close() })
+	conn := rawclient.Dial(t, s.addrs[listener])
 	_ = conn.SetDeadline(time.Now().Add(2 * proc.Patience))
 	return conn
 }
 
-func frame(request kmsg.Request) []byte {
-	return kmsg.NewRequestFormatter().AppendRequest(nil, request, 1)
-}
-
-// ask returns nil if the connection fails. The request must have a version without tagged fields.
+// ask returns nil if the connection fails.
 func ask(conn net.Conn, request kmsg.Request) kmsg.Response {
-	var size int32
-	if _, err := conn.Write(frame(request)); err != nil || binary.Read(conn, binary.BigEndian, &size) != nil {
-		return nil
-	}
-	body, response := make([]byte, size), request.ResponseKind()
-	if _, err := io.ReadFull(conn, body); err != nil || response.ReadFrom(body[4:]) != nil {
-		return nil
-	}
+	response, _ := rawclient.New(conn).RoundTrip(request)
 	return response
 }
 

@@ -11,7 +11,8 @@ import (
 
 	"tidemark/internal/security/secretfile"
 	"tidemark/test/harness/certs"
-	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
 )
 
@@ -19,28 +20,19 @@ func TestFileModes(t *testing.T) {
 	binary := proc.Tidemark(t)
 	defer syscall.Umask(syscall.Umask(0o022))
 	s, dir := newSite(t), filepath.Join(t.TempDir(), "data")
-	text := []byte("tidemark.admin.listener=\nlog.dirs=${file:" + certs.File(t, []byte("dir="+dir)) + ":dir}\n")
-	for key, value := range s.settings {
-		text = fmt.Appendf(text, "%s=%s\n", key, value)
-	}
-	config := certs.File(t, text)
-	exposed := []string{config, s.secrets, s.settings["ssl.keystore.location"]}
+	s.Settings["log.dirs"] = "${file:" + certs.File(t, []byte("dir="+dir)) + ":dir}"
+	config := s.ConfigFile(t)
+	exposed := []string{config, s.secrets, s.Settings["ssl.keystore.location"]}
 	for _, path := range exposed {
-		if err := os.Chmod(path, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, os.Chmod(path, 0o644))
 	}
-	if r := proc.Run(t, "", binary, "kafka-storage", "format", "-t", "4L6g3nShT-eMCtK--X86sw", "-c", config); r.Exit != 0 {
-		t.Fatalf("%+v", r)
-	}
-	p := proc.Start(t, "tidemark", binary, "serve", "--config", config)
-	eventually.True(t, "the start", func() bool { return strings.Contains(p.Log(), "tidemark is ready") })
-	s.connect(t)
-	must(s.admin.CreateTopic(t.Context(), 1, 1, nil, "a"))
-	p.Stop(t)
+	s.Format(t)
+	s.start(t, node.Binary{Path: binary, Flags: []string{"--config", config}}) // the last --config counts
+	must.Value(s.admin.CreateTopic(t.Context(), 1, 1, nil, "a"))
+	s.Stop(t)
 	for _, path := range exposed {
-		if strings.Count(p.Log(), fmt.Sprintf("%q file=%s\n", secretfile.Warning, path)) != 1 {
-			t.Errorf("want one warning about %s:\n%s", path, p.Log())
+		if strings.Count(s.Log(), fmt.Sprintf("%q file=%s\n", secretfile.Warning, path)) != 1 {
+			t.Errorf("want one warning about %s:\n%s", path, s.Log())
 		}
 	}
 	err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {

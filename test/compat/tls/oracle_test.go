@@ -3,33 +3,27 @@
 package tls
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 )
 
 func TestKafka(t *testing.T) {
 	k, s := oracle.Get(t, oracle.Version), newSite(t)
-	s.kafka = true
-	s.settings["num.network.threads"] = "1" // each thread reloads the stores for itself
-	node := k.Start(t, oracle.NodeOptions{Port: s.ports["PLAINTEXT"], Properties: s.settings})
-	for name := range s.ports {
-		node.WaitListening(t, s.address(name))
-	}
-	s.connect(t)
+	s.Settings["num.network.threads"] = "1" // each thread reloads the stores for itself
+	s.start(t, node.Kafka{})
 	s.check(t)
 	s.checkTool(t, func(args ...string) proc.Result {
 		return proc.Run(t, "", proc.Tidemark(t), append([]string{"kafka-topics"}, args...)...)
 	})
 	last := s.served(t)
-	node.Stop(t)
+	s.Stop(t)
 
-	s.kafka = false
-	if s.startTidemark(t, node.Dir); !s.served(t).Equal(last) {
+	if s.start(t, verboseTidemark); !s.served(t).Equal(last) {
 		t.Error("Tidemark does not use the key store that was set dynamically in Kafka")
 	}
 	s.checkTool(t, func(args ...string) proc.Result { return k.Tool(t, "kafka-topics", args...) })
@@ -38,7 +32,7 @@ func TestKafka(t *testing.T) {
 // checkTool runs kafka-topics with the properties files of Java clients.
 func (s *site) checkTool(t *testing.T, run func(args ...string) proc.Result) {
 	const failed = "SSL handshake failed"
-	fromFile := "config.providers=f\nconfig.providers.f.class=" + s.settings["config.providers.file.class"] +
+	fromFile := "config.providers=f\nconfig.providers.f.class=" + s.Settings["config.providers.file.class"] +
 		"\nssl.keystore.password=${f:" + s.secrets + ":password}"
 	const anyHost = "ssl.endpoint.identification.algorithm=\n"
 	for _, c := range []struct {
@@ -57,7 +51,8 @@ func (s *site) checkTool(t *testing.T, run func(args ...string) proc.Result) {
 		for key, value := range s.ca.Settings(t, c.format, alice(t, s.ca)) {
 			text += key + "=" + value + "\n"
 		}
-		r := run("--bootstrap-server", fmt.Sprint(c.host, ":", s.ports["REQUIRED"]), "--list", "--command-config",
+		r := run("--bootstrap-server", strings.Replace(s.addrs["REQUIRED"], "127.0.0.1", c.host, 1), "--list",
+			"--command-config",
 			certs.File(t, []byte(text+c.more)))
 		out := r.Stdout + r.Stderr
 		if (r.Exit == 0) != (c.want == "") || !strings.Contains(out, c.want) || strings.Contains(out, "topsecret") {

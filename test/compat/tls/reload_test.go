@@ -14,6 +14,7 @@ import (
 
 	"tidemark/test/harness/certs"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 const reloaded = "listener.name.reloaded.ssl."
@@ -25,7 +26,7 @@ func (s *site) alter(t *testing.T, pairs ...string) string {
 	for pair := range slices.Chunk(pairs, 2) {
 		changes = append(changes, kadm.AlterConfig{Name: pair[0], Value: &pair[1]})
 	}
-	response := must(s.admin.AlterBrokerConfigs(t.Context(), changes, 1))[0]
+	response := must.Value(s.admin.AlterBrokerConfigs(t.Context(), changes, 1))[0]
 	if response.Err != nil && !errors.Is(response.Err, kerr.InvalidRequest) {
 		t.Fatal(response.Err, response.ErrMessage)
 	}
@@ -48,9 +49,7 @@ func (s *site) apply(t *testing.T, inForce func() bool, pairs ...string) {
 // served returns the certificate of the listener RELOADED. In TLS 1.3, a client sees it even if it is refused itself.
 func (s *site) served(t *testing.T) *x509.Certificate {
 	conn := tls.Client(s.dial(t, "RELOADED"), s.ca.ClientConfig(s.own))
-	if err := conn.Handshake(); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, conn.Handshake())
 	return conn.ConnectionState().PeerCertificates[0]
 }
 
@@ -81,9 +80,7 @@ func (s *site) checkRefusedReload(t *testing.T) {
 func (s *site) checkKeyStoreReload(t *testing.T) {
 	path := certs.File(t, nil)
 	replace := func(data []byte) {
-		if err := os.Rename(certs.File(t, data), path); err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, os.Rename(certs.File(t, data), path))
 	}
 	for range 2 { // the second time, only the file differs
 		next := s.ca.Issue(t, "broker")
@@ -94,7 +91,7 @@ func (s *site) checkKeyStoreReload(t *testing.T) {
 	if s.kafka { // it accepts a bad file at a known location, and then applies no later change
 		return
 	}
-	good, before := must(os.ReadFile(path)), s.served(t)
+	good, before := must.Value(os.ReadFile(path)), s.served(t)
 	defer replace(good)
 	replace(good[:100])
 	if text := s.alter(t, reloaded+"keystore.location", path); !strings.Contains(text, "cut short") {

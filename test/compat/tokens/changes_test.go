@@ -26,25 +26,25 @@ func (c conn) alter(lines string) string {
 }
 
 func TestDynamicChangesCannotFailTheNextStart(t *testing.T) {
-	w, dir, ca := newWorld(t), t.TempDir(), certs.NewCA(t)
-	w.system = map[string]string{"java.security.krb5.conf": os.DevNull}
-	w.set("", "tidemark.oauth.unsecured=false", "listener.name.unsigned.tidemark.oauth.unsecured=true")
-	s := w.tidemark(t, dir)
+	su, dir, ca := newSetup(t), t.TempDir(), certs.NewCA(t)
+	su.system = map[string]string{"java.security.krb5.conf": os.DevNull}
+	su.set("", "tidemark.oauth.unsecured=false", "listener.name.unsigned.tidemark.oauth.unsecured=true")
+	s := su.tidemark(t, dir)
 	const own, protocols = "listener.name.file.", "listener.security.protocol.map"
 	const kerberos = own + "sasl.enabled.mechanisms=GSSAPI\n" + own + "gssapi.sasl.jaas.config="
 	const provider = "\nconfig.providers=f\nconfig.providers.f.class=" +
 		"org.apache.kafka.common.config.provider.FileConfigProvider"
 	secret := "${f:" + certs.File(t, []byte("key=topsecret")) + ":key}"
-	encrypt := protocols + "=" + strings.Replace(w.settings[protocols], "FILE:SASL_PLAINTEXT", "FILE:SASL_SSL", 1) + "\n" +
+	encrypt := protocols + "=" + strings.Replace(s.Settings[protocols], "FILE:SASL_PLAINTEXT", "FILE:SASL_SSL", 1) + "\n" +
 		own + "ssl.keystore.location=" + certs.File(t, ca.Issue(t, "broker").KeyStore(t, certs.PEM))
 	for _, c := range [][2]string{
 		{own + "oauthbearer.sasl.server.callback.handler.class=", "any client could log in"},
 		{own + "tidemark.oauth.unsecured=true", "only in server.properties"},
-		{own + "oauthbearer.sasl.oauthbearer.jwks.endpoint.url=" + w.issuer.JWKSURL, "only in server.properties"},
-		{kerberos + kdc.JAAS(kdc.Service, w.keyFile), "not a keytab"},
+		{own + "oauthbearer.sasl.oauthbearer.jwks.endpoint.url=" + su.issuer.JWKSURL, "only in server.properties"},
+		{kerberos + kdc.JAAS(kdc.Service, su.keyFile), "not a keytab"},
 		{kerberos + secret + " required;" + provider, "may quote a value"},
 		{encrypt, ""},
-		{own + "ssl.keystore.location=" + w.keyFile, "the next start would fail"},
+		{own + "ssl.keystore.location=" + su.keyFile, "the next start would fail"},
 		{"listener.name.login.oauthbearer.sasl.oauthbearer.expected.audience=other", ""},
 	} {
 		got := dial(t, s.addr["PLAINTEXT"]).alter(c[0])
@@ -52,8 +52,8 @@ func TestDynamicChangesCannotFailTheNextStart(t *testing.T) {
 			t.Errorf("%s:\n got %q\nwant %q", c[0], got, c[1])
 		}
 	}
-	s.stop()
-	if accepted(t, w.tidemark(t, dir).addr["LOGIN"], bearer(w.issuer.Token("alice"))) {
+	s.Stop(t)
+	if accepted(t, su.tidemark(t, dir).addr["LOGIN"], bearer(su.issuer.Token("alice"))) {
 		t.Error("the stored audience does not apply")
 	}
 }

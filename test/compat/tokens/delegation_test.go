@@ -68,14 +68,14 @@ func (s *script) create(user, owner string, lifetime int64, renewers ...string) 
 	k := s.as(user).do(request).(token)
 	s.notef("%s creates for %q, %d ms, %v: %d, owner %s:%s, requester %q, issued %s, expires %s, ends %s, %s", user, owner,
 		lifetime, renewers, k.ErrorCode, k.PrincipalType, k.PrincipalName, k.TokenRequesterPrincipalName,
-		when(k.IssueTimestamp), when(k.ExpiryTimestamp), when(k.MaxTimestamp), judgeHMAC(k.TokenID, k.HMAC))
+		when(k.IssueTimestamp), when(k.ExpiryTimestamp), when(k.MaxTimestamp), checkHMAC(k.TokenID, k.HMAC))
 	if k.ErrorCode == 0 {
 		s.await(k, k.ExpiryTimestamp)
 	}
 	return k
 }
 
-func judgeHMAC(id string, sum []byte) string {
+func checkHMAC(id string, sum []byte) string {
 	mac := hmac.New(sha512.New, []byte("topsecret"))
 	mac.Write([]byte(id))
 	return fmt.Sprintf("id of %d, HMAC %t", len(id), hmac.Equal(mac.Sum(nil), sum))
@@ -147,7 +147,7 @@ func (s *script) describe(user string, owners ...string) {
 	for _, d := range r.TokenDetails {
 		line := fmt.Sprintf("\n  owner %s:%s, requester %q, issued %s, expires %s, ends %s, %s", d.PrincipalType,
 			d.PrincipalName, d.TokenRequesterPrincipalName, when(d.IssueTimestamp), when(d.ExpiryTimestamp),
-			when(d.MaxTimestamp), judgeHMAC(d.TokenID, d.HMAC))
+			when(d.MaxTimestamp), checkHMAC(d.TokenID, d.HMAC))
 		for _, renewer := range d.Renewers {
 			line += ", renewer " + renewer.PrincipalType + ":" + renewer.PrincipalName
 		}
@@ -239,28 +239,28 @@ func disabledTranscript(t *testing.T, on *server, k token) string {
 }
 
 func TestDelegationTokens(t *testing.T) {
-	w, dir := newWorld(t), t.TempDir()
-	s := w.tidemark(t, dir)
+	su, dir := newSetup(t), t.TempDir()
+	s := su.tidemark(t, dir)
 	compare(t, "delegation.txt", delegationTranscript(t, s))
 	k, brief := newScript(t, s).create("alice", "", -1), newScript(t, s).create("alice", "", 1)
 	eventually.True(t, "the expired token is refused", func() bool {
 		return !accepted(t, s.addr["LOGIN"], credentials(brief).AsSha256Mechanism())
 	})
-	s.stop()
-	if log := read(t, s.log); !strings.Contains(log, k.TokenID) || strings.Contains(log, credentials(k).Pass) ||
+	s.Stop(t)
+	if log := s.Log(); !strings.Contains(log, k.TokenID) || strings.Contains(log, credentials(k).Pass) ||
 		strings.Contains(log, "topsecret") {
 		t.Errorf("the log must name a new token, and hold no secret:\n%s", log)
 	}
 
-	w.set("", secretKey+"=another", "delegation.token.expiry.check.interval.ms=10")
-	s = w.tidemark(t, dir)
+	su.set("", secretKey+"=another", "delegation.token.expiry.check.interval.ms=10")
+	s = su.tidemark(t, dir)
 	newScript(t, s).await(brief, 0)
 	newScript(t, s).await(k, k.ExpiryTimestamp)
 	if accepted(t, s.addr["LOGIN"], credentials(k).AsSha256Mechanism()) {
 		t.Error("a token outlives the secret that it was made with")
 	}
-	s.stop()
+	s.Stop(t)
 
-	delete(w.settings, secretKey)
-	compare(t, "disabled.txt", disabledTranscript(t, w.tidemark(t, dir), k))
+	delete(su.settings, secretKey)
+	compare(t, "disabled.txt", disabledTranscript(t, su.tidemark(t, dir), k))
 }

@@ -13,39 +13,37 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write Kafka's answers to testdata")
 
-func (w *world) kafka(t *testing.T, kafka *oracle.Kafka, dir string) *server {
-	s := w.plan(t, dir)
-	node := kafka.Start(t, oracle.NodeOptions{Dir: dir, Port: s.port, Properties: s.settings})
-	for _, addr := range s.addr {
-		node.WaitListening(t, addr)
-	}
-	s.stop = func() { node.Stop(t) }
+func (su *setup) kafka(t *testing.T, kafka *oracle.Kafka, dir string) *server {
+	s := su.newServer(t, node.Kafka{Kafka: kafka}, dir)
+	s.Start(t)
 	return s
 }
 
 func record(t *testing.T, name, transcript string) {
 	if *rewrite {
-		check(t, os.WriteFile(filepath.Join("testdata", name), []byte(transcript), 0o644))
+		must.Succeed(t, os.WriteFile(filepath.Join("testdata", name), []byte(transcript), 0o644))
 	}
 	compare(t, name, transcript)
 }
 
 // One Kafka serves all comparisons. It gets its directory from Tidemark and hands it back.
 func TestAgainstKafka(t *testing.T) {
-	w, dir := newWorld(t), t.TempDir()
-	c := newClients(t, w)
-	first := w.tidemark(t, dir)
+	su, dir := newSetup(t), t.TempDir()
+	c := newClients(t, su)
+	first := su.tidemark(t, dir)
 	left := leaveTokens(t, first)
-	first.stop()
+	first.Stop(t)
 
-	theirs, ours := w.kafka(t, c.kafka, dir), w.tidemark(t, t.TempDir())
+	theirs, ours := su.kafka(t, c.kafka, dir), su.tidemark(t, t.TempDir())
 	t.Run("relay to Kafka", func(t *testing.T) { left.find(t, theirs) })
-	t.Run("oauth", func(t *testing.T) { record(t, "oauth.txt", w.oauthTranscript(t, theirs)) })
+	t.Run("oauth", func(t *testing.T) { record(t, "oauth.txt", su.oauthTranscript(t, theirs)) })
 	t.Run("delegation", func(t *testing.T) { record(t, "delegation.txt", delegationTranscript(t, theirs)) })
 	t.Run("command lines", func(t *testing.T) { c.compareCommandLines(t, theirs, ours) })
 	t.Run("logins", func(t *testing.T) { c.compareLogins(t, theirs, ours) })
@@ -53,11 +51,11 @@ func TestAgainstKafka(t *testing.T) {
 	t.Run("new service keys", func(t *testing.T) { c.rotateServiceKeys(t, ours) })
 
 	left = leaveTokens(t, theirs)
-	theirs.stop()
-	t.Run("relay from Kafka", func(t *testing.T) { left.find(t, w.tidemark(t, dir)) })
+	theirs.Stop(t)
+	t.Run("relay from Kafka", func(t *testing.T) { left.find(t, su.tidemark(t, dir)) })
 	t.Run("disabled", func(t *testing.T) {
-		delete(w.settings, secretKey)
-		record(t, "disabled.txt", disabledTranscript(t, w.kafka(t, c.kafka, t.TempDir()), left.renewed))
+		delete(su.settings, secretKey)
+		record(t, "disabled.txt", disabledTranscript(t, su.kafka(t, c.kafka, t.TempDir()), left.renewed))
 	})
 }
 

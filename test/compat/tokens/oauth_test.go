@@ -21,6 +21,7 @@ import (
 	"tidemark/test/harness/certs"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/issuer"
+	"tidemark/test/harness/must"
 )
 
 // message is a client that sends this first message and acknowledges a refusal.
@@ -42,21 +43,21 @@ type claims = map[string]any
 
 func unsigned(t *testing.T, changes claims) string {
 	payload, err := json.Marshal(issuer.Claims("alice", changes))
-	check(t, err)
+	must.Succeed(t, err)
 	encode := base64.RawURLEncoding.EncodeToString
 	return encode([]byte(`{"alg":"none"}`)) + "." + encode(payload) + "."
 }
 
-func (w *world) signedCases(t *testing.T) map[string]message {
+func (su *setup) signedCases(t *testing.T) map[string]message {
 	now, good, other := time.Now().Unix(), issuer.Claims("alice", nil), issuer.NewKey(t, "other", jose.ES256)
 	sign := func(id string, algorithm jose.SignatureAlgorithm, key issuer.Key) message {
 		return bearer(issuer.Key{ID: id, Algorithm: algorithm, Private: key.Private}.Sign(good))
 	}
 	cases := map[string]message{
-		"RS256": sign("rsa", jose.RS256, w.rsa), "PS384": sign("rsa", jose.PS384, w.rsa),
-		"ES256": sign("first", jose.ES256, w.issuer.Key), "no kid": sign("", jose.RS256, w.rsa),
-		"unknown kid": sign("other", jose.ES256, w.issuer.Key), "wrong key": sign("first", jose.ES256, other),
-		"wrong key, no kid": sign("", jose.ES256, other), "kid of another type": sign("rsa", jose.ES256, w.issuer.Key),
+		"RS256": sign("rsa", jose.RS256, su.rsa), "PS384": sign("rsa", jose.PS384, su.rsa),
+		"ES256": sign("first", jose.ES256, su.issuer.Key), "no kid": sign("", jose.RS256, su.rsa),
+		"unknown kid": sign("other", jose.ES256, su.issuer.Key), "wrong key": sign("first", jose.ES256, other),
+		"wrong key, no kid": sign("", jose.ES256, other), "kid of another type": sign("rsa", jose.ES256, su.issuer.Key),
 		"alg none": bearer(unsigned(t, nil)), "alg none, signed": bearer(unsigned(t, nil) + "AAAA"),
 	}
 	for name, changes := range map[string]claims{
@@ -70,9 +71,9 @@ func (w *world) signedCases(t *testing.T) map[string]message {
 		"scope empty": {"scope": ""}, "scope list": {"scope": []string{"a", "b"}}, "scope number": {"scope": 1},
 		"scope twice": {"scope": []string{"a", "a"}},
 	} {
-		cases[name] = bearer(w.issuer.Key.Sign(issuer.Claims("alice", changes)))
+		cases[name] = bearer(su.issuer.Key.Sign(issuer.Claims("alice", changes)))
 	}
-	fill := strings.NewReplacer("|", "\x01", "TOKEN", w.issuer.Token("alice"))
+	fill := strings.NewReplacer("|", "\x01", "TOKEN", su.issuer.Token("alice"))
 	for _, form := range []string{"", "garbage", "|", "n,a=bob,|auth=Bearer TOKEN||", "n,a=alice,|auth=Bearer TOKEN||",
 		"n,a=,|auth=Bearer TOKEN||", "y,,|auth=Bearer TOKEN||", "n,,|auth=bearer  TOKEN||", "n,,|auth=Bearer TOKEN|",
 		"n,,|auth=Basic abc||", "n,,|auth=Bearer abc||", "n,,|auth=Bearer a b||", "n,,|host=h||",
@@ -82,14 +83,14 @@ func (w *world) signedCases(t *testing.T) map[string]message {
 	return cases
 }
 
-func (w *world) oauthTranscript(t *testing.T, s *server) (text string) {
+func (su *setup) oauthTranscript(t *testing.T, s *server) (text string) {
 	run := func(listener string, cases map[string]message) {
 		for _, name := range slices.Sorted(maps.Keys(cases)) {
 			text += fmt.Sprintf("%s, %s: %s\n", listener, name, dial(t, s.addr[listener]).login(cases[name]))
 		}
 	}
-	signed := func(changes claims) message { return bearer(w.issuer.Key.Sign(issuer.Claims("alice", changes))) }
-	run("LOGIN", w.signedCases(t))
+	signed := func(changes claims) message { return bearer(su.issuer.Key.Sign(issuer.Claims("alice", changes))) }
+	run("LOGIN", su.signedCases(t))
 	run("FILE", map[string]message{
 		"no aud":   signed(claims{"email": "a@b", "aud": nil, "iss": "any"}),
 		"aud":      signed(claims{"email": "a@b"}),
@@ -108,41 +109,41 @@ func (w *world) oauthTranscript(t *testing.T, s *server) (text string) {
 }
 
 func TestOAuth(t *testing.T) {
-	w := newWorld(t)
-	s := w.tidemark(t, t.TempDir())
+	su := newSetup(t)
+	s := su.tidemark(t, t.TempDir())
 	c := dial(t, s.addr["LOGIN"]) // this client does not acknowledge its refusal
 	c.do(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "OAUTHBEARER"})
 	c.do(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte(bearer(unsigned(t, claims{"sub": "hasty"})))})
 	// On another scheme than Bearer, Kafka hangs up without an answer.
 	const refused = "Basic abc||: 58 Authentication failed during authentication due to invalid credentials with SASL " +
 		"mechanism OAUTHBEARER"
-	compare(t, "oauth.txt", strings.Replace(w.oauthTranscript(t, s), refused, "Basic abc||: closed", 1))
-	if log := read(t, s.log); !strings.Contains(log, "hasty") || strings.Contains(log, "eyJhbGc") {
+	compare(t, "oauth.txt", strings.Replace(su.oauthTranscript(t, s), refused, "Basic abc||: closed", 1))
+	if log := s.Log(); !strings.Contains(log, "hasty") || strings.Contains(log, "eyJhbGc") {
 		t.Errorf("the log must name the subject of a refused token, and hold no token:\n%s", log)
 	}
 }
 
 func accepted(t *testing.T, addr string, mechanism sasl.Mechanism) bool {
 	c := dial(t, addr)
-	defer c.net.Close()
+	defer c.Close()
 	return strings.HasPrefix(c.login(mechanism), "accepted")
 }
 
 func TestKeysRotate(t *testing.T) {
-	w := newWorld(t)
-	s, next := w.tidemark(t, t.TempDir()), issuer.NewKey(t, "next", jose.ES256)
-	w.issuer.Publish(next)
+	su := newSetup(t)
+	s, next := su.tidemark(t, t.TempDir()), issuer.NewKey(t, "next", jose.ES256)
+	su.issuer.Publish(next)
 	eventually.True(t, "the new key is fetched", func() bool {
 		return accepted(t, s.addr["LOGIN"], bearer(next.Sign(issuer.Claims("alice", nil))))
 	})
-	if accepted(t, s.addr["LOGIN"], bearer(w.issuer.Token("alice"))) {
+	if accepted(t, s.addr["LOGIN"], bearer(su.issuer.Token("alice"))) {
 		t.Error("a withdrawn key is still accepted")
 	}
 	valid := issuer.Claims("", claims{"email": "a@b", "aud": nil})
 	for _, content := range []string{"\ufeff" + string(issuer.JWKS(next)) + "\r\n", `{"keys":[{"half`} {
-		check(t, os.WriteFile(w.keyFile, []byte(content), 0o600))
+		must.Succeed(t, os.WriteFile(su.keyFile, []byte(content), 0o600))
 		if !accepted(t, s.addr["FILE"], bearer(next.Sign(valid))) ||
-			accepted(t, s.addr["FILE"], bearer(w.issuer.Key.Sign(valid))) {
+			accepted(t, s.addr["FILE"], bearer(su.issuer.Key.Sign(valid))) {
 			t.Errorf("after the file became %q, only the new key must be accepted", content)
 		}
 	}
@@ -151,35 +152,35 @@ func TestKeysRotate(t *testing.T) {
 func TestStartChecksTheSettings(t *testing.T) {
 	const prefix = "listener.name.login.oauthbearer.sasl."
 	const url = prefix + "oauthbearer.jwks.endpoint.url="
-	w, ca := newWorld(t), certs.NewCA(t)
+	su, ca := newSetup(t), certs.NewCA(t)
 	https := httptest.NewUnstartedServer(http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) {
-		_, _ = out.Write(issuer.JWKS(w.issuer.Key))
+		_, _ = out.Write(issuer.JWKS(su.issuer.Key))
 	}))
 	https.TLS = ca.ClientConfig(nil)
 	https.TLS.Certificates = append(https.TLS.Certificates, *ca.Issue(t, "issuer").TLS())
 	https.StartTLS()
 	defer https.Close()
-	good := maps.Clone(w.settings)
+	good := maps.Clone(su.settings)
 	for _, c := range [][2]string{
 		{"tidemark.oauth.unsecured=false", "any client could log in"},
 		{url, "The OAuth validator for the broker requires"},
 		{url + "keys.json", "must have the form"},
-		{url + "file://" + w.keyFile + ".missing", "no such file"},
-		{url + w.issuer.JWKSURL + "/missing?key=topsecret", "404 Not Found"},
+		{url + "file://" + su.keyFile + ".missing", "no such file"},
+		{url + su.issuer.JWKSURL + "/missing?key=topsecret", "404 Not Found"},
 		{url + https.URL, "certificate"},
 		{prefix + "server.callback.handler.class=com.example.Handler", "not supported"},
 		{prefix + "oauthbearer.jwt.validator.class=com.example.Validator", "not supported"},
 	} {
-		w.set("", c[0])
-		_, err := w.tryTidemark(t, t.TempDir())
+		su.set("", c[0])
+		_, err := su.tryTidemark(t, t.TempDir())
 		if text := fmt.Sprint(err); !strings.Contains(text, c[1]) || strings.Contains(text, "topsecret") {
 			t.Errorf("%s: %v, want %q", c[0], err, c[1])
 		}
-		w.settings = maps.Clone(good)
+		su.settings = maps.Clone(good)
 	}
-	w.set("", url+https.URL, fmt.Sprintf("%sjaas.config=%soauthbearer.OAuthBearerLoginModule required "+
+	su.set("", url+https.URL, fmt.Sprintf("%sjaas.config=%soauthbearer.OAuthBearerLoginModule required "+
 		"ssl.truststore.type=PEM ssl.truststore.location=%q;", prefix, security, certs.File(t, ca.PEM())))
-	if !accepted(t, w.tidemark(t, t.TempDir()).addr["LOGIN"], bearer(w.issuer.Token("alice"))) {
+	if !accepted(t, su.tidemark(t, t.TempDir()).addr["LOGIN"], bearer(su.issuer.Token("alice"))) {
 		t.Error("the keys from a server with a private CA are not used")
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"tidemark/test/harness/certs"
 	"tidemark/test/harness/issuer"
 	"tidemark/test/harness/kdc"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 )
@@ -29,35 +30,35 @@ type clients struct {
 	fill          *strings.Replacer // the variables of testdata/logins.txt
 }
 
-// newClients also adds Kerberos to the world.
-func newClients(t *testing.T, w *world) *clients {
+// newClients also adds Kerberos to the setup.
+func newClients(t *testing.T, su *setup) *clients {
 	c := &clients{kdc: kdc.Start(t)}
 	c.serviceKeytab = c.kdc.Keytab(t, kdc.Service)
 	c.kdc.Keytab(t, "web/localhost")
-	w.settings["listener.name.login.sasl.enabled.mechanisms"] += ",GSSAPI"
-	w.set("", "listener.name.login.gssapi.sasl.jaas.config="+kdc.JAAS(kdc.Service, c.serviceKeytab),
+	su.settings["listener.name.login.sasl.enabled.mechanisms"] += ",GSSAPI"
+	su.set("", "listener.name.login.gssapi.sasl.jaas.config="+kdc.JAAS(kdc.Service, c.serviceKeytab),
 		"sasl.kerberos.service.name=kafka",
 		`sasl.kerberos.principal.to.local.rules=RULE:[2:$2-$1@$0](.*-app@.*)s/@.*///U,DEFAULT`)
 	file := func(text string) string { return certs.File(t, []byte(text)) }
-	der, err := x509.MarshalPKCS8PrivateKey(w.issuer.Key.Private)
-	check(t, err)
+	der, err := x509.MarshalPKCS8PrivateKey(su.issuer.Key.Private)
+	must.Succeed(t, err)
 	key := certs.File(t, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
-	good, foreign := file(w.issuer.Token("filed")), file(w.issuer.Key.Sign(issuer.Claims("x", claims{"aud": "web"})))
+	good, foreign := file(su.issuer.Token("filed")), file(su.issuer.Key.Sign(issuer.Claims("x", claims{"aud": "web"})))
 	template := file(`{"header": {"kid": "first"}, "payload": {"sub": "templated"}}`)
 	keytab, stale := c.kdc.Keytab(t, "alice"), c.kdc.Keytab(t, "stale")
 	c.kdc.Rekey(t, "stale", stale+".new")
-	c.fill = strings.NewReplacer("$S.", security, "$URL", w.issuer.TokenURL, "$TOKEN", good, "$FOREIGN", foreign,
+	c.fill = strings.NewReplacer("$S.", security, "$URL", su.issuer.TokenURL, "$TOKEN", good, "$FOREIGN", foreign,
 		"$PEM", key, "$TEMPLATE", template, "$KEYTAB", keytab, "$STALE", stale, "$APP", c.kdc.Keytab(t, "app/node1"),
 		"$CACHE", c.kdc.TicketCache(t, "alice", keytab),
 		"$KRB5", "sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required",
 		"$BEARER", "sasl.mechanism=OAUTHBEARER\nsasl.jaas.config="+security+"oauthbearer.OAuthBearerLoginModule required",
 		"$HANDLER", "sasl.login.callback.handler.class="+security+"oauthbearer.OAuthBearerLoginCallbackHandler")
-	options := []string{c.kdc.JavaOption(), w.issuer.JavaOption("file:"+w.keyFile, "file://"+good, "file://"+foreign),
+	options := []string{c.kdc.JavaOption(), su.issuer.JavaOption("file:"+su.keyFile, "file://"+good, "file://"+foreign),
 		"-Dorg.apache.kafka.sasl.oauthbearer.allowed.files=" + good + "," + key + "," + template,
 		"-Djava.security.auth.login.config=" + file("// for tools\r\nKafkaClient {\r\n  "+security+
 			"plain.PlainLoginModule required\r\n  username=\"dave\" password=\"pw\";\r\n};\r\n")}
 	t.Setenv("KAFKA_OPTS", strings.Join(options, " "))
-	w.system = jaas.SystemProperties(strings.Join(options, " "))
+	su.system = jaas.SystemProperties(strings.Join(options, " "))
 	c.kafka = oracle.Get(t, oracle.Version).WithOptions(t, options...)
 	return c
 }

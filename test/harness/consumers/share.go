@@ -1,6 +1,4 @@
-//go:build oracle
-
-package groups
+package consumers
 
 import (
 	"context"
@@ -8,32 +6,21 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
 )
 
-// joinShare starts a member of a share group that accepts every record of the topic.
-func (w *world) joinShare(group string) {
+// JoinShare starts a member of a share group that accepts every record of the topic.
+func (w *Workload) JoinShare(group string) {
 	w.t.Helper()
-	request := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: "share.auto.offset.reset", Value: new("earliest")}}}}}
-	answer, err := request.RequestWith(w.t.Context(), w.client)
-	if err == nil {
-		err = kerr.ErrorForCode(answer.Resources[0].ErrorCode)
-	}
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	c := &consumer{done: make(chan struct{})}
-	if c.client, err = kgo.NewClient(kgo.SeedBrokers(w.addr), kgo.ShareGroup(group), kgo.ConsumeTopics(topic),
-		kgo.FetchMaxWait(500*time.Millisecond), kgo.RetryTimeout(5*time.Second)); err != nil {
-		w.t.Fatal(err)
-	}
+	must.Succeed(w.t, ledger.Dial(w.t, w.Node.Addr).SetConfigs(w.t, kmsg.ConfigResourceTypeGroupConfig, group,
+		"share.auto.offset.reset", "earliest"))
+	c := &Member{done: make(chan struct{}), client: w.Node.Client(w.t, kgo.ShareGroup(group), kgo.ConsumeTopics(topic),
+		kgo.FetchMaxWait(500*time.Millisecond), kgo.RetryTimeout(5*time.Second))}
 	var ctx context.Context
 	ctx, c.stop = context.WithCancel(context.Background())
 	go func() {
@@ -42,11 +29,11 @@ func (w *world) joinShare(group string) {
 			w.note(group, c.client.PollFetches(ctx)) // the next poll accepts them
 		}
 	}()
-	w.t.Cleanup(c.leave)
+	w.t.Cleanup(c.Leave)
 }
 
-// waitShare waits until a share group has read all that was sent, and the broker has stored that.
-func (w *world) waitShare(group string) {
+// AwaitAccepted waits until a share group has read all that was sent, and the broker has stored that.
+func (w *Workload) AwaitAccepted(group string) {
 	w.t.Helper()
 	eventually.NoError(w.t, func() error {
 		w.mu.Lock()

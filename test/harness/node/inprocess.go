@@ -86,7 +86,11 @@ func (r *inProcessRun) serve(ctx context.Context, o broker.Options) (err error) 
 	case <-ctx.Done():
 	case <-r.broker.Failed():
 	}
-	stopping, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	timeout := stopTimeout
+	if r.sockets == nil { // on the real clock, a limit may only detect a hang
+		timeout = proc.Patience
+	}
+	stopping, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	return r.broker.Stop(stopping)
 }

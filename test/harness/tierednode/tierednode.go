@@ -1,186 +1,137 @@
-// Package tiers tests a single node with tiered storage as a whole: against Kafka's answers, with a store that fails,
-// under SIGKILL, and in turns with Kafka.
-package tiers
+// Package tierednode writes to a tiered topic on a single node of any kind, and checks both of its tiers.
+package tierednode
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/broker"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/internal/storage/tier/s3"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/ledger"
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/s3test"
 	"tidemark/test/harness/tiertest"
-	"tidemark/vfs"
 )
 
-const topic = "events"
+// Topic has one partition.
+const Topic = "events"
 
 // The special timestamps of ListOffsets.
 const (
-	earliest      = -2
-	earliestLocal = -4
-	latestTiered  = -5
+	Earliest      = -2
+	EarliestLocal = -4
+	LatestTiered  = -5
 )
 
-// world is a directory, its store, and what was written to the one partition of the topic.
-type world struct {
+// Fixture is a node, its object store, and what was written to the topic.
+type Fixture struct {
 	t      *testing.T
-	dir    string
-	props  map[string]string
-	server *s3test.Server
-	store  bucket.Store // reaches the objects of server, and meets its faults too
+	Node   *node.Node
+	Server *s3test.Server
+	Store  bucket.Store // reaches the objects of server, and meets its faults too
 
-	book     *ledger.Ledger
-	events   *ledger.Partition
+	ledger   *ledger.Ledger
+	Events   *ledger.Partition
 	sequence int32
 	clock    int64
 
 	// Of the present run.
 	*ledger.Client
-	log  func() string
-	stop func()
 }
 
-func newWorld(t *testing.T) *world { return newWorldOn(t, s3test.Fake(t)) }
-
-func newWorldOn(t *testing.T, server *s3test.Server) *world {
-	w := &world{t: t, dir: filepath.Join(t.TempDir(), "data"), server: server, book: ledger.New(),
-		props: server.Properties(), clock: time.Now().Add(-time.Hour).UnixMilli()}
-	maps.Copy(w.props, map[string]string{"remote.log.manager.task.interval.ms": "50",
+// New configures a node for the store, with short intervals for its background tasks. It does not start the node.
+func New(t *testing.T, n *node.Node, server *s3test.Server) *Fixture {
+	maps.Copy(n.Settings, server.Properties())
+	maps.Copy(n.Settings, map[string]string{"remote.log.manager.task.interval.ms": "50",
 		"remote.log.manager.task.retry.backoff.ms": "20", "remote.log.manager.task.retry.backoff.max.ms": "100",
 		"log.retention.check.interval.ms": "50", "log.initial.task.delay.ms": "10", "log.segment.delete.delay.ms": "10",
 		"rlmm.config.remote.log.metadata.topic.num.partitions": "3", "remote.fetch.max.wait.ms": "60000"})
-	w.events = w.book.Partition(topic, 0)
-	w.store = must(s3.Open(server.Settings()))
-	return w
-}
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
-type sharedLog struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *sharedLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *sharedLog) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
-// start runs a broker in this process.
-func (w *world) start() {
-	w.t.Helper()
-	props := map[string]string{"log.dirs": w.dir, "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}
-	maps.Copy(props, w.props)
-	log := new(sharedLog)
-	b, err := broker.Start(w.t.Context(), broker.Options{Properties: props,
-		Logger: slog.New(slog.NewTextHandler(log, nil))})
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.stop = sync.OnceFunc(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), proc.Patience)
-		defer cancel()
-		if err := b.Stop(ctx); err != nil {
-			w.t.Errorf("stop: %v", err)
-		}
-		if w.t.Failed() || strings.Contains(log.String(), s3test.SecretKey) {
-			w.t.Errorf("the log, which must not have the secret:\n%s", proc.Tail(log.String(), 60))
+	f := &Fixture{t: t, Node: n, Server: server, Store: must.Value(s3.Open(server.Settings())), ledger: ledger.New(),
+		clock: time.Now().Add(-time.Hour).UnixMilli()}
+	f.Events = f.ledger.Partition(Topic, 0)
+	t.Cleanup(func() {
+		if strings.Contains(n.History(), s3test.SecretKey) {
+			t.Error("the log contains the secret key")
 		}
 	})
-	w.t.Cleanup(w.stop)
-	w.connect(b.Addresses()[0], log.String)
+	return f
 }
 
-func (w *world) restart() {
-	w.t.Helper()
-	w.stop()
-	w.start()
-}
-
-func (w *world) connect(addr string, log func() string) {
-	w.t.Helper()
-	w.Client, w.log = ledger.Dial(w.t, addr), log
-	if _, exists := w.Metadata(w.t)[topic]; exists {
-		w.lead()
+// Start starts the node, and waits for the leader of the topic if that exists.
+func (f *Fixture) Start() {
+	f.t.Helper()
+	f.Node.Start(f.t)
+	f.Client = ledger.Dial(f.t, f.Node.Addr, kgo.Dialer(f.Node.Network.DialContext))
+	if _, exists := f.Metadata(f.t)[Topic]; exists {
+		f.lead()
 	}
 }
 
-func (w *world) lead() {
-	w.t.Helper()
-	w.WaitLed(w.t, topic, 1)
-	w.events.Lead(w.Metadata(w.t, topic)[topic].Partitions[0].LeaderEpoch)
+// Restart stops the node cleanly and starts it again.
+func (f *Fixture) Restart() {
+	f.t.Helper()
+	f.Node.Stop(f.t)
+	f.Start()
 }
 
-// create makes the topic, with small segments that leave the disk as soon as they may.
-func (w *world) create() {
-	w.t.Helper()
-	w.CreateTopic(w.t, topic, 1, "remote.storage.enable", "true", "retention.ms", "-1", "local.retention.bytes", "1",
+func (f *Fixture) lead() {
+	f.t.Helper()
+	f.WaitLed(f.t, Topic, 1)
+	f.Events.Lead(f.Metadata(f.t, Topic)[Topic].Partitions[0].LeaderEpoch)
+}
+
+// Create makes the topic, with small segments that leave the disk as soon as they may.
+func (f *Fixture) Create() {
+	f.t.Helper()
+	f.CreateTopic(f.t, Topic, 1, "remote.storage.enable", "true", "retention.ms", "-1", "local.retention.bytes", "1",
 		"local.retention.ms", "-1", "internal.segment.bytes", "2000", "index.interval.bytes", "300",
 		"file.delete.delay.ms", "10")
-	w.lead()
+	f.lead()
 }
 
-// write appends idempotent batches, of which four fill a segment. Their times rise, but not always.
-func (w *world) write(batches int) {
-	w.t.Helper()
+// Write appends idempotent batches, of which four fill a segment. Their times rise, but not always.
+func (f *Fixture) Write(batches int) {
+	f.t.Helper()
 	for i := range batches {
-		b := ledger.Batch{ProducerID: 4711, Sequence: w.sequence}
+		b := ledger.Batch{ProducerID: 4711, Sequence: f.sequence}
 		for j := range int64(3) {
-			w.clock += 100
-			b.Records = append(b.Records, ledger.Record{Timestamp: w.clock - int64(i%5/4)*j*700,
-				Value: fmt.Appendf(nil, "%0120d", w.clock)})
+			f.clock += 100
+			b.Records = append(b.Records, ledger.Record{Timestamp: f.clock - int64(i%5/4)*j*700,
+				Value: fmt.Appendf(nil, "%0120d", f.clock)})
 		}
-		got, err := w.Produce(topic, 0, must(b.Encode()))
+		got, err := f.Produce(Topic, 0, must.Value(b.Encode()))
 		if err = errors.Join(err, got.Err()); err != nil {
-			w.t.Fatalf("produce: %v", err)
+			f.t.Fatalf("produce: %v", err)
 		}
-		w.events.Added(b, got)
-		w.sequence += 3
+		f.Events.Added(b, got)
+		f.sequence += 3
 	}
 }
 
-// offset answers a special timestamp, or returns the error.
-func (w *world) offset(which int64) (int64, error) {
-	found, code := w.ForTime(w.t, topic, 0, which, 0)
+// Offset answers a special timestamp, or returns the error.
+func (f *Fixture) Offset(which int64) (int64, error) {
+	found, code := f.ForTime(f.t, Topic, 0, which, 0)
 	return found.Offset, kerr.ErrorForCode(code)
 }
 
-func (w *world) awaitOffset(which int64, what string, good func(int64) bool) {
-	w.t.Helper()
-	eventually.NoError(w.t, func() error {
-		got, err := w.offset(which)
+// AwaitOffset waits until the offset for a special timestamp meets a condition.
+func (f *Fixture) AwaitOffset(which int64, what string, good func(int64) bool) {
+	f.t.Helper()
+	eventually.NoError(f.t, func() error {
+		got, err := f.Offset(which)
 		if err == nil && !good(got) {
 			err = fmt.Errorf("%s: the answer to %d is %d", what, which, got)
 		}
@@ -188,23 +139,24 @@ func (w *world) awaitOffset(which int64, what string, good func(int64) bool) {
 	})
 }
 
-func (w *world) localBases() []int64 {
-	return tiertest.Bases(w.t, vfs.OS(), filepath.Join(w.dir, topic+"-0"))
+// LocalBases returns the base offsets of the local segments.
+func (f *Fixture) LocalBases() []int64 {
+	return tiertest.Bases(f.t, f.Node.FS, filepath.Join(f.Node.Dir(), Topic+"-0"))
 }
 
-// awaitCopies waits until all is copied, and the active segment is the only local one.
-func (w *world) awaitCopies() {
-	w.t.Helper()
-	eventually.True(w.t, "one local segment", func() bool { return len(w.localBases()) == 1 })
-	active := w.localBases()[0]
-	w.awaitOffset(latestTiered, "all is copied", func(got int64) bool { return got == active-1 })
-	w.awaitOffset(earliestLocal, "the copied segments are gone", func(got int64) bool { return got == active })
+// AwaitCopies waits until all is copied, and the active segment is the only local one.
+func (f *Fixture) AwaitCopies() {
+	f.t.Helper()
+	eventually.True(f.t, "one local segment", func() bool { return len(f.LocalBases()) == 1 })
+	active := f.LocalBases()[0]
+	f.AwaitOffset(LatestTiered, "all is copied", func(got int64) bool { return got == active-1 })
+	f.AwaitOffset(EarliestLocal, "the copied segments are gone", func(got int64) bool { return got == active })
 }
 
-// remoteBases returns the start offsets of the segments in the store. It fails if one lacks an object, or is there
+// RemoteBases returns the start offsets of the segments in the store. It fails if one lacks an object, or is there
 // twice.
-func (w *world) remoteBases() (bases []int64, err error) {
-	listed, err := w.store.List(w.t.Context(), bucket.Query{Prefix: topic + "-"})
+func (f *Fixture) RemoteBases() (bases []int64, err error) {
+	listed, err := f.Store.List(f.t.Context(), bucket.Query{Prefix: Topic + "-"})
 	objectsOf := map[int64]int{}
 	for _, o := range listed {
 		segment, _, _ := objects.ParseKey("", o.Key)
@@ -218,25 +170,25 @@ func (w *world) remoteBases() (bases []int64, err error) {
 	return slices.Sorted(maps.Keys(objectsOf)), err
 }
 
-// awaitStore waits until the store has exactly the segments from the one with the log start to the active one.
-func (w *world) awaitStore() {
-	w.t.Helper()
-	eventually.NoError(w.t, func() error {
-		bases, err := w.remoteBases()
-		if start := w.events.Start; err == nil && (len(bases) < 2 || bases[0] > start || bases[1] <= start) {
+// AwaitStore waits until the store has exactly the segments from the one with the log start to the active one.
+func (f *Fixture) AwaitStore() {
+	f.t.Helper()
+	eventually.NoError(f.t, func() error {
+		bases, err := f.RemoteBases()
+		if start := f.Events.Start; err == nil && (len(bases) < 2 || bases[0] > start || bases[1] <= start) {
 			err = fmt.Errorf("the store has %v for a log that starts at %d", bases, start)
 		}
 		return err
 	})
 }
 
-// awaitEmptyStore waits until the topic has no object and no catalog.
-func (w *world) awaitEmptyStore() {
-	w.t.Helper()
-	eventually.NoError(w.t, func() error {
-		listed, err := w.store.List(w.t.Context(), bucket.Query{})
+// AwaitEmptyStore waits until the topic has no object and no catalog.
+func (f *Fixture) AwaitEmptyStore() {
+	f.t.Helper()
+	eventually.NoError(f.t, func() error {
+		listed, err := f.Store.List(f.t.Context(), bucket.Query{})
 		for _, o := range listed {
-			if strings.Contains(o.Key, topic+"-") {
+			if strings.Contains(o.Key, Topic+"-") {
 				return fmt.Errorf("the store still has %s", o.Key)
 			}
 		}
@@ -244,70 +196,26 @@ func (w *world) awaitEmptyStore() {
 	})
 }
 
-// check compares all answers with the ledger, once the broker knows what is remote.
-func (w *world) check() {
-	w.t.Helper()
-	eventually.True(w.t, "the first record", func() bool {
-		got := w.FetchOne(w.t, topic, 0, w.events.Start, 1, 0)
+// Check compares all answers with the ledger, once the broker knows what is remote.
+func (f *Fixture) Check() {
+	f.t.Helper()
+	eventually.True(f.t, "the first record", func() bool {
+		got := f.FetchOne(f.t, Topic, 0, f.Events.Start, 1, 0)
 		if got.ErrorCode == kerr.OffsetOutOfRange.Code {
-			w.t.Fatalf("the log start offset %d is out of range", w.events.Start)
+			f.t.Fatalf("the log start offset %d is out of range", f.Events.Start)
 		}
 		return len(got.RecordBatches) > 0
 	})
-	w.book.Check(w.t, w.Client)
+	f.ledger.Check(f.t, f.Client)
 }
 
-func (w *world) admin() *kadm.Client {
-	client := must(kgo.NewClient(kgo.SeedBrokers(w.Addr)))
-	w.t.Cleanup(client.Close)
-	return kadm.NewClient(client)
+// Configure sets topic configs, given as key, value, ….
+func (f *Fixture) Configure(configs ...string) error {
+	return f.SetConfigs(f.t, kmsg.ConfigResourceTypeTopic, Topic, configs...)
 }
 
-// configure sets topic configs, given as key, value, ….
-func (w *world) configure(configs ...string) error {
-	var changes []kadm.AlterConfig
-	for pair := range slices.Chunk(configs, 2) {
-		changes = append(changes, kadm.AlterConfig{Name: pair[0], Value: &pair[1]})
-	}
-	answers, err := w.admin().AlterTopicConfigs(w.t.Context(), changes, topic)
-	if err != nil {
-		return err
-	}
-	return answers[0].Err
-}
-
-func (w *world) mustConfigure(configs ...string) {
-	w.t.Helper()
-	if err := w.configure(configs...); err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-func (w *world) deleteRecords(before int64) {
-	w.t.Helper()
-	r := kmsg.NewPtrDeleteRecordsRequest()
-	r.TimeoutMillis = 30_000
-	r.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: topic,
-		Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}}}}
-	answer := ledger.Ask[*kmsg.DeleteRecordsResponse](w.t, w.Client, r).Topics[0].Partitions[0]
-	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
-		w.t.Fatalf("delete the records before %d: %v", before, err)
-	}
-	w.events.DeleteBefore(before)
-}
-
-func (w *world) awaitLine(part string) {
-	w.t.Helper()
-	eventually.True(w.t, "a line with "+part, func() bool { return strings.Contains(w.log(), part) })
-}
-
-// tiered returns a running node whose records are all remote, except for those of the active segment.
-func tiered(t *testing.T) *world {
-	t.Parallel()
-	w := newWorld(t)
-	w.start()
-	w.create()
-	w.write(42)
-	w.awaitCopies()
-	return w
+// MustConfigure ends the test if [Fixture.Configure] fails.
+func (f *Fixture) MustConfigure(configs ...string) {
+	f.t.Helper()
+	must.Succeed(f.t, f.Configure(configs...))
 }

@@ -15,6 +15,7 @@ import (
 
 	"tidemark/internal/offline/zookeeper"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 	"tidemark/test/harness/versions"
@@ -78,7 +79,7 @@ func (s *site) adopt(flags string, status int, texts ...string) error {
 // files returns the checksums of the broker's files.
 func (s *site) files() view {
 	sums := view{}
-	check(s.t, filepath.WalkDir(s.root, func(path string, e fs.DirEntry, err error) error {
+	must.Succeed(s.t, filepath.WalkDir(s.root, func(path string, e fs.DirEntry, err error) error {
 		if sums[path] = ""; err == nil && !e.IsDir() {
 			data, err := os.ReadFile(path)
 			sums[path] = fmt.Sprintf("%x", sha256.Sum256(data))
@@ -91,7 +92,7 @@ func (s *site) files() view {
 
 func (s *site) nodes() view {
 	nodes, err := zookeeper.Fetch(s.t.Context(), zookeeper.Options{Connect: s.zooKeeper.Addr + "/kafka/one"})
-	check(s.t, err)
+	must.Succeed(s.t, err)
 	return view(nodes)
 }
 
@@ -117,9 +118,9 @@ func (s *site) stop() {
 func (s *site) serve(out string, kafka bool, use func()) {
 	t, config := s.t, filepath.Join(out, "server.properties")
 	text, err := os.ReadFile(config)
-	check(t, err)
+	must.Succeed(t, err)
 	moved := strings.ReplaceAll(string(text), ":9093\n", fmt.Sprintf(":%d\n", proc.FreePorts(t, 1)[0]))
-	check(t, os.WriteFile(config, []byte(moved), 0o600))
+	must.Succeed(t, os.WriteFile(config, []byte(moved), 0o600))
 	var p *proc.Process
 	if kafka {
 		p = proc.Start(t, "kafka", "java", oracle.Get(t, oracle.Version).ServerArgs(config, 512)...)
@@ -142,7 +143,7 @@ func TestVersionsAdopt(t *testing.T) {
 		s, out := startSite(t, r.Version), t.TempDir()
 		addr := s.broker.Addr
 		h := connect(t, addr, asAdmin).makeHistory()
-		check(t, s.adopt("-o "+out+"/1", 1, "is in use", "is registered in ZooKeeper", "2 SCRAM users, 9 quotas",
+		must.Succeed(t, s.adopt("-o "+out+"/1", 1, "is in use", "is registered in ZooKeeper", "2 SCRAM users, 9 quotas",
 			"the copy needs"), s.adopt("--apply -o "+out+"/1", 2, "stop the broker first"),
 			s.adopt("-o "+out+"/1 --zookeeper "+s.zooKeeper.Addr+"/kafka", 2, "the chroot is wrong"))
 		s.stop()
@@ -151,12 +152,12 @@ func TestVersionsAdopt(t *testing.T) {
 			return s.adopt("--apply -o "+out+"/1", 0, "tidemark serve --config "+out+"/1/server.properties")
 		})
 		nodes := s.nodes()
-		check(t, s.adopt("--apply -o "+out+"/2", 0), s.adopt("--apply -o "+out+"/4 "+s.root+"/a", 2, "no folder for"),
+		must.Succeed(t, s.adopt("--apply -o "+out+"/2", 0), s.adopt("--apply -o "+out+"/4 "+s.root+"/a", 2, "no folder for"),
 			s.adopt("--apply --without-zookeeper -o "+out+"/3", 0, "all ACLs, SCRAM users"))
 		same(t, "ZooKeeper", nodes, s.nodes())
 		if *update {
 			text, err := json.MarshalIndent(nodes, "", " ")
-			check(t, err, os.WriteFile("../../../internal/offline/zookeeper/testdata/"+r.Version+".json", text, 0o644))
+			must.Succeed(t, err, os.WriteFile("../../../internal/offline/zookeeper/testdata/"+r.Version+".json", text, 0o644))
 		}
 		s.checkACLsApart("-o " + out + "/4")
 		s.checkProtectedZooKeeper("-o " + out + "/4")

@@ -19,15 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
-
-func check(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := cmp.Or(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
 
 type client struct {
 	*kgo.Client
@@ -43,7 +37,7 @@ func connect(t *testing.T, addr string, login sasl.Mechanism, options ...kgo.Opt
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10*time.Millisecond),
 		kgo.RetryTimeout(proc.Patience), kgo.RequestTimeoutOverhead(time.Minute), kgo.DisableClientMetrics(),
 		kgo.UnknownTopicRetries(-1), kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))...)
-	check(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(c.Close)
 	admin := kadm.NewClient(c)
 	admin.SetTimeoutMillis(int32(proc.Patience.Milliseconds()))
@@ -240,12 +234,12 @@ func (c *client) produce(topic string, partition int32, key string, at time.Time
 
 func (c *client) producerID() int64 {
 	id, _, err := c.ProducerID(c.t.Context())
-	check(c.t, err)
+	must.Succeed(c.t, err)
 	return id
 }
 
 func (c *client) leaderEpoch() int32 {
 	topics, err := c.admin.ListTopics(c.t.Context(), "orders")
-	check(c.t, err)
+	must.Succeed(c.t, err)
 	return topics["orders"].Partitions[0].LeaderEpoch
 }

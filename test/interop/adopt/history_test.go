@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 // firstTime is further back than Kafka's default retention.
@@ -66,14 +67,14 @@ func (c *client) makeHistory() (h history) {
 func (c *client) configureBroker() {
 	ctx := c.t.Context()
 	brokers, err := c.admin.ListBrokers(ctx)
-	check(c.t, err)
+	must.Succeed(c.t, err)
 	all, err := c.admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "log.retention.bytes", Value: new("987654321")}})
-	check(c.t, err)
+	must.Succeed(c.t, err)
 	own, err := c.admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "message.max.bytes", Value: new("2000000")},
 		{Name: "listener.name.sasl_plaintext.plain.sasl.jaas.config", Value: new(plainLogin + ` user_dynamic="pässword";`)},
 	}, brokers.NodeIDs()...)
-	check(c.t, err)
-	check(c.t, all[0].Err, own[0].Err)
+	must.Succeed(c.t, err)
+	must.Succeed(c.t, all[0].Err, own[0].Err)
 }
 
 func (c *client) create(topic string, partitions int32, configs ...string) {
@@ -83,7 +84,7 @@ func (c *client) create(topic string, partitions int32, configs ...string) {
 		all[key] = &value
 	}
 	_, err := c.admin.CreateTopic(c.t.Context(), partitions, 1, all, topic)
-	check(c.t, err)
+	must.Succeed(c.t, err)
 }
 
 func (c *client) writeRecords() {
@@ -97,14 +98,16 @@ func (c *client) writeRecords() {
 	old := connect(c.t, c.addr, asAdmin, kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for i := range 40 {
 		at := firstTime.Add(time.Duration(i*7%40) * time.Minute)
-		check(c.t, old.produce("orders", int32(i%2), fmt.Sprint("k", i), at))
+		must.Succeed(c.t, old.produce("orders", int32(i%2), fmt.Sprint("k", i), at))
 		if i < 4 {
-			check(c.t, c.produce("table", 0, "k", at), old.produce("format-0", 0, "k", at), old.produce("format-1", 0, "k", at))
+			must.Succeed(c.t, c.produce("table", 0, "k", at), old.produce("format-0", 0, "k", at),
+				old.produce("format-1", 0, "k", at))
 		}
 	}
 	x := connect(c.t, c.addr, asAdmin, kgo.TransactionalID("transfers"))
 	for i, commit := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
-		check(c.t, x.BeginTransaction(), x.produce("orders", 0, fmt.Sprint("x", i), firstTime), x.EndTransaction(ctx, commit))
+		must.Succeed(c.t, x.BeginTransaction(), x.produce("orders", 0, fmt.Sprint("x", i), firstTime),
+			x.EndTransaction(ctx, commit))
 	}
 	eventually.NoError(c.t, func() error {
 		if ends, err := c.admin.ListCommittedOffsets(ctx, "orders"); err != nil || ends["orders"][0].Offset != 26 {
@@ -113,9 +116,9 @@ func (c *client) writeRecords() {
 		return nil
 	})
 	trimmed, err := c.admin.DeleteRecords(ctx, kadm.Offsets{"orders": {1: {Topic: "orders", Partition: 1, At: 2}}})
-	check(c.t, err, trimmed.Error())
+	must.Succeed(c.t, err, trimmed.Error())
 	_, err = c.admin.DeleteTopic(ctx, "gone")
-	check(c.t, err)
+	must.Succeed(c.t, err)
 }
 
 // commitOffsets also commits with a retention time, which brokers store in an old version of the record.
@@ -149,9 +152,9 @@ func (c *client) addACLs() {
 			ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribeConfigs, kadm.OpIdempotentWrite),
 	} {
 		results, err := c.admin.CreateACLs(c.t.Context(), b)
-		check(c.t, err)
+		must.Succeed(c.t, err)
 		for _, r := range results {
-			check(c.t, r.Err)
+			must.Succeed(c.t, r.Err)
 		}
 	}
 }
@@ -168,8 +171,8 @@ func (c *client) addQuotas() {
 		}
 		altered, err := c.admin.AlterClientQuotas(c.t.Context(),
 			[]kadm.AlterClientQuotaEntry{{Entity: entity, Ops: []kadm.AlterClientQuotaOp{op}}})
-		check(c.t, err)
-		check(c.t, altered[0].Err)
+		must.Succeed(c.t, err)
+		must.Succeed(c.t, altered[0].Err)
 	}
 }
 
@@ -180,10 +183,10 @@ func (c *client) addUsers() []sasl.Mechanism {
 	altered, err := c.admin.AlterUserSCRAMs(c.t.Context(), nil, []kadm.UpsertSCRAM{
 		{User: "alice", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "alice-secret"},
 		{User: "bob@example.org", Mechanism: kadm.ScramSha512, Iterations: 8192, Password: "bob-secret"}})
-	check(c.t, err, altered.Error())
+	must.Succeed(c.t, err, altered.Error())
 	token, err := c.admin.CreateDelegationToken(c.t.Context(),
 		kadm.CreateDelegationToken{Renewers: []kadm.Principal{{Type: "User", Name: oddUser}}})
-	check(c.t, err)
+	must.Succeed(c.t, err)
 	return []sasl.Mechanism{asAlice, scram.Auth{User: "bob@example.org", Pass: "bob-secret"}.AsSha512Mechanism(),
 		plain.Auth{User: "dynamic", Pass: "pässword"}.AsMechanism(),
 		scram.Auth{User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC), IsToken: true}.
@@ -200,7 +203,7 @@ func (h history) judge(t *testing.T, what, addr string) {
 		}
 	}
 	alice := connect(t, addr, asAlice)
-	check(t, alice.produce("orders", 0, "ahead", time.Now().Add(2*time.Hour)))
+	must.Succeed(t, alice.produce("orders", 0, "ahead", time.Now().Add(2*time.Hour)))
 	if err := alice.produce("table", 0, "denied", time.Now()); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("%s: a denied write got %v", what, err)
 	}
@@ -212,6 +215,7 @@ func (h history) checkContinues(c *client, what string) {
 		c.t.Errorf("%s: producer id %d after %d, and leader epoch %d after %d", what, id, h.lastProducerID, epoch, h.epoch)
 	}
 	x := connect(c.t, c.addr, asAdmin, kgo.TransactionalID("transfers"))
-	check(c.t, x.BeginTransaction(), x.produce("orders", 0, "next", time.Now()), c.produce("format-0", 0, "k", time.Now()),
+	must.Succeed(c.t, x.BeginTransaction(), x.produce("orders", 0, "next", time.Now()),
+		c.produce("format-0", 0, "k", time.Now()),
 		x.EndTransaction(c.t.Context(), kgo.TryCommit))
 }

@@ -10,7 +10,6 @@ package apps
 import (
 	"context"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -18,21 +17,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/pair"
 	"tidemark/test/harness/proc"
+	"tidemark/test/harness/repo"
 )
 
-// patience bounds everything that is waited for.
-const patience = 3 * time.Minute
-
-// world is a broker that can be killed and started again in its place.
-type world struct {
-	t    *testing.T
-	addr string
-	kill func() // and starts it again
-	// lendToKafka lets Kafka serve the directory, at the same address, while during runs.
-	lendToKafka func(during func())
+// appBroker is the broker of an application.
+type appBroker struct {
+	*node.Node
+	t *testing.T
 }
 
 var settings = map[string]string{"group.initial.rebalance.delay.ms": "100", "offsets.topic.num.partitions": "5",
@@ -41,68 +37,48 @@ var settings = map[string]string{"group.initial.rebalance.delay.ms": "100", "off
 	"group.streams.min.heartbeat.interval.ms": "500", "group.streams.session.timeout.ms": "10000",
 	"group.streams.min.session.timeout.ms": "10000"}
 
-func newWorld(t *testing.T) *world {
-	dir := filepath.Join(t.TempDir(), "data")
+func startBroker(t *testing.T) *appBroker {
+	n := node.NewStandalone(t, node.Binary{}, settings)
 	if pair.Twin() {
-		n := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{Dir: dir, Properties: settings})
-		return &world{t: t, addr: n.Addr, kill: func() {
-			n.Kill(t)
-			n = n.Restart(t, settings)
-		}, lendToKafka: func(during func()) { during() }}
+		n.Kind = node.Kafka{}
 	}
-	var flags []string
-	for key, value := range settings {
-		flags = append(flags, "--set", key+"="+value)
-	}
-	port := proc.FreePorts(t, 1)[0]
-	p, addr := proc.Serve(t, dir, port, flags...)
-	oracle.WaitReady(t, p, addr)
-	restart := func() {
-		p, _ = proc.Serve(t, dir, port, flags...)
-		oracle.WaitReady(t, p, addr)
-	}
-	return &world{t: t, addr: addr, kill: func() {
-		p.Kill(t)
-		restart()
-	}, lendToKafka: func(during func()) {
-		p.Stop(t)
-		n := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{Dir: dir, Port: port, Properties: settings})
-		during()
-		n.Stop(t)
-		restart()
-	}}
+	n.Start(t)
+	return &appBroker{n, t}
 }
 
-func (w *world) client(options ...kgo.Opt) *kgo.Client {
-	w.t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(w.addr)}, options...)...)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.t.Cleanup(c.Close)
-	return c
+func (ab *appBroker) killAndRestart() {
+	ab.Kill(ab.t)
+	ab.Start(ab.t)
 }
 
-func (w *world) create(partitions int32, topics ...string) {
-	w.t.Helper()
-	admin := kadm.NewClient(w.client())
+// lendToKafka lets Kafka serve the directory, at the same address, while during runs.
+func (ab *appBroker) lendToKafka(during func()) {
+	kind := ab.Kind
+	ab.Stop(ab.t)
+	ab.StartAs(ab.t, node.Kafka{})
+	during()
+	ab.Stop(ab.t)
+	ab.StartAs(ab.t, kind)
+}
+
+func (ab *appBroker) create(partitions int32, topics ...string) {
+	ab.t.Helper()
+	admin := kadm.NewClient(ab.Client(ab.t))
 	for _, topic := range topics {
-		if _, err := admin.CreateTopic(w.t.Context(), partitions, 1, nil, topic); err != nil {
-			w.t.Fatal(err)
+		if _, err := admin.CreateTopic(ab.t.Context(), partitions, 1, nil, topic); err != nil {
+			ab.t.Fatal(err)
 		}
 	}
 }
 
 // document says what was seen.
-const document = "../../../doc/reference/compatibility.md"
+const document = "doc/reference/compatibility.md"
 
 // seen checks, when the test has passed so far, that the document names the application in the version that ran.
 func seen(t *testing.T, application string) {
 	t.Helper()
-	b, err := os.ReadFile(filepath.FromSlash(document))
-	if err != nil {
-		t.Fatal(err)
-	}
+	b, err := os.ReadFile(repo.Path(document))
+	must.Succeed(t, err)
 	row := "| " + application + " | " + oracle.Version + " |"
 	if !t.Failed() && !strings.Contains(string(b), row) {
 		t.Errorf("%s has no row that begins with %q", document, row)
@@ -111,11 +87,11 @@ func seen(t *testing.T, application string) {
 
 // readUntil reads committed records of a topic from its start until enough have come, and then, for a while, whatever
 // comes beyond: nothing should.
-func (w *world) readUntil(app *proc.Process, topic string, enough func(r *kgo.Record) bool) {
-	w.t.Helper()
-	c := w.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+func (ab *appBroker) readUntil(app *proc.Process, topic string, enough func(r *kgo.Record) bool) {
+	ab.t.Helper()
+	c := ab.Client(ab.t, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(ab.t.Context(), proc.Patience)
 	defer cancel()
 	go func() {
 		select {
@@ -128,7 +104,7 @@ func (w *world) readUntil(app *proc.Process, topic string, enough func(r *kgo.Re
 		fetches := c.PollFetches(ctx)
 		if ctx.Err() != nil {
 			if !done {
-				w.t.Fatalf("topic %s is not complete after %v; the application's log:\n%s", topic, patience,
+				ab.t.Fatalf("topic %s is not complete after %v; the application's log:\n%s", topic, proc.Patience,
 					proc.Tail(app.Log(), 60))
 			}
 			return
@@ -137,7 +113,7 @@ func (w *world) readUntil(app *proc.Process, topic string, enough func(r *kgo.Re
 			if enough(r) && !done {
 				done = true
 				var short context.CancelFunc
-				ctx, short = context.WithTimeout(w.t.Context(), 500*time.Millisecond)
+				ctx, short = context.WithTimeout(ab.t.Context(), 500*time.Millisecond)
 				defer short()
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 )
@@ -33,9 +34,7 @@ func worker(addr string, restPort int, more ...string) []string {
 func properties(t *testing.T, name string, lines ...string) (path string) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), name+".properties")
-	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o644))
 	return path
 }
 
@@ -49,9 +48,7 @@ type file struct {
 func (f *file) grow(n int) {
 	f.t.Helper()
 	out, err := os.OpenFile(f.path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	must.Succeed(f.t, err)
 	defer out.Close()
 	for range n {
 		f.lines = append(f.lines, fmt.Sprintf("line %d of the file", len(f.lines)))
@@ -97,10 +94,10 @@ func (f *file) holdsAll(got []string) bool {
 }
 
 // topicHolds waits until the topic holds the lines, each once and in order, for a reader of committed records.
-func (f *file) topicHolds(w *world, app *proc.Process, topic string) {
+func (f *file) topicHolds(ab *appBroker, app *proc.Process, topic string) {
 	f.t.Helper()
 	var got []string
-	w.readUntil(app, topic, func(r *kgo.Record) bool {
+	ab.readUntil(app, topic, func(r *kgo.Record) bool {
 		got = append(got, string(r.Value))
 		return len(got) >= len(f.lines)
 	})
@@ -113,13 +110,13 @@ func (f *file) topicHolds(w *world, app *proc.Process, topic string) {
 // and started again.
 func TestConnectStandalone(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.create(1, "copied")
+	ab := startBroker(t)
+	ab.create(1, "copied")
 	dir := t.TempDir()
 	from, to := &file{t: t, path: filepath.Join(dir, "from.txt")}, filepath.Join(dir, "to.txt")
 	port := proc.FreePorts(t, 1)[0]
 	args := []string{
-		properties(t, "worker", worker(w.addr, port, "task.shutdown.graceful.timeout.ms=80000",
+		properties(t, "worker", worker(ab.Addr, port, "task.shutdown.graceful.timeout.ms=80000",
 			"offset.flush.timeout.ms=80000",
 			"offset.storage.file.filename="+filepath.Join(dir, "offsets"))...),
 		properties(t, "source", "name=source", "connector.class=FileStreamSource", "tasks.max=1", "file="+from.path,
@@ -134,7 +131,7 @@ func TestConnectStandalone(t *testing.T) {
 		from.waitFor(app, to, false)
 		from.grow(500)
 		from.waitFor(app, to, false)
-		from.topicHolds(w, app, "copied")
+		from.topicHolds(ab, app, "copied")
 		// The JVM's shutdown hooks sometimes hang after SIGTERM, so the tasks are stopped through the REST API.
 		disconnect(t, port, "source")
 		disconnect(t, port, "sink")
@@ -148,12 +145,12 @@ func TestConnectStandalone(t *testing.T) {
 // worker and the broker are killed: the topic holds each line once.
 func TestConnectDistributed(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.create(1, "copied")
+	ab := startBroker(t)
+	ab.create(1, "copied")
 	dir := t.TempDir()
 	from, to := &file{t: t, path: filepath.Join(dir, "from.txt")}, filepath.Join(dir, "to.txt")
 	port := proc.FreePorts(t, 1)[0]
-	config := properties(t, "worker", worker(w.addr, port, "group.id=connect", "exactly.once.source.support=enabled",
+	config := properties(t, "worker", worker(ab.Addr, port, "group.id=connect", "exactly.once.source.support=enabled",
 		"config.storage.topic=connect-configs", "config.storage.replication.factor=1",
 		"offset.storage.topic=connect-offsets", "offset.storage.replication.factor=1",
 		"offset.storage.partitions=2", "status.storage.topic=connect-status", "status.storage.replication.factor=1",
@@ -175,10 +172,10 @@ func TestConnectDistributed(t *testing.T) {
 	app = start()
 	from.waitFor(app, to, true)
 	from.grow(300)
-	w.kill()
+	ab.killAndRestart()
 	from.grow(300)
 	from.waitFor(app, to, true)
-	from.topicHolds(w, app, "copied")
+	from.topicHolds(ab, app, "copied")
 	seen(t, "Kafka Connect, distributed")
 }
 
@@ -187,13 +184,9 @@ func disconnect(t *testing.T, port int, name string) {
 	t.Helper()
 	url := fmt.Sprintf("http://127.0.0.1:%d/connectors/%s", port, name)
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, url, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	answer, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusNoContent {
 		t.Fatalf("removing connector %s: %s", name, answer.Status)
@@ -204,9 +197,7 @@ func disconnect(t *testing.T, port int, name string) {
 func connect(t *testing.T, app *proc.Process, port int, name string, config map[string]string) {
 	t.Helper()
 	body, err := json.Marshal(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	eventually.NoError(t, func() error {
 		select {
 		case <-app.Ended():
@@ -215,9 +206,7 @@ func connect(t *testing.T, app *proc.Process, port int, name string, config map[
 		}
 		url := fmt.Sprintf("http://127.0.0.1:%d/connectors/%s/config", port, name)
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, url, bytes.NewReader(body))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, err)
 		req.Header.Set("Content-Type", "application/json")
 		answer, err := http.DefaultClient.Do(req)
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 	"tidemark/test/harness/trial"
@@ -33,35 +34,31 @@ func lines(from, n int) (all []string) {
 
 // wordCount feeds the application WordCount.java and knows what it must put out.
 type wordCount struct {
-	*world
+	*appBroker
 	producer *kgo.Client
 	want     map[string]int
 	sent     int
 }
 
 func newWordCount(t *testing.T) *wordCount {
-	w := newWorld(t)
+	w := startBroker(t)
 	w.create(2, "lines", "counts")
-	return &wordCount{world: w, producer: w.client(kgo.DefaultProduceTopic("lines")), want: map[string]int{}}
+	return &wordCount{appBroker: w, producer: w.Client(w.t, kgo.DefaultProduceTopic("lines")), want: map[string]int{}}
 }
 
 func (w *wordCount) start(state string, settings ...string) *proc.Process {
 	source, err := filepath.Abs("WordCount.java")
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	args := append([]string{w.addr, state, "lines", "counts"}, settings...)
+	must.Succeed(w.t, err)
+	args := append([]string{w.Addr, state, "lines", "counts"}, settings...)
 	return oracle.Get(w.t, oracle.Version).App(w.t, "word-count", source, args...)
 }
 
 func (w *wordCount) send(n int) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), proc.Patience)
 	defer cancel()
 	for _, line := range lines(w.sent, n) {
-		if err := w.producer.ProduceSync(ctx, kgo.StringRecord(line)).FirstErr(); err != nil {
-			w.t.Fatal(err)
-		}
+		must.Succeed(w.t, w.producer.ProduceSync(ctx, kgo.StringRecord(line)).FirstErr())
 		for _, word := range strings.Fields(line) {
 			w.want[word]++
 		}
@@ -99,11 +96,11 @@ func TestStreams(t *testing.T) {
 			app.Kill(t)
 			app = w.start(state)
 		} else {
-			w.kill()
+			w.killAndRestart()
 		}
 		w.send(100)
 		if round == 2 {
-			w.kill()
+			w.killAndRestart()
 		}
 	}
 	w.check(app)
@@ -130,7 +127,7 @@ func TestStreamsGroup(t *testing.T) {
 		})
 	}
 	w.send(100)
-	w.kill()
+	w.killAndRestart()
 	w.send(100)
 	first.Kill(t)
 	w.send(100)
@@ -167,7 +164,7 @@ func (w *wordCount) awaitSharing(app *proc.Process) {
 }
 
 // waitForCounts waits until so many counts are there.
-func (w *world) waitForCounts(app *proc.Process, n int) {
+func (w *appBroker) waitForCounts(app *proc.Process, n int) {
 	w.t.Helper()
 	w.readUntil(app, "counts", func(*kgo.Record) bool {
 		n--

@@ -1,6 +1,6 @@
 //go:build oracle
 
-package groups
+package relay
 
 import (
 	"context"
@@ -9,60 +9,47 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/consumers"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
 )
 
 // Kafka and Tidemark take turns on one directory while consumers of both protocols and a share group are at work: each
 // finds the groups of the other as they were, with their members, and nothing is read twice or not at all.
-func TestKafkaAndTidemarkTakeTurns(t *testing.T) {
-	k := oracle.Get(t, oracle.Version)
-	w := &world{t: t, dir: t.TempDir(), port: proc.FreePorts(t, 1)[0], read: map[string]map[string]int{}}
-	kafka := func() {
-		node := k.Start(t, oracle.NodeOptions{Dir: w.dir + "/data", Port: w.port})
-		w.process, w.addr = node.Process, node.Addr
-	}
-	tidemark := func() { w.process, w.addr = proc.Serve(t, w.dir+"/data", w.port) }
-	kafka()
-	client, err := kgo.NewClient(kgo.SeedBrokers(w.addr))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(client.Close)
-	w.client, w.admin = client, kadm.NewClient(client)
-	if _, err := w.admin.CreateTopic(context.Background(), partitions, 1, nil, topic); err != nil {
-		t.Fatal(err)
-	}
-	long := kgo.SessionTimeout(patience)
-	w.join("old", long)
-	w.join("old", long, kgo.InstanceID("old"))
-	w.members("old", 2)
+func TestConsumersOutliveHandovers(t *testing.T) {
+	n := node.NewStandalone(t, node.Kafka{}, node.Quick)
+	n.Start(t)
+	w := consumers.New(t, n)
+	long := kgo.SessionTimeout(proc.Patience)
+	w.Join("old", long)
+	w.Join("old", long, kgo.InstanceID("old"))
+	w.AwaitClassicGroup("old", 2)
 	next := []kgo.Opt{kgo.ServerSideBalancer(), kgo.Balancers(kgo.RangeBalancer())}
-	w.join("next", next...)
-	w.join("next", append(next, kgo.InstanceID("next"))...)
-	w.consumers("next", 2, 0)
-	w.joinShare("queue")
-	w.joinShare("queue")
-	w.send(300)
-	w.wait("old")
-	w.wait("next")
-	w.waitShare("queue")
-	before := w.membership()
-	for i, take := range []func(){tidemark, kafka, tidemark} {
-		w.process.Stop(t)
-		take()
-		w.send(300)
-		w.wait("old")
-		w.wait("next")
-		w.waitShare("queue")
-		if now := w.membership(); now != before {
+	w.Join("next", next...)
+	w.Join("next", append(next, kgo.InstanceID("next"))...)
+	w.AwaitConsumerGroup("next", 2, 0)
+	w.JoinShare("queue")
+	w.JoinShare("queue")
+	w.Produce(300)
+	w.AwaitConsumed("old")
+	w.AwaitConsumed("next")
+	w.AwaitAccepted("queue")
+	before := membership(t, w)
+	for i, kind := range []node.Kind{node.Binary{}, node.Kafka{}, node.Binary{}} {
+		n.Stop(t)
+		n.StartAs(t, kind)
+		w.Produce(300)
+		w.AwaitConsumed("old")
+		w.AwaitConsumed("next")
+		w.AwaitAccepted("queue")
+		if now := membership(t, w); now != before {
 			t.Errorf("turn %d: groups were\n%sand are\n%s", i, before, now)
 		}
-		if n := w.duplicates("old") + w.duplicates("next") + w.duplicates("queue"); n > 0 {
+		if n := w.Duplicates("old") + w.Duplicates("next") + w.Duplicates("queue"); n > 0 {
 			t.Errorf("turn %d: %d records were read twice", i, n)
 		}
 	}
@@ -70,17 +57,15 @@ func TestKafkaAndTidemarkTakeTurns(t *testing.T) {
 
 // membership lists the members of the groups, with their epochs under the consumer protocol. Kafka returns members in
 // the order of a hash table.
-func (w *world) membership() string {
+func membership(t *testing.T, w *consumers.Workload) string {
 	var all []string
-	for _, m := range w.describe("old") {
+	for _, m := range w.Describe("old") {
 		all = append(all, "old "+m.MemberID+"\n")
 	}
 	req := kmsg.NewPtrConsumerGroupDescribeRequest()
 	req.Groups = []string{"next"}
-	answer, err := req.RequestWith(context.Background(), w.client)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	answer, err := req.RequestWith(context.Background(), w.Node.Client(t))
+	must.Succeed(t, err)
 	g := answer.Groups[0]
 	for _, m := range g.Members {
 		all = append(all, "next "+m.MemberID+" "+strconv.Itoa(int(m.MemberEpoch))+"\n")

@@ -1,14 +1,10 @@
-// Package bank moves money between accounts in transactions while brokers and clients are killed, and checks that no
-// reader of committed records ever sees a transfer by half.
-package bank
+package crash
 
 import (
 	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"net"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -16,16 +12,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
 )
 
 const (
-	topic      = "ledger"
-	partitions = 5
+	bankTopic  = "ledger"
+	accounts   = 5
 	tellers    = 4
-	rounds     = 4 // of the broker's life, and more where the machine is slow
-	maxRounds  = 40
-	roundTime  = 1500 * time.Millisecond
+	bankRounds = 4  // each has one kill
+	perPhase   = 50 // confirmed transfers before a kill, and after one under load
 )
 
 // entry is one half of a transfer.
@@ -38,9 +36,7 @@ type entry struct {
 // bank is the broker under test, and what the tellers know of their transfers.
 type bank struct {
 	t    *testing.T
-	dir  string
-	port int
-	p    *proc.Process
+	node *node.Node
 
 	mu        sync.Mutex
 	committed map[string]bool // transfers whose commit was confirmed
@@ -48,67 +44,65 @@ type bank struct {
 	begun     int
 }
 
-func (b *bank) open() {
-	b.p, _ = proc.Serve(b.t, b.dir, b.port, "--log-level", "warn")
-}
-
-func (b *bank) addr() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(b.port)) }
-
 // TestBank kills the broker again and again under tellers who are killed themselves. Afterwards every transfer whose
 // commit was confirmed is there with both halves, none whose abort was confirmed, and every other one whole or not at
 // all.
 func TestBank(t *testing.T) {
-	b := &bank{t: t, dir: t.TempDir(), port: proc.FreePorts(t, 1)[0], committed: map[string]bool{},
-		aborted: map[string]bool{}}
-	b.open()
+	b := &bank{t: t, node: node.NewStandalone(t, node.Binary{}), committed: map[string]bool{}, aborted: map[string]bool{}}
+	b.node.Start(t)
 	b.createTopic()
-	for round := 0; round < rounds || round < maxRounds && !b.enough(); round++ {
-		ctx, stop := context.WithTimeout(context.Background(), roundTime)
+	for round := range bankRounds {
+		ctx, stop := context.WithCancel(t.Context())
 		var work sync.WaitGroup
 		for i := range tellers {
 			work.Go(func() { b.teller(ctx, fmt.Sprintf("teller-%d", i), round) })
 		}
-		if round%2 == 0 {
-			time.Sleep(roundTime / 2)
-			b.p.Kill(t) // under load
-			b.open()
-			work.Wait()
-		} else {
+		b.awaitTransfers()
+		underLoad := round%2 == 0
+		if !underLoad {
+			stop()
 			work.Wait() // their last transactions stay open
-			b.p.Kill(t)
-			b.open()
+		}
+		b.node.Kill(t)
+		b.node.Start(t)
+		if underLoad {
+			b.awaitTransfers()
 		}
 		stop()
+		work.Wait()
 	}
 	b.fenceTellers()
 	b.audit()
 }
 
-// enough reports whether there is something to audit.
-func (b *bank) enough() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return len(b.committed) >= rounds*tellers
+// awaitTransfers waits for perPhase more confirmed commits.
+func (b *bank) awaitTransfers() {
+	confirmed := func() int {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return len(b.committed)
+	}
+	want := confirmed() + perPhase
+	eventually.True(b.t, "confirmed transfers", func() bool { return confirmed() >= want })
 }
 
 func (b *bank) createTopic() {
 	client := b.client()
 	defer client.Close()
-	if _, err := kadm.NewClient(client).CreateTopic(context.Background(), partitions, 1, nil, topic); err != nil {
+	if _, err := kadm.NewClient(client).CreateTopic(context.Background(), accounts, 1, nil, bankTopic); err != nil {
 		b.t.Fatal(err)
 	}
 }
 
 func (b *bank) client(opts ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.addr()), kgo.RetryTimeout(20 * time.Second)}, opts...)...)
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.node.Addr), kgo.RetryTimeout(20 * time.Second)},
+		opts...)...)
+	must.Succeed(b.t, err)
 	return c
 }
 
 func (b *bank) producer(id string) *kgo.Client {
-	return b.client(kgo.TransactionalID(id), kgo.DefaultProduceTopic(topic),
+	return b.client(kgo.TransactionalID(id), kgo.DefaultProduceTopic(bankTopic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.TransactionTimeout(30*time.Second))
 }
 
@@ -138,8 +132,8 @@ func (b *bank) transfer(ctx context.Context, client *kgo.Client, name string, rn
 	b.mu.Lock()
 	b.begun++
 	b.mu.Unlock()
-	from := rng.Int32N(partitions)
-	to := (from + 1 + rng.Int32N(partitions-1)) % partitions
+	from := rng.Int32N(accounts)
+	to := (from + 1 + rng.Int32N(accounts-1)) % accounts
 	amount := 1 + rng.IntN(100)
 	halves := []*kgo.Record{half(name, from, -amount), half(name, to, amount)}
 	if client.ProduceSync(ctx, halves...).FirstErr() != nil {
@@ -172,7 +166,7 @@ func half(transfer string, account int32, amount int) *kgo.Record {
 
 // fenceTellers ends the transactions that are still open.
 func (b *bank) fenceTellers() {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), proc.Patience)
 	defer cancel()
 	for i := range tellers {
 		client := b.producer(fmt.Sprintf("teller-%d", i))
@@ -213,21 +207,17 @@ func (b *bank) audit() {
 	}
 	b.t.Logf("%d transfers begun, %d confirmed, %d aborted, %d read", b.begun, len(b.committed), len(b.aborted),
 		len(halves))
-	if !b.enough() {
-		b.t.Errorf("only %d transfers were confirmed", len(b.committed))
-	}
 }
 
 func (b *bank) read() []entry {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), proc.Patience)
 	defer cancel()
 	admin := b.client()
 	defer admin.Close()
-	ends, err := kadm.NewClient(admin).ListEndOffsets(ctx, topic)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	reader := b.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(),
+	ends, err := kadm.NewClient(admin).ListEndOffsets(ctx, bankTopic)
+	must.Succeed(b.t, err)
+	reader := b.client(kgo.ConsumeTopics(bankTopic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.KeepControlRecords(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer reader.Close()
 	var all []entry
@@ -239,15 +229,13 @@ func (b *bank) read() []entry {
 			b.t.Fatalf("read: %v; partitions that are not read: %v", err, left)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
-			end, _ := ends.Lookup(topic, r.Partition)
+			end, _ := ends.Lookup(bankTopic, r.Partition)
 			left[r.Partition] = r.Offset+1 < end.Offset
 			if r.Attrs.IsControl() {
 				return
 			}
 			var e entry
-			if err := json.Unmarshal(r.Value, &e); err != nil {
-				b.t.Fatal(err)
-			}
+			must.Succeed(b.t, json.Unmarshal(r.Value, &e))
 			all = append(all, e)
 		})
 	}

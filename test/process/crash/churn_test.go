@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/proc"
 )
 
 // churn makes and deletes topics beside the writers, so that kills hit the metadata log as well.
@@ -39,7 +40,7 @@ func (c *churn) run(client *ledger.Client) {
 
 func (c *churn) create(client *ledger.Client, topic string) bool {
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis = 30_000
+	req.TimeoutMillis = int32(proc.Patience.Milliseconds())
 	rt := kmsg.NewCreateTopicsRequestTopic()
 	rt.Topic, rt.NumPartitions, rt.ReplicationFactor = topic, 2, 1
 	req.Topics = append(req.Topics, rt)
@@ -57,7 +58,7 @@ func (c *churn) create(client *ledger.Client, topic string) bool {
 
 func (c *churn) remove(client *ledger.Client, topic string) bool {
 	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TimeoutMillis, req.TopicNames = 30_000, []string{topic}
+	req.TimeoutMillis, req.TopicNames = int32(proc.Patience.Milliseconds()), []string{topic}
 	rt := kmsg.NewDeleteTopicsRequestTopic()
 	rt.Topic = &topic
 	req.Topics = append(req.Topics, rt)

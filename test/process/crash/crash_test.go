@@ -1,13 +1,13 @@
-// Package crash kills the real process under load, again and again, and proves after each restart that every
-// acknowledged record is there, in its place, once, and that every look-up answers.
+// Package crash kills the real process under load, fails its disks and limits its resources. After each restart, every
+// acknowledged record must be at its offset, once, every transaction must be atomic, and every lookup must be right.
+// It needs only Go.
 //
-// The seed decides all that is random, except when the kill hits.
+// The seed decides all that is random, except when a kill hits.
 package crash
 
 import (
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
@@ -16,7 +16,7 @@ import (
 
 	"tidemark/record"
 	"tidemark/test/harness/ledger"
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/trial"
 )
 
@@ -39,19 +39,18 @@ var kinds = []kind{
 	{"large", 1, nil, []record.Codec{record.None}},
 }
 
-// world is the directory and what was written to it.
-type world struct {
+// killLoop is the directory and what was written to it.
+type killLoop struct {
 	t       *testing.T
 	seed    uint64
 	rng     *rand.Rand
-	dir     string
 	book    *ledger.Ledger
 	writers []*writer
 	made    int // generations of topics
 	topics  map[string]int32
 	dead    []string // topics deleted and acknowledged
 	churn   churn
-	process *proc.Process
+	node    *node.Node
 	client  *ledger.Client
 	totals  struct{ kills, early, batches, records, unknown int }
 }
@@ -64,182 +63,177 @@ const generation = 15
 func TestKill(t *testing.T) {
 	rounds := uint64(10 * trial.Scale(t))
 	seed := trial.FreshSeed(t)
-	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), dir: filepath.Join(t.TempDir(), "data"),
+	l := &killLoop{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)),
+		node: node.NewStandalone(t, node.Binary{}, settings),
 		book: ledger.New(), topics: make(map[string]int32)}
 	t.Logf("%d rounds, seed %d", rounds, seed)
 	round := uint64(0)
 	defer func() {
 		if t.Failed() {
-			t.Logf("round %d, seed %d; the server's log:\n%s", round, seed, proc.Tail(w.process.Log(), 60))
+			t.Logf("round %d, seed %d", round, seed)
 		}
 	}()
-	w.start()
+	l.start()
 	for ; round < rounds; round++ {
 		if round%generation == 0 {
-			w.renew()
+			l.renew()
 		}
-		w.load()
-		w.kill()
+		l.load()
+		l.kill()
 		if round%5 == 1 {
-			w.readOnly()
+			l.readOnly()
 		}
-		w.startKilled()
-		w.start()
-		w.check()
+		l.startKilled()
+		l.start()
+		l.check()
 		if t.Failed() {
 			return
 		}
 		if round%50 == 49 {
-			t.Logf("round %d: %+v", round+1, w.totals)
+			t.Logf("round %d: %+v", round+1, l.totals)
 		}
 	}
-	w.stop()
-	t.Logf("%d rounds: %+v", rounds, w.totals)
+	l.stop()
+	t.Logf("%d rounds: %+v", rounds, l.totals)
 }
 
 // settings make the background work of a broker happen within a round.
-var settings = []string{
-	"--set", "tidemark.admin.listener=", "--set", "auto.create.topics.enable=false",
-	"--set", "log.flush.offset.checkpoint.interval.ms=150", "--set", "log.flush.start.offset.checkpoint.interval.ms=150",
-	"--set", "replica.high.watermark.checkpoint.interval.ms=100", "--set", "log.segment.delete.delay.ms=100",
-	"--set", "metadata.log.max.record.bytes.between.snapshots=3000", "--set", "log.initial.task.delay.ms=100",
-	"--set", "log.retention.check.interval.ms=200", "--set", "log.retention.ms=-1",
+var settings = map[string]string{
+	"auto.create.topics.enable":               "false",
+	"log.flush.offset.checkpoint.interval.ms": "150", "log.flush.start.offset.checkpoint.interval.ms": "150",
+	"replica.high.watermark.checkpoint.interval.ms": "100", "log.segment.delete.delay.ms": "100",
+	"metadata.log.max.record.bytes.between.snapshots": "3000", "log.initial.task.delay.ms": "100",
+	"log.retention.check.interval.ms": "200", "log.retention.ms": "-1",
 }
 
 // start starts the server and waits until it serves.
-func (w *world) start() {
-	w.t.Helper()
-	var addr string
-	w.process, addr = proc.Serve(w.t, w.dir, 0, settings...)
-	w.client = ledger.Dial(w.t, addr)
+func (l *killLoop) start() {
+	l.t.Helper()
+	l.node.Start(l.t)
+	l.client = ledger.Dial(l.t, l.node.Addr)
 }
 
 // startKilled now and then starts the server and kills it before it is ready.
-func (w *world) startKilled() {
-	w.t.Helper()
-	for w.rng.IntN(3) == 0 {
-		port := proc.FreePorts(w.t, 1)[0]
-		args := append([]string{"serve", "--data", w.dir, "--listen", fmt.Sprintf("127.0.0.1:%d", port)}, settings...)
-		p := proc.Start(w.t, "tidemark", proc.Tidemark(w.t), args...)
-		time.Sleep(time.Duration(w.rng.IntN(60)) * time.Millisecond)
-		p.Kill(w.t)
-		w.totals.early++
+func (l *killLoop) startKilled() {
+	l.t.Helper()
+	for l.rng.IntN(3) == 0 {
+		l.node.Launch(l.t)
+		time.Sleep(time.Duration(l.rng.IntN(60)) * time.Millisecond)
+		l.node.Kill(l.t)
+		l.totals.early++
 	}
 }
 
 // renew deletes the topics and makes others.
-func (w *world) renew() {
-	w.t.Helper()
-	for topic := range w.topics {
-		w.client.DeleteTopic(w.t, topic)
-		w.dead = append(w.dead, topic)
+func (l *killLoop) renew() {
+	l.t.Helper()
+	for topic := range l.topics {
+		l.client.DeleteTopic(l.t, topic)
+		l.dead = append(l.dead, topic)
 	}
-	w.book, w.writers, w.topics = ledger.New(), nil, make(map[string]int32)
-	w.made++
+	l.book, l.writers, l.topics = ledger.New(), nil, make(map[string]int32)
+	l.made++
 	for _, k := range kinds {
-		topic := fmt.Sprintf("%s-%d", k.name, w.made)
-		w.client.CreateTopic(w.t, topic, k.partitions, k.configs...)
-		w.topics[topic] = k.partitions
+		topic := fmt.Sprintf("%s-%d", k.name, l.made)
+		l.client.CreateTopic(l.t, topic, k.partitions, k.configs...)
+		l.topics[topic] = k.partitions
 		for p := range k.partitions {
-			id := int64(len(w.writers)) + 100*int64(w.made) + 1_000_000
-			w.writers = append(w.writers, newWriter(w.book.Partition(topic, p), id, w.seed, k.codecs))
+			id := int64(len(l.writers)) + 100*int64(l.made) + 1_000_000
+			l.writers = append(l.writers, newWriter(l.book.Partition(topic, p), id, l.seed, k.codecs))
 		}
 	}
-	w.lead()
+	l.lead()
 }
 
 // lead notes the epochs in which the partitions are led now.
-func (w *world) lead() {
-	w.t.Helper()
-	found := w.client.Metadata(w.t)
-	for topic, partitions := range w.topics {
+func (l *killLoop) lead() {
+	l.t.Helper()
+	found := l.client.Metadata(l.t)
+	for topic, partitions := range l.topics {
 		if len(found[topic].Partitions) != int(partitions) {
-			w.t.Fatalf("%s has %d partitions, want %d", topic, len(found[topic].Partitions), partitions)
+			l.t.Fatalf("%s has %d partitions, want %d", topic, len(found[topic].Partitions), partitions)
 		}
 		for _, p := range found[topic].Partitions {
-			w.book.Partition(topic, p.Partition).Lead(p.LeaderEpoch)
+			l.book.Partition(topic, p.Partition).Lead(p.LeaderEpoch)
 		}
 		delete(found, topic)
 	}
-	for _, err := range w.churn.check(found) {
-		w.t.Error(err)
+	for _, err := range l.churn.check(found) {
+		l.t.Error(err)
 	}
-	for _, topic := range w.dead {
+	for _, topic := range l.dead {
 		if _, ok := found[topic]; ok {
-			w.t.Errorf("%s is back although its deletion was acknowledged", topic)
+			l.t.Errorf("%s is back although its deletion was acknowledged", topic)
 		}
 	}
 }
 
 // load has all writers write at once; the kill comes while they do.
-func (w *world) load() {
-	w.t.Helper()
+func (l *killLoop) load() {
+	l.t.Helper()
 	const limit = 150 // batches of a writer in a round
 	var all sync.WaitGroup
-	for _, writer := range w.writers {
-		all.Go(func() { writer.run(w.client.Addr, limit) })
+	for _, writer := range l.writers {
+		all.Go(func() { writer.run(l.client.Addr, limit) })
 	}
-	all.Go(func() { w.churn.run(w.client) })
+	all.Go(func() { l.churn.run(l.client) })
 	// Most kills hit the writers at work, some after they are done and all is quiet.
 	life := 120
-	if w.rng.IntN(3) == 0 {
+	if l.rng.IntN(3) == 0 {
 		life = 600
 	}
-	time.Sleep(time.Duration(w.rng.IntN(life)) * time.Millisecond)
-	w.kill()
+	time.Sleep(time.Duration(l.rng.IntN(life)) * time.Millisecond)
+	l.kill()
 	all.Wait()
-	for _, writer := range w.writers {
+	for _, writer := range l.writers {
 		for _, err := range writer.trouble {
-			w.t.Errorf("%s: %v", writer.book.Name(), err)
+			l.t.Errorf("%s: %v", writer.book.Name(), err)
 		}
-		w.totals.batches += writer.acked
+		l.totals.batches += writer.acked
 	}
 }
 
-func (w *world) kill() {
-	w.t.Helper()
-	select {
-	case <-w.process.Ended():
-		return
-	default:
+func (l *killLoop) kill() {
+	l.t.Helper()
+	if l.node.Running() {
+		l.node.Kill(l.t)
+		l.totals.kills++
 	}
-	w.process.Kill(w.t)
-	w.totals.kills++
 }
 
 // check proves that nothing acknowledged is lost and nothing is there twice.
-func (w *world) check() {
-	w.t.Helper()
-	w.totals.records = 0
-	for _, writer := range w.writers {
+func (l *killLoop) check() {
+	l.t.Helper()
+	l.totals.records = 0
+	for _, writer := range l.writers {
 		p := writer.book
-		w.client.WaitLed(w.t, p.Topic, w.topics[p.Topic])
+		l.client.WaitLed(l.t, p.Topic, l.topics[p.Topic])
 		before := len(writer.pending)
-		if err := writer.reconcile(w.client.EndOffset(w.t, p.Topic, p.ID)); err != nil {
-			w.t.Error(err)
+		if err := writer.reconcile(l.client.EndOffset(l.t, p.Topic, p.ID)); err != nil {
+			l.t.Error(err)
 		}
-		w.totals.unknown += before - len(writer.pending)
-		w.totals.records += len(p.Records)
+		l.totals.unknown += before - len(writer.pending)
+		l.totals.records += len(p.Records)
 	}
-	w.lead()
-	if w.t.Failed() {
+	l.lead()
+	if l.t.Failed() {
 		return
 	}
-	w.book.Check(w.t, w.client)
-	w.checkDuplicates()
-	w.checkLog()
+	l.book.Check(l.t, l.client)
+	l.checkDuplicates()
+	l.checkLog()
 }
 
 // checkDuplicates sends the last stored batch of each producer again.
-func (w *world) checkDuplicates() {
-	w.t.Helper()
-	for _, writer := range w.writers {
+func (l *killLoop) checkDuplicates() {
+	l.t.Helper()
+	for _, writer := range l.writers {
 		if writer.last == nil {
 			continue
 		}
-		got, err := w.client.Produce(writer.book.Topic, writer.book.ID, writer.last.bytes)
+		got, err := l.client.Produce(writer.book.Topic, writer.book.ID, writer.last.bytes)
 		if err != nil || got.Err() != nil || got.Base != writer.base {
-			w.t.Errorf("the last stored batch of %s again: offset %d, want %d; %v %v", writer.book.Name(), got.Base, writer.base,
+			l.t.Errorf("the last stored batch of %s again: offset %d, want %d; %v %v", writer.book.Name(), got.Base, writer.base,
 				got.Err(), err)
 		}
 	}
@@ -258,20 +252,18 @@ const stray = `msg="partition is not assigned to this node: its folder was renam
 	`partition=churn-|msg="folder left alone: it holds no partition of this node" .*-stray$`
 
 // checkLog reads the server's log.
-func (w *world) checkLog() {
-	w.t.Helper()
-	for line := range strings.SplitSeq(w.process.Log(), "\n") {
+func (l *killLoop) checkLog() {
+	l.t.Helper()
+	for line := range strings.SplitSeq(l.node.Log(), "\n") {
 		if complaint.MatchString(line) && !expected.MatchString(line) {
-			w.t.Errorf("logged: %s", line)
+			l.t.Errorf("logged: %s", line)
 		}
 	}
 }
 
 // stop ends the run cleanly and has everything on disk verified.
-func (w *world) stop() {
-	w.t.Helper()
-	if exit := w.process.Stop(w.t); exit != 0 {
-		w.t.Errorf("exit status %d", exit)
-	}
-	ledger.VerifyFiles(w.t, w.dir)
+func (l *killLoop) stop() {
+	l.t.Helper()
+	l.node.Stop(l.t)
+	ledger.VerifyFiles(l.t, l.node.Dir())
 }

@@ -32,11 +32,11 @@ func TestDeleteUnderLoad(t *testing.T) {
 		}
 	}
 	book.Check(t, n.Client)
-	stopWell(t, n)
+	n.node.Stop(t)
 }
 
 // writeUntilGone writes until the partition refuses.
-func writeUntilGone(n node, topic string, partition int32) {
+func writeUntilGone(n localNode, topic string, partition int32) {
 	for sequence := range int32(1000) {
 		encoded, err := ledger.Batch{ProducerID: 77, Sequence: sequence, Records: []ledger.Record{
 			{Timestamp: 1, Value: make([]byte, 400)}}}.Encode()

@@ -10,45 +10,32 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
 )
 
-// limited is a broker in a process that may have few files open.
-type limited struct {
-	*proc.Process
-	addr string
+// startLimited starts a broker with a limit on its open files.
+func startLimited(t *testing.T, descriptors int) *node.Node {
+	limit := []string{"sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, descriptors), "sh"}
+	n := node.NewStandalone(t, node.Binary{Wrapper: limit},
+		map[string]string{"log.initial.task.delay.ms": "100", "log.retention.check.interval.ms": "100"})
+	n.Start(t)
+	return n
 }
 
-func startLimited(t *testing.T, descriptors int, dir string) limited {
-	t.Helper()
-	addr := fmt.Sprintf("127.0.0.1:%d", proc.FreePorts(t, 1)[0])
-	p := proc.Start(t, "tidemark", "sh", "-c", fmt.Sprintf("ulimit -n %d && exec \"$@\"", descriptors), "sh",
-		proc.Tidemark(t), "serve", "--data", dir, "--listen", addr, "--set", "tidemark.admin.listener=",
-		"--set", "log.initial.task.delay.ms=100", "--set", "log.retention.check.interval.ms=100")
-	p.WaitListening(t, addr)
-	return limited{p, addr}
-}
-
-func (l limited) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
-	t.Helper()
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(l.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchMaxBytes(1<<20), kgo.RecordDeliveryTimeout(proc.Patience))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	return c
+func patientClient(t *testing.T, n *node.Node, opts ...kgo.Opt) *kgo.Client {
+	return n.Client(t, append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(1<<20),
+		kgo.RecordDeliveryTimeout(proc.Patience), kgo.RequestTimeoutOverhead(proc.Patience))...)
 }
 
 // crowd opens connections that do nothing, as many as the broker lets stay.
-func (l limited) crowd(t *testing.T, n int) (leave func()) {
+func crowd(t *testing.T, addr string, n int) (leave func()) {
 	t.Helper()
 	var conns []net.Conn
 	for range n {
-		c, err := net.Dial("tcp", l.addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		c, err := net.Dial("tcp", addr)
+		must.Succeed(t, err)
 		conns = append(conns, c)
 	}
 	return func() {
@@ -73,9 +60,9 @@ func writeAll(t *testing.T, c *kgo.Client, topic string, partitions int) {
 }
 
 // readAll reads as many records as there must be, from all partitions at once.
-func readAll(t *testing.T, l limited, topic string, want int) {
+func readAll(t *testing.T, l *node.Node, topic string, want int) {
 	t.Helper()
-	c := l.client(t, kgo.ConsumeTopics(topic))
+	c := patientClient(t, l, kgo.ConsumeTopics(topic))
 	ctx, cancel := context.WithTimeout(t.Context(), proc.Patience)
 	defer cancel()
 	for got := 0; got < want; {
@@ -92,33 +79,28 @@ func readAll(t *testing.T, l limited, topic string, want int) {
 // when the idle clients have gone new ones are let in.
 func TestFewDescriptors(t *testing.T) {
 	const descriptors, partitions, idle = 160, 200, 200
-	dir := t.TempDir()
-	l := startLimited(t, descriptors, dir)
-	client := l.client(t)
+	l := startLimited(t, descriptors)
+	client := patientClient(t, l)
 	small := "2048" // each record begins a segment
 	_, err := kadm.NewClient(client).CreateTopic(t.Context(), partitions, 1,
 		map[string]*string{"internal.segment.bytes": &small}, "many")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	writeAll(t, client, "many", partitions)
-	leave := l.crowd(t, idle)
+	leave := crowd(t, l.Addr, idle)
 	writeAll(t, client, "many", partitions)
 	leave()
 	readAll(t, l, "many", 2*partitions)
-	if code := l.Stop(t); code != 0 {
-		t.Errorf("exit status %d", code)
-	}
+	l.Stop(t)
 	checkCalm(t, l, "connections refused")
 
-	l = startLimited(t, descriptors, dir)
-	writeAll(t, l.client(t), "many", partitions)
+	l.Start(t)
+	writeAll(t, patientClient(t, l), "many", partitions)
 	readAll(t, l, "many", 3*partitions)
 	checkCalm(t, l, "limit=160 needed=350 partitions=200")
 }
 
 // checkCalm looks for what must not be in the log, and for what must.
-func checkCalm(t *testing.T, l limited, want ...string) {
+func checkCalm(t *testing.T, l *node.Node, want ...string) {
 	t.Helper()
 	log := l.Log()
 	for _, bad := range []string{"offline", "disk failed", "level=ERROR"} {

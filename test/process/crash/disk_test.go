@@ -1,10 +1,8 @@
 package crash
 
 import (
-	"context"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -15,9 +13,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"tidemark/internal/broker"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -38,49 +37,36 @@ func (d *disk) Inject(op faultfs.Op, name string) error {
 	return nil
 }
 
-// node is a broker in this process over a file system that may fail.
-type node struct {
-	*broker.Broker
+// localNode is a broker in this process over a file system that may fail.
+type localNode struct {
+	node *node.Node
 	*ledger.Client
 }
 
 // openFiles is how many log and index files a node may have open.
 const openFiles = 200
 
-func startNode(t *testing.T, fsys vfs.FS, dirs ...string) node {
-	t.Helper()
-	b, err := broker.Start(t.Context(), broker.Options{FS: fsys, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
-		Properties: map[string]string{"log.dirs": strings.Join(dirs, ","), "listeners": "PLAINTEXT://127.0.0.1:0",
-			"tidemark.admin.listener": "", "log.flush.offset.checkpoint.interval.ms": "50",
-			"replica.high.watermark.checkpoint.interval.ms": "50", "log.initial.task.delay.ms": "10",
-			"tidemark.open.files": strconv.Itoa(openFiles)}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return node{b, ledger.Dial(t, b.Addresses()[0])}
+func newNode(t *testing.T, fsys vfs.FS, dirs ...string) *node.Node {
+	n := node.NewStandalone(t, node.InProcess{}, map[string]string{"log.dirs": strings.Join(dirs, ","),
+		"log.flush.offset.checkpoint.interval.ms": "50", "replica.high.watermark.checkpoint.interval.ms": "50",
+		"log.initial.task.delay.ms": "10", "tidemark.open.files": strconv.Itoa(openFiles)})
+	n.FS = fsys
+	return n
 }
 
-// stop ends a broker; with a failed disk it may say so, but it must end.
-func (n node) stop(t *testing.T) error {
+func startNode(t *testing.T, fsys vfs.FS, dirs ...string) localNode {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 90*time.Second)
-	defer cancel()
-	begin := time.Now()
-	err := n.Stop(ctx)
-	if took := time.Since(begin); took > time.Minute {
-		t.Errorf("the stop took %v", took)
-	}
-	return err
+	n := newNode(t, fsys, dirs...)
+	n.Start(t)
+	return localNode{n, ledger.Dial(t, n.Addr)}
 }
 
 // add produces a batch and notes it when it was taken.
-func add(t *testing.T, n node, p *ledger.Partition, value string) ledger.Produced {
+func add(t *testing.T, n localNode, p *ledger.Partition, value string) ledger.Produced {
 	t.Helper()
 	b := ledger.Batch{ProducerID: -1, Records: []ledger.Record{{Timestamp: time.Now().UnixMilli(), Value: []byte(value)}}}
 	encoded, err := b.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	got, err := n.Produce(p.Topic, p.ID, encoded)
 	if err != nil {
 		t.Fatalf("produce to %s: %v", p.Name(), err)
@@ -91,7 +77,7 @@ func add(t *testing.T, n node, p *ledger.Partition, value string) ledger.Produce
 	return got
 }
 
-func lead(t *testing.T, n node, book *ledger.Ledger) {
+func lead(t *testing.T, n localNode, book *ledger.Ledger) {
 	t.Helper()
 	for topic, partitions := range book.Topics() {
 		n.WaitLed(t, topic, partitions)
@@ -142,13 +128,13 @@ func TestDiskFailure(t *testing.T) {
 	if lost == 0 || lost == 4 {
 		t.Fatalf("%d of 4 partitions on the failed disk", lost)
 	}
-	t.Logf("stop: %v", n.stop(t))
+	t.Logf("stop: %v", n.node.Terminate(t))
 
 	d.broken.Store(false)
 	n = startNode(t, faultfs.Wrap(vfs.OS(), d), dirs...)
 	lead(t, n, book)
 	book.Check(t, n.Client)
-	if err := n.stop(t); err != nil {
+	if err := n.node.Terminate(t); err != nil {
 		t.Error(err)
 	}
 }
@@ -167,7 +153,7 @@ func wantCode(failed bool) int16 {
 }
 
 // checkOffline asks a partition on a failed disk until it is offline, because the failure takes a moment to spread.
-func checkOffline(t *testing.T, n node, p *ledger.Partition) {
+func checkOffline(t *testing.T, n localNode, p *ledger.Partition) {
 	t.Helper()
 	want := kerr.KafkaStorageError.Code
 	eventually.NoError(t, func() error {

@@ -59,15 +59,15 @@ func TestFullDisk(t *testing.T) {
 	}
 	fill(t, n, book, 5)
 	book.Check(t, n.Client)
-	stopWell(t, n)
+	n.node.Stop(t)
 	n = startNode(t, vfs.OS(), dir)
 	lead(t, n, book)
 	book.Check(t, n.Client)
-	stopWell(t, n)
+	n.node.Stop(t)
 }
 
 // fill appends to every partition; all is taken.
-func fill(t *testing.T, n node, book *ledger.Ledger, records int) {
+func fill(t *testing.T, n localNode, book *ledger.Ledger, records int) {
 	t.Helper()
 	for _, p := range book.Partitions() {
 		for range records {
@@ -114,9 +114,9 @@ func TestPartitionsMadeOnAFullDisk(t *testing.T) {
 		eventually.NoError(t, func() error { return add(t, n, p, "when there is room").Err() })
 	}
 	book.Check(t, n.Client)
-	stopWell(t, n)
+	n.node.Stop(t)
 	n = startNode(t, vfs.OS(), first, second)
 	lead(t, n, book)
 	book.Check(t, n.Client)
-	stopWell(t, n)
+	n.node.Stop(t)
 }

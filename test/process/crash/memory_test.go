@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
@@ -35,9 +36,7 @@ func peakBytes(t *testing.T, p *proc.Process) int64 {
 	}
 	_, after, _ := strings.Cut(string(text), "VmHWM:")
 	kib, err := strconv.ParseInt(strings.Fields(after)[0], 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	return kib << 10
 }
 
@@ -49,9 +48,7 @@ func swollen(t *testing.T, codec record.Codec, total, size int) []byte {
 	b := record.NewBuilder(o)
 	value := make([]byte, size)
 	for n := 0; n < total; n += size {
-		if err := b.Append(1_790_000_000_000, []byte("k"), value, nil); err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, b.Append(1_790_000_000_000, []byte("k"), value, nil))
 	}
 	return bytes.Clone(b.Bytes())
 }
@@ -74,18 +71,16 @@ func produce(ctx context.Context, c *kgo.Client, topic string, batch []byte) (in
 // TestSmallBatchesThatOpenToMuch has ten clients at once send 22 kB of zstd that hold one record of 200 MiB, to a topic
 // that keeps batches as they come and to one for which they are compressed again.
 func TestSmallBatchesThatOpenToMuch(t *testing.T) {
-	l := startLimited(t, 1024, t.TempDir())
+	l := startLimited(t, 1024)
 	batch := swollen(t, record.Zstd, 200<<20, 200<<20)
 	clients := make([]*kgo.Client, 10)
 	for i := range clients {
-		clients[i] = l.client(t, kgo.MaxVersions(kversion.V3_0_0()))
+		clients[i] = patientClient(t, l, kgo.MaxVersions(kversion.V3_0_0()))
 	}
 	for _, codec := range []string{"producer", "lz4"} {
 		configs := map[string]*string{"compression.type": &codec}
 		_, err := kadm.NewClient(clients[0]).CreateTopic(t.Context(), 1, 1, configs, codec)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), proc.Patience)
 		defer cancel()
 		var sent sync.WaitGroup
@@ -97,7 +92,7 @@ func TestSmallBatchesThatOpenToMuch(t *testing.T) {
 			})
 		}
 		sent.Wait()
-		peak := peakBytes(t, l.Process)
+		peak := peakBytes(t, l.Process())
 		t.Logf("%s: %d MiB", codec, peak>>20)
 		if peak > mostResident {
 			t.Errorf("%s: %d MiB resident for batches of %d bytes", codec, peak>>20, len(batch))

@@ -13,7 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/test/harness/ledger"
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/trial"
 )
 
@@ -23,29 +24,28 @@ func TestKillWhileMoving(t *testing.T) {
 	rounds, seed := uint64(6*trial.Scale(t)), trial.Seed(t)
 	base := t.TempDir()
 	dirs := []string{base + "/a", base + "/b", base + "/c"}
-	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), dir: strings.Join(dirs, ",")}
-	w.start()
+	l := &killLoop{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)),
+		node: node.NewStandalone(t, node.Binary{}, settings, map[string]string{"log.dirs": strings.Join(dirs, ",")})}
+	l.start()
 	moved, interrupted := 0, 0
 	for round := range rounds {
 		if round%generation == 0 {
-			w.renew()
+			l.renew()
 		}
-		stopMoving := w.keepMoving(dirs)
-		w.load()
+		stopMoving := l.keepMoving(dirs)
+		l.load()
 		stopMoving()
-		w.checkLog()
+		l.checkLog()
 		copies, _ := filepath.Glob(base + "/*/*-future")
-		moved, interrupted = moved+strings.Count(w.process.Log(), `"partition moved"`), interrupted+len(copies)
-		w.startKilled()
-		w.start()
-		if w.check(); t.Failed() {
-			t.Fatalf("round %d, seed %d; the server's log:\n%s", round, seed, proc.Tail(w.process.Log(), 60))
+		moved, interrupted = moved+strings.Count(l.node.Log(), `"partition moved"`), interrupted+len(copies)
+		l.startKilled()
+		l.start()
+		if l.check(); t.Failed() {
+			t.Fatalf("round %d, seed %d", round, seed)
 		}
 	}
-	if exit := w.process.Stop(t); exit != 0 {
-		t.Errorf("exit status %d", exit)
-	}
-	t.Logf("%d moves completed, %d interrupted: %+v", moved, interrupted, w.totals)
+	l.node.Stop(t)
+	t.Logf("%d moves completed, %d interrupted: %+v", moved, interrupted, l.totals)
 	for _, dir := range dirs {
 		if logs, _ := filepath.Glob(dir + "/*-[0-9]"); len(logs) > 0 {
 			ledger.VerifyFiles(t, dir)
@@ -54,19 +54,17 @@ func TestKillWhileMoving(t *testing.T) {
 }
 
 // keepMoving sends random partitions to random directories, which also redirects and cancels moves.
-func (w *world) keepMoving(dirs []string) (stop func()) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(w.client.Addr))
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(w.t.Context())
-	rng := rand.New(rand.NewPCG(w.rng.Uint64(), 0))
+func (l *killLoop) keepMoving(dirs []string) (stop func()) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(l.client.Addr))
+	must.Succeed(l.t, err)
+	ctx, cancel := context.WithCancel(l.t.Context())
+	rng := rand.New(rand.NewPCG(l.rng.Uint64(), 0))
 	move := func() {
-		p, request := w.writers[rng.IntN(len(w.writers))].book, kadm.AlterReplicaLogDirsReq{}
+		p, request := l.writers[rng.IntN(len(l.writers))].book, kadm.AlterReplicaLogDirsReq{}
 		request.Add(dirs[rng.IntN(len(dirs))], kadm.TopicsSet{p.Topic: {p.ID: {}}})
 		answer, err := kadm.NewClient(client).AlterBrokerReplicaLogDirs(ctx, 1, request)
 		if refused := answer[p.Topic][p.ID].Err; err == nil && refused != nil {
-			w.t.Errorf("move %s: %v", p.Name(), refused)
+			l.t.Errorf("move %s: %v", p.Name(), refused)
 		}
 	}
 	move()

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
 )
 
@@ -34,31 +36,28 @@ func treeHash(t testing.TB, dir string) string {
 		_, err = io.Copy(h, f)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	return fmt.Sprintf("%x", h.Sum(nil))
 }
 
 // readOnly serves what the kill left without changing it: all answers are those of a start that recovers.
-func (w *world) readOnly() {
-	w.t.Helper()
-	before := treeHash(w.t, w.dir)
-	var addr string
-	w.process, addr = serveReadOnly(w.t, proc.Tidemark(w.t)+" serve --read-only "+w.dir)
-	w.client = ledger.Dial(w.t, addr)
-	for _, writer := range w.writers {
-		if err := writer.reconcile(w.client.EndOffset(w.t, writer.book.Topic, writer.book.ID)); err != nil {
-			w.t.Error(err)
+func (l *killLoop) readOnly() {
+	l.t.Helper()
+	before := treeHash(l.t, l.node.Dir())
+	p, addr := serveReadOnly(l.t, proc.Tidemark(l.t)+" serve --read-only "+l.node.Dir())
+	l.client = ledger.Dial(l.t, addr)
+	for _, writer := range l.writers {
+		if err := writer.reconcile(l.client.EndOffset(l.t, writer.book.Topic, writer.book.ID)); err != nil {
+			l.t.Error(err)
 		}
 		writer.book.Reopen()
 	}
-	w.book.Check(w.t, w.client)
-	if exit := w.process.Stop(w.t); exit != 0 {
-		w.t.Errorf("exit status %d", exit)
+	l.book.Check(l.t, l.client)
+	if exit := p.Stop(l.t); exit != 0 {
+		l.t.Errorf("exit status %d", exit)
 	}
-	if treeHash(w.t, w.dir) != before {
-		w.t.Error("serving read-only changed something")
+	if treeHash(l.t, l.node.Dir()) != before {
+		l.t.Error("serving read-only changed something")
 	}
 }
 
@@ -75,8 +74,9 @@ func serveReadOnly(t *testing.T, command string) (*proc.Process, string) {
 // A directory that must not be led is refused with a command line; pasted into a shell, it serves all that is there.
 func TestRefusalNamesACommandThatWorks(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "kafka's data")
-	p, addr := proc.Serve(t, dir, 0, "--set", "tidemark.admin.listener=")
-	c := ledger.Dial(t, addr)
+	n := node.NewStandalone(t, node.Binary{}, map[string]string{"log.dirs": dir})
+	n.Start(t)
+	c := ledger.Dial(t, n.Addr)
 	c.CreateTopic(t, "events", 1)
 	book := ledger.New()
 	events := book.Partition("events", 0)
@@ -84,27 +84,21 @@ func TestRefusalNamesACommandThatWorks(t *testing.T) {
 	batch := ledger.Batch{ProducerID: -1, Records: []ledger.Record{{Timestamp: 5, Value: []byte("one")},
 		{Timestamp: 7, Value: []byte("two")}}}
 	data, err := batch.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	got, err := c.Produce("events", 0, data)
 	if err != nil || got.Err() != nil {
 		t.Fatal(err, got.Err())
 	}
 	events.Added(batch, got)
-	if exit := p.Stop(t); exit != 0 {
-		t.Fatalf("exit status %d", exit)
-	}
-	if err := os.RemoveAll(filepath.Join(dir, "__cluster_metadata-0")); err != nil {
-		t.Fatal(err)
-	}
+	n.Stop(t)
+	must.Succeed(t, os.RemoveAll(filepath.Join(dir, "__cluster_metadata-0")))
 	before := treeHash(t, dir)
 	refused := proc.Run(t, "", proc.Tidemark(t), "serve", "--data", dir, "--listen", "127.0.0.1:0")
 	_, command, found := strings.Cut(strings.TrimSpace(refused.Stderr), "without changing anything: tidemark ")
 	if refused.Exit != 1 || !found {
 		t.Fatalf("exit status %d, %s", refused.Exit, refused.Stderr)
 	}
-	p, addr = serveReadOnly(t, proc.Tidemark(t)+" "+command)
+	p, addr := serveReadOnly(t, proc.Tidemark(t)+" "+command)
 	book.Check(t, ledger.Dial(t, addr))
 	if exit := p.Stop(t); exit != 0 {
 		t.Errorf("exit status %d", exit)

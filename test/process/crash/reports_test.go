@@ -16,23 +16,22 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/broker"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
 
 // addIdempotent produces one record of 1 kB with a sequence and notes it.
-func addIdempotent(t *testing.T, n node, p *ledger.Partition, sequence int32) ledger.Batch {
+func addIdempotent(t *testing.T, n localNode, p *ledger.Partition, sequence int32) ledger.Batch {
 	t.Helper()
 	b := ledger.Batch{ProducerID: 4242, Sequence: sequence, Records: []ledger.Record{
 		{Timestamp: time.Now().UnixMilli() + int64(sequence)*10, Value: bytes.Repeat([]byte("v"), 1000)}}}
 	encoded, err := b.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	got, err := n.Produce(p.Topic, p.ID, encoded)
 	if err != nil || got.Err() != nil {
 		t.Fatalf("produce to %s: %v %v", p.Name(), err, got.Err())
@@ -42,7 +41,7 @@ func addIdempotent(t *testing.T, n node, p *ledger.Partition, sequence int32) le
 }
 
 // segmented starts a node with a topic of one partition in which every third record begins a segment.
-func segmented(t *testing.T, fsys vfs.FS, dir string, records int) (node, *ledger.Ledger, *ledger.Partition) {
+func segmented(t *testing.T, fsys vfs.FS, dir string, records int) (localNode, *ledger.Ledger, *ledger.Partition) {
 	t.Helper()
 	n := startNode(t, fsys, dir)
 	n.CreateTopic(t, "reported", 1, "internal.segment.bytes", "3300", "index.interval.bytes", "0")
@@ -60,42 +59,29 @@ func segmented(t *testing.T, fsys vfs.FS, dir string, records int) (node, *ledge
 func TestSparseIndexes(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	n, book, _ := segmented(t, vfs.OS(), dir, 9)
-	stopWell(t, n)
+	n.node.Stop(t)
 	names := map[string][]byte{"00000000000000000000.index": make([]byte, 8), "00000000000000000003.index": {}}
 	past := time.Now().Add(-time.Hour).Truncate(time.Second)
 	for name, content := range names {
 		path := filepath.Join(dir, "reported-0", name)
-		if err := os.WriteFile(path, content, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Chtimes(path, past, past); err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, os.WriteFile(path, content, 0o644))
+		must.Succeed(t, os.Chtimes(path, past, past))
 	}
 	var written [2]map[string]time.Time
 	for i := range written {
 		n = startNode(t, vfs.OS(), dir)
 		lead(t, n, book)
 		book.Check(t, n.Client)
-		stopWell(t, n)
+		n.node.Stop(t)
 		written[i] = make(map[string]time.Time)
 		for name := range names {
 			info, err := os.Stat(filepath.Join(dir, "reported-0", name))
-			if err != nil {
-				t.Fatal(err)
-			}
+			must.Succeed(t, err)
 			written[i][name] = info.ModTime()
 		}
 	}
 	if !maps.Equal(written[0], written[1]) {
 		t.Errorf("rebuilt in each start: %v, then %v", written[0], written[1])
-	}
-}
-
-func stopWell(t *testing.T, n node) {
-	t.Helper()
-	if err := n.stop(t); err != nil {
-		t.Fatal(err)
 	}
 }
 
@@ -119,37 +105,31 @@ func TestTransactionIndexFails(t *testing.T) {
 	n := startNode(t, faultfs.Wrap(vfs.OS(), failing), dir)
 	n.CreateTopic(t, "reported", 1)
 	client, err := kgo.NewClient(kgo.SeedBrokers(n.Addr), kgo.TransactionalID("x"), kgo.DefaultProduceTopic("reported"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	defer client.Close()
-	if err := client.BeginTransaction(); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, client.BeginTransaction())
 	for range 2 {
-		if err := client.ProduceSync(t.Context(), kgo.StringRecord("aborted")).FirstErr(); err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, client.ProduceSync(t.Context(), kgo.StringRecord("aborted")).FirstErr())
 	}
 	d.broken.Store(true)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), proc.Patience)
 	defer cancel()
-	_ = client.EndTransaction(ctx, kgo.TryAbort) // its marker meets the failure
+	go func() { _ = client.EndTransaction(ctx, kgo.TryAbort) }() // the broker may exit before it responds
 	select {
 	case <-failed:
 	case <-ctx.Done():
 		t.Fatal("no marker met the failure")
 	}
 	client.Close()
-	_ = n.stop(t) // the directory is offline
+	_ = n.node.Terminate(t) // the directory is offline
 	d.broken.Store(false)
 	checkAborted(t, startNode(t, faultfs.Wrap(vfs.OS(), failing), dir))
 }
 
 // checkAborted proves that two aborted records stay hidden, and that what comes has offsets of its own.
-func checkAborted(t *testing.T, n node) {
+func checkAborted(t *testing.T, n localNode) {
 	t.Helper()
-	defer stopWell(t, n)
+	defer n.node.Stop(t)
 	n.WaitLed(t, "reported", 1)
 	book := ledger.New()
 	p := book.Partition("reported", 0)
@@ -190,7 +170,7 @@ func checkAborted(t *testing.T, n node) {
 func TestFailedLoadLeavesNoCleanMarker(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	n, book, _ := segmented(t, vfs.OS(), dir, 5)
-	stopWell(t, n)
+	n.node.Stop(t)
 	clean := filepath.Join(dir, checkpoint.CleanShutdownFile)
 	if _, err := os.Stat(clean); err != nil {
 		t.Fatal(err)
@@ -199,10 +179,8 @@ func TestFailedLoadLeavesNoCleanMarker(t *testing.T) {
 		return op == faultfs.ReadDir
 	}}
 	d.broken.Store(true)
-	b, err := broker.Start(t.Context(), broker.Options{FS: faultfs.Wrap(vfs.OS(), d), Properties: map[string]string{
-		"log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
-	if err == nil {
-		_ = node{b, nil}.stop(t) // its directory is offline
+	if failing := newNode(t, faultfs.Wrap(vfs.OS(), d), dir); failing.TryStart(t) == nil {
+		_ = failing.Terminate(t) // its directory is offline
 	}
 	if _, err := os.Stat(clean); !os.IsNotExist(err) {
 		t.Errorf("the clean marker after a start that failed: %v", err)
@@ -210,7 +188,7 @@ func TestFailedLoadLeavesNoCleanMarker(t *testing.T) {
 	n = startNode(t, vfs.OS(), dir)
 	lead(t, n, book)
 	book.Check(t, n.Client)
-	stopWell(t, n)
+	n.node.Stop(t)
 }
 
 // A damaged producer snapshot is replaced by the one before and the log: a repeated batch is still recognised.
@@ -218,31 +196,25 @@ func TestDamagedSnapshotKeepsProducers(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	n, book, p := segmented(t, vfs.OS(), dir, 8)
 	last := addIdempotent(t, n, p, 8)
-	stopWell(t, n)
+	n.node.Stop(t)
 	path := filepath.Join(dir, "reported-0", "00000000000000000009.snapshot")
 	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	damaged := bytes.Clone(whole)
 	for i := 20; i < 30; i++ {
 		damaged[i] ^= 0xff
 	}
-	if err := os.WriteFile(path, damaged, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, os.WriteFile(path, damaged, 0o644))
 	n = startNode(t, vfs.OS(), dir)
 	lead(t, n, book)
 	encoded, err := last.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	got, err := n.Produce("reported", 0, encoded)
 	if err != nil || got.Err() != nil || got.Base != 8 {
 		t.Errorf("the last batch again: %+v %v %v", got, got.Err(), err)
 	}
 	book.Check(t, n.Client)
-	stopWell(t, n)
+	n.node.Stop(t)
 	if after, err := os.ReadFile(path); err != nil || !bytes.Equal(after, whole) {
 		t.Errorf("the snapshot was not made anew: %x, was %x: %v", after, whole, err)
 	}
@@ -252,7 +224,7 @@ func TestDamagedSnapshotKeepsProducers(t *testing.T) {
 func TestRollsTakeUpNothing(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	n, _, p := segmented(t, vfs.OS(), dir, 50)
-	defer stopWell(t, n)
+	defer n.node.Stop(t)
 	mapped, files := processUse(t)
 	for i := range 1500 {
 		addIdempotent(t, n, p, int32(50+i))
@@ -268,12 +240,8 @@ func TestRollsTakeUpNothing(t *testing.T) {
 func processUse(t *testing.T) (mapped, files int) {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", os.Getpid()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	entries, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", os.Getpid()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	return bytes.Count(text, []byte("\n")), len(entries)
 }

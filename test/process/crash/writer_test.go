@@ -9,12 +9,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/record"
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/proc"
+	"tidemark/test/harness/rawclient"
 )
 
-// inFlight is how many batches are sent ahead of their answers, as idempotent producers do.
+// inFlight is how many batches are sent ahead of their responses, as idempotent producers do.
 const inFlight = 5
 
 // sent is a batch on its way.
@@ -35,7 +38,7 @@ type writer struct {
 	last    *sent   // the last that is known to be stored
 	base    int64   // its base offset
 	acked   int     // batches acknowledged in this life
-	trouble []error // answers that must not be
+	trouble []error // responses that must not be
 }
 
 // batch makes a new batch.
@@ -59,11 +62,12 @@ func (w *writer) batch() (sent, error) {
 // run sends until the server dies, or limit batches are acknowledged. What is pending then is sent again in the next
 // life.
 func (w *writer) run(addr string, limit int) {
-	p, err := dialPipe(addr)
+	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		return
 	}
-	defer p.conn.Close()
+	defer conn.Close()
+	p := rawclient.New(conn)
 	flying := 0
 	for w.acked = 0; w.acked < limit; {
 		for flying < inFlight {
@@ -75,7 +79,7 @@ func (w *writer) run(addr string, limit int) {
 				}
 				w.pending = append(w.pending, b)
 			}
-			if err := p.send(w.book.Topic, w.book.ID, w.pending[flying].bytes); err != nil {
+			if err := p.Send(w.request(w.pending[flying])); err != nil {
 				return
 			}
 			flying++
@@ -87,25 +91,32 @@ func (w *writer) run(addr string, limit int) {
 	}
 }
 
-// acknowledge takes the answer to the first batch on its way. It is false at the end of the connection.
-func (w *writer) acknowledge(p *pipe) bool {
-	answer, err := p.receive()
+func (w *writer) request(b sent) kmsg.Request {
+	return &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: int32(proc.Patience.Milliseconds()),
+		Topics: []kmsg.ProduceRequestTopic{{Topic: w.book.Topic,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: w.book.ID, Records: b.bytes}}}}}
+}
+
+// acknowledge takes the response to the first batch on its way. It is false at the end of the connection.
+func (w *writer) acknowledge(p *rawclient.Conn) bool {
+	r, err := p.Receive(w.request(w.pending[0]))
 	var timeout net.Error
 	if errors.As(err, &timeout) && timeout.Timeout() {
-		w.trouble = append(w.trouble, fmt.Errorf("no answer in %v", answerTimeout))
+		w.trouble = append(w.trouble, fmt.Errorf("no response in %v", p.Timeout))
 	}
 	if err != nil {
 		return false
 	}
-	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+	response := r.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+	if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
 		w.trouble = append(w.trouble, fmt.Errorf("batch of sequence %d, expected at %d: %w", w.pending[0].Sequence,
 			w.book.End,
 			err))
 		return false
 	}
-	if answer.BaseOffset != w.book.End {
+	if response.BaseOffset != w.book.End {
 		w.trouble = append(w.trouble, fmt.Errorf("batch of sequence %d at %d, expected at %d", w.pending[0].Sequence,
-			answer.BaseOffset, w.book.End))
+			response.BaseOffset, w.book.End))
 		return false
 	}
 	w.stored()

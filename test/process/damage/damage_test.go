@@ -2,7 +2,7 @@
 // holds, and of Tidemark against what the intact batches of the folder say. The table of both is in
 // doc/internals/testing.md:
 //
-//	go test -tags long ./test/process/damage -update
+//	go test ./test/process/damage -rewrite
 //
 // writes it.
 package damage
@@ -10,24 +10,18 @@ package damage
 import (
 	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"tidemark/test/golden"
+	"tidemark/test/harness/manual"
+	"tidemark/test/harness/repo"
 )
 
-var update = flag.Bool("update", false, "write the table into doc/internals/testing.md")
+var rewrite = flag.Bool("rewrite", false, "write the table into doc/internals/testing.md")
 
 // knownOpen are the cases that do not say yes in every cell of Tidemark, and why.
 var knownOpen = map[string]string{}
-
-const (
-	document = "../../../doc/internals/testing.md"
-	begin    = "<!-- damage:begin -->\n"
-	end      = "<!-- damage:end -->\n"
-)
 
 // intact are the cases in which nothing is damaged.
 var intact = map[string]bool{"10-clean-intact": true, "10-crash-intact": true, "10-crash-intact-recovery-point": true}
@@ -68,7 +62,7 @@ func TestDamageTable(t *testing.T) {
 	fmt.Fprintf(&table, "\nYes in every cell: Kafka 4.3.1 in %d of %d damaged folders, Tidemark in %d of %d.\n",
 		yes["kafka"], damaged, yes["ours"], damaged)
 	t.Logf("yes in every cell of %d damaged folders: Kafka %d, Tidemark %d", damaged, yes["kafka"], yes["ours"])
-	checkDocument(t, table.String())
+	manual.Section(t, repo.Path("doc/internals/testing.md"), "damage", table.String(), *rewrite)
 }
 
 func count(yes map[string]int, kafka, ours verdict) {
@@ -88,27 +82,4 @@ func row(table *strings.Builder, c golden.Case, kafka, ours verdict) {
 		fmt.Fprintf(table, " %s · %s |", k[i], o[i])
 	}
 	table.WriteString("\n")
-}
-
-// checkDocument compares the table in the document, or writes it there.
-func checkDocument(t *testing.T, table string) {
-	t.Helper()
-	text, err := os.ReadFile(filepath.FromSlash(document))
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, rest, ok := strings.Cut(string(text), begin)
-	old, after, ok2 := strings.Cut(rest, end)
-	if !ok || !ok2 {
-		t.Fatalf("%s: no place for the table", document)
-	}
-	if old == table {
-		return
-	}
-	if !*update {
-		t.Fatalf("%s is not what this test finds; -update writes it. It finds:\n%s", document, table)
-	}
-	if err := os.WriteFile(filepath.FromSlash(document), []byte(before+begin+table+end+after), 0o644); err != nil {
-		t.Fatal(err)
-	}
 }

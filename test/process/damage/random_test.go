@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
@@ -61,7 +62,7 @@ func (s *spoiler) place(template string, c golden.Case) string {
 	if !*c.Info.CleanShutdown {
 		point := []int64{0, bases[len(bases)-1], bases[s.rng.IntN(len(bases))], 166}[s.rng.IntN(4)]
 		points := checkpoint.Offsets{kafka.TopicPartition{Topic: topic}: point}
-		must(s.t, checkpoint.WriteOffsets(vfs.OS(), filepath.Join(dir, checkpoint.RecoveryPointFile), points))
+		must.Succeed(s.t, checkpoint.WriteOffsets(vfs.OS(), filepath.Join(dir, checkpoint.RecoveryPointFile), points))
 		s.note("recovery point %d", point)
 	}
 	for range 1 + s.rng.IntN(2) {
@@ -79,7 +80,7 @@ func (s *spoiler) bases() []int64 {
 	var out []int64
 	for _, name := range logNames(s.t, s.dir) {
 		base, err := strconv.ParseInt(strings.TrimSuffix(name, ".log"), 10, 64)
-		must(s.t, err)
+		must.Succeed(s.t, err)
 		out = append(out, base)
 	}
 	return out
@@ -138,8 +139,8 @@ func (s *spoiler) edit(name, what string, change func([]byte) []byte) {
 		return
 	}
 	s.note("%s: %s", name, what)
-	must(s.t, os.WriteFile(path, change(readFile(s.t, path)), 0o644))
-	must(s.t, os.Chtimes(path, info.ModTime(), info.ModTime()))
+	must.Succeed(s.t, os.WriteFile(path, change(readFile(s.t, path)), 0o644))
+	must.Succeed(s.t, os.Chtimes(path, info.ModTime(), info.ModTime()))
 }
 
 func (s *spoiler) change(b []byte) []byte {
@@ -234,7 +235,7 @@ func (s *spoiler) insert(base int64) {
 // snapshots spoils producer snapshots.
 func (s *spoiler) snapshots() {
 	names, err := filepath.Glob(filepath.Join(s.dir, "*.snapshot"))
-	must(s.t, err)
+	must.Succeed(s.t, err)
 	if len(names) == 0 {
 		return
 	}
@@ -256,16 +257,16 @@ func (s *spoiler) files(base int64) {
 	case 0:
 		s.remove(checkpoint.LeaderEpochFile)
 	case 1:
-		must(s.t, os.WriteFile(filepath.Join(s.dir, logName(999999)[:20]+".index"), s.random(24), 0o644))
+		must.Succeed(s.t, os.WriteFile(filepath.Join(s.dir, logName(999999)[:20]+".index"), s.random(24), 0o644))
 		s.note("an orphan")
 	case 2:
-		must(s.t, os.WriteFile(filepath.Join(s.dir, name+".cleaned"), s.random(500), 0o644))
+		must.Succeed(s.t, os.WriteFile(filepath.Join(s.dir, name+".cleaned"), s.random(500), 0o644))
 		s.note("%s.cleaned", name)
 	case 3:
-		must(s.t, os.WriteFile(filepath.Join(s.dir, name+".deleted"), s.random(500), 0o644))
+		must.Succeed(s.t, os.WriteFile(filepath.Join(s.dir, name+".deleted"), s.random(500), 0o644))
 		s.note("%s.deleted", name)
 	case 4:
-		must(s.t, os.WriteFile(filepath.Join(s.dir, "notes.txt"), s.random(50), 0o644))
+		must.Succeed(s.t, os.WriteFile(filepath.Join(s.dir, "notes.txt"), s.random(50), 0o644))
 		s.note("notes.txt")
 	}
 }

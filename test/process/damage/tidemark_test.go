@@ -1,26 +1,24 @@
 package damage
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/broker"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/vfs"
 )
 
@@ -30,36 +28,15 @@ const topic = "damaged"
 // template makes a data directory with the case's topic in it, empty, and stops cleanly.
 func template(t *testing.T, c golden.Case) string {
 	t.Helper()
-	dir := filepath.Join(t.TempDir(), "template")
-	b := start(t, dir, slog.DiscardHandler)
+	b := node.NewStandalone(t, node.InProcess{})
+	b.Start(t)
 	var configs []string
 	for _, key := range slices.Sorted(maps.Keys(c.Info.TopicConfig)) {
 		configs = append(configs, key, c.Info.TopicConfig[key])
 	}
-	ledger.Dial(t, b.Addresses()[0]).CreateTopic(t, topic, 1, configs...)
-	stop(t, b)
-	return dir
-}
-
-// start starts a broker over dir, or returns nil when it does not start.
-func start(t *testing.T, dir string, log slog.Handler) *broker.Broker {
-	t.Helper()
-	b, err := broker.Start(t.Context(), broker.Options{Logger: slog.New(log), Properties: map[string]string{
-		"log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
-	if err != nil {
-		t.Logf("start: %v", err)
-		return nil
-	}
-	return b
-}
-
-func stop(t *testing.T, b *broker.Broker) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-	if err := b.Stop(ctx); err != nil {
-		t.Errorf("stop: %v", err)
-	}
+	ledger.Dial(t, b.Addr).CreateTopic(t, topic, 1, configs...)
+	b.Stop(t)
+	return b.Dir()
 }
 
 // place copies the template and puts the case's folder into it, as it was given to Kafka: under the recovery point
@@ -67,30 +44,21 @@ func stop(t *testing.T, b *broker.Broker) {
 func place(t *testing.T, template string, c golden.Case) (dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "data")
-	if err := os.CopyFS(dir, os.DirFS(template)); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, os.CopyFS(dir, os.DirFS(template)))
 	folder := filepath.Join(dir, topic+"-0")
 	id := readFile(t, filepath.Join(folder, checkpoint.PartitionMetadataFile))
-	must(t, os.RemoveAll(folder))
-	must(t, os.Rename(c.CopyDir(t, golden.Before), folder))
-	must(t, os.WriteFile(filepath.Join(folder, checkpoint.PartitionMetadataFile), id, 0o644))
+	must.Succeed(t, os.RemoveAll(folder))
+	must.Succeed(t, os.Rename(c.CopyDir(t, golden.Before), folder))
+	must.Succeed(t, os.WriteFile(filepath.Join(folder, checkpoint.PartitionMetadataFile), id, 0o644))
 	points := checkpoint.Offsets{}
 	if p := *c.Info.RecoveryPoint; p > 0 {
 		points[kafka.TopicPartition{Topic: topic}] = p
 	}
-	must(t, checkpoint.WriteOffsets(vfs.OS(), filepath.Join(dir, checkpoint.RecoveryPointFile), points))
+	must.Succeed(t, checkpoint.WriteOffsets(vfs.OS(), filepath.Join(dir, checkpoint.RecoveryPointFile), points))
 	if !*c.Info.CleanShutdown {
-		must(t, os.Remove(filepath.Join(dir, checkpoint.CleanShutdownFile)))
+		must.Succeed(t, os.Remove(filepath.Join(dir, checkpoint.CleanShutdownFile)))
 	}
 	return dir
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // reader reads a partition past its damaged places.
@@ -184,28 +152,23 @@ func (r *reader) hidden(h record.Header, entry []byte, aborted map[int64][]int64
 func tidemarkVerdict(t *testing.T, dir string, tr *truth) verdict {
 	t.Helper()
 	before := folderBytes(t, filepath.Join(dir, topic+"-0"))
-	var log strings.Builder
-	handler := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})
-	b := start(t, dir, handler)
-	if b == nil {
+	b := node.NewStandalone(t, node.InProcess{}, map[string]string{"log.dirs": dir})
+	if b.TryStart(t) != nil {
 		return refused
 	}
 	first := judge(t, b, tr)
 	appended := appendOne(t, b, tr)
-	stop(t, b)
+	b.Stop(t)
 	first.readable = join(first.readable, destroyed(before, folderBytes(t, filepath.Join(dir, topic+"-0"))))
-	if b = start(t, dir, handler); b == nil {
+	if b.TryStart(t) != nil {
 		first.starts = "not again"
 		return first
 	}
-	defer stop(t, b)
+	defer b.Stop(t)
 	second := judge(t, b, tr)
 	first.readable = join(first.readable, again(first.readable, second.readable), appended, readable(t, b, tr))
 	first.lookups = join(first.lookups, again(first.lookups, second.lookups))
 	first.committed = join(first.committed, again(first.committed, second.committed))
-	if !first.yes() {
-		t.Logf("logged:\n%s", log.String())
-	}
 	return first
 }
 
@@ -223,9 +186,9 @@ func again(first, second string) string {
 }
 
 // judge compares all answers with the truth.
-func judge(t *testing.T, b *broker.Broker, tr *truth) verdict {
+func judge(t *testing.T, b *node.Node, tr *truth) verdict {
 	t.Helper()
-	c := ledger.Dial(t, b.Addresses()[0])
+	c := ledger.Dial(t, b.Addr)
 	c.WaitLed(t, topic, 1)
 	var v verdict
 	r := &reader{t: t, client: c}
@@ -288,12 +251,12 @@ func (tr *truth) times() []int64 {
 const marker = "appended behind the damage"
 
 // appendOne appends a record, which must land after everything intact.
-func appendOne(t *testing.T, b *broker.Broker, tr *truth) string {
+func appendOne(t *testing.T, b *node.Node, tr *truth) string {
 	t.Helper()
 	batch := ledger.Batch{ProducerID: -1, Records: []ledger.Record{{Timestamp: 1, Value: []byte(marker)}}}
 	encoded, err := batch.Encode()
-	must(t, err)
-	got, err := ledger.Dial(t, b.Addresses()[0]).Produce(topic, 0, encoded)
+	must.Succeed(t, err)
+	got, err := ledger.Dial(t, b.Addr).Produce(topic, 0, encoded)
 	if err != nil || got.Err() != nil {
 		return fmt.Sprintf("append refused: %v %v", err, got.Err())
 	}
@@ -304,9 +267,9 @@ func appendOne(t *testing.T, b *broker.Broker, tr *truth) string {
 }
 
 // readable reports whether the appended record can be read.
-func readable(t *testing.T, b *broker.Broker, tr *truth) string {
+func readable(t *testing.T, b *node.Node, tr *truth) string {
 	t.Helper()
-	r := &reader{t: t, client: ledger.Dial(t, b.Addresses()[0])}
+	r := &reader{t: t, client: ledger.Dial(t, b.Addr)}
 	for offset, rec := range r.read(0) {
 		if offset >= tr.book.End && string(rec.Value) == marker {
 			return ""
@@ -319,7 +282,7 @@ func readable(t *testing.T, b *broker.Broker, tr *truth) string {
 func folderBytes(t *testing.T, dir string) map[string][]byte {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
-	must(t, err)
+	must.Succeed(t, err)
 	out := make(map[string][]byte)
 	for _, e := range entries {
 		out[e.Name()] = readFile(t, filepath.Join(dir, e.Name()))

@@ -13,6 +13,7 @@ import (
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/ledger"
+	"tidemark/test/harness/must"
 )
 
 // batch is one batch of the log as it was before any damage.
@@ -29,9 +30,7 @@ func wholeLog(t *testing.T, c golden.Case) []batch {
 	var out []batch
 	for _, name := range logNames(t, dir) {
 		rest, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, err)
 		for len(rest) > 0 {
 			b := batch{}
 			if b.header, b.bytes, rest, err = record.NextEntry(rest); err != nil || !record.ValidCRC(b.bytes) {
@@ -47,9 +46,7 @@ func wholeLog(t *testing.T, c golden.Case) []batch {
 func decode(t *testing.T, entry []byte) []ledger.Record {
 	t.Helper()
 	it, err := record.NewIterator(entry, record.IterOptions{MaxBytes: 1 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	defer it.Close()
 	h := it.Header()
 	var out []ledger.Record
@@ -68,9 +65,7 @@ func decode(t *testing.T, entry []byte) []ledger.Record {
 func logNames(t *testing.T, dir string) []string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	var out []string
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), ".log") {
@@ -125,9 +120,7 @@ func findTruth(t *testing.T, dir string, whole []batch) *truth {
 func effective(t *testing.T, dir string) (all []byte, swapped func(offset int64) bool) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	cleaned, content := int64(1)<<62, make(map[int64][]byte)
 	var swaps []int64
 	for _, e := range entries {
@@ -169,9 +162,7 @@ func swapIn(t *testing.T, content map[int64][]byte, base int64, replacement []by
 	end, rest := base, replacement
 	for len(rest) > 0 {
 		h, _, next, err := record.NextEntry(rest)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Succeed(t, err)
 		end, rest = h.NextOffset(), next
 	}
 	for old := range content {
@@ -192,9 +183,7 @@ func swapIn(t *testing.T, content map[int64][]byte, base int64, replacement []by
 func readFile(t *testing.T, name string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, err)
 	return b
 }
 

@@ -1,176 +1,196 @@
-package tiers
+//go:build synctests
+
+package standalone
 
 import (
 	"errors"
-	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/broker"
 	"tidemark/internal/storage/tier"
 	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/tiertest"
-	"tidemark/test/harness/tiertest/ask"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
+	"tidemark/test/harness/s3test"
+	"tidemark/test/harness/simnet"
+	"tidemark/test/harness/tierednode"
+	"tidemark/vfs"
 )
 
-func TestTakesOverKafkasDirectoryAndBucket(t *testing.T) {
+// withStore runs a test on a node with tiered storage that is not started yet. Its last shutdown must be clean.
+func withStore(t *testing.T, test func(*testing.T, *tierednode.Fixture)) {
 	t.Parallel()
-	golden, w := tiertest.CopyGolden(t), newWorld(t)
-	w.dir, w.props = golden.Dir, maps.Clone(golden.Properties)
-	w.props["log.retention.ms"] = "-1"
-	w.start()
-	client := must(kgo.NewClient(kgo.SeedBrokers(w.Addr)))
-	defer client.Close()
-	for _, want := range ask.Golden(t) {
-		// The start has begun a leader epoch. Kafka looks for the largest timestamp in local segments alone.
-		want.Offsets = slices.DeleteFunc(want.Offsets, func(o ask.Offset) bool { return o.Query == -1 || o.Query == -3 })
-		if diff := cmp.Diff(want, ask.Again(t, client, want), ask.AbortedInAnyOrder); diff != "" {
-			t.Errorf("%s-%d (-Kafka +Tidemark):\n%s", want.Topic, want.Partition, diff)
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		const addr = "127.0.0.1:9092" // the broker warns of any other listener without authentication
+		n := node.Simulated(t, nw.Host("node"), map[string]string{"tidemark.admin.listener": "",
+			"listeners": "PLAINTEXT://" + addr, "advertised.listeners": "PLAINTEXT://" + addr})
+		n.Standalone, n.Addr, n.Network = true, addr, n.Host.NewProcess()
+		test(t, tierednode.New(t, n, s3test.FakeOn(t, nw.Host("s3"))))
+		if n.Running() {
+			n.Stop(t)
 		}
-	}
+	})
+}
+
+// withRemoteRecords runs a test on a running node whose records are all remote, except for the active segment.
+func withRemoteRecords(t *testing.T, test func(*testing.T, *tierednode.Fixture)) {
+	withStore(t, func(t *testing.T, f *tierednode.Fixture) {
+		f.Start()
+		f.Create()
+		f.Write(42)
+		f.AwaitCopies()
+		test(t, f)
+	})
 }
 
 func TestServesBothTiersAcrossRestarts(t *testing.T) {
-	w := tiered(t)
-	for range 2 {
-		w.check()
-		w.restart()
-		w.write(9)
-		w.awaitCopies()
-	}
-	w.check()
-	w.awaitStore()
-	if log := w.log(); strings.Contains(log, "level=WARN") || strings.Contains(log, "level=ERROR") {
-		t.Error("the broker has complained")
-	}
+	withRemoteRecords(t, func(t *testing.T, f *tierednode.Fixture) {
+		for range 2 {
+			f.Check()
+			f.Restart()
+			f.Write(9)
+			f.AwaitCopies()
+		}
+		f.Check()
+		f.AwaitStore()
+		if log := f.Node.Log(); strings.Contains(log, "level=WARN") || strings.Contains(log, "level=ERROR") {
+			t.Error("the broker has complained")
+		}
+	})
 }
 
 func TestDeleteRecordsAndRetentionRemoveObjects(t *testing.T) {
-	w := tiered(t)
-	w.deleteRecords(28)
-	w.awaitStore()
-	w.check()
+	withRemoteRecords(t, func(t *testing.T, f *tierednode.Fixture) {
+		f.DeleteRecords(t, f.Events, 28)
+		f.AwaitStore()
+		f.Check()
 
-	// The records have 483 bytes for each batch, so this keeps three full segments and the two batches after them.
-	w.mustConfigure("retention.bytes", "6000")
-	w.awaitOffset(earliest, "retention", func(got int64) bool { return got == 84 })
-	w.events.DeleteBefore(84)
-	w.awaitStore()
-	w.restart()
-	w.check()
+		// The records have 483 bytes for each batch, so this keeps three full segments and the two batches after them.
+		f.MustConfigure("retention.bytes", "6000")
+		f.AwaitOffset(tierednode.Earliest, "retention", func(got int64) bool { return got == 84 })
+		f.Events.DeleteBefore(84)
+		f.AwaitStore()
+		f.Restart()
+		f.Check()
+	})
 }
 
 func TestIdleTopicReachesTheStore(t *testing.T) {
-	w := tiered(t)
-	w.mustConfigure("local.retention.ms", "1")
-	w.awaitOffset(earliestLocal, "an empty local log", func(got int64) bool { return got == w.events.End })
-	w.restart()
-	w.check()
-	w.write(1) // the producer's sequence is known
+	withRemoteRecords(t, func(t *testing.T, f *tierednode.Fixture) {
+		f.MustConfigure("local.retention.ms", "1")
+		f.AwaitOffset(tierednode.EarliestLocal, "an empty local log", func(got int64) bool { return got == f.Events.End })
+		f.Restart()
+		f.Check()
+		f.Write(1) // the producer's sequence is known
+	})
 }
 
 func TestCopyingCanBeDisabled(t *testing.T) {
-	w := tiered(t)
-	copied := must(w.offset(latestTiered))
-	w.mustConfigure("remote.log.copy.disable", "true", "local.retention.bytes", "-2")
-	w.write(12)
-	w.restart()
-	w.check()
-	if got := must(w.offset(latestTiered)); got != copied || len(w.localBases()) != 4 {
-		t.Errorf("copied up to %d, before to %d; local segments %v", got, copied, w.localBases())
-	}
-	w.mustConfigure("remote.log.copy.disable", "false", "local.retention.bytes", "1")
-	w.awaitCopies()
-	w.check()
+	withRemoteRecords(t, func(t *testing.T, f *tierednode.Fixture) {
+		copied := must.Value(f.Offset(tierednode.LatestTiered))
+		f.MustConfigure("remote.log.copy.disable", "true", "local.retention.bytes", "-2")
+		f.Write(12)
+		f.Restart()
+		f.Check()
+		if got := must.Value(f.Offset(tierednode.LatestTiered)); got != copied || len(f.LocalBases()) != 4 {
+			t.Errorf("copied up to %d, before to %d; local segments %v", got, copied, f.LocalBases())
+		}
+		f.MustConfigure("remote.log.copy.disable", "false", "local.retention.bytes", "1")
+		f.AwaitCopies()
+		f.Check()
+	})
 }
 
 func TestTurningTiersOffDeletesTheObjects(t *testing.T) {
-	w := tiered(t)
-	if err := w.configure("remote.storage.enable", "false"); !errors.Is(err, kerr.InvalidConfig) {
-		t.Fatalf("without remote.log.delete.on.disable: %v", err)
-	}
-	local := w.localBases()[0]
-	w.mustConfigure("remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
-	w.awaitEmptyStore()
-	w.events.DeleteBefore(local)
-	w.check()
+	withRemoteRecords(t, func(t *testing.T, f *tierednode.Fixture) {
+		if err := f.Configure("remote.storage.enable", "false"); !errors.Is(err, kerr.InvalidConfig) {
+			t.Fatalf("without remote.log.delete.on.disable: %v", err)
+		}
+		local := f.LocalBases()[0]
+		f.MustConfigure("remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
+		f.AwaitEmptyStore()
+		f.Events.DeleteBefore(local)
+		f.Check()
 
-	w.mustConfigure("remote.storage.enable", "true")
-	w.write(12)
-	w.awaitCopies()
-	w.restart()
-	w.check()
+		f.MustConfigure("remote.storage.enable", "true")
+		f.Write(12)
+		f.AwaitCopies()
+		f.Restart()
+		f.Check()
+	})
 }
 
 func TestObjectsOfADeletedTopicGoWithItsFolder(t *testing.T) {
-	w := tiered(t)
-	w.props["tidemark.deleted.topics.keep.ms"] = "3600000"
-	w.restart()
-	before := must(w.remoteBases())
-	w.DeleteTopic(t, topic)
-	w.restart()
-	w.CreateTopic(t, "other", 1, "remote.storage.enable", "true")
-	w.stop()
-	if now := must(w.remoteBases()); !slices.Equal(now, before) {
-		t.Errorf("the store has %v while the folder is kept, and had %v", now, before)
-	}
-	w.props["tidemark.deleted.topics.keep.ms"] = "1"
-	w.start()
-	w.awaitEmptyStore()
+	withRemoteRecords(t, func(t *testing.T, f *tierednode.Fixture) {
+		f.Node.Settings["tidemark.deleted.topics.keep.ms"] = "3600000"
+		f.Restart()
+		before := must.Value(f.RemoteBases())
+		f.DeleteTopic(t, tierednode.Topic)
+		f.Restart()
+		f.CreateTopic(t, "other", 1, "remote.storage.enable", "true")
+		f.Node.Stop(t)
+		if now := must.Value(f.RemoteBases()); !slices.Equal(now, before) {
+			t.Errorf("the store has %v while the folder is kept, and had %v", now, before)
+		}
+		f.Node.Settings["tidemark.deleted.topics.keep.ms"] = "1"
+		f.Start()
+		f.AwaitEmptyStore()
+	})
 }
 
 func TestLostMetadataKeepsTheLogStartAndTheObjects(t *testing.T) {
-	w := tiered(t)
-	before := must(w.remoteBases())
-	w.DeleteTopic(t, tier.MetadataTopic)
-	w.restart()
-	w.awaitLine("log repair")
-	eventually.True(t, "an error of the storage", func() bool {
-		code := w.FetchOne(t, topic, 0, 0, 1, 0).ErrorCode
-		if code != kerr.ReplicaNotAvailable.Code && code != kerr.KafkaStorageError.Code {
-			t.Fatalf("a fetch of a forgotten record: %v", kerr.ErrorForCode(code))
+	withRemoteRecords(t, func(t *testing.T, f *tierednode.Fixture) {
+		before := must.Value(f.RemoteBases())
+		f.DeleteTopic(t, tier.MetadataTopic)
+		f.Restart()
+		f.Node.AwaitLog(t, "log repair")
+		eventually.True(t, "an error of the storage", func() bool {
+			code := f.FetchOne(t, tierednode.Topic, 0, 0, 1, 0).ErrorCode
+			if code != kerr.ReplicaNotAvailable.Code && code != kerr.KafkaStorageError.Code {
+				t.Fatalf("a fetch of a forgotten record: %v", kerr.ErrorForCode(code))
+			}
+			return code == kerr.KafkaStorageError.Code
+		})
+		if start, now := must.Value(f.Offset(tierednode.Earliest)), must.Value(f.RemoteBases()); start != 0 ||
+			!slices.Equal(now, before) {
+			t.Errorf("the log starts at %d, and the store has %v of %v", start, now, before)
 		}
-		return code == kerr.KafkaStorageError.Code
 	})
-	if start, now := must(w.offset(earliest)), must(w.remoteBases()); start != 0 || !slices.Equal(now, before) {
-		t.Errorf("the log starts at %d, and the store has %v of %v", start, now, before)
-	}
 }
 
 func TestStartWithoutTheStoreIsRefused(t *testing.T) {
-	w := tiered(t)
-	w.stop()
-	epochs := filepath.Join(w.dir, topic+"-0", "leader-epoch-checkpoint")
-	before := must(os.ReadFile(epochs))
-	for key, value := range map[string]string{"remote.log.storage.system.enable": "false",
-		"remote.log.storage.manager.class.name": "com.example.Manager"} {
-		props := maps.Clone(w.props)
-		props[key], props["log.dirs"], props["listeners"] = value, w.dir, "PLAINTEXT://127.0.0.1:0"
-		_, err := broker.Start(t.Context(), broker.Options{Properties: props})
-		if err == nil || !strings.Contains(err.Error(), key) || !strings.Contains(err.Error(), topic) {
-			t.Errorf("with %s=%s: %v", key, value, err)
+	withRemoteRecords(t, func(t *testing.T, f *tierednode.Fixture) {
+		f.Node.Stop(t)
+		epochs := filepath.Join(f.Node.Dir(), tierednode.Topic+"-0", "leader-epoch-checkpoint")
+		before := must.Value(vfs.ReadFile(f.Node.FS, epochs))
+		for key, value := range map[string]string{"remote.log.storage.system.enable": "false",
+			"remote.log.storage.manager.class.name": "com.example.Manager"} {
+			original := f.Node.Settings[key]
+			f.Node.Settings[key] = value
+			err := f.Node.TryStart(t)
+			f.Node.Settings[key] = original
+			if err == nil || !strings.Contains(err.Error(), key) || !strings.Contains(err.Error(), tierednode.Topic) {
+				t.Errorf("with %s=%s: %v", key, value, err)
+			}
 		}
-	}
-	if !slices.Equal(before, must(os.ReadFile(epochs))) {
-		t.Error("the leader epochs have changed")
-	}
+		if !slices.Equal(before, must.Value(vfs.ReadFile(f.Node.FS, epochs))) {
+			t.Error("the leader epochs have changed")
+		}
+	})
 }
 
 func TestUnusableStoreAllowsOnlyTopicsWithoutTiers(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.props["remote.log.storage.manager.class.name"] = "com.example.Manager"
-	w.start()
-	w.awaitLine("tiered storage is off")
-	w.CreateTopic(t, topic, 1)
-	if err := w.configure("remote.storage.enable", "true"); !errors.Is(err, kerr.InvalidConfig) {
-		t.Errorf("got %v, want a refusal", err)
-	}
+	withStore(t, func(t *testing.T, f *tierednode.Fixture) {
+		f.Node.Settings["remote.log.storage.manager.class.name"] = "com.example.Manager"
+		f.Start()
+		f.Node.AwaitLog(t, "tiered storage is off")
+		f.CreateTopic(t, tierednode.Topic, 1)
+		if err := f.Configure("remote.storage.enable", "true"); !errors.Is(err, kerr.InvalidConfig) {
+			t.Errorf("got %v, want a refusal", err)
+		}
+	})
 }

@@ -1,0 +1,3 @@
+// Package standalone tests a single node on the simulated clock: consumer groups whose members join, leave and die,
+// and tiered storage with an object store that fails. It needs only Go, and the tag synctests.
+package standalone
