@@ -76,7 +76,9 @@ func New(t *testing.T, version string, dirs int, settings ...map[string]string) 
 		paths = append(paths, filepath.Join(t.TempDir(), "data"))
 	}
 	defaults := map[string]string{"log.dirs": strings.Join(paths, ","), "auto.create.topics.enable": "false",
-		"log.retention.check.interval.ms": "3600000"}
+		"log.retention.check.interval.ms": "3600000",
+		"tidemark.lookup.slow.ms":         "-1", // that warning depends on the speed of the machine
+	}
 	rl.Node = node.NewStandalone(t, node.Kafka{Kafka: rl.Kafka},
 		append([]map[string]string{node.Quick, defaults}, settings...)...)
 	return rl

@@ -104,6 +104,7 @@ var settings = map[string]string{
 	"replica.high.watermark.checkpoint.interval.ms": "100", "log.segment.delete.delay.ms": "100",
 	"metadata.log.max.record.bytes.between.snapshots": "3000", "log.initial.task.delay.ms": "100",
 	"log.retention.check.interval.ms": "200", "log.retention.ms": "-1",
+	"tidemark.lookup.slow.ms": "-1", // that warning depends on the speed of the machine
 }
 
 // start starts the server and waits until it serves.
