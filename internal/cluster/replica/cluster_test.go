@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,7 +12,6 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/vfs/faultfs"
 )
 
 // slowConn reaches a node of a cluster after 100 ms, or hangs while it is cut.
@@ -82,19 +80,7 @@ func TestLoopsRecoverAndEnd(t *testing.T) {
 func TestLogThatWaitedForDiskSpaceIsReportedAsCreated(t *testing.T) {
 	w := newTestCluster(t, 0)
 	n, reports := w.leader(), 0
-	var retry func()
-	n.opts.Timer = func(_ time.Duration, task func()) func() {
-		retry = task
-		return func() {}
-	}
-	n.fault.Store(new(faultfs.Func(func(op faultfs.Op, _ string) error {
-		if op == faultfs.MkdirAll {
-			return syscall.ENOSPC
-		}
-		return nil
-	})))
-	w.setPartitions(2)
-	w.publish()
+	retry := n.addPartitionOnAFullDisk()
 	n.fault.Store(nil)
 	n.cluster.Created = func() { reports++ }
 	if retry(); reports != 1 {

@@ -204,3 +204,23 @@ func TestHighWatermarkWaitsForACaughtUpFollowerWhileItMayJoin(t *testing.T) {
 		})
 	}
 }
+
+func TestProposalsAboveTheLimitGoIntoTheNextRequest(t *testing.T) {
+	q := &joining(t).leader().cluster.proposals
+	q.add(slices.Repeat(q.take(), maxProposals+1)...)
+	if first, second := len(q.take()), len(q.take()); first != maxProposals || second != 1 {
+		t.Errorf("the requests have %d and %d proposals", first, second)
+	}
+}
+
+func TestLagCountsFromTheLastFetchAtTheLogEnd(t *testing.T) {
+	w := newTestCluster(t, 0)
+	l := w.leader()
+	w.pass(lagTime)
+	w.must(l.readError(fetchAt(1, 0)))
+	l.write(1)
+	w.pass(lagTime)
+	l.p.checkLag()
+	l.propose()
+	w.expectISR(0, 1)
+}

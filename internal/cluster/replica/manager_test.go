@@ -4,9 +4,13 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/logdir"
+	"tidemark/vfs/faultfs"
 )
 
 // Before the first image every partition is unknown, which must not count as deleted.
@@ -102,5 +106,77 @@ func TestMetadataChangesBeforeALogIsCreated(t *testing.T) {
 		if p, err := n.Partition("a", 1); (err != nil) != deleted || err == nil && p.State().Leader != 1 {
 			t.Errorf("deleted: %v: the partition has a stale role (%v)", deleted, err)
 		}
+	}
+}
+
+// addPartitionOnAFullDisk adds partition 1. retry runs the timer of the next attempt to create its log.
+func (n *node) addPartitionOnAFullDisk() (retry func()) {
+	var due []func()
+	n.opts.Timer = func(_ time.Duration, task func()) func() { due = append(due, task); return func() {} }
+	n.fault.Store(new(faultfs.Func(func(op faultfs.Op, _ string) error {
+		if op == faultfs.MkdirAll {
+			return syscall.ENOSPC
+		}
+		return nil
+	})))
+	n.w.setPartitions(2)
+	n.w.publish()
+	return func() { due[0](); due = due[1:] }
+}
+
+func TestLogIsCreatedWhenTheDiskHasSpaceAgain(t *testing.T) {
+	n, announced := newTestCluster(t, 0).leader(), false
+	retry := n.addPartitionOnAFullDisk()
+	n.opts.Leadership = func(_ *Partition, _ int32, leads bool) { announced = leads }
+	retry()
+	n.fault.Store(nil)
+	if retry(); !announced {
+		t.Error("the leadership was not announced")
+	}
+	n.expectDurableEpochs(1, "0\n1\n0 0\n")
+}
+
+func TestLateRetryCreatesNoLogForADeletedTopic(t *testing.T) {
+	w := newTestCluster(t, 0)
+	n := w.leader()
+	retry := n.addPartitionOnAFullDisk()
+	n.fault.Store(nil)
+	w.deleteTopic()
+	w.publish()
+	retry()
+	_, err := n.opts.Dirs.Log(kafka.TopicPartition{Topic: "a", Partition: 1})
+	w.expectError("the log", err, logdir.ErrUnknownPartition)
+}
+
+func TestAwaitLogsWaitsForNewPartitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, 0)
+		n, created := w.leader(), make(chan int, 2)
+		for partitions := int32(2); partitions <= 3; partitions++ {
+			w.setPartitions(partitions)
+			n.applyUpTo(len(w.records))
+			go func() { n.AwaitLogs(t.Context()); created <- len(n.Partitions()) }()
+			synctest.Wait()
+		}
+		if len(created) > 0 || len(n.Partitions()) != 1 {
+			t.Fatal("the new partitions did not wait for the background task")
+		}
+		n.loops[len(n.loops)-1]()
+		if first, second := <-created, <-created; first != 3 || second != 3 {
+			t.Errorf("the callers found %d and %d partitions, want 3", first, second)
+		}
+	})
+}
+
+func TestPartitionGoesOfflineIfAMoveLosesItsLog(t *testing.T) {
+	w := newTestCluster(t, 0)
+	n, leading := w.leader(), true
+	n.opts.Leadership = func(_ *Partition, _ int32, leads bool) { leading = leads }
+	w.must(n.Hold(n.p, func() error { return n.opts.Dirs.Delete(n.p.Name()) }))
+	_, err := n.p.ReadToEnd(0, 100)
+	w.expectError("a read", err, logdir.ErrUnknownPartition)
+	w.expectError("another move", n.Hold(n.p, func() error { return nil }), logdir.ErrUnknownPartition)
+	if leading {
+		t.Error("the coordinators were not told")
 	}
 }

@@ -132,3 +132,18 @@ func TestRemoteReadFailsIfTheLeaderEpochChanges(t *testing.T) {
 		w.expectError("the read", err, ErrNotLeader)
 	}
 }
+
+// KIP-320.
+func TestFollowerChecksTheLeaderEpochOfAReader(t *testing.T) {
+	w := newTestCluster(t, 0)
+	w.elect(0, 0, 1, 2)
+	w.publish()
+	for epoch, want := range map[int32]error{0: ErrFencedLeaderEpoch, 2: ErrUnknownLeaderEpoch} {
+		for _, anyReplica := range []bool{false, true} {
+			r := ReadRequest{Replica: Consumer, LeaderEpoch: epoch, AnyReplica: anyReplica}
+			w.expectError("the read", w.nodes[1].readError(r), want)
+		}
+	}
+	r := ReadRequest{Replica: 0, LeaderEpoch: 1, AnyReplica: true}
+	w.expectError("a fetch of broker 0", w.nodes[1].readError(r), ErrNotLeader)
+}

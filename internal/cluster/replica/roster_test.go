@@ -192,3 +192,14 @@ func TestDeletedPartitionLetsGoOfItsLog(t *testing.T) {
 		}
 	}
 }
+
+func TestAppendBetweenAReadAndTheRestKeepsTheEntryAwake(t *testing.T) {
+	l := newTestCluster(t, 0).leader()
+	var roster Roster
+	entry, lull := roster.Add(nil), l.p.lull()
+	l.write(1)
+	entry.Rest(lull)
+	if _, awake := roster.Begin(time.Time{}); len(awake) != 1 {
+		t.Error("the session will not see the record")
+	}
+}

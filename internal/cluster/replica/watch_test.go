@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tidemark/internal/storage/commitlog"
@@ -70,5 +71,37 @@ func TestAChangeIsCheckedInItsPartitionAlone(t *testing.T) {
 	}
 	if want := []int{0, 1, 2, 3, 2, 0, 3, 1}; <-done || !slices.Equal(looks, want) {
 		t.Errorf("looked at %v, want %v", looks, want)
+	}
+}
+
+// The fetch waits for a partition that rests in its session. Each event happens before or after it is parked.
+func TestParkedFetchCompletesOnce(t *testing.T) {
+	for name, event := range map[string]func(*Manager, *Partition, *Roster){
+		"append":     func(_ *Manager, p *Partition, _ *Roster) { produce(t, p, 1) },
+		"next fetch": func(_ *Manager, _ *Partition, r *Roster) { r.Begin(time.Time{}) },
+		"shutdown":   func(m *Manager, _ *Partition, _ *Roster) { m.EndWaits() },
+	} {
+		for _, early := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				l, roster, done := newTestCluster(t, 0).leader(), new(Roster), make(chan bool, 3)
+				roster.Add(nil).Rest(l.p.lull())
+				round, _ := roster.Begin(time.Time{})
+				if early {
+					event(l.Manager, l.p, roster)
+				}
+				op := l.ParkWith(t.Context(), Wait{Timeout: time.Hour, Round: round,
+					Join:  func() []*Partition { return slices.Repeat([]*Partition{l.p}, len(round.Woken())) },
+					Ready: func(int) bool { return l.p.log.EndOffset() > 0 },
+					Done:  func(expired bool) { done <- expired }, Resume: func(work func()) { work() }})
+				if !early {
+					event(l.Manager, l.p, roster)
+				}
+				synctest.Wait()
+				completions := len(done)
+				if op.Expire(); completions != 1 || len(done) != 1 {
+					t.Errorf("%s, early: %v: %d completions, and %d after the timeout", name, early, completions, len(done))
+				}
+			})
+		}
 	}
 }

@@ -1,0 +1,117 @@
+package replica
+
+import (
+	"io"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/commitlog"
+)
+
+// The log or the role can change between a request and its response, and two fetchers can overlap.
+func TestOutdatedResponseLeavesTheLog(t *testing.T) {
+	for name, event := range map[string]func(*testCluster){
+		"elected":       func(w *testCluster) { w.elect(1, 0, 1, 2) },
+		"other leader":  func(w *testCluster) { w.elect(2, 0, 1, 2) },
+		"log has grown": func(w *testCluster) { w.leader().write(1); w.nodes[1].fetch() },
+		"offline":       func(w *testCluster) { w.nodes[1].p.fail(commitlog.ErrFailed) },
+		"deleted":       (*testCluster).deleteTopic,
+	} {
+		w := newTestCluster(t, 0)
+		w.leader().write(2)
+		w.nodes[1].fetch()
+		p := w.nodes[1].p
+		at, _ := p.fetchPoint(0)
+		event(w)
+		w.publish()
+		_, truncated := p.truncate(at, EpochEnd{})
+		_, restarted := p.restart(at, 9)
+		for _, err := range []error{truncated, restarted, p.appendFetched(at, delivery{highWatermark: 2}),
+			p.startFromTier(at, 0, TierState{Next: 9})} {
+			w.expectError(name, err, errOutdated)
+		}
+	}
+}
+
+func TestOnlyARegisteredFollowerOfALeaderFetches(t *testing.T) {
+	w := newTestCluster(t, 0)
+	w.nodes[1].cluster.BrokerEpoch = func() int64 { return -1 }
+	if w.nodes[1].fetch() || w.leader().fetcher() != nil {
+		t.Error("the leader or a broker without an epoch fetches")
+	}
+	f := w.nodes[2].fetcher()
+	w.elect(-1, 0)
+	if w.publish(); w.nodes[2].fetcher() != nil || f.ctx.Err() == nil {
+		t.Error("a partition without a leader has a fetcher")
+	}
+}
+
+func TestFetcherBacksOffAndReconnects(t *testing.T) {
+	w := newTestCluster(t, 0)
+	n, f := w.nodes[1], w.nodes[1].fetcher()
+	for range 2 {
+		for _, want := range []time.Duration{retryPause, 2 * retryPause} {
+			f.conn = slowConn{open: new(atomic.Int32)}
+			x, _ := f.plan()
+			f.finish(x, nil, io.EOF)
+			if x, wait := f.plan(); x != nil || wait != want || f.conn != nil || !n.p.Health().Stalled {
+				t.Fatalf("it waits %v, want %v; connection %v, %+v", wait, want, f.conn, n.p.Health())
+			}
+			w.pass(want)
+		}
+		n.fetch() // a success resets the backoff
+	}
+}
+
+func TestFencedFollowerWaitsForTheNextLeaderEpoch(t *testing.T) {
+	w := newTestCluster(t, 0)
+	w.elect(0, 0, 1, 2)
+	w.leader().learn(len(w.records))
+	w.leader().write(1)
+	w.nodes[1].fetch()
+	if w.pass(time.Minute); w.nodes[1].fetch() {
+		t.Error("it fetches again in the fenced epoch")
+	}
+	w.expectEqual()
+}
+
+func TestFetchRequestNamesEachTopicAndTheLimits(t *testing.T) {
+	w := newTestCluster(t, 0)
+	second := w.partition
+	second.TopicID = kafka.UUID{2}
+	w.records = append(w.records, &metadata.TopicRecord{Name: "b", TopicID: second.TopicID}, &second)
+	w.publish()
+	x, _ := w.nodes[1].fetcher().plan()
+	if r := x.request.(*kmsg.FetchRequest); len(r.Topics) != 2 || r.MaxWaitMillis != 1000 || r.MaxBytes != 1<<20 {
+		t.Errorf("got %+v", r)
+	}
+}
+
+// KIP-279: the logs have equal lengths, but the leader never had the follower's last epoch.
+func TestRecordOfAnEpochThatTheLeaderLacksIsReplaced(t *testing.T) {
+	w := newTestCluster(t, 0)
+	w.leader().write(1)
+	w.elect(1, 0, 1, 2)
+	w.publish()
+	w.leader().write(1)
+	w.elect(0, 0, 1, 2)
+	w.expectEqual()
+	if n := w.nodes[1]; n.cutFiles() > 0 || n.Replication.UncleanTruncations.Load() > 0 {
+		t.Error("the truncation at the high watermark counts as a loss of committed records")
+	}
+}
+
+func TestFollowerWakesConsumersWhenItsHighWatermarkMoves(t *testing.T) {
+	w := newTestCluster(t, 0)
+	p, seen := w.nodes[1].p, int64(0)
+	p.Watch(&Watcher{Moved: func() { seen = p.HighWatermark() }})
+	w.leader().write(2)
+	if w.run(1, 2); seen != 2 {
+		t.Errorf("the watcher has seen the high watermark %d, want 2", seen)
+	}
+}
