@@ -21,12 +21,8 @@ func readText(t *testing.T, name string) string {
 	return string(data)
 }
 
-// scriptsAtBoth lists the files of testdata/oracle that run against Kafka and against Tidemark.
-var scriptsAtBoth = []string{"acls.tsv", "admin.tsv", "cluster.tsv", "controllers.tsv", "features.tsv",
-	"metadata_shell.tsv", "perf.tsv", "queues.tsv", "reassign.tsv", "tokens.tsv", "toolbox.tsv", "transactions.tsv"}
-
 var (
-	comparedLine = regexp.MustCompile(`(?m)^(?:own |each |until '[^']*' )?((kafka-[\w-]+).*)`)
+	comparedLine = regexp.MustCompile(`(?m)^(?:own |each |native |similar |until '[^']*' )?((kafka-[\w-]+).*)`)
 	namesBroker  = regexp.MustCompile(`\b(ADDR|HOST|LOGIN|CONTROLLER|SEGMENT|STATE|SNAPSHOT)\b`)
 )
 
@@ -39,22 +35,14 @@ func comparedLines(t *testing.T) map[string]map[string]bool {
 	byTool := map[string]map[string]bool{}
 	for _, file := range files {
 		for _, match := range comparedLine.FindAllStringSubmatch(readText(t, file), -1) {
-			name, line, tool := filepath.Base(file), match[1], match[2]
+			line, tool := match[1], match[2]
 			if byTool[tool] == nil {
 				byTool[tool] = map[string]bool{}
 			}
-			both := slices.Contains(scriptsAtBoth, name) || name == "lines.tsv" && runsFourWays(line)
-			byTool[tool][line] = byTool[tool][line] || both && namesBroker.MatchString(line)
+			byTool[tool][line] = namesBroker.MatchString(line)
 		}
 	}
 	return byTool
-}
-
-// runsFourWays reports whether a line of lines.tsv runs against Tidemark too. The two brokers start with different
-// configs, so a list of all of them is left out.
-func runsFourWays(line string) bool {
-	return strings.HasPrefix(strings.TrimPrefix(line, "once "), "kafka-configs") &&
-		!strings.Contains(line, "--broker 1 --all")
 }
 
 // The page says that the tools work against both brokers, so enough of their command lines must run at both.

@@ -1,6 +1,4 @@
-//go:build oracle
-
-package main
+package tools
 
 import (
 	"context"
@@ -8,18 +6,26 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/harness/pair"
 	"tidemark/test/harness/proc"
 )
 
+func TestShareAndStreamsTools(t *testing.T) {
+	c := startToolbox(t, queueSettings())
+	c.mask = maskWith(queueLines)
+	c.directives = map[string]func(*broker, []string){"share-member": c.joinShare, "streams-members": c.joinStreams}
+	c.runScript("queues.tsv")
+}
+
 // queueSettings make share and streams groups settle at once, and keep members that send no more heartbeats.
-func queueSettings(settings map[string]string) map[string]string {
+func queueSettings() map[string]string {
+	settings := map[string]string{}
 	for _, prefix := range []string{"group.share.", "group.streams."} {
 		for key, value := range map[string]string{"heartbeat.interval.ms": "100", "min.heartbeat.interval.ms": "100",
 			"session.timeout.ms": "3600000", "max.session.timeout.ms": "3600000", "assignment.interval.ms": "0"} {
@@ -28,7 +34,6 @@ func queueSettings(settings map[string]string) map[string]string {
 	}
 	settings["group.streams.initial.rebalance.delay.ms"] = "0"
 	settings["share.coordinator.state.topic.num.partitions"] = "1"
-	settings["offsets.retention.check.interval.ms"] = "86400000" // a check deletes empty groups without offsets
 	return settings
 }
 
@@ -41,9 +46,9 @@ var (
 	clientLog = regexp.MustCompile(`\[ShareConsumer .*\(org\.apache\.kafka\.clients\.`)
 )
 
-// queueLines cuts the usage, which is in our own words, and sorts what Java lists in the order of the moment.
-func queueLines(lines []string) (kept []string) {
-	for _, line := range lines {
+// queueLines cuts the usage, which is in our own words, and sorts what Java lists in no fixed order.
+func queueLines(text string) (kept []string) {
+	for _, line := range toolboxLines(text) {
 		if usageStart.MatchString(line) {
 			return append(kept, "(usage)")
 		}
@@ -60,27 +65,28 @@ func queueLines(lines []string) (kept []string) {
 	return kept
 }
 
-// beat sends heartbeats until the function reports that the member has settled. The coordinator may still be loading.
-func (b *toolbox) beat(s *pair.Server, heartbeat func(context.Context, *kgo.Client) (bool, error)) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ClientID("a-client-with-a-long-name"))
+// heartbeatUntil sends heartbeats until one reports that the member has settled. The coordinator may still be loading.
+func (c *comparison) heartbeatUntil(b *broker, heartbeat func(context.Context, *kgo.Client) (bool, error)) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.ClientID("a-client-with-a-long-name"))
 	if err != nil {
-		b.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(b.t.Context(), proc.Patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), proc.Patience)
 	defer cancel()
 	for settled := false; !settled; time.Sleep(10 * time.Millisecond) {
 		if settled, err = heartbeat(ctx, client); err != nil && !kerr.IsRetriable(err) || ctx.Err() != nil {
-			b.t.Fatalf("%s: a member has not settled: %v", s.Name, err)
+			c.t.Fatalf("%s: a member has not settled: %v", b.Name, err)
 		}
 	}
 }
 
 // joinShare adds a member to a share group, and waits until it has partitions of the topics.
-func (b *toolbox) joinShare(s *pair.Server, group, member string, topics []string) {
+func (c *comparison) joinShare(b *broker, args []string) {
+	group, member, topics := args[0], args[1], args[2:]
 	request := kmsg.NewPtrShareGroupHeartbeatRequest()
 	request.GroupID, request.MemberID, request.SubscribedTopicNames = group, member, topics
-	b.beat(s, func(ctx context.Context, client *kgo.Client) (bool, error) {
+	c.heartbeatUntil(b, func(ctx context.Context, client *kgo.Client) (bool, error) {
 		response, err := request.RequestWith(ctx, client)
 		if err == nil {
 			err = kerr.ErrorForCode(response.ErrorCode)
@@ -96,11 +102,12 @@ func (b *toolbox) joinShare(s *pair.Server, group, member string, topics []strin
 // joinStreams adds members to a streams group, which leave again if their name is "gone". The topology reads q-two and
 // q-same, and has the internal topics GROUP-r-repartition, GROUP-s-changelog and q-foreign, which all have two
 // partitions.
-func (b *toolbox) joinStreams(s *pair.Server, group string, members []string) {
+func (c *comparison) joinStreams(b *broker, args []string) {
+	group, members := args[0], args[1:]
 	repartition, changelog := group+"-r-repartition", group+"-s-changelog"
 	for _, topic := range []string{repartition, changelog} { // so that the number of epochs does not depend on timing
-		b.must("", "kafka-topics", "--bootstrap-server", s.Addr, "--create", "--topic", topic, "--partitions", "2")
-		b.await(topic+":1:0", "kafka-get-offsets", "--bootstrap-server", s.Addr, "--topic", topic)
+		c.setUp(b, "kafka-topics ADDR --create --topic %s --partitions 2", topic)
+		c.setUp(b, "kafka-get-offsets ADDR --topic %s => :1:0", topic)
 	}
 	topology := &kmsg.StreamsGroupHeartbeatRequestTopology{
 		Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
@@ -115,17 +122,17 @@ func (b *toolbox) joinStreams(s *pair.Server, group string, members []string) {
 		r.Topology, r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = topology, none, none, none
 		requests = append(requests, r)
 	}
-	b.beat(s, func(ctx context.Context, client *kgo.Client) (bool, error) {
+	c.heartbeatUntil(b, func(ctx context.Context, client *kgo.Client) (bool, error) {
 		for _, r := range requests {
 			if err := streamsHeartbeat(ctx, client, r); err != nil {
 				return false, err
 			}
 		}
-		state := ourTool(b.t, "kafka-streams-groups", "--bootstrap-server", s.Addr, "--describe", "--state", "--group", group)
+		state := c.run(parse("kafka-streams-groups ADDR --describe --state --group "+group), tidemarkTool, b)
 		return strings.Contains(state.Stdout, "Stable"), nil
 	})
 	if members[0] == "gone" {
-		b.beat(s, func(ctx context.Context, client *kgo.Client) (bool, error) {
+		c.heartbeatUntil(b, func(ctx context.Context, client *kgo.Client) (bool, error) {
 			requests[0].MemberEpoch = -1
 			err := streamsHeartbeat(ctx, client, requests[0])
 			return err == nil, err
