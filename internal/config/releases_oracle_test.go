@@ -1,4 +1,4 @@
-//go:build oracle
+//go:build long || oracle
 
 package config
 
@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/kafka/metadata"
 	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/recording"
 	"tidemark/test/harness/versions"
 )
 
@@ -36,14 +37,18 @@ func readJars(t *testing.T, version string) jarFacts {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out := oracle.Get(t, version).OwnProcess(t, source)
+	out := recording.Value(t, recording.OpenVersion(t, version), "definitions", func() string {
+		r := oracle.Get(t, version).OwnProcess(t, source)
+		t.Log(r.Stderr)
+		return r.Stdout
+	})
 	facts := jarFacts{keys: map[ResourceType]map[string]jarKey{}}
 	kinds := map[string]ResourceType{"broker": BrokerResource, "topic": TopicResource, "group": GroupResource,
 		"client-metrics": ClientMetricsResource}
 	for _, kind := range kinds {
 		facts.keys[kind] = map[string]jarKey{}
 	}
-	for line := range strings.Lines(out.Stdout) {
+	for line := range strings.Lines(out) {
 		switch f := strings.Split(strings.TrimSuffix(line, "\n"), "\t"); {
 		case f[0] == "dynamic":
 			facts.dynamic = strings.Fields(f[1])
@@ -52,7 +57,7 @@ func readJars(t *testing.T, version string) jarFacts {
 		}
 	}
 	if facts.dynamic == nil || len(facts.keys[TopicResource]) == 0 {
-		t.Fatalf("no definitions: %+v", out)
+		t.Fatalf("no definitions: %s", out)
 	}
 	return facts
 }

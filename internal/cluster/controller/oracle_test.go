@@ -1,9 +1,9 @@
-//go:build oracle
+//go:build long || oracle
 
 package controller
 
 import (
-	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/recording"
 )
 
 // codes are the wire codes of the reasons that the test meets.
@@ -50,12 +51,15 @@ func kafkaAnswer(code int16, message *string) string {
 // TestRefusalsEqualKafka sends requests to Kafka, and the same commands to a
 // controller over an image with the same topics, and compares codes and texts.
 func TestRefusalsEqualKafka(t *testing.T) {
-	node := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{})
-	client, err := kgo.NewClient(kgo.SeedBrokers(node.Addr))
-	if err != nil {
-		t.Fatal(err)
+	b := both{t: t, recording: recording.Open(t)}
+	if recording.Live {
+		var err error
+		node := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{})
+		if b.client, err = kgo.NewClient(kgo.SeedBrokers(node.Addr)); err != nil {
+			t.Fatal(err)
+		}
+		defer b.client.Close()
 	}
-	defer client.Close()
 	props := map[string]string{"log.dirs": "/data", "node.id": "1"}
 	config.FillStandalone(props)
 	static, err := config.NewNode(props)
@@ -69,7 +73,7 @@ func TestRefusalsEqualKafka(t *testing.T) {
 	k := newCluster(t)
 	k.c = New(o)
 	k.addBroker(1)
-	b := both{t, client, k}
+	b.k = k
 	b.createTopics()
 	b.createPartitions()
 	b.alterConfigs()
@@ -79,9 +83,35 @@ func TestRefusalsEqualKafka(t *testing.T) {
 
 // both asks Kafka and the controller.
 type both struct {
-	t      *testing.T
-	client *kgo.Client
-	k      *cluster
+	t         *testing.T
+	recording *recording.Recording
+	client    *kgo.Client // nil in a replay
+	k         *cluster
+}
+
+// request returns Kafka's response.
+func (b both) request(req kmsg.Request) kmsg.Response {
+	key, err := json.Marshal(req)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	type encoded struct {
+		Version int16
+		Body    []byte
+	}
+	recorded := recording.Value(b.t, b.recording, string(key), func() encoded {
+		resp, err := b.client.Request(b.t.Context(), req)
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		return encoded{resp.GetVersion(), resp.AppendTo(nil)}
+	})
+	resp := req.ResponseKind()
+	resp.SetVersion(recorded.Version)
+	if err := resp.ReadFrom(recorded.Body); err != nil {
+		b.t.Fatal(err)
+	}
+	return resp
 }
 
 func (b both) compare(what string, got, want string) {
@@ -126,10 +156,7 @@ func (b both) createTopics() {
 			rt.Configs = append(rt.Configs, rc)
 		}
 		req.Topics = []kmsg.CreateTopicsRequestTopic{rt}
-		resp, err := req.RequestWith(context.Background(), b.client)
-		if err != nil {
-			b.t.Fatal(err)
-		}
+		resp := b.request(req).(*kmsg.CreateTopicsResponse)
 		got := ""
 		d, err := b.k.decide(CreateTopics{Topics: []NewTopic{topic}})
 		if err != nil {
@@ -163,10 +190,7 @@ func (b both) createPartitions() {
 			rt.Assignment = append(rt.Assignment, ra)
 		}
 		req.Topics = []kmsg.CreatePartitionsRequestTopic{rt}
-		resp, err := req.RequestWith(context.Background(), b.client)
-		if err != nil {
-			b.t.Fatal(err)
-		}
+		resp := b.request(req).(*kmsg.CreatePartitionsResponse)
 		res := b.k.do(CreatePartitions{Topics: []MorePartitions{m}}).(CreatePartitionsResult)
 		b.compare(fmt.Sprintf("partitions %+v", m), answer(res.Topics[0].Err),
 			kafkaAnswer(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage))
@@ -207,10 +231,7 @@ func (b both) alterConfigs() {
 			rr.Configs = append(rr.Configs, rc)
 		}
 		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{rr}
-		resp, err := req.RequestWith(context.Background(), b.client)
-		if err != nil {
-			b.t.Fatal(err)
-		}
+		resp := b.request(req).(*kmsg.IncrementalAlterConfigsResponse)
 		res := b.k.do(IncrementalAlterConfigs{Resources: []AlterResource{a}}).(AlterConfigsResult)
 		b.compare(fmt.Sprintf("alter %+v", a), answer(res.Resources[0].Err),
 			kafkaAnswer(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage))
@@ -224,10 +245,7 @@ func (b both) deleteTopics() {
 		rt := kmsg.NewDeleteTopicsRequestTopic()
 		rt.Topic = &name
 		req.Topics = []kmsg.DeleteTopicsRequestTopic{rt}
-		resp, err := req.RequestWith(context.Background(), b.client)
-		if err != nil {
-			b.t.Fatal(err)
-		}
+		resp := b.request(req).(*kmsg.DeleteTopicsResponse)
 		res := b.k.do(DeleteTopics{Names: []string{name}}).(DeleteTopicsResult)
 		b.compare("delete "+name, answer(res.Topics[0].Err),
 			kafkaAnswer(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage))
@@ -238,10 +256,7 @@ func (b both) deleteTopics() {
 	rt := kmsg.NewDeleteTopicsRequestTopic()
 	rt.TopicID = id
 	req.Topics = []kmsg.DeleteTopicsRequestTopic{rt}
-	resp, err := req.RequestWith(context.Background(), b.client)
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	resp := b.request(req).(*kmsg.DeleteTopicsResponse)
 	res := b.k.do(DeleteTopics{IDs: []kafka.UUID{id}}).(DeleteTopicsResult)
 	b.compare("delete by id", answer(res.Topics[0].Err),
 		kafkaAnswer(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage))
@@ -262,10 +277,7 @@ func (b both) updateFeatures() {
 		rf := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 		rf.Feature, rf.MaxVersionLevel, rf.UpgradeType = u.Name, u.Level, int8(u.Type)
 		req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{rf}
-		resp, err := req.RequestWith(context.Background(), b.client)
-		if err != nil {
-			b.t.Fatal(err)
-		}
+		resp := b.request(req).(*kmsg.UpdateFeaturesResponse)
 		got := "0 "
 		d, err := b.k.decide(UpdateFeatures{Updates: []FeatureUpdate{u}})
 		if err != nil {

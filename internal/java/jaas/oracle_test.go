@@ -1,8 +1,9 @@
-//go:build oracle
+//go:build long || oracle
 
 package jaas
 
 import (
+	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"testing"
 
 	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/recording"
 )
 
 func randomTexts(n int) (all []string) {
@@ -78,11 +80,14 @@ func inJavaForm(err error, modules ...Module) (text string) {
 }
 
 func TestAgreesWithKafka(t *testing.T) {
-	allTexts, allFiles := slices.AppendSeq(randomTexts(30000), maps.Keys(texts)), slices.Collect(maps.Keys(files))
+	rec := recording.Open(t)
+	allTexts := append(randomTexts(30000), slices.Sorted(maps.Keys(texts))...)
+	allFiles := slices.Sorted(maps.Keys(files))
 	for _, text := range randomTexts(3000) {
 		allFiles = append(allFiles, "S {\n"+text+"\n};\n")
 	}
-	answers := askKafka(t, allTexts, allFiles)
+	key := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, allTexts, allFiles)))
+	answers := recording.Value(t, rec, key, func() []string { return askKafka(t, allTexts, allFiles) })
 	for i, text := range allTexts {
 		m, err := Parse(text)
 		got, want := inJavaForm(err, m), answers[i]

@@ -1,8 +1,10 @@
-//go:build oracle
+//go:build long || oracle
 
 package kerberos
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -11,10 +13,11 @@ import (
 	"testing"
 
 	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/recording"
 )
 
 func TestRulesAgainstKafka(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	rec, random := recording.Open(t), rand.New(rand.NewPCG(1, 2))
 	pick := func(choices ...string) string { return choices[random.IntN(len(choices))] }
 	rule := func() string {
 		substitution := "s/" + pick("@.*", "a", "(.)(a)", ".*", "^", `\.`, "[A-Z]+", "") + "/" +
@@ -32,15 +35,17 @@ func TestRulesAgainstKafka(t *testing.T) {
 	for _, c := range cases {
 		questions.WriteString(c[0] + "\t" + c[1] + "\n")
 	}
-	file := filepath.Join(t.TempDir(), "cases")
-	must(0, os.WriteFile(file, []byte(questions.String()), 0o600))
-	java := oracle.Get(t, oracle.Version).App(t, "rules", "testdata/Rules.java", file, file+".out")
-	<-java.Ended()
-	data, err := os.ReadFile(file + ".out")
-	if err != nil {
-		t.Fatal(java.Log())
-	}
-	answers := strings.Split(string(data), "\n")
+	answers := recording.Value(t, rec, fmt.Sprintf("%x", sha256.Sum256([]byte(questions.String()))), func() []string {
+		file := filepath.Join(t.TempDir(), "cases")
+		must(0, os.WriteFile(file, []byte(questions.String()), 0o600))
+		java := oracle.Get(t, oracle.Version).App(t, "rules", "testdata/Rules.java", file, file+".out")
+		<-java.Ended()
+		data, err := os.ReadFile(file + ".out")
+		if err != nil {
+			t.Fatal(java.Log())
+		}
+		return strings.Split(string(data), "\n")
+	})
 	for i, c := range cases {
 		if got := shorten(c[0], c[1]); got != answers[i] {
 			t.Errorf("%s on %s: got %s, Kafka %s", c[0], c[1], got, answers[i])

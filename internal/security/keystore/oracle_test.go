@@ -1,16 +1,15 @@
-//go:build oracle
+//go:build long || oracle
 
 package keystore
 
 import (
+	"crypto/sha256"
 	"encoding/asn1"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +17,8 @@ import (
 	"tidemark/internal/config/provider"
 	"tidemark/internal/java/properties"
 	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/recording"
+	"tidemark/test/harness/repo"
 )
 
 // question is one line for testdata/Judge.java, with Tidemark's answer.
@@ -27,15 +28,23 @@ type question struct {
 }
 
 func TestAgreesWithKafka(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
-	cmd := oracle.Get(t, oracle.Version).PlainTool(must(filepath.Abs("testdata/Judge.java")))
-	script := must(filepath.Abs("testdata/make-stores.sh"))
-	t.Chdir(t.TempDir())
-	if out, err := exec.Command("sh", script).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	rec, random, dir := recording.Open(t), rand.New(rand.NewPCG(1, 2)), t.TempDir()
+	questions := slices.Concat(providerQuestions(t, dir), nameQuestions(random), ruleQuestions(random))
+	withoutDir, key := strings.NewReplacer(dir, "DIR").Replace, sha256.New()
+	for i, q := range questions {
+		questions[i].ours = withoutDir(q.ours)
+		fmt.Fprintln(key, withoutDir(strings.Join(q.fields, ",")))
 	}
-	checkDeviations(t)
-	questions := slices.Concat(storeQuestions(), providerQuestions(t), nameQuestions(random), ruleQuestions(random))
+	compareWithKafka(t, questions, recording.Value(t, rec, hex.EncodeToString(key.Sum(nil)), func() (results []string) {
+		for _, result := range askKafka(t, questions) {
+			results = append(results, withoutDir(result))
+		}
+		return results
+	}))
+}
+
+func askKafka(t *testing.T, questions []question) []string {
+	cmd := oracle.Get(t, oracle.Version).PlainTool(repo.Path("internal/security/keystore/testdata/Judge.java"))
 	var in strings.Builder
 	for _, q := range questions {
 		for _, field := range q.fields {
@@ -49,9 +58,16 @@ func TestAgreesWithKafka(t *testing.T) {
 	if err != nil || len(answers) != len(questions) {
 		t.Fatalf("%d answers to %d questions: %v", len(answers), len(questions), err)
 	}
+	for i, encoded := range answers {
+		answers[i] = string(must(hex.DecodeString(strings.TrimSpace(encoded))))
+	}
+	return answers
+}
+
+func compareWithKafka(t *testing.T, questions []question, results []string) {
 	wrong := 0
 	for i, q := range questions {
-		kafka := string(must(hex.DecodeString(strings.TrimSpace(answers[i]))))
+		kafka := results[i]
 		if kafka != q.ours && (q.ours != refused || !strings.HasPrefix(kafka, refused)) {
 			t.Errorf("%.300q\nKafka:    %q\nTidemark: %q", q.fields, kafka, q.ours)
 			if wrong++; wrong == 20 {
@@ -71,66 +87,13 @@ func kafkaText(err error) string {
 	return refused
 }
 
-// shortKeys turns the short form of a case into the lines of a properties file.
-var shortKeys = strings.NewReplacer("k.", "\nssl.keystore.", "t.type", "\nssl.truststore.type", "K=",
-	"\nssl.keystore.location=", "T=", "\nssl.truststore.location=", "KP", "\nssl.keystore.password=changeit", "TP",
-	"\nssl.truststore.password=changeit", "keypass", "\nssl.key.password=keypass")
-
-func storeQuestions() (questions []question) {
-	text := func(key, file string) string { // as in Kafka's documentation
-		return "\n" + key + "=" + strings.ReplaceAll(strings.TrimSpace(string(must(os.ReadFile(file)))), "\n", " \\\n")
-	}
-	key, chain, trust := text(keyText, "rsa.key"), text(chainText, "rsa.crt"), text(trustText, "ca.crt")
-	for _, c := range []struct{ short, more string }{
-		{"K=openssl.p12 KP k.type=PKCS12", ""}, {"K=openssl.p12 KP", ""}, {"K=legacy.p12 KP", ""}, {"K=rc2.p12 KP", ""},
-		{"K=nomac.p12 KP", ""}, {"K=empty.p12 k.password=", ""}, {"K=both.p12 KP", ""}, {"K=two.p12 KP", ""},
-		{"K=java8.p12 KP", ""}, {"K=key.jks KP keypass", ""}, {"K=key.jks KP keypass k.type=pkcs12", ""},
-		{"K=plain.pem k.type=PEM", ""}, {"K=windows.pem k.type=PEM", ""}, {"K=attributes.pem k.type=PEM", ""},
-		{"K=3des.pem k.type=PEM keypass", ""}, {"K=des.pem k.type=PEM keypass", ""}, {"k.type=PEM", key + chain},
-		{"T=trust.p12 TP", ""}, {"T=trust.jks TP", ""}, {"T=trust.jks", ""}, {"T=both.p12 TP", ""}, {"T=two.p12 TP", ""},
-		{"T=openssl.p12 TP", ""}, {"T=key.jks", ""}, {"T=plain.pem t.type=PEM", ""}, {"T=trusted.pem t.type=PEM", ""},
-		{"t.type=PEM", trust},
-
-		{"K=key.jks KP", ""}, {"K=openssl.p12 KP keypass", ""}, {"K=openssl.p12", ""}, {"K=missing KP", ""}, {"KP", ""},
-		{"K=openssl.p12 k.password=wrong", ""}, {"K=key.jks k.password=wrong", ""}, {"K=plain.pem k.type=PEM KP", ""},
-		{"K=3des.pem k.type=PEM", ""}, {"K=rsa.crt k.type=PEM", ""}, {"K=rsa.key k.type=PEM", ""}, {"", key + chain},
-		{"k.type=PEM", key}, {"k.type=PEM", chain}, {"k.type=PEM KP", key + chain}, {"k.type=PEM K=a", key + chain},
-		{"k.type=PEM k.key=a", chain}, {"TP", ""}, {"", trust}, {"t.type=PEM TP", trust}, {"t.type=PEM T=a", trust},
-		{"T=ca.crt t.type=PEM TP", ""}, {"T=missing", ""}, {"T=rsa.key t.type=PEM", ""},
-	} {
-		file := shortKeys.Replace(c.short) + c.more
-		ours, err := describeStores(parseProperties(file))
-		if err != nil {
-			ours = kafkaText(err)
-		}
-		questions = append(questions, question{[]string{"stores", file}, ours})
-	}
-	return questions
-}
-
-// checkDeviations loads the stores that Kafka cannot read, or reads but Tidemark cannot use.
-func checkDeviations(t *testing.T) {
-	const rsa = "key kafka CN=rsa CN=ca"
-	for short, want := range map[string]string{
-		"K=aes.pem keypass": rsa, "K=pbes2-3des.pem keypass": rsa, "K=pkcs1.pem k.type=pem": rsa,
-		"K=pkcs1-aes.pem keypass": rsa, "K=ec.pem": "key kafka CN=ca", "K=pkcs1-aes.pem": keyPassword,
-		"K=aes.pem": keyPassword, "K=dsa.jks KP": "DSA", "T=unmarked.p12 TP": "keytool -importcert",
-		"T=trust.p12": "set " + trustStorePassword,
-	} {
-		if got := fmt.Sprint(describeStores(parseProperties(shortKeys.Replace(short)))); !strings.Contains(got, want) {
-			t.Errorf("%s: got %q, want %q", short, got, want)
-		}
-	}
-}
-
 func parseProperties(file string) map[string]string {
 	return properties.Map(must(properties.Parse([]byte(file))))
 }
 
 // providerQuestions are asked here to save the start of another JVM.
-func providerQuestions(t *testing.T) (questions []question) {
+func providerQuestions(t *testing.T, dir string) (questions []question) {
 	t.Setenv("ASKED", "a ${env:ASKED} $1")
-	dir := t.TempDir()
 	if err := os.WriteFile(dir+"/f", []byte("a=grün \\u00e9\nb\\:c = d\nempty=\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-//go:build oracle
+//go:build long || oracle
 
 package clientconf
 
@@ -10,22 +10,26 @@ import (
 	"testing"
 
 	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/recording"
 )
 
 // The key tables must have all of Kafka's keys, with its defaults and its errors.
 func TestKeysAreKafkas(t *testing.T) {
 	values := []string{"", "x", "-2", "-1", "0", " 1 ", "23", "1.5", "2147483648", "TRUE", "a,,b"}
-	file := filepath.Join(t.TempDir(), "keys")
-	java := oracle.Get(t, oracle.Version).App(t, "keys", "testdata/Keys.java", append([]string{file}, values...)...)
-	<-java.Ended()
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err, java.Log())
-	}
+	text := recording.Value(t, recording.Open(t), strings.Join(values, "|"), func() string {
+		file := filepath.Join(t.TempDir(), "keys")
+		java := oracle.Get(t, oracle.Version).App(t, "keys", "testdata/Keys.java", append([]string{file}, values...)...)
+		<-java.Ended()
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err, java.Log())
+		}
+		return string(text)
+	})
 	security := regexp.MustCompile(`^(ssl|sasl|security|config)\.`)
 	checkedLater := regexp.MustCompile(`^(bootstrap\.servers|auto\.offset\.reset|share\.)`)
 	seen := 0
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(text) {
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		client, key := fields[0], fields[1]
 		if security.MatchString(key) {

@@ -1,4 +1,4 @@
-//go:build oracle
+//go:build long || oracle
 
 package dumplog
 
@@ -7,12 +7,18 @@ import (
 	"testing"
 
 	"tidemark/cmd/internal/cli/clitest"
+	"tidemark/test/golden"
 	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/recording"
 )
 
 func TestRemoteMetadataLooksAsInKafka(t *testing.T) {
 	line := remoteMetadataArgs(t)
-	theirs := oracle.Get(t, oracle.Version).MustTool(t, "kafka-dump-log", strings.Fields(line)...)
+	withoutDir := strings.NewReplacer(golden.TieredDir(), "$DIR").Replace
+	theirs := recording.Value(t, recording.Open(t), withoutDir(line), func() string {
+		return withoutDir(oracle.Get(t, oracle.Version).MustTool(t, "kafka-dump-log", strings.Fields(line)...))
+	})
+	theirs = strings.ReplaceAll(theirs, "$DIR", golden.TieredDir())
 	if !strings.Contains(theirs, "DELETE_SEGMENT_FINISHED") || !strings.Contains(theirs, "Optional[CustomMetadata") {
 		t.Fatalf("Kafka prints too little:\n%s", theirs)
 	}
