@@ -1,6 +1,6 @@
 //go:build oracle
 
-package setups
+package guides
 
 import (
 	"encoding/base64"

@@ -1,7 +1,7 @@
 //go:build oracle
 
-// Package setups runs whole secure configurations with the tidemark binary, as an operator would.
-package setups
+// Package guides runs whole secure configurations with the tidemark binary, as an operator would.
+package guides
 
 import (
 	"os"

@@ -1,6 +1,6 @@
 //go:build oracle
 
-package setups
+package guides
 
 import (
 	"fmt"
@@ -26,9 +26,9 @@ var inBackground = regexp.MustCompile(`^for n in 1 2 3; do (tidemark serve .*) &
 var awaitsVoters = regexp.MustCompile(`msg="[^"]*\b(voters?|controller)\b|` +
 	`msg="connection closed".* listener=CONTROLLER `)
 
-// TestPage runs every command of doc/guides/secure.md. The addresses change to free ports on loopback, and a plain
+// TestSecurityGuide runs every command of doc/guides/secure.md. The addresses change to free ports on loopback, and a plain
 // process with temporary directories stands in for the service.
-func TestPage(t *testing.T) {
+func TestSecurityGuide(t *testing.T) {
 	dir, bin, etc := t.TempDir(), t.TempDir(), t.TempDir()
 	free := proc.FreePorts(t, 11)
 	port, adminPort := fmt.Sprint(":", free[0]), fmt.Sprint(":", free[1])

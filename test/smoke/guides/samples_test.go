@@ -1,6 +1,6 @@
 //go:build oracle
 
-package setups
+package guides
 
 import (
 	"crypto/x509/pkix"
