@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/test/harness/manual"
 	"tidemark/tidemarktest"
 )
 
@@ -76,17 +77,10 @@ func TestGuide(t *testing.T) {
 		}
 		var out lockedBuffer
 		status := run(t.Context(), &cli.Env{Stdout: &out, Stderr: &out, Now: func() time.Time { return guideNow }}, args)
-		if status > 1 || !shortensTo(out.String(), paths.Replace(example[2])) {
+		if status > 1 || !manual.Matches(out.String(), paths.Replace(example[2])) {
 			t.Errorf("%s: status %d, got:\n%s", example[1], status, out.String())
 		}
 	}
-}
-
-// shortensTo compares output with its form in the manual, where … stands for any text and columns may be narrower.
-func shortensTo(output, printed string) bool {
-	squeeze := func(text string) string { return strings.Join(strings.Fields(text), " ") }
-	want := regexp.MustCompile(` ?… ?`).ReplaceAllString(regexp.QuoteMeta(squeeze(printed)), ".*")
-	return regexp.MustCompile("^" + want + "$").MatchString(squeeze(output))
 }
 
 func TestLogArgumentsAsPeopleTypeThem(t *testing.T) {

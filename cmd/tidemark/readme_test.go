@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/test/harness/manual"
 	"tidemark/test/harness/proc"
 )
 
@@ -41,7 +42,7 @@ func followPage(t *testing.T, name string, commands int) {
 	prelude := fmt.Sprintf("set -o pipefail; exec 2>&1; cd ../..; PATH=%q:$PATH\n", bin)
 	for _, step := range steps {
 		got := proc.Run(t, "", "bash", "-c", prelude+local.Replace(step[1]))
-		same := got.Stdout == step[2] || strings.Contains(step[2], "…") && shortensTo(got.Stdout, step[2])
+		same := got.Stdout == step[2] || strings.Contains(step[2], "…") && manual.Matches(got.Stdout, step[2])
 		if got.Exit != 0 || !same {
 			t.Fatalf("%s\nstatus %d, got:\n%swant:\n%s", step[1], got.Exit, got.Stdout, step[2])
 		}

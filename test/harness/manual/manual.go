@@ -3,11 +3,19 @@ package manual
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 )
+
+// Matches compares output with its form in the manual, where … stands for any text and columns may be narrower.
+func Matches(output, printed string) bool {
+	squeeze := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	want := regexp.MustCompile(` ?… ?`).ReplaceAllString(regexp.QuoteMeta(squeeze(printed)), ".*")
+	return regexp.MustCompile("^" + want + "$").MatchString(squeeze(output))
+}
 
 // Section checks that a page has text between the lines <!-- NAME:begin --> and <!-- NAME:end -->. With rewrite, it
 // puts the text there instead.

@@ -1,6 +1,9 @@
 //go:build oracle
 
-// Package guides runs whole secure configurations with the tidemark binary, as an operator would.
+// Package guides runs the guides to security and tiered storage, and whole secure configurations, with the tidemark
+// binary, as an operator would. It needs OpenSSL, MIT Kerberos, rclone and Java, but starts no Kafka broker.
+//
+//	go test -tags oracle ./test/smoke/guides
 package guides
 
 import (
@@ -9,22 +12,16 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
 const security = "org.apache.kafka.common.security."
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func read(t *testing.T, name string) string {
 	t.Helper()
 	data, err := os.ReadFile(name)
-	check(t, err)
+	must.Succeed(t, err)
 	return string(data)
 }
 

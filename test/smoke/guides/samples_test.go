@@ -14,6 +14,7 @@ import (
 	"tidemark/test/harness/certs"
 	"tidemark/test/harness/issuer"
 	"tidemark/test/harness/kdc"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 )
@@ -43,8 +44,8 @@ func TestSamples(t *testing.T) {
 // namelessDir is t.TempDir without the test's name, which the log would repeat and a sample's pattern could match.
 func namelessDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("", "")
-	check(t, err)
-	t.Cleanup(func() { check(t, os.RemoveAll(dir)) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, os.RemoveAll(dir)) })
 	return dir
 }
 
@@ -123,7 +124,7 @@ func (s *sample) save(name, text string) string {
 	if s.node {
 		text = strings.ReplaceAll(text, "\n", "\r\n")
 	}
-	check(s.t, os.WriteFile(s.dir+"/"+name, []byte(text), 0o600))
+	must.Succeed(s.t, os.WriteFile(s.dir+"/"+name, []byte(text), 0o600))
 	return s.dir + "/" + name
 }
 

@@ -20,6 +20,7 @@ import (
 	"tidemark/test/harness/certs"
 	"tidemark/test/harness/issuer"
 	"tidemark/test/harness/kdc"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/pair"
 	"tidemark/test/harness/proc"
 )
@@ -176,7 +177,7 @@ func (w *watched) logInWithTokens() {
 		w.t.Fatalf("no token in:\n%s", created)
 	}
 	hmac, err := base64.StdEncoding.DecodeString(token[2])
-	check(w.t, err)
+	must.Succeed(w.t, err)
 	w.secrets = append(w.secrets, string(hmac))
 	w.logIn("SCRAM-SHA-512", security+`scram.ScramLoginModule required tokenauth=true username="`+token[1]+`" password=`,
 		`"`+token[2]+`";`, "topsecret15;")
@@ -188,14 +189,14 @@ func (w *watched) logInWithTokens() {
 // describe keeps whole responses, because a tool might hide what the broker sent.
 func (w *watched) describe() {
 	client, err := kgo.NewClient(kgo.SeedBrokers(w.Addr("PLAINTEXT")))
-	check(w.t, err)
+	must.Succeed(w.t, err)
 	defer client.Close()
 	configs := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true, IncludeDocumentation: true,
 		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker},
 			{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "1"}}}
 	for _, request := range []kmsg.Request{configs, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()} {
 		response, err := client.Request(w.t.Context(), request)
-		check(w.t, err)
+		must.Succeed(w.t, err)
 		w.shown.Write(response.AppendTo(nil))
 	}
 	w.admin(0, "kafka-configs --describe --broker 1 --all")
@@ -204,10 +205,10 @@ func (w *watched) describe() {
 func (w *watched) scrape(token string, status int) {
 	url := "http://" + w.Settings["tidemark.admin.listener"] + "/metrics"
 	request, err := http.NewRequestWithContext(w.t.Context(), http.MethodGet, url, nil)
-	check(w.t, err)
+	must.Succeed(w.t, err)
 	request.Header.Set("Authorization", "Bearer "+token)
 	response, err := http.DefaultClient.Do(request)
-	check(w.t, err)
+	must.Succeed(w.t, err)
 	defer response.Body.Close()
 	if _, err := io.Copy(&w.shown, response.Body); err != nil || response.StatusCode != status {
 		w.t.Errorf("/metrics: %s, %v; want %d", response.Status, err, status)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 )
@@ -26,8 +27,8 @@ var inBackground = regexp.MustCompile(`^for n in 1 2 3; do (tidemark serve .*) &
 var awaitsVoters = regexp.MustCompile(`msg="[^"]*\b(voters?|controller)\b|` +
 	`msg="connection closed".* listener=CONTROLLER `)
 
-// TestSecurityGuide runs every command of doc/guides/secure.md. The addresses change to free ports on loopback, and a plain
-// process with temporary directories stands in for the service.
+// TestSecurityGuide runs every command of doc/guides/secure.md. The addresses change to free ports on loopback,
+// and a plain process with temporary directories stands in for the service.
 func TestSecurityGuide(t *testing.T) {
 	dir, bin, etc := t.TempDir(), t.TempDir(), t.TempDir()
 	free := proc.FreePorts(t, 11)
@@ -38,7 +39,7 @@ func TestSecurityGuide(t *testing.T) {
 		"sudo systemctl restart tidemark", "tidemark serve --config "+etc+"/server.properties",
 	).Replace(read(t, "../../../doc/guides/secure.md"))
 	page, cluster, _ := strings.Cut(page, "\n## Secure a cluster\n")
-	check(t, os.Symlink(proc.Tidemark(t), filepath.Join(bin, "tidemark")))
+	must.Succeed(t, os.Symlink(proc.Tidemark(t), filepath.Join(bin, "tidemark")))
 	r := &reader{t: t, admin: "127.0.0.1" + adminPort,
 		prelude: fmt.Sprintf("set -euo pipefail; umask 022; cd %q; PATH=%q:$PATH\n", dir, bin)}
 	r.follow(page)
