@@ -24,49 +24,49 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// world is a broker with the topic "t".
-type world struct {
+// fixture is a broker with the topic "t".
+type fixture struct {
 	*Broker
 	t   *testing.T
 	ctx context.Context
 }
 
-func newWorld(t *testing.T) world {
+func newFixture(t *testing.T) fixture {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	b := Start(t, Options{Config: map[string]string{"offsets.topic.num.partitions": "1",
 		"transaction.state.log.num.partitions": "1"}})
 	check(t, b.CreateTopic(ctx, "t", 1, nil))
-	return world{b, t, ctx}
+	return fixture{b, t, ctx}
 }
 
-func (w world) client(opts ...kgo.Opt) *kgo.Client {
+func (f fixture) client(opts ...kgo.Opt) *kgo.Client {
 	const soon = 10 * time.Millisecond
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(w.Addr()), kgo.DefaultProduceTopic("t"),
+	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(f.Addr()), kgo.DefaultProduceTopic("t"),
 		kgo.MetadataMinAge(soon), kgo.FetchMaxWait(soon), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.RetryBackoffFn(func(int) time.Duration { return soon }))...)
-	check(w.t, err)
-	w.t.Cleanup(c.Close)
+	check(f.t, err)
+	f.t.Cleanup(c.Close)
 	return c
 }
 
-func (w world) produce(c *kgo.Client) error {
-	return c.ProduceSync(w.ctx, kgo.StringRecord("v")).FirstErr()
+func (f fixture) produce(c *kgo.Client) error {
+	return c.ProduceSync(f.ctx, kgo.StringRecord("v")).FirstErr()
 }
 
-func (w world) produceLater() <-chan error {
+func (f fixture) produceLater() <-chan error {
 	done := make(chan error, 1)
-	w.client().Produce(w.ctx, kgo.StringRecord("v"), func(_ *kgo.Record, err error) { done <- err })
+	f.client().Produce(f.ctx, kgo.StringRecord("v"), func(_ *kgo.Record, err error) { done <- err })
 	return done
 }
 
-func (w world) wantRecords(n int64) {
-	w.t.Helper()
-	ends, err := kadm.NewClient(w.client()).ListEndOffsets(w.ctx, "t")
-	check(w.t, errors.Join(err, ends.Error()))
+func (f fixture) wantRecords(n int64) {
+	f.t.Helper()
+	ends, err := kadm.NewClient(f.client()).ListEndOffsets(f.ctx, "t")
+	check(f.t, errors.Join(err, ends.Error()))
 	if got := ends["t"][0].Offset; got != n {
-		w.t.Errorf("the topic has %d records, want %d", got, n)
+		f.t.Errorf("the topic has %d records, want %d", got, n)
 	}
 }
 
@@ -84,11 +84,11 @@ func TestProducerRetries(t *testing.T) {
 		"drop after, idempotent": {Fault{Drop: true, After: true}, nil, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			f := newFixture(t)
 			tt.fault.Times = 2
-			fault := w.Inject(kmsg.Produce, tt.fault)
-			check(t, w.produce(w.client(tt.opts...)))
-			w.wantRecords(tt.records)
+			fault := f.Inject(kmsg.Produce, tt.fault)
+			check(t, f.produce(f.client(tt.opts...)))
+			f.wantRecords(tt.records)
 			if fault.Hits() != 2 {
 				t.Errorf("%d hits, want 2", fault.Hits())
 			}
@@ -97,36 +97,36 @@ func TestProducerRetries(t *testing.T) {
 }
 
 func TestFaultSelectsRequestsUntilRemoved(t *testing.T) {
-	w := newWorld(t)
-	w.Inject(AnyRequest, Fault{Topic: "other", Err: kerr.TopicAuthorizationFailed})
-	fault := w.Inject(kmsg.Produce, Fault{Topic: "t", Err: kerr.InvalidRecord,
+	f := newFixture(t)
+	f.Inject(AnyRequest, Fault{Topic: "other", Err: kerr.TopicAuthorizationFailed})
+	fault := f.Inject(kmsg.Produce, Fault{Topic: "t", Err: kerr.InvalidRecord,
 		Match: func(r *Request) bool { return r.ClientID == "unlucky" }})
-	check(t, w.Restart())
-	check(t, w.produce(w.client()))
-	unlucky := w.client(kgo.ClientID("unlucky"))
+	check(t, f.Restart())
+	check(t, f.produce(f.client()))
+	unlucky := f.client(kgo.ClientID("unlucky"))
 	for range 2 {
-		if err := w.produce(unlucky); !errors.Is(err, kerr.InvalidRecord) {
+		if err := f.produce(unlucky); !errors.Is(err, kerr.InvalidRecord) {
 			t.Fatalf("got %v, want INVALID_RECORD", err)
 		}
 	}
 	fault.Remove()
 	fault.Remove()
-	check(t, w.produce(unlucky))
-	w.wantRecords(2)
-	configs, err := kadm.NewClient(unlucky).DescribeTopicConfigs(w.ctx, "other")
+	check(t, f.produce(unlucky))
+	f.wantRecords(2)
+	configs, err := kadm.NewClient(unlucky).DescribeTopicConfigs(f.ctx, "other")
 	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("configs of the other topic: %v, %v", configs, err)
 	}
 }
 
 func TestFaultsFormASequenceAcrossConnections(t *testing.T) {
-	w := newWorld(t)
-	w.Inject(kmsg.ListGroups, Fault{Times: 3, Err: &kerr.Error{Code: 1}})
-	w.Inject(kmsg.ListGroups, Fault{Times: 2, Err: &kerr.Error{Code: 2}})
+	f := newFixture(t)
+	f.Inject(kmsg.ListGroups, Fault{Times: 3, Err: &kerr.Error{Code: 1}})
+	f.Inject(kmsg.ListGroups, Fault{Times: 2, Err: &kerr.Error{Code: 2}})
 	codes := make([]int16, 7)
 	var clients sync.WaitGroup
 	for i := range codes {
-		c := dial(t, w.Broker)
+		c := dial(t, f.Broker)
 		clients.Go(func() { codes[i] = c.ask(&kmsg.ListGroupsRequest{}).(*kmsg.ListGroupsResponse).ErrorCode })
 	}
 	clients.Wait()
@@ -136,23 +136,23 @@ func TestFaultsFormASequenceAcrossConnections(t *testing.T) {
 }
 
 func TestErrorReachesAConsumerInAFetchSession(t *testing.T) {
-	w := newWorld(t)
-	idle := w.Inject(kmsg.Fetch, Fault{Times: 1, Match: func(r *Request) bool { return len(r.Topics) == 0 }})
-	c := w.client(kgo.ConsumeTopics("t"))
-	check(t, idle.Wait(w.ctx, 1))
-	w.Inject(kmsg.Fetch, Fault{Topic: "t", Times: 1, Err: kerr.TopicAuthorizationFailed})
-	errs := c.PollFetches(w.ctx).Errors()
+	f := newFixture(t)
+	idle := f.Inject(kmsg.Fetch, Fault{Times: 1, Match: func(r *Request) bool { return len(r.Topics) == 0 }})
+	c := f.client(kgo.ConsumeTopics("t"))
+	check(t, idle.Wait(f.ctx, 1))
+	f.Inject(kmsg.Fetch, Fault{Topic: "t", Times: 1, Err: kerr.TopicAuthorizationFailed})
+	errs := c.PollFetches(f.ctx).Errors()
 	if len(errs) != 1 || errs[0].Topic != "t" || !errors.Is(errs[0].Err, kerr.TopicAuthorizationFailed) {
 		t.Fatalf("got %v", errs)
 	}
-	check(t, w.produce(c))
-	if fetches := c.PollFetches(w.ctx); fetches.NumRecords() != 1 {
+	check(t, f.produce(c))
+	if fetches := c.PollFetches(f.ctx); fetches.NumRecords() != 1 {
 		t.Errorf("after the fault: %d records, %v", fetches.NumRecords(), fetches.Err())
 	}
 }
 
 func TestClientRecoversFromAnErrorAtEveryStep(t *testing.T) {
-	w := newWorld(t)
+	f := newFixture(t)
 	loading := kerr.CoordinatorLoadInProgress
 	faults := map[kmsg.Key]*Injection{}
 	for key, err := range map[kmsg.Key]*kerr.Error{
@@ -160,17 +160,17 @@ func TestClientRecoversFromAnErrorAtEveryStep(t *testing.T) {
 		kmsg.InitProducerID: loading, kmsg.Produce: kerr.NotLeaderForPartition, kmsg.EndTxn: loading,
 		kmsg.OffsetFetch: loading, kmsg.Fetch: kerr.NotLeaderForPartition, kmsg.OffsetCommit: kerr.NotCoordinator,
 	} {
-		faults[key] = w.Inject(key, Fault{Err: err, Times: 1})
+		faults[key] = f.Inject(key, Fault{Err: err, Times: 1})
 	}
-	faults[kmsg.Metadata] = w.Inject(kmsg.Metadata, Fault{Topic: "t", Err: kerr.LeaderNotAvailable, Times: 1})
-	producer := w.client(kgo.TransactionalID("x"))
+	faults[kmsg.Metadata] = f.Inject(kmsg.Metadata, Fault{Topic: "t", Err: kerr.LeaderNotAvailable, Times: 1})
+	producer := f.client(kgo.TransactionalID("x"))
 	check(t, producer.BeginTransaction())
-	check(t, w.produce(producer))
-	check(t, producer.EndTransaction(w.ctx, kgo.TryCommit))
-	consumer := w.client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	fetches := consumer.PollFetches(w.ctx)
+	check(t, f.produce(producer))
+	check(t, producer.EndTransaction(f.ctx, kgo.TryCommit))
+	consumer := f.client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	fetches := consumer.PollFetches(f.ctx)
 	check(t, fetches.Err())
-	check(t, consumer.CommitRecords(w.ctx, fetches.Records()...))
+	check(t, consumer.CommitRecords(f.ctx, fetches.Records()...))
 	for key, fault := range faults {
 		if fault.Hits() != 1 {
 			t.Errorf("%s: %d hits", key.Name(), fault.Hits())
@@ -179,10 +179,10 @@ func TestClientRecoversFromAnErrorAtEveryStep(t *testing.T) {
 }
 
 func TestDelayKeepsTheOrderOfAConnection(t *testing.T) {
-	w := newWorld(t)
+	f := newFixture(t)
 	const delay = 30 * time.Millisecond
-	w.Inject(kmsg.DeleteTopics, Fault{Delay: delay, Times: 1})
-	c, began := dial(t, w.Broker), time.Now()
+	f.Inject(kmsg.DeleteTopics, Fault{Delay: delay, Times: 1})
+	c, began := dial(t, f.Broker), time.Now()
 	request := &kmsg.DeleteTopicsRequest{TopicNames: []string{"t"}, TimeoutMillis: 60_000}
 	c.send(request)
 	c.send(request)
@@ -195,15 +195,15 @@ func TestDelayKeepsTheOrderOfAConnection(t *testing.T) {
 }
 
 func TestRemoveEndsADelay(t *testing.T) {
-	w := newWorld(t)
-	fault := w.Inject(kmsg.Produce, Fault{Delay: time.Hour})
-	done := w.produceLater()
-	check(t, fault.Wait(w.ctx, 1))
-	w.wantRecords(0)
+	f := newFixture(t)
+	fault := f.Inject(kmsg.Produce, Fault{Delay: time.Hour})
+	done := f.produceLater()
+	check(t, fault.Wait(f.ctx, 1))
+	f.wantRecords(0)
 	fault.Remove()
 	check(t, <-done)
-	w.wantRecords(1)
-	ended, cancel := context.WithCancel(w.ctx)
+	f.wantRecords(1)
+	ended, cancel := context.WithCancel(f.ctx)
 	cancel()
 	if err := fault.Wait(ended, 100); !errors.Is(err, context.Canceled) {
 		t.Errorf("Wait returned %v", err)
@@ -211,43 +211,43 @@ func TestRemoveEndsADelay(t *testing.T) {
 }
 
 func TestOutageBetweenAppendAndResponse(t *testing.T) {
-	w := newWorld(t)
-	fault := w.Inject(kmsg.Produce, Fault{After: true, Delay: time.Hour})
-	done := w.produceLater()
-	check(t, fault.Wait(w.ctx, 1))
-	w.wantRecords(1)
-	check(t, w.Close())
+	f := newFixture(t)
+	fault := f.Inject(kmsg.Produce, Fault{After: true, Delay: time.Hour})
+	done := f.produceLater()
+	check(t, fault.Wait(f.ctx, 1))
+	f.wantRecords(1)
+	check(t, f.Close())
 	if len(done) > 0 {
 		t.Fatalf("the producer got a response: %v", <-done)
 	}
 	fault.Remove()
-	check(t, w.Restart())
+	check(t, f.Restart())
 	check(t, <-done)
-	w.wantRecords(1)
+	f.wantRecords(1)
 }
 
 func TestHookRestartsTheBroker(t *testing.T) {
-	w := newWorld(t)
+	f := newFixture(t)
 	restarted := make(chan error, 1)
-	w.Inject(kmsg.Produce, Fault{Times: 1, After: true, Hook: func(context.Context, *Request) kmsg.Response {
-		restarted <- w.Restart()
+	f.Inject(kmsg.Produce, Fault{Times: 1, After: true, Hook: func(context.Context, *Request) kmsg.Response {
+		restarted <- f.Restart()
 		return nil
 	}})
-	check(t, w.produce(w.client(kgo.DisableIdempotentWrite())))
+	check(t, f.produce(f.client(kgo.DisableIdempotentWrite())))
 	check(t, <-restarted)
-	w.wantRecords(2)
+	f.wantRecords(2)
 }
 
 func TestHookChangesTheResponse(t *testing.T) {
-	w := newWorld(t)
+	f := newFixture(t)
 	const size = 200_000 // large enough to be sent from the file
-	producer := w.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
-	check(t, producer.ProduceSync(w.ctx, kgo.SliceRecord(make([]byte, size))).FirstErr())
-	w.Inject(kmsg.Fetch, Fault{Times: 1, After: true, Hook: func(_ context.Context, r *Request) kmsg.Response {
+	producer := f.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	check(t, producer.ProduceSync(f.ctx, kgo.SliceRecord(make([]byte, size))).FirstErr())
+	f.Inject(kmsg.Fetch, Fault{Times: 1, After: true, Hook: func(_ context.Context, r *Request) kmsg.Response {
 		r.Response.(*kmsg.FetchResponse).Topics[0].Partitions[0].HighWatermark = 42
 		return r.Response
 	}})
-	fetches := w.client(kgo.ConsumeTopics("t")).PollFetches(w.ctx)
+	fetches := f.client(kgo.ConsumeTopics("t")).PollFetches(f.ctx)
 	check(t, fetches.Err())
 	if p := fetches[0].Topics[0].Partitions[0]; p.HighWatermark != 42 || len(p.Records[0].Value) != size {
 		t.Errorf("high watermark %d, value of %d bytes", p.HighWatermark, len(p.Records[0].Value))
@@ -255,11 +255,11 @@ func TestHookChangesTheResponse(t *testing.T) {
 }
 
 func TestConnectionClosesIfNoResponseFits(t *testing.T) {
-	w := newWorld(t)
-	w.Inject(kmsg.Produce, Fault{Err: kerr.NotLeaderForPartition})
-	w.Inject(kmsg.ListGroups, Fault{Hook: func(context.Context, *Request) kmsg.Response { return &kmsg.FetchResponse{} }})
+	f := newFixture(t)
+	f.Inject(kmsg.Produce, Fault{Err: kerr.NotLeaderForPartition})
+	f.Inject(kmsg.ListGroups, Fault{Hook: func(context.Context, *Request) kmsg.Response { return &kmsg.FetchResponse{} }})
 	for _, request := range []kmsg.Request{&kmsg.ProduceRequest{Version: 7, Acks: 0}, &kmsg.ListGroupsRequest{}} {
-		c := dial(t, w.Broker)
+		c := dial(t, f.Broker)
 		c.send(request)
 		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 			t.Errorf("%T: got %v, want a closed connection", request, err)
