@@ -3,7 +3,6 @@
 package jaas
 
 import (
-	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
 	"maps"
@@ -86,7 +85,7 @@ func TestAgreesWithKafka(t *testing.T) {
 	for _, text := range randomTexts(3000) {
 		allFiles = append(allFiles, "S {\n"+text+"\n};\n")
 	}
-	key := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, allTexts, allFiles)))
+	key := recording.Digest([]byte(fmt.Sprint(allTexts, allFiles)))
 	answers := recording.Value(t, rec, key, func() []string { return askKafka(t, allTexts, allFiles) })
 	for i, text := range allTexts {
 		m, err := Parse(text)

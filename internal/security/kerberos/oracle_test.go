@@ -3,8 +3,6 @@
 package kerberos
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -35,7 +33,7 @@ func TestRulesAgainstKafka(t *testing.T) {
 	for _, c := range cases {
 		questions.WriteString(c[0] + "\t" + c[1] + "\n")
 	}
-	answers := recording.Value(t, rec, fmt.Sprintf("%x", sha256.Sum256([]byte(questions.String()))), func() []string {
+	answers := recording.Value(t, rec, recording.Digest([]byte(questions.String())), func() []string {
 		file := filepath.Join(t.TempDir(), "cases")
 		must(0, os.WriteFile(file, []byte(questions.String()), 0o600))
 		java := oracle.Get(t, oracle.Version).App(t, "rules", "testdata/Rules.java", file, file+".out")

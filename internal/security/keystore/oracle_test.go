@@ -3,7 +3,6 @@
 package keystore
 
 import (
-	"crypto/sha256"
 	"encoding/asn1"
 	"encoding/hex"
 	"errors"
@@ -30,12 +29,13 @@ type question struct {
 func TestAgreesWithKafka(t *testing.T) {
 	rec, random, dir := recording.Open(t), rand.New(rand.NewPCG(1, 2)), t.TempDir()
 	questions := slices.Concat(providerQuestions(t, dir), nameQuestions(random), ruleQuestions(random))
-	withoutDir, key := strings.NewReplacer(dir, "DIR").Replace, sha256.New()
+	withoutDir, input := strings.NewReplacer(dir, "DIR").Replace, new(strings.Builder)
 	for i, q := range questions {
 		questions[i].ours = withoutDir(q.ours)
-		fmt.Fprintln(key, withoutDir(strings.Join(q.fields, ",")))
+		fmt.Fprintln(input, withoutDir(strings.Join(q.fields, ",")))
 	}
-	compareWithKafka(t, questions, recording.Value(t, rec, hex.EncodeToString(key.Sum(nil)), func() (results []string) {
+	key := recording.Digest([]byte(input.String()))
+	compareWithKafka(t, questions, recording.Value(t, rec, key, func() (results []string) {
 		for _, result := range askKafka(t, questions) {
 			results = append(results, withoutDir(result))
 		}

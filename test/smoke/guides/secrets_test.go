@@ -21,26 +21,27 @@ import (
 	"tidemark/test/harness/issuer"
 	"tidemark/test/harness/kdc"
 	"tidemark/test/harness/must"
-	"tidemark/test/harness/pair"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
 )
 
 // watched is a broker with every mechanism, and all that it and the tools have shown.
 type watched struct {
-	*pair.Setup
-	t        *testing.T
-	realm    *kdc.KDC
-	provider *issuer.Issuer
-	trust    string // a client's file
-	secrets  []string
-	shown    strings.Builder
+	*node.Node
+	loginAddr string
+	t         *testing.T
+	realm     *kdc.KDC
+	provider  *issuer.Issuer
+	trust     string // a client's file
+	secrets   []string
+	shown     strings.Builder
 }
 
 // TestNoSecretIsShown uses each mechanism with right and wrong credentials, at the most detailed log level. Each secret
 // that the test can choose begins with "topsecret".
 func TestNoSecretIsShown(t *testing.T) {
 	w := newWatched(t)
-	broker := w.StartTidemark(t, "SECRET=topsecret1")
+	w.Start(t)
 	const loggers = "kafka-configs --entity-type broker-loggers --entity-name 1 "
 	w.admin(0, loggers+"--alter --add-config root=TRACE,tidemark.audit=TRACE")
 	w.changeSecrets()
@@ -49,11 +50,10 @@ func TestNoSecretIsShown(t *testing.T) {
 	w.describe()
 	w.scrape("topsecret-wrong", http.StatusUnauthorized)
 	w.scrape("topsecret2", http.StatusOK)
-	broker.Stop(t)
-	again := w.StartTidemark(t, "SECRET=topsecret1") // replays the stored secrets
-	again.Stop(t)
+	w.Restart(t) // replays the stored secrets
+	w.Stop(t)
 
-	shown := w.shown.String() + broker.Log() + again.Log()
+	shown := w.shown.String() + w.History()
 	proofs := []string{"tidemark_logins_total", "delegation.token.secret.key"}
 	for mechanism := range strings.SplitSeq(w.Settings["sasl.enabled.mechanisms"], ",") {
 		proofs = append(proofs, "login accepted.*mechanism="+mechanism, "login refused.*mechanism="+mechanism)
@@ -89,7 +89,7 @@ func newWatched(t *testing.T) *watched {
 	for _, line := range []string{
 		"config.providers=env", "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
 		"delegation.token.secret.key=${env:SECRET}", "tidemark.admin.token.file=" + certs.File(t, []byte("topsecret2")),
-		fmt.Sprint("tidemark.admin.listener=127.0.0.1:", proc.FreePorts(t, 1)[0]),
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,LOGIN:SASL_SSL",
 		"authorizer.class.name=" + config.StandardAuthorizer, "super.users=User:ANONYMOUS",
 		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER,GSSAPI", "sasl.kerberos.service.name=kafka",
 		login + "scram-sha-256.sasl.jaas.config=" + scram, login + "scram-sha-512.sasl.jaas.config=" + scram,
@@ -101,7 +101,11 @@ func newWatched(t *testing.T) *watched {
 		key, value, _ := strings.Cut(line, "=")
 		settings[key] = value
 	}
-	w.Setup = pair.NewSetup(t, map[string]string{"LOGIN": "SASL_SSL"}, settings)
+	w.Node = node.New(t, node.Binary{Env: []string{"SECRET=topsecret1"}}, node.Quick, settings)
+	addr := w.NewAddr()
+	w.loginAddr = strings.Replace(addr, "127.0.0.1", "localhost", 1) // Kerberos needs a host name
+	w.Settings["listeners"] += ",LOGIN://" + addr
+	w.Settings["advertised.listeners"] = "PLAINTEXT://" + w.Addr + ",LOGIN://" + w.loginAddr
 	return w
 }
 
@@ -116,12 +120,12 @@ func (w *watched) run(status int, line string) string {
 
 func (w *watched) admin(status int, line string) {
 	w.t.Helper()
-	w.shown.WriteString(w.run(status, line+" --bootstrap-server "+w.Addr("PLAINTEXT")))
+	w.shown.WriteString(w.run(status, line+" --bootstrap-server "+w.Addr))
 }
 
 // as returns the options of a tool that logs in.
 func (w *watched) as(mechanism, jaas string) string {
-	return " --bootstrap-server " + w.Addr("LOGIN") + " --command-config " + certs.File(w.t, fmt.Appendf(nil,
+	return " --bootstrap-server " + w.loginAddr + " --command-config " + certs.File(w.t, fmt.Appendf(nil,
 		"security.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location=%s\nsasl.mechanism=%s\n"+
 			"sasl.jaas.config=%s", w.trust, mechanism, jaas))
 }
@@ -188,7 +192,7 @@ func (w *watched) logInWithTokens() {
 
 // describe keeps whole responses, because a tool might hide what the broker sent.
 func (w *watched) describe() {
-	client, err := kgo.NewClient(kgo.SeedBrokers(w.Addr("PLAINTEXT")))
+	client, err := kgo.NewClient(kgo.SeedBrokers(w.Addr))
 	must.Succeed(w.t, err)
 	defer client.Close()
 	configs := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true, IncludeDocumentation: true,
@@ -203,7 +207,7 @@ func (w *watched) describe() {
 }
 
 func (w *watched) scrape(token string, status int) {
-	url := "http://" + w.Settings["tidemark.admin.listener"] + "/metrics"
+	url := "http://" + w.AdminAddr + "/metrics"
 	request, err := http.NewRequestWithContext(w.t.Context(), http.MethodGet, url, nil)
 	must.Succeed(w.t, err)
 	request.Header.Set("Authorization", "Bearer "+token)
