@@ -149,3 +149,18 @@ func TestHighWatermarkArrivesAfterATruncation(t *testing.T) {
 	w.run(2)
 	w.expectEqual()
 }
+
+// The leader would drop a partition that a request both lists and forgets, and never send its records.
+func TestSessionKeepsAPartitionInItsNextLeaderEpoch(t *testing.T) {
+	p := new(Partition)
+	old, next := &followed{partition: p}, &followed{partition: p, leaderEpoch: 1}
+	var s fetchSession
+	s.update([]*followed{old})
+	s.answered(7)
+	for _, want := range []int{1, 0} {
+		s.forget(old)
+		if moved, gone := s.update([]*followed{next}); len(moved) != want || len(gone) > 0 {
+			t.Errorf("lists %v, forgets %v", moved, gone)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package replica
 import (
 	"io"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/vfs/faultfs"
 )
 
 // The log or the role can change between a request and its response, and two fetchers can overlap.
@@ -113,5 +115,35 @@ func TestFollowerWakesConsumersWhenItsHighWatermarkMoves(t *testing.T) {
 	w.leader().write(2)
 	if w.run(1, 2); seen != 2 {
 		t.Errorf("the watcher has seen the high watermark %d, want 2", seen)
+	}
+}
+
+func TestFetcherIgnoresPartitionsThatItDidNotRequest(t *testing.T) {
+	w := newTestCluster(t, 0)
+	w.leader().write(1)
+	n, f := w.nodes[1], w.nodes[1].fetcher()
+	x, _ := f.plan()
+	response := w.leader().serve(x.request).(*kmsg.FetchResponse)
+	response.Topics[0].TopicID = kafka.UUID{2}
+	if f.finish(x, response, nil); n.p.log.EndOffset() != 0 || !n.p.Health().Stalled {
+		t.Errorf("the log ends at %d: %+v", n.p.log.EndOffset(), n.p.Health())
+	}
+	w.expectEqual()
+}
+
+func TestFailedTruncationStopsTheFollower(t *testing.T) {
+	for name, change := range map[string]func(*fetcher, *followed) error{
+		"diverging epoch":    func(f *fetcher, one *followed) error { return f.truncate(one, EpochEnd{}) },
+		"leader's log start": func(f *fetcher, one *followed) error { return f.restart(one, 9) },
+		"high watermark":     (*fetcher).cutUnchecked,
+	} {
+		w := newTestCluster(t, 0)
+		w.leader().write(1)
+		n, f := w.nodes[1], w.nodes[1].fetcher()
+		n.catchUp()
+		n.fault.Store(new(faultfs.Func(func(faultfs.Op, string) error { return syscall.EIO })))
+		if err := change(f, f.members[n.p]); err == nil || !f.members[n.p].stopped {
+			t.Errorf("%s: it continues after %v", name, err)
+		}
 	}
 }

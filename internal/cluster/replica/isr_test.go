@@ -224,3 +224,29 @@ func TestLagCountsFromTheLastFetchAtTheLogEnd(t *testing.T) {
 	l.propose()
 	w.expectISR(0, 1)
 }
+
+// Follower 1 always reaches the log end of its previous fetch. Follower 2 fetches as often, but falls behind.
+func TestSlowFollowerLeavesTheISRAlthoughItFetches(t *testing.T) {
+	w := newTestCluster(t, 0)
+	l := w.leader()
+	for i := range int64(10) {
+		w.pass(lagTime / 3)
+		l.write(1, 1)
+		w.must(errors.Join(l.readError(fetchAt(1, 2*i)), l.readError(fetchAt(2, i))))
+		l.p.checkLag()
+		l.propose()
+	}
+	w.expectISR(0, 1)
+}
+
+func TestFollowerWithoutABrokerEpochMayJoin(t *testing.T) {
+	w := newTestCluster(t, 0)
+	w.setISR(0)
+	w.publish()
+	stale := fetchAt(1, 0)
+	stale.BrokerEpoch = 0
+	w.expectError("a stale broker epoch", w.leader().readError(stale), ErrNotLeader)
+	w.must(w.leader().readError(fetchAt(2, 0)))
+	w.leader().propose()
+	w.expectISR(0, 2)
+}

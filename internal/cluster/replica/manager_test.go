@@ -180,3 +180,38 @@ func TestPartitionGoesOfflineIfAMoveLosesItsLog(t *testing.T) {
 		t.Error("the coordinators were not told")
 	}
 }
+
+func TestSingleNodeKeepsOnlyCurrentLogsWhenADirectoryReturns(t *testing.T) {
+	for _, recreated := range []bool{false, true} {
+		w := newTestCluster(t, 0)
+		n := w.leader()
+		n.write(3)
+		o := n.opts
+		o.Cluster = nil
+		m := NewManager(o)
+		w.must(m.Apply(metadata.FullDelta(n.image)))
+		p, names := m.Partitions()[0], []kafka.TopicPartition{n.p.Name(), {Topic: "unknown"}}
+		if m.Offline("/data", names, syscall.EIO); recreated {
+			p.TopicID = kafka.UUID{2}
+		}
+		m.Online(names)
+		_, offline := p.Leading()
+		_, missing := o.Dirs.Log(p.Name())
+		if (offline != nil) != recreated || (missing != nil) != recreated {
+			t.Errorf("recreated: %v: the partition: %v; its log: %v", recreated, offline, missing)
+		}
+		m.Close()
+	}
+}
+
+func TestPartitionUsesTheLogThatAMoveHasOpened(t *testing.T) {
+	w := newTestCluster(t, 0)
+	n := w.leader()
+	w.must(n.Hold(n.p, func() error {
+		w.must(n.opts.Dirs.Delete(n.p.Name()))
+		_, err := n.opts.Dirs.Create(n.p.Name(), n.p.TopicID, w.config.Log)
+		return err
+	}))
+	n.write(1)
+	w.expectEqual()
+}

@@ -234,3 +234,16 @@ func TestVerificationHoldsUpPlainBatches(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Kafka: VerificationStateEntry.maybeUpdateLowestSequenceAndEpoch.
+func TestVerificationKeepsTheLowestSequenceOfTheNewestEpoch(t *testing.T) {
+	for epoch := range int16(2) {
+		p := verifying(t)
+		begin(t, p, 7, 0, 3, false)
+		v := begin(t, p, 7, epoch, 0, false)
+		err := appendVerified(p, transactional(t, 7, epoch, 3), v)
+		if !errors.As(err, new(*producerstate.OutOfOrderSequenceError)) {
+			t.Errorf("epoch %d: %v, want out of order", epoch, err)
+		}
+	}
+}

@@ -105,3 +105,21 @@ func TestParkedFetchCompletesOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestDeleteRecordsIsWokenByTheLastFollower(t *testing.T) {
+	for name, event := range map[string]func(*testCluster){
+		"fetches":    func(w *testCluster) { w.nodes[2].catchUp() },
+		"reassigned": func(w *testCluster) { w.partition.Replicas = []int32{0, 1}; w.setISR(0, 1); w.publish() },
+	} {
+		w := newTestCluster(t, 0)
+		l, seen := w.leader(), int64(0)
+		l.write(3)
+		w.run(1, 2)
+		w.must(l.p.RaiseStart(0, 2))
+		w.nodes[1].catchUp()
+		l.p.Watch(&Watcher{Moved: func() { seen, _ = l.p.LowWatermark() }})
+		if event(w); seen != 2 {
+			t.Errorf("%s: the watcher has seen the low watermark %d, want 2", name, seen)
+		}
+	}
+}

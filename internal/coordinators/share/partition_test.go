@@ -195,3 +195,12 @@ func (w *testPartition) show() string {
 	}
 	return text
 }
+
+func TestRestoredStartOffsetOnlyMovesForward(t *testing.T) {
+	w := newTestPartition()
+	w.restore(10, []string{"10-14:acknowledged:1", "15-19:acquired:1"})
+	w.p.DropBelow(5)
+	if got, want := w.show(), "start 15, 15-19 available 1"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

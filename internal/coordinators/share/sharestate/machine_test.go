@@ -164,3 +164,26 @@ func TestLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestLateWriteTakesNoProgressBackWithDeadLetters(t *testing.T) {
+	w, k := newTestShard(t), Key{Group: "g", TopicID: topicID("a")}
+	w.publish(t, &metadata.FeatureLevelRecord{Name: metadata.ShareVersionFeature, FeatureLevel: 2})
+	for _, request := range []Request{
+		{Op: Initialize, Key: k},
+		{Write, k, State{StartOffset: 10, DeliveryCompleteCount: 3}},
+		{Write, k, State{StartOffset: 10, DeliveryCompleteCount: 2}},
+		{Write, k, State{StartOffset: 5, DeliveryCompleteCount: 7}},
+	} {
+		_, r, _ := w.m.Do(request)
+		w.append(t, r)
+	}
+	if got, _, err := w.m.Do(Request{Op: Summary, Key: k}); got.StartOffset != 10 || got.DeliveryCompleteCount != 3 {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestLateRefreshDoesNotBringDeletedStateBack(t *testing.T) {
+	if r := newTestShard(t).m.Refresh(Key{Group: "g", TopicID: topicID("a")}); r != nil {
+		t.Errorf("got %+v", r)
+	}
+}
