@@ -25,6 +25,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/node"
 	"tidemark/test/harness/simnet"
 	"tidemark/vfs"
@@ -59,14 +60,17 @@ func newFixture(t *testing.T, sick bool) *fixture {
 		question: why.Question{Patience: time.Millisecond}, again: func() {}}
 }
 
-// simulate runs a test on a simulated clock and network. The files are on the real disk, so the clock starts at the
-// real time.
+// simulate runs a test on a simulated clock and network. The files are on the real disk.
 func simulate(t *testing.T, sick bool, test func(*testing.T, *fixture)) {
-	now := time.Now()
 	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
-		time.Sleep(time.Until(now))
+		catchUpWithDisk(t)
 		test(t, newFixture(t, sick).on(nw.Host("node1")))
 	})
+}
+
+// catchUpWithDisk advances the simulated clock to the real time, so that no modification time lies in the future.
+func catchUpWithDisk(t *testing.T) {
+	time.Sleep(time.Until(must.Value(os.Stat(t.TempDir())).ModTime()))
 }
 
 func (w *fixture) on(host *simnet.Host) *fixture {

@@ -56,6 +56,7 @@ func (w *fixture) expectNote(strict bool) {
 func (s scenario) play(t *testing.T, sick bool) {
 	simulate(t, sick, func(t *testing.T, w *fixture) {
 		s.build(w)
+		catchUpWithDisk(t)
 		time.Sleep(longestPatience)
 		if s.seen&online != 0 {
 			eventually.NoError(w, func() error { w.again(); return s.check(w, w.askBroker(), sick) })
