@@ -1,9 +1,9 @@
 package main
 
 import (
-	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,8 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/config"
 	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/proc"
+	testnode "tidemark/test/harness/node"
 	"tidemark/test/harness/s3test"
 )
 
@@ -56,14 +57,16 @@ func TestCheckShowsNoSecretOfTheStore(t *testing.T) {
 }
 
 func TestBrokerShowsNoSecretOfTheStore(t *testing.T) {
-	admin := fmt.Sprint("127.0.0.1:", proc.FreePorts(t, 1)[0])
-	broker, addr := proc.Serve(t, t.TempDir(), 0, "--log-level", "debug", "--config",
-		secretConfig(t, s3test.Fake(t), "tidemark.admin.listener="+admin))
-	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic("a"))
+	text, err := os.ReadFile(secretConfig(t, s3test.Fake(t), ""))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer client.Close()
+	settings, _, err := config.ParseProperties(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	broker := testnode.Start(t, testnode.Binary{Flags: []string{"--log-level", "debug"}}, settings)
+	addr, admin, client := broker.Addr, broker.AdminAddr, broker.Client(t, kgo.DefaultProduceTopic("a"))
 	configs := map[string]*string{"remote.storage.enable": new("true"), "segment.ms": new("1")}
 	if _, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, configs, "a"); err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/record"
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 )
@@ -79,7 +80,12 @@ func (s *session) withAndWithoutACLs(loads []load) (rounds [][]costRound) {
 	defer p.close(s.b)
 	open, guarded := p.rigs[0], p.rigs[1]
 	const authorizer = "--set=authorizer.class.name=" + config.StandardAuthorizer
-	setup, addr := proc.Serve(s.b, guarded.dir, 0, authorizer, "--set=super.users=User:ANONYMOUS")
+	serve := func(dir string, flags ...string) (*proc.Process, string) {
+		n := node.NewStandalone(s.b, node.Binary{Flags: flags}, map[string]string{"log.dirs": dir})
+		n.Start(s.b)
+		return n.Process(), n.Addr
+	}
+	setup, addr := serve(guarded.dir, authorizer, "--set=super.users=User:ANONYMOUS")
 	until(s.b, addr, manyACLs(), func(r *kmsg.CreateACLsResponse) (code int16) {
 		for _, result := range r.Results {
 			code |= result.ErrorCode
@@ -87,8 +93,8 @@ func (s *session) withAndWithoutACLs(loads []load) (rounds [][]costRound) {
 		return code
 	})
 	setup.Stop(s.b) // a super user would skip the ACLs
-	open.process, open.addr = proc.Serve(s.b, open.dir, 0)
-	guarded.process, guarded.addr = proc.Serve(s.b, guarded.dir, 0, authorizer)
+	open.process, open.addr = serve(open.dir)
+	guarded.process, guarded.addr = serve(guarded.dir, authorizer)
 	refused, err := ask[*kmsg.ListOffsetsResponse](dial(s.b, guarded.addr), listOffsetsRequest("other", base))
 	if err != nil || refused.Topics[0].Partitions[0].ErrorCode != kerr.TopicAuthorizationFailed.Code {
 		s.b.Fatalf("the ACLs are not in force: %+v, %v", refused, err)

@@ -1,7 +1,6 @@
 package released
 
 import (
-	"fmt"
 	"io"
 	"net/http"
 	"regexp"
@@ -9,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
 )
 
@@ -16,8 +16,8 @@ type broker struct{ address, admin string }
 
 func startBroker(t *testing.T) broker {
 	t.Helper()
-	b := broker{admin: fmt.Sprintf("127.0.0.1:%d", proc.FreePorts(t, 1)[0])}
-	_, b.address = proc.Serve(t, t.TempDir(), 0, "--set", "tidemark.admin.listener="+b.admin)
+	n := node.Start(t, node.Binary{})
+	b := broker{address: n.Addr, admin: n.AdminAddr}
 	b.waitFor(t, "/ready")
 	return b
 }

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 	"tidemark/test/harness/trial"
@@ -33,15 +34,10 @@ func BenchmarkBeside(b *testing.B) {
 		compactBeside(b, n.Process, n.Addr, n.Dir, keys)
 	})
 	b.Run("Tidemark", func(b *testing.B) {
-		dir := b.TempDir()
-		args := []string{"--set", "tidemark.admin.listener="}
-		for key, value := range settings {
-			args = append(args, "--set", key+"="+value)
-		}
-		p, addr := proc.Serve(b, dir, 0, args...)
-		oracle.WaitReady(b, p, addr)
-		compactBeside(b, p, addr, dir, keys)
-		p.Stop(b)
+		n := node.NewStandalone(b, node.Binary{}, settings)
+		n.Start(b)
+		compactBeside(b, n.Process(), n.Addr, n.Dir(), keys)
+		n.Stop(b)
 	})
 }
 

@@ -123,6 +123,7 @@ func (n *Node) AwaitExit(t testing.TB) error {
 }
 
 // Kill acts as SIGKILL: connections break at once, and the disk keeps every write. It ignores a node that has ended.
+// A simulated disk also syncs those writes, so a later power loss does not affect them.
 func (n *Node) Kill(t testing.TB) {
 	t.Helper()
 	if n.Running() {

@@ -6,6 +6,8 @@
 //
 // A simulated node still reads key stores and JAAS files from the real disk. It cannot use Kerberos, whose library
 // opens its own sockets, nor zstd, whose pooled encoders and decoders hold channels that must not leave their bubble.
+// A member of a cluster holds a partition's mutex while it reports a move between log directories to the controller,
+// which can stop the clock unless the latency is zero.
 package node
 
 import (
