@@ -68,7 +68,8 @@ func randomOptions(rng *rand.Rand) cluster.Options {
 	return o
 }
 
-// TestEachFault runs every fault alone, whichever ones the seeds of TestRandomFaults choose.
+// TestEachFault runs every fault alone and long enough for a failover, whichever ones the seeds of TestRandomFaults
+// choose.
 func TestEachFault(t *testing.T) {
 	t.Parallel()
 	for _, f := range cluster.AllFaults {
@@ -77,6 +78,13 @@ func TestEachFault(t *testing.T) {
 		if f.Name == cluster.PowerLossOfAll.Name {
 			o.Settings["log.flush.interval.messages"] = "1"
 		}
-		t.Run(f.Name, func(t *testing.T) { runAndVerify(t, o, scenario.RepeatedFault("alone", f)) })
+		t.Run(f.Name, func(t *testing.T) {
+			runAndVerify(t, o, func(t *testing.T, c *cluster.Cluster) {
+				faults := c.StartFaultRun(t, "alone", scenario.NewRand(t))
+				faults.ExtraDuration = c.SessionTimeout
+				faults.Inject(f, c.Nodes())
+				faults.Check()
+			})
+		})
 	}
 }

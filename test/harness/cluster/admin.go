@@ -105,8 +105,8 @@ func (c *Cluster) WaitFor(t testing.TB, topic, what string, holds func(Partition
 }
 
 // CheckPartitions is one attempt of [Cluster.WaitFor].
-func (c *Cluster) CheckPartitions(ctx context.Context, topic string, holds func(Partition) bool) (all []Partition,
-	err error) {
+func (c *Cluster) CheckPartitions(ctx context.Context, topic string, holds func(Partition) bool,
+) (all []Partition, err error) {
 	for _, n := range c.LiveBrokers() {
 		m, err := n.Metadata(ctx, topic)
 		if err == nil {

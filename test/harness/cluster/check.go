@@ -37,8 +37,8 @@ func (w *Workload) Check(t testing.TB) *Evidence {
 	e.leaders, err = c.recordMetadata(t).electedLeaders(w.Topic)
 	must.Succeed(t, err)
 	must.Succeed(t, e.violations())
-	booked, _ := e.committedTransfers()
-	if len(booked) > 0 {
+	transfers, _ := e.committedTransfers()
+	if len(transfers) > 0 {
 		w.CheckTransactionOffsets(t, e)
 		for _, topic := range CoordinatorTopics {
 			c.CompareReplicas(t, topic)
@@ -52,7 +52,7 @@ func (w *Workload) Check(t testing.TB) *Evidence {
 	}
 	c.CheckOutput(t)
 	t.Logf("passed: %d records acknowledged, %d consumed, %d transfers committed, %d leader epochs (%d on Tidemark)",
-		len(e.acknowledged), len(e.consumed[plainConsumer]), len(booked), len(e.leaders), len(e.claims))
+		len(e.acknowledged), len(e.consumed[plainConsumer]), len(transfers), len(e.leaders), len(e.claims))
 	c.afterStop = append(c.afterStop, func(t testing.TB) {
 		e.replicas, err = w.storedTiers(partitions)
 		must.Succeed(t, err)
@@ -65,9 +65,9 @@ func (w *Workload) Check(t testing.TB) *Evidence {
 // transfer.
 func (w *Workload) CheckTransactionOffsets(t testing.TB, e *Evidence) {
 	t.Helper()
-	booked, _ := e.committedTransfers()
+	transfers, _ := e.committedTransfers()
 	last := map[string]int64{}
-	for name := range booked {
+	for name := range transfers {
 		id, text, _ := strings.Cut(name, "/")
 		number, err := strconv.ParseInt(text, 10, 64)
 		must.Succeed(t, err)

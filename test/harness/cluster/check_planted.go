@@ -48,9 +48,9 @@ var plantedFaults = map[string]func(e *Evidence){
 
 // CheckPlantedFaults tests the checker. It falsifies the evidence of a run that has passed, in one way at a time.
 func CheckPlantedFaults(t *testing.T, genuine *Evidence) {
-	for want, forge := range plantedFaults {
+	for want, plant := range plantedFaults {
 		e := genuine.clone()
-		forge(e)
+		plant(e)
 		if err := e.violations(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the result is %v, want %q", err, want)
 		}

@@ -18,14 +18,14 @@ import (
 // metadata logs of the running nodes end up with the same bytes. The witnesses are what clients have seen.
 func (c *Cluster) CheckQuorum(t testing.TB, witnessed ...leadership) {
 	t.Helper()
-	reigns := slices.Concat(c.recordMetadata(t).leaderships(), c.loggedLeaderships(), witnessed)
-	must.Succeed(t, oneControllerPerEpoch(reigns))
+	all := slices.Concat(c.recordMetadata(t).leaderships(), c.loggedLeaderships(), witnessed)
+	must.Succeed(t, oneControllerPerEpoch(all))
 	c.CompareMetadataLogs(t)
 }
 
-func oneControllerPerEpoch(reigns []leadership) error {
+func oneControllerPerEpoch(all []leadership) error {
 	active := map[int32]int32{}
-	for _, r := range reigns {
+	for _, r := range all {
 		if other, known := active[r.epoch]; known && other != r.controller {
 			return fmt.Errorf("epoch %d had two active controllers: %d and %d", r.epoch, other, r.controller)
 		}
@@ -35,27 +35,27 @@ func oneControllerPerEpoch(reigns []leadership) error {
 }
 
 // leaderships reads the LeaderChange records.
-func (ch metadataHistory) leaderships() (reigns []leadership) {
+func (h metadataHistory) leaderships() (all []leadership) {
 	const leaderChange = 2
-	for _, r := range ch {
+	for _, r := range h {
 		if r.Attrs.IsControl() && r.Key[3] == leaderChange {
-			reigns = append(reigns, leadership{r.LeaderEpoch, int32(binary.BigEndian.Uint32(r.Value[2:]))})
+			all = append(all, leadership{r.LeaderEpoch, int32(binary.BigEndian.Uint32(r.Value[2:]))})
 		}
 	}
-	return reigns
+	return all
 }
 
 var announcement = regexp.MustCompile(`is the active controller.* epoch=(\d+)`)
 
 // loggedLeaderships reads the output of Tidemark's controllers.
-func (c *Cluster) loggedLeaderships() (reigns []leadership) {
+func (c *Cluster) loggedLeaderships() (all []leadership) {
 	for _, n := range c.Controllers {
 		for _, match := range announcement.FindAllStringSubmatch(n.History(), -1) {
 			epoch, _ := strconv.ParseInt(match[1], 10, 32) // the pattern has checked it
-			reigns = append(reigns, leadership{int32(epoch), n.ID})
+			all = append(all, leadership{int32(epoch), n.ID})
 		}
 	}
-	return reigns
+	return all
 }
 
 // CompareMetadataLogs waits until the metadata logs of all running nodes hold the same bytes.

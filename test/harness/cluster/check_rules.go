@@ -132,32 +132,32 @@ func (e *Evidence) consumersSawTheLog() error {
 }
 
 // committedTransfers counts the committed records of each transfer, and the records in open transactions.
-func (e *Evidence) committedTransfers() (booked map[string]int, open int) {
-	booked = map[string]int{}
+func (e *Evidence) committedTransfers() (committedRecords map[string]int, open int) {
+	committedRecords = map[string]int{}
 	for _, replicas := range e.replicas {
 		records, undecided := replicas[0].committed()
 		open += undecided
 		for _, r := range records {
 			if name, _, _ := strings.Cut(string(r.Key), " "); r.Attrs.IsTransactional() {
-				booked[name]++
+				committedRecords[name]++
 			}
 		}
 	}
-	return booked, open
+	return committedRecords, open
 }
 
 func (e *Evidence) transfersAreWhole() error {
-	booked, open := e.committedTransfers()
+	committedRecords, open := e.committedTransfers()
 	if open > 0 {
 		return fmt.Errorf("%d records are in transactions that never ended", open)
 	}
-	for name, n := range booked {
+	for name, n := range committedRecords {
 		if n != 2 {
 			return fmt.Errorf("the sum is wrong: transfer %s has %d committed records", name, n)
 		}
 	}
 	for name, committed := range e.transfers {
-		if committed != (booked[name] > 0) {
+		if committed != (committedRecords[name] > 0) {
 			return fmt.Errorf("transfer %s has the wrong outcome: its client saw committed=%v", name, committed)
 		}
 	}

@@ -32,7 +32,7 @@ type Options struct {
 	Dynamic     bool              // the metadata log names the voters, and the settings only bootstrap servers
 	Secured     bool              // SASL_SSL with SCRAM on all listeners, and an authorizer
 	Racks       bool              // broker n is in "rack-n", and consumers may read there
-	Tiered      bool              // remote storage; see store
+	Tiered      bool              // remote storage; see Store
 	Measured    bool              // Kafka's default settings and JVM options, and no proxies
 	Kafka       string            // the version of the Java nodes and tools; oracle.Version if empty
 	Release     string            // metadata.version; the newest if empty
@@ -42,8 +42,9 @@ type Options struct {
 
 // The usual sets of brokers.
 var (
-	Mixed = []Program{Java, Go, Go}
-	AllGo = []Program{Go, Go, Go}
+	Mixed   = []Program{Java, Go, Go}
+	AllGo   = []Program{Go, Go, Go}
+	AllJava = []Program{Java, Java, Java}
 )
 
 // Cluster is a set of nodes. They end with the test that started the cluster.

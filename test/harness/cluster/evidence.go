@@ -103,10 +103,10 @@ func (e *Evidence) logs() (logs []StoredLog) {
 }
 
 // electedLeaders returns which broker has led a topic's partitions in each epoch.
-func (ch metadataHistory) electedLeaders(topic string) (map[term]int32, error) {
+func (h metadataHistory) electedLeaders(topic string) (map[term]int32, error) {
 	leaders, epochs := map[term]int32{}, map[int32]int32{}
 	var id kafka.UUID
-	for _, stored := range ch {
+	for _, stored := range h {
 		if stored.Attrs.IsControl() {
 			continue
 		}

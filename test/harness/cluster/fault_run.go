@@ -10,6 +10,9 @@ import (
 // FaultRun injects faults one after another while workloads run.
 type FaultRun struct {
 	*Workload
+	// ExtraDuration is added to the random duration of each fault, which is at most two session timeouts.
+	ExtraDuration time.Duration
+
 	remote      *Workload          // on a tiered topic; nil if the cluster has no store
 	compacted   *compactedWorkload // nil beside Java
 	t           *testing.T
@@ -42,7 +45,7 @@ func (c *Cluster) StartFaultRun(t *testing.T, topic string, rng *rand.Rand) *Fau
 	}
 	r.UseCoordinators(t)
 	if c.Store != nil {
-		r.remote = c.startTieredLoad(t, topic+"-tiered", rng)
+		r.remote = c.startTieredWorkload(t, topic+"-tiered", rng)
 	}
 	return r
 }
@@ -53,7 +56,7 @@ func (r *FaultRun) Inject(f Fault, among []*Node) {
 	c, t := r.Cluster, r.t
 	rng := rand.New(rand.NewPCG(r.rng.Uint64(), 0))
 	s := &injection{FaultRun: r, rng: rng, after: func() {},
-		length: time.Duration(rng.Int64N(2*c.SessionTimeout.Milliseconds())) * time.Millisecond}
+		length: r.ExtraDuration + time.Duration(rng.Int64N(2*c.SessionTimeout.Milliseconds()))*time.Millisecond}
 	targets, active, preferActive := f.Targets(among), c.ActiveController(t), rng.IntN(2) == 0
 	if slices.Contains(targets, active) && (preferActive || len(targets) == 1) {
 		targets = []*Node{active}
@@ -100,7 +103,7 @@ func (s *injection) run(f Fault) {
 	c.EndFaults(t)
 	s.healStore()
 	s.after()
-	for _, w := range s.loads() {
+	for _, w := range s.workloads() {
 		c.awaitAgreement(t, w.Topic)
 	}
 	if s.rng.IntN(3) > 0 { // otherwise the next fault meets replicas that are still catching up
@@ -108,16 +111,21 @@ func (s *injection) run(f Fault) {
 	}
 }
 
+// scaleToMaxLag makes the fault as likely to shrink an ISR as other faults are to end a broker's session.
+func (s *injection) scaleToMaxLag() {
+	s.length = time.Duration(float64(s.length) * s.Cluster.MaxLag.Seconds() / s.Cluster.SessionTimeout.Seconds())
+}
+
 // startRequests returns at a random moment while all clients have requests in flight. Otherwise a fault would nearly
 // always meet an idle cluster.
 func (s *injection) startRequests() {
-	for _, w := range s.loads() {
+	for _, w := range s.workloads() {
 		w.wakeClients()
 	}
 	time.Sleep(time.Duration(s.rng.ExpFloat64() * float64(8*time.Millisecond)))
 }
 
-func (s *injection) loads() []*Workload {
+func (s *injection) workloads() []*Workload {
 	if s.remote == nil {
 		return []*Workload{s.Workload}
 	}
@@ -126,11 +134,11 @@ func (s *injection) loads() []*Workload {
 
 // leadAgain gives each partition back to its first replica.
 func (s *injection) leadAgain() {
-	for _, w := range s.loads() {
+	for _, w := range s.workloads() {
 		s.Cluster.WaitInSync(s.t, w.Topic)
 		s.Cluster.ElectPreferred(s.t, w.Topic)
 	}
-	for _, w := range s.loads() {
+	for _, w := range s.workloads() {
 		w.AwaitProgress(s.t)
 	}
 }

@@ -48,11 +48,15 @@ var (
 	isolateOne = Fault{Name: "isolate", survivable: true, begin: func(s *injection) { s.Cluster.Isolate(s.node) }}
 
 	partitionFromLeaders = Fault{Name: "partition from leaders", applies: (*Node).isBroker,
-		begin: func(s *injection) { s.Cluster.Block(s.node, s.Cluster.Brokers...) }}
+		begin: func(s *injection) {
+			s.Cluster.Block(s.node, s.Cluster.Brokers...)
+			s.scaleToMaxLag()
+		}}
 	partitionFromFollowers = Fault{Name: "partition from followers", applies: (*Node).isBroker, begin: func(s *injection) {
 		for _, follower := range s.Cluster.Brokers {
 			s.Cluster.Block(follower, s.node)
 		}
+		s.scaleToMaxLag()
 	}}
 	partitionFromControllers = Fault{Name: "partition from controllers", survivable: true,
 		applies: func(n *Node) bool { return !n.isController() },

@@ -161,7 +161,7 @@ func (s *injection) reassign() {
 		fewer = append(fewer, slices.Delete(slices.Clone(replicas), i, i+1))
 	}
 	move := func(replicas [][]int32) {
-		for _, w := range s.loads() {
+		for _, w := range s.workloads() {
 			c.MoveReplicas(t, w.Topic, replicas...)
 		}
 	}

@@ -17,27 +17,27 @@ import (
 type metadataHistory []*kgo.Record
 
 // with returns the history, continued by the records of a log that lie below an offset.
-func (ch metadataHistory) with(l StoredLog, end int64) (metadataHistory, error) {
-	ch = slices.Clip(ch)
+func (h metadataHistory) with(l StoredLog, end int64) (metadataHistory, error) {
+	h = slices.Clip(h)
 	for _, r := range l.Records {
 		if r.Offset >= end {
 			break
 		}
 		at := 0
-		if len(ch) > 0 {
-			at = int(r.Offset - ch[0].Offset)
+		if len(h) > 0 {
+			at = int(r.Offset - h[0].Offset)
 		}
 		switch {
-		case at > len(ch):
+		case at > len(h):
 			return nil, fmt.Errorf("node %d continues at offset %d, after a gap", l.node, r.Offset)
-		case at == len(ch):
-			ch = append(ch, r)
-		case at >= 0 && !sameRecord(ch[at], r):
+		case at == len(h):
+			h = append(h, r)
+		case at >= 0 && !sameRecord(h[at], r):
 			return nil, fmt.Errorf("the committed record at offset %d has changed: node %d has one of epoch %d, not %d",
-				r.Offset, l.node, r.LeaderEpoch, ch[at].LeaderEpoch)
+				r.Offset, l.node, r.LeaderEpoch, h[at].LeaderEpoch)
 		}
 	}
-	return ch, nil
+	return h, nil
 }
 
 func sameRecord(a, b *kgo.Record) bool {

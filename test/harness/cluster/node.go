@@ -260,8 +260,8 @@ func (n *Node) FirstMetadata(ctx context.Context, topic string) <-chan *kmsg.Met
 	first := make(chan *kmsg.MetadataResponse, 1)
 	go func() {
 		for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
-			if answer, err := n.Metadata(ctx, topic); err == nil {
-				first <- answer
+			if result, err := n.Metadata(ctx, topic); err == nil {
+				first <- result
 				return
 			}
 		}

@@ -35,12 +35,12 @@ func peerInode(conn net.Conn) (uint32, error) {
 	if _, err := syscall.Write(fd, message); err != nil {
 		return 0, err
 	}
-	answer := make([]byte, 1024)
-	if _, err := syscall.Read(fd, answer); err != nil { // the kernel has answered during the write
+	response := make([]byte, 1024)
+	if _, err := syscall.Read(fd, response); err != nil { // the kernel has answered during the write
 		return 0, err
 	}
-	body := answer[syscall.NLMSG_HDRLEN:]
-	if native.Uint16(answer[4:]) != syscall.NLMSG_ERROR {
+	body := response[syscall.NLMSG_HDRLEN:]
+	if native.Uint16(response[4:]) != syscall.NLMSG_ERROR {
 		return native.Uint32(body[inodeAt:]), nil
 	}
 	if err := syscall.Errno(-int32(native.Uint32(body))); !errors.Is(err, syscall.ENOENT) {

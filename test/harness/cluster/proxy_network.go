@@ -47,7 +47,7 @@ func (w *proxyNetwork) reaches(from, controller *Node) bool {
 	return !w.holds(l, toController, true) && !w.holds(l, toController, false)
 }
 
-// holds reports whether the requests, or else the answers, of a connection to a listener must wait.
+// holds reports whether the requests, or else the responses, of a connection to a listener must wait.
 func (w *proxyNetwork) holds(l link, listener traffic, requests bool) bool {
 	writer := l
 	if !requests {

@@ -94,15 +94,15 @@ func IsFinal(err error) bool {
 }
 
 // RetryRead repeats a request to a node. Java's plug-in also fails with final errors until it has read its metadata.
-func RetryRead[T any](t testing.TB, n *Node, ask func(context.Context, int64) (T, error), at int64) (answer T) {
+func RetryRead[T any](t testing.TB, n *Node, ask func(context.Context, int64) (T, error), at int64) (response T) {
 	t.Helper()
 	Retry(t, fmt.Sprintf("the response of %v for %d", n, at), func(ctx context.Context) (err error) {
-		if answer, err = ask(ctx, at); IsFinal(err) && n.Program == Go {
+		if response, err = ask(ctx, at); IsFinal(err) && n.Program == Go {
 			t.Fatalf("%v refuses a request for %d: %v", n, at, err)
 		}
 		return err
 	})
-	return answer
+	return response
 }
 
 // ReadThrough reads the offsets [start, end) from a leader, whose log must begin there. It also looks up a time and

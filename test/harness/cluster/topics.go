@@ -68,8 +68,8 @@ func (c *Cluster) deleteRecords(t testing.TB, topic string, before int64) {
 		offsets.AddOffset(topic, p.Partition, before, -1)
 	}
 	Retry(t, "the deletion of records of "+topic, func(ctx context.Context) error {
-		answers, err := kadm.NewClient(client).DeleteRecords(ctx, offsets)
-		return errors.Join(err, answers.Error())
+		responses, err := kadm.NewClient(client).DeleteRecords(ctx, offsets)
+		return errors.Join(err, responses.Error())
 	})
 }
 

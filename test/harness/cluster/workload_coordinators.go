@@ -127,11 +127,11 @@ func (w *Workload) FetchOffset(ctx context.Context, conn *peer.Conn, group strin
 	if err != nil {
 		return 0, err
 	}
-	answer := resp.(*kmsg.OffsetFetchResponse)
-	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+	response := resp.(*kmsg.OffsetFetchResponse)
+	if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
 		return 0, err
 	}
-	p := answer.Topics[0].Partitions[0]
+	p := response.Topics[0].Partitions[0]
 	return p.Offset, kerr.ErrorForCode(p.ErrorCode)
 }
 

@@ -126,9 +126,9 @@ func confirmAbsence(ctx context.Context, conn kmsg.Requestor, topic string) erro
 }
 
 // changes returns what the records have done to topics.
-func (ch metadataHistory) changes() (all []change, err error) {
+func (h metadataHistory) changes() (all []change, err error) {
 	names := map[kafka.UUID]string{}
-	for _, stored := range ch {
+	for _, stored := range h {
 		if stored.Attrs.IsControl() {
 			continue
 		}

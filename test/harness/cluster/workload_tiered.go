@@ -9,8 +9,8 @@ import (
 	"tidemark/test/harness/must"
 )
 
-// startTieredLoad starts a workload whose records stay local only for seconds.
-func (c *Cluster) startTieredLoad(t *testing.T, topic string, rng *rand.Rand) *Workload {
+// startTieredWorkload starts a workload whose records stay local only for seconds.
+func (c *Cluster) startTieredWorkload(t *testing.T, topic string, rng *rand.Rand) *Workload {
 	c.CreateTopic(t, topic, map[string]string{"min.insync.replicas": "2", "segment.ms": c.interval(time.Second),
 		"remote.storage.enable": "true", "local.retention.ms": c.interval(2 * time.Second)}, c.spreadAssignment()...)
 	w := c.StartWorkload(t, topic)

@@ -29,7 +29,7 @@ var patientJava = map[string]string{"broker.heartbeat.interval.ms": "2000", "bro
 // TestExchangeStatic passes a static quorum that Kafka began between the two programs. Broker 4 stays with Java.
 func TestExchangeStatic(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, cluster.Options{Combined: []cluster.Program{cluster.Java, cluster.Java, cluster.Java},
+	c := cluster.Start(t, cluster.Options{Combined: cluster.AllJava,
 		Brokers: []cluster.Program{cluster.Java}, Settings: patientJava})
 	w := c.StartWorkload(t, "exchange")
 	w.ChangeMetadata()
@@ -72,7 +72,7 @@ func TestExchangeDynamic(t *testing.T) {
 }
 
 func exchangeKafkasDynamicQuorum(t *testing.T) {
-	c := cluster.Start(t, cluster.Options{Combined: []cluster.Program{cluster.Java, cluster.Java, cluster.Java},
+	c := cluster.Start(t, cluster.Options{Combined: cluster.AllJava,
 		Dynamic: true, Secured: true, Settings: patientJava})
 	w := c.StartWorkload(t, "exchange")
 	w.ChangeMetadata()

@@ -48,11 +48,10 @@ func wantViewOfAllNodes(t *testing.T, n *cluster.Node, topic string) {
 	cluster.Retry(t, "the report of why on "+n.String(), func(context.Context) error {
 		r := c.Tidemark(t, "why", "--admin", n.AdminAddr, "--for", "1s", "--topic", topic)
 		report := r.Stdout + r.Stderr
-		t.Log("DEBUG", report)
 		if strings.Contains(report, "could be examined") {
 			return fmt.Errorf("it leaves out replicas:\n%s", report)
 		}
-		return cluster.ContainsAll(report, "3 partitions with 3 replicas")
+		return cluster.ContainsAll(report, "3 partitions with 3 replicas", "in 3 partitions and 6 groups")
 	})
 	n.AwaitPage(t, "/?view=nodes", http.StatusOK, c.Broker(1).Dir(), c.Broker(2).Dir(), c.Broker(3).Dir())
 	n.AwaitPage(t, "/?view=groups", http.StatusOK, topic+"-classic", topic+"-consumer", topic+"-committer")

@@ -50,7 +50,7 @@ func voterSettings() map[string]string {
 
 // exchangeCombinedNodes passes three voters to Tidemark and back. Broker 4 stays with Java.
 func exchangeCombinedNodes(t *testing.T, version string, dynamic bool) {
-	c := cluster.Start(t, cluster.Options{Combined: []cluster.Program{cluster.Java, cluster.Java, cluster.Java},
+	c := cluster.Start(t, cluster.Options{Combined: cluster.AllJava,
 		Dynamic: dynamic, Kafka: version, Settings: voterSettings()})
 	// One of 3.9 never finds the voters if it has fetched from a first leader that then fails.
 	java := c.AddBroker(cluster.Java)
@@ -185,7 +185,7 @@ func refuseUpgrade(t *testing.T, n *cluster.Node, feature, reason string) {
 // follows the advice.
 func TestVersionsRefusedControllers(t *testing.T) {
 	versions.Closed(t, versions.Controllers, func(t *testing.T, r versions.Release) {
-		c := cluster.Start(t, cluster.Options{Combined: []cluster.Program{cluster.Java, cluster.Java, cluster.Java},
+		c := cluster.Start(t, cluster.Options{Combined: cluster.AllJava,
 			Kafka: r.Version, Settings: patientJava})
 		c.CreateTopic(t, "old", nil, c.FirstBrokers())
 		c.FillTopic(t, "old", 10)

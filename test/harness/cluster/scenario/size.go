@@ -10,7 +10,7 @@ import (
 )
 
 // Full is the flag -full.
-var Full = flag.Bool("full", false, "add the scenarios that take hours, or need a machine of their own")
+var Full = flag.Bool("full", false, "add the scenarios that take long, or need a machine of their own")
 
 // faultCount returns the rounds of the ledger scenario, in each cluster.
 func faultCount(t *testing.T) int { return 4 * trial.Scale(t) }

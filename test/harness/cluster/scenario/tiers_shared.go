@@ -75,7 +75,7 @@ func produceNumbered(t *testing.T, client *kgo.Client, topic string, n int) {
 		Records: []ledger.Record{{Timestamp: time.Now().UnixMilli(), Value: []byte{byte(n)}}}}
 	records, err := batch.Encode()
 	must.Succeed(t, err)
-	var answer kmsg.ProduceResponseTopicPartition
+	var result kmsg.ProduceResponseTopicPartition
 	cluster.Retry(t, fmt.Sprint("batch ", n), func(ctx context.Context) error {
 		ask := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
 		known, err := ask.RequestWith(ctx, client)
@@ -89,11 +89,11 @@ func produceNumbered(t *testing.T, client *kgo.Client, topic string, n int) {
 		if err != nil {
 			return err
 		}
-		answer = response.Topics[0].Partitions[0]
-		return kerr.ErrorForCode(answer.ErrorCode)
+		result = response.Topics[0].Partitions[0]
+		return kerr.ErrorForCode(result.ErrorCode)
 	})
-	if answer.BaseOffset != int64(n) {
-		t.Fatalf("batch %d got offset %d", n, answer.BaseOffset)
+	if result.BaseOffset != int64(n) {
+		t.Fatalf("batch %d got offset %d", n, result.BaseOffset)
 	}
 }
 
