@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -10,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/harness/trial"
+	"tidemark/test/harness/pair"
 )
 
 // TestAbortedTransactions writes logs of transactions that overlap, most of them aborted and some left open, and
@@ -18,10 +16,12 @@ import (
 // finds the end of the range through its offset index, and lists more than the range holds, also from above the last
 // stable offset. So batches of all sizes and several index intervals are drawn; after a restart the bytes between two
 // index entries are counted from zero.
-func TestAbortedTransactions(t *testing.T) {
-	w := newWireTest(t, "transaction.partition.verification.enable", "false")
+func TestAbortedTransactions(t *testing.T) { pair.Run(t, runAbortedTransactions) }
+
+func runAbortedTransactions(t *testing.T, p *pair.Pair) {
+	w := newWireTest(t, p, "transaction.partition.verification.enable", "false")
 	var logs []*abortedLog
-	for seed := range trial.Seeds(t, 6) {
+	for seed := range w.Seeds(t, 6) {
 		logs = append(logs, newAbortedLog(t, w, seed))
 	}
 	for _, when := range []string{"at first", "after a restart"} {
@@ -29,7 +29,7 @@ func TestAbortedTransactions(t *testing.T) {
 			w.restart(t)
 		}
 		for _, l := range logs {
-			t.Run(fmt.Sprintf("log %d %s", l.seed, when), func(t *testing.T) {
+			w.run(t, fmt.Sprintf("log %d %s", l.seed, when), func(t *testing.T) {
 				for range 2 {
 					l.write(t, 15)
 					l.compare(t)
@@ -44,9 +44,7 @@ func TestAbortedTransactions(t *testing.T) {
 	if t.Logf("%d aborted transactions listed, %d from above the last stable offset", listed, above); above == 0 {
 		t.Error("none from above the last stable offset was listed")
 	}
-	for _, s := range w.sides {
-		s.Process.Stop(t)
-	}
+	w.stop(t)
 }
 
 // abortedLog is a topic of one partition. Producers have the same ids on both sides: no coordinator knows them.

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -93,7 +91,7 @@ func (w *wireTest) testMetadata(t *testing.T) {
 	w.create(t, "one", 3)
 	w.create(t, "two", 1)
 	for v := int16(0); v <= 13; v++ {
-		for name, req := range map[string]request{
+		for name, req := range byKey(map[string]request{
 			"all":                metadata(v, nil, false),
 			"none":               metadata(v, []string{}, false),
 			"one":                metadata(v, []string{"one"}, false),
@@ -103,15 +101,15 @@ func (w *wireTest) testMetadata(t *testing.T) {
 			"illegal name, auto": metadata(v, []string{"a/b"}, true),
 			"empty name":         metadata(v, []string{""}, false),
 			"twice":              metadata(v, []string{"one", "one"}, false),
-		} {
+		}) {
 			w.same(t, name, req, hide("ClusterID"), byTopic)
 		}
 	}
 	for v := int16(10); v <= 13; v++ {
-		for name, id := range map[string]func(s *side) [16]byte{
+		for name, id := range byKey(map[string]func(s *side) [16]byte{
 			"by id":      func(s *side) [16]byte { return s.topicID("one") },
 			"unknown id": func(*side) [16]byte { return [16]byte{9, 9} },
-		} {
+		}) {
 			w.same(t, name, func(s *side) kmsg.Request {
 				req := kmsg.NewPtrMetadataRequest()
 				req.SetVersion(v)
@@ -211,7 +209,7 @@ func createCases() map[string]createCase {
 func (w *wireTest) testCreateTopics(t *testing.T) {
 	w.create(t, "exists", 1)
 	w.create(t, "with.dot", 1)
-	for name, c := range createCases() {
+	for name, c := range byKey(createCases()) {
 		for _, v := range []int16{2, 4, 5, 7} {
 			w.same(t, name, c.request(v), hideID)
 		}

@@ -1,12 +1,11 @@
-//go:build oracle
-
 package differential
 
 import (
 	"bytes"
-	"compress/gzip"
 	"encoding/binary"
 	"hash/crc32"
+
+	"github.com/klauspost/compress/gzip"
 )
 
 // rec is one record of a test batch.
@@ -120,6 +119,7 @@ func (r rec) encode(index, firstTimestamp int64) []byte {
 	return append(binary.AppendVarint(nil, int64(len(b))), b...)
 }
 
+// compress uses the library that go.mod pins, so that recorded requests do not depend on the version of Go.
 func compress(body []byte) []byte {
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -10,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/harness/pair"
 )
 
 // sorted orders lists by what is in them: Kafka's order is a hash table's.
@@ -82,14 +82,14 @@ type topicPartitions struct {
 
 func (w *wireTest) testElectLeaders(t *testing.T) {
 	w.create(t, "elect", 2)
-	for name, topics := range map[string][]topicPartitions{
+	for name, topics := range byKey(map[string][]topicPartitions{
 		"all":        nil,
 		"none":       {},
 		"one":        {{"elect", []int32{0}}},
 		"unknown":    {{"elect", []int32{0, 7}}, {"nope", []int32{0}}},
 		"twice":      {{"elect", []int32{1, 1}}, {"elect", []int32{1}}},
 		"empty list": {{"elect", nil}},
-	} {
+	}) {
 		for v := int16(0); v <= 2; v++ {
 			for kind := int8(0); kind <= 2; kind++ {
 				w.same(t, name, func(*side) kmsg.Request {
@@ -119,7 +119,7 @@ type reassignment struct {
 
 func (w *wireTest) testReassignments(t *testing.T) {
 	w.create(t, "reassign", 2)
-	for name, moves := range map[string][]reassignment{
+	for name, moves := range byKey(map[string][]reassignment{
 		"nothing":           nil,
 		"where it is":       {{"reassign", 0, []int32{1}}},
 		"cancel":            {{"reassign", 0, nil}},
@@ -129,7 +129,7 @@ func (w *wireTest) testReassignments(t *testing.T) {
 		"twice":             {{"reassign", 1, []int32{1, 1}}},
 		"empty":             {{"reassign", 1, []int32{}}},
 		"negative":          {{"reassign", 1, []int32{-1}}},
-	} {
+	}) {
 		for v := int16(0); v <= 1; v++ {
 			for _, change := range []bool{true, false} {
 				w.same(t, name, func(*side) kmsg.Request {
@@ -148,9 +148,9 @@ func (w *wireTest) testReassignments(t *testing.T) {
 			}
 		}
 	}
-	for name, topics := range map[string][]topicPartitions{
+	for name, topics := range byKey(map[string][]topicPartitions{
 		"all": nil, "none": {}, "some": {{"reassign", []int32{0, 1, 9}}, {"nope", []int32{0}}},
-	} {
+	}) {
 		w.same(t, name, func(*side) kmsg.Request {
 			req := kmsg.NewPtrListPartitionReassignmentsRequest()
 			req.TimeoutMillis = 10_000
@@ -179,14 +179,17 @@ func (w *wireTest) testLogDirs(t *testing.T) {
 				dir := d.(map[string]any)
 				dir["Dir"] = strings.Replace(fmt.Sprint(dir["Dir"]), s.Dir, "DIR", 1)
 				delete(dir, "UsableBytes")
+				if s.Replayed() && !isDefault(dir["TotalBytes"]) { // Kafka had another disk
+					dir["TotalBytes"] = pair.SimulatedDiskBytes
+				}
 				dir["Topics"] = only(dir["Topics"], "dirs")
 			}
 		}
 		return tree
 	}
-	for name, topics := range map[string][]topicPartitions{
+	for name, topics := range byKey(map[string][]topicPartitions{
 		"all": nil, "none": {}, "some": {{"dirs", []int32{0, 9}}, {"nope", []int32{0}}}, "twice": {{"dirs", []int32{0, 0}}},
-	} {
+	}) {
 		for v := int16(1); v <= 5; v++ {
 			w.same(t, name, func(*side) kmsg.Request {
 				req := kmsg.NewPtrDescribeLogDirsRequest()
@@ -220,13 +223,13 @@ func only(topics any, name string) any {
 
 func (w *wireTest) alterLogDirs(t *testing.T) {
 	long := strings.Repeat("x", 240)
-	for name, dir := range map[string]func(*side) string{
+	for name, dir := range byKey(map[string]func(*side) string{
 		"the same":  func(s *side) string { return s.Dir },
 		"no such":   func(*side) string { return "/nonexistent" },
 		"relative":  func(*side) string { return "data" },
 		"empty":     func(*side) string { return "" },
 		"not clean": func(s *side) string { return s.Dir + "/" },
-	} {
+	}) {
 		for v := int16(1); v <= 2; v++ {
 			w.same(t, name, func(s *side) kmsg.Request {
 				req := kmsg.NewPtrAlterReplicaLogDirsRequest()
@@ -255,12 +258,12 @@ func (w *wireTest) testDescribeQuorum(t *testing.T) {
 		}
 		return tree
 	}
-	for name, topics := range map[string][]topicPartitions{
+	for name, topics := range byKey(map[string][]topicPartitions{
 		"the log": {{"__cluster_metadata", []int32{0}}},
 		"none":    {}, "no partition": {{"__cluster_metadata", nil}},
 		"two":   {{"__cluster_metadata", []int32{0, 1}}},
 		"other": {{"nope", []int32{0}}}, "partition 1": {{"__cluster_metadata", []int32{1}}},
-	} {
+	}) {
 		for v := int16(0); v <= 2; v++ {
 			w.same(t, name, func(*side) kmsg.Request {
 				req := kmsg.NewPtrDescribeQuorumRequest()
@@ -288,10 +291,10 @@ func (w *wireTest) testListConfigResources(t *testing.T) {
 		w.same(t, c.name, c.incremental(1))
 		w.waitDynamic(t, c, true)
 	}
-	for name, kinds := range map[string][]int8{
+	for name, kinds := range byKey(map[string][]int8{
 		"all": nil, "topics": {2}, "brokers": {4}, "loggers": {8}, "metrics": {16}, "groups": {32},
 		"some": {32, 16}, "twice": {2, 2}, "unknown": {2, 99}, "zero": {0},
-	} {
+	}) {
 		for v := int16(0); v <= 1; v++ {
 			w.same(t, name, func(*side) kmsg.Request {
 				req := kmsg.NewPtrListConfigResourcesRequest()

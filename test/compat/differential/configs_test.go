@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -166,7 +164,7 @@ func loggerCases() map[string]alterCase {
 
 func (w *wireTest) testIncrementalAlterConfigs(t *testing.T) {
 	w.create(t, "alter", 1, "cleanup.policy", "compact,delete")
-	for name, c := range alterCases() {
+	for name, c := range byKey(alterCases()) {
 		for v := int16(0); v <= 1; v++ {
 			w.same(t, name, c.incremental(v))
 		}
@@ -244,7 +242,7 @@ func (w *wireTest) waitDynamic(t *testing.T, c alterCase, set bool) {
 
 func (w *wireTest) testAlterConfigs(t *testing.T) {
 	w.create(t, "alter-whole", 1, "cleanup.policy", "compact", "retention.ms", "5000")
-	for name, c := range alterCases() {
+	for name, c := range byKey(alterCases()) {
 		if c.name == "alter" {
 			c.name = "alter-whole"
 		}

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -8,12 +6,16 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/harness/pair"
 )
 
 // TestConsumerGroups compares groups of the consumer protocol (KIP-848), request by request. Members of the new
 // protocol name themselves, so that both sides have the same ids.
-func TestConsumerGroups(t *testing.T) {
-	w := newGroupTest(t, "group.consumer.assignment.interval.ms", "0")
+func TestConsumerGroups(t *testing.T) { pair.Run(t, runConsumerGroups) }
+
+func runConsumerGroups(t *testing.T, p *pair.Pair) {
+	w := newGroupTest(t, p, "group.consumer.assignment.interval.ms", "0")
 	w.create(t, "t", 4)
 	w.create(t, "u", 3)
 	w.create(t, "logs-a", 1)

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -17,8 +15,8 @@ import (
 	"tidemark/internal/coordinators/share"
 )
 
-func hoursAgo(hours int64) int64 {
-	return time.Now().Add(-time.Duration(hours) * time.Hour).UnixMilli()
+func (w *wireTest) hoursAgo(hours int64) int64 {
+	return w.SyncClock().Add(-time.Duration(hours) * time.Hour).UnixMilli()
 }
 
 func (w *wireTest) testShareSessions(t *testing.T) {
@@ -69,7 +67,7 @@ func (w *wireTest) testShareSessions(t *testing.T) {
 	// Kafka watches only the session that a connection has opened last.
 	q.do("open again", shareAsk{member: "c", partitions: firstPartition, epoch: ptr[int32](0)})
 	for _, s := range w.sides {
-		s.conn.close()
+		s.disconnect()
 	}
 	q.want(q.do("released by the disconnect", shareAsk{member: "f", partitions: firstPartition, edit: patiently}),
 		"[{1 2 3}]")
@@ -137,7 +135,7 @@ func (w *wireTest) testFirstShareOffset(t *testing.T) {
 	} {
 		q := w.newQueue(t, fmt.Sprint("share-first-", i), 1, []string{"share.auto.offset.reset", c.reset})
 		for _, hours := range []int64{30, 20, 5} {
-			q.append(0, batch{records: []rec{{ts: hoursAgo(hours)}, {ts: hoursAgo(hours)}}})
+			q.append(0, batch{records: []rec{{ts: w.hoursAgo(hours)}, {ts: w.hoursAgo(hours)}}})
 		}
 		w.same(t, "delete records", deleteRecords(2, q.name, 0, 1))
 		q.initialize(0, 1, -1)
@@ -184,7 +182,7 @@ func (w *wireTest) testCompactedQueue(t *testing.T) {
 	q := w.newQueue(t, "share-compacted", 1, fromEarliest, "cleanup.policy", "compact", "segment.ms", "1",
 		"min.cleanable.dirty.ratio", "0")
 	q.initialize(0, 1, -1)
-	ts := hoursAgo(1)
+	ts := w.hoursAgo(1)
 	write := func(batches ...string) {
 		for _, keys := range batches {
 			var b batch

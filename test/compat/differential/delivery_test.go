@@ -1,31 +1,31 @@
-//go:build oracle
-
 package differential
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/record"
-	"tidemark/test/harness/trial"
+	"tidemark/test/harness/pair"
+	"tidemark/vfs"
 )
 
 // TestShareDelivery compares ShareFetch and ShareAcknowledge, and the records that they leave in __share_group_state.
 // Then it kills both servers, and the groups go on with each server in the other's directory.
-func TestShareDelivery(t *testing.T) {
-	w := newWireTest(t, "transaction.partition.verification.enable", "false", "log.cleaner.backoff.ms", "100",
+func TestShareDelivery(t *testing.T) { pair.Run(t, runShareDelivery) }
+
+func runShareDelivery(t *testing.T, p *pair.Pair) {
+	w := newWireTest(t, p, "transaction.partition.verification.enable", "false", "log.cleaner.backoff.ms", "100",
 		"group.share.min.record.lock.duration.ms", "1000", "group.share.record.lock.duration.ms", "3600000",
 		"group.share.max.record.lock.duration.ms", "3600000", "share.coordinator.state.topic.num.partitions", "2",
-		"share.coordinator.cold.partition.snapshot.interval.ms", "3600000")
+		"share.coordinator.cold.partition.snapshot.interval.ms", "3600000",
+		"log.index.size.max.bytes", "65536") // a replay holds the preallocated indexes of the killed Kafka in memory
+	w.setTimeout(patience)
 	w.run(t, "sessions", w.testShareSessions)
 	w.run(t, "bad acknowledgements", w.testBadAcks)
 	w.run(t, "first offset", w.testFirstShareOffset)
@@ -33,15 +33,11 @@ func TestShareDelivery(t *testing.T) {
 	w.run(t, "compaction", w.testCompactedQueue)
 	w.run(t, "fenced state", w.testFencedQueue)
 	var histories []*deliveryHistory
-	for seed := range trial.Seeds(t, 9) {
+	for seed := range w.Seeds(t, 9) {
 		histories = append(histories, runDeliveryHistory(t, w, seed))
 	}
-	for _, s := range w.sides {
-		s.Process.Kill(t)
-	}
-	kafka, tidemark := w.sides[0], w.sides[1]
-	kafka.Server, tidemark.Server = kafka.Restart(t, tidemark.Dir), tidemark.Restart(t, kafka.Dir)
-	kafka.ids, tidemark.ids, kafka.conn, tidemark.conn = tidemark.ids, kafka.ids, nil, nil
+	w.kill(t)
+	w.startSwapped(t)
 	continueDeliveryHistories(t, histories)
 	checkQueueVariety(t, histories)
 }
@@ -225,9 +221,6 @@ func batchesIn(t *testing.T, data []byte) (list []string) {
 // all the time that it needs for that.
 func (q *queue) do(what string, a shareAsk) shareAnswer {
 	q.t.Helper()
-	for _, s := range q.sides {
-		s.dial(q.t).timeout = patience
-	}
 	wait := int32(shortShareWait)
 	if len(q.epochs) == 0 {
 		wait = longShareWait
@@ -255,11 +248,18 @@ func (q *queue) compare(what, kafka, tidemark string) {
 }
 
 // stored lists the group's records in __share_group_state, without their times.
-func (q *queue) stored(s *side) (list []string) {
-	files, _ := filepath.Glob(filepath.Join(s.Dir, "__share_group_state-*", "*.log"))
+func (q *queue) stored(s *side) []string {
+	return pair.Observe(s.Broker, "share state of "+q.name, func() []string { return q.readStored(s) })
+}
+
+func (q *queue) readStored(s *side) (list []string) {
+	var files []string
+	for _, folder := range s.glob(q.t, s.Dir, stateTopic+"-*") {
+		files = append(files, s.glob(q.t, folder, "*.log")...)
+	}
 	var it record.Iterator
 	for _, name := range files {
-		data, err := os.ReadFile(name)
+		data, err := vfs.ReadFile(s.Node.FS, name)
 		for err == nil && len(data) > 0 {
 			var entry []byte
 			if _, entry, data, err = record.NextEntry(data); err != nil || it.Reset(entry, record.IterOptions{}) != nil {
@@ -282,14 +282,8 @@ func (q *queue) stored(s *side) (list []string) {
 // sameOnDisk compares the stored records of partition 0. Kafka answers some requests before it has written.
 func (q *queue) sameOnDisk() {
 	q.t.Helper()
-	var kafka, tidemark []string
-	for try := 0; try < 3000 && (try == 0 || len(kafka) < len(tidemark) && !q.differs); try++ {
-		if try > 0 {
-			time.Sleep(20 * time.Millisecond)
-		}
-		kafka, tidemark = q.stored(q.sides[0]), q.stored(q.sides[1])
-	}
-	kafka, tidemark = append(kafka, "no more"), append(tidemark, "no more")
+	q.awaitKafka(func() bool { return q.differs || len(q.stored(q.sides[0])) >= len(q.stored(q.sides[1])) })
+	kafka, tidemark := append(q.stored(q.sides[0]), "no more"), append(q.stored(q.sides[1]), "no more")
 	for i := range min(len(kafka), len(tidemark)) {
 		if kafka[i] != tidemark[i] {
 			q.compare(fmt.Sprint("stored record ", i), kafka[i], tidemark[i])

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -11,7 +9,7 @@ import (
 // testFeatures changes no level, because other tests share the brokers.
 func (w *wireTest) testFeatures(t *testing.T) {
 	type updates = []kmsg.UpdateFeaturesRequestFeatureUpdate
-	for name, list := range map[string]updates{
+	for name, list := range byKey(map[string]updates{
 		"none":      nil,
 		"the same":  {{Feature: "group.version", MaxVersionLevel: 1, UpgradeType: 1}},
 		"downgrade": {{Feature: "group.version", AllowDowngrade: true, UpgradeType: 2}},
@@ -19,7 +17,7 @@ func (w *wireTest) testFeatures(t *testing.T) {
 		"no name":   {{MaxVersionLevel: 1, UpgradeType: 1}},
 		"twice": {{Feature: "group.version", MaxVersionLevel: 7, UpgradeType: 1},
 			{Feature: "group.version", MaxVersionLevel: 1, UpgradeType: 1}},
-	} {
+	}) {
 		for v := range int16(3) {
 			w.same(t, name, func(*side) kmsg.Request {
 				return &kmsg.UpdateFeaturesRequest{Version: v, TimeoutMillis: 60_000, FeatureUpdates: list, ValidateOnly: true}

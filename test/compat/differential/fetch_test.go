@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -99,7 +97,7 @@ func (w *wireTest) testFetch(t *testing.T) {
 		b := batch{records: some(3 + i)}
 		w.same(t, "second partition", produce(11, "filled", 2, -1, b.encode()))
 	}
-	for name, f := range fetchCases() {
+	for name, f := range byKey(fetchCases()) {
 		for _, v := range []int16{4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18} {
 			w.same(t, name, f.request(v))
 		}

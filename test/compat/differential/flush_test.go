@@ -1,17 +1,20 @@
-//go:build oracle
-
 package differential
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/harness/pair"
+	"tidemark/vfs"
 )
 
 // TestFlushSettings sets each config that has records flushed, for topics and for the broker, at the start and while it
@@ -33,12 +36,13 @@ func TestFlushSettings(t *testing.T) {
 		{"looks every 100 ms", []string{"log.flush.scheduler.interval.ms", "100"},
 			[3]string{"4 0 4 4 4", "7 7 7 7 7", "8 7 8 8 8"}},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			w := newWireTest(t, append(c.settings, "log.initial.task.delay.ms", "100",
+		test := func(t *testing.T, p *pair.Pair) {
+			w := newWireTest(t, p, append(c.settings, "log.initial.task.delay.ms", "100",
 				"log.flush.offset.checkpoint.interval.ms", "100")...)
+			time.Sleep(200 * time.Millisecond) // the first check for logs to flush runs after the initial delay in any case
 			w.create(t, "witness", 1, "flush.messages", "1")
 			w.create(t, "probe", 1)
-			for topic, configs := range topics {
+			for topic, configs := range byKey(topics) {
 				w.create(t, topic, 1, configs...)
 			}
 			w.fillAndCompare(t, topics, 4, c.want[0])
@@ -46,10 +50,9 @@ func TestFlushSettings(t *testing.T) {
 			w.fillAndCompare(t, topics, 3, c.want[1])
 			w.flushEach(t, "1000000")
 			w.fillAndCompare(t, topics, 1, c.want[2])
-			for _, s := range w.sides {
-				s.Process.Stop(t)
-			}
-		})
+			w.stop(t)
+		}
+		t.Run(c.name, func(t *testing.T) { pair.Run(t, test) })
 	}
 }
 
@@ -72,7 +75,7 @@ func (w *wireTest) flushEach(t *testing.T, messages string) {
 // comes later has been written down.
 func (w *wireTest) fillAndCompare(t *testing.T, topics map[string][]string, n int, want string) {
 	t.Helper()
-	for topic := range topics {
+	for topic := range byKey(topics) {
 		for range n {
 			w.same(t, "produce", produce(8, topic, 0, -1, batch{records: some(1)}.encode()))
 		}
@@ -98,13 +101,16 @@ func (w *wireTest) fillAndCompare(t *testing.T, topics map[string][]string, n in
 // recoveryPoints are those of some topics in the checkpoint.
 func (s *side) recoveryPoints(t *testing.T, topics []string) string {
 	t.Helper()
-	data, err := os.ReadFile(filepath.Join(s.Dir, "recovery-point-offset-checkpoint"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	checkpoint := pair.Observe(s.Broker, "recovery points", func() string {
+		data, err := vfs.ReadFile(s.Node.FS, filepath.Join(s.Dir, "recovery-point-offset-checkpoint"))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the first checkpoint may not be due yet
+			t.Fatal(err)
+		}
+		return string(data)
+	})
 	var points []string
 	for _, topic := range topics {
-		_, rest, _ := strings.Cut(string(data), "\n"+topic+" 0 ")
+		_, rest, _ := strings.Cut(checkpoint, "\n"+topic+" 0 ")
 		point, _, _ := strings.Cut(rest, "\n")
 		points = append(points, point)
 	}

@@ -1,41 +1,71 @@
-//go:build oracle
-
 package differential
 
 import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"net"
 	"os"
+	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/harness/pair"
+	"tidemark/test/harness/rawclient"
 )
 
 const (
 	closedOutcome  = "closed"
-	waitingOutcome = "no answer, connection open"
+	waitingOutcome = "no response, connection open"
 )
 
-func be32(b []byte) int32 { return int32(binary.BigEndian.Uint32(b)) }
+// responseTimeout is how long a response may take.
+const responseTimeout = 30 * time.Second
 
-// readFrame reads one frame. The outcome is empty, or says that the server closed or that nothing came in time.
-func (c *conn) readFrame() (frame []byte, outcome string) {
-	_ = c.c.SetReadDeadline(time.Now().Add(c.timeout)) // fails on a closed connection only, as the read does then
-	var size [4]byte
-	if _, err := io.ReadFull(c.c, size[:]); err != nil {
-		return nil, c.outcome(err)
-	}
-	frame = make([]byte, min(uint32(be32(size[:])), 64<<20))
-	if _, err := io.ReadFull(c.c, frame); err != nil {
-		return nil, c.outcome(err)
-	}
-	return frame, ""
+// conn is a connection on which a missing response is an outcome to compare, and not an error.
+type conn struct {
+	*rawclient.Conn
+	closed bool
 }
 
-func (c *conn) outcome(err error) string {
+func (c *conn) close() {
+	c.closed = true
+	c.Close()
+}
+
+func (c *conn) roundTrip(t *testing.T, req kmsg.Request) pair.Response {
+	t.Helper()
+	c.send(req)
+	return c.receive(t, req)
+}
+
+// send writes a request. If that fails, the next receive reports a closed connection.
+func (c *conn) send(req kmsg.Request) {
+	if c.Send(req) != nil {
+		c.close()
+	}
+}
+
+func (c *conn) receive(t *testing.T, req kmsg.Request) pair.Response {
+	t.Helper()
+	body, err := c.ReceiveBody(req)
+	if err != nil {
+		c.close()
+		return pair.Response{Failure: outcomeOf(t, err)}
+	}
+	return pair.Response{Body: body}
+}
+
+// outcomeOf describes a failed read. A malformed response fails the test.
+func outcomeOf(t *testing.T, err error) string {
+	t.Helper()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return waitingOutcome
 	}
-	c.closed = true
+	if _, broken := errors.AsType[net.Error](err); !broken && !errors.Is(err, io.EOF) {
+		t.Errorf("malformed response: %v", err)
+	}
 	return closedOutcome
 }
 

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -11,12 +9,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/pair"
 )
 
 // TestGroups compares classic groups and their offsets, request by request.
-func TestGroups(t *testing.T) {
-	w := newGroupTest(t)
+func TestGroups(t *testing.T) { pair.Run(t, runGroups) }
+
+func runGroups(t *testing.T, p *pair.Pair) {
+	w := newGroupTest(t, p)
 	w.create(t, "t", 3)
 	w.create(t, "u", 1)
 	w.loaded(t)
@@ -38,9 +38,9 @@ type groupTest struct {
 }
 
 // newGroupTest starts both sides and waits until each has coordinators of groups.
-func newGroupTest(t *testing.T, settings ...string) *groupTest {
+func newGroupTest(t *testing.T, p *pair.Pair, settings ...string) *groupTest {
 	t.Helper()
-	w := &groupTest{wireTest: newWireTest(t, settings...), ids: map[*side]map[string]string{}}
+	w := &groupTest{wireTest: newWireTest(t, p, settings...), ids: map[*side]map[string]string{}}
 	for _, s := range w.sides {
 		w.ids[s] = map[string]string{}
 		s.waitFor(t, "coordinator found", func() bool {
@@ -49,16 +49,6 @@ func newGroupTest(t *testing.T, settings ...string) *groupTest {
 		})
 	}
 	return w
-}
-
-// stop stops both sides; Tidemark must end in good order.
-func (w *groupTest) stop(t *testing.T) {
-	t.Helper()
-	for _, s := range w.sides {
-		if exit := s.Process.Stop(t); exit != 0 && s.Name == "Tidemark" {
-			t.Errorf("%s ended with status %d; its log:\n%s", s.Name, exit, proc.Tail(s.Process.Log(), 20))
-		}
-	}
 }
 
 // loaded waits until every coordinator of the groups that are used has loaded its partition.
@@ -134,23 +124,13 @@ func (w *groupTest) member(s *side, name string) string {
 	return name
 }
 
-// pending is a request on a connection of its own, which is answered later.
-type pending struct {
-	side   *side
-	answer chan kmsg.Response
-}
+// pending waits for the response to a request that has its own connection.
+type pending func() kmsg.Response
 
-func (w *groupTest) begin(t *testing.T, ask request) [2]pending {
+func (w *groupTest) begin(t *testing.T, ask request) (both [2]pending) {
 	t.Helper()
-	var both [2]pending
 	for i, s := range w.sides {
-		own := &side{Server: s.Server, names: s.names, ids: s.ids}
-		p := pending{own, make(chan kmsg.Response, 1)}
-		c := own.dial(t)
-		c.timeout = 30 * time.Second
-		req := ask(s)
-		go func() { p.answer <- own.ask(t, req) }()
-		both[i] = p
+		both[i] = s.askLater(t, ask(s))
 	}
 	return both
 }
@@ -160,10 +140,8 @@ func (w *groupTest) end(t *testing.T, name string, ask request, both [2]pending)
 	t.Helper()
 	var answers [2]kmsg.Response
 	var trees [2]any
-	for i, p := range both {
-		answers[i] = <-p.answer
-		s := w.sides[i]
-		s.outcome = p.side.outcome
+	for i, s := range w.sides {
+		answers[i] = both[i]()
 		trees[i] = ordered(s, w.names(s, s.tree(t, answers[i])))
 	}
 	if d := difference(trees[0], trees[1]); d != "" {

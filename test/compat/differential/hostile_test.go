@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -12,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/harness/recording"
 )
 
 // hostileWait is how long an outcome may take. A server that neither answers nor closes waits for more bytes.
@@ -84,15 +84,15 @@ func metadataAll(version int16) kmsg.Request {
 // hostileOutcome sends bytes on a connection of their own and describes the result.
 func (s *side) hostileOutcome(t *testing.T, data []byte, wait time.Duration) string {
 	t.Helper()
-	c := dial(t, s.Addr)
+	c := s.connect(t)
 	defer c.close()
-	c.timeout = wait
-	if _, err := c.c.Write(data); err != nil {
+	c.Timeout = wait
+	if _, err := c.Write(data); err != nil {
 		return closedOutcome
 	}
-	got, outcome := c.readFrame()
-	if outcome != "" {
-		return outcome
+	got, err := c.ReadFrame()
+	if err != nil {
+		return outcomeOf(t, err)
 	}
 	if len(got) > 32 { // a whole answer with ids and ports in it: compared elsewhere
 		return "a long answer"
@@ -102,17 +102,14 @@ func (s *side) hostileOutcome(t *testing.T, data []byte, wait time.Duration) str
 
 func (w *wireTest) hostileOutcomes(t *testing.T, data []byte) (kafka, tidemark string) {
 	t.Helper()
-	for _, wait := range []time.Duration{hostileWait, longHostile} {
-		kafka, tidemark = w.sides[0].hostileOutcome(t, data, wait), w.sides[1].hostileOutcome(t, data, wait)
-		if kafka == tidemark {
-			break
-		}
-	}
-	return kafka, tidemark
+	waits := []time.Duration{hostileWait, longHostile}
+	return w.measure("raw bytes "+recording.Digest(data), len(waits), func(s *side, attempt int) string {
+		return s.hostileOutcome(t, data, waits[attempt])
+	})
 }
 
 func (w *wireTest) testHostileBytes(t *testing.T) {
-	for name, data := range hostile() {
+	for name, data := range byKey(hostile()) {
 		if kafka, tidemark := w.hostileOutcomes(t, data); kafka != tidemark {
 			t.Errorf("%s: Kafka %s; Tidemark %s", name, kafka, tidemark)
 		}

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -27,7 +25,7 @@ func (w *txnTest) testIsolation(t *testing.T) {
 	w.append(t, "open", inTransaction("isolated", 0, "isolation", p, 0, 2))
 	w.append(t, "beside it", produce(11, "isolated", 0, -1, batch{records: some(5)[4:]}.encode()))
 	w.look(t, "open")
-	t.Run("long poll", func(t *testing.T) {
+	w.run(t, "long poll", func(t *testing.T) {
 		w.longPoll(t, longPoll{name: "committed records do not come", parts: []part{{topic: "isolated"}},
 			o: fetchOptions{wait: shortWait, minBytes: 1, isolation: 1}})
 		w.longPoll(t, longPoll{name: "the end of the transaction wakes", parts: []part{{topic: "isolated"}},

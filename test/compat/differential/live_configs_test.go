@@ -1,11 +1,6 @@
-//go:build oracle
-
 package differential
 
 import (
-	"encoding/binary"
-	"io"
-	"net"
 	"testing"
 	"time"
 
@@ -34,12 +29,11 @@ func (w *wireTest) testLiveConfigs(t *testing.T) {
 		{key: "max.connections.per.ip", value: "3", try: w.tryConnections},
 		{key: "max.connection.creation.rate", value: "1", try: w.tryCreationRate},
 	} {
-		t.Run(l.key, func(t *testing.T) { w.tryLive(t, l) })
+		w.run(t, l.key, func(t *testing.T) { w.tryLive(t, l) })
 	}
 }
 
 func (w *wireTest) tryLive(t *testing.T, l live) {
-	defer w.report.flush(t)
 	topic := "live-" + l.key
 	if l.topic != nil {
 		topic += "-own"
@@ -157,44 +151,22 @@ func (w *wireTest) tryCreationRate(t *testing.T, _ string, set bool) {
 // openMany opens connections, one after the other, until one of them is limited, or none is.
 func (w *wireTest) openMany(t *testing.T, n int, want bool, limited func(answered bool, took time.Duration) bool) {
 	for _, s := range w.sides {
+		if s.Replayed() {
+			continue
+		}
 		s.waitFor(t, "connections limited or not", func() bool {
 			got := false
-			var all []net.Conn
+			var all []*conn
 			for len(all) < n && !got {
 				began := time.Now()
-				c := s.bare(t)
+				c := s.connect(t)
 				all = append(all, c)
-				got = limited(answers(c), time.Since(began))
+				got = limited(c.roundTrip(t, kmsg.NewPtrApiVersionsRequest()).Failure == "", time.Since(began))
 			}
 			for _, c := range all {
-				c.Close()
+				c.close()
 			}
 			return got == want
 		})
 	}
-}
-
-// bare makes a connection besides the one that the tests use.
-func (s *side) bare(t *testing.T) net.Conn {
-	t.Helper()
-	c, err := net.DialTimeout("tcp", s.Addr, 10*time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
-}
-
-// answers reports whether a connection answers ApiVersions.
-func answers(c net.Conn) bool {
-	frame := kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1)
-	if _, err := c.Write(frame); err != nil {
-		return false
-	}
-	_ = c.SetReadDeadline(time.Now().Add(10 * time.Second))
-	var size [4]byte
-	if _, err := io.ReadFull(c, size[:]); err != nil {
-		return false
-	}
-	_, err := io.CopyN(io.Discard, c, int64(binary.BigEndian.Uint32(size[:])))
-	return err == nil
 }

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -31,6 +29,10 @@ func (w *wireTest) testLogins(t *testing.T) {
 			return req
 		})
 	}
+	w.LiveOnly(func() { w.loginWithJavaClient(t) })
+}
+
+func (w *wireTest) loginWithJavaClient(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "client.properties")
 	text := "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=" +
 		"org.apache.kafka.common.security.plain.PlainLoginModule required username=\"user\" password=\"password\";\n"

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -10,6 +8,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/harness/pair"
+	"tidemark/test/harness/recording"
 )
 
 // part is one partition of a fetch; a zero maxBytes means 1 MiB.
@@ -131,55 +132,51 @@ func (w *wireTest) testLongPoll(t *testing.T) {
 // machine an answer without a wait may take as long: where nothing happens meanwhile, a difference must show each time.
 func (w *wireTest) longPoll(t *testing.T, c longPoll) {
 	t.Helper()
-	d := w.longPollOnce(t, c)
-	for tries := 1; d != "" && len(c.meanwhile) == 0 && tries < 10; tries++ {
-		d = w.longPollOnce(t, c)
+	c.o.epoch = -1 // no session
+	attempts := 10
+	if len(c.meanwhile) > 0 {
+		attempts = 1
 	}
-	if d != "" {
-		w.report.add(c.name, "long poll", 12, d)
+	ask := fetchParts(12, c.o, c.parts...)
+	var input []byte
+	for _, r := range append([]request{ask}, c.meanwhile...) {
+		input = r(w.sides[0]).AppendTo(input)
+	}
+	key := fmt.Sprintf("long poll %q %s", c.name, recording.Digest(input))
+	kafka, tidemark := w.measure(key, attempts, func(s *side, _ int) string { return s.longPoll(t, c, ask(s)) })
+	if kafka != tidemark {
+		w.report.add(c.name, "long poll", 12, "    Kafka    "+kafka+"\n    Tidemark "+tidemark)
 	}
 }
 
-// longPollOnce runs a case on both sides at once and returns the difference.
-func (w *wireTest) longPollOnce(t *testing.T, c longPoll) string {
+// longPoll sends the fetch of a case, and describes the response and whether it took all of maxWait.
+func (s *side) longPoll(t *testing.T, c longPoll, fetch kmsg.Request) string {
 	t.Helper()
-	var trees [2]any
-	var all sync.WaitGroup
-	c.o.epoch = -1 // no session
-	ask := fetchParts(12, c.o, c.parts...)
-	for i, s := range w.sides {
-		all.Go(func() {
-			conn := dial(t, s.Addr)
-			defer conn.close()
-			conn.timeout = time.Minute
-			done := make(chan struct{})
-			start := time.Now()
-			go func() {
-				defer close(done)
-				time.Sleep(100 * time.Millisecond) // so that the fetch waits already
-				for _, m := range c.meanwhile {
-					s.ask(t, m(s))
-				}
-			}()
-			tree := s.tree(t, s.askOn(t, conn, ask(s)))
-			waited := time.Since(start) >= time.Duration(c.o.wait)*time.Millisecond
-			<-done
-			trees[i] = map[string]any{"Waited": c.o.wait > 0 && waited, "Answer": tree}
-		})
-	}
-	all.Wait()
-	return difference(trees[0], trees[1])
+	conn := s.connect(t)
+	defer conn.close()
+	var meanwhile sync.WaitGroup
+	start := time.Now()
+	meanwhile.Go(func() {
+		time.Sleep(100 * time.Millisecond) // so that the fetch is already waiting
+		for _, m := range c.meanwhile {
+			s.ask(t, m(s))
+		}
+	})
+	response := s.askOn(t, conn, fetch)
+	waited := c.o.wait > 0 && time.Since(start) >= time.Duration(c.o.wait)*time.Millisecond
+	meanwhile.Wait()
+	return fmt.Sprintf("waited %v: %s", waited, asText(s.tree(t, response)))
 }
 
 // askOn is ask on a connection of its own.
 func (s *side) askOn(t *testing.T, c *conn, req kmsg.Request) kmsg.Response {
 	t.Helper()
-	body, outcome := c.roundTrip(t, req)
-	if outcome != "" {
-		t.Errorf("%s: %s", s.Name, outcome)
+	r := c.roundTrip(t, req)
+	if r.Failure != "" {
+		t.Errorf("%s: %s", s.Name, r.Failure)
 		return nil
 	}
-	return s.decode(t, req, body)
+	return s.decode(t, req, r.Body)
 }
 
 // testSessions opens sessions on both sides and goes on in them.
@@ -192,8 +189,8 @@ func (w *wireTest) testSessions(t *testing.T) {
 	for _, version := range []int16{7, 12, 13, 18} {
 		w.sessions(t, version)
 	}
-	t.Run("topics come and go", w.sessionTopics)
-	t.Run("pipelined", w.pipelinedSession)
+	w.run(t, "topics come and go", w.sessionTopics)
+	w.run(t, "pipelined", w.pipelinedSession)
 }
 
 func (w *wireTest) sessions(t *testing.T, version int16) {
@@ -324,60 +321,57 @@ func (w *wireTest) pipelinedSession(t *testing.T) {
 	w.create(t, "pipe", 1, "retention.ms", "-1")
 	var outcomes [2][]string
 	for i, s := range w.sides {
-		c := dial(t, s.Addr)
-		defer c.close()
-		open := s.askOn(t, c, fetchParts(12, fetchOptions{}, part{topic: "pipe"})(s)).(*kmsg.FetchResponse)
-		id := open.SessionID
-		ask := func(epoch, wait int32) kmsg.Request {
-			return fetchParts(12, fetchOptions{session: id, epoch: epoch, wait: wait, minBytes: 1})(s)
-		}
-		tell := func(answers []kmsg.Response) {
-			for _, a := range answers {
-				f := a.(*kmsg.FetchResponse)
-				outcomes[i] = append(outcomes[i], fmt.Sprintf("error %d, same session %v, %d topics", f.ErrorCode,
-					f.SessionID == id, len(f.Topics)))
-			}
-		}
-		tell(s.pipeline(t, c, ask(1, shortWait), ask(2, shortWait), ask(9, 0), ask(3, 0)))
-		overtaken := make(chan []kmsg.Response)
-		go func() { overtaken <- s.pipeline(t, c, ask(4, 5*shortWait)) }()
-		other := dial(t, s.Addr)
-		defer other.close()
-		next := s.pipeline(t, other, ask(5, 0))
-		for tries := 0; tries < 10 && next[0].(*kmsg.FetchResponse).ErrorCode == invalidFetchSessionEpoch; tries++ {
-			time.Sleep(100 * time.Millisecond) // the one before has not come in yet
-			next = s.pipeline(t, other, ask(5, 0))
-		}
-		tell(next)
-		tell(<-overtaken)
-		tell(s.pipeline(t, c, ask(6, 0)))
+		outcomes[i] = pair.Observe(s.Broker, "pipelined fetches", func() []string { return s.pipelinedFetches(t) })
 	}
 	if fmt.Sprint(outcomes[0]) != fmt.Sprint(outcomes[1]) {
 		t.Errorf("pipelined fetches:\n    Kafka    %q\n    Tidemark %q", outcomes[0], outcomes[1])
 	}
 }
 
+func (s *side) pipelinedFetches(t *testing.T) (outcomes []string) {
+	c := s.connect(t)
+	defer c.close()
+	open := s.askOn(t, c, fetchParts(12, fetchOptions{}, part{topic: "pipe"})(s)).(*kmsg.FetchResponse)
+	id := open.SessionID
+	ask := func(epoch, wait int32) kmsg.Request {
+		return fetchParts(12, fetchOptions{session: id, epoch: epoch, wait: wait, minBytes: 1})(s)
+	}
+	tell := func(answers []kmsg.Response) {
+		for _, a := range answers {
+			f := a.(*kmsg.FetchResponse)
+			outcomes = append(outcomes, fmt.Sprintf("error %d, same session %v, %d topics", f.ErrorCode,
+				f.SessionID == id, len(f.Topics)))
+		}
+	}
+	tell(s.pipeline(t, c, ask(1, shortWait), ask(2, shortWait), ask(9, 0), ask(3, 0)))
+	overtaken := make(chan []kmsg.Response)
+	go func() { overtaken <- s.pipeline(t, c, ask(4, 5*shortWait)) }()
+	other := s.connect(t)
+	defer other.close()
+	next := s.pipeline(t, other, ask(5, 0))
+	for tries := 0; tries < 10 && next[0].(*kmsg.FetchResponse).ErrorCode == invalidFetchSessionEpoch; tries++ {
+		time.Sleep(100 * time.Millisecond) // the one before has not come in yet
+		next = s.pipeline(t, other, ask(5, 0))
+	}
+	tell(next)
+	tell(<-overtaken)
+	tell(s.pipeline(t, c, ask(6, 0)))
+	return outcomes
+}
+
 // pipeline sends all requests before it reads the answers.
 func (s *side) pipeline(t *testing.T, c *conn, requests ...kmsg.Request) []kmsg.Response {
 	t.Helper()
 	var out []kmsg.Response
-	first := c.next + 1
 	for _, req := range requests {
-		c.next++
-		if _, err := c.c.Write(c.format.AppendRequest(nil, req, c.next)); err != nil {
-			t.Fatal(err)
-		}
+		c.send(req)
 	}
 	for i, req := range requests {
-		frame, outcome := c.readFrame()
-		if outcome != "" {
-			t.Fatalf("%s: answer %d: %s", s.Name, i, outcome)
+		r := c.receive(t, req)
+		if r.Failure != "" {
+			t.Fatalf("%s: response %d: %s", s.Name, i, r.Failure)
 		}
-		body, err := cutHeader(frame, req, first+int32(i))
-		if err != nil {
-			t.Fatal(err)
-		}
-		out = append(out, s.decode(t, req, body))
+		out = append(out, s.decode(t, req, r.Body))
 	}
 	return out
 }

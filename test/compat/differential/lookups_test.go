@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -239,13 +237,16 @@ func (w *wireTest) testReports(t *testing.T) {
 	}
 	for _, client := range []string{"", "x", "ü"} {
 		for _, s := range w.sides {
-			c := dial(t, s.Addr)
-			defer c.close()
-			c.format = kmsg.NewRequestFormatter(kmsg.FormatterClientID(client))
-			if client == "" {
-				c.format = kmsg.NewRequestFormatter() // null
+			if s.Replayed() {
+				continue
 			}
-			if _, outcome := c.roundTrip(t, metadataAll(12)); outcome != "" {
+			c := s.connect(t)
+			defer c.close()
+			c.ClientID = &client
+			if client == "" {
+				c.ClientID = nil
+			}
+			if outcome := c.roundTrip(t, metadataAll(12)).Failure; outcome != "" {
 				t.Errorf("%s: client id %q: %s", s.Name, client, outcome)
 			}
 		}

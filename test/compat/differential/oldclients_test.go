@@ -1,10 +1,7 @@
-//go:build oracle
-
 package differential
 
 import (
 	"bytes"
-	"compress/gzip"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
@@ -13,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/snappy"
 	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,9 +23,10 @@ import (
 const oldKafka = "3.9.2"
 
 // TestOldClients compares the versions that Kafka 4 does not serve any more with a Kafka that did.
-func TestOldClients(t *testing.T) {
-	kafka, tidemark := pair.StartVersion(t, oldKafka, quiet())
-	w := wireTestOf(t, kafka, tidemark)
+func TestOldClients(t *testing.T) { pair.RunVersion(t, oldKafka, runOldClients) }
+
+func runOldClients(t *testing.T, p *pair.Pair) {
+	w := startWireTest(t, p, quiet())
 	w.run(t, "ApiVersions", w.oldVersions)
 	w.run(t, "topics", w.oldTopics)
 	w.run(t, "Produce", w.oldProduce)
@@ -148,7 +147,7 @@ func messages(magic int8, n int, relative bool) []message {
 }
 
 // oldSets are the records of produce requests before version 3.
-func oldSets() map[string][]byte {
+func oldSets(now time.Time) map[string][]byte {
 	out := map[string][]byte{
 		"empty":          {},
 		"garbage":        []byte("nothing like a message"),
@@ -165,7 +164,7 @@ func oldSets() map[string][]byte {
 		out[name("null key and value")] = message{magic: magic, ts: base}.encode()
 		out[name("offsets given")] = messageSet(messages(magic, 3, true)...)
 		out[name("timestamp -1")] = message{magic: magic, ts: -1, value: []byte("v")}.encode()
-		out[name("far ahead")] = message{magic: magic, ts: ahead(1)[0].ts, value: []byte("v")}.encode()
+		out[name("far ahead")] = message{magic: magic, ts: ahead(now, 1)[0].ts, value: []byte("v")}.encode()
 		out[name("append time set")] = message{magic: magic, ts: base, attributes: 8, value: []byte("v")}.encode()
 		out[name("too large")] = message{magic: magic, value: make([]byte, 2000)}.encode()
 		out[name("bad inside")] = messageSet(message{magic: magic, value: []byte("v")}, message{magic: magic, badCRC: true})
@@ -192,7 +191,7 @@ func (w *wireTest) oldProduce(t *testing.T) {
 	w.create(t, "old-append-time", 1, "message.timestamp.type", "LogAppendTime")
 	w.create(t, "old-gzip", 1, "compression.type", "gzip", "retention.ms", "-1", after, hour)
 	w.create(t, "old-uncompressed", 1, "compression.type", "uncompressed", "retention.ms", "-1", after, hour)
-	for name, set := range oldSets() {
+	for name, set := range byKey(oldSets(w.SyncClock())) {
 		for v := int16(0); v <= 2; v++ {
 			for _, topic := range []string{"old-sets", "old-compacted", "old-append-time", "old-gzip", "old-uncompressed"} {
 				if topic == "old-append-time" && name == "magic 1, append time set" {
@@ -338,7 +337,7 @@ func (w *wireTest) oldListOffsets(t *testing.T) {
 		w.same(t, "fill", produce(11, "old-offsets", 0, -1, b.encode()))
 	}
 	for _, n := range []int32{-1, 0, 1, 2, 3, 6, 10} {
-		for _, ts := range []int64{-3, -2, -1, 0, base, time.Now().Add(time.Hour).UnixMilli(), 1<<63 - 1} {
+		for _, ts := range []int64{-3, -2, -1, 0, base, w.SyncClock().Add(time.Hour).UnixMilli(), 1<<63 - 1} {
 			for _, replica := range []int32{-1, -2} {
 				for partition := range int32(3) {
 					w.same(t, fmt.Sprintf("%d offsets at %d, partition %d, replica %d", n, ts, partition, replica),

@@ -1,14 +1,13 @@
-//go:build oracle
-
 package differential
 
 import (
 	"fmt"
 	"sort"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/harness/pair"
 )
 
 // produced is one partition of a produce request.
@@ -68,7 +67,7 @@ func (w *wireTest) testProduceMany(t *testing.T) {
 	transactional := batch{records: some(1), attributes: 0x10, producerID: 7}.encode()
 	large := batch{records: some(20)}.encode()
 	ok := produced{"many-a", 0, one}
-	for name, all := range map[string][]produced{
+	for name, all := range byKey(map[string][]produced{
 		"two topics":                      {ok, {"many-b", 1, two}},
 		"three partitions":                {{"many-a", 2, one}, {"many-a", 0, two}, {"many-a", 1, one}},
 		"topic in two places":             {ok, {"many-b", 0, one}, {"many-a", 1, one}},
@@ -86,17 +85,17 @@ func (w *wireTest) testProduceMany(t *testing.T) {
 		"nothing":                         {},
 		"metadata topic":                  {{"__cluster_metadata", 0, one}},
 		"everything wrong in its own way": {{"many-a", 9, one}, {"many-b", 0, large}, {"many-b", 1, corrupt}},
-	} {
+	}) {
 		for _, v := range []int16{8, 12, 13} {
 			w.same(t, name, produceMany(v, -1, all...), byPartition)
 		}
 	}
 	w.same(t, "acks 3 in all", produceMany(8, 3, ok, produced{"many-b", 0, one}, produced{"nope", 0, one}), byPartition)
-	t.Run("acks 0", func(t *testing.T) {
-		for name, all := range map[string][]produced{
+	w.run(t, "acks 0", func(t *testing.T) {
+		for name, all := range byKey(map[string][]produced{
 			"good": {ok}, "one unknown": {ok, {"nope", 0, one}}, "corrupt": {{"many-a", 0, corrupt}}, "nothing": {},
 			"strange": {{"many-a", 0, strange}},
-		} {
+		}) {
 			for _, v := range []int16{3, 9} {
 				w.unanswered(t, fmt.Sprintf("%s v%d", name, v), produceMany(v, 0, all...))
 			}
@@ -110,13 +109,13 @@ func (w *wireTest) unanswered(t *testing.T, name string, ask request) {
 	t.Helper()
 	var outcomes [2]string
 	for i, s := range w.sides {
-		c := dial(t, s.Addr)
-		defer c.close()
-		c.next++
-		if _, err := c.c.Write(c.format.AppendRequest(nil, ask(s), c.next)); err != nil {
-			t.Fatal(err)
-		}
-		_, outcomes[i] = c.roundTrip(t, metadataAll(1))
+		req := ask(s)
+		outcomes[i] = s.ObserveResponse(req, func() pair.Response {
+			c := s.connect(t)
+			defer c.close()
+			c.send(req)
+			return pair.Response{Failure: c.roundTrip(t, metadataAll(1)).Failure}
+		}).Failure
 	}
 	if outcomes[0] != outcomes[1] {
 		t.Errorf("%s: Kafka %q, Tidemark %q", name, outcomes[0], outcomes[1])
@@ -144,7 +143,7 @@ func (w *wireTest) testAppendLimits(t *testing.T) {
 		}
 		old := batch{records: nullKeys(6)} // too old, and without a key but for one
 		w.same(t, "old, and without keys", produce(v, "limit-times", 0, -1, old.encode()), hideTimes)
-		now := time.Now().UnixMilli()
+		now := w.SyncClock().UnixMilli()
 		mixed := batch{records: []rec{{ts: now}, {ts: now, key: []byte("k")}, {ts: -1}, {ts: 5, key: []byte("k")}}}
 		w.same(t, "some old, some without keys", produce(v, "limit-times", 0, -1, mixed.encode()), hideTimes)
 	}

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -36,7 +34,7 @@ type produceCase struct {
 }
 
 // produceCases is the error table of appends; every one is sent to a topic with max.message.bytes=2000.
-func produceCases() []produceCase {
+func produceCases(now time.Time) []produceCase {
 	valid := batch{records: some(2)}.encode()
 	return []produceCase{
 		{name: "valid", records: valid, versions: []int16{3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13}},
@@ -78,7 +76,7 @@ func produceCases() []produceCase {
 		{name: "timestamp -1", records: batch{records: []rec{{ts: -1}, {ts: -1}}}.encode()},
 		{name: "timestamp -2", records: batch{records: []rec{{ts: -2}}}.encode()},
 		{name: "timestamp 0", records: batch{records: []rec{{ts: 0}}}.encode()},
-		{name: "2 hours ahead", records: batch{records: ahead(2)}.encode(), versions: []int16{7, 8, 13}},
+		{name: "2 hours ahead", records: batch{records: ahead(now, 2)}.encode(), versions: []int16{7, 8, 13}},
 		{name: "null keys, compacted", topic: "compacted", records: batch{records: nullKeys(5)}.encode(),
 			versions: []int16{7, 8, 13}},
 		{name: "empty key, compacted", topic: "compacted",
@@ -127,9 +125,9 @@ func (w *wireTest) sameAppend(t *testing.T, name, topic string, ask request) {
 	w.same(t, name, ask, hide("LogAppendTime"), hideTimes, relative)
 }
 
-func ahead(n int) []rec {
+func ahead(now time.Time, n int) []rec {
 	out := some(n)
-	out[n-1].ts = time.Now().Add(2 * time.Hour).UnixMilli()
+	out[n-1].ts = now.Add(2 * time.Hour).UnixMilli()
 	return out
 }
 
@@ -167,7 +165,7 @@ func (w *wireTest) testProduce(t *testing.T) {
 	w.create(t, "compacted", 1, "cleanup.policy", "compact")
 	w.create(t, "append-time", 1, "message.timestamp.type", "LogAppendTime", "retention.ms", "-1")
 	w.create(t, "recompressed", 1, "compression.type", "gzip", "retention.ms", "-1")
-	for _, c := range produceCases() {
+	for _, c := range produceCases(w.SyncClock()) {
 		if c.topic == "" {
 			c.topic = "produce"
 		}
@@ -178,13 +176,9 @@ func (w *wireTest) testProduce(t *testing.T) {
 			w.sameAppend(t, c.name, c.topic, produce(v, c.topic, 0, -1, c.records))
 		}
 	}
-	for _, s := range w.sides { // Kafka never answers this
-		s.dial(t).timeout = 2 * time.Second
-	}
+	w.setTimeout(2 * time.Second) // Kafka never answers this
 	w.sameAppend(t, "null records", "produce", produce(8, "produce", 0, -1, nil))
-	for _, s := range w.sides {
-		s.dial(t).timeout = answerTimeout
-	}
+	w.setTimeout(responseTimeout)
 	valid := batch{records: some(1)}.encode()
 	for _, v := range []int16{3, 8, 12, 13} {
 		w.same(t, "unknown partition", produce(v, "produce", 9, -1, valid))

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -142,7 +140,7 @@ func (w *wireTest) testClientQuotas(t *testing.T) {
 	w.same(t, "u's", describeQuotas(1, true, match("user", 0, "u")), quotaOrder...)
 	for v := int16(0); v <= 1; v++ {
 		for _, strict := range []bool{true, false} {
-			for name, parts := range map[string][]kmsg.DescribeClientQuotasRequestComponent{
+			for name, parts := range byKey(map[string][]kmsg.DescribeClientQuotasRequestComponent{
 				"user u": {match("user", 0, "u")}, "default user": {match("user", 1)}, "any user": {match("user", 2)},
 				"user and client":     {match("user", 0, "u"), match("client-id", 2)},
 				"any client":          {match("client-id", 2)},
@@ -155,7 +153,7 @@ func (w *wireTest) testClientQuotas(t *testing.T) {
 				"unknown type":        {match("nope", 2)},
 				"empty type":          {match("", 2)},
 				"twice":               {match("user", 2), match("user", 1)},
-			} {
+			}) {
 				w.same(t, name, describeQuotas(v, strict, parts...), quotaOrder...)
 			}
 		}

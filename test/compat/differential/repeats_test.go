@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -8,12 +6,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/pair"
 )
 
 // TestRepeats compares the answers to requests that name something twice, or that leave no time.
-func TestRepeats(t *testing.T) {
-	w := &txnTest{wireTest: newWireTest(t, "offsets.topic.num.partitions", "7", "transaction.state.log.num.partitions", "7")}
+func TestRepeats(t *testing.T) { pair.Run(t, runRepeats) }
+
+func runRepeats(t *testing.T, p *pair.Pair) {
+	w := &txnTest{wireTest: newWireTest(t, p, "offsets.topic.num.partitions", "7",
+		"transaction.state.log.num.partitions", "7")}
 	w.run(t, "FindCoordinator", w.testFindCoordinator)
 	w.create(t, "data", 2)
 	w.create(t, "more", 2)
@@ -22,11 +23,7 @@ func TestRepeats(t *testing.T) {
 	w.run(t, "two producers", w.testTwoProducers)
 	w.run(t, "no time", w.testNoTime)
 	w.run(t, "empty names", w.testEmptyNames)
-	for _, s := range w.sides {
-		if exit := s.Process.Stop(t); exit != 0 && s.Name == "Tidemark" {
-			t.Errorf("%s ended with status %d; its log:\n%s", s.Name, exit, proc.Tail(s.Process.Log(), 20))
-		}
-	}
+	w.stop(t)
 }
 
 // repeats are ways to name a topic or a partition more than once.
@@ -48,7 +45,7 @@ type aboutPartitions func(s *side, version int16, topics []topicPartitions) kmsg
 func (w *txnTest) testRepeats(t *testing.T) {
 	p := w.init(t, "repeats")
 	w.same(t, "a group", func(s *side) kmsg.Request { return commitOf(s, 8, repeats["partition twice"]) }, inOrder)
-	for name, r := range map[string]struct {
+	for name, r := range byKey(map[string]struct {
 		first, last int16
 		ask         aboutPartitions
 	}{
@@ -61,8 +58,8 @@ func (w *txnTest) testRepeats(t *testing.T) {
 		"AlterReplicaLogDirs":  {1, 2, alterDirsOf},
 		"DescribeProducers":    {0, 0, producersOf},
 		"TxnOffsetCommit":      {0, 4, txnCommitOf("repeats", p)},
-	} {
-		for kind, topics := range repeats {
+	}) {
+		for kind, topics := range byKey(repeats) {
 			for v := r.first; v <= r.last; v++ {
 				w.txn(t, kind+" "+name, func(s *side) kmsg.Request { return r.ask(s, v, topics) },
 					hide("LeaderEpoch"), inOrder)
@@ -251,8 +248,8 @@ func (w *txnTest) testTwoProducers(t *testing.T) {
 	id := "one"
 	for _, v := range []int16{8, 11, 12} {
 		for _, acks := range []int16{-1, 1, 5} {
-			for kind, producers := range map[string][2]producer{"two producers": {one, two}, "one producer": {one, one},
-				"strangers": {stranger, stranger}} {
+			for kind, producers := range byKey(map[string][2]producer{"two producers": {one, two}, "one producer": {one, one},
+				"strangers": {stranger, stranger}}) {
 				w.txn(t, fmt.Sprintf("%s, acks %d", kind, acks), func(s *side) kmsg.Request {
 					req := produceTxn(v, &id, producers[0], 0, 0)(s).(*kmsg.ProduceRequest)
 					other := produceTxn(v, &id, producers[1], 1, 0)(s).(*kmsg.ProduceRequest)
@@ -338,8 +335,10 @@ func (w *txnTest) testEmptyNames(t *testing.T) {
 }
 
 // TestFewSessionsAndNoDeletion compares what two settings change.
-func TestFewSessionsAndNoDeletion(t *testing.T) {
-	w := newWireTest(t, "delete.topic.enable", "false", "max.incremental.fetch.session.cache.slots", "2")
+func TestFewSessionsAndNoDeletion(t *testing.T) { pair.Run(t, runFewSessionsAndNoDeletion) }
+
+func runFewSessionsAndNoDeletion(t *testing.T, p *pair.Pair) {
+	w := newWireTest(t, p, "delete.topic.enable", "false", "max.incremental.fetch.session.cache.slots", "2")
 	w.create(t, "kept", 1)
 	w.run(t, "DeleteTopics", func(t *testing.T) {
 		for v := int16(1); v <= 6; v++ {
@@ -366,8 +365,11 @@ func TestFewSessionsAndNoDeletion(t *testing.T) {
 }
 
 // TestNoCoordinator compares what is answered before there is __consumer_offsets.
-func TestNoCoordinator(t *testing.T) {
-	w := &groupTest{wireTest: newWireTest(t, "group.initial.rebalance.delay.ms", "30000"), ids: map[*side]map[string]string{}}
+func TestNoCoordinator(t *testing.T) { pair.Run(t, runNoCoordinator) }
+
+func runNoCoordinator(t *testing.T, p *pair.Pair) {
+	w := &groupTest{wireTest: newWireTest(t, p, "group.initial.rebalance.delay.ms", "30000"),
+		ids: map[*side]map[string]string{}}
 	for _, s := range w.sides {
 		w.ids[s] = map[string]string{}
 	}

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -7,17 +5,53 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/harness/pair"
 )
 
-// restart stops both sides cleanly and starts them again over their directories, until the end of t.
-func (w *wireTest) restart(t *testing.T) {
+func (w *wireTest) stop(t *testing.T) {
 	t.Helper()
 	for _, s := range w.sides {
-		s.Process.Stop(t)
-		s.Server = s.Restart(t, s.Dir)
-		s.conn = nil
-		s.learnAddress(t)
+		s.Stop(t)
 	}
+}
+
+func (w *wireTest) kill(t *testing.T) {
+	t.Helper()
+	for _, s := range w.sides {
+		s.Kill(t)
+	}
+}
+
+// start starts both sides after a stop or a kill.
+func (w *wireTest) start(t *testing.T) {
+	t.Helper()
+	for _, s := range w.sides {
+		s.disconnect()
+		s.Start(t)
+	}
+}
+
+func (w *wireTest) restart(t *testing.T) {
+	t.Helper()
+	w.stop(t)
+	w.start(t)
+}
+
+// startSwapped starts each of the stopped sides on the directory of the other.
+func (w *wireTest) startSwapped(t *testing.T) {
+	t.Helper()
+	w.SwapDirectories(t)
+	swapState(w, "topic ids", &w.sides[0].ids, &w.sides[1].ids)
+	swapState(w, "topic names", &w.sides[0].names, &w.sides[1].names)
+	w.start(t)
+}
+
+// swapState swaps what the test knows about the two directories. A replayed Kafka continues on the directory of the
+// live run's Tidemark, which had other topic ids, so its new state comes from the recording.
+func swapState[T any](w *wireTest, key string, kafka, tidemark *T) {
+	next := pair.Observe(w.Kafka, key, func() T { return *tidemark })
+	*kafka, *tidemark = next, *kafka
 }
 
 func (w *wireTest) testBeforeRestart(t *testing.T) {

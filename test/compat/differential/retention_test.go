@@ -1,22 +1,20 @@
-//go:build oracle
-
 package differential
 
 import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
+	"maps"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/oracle"
+	"tidemark/test/harness/pair"
 )
 
 const minuteMs = 60_000
@@ -66,11 +64,13 @@ func retentionCases() []retentionCase {
 }
 
 // TestRetention has both look for old segments often, and compares what is left in the folders.
-func TestRetention(t *testing.T) {
-	w := newWireTest(t, "log.retention.check.interval.ms", "300", "log.initial.task.delay.ms", "300",
+func TestRetention(t *testing.T) { pair.Run(t, runRetention) }
+
+func runRetention(t *testing.T, p *pair.Pair) {
+	w := newWireTest(t, p, "log.retention.check.interval.ms", "300", "log.initial.task.delay.ms", "300",
 		"log.segment.delete.delay.ms", "500", "log.cleaner.enable", "true")
 	cases := retentionCases()
-	now := time.Now().UnixMilli()
+	now := w.SyncClock().UnixMilli()
 	value := make([]byte, 600_000)
 	for _, c := range cases {
 		configs := append([]string{"segment.bytes", "1048576"}, c.configs...)
@@ -96,36 +96,38 @@ func TestRetention(t *testing.T) {
 		w.same(t, c.name+" retention set", change.incremental(1))
 	}
 	for _, c := range cases {
-		t.Run(c.name, func(t *testing.T) { w.checkRetention(t, c) })
+		w.run(t, c.name, func(t *testing.T) { w.checkRetention(t, c) })
 	}
 	w.report.flush(t)
-	t.Run("topic deletion", w.testTopicDeletion)
+	w.run(t, "topic deletion", w.testTopicDeletion)
 	w.checkExplained(t)
-	t.Run("stopped", func(t *testing.T) { w.checkStopped(t, cases) })
+	w.run(t, "stopped", func(t *testing.T) { w.checkStopped(t, cases) })
 }
 
 // checkStopped stops both and compares all files of the partitions with their sizes; then each starts on the other's
 // directory, and has nothing to complain of.
 func (w *wireTest) checkStopped(t *testing.T, cases []retentionCase) {
 	for round := range 2 {
-		for _, s := range w.sides {
-			s.Process.Stop(t)
-		}
+		w.stop(t)
 		for _, c := range cases {
 			if diff := cmp.Diff(w.sides[0].sizes(t, c.name+"-0"), w.sides[1].sizes(t, c.name+"-0")); diff != "" {
 				t.Errorf("%s, stopped %d times (-Kafka +Tidemark):\n%s", c.name, round+1, diff)
 			}
 		}
-		dirs := []string{w.sides[1].Dir, w.sides[0].Dir}
-		for i, s := range w.sides {
-			s.Server = s.Restart(t, dirs[i])
-			s.conn = nil
-			s.learnAddress(t)
+		w.startSwapped(t)
+		for _, s := range w.sides {
 			for _, c := range cases {
 				s.waitLed(t, c.name, 1)
 			}
-			complaints := oracle.Errors(s.Process.Log())
-			for line := range strings.Lines(s.Process.Log()) {
+			if s.Replayed() {
+				continue
+			}
+			// The cleaner runs at the start, and the segment that it replaces is deleted after a delay.
+			s.waitFor(t, "replaced segments deleted", func() bool {
+				return len(s.glob(t, filepath.Join(s.Dir, "compacted-0"), "*.deleted")) == 0
+			})
+			complaints := oracle.Errors(s.Node.Log())
+			for line := range strings.Lines(s.Node.Log()) {
 				if strings.Contains(line, "level=ERROR") || strings.Contains(line, "rebuild indexes") {
 					complaints = append(complaints, line)
 				}
@@ -140,21 +142,24 @@ func (w *wireTest) checkStopped(t *testing.T, cases []retentionCase) {
 // sizes is every file of a partition's folder with its size, but for Tidemark's own.
 func (s *side) sizes(t *testing.T, folder string) map[string]int64 {
 	t.Helper()
-	entries, err := os.ReadDir(filepath.Join(s.Dir, folder))
-	if err != nil {
-		t.Fatal(err)
-	}
-	files := map[string]int64{}
-	for _, e := range entries {
-		info, err := e.Info()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !strings.HasPrefix(e.Name(), "tidemark.") {
-			files[e.Name()] = info.Size()
-		}
-	}
+	files := s.fileSizes(t, folder)
+	maps.DeleteFunc(files, func(name string, _ int64) bool { return strings.HasPrefix(name, "tidemark.") })
 	return files
+}
+
+func (s *side) fileSizes(t *testing.T, folder string) map[string]int64 {
+	t.Helper()
+	return pair.Observe(s.Broker, "files of "+folder, func() map[string]int64 {
+		files := map[string]int64{}
+		for _, path := range s.glob(t, filepath.Join(s.Dir, folder), "*") {
+			if info, err := s.Node.FS.Stat(path); err == nil {
+				files[info.Name()] = info.Size()
+			} else if !errors.Is(err, fs.ErrNotExist) { // a running broker may just have deleted it
+				t.Fatal(err)
+			}
+		}
+		return files
+	})
 }
 
 // checkRetention waits until both have what the case says and the files of what went are gone, and compares the rest.
@@ -171,13 +176,21 @@ func (w *wireTest) checkRetention(t *testing.T, c retentionCase) {
 				s.firstSegment(files) <= c.start
 		})
 	}
+	// A checkpoint that is being replaced has two files for a moment.
+	listing := func(s *side) map[string]int64 {
+		files := s.listing(t, c.name+"-0")
+		comparable(files)
+		return files
+	}
+	kafka := pair.Observe(w.Kafka, "final files of "+c.name, func() (files map[string]int64) {
+		w.awaitKafka(func() bool {
+			files = listing(w.sides[0])
+			return maps.Equal(files, listing(w.sides[1]))
+		})
+		return files
+	})
 	eventually.NoError(t, func() error {
-		var listings [2]map[string]int64
-		for i, s := range w.sides { // a checkpoint that is being replaced has two files for a moment
-			listings[i] = s.listing(t, c.name+"-0")
-			comparable(listings[i])
-		}
-		if difference := cmp.Diff(listings[0], listings[1]); difference != "" {
+		if difference := cmp.Diff(kafka, listing(w.sides[1])); difference != "" {
 			return fmt.Errorf("%s: folders differ (-Kafka +Tidemark):\n%s", c.name, difference)
 		}
 		return nil
@@ -203,22 +216,10 @@ func comparable(files map[string]int64) {
 // listing is the files of a partition's folder with their sizes; those of active indexes are not compared.
 func (s *side) listing(t *testing.T, folder string) map[string]int64 {
 	t.Helper()
-	entries, err := os.ReadDir(filepath.Join(s.Dir, folder))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		t.Fatal(err)
-	}
-	files := map[string]int64{}
-	for _, e := range entries {
-		info, err := e.Info()
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		files[e.Name()] = -1
-		if strings.HasSuffix(e.Name(), ".log") || strings.HasSuffix(e.Name(), ".deleted") {
-			files[e.Name()] = info.Size()
+	files := s.fileSizes(t, folder)
+	for name := range files {
+		if !strings.HasSuffix(name, ".log") && !strings.HasSuffix(name, ".deleted") {
+			files[name] = -1
 		}
 	}
 	return files
@@ -252,18 +253,9 @@ func (w *wireTest) testTopicDeletion(t *testing.T) {
 	w.same(t, "produce", produce(9, "dropped", 1, 1, batch{records: some(3)}.encode()), hideTimes)
 	w.same(t, "delete", deleteTopics(5, deletion{name: "dropped"}))
 	for _, s := range w.sides {
-		s.waitFor(t, "folders of the topic gone", func() bool {
-			entries, err := os.ReadDir(s.Dir)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, e := range entries {
-				if strings.HasPrefix(e.Name(), "dropped-") {
-					return false
-				}
-			}
-			return true
-		})
+		if !s.Replayed() {
+			s.waitFor(t, "folders of the topic gone", func() bool { return len(s.glob(t, s.Dir, "dropped-*")) == 0 })
+		}
 	}
 	w.create(t, "dropped", 1)
 	w.same(t, "made again", listOffsets(7, -1, 0, "dropped", offsetQuery{0, -2, -1}, offsetQuery{0, -1, -1}))
@@ -280,6 +272,6 @@ func (w *wireTest) checkExplained(t *testing.T) {
 		"last change decides on deletion\" topic=no-timestamps",
 	} {
 		s := w.sides[1]
-		s.waitFor(t, fmt.Sprintf("its log says %q", want), func() bool { return strings.Contains(s.Process.Log(), want) })
+		s.waitFor(t, fmt.Sprintf("its log says %q", want), func() bool { return strings.Contains(s.Node.Log(), want) })
 	}
 }

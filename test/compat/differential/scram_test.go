@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -97,9 +95,9 @@ func (w *wireTest) testScramCredentials(t *testing.T) {
 		w.same(t, name, step, order)
 		w.sameSoon(t, name+": all", describeScram(), order)
 	}
-	for name, users := range map[string][]string{
+	for name, users := range byKey(map[string][]string{
 		"one": {"a"}, "twice": {"a", "b", "a"}, "empty": {""}, "unknown": {"nobody", "b"}, "thrice": {"x", "x", "x"},
-	} {
+	}) {
 		w.same(t, name, describeScram(users...), order)
 	}
 }

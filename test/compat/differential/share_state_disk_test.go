@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -16,9 +14,7 @@ import (
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/test/harness/oracle"
-	"tidemark/test/harness/proc"
-	"tidemark/vfs"
+	"tidemark/test/harness/pair"
 )
 
 // compareStateRecords compares the bytes of the records of each share partition. The sides have other topic ids, so
@@ -40,13 +36,17 @@ func (w *wireTest) compareStateRecords(t *testing.T) {
 
 // stateRecords returns the records of each share partition in hex, without topic ids and times.
 func (s *side) stateRecords(t *testing.T) map[string][]any {
+	return pair.Observe(s.Broker, "share state records", func() map[string][]any { return s.readStateRecords(t) })
+}
+
+func (s *side) readStateRecords(t *testing.T) map[string][]any {
 	names, records := map[[16]byte]string{}, map[string][]any{}
 	for name, id := range s.ids {
 		names[id] = name
 	}
 	for partition := range int32(stateTopicPartitions) {
 		target := target.Target{Dir: filepath.Join(s.Dir, fmt.Sprintf("%s-%d", stateTopic, partition))}
-		err := inspect.Cat(vfs.OS(), target, commitlog.DefaultConfig(), inspect.CatOptions{}, func(r inspect.Record) error {
+		err := inspect.Cat(s.Node.FS, target, commitlog.DefaultConfig(), inspect.CatOptions{}, func(r inspect.Record) error {
 			decoded, err := sharestate.Decode(r.Key, r.Value)
 			k := decoded.Key
 			if want := coordinator.PartitionFor(k.String(), stateTopicPartitions); want != partition {
@@ -73,10 +73,10 @@ func (s *side) stateRecords(t *testing.T) map[string][]any {
 func (w *wireTest) testPrunedState(t *testing.T, histories []*stateHistory) {
 	kafka, s := w.sides[0], w.sides[1]
 	kept := len(s.stateRecords(t))
-	s.Process, s.Addr = proc.Serve(t, s.Dir, 0, "--set", "share.coordinator.state.topic.prune.interval.ms=20",
-		"--set", "share.coordinator.cold.partition.snapshot.interval.ms=20")
-	oracle.WaitReady(t, s.Process, s.Addr)
-	s.conn = nil
+	usual := maps.Clone(s.Node.Settings)
+	s.Node.Settings["share.coordinator.state.topic.prune.interval.ms"] = "20"
+	s.Node.Settings["share.coordinator.cold.partition.snapshot.interval.ms"] = "20"
+	s.Start(t)
 	s.waitFor(t, "one record for each share partition at most", func() bool {
 		left := int64(0)
 		for partition := range int32(stateTopicPartitions) {
@@ -87,12 +87,22 @@ func (w *wireTest) testPrunedState(t *testing.T, histories []*stateHistory) {
 		}
 		return left > 0 && left <= int64(kept)
 	})
-	s.Process.Stop(t)
-	s.Server, s.conn = kafka.Restart(t, s.Dir), nil
-	for _, h := range histories {
-		s.awaitShareCoordinator(t, h.topics[:1])
-		if d := difference(h.last, h.look(t, s)); d != "" {
-			t.Errorf("Kafka finds another state in the pruned log:\n%s", d)
+	s.Stop(t)
+	s.Node.Settings = usual
+	load := func(s *side) {
+		s.disconnect()
+		s.Start(t)
+		for _, h := range histories {
+			s.awaitShareCoordinator(t, h.topics[:1])
+			if d := difference(h.last, h.look(t, s)); d != "" {
+				t.Errorf("%s finds another state in the pruned log:\n%s", s.Name, d)
+			}
 		}
+		s.Stop(t)
 	}
+	w.LiveOnly(func() {
+		kafka.Node.Settings["log.dirs"], kafka.ids, kafka.names = s.Dir, s.ids, s.names
+		load(kafka)
+	})
+	load(s)
 }

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -11,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/harness/trial"
+	"tidemark/test/harness/pair"
 )
 
 const (
@@ -24,16 +22,18 @@ const (
 // TestShareState sends random histories of the requests 83 to 87 to both sides, and compares every answer and every
 // record of __share_group_state. Halfway, the sides swap their directories. At the end Tidemark prunes one of them, and
 // Kafka must find the same state in what is left.
-func TestShareState(t *testing.T) {
-	steps := min(200*trial.Scale(t), 500) // of each history, in each phase
-	w := newWireTest(t, "share.coordinator.state.topic.num.partitions", fmt.Sprint(stateTopicPartitions),
+func TestShareState(t *testing.T) { pair.Run(t, runShareState) }
+
+func runShareState(t *testing.T, p *pair.Pair) {
+	steps := min(200*p.Scale(t), 500) // of each history, in each phase
+	w := newWireTest(t, p, "share.coordinator.state.topic.num.partitions", fmt.Sprint(stateTopicPartitions),
 		"share.coordinator.snapshot.update.records.per.snapshot", "7", "share.coordinator.append.linger.ms", "0",
 		"share.coordinator.state.topic.prune.interval.ms", "3600000",
 		"share.coordinator.cold.partition.snapshot.interval.ms", "3600000")
 	w.run(t, "without the topic", w.testNoStateTopic)
 	w.run(t, "FindCoordinator", w.testFindShareCoordinator)
 	var histories []*stateHistory
-	for seed := range trial.Seeds(t, 3) {
+	for seed := range w.Seeds(t, 3) {
 		h := &stateHistory{wireTest: w, rng: rand.New(rand.NewPCG(seed, 83)), codes: map[int16]int{},
 			topics: []string{fmt.Sprint("kept-", seed), fmt.Sprint("deleted-", seed)}}
 		for _, topic := range h.topics {
@@ -43,14 +43,12 @@ func TestShareState(t *testing.T) {
 	}
 	for _, phase := range []string{"at first", "after the swap"} {
 		if phase != "at first" {
-			w.swapDirectories(t)
+			w.startSwapped(t)
 		}
 		for _, h := range histories {
 			w.run(t, h.topics[0]+" "+phase, func(t *testing.T) { h.play(t, steps) })
 		}
-		for _, s := range w.sides {
-			s.Process.Stop(t)
-		}
+		w.stop(t)
 		w.run(t, "records "+phase, w.compareStateRecords)
 	}
 	w.run(t, "pruned", func(t *testing.T) { w.testPrunedState(t, histories) })
@@ -75,14 +73,6 @@ func (w *wireTest) testFindShareCoordinator(t *testing.T) {
 		w.same(t, "too old", findCoordinator(version, share, "g:"+id+":0"))
 	}
 	w.sameSoon(t, "configs", describeConfigs(4, kmsg.ConfigResourceTypeTopic, stateTopic), byName)
-}
-
-// swapDirectories starts each of the stopped sides on the directory of the other.
-func (w *wireTest) swapDirectories(t *testing.T) {
-	a, b := w.sides[0], w.sides[1]
-	a.Server, b.Server = a.Restart(t, b.Dir), b.Restart(t, a.Dir)
-	a.ids, b.ids, a.names, b.names = b.ids, a.ids, b.names, a.names
-	a.conn, b.conn = nil, nil
 }
 
 // stateHistory draws the requests of one seed, on topics of its own.

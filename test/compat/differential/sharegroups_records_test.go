@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -13,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka/wire"
+	"tidemark/test/harness/pair"
 )
 
 // shareTest follows each side's __consumer_offsets, which has one partition.
@@ -23,17 +22,17 @@ type shareTest struct {
 	compared int // records
 }
 
-// groupTail holds the records of share groups in one directory, as text.
+// groupTail holds the records of share groups in one directory, as text. Its fields are exported for swapState.
 type groupTail struct {
-	offset       int64
-	records      map[string][]string // by group; those that were not compared yet
-	initializing map[string]bool     // by group
-	targets      map[string]string   // by key, the last one
-	hashes       map[int64]int       // numbered, because they depend on the topics' ids
+	Offset       int64
+	Records      map[string][]string // by group; those that were not compared yet
+	Initializing map[string]bool     // by group
+	Targets      map[string]string   // by key, the last one
+	Hashes       map[int64]int       // numbered, because they depend on the topics' ids
 }
 
-func newShareTest(t *testing.T) *shareTest {
-	w := &shareTest{groupTest: newGroupTest(t, "offsets.topic.num.partitions", "1",
+func newShareTest(t *testing.T, p *pair.Pair) *shareTest {
+	w := &shareTest{groupTest: newGroupTest(t, p, "offsets.topic.num.partitions", "1",
 		"share.coordinator.state.topic.num.partitions", "1", "group.share.max.size", "4",
 		"group.share.assignment.interval.ms", "0", "group.share.max.assignment.interval.ms", "3600000",
 		"group.share.session.timeout.ms", "3600000", "group.share.max.session.timeout.ms", "3600000",
@@ -42,8 +41,8 @@ func newShareTest(t *testing.T) *shareTest {
 		"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"allow.everyone.if.no.acl.found", "true")}
 	for i := range w.tails {
-		w.tails[i] = &groupTail{records: map[string][]string{}, initializing: map[string]bool{},
-			targets: map[string]string{}, hashes: map[int64]int{0: 0}}
+		w.tails[i] = &groupTail{Records: map[string][]string{}, Initializing: map[string]bool{},
+			Targets: map[string]string{}, Hashes: map[int64]int{0: 0}}
 	}
 	w.create(t, "barrier", 1)
 	w.create(t, "t", 3)
@@ -96,12 +95,10 @@ func (w *shareTest) barrier(t *testing.T) {
 // exchange restarts each broker in the other's directory.
 func (w *shareTest) exchange(t *testing.T) {
 	t.Helper()
-	a, b := w.sides[0], w.sides[1]
-	a.Dir, a.ids, a.names, b.Dir, b.ids, b.names = b.Dir, b.ids, b.names, a.Dir, a.ids, a.names
-	w.tails[0], w.tails[1] = w.tails[1], w.tails[0]
 	w.stop(t)
+	swapState(w.wireTest, "group records", &w.tails[0], &w.tails[1])
+	w.startSwapped(t)
 	for _, s := range w.sides {
-		s.Server, s.conn = s.Restart(t, s.Dir), nil
 		s.waitFor(t, "coordinators are loaded", func() bool { return hasFirstStart(t, s) })
 	}
 	w.barrier(t)
@@ -139,16 +136,16 @@ func (w *shareTest) sameRecords(t *testing.T, name, group string) {
 	for i, s := range w.sides {
 		s.waitFor(t, "initialization after "+name, func() bool {
 			w.tails[i].follow(t, s)
-			return !w.tails[i].initializing[group]
+			return !w.tails[i].Initializing[group]
 		})
 	}
-	kafka, tidemark := strings.Join(w.tails[0].records[group], "\n"), strings.Join(w.tails[1].records[group], "\n")
+	kafka, tidemark := strings.Join(w.tails[0].Records[group], "\n"), strings.Join(w.tails[1].Records[group], "\n")
 	if kafka != tidemark {
 		w.report.add(name, "records", 0, "Kafka:\n"+kafka+"\nTidemark:\n"+tidemark)
 	}
-	w.compared += len(w.tails[0].records[group])
+	w.compared += len(w.tails[0].Records[group])
 	for _, tail := range w.tails {
-		delete(tail.records, group)
+		delete(tail.Records, group)
 	}
 }
 
@@ -157,7 +154,7 @@ func (g *groupTail) follow(t *testing.T, s *side) {
 	t.Helper()
 	for {
 		req, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		from.FetchOffset, from.PartitionMaxBytes = g.offset, 1<<20
+		from.FetchOffset, from.PartitionMaxBytes = g.Offset, 1<<20
 		req.Version, req.Topics = 12, []kmsg.FetchRequestTopic{{Topic: "__consumer_offsets",
 			Partitions: []kmsg.FetchRequestTopicPartition{from}}}
 		answer, ok := s.ask(t, req).(*kmsg.FetchResponse)
@@ -165,12 +162,12 @@ func (g *groupTail) follow(t *testing.T, s *side) {
 			t.Fatalf("%s: fetch of the groups' records: %+v", s.Name, answer)
 		}
 		p := &answer.Topics[0].Partitions[0]
-		fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: g.offset}, p,
+		fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: g.Offset}, p,
 			kgo.DefaultDecompressor(), nil)
 		for _, r := range fetched.Records {
 			g.add(t, s, r)
 		}
-		if g.offset = next; next >= p.HighWatermark {
+		if g.Offset = next; next >= p.HighWatermark {
 			return
 		}
 	}
@@ -203,12 +200,12 @@ func (g *groupTail) add(t *testing.T, s *side, record *kgo.Record) {
 		t.Fatalf("%s: record %q %q: %v", s.Name, record.Key, record.Value, r.Err())
 	}
 	if kind == shareTargetRecord {
-		if g.targets[string(record.Key)] == text || strings.HasPrefix(group, crowdHistory) {
+		if g.Targets[string(record.Key)] == text || strings.HasPrefix(group, crowdHistory) {
 			return
 		}
-		g.targets[string(record.Key)] = text
+		g.Targets[string(record.Key)] = text
 	}
-	g.records[group] = append(g.records[group], fmt.Sprintf("%q %s", record.Key, text))
+	g.Records[group] = append(g.Records[group], fmt.Sprintf("%q %s", record.Key, text))
 }
 
 // fields reads a value as far as it holds something that must differ.
@@ -217,10 +214,10 @@ func (g *groupTail) fields(s *side, r *wire.Reader, kind int16, group string) st
 	switch kind {
 	case shareEpochRecord:
 		epoch, hash := r.Int32(), r.Int64()
-		if _, known := g.hashes[hash]; !known {
-			g.hashes[hash] = len(g.hashes)
+		if _, known := g.Hashes[hash]; !known {
+			g.Hashes[hash] = len(g.Hashes)
 		}
-		return fmt.Sprint(version, epoch, g.hashes[hash])
+		return fmt.Sprint(version, epoch, g.Hashes[hash])
 	case shareTargetEpochRecord:
 		return fmt.Sprintf("%v %v %v %v", version, r.Int32(), r.Raw(3), r.Int64() > 0)
 	case shareTargetRecord:
@@ -233,7 +230,7 @@ func (g *groupTail) fields(s *side, r *wire.Reader, kind int16, group string) st
 		return fmt.Sprintf("%v %v %v", version, epochs, assigned)
 	case shareStatesRecord:
 		initializing := topicEntries(s, r, true, true)
-		g.initializing[group] = len(initializing) > 0
+		g.Initializing[group] = len(initializing) > 0
 		return fmt.Sprint(version, initializing, topicEntries(s, r, true, true), topicEntries(s, r, true, false))
 	}
 	return fmt.Sprint(version)

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -9,14 +7,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/harness/trial"
+	"tidemark/test/harness/pair"
 )
 
 // TestShareGroups compares the answers about share groups and their records in __consumer_offsets. The brokers
 // exchange their directories twice in the middle of the random histories, so each continues the other's groups and
 // later gets its own back.
-func TestShareGroups(t *testing.T) {
-	w := newShareTest(t)
+func TestShareGroups(t *testing.T) { pair.Run(t, runShareGroups) }
+
+func runShareGroups(t *testing.T, p *pair.Pair) {
+	w := newShareTest(t, p)
 	w.run(t, "refused", w.testRefusedMembers)
 	w.run(t, "other types", w.testOtherTypes)
 	w.run(t, "offsets", w.testShareOffsets)
@@ -24,8 +24,8 @@ func TestShareGroups(t *testing.T) {
 	w.run(t, "ACLs", w.testShareACLs)
 	w.run(t, "lists", w.testLists)
 	var histories []*shareHistory
-	steps := min(40*trial.Scale(t), 200) // of each history, in each phase
-	for seed := range trial.Seeds(t, 4) {
+	steps := min(40*w.Scale(t), 200) // of each history, in each phase
+	for seed := range w.Seeds(t, 4) {
 		histories = append(histories, w.newHistory(t, seed))
 	}
 	for i, phase := range []string{"at first", "in the other's directory", "back in its own"} {

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -10,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/coordinators/group/stored"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/coordinators/group/stored"
 )
 
 type (
@@ -261,10 +259,7 @@ func (w *streamsTest) testStreamsLog(t *testing.T) {
 func (w *streamsTest) swap(t *testing.T) {
 	t.Helper()
 	w.stop(t)
-	dirs := []string{w.sides[1].Dir, w.sides[0].Dir}
-	for i, s := range w.sides {
-		s.Server, s.conn = s.Restart(t, dirs[i]), nil
-	}
+	w.startSwapped(t)
 	w.loaded(t)
 	w.barrier(t)
 }

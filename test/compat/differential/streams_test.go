@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -10,14 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/harness/trial"
+	"tidemark/test/harness/pair"
 )
 
 // TestStreamsGroups compares streams groups (KIP-1071), request by request and record by record. Halfway through the
 // random histories, the brokers exchange their directories.
-func TestStreamsGroups(t *testing.T) {
+func TestStreamsGroups(t *testing.T) { pair.Run(t, runStreamsGroups) }
+
+func runStreamsGroups(t *testing.T, p *pair.Pair) {
 	const hour = "3600000"
-	w := &streamsTest{seen: map[string]int{}, groupTest: newGroupTest(t, "offsets.topic.num.partitions", "1",
+	w := &streamsTest{seen: map[string]int{}, groupTest: newGroupTest(t, p, "offsets.topic.num.partitions", "1",
 		"transaction.state.log.num.partitions", "1", "group.streams.max.size", "7",
 		"group.streams.initial.rebalance.delay.ms", "0", "group.streams.assignment.interval.ms", "0",
 		"group.streams.max.assignment.interval.ms", hour, "group.streams.session.timeout.ms", hour,
@@ -38,7 +38,7 @@ func TestStreamsGroups(t *testing.T) {
 	w.run(t, "timeouts", w.testStreamsTimeouts)
 	w.run(t, "failed creation", w.testFailedCreation)
 	var histories []*streamsHistory
-	for seed := range trial.Seeds(t, 2) {
+	for seed := range w.Seeds(t, 2) {
 		h := newStreamsHistory(w, seed)
 		histories = append(histories, h)
 		w.run(t, fmt.Sprint("topologies of seed ", seed), h.testTopologies)
@@ -57,7 +57,7 @@ func TestStreamsGroups(t *testing.T) {
 func (w *streamsTest) testRefusedStreams(t *testing.T) {
 	some, blank := []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: []int32{0}}}, kmsg.StringPtr(" ")
 	first := func(b *streamsBeat) *subtopology { return &b.Topology.Subtopologies[0] }
-	for name, edit := range map[string]func(b *streamsBeat){
+	for name, edit := range byKey(map[string]func(b *streamsBeat){
 		"no group":        func(b *streamsBeat) { b.Group = "" },
 		"no member":       func(b *streamsBeat) { b.MemberID, b.Group = " ", "" },
 		"static":          func(b *streamsBeat) { b.InstanceID, b.MemberID = blank, "" },
@@ -85,7 +85,7 @@ func (w *streamsTest) testRefusedStreams(t *testing.T) {
 		"sized changelog": func(b *streamsBeat) {
 			first(b).StateChangelogTopics = []kmsg.TopicInfo{{Topic: "c", NumPartitions: 2}}
 		},
-	} {
+	}) {
 		b := streamsJoin("refused", "m", topologyOf(reads("s1")))
 		edit(b)
 		if w.stream(t, name, b).ErrorCode == 0 {
@@ -102,7 +102,7 @@ func (w *streamsTest) testRefusedStreams(t *testing.T) {
 // Kafka fails with an internal error where Tidemark names the fault.
 func (w *streamsTest) testMalformedTopologies(t *testing.T) {
 	twice := []kmsg.TopicInfoConfig{{Key: "retention.ms", Value: "1"}, {Key: "retention.ms", Value: "2"}}
-	for name, edit := range map[string]func(*topology, *subtopology){
+	for name, edit := range byKey(map[string]func(*topology, *subtopology){
 		"negative epoch": func(t *topology, _ *subtopology) { t.Epoch = -1 },
 		"same id":        func(t *topology, s *subtopology) { t.Subtopologies = append(t.Subtopologies, *s) },
 		"bad index": func(_ *topology, s *subtopology) {
@@ -117,7 +117,7 @@ func (w *streamsTest) testMalformedTopologies(t *testing.T) {
 		"negative size": func(_ *topology, s *subtopology) {
 			s.RepartitionSourceTopics = []kmsg.TopicInfo{{Topic: "r", NumPartitions: -1}}
 		},
-	} {
+	}) {
 		b := streamsJoin("refused", "m", topologyOf(reads("s1")))
 		edit(b.Topology, &b.Topology.Subtopologies[0])
 		for i, want := range []*kerr.Error{kerr.UnknownServerError, kerr.StreamsInvalidTopology} {

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -91,7 +89,7 @@ func (c moreCase) request(version int16) request {
 
 func (w *wireTest) testCreatePartitions(t *testing.T) {
 	w.create(t, "more", 3)
-	for name, c := range map[string]moreCase{
+	for name, c := range byKey(map[string]moreCase{
 		"unknown topic":      {topic: "nope", count: 5},
 		"illegal topic":      {topic: "a/b", count: 5},
 		"empty topic":        {count: 5},
@@ -107,7 +105,7 @@ func (w *wireTest) testCreatePartitions(t *testing.T) {
 		"twice":              {topic: "more", count: 5, twice: true},
 		"validate only":      {topic: "more", count: 5, validate: true},
 		"validate assigned":  {topic: "more", count: 4, assignment: [][]int32{{1}}, validate: true},
-	} {
+	}) {
 		for v := int16(0); v <= 3; v++ {
 			w.same(t, name, c.request(v), byTopic)
 		}
@@ -173,7 +171,7 @@ func (w *wireTest) testDescribeTopicPartitions(t *testing.T) {
 	w.same(t, "cursor with a negative partition", describePartitions(100, cursor("page-a", -1), all...))
 	w.same(t, "cursor with an empty name", describePartitions(100, cursor("", 0), all...))
 	w.same(t, "cursor without topics", describePartitions(3, cursor("page-a", 1)))
-	t.Run("pages", w.pages)
+	w.run(t, "pages", w.pages)
 }
 
 // pages follows the cursor from page to page, on each side with its own.
@@ -207,7 +205,7 @@ func (w *wireTest) testMetadataTopics(t *testing.T) {
 		id         [16]byte
 		noName     bool
 	}
-	for name, topics := range map[string][]asked{
+	for name, topics := range byKey(map[string][]asked{
 		"two ids":                  {{idOf: "numbered", noName: true}, {idOf: "named", noName: true}},
 		"an id twice":              {{idOf: "named", noName: true}, {idOf: "named", noName: true}},
 		"a name and an id":         {{name: "named"}, {idOf: "numbered", noName: true}},
@@ -219,7 +217,7 @@ func (w *wireTest) testMetadataTopics(t *testing.T) {
 		"known and unknown names":  {{name: "nope"}, {name: "named"}, {name: "a/b"}},
 		"an empty name":            {{name: ""}},
 		"internal names":           {{name: "__consumer_offsets"}, {name: "__cluster_metadata"}},
-	} {
+	}) {
 		for v := int16(9); v <= 13; v++ {
 			for _, operations := range []bool{false, true} {
 				w.same(t, name, func(s *side) kmsg.Request {

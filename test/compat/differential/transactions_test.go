@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -14,12 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/record"
-	"tidemark/test/harness/proc"
+	"tidemark/test/harness/pair"
 )
 
 // TestTransactions compares transactions, request by request, in both protocols.
-func TestTransactions(t *testing.T) {
-	w := &txnTest{wireTest: newWireTest(t, "offsets.topic.num.partitions", "7", "transaction.state.log.num.partitions", "7")}
+func TestTransactions(t *testing.T) { pair.Run(t, runTransactions) }
+
+func runTransactions(t *testing.T, p *pair.Pair) {
+	w := &txnTest{wireTest: newWireTest(t, p, "offsets.topic.num.partitions", "7",
+		"transaction.state.log.num.partitions", "7")}
 	w.run(t, "FindCoordinator", w.testFindCoordinator)
 	w.create(t, "data", 2)
 	w.run(t, "InitProducerId", w.testInit)
@@ -32,11 +33,7 @@ func TestTransactions(t *testing.T) {
 	w.run(t, "markers", w.testMarkers)
 	w.run(t, "listings", w.testListings)
 	w.run(t, "log", w.testTransactionLog)
-	for _, s := range w.sides {
-		if exit := s.Process.Stop(t); exit != 0 && s.Name == "Tidemark" {
-			t.Errorf("%s ended with status %d; its log:\n%s", s.Name, exit, proc.Tail(s.Process.Log(), 20))
-		}
-	}
+	w.stop(t)
 }
 
 // producer is a producer id and epoch on each side, which differ in the id.
@@ -544,7 +541,7 @@ func (w *txnTest) hostileMarkers(t *testing.T) {
 	all := []int32{0, 1, 2}
 	for v := int16(1); v <= 2; v++ {
 		good := marker{70_000, 3, "hostile", []int32{0}}
-		for name, markers := range map[string][]marker{
+		for name, markers := range byKey(map[string][]marker{
 			"good":                      {good},
 			"no producer":               {{-1, 3, "hostile", all}},
 			"no epoch":                  {{70_001, -1, "hostile", all}},
@@ -561,16 +558,12 @@ func (w *txnTest) hostileMarkers(t *testing.T) {
 			"one producer, two markers": {{70_008, 1, "hostile", []int32{0}}, {70_008, 2, "hostile", []int32{1, 9}}},
 			"unknown, then good":        {{70_009, 1, "hostile", []int32{9}}, good},
 			"partition twice":           {{70_010, 1, "hostile", []int32{1, 1}}},
-		} {
+		}) {
 			if name == "partition twice" { // Kafka never answers this
-				for _, s := range w.sides {
-					s.dial(t).timeout = 3 * time.Second
-				}
+				w.setTimeout(3 * time.Second)
 			}
 			w.same(t, name, writeMarkers(v, markers...), byMarker)
-			for _, s := range w.sides {
-				s.dial(t).timeout = answerTimeout
-			}
+			w.setTimeout(responseTimeout)
 		}
 	}
 	w.txn(t, "producers, after hostile markers", describeProducers("hostile", all...), byProducer)
@@ -622,7 +615,7 @@ func byID(s *side, tree any) any {
 
 func (w *txnTest) testListings(t *testing.T) {
 	for v := int16(0); v <= 2; v++ {
-		for name, edit := range map[string]func(*kmsg.ListTransactionsRequest){
+		for name, edit := range byKey(map[string]func(*kmsg.ListTransactionsRequest){
 			"all":      func(*kmsg.ListTransactionsRequest) {},
 			"state":    func(r *kmsg.ListTransactionsRequest) { r.StateFilters = []string{"CompleteCommit", "Nonsense"} },
 			"nonsense": func(r *kmsg.ListTransactionsRequest) { r.StateFilters = []string{"Nonsense"} },
@@ -632,7 +625,7 @@ func (w *txnTest) testListings(t *testing.T) {
 			"part":     func(r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = kmsg.StringPtr("classic") },
 			"bad":      func(r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = kmsg.StringPtr("(") },
 			"empty":    func(r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = kmsg.StringPtr("") },
-		} {
+		}) {
 			w.same(t, name, listTxns(v, edit), hideTxn, byID)
 		}
 	}

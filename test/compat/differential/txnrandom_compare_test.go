@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -9,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -19,6 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/record"
+	"tidemark/test/harness/pair"
+	"tidemark/test/harness/recording"
+	"tidemark/vfs"
 )
 
 // look compares one thing that readers and operators see.
@@ -276,7 +276,7 @@ func (r *randomRun) compareFiles(t *testing.T) {
 	for partition := range randomPartitions {
 		var files [2]map[string][]byte
 		for i, s := range r.sides {
-			files[i] = r.readFiles(s, filepath.Join(s.Dir, fmt.Sprintf("%s-%d", r.topic, partition)))
+			files[i] = r.readFiles(s, fmt.Sprintf("%s-%d", r.topic, partition))
 			dropDeleted(files[i], r.starts[partition])
 		}
 		names := slices.Sorted(maps.Keys(files[0]))
@@ -312,23 +312,24 @@ func dropDeleted(files map[string][]byte, start int64) {
 
 // readFiles reads logs, transaction indexes and snapshots of a partition, all made neutral. Of time indexes, which hold
 // the times of markers, only the names count.
-func (r *randomRun) readFiles(s *side, dir string) map[string][]byte {
+func (r *randomRun) readFiles(s *side, folder string) map[string][]byte {
 	r.t.Helper()
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	stored := pair.Observe(s.Broker, "files of "+folder, func() map[string]recording.Bytes {
+		stored := map[string]recording.Bytes{}
+		for _, pattern := range []string{"*.log", "*.index", "*.txnindex", "*.snapshot", "*.timeindex"} {
+			for _, path := range s.glob(r.t, filepath.Join(s.Dir, folder), pattern) {
+				data, err := vfs.ReadFile(s.Node.FS, path)
+				if err != nil {
+					r.t.Fatal(err)
+				}
+				stored[filepath.Base(path)] = data
+			}
+		}
+		return stored
+	})
 	files := map[string][]byte{}
-	for _, e := range entries {
-		ext := filepath.Ext(e.Name())
-		if !slices.Contains([]string{".log", ".index", ".txnindex", ".snapshot", ".timeindex"}, ext) {
-			continue
-		}
-		data, err := os.ReadFile(filepath.Join(dir, e.Name()))
-		if err != nil {
-			r.t.Fatal(err)
-		}
-		switch ext {
+	for name, data := range byKey(stored) {
+		switch filepath.Ext(name) {
 		case ".log":
 			data = r.neutral(s, data)
 		case ".txnindex":
@@ -341,7 +342,7 @@ func (r *randomRun) readFiles(s *side, dir string) map[string][]byte {
 		case ".snapshot":
 			data = r.neutralSnapshot(s, data)
 		}
-		files[e.Name()] = data
+		files[name] = data
 	}
 	return files
 }

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -102,7 +100,11 @@ func (r *randomRun) resume(h *handle) {
 		return
 	}
 	answers := r.ask(fmt.Sprintf("InitProducerId v%d of %s from epoch %d", version, h.id, p.epoch),
-		initFrom(version, h.id, p))
+		func(s *side) kmsg.Request {
+			req := initFrom(version, h.id, p)(s).(*kmsg.InitProducerIDRequest)
+			req.TransactionTimeoutMillis = longTimeout
+			return req
+		})
 	r.settleAll()
 	if next, code := r.initialized(answers); code == 0 {
 		r.handles = append(r.handles, &handle{id: h.id, p: next, raising: h.raising, next: map[int32]int32{}})

@@ -1,5 +1,3 @@
-//go:build oracle
-
 package differential
 
 import (
@@ -13,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/harness/trial"
+	"tidemark/test/harness/pair"
 )
 
 // TestRandomTransactions drives both sides by what a seed draws: producers of both protocols that begin, write, commit
@@ -23,13 +21,16 @@ import (
 // the listings, and after the stop the files.
 //
 // Steps are made one at a time and what they set going is waited for, so that the layout of the logs is the same.
-func TestRandomTransactions(t *testing.T) {
+func TestRandomTransactions(t *testing.T) { pair.Run(t, runRandomTransactions) }
+
+func runRandomTransactions(t *testing.T, p *pair.Pair) {
 	const steps = 100 // between two restarts
-	w := &txnTest{wireTest: newWireTest(t, "offsets.topic.num.partitions", "3", "transaction.state.log.num.partitions", "3",
+	w := &txnTest{wireTest: newWireTest(t, p, "offsets.topic.num.partitions", "3",
+		"transaction.state.log.num.partitions", "3",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms", "100")}
 	w.wakeCoordinators(t)
 	var runs []*randomRun
-	for seed := range trial.Seeds(t, 3) {
+	for seed := range w.Seeds(t, 3) {
 		runs = append(runs, newRandomRun(t, w, int(seed)))
 	}
 	each := func(name string, step func(r *randomRun, t *testing.T)) {
@@ -37,7 +38,7 @@ func TestRandomTransactions(t *testing.T) {
 			if r.failed {
 				continue // what follows a difference differs as well
 			}
-			r.failed = !t.Run(fmt.Sprintf("seed %d %s", r.seed, name), func(t *testing.T) { step(r, t) })
+			r.failed = !w.run(t, fmt.Sprintf("seed %d %s", r.seed, name), func(t *testing.T) { step(r, t) })
 		}
 	}
 	for i, phase := range []string{"at first", "after a restart", "after SIGKILL"} {
@@ -45,7 +46,8 @@ func TestRandomTransactions(t *testing.T) {
 		case "after a restart":
 			w.restart(t)
 		case "after SIGKILL":
-			w.killAndRestart(t)
+			w.kill(t)
+			w.start(t)
 		}
 		each(phase, func(r *randomRun, t *testing.T) {
 			r.deletes = phase != "after a restart"
@@ -56,9 +58,7 @@ func TestRandomTransactions(t *testing.T) {
 		})
 	}
 	each("at the end", (*randomRun).compare)
-	for _, s := range w.sides {
-		s.Process.Stop(t)
-	}
+	w.stop(t)
 	each("on disk", (*randomRun).compareFiles)
 }
 
@@ -72,17 +72,6 @@ func (w *txnTest) wakeCoordinators(t *testing.T) {
 				return ok && answer.Coordinators[0].ErrorCode == 0
 			})
 		}
-	}
-}
-
-// killAndRestart ends both sides as a crash does.
-func (w *txnTest) killAndRestart(t *testing.T) {
-	t.Helper()
-	for _, s := range w.sides {
-		s.Process.Kill(t)
-		s.Server = s.Restart(t, s.Dir)
-		s.conn = nil
-		s.learnAddress(t)
 	}
 }
 
@@ -130,7 +119,7 @@ const randomPartitions = 2
 func newRandomRun(t *testing.T, w *txnTest, seed int) *randomRun {
 	t.Helper()
 	r := &randomRun{txnTest: w, t: t, seed: seed, rng: rand.New(rand.NewPCG(uint64(seed), 56)),
-		start: time.Now().Add(-time.Minute).UnixMilli(), topic: fmt.Sprintf("random-%d", seed),
+		start: w.SyncClock().Add(-time.Minute).UnixMilli(), topic: fmt.Sprintf("random-%d", seed),
 		names: map[*side]map[int64]string{}, now: base, times: map[int64]bool{}, seen: map[string]int{}}
 	for _, s := range w.sides {
 		r.names[s] = map[int64]string{stranger.on(s): "stranger"}
