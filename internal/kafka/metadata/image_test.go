@@ -6,9 +6,10 @@ import (
 	"slices"
 	"testing"
 
-	"tidemark/internal/kafka"
-
 	"pgregory.net/rapid"
+
+	"tidemark/internal/kafka"
+	"tidemark/test/harness/must"
 )
 
 // diffImages compares what two images hold, "" when it is equal.
@@ -29,19 +30,12 @@ func diffImages(a, b *Image) string {
 
 func ptr[T any](v T) *T { return &v }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // replayAll returns the image after the records.
 func replayAll(t testing.TB, base *Image, bodies ...Body) *Delta {
 	t.Helper()
 	d := NewDelta(base)
 	for _, b := range bodies {
-		must(t, d.Replay(Record{Version: b.Kind().NewestVersion(), Body: b}))
+		must.Succeed(t, d.Replay(Record{Version: b.Kind().NewestVersion(), Body: b}))
 	}
 	return d
 }
@@ -166,7 +160,7 @@ func TestLoaderTransactions(t *testing.T) {
 		t.Helper()
 		b := Batch{BaseOffset: base, LastOffset: base + int64(len(records)) - 1, Epoch: 3, TimestampMs: base,
 			Records: records}
-		must(t, l.Replay(b))
+		must.Succeed(t, l.Replay(b))
 		return l.Publish().Image()
 	}
 	image := step(0, feature("a"), begin, feature("b"))

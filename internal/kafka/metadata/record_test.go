@@ -5,10 +5,11 @@ import (
 	"errors"
 	"testing"
 
-	"tidemark/internal/kafka"
-
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"tidemark/internal/kafka"
+	"tidemark/test/harness/must"
 )
 
 // drawer draws small values, so that random records hit the same topics and
@@ -195,9 +196,9 @@ func TestEveryKindHasDefaults(t *testing.T) {
 				t.Fatalf("%v makes a %v", kind, body.Kind())
 			}
 			value, err := Record{Version: version, Body: body}.AppendTo(nil)
-			must(t, err)
+			must.Succeed(t, err)
 			got, err := DecodeRecord(value)
-			must(t, err)
+			must.Succeed(t, err)
 			if again, _ := got.AppendTo(nil); !bytes.Equal(again, value) {
 				t.Errorf("%v version %d: %x, again %x", kind, version, value, again)
 			}
@@ -242,7 +243,7 @@ func TestDecodeRefuses(t *testing.T) {
 // TestUnknownTagsArePassedOver decodes a record with a tag of a later version.
 func TestUnknownTagsArePassedOver(t *testing.T) {
 	rec, err := DecodeRecord([]byte{1, 17, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2, 2, 0, 1, 1, 9, 1, 5})
-	must(t, err)
+	must.Succeed(t, err)
 	if r := rec.Body.(*BrokerRegistrationChangeRecord); r.Fenced != Fence || r.BrokerEpoch != 2 {
 		t.Errorf("%+v", r)
 	}

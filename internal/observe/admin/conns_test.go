@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/simnet"
 )
 
@@ -23,9 +24,9 @@ func TestProbesGetPastOtherConnections(t *testing.T) {
 			simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
 				p := open(t, nw)
 				for range maxConns + 4 {
-					c := must(nw.Client().DialContext(t.Context(), "tcp", p.Address()))
+					c := must.Value(nw.Client().DialContext(t.Context(), "tcp", p.Address()))
 					defer c.Close()
-					must(io.WriteString(c, sent))
+					must.Value(io.WriteString(c, sent))
 				}
 				for _, path := range []string{"/live", "/ready", "/metrics"} {
 					wantOK(t, nw, p, path)
@@ -38,10 +39,10 @@ func TestProbesGetPastOtherConnections(t *testing.T) {
 // A few such requests would otherwise hold all connections of the admin port.
 func TestPortEndsARequestWithoutItsBody(t *testing.T) {
 	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
-		conn := must(nw.Client().DialContext(t.Context(), "tcp", open(t, nw).Address()))
+		conn := must.Value(nw.Client().DialContext(t.Context(), "tcp", open(t, nw).Address()))
 		defer conn.Close()
 		_ = conn.SetDeadline(time.Now().Add(2 * readTimeout))
-		must(io.WriteString(conn, "GET /live HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n"))
+		must.Value(io.WriteString(conn, "GET /live HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n"))
 		if _, err := io.ReadAll(conn); err != nil {
 			t.Error(err)
 		}

@@ -13,20 +13,14 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/observe/monitor"
 	"tidemark/internal/storage/logdir"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/simnet"
 	"tidemark/vfs"
 )
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // options describe a node that is ready and has no partitions.
 func options(t *testing.T) Options {
-	dirs := must(logdir.Open(logdir.Options{FS: vfs.NewMem(), Dirs: []string{"/data"}, Clock: time.Now,
+	dirs := must.Value(logdir.Open(logdir.Options{FS: vfs.NewMem(), Dirs: []string{"/data"}, Clock: time.Now,
 		Rand: func() uint64 { return 1 }, NewID: func() kafka.UUID { return kafka.UUID{1} }, Scheduler: idle{}}))
 	t.Cleanup(func() { _ = dirs.Close(-1) })
 	log, ready, nothing := slog.New(slog.DiscardHandler), func() bool { return true }, func() string { return "" }
@@ -42,17 +36,17 @@ type idle struct{ logdir.Scheduler }
 func open(t *testing.T, nw *simnet.Network) *Port {
 	o := options(t)
 	o.Listen = nw.Client().Listen
-	p := must(Open(t.Context(), o))
+	p := must.Value(Open(t.Context(), o))
 	t.Cleanup(func() { _ = p.Close() })
 	return p
 }
 
 func wantOK(t *testing.T, nw *simnet.Network, p *Port, path string) {
 	t.Helper()
-	r := must(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+p.Address()+path, nil))
+	r := must.Value(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+p.Address()+path, nil))
 	r.Close = true
 	client := http.Client{Transport: &http.Transport{DialContext: nw.Client().DialContext}}
-	response := must(client.Do(r))
+	response := must.Value(client.Do(r))
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		t.Errorf("%s: %s", path, response.Status)

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -19,22 +20,15 @@ const (
 	today = began + 400*Day
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // write returns a log with one record for each timestamp, in batches of up to perBatch.
 func write(t *testing.T, times []int64, perBatch int) *commitlog.Log {
 	t.Helper()
 	cfg, fsys := commitlog.DefaultConfig(), vfs.NewMem()
 	cfg.SegmentBytes, cfg.IndexIntervalBytes, cfg.SegmentIndexBytes, cfg.SegmentMs = 40_000, 300, 8000, math.MaxInt64
-	must(t, fsys.MkdirAll("/t-0", 0o755))
+	must.Succeed(t, fsys.MkdirAll("/t-0", 0o755))
 	log, err := commitlog.Open(commitlog.Options{FS: fsys, Dir: "/t-0", Topic: "t", Config: cfg,
 		Clock: func() time.Time { return time.UnixMilli(today) }})
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = log.Close() })
 	appendTo(t, log, times, perBatch)
 	return log
@@ -45,10 +39,10 @@ func appendTo(t *testing.T, log *commitlog.Log, times []int64, perBatch int) {
 	for some := range slices.Chunk(times, perBatch) {
 		b := record.NewBuilder(record.DefaultBuilderOptions())
 		for _, ms := range some {
-			must(t, b.Append(ms, nil, make([]byte, 30+ms%20), nil))
+			must.Succeed(t, b.Append(ms, nil, make([]byte, 30+ms%20), nil))
 		}
 		_, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
-		must(t, err)
+		must.Succeed(t, err)
 	}
 }
 
@@ -62,14 +56,14 @@ func steady(n int, step int64) (times []int64) {
 func placed(t *testing.T, r *commitlog.Reader) *Log {
 	t.Helper()
 	l, err := new(Cache).Open(t.Context(), r)
-	must(t, err)
+	must.Succeed(t, err)
 	return l
 }
 
 func barsOf(t *testing.T, l *Log, from, to, n int64) []Bar {
 	t.Helper()
 	bars := NewBars(from, to, Step(to-from, n), time.UTC)
-	must(t, l.AddTo(t.Context(), bars))
+	must.Succeed(t, l.AddTo(t.Context(), bars))
 	return bars
 }
 
@@ -117,7 +111,7 @@ func TestBarsAgreeWithFullScan(t *testing.T) {
 		}
 		l := placed(t, &write(t, times, 1+random.IntN(12)).Reader)
 		from, to, err := l.Span(today)
-		must(t, err)
+		must.Succeed(t, err)
 		if n, _ := total(barsOf(t, l, from, to+1, 50)); n != int64(len(times)) {
 			t.Fatalf("seed %d: the bars hold %d of %d records", seed, n, len(times))
 		}
@@ -139,7 +133,7 @@ func compareWithCount(t *testing.T, l *Log, bars []Bar, times []int64) {
 	for i, b := range bars {
 		exact[i] = Bar{From: b.From, To: b.To}
 	}
-	must(t, l.CountInto(t.Context(), exact, Reading{}))
+	must.Succeed(t, l.CountInto(t.Context(), exact, Reading{}))
 	compare(t, exact, times)
 	for i, b := range bars {
 		if !b.Offsets.holds(exact[i].Offsets.About) || !b.Bytes.holds(exact[i].Bytes.About) {
@@ -159,10 +153,10 @@ func TestBarsOfKafkasIndexes(t *testing.T) {
 		}
 		r, err := commitlog.OpenReader(commitlog.Options{FS: vfs.OS(), Dir: c.TreePath(t, golden.Dir0), Topic: "t",
 			Config: commitlog.DefaultConfig()})
-		must(t, err)
+		must.Succeed(t, err)
 		l := placed(t, r)
 		var times []int64
-		must(t, l.readAll(t.Context(), Reading{}, func(r Record) { times = append(times, Clamp(r.Timestamp)) }))
+		must.Succeed(t, l.readAll(t.Context(), Reading{}, func(r Record) { times = append(times, Clamp(r.Timestamp)) }))
 		if len(times) > 0 {
 			compareWithScan(t, barsOf(t, l, slices.Min(times), slices.Max(times)+1, 96), scanWhole(t, l))
 		}
@@ -170,7 +164,7 @@ func TestBarsOfKafkasIndexes(t *testing.T) {
 			compare(t, barsOf(t, l, slices.Min(times), slices.Max(times)+1, 96), times)
 			checked++
 		}
-		must(t, r.Close())
+		must.Succeed(t, r.Close())
 	}
 	if checked < 10 {
 		t.Errorf("only %d logs were compared", checked)
@@ -208,9 +202,9 @@ func TestWrongIndexesKeepTheSum(t *testing.T) {
 		l := placed(t, &log.Reader)
 		name := l.path(l.Placed[round%3].BaseOffset, []string{layout.TimeIndex, layout.OffsetIndex}[round%2])
 		data, err := vfs.ReadFile(l.FS(), name)
-		must(t, err)
+		must.Succeed(t, err)
 		_, _ = random.Read(data[random.Uint64()%uint64(len(data)-40):][:40])
-		must(t, vfs.WriteFileAtomic(l.FS(), name, data))
+		must.Succeed(t, vfs.WriteFileAtomic(l.FS(), name, data))
 		bars := barsOf(t, placed(t, &log.Reader), 0, lastMs+1, 10)
 		if n, _ := total(bars); n != 3000 {
 			t.Fatalf("the bars hold %d offsets", n)
@@ -229,22 +223,22 @@ func TestCacheFollowsTheLog(t *testing.T) {
 	check := func(want []int64) {
 		t.Helper()
 		l, err := cache.Open(t.Context(), &log.Reader)
-		must(t, err)
+		must.Succeed(t, err)
 		compare(t, barsOf(t, l, began, began+Hour, 60), want)
 	}
 	check(times[:1000])
 	appendTo(t, log, times[1000:], 1)
 	check(times)
-	must(t, log.TruncateTo(2000))
+	must.Succeed(t, log.TruncateTo(2000))
 	check(times[:2000])
 	log.UpdateHighWatermark(2000)
-	must(t, log.SetStartOffset(500))
+	must.Succeed(t, log.SetStartOffset(500))
 	check(times[500:2000])
 }
 
 func TestDaysFollowTheClocks(t *testing.T) {
 	zone, err := time.LoadLocation("Europe/Berlin")
-	must(t, err)
+	must.Succeed(t, err)
 	from := time.Date(2026, 3, 29, 12, 0, 0, 0, zone).UnixMilli()
 	for _, step := range []int64{Hour, 6 * Hour, Day} {
 		for _, b := range NewBars(from, from+400*Day, step, zone) {

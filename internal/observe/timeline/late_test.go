@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -31,14 +32,14 @@ func scanWhole(t *testing.T, l *Log) (all []written) {
 			ms, from, largest = max(ms, Clamp(timestamp)), max(offset, from), max(largest, timestamp)
 		}
 		data, err := vfs.ReadFile(l.FS(), l.path(s.BaseOffset, layout.Log))
-		must(t, err)
+		must.Succeed(t, err)
 		for len(data) > 0 {
 			h, entry, rest, err := record.NextEntry(data)
-			must(t, err)
-			for must(t, it.Reset(entry, record.IterOptions{})); it.Next(); {
+			must.Succeed(t, err)
+			for must.Succeed(t, it.Reset(entry, record.IterOptions{})); it.Next(); {
 				reach(it.Record().Offset, it.Record().Timestamp)
 			}
-			must(t, it.Err())
+			must.Succeed(t, it.Err())
 			reach(h.LastOffset, h.MaxTimestamp) // compaction leaves batches without records
 			all, data = append(all, written{ms: ms, bytes: int64(len(entry))}), rest
 		}
@@ -84,7 +85,7 @@ func TestBoundsHoldForLateRecords(t *testing.T) {
 		for _, b := range bars {
 			older, _ := slices.BinarySearch(times, b.To)
 			upTo := []Bar{{To: b.To}}
-			if must(t, l.AddTo(t.Context(), upTo)); upTo[0].Offsets.Least > int64(older) {
+			if must.Succeed(t, l.AddTo(t.Context(), upTo)); upTo[0].Offsets.Least > int64(older) {
 				t.Fatalf("seed %d: %+v, but only %d records are older than its end", seed, upTo[0], older)
 			}
 			if seed < 21 && percent <= 10 && b.Offsets.Most-b.Offsets.Least > 20 {
@@ -104,7 +105,7 @@ func TestIndexesDoNotShowHowLateARecordIs(t *testing.T) {
 		l := placed(t, &write(t, times, 1).Reader)
 		for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
 			data, err := vfs.ReadFile(l.FS(), l.path(0, suffix))
-			must(t, err)
+			must.Succeed(t, err)
 			all = append(all, data...)
 		}
 		return all

@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 func TestAdvice(t *testing.T) {
@@ -48,14 +49,14 @@ func TestVerdictJudgesTheWorstStretch(t *testing.T) {
 		add := func(n, from int64) {
 			for _, ms := range steady(int(n), 1) {
 				b := record.NewBuilder(record.DefaultBuilderOptions())
-				must(t, b.Append(from+ms, nil, value, nil))
+				must.Succeed(t, b.Append(from+ms, nil, value, nil))
 				_, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
-				must(t, err)
+				must.Succeed(t, err)
 			}
 		}
 		add(c.before, 0)
 		if add(c.replay, -Day); c.roll {
-			must(t, log.Roll())
+			must.Succeed(t, log.Roll())
 		}
 		add(c.after, Minute)
 		m := Measure([]*Log{placed(t, &log.Reader)}, today)
@@ -84,7 +85,7 @@ func TestRetentionDeletesWhatWasPredicted(t *testing.T) {
 	deleted := func(nowMs int64) int64 {
 		before := placed(t, &log.Reader).Bytes
 		_, err := log.DeleteOldSegments(time.UnixMilli(nowMs))
-		must(t, err)
+		must.Succeed(t, err)
 		return before - placed(t, &log.Reader).Bytes
 	}
 	cfg := log.Config()

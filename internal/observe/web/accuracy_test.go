@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 // Every fifth record is late. The figures come from the text of the page.
@@ -21,9 +22,9 @@ func TestStatedAccuracyHoldsForLateRecords(t *testing.T) {
 			ms -= random.Int64N(3600_000)
 		}
 		b := record.NewBuilder(record.DefaultBuilderOptions())
-		must(t, b.Append(ms, nil, make([]byte, 300), nil))
+		must.Succeed(t, b.Append(ms, nil, make([]byte, 300), nil))
 		_, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
-		must(t, err)
+		must.Succeed(t, err)
 		newest = append(newest, max(newest[i], ms))
 	}
 	page := visit(t, nodeOf(&log.Reader).site(), "topic=t", 200, "A late record counts where it was written")

@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/cluster/inquiry"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -35,12 +36,12 @@ func sparseLog(t testing.TB, segments, entries int) string {
 			index = be.AppendUint32(be.AppendUint32(index, offset), uint32(e*bytes/entries-100))
 			times = be.AppendUint32(be.AppendUint64(times, uint64(began+(i-segments)*ms+e*ms/entries)), offset)
 		}
-		must(t, os.WriteFile(name(i, layout.OffsetIndex), index, 0o644))
-		must(t, os.WriteFile(name(i, layout.TimeIndex), times, 0o644))
-		must(t, os.WriteFile(name(i, layout.Log), nil, 0o644))
-		must(t, os.Truncate(name(i, layout.Log), bytes))
+		must.Succeed(t, os.WriteFile(name(i, layout.OffsetIndex), index, 0o644))
+		must.Succeed(t, os.WriteFile(name(i, layout.TimeIndex), times, 0o644))
+		must.Succeed(t, os.WriteFile(name(i, layout.Log), nil, 0o644))
+		must.Succeed(t, os.Truncate(name(i, layout.Log), bytes))
 	}
-	must(t, os.WriteFile(name(segments, layout.Log), nil, 0o644))
+	must.Succeed(t, os.WriteFile(name(segments, layout.Log), nil, 0o644))
 	return dir
 }
 
@@ -59,7 +60,7 @@ func (r *reads) Inject(op faultfs.Op, name string) error {
 func (r *reads) site(t testing.TB, dir string) *Site {
 	log, err := commitlog.OpenReader(commitlog.Options{FS: faultfs.Wrap(vfs.OS(), r), Dir: dir, Topic: "t",
 		Config: commitlog.DefaultConfig()})
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = log.Close() })
 	return nodeOf(log).site()
 }
@@ -81,7 +82,7 @@ func TestBarsReadNoLog(t *testing.T) {
 
 func cpuMs(b *testing.B) float64 {
 	var u syscall.Rusage
-	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	must.Succeed(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 	return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e6
 }
 

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
@@ -45,10 +46,10 @@ func addBatch(t *testing.T, log *commitlog.Log, values map[int64][]string, paddi
 	for _, second := range seconds {
 		value := fmt.Sprintf("#%d/%d", second, len(values[second]))
 		values[second] = append(values[second], value)
-		must(t, b.Append(began+1000*second, nil, []byte(value+strings.Repeat(" ", padding)), nil))
+		must.Succeed(t, b.Append(began+1000*second, nil, []byte(value+strings.Repeat(" ", padding)), nil))
 	}
 	_, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
-	must(t, err)
+	must.Succeed(t, err)
 }
 
 func valuesOf(values map[int64][]string, from, to int64) (out []string) {
@@ -102,10 +103,10 @@ func TestListOfManyPartitions(t *testing.T) {
 }
 
 func logOn(t *testing.T, fsys vfs.FS) *commitlog.Log {
-	must(t, fsys.MkdirAll("/t-0", 0o755))
+	must.Succeed(t, fsys.MkdirAll("/t-0", 0o755))
 	log, err := commitlog.Open(commitlog.Options{FS: fsys, Dir: "/t-0", Topic: "t", Config: commitlog.DefaultConfig(),
 		Clock: now})
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = log.Close() })
 	return log
 }
@@ -135,13 +136,13 @@ func TestListGoesOnAfterDamage(t *testing.T) {
 	for second := range int64(5) {
 		addBatch(t, log, values, 0, second)
 	}
-	must(t, log.Close())
+	must.Succeed(t, log.Close())
 	name := layout.FileName(0, layout.Log)
 	data := strings.Replace(string(offlinetest.Read(t, fsys, "/t-0", name)), "#2/0", "#2/1", 1)
 	offlinetest.Replace(t, fsys, "/t-0/"+name, []byte(data))
 	damaged, err := commitlog.OpenReader(commitlog.Options{FS: fsys, Dir: "/t-0", Topic: "t",
 		Config: commitlog.DefaultConfig()})
-	must(t, err)
+	must.Succeed(t, err)
 	defer damaged.Close()
 	s := nodeOf(damaged).site()
 	visit(t, s, spanQuery(1, 5), 200, "wrong checksum")

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 func TestSearchFindsWhatThePageShows(t *testing.T) {
@@ -60,7 +61,7 @@ func TestSearchGoesOnWhereItPaused(t *testing.T) {
 
 func TestSearchLeavesATurnToOthers(t *testing.T) {
 	s := nodeOf(&newLog(t, 3).Reader).site()
-	must(t, s.search(t.Context(), func(context.Context) error {
+	must.Succeed(t, s.search(t.Context(), func(context.Context) error {
 		if s.searching.TryAcquire(1) {
 			t.Error("a second search may read")
 		}
@@ -100,8 +101,8 @@ func TestResetCommand(t *testing.T) {
 
 func TestDeletionNamesItsPartition(t *testing.T) {
 	later, b := newLog(t, 0), record.NewBuilder(record.DefaultBuilderOptions())
-	must(t, b.Append(began+600_000, nil, nil, nil))
+	must.Succeed(t, b.Append(began+600_000, nil, nil, nil))
 	_, err := later.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
-	must(t, err)
+	must.Succeed(t, err)
 	visit(t, nodeOf(&newLog(t, 3).Reader, &later.Reader).site(), "topic=t", 200, "in partition 0 only")
 }

@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -28,13 +29,6 @@ const (
 )
 
 func now() time.Time { return time.UnixMilli(began).Add(time.Hour).UTC() }
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 type node struct {
 	logs      map[string][]*commitlog.Reader // nil is an offline partition
@@ -76,9 +70,9 @@ func (n *node) options(id int32) Options {
 func newLog(t *testing.T, n int) *commitlog.Log {
 	fsys, cfg := vfs.NewMem(), commitlog.DefaultConfig()
 	cfg.SegmentBytes, cfg.SegmentIndexBytes, cfg.RetentionMs = 30_000, 8000, 12*3600_000
-	must(t, fsys.MkdirAll("/t-0", 0o755))
+	must.Succeed(t, fsys.MkdirAll("/t-0", 0o755))
 	log, err := commitlog.Open(commitlog.Options{FS: fsys, Dir: "/t-0", Topic: "t", Config: cfg, Clock: now})
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = log.Close() })
 	for i := range n {
 		add(t, log, hostile, fmt.Sprintf("value %d.", i))
@@ -88,10 +82,10 @@ func newLog(t *testing.T, n int) *commitlog.Log {
 
 func add(t *testing.T, log *commitlog.Log, key, value string) {
 	b := record.NewBuilder(record.DefaultBuilderOptions())
-	must(t, b.Append(began+1000*log.EndOffset(), []byte(key), []byte(value),
+	must.Succeed(t, b.Append(began+1000*log.EndOffset(), []byte(key), []byte(value),
 		[]record.RecordHeader{{Key: []byte(hostile), Value: []byte(hostile)}}))
 	_, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
-	must(t, err)
+	must.Succeed(t, err)
 }
 
 // visit checks that a page has the status and the texts, and lacks those that begin with a minus.
@@ -152,9 +146,9 @@ func TestWalkThroughTheSummary(t *testing.T) {
 	log.UpdateConfig(cfg)
 	for _, ms := range slices.Concat([]int64{began}, slices.Repeat([]int64{began - 60_000}, 300), []int64{began + 1000}) {
 		b := record.NewBuilder(record.DefaultBuilderOptions())
-		must(t, b.Append(ms, nil, make([]byte, 32<<10), nil))
+		must.Succeed(t, b.Append(ms, nil, make([]byte, 32<<10), nil))
 		_, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	n, query := nodeOf(&log.Reader), fmt.Sprint("topic=t&at=", began+500)
 	visit(t, n.site(), query, 200, "<h3>Summary</h3>", "of 302 blocks", "scans the 9.4 MiB in between",
@@ -178,9 +172,9 @@ func TestRecordsAfterOneInTheFuture(t *testing.T) {
 	cfg := log.Config()
 	cfg.MessageTimestampAfterMaxMs = began
 	log.UpdateConfig(cfg)
-	must(t, b.Append(now().AddDate(1, 0, 0).UnixMilli(), nil, nil, nil))
+	must.Succeed(t, b.Append(now().AddDate(1, 0, 0).UnixMilli(), nil, nil, nil))
 	_, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
-	must(t, err)
+	must.Succeed(t, err)
 	for log.EndOffset() < 900 {
 		add(t, log, "", fmt.Sprintf("value %d.", log.EndOffset()))
 	}
@@ -218,11 +212,11 @@ func TestKafkasLogs(t *testing.T) {
 		}
 		log, err := commitlog.OpenReader(commitlog.Options{FS: vfs.OS(), Dir: c.TreePath(t, tree), Topic: "t",
 			Config: commitlog.DefaultConfig()})
-		must(t, err)
+		must.Succeed(t, err)
 		for _, query := range []string{"", "exact=1", "at=0"} {
 			all.WriteString(visit(t, nodeOf(log).site(), "topic=t&"+query, 200))
 		}
-		must(t, log.Close())
+		must.Succeed(t, log.Close())
 	}
 	for _, text := range []string{">aborted<", "marker of producer", `damaged" title`, `unverified" title`,
 		"cannot be counted", "time index is empty", "index file is missing"} {
@@ -240,7 +234,7 @@ func TestTail(t *testing.T) {
 	t.Cleanup(server.Close)
 	open := func(status int) *bufio.Scanner {
 		response, err := http.Get(server.URL + "?topic=t")
-		must(t, err)
+		must.Succeed(t, err)
 		t.Cleanup(func() { _ = response.Body.Close() })
 		if response.StatusCode != status {
 			t.Fatalf("%s, want %d", response.Status, status)

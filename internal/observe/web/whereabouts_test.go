@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/test/harness/must"
 )
 
 // spread is a controller with the id 0 and three brokers. The topic t has one replica of each partition: 0 and 1 on
@@ -56,9 +57,9 @@ func newSpread(t *testing.T) *spread {
 	held := map[int32][]string{}
 	for topic, brokers := range map[string][]int32{"t": {1, 1, 2}, schemas.Topic: {3}} {
 		id := kafka.UUID{topic[0]}
-		must(t, delta.Replay(metadata.Record{Body: &metadata.TopicRecord{Name: topic, TopicID: id}}))
+		must.Succeed(t, delta.Replay(metadata.Record{Body: &metadata.TopicRecord{Name: topic, TopicID: id}}))
 		for i, b := range brokers {
-			must(t, delta.Replay(metadata.Record{Body: &metadata.PartitionRecord{TopicID: id, PartitionID: int32(i),
+			must.Succeed(t, delta.Replay(metadata.Record{Body: &metadata.PartitionRecord{TopicID: id, PartitionID: int32(i),
 				Replicas: []int32{b}, ISR: []int32{b}, Leader: b}}))
 			held[b] = append(held[b], fmt.Sprint(topic, "-", i))
 		}

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
@@ -22,7 +23,7 @@ func sixBatches(t *testing.T, at int64, change func(batch []byte)) (vfs.FS, targ
 	for i, offset := range []int64{0, 1, 2, 3, 4, 100} {
 		b := record.NewBuilder(record.BuilderOptions{BaseOffset: offset, ProducerID: 7, BaseSequence: int32(i),
 			Transactional: true})
-		must(t, b.Append(1000, nil, []byte("v"), nil))
+		must.Succeed(t, b.Append(1000, nil, []byte("v"), nil))
 		batch, base := b.Bytes(), offset/100*100
 		if offset == at {
 			change(batch)
@@ -30,9 +31,9 @@ func sixBatches(t *testing.T, at int64, change func(batch []byte)) (vfs.FS, targ
 		logs[base] = append(logs[base], batch...)
 	}
 	fsys := vfs.NewMem()
-	must(t, fsys.MkdirAll("/a-0", 0o755))
+	must.Succeed(t, fsys.MkdirAll("/a-0", 0o755))
 	for base, log := range logs {
-		must(t, vfs.WriteFileAtomic(fsys, "/a-0/"+layout.FileName(base, layout.Log), log))
+		must.Succeed(t, vfs.WriteFileAtomic(fsys, "/a-0/"+layout.FileName(base, layout.Log), log))
 	}
 	return fsys, offlinetest.Target(t, fsys, "/a-0")
 }
@@ -57,19 +58,19 @@ func TestSummariesSkipOnlyTheDamagedBatch(t *testing.T) {
 			fsys, folder := sixBatches(t, c.at, c.change)
 			for _, scan := range []bool{false, true} {
 				p, err := inspect.List(fsys, folder, commitlog.DefaultConfig(), inspect.ListOptions{Scan: scan})
-				must(t, err)
+				must.Succeed(t, err)
 				if p.Mix.Whole != (c.change == nil) || scan && p.Mix.Batches != c.want {
 					t.Errorf("List, scan %v: whole %v with %d batches, want %d", scan, p.Mix.Whole, p.Mix.Batches, c.want)
 				}
 			}
 			stats, err := inspect.Compute(fsys, folder, offlinetest.Settings(t, fsys, nil), time.UnixMilli(2000), nil)
-			must(t, err)
+			must.Succeed(t, err)
 			var inTransactions int64
 			_, err = inspect.Transactions(fsys, folder, nil, func(x inspect.Transaction) error {
 				inTransactions += x.Batches
 				return nil
 			})
-			must(t, err)
+			must.Succeed(t, err)
 			if stats.Batches != c.want || inTransactions != c.want {
 				t.Errorf("%d batches in statistics, %d in transactions, want %d", stats.Batches, inTransactions, c.want)
 			}

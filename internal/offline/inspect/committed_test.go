@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
@@ -30,13 +31,13 @@ type txnLog struct {
 
 func newTxnLog(t *testing.T) *txnLog {
 	l := &txnLog{t: t, fs: vfs.NewMem(), sequence: map[int64]int32{}}
-	must(t, l.fs.MkdirAll(txnFolder, 0o755))
+	must.Succeed(t, l.fs.MkdirAll(txnFolder, 0o755))
 	cfg := commitlog.DefaultConfig()
 	cfg.SegmentIndexBytes = 64 << 10
 	var err error
 	l.log, err = commitlog.Open(commitlog.Options{FS: l.fs, Dir: txnFolder, Topic: "txns", Config: cfg, Clean: true,
 		Clock: func() time.Time { return time.UnixMilli(1000) }})
-	must(t, err)
+	must.Succeed(t, err)
 	return l
 }
 
@@ -49,25 +50,25 @@ func (l *txnLog) write(producer int64, transactional bool, records int) {
 	}
 	b := record.NewBuilder(o)
 	for range records {
-		must(l.t, b.Append(1000, nil, make([]byte, 100), nil))
+		must.Succeed(l.t, b.Append(1000, nil, make([]byte, 100), nil))
 	}
 	_, err := l.log.AppendAsFollower(b.Bytes())
-	must(l.t, err)
+	must.Succeed(l.t, err)
 }
 
 func (l *txnLog) end(producer int64, commit bool) {
 	marker, err := record.EndTxnMarker(record.BuilderOptions{BaseOffset: l.log.EndOffset(), ProducerID: producer}, 1000,
 		record.EndTxn{Commit: commit})
-	must(l.t, err)
+	must.Succeed(l.t, err)
 	_, err = l.log.AppendAsFollower(marker)
-	must(l.t, err)
+	must.Succeed(l.t, err)
 }
 
 func (l *txnLog) stop(clean bool) {
 	if clean {
-		must(l.t, l.log.Close())
+		must.Succeed(l.t, l.log.Close())
 	} else {
-		must(l.t, l.log.Abandon())
+		must.Succeed(l.t, l.log.Abandon())
 	}
 }
 
@@ -77,7 +78,7 @@ func (l *txnLog) writeRandom(rng *rand.Rand) {
 	for range 1500 {
 		switch producer := rng.IntN(len(lengths) + 2); {
 		case rng.IntN(250) == 0:
-			must(l.t, l.log.Roll())
+			must.Succeed(l.t, l.log.Roll())
 		case producer == len(lengths):
 			l.write(-1, false, 1+rng.IntN(3))
 		case producer > len(lengths):
@@ -99,9 +100,9 @@ func (l *txnLog) writeRandom(rng *rand.Rand) {
 // spoil removes, damages or outdates the files beside the logs, and may cut off the end of the log.
 func (l *txnLog) spoil(rng *rand.Rand) {
 	folder, err := rawlog.ReadFolder(l.fs, txnFolder)
-	must(l.t, err)
+	must.Succeed(l.t, err)
 	entries, err := l.fs.ReadDir(txnFolder)
-	must(l.t, err)
+	must.Succeed(l.t, err)
 	earlier := map[string][]byte{}
 	for _, e := range entries {
 		base, kind, numbered := layout.ParseFile(e.Name())
@@ -113,7 +114,7 @@ func (l *txnLog) spoil(rng *rand.Rand) {
 				offlinetest.Replace(l.t, l.fs, name, data[:rng.IntN(len(data))])
 			}
 		case dice == 0:
-			must(l.t, l.fs.Remove(name))
+			must.Succeed(l.t, l.fs.Remove(name))
 		case dice == 1:
 			flipped := bytes.Clone(data)
 			flipped[rng.IntN(len(data))] ^= 1 << rng.IntN(8)
@@ -127,7 +128,7 @@ func (l *txnLog) spoil(rng *rand.Rand) {
 
 func catOffsets(t *testing.T, fsys vfs.FS, o inspect.CatOptions) (offsets []int64) {
 	t.Helper()
-	must(t, inspect.Cat(fsys, offlinetest.Target(t, fsys, txnFolder), commitlog.DefaultConfig(), o,
+	must.Succeed(t, inspect.Cat(fsys, offlinetest.Target(t, fsys, txnFolder), commitlog.DefaultConfig(), o,
 		func(r inspect.Record) error { offsets = append(offsets, r.Offset); return nil }))
 	return offsets
 }
@@ -142,8 +143,8 @@ func committedInWholeLog(t *testing.T, fsys vfs.FS) (offsets []int64, end int64)
 		}
 		return nil
 	})
-	must(t, err)
-	must(t, inspect.Cat(fsys, at, commitlog.DefaultConfig(), inspect.CatOptions{}, func(r inspect.Record) error {
+	must.Succeed(t, err)
+	must.Succeed(t, inspect.Cat(fsys, at, commitlog.DefaultConfig(), inspect.CatOptions{}, func(r inspect.Record) error {
 		if r.Offset < s.LastStableOffset && !slices.ContainsFunc(aborted, func(x inspect.Transaction) bool {
 			return x.ProducerID == r.ProducerID && x.FirstOffset <= r.Offset && r.Offset < x.MarkerOffset
 		}) {
@@ -203,7 +204,7 @@ func TestCommittedRangeReadsAboutTheRange(t *testing.T) {
 			l := newTxnLog(t)
 			for i := range 16 * 400 {
 				if i%400 == 0 && i > 0 {
-					must(t, l.log.Roll())
+					must.Succeed(t, l.log.Roll())
 				}
 				switch i {
 				case 10:

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
@@ -25,12 +26,12 @@ func logOfTimes(t *testing.T, fsys vfs.FS, dir string, times ...int64) *target.T
 		o.BaseOffset, o.LeaderEpoch = int64(offset), 0
 		b := record.NewBuilder(o)
 		for i, ms := range times[offset : offset+2] {
-			must(t, b.Append(ms, nil, append([]byte("value "), 'a'+byte(offset+i)), nil))
+			must.Succeed(t, b.Append(ms, nil, append([]byte("value "), 'a'+byte(offset+i)), nil))
 		}
 		log = append(log, b.Bytes()...)
 	}
-	must(t, fsys.MkdirAll(dir, 0o755))
-	must(t, vfs.WriteFileAtomic(fsys, dir+"/"+layout.FileName(0, layout.Log), log))
+	must.Succeed(t, fsys.MkdirAll(dir, 0o755))
+	must.Succeed(t, vfs.WriteFileAtomic(fsys, dir+"/"+layout.FileName(0, layout.Log), log))
 	return new(offlinetest.Target(t, fsys, dir))
 }
 
@@ -43,18 +44,18 @@ func TestExportsCoverASpanInAnyOrder(t *testing.T) {
 	fsys, cfg := vfs.NewMem(), commitlog.DefaultConfig()
 	source := logOfTimes(t, fsys, "/a-0", disordered...)
 	s, err := inspect.Export(fsys, *source, cfg, during(30, 60), "/out", time.UnixMilli(1000), nil)
-	must(t, err)
+	must.Succeed(t, err)
 	if s.From != 2 || s.To != 10 || s.Batches != 4 || s.Outside != 4 {
 		t.Errorf("%+v", s)
 	}
 	var got []int64
-	must(t, inspect.Cat(fsys, offlinetest.Target(t, fsys, s.Dir), cfg, inspect.CatOptions{Range: during(30, 60)},
+	must.Succeed(t, inspect.Cat(fsys, offlinetest.Target(t, fsys, s.Dir), cfg, inspect.CatOptions{Range: during(30, 60)},
 		func(r inspect.Record) error { got = append(got, r.Offset); return nil }))
 	if !slices.Equal(got, []int64{3, 4, 5, 9}) {
 		t.Errorf("the folder has the offsets %v of the span", got)
 	}
 	p, err := inspect.ExportParquet(fsys, *source, cfg, inspect.CatOptions{Range: during(30, 60)}, nil, "/out")
-	if must(t, err); p.Records != 4 {
+	if must.Succeed(t, err); p.Records != 4 {
 		t.Errorf("%+v", p)
 	}
 	if s, err := inspect.Export(fsys, *source, cfg, during(200, 300), "/none", time.UnixMilli(1000), nil); err == nil {
@@ -67,14 +68,14 @@ func TestExportBeginsWithTheFirstRecordOfAnOldMessage(t *testing.T) {
 	fsys, dir := offlinetest.Load(t, golden.Load(t, "11-legacy-mixed"), golden.Dir0)
 	cfg := commitlog.DefaultConfig()
 	offsetsIn := func(dir string, r inspect.Range) (offsets []int64) {
-		must(t, inspect.Cat(fsys, offlinetest.Target(t, fsys, dir), cfg, inspect.CatOptions{Range: r},
+		must.Succeed(t, inspect.Cat(fsys, offlinetest.Target(t, fsys, dir), cfg, inspect.CatOptions{Range: r},
 			func(r inspect.Record) error { offsets = append(offsets, r.Offset); return nil }))
 		return offsets
 	}
 	for _, from := range offsetsIn(dir, inspect.Range{}) {
 		r := between(from, from+3)
 		s, err := inspect.Export(fsys, offlinetest.Target(t, fsys, dir), cfg, r, "/out", time.UnixMilli(1000), nil)
-		must(t, err)
+		must.Succeed(t, err)
 		if got, want := offsetsIn(s.Dir, r), offsetsIn(dir, r); !slices.Equal(got, want) || s.From > from {
 			t.Errorf("the folder begins at %d and has the offsets %v, want %v", s.From, got, want)
 		}
@@ -82,7 +83,7 @@ func TestExportBeginsWithTheFirstRecordOfAnOldMessage(t *testing.T) {
 			layout.FileName(s.From, layout.Log)) {
 			t.Errorf("from %d: %s", from, offlinetest.Texts(found))
 		}
-		must(t, fsys.RemoveAll("/out"))
+		must.Succeed(t, fsys.RemoveAll("/out"))
 	}
 }
 
@@ -113,7 +114,7 @@ func TestDiffCoversASpanInAnyOrder(t *testing.T) {
 			offlinetest.Replace(t, fsys, b.Dir+"/"+name, bytes.Replace(data, []byte(c.damage), []byte("spoiled"), 1))
 		}
 		got, err := inspect.Diff(fsys, a, b, commitlog.DefaultConfig(), c.span, func(int64) {})
-		if must(t, err); got.Result != c.result || got.Offset != c.offset {
+		if must.Succeed(t, err); got.Result != c.result || got.Offset != c.offset {
 			t.Errorf("%s: %+v", c.name, got)
 		}
 	}

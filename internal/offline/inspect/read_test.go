@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
@@ -274,7 +275,7 @@ func TestTransactionsAfterDamage(t *testing.T) {
 	all := count(at)
 	countBatches := func() int64 {
 		s, err := inspect.Compute(fsys, at, offlinetest.Settings(t, fsys, nil), time.Time{}, nil)
-		must(t, err)
+		must.Succeed(t, err)
 		return s.Batches
 	}
 	allBatches := countBatches()
@@ -323,13 +324,6 @@ func sample[T any](all []T, n int) (out []T) {
 		}
 	}
 	return out
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // TestCatContinuesAfterDamage removes bytes from a batch. All other batches must still be printed and exported.

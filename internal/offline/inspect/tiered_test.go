@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 )
 
@@ -13,20 +14,20 @@ import (
 func TestRetentionOfTieredTopics(t *testing.T) {
 	fsys := offlinetest.LoadData(t)
 	targets, err := target.Resolve(fsys, []string{"/data/t-a-0"})
-	must(t, err)
+	must.Succeed(t, err)
 	now := time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
 	for tiered, due := range map[string]bool{"true": true, "false": false} {
 		s, err := inspect.Compute(fsys, targets[0], offlinetest.TieredSettings(t, fsys, tiered), now, nil)
-		must(t, err)
+		must.Succeed(t, err)
 		if r := s.Retention; r.Tiered != due || r.Expired > 0 != due {
 			t.Errorf("tiered %s: %+v", tiered, r)
 		}
 	}
 	paused, err := target.NewSettings(fsys, nil, map[string]string{"remote.storage.enable": "true",
 		"remote.log.copy.disable": "true", "retention.ms": "1"})
-	must(t, err)
+	must.Succeed(t, err)
 	s, err := inspect.Compute(fsys, targets[0], paused, now, nil)
-	if must(t, err); s.Retention.Tiered || s.Retention.Expired == 0 {
+	if must.Succeed(t, err); s.Retention.Tiered || s.Retention.Expired == 0 {
 		t.Errorf("without copies, the total retention deletes for good: %+v", s.Retention)
 	}
 }

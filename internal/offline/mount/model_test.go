@@ -21,6 +21,7 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/tiertest"
 	"tidemark/test/harness/trial"
 	"tidemark/vfs"
@@ -43,24 +44,24 @@ func extend(rng *rand.Rand, log []written, epoch int32, n int) []written {
 
 // replicate writes a replica that rolls at offsets of its own.
 func replicate(t *testing.T, rng *rand.Rand, fsys vfs.FS, dir string, batches []written) {
-	must(t, fsys.MkdirAll(dir, 0o755))
+	must.Succeed(t, fsys.MkdirAll(dir, 0o755))
 	cfg := commitlog.DefaultConfig()
 	cfg.IndexIntervalBytes, cfg.SegmentIndexBytes = 200, 4096
 	log, err := commitlog.Open(commitlog.Options{FS: fsys, Dir: dir, Topic: "orders", TopicID: kafka.UUID{7}, Config: cfg,
 		Clock: time.Now})
-	must(t, err)
+	must.Succeed(t, err)
 	for i, w := range batches {
 		o := record.DefaultBuilderOptions()
 		o.BaseOffset, o.LeaderEpoch = w.offset, w.epoch
 		b := record.NewBuilder(o)
-		must(t, b.Append(w.ms, nil, []byte(strings.Repeat("v", 50)), nil))
+		must.Succeed(t, b.Append(w.ms, nil, []byte(strings.Repeat("v", 50)), nil))
 		_, err := log.AppendAsFollower(b.Bytes())
-		must(t, err)
+		must.Succeed(t, err)
 		if rng.IntN(12) == 0 || i == len(batches)-1 {
-			must(t, log.Roll())
+			must.Succeed(t, log.Roll())
 		}
 	}
-	must(t, log.Close())
+	must.Succeed(t, log.Close())
 }
 
 // The old leader has copied its whole branch. The new one has won an unclean election, and copies from the segment that
@@ -83,11 +84,11 @@ func TestOverlapsAndBranches(t *testing.T) {
 
 		m := mount.New(t.Context(), fsys)
 		place, err := mount.Locate(t.Context(), fsys, "s3://shelf", tier.Settings{}, folders)
-		must(t, err)
+		must.Succeed(t, err)
 		entries, err := place.Partitions(t.Context(), mount.Filter{}, func(catalog.Topic) {})
-		must(t, err)
+		must.Succeed(t, err)
 		alone, err := m.Alone(place, entries)
-		must(t, err)
+		must.Succeed(t, err)
 		compare(t, m, alone[0], want, fmt.Sprint("seed ", seed, ", alone"))
 		if err := m.RemoveAll(alone[0].Target.Dir + "/" + layout.FileName(0, layout.Log)); !errors.Is(err, syscall.EROFS) {
 			t.Errorf("removing a remote file gives %v", err)
@@ -97,7 +98,7 @@ func TestOverlapsAndBranches(t *testing.T) {
 		tiertest.DropLocal(t, fsys, "/new/orders-0", bases[1+rng.IntN(len(bases)-1)])
 		folder := target.Target{Dir: "/new/orders-0", Topic: "orders"}
 		local, err := mount.ReadLocal(fsys, folder)
-		must(t, err)
+		must.Succeed(t, err)
 		d := mount.NewDirectory(fsys, nil, func(string) *metadata.Image { return metadata.NewImage() })
 		compare(t, m, m.Beneath(d, store, folder, local), want, fmt.Sprint("seed ", seed, ", beneath"))
 	}
@@ -108,7 +109,7 @@ func compare(t *testing.T, m *mount.FS, shown mount.Mounted, want []written, nam
 	cfg := commitlog.DefaultConfig()
 	var got []written
 	o := inspect.CatOptions{Committed: true, Warn: func(text string) { t.Errorf("%s: %s", name, text) }}
-	must(t, inspect.Cat(m, shown.Target, cfg, o, func(r inspect.Record) error {
+	must.Succeed(t, inspect.Cat(m, shown.Target, cfg, o, func(r inspect.Record) error {
 		got = append(got, written{r.Offset, r.Timestamp, r.LeaderEpoch})
 		return nil
 	}))
@@ -127,12 +128,12 @@ func compare(t *testing.T, m *mount.FS, shown mount.Mounted, want []written, nam
 		t.Errorf("%s: listed as %+v, %v", name, listed, err)
 	}
 	settings, err := target.NewSettings(m, nil, map[string]string{"index.interval.bytes": "200"})
-	must(t, err)
+	must.Succeed(t, err)
 	_, err = verify.Run(t.Context(), m, []target.Target{shown.Target}, verify.Options{Settings: settings,
 		NowMs: time.Now().UnixMilli(), Report: func(f verify.Finding) {
 			if f.Severity != verify.Note {
 				t.Errorf("%s: %+v", name, f)
 			}
 		}})
-	must(t, errors.Join(err, m.TakeFailure()))
+	must.Succeed(t, errors.Join(err, m.TakeFailure()))
 }

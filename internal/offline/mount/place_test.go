@@ -12,16 +12,10 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/objects"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // folders lets the folder /NAME stand for the bucket NAME.
 func folders(fsys vfs.FS, s tier.Settings) (bucket.Store, error) {
@@ -32,7 +26,7 @@ func folders(fsys vfs.FS, s tier.Settings) (bucket.Store, error) {
 }
 
 func openShelf(t *testing.T, fsys vfs.FS, prefix string) *objects.Store {
-	must(t, fsys.MkdirAll("/shelf", 0o755))
+	must.Succeed(t, fsys.MkdirAll("/shelf", 0o755))
 	return tiertest.Open(t, bucket.Folder(fsys, "/shelf"), tier.Settings{KeyPrefix: prefix, ChunkBytes: 1 << 10})
 }
 
@@ -46,7 +40,7 @@ func TestAddresses(t *testing.T) {
 		_, _ = rand.Read(s.ID[:])
 		_, err := openShelf(t, fsys, prefix).Upload(t.Context(), s,
 			objects.Source{Log: tiertest.Section([]byte{0}), Epochs: checkpoint.FormatEpochs(epochs)})
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	put("a/", "orders", oldID, 0, 1)
 	put("a/", "orders", newID, 0, 2)
@@ -109,8 +103,8 @@ func TestAddresses(t *testing.T) {
 	}
 
 	lookalike := "/data/t-AAAAAAAAAAAAAAAAAAAA-1/00000000000000000000.log"
-	must(t, fsys.MkdirAll(lookalike[:strings.LastIndex(lookalike, "/")], 0o755))
-	must(t, vfs.ReplaceFile(fsys, lookalike, nil))
+	must.Succeed(t, fsys.MkdirAll(lookalike[:strings.LastIndex(lookalike, "/")], 0o755))
+	must.Succeed(t, vfs.ReplaceFile(fsys, lookalike, nil))
 	for _, path := range []string{"/data", "/data/t-AAAAAAAAAAAAAAAAAAAA-1", lookalike, "/data/missing", "/"} {
 		if mount.IsBucket(fsys, path, tier.Settings{}) {
 			t.Errorf("%s counts as a bucket", path)

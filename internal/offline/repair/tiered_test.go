@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 )
 
@@ -16,12 +17,12 @@ func TestRepairLeavesTheEpochsOfTieredTopics(t *testing.T) {
 	for tiered, written := range map[string]bool{"true": false, "false": true} {
 		fsys := offlinetest.LoadData(t)
 		name := "/data/t-a-0/" + checkpoint.LeaderEpochFile
-		must(t, fsys.Remove(name))
+		must.Succeed(t, fsys.Remove(name))
 		targets, err := target.Resolve(fsys, []string{"/data/t-a-0"})
-		must(t, err)
+		must.Succeed(t, err)
 		summary, err := repair.Run(t.Context(), fsys, targets, repair.Options{
 			Settings: offlinetest.TieredSettings(t, fsys, tiered), Apply: true})
-		must(t, err)
+		must.Succeed(t, err)
 		_, err = fsys.Stat(name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			t.Fatal(err)
@@ -29,12 +30,5 @@ func TestRepairLeavesTheEpochsOfTieredTopics(t *testing.T) {
 		if (err == nil) != written || (summary.Left == 0) != written {
 			t.Errorf("tiered %s: the file is written: %v, %d findings left", tiered, err == nil, summary.Left)
 		}
-	}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -33,9 +34,9 @@ func (s shape) write(t *testing.T) (fsys *vfs.Mem, all []stored) {
 	t.Helper()
 	fsys, cfg := vfs.NewMem(), commitlog.DefaultConfig()
 	cfg.SegmentBytes, cfg.SegmentMs = s.segmentBytes, 1<<62
-	must(t, fsys.MkdirAll(dir, 0o755))
+	must.Succeed(t, fsys.MkdirAll(dir, 0o755))
 	log, err := commitlog.Open(commitlog.Options{FS: fsys, Dir: dir, Topic: "t", Config: cfg})
-	must(t, err)
+	must.Succeed(t, err)
 	var b record.Builder
 	value := make([]byte, s.valueBytes)
 	for range s.batches {
@@ -53,23 +54,23 @@ func (s shape) write(t *testing.T) (fsys *vfs.Mem, all []stored) {
 		b.Reset(o)
 		for i := range int64(n) {
 			r := stored{o.BaseOffset + i, s.time(o.BaseOffset + i)}
-			must(t, b.Append(r.ms, fmt.Append(nil, r.offset), value, nil))
+			must.Succeed(t, b.Append(r.ms, fmt.Append(nil, r.offset), value, nil))
 			if o.TimestampType == record.LogAppendTime {
 				r.ms = o.AppendTime
 			}
 			all = append(all, r)
 		}
 		_, err := log.AppendAsFollower(b.Bytes())
-		must(t, err)
+		must.Succeed(t, err)
 	}
-	must(t, log.Close())
+	must.Succeed(t, log.Close())
 	return fsys, all
 }
 
 func open(t *testing.T, fsys vfs.FS) *commitlog.Reader {
 	t.Helper()
 	log, err := commitlog.OpenReader(commitlog.Options{FS: fsys, Dir: dir, Config: commitlog.DefaultConfig()})
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = log.Close() })
 	return log
 }
@@ -100,16 +101,9 @@ func newList() *list { return new(list) }
 
 func collect(t *testing.T, fsys vfs.FS, o Options) (all list) {
 	t.Helper()
-	must(t, Records(open(t, fsys), o, newList, func(l *list) error {
+	must.Succeed(t, Records(open(t, fsys), o, newList, func(l *list) error {
 		all.records, all.batches = append(all.records, l.records...), all.batches+l.batches
 		return nil
 	}))
 	return all
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

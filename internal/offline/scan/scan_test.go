@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
@@ -72,9 +73,9 @@ func TestEachByteIsReadOnce(t *testing.T) {
 		fsys := &offlinetest.LogReads{FS: mem}
 		log := open(t, fsys)
 		size, err := log.SizeBytes()
-		must(t, err)
+		must.Succeed(t, err)
 		before, records, told := fsys.Bytes.Load(), 0, int64(0)
-		must(t, Records(log, Options{Progress: func(n int64) { told += n }}, newList, func(l *list) error {
+		must.Succeed(t, Records(log, Options{Progress: func(n int64) { told += n }}, newList, func(l *list) error {
 			records += len(l.records)
 			return nil
 		}))
@@ -127,7 +128,7 @@ func TestSlowCallerBoundsMemory(t *testing.T) {
 			var held atomic.Int64
 			var got []stored
 			newPart := func() *list { return &list{added: func(n int) { held.Add(int64(n)) }} }
-			must(t, Records(open(t, fsys), Options{}, newPart, func(l *list) error {
+			must.Succeed(t, Records(open(t, fsys), Options{}, newPart, func(l *list) error {
 				if synctest.Wait(); held.Load() > most {
 					t.Errorf("the parts hold %d bytes, want at most %d", held.Load(), most)
 				}

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
@@ -60,14 +61,14 @@ func brokerRebuilds(t *testing.T, fsys vfs.FS, dir string) bool {
 	t.Helper()
 	log, metrics := openAsBroker(t, fsys, dir)
 	segments, err := log.Segments()
-	must(t, err)
+	must.Succeed(t, err)
 	for _, s := range segments {
 		slice, err := log.Read(max(s.BaseOffset, s.NextOffset-1), commitlog.ReadOptions{MaxBytes: 1, UpTo: log.EndOffset()})
-		must(t, err)
+		must.Succeed(t, err)
 		slice.Release()
 	}
 	_, _, err = log.Scrub(1 << 40)
-	must(t, errors.Join(err, log.Abandon()))
+	must.Succeed(t, errors.Join(err, log.Abandon()))
 	return metrics.Segment.IndexesRebuilt.Load()+metrics.Segment.TxnIndexesRebuilt.Load() > 0
 }
 
@@ -87,22 +88,22 @@ func brokerAnswers(t *testing.T, fsys vfs.FS, dir string) string {
 		b, o := new(record.Builder), record.DefaultBuilderOptions()
 		o.BaseOffset, o.LeaderEpoch = log.EndOffset(), 100
 		b.Reset(o)
-		must(t, b.Append(1_900_000_000_000+i, nil, make([]byte, 5000), nil))
+		must.Succeed(t, b.Append(1_900_000_000_000+i, nil, make([]byte, 5000), nil))
 		_, err := log.AppendAsFollower(b.Bytes())
 		fmt.Fprintln(&out, "append", err)
 	}
 	for offset := log.StartOffset(); offset < log.EndOffset(); {
 		slice, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: log.EndOffset()})
-		must(t, err)
+		must.Succeed(t, err)
 		data, err := slice.Bytes()
 		slice.Release()
-		must(t, err)
+		must.Succeed(t, err)
 		h := offlinetest.Batches(data)[0].Header
 		found, _, err := log.OffsetForTime(h.MaxTimestamp, log.EndOffset(), nil)
 		fmt.Fprintln(&out, h.BaseOffset, found.Offset, err)
 		offset = max(offset+1, h.NextOffset())
 	}
-	must(t, log.Abandon())
+	must.Succeed(t, log.Abandon())
 	return out.String()
 }
 
@@ -114,13 +115,6 @@ func openAsBroker(t *testing.T, fsys vfs.FS, dir string) (*commitlog.Log, *commi
 	log, err := commitlog.Open(commitlog.Options{
 		FS: vfs.Overlay(fsys), Dir: dir, Config: cfg, Clean: true, Metrics: metrics, Clock: time.Now,
 	})
-	must(t, err)
+	must.Succeed(t, err)
 	return log, metrics
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 )
 
@@ -17,7 +18,7 @@ import (
 func TestTransactionIndexOfAJavaFollower(t *testing.T) {
 	fsys, dir := offlinetest.Load(t, golden.Load(t, "06-transactions"), golden.Dir0)
 	files, err := fsys.ReadDir(dir)
-	must(t, err)
+	must.Succeed(t, err)
 	changed := 0
 	for _, f := range files {
 		if filepath.Ext(f.Name()) != layout.TxnIndex {

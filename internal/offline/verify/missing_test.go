@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
@@ -77,12 +78,12 @@ func removals(t *testing.T) (out []removal) {
 		remove := func(patterns ...string) func(t *testing.T, fsys vfs.FS) {
 			return func(t *testing.T, fsys vfs.FS) { removeFiles(t, fsys, dir, patterns...) }
 		}
-		gone := func(t *testing.T, fsys vfs.FS) { must(t, fsys.RemoveAll(dir)) }
+		gone := func(t *testing.T, fsys vfs.FS) { must.Succeed(t, fsys.RemoveAll(dir)) }
 		without := func(do func(t *testing.T, fsys vfs.FS), files ...string) func(t *testing.T, fsys vfs.FS) {
 			return func(t *testing.T, fsys vfs.FS) {
 				do(t, fsys)
 				for _, file := range files {
-					must(t, fsys.Remove("/data/"+file))
+					must.Succeed(t, fsys.Remove("/data/"+file))
 				}
 			}
 		}
@@ -113,7 +114,10 @@ func removals(t *testing.T) (out []removal) {
 	}
 	return append(out,
 		removal{"first segment", first, 62, "/data/t-a-0/00000000000000000000.log"},
-		removal{"metadata log", func(t *testing.T, fsys vfs.FS) { must(t, fsys.RemoveAll("/data/__cluster_metadata-0")) }, -1,
+		removal{"metadata log", func(t *testing.T, fsys vfs.FS) {
+			must.Succeed(t,
+				fsys.RemoveAll("/data/__cluster_metadata-0"))
+		}, -1,
 			"/data/__cluster_metadata-0"},
 		removal{"files of the metadata log", metadata("*"), -1, "/data/__cluster_metadata-0"},
 		removal{"segments of the metadata log", metadata("0*"), -1, "/data/__cluster_metadata-0"},
@@ -127,12 +131,12 @@ func removals(t *testing.T) (out []removal) {
 func removeFiles(t *testing.T, fsys vfs.FS, dir string, patterns ...string) {
 	t.Helper()
 	entries, err := fsys.ReadDir(dir)
-	must(t, err)
+	must.Succeed(t, err)
 	n := 0
 	for _, e := range entries {
 		fits := func(p string) bool { ok, err := filepath.Match(p, e.Name()); return ok && err == nil }
 		if slices.ContainsFunc(patterns, fits) {
-			must(t, fsys.Remove(filepath.Join(dir, e.Name())))
+			must.Succeed(t, fsys.Remove(filepath.Join(dir, e.Name())))
 			n++
 		}
 	}
@@ -144,7 +148,7 @@ func removeFiles(t *testing.T, fsys vfs.FS, dir string, patterns ...string) {
 func logsOf(t *testing.T, fsys vfs.FS, dir string) (bases []string) {
 	t.Helper()
 	entries, err := fsys.ReadDir(dir)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, e := range entries {
 		if base, ok := strings.CutSuffix(e.Name(), ".log"); ok {
 			bases = append(bases, base)
@@ -206,27 +210,27 @@ func TestMissingSegmentsOfFolders(t *testing.T) {
 func TestMetadataLogElsewhere(t *testing.T) {
 	for dirs, missing := range map[string]bool{"": false, "/data,/more": false, "/data": true} {
 		fsys := offlinetest.LoadData(t)
-		must(t, fsys.RemoveAll("/data/__cluster_metadata-0"))
-		must(t, fsys.RemoveAll("/data/t-a-0"))
+		must.Succeed(t, fsys.RemoveAll("/data/__cluster_metadata-0"))
+		must.Succeed(t, fsys.RemoveAll("/data/t-a-0"))
 		for _, name := range []string{checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile} {
 			lines, err := checkpoint.ReadOffsets(fsys, "/data/"+name)
-			must(t, err)
+			must.Succeed(t, err)
 			delete(lines, kafka.TopicPartition{Topic: "t-a"})
-			must(t, checkpoint.WriteOffsets(fsys, "/data/"+name, lines))
+			must.Succeed(t, checkpoint.WriteOffsets(fsys, "/data/"+name, lines))
 		}
 		targets, err := target.Resolve(fsys, []string{"/data"})
-		must(t, err)
+		must.Succeed(t, err)
 		properties := map[string]string{"log.dirs": dirs}
 		if dirs == "" {
 			properties = nil
 		}
 		set, err := target.NewSettings(fsys, properties, nil)
-		must(t, err)
+		must.Succeed(t, err)
 		var found []verify.Finding
 		summary, err := verify.Run(context.Background(), fsys, targets, verify.Options{
 			Settings: set, Report: func(f verify.Finding) { found = append(found, f) },
 		})
-		must(t, err)
+		must.Succeed(t, err)
 		if summary.MetadataElsewhere == missing || summary.Whole == missing ||
 			offlinetest.HasFinding(found, verify.MetadataMissing, "/data/__cluster_metadata-0") != missing {
 			t.Errorf("log.dirs=%s: %+v\n%s", dirs, summary, offlinetest.Texts(found))
@@ -242,14 +246,15 @@ func TestMarkedFolders(t *testing.T) {
 		for _, clean := range []bool{true, false} {
 			fsys := offlinetest.LoadData(t)
 			if !clean {
-				must(t, fsys.Remove("/data/"+checkpoint.CleanShutdownFile))
+				must.Succeed(t, fsys.Remove("/data/"+checkpoint.CleanShutdownFile))
 			}
 			dir := "/data/t-a-7" + id + mark
-			must(t, fsys.MkdirAll(dir, 0o755))
+			must.Succeed(t, fsys.MkdirAll(dir, 0o755))
 			entries, err := fsys.ReadDir("/data/t-a-0")
-			must(t, err)
+			must.Succeed(t, err)
 			for _, e := range entries {
-				must(t, vfs.WriteFileAtomic(fsys, filepath.Join(dir, e.Name()), offlinetest.Read(t, fsys, "/data/t-a-0", e.Name())))
+				must.Succeed(t, vfs.WriteFileAtomic(fsys, filepath.Join(dir, e.Name()),
+					offlinetest.Read(t, fsys, "/data/t-a-0", e.Name())))
 			}
 			check := func() {
 				t.Helper()
@@ -262,7 +267,7 @@ func TestMarkedFolders(t *testing.T) {
 			check()
 			for _, e := range entries {
 				if mark == "delete" {
-					must(t, fsys.Remove(filepath.Join(dir, e.Name())))
+					must.Succeed(t, fsys.Remove(filepath.Join(dir, e.Name())))
 					check()
 				}
 			}

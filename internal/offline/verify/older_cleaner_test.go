@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
@@ -49,7 +50,7 @@ func TestOffsetIndexOfAnOlderCleaner(t *testing.T) {
 func endOfShortenedBatch(t *testing.T, fsys vfs.FS, dir string) (string, []offlinetest.Placed) {
 	shortened := func(h record.Header) bool { return h.Count > 0 && int64(h.Count) <= h.LastOffset-h.BaseOffset }
 	files, err := fsys.ReadDir(dir)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, f := range files {
 		name, isLog := strings.CutSuffix(f.Name(), layout.Log)
 		if !isLog {

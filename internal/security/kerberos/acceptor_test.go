@@ -14,16 +14,10 @@ import (
 	"github.com/oiweiwei/gokrb5.fork/v9/types"
 
 	"tidemark/internal/security/sasl"
+	"tidemark/test/harness/must"
 )
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 func wantError(t *testing.T, err error, text string) {
 	t.Helper()
@@ -50,9 +44,9 @@ func newRealm(keyType int32) *realm {
 			Principal: keytab.Principal{NumComponents: 2, Realm: "R", Components: []string{service, "h"}},
 			Key:       types.EncryptionKey{KeyType: keyType, KeyValue: bytes.Repeat([]byte(service[:1]), size)}})
 	}
-	own := must(ParseKeytab(must(r.keys.Marshal()), "kafka/h@R"))
+	own := must.Value(ParseKeytab(must.Value(r.keys.Marshal()), "kafka/h@R"))
 	r.acceptor = &Acceptor{Config: Config{config.New()}, Keytab: func() Keytab { return own },
-		Rules: must(ParseRules([]string{"DEFAULT"}, "R")), Replays: &Replays{}}
+		Rules: must.Value(ParseRules([]string{"DEFAULT"}, "R")), Replays: &Replays{}}
 	return r
 }
 
@@ -72,8 +66,8 @@ func (r *realm) begin(changes ...func(*attempt)) (*Initiation, []byte) {
 	ends := a.begins.Add(time.Hour)
 	ticket, key, err := messages.NewTicket(alice, a.realm, types.NewPrincipalName(1, a.service), "R", types.NewKrbFlags(),
 		r.keys, r.keyType, 1, a.begins, a.begins, ends, ends)
-	client, first, err := initiate(must(ticket, err), key, a.proof)
-	return must(client, err), first
+	client, first, err := initiate(must.Value(ticket, err), key, a.proof)
+	return must.Value(client, err), first
 }
 
 // login runs both sides. change may alter the five messages on their way.
@@ -145,7 +139,7 @@ func TestRefusedTickets(t *testing.T) {
 func TestReplaysAreRefused(t *testing.T) {
 	r := newRealm(keyTypes[0])
 	_, first := r.begin()
-	must(r.acceptor.Start().Step(first, noon.Add(-5*time.Minute)))
+	must.Value(r.acceptor.Start().Step(first, noon.Add(-5*time.Minute)))
 	renamed := bytes.Replace(first, []byte("kafka"), []byte("KAFKA"), 1) // no checksum covers the service's name
 	for minutes := -5; minutes <= 5; minutes++ {
 		for _, message := range [][]byte{first, renamed} {
@@ -158,7 +152,7 @@ func TestReplaysAreRefused(t *testing.T) {
 func TestReplaysAreBounded(t *testing.T) {
 	var r Replays
 	for i := range maxPerMinute {
-		must(0, r.add(fmt.Append(nil, i), noon, noon))
+		must.Value(0, r.add(fmt.Append(nil, i), noon, noon))
 	}
 	wantError(t, r.add(nil, noon, noon), "in one minute")
 	if later := noon.Add(2 * time.Minute); r.add(nil, later, later) != nil || len(r.seen) != 1 {
@@ -167,7 +161,7 @@ func TestReplaysAreBounded(t *testing.T) {
 }
 
 func TestKeytabErrors(t *testing.T) {
-	data := must(newRealm(keyTypes[0]).keys.Marshal())
+	data := must.Value(newRealm(keyTypes[0]).keys.Marshal())
 	_, err := ParseKeytab(data, "kafka/other@R")
 	wantError(t, err, `its principals are ["kafka/h@R" "web/h@R"]`)
 	for n := range data {
@@ -175,14 +169,14 @@ func TestKeytabErrors(t *testing.T) {
 			t.Errorf("the first %d bytes: %v", n, err)
 		}
 	}
-	if all := must(ParseKeytab(data, "*")); len(all.keys.Entries) != 2 {
+	if all := must.Value(ParseKeytab(data, "*")); len(all.keys.Entries) != 2 {
 		t.Error("* does not stand for all principals")
 	}
 }
 
 // Each login has a new session key, so a replaced message must fail it. The empty message 2 is not checked.
 func FuzzMessages(f *testing.F) {
-	must(newRealm(keyTypes[0]).login(func(n int, message []byte) []byte {
+	must.Value(newRealm(keyTypes[0]).login(func(n int, message []byte) []byte {
 		f.Add(uint8(n), message)
 		return message
 	}))

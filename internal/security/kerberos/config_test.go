@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"tidemark/test/harness/must"
 )
 
 func TestLoadConfig(t *testing.T) {
@@ -24,10 +26,11 @@ func TestLoadConfig(t *testing.T) {
 			}})
 	}
 	for want, c := range map[string]Config{
-		"A 1m0s A[a.test:99] B[b.test:88]": must(load("main", nil)),
-		"A 5m0s A[a.test:99]":              must(load("main", map[string]string{"java.security.krb5.conf": "d/a.conf"})),
-		" 5m0s":                            must(load("", nil)),
-		"P 5m0s P[p.test:88]": must(load("", map[string]string{"java.security.krb5.realm": "P",
+		"A 1m0s A[a.test:99] B[b.test:88]": must.Value(load("main", nil)),
+		"A 5m0s A[a.test:99]": must.Value(load("main",
+			map[string]string{"java.security.krb5.conf": "d/a.conf"})),
+		" 5m0s": must.Value(load("", nil)),
+		"P 5m0s P[p.test:88]": must.Value(load("", map[string]string{"java.security.krb5.realm": "P",
 			"java.security.krb5.kdc": "p.test"})),
 	} {
 		got := fmt.Sprint(c.DefaultRealm(), " ", c.settings.LibDefaults.Clockskew)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/recording"
 )
@@ -35,7 +36,7 @@ func TestRulesAgainstKafka(t *testing.T) {
 	}
 	answers := recording.Value(t, rec, recording.Digest([]byte(questions.String())), func() []string {
 		file := filepath.Join(t.TempDir(), "cases")
-		must(0, os.WriteFile(file, []byte(questions.String()), 0o600))
+		must.Value(0, os.WriteFile(file, []byte(questions.String()), 0o600))
 		java := oracle.Get(t, oracle.Version).App(t, "rules", "testdata/Rules.java", file, file+".out")
 		<-java.Ended()
 		data, err := os.ReadFile(file + ".out")

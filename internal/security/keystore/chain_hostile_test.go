@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/must"
 )
 
 func TestLimitedIssuerCannotNameAForbiddenHost(t *testing.T) {
@@ -36,7 +37,7 @@ func TestLimitedIssuerCannotNameAForbiddenHost(t *testing.T) {
 		ca := certs.NewCA(t)
 		server := ca.Issue(t, "issuer", certs.Authority, limited(c.subtree)).Issue(t, "A Broker", c.names)
 		settings := settingsOf(map[string]string{trustStoreType: "PEM", trustText: string(ca.PEM())})
-		config := must(NewClient(settings, nil, time.Now)).ForHost(c.host)
+		config := must.Value(NewClient(settings, nil, time.Now)).ForHost(c.host)
 		err := config.VerifyConnection(tls.ConnectionState{PeerCertificates: server.Chain()})
 		if (err == nil) != c.accepted || err != nil && !strings.Contains(err.Error(), "name constraints") {
 			t.Errorf("case %d, %s under %s: %v", i, c.host, c.subtree, err)

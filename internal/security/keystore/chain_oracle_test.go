@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 )
 
@@ -23,7 +24,7 @@ func TestJavaJudgesChains(t *testing.T) {
 	var in, verdicts strings.Builder
 	for _, c := range cases {
 		fmt.Fprintf(&in, "%x,%x,%x,%x,%x", own.KeyPEM(t), own.PEM(), c.trustPEM(), c.host,
-			must(x509.MarshalPKCS8PrivateKey(c.sent[0].Key)))
+			must.Value(x509.MarshalPKCS8PrivateKey(c.sent[0].Key)))
 		for _, link := range c.sent {
 			fmt.Fprintf(&in, ",%x", link.Raw)
 		}
@@ -45,7 +46,7 @@ func TestJavaJudgesChains(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if diff := cmp.Diff(string(must(os.ReadFile(verdictFile))), verdicts.String()); diff != "" {
+	if diff := cmp.Diff(string(must.Value(os.ReadFile(verdictFile))), verdicts.String()); diff != "" {
 		t.Errorf("Java's verdicts differ from the stored ones:\n%s", diff)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/must"
 )
 
 // change alters a certificate before it is signed.
@@ -29,14 +30,16 @@ func all(changes ...change) change {
 var plain = all()
 
 func tlv(tag byte, content ...[]byte) []byte {
-	encoded := must(asn1.Marshal(slices.Concat(content...)))
+	encoded := must.Value(asn1.Marshal(slices.Concat(content...)))
 	encoded[0] = tag
 	return encoded
 }
 
 func seq(content ...[]byte) []byte { return tlv(tagSequence, content...) }
 
-func oid(id string) []byte { return tlv(tagOID, must(must(x509.ParseOID(id)).MarshalBinary())) }
+func oid(id string) []byte {
+	return tlv(tagOID, must.Value(must.Value(x509.ParseOID(id)).MarshalBinary()))
+}
 
 // dn encodes a name such as O=Harbour/OU=a+CN=b. A value is a UTF8String unless it begins with a tag, as in 19:Ann.
 func dn(text string) []byte {
@@ -51,7 +54,7 @@ func dn(text string) []byte {
 			name, value, _ := strings.Cut(pair, "=")
 			tag := asn1.TagUTF8String
 			if number, rest, found := strings.Cut(value, ":"); found {
-				tag, value = must(strconv.Atoi(number)), rest
+				tag, value = must.Value(strconv.Atoi(number)), rest
 			}
 			values = append(values, seq(oid(ids[name]), tlv(byte(tag), []byte(value))))
 		}
@@ -83,7 +86,7 @@ func general(text string) []byte {
 
 func extension(id string, critical bool, value []byte) change {
 	var parsed asn1.ObjectIdentifier
-	must(asn1.Unmarshal(oid(id), &parsed))
+	must.Value(asn1.Unmarshal(oid(id), &parsed))
 	return func(r *certs.Request) {
 		r.ExtraExtensions = append(r.ExtraExtensions, pkix.Extension{Id: parsed, Critical: critical, Value: value})
 	}
@@ -174,7 +177,7 @@ func resign(c, issuer *certs.Certificate, how crypto.SignerOpts, replaced map[in
 		fields[i] = field
 	}
 	signed := seq(fields...)
-	signature := must(crypto.SignMessage(issuer.Key, rand.Reader, signed, how))
+	signature := must.Value(crypto.SignMessage(issuer.Key, rand.Reader, signed, how))
 	der := seq(signed, fields[fieldAlgorithm], tlv(asn1.TagBitString, []byte{0}, signature))
 	parsed, err := x509.ParseCertificate(der)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/must"
 )
 
 // chainCase holds the chain that a peer sends, and the trust store of the other side.
@@ -284,10 +285,11 @@ func (b *chainTable) policies() {
 }
 
 func (b *chainTable) algorithms() {
-	key := must(rsa.GenerateKey(rand.Reader, 1024))
+	key := must.Value(rsa.GenerateKey(rand.Reader, 1024))
 	_, edwards, _ := ed25519.GenerateKey(nil)
-	for i, other := range []crypto.Signer{must(rsa.GenerateKey(rand.Reader, 768)), key, edwards,
-		must(ecdsa.GenerateKey(elliptic.P224(), rand.Reader)), must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))} {
+	for i, other := range []crypto.Signer{must.Value(rsa.GenerateKey(rand.Reader, 768)), key, edwards,
+		must.Value(ecdsa.GenerateKey(elliptic.P224(), rand.Reader)),
+		must.Value(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))} {
 		name := []string{"RSA 768", "RSA 1024", "Ed25519", "P-224", "P-384"}[i]
 		b.add("root: "+name, keyed(other), plain)
 		b.add("issuer: "+name, plain, keyed(other), plain)

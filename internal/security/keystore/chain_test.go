@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/must"
 )
 
 // verdictFile has Java's verdict on each chain: C if a listener accepts it with TLS 1.3, and S if a client accepts it
@@ -31,7 +32,7 @@ var chainDifferences = map[string]string{
 
 func TestChainsGetJavasVerdict(t *testing.T) {
 	cases, own := chainCases(t), certs.NewCA(t).Issue(t, "broker")
-	lines := strings.Split(strings.TrimSpace(string(must(os.ReadFile(verdictFile)))), "\n")
+	lines := strings.Split(strings.TrimSpace(string(must.Value(os.ReadFile(verdictFile)))), "\n")
 	if len(lines) != len(cases) {
 		t.Fatalf("%d verdicts for %d chains: run TestJavaJudgesChains with -tags oracle,long -rewrite",
 			len(lines), len(cases))
@@ -67,8 +68,8 @@ func (c *chainCase) judge(t *testing.T, own *certs.Certificate) (errs [2]error) 
 	}
 	props := map[string]string{keyStoreType: "PEM", keyText: string(own.KeyPEM(t)), chainText: string(own.PEM()),
 		trustStoreType: "PEM", trustText: c.trustPEM(), clientAuth: "required", hostCheck: c.host}
-	server := must(NewServer(settingsOf(props), nil, time.Now))
-	client := must(NewClient(settingsOf(props), nil, time.Now))
+	server := must.Value(NewServer(settingsOf(props), nil, time.Now))
+	client := must.Value(NewClient(settingsOf(props), nil, time.Now))
 	other := func(version uint16) *tls.Config {
 		return &tls.Config{MaxVersion: version, InsecureSkipVerify: true, Certificates: []tls.Certificate{*shown},
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return shown, nil },
@@ -86,11 +87,11 @@ func (c *chainCase) judge(t *testing.T, own *certs.Certificate) (errs [2]error) 
 
 // shake runs our side of a handshake against a peer of crypto/tls.
 func shake(role func(net.Conn, *tls.Config) *tls.Conn, config *tls.Config, ours func(net.Conn) error) error {
-	pair := must(syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)) // net.Pipe would block on an alert
+	pair := must.Value(syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)) // net.Pipe would block on an alert
 	var conns [2]net.Conn
 	for i, descriptor := range pair {
 		file := os.NewFile(uintptr(descriptor), "socket")
-		conns[i] = must(net.FileConn(file))
+		conns[i] = must.Value(net.FileConn(file))
 		file.Close()
 	}
 	defer conns[0].Close()
@@ -147,7 +148,7 @@ func TestLimitsHoldBelowTheSystemsAuthorities(t *testing.T) {
 		x509.SetFallbackRoots(systemRoot.ClientConfig(nil).RootCAs)
 	}
 	issuer := systemRoot.Issue(t, "issuer", certs.Authority, limited("dir:O=Harbour"), critical)
-	config := must(NewClient(settingsOf(nil), nil, time.Now)).ForHost("localhost")
+	config := must.Value(NewClient(settingsOf(nil), nil, time.Now)).ForHost("localhost")
 	for server, accepted := range map[*certs.Certificate]bool{issuer.Issue(t, "", subject("O=Harbour")): true,
 		issuer.Issue(t, "", subject("O=Else")): false, certs.NewCA(t).Issue(t, "a"): false} {
 		if err := config.VerifyConnection(tls.ConnectionState{PeerCertificates: server.Chain()}); (err == nil) != accepted {
@@ -160,7 +161,7 @@ func TestIdleLimitsOfTrustedCertificatesAreNamed(t *testing.T) {
 	for want, flaw := range map[string]change{`stay trusted as in Java: replace or remove ["CN=Test CA"]`: expired,
 		`do not apply: to enforce those of ["CN=Test CA"]`: limited("dns:a.org"), "[]": plain} {
 		ca := certs.NewCA(t, flaw)
-		s := must(NewServer(settingsOf(ca.Settings(t, certs.PEM, ca.Issue(t, "broker"))), os.ReadFile, time.Now))
+		s := must.Value(NewServer(settingsOf(ca.Settings(t, certs.PEM, ca.Issue(t, "broker"))), os.ReadFile, time.Now))
 		if got := fmt.Sprint(s.Warnings()); !strings.Contains(got, want) {
 			t.Errorf("got %s, want %s", got, want)
 		}

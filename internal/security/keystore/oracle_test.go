@@ -15,6 +15,7 @@ import (
 
 	"tidemark/internal/config/provider"
 	"tidemark/internal/java/properties"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/recording"
 	"tidemark/test/harness/repo"
@@ -59,7 +60,7 @@ func askKafka(t *testing.T, questions []question) []string {
 		t.Fatalf("%d answers to %d questions: %v", len(answers), len(questions), err)
 	}
 	for i, encoded := range answers {
-		answers[i] = string(must(hex.DecodeString(strings.TrimSpace(encoded))))
+		answers[i] = string(must.Value(hex.DecodeString(strings.TrimSpace(encoded))))
 	}
 	return answers
 }
@@ -88,7 +89,7 @@ func kafkaText(err error) string {
 }
 
 func parseProperties(file string) map[string]string {
-	return properties.Map(must(properties.Parse([]byte(file))))
+	return properties.Map(must.Value(properties.Parse([]byte(file))))
 }
 
 // providerQuestions are asked here to save the start of another JVM.
@@ -143,8 +144,8 @@ func nameQuestions(random *rand.Rand) (questions []question) {
 				sets[i] = append(sets[i], attribute{oid, value})
 			}
 		}
-		der := must(asn1.Marshal(sets))
-		questions = append(questions, question{[]string{"name", string(der)}, must(distinguishedName(der))})
+		der := must.Value(asn1.Marshal(sets))
+		questions = append(questions, question{[]string{"name", string(der)}, must.Value(distinguishedName(der))})
 	}
 	return questions
 }

@@ -5,12 +5,14 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"tidemark/test/harness/must"
 )
 
 func subjectOf(tag int, value string) []byte {
 	email := attribute{asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 1}, asn1.RawValue{FullBytes: []byte("\x16\x01a")}}
 	name := attribute{asn1.ObjectIdentifier{2, 5, 4, 3}, asn1.RawValue{Tag: tag, Bytes: []byte(value)}}
-	return must(asn1.Marshal([]attributeSET{{email}, {name}}))
+	return must.Value(asn1.Marshal([]attributeSET{{email}, {name}}))
 }
 
 func TestDistinguishedName(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/must"
 )
 
 func TestListenerSettings(t *testing.T) {
@@ -56,7 +57,7 @@ func TestRenewWithOtherNames(t *testing.T) {
 	next := settingsOf(ca.Settings(t, certs.PEM, ca.Issue(t, "new", func(r *certs.Request) { r.DNSNames = nil })))
 	for want, allowed := range map[string][]string{"DistinguishedName": {allowSANChanges, "true"},
 		"SubjectAltNames": {allowDNChanges, "true"}, "<nil>": {allowSANChanges, "true", allowDNChanges, "TRUE"}} {
-		_, err := must(NewServer(settingsOf(old, allowed...), os.ReadFile, time.Now)).Renew(next)
+		_, err := must.Value(NewServer(settingsOf(old, allowed...), os.ReadFile, time.Now)).Renew(next)
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: got %v, want %s", allowed, err, want)
 		}
@@ -82,7 +83,7 @@ func TestClientChecksTheServer(t *testing.T) {
 		{certs.NewCA(t).Issue(t, "a"), "localhost", "https", false},
 	} {
 		settings := settingsOf(map[string]string{hostCheck: c.algorithm}).WithSystemProperties(system)
-		config := must(NewClient(settings, os.ReadFile, time.Now)).ForHost(c.host)
+		config := must.Value(NewClient(settings, os.ReadFile, time.Now)).ForHost(c.host)
 		err := config.VerifyConnection(tls.ConnectionState{PeerCertificates: c.server.Chain()})
 		if (err == nil) != c.accepted {
 			t.Errorf("%v %v at %s with %q: %v", c.server.Subject, c.server.DNSNames, c.host, c.algorithm, err)

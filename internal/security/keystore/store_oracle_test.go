@@ -9,11 +9,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"tidemark/test/harness/must"
 )
 
 // This test has no recording, because its stores need keytool and contain private keys.
 func TestStoresAgreeWithKafka(t *testing.T) {
-	script := must(filepath.Abs("testdata/make-stores.sh"))
+	script := must.Value(filepath.Abs("testdata/make-stores.sh"))
 	t.Chdir(t.TempDir())
 	if out, err := exec.Command("sh", script).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -30,7 +32,7 @@ var shortKeys = strings.NewReplacer("k.", "\nssl.keystore.", "t.type", "\nssl.tr
 
 func storeQuestions() (questions []question) {
 	text := func(key, file string) string { // as in Kafka's documentation
-		return "\n" + key + "=" + strings.ReplaceAll(strings.TrimSpace(string(must(os.ReadFile(file)))), "\n", " \\\n")
+		return "\n" + key + "=" + strings.ReplaceAll(strings.TrimSpace(string(must.Value(os.ReadFile(file)))), "\n", " \\\n")
 	}
 	key, chain, trust := text(keyText, "rsa.key"), text(chainText, "rsa.crt"), text(trustText, "ca.crt")
 	for _, c := range []struct{ short, more string }{

@@ -14,14 +14,8 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/must"
 )
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 // settingsOf returns props with some changes, given as keys and values.
 func settingsOf(props map[string]string, changes ...string) Settings {
@@ -52,7 +46,7 @@ func describeStores(props map[string]string) (string, error) {
 	}
 	if m.trust != nil {
 		for _, c := range m.trust.all {
-			lines = append(lines, "trust "+must(distinguishedName(c.RawSubject)))
+			lines = append(lines, "trust "+must.Value(distinguishedName(c.RawSubject)))
 		}
 	}
 	slices.Sort(lines)
@@ -89,7 +83,8 @@ func TestKeyStores(t *testing.T) {
 		want string
 	}{
 		"PEM": {pem, chain}, "PKCS12": {p12, chain}, "JKS": {jks, chain},
-		"RC2":            {must(pkcs12.LegacyRC2.Encode(leaf.Key, leaf.Certificate, middle.Chain(), certs.Password)), chain},
+		"RC2": {must.Value(pkcs12.LegacyRC2.Encode(leaf.Key, leaf.Certificate, middle.Chain(), certs.Password)),
+			chain},
 		"BER":            {openLengths(parseElement(p12)), chain},
 		"any order":      {slices.Concat(root.PEM(), certs.NewCA(t).PEM(), leaf.PEM(), leaf.KeyPEM(t), middle.PEM()), chain},
 		"Windows":        {append([]byte("\ufeff"), lineEnds("\r\n")...), chain},
@@ -101,7 +96,7 @@ func TestKeyStores(t *testing.T) {
 		"cut PKCS12":     {p12[:len(p12)-1], "cut short"},
 		"cut JKS":        {jks[:len(jks)-1], "cut short"},
 		"changed JKS":    {bytes.Replace(jks, []byte("kafka"), []byte("Kafka"), 1), keyStorePassword + " is wrong"},
-		"other password": {must(pkcs12.Modern2023.Encode(leaf.Key, leaf.Certificate, nil, "x")), "password is wrong"},
+		"other password": {must.Value(pkcs12.Modern2023.Encode(leaf.Key, leaf.Certificate, nil, "x")), "password is wrong"},
 		"DER":            {leaf.Raw, "convert it to PEM"},
 		"JCEKS":          {[]byte("\xce\xce\xce\xce"), "JCEKS is not supported"},
 		"text":           {[]byte("topsecret"), "not PKCS12, JKS or PEM"},
@@ -133,7 +128,7 @@ func TestIterationsOfAStoreAddUp(t *testing.T) {
 	const needed = 3 * 2048 // for the MAC, the certificates and the key
 	data := certs.NewCA(t).KeyStore(t, certs.PKCS12)
 	for _, work := range []budget{needed - 1, needed} {
-		_, err := must(parseStore(data, new(certs.Password), work)).identities(certs.Password)
+		_, err := must.Value(parseStore(data, new(certs.Password), work)).identities(certs.Password)
 		if (err == nil) != (work == needed) {
 			t.Errorf("with %d iterations: %v", work, err)
 		}
@@ -144,9 +139,9 @@ func FuzzStore(f *testing.F) {
 	leaf := certs.NewCA(f).Issue(f, "leaf")
 	f.Add(leaf.KeyStore(f, certs.PEM))
 	f.Add(leaf.KeyStore(f, certs.JKS))
-	f.Add(must(pkcs12.Passwordless.Encode(leaf.Key, leaf.Certificate, nil, "")))
+	f.Add(must.Value(pkcs12.Passwordless.Encode(leaf.Key, leaf.Certificate, nil, "")))
 	for _, encoder := range []*pkcs12.Encoder{pkcs12.LegacyRC2, pkcs12.Modern2023} {
-		data := must(encoder.WithIterations(2).Encode(leaf.Key, leaf.Certificate, nil, certs.Password))
+		data := must.Value(encoder.WithIterations(2).Encode(leaf.Key, leaf.Certificate, nil, certs.Password))
 		f.Add(data)
 		file := parseElement(data) // without the MAC, mutations reach the encrypted parts
 		f.Add(slices.Concat([]byte{tagSequence, openLength}, openLengths(file.at(0)), openLengths(file.at(1)), []byte{0, 0}))

@@ -17,6 +17,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"tidemark/test/harness/issuer"
+	"tidemark/test/harness/must"
 )
 
 // form is a key set and a token in an unusual form, with Kafka's verdict. TestKafkaJudgesForms checks that verdict.
@@ -100,7 +101,7 @@ func rsaForms(key issuer.Key) (all []form) {
 
 func tokenForms(key issuer.Key) (all []form) {
 	sign := func(text string, encode func([]byte) string) string {
-		return text + "." + encode(must(crypto.SignMessage(key.Private, nil, []byte(text), crypto.SHA256)))
+		return text + "." + encode(must.Value(crypto.SignMessage(key.Private, nil, []byte(text), crypto.SHA256)))
 	}
 	header := func(more string) []byte { return []byte(`{"alg":"RS256","kid":"k"` + more + `}`) }
 	claims := func(more string) []byte {
@@ -147,8 +148,8 @@ func curveForms() []form {
 	var key *ecdsa.PrivateKey
 	var x, y []byte
 	for x == nil || x[0] != 0 { // every second key on this curve has a short x
-		key = must(ecdsa.GenerateKey(elliptic.P521(), rand.Reader))
-		point := must(key.PublicKey.Bytes())
+		key = must.Value(ecdsa.GenerateKey(elliptic.P521(), rand.Reader))
+		point := must.Value(key.PublicKey.Bytes())
 		x, y = point[1:67], point[67:]
 	}
 	token := issuer.Key{Algorithm: jose.ES512, Private: key}.Sign(issuer.Claims("alice", nil))
@@ -165,13 +166,13 @@ func curveForms() []form {
 func algorithmForms(key issuer.Key) (all []form) {
 	_, edwards, _ := ed25519.GenerateKey(nil)
 	secret := []byte(rand.Text() + rand.Text() + rand.Text())
-	curve := func(c elliptic.Curve) any { return must(ecdsa.GenerateKey(c, rand.Reader)) }
+	curve := func(c elliptic.Curve) any { return must.Value(ecdsa.GenerateKey(c, rand.Reader)) }
 	for algorithm, private := range map[jose.SignatureAlgorithm]any{jose.RS256: key.Private, jose.RS384: key.Private,
 		jose.RS512: key.Private, jose.PS256: key.Private, jose.PS384: key.Private, jose.PS512: key.Private,
 		jose.ES256: curve(elliptic.P256()), jose.ES384: curve(elliptic.P384()), jose.ES512: curve(elliptic.P521()),
 		jose.EdDSA: edwards, jose.HS256: secret, jose.HS384: secret, jose.HS512: secret} {
-		signer := must(jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: private}, nil))
-		token := must(jwt.Signed(signer).Claims(issuer.Claims("alice", nil)).Serialize())
+		signer := must.Value(jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: private}, nil))
+		token := must.Value(jwt.Signed(signer).Claims(issuer.Claims("alice", nil)).Serialize())
 		set := setOf(`{"kty":"oct","k":"` + base64.StdEncoding.EncodeToString(secret) + `"}`)
 		if private, ok := private.(crypto.Signer); ok {
 			set = string(issuer.JWKS(issuer.Key{Private: private}))

@@ -16,19 +16,13 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"tidemark/test/harness/issuer"
+	"tidemark/test/harness/must"
 )
 
 // test/compat/tokens compares the checks of messages and claims with Kafka.
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func trusting(jwks string) Validator {
-	keys := must(ParseKeys([]byte(jwks)))
+	keys := must.Value(ParseKeys([]byte(jwks)))
 	return Signed{Keys: func(string) Keys { return keys }, Audiences: []string{issuer.Audience}, SubjectClaim: "sub",
 		Skew: 30 * time.Second}.Validate
 }
@@ -45,11 +39,11 @@ func TestSkew(t *testing.T) {
 
 func TestUsableKeys(t *testing.T) {
 	key, claims := issuer.NewKey(t, "k", jose.ES256), issuer.Claims("alice", nil)
-	weak := issuer.Key{Algorithm: jose.RS256, Private: must(rsa.GenerateKey(rand.Reader, 1024))}
+	weak := issuer.Key{Algorithm: jose.RS256, Private: must.Value(rsa.GenerateKey(rand.Reader, 1024))}
 	set, token := string(issuer.JWKS(key)), key.Sign(claims)
-	public := must(x509.MarshalPKIXPublicKey(key.Private.Public()))
-	signer := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: public}, nil))
-	symmetric := must(jwt.Signed(signer).Claims(claims).Serialize())
+	public := must.Value(x509.MarshalPKIXPublicKey(key.Private.Public()))
+	signer := must.Value(jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: public}, nil))
+	symmetric := must.Value(jwt.Signed(signer).Claims(claims).Serialize())
 	for name, c := range map[string]struct {
 		set, token string
 		accepted   bool
@@ -84,7 +78,8 @@ func TestFetchKeys(t *testing.T) {
 	defer server.Close()
 	for path, want := range map[string]string{"/moved": "<nil>", "/discovery": "use the provider's jwks_uri",
 		"/huge": "more than 1048576 bytes", "/loop": "redirects to", "/away": "redirects to"} {
-		if _, err := must(ParseEndpoint(server.URL + path)).FetchKeys(t.Context()); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := must.Value(ParseEndpoint(server.URL + path)).FetchKeys(t.Context()); !strings.Contains(fmt.Sprint(err),
+			want) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}
 	}
@@ -92,7 +87,7 @@ func TestFetchKeys(t *testing.T) {
 
 // The trusted key never signs anything, so no login may succeed with it.
 func FuzzLogin(f *testing.F) {
-	signed, unsigned := trusting(string(issuer.JWKS(issuer.NewKey(f, "k", jose.ES256)))), must(Unsecured(nil))
+	signed, unsigned := trusting(string(issuer.JWKS(issuer.NewKey(f, "k", jose.ES256)))), must.Value(Unsecured(nil))
 	const claims = `{"sub":"a","aud":["kafka"],"iat":1,"exp":2e3,"scope":"s"}`
 	f.Add("n,a=a,\x01auth=Bearer TOKEN\x01k=v\x01\x01", `{"alg":"none"}`, claims, "")
 	f.Add("n,,\x01auth=Bearer TOKEN\x01\x01", `{"alg":"ES256","kid":"k"}`, claims, strings.Repeat("s", 64))

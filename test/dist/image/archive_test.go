@@ -19,6 +19,8 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+
+	"tidemark/test/harness/must"
 )
 
 var archive = flag.String("archive", "../../../dist/tidemark-image.tar", "the image archive to test")
@@ -119,18 +121,18 @@ func readTar(from io.Reader) (entries []entry, err error) {
 // unpack returns a new root file system.
 func unpack(t testing.TB) string {
 	root := t.TempDir()
-	must(t, os.Chmod(root, 0o755))
+	must.Succeed(t, os.Chmod(root, 0o755))
 	for _, e := range image.entries {
 		path := filepath.Join(root, e.Name)
 		switch {
 		case e.Typeflag == tar.TypeDir:
-			must(t, os.MkdirAll(path, 0o755), os.Chmod(path, e.FileInfo().Mode()))
+			must.Succeed(t, os.MkdirAll(path, 0o755), os.Chmod(path, e.FileInfo().Mode()))
 		case e.Typeflag == tar.TypeSymlink:
-			must(t, os.Symlink(e.Linkname, path))
+			must.Succeed(t, os.Symlink(e.Linkname, path))
 		case e.large():
-			must(t, os.Link(filepath.Join(image.programs, e.Name), path))
+			must.Succeed(t, os.Link(filepath.Join(image.programs, e.Name), path))
 		default:
-			must(t, writeFile(path, e.data, e.FileInfo().Mode()))
+			must.Succeed(t, writeFile(path, e.data, e.FileInfo().Mode()))
 		}
 	}
 	return root
@@ -144,11 +146,4 @@ func writeFile(path string, data []byte, mode os.FileMode) error {
 	next := path + ".new"
 	return errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(next, data, mode), os.Chmod(next, mode),
 		os.Rename(next, path))
-}
-
-func must(t testing.TB, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
 }

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"tidemark/test/harness/must"
 )
 
 // hostIP is the address of a bridge. It lies in a range for documentation, and no route leads out of a test's networks.
@@ -36,7 +38,7 @@ func newBridge(t testing.TB) *bridge {
 	b.ip(b.host, "link add name hub address 02:00:00:00:00:01 type bridge", "addr add "+hostIP.String()+"/24 dev hub",
 		"link set dev hub up")
 	var names net.PacketConn
-	must(t, b.host.do(func() (err error) {
+	must.Succeed(t, b.host.do(func() (err error) {
 		names, err = net.ListenPacket("udp", hostIP.String()+":53")
 		return err
 	}))

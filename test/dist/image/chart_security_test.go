@@ -23,6 +23,7 @@ import (
 
 	"tidemark/test/harness/certs"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
 )
 
@@ -81,7 +82,7 @@ func tlsAlone(t *testing.T, cluster *kubernetes) {
 	l.verify()
 
 	p, renewed := k.pods["tidemark-0"], k.certificate(authority)
-	must(t, k.try("PATCH", k.path("v1", "secrets/certificate"), object{"stringData": renewed}, nil))
+	must.Succeed(t, k.try("PATCH", k.path("v1", "secrets/certificate"), object{"stringData": renewed}, nil))
 	for _, v := range p.Spec.Volumes {
 		k.fill(p.volumes[v.Name], p.podObject, v)
 	}
@@ -114,7 +115,7 @@ func saslAlone(t *testing.T, cluster *kubernetes) {
 func (k *kubelet) serveBucket(store *s3test.Server, authority *certs.Certificate) string {
 	var listener net.Listener
 	target, err := url.Parse(store.URL)
-	must(k.t, err, k.net.host.do(func() (err error) {
+	must.Succeed(k.t, err, k.net.host.do(func() (err error) {
 		listener, err = net.Listen("tcp", hostIP.String()+":9000")
 		return err
 	}))
@@ -185,7 +186,7 @@ func secured(t *testing.T, cluster *kubernetes) {
 	_, err := p.get("admin", "/metrics", "")
 	refused(t, err, "401")
 	metrics, err := p.get("admin", "/metrics", "topsecret-token")
-	must(t, err)
+	must.Succeed(t, err)
 	mentions(t, metrics, "tidemark_ready 1")
 
 	shown := fmt.Sprintf("%s %s %s %s", list[json.RawMessage](k.namespace, "v1", "pods"),

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/test/harness/must"
 )
 
 // TestChart installs the chart with Helm. Its parts share one control plane, and each has a namespace of its own.
@@ -127,7 +129,7 @@ func newAddress(t *testing.T, cluster *kubernetes) {
 	if k.readyPods() != 2 {
 		t.Fatalf("%d pods are ready, want the other two", k.readyPods())
 	}
-	must(t, k.try("DELETE", k.path("v1", "pods/"+second.Metadata.Name), nil, nil))
+	must.Succeed(t, k.try("DELETE", k.path("v1", "pods/"+second.Metadata.Name), nil, nil))
 	k.until("writes go on with the deleted pod", l.more(100))
 	k.pending = ""
 	k.until("the lost pod runs, while its name has the old address", rounds(5))
@@ -138,7 +140,7 @@ func newAddress(t *testing.T, cluster *kubernetes) {
 	// The second pod returns without its data.
 	k.staleNames, k.pending = false, second.Metadata.Name
 	k.until("the deleted pod has stopped", func() bool { return k.pods[k.pending] == nil })
-	must(t, os.RemoveAll(second.volumes["data"]))
+	must.Succeed(t, os.RemoveAll(second.volumes["data"]))
 	k.pending = ""
 	k.rollOut()
 	k.until("writes go on", l.more(10))
@@ -184,7 +186,7 @@ func failedInstall(t *testing.T, cluster *kubernetes) {
 	k.apply("")
 	k.until("the last pod is replaced", func() bool { return k.pods["tidemark-2"] != failed["tidemark-2"] })
 	for _, name := range []string{"tidemark-0", "tidemark-1"} {
-		must(t, k.try("DELETE", k.path("v1", "pods/"+name), nil, nil))
+		must.Succeed(t, k.try("DELETE", k.path("v1", "pods/"+name), nil, nil))
 		k.until(name+" is replaced", func() bool { return k.pods[name] != nil && k.pods[name] != failed[name] })
 	}
 	k.rollOut()

@@ -13,6 +13,7 @@ import (
 
 	"tidemark/test/harness/certs"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
@@ -81,7 +82,7 @@ func objects(t *testing.T, cluster *kubernetes) {
 	checkMonitor(n)
 
 	guide, err := os.ReadFile("../../../doc/guides/kubernetes.md")
-	must(t, err)
+	must.Succeed(t, err)
 	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(guide, -1)
 	if len(examples) == 0 {
 		t.Error("the guide has no examples")
@@ -129,7 +130,7 @@ func fixedNodes(t *testing.T, cluster *kubernetes) {
 	mentions(t, n.tryValues("nodes: 3").Stderr, "keep nodes=1")
 	dir := t.TempDir()
 	rendered := helm(t, "template", n.release, n.chart, repository, "--namespace="+n.name)
-	must(t, writeFile(dir+"/templates/all.yaml", []byte(rendered.Stdout), 0o644),
+	must.Succeed(t, writeFile(dir+"/templates/all.yaml", []byte(rendered.Stdout), 0o644),
 		writeFile(dir+"/Chart.yaml", []byte("{apiVersion: v2, name: rendered, version: 1.0.0}"), 0o644))
 	n.chart = dir
 	mentions(t, n.tryValues("").Stderr, "updates to statefulset spec")

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"tidemark/test/harness/must"
 )
 
 // TestPublicClusters runs the first ten files with three controllers that a search by common file names found. Their
@@ -19,7 +21,7 @@ func TestPublicClusters(t *testing.T) {
 	t.Parallel()
 	var files []composeFile
 	data, err := os.ReadFile("testdata/clusters.json")
-	must(t, err, json.Unmarshal(data, &files))
+	must.Succeed(t, err, json.Unmarshal(data, &files))
 	for _, file := range files {
 		t.Run(file.Repository, func(t *testing.T) {
 			t.Parallel()
@@ -37,7 +39,7 @@ func TestPublicClusters(t *testing.T) {
 // ownComposeFile reads the project's own compose file, whose layout it knows.
 func ownComposeFile(t *testing.T) (file composeFile) {
 	text, err := os.ReadFile("../../../packaging/image/compose.yaml")
-	must(t, err)
+	must.Succeed(t, err)
 	health := regexp.MustCompile(`healthcheck: {test: "(.*?)"`)
 	for line := range strings.SplitSeq(string(text), "\n") {
 		last := len(file.Services) - 1
@@ -63,12 +65,12 @@ func TestComposeCluster(t *testing.T) {
 	dead.stop(syscall.SIGKILL)
 	c.disconnect(dead)
 	c.write("after")
-	must(t, os.RemoveAll(dead.Root+data), os.Mkdir(dead.Root+data, 0o755), os.Chmod(dead.Root+data, 0o777))
+	must.Succeed(t, os.RemoveAll(dead.Root+data), os.Mkdir(dead.Root+data, 0o755), os.Chmod(dead.Root+data, 0o777))
 	c.start(dead).ready()
 	for _, node := range c.nodes {
 		c.stop(node)
 		_, err := os.Stat(node.Root + data + "/.kafka_cleanshutdown")
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	c.startAll()
 	c.write("restarted")

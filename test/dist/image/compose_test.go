@@ -21,6 +21,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/test/harness/must"
 )
 
 var projectsFile = flag.String("projects", "testdata/compose.json", "the compose projects to run")
@@ -42,7 +44,7 @@ type project struct {
 
 func projects(t *testing.T) (all []project) {
 	data, err := os.ReadFile(*projectsFile)
-	must(t, err, json.Unmarshal(data, &all))
+	must.Succeed(t, err, json.Unmarshal(data, &all))
 	return all
 }
 
@@ -108,9 +110,9 @@ func (p project) create(t *testing.T, s spec) *container {
 func serveKeys(t *testing.T, n *network, address string) {
 	u, errURL := url.Parse(address)
 	public, _, errKey := ed25519.GenerateKey(nil)
-	must(t, errURL, errKey)
+	must.Succeed(t, errURL, errKey)
 	var listener net.Listener
-	must(t, n.do(func() (err error) {
+	must.Succeed(t, n.do(func() (err error) {
 		listener, err = net.Listen("tcp", containerIP+":"+u.Port())
 		return err
 	}))
@@ -162,9 +164,9 @@ var translated = regexp.MustCompile(
 func (p project) checkVariables(t *testing.T, client *kgo.Client, output string) {
 	admin := kadm.NewClient(client)
 	brokers, err := admin.ListBrokers(patient(t))
-	must(t, err)
+	must.Succeed(t, err)
 	described, err := admin.DescribeBrokerConfigs(patient(t), brokers.NodeIDs()...)
-	must(t, err)
+	must.Succeed(t, err)
 	inForce, spelling := map[string]bool{}, strings.NewReplacer(".", "_", "_", "__")
 	for _, c := range described[0].Configs {
 		inForce[strings.ToUpper("KAFKA_"+spelling.Replace(c.Key)+"="+c.MaybeValue())] = true

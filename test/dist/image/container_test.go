@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 // initName is the name under which the test binary sets up a container.
@@ -75,12 +76,12 @@ func create(t testing.TB, s spec) *container {
 	c := &container{spec: s, t: t, network: newNetwork(t), logs: t.TempDir()}
 	c.copyIn("/etc/hosts", "127.0.0.1 localhost\n"+containerIP+" "+strings.Join(s.Names, " ")+"\n")
 	c.copyIn("/dev/null", "")
-	must(t, os.Symlink("/proc/self/fd", s.Root+"/dev/fd"), os.Symlink("/proc/self/fd/0", s.Root+"/dev/stdin"))
+	must.Succeed(t, os.Symlink("/proc/self/fd", s.Root+"/dev/fd"), os.Symlink("/proc/self/fd/0", s.Root+"/dev/stdin"))
 	return c
 }
 
 func (c *container) copyIn(path, text string) {
-	must(c.t, writeFile(filepath.Join(c.Root, path), []byte(text), 0o755))
+	must.Succeed(c.t, writeFile(filepath.Join(c.Root, path), []byte(text), 0o755))
 }
 
 // start returns when process 1 runs the container's command.
@@ -89,11 +90,11 @@ func (c *container) start() *container {
 	stdout, errOut := os.Create(filepath.Join(c.logs, "stdout"))
 	stderr, errErr := os.Create(filepath.Join(c.logs, "stderr"))
 	settingUp, closedByExec, errPipe := os.Pipe()
-	must(c.t, errSpec, errOut, errErr, errPipe)
+	must.Succeed(c.t, errSpec, errOut, errErr, errPipe)
 	process := &exec.Cmd{Path: "/proc/self/exe", Args: []string{initName, string(encoded)}, Env: c.Env,
 		Stdout: stdout, Stderr: stderr, ExtraFiles: []*os.File{closedByExec},
 		SysProcAttr: &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWUTS | syscall.CLONE_NEWPID}}
-	must(c.t, c.network.do(process.Start), stdout.Close(), stderr.Close(), closedByExec.Close())
+	must.Succeed(c.t, c.network.do(process.Start), stdout.Close(), stderr.Close(), closedByExec.Close())
 	ended := make(chan struct{})
 	c.process, c.ended = process, ended
 	go func() {
@@ -108,7 +109,7 @@ func (c *container) start() *container {
 		}
 	})
 	_, err := io.ReadAll(settingUp)
-	must(c.t, err, settingUp.Close())
+	must.Succeed(c.t, err, settingUp.Close())
 	return c
 }
 
@@ -176,7 +177,7 @@ func (c *container) shell(line string) string {
 
 func (c *container) stream(name string) string {
 	text, err := os.ReadFile(filepath.Join(c.logs, name))
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	return string(text)
 }
 
@@ -232,6 +233,6 @@ func (c *container) wait() int {
 }
 
 func (c *container) stop(signal os.Signal) int {
-	must(c.t, c.process.Process.Signal(signal))
+	must.Succeed(c.t, c.process.Process.Signal(signal))
 	return c.wait()
 }

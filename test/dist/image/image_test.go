@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"tidemark/test/harness/must"
 )
 
 func TestHealthChecks(t *testing.T) {
@@ -79,7 +81,7 @@ func TestDataSurvivesRestarts(t *testing.T) {
 					t.Errorf("exit status %d after %v", status, signal)
 				}
 				_, err := os.Stat(c.Root + test.dir + "/.kafka_cleanshutdown")
-				must(t, err)
+				must.Succeed(t, err)
 			}
 		})
 	}
@@ -89,11 +91,11 @@ func TestDataSurvivesRestarts(t *testing.T) {
 func TestImageTrustsAmazon(t *testing.T) {
 	t.Parallel()
 	rest, err := os.ReadFile(unpack(t) + "/etc/ssl/certs/ca-certificates.crt")
-	must(t, err)
+	must.Succeed(t, err)
 	var names strings.Builder
 	for block, rest := pem.Decode(rest); block != nil; block, rest = pem.Decode(rest) {
 		root, err := x509.ParseCertificate(block.Bytes)
-		must(t, err)
+		must.Succeed(t, err)
 		names.WriteString(root.Subject.CommonName + "\n")
 	}
 	mentions(t, names.String(), "Amazon Root CA 1\n", "ISRG Root X1\n")

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 const (
@@ -129,7 +130,7 @@ func (k *kubelet) start(o podObject) {
 }
 
 func (k *kubelet) report(p *pod) {
-	must(k.t, k.try("PATCH", k.path("v1", "pods/"+p.Metadata.Name+"/status"), object{"status": object{
+	must.Succeed(k.t, k.try("PATCH", k.path("v1", "pods/"+p.Metadata.Name+"/status"), object{"status": object{
 		"phase": "Running", "podIP": p.address, "podIPs": []object{{"ip": p.address}},
 		"conditions": []object{{"type": "Ready", "status": map[bool]string{true: "True", false: "False"}[p.isReady],
 			"lastTransitionTime": time.Now()}}}}, nil))
@@ -146,7 +147,7 @@ func (k *kubelet) probe(p *pod) {
 		}
 		p.started = true
 	}
-	must(k.t, p.act(p.main.LivenessProbe))
+	must.Succeed(k.t, p.act(p.main.LivenessProbe))
 	if ready := p.act(p.main.ReadinessProbe) == nil; ready != p.isReady {
 		p.isReady = ready
 		k.report(p)
@@ -165,7 +166,7 @@ func (k *kubelet) terminate(p *pod) {
 		p.hook = make(chan error, 1)
 		go func() { p.hook <- p.act(p.main.Lifecycle.PreStop) }()
 	case len(p.hook) > 0:
-		must(k.t, <-p.hook, p.process.Process.Signal(syscall.SIGTERM))
+		must.Succeed(k.t, <-p.hook, p.process.Process.Signal(syscall.SIGTERM))
 		p.signalled = true
 	}
 }
@@ -177,7 +178,7 @@ func (k *kubelet) remove(p *pod) {
 		p.stop(syscall.SIGKILL)
 	}
 	delete(k.pods, p.Metadata.Name)
-	must(k.t, k.try("DELETE", k.path("v1", "pods/"+p.Metadata.Name+"?gracePeriodSeconds=0"), nil, nil))
+	must.Succeed(k.t, k.try("DELETE", k.path("v1", "pods/"+p.Metadata.Name+"?gracePeriodSeconds=0"), nil, nil))
 }
 
 // evict is what "kubectl drain" does to a pod.

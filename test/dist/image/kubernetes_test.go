@@ -18,6 +18,7 @@ import (
 
 	"tidemark/test/harness/certs"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
@@ -75,7 +76,7 @@ func startKubernetes(t *testing.T) *kubernetes {
 	start("kube-controller-manager", "--kubeconfig="+k.config, "--leader-elect=false", "--secure-port=0",
 		"--controllers=statefulset,disruption,endpointslice,garbagecollector")
 	definition, err := os.ReadFile("testdata/servicemonitors.json")
-	must(t, err,
+	must.Succeed(t, err,
 		k.try("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", json.RawMessage(definition), nil),
 		k.try("POST", "/api/v1/nodes", object{"metadata": object{"name": machine}}, nil))
 	eventually.NoError(t, func() error { return k.try("GET", "/apis/monitoring.coreos.com/v1/servicemonitors", nil, nil) })
@@ -84,7 +85,7 @@ func startKubernetes(t *testing.T) *kubernetes {
 
 func jsonFile(t testing.TB, value any) string {
 	data, err := json.Marshal(value)
-	must(t, err)
+	must.Succeed(t, err)
 	return certs.File(t, data)
 }
 
@@ -130,7 +131,7 @@ type namespace struct {
 func (k *kubernetes) newNamespace(t *testing.T, release string) *namespace {
 	n := &namespace{kubernetes: k, t: t, name: "n" + strings.ToLower(rand.Text()[:8]), release: release, chart: *chart}
 	const level = "pod-security.kubernetes.io/"
-	must(t, k.try("POST", "/api/v1/namespaces", object{"metadata": object{"name": n.name,
+	must.Succeed(t, k.try("POST", "/api/v1/namespaces", object{"metadata": object{"name": n.name,
 		"labels": object{level + "enforce": "restricted", level + "warn": "restricted"}}}, nil))
 	return n
 }
@@ -145,12 +146,13 @@ func (n *namespace) path(api, objects string) string {
 
 func list[T any](n *namespace, api, kind string) []T {
 	var answer struct{ Items []T }
-	must(n.t, n.try("GET", n.path(api, kind), nil, &answer))
+	must.Succeed(n.t, n.try("GET", n.path(api, kind), nil, &answer))
 	return answer.Items
 }
 
 func (n *namespace) createSecret(name string, texts map[string]string) {
-	must(n.t, n.try("POST", n.path("v1", "secrets"), object{"metadata": object{"name": name}, "stringData": texts}, nil))
+	must.Succeed(n.t, n.try("POST", n.path("v1", "secrets"), object{"metadata": object{"name": name}, "stringData": texts},
+		nil))
 }
 
 // helm runs without the settings of the machine's user.

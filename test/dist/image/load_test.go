@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 // load writes to the topic ledger with acks=all until it is stopped, and remembers what was acknowledged.
@@ -33,7 +34,7 @@ func (k *kubelet) client(options ...kgo.Opt) *kgo.Client {
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(50 * time.Millisecond),
 		kgo.RequestTimeoutOverhead(3 * time.Second), kgo.ProduceRequestTimeout(3 * time.Second),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond })}, options...)...)
-	must(k.t, err)
+	must.Succeed(k.t, err)
 	k.t.Cleanup(client.Close)
 	return client
 }
@@ -41,7 +42,7 @@ func (k *kubelet) client(options ...kgo.Opt) *kgo.Client {
 // startLoad creates the topic with the brokers' defaults for replication.
 func startLoad(t testing.TB, client *kgo.Client, configs map[string]*string) *load {
 	_, err := kadm.NewClient(client).CreateTopic(patient(t), partitions, -1, configs, ledger)
-	must(t, err)
+	must.Succeed(t, err)
 	l := &load{t: t, client: client}
 	stopping, stop := context.WithCancel(t.Context())
 	var writer sync.WaitGroup
@@ -81,7 +82,7 @@ func (l *load) verify() {
 	l.t.Helper()
 	l.stop()
 	consumer, err := kgo.NewClient(append(l.client.Opts(), kgo.ConsumeTopics(ledger))...)
-	must(l.t, err)
+	must.Succeed(l.t, err)
 	defer consumer.Close()
 	var stored [partitions][]*kgo.Record
 	for ctx, count := patient(l.t), 0; count < len(l.records) && ctx.Err() == nil; {

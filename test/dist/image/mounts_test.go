@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"tidemark/test/harness/must"
 )
 
 const initScript = "/docker-entrypoint-initdb.d/topics.sh"
@@ -88,14 +90,14 @@ func TestUnusedMountDoesNotHideData(t *testing.T) {
 func TestFolderMountedOnEtcKafka(t *testing.T) {
 	t.Parallel()
 	c := create(t, spec{Volumes: []string{"/etc/kafka"}})
-	must(t, os.RemoveAll(c.Root+"/etc/kafka"))
+	must.Succeed(t, os.RemoveAll(c.Root+"/etc/kafka"))
 	produce(t, c.network.client(t, c.start().ready()))
 }
 
 func TestBindMountThatBelongsToRoot(t *testing.T) {
 	t.Parallel()
 	c := create(t, spec{Volumes: []string{"/kafka"}})
-	must(t, os.Chmod(c.Root+"/kafka", 0o755))
+	must.Succeed(t, os.Chmod(c.Root+"/kafka", 0o755))
 	expectRefusal(c.start(), "user: root")
 	c.User = "0"
 	produce(t, c.network.client(t, c.start().ready()))

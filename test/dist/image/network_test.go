@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
+
+	"tidemark/test/harness/must"
 )
 
 const (
@@ -29,7 +31,7 @@ type network struct{ namespace *os.File }
 
 func newNetwork(t testing.TB) *network {
 	n := new(network)
-	must(t, switchNetwork(func() error { return unix.Unshare(unix.CLONE_NEWNET) }, func() (err error) {
+	must.Succeed(t, switchNetwork(func() error { return unix.Unshare(unix.CLONE_NEWNET) }, func() (err error) {
 		n.namespace, err = os.Open(ownNetwork)
 		return errors.Join(err, raiseLoopback())
 	}))
@@ -83,7 +85,7 @@ func (n *network) dial(address string) (conn net.Conn, err error) {
 func (n *network) client(t testing.TB, address string) *kgo.Client {
 	dial := func(context.Context, string, string) (net.Conn, error) { return n.dial(address) }
 	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.Dialer(dial))
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(client.Close)
 	return client
 }
@@ -92,19 +94,19 @@ func (n *network) client(t testing.TB, address string) *kgo.Client {
 func produce(t testing.TB, client *kgo.Client) {
 	t.Helper()
 	_, err := kadm.NewClient(client).CreateTopic(patient(t), 1, -1, nil, "probe")
-	must(t, err)
-	must(t, client.ProduceSync(patient(t), &kgo.Record{Topic: "probe", Value: []byte("hello")}).FirstErr())
+	must.Succeed(t, err)
+	must.Succeed(t, client.ProduceSync(patient(t), &kgo.Record{Topic: "probe", Value: []byte("hello")}).FirstErr())
 }
 
 // consume expects that record and commits its offset, which needs the group coordinator.
 func consume(t testing.TB, client *kgo.Client) {
 	t.Helper()
 	consumer, err := kgo.NewClient(append(client.Opts(), kgo.ConsumeTopics("probe"))...)
-	must(t, err)
+	must.Succeed(t, err)
 	defer consumer.Close()
 	fetches := consumer.PollFetches(patient(t))
 	if records := fetches.Records(); len(records) != 1 || string(records[0].Value) != "hello" {
 		t.Fatalf("consumed %v (%v)", records, fetches.Err())
 	}
-	must(t, kadm.NewClient(client).CommitAllOffsets(patient(t), "readers", kadm.OffsetsFromFetches(fetches)))
+	must.Succeed(t, kadm.NewClient(client).CommitAllOffsets(patient(t), "readers", kadm.OffsetsFromFetches(fetches)))
 }

@@ -15,6 +15,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"tidemark/test/harness/must"
 )
 
 // The fields of Kubernetes' objects that the tests read.
@@ -86,7 +88,7 @@ type pod struct {
 
 func (n *namespace) secret(name string) map[string][]byte {
 	var secret struct{ Data map[string][]byte }
-	must(n.t, n.try("GET", n.path("v1", "secrets/"+name), nil, &secret))
+	must.Succeed(n.t, n.try("GET", n.path("v1", "secrets/"+name), nil, &secret))
 	return secret.Data
 }
 
@@ -114,16 +116,16 @@ func (n *namespace) commandAndVariables(c containerObject) (command, variables [
 // fill makes or renews a volume in a folder.
 func (n *namespace) fill(dir string, p podObject, v volumeObject) {
 	group, files := p.Spec.SecurityContext.FSGroup, map[string][]byte{}
-	must(n.t, os.MkdirAll(dir, 0o755), os.Chown(dir, 0, group), os.Chmod(dir, 0o775|os.ModeSetgid))
+	must.Succeed(n.t, os.MkdirAll(dir, 0o755), os.Chown(dir, 0, group), os.Chmod(dir, 0o775|os.ModeSetgid))
 	switch {
 	case v.EmptyDir != nil:
 	case v.PersistentVolumeClaim != nil:
-		must(n.t, os.MkdirAll(dir+"/lost+found", 0o700))
+		must.Succeed(n.t, os.MkdirAll(dir+"/lost+found", 0o700))
 	case v.Secret != nil:
 		files = n.secret(v.Secret.SecretName)
 	case v.ConfigMap != nil:
 		var texts struct{ Data map[string]string }
-		must(n.t, n.try("GET", n.path("v1", "configmaps/"+v.ConfigMap.Name), nil, &texts))
+		must.Succeed(n.t, n.try("GET", n.path("v1", "configmaps/"+v.ConfigMap.Name), nil, &texts))
 		for name, text := range texts.Data {
 			files[name] = []byte(text)
 		}
@@ -135,7 +137,7 @@ func (n *namespace) fill(dir string, p podObject, v volumeObject) {
 		n.t.Fatalf("the test cannot make the volume %s", v.Name)
 	}
 	if source := cmp.Or(v.Secret, v.ConfigMap, v.DownwardAPI); source != nil {
-		must(n.t, layOut(dir, files, source.DefaultMode))
+		must.Succeed(n.t, layOut(dir, files, source.DefaultMode))
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 // composeFile holds the facts about the Kafka services of a compose file.
@@ -73,7 +74,7 @@ func up(t *testing.T, file composeFile) *cluster {
 	c.client, err = kgo.NewClient(kgo.SeedBrokers(c.awaitBrokers()...), kgo.Dialer(c.dial),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1),
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(c.client.Close)
 	c.createTopic(ledger, partitions, 3)
 	return c
@@ -171,7 +172,7 @@ func (c *cluster) write(value string) {
 		records = append(records, &kgo.Record{Topic: ledger, Partition: partition, Value: []byte(value)})
 	}
 	began := time.Now()
-	must(c.t, c.client.ProduceSync(patient(c.t), records...).FirstErr())
+	must.Succeed(c.t, c.client.ProduceSync(patient(c.t), records...).FirstErr())
 	c.t.Logf("writing %q took %v", value, time.Since(began))
 	c.createTopic(value, 1, 2)
 }
@@ -180,7 +181,7 @@ func (c *cluster) write(value string) {
 func (c *cluster) expect(values ...string) {
 	c.t.Helper()
 	consumer, err := kgo.NewClient(append(c.client.Opts(), kgo.ConsumeTopics(ledger))...)
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	defer consumer.Close()
 	var got [partitions][]string
 	for ctx, count := patient(c.t), 0; count < partitions*len(values) && ctx.Err() == nil; {
@@ -200,7 +201,7 @@ func (c *cluster) stop(nodes ...*container) {
 	c.t.Helper()
 	began := time.Now()
 	for _, node := range nodes {
-		must(c.t, node.process.Process.Signal(syscall.SIGTERM))
+		must.Succeed(c.t, node.process.Process.Signal(syscall.SIGTERM))
 	}
 	eventually.True(c.t, "the containers to end", func() bool {
 		nodes = slices.DeleteFunc(slices.Clone(nodes), func(node *container) bool {

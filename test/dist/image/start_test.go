@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"tidemark/test/harness/must"
 )
 
 // The configure script does the usual format step itself, and leaves everything else to bash.
@@ -80,7 +82,7 @@ func timeScript(b *testing.B, pipe string) time.Duration {
 	before := b.Elapsed()
 	b.StartTimer()
 	log, err := os.Open(pipe)
-	must(b, err)
+	must.Succeed(b, err)
 	defer log.Close()
 	for lines := bufio.NewScanner(log); lines.Scan(); {
 		if strings.Contains(lines.Text(), serverStarted) {

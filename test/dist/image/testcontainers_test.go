@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"tidemark/test/harness/must"
 )
 
 // sequence is how one Testcontainers module starts a broker. The container waits for a script, which the module
@@ -160,7 +162,7 @@ var scriptTrouble = regexp.MustCompile(`(?i)not found|denied|no such|level=error
 func checkPublished(t *testing.T, c *container, port string) {
 	client := c.network.client(t, containerIP+":"+port)
 	m, err := kadm.NewClient(client).BrokerMetadata(patient(t))
-	must(t, err)
+	must.Succeed(t, err)
 	if len(m.Brokers) != 1 || m.Brokers[0].Host != "localhost" || m.Brokers[0].Port != 32768 {
 		t.Errorf("the broker advertises %+v", m.Brokers)
 	}

@@ -20,6 +20,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+
+	"tidemark/test/harness/must"
 )
 
 // The issuer and the audience of all tokens.
@@ -54,15 +56,7 @@ func NewKey(t testing.TB, id string, algorithm jose.SignatureAlgorithm) Key {
 // Sign returns a token with these claims.
 func (k Key) Sign(claims map[string]any) string {
 	key := jose.SigningKey{Algorithm: k.Algorithm, Key: jose.JSONWebKey{Key: k.Private, KeyID: k.ID}}
-	return must(jwt.Signed(must(jose.NewSigner(key, nil))).Claims(claims).Serialize())
-}
-
-// must is for calls that fail only if a test passes a wrong argument.
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
+	return must.Value(jwt.Signed(must.Value(jose.NewSigner(key, nil))).Claims(claims).Serialize())
 }
 
 // Claims returns the claims of a token that is valid for an hour. changes replace claims; a nil value removes one.
@@ -81,7 +75,7 @@ func JWKS(keys ...Key) []byte {
 		set.Keys = append(set.Keys, jose.JSONWebKey{Key: k.Private.Public(), KeyID: k.ID, Algorithm: string(k.Algorithm),
 			Use: "sig"})
 	}
-	return must(json.Marshal(set))
+	return must.Value(json.Marshal(set))
 }
 
 // Issuer is a running provider. The secret of the client NAME is NAME-secret, and NAME is the subject of its tokens.
