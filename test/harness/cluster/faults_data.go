@@ -32,14 +32,21 @@ var (
 	reassignReplicas = Fault{Name: "reassign", applies: (*Node).isBroker, begin: (*injection).reassign}
 )
 
-// losses are the ways in which a replica loses files. Each gets the .log files in their order.
-var losses = []struct {
+// fileLoss is a way in which a replica loses files. It gets the .log files in their order.
+type fileLoss struct {
 	name string
 	lose func(n *Node, logs []string) error
-}{
-	{"all segments", (*Node).RemoveSegments},
+}
+
+// innerLosses can leave the end of the log intact. Tidemark does not detect them in a compacted log, where a gap is
+// normal, and Kafka makes no such promise.
+var innerLosses = []fileLoss{
 	{"the first segment", func(n *Node, logs []string) error { return n.RemoveSegments(logs[:1]) }},
 	{"a middle segment", func(n *Node, logs []string) error { return n.RemoveSegments(logs[len(logs)/2:][:1]) }},
+}
+
+var tailLosses = []fileLoss{
+	{"all segments", (*Node).RemoveSegments},
 	{"the later segments", func(n *Node, logs []string) error { return n.RemoveSegments(logs[len(logs)/2:]) }},
 	{"the last .log file", func(n *Node, logs []string) error { return n.FS.Remove(logs[len(logs)-1]) }},
 	{"the end of the last .log file", func(n *Node, logs []string) error { return halve(n.FS, logs[len(logs)-1]) }},
@@ -72,6 +79,10 @@ func (s *injection) loseFiles() {
 	s.awaitReplicas()
 	s.node.Stop(t)
 	for _, topic := range s.topics() {
+		losses := slices.Concat(innerLosses, tailLosses)
+		if s.compacted != nil && topic == s.compacted.Topic {
+			losses = tailLosses
+		}
 		for _, p := range c.Partitions(t, topic) {
 			if !slices.Contains(p.Replicas, s.node.ID) {
 				continue

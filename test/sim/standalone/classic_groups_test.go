@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/test/harness/consumers"
 	"tidemark/test/harness/node"
 	"tidemark/test/harness/simnet"
 )

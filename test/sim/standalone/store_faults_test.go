@@ -15,7 +15,6 @@ import (
 	"tidemark/test/harness/ledger"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
-	"tidemark/test/harness/tierednode"
 )
 
 func TestFailingStoreHarmsNoLocalClient(t *testing.T) {

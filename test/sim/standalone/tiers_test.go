@@ -17,7 +17,6 @@ import (
 	"tidemark/test/harness/node"
 	"tidemark/test/harness/s3test"
 	"tidemark/test/harness/simnet"
-	"tidemark/test/harness/tierednode"
 	"tidemark/vfs"
 )
 
