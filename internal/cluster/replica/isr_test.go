@@ -185,7 +185,7 @@ func TestAlterPartitionNamesTheBrokerEpochs(t *testing.T) {
 
 func TestHighWatermarkWaitsForACaughtUpFollowerWhileItMayJoin(t *testing.T) {
 	for name, event := range map[string]func(*testCluster){
-		"lags":       func(w *testCluster) { w.pass(2 * lagTime); w.leader().p.checkLag() },
+		"lags":       func(w *testCluster) { w.pass(2 * lagTime); w.leader().p.changed(w.leader().p.checkLag()) },
 		"fenced":     func(w *testCluster) { w.setFenced(2, true) },
 		"restarted":  func(w *testCluster) { w.crash(2, 1) },
 		"reassigned": func(w *testCluster) { w.partition.Replicas = []int32{0, 1}; w.setISR(0, 1) },
@@ -198,9 +198,13 @@ func TestHighWatermarkWaitsForACaughtUpFollowerWhileItMayJoin(t *testing.T) {
 			w.leader().write(1)
 			w.nodes[1].catchUp()
 			w.leader().expectHighWatermark(0)
+			woken := false
+			w.leader().p.Watch(&Watcher{Moved: func() { woken = true }})
 			event(w)
 			w.publish()
-			w.leader().expectHighWatermark(1)
+			if w.leader().expectHighWatermark(1); !woken {
+				t.Error("waiting requests were not woken")
+			}
 		})
 	}
 }
