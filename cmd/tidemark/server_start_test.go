@@ -23,7 +23,7 @@ func TestServerStartSettings(t *testing.T) {
 	}
 }
 
-// TestServerStartAgainstKafka has many more lines.
+// TestServerStart in test/compat/tools has many more lines.
 func TestServerStartRefusesBadArguments(t *testing.T) {
 	home := t.TempDir()
 	mustWrite(t, home+"/file", []byte("process.roles=broker,controller\nnode.id=1\nlog.dirs="+home+"/data\n"))
