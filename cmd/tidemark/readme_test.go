@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"tidemark/test/harness/manual"
+	testnode "tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
 )
 
@@ -28,13 +29,15 @@ func followPage(t *testing.T, name string, commands int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, bin, admin := t.TempDir(), t.TempDir(), fmt.Sprint("127.0.0.1:", proc.FreePorts(t, 1)[0])
+	bin := t.TempDir()
 	if err := os.Symlink(proc.Tidemark(t), filepath.Join(bin, "tidemark")); err != nil {
 		t.Fatal(err)
 	}
-	_, address := proc.Serve(t, dir, 0, "--set", "tidemark.admin.listener="+admin)
-	local := strings.NewReplacer(defaultListen, address, "tidemark-data", dir, "bin/tidemark", "tidemark",
-		"tidemark why", "tidemark why --admin "+admin)
+	n := testnode.New(t, testnode.Binary{})
+	n.Standalone = true
+	n.Start(t)
+	local := strings.NewReplacer(defaultListen, n.Addr, "tidemark-data", n.Dir(), "bin/tidemark", "tidemark",
+		"tidemark why", "tidemark why --admin "+n.AdminAddr)
 	steps := consoleStep.FindAllStringSubmatch(string(page), -1)
 	if len(steps) < commands {
 		t.Fatalf("found only %d commands", len(steps))
