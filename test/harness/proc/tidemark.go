@@ -2,11 +2,9 @@ package proc
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"syscall"
 	"testing"
@@ -58,18 +56,4 @@ func build() (path string, err error) {
 		return "", fmt.Errorf("%v: %w\n%s", cmd, err, out)
 	}
 	return path, nil
-}
-
-// Serve starts "tidemark serve" over the data directory dir on a loopback port, a free one when port is 0, and waits
-// until it listens. It returns the process and its address.
-func Serve(t testing.TB, dir string, port int, args ...string) (*Process, string) {
-	t.Helper()
-	if port == 0 {
-		port = FreePorts(t, 1)[0]
-	}
-	addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-	all := append([]string{"serve", "--data", dir, "--listen", addr}, args...)
-	p := Start(t, "tidemark", Tidemark(t), all...)
-	p.WaitListening(t, addr)
-	return p, addr
 }
