@@ -113,8 +113,8 @@ func (r *segmentReader) load(end int64) (good int, stuck bool, err error) {
 		if err := r.fill(int(min(want, end-c.pos))); err != nil {
 			return 0, false, err
 		}
-		if good, stuck = r.check(); good > 0 || stuck {
-			return good, stuck, nil
+		if good, stuck, err := r.check(); good > 0 || stuck || err != nil {
+			return good, stuck, err
 		}
 		if len(c.data) == have { // the stretch ends inside the batch
 			return 0, true, nil
@@ -142,7 +142,7 @@ func (r *segmentReader) fill(size int) error {
 }
 
 // check accepts the batches of the chunk, up to damage, an incomplete batch or the end of the range.
-func (r *segmentReader) check() (good int, stuck bool) {
+func (r *segmentReader) check() (good int, stuck bool, err error) {
 	c, most := r.chunk, fullChunkBytes
 	for r.next < r.bounds.to {
 		h, entry, _, err := record.NextEntry(c.data[good:])
@@ -151,8 +151,13 @@ func (r *segmentReader) check() (good int, stuck bool) {
 			break
 		}
 		after := c.pos + int64(good+len(entry))
-		if stuck = !(batchlog.Offsets{From: r.next, Limit: r.limit}).Holds(&h) || !record.ValidCRC(entry) ||
-			h.BaseOffset > r.next && batchlog.FalseGap(r, &h, r.next, after, r.size); stuck {
+		stuck = !(batchlog.Offsets{From: r.next, Limit: r.limit}).Holds(&h) || !record.ValidCRC(entry)
+		if !stuck && h.BaseOffset > r.next {
+			if stuck, err = batchlog.FalseGap(r, &h, r.next, after, r.size); err != nil {
+				return 0, false, fmt.Errorf("read segment %020d: %w", r.base, err)
+			}
+		}
+		if stuck {
 			break
 		}
 		if h.Codec() != record.None {
@@ -161,7 +166,7 @@ func (r *segmentReader) check() (good int, stuck bool) {
 		good, r.next = good+len(entry), h.NextOffset()
 	}
 	r.chunkBytes = min(2*r.chunkBytes, most)
-	return good, stuck
+	return good, stuck, nil
 }
 
 // ReadAt reads the segment, from the chunk if that has the bytes. Compaction can leave a gap before every batch, and

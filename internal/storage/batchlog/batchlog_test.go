@@ -194,3 +194,37 @@ func TestFailedReadIsNotDamage(t *testing.T) {
 		}
 	}
 }
+
+// A batch that is accepted with a corrupt base offset makes all later batches look corrupt.
+func TestFailedReadDoesNotConfirmAGap(t *testing.T) {
+	log := logOf(t, 10, 75, 12)
+	for _, start := range []int64{0, 100} {
+		for failAt, failed := 1, true; failed; failAt++ {
+			m := &meter{log: log, failAt: failAt}
+			var r Reader
+			for r.Reset(m, start, 300, Options{Base: 10, Limit: NoLimit, Gaps: true}); r.Next(); {
+				if r.Header().BaseOffset == 75 {
+					t.Errorf("from position %d, read %d failed: offset 75 was accepted", start, failAt)
+				}
+			}
+			if failed = m.reads >= failAt; failed != errors.Is(r.Err(), errDisk) {
+				t.Errorf("from position %d, read %d failed: %v", start, failAt, r.Err())
+			}
+		}
+	}
+}
+
+// beforeBadSector is the readable start of a file.
+type beforeBadSector []byte
+
+func (b beforeBadSector) ReadAt(p []byte, pos int64) (int, error) { return copy(p, b[pos:]), errDisk }
+
+func TestPartlyReadHeaderIsAnIOError(t *testing.T) {
+	part := logOf(t, 1)[:20]
+	if _, err := HeaderAt(beforeBadSector(part), 0, 100); !errors.Is(err, errDisk) {
+		t.Errorf("before a bad sector: %v", err)
+	}
+	if _, err := HeaderAt(bytes.NewReader(part), 0, 100); !errors.Is(err, record.ErrShort) {
+		t.Errorf("at the end of the file: %v", err)
+	}
+}

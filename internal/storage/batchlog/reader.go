@@ -102,10 +102,12 @@ func (r *Reader) check(h *record.Header, pos int64) error {
 
 // followsFalseGap applies [FalseGap] to the batch h at pos, which the reader has reached in the state before.
 func (r *Reader) followsFalseGap(h *record.Header, pos int64, before *progress) (bool, error) {
-	next := pos + int64(h.SizeBytes)
-	wrong := h.BaseOffset > before.from && FalseGap(r.log, h, before.from, next, r.end)
+	if h.BaseOffset <= before.from {
+		return false, nil
+	}
+	wrong, err := FalseGap(r.log, h, before.from, pos+int64(h.SizeBytes), r.end)
 	if !wrong || before.exact {
-		return wrong, nil
+		return wrong, err
 	}
 	// The reader began at h. Only the earlier batches show whether h is too high or its successor too low.
 	var earlier Reader

@@ -42,10 +42,18 @@ func (o Offsets) misfit(h *record.Header) string {
 
 // FalseGap reports whether the gap between the offset from and the batch h comes from a corrupt base offset.
 // Compaction leaves gaps too, so the following batch, at the position next, decides: if it fits after from but not
-// after h, then h is wrong.
-func FalseGap(log io.ReaderAt, h *record.Header, from, next, end int64) bool {
+// after h, then h is wrong. It returns only I/O errors.
+func FalseGap(log io.ReaderAt, h *record.Header, from, next, end int64) (bool, error) {
 	after, err := HeaderAt(log, next, end)
-	return err == nil && from <= after.BaseOffset && after.BaseOffset <= min(after.LastOffset, h.LastOffset)
+	if isIOError(err) {
+		return false, err
+	}
+	return err == nil && from <= after.BaseOffset && after.BaseOffset <= min(after.LastOffset, h.LastOffset), nil
+}
+
+// isIOError reports whether an error of [HeaderAt] comes from a failed read, and so says nothing about the bytes.
+func isIOError(err error) bool {
+	return IgnoreDamage(err) != nil && !errors.Is(err, record.ErrShort) && !errors.Is(err, io.EOF)
 }
 
 // HeaderAt reads the header at pos, and no byte from end on. If the bytes are not a header, the error is a
@@ -53,7 +61,7 @@ func FalseGap(log io.ReaderAt, h *record.Header, from, next, end int64) bool {
 func HeaderAt(log io.ReaderAt, pos, end int64) (record.Header, error) {
 	var buf [record.HeaderSize]byte
 	n, err := log.ReadAt(buf[:max(min(int64(len(buf)), end-pos), 0)], pos)
-	if n == 0 && err != nil {
+	if err != nil && (n == 0 || !errors.Is(err, io.EOF)) {
 		return record.Header{}, err
 	}
 	h, err := record.ParseHeader(buf[:n])

@@ -187,7 +187,7 @@ func (s *Search) zeroedOffset(h *record.Header, pos int64) (bool, error) {
 	case err == nil:
 		gap := after.BaseOffset - h.NextOffset()
 		return gap > 0 && bits.TrailingZeros64(uint64(gap)) >= 8*left, nil
-	case AsDamage(err) == nil && !errors.Is(err, record.ErrShort) && !errors.Is(err, io.EOF):
+	case isIOError(err):
 		return false, err
 	}
 	inNextSector := int((pos + lengthAt) % sectorBytes)
@@ -203,9 +203,9 @@ func (s *Search) corruptOffset(h *record.Header, next int64) (bool, error) {
 	}
 	_, err := HeaderAt(s.Log, next, s.End)
 	if err == nil {
-		return FalseGap(s.Log, h, s.Offsets.From, next, s.End), nil
+		return FalseGap(s.Log, h, s.Offsets.From, next, s.End)
 	}
-	if AsDamage(err) == nil && !errors.Is(err, record.ErrShort) && !errors.Is(err, io.EOF) {
+	if isIOError(err) {
 		return false, err
 	}
 	return s.Offsets.Limit == NoLimit && h.BaseOffset-max(s.Offsets.From, s.Base) > math.MaxInt32, nil
