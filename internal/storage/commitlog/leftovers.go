@@ -27,6 +27,10 @@ func (r *Reader) finishSwap(found *listing) (*listing, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A killed process may not have synced the names of the .swap files.
+	if err := r.o.FS.SyncDir(r.Dir()); err != nil {
+		return nil, err
+	}
 	all, err := r.o.FS.ReadDir(r.Dir())
 	if err != nil {
 		return nil, err
@@ -46,6 +50,10 @@ func (r *Reader) finishSwap(found *listing) (*listing, error) {
 		if err := r.o.FS.Remove(r.path(name)); err != nil {
 			return nil, err
 		}
+	}
+	// Without the .swap files, nothing would remove a replaced segment that a power loss brings back.
+	if err := r.o.FS.SyncDir(r.Dir()); err != nil {
+		return nil, err
 	}
 	for _, name := range swaps {
 		r.o.Logger.Info("completing an interrupted segment replacement", "file", name)

@@ -162,7 +162,7 @@ func (l *Log) renameToSwap(fresh []*segment.Segment) error {
 // from the lowest .cleaned file on. Renaming the first replacement last therefore commits all of them at once.
 func (l *Log) renameAllToSwap(n int, rename func(i int) error) error {
 	for i := n - 1; i >= 0; i-- {
-		if i == 0 && n > 1 {
+		if n > 1 { // no rename may reach the disk before the .cleaned files or the previous rename
 			if err := l.o.FS.SyncDir(l.Dir()); err != nil {
 				return err
 			}
@@ -231,9 +231,9 @@ func (l *Log) publishReplacement(old, fresh []*segment.Segment) {
 func (l *Log) renameToCleaned(fresh []*segment.Segment) error {
 	var err error
 	for _, s := range fresh {
-		err = errors.Join(err, s.Rename(segment.CleanedSuffix))
+		err = errors.Join(err, s.Rename(segment.CleanedSuffix), l.o.FS.SyncDir(l.Dir()))
 	}
-	if err = errors.Join(err, l.o.FS.SyncDir(l.Dir())); err != nil {
+	if err != nil {
 		return l.fail("compact "+l.name, err)
 	}
 	return nil

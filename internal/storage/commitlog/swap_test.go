@@ -1,0 +1,59 @@
+package commitlog
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+func TestEachStepOfASwapIsDurableBeforeTheNext(t *testing.T) {
+	r := stoppedReplica(t).opened()
+	r.mem.SyncAll()
+	fresh := []*segment.Segment{replacement(t, r.log, 4), replacement(t, r.log, 7)}
+	renames := 0
+	r.inject = func(op faultfs.Op, name string) error {
+		if op == faultfs.Rename && strings.Contains(name, layout.Log) {
+			renames++
+			r.wantDurable()
+		}
+		return nil
+	}
+	must(t, errors.Join(r.log.renameToSwap(fresh), r.log.renameToCleaned(fresh)))
+	if r.wantDurable(); renames != 4 {
+		t.Errorf("%d renames of logs, want 4", renames)
+	}
+}
+
+// The process was killed after it had renamed the replacement of the segments 4 and 8, but before it synced the folder.
+func TestPowerLossWhileOpenCompletesASwap(t *testing.T) {
+	r, name := stoppedReplica(t), segmentPath(4, layout.Log)
+	must(t, vfs.WriteFileAtomic(r.mem, name+segment.CleanedSuffix, slices.Concat(leaderBatch(t, 6), leaderBatch(t, 10))))
+	must(t, r.mem.Rename(name+segment.CleanedSuffix, name+segment.SwapSuffix))
+	r.atEachPowerLoss(func(rows []row) {
+		if len(rows) != 15 && (len(rows) != 9 || rows[4].offset != 6 || rows[5].offset != 10) {
+			t.Fatalf("records %v", rows)
+		}
+	})
+	r.opened()
+}
+
+func TestSwapFilesAfterTheLowestCleanedFileAreDiscarded(t *testing.T) {
+	r := stoppedReplica(t)
+	for base, suffix := range map[int64]string{
+		0: segment.TemporarySuffix, 4: segment.CleanedSuffix, 7: segment.SwapSuffix, 11: segment.CleanedSuffix,
+	} {
+		must(t, vfs.WriteFileAtomic(r.mem, segmentPath(base, layout.Log+suffix), leaderBatch(t, 10)))
+	}
+	r.opened().wantState(newReplica(t, 15).state())
+	for name := range files(t, r.mem, testDir) {
+		if isLeftover(name) {
+			t.Errorf("%s remains", name)
+		}
+	}
+}
