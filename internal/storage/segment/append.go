@@ -58,7 +58,7 @@ func (s *Segment) Activate(next int64) error {
 	s.writer.indexedTo, s.writer.nextOffset = size, next
 	s.active.Store(true)
 	s.setProvenFrom(size)
-	s.flush.dirty.Store(true)
+	defer s.flush.dirty.Store(true)
 	f := s.files()
 	// A log that has lost its end gets those offsets again. A corrupt index is rebuilt before its first use.
 	if s.has(HasTxn) {
@@ -209,6 +209,9 @@ func (s *Segment) trimLog(f *files) error {
 	if err != nil {
 		return err
 	}
+	if err := f.log.Truncate(size); err != nil {
+		return err
+	}
 	s.writer.preallocated = false
-	return f.log.Truncate(size)
+	return nil
 }
