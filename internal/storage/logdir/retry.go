@@ -76,7 +76,7 @@ func (s *Set) openReturned(d *directory) (*directory, error) {
 func (s *Set) stayOffline(d *directory, cause error) {
 	s.mu.Lock()
 	changed := d.failure.Error() != cause.Error()
-	d.failure = cause
+	d.failure, d.retry = cause, !isSyncError(cause)
 	s.mu.Unlock()
 	if changed {
 		s.opts.Logger.Warn("log directory stays offline", "dir", d.path, "error", cause)
