@@ -62,7 +62,10 @@ func makeDirectory(fsys vfs.FS, path string) (made []string, err error) {
 	if made != nil {
 		if err = fsys.MkdirAll(path, 0o755); err == nil {
 			for _, dir := range made {
-				err = errors.Join(err, fsys.SyncDir(filepath.Dir(dir)))
+				// A sync needs permission to read the parent, which the broker needs for nothing else.
+				if syncErr := fsys.SyncDir(filepath.Dir(dir)); !errors.Is(syncErr, fs.ErrPermission) {
+					err = errors.Join(err, syncErr)
+				}
 			}
 		} else if errors.Is(err, fs.ErrExist) {
 			err = fmt.Errorf("%s is a broken link: mount the disk that it points to, or fix the link: %w", path, err)

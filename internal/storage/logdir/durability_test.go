@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"tidemark/internal/kafka"
@@ -121,4 +122,70 @@ func TestProbeFindsADiskThatFailsOnlyToSync(t *testing.T) {
 		}
 	}
 	must(t, s.Close(1))
+}
+
+func TestNewLogDirectoryNeedsNoPermissionToReadItsParent(t *testing.T) {
+	for cause, want := range map[error]error{syscall.EACCES: nil, syscall.EIO: syscall.EIO} {
+		disk := faultfs.Wrap(vfs.NewMem(), faultfs.Func(func(op faultfs.Op, name string) error {
+			if op == faultfs.SyncDir && name == "/" {
+				return cause
+			}
+			return nil
+		}))
+		if _, err := makeDirectory(disk, "/kafka/data"); !errors.Is(err, want) {
+			t.Errorf("the sync fails with %v: got %v, want %v", cause, err, want)
+		}
+	}
+}
+
+// Recovery has left its producer snapshots unsynced, and the flush of a single log does not cover them.
+func TestSharedRecoveriesEndWithASyncEvenWithoutPendingEpochs(t *testing.T) {
+	disk := stoppedDisk(t, 1)
+	s := openSet(t, testOptions(disk, &byHand{}, "/data"))
+	must(t, disk.MkdirAll("/data/a-0/unsynced", 0o755))
+	s.dirs[0].owesSync = true
+	if must(t, s.syncRecoveries(s.dirs[0])); !exists(t, afterPowerLoss(disk), "/data/a-0/unsynced") {
+		t.Error("the file system was not synced")
+	}
+}
+
+// Loading may write no checkpoint, whose sync would cover the new name too.
+func TestFolderRenamedDuringLoadingIsDurableAtOnce(t *testing.T) {
+	for name, rename := range map[string]func(*Set, found){
+		"unassigned": func(s *Set, f found) { s.setStray(f, s.logs[f.tp]) },
+		"duplicate": func(s *Set, f found) {
+			_, err := s.setReplacedStray(f, "/other/a-0")
+			must(t, err)
+		},
+		"promoted": func(s *Set, f found) {
+			f.tp = partitionB
+			s.promote(&f, func(kafka.TopicPartition, kafka.UUID) Assignment {
+				return Assignment{Assigned: true, Directory: f.dir.meta.DirectoryID}
+			})
+		},
+	} {
+		disk := stoppedDisk(t, 1)
+		s := openSet(t, testOptions(disk, &byHand{}, "/data"))
+		if rename(s, found{dir: s.dirs[0], folder: "a-0", tp: partitionA}); exists(t, afterPowerLoss(disk), "/data/a-0") {
+			t.Errorf("%s: a power loss restores the old name", name)
+		}
+	}
+}
+
+func TestFailedDeletionTakesTheDirectoryOffline(t *testing.T) {
+	for _, ops := range [][]faultfs.Op{{faultfs.Rename}, {faultfs.SyncDir}, {faultfs.Remove, faultfs.RemoveAll}} {
+		var deleting atomic.Bool
+		fault := &faultfs.Nth{N: 1, Match: func(op faultfs.Op, _ string) bool {
+			return deleting.Load() && slices.Contains(ops, op)
+		}}
+		scheduler := &byHand{}
+		s := openSet(t, testOptions(faultfs.Wrap(stoppedDisk(t, 1), fault), scheduler, "/data"))
+		deleting.Store(true)
+		if err := s.Delete(partitionA); fault.Fired() != (err != nil) {
+			t.Errorf("%v fails: Delete returns %v", ops, err)
+		}
+		if scheduler.runAfter(); !anyOffline(s) {
+			t.Errorf("%v fails: the directory stays online", ops)
+		}
+	}
 }
