@@ -165,3 +165,25 @@ func TestLookupContinuesAfterRetentionRemovesItsSegments(t *testing.T) {
 		t.Errorf("%+v, %v, want offset 4", f, err)
 	}
 }
+
+func TestLookupDoesNotSkipASegmentThatItCannotRead(t *testing.T) {
+	stopped := newSmallLog(t, 1, 1, 3, 1, 3)
+	must(t, stopped.close())
+	eachFault(t, func(f *fault) {
+		r := stopped.clone(t).opened()
+		r.inject = f.inject
+		for range 2 {
+			if got, _, err := r.log.OffsetForTime(2, 10, nil); !errors.Is(err, faultfs.ErrInjected) && got.Offset != 4 {
+				t.Errorf("%+v, %v, want offset 4", got, err)
+			}
+		}
+	})
+}
+
+func TestEmptyLogHasNoLargestTimestamp(t *testing.T) {
+	l := newReplica(t, 0).log
+	must(t, l.TruncateFully(5))
+	if got, ok, err := l.MaxTimestamp(5); ok || err != nil {
+		t.Errorf("%+v, %v, %v", got, ok, err)
+	}
+}

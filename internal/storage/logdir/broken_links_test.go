@@ -122,3 +122,19 @@ func TestUnusableTargetOfALink(t *testing.T) {
 	}
 	succeed(t, s.Close(-1))
 }
+
+func TestReturnedPartitionIsFlushedAfterItsRecovery(t *testing.T) {
+	dir, _, mount := unmounted(t)
+	points := filepath.Join(dir, checkpoint.RecoveryPointFile)
+	succeed(t, os.Remove(points))
+	s := openSet(t, testOptions(vfs.OS(), &byHand{}, dir))
+	if _, err := s.Create(partitionA, kafka.UUID{1}, commitlog.DefaultConfig()); !errors.As(err, new(*OfflineError)) {
+		t.Errorf("creating the partition again: %v", err)
+	}
+	mount()
+	s.RetryOffline()
+	if got, want := string(mustRead(t, vfs.OS(), points)), "0\n1\na 0 5\n"; got != want {
+		t.Errorf("recovery points %q, want %q", got, want)
+	}
+	succeed(t, s.Close(-1))
+}

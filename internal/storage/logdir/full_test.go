@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
@@ -192,4 +193,90 @@ func (d *noInodes) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, 
 		return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.ENOSPC}
 	}
 	return d.FS.OpenFile(name, flag, perm)
+}
+
+// fullStart is a set that had to recover a-0, with three records, in memory.
+type fullStart struct {
+	*Set
+	mem       *vfs.Mem
+	scheduler byHand
+	writeErr  error // of each write to the partition
+	announced int
+}
+
+func newFullStart(t *testing.T) *fullStart {
+	f := &fullStart{mem: vfs.NewMem()}
+	fillPartition(t, f.mem, partitionA, 3, "/data")
+	remove(t, f.mem, "/data/"+cleanMarker)
+	remove(t, f.mem, "/data/"+checkpoint.RecoveryPointFile)
+	f.writeErr = syscall.ENOSPC
+	o := testOptions(faultfs.Wrap(f.mem, f), &f.scheduler, "/data")
+	o.Online = func(string, []kafka.TopicPartition) { f.announced++ }
+	f.Set = openSet(t, o)
+	return f
+}
+
+func (f *fullStart) Inject(op faultfs.Op, name string) error {
+	if op == faultfs.WriteAt && strings.HasPrefix(name, "/data/a-0") {
+		return f.writeErr
+	}
+	return nil
+}
+
+func TestPeriodicWorkEndsTheRefusalOfWrites(t *testing.T) {
+	f := newFullStart(t)
+	for _, full := range []bool{true, false} {
+		for _, task := range f.scheduler.every {
+			task()
+		}
+		log, err := f.Log(partitionA)
+		must(t, err)
+		_, err = log.AppendAsLeader(oneRecord(t), commitlog.AppendOptions{})
+		if (err != nil) != full || f.LacksRoom(partitionA) != full || (f.announced == 0) != full {
+			t.Errorf("full %v: append %v, announced %d times", full, err, f.announced)
+		}
+		f.writeErr = nil
+	}
+}
+
+func TestRecoveryInMemoryIsRepeatedAtTheNextStart(t *testing.T) {
+	f := newFullStart(t)
+	log, err := f.Log(partitionA)
+	must(t, err)
+	log.UpdateHighWatermark(3)
+	succeed(t, log.SetStartOffset(2), log.Flush())
+	for _, save := range []func(){f.Checkpoint, func() { must(t, f.Close(-1)) }} {
+		save()
+		points, err := checkpoint.ReadOffsets(f.mem, "/data/"+checkpoint.RecoveryPointFile)
+		must(t, err)
+		starts, err := checkpoint.ReadOffsets(f.mem, "/data/"+checkpoint.LogStartOffsetFile)
+		must(t, err)
+		if clean := exists(t, f.mem, "/data/"+cleanMarker); clean || points[partitionA] != 0 || starts[partitionA] != 2 {
+			t.Errorf("clean marker %v, recovery points %v, log start offsets %v", clean, points, starts)
+		}
+	}
+}
+
+func TestIOErrorAfterAFullDiskTakesTheDirectoryOffline(t *testing.T) {
+	f := newFullStart(t)
+	f.writeErr = syscall.EIO
+	if f.persistInMemory(); !anyOffline(f.Set) || f.announced > 0 {
+		t.Errorf("announced %d times, directories %+v", f.announced, f.Directories())
+	}
+}
+
+func TestPartitionDeletedWhileItIsReopenedStaysDeleted(t *testing.T) {
+	for name, deletePartition := range map[string]func(*Set){
+		"folder renamed":         func(s *Set) { must(t, s.Delete(partitionA)) },
+		"folder not renamed yet": func(s *Set) { delete(s.logs, partitionA) },
+	} {
+		f := newFullStart(t)
+		f.writeErr = nil
+		e := f.logs[partitionA]
+		deletePartition(f.Set)
+		must(t, f.reopenOnDisk(partitionA, e))
+		if _, err := f.Log(partitionA); !errors.Is(err, ErrUnknownPartition) || f.announced > 0 {
+			t.Errorf("%s: %v, announced %d times", name, err, f.announced)
+		}
+	}
 }

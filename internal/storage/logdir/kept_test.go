@@ -76,3 +76,16 @@ func TestDeletedFoldersStayUntilTheirTimeOrAFullDisk(t *testing.T) {
 		t.Error("the free space is still checked, though no folder is kept")
 	}
 }
+
+func TestMakeRoomRemovesDeletedFoldersOnlyIfNoFileFits(t *testing.T) {
+	disk := &noInodes{FS: stoppedDisk(t, 1), refused: "no file"}
+	s := openSet(t, testOptions(disk, &byHand{}, "/data"))
+	log, err := s.Log(partitionA)
+	succeed(t, err, s.Delete(partitionA))
+	for _, full := range []bool{false, true} {
+		if !s.MakeRoom(1) || exists(t, disk, log.Dir()) == full {
+			t.Errorf("full %v: folders %v", full, names(t, disk, "/data"))
+		}
+		disk.refused = "/a-0"
+	}
+}

@@ -144,6 +144,14 @@ var queries = map[string]func(s *Segment, size int64) (string, error){
 	"prove":        func(s *Segment, size int64) (string, error) { return one(s.Prove(0, size, size)) },
 	"parts":        func(s *Segment, _ int64) (string, error) { return one(s.Parts()) },
 	"first batch":  func(s *Segment, _ int64) (string, error) { return one(s.FirstBatchTimestamp()) },
+	"upper bound":  func(s *Segment, _ int64) (string, error) { return two(s.UpperBound(600)) },
+	"end": func(s *Segment, size int64) (string, error) {
+		next, pos, damage, err := s.End(size)
+		return fmt.Sprint(next, pos, damage), err
+	},
+	"next offset": func(s *Segment, _ int64) (string, error) {
+		return one(ScanNextOffset(s.env.Files, s.LogName(), 100))
+	},
 	"batches": func(s *Segment, size int64) (string, error) {
 		var offsets []int64
 		err := s.Batches(111, size, func(h record.Header, load func() ([]byte, error)) error {

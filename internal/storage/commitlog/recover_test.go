@@ -1,0 +1,121 @@
+package commitlog
+
+import (
+	"testing"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+func TestLogThatEndsBeforeItsStartOffset(t *testing.T) {
+	stopped := stoppedReplica(t)
+	for name, c := range map[string]struct {
+		replicated, lost bool
+		checkpoint       int64
+		want             [3]int64 // the first base offset, and the log start and end offset
+	}{
+		"single node":                  {false, false, 20, [3]int64{20, 20, 20}},
+		"single node, at the end":      {false, false, 15, [3]int64{0, 15, 15}},
+		"single node without segments": {false, true, 20, [3]int64{20, 20, 20}},
+		"replica":                      {true, false, 20, [3]int64{0, 0, 15}},
+		"replica, at the end":          {true, false, 15, [3]int64{0, 15, 15}},
+		"replica without segments":     {true, true, 20, [3]int64{0, 0, 0}},
+	} {
+		r := stopped.clone(t)
+		if r.replicated, r.start = c.replicated, c.checkpoint; c.lost {
+			r.remove(layout.Log, 0, 4, 8, 12)
+		}
+		l := r.opened().log
+		if got := [3]int64{l.FirstBaseOffset(), l.StartOffset(), l.EndOffset()}; got != c.want {
+			t.Errorf("%s: offsets %v, want %v", name, got, c.want)
+		}
+		if l.StartOffset() == 20 && !c.lost && len(l.Epochs())+len(l.ActiveProducers()) > 0 {
+			t.Errorf("%s: epochs %v and producers %v remain", name, l.Epochs(), l.ActiveProducers())
+		}
+	}
+}
+
+// Only a log that cannot fetch a record again, and had made it durable, must not reuse its offset.
+func TestLogEndAfterACorruptLastBatch(t *testing.T) {
+	stopped := stoppedReplica(t)
+	spoilBatch(t, stopped.testLog, 12, 14, inRecord)
+	stopped.remove(layout.Snapshot, 15)
+	for name, c := range map[string]struct {
+		o    Options
+		want int64
+	}{
+		"clean stop":       {Options{Clean: true}, 15},
+		"flushed":          {Options{RecoveryPoint: 15}, 15},
+		"not flushed":      {Options{RecoveryPoint: 14}, 14},
+		"no checkpoint":    {Options{}, 14},
+		"replica":          {Options{Clean: true, RecoveryPoint: 15, Replicated: true}, 14},
+		"the only replica": {Options{RecoveryPoint: 15, Replicated: true, Sole: true}, 15},
+		"metadata log":     {Options{RecoveryPoint: 15, Gapless: true}, 14},
+	} {
+		c.o.FS, c.o.Dir, c.o.Topic, c.o.Config = stopped.clone(t).fs, testDir, "t", stopped.cfg
+		l, err := Open(c.o)
+		if must(t, err); l.EndOffset() != c.want {
+			t.Errorf("%s: log end offset %d, want %d", name, l.EndOffset(), c.want)
+		}
+	}
+}
+
+func TestRecoveryWithAnEmptyLastSegment(t *testing.T) {
+	for name, c := range map[string]struct {
+		base, recoveryPoint int64
+		torn                int
+		active, end         int64
+	}{
+		"after a roll":                  {15, 12, 0, 15, 15},
+		"after a failed roll":           {13, 12, 0, 12, 15},
+		"after a torn batch":            {15, 14, 5, 12, 14},
+		"after a flushed batch is lost": {15, 14, 100, 15, 15},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := stoppedReplica(t)
+			r.replicated = false
+			r.crashedAt(c.recoveryPoint)
+			r.shorten(segmentPath(12, layout.Log), c.torn)
+			must(t, vfs.WriteFileAtomic(r.mem, segmentPath(c.base, layout.Log), nil))
+			l := r.opened().log
+			lost := c.torn > len(leaderBatch(t, 14))
+			if _, damaged := l.FirstDamage(); l.ActiveBaseOffset() != c.active || l.EndOffset() != c.end || damaged != lost {
+				t.Fatalf("active segment %d, log end offset %d, damaged %v", l.ActiveBaseOffset(), l.EndOffset(), damaged)
+			}
+			if !lost {
+				must(t, r.fetchTo(16))
+				r.wantState(newReplica(t, 16).state())
+			}
+		})
+	}
+}
+
+// The roll wrote the last entry of the time index, which may not be durable although all records are.
+func TestIndexesAreRebuiltIfTheirSegmentEndsAtTheRecoveryPoint(t *testing.T) {
+	for recoveryPoint, want := range map[int64]int64{12: 1, 13: 0} {
+		r := stoppedReplica(t)
+		r.crashedAt(recoveryPoint)
+		l := r.opened().log
+		_, err := l.view.Load().segments[2].Largest()
+		if got := l.env.Metrics.IndexesRebuilt.Load(); got != want || err != nil {
+			t.Errorf("recovery point %d: %d rebuilds, %v, want %d", recoveryPoint, got, err, want)
+		}
+	}
+}
+
+func TestHighWatermarkBeginsAtTheLogStart(t *testing.T) {
+	r := stoppedReplica(t)
+	l, err := Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Clean: true, StartOffset: 5})
+	if must(t, err); l.highWatermark.Load() != 5 {
+		t.Errorf("high watermark %d, want 5", l.highWatermark.Load())
+	}
+}
+
+func TestCutAtAMissingSegmentCountsAsATruncation(t *testing.T) {
+	r := stoppedReplica(t)
+	r.remove(layout.Log, 4)
+	must(t, r.opened().log.CutHoles())
+	if to, _ := r.log.TruncatedTo(); to != 4 {
+		t.Errorf("truncated to %d, want 4", to)
+	}
+}
