@@ -13,14 +13,15 @@
 //	boundary   exchanges < with <=, and > with >=
 //	condition  makes the condition of any other if statement true
 //	assign     removes an assignment to a field or an element
-//	call       removes a call statement
+//	call       removes a call statement, but not a defer or go statement
 //
 // Compiling and testing a package for each mutant would take days. So all mutants are compiled into one binary, where
 // an environment variable activates them. Each test first runs without any, to find those that would change a value
 // that it computes. Then the tests run against only these, the cheapest test first.
 //
-// Several mutants share a run until it fails. One can mask another, which then wrongly survives, so the score is a
-// lower bound. Confirm survivors with -survivors and -group 1, which is exact but slower.
+// Several mutants share a run until it fails. One can mask another, which then wrongly survives. Confirm survivors
+// with -survivors and -group 1, which is exact but slower. A mutant that makes a test about four times slower counts as
+// killed, because it cannot be told from a hang. The report gives the reason of each kill.
 //
 // Some mutants do not change the behavior at all, so no package reaches 100 %.
 package main
@@ -132,27 +133,19 @@ func run(ctx context.Context, o *options, out io.Writer) error {
 	return nil
 }
 
-// testPackages returns the selected mutants with their results. After an error, these are incomplete.
+// testPackages returns the selected mutants with their results. It selects the mutants of all packages before it runs
+// a test, so that the report of an interrupted run lists those that are left.
 func testPackages(ctx context.Context, o *options) (selected []*mutant, err error) {
 	packages, imports, err := listPackages(o.packages)
 	if err != nil {
 		return nil, err
 	}
-	tmp, err := os.MkdirTemp("", "mutate")
-	if err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(tmp)
-	tree := filepath.Join(tmp, "tree")
-	if err := copyTree(tree); err != nil {
-		return nil, err
-	}
-	for _, p := range packages {
+	alive := make([][]*mutant, len(packages))
+	for i, p := range packages {
 		mutants, err := findMutants(p, imports)
 		if err != nil {
-			return selected, err
+			return nil, err
 		}
-		r := runner{options: o, tmp: tmp, tree: tree}
 		for _, m := range mutants {
 			if !o.selects(m) {
 				continue
@@ -162,14 +155,38 @@ func testPackages(ctx context.Context, o *options) (selected []*mutant, err erro
 				m.Reached, m.KilledBy = earlier.Reached, earlier.KilledBy
 			}
 			if m.KilledBy == "" {
-				r.mutants = append(r.mutants, m)
-			}
-		}
-		if len(r.mutants) > 0 && !o.list {
-			if err := r.run(ctx, p); err != nil {
-				return selected, err
+				alive[i] = append(alive[i], m)
 			}
 		}
 	}
-	return selected, nil
+	if n := len(o.earlier) - len(selected); n > 0 {
+		fmt.Fprintf(os.Stderr, "mutate: %d mutants of the report are not selected or no longer exist\n", n)
+	}
+	if o.list {
+		return selected, nil
+	}
+	return selected, runTests(ctx, o, packages, alive)
+}
+
+// runTests runs the tests of packages[i] against mutants[i].
+func runTests(ctx context.Context, o *options, packages []goPackage, mutants [][]*mutant) error {
+	tmp, err := os.MkdirTemp("", "mutate")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(tmp)
+	tree := filepath.Join(tmp, "tree")
+	if err := copyTree(tree); err != nil {
+		return err
+	}
+	for i, p := range packages {
+		if len(mutants[i]) == 0 {
+			continue
+		}
+		r := runner{options: o, tmp: tmp, tree: tree, mutants: mutants[i]}
+		if err := r.run(ctx, p); err != nil {
+			return err
+		}
+	}
+	return nil
 }
