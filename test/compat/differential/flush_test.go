@@ -38,7 +38,7 @@ func TestFlushSettings(t *testing.T) {
 	} {
 		test := func(t *testing.T, p *pair.Pair) {
 			w := newWireTest(t, p, append(c.settings, "log.initial.task.delay.ms", "100",
-				"log.flush.offset.checkpoint.interval.ms", "100")...)
+				"log.flush.offset.checkpoint.interval.ms", "100", "log.retention.ms", "-1")...)
 			time.Sleep(200 * time.Millisecond) // the first check for logs to flush runs after the initial delay in any case
 			w.create(t, "witness", 1, "flush.messages", "1")
 			w.create(t, "probe", 1)

@@ -1,6 +1,7 @@
 package pair
 
 import (
+	"fmt"
 	"maps"
 	"testing"
 	"time"
@@ -78,6 +79,8 @@ func (p *Pair) Start(settings map[string]string) {
 		n.Kind = node.InProcess{Configure: func(o *broker.Options) { o.FS = sizedDisk{o.FS.(*vfs.Mem)} }}
 		p.Tidemark.Node = standalone(n, settings)
 	}
+	// The key makes a recording with other settings outdated.
+	Observe(p.Kafka, fmt.Sprint("settings ", settings), func() bool { return true })
 	p.Kafka.Start(p.t)
 	p.Tidemark.Start(p.t)
 }
