@@ -103,3 +103,14 @@ func TestOnlyTheFirstAppendAfterATruncationLowersTheCheckpoints(t *testing.T) {
 		t.Errorf("lowered at the offsets %v, want 5 and 2", ends)
 	}
 }
+
+// A coordinator does not number its batches, so equal sequence numbers do not mean a retry.
+func TestBatchOfACoordinatorIsNeverADuplicate(t *testing.T) {
+	l := newReplica(t, 0).log
+	for offset := range int64(2) {
+		info, err := l.AppendAsLeader(leaderBatch(t, 0), AppendOptions{Origin: OriginCoordinator})
+		if err != nil || info.Duplicate || info.BaseOffset != offset {
+			t.Errorf("%+v, %v, want offset %d", info, err, offset)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
 	"tidemark/vfs/faultfs"
 )
 
@@ -180,4 +181,13 @@ func TestFailedFlushSealsNoSegment(t *testing.T) {
 	if seals, _ := ReadSeals(r.mem, testDir); len(seals) > 0 || r.log.RecoveryPoint() > 0 {
 		t.Errorf("seals %v, recovery point %d", seals, r.log.RecoveryPoint())
 	}
+}
+
+// With the segment but without the snapshot, the replica would continue without knowing its producers.
+func TestRemoteSnapshotIsDurableBeforeTheFirstSegmentExists(t *testing.T) {
+	r := stoppedReplica(t).opened()
+	r.configure(func(c *Config) { c.RemoteStorageEnable = true })
+	snapshot := producerstate.EncodeSnapshot(r.log.ActiveProducers())
+	r.once(faultfs.Open, "40.log", func() { r.wantDurable() })
+	must(t, r.log.StartFromTier(20, 40, []checkpoint.EpochEntry{{Epoch: 7}}, snapshot))
 }

@@ -119,3 +119,31 @@ func TestCutAtAMissingSegmentCountsAsATruncation(t *testing.T) {
 		t.Errorf("truncated to %d, want 4", to)
 	}
 }
+
+func TestRecoveredSegmentGrowsPastASuccessorThatWasSetAside(t *testing.T) {
+	r := stoppedReplica(t)
+	r.crashedAt(12)
+	r.shorten(segmentPath(12, layout.Log), 5)
+	must(t, vfs.WriteFileAtomic(r.mem, segmentPath(15, layout.Log), leaderBatch(t, 15)[:30]))
+	must(t, r.opened().fetchTo(16))
+	r.wantState(newReplica(t, 16).state())
+}
+
+func TestRecoveryKeepsBatchesWithoutALeaderEpoch(t *testing.T) {
+	r := newReplica(t, 0)
+	replicate(t, r.log, legacyMessage(0), fetched(1, 1, -1))
+	if l := r.clone(t).opened().log; l.EndOffset() != 2 || len(l.Epochs()) > 0 {
+		t.Errorf("log end offset %d, epochs %v", l.EndOffset(), l.Epochs())
+	}
+}
+
+// The snapshot at offset 15 has outlasted a record that was never flushed.
+func TestTieredLogEndsAtItsLastRecordAfterACrash(t *testing.T) {
+	r := stoppedReplica(t)
+	r.replicated, r.cfg.RemoteStorageEnable = false, true
+	r.crashedAt(12)
+	r.shorten(segmentPath(12, layout.Log), 5)
+	if end := r.opened().log.EndOffset(); end != 14 {
+		t.Errorf("log end offset %d, want 14", end)
+	}
+}

@@ -280,3 +280,28 @@ func TestPartitionDeletedWhileItIsReopenedStaysDeleted(t *testing.T) {
 		}
 	}
 }
+
+func TestFreeingSpaceRemovesOnlyTheFilesOfSegments(t *testing.T) {
+	f := newFullStart(t)
+	writeFile(t, f.mem, "/data/a-0/"+layout.FileName(3, layout.Log), nil)
+	e := f.logs[partitionA]
+	succeed(t, e.log.TruncateFully(3), f.dropDeleted(e))
+	for name, want := range map[string]bool{
+		firstSegment: false, checkpoint.PartitionMetadataFile: true, checkpoint.LeaderEpochFile: true,
+	} {
+		if exists(t, f.mem, "/data/a-0/"+name) != want {
+			t.Errorf("%s exists: %v", name, !want)
+		}
+	}
+}
+
+// The checkpoint that follows would lack the logs that are not open yet.
+func TestLogStaysInMemoryUntilLoadingEnds(t *testing.T) {
+	f := newFullStart(t)
+	f.writeErr = nil
+	for _, f.loaded = range []bool{false, true} {
+		if f.scheduler.every[0](); (f.announced > 0) != f.loaded {
+			t.Errorf("loaded %v: announced %d times", f.loaded, f.announced)
+		}
+	}
+}

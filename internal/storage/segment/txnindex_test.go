@@ -171,3 +171,14 @@ func TestAbortWithoutItsMarkerIsRemovedFromTheIndex(t *testing.T) {
 		}
 	}
 }
+
+func TestSegmentWithATornTransactionIndexCanBeActivated(t *testing.T) {
+	d := storedSegment(t, 200)
+	for _, change := range []fault{shorten(3), flip(1)} {
+		s := d.with(t, layout.TxnIndex, change).open()
+		must(t, s.Activate(140))
+		if got, want := collect(t, s), collect(t, d.open()); !slices.Equal(got, want) {
+			t.Errorf("aborted transactions %v, want %v", got, want)
+		}
+	}
+}
