@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/test/harness/consumers"
 	"tidemark/test/harness/node"
 	"tidemark/test/harness/simnet"
 )

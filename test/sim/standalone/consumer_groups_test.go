@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/test/harness/consumers"
 )
 
 // Consumers of the consumer protocol share a topic by either assignor: some leave, some die, some come back, and the

@@ -15,6 +15,7 @@ import (
 	"tidemark/test/harness/ledger"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
+	"tidemark/test/harness/tierednode"
 )
 
 func TestFailingStoreHarmsNoLocalClient(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"tidemark/test/harness/node"
 	"tidemark/test/harness/s3test"
 	"tidemark/test/harness/simnet"
+	"tidemark/test/harness/tierednode"
 	"tidemark/vfs"
 )
 
