@@ -5,6 +5,7 @@ SUITE     ?= quick
 PART      ?= $(PARTS)
 TESTFLAGS ?=
 FUZZTIME  ?= 30s
+SAMPLE    ?= 50
 
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
@@ -38,8 +39,9 @@ suite-unit:
 suite-sim:
 	$(GOTEST) -tags synctests ./test/sim/...
 
+# These tests mostly wait for other processes.
 suite-compat suite-process: suite-%:
-	$(GOTEST) ./test/$*/...
+	$(GOTEST) -p 3 -parallel 4 ./test/$*/...
 
 suite-smoke:
 	$(GOTEST) -tags oracle ./test/smoke/...
@@ -114,6 +116,12 @@ part-histories: export TIDEMARK_SCALE ?= 10
 part-histories:
 	$(LIVE) -run 'TestKafkaJudges$$|TestShare(Groups$$|State|Delivery|GroupUnderKills)|TestStreamsGroup' \
 	  ./internal/offline/rescue ./test/compat/differential ./test/interop/clients ./test/interop/apps
+
+part-mutants:
+	$(GO) run ./test/mutate -seed $(TIDEMARK_SEED) -sample $(SAMPLE) -group 64 \
+	  $(addprefix ./internal/storage/,segment commitlog logdir index summary checkpoint producerstate cleaner batchlog) \
+	  $(addprefix ./internal/coordinators/,coordinator group txn share share/sharestate) \
+	  $(addprefix ./internal/cluster/,replica metalog tiering)
 
 # The checks of the source and of released names would compile everything again, and have no concurrency.
 part-race:
