@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 func TestCommittedRecordsAreNeverReplaced(t *testing.T) {
 	c := loadCopy(t, newDisk(t), 1, 1, 1)
-	must(t, c.WriteState(testVote))
+	must.Succeed(t, c.WriteState(testVote))
 	c.Commit(9)
 	c.Commit(1)
 	for name, err := range map[string]error{
@@ -34,7 +35,7 @@ func TestDivergingLogIsTruncated(t *testing.T) {
 	} {
 		c := loadCopy(t, newDisk(t), 1, 1, 3, 3)
 		c.Commit(1)
-		must(t, errors.Join(c.WriteState(testVote), c.Diverge(leaders)))
+		must.Succeed(t, errors.Join(c.WriteState(testVote), c.Diverge(leaders)))
 		if got := c.contents(); got != want {
 			t.Errorf("the leader's epoch ends at %+v: got %+v, want %+v", leaders, got, want)
 		}
@@ -57,7 +58,7 @@ func TestInstalledSnapshotIsCommitted(t *testing.T) {
 	for epoch, wantEnd := range map[int32]int64{1: 3, 2: 2} {
 		disk := newDisk(t)
 		c := loadCopy(t, disk, 1, 1, 1)
-		must(t, c.install(1, epoch))
+		must.Succeed(t, c.install(1, epoch))
 		for _, c := range []testCopy{c, loadCopy(t, afterPowerLoss(disk))} {
 			if got := c.contents(); got != (contents{2, wantEnd, None}) || c.Committed() != 2 || c.LastEpoch() != epoch {
 				t.Errorf("epoch %d: got %+v in epoch %d, committed up to %d", epoch, got, c.LastEpoch(), c.Committed())

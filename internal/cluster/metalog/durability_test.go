@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -24,16 +25,9 @@ var (
 	testVote = State{Epoch: 1, Leader: None, Voted: 2}
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func newDisk(t *testing.T) *vfs.Mem {
 	disk := vfs.NewMem()
-	must(t, errors.Join(disk.MkdirAll("/data", 0o755), disk.SyncDir("/")))
+	must.Succeed(t, errors.Join(disk.MkdirAll("/data", 0o755), disk.SyncDir("/")))
 	return disk
 }
 
@@ -47,7 +41,7 @@ func optionsOn(fsys vfs.FS) Options {
 func batchAt(t *testing.T, offset int64, epoch int32) record.Batch {
 	topic := &metadata.TopicRecord{Name: fmt.Sprint("t", offset), TopicID: kafka.UUID{1, byte(offset)}}
 	batch, _, err := Encode(controller.Decision{Records: []metadata.Record{{Body: topic}}}, offset, epoch, testTime)
-	must(t, err)
+	must.Succeed(t, err)
 	return batch
 }
 
@@ -63,9 +57,9 @@ func loadCopy(t *testing.T, fsys vfs.FS, epochs ...int32) testCopy {
 	t.Helper()
 	c := NewCopy(optionsOn(fsys))
 	replay, err := c.Load()
-	must(t, err)
+	must.Succeed(t, err)
 	for _, epoch := range epochs {
-		must(t, c.Append(batchAt(t, c.EndOffset(), epoch)))
+		must.Succeed(t, c.Append(batchAt(t, c.EndOffset(), epoch)))
 	}
 	return testCopy{c, t, replay}
 }
@@ -83,9 +77,9 @@ func (c testCopy) snapshot() error {
 // install fetches the snapshot of a leader whose records have these epochs.
 func (c testCopy) install(epochs ...int32) error {
 	leader := loadCopy(c.t, newDisk(c.t), epochs...)
-	must(c.t, leader.snapshot())
+	must.Succeed(c.t, leader.snapshot())
 	data, err := vfs.ReadFile(leader.fs(), leader.snapshotFile(leader.Newest()))
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	d, err := c.Download(leader.Newest(), func(position int64) ([]byte, int64, error) {
 		return data[position:min(int(position)+100, len(data))], int64(len(data)), nil
 	})
@@ -103,7 +97,7 @@ type contents struct {
 
 func (c testCopy) contents() contents {
 	state, _, err := c.ReadState()
-	must(c.t, err)
+	must.Succeed(c.t, err)
 	return contents{c.Newest().EndOffset, c.EndOffset(), state.Voted}
 }
 
@@ -120,7 +114,7 @@ func failEachWrite(t *testing.T, test func(disk *vfs.Mem, faulty vfs.FS, arm fun
 			return nil
 		})), func() { left.Store(n) })
 		if left.Load() > 0 {
-			must(t, err)
+			must.Succeed(t, err)
 			return
 		}
 	}
@@ -149,7 +143,7 @@ func TestSuccessfulChangesSurviveAPowerLoss(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			failEachWrite(t, func(disk *vfs.Mem, faulty vfs.FS, arm func()) error {
 				log := loadCopy(t, faulty, 1, 1)
-				must(t, errors.Join(log.WriteState(testVote), log.Sync(),
+				must.Succeed(t, errors.Join(log.WriteState(testVote), log.Sync(),
 					log.Append(slices.Concat(batchAt(t, 2, 1), batchAt(t, 3, 1)))))
 				arm()
 				err := c.change(log)
@@ -171,9 +165,9 @@ func TestAppendOfASingleNodeSurvivesAPowerLoss(t *testing.T) {
 		failEachWrite(t, func(disk *vfs.Mem, faulty vfs.FS, arm func()) error {
 			s := NewSole(optionsOn(faulty))
 			_, err := s.Load(nil)
-			if must(t, err); full {
+			if must.Succeed(t, err); full {
 				s.UseMemory(syscall.ENOSPC)
-				must(t, s.Reopen())
+				must.Succeed(t, s.Reopen())
 			}
 			arm()
 			if err := cmp.Or(s.Lead(testVote), s.Append(batchAt(t, 0, 1))); err != nil {
@@ -194,10 +188,10 @@ func TestRestoredBootstrapFileSurvivesAPowerLoss(t *testing.T) {
 	disk := newDisk(t)
 	o := optionsOn(disk)
 	o.OtherDirs = []string{"/missing", "/"}
-	must(t, WriteBootstrapRecords(disk, "/", testTime, controller.BootstrapFeatures()[:1]))
-	must(t, vfs.WriteFileAtomic(disk, "/data/"+BootstrapFile, []byte("corrupt")))
+	must.Succeed(t, WriteBootstrapRecords(disk, "/", testTime, controller.BootstrapFeatures()[:1]))
+	must.Succeed(t, vfs.WriteFileAtomic(disk, "/data/"+BootstrapFile, []byte("corrupt")))
 	_, err := NewSole(o).Bootstrap()
-	must(t, err)
+	must.Succeed(t, err)
 	if records, err := readBootstrap(afterPowerLoss(disk), "/data"); len(records) != 1 {
 		t.Errorf("got %v, %v, want the record of the other directory", records, err)
 	}

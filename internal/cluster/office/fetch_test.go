@@ -13,6 +13,7 @@ import (
 
 	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -22,7 +23,7 @@ func TestFetchWaits(t *testing.T) {
 		records bool
 		err     error
 	}{
-		"commit": {event: func(n *node) { must(n.t, n.enrol(2, 1)) }, records: true},
+		"commit": {event: func(n *node) { must.Succeed(n.t, n.enrol(2, 1)) }, records: true},
 		"drain":  {event: func(n *node) { n.Drain(n.t.Context()) }},
 		"end":    {event: func(n *node) { n.Close() }, err: ErrDeposed},
 	} {
@@ -85,7 +86,7 @@ func TestDescribe(t *testing.T) {
 			f := n.fetchOf(end, n.epoch)
 			f.ReplicaID = id
 			_, err := n.Fetch(t.Context(), f)
-			must(t, err)
+			must.Succeed(t, err)
 		}
 		want := Description{Epoch: 1, HighWatermark: end, Observers: []Follower{{9, kafka.UUID{9}, end, now, now, nil}},
 			Voters: []Follower{{1, kafka.ZeroUUID, end, now, now, voterOf(1).Endpoints},

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -26,12 +27,12 @@ func TestReservesAreKeptForDeletions(t *testing.T) {
 	} {
 		n := newNode(t, vfs.NewMem(), c.others...)
 		n.serve(8)
-		must(t, n.submit(creation("big", 1)))
+		must.Succeed(t, n.submit(creation("big", 1)))
 		for _, id := range c.others {
 			n.change(id, func(p *Peer) { p.LowOnSpace, p.Answered = slices.Contains(c.low, id), !slices.Contains(c.away, id) })
 		}
 		if slices.Contains(c.low, 1) {
-			must(t, n.log.UseMemory(syscall.ENOSPC))
+			must.Succeed(t, n.log.UseMemory(syscall.ENOSPC))
 		}
 		if err := n.submit(creation("a", 1)); errors.Is(err, commitlog.ErrDiskFull) != c.refused || n.hasEnded() {
 			t.Errorf("%s: %v", name, err)
@@ -39,7 +40,7 @@ func TestReservesAreKeptForDeletions(t *testing.T) {
 		n.serve(9)
 		n.pass(10, 9)
 		n.expectFenced(name, 8)
-		must(t, n.submit(controller.DeleteTopics{Names: []string{"big"}}))
+		must.Succeed(t, n.submit(controller.DeleteTopics{Names: []string{"big"}}))
 		if n.Image().Topic("big") != nil {
 			t.Errorf("%s: the topic is still there", name)
 		}

@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -62,7 +63,7 @@ func newDynamicNode(t *testing.T, others ...int32) *node {
 	for _, id := range n.static {
 		voters = append(voters, voterOf(id))
 	}
-	must(t, metalog.WriteVoters(n.disk, "/data", n.now(), voters))
+	must.Succeed(t, metalog.WriteVoters(n.disk, "/data", n.now(), voters))
 	n.restart()
 	return n
 }
@@ -112,7 +113,7 @@ func (n *node) restart() {
 	n.run++
 	n.log = metalog.NewCopy(metalog.Options{FS: n.disk, LogDir: "/data", Clock: n.now, SnapshotBytes: 1})
 	_, err := n.log.Load()
-	must(n.t, err)
+	must.Succeed(n.t, err)
 	n.elect()
 }
 
@@ -125,7 +126,7 @@ func (n *node) elect() {
 		change.Voters = append(change.Voters, record.Voter{ID: id})
 	}
 	batch, err := metalog.EncodeControl(n.log.EndOffset(), n.epoch, n.now(), change)
-	must(n.t, errors.Join(err, n.Propose(n.t.Context(), n.epoch, batch)))
+	must.Succeed(n.t, errors.Join(err, n.Propose(n.t.Context(), n.epoch, batch)))
 	n.reopen()
 }
 
@@ -134,8 +135,8 @@ func (n *node) replay() *metalog.Replay {
 	n.t.Helper()
 	other := metalog.NewCopy(metalog.Options{FS: n.disk, LogDir: "/data", Clock: n.now}.ForPreview())
 	r, err := other.Load()
-	must(n.t, err)
-	must(n.t, errors.Join(r.Advance(other.Log, other.EndOffset()), other.Abandon()))
+	must.Succeed(n.t, err)
+	must.Succeed(n.t, errors.Join(r.Advance(other.Log, other.EndOffset()), other.Abandon()))
 	r.Publish()
 	return r
 }
@@ -153,7 +154,7 @@ func (n *node) reopen() {
 		Endpoints: []metadata.Endpoint{{Name: "CONTROLLER", Host: "kafka1", Port: 9093}},
 		Random:    rand.NewChaCha8([32]byte{n.run, byte(n.log.EndOffset())}), Logger: slog.New(slog.DiscardHandler),
 		Stopped: func(err error) { n.stopped = err }})
-	must(n.t, err)
+	must.Succeed(n.t, err)
 }
 
 func (n *node) Propose(ctx context.Context, _ int32, batch record.Batch) error {
@@ -223,7 +224,7 @@ func (n *node) heartbeatOf(id int32) controller.BrokerHeartbeat {
 func (n *node) serve(brokers ...int32) {
 	n.t.Helper()
 	for _, id := range brokers {
-		must(n.t, n.enrol(id, 1))
+		must.Succeed(n.t, n.enrol(id, 1))
 	}
 	n.pass(1, brokers...)
 }
@@ -238,9 +239,9 @@ func (n *node) pass(seconds int, alive ...int32) {
 				n.change(p.ID, func(p *Peer) { p.Heard = n.now() })
 			}
 		}
-		must(n.t, n.Tend(n.t.Context()))
+		must.Succeed(n.t, n.Tend(n.t.Context()))
 		for _, id := range alive {
-			must(n.t, n.submit(n.heartbeatOf(id)))
+			must.Succeed(n.t, n.submit(n.heartbeatOf(id)))
 		}
 	}
 }
@@ -309,13 +310,6 @@ func background(f func() error) <-chan error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()
 	return done
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func wantError(t *testing.T, got, want error) {

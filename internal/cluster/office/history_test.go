@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -32,7 +33,7 @@ func TestBrokerWithLaterMetadata(t *testing.T) {
 // In the next epoch, the broker's log would look like a prefix of the controller's.
 func TestRestartDoesNotHideLostRecords(t *testing.T) {
 	n := newNode(t, vfs.NewMem())
-	must(t, RefuseOutdated(n.disk, "/data"))
+	must.Succeed(t, RefuseOutdated(n.disk, "/data"))
 	_, err := n.fetch(3, 1)
 	wantError(t, err, ErrLostRecords)
 	wantError(t, RefuseOutdated(n.disk, "/data"), ErrLostRecords)
@@ -42,7 +43,7 @@ func TestRestartDoesNotHideLostRecords(t *testing.T) {
 
 func TestSnapshotDoesNotHideLostRecords(t *testing.T) {
 	n := newNode(t, vfs.NewMem())
-	must(t, n.submit(upgrade)) // its no-op is no sign of Java
+	must.Succeed(t, n.submit(upgrade)) // its no-op is no sign of Java
 	n.restart()
 	n.snapshot()
 	if _, err := n.fetch(3, 1); err != nil {
@@ -62,8 +63,8 @@ func TestUncommittedRecordsOfABrokerAreNoLoss(t *testing.T) {
 		},
 		"shrunk": func() *node {
 			n := newDynamicNode(t, 2)
-			must(t, n.submit(controller.RegisterController{ControllerID: 2}))
-			must(t, n.RemoveVoter(t.Context(), voterOf(2).Voter))
+			must.Succeed(t, n.submit(controller.RegisterController{ControllerID: 2}))
+			must.Succeed(t, n.RemoveVoter(t.Context(), voterOf(2).Voter))
 			n.snapshot()
 			return n
 		},
@@ -86,12 +87,12 @@ func TestUncommittedRecordsOfABrokerAreNoLoss(t *testing.T) {
 
 func TestRecordsOfThisEpochFromElsewhereAreNoLoss(t *testing.T) {
 	n := newDynamicNode(t, 2)
-	must(t, n.RemoveVoter(t.Context(), voterOf(2).Voter))
+	must.Succeed(t, n.RemoveVoter(t.Context(), voterOf(2).Voter))
 	_, err := n.fetch(n.log.EndOffset()-1, n.epoch) // the former voter
-	must(t, err)
+	must.Succeed(t, err)
 
 	n = newNode(t, vfs.NewMem())
 	n.reopen()
 	_, err = n.fetch(n.log.EndOffset(), n.epoch) // a broker of the last office
-	must(t, err)
+	must.Succeed(t, err)
 }

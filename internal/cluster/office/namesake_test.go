@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/test/harness/must"
 )
 
 // Kafka lets a broker register with the id of a dynamic voter that is only a controller.
 func TestBrokerWithAVotersIDStaysOnceItIsHeard(t *testing.T) {
 	n := newDynamicNode(t, 2, 3)
-	must(t, n.enrol(2, 9))
+	must.Succeed(t, n.enrol(2, 9))
 	n.pass(1, 2)
 	for name, event := range map[string]func(){"the voter's end": func() { n.refuse(2) },
 		"its return": func() { n.replace(2, 2) }, "an election": n.elect} {
@@ -34,14 +36,14 @@ func TestRunningBrokerKeepsItsIDFromANewVoter(t *testing.T) {
 			defer cancel()
 			return n.AddVoter(ctx, voterOf(id))
 		}
-		must(t, n.enrol(2, 9))
+		must.Succeed(t, n.enrol(2, 9))
 		n.serve(3)
 		n.pass(1, 2, 3)
 		n.addPeer(2)
 		n.addPeer(3)
 		wantRefusal(t, add(2), kerr.InvalidRequest, "a broker in another process has its node id")
-		must(t, add(3))
+		must.Succeed(t, add(3))
 		n.millis.Add(heartbeatGap.Milliseconds())
-		must(t, add(2))
+		must.Succeed(t, add(2))
 	})
 }

@@ -1,6 +1,10 @@
 package office
 
-import "testing"
+import (
+	"testing"
+
+	"tidemark/test/harness/must"
+)
 
 func TestOnlyALivingOwnerMakesANamesake(t *testing.T) {
 	n := newDynamicNode(t)
@@ -12,7 +16,7 @@ func TestOnlyALivingOwnerMakesANamesake(t *testing.T) {
 		}
 	}
 	n.pass(20, 2)
-	must(t, n.enrol(3, 9)) // it had crashed
+	must.Succeed(t, n.enrol(3, 9)) // it had crashed
 	n.pass(1, 2, 3)
 	if all := n.Namesakes(); len(all) != 1 || all[0].ID != 2 {
 		t.Errorf("got %+v, want only broker 2", all)

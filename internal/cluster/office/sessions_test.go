@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/kafka"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -20,7 +21,7 @@ func TestSessions(t *testing.T) {
 	wantError(t, n.enrol(3, 2), controller.ErrDuplicateBrokerRegistration)
 	n.pass(1, 2)
 	n.expectFenced("after the session", 3)
-	must(t, n.enrol(3, 2))
+	must.Succeed(t, n.enrol(3, 2))
 	n.restart()
 	n.pass(9)
 	n.expectFenced("one session after a restart", 3)
@@ -34,7 +35,7 @@ func TestOnlyACleanStopAfterTheReleaseSparesTheWait(t *testing.T) {
 		n.serve(2)
 		last := n.heartbeatOf(2)
 		last.WantShutdown, last.WantFence = c.released, true
-		must(t, n.submit(last))
+		must.Succeed(t, n.submit(last))
 		next := incarnationOf(2, 2)
 		if c.clean {
 			next.PreviousEpoch = last.BrokerEpoch
@@ -44,7 +45,7 @@ func TestOnlyACleanStopAfterTheReleaseSparesTheWait(t *testing.T) {
 			wantError(t, err, controller.ErrDuplicateBrokerRegistration)
 			continue
 		}
-		must(t, err)
+		must.Succeed(t, err)
 		n.pass(1, 2)
 		next.IncarnationID[0]++ // a copy of the stopped broker's directory
 		wantError(t, n.submit(next), controller.ErrDuplicateBrokerRegistration)
@@ -101,7 +102,7 @@ func TestRestartedVoterNeedNotWait(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), 2, 3)
 	n.serve(2, 3)
 	n.replace(2, 2)
-	must(t, n.enrol(2, 2))
+	must.Succeed(t, n.enrol(2, 2))
 	n.replace(3, 2)
 	n.pass(1, 2)
 	n.expectFenced("before the new process has loaded its logs", 3)
@@ -113,7 +114,7 @@ func TestRepeatedNodeIDPushesNobodyOut(t *testing.T) {
 	wantError(t, n.enrol(1, 2), controller.ErrInvalidRegistration)
 	wantError(t, n.enrol(2, 2), controller.ErrDuplicateBrokerRegistration)
 	n.replace(2, 2)
-	must(t, n.submit(n.heartbeatOf(2)))
+	must.Succeed(t, n.submit(n.heartbeatOf(2)))
 	wantError(t, n.enrol(2, 2), controller.ErrDuplicateBrokerRegistration)
 	n.pass(3, 1, 2, 3)
 	n.expectFenced("in the end")
@@ -121,26 +122,26 @@ func TestRepeatedNodeIDPushesNobodyOut(t *testing.T) {
 
 func TestOldWordOfAPeerFencesNobody(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), 2, 3)
-	must(t, n.enrol(2, 2))
-	must(t, n.submit(n.heartbeatOf(2)))
+	must.Succeed(t, n.enrol(2, 2))
+	must.Succeed(t, n.submit(n.heartbeatOf(2)))
 	n.millis.Add(1)
 	n.elect()
-	must(t, n.Tend(t.Context()))
+	must.Succeed(t, n.Tend(t.Context()))
 	n.expectFenced("before the peer has answered the new leader")
 }
 
 func TestRestartOfAllNodes(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), 2, 3)
 	n.serve(1, 2, 3, 4)
-	must(t, n.submit(controller.CreateTopics{Topics: []controller.NewTopic{{Name: "a", Partitions: -1,
+	must.Succeed(t, n.submit(controller.CreateTopics{Topics: []controller.NewTopic{{Name: "a", Partitions: -1,
 		ReplicationFactor: -1, Assignments: []controller.Assignment{{Partition: 0, Brokers: []int32{3, 2, 1}}}}}}))
 	n.restart()
 	n.replace(2, 2)
 	n.refuse(3)
 	n.pass(1)
 	n.expectFenced("a second after the start", 1, 2, 3)
-	must(t, n.enrol(1, 2))
-	must(t, n.enrol(2, 2))
+	must.Succeed(t, n.enrol(1, 2))
+	must.Succeed(t, n.enrol(2, 2))
 	n.pass(1, 1, 2)
 	if p := n.Image().Topic("a").Partition(0); !slices.Contains([]int32{1, 2}, p.Leader) {
 		t.Errorf("the partition waits for the node that is not back: %+v", p)
@@ -150,15 +151,15 @@ func TestRestartOfAllNodes(t *testing.T) {
 func TestRestartOfAllNodesWithANewDisk(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), 2, 3)
 	n.serve(1, 2, 3)
-	must(t, n.submit(controller.CreateTopics{Topics: []controller.NewTopic{{Name: "a", Partitions: -1,
+	must.Succeed(t, n.submit(controller.CreateTopics{Topics: []controller.NewTopic{{Name: "a", Partitions: -1,
 		ReplicationFactor: -1, Assignments: []controller.Assignment{{Partition: 0, Brokers: []int32{3, 2, 1}}}}}}))
 	n.restart()
 	n.replace(2, 2)
 	n.replace(3, 2)
 	n.change(3, func(p *Peer) { p.HasVote, p.DirectoryID = false, kafka.UUID{33} })
 	n.pass(1)
-	must(t, n.enrol(1, 2))
-	must(t, n.enrol(2, 2))
+	must.Succeed(t, n.enrol(1, 2))
+	must.Succeed(t, n.enrol(2, 2))
 	n.pass(1, 1, 2)
 	if p := n.Image().Topic("a").Partition(0); !slices.Contains([]int32{1, 2}, p.Leader) {
 		t.Errorf("the partition waits for the node that has lost it: %+v", p)
@@ -174,7 +175,7 @@ func TestSessionOfThePredecessor(t *testing.T) {
 		"silent":         {3 * time.Second, func(*node) {}, 6},
 		"long silent":    {time.Minute, func(*node) {}, 1},
 		"answers again":  {time.Minute, func(n *node) { n.change(2, func(p *Peer) { p.Answered = true }) }, 9},
-		"sent heartbeat": {time.Minute, func(n *node) { must(t, n.submit(n.heartbeatOf(2))) }, 9},
+		"sent heartbeat": {time.Minute, func(n *node) { must.Succeed(t, n.submit(n.heartbeatOf(2))) }, 9},
 		"we stood still": {3 * time.Second, func(n *node) { n.millis.Add(60000); n.pass(1) }, 9},
 	} {
 		n := newNode(t, vfs.NewMem(), 2, 3)

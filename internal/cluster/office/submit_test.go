@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -25,8 +26,8 @@ func (n *node) append(bodies ...metadata.Body) {
 		d.Records = append(d.Records, metadata.Record{Body: body})
 	}
 	batch, _, err := metalog.Encode(d, n.log.EndOffset(), n.epoch, n.now())
-	must(n.t, err)
-	must(n.t, n.Propose(n.t.Context(), n.epoch, batch))
+	must.Succeed(n.t, err)
+	must.Succeed(n.t, n.Propose(n.t.Context(), n.epoch, batch))
 }
 
 func TestOpenAbortsATransaction(t *testing.T) {
@@ -34,7 +35,7 @@ func TestOpenAbortsATransaction(t *testing.T) {
 	n.append(&metadata.BeginTransactionRecord{}, &metadata.TopicRecord{Name: "half", TopicID: [16]byte{7}})
 	n.elect()
 	n.serve(2)
-	must(t, n.submit(creation("a", 1)))
+	must.Succeed(t, n.submit(creation("a", 1)))
 	if image := n.replay().Image(); image.Topic("half") != nil || image.Topic("a") == nil {
 		t.Error("the transaction was not aborted")
 	}
@@ -43,7 +44,7 @@ func TestOpenAbortsATransaction(t *testing.T) {
 func TestDeposedLeaderGivesNoAnswer(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), 2, 3)
 	n.serve(2)
-	must(t, n.submit(creation("a", 1)))
+	must.Succeed(t, n.submit(creation("a", 1)))
 	dryRun := creation("b", 1)
 	dryRun.ValidateOnly = true
 	n.confirming = lose
@@ -64,7 +65,7 @@ func TestConfirmationsDoNotQueue(t *testing.T) {
 	second := background(func() error { return n.submit(n.heartbeatOf(3)) })
 	<-g.reached
 	<-g.reached
-	must(t, n.submit(creation("a", 1)))
+	must.Succeed(t, n.submit(creation("a", 1)))
 	n.Close()
 	wantError(t, <-first, ErrDeposed)
 	wantError(t, <-second, ErrDeposed)
@@ -84,12 +85,12 @@ func TestCommandRunsToItsEnd(t *testing.T) {
 	<-g.reached
 	cancel()
 	wantError(t, create("b"), context.Canceled)
-	must(t, n.Tend(t.Context()))
+	must.Succeed(t, n.Tend(t.Context()))
 	if got, err := n.fetch(0, 0); err != nil || got.HighWatermark != end || n.Image().Topic("a") != nil {
 		t.Errorf("during the proposal: %d, %v", got.HighWatermark, err)
 	}
 	close(g.open)
-	if must(t, <-begun); n.Image().Topic("a") == nil || n.Image().Topic("b") != nil || n.hasEnded() {
+	if must.Succeed(t, <-begun); n.Image().Topic("a") == nil || n.Image().Topic("b") != nil || n.hasEnded() {
 		t.Error("only the command that had begun must hold")
 	}
 }
@@ -109,7 +110,7 @@ func TestFailedProposalEndsTheOffice(t *testing.T) {
 	if n.reopen(); n.log.EndOffset() != end {
 		t.Error("a second office has written records, for which a full disk has no room")
 	}
-	if must(t, n.submit(creation("a", 1))); n.replay().Image().Topic("a") == nil {
+	if must.Succeed(t, n.submit(creation("a", 1))); n.replay().Image().Topic("a") == nil {
 		t.Error("the next office has not created the topic")
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/kafka"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -48,7 +49,7 @@ func TestFormattedVotersEnterTheLogOnce(t *testing.T) {
 
 func TestUpgradeOfStaticVoters(t *testing.T) {
 	n := newNode(t, vfs.NewMem())
-	must(t, n.submit(upgrade))
+	must.Succeed(t, n.submit(upgrade))
 	n.expectVoters(voterOf(1))
 
 	n = newNode(t, vfs.NewMem(), 2, 3)
@@ -56,7 +57,7 @@ func TestUpgradeOfStaticVoters(t *testing.T) {
 	dryRun.ValidateOnly = true
 	for _, id := range []int32{2, 3} {
 		wantError(t, n.submit(upgrade), controller.ErrInvalidUpdateVersion)
-		must(t, n.submit(controller.RegisterController{ControllerID: id, Features: controller.SupportedFeatures()}))
+		must.Succeed(t, n.submit(controller.RegisterController{ControllerID: id, Features: controller.SupportedFeatures()}))
 	}
 	healthy := n.peers[1]
 	for _, trouble := range []func(*Peer){func(p *Peer) { p.Java = true }, func(p *Peer) { p.Answered = false },
@@ -66,11 +67,11 @@ func TestUpgradeOfStaticVoters(t *testing.T) {
 		wantError(t, n.submit(upgrade), controller.ErrInvalidUpdateVersion)
 		n.change(3, func(p *Peer) { *p = healthy })
 	}
-	if must(t, n.submit(dryRun)); n.KRaftVersion() != 0 {
+	if must.Succeed(t, n.submit(dryRun)); n.KRaftVersion() != 0 {
 		t.Error("a dry run has raised the level")
 	}
 	n.change(3, func(p *Peer) { p.Endpoints = []record.Endpoint{{Name: "CONTROLLER", Host: "::", Port: 9093}} })
-	must(t, n.submit(upgrade))
+	must.Succeed(t, n.submit(upgrade))
 	n.pass(1)
 	n.expectVoters(voterOf(1), voterOf(2), voterOf(3))
 }
@@ -96,7 +97,7 @@ func TestLeaderRecordsWhatVotersReport(t *testing.T) {
 func TestLeaderRecordsItself(t *testing.T) {
 	n, old := newDynamicNode(t, 2), voterOf(1)
 	old.DirectoryID, old.Endpoints[0].Port = kafka.UUID{11}, 1
-	must(t, n.writeVoters([]record.VoterInfo{old, voterOf(2)}, false))
+	must.Succeed(t, n.writeVoters([]record.VoterInfo{old, voterOf(2)}, false))
 	n.restart()
 	n.expectVoters(voterOf(1), voterOf(2))
 }
@@ -119,10 +120,10 @@ func TestAddVoterWaitsForTheLogAndTheVote(t *testing.T) {
 		done := background(add)
 		time.Sleep(time.Second)
 		wantRefusal(t, n.RemoveVoter(t.Context(), voterOf(1).Voter), kerr.RequestTimedOut, "previous voter change request")
-		must(t, n.enrol(9, 1))
+		must.Succeed(t, n.enrol(9, 1))
 		n.expectVoters(voterOf(1))
 		n.change(2, func(p *Peer) { p.HasVote = true })
-		must(t, <-done)
+		must.Succeed(t, <-done)
 		n.expectVoters(voterOf(1), voterOf(2))
 		if changes := n.log.VoterChanges(); changes[len(changes)-1].End == n.log.Committed() {
 			t.Error("the new voters have committed nothing, so they may not know of the change")
@@ -166,15 +167,15 @@ func TestChangeMustLeaveAMajority(t *testing.T) {
 			wantRefusal(t, n.RemoveVoter(t.Context(), voterOf(id).Voter), kerr.InvalidRequest, "the voters [3] do not")
 		}
 		n.addPeer(4)
-		must(t, n.AddVoter(t.Context(), voterOf(4)))
-		must(t, n.RemoveVoter(t.Context(), voterOf(3).Voter))
+		must.Succeed(t, n.AddVoter(t.Context(), voterOf(4)))
+		must.Succeed(t, n.RemoveVoter(t.Context(), voterOf(3).Voter))
 		n.expectVoters(voterOf(1), voterOf(2), voterOf(4))
 	}
 }
 
 func TestLeaderRemovesItself(t *testing.T) {
 	n := newDynamicNode(t, 2, 3)
-	must(t, n.RemoveVoter(t.Context(), voterOf(1).Voter))
+	must.Succeed(t, n.RemoveVoter(t.Context(), voterOf(1).Voter))
 	if ids := n.replay().Voters().IDs(); !n.hasEnded() || !slices.Equal(ids, []int32{2, 3}) {
 		t.Errorf("voters %v, ended: %v", ids, n.hasEnded())
 	}

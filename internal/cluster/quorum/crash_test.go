@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -21,8 +22,8 @@ import (
 // change.
 func TestCrashKeepsWhatWasAnswered(t *testing.T) {
 	fsys := vfs.NewMem()
-	must(t, fsys.MkdirAll("/data", 0o755))
-	must(t, fsys.SyncDir("/"))
+	must.Succeed(t, fsys.MkdirAll("/data", 0o755))
+	must.Succeed(t, fsys.SyncDir("/"))
 	c := newClock()
 	q := mustOpen(t, testOptions(fsys, c))
 	start(t, q, -1)

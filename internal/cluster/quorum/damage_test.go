@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -26,12 +27,12 @@ func TestSnapshotThatIsNeeded(t *testing.T) {
 		c.now = c.now.Add(time.Second)
 		create(t, q, topic, 1)
 		_, _, err := q.MaybeSnapshot()
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	id := q.log.Newest()
 	mustClose(t, q)
 	name := filepath.Join("/data", folder, id.FileName())
-	must(t, vfs.WriteFileAtomic(fsys, name, make([]byte, 100)))
+	must.Succeed(t, vfs.WriteFileAtomic(fsys, name, make([]byte, 100)))
 	if _, err := Open(testOptions(fsys, c)); !errors.As(err, new(*record.CorruptError)) {
 		t.Errorf("opened with %v", err)
 	}
@@ -46,9 +47,9 @@ func TestVotersOfALostState(t *testing.T) {
 	c := newClock()
 	q := mustOpen(t, testOptions(fsys, c))
 	change := record.LeaderChange{LeaderID: 1, Voters: []record.Voter{{ID: 1}, {ID: 2}, {ID: 3}}}
-	must(t, q.appendControl(change))
+	must.Succeed(t, q.appendControl(change))
 	mustClose(t, q)
-	must(t, vfs.WriteFileAtomic(fsys, filepath.Join("/data", folder, layout.QuorumStateFile), nil))
+	must.Succeed(t, vfs.WriteFileAtomic(fsys, filepath.Join("/data", folder, layout.QuorumStateFile), nil))
 	if _, err := Open(testOptions(fsys, c)); !errors.Is(err, ErrNotSoleVoter) {
 		t.Errorf("opened with %v", err)
 	}
@@ -62,15 +63,15 @@ func TestBootstrapFromACopy(t *testing.T) {
 		c := newClock()
 		o := testOptions(fsys, c)
 		o.OtherDirs = []string{"/other"}
-		must(t, fsys.MkdirAll("/data", 0o755))
-		must(t, fsys.MkdirAll("/other", 0o755))
-		must(t, vfs.WriteFileAtomic(fsys, "/data/"+metalog.BootstrapFile, make([]byte, 50)))
+		must.Succeed(t, fsys.MkdirAll("/data", 0o755))
+		must.Succeed(t, fsys.MkdirAll("/other", 0o755))
+		must.Succeed(t, vfs.WriteFileAtomic(fsys, "/data/"+metalog.BootstrapFile, make([]byte, 50)))
 		want := metadata.InitialLevel
 		if copied {
 			want = 25
 			level := metadata.Record{Body: &metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature,
 				FeatureLevel: want}}
-			must(t, metalog.WriteBootstrapRecords(fsys, "/other", c.Now(), []metadata.Record{level}))
+			must.Succeed(t, metalog.WriteBootstrapRecords(fsys, "/other", c.Now(), []metadata.Record{level}))
 		}
 		q := mustOpen(t, o)
 		if got := q.Image().MetadataVersion(); got != want {

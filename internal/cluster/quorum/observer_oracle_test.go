@@ -24,6 +24,7 @@ import (
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 	"tidemark/vfs"
@@ -49,7 +50,7 @@ func startController(t *testing.T) realController {
 	k := oracle.Get(t, oracle.Version)
 	c := realController{t, t.TempDir(), fmt.Sprintf("127.0.0.1:%d", proc.FreePorts(t, 1)[0])}
 	file := filepath.Join(t.TempDir(), "controller.properties")
-	must(t, os.WriteFile(file, fmt.Appendf(nil, controllerSettings, c.dir, c.address), 0o600))
+	must.Succeed(t, os.WriteFile(file, fmt.Appendf(nil, controllerSettings, c.dir, c.address), 0o600))
 	k.MustTool(t, "kafka-storage", "format", "-t", oracle.ClusterID, "-c", file, "--standalone")
 	proc.Start(t, "controller", "java", k.ServerArgs(file, 256)...).WaitListening(t, c.address)
 	return c
@@ -60,7 +61,7 @@ func (c realController) observe(node int32, cluster string) (*Observer, error) {
 	o.NodeID = node
 	ob, err := Observe(o, Remote{ClusterID: cluster, Dialer: &peer.Dialer{Clock: time.Now}, Listener: "CONTROLLER",
 		Bootstrap: []string{c.address}, RequestTimeout: patience})
-	must(c, err)
+	must.Succeed(c, err)
 	c.Cleanup(func() { _ = ob.Close() })
 	ctx, cancel := context.WithTimeout(c.Context(), proc.Patience)
 	defer cancel()
@@ -70,14 +71,14 @@ func (c realController) observe(node int32, cluster string) (*Observer, error) {
 func askRemote[R any](t *testing.T, ob *Observer, cmd controller.Command) R {
 	t.Helper()
 	result, err := Ask[R](t.Context(), ob, cmd, auth.Anonymous)
-	must(t, err)
+	must.Succeed(t, err)
 	return result
 }
 
 func TestObserverFollowsKafka(t *testing.T) {
 	c := startController(t)
 	ob, err := c.observe(observerID, oracle.ClusterID)
-	must(t, err)
+	must.Succeed(t, err)
 	_, err = c.observe(100, oracle.ClusterID)
 	wantError(t, err, ErrVoter)
 	_, err = c.observe(2, dirID.String())
@@ -147,9 +148,9 @@ func isListed(t *testing.T, ob *Observer) bool {
 		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}}
 	body, err := ob.Forward(t.Context(), &protocol.Conn{Remote: netip.MustParseAddrPort("[::1]:5")},
 		protocol.RequestHeader{Key: req.Key()}, req.AppendTo(nil))
-	must(t, err)
+	must.Succeed(t, err)
 	var resp kmsg.DescribeQuorumResponse
-	must(t, resp.ReadFrom(body))
+	must.Succeed(t, resp.ReadFrom(body))
 	observers := resp.Topics[0].Partitions[0].Observers
 	return len(observers) == 1 && observers[0].ReplicaID == observerID
 }
@@ -170,11 +171,11 @@ func (c realController) joinBySnapshot(first *Observer) {
 	eventually.True(c, "Kafka to offer its snapshot", func() bool {
 		var err error
 		second, err = c.observe(2, oracle.ClusterID)
-		must(c, err)
+		must.Succeed(c, err)
 		return second.log.Start().EndOffset > 0
 	})
 	want, err := os.ReadFile(filepath.Join(c.dir, folder, id.FileName()))
-	must(c, err)
+	must.Succeed(c, err)
 	got, err := vfs.ReadFile(second.o.FS, filepath.Join(second.log.Dir(), id.FileName()))
 	if !bytes.Equal(got, want) || len(got) <= fetchBytes {
 		c.Errorf("fetched %d bytes of a snapshot of %d: %v", len(got), len(want), err)

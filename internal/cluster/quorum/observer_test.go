@@ -22,6 +22,7 @@ import (
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/layout"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -115,7 +116,7 @@ func TestObserverNeverPublishesUncommittedRecords(t *testing.T) {
 	}
 	s.do(func() { s.elect().create("b", "c").commit(); s.create("phantom") })
 	a.expect("+a +b +c")
-	must(t, a.Close())
+	must.Succeed(t, a.Close())
 
 	// After a restart, the log has a record that lies below the next leader's high watermark and is not in its log.
 	s.do(func() { s.elect().create("d", "e").commit() })
@@ -132,7 +133,7 @@ func TestObserverPublishesNoOldImage(t *testing.T) {
 	s.do(s.compact)
 	a := s.observe(fsys)
 	a.expect("+a")
-	must(t, a.Close())
+	must.Succeed(t, a.Close())
 	s.do(func() { s.elect().add(&metadata.RemoveTopicRecord{TopicID: idOf("a")}).create("b").highWatermark = -1 })
 	a = s.observe(fsys)
 	a.expect("")
@@ -184,14 +185,14 @@ func TestObserverLoadsASnapshotDespiteCrashes(t *testing.T) {
 	})
 	a.expect("+a +b -a +c +d")
 	armed.Store(false)
-	must(t, a.Close())
+	must.Succeed(t, a.Close())
 	if len(crashed) < 10 {
 		t.Fatalf("only %d crashes", len(crashed))
 	}
 	for _, disk := range crashed {
 		a := s.observe(disk)
 		a.expect("+b +c +d")
-		must(t, a.Close())
+		must.Succeed(t, a.Close())
 	}
 }
 
@@ -215,7 +216,7 @@ func TestObserverOutlastsAFullDisk(t *testing.T) {
 	a.expect("+a")
 	s.do(func() { s.elect().create("b").commit() })
 	a.expect("+a +b")
-	must(t, a.Close())
+	must.Succeed(t, a.Close())
 
 	a = s.observeWith(o, s.remote())
 	s.do(func() { s.create("c").compact() })
@@ -229,7 +230,7 @@ func TestObserverOutlastsAFullDisk(t *testing.T) {
 		})
 	}
 	a.expect("+a +b +c +d +e")
-	must(t, a.Close())
+	must.Succeed(t, a.Close())
 	s.observe(disk).expect("+a +b +c +d +e")
 }
 
@@ -238,8 +239,8 @@ func TestObserverFetchesADamagedFolderAgain(t *testing.T) {
 	snapshot := filepath.Join(dir, metalog.SnapshotID{EndOffset: 2, Epoch: 1}.FileName())
 	for name, damage := range map[string]func(*testing.T, vfs.FS){
 		"log":         func(t *testing.T, f vfs.FS) { flip(t, f, filepath.Join(dir, layout.FileName(2, layout.Log)), 70) },
-		"snapshot":    func(t *testing.T, f vfs.FS) { must(t, vfs.WriteFileAtomic(f, snapshot, []byte("damaged"))) },
-		"no snapshot": func(t *testing.T, f vfs.FS) { must(t, f.Remove(snapshot)) },
+		"snapshot":    func(t *testing.T, f vfs.FS) { must.Succeed(t, vfs.WriteFileAtomic(f, snapshot, []byte("damaged"))) },
+		"no snapshot": func(t *testing.T, f vfs.FS) { must.Succeed(t, f.Remove(snapshot)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, o := newStage(t, "a"), observerOptions(vfs.NewMem())
@@ -247,7 +248,7 @@ func TestObserverFetchesADamagedFolderAgain(t *testing.T) {
 			for _, o.Clean = range []bool{false, true, false} {
 				a := s.observeWith(o, s.remote())
 				a.expect("+a +b +c")
-				must(t, a.Close())
+				must.Succeed(t, a.Close())
 				damage(t, o.FS)
 			}
 		})
@@ -309,7 +310,7 @@ func TestObserverOutlastsAControllerOfAnotherCluster(t *testing.T) {
 	a.expect("+a")
 	amend(s, func(_ int32, _ kmsg.Request, r *kmsg.FetchResponse) { r.ErrorCode = kerr.InconsistentClusterID.Code })
 	eventually.True(t, "the end of requests to that controller", func() bool {
-		must(t, context.Cause(a.life))
+		must.Succeed(t, context.Cause(a.life))
 		return !a.active.Get().usable()
 	})
 	if len(a.ControllerVersions()) == 0 {
@@ -392,7 +393,7 @@ func TestEnvelopeNamesTheClient(t *testing.T) {
 	if string(got) != want {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
-	must(t, a.Close())
+	must.Succeed(t, a.Close())
 	_, err = a.Forward(t.Context(), client, h, nil)
 	wantError(t, err, ErrClosed)
 }

@@ -24,6 +24,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/vfs"
 )
@@ -42,38 +43,38 @@ func diskOptions(t *testing.T, dir string, id kafka.UUID) Options {
 // format makes a log directory as a broker does at its first start.
 func format(t *testing.T, dir string, id kafka.UUID) {
 	t.Helper()
-	must(t, os.MkdirAll(dir, 0o755))
-	must(t, checkpoint.WriteMetaProperties(vfs.OS(), filepath.Join(dir, checkpoint.MetaPropertiesFile),
+	must.Succeed(t, os.MkdirAll(dir, 0o755))
+	must.Succeed(t, checkpoint.WriteMetaProperties(vfs.OS(), filepath.Join(dir, checkpoint.MetaPropertiesFile),
 		checkpoint.MetaProperties{ClusterID: oracle.ClusterID, NodeID: 1, DirectoryID: id}, time.Now()))
-	must(t, metalog.WriteBootstrap(vfs.OS(), dir, time.Now()))
+	must.Succeed(t, metalog.WriteBootstrap(vfs.OS(), dir, time.Now()))
 }
 
 // partitionFolder makes the folder of a partition with n records in it.
 func partitionFolder(t *testing.T, dir string, topic *metadata.Topic, partition int32, n int) {
 	t.Helper()
 	folder := filepath.Join(dir, fmt.Sprintf("%s-%d", topic.Name, partition))
-	must(t, os.MkdirAll(folder, 0o755))
+	must.Succeed(t, os.MkdirAll(folder, 0o755))
 	log, err := commitlog.Open(commitlog.Options{FS: vfs.OS(), Dir: folder, Topic: topic.Name, Partition: partition,
 		TopicID: topic.ID, Config: commitlog.DefaultConfig(), Clock: time.Now})
-	must(t, err)
+	must.Succeed(t, err)
 	epoch := topic.Partition(partition).LeaderEpoch
-	must(t, log.AssignEpoch(epoch))
+	must.Succeed(t, log.AssignEpoch(epoch))
 	for i := range n {
 		b := record.NewBuilder(record.DefaultBuilderOptions())
-		must(t, b.Append(time.Now().UnixMilli(), nil, fmt.Appendf(nil, "value %d", i), nil))
+		must.Succeed(t, b.Append(time.Now().UnixMilli(), nil, fmt.Appendf(nil, "value %d", i), nil))
 		_, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{LeaderEpoch: epoch})
-		must(t, err)
+		must.Succeed(t, err)
 	}
-	must(t, log.Close())
+	must.Succeed(t, log.Close())
 }
 
 // closeDirectory writes the files of a clean stop.
 func closeDirectory(t *testing.T, dir string, epoch int64, ends checkpoint.Offsets) {
 	t.Helper()
 	for _, name := range []string{checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile} {
-		must(t, checkpoint.WriteOffsets(vfs.OS(), filepath.Join(dir, name), ends))
+		must.Succeed(t, checkpoint.WriteOffsets(vfs.OS(), filepath.Join(dir, name), ends))
 	}
-	must(t, checkpoint.WriteCleanShutdown(vfs.OS(), dir, epoch))
+	must.Succeed(t, checkpoint.WriteCleanShutdown(vfs.OS(), dir, epoch))
 }
 
 // changes submits commands of most kinds.
@@ -119,7 +120,7 @@ func TestKafkaTakesOver(t *testing.T) {
 		t.Run(mode, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "data")
 			id, err := controller.NewUUID(diskOptions(t, dir, dirID).Random)
-			must(t, err)
+			must.Succeed(t, err)
 			format(t, dir, id)
 			ends := writeOurs(t, dir, id, mode)
 
@@ -162,7 +163,7 @@ func writeOurs(t *testing.T, dir string, id kafka.UUID, mode string) checkpoint.
 		}
 	}
 	if mode == "killed" {
-		must(t, q.log.Abandon())
+		must.Succeed(t, q.log.Abandon())
 		return ends
 	}
 	stop(t, q, epoch)
@@ -174,7 +175,7 @@ func writeOurs(t *testing.T, dir string, id kafka.UUID, mode string) checkpoint.
 func startOn(t *testing.T, q *Quorum, dir kafka.UUID, previous int64) int64 {
 	t.Helper()
 	id, err := controller.NewUUID(q.o.Random)
-	must(t, err)
+	must.Succeed(t, err)
 	epoch := ask[controller.BrokerRegistered](t, q, controller.RegisterBroker{Registration: controller.Registration{
 		BrokerID: 1, ClusterID: clusterID, IncarnationID: id, PreviousEpoch: previous,
 		Endpoints: []metadata.Endpoint{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: 9092}},
@@ -189,12 +190,12 @@ func startOn(t *testing.T, q *Quorum, dir kafka.UUID, previous int64) int64 {
 func wantTopics(t *testing.T, addr string, ends checkpoint.Offsets) {
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr))
-	must(t, err)
+	must.Succeed(t, err)
 	defer client.Close()
 	admin, ctx := kadm.NewClient(client), context.Background()
 	eventually.NoError(t, func() error { // partitions get their leader shortly after the broker starts
 		listed, err := admin.ListEndOffsets(ctx)
-		must(t, err)
+		must.Succeed(t, err)
 		got := checkpoint.Offsets{}
 		listed.Each(func(o kadm.ListedOffset) {
 			got[kafka.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = o.Offset
@@ -205,7 +206,7 @@ func wantTopics(t *testing.T, addr string, ends checkpoint.Offsets) {
 		return nil
 	})
 	configs, err := admin.DescribeTopicConfigs(ctx, "a")
-	must(t, err)
+	must.Succeed(t, err)
 	want := map[string]string{"retention.ms": "-1", "max.message.bytes": "100000", "min.insync.replicas": "1"}
 	for _, c := range configs[0].Configs {
 		if v, ok := want[c.Key]; ok && c.MaybeValue() != v {
@@ -217,13 +218,13 @@ func wantTopics(t *testing.T, addr string, ends checkpoint.Offsets) {
 func produce(t *testing.T, addr, topic string, partition int32) {
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	must(t, err)
+	must.Succeed(t, err)
 	defer client.Close()
 	res := client.ProduceSync(context.Background(),
 		&kgo.Record{Topic: topic, Partition: partition, Value: []byte("from Kafka's time")})
-	must(t, res.FirstErr())
+	must.Succeed(t, res.FirstErr())
 	_, err = kadm.NewClient(client).CreateTopic(context.Background(), 2, 1, nil, "made-by-kafka")
-	must(t, err)
+	must.Succeed(t, err)
 }
 
 // backAgain reopens the directory after Kafka has used it.
@@ -237,7 +238,7 @@ func backAgain(t *testing.T, dir string, id kafka.UUID) {
 		t.Errorf("%d topics, next producer id %d", q.Image().NumTopics(), q.Image().NextProducerID())
 	}
 	clean, err := checkpoint.TakeCleanShutdown(vfs.OS(), dir)
-	must(t, err)
+	must.Succeed(t, err)
 	startOn(t, q, id, clean.BrokerEpoch)
 	if p := q.Image().Topic("a").Partition(0); p.Leader != 1 || len(p.ELR) != 0 {
 		t.Errorf("a-0 after Kafka's clean stop: %+v", p)
@@ -252,7 +253,7 @@ func TestKafkaTakesOverItsVoters(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	copyFolder(t, vfs.OS(), "testdata/formatted", dir)
 	id, err := kafka.ParseUUID("wZR4C01_SbSRU6_8qooLFw")
-	must(t, err)
+	must.Succeed(t, err)
 	ends := writeOurs(t, dir, id, "from a snapshot")
 	n := k.Start(t, oracle.NodeOptions{Dir: dir, Properties: map[string]string{
 		"controller.quorum.voters": "", "controller.quorum.bootstrap.servers": "127.0.0.1:1"}})
@@ -275,7 +276,7 @@ func TestDumpDecodesEveryRecord(t *testing.T) {
 	epoch := startOn(t, q, dirID, -1)
 	changes(t, q, epoch)
 	id, _, err := q.Snapshot()
-	must(t, err)
+	must.Succeed(t, err)
 	stop(t, q, epoch)
 	mustClose(t, q)
 	for name, least := range map[string]int{"00000000000000000000.log": 35, id.FileName(): 20} {
@@ -291,7 +292,7 @@ func TestDumpDecodesEveryRecord(t *testing.T) {
 				continue // a control record
 			}
 			var payload struct{ Type string }
-			must(t, json.Unmarshal([]byte(line), &payload))
+			must.Succeed(t, json.Unmarshal([]byte(line), &payload))
 			if payload.Type != want[i] {
 				t.Errorf("%s: record %d is %s, want %s", name, i, payload.Type, want[i])
 			}

@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/cluster/metalog"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -19,12 +20,12 @@ func TestOpenContinuesAPreview(t *testing.T) {
 		"longer log": {after: func(q *Quorum) { create(t, q, "later", 1) }},
 		"snapshot": {reused: true, before: func(q *Quorum) {
 			_, _, err := q.Snapshot()
-			must(t, err)
+			must.Succeed(t, err)
 			create(t, q, "later", 1)
 		}},
 		"open transaction": {reused: true, before: func(q *Quorum) {
 			value, err := metadata.Record{Body: &metadata.BeginTransactionRecord{}}.AppendTo(nil)
-			must(t, err)
+			must.Succeed(t, err)
 			appendUnchecked(t, q, value)
 		}},
 	} {
@@ -39,7 +40,7 @@ func TestOpenContinuesAPreview(t *testing.T) {
 		change(func(q *Quorum) { start(t, q, -1); create(t, q, "a", 2) })
 		change(c.before)
 		previewed, replay, err := Preview(testOptions(disks[0], newClock()))
-		must(t, err)
+		must.Succeed(t, err)
 		change(c.after)
 		disks[1] = disks[0].CrashClone(rand.New(rand.NewPCG(1, 2)), 1)
 		var both [2]*Quorum

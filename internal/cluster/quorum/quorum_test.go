@@ -20,6 +20,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -148,19 +149,19 @@ func kinds(t testing.TB, fsys vfs.FS, name string) []string {
 		}
 		rest = next
 		it, err := record.NewIterator(entry, record.IterOptions{})
-		must(t, err)
+		must.Succeed(t, err)
 		for it.Next() {
 			if rec := it.Record(); it.Header().IsControl() {
 				kind, _, err := record.ParseControl(rec.Key, rec.Value)
-				must(t, err)
+				must.Succeed(t, err)
 				list = append(list, kind.String())
 			} else {
 				decoded, err := metadata.DecodeRecord(rec.Value)
-				must(t, err)
+				must.Succeed(t, err)
 				list = append(list, decoded.Body.Kind().String())
 			}
 		}
-		must(t, it.Err())
+		must.Succeed(t, it.Err())
 		it.Close()
 	}
 	return list
@@ -174,8 +175,8 @@ func TestFirstFormat(t *testing.T) {
 	if err := metalog.WriteBootstrap(fsys, "/data", o.Clock()); err == nil {
 		t.Error("a bootstrap file was written into a folder that does not exist")
 	}
-	must(t, fsys.MkdirAll("/data", 0o755))
-	must(t, metalog.WriteBootstrap(fsys, "/data", o.Clock()))
+	must.Succeed(t, fsys.MkdirAll("/data", 0o755))
+	must.Succeed(t, metalog.WriteBootstrap(fsys, "/data", o.Clock()))
 	q := mustOpen(t, o)
 	if q.LeaderEpoch() != 1 || q.Image().MetadataVersion() != 30 || q.Image().Offset() != 10 {
 		t.Errorf("epoch %d, level %d, offset %d", q.LeaderEpoch(), q.Image().MetadataVersion(), q.Image().Offset())
@@ -210,20 +211,13 @@ func TestFirstFormat(t *testing.T) {
 	}
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // TestFilesEqualKafka compares newly formatted files with Kafka's, apart from timestamps and checksums.
 func TestFilesEqualKafka(t *testing.T) {
 	kafka := filepath.Join(golden.Load(t, "13-data").Path, "data")
 	fsys := vfs.NewMem()
-	must(t, fsys.MkdirAll("/data", 0o755))
+	must.Succeed(t, fsys.MkdirAll("/data", 0o755))
 	o := testOptions(fsys, newClock())
-	must(t, metalog.WriteBootstrap(fsys, "/data", o.Clock()))
+	must.Succeed(t, metalog.WriteBootstrap(fsys, "/data", o.Clock()))
 	mustClose(t, mustOpen(t, o))
 
 	compare(t, fsys, "/data/bootstrap.checkpoint", filepath.Join(kafka, "bootstrap.checkpoint"), 3)
@@ -234,15 +228,15 @@ func TestFilesEqualKafka(t *testing.T) {
 func compare(t *testing.T, fsys vfs.FS, ours, kafkas string, n int) {
 	t.Helper()
 	got, err := vfs.ReadFile(fsys, ours)
-	must(t, err)
+	must.Succeed(t, err)
 	want, err := os.ReadFile(kafkas)
-	must(t, err)
+	must.Succeed(t, err)
 	for i := range n {
 		var a, b []byte
 		_, a, got, err = record.NextEntry(got)
-		must(t, err)
+		must.Succeed(t, err)
 		_, b, want, err = record.NextEntry(want)
-		must(t, err)
+		must.Succeed(t, err)
 		if string(timeless(a)) != string(timeless(b)) {
 			t.Errorf("%s: batch %d\n got %x\nwant %x", ours, i, timeless(a), timeless(b))
 		}
@@ -313,7 +307,7 @@ func copyFolder(t testing.TB, fsys vfs.FS, from, to string) {
 		}
 		return vfs.WriteFileAtomic(fsys, name, data)
 	})
-	must(t, err)
+	must.Succeed(t, err)
 }
 
 // TestKafkaDirectories opens directories that Kafka wrote.
@@ -384,7 +378,7 @@ func checkFormatted(t *testing.T, fsys vfs.FS, first bool) {
 func snapshotsIn(t testing.TB, fsys vfs.FS, dir string) (list []metalog.SnapshotID) {
 	t.Helper()
 	entries, err := fsys.ReadDir(dir)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, e := range entries {
 		if end, epoch, suffix, ok := layout.ParseMetadataSnapshot(e.Name()); ok && suffix == "" {
 			list = append(list, metalog.SnapshotID{EndOffset: end, Epoch: epoch})
@@ -400,7 +394,7 @@ func removeSnapshots(t *testing.T, fsys vfs.FS) {
 		t.Fatalf("snapshots %v", list)
 	}
 	for _, id := range list {
-		must(t, fsys.Remove(filepath.Join("/data", folder, id.FileName())))
+		must.Succeed(t, fsys.Remove(filepath.Join("/data", folder, id.FileName())))
 	}
 }
 
@@ -412,8 +406,8 @@ func TestNotSoleVoter(t *testing.T) {
 			o.NodeID, o.DirectoryID = 2, kafka.ZeroUUID
 		},
 		"three voters": func(fsys vfs.FS, o *Options) {
-			must(t, fsys.MkdirAll("/data/"+folder, 0o755))
-			must(t, metalog.NewSole(o.Options).WriteState(metalog.State{Leader: 2, Epoch: 5, Voters: []int32{1, 2, 3}}))
+			must.Succeed(t, fsys.MkdirAll("/data/"+folder, 0o755))
+			must.Succeed(t, metalog.NewSole(o.Options).WriteState(metalog.State{Leader: 2, Epoch: 5, Voters: []int32{1, 2, 3}}))
 		},
 	} {
 		fsys := vfs.NewMem()
@@ -526,7 +520,7 @@ func TestDamage(t *testing.T) {
 	start(t, q, -1)
 	create(t, q, "a", 1)
 	id, _, err := q.Snapshot()
-	must(t, err)
+	must.Succeed(t, err)
 	create(t, q, "b", 1)
 	create(t, q, "b2", 1)
 	mustClose(t, q)
@@ -561,8 +555,8 @@ func TestDamage(t *testing.T) {
 			fsys.SyncAll()
 			broken := fsys.CrashClone(rand.New(rand.NewPCG(1, 1)), 1)
 			data, err := vfs.ReadFile(broken, tt.file)
-			must(t, err)
-			must(t, vfs.WriteFileAtomic(broken, tt.file, tt.change(data)))
+			must.Succeed(t, err)
+			must.Succeed(t, vfs.WriteFileAtomic(broken, tt.file, tt.change(data)))
 			o := testOptions(broken, c)
 			o.Clean = tt.clean
 			q, err := Open(o)
@@ -572,7 +566,7 @@ func TestDamage(t *testing.T) {
 				}
 				return
 			}
-			must(t, err)
+			must.Succeed(t, err)
 			if n := q.Image().NumTopics(); n != tt.topics {
 				t.Errorf("%d topics", n)
 			}
@@ -626,8 +620,8 @@ func appendUnchecked(t testing.TB, q *Quorum, value []byte) {
 	o := record.DefaultBuilderOptions()
 	o.BaseOffset, o.LeaderEpoch = q.EndOffset(), q.epoch
 	b := record.NewBuilder(o)
-	must(t, b.Append(q.o.Clock().UnixMilli(), nil, value, nil))
-	must(t, q.log.Append(b.Bytes()))
+	must.Succeed(t, b.Append(q.o.Clock().UnixMilli(), nil, value, nil))
+	must.Succeed(t, q.log.Append(b.Bytes()))
 }
 
 // Damage must be removed even if a snapshot covers it, because Kafka reads the whole log at every start and truncates
@@ -639,13 +633,13 @@ func TestDamageCoveredByASnapshot(t *testing.T) {
 	start(t, q, -1)
 	create(t, q, "a", 1)
 	_, _, err := q.Snapshot()
-	must(t, err)
+	must.Succeed(t, err)
 	create(t, q, "b", 1)
 	mustClose(t, q)
 	data, err := vfs.ReadFile(fsys, logFile)
-	must(t, err)
+	must.Succeed(t, err)
 	data[500] ^= 1
-	must(t, vfs.WriteFileAtomic(fsys, logFile, data))
+	must.Succeed(t, vfs.WriteFileAtomic(fsys, logFile, data))
 	o.Clean = true
 	for topics := 2; topics < 5; topics++ {
 		q := mustOpen(t, o)

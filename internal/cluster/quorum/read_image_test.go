@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/cluster/metalog"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -39,7 +40,7 @@ func TestReadImage(t *testing.T) {
 		}
 		removeSnapshots(t, fsys)
 		again, err := metalog.ReadImage(fsys, "/data")
-		must(t, err)
+		must.Succeed(t, err)
 		if d := diffContent(again, image); d != "" || again.Offset() != image.Offset() {
 			t.Errorf("%s: without snapshots, up to %d: %s", tt.from, again.Offset(), d)
 		}
@@ -87,26 +88,26 @@ func TestReadImageAsAStart(t *testing.T) {
 func appendTo(t *testing.T, fsys vfs.FS, name string, n int) {
 	t.Helper()
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
-	must(t, err)
+	must.Succeed(t, err)
 	info, err := f.Stat()
-	must(t, err)
+	must.Succeed(t, err)
 	data := make([]byte, n)
 	_, err = f.ReadAt(data, 0) // the beginning of a batch
-	must(t, err)
+	must.Succeed(t, err)
 	_, err = f.WriteAt(data, info.Size())
-	must(t, err)
-	must(t, f.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, f.Close())
 }
 
 func flip(t *testing.T, fsys vfs.FS, name string, pos int64) {
 	t.Helper()
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
-	must(t, err)
+	must.Succeed(t, err)
 	var b [1]byte
 	_, err = f.ReadAt(b[:], pos)
-	must(t, err)
+	must.Succeed(t, err)
 	b[0] ^= 1
 	_, err = f.WriteAt(b[:], pos)
-	must(t, err)
-	must(t, f.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, f.Close())
 }

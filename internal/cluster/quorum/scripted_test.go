@@ -21,6 +21,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/scripted"
 	"tidemark/vfs"
 )
@@ -84,8 +85,8 @@ func (s *stage) batchOptions() record.BuilderOptions {
 func (s *stage) add(body metadata.Body) *stage {
 	b := record.NewBuilder(s.batchOptions())
 	value, err := metadata.Record{Body: body}.AppendTo(nil)
-	must(s.t, err)
-	must(s.t, b.Append(time.Now().UnixMilli(), nil, value, nil))
+	must.Succeed(s.t, err)
+	must.Succeed(s.t, b.Append(time.Now().UnixMilli(), nil, value, nil))
 	s.batches = append(s.batches, b.Bytes())
 	return s
 }
@@ -106,7 +107,7 @@ func (s *stage) addVoter(id int32) {
 	s.voters = append(s.voters, id)
 	batch, err := record.ControlBatch(s.batchOptions(), 1,
 		record.Voters{Voters: []record.VoterInfo{{Voter: record.Voter{ID: id}}}})
-	must(s.t, err)
+	must.Succeed(s.t, err)
 	s.batches = append(s.batches, batch)
 }
 
@@ -122,15 +123,15 @@ func (s *stage) compact() {
 	fsys := vfs.NewMem()
 	log := metalog.NewCopy(observerOptions(fsys).Options)
 	replay, err := log.Load()
-	must(s.t, err)
+	must.Succeed(s.t, err)
 	for _, b := range s.batches {
-		must(s.t, replay.Apply(b.Header(), b))
+		must.Succeed(s.t, replay.Apply(b.Header(), b))
 	}
 	replay.Publish()
 	s.snapshotID, _, err = log.Snapshot(replay)
-	must(s.t, err)
+	must.Succeed(s.t, err)
 	s.snapshot, err = vfs.ReadFile(fsys, filepath.Join(log.Dir(), s.snapshotID.FileName()))
-	must(s.t, errors.Join(err, log.Close()))
+	must.Succeed(s.t, errors.Join(err, log.Close()))
 }
 
 func (s *stage) answer(node int32, req kmsg.Request) kmsg.Response {
@@ -220,7 +221,7 @@ func (s *stage) observeWith(o Options, r Remote) *audience {
 	r.Stopped = func(err error) { a.stopped <- err }
 	var err error
 	a.Observer, err = Observe(o, r)
-	must(s.t, err)
+	must.Succeed(s.t, err)
 	s.t.Cleanup(func() { _ = a.Close() })
 	a.Subscribe(func(d *metadata.Delta, _ *metadata.Image) {
 		for _, c := range d.Topics() {
@@ -240,12 +241,12 @@ func (a *audience) expect(history string) {
 	t.Helper()
 	a.s.do(func() {})
 	eventually.True(t, "the end of the log", func() bool {
-		must(t, context.Cause(a.life))
+		must.Succeed(t, context.Cause(a.life))
 		a.s.mu.Lock()
 		defer a.s.mu.Unlock()
 		return a.s.fetches > 2 && a.EndOffset() == a.s.end() && a.Applied() >= min(a.s.highWatermark, 0)
 	})
-	must(t, a.publishCommitted())
+	must.Succeed(t, a.publishCommitted())
 	if got := strings.TrimSpace(a.history.Get()); got != history {
 		t.Fatalf("the topics' history is %q, want %q", got, history)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -26,7 +27,7 @@ func TestFailedSnapshotLeavesNoFile(t *testing.T) {
 		t.Fatalf("snapshot: %v", err)
 	}
 	entries, err := mem.ReadDir(q.log.Dir())
-	must(t, err)
+	must.Succeed(t, err)
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), ".part") {
 			t.Errorf("%s was left", e.Name())

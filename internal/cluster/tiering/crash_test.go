@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
 	"tidemark/vfs"
 )
@@ -212,7 +213,7 @@ func TestUncleanElectionLeavesTheOtherBranchUnread(t *testing.T) {
 		}
 		a.follow(b, 10)
 		a.expectWhole(0)
-		must(w, b.log.SetStartOffset(35))
+		must.Succeed(w, b.log.SetStartOffset(35))
 		w.pass(1)
 		w.expectTidy(next, 0)
 	})

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier/bucket"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
 )
 
@@ -25,7 +26,7 @@ func withCopies(t *testing.T, test func(*testCluster, *node, *testReplica)) {
 		w.pass(1)
 		w.change(func() { w.topic.LocalRetentionBytes = 5 * batchBytes })
 		n.dropLocal()
-		must(w, n.fs.SyncDir("/orders-0"))
+		must.Succeed(w, n.fs.SyncDir("/orders-0"))
 		w.change(func() { w.topic.LocalRetentionBytes = -2 })
 		r.expectStarts(0, 40)
 		test(w, n, r)
@@ -76,7 +77,7 @@ func TestEmptyCleanupPolicyKeepsRemoteSegments(t *testing.T) {
 
 func TestDeleteRecordsRemovesWholeSegments(t *testing.T) {
 	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
-		must(w, r.log.SetStartOffset(29))
+		must.Succeed(w, r.log.SetStartOffset(29))
 		w.pass(1)
 		r.expectStarts(29, 40)
 		w.expectTidy(n, 2)
@@ -86,7 +87,7 @@ func TestDeleteRecordsRemovesWholeSegments(t *testing.T) {
 func TestObjectThatCannotBeDeletedHoldsUpNoOthers(t *testing.T) {
 	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		n.faults.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpDelete}, Key: "/00000000000000000000-", Fail: true})
-		must(w, r.log.SetStartOffset(40))
+		must.Succeed(w, r.log.SetStartOffset(40))
 		w.pass(2)
 		if s := n.status(0); s.Condemned.Segments != 1 || s.Delete.Err == nil || len(w.keys(".log")) != 1 {
 			w.Errorf("the status is %+v", s)
@@ -144,7 +145,7 @@ func TestTurningOnInTheMiddleOfTurningOffLosesNothing(t *testing.T) {
 		w.pass(1)
 		w.change(func() { w.topic.RemoteStorageEnable, w.topic.LocalRetentionBytes = true, 0 })
 		_, err := r.log.DeleteOldSegments(n.manager.o.Clock())
-		must(w, err)
+		must.Succeed(w, err)
 		thaw()
 		w.pass(2)
 		r.expectStarts(0, 20)
@@ -155,7 +156,7 @@ func TestNewLeaderRaisesTheStartPastWhatWasDeleted(t *testing.T) {
 	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		other := w.addNode()
 		other.replicas[0].follow(r, 7)
-		must(w, r.log.SetStartOffset(20))
+		must.Succeed(w, r.log.SetStartOffset(20))
 		w.pass(1)
 		n.stop()
 		w.elect(other)
@@ -193,7 +194,7 @@ func TestLostLeaderEpochsDeleteNothing(t *testing.T) {
 	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		want := r.log.Epochs()
 		n.stop()
-		must(w, n.fs.Remove("/orders-0/"+layout.LeaderEpochFile))
+		must.Succeed(w, n.fs.Remove("/orders-0/"+layout.LeaderEpochFile))
 		n.start()
 		r.expectStarts(0, 40)
 		w.elect(n)
@@ -208,7 +209,7 @@ func TestLostLeaderEpochsDeleteNothing(t *testing.T) {
 func TestNodeThatHasNotHeardFromTheControllerDeletesNothing(t *testing.T) {
 	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		n.set(func() { n.unconfirmed = true })
-		must(w, r.log.SetStartOffset(10))
+		must.Succeed(w, r.log.SetStartOffset(10))
 		w.change(func() { w.topic.RetentionBytes = 15 * batchBytes })
 		w.pass(2)
 		w.expectTidy(n, 4)

@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
 )
 
@@ -100,12 +101,12 @@ type testReplica struct {
 
 func (r *testReplica) open() {
 	dir := "/" + r.id.String()
-	must(r.n.w, r.n.fs.MkdirAll(dir, 0o755))
-	must(r.n.w, r.n.fs.SyncDir("/"))
+	must.Succeed(r.n.w, r.n.fs.MkdirAll(dir, 0o755))
+	must.Succeed(r.n.w, r.n.fs.SyncDir("/"))
 	log, err := commitlog.Open(commitlog.Options{FS: r.n.fs, Dir: dir, Topic: r.id.Topic, TopicID: r.id.TopicID,
 		Partition: r.id.Partition, Config: r.n.w.topic, Clock: time.Now, Tier: r.n.manager,
 		StartOffset: r.savedStart.Load(), StartListed: true})
-	must(r.n.w, err)
+	must.Succeed(r.n.w, err)
 	log.UpdateHighWatermark(log.EndOffset())
 	r.log = log
 	r.epoch.Store(-1)
@@ -137,10 +138,10 @@ func (r *testReplica) RaiseStart(epoch int32, offset int64) error {
 // add appends a batch, and rolls if the log then ends at a multiple of every.
 func (r *testReplica) add(batch []byte, every int) {
 	_, err := r.log.AppendAsFollower(batch)
-	must(r.n.w, err)
+	must.Succeed(r.n.w, err)
 	r.log.UpdateHighWatermark(r.log.EndOffset())
 	if r.batches = append(r.batches, batch); len(r.batches)%every == 0 {
-		must(r.n.w, r.log.Roll())
+		must.Succeed(r.n.w, r.log.Roll())
 	}
 }
 
@@ -149,10 +150,10 @@ func (r *testReplica) produce(records, rollEvery int) {
 		o := record.DefaultBuilderOptions()
 		o.BaseOffset, o.LeaderEpoch = int64(len(r.batches)), r.epoch.Load()
 		b := record.NewBuilder(o)
-		must(r.n.w, b.Append(time.Now().UnixMilli(), nil, make([]byte, 32), nil))
+		must.Succeed(r.n.w, b.Append(time.Now().UnixMilli(), nil, make([]byte, 32), nil))
 		r.add(b.Bytes(), rollEvery)
 	}
-	must(r.n.w, r.log.Flush())
+	must.Succeed(r.n.w, r.log.Flush())
 }
 
 // batchBytes is the size of a batch of produce.
@@ -168,21 +169,21 @@ func (r *testReplica) follow(l *testReplica, rollEvery int) {
 	start, localStart := l.log.StartOffset(), l.log.LocalStartOffset()
 	switch {
 	case int64(same) >= localStart:
-		must(r.n.w, r.log.TruncateTo(int64(same)))
+		must.Succeed(r.n.w, r.log.TruncateTo(int64(same)))
 	case start == localStart:
-		must(r.n.w, r.log.TruncateFully(start))
+		must.Succeed(r.n.w, r.log.TruncateFully(start))
 	default:
 		r.n.journal.read()
 		at, err := r.n.manager.StateAfter(context.Background(), r.id, l.log.EpochAt(localStart-1), localStart-1)
-		must(r.n.w, err)
-		must(r.n.w, r.log.StartFromTier(start, at.Next, at.Epochs, at.Snapshot))
+		must.Succeed(r.n.w, err)
+		must.Succeed(r.n.w, r.log.StartFromTier(start, at.Next, at.Epochs, at.Snapshot))
 	}
 	r.batches = slices.Clone(l.batches[:r.log.EndOffset()])
 	for _, batch := range l.batches[len(r.batches):] {
 		r.add(batch, rollEvery)
 	}
-	must(r.n.w, r.log.SetStartOffset(start))
-	must(r.n.w, r.log.Flush())
+	must.Succeed(r.n.w, r.log.SetStartOffset(start))
+	must.Succeed(r.n.w, r.log.Flush())
 }
 
 // expectWhole checks that the bucket has the very bytes of each record from an offset on that is no longer local.
@@ -198,10 +199,10 @@ func (r *testReplica) expectWhole(from int64) {
 		keys, data := r.n.store.Keys(p.Segment), []byte(nil)
 		for _, key := range []string{keys.Manifest, keys.Indexes, keys.Log} {
 			body, err := w.bucket.Get(context.Background(), key, 0, bucket.ToEnd)
-			must(w, err)
+			must.Succeed(w, err)
 			data, err = io.ReadAll(body)
-			must(w, err)
-			must(w, body.Close())
+			must.Succeed(w, err)
+			must.Succeed(w, body.Close())
 		}
 		if !bytes.HasPrefix(data[(from-p.Segment.StartOffset)*batchBytes:], bytes.Join(r.batches[from:p.Next], nil)) {
 			w.Fatalf("%s has other records than node %d", keys.Log, r.n.id)

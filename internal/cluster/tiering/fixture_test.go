@@ -20,6 +20,7 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/internal/storage/tier/state"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
 	"tidemark/vfs"
 )
@@ -30,13 +31,6 @@ var ordersID, journalID = kafka.UUID{7, 7}, kafka.UUID{8, 8}
 
 func orders(n int) tier.PartitionID {
 	return tier.PartitionID{Topic: "orders", TopicID: ordersID, Partition: int32(n)}
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // testCluster is some nodes that each have a replica of all partitions of one topic. Its time is that of a bubble.
@@ -61,7 +55,7 @@ func inCluster(t *testing.T, partitions int, test func(*testCluster, *node)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		shelf := vfs.NewMem()
-		must(t, shelf.MkdirAll("/shelf", 0o755))
+		must.Succeed(t, shelf.MkdirAll("/shelf", 0o755))
 		w := &testCluster{T: t, partitions: partitions, bucket: bucket.Folder(shelf, "/shelf"), epoch: -1,
 			settings: tier.Settings{ChunkBytes: 1 << 10, CacheBytes: 16 << 20}, topic: commitlog.DefaultConfig(),
 			tiers: config.Tiers{TaskInterval: interval, RetryBackoff: time.Second, RetryBackoffMax: interval,
@@ -99,7 +93,7 @@ func (w *testCluster) creation() []metadata.Body {
 func (w *testCluster) publish(bodies ...metadata.Body) {
 	d := metadata.NewDelta(w.image)
 	for _, body := range bodies {
-		must(w, d.Replay(metadata.Record{Body: body}))
+		must.Succeed(w, d.Replay(metadata.Record{Body: body}))
 	}
 	w.image = d.Image()
 	for _, n := range w.nodes {
@@ -138,7 +132,7 @@ func (w *testCluster) logged(text string) int {
 func (w *testCluster) elect(n *node) {
 	w.epoch++
 	for _, r := range n.replicas {
-		must(w, r.log.AssignEpoch(w.epoch))
+		must.Succeed(w, r.log.AssignEpoch(w.epoch))
 		r.epoch.Store(w.epoch)
 	}
 }
@@ -156,7 +150,7 @@ func (w *testCluster) pass(rounds int) {
 
 func (w *testCluster) keys(suffix string) (keys []string) {
 	all, err := w.bucket.List(context.Background(), bucket.Query{})
-	must(w, err)
+	must.Succeed(w, err)
 	for _, o := range all {
 		if strings.HasSuffix(o.Key, suffix) {
 			keys = append(keys, o.Key)
@@ -237,7 +231,7 @@ func (n *node) start() {
 	w := n.w
 	var err error
 	n.store, err = objects.New(n.fs, steppedStore{n.faults, n}, w.settings)
-	must(w, err)
+	must.Succeed(w, err)
 	n.journal = &journal{n: n, table: state.NewTable()}
 	n.journal.read()
 	n.manager = New(n.journal, n.store)
@@ -246,7 +240,7 @@ func (n *node) start() {
 		r.open()
 		all = append(all, r)
 	}
-	must(w, n.manager.prepare(n.options(), func() []leader { return all }))
+	must.Succeed(w, n.manager.prepare(n.options(), func() []leader { return all }))
 	n.manager.Follow(metadata.FullDelta(w.image), w.image)
 	n.manager.running.Go(n.manager.sweepRegularly)
 	synctest.Wait()
@@ -279,7 +273,7 @@ func (n *node) stop() {
 	n.manager.Close()
 	n.store.Close()
 	for _, r := range n.replicas {
-		must(n.w, r.log.Close())
+		must.Succeed(n.w, r.log.Close())
 	}
 	n.manager = nil
 }
@@ -301,7 +295,7 @@ func (n *node) dropLocal() {
 	n.journal.read()
 	for _, r := range n.replicas {
 		_, err := r.log.DeleteOldSegments(time.Now())
-		must(n.w, err)
+		must.Succeed(n.w, err)
 	}
 }
 

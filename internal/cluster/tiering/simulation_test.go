@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
 	"tidemark/test/harness/trial"
 )
@@ -64,7 +65,7 @@ func (s *simulation) step() {
 		n.failAt(fmt.Sprint([]string{"before", "after"}[choice%2], " state ", s.rng.IntN(4)), 2)
 	case choice < 92:
 		s.deleted = max(s.deleted, s.rng.Int64N(l.log.EndOffset()+1))
-		must(s, l.log.SetStartOffset(s.deleted))
+		must.Succeed(s, l.log.SetStartOffset(s.deleted))
 	default:
 		s.thaw(s.leader)
 		l.produce(6, 3+int(s.leader.id))
@@ -78,7 +79,7 @@ func (s *simulation) step() {
 func (s *simulation) needed(r *testReplica) int64 {
 	for offset := s.deleted; offset < int64(len(r.batches)); offset++ {
 		h, _, _, err := record.NextEntry(r.batches[offset])
-		if must(s, err); h.MaxTimestamp >= time.Now().Add(-simulatedRetention).UnixMilli() {
+		if must.Succeed(s, err); h.MaxTimestamp >= time.Now().Add(-simulatedRetention).UnixMilli() {
 			return offset
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 var (
@@ -56,13 +57,6 @@ func inCluster(t *testing.T, test func(*testing.T, *testCluster)) {
 	})
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func (w *testCluster) locked(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -89,7 +83,7 @@ func (w *testCluster) elect(leader int32) {
 		{Body: &metadata.TopicRecord{Name: tier.MetadataTopic, TopicID: topicID}},
 		{Body: &metadata.PartitionRecord{TopicID: topicID, Replicas: []int32{2, 3}, ISR: []int32{2, 3}, Leader: leader}},
 	} {
-		must(w.t, d.Replay(r))
+		must.Succeed(w.t, d.Replay(r))
 	}
 	w.Follow(d.Image())
 	synctest.Wait()
@@ -104,7 +98,7 @@ func started(n byte) state.Record {
 // store appends a value as another broker would.
 func (w *testCluster) store(value []byte) {
 	b := record.NewBuilder(record.DefaultBuilderOptions())
-	must(w.t, b.Append(0, nil, value, nil))
+	must.Succeed(w.t, b.Append(0, nil, value, nil))
 	w.locked(func() { w.append(b.Bytes()) })
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/tier/state"
+	"tidemark/test/harness/must"
 )
 
 func TestLoadsAllEarlierRecordsFirst(t *testing.T) {
@@ -28,7 +29,7 @@ func TestLoadsAllEarlierRecordsFirst(t *testing.T) {
 		}
 		w.wantSegments(1, 2)
 		w.store(state.Encode(started(3)))
-		must(t, w.CatchUp(t.Context(), orders))
+		must.Succeed(t, w.CatchUp(t.Context(), orders))
 		w.wantSegments(1, 2, 3)
 	})
 }
@@ -37,7 +38,7 @@ func TestWriteOutlastsLostAnswers(t *testing.T) {
 	inCluster(t, func(t *testing.T, w *testCluster) {
 		w.lose = 2
 		w.elect(2)
-		must(t, w.Write(t.Context(), started(1)))
+		must.Succeed(t, w.Write(t.Context(), started(1)))
 		if w.wantSegments(1); w.end.Get() != 3 {
 			t.Fatalf("the record was stored %d times, want 3", w.end.Get())
 		}
@@ -52,7 +53,7 @@ func TestWriteLeavesASilentLeaderAtTheElection(t *testing.T) {
 		go func() { result <- w.Write(t.Context(), started(1)) }()
 		synctest.Wait()
 		w.elect(3)
-		if must(t, <-result); time.Since(began) > longestPause {
+		if must.Succeed(t, <-result); time.Since(began) > longestPause {
 			t.Errorf("it has waited for %v", time.Since(began))
 		}
 		w.wantSegments(1)
@@ -118,7 +119,7 @@ func TestGoesOnAfterLostRecords(t *testing.T) {
 			w.end.Set(2)
 		})
 		w.elect(3)
-		must(t, w.Write(t.Context(), started(4)))
+		must.Succeed(t, w.Write(t.Context(), started(4)))
 		if w.wantSegments(2, 3, 4); w.logged("records about remote segments are gone") != 2 {
 			t.Errorf("want two warnings:\n%s", &w.output)
 		}
@@ -128,7 +129,7 @@ func TestGoesOnAfterLostRecords(t *testing.T) {
 func TestKeepsTheTableOfADeletedTopic(t *testing.T) {
 	inCluster(t, func(t *testing.T, w *testCluster) {
 		w.elect(2)
-		must(t, w.Write(t.Context(), started(1)))
+		must.Succeed(t, w.Write(t.Context(), started(1)))
 		w.Follow(metadata.NewImage())
 		synctest.Wait()
 		if w.wantSegments(1); !errors.Is(w.Problem(), ErrNoTopic) || w.logged("was deleted") != 1 {

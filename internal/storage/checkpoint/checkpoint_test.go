@@ -14,15 +14,9 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // disk is shared by most tests.
 var disk = vfs.NewMem()
@@ -34,14 +28,14 @@ var files atomic.Int64
 func write(t testing.TB, content string) string {
 	t.Helper()
 	name := fmt.Sprintf("/file%d", files.Add(1))
-	must(t, vfs.WriteFileAtomic(disk, name, []byte(content)))
+	must.Succeed(t, vfs.WriteFileAtomic(disk, name, []byte(content)))
 	return name
 }
 
 func read(t testing.TB, name string) string {
 	t.Helper()
 	data, err := vfs.ReadFile(disk, name)
-	must(t, err)
+	must.Succeed(t, err)
 	return string(data)
 }
 
@@ -100,7 +94,7 @@ func TestMalformedOffsets(t *testing.T) {
 func TestWriteOffsets(t *testing.T) {
 	name := write(t, "old")
 	o := Offsets{{Topic: "b", Partition: 0}: 3, {Topic: "a", Partition: 10}: 2, {Topic: "a", Partition: 9}: 1}
-	must(t, WriteOffsets(disk, name, o))
+	must.Succeed(t, WriteOffsets(disk, name, o))
 	if got, want := read(t, name), "0\n3\na 9 1\na 10 2\nb 0 3\n"; got != want {
 		t.Errorf("%q", got)
 	}
@@ -115,9 +109,9 @@ func TestWriteOffsets(t *testing.T) {
 
 func TestPartitionMetadata(t *testing.T) {
 	id, err := kafka.ParseUUID("KRwNKRL8S1ak-pCSOjUjWA")
-	must(t, err)
+	must.Succeed(t, err)
 	name := write(t, "")
-	must(t, WritePartitionMetadata(disk, name, id))
+	must.Succeed(t, WritePartitionMetadata(disk, name, id))
 	if got, want := read(t, name), "version: 0\ntopic_id: KRwNKRL8S1ak-pCSOjUjWA"; got != want || len(got) != 43 {
 		t.Errorf("%q", got)
 	}
@@ -149,17 +143,17 @@ func TestMetaProperties(t *testing.T) {
 	const kafka = "#\n#Mon Nov 30 03:23:01 UTC 2026\nnode.id=1\ndirectory.id=IvE2zWH97UseYDq1mNCPAQ\nversion=1\n" +
 		"cluster.id=4L6g3nShT-eMCtK--X86sw\n"
 	m, err := ReadMetaProperties(disk, write(t, kafka))
-	must(t, err)
+	must.Succeed(t, err)
 	if m.NodeID != 1 || m.ClusterID != "4L6g3nShT-eMCtK--X86sw" || m.DirectoryID.String() != "IvE2zWH97UseYDq1mNCPAQ" {
 		t.Errorf("%+v", m)
 	}
 	name := write(t, "")
-	must(t, WriteMetaProperties(disk, name, m, time.Date(2026, 11, 30, 3, 23, 1, 0, time.UTC)))
+	must.Succeed(t, WriteMetaProperties(disk, name, m, time.Date(2026, 11, 30, 3, 23, 1, 0, time.UTC)))
 	if got := read(t, name); got != kafka {
 		t.Errorf("%q", got)
 	}
 	odd := MetaProperties{ClusterID: " #a=b:c\\d\té $${x}", NodeID: 7}
-	must(t, WriteMetaProperties(disk, name, odd, time.Unix(0, 0)))
+	must.Succeed(t, WriteMetaProperties(disk, name, odd, time.Unix(0, 0)))
 	if got, err := ReadMetaProperties(disk, name); err != nil || got != odd {
 		t.Errorf("%+v %v", got, err)
 	}
@@ -178,7 +172,7 @@ func TestCleanShutdown(t *testing.T) {
 	if got, err := TakeCleanShutdown(disk, dir); err != nil || got != (CleanShutdown{BrokerEpoch: -1}) {
 		t.Errorf("%+v %v", got, err)
 	}
-	must(t, WriteCleanShutdown(disk, dir, 13))
+	must.Succeed(t, WriteCleanShutdown(disk, dir, 13))
 	name := filepath.Join(dir, CleanShutdownFile)
 	if got := read(t, name); got != `{"version":0,"brokerEpoch":13}` {
 		t.Errorf("%q", got)
@@ -191,7 +185,7 @@ func TestCleanShutdown(t *testing.T) {
 	}
 	for _, content := range []string{"", "junk", `{"version":1,"brokerEpoch":13}`, `{"version":0}`,
 		`{"brokerEpoch":1}`, "[]"} {
-		must(t, vfs.WriteFileAtomic(disk, name, []byte(content)))
+		must.Succeed(t, vfs.WriteFileAtomic(disk, name, []byte(content)))
 		if got, err := TakeCleanShutdown(disk, dir); err != nil || got != (CleanShutdown{true, -1}) {
 			t.Errorf("%q: %+v %v", content, got, err)
 		}
@@ -210,21 +204,21 @@ func TestGoldenFiles(t *testing.T) {
 			return nil // spare copying the segments
 		}
 		want, err := os.ReadFile(p)
-		must(t, err)
+		must.Succeed(t, err)
 		p, again := write(t, string(want)), write(t, "")
 		switch d.Name() {
 		case LeaderEpochFile:
 			l, err := OpenLeaderEpochs(disk, p)
-			must(t, err)
-			must(t, NewLeaderEpochs(disk, again, l.Entries()).Flush())
+			must.Succeed(t, err)
+			must.Succeed(t, NewLeaderEpochs(disk, again, l.Entries()).Flush())
 		case PartitionMetadataFile:
 			id, err := ReadPartitionMetadata(disk, p)
-			must(t, err)
-			must(t, WritePartitionMetadata(disk, again, id))
+			must.Succeed(t, err)
+			must.Succeed(t, WritePartitionMetadata(disk, again, id))
 		case RecoveryPointFile, HighWatermarkFile, LogStartOffsetFile, CleanerOffsetFile:
 			o, err := ReadOffsets(disk, p)
-			must(t, err)
-			must(t, WriteOffsets(disk, again, o))
+			must.Succeed(t, err)
+			must.Succeed(t, WriteOffsets(disk, again, o))
 			if strings.Count(string(want), "\n") != len(o)+2 {
 				t.Errorf("%s: %d entries of %q", d.Name(), len(o), want)
 			}
@@ -237,7 +231,7 @@ func TestGoldenFiles(t *testing.T) {
 		}
 		return nil
 	})
-	must(t, err)
+	must.Succeed(t, err)
 	for name, least := range map[string]int{LeaderEpochFile: 70, PartitionMetadataFile: 70, RecoveryPointFile: 1,
 		HighWatermarkFile: 1, LogStartOffsetFile: 1} {
 		if seen[name] < least {

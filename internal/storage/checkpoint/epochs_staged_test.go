@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -33,7 +34,7 @@ func TestStagedWriteOverlapsOtherChanges(t *testing.T) {
 				for i, step := range slices.Insert(steps, at, func() error { return change(l) }) {
 					err = errors.Join(err, step())
 					stored, readErr := OpenLeaderEpochs(disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 0), name)
-					if must(t, readErr); !l.Dirty() && !slices.Equal(stored.Entries(), l.Entries()) {
+					if must.Succeed(t, readErr); !l.Dirty() && !slices.Equal(stored.Entries(), l.Entries()) {
 						t.Fatalf("%s at %d, step %d: %v is durable, want %v", overlap, at, i, stored.Entries(), l.Entries())
 					}
 				}

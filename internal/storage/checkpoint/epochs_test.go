@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
 func openEpochs(t testing.TB, content string) *LeaderEpochs {
 	t.Helper()
 	l, err := OpenLeaderEpochs(disk, write(t, content))
-	must(t, err)
+	must.Succeed(t, err)
 	return l
 }
 
@@ -84,13 +85,13 @@ func TestTruncateEpochs(t *testing.T) {
 			t.Errorf("at %d: %v %v, want %v", c.at, changed, l.Entries(), c.after)
 		}
 		expectFile(t, l, before)
-		must(t, l.Flush())
+		must.Succeed(t, l.Flush())
 		again, err := OpenLeaderEpochs(disk, l.name)
 		if err != nil || !slices.Equal(again.Entries(), c.after) {
 			t.Errorf("at %d: file has %v %v", c.at, again.Entries(), err)
 		}
-		must(t, disk.Remove(l.name))
-		must(t, l.Flush())
+		must.Succeed(t, disk.Remove(l.name))
+		must.Succeed(t, l.Flush())
 		if _, err := disk.Stat(l.name); err == nil {
 			t.Error("written without a change")
 		}
@@ -139,7 +140,7 @@ func TestMalformedEpochs(t *testing.T) {
 	if want := []EpochEntry{{4, 40}, {6, 60}}; !slices.Equal(l.Entries(), want) {
 		t.Errorf("%v", l.Entries())
 	}
-	must(t, l.Flush())
+	must.Succeed(t, l.Flush())
 	expectFile(t, l, "0\n2\n4 40\n6 60\n")
 }
 
@@ -152,7 +153,7 @@ func TestFlushAgainAfterFailure(t *testing.T) {
 		t.Fatal("no error")
 	}
 	l.SetName(good)
-	must(t, l.Flush())
+	must.Succeed(t, l.Flush())
 	expectFile(t, l, "0\n2\n0 0\n1 5\n")
 }
 
@@ -164,7 +165,7 @@ func TestGoldenEpochEnds(t *testing.T) {
 			continue
 		}
 		l, err := OpenLeaderEpochs(vfs.OS(), c.TreePath(t, golden.Final)+"/"+LeaderEpochFile)
-		must(t, err)
+		must.Succeed(t, err)
 		logEnd := int64(-1)
 		for _, e := range c.EpochEnds(t) {
 			logEnd = max(logEnd, e.EndOffset)

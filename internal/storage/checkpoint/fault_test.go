@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -13,7 +14,7 @@ import (
 func freshDisk(t testing.TB) *vfs.Mem {
 	t.Helper()
 	m := vfs.NewMem()
-	must(t, m.MkdirAll("/d", 0o755))
+	must.Succeed(t, m.MkdirAll("/d", 0o755))
 	m.SyncAll()
 	return m
 }
@@ -28,14 +29,14 @@ func TestCheckpointSurvives(t *testing.T) {
 	var disk *vfs.Mem
 	fresh := func() vfs.FS {
 		disk = freshDisk(t)
-		must(t, WriteOffsets(disk, name, before))
+		must.Succeed(t, WriteOffsets(disk, name, before))
 		return disk
 	}
 	faultfs.EachFailure(t, fresh, func(fsys vfs.FS) error {
 		err := WriteOffsets(fsys, name, after)
 		for _, keep := range []float64{0, 0.5, 1} {
 			got, rerr := ReadOffsets(disk.CrashClone(rng, keep), name)
-			must(t, rerr)
+			must.Succeed(t, rerr)
 			if !maps.Equal(got, after) && (err == nil || !maps.Equal(got, before)) {
 				t.Errorf("write: %v; then the disk has %v", err, got)
 			}
@@ -50,7 +51,7 @@ func TestCleanShutdownIsTakenOnce(t *testing.T) {
 	var disk *vfs.Mem
 	fresh := func() vfs.FS {
 		disk = freshDisk(t)
-		must(t, WriteCleanShutdown(disk, "/d", 7))
+		must.Succeed(t, WriteCleanShutdown(disk, "/d", 7))
 		return disk
 	}
 	faultfs.EachFailure(t, fresh, func(fsys vfs.FS) error {
@@ -87,7 +88,7 @@ func TestAssignedEpochSurvives(t *testing.T) {
 				return err
 			}
 			again, err := OpenLeaderEpochs(disk.CrashClone(rng, 0.5), name)
-			must(t, err)
+			must.Succeed(t, err)
 			if last, ok := again.Latest(); !ok || last.Epoch != epoch {
 				t.Errorf("epoch %d was assigned, the disk has %v", epoch, again.Entries())
 			}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -22,7 +23,7 @@ func TestMalformedCheckpointKeepsOnlySafeOffsets(t *testing.T) {
 	var disk *vfs.Mem
 	fresh := func() vfs.FS {
 		disk = freshDisk(t)
-		must(t, vfs.WriteFileAtomic(disk, name, data))
+		must.Succeed(t, vfs.WriteFileAtomic(disk, name, data))
 		return disk
 	}
 	faultfs.EachFailure(t, fresh, func(fsys vfs.FS) error {

@@ -13,6 +13,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 	"tidemark/test/harness/trial"
 	"tidemark/vfs"
@@ -37,7 +38,7 @@ func BenchmarkRound(b *testing.B) {
 		log := writeKeys(b, root, keys, size, codec)
 		c := benchCleaner(log, root, keys)
 		bytes, err := log.SizeBytes()
-		must(b, err)
+		must.Succeed(b, err)
 		stop := proc.WatchMemory()
 		before := cpuTime(b)
 		b.StartTimer()
@@ -48,7 +49,7 @@ func BenchmarkRound(b *testing.B) {
 		used := cpuTime(b) - before
 		peak := stop()
 		after, err := log.SizeBytes()
-		must(b, err)
+		must.Succeed(b, err)
 		m := c.Metrics()
 		b.ReportMetric(float64(bytes)/1e6/m.Took().Seconds(), "MB/s")
 		b.ReportMetric(float64(2*keys)/m.Took().Seconds(), "records/s")
@@ -56,8 +57,8 @@ func BenchmarkRound(b *testing.B) {
 		b.ReportMetric(float64(peak)/1e6, "MB-memory")
 		b.ReportMetric(float64(bytes)/1e6, "MB-before")
 		b.ReportMetric(float64(after)/1e6, "MB-after")
-		must(b, log.Abandon())
-		must(b, os.RemoveAll(root))
+		must.Succeed(b, log.Abandon())
+		must.Succeed(b, os.RemoveAll(root))
 	}
 }
 
@@ -73,14 +74,14 @@ func benchCleaner(log *commitlog.Log, root string, keys int) *Cleaner {
 // writeKeys makes a log with two records of each key, the later ones in another order.
 func writeKeys(b *testing.B, root string, keys, size int, codec record.Codec) *commitlog.Log {
 	dir := filepath.Join(root, testName.String())
-	must(b, os.MkdirAll(dir, 0o755))
+	must.Succeed(b, os.MkdirAll(dir, 0o755))
 	cfg := commitlog.DefaultConfig()
 	cfg.CleanupPolicy, cfg.MinCleanableDirtyRatio = commitlog.CleanupCompact, 0
 	cfg.MessageTimestampAfterMaxMs = 1 << 62
 	cfg.SegmentBytes = 256 << 20
 	log, err := commitlog.Open(commitlog.Options{FS: vfs.OS(), Dir: dir, Topic: testName.Topic, Config: cfg,
 		Clock: time.Now, Clean: true})
-	must(b, err)
+	must.Succeed(b, err)
 	value := bytes.Repeat([]byte("v"), size)
 	o := record.DefaultBuilderOptions()
 	o.Codec = codec
@@ -93,21 +94,21 @@ func writeKeys(b *testing.B, root string, keys, size int, codec record.Codec) *c
 			if j >= keys {
 				key = (key*7919 + 13) % keys
 			}
-			must(b, builder.Append(1_700_000_000_000+int64(j), fmt.Appendf(nil, "key-%09d", key), value, nil))
+			must.Succeed(b, builder.Append(1_700_000_000_000+int64(j), fmt.Appendf(nil, "key-%09d", key), value, nil))
 		}
 		_, err := log.AppendAsLeader(builder.Bytes(), commitlog.AppendOptions{})
-		must(b, err)
+		must.Succeed(b, err)
 	}
-	must(b, log.Roll())
+	must.Succeed(b, log.Roll())
 	log.UpdateHighWatermark(log.EndOffset())
-	must(b, log.Flush())
+	must.Succeed(b, log.Flush())
 	return log
 }
 
 // cpuTime returns the CPU time that the process has used.
 func cpuTime(b *testing.B) time.Duration {
 	var u syscall.Rusage
-	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	must.Succeed(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -18,11 +19,11 @@ func pass(w *testLog) bool {
 
 func TestLastRecordOfEachKeyStays(t *testing.T) {
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.mustAppend(kv{"a", value("1")}, kv{"b", value("1")}, kv{"c", value("1")})
 	w.mustAppend(kv{"a", value("2")}, kv{"b", nil})
 	w.mustAppend(kv{"c", value("2")})
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	w.mustAppend(kv{"a", value("3")})
 	if !pass(w) {
 		t.Fatal("nothing was compacted")
@@ -43,7 +44,7 @@ func TestLastRecordOfEachKeyStays(t *testing.T) {
 	}
 
 	w.nowMs += 86400001
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	if !pass(w) {
 		t.Fatal("nothing was compacted the second time")
 	}
@@ -57,21 +58,21 @@ func TestLastRecordOfEachKeyStays(t *testing.T) {
 
 func TestAbortedDataGoesAndMarkersFollow(t *testing.T) {
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	txn := func(rows ...kv) {
 		_, err := w.append(w.batchOptions(7, record.None, true), rows...)
-		must(t, err)
+		must.Succeed(t, err)
 	}
-	txn(kv{"a", value("aborted")}) // 0
-	must(t, w.end(7, false))       // 1
-	txn(kv{"b", value("1")})       // 2
-	must(t, w.end(7, true))        // 3
-	txn(kv{"b", value("2")})       // 4
-	must(t, w.end(7, true))        // 5
+	txn(kv{"a", value("aborted")})   // 0
+	must.Succeed(t, w.end(7, false)) // 1
+	txn(kv{"b", value("1")})         // 2
+	must.Succeed(t, w.end(7, true))  // 3
+	txn(kv{"b", value("2")})         // 4
+	must.Succeed(t, w.end(7, true))  // 5
 	// The round that takes a transaction's data leaves its marker as it is; the next one gives it a delete horizon.
 	again := func(want string) {
 		t.Helper()
-		must(t, w.log.Roll())
+		must.Succeed(t, w.log.Roll())
 		w.mustAppend(kv{"z", value("1")})
 		if !pass(w) {
 			t.Fatal("nothing was compacted")
@@ -86,25 +87,25 @@ func TestAbortedDataGoesAndMarkersFollow(t *testing.T) {
 	again("1:marker 3:marker 4:b=2 5:marker")
 	w.nowMs += 86400001
 	again("4:b=2 5:marker")
-	must(t, w.reopen(true))
+	must.Succeed(t, w.reopen(true))
 	txn(kv{"b", value("3")}) // the sequence goes on
-	must(t, w.end(7, true))
+	must.Succeed(t, w.end(7, true))
 }
 
 func TestOpenTransactionHoldsBack(t *testing.T) {
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.mustAppend(kv{"a", value("1")})
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	w.mustAppend(kv{"a", value("2")})
 	_, err := w.append(w.batchOptions(7, record.None, true), kv{"a", value("open")})
-	must(t, err)
-	must(t, w.log.Roll())
+	must.Succeed(t, err)
+	must.Succeed(t, w.log.Roll())
 	w.mustAppend(kv{"z", value("1")})
 	if !pass(w) || w.dirty() != 1 {
 		t.Errorf("first dirty offset: got %d, want 1, the base of the segment with the open transaction", w.dirty())
 	}
-	must(t, w.end(7, true))
+	must.Succeed(t, w.end(7, true))
 	if !pass(w) {
 		t.Fatal("nothing was compacted when the transaction was over")
 	}
@@ -115,13 +116,13 @@ func TestOpenTransactionHoldsBack(t *testing.T) {
 
 func TestLastBatchOfProducerStaysAsHeader(t *testing.T) {
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	for range 3 {
 		_, err := w.append(w.batchOptions(5, record.None, false), kv{"a", value("x")}, kv{"b", value("x")})
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	w.mustAppend(kv{"a", value("last")}, kv{"b", value("last")})
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	w.mustAppend(kv{"z", value("1")})
 	pass(w)
 	all := batches(t, w.log)
@@ -129,7 +130,7 @@ func TestLastBatchOfProducerStaysAsHeader(t *testing.T) {
 		len(all[0]) != record.HeaderSize {
 		t.Fatalf("batches: got %d, the first %v", len(all), all[0].Header())
 	}
-	must(t, w.reopen(false))
+	must.Succeed(t, w.reopen(false))
 	if e, ok := w.log.Producer(5); !ok {
 		t.Error("the producer is not known after a restart")
 	} else if b, _ := e.LastBatch(); b.LastSequence != 5 {
@@ -141,21 +142,21 @@ func equalStrings(a, b []string) bool { return strings.Join(a, "|") == strings.J
 
 func TestSegmentsAreGrouped(t *testing.T) {
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	for i := range 40 {
 		w.mustAppend(kv{"k", value("%0100d", i)})
 	}
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	before, err := w.log.Segments()
-	must(t, err)
+	must.Succeed(t, err)
 	pass(w)
 	after, err := w.log.Segments()
-	must(t, err)
+	must.Succeed(t, err)
 	if len(before) < 5 || len(after) != len(before) { // full ones do not go together, whatever stays of them
 		t.Fatalf("segments: %d before, %d after", len(before), len(after))
 	}
 	w.mustAppend(kv{"k", value("more")})
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	pass(w)
 	if after, err = w.log.Segments(); err != nil || len(after) != 2 {
 		t.Errorf("segments after the second round: got %d, %v, want 2", len(after), err)
@@ -171,7 +172,7 @@ func TestSegmentsAreGrouped(t *testing.T) {
 	}
 	w.mustAppend(kv{"k", value("active")})
 	for _, clean := range []bool{true, false} {
-		must(t, w.reopen(clean))
+		must.Succeed(t, w.reopen(clean))
 		if got := show(rows(t, w.log)); got != "40:k=more 41:k=active" {
 			t.Errorf("records after a restart: got %s", got)
 		}
@@ -183,14 +184,14 @@ func TestSegmentsAreGrouped(t *testing.T) {
 
 func TestFullMapEndsTheRound(t *testing.T) {
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	cfg := DefaultConfig()
 	cfg.DedupeBufferBytes, cfg.LoadFactor = 5*slotBytes, 1
 	w.c.Configure(cfg)
 	for i := range 20 {
 		w.mustAppend(kv{"old", value("%d", i)}, kv{string(rune('a' + i)), value("%d", i)})
 	}
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	rounds := 0
 	for ; pass(w); rounds++ {
 		if rounds > 30 {
@@ -210,9 +211,9 @@ func TestLags(t *testing.T) {
 	cfg := smallLog()
 	cfg.MinCompactionLagMs = 1000
 	w := newTestLog(t, cfg)
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.mustAppend(kv{"a", value("1")}, kv{"a", value("2")})
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	w.mustAppend(kv{"z", value("1")})
 	if pass(w) {
 		t.Error("compacted before min.compaction.lag.ms")
@@ -225,9 +226,9 @@ func TestLags(t *testing.T) {
 	cfg = smallLog()
 	cfg.MinCleanableDirtyRatio, cfg.MaxCompactionLagMs = 1, 1000
 	w = newTestLog(t, cfg)
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.mustAppend(kv{"a", value("1")}, kv{"a", value("2")})
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	w.mustAppend(kv{"z", value("1")})
 	if pass(w) {
 		t.Error("compacted below the dirty ratio")
@@ -243,7 +244,7 @@ func TestLags(t *testing.T) {
 	cfg.MaxCompactionLagMs = 1 << 62
 	w.log.UpdateConfig(cfg)
 	w.mustAppend(kv{"a", value("3")})
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	if pass(w) {
 		t.Error("compacted below the dirty ratio")
 	}
@@ -264,16 +265,16 @@ func TestOverflowedSegmentIsSplit(t *testing.T) {
 		o := record.DefaultBuilderOptions()
 		o.BaseOffset, o.LeaderEpoch = base, 0
 		b := record.NewBuilder(o)
-		must(t, b.Append(w.nowMs, value("key %d", min(base, far)), value("%d", base), nil))
+		must.Succeed(t, b.Append(w.nowMs, value("key %d", min(base, far)), value("%d", base), nil))
 		data = append(data, b.Bytes()...)
 	}
-	must(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+layout.FileName(0, layout.Log), data))
+	must.Succeed(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+layout.FileName(0, layout.Log), data))
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
-		must(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+layout.FileName(0, suffix), nil))
+		must.Succeed(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+layout.FileName(0, suffix), nil))
 	}
 	w.clean = true
-	must(t, w.open())
-	must(t, w.log.Roll())
+	must.Succeed(t, w.open())
+	must.Succeed(t, w.log.Roll())
 	w.mustAppend(kv{"z", value("1")})
 	if !pass(w) {
 		t.Fatalf("nothing was compacted: %v", w.c.Uncleanable())
@@ -284,27 +285,27 @@ func TestOverflowedSegmentIsSplit(t *testing.T) {
 			t.Errorf("records: got %s, want %s", got, want)
 		}
 		segments, err := w.log.Segments()
-		must(t, err)
+		must.Succeed(t, err)
 		if len(segments) != 3 || segments[1].BaseOffset != far+1 {
 			t.Errorf("segments: got %+v", segments)
 		}
-		must(t, w.reopen(clean))
+		must.Succeed(t, w.reopen(clean))
 	}
 }
 
 // Records below the checkpoint count as compacted, so a tombstone there would expire and leave the value it deleted.
 func TestTruncationLowersTheCheckpoint(t *testing.T) {
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	compact := func(records ...kv) {
 		for _, r := range records {
 			w.mustAppend(r)
 		}
-		must(t, w.log.Roll())
+		must.Succeed(t, w.log.Roll())
 		pass(w)
 	}
 	compact(kv{"a", value("1")}, kv{"b", value("1")}, kv{"c", value("1")})
-	must(t, w.log.TruncateTo(1))
+	must.Succeed(t, w.log.TruncateTo(1))
 	compact(kv{"a", nil}, kv{"d", value("1")}, kv{"e", value("1")})
 	if got, want := show(rows(t, w.log)), "1:a! 2:d=1 3:e=1"; got != want {
 		t.Errorf("records: got %s, want %s", got, want)
@@ -313,11 +314,11 @@ func TestTruncationLowersTheCheckpoint(t *testing.T) {
 
 func TestRebuiltBatchKeepsItsDeleteHorizon(t *testing.T) {
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.mustAppend(kv{"a", nil}, kv{"b", value("1")})
 	want := w.nowMs + w.cfg.DeleteRetentionMs
 	for _, records := range []int32{2, 1} {
-		must(t, w.log.Roll())
+		must.Succeed(t, w.log.Roll())
 		pass(w)
 		if h := batches(t, w.log)[0].Header(); h.Count != records || !h.HasDeleteHorizon() || h.BaseTimestamp != want {
 			t.Errorf("%+v, want %d records and the delete horizon %d", h, records, want)
@@ -329,11 +330,11 @@ func TestRebuiltBatchKeepsItsDeleteHorizon(t *testing.T) {
 
 func TestProducerWhoseOnlyRecordIsAtOffsetZeroKeepsItsHeader(t *testing.T) {
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	_, err := w.append(w.batchOptions(5, record.None, false), kv{"a", value("1")})
-	must(t, err)
+	must.Succeed(t, err)
 	w.mustAppend(kv{"a", value("2")})
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	pass(w)
 	if first := batches(t, w.log)[0]; first.Count() != 0 || first.ProducerID() != 5 {
 		t.Errorf("first batch: %+v", first.Header())

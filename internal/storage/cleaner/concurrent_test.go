@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -25,7 +26,7 @@ func TestRetentionIsFaster(t *testing.T) {
 	w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
 		if watching && op == faultfs.Rename && strings.HasSuffix(name, "00.log.cleaned") {
 			watching = false
-			must(t, w.log.SetStartOffset(2))
+			must.Succeed(t, w.log.SetStartOffset(2))
 			go func() { // a part of it waits until the files of the log are left alone
 				defer close(deleted)
 				if n, err := w.log.DeleteOldSegments(w.clock()); n != 1 || err != nil {
@@ -38,10 +39,10 @@ func TestRetentionIsFaster(t *testing.T) {
 		}
 		return nil
 	}))
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	for range 3 {
 		w.mustAppend(kv{"a", value("1")}, kv{"b", value("1")})
-		must(t, w.log.Roll())
+		must.Succeed(t, w.log.Roll())
 	}
 	w.mustAppend(kv{"z", value("1")})
 	watching = true
@@ -67,7 +68,7 @@ func TestRetentionIsFaster(t *testing.T) {
 	if got, want := show(rows(t, w.log)), "4:a=1 5:b=1 6:z=1"; got != want {
 		t.Errorf("records: got %s, want %s", got, want)
 	}
-	must(t, w.reopen(false))
+	must.Succeed(t, w.reopen(false))
 	if got, want := show(rows(t, w.log)), "4:a=1 5:b=1 6:z=1"; got != want {
 		t.Errorf("records after a start: got %s, want %s", got, want)
 	}
@@ -77,7 +78,7 @@ func TestRetentionIsFaster(t *testing.T) {
 // batches, in order, and no failure.
 func TestReadersAndWritersMeanwhile(t *testing.T) {
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	const batches, keys = 600, 7
 	stop := make(chan struct{})
 	var readers sync.WaitGroup
@@ -113,9 +114,9 @@ func TestReadersAndWritersMeanwhile(t *testing.T) {
 	}()
 	for i := range batches {
 		b := record.NewBuilder(record.DefaultBuilderOptions())
-		must(t, b.Append(w.nowMs, fmt.Appendf(nil, "%d", i%keys), fmt.Appendf(nil, "%d", i), nil))
+		must.Succeed(t, b.Append(w.nowMs, fmt.Appendf(nil, "%d", i%keys), fmt.Appendf(nil, "%d", i), nil))
 		_, err := w.log.AppendAsLeader(bytes.Clone(b.Bytes()), commitlog.AppendOptions{})
-		must(t, err)
+		must.Succeed(t, err)
 		w.log.UpdateHighWatermark(w.log.EndOffset())
 	}
 	close(stop)
@@ -123,7 +124,7 @@ func TestReadersAndWritersMeanwhile(t *testing.T) {
 		t.Error("no round came to its end")
 	}
 	readers.Wait()
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	pass(w)
 	if got := len(rows(t, w.log)); got != keys {
 		t.Errorf("%d records are left, want %d", got, keys)

@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -55,12 +56,12 @@ func (w *testLog) roll() error { return w.log.Roll() }
 func survivors(t *testing.T, passes int) (before, after []row) {
 	t.Helper()
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
-	must(t, fillForRounds(w))
+	must.Succeed(t, w.open())
+	must.Succeed(t, fillForRounds(w))
 	before = rows(t, w.log)
 	for range passes {
 		pass(w)
-		must(t, w.log.Roll())
+		must.Succeed(t, w.log.Roll())
 	}
 	return before, rows(t, w.log)
 }
@@ -116,9 +117,9 @@ func TestCrashAtEveryStep(t *testing.T) {
 		}
 		return nil
 	}))
-	must(t, w.open())
-	must(t, fillForRounds(w))
-	must(t, w.log.Flush())
+	must.Succeed(t, w.open())
+	must.Succeed(t, fillForRounds(w))
+	must.Succeed(t, w.log.Flush())
 	watching = true
 	if !pass(w) {
 		t.Fatal("nothing was compacted")
@@ -132,13 +133,13 @@ func TestCrashAtEveryStep(t *testing.T) {
 			c := newTestLog(t, smallLog())
 			c.mem, c.fs = clone, clone
 			c.mem.SetClock(c.clock)
-			must(t, c.open())
+			must.Succeed(t, c.open())
 			checkSurvivors(t, c, before, after)
 			pass(c)
 			if got := rows(t, c.log); show(got) != show(after) {
 				t.Errorf("records after another round: got %s, want %s", show(got), show(after))
 			}
-			must(t, c.reopen(false))
+			must.Succeed(t, c.reopen(false))
 			checkSurvivors(t, c, before, after)
 		})
 		if t.Failed() {
@@ -188,9 +189,9 @@ func failNth(t *testing.T, n int64, full bool, before, after []row) bool {
 		}
 		return &fs.PathError{Op: string(op), Path: name, Err: faultfs.ErrInjected}
 	}))
-	must(t, w.open())
-	must(t, fillForRounds(w))
-	must(t, w.log.Flush())
+	must.Succeed(t, w.open())
+	must.Succeed(t, fillForRounds(w))
+	must.Succeed(t, w.log.Flush())
 	watching = true
 	done := pass(w)
 	watching = false
@@ -216,7 +217,7 @@ func failNth(t *testing.T, n int64, full bool, before, after []row) bool {
 		want = append(slices.Clone(before), one)
 	}
 	w.fs = w.mem
-	must(t, w.reopen(false))
+	must.Succeed(t, w.reopen(false))
 	checkSurvivors(t, w, want, after)
 	pass(w)
 	w.tick()

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -56,17 +57,10 @@ func newTestLog(t testing.TB, cfg commitlog.Config) *testLog {
 	w := &testLog{t: t, mem: vfs.NewMem(), cfg: cfg, nowMs: 1_700_000_000_000, seq: make(map[int64]int32)}
 	w.fs = w.mem
 	w.mem.SetClock(w.clock)
-	must(t, w.mem.MkdirAll(testDir, 0o755))
-	must(t, w.mem.SyncDir(testRoot))
-	must(t, w.mem.SyncDir("/"))
+	must.Succeed(t, w.mem.MkdirAll(testDir, 0o755))
+	must.Succeed(t, w.mem.SyncDir(testRoot))
+	must.Succeed(t, w.mem.SyncDir("/"))
 	return w
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (w *testLog) clock() time.Time { return time.UnixMilli(w.nowMs) }
@@ -161,7 +155,7 @@ func (w *testLog) append(o record.BuilderOptions, rows ...kv) (int64, error) {
 func (w *testLog) mustAppend(rows ...kv) int64 {
 	w.t.Helper()
 	at, err := w.append(w.batchOptions(-1, record.None, false), rows...)
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	return at
 }
 
@@ -203,16 +197,16 @@ func batches(t testing.TB, log *commitlog.Log) []record.Batch {
 	var out []record.Batch
 	for offset := log.StartOffset(); offset < log.EndOffset(); {
 		s, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1 << 20, MinOneBatch: true, UpTo: log.EndOffset()})
-		must(t, err)
+		must.Succeed(t, err)
 		data, err := s.Bytes()
 		s.Release()
-		must(t, err)
+		must.Succeed(t, err)
 		if len(data) == 0 {
 			break
 		}
 		for len(data) > 0 {
 			_, entry, rest, err := record.NextEntry(data)
-			must(t, err)
+			must.Succeed(t, err)
 			if !record.ValidCRC(entry) {
 				t.Fatalf("batch at offset %d has a wrong checksum", record.Batch(entry).BaseOffset())
 			}
@@ -229,13 +223,13 @@ func rows(t testing.TB, log *commitlog.Log) []row {
 	var out []row
 	for _, b := range batches(t, log) {
 		it, err := record.NewIterator(b, record.IterOptions{})
-		must(t, err)
+		must.Succeed(t, err)
 		for it.Next() {
 			r := it.Record()
 			out = append(out, row{offset: r.Offset, ts: r.Timestamp, key: string(r.Key), value: string(r.Value),
 				tombstone: r.Value == nil, control: b.IsControl()})
 		}
-		must(t, it.Err())
+		must.Succeed(t, it.Err())
 	}
 	return out
 }
@@ -252,7 +246,7 @@ func show(rows []row) string {
 func (w *testLog) dirty() int64 {
 	w.t.Helper()
 	all, err := checkpoint.ReadOffsets(w.fs, testRoot+"/"+checkpoint.CleanerOffsetFile)
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	return all[testName]
 }
 
@@ -260,7 +254,7 @@ func (w *testLog) dirty() int64 {
 func (w *testLog) names() []string {
 	w.t.Helper()
 	entries, err := w.mem.ReadDir(testDir)
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	var out []string
 	for _, e := range entries {
 		out = append(out, e.Name())

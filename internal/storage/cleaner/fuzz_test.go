@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -70,7 +71,7 @@ func fuzzRound(t *testing.T, data []byte, skew int64) {
 	}
 	w.nowMs += skew
 	name := testDir + "/" + layout.FileName(base, layout.Log)
-	must(t, vfs.WriteFileAtomic(w.mem, name, data))
+	must.Succeed(t, vfs.WriteFileAtomic(w.mem, name, data))
 	log, err := commitlog.Open(commitlog.Options{FS: w.mem, Dir: testDir, Topic: testName.Topic, Config: w.cfg,
 		Clock: w.clock, Files: filecache.New(w.mem, 8), MaxDecompressedBytes: 1 << 20})
 	if err != nil {
@@ -98,18 +99,18 @@ func fuzzRound(t *testing.T, data []byte, skew int64) {
 			checkCompacted(t, before[name], after[name])
 		}
 	}
-	must(t, log.Abandon())
+	must.Succeed(t, log.Abandon())
 }
 
 // logFiles returns the content of every segment, because opening a log can split or rename the fuzzed one.
 func logFiles(t *testing.T, mem *vfs.Mem) map[string][]byte {
 	entries, err := mem.ReadDir(testDir)
-	must(t, err)
+	must.Succeed(t, err)
 	out := make(map[string][]byte)
 	for _, e := range entries {
 		if path.Ext(e.Name()) == layout.Log {
 			out[e.Name()], err = vfs.ReadFile(mem, path.Join(testDir, e.Name()))
-			must(t, err)
+			must.Succeed(t, err)
 		}
 	}
 	return out

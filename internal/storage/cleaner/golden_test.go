@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -32,7 +33,7 @@ type goldenLog struct {
 func openGolden(t *testing.T, c golden.Case, now time.Time) *goldenLog {
 	t.Helper()
 	ms, err := strconv.ParseInt(c.Info.TopicConfig["delete.retention.ms"], 10, 64)
-	must(t, err)
+	must.Succeed(t, err)
 	return openGoldenTree(t, c, golden.Dir0, ms, now)
 }
 
@@ -48,7 +49,7 @@ func openGoldenTree(t *testing.T, c golden.Case, tree golden.Tree, retentionMs i
 	var err error
 	g.log, err = commitlog.Open(commitlog.Options{FS: g.mem, Dir: dir, Topic: g.name.Topic, Config: cfg, Clock: clock,
 		Clean: true, ProducerIDExpirationMs: math.MaxInt64})
-	must(t, err)
+	must.Succeed(t, err)
 	g.log.UpdateHighWatermark(g.log.EndOffset())
 	g.c = New(Options{FS: g.mem, Config: DefaultConfig(), Clock: clock,
 		Sleep: func(ctx context.Context, _ time.Duration) error { return ctx.Err() },
@@ -80,7 +81,7 @@ func TestGoldenIsClean(t *testing.T) {
 			if len(line) != 1 {
 				t.Fatalf("lines of the checkpoint: %v", line)
 			}
-			must(t, vfs.WriteFileAtomic(g.mem, filepath.Join(testRoot, checkpoint.CleanerOffsetFile),
+			must.Succeed(t, vfs.WriteFileAtomic(g.mem, filepath.Join(testRoot, checkpoint.CleanerOffsetFile),
 				[]byte("0\n1\n"+line[0]+"\n")))
 			before := rows(t, g.log)
 			if g.c.Pass(context.Background()) {
@@ -127,24 +128,24 @@ func TestGoldenSurvives(t *testing.T) {
 // recoveredProducers opens a log as after a kill, without snapshots, and prints the replayed producer state.
 func recoveredProducers(t *testing.T, g *goldenLog) string {
 	t.Helper()
-	must(t, g.log.Abandon())
+	must.Succeed(t, g.log.Abandon())
 	entries, err := g.mem.ReadDir(g.log.Dir())
-	must(t, err)
+	must.Succeed(t, err)
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), ".snapshot") {
-			must(t, g.mem.Remove(filepath.Join(g.log.Dir(), e.Name())))
+			must.Succeed(t, g.mem.Remove(filepath.Join(g.log.Dir(), e.Name())))
 		}
 	}
 	log, err := commitlog.Open(commitlog.Options{FS: g.mem, Dir: g.log.Dir(), Topic: g.name.Topic,
 		Config: g.log.Config(), Clock: func() time.Time { return g.now }, ProducerIDExpirationMs: math.MaxInt64})
-	must(t, err)
+	must.Succeed(t, err)
 	var out strings.Builder
 	for _, e := range log.ActiveProducers() {
 		last, _ := e.LastBatch()
 		fmt.Fprintf(&out, "%d epoch %d sequence %d at %d; ", e.ProducerID, e.ProducerEpoch, last.LastSequence,
 			last.LastOffset)
 	}
-	must(t, log.Abandon())
+	must.Succeed(t, log.Abandon())
 	return out.String()
 }
 
@@ -157,7 +158,7 @@ func goldenRecords(t *testing.T, log *commitlog.Log) []string {
 			continue
 		}
 		it, err := record.NewIterator(b, record.IterOptions{})
-		must(t, err)
+		must.Succeed(t, err)
 		for it.Next() {
 			r := it.Record()
 			hash := "null"
@@ -167,7 +168,7 @@ func goldenRecords(t *testing.T, log *commitlog.Log) []string {
 			}
 			out = append(out, fmt.Sprintf("%d %d %d %s", r.Offset, r.Timestamp, r.ValueSize, hash))
 		}
-		must(t, it.Err())
+		must.Succeed(t, it.Err())
 	}
 	return out
 }
@@ -185,7 +186,7 @@ func TestGoldenOddBatches(t *testing.T) {
 				}
 			}
 			g := openGoldenTree(t, c, golden.Final, 1<<62, time.UnixMilli(1_800_000_000_000))
-			must(t, g.log.Roll())
+			must.Succeed(t, g.log.Roll())
 			g.log.UpdateHighWatermark(g.log.EndOffset())
 			if !g.c.Pass(context.Background()) {
 				t.Fatalf("nothing was compacted: %v", g.c.Uncleanable())

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -93,7 +94,7 @@ func state(log *commitlog.Log) (string, error) {
 func (w *testLog) wantState(when, want string) {
 	w.t.Helper()
 	got, err := state(w.log)
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	if got != "map["+want+"]" {
 		w.t.Errorf("%s: keys are %s, want %s", when, got, want)
 	}
@@ -105,21 +106,21 @@ func (w *testLog) addSegment(rows ...kv) {
 	for _, r := range rows {
 		w.mustAppend(r)
 	}
-	must(w.t, w.log.Roll())
+	must.Succeed(w.t, w.log.Roll())
 }
 
 // TestDamagedSegmentIsLeftOut has one bad batch in a log of several segments: the others are compacted, in this round
 // and in all that follow, and the segment stays as it is.
 func TestDamagedSegmentIsLeftOut(t *testing.T) {
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.addSegment(kv{"a", value("1")}, kv{"b", value("1")}, kv{"c", value("1")}) // 0
 	w.addSegment(kv{"a", value("2")}, kv{"b", value("2")})                      // 3
 	w.addSegment(kv{"c", value("2")}, kv{"d", value("1")}, kv{"d", value("2")}) // 5
-	must(t, w.flip(3, 70))
+	must.Succeed(t, w.flip(3, 70))
 	name := testDir + "/" + layout.FileName(3, layout.Log)
 	spoiled, err := vfs.ReadFile(w.mem, name)
-	must(t, err)
+	must.Succeed(t, err)
 	if !pass(w) || w.dirty() != 8 || len(w.c.Uncleanable()) > 0 {
 		t.Fatalf("first dirty offset %d, want 8; uncleanable: %v", w.dirty(), w.c.Uncleanable())
 	}
@@ -132,9 +133,9 @@ func TestDamagedSegmentIsLeftOut(t *testing.T) {
 	}
 	w.wantState("after more rounds", "a:19 b:2 c:19 d:2")
 	now, err := vfs.ReadFile(w.mem, name)
-	must(t, err)
+	must.Succeed(t, err)
 	segments, err := w.log.Segments()
-	must(t, err)
+	must.Succeed(t, err)
 	if string(now) != string(spoiled) || len(segments) > 4 {
 		t.Errorf("the damaged segment has changed, or the log has grown: %+v", segments)
 	}
@@ -156,11 +157,11 @@ func TestUncleanableLogObeysRetention(t *testing.T) {
 			cfg.DedupeBufferBytes = 0
 			w.c.Configure(cfg)
 		},
-		"a damaged segment": func(w *testLog) { must(w.t, w.flip(0, 70)) },
+		"a damaged segment": func(w *testLog) { must.Succeed(w.t, w.flip(0, 70)) },
 		"a batch over the bound": func(w *testLog) {
 			w.c.o.MaxDecompressedBytes = 1000
 			_, err := w.append(w.batchOptions(-1, record.Zstd, false), kv{"a", make([]byte, 5000)})
-			must(w.t, err)
+			must.Succeed(w.t, err)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -168,7 +169,7 @@ func TestUncleanableLogObeysRetention(t *testing.T) {
 			cfg.CleanupPolicy |= commitlog.CleanupDelete
 			cfg.RetentionMs = 1000
 			w := newTestLog(t, cfg)
-			must(t, w.open())
+			must.Succeed(t, w.open())
 			w.addSegment(kv{"a", value("1")}, kv{"b", value("1")})
 			spoil(w)
 			w.addSegment(kv{"a", value("2")})
@@ -192,12 +193,12 @@ func TestBatchOverTheBoundIsLeftOut(t *testing.T) {
 	cfg := smallLog()
 	cfg.DeleteRetentionMs = 0
 	w := newTestLog(t, cfg)
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.c.o.MaxDecompressedBytes = 1000
 	w.addSegment(kv{"a", value("1")}, kv{"b", value("1")})
 	_, err := w.append(w.batchOptions(-1, record.Zstd, false), kv{"a", make([]byte, 5000)})
-	must(t, err)
-	must(t, w.log.Roll())
+	must.Succeed(t, err)
+	must.Succeed(t, w.log.Roll())
 	w.addSegment(kv{"b", value("2")}, kv{"a", nil}, kv{"b", value("3")})
 	for range 3 {
 		pass(w)
@@ -215,17 +216,17 @@ func TestTombstonesBehindALeftOutSegment(t *testing.T) {
 	cfg := smallLog()
 	cfg.DeleteRetentionMs = 0
 	w := newTestLog(t, cfg)
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.addSegment(kv{"a", value("1")}, kv{"b", value("1")})
 	w.addSegment(kv{"a", nil}, kv{"b", nil}, kv{"c", nil}) // 2
-	must(t, w.flip(0, 74+70))                              // the batch of b
+	must.Succeed(t, w.flip(0, 74+70))                      // the batch of b
 	for range 3 {
 		w.nowMs += 1000
 		w.addSegment(kv{"z", value("1")})
 		pass(w)
 	}
 	var tombstones []string
-	must(t, readable(w.log, func(b record.Batch, _ func(int64) bool) error {
+	must.Succeed(t, readable(w.log, func(b record.Batch, _ func(int64) bool) error {
 		it, err := record.NewIterator(b, record.IterOptions{})
 		for err == nil && it.Next() {
 			if r := it.Record(); r.Value == nil {
@@ -246,18 +247,18 @@ func TestMarkerOfALeftOutSegment(t *testing.T) {
 	cfg := smallLog()
 	cfg.DeleteRetentionMs = 0
 	w := newTestLog(t, cfg)
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	_, err := w.append(w.batchOptions(7, record.None, true), kv{"a", value("aborted")}) // 0
-	must(t, err)
+	must.Succeed(t, err)
 	w.addSegment(kv{"x", value("1")}) // 1
-	must(t, w.flip(0, 78+70))
-	must(t, w.end(7, false))                 // 2
+	must.Succeed(t, w.flip(0, 78+70))
+	must.Succeed(t, w.end(7, false))         // 2
 	w.addSegment(kv{"b", make([]byte, 500)}) // 3
 	w.addSegment(kv{"c", make([]byte, 500)}, kv{"d", value("1")})
 	w.addSegment(kv{"b", value("2")}, kv{"c", value("2")})
 	pass(w)
 	w.wantState("before the second damage", "b:2 c:2 d:1")
-	must(t, w.flip(4, 70))
+	must.Succeed(t, w.flip(4, 70))
 	for range 4 {
 		w.nowMs += 1000
 		w.addSegment(kv{"b", value("3")})

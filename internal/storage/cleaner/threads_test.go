@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"tidemark/test/harness/must"
 )
 
 // blocked returns a Sleep that reports each call and lasts until the context ends.
@@ -21,7 +23,7 @@ func blocked(asleep chan<- time.Duration) func(context.Context, time.Duration) e
 func TestThreadsRestAndStop(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	asleep := make(chan time.Duration, 10)
 	w.c.o.Sleep = blocked(asleep)
 	cfg := DefaultConfig()
@@ -50,7 +52,7 @@ func TestThreadsRestAndStop(t *testing.T) {
 func TestNoThreads(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.c.Configure(Config{})
 	w.c.Start()
 	w.c.Stop()
@@ -60,10 +62,10 @@ func TestNoThreads(t *testing.T) {
 func TestPauseEndsARound(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.mustAppend(kv{"a", value("1")})
 	w.mustAppend(kv{"a", value("2")})
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	w.mustAppend(kv{"z", value("1")})
 	before := w.names()
 	asleep := make(chan time.Duration, 10)
@@ -107,20 +109,20 @@ func TestThrottle(t *testing.T) {
 			return nil
 		}}
 	for range 100 {
-		must(t, th.wait(t.Context(), 100))
+		must.Succeed(t, th.wait(t.Context(), 100))
 	}
 	if slept < 9900*time.Millisecond || slept > 10*time.Second {
 		t.Errorf("10 000 bytes at 1000 bytes/s took %v", slept)
 	}
 	now = now.Add(time.Hour) // time that was not used does not count
 	slept = 0
-	must(t, th.wait(t.Context(), 1000))
+	must.Succeed(t, th.wait(t.Context(), 1000))
 	if slept != time.Second {
 		t.Errorf("1000 bytes after a pause took %v", slept)
 	}
 	th.setRate(1e6)
 	slept = 0
-	must(t, th.wait(t.Context(), 1_000_000))
+	must.Succeed(t, th.wait(t.Context(), 1_000_000))
 	if slept != time.Second {
 		t.Errorf("1 MB at another rate took %v", slept)
 	}
@@ -128,9 +130,9 @@ func TestThrottle(t *testing.T) {
 
 func TestForgottenPartitionLeavesTheCheckpoint(t *testing.T) {
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.mustAppend(kv{"a", value("1")})
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	pass(w)
 	if w.dirty() != 1 {
 		t.Fatalf("first dirty offset: got %d, want 1", w.dirty())
@@ -144,14 +146,14 @@ func TestForgottenPartitionLeavesTheCheckpoint(t *testing.T) {
 // TestCheckpointOutsideOfTheLog: a checkpoint that is not within the log does not count, and is mended.
 func TestCheckpointOutsideOfTheLog(t *testing.T) {
 	w := newTestLog(t, smallLog())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.mustAppend(kv{"a", value("1")}, kv{"a", value("2")})
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	f, err := w.mem.OpenFile(testRoot+"/cleaner-offset-checkpoint", 0x42, 0o644)
-	must(t, err)
+	must.Succeed(t, err)
 	_, err = f.WriteAt([]byte("0\n2\nt 0 99\nother 3 5\n"), 0)
-	must(t, err)
-	must(t, f.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, f.Close())
 	if !pass(w) || w.dirty() != 2 {
 		t.Errorf("first dirty offset: got %d, want 2", w.dirty())
 	}

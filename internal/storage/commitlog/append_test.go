@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 func TestFollowerRefusesCorruptOrDisorderedBatches(t *testing.T) {
@@ -38,7 +39,7 @@ func TestLookupFindsEveryBatchOfOneFetch(t *testing.T) {
 		r.acked = append(r.acked, row{int64(i), ts, "v"})
 	}
 	replicate(t, r.log, batches)
-	must(t, r.check())
+	must.Succeed(t, r.check())
 }
 
 func TestProducerLearnsTheLogAppendTime(t *testing.T) {
@@ -48,7 +49,7 @@ func TestProducerLearnsTheLogAppendTime(t *testing.T) {
 	if err != nil || info.LogAppendTime != r.nowMs {
 		t.Errorf("%+v, %v, want the time %d", info, err, r.nowMs)
 	}
-	must(t, r.checkTimes([]row{{ts: r.nowMs}}))
+	must.Succeed(t, r.checkTimes([]row{{ts: r.nowMs}}))
 }
 
 func TestProducerLearnsWhichRecordsAreInvalid(t *testing.T) {
@@ -67,7 +68,7 @@ func TestRollAtAGapNamesItsFilesAfterTheFirstRecord(t *testing.T) {
 		replicate(t, r.log, batch)
 		for _, kind := range []string{layout.Log, layout.Snapshot} {
 			_, err := r.mem.Stat(segmentPath(30, kind))
-			must(t, err)
+			must.Succeed(t, err)
 		}
 	}
 }
@@ -80,7 +81,7 @@ func TestRollWithoutSpaceForItsSnapshotRemovesTheNewSegment(t *testing.T) {
 		t.Fatalf("roll: %v", err)
 	}
 	r.inject = nil
-	must(t, errors.Join(r.fetchTo(4), r.close()))
+	must.Succeed(t, errors.Join(r.fetchTo(4), r.close()))
 	r.opened().wantState(newReplica(t, 4).state())
 }
 
@@ -98,7 +99,7 @@ func TestOnlyTheFirstAppendAfterATruncationLowersTheCheckpoints(t *testing.T) {
 	r := newReplica(t, 6)
 	var ends []int64
 	r.log.o.Retract = func(l *Log) error { ends = append(ends, l.EndOffset()); return nil }
-	must(t, errors.Join(r.log.TruncateTo(5), r.fetchTo(8), r.log.TruncateFully(2), r.fetchTo(4)))
+	must.Succeed(t, errors.Join(r.log.TruncateTo(5), r.fetchTo(8), r.log.TruncateFully(2), r.fetchTo(4)))
 	if !slices.Equal(ends, []int64{5, 2}) {
 		t.Errorf("lowered at the offsets %v, want 5 and 2", ends)
 	}

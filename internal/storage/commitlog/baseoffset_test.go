@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -18,11 +19,11 @@ func TestWrongBaseOffsetCostsOneBatch(t *testing.T) {
 	for _, interval := range []int32{150, 4096} {
 		w := newTestLog(smallConfig())
 		w.cfg.IndexIntervalBytes = interval
-		must(t, w.open())
+		must.Succeed(t, w.open())
 		for range batches {
 			appendOne(t, w, "v")
 		}
-		must(t, w.close())
+		must.Succeed(t, w.close())
 		for hurt := range int64(batches - 1) { // nothing contradicts the last batch
 			for _, by := range []int64{-2, -1, 1, 2, 4, 1 << 20, 1 << 40} {
 				for _, clean := range []bool{true, false} {
@@ -41,11 +42,11 @@ func (w *testLog) withBaseOffset(t *testing.T, hurt, as int64, clean bool) error
 	after.clean, after.point = clean, 0
 	name := filepath.Join(testDir, layout.FileName(0, layout.Log))
 	data, err := vfs.ReadFile(after.mem, name)
-	must(t, err)
+	must.Succeed(t, err)
 	binary.BigEndian.PutUint64(data[positionOf(data, hurt):], uint64(as))
-	must(t, vfs.WriteFileAtomic(after.mem, name, data))
-	must(t, after.open())
-	defer func() { must(t, after.log.Abandon()) }()
+	must.Succeed(t, vfs.WriteFileAtomic(after.mem, name, data))
+	must.Succeed(t, after.open())
+	defer func() { must.Succeed(t, after.log.Abandon()) }()
 	if end := after.log.EndOffset(); end != int64(len(w.acked)) {
 		return fmt.Errorf("the log ends at %d", end)
 	}

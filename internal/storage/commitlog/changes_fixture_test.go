@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -27,7 +28,7 @@ func leaderBatch(t testing.TB, offset int64) []byte {
 	}
 	ts := 1_700_000_000_000 + offset - offset%3*2
 	builder := record.NewBuilder(o)
-	must(t, builder.Append(ts, nil, []byte("v"), nil))
+	must.Succeed(t, builder.Append(ts, nil, []byte("v"), nil))
 	b := record.Batch(builder.Bytes())
 	if offset%5 == 3 {
 		b = marker(t, offset, offset/5, ts, false)
@@ -48,15 +49,15 @@ type replicaLog struct {
 func newReplica(t *testing.T, end int64) *replicaLog {
 	r := (&replicaLog{testLog: newTestLog(smallConfig())}).clone(t)
 	r.replicated = true
-	must(t, r.open())
-	must(t, r.fetchTo(end))
+	must.Succeed(t, r.open())
+	must.Succeed(t, r.fetchTo(end))
 	return r
 }
 
 // stoppedReplica has the segments 0, 4, 8 and 12, and ends at offset 15.
 func stoppedReplica(t *testing.T) *replicaLog {
 	r := newReplica(t, 15)
-	must(t, r.close())
+	must.Succeed(t, r.close())
 	return r
 }
 
@@ -80,7 +81,7 @@ func (r *replicaLog) afterPowerLoss(seed uint64, keep float64) *replicaLog {
 
 func (r *replicaLog) opened() *replicaLog {
 	r.t.Helper()
-	must(r.t, r.open())
+	must.Succeed(r.t, r.open())
 	return r
 }
 
@@ -125,13 +126,13 @@ func segmentPath(base int64, kind string) string { return testDir + "/" + layout
 // replacement returns a finished segment for ReplaceSegments.
 func replacement(t *testing.T, l *Log, base int64, batches ...[]byte) *segment.Segment {
 	s, err := l.NewReplacement(base)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, b := range batches {
 		h := record.Batch(b).Header()
 		pos, err := s.Write(b, h.MaxTimestamp)
-		must(t, errors.Join(err, s.Index(segment.BatchOf(h, pos))))
+		must.Succeed(t, errors.Join(err, s.Index(segment.BatchOf(h, pos))))
 	}
-	must(t, s.Finish())
+	must.Succeed(t, s.Finish())
 	return s
 }
 
@@ -172,7 +173,7 @@ func logState(l *Log) (string, error) {
 func (r *replicaLog) state() string {
 	r.t.Helper()
 	state, err := logState(r.log)
-	must(r.t, err)
+	must.Succeed(r.t, err)
 	return state
 }
 

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -25,14 +26,14 @@ type logChange struct {
 
 func (r *replicaLog) syncFileSystem() error {
 	whole, err := vfs.OpenWhole(r.fs, testDir)
-	must(r.t, err)
+	must.Succeed(r.t, err)
 	return whole.Sync()
 }
 
 // leaveUnflushed appends up to offset 19, with a roll whose flush stays queued, and notes a new epoch.
 func (r *replicaLog) leaveUnflushed() {
 	r.log.o.Background = func(task func()) { r.later = append(r.later, task) }
-	must(r.t, errors.Join(r.fetchTo(19), r.log.NoteEpoch(9)))
+	must.Succeed(r.t, errors.Join(r.fetchTo(19), r.log.NoteEpoch(9)))
 }
 
 // prepareCompaction returns a call that replaces the segments 4 and 8 with two others.
@@ -50,7 +51,7 @@ var logChanges = map[string]logChange{
 	"flush": {func(r *replicaLog) func() error { r.leaveUnflushed(); return r.log.Flush }, snapshots},
 	"close": {func(r *replicaLog) func() error { r.leaveUnflushed(); return r.log.Close }, nil},
 	"close without a roll": {func(r *replicaLog) func() error {
-		must(r.t, errors.Join(r.fetchTo(16), r.log.Flush()))
+		must.Succeed(r.t, errors.Join(r.fetchTo(16), r.log.Flush()))
 		return r.log.Close
 	}, nil},
 	"close before a shared sync": {func(r *replicaLog) func() error {
@@ -62,12 +63,12 @@ var logChanges = map[string]logChange{
 		return func() error { return FlushAll([]*Log{r.log}, r.syncFileSystem) }
 	}, nil},
 	"flush.messages": {func(r *replicaLog) func() error {
-		must(r.t, errors.Join(r.fetchTo(17), r.log.Flush(), r.fetchTo(18)))
+		must.Succeed(r.t, errors.Join(r.fetchTo(17), r.log.Flush(), r.fetchTo(18)))
 		r.configure(func(c *Config) { c.FlushMessages = 2 })
 		return func() error { _, err := r.log.AppendAsFollower(leaderBatch(r.t, 18)); return err }
 	}, []string{"16.txnindex"}}, // recovery rebuilds it
 	"append in a noted epoch": {func(r *replicaLog) func() error {
-		must(r.t, r.log.NoteEpoch(9))
+		must.Succeed(r.t, r.log.NoteEpoch(9))
 		return func() error {
 			_, err := r.log.AppendAsLeader(fetched(0, 1, 0), AppendOptions{LeaderEpoch: 9})
 			return err
@@ -78,17 +79,20 @@ var logChanges = map[string]logChange{
 		r.configure(func(c *Config) { c.SegmentBytes = 50 })
 		return func() error { return r.log.Replicate(leaderBatch(r.t, 31), 99, 0) }
 	}, []string{"31.", layout.Snapshot}},
-	"roll": {func(r *replicaLog) func() error { must(r.t, r.fetchTo(20)); return r.log.Roll },
+	"roll": {func(r *replicaLog) func() error { must.Succeed(r.t, r.fetchTo(20)); return r.log.Roll },
 		[]string{"20.timeindex"}},
 	"roll with a shared sync": {func(r *replicaLog) func() error {
 		r.log.o.SyncAll, r.log.o.SyncAllMinFiles = r.syncFileSystem, 1
-		must(r.t, r.fetchTo(16))
+		must.Succeed(r.t, r.fetchTo(16))
 		return r.log.Roll
 	}, nil},
 	"assign an epoch": {func(r *replicaLog) func() error { return func() error { return r.log.AssignEpoch(9) } }, nil},
-	"flush epochs":    {func(r *replicaLog) func() error { must(r.t, r.log.NoteEpoch(9)); return r.log.FlushEpochs }, nil},
+	"flush epochs": {func(r *replicaLog) func() error {
+		must.Succeed(r.t, r.log.NoteEpoch(9))
+		return r.log.FlushEpochs
+	}, nil},
 	"flush epochs together": {func(r *replicaLog) func() error {
-		must(r.t, r.log.NoteEpoch(9))
+		must.Succeed(r.t, r.log.NoteEpoch(9))
 		return func() error { return FlushEpochsTogether([]*Log{r.log}, r.syncFileSystem) }
 	}, nil},
 	"delete records": {func(r *replicaLog) func() error { return func() error { return r.log.SetStartOffset(7) } }, nil},
@@ -103,11 +107,11 @@ var logChanges = map[string]logChange{
 	}, nil},
 	"truncate": {func(r *replicaLog) func() error { return func() error { return r.log.TruncateTo(2) } }, snapshots},
 	"truncate an empty epoch": {func(r *replicaLog) func() error {
-		must(r.t, r.log.AssignEpoch(9))
+		must.Succeed(r.t, r.log.AssignEpoch(9))
 		return func() error { return r.log.TruncateTo(15) }
 	}, nil},
 	"truncate during a fetch": {func(r *replicaLog) func() error {
-		must(r.t, r.keepSlice(12))
+		must.Succeed(r.t, r.keepSlice(12))
 		return func() error { return r.log.TruncateTo(13) }
 	}, snapshots},
 	"truncate and keep": {func(r *replicaLog) func() error {
@@ -150,14 +154,14 @@ func eachChange(t *testing.T, test func(t *testing.T, c logChange, start func() 
 func TestChangeIsDurableWhenItReturns(t *testing.T) {
 	eachChange(t, func(t *testing.T, c logChange, start func() (*replicaLog, func() error)) {
 		r, call := start()
-		must(t, call())
+		must.Succeed(t, call())
 		r.wantDurable(c.unsynced...)
 		stored, err := checkpoint.OpenLeaderEpochs(r.mem, testDir+"/"+checkpoint.LeaderEpochFile)
-		if must(t, err); !slices.Equal(stored.Entries(), r.log.Epochs()) || r.log.EpochsPending() {
+		if must.Succeed(t, err); !slices.Equal(stored.Entries(), r.log.Epochs()) || r.log.EpochsPending() {
 			t.Errorf("stored epochs %v, want %v; pending: %v", stored.Entries(), r.log.Epochs(), r.log.EpochsPending())
 		}
 		if !r.log.Tiered() {
-			must(t, r.checkOffsetOrder())
+			must.Succeed(t, r.checkOffsetOrder())
 		}
 	})
 }
@@ -165,7 +169,7 @@ func TestChangeIsDurableWhenItReturns(t *testing.T) {
 func TestChangeIsCompleteOrReportsTheIOError(t *testing.T) {
 	eachChange(t, func(t *testing.T, c logChange, start func() (*replicaLog, func() error)) {
 		reference, call := start()
-		must(t, call())
+		must.Succeed(t, call())
 		eachFault(t, func(f *fault) {
 			r, call := start()
 			var failure error
@@ -199,7 +203,7 @@ func TestClosedOrFailedLogChangesNoRecords(t *testing.T) {
 			r, call := start()
 			kinds := []string{layout.Log, layout.Snapshot, segment.SwapSuffix}
 			if closed {
-				must(t, r.log.Abandon())
+				must.Succeed(t, r.log.Abandon())
 				kinds = append(kinds, checkpoint.LeaderEpochFile, SealsFile)
 			} else {
 				_ = r.log.fail("test", faultfs.ErrInjected)
@@ -225,7 +229,7 @@ func (r *replicaLog) atEachPowerLoss(check func([]row)) {
 		defer mu.Unlock()
 		for seed := uint64(0); op == faultfs.SyncDir && seed < 32; seed++ {
 			rows, err := readAll(r.afterPowerLoss(seed, 0.5).opened().log)
-			must(r.t, err)
+			must.Succeed(r.t, err)
 			check(rows)
 		}
 		return nil
@@ -239,7 +243,7 @@ func TestPowerLossDuringTruncationLeavesNoGap(t *testing.T) {
 			t.Fatalf("records %v", rows)
 		}
 	})
-	must(t, r.log.TruncateTo(2))
+	must.Succeed(t, r.log.TruncateTo(2))
 }
 
 func TestPowerLossDuringCompactionLeavesTheOldOrTheNewSegments(t *testing.T) {
@@ -252,7 +256,7 @@ func TestPowerLossDuringCompactionLeavesTheOldOrTheNewSegments(t *testing.T) {
 			t.Fatalf("records %v", rows)
 		}
 	})
-	must(t, compact())
+	must.Succeed(t, compact())
 	r.inject = nil
 	r.tick()
 	for name := range files(t, r.mem, testDir) {
@@ -260,7 +264,7 @@ func TestPowerLossDuringCompactionLeavesTheOldOrTheNewSegments(t *testing.T) {
 			t.Errorf("%s remains", name)
 		}
 	}
-	if must(t, r.close()); r.opened().log.HasHoles() {
+	if must.Succeed(t, r.close()); r.opened().log.HasHoles() {
 		t.Error("the compacted segments count as lost")
 	}
 }

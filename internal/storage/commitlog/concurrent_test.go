@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
 // TestReadersBesideChanges reads and looks up while the log is appended to, rolled, truncated, trimmed and flushed.
 func TestReadersBesideChanges(t *testing.T) {
 	mem := vfs.NewMem()
-	must(t, mem.MkdirAll(testDir, 0o755))
+	must.Succeed(t, mem.MkdirAll(testDir, 0o755))
 	cfg := smallConfig()
 	var background sync.WaitGroup
 	l, err := Open(Options{
@@ -25,7 +26,7 @@ func TestReadersBesideChanges(t *testing.T) {
 		Background: func(task func()) { background.Go(task) },
 		After:      func(_ time.Duration, task func()) { background.Go(task) },
 	})
-	must(t, err)
+	must.Succeed(t, err)
 	var done atomic.Bool
 	var readers sync.WaitGroup
 	for i := range 4 {
@@ -39,11 +40,11 @@ func TestReadersBesideChanges(t *testing.T) {
 		})
 	}
 	for i := range int64(600) {
-		must(t, change(l, i))
+		must.Succeed(t, change(l, i))
 	}
 	done.Store(true)
 	readers.Wait()
-	must(t, l.Close())
+	must.Succeed(t, l.Close())
 	background.Wait()
 }
 

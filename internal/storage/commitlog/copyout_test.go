@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/storage/filecache"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -17,39 +18,39 @@ import (
 // bytes, and keeps no file open.
 func TestReadWhileCrowded(t *testing.T) {
 	w := newTestLog(smallConfig())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	for i := range int64(4) {
 		_, err := w.append(record.None, -1, []row{{ts: i, value: strings.Repeat("v", 200)}})
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	o := ReadOptions{MaxBytes: 1 << 20, UpTo: w.log.EndOffset()}
 	whole, err := w.log.Read(0, o)
-	must(t, err)
+	must.Succeed(t, err)
 	want, err := whole.Bytes()
-	must(t, err)
+	must.Succeed(t, err)
 	whole.Release()
 
 	var held []*filecache.File
 	for !w.log.o.Files.Crowded() {
 		f := w.log.o.Files.File(w.log.path("cut-test"+strings.Repeat("x", len(held))), syscall.O_RDWR|syscall.O_CREAT)
 		_, err := f.Acquire()
-		must(t, err)
+		must.Succeed(t, err)
 		held = append(held, f)
 	}
 	inUse := w.log.o.Files.Stats().InUse
 	s, err := w.log.Read(0, o)
-	must(t, err)
+	must.Succeed(t, err)
 	got, err := s.Bytes()
-	must(t, err)
+	must.Succeed(t, err)
 	if len(got) == 0 || !bytes.HasPrefix(want, got) || w.log.o.Files.Stats().InUse != inUse {
 		t.Errorf("%d of %d bytes, %d files in use after %d", len(got), len(want), w.log.o.Files.Stats().InUse, inUse)
 	}
 	s.Release()
 	for _, f := range held {
 		f.Release()
-		must(t, f.Close())
+		must.Succeed(t, f.Close())
 	}
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 }
 
 // TestNoDescriptorIsNoFailure: an append for which no file can be opened is refused, and the next one is taken.
@@ -62,7 +63,7 @@ func TestNoDescriptorIsNoFailure(t *testing.T) {
 		}
 		return nil
 	}))
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	refused := 0
 	for i := range int64(60) {
 		none = i%3 == 1
@@ -80,6 +81,6 @@ func TestNoDescriptorIsNoFailure(t *testing.T) {
 	if refused == 0 {
 		t.Error("no append needed a file")
 	}
-	must(t, w.check())
-	must(t, w.close())
+	must.Succeed(t, w.check())
+	must.Succeed(t, w.close())
 }

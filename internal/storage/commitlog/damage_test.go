@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -53,17 +54,17 @@ func spoilBatch(t *testing.T, w *testLog, base, offset, at int64) {
 	t.Helper()
 	name := filepath.Join(testDir, layout.FileName(base, layout.Log))
 	log, err := vfs.ReadFile(w.mem, name)
-	must(t, err)
+	must.Succeed(t, err)
 	for pos := int64(0); ; {
 		h, _, _, err := record.NextEntry(log[pos:])
-		must(t, err)
+		must.Succeed(t, err)
 		if h.BaseOffset == offset {
 			log[pos+at] ^= 1
 			break
 		}
 		pos += int64(h.SizeBytes)
 	}
-	must(t, vfs.WriteFileAtomic(w.mem, name, log))
+	must.Succeed(t, vfs.WriteFileAtomic(w.mem, name, log))
 }
 
 const inRecord = record.HeaderSize // a byte that the checksum covers
@@ -71,7 +72,7 @@ const inRecord = record.HeaderSize // a byte that the checksum covers
 func appendOne(t *testing.T, w *testLog, value string) {
 	t.Helper()
 	_, err := w.append(record.None, -1, []row{{ts: t0 + int64(len(w.acked)), value: value}})
-	must(t, err)
+	must.Succeed(t, err)
 }
 
 // TestKafkaKeepsWhatFollowsDamage has records acknowledged after damage was found, and kills the broker. Kafka's
@@ -94,10 +95,10 @@ func TestKafkaKeepsWhatFollowsDamage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTestLog(smallConfig())
-			must(t, w.open())
+			must.Succeed(t, w.open())
 			for i := range int64(6) {
 				if i > 0 && i%c.rolls == 0 {
-					must(t, w.log.Roll())
+					must.Succeed(t, w.log.Roll())
 				}
 				appendOne(t, w, "v")
 			}
@@ -106,10 +107,10 @@ func TestKafkaKeepsWhatFollowsDamage(t *testing.T) {
 				spoilBatch(t, w, offset/c.rolls*c.rolls, offset, inRecord)
 			}
 			if _, err := w.mem.Stat(filepath.Join(testDir, SealsFile)); err == nil { // a sealed segment is not read again
-				must(t, w.mem.Remove(filepath.Join(testDir, SealsFile)))
+				must.Succeed(t, w.mem.Remove(filepath.Join(testDir, SealsFile)))
 			}
 			w.point = c.point
-			must(t, w.open())
+			must.Succeed(t, w.open())
 			if end := w.log.EndOffset(); end != 6 {
 				t.Fatalf("the log ends at %d", end)
 			}
@@ -140,9 +141,9 @@ func (w *testLog) checkAfter(t *testing.T, bad []int64) {
 		t.Fatalf("Kafka's recovery leaves %v of %v, with recovery point %d (%v)", got, want, w.point, err)
 	}
 	for range 2 {
-		must(t, w.open())
+		must.Succeed(t, w.open())
 		got, err := w.readAround()
-		must(t, err)
+		must.Succeed(t, err)
 		var offsets []int64
 		for _, r := range got {
 			offsets = append(offsets, r.offset)
@@ -156,7 +157,7 @@ func (w *testLog) checkAfter(t *testing.T, bad []int64) {
 				t.Errorf("read at %d: %v", offset, err)
 			}
 		}
-		must(t, w.close())
+		must.Succeed(t, w.close())
 	}
 }
 
@@ -175,16 +176,16 @@ func TestDamageFoundWhileRunning(t *testing.T) {
 		for _, point := range []int64{0, 6} {
 			t.Run(fmt.Sprint(name, point), func(t *testing.T) {
 				w := newTestLog(smallConfig())
-				must(t, w.open())
+				must.Succeed(t, w.open())
 				for range 6 {
 					appendOne(t, w, "v")
 				}
-				must(t, w.close())
+				must.Succeed(t, w.close())
 				spoilBatch(t, w, 0, 2, 10) // its length, so that a scan of the headers notices
 				w.point = point
-				must(t, w.open())
+				must.Succeed(t, w.open())
 				appendOne(t, w, "behind")
-				must(t, find(w.log))
+				must.Succeed(t, find(w.log))
 				if w.point != 7 {
 					t.Errorf("the recovery point was written as %d", w.point)
 				}
@@ -192,9 +193,9 @@ func TestDamageFoundWhileRunning(t *testing.T) {
 				if got, err := kafkaLeaves(w, w.point); err != nil || !slices.Contains(got, 6) {
 					t.Errorf("Kafka's recovery leaves %v (%v)", got, err)
 				}
-				must(t, w.open())
+				must.Succeed(t, w.open())
 				appendOne(t, w, "new")
-				must(t, w.close())
+				must.Succeed(t, w.close())
 				w.checkAfter(t, []int64{2})
 			})
 		}
@@ -243,20 +244,20 @@ func TestCleanEndStays(t *testing.T) {
 		for _, witness := range witnesses {
 			t.Run(name+", by "+witness, func(t *testing.T) {
 				w := newTestLog(smallConfig())
-				must(t, w.open())
+				must.Succeed(t, w.open())
 				for range 6 {
 					appendOne(t, w, "v")
 				}
 				if witness == "epoch" || witness == "all" {
-					must(t, w.log.AssignEpoch(3))
+					must.Succeed(t, w.log.AssignEpoch(3))
 				}
-				must(t, w.close())
+				must.Succeed(t, w.close())
 				file := filepath.Join(testDir, layout.FileName(0, layout.Log))
 				log, err := vfs.ReadFile(w.mem, file)
-				must(t, err)
-				must(t, vfs.WriteFileAtomic(w.mem, file, d.spoil(int64(len(log)/6), log)))
+				must.Succeed(t, err)
+				must.Succeed(t, vfs.WriteFileAtomic(w.mem, file, d.spoil(int64(len(log)/6), log)))
 				w.leaveOnly(t, witness)
-				must(t, w.open())
+				must.Succeed(t, w.open())
 				if end := w.log.EndOffset(); end != 6 {
 					t.Fatalf("the log ends at %d", end)
 				}
@@ -288,7 +289,7 @@ func (w *testLog) leaveOnly(t *testing.T, witness string) {
 	for name := range files(t, w.mem, testDir) {
 		if strings.HasSuffix(name, ".snapshot") && witness != "snapshot" ||
 			name == checkpoint.LeaderEpochFile && witness != "epoch" {
-			must(t, w.mem.Remove(filepath.Join(testDir, name)))
+			must.Succeed(t, w.mem.Remove(filepath.Join(testDir, name)))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -45,7 +46,7 @@ func TestFullDisk(t *testing.T) {
 		w := newTestLog(smallConfig())
 		disk := &fullDisk{mem: w.mem, room: true}
 		w.fs = faultfs.Wrap(w.mem, disk)
-		must(t, w.open())
+		must.Succeed(t, w.open())
 		disk.room, disk.calls, disk.n = false, 0, n
 		refused := appendUntilFull(t, w, n)
 		if !disk.met() {
@@ -63,7 +64,7 @@ func TestFullDisk(t *testing.T) {
 				t.Fatalf("write %d: append when there is room: %v", n, err)
 			}
 		}
-		must(t, w.check())
+		must.Succeed(t, w.check())
 		checkAfterFull(t, w, n)
 	}
 }
@@ -118,12 +119,12 @@ func checkAfterFull(t *testing.T, w *testLog, n int) {
 	if err := w.check(); err != nil {
 		t.Fatalf("write %d: after a kill: %v", n, err)
 	}
-	must(t, w.close())
-	must(t, w.open())
+	must.Succeed(t, w.close())
+	must.Succeed(t, w.open())
 	if err := w.check(); err != nil {
 		t.Fatalf("write %d: after a clean stop: %v", n, err)
 	}
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 }
 
 // TestFailedRollLeavesNoSegment has room for the .log file of a new segment, but not for its index. A smaller batch
@@ -132,22 +133,22 @@ func TestFailedRollLeavesNoSegment(t *testing.T) {
 	w := newTestLog(smallConfig())
 	disk := &fullDisk{mem: w.mem, room: true}
 	w.fs = faultfs.Wrap(w.mem, disk)
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	large := strings.Repeat("v", 600)
 	_, err := w.append(record.None, -1, []row{{ts: 1, value: large}})
-	must(t, err)
+	must.Succeed(t, err)
 	disk.room, disk.calls, disk.n = false, 0, 2
 	if _, err := w.append(record.None, -1, []row{{ts: 2, value: large}}); !errors.Is(err, ErrDiskFull) {
 		t.Fatalf("a roll on a full disk: %v", err)
 	}
 	disk.room = true
 	_, err = w.append(record.None, -1, []row{{ts: 3, value: "small"}})
-	must(t, errors.Join(err, w.close(), w.open()))
-	must(t, w.checkAcknowledged())
+	must.Succeed(t, errors.Join(err, w.close(), w.open()))
+	must.Succeed(t, w.checkAcknowledged())
 	if end := w.log.EndOffset(); end != 2 {
 		t.Errorf("the log ends at %d, want 2", end)
 	}
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 }
 
 // TestFullDiskKeepsAborts aborts a transaction while there is no space for its index entry. Readers must still see the
@@ -161,23 +162,23 @@ func TestFullDiskKeepsAborts(t *testing.T) {
 		}
 		return nil
 	}))
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	for i := range int32(3) {
 		full = i < 2
-		must(t, abortOne(w.log, 5, i))
+		must.Succeed(t, abortOne(w.log, 5, i))
 		if err := wantAborts(w.log, int(i)+1); err != nil {
 			t.Fatal(err)
 		}
 	}
-	must(t, w.close())
-	must(t, w.open())
+	must.Succeed(t, w.close())
+	must.Succeed(t, w.open())
 	if err := wantAborts(w.log, 3); err != nil {
 		t.Error(err)
 	}
 	if n := w.log.o.Metrics.Segment.TxnIndexesRebuilt.Load(); n != 0 {
 		t.Errorf("%d transaction indexes rebuilt", n)
 	}
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 }
 
 // abortOne appends one record in a transaction, and its abort.

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/producerstate"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -71,7 +72,7 @@ func TestLeaderEpochsAreDurableBeforeTheirRecords(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newReplica(t, 2)
 			if c.prepare != nil {
-				must(t, c.prepare(r.log))
+				must.Succeed(t, c.prepare(r.log))
 			}
 			r.failWrites(checkpoint.LeaderEpochFile, syscall.ENOSPC)
 			if _, err := r.log.AppendAsFollower(c.batch); !errors.Is(err, ErrDiskFull) || r.log.EndOffset() != 2 {
@@ -87,14 +88,14 @@ func TestLeaderEpochsAreDurableBeforeTheirRecords(t *testing.T) {
 // Otherwise the records that take the place of the lost ones would belong to the wrong epoch after another crash.
 func TestRecoveryDurablyDropsTheEpochsOfLostRecords(t *testing.T) {
 	r := newReplica(t, 3)
-	must(t, errors.Join(r.log.Flush(), r.fetchTo(4)))
+	must.Succeed(t, errors.Join(r.log.Flush(), r.fetchTo(4)))
 	r.wantDurableEpochs("0\n2\n0 0\n1 3\n")
 	r.afterPowerLoss(1, 0).opened().wantDurableEpochs("0\n1\n0 0\n")
 }
 
 func TestCopyIsIncompleteWithoutItsLeaderEpochs(t *testing.T) {
 	original, r := newReplica(t, 3), newReplica(t, 3)
-	must(t, original.log.AssignEpoch(9))
+	must.Succeed(t, original.log.AssignEpoch(9))
 	r.failWrites(checkpoint.LeaderEpochFile, syscall.ENOSPC)
 	if err := r.log.CompleteCopy(original.log); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("on a full disk: %v", err)
@@ -104,7 +105,7 @@ func TestCopyIsIncompleteWithoutItsLeaderEpochs(t *testing.T) {
 // A flush syncs the folder only for a new segment, not for a new snapshot or transaction index.
 func TestCopyThatWasFlushedEarlyIsDurableWhenComplete(t *testing.T) {
 	original, r := newReplica(t, 15), newReplica(t, 13)
-	must(t, errors.Join(r.log.Flush(), r.log.CompleteCopy(original.log)))
+	must.Succeed(t, errors.Join(r.log.Flush(), r.log.CompleteCopy(original.log)))
 	r.wantDurable()
 }
 
@@ -113,7 +114,7 @@ func TestNewFirstSegmentIsDurableBeforeLocalRetention(t *testing.T) {
 		r := newReplica(t, flushedTo)
 		r.log.o.Tier, r.log.o.Background = &uploads{copies: []keptUpload{{next: 16}}}, func(func()) {}
 		r.configure(func(c *Config) { c.RemoteStorageEnable, c.LocalRetentionBytes = true, 0 })
-		must(t, errors.Join(r.log.Flush(), r.fetchTo(17)))
+		must.Succeed(t, errors.Join(r.log.Flush(), r.fetchTo(17)))
 		r.once(faultfs.Rename, "00.log", func() {
 			_, exists := files(t, r.afterPowerLoss(1, 0).mem, testDir)[layout.FileName(16, layout.Log)]
 			if r.wantDurable("16.log", "index"); !exists {
@@ -121,7 +122,7 @@ func TestNewFirstSegmentIsDurableBeforeLocalRetention(t *testing.T) {
 			}
 		})
 		_, err := r.log.deleteAllExpired(TooLarge, r.clock())
-		must(t, err)
+		must.Succeed(t, err)
 	}
 }
 
@@ -129,7 +130,7 @@ func TestNewFirstSegmentIsDurableBeforeLocalRetention(t *testing.T) {
 func TestSharedSyncCoversTheSnapshotOfARoll(t *testing.T) {
 	r := newReplica(t, 15)
 	r.leaveUnflushed()
-	must(t, r.log.Flush())
+	must.Succeed(t, r.log.Flush())
 	r.log.o.SyncAll, r.log.o.SyncAllMinFiles = r.syncFileSystem, 1
 	r.tick()
 	r.wantDurable()
@@ -137,11 +138,11 @@ func TestSharedSyncCoversTheSnapshotOfARoll(t *testing.T) {
 
 func TestSegmentThatRecoverySetsAsideStaysGone(t *testing.T) {
 	r := newReplica(t, 8)
-	must(t, errors.Join(r.log.Roll(), r.close()))
+	must.Succeed(t, errors.Join(r.log.Roll(), r.close()))
 	r.crashedAt(4)
 	r.shorten(segmentPath(4, layout.Log), 5)
 	l, err := Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, RecoveryPoint: 4})
-	must(t, err)
+	must.Succeed(t, err)
 	if _, err := r.afterPowerLoss(1, 0).mem.Stat(segmentPath(8, layout.Log)); err == nil || l.EndOffset() != 7 {
 		t.Errorf("log end offset %d; segment 8 after a power loss: %v", l.EndOffset(), err)
 	}
@@ -168,7 +169,7 @@ func TestLastFlushIsTheTimeOfOpenOrOfAFlush(t *testing.T) {
 			t.Errorf("last flush at %v, want %v", got, r.clock())
 		}
 		r.nowMs += 1000
-		must(t, r.log.Flush())
+		must.Succeed(t, r.log.Flush())
 	}
 }
 
@@ -177,7 +178,7 @@ func TestFailedFlushSealsNoSegment(t *testing.T) {
 	r := newReplica(t, 3)
 	fault := faultfs.Nth{N: 1, Match: func(op faultfs.Op, _ string) bool { return op == faultfs.Sync }}
 	r.inject = fault.Inject
-	must(t, r.log.Roll())
+	must.Succeed(t, r.log.Roll())
 	if seals, _ := ReadSeals(r.mem, testDir); len(seals) > 0 || r.log.RecoveryPoint() > 0 {
 		t.Errorf("seals %v, recovery point %d", seals, r.log.RecoveryPoint())
 	}
@@ -189,5 +190,5 @@ func TestRemoteSnapshotIsDurableBeforeTheFirstSegmentExists(t *testing.T) {
 	r.configure(func(c *Config) { c.RemoteStorageEnable = true })
 	snapshot := producerstate.EncodeSnapshot(r.log.ActiveProducers())
 	r.once(faultfs.Open, "40.log", func() { r.wantDurable() })
-	must(t, r.log.StartFromTier(20, 40, []checkpoint.EpochEntry{{Epoch: 7}}, snapshot))
+	must.Succeed(t, r.log.StartFromTier(20, 40, []checkpoint.EpochEntry{{Epoch: 7}}, snapshot))
 }

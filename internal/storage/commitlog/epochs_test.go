@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -39,21 +40,21 @@ func TestDeferredEpochs(t *testing.T) {
 				t.Errorf("%s, %s: the file has %q, want %q (%v)", name, when, got, want, err)
 			}
 		}
-		must(t, w.open())
-		must(t, appendIn(0)(w.log))
-		must(t, w.log.AssignEpoch(1))
-		must(t, w.close())
+		must.Succeed(t, w.open())
+		must.Succeed(t, appendIn(0)(w.log))
+		must.Succeed(t, w.log.AssignEpoch(1))
+		must.Succeed(t, w.close())
 		w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, file string) error {
 			if op == faultfs.WriteAt && strings.HasSuffix(file, layout.Log) {
 				expect("at the write", c.want)
 			}
 			return nil
 		}))
-		must(t, w.open())
-		must(t, w.log.NoteEpoch(c.epoch))
+		must.Succeed(t, w.open())
+		must.Succeed(t, w.log.NoteEpoch(c.epoch))
 		expect("before", before)
-		must(t, c.next(w.log))
+		must.Succeed(t, c.next(w.log))
 		expect("afterwards", c.want)
-		must(t, w.log.Abandon())
+		must.Succeed(t, w.log.Abandon())
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -63,9 +64,9 @@ func TestIntactIndexesAreKept(t *testing.T) {
 func unsealedLog(t *testing.T) *testLog {
 	t.Helper()
 	w := threeSegments(t)
-	must(t, w.close())
-	must(t, w.mem.Remove(testDir+"/"+SealsFile))
-	must(t, w.open())
+	must.Succeed(t, w.close())
+	must.Succeed(t, w.mem.Remove(testDir+"/"+SealsFile))
+	must.Succeed(t, w.open())
 	return w
 }
 
@@ -89,8 +90,8 @@ func TestScrubSeals(t *testing.T) {
 	if n := w.log.o.Metrics.Seals.Load(); n != 2 {
 		t.Errorf("%d segments sealed", n)
 	}
-	must(t, w.check())
-	must(t, w.close())
+	must.Succeed(t, w.check())
+	must.Succeed(t, w.close())
 
 	for _, c := range []struct {
 		name, file string
@@ -107,23 +108,23 @@ func TestScrubSeals(t *testing.T) {
 			after := w.crash(rand.New(rand.NewPCG(1, 1)), 1)
 			after.clean = true
 			if c.file != "" {
-				must(t, after.spoil(command{"spoil", map[string]string{
+				must.Succeed(t, after.spoil(command{"spoil", map[string]string{
 					"file": c.file, "at": strconv.FormatInt(c.at, 10), "xor": "1",
 				}}))
 			}
-			must(t, after.open())
+			must.Succeed(t, after.open())
 			scrubAll(t, after.log)
 			m := after.log.o.Metrics
 			if m.Segment.SealsVoid.Load() != c.void || m.Seals.Load() != c.void {
 				t.Errorf("%d seals void, %d made", m.Segment.SealsVoid.Load(), m.Seals.Load())
 			}
 			got, err := after.readAround()
-			must(t, err)
+			must.Succeed(t, err)
 			if lost := m.Segment.Damages.Load(); int(lost)+len(got) != 9 {
 				t.Errorf("%d records, %d damages", len(got), lost)
 			}
-			must(t, after.checkTimes(got))
-			must(t, after.log.Abandon())
+			must.Succeed(t, after.checkTimes(got))
+			must.Succeed(t, after.log.Abandon())
 		})
 	}
 }
@@ -132,12 +133,12 @@ func TestScrubSeals(t *testing.T) {
 // seal.
 func TestSealsRememberDamage(t *testing.T) {
 	w := unsealedLog(t)
-	must(t, w.spoil(command{"spoil", map[string]string{
+	must.Succeed(t, w.spoil(command{"spoil", map[string]string{
 		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",
 	}}))
 	scrubAll(t, w.log)
-	must(t, w.close())
-	must(t, w.open())
+	must.Succeed(t, w.close())
+	must.Succeed(t, w.open())
 	if _, err := w.log.Read(4, ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: 9}); !errors.Is(err, ErrCorruptMessage) {
 		t.Errorf("read of the damaged batch: %v", err)
 	}
@@ -145,27 +146,27 @@ func TestSealsRememberDamage(t *testing.T) {
 		t.Errorf("%d damages known", n)
 	}
 	got, err := w.readAround()
-	must(t, err)
+	must.Succeed(t, err)
 	if len(got) != 8 {
 		t.Errorf("%d records are served", len(got))
 	}
-	must(t, w.checkTimes(got))
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.checkTimes(got))
+	must.Succeed(t, w.log.Abandon())
 }
 
 // TestRecoverySealsAnew has an old seal of a segment that recovery finds damaged: it must not be taken later.
 func TestRecoverySealsAnew(t *testing.T) {
 	w := threeSegments(t) // sealed at the roll
 	w.kill()
-	must(t, w.spoil(command{"spoil", map[string]string{
+	must.Succeed(t, w.spoil(command{"spoil", map[string]string{
 		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",
 	}}))
-	must(t, w.open())
-	must(t, w.close())
-	must(t, w.open())
+	must.Succeed(t, w.open())
+	must.Succeed(t, w.close())
+	must.Succeed(t, w.open())
 	_, err := w.log.Read(4, ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: 9})
 	if !errors.Is(err, ErrCorruptMessage) {
 		t.Errorf("read of the damaged batch: %v", err)
 	}
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 }

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"tidemark/internal/kafka"
@@ -393,11 +392,4 @@ func (w *testLog) crash(rng *rand.Rand, keep float64) *testLog {
 	after.mem.SetClock(after.clock)
 	after.acked, after.bases = slices.Clone(w.acked), slices.Clone(w.bases)
 	return &after
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -23,7 +24,7 @@ func TestEveryByteFlipped(t *testing.T) {
 		step = 5
 	}
 	w := unsealedLog(t)
-	must(t, w.close())
+	must.Succeed(t, w.close())
 	for name, content := range files(t, w.mem, testDir) {
 		kind := filepath.Ext(name)
 		if !slices.Contains([]string{".log", ".index", ".timeindex"}, kind) {
@@ -64,7 +65,7 @@ func (w *testLog) withFlip(t *testing.T, name string, at int, bit byte, clean bo
 	if err := after.open(); err != nil {
 		return err
 	}
-	defer func() { must(t, after.log.Abandon()) }()
+	defer func() { must.Succeed(t, after.log.Abandon()) }()
 	return after.checkBut(hurt)
 }
 
@@ -94,19 +95,20 @@ func (w *testLog) checkBut(hurt int64) error {
 func TestFirstUseFailures(t *testing.T) {
 	w := threeSegments(t)
 	for i := range int32(2) {
-		must(t, abortOne(w.log, 5, i))
+		must.Succeed(t, abortOne(w.log, 5, i))
 	}
-	must(t, w.log.Roll())
-	must(t, w.close())
-	must(t, w.mem.Remove(testDir+"/"+SealsFile))
-	must(t, w.mem.Remove(testDir+"/"+layout.FileName(0, layout.OffsetIndex)))
-	must(t, w.spoil(command{"spoil", map[string]string{
+	must.Succeed(t, w.log.Roll())
+	must.Succeed(t, w.close())
+	must.Succeed(t, w.mem.Remove(testDir+"/"+SealsFile))
+	must.Succeed(t, w.mem.Remove(testDir+"/"+layout.FileName(0, layout.OffsetIndex)))
+	must.Succeed(t, w.spoil(command{"spoil", map[string]string{
 		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",
 	}}))
-	must(t, w.spoil(command{"spoil", map[string]string{"file": layout.FileName(3, layout.TimeIndex), "size": "12"}}))
+	must.Succeed(t, w.spoil(command{"spoil",
+		map[string]string{"file": layout.FileName(3, layout.TimeIndex), "size": "12"}}))
 	for name, content := range files(t, w.mem, testDir) {
 		if strings.HasSuffix(name, layout.TxnIndex) {
-			must(t, w.spoil(command{"spoil", map[string]string{"file": name, "size": fmt.Sprint(len(content) - 34)}}))
+			must.Succeed(t, w.spoil(command{"spoil", map[string]string{"file": name, "size": fmt.Sprint(len(content) - 34)}}))
 		}
 	}
 	var after *testLog
@@ -122,14 +124,14 @@ func TestFirstUseFailures(t *testing.T) {
 		err := after.open()
 		if err == nil {
 			err = after.useAll()
-			must(t, after.log.Abandon())
+			must.Succeed(t, after.log.Abandon())
 		}
 		after.fs, after.clean = after.mem, true
-		must(t, after.open())
+		must.Succeed(t, after.open())
 		if cerr := after.useAll(); cerr != nil {
 			t.Fatalf("run %d, after %v: %v", runs, err, cerr)
 		}
-		must(t, after.log.Abandon())
+		must.Succeed(t, after.log.Abandon())
 		return err
 	})
 	if runs < 50 {

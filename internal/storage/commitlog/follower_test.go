@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 // fetched is a batch of one record as a leader has stored it.
@@ -19,7 +20,7 @@ func fetched(offset, ts int64, epoch int32) []byte {
 // TestFollowerTakesWholeBatches gives a follower what fetches end with: a batch that was cut anywhere.
 func TestFollowerTakesWholeBatches(t *testing.T) {
 	w := newTestLog(smallConfig())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	next := fetched(1, t0, 2)
 	for _, cut := range []int{1, 11, 12, 16, 17, record.HeaderSize, len(next) - 1} {
 		end := w.log.EndOffset()
@@ -38,13 +39,13 @@ func TestFollowerTakesWholeBatches(t *testing.T) {
 	if !errors.Is(err, ErrCorruptMessage) {
 		t.Errorf("a batch of an impossible size: %v", err)
 	}
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 }
 
 // TestFollowerLeavesOutLaterEpochs fetches from a leader that lost its leadership while it answered.
 func TestFollowerLeavesOutLaterEpochs(t *testing.T) {
 	w := newTestLog(smallConfig())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	var answer []byte
 	for i, epoch := range []int32{3, 3, 4, 3} {
 		answer = append(answer, fetched(int64(i), t0, epoch)...)
@@ -62,7 +63,7 @@ func TestFollowerLeavesOutLaterEpochs(t *testing.T) {
 	if info, err := w.log.AppendFetched(fetched(2, t0, -1), 3); err != nil || info.LastOffset != 2 {
 		t.Errorf("no epoch: %+v, %v", info, err)
 	}
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 }
 
 // TestAgeCountsFromTheFirstBatch rolls by the age of a segment whose first append had several batches: the first one
@@ -72,23 +73,23 @@ func TestAgeCountsFromTheFirstBatch(t *testing.T) {
 	cfg.SegmentMs = 100
 	for _, restart := range []bool{false, true} {
 		w := newTestLog(cfg)
-		must(t, w.open())
+		must.Succeed(t, w.open())
 		_, err := w.log.AppendAsFollower(append(fetched(0, t0, 0), fetched(1, t0+90, 0)...))
-		must(t, err)
+		must.Succeed(t, err)
 		if restart {
-			must(t, w.close())
-			must(t, w.open())
+			must.Succeed(t, w.close())
+			must.Succeed(t, w.open())
 		}
 		_, err = w.log.AppendAsFollower(fetched(2, t0+100, 0))
-		must(t, err)
+		must.Succeed(t, err)
 		if base := w.log.ActiveBaseOffset(); base != 0 {
 			t.Errorf("restart %v: rolled at %d, after 100 ms", restart, base)
 		}
 		_, err = w.log.AppendAsFollower(fetched(3, t0+101, 0))
-		must(t, err)
+		must.Succeed(t, err)
 		if base := w.log.ActiveBaseOffset(); base != 3 {
 			t.Errorf("restart %v: after 101 ms the segment is %d", restart, base)
 		}
-		must(t, w.log.Abandon())
+		must.Succeed(t, w.log.Abandon())
 	}
 }

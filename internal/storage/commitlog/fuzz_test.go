@@ -13,6 +13,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -38,8 +39,8 @@ func FuzzOpen(f *testing.F) {
 			return
 		}
 		mem := vfs.NewMem()
-		must(t, mem.MkdirAll(testDir, 0o755))
-		must(t, vfs.WriteFileAtomic(mem, filepath.Join(testDir, layout.FileName(0, ".log")), data))
+		must.Succeed(t, mem.MkdirAll(testDir, 0o755))
+		must.Succeed(t, vfs.WriteFileAtomic(mem, filepath.Join(testDir, layout.FileName(0, ".log")), data))
 		cfg := DefaultConfig()
 		cfg.SegmentIndexBytes = 4096 // allocating the default size would take most of each run
 		l, err := Open(Options{

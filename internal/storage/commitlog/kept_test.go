@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -16,20 +17,20 @@ import (
 func TestCutBytesAreWhole(t *testing.T) {
 	for _, zeros := range []int64{0, 1 << 20} {
 		w := newTestLog(smallConfig())
-		must(t, w.open())
+		must.Succeed(t, w.open())
 		for i := range int64(3) {
 			_, err := w.append(record.None, -1, []row{{ts: t0 + i, value: "v"}})
-			must(t, err)
+			must.Succeed(t, err)
 		}
 		w.kill()
 		name := filepath.Join(testDir, layout.FileName(0, layout.Log))
 		log, err := vfs.ReadFile(w.mem, name)
-		must(t, err)
+		must.Succeed(t, err)
 		from := len(log) / 3 * 2
 		log[from+record.HeaderSize] ^= 1
 		log = append(log, make([]byte, zeros)...)
-		must(t, vfs.WriteFileAtomic(w.mem, name, log))
-		must(t, w.open())
+		must.Succeed(t, vfs.WriteFileAtomic(w.mem, name, log))
+		must.Succeed(t, w.open())
 		if end := w.log.EndOffset(); end != 2 {
 			t.Fatalf("the log ends at %d", end)
 		}
@@ -40,10 +41,10 @@ func TestCutBytesAreWhole(t *testing.T) {
 		}
 		mended := append(log[:from:from], kept[:len(kept)-int(zeros)]...)
 		mended[from+record.HeaderSize] ^= 1
-		must(t, vfs.WriteFileAtomic(w.mem, name, mended))
-		must(t, w.open())
-		must(t, w.check())
-		must(t, w.log.Abandon())
+		must.Succeed(t, vfs.WriteFileAtomic(w.mem, name, mended))
+		must.Succeed(t, w.open())
+		must.Succeed(t, w.check())
+		must.Succeed(t, w.log.Abandon())
 	}
 }
 
@@ -66,29 +67,29 @@ func keptBytes(t *testing.T, w *testLog) string {
 // goes.
 func TestBytesAreKeptOnce(t *testing.T) {
 	w := newTestLog(smallConfig())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: t0, value: "v"}})
-	must(t, err)
+	must.Succeed(t, err)
 	w.kill()
 	name := filepath.Join(testDir, layout.FileName(0, layout.Log))
 	log, err := vfs.ReadFile(w.mem, name)
-	must(t, err)
+	must.Succeed(t, err)
 	cut := filepath.Join(testDir, segment.CutName(0, int64(len(log))))
-	must(t, vfs.WriteFileAtomic(w.mem, name, append(log, "half"...)))
-	must(t, vfs.WriteFileAtomic(w.mem, cut, []byte("half")))
-	must(t, vfs.WriteFileAtomic(w.mem, cut+segment.TemporarySuffix, []byte("ha")))
-	must(t, w.open())
+	must.Succeed(t, vfs.WriteFileAtomic(w.mem, name, append(log, "half"...)))
+	must.Succeed(t, vfs.WriteFileAtomic(w.mem, cut, []byte("half")))
+	must.Succeed(t, vfs.WriteFileAtomic(w.mem, cut+segment.TemporarySuffix, []byte("ha")))
+	must.Succeed(t, w.open())
 	if kept := keptBytes(t, w); kept != "half" {
 		t.Errorf("kept %q", kept)
 	}
 	w.kill()
-	must(t, vfs.WriteFileAtomic(w.mem, name, append(log, "hard"...)))
-	must(t, w.open())
+	must.Succeed(t, vfs.WriteFileAtomic(w.mem, name, append(log, "hard"...)))
+	must.Succeed(t, w.open())
 	found := files(t, w.mem, testDir)
 	if a, b := found[filepath.Base(cut)], found[filepath.Base(cut)+".1"]; a != "half" || b != "hard" {
 		t.Errorf("kept %q and %q", a, b)
 	}
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 }
 
 // TestEmptiedLogHasItsIndexes lets retention empty a log. A clean stop leaves the index files that Kafka leaves, for a
@@ -96,13 +97,13 @@ func TestBytesAreKeptOnce(t *testing.T) {
 func TestEmptiedLogHasItsIndexes(t *testing.T) {
 	w := newTestLog(smallConfig())
 	w.cfg.RetentionMs = 60000
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: t0 - 600000}})
-	must(t, err)
+	must.Succeed(t, err)
 	_, err = w.log.DeleteOldSegments(w.clock())
-	must(t, err)
+	must.Succeed(t, err)
 	w.tick()
-	must(t, w.close())
+	must.Succeed(t, w.close())
 	for range 2 {
 		found := files(t, w.mem, testDir)
 		for _, suffix := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex} {
@@ -110,7 +111,7 @@ func TestEmptiedLogHasItsIndexes(t *testing.T) {
 				t.Errorf("%s: there %v, %d bytes", suffix, ok, len(content))
 			}
 		}
-		must(t, w.open())
-		must(t, w.close())
+		must.Succeed(t, w.open())
+		must.Succeed(t, w.close())
 	}
 }

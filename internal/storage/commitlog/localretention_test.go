@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
 	"tidemark/vfs/faultfs"
 )
@@ -44,7 +45,7 @@ func TestLocalRetentionDeletesOnlyWhatCopiesCover(t *testing.T) {
 	w.uploads.copies = all
 	w.retain()
 	w.wantOffsets(0, 12, 13)
-	must(t, w.checkLog(w.log, 0))
+	must.Succeed(t, w.checkLog(w.log, 0))
 }
 
 func TestIdleTieredLogIsRolledAndEmptied(t *testing.T) {
@@ -62,7 +63,7 @@ func TestIdleTieredLogIsRolledAndEmptied(t *testing.T) {
 		w.offload(9)
 		w.restart(func() {})
 		w.wantOffsets(0, 13, 13)
-		must(t, w.checkLog(w.log, 0))
+		must.Succeed(t, w.checkLog(w.log, 0))
 	}
 }
 
@@ -91,10 +92,10 @@ func TestTotalRetentionAppliesWithoutCopying(t *testing.T) {
 func TestDeletedRecordsNeedNoCopy(t *testing.T) {
 	w := fourEpochs(t)
 	w.offload(1)
-	must(t, w.log.SetStartOffset(1))
+	must.Succeed(t, w.log.SetStartOffset(1))
 	w.retain()
 	w.wantOffsets(1, 3, 13)
-	must(t, w.log.SetStartOffset(7))
+	must.Succeed(t, w.log.SetStartOffset(7))
 	w.uploads.unknown = true
 	if n := w.retain(); n != 1 || w.log.FirstBaseOffset() != 6 {
 		t.Errorf("%d segments deleted, the first begins at %d", n, w.log.FirstBaseOffset())
@@ -114,7 +115,7 @@ func TestTieringIsSwitchedOffAndOn(t *testing.T) {
 	w.uploads.copies = nil
 	w.configure(func(c *Config) { c.RemoteStorageEnable = true })
 	l, err := w.afterCrash(0) // before any checkpoint
-	if must(t, err); l.StartOffset() != 6 {
+	if must.Succeed(t, err); l.StartOffset() != 6 {
 		t.Errorf("after a crash the log starts at %d", l.StartOffset())
 	}
 	w.offload(1)
@@ -140,7 +141,7 @@ func TestFullDiskDeletesOnlyCopiedSegments(t *testing.T) {
 	w.upload(2)
 	full := false
 	w.restart(func() {
-		must(t, w.mem.Remove(testDir+"/"+layout.FileName(6, layout.Snapshot)))
+		must.Succeed(t, w.mem.Remove(testDir+"/"+layout.FileName(6, layout.Snapshot)))
 		w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, _ string) error {
 			if full && op == faultfs.WriteAt {
 				return syscall.ENOSPC
@@ -155,14 +156,14 @@ func TestFullDiskDeletesOnlyCopiedSegments(t *testing.T) {
 	w.wantOffsets(0, 12, 13)
 	full = false
 	w.write(1, false)
-	must(t, w.checkLog(w.log, 0))
+	must.Succeed(t, w.checkLog(w.log, 0))
 }
 
 func TestRetentionWarningsOfTieredLogs(t *testing.T) {
 	w := fourEpochs(t)
 	kinds := func() (all []WarningKind) {
 		warnings, err := w.log.RetentionWarnings(w.clock())
-		must(t, err)
+		must.Succeed(t, err)
 		for _, one := range warnings {
 			all = append(all, one.Kind)
 		}
@@ -174,7 +175,7 @@ func TestRetentionWarningsOfTieredLogs(t *testing.T) {
 		t.Errorf("timestamps in the future hold back local retention: %q", got)
 	}
 	w.nowMs += 7_200_000
-	must(t, w.mem.Chtimes(testDir+"/"+layout.FileName(12, layout.Log), w.clock()))
+	must.Succeed(t, w.mem.Chtimes(testDir+"/"+layout.FileName(12, layout.Log), w.clock()))
 	if got := kinds(); got != nil {
 		t.Errorf("old records only move to remote storage: %q", got)
 	}
@@ -224,12 +225,12 @@ func TestTieredLogAgainstItsHistory(t *testing.T) {
 				w.tick()
 			case n < 19 && step > 100:
 				start = max(start, rng.Int64N(w.log.LocalStartOffset()+1))
-				must(t, w.log.SetStartOffset(start))
+				must.Succeed(t, w.log.SetStartOffset(start))
 			default:
 				busy = true
 				w.restart(func() {})
 			}
-			must(t, w.checkLog(w.log, start))
+			must.Succeed(t, w.checkLog(w.log, start))
 		}
 		if crashes < 20 || w.log.LocalStartOffset() == 0 {
 			t.Errorf("seed %d: %d crashes, local start %d", seed, crashes, w.log.LocalStartOffset())

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"sort"
+
+	"tidemark/test/harness/must"
 )
 
 // What one look-up may read, besides the batch of its answer and the batch in which the log starts. If the log
@@ -122,7 +124,7 @@ func (m *lookupModel) checkLookup(q lookup, start int64, h histories) {
 		// Records below the log start count. One that is appended meanwhile may count too, and lies above upTo.
 		ts, start = m.truth.largest(q.end), 0
 		if ts < 0 || !q.ok && m.truth.largest(math.MaxInt64) > ts {
-			must(m.t, q.err)
+			must.Succeed(m.t, q.err)
 			return
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
 	"tidemark/vfs/faultfs"
 )
@@ -54,14 +55,14 @@ func TestFirstLookupStopsAtItsAnswer(t *testing.T) {
 		}
 		m.write()
 		for i := range 8 {
-			must(m.t, m.close())
+			must.Succeed(m.t, m.close())
 			m.removeOwnFiles()
 			m.meter.take()
 			var r *Reader
 			if i%2 == 0 {
 				r = m.openOffline()
 			} else {
-				must(m.t, m.open())
+				must.Succeed(m.t, m.open())
 				r = &m.log.Reader
 			}
 			for base, read := range m.meter.take() {
@@ -78,7 +79,7 @@ func TestFirstLookupStopsAtItsAnswer(t *testing.T) {
 				}
 			}
 			if i%2 == 0 {
-				must(m.t, errors.Join(r.Close(), m.open()))
+				must.Succeed(m.t, errors.Join(r.Close(), m.open()))
 			}
 		}
 	})
@@ -122,7 +123,7 @@ func eachLookupModel(t *testing.T, few, many int, test func(*lookupModel)) {
 			m.stepsMinBytes = pick[int32](rng, 0, 1)
 			t.Logf("segment.bytes %d, index.interval.bytes %d", cfg.SegmentBytes, cfg.IndexIntervalBytes)
 			m.mount()
-			must(t, m.open())
+			must.Succeed(t, m.open())
 			defer func() { _ = m.log.Abandon() }()
 			test(m)
 		})
@@ -143,7 +144,7 @@ func (m *lookupModel) mount() {
 // did ends a step: it logs it, and scans the files again.
 func (m *lookupModel) did(format string, args ...any) {
 	m.t.Helper()
-	must(m.t, m.truth.scan(m.mem))
+	must.Succeed(m.t, m.truth.scan(m.mem))
 	var sizes []string
 	for _, s := range m.truth.segments {
 		sizes = append(sizes, fmt.Sprintf("%d:%d", s.base, s.size))
@@ -159,7 +160,7 @@ func (m *lookupModel) write() {
 		m.traffic.changeHabits()
 		m.follower = m.rng.IntN(3) == 0
 	}
-	must(m.t, m.appendBytes(m.rng.IntN(m.burstBytes)))
+	must.Succeed(m.t, m.appendBytes(m.rng.IntN(m.burstBytes)))
 	m.did("write %s, %+v, follower %v", m.traffic.order.name, m.traffic.sizes, m.follower)
 }
 
@@ -216,7 +217,7 @@ func (m *lookupModel) beside(goroutines int, upTo func() int64, withMax bool, ch
 	err := change()
 	done.Store(true)
 	readers.Wait()
-	must(m.t, err)
+	must.Succeed(m.t, err)
 	return slices.Concat(asked...)
 }
 
@@ -266,11 +267,11 @@ func (m *lookupModel) truncate() {
 	held := m.rng.IntN(2) == 0 && offset > m.log.StartOffset()
 	if held {
 		if err := m.keepSlice(offset - 1); !errors.Is(err, ErrCorruptMessage) {
-			must(m.t, err)
+			must.Succeed(m.t, err)
 		}
 	}
-	must(m.t, m.truncateTo(offset))
-	must(m.t, m.checkSlices())
+	must.Succeed(m.t, m.truncateTo(offset))
+	must.Succeed(m.t, m.checkSlices())
 	m.did("truncate to %d, held %v", offset, held)
 }
 
@@ -280,7 +281,7 @@ func (m *lookupModel) fillDisk() {
 	m.disk.room, m.disk.calls, m.disk.n = false, 0, 1+m.rng.IntN(100)
 	err := m.appendBytes(m.burstBytes)
 	if m.disk.room = true; !errors.Is(err, ErrDiskFull) {
-		must(m.t, err)
+		must.Succeed(m.t, err)
 	}
 	m.did("fill the disk: %v", err)
 	for _, s := range m.truth.segments {
@@ -292,7 +293,7 @@ func (m *lookupModel) fillDisk() {
 }
 
 func (m *lookupModel) roll() {
-	must(m.t, m.log.Roll())
+	must.Succeed(m.t, m.log.Roll())
 	if m.rng.IntN(2) == 0 {
 		m.point = m.log.RecoveryPoint()
 	}
@@ -306,10 +307,10 @@ func (m *lookupModel) deleteRecords() {
 	if ahead, ok := m.truth.first(m.truth.largest(offset), start); ok && m.rng.IntN(2) == 0 {
 		offset = min(ahead.offset+1, m.log.EndOffset())
 	}
-	must(m.t, m.log.SetStartOffset(offset))
+	must.Succeed(m.t, m.log.SetStartOffset(offset))
 	if m.rng.IntN(2) == 0 {
 		_, err := m.log.DeleteOldSegments(m.clock())
-		must(m.t, err)
+		must.Succeed(m.t, err)
 		m.tick()
 	}
 	m.did("delete records")
@@ -324,7 +325,7 @@ func (m *lookupModel) compact() {
 	i := m.rng.IntN(len(segments) - 1)
 	old := segments[i:min(i+1+m.rng.IntN(2), len(segments)-1)]
 	fresh, err := m.log.NewReplacement(old[0].BaseOffset())
-	must(m.t, err)
+	must.Succeed(m.t, err)
 	kept, pos := pick(m.rng, 0, 30, 90, 100), int64(0)
 	for _, s := range m.truth.segments[i:][:len(old)] {
 		data := m.readFile(layout.FileName(s.base, layout.Log))
@@ -333,15 +334,15 @@ func (m *lookupModel) compact() {
 				continue
 			}
 			h, err := record.ParseHeader(data[b.pos:])
-			must(m.t, err)
+			must.Succeed(m.t, err)
 			_, err = fresh.Write(data[b.pos:][:b.size], h.MaxTimestamp)
-			must(m.t, errors.Join(err, fresh.Index(segment.BatchOf(h, pos))))
+			must.Succeed(m.t, errors.Join(err, fresh.Index(segment.BatchOf(h, pos))))
 			pos += b.size
 		}
 	}
 	modified, err := old[len(old)-1].LastModified()
-	must(m.t, errors.Join(err, fresh.Finish(), fresh.SetLastModified(modified)))
-	must(m.t, m.log.ReplaceSegments(old, []*segment.Segment{fresh}))
+	must.Succeed(m.t, errors.Join(err, fresh.Finish(), fresh.SetLastModified(modified)))
+	must.Succeed(m.t, m.log.ReplaceSegments(old, []*segment.Segment{fresh}))
 	m.tick()
 	m.histories[fresh.BaseOffset()] = &history{loose: true}
 	m.did("compact %d segments from %d to %d%%", len(old), fresh.BaseOffset(), kept)
@@ -351,7 +352,7 @@ func (m *lookupModel) scrub() {
 	for done := false; !done; {
 		var err error
 		_, done, err = m.log.Scrub(pick[int64](m.rng, 100<<10, 1<<30))
-		must(m.t, err)
+		must.Succeed(m.t, err)
 		done = done || m.rng.IntN(10) == 0
 	}
 	m.did("scrub")
@@ -359,7 +360,7 @@ func (m *lookupModel) scrub() {
 
 func (m *lookupModel) openOffline() *Reader {
 	r, err := OpenReader(Options{FS: m.fs, Dir: testDir, Topic: "t", Config: m.cfg, StartOffset: m.log.StartOffset()})
-	must(m.t, err)
+	must.Succeed(m.t, err)
 	return r
 }
 
@@ -381,7 +382,7 @@ func (m *lookupModel) readOffline() {
 
 func (m *lookupModel) restart() {
 	m.histories.of(m.log.ActiveBaseOffset()).unclean = true // it gets no seal, even if the next start rolls it
-	must(m.t, m.close())
+	must.Succeed(m.t, m.close())
 	m.did("stop")
 	m.spoilFiles()
 	if m.rng.IntN(3) == 0 {
@@ -414,7 +415,7 @@ func (m *lookupModel) crashAndRecover() {
 }
 
 func (m *lookupModel) reopen(how string) {
-	must(m.t, m.open())
+	must.Succeed(m.t, m.open())
 	m.point = m.log.RecoveryPoint()
 	m.did("%s", how)
 	m.histories.inherit(m.truth.segments)

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -26,7 +27,7 @@ func (l smallLog) addSegments(maxima ...int64) {
 	for _, ts := range maxima {
 		end := l.log.EndOffset()
 		if end > l.log.ActiveBaseOffset() {
-			must(l.t, l.log.Roll())
+			must.Succeed(l.t, l.log.Roll())
 		}
 		replicate(l.t, l.log, fetched(end, ts, 0), fetched(end+1, ts-1, 0))
 		l.acked = append(l.acked, row{offset: end, ts: ts}, row{offset: end + 1, ts: ts - 1})
@@ -34,7 +35,7 @@ func (l smallLog) addSegments(maxima ...int64) {
 }
 
 func (l smallLog) truncate(offset int64) {
-	must(l.t, l.log.TruncateTo(offset))
+	must.Succeed(l.t, l.log.TruncateTo(offset))
 	l.acked = l.visible(0, offset)
 }
 
@@ -47,7 +48,7 @@ func (l smallLog) merge(i int) {
 	for _, r := range l.visible(base, segments[2].BaseOffset()) {
 		batches = append(batches, fetched(r.offset, r.ts, 0))
 	}
-	must(l.t, l.log.ReplaceSegments(segments[:2], []*segment.Segment{replacement(l.t, l.log, base, batches...)}))
+	must.Succeed(l.t, l.log.ReplaceSegments(segments[:2], []*segment.Segment{replacement(l.t, l.log, base, batches...)}))
 }
 
 // checkLookups asks for each record with the visible end just after it and at it.
@@ -87,10 +88,10 @@ func TestLookupsInEveryOrderOfFiveSegments(t *testing.T) {
 		l.addSegments(ts[2], ts[0])
 		l.checkLookups("more appends")
 		for start := range l.log.EndOffset() - 3 {
-			must(t, l.log.SetStartOffset(start+1))
+			must.Succeed(t, l.log.SetStartOffset(start+1))
 			if start%5 == n%5 {
 				_, err := l.log.DeleteOldSegments(l.clock())
-				must(t, err)
+				must.Succeed(t, err)
 			}
 			l.checkLookups(fmt.Sprint("DeleteRecords to ", start+1))
 		}
@@ -103,9 +104,9 @@ func TestLateLookupLeavesNoStaleTimestamps(t *testing.T) {
 		"truncation": func(l smallLog) { l.truncate(3); l.addSegments(2, 3, 1, 1) },
 		"compaction": func(l smallLog) { l.merge(2) },
 		"retention": func(l smallLog) {
-			must(t, l.log.SetStartOffset(2))
+			must.Succeed(t, l.log.SetStartOffset(2))
 			_, err := l.log.DeleteOldSegments(l.clock())
-			must(t, err)
+			must.Succeed(t, err)
 		},
 		"roll": func(l smallLog) { l.addSegments(3, 1); l.checkLookups("a roll") },
 	} {
@@ -113,9 +114,9 @@ func TestLateLookupLeavesNoStaleTimestamps(t *testing.T) {
 		stale := l.log.view.Load()
 		change(l)
 		_, err := l.log.runningMaxima(l.log.view.Load(), 1, 0)
-		must(t, err)
+		must.Succeed(t, err)
 		if _, _, err := l.log.searchTime(stale, 3, stale.end, new(Trace)); !errors.Is(err, errGone) {
-			must(t, err)
+			must.Succeed(t, err)
 		}
 		l.checkLookups(name)
 	}
@@ -141,8 +142,8 @@ func TestReaderReturnsNoRecordThatWasTruncatedMeanwhile(t *testing.T) {
 
 func TestLargestTimestampMovesOnFromACorruptBatch(t *testing.T) {
 	l := newSmallLog(t, 1, 3, 3, 1)
-	must(t, l.close())
-	must(t, l.mem.Remove(testDir+"/"+SealsFile))
+	must.Succeed(t, l.close())
+	must.Succeed(t, l.mem.Remove(testDir+"/"+SealsFile))
 	spoilBatch(t, l.testLog, 2, 2, inRecord)
 	if f, _, err := l.opened().log.MaxTimestamp(8); f.Offset != 4 {
 		t.Errorf("%+v, %v, want offset 4", f, err)
@@ -151,14 +152,14 @@ func TestLargestTimestampMovesOnFromACorruptBatch(t *testing.T) {
 
 func TestLookupContinuesAfterRetentionRemovesItsSegments(t *testing.T) {
 	l := newSmallLog(t, 2, 2, 2, 1)
-	must(t, l.close())
-	must(t, l.opened().log.SetStartOffset(1))
+	must.Succeed(t, l.close())
+	must.Succeed(t, l.opened().log.SetStartOffset(1))
 	_, _, err := l.log.OffsetForTime(2, 8, nil) // checks the indexes, which would hold a lock during the read below
-	must(t, err)
+	must.Succeed(t, err)
 	l.once(faultfs.ReadAt, layout.Log, func() {
-		must(t, l.log.SetStartOffset(4))
+		must.Succeed(t, l.log.SetStartOffset(4))
 		_, err := l.log.DeleteOldSegments(l.clock())
-		must(t, err)
+		must.Succeed(t, err)
 		l.tick()
 	})
 	if f, _, err := l.log.OffsetForTime(2, 8, nil); f.Offset != 4 {
@@ -168,7 +169,7 @@ func TestLookupContinuesAfterRetentionRemovesItsSegments(t *testing.T) {
 
 func TestLookupDoesNotSkipASegmentThatItCannotRead(t *testing.T) {
 	stopped := newSmallLog(t, 1, 1, 3, 1, 3)
-	must(t, stopped.close())
+	must.Succeed(t, stopped.close())
 	eachFault(t, func(f *fault) {
 		r := stopped.clone(t).opened()
 		r.inject = f.inject
@@ -182,7 +183,7 @@ func TestLookupDoesNotSkipASegmentThatItCannotRead(t *testing.T) {
 
 func TestEmptyLogHasNoLargestTimestamp(t *testing.T) {
 	l := newReplica(t, 0).log
-	must(t, l.TruncateFully(5))
+	must.Succeed(t, l.TruncateFully(5))
 	if got, ok, err := l.MaxTimestamp(5); ok || err != nil {
 		t.Errorf("%+v, %v, %v", got, ok, err)
 	}

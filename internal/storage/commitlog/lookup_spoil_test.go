@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -17,7 +18,7 @@ import (
 func (m *lookupModel) readFile(name string) []byte {
 	data, err := vfs.ReadFile(m.mem, filepath.Join(testDir, name))
 	if !errors.Is(err, fs.ErrNotExist) {
-		must(m.t, err)
+		must.Succeed(m.t, err)
 	}
 	return data
 }
@@ -26,13 +27,13 @@ func (m *lookupModel) readFile(name string) []byte {
 func (m *lookupModel) overwrite(name string, data []byte) {
 	name = filepath.Join(testDir, name)
 	if data == nil {
-		must(m.t, m.mem.RemoveAll(name))
+		must.Succeed(m.t, m.mem.RemoveAll(name))
 		return
 	}
 	f, err := m.mem.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
-	must(m.t, err)
+	must.Succeed(m.t, err)
 	_, err = f.WriteAt(data, 0)
-	must(m.t, errors.Join(err, f.Truncate(int64(len(data))), f.Sync(), f.Close()))
+	must.Succeed(m.t, errors.Join(err, f.Truncate(int64(len(data))), f.Sync(), f.Close()))
 }
 
 func (m *lookupModel) flipBit(data []byte) {
@@ -140,12 +141,12 @@ func (m *lookupModel) spoilBatch() {
 		record.HeaderSize+m.rng.Int64N(b.size-record.HeaderSize))
 	name := layout.FileName(s.base, layout.Log)
 	info, err := m.mem.Stat(filepath.Join(testDir, name))
-	must(m.t, err)
+	must.Succeed(m.t, err)
 	data := m.readFile(name)
 	m.flipBit(data[b.pos+at:][:1])
 	m.overwrite(name, data)
 	if m.rng.IntN(2) == 0 {
-		must(m.t, m.mem.Chtimes(filepath.Join(testDir, name), info.ModTime()))
+		must.Succeed(m.t, m.mem.Chtimes(filepath.Join(testDir, name), info.ModTime()))
 	}
 	m.removeSeals()
 	m.histories.of(s.base).loose = true

@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -28,16 +29,16 @@ func unsealedLogs(t *testing.T) map[string]*testLog {
 		cfg := smallConfig()
 		cfg.IndexIntervalBytes, cfg.SegmentBytes = 0, 1<<20
 		w := newTestLog(cfg)
-		must(t, w.open())
+		must.Succeed(t, w.open())
 		for i, ms := range times {
 			if i > 0 && i%3 == 0 {
-				must(t, w.log.Roll())
+				must.Succeed(t, w.log.Roll())
 			}
 			_, err := w.append(record.None, -1, []row{{ts: t0 + ms, value: "v"}})
-			must(t, err)
+			must.Succeed(t, err)
 		}
-		must(t, w.close())
-		must(t, w.mem.Remove(testDir+"/"+SealsFile))
+		must.Succeed(t, w.close())
+		must.Succeed(t, w.mem.Remove(testDir+"/"+SealsFile))
 		logs[name] = w
 	}
 	return logs
@@ -87,16 +88,16 @@ func TestOfflineLookUp(t *testing.T) {
 		}
 		for damage, change := range damages {
 			for file, content := range indexes {
-				must(t, spoilFile(w.mem, file, change([]byte(content))))
-				must(t, w.checkOfflineLookUp(name, damage, file))
-				must(t, spoilFile(w.mem, file, []byte(content)))
+				must.Succeed(t, spoilFile(w.mem, file, change([]byte(content))))
+				must.Succeed(t, w.checkOfflineLookUp(name, damage, file))
+				must.Succeed(t, spoilFile(w.mem, file, []byte(content)))
 			}
 			for file, content := range indexes {
-				must(t, spoilFile(w.mem, file, change([]byte(content))))
+				must.Succeed(t, spoilFile(w.mem, file, change([]byte(content))))
 			}
-			must(t, w.checkOfflineLookUp(name, damage, "all"))
+			must.Succeed(t, w.checkOfflineLookUp(name, damage, "all"))
 			for file, content := range indexes {
-				must(t, spoilFile(w.mem, file, []byte(content)))
+				must.Succeed(t, spoilFile(w.mem, file, []byte(content)))
 			}
 		}
 	}

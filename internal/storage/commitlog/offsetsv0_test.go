@@ -3,6 +3,8 @@ package commitlog
 import (
 	"slices"
 	"testing"
+
+	"tidemark/test/harness/must"
 )
 
 // TestLegacyOffsets holds the answers of ListOffsets v0 that are known from brokers which still had it.
@@ -59,13 +61,13 @@ func TestLegacyOffsets(t *testing.T) {
 // TestLegacyOffsetsOfLog takes the times of the files.
 func TestLegacyOffsetsOfLog(t *testing.T) {
 	w := newTestLog(smallConfig())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	for i := range int64(3) {
 		w.nowMs = 1_700_000_000_000 + i*1000
 		_, err := w.append(0, -1, []row{{ts: 5, value: "a"}, {ts: 6, value: "b"}})
-		must(t, err)
+		must.Succeed(t, err)
 		if i < 2 {
-			must(t, w.log.Roll())
+			must.Succeed(t, w.log.Roll())
 		}
 	}
 	for ts, want := range map[int64][]int64{
@@ -77,10 +79,10 @@ func TestLegacyOffsetsOfLog(t *testing.T) {
 		1_700_000_002_000: {6, 4, 2, 0},
 	} {
 		got, err := w.log.LegacyOffsets(ts, 10, 6)
-		must(t, err)
+		must.Succeed(t, err)
 		if !slices.Equal(got, want) {
 			t.Errorf("%d: got %v, want %v", ts, got, want)
 		}
 	}
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 }

@@ -8,26 +8,27 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
 
 func (r *replicaLog) shorten(name string, by int) {
 	data, err := vfs.ReadFile(r.mem, name)
-	must(r.t, err)
-	must(r.t, vfs.WriteFileAtomic(r.mem, name, data[:len(data)-by]))
+	must.Succeed(r.t, err)
+	must.Succeed(r.t, vfs.WriteFileAtomic(r.mem, name, data[:len(data)-by]))
 }
 
 func (r *replicaLog) remove(kind string, bases ...int64) {
 	for _, base := range bases {
-		must(r.t, r.mem.Remove(segmentPath(base, kind)))
+		must.Succeed(r.t, r.mem.Remove(segmentPath(base, kind)))
 	}
 }
 
 // crashedAt makes the next start a recovery. It removes the seals, because only flushed segments have one.
 func (r *replicaLog) crashedAt(recoveryPoint int64) {
 	r.clean, r.point = false, recoveryPoint
-	must(r.t, r.mem.Remove(testDir+"/"+SealsFile))
+	must.Succeed(r.t, r.mem.Remove(testDir+"/"+SealsFile))
 }
 
 // startupCases change the files of stoppedReplica. Afterwards it must open like a replica that has fetched up to end.
@@ -41,7 +42,7 @@ var startupCases = map[string]struct {
 	"torn segment before an empty one": {11, func(r *replicaLog) {
 		r.crashedAt(9)
 		r.shorten(segmentPath(8, layout.Log), 5)
-		must(r.t, vfs.WriteFileAtomic(r.mem, segmentPath(12, layout.Log), nil))
+		must.Succeed(r.t, vfs.WriteFileAtomic(r.mem, segmentPath(12, layout.Log), nil))
 	}},
 	"unflushed batch lost": {11, func(r *replicaLog) {
 		r.crashedAt(11)
@@ -58,15 +59,15 @@ var startupCases = map[string]struct {
 	"malformed epochs": {15, func(r *replicaLog) { r.shorten(testDir+"/"+checkpoint.LeaderEpochFile, 4) }},
 	"oldest and newest epochs lost": {15, func(r *replicaLog) {
 		r.crashedAt(12)
-		must(r.t, vfs.WriteFileAtomic(r.mem, testDir+"/"+checkpoint.LeaderEpochFile, []byte("0\n2\n2 7\n3 9\n")))
+		must.Succeed(r.t, vfs.WriteFileAtomic(r.mem, testDir+"/"+checkpoint.LeaderEpochFile, []byte("0\n2\n2 7\n3 9\n")))
 	}},
 	"interrupted compaction": {15, func(r *replicaLog) {
-		must(r.t, r.mem.Rename(segmentPath(4, layout.Log), segmentPath(4, layout.Log+segment.SwapSuffix)))
+		must.Succeed(r.t, r.mem.Rename(segmentPath(4, layout.Log), segmentPath(4, layout.Log+segment.SwapSuffix)))
 		for _, name := range []string{
 			segmentPath(6, layout.Log), segmentPath(8, layout.Log+segment.CleanedSuffix),
 			segmentPath(10, layout.Log+segment.SwapSuffix), segmentPath(20, layout.TimeIndex),
 		} {
-			must(r.t, vfs.WriteFileAtomic(r.mem, name, nil))
+			must.Succeed(r.t, vfs.WriteFileAtomic(r.mem, name, nil))
 		}
 	}},
 }
@@ -86,14 +87,14 @@ func TestRecoveredReplicaEqualsOneThatFetchedLess(t *testing.T) {
 	caughtUp := newReplica(t, 19).state()
 	eachStartup(t, func(t *testing.T, r *replicaLog, want string) {
 		r.opened().wantState(want)
-		must(t, r.checkOffsetOrder())
+		must.Succeed(t, r.checkOffsetOrder())
 		now := files(t, r.mem, testDir)
 		for name := range files(t, r.afterPowerLoss(1, 0).mem, testDir) {
 			if _, ok := now[name]; !ok && (strings.HasSuffix(name, layout.Log) || strings.HasSuffix(name, segment.SwapSuffix)) {
 				t.Errorf("a power loss brings %s back", name)
 			}
 		}
-		must(t, r.fetchTo(19))
+		must.Succeed(t, r.fetchTo(19))
 		r.wantState(caughtUp)
 	})
 }
@@ -125,7 +126,7 @@ func TestReplicaFetchesMissingSegmentsAgain(t *testing.T) {
 	checkWhole := func(r *replicaLog) error {
 		return CheckWhole(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Clean: true})
 	}
-	must(t, checkWhole(stopped))
+	must.Succeed(t, checkWhole(stopped))
 	for first, lose := range map[int64]func(*replicaLog){
 		0:  func(r *replicaLog) { r.remove(layout.Log, 0) },
 		4:  func(r *replicaLog) { r.remove(layout.Log, 4, 8) },
@@ -142,21 +143,21 @@ func TestReplicaFetchesMissingSegmentsAgain(t *testing.T) {
 		r.inject = nil
 		// Neither a scrub nor a restart may remove the evidence.
 		_, _, err := r.opened().log.Scrub(1 << 30)
-		must(t, errors.Join(err, r.close()))
+		must.Succeed(t, errors.Join(err, r.close()))
 		r.start = 0 // the checkpoint omits a log start offset that equals the first base offset
 
 		leader := r.clone(t).opened()
 		leader.log.AcceptHoles()
-		if must(t, leader.close()); leader.opened().log.HasHoles() {
+		if must.Succeed(t, leader.close()); leader.opened().log.HasHoles() {
 			t.Errorf("the accepted gap at %d is reported again", first)
 		}
 
-		must(t, r.opened().log.CutHoles())
+		must.Succeed(t, r.opened().log.CutHoles())
 		r.wantState(newReplica(t, first).state())
 		if first < 12 && files(t, r.mem, testDir)[segment.CutName(12, 0)] == "" {
 			t.Errorf("the records after the gap at %d were not kept", first)
 		}
-		must(t, errors.Join(r.fetchTo(15), r.close()))
+		must.Succeed(t, errors.Join(r.fetchTo(15), r.close()))
 		r.opened().wantState(whole)
 	}
 }
@@ -164,8 +165,8 @@ func TestReplicaFetchesMissingSegmentsAgain(t *testing.T) {
 // Only a .cleaned file shows that the .swap files after it belong to a replacement that was never committed.
 func TestPowerLossDuringCleanupCommitsNoReplacement(t *testing.T) {
 	r, want := stoppedReplica(t), newReplica(t, 15).state()
-	must(t, vfs.WriteFileAtomic(r.mem, segmentPath(4, layout.Log+segment.CleanedSuffix), leaderBatch(t, 6)))
-	must(t, vfs.WriteFileAtomic(r.mem, segmentPath(7, layout.Log+segment.SwapSuffix), leaderBatch(t, 10)))
+	must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(4, layout.Log+segment.CleanedSuffix), leaderBatch(t, 6)))
+	must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(7, layout.Log+segment.SwapSuffix), leaderBatch(t, 10)))
 	r.opened()
 	for seed := range uint64(16) {
 		r.afterPowerLoss(seed, 0.5).opened().wantState(want)

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -32,7 +33,7 @@ func openQueued(t *testing.T, w *testLog, many int) (queue *[]func(), syncs, who
 	}))
 	w.many = many
 	syncAll, err := w.syncAll()
-	must(t, err)
+	must.Succeed(t, err)
 	w.log, err = Open(Options{
 		FS: w.fs, Dir: testDir, Topic: "t", Config: w.cfg, Clock: w.clock, Clean: true,
 		SyncAll: syncAll, SyncAllMinFiles: many,
@@ -40,7 +41,7 @@ func openQueued(t *testing.T, w *testLog, many int) (queue *[]func(), syncs, who
 		Background: func(task func()) { *queue = append(*queue, task) },
 		After:      func(_ time.Duration, task func()) { w.later = append(w.later, task) },
 	})
-	must(t, err)
+	must.Succeed(t, err)
 	return queue, syncs, whole
 }
 
@@ -48,8 +49,8 @@ func rollTimes(t *testing.T, w *testLog, n int) {
 	t.Helper()
 	for range n {
 		_, err := w.append(record.None, -1, []row{{ts: 1000, value: "v"}})
-		must(t, err)
-		must(t, w.log.Roll())
+		must.Succeed(t, err)
+		must.Succeed(t, w.log.Roll())
 	}
 }
 
@@ -74,7 +75,7 @@ func TestRollsAreMadeDurableTogether(t *testing.T) {
 	if len(*queue) != 2 {
 		t.Errorf("a roll after the task has %d tasks, want 2", len(*queue))
 	}
-	must(t, w.log.Close())
+	must.Succeed(t, w.log.Close())
 }
 
 // TestCloseMakesRollsDurable: a stop comes before the background's turn, which then finds nothing to do.
@@ -82,13 +83,13 @@ func TestCloseMakesRollsDurable(t *testing.T) {
 	w := newTestLog(smallConfig())
 	queue, _, _ := openQueued(t, w, 0)
 	rollTimes(t, w, 5)
-	must(t, w.log.Close())
+	must.Succeed(t, w.log.Close())
 	if w.log.RecoveryPoint() != 5 {
 		t.Errorf("recovery point %d, want 5", w.log.RecoveryPoint())
 	}
 	(*queue)[0]()
 	seals, err := ReadSeals(w.mem, testDir)
-	if must(t, err); len(seals) != 5 {
+	if must.Succeed(t, err); len(seals) != 5 {
 		t.Errorf("%d seals, want 5", len(seals))
 	}
 }
@@ -103,7 +104,7 @@ func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
 	(*queue)[0]()
 	w.log.UpdateHighWatermark(w.log.EndOffset())
 	got, err := w.log.DeleteOldSegments(time.UnixMilli(10_000))
-	if must(t, err); got != n {
+	if must.Succeed(t, err); got != n {
 		t.Fatalf("%d deleted, want %d", got, n)
 	}
 	deleted := func() (count int) {
@@ -132,5 +133,5 @@ func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
 	if before != 0 || steps < 4 {
 		t.Errorf("%d logs are left after %d steps, want 0 after 4 or more", before, steps)
 	}
-	must(t, w.log.Close())
+	must.Succeed(t, w.log.Close())
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -16,12 +17,12 @@ func preallocated(t *testing.T) *testLog {
 	c := smallConfig()
 	c.Preallocate, c.SegmentBytes = true, 4096
 	w := newTestLog(c)
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	for i := range int64(3) {
 		_, err := w.append(0, -1, []row{{ts: 1000 + i, value: "v"}})
-		must(t, err)
+		must.Succeed(t, err)
 		if i < 2 {
-			must(t, w.log.Roll())
+			must.Succeed(t, w.log.Roll())
 		}
 	}
 	return w
@@ -30,9 +31,9 @@ func preallocated(t *testing.T) *testLog {
 func grow(t *testing.T, fsys vfs.FS, name string, size int64) {
 	t.Helper()
 	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
-	must(t, err)
-	must(t, f.Truncate(size))
-	must(t, f.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, f.Truncate(size))
+	must.Succeed(t, f.Close())
 }
 
 // TestKillInARollLeavesNothing starts on what a kill in the middle of a roll leaves of preallocated segments: the new
@@ -42,19 +43,19 @@ func TestKillInARollLeavesNothing(t *testing.T) {
 		var logged bytes.Buffer
 		w := preallocated(t)
 		end := w.log.EndOffset()
-		must(t, w.log.Abandon())
+		must.Succeed(t, w.log.Abandon())
 		w.clean, w.logger = false, slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		grow(t, w.mem, testDir+"/00000000000000000003.log", 4096)
 		if trimmed {
 			info, err := w.mem.Stat(testDir + "/00000000000000000001.log")
-			must(t, err)
+			must.Succeed(t, err)
 			grow(t, w.mem, testDir+"/00000000000000000002.log", info.Size())
 		}
-		must(t, w.open())
+		must.Succeed(t, w.open())
 		if w.log.EndOffset() != end {
 			t.Errorf("trimmed %v: the log ends at %d, want %d", trimmed, w.log.EndOffset(), end)
 		}
-		must(t, w.check())
+		must.Succeed(t, w.check())
 		for name := range files(t, w.mem, testDir) {
 			if strings.Contains(name, "cut-") {
 				t.Errorf("trimmed %v: %s was kept", trimmed, name)
@@ -63,6 +64,6 @@ func TestKillInARollLeavesNothing(t *testing.T) {
 		if logged.Len() > 0 {
 			t.Errorf("trimmed %v: %s", trimmed, logged.String())
 		}
-		must(t, w.close())
+		must.Succeed(t, w.close())
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -54,7 +55,7 @@ func TestLogEndAfterACorruptLastBatch(t *testing.T) {
 	} {
 		c.o.FS, c.o.Dir, c.o.Topic, c.o.Config = stopped.clone(t).fs, testDir, "t", stopped.cfg
 		l, err := Open(c.o)
-		if must(t, err); l.EndOffset() != c.want {
+		if must.Succeed(t, err); l.EndOffset() != c.want {
 			t.Errorf("%s: log end offset %d, want %d", name, l.EndOffset(), c.want)
 		}
 	}
@@ -76,14 +77,14 @@ func TestRecoveryWithAnEmptyLastSegment(t *testing.T) {
 			r.replicated = false
 			r.crashedAt(c.recoveryPoint)
 			r.shorten(segmentPath(12, layout.Log), c.torn)
-			must(t, vfs.WriteFileAtomic(r.mem, segmentPath(c.base, layout.Log), nil))
+			must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(c.base, layout.Log), nil))
 			l := r.opened().log
 			lost := c.torn > len(leaderBatch(t, 14))
 			if _, damaged := l.FirstDamage(); l.ActiveBaseOffset() != c.active || l.EndOffset() != c.end || damaged != lost {
 				t.Fatalf("active segment %d, log end offset %d, damaged %v", l.ActiveBaseOffset(), l.EndOffset(), damaged)
 			}
 			if !lost {
-				must(t, r.fetchTo(16))
+				must.Succeed(t, r.fetchTo(16))
 				r.wantState(newReplica(t, 16).state())
 			}
 		})
@@ -106,7 +107,7 @@ func TestIndexesAreRebuiltIfTheirSegmentEndsAtTheRecoveryPoint(t *testing.T) {
 func TestHighWatermarkBeginsAtTheLogStart(t *testing.T) {
 	r := stoppedReplica(t)
 	l, err := Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Clean: true, StartOffset: 5})
-	if must(t, err); l.highWatermark.Load() != 5 {
+	if must.Succeed(t, err); l.highWatermark.Load() != 5 {
 		t.Errorf("high watermark %d, want 5", l.highWatermark.Load())
 	}
 }
@@ -114,7 +115,7 @@ func TestHighWatermarkBeginsAtTheLogStart(t *testing.T) {
 func TestCutAtAMissingSegmentCountsAsATruncation(t *testing.T) {
 	r := stoppedReplica(t)
 	r.remove(layout.Log, 4)
-	must(t, r.opened().log.CutHoles())
+	must.Succeed(t, r.opened().log.CutHoles())
 	if to, _ := r.log.TruncatedTo(); to != 4 {
 		t.Errorf("truncated to %d, want 4", to)
 	}
@@ -124,8 +125,8 @@ func TestRecoveredSegmentGrowsPastASuccessorThatWasSetAside(t *testing.T) {
 	r := stoppedReplica(t)
 	r.crashedAt(12)
 	r.shorten(segmentPath(12, layout.Log), 5)
-	must(t, vfs.WriteFileAtomic(r.mem, segmentPath(15, layout.Log), leaderBatch(t, 15)[:30]))
-	must(t, r.opened().fetchTo(16))
+	must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(15, layout.Log), leaderBatch(t, 15)[:30]))
+	must.Succeed(t, r.opened().fetchTo(16))
 	r.wantState(newReplica(t, 16).state())
 }
 

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -20,21 +21,21 @@ func TestReplicaRefetchesAbortedTransactions(t *testing.T) {
 	const last = "00000000000000000241.log"
 	c := golden.Load(t, "06-transactions-all-decided")
 	content, err := os.ReadFile(filepath.Join(c.TreePath(t, golden.Dir0), last))
-	must(t, err)
+	must.Succeed(t, err)
 	refetched := func(t *testing.T, keep, whole int) []index.AbortedTxn {
 		fsys := vfs.NewMem()
 		c.CopyTo(t, fsys, golden.Dir0, testDir)
 		f, err := fsys.OpenFile(filepath.Join(testDir, last), os.O_RDWR, 0)
-		must(t, err)
-		must(t, f.Truncate(int64(keep)))
-		must(t, f.Close())
+		must.Succeed(t, err)
+		must.Succeed(t, f.Truncate(int64(keep)))
+		must.Succeed(t, f.Close())
 		l, err := Open(Options{FS: fsys, Dir: testDir, Topic: "t", Config: DefaultConfig(), Clean: true,
 			Replicated: true, Files: filecache.New(fsys, 16), Pages: index.NewCache(64 << 10)})
-		must(t, err)
-		defer func() { must(t, l.Abandon()) }()
-		must(t, l.Replicate(content[whole:], 0, 0))
+		must.Succeed(t, err)
+		defer func() { must.Succeed(t, l.Abandon()) }()
+		must.Succeed(t, l.Replicate(content[whole:], 0, 0))
 		aborted, err := l.collectAborted(l.view.Load().segments, 0, l.EndOffset())
-		must(t, err)
+		must.Succeed(t, err)
 		return aborted
 	}
 	want := refetched(t, len(content), len(content))

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -22,11 +23,11 @@ func TestTruncatedReplicaEqualsOneThatFetchedLess(t *testing.T) {
 		r := newReplica(t, 17)
 		r.wantState(whole)
 		if offset == 0 {
-			must(t, r.log.TruncateFully(0))
+			must.Succeed(t, r.log.TruncateFully(0))
 		} else {
-			must(t, r.log.TruncateReplica(offset, false))
+			must.Succeed(t, r.log.TruncateReplica(offset, false))
 		}
-		must(t, r.checkOffsetOrder())
+		must.Succeed(t, r.checkOffsetOrder())
 		if to, ok := r.log.TruncatedTo(); !ok || to != offset {
 			t.Errorf("truncation to %d is reported as %d, %v", offset, to, ok)
 		}
@@ -34,7 +35,7 @@ func TestTruncatedReplicaEqualsOneThatFetchedLess(t *testing.T) {
 			t.Errorf("last stable offset %d after a truncation to %d, want at most %d", got, offset, want)
 		}
 		r.wantState(shorter.state())
-		must(t, errors.Join(r.fetchTo(17), r.log.Flush()))
+		must.Succeed(t, errors.Join(r.fetchTo(17), r.log.Flush()))
 		r.wantState(whole)
 		r.wantDurable()
 	}
@@ -47,7 +48,7 @@ func TestCheckpointsAreLoweredBeforeOffsetsAreReused(t *testing.T) {
 		"replicate": func(l *Log) error { return l.Replicate(leaderBatch(t, 6), 99, 0) },
 	} {
 		r := newReplica(t, 15)
-		must(t, r.log.TruncateTo(6))
+		must.Succeed(t, r.log.TruncateTo(6))
 		r.log.o.Retract = func(*Log) error { return syscall.ENOSPC }
 		for range 2 {
 			if err := appendBatch(r.log); !errors.Is(err, ErrDiskFull) || r.log.EndOffset() != 6 {
@@ -55,7 +56,7 @@ func TestCheckpointsAreLoweredBeforeOffsetsAreReused(t *testing.T) {
 			}
 		}
 		r.log.o.Retract = func(*Log) error { return nil }
-		must(t, appendBatch(r.log))
+		must.Succeed(t, appendBatch(r.log))
 		if seals, err := ReadSeals(r.mem, testDir); len(seals) != 1 {
 			t.Errorf("%s: seals %v, %v; want only that of segment 0", name, seals, err)
 		}
@@ -77,11 +78,11 @@ func TestFetchIsRepeatedAfterAFullDisk(t *testing.T) {
 		disk := &fullDisk{mem: r.mem, n: n}
 		r.inject = disk.Inject
 		if err := fetch(r.log); !errors.Is(err, ErrDiskFull) {
-			must(t, err)
+			must.Succeed(t, err)
 		}
 		r.inject, met = nil, disk.met()
 		r.wantState(newReplica(t, r.log.EndOffset()).state())
-		must(t, fetch(r.log))
+		must.Succeed(t, fetch(r.log))
 		r.wantState(want)
 	}
 }
@@ -111,7 +112,7 @@ func TestReplicaFollowsOffsetsInsideABatch(t *testing.T) {
 func TestOnlyAnEmptyEpochAfterRecordsIsDropped(t *testing.T) {
 	for end, want := range map[int64]int32{0: 9, 4: 1} {
 		r := newReplica(t, end)
-		must(t, r.log.AssignEpoch(9))
+		must.Succeed(t, r.log.AssignEpoch(9))
 		r.log.DropEmptyEpoch()
 		if got, _ := r.log.LatestEpoch(); got != want {
 			t.Errorf("%d records: latest epoch %d, want %d", end, got, want)
@@ -125,31 +126,31 @@ func TestOnlyAnEmptyEpochAfterRecordsIsDropped(t *testing.T) {
 func TestRecoveryPointCoversOnlyWhatIsDurable(t *testing.T) {
 	for name, run := range map[string]func(r *replicaLog) (want int64){
 		"append during the flush": func(r *replicaLog) int64 {
-			must(r.t, r.fetchTo(19))
-			r.once(faultfs.Sync, "16.log", func() { must(r.t, r.fetchTo(20)) })
-			must(r.t, r.log.Flush())
+			must.Succeed(r.t, r.fetchTo(19))
+			r.once(faultfs.Sync, "16.log", func() { must.Succeed(r.t, r.fetchTo(20)) })
+			must.Succeed(r.t, r.log.Flush())
 			return 19
 		},
 		"append during a shared sync": func(r *replicaLog) int64 {
-			must(r.t, r.fetchTo(19))
-			must(r.t, FlushAll([]*Log{r.log}, func() error { return r.fetchTo(20) }))
+			must.Succeed(r.t, r.fetchTo(19))
+			must.Succeed(r.t, FlushAll([]*Log{r.log}, func() error { return r.fetchTo(20) }))
 			return 19
 		},
 		"truncation before the flush of a roll": func(r *replicaLog) int64 {
 			r.leaveUnflushed()
-			must(r.t, errors.Join(r.log.TruncateTo(9), r.fetchTo(11)))
+			must.Succeed(r.t, errors.Join(r.log.TruncateTo(9), r.fetchTo(11)))
 			r.tick()
 			return 8
 		},
 		"flush before the flush of a roll": func(r *replicaLog) int64 {
 			r.leaveUnflushed()
-			must(r.t, r.log.Flush())
+			must.Succeed(r.t, r.log.Flush())
 			r.tick()
 			return 19
 		},
 		"flush.messages": func(r *replicaLog) int64 {
 			r.configure(func(c *Config) { c.FlushMessages = 2 })
-			must(r.t, r.fetchTo(19))
+			must.Succeed(r.t, r.fetchTo(19))
 			return 18
 		},
 		"no space for the epochs": func(r *replicaLog) int64 {
@@ -160,7 +161,7 @@ func TestRecoveryPointCoversOnlyWhatIsDurable(t *testing.T) {
 				}
 				return nil
 			}
-			must(r.t, errors.Join(r.log.FlushEpochs(), r.log.Flush(), FlushAll([]*Log{r.log}, r.syncFileSystem)))
+			must.Succeed(r.t, errors.Join(r.log.FlushEpochs(), r.log.Flush(), FlushAll([]*Log{r.log}, r.syncFileSystem)))
 			return 12
 		},
 		"failed sync": func(r *replicaLog) int64 {
@@ -188,16 +189,16 @@ func TestRecoveryPointCoversOnlyWhatIsDurable(t *testing.T) {
 
 func TestLateCompactionRestoresNoRecords(t *testing.T) {
 	retain := func(r *replicaLog) {
-		must(r.t, r.log.SetStartOffset(8))
+		must.Succeed(r.t, r.log.SetStartOffset(8))
 		_, _, err := r.log.deleteSomeExpired(BelowStart, r.clock(), 0)
-		must(r.t, err)
+		must.Succeed(r.t, err)
 	}
 	for name, overtake := range map[string]func(*replicaLog){
-		"truncation":             func(r *replicaLog) { must(r.t, r.log.TruncateTo(9)) },
-		"truncation and appends": func(r *replicaLog) { must(r.t, errors.Join(r.log.TruncateTo(7), r.fetchTo(15))) },
+		"truncation":             func(r *replicaLog) { must.Succeed(r.t, r.log.TruncateTo(9)) },
+		"truncation and appends": func(r *replicaLog) { must.Succeed(r.t, errors.Join(r.log.TruncateTo(7), r.fetchTo(15))) },
 		"retention":              retain,
 		"truncation of the second segment": func(r *replicaLog) {
-			must(r.t, errors.Join(r.keepSlice(8), r.log.TruncateTo(9), r.fetchTo(15)))
+			must.Succeed(r.t, errors.Join(r.keepSlice(8), r.log.TruncateTo(9), r.fetchTo(15)))
 		},
 		"retention during the renames": func(r *replicaLog) {
 			r.once(faultfs.Rename, "04.log.cleaned", func() { retain(r) })
@@ -229,27 +230,27 @@ func TestCompletedCopyEqualsItsOriginal(t *testing.T) {
 		}
 	}
 	wantComparison(CopyStale)
-	must(t, r.log.CompleteCopy(original.log))
+	must.Succeed(t, r.log.CompleteCopy(original.log))
 	wantComparison(CopyCurrent)
-	must(t, original.log.TruncateTo(14))
+	must.Succeed(t, original.log.TruncateTo(14))
 	wantComparison(CopyDiverged)
 	replicate(t, original.log, fetched(14, 1, 5))
-	must(t, errors.Join(original.fetchTo(19), original.log.SetStartOffset(2), original.log.AssignEpoch(9)))
-	must(t, r.log.CompleteCopy(original.log))
+	must.Succeed(t, errors.Join(original.fetchTo(19), original.log.SetStartOffset(2), original.log.AssignEpoch(9)))
+	must.Succeed(t, r.log.CompleteCopy(original.log))
 	r.wantState(original.state())
 	r.wantDurable()
 	got, err := readAll(r.log)
 	if want, _ := readAll(original.log); !slices.Equal(got, want) {
 		t.Errorf("records %v, %v, want %v", got, err, want)
 	}
-	must(t, original.prepareCompaction()())
+	must.Succeed(t, original.prepareCompaction()())
 	wantComparison(CopyStale)
 }
 
 func TestTruncationBeyondTheEndDropsOnlyEmptyEpochs(t *testing.T) {
 	r := newReplica(t, 6)
 	want := r.state()
-	must(t, errors.Join(r.log.AssignEpoch(9), r.log.TruncateTo(50)))
+	must.Succeed(t, errors.Join(r.log.AssignEpoch(9), r.log.TruncateTo(50)))
 	if r.log.TruncateTo(-1) == nil || r.log.SetStartOffset(7) == nil {
 		t.Error("an offset outside the log was accepted")
 	}
@@ -275,15 +276,15 @@ func TestRetentionKeepsWhatIsNotReplicated(t *testing.T) {
 				highWatermark, r.log.FirstBaseOffset(), announced, err)
 		}
 	}
-	must(t, errors.Join(r.log.SetStartOffset(15), r.checkOffsetOrder()))
+	must.Succeed(t, errors.Join(r.log.SetStartOffset(15), r.checkOffsetOrder()))
 }
 
 func TestNewSegmentInheritsNoStrayFiles(t *testing.T) {
 	r := newReplica(t, 8)
 	for _, kind := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
-		must(t, vfs.WriteFileAtomic(r.mem, segmentPath(8, kind), []byte(strings.Repeat("x", 408))))
+		must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(8, kind), []byte(strings.Repeat("x", 408))))
 	}
-	must(t, errors.Join(r.fetchTo(12), r.log.Roll(), r.log.Roll(), r.fetchTo(15), r.close()))
+	must.Succeed(t, errors.Join(r.fetchTo(12), r.log.Roll(), r.log.Roll(), r.fetchTo(15), r.close()))
 	want := files(t, stoppedReplica(t).mem, testDir)
 	if diff := diffFiles(want, files(t, r.mem, testDir), layout.Log, "index"); diff != "" {
 		t.Error(diff)

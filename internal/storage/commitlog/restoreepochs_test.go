@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -16,36 +17,36 @@ func TestEpochsAreRestored(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 1))
 	for round := range 30 {
 		w := newTestLog(smallConfig())
-		must(t, w.open())
+		must.Succeed(t, w.open())
 		epoch := int32(random.IntN(3))
-		must(t, w.log.AssignEpoch(epoch))
+		must.Succeed(t, w.log.AssignEpoch(epoch))
 		for range 40 {
 			if random.IntN(6) == 0 {
 				epoch += 1 + int32(random.IntN(2))
-				must(t, w.log.AssignEpoch(epoch))
+				must.Succeed(t, w.log.AssignEpoch(epoch))
 			}
 			o := record.DefaultBuilderOptions()
 			b := record.NewBuilder(o)
-			must(t, b.Append(1000, nil, make([]byte, 40+random.IntN(100)), nil))
+			must.Succeed(t, b.Append(1000, nil, make([]byte, 40+random.IntN(100)), nil))
 			_, err := w.log.AppendAsLeader(b.Bytes(), AppendOptions{LeaderEpoch: epoch})
-			must(t, err)
+			must.Succeed(t, err)
 		}
 		want := slices.Clone(w.log.epochs.Entries())
-		must(t, w.log.AssignEpoch(epoch+1)) // nothing is appended in it: a start forgets it
+		must.Succeed(t, w.log.AssignEpoch(epoch+1)) // nothing is appended in it: a start forgets it
 		whole := slices.Clone(w.log.epochs.Entries())
-		must(t, w.close())
+		must.Succeed(t, w.close())
 		name := w.log.path(checkpoint.LeaderEpochFile)
 		old, err := vfs.ReadFile(w.mem, name)
-		must(t, err)
-		must(t, vfs.WriteFileAtomic(w.mem, name, append([]byte("?\n"), old...)))
+		must.Succeed(t, err)
+		must.Succeed(t, vfs.WriteFileAtomic(w.mem, name, append([]byte("?\n"), old...)))
 		if got, err := RestoreEpochs(w.mem, w.log.Dir(), old); err != nil || !slices.Equal(got, whole) {
 			t.Errorf("round %d: restored %v, want %v: %v", round, got, whole, err)
 		}
-		must(t, w.open())
+		must.Succeed(t, w.open())
 		if got := w.log.epochs.Entries(); !slices.Equal(got, want) {
 			t.Errorf("round %d: got %v, want %v", round, got, want)
 		}
-		must(t, w.close())
+		must.Succeed(t, w.close())
 		if again, err := checkpoint.OpenLeaderEpochs(w.mem, name); err != nil || !slices.Equal(again.Entries(), want) {
 			t.Errorf("round %d: the file has %v: %v", round, again.Entries(), err)
 		}

@@ -1,6 +1,10 @@
 package commitlog
 
-import "testing"
+import (
+	"testing"
+
+	"tidemark/test/harness/must"
+)
 
 func TestExpired(t *testing.T) {
 	policy := func(p CleanupPolicy, ms, bytes int64) *Config {
@@ -53,7 +57,7 @@ func TestExpired(t *testing.T) {
 
 func TestEvictionHurriesAtItsDeadlineOrAtClose(t *testing.T) {
 	w := newTestLog(smallConfig())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	hurry := w.log.hurryAfter(maxEvictionMs)
 	if w.nowMs += maxEvictionMs - 1; hurry() {
 		t.Error("the eviction ends before its deadline")
@@ -62,7 +66,7 @@ func TestEvictionHurriesAtItsDeadlineOrAtClose(t *testing.T) {
 		t.Error("the eviction goes on after its deadline")
 	}
 	hurry = w.log.hurryAfter(maxEvictionMs)
-	if must(t, w.close()); !hurry() {
+	if must.Succeed(t, w.close()); !hurry() {
 		t.Error("the eviction goes on in a closed log")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 // TestRetentionWarnings checks that surprising cases of retention by time behave as in Kafka and get a warning.
@@ -53,30 +54,30 @@ func TestRetentionWarnings(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			w := newTestLog(smallConfig())
 			w.cfg.RetentionMs = test.retention
-			must(t, w.open())
+			must.Succeed(t, w.open())
 			for i, s := range test.segments {
 				if i > 0 {
-					must(t, w.log.Roll())
+					must.Succeed(t, w.log.Roll())
 				}
 				if w.nowMs = t0; s.arrived != nil {
 					w.nowMs = s.arrived[0]
 				}
 				for _, ts := range s.ts {
 					_, err := w.append(record.None, -1, []row{{ts: ts}})
-					must(t, err)
+					must.Succeed(t, err)
 				}
 			}
 			w.nowMs = t0
 			warnings, err := w.log.RetentionWarnings(w.clock())
-			must(t, err)
+			must.Succeed(t, err)
 			if d := cmp.Diff(test.want, warnings); d != "" {
 				t.Error(d)
 			}
 			n, err := w.log.DeleteOldSegments(w.clock())
-			if must(t, err); n != test.deleted {
+			if must.Succeed(t, err); n != test.deleted {
 				t.Errorf("%d deleted, want %d", n, test.deleted)
 			}
-			must(t, w.log.Abandon())
+			must.Succeed(t, w.log.Abandon())
 		})
 	}
 }
@@ -87,19 +88,19 @@ func TestManySegmentsGoInSteps(t *testing.T) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			w := newTestLog(smallConfig())
 			w.cfg.RetentionMs = 1000
-			must(t, w.open())
+			must.Succeed(t, w.open())
 			for i := range n {
 				if i > 0 {
-					must(t, w.log.Roll())
+					must.Succeed(t, w.log.Roll())
 				}
 				_, err := w.append(record.None, -1, []row{{ts: t0}})
-				must(t, err)
+				must.Succeed(t, err)
 			}
 			got, err := w.log.DeleteOldSegments(time.UnixMilli(t0 + 2000))
-			if must(t, err); got != n || w.log.StartOffset() != int64(n) || w.log.EndOffset() != int64(n) {
+			if must.Succeed(t, err); got != n || w.log.StartOffset() != int64(n) || w.log.EndOffset() != int64(n) {
 				t.Errorf("%d deleted, log %d to %d", got, w.log.StartOffset(), w.log.EndOffset())
 			}
-			must(t, w.log.Abandon())
+			must.Succeed(t, w.log.Abandon())
 		})
 	}
 }

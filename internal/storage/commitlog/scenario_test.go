@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -32,7 +33,7 @@ func TestScenarios(t *testing.T) {
 			return out
 		})
 		if w.log != nil {
-			must(t, w.log.Abandon())
+			must.Succeed(t, w.log.Abandon())
 		}
 	})
 }
@@ -252,10 +253,10 @@ func scripts(t *testing.T) map[string][]command {
 	t.Helper()
 	out := map[string][]command{"built-in": script}
 	names, err := filepath.Glob("testdata/scenarios/*.txt")
-	must(t, err)
+	must.Succeed(t, err)
 	for _, name := range names {
 		text, err := os.ReadFile(name)
-		must(t, err)
+		must.Succeed(t, err)
 		if !strings.Contains(string(text), "spoil") {
 			out[filepath.Base(name)] = parseScript(string(text))
 		}
@@ -463,6 +464,6 @@ func crashEverywhere(t *testing.T, commands []command, seed uint64, keep float64
 		if err := after.checkHoles(durable); err != nil {
 			t.Fatalf("seed %d keep %g: after step %d (%s): %v", seed, keep, i, c.name, err)
 		}
-		must(t, after.close())
+		must.Succeed(t, after.close())
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -24,16 +25,16 @@ const month = 30 * 24 * time.Hour
 // after closes the log and opens it again, as a broker does some time later.
 func (w *testLog) after(t *testing.T, later time.Duration) {
 	t.Helper()
-	must(t, w.close())
+	must.Succeed(t, w.close())
 	w.nowMs += later.Milliseconds()
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.log.o.RereadAfter = month
 }
 
 // spoilSealed flips a bit in the middle batch of the second segment, where a seal has no sum.
 func (w *testLog) spoilSealed(t *testing.T) {
 	t.Helper()
-	must(t, w.spoil(command{"spoil", map[string]string{
+	must.Succeed(t, w.spoil(command{"spoil", map[string]string{
 		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",
 	}}))
 }
@@ -66,14 +67,14 @@ func TestScrubReadsSealedSegmentsAgain(t *testing.T) {
 			t.Errorf("%s: read of the damaged batch: %v", when, err)
 		}
 		got, err := w.readAround()
-		must(t, err)
-		must(t, w.checkTimes(got))
+		must.Succeed(t, err)
+		must.Succeed(t, w.checkTimes(got))
 		if len(got) != 8 {
 			t.Errorf("%s: %d records are served, want all but one of 9", when, len(got))
 		}
 		w.after(t, 0)
 	}
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 }
 
 // TestScrubGoesOnWithItsSchedule reads one segment in each run of the broker: the next run does not begin again.
@@ -85,13 +86,13 @@ func TestScrubGoesOnWithItsSchedule(t *testing.T) {
 		for err == nil && !done && w.log.o.Metrics.Reread.Load() == 0 {
 			_, done, err = w.log.Scrub(1)
 		}
-		must(t, err)
+		must.Succeed(t, err)
 		if n, want := w.log.o.Metrics.Reread.Load(), int64(min(1, 2-run)); n != want {
 			t.Errorf("run %d: %d segments read again, want %d", run, n, want)
 		}
 		w.after(t, time.Minute)
 	}
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 }
 
 // TestScrubFindsRotInIndexes spoils an entry in the middle of an index under a log that uses it.
@@ -99,17 +100,18 @@ func TestScrubFindsRotInIndexes(t *testing.T) {
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
 		w := threeSegments(t)
 		w.after(t, month)
-		must(t, w.check())
+		must.Succeed(t, w.check())
 		name := testDir + "/" + layout.FileName(3, suffix)
 		good, err := vfs.ReadFile(w.mem, name)
-		must(t, err)
-		must(t, w.spoil(command{"spoil", map[string]string{"file": layout.FileName(3, suffix), "at": "3", "xor": "1"}}))
+		must.Succeed(t, err)
+		must.Succeed(t, w.spoil(command{"spoil",
+			map[string]string{"file": layout.FileName(3, suffix), "at": "3", "xor": "1"}}))
 		scrubAll(t, w.log)
 		if now, err := vfs.ReadFile(w.mem, name); err != nil || string(now) != string(good) {
 			t.Errorf("%s: %x %v, want %x", suffix, now, err, good)
 		}
-		must(t, w.check())
-		must(t, w.log.Abandon())
+		must.Succeed(t, w.check())
+		must.Succeed(t, w.log.Abandon())
 	}
 }
 
@@ -117,10 +119,10 @@ func TestScrubFindsRotInIndexes(t *testing.T) {
 func TestVoidSeal(t *testing.T) {
 	w := threeSegments(t)
 	w.after(t, 0)
-	must(t, w.log.seals.void(3, w.nowMs))
-	must(t, w.close())
+	must.Succeed(t, w.log.seals.void(3, w.nowMs))
+	must.Succeed(t, w.close())
 	seals, err := ReadSeals(w.mem, testDir)
-	must(t, err)
+	must.Succeed(t, err)
 	if _, ok := seals[0]; !ok || len(seals) != 1 {
 		t.Errorf("seals of %v, want that of segment 0 alone", seals)
 	}
@@ -134,14 +136,14 @@ func TestSealsOfDataFormat1(t *testing.T) {
 	w.nowMs, w.clean = 1_798_000_000_000, true
 	const folder = "testdata/data-format-1"
 	entries, err := os.ReadDir(folder)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, e := range entries {
 		data, err := os.ReadFile(filepath.Join(folder, e.Name()))
-		must(t, err)
-		must(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+e.Name(), data))
+		must.Succeed(t, err)
+		must.Succeed(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+e.Name(), data))
 	}
 	for run, want := range []int64{1, 0} {
-		must(t, w.open())
+		must.Succeed(t, w.open())
 		w.log.o.RereadAfter = month
 		scrubAll(t, w.log)
 		m := w.log.o.Metrics
@@ -149,10 +151,10 @@ func TestSealsOfDataFormat1(t *testing.T) {
 			t.Errorf("run %d: %d segments read again, want %d; %d sealed, %d seals void", run, m.Reread.Load(), want,
 				m.Seals.Load(), m.Segment.SealsVoid.Load())
 		}
-		must(t, w.close())
+		must.Succeed(t, w.close())
 	}
 	data, err := vfs.ReadFile(w.mem, testDir+"/"+SealsFile)
-	must(t, err)
+	must.Succeed(t, err)
 	last := map[int64][]byte{} // as the first release reads the file
 	for rest := data[8:]; len(rest) > 0; {
 		size := binary.BigEndian.Uint32(rest)
@@ -174,7 +176,7 @@ func TestSealsFileStaysSmall(t *testing.T) {
 		scrubAll(t, w.log)
 	}
 	info, err := w.mem.Stat(testDir + "/" + SealsFile)
-	must(t, err)
+	must.Succeed(t, err)
 	if info.Size() > 20_000 {
 		t.Errorf("%d bytes for 2 segments", info.Size())
 	}
@@ -183,14 +185,14 @@ func TestSealsFileStaysSmall(t *testing.T) {
 	if n := w.log.o.Metrics.Seals.Load() + w.log.o.Metrics.Reread.Load(); n != 0 {
 		t.Errorf("%d segments were read again after a restart", n)
 	}
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 }
 
 // TestRereadFailures lets each I/O of a scrub fail that reads sealed segments again, one of them damaged since. The
 // next scrub, in the same run or after a restart, finds the damage.
 func TestRereadFailures(t *testing.T) {
 	w := threeSegments(t)
-	must(t, w.close())
+	must.Succeed(t, w.close())
 	w.spoilSealed(t)
 	w.nowMs += month.Milliseconds()
 	var after *testLog
@@ -214,15 +216,15 @@ func TestRereadFailures(t *testing.T) {
 		after.log.o.RereadAfter = month
 		_, done, err := after.log.Scrub(1 << 20)
 		if err == nil && done {
-			must(t, damaged())
+			must.Succeed(t, damaged())
 		}
-		must(t, after.log.Abandon())
+		must.Succeed(t, after.log.Abandon())
 		after.fs, after.clean = after.mem, true
-		must(t, after.open())
+		must.Succeed(t, after.open())
 		after.log.o.RereadAfter = month
 		scrubAll(t, after.log)
-		must(t, damaged())
-		must(t, after.log.Abandon())
+		must.Succeed(t, damaged())
+		must.Succeed(t, after.log.Abandon())
 		return err
 	})
 }

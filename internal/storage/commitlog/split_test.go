@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -32,7 +33,7 @@ func wideLog(t *testing.T, offsets []int64, more bool) *testLog {
 			data = append(data, fetched(offset, r.ts, 0)...)
 			w.acked, w.bases = append(w.acked, r), append(w.bases, offset)
 		}
-		must(t, vfs.WriteFileAtomic(w.mem, filepath.Join(testDir, layout.FileName(base, layout.Log)), data))
+		must.Succeed(t, vfs.WriteFileAtomic(w.mem, filepath.Join(testDir, layout.FileName(base, layout.Log)), data))
 	}
 	put(0, offsets...)
 	if next := offsets[len(offsets)-1] + 5; more {
@@ -75,12 +76,12 @@ func TestSplitAsKafka(t *testing.T) {
 					w.clean = clean
 					if indexed {
 						for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
-							must(t, vfs.WriteFileAtomic(w.mem, filepath.Join(testDir, layout.FileName(0, suffix)), nil))
+							must.Succeed(t, vfs.WriteFileAtomic(w.mem, filepath.Join(testDir, layout.FileName(0, suffix)), nil))
 						}
 					}
-					must(t, w.open())
-					must(t, w.check())
-					must(t, w.close())
+					must.Succeed(t, w.open())
+					must.Succeed(t, w.check())
+					must.Succeed(t, w.close())
 					if got := segmentFiles(t, w); clean && indexed {
 						if !strings.HasPrefix(got, "00000000000000000000.index") || strings.Contains(got, "2147483648") {
 							t.Errorf("files:\n%s", got)
@@ -88,10 +89,10 @@ func TestSplitAsKafka(t *testing.T) {
 					} else if got != want {
 						t.Errorf("files:\n%s\nKafka's:\n%s", got, want)
 					}
-					must(t, w.open())
+					must.Succeed(t, w.open())
 					appendOne(t, w, "new")
-					must(t, w.check())
-					must(t, w.log.Abandon())
+					must.Succeed(t, w.check())
+					must.Succeed(t, w.log.Abandon())
 				})
 			}
 		}
@@ -135,7 +136,7 @@ func TestSplitOfACompactedSegment(t *testing.T) {
 				spoilBatch(t, w, 0, offset, inRecord)
 			}
 			w.acked = slices.DeleteFunc(w.acked, func(r row) bool { return slices.Contains(c.bad, r.offset) })
-			must(t, w.open())
+			must.Succeed(t, w.open())
 			var bases []int64
 			for _, s := range w.log.view.Load().segments {
 				bases = append(bases, s.BaseOffset())
@@ -149,7 +150,7 @@ func TestSplitOfACompactedSegment(t *testing.T) {
 					t.Errorf("read at %d: %v, %v", r.offset, got, err)
 				}
 			}
-			must(t, w.log.Abandon())
+			must.Succeed(t, w.log.Abandon())
 		})
 	}
 }
@@ -158,17 +159,17 @@ func TestSplitOfACompactedSegment(t *testing.T) {
 // transaction index.
 func TestSplitKeepsTransactions(t *testing.T) {
 	w := newTestLog(smallConfig())
-	must(t, w.open())
-	must(t, abortOne(w.log, 5, 0))
-	must(t, abortOne(w.log, 5, 1))
-	must(t, w.close())
+	must.Succeed(t, w.open())
+	must.Succeed(t, abortOne(w.log, 5, 0))
+	must.Succeed(t, abortOne(w.log, 5, 1))
+	must.Succeed(t, w.close())
 	name := filepath.Join(testDir, layout.FileName(0, layout.Log))
 	data, err := vfs.ReadFile(w.mem, name)
-	must(t, err)
+	must.Succeed(t, err)
 	const far = 5_000_000_000
 	for rest, n := data, 0; len(rest) > 0; n++ {
 		_, entry, more, err := record.NextEntry(rest)
-		must(t, err)
+		must.Succeed(t, err)
 		if n >= 2 {
 			b := record.Batch(entry)
 			b.SetBaseOffset(b.BaseOffset() + far)
@@ -176,18 +177,18 @@ func TestSplitKeepsTransactions(t *testing.T) {
 		rest = more
 	}
 	fresh := newTestLog(smallConfig())
-	must(t, vfs.WriteFileAtomic(fresh.mem, name, data))
+	must.Succeed(t, vfs.WriteFileAtomic(fresh.mem, name, data))
 	for _, clean := range []bool{true, false} {
 		fresh.clean = clean
-		must(t, fresh.open())
+		must.Succeed(t, fresh.open())
 		end := fresh.log.EndOffset()
 		s, err := fresh.log.Read(far, ReadOptions{MaxBytes: 1 << 20, UpTo: end, Isolation: ReadCommitted})
-		must(t, err)
+		must.Succeed(t, err)
 		s.Release()
 		if len(s.AbortedTxns) != 1 || s.AbortedTxns[0].FirstOffset != far+2 {
 			t.Errorf("clean %v: aborted transactions %+v", clean, s.AbortedTxns)
 		}
-		must(t, fresh.log.Abandon())
+		must.Succeed(t, fresh.log.Abandon())
 	}
 }
 
@@ -211,14 +212,14 @@ func TestSplitSurvivesFailures(t *testing.T) {
 			}
 			for _, keep := range Sample(3, []float64{0, 0.5, 1}) {
 				after := w.crash(rand.New(rand.NewPCG(runs, 1)), keep)
-				must(t, after.open())
+				must.Succeed(t, after.open())
 				if cerr := after.check(); cerr != nil {
 					t.Fatalf("run %d, keep %g, after %v: %v", runs, keep, err, cerr)
 				}
-				must(t, after.close())
-				must(t, after.open())
-				must(t, after.check())
-				must(t, after.log.Abandon())
+				must.Succeed(t, after.close())
+				must.Succeed(t, after.open())
+				must.Succeed(t, after.check())
+				must.Succeed(t, after.log.Abandon())
 			}
 			return err
 		})
@@ -232,7 +233,7 @@ func TestSplitSurvivesFailures(t *testing.T) {
 func syncAll(t *testing.T, w *testLog) {
 	t.Helper()
 	whole, err := vfs.OpenWhole(w.mem, testDir)
-	must(t, err)
-	must(t, whole.Sync())
-	must(t, whole.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, whole.Sync())
+	must.Succeed(t, whole.Close())
 }

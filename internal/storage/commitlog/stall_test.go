@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -63,23 +64,23 @@ func TestAppendsDoNotWaitForMaintenance(t *testing.T) {
 			w.cfg.RetentionBytes, w.cfg.SegmentIndexBytes = 1, 2400
 			disk := &stallingDisk{t: t, onlySyncs: name == "roll"} // appends need the files that a roll creates
 			w.fs = faultfs.Wrap(w.mem, disk)
-			must(t, w.open())
+			must.Succeed(t, w.open())
 			w.log.o.Files.SetLimit(100)
 			for range 4 {
-				must(t, w.log.Roll())
+				must.Succeed(t, w.log.Roll())
 				_, err := w.append(record.None, 7, []row{{ts: 1, value: "v"}})
-				must(t, err)
+				must.Succeed(t, err)
 				w.tick()
 			}
 			disk.log = w.log
 			disk.armed.Store(true)
-			must(t, job(w.log))
+			must.Succeed(t, job(w.log))
 			w.tick()
 			disk.armed.Store(false)
 			if held := disk.held.Load(); held == 0 || w.log.EndOffset() != 4+held {
 				t.Errorf("the log ends at %d after 4 and %d appends", w.log.EndOffset(), held)
 			}
-			must(t, w.close())
+			must.Succeed(t, w.close())
 		})
 	}
 }

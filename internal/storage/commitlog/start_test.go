@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -16,12 +17,12 @@ import (
 // TestStartLooksAtTheLastSegmentOnly counts what a start after a clean stop asks of the disk.
 func TestStartLooksAtTheLastSegmentOnly(t *testing.T) {
 	w := newTestLog(smallConfig())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	for i := range int64(400) {
 		_, err := w.append(0, -1, []row{{ts: 1000 + i, value: strings.Repeat("v", 300)}})
-		must(t, err)
+		must.Succeed(t, err)
 	}
-	must(t, w.close())
+	must.Succeed(t, w.close())
 	last := ""
 	for name := range files(t, w.mem, testDir) {
 		if strings.HasSuffix(name, ".log") && name > last {
@@ -37,7 +38,7 @@ func TestStartLooksAtTheLastSegmentOnly(t *testing.T) {
 		calls[string(op)]++
 		return nil
 	}))
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	if calls["ReadDir"]+calls["readdir"] > 1 {
 		t.Errorf("the folder was listed more than once: %v", calls)
 	}
@@ -50,26 +51,26 @@ func TestStartLooksAtTheLastSegmentOnly(t *testing.T) {
 	}
 	t.Logf("calls: %v", calls)
 	w.fs = w.mem
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 }
 
 // TestManySegmentsFewDescriptors visits every segment of a log with a small descriptor cache.
 func TestManySegmentsFewDescriptors(t *testing.T) {
 	w := newTestLog(smallConfig())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	for i := range int64(600) {
 		_, err := w.append(0, -1, []row{{ts: 1000 + i, value: strings.Repeat("v", 900)}})
-		must(t, err)
+		must.Succeed(t, err)
 	}
-	must(t, w.close())
+	must.Succeed(t, w.close())
 	open, most := 0, 0
 	w.fs = countingFS{w.mem, &open, &most}
-	must(t, w.open())
-	must(t, w.check())
+	must.Succeed(t, w.open())
+	must.Succeed(t, w.check())
 	if len(w.log.view.Load().segments) != 600 || most > 12 {
 		t.Errorf("%d segments, at most %d descriptors at once", len(w.log.view.Load().segments), most)
 	}
-	must(t, w.log.Abandon())
+	must.Succeed(t, w.log.Abandon())
 	if open != 0 {
 		t.Errorf("%d descriptors left open", open)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -24,7 +25,7 @@ func TestEachStepOfASwapIsDurableBeforeTheNext(t *testing.T) {
 		}
 		return nil
 	}
-	must(t, errors.Join(r.log.renameToSwap(fresh), r.log.renameToCleaned(fresh)))
+	must.Succeed(t, errors.Join(r.log.renameToSwap(fresh), r.log.renameToCleaned(fresh)))
 	if r.wantDurable(); renames != 4 {
 		t.Errorf("%d renames of logs, want 4", renames)
 	}
@@ -33,8 +34,9 @@ func TestEachStepOfASwapIsDurableBeforeTheNext(t *testing.T) {
 // The process was killed after it had renamed the replacement of the segments 4 and 8, but before it synced the folder.
 func TestPowerLossWhileOpenCompletesASwap(t *testing.T) {
 	r, name := stoppedReplica(t), segmentPath(4, layout.Log)
-	must(t, vfs.WriteFileAtomic(r.mem, name+segment.CleanedSuffix, slices.Concat(leaderBatch(t, 6), leaderBatch(t, 10))))
-	must(t, r.mem.Rename(name+segment.CleanedSuffix, name+segment.SwapSuffix))
+	must.Succeed(t, vfs.WriteFileAtomic(r.mem, name+segment.CleanedSuffix,
+		slices.Concat(leaderBatch(t, 6), leaderBatch(t, 10))))
+	must.Succeed(t, r.mem.Rename(name+segment.CleanedSuffix, name+segment.SwapSuffix))
 	r.atEachPowerLoss(func(rows []row) {
 		if len(rows) != 15 && (len(rows) != 9 || rows[4].offset != 6 || rows[5].offset != 10) {
 			t.Fatalf("records %v", rows)
@@ -48,7 +50,7 @@ func TestSwapFilesAfterTheLowestCleanedFileAreDiscarded(t *testing.T) {
 	for base, suffix := range map[int64]string{
 		0: segment.TemporarySuffix, 4: segment.CleanedSuffix, 7: segment.SwapSuffix, 11: segment.CleanedSuffix,
 	} {
-		must(t, vfs.WriteFileAtomic(r.mem, segmentPath(base, layout.Log+suffix), leaderBatch(t, 10)))
+		must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(base, layout.Log+suffix), leaderBatch(t, 10)))
 	}
 	r.opened().wantState(newReplica(t, 15).state())
 	for name := range files(t, r.mem, testDir) {

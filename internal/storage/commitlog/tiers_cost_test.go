@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
 )
 
@@ -148,9 +149,9 @@ func consume(t *testing.T, tiers commitlog.Tiers, offset int64, fetches, maxByte
 		s, err := tiers.Read(offset, commitlog.ReadOptions{
 			MaxBytes: maxBytes, MinOneBatch: true, UpTo: 1 << 62, Isolation: commitlog.ReadCommitted,
 		})
-		check(t, err)
+		must.Succeed(t, err)
 		data, err := s.Bytes()
-		check(t, err)
+		must.Succeed(t, err)
 		for got += int64(len(data)); len(data) > 0; {
 			h, _, rest, err := record.NextEntry(data)
 			if err != nil || h.BaseOffset != offset {

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -87,14 +88,14 @@ func (f shelvedFile) ReadAt(p []byte, pos int64) (int, error) {
 func (s *shelf) put(t testing.TB, name string, l *Log) (copies []segment.Remote) {
 	t.Helper()
 	segments, err := l.Segments()
-	must(t, err)
+	must.Succeed(t, err)
 	for _, one := range segments[:len(segments)-1] {
 		files := &shelved{shelf: s, name: name + "/" + layout.FileName(one.BaseOffset, ""), files: map[string][]byte{}}
 		for suffix, base := range map[string]int64{layout.Log: one.BaseOffset, layout.OffsetIndex: one.BaseOffset,
 			layout.TimeIndex: one.BaseOffset, layout.TxnIndex: one.BaseOffset, layout.Snapshot: one.NextOffset} {
 			files.files[suffix], err = vfs.ReadFile(l.FS(), l.path(layout.FileName(base, suffix)))
 			if suffix != layout.TxnIndex || !errors.Is(err, fs.ErrNotExist) {
-				must(t, err)
+				must.Succeed(t, err)
 			}
 		}
 		copies = append(copies, segment.Remote{
@@ -120,7 +121,7 @@ func tierOptions(segmentBytes, interval int32) Options {
 func openWith(t testing.TB, o Options) *Log {
 	t.Helper()
 	l, err := Open(o)
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = l.Abandon() })
 	l.UpdateHighWatermark(l.EndOffset())
 	return l
@@ -142,13 +143,13 @@ func newWriter(t testing.TB, o Options) *writer {
 func (w *writer) add(batch []byte, origin Origin) {
 	w.t.Helper()
 	info, err := w.log.AppendAsLeader(batch, AppendOptions{Origin: origin})
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	w.log.UpdateHighWatermark(w.log.EndOffset())
 	s, err := w.log.Read(info.BaseOffset, ReadOptions{MinOneBatch: true, UpTo: w.log.EndOffset()})
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	defer s.Release()
 	stored, err := s.Bytes()
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	w.batches = append(w.batches, stored)
 }
 
@@ -160,7 +161,7 @@ func (w *writer) inTxn(pid, ts int64) {
 	o := record.DefaultBuilderOptions()
 	o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = pid, 0, w.seq[pid], true
 	b := record.NewBuilder(o)
-	must(w.t, b.Append(ts, nil, []byte("in a transaction"), nil))
+	must.Succeed(w.t, b.Append(ts, nil, []byte("in a transaction"), nil))
 	w.add(b.Bytes(), OriginClient)
 	w.seq[pid], w.open[pid] = w.seq[pid]+1, true
 }
@@ -169,7 +170,7 @@ func marker(t testing.TB, offset, pid, ts int64, commit bool) []byte {
 	o := record.DefaultBuilderOptions()
 	o.BaseOffset, o.LeaderEpoch, o.ProducerID, o.ProducerEpoch = offset, 0, pid, 0
 	b, err := record.EndTxnMarker(o, ts, record.EndTxn{Commit: commit})
-	must(t, err)
+	must.Succeed(t, err)
 	return b
 }
 
@@ -182,7 +183,7 @@ func replicate(t testing.TB, l *Log, batches ...[]byte) {
 	t.Helper()
 	for _, b := range batches {
 		_, err := l.AppendAsFollower(bytes.Clone(b))
-		must(t, err)
+		must.Succeed(t, err)
 		l.UpdateHighWatermark(l.EndOffset())
 	}
 }
@@ -194,22 +195,22 @@ func (s *shelf) tiered(t testing.TB, o Options, batches [][]byte, start, local i
 	o.Config.RemoteStorageEnable, o.Tier = true, s
 	l := openWith(t, o)
 	if first := record.Batch(batches[0]).BaseOffset(); first > 0 {
-		must(t, l.TruncateFully(first))
+		must.Succeed(t, l.TruncateFully(first))
 	}
 	for _, b := range batches {
 		if end := l.EndOffset(); len(rolls) > 0 && end == local || slices.Contains(rolls, end) {
-			must(t, l.Roll())
+			must.Succeed(t, l.Roll())
 		}
 		replicate(t, l, b)
 	}
 	v := l.view.Load()
 	local = v.segments[v.floor(local)].BaseOffset()
-	must(t, l.Close())
+	must.Succeed(t, l.Close())
 	entries, err := o.FS.ReadDir(o.Dir)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, e := range entries {
 		if base, _, named := layout.ParseFile(e.Name()); named && base < local {
-			must(t, o.FS.Remove(filepath.Join(o.Dir, e.Name())))
+			must.Succeed(t, o.FS.Remove(filepath.Join(o.Dir, e.Name())))
 		}
 	}
 	o.Clean, o.StartOffset, o.StartListed = true, start, true
@@ -251,14 +252,14 @@ func newTieredPair(t *testing.T, seed uint64) *tieredPair {
 			for pid := range int64(3) {
 				replicate(t, branch, marker(t, branch.EndOffset(), pid, 1<<50, false))
 			}
-			must(t, errors.Join(branch.Roll(), other.Roll(), w.whole.log.Roll()))
+			must.Succeed(t, errors.Join(branch.Roll(), other.Roll(), w.whole.log.Roll()))
 		}
 	}
-	must(t, errors.Join(other.Roll(), w.whole.log.Roll()))
+	must.Succeed(t, errors.Join(other.Roll(), w.whole.log.Roll()))
 	w.chain(w.shelf.put(t, "a", w.whole.log), w.shelf.put(t, "b", other), w.shelf.put(t, "branch", branch), forkOffset)
 	var err error
 	w.rows, err = readAll(w.whole.log)
-	must(t, err)
+	must.Succeed(t, err)
 	end := w.whole.log.EndOffset()
 	start := pick(rng, 0, rng.Int64N(end/3))
 	w.log = w.shelf.tiered(t, options(), w.whole.batches, start, end/2+rng.Int64N(end/2))
@@ -313,7 +314,7 @@ func (w *tieredPair) described(local bool) Options {
 	for _, d := range w.shelf.copies {
 		if d.Next > o.StartOffset && (!local || d.Base < w.log.FirstBaseOffset()) {
 			byBase[d.Base] = d
-			must(w.t, vfs.WriteFileAtomic(o.FS, filepath.Join(o.Dir, layout.FileName(d.Base, layout.Log)), nil))
+			must.Succeed(w.t, vfs.WriteFileAtomic(o.FS, filepath.Join(o.Dir, layout.FileName(d.Base, layout.Log)), nil))
 		}
 	}
 	o.Described = func(base int64) (segment.Remote, bool) { d, remote := byBase[base]; return d, remote }

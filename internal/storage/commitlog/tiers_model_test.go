@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
 )
 
@@ -79,7 +80,7 @@ func (w *tieredPair) askRead(l asked, offset int64, o ReadOptions) error {
 	}
 	defer s.Release()
 	data, err := s.Bytes()
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	i, _ := slices.BinarySearchFunc(w.whole.batches, offset, func(b []byte, offset int64) int {
 		return int(record.Batch(b).LastOffset() - offset)
 	})
@@ -105,7 +106,7 @@ func (w *tieredPair) askRead(l asked, offset int64, o ReadOptions) error {
 // checkAborted wants all aborted transactions that overlap [from, to), and none that the log lacks.
 func (w *tieredPair) checkAborted(got []index.AbortedTxn, from, to int64) error {
 	all, err := w.whole.log.collectAborted(w.whole.log.view.Load().segments, 0, w.log.EndOffset())
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	same := func(a index.AbortedTxn) func(index.AbortedTxn) bool {
 		return func(b index.AbortedTxn) bool { return a.FirstOffset == b.FirstOffset && a.LastOffset == b.LastOffset }
 	}
@@ -135,19 +136,19 @@ func TestBothTiersAnswerAsOneLog(t *testing.T) {
 	eachTieredPair(t, 6, func(w *tieredPair) {
 		t, tiers := w.t, w.log.Tiers(w.t.Context())
 		page, err := tiers.Reader()
-		must(t, err)
+		must.Succeed(t, err)
 		offline, err := OpenReader(w.described(true))
-		must(t, err)
+		must.Succeed(t, err)
 		for _, ask := range w.questions(80) {
 			w.shelf.reset()
 			own := ask(w.log)
 			if own != nil && !errors.Is(own, ErrRemote) || w.shelf.uses > 0 {
 				t.Fatalf("the log itself: %v, after %d uses of the store", own, w.shelf.uses)
 			}
-			if must(t, ask(tiers)); own == nil && w.shelf.uses > 0 {
+			if must.Succeed(t, ask(tiers)); own == nil && w.shelf.uses > 0 {
 				t.Fatal("the store was used for an answer that the log had")
 			}
-			must(t, errors.Join(ask(page), ask(offline)))
+			must.Succeed(t, errors.Join(ask(page), ask(offline)))
 		}
 		for _, r := range []*Reader{page, offline} {
 			w.checkStretches(r)
@@ -163,7 +164,7 @@ func (w *tieredPair) checkStretches(r *Reader) {
 	start, local := w.log.StartOffset(), w.log.FirstBaseOffset()
 	for range 5 {
 		earliest, covered := pick(w.rng, w.rows...).ts, map[int64]bool{}
-		must(w.t, r.EachStretch(earliest, earliest+1000, start, local, func(s Stretch) error {
+		must.Succeed(w.t, r.EachStretch(earliest, earliest+1000, start, local, func(s Stretch) error {
 			d := w.shelf.copies[slices.IndexFunc(w.shelf.copies, func(d segment.Remote) bool { return d.Base == s.Segment })]
 			sc := record.NewScanner(bytes.NewReader(filesOf(d)[layout.Log]), s.Pos, s.End)
 			for sc.Next() {
@@ -204,7 +205,7 @@ func TestFailingStoreIsNeverDamage(t *testing.T) {
 					w.t.Fatalf("%q at use %d gave %v", failure, failAt, err)
 				}
 				if w.shelf.uses < failAt {
-					must(w.t, err)
+					must.Succeed(w.t, err)
 					break
 				}
 			}
@@ -237,7 +238,7 @@ func TestWrongRemoteIndexesGiveRightAnswers(t *testing.T) {
 			}
 		}
 		for _, ask := range w.questions(100) {
-			must(w.t, ask(w.log.Tiers(w.t.Context())))
+			must.Succeed(w.t, ask(w.log.Tiers(w.t.Context())))
 		}
 		if n := w.log.o.Metrics.Segment.Damages.Load(); n > 0 {
 			w.t.Errorf("%d damages", n)
@@ -268,7 +269,7 @@ func TestGapIsNeverPassedOver(t *testing.T) {
 				if err := ask(w.log.Tiers(w.t.Context())); errors.Is(err, segment.ErrRemoteFailed) {
 					refused++
 				} else {
-					must(w.t, err)
+					must.Succeed(w.t, err)
 				}
 			}
 		}

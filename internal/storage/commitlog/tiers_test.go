@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -26,13 +27,13 @@ func rolled(t *testing.T, segments int64, write func(w *writer, i int64) bool) *
 			w.whole.plain(t0+i, 50)
 		}
 		if i%10 == 9 {
-			must(t, w.whole.log.Roll())
+			must.Succeed(t, w.whole.log.Roll())
 		}
 	}
 	w.shelf.copies = w.shelf.put(t, "a", w.whole.log)
 	var err error
 	w.rows, err = readAll(w.whole.log)
-	must(t, err)
+	must.Succeed(t, err)
 	o := tierOptions(1<<20, 200)
 	o.Config.LocalRetentionBytes = 0
 	w.log = w.shelf.tiered(t, o, w.whole.batches, 0, 10*segments-20, 10*segments-10)
@@ -63,19 +64,19 @@ func TestReaderNeedsTheStoreOnlyForRemoteAnswers(t *testing.T) {
 			t.Errorf("offset %d: %v and %v, want %v", offset, read, found, want)
 		}
 	}
-	must(t, errors.Join(w.askMax(w.log), w.askTime(w.log, t0+25, 20)))
+	must.Succeed(t, errors.Join(w.askMax(w.log), w.askTime(w.log, t0+25, 20)))
 
 	w.shelf.unknown = true
 	for _, l := range []asked{w.log, w.tiers()} {
-		must(t, w.askRead(l, 40, everything))
+		must.Succeed(t, w.askRead(l, 40, everything))
 		for _, err := range []error{w.askRead(l, 39, everything), w.askTime(l, t0+50, 60), w.askMax(l)} {
 			if !errors.Is(err, ErrTierUnknown) {
 				t.Errorf("before the metadata is loaded: %v", err)
 			}
 		}
 	}
-	must(t, w.log.SetStartOffset(40))
-	must(t, errors.Join(w.askTime(w.log, t0, 60), w.askMax(w.log)))
+	must.Succeed(t, w.log.SetStartOffset(40))
+	must.Succeed(t, errors.Join(w.askTime(w.log, t0, 60), w.askMax(w.log)))
 	if err := w.askRead(w.tiers(), 39, everything); !errors.As(err, new(*OffsetOutOfRangeError)) || w.shelf.uses > 0 {
 		t.Errorf("below the start: %v, after %d uses of the store", err, w.shelf.uses)
 	}
@@ -89,7 +90,7 @@ func TestRemoteAnswersThatKafkaMisses(t *testing.T) {
 		}
 		return i == 3
 	})
-	must(t, w.log.SetStartOffset(5))
+	must.Succeed(t, w.log.SetStartOffset(5))
 	if f, found, err := w.tiers().OffsetForTime(t0+20, 60, nil); err != nil || !found || f.Offset != 20 {
 		t.Errorf("time: %+v, %v, %v", f, found, err)
 	}
@@ -107,9 +108,9 @@ func TestRemoteSegmentWithoutTimestamps(t *testing.T) {
 		return i/10 == 1
 	})
 	offline, err := OpenReader(w.described(true))
-	must(t, err)
+	must.Succeed(t, err)
 	for _, l := range []asked{w.tiers(), offline} {
-		must(t, errors.Join(w.askTime(l, t0+15, 50), w.askTime(l, t0+100, 50), w.askMax(l)))
+		must.Succeed(t, errors.Join(w.askTime(l, t0+15, 50), w.askTime(l, t0+100, 50), w.askMax(l)))
 	}
 	if n := w.log.o.Metrics.Segment.IndexesRebuilt.Load(); n > 0 {
 		t.Errorf("%d rebuilds", n)
@@ -133,7 +134,7 @@ func TestReadCommittedAsksFewSegments(t *testing.T) {
 		return true
 	})
 	for offset := range int64(300) {
-		must(t, errors.Join(w.askRead(w.tiers(), offset, everything),
+		must.Succeed(t, errors.Join(w.askRead(w.tiers(), offset, everything),
 			w.askRead(w.tiers(), offset, ReadOptions{MinOneBatch: true, UpTo: 300, Isolation: ReadCommitted})))
 	}
 	for offset, want := range map[int64]string{
@@ -142,18 +143,18 @@ func TestReadCommittedAsksFewSegments(t *testing.T) {
 	} {
 		w.log.tier.env.Store(nil) // forget the snapshots
 		w.opened()
-		must(t, w.askRead(w.tiers(), offset, everything))
+		must.Succeed(t, w.askRead(w.tiers(), offset, everything))
 		if got := w.opened(); got != want {
 			t.Errorf("offset %d opened %q, want %q", offset, got, want)
 		}
-		must(t, w.askRead(w.tiers(), offset, everything))
+		must.Succeed(t, w.askRead(w.tiers(), offset, everything))
 		if got := w.opened(); strings.Contains(got, layout.Snapshot) {
 			t.Errorf("offset %d opened %q again", offset, got)
 		}
 	}
 
 	w.shelf.copies = slices.Delete(slices.Clone(w.shelf.copies), 4, 5)
-	must(t, w.askRead(w.tiers(), 10, everything))
+	must.Succeed(t, w.askRead(w.tiers(), 10, everything))
 	if err := w.askRead(w.tiers(), 30, everything); !errors.Is(err, segment.ErrRemoteFailed) ||
 		!strings.Contains(err.Error(), "offsets 40 to 49 of t-0") {
 		t.Errorf("a transaction is open before a gap: %v", err)
@@ -185,11 +186,11 @@ func TestLogChangesDuringRemoteCall(t *testing.T) {
 				}
 				return i == 2 || i == 44 || i == 7
 			})
-			must(t, w.log.SetStartOffset(8))
+			must.Succeed(t, w.log.SetStartOffset(8))
 			happened, w.shelf.before = false, func() error {
 				if w.shelf.uses == at {
 					happened = true
-					must(t, change(w))
+					must.Succeed(t, change(w))
 				}
 				return nil
 			}
@@ -205,11 +206,11 @@ func TestRetentionDeletesObjectDuringCall(t *testing.T) {
 		w := rolled(t, 6, nil)
 		w.shelf.before = func() error {
 			w.shelf.before, w.shelf.copies = nil, w.shelf.copies[2:]
-			must(t, w.log.SetStartOffset(20))
+			must.Succeed(t, w.log.SetStartOffset(20))
 			return errors.New("no such object")
 		}
 		if !read {
-			must(t, w.askTime(w.tiers(), t0, 60))
+			must.Succeed(t, w.askTime(w.tiers(), t0, 60))
 		} else if err := w.askRead(w.tiers(), 0, everything); !errors.As(err, new(*OffsetOutOfRangeError)) {
 			t.Error(err)
 		}
@@ -222,20 +223,20 @@ func TestRemoteDamageIsReportedOnce(t *testing.T) {
 	filesOf(w.shelf.copies[1])[layout.Log][5*size-1] ^= 1
 	for range 2 {
 		s, err := w.tiers().Read(10, everything)
-		if must(t, err); s.SizeBytes != 4*size {
+		if must.Succeed(t, err); s.SizeBytes != 4*size {
 			t.Errorf("%d bytes before the damage, want %d", s.SizeBytes, 4*size)
 		}
 		if err := w.askRead(w.tiers(), 14, everything); !errors.Is(err, ErrCorruptMessage) ||
 			!strings.Contains(err.Error(), "a/00000000000000000010") {
 			t.Errorf("at the damage: %v", err)
 		}
-		must(t, w.askRead(w.tiers(), 15, everything))
+		must.Succeed(t, w.askRead(w.tiers(), 15, everything))
 		if f, _, err := w.tiers().OffsetForTime(t0+14, 50, nil); err != nil || f.Offset != 15 {
 			t.Errorf("time: %+v, %v", f, err)
 		}
 	}
 	page, err := w.tiers().Reader()
-	must(t, err)
+	must.Succeed(t, err)
 	_, local := w.log.FirstDamage()
 	if n := w.log.o.Metrics.Segment.Damages.Load(); n != 1 || local || page.AfterDamage(14) != 15 {
 		t.Errorf("%d damages; local: %v; they end at %d", n, local, page.AfterDamage(14))
@@ -249,7 +250,7 @@ func large(t *testing.T, valueBytes int) *tieredPair {
 	for i := range int64(100) {
 		w.whole.plain(t0+i, valueBytes)
 	}
-	must(t, w.whole.log.Roll())
+	must.Succeed(t, w.whole.log.Roll())
 	w.shelf.copies = w.shelf.put(t, "a", w.whole.log)
 	w.whole.plain(t0+100, 1)
 	w.log = w.shelf.tiered(t, tierOptions(1<<30, 4096), w.whole.batches[100:], 0, 100)
@@ -283,7 +284,7 @@ func TestRemoteRebuildGoesOnInLaterCalls(t *testing.T) {
 	}
 	w.shelf.before = nil
 	w.shelf.reset()
-	must(t, w.askRead(w.tiers(), 80, oneBatch))
+	must.Succeed(t, w.askRead(w.tiers(), 80, oneBatch))
 	if n := w.log.o.Metrics.Segment.IndexesRebuilt.Load(); n != 1 || w.shelf.bytes > 100_000 {
 		t.Errorf("%d rebuilds, and the same fetch again read %d bytes", n, w.shelf.bytes)
 	}
@@ -292,9 +293,9 @@ func TestRemoteRebuildGoesOnInLaterCalls(t *testing.T) {
 func TestRemoteIndexWithoutEntriesIsRebuilt(t *testing.T) {
 	w := large(t, 200_000)
 	filesOf(w.shelf.copies[0])[layout.OffsetIndex] = nil
-	must(t, errors.Join(w.askRead(w.tiers(), 97, oneBatch), w.askRead(w.tiers(), 98, oneBatch)))
+	must.Succeed(t, errors.Join(w.askRead(w.tiers(), 97, oneBatch), w.askRead(w.tiers(), 98, oneBatch)))
 	w.shelf.reset()
-	if must(t, w.askRead(w.tiers(), 99, oneBatch)); w.shelf.uses > 30 {
+	if must.Succeed(t, w.askRead(w.tiers(), 99, oneBatch)); w.shelf.uses > 30 {
 		t.Errorf("%d uses of the store for one batch", w.shelf.uses)
 	}
 }
@@ -318,7 +319,7 @@ func TestCallersShareOneRemoteRebuild(t *testing.T) {
 
 func TestLegacyOffsetsIncludeRemoteSegments(t *testing.T) {
 	w := rolled(t, 5, nil)
-	must(t, w.log.SetStartOffset(13))
+	must.Succeed(t, w.log.SetStartOffset(13))
 	want := func(ts int64, limit int, want ...int64) {
 		t.Helper()
 		if got, err := w.log.LegacyOffsets(ts, limit, -1); err != nil || !slices.Equal(got, want) {
@@ -344,14 +345,14 @@ func TestDescribedSegmentsCostNoRequest(t *testing.T) {
 			remote = 4
 		}
 		r, err := OpenReader(o)
-		must(t, err)
+		must.Succeed(t, err)
 		segments, err := r.Segments()
-		must(t, err)
+		must.Succeed(t, err)
 		outline, err := r.Outline()
-		must(t, errors.Join(err, r.LoadMaxima(), r.LoadMaximaBefore(t0+35)))
+		must.Succeed(t, errors.Join(err, r.LoadMaxima(), r.LoadMaximaBefore(t0+35)))
 		var each []SegmentInfo
 		_, end, err := EachSegment(o, func(s SegmentInfo) error { each = append(each, s); return nil })
-		if must(t, err); end != 60 || r.EndOffset() != 60 || !slices.Equal(each, segments) || w.shelf.uses > 0 {
+		if must.Succeed(t, err); end != 60 || r.EndOffset() != 60 || !slices.Equal(each, segments) || w.shelf.uses > 0 {
 			t.Fatalf("ends %d and %d after %d uses of the store:\n%+v\n%+v", end, r.EndOffset(), w.shelf.uses, each, segments)
 		}
 		for i, s := range segments {
@@ -361,7 +362,7 @@ func TestDescribedSegmentsCostNoRequest(t *testing.T) {
 		}
 
 		trace, found, err := r.TraceOffset(27)
-		must(t, errors.Join(err, r.EachStretch(t0+25, t0+26, 0, 60, func(Stretch) error { return nil })))
+		must.Succeed(t, errors.Join(err, r.EachStretch(t0+25, t0+26, 0, 60, func(Stretch) error { return nil })))
 		if !found || !trace.Remote || trace.SegmentBase != 20 || trace.OffsetEntry.Offset <= 20 {
 			t.Errorf("trace: %+v", trace)
 		}
@@ -379,9 +380,9 @@ func TestDescribedSegmentsCostNoRequest(t *testing.T) {
 func TestReaderOfBothTiersShowsRemoteFiles(t *testing.T) {
 	w := rolled(t, 5, nil)
 	page, err := w.tiers().Reader()
-	must(t, err)
+	must.Succeed(t, err)
 	outline, err := page.Outline()
-	if must(t, err); len(outline) != 5 || !outline[2].Remote || outline[3].Remote || w.shelf.uses > 0 {
+	if must.Succeed(t, err); len(outline) != 5 || !outline[2].Remote || outline[3].Remote || w.shelf.uses > 0 {
 		t.Fatalf("%+v, after %d uses of the store", outline, w.shelf.uses)
 	}
 	for _, base := range []int64{10, 30} {
@@ -391,12 +392,12 @@ func TestReaderOfBothTiersShowsRemoteFiles(t *testing.T) {
 			t.Errorf("%s: %x, %v; want %x", name, got, err, want)
 		}
 	}
-	must(t, errors.Join(page.Close(), w.log.TruncateTo(35)))
+	must.Succeed(t, errors.Join(page.Close(), w.log.TruncateTo(35)))
 	err = page.EachStretch(0, math.MaxInt64, 30, 50, func(Stretch) error { return io.EOF })
 	if !errors.Is(err, ErrClosed) {
 		t.Errorf("stretches of a truncated segment: %v", err)
 	}
-	must(t, w.askRead(page, 34, oneBatch))
+	must.Succeed(t, w.askRead(page, 34, oneBatch))
 }
 
 // manyRemote returns a log after 10 000 remote segments, whose files must not be needed.
@@ -429,6 +430,6 @@ func BenchmarkLocalAnswerAfterManyRemoteSegments(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		_, _, err := l.OffsetForTime(t0+10_000, math.MaxInt64, nil)
-		must(b, err)
+		must.Succeed(b, err)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -46,7 +47,7 @@ func newVirtualSegment(t *testing.T, logBytes, batchBytes, interval int, next fu
 ) *virtualSegment {
 	t.Helper()
 	b := record.NewBuilder(record.DefaultBuilderOptions())
-	check(t, b.Append(0, nil, make([]byte, batchBytes-record.HeaderSize-10), nil))
+	must.Succeed(t, b.Append(0, nil, make([]byte, batchBytes-record.HeaderSize-10), nil))
 	v := &virtualSegment{template: b.Bytes(), offsets: []int64{virtualBase}, Store: bucket.Folder(vfs.NewMem(), "/")}
 	var offsetIndex, timeIndex []byte
 	be, size := binary.BigEndian, int64(len(v.template))
@@ -80,15 +81,8 @@ func newVirtualSegment(t *testing.T, logBytes, batchBytes, interval int, next fu
 		Log: io.NewSectionReader(v, 0, int64(v.described.SizeBytes)), OffsetIndex: section(offsetIndex),
 		TimeIndex: section(timeIndex),
 	})
-	check(t, err)
+	must.Succeed(t, err)
 	return v
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (v *virtualSegment) next() int64 { return v.offsets[len(v.times)] }
@@ -148,7 +142,7 @@ func (v *virtualSegment) Get(ctx context.Context, key string, from, to int64) (i
 func (v *virtualSegment) coldStore(t *testing.T) *objects.Store {
 	t.Helper()
 	store, err := objects.New(vfs.NewMem(), v, tier.Settings{})
-	check(t, err)
+	must.Succeed(t, err)
 	return store
 }
 
@@ -166,13 +160,13 @@ func openVirtual(t *testing.T, v *virtualSegment, start int64) *virtualLog {
 	t.Helper()
 	mem, cfg, l := vfs.NewMem(), commitlog.DefaultConfig(), &virtualLog{segment: v}
 	cfg.RemoteStorageEnable = true
-	check(t, mem.MkdirAll("/t-0", 0o755))
-	check(t, vfs.WriteFileAtomic(mem, "/t-0/"+layout.FileName(v.next(), layout.Log), nil))
+	must.Succeed(t, mem.MkdirAll("/t-0", 0o755))
+	must.Succeed(t, vfs.WriteFileAtomic(mem, "/t-0/"+layout.FileName(v.next(), layout.Log), nil))
 	var err error
 	l.Log, err = commitlog.Open(commitlog.Options{FS: mem, Dir: "/t-0", Topic: "t", TopicID: kafka.UUID{1}, Config: cfg,
 		Clock: time.Now, Tier: l, StartOffset: start, StartListed: true})
-	check(t, err)
-	t.Cleanup(func() { check(t, l.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, l.Close()) })
 	return l
 }
 

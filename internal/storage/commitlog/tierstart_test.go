@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -25,13 +26,13 @@ func TestStartOfATieredLogAtOpen(t *testing.T) {
 			for _, clean := range []bool{false, true} {
 				w := fourEpochs(t)
 				w.offload(2)
-				must(t, w.log.SetStartOffset(2))
+				must.Succeed(t, w.log.SetStartOffset(2))
 				w.restart(func() { w.start, w.listed, w.replicated, w.clean, w.point = c.line, c.listed, replicated, clean, 0 })
 				if w.log.StartOffset() != c.want || w.log.HasHoles() {
 					t.Errorf("%s, replicated %t, clean %t: start %d, holes %t", name, replicated, clean,
 						w.log.StartOffset(), w.log.HasHoles())
 				}
-				must(t, w.checkLog(w.log, max(c.want, 2)))
+				must.Succeed(t, w.checkLog(w.log, max(c.want, 2)))
 			}
 		}
 	}
@@ -41,12 +42,14 @@ func TestLostEpochsDoNotRaiseTheStart(t *testing.T) {
 	w := fourEpochs(t)
 	w.offload(2)
 	want := w.log.Epochs()
-	w.restart(func() { must(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+checkpoint.LeaderEpochFile, []byte("junk"))) })
+	w.restart(func() {
+		must.Succeed(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+checkpoint.LeaderEpochFile, []byte("junk")))
+	})
 	w.restart(func() {})
 	w.wantOffsets(0, 6, 13)
-	must(t, w.log.ExtendEpochs(w.uploads.copies[1].epochs))
+	must.Succeed(t, w.log.ExtendEpochs(w.uploads.copies[1].epochs))
 	l, err := w.afterCrash(0)
-	if must(t, err); !slices.Equal(l.Epochs(), want) {
+	if must.Succeed(t, err); !slices.Equal(l.Epochs(), want) {
 		t.Errorf("epochs %v, want %v", l.Epochs(), want)
 	}
 }
@@ -61,7 +64,7 @@ func TestTieredLogWithoutSegmentsKeepsItsOffsets(t *testing.T) {
 			w.removeFiles(layout.Log)
 		})
 		w.wantOffsets(0, 13, 13)
-		must(t, w.checkLog(w.log, 0))
+		must.Succeed(t, w.checkLog(w.log, 0))
 	}
 }
 
@@ -69,9 +72,9 @@ func TestTieredLogWithoutSegmentsKeepsItsOffsets(t *testing.T) {
 func follow(leader *uploadLog, n int) *uploadLog {
 	w := &uploadLog{testLog: newTestLog(tieredConfig()), t: leader.t, uploads: leader.uploads, history: leader.history}
 	w.tier, w.replicated = leader.uploads, true
-	must(w.t, w.open())
+	must.Succeed(w.t, w.open())
 	for offset := range n {
-		must(w.t, errors.Join(w.log.Replicate(w.history[offset], leader.epoch, 0), w.log.Roll()))
+		must.Succeed(w.t, errors.Join(w.log.Replicate(w.history[offset], leader.epoch, 0), w.log.Roll()))
 	}
 	return w
 }
@@ -81,7 +84,7 @@ func follow(leader *uploadLog, n int) *uploadLog {
 func withTransaction(t *testing.T) *uploadLog {
 	w := fourEpochs(t)
 	w.write(9, true)
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	w.abort(9)
 	w.upload(5)
 	w.configure(func(c *Config) { c.LocalRetentionBytes = 1 })
@@ -98,7 +101,7 @@ func (w *uploadLog) startFromTier() error {
 func wantAbortedFrom(t *testing.T, l *Log, first int64) {
 	t.Helper()
 	s, err := l.Read(14, ReadOptions{MinOneBatch: true, UpTo: 15, Isolation: ReadCommitted})
-	must(t, err)
+	must.Succeed(t, err)
 	if s.Release(); len(s.AbortedTxns) != 1 || s.AbortedTxns[0].FirstOffset != first {
 		t.Errorf("aborted transactions %+v", s.AbortedTxns)
 	}
@@ -119,12 +122,12 @@ func TestFollowerStartsFromTheTier(t *testing.T) {
 	}
 	w.wantOffsets(0, 0, 2)
 
-	must(t, w.startFromTier())
+	must.Succeed(t, w.startFromTier())
 	w.wantOffsets(0, 14, 14)
-	must(t, w.checkLog(w.log, 0))
+	must.Succeed(t, w.checkLog(w.log, 0))
 	w.restart(func() {})
-	must(t, w.log.Replicate(w.history[14], leader.epoch, 0))
-	must(t, w.checkLog(w.log, 0))
+	must.Succeed(t, w.log.Replicate(w.history[14], leader.epoch, 0))
+	must.Succeed(t, w.checkLog(w.log, 0))
 	wantAbortedFrom(t, w.log, 13)
 	repeated := slices.Clone(w.history[2])
 	repeated.SetBaseOffset(0)
@@ -162,9 +165,9 @@ func TestCrashesWhileStartingFromTheTier(t *testing.T) {
 		})
 	})
 	crashes = 0
-	must(t, w.startFromTier())
+	must.Succeed(t, w.startFromTier())
 	l, err := w.afterCrash(0)
-	if must(t, err); l.EndOffset() != 14 || crashes < 10 {
+	if must.Succeed(t, err); l.EndOffset() != 14 || crashes < 10 {
 		t.Errorf("after %d crashes, a power loss leaves the end %d", crashes, l.EndOffset())
 	}
 }
@@ -196,12 +199,12 @@ func TestFailuresWhileStartingFromTheTier(t *testing.T) {
 func TestTruncationOfATieredLog(t *testing.T) {
 	w := fourEpochs(t)
 	w.offload(2)
-	must(t, w.log.TruncateReplica(6, false))
+	must.Succeed(t, w.log.TruncateReplica(6, false))
 	w.wantOffsets(0, 6, 6)
-	must(t, w.checkLog(w.log, 0))
+	must.Succeed(t, w.checkLog(w.log, 0))
 
-	must(t, w.log.SetStartOffset(1))
-	must(t, w.log.TruncateReplica(4, true))
+	must.Succeed(t, w.log.SetStartOffset(1))
+	must.Succeed(t, w.log.TruncateReplica(4, true))
 	w.wantOffsets(1, 1, 1)
 	if to, _ := w.log.TruncatedTo(); to != 1 || len(w.log.Epochs()) > 0 {
 		t.Errorf("truncated to %d, with the epochs %v", to, w.log.Epochs())
@@ -213,18 +216,18 @@ func TestHoleInATieredLog(t *testing.T) {
 	w.offload(1)
 	w.restart(func() {
 		w.replicated = true
-		must(t, w.mem.Remove(testDir+"/"+layout.FileName(6, layout.Log)))
+		must.Succeed(t, w.mem.Remove(testDir+"/"+layout.FileName(6, layout.Log)))
 	})
-	must(t, w.log.CutHoles())
+	must.Succeed(t, w.log.CutHoles())
 	w.wantOffsets(0, 3, 6)
-	must(t, w.checkLog(w.log, 0))
+	must.Succeed(t, w.checkLog(w.log, 0))
 }
 
 func TestCopyOfATieredLog(t *testing.T) {
 	w := withTransaction(t)
 	copied := openToCopy(t, w.mem, "copy") // its configs are older than the tiering
-	must(t, copied.CompleteCopy(w.log))
-	must(t, w.checkLog(copied, 0))
+	must.Succeed(t, copied.CompleteCopy(w.log))
+	must.Succeed(t, w.checkLog(copied, 0))
 	wantAbortedFrom(t, copied, 13)
 	if state, err := copied.CompareCopy(w.log); state != CopyCurrent || err != nil {
 		t.Errorf("the state of a complete copy: %v, %v", state, err)

@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 func TestLastStableOffsetFollowsEveryChange(t *testing.T) {
@@ -33,7 +34,7 @@ func TestLastStableOffsetFollowsEveryChange(t *testing.T) {
 
 func TestFirstReadFindsTheAbortInAnySegment(t *testing.T) {
 	stopped := newReplica(t, 25)
-	must(t, stopped.close())
+	must.Succeed(t, stopped.close())
 	for offset := int64(0); offset < 25; offset += 5 {
 		l := stopped.clone(t).opened().log
 		s, err := l.Read(offset, ReadOptions{MinOneBatch: true, UpTo: 25, Isolation: ReadCommitted})
@@ -53,7 +54,7 @@ func TestOnlyAVerifiedWriteOpensATransaction(t *testing.T) {
 	write := func(epoch int16, sequence int32, verified bool, want error) {
 		t.Helper()
 		b := record.NewBuilder(record.BuilderOptions{ProducerEpoch: epoch, BaseSequence: sequence, Transactional: true})
-		must(t, b.Append(1, nil, nil, nil))
+		must.Succeed(t, b.Append(1, nil, nil, nil))
 		if _, err := l.AppendAsLeader(b.Bytes(), AppendOptions{VerifiedTransaction: verified}); !errors.Is(err, want) {
 			t.Fatalf("error %v, want %v", err, want)
 		}
@@ -70,8 +71,8 @@ func TestOnlyAVerifiedWriteOpensATransaction(t *testing.T) {
 	if err := commit(2); !errors.As(err, new(*producerstate.InvalidProducerEpochError)) {
 		t.Errorf("a marker of version 2 without a new epoch: %v", err)
 	}
-	must(t, errors.Join(commit(1), commit(1)))
+	must.Succeed(t, errors.Join(commit(1), commit(1)))
 	write(0, 2, false, ErrInvalidTxnState)
 	_, err := l.AppendAsLeader(newBatch(record.None, 9, 0, make([]row, 1)), AppendOptions{})
-	must(t, err)
+	must.Succeed(t, err)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 // appendValues appends n batches of one record each, with values of the given size and rising timestamps.
@@ -13,7 +14,7 @@ func appendValues(t *testing.T, w *testLog, n, size int) {
 	t.Helper()
 	for range n {
 		_, err := w.append(record.None, -1, []row{{ts: t0 + w.log.EndOffset(), value: strings.Repeat("v", size)}})
-		must(t, err)
+		must.Succeed(t, err)
 	}
 }
 
@@ -22,7 +23,7 @@ func wantNoDamage(t *testing.T, w *testLog) {
 	if n := w.log.o.Metrics.Segment.Damages.Load(); n != 0 {
 		t.Errorf("damage was recorded %d times in an intact log", n)
 	}
-	must(t, w.check())
+	must.Succeed(t, w.check())
 }
 
 // A reader can be descheduled between loading the view and acquiring a segment. If the segment is truncated in that
@@ -51,10 +52,10 @@ func TestStaleViewRecordsNoDamage(t *testing.T) {
 		for after, appended := range map[string]int{"shorter": 0, "written again": 2} {
 			t.Run(name+"/"+after, func(t *testing.T) {
 				w := newTestLog(smallConfig())
-				must(t, w.open())
+				must.Succeed(t, w.open())
 				appendValues(t, w, 3, 10)
 				stale := w.log.view.Load()
-				must(t, w.log.TruncateTo(0))
+				must.Succeed(t, w.log.TruncateTo(0))
 				w.truncated(0)
 				appendValues(t, w, appended, 70)
 				if err := use(w.log, stale); err != nil && !errors.Is(err, errGone) {
@@ -70,19 +71,19 @@ func TestStaleViewRecordsNoDamage(t *testing.T) {
 // A scrub keeps its position between calls. After a truncation that position may lie in the middle of a new batch.
 func TestScrubStartsOverAfterTruncation(t *testing.T) {
 	w := newTestLog(smallConfig())
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	w.log.o.RereadAfter = month
 	appendValues(t, w, 3, 10)
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	appendValues(t, w, 1, 10)
 	w.nowMs += 2 * month.Milliseconds()
 	if _, done, err := w.log.Scrub(1); done || err != nil {
 		t.Fatalf("the first step: done %v, error %v", done, err)
 	}
-	must(t, w.log.TruncateTo(0))
+	must.Succeed(t, w.log.TruncateTo(0))
 	w.truncated(0)
 	appendValues(t, w, 3, 70)
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	w.nowMs += 2 * month.Milliseconds()
 	if _, done, err := w.log.Scrub(1 << 20); !done || err != nil {
 		t.Fatalf("the second step: done %v, error %v", done, err)

@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -63,7 +64,7 @@ func tieredConfig() Config {
 func newUploadLog(t *testing.T) *uploadLog {
 	w := &uploadLog{testLog: newTestLog(tieredConfig()), t: t, uploads: new(uploads)}
 	w.tier = w.uploads
-	must(t, w.open())
+	must.Succeed(t, w.open())
 	return w
 }
 
@@ -76,7 +77,7 @@ func fourEpochs(t *testing.T) *uploadLog {
 		for range 3 {
 			w.write(pid, false)
 		}
-		must(t, w.log.Roll())
+		must.Succeed(t, w.log.Roll())
 	}
 	w.write(-1, false)
 	return w
@@ -85,7 +86,7 @@ func fourEpochs(t *testing.T) *uploadLog {
 func (w *uploadLog) store(batch []byte, origin Origin) {
 	w.t.Helper()
 	info, err := w.log.AppendAsLeader(bytes.Clone(batch), AppendOptions{LeaderEpoch: w.epoch, Origin: origin})
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	stored := record.Batch(bytes.Clone(batch))
 	stored.SetBaseOffset(info.BaseOffset)
 	stored.SetLeaderEpoch(w.epoch)
@@ -107,7 +108,7 @@ func (w *uploadLog) write(pid int64, transactional bool) {
 	o := w.builder(pid)
 	o.Transactional = transactional
 	b := record.NewBuilder(o)
-	must(w.t, b.Append(w.nowMs, nil, bytes.Repeat([]byte{'v'}, 100), nil))
+	must.Succeed(w.t, b.Append(w.nowMs, nil, bytes.Repeat([]byte{'v'}, 100), nil))
 	w.store(b.Bytes(), OriginClient)
 	w.seq[pid]++
 }
@@ -115,21 +116,21 @@ func (w *uploadLog) write(pid int64, transactional bool) {
 func (w *uploadLog) abort(pid int64) {
 	w.t.Helper()
 	marker, err := record.EndTxnMarker(w.builder(pid), w.nowMs, record.EndTxn{})
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	w.store(marker, OriginCoordinator)
 }
 
 func sectionBytes(t *testing.T, r *io.SectionReader) []byte {
 	t.Helper()
 	data, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size()))
-	must(t, err)
+	must.Succeed(t, err)
 	return data
 }
 
 func (w *uploadLog) nextUpload(from int64) *Upload {
 	w.t.Helper()
 	u, err := w.log.NextUpload(w.t.Context(), from, w.log.LastStableOffset(w.log.EndOffset()))
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	return u
 }
 
@@ -138,7 +139,7 @@ func (w *uploadLog) upload(n int) {
 	w.t.Helper()
 	for ; n > 0; n-- {
 		backlog, err := w.log.Uncopied()
-		must(w.t, err)
+		must.Succeed(w.t, err)
 		u := w.nextUpload(backlog.From)
 		if u == nil {
 			return
@@ -146,12 +147,12 @@ func (w *uploadLog) upload(n int) {
 		one := keptUpload{base: u.Base, next: u.Next, log: sectionBytes(w.t, u.Log), snapshot: u.Snapshot}
 		u.Release()
 		one.epochs, err = checkpoint.ParseEpochs("upload", u.EpochFile)
-		must(w.t, err)
+		must.Succeed(w.t, err)
 		if !bytes.Equal(one.log, slices.Concat(w.history[u.Base:u.Next]...)) {
 			w.t.Fatalf("the upload of segment %d has other bytes than were written", u.Base)
 		}
 		producers, err := producerstate.DecodeSnapshot(u.Snapshot)
-		must(w.t, errors.Join(err, w.checkProducers(producers, u.Next)))
+		must.Succeed(w.t, errors.Join(err, w.checkProducers(producers, u.Next)))
 		w.uploads.copies = append(w.uploads.copies, one)
 	}
 }
@@ -159,7 +160,7 @@ func (w *uploadLog) upload(n int) {
 func (w *uploadLog) retain() int {
 	w.t.Helper()
 	n, err := w.log.DeleteOldSegments(w.clock())
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	return n
 }
 
@@ -175,9 +176,9 @@ func (w *uploadLog) replay(end int64) *producerstate.Manager {
 	m := producerstate.New(producerstate.Options{ExpirationMs: math.MaxInt64}, nil)
 	for _, batch := range w.history[:end] {
 		h, err := record.ParseHeader(batch)
-		must(w.t, err)
+		must.Succeed(w.t, err)
 		r := replayer{producers: m}
-		must(w.t, r.batch(h, func() ([]byte, error) { return batch, nil }, nil))
+		must.Succeed(w.t, r.batch(h, func() ([]byte, error) { return batch, nil }, nil))
 	}
 	m.UpdateHighWatermark(end)
 	return m
@@ -248,20 +249,20 @@ func (w *uploadLog) wantOffsets(start, localStart, end int64) {
 // restart stops the log cleanly, changes its files and opens it.
 func (w *uploadLog) restart(change func()) {
 	w.t.Helper()
-	must(w.t, w.close())
+	must.Succeed(w.t, w.close())
 	w.tick()
 	w.listed = true
 	change()
-	must(w.t, w.open())
+	must.Succeed(w.t, w.open())
 }
 
 func (w *uploadLog) removeFiles(suffix string) {
 	w.t.Helper()
 	entries, err := w.mem.ReadDir(testDir)
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	for _, e := range entries {
 		if _, kind, _ := layout.ParseFile(e.Name()); kind == suffix {
-			must(w.t, w.mem.Remove(testDir+"/"+e.Name()))
+			must.Succeed(w.t, w.mem.Remove(testDir+"/"+e.Name()))
 		}
 	}
 }
@@ -270,12 +271,12 @@ func (w *uploadLog) flipByte(base int64, suffix string, at int) {
 	w.t.Helper()
 	name := testDir + "/" + layout.FileName(base, suffix)
 	data, err := vfs.ReadFile(w.mem, name)
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	data[at] ^= 1
 	f, err := w.mem.OpenFile(name, os.O_RDWR, 0)
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	_, err = f.WriteAt(data, 0)
-	must(w.t, errors.Join(err, f.Close()))
+	must.Succeed(w.t, errors.Join(err, f.Close()))
 }
 
 // afterCrash opens what a power loss (keep 0) or a kill (keep 1) leaves at this moment.

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -20,13 +21,13 @@ func TestUploadDescribesItsSegment(t *testing.T) {
 	w := newUploadLog(t)
 	for offset, epoch := range []int32{1, 1, 2, 2, 2, 4, 4, 5} {
 		if offset == 3 || offset == 7 {
-			must(t, w.log.Roll())
+			must.Succeed(t, w.log.Roll())
 		}
 		w.epoch = epoch
 		w.nowMs++
 		w.write(-1, false)
 	}
-	must(t, w.log.SetStartOffset(1))
+	must.Succeed(t, w.log.SetStartOffset(1))
 	u := w.nextUpload(5)
 	defer u.Release()
 	want := []checkpoint.EpochEntry{{Epoch: 2, StartOffset: 3}, {Epoch: 4, StartOffset: 5}}
@@ -42,12 +43,12 @@ func TestUploadDescribesItsSegment(t *testing.T) {
 func TestUploadWaitsForTheLastStableOffset(t *testing.T) {
 	w := newUploadLog(t)
 	w.write(7, true)
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	if w.nextUpload(0) != nil {
 		t.Fatal("a segment with an open transaction was handed out")
 	}
 	w.abort(7)
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	for base, aborts := range []bool{false, true} {
 		u := w.nextUpload(int64(base))
 		if u.Release(); u.TxnIndex != nil != aborts {
@@ -59,7 +60,7 @@ func TestUploadWaitsForTheLastStableOffset(t *testing.T) {
 func TestUploadOfRecordsWithoutTimestamps(t *testing.T) {
 	w := newUploadLog(t)
 	w.store(newBatch(record.None, -1, 0, []row{{ts: record.NoTimestamp}}), OriginClient)
-	must(t, w.log.Roll())
+	must.Succeed(t, w.log.Roll())
 	written := w.nowMs
 	w.nowMs += 5000
 	u := w.nextUpload(0)
@@ -82,8 +83,8 @@ func TestLocalRetentionLeavesASnapshot(t *testing.T) {
 	w.upload(2)
 	w.restart(func() { w.removeFiles(layout.Snapshot) })
 	w.retain()
-	must(t, w.log.TruncateReplica(7, false))
-	must(t, w.checkLog(w.log, 0))
+	must.Succeed(t, w.log.TruncateReplica(7, false))
+	must.Succeed(t, w.checkLog(w.log, 0))
 }
 
 // The faults arise after the segment was sealed, while its indexes are cached.
@@ -95,9 +96,9 @@ func TestUploadHasRightIndexes(t *testing.T) {
 			w.write(7, true)
 		}
 		w.abort(7)
-		must(t, w.log.Roll())
+		must.Succeed(t, w.log.Roll())
 		want, err := vfs.ReadFile(w.mem, testDir+"/"+layout.FileName(0, suffix))
-		must(t, err)
+		must.Succeed(t, err)
 		w.flipByte(0, suffix, 7)
 		u := w.nextUpload(0)
 		got := sectionBytes(t, map[string]*io.SectionReader{
@@ -139,7 +140,7 @@ func TestUploadOutlastsChanges(t *testing.T) {
 	} {
 		w := fourEpochs(t)
 		u := w.nextUpload(3)
-		must(t, c.change(w.log))
+		must.Succeed(t, c.change(w.log))
 		w.tick()
 		if !bytes.Equal(sectionBytes(t, u.Log), slices.Concat(w.history[3:6]...)) || u.Outdated() != c.outdated {
 			t.Errorf("%s: the bytes have changed, or outdated is %t", name, u.Outdated())
@@ -152,7 +153,7 @@ func TestUploadOutlastsChanges(t *testing.T) {
 func TestUploadRefusals(t *testing.T) {
 	w := newUploadLog(t)
 	_, err := w.log.AppendAsFollower(fetched(0, t0, -1))
-	must(t, errors.Join(err, w.log.Roll()))
+	must.Succeed(t, errors.Join(err, w.log.Roll()))
 	if _, err := w.log.NextUpload(t.Context(), 0, 1); !errors.Is(err, ErrNoEpoch) {
 		t.Errorf("records without an epoch: %v", err)
 	}
@@ -165,7 +166,7 @@ func TestUploadRefusals(t *testing.T) {
 	if w.log.view.Load().segments[0].Shared() {
 		t.Error("the segment is still held")
 	}
-	must(t, w.close())
+	must.Succeed(t, w.close())
 	if _, err := w.log.NextUpload(t.Context(), 0, 13); !errors.Is(err, ErrClosed) {
 		t.Errorf("closed: %v", err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 const nowMs = 1_796_007_235_802
@@ -254,7 +255,7 @@ func memLog(t testing.TB, change func(*Config)) *Log {
 	l, err := Open(Options{
 		FS: w.fs, Dir: testDir, Topic: "T", Config: w.cfg, Clock: func() time.Time { return time.UnixMilli(nowMs) },
 	})
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { _ = l.Abandon() })
 	return l
 }
@@ -351,12 +352,12 @@ func TestAccepted(t *testing.T) {
 			l := memLog(t, test.cfg)
 			sent := bytes.Clone(test.batch)
 			info, err := l.AppendAsLeader(test.batch, AppendOptions{LeaderEpoch: 3})
-			must(t, err)
+			must.Succeed(t, err)
 			s, err := l.Read(0, ReadOptions{MaxBytes: 1 << 20, UpTo: l.EndOffset()})
-			must(t, err)
+			must.Succeed(t, err)
 			defer s.Release()
 			data, err := s.Bytes()
-			must(t, err)
+			must.Succeed(t, err)
 			stored := record.Batch(data)
 			if !stored.ValidCRC() || stored.BaseOffset() != 0 || stored.LeaderEpoch() != 3 || len(data) != info.SizeBytes {
 				t.Errorf("stored %+v, info %+v", stored.Header(), info)
@@ -378,8 +379,8 @@ func TestDisorderedCompressedBatch(t *testing.T) {
 	o := record.DefaultBuilderOptions()
 	o.Codec = record.Gzip
 	b := record.NewBuilder(o)
-	must(t, b.AppendAt(0, nowMs, nil, nil, nil))
-	must(t, b.AppendAt(5, nowMs, nil, nil, nil))
+	must.Succeed(t, b.AppendAt(0, nowMs, nil, nil, nil))
+	must.Succeed(t, b.AppendAt(5, nowMs, nil, nil, nil))
 	batch := with(bytes.Clone(b.Bytes()), put32(23, 1))
 	if _, err := memLog(t, nil).AppendAsLeader(batch, AppendOptions{}); !errors.Is(err, ErrUndecodable) {
 		t.Errorf("got %v", err)
@@ -460,7 +461,7 @@ func TestIdempotentProducer(t *testing.T) {
 		o.ProducerID, o.ProducerEpoch, o.BaseSequence = 42, epoch, seq
 		b := record.NewBuilder(o)
 		for range n {
-			must(t, b.Append(nowMs, nil, []byte("v"), nil))
+			must.Succeed(t, b.Append(nowMs, nil, []byte("v"), nil))
 		}
 		return l.AppendAsLeader(bytes.Clone(b.Bytes()), AppendOptions{})
 	}

@@ -8,15 +8,9 @@ import (
 	"sync"
 	"testing"
 
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // countingFS counts descriptors that are open.
 type countingFS struct {
@@ -74,7 +68,7 @@ func TestManyFilesFewDescriptors(t *testing.T) {
 			t.Fatalf("%s: % x %v", f.Name(), b, err)
 		}
 		if i%100 == 0 {
-			must(t, f.Sync())
+			must.Succeed(t, f.Sync())
 		}
 	}
 	// A file is opened before another is evicted, so the peak is one above the limit.
@@ -82,7 +76,7 @@ func TestManyFilesFewDescriptors(t *testing.T) {
 		t.Errorf("%+v, at most %d open", s, fsys.top)
 	}
 	for _, f := range files {
-		must(t, f.Close())
+		must.Succeed(t, f.Close())
 	}
 	if s := c.Stats(); s.Open != 0 || fsys.open != 0 {
 		t.Errorf("%+v, %d open after closing", s, fsys.open)
@@ -96,13 +90,13 @@ func TestPinnedFilesStay(t *testing.T) {
 	a := c.File(filepath.Join(dir, "a"), os.O_RDWR|os.O_CREATE)
 	b := c.File(filepath.Join(dir, "b"), os.O_RDWR|os.O_CREATE)
 	fa, err := a.Acquire()
-	must(t, err)
+	must.Succeed(t, err)
 	fb, err := b.Acquire()
-	must(t, err)
+	must.Succeed(t, err)
 	if c.Stats().Open != 2 {
 		t.Errorf("%+v", c.Stats())
 	}
-	must(t, a.Close())
+	must.Succeed(t, a.Close())
 	if _, err := fa.WriteAt([]byte("x"), 0); err != nil {
 		t.Errorf("closed while in use: %v", err)
 	}
@@ -124,9 +118,9 @@ func TestNoResurrection(t *testing.T) {
 	c := New(vfs.OS(), 1)
 	f := c.File(filepath.Join(t.TempDir(), "a"), os.O_RDWR|os.O_CREATE)
 	_, err := f.WriteAt([]byte("x"), 0)
-	must(t, err)
-	must(t, f.Close())
-	must(t, os.Remove(f.Name()))
+	must.Succeed(t, err)
+	must.Succeed(t, f.Close())
+	must.Succeed(t, os.Remove(f.Name()))
 	if _, err := f.WriteAt([]byte("x"), 0); err == nil {
 		t.Error("created again")
 	}
@@ -138,7 +132,7 @@ func TestFilesGiveWay(t *testing.T) {
 	for i := range 40 {
 		f := c.File(fmt.Sprintf("/%d", i), os.O_RDWR|os.O_CREATE)
 		_, err := f.Acquire()
-		must(t, err)
+		must.Succeed(t, err)
 		if i >= 10 {
 			f.Release()
 		}
@@ -158,7 +152,7 @@ func TestFilesGiveWay(t *testing.T) {
 	}
 	few := New(vfs.NewMem(), 100)
 	_, err := few.File("/few", os.O_RDWR|os.O_CREATE).WriteAt([]byte("x"), 0)
-	must(t, err)
+	must.Succeed(t, err)
 	if few.Spare(5) != 1 || few.Spare(5) != 0 {
 		t.Error("one file was open")
 	}

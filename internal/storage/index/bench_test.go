@@ -5,6 +5,8 @@ import (
 	"os"
 	"strconv"
 	"testing"
+
+	"tidemark/test/harness/must"
 )
 
 func filledOffsetIndex(b *testing.B, n int64, cacheBytes int64) *OffsetIndex {
@@ -15,7 +17,7 @@ func filledOffsetIndex(b *testing.B, n int64, cacheBytes int64) *OffsetIndex {
 	for i := range n {
 		OffsetEntry{Offset: 3 * i, Pos: 1 + i}.encode(data[8*i:], 0)
 	}
-	must(b, os.WriteFile(o.Name, data, 0o644))
+	must.Succeed(b, os.WriteFile(o.Name, data, 0o644))
 	return OpenOffsetIndex(o)
 }
 
@@ -40,7 +42,7 @@ func BenchmarkAppend(b *testing.B) {
 	o := testOptions(b, "x.index", 0, 8<<28)
 	x := OpenOffsetIndex(o)
 	for i := int64(1); b.Loop(); i++ {
-		must(b, x.Append(i, i))
+		must.Succeed(b, x.Append(i, i))
 	}
 }
 
@@ -53,7 +55,7 @@ func BenchmarkCollect(b *testing.B) {
 		t := AbortedTxn{ProducerID: i % 50, FirstOffset: apart * i, LastOffset: apart*i + 9, LastStableOffset: apart * i}
 		txnEntry{AbortedTxn: t}.encode(data[TxnEntrySize*i:], 0)
 	}
-	must(b, os.WriteFile(o.Name, data, 0o644))
+	must.Succeed(b, os.WriteFile(o.Name, data, 0o644))
 	x := OpenTxnIndex(o)
 	for _, aborts := range []int64{1, 100, 10_000, n} {
 		b.Run(strconv.FormatInt(aborts, 10), func(b *testing.B) {

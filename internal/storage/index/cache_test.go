@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"os"
 	"testing"
+
+	"tidemark/test/harness/must"
 )
 
 func TestPageCacheBound(t *testing.T) {
@@ -40,7 +42,7 @@ func TestPageGrows(t *testing.T) {
 	o := testOptions(t, "x.index", 0, 1<<16)
 	x := OpenOffsetIndex(o)
 	for i := int64(1); i <= 1000; i++ {
-		must(t, x.Append(i, i))
+		must.Succeed(t, x.Append(i, i))
 		if e, ok, err := x.Lookup(i); err != nil || !ok || e.Offset != i {
 			t.Fatal(i, e, ok, err)
 		}
@@ -65,7 +67,7 @@ func TestLookupTouchesFewPages(t *testing.T) {
 	for i := range int64(n) {
 		OffsetEntry{Offset: 3 * i, Pos: 1 + i}.encode(data[8*i:], 0)
 	}
-	must(t, os.WriteFile(o.Name, data, 0o644))
+	must.Succeed(t, os.WriteFile(o.Name, data, 0o644))
 	x := OpenOffsetIndex(o)
 	if _, err := x.Len(); err != nil {
 		t.Fatal(err)

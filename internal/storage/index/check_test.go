@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/filecache"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -13,7 +14,7 @@ func fileOf[E entry[E]](t *testing.T, size int, entries ...E) Options {
 	for i, e := range entries {
 		e.encode(data[i*size:], 100)
 	}
-	must(t, vfs.WriteFileAtomic(disk, "/index", data))
+	must.Succeed(t, vfs.WriteFileAtomic(disk, "/index", data))
 	return Options{Files: filecache.New(disk, 1), Name: "/index", BaseOffset: 100}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/filecache"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -47,7 +48,7 @@ func TestFailuresLeaveEntries(t *testing.T) {
 	var disk *vfs.Mem
 	fresh := func() vfs.FS {
 		disk = vfs.NewMem()
-		must(t, disk.MkdirAll("/p", 0o755))
+		must.Succeed(t, disk.MkdirAll("/p", 0o755))
 		return disk
 	}
 	faultfs.EachFailure(t, fresh, func(fsys vfs.FS) error {
@@ -92,7 +93,7 @@ func TestSyncReachesTheDiskOnlyAfterAChangeOrAFailure(t *testing.T) {
 		x.Trim, x.Grow, x.Reset, x.Remove,
 		func() error { x = OpenOffsetIndex(o); return nil }, // a killed process may have left unsynced bytes
 		func() error {
-			must(t, x.Reset())
+			must.Succeed(t, x.Reset())
 			if failure = syscall.EIO; x.Sync() == nil {
 				t.Error("a failed sync returned no error")
 			}
@@ -100,10 +101,10 @@ func TestSyncReachesTheDiskOnlyAfterAChangeOrAFailure(t *testing.T) {
 			return nil
 		},
 	} {
-		must(t, change())
+		must.Succeed(t, change())
 		syncs = 0
-		must(t, x.Sync())
-		must(t, x.Sync())
+		must.Succeed(t, x.Sync())
+		must.Succeed(t, x.Sync())
 		if syncs != 1 {
 			t.Errorf("change %d: %d syncs, want 1", i, syncs)
 		}
@@ -120,9 +121,9 @@ func TestLookupIsCorrectOrReportsTheIOError(t *testing.T) {
 	x, y, z := open(disk)
 	for i := int64(1); i <= 2000; i++ { // several pages
 		_, err := y.Append(2*i, 2*i, false)
-		must(t, errors.Join(err, x.Append(2*i, i), z.Append(AbortedTxn{1, 2 * i, 2 * i, 2*i + 1})))
+		must.Succeed(t, errors.Join(err, x.Append(2*i, i), z.Append(AbortedTxn{1, 2 * i, 2 * i, 2*i + 1})))
 	}
-	must(t, errors.Join(x.Trim(), y.Trim()))
+	must.Succeed(t, errors.Join(x.Trim(), y.Trim()))
 	fresh := func() vfs.FS { return disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 1) }
 	for _, key := range []int64{101, 3901} {
 		faultfs.EachFailure(t, fresh, func(fsys vfs.FS) error {
@@ -147,7 +148,7 @@ func TestSyncMakesAbortedTransactionsDurable(t *testing.T) {
 	disk := vfs.NewMem()
 	open := func(fsys vfs.FS) *TxnIndex { return OpenTxnIndex(Options{Files: filecache.New(fsys, 1), Name: "/txn"}) }
 	x := open(disk)
-	must(t, errors.Join(x.Sync(), x.Reset(), x.Append(AbortedTxn{1, 0, 0, 1}), x.Sync(), disk.SyncDir("/")))
+	must.Succeed(t, errors.Join(x.Sync(), x.Reset(), x.Append(AbortedTxn{1, 0, 0, 1}), x.Sync(), disk.SyncDir("/")))
 	if got, err := open(disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 0)).All(); len(got) != 1 {
 		t.Errorf("after a power loss: %v, %v", got, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/filecache"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -34,13 +35,6 @@ func (t *table[E]) exists() (bool, error) {
 		return false, nil
 	}
 	return err == nil, err
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // The encoding matches the diagrams in the comments byte for byte.
@@ -83,12 +77,12 @@ func TestLazyPreallocation(t *testing.T) {
 		if got := [2]int64{fileSize(t, x.Name()), fileSize(t, y.Name())}; got != sizes {
 			t.Errorf("max %d: sizes %v, want %v", maxSize, got, sizes)
 		}
-		must(t, x.Trim())
-		must(t, y.Trim())
+		must.Succeed(t, x.Trim())
+		must.Succeed(t, y.Trim())
 		if fileSize(t, x.Name()) != 0 || fileSize(t, y.Name()) != 0 {
 			t.Error("not trimmed")
 		}
-		must(t, x.Grow())
+		must.Succeed(t, x.Grow())
 		if got := fileSize(t, x.Name()); got != sizes[0] {
 			t.Errorf("grown to %d", got)
 		}
@@ -118,7 +112,7 @@ func TestOffsetAppendErrors(t *testing.T) {
 	x := OpenOffsetIndex(testOptions(t, "x.index", 10, 24))
 	var order *OrderError
 	var out *RangeError
-	must(t, x.Append(12, 100))
+	must.Succeed(t, x.Append(12, 100))
 	if err := x.Append(12, 200); !errors.As(err, &order) || order.Got != 12 || order.Last != 12 {
 		t.Errorf("%v", err)
 	}
@@ -127,13 +121,13 @@ func TestOffsetAppendErrors(t *testing.T) {
 			t.Errorf("%v: %v", e, err)
 		}
 	}
-	must(t, x.Append(10+1<<31-1, 1<<31-1))
+	must.Succeed(t, x.Append(10+1<<31-1, 1<<31-1))
 	if full, err := x.IsFull(); full || err != nil {
 		t.Error(full, err)
 	}
-	must(t, x.Truncate(13))
-	must(t, x.Append(13, 200))
-	must(t, x.Append(14, 300))
+	must.Succeed(t, x.Truncate(13))
+	must.Succeed(t, x.Append(13, 200))
+	must.Succeed(t, x.Append(14, 300))
 	if err := x.Append(15, 400); err != ErrFull {
 		t.Errorf("%v", err)
 	}
@@ -197,8 +191,8 @@ func TestTxnCollect(t *testing.T) {
 		t.Error("created by a look-up")
 	}
 	first, second := AbortedTxn{0, 0, 5, 1}, AbortedTxn{0, 7, 8, 9}
-	must(t, x.Append(first))
-	must(t, x.Append(second))
+	must.Succeed(t, x.Append(first))
+	must.Succeed(t, x.Append(second))
 	var order *OrderError
 	if err := x.Append(AbortedTxn{0, 7, 8, 9}); !errors.As(err, &order) {
 		t.Errorf("%v", err)
@@ -224,11 +218,11 @@ func TestTxnCollect(t *testing.T) {
 	if got := fileSize(t, x.Name()); got != 68 {
 		t.Errorf("%d bytes", got)
 	}
-	must(t, x.Truncate(8))
+	must.Succeed(t, x.Truncate(8))
 	if got := fileSize(t, x.Name()); got != 34 {
 		t.Errorf("%d bytes after truncation", got)
 	}
-	must(t, x.Reset())
+	must.Succeed(t, x.Reset())
 	if all, err := x.All(); len(all) != 0 || err != nil || fileSize(t, x.Name()) != 0 {
 		t.Error(all, err)
 	}
@@ -237,29 +231,29 @@ func TestTxnCollect(t *testing.T) {
 // A torn tail is not an entry, and the next append takes its place.
 func TestTxnTornTail(t *testing.T) {
 	o := testOptions(t, "x.txnindex", 0, 0)
-	must(t, OpenTxnIndex(o).Append(AbortedTxn{1, 2, 3, 4}))
+	must.Succeed(t, OpenTxnIndex(o).Append(AbortedTxn{1, 2, 3, 4}))
 	f, err := os.OpenFile(o.Name, os.O_WRONLY|os.O_APPEND, 0)
-	must(t, err)
+	must.Succeed(t, err)
 	_, err = f.Write(make([]byte, 33))
-	must(t, err)
-	must(t, f.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, f.Close())
 	x := OpenTxnIndex(o)
 	if err := x.Check(); kindOf(err) != Torn {
 		t.Errorf("%v", err)
 	}
-	must(t, x.Append(AbortedTxn{1, 5, 6, 7}))
+	must.Succeed(t, x.Append(AbortedTxn{1, 5, 6, 7}))
 	all, err := OpenTxnIndex(o).All()
 	if want := []AbortedTxn{{1, 2, 3, 4}, {1, 5, 6, 7}}; err != nil || !reflect.DeepEqual(all, want) {
 		t.Errorf("%v %v", all, err)
 	}
-	must(t, x.Check())
+	must.Succeed(t, x.Check())
 }
 
 func TestTxnLaterVersion(t *testing.T) {
 	o := testOptions(t, "x.txnindex", 0, 0)
 	b := make([]byte, TxnEntrySize)
 	txnEntry{AbortedTxn: AbortedTxn{1, 2, 3, 4}, version: 1}.encode(b, 0)
-	must(t, os.WriteFile(o.Name, b, 0o644))
+	must.Succeed(t, os.WriteFile(o.Name, b, 0o644))
 	if _, _, err := OpenTxnIndex(o).Collect(0, 10); kindOf(err) != BadVersion {
 		t.Errorf("%v", err)
 	}
@@ -268,9 +262,9 @@ func TestTxnLaterVersion(t *testing.T) {
 func TestCheckSizes(t *testing.T) {
 	o := testOptions(t, "x.index", 0, 16)
 	x := OpenOffsetIndex(o)
-	must(t, x.Append(1, 10))
-	must(t, x.Append(2, 20))
-	must(t, x.Check(CheckOptions{LogSizeBytes: 21}))
+	must.Succeed(t, x.Append(1, 10))
+	must.Succeed(t, x.Append(2, 20))
+	must.Succeed(t, x.Check(CheckOptions{LogSizeBytes: 21}))
 	if err := x.Check(CheckOptions{LogSizeBytes: 20}); kindOf(err) != OutOfRange {
 		t.Errorf("%v", err)
 	}
@@ -278,7 +272,7 @@ func TestCheckSizes(t *testing.T) {
 	if err := OpenOffsetIndex(o).Check(CheckOptions{}); kindOf(err) != Oversized {
 		t.Errorf("%v", err)
 	}
-	must(t, os.Truncate(o.Name, 15))
+	must.Succeed(t, os.Truncate(o.Name, 15))
 	o.MaxSizeBytes = 16
 	if err := OpenOffsetIndex(o).Check(CheckOptions{}); kindOf(err) != Torn {
 		t.Errorf("%v", err)
@@ -293,31 +287,31 @@ func TestCheckSizes(t *testing.T) {
 // A rebuild starts from a file of zeros, whatever was there.
 func TestReset(t *testing.T) {
 	o := testOptions(t, "x.index", 0, 80)
-	must(t, os.WriteFile(o.Name, []byte("garbage of an odd length"), 0o644))
+	must.Succeed(t, os.WriteFile(o.Name, []byte("garbage of an odd length"), 0o644))
 	x := OpenOffsetIndex(o)
-	must(t, x.Reset())
-	must(t, x.Append(1, 2))
+	must.Succeed(t, x.Reset())
+	must.Succeed(t, x.Append(1, 2))
 	data, err := os.ReadFile(o.Name)
-	must(t, err)
+	must.Succeed(t, err)
 	want := make([]byte, 80)
 	want[3], want[7] = 1, 2
 	if !reflect.DeepEqual(data, want) {
 		t.Errorf("% x", data)
 	}
-	must(t, x.Remove())
+	must.Succeed(t, x.Remove())
 	if ok, _ := x.exists(); ok {
 		t.Error("not removed")
 	}
-	must(t, x.Remove())
+	must.Succeed(t, x.Remove())
 }
 
 func TestRename(t *testing.T) {
 	o := testOptions(t, "x.index", 0, 80)
 	x := OpenOffsetIndex(o)
-	must(t, x.Rename(o.Name+".absent"))
-	must(t, x.Append(1, 2))
-	must(t, x.Rename(o.Name+".deleted"))
-	must(t, x.Close())
+	must.Succeed(t, x.Rename(o.Name+".absent"))
+	must.Succeed(t, x.Append(1, 2))
+	must.Succeed(t, x.Rename(o.Name+".deleted"))
+	must.Succeed(t, x.Close())
 	if e, ok, err := x.Last(); err != nil || !ok || e != (OffsetEntry{1, 2}) {
 		t.Error(e, ok, err)
 	}
@@ -357,12 +351,12 @@ func TestReadersBesideWriter(t *testing.T) {
 	next := int64(1)
 	for round := range int64(20) {
 		for range 300 {
-			must(t, x.Append(next, next*2))
+			must.Succeed(t, x.Append(next, next*2))
 			next++
 		}
 		if round%3 == 2 {
 			next = max(1, next-450)
-			must(t, x.Truncate(next))
+			must.Succeed(t, x.Truncate(next))
 		}
 	}
 	close(stop)

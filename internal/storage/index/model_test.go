@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 )
 
 // Random operations on an offset index, with caches too small to be of use, agree
@@ -31,7 +32,7 @@ func TestOffsetModel(t *testing.T) {
 						e = OffsetEntry{e.Offset - base + model[n-1].Offset, model[n-1].Pos + 7}
 					}
 					full, err := x.IsFull()
-					must(t, err)
+					must.Succeed(t, err)
 					if err := x.Append(e.Offset, e.Pos); (err == ErrFull) != full {
 						r.Fatalf("append %v: %v, full %v", e, err, full)
 					} else if err == nil {
@@ -41,14 +42,14 @@ func TestOffsetModel(t *testing.T) {
 			},
 			"truncate": func(r *rapid.T) {
 				at := base + rapid.Int64Range(0, 4000).Draw(r, "at")
-				must(t, x.Truncate(at))
+				must.Succeed(t, x.Truncate(at))
 				model = model[:sort.Search(len(model), func(i int) bool { return model[i].Offset >= at })]
 			},
-			"trim": func(*rapid.T) { must(t, x.Trim()) },
-			"grow": func(*rapid.T) { must(t, x.Grow()) },
+			"trim": func(*rapid.T) { must.Succeed(t, x.Trim()) },
+			"grow": func(*rapid.T) { must.Succeed(t, x.Grow()) },
 			"reopen": func(*rapid.T) {
-				must(t, x.Trim())
-				must(t, x.Close())
+				must.Succeed(t, x.Trim())
+				must.Succeed(t, x.Close())
 				x = OpenOffsetIndex(o)
 			},
 			"": func(r *rapid.T) { compareOffsets(r, x, model) },
@@ -96,15 +97,15 @@ func FuzzIndexFiles(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte, base, target int64) {
 		o := testOptions(t, "x", base, 1<<20)
-		must(t, os.WriteFile(o.Name, data, 0o644))
+		must.Succeed(t, os.WriteFile(o.Name, data, 0o644))
 		x, y, z := OpenOffsetIndex(o), OpenTimeIndex(o), OpenTxnIndex(o)
-		defer func() { must(t, errors.Join(x.Close(), y.Close(), z.Close())) }()
+		defer func() { must.Succeed(t, errors.Join(x.Close(), y.Close(), z.Close())) }()
 		_, _, err := x.Lookup(target)
-		must(t, err)
+		must.Succeed(t, err)
 		_, _, err = x.LookupEnd(target)
-		must(t, err)
+		must.Succeed(t, err)
 		_, _, err = y.Lookup(target)
-		must(t, err)
+		must.Succeed(t, err)
 		if _, _, err = z.Collect(target, target+10); err != nil && kindOf(err) != BadVersion {
 			t.Error(err)
 		}
@@ -113,7 +114,7 @@ func FuzzIndexFiles(f *testing.F) {
 				t.Error(err)
 			}
 		}
-		must(t, x.Truncate(target))
-		must(t, y.Truncate(target))
+		must.Succeed(t, x.Truncate(target))
+		must.Succeed(t, y.Truncate(target))
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -27,14 +28,14 @@ func TestRecoveryIsNotRepeated(t *testing.T) {
 			for i := range partitions {
 				tp := kafka.TopicPartition{Topic: "a", Partition: int32(i)}
 				log, err := s.Create(tp, kafka.UUID{1}, commitlog.DefaultConfig())
-				must(t, err)
+				must.Succeed(t, err)
 				for range 3 {
 					appendOne(t, log, "v")
-					must(t, log.Roll())
+					must.Succeed(t, log.Roll())
 				}
 				appendOne(t, log, "v")
 			}
-			must(t, vfs.WriteFileAtomic(fsys, "/data/"+checkpoint.RecoveryPointFile, []byte("0\n0\n")))
+			must.Succeed(t, vfs.WriteFileAtomic(fsys, "/data/"+checkpoint.RecoveryPointFile, []byte("0\n0\n")))
 			fsys = fsys.CrashClone(rng, 1)
 			for start, want := range []int{4 * partitions, partitions, partitions} {
 				o := testOptions(fsys, &byHand{}, "/data")
@@ -45,7 +46,7 @@ func TestRecoveryIsNotRepeated(t *testing.T) {
 				}
 				for _, tp := range s.Partitions() {
 					log, err := s.Log(tp)
-					must(t, err)
+					must.Succeed(t, err)
 					if end := log.EndOffset(); end != 4 {
 						t.Errorf("start %d: %v ends at %d", start, tp, end)
 					}
@@ -61,11 +62,11 @@ func TestDamageFoundMovesTheRecoveryPoint(t *testing.T) {
 	fsys := vfs.NewMem()
 	s := openSet(t, testOptions(fsys, &byHand{}, "/data"))
 	log, err := s.Create(kafka.TopicPartition{Topic: "a"}, kafka.UUID{1}, commitlog.DefaultConfig())
-	must(t, err)
+	must.Succeed(t, err)
 	for range 4 {
 		appendOne(t, log, "v")
 	}
-	must(t, s.Close(1))
+	must.Succeed(t, s.Close(1))
 	name := "/data/a-0/" + layout.FileName(0, layout.Log)
 	data := mustRead(t, fsys, name)
 	data[len(data)/4+record.HeaderSize] ^= 1
@@ -73,23 +74,16 @@ func TestDamageFoundMovesTheRecoveryPoint(t *testing.T) {
 
 	s = openSet(t, testOptions(fsys, &byHand{}, "/data"))
 	log, err = s.Log(kafka.TopicPartition{Topic: "a"})
-	must(t, err)
+	must.Succeed(t, err)
 	appendOne(t, log, "behind")
 	slice, err := log.Read(0, commitlog.ReadOptions{MaxBytes: 1 << 20, UpTo: log.EndOffset()})
-	must(t, err)
+	must.Succeed(t, err)
 	slice.Release()
 	points := string(mustRead(t, fsys, "/data/"+checkpoint.RecoveryPointFile))
 	if base := log.ActiveBaseOffset(); base != 5 || points != "0\n1\na 0 5\n" {
 		t.Errorf("the active segment is %d, recovery points %q", base, points)
 	}
-	must(t, s.Close(1))
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, s.Close(1))
 }
 
 // Writers of one checkpoint share a temporary file. If they overlapped, a rename would fail the directory.

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -215,10 +216,10 @@ func TestCompactedSegmentsAreNoHoles(t *testing.T) {
 	config := smallSegments()
 	config.CleanupPolicy = commitlog.CleanupCompact
 	log, err := s.Create(partitionA, kafka.UUID{1}, config)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, key := range "abbbbbbbb" {
 		appendKey(t, log, string(key), "v")
-		must(t, log.Roll())
+		must.Succeed(t, log.Roll())
 	}
 	log.UpdateHighWatermark(log.EndOffset())
 	if crashed = nil; !s.Cleaner().Pass(t.Context()) {
@@ -228,7 +229,7 @@ func TestCompactedSegmentsAreNoHoles(t *testing.T) {
 		o := testOptions(disk, &byHand{}, "/one")
 		o.Replicated = true
 		log, err := openSet(t, o).Log(partitionA)
-		if must(t, err); log.HasHoles() {
+		if must.Succeed(t, err); log.HasHoles() {
 			t.Errorf("crash %d leaves holes", i)
 		}
 	}
@@ -243,10 +244,10 @@ func TestGapsOfAnEarlierCompactionAreNoLossesOfACrash(t *testing.T) {
 	config := smallSegments()
 	config.CleanupPolicy = commitlog.CleanupCompact
 	log, err := s.Create(partitionA, kafka.UUID{1}, config)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, key := range "abbbbbbbbbbbbbbbbbbbbbbb" {
 		appendKey(t, log, string(key), strings.Repeat("v", 100))
-		must(t, log.Roll())
+		must.Succeed(t, log.Roll())
 	}
 	if log.UpdateHighWatermark(log.EndOffset()); !s.Cleaner().Pass(t.Context()) {
 		t.Fatal("not compacted")
@@ -254,7 +255,7 @@ func TestGapsOfAnEarlierCompactionAreNoLossesOfACrash(t *testing.T) {
 	o = testOptions(disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 1), &byHand{}, "/one")
 	o.Replicated = true
 	recovered, err := openSet(t, o).Log(partitionA)
-	if must(t, err); recovered.EndOffset() != log.EndOffset() {
+	if must.Succeed(t, err); recovered.EndOffset() != log.EndOffset() {
 		t.Errorf("the log ends at %d, but had reached %d", recovered.EndOffset(), log.EndOffset())
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -48,7 +49,7 @@ func TestFolderChangeIsDurableOrReportsTheFailedSync(t *testing.T) {
 				disk.SyncAll()
 				fault := &faultfs.Nth{N: n, Match: func(op faultfs.Op, _ string) bool { return op == faultfs.SyncDir }}
 				s, err := Open(testOptions(faultfs.Wrap(disk, fault), &byHand{}, "/one", "/two"))
-				must(t, err)
+				must.Succeed(t, err)
 				a := Assignment{Assigned: name != "unassigned", Config: commitlog.DefaultConfig()}
 				if c.folder != "" {
 					a.Directory = s.Directories()[1].ID
@@ -94,7 +95,7 @@ func TestCleanMarkerIsWrittenOnlyAfterEveryLogIsDurable(t *testing.T) {
 			}}
 			s := openSet(t, testOptions(faultfs.Wrap(disk, fault), &byHand{}, "/data"))
 			log, err := s.Log(partitionA)
-			must(t, err)
+			must.Succeed(t, err)
 			appendIn(t, log, "v", 0)
 			closing.Store(true)
 			err, failed = s.Close(1), fault.Fired()
@@ -121,7 +122,7 @@ func TestProbeFindsADiskThatFailsOnlyToSync(t *testing.T) {
 			t.Errorf("sync fails: %v; directories: %+v", want, s.Directories())
 		}
 	}
-	must(t, s.Close(1))
+	must.Succeed(t, s.Close(1))
 }
 
 func TestNewLogDirectoryNeedsNoPermissionToReadItsParent(t *testing.T) {
@@ -142,9 +143,9 @@ func TestNewLogDirectoryNeedsNoPermissionToReadItsParent(t *testing.T) {
 func TestSharedRecoveriesEndWithASyncEvenWithoutPendingEpochs(t *testing.T) {
 	disk := stoppedDisk(t, 1)
 	s := openSet(t, testOptions(disk, &byHand{}, "/data"))
-	must(t, disk.MkdirAll("/data/a-0/unsynced", 0o755))
+	must.Succeed(t, disk.MkdirAll("/data/a-0/unsynced", 0o755))
 	s.dirs[0].owesSync = true
-	if must(t, s.syncRecoveries(s.dirs[0])); !exists(t, afterPowerLoss(disk), "/data/a-0/unsynced") {
+	if must.Succeed(t, s.syncRecoveries(s.dirs[0])); !exists(t, afterPowerLoss(disk), "/data/a-0/unsynced") {
 		t.Error("the file system was not synced")
 	}
 }
@@ -155,7 +156,7 @@ func TestFolderRenamedDuringLoadingIsDurableAtOnce(t *testing.T) {
 		"unassigned": func(s *Set, f found) { s.setStray(f, s.logs[f.tp]) },
 		"duplicate": func(s *Set, f found) {
 			_, err := s.setReplacedStray(f, "/other/a-0")
-			must(t, err)
+			must.Succeed(t, err)
 		},
 		"promoted": func(s *Set, f found) {
 			f.tp = partitionB

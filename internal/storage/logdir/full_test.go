@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -230,7 +231,7 @@ func TestPeriodicWorkEndsTheRefusalOfWrites(t *testing.T) {
 			task()
 		}
 		log, err := f.Log(partitionA)
-		must(t, err)
+		must.Succeed(t, err)
 		_, err = log.AppendAsLeader(oneRecord(t), commitlog.AppendOptions{})
 		if (err != nil) != full || f.LacksRoom(partitionA) != full || (f.announced == 0) != full {
 			t.Errorf("full %v: append %v, announced %d times", full, err, f.announced)
@@ -242,15 +243,15 @@ func TestPeriodicWorkEndsTheRefusalOfWrites(t *testing.T) {
 func TestRecoveryInMemoryIsRepeatedAtTheNextStart(t *testing.T) {
 	f := newFullStart(t)
 	log, err := f.Log(partitionA)
-	must(t, err)
+	must.Succeed(t, err)
 	log.UpdateHighWatermark(3)
 	succeed(t, log.SetStartOffset(2), log.Flush())
-	for _, save := range []func(){f.Checkpoint, func() { must(t, f.Close(-1)) }} {
+	for _, save := range []func(){f.Checkpoint, func() { must.Succeed(t, f.Close(-1)) }} {
 		save()
 		points, err := checkpoint.ReadOffsets(f.mem, "/data/"+checkpoint.RecoveryPointFile)
-		must(t, err)
+		must.Succeed(t, err)
 		starts, err := checkpoint.ReadOffsets(f.mem, "/data/"+checkpoint.LogStartOffsetFile)
-		must(t, err)
+		must.Succeed(t, err)
 		if clean := exists(t, f.mem, "/data/"+cleanMarker); clean || points[partitionA] != 0 || starts[partitionA] != 2 {
 			t.Errorf("clean marker %v, recovery points %v, log start offsets %v", clean, points, starts)
 		}
@@ -267,14 +268,14 @@ func TestIOErrorAfterAFullDiskTakesTheDirectoryOffline(t *testing.T) {
 
 func TestPartitionDeletedWhileItIsReopenedStaysDeleted(t *testing.T) {
 	for name, deletePartition := range map[string]func(*Set){
-		"folder renamed":         func(s *Set) { must(t, s.Delete(partitionA)) },
+		"folder renamed":         func(s *Set) { must.Succeed(t, s.Delete(partitionA)) },
 		"folder not renamed yet": func(s *Set) { delete(s.logs, partitionA) },
 	} {
 		f := newFullStart(t)
 		f.writeErr = nil
 		e := f.logs[partitionA]
 		deletePartition(f.Set)
-		must(t, f.reopenOnDisk(partitionA, e))
+		must.Succeed(t, f.reopenOnDisk(partitionA, e))
 		if _, err := f.Log(partitionA); !errors.Is(err, ErrUnknownPartition) || f.announced > 0 {
 			t.Errorf("%s: %v, announced %d times", name, err, f.announced)
 		}

@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -36,15 +37,15 @@ func TestHighWatermarksAreWrittenOnlyAfterAChange(t *testing.T) {
 	expect("at the start", nil)
 	tp := kafka.TopicPartition{Topic: "a"}
 	log, err := s.Create(tp, kafka.UUID{1}, commitlog.DefaultConfig())
-	must(t, err)
+	must.Succeed(t, err)
 	expect("new partition", checkpoint.Offsets{tp: 0})
 	hw = appendOne(t, log, "v") + 1
 	expect("new high watermark", checkpoint.Offsets{tp: 1})
-	must(t, fsys.Remove(file))
+	must.Succeed(t, fsys.Remove(file))
 	expect("missing file", checkpoint.Offsets{tp: 1})
-	must(t, s.Delete(tp))
+	must.Succeed(t, s.Delete(tp))
 	expect("deleted partition", nil)
-	must(t, s.Close(1))
+	must.Succeed(t, s.Close(1))
 }
 
 func TestUnchangedCheckpointsAreNotWritten(t *testing.T) {
@@ -58,7 +59,7 @@ func TestUnchangedCheckpointsAreNotWritten(t *testing.T) {
 	}))
 	s := openSet(t, testOptions(fsys, scheduler, "/data"))
 	log, err := s.Create(kafka.TopicPartition{Topic: "a"}, kafka.UUID{1}, commitlog.DefaultConfig())
-	must(t, err)
+	must.Succeed(t, err)
 	expect := func(when string, runs int, want map[string]int) {
 		t.Helper()
 		clear(writes)
@@ -74,22 +75,22 @@ func TestUnchangedCheckpointsAreNotWritten(t *testing.T) {
 	expect("twenty runs", 20, map[string]int{points: 1, starts: 1})
 	appendOne(t, log, "v")
 	appendOne(t, log, "v")
-	must(t, log.Flush())
+	must.Succeed(t, log.Flush())
 	expect("after a flush", 1, map[string]int{points: 1})
-	must(t, log.SetStartOffset(1))
+	must.Succeed(t, log.SetStartOffset(1))
 	expect("after a deletion", 1, map[string]int{starts: 1})
-	must(t, s.Close(1))
+	must.Succeed(t, s.Close(1))
 }
 
 func TestCleanerPassMakesNoListOfOtherLogs(t *testing.T) {
 	s := openSet(t, testOptions(stoppedDisk(t, 3), &byHand{}, "/data"))
 	log, err := s.Log(kafka.TopicPartition{Topic: "a", Partition: 1})
-	must(t, err)
+	must.Succeed(t, err)
 	config := log.Config()
 	config.CleanupPolicy = commitlog.CleanupCompact
 	log.UpdateConfig(config)
 	if got := s.cleanable(true); cap(got) != 1 || got[0].Log != log || len(s.cleanable(false)) != 3 {
 		t.Errorf("got the compacted logs %v in room for %d, want only a-1", got, cap(got))
 	}
-	must(t, s.Close(2))
+	must.Succeed(t, s.Close(2))
 }

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -18,17 +19,17 @@ func startTieredReplica(t *testing.T, disk vfs.FS, brokerEpoch int64) (s *Set, l
 	o := testOptions(disk, &byHand{}, "/d", "/e", "/f")
 	o.Replicated, o.Tier = true, &copiedBelow{next: 25}
 	s, err := Open(o)
-	must(t, err)
-	must(t, s.Format("testcluster", 1))
+	must.Succeed(t, err)
+	must.Succeed(t, s.Format("testcluster", 1))
 	survey, err := s.Survey()
-	must(t, err)
+	must.Succeed(t, err)
 	lost = survey.Check(Expected{Partition: partitionA, TopicID: kafka.UUID{1}, BrokerEpoch: -1, Tiered: true}) != nil
 	survey.Restamp(brokerEpoch)
-	must(t, s.Load(t.Context(), func(kafka.TopicPartition, kafka.UUID) Assignment {
+	must.Succeed(t, s.Load(t.Context(), func(kafka.TopicPartition, kafka.UUID) Assignment {
 		return Assignment{Assigned: true, TopicID: kafka.UUID{1}, Config: tieredConfig()}
 	}))
 	log, err := s.Log(partitionA)
-	must(t, err)
+	must.Succeed(t, err)
 	return s, lost, log.HasHoles()
 }
 
@@ -36,20 +37,20 @@ func TestLostFirstSegmentOfATieredReplica(t *testing.T) {
 	for name, kafkaRan := range map[string]bool{"from outside": false, "by Kafka": true} {
 		t.Run(name, func(t *testing.T) {
 			m := newTieredMover(t)
-			must(t, m.Close(1))
+			must.Succeed(t, m.Close(1))
 			for epoch := range int64(2) {
 				s, lost, holes := startTieredReplica(t, m.disk, 2+epoch)
-				if must(t, s.Close(2+epoch)); lost || holes {
+				if must.Succeed(t, s.Close(2+epoch)); lost || holes {
 					t.Fatalf("the remote records count as lost (%t) or as a hole (%t)", lost, holes)
 				}
 			}
-			must(t, m.disk.Remove("/d/"+partitionA.String()+"/"+layout.FileName(m.tier.next, layout.Log)))
+			must.Succeed(t, m.disk.Remove("/d/"+partitionA.String()+"/"+layout.FileName(m.tier.next, layout.Log)))
 			if kafkaRan {
-				must(t, checkpoint.WriteCleanShutdown(m.disk, "/d", 4))
+				must.Succeed(t, checkpoint.WriteCleanShutdown(m.disk, "/d", 4))
 			}
 			for epoch := range int64(2) { // the evidence stays until the replica follows
 				s, lost, holes := startTieredReplica(t, m.disk, 5+epoch)
-				if must(t, s.Close(5+epoch)); lost == kafkaRan || holes == kafkaRan {
+				if must.Succeed(t, s.Close(5+epoch)); lost == kafkaRan || holes == kafkaRan {
 					t.Fatalf("start %d: lost is %t, and holes is %t", epoch, lost, holes)
 				}
 			}
@@ -59,12 +60,12 @@ func TestLostFirstSegmentOfATieredReplica(t *testing.T) {
 
 func TestRetentionOnAFullDiskLeavesNoHole(t *testing.T) {
 	m := newTieredMover(t)
-	must(t, m.Close(1))
+	must.Succeed(t, m.Close(1))
 	m.replicated = true
 	m.start()
 	active := layout.FileName(m.log().EndOffset()-5, layout.OffsetIndex)
-	must(t, m.Close(2))
-	must(t, m.disk.Remove("/d/"+partitionA.String()+"/"+active)) // so the start must write
+	must.Succeed(t, m.Close(2))
+	must.Succeed(t, m.disk.Remove("/d/"+partitionA.String()+"/"+active)) // so the start must write
 	m.fault = func(op faultfs.Op, name string) error {
 		if op == faultfs.WriteAt && strings.Contains(name, partitionA.String()) {
 			return syscall.ENOSPC

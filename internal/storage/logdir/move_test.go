@@ -21,6 +21,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -55,7 +56,7 @@ func newMover(t *testing.T, records int) *mover {
 	m := &mover{t: t, disk: vfs.NewMem(), now: testNow}
 	m.start()
 	_, err := m.Create(partitionA, kafka.UUID{1}, moveConfig())
-	must(t, err)
+	must.Succeed(t, err)
 	m.recorded = m.Directories()[0].ID
 	m.write(records)
 	return m
@@ -83,13 +84,13 @@ func (m *mover) start() {
 	}
 	var err error
 	m.Set, err = Open(o)
-	must(m.t, err)
-	must(m.t, m.Format("testcluster", 1))
-	must(m.t, m.Load(context.Background(), func(kafka.TopicPartition, kafka.UUID) Assignment {
+	must.Succeed(m.t, err)
+	must.Succeed(m.t, m.Format("testcluster", 1))
+	must.Succeed(m.t, m.Load(context.Background(), func(kafka.TopicPartition, kafka.UUID) Assignment {
 		return Assignment{Assigned: true, TopicID: kafka.UUID{1}, Config: cfg, Directory: m.recorded}
 	}))
 	if log, err := m.Log(partitionA); err == nil {
-		must(m.t, log.AssignEpoch(m.epoch))
+		must.Succeed(m.t, log.AssignEpoch(m.epoch))
 	}
 }
 
@@ -111,13 +112,13 @@ func (m *mover) crash(keep float64) *mover {
 func (m *mover) log() *commitlog.Log {
 	m.t.Helper()
 	log, err := m.Log(partitionA)
-	must(m.t, err)
+	must.Succeed(m.t, err)
 	return log
 }
 
 func (m *mover) appendBatch(log *commitlog.Log, o record.BuilderOptions) (commitlog.AppendInfo, error) {
 	b := record.NewBuilder(o)
-	must(m.t, b.Append(testNow.UnixMilli(), nil, fmt.Appendf(nil, "<%04d>", log.EndOffset()), nil))
+	must.Succeed(m.t, b.Append(testNow.UnixMilli(), nil, fmt.Appendf(nil, "<%04d>", log.EndOffset()), nil))
 	info, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{LeaderEpoch: m.epoch, VerifiedTransaction: true})
 	if err == nil {
 		m.acked = log.EndOffset()
@@ -169,7 +170,7 @@ func (m *mover) expectServed(start int64) {
 	}
 	for offset := start; offset < m.acked; offset++ {
 		slice, err := log.Read(offset, commitlog.ReadOptions{MinOneBatch: true, UpTo: m.acked})
-		must(m.t, err)
+		must.Succeed(m.t, err)
 		data, err := slice.Bytes()
 		if slice.Release(); err != nil || !bytes.Contains(data, fmt.Appendf(nil, "<%04d>", offset)) {
 			m.t.Fatalf("%s has lost offset %d: %v", log.Dir(), offset, err)
@@ -194,9 +195,9 @@ func (m *mover) expectSafeForKafka(mostLive int) {
 	}
 	for _, path := range futures {
 		_, err := checkpoint.ReadPartitionMetadata(m.disk, path+"/partition.metadata")
-		must(m.t, err)
+		must.Succeed(m.t, err)
 		meta, err := checkpoint.ReadMetaProperties(m.disk, filepath.Dir(path)+"/meta.properties")
-		if must(m.t, err); meta.DirectoryID == m.recorded {
+		if must.Succeed(m.t, err); meta.DirectoryID == m.recorded {
 			chosen = futures
 		}
 	}
@@ -221,7 +222,7 @@ func (m *mover) expectRecovery(mostLive int) {
 	home, _ := m.DirectoryOf(partitionA)
 	m.recorded = home.ID // the broker does this before it serves clients
 	m.ResumeMoves()
-	must(m.t, m.Move(partitionA, "/e"))
+	must.Succeed(m.t, m.Move(partitionA, "/e"))
 	m.finish()
 	m.expectIn("/e", 2)
 }
@@ -232,7 +233,7 @@ func eachSwitch(t *testing.T, test func(t *testing.T, fresh func() *mover, mostL
 		t.Run(fmt.Sprint(recordErr), func(t *testing.T) {
 			test(t, func() *mover {
 				m := newMover(t, 7)
-				must(t, m.log().SetStartOffset(2))
+				must.Succeed(t, m.log().SetStartOffset(2))
 				m.Checkpoint()
 				m.recordErr = recordErr
 				return m
@@ -258,7 +259,7 @@ func TestMoveSurvivesACrashAtEveryChange(t *testing.T) {
 			}
 			return nil
 		}
-		must(t, m.Move(partitionA, "/e"))
+		must.Succeed(t, m.Move(partitionA, "/e"))
 		m.finish()
 		m.write(1)
 		m.hand.runAfter()
@@ -303,7 +304,7 @@ func TestMovedPartitionHasTheSameFiles(t *testing.T) {
 	smaller := moveConfig()
 	smaller.SegmentBytes = 200
 	m.log().UpdateConfig(smaller)
-	must(t, m.Move(partitionA, "/e"))
+	must.Succeed(t, m.Move(partitionA, "/e"))
 	m.finish()
 	m.expectIn("/e", 0)
 	old := m.folders(layout.Deleted)[0]
@@ -326,12 +327,12 @@ func TestMoveKeepsTheProducersOfDeletedRecords(t *testing.T) {
 	m := newMover(t, 12)
 	open := record.BuilderOptions{ProducerID: 7, Transactional: true}
 	_, err := m.appendBatch(m.log(), open)
-	must(t, err)
+	must.Succeed(t, err)
 	m.write(20)
-	must(t, m.Move(partitionA, "/e"))
+	must.Succeed(t, m.Move(partitionA, "/e"))
 	for _, start := range []int64{21, 26} {
 		m.run(3)
-		must(t, m.log().SetStartOffset(start))
+		must.Succeed(t, m.log().SetStartOffset(start))
 		m.retain()
 	}
 	m.finish()
@@ -346,14 +347,14 @@ func TestMoveKeepsTheProducersOfDeletedRecords(t *testing.T) {
 func TestMoveIsRedirectedCancelledOrDeleted(t *testing.T) {
 	for _, then := range []string{"/d", "/e", "/f", "delete"} {
 		m := newMover(t, 20)
-		must(t, m.Move(partitionA, "/e"))
+		must.Succeed(t, m.Move(partitionA, "/e"))
 		if m.run(3); then != "delete" {
-			must(t, m.Move(partitionA, then))
+			must.Succeed(t, m.Move(partitionA, then))
 			m.finish()
 			m.expectIn(then, 0)
 			continue
 		}
-		must(t, m.Delete(partitionA))
+		must.Succeed(t, m.Delete(partitionA))
 		m.finish()
 		if left := slices.Concat(m.folders(layout.Live), m.folders(layout.Future), m.folders(layout.Deleted)); left != nil {
 			t.Errorf("left: %v", left)
@@ -376,15 +377,15 @@ func TestInterruptedMove(t *testing.T) {
 		}, false, 0},
 		"original lost records": {func(m *mover, _ string) {
 			m.start()
-			must(t, m.log().TruncateTo(4))
+			must.Succeed(t, m.log().TruncateTo(4))
 			m.write(30)
-			must(t, m.Close(-1))
+			must.Succeed(t, m.Close(-1))
 		}, false, 1},
 	} {
 		m := newMover(t, 30)
-		must(t, m.Move(partitionA, "/e"))
+		must.Succeed(t, m.Move(partitionA, "/e"))
 		m.run(6)
-		must(t, m.Close(-1))
+		must.Succeed(t, m.Close(-1))
 		c.change(m, m.folders(layout.Future)[0])
 		m.start()
 		copied := m.Copies("/e")[partitionA]
@@ -408,11 +409,11 @@ func TestMoveAndCompaction(t *testing.T) {
 		}
 	}
 	fill()
-	must(t, m.Move(partitionA, "/e"))
+	must.Succeed(t, m.Move(partitionA, "/e"))
 	if m.run(4); m.Cleaner().Pass(t.Context()) {
 		t.Error("compacted during the move")
 	}
-	must(t, m.Close(-1))
+	must.Succeed(t, m.Close(-1))
 	m.epoch = -1 // appendKey writes in epoch 0
 	m.start()
 	m.log().UpdateConfig(compacted)
@@ -435,7 +436,7 @@ func TestMoveAndCompaction(t *testing.T) {
 func TestMoveToAFullOrFailingDisk(t *testing.T) {
 	for _, cause := range []error{syscall.ENOSPC, syscall.EIO} {
 		m := newMover(t, 20)
-		must(t, m.Move(partitionA, "/e"))
+		must.Succeed(t, m.Move(partitionA, "/e"))
 		m.run(3)
 		m.fault = func(op faultfs.Op, name string) error {
 			if op == faultfs.WriteAt && strings.HasPrefix(name, "/e/") {
@@ -446,7 +447,7 @@ func TestMoveToAFullOrFailingDisk(t *testing.T) {
 		m.finish()
 		m.expectServed(0)
 		if err := m.Move(partitionA, "/f"); commitlog.IsFull(cause) {
-			must(t, err)
+			must.Succeed(t, err)
 			m.finish()
 			m.expectIn("/f", 0)
 		} else if !errors.As(err, new(*OfflineError)) {
@@ -458,7 +459,7 @@ func TestMoveToAFullOrFailingDisk(t *testing.T) {
 func TestDamageStopsAMove(t *testing.T) {
 	m := newMover(t, 20)
 	zero(t, m.disk, "/d/a-0/"+layout.FileName(5, layout.Log), 70, 2)
-	must(t, m.Move(partitionA, "/e"))
+	must.Succeed(t, m.Move(partitionA, "/e"))
 	m.finish()
 	if copied := m.Copies("/e")[partitionA]; m.log().Dir() != "/d/a-0" || copied.EndOffset() != 5 {
 		t.Errorf("served from %s; the copy ends at %d", m.log().Dir(), copied.EndOffset())
@@ -468,13 +469,13 @@ func TestDamageStopsAMove(t *testing.T) {
 func TestMoveBackWaitsForTheMetadata(t *testing.T) {
 	m := newMover(t, 20)
 	m.recordErr = syscall.ENOSPC
-	must(t, m.Move(partitionA, "/e"))
+	must.Succeed(t, m.Move(partitionA, "/e"))
 	m.finish()
 	if err := m.Move(partitionA, "/d"); err == nil {
 		t.Error("an empty copy was created where the metadata places the partition")
 	}
 	m.recordErr = nil
-	must(t, m.Move(partitionA, "/d"))
+	must.Succeed(t, m.Move(partitionA, "/d"))
 	m.expectSafeForKafka(1)
 	m.finish()
 	m.expectIn("/d", 0)

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -64,10 +65,11 @@ func newEstate(t *testing.T, replicated bool) *estate {
 	for i := range int32(oldEnd) {
 		e.append("old", oldEpoch, record.BuilderOptions{ProducerID: oldProducer, BaseSequence: i})
 	}
-	must(t, e.log().SetStartOffset(oldStart))
+	must.Succeed(t, e.log().SetStartOffset(oldStart))
 	e.WriteHighWatermarks(func(kafka.TopicPartition) (int64, bool) { return oldEnd, true })
-	must(t, e.Close(1))
-	must(t, checkpoint.WriteOffsets(e.disk, "/d/"+checkpoint.CleanerOffsetFile, checkpoint.Offsets{partitionA: oldDirty}))
+	must.Succeed(t, e.Close(1))
+	must.Succeed(t, checkpoint.WriteOffsets(e.disk, "/d/"+checkpoint.CleanerOffsetFile,
+		checkpoint.Offsets{partitionA: oldDirty}))
 	e.start()
 	return e
 }
@@ -81,9 +83,9 @@ func (e *estate) start() {
 	}
 	var err error
 	e.Set, err = Open(o)
-	must(e.t, err)
-	must(e.t, e.Format("testcluster", 1))
-	must(e.t, e.Load(e.t.Context(), func(_ kafka.TopicPartition, id kafka.UUID) Assignment {
+	must.Succeed(e.t, err)
+	must.Succeed(e.t, e.Format("testcluster", 1))
+	must.Succeed(e.t, e.Load(e.t.Context(), func(_ kafka.TopicPartition, id kafka.UUID) Assignment {
 		return Assignment{Assigned: id == e.topicID || id == kafka.ZeroUUID, TopicID: e.topicID, Config: estateConfig()}
 	}))
 }
@@ -94,7 +96,7 @@ func (e *estate) kill() { e.disk = e.disk.CrashClone(rand.New(rand.NewPCG(1, 2))
 func (e *estate) create(dir string) {
 	e.Prefer(partitionA, dir)
 	_, err := e.Create(partitionA, e.topicID, estateConfig())
-	must(e.t, err)
+	must.Succeed(e.t, err)
 }
 
 // recreate gives the topic a new id and a new log.
@@ -104,7 +106,7 @@ func (e *estate) recreate(dir string) {
 }
 
 func (e *estate) move(dir string) {
-	must(e.t, e.Move(partitionA, dir))
+	must.Succeed(e.t, e.Move(partitionA, dir))
 	for e.moves.running {
 		e.hand.runAfter()
 	}
@@ -113,16 +115,16 @@ func (e *estate) move(dir string) {
 func (e *estate) log() *commitlog.Log {
 	e.t.Helper()
 	log, err := e.Log(partitionA)
-	must(e.t, err)
+	must.Succeed(e.t, err)
 	return log
 }
 
 func (e *estate) append(value string, epoch int32, o record.BuilderOptions) {
 	e.t.Helper()
 	b := record.NewBuilder(o)
-	must(e.t, b.Append(testNow.UnixMilli(), nil, []byte(value), nil))
+	must.Succeed(e.t, b.Append(testNow.UnixMilli(), nil, []byte(value), nil))
 	_, err := e.log().AppendAsLeader(b.Bytes(), commitlog.AppendOptions{LeaderEpoch: epoch})
-	must(e.t, err)
+	must.Succeed(e.t, err)
 }
 
 func (e *estate) growTo(end int64) {
@@ -150,22 +152,22 @@ type ending struct {
 
 var endings = []ending{
 	{name: "deleted and recreated", end: func(e *estate) {
-		must(e.t, e.Delete(partitionA))
+		must.Succeed(e.t, e.Delete(partitionA))
 		e.recreate("/d")
 	}},
 	{name: "reassigned away and back", end: func(e *estate) {
-		must(e.t, e.Delete(partitionA))
+		must.Succeed(e.t, e.Delete(partitionA))
 		e.create("/d")
 	}},
 	{name: "deleted before a crash", end: func(e *estate) {
-		must(e.t, e.Delete(partitionA))
+		must.Succeed(e.t, e.Delete(partitionA))
 		e.kill()
 		e.start()
 		e.recreate("/d")
 	}},
 	{name: "deleted on a full disk", end: func(e *estate) {
 		e.fault = fullDisk
-		must(e.t, e.Delete(partitionA))
+		must.Succeed(e.t, e.Delete(partitionA))
 		if _, err := e.Create(partitionA, kafka.UUID{9}, estateConfig()); !commitlog.IsFull(err) {
 			e.t.Errorf("creation on a full disk: %v", err)
 		}
@@ -173,7 +175,7 @@ var endings = []ending{
 		e.recreate("/d")
 	}},
 	{name: "recreated while stopped", end: func(e *estate) {
-		must(e.t, e.Close(2))
+		must.Succeed(e.t, e.Close(2))
 		e.topicID[0]++
 		e.start()
 		e.create("/d")
@@ -185,50 +187,51 @@ var endings = []ending{
 		e.create("/d")
 	}},
 	{name: "put back after its deletion", end: func(e *estate) {
-		must(e.t, e.Delete(partitionA))
+		must.Succeed(e.t, e.Delete(partitionA))
 		i := slices.IndexFunc(names(e.t, e.disk, "/d"), func(n string) bool { return strings.HasPrefix(n, "a-0.") })
 		copyFolder(e.t, e.disk, "/d/"+names(e.t, e.disk, "/d")[i], "/d/a-0")
 		e.recreate("/d")
 	}},
 	{name: "folder lost", end: func(e *estate) {
-		must(e.t, e.Close(2))
+		must.Succeed(e.t, e.Close(2))
 		remove(e.t, e.disk, "/d/a-0")
 		e.start()
 		e.create("/d")
 	}},
 	{name: "recreated elsewhere and moved here", end: func(e *estate) {
-		must(e.t, e.Delete(partitionA))
+		must.Succeed(e.t, e.Delete(partitionA))
 		e.recreate("/e")
 		e.move("/d")
 	}},
 	{name: "moved away and recreated here", end: func(e *estate) {
 		e.move("/e")
-		must(e.t, e.Delete(partitionA))
+		must.Succeed(e.t, e.Delete(partitionA))
 		e.recreate("/d")
 	}},
-	{name: "truncated fully", start: 2, kept: 2, end: func(e *estate) { must(e.t, e.log().TruncateFully(2)) }},
+	{name: "truncated fully", start: 2, kept: 2, end: func(e *estate) { must.Succeed(e.t, e.log().TruncateFully(2)) }},
 	{name: "truncated below its start", start: 3, kept: 3, end: func(e *estate) {
-		must(e.t, e.log().TruncateReplica(3, false))
+		must.Succeed(e.t, e.log().TruncateReplica(3, false))
 	}},
-	{name: "truncated partly", start: oldStart, kept: 14, end: func(e *estate) { must(e.t, e.log().TruncateTo(14)) }},
+	{name: "truncated partly", start: oldStart, kept: 14,
+		end: func(e *estate) { must.Succeed(e.t, e.log().TruncateTo(14)) }},
 	{name: "truncated before a stop", start: oldStart, kept: 14, end: func(e *estate) {
-		must(e.t, e.log().TruncateTo(14))
+		must.Succeed(e.t, e.log().TruncateTo(14))
 		e.WriteHighWatermarks(func(kafka.TopicPartition) (int64, bool) { return 14, true })
-		must(e.t, e.Close(2))
+		must.Succeed(e.t, e.Close(2))
 		e.start()
 	}},
 	{name: "truncated before a crash", start: 2, kept: 2, onlyReplica: true, end: func(e *estate) {
-		must(e.t, e.log().TruncateFully(2))
+		must.Succeed(e.t, e.log().TruncateFully(2))
 		e.kill()
 		e.start()
 	}},
 	{name: "segments lost", onlyReplica: true, end: func(e *estate) {
-		must(e.t, e.Close(2))
+		must.Succeed(e.t, e.Close(2))
 		e.removeFiles(func(name string) bool { return strings.HasSuffix(name, layout.Log) })
 		e.start()
 	}},
 	{name: "last segment lost", start: oldStart, kept: 15, onlyReplica: true, end: func(e *estate) {
-		must(e.t, e.Close(2))
+		must.Succeed(e.t, e.Close(2))
 		e.removeFiles(func(name string) bool { return name == layout.FileName(15, layout.Log) })
 		e.start()
 	}},
@@ -273,7 +276,7 @@ func (e *estate) expectLinesUpTo(start, kept int64) {
 	for file, most := range map[string]int64{checkpoint.LogStartOffsetFile: start, checkpoint.RecoveryPointFile: kept,
 		checkpoint.HighWatermarkFile: kept, checkpoint.CleanerOffsetFile: kept} {
 		lines, err := checkpoint.ReadOffsets(e.disk, "/d/"+file)
-		if must(e.t, err); lines[partitionA] > most {
+		if must.Succeed(e.t, err); lines[partitionA] > most {
 			e.t.Errorf("%s says %d, want at most %d", file, lines[partitionA], most)
 		}
 	}
@@ -298,10 +301,10 @@ func (e *estate) expectHeir(c ending, end int64) {
 	}
 	for offset := c.start; offset < end; offset++ {
 		slice, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: end})
-		must(e.t, err)
+		must.Succeed(e.t, err)
 		data, err := slice.Bytes()
 		slice.Release()
-		must(e.t, err)
+		must.Succeed(e.t, err)
 		if h := record.Batch(data).Header(); h.BaseOffset != offset || (h.LeaderEpoch == oldEpoch) != (offset < c.kept) {
 			e.t.Fatalf("a read of offset %d gives offset %d of epoch %d", offset, h.BaseOffset, h.LeaderEpoch)
 		}
@@ -311,7 +314,7 @@ func (e *estate) expectHeir(c ending, end int64) {
 // A crash at any step of a recreation leaves no log, or an empty one that starts at 0.
 func TestCrashAtEveryStepOfARecreation(t *testing.T) {
 	e := newEstate(t, false)
-	must(t, e.Delete(partitionA))
+	must.Succeed(t, e.Delete(partitionA))
 	var disks []*vfs.Mem
 	e.fault = func(op faultfs.Op, _ string) error {
 		if op != faultfs.Stat && op != faultfs.ReadAt {
@@ -349,11 +352,11 @@ func TestManyDeletionsShareOneRewrite(t *testing.T) {
 	writes.Clear()
 	all := s.Partitions()
 	for _, tp := range all {
-		must(t, s.Delete(tp))
+		must.Succeed(t, s.Delete(tp))
 	}
 	for _, tp := range all {
 		log, err := s.Create(tp, kafka.UUID{2}, estateConfig())
-		must(t, err)
+		must.Succeed(t, err)
 		appendOne(t, log, "v")
 	}
 	if lines, err := checkpoint.ReadOffsets(disk, "/data/"+checkpoint.RecoveryPointFile); len(lines) > 0 || err != nil {
@@ -364,7 +367,7 @@ func TestManyDeletionsShareOneRewrite(t *testing.T) {
 // Kafka may take over after a crash, and then creates the topic again.
 func TestLinesOfADeletedLogGoWithTheNextHighWatermarks(t *testing.T) {
 	e := newEstate(t, false)
-	must(t, e.Delete(partitionA))
+	must.Succeed(t, e.Delete(partitionA))
 	e.WriteHighWatermarks(func(kafka.TopicPartition) (int64, bool) { return 0, false })
 	e.expectLinesUpTo(0, 0)
 }
@@ -373,7 +376,7 @@ func TestLinesOfADeletedLogGoWithTheNextHighWatermarks(t *testing.T) {
 func TestTrueLinesAreNotCopied(t *testing.T) {
 	s := openSet(t, testOptions(stoppedDisk(t, 50), &byHand{}, "/data"))
 	d := s.all()[0]
-	allocations := func() float64 { return testing.AllocsPerRun(5, func() { must(t, s.retract(d)) }) }
+	allocations := func() float64 { return testing.AllocsPerRun(5, func() { must.Succeed(t, s.retract(d)) }) }
 	s.WriteHighWatermarks(func(kafka.TopicPartition) (int64, bool) { return 1, true })
 	withLines := allocations()
 	d.saved.recoveryPoints.lines = nil
@@ -384,7 +387,7 @@ func TestTrueLinesAreNotCopied(t *testing.T) {
 
 func TestTruncatedLogWaitsForItsCheckpoints(t *testing.T) {
 	e := newEstate(t, true)
-	must(t, e.log().TruncateTo(14))
+	must.Succeed(t, e.log().TruncateTo(14))
 	e.fault = func(op faultfs.Op, name string) error {
 		if filepath.Dir(name) != "/d" {
 			return nil
@@ -405,7 +408,7 @@ func TestInheritedLinesAreIgnored(t *testing.T) {
 		for _, end := range []int64{4, oldEnd + 5} {
 			e := newEstate(t, false)
 			old := e.disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 1)
-			must(t, e.Delete(partitionA))
+			must.Succeed(t, e.Delete(partitionA))
 			e.recreate("/d")
 			e.growTo(end)
 			if sign != "the old folder" {
@@ -419,7 +422,7 @@ func TestInheritedLinesAreIgnored(t *testing.T) {
 				if sign != "the old folder" {
 					written = testNow.AddDate(-50, 0, 0)
 				}
-				must(t, e.disk.Chtimes("/d/"+file, written))
+				must.Succeed(t, e.disk.Chtimes("/d/"+file, written))
 			}
 			e.start()
 			e.expectHeir(ending{}, end)
@@ -436,7 +439,7 @@ func TestOwnLinesSurviveACopy(t *testing.T) {
 	e := newEstate(t, false)
 	e.kill()
 	copyFolder(t, e.disk, "/d/a-0", "/d/"+folderName(partitionA, kafka.UUID{1}, layout.Stray))
-	must(t, e.disk.Chtimes("/d/"+checkpoint.LogStartOffsetFile, testNow.AddDate(-50, 0, 0)))
+	must.Succeed(t, e.disk.Chtimes("/d/"+checkpoint.LogStartOffsetFile, testNow.AddDate(-50, 0, 0)))
 	e.start()
 	e.expectHeir(ending{start: oldStart, kept: oldEnd}, oldEnd)
 }
@@ -445,7 +448,7 @@ func TestOwnLinesSurviveACopy(t *testing.T) {
 func TestCleanMarkerDoesNotCoverALaterFolder(t *testing.T) {
 	e := newEstate(t, false)
 	disk := stoppedDisk(t, 1)
-	must(t, disk.MkdirAll("/data/b-0", 0o755))
+	must.Succeed(t, disk.MkdirAll("/data/b-0", 0o755))
 	for _, name := range names(t, e.disk, "/d/a-0") {
 		writeFile(t, disk, "/data/b-0/"+name, mustRead(t, e.disk, "/d/a-0/"+name))
 	}
@@ -460,13 +463,13 @@ func TestCleanMarkerDoesNotCoverALaterFolder(t *testing.T) {
 // The topic is created again while the broker is dead, and its earlier folder was removed before the next checkpoint.
 func TestARemovedFolderLeavesNoTrace(t *testing.T) {
 	e := newEstate(t, true)
-	must(t, e.Delete(partitionA))
+	must.Succeed(t, e.Delete(partitionA))
 	e.hand.runAfter()
 	e.kill()
 	s, err := Open(testOptions(e.disk, &byHand{}, "/d", "/e"))
-	must(t, err)
+	must.Succeed(t, err)
 	v, err := s.Survey()
-	if must(t, err); v.Traces(partitionA, kafka.UUID{2}, kafka.ZeroUUID) {
+	if must.Succeed(t, err); v.Traces(partitionA, kafka.UUID{2}, kafka.ZeroUUID) {
 		t.Error("the new topic seems to have had a log")
 	}
 }

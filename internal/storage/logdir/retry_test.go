@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -112,7 +113,7 @@ func TestDiskWithoutTheIdentityOfTheNodeStaysOffline(t *testing.T) {
 	remove(t, d.mem, name)
 	d.retry(t, false)
 	for _, text := range []string{"version=x", strings.Replace(own, "testcluster", "other", 1), own} {
-		must(t, vfs.WriteFileAtomic(d.mem, name, []byte(text)))
+		must.Succeed(t, vfs.WriteFileAtomic(d.mem, name, []byte(text)))
 		d.retry(t, text == own)
 	}
 }

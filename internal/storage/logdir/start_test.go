@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -25,10 +26,10 @@ func stoppedDisk(t *testing.T, partitions int) *vfs.Mem {
 	for i := range partitions {
 		log, err := s.Create(kafka.TopicPartition{Topic: "a", Partition: int32(i)}, kafka.UUID{1},
 			commitlog.DefaultConfig())
-		must(t, err)
+		must.Succeed(t, err)
 		appendIn(t, log, "v", 0)
 	}
-	must(t, s.Close(1))
+	must.Succeed(t, s.Close(1))
 	return mem
 }
 
@@ -68,7 +69,7 @@ func TestCallsOfACleanStart(t *testing.T) {
 	if open := o.Files.Stats().Open; open > 0 {
 		t.Errorf("%d files stay open", open)
 	}
-	must(t, s.Close(2))
+	must.Succeed(t, s.Close(2))
 	calls.expect(t, "stop", map[faultfs.Op]int{faultfs.Open: 2 * n, faultfs.Truncate: 2 * n, faultfs.SyncAll: 1})
 }
 
@@ -78,7 +79,7 @@ func TestRecoveriesShareTheirSyncs(t *testing.T) {
 	mem, random := stoppedDisk(t, n), rand.New(rand.NewPCG(1, 2))
 	for _, l := range openSet(t, testOptions(mem, &byHand{}, "/data")).Locate() {
 		appendIn(t, l.Log, "v", 0)
-		must(t, l.Log.AssignEpoch(1))
+		must.Succeed(t, l.Log.AssignEpoch(1))
 	}
 	killed, calls := mem.CrashClone(random, 1), &partitionCalls{}
 	openSet(t, testOptions(faultfs.Wrap(killed, calls), &byHand{}, "/data"))
@@ -100,9 +101,9 @@ func TestPowerLossDuringSharedRecoveries(t *testing.T) {
 	mem, random := stoppedDisk(t, syncedTogether), rand.New(rand.NewPCG(1, 2))
 	for _, l := range openSet(t, testOptions(mem, &byHand{}, "/data")).Locate() {
 		appendIn(t, l.Log, "flushed", 0)
-		must(t, l.Log.Flush())
+		must.Succeed(t, l.Log.Flush())
 		appendIn(t, l.Log, "lost", 5)
-		must(t, l.Log.AssignEpoch(6))
+		must.Succeed(t, l.Log.AssignEpoch(6))
 	}
 	first := mem.CrashClone(random, 0)
 	var mu sync.Mutex
@@ -133,7 +134,7 @@ func TestCleanStartGrowsTheIndexes(t *testing.T) {
 		t.Helper()
 		for suffix, want := range map[string]int64{layout.OffsetIndex: offsets, layout.TimeIndex: times} {
 			info, err := mem.Stat("/data/a-0/" + layout.FileName(0, suffix))
-			must(t, err)
+			must.Succeed(t, err)
 			if info.Size() != want {
 				t.Errorf("%s: %s has %d bytes, want %d", when, suffix, info.Size(), want)
 			}
@@ -141,12 +142,12 @@ func TestCleanStartGrowsTheIndexes(t *testing.T) {
 	}
 	expect("after the start", 10485760, 10485756)
 	log, err := s.Log(kafka.TopicPartition{Topic: "a"})
-	must(t, err)
+	must.Succeed(t, err)
 	if appendIn(t, log, "v", 0); log.ActiveBaseOffset() != 0 {
 		t.Error("the indexes counted as full, and the segment rolled")
 	}
 	expect("after an append", 10485760, 10485756)
-	must(t, s.Close(2))
+	must.Succeed(t, s.Close(2))
 	expect("after the stop", 0, 12)
 }
 
@@ -156,7 +157,7 @@ const oldEpochs, newEpochs = "0\n1\n0 0\n", "0\n2\n0 0\n2 1\n"
 func startInEpoch2(t *testing.T, fsys vfs.FS) *Set {
 	s := openSet(t, testOptions(fsys, &byHand{}, "/data"))
 	for _, l := range s.Locate() {
-		must(t, l.Log.NoteEpoch(2))
+		must.Succeed(t, l.Log.NoteEpoch(2))
 	}
 	return s
 }
@@ -179,7 +180,7 @@ func TestLeaderEpochsShareTwoSyncs(t *testing.T) {
 		syncs int
 	}{
 		"background": {(*Set).FlushEpochsSoon, 2},
-		"stop":       {func(s *Set) { must(t, s.Close(2)) }, 3},
+		"stop":       {func(s *Set) { must.Succeed(t, s.Close(2)) }, 3},
 	} {
 		mem, calls, random := stoppedDisk(t, n), &partitionCalls{}, rand.New(rand.NewPCG(1, 2))
 		s := startInEpoch2(t, faultfs.Wrap(mem, faultfs.Func(func(op faultfs.Op, file string) error {
@@ -199,7 +200,7 @@ func TestLeaderEpochsShareTwoSyncs(t *testing.T) {
 				t.Errorf("%s: %s would write its epochs again", name, l.Partition)
 			}
 		}
-		must(t, s.Close(2))
+		must.Succeed(t, s.Close(2))
 	}
 }
 
@@ -233,7 +234,7 @@ func TestChangesBetweenTheSharedSyncs(t *testing.T) {
 			if syncs++; syncs == during {
 				appendIn(t, logs[0], "v", 3)
 				expectAppended("after the append")
-				must(t, logs[1].NoteEpoch(3))
+				must.Succeed(t, logs[1].NoteEpoch(3))
 			}
 			return nil
 		})))
@@ -246,7 +247,7 @@ func TestChangesBetweenTheSharedSyncs(t *testing.T) {
 		if !logs[1].EpochsPending() {
 			t.Errorf("sync %d: an epoch that began meanwhile counts as written", during)
 		}
-		must(t, s.Close(2))
+		must.Succeed(t, s.Close(2))
 	}
 }
 
@@ -264,7 +265,7 @@ func TestFailureAmongTheSharedSyncs(t *testing.T) {
 		if s.Directories()[0].Err == nil {
 			t.Errorf("%v: the directory stays online", c)
 		}
-		must(t, s.Close(2))
+		must.Succeed(t, s.Close(2))
 		expectEpochs(t, fmt.Sprint(c), mem.CrashClone(random, 0.5), 0, oldEpochs, newEpochs)
 		if exists(t, mem, filepath.Join("/data", checkpoint.CleanShutdownFile)) {
 			t.Errorf("%v: a clean marker was written", c)

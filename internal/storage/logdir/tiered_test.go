@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -33,7 +34,7 @@ func tieredConfig() commitlog.Config {
 // newTieredMover returns a partition with 20 records in each of two epochs, whose local log begins in the second.
 func newTieredMover(t *testing.T) *mover {
 	m := newMover(t, 20)
-	must(t, m.Close(-1))
+	must.Succeed(t, m.Close(-1))
 	m.tier = &copiedBelow{next: 25}
 	m.start()
 	m.write(20)
@@ -55,7 +56,7 @@ func (m *mover) wantRemotePart() {
 func (m *mover) wantStartLine(dir string) {
 	m.t.Helper()
 	lines, err := checkpoint.ReadOffsets(m.disk, dir+"/"+checkpoint.LogStartOffsetFile)
-	if must(m.t, err); !maps.Equal(lines, checkpoint.Offsets{partitionA: 0}) {
+	if must.Succeed(m.t, err); !maps.Equal(lines, checkpoint.Offsets{partitionA: 0}) {
 		m.t.Errorf("the start offsets of %s: %v", dir, lines)
 	}
 }
@@ -68,19 +69,19 @@ func TestTieredStartOutlastsRestarts(t *testing.T) {
 
 	m.Checkpoint()
 	m.wantStartLine("/d")
-	must(t, m.Close(-1))
+	must.Succeed(t, m.Close(-1))
 	m.wantStartLine("/d")
 	if !StartsInTier(m.disk, "/d/"+partitionA.String(), 0) || StartsInTier(m.disk, "/d/"+partitionA.String(), 25) {
 		t.Error("StartsInTier is wrong")
 	}
-	must(t, vfs.WriteFileAtomic(m.disk, "/d/"+checkpoint.LogStartOffsetFile, []byte("junk")))
+	must.Succeed(t, vfs.WriteFileAtomic(m.disk, "/d/"+checkpoint.LogStartOffsetFile, []byte("junk")))
 	m.start()
 	m.wantRemotePart()
 }
 
 func TestCrashLeavesNoGapWhereUncopiedSegmentsWere(t *testing.T) {
 	for name, expire := range map[string]func(*commitlog.Log){
-		"DeleteRecords": func(log *commitlog.Log) { must(t, log.SetStartOffset(35)) },
+		"DeleteRecords": func(log *commitlog.Log) { must.Succeed(t, log.SetStartOffset(35)) },
 		"retention without copies": func(log *commitlog.Log) {
 			c := log.Config()
 			c.RemoteLogCopyDisable, c.RetentionBytes = true, 1
@@ -131,7 +132,7 @@ func TestTieredPartitionMoves(t *testing.T) {
 		}
 		return nil
 	}
-	must(t, m.Move(partitionA, "/e"))
+	must.Succeed(t, m.Move(partitionA, "/e"))
 	m.finish()
 	m.fault = nil
 	m.wantRemotePart()
@@ -147,16 +148,16 @@ func TestSurveyKnowsTheRemotePart(t *testing.T) {
 	m := newTieredMover(t)
 	e := Expected{Partition: partitionA, TopicID: kafka.UUID{1}, Directory: m.recorded, BrokerEpoch: -1}
 	m.hand.runAfter()
-	must(t, m.Close(-1))
+	must.Succeed(t, m.Close(-1))
 	s, err := Open(testOptions(m.disk, &byHand{}, "/d", "/e", "/f"))
-	must(t, err)
+	must.Succeed(t, err)
 	v, err := s.Survey()
-	must(t, err)
+	must.Succeed(t, err)
 	if v.Check(e) == nil {
 		t.Error("without tiers, the first segments are lost")
 	}
 	e.Tiered = true
-	must(t, errors.Join(v.Check(e), s.Close(-1)))
+	must.Succeed(t, errors.Join(v.Check(e), s.Close(-1)))
 }
 
 func TestKeepsWhatUndeleteCouldRestore(t *testing.T) {
@@ -169,9 +170,9 @@ func TestKeepsWhatUndeleteCouldRestore(t *testing.T) {
 		}
 	}
 	keeps("in use", true, false)
-	must(t, m.Delete(partitionA))
+	must.Succeed(t, m.Delete(partitionA))
 	keeps("deleted", true, false)
-	must(t, m.Close(-1))
+	must.Succeed(t, m.Close(-1))
 	keeps("closed", true, true)
 	stray := m.crash(1)
 	m.start()
@@ -182,7 +183,7 @@ func TestKeepsWhatUndeleteCouldRestore(t *testing.T) {
 	keeps("a directory is offline", true, true)
 
 	m = stray
-	must(t, m.disk.Rename(m.folders(layout.Deleted)[0], "/d/"+folderName(partitionA, id, layout.Stray)))
+	must.Succeed(t, m.disk.Rename(m.folders(layout.Deleted)[0], "/d/"+folderName(partitionA, id, layout.Stray)))
 	m.start()
 	keeps("stray", true, false)
 }

@@ -1,6 +1,10 @@
 package producerstate
 
-import "testing"
+import (
+	"testing"
+
+	"tidemark/test/harness/must"
+)
 
 // One idempotent append: duplicate check, sequence check, update.
 func BenchmarkAppend(b *testing.B) {
@@ -12,7 +16,7 @@ func BenchmarkAppend(b *testing.B) {
 			b.Fatal("duplicate")
 		}
 		u := m.Begin(Client)
-		must(b, u.Add(batch))
+		must.Succeed(b, u.Add(batch))
 		m.Apply(u)
 		m.SetEndOffset(i + 1)
 	}

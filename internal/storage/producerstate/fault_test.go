@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -18,7 +19,7 @@ func diskManager(t testing.TB, fsys vfs.FS, snapshots ...int64) *Manager {
 func partitionDisk(t testing.TB) *vfs.Mem {
 	t.Helper()
 	m := vfs.NewMem()
-	must(t, m.MkdirAll("/p", 0o755))
+	must.Succeed(t, m.MkdirAll("/p", 0o755))
 	m.SyncAll()
 	return m
 }
@@ -28,7 +29,7 @@ func replayTo(t testing.TB, m *Manager, end int64) {
 	t.Helper()
 	for o := m.EndOffset(); o < end; o++ {
 		_, _, err := m.Replay(data(o%2, 0, int32(o/2), 1, o))
-		must(t, err)
+		must.Succeed(t, err)
 	}
 }
 
@@ -49,14 +50,14 @@ func TestSnapshotsSurvive(t *testing.T) {
 			clone := disk.CrashClone(rng, keep)
 			var found []int64
 			entries, rerr := clone.ReadDir("/p")
-			must(t, rerr)
+			must.Succeed(t, rerr)
 			for _, e := range entries {
 				if offset, ok := parseSnapshotName(e.Name()); ok {
 					found = append(found, offset)
 				}
 			}
 			m := diskManager(t, clone, found...)
-			must(t, m.TruncateAndReload(0, end, 0))
+			must.Succeed(t, m.TruncateAndReload(0, end, 0))
 			replayTo(t, m, end)
 			if !bytes.Equal(stateBytes(m), stateBytes(truth)) {
 				t.Errorf("keep %v, snapshots %v: %+v", keep, found, m.ActiveProducers())
@@ -92,14 +93,14 @@ func TestReadErrorIsNotDamage(t *testing.T) {
 	m := diskManager(t, disk)
 	replayTo(t, m, 4)
 	_, _, err := m.Snapshot(true)
-	must(t, err)
+	must.Succeed(t, err)
 	reads := func(op faultfs.Op, _ string) bool { return op == faultfs.ReadAt }
 	failing := faultfs.Wrap(disk, &faultfs.Nth{N: 1, Match: reads})
 	if err := diskManager(t, failing, 4).TruncateAndReload(0, 9, 0); err == nil {
 		t.Error("no error")
 	}
 	m = diskManager(t, disk, 4)
-	must(t, m.TruncateAndReload(0, 9, 0))
+	must.Succeed(t, m.TruncateAndReload(0, 9, 0))
 	if m.EndOffset() != 4 {
 		t.Errorf("the snapshot is gone; end %d", m.EndOffset())
 	}

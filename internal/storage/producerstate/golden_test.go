@@ -16,15 +16,9 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // goldenSnapshots lists the snapshots of all cases.
 func goldenSnapshots(t testing.TB) (out []string) {
@@ -46,7 +40,7 @@ func TestGoldenBytes(t *testing.T) {
 	damaged := 0
 	for _, name := range goldenSnapshots(t) {
 		data, err := os.ReadFile(name)
-		must(t, err)
+		must.Succeed(t, err)
 		entries, err := DecodeSnapshot(data)
 		if err != nil {
 			damaged++
@@ -76,9 +70,9 @@ func TestGoldenDumps(t *testing.T) {
 			files++
 			name, want, _ := strings.Cut(part, "\n")
 			data, err := os.ReadFile(filepath.Join(c.Path, name))
-			must(t, err)
+			must.Succeed(t, err)
 			entries, err := DecodeSnapshot(data)
-			must(t, err)
+			must.Succeed(t, err)
 			if got := dump(entries); got != want {
 				t.Errorf("%s/%s:\ngot\n%s\nwant\n%s", c.Name, name, got, want)
 			}
@@ -112,10 +106,10 @@ func dump(entries []Entry) string {
 func logBatches(t testing.TB, name string) (out []Batch) {
 	t.Helper()
 	f, err := vfs.OS().Open(name)
-	must(t, err)
+	must.Succeed(t, err)
 	defer f.Close()
 	info, err := f.Stat()
-	must(t, err)
+	must.Succeed(t, err)
 	for s := record.NewScanner(f, 0, info.Size()); s.Next(); {
 		h := s.Header()
 		if !h.HasProducerID() {
@@ -128,7 +122,7 @@ func logBatches(t testing.TB, name string) (out []Batch) {
 		}
 		if b.Control {
 			entry, err := s.Batch()
-			must(t, err)
+			must.Succeed(t, err)
 			b.Marker = marker(t, entry)
 		}
 		out = append(out, b)
@@ -139,10 +133,10 @@ func logBatches(t testing.TB, name string) (out []Batch) {
 func marker(t testing.TB, entry []byte) *Marker {
 	t.Helper()
 	it, err := record.NewIterator(entry, record.IterOptions{})
-	must(t, err)
+	must.Succeed(t, err)
 	defer it.Close()
 	if !it.Next() {
-		must(t, it.Err())
+		must.Succeed(t, it.Err())
 		return nil
 	}
 	r := it.Record()
@@ -157,10 +151,10 @@ func marker(t testing.TB, entry []byte) *Marker {
 func segmentBases(t testing.TB, dir string) (out []int64) {
 	t.Helper()
 	logs, err := filepath.Glob(filepath.Join(dir, "*.log"))
-	must(t, err)
+	must.Succeed(t, err)
 	for _, l := range logs {
 		base, err := strconv.ParseInt(strings.TrimSuffix(filepath.Base(l), ".log"), 10, 64)
-		must(t, err)
+		must.Succeed(t, err)
 		out = append(out, base)
 	}
 	slices.Sort(out)
@@ -187,7 +181,7 @@ func replayCase(t *testing.T, dir string) (compared int) {
 		if os.IsNotExist(err) {
 			return
 		}
-		must(t, err)
+		must.Succeed(t, err)
 		compared++
 		m.SetEndOffset(end)
 		if got := EncodeSnapshot(m.ActiveProducers()); !bytes.Equal(got, want) {
@@ -199,7 +193,7 @@ func replayCase(t *testing.T, dir string) (compared int) {
 		check(base)
 		for _, b := range logBatches(t, filepath.Join(dir, fmt.Sprintf("%020d.log", base))) {
 			_, _, err := m.Replay(b)
-			must(t, err)
+			must.Succeed(t, err)
 		}
 	}
 	check(lastSnapshot(t, dir))
@@ -208,7 +202,7 @@ func replayCase(t *testing.T, dir string) (compared int) {
 
 func lastSnapshot(t *testing.T, dir string) (last int64) {
 	entries, err := os.ReadDir(dir)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, e := range entries {
 		if offset, ok := parseSnapshotName(e.Name()); ok {
 			last = offset
@@ -233,7 +227,7 @@ func TestGoldenTransactions(t *testing.T) {
 			for _, base := range segmentBases(t, dir) {
 				for _, b := range logBatches(t, filepath.Join(dir, fmt.Sprintf("%020d.log", base))) {
 					done, lastStable, err := m.Replay(b)
-					must(t, err)
+					must.Succeed(t, err)
 					if done != nil && done.Aborted {
 						got = append(got, fmt.Sprintf("version: 0 producerId: %d firstOffset: %d lastOffset: %d lastStableOffset: %d",
 							done.ProducerID, done.FirstOffset, done.LastOffset, lastStable))

@@ -5,12 +5,14 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"tidemark/test/harness/must"
 )
 
 // The order is Java's, as recorded from a real HashMap.
 func TestLongMapOrder(t *testing.T) {
 	data, err := os.ReadFile("testdata/hashmap.txt")
-	must(t, err)
+	must.Succeed(t, err)
 	lines := strings.Split(strings.TrimSuffix(string(data), "\n"), "\n")[1:]
 	if len(lines) != 120 {
 		t.Fatalf("%d lines", len(lines))
@@ -44,11 +46,11 @@ func apply(t *testing.T, m *longMap[int64], op string) {
 		m.clear()
 	case op[0] == '+':
 		_, err := fmt.Sscanf(op, "+%d", &k)
-		must(t, err)
+		must.Succeed(t, err)
 		m.put(k, k)
 	default:
 		_, err := fmt.Sscanf(op, "-%d:%d", &mod, &rem)
-		must(t, err)
+		must.Succeed(t, err)
 		m.removeIf(func(k int64) bool { return k%mod == rem })
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -60,7 +61,7 @@ func appendAs(m *Manager, origin Origin, b Batch) error {
 func TestSequences(t *testing.T) {
 	m := newTest(t)
 	for i := range int32(8) {
-		must(t, appendAs(m, Client, data(9, 0, 5+i, 1, int64(i))))
+		must.Succeed(t, appendAs(m, Client, data(9, 0, 5+i, 1, int64(i))))
 	}
 	for seq, offset := range map[int32]int64{12: 7, 8: 3} {
 		s, ok := m.Duplicate(data(9, 0, seq, 1, 8))
@@ -83,13 +84,13 @@ func TestSequences(t *testing.T) {
 	if _, ok := m.Duplicate(data(9, 1, 12, 1, 8)); ok {
 		t.Error("a batch of another epoch is no duplicate")
 	}
-	must(t, appendAs(m, Coordinator, data(9, 0, 50, 1, 8))) // no check of sequences
+	must.Succeed(t, appendAs(m, Coordinator, data(9, 0, 50, 1, 8))) // no check of sequences
 }
 
 // A batch of four from 2147483646 covers …646, …647, 0, 1; 2 is next.
 func TestSequenceWraps(t *testing.T) {
 	m := newTest(t)
-	must(t, appendAs(m, Client, data(1, 0, math.MaxInt32-1, 4, 0)))
+	must.Succeed(t, appendAs(m, Client, data(1, 0, math.MaxInt32-1, 4, 0)))
 	e, _ := m.Get(1)
 	last, _ := e.LastBatch()
 	if last.LastSequence != 1 || last.FirstSequence() != math.MaxInt32-1 {
@@ -98,17 +99,17 @@ func TestSequenceWraps(t *testing.T) {
 	if _, ok := m.Duplicate(data(1, 0, math.MaxInt32-1, 4, 4)); !ok {
 		t.Error("not found again")
 	}
-	must(t, appendAs(m, Client, data(1, 0, 2, 1, 4)))
-	must(t, appendAs(m, Client, data(2, 0, math.MaxInt32, 1, 5)))
-	must(t, appendAs(m, Client, data(2, 0, 0, 1, 6)))
+	must.Succeed(t, appendAs(m, Client, data(1, 0, 2, 1, 4)))
+	must.Succeed(t, appendAs(m, Client, data(2, 0, math.MaxInt32, 1, 5)))
+	must.Succeed(t, appendAs(m, Client, data(2, 0, 0, 1, 6)))
 }
 
 func TestErrorTexts(t *testing.T) {
 	m := newTest(t)
-	must(t, appendAs(m, Client, data(7, 4, 0, 3, 0)))
-	must(t, appendAs(m, Client, txn(data(8, 4, 0, 1, 3))))
-	must(t, appendAs(m, Coordinator, end(8, 4, 4, true, 6)))
-	must(t, appendAs(m, Client, txn(data(8, 4, 1, 1, 5))))
+	must.Succeed(t, appendAs(m, Client, data(7, 4, 0, 3, 0)))
+	must.Succeed(t, appendAs(m, Client, txn(data(8, 4, 0, 1, 3))))
+	must.Succeed(t, appendAs(m, Coordinator, end(8, 4, 4, true, 6)))
+	must.Succeed(t, appendAs(m, Client, txn(data(8, 4, 1, 1, 5))))
 	v2 := end(8, 4, 9, true, 6)
 	v2.Marker.TransactionVersion = 2
 	for _, c := range []struct {
@@ -135,8 +136,8 @@ func TestErrorTexts(t *testing.T) {
 			t.Errorf("got  %v\nwant %s", err, c.want)
 		}
 	}
-	must(t, appendAs(m, Replication, data(7, 3, 77, 1, 9)))
-	must(t, appendAs(m, Replication, end(8, 4, 10, false, 5)))
+	must.Succeed(t, appendAs(m, Replication, data(7, 3, 77, 1, 9)))
+	must.Succeed(t, appendAs(m, Replication, end(8, 4, 10, false, 5)))
 }
 
 // A marker of transactions v2 has a larger epoch, or repeats one already written.
@@ -147,13 +148,13 @@ func TestMarkersOfV2(t *testing.T) {
 		b.Marker.TransactionVersion = 2
 		return b
 	}
-	must(t, appendAs(m, Client, txn(data(1, 0, 0, 1, 0))))
-	must(t, appendAs(m, Coordinator, mark(1, 1)))
-	must(t, appendAs(m, Coordinator, mark(1, 2)))
+	must.Succeed(t, appendAs(m, Client, txn(data(1, 0, 0, 1, 0))))
+	must.Succeed(t, appendAs(m, Coordinator, mark(1, 1)))
+	must.Succeed(t, appendAs(m, Coordinator, mark(1, 2)))
 	if _, open := m.FirstUndecidedOffset(); open {
 		t.Error("still open")
 	}
-	must(t, appendAs(m, Client, txn(data(1, 1, 0, 1, 3))))
+	must.Succeed(t, appendAs(m, Client, txn(data(1, 1, 0, 1, 3))))
 	var e *InvalidProducerEpochError
 	if err := appendAs(m, Coordinator, mark(1, 4)); !errors.As(err, &e) {
 		t.Errorf("%v", err)
@@ -164,10 +165,10 @@ func TestMarkersOfV2(t *testing.T) {
 // unless it is applied.
 func TestUpdateIsAtomic(t *testing.T) {
 	m := newTest(t)
-	must(t, appendAs(m, Client, data(1, 0, 0, 2, 0)))
+	must.Succeed(t, appendAs(m, Client, data(1, 0, 0, 2, 0)))
 	u := m.Begin(Client)
-	must(t, u.Add(data(1, 0, 2, 1, 2)))
-	must(t, u.Add(data(1, 0, 3, 1, 3)))
+	must.Succeed(t, u.Add(data(1, 0, 2, 1, 2)))
+	must.Succeed(t, u.Add(data(1, 0, 3, 1, 3)))
 	if err := u.Add(data(1, 0, 3, 1, 4)); err == nil {
 		t.Error("taken twice")
 	}
@@ -176,8 +177,8 @@ func TestUpdateIsAtomic(t *testing.T) {
 		t.Errorf("%+v", e)
 	}
 	u = m.Begin(Client)
-	must(t, u.Add(data(1, 0, 2, 1, 2)))
-	must(t, u.Add(data(1, 1, 0, 1, 3)))
+	must.Succeed(t, u.Add(data(1, 0, 2, 1, 2)))
+	must.Succeed(t, u.Add(data(1, 1, 0, 1, 3)))
 	m.Apply(u)
 	e, _ = m.Get(1)
 	if e.ProducerEpoch != 1 || len(e.Batches()) != 1 {
@@ -192,7 +193,7 @@ func TestTransactions(t *testing.T) {
 	for _, batch := range []Batch{
 		txn(data(a, 0, 0, 1, 0)), txn(data(b, 0, 0, 1, 1)), txn(data(a, 0, 1, 1, 3)), txn(data(b, 0, 1, 1, 4)),
 	} {
-		must(t, appendAs(m, Client, batch))
+		must.Succeed(t, appendAs(m, Client, batch))
 	}
 	unstable := func(want int64) {
 		t.Helper()
@@ -202,7 +203,7 @@ func TestTransactions(t *testing.T) {
 	}
 	unstable(0)
 	u := m.Begin(Coordinator)
-	must(t, u.Add(end(a, 0, 5, true, 0)))
+	must.Succeed(t, u.Add(end(a, 0, 5, true, 0)))
 	m.Apply(u)
 	want := CompletedTxn{ProducerID: a, FirstOffset: 0, LastOffset: 5, Aborted: true}
 	if got := u.Completed(); !slices.Equal(got, []CompletedTxn{want}) {
@@ -211,13 +212,13 @@ func TestTransactions(t *testing.T) {
 	if got := m.LastStableOffset(want); got != 1 {
 		t.Errorf("last stable offset %d", got)
 	}
-	must(t, m.CompleteTxn(want))
+	must.Succeed(t, m.CompleteTxn(want))
 	unstable(0) // decided, not replicated
 	m.UpdateHighWatermark(5)
 	unstable(0)
 	m.UpdateHighWatermark(6)
 	unstable(1)
-	must(t, appendAs(m, Coordinator, end(b, 0, 6, false, 0)))
+	must.Succeed(t, appendAs(m, Coordinator, end(b, 0, 6, false, 0)))
 	unstable(1)
 	m.UpdateHighWatermark(7)
 	unstable(NoOffset)
@@ -227,10 +228,10 @@ func TestTransactions(t *testing.T) {
 	}
 	// A marker without a transaction completes nothing, an emptied one changes nothing.
 	u = m.Begin(Coordinator)
-	must(t, u.Add(end(a, 0, 7, true, 0)))
+	must.Succeed(t, u.Add(end(a, 0, 7, true, 0)))
 	emptied := end(a, 0, 8, true, 0)
 	emptied.Marker = nil
-	must(t, u.Add(emptied))
+	must.Succeed(t, u.Add(emptied))
 	if len(u.Completed()) != 0 {
 		t.Errorf("%+v", u.Completed())
 	}
@@ -238,22 +239,22 @@ func TestTransactions(t *testing.T) {
 
 func TestExpire(t *testing.T) {
 	m := newTest(t)
-	must(t, appendAs(m, Client, data(1, 0, 0, 1, 0)))      // 1000 ms
-	must(t, appendAs(m, Client, data(2, 0, 0, 1, 5)))      // 1005 ms
-	must(t, appendAs(m, Client, txn(data(3, 0, 0, 1, 6)))) // open
+	must.Succeed(t, appendAs(m, Client, data(1, 0, 0, 1, 0)))      // 1000 ms
+	must.Succeed(t, appendAs(m, Client, data(2, 0, 0, 1, 5)))      // 1005 ms
+	must.Succeed(t, appendAs(m, Client, txn(data(3, 0, 0, 1, 6)))) // open
 	if n := m.Expire(day + 1004); n != 1 || m.Len() != 2 {
 		t.Errorf("%d removed", n)
 	}
 	if n := m.Expire(day + 1e6); n != 1 || m.Len() != 1 {
 		t.Errorf("%d removed", n)
 	}
-	must(t, appendAs(m, Client, data(1, 0, 44, 1, 9))) // unknown again: starts anywhere
+	must.Succeed(t, appendAs(m, Client, data(1, 0, 44, 1, 9))) // unknown again: starts anywhere
 }
 
 func snapshotFiles(t *testing.T, m *Manager) (out []int64) {
 	t.Helper()
 	entries, err := os.ReadDir(m.o.Dir)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, e := range entries {
 		if offset, ok := parseSnapshotName(e.Name()); ok {
 			out = append(out, offset)
@@ -270,14 +271,14 @@ func withSnapshots(t *testing.T, n int) *Manager {
 	t.Helper()
 	m := newTest(t)
 	for i := range n {
-		must(t, appendAs(m, Client, data(1, 0, int32(i), 1, int64(i))))
+		must.Succeed(t, appendAs(m, Client, data(1, 0, int32(i), 1, int64(i))))
 		if offset, taken, err := m.Snapshot(i%2 == 0); !taken || offset != int64(i+1) || err != nil {
 			t.Fatal(offset, taken, err)
 		}
 		if _, taken, err := m.Snapshot(true); taken || err != nil {
 			t.Fatal("taken twice", err)
 		}
-		must(t, SyncSnapshot(m.o.FS, m.o.Dir, int64(i+1)))
+		must.Succeed(t, SyncSnapshot(m.o.FS, m.o.Dir, int64(i+1)))
 	}
 	return m
 }
@@ -286,7 +287,7 @@ func reopen(m *Manager) *Manager { return New(m.o, m.Snapshots()) }
 
 func TestReload(t *testing.T) {
 	m := reopen(withSnapshots(t, 6))
-	must(t, m.TruncateAndReload(2, 5, 0))
+	must.Succeed(t, m.TruncateAndReload(2, 5, 0))
 	if got := snapshotFiles(t, m); !slices.Equal(got, []int64{3, 4, 5}) {
 		t.Errorf("left %v", got)
 	}
@@ -298,17 +299,17 @@ func TestReload(t *testing.T) {
 	if _, taken, err := m.Snapshot(true); taken || err != nil {
 		t.Error("a snapshot of what is in one already", err)
 	}
-	must(t, appendAs(m, Client, data(1, 0, 5, 1, 5)))
-	must(t, m.TruncateAndReload(2, 6, 0)) // already there
+	must.Succeed(t, appendAs(m, Client, data(1, 0, 5, 1, 5)))
+	must.Succeed(t, m.TruncateAndReload(2, 6, 0)) // already there
 	if m.EndOffset() != 6 {
 		t.Errorf("end %d", m.EndOffset())
 	}
 	m = reopen(m)
-	must(t, m.TruncateAndReload(2, 5, 10*day)) // all producers expired
+	must.Succeed(t, m.TruncateAndReload(2, 5, 10*day)) // all producers expired
 	if m.Len() != 0 || m.EndOffset() != 5 {
 		t.Errorf("%d producers, end %d", m.Len(), m.EndOffset())
 	}
-	must(t, m.TruncateFully(9))
+	must.Succeed(t, m.TruncateFully(9))
 	if len(snapshotFiles(t, m)) != 0 || m.EndOffset() != 9 || !m.IsEmpty() {
 		t.Errorf("end %d", m.EndOffset())
 	}
@@ -326,9 +327,9 @@ func TestReloadSkipsDamaged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := reopen(withSnapshots(t, 4))
-			must(t, damage(m.path(4)))
-			must(t, damage(m.path(3)))
-			must(t, m.TruncateAndReload(0, 10, 0))
+			must.Succeed(t, damage(m.path(4)))
+			must.Succeed(t, damage(m.path(3)))
+			must.Succeed(t, m.TruncateAndReload(0, 10, 0))
 			if got := snapshotFiles(t, m); !slices.Equal(got, []int64{1, 2}) || m.EndOffset() != 2 {
 				t.Errorf("left %v, end %d", got, m.EndOffset())
 			}
@@ -347,11 +348,11 @@ func flip(path string, at int) error {
 
 func TestReloadOpenTransaction(t *testing.T) {
 	m := newTest(t)
-	must(t, appendAs(m, Client, txn(data(1, 0, 0, 1, 7))))
+	must.Succeed(t, appendAs(m, Client, txn(data(1, 0, 0, 1, 7))))
 	_, _, err := m.Snapshot(true)
-	must(t, err)
+	must.Succeed(t, err)
 	m = reopen(m)
-	must(t, m.TruncateAndReload(0, 20, 100*day))
+	must.Succeed(t, m.TruncateAndReload(0, 20, 100*day))
 	if first, ok := m.FirstUnstableOffset(); first != 7 || !ok {
 		t.Errorf("%d %v", first, ok)
 	}
@@ -368,13 +369,13 @@ func TestSnapshotRetention(t *testing.T) {
 		{[]int64{9}, nil},
 	} {
 		m := reopen(withSnapshots(t, 6))
-		must(t, m.RemoveStraySnapshots(c.bases))
+		must.Succeed(t, m.RemoveStraySnapshots(c.bases))
 		if got := snapshotFiles(t, m); !slices.Equal(got, c.left) {
 			t.Errorf("segments %v: left %v, want %v", c.bases, got, c.left)
 		}
 	}
 	m := withSnapshots(t, 4)
-	must(t, m.DeleteSnapshotsBefore(3))
+	must.Succeed(t, m.DeleteSnapshotsBefore(3))
 	path := m.DetachSnapshot(3)
 	name, err := MarkDeleted(m.o.FS, path)
 	if err != nil || filepath.Base(name) != "00000000000000000003.snapshot.deleted" {
@@ -414,7 +415,7 @@ func FuzzDecodeSnapshot(f *testing.F) {
 	for i, name := range goldenSnapshots(f) {
 		if i%40 == 0 {
 			b, err := os.ReadFile(name)
-			must(f, err)
+			must.Succeed(f, err)
 			f.Add(b)
 		}
 	}
@@ -461,7 +462,7 @@ func TestSimilarBatchIsNeitherADuplicateNorInSequence(t *testing.T) {
 		"gap after the maximum": {data(1, 0, math.MaxInt32, 1, 0), data(1, 0, 1, 1, 1)},
 	} {
 		m := diskManager(t, nil)
-		must(t, appendAs(m, Client, c.stored))
+		must.Succeed(t, appendAs(m, Client, c.stored))
 		_, duplicate := m.Duplicate(c.next)
 		if err := appendAs(m, Client, c.next); duplicate || !errors.As(err, new(*OutOfOrderSequenceError)) {
 			t.Errorf("%s: duplicate %v, error %v", name, duplicate, err)
@@ -471,7 +472,7 @@ func TestSimilarBatchIsNeitherADuplicateNorInSequence(t *testing.T) {
 
 func TestLateMarkerDoesNotLowerTheEpoch(t *testing.T) {
 	m := diskManager(t, nil)
-	must(t, appendAs(m, Client, data(1, 5, 0, 1, 0)))
+	must.Succeed(t, appendAs(m, Client, data(1, 5, 0, 1, 0)))
 	late := end(1, 4, 1, true, 0)
 	late.Marker.TransactionVersion = txnV2
 	if err := appendAs(m, Coordinator, late); !errors.As(err, new(*InvalidProducerEpochError)) {

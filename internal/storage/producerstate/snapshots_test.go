@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -27,9 +28,9 @@ func TestSyncedSnapshotIsDurableOrReportsTheIOError(t *testing.T) {
 			if err := write(m, want); err != nil {
 				return err
 			}
-			must(t, disk.SyncDir("/p"))
+			must.Succeed(t, disk.SyncDir("/p"))
 			after := diskManager(t, disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 0), m.Snapshots()...)
-			must(t, after.TruncateAndReload(0, 4, 0))
+			must.Succeed(t, after.TruncateAndReload(0, 4, 0))
 			if !bytes.Equal(stateBytes(after), want) || !bytes.Equal(stateBytes(m), want) {
 				t.Errorf("%s: %v, and after a power loss %v", name, m.ActiveProducers(), after.ActiveProducers())
 			}
@@ -47,7 +48,7 @@ func TestTruncationLeavesNoLaterStateOrSnapshot(t *testing.T) {
 		var disk *vfs.Mem
 		faultfs.EachFailure(t, func() vfs.FS { disk = partitionDisk(t); return disk }, func(fsys vfs.FS) error {
 			m := diskManager(t, fsys)
-			must(t, appendAs(m, Client, txn(data(1, 0, 0, 1, 5))))
+			must.Succeed(t, appendAs(m, Client, txn(data(1, 0, 0, 1, 5))))
 			_, _, err := m.Snapshot(false)
 			if err := errors.Join(err, truncate(m)); err != nil {
 				return err
@@ -65,15 +66,15 @@ func TestOldestOpenTransactionSurvivesACopy(t *testing.T) {
 	disk := partitionDisk(t)
 	m, adopted := diskManager(t, disk), diskManager(t, disk)
 	for _, b := range []Batch{txn(data(5, 0, 0, 1, 0)), txn(data(6, 0, 0, 1, 1)), end(6, 0, 2, true, 0)} {
-		must(t, appendAs(m, Coordinator, b))
+		must.Succeed(t, appendAs(m, Coordinator, b))
 	}
 	replayTo(t, adopted, 3)
 	_, _, err := adopted.Snapshot(false)
-	must(t, err)
+	must.Succeed(t, err)
 	adopted.Adopt(m)
 	_, _, err = adopted.Snapshot(false)
 	loaded := diskManager(t, disk, 3, 1)
-	must(t, errors.Join(err, loaded.TruncateAndReload(0, 3, 0)))
+	must.Succeed(t, errors.Join(err, loaded.TruncateAndReload(0, 3, 0)))
 	for i, c := range []*Manager{m, adopted, loaded} {
 		if first, open := c.FirstUnstableOffset(); !open || first != 0 || !slices.Equal(stateBytes(c), stateBytes(m)) {
 			t.Errorf("state %d: first unstable offset %d, %v, producers %v", i, first, open, c.ActiveProducers())

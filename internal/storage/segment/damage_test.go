@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 	"testing"
+
+	"tidemark/test/harness/must"
 )
 
 func overwrite(t testing.TB, s *Segment, pos int64, b []byte) {
@@ -85,7 +87,7 @@ func TestWrongBaseOffsetIsBlamedOnItsBatch(t *testing.T) {
 					overwrite(t, s, hurt*200, binary.BigEndian.AppendUint64(nil, uint64(from+by)))
 					sc := s.scan(first*200, size, o)
 					sc.readTo(size)
-					must(t, sc.ioErr())
+					must.Succeed(t, sc.ioErr())
 					sc.close()
 					list := s.Damage()
 					if len(list) != 1 || list[0] != (Damage{hurt * 200, hurt*200 + 200, from, from + 2, list[0].Err}) {

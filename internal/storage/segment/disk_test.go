@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -24,7 +25,7 @@ type disk struct {
 
 func newDisk(t testing.TB) *disk {
 	d := &disk{Mem: vfs.NewMem()}
-	must(t, d.MkdirAll("/d", 0o755))
+	must.Succeed(t, d.MkdirAll("/d", 0o755))
 	d.SyncAll()
 	return d
 }
@@ -61,7 +62,7 @@ var diskConfig = Config{IndexIntervalBytes: 500, MaxIndexBytes: 2400}
 
 func (d *disk) create(t testing.TB) *Segment {
 	s, err := Create(d.env(), 100, diskConfig)
-	must(t, err)
+	must.Succeed(t, err)
 	return s
 }
 
@@ -83,11 +84,11 @@ func (d *disk) afterPowerLoss() *disk {
 // files returns the contents by name. It leaves out the summary, which a segment may lose at any time.
 func (d *disk) files(t testing.TB) map[string]string {
 	entries, err := d.ReadDir("/d")
-	must(t, err)
+	must.Succeed(t, err)
 	files := make(map[string]string)
 	for _, e := range entries {
 		data, err := vfs.ReadFile(d.Mem, "/d/"+e.Name())
-		must(t, err)
+		must.Succeed(t, err)
 		files[e.Name()] = string(data)
 	}
 	delete(files, layout.SummaryName(100))
@@ -110,7 +111,7 @@ func (d *disk) wantFiles(t testing.TB, want map[string]string) {
 // wantDurable checks that a power loss changes no file. It first syncs the folder, which is the log's job.
 func (d *disk) wantDurable(t testing.TB) {
 	t.Helper()
-	must(t, d.SyncDir("/d"))
+	must.Succeed(t, d.SyncDir("/d"))
 	d.afterPowerLoss().wantFiles(t, d.files(t))
 }
 
@@ -121,12 +122,12 @@ func storedSegment(t testing.TB, batchBytes int) *disk {
 	s := d.create(t)
 	for i, ts := range []int64{0, 1, 2, 3, 0, 5, 6, 7, 8, 9, 1, 2, 9, 3, 0, 4, 5, 12, 6, 7} {
 		if offset := 100 + 2*int64(i); i%10 == 4 {
-			must(t, appendAbort(s, abortMarker(t, offset, int64(i))))
+			must.Succeed(t, appendAbort(s, abortMarker(t, offset, int64(i))))
 		} else {
 			add(t, s, sized(t, offset, batchBytes, 1000+ts, 1001+ts))
 		}
 	}
-	must(t, s.Finish())
+	must.Succeed(t, s.Finish())
 	s.StoreSummary()
 	return d.clone()
 }

@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -24,7 +25,7 @@ func (c change) start(t *testing.T) (*disk, *Segment) {
 	d := c.disk.clone()
 	s := d.open()
 	if c.active {
-		must(t, errors.Join(s.Activate(140), s.Flush(), s.CloseFiles()))
+		must.Succeed(t, errors.Join(s.Activate(140), s.Flush(), s.CloseFiles()))
 	}
 	return d, s
 }
@@ -103,7 +104,7 @@ func TestChangeIsCompleteOrReportsTheIOError(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			reference, s := c.start(t)
 			s, err := c.apply(s)
-			must(t, err)
+			must.Succeed(t, err)
 			want, known := reference.files(t), s.Known()
 			eachFailure(t, func(inject faultfs.Func) {
 				d, s := c.start(t)
@@ -114,7 +115,7 @@ func TestChangeIsCompleteOrReportsTheIOError(t *testing.T) {
 				if errors.Is(err, faultfs.ErrInjected) {
 					return
 				}
-				must(t, err)
+				must.Succeed(t, err)
 				d.wantFiles(t, want)
 				d.wantDurable(t)
 				if s.Known().Largest != known.Largest || s.Damaged() {
@@ -174,7 +175,7 @@ var queries = map[string]func(s *Segment, size int64) (string, error){
 func TestQueryIsCorrectOrReportsTheIOError(t *testing.T) {
 	small, large := storedSegment(t, 200), storedSegment(t, 4000)
 	outdated := large.clone()
-	must(t, outdated.open().SetLastModified(time.Unix(1, 0)))
+	must.Succeed(t, outdated.open().SetLastModified(time.Unix(1, 0)))
 	for state, stored := range map[string]*disk{
 		"intact":               small,
 		"no time index":        small.with(t, layout.TimeIndex, removed),
@@ -189,7 +190,7 @@ func TestQueryIsCorrectOrReportsTheIOError(t *testing.T) {
 		for name, query := range queries {
 			t.Run(state+"/"+name, func(t *testing.T) {
 				want, err := query(stored.clone().open(), size)
-				must(t, err)
+				must.Succeed(t, err)
 				eachFailure(t, func(inject faultfs.Func) {
 					d := stored.clone()
 					s := d.open()
@@ -213,7 +214,7 @@ func TestCorruptIndexChangesNoResult(t *testing.T) {
 	results := func(d *disk, active bool) (all string) {
 		s := d.open()
 		if active {
-			must(t, s.Activate(140))
+			must.Succeed(t, s.Activate(140))
 		}
 		all = fmt.Sprintln(s.Largest()) + fmt.Sprintln(s.End(size))
 		for i := range int64(21) {

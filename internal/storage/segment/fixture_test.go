@@ -8,15 +8,9 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // testConfig gives every third batch of 200 bytes an index entry.
 var testConfig = Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 17}
@@ -28,7 +22,7 @@ func nth(t testing.TB, i int64) record.Batch { return sized(t, 100+2*i, 200, 100
 func written(t testing.TB, n int64) *Segment {
 	t.Helper()
 	s, err := Create(testEnv(t), 100, testConfig)
-	must(t, err)
+	must.Succeed(t, err)
 	for i := range n {
 		add(t, s, nth(t, i))
 	}
@@ -41,7 +35,7 @@ func unsealed(t testing.TB, n int64) *Segment { return restart(t, written(t, n))
 // restart opens the segment again as after a clean stop.
 func restart(t testing.TB, s *Segment) *Segment {
 	t.Helper()
-	must(t, s.Finish())
+	must.Succeed(t, s.Finish())
 	return reopen(s)
 }
 
@@ -66,11 +60,11 @@ func presentFiles(env *Env, base int64) (present Present) {
 // sealed scrubs the segment, stores its seal, and opens it again.
 func sealed(t testing.TB, s *Segment) *Segment {
 	t.Helper()
-	must(t, s.Finish())
+	must.Succeed(t, s.Finish())
 	for done := false; !done; {
 		var err error
 		_, done, err = s.Scrub(1000)
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	seal, ok, err := s.Seal()
 	if !ok || err != nil {
@@ -83,14 +77,14 @@ func sealed(t testing.TB, s *Segment) *Segment {
 func sizeOf(t testing.TB, s *Segment) int64 {
 	t.Helper()
 	size, err := s.Size()
-	must(t, err)
+	must.Succeed(t, err)
 	return size
 }
 
 func content(t testing.TB, s *Segment, kind string) []byte {
 	t.Helper()
 	data, err := vfs.ReadFile(s.env.Files.FS(), s.path(kind))
-	must(t, err)
+	must.Succeed(t, err)
 	return data
 }
 
@@ -108,16 +102,16 @@ func spoil(t testing.TB, s *Segment, kind string, change fault) {
 	t.Helper()
 	fsys, data := s.env.Files.FS(), change(content(t, s, kind))
 	if data == nil {
-		must(t, fsys.Remove(s.path(kind)))
+		must.Succeed(t, fsys.Remove(s.path(kind)))
 		return
 	}
-	must(t, writeSynced(fsys, s.path(kind), func(f vfs.File) error { _, err := f.WriteAt(data, 0); return err }))
+	must.Succeed(t, writeSynced(fsys, s.path(kind), func(f vfs.File) error { _, err := f.WriteAt(data, 0); return err }))
 }
 
 // wantSameFiles finishes both segments and compares their files.
 func wantSameFiles(t testing.TB, got, want *Segment) {
 	t.Helper()
-	must(t, errors.Join(got.Finish(), want.Finish()))
+	must.Succeed(t, errors.Join(got.Finish(), want.Finish()))
 	for _, kind := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex} {
 		if a, b := content(t, got, kind), content(t, want, kind); !bytes.Equal(a, b) {
 			t.Errorf("%s differs: %d bytes, want %d", kind, len(a), len(b))
@@ -183,7 +177,7 @@ func sized(t testing.TB, base int64, size int, timestamps ...int64) record.Batch
 // add appends a batch as the log does.
 func add(t testing.TB, s *Segment, b record.Batch) {
 	t.Helper()
-	must(t, appendBatch(s, b))
+	must.Succeed(t, appendBatch(s, b))
 }
 
 func appendBatch(s *Segment, b record.Batch) error {

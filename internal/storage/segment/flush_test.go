@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -32,7 +33,7 @@ func TestFlushMakesEveryChangeDurable(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d, s := c.start(t)
 			s, err := c.apply(s)
-			must(t, errors.Join(err, s.Flush()))
+			must.Succeed(t, errors.Join(err, s.Flush()))
 			d.wantDurable(t)
 		})
 	}
@@ -42,7 +43,7 @@ func TestFlushMakesANewSegmentDurable(t *testing.T) {
 	d := newDisk(t)
 	s := d.create(t)
 	for i := range int64(5) {
-		must(t, s.Flush())
+		must.Succeed(t, s.Flush())
 		d.wantDurable(t)
 		add(t, s, nth(t, i))
 	}
@@ -61,11 +62,11 @@ func TestFlushCoversWhatAnOverlappingFlushMissed(t *testing.T) {
 	for i := range int64(10) {
 		marker := abortMarker(t, 100+i, i)
 		pos, err := s.Write(marker, 1000)
-		must(t, errors.Join(err, s.Flush()))
+		must.Succeed(t, errors.Join(err, s.Flush()))
 		d.wantDurable(t)
-		must(t, errors.Join(s.Index(BatchOf(marker.Header(), pos)), s.Flush()))
+		must.Succeed(t, errors.Join(s.Index(BatchOf(marker.Header(), pos)), s.Flush()))
 		d.wantDurable(t)
-		must(t, errors.Join(s.AppendAborted(abortEntry(marker.Header())), s.Flush()))
+		must.Succeed(t, errors.Join(s.AppendAborted(abortEntry(marker.Header())), s.Flush()))
 		d.wantDurable(t)
 	}
 }
@@ -75,7 +76,7 @@ func TestFailedSyncFailsEveryLaterFlush(t *testing.T) {
 	for _, kind := range append(fileKinds[:], "file system") {
 		d := newDisk(t)
 		s := d.create(t)
-		must(t, appendAbort(s, abortMarker(t, 100, 1)))
+		must.Succeed(t, appendAbort(s, abortMarker(t, 100, 1)))
 		together := func(err error) error { return FlushTogether([]*Segment{s}, func() error { return err }) }
 		var first error
 		if d.inject = failing(faultfs.Sync, kind, faultfs.ErrInjected); kind == "file system" {
@@ -106,11 +107,11 @@ func TestCopiesAreDurableWithoutAFlush(t *testing.T) {
 		}
 	}
 	_, err := Keep(d.Mem, s.Log(), "/d/cut", 200, 600)
-	must(t, err)
+	must.Succeed(t, err)
 	wantKept("cut", log[200:600])
-	must(t, errors.Join(s.CopyPart(Part{Base: 102, Pos: 200, End: 400}), d.SyncDir("/d")))
+	must.Succeed(t, errors.Join(s.CopyPart(Part{Base: 102, Pos: 200, End: 400}), d.SyncDir("/d")))
 	wantKept(layout.FileName(102, layout.Log+CleanedSuffix), log[200:400])
 	_, err = s.Replace(104, 400)
-	must(t, errors.Join(err, d.SyncDir("/d")))
+	must.Succeed(t, errors.Join(err, d.SyncDir("/d")))
 	wantKept(layout.FileName(100, layout.Log), log[:400])
 }

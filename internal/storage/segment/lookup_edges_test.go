@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -15,13 +16,13 @@ func TestLookupConfirmsTheIndexEntriesOfALargeLog(t *testing.T) {
 	for i := range int64(14) {
 		add(t, s, nth(t, i))
 	}
-	must(t, s.Finish())
+	must.Succeed(t, s.Finish())
 	for kind, size := range entrySize {
 		for pos := size; pos < 3*size; pos++ {
 			corrupt := d.with(t, kind, flip(pos))
 			for i := int64(4); i < 12; i++ {
 				s := corrupt.clone().open()
-				must(t, s.ensure(endsChecked))
+				must.Succeed(t, s.ensure(endsChecked))
 				s.raise(usable) // as for more than fullCheckBytes
 				if wantFound(t, s, 1000+i, 100+2*i); t.Failed() || s.Damaged() {
 					t.Fatalf("byte %d of %s: damage %v", pos, kind, s.Damage())

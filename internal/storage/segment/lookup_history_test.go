@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -46,15 +47,15 @@ func (h *history) forget(batches int) { h.records = h.records[:len(h.records)-2*
 
 // restart stops cleanly, removes some files, and checks the segment while it is inactive.
 func (h *history) restart(lost ...string) {
-	must(h.t, h.s.Finish())
+	must.Succeed(h.t, h.s.Finish())
 	h.s.StoreSummary()
 	for _, name := range lost {
-		must(h.t, h.disk.RemoveAll("/d/"+name))
+		must.Succeed(h.t, h.disk.RemoveAll("/d/"+name))
 	}
 	h.s = h.disk.clone().open()
 	h.check()
 	h.s = h.disk.open()
-	must(h.t, h.s.Activate(h.next()))
+	must.Succeed(h.t, h.s.Activate(h.next()))
 }
 
 var historySteps = map[string]func(*history){
@@ -64,17 +65,17 @@ var historySteps = map[string]func(*history){
 		point, err := h.s.Savepoint()
 		h.append(9)
 		h.forget(9)
-		must(h.t, errors.Join(err, h.s.Undo(point, h.next())))
+		must.Succeed(h.t, errors.Join(err, h.s.Undo(point, h.next())))
 	},
 	"truncate": func(h *history) {
 		h.forget(6)
-		must(h.t, h.s.Truncate(h.next(), h.size()))
+		must.Succeed(h.t, h.s.Truncate(h.next(), h.size()))
 	},
 	"replace": func(h *history) {
 		h.forget(7)
 		var err error
 		h.s, err = h.s.Replace(h.next(), h.size())
-		must(h.t, err)
+		must.Succeed(h.t, err)
 	},
 	"restart":      func(h *history) { h.restart() },
 	"lose summary": func(h *history) { h.restart(layout.SummaryName(100)) },
@@ -82,9 +83,9 @@ var historySteps = map[string]func(*history){
 	"recover": func(h *history) {
 		h.s = h.disk.open()
 		_, err := h.s.Recover(true, 0, noAction)
-		must(h.t, errors.Join(err, h.s.Activate(h.next())))
+		must.Succeed(h.t, errors.Join(err, h.s.Activate(h.next())))
 	},
-	"recheck": func(h *history) { must(h.t, errors.Join(h.s.Finish(), recheck(h.s), h.s.Activate(h.next()))) },
+	"recheck": func(h *history) { must.Succeed(h.t, errors.Join(h.s.Finish(), recheck(h.s), h.s.Activate(h.next()))) },
 }
 
 func (h *history) check() {
@@ -108,7 +109,7 @@ func (h *history) check() {
 
 func (h *history) checkStretches(earliest, latest int64) {
 	stretches, err := h.s.Stretches(earliest, latest, h.size(), h.next())
-	must(h.t, err)
+	must.Succeed(h.t, err)
 	for i, r := range h.records {
 		pos := int64(i/2) * historyBatchBytes
 		holds := func(s Stretch) bool { return s.From <= r.offset && r.offset < s.To && s.Pos <= pos && pos < s.End }
@@ -142,7 +143,7 @@ func TestRebuildInTheMiddleOfAnAppend(t *testing.T) {
 	for n := range int64(8) {
 		s, batch := written(t, n), nth(t, n)
 		pos, err := s.Write(batch, batch.MaxTimestamp())
-		must(t, errors.Join(err, s.rebuildLocked("test"), s.Index(BatchOf(batch.Header(), pos))))
+		must.Succeed(t, errors.Join(err, s.rebuildLocked("test"), s.Index(BatchOf(batch.Header(), pos))))
 		for i := n + 1; i < 12; i++ {
 			add(t, s, nth(t, i))
 		}
@@ -174,7 +175,7 @@ func TestSummaryThatMissedATruncationIsNotUsed(t *testing.T) {
 		h.disk.inject = inject
 		err := h.s.Truncate(h.next(), h.size())
 		if h.disk.inject = nil; !errors.Is(err, faultfs.ErrInjected) {
-			must(t, err)
+			must.Succeed(t, err)
 			h.check()
 		}
 	})
@@ -184,11 +185,11 @@ func TestSummaryWithACorruptPageIsNotUsed(t *testing.T) {
 	h := newHistory(t, 0)
 	h.s.cfg.IndexIntervalBytes = 1 << 16
 	h.append(650) // more than one page of blocks
-	must(t, h.s.Finish())
+	must.Succeed(t, h.s.Finish())
 	h.s.StoreSummary()
 	name := "/d/" + layout.SummaryName(100)
 	data, err := vfs.ReadFile(h.disk.Mem, name)
-	must(t, errors.Join(err, vfs.WriteFileAtomic(h.disk.Mem, name, flip(100)(data))))
+	must.Succeed(t, errors.Join(err, vfs.WriteFileAtomic(h.disk.Mem, name, flip(100)(data))))
 	want, _ := first(h.records, func(r rec) bool { return r.timestamp >= 50 })
 	wantFound(t, h.disk.clone().open(), 50, want.offset)
 	h.s = h.disk.open()
@@ -202,7 +203,7 @@ func TestLargestTimestampOutlastsTheEndOfTheTimeIndex(t *testing.T) {
 	for i := range int64(40) {
 		add(t, s, sized(t, 100+i, 4000, map[int64]int64{0: 5, 20: 9}[i]))
 	}
-	must(t, s.Finish())
+	must.Succeed(t, s.Finish())
 	for range 2 { // without a summary, and with one
 		for _, change := range []fault{shorten(0), shorten(12), emptied} {
 			wantLargest(t, d.with(t, layout.TimeIndex, change).open(), 9)

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 )
 
 // Look-ups agree with a linear search, for any index interval and any end, whichever way the indexes came about.
@@ -16,7 +17,7 @@ func TestLookupsAgainstLinearSearch(t *testing.T) {
 		s, err := Create(testEnv(t), 0, Config{
 			IndexIntervalBytes: rapid.Int64Range(0, 700).Draw(rt, "interval"), MaxIndexBytes: 1200,
 		})
-		must(t, err)
+		must.Succeed(t, err)
 		var all []rec // two for each batch
 		n, next := rapid.Int64Range(1, 25).Draw(rt, "batches"), int64(0)
 		for i := range n {
@@ -53,7 +54,7 @@ func TestTraceAddsUp(t *testing.T) {
 	var got Trace
 	for _, ts := range []int64{1000, 1011} {
 		_, _, err := s.OffsetForTime(ts, 0, 4000, &got)
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	want := Trace{
 		TimeEntry: index.TimeEntry{Timestamp: 1009, Offset: 119}, OffsetEntry: index.OffsetEntry{Offset: 119, Pos: 1800},

@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -28,11 +29,11 @@ func TestRecoverCutsABadTail(t *testing.T) {
 			s := reopen(written(t, 21))
 			spoil(t, s, layout.Log, c.fault)
 			r, err := s.Recover(true, 0, noAction)
-			must(t, err)
+			must.Succeed(t, err)
 			if r.NextOffset != 100+2*c.good || r.SizeBytes+r.CutBytes != sizeOf(t, s) || r.Damage == nil || s.Damaged() {
 				t.Errorf("%+v, damage %v", r, s.Damage())
 			}
-			must(t, s.Cut(r.SizeBytes))
+			must.Succeed(t, s.Cut(r.SizeBytes))
 			wantTrust(t, s, compared, 0)
 			wantSameFiles(t, s, written(t, c.good))
 		})
@@ -63,7 +64,7 @@ func TestRecoverKeepsInnerDamage(t *testing.T) {
 		}
 		return nil
 	})
-	must(t, err)
+	must.Succeed(t, err)
 	s.KeepTail(r, 140)
 	var lost []int64
 	for _, d := range s.Damage() {
@@ -81,7 +82,7 @@ func TestKeepNeverOverwrites(t *testing.T) {
 		want     string
 	}{{1, 5, "/cut"}, {1, 5, "/cut"}, {0, 4, "/cut.1"}, {3, 5, "/cut.2"}} {
 		name, err := Keep(fsys, strings.NewReader(log), "/cut", c.from, c.to)
-		must(t, err)
+		must.Succeed(t, err)
 		if data, err := vfs.ReadFile(fsys, name); name != c.want || string(data) != log[c.from:c.to] {
 			t.Errorf("%+v: %s has %q, %v", c, name, data, err)
 		}
@@ -93,7 +94,7 @@ func TestRecoverMovesNoBatchToAZeroedOffset(t *testing.T) {
 	for _, batches := range []int64{2, 3} {
 		for zeroed := range 9 {
 			s, err := Create(testEnv(t), 0, testConfig)
-			must(t, err)
+			must.Succeed(t, err)
 			add(t, s, sized(t, 0, 512-zeroed, 0))
 			for offset := range batches - 1 {
 				add(t, s, sized(t, 0x10203+offset, 200, 0x10203+offset))
@@ -106,7 +107,7 @@ func TestRecoverMovesNoBatchToAZeroedOffset(t *testing.T) {
 				}
 				return nil
 			})
-			if must(t, err); r.CutBytes > 0 && (batches == 3 || zeroed <= 4) {
+			if must.Succeed(t, err); r.CutBytes > 0 && (batches == 3 || zeroed <= 4) {
 				t.Errorf("%d batches, %d zeros: a good batch is lost: %+v", batches, zeroed, r)
 			}
 		}

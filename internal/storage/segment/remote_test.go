@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -56,7 +57,7 @@ func remoteOpener(t *testing.T, d *disk, next int64) func() *Segment {
 func truncatedCopy(t *testing.T, d *disk, next int64) *Segment {
 	s := d.clone().open()
 	pos, err := s.CutPosition(next, sizeOf(t, s))
-	must(t, errors.Join(err, s.Truncate(next, pos)))
+	must.Succeed(t, errors.Join(err, s.Truncate(next, pos)))
 	return s
 }
 
@@ -92,7 +93,7 @@ func TestRemoteQueryEqualsTheLocalOneOrReportsTheFailedRequest(t *testing.T) {
 			for name, query := range remoteQueries {
 				t.Run(fmt.Sprint(state, "/", next, "/", name), func(t *testing.T) {
 					want, err := query(local, sizeOf(t, local))
-					must(t, err)
+					must.Succeed(t, err)
 					eachFailure(t, func(inject faultfs.Func) {
 						open := remoteOpener(t, d, next)
 						d.inject = inject

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -15,7 +16,7 @@ func TestFailedCreationLeavesNoFiles(t *testing.T) {
 	for _, create := range []func(*Env, int64, Config) (*Segment, error){Create, CreateCleaned} {
 		complete := newDisk(t)
 		_, err := create(complete.env(), 100, cfg)
-		must(t, err)
+		must.Succeed(t, err)
 		eachFailure(t, func(inject faultfs.Func) {
 			d := newDisk(t)
 			d.inject = inject
@@ -30,10 +31,10 @@ func TestFailedCreationLeavesNoFiles(t *testing.T) {
 
 func TestReplacementInheritsNothingFromAnEarlierAttempt(t *testing.T) {
 	used, empty := storedSegment(t, 200), newDisk(t)
-	must(t, used.open().Rename(CleanedSuffix))
+	must.Succeed(t, used.open().Rename(CleanedSuffix))
 	for _, d := range []*disk{used, empty} {
 		_, err := CreateCleaned(d.env(), 100, diskConfig)
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	used.wantFiles(t, empty.files(t))
 }
@@ -55,12 +56,12 @@ func TestFailedRenameRestoresAllNames(t *testing.T) {
 func TestLateRenameDoesNotRestoreADeletedSegment(t *testing.T) {
 	d := storedSegment(t, 200)
 	s := d.open()
-	must(t, errors.Join(s.Rename(SwapSuffix), s.Delete()))
+	must.Succeed(t, errors.Join(s.Rename(SwapSuffix), s.Delete()))
 	deleted := d.files(t)
 	if deleted[layout.FileName(100, layout.Log+DeletedSuffix)] == "" || !s.Deleted() {
 		t.Fatal("the segment is not deleted")
 	}
-	must(t, s.Rename(""))
+	must.Succeed(t, s.Rename(""))
 	d.wantFiles(t, deleted)
 }
 
@@ -75,9 +76,9 @@ func TestRemovedSegmentLeavesNoSummary(t *testing.T) {
 		s := d.open()
 		wantFound(t, s, 1000, 100)
 		s.Acquire()
-		must(t, remove(s))
+		must.Succeed(t, remove(s))
 		_, err := s.summaryForLookup(sizeOf(t, s))
-		must(t, err)
+		must.Succeed(t, err)
 		if _, err := d.Stat("/d/" + layout.SummaryName(100)); err == nil {
 			t.Errorf("%s: the summary exists", name)
 		}
@@ -88,7 +89,7 @@ func TestSegmentFollowsItsFolder(t *testing.T) {
 	d := storedSegment(t, 4000)
 	s := d.open()
 	wantLargest(t, s, 1013)
-	must(t, errors.Join(s.CloseFiles(), d.Rename("/d", "/moved")))
+	must.Succeed(t, errors.Join(s.CloseFiles(), d.Rename("/d", "/moved")))
 	s.env.SetDir("/moved")
 	s.DirMoved()
 	if s.peekSummary() == nil {

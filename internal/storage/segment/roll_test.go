@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -36,7 +37,7 @@ func TestRollByAge(t *testing.T) {
 				t.Errorf("%s, after %d restarts: %v, %v", name, restarts, got, err)
 			}
 			s = restart(t, s)
-			must(t, s.Activate(110))
+			must.Succeed(t, s.Activate(110))
 		}
 	}
 }
@@ -44,7 +45,7 @@ func TestRollByAge(t *testing.T) {
 // With equal timestamps, the time index stays almost empty.
 func TestRollWhenOnlyTheOffsetIndexIsFull(t *testing.T) {
 	s, err := Create(testEnv(t), 0, Config{MaxIndexBytes: 6 * index.OffsetEntrySize})
-	must(t, err)
+	must.Succeed(t, err)
 	for i := range int64(7) {
 		add(t, s, sized(t, i, 100, 5))
 		if got, err := s.ShouldRoll(Roll{LastOffset: i + 1, SegmentBytes: 1000}); got != (i == 6) || err != nil {
@@ -72,15 +73,15 @@ func TestFinishCanBeRepeatedAfterAFailure(t *testing.T) {
 			d, cfg := newDisk(t), diskConfig
 			cfg.PreallocateBytes = 4000
 			s, err := Create(d.env(), 100, cfg)
-			must(t, err)
+			must.Succeed(t, err)
 			for i := range batches {
 				add(t, s, nth(t, i))
 			}
-			must(t, s.CloseFiles())
+			must.Succeed(t, s.CloseFiles())
 			d.inject = inject
 			err = s.Finish()
 			if d.inject = nil; !errors.Is(err, faultfs.ErrInjected) {
-				must(t, err)
+				must.Succeed(t, err)
 			}
 			wantSameFiles(t, s, written(t, batches))
 		})

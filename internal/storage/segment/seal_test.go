@@ -8,13 +8,14 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 func TestSealNeedsAFullCheck(t *testing.T) {
 	onlyCompared, onlyProven := unsealed(t, 5), unsealed(t, 5)
 	wantFound(t, onlyCompared, 1000, 100)
 	_, err := onlyProven.Prove(0, 1000, sizeOf(t, onlyProven))
-	must(t, err)
+	must.Succeed(t, err)
 	for i, s := range []*Segment{written(t, 5), onlyCompared, onlyProven} {
 		if _, ok, err := s.Seal(); ok || err != nil {
 			t.Errorf("segment %d: seal %v, %v", i, ok, err)
@@ -52,17 +53,17 @@ func TestSealRemembersDamage(t *testing.T) {
 
 func TestRecheckFindsLaterChanges(t *testing.T) {
 	s := unsealed(t, 20)
-	must(t, recheck(s))
+	must.Succeed(t, recheck(s))
 	wantTrust(t, s, compared, 0)
 
 	wantFound(t, s, 1010, 120) // fills the page cache, which Recheck must bypass
 	spoil(t, s, layout.OffsetIndex, flip(2*8+7))
-	must(t, recheck(s))
+	must.Succeed(t, recheck(s))
 	wantTrust(t, s, compared, 1)
 	wantSameFiles(t, s, written(t, 20))
 
 	spoil(t, s, layout.Log, flip(10*200+150))
-	must(t, recheck(s))
+	must.Succeed(t, recheck(s))
 	wantFound(t, s, 1010, 122)
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 )
 
 func TestWideSegmentIsServedAndSplitOnlyIfIntact(t *testing.T) {
@@ -13,7 +14,7 @@ func TestWideSegmentIsServedAndSplitOnlyIfIntact(t *testing.T) {
 	s := written(t, 0)
 	for i, offset := range []int64{100, last, last + 1, last + 2} {
 		_, err := s.Write(sized(t, offset, 600, int64(i)), 0)
-		must(t, err)
+		must.Succeed(t, err)
 		s = reopen(s)
 		wantFound(t, s, int64(i), offset)
 		for _, next := range []int64{0, offset + 1} {

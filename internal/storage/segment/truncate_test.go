@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -13,11 +14,11 @@ func TestUndoLeavesNoTrace(t *testing.T) {
 	for n := range int64(5) {
 		s := written(t, n)
 		p, err := s.Savepoint()
-		must(t, err)
+		must.Succeed(t, err)
 		for i := range int64(7) {
 			add(t, s, sized(t, 100+2*n+i, 300, 5000+i))
 		}
-		must(t, s.Undo(p, 100+2*n))
+		must.Succeed(t, s.Undo(p, 100+2*n))
 		for i := n; i < 10; i++ {
 			add(t, s, nth(t, i))
 		}
@@ -31,13 +32,13 @@ func eachTruncation(t *testing.T, test func(t *testing.T, truncate func(s *Segme
 		t.Run(name, func(t *testing.T) {
 			test(t, func(s *Segment, offset int64) *Segment {
 				pos, err := s.CutPosition(offset, sizeOf(t, s))
-				must(t, err)
+				must.Succeed(t, err)
 				if name == "Replace" {
 					s, err = s.Replace(offset, pos)
 				} else {
 					err = s.Truncate(offset, pos)
 				}
-				must(t, err)
+				must.Succeed(t, err)
 				return s
 			})
 		})
@@ -91,14 +92,14 @@ func TestReplacedSegmentLeavesItsSuccessorAlone(t *testing.T) {
 	wantFound(t, old, 1010, 120)
 	before := content(t, old, layout.Log)
 	fresh, err := old.Replace(110, 1000)
-	must(t, err)
+	must.Succeed(t, err)
 	for i := range int64(20) {
 		add(t, fresh, sized(t, 110+i, 333, 2000+i))
 	}
 	entries := content(t, fresh, layout.OffsetIndex)
 
 	held := make([]byte, len(before))
-	if must(t, readFull(old.Log(), held, 0)); !bytes.Equal(held, before) {
+	if must.Succeed(t, readFull(old.Log(), held, 0)); !bytes.Equal(held, before) {
 		t.Error("the bytes of a reader changed")
 	}
 	if err := recheck(old); !errors.Is(err, errReplaced) {
@@ -131,7 +132,7 @@ func TestTruncationKeepsOnlyTheDamageBeforeIt(t *testing.T) {
 		s := unsealed(t, 10)
 		spoil(t, s, layout.Log, flip(2*200+150))
 		spoil(t, s, layout.Log, flip(6*200+150))
-		must(t, recheck(s))
+		must.Succeed(t, recheck(s))
 		s = truncate(s, 110)
 		for i := int64(5); i < 10; i++ {
 			add(t, s, nth(t, i))
@@ -155,7 +156,7 @@ func TestUnreadBatchesAreStillVerifiedAfterATruncation(t *testing.T) {
 			for _, i := range []int64{3, 0, 2, 1, 5} {
 				if i != bad {
 					_, err := s.Prove(200*i, 200*i+200, 1200)
-					must(t, err)
+					must.Succeed(t, err)
 				}
 			}
 			if good, err := truncate(s, 108).Prove(0, 800, 800); good != 200*bad || err != nil {
@@ -169,12 +170,12 @@ func TestPreallocatedLogEndsWithItsLastBatch(t *testing.T) {
 	cfg := testConfig
 	cfg.PreallocateBytes = 1000
 	s, err := Create(testEnv(t), 100, cfg)
-	must(t, err)
+	must.Succeed(t, err)
 	add(t, s, nth(t, 0))
 	before := content(t, s, layout.Log)
 	point, err := s.Savepoint()
 	add(t, s, nth(t, 1))
-	must(t, errors.Join(err, s.Undo(point, 102)))
+	must.Succeed(t, errors.Join(err, s.Undo(point, 102)))
 	if len(before) != 1000 || !bytes.Equal(content(t, s, layout.Log), before) {
 		t.Error("the undo has not restored the preallocated file")
 	}
@@ -185,7 +186,7 @@ func TestLateReaderOfAReplacedSegmentWritesNothing(t *testing.T) {
 	d := storedSegment(t, 4000)
 	old := d.open()
 	fresh, err := old.Replace(106, 12000)
-	must(t, errors.Join(err, fresh.Flush()))
+	must.Succeed(t, errors.Join(err, fresh.Flush()))
 	d.inject = func(op faultfs.Op, name string) error {
 		if op.Mutates() && op != faultfs.Open {
 			t.Errorf("%s %s", op, name)
@@ -200,7 +201,7 @@ func TestLateReaderOfAReplacedSegmentWritesNothing(t *testing.T) {
 	}
 	old.StoreSummary()
 	old.flush.dirty.Store(true)
-	must(t, old.Flush())
+	must.Succeed(t, old.Flush())
 	old.Release()
 }
 

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -16,7 +17,7 @@ import (
 // indexes belongs to batch i+1. The first batch has a value of firstBytes, and the others are small.
 func uniform(t *testing.T, n int64, firstBytes int) *Segment {
 	s, err := Create(testEnv(t), 0, Config{MaxIndexBytes: 1 << 17, PreallocateBytes: int64(firstBytes) + 100*n})
-	must(t, err)
+	must.Succeed(t, err)
 	add(t, s, steps(t, 0, 1000, 1, firstBytes, record.None))
 	for i := int64(1); i < n; i++ {
 		add(t, s, steps(t, i, 1000+10*i, 1, 1, record.None))
@@ -27,7 +28,7 @@ func uniform(t *testing.T, n int64, firstBytes int) *Segment {
 func collect(t *testing.T, s *Segment) []index.AbortedTxn {
 	t.Helper()
 	txns, _, err := s.CollectAborted(0, math.MaxInt64)
-	must(t, err)
+	must.Succeed(t, err)
 	return txns
 }
 
@@ -96,7 +97,7 @@ func TestRequireRebuild(t *testing.T) {
 
 func TestTrustOfAnActivatedSegment(t *testing.T) {
 	s := unsealed(t, 20)
-	must(t, s.Activate(140))
+	must.Succeed(t, s.Activate(140))
 	for i := int64(20); i < 30; i++ {
 		add(t, s, nth(t, i))
 	}
@@ -108,14 +109,14 @@ func TestTrustOfAnActivatedSegment(t *testing.T) {
 func TestUnloadResetsTrustOnlyAfterARebuildInMemory(t *testing.T) {
 	s := unsealed(t, 20)
 	wantFound(t, s, 1010, 120)
-	must(t, s.Unload())
+	must.Succeed(t, s.Unload())
 	wantTrust(t, s, compared, 0)
 
 	spoil(t, s, layout.TimeIndex, removed)
 	s.env.Files = filecache.New(vfs.Overlay(s.env.Files.FS()), 8)
 	s = reopen(s)
 	wantFound(t, s, 1010, 120)
-	must(t, s.Unload())
+	must.Succeed(t, s.Unload())
 	wantTrust(t, s, unchecked, 1)
 	wantFound(t, s, 1010, 120)
 	wantTrust(t, s, compared, 2)
@@ -124,11 +125,11 @@ func TestUnloadResetsTrustOnlyAfterARebuildInMemory(t *testing.T) {
 func TestFailedCheckRaisesNoTrust(t *testing.T) {
 	s := unsealed(t, 20)
 	fsys := s.env.Files.FS()
-	must(t, fsys.Rename(s.LogName(), "/d/away"))
+	must.Succeed(t, fsys.Rename(s.LogName(), "/d/away"))
 	if _, _, err := s.Find(120, 4000); err == nil || s.trusts(endsChecked) {
 		t.Errorf("without the log: level %d, %v", s.check.level.Load(), err)
 	}
-	must(t, fsys.Rename("/d/away", s.LogName()))
+	must.Succeed(t, fsys.Rename("/d/away", s.LogName()))
 	wantFound(t, s, 1010, 120)
 }
 

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
@@ -32,7 +33,7 @@ func abortMarker(t testing.TB, offset, producer int64) record.Batch {
 	o := record.DefaultBuilderOptions()
 	o.BaseOffset, o.ProducerID, o.ProducerEpoch = offset, producer, 0
 	marker, err := record.EndTxnMarker(o, 1000, record.EndTxn{})
-	must(t, err)
+	must.Succeed(t, err)
 	return marker
 }
 
@@ -48,10 +49,10 @@ func withAborts(t *testing.T) (s *Segment, txns []index.AbortedTxn) {
 	s = written(t, 1)
 	for i := range int64(3) {
 		marker := abortMarker(t, 102+i, i)
-		must(t, appendAbort(s, marker))
+		must.Succeed(t, appendAbort(s, marker))
 		txns = append(txns, abortEntry(marker.Header()))
 	}
-	must(t, s.AppendAborted(txns[2])) // a repeated entry is ignored
+	must.Succeed(t, s.AppendAborted(txns[2])) // a repeated entry is ignored
 	return restart(t, s), txns
 }
 
@@ -105,7 +106,7 @@ func TestTransactionIndexOfAJavaFollower(t *testing.T) {
 func TestActivationDropsAbortsBeyondTheLogEnd(t *testing.T) {
 	s, txns := withAborts(t)
 	spoil(t, s, layout.Log, shorten(len(abortMarker(t, 104, 2))))
-	must(t, s.Activate(104))
+	must.Succeed(t, s.Activate(104))
 	if got := collect(t, s); !slices.Equal(got, txns[:2]) {
 		t.Errorf("%v, want %v", got, txns[:2])
 	}
@@ -123,7 +124,7 @@ func withPendingAborts(t *testing.T, fitted int64) (s *Segment, txns []index.Abo
 		}
 		txns = append(txns,
 			index.AbortedTxn{ProducerID: i, FirstOffset: offset - 1, LastOffset: offset, LastStableOffset: offset + 1})
-		must(t, s.AppendAborted(txns[i]))
+		must.Succeed(t, s.AppendAborted(txns[i]))
 	}
 	d.inject = nil
 	return s, txns
@@ -135,13 +136,13 @@ func TestAbortsOnAFullDiskAreVisibleAndWrittenLater(t *testing.T) {
 	for from := int64(100); from < 107; from++ {
 		for to := from + 1; to < 108; to++ {
 			want, wantDone, err := stored.CollectAborted(from, to)
-			must(t, err)
+			must.Succeed(t, err)
 			if got, done, err := s.CollectAborted(from, to); !slices.Equal(got, want) || done != wantDone || err != nil {
 				t.Errorf("[%d, %d): %v, %v, %v, want %v, %v", from, to, got, done, err, want, wantDone)
 			}
 		}
 	}
-	must(t, s.Finish())
+	must.Succeed(t, s.Finish())
 	if !bytes.Equal(content(t, s, layout.TxnIndex), content(t, stored, layout.TxnIndex)) {
 		t.Error("the index of the finished segment lacks entries")
 	}
@@ -158,14 +159,14 @@ func TestAbortWithoutItsMarkerIsRemovedFromTheIndex(t *testing.T) {
 	o := record.DefaultBuilderOptions()
 	o.BaseOffset, o.ProducerID, o.ProducerEpoch = 102, 7, 0
 	commit, err := record.EndTxnMarker(o, 1000, record.EndTxn{Commit: true})
-	must(t, err)
+	must.Succeed(t, err)
 	for name, b := range map[string]record.Batch{
 		"commit": commit, "data": sized(t, 102, 200, 1000), "another producer's abort": abortMarker(t, 102, 8),
 	} {
 		s := written(t, 1)
 		s.env.Aborted = func(_ *Segment, each func(Each) error) ([]index.AbortedTxn, error) { return nil, each(noAction) }
 		add(t, s, b)
-		must(t, s.AppendAborted(abortEntry(abortMarker(t, 102, 7).Header())))
+		must.Succeed(t, s.AppendAborted(abortEntry(abortMarker(t, 102, 7).Header())))
 		if got := collect(t, restart(t, s)); len(got) > 0 {
 			t.Errorf("%s: %v", name, got)
 		}
@@ -176,7 +177,7 @@ func TestSegmentWithATornTransactionIndexCanBeActivated(t *testing.T) {
 	d := storedSegment(t, 200)
 	for _, change := range []fault{shorten(3), flip(1)} {
 		s := d.with(t, layout.TxnIndex, change).open()
-		must(t, s.Activate(140))
+		must.Succeed(t, s.Activate(140))
 		if got, want := collect(t, s), collect(t, d.open()); !slices.Equal(got, want) {
 			t.Errorf("aborted transactions %v, want %v", got, want)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -27,17 +28,10 @@ func newFile(t testing.TB, content []byte) vfs.File {
 	return file
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func read(t testing.TB, file vfs.File) (*Summary, Stamp, error) {
 	t.Helper()
 	info, err := file.Stat()
-	must(t, err)
+	must.Succeed(t, err)
 	return Read(file, info.Size())
 }
 
@@ -72,10 +66,10 @@ func TestSearchFindsExactlyTheBlocksThatCanMatch(t *testing.T) {
 	for range 300 {
 		switch r.IntN(8) {
 		case 0:
-			must(t, s.WritePages(file))
+			must.Succeed(t, s.WritePages(file))
 		case 1:
 			stamp := Stamp{SizeBytes: end, LastPos: s.LastPos()}
-			must(t, s.Store(file, stamp))
+			must.Succeed(t, s.Store(file, stamp))
 			loaded, got, err := read(t, file)
 			if s = loaded; err != nil || got != stamp {
 				t.Fatalf("read %+v, %v; want %+v", got, err, stamp)
@@ -87,7 +81,7 @@ func TestSearchFindsExactlyTheBlocksThatCanMatch(t *testing.T) {
 			keep := max(r.IntN(len(batches)), len(batches)-1-r.IntN(600))
 			end, next, batches = batches[keep].Pos, batches[keep].BaseOffset, batches[:keep]
 			pos, err := s.Cut(file, end)
-			must(t, err)
+			must.Succeed(t, err)
 			for _, b := range batches {
 				if b.Pos >= pos {
 					s.Add(b)
@@ -123,14 +117,14 @@ var everything = Query{Earliest: math.MinInt64, Latest: math.MaxInt64}
 
 func TestFilesOfDataFormat3(t *testing.T) {
 	golden, err := os.ReadFile("testdata/format3.summary")
-	must(t, err)
+	must.Succeed(t, err)
 	s, stamp := sample()
 	if content, err := s.Encode(stamp); err != nil || !bytes.Equal(content, golden) {
 		t.Errorf("the bytes have changed (%v), which needs a new data format", err)
 	}
 	file := newFile(t, golden)
 	loaded, got, err := read(t, file)
-	must(t, err)
+	must.Succeed(t, err)
 	found, err := search(loaded, file, Query{Earliest: 128, Latest: 128})
 	want := []Block{{127 * BlockBytes, 128 * BlockBytes, 1254, 1256}, {128 * BlockBytes, 129 * BlockBytes, 1256, 1258}}
 	if got != stamp || err != nil || !slices.Equal(found, want) {
@@ -141,7 +135,7 @@ func TestFilesOfDataFormat3(t *testing.T) {
 func TestEveryChangeToTheFileIsNoticed(t *testing.T) {
 	s, stamp := sample()
 	content, err := s.Encode(stamp)
-	must(t, err)
+	must.Succeed(t, err)
 	for i := range content {
 		flipped := bytes.Clone(content)
 		flipped[i] ^= 1 << (i % 8)
@@ -177,7 +171,7 @@ func TestStampAllowsOnlyForLostFractions(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	s, stamp := sample()
 	content, err := s.Encode(stamp)
-	must(f, err)
+	must.Succeed(f, err)
 	f.Add(content)
 	f.Fuzz(func(t *testing.T, content []byte) {
 		file := newFile(t, content)
@@ -199,9 +193,9 @@ func TestCutAtEveryBatch(t *testing.T) {
 		for _, b := range batches {
 			s.Add(b)
 		}
-		must(t, s.WritePages(file))
+		must.Succeed(t, s.WritePages(file))
 		pos, err := s.Cut(file, batches[n].Pos)
-		must(t, err)
+		must.Succeed(t, err)
 		for _, b := range batches[2*pos/BlockBytes : n] {
 			s.Add(b)
 		}

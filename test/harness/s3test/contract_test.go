@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/s3"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
 	"tidemark/vfs"
 )
@@ -32,7 +33,7 @@ func TestContractOfFolder(t *testing.T) {
 func TestContractOfFolderInMemory(t *testing.T) {
 	t.Parallel()
 	fsys := vfs.NewMem()
-	must(t, fsys.MkdirAll("/shelf", 0o755))
+	must.Succeed(t, fsys.MkdirAll("/shelf", 0o755))
 	wrapped := bucket.Masked(s3test.Faulty(bucket.Folder(fsys, "/shelf")), "other/")
 	contract(t, bucket.Observed(wrapped, new(bucket.Stats)), nil)
 }
@@ -42,18 +43,11 @@ func TestContractOfFake(t *testing.T) {
 	contractOfServer(t, s3test.Fake(t), nil)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func contractOfServer(t *testing.T, server *s3test.Server, backDoor bucket.Store) {
 	settings := server.Settings()
 	settings.PartBytes = partBytes
 	store, err := s3.Open(settings)
-	must(t, err)
+	must.Succeed(t, err)
 	contract(t, store, backDoor)
 	t.Run("unfinished", func(t *testing.T) { checker{T: t, store: store}.unfinished(server) })
 	t.Run("wrong settings", func(t *testing.T) {
@@ -62,7 +56,7 @@ func contractOfServer(t *testing.T, server *s3test.Server, backDoor bucket.Store
 		for want, wrong := range map[string]tier.S3{"storage.aws.secret.access.key": secret,
 			"storage.aws.access.key.id": id, "storage.s3.bucket.name": name} {
 			store, err := s3.Open(wrong)
-			must(t, err)
+			must.Succeed(t, err)
 			_, getErr := store.Get(t.Context(), "a", 0, 1)
 			_, listErr := store.List(t.Context(), bucket.Query{})
 			for _, err := range []error{getErr, listErr} {
@@ -184,7 +178,7 @@ func (c checker) missing() {
 	c.put("missing/folder/a", nil, 0)
 	c.put("missing/gone", nil, 0)
 	for _, key := range []string{"missing/gone", "missing/never", "missing/no/folder"} {
-		must(c.T, c.store.Delete(c.Context(), key))
+		must.Succeed(c.T, c.store.Delete(c.Context(), key))
 		_, err := c.get(c.Context(), key, 0, 1)
 		if !errors.Is(err, bucket.ErrNotFound) || errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), key) {
 			c.Errorf("%s: %v", key, err)
@@ -249,7 +243,7 @@ func (c checker) pages() {
 		for _, key := range keys {
 			group.Go(func() error { return do(key) })
 		}
-		must(c.T, group.Wait())
+		must.Succeed(c.T, group.Wait())
 	}
 	each(keys, func(key string) error {
 		_, err := c.backDoor.Put(c.Context(), key, strings.NewReader("x"), 1)
@@ -265,7 +259,7 @@ func (c checker) contexts() {
 	c.put("contexts/a", noise(partBytes), 0)
 	ctx, cancel := context.WithCancel(c.Context())
 	body, err := c.store.Get(ctx, "contexts/a", 0, bucket.ToEnd)
-	must(c.T, err)
+	must.Succeed(c.T, err)
 	defer body.Close()
 	cancel()
 	_, readErr := io.Copy(io.Discard, body)
@@ -295,7 +289,7 @@ func (c checker) unfinished(server *s3test.Server) {
 		if err != nil || len(left) != 1 || left[0].Key != "unfinished/a" {
 			c.Fatalf("before %s is deleted: %v, %v", key, left, err)
 		}
-		must(c.T, store.DeleteUnfinished(c.Context(), key))
+		must.Succeed(c.T, store.DeleteUnfinished(c.Context(), key))
 	}
 	if left, err := store.ListUnfinished(c.Context(), ""); err != nil || len(left) > 0 {
 		c.Errorf("at the end: %v, %v", left, err)

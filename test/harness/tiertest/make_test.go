@@ -21,6 +21,7 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/test/golden"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/tiertest"
 	"tidemark/test/harness/tiertest/ask"
@@ -29,18 +30,11 @@ import (
 
 var update = flag.Bool("update", false, "let Kafka make test/golden/tiered again")
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func dial(t *testing.T, addr string, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(addr), kgo.MetadataMinAge(50*time.Millisecond),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(client.Close)
 	return client
 }
@@ -96,9 +90,9 @@ type maker struct {
 func makeGolden(t *testing.T) {
 	home := t.TempDir()
 	m := &maker{t: t, g: tiertest.GoldenIn(home), random: rand.New(rand.NewPCG(1, 1))}
-	must(t, os.MkdirAll(m.g.Root, 0o755))
+	must.Succeed(t, os.MkdirAll(m.g.Root, 0o755))
 	for id, to := range m.g.Settings.KeyPairs {
-		must(t, os.CopyFS(filepath.Dir(to.PublicFile), os.DirFS(filepath.Dir(tiertest.KeyPair(t, id).PublicFile))))
+		must.Succeed(t, os.CopyFS(filepath.Dir(to.PublicFile), os.DirFS(filepath.Dir(tiertest.KeyPair(t, id).PublicFile))))
 	}
 	for run, l := range tiertest.Layouts {
 		settings := m.g.Settings
@@ -134,7 +128,7 @@ func (m *maker) create() {
 		"internal.segment.bytes": new("6000"), "index.interval.bytes": new("512"), "file.delete.delay.ms": new("1")}
 	for topic, partitions := range map[string]int32{orders: 1, events: 2} {
 		_, err := kadm.NewClient(m.client).CreateTopic(m.t.Context(), partitions, 1, configs, topic)
-		must(m.t, err)
+		must.Succeed(m.t, err)
 	}
 }
 
@@ -151,7 +145,7 @@ func (m *maker) batch(client *kgo.Client, topic string, partition int32) {
 		}
 		records = append(records, r)
 	}
-	must(m.t, client.ProduceSync(m.t.Context(), records...).FirstErr())
+	must.Succeed(m.t, client.ProduceSync(m.t.Context(), records...).FirstErr())
 }
 
 // write adds some segments to each partition, and waits for their copies. One transaction spans all of them and is
@@ -161,19 +155,19 @@ func (m *maker) write() {
 	idempotent := dial(m.t, m.node.Addr, plain)
 	long := dial(m.t, m.node.Addr, plain, kgo.TransactionalID("long"), kgo.TransactionTimeout(10*time.Minute))
 	short := dial(m.t, m.node.Addr, plain, kgo.TransactionalID("short"))
-	must(m.t, long.BeginTransaction())
+	must.Succeed(m.t, long.BeginTransaction())
 	m.batch(long, orders, 0)
 	for i := range 24 {
 		m.batch(idempotent, events, 0)
 		m.batch(idempotent, events, 1)
 		m.batch(idempotent, orders, 0)
 		if i%6 == 0 {
-			must(m.t, short.BeginTransaction())
+			must.Succeed(m.t, short.BeginTransaction())
 			m.batch(short, orders, 0)
-			must(m.t, short.EndTransaction(ctx, i != 6))
+			must.Succeed(m.t, short.EndTransaction(ctx, i != 6))
 		}
 	}
-	must(m.t, long.EndTransaction(ctx, kgo.TryAbort))
+	must.Succeed(m.t, long.EndTransaction(ctx, kgo.TryAbort))
 	m.each(func(b ask.Broker) {
 		eventually.True(m.t, "all is stable and copied", func() bool {
 			stable := b.Offset(-1, true).Offset == b.Offset(-1, false).Offset
@@ -192,9 +186,9 @@ func (m *maker) finish() {
 	admin := kadm.NewClient(m.client)
 	alter := func(changes ...kadm.AlterConfig) {
 		answers, err := admin.AlterTopicConfigs(m.t.Context(), changes, orders, events)
-		must(m.t, err)
+		must.Succeed(m.t, err)
 		for _, a := range answers {
-			must(m.t, a.Err)
+			must.Succeed(m.t, a.Err)
 		}
 	}
 	alter(kadm.AlterConfig{Name: "local.retention.bytes", Value: new("12000")})
@@ -204,10 +198,10 @@ func (m *maker) finish() {
 	var before kadm.Offsets
 	before.AddOffset(events, 1, 50, -1)
 	_, err := admin.DeleteRecords(m.t.Context(), before)
-	must(m.t, err)
+	must.Succeed(m.t, err)
 	eventually.True(m.t, "remote segments are deleted", func() bool {
 		first, err := filepath.Glob(filepath.Join(m.g.Root, "kafka", events+"-*", "1", "*.log"))
-		must(m.t, err)
+		must.Succeed(m.t, err)
 		return filepath.Base(first[1]) > "00000000000000000051"
 	})
 	alter(kadm.AlterConfig{Op: kadm.DeleteConfig, Name: "local.retention.bytes"},
@@ -244,7 +238,7 @@ func (m *maker) consume(b ask.Broker, end int64, level kgo.IsolationLevel) (reco
 	client := dial(m.t, m.node.Addr, kgo.ConsumePartitions(from), kgo.FetchIsolationLevel(level), kgo.KeepControlRecords())
 	for next := int64(0); next < end; {
 		fetches := client.PollFetches(m.t.Context())
-		must(m.t, fetches.Err())
+		must.Succeed(m.t, fetches.Err())
 		for _, r := range fetches.Records() {
 			if next = r.Offset + 1; !r.Attrs.IsControl() {
 				records = append(records, r)
@@ -257,21 +251,21 @@ func (m *maker) consume(b ask.Broker, end int64, level kgo.IsolationLevel) (reco
 func (m *maker) store(home string, answers []ask.Partition) {
 	t, to := m.t, golden.TieredDir()
 	text, err := json.Marshal(answers)
-	must(t, err)
+	must.Succeed(t, err)
 	lines := strings.ReplaceAll(string(text), `},{"`, "},\n{\"") + "\n"
-	must(t, os.WriteFile(filepath.Join(home, "answers.json"), []byte(lines), 0o644))
+	must.Succeed(t, os.WriteFile(filepath.Join(home, "answers.json"), []byte(lines), 0o644))
 
 	text, err = os.ReadFile(m.node.Config)
-	must(t, err)
+	must.Succeed(t, err)
 	jars := m.node.Kafka.AivenStorage(t, "")["remote.log.storage.manager.class.path"]
 	lines = strings.NewReplacer(home, tiertest.GoldenHome, jars, "/opt/kafka/tiered-storage/*").Replace(string(text))
-	must(t, os.WriteFile(m.g.Config, []byte(lines), 0o644))
+	must.Succeed(t, os.WriteFile(m.g.Config, []byte(lines), 0o644))
 
-	must(t, os.RemoveAll(filepath.Join(m.g.Dir, "remote-log-index-cache")))
+	must.Succeed(t, os.RemoveAll(filepath.Join(m.g.Dir, "remote-log-index-cache")))
 	entries, err := os.ReadDir(home)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, e := range entries {
-		must(t, os.RemoveAll(filepath.Join(to, e.Name())))
+		must.Succeed(t, os.RemoveAll(filepath.Join(to, e.Name())))
 	}
-	must(t, os.CopyFS(to, os.DirFS(home)))
+	must.Succeed(t, os.CopyFS(to, os.DirFS(home)))
 }

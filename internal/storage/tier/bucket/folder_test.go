@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/storage/tier/bucket"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -23,16 +24,9 @@ import (
 
 // The promises that all stores share are tested in test/harness/s3test.
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func shelf(t *testing.T) *vfs.Mem {
 	fsys := vfs.NewMem()
-	must(t, fsys.MkdirAll("/shelf", 0o755))
+	must.Succeed(t, fsys.MkdirAll("/shelf", 0o755))
 	fsys.SyncAll()
 	return fsys
 }
@@ -55,11 +49,11 @@ func get(store bucket.Store, key string) (string, error) {
 func contents(t *testing.T, store bucket.Store) string {
 	t.Helper()
 	objects, err := store.List(t.Context(), bucket.Query{})
-	must(t, err)
+	must.Succeed(t, err)
 	var all []string
 	for _, o := range objects {
 		text, err := get(store, o.Key)
-		must(t, err)
+		must.Succeed(t, err)
 		all = append(all, o.Key+"="+text)
 	}
 	return strings.Join(all, " ")
@@ -75,12 +69,12 @@ func TestPowerLossLeavesTheOldOrTheNewObject(t *testing.T) {
 		for _, keep := range []float64{0, 0.5, 1} {
 			store := bucket.Folder(fsys.CrashClone(rng, keep), "/shelf")
 			left, err := store.(bucket.Unfinished).ListUnfinished(t.Context(), "a/")
-			must(t, err)
+			must.Succeed(t, err)
 			got := contents(t, store)
 			if unfinished += len(left); got != before && got != after {
 				t.Fatalf("got %q, want %q or %q", got, before, after)
 			}
-			must(t, store.(bucket.Unfinished).DeleteUnfinished(t.Context(), "a/b/c"))
+			must.Succeed(t, store.(bucket.Unfinished).DeleteUnfinished(t.Context(), "a/b/c"))
 			if left, _ = store.(bucket.Unfinished).ListUnfinished(t.Context(), ""); len(left) > 0 ||
 				contents(t, store) != got {
 				t.Fatalf("after the clean-up: %v, %q", left, contents(t, store))
@@ -91,10 +85,10 @@ func TestPowerLossLeavesTheOldOrTheNewObject(t *testing.T) {
 	store := bucket.Folder(faultfs.Wrap(fsys, checking), "/shelf")
 	for _, text := range []string{"old", "newer", ""} {
 		if after = ""; text == "" {
-			must(t, store.Delete(t.Context(), "a/b/c"))
+			must.Succeed(t, store.Delete(t.Context(), "a/b/c"))
 		} else {
 			after = "a/b/c=" + text
-			must(t, put(store, "a/b/c", text))
+			must.Succeed(t, put(store, "a/b/c", text))
 		}
 		before = after
 		check()
@@ -129,7 +123,7 @@ func TestFailuresOfTheDiskAreNotThoseOfALogDirectory(t *testing.T) {
 
 func TestKeysStayInsideTheFolder(t *testing.T) {
 	fsys := shelf(t)
-	must(t, put(bucket.Folder(fsys, "/"), "outside", "x"))
+	must.Succeed(t, put(bucket.Folder(fsys, "/"), "outside", "x"))
 	store := bucket.Folder(fsys, "/shelf")
 	for _, key := range []string{"../outside", "a/../../outside", "..", ".", "", "/", "a/", "a\x00",
 		"a.12345678.unfinished"} {
@@ -143,7 +137,7 @@ func TestKeysStayInsideTheFolder(t *testing.T) {
 	if objects, err := store.List(t.Context(), bucket.Query{Prefix: "../"}); err == nil {
 		t.Errorf("lists %v", objects)
 	}
-	must(t, put(store, "/outside", "y"))
+	must.Succeed(t, put(store, "/outside", "y"))
 	if got := contents(t, bucket.Folder(fsys, "/")); got != "outside=x shelf/outside=y" {
 		t.Errorf("got %s", got)
 	}
@@ -163,13 +157,13 @@ func TestMissingRootIsAnError(t *testing.T) {
 
 func TestLinkToAFolderOutlastsItsLastObject(t *testing.T) {
 	root := t.TempDir()
-	must(t, os.Symlink(t.TempDir(), filepath.Join(root, "link")))
+	must.Succeed(t, os.Symlink(t.TempDir(), filepath.Join(root, "link")))
 	store := bucket.Folder(vfs.OS(), root)
-	must(t, put(store, "link/a/b", "x"))
+	must.Succeed(t, put(store, "link/a/b", "x"))
 	if got := contents(t, store); got != "link/a/b=x" {
 		t.Errorf("got %s", got)
 	}
-	must(t, store.Delete(t.Context(), "link/a/b"))
+	must.Succeed(t, store.Delete(t.Context(), "link/a/b"))
 	if entries, err := os.ReadDir(filepath.Join(root, "link")); err != nil || len(entries) > 0 {
 		t.Errorf("got %v, %v", entries, err)
 	}
@@ -188,7 +182,7 @@ func TestBrokersShareAFolder(t *testing.T) {
 			return err
 		})
 	}
-	must(t, brokers.Wait())
+	must.Succeed(t, brokers.Wait())
 }
 
 func TestObservedCounts(t *testing.T) {
@@ -196,7 +190,7 @@ func TestObservedCounts(t *testing.T) {
 	store := bucket.Observed(bucket.Folder(shelf(t), "/shelf"), &stats)
 	ctx, meter := bucket.Measure(t.Context())
 	_, err := store.Put(ctx, "a", strings.NewReader("four"), 9)
-	must(t, err)
+	must.Succeed(t, err)
 	contents(t, store)
 	cancelled, cancel := context.WithCancel(ctx)
 	cancel()

@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/tier"
+	"tidemark/test/harness/must"
 )
 
 var sample = Catalog{Partition: orders, LeaderEpoch: 4, WrittenMs: 1_800_000_000_000, StartOffset: 3, Partitions: 6,
@@ -25,7 +26,7 @@ var sample = Catalog{Partition: orders, LeaderEpoch: 4, WrittenMs: 1_800_000_000
 func TestVersion1(t *testing.T) {
 	data := encode(sample, "kafka/")
 	stored, err := os.ReadFile("testdata/1.catalog")
-	must(t, err)
+	must.Succeed(t, err)
 	got, err := decode(stored, "kafka/")
 	if err != nil || !reflect.DeepEqual(*got, sample) || !slices.Equal(data, stored) {
 		t.Errorf("got %+v, %v; wrote %x", got, err, data)

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
 	"tidemark/test/harness/tiertest"
 )
@@ -46,11 +47,11 @@ func TestStaleCatalog(t *testing.T) {
 			s.copy(orders, 385, 420, history(0, 0, 1, 415))
 		}, "[0,420) [{0 0} {1 415}] 370-380 380-385 385-420", 6},
 		"retention": {func(s *shelf, old []tier.Segment) {
-			must(t, errors.Join(s.store.Delete(t.Context(), old[0]), s.store.Delete(t.Context(), old[1])))
+			must.Succeed(t, errors.Join(s.store.Delete(t.Context(), old[0]), s.store.Delete(t.Context(), old[1])))
 		}, "[20,400) [{0 20}] 370-380 380-390 390-400", 5},
 		"all deleted": {func(s *shelf, old []tier.Segment) {
 			for _, seg := range old {
-				must(t, s.store.Delete(t.Context(), seg))
+				must.Succeed(t, s.store.Delete(t.Context(), seg))
 			}
 			s.copy(orders, 900, 910, history(2, 900))
 		}, "[900,910) [{2 900}] 900-910", 7},
@@ -65,7 +66,7 @@ func TestStaleCatalog(t *testing.T) {
 		s := newShelf(t, "")
 		c.kafka(s, s.fill(40))
 		hinted, requests := s.load()
-		must(t, Delete(t.Context(), s.store, orders))
+		must.Succeed(t, Delete(t.Context(), s.store, orders))
 		plain, _ := s.load()
 		if ends(hinted) != c.want || requests != c.requests {
 			t.Errorf("%s: %s after %d requests, want %s after %d", name, ends(hinted), requests, c.want, c.requests)
@@ -79,15 +80,15 @@ func TestStaleCatalog(t *testing.T) {
 func TestLatestLeaderDecides(t *testing.T) {
 	s := newShelf(t, "p-")
 	old := s.fill(4)
-	must(t, Write(t.Context(), s.store, Catalog{Partition: orders, LeaderEpoch: 10, StartOffset: 12,
+	must.Succeed(t, Write(t.Context(), s.store, Catalog{Partition: orders, LeaderEpoch: 10, StartOffset: 12,
 		Epochs: history(0, 12, 10, 25), Segments: old[1:]}))
 	deposed := append(old, s.copy(orders, 40, 50, history(0, 0, 9, 45)))
-	must(t, Write(t.Context(), s.store, Catalog{Partition: orders, LeaderEpoch: 9, Epochs: history(0, 0, 9, 45),
+	must.Succeed(t, Write(t.Context(), s.store, Catalog{Partition: orders, LeaderEpoch: 9, Epochs: history(0, 0, 9, 45),
 		Segments: deposed}))
 	if p, _ := s.load(); ends(p) != "[12,25) [{0 12}] 10-20 20-25" || p.LeaderEpoch != 10 {
 		t.Errorf("got %s in epoch %d", ends(p), p.LeaderEpoch)
 	}
-	must(t, DeleteBefore(t.Context(), s.store, orders, 10))
+	must.Succeed(t, DeleteBefore(t.Context(), s.store, orders, 10))
 	if left, err := writers(t.Context(), s.store, orders); err != nil || !slices.Equal(left, []int32{10}) {
 		t.Errorf("catalogs left: %v, %v", left, err)
 	}
@@ -113,7 +114,7 @@ func TestDamageAndFailures(t *testing.T) {
 		!strings.Contains(err.Error(), key) {
 		t.Errorf("a bad manifest gives %v", err)
 	}
-	must(t, s.Delete(t.Context(), key))
+	must.Succeed(t, s.Delete(t.Context(), key))
 	if p, _ := s.load(); !slices.Equal(Gaps(p.Pieces), []Gap{{10, 20}}) {
 		t.Errorf("without a manifest the gaps are %v", Gaps(p.Pieces))
 	}
@@ -126,10 +127,10 @@ func TestCustomMetadataNamesObjectsOnlyUnderItsPrefix(t *testing.T) {
 	all := s.fill(2)
 
 	listed, err := s.List(t.Context(), bucket.Query{})
-	must(t, err)
+	must.Succeed(t, err)
 	for _, o := range listed {
 		data, err := download(t.Context(), s, o.Key)
-		must(t, err)
+		must.Succeed(t, err)
 		s.put("copy/"+o.Key, string(data))
 	}
 	s.settings.KeyPrefix = "copy/old/"
@@ -140,8 +141,8 @@ func TestCustomMetadataNamesObjectsOnlyUnderItsPrefix(t *testing.T) {
 	s.settings.KeyPrefix = "new/"
 	s.store = s.reader()
 	all = append(all, s.copy(orders, 20, 30, history(0, 0)))
-	must(t, Write(t.Context(), s.store, Catalog{Partition: orders, Epochs: history(0, 0), Segments: all}))
-	must(t, s.store.Delete(t.Context(), all[0]))
+	must.Succeed(t, Write(t.Context(), s.store, Catalog{Partition: orders, Epochs: history(0, 0), Segments: all}))
+	must.Succeed(t, s.store.Delete(t.Context(), all[0]))
 	if p, _ := s.load(); ends(p) != "[10,30) [{0 10}] 10-20 20-30" {
 		t.Errorf("after a change of the prefix: %s", ends(p))
 	}
@@ -157,15 +158,15 @@ func TestTopicsOfABucket(t *testing.T) {
 		for _, id := range []tier.PartitionID{orders, tenth, named, later} {
 			s.copy(id, 0, 10, history(0, 0))
 		}
-		must(t, Write(t.Context(), s.store, Catalog{Partition: empty, StartOffset: 7}))
-		must(t, Write(t.Context(), s.store, Catalog{Partition: named}))
+		must.Succeed(t, Write(t.Context(), s.store, Catalog{Partition: empty, StartOffset: 7}))
+		must.Succeed(t, Write(t.Context(), s.store, Catalog{Partition: named}))
 		s.put(prefix+"notes/readme", "no topic")
 		s.put(prefix+Topic{"orders", orders.TopicID}.String()+"/007/x", "no partition")
 
 		topics, err := Topics(t.Context(), s.store.Bucket(), s.store.Prefix())
-		must(t, err)
+		must.Succeed(t, err)
 		ids, err := Partitions(t.Context(), s.store, topics)
-		must(t, err)
+		must.Succeed(t, err)
 		want := []tier.PartitionID{orders, tenth, named, later, empty}
 		if slices.SortFunc(want, state.ComparePartitions); !slices.Equal(ids, want) {
 			t.Errorf("prefix %q: got %v", prefix, ids)
@@ -185,14 +186,14 @@ func TestProducersAtACut(t *testing.T) {
 	o := record.DefaultBuilderOptions()
 	o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional, o.BaseOffset = 7, 0, 0, true, 10
 	data := record.NewBuilder(o)
-	must(t, data.Append(1, nil, []byte("undecided"), nil))
+	must.Succeed(t, data.Append(1, nil, []byte("undecided"), nil))
 	o.BaseOffset = 11
 	marker, err := record.EndTxnMarker(o, 2, record.EndTxn{Commit: true})
-	must(t, err)
+	must.Succeed(t, err)
 	s := newShelf(t, "")
 	all := []tier.Segment{s.copy(orders, 0, 10, history(0, 0)),
 		s.copyLog(orders, 10, 12, history(0, 0), slices.Concat(data.Bytes(), []byte(marker)), nil)}
-	must(t, Write(t.Context(), s.store, Catalog{Partition: orders, LeaderEpoch: 1, Epochs: history(0, 0, 1, 11),
+	must.Succeed(t, Write(t.Context(), s.store, Catalog{Partition: orders, LeaderEpoch: 1, Epochs: history(0, 0, 1, 11),
 		Segments: all}))
 	p, _ := s.load()
 	producers, err := p.Producers(t.Context(), s.store)

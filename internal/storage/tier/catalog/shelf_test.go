@@ -18,17 +18,11 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/tiertest"
 )
 
 var orders = tier.PartitionID{Topic: "orders", TopicID: kafka.UUID{0xfb, 0xef, 0xbe, 15: 1}}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // history takes pairs of an epoch and its first offset.
 func history(pairs ...int) (epochs []checkpoint.EpochEntry) {
@@ -106,11 +100,11 @@ func (s *shelf) copyLog(id tier.PartitionID, start, next int64, epochs []checkpo
 		MaxTimestamp: s.clock, EventTimestamp: s.clock, Epochs: checkpoint.EpochsIn(epochs, start, next), NoAborts: true,
 		State: tier.CopyFinished}
 	_, err := rand.Read(seg.ID[:])
-	must(s.t, err)
+	must.Succeed(s.t, err)
 	seg.Custom, err = s.store.Upload(s.t.Context(), seg, objects.Source{Log: tiertest.Section(log),
 		Snapshot: producerstate.EncodeSnapshot(producers),
 		Epochs:   checkpoint.FormatEpochs(checkpoint.EpochsIn(epochs, -1, next))})
-	must(s.t, err)
+	must.Succeed(s.t, err)
 	return seg
 }
 
@@ -119,14 +113,14 @@ func (s *shelf) fill(n int64) (all []tier.Segment) {
 	for i := range n {
 		all = append(all, s.copy(orders, 10*i, 10*i+10, history(0, 0)))
 	}
-	must(s.t, Write(s.t.Context(), s.store, Catalog{Partition: orders, Epochs: history(0, 0), Segments: all}))
+	must.Succeed(s.t, Write(s.t.Context(), s.store, Catalog{Partition: orders, Epochs: history(0, 0), Segments: all}))
 	return all
 }
 
 func (s *shelf) put(key, text string) {
 	s.t.Helper()
 	_, err := s.Put(s.t.Context(), key, strings.NewReader(text), int64(len(text)))
-	must(s.t, err)
+	must.Succeed(s.t, err)
 }
 
 // load reads with an empty cache, and counts the requests.
@@ -134,7 +128,7 @@ func (s *shelf) load() (*Partition, int64) {
 	s.t.Helper()
 	before := s.requests.Load()
 	p, err := Load(s.t.Context(), s.reader(), orders)
-	must(s.t, err)
+	must.Succeed(s.t, err)
 	return p, s.requests.Load() - before
 }
 

@@ -16,19 +16,13 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
 
 var suffixes = []string{layout.Log, layout.OffsetIndex, layout.TimeIndex, layout.Snapshot, objects.LeaderEpochs,
 	layout.TxnIndex}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func wantError(t *testing.T, err error, parts ...string) {
 	t.Helper()
@@ -41,24 +35,24 @@ func wantError(t *testing.T, err error, parts ...string) {
 
 func newBucket(t testing.TB) bucket.Store {
 	fsys := vfs.NewMem()
-	must(t, fsys.MkdirAll("/shelf", 0o755))
+	must.Succeed(t, fsys.MkdirAll("/shelf", 0o755))
 	return bucket.Folder(fsys, "/shelf")
 }
 
 func get(t testing.TB, b bucket.Store, key string) []byte {
 	t.Helper()
 	body, err := b.Get(t.Context(), key, 0, bucket.ToEnd)
-	must(t, err)
+	must.Succeed(t, err)
 	defer body.Close()
 	content, err := io.ReadAll(body)
-	must(t, err)
+	must.Succeed(t, err)
 	return content
 }
 
 func put(t testing.TB, b bucket.Store, key string, content []byte) {
 	t.Helper()
 	_, err := b.Put(t.Context(), key, bytes.NewReader(content), int64(len(content)))
-	must(t, err)
+	must.Succeed(t, err)
 }
 
 // sample is a segment with its files, by suffix.
@@ -74,11 +68,11 @@ func newSample(t testing.TB, sizes ...int) *sample {
 		SizeBytes: int32(sizes[0]), MaxTimestamp: 1_700_000_000_000, BrokerID: 2, EventTimestamp: 1_700_000_001_000,
 		Epochs: []checkpoint.EpochEntry{{Epoch: 9, StartOffset: 100}, {Epoch: 10, StartOffset: 150}}}}
 	_, err := rand.Read(s.ID[:])
-	must(t, err)
+	must.Succeed(t, err)
 	for i, size := range sizes {
 		file := make([]byte, size)
 		_, err := mathrand.NewChaCha8([32]byte{byte(i)}).Read(file)
-		must(t, err)
+		must.Succeed(t, err)
 		for at := 0; at < size; at += 7000 {
 			clear(file[at:min(at+4000, size)])
 		}
@@ -99,7 +93,7 @@ func (s *sample) upload(t testing.TB, store *objects.Store) *sample {
 	t.Helper()
 	var err error
 	s.Custom, err = store.Upload(t.Context(), s.Segment, s.source())
-	must(t, err)
+	must.Succeed(t, err)
 	s.State = tier.CopyFinished
 	return s
 }

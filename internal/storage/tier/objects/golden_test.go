@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/tiertest"
 )
 
@@ -25,7 +26,7 @@ func download(t *testing.T, store *objects.Store, seg tier.Segment) *sample {
 	for _, suffix := range suffixes {
 		var err error
 		s.files[suffix], err = store.ReadFile(t.Context(), seg, suffix)
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	return s
 }
@@ -69,15 +70,15 @@ func TestObjectsAreThoseThatKafkaWrites(t *testing.T) {
 	theirs, seen := g.Open(t), make(map[string]bool)
 	var metadata []byte
 	logs, err := filepath.Glob(filepath.Join(g.Dir, tier.MetadataTopic+"-*", "*.log"))
-	must(t, err)
+	must.Succeed(t, err)
 	for _, log := range logs {
 		content, err := os.ReadFile(log)
-		must(t, err)
+		must.Succeed(t, err)
 		metadata = append(metadata, content...)
 	}
 	for _, seg := range tiertest.Segments(t, theirs) {
 		m, err := theirs.Manifest(t.Context(), seg)
-		must(t, err)
+		must.Succeed(t, err)
 		settings, keys := g.Settings, theirs.Keys(seg)
 		settings.Compress, settings.EncryptWith = m.Compressed, m.KeyPair
 		seen[fmt.Sprint(m.Compressed, m.KeyPair)] = true

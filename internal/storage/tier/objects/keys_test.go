@@ -13,6 +13,7 @@ import (
 
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/objects"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
@@ -37,14 +38,14 @@ func TestKeysAreParsedByLength(t *testing.T) {
 func TestNewChecksTheSettings(t *testing.T) {
 	first, second := tiertest.KeyPair(t, "first"), tiertest.KeyPair(t, "second")
 	small, err := rsa.GenerateKey(rand.Reader, 1024)
-	must(t, err)
+	must.Succeed(t, err)
 	write := func(label string, der []byte) string {
 		file := filepath.Join(t.TempDir(), "key.pem")
-		must(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: label, Bytes: der}), 0o600))
+		must.Succeed(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: label, Bytes: der}), 0o600))
 		return file
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(small)
-	must(t, err)
+	must.Succeed(t, err)
 	short, pkcs1 := write("PRIVATE KEY", der), write("RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(small))
 	with := func(public, private string) tier.Settings {
 		return tier.Settings{KeyPairs: map[string]tier.KeyPair{"k": {PublicFile: public, PrivateFile: private}}}

@@ -19,12 +19,13 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/tiertest"
 )
 
 func frame(t *testing.T, content []byte) []byte {
 	zip, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
-	must(t, err)
+	must.Succeed(t, err)
 	return zip.EncodeAll(content, nil)
 }
 
@@ -135,7 +136,7 @@ func TestManifestOfVeryManyChunks(t *testing.T) {
 			t.Errorf("%d requests, want %d; %v", meter.Requests.Load(), want, err)
 		}
 	}
-	must(t, s.check(t.Context(), store))
+	must.Succeed(t, s.check(t.Context(), store))
 }
 
 func TestSizesOfChunksInEveryWidth(t *testing.T) {

@@ -24,6 +24,7 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/tiertest"
 	"tidemark/test/harness/trial"
 )
@@ -61,7 +62,7 @@ func readAnywhere(t *testing.T, random *rand.Rand, s *sample, store *objects.Sto
 	for range 20 {
 		suffix := suffixes[random.IntN(len(suffixes))]
 		f, err := store.Files(s.Segment).Open(t.Context(), suffix)
-		must(t, err)
+		must.Succeed(t, err)
 		pos, got := random.Int64N(f.Size()+1), make([]byte, 1+random.IntN(3*chunkBytes))
 		want := s.files[suffix][pos:min(pos+int64(len(got)), f.Size())]
 		if n, err := f.ReadAt(got, pos); !bytes.Equal(got[:n], want) || (err == io.EOF) != (n < len(got)) {
@@ -87,9 +88,9 @@ func TestRequestsOfAColdLookUp(t *testing.T) {
 		files := tiertest.Open(t, b, settings).Files(s.Segment)
 		for _, suffix := range []string{layout.TimeIndex, layout.OffsetIndex, layout.Log} {
 			f, err := files.Open(ctx, suffix)
-			must(t, err)
+			must.Succeed(t, err)
 			_, err = f.ReadAt(make([]byte, 8), f.Size()/2)
-			must(t, err)
+			must.Succeed(t, err)
 		}
 		if meter.Requests.Load() != c.requests || meter.Bytes.Load() > c.maxBytes+10_000 {
 			t.Errorf("%+v: %d requests, %d bytes", c, meter.Requests.Load(), meter.Bytes.Load())
@@ -208,7 +209,7 @@ func TestHeuristicCompressesOnlyBatchesWithoutACodec(t *testing.T) {
 		o := record.DefaultBuilderOptions()
 		o.Codec = codec
 		builder := record.NewBuilder(o)
-		must(t, builder.Append(0, nil, make([]byte, 500), nil))
+		must.Succeed(t, builder.Append(0, nil, make([]byte, 500), nil))
 		return builder.Bytes()
 	}
 	plain, zipped, damaged := batch(record.None), batch(record.Gzip), batch(record.None)
@@ -218,7 +219,7 @@ func TestHeuristicCompressesOnlyBatchesWithoutACodec(t *testing.T) {
 		s := newSample(t, len(log))
 		s.files[layout.Log] = log
 		m, err := store.Manifest(t.Context(), s.upload(t, store).Segment)
-		if must(t, err); m.Compressed != (i == 0) {
+		if must.Succeed(t, err); m.Compressed != (i == 0) {
 			t.Errorf("log %d is compressed: %t", i, m.Compressed)
 		}
 	}
@@ -232,7 +233,7 @@ func TestCustomMetadataFindsObjectsUnderAnOldPrefix(t *testing.T) {
 		t.Errorf("the manifest: %+v, %v", m, err)
 	}
 	s.Partition.Topic = "renamed"
-	must(t, s.check(t.Context(), now))
+	must.Succeed(t, s.check(t.Context(), now))
 	for cut := range len(s.Custom) {
 		broken := s.Segment
 		if broken.Custom = s.Custom[:cut]; !strings.HasPrefix(now.Keys(broken).Log, "new/renamed-") {
@@ -240,7 +241,7 @@ func TestCustomMetadataFindsObjectsUnderAnOldPrefix(t *testing.T) {
 		}
 	}
 	for range 2 {
-		must(t, now.Delete(t.Context(), s.Segment))
+		must.Succeed(t, now.Delete(t.Context(), s.Segment))
 	}
 	if list, err := b.List(t.Context(), bucket.Query{}); len(list) > 0 || err != nil {
 		t.Errorf("the store has %v, %v", list, err)
@@ -265,7 +266,7 @@ func TestErrorsNameTheObject(t *testing.T) {
 				unprotected := l == tiertest.Plain || l == tiertest.Compressed && suffix == objects.IndexesSuffix
 				switch {
 				case harm == nil:
-					must(t, b.Delete(t.Context(), key))
+					must.Succeed(t, b.Delete(t.Context(), key))
 				case name == "changed" && unprotected: // the checksums of batches find that
 					continue
 				default:

@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"tidemark/internal/storage/tier"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
 )
 
@@ -34,8 +35,8 @@ func setEnvironment(t *testing.T, variables string) (home string) {
 }
 
 func write(t *testing.T, path, text string) {
-	must(t, os.MkdirAll(filepath.Dir(path), 0o700))
-	must(t, os.WriteFile(path, []byte(text), 0o600))
+	must.Succeed(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	must.Succeed(t, os.WriteFile(path, []byte(text), 0o600))
 }
 
 // No source is asked here, so nothing reaches the endpoint of a role.
@@ -105,7 +106,7 @@ func TestCredentialsFileIsReadAgain(t *testing.T) {
 	mentions(t, s.Delete(t.Context(), "a"), "refuses the credentials of storage.aws.credentials.file")
 	for _, text := range []string{id + "aws.secret.access.key=" + s3test.SecretKey, id} {
 		write(t, settings.CredentialsFile, text)
-		must(t, s.Delete(t.Context(), "a"))
+		must.Succeed(t, s.Delete(t.Context(), "a"))
 	}
 }
 

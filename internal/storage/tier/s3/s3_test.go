@@ -20,23 +20,17 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"
 	"tidemark/test/harness/simnet"
 )
 
 // The promises that all stores share are tested in test/harness/s3test.
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func open(t *testing.T, settings tier.S3) *store {
 	t.Helper()
 	s, err := Open(settings)
-	must(t, err)
+	must.Succeed(t, err)
 	return s.(*store)
 }
 
@@ -101,7 +95,7 @@ func eachFault(t *testing.T,
 			t.Run(name+" "+string(op), func(t *testing.T) {
 				simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
 					server := s3test.FakeOn(t, nw.Host("s3"))
-					must(t, put(t.Context(), open(t, server.Settings()), "hush/a", text))
+					must.Succeed(t, put(t.Context(), open(t, server.Settings()), "hush/a", text))
 					check(t, server, fault, func(ctx context.Context, settings tier.S3) error {
 						return call(ctx, bucket.Masked(open(t, settings), "hush/"))
 					})
@@ -170,15 +164,15 @@ func TestSlowReaderIsNoSlowStore(t *testing.T) {
 	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
 		server := s3test.FakeOn(t, nw.Host("s3"))
 		long := strings.Repeat(text, 100)
-		must(t, put(t.Context(), open(t, server.Settings()), "a", long))
+		must.Succeed(t, put(t.Context(), open(t, server.Settings()), "a", long))
 		settings := server.Settings()
 		settings.AttemptTimeout, settings.CallTimeout = 2*time.Second, 2*time.Second
 		ctx, meter := bucket.Measure(t.Context())
 		body, err := open(t, settings).Get(ctx, "a", 0, bucket.ToEnd)
-		must(t, err)
+		must.Succeed(t, err)
 		defer body.Close()
 		_, err = body.Read(make([]byte, 1))
-		must(t, err)
+		must.Succeed(t, err)
 		time.Sleep(settings.CallTimeout + 200*time.Millisecond)
 		if rest, err := io.ReadAll(body); err != nil || string(rest) != long[1:] || meter.Requests.Load() != 1 {
 			t.Errorf("%d bytes in %d requests, %v", len(rest), meter.Requests.Load(), err)
@@ -189,12 +183,12 @@ func TestSlowReaderIsNoSlowStore(t *testing.T) {
 func TestDownloadDoesNotMixTwoObjects(t *testing.T) {
 	server := s3test.Fake(t)
 	s := open(t, server.Settings())
-	must(t, put(t.Context(), s, "a", text))
+	must.Succeed(t, put(t.Context(), s, "a", text))
 	server.Set(s3test.Fault{Cut: true, Times: 1})
 	body, err := s.Get(t.Context(), "a", 0, bucket.ToEnd)
-	must(t, err)
+	must.Succeed(t, err)
 	defer body.Close()
-	must(t, put(t.Context(), s, "a", strings.Repeat("x", len(text))))
+	must.Succeed(t, put(t.Context(), s, "a", strings.Repeat("x", len(text))))
 	_, err = io.ReadAll(body)
 	mentions(t, err, "replaced")
 }
@@ -281,7 +275,7 @@ func TestTLS(t *testing.T) {
 	settings.Endpoint = server.URL
 	mentions(t, open(t, settings).Delete(t.Context(), "a"), "SSL_CERT_FILE")
 	settings.SkipCertificateCheck = true
-	must(t, open(t, settings).Delete(t.Context(), "a"))
+	must.Succeed(t, open(t, settings).Delete(t.Context(), "a"))
 }
 
 // Some stores refuse CRC headers, chunked encodings and parts of different sizes. Amazon may put an error into a 200.
@@ -312,7 +306,7 @@ func TestUploadsSuitEveryStore(t *testing.T) {
 	})
 	settings.PartBytes, settings.StorageClass = 300, "STANDARD_IA"
 	s := open(t, settings)
-	must(t, put(t.Context(), s, "a", text[:7]))
+	must.Succeed(t, put(t.Context(), s, "a", text[:7]))
 	_, err := s.Put(t.Context(), "a", io.MultiReader(strings.NewReader(text[:1]), strings.NewReader(text[1:])), 5000)
 	mentions(t, err, "InvalidPart")
 	if got, want := fmt.Sprint(seen), "map[abort:1 begin STANDARD_IA:1 put 100:1 put 300:3 put 7:1]"; got != want {
@@ -343,7 +337,7 @@ func TestUploadsShareBoundedMemory(t *testing.T) {
 		})
 	}
 	eventually.True(t, "four parts on their way", func() bool { return server.Hits() >= partsInMemory })
-	must(t, put(t.Context(), s, "small", text))
+	must.Succeed(t, put(t.Context(), s, "small", text))
 	cancel()
 	// One part may have passed before the second upload began.
 	if err := uploads.Wait(); !errors.Is(err, context.Canceled) || read.Load() > (partsInMemory+1)*smallBytes+100 {
@@ -374,7 +368,7 @@ func TestParallelReadsKeepTheirConnections(t *testing.T) {
 		for range readers {
 			group.Go(func() error { return calls[bucket.OpGet](t.Context(), s) })
 		}
-		must(t, group.Wait())
+		must.Succeed(t, group.Wait())
 	}
 	connections := 0
 	for range peers.Range {

@@ -13,35 +13,29 @@ import (
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/tiertest"
 	"tidemark/test/harness/tiertest/ask"
 )
 
 const goldenPartitions = 3
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // replay applies a partition of the metadata topic that Kafka has written, and checks the codec on the way.
 func replay(t *testing.T, table *state.Table, dir string, partition int32) {
 	t.Helper()
 	folder := fmt.Sprint(tier.MetadataTopic, "-", partition)
 	rest, err := os.ReadFile(filepath.Join(dir, folder, layout.FileName(0, layout.Log)))
-	must(t, err)
+	must.Succeed(t, err)
 	for len(rest) > 0 {
 		var entry []byte
 		_, entry, rest, err = record.NextEntry(rest)
-		must(t, err)
+		must.Succeed(t, err)
 		records, err := record.NewIterator(entry, record.IterOptions{})
-		must(t, err)
+		must.Succeed(t, err)
 		for records.Next() {
 			value := records.Record().Value
 			r, err := state.Decode(value)
-			must(t, err)
+			must.Succeed(t, err)
 			if got := state.Encode(r); !bytes.Equal(got, value) {
 				t.Errorf("%+v is encoded as\n%x, and by Kafka as\n%x", r, got, value)
 			}
@@ -49,7 +43,7 @@ func replay(t *testing.T, table *state.Table, dir string, partition int32) {
 				t.Errorf("%+v does not belong in partition %d, or was dropped", r, partition)
 			}
 		}
-		must(t, records.Err())
+		must.Succeed(t, records.Err())
 	}
 }
 
@@ -83,9 +77,9 @@ func TestKafkasMetadataDescribesItsBucketAndItsAnswers(t *testing.T) {
 func checkView(t *testing.T, p *state.Partition, epochFile string, answers ask.Partition) {
 	t.Helper()
 	text, err := os.ReadFile(epochFile)
-	must(t, err)
+	must.Succeed(t, err)
 	epochs, err := checkpoint.ParseEpochs(epochFile, text)
-	must(t, err)
+	must.Succeed(t, err)
 	offset := func(query int64) int64 {
 		return answers.Offsets[slices.IndexFunc(answers.Offsets, func(o ask.Offset) bool {
 			return o.Query == query && !o.Committed
