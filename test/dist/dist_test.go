@@ -1,7 +1,7 @@
 //go:build dist && linux
 
 // Package dist tests what "make dist" has built, and the procedures in the documents on installing, upgrading and
-// backing up. Run it as root with "make test-dist". Packages are installed only in scratch directories.
+// backing up. Run it as root with "make test-full PART=packages". Packages are installed only in scratch directories.
 package dist
 
 import (

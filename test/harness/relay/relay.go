@@ -159,7 +159,7 @@ func (rl *Relay) End(s *Broker) {
 	rl.dump()
 }
 
-// Leg parses a sequence such as "K T! K". K is Kafka, T is Tidemark, and ! ends a leg with SIGKILL.
+// Legs parses a sequence such as "K T! K". K is Kafka, T is Tidemark, and ! ends a leg with SIGKILL.
 func Legs(text string) []Leg {
 	var out []Leg
 	for _, word := range strings.Fields(text) {
