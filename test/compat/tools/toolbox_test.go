@@ -3,6 +3,7 @@ package tools
 import (
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/config"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/recording"
 )
 
@@ -34,6 +37,9 @@ func TestToolbox(t *testing.T) {
 	c.directives = map[string]func(*broker, []string){"members": c.joinGroups}
 	c.runScript("toolbox.tsv")
 	for _, b := range c.brokers() {
+		eventually.True(t, "a snapshot of the metadata", func() bool {
+			return len(must.Value(filepath.Glob(filepath.Join(b.data, brokerFiles["SNAPSHOT"])))) > 0
+		})
 		b.Stop(t) // Kafka's shell needs the lock of the log directory
 	}
 	if recording.Live {
