@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/base/network"
 	"tidemark/test/harness/eventually"
 )
 
@@ -45,7 +46,7 @@ func TestFewBytesAreReadAtTheDeadline(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	sender := (&harness{addr: l.Addr().String()}).dial(t)
+	sender := (&harness{addr: l.Addr().String(), network: network.System}).dial(t)
 	nc, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
