@@ -78,6 +78,7 @@ part-live:
 part-interop:
 	$(LIVE) $(filter-out %/cluster,$(wildcard ./test/interop/*))
 
+part-clusters: export TIDEMARK_SCALE ?= 2
 part-clusters:
 	$(LIVE) -parallel 4 ./test/interop/cluster -full
 

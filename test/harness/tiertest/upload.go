@@ -16,7 +16,6 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/producerstate"
-	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/record"
@@ -164,14 +163,4 @@ func DropLocal(t testing.TB, fsys vfs.FS, folder string, before int64) {
 			must(t, fsys.Remove(filepath.Join(folder, e.Name())))
 		}
 	}
-}
-
-// Remotes describes segments that do not overlap, for a log that reads them from a store.
-func Remotes(store *objects.Store, segments []tier.Segment) []segment.Remote {
-	remotes := make([]segment.Remote, len(segments))
-	for i, s := range segments {
-		remotes[i] = segment.Remote{Base: s.StartOffset, Next: s.EndOffset + 1, SizeBytes: int64(s.SizeBytes),
-			LargestTimestamp: s.MaxTimestamp, NoAborts: s.NoAborts, Files: store.Files(s)}
-	}
-	return remotes
 }

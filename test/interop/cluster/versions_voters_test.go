@@ -27,7 +27,7 @@ import (
 // TestVersionsControllers replaces the controllers of each version, and gives them back.
 func TestVersionsControllers(t *testing.T) {
 	versions.Open(t, versions.Controllers, func(t *testing.T, r versions.Release) {
-		canBeDynamic, thorough := !oracle.Before(r.Version, "3.9"), versions.Thorough() || *scenario.Full
+		canBeDynamic, thorough := !oracle.Before(r.Version, "3.9"), versions.Thorough()
 		if !canBeDynamic || thorough {
 			t.Run("static", func(t *testing.T) { exchangeCombinedNodes(t, r.Version, false) })
 		}
@@ -76,7 +76,7 @@ func exchangeCombinedNodes(t *testing.T, version string, dynamic bool) {
 			t.Errorf("%v has the levels %v, want %v", n, got, levels)
 		}
 	}
-	if *scenario.Full {
+	if versions.Thorough() {
 		scenario.TakeOverKilled(t, w, cluster.Go)
 		scenario.TakeOverKilled(t, w, cluster.Java)
 	}
@@ -125,7 +125,7 @@ func restartFromSnapshot(t *testing.T, w *cluster.Workload, broker *cluster.Node
 // can the level rise beyond what its Kafka knows.
 func exchangeSeparateControllers(t *testing.T, version string) {
 	o := cluster.Options{Brokers: cluster.Mixed, Kafka: version, Settings: voterSettings()}
-	if *scenario.Full {
+	if versions.Thorough() {
 		o.Controllers = 3
 	}
 	c := cluster.Start(t, o)
@@ -133,7 +133,7 @@ func exchangeSeparateControllers(t *testing.T, version string) {
 	w.ChangeMetadata()
 	level := c.Level(t, metadata.MetadataVersionFeature)
 	exchange(t, w, cluster.Go, activeLast)
-	if *scenario.Full {
+	if versions.Thorough() {
 		exchange(t, w, cluster.Java, activeLast)
 		exchange(t, w, cluster.Go, activeFirst)
 	}
