@@ -51,7 +51,8 @@ SERVER = . $(patsubst %,./internal/%/...,storage cluster coordinators serve brok
 
 suite-race part-race: export CGO_ENABLED := 1
 suite-race:
-	$(GOTEST) -race -short -tags long,synctests $(SERVER) ./test/sim/...
+	$(GOTEST) -race -tags long ./internal/storage/...
+	$(GOTEST) -race -short -tags long,synctests $(filter-out ./internal/storage/...,$(SERVER)) ./test/sim/...
 
 record: PACKAGES ?= $(patsubst %/testdata/recordings,%,$(shell find . -path '*/testdata/recordings'))
 record: ## run the comparisons against a live Kafka and store its responses; PACKAGES=./test/compat/tools selects
