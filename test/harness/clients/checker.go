@@ -2,6 +2,7 @@ package clients
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -40,7 +41,7 @@ func (ch *Checker) waitTopic(t *testing.T, topic string, partitions int) {
 	eventually.NoError(t, func() error {
 		found, err := ch.Admin.ListTopics(t.Context(), topic)
 		if err != nil || found[topic].Err != nil {
-			return fmt.Errorf("topic %s has no leaders: %v, %+v", topic, err, found)
+			return errors.Join(fmt.Errorf("topic %s has no leaders: %+v", topic, found), err)
 		}
 		n := 0
 		for _, p := range found[topic].Partitions {
@@ -132,7 +133,7 @@ func (ch *Checker) members(t *testing.T, group, protocol string, want int) {
 		if err == nil && n == want {
 			return nil
 		}
-		return fmt.Errorf("group %s has %d members (%v), want %d", group, n, err, want)
+		return errors.Join(fmt.Errorf("group %s has %d members, want %d", group, n, want), err)
 	})
 }
 

@@ -3,6 +3,7 @@ package consumers
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -199,7 +200,7 @@ func (w *Workload) AwaitConsumerGroup(group string, n, classic int) {
 		req.Groups = []string{group}
 		answer, err := req.RequestWith(context.Background(), w.client)
 		if err != nil || len(answer.Groups) != 1 {
-			return fmt.Errorf("describe group %s: %+v, %v", group, answer, err)
+			return errors.Join(fmt.Errorf("describe group %s: %+v", group, answer), err)
 		}
 		last := answer.Groups[0]
 		state, old := "Stable", 0

@@ -268,7 +268,7 @@ func (rl *Relay) AwaitCoordinator(s *Broker, group string) {
 		if last == nil && rl.loaded(s, group) {
 			return nil
 		}
-		return fmt.Errorf("no coordinator of group %s: %v", group, last)
+		return fmt.Errorf("no coordinator of group %s: %w", group, last)
 	})
 }
 

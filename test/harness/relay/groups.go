@@ -3,6 +3,7 @@ package relay
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -201,7 +202,7 @@ func (g closedGroup) Change(s *Broker) {
 		return
 	}
 	g.rl.AwaitCoordinator(s, "closed")
-	if err := g.beat(g.rl, s, "closed", &assignee{id: "member"}); err != kerr.UnsupportedVersion {
+	if err := g.beat(g.rl, s, "closed", &assignee{id: "member"}); !errors.Is(err, kerr.UnsupportedVersion) {
 		g.rl.T.Errorf("join a group whose feature is off: %v", err)
 	}
 }
@@ -280,7 +281,7 @@ func (p *pendingOffset) Check(s *Broker) {
 		return
 	}
 	p.rl.AwaitCoordinator(s, pendingName)
-	if offset, err := p.stable(s); err != kerr.UnstableOffsetCommit {
+	if offset, err := p.stable(s); !errors.Is(err, kerr.UnstableOffsetCommit) {
 		p.rl.T.Errorf("the offset of an open transaction is %d: %v", offset, err)
 	}
 	p.ask(s, &kmsg.EndTxnRequest{TransactionalID: pendingName, ProducerID: p.producer.ProducerID,
@@ -288,7 +289,7 @@ func (p *pendingOffset) Check(s *Broker) {
 		func(r kmsg.Response) int16 { return r.(*kmsg.EndTxnResponse).ErrorCode })
 	eventually.NoError(p.rl.T, func() error {
 		if offset, err := p.stable(s); err != nil || offset != int64(p.rl.Leg-1) {
-			return fmt.Errorf("the offset of the committed transaction is %d: %v", offset, err)
+			return errors.Join(fmt.Errorf("the offset of the committed transaction is %d", offset), err)
 		}
 		return nil
 	})

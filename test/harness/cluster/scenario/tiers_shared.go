@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -80,7 +81,7 @@ func produceNumbered(t *testing.T, client *kgo.Client, topic string, n int) {
 		ask := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
 		known, err := ask.RequestWith(ctx, client)
 		if err != nil || len(known.Topics[0].Partitions) == 0 {
-			return fmt.Errorf("no metadata (%v)", err)
+			return errors.Join(fmt.Errorf("no metadata for %s", topic), err)
 		}
 		leader := client.Broker(int(known.Topics[0].Partitions[0].Leader))
 		produce := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{Topic: topic,
