@@ -26,7 +26,7 @@ type Checked struct {
 // Check reads every batch, and compares the indexes and the snapshot at the end. It returns only I/O errors.
 func (a Alone) Check() (Checked, error) {
 	r, err := checkSegment(&segmentPlan{fs: a.FS, target: a.Target, base: a.Base, nextBase: a.Next, epochs: a.Epochs,
-		snapshots: a.Snapshots, progress: a.Progress})
+		snapshots: a.Snapshots, progress: a.Progress, remote: true})
 	return Checked{Findings: r.findings, Batches: r.Batches, Records: r.records, Bytes: r.bytes,
 		LargestTimestamp: r.largest.Timestamp}, err
 }

@@ -209,6 +209,10 @@ func (x *producerCheck) compareSnapshot(c *segmentCheck, at int64) error {
 		reason := "it does not appear in the log"
 		if ok {
 			reason = producerDifference(&entries[i], &want)
+		} else if c.remote && idleSince(&entries[i], c.base) {
+			// The replica that uploaded the previous segment had forgotten this producer. Each replica expires producers
+			// on its own, and a follower of Kafka that starts from the remote log forgets all of them.
+			continue
 		}
 		if reason == "" {
 			continue
@@ -221,6 +225,12 @@ func (x *producerCheck) compareSnapshot(c *segmentCheck, at int64) error {
 		})
 	}
 	return nil
+}
+
+// idleSince reports whether a producer has no open transaction, and no batch at or after an offset above 0.
+func idleSince(e *producerstate.Entry, offset int64) bool {
+	last, _ := e.LastBatch()
+	return max(last.LastOffset, 0) < offset && e.CurrentTxnFirstOffset == producerstate.NoOffset
 }
 
 // producerDifference describes how a snapshot's entry a differs from the replayed entry b, or returns "".

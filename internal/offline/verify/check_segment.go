@@ -28,6 +28,8 @@ type segmentPlan struct {
 	epochs    []checkpoint.EpochEntry
 	snapshots []int64 // ascending
 	progress  func(bytes int64)
+
+	remote bool // the snapshots at its start and at its end may come from different replicas
 }
 
 func (p *segmentPlan) last() bool { return p.nextBase < 0 }

@@ -4,10 +4,12 @@ import (
 	"path/filepath"
 	"testing"
 
+	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/test/golden"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
@@ -65,5 +67,35 @@ func TestLateSnapshot(t *testing.T) {
 		!offlinetest.HasFinding(found, verify.RecordsMissing, late) ||
 		found[0].Severity != verify.Error {
 		t.Errorf("found:\n%s", offlinetest.Texts(found))
+	}
+}
+
+// The snapshot at offset 120 gets a producer that is neither in the snapshot at 55 nor in the segment between them.
+func TestProducerThatThePreviousSnapshotLacks(t *testing.T) {
+	for _, c := range []struct {
+		name                   string
+		copiedFrom, openTxnAt  int64
+		wantFindingsWhenRemote int
+	}{
+		{"idle", 55, producerstate.NoOffset, 0},
+		{"open transaction", 55, 10, 1},
+		{"batch in the segment", 120, producerstate.NoOffset, 1},
+	} {
+		fsys, dir := offlinetest.Load(t, golden.Load(t, "06-idempotent"), golden.Dir0)
+		read := func(offset int64) []producerstate.Entry {
+			return must.Value(producerstate.DecodeSnapshot(offlinetest.Read(t, fsys, dir, producerstate.SnapshotName(offset))))
+		}
+		extra := read(c.copiedFrom)[0]
+		extra.ProducerID, extra.CurrentTxnFirstOffset = 999_999, c.openTxnAt
+		name := filepath.Join(dir, producerstate.SnapshotName(120))
+		must.Succeed(t, vfs.WriteFileAtomic(fsys, name, producerstate.EncodeSnapshot(append(read(120), extra))))
+
+		if found := offlinetest.Verify(t, fsys, dir); !offlinetest.HasFinding(found, verify.SnapshotStale, name) {
+			t.Errorf("%s: found in the local segment:\n%s", c.name, offlinetest.Texts(found))
+		}
+		remote := verify.Alone{FS: fsys, Target: target.Target{Dir: dir}, Base: 55, Next: 120, Snapshots: []int64{55, 120}}
+		if found := must.Value(remote.Check()).Findings; len(found) != c.wantFindingsWhenRemote {
+			t.Errorf("%s: found in the remote segment:\n%s", c.name, offlinetest.Texts(found))
+		}
 	}
 }
