@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -66,14 +67,20 @@ func TestExchangeDynamic(t *testing.T) {
 	scenario.TakeOverKilled(t, w, cluster.Go)
 	exchangeAtRandom(t, w)
 	w.CheckWithJava(t)
-	if *scenario.Full {
-		t.Run("begun by Kafka", exchangeKafkasDynamicQuorum)
-	}
 }
 
-func exchangeKafkasDynamicQuorum(t *testing.T) {
-	c := cluster.Start(t, cluster.Options{Combined: cluster.AllJava,
-		Dynamic: true, Secured: true, Settings: patientJava})
+// TestExchangeSecured does so with a secured dynamic quorum that Kafka began.
+func TestExchangeSecured(t *testing.T) {
+	t.Parallel()
+	// Kafka's voters cannot log in to each other with SCRAM, because they load the credentials only after an election.
+	settings := map[string]string{
+		"sasl.mechanism.controller.protocol":               "PLAIN",
+		"listener.name.controller.sasl.enabled.mechanisms": "PLAIN," + cluster.Mechanism,
+		"listener.name.controller.plain.sasl.jaas.config": fmt.Sprintf("org.apache.kafka.common.security.plain."+
+			`PlainLoginModule required username=%q password="secret" user_%[1]s="secret";`, cluster.NodeUser),
+	}
+	maps.Copy(settings, patientJava)
+	c := cluster.Start(t, cluster.Options{Combined: cluster.AllJava, Dynamic: true, Secured: true, Settings: settings})
 	w := c.StartWorkload(t, "exchange")
 	w.ChangeMetadata()
 	w.UseCoordinators(t)
