@@ -13,10 +13,13 @@ import (
 	"tidemark/test/harness/repo"
 )
 
-// ReleasedSettings makes the released directories look the same on every date, and enforces their ACLs.
+// ReleasedSettings makes the released directories look the same on every date, and enforces their ACLs. It keeps
+// their inter-broker listener name, because a broker does not join others that are registered without that listener.
 var ReleasedSettings = map[string]string{"offsets.retention.minutes": "2147483647",
 	"transactional.id.expiration.ms": "2147483647", "super.users": "User:ANONYMOUS",
-	"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+	"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+	"inter.broker.listener.name":     "PLAINTEXT",
+	"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CLIENT:PLAINTEXT"}
 
 // ReleasedNodeOptions describes the cluster of [GrowReleasedNode].
 var ReleasedNodeOptions = cluster.Options{Combined: cluster.AllGo, Dynamic: true, Settings: ReleasedSettings}
