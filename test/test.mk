@@ -17,8 +17,10 @@ ifdef TIDEMARK_SEED
 export RAPID_SEED := $(TIDEMARK_SEED)
 endif
 
-# The timeout only ends a package that hangs.
-GOTEST = $(GO) test -timeout 1h $(TESTFLAGS)
+# The timeout only ends a package that hangs. Many tests wait part of the time, so one more package runs than there are
+# cores.
+JOBS  := $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 1)))
+GOTEST = $(GO) test -timeout 1h -p $(JOBS) $(TESTFLAGS)
 # $(call one_of,VARIABLE,CHOICES) stops make if the variable names something else.
 one_of = $(if $(filter-out $2,$($1)),$(error $1=$($1) is unknown; choose from: $2))
 # $(call containing,REGEXP,FOLDERS) lists the packages that have a matching test file.
@@ -41,7 +43,7 @@ suite-sim:
 
 # These tests mostly wait for other processes.
 suite-compat suite-process: suite-%:
-	$(GOTEST) -p 3 -parallel 4 ./test/$*/...
+	$(GOTEST) -parallel 4 ./test/$*/...
 
 suite-smoke:
 	$(GOTEST) -tags oracle ./test/smoke/...
@@ -69,8 +71,7 @@ test-full: ## run what CI leaves out, with a fresh seed (hours; needs .ci/instal
 # Cached results would ignore the programs that these tests start.
 suite-compat suite-process suite-smoke $(addprefix part-,$(PARTS)): GOTEST += -count=1
 
-# These tests wait for JVMs half of the time, so three packages at once fill two cores.
-LIVE = $(GOTEST) -tags oracle -p 3 -skip '^TestVersions'
+LIVE = $(GOTEST) -tags oracle -skip '^TestVersions'
 
 part-live:
 	$(LIVE) ./test/compat/... ./test/bench \
