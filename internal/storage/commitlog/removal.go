@@ -30,6 +30,13 @@ type removedSegment struct {
 // at the first failure; the next call tries the rest. The caller holds renameMu.
 func (l *Log) renameRemoved() (done []removedSegment, err error) {
 	for len(l.deleting.toRename) > 0 {
+		// A power loss must not keep this rename but undo the previous one, or the creation of the active segment. The
+		// replica would then count as having lost records.
+		if l.o.Replicated {
+			if err := l.o.FS.SyncDir(l.Dir()); err != nil && !IsFull(err) {
+				return done, err
+			}
+		}
 		one := l.deleting.toRename[0]
 		if err := l.markDeleted(&one); err != nil {
 			return done, err

@@ -127,7 +127,8 @@ func (s *Set) vacate(c *creation) error {
 	return err
 }
 
-// makeLog creates the folder and opens the log, without syncing either.
+// makeLog creates the folder and opens the log. It syncs only the folder of a replica, which would count as having
+// lost records if a power loss left it without a segment.
 func (s *Set) makeLog(c *creation) (*commitlog.Log, error) {
 	if err := s.opts.FS.MkdirAll(c.path, 0o755); err != nil {
 		return nil, fmt.Errorf("create partition: %w", err)
@@ -140,6 +141,11 @@ func (s *Set) makeLog(c *creation) (*commitlog.Log, error) {
 	o := s.logOptions(f, c.whole, Assignment{Assigned: true, TopicID: c.TopicID, Config: c.Config})
 	o.RecoveryPoint, o.StartOffset, o.StartListed, o.HighWatermark, o.Clean = 0, 0, false, 0, !c.existed
 	log, err := commitlog.Open(o)
+	if err == nil && s.opts.Replicated {
+		if err = s.opts.FS.SyncDir(c.path); err != nil {
+			_ = log.Abandon()
+		}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("create partition %s: %w", c.Partition, err)
 	}
