@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/test/harness/ledger"
 	"tidemark/test/harness/must"
@@ -42,7 +44,21 @@ type fileLoss struct {
 // normal, and Kafka makes no such promise.
 var innerLosses = []fileLoss{
 	{"the first segment", func(n *Node, logs []string) error { return n.RemoveSegments(logs[:1]) }},
-	{"a middle segment", func(n *Node, logs []string) error { return n.RemoveSegments(logs[len(logs)/2:][:1]) }},
+	{"a middle segment", removeMiddleSegment},
+}
+
+// removeMiddleSegment also removes the later segments if the middle one has no seal yet, as after a recent crash. A
+// replica cannot detect such a hole; see "Recovery of a replica" in doc/guides/operate-cluster.md.
+func removeMiddleSegment(n *Node, logs []string) error {
+	later := logs[len(logs)/2:]
+	seals, err := commitlog.ReadSeals(n.FS, filepath.Dir(later[0]))
+	if err != nil {
+		return err
+	}
+	if base, _, _ := layout.ParseFile(filepath.Base(later[0])); seals[base].SizeBytes == 0 {
+		return n.RemoveSegments(later)
+	}
+	return n.RemoveSegments(later[:1])
 }
 
 var tailLosses = []fileLoss{
