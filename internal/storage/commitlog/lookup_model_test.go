@@ -107,6 +107,7 @@ func eachLookupModel(t *testing.T, few, many int, test func(*lookupModel)) {
 	}
 	for seed := range trial.Seeds(t, many) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
 			rng := rand.New(rand.NewPCG(seed, 0))
 			cfg := smallConfig()
 			cfg.SegmentBytes = pick[int32](rng, 700<<10, 3<<20, 16<<20)
