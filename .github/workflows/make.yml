@@ -37,7 +37,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26" # go-version-file would select 1.26.0, which is too old for tools/dist
+          check-latest: true
           cache-dependency-path: "**/go.sum"
       - uses: actions/setup-node@v6 # Debian's is too old for eslint
         with:

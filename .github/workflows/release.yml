@@ -21,6 +21,9 @@ jobs:
     if: vars.PYPI != '' || vars.NPM != '' || vars.CHARTS != ''
     runs-on: ubuntu-latest
     environment: release
+    permissions:
+      contents: read
+      id-token: write # for trusted publishing
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
@@ -32,11 +35,13 @@ jobs:
           [ "$version" = "v$(cat cmd/tidemark/VERSION)" ] || { echo "change cmd/tidemark/VERSION, and tag again"; exit 1; }
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26" # go-version-file would select 1.26.0, which is too old for tools/dist
+          check-latest: true
           cache: false # a release takes nothing from other runs
       - uses: actions/setup-node@v6
         with:
-          node-version: 22
+          node-version: 24 # trusted publishing needs npm 11.5.1
+          check-latest: true
           registry-url: ${{ vars.NPM }}
       - uses: azure/setup-helm@v4
         if: vars.CHARTS != ''
@@ -56,4 +61,7 @@ jobs:
           CHARTS: ${{ vars.CHARTS }}
           UV_PUBLISH_TOKEN: ${{ secrets.PYPI_TOKEN }}
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
-        run: make publish VERSION="$GITHUB_REF_NAME" DISTFLAGS='-only wheel,npm,chart'
+        run: |
+          [ -n "$UV_PUBLISH_TOKEN" ] || unset UV_PUBLISH_TOKEN # a missing secret arrives as an empty value
+          make publish VERSION="$GITHUB_REF_NAME" \
+            DISTFLAGS="-only wheel,npm,chart -repository $GITHUB_SERVER_URL/$GITHUB_REPOSITORY"

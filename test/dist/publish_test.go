@@ -4,6 +4,7 @@ package dist
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -35,6 +36,10 @@ func (s *registries) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Location", r.URL.Path+"1")
 		w.WriteHeader(http.StatusAccepted)
 	default:
+		if err := s.validate(r, body); err != nil {
+			http.Error(w, fmt.Sprintf(`{"error":%q}`, err), http.StatusBadRequest)
+			return
+		}
 		if strings.Contains(r.URL.Path, "/manifests/") {
 			s.manifest = body
 		}
@@ -42,6 +47,22 @@ func (s *registries) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Docker-Content-Digest", fmt.Sprintf("sha256:%x", sha256.Sum256(body)))
 		w.WriteHeader(http.StatusCreated)
 	}
+}
+
+const sourceRepository = "https://example.org/team/tidemark"
+
+func (s *registries) validate(r *http.Request, body []byte) error {
+	switch {
+	case strings.HasPrefix(r.URL.Path, "/v2/denied/"):
+		return errors.New("no permission to push")
+	case strings.HasPrefix(r.URL.Path, "/python/"):
+		return checkPyPIUpload(r, body)
+	case !strings.HasPrefix(r.URL.Path, "/npm/"):
+		return nil
+	case strings.Contains(s.received.String(), "PUT /npm/"):
+		return errors.New("this version is already published")
+	}
+	return checkNPMUpload(body, sourceRepository)
 }
 
 func (s *registries) uploads() string {
@@ -55,7 +76,8 @@ func TestPublish(t *testing.T) {
 	const version = "1.2.3-rc.1"
 	out, home, stand := t.TempDir(), t.TempDir(), &registries{}
 	checkout := place{dir: top(t, ".")}
-	checkout.run(t, "bin/dist", "-only", "wheel,npm,chart", "-version", version, "-out", out)
+	checkout.run(t, "bin/dist", "-only", "wheel,npm,chart", "-version", version, "-out", out,
+		"-repository", sourceRepository)
 	checkout.run(t, "make", "bin/_tools/python/installed")
 	server := httptest.NewServer(stand)
 	defer server.Close()
@@ -75,12 +97,17 @@ func TestPublish(t *testing.T) {
 	contains(t, all.fail(t, "packaging/publish", "", out), "give the version of a release")
 	contains(t, all.fail(t, "packaging/publish", "1.2.3+1.abc", out), "give the version of a release")
 	contains(t, all.fail(t, "packaging/publish", "1.2.4", out), "does not hold exactly the release 1.2.4")
+	for _, charts := range []string{"oci://" + host, "oci://" + host + "/team", server.URL + "/charts"} {
+		contains(t, all.with("CHARTS="+charts).fail(t, "packaging/publish", version, out), "could replace the image")
+	}
 	chart := read(t, out+"/tidemark-chart.tgz")
 	write(t, out+"/tidemark-chart.tgz", "other", 0o644)
 	contains(t, all.fail(t, "packaging/publish", version, out), "has changed since it was built")
 	write(t, out+"/tidemark-chart.tgz", chart, 0o644)
 	equal(t, "uploads of refused releases", stand.uploads(), "")
 
+	// A failed run must not use up the version.
+	all.with("PYPI=", "CHARTS=oci://"+host+"/denied/charts").fail(t, "packaging/publish", version, out)
 	all.run(t, "packaging/publish", "v"+version, out)
 	equal(t, "wheels", fmt.Sprint(strings.Count(stand.uploads(), `filename="tidemark_kafka-1.2.3rc1-py3-none-`)), "4")
 	contains(t, stand.uploads(), "PUT /npm/tidemark-kafka ", `"dist-tags":{"next":"`+version+`"}`,

@@ -68,6 +68,7 @@ func checkWheel(t *testing.T, path, platform string) {
 	wheel, err := zip.OpenReader(path)
 	check(t, err)
 	defer wheel.Close()
+	check(t, checkWheelEntries(&wheel.Reader))
 	file := func(name string) string {
 		data, err := fs.ReadFile(wheel, name)
 		check(t, err)

@@ -36,8 +36,8 @@ var steps = map[string]func(*release) error{
 const allKinds = "archive,deb,rpm,wheel,npm,image,chart,sbom"
 
 type options struct {
-	goCommand, out, only, wantedVersion, imageName string
-	host                                           bool
+	goCommand, out, only, wantedVersion, imageName, repository string
+	host                                                       bool
 }
 
 // release holds the inputs that the steps share and the artefacts that they produce.
@@ -59,6 +59,7 @@ func main() {
 	flag.StringVar(&o.only, "only", allKinds, "build only these `kinds` of artefact")
 	flag.StringVar(&o.wantedVersion, "version", "", "`version` of the release (default: from the source and the commit)")
 	flag.StringVar(&o.imageName, "image-name", "tidemark:latest", "`name` of the image once it is loaded")
+	flag.StringVar(&o.repository, "repository", "", "`URL` of the source repository, for npm's trusted publishing")
 	flag.BoolVar(&o.host, "host", false, "build only for Linux on this machine's architecture")
 	flag.Parse()
 	if err := run(o); err != nil {

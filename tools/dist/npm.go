@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bytes"
 	"compress/gzip"
+	"fmt"
 	"strings"
 )
 
@@ -16,7 +18,7 @@ func (r *release) buildNPM() error {
 		return err
 	}
 	version := npmVersion(r.version)
-	files["package.json"] = regular(withVersion(files["package.json"], version))
+	files["package.json"] = regular(withRepository(withVersion(files["package.json"], version), r.repository))
 	files["cli.js"] = executable(files["cli.js"].data)
 	for _, b := range r.binaries {
 		files["bin/"+b.os+"-"+nodeArchitectures[b.arch]+"/tidemark"] = executable(b.data)
@@ -30,6 +32,16 @@ func (r *release) buildNPM() error {
 	}
 	r.artefacts["tidemark-kafka-"+version+".tgz"] = compress(data, gzip.DefaultCompression)
 	return nil
+}
+
+// withRepository adds the source repository to package.json. Trusted publishing attaches a provenance statement, and
+// the registry rejects the package unless both name the same repository.
+func withRepository(manifest []byte, url string) []byte {
+	if url == "" {
+		return manifest
+	}
+	return fmt.Appendf(nil, "%s,\n  \"repository\": { \"type\": \"git\", \"url\": %q }\n}\n",
+		bytes.TrimSuffix(manifest, []byte("\n}\n")), "git+"+strings.TrimSuffix(url, ".git")+".git")
 }
 
 // npmVersion turns build metadata into a pre-release. npm drops the metadata, and would take every development build

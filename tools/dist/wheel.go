@@ -4,9 +4,11 @@ import (
 	"archive/zip"
 	"bytes"
 	"cmp"
+	"compress/flate"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"regexp"
 	"strings"
@@ -63,29 +65,40 @@ func (t tree) wheel(recordName string, modified time.Time) ([]byte, error) {
 	}
 	var out bytes.Buffer
 	w := zip.NewWriter(&out)
-	add := func(name string, e entry) error {
-		header := &zip.FileHeader{Name: name, Method: zip.Deflate, Modified: modified}
-		header.SetMode(fs.FileMode(e.mode))
-		file, err := w.CreateHeader(header)
-		if err == nil {
-			_, err = file.Write(e.data)
-		}
-		return err
-	}
 	var record []byte
 	for _, name := range t.names() {
-		if err := add(name, t[name]); err != nil {
+		if err := addToZip(w, name, t[name], modified); err != nil {
 			return nil, err
 		}
 		sum := sha256.Sum256(t[name].data)
 		hash := base64.RawURLEncoding.EncodeToString(sum[:])
 		record = fmt.Appendf(record, "%s,sha256=%s,%d\n", name, hash, len(t[name].data))
 	}
-	if err := add(recordName, regular(append(record, recordName+",,\n"...))); err != nil {
+	if err := addToZip(w, recordName, regular(append(record, recordName+",,\n"...)), modified); err != nil {
 		return nil, err
 	}
 	err := w.Close()
 	return out.Bytes(), err
+}
+
+// addToZip writes a file with its sizes and checksum in the local header. [zip.Writer.CreateHeader] would put them into
+// a data descriptor, which PyPI rejects.
+func addToZip(w *zip.Writer, name string, e entry, modified time.Time) error {
+	var compressed bytes.Buffer
+	deflate, _ := flate.NewWriter(&compressed, flate.DefaultCompression) // writing to memory cannot fail
+	_, _ = deflate.Write(e.data)
+	_ = deflate.Close()
+	const version = 20 // ZIP 2.0 introduced Deflate
+	header := &zip.FileHeader{Name: name, Method: zip.Deflate, CreatorVersion: version, ReaderVersion: version,
+		CRC32: crc32.ChecksumIEEE(e.data), CompressedSize64: uint64(compressed.Len()),
+		UncompressedSize64: uint64(len(e.data))}
+	header.SetMode(fs.FileMode(e.mode))
+	header.SetModTime(modified) //nolint:staticcheck // CreateRaw ignores the field Modified
+	file, err := w.CreateRaw(header)
+	if err == nil {
+		_, err = compressed.WriteTo(file)
+	}
+	return err
 }
 
 var (

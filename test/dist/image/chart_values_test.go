@@ -137,6 +137,20 @@ func fixedNodes(t *testing.T, cluster *kubernetes) {
 	n.awaitPods(1)
 }
 
+func TestChartNotesSelectThePods(t *testing.T) {
+	t.Parallel()
+	for _, release := range []string{"tidemark", "kafka", "1.kafka"} {
+		r := helm(t, "install", release, *chart, repository, "--dry-run=client")
+		manifests, selector, found := strings.Cut(r.Stdout, " delete pod -l ")
+		if !found {
+			t.Fatalf("the notes have no such command: %s", r.Stderr)
+		}
+		for label := range strings.SplitSeq(strings.TrimSpace(selector), ",") {
+			mentions(t, strings.ReplaceAll(manifests, `"`, ""), strings.Replace(label, "=", ": ", 1)+"\n")
+		}
+	}
+}
+
 func TestChartRendersTheSameEachTime(t *testing.T) {
 	t.Parallel()
 	values := certs.File(t, fmt.Appendf(nil, securedValues, publicName, "shelf", "https://s3.example.org"))
