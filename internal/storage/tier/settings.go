@@ -11,6 +11,8 @@ type Settings struct {
 	// Root is the folder that serves as the store. If it is empty, S3 names the store.
 	Root string
 	S3   S3
+	// HasSegments, if set, reports whether the cluster has remote segments. Root must not be empty in that case.
+	HasSegments func() bool
 
 	// KeyPrefix is put before each key without a separator. MaskPrefix hides it in messages.
 	KeyPrefix  string
@@ -35,6 +37,8 @@ type Settings struct {
 // KeyPair names the PEM files of an RSA key pair.
 type KeyPair struct {
 	PublicFile, PrivateFile string
+	// Unlisted means that encryption.key.pairs omits the pair. Tools can read with it, but a broker cannot.
+	Unlisted bool
 }
 
 // S3 says how to reach a bucket. An empty field falls back to the AWS_ variables of the environment.
@@ -43,6 +47,8 @@ type S3 struct {
 	PathStyle                *bool // nil: decided by the endpoint
 	PartBytes                int64
 	StorageClass             string
+	// UploadBufferBytes limits the parts that all uploads hold in memory; 0 means no limit. One part is always allowed.
+	UploadBufferBytes int64
 	// CallTimeout limits a call with its retries, and AttemptTimeout each try; 0 means the default.
 	CallTimeout, AttemptTimeout time.Duration
 
@@ -53,6 +59,9 @@ type S3 struct {
 
 	Network network.Network // nil: the operating system's
 }
+
+// IsArchiveClass reports whether the objects of an S3 storage class must be restored before they can be read.
+func IsArchiveClass(class string) bool { return class == "GLACIER" || class == "DEEP_ARCHIVE" }
 
 // CredentialSource is a place where AWS's own tools look for credentials.
 type CredentialSource string

@@ -46,7 +46,15 @@ type Server struct {
 	backend http.Handler
 	link    sync.Mutex
 	linkAt  time.Time // when the link is free again
+
+	gateway atomic.Pointer[Gateway]
 }
+
+// Gateway stands in front of a store. It may respond itself, or pass the request on.
+type Gateway func(w http.ResponseWriter, r *http.Request, store http.Handler)
+
+// Intercept sends all further requests through g.
+func (s *Server) Intercept(g Gateway) { s.gateway.Store(&g) }
 
 func serve(t testing.TB, backend http.Handler) *Server {
 	return serveOn(t, nil, "127.0.0.1:0", backend)
@@ -132,6 +140,14 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 	if len(body) == 0 {
 		r.Body = http.NoBody
 	}
+	if g := s.gateway.Load(); g != nil {
+		(*g)(w, r, http.HandlerFunc(s.respond))
+	} else {
+		s.respond(w, r)
+	}
+}
+
+func (s *Server) respond(w http.ResponseWriter, r *http.Request) {
 	op, key := classify(r)
 	h, err := s.meet(r.Context(), op, key)
 	switch {

@@ -13,6 +13,9 @@ import (
 // rebuilds a missing local file must not mistake a lost object for one.
 var ErrNotFound = errors.New("no such object")
 
+// ErrArchived is wrapped by the error for an object that cannot be read until it is restored from an archive.
+var ErrArchived = errors.New("the object is in an archive class")
+
 // ToEnd is the end of a range that reaches the end of its object.
 const ToEnd = -1
 
@@ -55,6 +58,18 @@ type Object struct {
 	Key       string
 	SizeBytes int64
 	Modified  time.Time
+	// ArchiveClass is the storage class if that class cannot be read directly, and otherwise "".
+	ArchiveClass string
+}
+
+// ConfirmDeleted checks a listed key for which Get has returned notFound. It fails if the store still lists the key,
+// because a concurrent deletion then does not explain the response.
+func ConfirmDeleted(ctx context.Context, store Store, key string, notFound error) error {
+	listed, err := store.List(ctx, Query{Prefix: key})
+	if err == nil && len(listed) > 0 && listed[0].Key == key {
+		return fmt.Errorf("%w, although the store lists it; check the store and any proxy in front of it", notFound)
+	}
+	return err
 }
 
 // Unfinished is implemented by a [Store] in which an interrupted Put can leave parts behind that List does not show.

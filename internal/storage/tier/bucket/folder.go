@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"tidemark/vfs"
@@ -24,13 +25,23 @@ const (
 
 // Folder returns the store whose objects are the files below root, with their paths as keys. It also implements
 // [Unfinished]. The root must exist: a missing one may be a volume that is not mounted, and must not pass for empty.
-func Folder(fsys vfs.FS, root string) Store { return &folder{fs: fsys, root: filepath.Clean(root)} }
+func Folder(fsys vfs.FS, root string) Store { return FolderInUse(fsys, root, nil) }
+
+// FolderInUse is [Folder] for a caller that knows whether the store should hold segments. While hasSegments returns
+// true, a root without any is treated as the mount point of a missing volume, and all calls fail.
+func FolderInUse(fsys vfs.FS, root string, hasSegments func() bool) Store {
+	return &folder{fs: fsys, root: filepath.Clean(root), hasSegments: hasSegments}
+}
 
 type folder struct {
 	fs   vfs.FS
 	root string
 	// shape keeps the removal of an empty folder from falling between its creation and that of its first file.
 	shape sync.RWMutex
+
+	hasSegments func() bool
+	// knownFile is the file that last proved the volume to be mounted. It saves a search as long as it exists.
+	knownFile atomic.Pointer[string]
 }
 
 var errBadKey = errors.New("the key is no path inside the folder")
@@ -90,18 +101,10 @@ func (f *folder) fail(op Op, key string, err error) error {
 	return &Error{op, key, f.root, err}
 }
 
-func (f *folder) checkRoot() error {
-	info, err := f.fs.Stat(f.root)
-	if isMissing(err) || err == nil && !info.IsDir() {
-		return errors.New("there is no such folder: create or mount it, or correct storage.root")
-	}
-	return err
-}
-
 func (f *folder) Get(ctx context.Context, key string, from, to int64) (io.ReadCloser, error) {
 	body, err := f.open(ctx, key, from, to)
 	if isMissing(err) {
-		if err = f.checkRoot(); err == nil {
+		if err = f.confirmMissing(filepath.Join(f.root, key)); err == nil {
 			err = ErrNotFound
 		}
 	}
@@ -258,7 +261,7 @@ func (f *folder) Delete(ctx context.Context, key string) error {
 func (f *folder) remove(name string) error {
 	info, err := f.fs.Stat(name)
 	if isMissing(err) || err == nil && info.IsDir() {
-		return f.checkRoot()
+		return f.confirmMissing(name)
 	}
 	if err := f.fs.Remove(name); err != nil && !isMissing(err) {
 		return err

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"context"
+	"fmt"
 	"io/fs"
 	"path/filepath"
 	"strings"
@@ -79,8 +80,8 @@ func (w *walk) visit(ctx context.Context, dir string, one bool) error {
 		return err
 	}
 	entries, err := w.fs.ReadDir(filepath.Join(w.root, dir))
-	if isMissing(err) { // a Delete has removed it
-		return nil
+	if isMissing(err) { // a Delete may have removed it
+		return w.checkLinks(filepath.Join(w.root, dir))
 	}
 	before := len(w.found)
 	for _, e := range entries {
@@ -100,6 +101,8 @@ func (w *walk) add(ctx context.Context, key string, e fs.DirEntry) error {
 	}
 	info, err := w.fs.Stat(filepath.Join(w.root, key))
 	switch {
+	case isMissing(err) && e.Type() == fs.ModeSymlink:
+		return fmt.Errorf("%s: %w", key, errBrokenLink)
 	case isMissing(err):
 		return nil
 	case err != nil:
@@ -107,7 +110,7 @@ func (w *walk) add(ctx context.Context, key string, e fs.DirEntry) error {
 	case info.IsDir():
 		return w.visit(ctx, key+"/", w.q.Shallow)
 	case info.Mode().IsRegular() && w.wanted(key):
-		w.found = append(w.found, Object{key, info.Size(), info.ModTime()})
+		w.found = append(w.found, Object{Key: key, SizeBytes: info.Size(), Modified: info.ModTime()})
 	}
 	return nil
 }

@@ -155,6 +155,37 @@ func TestMissingRootIsAnError(t *testing.T) {
 	}
 }
 
+// failsEveryCall checks that no call for a key succeeds or reports an absence.
+func failsEveryCall(t *testing.T, store bucket.Store, key string) {
+	t.Helper()
+	_, getErr := get(store, key)
+	_, allErr := store.List(t.Context(), bucket.Query{})
+	_, listErr := store.List(t.Context(), bucket.Query{Prefix: key})
+	for i, err := range []error{getErr, allErr, listErr, store.Delete(t.Context(), key), put(store, key, "")} {
+		if err == nil || errors.Is(err, bucket.ErrNotFound) {
+			t.Errorf("call %d: %v", i, err)
+		}
+	}
+}
+
+func TestEmptyMountPointIsAnError(t *testing.T) {
+	fsys, hasSegments := shelf(t), false
+	store := bucket.FolderInUse(fsys, "/shelf", func() bool { return hasSegments })
+	must.Succeed(t, put(store, "a/0.log", "x"))
+	hasSegments = true
+	must.Succeed(t, put(store, "b/0.catalog", "x"))
+	must.Succeed(t, fsys.Rename("/shelf/a", "/volume"))
+	failsEveryCall(t, store, "a/0.log")
+	must.Succeed(t, vfs.ReplaceFile(fsys, "/shelf/lost", nil))
+	must.Succeed(t, put(store, "a/1.log", "x"))
+}
+
+func TestLinkToAMissingVolumeIsAnError(t *testing.T) {
+	root := t.TempDir()
+	must.Succeed(t, os.Symlink(filepath.Join(t.TempDir(), "volume"), filepath.Join(root, "link")))
+	failsEveryCall(t, bucket.Folder(vfs.OS(), root), "link/a/b")
+}
+
 func TestLinkToAFolderOutlastsItsLastObject(t *testing.T) {
 	root := t.TempDir()
 	must.Succeed(t, os.Symlink(t.TempDir(), filepath.Join(root, "link")))

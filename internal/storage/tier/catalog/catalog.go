@@ -107,8 +107,8 @@ func Read(ctx context.Context, store *objects.Store, id tier.PartitionID) (*Cata
 	epoch := epochs[len(epochs)-1]
 	key := Key(store.Prefix(), id, epoch)
 	data, err := download(ctx, store.Bucket(), key)
-	if errors.Is(err, bucket.ErrNotFound) { // a new leader has just replaced it
-		return nil, nil
+	if errors.Is(err, bucket.ErrNotFound) { // a new leader may have just replaced it
+		return nil, bucket.ConfirmDeleted(ctx, store.Bucket(), key, err)
 	}
 	if err != nil {
 		return nil, err

@@ -144,7 +144,7 @@ func (l *loader) describe(ctx context.Context, segments []tier.Segment) ([]tier.
 		m, err := l.store.Manifest(ctx, segments[i])
 		if errors.Is(err, bucket.ErrNotFound) {
 			segments[i].State = tier.DeleteFinished
-			return nil
+			return bucket.ConfirmDeleted(ctx, l.store.Bucket(), l.store.Keys(segments[i]).Manifest, err)
 		}
 		if err == nil {
 			segments[i] = m.Segment

@@ -13,7 +13,7 @@ import (
 // store also implements [bucket.Unfinished].
 func Bucket(fsys vfs.FS, settings tier.Settings) (store bucket.Store, err error) {
 	if settings.Root != "" {
-		store = bucket.Folder(fsys, settings.Root)
+		store = bucket.FolderInUse(fsys, settings.Root, settings.HasSegments)
 	} else if store, err = s3.Open(settings.S3); err != nil {
 		return nil, err
 	}

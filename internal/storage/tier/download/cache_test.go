@@ -133,6 +133,17 @@ func TestHangingStoreTiesUpLittleAndNotForEver(t *testing.T) {
 	})
 }
 
+func TestLongRetriesAreNotCutShort(t *testing.T) {
+	withCache(t, 16*mib, mib, func(t *testing.T, w *testCache) {
+		w.fail(hang)
+		ctx, start := bucket.WithLongRetries(t.Context(), nil), time.Now()
+		err := w.cache.Open(ctx, w.object("log", 0), 0, w.size).Prefetch(0, 10)
+		if took := time.Since(start); !errors.Is(err, errSilent) || took <= bucket.RetryTime(ctx) {
+			t.Errorf("%v after %v of simulated time", err, took)
+		}
+	})
+}
+
 func TestSlowBodyIsNotSilence(t *testing.T) {
 	withCache(t, 16*mib, mib, func(t *testing.T, w *testCache) {
 		w.rate = 4 * kib

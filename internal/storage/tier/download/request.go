@@ -2,6 +2,7 @@ package download
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -13,7 +14,10 @@ import (
 // connection would keep its blocks from all readers for ever.
 const silence = time.Minute
 
-var errSilent = fmt.Errorf("the store has sent nothing for %v", silence)
+var errSilent = errors.New("the store has sent nothing")
+
+// silenceLimit leaves the store enough time for its retries.
+func silenceLimit(ctx context.Context) time.Duration { return silence + bucket.RetryTime(ctx) }
 
 // Place says where an object is.
 type Place struct {
@@ -41,7 +45,7 @@ func (c *Cache) start(caller context.Context, src source, blocks []*block) {
 		ctx, cancel := context.WithCancelCause(context.WithoutCancel(caller))
 		defer cancel(nil)
 		defer context.AfterFunc(c.life, func() { cancel(errClosed) })()
-		watch := time.AfterFunc(silence, func() { cancel(errSilent) })
+		watch := time.AfterFunc(silenceLimit(ctx), func() { cancel(fmt.Errorf("%w for %v", errSilent, silenceLimit(ctx))) })
 		defer watch.Stop()
 
 		done, err := c.download(ctx, src, blocks, watch)
@@ -69,7 +73,7 @@ func (c *Cache) download(ctx context.Context, src source, blocks []*block, watch
 		return 0, err
 	}
 	defer answer.Close()
-	body := watched{answer, watch}
+	body := watched{answer, watch, silenceLimit(ctx)}
 	for i, b := range blocks {
 		from, to := src.stored(b.n)
 		if _, err := io.CopyN(io.Discard, body, from-pos); err != nil { // blocks that the cache has already
@@ -100,9 +104,10 @@ func (c *Cache) deliver(b *block, data paged, value any, bytes int64) {
 type watched struct {
 	body  io.Reader
 	watch *time.Timer
+	limit time.Duration
 }
 
 func (w watched) Read(p []byte) (int, error) {
-	w.watch.Reset(silence)
+	w.watch.Reset(w.limit)
 	return w.body.Read(p)
 }

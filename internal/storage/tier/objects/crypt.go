@@ -2,6 +2,7 @@ package objects
 
 import (
 	"cmp"
+	"context"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
@@ -140,17 +141,35 @@ func (s *Store) newDataKey() (*dataKey, *encryptionJSON, error) {
 	return k, &encryptionJSON{DataKey: id + ":" + base64.StdEncoding.EncodeToString(wrapped), AAD: aad}, err
 }
 
+// ErrNoKey is wrapped by the error for a segment that the configured key pairs do not decrypt.
+var ErrNoKey = errors.New("missing encryption key")
+
+// CheckKey returns an [ErrNoKey] if a broker with the store's settings cannot decrypt a segment. It reads only the
+// manifest, which is in the cache after [Store.Manifest].
+func (s *Store) CheckKey(ctx context.Context, seg tier.Segment) error {
+	m, err := s.manifest(ctx, s.Keys(seg))
+	if err != nil || m.key == nil {
+		return err
+	}
+	if s.settings.KeyPairs[m.KeyPair].Unlisted {
+		return fmt.Errorf("%w: the segment is encrypted with the key pair %q, which brokers ignore until you add it to "+
+			"encryption.key.pairs", ErrNoKey, m.KeyPair)
+	}
+	_, err = m.key()
+	return err
+}
+
 // unwrap opens the data key of a manifest.
 func (s *Store) unwrap(id string, wrapped, aad []byte) (*dataKey, error) {
 	private := s.pairs[id].private
 	if private == nil {
-		return nil, fmt.Errorf("the segment is encrypted with the key pair %.64q; set encryption.enabled, add that id "+
-			"to encryption.key.pairs, and set its %s", id, pairSetting("ID", "private"))
+		return nil, fmt.Errorf("%w: the segment is encrypted with the key pair %.64q; set encryption.enabled, add that id "+
+			"to encryption.key.pairs, and set its %s", ErrNoKey, id, pairSetting("ID", "private"))
 	}
 	key, err := rsa.DecryptOAEP(sha3.New512(), nil, private, wrapped, nil)
 	if err != nil {
-		return nil, fmt.Errorf("%s does not open the segment's key; it was encrypted with another pair of that id",
-			pairSetting(id, "private"))
+		return nil, fmt.Errorf("%w: %s does not open the segment's key; it was encrypted with another pair of that id",
+			ErrNoKey, pairSetting(id, "private"))
 	}
 	return makeDataKey(key, aad)
 }

@@ -21,22 +21,24 @@ import (
 const (
 	maxTries   = 5
 	firstPause = 100 * time.Millisecond
+	// maxDoublings limits a pause to about 13 s.
+	maxDoublings = 7
 	// maxAnswerBytes limits every answer that is no object. A page of a listing has at most 4 MB.
 	maxAnswerBytes = 16 << 20
 )
 
 // request is one S3 request.
 type request struct {
-	op   bucket.Op
-	send func(context.Context, *minio.Core) error
+	permission permission
+	send       func(context.Context, *minio.Core) error
 	// streams says that the body of the answer is read after send has returned. Closing it ends the try.
 	streams bool
 	// slow says that the store may work for a long time before it answers.
 	slow bool
 }
 
-func (s *store) call(ctx context.Context, op bucket.Op, send func(context.Context, *minio.Core) error) error {
-	return s.do(ctx, request{op: op, send: send})
+func (s *store) call(ctx context.Context, needs permission, send func(context.Context, *minio.Core) error) error {
+	return s.do(ctx, request{permission: needs, send: send})
 }
 
 // do repeats a request after failures that may pass.
@@ -48,7 +50,8 @@ func (s *store) do(ctx context.Context, r request) error {
 	}
 	defer cancel()
 	var last error
-	for n := 0; n < maxTries && pause(limit, n); n++ {
+	tries := 0
+	for start := time.Now(); s.mayTry(limit, tries, start, last) && pause(limit, tries); tries++ {
 		again, err := s.try(ctx, limit, r)
 		if err == nil {
 			return nil
@@ -64,7 +67,7 @@ func (s *store) do(ctx context.Context, r request) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case limit.Err() == nil:
-		return fmt.Errorf("%w (tried %d times)", last, maxTries)
+		return fmt.Errorf("%w (tried %d times)", last, tries)
 	case last != nil:
 		return fmt.Errorf("%w (tried until storage.s3.api.call.timeout had passed)", last)
 	default:
@@ -72,10 +75,21 @@ func (s *store) do(ctx context.Context, r request) error {
 	}
 }
 
+// mayTry reports whether a request gets another try after some failures. An endpoint that has never responded, or that
+// does not speak S3, is probably the wrong one, so nobody should wait minutes for that error.
+func (s *store) mayTry(ctx context.Context, failures int, start time.Time, last error) bool {
+	if failures < maxTries {
+		return true
+	}
+	// The caller is not shown last itself, in which a store may quote a key with a masked prefix.
+	return s.reached.Load() && !errors.Is(last, errNotS3) &&
+		bucket.KeepRetrying(ctx, start, fmt.Errorf("%s is unavailable or is throttling requests", s.endpoint))
+}
+
 // pause waits after n failures, and reports whether ctx is still alive.
 func pause(ctx context.Context, n int) bool {
 	if n > 0 {
-		longest := firstPause << (n - 1)
+		longest := firstPause << min(n-1, maxDoublings)
 		select {
 		case <-time.After(longest/2 + rand.N(longest/2)):
 		case <-ctx.Done():
@@ -115,7 +129,7 @@ func (s *store) try(ctx, limit context.Context, r request) (again bool, err erro
 	if broken := a.broken.Load(); broken != nil {
 		return s.judgeConnection(*broken)
 	}
-	return s.judge(r.op, err, keys, a.region)
+	return s.judge(r.permission, err, keys, a.region)
 }
 
 // attempt is the transport of one try. It counts the request and its bytes, and gives up when they stop moving.
@@ -144,26 +158,47 @@ func (a *attempt) breaks(err error) error {
 }
 
 func (a *attempt) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.WithContext(a.ctx)
-	if query := r.URL.Query(); query.Has("uploads") && query.Has("delimiter") {
-		// minio-go sends an empty delimiter, with which rclone lists no unfinished upload.
-		query.Del("delimiter")
-		r = r.Clone(a.ctx)
-		r.URL.RawQuery = s3utils.QueryEncode(query)
-		r = signer.SignV4(*r, a.keys.AccessKeyID, a.keys.SecretAccessKey, a.keys.SessionToken, a.region)
-	}
+	r = a.corrected(r)
 	if r.Body != nil {
 		r.Body = sentBody{r.Body, a}
 	}
 	bucket.Count(a.ctx, 1, 0)
-	answer, err := a.store.transport.RoundTrip(r)
+	response, err := a.store.transport.RoundTrip(r)
 	if err != nil {
 		return nil, a.breaks(err)
 	}
-	body := &receivedBody{ReadCloser: answer.Body, attempt: a, left: maxAnswerBytes}
-	body.isObject = a.streams && (answer.StatusCode == http.StatusOK || answer.StatusCode == http.StatusPartialContent)
-	answer.Body = body
-	return answer, nil
+	a.store.reached.Store(true)
+	isObject := a.streams && (response.StatusCode == http.StatusOK || response.StatusCode == http.StatusPartialContent)
+	response.Body = &receivedBody{ReadCloser: response.Body, attempt: a, isObject: isObject, left: maxAnswerBytes}
+	if isObject {
+		err = checkObject(response)
+	} else {
+		err = checkResponse(r, response)
+	}
+	if err != nil {
+		_ = response.Body.Close() // the try has failed already
+		return nil, a.breaks(err)
+	}
+	if expiration, ok := expirationOf(response.Header); ok {
+		bucket.NotifyExpiration(a.ctx, expiration)
+	}
+	return response, nil
+}
+
+// corrected returns a copy of a request of minio-go, which is signed again if its URL had to change.
+func (a *attempt) corrected(original *http.Request) *http.Request {
+	r := original.Clone(a.ctx)
+	r.URL.Host = a.store.hostFor(r.URL, a.region)
+	if query := r.URL.Query(); query.Has("uploads") && query.Has("delimiter") {
+		// minio-go sends an empty delimiter, with which rclone lists no unfinished upload.
+		query.Del("delimiter")
+		r.URL.RawQuery = s3utils.QueryEncode(query)
+	}
+	if *r.URL == *original.URL {
+		return r
+	}
+	r.Host = r.URL.Host
+	return signer.SignV4(*r, a.keys.AccessKeyID, a.keys.SecretAccessKey, a.keys.SessionToken, a.region)
 }
 
 type sentBody struct {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"gopkg.in/ini.v1"
 
 	"tidemark/internal/base/network"
 	"tidemark/internal/java/properties"
@@ -93,11 +94,14 @@ func sourcesOf(nw network.Network, wanted tier.CredentialSource, region string) 
 		sources = append(sources, source{tier.FromEnvironment, func() (credentials.Value, error) { return v, nil }})
 	}
 	profile := source{tier.FromProfile, func() (credentials.Value, error) { return profileKeys(nw) }}
-	role := source{fetch: func() (credentials.Value, error) { return fetchWith(nw, &credentials.IAM{Region: region}) }}
+	endpoint := "" // minio-go's default for the kind of role
+	role := source{fetch: func() (credentials.Value, error) { return fetchWith(nw, &credentials.IAM{Endpoint: endpoint}) }}
 	// minio-go chooses among the three roles by the same variables, in this order.
 	switch {
 	case os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
 		role.name = tier.FromWebIdentity
+		region = cmp.Or(os.Getenv("AWS_REGION"), region)
+		endpoint = cmp.Or(os.Getenv("AWS_ENDPOINT_URL_STS"), "https://sts."+region+"."+amazonDomain(region))
 		sources = append(sources, role, profile)
 	case os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")+os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "":
 		role.name = tier.FromContainer
@@ -106,6 +110,7 @@ func sourcesOf(nw network.Network, wanted tier.CredentialSource, region string) 
 		sources = append(sources, profile)
 	default:
 		role.name = tier.FromInstance
+		endpoint = os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT")
 		sources = append(sources, profile, role)
 	}
 	return slices.DeleteFunc(sources, func(s source) bool { return wanted != tier.AnySource && s.name != wanted })
@@ -130,7 +135,29 @@ func fetchWith(nw network.Network, provider credentials.Provider) (credentials.V
 var shownProfileErrors = []string{"profile ", "section ", "open ", "exec", "exit status", "cached SSO",
 	"reading cached SSO", "fetching SSO"}
 
+// rejectProfileRole fails if the profile assumes a role. minio-go ignores role_arn, so requests would be sent under
+// another identity: that of the profile's own keys, or of the next source.
+func rejectProfileRole() error {
+	name := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
+	home, _ := os.UserHomeDir() // without one, only the variables name files
+	for variable, base := range map[string]string{"AWS_CONFIG_FILE": "config",
+		"AWS_SHARED_CREDENTIALS_FILE": "credentials"} {
+		file, err := ini.Load(cmp.Or(os.Getenv(variable), home+"/.aws/"+base))
+		if err != nil {
+			continue // minio-go reads the same file, and reports the error
+		}
+		if file.Section(name).HasKey("role_arn") || file.Section("profile "+name).HasKey("role_arn") {
+			return fmt.Errorf("profile %q has role_arn, which is not supported: set AWS_PROFILE to another profile with "+
+				`"credential_process = aws configure export-credentials --profile %[1]s"`, name)
+		}
+	}
+	return nil
+}
+
 func profileKeys(nw network.Network) (credentials.Value, error) {
+	if err := rejectProfileRole(); err != nil {
+		return credentials.Value{}, err
+	}
 	v, err := fetchWith(nw, new(credentials.FileAWSCredentials))
 	if err == nil && v.AccessKeyID != "" {
 		return v, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -83,7 +84,11 @@ func TestCredentialsOfEnvironmentAndProfile(t *testing.T) {
 		{"", "[default]\n" + good, "<nil>"},
 		{"AWS_PROFILE=work", "[default]\n[work]\n" + good, "<nil>"},
 		{"AWS_PROFILE=other", "[default]\n" + good, `no credentials from the profile: section "other"`},
-		{"AWS_PROFILE=work", "[work]\nrole_arn=a\n", "AWS_PROFILE has neither"},
+		{"AWS_PROFILE=work", "[work]\nregion=a\n", "AWS_PROFILE has neither"},
+		{"AWS_PROFILE=work", "[work]\nrole_arn=a\n", `profile "work" has role_arn`},
+		{"", "[default]\nrole_arn=a\nsource_profile=work\n[work]\n" + good, `profile "default" has role_arn`},
+		{"", "[default]\nrole_arn=a\n" + good, `profile "default" has role_arn`},
+		{"", "[default]\n" + good + "[work]\nrole_arn=a\n", "<nil>"},
 		{"", "[default]\nhush\n", "cannot be parsed"},
 		{"", "[default]\nregion=a\n", "no credentials: set storage.aws.access.key.id"},
 		{"", "", "no credentials: set storage.aws.access.key.id"},
@@ -144,4 +149,32 @@ func TestKeysAreRenewedBeforeTheyExpire(t *testing.T) {
 		ring.expire()
 		expect("5 5 <nil>")
 	})
+}
+
+func TestRoleInTheConfigFileIsRejected(t *testing.T) {
+	write(t, filepath.Join(setEnvironment(t, "AWS_PROFILE=work"), ".aws", "config"), "[profile work]\nrole_arn=a\n")
+	mentions(t, rejectProfileRole(), "export-credentials --profile work")
+}
+
+func TestEndpointsOfRoles(t *testing.T) {
+	token := filepath.Join(t.TempDir(), "token")
+	write(t, token, "a")
+	identity := "AWS_WEB_IDENTITY_TOKEN_FILE=" + token
+	for variables, want := range map[string]string{
+		identity + " AWS_ENDPOINT_URL_STS=http://sts.test":                              "sts.test",
+		"AWS_EC2_METADATA_DISABLED= AWS_EC2_METADATA_SERVICE_ENDPOINT=http://role.test": "role.test",
+	} {
+		setEnvironment(t, variables)
+		hosts := make(chan string, 10)
+		nw := onlyTo(t, func(w http.ResponseWriter, r *http.Request) {
+			hosts <- r.Host
+			fmt.Fprint(w, `{"Code":"Success"}`)
+		})
+		if _, err := firstKeys(sourcesOf(nw, tier.AnySource, "us-east-1")); err == nil {
+			t.Errorf("%s: a response without keys is accepted", variables)
+		}
+		if len(hosts) == 0 || <-hosts != want {
+			t.Errorf("%s: no request for %s", variables, want)
+		}
+	}
 }

@@ -18,6 +18,9 @@ import (
 // judgeConnection explains a request that got no whole answer. It keeps only the text of err, so that nobody takes it
 // for the end of a body or for the end of a context.
 func (s *store) judgeConnection(err error) (again bool, _ error) {
+	if errors.Is(err, errNotS3) {
+		return true, fmt.Errorf("%s: %w; check storage.s3.endpoint.url and any proxy in front of the store", s.endpoint, err)
+	}
 	text := err.Error()
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return false, fmt.Errorf("%s: %s; name its authority's certificate in SSL_CERT_FILE, or correct "+
@@ -33,7 +36,9 @@ var errPastEnd = errors.New("the object ends before the range")
 
 // The codes of answers that call for more than their status says.
 var (
-	passingCodes = []string{"SlowDown", "InternalError", "RequestTimeout", "BadDigest", "OperationAborted"}
+	passingCodes = []string{"SlowDown", "InternalError", "RequestTimeout", "BadDigest", "OperationAborted",
+		"ServiceUnavailable", "RequestTimeoutException", "RequestLimitExceeded", "BandwidthLimitExceeded",
+		"LimitExceededException", "TooManyRequestsException", "PriorRequestNotComplete", "KMS.KMSInternalException"}
 	expiredCodes = []string{"ExpiredToken", "TokenRefreshRequired"}
 	refusedCodes = []string{"InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "InvalidSecurity"}
 	regionCodes  = []string{"AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion",
@@ -43,7 +48,7 @@ var (
 var regionName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9-]{1,40}$`) })
 
 // judge explains the store's answer to a request that was signed with keys for a region.
-func (s *store) judge(op bucket.Op, err error, keys keys, region string) (again bool, _ error) {
+func (s *store) judge(needs permission, err error, keys keys, region string) (again bool, _ error) {
 	answer, ok := errors.AsType[minio.ErrorResponse](err)
 	if !ok {
 		return false, fmt.Errorf("%s gave an answer that is not of the S3 protocol (%q): check storage.s3.endpoint.url",
@@ -55,6 +60,9 @@ func (s *store) judge(op bucket.Op, err error, keys keys, region string) (again 
 		return false, bucket.ErrNotFound
 	case status == http.StatusRequestedRangeNotSatisfiable:
 		return false, errPastEnd
+	case answer.Code == "InvalidObjectState":
+		return false, fmt.Errorf("%s: %w; restore it, and keep the bucket's lifecycle rules away from the prefix", said,
+			bucket.ErrArchived)
 	case answer.Code == minio.NoSuchBucket:
 		return false, fmt.Errorf("%s has no such bucket: create it, or correct storage.s3.bucket.name", s.endpoint)
 	case answer.Region != region && regionName().MatchString(answer.Region) &&
@@ -69,26 +77,34 @@ func (s *store) judge(op bucket.Op, err error, keys keys, region string) (again 
 	case slices.Contains(refusedCodes, answer.Code):
 		return false, fmt.Errorf("%s: the store refuses the credentials of %s", said, keys.origin)
 	case slices.Contains(passingCodes, answer.Code), status >= 500 && status != http.StatusNotImplemented,
-		status == http.StatusTooManyRequests, status == http.StatusRequestTimeout:
+		status == http.StatusTooManyRequests, status == http.StatusRequestTimeout,
+		strings.Contains(answer.Code, "Throttl"): // such as RequestThrottled and KMS.ThrottlingException
 		return true, errors.New(said)
 	default:
-		return false, errors.New(said + advice(op, answer, keys.origin))
+		return false, errors.New(said + advice(needs, answer, keys.origin))
 	}
 }
 
-func advice(op bucket.Op, answer minio.ErrorResponse, origin string) string {
-	rights := map[bucket.Op]string{bucket.OpPut: "s3:PutObject", bucket.OpList: "s3:ListBucket",
-		bucket.OpDelete: "s3:DeleteObject",
-		bucket.OpGet:    "s3:GetObject, and s3:ListBucket, without which a missing object gives this answer too"}
+// permission is the IAM action that a request needs.
+type permission string
+
+const (
+	mayGet         permission = "s3:GetObject, and s3:ListBucket, without which a missing object gives this answer too"
+	mayPut         permission = "s3:PutObject"
+	mayDelete      permission = "s3:DeleteObject"
+	mayList        permission = "s3:ListBucket"
+	mayListUploads permission = "s3:ListBucketMultipartUploads"
+	mayAbortUpload permission = "s3:AbortMultipartUpload"
+)
+
+func advice(needs permission, answer minio.ErrorResponse, origin string) string {
 	switch {
-	case answer.Code == "InvalidObjectState":
-		return ": the object is in an archive class; restore it, and keep the bucket's lifecycle rules away from the prefix"
 	case answer.Code == "InvalidStorageClass":
 		return ": correct storage.s3.storage.class"
 	case answer.Code == "RequestTimeTooSkewed":
 		return ": set the clock of this machine"
 	case answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized:
-		return fmt.Sprintf(": the credentials of %s must be valid, and need the right %s", origin, rights[op])
+		return fmt.Sprintf(": the credentials of %s must be valid, and need the right %s", origin, needs)
 	case answer.StatusCode/100 == 3 || slices.Contains(regionCodes, answer.Code):
 		return ": check storage.s3.region and storage.s3.endpoint.url"
 	default:

@@ -8,6 +8,7 @@ import (
 	"math"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 
@@ -32,14 +33,15 @@ func (s *store) Get(ctx context.Context, key string, from, to int64) (io.ReadClo
 
 // download is the body of a Get. If its connection breaks, it asks for the rest.
 type download struct {
-	ctx       context.Context // the body belongs to the call of Get
-	store     *store
-	key       string
-	next, end int64
-	body      io.ReadCloser
-	version   string // of the object in the first answer
-	breaks    int
-	err       error
+	ctx        context.Context // the body belongs to the call of Get
+	store      *store
+	key        string
+	next, end  int64
+	body       io.ReadCloser
+	version    string // of the object in the first answer
+	breaks     int
+	firstBreak time.Time
+	err        error
 }
 
 func (d *download) request() error {
@@ -57,7 +59,7 @@ func (d *download) request() error {
 		}
 		return err
 	}
-	err := d.store.do(d.ctx, request{op: bucket.OpGet, streams: true, send: send})
+	err := d.store.do(d.ctx, request{permission: mayGet, streams: true, send: send})
 	if errors.Is(err, errPastEnd) && d.breaks == 0 {
 		d.body, d.end = http.NoBody, d.next
 		return nil
@@ -117,7 +119,10 @@ func (d *download) Read(p []byte) (n int, err error) {
 func (d *download) resume(cause error) error {
 	_ = d.body.Close() // it has failed already
 	d.body = http.NoBody
-	if d.breaks++; d.breaks < maxTries && pause(d.ctx, d.breaks) {
+	if d.breaks++; d.breaks == 1 {
+		d.firstBreak = time.Now()
+	}
+	if d.store.mayTry(d.ctx, d.breaks, d.firstBreak, cause) && pause(d.ctx, d.breaks) {
 		return d.request()
 	}
 	if err := d.ctx.Err(); err != nil {

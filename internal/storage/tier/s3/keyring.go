@@ -106,6 +106,9 @@ func firstKeys(sources []source) (keys, error) {
 		if errors.Is(err, errNotSetUp) {
 			continue
 		}
+		if err == nil && value.AccessKeyID == "" { // requests would be anonymous
+			err = errors.New("the response has no keys")
+		}
 		if err != nil {
 			return keys{}, fmt.Errorf("no credentials from %s: %s; %s", s.name, err.Error(), howToSetKeys)
 		}

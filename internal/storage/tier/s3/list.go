@@ -8,6 +8,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 )
 
@@ -23,18 +24,23 @@ func (s *store) List(ctx context.Context, q bucket.Query) ([]bucket.Object, erro
 	}
 	var objects []bucket.Object
 	seen := map[string]bool{}
-	for token := ""; !seen[token]; {
+	// Only the first request has start-after, because S3Proxy rejects it beside a continuation token.
+	for token, after := "", startAfter(q); !seen[token]; after = "" {
 		seen[token] = true
 		var page minio.ListBucketV2Result
-		err := s.call(ctx, bucket.OpList, func(_ context.Context, c *minio.Core) (err error) {
-			page, err = c.ListObjectsV2(s.settings.Bucket, q.Prefix, startAfter(q), token, delimiter, pageKeys)
+		err := s.call(ctx, mayList, func(_ context.Context, c *minio.Core) (err error) {
+			page, err = c.ListObjectsV2(s.settings.Bucket, q.Prefix, after, token, delimiter, pageKeys)
 			return err
 		})
 		if err != nil {
 			return nil, s.fail(bucket.OpList, q.Prefix, err)
 		}
 		for _, o := range page.Contents {
-			objects = append(objects, bucket.Object{Key: o.Key, SizeBytes: o.Size, Modified: o.LastModified})
+			object := bucket.Object{Key: o.Key, SizeBytes: o.Size, Modified: o.LastModified}
+			if tier.IsArchiveClass(o.StorageClass) {
+				object.ArchiveClass = o.StorageClass
+			}
+			objects = append(objects, object)
 		}
 		for _, folder := range page.CommonPrefixes {
 			objects = append(objects, bucket.Object{Key: folder.Prefix})
@@ -86,7 +92,7 @@ func (s *store) uploads(ctx context.Context, prefix string) ([]minio.ObjectMulti
 	for after := (marker{}); !seen[after]; {
 		seen[after] = true
 		var page minio.ListMultipartUploadsResult
-		err := s.call(ctx, bucket.OpList, func(ctx context.Context, c *minio.Core) (err error) {
+		err := s.call(ctx, mayListUploads, func(ctx context.Context, c *minio.Core) (err error) {
 			page, err = c.ListMultipartUploads(ctx, s.settings.Bucket, prefix, after.key, after.id, "", pageKeys)
 			return unlessNoUpload(err) // rclone's answer before its first upload
 		})

@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// partsInMemory holds for all uploads of a store together.
-	partsInMemory = 4
+	// sharedParts is how many parts all uploads together may hold in memory, besides the one that each has for itself.
+	// So every copier thread makes progress, and a single upload still sends several parts at once.
+	sharedParts = 3
 	// smallBytes is the size up to which an object does not queue behind the parts of large ones.
 	smallBytes = 1 << 20
 	// abortTimeout is how long a failed Put tries to remove its parts, even if its context has ended.
@@ -26,7 +27,8 @@ const (
 )
 
 func (s *store) Put(ctx context.Context, key string, body io.Reader, maxSize int64) (int64, error) {
-	u := &upload{store: s, key: key, body: bufio.NewReaderSize(body, 16), maxSize: max(maxSize, 0)}
+	u := &upload{store: s, key: key, body: bufio.NewReaderSize(body, 16), maxSize: max(maxSize, 0),
+		ownSlot: make(chan struct{}, 1)}
 	first, err := u.nextPart(ctx)
 	switch {
 	case err != nil:
@@ -46,6 +48,7 @@ type upload struct {
 	key           string
 	body          *bufio.Reader
 	size, maxSize int64
+	ownSlot       chan struct{}
 }
 
 // part is a piece of a body in memory, where a retry finds it again.
@@ -60,14 +63,38 @@ func (p part) md5() string {
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 
+// reserve waits until the upload may hold another part in memory.
+func (u *upload) reserve(ctx context.Context, size int64) (release func(), err error) {
+	slots, shared := u.ownSlot, u.sharedSlots
+	if len(u.ownSlot) == 0 {
+		shared = nil // leaves them to other uploads
+	}
+	select {
+	case u.ownSlot <- struct{}{}:
+	case shared <- struct{}{}:
+		slots = shared
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if err := u.parts.Acquire(ctx, size); err != nil {
+		<-slots
+		return nil, err
+	}
+	return func() {
+		u.parts.Release(size)
+		<-slots
+	}, nil
+}
+
 func (u *upload) nextPart(ctx context.Context) (part, error) {
 	size := min(u.settings.PartBytes, u.maxSize-u.size)
 	p := part{release: func() {}}
 	if u.maxSize > smallBytes {
-		if err := u.parts.Acquire(ctx, size); err != nil {
+		release, err := u.reserve(ctx, size)
+		if err != nil {
 			return p, err
 		}
-		p.release = func() { u.parts.Release(size) }
+		p.release = release
 	}
 	p.data = make([]byte, size)
 	var filled int
@@ -105,7 +132,7 @@ func (u *upload) options() minio.PutObjectOptions {
 func (u *upload) sendWhole(ctx context.Context, p part) error {
 	defer p.release()
 	sum := p.md5()
-	return u.call(ctx, bucket.OpPut, func(ctx context.Context, c *minio.Core) error {
+	return u.call(ctx, mayPut, func(ctx context.Context, c *minio.Core) error {
 		_, err := c.PutObject(ctx, u.settings.Bucket, u.key, bytes.NewReader(p.data), int64(len(p.data)), sum, "",
 			u.options())
 		return err
@@ -114,7 +141,7 @@ func (u *upload) sendWhole(ctx context.Context, p part) error {
 
 func (u *upload) sendParts(ctx context.Context, first part) error {
 	var id string
-	err := u.call(ctx, bucket.OpPut, func(ctx context.Context, c *minio.Core) (err error) {
+	err := u.call(ctx, mayPut, func(ctx context.Context, c *minio.Core) (err error) {
 		id, err = c.NewMultipartUpload(ctx, u.settings.Bucket, u.key, u.options())
 		return err
 	})
@@ -124,7 +151,7 @@ func (u *upload) sendParts(ctx context.Context, first part) error {
 	}
 	sent, err := u.sendEach(ctx, id, first)
 	if err == nil {
-		err = u.do(ctx, request{op: bucket.OpPut, slow: true, send: func(ctx context.Context, c *minio.Core) error {
+		err = u.do(ctx, request{permission: mayPut, slow: true, send: func(ctx context.Context, c *minio.Core) error {
 			_, err := c.CompleteMultipartUpload(ctx, u.settings.Bucket, u.key, id, sent, minio.PutObjectOptions{})
 			return err
 		}})
@@ -166,7 +193,7 @@ func (u *upload) sendEach(ctx context.Context, id string, next part) ([]minio.Co
 func (u *upload) sendPart(ctx context.Context, id string, p part, result *minio.CompletePart) error {
 	defer p.release()
 	options := minio.PutObjectPartOptions{Md5Base64: p.md5(), DisableContentSha256: true}
-	return u.call(ctx, bucket.OpPut, func(ctx context.Context, c *minio.Core) error {
+	return u.call(ctx, mayPut, func(ctx context.Context, c *minio.Core) error {
 		stored, err := c.PutObjectPart(ctx, u.settings.Bucket, u.key, id, result.PartNumber, bytes.NewReader(p.data),
 			int64(len(p.data)), options)
 		result.ETag = stored.ETag
@@ -175,7 +202,7 @@ func (u *upload) sendPart(ctx context.Context, id string, p part, result *minio.
 }
 
 func (s *store) abort(ctx context.Context, key, id string) error {
-	return s.call(ctx, bucket.OpDelete, func(ctx context.Context, c *minio.Core) error {
+	return s.call(ctx, mayAbortUpload, func(ctx context.Context, c *minio.Core) error {
 		return unlessNoUpload(c.AbortMultipartUpload(ctx, s.settings.Bucket, key, id))
 	})
 }

@@ -2,7 +2,8 @@
 // with Content-MD5, uploads in equal parts, single DELETE, and listings that it sorts itself.
 //
 // minio-go signs the requests and parses the answers. Retries, time-outs and the choice of credentials are done here,
-// so that every request is counted and ends with its context.
+// so that every request is counted and ends with its context. Every response is checked before minio-go sees it,
+// because only the store's own response proves a success or an absence.
 package s3
 
 import (
@@ -11,6 +12,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
 	"os"
@@ -40,7 +42,10 @@ type store struct {
 	region    atomic.Pointer[string]
 	transport *http.Transport
 	keys      *keyring
-	parts     *semaphore.Weighted // bytes of the parts that are in memory
+	reached   atomic.Bool // the endpoint has sent a response
+
+	sharedSlots chan struct{}       // see sharedParts
+	parts       *semaphore.Weighted // bytes of the parts that are in memory
 }
 
 // Open returns the store that the settings describe, which also implements [bucket.Unfinished]. It sends no request.
@@ -50,8 +55,8 @@ func Open(settings tier.S3) (bucket.Store, error) {
 	}
 	settings.PartBytes = cmp.Or(settings.PartBytes, usualPartBytes)
 	settings.AttemptTimeout = cmp.Or(settings.AttemptTimeout, usualAttemptTimeout)
-	s := &store{settings: settings, transport: newTransport(settings),
-		parts: semaphore.NewWeighted(partsInMemory * settings.PartBytes)}
+	s := &store{settings: settings, transport: newTransport(settings), sharedSlots: make(chan struct{}, sharedParts),
+		parts: semaphore.NewWeighted(max(settings.PartBytes, cmp.Or(settings.UploadBufferBytes, math.MaxInt64)))}
 	var err error
 	if s.endpoint, err = endpointOf(settings); err != nil {
 		return nil, err
@@ -108,7 +113,7 @@ func (s *store) fail(op bucket.Op, key string, err error) error {
 }
 
 func (s *store) Delete(ctx context.Context, key string) error {
-	return s.fail(bucket.OpDelete, key, s.call(ctx, bucket.OpDelete, func(ctx context.Context, c *minio.Core) error {
+	return s.fail(bucket.OpDelete, key, s.call(ctx, mayDelete, func(ctx context.Context, c *minio.Core) error {
 		err := c.RemoveObject(ctx, s.settings.Bucket, key, minio.RemoveObjectOptions{})
 		if answer := minio.ToErrorResponse(err); answer.Code == minio.NoSuchKey || answer.StatusCode == http.StatusOK {
 			return nil // Amazon answers 204 in both cases

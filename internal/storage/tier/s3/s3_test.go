@@ -203,6 +203,7 @@ func TestRangesAreJudgedByContentRange(t *testing.T) {
 	} {
 		s := open(t, scripted(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+			w.Header().Set("Content-Type", "application/octet-stream")
 			w.Header().Set("Content-Range", c.contentRange)
 			_, _ = io.WriteString(w, c.body)
 		}))
@@ -265,7 +266,9 @@ func TestRegionIsLearnedUnlessItIsSet(t *testing.T) {
 }
 
 func TestTLS(t *testing.T) {
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusNoContent)
+	}))
 	server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	server.StartTLS()
 	defer server.Close()
@@ -297,6 +300,7 @@ func TestUploadsSuitEveryStore(t *testing.T) {
 			fmt.Fprint(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
 		case r.Method == http.MethodPut:
 			seen[fmt.Sprint("put ", len(body))]++
+			w.Header().Set("ETag", `"not-an-md5"`)
 		case r.Method == http.MethodPost:
 			s3test.Refuse(w, http.StatusOK, "InvalidPart", "")
 		default:
@@ -324,7 +328,8 @@ func (c countingReader) Read(p []byte) (int, error) {
 func TestUploadsShareBoundedMemory(t *testing.T) {
 	server := s3test.Fake(t)
 	settings := server.Settings()
-	settings.PartBytes = smallBytes
+	const partsInMemory = 4
+	settings.PartBytes, settings.UploadBufferBytes = smallBytes, partsInMemory*smallBytes
 	s := open(t, settings)
 	server.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpPut}, Key: "large", After: 2, Hang: true})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -346,6 +351,55 @@ func TestUploadsShareBoundedMemory(t *testing.T) {
 	if !s.parts.TryAcquire(partsInMemory * smallBytes) {
 		t.Error("memory was not given back")
 	}
+}
+
+func TestEveryUploadSendsAPart(t *testing.T) {
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		const threads = 10
+		server := s3test.FakeOn(t, nw.Host("s3"))
+		var parts atomic.Int64
+		server.Intercept(func(w http.ResponseWriter, r *http.Request, store http.Handler) {
+			if r.Method == http.MethodPut {
+				parts.Add(1)
+				<-r.Context().Done()
+			} else {
+				store.ServeHTTP(w, r)
+			}
+		})
+		settings := server.Settings()
+		settings.PartBytes = 100
+		s := open(t, settings)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		var uploads sync.WaitGroup
+		for i := range threads {
+			uploads.Go(func() { _, _ = s.Put(ctx, fmt.Sprint(i), countingReader{new(atomic.Int64)}, 1<<30) })
+		}
+		uploads.Wait()
+		if parts.Load() != threads+sharedParts || len(s.sharedSlots) > 0 {
+			t.Errorf("%d parts were sent at once, and %d slots are still taken", parts.Load(), len(s.sharedSlots))
+		}
+	})
+}
+
+func TestLongRetries(t *testing.T) {
+	t.Parallel()
+	eachFault(t, func(t *testing.T, server *s3test.Server, f s3test.Fault, call func(context.Context, tier.S3) error) {
+		warnings, settings := 0, server.Settings()
+		ctx := bucket.WithLongRetries(t.Context(), func(error, time.Duration) { warnings++ })
+		settings.AttemptTimeout, f.Times = time.Second, maxTries+2
+		server.Set(f)
+		neverResponded := f.Hang || f.LoseAnswer
+		if err := call(ctx, settings); (err != nil) != neverResponded || (warnings == 0) != neverResponded {
+			t.Errorf("%v, after %d warnings", err, warnings)
+		}
+		server.Set(s3test.Fault{Fail: true})
+		start := time.Now()
+		mentions(t, call(ctx, settings), "SlowDown")
+		if took := time.Since(start); took.Truncate(time.Minute) != 3*time.Minute {
+			t.Errorf("gave up after %v of simulated time", took)
+		}
+	})
 }
 
 func TestParallelReadsKeepTheirConnections(t *testing.T) {
@@ -380,9 +434,12 @@ func TestParallelReadsKeepTheirConnections(t *testing.T) {
 }
 
 func TestEndlessAnswersEnd(t *testing.T) {
-	s := open(t, scripted(t, func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, "<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>a</NextContinuationToken>"+
-			"</ListBucketResult>")
+	s := open(t, scripted(t, func(w http.ResponseWriter, r *http.Request) {
+		root := "ListBucketResult"
+		if r.URL.Query().Has("uploads") {
+			root = "ListMultipartUploadsResult"
+		}
+		fmt.Fprintf(w, "<%s><IsTruncated>true</IsTruncated><NextContinuationToken>a</NextContinuationToken></%[1]s>", root)
 	}))
 	_, listErr := s.List(t.Context(), bucket.Query{})
 	_, uploadsErr := s.ListUnfinished(t.Context(), "")

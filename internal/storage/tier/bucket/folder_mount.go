@@ -1,0 +1,81 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"strings"
+
+	"tidemark/vfs"
+)
+
+// A volume that is not mounted appears as a missing folder, an empty folder, or a link without a target. None of these
+// proves that an object is absent, and a file written there would be hidden once the volume is back.
+var (
+	errNoRoot    = errors.New("there is no such folder: create or mount it, or correct storage.root")
+	errEmptyRoot = errors.New("the folder has none of the cluster's remote segments: mount its volume, or correct " +
+		"storage.root; if the segments are permanently lost, create any file in the folder to continue without them")
+	errBrokenLink = errors.New("a symbolic link in the path has no target: mount its volume, or remove the link")
+)
+
+func (f *folder) checkRoot() error {
+	info, err := f.fs.Stat(f.root)
+	if isMissing(err) || err == nil && !info.IsDir() {
+		return errNoRoot
+	}
+	if err != nil || f.hasSegments == nil {
+		return err
+	}
+	return f.checkNotEmpty()
+}
+
+// checkNotEmpty ignores catalogs, because a broker can write one before it knows the segments of other partitions.
+func (f *folder) checkNotEmpty() error {
+	if known := f.knownFile.Load(); known != nil {
+		if _, err := f.fs.Stat(*known); err == nil {
+			return nil
+		}
+	}
+	if !f.hasSegments() {
+		return nil
+	}
+	w := walk{folder: f, q: Query{Shallow: true}, wanted: func(name string) bool {
+		return !isUnfinished(name) && !strings.HasSuffix(name, ".catalog")
+	}}
+	// A search that fails has met an entry, which may belong to another user of the volume.
+	searched := w.visit(context.Background(), "", true) == nil
+	if len(w.found) > 0 {
+		f.knownFile.Store(new(filepath.Join(f.root, w.found[0].Key)))
+	} else if searched && f.hasSegments() { // the last one may have been deleted during the search
+		return errEmptyRoot
+	}
+	return nil
+}
+
+// confirmMissing fails if a missing volume may be the reason why a path below the root does not exist.
+func (f *folder) confirmMissing(name string) error {
+	if err := f.checkRoot(); err != nil {
+		return err
+	}
+	return f.checkLinks(filepath.Dir(name))
+}
+
+// checkLinks fails if dir, or a folder between it and the root, is a link without a target.
+func (f *folder) checkLinks(dir string) error {
+	for ; dir != f.root; dir = filepath.Dir(dir) {
+		if _, err := f.fs.Stat(dir); !isMissing(err) {
+			return err
+		}
+		err := vfs.EachEntry(f.fs, filepath.Dir(dir), func(e fs.DirEntry) error {
+			if e.Name() == filepath.Base(dir) && e.Type() == fs.ModeSymlink {
+				return errBrokenLink
+			}
+			return nil
+		})
+		if !isMissing(err) {
+			return err
+		}
+	}
+	return nil
+}
