@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/broker/dryrun"
+	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
@@ -43,6 +44,17 @@ func TestStopDoesNotWaitForAFolderThatHangs(t *testing.T) {
 	(&watchedTiers{t: t, Broker: b}).consumeInVain("orders")
 	<-disk.hangs
 	stopBroker(t, b)
+}
+
+func TestEmptyMountPointTakesNoUpload(t *testing.T) {
+	t.Parallel()
+	o := goldenOptions(t)
+	o.Properties["rsm.config.storage.root"] = t.TempDir()
+	store := must(tryStart(t, o)).base.tiers.Store.Bucket()
+	eventually.True(t, "an error that names the cause", func() bool {
+		_, err := store.Put(t.Context(), "0.catalog", strings.NewReader(""), 0)
+		return err != nil && strings.Contains(err.Error(), "mount its volume")
+	})
 }
 
 func TestCheckSaysThatItAsksNoStore(t *testing.T) {

@@ -69,11 +69,11 @@ var s3Keys = []Definition{
 	nullKey("storage.s3.path.style.access.enabled", Boolean, nil, Low, "Whether the bucket is part of the path, and "+
 		"not of the host name. If not set, it is part of the path except at Amazon, Google and Alibaba."),
 	key("storage.s3.multipart.upload.part.size", Int, "26214400", between(5<<20, math.MaxInt32-8), Medium,
-		"Bytes in each part of an upload. Up to four parts are in memory at once."),
+		"Bytes in each part of an upload. Each copier thread holds one part in memory, and all share three more."),
 	key("storage.s3.storage.class", String, "STANDARD", nonEmptyString, Low,
 		"The storage class of new objects. GLACIER and DEEP_ARCHIVE are refused, because they cannot be read."),
 	nullKey("storage.s3.api.call.timeout", Long, atLeast(1), Low,
-		"Time in ms for all five tries of a request together; no limit if not set."),
+		"Time in ms for all tries of a request together; no limit if not set."),
 	nullKey("storage.s3.api.call.attempt.timeout", Long, atLeast(1), Low,
 		"Time in ms after which a try that moves no byte is given up; 30 s if not set."),
 	nullKey(accessKeyKey, Password, nonEmptyPassword, Medium, "Static credentials: the id."),

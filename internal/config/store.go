@@ -121,6 +121,7 @@ func (r storeReader) readBackend(s *tier.Settings, class string) (err error) {
 
 // readKeyPairs keeps the key pairs when encryption is off, because older segments may need them.
 func (r storeReader) readKeyPairs(s *tier.Settings, v map[string]value) error {
+	needsList := r.has(keyPairsKey) || r.has(backendKey) // a file that is only for the tools may omit it
 	for name := range r.props {
 		if rest, ok := strings.CutPrefix(name, r.prefix); ok {
 			if id, ok := keyPairOf(rest); ok && (r.reading || slices.Contains(v[keyPairsKey].list, id)) {
@@ -129,7 +130,8 @@ func (r storeReader) readKeyPairs(s *tier.Settings, v map[string]value) error {
 				}
 				files := r.prefix + keyPairsKey + "." + id
 				s.KeyPairs[id] = tier.KeyPair{PublicFile: Trim(r.props[files+".public.key.file"]),
-					PrivateFile: Trim(r.props[files+".private.key.file"])}
+					PrivateFile: Trim(r.props[files+".private.key.file"]),
+					Unlisted:    needsList && !slices.Contains(v[keyPairsKey].list, id)}
 			}
 		}
 	}
@@ -169,7 +171,7 @@ func (r storeReader) readS3() (tier.S3, error) {
 	if style := v["storage.s3.path.style.access.enabled"]; !style.null {
 		s.PathStyle = &style.b
 	}
-	if !r.reading && (s.StorageClass == "GLACIER" || s.StorageClass == "DEEP_ARCHIVE") {
+	if !r.reading && tier.IsArchiveClass(s.StorageClass) {
 		return s, badValue(r.prefix+"storage.s3.storage.class", s.StorageClass,
 			"Objects of an archive class cannot be read. GLACIER_IR is the cheapest class that can")
 	}

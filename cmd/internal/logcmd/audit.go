@@ -108,6 +108,10 @@ func (o *options) audit(ctx context.Context, dirs []string, f auditFlags, apply 
 		for _, err := range result.Unchecked {
 			fmt.Fprintln(o.env.Stderr, "warning:", err)
 		}
+		if result.Deleted > 0 {
+			fmt.Fprintf(o.env.Stderr, "note: skipped %s that retention or a lifecycle rule deleted during the check\n",
+				phrase.Count(result.Deleted, "remote segment"))
+		}
 		if len(dirs) == 0 && result.Summary.Partitions+len(result.Findings) == 0 && o.filterText() != "" {
 			return errors.New("no partition in the bucket" + o.filterText() + "; tidemark log ls lists them")
 		}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"tidemark/internal/config"
 	"tidemark/internal/offline/mount"
 	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/connect"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/vfs"
@@ -24,6 +26,13 @@ func (o *options) storeSettings() (tier.Settings, error) {
 		return tier.Settings{}, fmt.Errorf("%s: %w", o.config, err)
 	}
 	return s, nil
+}
+
+// withLongRetries lets a command outlast a short outage of the store.
+func (o *options) withLongRetries(ctx context.Context) context.Context {
+	return bucket.WithLongRetries(ctx, func(err error, left time.Duration) {
+		fmt.Fprintf(o.env.Stderr, "note: %v; retrying for up to %v\n", err, left)
+	})
 }
 
 // isBucket reports whether an argument is an s3:// address or lies in a folder with objects. It sends no request.

@@ -137,6 +137,7 @@ func requireDirs(c *cobra.Command, args []string) error {
 // printingErrors passes the error of a step to fail. A failed write to standard output takes precedence.
 func (o *options) printingErrors(step func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
+		c.SetContext(o.withLongRetries(c.Context()))
 		o.ctx = c.Context()
 		defer o.tiers.close()
 		err := step(c, args)

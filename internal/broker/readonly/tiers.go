@@ -6,6 +6,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/tiering"
@@ -17,6 +18,7 @@ import (
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/connect"
 )
@@ -47,6 +49,9 @@ func (t *frozenTier) Copied(h commitlog.History) (commitlog.Copied, error) {
 // must call [Found.CloseStores], also after an error.
 func (f *Found) ReadStores(ctx context.Context, node *config.Node) error {
 	f.node = node
+	ctx = bucket.WithLongRetries(ctx, func(err error, left time.Duration) {
+		f.log.Warn("retrying a request to object storage", "error", err, "for_up_to", left)
+	})
 	err := f.addOlder(ctx)
 	if len(f.buckets) > 0 && err == nil {
 		err = f.storeErr

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logdir"
+	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/connect"
 	"tidemark/internal/storage/tier/objects"
@@ -54,6 +56,7 @@ func Open(fsys vfs.FS, nw network.Network, live *settings.Live, log *slog.Logger
 	}
 	s := &Storage{fs: fsys, settings: live, log: log, stop: func() {}, Journal: tierlog.New()}
 	place := node.Tiers().Store
+	place.HasSegments = s.hasSegments
 	place.S3.Network = nw
 	store, err := connect.Bucket(fsys, place)
 	if err == nil {
@@ -64,6 +67,14 @@ func Open(fsys vfs.FS, nw network.Network, live *settings.Live, log *slog.Logger
 	}
 	s.Manager = tiering.New(s.Journal, s.Store)
 	return s, nil
+}
+
+// hasSegments reports whether the metadata topic lists a complete copy.
+func (s *Storage) hasSegments() bool {
+	table := s.Journal.Table()
+	return slices.ContainsFunc(table.Partitions(), func(id tier.PartitionID) bool {
+		return table.Of(id).Total(tier.CopyFinished).Segments > 0
+	})
 }
 
 // ForLogs returns what tells the logs of their remote segments.

@@ -34,7 +34,9 @@ func (m *Manager) deleteSome(p *partition, t *term) (again bool, err error) {
 	}
 	switch {
 	case t != nil:
-		again, err = m.expire(p, t)
+		if again, err = m.expire(p, t); !again && err == nil {
+			m.checkKeys(p, t)
+		}
 	case doomed:
 		again, err = m.deleteTopic(p)
 	}

@@ -93,6 +93,8 @@ type Manager struct {
 	starts    startSaver
 	warnings  shortRetention
 
+	topicWarnings topicWarnings
+
 	mu         sync.Mutex
 	partitions map[tier.PartitionID]*partition
 	lanes      [kinds]lane

@@ -21,6 +21,9 @@ type partition struct {
 	condemned state.Total
 	upload    *upload
 	stored    atomic.Pointer[stored] // only the job that copies changes it
+
+	sinceMs     int64 // when the node took the partition over
+	keysChecked bool  // only the job that deletes uses it
 }
 
 func (p *partition) busy(k kind) bool { return p.jobs[k].queued || p.jobs[k].running }
@@ -133,7 +136,7 @@ type role struct {
 // obtain needs mu.
 func (m *Manager) obtain(id tier.PartitionID) {
 	if m.partitions[id] == nil {
-		m.partitions[id] = &partition{id: id}
+		m.partitions[id] = &partition{id: id, sinceMs: m.nowMs()}
 	}
 }
 

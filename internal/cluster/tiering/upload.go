@@ -34,7 +34,7 @@ func (m *Manager) upload(p *partition, t *term, s tier.Segment, u *commitlog.Upl
 	up := &upload{segment: s, since: m.o.Clock()}
 	m.showUpload(p, up)
 	defer m.showUpload(p, nil)
-	ctx, cancel := context.WithCancelCause(t.ctx)
+	ctx, cancel := context.WithCancelCause(m.watchExpiration(t, s))
 	defer cancel(nil)
 	m.running.Go(func() { cancel(m.watch(ctx, t, up)) })
 	custom, err := m.store.Upload(ctx, s, objects.Source{

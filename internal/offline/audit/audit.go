@@ -24,6 +24,8 @@ type Options struct {
 	// Deep reads every batch, in Jobs segments at a time; 0 means one per processor.
 	Deep bool
 	Jobs int
+	// BelowStart also checks the keys and storage classes of the segments below the log start offset.
+	BelowStart bool
 
 	Now time.Time
 	// MinAge is how long an object without a record must have been in the store before it counts as abandoned.
@@ -64,6 +66,8 @@ type Result struct {
 	Logs []*catalog.Partition
 	// Unchecked says what could not be checked, although the store works.
 	Unchecked []error
+	// Deleted counts the oldest segments that were deleted during the run, as retention does.
+	Deleted int64
 	// Modified is the time of the newest object.
 	Modified time.Time
 

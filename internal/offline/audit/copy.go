@@ -33,6 +33,8 @@ type segmentCopy struct {
 	badManifest error
 	wantBytes   [2]int64 // of the other two objects, if there is a manifest
 	damaged     bool     // a finding says that its records cannot all be read
+
+	access
 }
 
 // intact reports whether the three objects are there and fit each other.
@@ -94,9 +96,9 @@ func (a *audit) readManifests(ctx context.Context) error {
 	defer end()
 	return each(ctx, parallelRequests, copies, func(ctx context.Context, c *segmentCopy) error {
 		defer add(c.objects[manifestObject].SizeBytes)
-		switch m, err := a.Store.Manifest(ctx, c.Segment); {
-		case errors.Is(err, bucket.ErrNotFound): // it was deleted after the listing
-			c.objects[manifestObject], c.changing = nil, true
+		switch m, err := a.readManifest(ctx, c); {
+		case errors.Is(err, bucket.ErrNotFound):
+			c.objects[manifestObject], c.changing, c.vanished = nil, true, true
 		case errors.Is(err, objects.ErrCorrupt):
 			c.badManifest = err
 		case err != nil:

@@ -53,12 +53,13 @@ func (a *audit) readRecords(ctx context.Context, all []*judgement) error {
 	err := each(ctx, cmp.Or(max(a.Jobs, 0), runtime.GOMAXPROCS(0)), readings, func(ctx context.Context, r *reading) error {
 		err := r.read(ctx, add)
 		switch {
-		case errors.Is(err, bucket.ErrNotFound) && (a.cluster == nil || a.cluster.Running || a.cluster.Partial != ""):
-			r.Checked = verify.Checked{} // retention has deleted it meanwhile
+		case isInaccessible(err): // checkAccess reports it
+			r.Checked = verify.Checked{}
+			r.copy.vanished, r.copy.archived = errors.Is(err, bucket.ErrNotFound), errors.Is(err, bucket.ErrArchived)
 		case err != nil && StoreFailed(ctx, err):
 			return err
 		default:
-			r.unreadable = err
+			r.unreadable, r.copy.downloaded = err, err == nil
 		}
 		return nil
 	})
@@ -92,7 +93,7 @@ func (r *reading) read(ctx context.Context, progress func(int64)) error {
 		err := download(ctx, r.Store.Files(r.previous.Segment), layout.Snapshot, memory, c.StartOffset)
 		if err == nil {
 			alone.Snapshots = []int64{c.StartOffset, next}
-		} else if StoreFailed(ctx, err) && !errors.Is(err, bucket.ErrNotFound) {
+		} else if StoreFailed(ctx, err) && !isInaccessible(err) {
 			return err
 		}
 	}

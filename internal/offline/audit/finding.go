@@ -21,6 +21,10 @@ const (
 	RemoteGap        verify.Kind = "remote-gap"    // offsets that neither tier has
 	MetadataLost     verify.Kind = "metadata-lost" // a complete copy that the log needs, and that has no record
 
+	ObjectArchived verify.Kind = "object-archived"
+	ObjectExpires  verify.Kind = "object-expires" // a lifecycle rule deletes it before retention does
+	KeyMissing     verify.Kind = "key-missing"
+
 	UploadRunning    verify.Kind = "upload-running" // incomplete, but too young to be abandoned
 	UploadUnfinished verify.Kind = "upload-unfinished"
 	DeleteUnfinished verify.Kind = "delete-unfinished"

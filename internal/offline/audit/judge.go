@@ -48,6 +48,9 @@ func (a *audit) judge(ctx context.Context) error {
 		return err
 	}
 	for _, j := range all {
+		if err := j.checkAccess(ctx); err != nil {
+			return err
+		}
 		j.reportOrphans()
 	}
 	if n := len(a.strange); n > 0 {

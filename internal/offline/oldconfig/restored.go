@@ -64,6 +64,11 @@ func (t translation) useStore(s tier.Settings) {
 		t.put(store+"key.prefix", s.KeyPrefix)
 		t.note(store+"key.prefix", "is set to that of the address") // it may be masked
 	}
+	if key := store + "encryption.key.pairs"; t.get(key) == "" { // the tools do not need the list, but a broker does
+		ids := slices.Sorted(maps.Keys(s.KeyPairs))
+		ids = slices.DeleteFunc(ids, func(id string) bool { return s.KeyPairs[id].Unlisted })
+		t.set(key, strings.Join(ids, ","), "")
+	}
 	if s.Root != "" {
 		t.set(store+"storage.backend.class", plugIn+"storage.filesystem.FileSystemStorage", "")
 		t.set(store+"storage.root", s.Root, "")

@@ -145,7 +145,7 @@ func (r *restoration) translateServer() (err error) {
 // readBucket lists every object and reads every manifest, because a catalog may be out of date.
 func (r *restoration) readBucket() (err error) {
 	r.found, err = audit.Run(r.ctx, audit.Options{Store: r.Store, WantedTopic: r.Wanted, Now: r.Clock(),
-		MinAge: audit.DefaultMinAge, Progress: r.Progress})
+		MinAge: audit.DefaultMinAge, Progress: r.Progress, BelowStart: r.KeepDeleted})
 	return err
 }
 
@@ -153,6 +153,9 @@ func (r *restoration) readBucket() (err error) {
 func (r *restoration) reportDamage(t *restoredTopic) {
 	folder := t.Topic.String() + "/"
 	for _, f := range r.found.Findings {
+		if f.Count > 1 {
+			f.What += fmt.Sprintf(" (and %d more like it)", f.Count-1)
+		}
 		switch text := fmt.Sprintf("%q: %s; %s", f.File, f.What, f.Breaks); {
 		case !strings.HasPrefix(strings.TrimPrefix(f.File, catalog.Folder), folder):
 		case f.Severity == verify.Error:
@@ -174,6 +177,10 @@ func (r *restoration) warnOfLosses() {
 	if r.server.Values["authorizer.class.name"] != "" {
 		r.warn("no-acls", "the node has an authorizer but no ACLs, so super.users and allow.everyone.if.no.acl.found "+
 			"alone decide who may read")
+	}
+	if n := r.found.Deleted; n > 0 {
+		r.leave(string(audit.ObjectMissing), "%s disappeared while the bucket was being read: a broker or a lifecycle "+
+			"rule is deleting from it", phrase.Count(n, "segment"))
 	}
 	if age := r.Clock().Sub(r.found.Modified); age < recently {
 		r.warn("in-use", "the bucket was last written %s ago, so its cluster may still be running",

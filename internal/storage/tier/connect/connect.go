@@ -12,10 +12,15 @@ import (
 // Bucket returns the store of the settings. It sends no request, and fsys serves only a store that is a folder. The
 // store also implements [bucket.Unfinished].
 func Bucket(fsys vfs.FS, settings tier.Settings) (store bucket.Store, err error) {
-	if settings.Root != "" {
+	switch {
+	case settings.Root == "":
+		if store, err = s3.Open(settings.S3); err != nil {
+			return nil, err
+		}
+	case settings.HasSegments == nil:
+		store = bucket.Folder(fsys, settings.Root)
+	default:
 		store = bucket.FolderInUse(fsys, settings.Root, settings.HasSegments)
-	} else if store, err = s3.Open(settings.S3); err != nil {
-		return nil, err
 	}
 	if settings.MaskPrefix {
 		store = bucket.Masked(store, settings.KeyPrefix)
