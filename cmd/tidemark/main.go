@@ -62,6 +62,7 @@ func run(ctx context.Context, env *cli.Env, args []string) int {
 		}
 	}
 	root := rootCommand(env)
+	warnOfRepeatedFlags(env, root)
 	root.SetArgs(args[1:])
 	cmd, err := root.ExecuteContextC(ctx)
 	return exitStatus(env, logLastError(env, cmd, args[1:], err))
