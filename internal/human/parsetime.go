@@ -1,128 +1,132 @@
 package human
 
 import (
+	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
+
+	"golang.org/x/text/unicode/norm"
 )
 
-// Instant is a parsed time argument.
-type Instant struct {
-	Ms int64 // since 1970
-	// Warning is set if the user probably meant something else, such as seconds instead of milliseconds.
-	Warning string
+// ErrTimeSyntax means that a text has none of the forms of a time. The caller should add examples.
+var ErrTimeSyntax = errors.New("is not a time")
+
+// ParseTime parses a time argument and returns milliseconds since 1970. The argument is a number since 1970, a span
+// back from now such as "2h ago", or a calendar time, which is in zone unless it names its own.
+//
+// It calls warn for each reason why the user may have meant another time. The caller must show those warnings.
+func ParseTime(text string, zone *time.Location, now time.Time, warn func(string)) (int64, error) {
+	p := timeParser{now: now.In(zone)}
+	ms, err := p.parse(normalize(text))
+	if err != nil {
+		return 0, fmt.Errorf("%q %w", text, err)
+	}
+	for _, warning := range p.warnings {
+		warn(warning)
+	}
+	return ms, nil
 }
 
-// ParseTime parses a time argument: milliseconds since 1970, @ with seconds, "now", a span back from now such as
-// "2h ago" or "-2h", or a calendar time (see parseCalendar), which is in zone unless it names its own.
-func ParseTime(text string, zone *time.Location, now time.Time) (Instant, error) {
-	text = strings.Trim(text, " \t\r\n[]\"'") // as copied from a log or from JSON
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return Instant{Ms: ms, Warning: unitWarning(ms, zone)}, nil
+type timeParser struct {
+	now      time.Time // in the default zone
+	warnings []string
+}
+
+func (p *timeParser) warnf(format string, args ...any) {
+	p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
+}
+
+var (
+	// timeLabel matches the name of a field that was copied with its value, such as "CreateTime:".
+	timeLabel = pattern(`^(?:[a-z_@]*time(?:stamp)?(?:_?ms)?|ts|date)"? ?[:=] ?"?`)
+	// timeWithMs matches a time as "log find" prints it.
+	timeWithMs = pattern(`^(\S+) \((\d+)(?: ms)?\)$`)
+	// The next two need so many digits that neither a time of day nor a date fits.
+	decimalNumber = pattern(`^(?:\d{9,}[.,]\d+|\d\.\d+e\+?(?:0?9|1[0-8]))$`)
+	groupedMs     = pattern(`^\d(?:[,._' ]\d{3}){4}$`)
+)
+
+func (p *timeParser) parse(text string) (int64, error) {
+	text = timeLabel().ReplaceAllString(text, "")
+	if m := timeWithMs().FindStringSubmatch(text); m != nil {
+		ms, err := p.parse(m[1])
+		if err == nil && strconv.FormatInt(ms, 10) != m[2] {
+			err = errors.New("names two different times: give one of them")
+		}
+		return ms, err
+	}
+	if ms, ok := parseNumber(text); ok {
+		CheckTimestamp(ms, p.now.Location(), func(warning string) { p.warnf("%s", warning) })
+		return ms, nil
 	}
 	if seconds, ok := strings.CutPrefix(text, "@"); ok && strings.Trim(seconds, "0123456789.") == "" {
-		if d, err := time.ParseDuration(seconds + "s"); err == nil {
-			return Instant{Ms: d.Milliseconds()}, nil
-		}
-	}
-	if t, ok := parseCalendar(text, now.In(zone)); ok {
-		return Instant{Ms: t.UnixMilli(), Warning: repeatedHourWarning(t, text)}, nil
-	}
-	if back, ok := parseAgo(strings.ToLower(text)); ok {
-		return Instant{Ms: now.Add(-back).UnixMilli()}, nil
-	}
-	return Instant{}, fmt.Errorf(`%q is not a time: give a date with the year first ("2026-11-30 12:00", in --zone or `+
-		`followed by UTC, +01:00 or Europe/Berlin), "yesterday 14:00", "2h ago", now, or milliseconds since 1970`, text)
-}
-
-// repeatedHourWarning names both readings of a time that occurs twice because the clocks go back.
-func repeatedHourWarning(t time.Time, text string) string {
-	if strings.Contains(text, t.Format("-07:00")) || strings.Contains(text, t.Format("-0700")) {
-		return ""
-	}
-	for _, other := range []time.Time{t.Add(-time.Hour), t.Add(time.Hour)} {
-		if other.Format(time.DateTime) == t.Format(time.DateTime) {
-			return fmt.Sprintf("this time occurs twice, and %s is used; for the other one, give %s",
-				t.Format(time.RFC3339), other.Format(time.RFC3339))
-		}
-	}
-	return ""
-}
-
-// parseAgo returns how far back "now", "now-2h", "-2h", "2h" or "2h ago" lies.
-func parseAgo(text string) (time.Duration, bool) {
-	if rest, ok := strings.CutPrefix(text, "now"); ok {
-		if text = strings.TrimSpace(rest); !strings.HasPrefix(text, "-") {
-			return 0, text == ""
-		}
-	}
-	if article, rest, _ := strings.Cut(text, " "); article == "a" || article == "an" {
-		text = "1 " + rest
-	}
-	return parseSpan(strings.TrimSuffix(strings.TrimPrefix(text, "-"), "ago"))
-}
-
-var spanUnits = map[string]time.Duration{
-	"ms": time.Millisecond, "s": time.Second, "sec": time.Second, "second": time.Second,
-	"m": time.Minute, "min": time.Minute, "minute": time.Minute, "h": time.Hour, "hr": time.Hour, "hour": time.Hour,
-	"d": 24 * time.Hour, "day": 24 * time.Hour, "w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
-}
-
-// parseSpan parses numbers with units, such as "1d12h" or "3 weeks".
-func parseSpan(text string) (total time.Duration, ok bool) {
-	for text = strings.TrimSpace(text); text != ""; text = strings.TrimSpace(text) {
-		digits := strings.IndexFunc(text, func(r rune) bool { return !unicode.IsDigit(r) && r != '.' })
-		if digits <= 0 {
-			return 0, false
-		}
-		n, err := strconv.ParseFloat(text[:digits], 64)
+		d, err := time.ParseDuration(seconds + "s")
 		if err != nil {
-			return 0, false
+			return 0, errors.New("is not a time: @ takes seconds since 1970; give milliseconds without it")
 		}
-		text = strings.TrimLeft(text[digits:], " ")
-		letters := strings.IndexFunc(text, func(r rune) bool { return !unicode.IsLetter(r) })
-		if letters < 0 {
-			letters = len(text)
-		}
-		word := text[:letters]
-		unit, known := spanUnits[word]
-		if !known {
-			unit, known = spanUnits[strings.TrimSuffix(word, "s")]
-		}
-		if !known || float64(total)+n*float64(unit) > float64(1<<62) {
-			return 0, false
-		}
-		total, ok, text = total+time.Duration(n*float64(unit)), true, text[letters:]
+		return d.Milliseconds(), nil
 	}
-	return total, ok
+	if t, ok := p.parseAgo(text); ok {
+		return t.UnixMilli(), nil
+	}
+	t, err := p.parseCalendar(text)
+	return t.UnixMilli(), err
 }
 
-// digitDates maps the layouts of dates that look like numbers to layouts that do not.
-var digitDates = map[string]string{
-	"20060102": time.DateOnly, "200601021504": "2006-01-02T15:04", "20060102150405": "2006-01-02T15:04:05",
+// parseNumber reads an integer as milliseconds, and a number with a fraction in the unit that suits its size.
+func parseNumber(text string) (ms int64, ok bool) {
+	if decimalNumber().MatchString(text) {
+		n, err := strconv.ParseFloat(strings.Replace(text, ",", ".", 1), 64)
+		if err != nil || n >= 1<<63 {
+			return 0, false
+		}
+		unit, _ := GuessUnit(int64(n))
+		const roundingError = 0.0005 // of a float64 of this size, in ms
+		return int64(n*float64(unit)/float64(time.Millisecond) + roundingError), true
+	}
+	if groupedMs().MatchString(text) {
+		text = strings.ReplaceAll(text, text[1:2], "")
+	}
+	ms, err := strconv.ParseInt(text, 10, 64)
+	return ms, err == nil
 }
 
-// unitWarning suggests what the user meant if n is implausible as milliseconds. Otherwise it returns "".
-func unitWarning(n int64, zone *time.Location) string {
-	for digits, spelled := range digitDates {
-		if t, err := time.Parse(digits, strconv.FormatInt(n, 10)); err == nil && t.Year()/100 == 20 &&
-			len(strconv.FormatInt(n, 10)) == len(digits) {
-			return fmt.Sprintf("%d ms is %s; if a date is meant, give %s", n, FormatTime(n, zone), t.Format(spelled))
+// normalize undoes what input methods and copying do to a text: it replaces other forms of digits, signs and spaces by
+// ASCII, and removes invisible characters and surrounding quotes.
+func normalize(text string) string {
+	text = strings.Map(func(r rune) rune {
+		switch {
+		case unicode.Is(unicode.Cf, r):
+			return -1
+		case unicode.Is(unicode.Dash, r):
+			return '-'
+		case unicode.In(r, unicode.Quotation_Mark) && r != '\'':
+			return '"'
+		case r == '\u2236': // the ratio sign, which desktop clocks use
+			return ':'
 		}
-	}
-	guess, unit := GuessUnit(n)
-	switch {
-	case n == -1:
-		return `-1 is read as a timestamp, not as Kafka's "latest": for the end of the log, give latest`
-	case n >= -10 && n <= 0 || guess == time.Millisecond:
-		return ""
-	case guess == time.Second:
-		return fmt.Sprintf("%d ms is %s; if seconds are meant (%s), give %d", n, FormatTime(n, zone),
-			FormatTime(n*1000, zone), n*1000)
-	}
-	divisor := int64(time.Millisecond / guess)
-	return fmt.Sprintf("%d ms is beyond the year 5000; if %s are meant (%s), give %d", n, unit,
-		FormatTime(n/divisor, zone), n/divisor)
+		for _, zero := range "\u0660\u06f0\u0966" { // Arabic, Persian and Devanagari
+			if zero <= r && r <= zero+9 {
+				return '0' + r - zero
+			}
+		}
+		return r
+	}, norm.NFKC.String(text))
+	return strings.Trim(strings.Join(strings.Fields(text), " "), " []\"'`,;")
+}
+
+// pattern compiles a case-insensitive regular expression on first use.
+func pattern(expression string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("(?i)" + expression) })
+}
+
+// atoi converts a few digits that a pattern has matched. An optional group that is absent counts as 0.
+func atoi(digits string) int {
+	n, _ := strconv.Atoi(digits)
+	return n
 }

@@ -1,93 +1,200 @@
 package human
 
 import (
+	"errors"
+	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
-// In dayLayouts, % stands for the time of day. Forms such as 01/02/2026 are left out, because they are ambiguous.
 var (
-	dayLayouts = []string{
-		"2006-1-2 %", "2006-01-02T%", "2006/1/2 %", "20060102T%", "Jan 2 2006 %", "January 2 2006 %", "2 Jan 2006 %",
-		"2 January 2006 %", "Jan 2 % 2006", "2 Jan % 2006", "% 2006-1-2",
-	}
-	clockLayouts  = []string{"15:04:05", "15:04", "150405", "3:04:05 PM", "3:04 PM", "3:04PM", "3 PM", "3PM", ""}
-	offsetLayouts = []string{"Z07:00", "Z0700", "Z07"}
-	weekdays      = []string{"MON", "TUE", "WED", "THU", "FRI", "SAT", "SUN"}
+	errNoSuchDay   = errors.New("is not a time: the calendar has no such day")
+	errNoSuchClock = errors.New("is not a time: there is no such time of day")
 )
 
-// parseCalendar parses a day, a time of day or both, with an optional zone. A day is a date, "today" or "yesterday".
-// The day and the zone default to those of now.
-func parseCalendar(text string, now time.Time) (time.Time, bool) {
-	var words []string
-	home := now
-	for word := range strings.FieldsSeq(text) {
-		word = strings.TrimSuffix(word, ",")
-		if zone := parseZone(word, home); zone != nil {
-			now = now.In(zone)
-		} else if word = strings.ToUpper(word); word != "AT" && (!slices.Contains(weekdays, word) || !hasYear(text)) {
-			words = append(words, word)
-		}
+// parseCalendar parses a day, a time of day or both, with an optional zone. Each part of the text either determines the
+// result or is checked against it.
+func (p *timeParser) parseCalendar(text string) (time.Time, error) {
+	f := calendarFields{timeParser: p}
+	if !f.scan(text) || len(f.clocks) > 1 || len(f.halfDays) > len(f.clocks) {
+		return time.Time{}, ErrTimeSyntax
 	}
-	if len(words) == 0 {
-		return now, false
+	day, err := f.day()
+	if err != nil {
+		return day, err
 	}
-	noon := time.Date(now.Year(), now.Month(), now.Day(), 12, 0, 0, 0, time.UTC)
-	today, yesterday := noon.Format(time.DateOnly), noon.AddDate(0, 0, -1).Format(time.DateOnly)
-	text = strings.NewReplacer("TODAY", today, "YESTERDAY", yesterday, "NOON", "12:00").Replace(strings.Join(words, " "))
-	if t, ok := parseDated(text, now.Location()); ok {
-		return t, true
+	sinceMidnight, err := f.timeOfDay()
+	if err != nil {
+		return day, err
 	}
-	return parseDated(today+" "+text, now.Location())
+	z := f.bestZone(attachedOffset)
+	if z.zone == nil {
+		return day, fmt.Errorf("is ambiguous: %s does not identify one time zone; replace it with an offset such as "+
+			"+08:00 or a name such as Asia/Shanghai", z.text)
+	}
+	t := f.inZone(day.Add(sinceMidnight), z.zone)
+	f.checkZones(t, z)
+	if day.Year() < 1970 {
+		f.warnf("the year is read as %d, which is before 1970", day.Year())
+	}
+	if len(f.numbers)+len(f.relativeDays) == 0 && InFuture(t.UnixMilli(), f.now.UnixMilli()) {
+		f.warnf("%s is read as today, which is in the future; for the day before, give %q", text, "yesterday "+text)
+	}
+	return t, nil
 }
 
-// hasYear reports whether a word begins with a year. Only then can a weekday be dropped without changing the day.
-func hasYear(text string) bool {
-	return slices.ContainsFunc(strings.Fields(text), func(word string) bool {
-		_, err := time.Parse("2006", word[:min(len(word), 4)])
-		return err == nil
-	})
+// day returns the date, as midnight in UTC.
+func (f *calendarFields) day() (day time.Time, err error) {
+	now := f.now
+	if z := f.bestZone(separateOffset); z.zone != nil {
+		now = now.In(z.zone)
+	}
+	today := time.Date(now.Year(), now.Month(), now.Day(), 0, 0, 0, 0, time.UTC)
+	switch {
+	case len(f.numbers) == 0 && len(f.relativeDays) == 1:
+		day = today.AddDate(0, 0, f.relativeDays[0])
+	case len(f.relativeDays) > 0:
+		return day, ErrTimeSyntax
+	case len(f.numbers)+len(f.names) == 0 && len(f.clocks) > 0:
+		return today, nil
+	case len(f.numbers) == 3:
+		day, err = f.numericDate()
+	default:
+		day, err = f.namedDate(today)
+	}
+	for _, name := range f.names {
+		if weekdays := weekdaysOf(name); weekdays == nil {
+			return day, ErrTimeSyntax
+		} else if !slices.Contains(weekdays, int(day.Weekday())) {
+			f.warnf("%s is a %s, not a %s; the date is used", day.Format(time.DateOnly), day.Weekday(),
+				time.Weekday(weekdays[0]))
+		}
+	}
+	return day, err
 }
 
-func parseDated(text string, zone *time.Location) (time.Time, bool) {
-	for _, day := range dayLayouts {
-		for _, clock := range clockLayouts {
-			offsets := []string{""}
-			if clock != "" {
-				offsets = append(offsets, offsetLayouts...)
-			}
-			for _, offset := range offsets {
-				layout := strings.TrimSpace(strings.Replace(day, "%", clock+offset, 1))
-				if t, err := time.ParseInLocation(layout, text, zone); err == nil {
-					return t, true
-				}
-			}
-		}
+func isYear(digits string) bool { return len(digits) == 4 }
+
+func (f *calendarFields) numericDate() (time.Time, error) {
+	a, b, c := atoi(f.numbers[0]), atoi(f.numbers[1]), atoi(f.numbers[2])
+	if !f.joined {
+		return time.Time{}, ErrTimeSyntax
 	}
-	return time.Time{}, false
+	if isYear(f.numbers[0]) {
+		return date(a, time.Month(b), c)
+	}
+	dayFirst, errDayFirst := date(c, time.Month(b), a)
+	monthFirst, errMonthFirst := date(c, time.Month(a), b)
+	switch one, other := dayFirst.Format(time.DateOnly), monthFirst.Format(time.DateOnly); {
+	case errDayFirst != nil:
+		return monthFirst, errMonthFirst
+	case errMonthFirst != nil || a == b:
+	case f.dotted: // nearly everybody who writes dots puts the day first
+		f.warnf("the date is read as %s, with the day first; if the month is first, give %s", one, other)
+	default:
+		return dayFirst, fmt.Errorf("is ambiguous: write the date as %s or %s", one, other)
+	}
+	return dayFirst, nil
 }
 
-// parseZone returns the zone that a word names, or nil. An abbreviation such as CST means different zones in different
-// countries, so it counts only if the zone of now uses it.
-func parseZone(word string, now time.Time) *time.Location {
-	upper := strings.ToUpper(word)
-	if upper == "UTC" || upper == "GMT" {
-		return time.UTC
+// namedDate takes the month out of names. It is the last one that fits, because "mar" may also be a leading Tuesday.
+func (f *calendarFields) namedDate(today time.Time) (time.Time, error) {
+	at := len(f.names) - 1
+	for at >= 0 && monthOf(f.names[at]) == 0 {
+		at--
 	}
-	for _, layout := range offsetLayouts {
-		if t, err := time.ParseInLocation(layout, strings.TrimPrefix(upper, "UTC"), time.UTC); err == nil {
-			return t.Location()
+	if at < 0 {
+		return today, ErrTimeSyntax
+	}
+	name, year := f.names[at], slices.IndexFunc(f.numbers, isYear)
+	f.names = slices.Delete(f.names, at, at+1)
+	if len(f.numbers) == 2 && year >= 0 {
+		return date(atoi(f.numbers[year]), monthOf(name), atoi(f.numbers[1-year]))
+	}
+	if len(f.numbers) != 1 || year >= 0 || name == "ago" { // "2 ago" is no day in August
+		return today, ErrTimeSyntax
+	}
+	day, err := date(today.Year(), monthOf(name), atoi(f.numbers[0]))
+	if day.After(today.AddDate(0, 0, 1)) {
+		day, err = date(today.Year()-1, monthOf(name), atoi(f.numbers[0]))
+		f.warnf("the date has no year, and is read as %s", day.Format(time.DateOnly))
+	}
+	return day, err
+}
+
+func date(year int, month time.Month, day int) (time.Time, error) {
+	t := time.Date(year, month, day, 0, 0, 0, 0, time.UTC)
+	if t.Month() != month || t.Day() != day {
+		return t, errNoSuchDay
+	}
+	return t, nil
+}
+
+func (f *calendarFields) timeOfDay() (time.Duration, error) {
+	if len(f.clocks) == 0 {
+		return 0, nil
+	}
+	c := f.clocks[0]
+	for _, half := range f.halfDays {
+		if c.hour > 12 && half == 0 || c.hour > 23 {
+			return 0, errNoSuchClock
+		}
+		c.hour = c.hour%12 + half
+	}
+	if c.hour > 23 && c != (clock{hour: 24}) || c.minute > 59 || c.second > 59 {
+		return 0, errNoSuchClock
+	}
+	return time.Duration(((c.hour*60+c.minute)*60+c.second)*1000+c.ms) * time.Millisecond, nil
+}
+
+// bestZone returns the last zone of the highest rank up to a limit, or else the default zone.
+func (f *calendarFields) bestZone(limit zoneRank) namedZone {
+	best := namedZone{zone: f.now.Location()}
+	for _, z := range f.zones {
+		if best.rank <= z.rank && z.rank <= limit {
+			best = z
 		}
 	}
-	for months := range 12 {
-		if name, offset := now.AddDate(0, -months, 0).Zone(); name == upper {
-			return time.FixedZone(name, offset)
+	return best
+}
+
+// inZone returns the instant at which the clocks of zone show wall, which is given in UTC. A time that the clocks skip
+// moves forward by the length of the gap, as in Java.
+func (f *calendarFields) inZone(wall time.Time, zone *time.Location) time.Time {
+	withOffsetOf := func(days int) time.Time { return wall.Add(-offsetAt(wall.AddDate(0, 0, days), zone)).In(zone) }
+	showsWall := func(t time.Time) bool { return t.Add(offsetAt(t, zone)).Equal(wall) }
+	t := time.Date(wall.Year(), wall.Month(), wall.Day(), wall.Hour(), wall.Minute(), wall.Second(), wall.Nanosecond(),
+		zone)
+	if !showsWall(t) {
+		if t = withOffsetOf(-1); len(f.clocks) > 0 {
+			f.warnf("%s does not exist, because the clocks go forward; %s is used", wall.Format(time.DateTime),
+				t.Format(time.RFC3339Nano))
+		}
+		return t
+	}
+	for _, other := range []time.Time{withOffsetOf(-1), withOffsetOf(1)} {
+		if showsWall(other) && !other.Equal(t) {
+			f.warnf("this time occurs twice, and %s is used; for the other one, give %s", t.Format(time.RFC3339Nano),
+				other.Format(time.RFC3339Nano))
 		}
 	}
-	if !strings.Contains(word, "/") {
-		return nil
+	return t
+}
+
+// checkZones warns if the zone that is used for t may not be the one that is meant.
+func (f *calendarFields) checkZones(t time.Time, used namedZone) {
+	offset := offsetAt(t, used.zone)
+	for _, z := range f.zones {
+		if z.zone != nil && !z.shared && offsetAt(t, z.zone) != offset {
+			f.warnf("%s is ignored, because it means %s and contradicts %s", z.text, t.In(z.zone).Format("-07:00"), used.text)
+		}
 	}
-	zone, _ := time.LoadLocation(word) // nil if there is none
-	return zone
+	switch {
+	case used.region != nil && offsetAt(t, used.region) != offset:
+		f.warnf("%s is read as %s, but %s applies at that time; give that if local time is meant", used.text,
+			t.Format("-07:00"), t.In(used.region).Format("MST (-07:00)"))
+	case used.shared:
+		f.warnf("%s is read as %s, as in %s; for another country, give the offset", used.text, t.Format("-07:00"),
+			used.region)
+	}
 }

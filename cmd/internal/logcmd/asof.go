@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/internal/human"
 	"tidemark/internal/offline/rescue"
 )
 
@@ -57,6 +58,9 @@ func (o *options) asOf(ctx context.Context, args []string, as rescue.AsOfOptions
 	return o.rescue(dirs, apply, "", func(r rescue.Options) (*rescue.Summary, error) {
 		if as.TimeMs, err = o.instant(args[0], r.Zone); err != nil {
 			return nil, err
+		}
+		if human.InFuture(as.TimeMs, o.env.Now().UnixMilli()) {
+			o.warnOfInput("the time is in the future, so the copy undoes nothing; check the date and --zone")
 		}
 		return rescue.AsOf(ctx, dirs, r, as)
 	})

@@ -30,6 +30,10 @@ the log, and none without a timestamp. Records are printed in the order of their
 --format json   one object per record (the same as --json)
 --format hex    a hex dump of key and value
 
+--key and --grep take regular expressions; --key-equals takes a whole key literally. All three
+also find binary data as any tool prints it: 0x00c8, "00 c8", Base64, or in quotes with escapes.
+A warning names the first record that has the text only literally or in another notation.
+
 --decode shows keys and values that were written with a schema registry (Avro, Protobuf, JSON
 Schema) as JSON. It reads the schemas from the folder _schemas-0 in the same directory. --key
 and --grep then search that JSON. --json adds the fields decodedKey and decodedValue.
@@ -43,11 +47,13 @@ Damage is reported on standard error and skipped.
 
 const catExample = `  tidemark log cat --from 1000 --to 1100 /var/lib/kafka/orders-0
   tidemark log cat --from "time:2h ago" --grep 'error|fatal' /var/lib/kafka/logs-3
+  tidemark log cat --key-equals a+b@example.org --topic users /var/lib/kafka
   tidemark log cat --decode --grep '"country":"NO"' /var/lib/kafka/orders-0
   tidemark log cat --format json --isolation read_committed --limit 10 /var/lib/kafka/orders-0`
 
 type catOptions struct {
 	from, to, key, grep, format, isolation string
+	keyEquals                              *string // nil if not given; a key may be empty
 	limit                                  int64
 	control                                bool
 	decodeFlags
@@ -60,22 +66,29 @@ var (
 
 func catCommand(o *options) *cobra.Command {
 	var a catOptions
+	var keyEquals string
 	c := &cobra.Command{
 		Use: "cat DIR...", Short: "Print records of a range of offsets or times",
 		Long: catHelp, Example: catExample,
-		RunE: func(_ *cobra.Command, args []string) error { return o.cat(args, a) },
+		RunE: func(c *cobra.Command, args []string) error {
+			if c.Flags().Changed("key-equals") {
+				a.keyEquals = &keyEquals
+			}
+			return o.cat(args, a)
+		},
 	}
 	f := c.Flags()
 	f.StringVar(&a.from, "from", "", "first OFFSET or TIME")
 	f.StringVar(&a.to, "to", "", "OFFSET or TIME to stop before")
 	f.StringVar(&a.key, "key", "", "only records whose key matches this regular expression")
+	f.StringVar(&keyEquals, "key-equals", "", "only records with exactly this `KEY`; give a binary key as 0x00c8")
 	f.StringVar(&a.grep, "grep", "", "only records whose key, value or headers match this regular expression")
 	f.StringVar(&a.format, "format", "text", strings.Join(catFormats, ", "))
 	f.StringVar(&a.isolation, "isolation", isolations[0], strings.Join(isolations, " or "))
 	f.Int64Var(&a.limit, "limit", 0, "stop after this many records per partition (0: no limit)")
 	f.BoolVar(&a.control, "control", false, "show control records too")
 	a.addTo(c)
-	noFiles(c, "from", "to", "key", "grep", "limit")
+	noFiles(c, "from", "to", "key", "key-equals", "grep", "limit")
 	_ = c.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(catFormats, cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("isolation", cobra.FixedCompletions(isolations, cobra.ShellCompDirectiveNoFileComp))
 	return c
@@ -85,6 +98,9 @@ func (o *options) cat(args []string, a catOptions) error {
 	if !slices.Contains(catFormats, a.format) || !slices.Contains(isolations, a.isolation) {
 		return fmt.Errorf("--format must be one of %s, and --isolation must be %s",
 			strings.Join(catFormats, ", "), strings.Join(isolations, " or "))
+	}
+	if a.key != "" && a.keyEquals != nil {
+		return errors.New("give either --key or --key-equals")
 	}
 	if a.limit < 0 {
 		return fmt.Errorf("--limit %d: must be 0 or more", a.limit)
@@ -96,8 +112,8 @@ func (o *options) cat(args []string, a catOptions) error {
 	if err != nil {
 		return err
 	}
-	out := bufio.NewWriterSize(o.env.Stdout, 64<<10)
-	return o.scanEach("cat", args, in, a, func(s scan) error {
+	out := &watchedWriter{Writer: bufio.NewWriterSize(o.env.Stdout, 64<<10)}
+	err = o.scanEach("cat", args, in, a, func(s scan) error {
 		p := recordPrinter{target: s.target, zone: in.zone}
 		if len(in.targets) > 1 {
 			p.prefix = printable.Line(s.target.Name()) + "\t"
@@ -110,6 +126,20 @@ func (o *options) cat(args []string, a catOptions) error {
 		}
 		return errors.Join(inspect.Print(o.fs, s.target, s.config, s.wanted, s.registry, format, out), out.Flush())
 	})
+	if err == nil && !out.used {
+		o.explainEmptyRange(in, a, in.targets...)
+	}
+	return err
+}
+
+type watchedWriter struct {
+	*bufio.Writer
+	used bool
+}
+
+func (w *watchedWriter) Write(p []byte) (int, error) {
+	w.used = true
+	return w.Writer.Write(p)
 }
 
 // catLine is a record with its partition, as JSON.

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/rescue"
 )
 
@@ -19,7 +21,8 @@ record must match both. The search reads each segment once, and stops at damage.
 Keys that were written with a schema registry need --decode, which works as in "tidemark log
 cat". --key then takes the key's JSON as cat shows it, or the only value in it: customer-17
 matches "customer-17" and {"id":"customer-17"}. A line that begins with "left:" reports keys
-that could not be compared, and keys that have more fields than you gave.
+that could not be compared, keys that have more fields than you gave, and keys that are only
+printed like --key, such as 0x00c8. For those it names the --key-base64 that removes them.
 
 All other records keep their offsets, and consumers skip the gaps as in a compacted topic. The
 log end, compression, producers' sequence numbers and transactions stay as they are. In a
@@ -71,6 +74,7 @@ func (f cutFlags) selection() (which rescue.CutOptions, err error) {
 	}
 	for _, key := range f.keys {
 		which.Keys = append(which.Keys, []byte(key))
+		which.Lookalikes = append(which.Lookalikes, inspect.PrintedAs(key)...)
 	}
 	for _, text := range f.encodedKeys {
 		key, err := base64.StdEncoding.DecodeString(text)
@@ -98,6 +102,20 @@ func (o *options) cut(ctx context.Context, args []string, f cutFlags) error {
 		return err
 	}
 	return o.rescue(args, f.apply, "no record matches", func(r rescue.Options) (*rescue.Summary, error) {
+		in.zone = r.Zone
+		o.checkCutOffsets(in, strings.Join(f.offsets, ","), which.Offsets)
 		return rescue.Cut(ctx, in.targets, r, which)
 	})
+}
+
+// groupedNumber matches a number with thousands separators, unless it could be a list of three-digit offsets.
+var groupedNumber = cli.Pattern(`(^|-)[1-9]\d?(,\d{3})+($|-)|,0\d\d`)
+
+func (o *options) checkCutOffsets(in input, text string, ranges [][2]int64) {
+	if groupedNumber().MatchString(text) {
+		o.warnOfInput("--offset " + text + " is read as a list; if the commas separate thousands, leave them out")
+	}
+	for _, r := range ranges {
+		o.checkOffset(in, "--offset", r[1], "look up its offset with log find --time")
+	}
 }

@@ -63,7 +63,7 @@ func (o *options) diff(args []string, a diffOptions) error {
 	if err != nil {
 		return err
 	}
-	r, err := o.bounds(a.from, a.to, in.zone)
+	r, err := o.bounds(a.from, a.to, in)
 	if err != nil {
 		return err
 	}
@@ -79,6 +79,9 @@ func (o *options) diff(args []string, a diffOptions) error {
 		c, err := inspect.Diff(o.fs, pairs[t.Dir].a, pairs[t.Dir].b, cfg, r, bar.add)
 		if err != nil {
 			return err
+		}
+		if c.Result == inspect.DiffSame && c.Equal == 0 {
+			o.explainEmptyRange(in, catOptions{from: a.from, to: a.to}, t)
 		}
 		if accepted := c.Result == inspect.DiffSame || c.Result == inspect.DiffRange && a.common; !accepted {
 			status = &cli.Exit{Code: 1}

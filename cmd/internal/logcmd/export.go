@@ -89,6 +89,9 @@ func (o *options) exportFolder(from scan, out string) error {
 	_, err := o.fs.Stat(filepath.Join(out, layout.MetaPropertiesFile))
 	fsys := o.writing(err == nil) // elsewhere the result belongs to the user
 	s, err := inspect.Export(fsys, from.target, from.config, from.wanted.Range, out, o.env.Now(), from.wanted.Progress)
+	if errors.Is(err, inspect.ErrEmptyRange) {
+		from.explainEmptyRange()
+	}
 	if err != nil {
 		return fmt.Errorf("export %s: %w", from.target.Name(), err)
 	}
@@ -111,6 +114,9 @@ func (o *options) exportParquet(from scan, out string) error {
 	s, err := inspect.ExportParquet(o.fs, from.target, from.config, from.wanted, from.registry, out)
 	if err != nil {
 		return fmt.Errorf("export %s: %w", from.target.Name(), err)
+	}
+	if s.Records == 0 {
+		from.explainEmptyRange()
 	}
 	if o.json {
 		return o.emit(s)

@@ -22,7 +22,8 @@ const findHelp = `Find looks a record up by its time or its offset, as a broker 
 or after a time. The parsed time is printed on standard error. These forms work:
   14:00, today, "yesterday 14:00", "2026-11-30 12:00"    in --zone
   2026-11-30T12:00:00Z, "2026-11-30 12:00 +0100", "14:00 UTC", the output of date
-  now, "2h ago", -2h, now-2h
+  "30.11.2026 12:00", "30/Nov/2026:12:00:00 +0100", and other unambiguous dates
+  now, "2h ago", -2h, now-2h, PT2H
   1796040000000 (milliseconds since 1970), @1796040000 (seconds)
   earliest, latest    the first and the last record
   max                 the first record with the largest timestamp
@@ -106,6 +107,9 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 	in, err := o.openRecords(args)
 	if err != nil {
 		return err
+	}
+	if q.Offset != nil {
+		o.checkOffset(in, "--offset", *q.Offset, "give --time")
 	}
 	var first *inspect.FindResult
 	err = o.each(in.targets, func(t target.Target) error {

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/java/textfile"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/rescue"
 	"tidemark/internal/offline/target"
 )
 
@@ -67,17 +68,27 @@ func ParseSet(pairs []string) (map[string]string, error) {
 	return set, nil
 }
 
-// location returns the time zone of --zone.
+// warnOfInput reports an argument that may not mean what the user intends.
+func (o *options) warnOfInput(text string) {
+	fmt.Fprintln(o.env.Stderr, "warning:", text)
+	if o.json && o.warnsInJSON {
+		_ = o.emit(rescue.Warning{Type: "warning", Kind: "input", What: text}) // the output remembers a failed write
+	}
+}
+
+// location returns the time zone of --zone. Only the first call warns.
 func (o *options) location() (*time.Location, error) {
-	zone, err := time.LoadLocation(o.zone)
+	if o.parsedZone != nil {
+		return o.parsedZone, nil
+	}
+	zone, err := human.ParseZone(o.zone, o.env.Now(), o.warnOfInput)
 	if err != nil {
-		return nil, fmt.Errorf("--zone %s: no such time zone; use UTC, Local or a name such as Europe/Berlin", o.zone)
+		return nil, fmt.Errorf("--zone: %w", err)
 	}
-	if name := os.Getenv("TZ"); zone == time.Local && !o.zoneChecked && !knownZone(strings.TrimPrefix(name, ":")) {
-		fmt.Fprintf(o.env.Stderr, "warning: TZ=%s is not a known time zone, so times are in UTC; use a name such as "+
-			"Europe/Berlin\n", name)
+	if name := os.Getenv("TZ"); zone == time.Local && !knownZone(strings.TrimPrefix(name, ":")) {
+		o.warnOfInput("TZ=" + name + " is not a known time zone, so times are in UTC; use a name such as Europe/Berlin")
 	}
-	o.zoneChecked = true
+	o.parsedZone = zone
 	return zone, nil
 }
 
@@ -92,23 +103,28 @@ func knownZone(name string) bool {
 
 // instant parses a time argument. It echoes the result on standard error, so that the user can spot a wrong zone.
 func (o *options) instant(text string, zone *time.Location) (int64, error) {
-	t, err := human.ParseTime(text, zone, o.env.Now())
+	var warnings []string
+	ms, err := human.ParseTime(text, zone, o.env.Now(), func(warning string) { warnings = append(warnings, warning) })
+	if errors.Is(err, human.ErrTimeSyntax) {
+		err = fmt.Errorf(`%w: give a date with the year first ("2026-11-30 12:00", in --zone or followed by UTC, +01:00 `+
+			`or Europe/Berlin), "yesterday 14:00", "2h ago", now, or milliseconds since 1970`, err)
+	}
 	if err != nil {
 		return 0, err
 	}
-	fmt.Fprintf(o.env.Stderr, "time: %s (%d ms)\n", human.FormatTime(t.Ms, zone), t.Ms)
-	if t.Warning != "" {
-		fmt.Fprintln(o.env.Stderr, "warning:", t.Warning)
+	fmt.Fprintf(o.env.Stderr, "time: %s (%d ms)\n", human.FormatTime(ms, zone), ms)
+	for _, warning := range warnings {
+		o.warnOfInput(warning)
 	}
-	return t.Ms, nil
+	return ms, nil
 }
 
 // bounds reads --from and --to.
-func (o *options) bounds(from, to string, zone *time.Location) (r inspect.Range, err error) {
-	if r.FromOffset, r.FromTime, err = o.bound("--from", from, zone); err != nil {
+func (o *options) bounds(from, to string, in input) (r inspect.Range, err error) {
+	if r.FromOffset, r.FromTime, err = o.bound("--from", from, in); err != nil {
 		return r, err
 	}
-	if r.ToOffset, r.ToTime, err = o.bound("--to", to, zone); err != nil {
+	if r.ToOffset, r.ToTime, err = o.bound("--to", to, in); err != nil {
 		return r, err
 	}
 	if backwards(r.FromOffset, r.ToOffset) || backwards(r.FromTime, r.ToTime) {
@@ -120,7 +136,7 @@ func (o *options) bounds(from, to string, zone *time.Location) (r inspect.Range,
 func backwards(from, to *int64) bool { return from != nil && to != nil && *from > *to }
 
 // bound reads an offset or a time. A plain number is an offset, unless "time:" precedes it.
-func (o *options) bound(flag, text string, zone *time.Location) (offset, ms *int64, err error) {
+func (o *options) bound(flag, text string, in input) (offset, ms *int64, err error) {
 	at := strings.TrimPrefix(text, "time:")
 	n, notNumber := strconv.ParseInt(text, 10, 64)
 	switch {
@@ -133,9 +149,10 @@ func (o *options) bound(flag, text string, zone *time.Location) (offset, ms *int
 	case notNumber == nil && n < 0:
 		return nil, nil, fmt.Errorf("%s %s: must be an offset, a time, earliest or latest", flag, text)
 	case notNumber == nil:
+		o.checkOffset(in, flag, n, "give "+flag)
 		return &n, nil, nil
 	}
-	if n, err = o.instant(at, zone); err != nil {
+	if n, err = o.instant(at, in.zone); err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", flag, err)
 	}
 	return nil, &n, nil

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -58,7 +59,8 @@ type options struct {
 	tiers      tiers
 
 	stdout, stderr *output // the streams of env
-	zoneChecked    bool
+	parsedZone     *time.Location
+	warnsInJSON    bool // the subcommand's JSON has objects of type "warning"
 }
 
 func newOptions(env *cli.Env) *options {
@@ -84,7 +86,7 @@ func Command(env *cli.Env) *cobra.Command {
 	f := c.PersistentFlags()
 	f.BoolVar(&o.json, "json", false, "print one JSON object per line instead of text")
 	f.StringVar(&o.zone, "zone", "Local",
-		"`ZONE` of dates in arguments and output: UTC, Local or a name such as Europe/Berlin")
+		"`ZONE` of dates in arguments and output: UTC, Local, +08:00 or a name such as Europe/Berlin")
 	f.StringSliceVar(&o.topics, "topic", nil, "only topics with these `NAMES`; * and ? match as in a shell")
 	f.Var(&o.parts, "partition", "only partitions with these `NUMBERS`, such as 0,3-5")
 	f.StringArrayVar(&o.set, "set", nil, "`KEY=VALUE`, a topic config that applies to all topics")

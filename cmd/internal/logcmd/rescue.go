@@ -30,6 +30,7 @@ of the job is left; 2 refused or failed.`
 func (o *options) rescue(dirs []string, apply bool, idle string,
 	tool func(rescue.Options) (*rescue.Summary, error)) error {
 	secretfile.RestrictNewFiles()
+	o.warnsInJSON = true
 	zone, err := o.location()
 	if err != nil {
 		return err

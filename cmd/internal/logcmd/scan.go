@@ -3,8 +3,8 @@ package logcmd
 import (
 	"fmt"
 	"regexp"
-	"time"
 
+	"tidemark/internal/human/shell"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
@@ -17,11 +17,13 @@ type scan struct {
 	config   commitlog.Config
 	wanted   inspect.CatOptions
 	registry *schemas.Registry // nil without --decode
+
+	explainEmptyRange func()
 }
 
 // scanEach evaluates the flags that select and decode records, and calls read for each partition under a progress bar.
 func (o *options) scanEach(what string, args []string, in input, a catOptions, read func(scan) error) error {
-	wanted, err := o.catFilter(a, in.zone)
+	wanted, err := o.catFilter(a, in)
 	if err != nil {
 		return err
 	}
@@ -34,24 +36,27 @@ func (o *options) scanEach(what string, args []string, in input, a catOptions, r
 	wanted.Progress = bar.add
 	return o.each(in.targets, func(t target.Target) error {
 		config, _ := in.settings.Topic(t)
-		return read(scan{t, config, wanted, registry})
+		return read(scan{t, config, wanted, registry, func() { o.explainEmptyRange(in, a, t) }})
 	})
 }
 
-func (o *options) catFilter(a catOptions, zone *time.Location) (w inspect.CatOptions, err error) {
-	if w.Range, err = o.bounds(a.from, a.to, zone); err != nil {
+func (o *options) catFilter(a catOptions, in input) (w inspect.CatOptions, err error) {
+	if w.Range, err = o.bounds(a.from, a.to, in); err != nil {
 		return w, err
 	}
 	w.Committed, w.Control, w.Limit = a.isolation == "read_committed", a.control, a.limit
 	w.Warn = func(text string) { fmt.Fprintln(o.env.Stderr, "warning:", text) }
+	if a.keyEquals != nil {
+		w.Keys = inspect.NewKeyTerm(*a.keyEquals, o.warnOfInput)
+	}
 	if a.key != "" {
-		if w.Keys, err = regexp.Compile(a.key); err != nil {
-			return w, fmt.Errorf("--key: %w", err)
+		if w.Keys, err = inspect.NewPatternTerm(a.key, regexp.Compile, o.warnOfInput); err != nil {
+			return w, fmt.Errorf("--key: %w; for a literal key, give --key-equals %s", err, shell.Quote(a.key))
 		}
 	}
 	if a.grep != "" {
-		if w.Grep, err = regexp.Compile(a.grep); err != nil {
-			return w, fmt.Errorf("--grep: %w", err)
+		if w.Grep, err = inspect.NewPatternTerm(a.grep, regexp.Compile, o.warnOfInput); err != nil {
+			return w, fmt.Errorf("--grep: %w; for literal text, give --grep %s", err, shell.Quote(regexp.QuoteMeta(a.grep)))
 		}
 	}
 	return w, nil

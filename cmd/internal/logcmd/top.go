@@ -70,6 +70,7 @@ func (o *options) top(args []string, a catOptions, top inspect.Top) error {
 	}
 	if err == nil {
 		fmt.Fprintf(o.env.Stderr, "the range has no %s of more than 0 bytes\n", top.By)
+		o.explainEmptyRange(in, a, in.targets...)
 	}
 	return err
 }

@@ -73,11 +73,11 @@ var (
 func (s *Site) serveConsole(w http.ResponseWriter, r *http.Request, v *view) {
 	switch page, err := s.visit(r.Context(), v); {
 	case errors.Is(err, errNoSuch):
-		s.fail(w, http.StatusNotFound, err)
+		s.fail(w, v, http.StatusNotFound, err)
 	case err != nil:
-		s.fail(w, http.StatusServiceUnavailable, err)
+		s.fail(w, v, http.StatusServiceUnavailable, err)
 	default:
-		s.answer(w, http.StatusOK, page.Title.Text, sitePage{Console: page})
+		s.answer(w, v, http.StatusOK, page.Title.Text, sitePage{Console: page})
 	}
 }
 

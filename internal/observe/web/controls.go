@@ -1,6 +1,10 @@
 package web
 
-import "strconv"
+import (
+	"strconv"
+
+	"tidemark/internal/human"
+)
 
 // controls is the choice of the unit and of the span.
 type controls struct {
@@ -47,11 +51,21 @@ func (v *view) timeForm() *timeForm {
 		Node: v.values.Get("node"), CurrentZone: v.now.Format("MST")}
 }
 
-// readable returns a time of the address for the field of a form.
+// readable returns a time of the address for the field of a form. Submitting the form must neither change the time nor
+// drop a warning about it.
 func (v *view) readable(key string, ms int64) string {
 	text := v.values.Get(key)
-	if _, err := strconv.Atoi(text); err == nil && ms != unset {
-		return v.format(ms, toFraction)
+	if _, err := strconv.Atoi(text); err != nil || ms == unset || !v.isUnambiguous(text) {
+		return text
 	}
-	return text
+	if local := v.format(ms, toFraction); v.isUnambiguous(local) {
+		return local
+	}
+	return v.format(ms, toFraction+" -07:00")
+}
+
+func (v *view) isUnambiguous(text string) bool {
+	warned := false
+	_, err := human.ParseTime(text, v.now.Location(), v.now, func(string) { warned = true })
+	return err == nil && !warned
 }

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -53,6 +54,7 @@ func (w *whereabouts) gather(ctx context.Context, q recordsQuestion) gathering {
 			}
 		}
 		g.Bytes, g.Undecoded = g.Bytes+a.Bytes, g.Undecoded || a.Undecoded
+		g.Instead = cmp.Or(g.Instead, a.Instead)
 		if q.Show == showTail {
 			g.takeNewest(a.Rows)
 		} else {

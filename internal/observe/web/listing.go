@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -90,6 +91,7 @@ func (l *listing) step(ctx context.Context, starts map[int32]int64) {
 	g := l.where.gather(ctx, recordsQuestion{Visitor: l.visitor, Topic: l.topic, Show: l.show, Starts: starts, At: l.at,
 		Span: l.span, Terms: l.terms, Rows: pageRecords - len(l.Rows), Bytes: stepBytes / int64(len(starts))})
 	l.Rows, l.Bytes, l.Undecoded = merge(l.Rows, g.Rows), l.Bytes+g.Bytes, l.Undecoded || g.Undecoded
+	l.Instead = cmp.Or(l.Instead, g.Instead)
 	maps.Copy(l.Places, g.Places)
 	maps.Copy(l.outOfSync, g.outOfSync)
 	for id, at := range g.Places {

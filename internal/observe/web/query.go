@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,6 +39,7 @@ type query struct {
 	gaps              int64 // the parts that the earlier pages of the list have left out
 	exact             bool
 	now               time.Time // in the zone of the view
+	warnings          []string  // about parameters that may not mean what the user intends
 }
 
 // maxParameter limits each parameter but "next", because every link of the page repeats them.
@@ -51,10 +54,11 @@ func parseQuery(values url.Values, now time.Time) (q query, err error) {
 			return q, fmt.Errorf("a parameter of the address is longer than %d bytes", maxParameter)
 		}
 	}
-	if name := strings.TrimSpace(values.Get("zone")); name != "" {
-		zone, err := time.LoadLocation(name)
+	q.checkParameters()
+	if name := values.Get("zone"); strings.TrimSpace(name) != "" {
+		zone, err := human.ParseZone(zoneWithoutPlus.ReplaceAllString(name, "$1+$2"), now, q.warnOf("zone"))
 		if err != nil {
-			return q, fmt.Errorf("%q is not a time zone: use UTC or a name such as Europe/Berlin", name)
+			return q, err
 		}
 		q.now = now.In(zone)
 	}
@@ -67,6 +71,7 @@ func parseQuery(values url.Values, now time.Time) (q query, err error) {
 		err = errEmptySpan
 	}
 	if q.show == showSearch || q.terms.Key+q.terms.Text != "" {
+		q.warnOfIgnored("a search", "at", "offset")
 		q.show, q.at, q.offset = showSearch, unset, unset
 	}
 	if q.show == "" && (q.at != unset || q.offset != unset) {
@@ -91,12 +96,48 @@ func (q *query) time(key string, into *int64) error {
 	if *into = unset; text == "" {
 		return nil
 	}
-	t, err := human.ParseTime(text, q.now.Location(), q.now)
-	if err != nil {
-		return fmt.Errorf(`%q is not a time: write it like "2026-11-30 14:03", "yesterday 14:00" or "2h ago"`, text)
+	ms, err := human.ParseTime(timeWithoutPlus.ReplaceAllString(text, "$1+$2"), q.now.Location(), q.now, q.warnOf(key))
+	if errors.Is(err, human.ErrTimeSyntax) {
+		err = fmt.Errorf(`%w: write it like "2026-11-30 14:03", "yesterday 14:00" or "2h ago"`, err)
 	}
-	*into = timeline.Clamp(t.Ms)
-	return nil
+	if err == nil {
+		*into = timeline.Clamp(ms)
+	}
+	return err
+}
+
+// A plus sign that is typed into a URL arrives as a space.
+var (
+	zoneWithoutPlus = regexp.MustCompile(`(?i)^(UTC|GMT|Etc/GMT)? ([\d:]+)$`)
+	timeWithoutPlus = regexp.MustCompile(`(\dT[\d:.]+) (\d\d(?::?\d\d)?)$`)
+)
+
+// warnOf returns the function that collects the warnings about a parameter.
+func (q *query) warnOf(key string) func(string) {
+	return func(text string) { q.warnings = append(q.warnings, fmt.Sprintf("Check %q: %s.", key, text)) }
+}
+
+// warnOfIgnored warns of those parameters that have a value.
+func (q *query) warnOfIgnored(by string, keys ...string) {
+	for _, key := range keys {
+		if q.values.Get(key) != "" {
+			q.warnOf(key)(by + " ignores it")
+		}
+	}
+}
+
+// checkParameters warns of values that have no effect.
+func (q *query) checkParameters() {
+	for _, key := range []string{"topic", "partition", "offset", "from", "to", "at", "zone", "key", "text", "group"} {
+		if slices.ContainsFunc(q.values[key], func(value string) bool { return value != q.values.Get(key) }) {
+			q.warnOf(key)("it takes one value, so only the first one is used")
+		}
+	}
+	for _, key := range []string{"exact", "regexp"} {
+		if slices.Contains([]string{"false", "0", "no", "off"}, strings.ToLower(q.values.Get(key))) {
+			q.warnOf(key)("any value turns it on; to turn it off, remove it from the URL")
+		}
+	}
 }
 
 // keptKeys are the parameters that select the bars.

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/cluster/inquiry"
 	"tidemark/internal/human"
 	"tidemark/internal/observe/timeline"
+	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/segment"
@@ -40,6 +41,8 @@ type harvest struct {
 	Places    map[int32]place
 	Bytes     int64 // the work, as in [timeline.Search]
 	Undecoded bool  // a search has met a key or value whose schema is missing or does not fit
+	// Instead has the terms that would find the first near miss of a search.
+	Instead inspect.Suggestion `json:",omitzero"`
 }
 
 // place is where a step has ended in a partition.
@@ -104,7 +107,8 @@ func (s *Site) answerRecords(ctx context.Context, q recordsQuestion) (harvest, e
 	work := s.work
 	if q.Show == showSearch {
 		var err error
-		if r.matcher, err = q.Terms.matcher(q.Topic, r.schemas); err != nil {
+		// The visitor's node shows the warnings about the terms.
+		if r.matcher, err = q.Terms.matcher(q.Topic, r.schemas, func(string) {}); err != nil {
 			return harvest{}, err
 		}
 		work = s.search
@@ -206,7 +210,8 @@ func (r *reading) wants(one timeline.Record) bool {
 	if one.Batch.IsControl() {
 		return false
 	}
-	matches, undecoded := r.matcher.matches(one.Record)
+	matches, undecoded, instead := r.matcher.matches(one.Record)
+	r.harvest.Instead = cmp.Or(r.harvest.Instead, instead)
 	r.harvest.Undecoded = r.harvest.Undecoded || undecoded
 	return matches
 }

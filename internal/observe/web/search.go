@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 )
@@ -27,6 +28,7 @@ type searchState struct {
 	Stop                 string        // the limit at which the request has paused; "" if nothing is left to search
 	Gaps                 bool          // something could not be read
 	Undecoded            bool
+	Instead              string // the address of a search that finds the near misses
 }
 
 type searchPlace struct {
@@ -52,6 +54,7 @@ func (l *listing) searchState() *searchState {
 	}
 	s := &searchState{Finished: int64(all - open), Partitions: int64(all), Undecoded: l.Undecoded,
 		Gaps: l.gaps > 0 || l.lost > 0 || len(l.unread)+len(l.outOfSync) > 0}
+	s.Instead = l.nearMissAddress()
 	done := float64(s.Finished)
 	for _, id := range slices.Sorted(maps.Keys(l.after.offsets)) {
 		if at, read := l.Places[id]; read {
@@ -76,6 +79,17 @@ func (l *listing) searchState() *searchState {
 		s.Stop = stopFailure
 	}
 	return s
+}
+
+func (l *listing) nearMissAddress() string {
+	if l.Instead.Key+l.Instead.Grep == "" {
+		return ""
+	}
+	changes := []string{"key", cmp.Or(l.Instead.Key, l.terms.Key), "text", cmp.Or(l.Instead.Grep, l.terms.Text)}
+	if l.terms.Regexp || l.Instead.Grep != "" {
+		changes = append(changes, "regexp", "1")
+	}
+	return l.address(changes...) + "#records"
 }
 
 // share estimates how much of a partition is searched, from 0 to 1.

@@ -157,18 +157,20 @@ func (s *Site) newView(address url.Values, now time.Time) (*view, error) {
 
 var siteTemplates = NewTemplates()
 
-// sitePage is the data of the template "main". One of its fields is set.
+// sitePage is the data of the template "main". One of its first three fields is set.
 type sitePage struct {
 	Console *consolePage
 	Topic   *TopicPage
 	Failure error
+
+	Warnings []string
 }
 
 // ServePage answers with a view of the console, or with the time picture of a topic.
 func (s *Site) ServePage(w http.ResponseWriter, r *http.Request) {
 	v, err := s.begin(w, r)
 	if err != nil {
-		s.fail(w, http.StatusBadRequest, err)
+		s.fail(w, v, http.StatusBadRequest, err)
 		return
 	}
 	if !needsLogs(v.values) {
@@ -178,11 +180,12 @@ func (s *Site) ServePage(w http.ResponseWriter, r *http.Request) {
 	s.serveTopic(w, r, v)
 }
 
-func (s *Site) fail(w http.ResponseWriter, status int, err error) {
-	s.answer(w, status, http.StatusText(status), sitePage{Failure: err})
+func (s *Site) fail(w http.ResponseWriter, v *view, status int, err error) {
+	s.answer(w, v, status, http.StatusText(status), sitePage{Failure: err})
 }
 
-func (s *Site) answer(w http.ResponseWriter, status int, title string, page sitePage) {
+func (s *Site) answer(w http.ResponseWriter, v *view, status int, title string, page sitePage) {
+	page.Warnings = v.warnings
 	text, err := siteTemplates.Render(Document{Title: title, Home: "./", Subject: s.o.Subject, Main: page,
 		Navigation: page.navigation()})
 	if err != nil {

@@ -15,7 +15,7 @@ func (s *Site) serveTopic(w http.ResponseWriter, r *http.Request, v *view) {
 	if v.show == showSearch {
 		defer s.searches.Add(-1)
 		if s.searches.Add(1) > maxSearches {
-			s.fail(w, http.StatusTooManyRequests, fmt.Errorf("%d searches are running; reload in a moment", maxSearches))
+			s.fail(w, v, http.StatusTooManyRequests, fmt.Errorf("%d searches are running; reload in a moment", maxSearches))
 			return
 		}
 	}
@@ -24,12 +24,12 @@ func (s *Site) serveTopic(w http.ResponseWriter, r *http.Request, v *view) {
 	where, err := s.locate(ctx, v.topic, v.partition)
 	switch {
 	case errors.Is(err, errNotFound):
-		s.fail(w, http.StatusNotFound, err)
+		s.fail(w, v, http.StatusNotFound, err)
 	case err != nil:
-		s.fail(w, http.StatusServiceUnavailable, err)
+		s.fail(w, v, http.StatusServiceUnavailable, err)
 	default:
 		page, status := s.assemble(ctx, v, where)
-		s.answer(w, status, v.name(), sitePage{Topic: page})
+		s.answer(w, v, status, v.name(), sitePage{Topic: page})
 	}
 }
 
@@ -43,7 +43,7 @@ func (s *Site) assemble(ctx context.Context, v *view, where *whereabouts) (page 
 	if v.at != unset {
 		page.Reset = v.reset(s.o.Image(), page.Consumers)
 	}
-	if _, err := v.terms.matcher(v.topic, nil); err != nil {
+	if _, err := v.terms.matcher(v.topic, nil, v.warnOf("search")); err != nil {
 		page.Find.Failure = err.Error()
 		return page, http.StatusBadRequest
 	}

@@ -47,6 +47,10 @@ func (s *Site) ServeTail(w http.ResponseWriter, r *http.Request) {
 	defer ticker.Stop()
 	out := http.NewResponseController(w)
 	_ = out.SetWriteDeadline(v.now.Add(tailTime + viewTime))
+	v.warnOfIgnored("the live tail", "key", "text")
+	if len(v.warnings) > 0 {
+		err = tailEvent{Problems: v.warnings}.send(w)
+	}
 	for t := (tail{view: v}); err == nil; where, err = s.locate(ctx, v.topic, v.partition) {
 		if news := t.advance(ctx, where); ctx.Err() != nil || news.send(w) != nil || out.Flush() != nil {
 			return

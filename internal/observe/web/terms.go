@@ -28,13 +28,13 @@ type matcher struct {
 	textPattern         *regexp.Regexp
 }
 
-func (t terms) matcher(topic string, registry *schemas.Registry) (*matcher, error) {
+func (t terms) matcher(topic string, registry *schemas.Registry, warn func(string)) (*matcher, error) {
 	if len(t.Key) > maxParameter || len(t.Text) > maxParameter {
 		return nil, fmt.Errorf("a term of the search is longer than %d bytes", maxParameter)
 	}
 	m := &matcher{keyBytes: hexBytes(t.Key), textBytes: hexBytes(t.Text)}
 	if t.Key != "" {
-		pattern, err := compile(t.Key)
+		pattern, err := inspect.NewPatternTerm(t.Key, compile, warn)
 		if err != nil {
 			return nil, fmt.Errorf(`the key is no usable regular expression (%w); \Q…\E quotes any text`, err)
 		}
@@ -45,11 +45,14 @@ func (t terms) matcher(topic string, registry *schemas.Registry) (*matcher, erro
 		if !t.Regexp { // the space after a name may be one that the view of a record has added
 			expression = strings.ReplaceAll(regexp.QuoteMeta(t.Text), `": `, `": ?`)
 		}
-		var err error
-		if m.textPattern, err = compile(expression); err != nil {
+		term, err := inspect.NewPatternTerm(t.Text, func(string) (_ *regexp.Regexp, err error) {
+			m.textPattern, err = compile(expression)
+			return m.textPattern, err
+		}, warn)
+		if err != nil {
 			return nil, fmt.Errorf("the text cannot be searched for: %w", err)
 		}
-		m.text = new(inspect.NewSelector(topic, nil, m.textPattern, registry))
+		m.text = new(inspect.NewSelector(topic, nil, term, registry))
 	}
 	return m, nil
 }
@@ -86,20 +89,24 @@ func showsInHex(data, part []byte) bool {
 	return part != nil && bytes.Contains(data, part) && isBinary(data, listedBytes)
 }
 
-// matches also reports whether it had to judge the stored bytes of something that names a schema.
-func (m *matcher) matches(r *record.Record) (matches, undecoded bool) {
-	if m.key != nil {
-		if matches, undecoded = m.key.Selects(r); !matches && !showsInHex(r.Key, m.keyBytes) {
-			return false, undecoded
+// matches also reports whether it had to judge the stored bytes of something that names a schema, and which terms
+// would find a near miss.
+func (m *matcher) matches(r *record.Record) (matches, undecoded bool, instead inspect.Suggestion) {
+	var byKey, byText inspect.Suggestion
+	if m.key != nil && !showsInHex(r.Key, m.keyBytes) {
+		if matches, undecoded, byKey = m.key.Selects(r); !matches && byKey.Key == "" {
+			return false, undecoded, instead
 		}
 	}
-	if m.text == nil {
-		return true, undecoded
-	}
-	matches, undecoded = m.text.Selects(r)
 	inHeader := func(h record.RecordHeader) bool { return showsInHex(h.Value, m.textBytes) }
-	return matches || showsInHex(r.Key, m.textBytes) || showsInHex(r.Value, m.textBytes) ||
-		slices.ContainsFunc(r.Headers, inHeader), undecoded
+	if m.text != nil && !showsInHex(r.Key, m.textBytes) && !showsInHex(r.Value, m.textBytes) &&
+		!slices.ContainsFunc(r.Headers, inHeader) {
+		if matches, undecoded, byText = m.text.Selects(r); !matches && byText.Grep == "" {
+			return false, undecoded, instead
+		}
+	}
+	instead = inspect.Suggestion{Key: byKey.Key, Grep: byText.Grep}
+	return instead == inspect.Suggestion{}, undecoded, instead
 }
 
 // excerpt returns the surroundings of the text in a key or value, if a list cuts that off before it.

@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -52,7 +53,8 @@ func (q Question) Query() string {
 
 // ParseQuestion is the inverse of [Question.Query]. Every parameter is optional.
 func ParseQuestion(v url.Values) (q Question, err error) {
-	q = Question{Area: Area(v.Get("about")), Group: v.Get("group"), Topics: v["topic"], Notes: v.Get("all") == "true"}
+	q = Question{Area: Area(v.Get("about")), Group: v.Get("group"), Topics: v["topic"]}
+	q.Notes = slices.Contains([]string{"true", "1", "yes", "on"}, strings.ToLower(v.Get("all")))
 	if text := v.Get("for"); text != "" {
 		if q.Patience, err = time.ParseDuration(text); err != nil {
 			return q, fmt.Errorf("for=%q: give a duration such as 30s or 5m", text)

@@ -2,9 +2,10 @@ package inspect
 
 import (
 	"cmp"
+	"fmt"
 	"io"
-	"regexp"
 
+	"tidemark/internal/human/shell"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
@@ -19,12 +20,12 @@ type Range = scan.Range
 // CatOptions selects the records for [Cat].
 type CatOptions struct {
 	Range
-	Keys      *regexp.Regexp // must match the key; may be nil
-	Grep      *regexp.Regexp // must match the key, the value or a header; may be nil
-	Committed bool           // return only the records that a read_committed consumer sees
-	Control   bool           // include control records
-	Limit     int64          // 0 means no limit
-	// Warn receives a message for each part that cannot be read. It may be nil.
+	Keys      *Term // must match the key; may be nil
+	Grep      *Term // must match the key, the value or a header; may be nil
+	Committed bool  // return only the records that a read_committed consumer sees
+	Control   bool  // include control records
+	Limit     int64 // 0 means no limit
+	// Warn receives a message for each part that cannot be read, and for the first near miss of a [Term]. It may be nil.
 	Warn     func(text string)
 	Progress func(bytes int64) // see [scan.Options]
 }
@@ -81,7 +82,7 @@ func cat(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, f *fi
 		}
 		defer c.committed.close()
 	}
-	f.keys, f.grep, f.control, f.topic = newPattern(o.Keys), newPattern(o.Grep), o.Control && !o.Committed, t.Topic
+	f.keys, f.grep, f.control, f.topic = o.Keys, o.Grep, o.Control && !o.Committed, t.Topic
 	return scan.Records(log, o.scanOptions(), f.newMatches, c.take)
 }
 
@@ -92,6 +93,7 @@ type catter struct {
 	each   func(*match) error
 	given  int64
 	warned decodeFaults
+	missed bool // a near miss was reported
 
 	committed *committedView // nil for read_uncommitted
 	judged    record.Header  // the batch that has the verdict
@@ -108,6 +110,10 @@ func (c *catter) take(m *matches) error {
 		if c.verdict != batchShown {
 			continue
 		}
+		if one.missed != nil {
+			c.warnOfNearMiss(one.missed)
+			continue
+		}
 		if one.fault != nil {
 			if c.warned.add(*one.fault) {
 				c.o.warn(one.fault.text(c.target))
@@ -122,6 +128,22 @@ func (c *catter) take(m *matches) error {
 		}
 	}
 	return nil
+}
+
+func (c *catter) warnOfNearMiss(r *missedRecord) {
+	if c.missed {
+		return
+	}
+	c.missed = true
+	instead, flags := suggest(r.byKey, r.byGrep), ""
+	if instead.Key != "" {
+		flags = " --key " + shell.Quote(instead.Key)
+	}
+	if instead.Grep != "" {
+		flags += " --grep " + shell.Quote(instead.Grep)
+	}
+	c.o.warn(fmt.Sprintf("%s: offset %d does not match, but has the search text literally or in another notation; to "+
+		"select such records, give%s", c.target.Name(), r.offset, flags))
 }
 
 // judge sets the verdict for a batch. It returns [scan.ErrStop] at the last stable offset.

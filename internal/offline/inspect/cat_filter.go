@@ -10,7 +10,7 @@ import (
 
 // filter is the work of [Cat] that needs only one record at a time. It is safe for concurrent use.
 type filter struct {
-	keys, grep *pattern // may be nil
+	keys, grep *Term // may be nil
 	control    bool
 	registry   *schemas.Registry // may be nil
 	topic      string
@@ -24,6 +24,7 @@ type matches struct {
 	batches []record.Header // those with a match
 	text    []byte          // backs the texts of the matches
 	faults  decodeFaults
+	missed  bool // found has a near miss outside a transaction, which stands for later ones
 
 	keySieve, grepSieve sieve
 
@@ -33,13 +34,19 @@ type matches struct {
 	grown int            // by the current record
 }
 
-// match is a record that passed the filter, its text, or a fault.
+// match is a record that passed the filter, its text, a fault, or a near miss.
 type match struct {
 	batch  int // index in matches.batches
 	record *DecodedRecord
 	text   []byte
 	err    error // of the format
 	fault  *decodeFault
+	missed *missedRecord
+}
+
+type missedRecord struct {
+	offset        int64
+	byKey, byGrep comparison
 }
 
 var idleMatches = sync.Pool{New: func() any { return new(matches) }}
@@ -71,25 +78,28 @@ func (m *matches) Batch(h *record.Header, entry []byte, again bool) bool {
 		m.keySieve.passes(m.keys, entry) && m.grepSieve.passes(m.grep, entry)
 }
 
+// Add decodes the value only if the key is wanted.
 func (m *matches) Add(r *record.Record) (bytes int) {
-	if m.grown = 0; m.registry != nil && !m.batch.IsControl() {
-		m.addDecoded(r)
-	} else if m.wantsKey(r.Key) && m.greps(r.Key, r.Value, r.Headers) {
-		m.keepRecord(r, nil, nil)
+	var key, value *schemas.Decoded
+	decodes := m.registry != nil && !m.batch.IsControl()
+	if m.grown = 0; decodes {
+		key = m.decode(r, "key", schemas.KeyHeader, r.Key)
+	}
+	byKey := m.compareKey(r, key)
+	if byKey.outcome == miss {
+		return m.grown
+	}
+	if decodes {
+		value = m.decode(r, "value", schemas.ValueHeader, r.Value)
+	}
+	byGrep := m.compareAll(r, key, value)
+	if both := min(byKey.outcome, byGrep.outcome); both == hit {
+		m.keepRecord(r, key, value)
+	} else if both == nearMiss && !m.missed {
+		m.missed = !m.batch.IsTransactional()
+		m.keep(match{missed: &missedRecord{r.Offset, byKey, byGrep}}, int(unsafe.Sizeof(missedRecord{})))
 	}
 	return m.grown
-}
-
-// addDecoded decodes the value only if the key is wanted.
-func (m *matches) addDecoded(r *record.Record) {
-	key := m.decode(r, "key", schemas.KeyHeader, r.Key)
-	if !m.wantsKey(readable(r.Key, key)) {
-		return
-	}
-	value := m.decode(r, "value", schemas.ValueHeader, r.Value)
-	if m.greps(readable(r.Key, key), readable(r.Value, value), r.Headers) {
-		m.keepRecord(r, key, value)
-	}
 }
 
 func (m *matches) keepRecord(r *record.Record, key, value *schemas.Decoded) {
@@ -119,18 +129,26 @@ func (m *matches) keep(one match, bytes int) {
 	m.grown += int(unsafe.Sizeof(one)) + bytes
 }
 
-func (f *filter) wantsKey(key []byte) bool { return f.keys == nil || key != nil && f.keys.match(key) }
+func (f *filter) compareKey(r *record.Record, key *schemas.Decoded) (c comparison) {
+	if f.keys == nil {
+		return comparison{outcome: hit}
+	}
+	if readable(r.Key, key) != nil {
+		f.keys.compare(&c, r.Key, key)
+	}
+	return c
+}
 
-func (f *filter) greps(key, value []byte, headers []record.RecordHeader) bool {
-	if f.grep == nil || f.grep.match(key) || f.grep.match(value) {
-		return true
+func (f *filter) compareAll(r *record.Record, key, value *schemas.Decoded) (c comparison) {
+	if f.grep == nil {
+		return comparison{outcome: hit}
 	}
-	for _, h := range headers {
-		if f.grep.match(h.Key) || f.grep.match(h.Value) {
-			return true
-		}
+	f.grep.compare(&c, r.Key, key)
+	f.grep.compare(&c, r.Value, value)
+	for _, h := range r.Headers {
+		f.grep.compareHeader(&c, h)
 	}
-	return false
+	return c
 }
 
 // decode returns nil unless data is in Confluent's wire format.

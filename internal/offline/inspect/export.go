@@ -31,6 +31,9 @@ type ExportSummary struct {
 	Outside int64 `json:"outsideRecords"`
 }
 
+// ErrEmptyRange is the error of [Export] for a range without records.
+var ErrEmptyRange = errors.New("nothing to export: the range holds no batch")
+
 // Export copies the batches of a range, unchanged, into a new folder under out, and writes indexes, a producer snapshot
 // and leader epochs for them. It skips batches with a wrong checksum. progress, if not nil, receives the bytes written.
 //
@@ -90,7 +93,7 @@ func (x *exporter) copy(log *commitlog.Reader, r Range) error {
 	if x.to != nil {
 		err = errors.Join(err, x.to.Close())
 	} else if err == nil {
-		err = errors.New("nothing to export: the range holds no batch")
+		err = ErrEmptyRange
 	}
 	if err != nil {
 		return err

@@ -150,12 +150,8 @@ func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
 		if err := f.show(log, found.Offset, known); err != nil {
 			return err
 		}
-	} else if segments, err := log.Segments(); err == nil {
-		for _, s := range segments {
-			if s.SizeBytes > 0 {
-				f.Largest = max(f.Largest, s.LargestTimestamp)
-			}
-		}
+	} else {
+		f.Largest = largestTimestamp(log)
 	}
 	if !explain || f.Query.Max {
 		return nil

@@ -114,7 +114,11 @@ func TestMemoryOfMendedIndexes(t *testing.T) {
 		},
 		// Records on their way to the caller would hide the indexes, so none matches. TestConstantMemory has them.
 		"cat by key": func() error {
-			return inspect.Cat(fsys, at, cfg, inspect.CatOptions{Keys: regexp.MustCompile("^x")}, nil)
+			keys, err := inspect.NewPatternTerm("^x", regexp.Compile, func(string) {})
+			if err != nil {
+				return err
+			}
+			return inspect.Cat(fsys, at, cfg, inspect.CatOptions{Keys: keys}, nil)
 		},
 		"cat of a span": func() error {
 			return inspect.Cat(fsys, at, cfg, inspect.CatOptions{Range: inspect.Range{FromTime: &late}}, nil)

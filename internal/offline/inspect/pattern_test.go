@@ -23,12 +23,16 @@ func TestPatternAgreesWithRegexp(t *testing.T) {
 			continue
 		}
 		p, s := newPattern(re), new(sieve)
+		term, err := NewPatternTerm(re.String(), regexp.Compile, func(string) {})
+		if err != nil {
+			t.Fatal(err)
+		}
 		for range 30 {
 			data := []byte(join(5, "a", "b", "ab", "A", "k", "K", "\u212a", "é", "É", "ÿ", "\xff", "\xc3", "\ufffd", " "))
 			if got := p.match(data); got != re.Match(data) {
 				t.Fatalf("%s on %q: %v, with the texts %q", re, data, got, p.needed)
 			}
-			if batch := slices.Concat([]byte(join(40, "a", "b", " ")), data); re.Match(data) && !s.passes(p, batch) {
+			if batch := slices.Concat([]byte(join(40, "a", "b", " ")), data); re.Match(data) && !s.passes(term, batch) {
 				t.Fatalf("%s: the sieve drops %q", re, batch)
 			}
 		}

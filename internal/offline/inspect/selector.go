@@ -1,8 +1,6 @@
 package inspect
 
 import (
-	"regexp"
-
 	"tidemark/internal/offline/schemas"
 	"tidemark/record"
 )
@@ -11,23 +9,43 @@ import (
 type Selector struct{ filter }
 
 // NewSelector returns a selector for the records of a topic. Each of the pointers may be nil.
-func NewSelector(topic string, keys, grep *regexp.Regexp, registry *schemas.Registry) Selector {
-	return Selector{filter{keys: newPattern(keys), grep: newPattern(grep), registry: registry, topic: topic}}
+func NewSelector(topic string, keys, grep *Term, registry *schemas.Registry) Selector {
+	return Selector{filter{keys: keys, grep: grep, registry: registry, topic: topic}}
 }
 
 // Selects reports whether [CatDecoded] would select a record, and whether it had to judge the stored bytes of a key or
-// value that names a schema.
-func (s *Selector) Selects(r *record.Record) (selected, undecoded bool) {
-	read := func(headerName string, data []byte) []byte {
+// value that names a schema. For a near miss (see [Term]), it returns the patterns that would select the record.
+func (s *Selector) Selects(r *record.Record) (selected, undecoded bool, instead Suggestion) {
+	read := func(headerName string, data []byte) *schemas.Decoded {
 		if s.registry == nil {
 			undecoded = undecoded || schemas.NamesSchema(data)
-			return data
+			return nil
 		}
 		d := decodePart(s.registry, s.topic, r, headerName, data)
 		undecoded = undecoded || d != nil && d.Error != ""
-		return readable(data, d)
+		return d
 	}
 	key := read(schemas.KeyHeader, r.Key)
-	selected = s.wantsKey(key) && (s.grep == nil || s.greps(key, read(schemas.ValueHeader, r.Value), r.Headers))
-	return selected, undecoded
+	byKey, byGrep := s.compareKey(r, key), comparison{outcome: hit}
+	if byKey.outcome != miss && s.grep != nil {
+		byGrep = s.compareAll(r, key, read(schemas.ValueHeader, r.Value))
+	}
+	both := min(byKey.outcome, byGrep.outcome)
+	if both == nearMiss {
+		instead = suggest(byKey, byGrep)
+	}
+	return both == hit, undecoded, instead
+}
+
+// Suggestion has patterns that match a near miss. A field is empty if its term matches already.
+type Suggestion struct{ Key, Grep string }
+
+func suggest(byKey, byGrep comparison) (s Suggestion) {
+	if byKey.outcome == nearMiss {
+		s.Key = byKey.form.suggestion()
+	}
+	if byGrep.outcome == nearMiss {
+		s.Grep = byGrep.form.suggestion()
+	}
+	return s
 }

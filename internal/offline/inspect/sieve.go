@@ -2,7 +2,7 @@ package inspect
 
 import "bytes"
 
-// sieve looks for the needed texts of a pattern in raw batches. It searches for the rarest byte of each text, which
+// sieve looks for the needed texts of a term in raw batches. It searches for the rarest byte of each text, which
 // the processor does many times as fast as it compares texts. The first batch shows which bytes are rare.
 type sieve struct {
 	rarest []int // a position in each text
@@ -12,7 +12,7 @@ type sieve struct {
 const sieveSampleBytes = 4 << 10
 
 // passes returns false only if no part of data can match p, which may be nil.
-func (s *sieve) passes(p *pattern, data []byte) bool {
+func (s *sieve) passes(p *Term, data []byte) bool {
 	if p == nil || p.needed == nil {
 		return true
 	}

@@ -23,6 +23,8 @@ import (
 type CutOptions struct {
 	Offsets [][2]int64 // ranges, each with its first and last offset
 	Keys    [][]byte
+	// Lookalikes are keys that some tool prints like one of Keys. They are reported, but never removed.
+	Lookalikes [][]byte
 	// Schemas decodes the keys, which then also match by their JSON or by the only value in it. It may be nil.
 	Schemas *schemas.Registry
 	// PlainKeys is the user's word that no key has a schema, even if it begins like one.
@@ -153,7 +155,11 @@ func (c *cutter) planLog(t target.Target, progress func(int64)) error {
 		if d.kind == undecoded && c.census.harmless() {
 			continue
 		}
-		c.leave(d.kind, "%s: %s, the first at offset %d: %s", t.Name(), human.SentenceStyle.Count(d.count, "key"),
+		report := c.leave
+		if d.kind == lookalike && total > 0 && len(c.Keys) == 1 { // the key as given exists too
+			report = c.warn
+		}
+		report(d.kind, "%s: %s, the first at offset %d: %s", t.Name(), human.SentenceStyle.Count(d.count, "key"),
 			d.first, d.reason)
 	}
 	if total > 0 && len(c.Offsets) > 0 && config.CleanupPolicy.Compact() {

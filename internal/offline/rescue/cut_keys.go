@@ -3,12 +3,14 @@ package rescue
 import (
 	"bytes"
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 
+	"tidemark/internal/human/shell"
 	"tidemark/internal/offline/schemas"
 	"tidemark/record"
 )
@@ -21,6 +23,8 @@ type keyMatcher struct {
 	keys     [][]byte
 	texts    []string // keys as single values
 	values   []leaves // keys that are JSON, or have a schema themselves
+
+	lookalikes [][]byte
 }
 
 // keyVerdict is the result of a comparison.
@@ -34,8 +38,12 @@ type keyVerdict struct {
 // undecoded is the kind of warning for keys that name a schema and were not compared.
 const undecoded = "undecoded"
 
+// lookalike is the kind of warning for [CutOptions.Lookalikes].
+const lookalike = "other-notation"
+
 func newKeyMatcher(topic string, o CutOptions) *keyMatcher {
-	m := &keyMatcher{topic: topic, plain: o.PlainKeys || isInternal(topic), registry: o.Schemas, keys: o.Keys}
+	m := &keyMatcher{topic: topic, plain: o.PlainKeys || isInternal(topic), registry: o.Schemas, keys: o.Keys,
+		lookalikes: o.Lookalikes}
 	for _, key := range o.Keys {
 		if m.registry != nil {
 			if d := m.registry.Decode(topic, nil, key); d != nil && d.Error == "" {
@@ -51,8 +59,20 @@ func newKeyMatcher(topic string, o CutOptions) *keyMatcher {
 }
 
 func (m *keyMatcher) judge(r *record.Record) keyVerdict {
-	v := keyVerdict{match: len(m.keys) == 0 ||
-		r.Key != nil && slices.ContainsFunc(m.keys, func(key []byte) bool { return bytes.Equal(key, r.Key) })}
+	v := m.compare(r)
+	if !v.match && hasKey(m.lookalikes, r) {
+		v.kind, v.reason = lookalike, "not removed, because --key is taken literally and this key is only printed like "+
+			"it; to remove it, give --key-base64 "+shell.Quote(base64.StdEncoding.EncodeToString(r.Key))
+	}
+	return v
+}
+
+func hasKey(keys [][]byte, r *record.Record) bool {
+	return r.Key != nil && slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, r.Key) })
+}
+
+func (m *keyMatcher) compare(r *record.Record) keyVerdict {
+	v := keyVerdict{match: len(m.keys) == 0 || hasKey(m.keys, r)}
 	if m.plain || r.Key == nil {
 		return v
 	}

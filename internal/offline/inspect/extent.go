@@ -1,0 +1,42 @@
+package inspect
+
+import (
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// Extent says which offsets and times a log holds.
+type Extent struct {
+	Start, End         int64
+	FirstMs, LargestMs int64 // the timestamp of the first record, and the largest one; -1 if unknown
+}
+
+// ReadExtent reads the list of segments and the first batch.
+func ReadExtent(fsys vfs.FS, t target.Target, cfg commitlog.Config) (Extent, error) {
+	log, err := target.OpenLog(fsys, t, cfg)
+	if err != nil {
+		return Extent{}, err
+	}
+	defer log.Close()
+	e := Extent{log.StartOffset(), log.EndOffset(), record.NoTimestamp, largestTimestamp(log)}
+	first, ok, err := recordAt(log, e.Start)
+	if ok {
+		e.FirstMs = first.Timestamp
+	}
+	return e, err
+}
+
+// largestTimestamp returns -1 if the log has none, or its segments cannot be read.
+func largestTimestamp(log *commitlog.Reader) int64 {
+	largest := int64(record.NoTimestamp)
+	if segments, err := log.Segments(); err == nil {
+		for _, s := range segments {
+			if s.SizeBytes > 0 {
+				largest = max(largest, s.LargestTimestamp)
+			}
+		}
+	}
+	return largest
+}

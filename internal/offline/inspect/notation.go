@@ -1,0 +1,115 @@
+package inspect
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"tidemark/internal/human/printable"
+)
+
+// notation is a way in which a tool prints a key, a value or a header.
+type notation int
+
+const (
+	labeled    notation = iota // 0x002a, hex 00 2a, or {"base64":"ACo="}
+	spacedHex                  // 00 2a
+	bareBase64                 // ACo=
+	quoted                     // "\x00*"
+	escaped                    // \u0000*
+	number                     // 42, from Kafka's IntegerDeserializer or LongDeserializer
+	padded                     // with spaces or invisible characters around it
+)
+
+// reading is the data that a text stands for in one notation.
+type reading struct {
+	notation notation
+	data     []byte
+}
+
+// isDoubtful reports whether the text is more likely meant as it is. One byte in hex looks like a number.
+func (r reading) isDoubtful() bool {
+	return r.notation == number || r.notation == padded || r.notation == spacedHex && len(r.data) == 1
+}
+
+// readings is the inverse of all functions that print data. A text can be valid in several notations.
+func readings(text string) (all []reading) {
+	add := func(n notation, data []byte, err error) {
+		if err == nil && (len(data) > 0 || n == quoted) {
+			all = append(all, reading{n, data})
+		}
+	}
+	trimmed := strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) })
+	if trimmed != text {
+		text = trimmed
+		add(padded, []byte(text), nil)
+	}
+	words := strings.Fields(strings.ToLower(text))
+	digits := strings.Join(words, "")
+	if strings.HasPrefix(digits, "0x") || len(words) > 1 && words[0] == "hex" {
+		_, digits, _ = strings.Cut(digits, "x")
+		data, err := hex.DecodeString(digits)
+		add(labeled, data, err)
+	} else if !slices.ContainsFunc(words, func(word string) bool { return len(word) != 2 }) {
+		data, err := hex.DecodeString(digits)
+		add(spacedHex, data, err)
+	}
+	var object struct{ Base64 []byte }
+	err := json.Unmarshal([]byte(text), &object)
+	add(labeled, object.Base64, err)
+	data, err := base64.StdEncoding.Strict().DecodeString(text)
+	add(bareBase64, data, err)
+	if len(text) >= 2 && text[0] == '"' && text[len(text)-1] == '"' {
+		data, err = unescape(text[1 : len(text)-1])
+		add(quoted, data, err)
+	} else if strings.Contains(text, `\`) {
+		data, err = unescape(text)
+		add(escaped, data, err)
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	long := binary.BigEndian.AppendUint64(nil, uint64(n))
+	if add(number, long, err); math.MinInt32 <= n && n <= math.MaxInt32 {
+		add(number, long[4:], err)
+	}
+	return all
+}
+
+// unescape resolves the escapes of Go and JSON. Unlike strconv.Unquote, it accepts quotes and line ends between them.
+func unescape(text string) (data []byte, err error) {
+	for {
+		plain, _, found := strings.Cut(text, `\`)
+		if data = append(data, plain...); !found {
+			return data, nil
+		}
+		r, multibyte, rest, err := strconv.UnquoteChar(text[len(plain):], '"')
+		if err != nil {
+			return nil, err
+		}
+		if text = rest; multibyte {
+			data = utf8.AppendRune(data, r)
+		} else {
+			data = append(data, byte(r))
+		}
+	}
+}
+
+// PrintedAs returns the other keys that some tool prints as text.
+func PrintedAs(text string) (keys [][]byte) {
+	for _, r := range readings(text) {
+		keys = append(keys, r.data)
+	}
+	return keys
+}
+
+// isPrintable reports whether the tools can print data without a notation.
+func isPrintable(data []byte) bool {
+	text := string(data)
+	return printable.Line(text) == text
+}

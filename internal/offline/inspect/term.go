@@ -1,0 +1,297 @@
+package inspect
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"tidemark/internal/offline/schemas"
+	"tidemark/record"
+)
+
+// Term is what a user searches for in keys, values or headers.
+//
+// Besides its primary meaning, a term matches binary data that some tool prints as its text. Data that would match only
+// under another reading, such as the literal text of a regular expression, is a near miss. A search does not select it,
+// but reports it.
+type Term struct {
+	expression *pattern // may be nil
+	forms      []form
+	headers    []record.RecordHeader // set if the text looks like NAME=VALUE
+	needed     [][]byte              // for a [sieve]
+}
+
+// outcome is the result of a comparison. The order allows min and max to combine outcomes.
+type outcome int
+
+const (
+	miss outcome = iota
+	nearMiss
+	hit
+)
+
+// form is one reading of a term.
+type form struct {
+	data             []byte
+	atStart, atEnd   bool
+	inText, inBinary outcome // if the data is found in a printable field, or in another one
+}
+
+func (f *form) isIn(field []byte) bool {
+	switch {
+	case f.atStart && f.atEnd:
+		return field != nil && bytes.Equal(field, f.data)
+	case f.atStart:
+		return bytes.HasPrefix(field, f.data)
+	case f.atEnd:
+		return bytes.HasSuffix(field, f.data)
+	}
+	return bytes.Contains(field, f.data)
+}
+
+// suggestion returns the text of a pattern that matches a field in which the form was found.
+func (f *form) suggestion() string {
+	text := regexp.QuoteMeta(string(f.data))
+	if !isPrintable(f.data) {
+		if text = fmt.Sprintf("0x%x", f.data); !f.atStart {
+			text = ".*" + text
+		}
+	}
+	if f.atStart {
+		text = "^" + text
+	}
+	if f.atEnd {
+		text += "$"
+	}
+	return text
+}
+
+// NewKeyTerm returns a term for a whole key. It calls warn if the user probably means something else.
+func NewKeyTerm(text string, warn func(string)) *Term {
+	warnOfNull(text, warn)
+	t := &Term{forms: []form{{[]byte(text), true, true, hit, hit}}}
+	for _, r := range readings(text) {
+		f := wholeForm(r)
+		if r.notation == labeled {
+			f.inText = hit
+		}
+		t.forms = append(t.forms, f)
+	}
+	if parts := termParts().FindStringSubmatch(text); strings.HasPrefix(parts[3], "…") {
+		for _, start := range append(PrintedAs(parts[2]), []byte(parts[2])) {
+			t.forms = append(t.forms, form{data: start, atStart: true, inText: nearMiss, inBinary: nearMiss})
+		}
+	}
+	if text != "" { // a string that was written with a schema: decoded, and as stored
+		t.forms = append(t.forms, form{data: []byte(`"` + text + `"`), inText: nearMiss, inBinary: nearMiss},
+			form{data: []byte(text), atEnd: true, inBinary: nearMiss})
+	}
+	t.findNeeded()
+	return t
+}
+
+func wholeForm(r reading) form {
+	f := form{r.data, true, true, nearMiss, hit}
+	if r.isDoubtful() {
+		f.inBinary = nearMiss
+	}
+	return f
+}
+
+func warnOfNull(text string, warn func(string)) {
+	if text == "null" {
+		warn(`null matches the text "null", not a missing key or value; to select those, filter the output of ` +
+			"log cat --json")
+	}
+}
+
+var (
+	// termParts separates anchors, and the ellipsis after shortened data, from the text between them.
+	termParts  = lazyRegexp(`(?s)^(\^|\.\*)?(.*?)(\$|\.\*|…(?: \(\d+ bytes\))?)?$`)
+	headerText = lazyRegexp(`(?s)^([\w.-]+)(?:=|: ?)(.+)$`)
+	byteEscape = lazyRegexp(`\\x[89a-fA-F][[:xdigit:]]`)
+)
+
+func lazyRegexp(expression string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
+}
+
+// NewPatternTerm returns a term for the regular expression that compile makes of text. It returns the error of compile
+// unless the text stands for binary data. It calls warn if the user probably means something else.
+func NewPatternTerm(text string, compile func(string) (*regexp.Regexp, error), warn func(string)) (*Term, error) {
+	parts := termParts().FindStringSubmatch(text)
+	before, core, after := parts[1], parts[2], parts[3]
+	all := readings(core)
+	re, err := compile(text)
+	if err != nil && !standsForBinary(core, all) {
+		return nil, err
+	}
+	warnOfNull(core, warn)
+	if re != nil && re.String() == text {
+		warnOfByteEscape(core, warn)
+	}
+	t := &Term{expression: newPattern(re)}
+	place := form{atStart: before == "^" || strings.HasPrefix(after, "…"), atEnd: after == "$"}
+	for _, r := range all {
+		t.addReading(r, place, before+after != "")
+	}
+	if p := t.expression; p != nil && p.plain && string(p.needed[0]) != core { // the user has escaped the operators
+		for _, data := range PrintedAs(string(p.needed[0])) {
+			t.forms = append(t.forms, form{data, true, true, nearMiss, nearMiss})
+		}
+	}
+	t.addLiteral(text, form{})
+	if core != text && core != "" {
+		t.addLiteral(core, place)
+	}
+	if compact := strings.ReplaceAll(core, `": `, `":`); compact != core { // the web UI indents JSON
+		t.addLiteral(compact, place)
+	}
+	t.addHeader(text)
+	t.findNeeded()
+	return t, nil
+}
+
+// standsForBinary tells printed data from a mistake in a regular expression, which has escapes too, but never \u.
+func standsForBinary(text string, all []reading) bool {
+	return !utf8.ValidString(text) || slices.ContainsFunc(all, func(r reading) bool {
+		if r.notation == escaped || isPrintable(r.data) {
+			return strings.Contains(text, `\u`)
+		}
+		return !r.isDoubtful()
+	})
+}
+
+// warnOfByteEscape warns of \xc8 among operators. Without them, the text has a reading as bytes.
+func warnOfByteEscape(text string, warn func(string)) {
+	escape := byteEscape().FindString(text)
+	if _, err := unescape(text); escape != "" && (err != nil || strings.ContainsAny(text, ".+*?([{|")) {
+		warn(fmt.Sprintf("%s in a regular expression is a character, not a byte; write binary data in hex, as in 0x00%s",
+			escape, escape[2:]))
+	}
+}
+
+// minPartBytes is the least that matches inside longer data without an anchor. Fewer bytes occur there by chance.
+const minPartBytes = 4
+
+// addReading adds the forms for a whole field and for a part of one. part says where that must lie.
+func (t *Term) addReading(r reading, part form, anchored bool) {
+	whole := wholeForm(r)
+	if t.expression == nil {
+		whole.inText = hit
+	}
+	t.forms = append(t.forms, whole)
+	part.data, part.inText, part.inBinary = r.data, whole.inText, hit
+	switch {
+	case r.isDoubtful() || r.notation == bareBase64 || len(r.data) == 0:
+		return
+	case r.notation == quoted && isPrintable(r.data) && t.expression != nil: // the quotes may belong to JSON
+		if part.inBinary = nearMiss; !part.atStart {
+			return
+		}
+	case len(r.data) < minPartBytes && !anchored && t.expression != nil:
+		part.inBinary = nearMiss
+	}
+	t.forms = append(t.forms, part)
+}
+
+func (t *Term) addLiteral(text string, f form) {
+	f.data, f.inText, f.inBinary = []byte(text), nearMiss, nearMiss
+	if t.expression == nil {
+		f.inText, f.inBinary = hit, hit
+	} else if t.expression.match(f.data) {
+		return
+	}
+	t.forms = append(t.forms, f)
+}
+
+// addHeader reads the text as the tools print a header with its name.
+func (t *Term) addHeader(text string) {
+	m := headerText().FindStringSubmatch(text)
+	if m == nil {
+		return
+	}
+	t.headers = []record.RecordHeader{{Key: []byte(m[1]), Value: []byte(m[2])}}
+	for _, r := range readings(m[2]) {
+		if !isPrintable(r.data) && !r.isDoubtful() {
+			t.headers = append(t.headers, record.RecordHeader{Key: []byte(m[1]), Value: r.data})
+		}
+	}
+}
+
+// findNeeded lists texts of which every batch with a hit or a near miss contains one, if there are such texts.
+func (t *Term) findNeeded() {
+	var texts [][]byte
+	if t.expression != nil {
+		if texts = slices.Clone(t.expression.needed); texts == nil {
+			return
+		}
+	}
+	for _, f := range t.forms {
+		if len(f.data) == 0 {
+			return
+		}
+		texts = append(texts, f.data)
+	}
+	for _, h := range t.headers { // as a batch stores it
+		texts = append(texts, slices.Concat(h.Key, binary.AppendVarint(nil, int64(len(h.Value))), h.Value))
+	}
+	slices.SortStableFunc(texts, func(a, b []byte) int { return len(a) - len(b) })
+	for _, text := range texts {
+		if !slices.ContainsFunc(t.needed, func(shorter []byte) bool { return bytes.Contains(text, shorter) }) {
+			t.needed = append(t.needed, text)
+		}
+	}
+}
+
+// comparison is the best outcome of a term in the fields that it has seen.
+type comparison struct {
+	outcome outcome
+	form    *form // of a near miss
+}
+
+// compare adds a key, a value or a part of a header to c. d may be nil.
+func (t *Term) compare(c *comparison, stored []byte, d *schemas.Decoded) {
+	if c.outcome == hit || t.expression != nil && t.expression.match(readable(stored, d)) {
+		*c = comparison{outcome: hit}
+		return
+	}
+	if d != nil && d.Error == "" {
+		t.compareForms(c, d.JSON, nearMiss)
+		t.compareForms(c, stored, hit) // tools that do not decode print these bytes
+	} else if len(t.forms) > 0 {
+		t.compareForms(c, stored, nearMiss)
+	}
+}
+
+// compareForms ignores outcomes below least.
+func (t *Term) compareForms(c *comparison, field []byte, least outcome) {
+	for i := range t.forms {
+		f := &t.forms[i]
+		if !f.isIn(field) {
+			continue
+		}
+		found := f.inBinary
+		if f.inText != found && isPrintable(field) {
+			found = f.inText
+		}
+		if found >= least && found > c.outcome {
+			*c = comparison{found, f}
+		}
+	}
+}
+
+func (t *Term) compareHeader(c *comparison, h record.RecordHeader) {
+	for _, own := range t.headers {
+		if bytes.Equal(own.Key, h.Key) && bytes.Equal(own.Value, h.Value) {
+			c.outcome = hit
+		}
+	}
+	t.compare(c, h.Key, nil)
+	t.compare(c, h.Value, nil)
+}
