@@ -60,7 +60,8 @@ func TestRescueCommandsWarnOfInput(t *testing.T) {
 // Each way to print data must select its record, or lead to a suggestion that does.
 func TestPrintedDataCanBeSearchedFor(t *testing.T) {
 	for _, data := range []string{
-		"\x00\x00\x00\x00\x00\x00\x12\x67", "\x00\x00\x00\x00\x00\x00\x00\xc8", "\xfb\xef\xbe", "a+b@example.org", "k1", "a\tb",
+		"\x00\x00\x00\x00\x00\x00\x12\x67", "\x00\x00\x00\x00\x00\x00\x00\xc8", "\xfb\xef\xbe", "a+b@example.org",
+		"k1", "a\tb",
 		"a\u202eb", `{"a":["<b>"]}`, `C:\temp`, "(", "5$", strings.Repeat("\xff\x01", 50), strings.Repeat("long ", 20),
 	} {
 		b := inspect.Text(data)

@@ -142,7 +142,7 @@ func (t *tokenTool) createRequest() (*kmsg.CreateDelegationTokenRequest, error) 
 		request.Renewers = append(request.Renewers,
 			kmsg.CreateDelegationTokenRequestRenewer{PrincipalType: p.Type, PrincipalName: p.Name})
 	}
-	if request.MaxLifetimeMillis, err = tokenPeriod(t.lifetime); err != nil {
+	if request.MaxLifetimeMillis, err = tokenPeriod(t.env, t.lifetime); err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(t.env.Stdout, "Calling create token operation with renewers :%s , max-life-time-period :%d\n",
@@ -184,7 +184,7 @@ func (t *tokenTool) beginChange(verb string, period *cli.Option) (hmac []byte, m
 	if err != nil {
 		return nil, 0, err
 	}
-	if ms, err = tokenPeriod(period); err != nil {
+	if ms, err = tokenPeriod(t.env, period); err != nil {
 		return nil, 0, err
 	}
 	fmt.Fprintf(t.env.Stdout, "Calling %s token operation with hmac :%s , %[1]s-time-period :%[3]d\n", verb, text, ms)
@@ -248,11 +248,13 @@ func (t *tokenTool) printTokens(tokens ...tokenDetail) {
 func tokenDate(ms int64) string { return time.UnixMilli(ms).Format("2006-01-02T15:04") }
 
 // tokenPeriod refuses a missing number, which would otherwise count as 0 and end the token.
-func tokenPeriod(o *cli.Option) (int64, error) {
+func tokenPeriod(env *cli.Env, o *cli.Option) (int64, error) {
 	if len(o.Values()) == 0 {
 		return 0, cli.BadArgument("--%s needs a number of milliseconds, or -1", o.Name)
 	}
-	return o.Int()
+	ms, err := o.Int()
+	env.CheckNotTimestamp("--"+o.Name, ms, "milliseconds from now")
+	return ms, err
 }
 
 // decodeHMAC reads Base64 with or without padding, as Java does.

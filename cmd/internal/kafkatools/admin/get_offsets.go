@@ -74,6 +74,7 @@ func getOffsets(ctx context.Context, env *cli.Env, o *getOffsetsOptions, args []
 	if err != nil {
 		return err
 	}
+	env.CheckTimestamp("--time", timestamp)
 	filter, err := o.filter()
 	if err != nil {
 		return err

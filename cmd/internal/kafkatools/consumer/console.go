@@ -170,6 +170,7 @@ func (o *consumerOptions) read(env *cli.Env, args []string) (c consumption, err 
 	if c.offset, err = o.startOffset(); err != nil {
 		return c, err
 	}
+	env.CheckNotTimestamp("--offset", c.offset, "an offset")
 	if c.timeoutMs, err = o.timeoutMs(); err != nil {
 		return c, err
 	}

@@ -266,6 +266,7 @@ func (c *groupsCommand) planned(ctx context.Context, id string, led []cli.Partit
 		if err != nil {
 			return nil, err
 		}
+		c.env.CheckNotTimestamp("--to-offset", offset, "an offset")
 		return c.inRange(ctx, led, func(cli.Partition) int64 { return offset })
 	case c.toEarliest.Has():
 		return c.at(ctx, led, earliestOffset)
@@ -388,6 +389,7 @@ func (c *groupsCommand) atTime(ctx context.Context, led []cli.Partition, timesta
 		fmt.Fprintf(c.env.Stdout, "\nWarn: Partition %d from topic %s is empty. Falling back to latest known offset.\n",
 			p.ID, p.Topic)
 	}
+	c.explainFallback(none, timestamp)
 	ends, err := c.logOffsets(ctx, none, latestOffset)
 	if err != nil {
 		return nil, err

@@ -155,12 +155,15 @@ func (s *streamsReset) atTime(ctx context.Context, partitions []cli.Partition, t
 		return nil, err
 	}
 	offsets, err := s.logOffsets(ctx, partitions, timestamp)
+	var none []cli.Partition
 	for _, p := range partitions {
 		if offsets[bare(p)] < 0 {
 			offsets[bare(p)] = ends[bare(p)]
 			atEnd(p)
+			none = append(none, p)
 		}
 	}
+	s.explainFallback(none, timestamp)
 	return offsets, err
 }
 
@@ -203,6 +206,7 @@ func (s *streamsReset) shifted(ctx context.Context, partitions []cli.Partition, 
 	if err != nil {
 		return nil, err
 	}
+	s.env.CheckNotTimestamp("--"+by.Name, n, "an offset")
 	for _, p := range partitions {
 		offsets[bare(p)] += n
 	}

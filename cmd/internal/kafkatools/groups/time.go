@@ -7,11 +7,15 @@ import (
 	"time"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/human"
 )
 
 // timestamp is the time that --to-datetime or --by-duration say, in ms.
 func (c *groupsCommand) timestamp() (int64, error) {
 	if c.toDatetime.Has() {
+		if len(c.toDatetime.Values()) > 1 {
+			c.env.Advise("--to-datetime takes one value, so only the first one is used")
+		}
 		ms, err := c.datetime(c.toDatetime.Values()[0])
 		return ms, runtimeFailure(err)
 	}
@@ -22,15 +26,68 @@ func (c *groupsCommand) timestamp() (int64, error) {
 	return c.timeAgo(text)
 }
 
-// datetime reads the value of --to-datetime, and explains the format if it is malformed.
+// datetime reads the value of --to-datetime. It explains the format if the text is malformed, and the result if the
+// user may have meant another time.
 func (c *client) datetime(text string) (int64, error) {
 	ms, err := parseDatetime(text)
 	if err != nil {
-		fmt.Fprintln(c.env.Stderr, "tidemark: --to-datetime takes a time like 2026-12-24T14:00:00.000, with milliseconds. "+
+		c.env.Advise("--to-datetime takes a time like 2026-12-24T14:00:00.000, with milliseconds. " +
 			"Without a zone at its end (Z, +01 or +01:00) it is in UTC.")
+		if meant, ok := c.intendedTime(text); ok {
+			c.env.Advise("for %q, give --to-datetime %s", text, formatUTC(meant))
+		}
+		return 0, err
 	}
-	return ms, err
+	if reasons := datetimePitfalls(text, time.UnixMilli(ms).In(c.env.Now().Location())); reasons != nil {
+		if meant, ok := c.intendedTime(text); ok && meant != ms {
+			reasons = append(reasons, "you may mean --to-datetime "+formatUTC(meant))
+		}
+		c.env.Advise("--to-datetime %s is read as %s: %s", text, formatUTC(ms), strings.Join(reasons, "; "))
+	}
+	return ms, nil
 }
+
+// intendedTime reads a text as the log commands do. It fails if they would warn, so that no doubtful time is suggested.
+func (c *client) intendedTime(text string) (ms int64, ok bool) {
+	now, doubtful := c.env.Now(), false
+	ms, err := human.ParseTime(text, now.Location(), now, func(string) { doubtful = true })
+	return ms, err == nil && !doubtful
+}
+
+// datetimePitfalls lists where Kafka's reading of a valid text differs from the usual one. t is the local result.
+func datetimePitfalls(text string, t time.Time) (reasons []string) {
+	parts := datetime().FindStringSubmatch(text + "Z")
+	if len(parts[0]) < len(text) {
+		reasons = append(reasons, fmt.Sprintf("%q at its end is ignored", text[len(parts[0]):]))
+	}
+	if _, offset := t.Zone(); len(parts[0]) > len(text) && offset != 0 {
+		reasons = append(reasons, "a time without a zone is in UTC, not in local time")
+	}
+	if fraction := parts[7]; len(fraction) != 3 && t.Nanosecond() != 0 {
+		reasons = append(reasons, fmt.Sprintf(".%s counts as %s ms", fraction, strings.TrimLeft(fraction, "0")))
+	}
+	if t.UnixMilli() < 0 {
+		reasons = append(reasons, "that is before 1970")
+	}
+	return reasons
+}
+
+// explainFallback adds to Kafka's message, which calls a partition empty if its records are older than the time.
+func (c *client) explainFallback(partitions []cli.Partition, timestamp int64) {
+	if len(partitions) == 0 {
+		return
+	}
+	names, when := make([]string, len(partitions)), formatUTC(timestamp)
+	for i, p := range partitions {
+		names[i] = cli.PartitionName(p)
+	}
+	if ahead := timestamp - c.env.Now().UnixMilli(); ahead > 0 {
+		when += ", which is " + human.FormatSpan(ahead) + " in the future"
+	}
+	c.env.Advise("no record of %s is at or after %s, so the new offset is the end of the log", human.List(names), when)
+}
+
+func formatUTC(ms int64) string { return human.FormatTime(ms, time.UTC) }
 
 // timeAgo reads the value of --by-duration.
 func (c *client) timeAgo(text string) (int64, error) {

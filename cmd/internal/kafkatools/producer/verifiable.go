@@ -89,7 +89,9 @@ func runVerifiable(ctx context.Context, env *cli.Env, args []string) int {
 
 // produce sends records until there are enough or ctx ends. Every record that it has taken on gets an outcome.
 func (v *verifiable) produce(ctx context.Context) error {
-	if first := v.args.Int("--message-create-time"); first < -1 {
+	first := v.args.Int("--message-create-time")
+	v.env.CheckTimestamp("--message-create-time", first)
+	if first < -1 {
 		return cli.BadArgument("Invalid timestamp: %d. Timestamp should always be non-negative or null.", first)
 	}
 	records := make(chan timedRecord, lineQueue)

@@ -61,6 +61,7 @@ func (o *options) verify(ctx context.Context, env *cli.Env) error {
 	if err := cmp.Or(r.Err, cli.CheckBootstrap(brokers)); err != nil {
 		return err
 	}
+	env.CheckTimestamp("--time", start)
 	pattern, err := cli.ParseTopicPattern(include)
 	if err != nil {
 		return cli.Fail("java.lang.RuntimeException", "%s is an invalid regex", include)
