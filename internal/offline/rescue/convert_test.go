@@ -165,6 +165,15 @@ func TestConvert(t *testing.T) {
 		})
 		same(t, "source", before, b.sums(t))
 	})
+	run("invalid names", func(t *testing.T, b *oldBroker) {
+		valid := len(b.cluster.Topics)
+		for _, name := range []string{"a b", kafka.MetadataTopic} {
+			b.cluster.Topics = append(b.cluster.Topics,
+				zookeeper.Topic{Name: name, Partitions: []zookeeper.Partition{{Replicas: []int32{1}}}})
+		}
+		same(t, "warnings", []string{"bad-name", "bad-name", "leftovers"}, b.apply(t, b.convert))
+		same(t, "topics", valid, b.image(t).NumTopics())
+	})
 	run("killed, without ids", func(t *testing.T, b *oldBroker) {
 		for _, dir := range b.dirs {
 			b.write(t, dir+"/meta.properties", "version=0\nbroker.id=1\n")

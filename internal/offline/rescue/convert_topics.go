@@ -74,6 +74,10 @@ func (c *conversion) isLeftOut(t zookeeper.Topic) bool {
 			"/admin/delete_topics/%[1]s in ZooKeeper", t.Name)
 		return true
 	}
+	if config.CheckTopicName(t.Name) != nil || t.Name == kafka.MetadataTopic || t.ID != kafka.ZeroUUID && t.ID.Reserved() {
+		c.leave("bad-name", "topic %q (id %v) is left out, because no topic can have that name or id", t.Name, t.ID)
+		return true
+	}
 	if t.Moving {
 		c.warn("reassignment", "the reassignment of topic %s is dropped", t.Name)
 	}
