@@ -86,7 +86,8 @@ func newClient(env *Env, kind Kind, settings Properties, more []kgo.Opt) (*kgo.C
 		kgo.DisableClientMetrics(),
 		kgo.MetadataMinAge(25 * time.Millisecond),
 		kgo.RetryBackoffFn(Backoff),
-		kgo.WithHooks(&connectLog{env: env, kind: kind, prefix: logPrefix(kind, settings), brief: IsTerminal(env.Stderr)}),
+		kgo.WithHooks(&connectLog{env: env, kind: kind, prefix: logPrefix(kind, settings),
+			brief: IsTerminal(Unescaped(env.Stderr))}),
 		kgo.WithHooks(&protocolAdvice{env: env, protocol: strings.ToUpper(settings.Get("security.protocol", "PLAINTEXT"))}),
 	}
 	return kgo.NewClient(slices.Concat(options, security, more, env.ClientOptions)...)

@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+
+	"tidemark/internal/human/printable"
 )
 
 // Variable chooses the format where a flag is hard to add, as in a container or a service.
@@ -38,6 +40,7 @@ func (f Format) Check() error {
 // Logger returns a logger that writes the lines from a level on.
 func (f Format) Logger(w io.Writer, level slog.Level) *slog.Logger {
 	if f.IsJSON() {
+		w = &printable.Writer{Out: w} // the JSON handler leaves C1 and bidirectional controls unescaped
 		return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: asInText}))
 	}
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))

@@ -39,3 +39,13 @@ func TestFlagOverridesVariable(t *testing.T) {
 		}
 	}
 }
+
+func TestControlsAreEscaped(t *testing.T) {
+	for _, format := range []Format{"text", "json"} {
+		var out strings.Builder
+		format.Logger(&out, slog.LevelInfo).Info("joined", "group", "a\u202e\u009bä")
+		if !strings.Contains(out.String(), `"a\u202e\u009bä"`) {
+			t.Errorf("%s: %q", format, out.String())
+		}
+	}
+}

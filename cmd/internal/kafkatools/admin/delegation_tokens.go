@@ -19,7 +19,7 @@ import (
 var DelegationTokensTool = cli.Tool{
 	Name:    "kafka-delegation-tokens",
 	Short:   "Create, renew, expire and describe delegation tokens",
-	Run:     runDelegationTokens,
+	Run:     cli.Escaping(runDelegationTokens),
 	Options: func() *cli.Parser { return &newTokenTool(nil).parser },
 }
 

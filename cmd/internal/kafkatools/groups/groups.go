@@ -32,7 +32,7 @@ func (of groupType) tool() cli.Tool {
 	return cli.Tool{
 		Name:    "kafka-" + string(of) + "-groups",
 		Short:   "List, describe or delete " + string(of) + " groups, reset their offsets",
-		Run:     of.run,
+		Run:     cli.Escaping(of.run),
 		Options: func() *cli.Parser { return &newGroupsOptions(of).parser },
 	}
 }

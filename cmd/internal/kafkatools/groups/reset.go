@@ -547,7 +547,7 @@ func (c *groupsCommand) exportPlans(plans []resetPlan) {
 	for _, p := range plans {
 		for _, o := range p.offsets {
 			if len(c.group.Values()) != 1 {
-				fmt.Fprint(c.env.Stdout, csvField(p.group)+",")
+				fmt.Fprint(cli.Unescaped(c.env.Stdout), csvField(p.group)+",")
 			}
 			fmt.Fprintf(c.env.Stdout, "%s,%d,%d\n", csvField(o.Topic), o.ID, o.offset)
 		}

@@ -13,7 +13,7 @@ import (
 var StreamsResetTool = cli.Tool{
 	Name:    "kafka-streams-application-reset",
 	Short:   "Reset the offsets of a Kafka Streams application and delete its internal topics",
-	Run:     runStreamsReset,
+	Run:     cli.Escaping(runStreamsReset),
 	Options: func() *cli.Parser { return &newStreamsOptions().parser },
 }
 

@@ -14,7 +14,7 @@ import (
 var Tool = cli.Tool{
 	Name:    "kafka-transactions",
 	Short:   "List, describe or abort transactions, and find hanging ones",
-	Run:     runTransactions,
+	Run:     cli.Escaping(runTransactions),
 	Options: transactionsParser.Options,
 }
 
