@@ -79,6 +79,8 @@ const (
 	stepTime  = 15 * time.Second
 	// searchStepTime is short, because the other visitors get their turn between two steps.
 	searchStepTime = time.Second
+	// matchTime limits the regular expressions on one record, because a step can end only between records.
+	matchTime = time.Second
 )
 
 // reading is a step on the broker that has the logs.
@@ -92,6 +94,25 @@ type reading struct {
 	now     time.Time
 
 	downloads *bucket.Meter // of the step
+	timer     matchTimer
+}
+
+// matchTimer enforces matchTime. It starts at the first check, so a search for plain text never reads the clock.
+type matchTimer struct {
+	clock    func() time.Time
+	deadline time.Time
+	expired  bool
+}
+
+func (t *matchTimer) reset() { *t = matchTimer{clock: t.clock} }
+
+func (t *matchTimer) check() bool {
+	now := t.clock()
+	if t.deadline.IsZero() {
+		t.deadline = now.Add(matchTime)
+	}
+	t.expired = t.expired || now.After(t.deadline)
+	return t.expired
 }
 
 func (s *Site) answerRecords(ctx context.Context, q recordsQuestion) (harvest, error) {
@@ -111,6 +132,8 @@ func (s *Site) answerRecords(ctx context.Context, q recordsQuestion) (harvest, e
 		if r.matcher, err = q.Terms.matcher(q.Topic, r.schemas, func(string) {}); err != nil {
 			return harvest{}, err
 		}
+		r.timer.clock = s.o.Clock
+		r.matcher.stopWhen(r.timer.check)
 		work = s.search
 	}
 	err := work(ctx, func(ctx context.Context) error {
@@ -187,8 +210,13 @@ func (r *reading) readOn(ctx context.Context, p Partition, at *place) (rows []ro
 	}
 	if ctx.Err() == nil {
 		err = s.Run(ctx, p.Log, limit, func(one timeline.Record) bool {
+			r.timer.reset()
 			if r.wants(one) {
 				rows = append(rows, r.newRow(p.ID, one))
+			} else if r.timer.expired {
+				at.Problem = fmt.Sprintf("%s: offset %d was not searched, because the regular expression took more than %v "+
+					"on it. Simplify the expression, or use tidemark log cat, which has no limit.", p.name(), one.Offset, matchTime)
+				return false
 			}
 			return len(rows) <= r.Rows && r.Show != showRecord && ctx.Err() == nil
 		})

@@ -25,7 +25,6 @@ type terms struct {
 type matcher struct {
 	key, text           *inspect.Selector // nil if the term is empty
 	keyBytes, textBytes []byte            // set if the term looks like the page's hexadecimal
-	textPattern         *regexp.Regexp
 }
 
 func (t terms) matcher(topic string, registry *schemas.Registry, warn func(string)) (*matcher, error) {
@@ -45,10 +44,7 @@ func (t terms) matcher(topic string, registry *schemas.Registry, warn func(strin
 		if !t.Regexp { // the space after a name may be one that the view of a record has added
 			expression = strings.ReplaceAll(regexp.QuoteMeta(t.Text), `": `, `": ?`)
 		}
-		term, err := inspect.NewPatternTerm(t.Text, func(string) (_ *regexp.Regexp, err error) {
-			m.textPattern, err = compile(expression)
-			return m.textPattern, err
-		}, warn)
+		term, err := inspect.NewPatternTerm(t.Text, func(string) (*regexp.Regexp, error) { return compile(expression) }, warn)
 		if err != nil {
 			return nil, fmt.Errorf("the text cannot be searched for: %w", err)
 		}
@@ -57,7 +53,15 @@ func (t terms) matcher(topic string, registry *schemas.Registry, warn func(strin
 	return m, nil
 }
 
-// maxInstructions limits an expression. Each byte may cost that many steps, and only the end of a record stops them.
+func (m *matcher) stopWhen(expired func() bool) {
+	for _, s := range []*inspect.Selector{m.key, m.text} {
+		if s != nil {
+			s.StopWhen(expired)
+		}
+	}
+}
+
+// maxInstructions limits an expression. Each byte may cost that many steps.
 const maxInstructions = 2 * maxParameter
 
 func compile(expression string) (*regexp.Regexp, error) {
@@ -112,10 +116,10 @@ func (m *matcher) matches(r *record.Record) (matches, undecoded bool, instead in
 // excerpt returns the surroundings of the text in a key or value, if a list cuts that off before it.
 func (m *matcher) excerpt(data []byte) string {
 	const margin = 40
-	if m.textPattern == nil || len(data) <= listedBytes {
+	if m.text == nil || len(data) <= listedBytes {
 		return ""
 	}
-	at := m.textPattern.FindIndex(data)
+	at := m.text.Find(data)
 	if at == nil || at[1] <= listedBytes {
 		return ""
 	}

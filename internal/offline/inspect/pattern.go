@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"bytes"
+	"io"
 	"regexp"
 	"regexp/syntax"
 	"slices"
@@ -12,9 +13,10 @@ import (
 // pattern is a regular expression with a quick test in front. Package regexp takes many times as long as a search for
 // plain text, so it sees only the data that has one of the texts without which it cannot match.
 type pattern struct {
-	re     *regexp.Regexp
-	needed [][]byte // every match contains one of them; nil if there is no such set
-	plain  bool     // the expression is nothing but that text
+	re      *regexp.Regexp
+	needed  [][]byte    // every match contains one of them; nil if there is no such set
+	plain   bool        // the expression is nothing but that text
+	expired func() bool // nil without a time limit
 }
 
 // newPattern returns nil for nil.
@@ -33,10 +35,56 @@ func newPattern(re *regexp.Regexp) *pattern {
 func (p *pattern) match(data []byte) bool {
 	for _, text := range p.needed {
 		if bytes.Contains(data, text) {
-			return p.plain || p.re.Match(data)
+			return p.plain || p.run(data)
 		}
 	}
-	return p.needed == nil && p.re.Match(data)
+	return p.needed == nil && p.run(data)
+}
+
+// checkBytes is how much data an expression may read between two checks of the time limit.
+const checkBytes = 4 << 10
+
+func (p *pattern) run(data []byte) bool {
+	switch {
+	case p.expired == nil:
+		return p.re.Match(data)
+	case len(data) <= checkBytes:
+		return !p.expired() && p.re.Match(data)
+	}
+	in := &timedReader{data: data, expired: p.expired}
+	return p.re.MatchReader(in) && !in.interrupted
+}
+
+// find returns the bounds of the first match, or nil.
+func (p *pattern) find(data []byte) []int {
+	if p.expired == nil || p.plain {
+		return p.re.FindIndex(data)
+	}
+	in := &timedReader{data: data, expired: p.expired}
+	if at := p.re.FindReaderIndex(in); !in.interrupted {
+		return at
+	}
+	return nil
+}
+
+// timedReader ends early when the time is up, which is the only way to interrupt package regexp.
+type timedReader struct {
+	data                []byte
+	position, nextCheck int
+	expired             func() bool
+	interrupted         bool
+}
+
+func (t *timedReader) ReadRune() (r rune, size int, err error) {
+	if t.position >= t.nextCheck {
+		t.nextCheck, t.interrupted = t.position+checkBytes, t.expired()
+	}
+	if t.interrupted || t.position == len(t.data) {
+		return 0, 0, io.EOF
+	}
+	r, size = utf8.DecodeRune(t.data[t.position:])
+	t.position += size
+	return r, size, nil
 }
 
 // neededTexts returns texts of which every match of re contains at least one, or nil.

@@ -49,3 +49,20 @@ func suggest(byKey, byGrep comparison) (s Suggestion) {
 	}
 	return s
 }
+
+// StopWhen interrupts the regular expressions once expired returns true. They then count as not matching.
+func (s *Selector) StopWhen(expired func() bool) {
+	for _, t := range []*Term{s.keys, s.grep} {
+		if t != nil && t.expression != nil {
+			t.expression.expired = expired
+		}
+	}
+}
+
+// Find returns the bounds of the first match of Grep's regular expression in data, or nil.
+func (s *Selector) Find(data []byte) []int {
+	if s.grep == nil || s.grep.expression == nil {
+		return nil
+	}
+	return s.grep.expression.find(data)
+}
