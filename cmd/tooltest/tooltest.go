@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/kafkatools/acls"
 	"tidemark/cmd/internal/kafkatools/admin"
 	"tidemark/cmd/internal/kafkatools/configs"
 	"tidemark/cmd/internal/kafkatools/consumer"
@@ -30,7 +31,7 @@ type Env = cli.Env
 
 var tools = []cli.Tool{admin.ClusterTool, admin.GetOffsetsTool, admin.LogDirsTool, admin.QuorumTool, configs.Tool,
 	consumer.ConsoleTool, groups.Tool, producer.ConsoleTool, reassign.Tool, storage.FeaturesTool, storage.Tool,
-	topics.Tool, transactions.Tool, {Name: "standby", Run: runStandby}}
+	topics.Tool, transactions.Tool, acls.Tool, {Name: "standby", Run: runStandby}}
 
 // The first use of os/signal starts goroutines that never end, so it must happen outside a testing/synctest bubble.
 func init() {

@@ -3,7 +3,10 @@ package broker
 import (
 	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -188,6 +191,25 @@ func TestDeadLettersForAnotherBroker(t *testing.T) {
 		c.trio[0].awaitLine(`msg="dead letters are dropped"`)
 		checkSamples(t, m.Broker, samples{"share_dead_letters_total": 3, "share_dead_letters_dropped_total": 1,
 			"share_dead_letters_uncopied_total": 0, "share_dead_letter_retries_total": positive})
+	})
+}
+
+func TestWhyNamesDroppedDeadLetters(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		c := startLetterTrio(t)
+		must(kadm.NewClient(c.client(0)).AlterTopicConfigs(t.Context(),
+			[]kadm.AlterConfig{{Name: "max.message.bytes", Value: new("1")}}, "dlq.a"))
+		time.Sleep(time.Second) // until all nodes have the config
+		c.member(0).reject(0)
+		c.awaitArchived(0)
+		web := http.Client{Transport: &http.Transport{DialContext: networkOf(t).DialContext, DisableKeepAlives: true}}
+		response := must(web.Get(fmt.Sprintf("http://127.0.0.1:%d/why?group=g", c.trio[2].adminPort)))
+		defer response.Body.Close()
+		if body := string(must(io.ReadAll(response.Body))); !strings.Contains(body, `"dropped-dead-letters"`) ||
+			!strings.Contains(body, "max.message.bytes") {
+			t.Error(body)
+		}
 	})
 }
 

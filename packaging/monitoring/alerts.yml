@@ -85,21 +85,21 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions have no leader"
-          description: "kafka-topics --describe --unavailable-partitions lists them. Start the brokers that were last in sync."
+          description: "Start the brokers that were last in sync. To list the partitions: tidemark kafka-topics --bootstrap-server HOST:PORT --describe --unavailable-partitions"
       - alert: TidemarkUnderMinISR
         expr: tidemark_partitions_under_min_isr > 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions refuse writes with acks=all"
-          description: "kafka-topics --describe --under-min-isr-partitions shows which brokers are missing."
+          description: "To see which brokers are missing: tidemark kafka-topics --bootstrap-server HOST:PORT --describe --under-min-isr-partitions"
       - alert: TidemarkUnderReplicated
         expr: tidemark_partitions_under_replicated > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} partitions have a replica that is not in sync"
-          description: "kafka-topics --describe --under-replicated-partitions shows which. The replicas of a standby always count."
+          description: "The replicas of a standby always count. To list the partitions: tidemark kafka-topics --bootstrap-server HOST:PORT --describe --under-replicated-partitions"
       - alert: TidemarkReplicationStalled
         expr: tidemark_partitions_stalled > 0
         for: 5m
@@ -222,7 +222,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} lags by {{ $value | humanizeDuration }}"
-          description: "kafka-consumer-groups --describe shows the partition and its consumer."
+          description: "To see the partition and its consumer: tidemark kafka-consumer-groups --bootstrap-server HOST:PORT --describe --group GROUP"
       - alert: TidemarkGroupWithoutMembersLags
         expr: tidemark_group_lag_seconds > 600 and tidemark_group_members == 0
         for: 10m

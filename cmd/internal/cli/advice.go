@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -12,12 +13,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/config"
+	"tidemark/internal/human/shell"
 	"tidemark/internal/java/properties"
 )
 
 // Advise prints a line that Kafka's tool does not have. It leaves Kafka's own output and the exit status alone.
 func (e *Env) Advise(format string, args ...any) {
 	fmt.Fprintf(e.Stderr, "tidemark: "+format+"\n", args...)
+}
+
+// Command starts a suggested command for the cluster that these settings connect to.
+func (p Properties) Command(tool string) shell.Command {
+	command := shell.Tidemark(tool).Flag("--bootstrap-server", cmp.Or(p["bootstrap.servers"], "HOST:PORT"))
+	if protocol := p["security.protocol"]; protocol != "" && !strings.EqualFold(protocol, "PLAINTEXT") {
+		return command.Add("--command-config FILE")
+	}
+	return command
 }
 
 // SuggestTopicConfig names the topic config that an unknown key resembles.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -128,7 +129,8 @@ func (o *options) printCauses(r *why.Report) error {
 		if f.Others > 0 {
 			others = " The same goes for " + phrase.Count(int64(f.Others), "other partition") + "."
 		}
-		fmt.Fprintf(o.env.Stdout, "%s [%s] %s%s\n  %s\n", f.Severity, f.Cause, f.Sentence, others, f.Advice)
+		fmt.Fprintf(o.env.Stdout, "%s [%s] %s%s\n  %s\n", f.Severity, f.Cause, f.Sentence, others,
+			strings.ReplaceAll(f.Advice, "\n", "\n  "))
 	}
 	if o.json {
 		_ = o.emit(r.Summary)

@@ -59,7 +59,8 @@ func (a ACLs) warn() {
 	onCluster := func(acl auth.ACL) bool { return acl.Type == auth.ClusterType }
 	if s.AllowIfNoACL && !slices.ContainsFunc(slices.Collect(a.Authorizer.ACLs()), onCluster) {
 		a.Log.Warn("allow.everyone.if.no.acl.found is true and the cluster has no ACL, so every client has the rights " +
-			"of an administrator; add one with kafka-acls --add --cluster")
+			"of an administrator; put the administrators and the brokers into super.users, and then add an ACL on the " +
+			"cluster with kafka-acls")
 	}
 	for _, p := range s.SuperUsers {
 		if p.Type != auth.Anonymous.Type || strings.Contains(p.Name, "User:") {

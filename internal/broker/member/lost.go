@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/human"
+	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
@@ -169,9 +170,10 @@ func adviceOnLost(r ownReplica) string {
 	if len(r.Replicas) == 1 {
 		return "there is no other replica: restore the folder if you can, and start once with --accept-lost-logs"
 	}
-	return fmt.Sprintf("the log is fetched again; if the partition stays without a leader, run: tidemark "+
-		"kafka-leader-election --bootstrap-server HOST:PORT --election-type unclean --topic %s --partition %d",
-		r.name.Topic, r.name.Partition)
+	return fmt.Sprintf("the log is fetched again; if the partition stays without a leader although all its brokers run, "+
+		"an unclean election gives it one, but may lose records: %s",
+		shell.Tidemark("kafka-leader-election --bootstrap-server HOST:PORT --election-type unclean").
+			Flag("--topic", r.name.Topic).Flag("--partition", r.name.Partition))
 }
 
 // reportLostLogs records the lost logs in the metadata before loading removes the evidence. It returns when the image

@@ -37,11 +37,7 @@ func (e *RefusedError) Error() string {
 
 // ReadOnlyCommand returns the command line that serves dirs without changing them.
 func ReadOnlyCommand(dirs []string) string {
-	command := "tidemark serve --read-only"
-	for _, dir := range dirs {
-		command += " " + shell.Quote(dir)
-	}
-	return command
+	return string(shell.Tidemark("serve --read-only").Paths(dirs...))
 }
 
 // Refuse returns a *RefusedError with the reason. A %w in format becomes its cause.
@@ -88,7 +84,8 @@ func (ds *Dirs) refuseUnformatted(path, clusterID string) error {
 
 // FormatCommand returns the command line that formats the empty log directories of a node.
 func FormatCommand(clusterID string) string {
-	return "tidemark kafka-storage format --ignore-formatted --cluster-id " + shell.Quote(clusterID) + " --config FILE"
+	return string(shell.Tidemark("kafka-storage format --ignore-formatted").Flag("--cluster-id", clusterID).
+		Add("--config FILE"))
 }
 
 const quorumAdvice = "\nif this node is one of several controllers, list them all in controller.quorum.voters or " +

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/broker/settings"
+	"tidemark/internal/human/shell"
 	"tidemark/internal/offline/mount"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
@@ -62,7 +63,8 @@ func (f *Found) readBucket(ctx context.Context, b bucketDir) error {
 		return err
 	}
 	if len(entries) == 0 {
-		return fmt.Errorf("%s holds no remote segments: tidemark log ls %s lists those that are there", b.address, place.Dir)
+		return fmt.Errorf("%s holds no remote segments; to list those that are there, run: %s", b.address,
+			shell.Tidemark("log ls").Paths(place.Dir))
 	}
 	f.log.Info("reading the list of remote segments", "bucket", b.address, "partitions", len(entries))
 	loaded := place.Load(ctx, entries)

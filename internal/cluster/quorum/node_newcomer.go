@@ -71,6 +71,7 @@ func (c copier) compareStaticVoters() error {
 
 func otherVoters(configured, stored []int32) error {
 	return fmt.Errorf("%w: controller.quorum.voters lists the nodes %v, but the metadata has the voters %v\n"+
-		"start with the stored ones, run `kafka-features upgrade --feature kraft.version=1`, and then use "+
-		"`kafka-metadata-quorum add-controller` or `remove-controller`", ErrOtherVoters, configured, stored)
+		"start with the stored ones. kafka-metadata-quorum can add and remove controllers after this upgrade:\n"+
+		"  tidemark kafka-features --bootstrap-server HOST:PORT upgrade --feature kraft.version=1",
+		ErrOtherVoters, configured, stored)
 }

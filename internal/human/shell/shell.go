@@ -1,11 +1,11 @@
-// Package shell quotes names for the commands that messages suggest, so that an operator can paste them safely.
+// Package shell builds the commands that messages suggest, so that an operator can paste them safely.
 package shell
 
 import "strings"
 
 // Quote returns s as one word of a POSIX shell. It adds quotes only if s needs them or looks like a flag.
 func Quote(s string) string {
-	if s != "" && s[0] != '-' && !strings.ContainsFunc(s, special) {
+	if s != "" && s[0] != '-' && s[0] != '=' && !strings.ContainsFunc(s, special) { // zsh expands =NAME
 		return s
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"

@@ -21,3 +21,10 @@ func TestPlainWordsGetNoQuotes(t *testing.T) {
 		}
 	}
 }
+
+func TestValuesDoNotBecomeFlags(t *testing.T) {
+	got := Tidemark("log cut").Flag("--topic", "-a").Flag("--key", "=b").Flag("--offset", 7).Paths("-a-0", "/my logs")
+	if got != `tidemark log cut --topic='-a' --key '=b' --offset 7 ./-a-0 '/my logs'` {
+		t.Error(got)
+	}
+}

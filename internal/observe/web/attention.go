@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"tidemark/internal/observe/why"
 )
@@ -30,16 +31,34 @@ type attention struct {
 }
 
 type finding struct {
-	Severity, Sentence, Advice string
-	Others                     int64 // partitions with the same cause
-	Links                      []link
+	Severity, Sentence string
+	Advice             []adviceLine
+	Others             int64 // partitions with the same cause
+	Links              []link
+}
+
+type adviceLine struct {
+	Text    string
+	Command bool
+}
+
+// adviceLines never shortens a command, because it would then act on another name.
+func adviceLines(advice string) (lines []adviceLine) {
+	for line := range strings.SplitSeq(advice, "\n") {
+		text, command := strings.CutPrefix(line, why.CommandIndent)
+		if command && len(text) > maxSentence {
+			text, command = "The command is too long for this page; tidemark why prints it.", false
+		}
+		lines = append(lines, adviceLine{clip(text, maxSentence), command})
+	}
+	return lines
 }
 
 // newAttention lists findings. links returns the views that show more about one.
 func newAttention(findings []why.Finding, gaps []string, links func(why.Finding) []link) attention {
 	var listed []finding
 	for _, f := range atMost(findings, maxFindings) {
-		listed = append(listed, finding{f.Severity, clip(f.Sentence, maxSentence), clip(f.Advice, maxSentence),
+		listed = append(listed, finding{f.Severity, clip(f.Sentence, maxSentence), adviceLines(f.Advice),
 			int64(f.Others), links(f)})
 	}
 	first := atMost(listed, firstFindings)

@@ -2,13 +2,12 @@ package web
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
 	"time"
 
 	"tidemark/internal/human/printable"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/observe/survey"
 )
 
 // reset offers the command that moves a group to the chosen moment. The page itself changes nothing.
@@ -16,9 +15,9 @@ type reset struct {
 	Kept    []parameter
 	Moment  string
 	Group   string
-	Groups  []string // that read the topic
-	Command string   // "" if the page cannot show the name of the group as it is
-	Secured bool     // the listener in the command needs a client's configuration
+	Groups  []string      // that read the topic
+	Command shell.Command // "" if the page cannot show the name of the group as it is
+	Secured bool          // the listener in the command needs a client's configuration
 }
 
 func (v *view) reset(image *metadata.Image, readers *consumers) *reset {
@@ -43,10 +42,10 @@ func (v *view) reset(image *metadata.Image, readers *consumers) *reset {
 		topic += ":" + itoa(v.partition)
 	}
 	var server string
-	server, r.Secured = bootstrapServer(image)
-	r.Command = fmt.Sprintf("tidemark kafka-consumer-groups --bootstrap-server %s --group %s --topic %s "+
-		"--reset-offsets --to-datetime %s", shell.Quote(server), shell.Quote(cmp.Or(r.Group, "GROUP")),
-		shell.Quote(topic), datetime(time.UnixMilli(v.at).In(v.now.Location())))
+	server, r.Secured = survey.BootstrapServer(image.Brokers())
+	r.Command = shell.Tidemark("kafka-consumer-groups").Flag("--bootstrap-server", server).
+		Flag("--group", cmp.Or(r.Group, "GROUP")).Flag("--topic", topic).Add("--reset-offsets").
+		Flag("--to-datetime", datetime(time.UnixMilli(v.at).In(v.now.Location())))
 	return r
 }
 
@@ -56,17 +55,4 @@ func datetime(t time.Time) string {
 		t = t.UTC()
 	}
 	return t.Format("2006-01-02T15:04:05.000Z07:00")
-}
-
-// bootstrapServer returns the address of an active broker, on the listener that asks least of a client.
-func bootstrapServer(image *metadata.Image) (address string, secured bool) {
-	for b := range image.Brokers() {
-		if b.Active() && len(b.Endpoints) > 0 {
-			e := slices.MinFunc(b.Endpoints, func(a, b metadata.Endpoint) int {
-				return cmp.Compare(a.SecurityProtocol, b.SecurityProtocol)
-			})
-			return e.Address(), e.SecurityProtocol != 0
-		}
-	}
-	return "HOST:PORT", false
 }

@@ -6,7 +6,9 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/storage/commitlog"
@@ -56,6 +58,29 @@ func TestSearchGoesOnWhereItPaused(t *testing.T) {
 	slices.Sort(want)
 	if got, _ := follow(t, s, "topic=t&text=%231"); !slices.Equal(got, want) {
 		t.Errorf("got %v\nwant %v", got, want)
+	}
+}
+
+func TestSearchInterruptsASlowExpression(t *testing.T) {
+	log := newLog(t, 0)
+	add(t, log, "", "#a "+strings.Repeat("x", 25_000)+"!")
+	add(t, log, "", "#b xx")
+	o := nodeOf(&log.Reader).options(1)
+	var checks atomic.Int64
+	o.Clock = func() time.Time { return now().Add(time.Duration(checks.Add(1)) * matchTime / 4) }
+	s, query := NewSite(o), "topic=t&regexp=1&text="+url.QueryEscape(`x{2}$`)
+	visit(t, s, query, 200, "offset 0 was not searched")
+	if got, _ := follow(t, s, query); !slices.Equal(got, []string{"#b"}) {
+		t.Errorf("the search continues with %v", got)
+	}
+	visit(t, s, "topic=t&text=x!", 200, "#a", "-was not searched")
+	visit(t, nodeOf(&log.Reader).site(), "topic=t&regexp=1&text=x.!", 200, "xx!", "-was not searched")
+}
+
+func TestCommandsAreNeverShortened(t *testing.T) {
+	got := adviceLines("Run:\n  tidemark a\n  tidemark " + strings.Repeat("b", maxSentence))
+	if len(got) != 3 || got[0].Command || got[1] != (adviceLine{"tidemark a", true}) || got[2].Command {
+		t.Errorf("got %+v", got)
 	}
 }
 

@@ -16,6 +16,7 @@ func TestAdviceSaysWhatItDeletes(t *testing.T) {
 		`unclean|--reset-offsets|--delete|delete topics|remove it[;, ][ty]|remove %s|past the batch|` +
 		`\b(lower|give it|limit)\b[^.]*retention`)
 	warns := regexp.MustCompile(`deletes|discards|skips|loses|lose records`)
+	inSentence := regexp.MustCompile(` (kafka-[a-z-]+|tidemark log)( [a-z-]+)? (--|%)`)
 	names, _ := filepath.Glob("rules_*.go")
 	seen := 0
 	for _, name := range names {
@@ -25,6 +26,9 @@ func TestAdviceSaysWhatItDeletes(t *testing.T) {
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
 			text := joined(n)
+			if _, isCall := n.(*ast.CallExpr); !isCall && inSentence.MatchString(text) {
+				t.Errorf("%s has a command inside a sentence; use suggest: %s", name, text)
+			}
 			if destroys.MatchString(text) {
 				if seen++; !warns.MatchString(text) {
 					t.Errorf("%s does not say what is lost: %s", name, text)
@@ -38,12 +42,23 @@ func TestAdviceSaysWhatItDeletes(t *testing.T) {
 	}
 }
 
-// joined returns the literal parts of a sum of strings.
+// joined returns the literal parts of a sum of strings, or of a suggested command and its introduction.
 func joined(n ast.Node) string {
 	switch e := n.(type) {
 	case *ast.BasicLit:
 		if e.Kind == token.STRING {
 			return strings.Trim(e.Value, "\"`")
+		}
+	case *ast.CallExpr:
+		if name, ok := e.Fun.(*ast.Ident); ok && name.Name == "suggest" {
+			text := joined(e.Args[0])
+			ast.Inspect(e.Args[1], func(n ast.Node) bool {
+				if word, ok := n.(*ast.BasicLit); ok {
+					text += " " + joined(word)
+				}
+				return true
+			})
+			return text
 		}
 	case *ast.BinaryExpr:
 		return joined(e.X) + joined(e.Y)

@@ -38,6 +38,7 @@ var causes = []cause{
 	{"no-common-assignor", Consumers, quick, []rule{eachIncident(noCommonAssignor)}},
 	{"streams-not-ready", Consumers, quick, []rule{eachGroup(streamsNotReady)}},
 	{"dead-letter-topic", Consumers, quick, []rule{eachGroup(deadLetterTopic)}},
+	{"dropped-dead-letters", Consumers, quick, []rule{eachIncident(droppedDeadLetters)}},
 	{"stuck-rebalance", Consumers, quick, []rule{eachGroup(stuckRebalance)}},
 	{"rebalance-loop", Consumers, quick, []rule{eachGroup(rebalanceLoop)}},
 	{"stale-static-member", Consumers, quick, []rule{eachMember(staleStaticMember)}},
@@ -105,7 +106,8 @@ var symptomOf = map[string][]string{
 	"never-rolls":      {"future-timestamp", "unique-keys"},
 	"future-record":    {"future-timestamp"},
 
-	"remote-read-fails": {"remote-metadata-lost"},
+	"remote-read-fails":    {"remote-metadata-lost"},
+	"dropped-dead-letters": {"dead-letter-topic"},
 }
 
 // subject identifies a finding.
@@ -131,6 +133,7 @@ func judge(f *facts, q Question) []Finding {
 			apply(f, func(one *Finding) {
 				if one != nil {
 					one.Cause, one.Area, one.outage = c.name, c.area, outage && one.Severity != Note
+					one.explainPlaceholders()
 					all = append(all, *one)
 				}
 			})

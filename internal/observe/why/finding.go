@@ -40,6 +40,7 @@ type Finding struct {
 	Topic     string `json:"topic,omitempty"`
 	Partition int32  `json:"partition"` // -1: none in particular
 	// Sentence states the cause, and Advice what to do. Both are plain text that includes names chosen by clients.
+	// Advice can have several lines; see [CommandIndent].
 	Sentence string `json:"sentence"`
 	Advice   string `json:"advice"`
 	// Others counts the further partitions of the topic that have the same cause.

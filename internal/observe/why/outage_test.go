@@ -110,7 +110,7 @@ var brokerOutages = []outage{
 		m.topic("a", ids(1, 2, 3), ids(1, 2))
 		m.topic("b", ids(1, 2, 3), ids(1, 2))
 	}},
-	{"retired broker", "note broker-down", "unregister --id 3", func(m *madeUp) {
+	{"retired broker", "note broker-down", "unregister --bootstrap-server HOST:PORT --id 3\n", func(m *madeUp) {
 		m.silence(3, syscall.ECONNREFUSED, true)
 	}},
 	{"two dead", "error no-controller, error broker-unreachable", "only an active controller", func(m *madeUp) {
@@ -203,12 +203,31 @@ var otherOutages = []outage{
 	{"ACL", "error write-acl", "--transactional-id a", func(m *madeUp) {
 		m.happens(incident.Subject{Kind: incident.WriteDenied, Resource: auth.TransactionalID("a")})
 	}},
+	{"dead letters", "error write-acl, warning dropped-dead-letters", "If User:node is that user", dropDeadLetters},
 	{"typo", "warning missing-topic", "topic ordres", func(m *madeUp) {
 		m.happens(incident.Subject{Kind: incident.UnknownTopic, Resource: auth.Topic("ordres")})
 	}},
 	{"login", "warning refused-connection", "its login failed", func(m *madeUp) {
 		m.happens(incident.Subject{Kind: incident.Disconnected, Listener: "L", Reason: incident.Login})
 	}},
+}
+
+func dropDeadLetters(m *madeUp) {
+	m.set(metadata.ResourceGroup, "g", "errors.deadletterqueue.topic.name", "dlq.a")
+	m.happens(incident.Subject{Kind: incident.DeadLettersDropped, Resource: auth.Group("g"),
+		Code: kerr.TopicAuthorizationFailed.Code})
+	m.Nodes[2].Incidents[0].Subject = incident.Subject{Kind: incident.WriteDenied, Resource: auth.Topic("dlq.a"),
+		Principal: auth.Principal{Type: "User", Name: "node"}}
+}
+
+func TestGroupQuestionNamesDroppedLetters(t *testing.T) {
+	m := newMadeUp(t)
+	dropDeadLetters(m)
+	m.Image = m.delta.Image()
+	got := commandsOf(why.Quick(&m.Cluster, why.Question{Group: "g"}).Findings...)
+	if len(got) != 1 || !strings.HasSuffix(got[0], " User:node --operation Write --topic dlq.a") {
+		t.Errorf("got %q", got)
+	}
 }
 
 func TestOutages(t *testing.T) {

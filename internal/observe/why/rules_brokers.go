@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 )
 
@@ -109,7 +110,7 @@ func brokerDown(f *facts, n *node) *Finding {
 		return nil
 	case n.replicas == 0 && f.lostVote(n) == "":
 		return found(Note, "Broker %d (%s) is out of service, but holds no replica.", n.ID, n.addresses()).
-			advise("If it is gone for good, run kafka-cluster unregister --id %d.", n.ID)
+			recommend(suggest("If it is gone for good, run:", f.tool("kafka-cluster unregister").Flag("--id", n.ID)))
 	}
 	advice := "Start it; if it runs, its log says why it does not reach the controller. If it is gone for good, start " +
 		"a new broker with its node.id, or move its replicas with kafka-reassign-partitions."
@@ -120,8 +121,8 @@ func brokerDown(f *facts, n *node) *Finding {
 		"fenced it.%s%s", n.ID, n.addresses(), f.consequences(&n.absent), f.lostVote(n)).advise("%s", advice)
 }
 
-const uncleanAdvice = "Where another replica runs, kafka-leader-election --election-type unclean lets it lead, but " +
-	"that loses the records that it has not copied."
+const uncleanAdvice = "Where another replica runs, an unclean election with kafka-leader-election lets it lead, " +
+	"but that loses the records that it has not copied."
 
 func brokerUnreachable(f *facts, n *node) *Finding {
 	if !n.Silent() || n.Broker == nil || n.Broker.Fenced || f.q.narrowed() && n.absent.empty() {
@@ -172,8 +173,9 @@ func offlineDirectory(f *facts, n *node) *Finding {
 		effect = f.consequences(&n.absent)
 	}
 	return found(errorIf(n.absent.stopsClients()), "Broker %d cannot use its log directory %s.%s", n.ID, few(failed),
-		effect).advise("Repair or mount the disk, and restart the broker. A new disk needs kafka-storage format " +
-		"--ignore-formatted, and gets back only the partitions that have a replica elsewhere.")
+		effect).recommend(suggest("Repair or mount the disk, and restart the broker. A new disk gets back only the "+
+		"partitions that have a replica elsewhere. Format it with the cluster.id from meta.properties and the "+
+		"broker's config file:", shell.Tidemark("kafka-storage format --ignore-formatted --cluster-id ID --config FILE")))
 }
 
 func repeatedNodeIDs(f *facts, add func(*Finding)) {

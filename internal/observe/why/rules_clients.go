@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"tidemark/internal/coordinators/group"
-	"tidemark/internal/human/shell"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/serve/incident"
 )
@@ -42,20 +41,6 @@ func (f *facts) groupOf(in *incident.Incident) (id string) {
 	return id
 }
 
-func denied(f *facts, in *incident.Incident) *Finding {
-	if in.Kind != incident.Denied {
-		return nil
-	}
-	kind := strings.ToLower(in.Resource.Type.String())
-	one := found(Error, "%s was refused %s ago because the ACLs do not let %s %s %s %q.", client(in),
-		phrase.Span(f.nowMs-in.Last.UnixMilli()), in.Principal, strings.ToLower(in.Operation.String()), kind,
-		in.Resource.Name).
-		advise("If it may consume, remove any ACL that denies it, and run kafka-acls --add --allow-principal %s "+
-			"--operation Read --%s %s.", shell.Quote(in.Principal.String()), kind, shell.Quote(in.Resource.Name))
-	one.Group = f.groupOf(in)
-	return one.on(in.Resource)
-}
-
 // throttled ignores a client that waits for less than a tenth of the time.
 func throttled(f *facts, in *incident.Incident) *Finding {
 	waitMs := in.Wait.Milliseconds()
@@ -64,7 +49,7 @@ func throttled(f *facts, in *incident.Incident) *Finding {
 	}
 	one := found(Note, "%s (%s) was made to wait for %s because it exceeds its quota %s.",
 		client(in), in.Principal, phrase.Span(waitMs), in.Quota).
-		advise("Raise %s for that user or client id with kafka-configs --alter.", in.Quota)
+		advise("Raise %s for that user or client id with kafka-configs.", in.Quota)
 	one.Group, one.prominent = f.groupOf(in), true
 	return one
 }

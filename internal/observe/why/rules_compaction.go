@@ -3,7 +3,6 @@ package why
 import (
 	"fmt"
 
-	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 )
 
@@ -56,7 +55,7 @@ func stuckCleaner(f *facts, p *partition) *Finding {
 	if reason == "" {
 		return nil
 	}
-	one := f.wasted(d.dirty, "%s of %s stay uncompacted because %s.", size(d.dirty), p, reason).advise("%s", advice)
+	one := f.wasted(d.dirty, "%s of %s stay uncompacted because %s.", size(d.dirty), p, reason).recommend(advice...)
 	one.Severity = Warning // it does not end by itself
 	waits := p.OpenTxn != nil && p.uncleanable == nil && p.DamagedAt < 0 && f.withinTimeout(p)
 	if one.prominent = true; waits || p.cleanerOff && p.Topic != kafka.OffsetsTopic {
@@ -65,26 +64,28 @@ func stuckCleaner(f *facts, p *partition) *Finding {
 	return one
 }
 
-func (f *facts) cleanerObstacle(p *partition, d dirt) (reason, advice string) {
+func (f *facts) cleanerObstacle(p *partition, d dirt) (reason string, advice []step) {
 	inactive := func(offset int64) bool { return offset < p.active().BaseOffset }
 	switch {
 	case p.cleanerOff:
-		return "the cleaner is turned off", "Set log.cleaner.enable=true and log.cleaner.threads to at least 1."
+		return "the cleaner is turned off", []step{say("Set log.cleaner.enable=true and log.cleaner.threads to at least 1.")}
 	case p.uncleanable != nil:
-		return fmt.Sprintf("the cleaner gave up (%v)", p.uncleanable), "Remove that cause and restart the broker."
+		return fmt.Sprintf("the cleaner gave up (%v)", p.uncleanable),
+			[]step{say("Remove that cause and restart the broker.")}
 	case p.OpenTxn != nil && inactive(p.OpenTxn.FirstOffset):
 		return f.overdueTxn(p)
 	case p.DamagedAt >= p.cleanedTo && inactive(p.DamagedAt):
-		return fmt.Sprintf("the batch at offset %d is damaged", p.DamagedAt), fmt.Sprintf(repairAdvice, shell.Quote(p.folder))
+		return fmt.Sprintf("the batch at offset %d is damaged", p.DamagedAt), repairAdvice(p)
 	case p.Future != nil && inactive(p.Future.Offset) && d.ripe < d.dirty:
 		return fmt.Sprintf("min.compaction.lag.ms waits for the future timestamp at offset %d", p.Future.Offset),
-			clockAdvice + "; set min.compaction.lag.ms=0 until the log is compacted, which deletes all older values."
+			[]step{say(clockAdvice + "; set min.compaction.lag.ms=0 until the log is compacted, which deletes all " +
+				"older values.")}
 	case d.dueMs > 0 && (f.runningMs-d.dueMs)/slowCleaner >= f.patienceMs:
 		return "the cleaner has not finished a round that was due " + phrase.Span(f.runningMs-d.dueMs) + " earlier",
-			"Look for its errors in the broker's log, and check log.cleaner.enable, log.cleaner.threads and " +
-				"log.cleaner.io.max.bytes.per.second."
+			[]step{say("Look for its errors in the broker's log, and check log.cleaner.enable, log.cleaner.threads and " +
+				"log.cleaner.io.max.bytes.per.second.")}
 	}
-	return "", ""
+	return "", nil
 }
 
 // dirtyRatio warns if the log has waited for two default segment.ms, unless somebody has raised the ratio.
@@ -114,7 +115,7 @@ func uncompactedOffsets(f *facts, p *partition) *Finding {
 	if f.image.Topic(p.Topic) != nil && !p.config.CleanupPolicy.Compact() && !f.readOnly {
 		one := f.wasted(p.SizeBytes, "%s keeps every commit, %s so far, because its cleanup.policy lacks compact.",
 			p, size(p.SizeBytes)).
-			advise("Run kafka-configs --alter --topic %s --add-config cleanup.policy=compact.", p.Topic)
+			recommend(suggest("Turn compaction on:", f.setTopicConfigs(p.Topic, "cleanup.policy=compact")))
 		one.Severity = Warning
 		return one
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"tidemark/internal/coordinators/group"
-	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 )
 
@@ -73,12 +72,13 @@ func stuckOffset(f *facts, g *group.Status, c group.Committed, sinceMs, waiting 
 	if aliveMs-sinceMs < f.patienceMs || f.runningMs-aliveMs > 10*minuteMs {
 		return nil
 	}
-	advice := "It may retry that record, or have paused the partition. Look at the record with kafka-console-consumer " +
-		"--topic %s --partition %d --offset %d --max-messages 1.%s"
+	advice := suggest("It may retry that record, or have paused the partition."+f.positionHint(c, waiting)+
+		" Look at the record:", f.tool("kafka-console-consumer").Flag("--topic", c.Topic).
+		Flag("--partition", c.Partition).Flag("--offset", c.Offset).Flag("--max-messages", 1))
 	one := found(warnIf(aliveMs-sinceMs >= slowCommits*f.patienceMs),
 		"Group %q has stood at offset %d of %s-%d for %s with %s waiting, while %s %s.", g.ID, c.Offset, c.Topic,
 		c.Partition, phrase.Span(f.runningMs-sinceMs), phrase.Count(waiting, "record"), reader, evidence).
-		advise(advice, shell.Quote(c.Topic), c.Partition, c.Offset, f.positionHint(c, waiting)).at(c.Topic, c.Partition)
+		recommend(advice).at(c.Topic, c.Partition)
 	one.Group = g.ID
 	return one
 }

@@ -1,8 +1,6 @@
 package why
 
 import (
-	"fmt"
-
 	"tidemark/internal/human/shell"
 	"tidemark/internal/offline/inspect"
 )
@@ -29,14 +27,12 @@ func futureRecord(f *facts, p *partition) *Finding {
 	if p.Future == nil {
 		return nil
 	}
-	advice := clockAdvice + fmt.Sprintf("; to remove that record, stop the broker and run tidemark log cut --offset %d "+
-		"%s, which deletes no other.", p.Future.Offset, shell.Quote(p.folder))
+	advice := []step{futureRecordAdvice(p)}
 	if !p.onlyTidemark {
-		advice += " Kafka scans the rest of its segment for each look-up there; Tidemark does not."
+		advice = append(advice, say("Kafka scans the rest of its segment for each look-up there; Tidemark does not."))
 	}
 	return found(Warning, "No look-up by time gets past offset %d of %s because that record is dated %s in the future.",
-		p.Future.Offset, p, phrase.Span(p.Future.Timestamp-f.nowMs)).
-		advise("%s", advice)
+		p.Future.Offset, p, phrase.Span(p.Future.Timestamp-f.nowMs)).recommend(advice...)
 }
 
 func noTimestamps(_ *facts, p *partition) *Finding {
@@ -55,8 +51,8 @@ func missingIndex(_ *facts, p *partition) *Finding {
 	}
 	return found(Warning, "A look-up in %s may have to read a whole segment because it lacks %s, starting with %s.",
 		p, phrase.Count(int64(len(p.MissingIndexes)), "index file"), p.MissingIndexes[0]).
-		advise("Tidemark rebuilds an index when it next opens the segment; without a broker, run tidemark log repair "+
-			"--apply %s.", shell.Quote(p.folder))
+		recommend(suggest("Tidemark rebuilds an index when it next opens the segment. Without a broker, preview a "+
+			"repair, and add --apply if it only rebuilds indexes:", shell.Tidemark("log repair").Paths(p.folder)))
 }
 
 func lateRun(p *partition) inspect.LateRun {
@@ -72,7 +68,7 @@ func outOfOrder(_ *facts, p *partition) *Finding {
 	case p.onlyTidemark:
 		return found(Note, "In %s, records after offset %d are up to %s older than that one (at least %s). A look-up "+
 			"for their time therefore returns an earlier offset.", p, run.After, phrase.Span(run.ByMs), size(run.Bytes)).
-			advise(advice + " tidemark log cat --from and --to finds those records.")
+			advise(advice + " With --from and --to, tidemark log cat finds those records.")
 	}
 	return found(warnIf(run.Bytes >= longScanBytes), "In %s, records after offset %d are up to %s older than that one "+
 		"(at least %s). A look-up for their time therefore returns an earlier offset, and for a later time Kafka scans "+
@@ -107,8 +103,8 @@ func missingSummary(f *facts, p *partition) *Finding {
 	}
 	return found(Note, "The first look-up by time in segment %d of %s may read the batch headers of all its %s, because "+
 		"the indexes are blind there and it has no summary yet.", s.BaseOffset, p, size(s.UnsummarizedBytes)).
-		advise("That look-up builds the summary, unless the scrub comes first; without a broker, run tidemark log "+
-			"summarize --apply %s.", shell.Quote(p.folder))
+		recommend(suggest("That look-up builds the summary, unless the scrub comes first. Without a broker, run:",
+			shell.Tidemark("log summarize --apply").Paths(p.folder)))
 }
 
 func wideIndexInterval(_ *facts, p *partition) *Finding {
@@ -127,8 +123,9 @@ func wideIndexInterval(_ *facts, p *partition) *Finding {
 	}
 	return found(Warning, "%s in segment %d of %s can scan %s or more because its index is that sparse.",
 		slowed, s.BaseOffset, p, size(s.IndexInterval)).
-		advise("Check index.interval.bytes; to rebuild the index, stop the broker, remove the segment's .index and run "+
-			"tidemark log repair --apply %s.", shell.Quote(p.folder))
+		recommend(suggest("Check index.interval.bytes. To rebuild the index, stop the broker, remove the segment's "+
+			".index, preview a repair, and add --apply if it only rebuilds indexes:",
+			shell.Tidemark("log repair").Paths(p.folder)))
 }
 
 // hugeBatches is a note, because the producer has chosen its batch.size.

@@ -135,7 +135,7 @@ func idleMembers(f *facts, g *group.Status) *Finding {
 	case len(g.Members) > partitions:
 		return found(Note, "Group %q has %d members but only %s, which leaves %d of them idle.",
 			g.ID, len(g.Members), phrase.Count(int64(partitions), "partition"), idle).
-			advise("Unless they are meant as spares, run fewer consumers or add partitions with kafka-topics --alter.")
+			advise("Unless they are meant as spares, run fewer consumers or add partitions with kafka-topics.")
 	}
 	return found(Note, "The assignor of group %q leaves %d of %d members idle, although there are %d partitions.",
 		g.ID, idle, len(g.Members), partitions).

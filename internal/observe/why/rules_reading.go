@@ -16,13 +16,18 @@ import (
 // defaultBatchBytes is the default of message.max.bytes. Every client can read such a batch with its own defaults.
 const defaultBatchBytes = 1<<20 + 12
 
-const repairAdvice = "Run tidemark log verify %s, then restore the partition from a replica, or stop the broker and " +
-	"run tidemark log repair, which deletes the damaged records from the log."
+func repairAdvice(p *partition) []step {
+	return []step{
+		suggest("Check the partition:", shell.Tidemark("log verify").Paths(p.folder)),
+		suggest("Then restore it from a replica, or stop the broker and preview a repair. With --apply, this deletes the "+
+			"damaged records from the log:", shell.Tidemark("log repair").Paths(p.folder)),
+	}
+}
 
 func standsAtDamage(_ *facts, g *group.Status, c group.Committed, p *partition) *Finding {
 	if next := p.Next[c.Offset]; next.Damaged {
 		return found(Error, "Group %q cannot read on in %s because the batch at offset %d is damaged.",
-			g.ID, p, next.Offset).advise(repairAdvice, shell.Quote(p.folder))
+			g.ID, p, next.Offset).recommend(repairAdvice(p)...)
 	}
 	return nil
 }
@@ -33,37 +38,42 @@ func damagedBatch(_ *facts, p *partition) *Finding {
 	}
 	if p.ofCoordinator() {
 		return found(Error, "No %s that is stored in %s finds a coordinator, because the batch at offset %d is damaged.",
-			coordinated[p.Topic].clients, p, p.DamagedAt).advise(repairAdvice, shell.Quote(p.folder))
+			coordinated[p.Topic].clients, p, p.DamagedAt).recommend(repairAdvice(p)...)
 	}
 	return found(Error, "Consumers of %s stop at offset %d because the batch there is damaged.", p, p.DamagedAt).
-		advise(repairAdvice, shell.Quote(p.folder))
+		recommend(repairAdvice(p)...)
 }
 
 // overdueTxn describes the oldest transaction of a partition and how to end it. what is "" if there is none, or if it
 // is still young. The coordinator's clock takes precedence, because producers may send old timestamps.
-func (f *facts) overdueTxn(p *partition) (what, advice string) {
+func (f *facts) overdueTxn(p *partition) (what string, advice []step) {
 	open := p.OpenTxn
 	if open == nil {
-		return "", ""
+		return "", nil
 	}
 	name, sinceMs := fmt.Sprintf("a transaction of producer %d", open.ProducerID), open.FirstMs
-	advice = fmt.Sprintf("Let the producer end it; if kafka-transactions find-hanging lists it, run kafka-transactions "+
-		"abort --topic %s --partition %d --start-offset %d, which discards its records in this partition.",
-		shell.Quote(p.Topic), p.Partition, open.FirstOffset)
+	advice = []step{
+		suggest("Let the producer end it, or check whether it hangs:",
+			f.tool("kafka-transactions").Add("find-hanging").Flag("--topic", p.Topic).Flag("--partition", p.Partition)),
+		suggest("Only if it is listed, abort it, which discards its records in this partition:",
+			f.tool("kafka-transactions").Add("abort").Flag("--topic", p.Topic).Flag("--partition", p.Partition).
+				Flag("--start-offset", open.FirstOffset)),
+	}
 	timeout := ""
 	if t, known := f.txns[open.ProducerID]; known {
 		name = fmt.Sprintf("transaction %q", t.id)
 		if t.state == txn.Ongoing {
 			sinceMs, timeout = t.startMs, ", with a timeout of "+phrase.Span(int64(t.timeoutMs))
-			advice = "Let the producer end it, or run kafka-transactions forceTerminateTransaction --transactionalId " +
-				shell.Quote(t.id) + ", which discards all that the transaction has written."
+			advice = []step{suggest("Let the producer end it, or abort it, which discards all that it has written:",
+				f.tool("kafka-transactions").Add("forceTerminateTransaction").Flag("--transactionalId", t.id))}
 		}
 		if f.withinTimeout(p) {
-			advice = "Let the producer end it; after the timeout, its coordinator does. For shorter waits, commit more often."
+			advice = []step{say("Let the producer end it; after the timeout, its coordinator does. For shorter waits, " +
+				"commit more often.")}
 		}
 	}
 	if f.nowMs-sinceMs < f.patienceMs {
-		return "", ""
+		return "", nil
 	}
 	return fmt.Sprintf("%s has been open for %s%s", name, phrase.Span(f.nowMs-sinceMs), timeout), advice
 }
@@ -87,7 +97,7 @@ func openTransaction(f *facts, p *partition) *Finding {
 	if one.prominent = true; f.withinTimeout(p) {
 		one.chosen()
 	}
-	return one.advise("%s", advice)
+	return one.recommend(advice...)
 }
 
 const fetchAdvice = "Raise the consumer's max.partition.fetch.bytes, fetch.max.bytes and any limit on the size of a " +
@@ -121,45 +131,49 @@ func (f *facts) ofOldTopic(c group.Committed) bool {
 	return topic != nil && c.TopicID != kafka.ZeroUUID && c.TopicID != topic.ID
 }
 
-func resetAdvice(g *group.Status, topic string) string {
+// resetAdvice moves a group in one partition, or with -1 in all partitions of the topic.
+func (f *facts) resetAdvice(g *group.Status, topic string, partition int32, position string) step {
+	if partition >= 0 {
+		topic = fmt.Sprintf("%s:%d", topic, partition)
+	}
 	tool, option := "kafka-consumer-groups", "--topic"
 	if g.Kind == group.StreamsType {
 		tool, option = "kafka-streams-groups", "--input-topic"
 	}
-	return fmt.Sprintf("Stop the consumers and choose their position with %s --reset-offsets --group %s %s %s "+
-		"(the group skips all records before it)", tool, shell.Quote(g.ID), option, shell.Quote(topic))
+	return suggest("Stop the consumers and preview a new position; the group skips all records before it. To set it, "+
+		"replace --dry-run with --execute:",
+		f.tool(tool).Add("--reset-offsets").Flag("--group", g.ID).Flag(option, topic).Add(position).Add("--dry-run"))
 }
 
 // undeleteAdvice begins the advice about a recreated topic while the folders of the earlier one exist. A replica that
 // has moved away leaves such a folder too, but with the id of the present topic.
-func (f *facts) undeleteAdvice(name string) string {
+func (f *facts) undeleteAdvice(name string) []step {
 	topic := f.image.Topic(name)
 	if topic == nil || !slices.ContainsFunc(f.leftovers, func(l leftover) bool {
 		return l.Topic == name && l.State == layout.Deleted && l.topicID != kafka.ZeroUUID && l.topicID != topic.ID
 	}) {
-		return ""
+		return nil
 	}
-	const rest = " while the deleted topic's records are still on the disk; a running broker soon removes them. " +
-		"If you have them back, or do not need them: "
+	const soon = " while the deleted topic's records are still on the disk; a running broker soon removes them."
+	next := say("Continue once you have them back, or if you do not need them.")
 	if len(slices.Collect(f.image.Brokers())) > 1 {
-		return "Copy the topic's *-delete folders out of the brokers' log directories, serve them with tidemark serve " +
-			"--read-only, and write them back with tidemark copy-topic," + rest
+		return []step{say("Copy the topic's *-delete folders out of the brokers' log directories" + soon +
+			" Serve the copies read-only, and write them back with tidemark copy-topic."), next}
 	}
-	command := "tidemark log undelete --replace --topic " + shell.Quote(name)
-	for _, dir := range f.logDirs {
-		command += " " + shell.Quote(dir)
-	}
-	return "Stop the broker and run " + command + rest
+	return []step{suggest("Stop the broker"+soon+" This previews their recovery, and --apply performs it:",
+		shell.Tidemark("log undelete --replace").Flag("--topic", name).Paths(f.logDirs...)), next}
 }
 
 func offsetOfOldTopic(f *facts, g *group.Status, c group.Committed, p *partition) *Finding {
 	switch {
 	case f.ofOldTopic(c):
 		return found(Error, "Group %q has offset %d for %s, but the topic was deleted and recreated after that commit.",
-			g.ID, c.Offset, p).advise("%s%s.", f.undeleteAdvice(p.Topic), resetAdvice(g, p.Topic))
+			g.ID, c.Offset, p).recommend(f.undeleteAdvice(p.Topic)...).
+			recommend(f.resetAdvice(g, p.Topic, p.Partition, "--to-earliest"))
 	case c.Offset > p.End && !p.mayLag:
 		return found(Error, "Group %q has offset %d for %s, which ends at %d: the topic was recreated or has lost records.",
-			g.ID, c.Offset, p, p.End).advise("%s%s.", f.undeleteAdvice(p.Topic), resetAdvice(g, p.Topic))
+			g.ID, c.Offset, p, p.End).recommend(f.undeleteAdvice(p.Topic)...).
+			recommend(f.resetAdvice(g, p.Topic, p.Partition, "--to-earliest"))
 	}
 	return nil
 }
@@ -178,7 +192,8 @@ func removedWithTopic(f *facts, g *group.Status, r group.Removal) *Finding {
 	}
 	return found(warnIf(f.stillMissing(g, r)), "Group %q lost its offsets for %s %s ago because the topic was deleted "+
 		"and recreated.", g.ID, r.Topic, phrase.Span(f.nowMs-r.AtMs)).
-		advise("%s%s; otherwise auto.offset.reset decides.", f.undeleteAdvice(r.Topic), resetAdvice(g, r.Topic)).
+		recommend(f.undeleteAdvice(r.Topic)...).
+		recommend(f.resetAdvice(g, r.Topic, -1, "--to-earliest"), say("Otherwise auto.offset.reset decides.")).
 		at(r.Topic, -1)
 }
 
@@ -187,16 +202,17 @@ func offsetsExpired(f *facts, g *group.Status, r group.Removal) *Finding {
 	if f.image.NumTopics() > 0 && f.image.Topic(r.Topic) == nil || restored && !r.Expired {
 		return nil
 	}
+	advice := []step{f.resetAdvice(g, r.Topic, r.Partition, fmt.Sprint("--to-offset ", r.Offset)),
+		say(fmt.Sprintf("It stood at %d in partition %d; any other partitions need a position too.", r.Offset, r.Partition))}
 	if !r.Expired {
 		return found(Note, "The offsets of group %q for %s were removed %s ago, on request or under a shorter "+
 			"offsets.retention.minutes.", g.ID, r.Topic, phrase.Span(f.nowMs-r.AtMs)).
-			advise("%s; it stood at %d in partition %d.", resetAdvice(g, r.Topic), r.Offset, r.Partition).at(r.Topic, -1)
+			recommend(advice...).at(r.Topic, -1)
 	}
 	return found(warnIf(f.stillMissing(g, r)), "The offsets of group %q for %s expired %s ago, %s after the last commit, "+
 		"so auto.offset.reset decides where it continues.", g.ID, r.Topic, phrase.Span(f.nowMs-r.AtMs),
 		phrase.Span(r.AtMs-r.CommitMs)).
-		advise("%s (it stood at %d in partition %d), and raise offsets.retention.minutes.",
-			resetAdvice(g, r.Topic), r.Offset, r.Partition).at(r.Topic, -1)
+		recommend(advice...).recommend(say("To prevent this, raise offsets.retention.minutes.")).at(r.Topic, -1)
 }
 
 // offsetDeleted leaves out a tiered log in a directory, which may show only the start of its local part.
@@ -209,5 +225,6 @@ func offsetDeleted(f *facts, g *group.Status, c group.Committed, p *partition) *
 		severity = Note
 	}
 	return found(severity, "Group %q wants offset %d of %s, but everything before offset %d was already deleted.",
-		g.ID, c.Offset, p, p.Start).advise("%s, and keep records longer than the group lags.", resetAdvice(g, p.Topic))
+		g.ID, c.Offset, p, p.Start).
+		recommend(f.resetAdvice(g, p.Topic, p.Partition, "--to-earliest"), say("Keep records longer than the group lags."))
 }

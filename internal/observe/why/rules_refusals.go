@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"tidemark/internal/human/shell"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/serve/incident"
 )
@@ -64,7 +63,7 @@ func (r *run) persists() bool {
 }
 
 var writeAdvice = map[int16]string{
-	kerr.MessageTooLarge.Code: "Raise the topic's max.message.bytes with kafka-configs --alter, or let the producer " +
+	kerr.MessageTooLarge.Code: "Raise the topic's max.message.bytes with kafka-configs, or let the producer " +
 		"compress or send smaller batches.",
 	kerr.RecordListTooLarge.Code: "Raise the topic's segment.bytes above the size of a batch.",
 	kerr.InvalidTimestamp.Code: "Correct the producer's clock or unit, or widen the topic's " +
@@ -99,35 +98,21 @@ func resourceFlag(r auth.Resource) string {
 	return strings.ToLower(r.Type.String())
 }
 
-func writeDenied(f *facts, in *incident.Incident) *Finding {
-	if in.Kind != incident.WriteDenied {
-		return nil
-	}
-	kind := resourceFlag(in.Resource)
-	one := found(Error, "%s was refused %s ago because the ACLs do not let %s write to %s %q.", client(in),
-		phrase.Span(f.nowMs-in.Last.UnixMilli()), in.Principal, kind, in.Resource.Name).
-		advise("If it may produce, remove any ACL that denies it, and run kafka-acls --add --allow-principal %s "+
-			"--operation Write --%s %s.", shell.Quote(in.Principal.String()), kind, shell.Quote(in.Resource.Name))
-	if in.Resource.Type == auth.TopicType {
-		one.Topic = in.Resource.Name
-	}
-	return one
-}
-
 func missingTopics(f *facts, add func(*Finding)) {
 	explained := map[string]bool{}
 	for _, r := range f.runsOf(incident.NotCreated) {
 		if name := r.Resource.Name; coordinated[name].clients == "" {
 			explained[name] = true
 			add(found(Error, "Clients wait for topic %s, whose automatic creation has failed %s: %s", name, f.often(&r),
-				r.Detail).advise("Create it with kafka-topics --create, or correct default.replication.factor.").at(name, -1))
+				r.Detail).advise("Create it with kafka-topics, or correct default.replication.factor.").at(name, -1))
 		}
 	}
 	for _, r := range f.runsOf(incident.UnknownTopic) {
 		if name := r.Resource.Name; r.persists() && !explained[name] && coordinated[name].clients == "" &&
 			!f.subscribed(name) {
 			add(found(Warning, "%s has asked for topic %s %s, but it does not exist.", r.who(), name, f.often(&r)).
-				advise("Correct the name in the client, or run kafka-topics --create --topic %s.", shell.Quote(name)).
+				recommend(suggest("Correct the name in the client, or create the topic:",
+					f.tool("kafka-topics").Add("--create").Flag("--topic", name))).
 				at(name, -1))
 		}
 	}

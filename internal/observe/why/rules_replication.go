@@ -2,6 +2,7 @@ package why
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -13,9 +14,9 @@ import (
 // These rules find partitions that lack a leader or replicas.
 
 func offlinePartitions(f *facts, add func(*Finding)) {
-	report := func(u unavailable) {
+	report := func(u unavailable, more ...step) {
 		add(found(Error, "Partition %s-%d is offline because %s.", u.topic, u.partition, u.reason).
-			advise("%s", u.advice).at(u.topic, u.partition))
+			advise("%s", u.advice).recommend(more...).at(u.topic, u.partition))
 	}
 	for _, u := range f.offline {
 		report(u)
@@ -26,7 +27,10 @@ func offlinePartitions(f *facts, add func(*Finding)) {
 		case p.state.Leader == metadata.NoLeader:
 			report(unavailable{p.Topic, p.Partition,
 				fmt.Sprintf("none of its replicas on the brokers %v can lead", p.state.Replicas),
-				"Start the broker that was last in sync and check its log directories. " + uncleanAdvice})
+				"Start the broker that was last in sync and check its log directories."},
+				suggest("If it is gone for good, let another replica lead, which loses the records that it has not copied:",
+					f.tool("kafka-leader-election").Add("--election-type unclean").Flag("--topic", p.Topic).
+						Flag("--partition", p.Partition)))
 		case leader != nil && f.mayBeAlive(leader):
 			add(found(Warning, "Partition %s may be offline: its leader, broker %d, does not answer node %d.",
 				p.TopicPartition, leader.ID, f.survey.Self).
@@ -119,7 +123,13 @@ func (f *facts) throttle(follower int32, all []*placed) (key string, broker int3
 	return key, broker, rate
 }
 
-const throttleAdvice = "Raise %s, now %s a second, with kafka-configs --alter --entity-type brokers --entity-name %d."
+// throttleAdvice suggests twice the present rate, or twice the rate at which the partitions grow.
+func (f *facts) throttleAdvice(key string, broker int32, rate int64, growth float64) step {
+	higher := 2 * min(max(rate, int64(growth)), math.MaxInt64/2)
+	return suggest(fmt.Sprintf("Raise %s, now %s a second, for example to %s:", key, size(rate), size(higher)),
+		f.tool("kafka-configs").Add("--alter --entity-type brokers").Flag("--entity-name", broker).
+			Flag("--add-config", fmt.Sprintf("%s=%d", key, higher)))
+}
 
 func underReplicated(f *facts, n *node) *Finding {
 	if len(n.behind) == 0 {
@@ -134,13 +144,14 @@ func underReplicated(f *facts, n *node) *Finding {
 		}
 	}
 	amount := ""
-	if bytes, _ := uncopied(n.ID, n.behind); bytes > 0 {
+	bytes, growth := uncopied(n.ID, n.behind)
+	if bytes > 0 {
 		amount = ", with about " + size(bytes) + " to copy"
 	}
 	one := found(errorIf(i.stopsClients()), "Broker %d runs, but is out of sync%s.%s", n.ID, amount, f.consequences(&i))
 	if key, broker, rate := f.throttle(n.ID, n.behind); key != "" {
-		return one.advise(throttleAdvice+" A reassignment leaves its throttle until kafka-reassign-partitions --verify.",
-			key, size(rate), broker)
+		return one.recommend(f.throttleAdvice(key, broker, rate, growth),
+			say("A reassignment leaves its throttle until you run its command again with --verify."))
 	}
 	return one.advise("After a restart, wait until it has caught up, and stop no other broker. " + followerAdvice +
 		" and num.replica.fetchers.")
@@ -159,11 +170,11 @@ func slowReassignment(f *facts, n *node) *Finding {
 		return found(Note, "%s.", what).advise("If that does not shrink, the log of broker %d says why.", n.ID)
 	case growth >= float64(rate):
 		return found(Warning, "%s and cannot end, because producers add %s a second, more than its throttle allows.",
-			what, size(int64(growth))).advise(throttleAdvice, key, size(rate), broker)
+			what, size(int64(growth))).recommend(f.throttleAdvice(key, broker, rate, growth))
 	}
 	leftMs := int64(min(float64(bytes)/(float64(rate)-growth)*1000, foreverMs))
 	return found(warnIf(leftMs > hourMs), "%s, which takes %s or more under its throttle.", what, phrase.Span(leftMs)).
-		advise(throttleAdvice, key, size(rate), broker)
+		recommend(f.throttleAdvice(key, broker, rate, growth))
 }
 
 // topicsWhere returns the topics of the question that have a partition with a property.

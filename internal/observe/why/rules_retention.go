@@ -15,6 +15,11 @@ const foreverMs = 50 * 365 * dayMs
 
 const clockAdvice = "Correct the producer's clock and set message.timestamp.after.max.ms"
 
+func futureRecordAdvice(p *partition) step {
+	return suggest(clockAdvice+". To remove that record, stop the broker and preview the cut. With --apply, this "+
+		"deletes the record and no other:", shell.Tidemark("log cut").Flag("--offset", p.Future.Offset).Paths(p.folder))
+}
+
 func (p *partition) expiresByTime() bool {
 	return p.config.CleanupPolicy.Delete() && p.config.RetentionMs >= 0 && p.config.RetentionMs < foreverMs
 }
@@ -40,8 +45,7 @@ func futureTimestamp(f *facts, p *partition) *Finding {
 	}
 	one := f.wasted(held, "retention.ms cannot delete %s of %s because the record at offset %d is dated %s in the future.",
 		size(held), p, p.Future.Offset, phrase.Span(p.Future.Timestamp-f.nowMs)).
-		advise(clockAdvice+"; to remove that record, stop the broker and run tidemark log cut --offset %d %s, which "+
-			"deletes no other.", p.Future.Offset, shell.Quote(p.folder))
+		recommend(futureRecordAdvice(p))
 	one.Severity = warnIf(overdue)
 	return one
 }
@@ -67,7 +71,7 @@ func noRetention(f *facts, all []*partition) *Finding {
 		return nil
 	}
 	return f.wasted(bytes, "Topic %s holds %s and never shrinks because %s.", p.Topic, size(bytes), setting).
-		advise("Unless it is an archive, give it cleanup.policy=delete and a retention.ms with kafka-configs --alter; " +
+		advise("Unless it is an archive, give it cleanup.policy=delete and a retention.ms with kafka-configs; " +
 			"that deletes all older records.").chosen()
 }
 
@@ -78,7 +82,7 @@ func noLocalRetention(f *facts, all []*partition) *Finding {
 	}
 	return f.wasted(bytes, "Topic %s is tiered, but keeps all its %s on the disk too, because neither local.retention.ms "+
 		"nor local.retention.bytes limits it.", all[0].Topic, size(bytes)).
-		advise("Set one of them with kafka-configs --alter; that deletes only local segments that have a copy.").chosen()
+		advise("Set one of them with kafka-configs; that deletes only local segments that have a copy.").chosen()
 }
 
 func bytesOf(all []*partition) (bytes int64) {
@@ -159,7 +163,7 @@ func leftoverFolders(f *facts, add func(*Finding)) {
 			one.Severity = Warning
 		case !l.inUse:
 			one.advise("The broker removes it after its next start; to free the space now, remove it yourself, which " +
-				"deletes its records for good. If the topic was deleted by mistake, run tidemark log undelete instead.")
+				"deletes its records for good. If the topic was deleted by mistake, tidemark log undelete can restore it.")
 		case f.nowMs-l.renamedMs < 2*f.patienceMs: // a broker keeps it for a minute
 			continue
 		default:

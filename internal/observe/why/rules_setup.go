@@ -7,10 +7,7 @@ import (
 	"slices"
 
 	"tidemark/internal/config"
-	"tidemark/internal/coordinators/group"
-	"tidemark/internal/coordinators/share/deadletter"
 	"tidemark/internal/kafka"
-	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/serve/incident"
 )
 
@@ -49,28 +46,6 @@ func internalTopics(f *facts, add func(*Finding)) {
 				advise("Remove that cause; the next client's request creates the topic."))
 		}
 	}
-}
-
-// deadLetterTopic judges by the first running broker that objects. Without one, it assumes the most lenient settings.
-func deadLetterTopic(f *facts, g *group.Status) *Finding {
-	if g.Kind != group.ShareType || f.readOnly {
-		return nil
-	}
-	all := []config.DeadLetterTopics{{Create: true}}
-	for _, n := range f.nodes {
-		if n.DeadLetters != nil {
-			all = append(all, *n.DeadLetters)
-		}
-	}
-	configs := metadata.ConfigResource{Type: metadata.ResourceGroup, Name: g.ID}
-	for _, rules := range all {
-		topic, obstacle := deadletter.Check(f.image, rules, configs)
-		if obstacle != nil {
-			return found(Warning, "The records that share group %q gives up leave no dead letter in %q, because %s.", g.ID,
-				topic, obstacle.Cause).advise("To get them, %s.", obstacle.Advice)
-		}
-	}
-	return nil
 }
 
 // advertisedAddress judges only addresses on the broker's own machine. A socket that is open to all addresses may be in

@@ -47,7 +47,7 @@ func (f *facts) fullDisk(d *survey.Disk, where string) *Finding {
 		effect = "Writes to it fail."
 	}
 	advice := "Enlarge the disk, move partitions with kafka-reassign-partitions, or lower retention.ms or " +
-		"retention.bytes of those topics with kafka-configs --alter, which deletes their oldest records."
+		"retention.bytes of those topics with kafka-configs, which deletes their oldest records."
 	for topic := range d.TopicBytes {
 		if r := f.retentionOf(topic); r != nil && r.Copies {
 			advice = "For tiered topics, lower local.retention.ms or local.retention.bytes, which deletes only segments " +

@@ -32,15 +32,15 @@ func eachTask(check func(*facts, *node, *survey.Task) *Finding) rule {
 	}
 }
 
-func remoteMetadataLost(_ *facts, _ *node, t *survey.Task) *Finding {
+func remoteMetadataLost(f *facts, _ *node, t *survey.Task) *Finding {
 	if t.LostFrom >= t.LostTo {
 		return nil
 	}
 	return found(Error, "Offsets %d to %d of %s-%d cannot be read: they are no longer local, and %s does not list their "+
 		"remote segments. Nothing remote is deleted meanwhile.", t.LostFrom, t.LostTo-1, t.Topic, t.Partition,
 		tier.MetadataTopic).
-		advise("Rebuild the list from the store: stop the broker and run tidemark log repair --config server.properties " +
-			"DIR, or give that command --bootstrap-server while the cluster runs.")
+		recommend(suggest("Rebuild the list from the store. Preview that with the broker's config file, then add --apply:",
+			f.tool("log repair --config server.properties").Flag("--topic", t.Topic)))
 }
 
 func remoteMetadataUnreadable(f *facts, n *node) *Finding {
@@ -64,7 +64,7 @@ func remoteMetadataUnreadable(f *facts, n *node) *Finding {
 		effect = fmt.Sprintf("The remote records of %s cannot be read, and local segments stay.",
 			phrase.Count(hidden, "partition"))
 	}
-	advice := "Bring all partitions of " + tier.MetadataTopic + " back into service; kafka-topics --describe shows them."
+	advice := "Bring all partitions of " + tier.MetadataTopic + " back into service; kafka-topics shows them."
 	if f.image.Topic(tier.MetadataTopic) == nil {
 		advice = "The broker's log says why it cannot create the topic. With fewer brokers than replicas, lower " +
 			"rlmm.config.remote.log.metadata.topic.replication.factor and .min.isr."
@@ -85,8 +85,8 @@ func remoteMetadataExpires(f *facts, add func(*Finding)) {
 		if f.wants(topic) {
 			add(found(Warning, "%s can expire before the remote segments of %s, which then can be neither read nor deleted.",
 				tier.MetadataTopic, topic).
-				advise("Run kafka-configs --alter --topic %s --add-config retention.ms=-1,retention.bytes=-1.",
-					tier.MetadataTopic).at(topic, -1))
+				recommend(suggest("Turn its retention off:",
+					f.setTopicConfigs(tier.MetadataTopic, "retention.ms=-1,retention.bytes=-1"))).at(topic, -1))
 		}
 	}
 }

@@ -58,11 +58,22 @@ func (s scenario) play(t *testing.T, sick bool) {
 		s.build(w)
 		catchUpWithDisk(t)
 		time.Sleep(longestPatience)
+		var commands []string // of Kafka's tools; they run last, because they may remove the cause
 		if s.seen&online != 0 {
 			eventually.NoError(w, func() error { w.again(); return s.check(w, w.askBroker(), sick) })
+			commands = slices.DeleteFunc(commandsOf(w.askBroker().Findings...), func(command string) bool {
+				return !strings.HasPrefix(command, "tidemark kafka-")
+			})
 		}
 		w.node.Stop(w)
 		eventually.NoError(w, func() error { w.again(); return s.check(w, w.askDirectory(), sick && s.seen&onDisk != 0) })
+		if len(commands) > 0 {
+			w.node.Start(w)
+			defer w.node.Stop(w)
+		}
+		for _, command := range commands {
+			w.paste(command)
+		}
 	})
 }
 

@@ -27,7 +27,9 @@ func TestRecreatedTopicAdvisesUndelete(t *testing.T) {
 			}
 			return fmt.Errorf("no advice begins with %q in %+v", want, r)
 		}
-		want := "Stop the broker and run tidemark log undelete --replace --topic orders " + w.dir + " "
+		want := "Stop the broker while the deleted topic's records are still on the disk; a running broker soon removes " +
+			"them. This previews their recovery, and --apply performs it:\n" +
+			"  tidemark log undelete --replace --topic orders " + w.dir + "\n"
 		eventually.NoError(w, func() error { return begins(w.askBroker(), want) })
 		w.node.Stop(w)
 		w.must(begins(w.askDirectory(), want))

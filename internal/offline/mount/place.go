@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier"
@@ -67,7 +68,8 @@ func Locate(ctx context.Context, fsys vfs.FS, address string, configured tier.Se
 			p.Store, err = objects.New(fsys, b, r.settings)
 			return p, err
 		}
-		missing = fmt.Errorf("%s holds no remote segments: tidemark log ls %s lists those that are there", address, r.dir)
+		missing = fmt.Errorf("%s holds no remote segments; to list those that are there, run: %s", address,
+			shell.Tidemark("log ls").Paths(r.dir))
 	}
 	return nil, missing
 }

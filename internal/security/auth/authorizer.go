@@ -107,6 +107,16 @@ func (a *Authorizer) Operations(c *Context, r Resource) (bits int32) {
 	return bits
 }
 
+// DenyingACL returns the ACL that explicitly denies c an operation on r, or nil. It logs nothing.
+func (a *Authorizer) DenyingACL(c *Context, op Operation, r Resource) *ACL {
+	if p := a.policy.Load(); p != nil {
+		if d := p.decide(c, op, r); !d.allowed {
+			return d.acl
+		}
+	}
+	return nil
+}
+
 func (a *Authorizer) open() bool { return !a.UsesACLs() && !a.o.ReadOnly }
 
 // checkKind says how a check is decided, and at which levels the audit log shows it.

@@ -9,6 +9,8 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/serve/incident"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -34,6 +36,12 @@ func (d deadLetterTopics) Append(ctx context.Context, to kafka.TopicIDPartition,
 		return withCode(err)
 	}
 	return withCode(d.a.Replicas.AwaitReplicated(ctx, partition, info, timeout))
+}
+
+// NoteDropped implements deadletter.Broker.
+func (d deadLetterTopics) NoteDropped(group string, cause error) {
+	s := incident.Subject{Kind: incident.DeadLettersDropped, Resource: auth.Group(group), Code: code(cause)}
+	d.a.incidents.AddFailure(s, cause.Error(), d.a.Clock())
 }
 
 // withCode adds Kafka's code to an error, so that it counts like the answer of another broker.

@@ -16,19 +16,26 @@ import (
 )
 
 // Incidents returns the recent incidents, except those that a change of ACLs, quotas or topics has resolved.
-func (a *API) Incidents() []incident.Incident {
-	return slices.DeleteFunc(a.incidents.Recent(a.Clock()), func(in incident.Incident) bool {
+func (a *API) Incidents() (open []incident.Incident) {
+	for _, in := range a.incidents.Recent(a.Clock()) {
+		resolved := false
 		switch in.Kind {
 		case incident.Denied, incident.WriteDenied:
 			caller := auth.Context{Principal: in.Principal, Client: netip.AddrPortFrom(in.Host, 0)}
-			return a.Authorizer.Operations(&caller, in.Resource)&(1<<in.Operation) != 0
+			resolved = a.Authorizer.Operations(&caller, in.Resource)&(1<<in.Operation) != 0
+			if acl := a.Authorizer.DenyingACL(&caller, in.Operation, in.Resource); acl != nil {
+				in.Detail = acl.String()
+			}
 		case incident.Throttled:
-			return !a.Quotas.Account(in.Quota, quota.Client{User: in.Principal.Name, ID: in.ClientID}).Limited()
+			resolved = !a.Quotas.Account(in.Quota, quota.Client{User: in.Principal.Name, ID: in.ClientID}).Limited()
 		case incident.NotCreated, incident.UnknownTopic:
-			return a.Metadata.Image().Topic(in.Resource.Name) != nil
+			resolved = a.Metadata.Image().Topic(in.Resource.Name) != nil
 		}
-		return false
-	})
+		if !resolved {
+			open = append(open, in)
+		}
+	}
+	return open
 }
 
 func (c *call) subject(kind incident.Kind, r auth.Resource) incident.Subject {

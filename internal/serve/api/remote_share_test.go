@@ -118,6 +118,8 @@ type letterBox struct{ values []string }
 
 func (*letterBox) Create(string, map[string]string) error { return kerr.InvalidRequest }
 
+func (*letterBox) NoteDropped(string, error) {}
+
 func (b *letterBox) Append(_ context.Context, _ kafka.TopicIDPartition, batch []byte, _ time.Duration) error {
 	it, err := record.NewIterator(batch, record.IterOptions{})
 	for err == nil && it.Next() {

@@ -18,17 +18,18 @@ type Kind int
 
 // The kinds of incidents. Their numbers travel between nodes, so a new one goes to the end.
 const (
-	Denied          Kind = iota // the authorizer refused Operation on Resource
-	Throttled                   // the client exceeded Quota
-	Oversized                   // the first batch exceeded the limit of a fetch, and was sent whole
-	Truncated                   // the same, but the fetch was too old to get the whole batch
-	NoAssignor                  // the group in Resource shares none of Assignors
-	UnknownAssignor             // the broker does not have the assignor in Assignors
-	WriteDenied                 // the authorizer refused a producer Operation on Resource
-	WriteRefused                // a producer got the error Code for Resource
-	NotCreated                  // the automatic creation of the topic in Resource failed
-	UnknownTopic                // the client asked for the topic in Resource, which does not exist
-	Disconnected                // Listener ended a connection for Reason
+	Denied             Kind = iota // the authorizer refused Operation on Resource
+	Throttled                      // the client exceeded Quota
+	Oversized                      // the first batch exceeded the limit of a fetch, and was sent whole
+	Truncated                      // the same, but the fetch was too old to get the whole batch
+	NoAssignor                     // the group in Resource shares none of Assignors
+	UnknownAssignor                // the broker does not have the assignor in Assignors
+	WriteDenied                    // the authorizer refused a producer Operation on Resource
+	WriteRefused                   // a producer got the error Code for Resource
+	NotCreated                     // the automatic creation of the topic in Resource failed
+	UnknownTopic                   // the client asked for the topic in Resource, which does not exist
+	Disconnected                   // Listener ended a connection for Reason
+	DeadLettersDropped             // the share group in Resource lost dead letters because of the error Code
 	kinds
 )
 
@@ -68,7 +69,7 @@ type Incident struct {
 	Offset int64         `json:"Offset"`
 	Wait   time.Duration `json:"Wait"` // the sum of the throttle times
 	Count  int64         `json:"Count"`
-	Detail string        `json:"Detail"` // the error of the last request
+	Detail string        `json:"Detail"` // the error of the last request, or the ACL that denies it
 	First  time.Time     `json:"First"`
 	Last   time.Time     `json:"Last"` // includes the last throttle time
 }

@@ -31,8 +31,8 @@ type ZooKeeperError struct {
 
 func (e *ZooKeeperError) Error() string {
 	return "a broker in ZooKeeper mode wrote " + e.Dir + ", so its topics and configs are in ZooKeeper: " +
-		"copy a single broker with tidemark log adopt --config server.properties --output NEW_DIR; migrate a cluster " +
-		"to KRaft with Kafka 3.9 first"
+		"migrate a cluster to KRaft with Kafka 3.9 first, or copy a single broker with " +
+		"tidemark log adopt --config server.properties --output NEW_DIR"
 }
 
 // ReadMetaProperties reads meta.properties and ignores unknown keys. The error is fs.ErrNotExist, a *ZooKeeperError, a

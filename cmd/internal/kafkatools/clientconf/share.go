@@ -9,7 +9,6 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
-	"tidemark/internal/human/shell"
 )
 
 // NewShareConsumer is [NewConsumer] for a member of a share group.
@@ -22,8 +21,9 @@ func NewShareConsumer(env *cli.Env, given cli.Properties) (*Consumer, error) {
 	})
 	for _, key := range refused {
 		if key == "auto.offset.reset" || key == "isolation.level" {
-			env.Advise("%s is a config of the group: kafka-configs --alter --group %s --add-config share.%[1]s=%[3]s", key,
-				shell.Quote(given["group.id"]), shell.Quote(given[key]))
+			env.Advise("%s is a config of the group, for all its members: %s", key,
+				given.Command("kafka-configs").Add("--alter").Flag("--group", given["group.id"]).
+					Flag("--add-config", "share."+key+"="+given[key]))
 		}
 	}
 	if len(refused) > 0 {

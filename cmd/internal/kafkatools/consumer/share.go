@@ -48,7 +48,8 @@ func (c *consumer) subscribe(ctx context.Context) *cli.Failure {
 	}
 	switch {
 	case g.ErrorCode == kerr.UnsupportedVersion.Code || err != nil && cli.Unsupported(err):
-		c.env.Advise("kafka-features upgrade --feature share.version=1 enables share groups in Tidemark and since Kafka 4.1")
+		c.env.Advise("this enables share groups in Tidemark and since Kafka 4.1: %s",
+			c.settings.Command("kafka-features").Add("upgrade --feature share.version=1"))
 		return cli.APIFailure(kerr.UnsupportedVersion.Code, new("The cluster does not support the share group protocol. "+
 			"To use share groups, the cluster must have the share group protocol enabled."))
 	case g.ErrorCode == kerr.GroupIDNotFound.Code && strings.HasSuffix(cli.OrNull(g.ErrorMessage), "not a share group."):

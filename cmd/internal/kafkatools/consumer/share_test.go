@@ -58,7 +58,8 @@ func TestShareConsumersNameMistakes(t *testing.T) {
 	clitest.ExpectCombined(t, SharePerfTool, line+" --group plain --num-records 1 --timeout 600000", 1, foreign)
 	clitest.ExpectCombined(t, SharePerfTool, line+" --num-records 1 --threads 0", 1, "between 1 and 1000")
 	clitest.ExpectCombined(t, ShareConsoleTool, line+" --group g --command-property auto.offset.reset=earliest", 1,
-		"kafka-configs --alter --group g --add-config share.auto.offset.reset=earliest")
+		"kafka-configs --bootstrap-server "+strings.Fields(line)[1]+
+			" --alter --group g --add-config share.auto.offset.reset=earliest")
 	clitest.ExpectCombined(t, ShareConsoleTool, line+" --max-messages 0 --command-property max.poll.interval.ms=9000", 0,
 		"no effect in this tool: max.poll.interval.ms")
 }

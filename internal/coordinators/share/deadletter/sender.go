@@ -44,6 +44,8 @@ type Broker interface {
 	Create(topic string, configs map[string]string) error
 	// Append appends a batch to a partition, and waits until it is on all in-sync replicas.
 	Append(ctx context.Context, to kafka.TopicIDPartition, batch []byte, timeout time.Duration) error
+	// NoteDropped records for the operator that letters of a group are lost.
+	NoteDropped(group string, cause error)
 }
 
 // Options holds the dependencies of a Sender.
@@ -192,6 +194,7 @@ func (s *Sender) placesAt(leader int32) chan struct{} {
 func (x *sending) noteDropped(letters []share.Letter, cause error) {
 	n, now := count(letters), x.o.Clock()
 	x.Dropped.Add(n)
+	x.broker.NoteDropped(x.group, cause)
 	level := slog.LevelDebug
 	x.mu.Lock()
 	if now.Sub(x.warned[x.group]) >= warnEvery {

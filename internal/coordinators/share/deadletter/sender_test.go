@@ -30,6 +30,8 @@ type testBroker struct {
 
 func (w *testBroker) Create(string, map[string]string) error { return kerr.InvalidReplicationFactor }
 
+func (*testBroker) NoteDropped(string, error) {}
+
 func (w *testBroker) Append(_ context.Context, _ kafka.TopicIDPartition, batch []byte, _ time.Duration) error {
 	w.appends, w.now = append(w.appends, record.Batch(batch).Count()), w.now.Add(10*time.Second)
 	return w.answers[min(len(w.appends), len(w.answers))-1]

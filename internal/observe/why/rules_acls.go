@@ -1,0 +1,107 @@
+package why
+
+import (
+	"fmt"
+	"strings"
+
+	"tidemark/internal/config"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/serve/incident"
+	"tidemark/internal/storage/tier"
+)
+
+// These rules explain requests that the authorizer has denied. Clients choose the names in them.
+
+func denied(f *facts, in *incident.Incident) *Finding {
+	if in.Kind != incident.Denied {
+		return nil
+	}
+	one := f.denial(in)
+	one.Group = f.groupOf(in)
+	return one.on(in.Resource)
+}
+
+func writeDenied(f *facts, in *incident.Incident) *Finding {
+	// A producer without any permission already fails at Metadata. For other questions, denied reports that.
+	atMetadata := in.Kind == incident.Denied && in.Operation == auth.Describe && in.Resource.Type == auth.TopicType
+	if in.Kind != incident.WriteDenied && (!atMetadata || f.q.covers(Consumers)) {
+		return nil
+	}
+	one := f.denial(in)
+	if in.Resource.Type == auth.TopicType {
+		one.Topic = in.Resource.Name
+	}
+	return one
+}
+
+// permission is an operation as kafka-acls spells it, and the case in which a client should get it.
+type permission struct{ operation, condition string }
+
+// candidatePermissions returns what a client tried, and the permissions of which it needs one. Every client begins
+// with Describe, which Read and Write include, so a denied Describe does not show its purpose.
+func candidatePermissions(in *incident.Incident) (verb string, candidates []permission) {
+	read, write := permission{"Read", "If it may consume"}, permission{"Write", "If it may produce"}
+	describe := permission{"Describe", "If it only needs metadata and offsets"}
+	switch {
+	case in.Operation == auth.Read:
+		return "read", []permission{read}
+	case in.Operation != auth.Describe:
+		return "write to", []permission{write}
+	case in.Resource.Type == auth.GroupType:
+		return "describe", []permission{read, describe}
+	case in.Resource.Type == auth.TransactionalIDType:
+		return "describe", []permission{write, describe}
+	}
+	return "describe", []permission{read, write, describe}
+}
+
+func (f *facts) denial(in *incident.Incident) *Finding {
+	verb, candidates := candidatePermissions(in)
+	obstacle := "the ACLs do"
+	if f.readOnly {
+		obstacle = "this read-only broker does"
+	}
+	return found(Error, "%s was refused %s ago because %s not let %s %s %s %q.", client(in),
+		phrase.Span(f.nowMs-in.Last.UnixMilli()), obstacle, in.Principal, verb, resourceFlag(in.Resource),
+		in.Resource.Name).recommend(f.grantAdvice(in, candidates...)...)
+}
+
+// grantAdvice suggests a command for each candidate, which allows one principal one operation on one resource.
+func (f *facts) grantAdvice(in *incident.Incident, candidates ...permission) (steps []step) {
+	if reason := f.reasonNotToGrant(in); reason != "" {
+		return []step{say(reason)}
+	}
+	if in.Principal == auth.Anonymous {
+		steps = append(steps, say("Consider a login for it: an ACL for this principal applies to every client without one."))
+	}
+	name := in.Resource.Name
+	if in.Resource.Type == auth.TopicType && (coordinated[name].clients != "" || name == tier.MetadataTopic) {
+		steps = append(steps, say("This is an internal topic, which ordinary consumers and producers do not need."))
+	}
+	for _, p := range candidates {
+		steps = append(steps, suggest(p.condition+", run:", f.tool("kafka-acls").Add("--add").
+			Flag("--allow-principal", in.Principal).Flag("--operation", p.operation).
+			Flag("--"+resourceFlag(in.Resource), name)))
+	}
+	return steps
+}
+
+// reasonNotToGrant returns other advice if a new ACL would not help, or would apply to other names. Else it returns "".
+func (f *facts) reasonNotToGrant(in *incident.Incident) string {
+	name, user := in.Resource.Name, in.Principal.Name
+	switch {
+	case f.readOnly:
+		return "It accepts no records, offset commits, transactions or new ACLs. Use a client that only reads, as a " +
+			"user whom the stored ACLs or super.users allow that."
+	case in.Resource.Type == auth.TopicType && config.CheckTopicName(name) != nil:
+		return "No topic can have that name, so correct it in the client. To subscribe by pattern, use a regular expression."
+	case name == auth.Wildcard || user == auth.Wildcard:
+		return "Give it another name than *, because an ACL for * applies to all names."
+	case name == "" || name != strings.TrimSpace(name) || user != strings.TrimSpace(user):
+		return "Correct the name in the client: it is empty, or begins or ends with a space."
+	case in.Detail != "":
+		return fmt.Sprintf("The ACL %s denies it, and takes precedence over any that allows it. If that is a mistake, "+
+			"replace it with a narrower one; other clients may depend on it.", in.Detail)
+	}
+	return ""
+}

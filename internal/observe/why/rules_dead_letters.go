@@ -1,0 +1,64 @@
+package why
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/config"
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/share/deadletter"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/serve/incident"
+)
+
+// These rules find share groups that lose their dead letters.
+
+// deadLetterTopic judges by the first running broker that objects. Without one, it assumes the most lenient settings.
+func deadLetterTopic(f *facts, g *group.Status) *Finding {
+	if g.Kind != group.ShareType || f.readOnly {
+		return nil
+	}
+	all := []config.DeadLetterTopics{{Create: true}}
+	for _, n := range f.nodes {
+		if n.DeadLetters != nil {
+			all = append(all, *n.DeadLetters)
+		}
+	}
+	configs := metadata.ConfigResource{Type: metadata.ResourceGroup, Name: g.ID}
+	for _, rules := range all {
+		topic, obstacle := deadletter.Check(f.image, rules, configs)
+		if obstacle != nil {
+			return found(Warning, "The records that share group %q gives up leave no dead letter in %q, because %s.", g.ID,
+				topic, obstacle.Cause).advise("To get them, %s.", obstacle.Advice)
+		}
+	}
+	return nil
+}
+
+func droppedDeadLetters(f *facts, in *incident.Incident) *Finding {
+	if in.Kind != incident.DeadLettersDropped {
+		return nil
+	}
+	one := found(Warning, "Dead letters of share group %q were dropped %s ago: %s", in.Resource.Name,
+		phrase.Span(f.nowMs-in.Last.UnixMilli()), in.Detail).on(in.Resource).
+		advise("They are not sent again. The brokers log the source offsets as \"dead letters are dropped\".")
+	if in.Code != kerr.TopicAuthorizationFailed.Code {
+		return one
+	}
+	name, _ := f.image.Config(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: one.Group}).
+		Get(config.DeadLetterTopicKey)
+	topic, seen := auth.Topic(config.Trim(name)), map[auth.Principal]bool{}
+	one.recommend(say(fmt.Sprintf("The brokers' user needs Write on topic %q, and Create if it is missing.", topic.Name)))
+	for _, n := range f.nodes { // f.incidents has only those of the group's own clients
+		for _, write := range n.Incidents {
+			if write.Kind == incident.WriteDenied && write.Resource == topic && !seen[write.Principal] {
+				seen[write.Principal] = true
+				condition := fmt.Sprintf("If %s is that user", write.Principal)
+				one.recommend(f.grantAdvice(&write, permission{"Write", condition})...)
+			}
+		}
+	}
+	return one
+}
