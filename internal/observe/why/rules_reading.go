@@ -133,11 +133,12 @@ func (f *facts) ofOldTopic(c group.Committed) bool {
 
 // resetAdvice moves a group in one partition, or with -1 in all partitions of the topic.
 func (f *facts) resetAdvice(g *group.Status, topic string, partition int32, position string) step {
+	_, committed := g.Offset(topic, partition)
 	if partition >= 0 {
 		topic = fmt.Sprintf("%s:%d", topic, partition)
 	}
 	tool, option := "kafka-consumer-groups", "--topic"
-	if g.Kind == group.StreamsType {
+	if g.Kind == group.StreamsType && committed { // that tool rejects a partition without an offset
 		tool, option = "kafka-streams-groups", "--input-topic"
 	}
 	return suggest("Stop the consumers and preview a new position; the group skips all records before it. To set it, "+
