@@ -27,6 +27,7 @@ type logCopy struct {
 	configs  map[string]string
 	epoch    int32 // the leader epoch at the time
 	tiered   bool  // the source may begin in remote storage
+	lowered  bool  // the copy starts below the log start offset of the source
 
 	end                    logEnd
 	start, sourceEnd, size int64
@@ -38,11 +39,11 @@ type logCopy struct {
 // findStart sets the log start offset, and warns of records that the source has lost since the time.
 func (r *rewind) findStart(c *logCopy, l *storedLog) (err error) {
 	first, name := l.FirstBaseOffset(), c.to.key()
-	switch {
-	case r.KeepDeleted:
-	case c.to.Topic == kafka.ShareStateTopic: // its start follows the snapshots of today
-	default:
+	if c.to.Topic != kafka.ShareStateTopic { // its start follows the snapshots of today
 		c.start, err = l.startOffset(c.from)
+	}
+	if r.KeepDeleted {
+		c.start, c.lowered = 0, c.start > first
 	}
 	if c.start = min(max(c.start, first), c.end.offset); c.start > first {
 		r.warn("deleted-records", "%v: the records before offset %d were deleted, at an unknown time; --keep-deleted "+
@@ -65,6 +66,8 @@ func (r *rewind) findStart(c *logCopy, l *storedLog) (err error) {
 // recoveryPoint returns the offset from which the copy must be checked, and its indexes and producers rebuilt.
 func (r *rewind) recoveryPoint(c *logCopy) int64 {
 	switch {
+	case c.lowered: // the transaction indexes and producer snapshots need not cover deleted records
+		return 0
 	case c.from.State == layout.Live && c.from.dir.clean.Found:
 		return c.end.base
 	case r.reused[c.from.Topic]: // the checkpoint may still describe the earlier topic

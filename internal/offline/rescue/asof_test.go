@@ -266,3 +266,26 @@ func TestStartOffsetOfAnEarlierTopicIsNotApplied(t *testing.T) {
 		check(t, log.Close())
 	}
 }
+
+// The restart forgets the open transaction, because its records are deleted. Its abort then gets no index entry.
+func TestAsOfWithDeletedRecordsHidesAbortedOnes(t *testing.T) {
+	d := newDisk()
+	d.serve(t, startTidemark, func(c *client) {
+		c.create("t", 1, "segment.ms", "1")
+		c.begin("x").produce("t", 0, "a", "b")
+		c.trim("t")
+	})
+	d.serve(t, startTidemark, func(c *client) {
+		c.produce("t", 0, "c")
+		mark()
+		x := c.begin("x") // aborts the open transaction
+		x.produce("t", 0, "d")
+		x.end(true)
+	})
+	d.verify(t)
+	d.apply(t, asOf(AsOfOptions{TimeMs: mark(), To: "/copy", KeepDeleted: true}))
+	got := d.copiedTo("/copy").view(t)
+	if got["t 0 start"] != "0" || got["t 0 @0"] != "" || got["t 0 @2"] == "" {
+		t.Errorf("got %v", got)
+	}
+}

@@ -340,3 +340,21 @@ func TestProducerWhoseOnlyRecordIsAtOffsetZeroKeepsItsHeader(t *testing.T) {
 		t.Errorf("first batch: %+v", first.Header())
 	}
 }
+
+func TestAbortedRecordBelowTheLogStartIsRemoved(t *testing.T) {
+	w := newTestLog(t, smallLog())
+	must.Succeed(t, w.open())
+	must.Value(w.append(w.batchOptions(7, record.None, true), kv{"a", value("aborted")}))
+	must.Succeed(t, w.end(7, false))
+	w.mustAppend(kv{"b", value("1")}, kv{"c", value("1")})
+	must.Succeed(t, w.log.Roll())
+	must.Succeed(t, w.log.SetStartOffset(3))
+	if !pass(w) {
+		t.Fatal("nothing was compacted")
+	}
+	must.Succeed(t, w.log.Abandon())
+	must.Succeed(t, w.open()) // without the log start offset
+	if got, want := show(rows(t, w.log)), "1:marker 2:b=1 3:c=1"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

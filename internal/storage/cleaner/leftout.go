@@ -96,7 +96,7 @@ func (r *round) mapLeftOut(s *segment.Segment, offset int64, txns *transactions)
 // tombstones, or else deleted records would reappear.
 func (r *round) passBy(i int) error {
 	segments, f := r.plan.held.Segments, &r.filter
-	aborted, err := r.plan.held.Aborted(i, r.plan.held.Start, segments[i+1].BaseOffset())
+	aborted, err := r.plan.held.Aborted(i, segments[i].BaseOffset(), segments[i+1].BaseOffset())
 	if err != nil {
 		return err
 	}

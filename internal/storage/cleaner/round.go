@@ -302,7 +302,9 @@ func (r *round) fillGroup(i, j int, legacy int64, out *output) error {
 	r.filter.txns.keep = func(t index.AbortedTxn) error { return out.current.AppendAborted(t) }
 	for ; i < j; i++ {
 		s, limit := segments[i], segments[i+1].BaseOffset()
-		aborted, err := r.plan.held.Aborted(i, r.plan.held.Start, limit)
+		// Kafka omits the transactions below the log start offset. It keeps their records without an index entry, so
+		// they appear as committed if that offset is lost or lowered.
+		aborted, err := r.plan.held.Aborted(i, s.BaseOffset(), limit)
 		if err != nil {
 			return err
 		}

@@ -160,6 +160,41 @@ func (r *Reader) abortedIn(s *segment.Segment, each func(segment.Each) error) ([
 	return out, err
 }
 
+// openTxnsBefore implements segment.Env.OpenTxns. It reads the batch headers from the oldest open transaction on, or
+// those of the previous segment if s has no producer snapshot.
+func (r *Reader) openTxnsBefore(s *segment.Segment) (segment.OpenTxns, error) {
+	open, from := segment.OpenTxns{}, r.oldestOpenTxn(s)
+	if from >= s.BaseOffset() {
+		return open, nil
+	}
+	before, err := r.acquireBefore(s)
+	if err != nil {
+		return nil, err
+	}
+	defer release(before)
+	first := len(before) - 1
+	if from >= 0 {
+		first = (&view{segments: before}).floor(from)
+	}
+	for _, one := range before[max(first, 0):] {
+		size, err := one.Size()
+		if err != nil {
+			return nil, err
+		}
+		err = one.Batches(max(from, one.BaseOffset()), size, func(h record.Header, _ func() ([]byte, error)) error {
+			open.Add(h)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		if one.Damaged() {
+			clear(open) // their markers may be among the corrupt batches
+		}
+	}
+	return open, nil
+}
+
 // acquireBefore takes a reference on each segment that precedes s. Like acquire, it checks the view afterwards.
 func (r *Reader) acquireBefore(s *segment.Segment) ([]*segment.Segment, error) {
 	for {

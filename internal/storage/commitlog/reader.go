@@ -60,7 +60,7 @@ func (r *Reader) init(o Options) {
 	r.env = &segment.Env{
 		Files: o.Files, Pages: o.Pages, Logger: o.Logger, Clock: o.Clock, Metrics: &o.Metrics.Segment,
 		MaxDecompressedBytes: o.MaxDecompressedBytes, Memory: o.Memory, TimeStepsMinBytes: o.TimeStepsMinBytes,
-		Aborted: r.abortedIn, Seal: r.seals.take, Offline: r.offline,
+		Aborted: r.abortedIn, OpenTxns: r.openTxnsBefore, Seal: r.seals.take, Offline: r.offline,
 	}
 	if !r.offline {
 		r.env.Allowance = cmp.Or(o.Allowance, new(segment.Allowance))

@@ -79,7 +79,15 @@ func (s *seals) take(base int64) (segment.Seal, bool) {
 	}
 	delete(s.unread, base)
 	seal, err := segment.DecodeSeal(data)
+	seal.TxnsUnchecked = seal.TxnsUnchecked && s.log.mayBeCompactedBelowStart(base)
 	return seal, err == nil
+}
+
+// mayBeCompactedBelowStart reports whether the cleaner may have rewritten a segment that had deleted records. The first
+// segment always counts, because the cleanup policy may have changed or be unknown.
+func (r *Reader) mayBeCompactedBelowStart(base int64) bool {
+	segments := r.currentSegments()
+	return r.cfg.Load().CleanupPolicy.Compact() || len(segments) > 0 && base == segments[0].BaseOffset()
 }
 
 // load reads the file at the first use. The caller holds mu.

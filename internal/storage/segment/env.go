@@ -35,6 +35,8 @@ type Env struct {
 	// work them out alone, because a transaction may begin in an earlier segment. If Aborted is nil, transaction
 	// indexes are never rebuilt.
 	Aborted func(s *Segment, each func(Each) error) ([]index.AbortedTxn, error)
+	// OpenTxns returns the transactions that have records before s and no marker there. It may be nil.
+	OpenTxns func(s *Segment) (OpenTxns, error)
 	// Seal, if not nil, returns the stored seal of a segment. The segment checks whether the seal still matches.
 	Seal func(base int64) (Seal, bool)
 

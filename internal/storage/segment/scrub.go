@@ -9,8 +9,8 @@ import (
 // Scrub does one step of the first full check of an inactive segment. It proves about budget more bytes, and returns
 // how many. When done is true, the segment is proven and its indexes are checked, so [Segment.Seal] can seal it.
 func (s *Segment) Scrub(budget int64) (read int64, done bool, err error) {
-	if err := s.ensure(endsChecked); err != nil { // a matching seal makes the rest unnecessary
-		return 0, false, err
+	if err := s.ensure(endsChecked); err != nil || s.Sealed() { // a matching seal makes the rest unnecessary
+		return 0, err == nil, err
 	}
 	size, err := s.Size()
 	if err != nil {

@@ -25,6 +25,10 @@ type Seal struct {
 	Aborts     bool       // the transaction index has entries
 	Indexes    [3]FileSum // of the offset, time and transaction index
 	Damage     []Damage
+
+	// TxnsUnchecked marks a seal of data format 4 or earlier. It does not prove that the transaction index has entries
+	// for the aborted records that compaction has left below the log start offset.
+	TxnsUnchecked bool
 }
 
 // FileSum is the fingerprint of an index file.
@@ -104,9 +108,12 @@ func (s *Segment) trySeal() error {
 	s.setLargest(seal.Largest)
 	s.setAllProven(seal.SizeBytes)
 	s.check.damageAtBuild = s.damage.count.Load()
-	if max(seal.Indexes[0].SizeBytes, seal.Indexes[1].SizeBytes) <= 2*sumPart {
+	switch {
+	case seal.TxnsUnchecked:
+		s.raise(usable)
+	case max(seal.Indexes[0].SizeBytes, seal.Indexes[1].SizeBytes) <= 2*sumPart:
 		s.raise(compared)
-	} else {
+	default:
 		s.raise(txnsChecked) // the sums miss the middle of the files, so entries still need confirmation
 	}
 	s.check.sealed.Store(true)

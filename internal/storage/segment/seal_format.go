@@ -15,6 +15,12 @@ const (
 	sealMaxReason  = 500
 )
 
+// The flags of a seal.
+const (
+	sealAborts = 1 << iota
+	sealTxnsChecked
+)
+
 // ErrSeal reports bytes that are not an encoded seal.
 var ErrSeal = errors.New("malformed seal")
 
@@ -26,7 +32,7 @@ var ErrSeal = errors.New("malformed seal")
 //	|      | size | crc   | crc  | pos     | timestamp  | offset    |       | and crc |         |          |
 //	+------+------+-------+------+---------+------------+-----------+-------+---------+---------+----------+
 //
-// Sizes are int64, CRCs uint32, the flags int8 (1 means Aborts), and the number of damages uint16. Each damage has Pos,
+// Sizes are int64, CRCs uint32, the flags int8, and the number of damages uint16. Each damage has Pos,
 // End, From, To and the offset in the bad header as int64, then the length of the reason as uint16, and the reason.
 func (s Seal) AppendTo(dst []byte) []byte {
 	be := binary.BigEndian
@@ -39,7 +45,10 @@ func (s Seal) AppendTo(dst []byte) []byte {
 	dst = be.AppendUint64(dst, uint64(s.Largest.Offset))
 	flags := byte(0)
 	if s.Aborts {
-		flags = 1
+		flags |= sealAborts
+	}
+	if !s.TxnsUnchecked {
+		flags |= sealTxnsChecked
 	}
 	dst = append(dst, flags)
 	for _, f := range s.Indexes {
@@ -67,7 +76,8 @@ func DecodeSeal(b []byte) (Seal, error) {
 	i64 := func(at int) int64 { return int64(be.Uint64(b[at:])) }
 	s := Seal{
 		BaseOffset: i64(0), SizeBytes: i64(8), First: be.Uint32(b[16:]), Last: be.Uint32(b[20:]), LastPos: i64(24),
-		Largest: index.TimeEntry{Timestamp: i64(32), Offset: i64(40)}, Aborts: b[48]&1 != 0,
+		Largest: index.TimeEntry{Timestamp: i64(32), Offset: i64(40)},
+		Aborts:  b[48]&sealAborts != 0, TxnsUnchecked: b[48]&sealTxnsChecked == 0,
 	}
 	for i := range s.Indexes {
 		s.Indexes[i] = FileSum{SizeBytes: i64(49 + 12*i), Sum: be.Uint32(b[57+12*i:])}

@@ -15,6 +15,7 @@ import (
 //	ensure(usable), log larger than fullCheckBytes                     usable
 //	ensure(usable), smaller log                                        compared
 //	ensure(txnsChecked), log of any size                               compared
+//	first ensure, matching seal with TxnsUnchecked                     usable
 //	first ensure, matching seal, an offset or time index > 2*sumPart   txnsChecked
 //	first ensure, matching seal, smaller index files                   compared
 //	Create, Recover, Recheck, a rebuild after any failed check         compared

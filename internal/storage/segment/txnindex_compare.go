@@ -12,10 +12,24 @@ type txnCheck struct {
 	txns    []index.AbortedTxn
 	i       int
 	problem string // the first one found
+
+	segment *Segment
+	open    OpenTxns // from the batches of this segment
+	earlier OpenTxns // from those of earlier segments; nil until it is needed
+}
+
+// OpenTxns holds, by producer id, whether transactional records have followed the producer's last marker.
+type OpenTxns map[int64]bool
+
+// Add takes the next batch of a log.
+func (o OpenTxns) Add(h record.Header) {
+	if h.IsTransactional() && (h.IsControl() || h.Count > 0) {
+		o[h.ProducerID] = !h.IsControl()
+	}
 }
 
 func (s *Segment) startTxnCheck() (*txnCheck, error) {
-	t := &txnCheck{}
+	t := &txnCheck{segment: s, open: OpenTxns{}}
 	if !s.has(HasTxn) {
 		return t, nil
 	}
@@ -35,10 +49,11 @@ func (s *Segment) startTxnCheck() (*txnCheck, error) {
 //
 // An abort marker without an entry counts as a problem, although the transaction may have written nothing to this
 // partition. Only the producer state can decide that, and rebuildTxns consults it. Two other mismatches are fine: a
-// marker with a delete horizon needs no entry, because compaction has removed its records; and an entry may have no
+// marker with a delete horizon needs no entry if compaction has removed its records; and an entry may have no
 // batch at all, because compaction or damage took the marker.
 func (t *txnCheck) batch(sc *scanner) error {
 	h := sc.Header()
+	defer t.open.Add(h)
 	for t.i < len(t.txns) && t.txns[t.i].LastOffset < h.BaseOffset {
 		t.i++
 	}
@@ -54,10 +69,32 @@ func (t *txnCheck) batch(sc *scanner) error {
 	case listed && !(aborts && t.txns[t.i].ProducerID == h.ProducerID):
 		t.problem = fmt.Sprintf("the transaction index has an abort at offset %d, but the log has none",
 			t.txns[t.i].LastOffset)
-	case aborts && !listed && !h.HasDeleteHorizon():
+	case aborts && !listed:
+		if needed, err := t.needsEntry(h); err != nil || !needed {
+			return err
+		}
 		t.problem = fmt.Sprintf("the abort at offset %d is not in the transaction index", h.LastOffset)
 	}
 	return nil
+}
+
+// needsEntry reports whether an abort marker may end a transaction that has records. A delete horizon does not rule
+// that out: below the log start offset, Kafka's cleaner sets it and drops the entry, but keeps the records.
+func (t *txnCheck) needsEntry(marker record.Header) (needed bool, err error) {
+	s := t.segment
+	if !marker.HasDeleteHorizon() {
+		return true, nil
+	}
+	if s.Damaged() {
+		return false, nil // the records may be those of a transaction whose commit marker is corrupt
+	}
+	if records, known := t.open[marker.ProducerID]; known || s.env.OpenTxns == nil {
+		return records, nil
+	}
+	if t.earlier == nil {
+		t.earlier, err = s.env.OpenTxns(s)
+	}
+	return t.earlier[marker.ProducerID], err
 }
 
 // isAbort reports whether a batch is a producer's abort marker. A batch that cannot be decoded is not.

@@ -1,0 +1,57 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+	"tidemark/test/harness/must"
+)
+
+// Below the log start offset, the cleaners of Kafka and of data format 4 keep an aborted record, give its marker a
+// delete horizon, and drop the index entry. A crash can then lower that offset again.
+func TestAbortedRecordWhoseEntryCompactionDropped(t *testing.T) {
+	for _, c := range []struct{ hasRecord, rolls, sealed bool }{
+		{true, false, false}, {true, true, false}, {true, false, true}, {true, true, true},
+		{false, false, false}, {false, true, true},
+	} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			w := newTestLog(smallConfig())
+			if c.rolls {
+				w.cfg.CleanupPolicy |= CleanupCompact
+			}
+			must.Succeed(t, w.open())
+			b := record.NewBuilder(record.BuilderOptions{ProducerID: 7, Transactional: true})
+			must.Succeed(t, b.Append(1, []byte("k"), []byte("aborted"), nil))
+			data := b.Bytes()
+			if !c.hasRecord {
+				data = record.EmptyBatch(record.Batch(data).Header())
+			}
+			must.Value(w.log.AppendAsFollower(data))
+			if c.rolls {
+				must.Succeed(t, w.log.Roll())
+			}
+			b = record.NewBuilder(record.BuilderOptions{BaseOffset: 1, ProducerID: 7, BaseSequence: -1,
+				Transactional: true, Control: true, HasDeleteHorizon: true, DeleteHorizon: 2})
+			must.Succeed(t, b.Append(1, make([]byte, 4), make([]byte, 6), nil)) // an abort marker
+			must.Value(w.log.AppendAsFollower(b.Bytes()))
+			base := w.log.ActiveBaseOffset()
+			must.Succeed(t, w.log.Roll())
+			if c.sealed {
+				seal := must.Value(ReadSeals(w.fs, testDir))[base]
+				seal.Aborts, seal.Indexes[2], seal.TxnsUnchecked = false, segment.FileSum{SizeBytes: -1}, true
+				must.Succeed(t, w.log.seals.put(seal, w.nowMs))
+			}
+			must.Succeed(t, errors.Join(w.close(), w.fs.Remove(w.log.path(layout.FileName(base, layout.TxnIndex))), w.open()))
+
+			s := must.Value(w.log.Read(0, ReadOptions{MinOneBatch: true, UpTo: 2, Isolation: ReadCommitted}))
+			defer s.Release()
+			if listed := len(s.AbortedTxns) == 1 && s.AbortedTxns[0].FirstOffset == 0; listed != c.hasRecord {
+				t.Errorf("aborted transactions: %v", s.AbortedTxns)
+			}
+		})
+	}
+}
