@@ -48,6 +48,8 @@ type SegmentStatistic struct {
 	ScanP99          int64 `json:"scanBytesByOffsetP99"`
 	LargestTimestamp int64 `json:"largestTimestamp"`
 	DueMs            int64 `json:"retentionDueMs"` // when time retention may delete it; -1: never
+
+	modifiedMs int64
 }
 
 // Timestamps describes how well the records are ordered by time.
@@ -208,8 +210,8 @@ func (s *statistician) segment(base, next int64) error {
 	if err != nil {
 		return err
 	}
-	if stat.LargestTimestamp < 0 {
-		stat.LargestTimestamp = info.ModTime().UnixMilli()
+	if stat.modifiedMs = info.ModTime().UnixMilli(); stat.LargestTimestamp < 0 {
+		stat.LargestTimestamp = stat.modifiedMs
 	}
 	stat.OffsetEntries, stat.TimeEntries = g.offsets.Entries, g.times.Entries
 	stat.ScanP99 = g.byOffset.quantile(0.99)

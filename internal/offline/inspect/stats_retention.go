@@ -35,7 +35,7 @@ func (s *statistician) retention(cfg commitlog.Config, start int64) {
 			next = segments[i+1].BaseOffset
 		}
 		candidates = append(candidates, commitlog.Candidate{
-			SizeBytes: segments[i].SizeBytes, LargestTimestamp: segments[i].LargestTimestamp, NextBase: next,
+			SizeBytes: segments[i].SizeBytes, LargestTimestamp: s.retentionTimestamp(&cfg, &segments[i]), NextBase: next,
 			Last: i == len(segments)-1,
 		})
 	}
@@ -59,17 +59,26 @@ func (s *statistician) retention(cfg commitlog.Config, start int64) {
 	if cfg.RetentionMs < 0 || !cfg.CleanupPolicy.Delete() {
 		return
 	}
-	s.dueTimes(cfg.RetentionMs)
+	s.dueTimes(&cfg)
+}
+
+// retentionTimestamp returns the time from which the age of a segment counts.
+func (s *statistician) retentionTimestamp(cfg *commitlog.Config, g *SegmentStatistic) int64 {
+	if s.out.Retention.Tiered && cfg.AgesByFileTime(g.LargestTimestamp, s.nowMs) {
+		return g.modifiedMs
+	}
+	return g.LargestTimestamp
 }
 
 // dueTimes computes when each segment expires. Retention deletes only from the start of the log, so no segment expires
 // before its predecessors.
-func (s *statistician) dueTimes(retentionMs int64) {
+func (s *statistician) dueTimes(cfg *commitlog.Config) {
 	r, due, holder := &s.out.Retention, int64(-1), int64(-1)
 	for i := range s.out.Segments {
 		g := &s.out.Segments[i]
-		own := g.LargestTimestamp + retentionMs + 1
-		if own < g.LargestTimestamp { // overflow
+		since := s.retentionTimestamp(cfg, g)
+		own := since + cfg.RetentionMs + 1
+		if own < since { // overflow
 			own = 1<<63 - 1
 		}
 		if own >= due {

@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/layout"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 )
@@ -29,5 +30,15 @@ func TestRetentionOfTieredTopics(t *testing.T) {
 	s, err := inspect.Compute(fsys, targets[0], paused, now, nil)
 	if must.Succeed(t, err); s.Retention.Tiered || s.Retention.Expired == 0 {
 		t.Errorf("without copies, the total retention deletes for good: %+v", s.Retention)
+	}
+}
+
+func TestTieredSegmentWithFutureTimestampsExpiresByFileTime(t *testing.T) {
+	fsys, now := offlinetest.LoadData(t), time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+	one := must.Value(target.Resolve(fsys, []string{"/data/t-a-0"}))[0]
+	must.Succeed(t, fsys.Chtimes(one.Dir+"/"+layout.FileName(0, layout.Log), now.AddDate(-1, 0, 0)))
+	s := must.Value(inspect.Compute(fsys, one, offlinetest.TieredSettings(t, fsys, "true"), now, nil))
+	if s.Retention.Expired == 0 || s.Segments[0].DueMs > now.UnixMilli() {
+		t.Errorf("got %+v and %+v", s.Retention, s.Segments[0])
 	}
 }

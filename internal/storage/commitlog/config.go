@@ -132,6 +132,12 @@ func (c *Config) Local() *Config {
 	return &local
 }
 
+// AgesByFileTime reports whether local retention uses a segment's modification time in place of its largest timestamp.
+// A timestamp in the future must not keep segments on the disk whose records stay in remote storage (KAFKA-20609).
+func (c *Config) AgesByFileTime(largestTimestamp, nowMs int64) bool {
+	return c.Copies() && largestTimestamp > nowMs
+}
+
 // maxSegmentMs returns the age, in record time, at which a segment is rolled.
 func (c *Config) maxSegmentMs() int64 {
 	if c.CleanupPolicy.Compact() {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
 	"tidemark/vfs/faultfs"
@@ -249,4 +250,24 @@ func (w *uploadLog) writeAtRandom(rng *rand.Rand) {
 		return
 	}
 	w.write(pid, pid == transactional)
+}
+
+func TestFutureTimestampDoesNotKeepCopiedSegments(t *testing.T) {
+	w := newUploadLog(t)
+	w.configure(func(c *Config) { c.LocalRetentionBytes, c.LocalRetentionMs = -2, 1000 })
+	w.store(newBatch(record.None, -1, 0, []row{{ts: 2 * w.nowMs}}), OriginClient)
+	must.Succeed(t, w.log.Roll())
+	w.offload(1)
+	w.wantOffsets(0, 0, 1)
+	if got := must.Value(w.log.RetentionWarnings(w.clock())); len(got) > 0 {
+		t.Errorf("warnings: %+v", got)
+	}
+
+	w.nowMs += 1001
+	w.configure(func(c *Config) { c.RemoteLogCopyDisable, c.RetentionMs = true, 1000 })
+	w.retain() // this would delete the record itself
+	w.wantOffsets(0, 0, 1)
+	w.configure(func(c *Config) { c.RemoteLogCopyDisable = false })
+	w.retain()
+	w.wantOffsets(0, 1, 1)
 }

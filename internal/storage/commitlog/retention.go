@@ -130,7 +130,7 @@ func (l *Log) expired(e expiry, most int) (int, error) {
 	if why == TooLarge && cfg.RetentionBytes < 0 || why == TooOld && cfg.RetentionMs < 0 {
 		return 0, nil // the rule is off, so avoid the I/O
 	}
-	segments, err := l.candidates(why, now.UnixMilli()-cfg.RetentionMs, most)
+	segments, err := l.candidates(e, most)
 	if err != nil {
 		return 0, err
 	}
@@ -141,9 +141,9 @@ func (l *Log) expired(e expiry, most int) (int, error) {
 }
 
 // candidates loads only the facts that a reason needs. TooLarge needs the size of every segment. TooOld needs the
-// timestamps of up to most segments, and none after the first that reaches since, because later segments stay anyway.
-func (l *Log) candidates(why Reason, since int64, most int) ([]Candidate, error) {
-	v := l.view.Load()
+// timestamps of up to most segments, and none after the first that has not expired, because later ones stay anyway.
+func (l *Log) candidates(e expiry, most int) ([]Candidate, error) {
+	v, why, nowMs := l.view.Load(), e.why, e.now.UnixMilli()
 	if why == TooLarge {
 		most = len(v.segments)
 	}
@@ -162,16 +162,26 @@ func (l *Log) candidates(why Reason, since int64, most int) ([]Candidate, error)
 		}
 		if why == TooOld {
 			if c.LargestTimestamp = math.MaxInt64; !stays {
-				c.LargestTimestamp, err = largestOrModified(s)
+				c.LargestTimestamp, err = retentionTimestamp(s, e.cfg, nowMs)
 			}
 			if err != nil {
 				return nil, err
 			}
-			stays = stays || c.LargestTimestamp >= since
+			stays = stays || c.LargestTimestamp >= nowMs-e.cfg.RetentionMs
 		}
 		out[i] = c
 	}
 	return out, nil
+}
+
+// retentionTimestamp returns the time from which the age of a local segment counts.
+func retentionTimestamp(s *segment.Segment, cfg *Config, nowMs int64) (int64, error) {
+	largest, err := largestOrModified(s)
+	if err != nil || !cfg.AgesByFileTime(largest, nowMs) {
+		return largest, err
+	}
+	modified, err := s.LastModified()
+	return modified.UnixMilli(), err
 }
 
 // largestOrModified returns the largest timestamp of a segment or, if it has none, the modification time of its file.
@@ -214,7 +224,7 @@ func (l *Log) takeFirst(n int, copied bool) (int, error) {
 
 // SetStartOffset raises the log start offset, for DeleteRecords or to follow the leader. It ignores a lower offset, and
 // returns an *[OffsetOutOfRangeError] for an offset above the log end. The next [Log.DeleteOldSegments] deletes the
-// segments below it.
+// segments below it. The new offset is not durable yet; see [Log.FlushStart].
 func (l *Log) SetStartOffset(offset int64) error {
 	l.deleting.renameMu.Lock() // not flushMu, which would make a follower wait for the sync of a whole segment
 	defer l.deleting.renameMu.Unlock()

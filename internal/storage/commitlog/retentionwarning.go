@@ -124,6 +124,11 @@ func (l *Log) warnOfKept(v *view, i int, t retentionClock) (*RetentionWarning, e
 	case largest < 0:
 		return l.newWarning(NoTimestamp, v, i)
 	case t.muchLater(largest, t.nowMs):
+		if cfg := l.cfg.Load(); cfg.RetentionMs < 0 || !cfg.CleanupPolicy.Delete() { // only local retention applies
+			if since, err := retentionTimestamp(v.segments[i], cfg, t.nowMs); err != nil || !t.muchLater(since, t.nowMs) {
+				return nil, err
+			}
+		}
 		return l.newWarning(FutureTimestamp, v, i)
 	case i+1 >= len(v.segments):
 		return nil, nil

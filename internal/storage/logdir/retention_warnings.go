@@ -80,7 +80,7 @@ func warningFields(tp kafka.TopicPartition, log *commitlog.Log, w commitlog.Rete
 	now time.Time) []any {
 	cfg := log.Config()
 	retentionMs, holdsBack := cfg.RetentionMs, w.Kind == commitlog.FutureTimestamp || w.Kind == commitlog.YoungRecord
-	if holdsBack {
+	if w.Kind == commitlog.YoungRecord || holdsBack && retentionMs < 0 {
 		retentionMs = cfg.Local().RetentionMs
 	}
 	fields := []any{"topic", tp.Topic, "partition", tp.Partition,
