@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -53,10 +54,25 @@ func (ob *Observer) restartReplay(r *metalog.Replay) {
 func (ob *Observer) replayAside() (*metalog.Replay, error) {
 	whole := ob.replay.Fork()
 	if err := whole.Advance(ob.log.Log, ob.EndOffset()); err != nil {
-		return nil, err
+		return nil, ob.explainReplay(err)
 	}
 	whole.Publish()
 	return whole, nil
+}
+
+// explainReplay adds the likely cause to the error of a record that contradicts the earlier ones. Raft compares logs by
+// epoch and offset, so it joins two histories that have used the same epochs.
+func (ob *Observer) explainReplay(err error) error {
+	var replay *metadata.ReplayError
+	if !errors.As(err, &replay) {
+		return err
+	}
+	if _, unsupported := replay.Record.Body.(*metadata.FeatureLevelRecord); unsupported {
+		return err
+	}
+	return fmt.Errorf("%w\nthis node's metadata log may mix two histories, as happens when a new disk is formatted with "+
+		"--standalone for an existing cluster\nif a majority of the controllers runs without this error, move %s out "+
+		"of the log directory and start this node again; it then copies their metadata", err, ob.log.Dir())
 }
 
 // TakeFound returns the image that the log added up to when it was opened. It may hold records that were never

@@ -75,7 +75,7 @@ func (ob *Observer) nextImage() (*metadata.Delta, error) {
 	}
 	if err := ob.replay.Advance(ob.log.Log, committed); err != nil {
 		ob.failure = fmt.Errorf("%w: %w", ErrFailed, err)
-		return nil, fmt.Errorf("replay the metadata log %s: %w", ob.log.Dir(), err)
+		return nil, fmt.Errorf("replay the metadata log %s: %w", ob.log.Dir(), ob.explainReplay(err))
 	}
 	d := ob.replay.Publish()
 	if !current {
