@@ -279,7 +279,7 @@ func (s *Store) open(p Partition) (*Log, error) {
 		return nil, err
 	}
 	reader, err := commitlog.OpenReader(commitlog.Options{FS: s.fs, Files: s.files, Dir: folder, Topic: p.Topic,
-		Partition: p.Number, Config: s.config, StartOffset: starts[tp]})
+		Partition: p.Number, Config: s.config, StartOffset: logdir.OwnStartOffset(s.fs, s.dir, folder, starts[tp])})
 	if err != nil {
 		return nil, err
 	}

@@ -95,7 +95,7 @@ const HighWatermarkOffset = -1
 
 // DeleteRecords moves the log start offset of the leader's log up to an offset, at most to the high watermark, and
 // returns the new start. The next retention pass deletes the segments below it. Followers get the new start with their
-// next fetch; see [Partition.LowWatermark].
+// next fetch; see [Partition.LowWatermark]. Call [Manager.SaveStartOffsets] before acknowledging it.
 //
 // Errors: ErrNotLeader, *logdir.OfflineError, ErrNotDeletable, *commitlog.OffsetOutOfRangeError and those of
 // commitlog.Log.SetStartOffset.

@@ -55,10 +55,11 @@ type replication struct {
 	image    atomic.Pointer[metadata.Image]
 	settings atomic.Pointer[Settings]
 
-	ctx     context.Context
-	stop    context.CancelFunc
-	running sync.WaitGroup
-	spawn   func(loop func()) // a simulation replaces it and takes the steps of the loops itself
+	ctx        context.Context
+	stop       context.CancelFunc
+	running    sync.WaitGroup
+	spawn      func(loop func()) // a simulation replaces it and takes the steps of the loops itself
+	background func(task func()) // like spawn, for a task that a simulation can run at once
 
 	backlog   backlog
 	proposals proposalQueue
@@ -84,6 +85,7 @@ func newReplication(m *Manager) *replication {
 			r.running.Go(loop)
 		}
 	}
+	r.background = r.spawn
 	return r
 }
 

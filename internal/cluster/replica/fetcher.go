@@ -38,6 +38,8 @@ type fetcher struct {
 	added   bool        // since the last plan
 	left    []*followed // likewise
 
+	starts startSaver
+
 	// Only the loop uses these.
 	conn      Conn
 	session   fetchSession
@@ -179,6 +181,11 @@ func (f *fetcher) plan() (*exchange, time.Duration) {
 	for _, e := range f.beginRound(now) {
 		f.visit(&a, e.Value.(*followed))
 	}
+	if a.unsavedStart {
+		a.wait = min(a.wait, f.starts.save(f.cluster))
+	} else {
+		f.starts.backoff = backoff{}
+	}
 	switch {
 	case len(a.lookingUp) > 0:
 		return &exchange{f.offsetsRequest(a.lookingUp), a.lookingUp}, 0
@@ -209,6 +216,7 @@ type agenda struct {
 	now                               time.Time
 	wait                              time.Duration // until the first pause ends
 	fetching, lookingUp, askingEpochs []*followed
+	unsavedStart                      bool // the log start offset of a member is not durable yet
 }
 
 // visit decides what the next request does for a member. One that has nothing to tell the leader stays in the session,
@@ -226,7 +234,10 @@ func (f *fetcher) visit(a *agenda, one *followed) {
 		return
 	}
 	lull, follows := one.partition.lull(), false
-	switch one.at, follows = one.partition.fetchPoint(one.leaderEpoch); {
+	one.at, follows = one.partition.fetchPoint(one.leaderEpoch)
+	unsavedStart := one.at.durableStart < one.at.start
+	a.unsavedStart = a.unsavedStart || unsavedStart
+	switch {
 	case !follows || one.stopped:
 		if _, offline := one.partition.Log(); offline != nil || one.stopped {
 			one.entry.Rest(lull)
@@ -241,7 +252,7 @@ func (f *fetcher) visit(a *agenda, one *followed) {
 		a.lookingUp = append(a.lookingUp, one)
 	case f.throttled(one):
 		a.wait = min(a.wait, throttlePause)
-	case one.caughtUp() && f.session.knows(one):
+	case one.caughtUp() && f.session.knows(one) && !unsavedStart:
 		one.entry.Rest(lull)
 		return
 	default:

@@ -29,7 +29,7 @@ func (f *fetcher) fetchRequest(wanted []*followed, brokerEpoch int64, wait time.
 		}
 		in, topic := kmsg.NewFetchRequestTopicPartition(), &r.Topics[len(r.Topics)-1]
 		in.Partition, in.CurrentLeaderEpoch, in.PartitionMaxBytes = one.partition.ID, one.leaderEpoch, settings.FetchMaxBytes
-		in.FetchOffset, in.LastFetchedEpoch, in.LogStartOffset = one.at.end, one.at.lastEpoch, one.at.start
+		in.FetchOffset, in.LastFetchedEpoch, in.LogStartOffset = one.at.end, one.at.lastEpoch, one.at.durableStart
 		topic.Partitions = append(topic.Partitions, in)
 	}
 	return r

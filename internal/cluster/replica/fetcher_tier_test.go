@@ -218,3 +218,5 @@ func TestFollowerAvoidsTheOtherBranch(t *testing.T) {
 		t.Errorf("without a later copy, the log has:\n%s", logged)
 	}
 }
+
+func (w *testCluster) AwaitStartOffsets(context.Context, map[tier.PartitionID]int64) {}

@@ -126,6 +126,7 @@ func (w *testCluster) start(id int32, disk *vfs.Mem) {
 		Cluster: &Cluster{BrokerEpoch: func() int64 { return epoch }, Clock: w.clock,
 			Settings: func() Settings { return w.settings }, Created: func() {}}})
 	n.cluster.spawn = func(loop func()) { n.loops = append(n.loops, loop) }
+	n.cluster.background = func(task func()) { task() }
 	n.learn(len(w.records))
 	n.p, err = n.Partition("a", 0)
 	w.must(err)

@@ -11,12 +11,13 @@ var errOutdated = errors.New("the answer is out of date")
 
 // fetchPoint is the place at which a follower asks its leader to continue.
 type fetchPoint struct {
-	leaderEpoch int32
-	start, end  int64
-	lastEpoch   int32 // NoEpoch if the log has none
-	holes       bool
-	unchecked   bool
-	tiered      bool
+	leaderEpoch  int32
+	start, end   int64
+	durableStart int64 // the leader gets this in place of start, because it acknowledges DeleteRecords on that basis
+	lastEpoch    int32 // NoEpoch if the log has none
+	holes        bool
+	unchecked    bool
+	tiered       bool
 }
 
 // fetchPoint returns false if the partition is offline, waits for disk space, or does not follow in that leader epoch.
@@ -41,7 +42,7 @@ func (p *Partition) logPoint(leaderEpoch int32) (fetchPoint, bool) {
 	p.hwMu.Lock()
 	defer p.hwMu.Unlock()
 	at := fetchPoint{leaderEpoch: leaderEpoch, start: p.log.StartOffset(), end: p.log.EndOffset(), lastEpoch: NoEpoch,
-		holes: p.log.HasHoles(), unchecked: p.unchecked, tiered: p.log.Tiered()}
+		holes: p.log.HasHoles(), unchecked: p.unchecked, tiered: p.log.Tiered(), durableStart: p.log.DurableStartOffset()}
 	if epoch, known := p.log.LatestEpoch(); known {
 		at.lastEpoch = epoch
 	}

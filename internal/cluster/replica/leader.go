@@ -7,7 +7,7 @@ import (
 
 // moment collects the input of p.sync. The caller holds mu.
 func (p *Partition) moment() moment {
-	m := moment{state: &p.state, logEnd: p.log.EndOffset()}
+	m := moment{state: &p.state, durableStart: p.log.DurableStartOffset(), logEnd: p.log.EndOffset()}
 	if r := p.cluster; r != nil {
 		m.now, m.lagTime, m.image = r.Clock(), r.settings.Load().LagTime, r.image.Load()
 	}

@@ -45,11 +45,12 @@ type position struct {
 
 // moment holds the facts on which a step of a syncState decides.
 type moment struct {
-	state   *State
-	logEnd  int64
-	now     time.Time
-	lagTime time.Duration
-	image   *metadata.Image // nil outside a cluster
+	state        *State
+	durableStart int64 // no DeleteRecords was acknowledged beyond it
+	logEnd       int64
+	now          time.Time
+	lagTime      time.Duration
+	image        *metadata.Image // nil outside a cluster
 }
 
 // proposal asks the controller to replace the ISR that a partition had in a partition epoch. It never changes.
@@ -176,9 +177,11 @@ func (s *syncState) lowWatermark(m moment, start int64) int64 {
 }
 
 // expand proposes a follower that has every acknowledged record, or returns nil. A new leader's high watermark may be
-// lower than its predecessor's, so the follower must also have reached the start of the epoch.
+// lower than its predecessor's, so the follower must also have reached the start of the epoch. It must have
+// applied every acknowledged DeleteRecords too, or its election would bring the records back.
 func (s *syncState) expand(m moment, f *follower, highWatermark int64) *proposal {
-	if m.state.inSync(f.id) || f.end < max(highWatermark, s.epochStart) || !f.eligible(m) {
+	if m.state.inSync(f.id) || f.end < max(highWatermark, s.epochStart) || max(f.start, 0) < m.durableStart ||
+		!f.eligible(m) {
 		return nil
 	}
 	return s.propose(m, append(slices.Clone(m.state.ISR), f.id), f.id)

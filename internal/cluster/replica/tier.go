@@ -11,11 +11,13 @@ import (
 	"tidemark/internal/storage/tier"
 )
 
-// Tier gives a follower what it needs to go on after records that only remote storage has.
+// Tier is what replicas need of remote storage, apart from reads.
 type Tier interface {
 	// StateAfter returns the state at the end of the finished remote segment that holds an offset under a leader epoch.
 	// It may wait for the store until ctx ends. It fails while the metadata has no such segment, and is asked again.
 	StateAfter(ctx context.Context, partition tier.PartitionID, epoch int32, offset int64) (TierState, error)
+	// AwaitStartOffsets waits until remote storage has these log start offsets, writes keep failing, or ctx ends.
+	AwaitStartOffsets(ctx context.Context, starts map[tier.PartitionID]int64)
 }
 
 // TierState is the state of a log at the end of a remote segment.

@@ -98,7 +98,7 @@ func (m *Manager) run(p *partition, k kind) (again bool, err error) {
 	case k == copying:
 		again, err = m.copyOne(p, t)
 	case t != nil:
-		err = m.writeCatalog(t)
+		err = m.runCatalogJob(t)
 	}
 	if errors.Is(err, errTermOver) || errors.Is(err, context.Canceled) && t != nil && t.ctx.Err() != nil {
 		return false, nil

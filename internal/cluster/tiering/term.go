@@ -31,6 +31,8 @@ type term struct {
 	// changed says that a job has changed what the catalog shows.
 	changed atomic.Bool
 	lost    atomic.Pointer[Lost]
+	// catalogStart is the log start offset before the last successful run of the catalog job.
+	catalogStart atomic.Int64
 
 	// Each of these belongs to the job of one kind.
 	copier     copier

@@ -109,6 +109,9 @@ func IsUnnumberedFile(name string) bool {
 	if _, ok := layout.ParseSummary(name); ok {
 		return true
 	}
+	if _, ok := layout.ParseStartMarker(name); ok {
+		return true
+	}
 	switch name {
 	case checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, commitlog.SealsFile, layout.QuorumStateFile:
 		return true

@@ -14,7 +14,10 @@ import (
 //
 // v0: KIP-107. v1: throttling. v2: flexible.
 
-// recordDeletion waits until the followers of a partition have moved their log start offsets too.
+// maxTierWait limits how long a slow object store delays the response.
+const maxTierWait = 5 * time.Second
+
+// recordDeletion waits until the leader and the followers of a partition have stored the new log start offset.
 type recordDeletion struct {
 	partition *replica.Partition
 	offset    int64
@@ -29,7 +32,7 @@ func (a *API) deleteRecords(c *call, request *kmsg.DeleteRecordsRequest, done fu
 			asked.put(t.Topic, p.Partition, p)
 		}
 	}
-	var waiting []recordDeletion
+	var begun []recordDeletion
 	for _, t := range asked.topics {
 		out := kmsg.NewDeleteRecordsResponseTopic()
 		out.Topic, out.Partitions = t.name, make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.partitions))
@@ -37,17 +40,26 @@ func (a *API) deleteRecords(c *call, request *kmsg.DeleteRecordsRequest, done fu
 			d, err := a.deleteUpTo(c, t.name, p.value)
 			d.answer = &out.Partitions[i]
 			d.answer.Partition, d.answer.LowWatermark, d.answer.ErrorCode = p.id, -1, a.failed(c, err)
-			if err == nil && !a.deletedEverywhere(c, d) {
-				waiting = append(waiting, d)
+			if err == nil {
+				begun = append(begun, d)
 			}
 		}
 		response.Topics = append(response.Topics, out)
+	}
+	timeout, began := time.Duration(request.TimeoutMillis)*time.Millisecond, a.Clock()
+	var waiting []recordDeletion
+	for i, err := range a.Replicas.SaveStartOffsets(c.ctx, partitionsOfDeletions(begun), min(timeout/2, maxTierWait)) {
+		if d := begun[i]; err != nil {
+			d.answer.ErrorCode = a.failed(c, err)
+		} else if !a.deletedEverywhere(c, d) {
+			waiting = append(waiting, d)
+		}
 	}
 	if len(waiting) == 0 {
 		done(response)
 		return
 	}
-	a.parkDeletions(c, waiting, time.Duration(request.TimeoutMillis)*time.Millisecond, func() { done(response) })
+	a.parkDeletions(c, waiting, max(timeout-a.Clock().Sub(began), 0), func() { done(response) })
 }
 
 // deleteUpTo moves the log start offset of the leader.
@@ -84,18 +96,22 @@ func (a *API) deletedEverywhere(c *call, d recordDeletion) bool {
 	return err != nil || low >= d.offset
 }
 
-func (a *API) parkDeletions(c *call, waiting []recordDeletion, timeout time.Duration, done func()) {
-	partitions := make([]*replica.Partition, len(waiting))
-	for i, d := range waiting {
+func partitionsOfDeletions(all []recordDeletion) []*replica.Partition {
+	partitions := make([]*replica.Partition, len(all))
+	for i, d := range all {
 		partitions[i] = d.partition
 	}
+	return partitions
+}
+
+func (a *API) parkDeletions(c *call, waiting []recordDeletion, timeout time.Duration, done func()) {
 	final := make([]bool, len(waiting))
 	ready := replica.All(len(waiting), func(i int) bool {
 		final[i] = a.deletedEverywhere(c, waiting[i])
 		return final[i]
 	})
 	c.waits(a.Clock())
-	a.Replicas.Park(c.ctx, partitions, timeout, ready, func(bool) {
+	a.Replicas.Park(c.ctx, partitionsOfDeletions(waiting), timeout, ready, func(bool) {
 		c.woken(a.Clock())
 		for i, d := range waiting {
 			if !final[i] {

@@ -185,7 +185,7 @@ func (l *Log) CompleteCopy(original *Log) error {
 	if err := l.o.FS.SyncDir(l.Dir()); err != nil {
 		return l.fail("flush "+l.name, err)
 	}
-	return nil
+	return l.FlushStart()
 }
 
 // adopt is the only function that locks two logs, so their order does not matter.

@@ -53,6 +53,7 @@ type Log struct {
 	full               atomic.Bool           // the disk was full at the last append
 	retracted          atomic.Bool           // retract has succeeded since Open and since the last truncation
 	holes              atomic.Pointer[holes] // nil if the log has none
+	startState         atomic.Pointer[startState]
 	failure            atomic.Pointer[failure]
 	onRetention        atomic.Pointer[func()]
 	checkedUpload      atomic.Pointer[checkedUpload]

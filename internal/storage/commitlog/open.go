@@ -169,6 +169,7 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 	l.opening.segments = segments
 	l.view.Store(&view{segments: segments, end: end, endPos: e.pos})
 	l.start.Store(l.startAtOpen(segments[0].BaseOffset()))
+	l.startState.Store(&startState{flushed: l.StartOffset(), firstBase: l.FirstBaseOffset(), durable: l.StartOffset()})
 	l.highWatermark.Store(l.LocalStartOffset())
 	l.recoveryPoint.Store(min(l.o.RecoveryPoint, end))
 	if l.o.Clean {

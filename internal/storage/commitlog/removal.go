@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
 )
 
 // deletionQueues holds the segments that retention took out of the view. Their files are first renamed to *.deleted and
@@ -31,9 +32,9 @@ type removedSegment struct {
 func (l *Log) renameRemoved() (done []removedSegment, err error) {
 	for len(l.deleting.toRename) > 0 {
 		// A power loss must not keep this rename but undo the previous one, or the creation of the active segment. The
-		// replica would then count as having lost records.
+		// replica would then count as having lost records. A full disk needs the deletion more than that order.
 		if l.o.Replicated {
-			if err := l.o.FS.SyncDir(l.Dir()); err != nil && !IsFull(err) {
+			if err := l.o.FS.SyncDir(l.Dir()); err != nil && !vfs.IsFull(err) {
 				return done, err
 			}
 		}

@@ -50,9 +50,10 @@ func (l *Log) retract() error {
 	return nil
 }
 
-// noteTruncation records offset for the checkpoints, the cleaner and a copy. The caller holds mu.
+// noteTruncation records offset for the checkpoints, the cleaner and a copy. The caller holds flushMu and mu.
 func (l *Log) noteTruncation(offset int64) {
 	l.retracted.Store(false)
+	l.lowerStartState(offset)
 	l.truncatedTo.Store(min(l.truncatedTo.Load(), offset))
 	l.writer.cutForCopy = min(l.writer.cutForCopy, offset)
 }

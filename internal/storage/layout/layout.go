@@ -157,3 +157,18 @@ func ParseMetadataSnapshot(name string) (end int64, epoch int32, suffix string, 
 func MetadataSnapshotName(end int64, epoch int32) string {
 	return fmt.Sprintf("%020d-%010d%s", end, epoch, MetadataSnapshot)
 }
+
+const startMarkerPrefix = "tidemark.log-start."
+
+// StartMarkerName returns the name of the empty file that stores a log start offset on a full disk.
+func StartMarkerName(offset int64) string { return startMarkerPrefix + strconv.FormatInt(offset, 10) }
+
+// ParseStartMarker returns the log start offset in the name of a start marker.
+func ParseStartMarker(name string) (offset int64, ok bool) {
+	digits, ok := strings.CutPrefix(name, startMarkerPrefix)
+	if !ok {
+		return 0, false
+	}
+	offset, err := strconv.ParseInt(digits, 10, 64)
+	return offset, err == nil && name == StartMarkerName(offset)
+}

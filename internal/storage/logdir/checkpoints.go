@@ -131,48 +131,13 @@ func (s *Set) checkpointed(d *directory) iter.Seq2[kafka.TopicPartition, *commit
 	}
 }
 
-// startOffsets returns the log start offsets that cannot be derived from segment names. Unreachable partitions keep
-// their old entries, because their deleted records would otherwise reappear.
-func (s *Set) startOffsets(d *directory) checkpoint.Offsets {
-	starts := s.keptForLinks(d, d.startOffsets)
-	for tp, log := range s.checkpointed(d) {
-		if listsStart(log) {
-			starts[tp] = log.StartOffset()
-		}
-	}
-	for tp, e := range s.inMemory() {
-		if start := e.log.StartOffset(); e.dir == d && start > 0 {
-			starts[tp] = start // the segments on the disk may begin earlier
-		}
-	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for tp, e := range s.abandoned {
-		if e.dir == d {
-			starts[tp] = e.log.StartOffset()
-		}
-	}
-	return starts
-}
-
-// listsStart reports whether a log needs a line for its start. That of a tiered log may lie below its first segment.
-func listsStart(log *commitlog.Log) bool {
-	return log.Tiered() || log.StartOffset() > log.FirstBaseOffset()
-}
-
 func (s *Set) checkpointRecoveryPoints(d *directory) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	return d.saved.recoveryPoints.write(s.recoveryPoints(d))
 }
 
-func (s *Set) checkpointStartOffsets(d *directory) error {
-	d.writing.Lock()
-	defer d.writing.Unlock()
-	return d.saved.startOffsets.write(s.startOffsets(d))
-}
-
-// Checkpoint writes the recovery points and log start offsets now, for example after records were deleted.
+// Checkpoint writes the recovery points and log start offsets now.
 func (s *Set) Checkpoint() {
 	s.eachOnline(s.checkpointRecoveryPoints)
 	s.eachOnline(s.checkpointStartOffsets)

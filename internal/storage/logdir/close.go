@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -59,17 +60,21 @@ func (s *Set) closeDirectory(d *directory, loaded bool, brokerEpoch int64) error
 		}
 		return nil
 	}
+	flushed := s.flushStarts(d)
 	points, starts := s.keptForLinks(d, d.recoveryPoints), s.startOffsets(d)
 	for tp, log := range s.checkpointed(d) {
 		points[tp] = log.EndOffset()
 	}
-	if err := s.closeLogs(d, logs); err != nil {
+	if err := cmp.Or(s.closeLogs(d, logs), flushed); err != nil {
 		return err
 	}
 	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.RecoveryPointFile), points); err != nil {
 		return err
 	}
 	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.LogStartOffsetFile), starts); err != nil {
+		return err
+	}
+	if err := d.saved.startOffsets.markers.removeAll(d.fs); err != nil {
 		return err
 	}
 	if folder, unclean := s.unclean[d]; unclean {

@@ -3,8 +3,8 @@
 // fails, its directory goes offline. If a disk is merely full, its directory stays online.
 //
 // In each directory, the package owns .lock, .kafka_cleanshutdown, meta.properties and the recovery-point-, log-start-
-// and replication-offset-checkpoint files. Partition folders belong to package commitlog, and the folder of the
-// metadata log belongs to package quorum.
+// and replication-offset-checkpoint files. Partition folders belong to package commitlog, except for their start
+// markers. The folder of the metadata log belongs to package quorum.
 //
 // Concurrency: a [Set] is safe for concurrent use. Its lock guards the map of partitions and the state of the
 // directories, and is never held while a log is opened, flushed or closed. Lock order: Set before Log.

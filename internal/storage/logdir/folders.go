@@ -69,7 +69,7 @@ func (s *Set) list() ([]found, error) {
 		}
 		err := d.readCheckpoints(s.opts.Logger)
 		if err == nil {
-			err = s.dropInherited(d, folders)
+			err = s.correctCheckpoints(d, folders)
 		}
 		if err != nil {
 			s.fail(d, fmt.Errorf("read checkpoints of log directory %s: %w", d.path, err))
@@ -120,7 +120,7 @@ func (s *Set) listReadOnly() (folders []found) {
 		for _, f := range s.opts.ReadOnly[d.path] {
 			folders = append(folders, found{dir: d, folder: f.Name, tp: f.Partition})
 		}
-		_ = s.dropInherited(d, folders) // it writes nothing here
+		_ = s.correctCheckpoints(d, folders) // it writes nothing here
 	}
 	return folders
 }

@@ -12,13 +12,20 @@ import (
 	"tidemark/vfs"
 )
 
-// dropInherited drops the lines that describe an earlier log of a folder's name. Kafka leaves such lines after it has
-// renamed a stray, and older releases after any deletion, if they crash before their next checkpoint. Call it before
-// the logs of the directory are opened.
-func (s *Set) dropInherited(d *directory, folders []found) error {
+// correctCheckpoints compares the checkpoints of a directory with its folders. Call it before the logs are opened.
+func (s *Set) correctCheckpoints(d *directory, folders []found) error {
 	if d.clean.Found {
 		return nil // a clean stop writes every line again
 	}
+	if err := s.dropInherited(d, folders); err != nil {
+		return err
+	}
+	return s.applyStartMarkers(d, folders)
+}
+
+// dropInherited drops the lines that describe an earlier log of a folder's name. Kafka leaves such lines after it has
+// renamed a stray, and older releases after any deletion, if they crash before their next checkpoint.
+func (s *Set) dropInherited(d *directory, folders []found) error {
 	ended := map[kafka.TopicPartition]bool{}
 	for _, f := range folders {
 		if f.dir == d && (f.state == layout.Deleted || f.state == layout.Stray) {
@@ -53,24 +60,27 @@ func inherits(f found, ended bool) bool {
 	if !ended && !madeAfter(f, checkpoint.LogStartOffsetFile) {
 		return false
 	}
-	own, _ := startByEpochs(f.dir.fs, f.path(), start)
+	own, hasEpochs := startByEpochs(f.dir.fs, f.path(), start)
+	if !hasEpochs { // a log also has none after all its records were deleted
+		end, known := f.dir.endOf(f.tp)
+		return !known || end != start
+	}
 	return own < start
 }
 
 // OwnStartOffset returns the part of a checkpointed log start offset that holds for the log in a folder, for tools
 // that read a log directory without opening a [Set]. Unlike a broker, they act on the leader epochs alone: they often
-// read copies, which lack the other signs, and they drop no line.
+// read copies, which lack the other signs, and they drop no line. A start marker can raise the result.
 func OwnStartOffset(fsys vfs.FS, logDir, folder string, line int64) int64 {
-	if line == 0 {
-		return 0
-	}
 	if _, err := fsys.Stat(filepath.Join(logDir, checkpoint.CleanShutdownFile)); err == nil {
 		return line
 	}
-	if own, hasEpochs := startByEpochs(fsys, folder, line); hasEpochs {
-		return own
+	if line > 0 {
+		if own, hasEpochs := startByEpochs(fsys, folder, line); hasEpochs {
+			line = own
+		}
 	}
-	return line
+	return max(line, markedStart(fsys, folder))
 }
 
 // StartsInTier reports whether the log in a folder begins in remote storage, for those who lack the topic's configs.

@@ -52,7 +52,7 @@ func (s *Set) completeCopy(m *move, original *entry) error {
 	log, settings := m.copy.log, s.settings()
 	log.ConfigureProducers(settings.ProducerIDExpirationMs, settings.VerifyTransactions)
 	err := log.CompleteCopy(original.log)
-	if err == nil && listsStart(log) {
+	if start, needsEntry := log.FlushedStart(); err == nil && (needsEntry || start > log.DurableStartOffset()) {
 		err = s.checkpointDirectory(m.copy.dir) // otherwise deleted records could reappear
 	}
 	return err

@@ -97,7 +97,7 @@ func (s *Set) loadReturned(old, d *directory) error {
 		folders, err = s.withoutReplaced(folders)
 	}
 	if err == nil {
-		err = s.dropInherited(d, folders)
+		err = s.correctCheckpoints(d, folders)
 	}
 	if err != nil {
 		return err

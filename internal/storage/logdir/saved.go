@@ -23,6 +23,8 @@ type offsetsFile struct {
 	// unsure is then set, and lines has the higher of both for each partition.
 	lines  checkpoint.Offsets
 	unsure bool
+	// markers count as lines until the next successful write. Only the log start offsets have any.
+	markers startMarkers
 }
 
 // write replaces the file, unless it exists and has these lines already.
@@ -33,17 +35,25 @@ func (f *offsetsFile) write(lines checkpoint.Offsets) error {
 		}
 	}
 	err := checkpoint.WriteOffsets(f.fs, f.name, lines)
-	if f.unsure = err != nil; err == nil {
-		f.lines = lines
-		return nil
+	if err == nil {
+		err = f.markers.removeAll(f.fs)
 	}
+	if err != nil {
+		f.mayHold(lines)
+		return fmt.Errorf("%s: %w", filepath.Base(f.name), err)
+	}
+	f.lines, f.unsure = lines, false
+	return nil
+}
+
+// mayHold records that the next start may read these lines in place of the known ones.
+func (f *offsetsFile) mayHold(lines checkpoint.Offsets) {
 	either := checkpoint.Offsets{}
 	maps.Copy(either, f.lines)
 	for tp, offset := range lines {
 		either[tp] = max(either[tp], offset)
 	}
-	f.lines = either
-	return fmt.Errorf("%s: %w", filepath.Base(f.name), err)
+	f.lines, f.unsure = either, true
 }
 
 // lineEdit returns the offset that a line of a checkpoint should have, or false if the line should go.

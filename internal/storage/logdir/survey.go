@@ -131,6 +131,9 @@ func (v *Survey) Check(e Expected) error {
 		Config: commitlog.DefaultConfig(), Clean: in.marker.Found, RecoveryPoint: in.recoveryPoints[f.tp],
 		HighWatermark: in.highWatermarks[f.tp], StartOffset: in.startOffsets[f.tp], FirstDirty: in.firstDirty[f.tp]}
 	o.Config.RemoteStorageEnable, o.FirstAtStop = e.Tiered, in.localStarts.of(f.tp)
+	if !o.Clean {
+		o.StartOffset = max(o.StartOffset, markedStart(o.FS, o.Dir))
+	}
 	if in.firstDirty == nil {
 		o.FirstDirty = math.MaxInt64
 	}

@@ -144,7 +144,7 @@ func (s *injection) recreateTopic() {
 	replicas := replicasFrom(s.node)
 	c.CreateTopic(t, topic, nil, replicas, replicas)
 	c.FillTopic(t, topic, old, old)
-	c.deleteRecords(t, topic, deleted)
+	c.DeleteRecords(t, topic, deleted)
 	s.node.Stop(t)
 	c.EndFaults(t)
 	c.WaitInSync(t, topic)

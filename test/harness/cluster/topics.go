@@ -58,8 +58,8 @@ func (c *Cluster) CheckTopic(t testing.TB, topic string, counts ...int) {
 	}
 }
 
-// deleteRecords raises the start offset of all partitions.
-func (c *Cluster) deleteRecords(t testing.TB, topic string, before int64) {
+// DeleteRecords raises the start offset of all partitions.
+func (c *Cluster) DeleteRecords(t testing.TB, topic string, before int64) {
 	t.Helper()
 	client := c.Client(t)
 	defer client.Close()

@@ -48,8 +48,6 @@ func TestKillAfterEveryStepOfTiering(t *testing.T) {
 	deletion := steps(bucket.OpDelete, ".rsm-manifest", ".log", ".indexes")
 	for _, fault := range deletion {
 		interrupt(fault, func() { f.DeleteRecords(t, f.Events, f.Events.Start+12) })
-		// As in Kafka, a kill undoes what no checkpoint and no deleted segment shows.
-		f.DeleteRecords(t, f.Events, f.Events.Start)
 		settle()
 	}
 	for i, fault := range deletion[:len(deletion)-1] {

@@ -4,6 +4,7 @@ package standalone
 
 import (
 	"errors"
+	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,12 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/catalog"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/node"
 	"tidemark/test/harness/s3test"
 	"tidemark/test/harness/simnet"
 	"tidemark/test/harness/tierednode"
+	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
 
@@ -76,6 +79,31 @@ func TestDeleteRecordsAndRetentionRemoveObjects(t *testing.T) {
 		f.AwaitStore()
 		f.Restart()
 		f.Check()
+	})
+}
+
+func TestAcknowledgedDeleteRecordsIsOnDiskAndInTheCatalog(t *testing.T) {
+	withRemoteRecords(t, func(t *testing.T, f *tierednode.Fixture) {
+		f.Node.Settings["remote.log.manager.task.interval.ms"] = "30000"
+		f.Restart()
+		store := tiertest.Open(t, f.Store, tier.Settings{})
+		id := tiertest.Segments(t, store)[0].Partition
+		for _, start := range []int64{2, 4} {
+			f.DeleteRecords(t, f.Events, start)
+			f.Node.PowerOff(t, rand.New(rand.NewPCG(1, 1)))
+			if got := must.Value(catalog.Load(t.Context(), store, id)).StartOffset; got != start {
+				t.Errorf("a restore would start at %d, want %d", got, start)
+			}
+			f.Node.Network = f.Node.Host.NewProcess() // the client has lost power too
+			f.Start()
+			if got := must.Value(f.Offset(tierednode.Earliest)); got != start {
+				t.Errorf("the log starts at %d, want %d", got, start)
+			}
+		}
+		f.Server.Set(s3test.Fault{Hang: true})
+		f.DeleteRecords(t, f.Events, 6)
+		f.Node.AwaitLog(t, "the catalog in object storage is not updated yet")
+		f.Server.Heal()
 	})
 }
 

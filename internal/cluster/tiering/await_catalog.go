@@ -1,0 +1,68 @@
+package tiering
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/storage/tier"
+)
+
+// catalogPollInterval is the time between the checks of AwaitStartOffsets. It polls because a partition that has just
+// got its leader has no job to wait for yet.
+const catalogPollInterval = 10 * time.Millisecond
+
+// AwaitStartOffsets implements replica.Tier. A restore takes the log start offset from the catalog.
+//
+// A failure is only logged, and the job keeps retrying: DeleteRecords must be able to free a disk that an outage of the
+// object store has filled.
+func (m *Manager) AwaitStartOffsets(ctx context.Context, starts map[tier.PartitionID]int64) {
+	pending := maps.Clone(starts)
+	for m.requestCatalogs(pending) && ctx.Err() == nil && m.life.Err() == nil {
+		await.Sleep(ctx, catalogPollInterval)
+	}
+	m.mu.Lock()
+	logger := m.o.Logger // nil before Start
+	m.mu.Unlock()
+	if len(pending) > 0 && logger != nil {
+		logger.Warn("records were deleted, but the catalog in object storage is not updated yet; until it is, a "+
+			"restore from the bucket would include them", "partitions", len(pending))
+	}
+}
+
+// requestCatalogs removes the partitions whose catalogs are up to date from pending, and queues the jobs of the others.
+// It reports whether any of those has not failed.
+func (m *Manager) requestCatalogs(pending map[tier.PartitionID]int64) (wait bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, start := range pending {
+		switch p := m.partitions[id]; {
+		case p == nil || p.term == nil:
+			wait = true
+		case p.term.catalogStart.Load() >= start:
+			delete(pending, id)
+		case p.jobs[cataloguing].failure.Attempts < catalogAttempts:
+			if wait = true; !p.busy(cataloguing) {
+				m.enqueue(p, cataloguing)
+			}
+		}
+	}
+	return wait
+}
+
+// catalogAttempts is the number of failures in a row after which DeleteRecords no longer waits for a catalog.
+const catalogAttempts = 3
+
+func (m *Manager) runCatalogJob(t *term) error {
+	lead, err := t.leading()
+	if err != nil {
+		return err
+	}
+	start := lead.Log.StartOffset()
+	if err := m.writeCatalog(t); err != nil {
+		return err
+	}
+	t.catalogStart.Store(start)
+	return nil
+}

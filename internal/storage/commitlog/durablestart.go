@@ -1,0 +1,89 @@
+package commitlog
+
+import "tidemark/internal/storage/segment"
+
+// A new log start offset becomes durable in two steps. [Log.FlushStart] syncs the files that it depends on. The owner
+// then writes [Log.FlushedStart] to its checkpoint, for many logs at once, and calls [Log.StartCheckpointed].
+
+// startState holds how much of the log start offset is on disk. It is immutable, and replaced under Log.mu.
+type startState struct {
+	flushed   int64 // the log start offset at the last FlushStart
+	firstBase int64 // a power loss brings back no segment below this offset
+	durable   int64 // at most flushed
+}
+
+// StartNeedsFlush reports whether the log start offset or the first segment has changed since [Log.FlushStart].
+func (l *Log) StartNeedsFlush() bool {
+	s := l.startState.Load()
+	return s.flushed != l.StartOffset() || s.firstBase != l.FirstBaseOffset()
+}
+
+// FlushStart prepares the log start offset for a checkpoint. It syncs the batches below that offset, because a replica
+// ignores a checkpoint beyond its log end. It also syncs the deletion of segments, because the checkpoint omits a log
+// that starts at its first segment. Appends continue in the meantime.
+func (l *Log) FlushStart() error {
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	if l.closed.Load() || !l.StartNeedsFlush() {
+		return nil
+	}
+	if f := l.failure.Load(); f != nil {
+		return l.fail("flush "+l.name, f.err)
+	}
+	l.deleting.renameMu.Lock()
+	start, v, firstBase := l.StartOffset(), l.view.Load(), l.FirstBaseOffset()
+	if waiting := l.deleting.toRename; len(waiting) > 0 {
+		firstBase = min(firstBase, waiting[0].segment.BaseOffset())
+	}
+	l.deleting.renameMu.Unlock()
+
+	if err := l.flushEpochs("flush "); err != nil {
+		return err
+	}
+	// The recovery point does not show which segments need a sync, because it rises with the log start offset.
+	if err := flushEach(v.segments[:v.floor(start-1)+1]); err != nil {
+		return l.fail("flush "+l.name, err)
+	}
+	if err := l.o.FS.SyncDir(l.Dir()); err != nil {
+		return l.failUnlessFull("flush "+l.name, err)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.startState.Store(&startState{flushed: start, firstBase: firstBase, durable: min(l.DurableStartOffset(), start)})
+	return nil
+}
+
+func flushEach(segments []*segment.Segment) error {
+	return inParallel(parallelSyncs, len(segments), func(i int) error {
+		if !segments[i].Acquire() {
+			return nil // a deleted segment needs no flush
+		}
+		defer segments[i].Release()
+		return segments[i].Flush()
+	})
+}
+
+// FlushedStart returns the log start offset for a checkpoint. needsEntry is false if the first segment's name implies
+// it. That is never so in a tiered log, which may start below its first segment.
+func (l *Log) FlushedStart() (offset int64, needsEntry bool) {
+	s := l.startState.Load()
+	return s.flushed, l.Tiered() || s.flushed > s.firstBase
+}
+
+// StartCheckpointed records that the owner has durably stored a result of [Log.FlushedStart].
+func (l *Log) StartCheckpointed(offset int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := *l.startState.Load()
+	s.durable = min(offset, s.flushed)
+	l.startState.Store(&s)
+}
+
+// DurableStartOffset returns the offset below which no record comes back after a crash or a power loss.
+func (l *Log) DurableStartOffset() int64 { return l.startState.Load().durable }
+
+// lowerStartState precedes a truncation to offset. The caller holds flushMu and mu.
+func (l *Log) lowerStartState(offset int64) {
+	s := l.startState.Load()
+	l.startState.Store(&startState{min(s.flushed, offset), min(s.firstBase, offset), min(s.durable, offset)})
+}

@@ -1,0 +1,87 @@
+package logdir
+
+import (
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// DeleteRecords must work on a full disk, where the checkpoint cannot be written. A start marker then replaces the
+// partition's entry: an empty file in its folder, with the log start offset in the name. It needs no data block. The
+// next checkpoint removes it.
+
+// startMarkers holds the paths of the start markers in a log directory.
+type startMarkers []string
+
+// write durably creates a marker.
+func (m *startMarkers) write(fsys vfs.FS, folder string, offset int64) error {
+	name := filepath.Join(folder, layout.StartMarkerName(offset))
+	f, err := fsys.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	*m = append(*m, name)
+	if err := f.Close(); err != nil {
+		return err
+	}
+	return fsys.SyncDir(folder)
+}
+
+// removeAll syncs the removals, because a marker that came back after a truncation would hide new records.
+func (m *startMarkers) removeAll(fsys vfs.FS) error {
+	for _, name := range *m {
+		if err := fsys.Remove(name); err != nil && !isNotExist(err) {
+			return err
+		}
+		if err := fsys.SyncDir(filepath.Dir(name)); err != nil && !isNotExist(err) {
+			return err
+		}
+	}
+	*m = nil
+	return nil
+}
+
+// readStartMarkers returns the markers in a partition's folder and their highest offset, or 0.
+func readStartMarkers(fsys vfs.FS, folder string) (m startMarkers, start int64, err error) {
+	err = vfs.EachEntry(fsys, folder, func(e fs.DirEntry) error {
+		if offset, ok := layout.ParseStartMarker(e.Name()); ok {
+			m, start = append(m, filepath.Join(folder, e.Name())), max(start, offset)
+		}
+		return nil
+	})
+	return m, start, err
+}
+
+// markedStart is for callers that open the log next, and so notice an unreadable folder anyway.
+func markedStart(fsys vfs.FS, folder string) int64 {
+	_, start, _ := readStartMarkers(fsys, folder)
+	return start
+}
+
+// applyStartMarkers adds the markers to the log start offsets that loading has read.
+func (s *Set) applyStartMarkers(d *directory, folders []found) error {
+	file, starts := &d.saved.startOffsets, checkpoint.Offsets{}
+	maps.Copy(starts, d.startOffsets)
+	for _, f := range folders {
+		if f.dir != d || f.state != layout.Live || f.broken != nil {
+			continue
+		}
+		markers, start, err := readStartMarkers(d.fs, f.path())
+		if err != nil && s.opts.ReadOnly == nil { // in read-only mode, loading skips the folder
+			return err
+		}
+		if markers != nil {
+			file.markers, starts[f.tp] = append(file.markers, markers...), max(starts[f.tp], start)
+		}
+	}
+	if file.markers != nil {
+		d.startOffsets = starts
+		file.mayHold(starts)
+	}
+	return nil
+}
