@@ -78,7 +78,7 @@ func (r *reading) read(ctx context.Context, progress func(int64)) error {
 	c, memory := r.copy, vfs.NewMem()
 	files, next := r.Store.Files(c.Segment), c.EndOffset+1
 	alone := verify.Alone{Base: c.StartOffset, Next: next, Epochs: c.Epochs, Snapshots: []int64{next}, Progress: progress,
-		Target: target.Target{Dir: readingDir, Topic: r.id.Topic, Partition: r.id.Partition}}
+		Target: target.Target{Dir: readingDir, Topic: r.id.Topic, Partition: r.id.Partition}, LogStart: r.log.Start}
 	if err := memory.MkdirAll(readingDir, 0o755); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ type Alone struct {
 	FS         vfs.FS
 	Target     target.Target // the folder with its files
 	Base, Next int64
+	LogStart   int64 // 0 if it is unknown
 	Epochs     []checkpoint.EpochEntry
 	Snapshots  []int64           // Base and Next, as far as the folder has those producer snapshots
 	Progress   func(bytes int64) // may be nil
@@ -26,7 +27,7 @@ type Checked struct {
 // Check reads every batch, and compares the indexes and the snapshot at the end. It returns only I/O errors.
 func (a Alone) Check() (Checked, error) {
 	r, err := checkSegment(&segmentPlan{fs: a.FS, target: a.Target, base: a.Base, nextBase: a.Next, epochs: a.Epochs,
-		snapshots: a.Snapshots, progress: a.Progress, remote: true})
+		snapshots: a.Snapshots, progress: a.Progress, remote: true, logStart: a.LogStart})
 	return Checked{Findings: r.findings, Batches: r.Batches, Records: r.records, Bytes: r.bytes,
 		LargestTimestamp: r.largest.Timestamp}, err
 }

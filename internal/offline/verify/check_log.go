@@ -17,12 +17,14 @@ func (c *folderCheck) wholeLog(reports []SegmentReport, around surroundings, clo
 	}
 	c.gaps(reports, around)
 	c.sparse(reports, interval)
-	c.missingSnapshots(reports, closed)
+	c.missingSnapshots(reports, around.logStart, closed)
 	if !c.missingEnd(reports[len(reports)-1], around) {
 		c.lateSnapshots(reports)
 		c.lateEpochs(reports)
 	}
-	c.missingEpochs(reports)
+	if reports[len(reports)-1].next > around.logStart { // deleted records need no epochs
+		c.missingEpochs(reports)
+	}
 	if around.tiered {
 		c.remoteEpochs(around.dir)
 	}
@@ -57,14 +59,15 @@ func (c *folderCheck) sparse(reports []SegmentReport, interval int64) {
 	}
 }
 
-// missingSnapshots reports segments that follow idempotent batches but have no producer snapshot at their start.
-func (c *folderCheck) missingSnapshots(reports []SegmentReport, closed bool) {
+// missingSnapshots reports segments that follow idempotent batches but have no producer snapshot at their start. A
+// starting broker deletes the snapshots up to the log start offset.
+func (c *folderCheck) missingSnapshots(reports []SegmentReport, logStart int64, closed bool) {
 	producers := false
 	for i := range reports {
 		if c.inUse && i == len(reports)-1 {
 			return // a roll creates the segment before its snapshot
 		}
-		if i > 0 && producers && !slices.Contains(c.folder.Snapshots, reports[i].Base) {
+		if i > 0 && producers && reports[i].Base > logStart && !slices.Contains(c.folder.Snapshots, reports[i].Base) {
 			c.add(Warning, SnapshotMissing, producerstate.SnapshotName(reports[i].Base), reports[i].Base,
 				"there is no producer snapshot for the start of this segment",
 				"an unclean start reads more of the log; after a clean stop without any snapshot Kafka forgets all producers: "+
@@ -73,7 +76,7 @@ func (c *folderCheck) missingSnapshots(reports []SegmentReport, closed bool) {
 		producers = producers || reports[i].producers
 	}
 	end := reports[len(reports)-1].next
-	if producers && closed && len(c.folder.Snapshots) == 0 && len(reports) == 1 && !reports[0].Damaged {
+	if producers && closed && end > logStart && len(c.folder.Snapshots) == 0 && len(reports) == 1 && !reports[0].Damaged {
 		c.add(Warning, SnapshotMissing, producerstate.SnapshotName(end), end, "there is no producer snapshot at all",
 			"Kafka forgets all producers at its next start: duplicates may be stored, open transactions forgotten",
 			"write it from the log")

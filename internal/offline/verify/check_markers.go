@@ -9,7 +9,7 @@ import (
 
 // markerCheck compares a transaction index with the abort markers and records of its segment. It finds less than a
 // replay of the producers, but it is also valid for a compacted log: the cleaner keeps an entry only together with its
-// marker, and keeps both as long as aborted records remain.
+// marker, and keeps both as long as aborted records remain. Records below the log start offset need no entry.
 type markerCheck struct {
 	at    int             // the next index entry
 	first map[int64]int64 // by producer: the first offset of its open transaction in this segment
@@ -21,7 +21,7 @@ func (m *markerCheck) batch(x *producerCheck, c *segmentCheck, h record.Header, 
 		return
 	}
 	if !h.IsControl() {
-		if _, known := m.first[h.ProducerID]; !known && h.Count > 0 {
+		if _, known := m.first[h.ProducerID]; !known && h.Count > 0 && h.LastOffset >= c.logStart {
 			if m.first == nil {
 				m.first = make(map[int64]int64)
 			}
@@ -33,6 +33,22 @@ func (m *markerCheck) batch(x *producerCheck, c *segmentCheck, h record.Header, 
 		m.abort(x, c, h)
 	}
 	delete(m.first, h.ProducerID)
+}
+
+// firstOf returns the first offset of a producer's open transaction, or otherwise if it has none.
+func (m *markerCheck) firstOf(producerID, otherwise int64) int64 {
+	if first, open := m.first[producerID]; open {
+		return first
+	}
+	return otherwise
+}
+
+// firstOpen returns the first offset of the oldest open transaction, but at most limit.
+func (m *markerCheck) firstOpen(limit int64) int64 {
+	for _, first := range m.first {
+		limit = min(limit, first)
+	}
+	return limit
 }
 
 // abort looks for the entry of an abort marker.

@@ -19,6 +19,8 @@ import (
 // producerCheck replays the producers of a segment from the snapshot at its start. It compares the result with the
 // transaction index and the next snapshot. A compacted log lacks batches that went into both files, so there only
 // markerCheck applies.
+//
+// A starting broker replays no batch below the log start offset, so both files may lack what only those batches show.
 type producerCheck struct {
 	state   *rawlog.Replay
 	known   bool // the state at the start of the segment is known
@@ -30,6 +32,8 @@ type producerCheck struct {
 	markers markerCheck
 	// ahead holds, by last stable offset, the entries that are wrong unless a transactional batch begins there.
 	ahead map[int64]Finding
+	// deleted holds the producers that have transactional batches below the log start offset.
+	deleted map[int64]bool
 }
 
 func (x *producerCheck) name(c *segmentCheck) string { return c.path(layout.TxnIndex) }
@@ -37,7 +41,7 @@ func (x *producerCheck) name(c *segmentCheck) string { return c.path(layout.TxnI
 // start reads the transaction index and the snapshot at the segment's start.
 func (x *producerCheck) start(c *segmentCheck) {
 	x.readIndex(c)
-	x.ahead = map[int64]Finding{}
+	x.ahead, x.deleted = map[int64]Finding{}, map[int64]bool{}
 	snapshot := false
 	if c.hasSnapshot(c.base) {
 		_, err := rawlog.ReadSnapshot(c.fs, c.target.Dir, c.base)
@@ -82,7 +86,11 @@ func (x *producerCheck) batch(c *segmentCheck, h record.Header, pos int64, entry
 	if h.IsControl() && entry == nil {
 		return
 	}
+	firstVisible := x.markers.firstOf(h.ProducerID, h.BaseOffset)
 	x.markers.batch(x, c, h, entry)
+	if h.IsTransactional() && h.LastOffset < c.logStart {
+		x.deleted[h.ProducerID] = true
+	}
 	if h.IsTransactional() && !h.IsControl() {
 		delete(x.ahead, h.BaseOffset)
 	}
@@ -98,18 +106,34 @@ func (x *producerCheck) batch(c *segmentCheck, h record.Header, pos int64, entry
 		}
 		return
 	}
-	if done == nil || !done.Aborted {
-		return
+	if done != nil && done.Aborted {
+		x.compareEntry(c, aborted, firstVisible)
 	}
+}
+
+// compareEntry checks the entry of an aborted transaction. firstVisible is the offset of its first batch in this
+// segment that is not deleted, or else that of its marker.
+func (x *producerCheck) compareEntry(c *segmentCheck, aborted index.AbortedTxn, firstVisible int64) {
+	deleted := func(offset int64) bool { return max(offset, c.base) < c.logStart }
 	for x.at < len(x.file) && x.file[x.at].LastOffset < aborted.LastOffset {
 		x.extra(c, x.file[x.at])
 		x.at++
 	}
 	if x.at == len(x.file) || x.file[x.at].LastOffset > aborted.LastOffset {
-		x.missing(c, aborted)
+		if !deleted(aborted.FirstOffset) || firstVisible < aborted.LastOffset {
+			x.missing(c, aborted)
+		}
 		return
 	}
-	if got := x.file[x.at]; got != aborted && x.known {
+	got := x.file[x.at]
+	if deleted(aborted.FirstOffset) {
+		aborted.FirstOffset = min(max(aborted.FirstOffset, got.FirstOffset), firstVisible)
+	}
+	if deleted(aborted.LastStableOffset) {
+		aborted.LastStableOffset = min(max(aborted.LastStableOffset, got.LastStableOffset),
+			x.markers.firstOpen(aborted.LastOffset+1))
+	}
+	if got != aborted && x.known {
 		what := fmt.Sprintf("entry %d is %s; the log says %s", x.at, txnText(got), txnText(aborted))
 		if got.Matches(aborted) {
 			x.ahead[got.LastStableOffset] = x.finding(c, x.at, TxnEntryWrong, got.LastOffset, what, filtersOthers)
@@ -208,7 +232,7 @@ func (x *producerCheck) compareSnapshot(c *segmentCheck, at int64) error {
 		want, ok := x.state.Producer(entries[i].ProducerID)
 		reason := "it does not appear in the log"
 		if ok {
-			reason = producerDifference(&entries[i], &want)
+			reason = x.producerDifference(c, &entries[i], &want)
 		} else if c.remote && idleSince(&entries[i], c.base) {
 			// The replica that uploaded the previous segment had forgotten this producer. Each replica expires producers
 			// on its own, and a follower of Kafka that starts from the remote log forgets all of them.
@@ -234,9 +258,19 @@ func idleSince(e *producerstate.Entry, offset int64) bool {
 }
 
 // producerDifference describes how a snapshot's entry a differs from the replayed entry b, or returns "".
-func producerDifference(a, b *producerstate.Entry) string {
+func (x *producerCheck) producerDifference(c *segmentCheck, a, b *producerstate.Entry) string {
 	la, _ := a.LastBatch()
 	lb, _ := b.LastBatch()
+	// A broker that has forgotten a producer knows only what the later batches show. If the producer has deleted batches,
+	// that can apply to a. In a remote segment it can apply to b, which begins with another replica's snapshot.
+	deleted := x.deleted[a.ProducerID]
+	if deleted && la.LastOffset < 0 && lb.LastOffset < c.logStart ||
+		c.remote && lb.LastOffset < 0 && la.LastOffset < c.base {
+		lb = la
+	}
+	txnForgotten := deleted && b.CurrentTxnFirstOffset >= 0 && b.CurrentTxnFirstOffset < a.CurrentTxnFirstOffset &&
+		a.CurrentTxnFirstOffset <= x.markers.firstOf(a.ProducerID, c.logStart)
+	markerForgotten := deleted && a.CoordinatorEpoch < 0 || c.remote && b.CoordinatorEpoch < 0
 	switch {
 	case a.ProducerEpoch != b.ProducerEpoch:
 		return fmt.Sprintf("epoch %d, but the log has %d", a.ProducerEpoch, b.ProducerEpoch)
@@ -245,9 +279,9 @@ func producerDifference(a, b *producerstate.Entry) string {
 	case la.LastOffset != lb.LastOffset || la.OffsetDelta != lb.OffsetDelta:
 		return fmt.Sprintf("last batch %d to %d, but the log has %d to %d", la.BaseOffset(), la.LastOffset, lb.BaseOffset(),
 			lb.LastOffset)
-	case a.CurrentTxnFirstOffset != b.CurrentTxnFirstOffset:
+	case a.CurrentTxnFirstOffset != b.CurrentTxnFirstOffset && !txnForgotten:
 		return fmt.Sprintf("open transaction from %d, but the log has %d", a.CurrentTxnFirstOffset, b.CurrentTxnFirstOffset)
-	case a.CoordinatorEpoch != b.CoordinatorEpoch:
+	case a.CoordinatorEpoch != b.CoordinatorEpoch && !markerForgotten:
 		return fmt.Sprintf("coordinator epoch %d, but the log has %d", a.CoordinatorEpoch, b.CoordinatorEpoch)
 	}
 	return ""

@@ -23,6 +23,7 @@ type segmentPlan struct {
 	target    target.Target
 	base      int64
 	nextBase  int64 // of the next segment; -1 for the last
+	logStart  int64 // 0 if it is unknown
 	inUse     bool  // a broker is running, so the last segment may grow
 	clean     bool  // the partition was closed by a clean stop
 	epochs    []checkpoint.EpochEntry

@@ -18,6 +18,8 @@ import (
 // surroundings holds the facts from outside a folder that can explain absent offsets.
 type surroundings struct {
 	dir *dirState // nil if the folder is not in a log directory
+	// logStart is the stored log start offset, or 0.
+	logStart int64
 	// tiered is true if the start of the log may be in remote storage.
 	tiered bool
 	// compacted is true if the cleaner may have removed records, and dirty is the first offset that it has not touched.
@@ -114,7 +116,7 @@ func (c *folderCheck) expectedStart(a surroundings) (from int64, known evidence)
 			from, file = start, checkpoint.LogStartOffsetFile
 		}
 	}
-	if from >= first || a.tiered {
+	if max(from, a.logStart) >= first || a.tiered {
 		return first, evidence{}
 	}
 	if (a.dir == nil || !a.dir.clean) && c.replaced(0, from+1) {

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 
@@ -215,6 +216,9 @@ func (v *verifier) begin(t target.Target) (*partitionCheck, error) {
 	}
 	p.folder.pause = v.pause
 	p.around = readSurroundings(t, p.dir, v.o.Settings, inUse)
+	if p.dir != nil && t.State == layout.Live {
+		p.around.logStart = logdir.OwnStartOffset(v.fs, t.LogDir, t.Dir, p.dir.start[t.TopicPartition()])
+	}
 	if !inUse && t.Segments == nil {
 		v.noteEpochAhead(v.epochAhead(t, p.folder.epochs))
 	}
@@ -270,7 +274,7 @@ func (v *verifier) start(p *partitionCheck, wanted []int) {
 		plan := &segmentPlan{
 			fs: v.fs, target: p.target, base: f.Logs[at], nextBase: f.NextBase(at),
 			inUse: p.folder.inUse, clean: p.closed(), epochs: p.folder.epochs, snapshots: f.Snapshots,
-			progress: v.o.Progress,
+			progress: v.o.Progress, logStart: p.around.logStart,
 		}
 		v.group.Go(func() error {
 			defer func() { p.left <- struct{}{} }()
