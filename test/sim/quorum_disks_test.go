@@ -3,7 +3,6 @@
 package sim
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -105,31 +104,4 @@ func startWithLogOf(t *testing.T, n *cluster.Node, kept, newest string) {
 	if err := n.FS.Chtimes(path, mark); err != nil || !must.Value(segment.Stat()).ModTime().Equal(mark) {
 		t.Errorf("%v has given up its log of %s (%v)", n, kept, err)
 	}
-}
-
-// A new disk that is formatted with --standalone and started first begins a second history, also in epoch 1.
-func TestSecondMetadataHistoryIsExplained(t *testing.T) {
-	run(t, cluster.Options{Combined: cluster.AllGo, Dynamic: true}, func(t *testing.T, c *cluster.Cluster) {
-		c.AwaitVoters(t)
-		n := c.ActiveController(t)
-		for _, one := range c.Nodes() {
-			one.Kill(t)
-		}
-		n.Node.Wipe(t)
-		n.FormatStandalone(t)
-		n.Start(t)
-		for _, one := range c.Others(n) {
-			one.Launch(t)
-		}
-		for _, one := range c.Others(n) {
-			one.AwaitReady(t)
-		}
-		for _, err := range []error{n.AwaitExit(t), n.TryStart(t)} {
-			if err == nil || !strings.Contains(err.Error(), "--standalone") {
-				t.Fatalf("the node ends with: %v", err)
-			}
-		}
-		must.Succeed(t, n.FS.RemoveAll(n.MetadataFile("")))
-		n.Start(t)
-	})
 }

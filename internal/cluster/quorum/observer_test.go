@@ -165,6 +165,19 @@ func TestObserverStopsIfCommittedRecordsAreGone(t *testing.T) {
 	}
 }
 
+func TestRecordOfAnotherHistoryIsExplained(t *testing.T) {
+	s := newStage(t, "a")
+	a := s.observe(vfs.NewMem())
+	s.do(func() { s.add(&metadata.BrokerRegistrationChangeRecord{BrokerID: 2}).commit() })
+	whileRunning := a.awaitStop()
+	_, atStart := a.replayAside()
+	for _, err := range []error{whileRunning, atStart} {
+		if !errors.As(err, new(*metadata.ReplayError)) || !strings.Contains(err.Error(), "formatted with --standalone") {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
 // The power fails before each change of the disk while a snapshot replaces a log with an uncommitted tail.
 func TestObserverLoadsASnapshotDespiteCrashes(t *testing.T) {
 	s, fsys, rng := newStage(t, "a", "b"), vfs.NewMem(), rand.New(rand.NewPCG(1, 2))

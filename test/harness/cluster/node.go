@@ -72,12 +72,6 @@ func (n *Node) FormatFor(t testing.TB, clusterID string) {
 	n.format(t, clusterID, "--no-initial-controllers")
 }
 
-// FormatStandalone formats a controller of a dynamic quorum as its only voter.
-func (n *Node) FormatStandalone(t testing.TB) {
-	t.Helper()
-	n.format(t, oracle.ClusterID, "--standalone")
-}
-
 // format passes voterFlags only for the controllers of a dynamic quorum.
 func (n *Node) format(t testing.TB, clusterID string, voterFlags ...string) {
 	t.Helper()
