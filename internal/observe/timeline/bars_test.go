@@ -236,6 +236,19 @@ func TestCacheFollowsTheLog(t *testing.T) {
 	check(times[500:2000])
 }
 
+func TestScanSkipsDeletedRecordsOfItsFirstBatch(t *testing.T) {
+	log := write(t, steady(5, Second), 5)
+	must.Succeed(t, log.SetStartOffset(3))
+	var offsets []int64
+	must.Succeed(t, EachRecord(t.Context(), &log.Reader, Scan{To: 5}, func(r Record) bool {
+		offsets = append(offsets, r.Offset)
+		return true
+	}))
+	if len(offsets) != 2 || offsets[0] != 3 {
+		t.Errorf("got the offsets %v, want 3 and 4", offsets)
+	}
+}
+
 func TestDaysFollowTheClocks(t *testing.T) {
 	zone, err := time.LoadLocation("Europe/Berlin")
 	must.Succeed(t, err)

@@ -38,7 +38,8 @@ func (s *Scan) run(ctx context.Context, r *commitlog.Reader, readBytes int, each
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		slice, err := r.Read(max(s.From, r.StartOffset()), commitlog.ReadOptions{
+		s.From = max(s.From, r.StartOffset()) // that may lie inside a batch
+		slice, err := r.Read(s.From, commitlog.ReadOptions{
 			MaxBytes: readBytes, MinOneBatch: true, UpTo: r.EndOffset(), Isolation: s.Isolation})
 		if err == nil {
 			data, err = slice.AppendTo(data[:0])

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/checkpoint"
@@ -38,7 +39,7 @@ var ErrEmptyRange = errors.New("nothing to export: the range holds no batch")
 // and leader epochs for them. It skips batches with a wrong checksum. progress, if not nil, receives the bytes written.
 //
 // The copy has no gaps. For a span of time, it runs from the first to the last record of the span in the log, whatever
-// lies between them.
+// lies between them. If the log start offset lies inside the first batch, that batch loses its deleted records.
 //
 // The folder's name ends in ".part" until the copy is complete, and a failed copy is removed. If the folder already
 // exists and is not empty, the error wraps os.ErrExist.
@@ -54,7 +55,7 @@ func Export(fsys vfs.FS, t target.Target, cfg commitlog.Config, r Range, out str
 		return nil, &os.PathError{Op: "export to", Path: s.Dir, Err: os.ErrExist}
 	}
 	x := &exporter{fs: fsys, target: t, cfg: cfg, summary: s, now: now, dir: s.Dir + partSuffix, progress: progress,
-		timed: isTimed(r), damage: map[string]bool{}}
+		logStart: log.StartOffset(), timed: isTimed(r), damage: map[string]bool{}}
 	c, err := coverOf(log, r, x.leave)
 	if err != nil {
 		return nil, err
@@ -117,9 +118,10 @@ type exporter struct {
 	to       *commitlog.Log
 	summary  *ExportSummary
 
-	timed   bool
-	records int64           // written, without markers; counted only if timed
-	damage  map[string]bool // by its message, because the search and the copy can meet the same
+	logStart int64
+	timed    bool
+	records  int64           // written, without markers; counted only if timed
+	damage   map[string]bool // by its message, because the search and the copy can meet the same
 }
 
 func (x *exporter) leave(damage error) { x.damage[damage.Error()] = true }
@@ -138,10 +140,28 @@ func extentOf(h *record.Header, entry []byte) (first, records int64) {
 	return first, records
 }
 
+// withoutDeleted removes the records below the log start offset, because the copy has no checkpoint that hides them.
+func (x *exporter) withoutDeleted(h *record.Header, entry []byte) (*record.Header, []byte, error) {
+	if first, _ := extentOf(h, entry); first >= x.logStart || h.IsControl() {
+		return h, entry, nil
+	}
+	entry, err := rawlog.RemoveRecords(entry, record.NoTimestamp, func(r *record.Record) bool {
+		return r.Offset < x.logStart
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return new(record.Batch(entry).Header()), entry, nil
+}
+
 // write appends a batch as a follower would, so that it keeps its offsets and leader epoch.
 func (x *exporter) write(h *record.Header, entry []byte) error {
 	s := x.summary
 	if x.to == nil {
+		var err error
+		if h, entry, err = x.withoutDeleted(h, entry); err != nil {
+			return fmt.Errorf("remove the records below the log start offset %d: %w", x.logStart, err)
+		}
 		id, err := checkpoint.ReadPartitionMetadata(x.fs, filepath.Join(x.target.Dir, checkpoint.PartitionMetadataFile))
 		if err != nil {
 			id = kafka.ZeroUUID // the copy has none either

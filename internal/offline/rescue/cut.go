@@ -49,8 +49,7 @@ type Removed struct {
 type cutter struct {
 	*plan
 	CutOptions
-	it      record.Iterator
-	builder record.Builder
+	it record.Iterator
 
 	// A cutter that works on one log has these.
 	keys   *keyMatcher

@@ -11,6 +11,7 @@ import (
 	"math"
 	"path/filepath"
 
+	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
@@ -65,7 +66,7 @@ func (c *cutter) filter(s segmentFile, in, out vfs.File) error {
 		c.advance(int64(len(entry)))
 		hit, err := c.holdsMatch(h, entry)
 		if err == nil && hit {
-			entry, err = c.rebuild(entry, largest)
+			entry, err = rawlog.RemoveRecords(entry, largest, c.matches)
 		}
 		if err != nil {
 			return err
@@ -116,36 +117,6 @@ func (c *cutter) holdsMatch(h record.Header, entry []byte) (bool, error) {
 		}
 	}
 	return false, c.it.Err()
-}
-
-// rebuild returns a batch without its matching records, in the form that compaction gives it. The batch keeps its
-// offsets and sequence numbers even if no record is left, so the log end, the producer snapshots and the transaction
-// index stay right. An empty batch must not raise largest, the segment's maximum timestamp so far, because look-ups by
-// time and retention would still see the removed record.
-func (c *cutter) rebuild(entry []byte, largest int64) ([]byte, error) {
-	if err := c.it.Reset(entry, record.IterOptions{}); err != nil {
-		return nil, err
-	}
-	defer c.it.Close()
-	h := c.it.Header()
-	c.builder.Reset(record.BuilderOptions{
-		Codec: h.Codec(), TimestampType: h.TimestampType(), AppendTime: h.MaxTimestamp, BaseOffset: h.BaseOffset,
-		LeaderEpoch: h.LeaderEpoch, ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch, BaseSequence: h.BaseSequence,
-		Transactional: h.IsTransactional(), HasDeleteHorizon: h.HasDeleteHorizon(), DeleteHorizon: h.BaseTimestamp,
-	})
-	for c.it.Next() {
-		if r := c.it.Record(); !c.matches(r) {
-			if err := c.builder.AppendAt(r.Offset, r.Timestamp, r.Key, r.Value, r.Headers); err != nil {
-				return nil, err
-			}
-		}
-	}
-	if c.builder.Count() == 0 {
-		h.Magic, h.MaxTimestamp = 2, min(h.MaxTimestamp, largest)
-		return record.EmptyBatch(h), c.it.Err()
-	}
-	err := cmp.Or(c.it.Err(), c.builder.SetLastOffset(h.LastOffset))
-	return c.builder.Bytes(), err
 }
 
 // writeIndexes runs the broker's recovery in memory and stores its result. The offset index comes last, because Kafka
