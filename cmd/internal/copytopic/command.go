@@ -5,10 +5,11 @@ package copytopic
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
@@ -27,7 +28,15 @@ timestamps, and message.timestamp.type=LogAppendTime would replace them.
 Records of aborted transactions are left out. If a transaction is open, choose --isolation:
 read_committed ends a partition before it, and read_uncommitted copies aborted records too.
 
-Exit status: 0 if all was copied, 1 on an error.`
+The copy stops at the first record that it cannot read or write, and says how far each partition
+has come. After an error, a signal or a crash, run the same command again: it resumes without
+duplicates or gaps. Until the copy is complete, its progress is kept in the target cluster as
+the offsets of a group with the prefix ` + groupPrefix + `. That needs Read on the
+group and the target topic. Without these permissions, pass --checkpoint-file.
+
+--json: one object of type "copy" per partition, also if the copy stops early.
+
+Exit status: 0 if all was copied, 1 on an error, 128 plus its number after a signal.`
 
 const (
 	committed   = "read_committed"
@@ -37,7 +46,10 @@ const (
 type options struct {
 	from, fromConfig, to, toConfig string
 	topic, as, isolation           string
-	appends                        bool
+	checkpointFile                 string
+	appends, json                  bool
+	startOffsets                   map[string]int64 // by partition
+	timeout                        time.Duration
 }
 
 // Command returns "tidemark copy-topic".
@@ -55,13 +67,22 @@ func Command(env *cli.Env) *cobra.Command {
 	f.StringVar(&o.as, "as", "", "`name` of the topic to write to (default: the same)")
 	f.StringVar(&o.isolation, "isolation", "", committed+" or "+uncommitted)
 	f.BoolVar(&o.appends, "append", false, "write to a topic that has records already")
+	f.StringToInt64Var(&o.startOffsets, "start-offsets", nil,
+		"skip the records of the source before these offsets, given as `PARTITION=OFFSET,...`")
+	f.Lookup("start-offsets").DefValue = ""
+	f.StringVar(&o.checkpointFile, "checkpoint-file", "", "keep the progress in this `file`, not in the target cluster")
+	f.DurationVar(&o.timeout, "timeout", time.Minute, "fail after this `duration` without progress")
+	f.BoolVar(&o.json, "json", false, "print one JSON object per partition instead of text")
 	for _, name := range []string{"from", "bootstrap-server", "topic"} {
 		_ = cmd.MarkFlagRequired(name) // fails only for an unknown flag
 	}
 	return cmd
 }
 
-func connect(env *cli.Env, kind cli.Kind, address, file string, more ...kgo.Opt) (_ *kgo.Client, err error) {
+// maxResponseBytes is the most that the client allows. A fetch response is as large as its first batch needs.
+const maxResponseBytes = 1 << 30
+
+func connect(env *cli.Env, kind cli.Kind, address, file string) (_ *kgo.Client, err error) {
 	settings := cli.Properties{}
 	if file != "" {
 		if settings, err = cli.LoadProperties(file); err != nil {
@@ -69,12 +90,15 @@ func connect(env *cli.Env, kind cli.Kind, address, file string, more ...kgo.Opt)
 		}
 	}
 	settings["bootstrap.servers"], settings["client.id"] = address, settings.Get("client.id", "copy-topic")
-	return cli.NewClient(env, kind, settings, more...)
+	return cli.NewClient(env, kind, settings, kgo.BrokerMaxReadBytes(maxResponseBytes))
 }
 
 func (o options) run(ctx context.Context, env *cli.Env) error {
 	if o.isolation != "" && o.isolation != committed && o.isolation != uncommitted {
 		return fmt.Errorf("--isolation %q is not valid: use %s or %s", o.isolation, committed, uncommitted)
+	}
+	if o.timeout <= 0 {
+		return fmt.Errorf("--timeout %s is not valid: use a positive duration, such as 5m", o.timeout)
 	}
 	o.as = cmp.Or(o.as, o.topic)
 	reader, err := connect(env, cli.Consumer, o.from, o.fromConfig)
@@ -82,29 +106,54 @@ func (o options) run(ctx context.Context, env *cli.Env) error {
 		return err
 	}
 	defer reader.Close()
-	admin, err := connect(env, cli.AdminClient, o.to, o.toConfig)
-	if err != nil {
-		return err
-	}
-	defer admin.Close()
-	p, err := o.plan(ctx, kadm.NewClient(reader), kadm.NewClient(admin))
-	if err != nil {
-		return fmt.Errorf("nothing was copied: %w", err)
-	}
-	writer, err := connect(env, cli.Producer, o.to, o.toConfig, kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchMaxBytes(p.batchBytes), kgo.MaxBufferedBytes(2*mostBatchBytes))
+	writer, err := connect(env, cli.Producer, o.to, o.toConfig)
 	if err != nil {
 		return err
 	}
 	defer writer.Close()
-	c := copier{reader: reader, writer: writer, as: o.as, uncommitted: o.isolation == uncommitted}
-	for _, s := range p.spans {
-		n, err := c.copy(ctx, s)
-		if err != nil {
-			return fmt.Errorf("copy %s-%d: %w\ntopic %s has only a part of the records: delete it and create it again "+
-				"before you repeat the command", s.topic, s.partition, err, o.as)
-		}
-		_, _ = fmt.Fprintf(env.Stdout, "%s-%d: records copied: %d\n", o.as, s.partition, n)
+	c := &copier{options: o, env: env, lastProgress: env.Now(),
+		source: &topic{client: reader, name: o.topic, timeout: o.timeout},
+		target: &topic{client: writer, name: o.as, timeout: o.timeout}}
+	ctx, exitStatus := cli.Interruptible(ctx)
+	complete := c.copyTopic(ctx)
+	if status := exitStatus(1); !complete {
+		return &cli.Exit{Code: status}
 	}
 	return nil
+}
+
+// copyTopic prints its own results and errors.
+func (c *copier) copyTopic(ctx context.Context) (complete bool) {
+	if err := c.plan(ctx); err != nil {
+		c.env.Advise("nothing was copied: %v", orInterrupted(ctx, err))
+		return false
+	}
+	if from, to := len(c.source.offsets), len(c.target.offsets); from < to {
+		c.env.Advise("the source has only %d of the %d partitions of topic %s, so the others get no records", from, to, c.as)
+	}
+	var failed *partition
+	var err error
+	for _, p := range c.partitions {
+		if err == nil {
+			failed, err = p, c.copyPartition(ctx, p)
+		}
+		c.report(p)
+	}
+	if c.checkpointed && (err == nil || !c.mayHaveWritten() && ctx.Err() == nil) {
+		if err := c.checkpoints.clear(ctx); err != nil {
+			c.env.Advise("warning: the saved progress was not removed: %v", err)
+		}
+	}
+	if err != nil {
+		c.env.Advise("copy %s-%d: %v", c.topic, failed.id, orInterrupted(ctx, err))
+		c.advise(failed, err)
+	}
+	return err == nil
+}
+
+func orInterrupted(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return errors.New("interrupted")
+	}
+	return err
 }

@@ -1,77 +1,173 @@
 package copytopic
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/record"
 )
 
-const (
-	deliveryTimeout = 2 * time.Minute
-	fetchBytes      = 8 << 20
-)
-
+// copier is one run of the command. It sends one batch at a time, so nothing is written after a record that failed.
 type copier struct {
-	reader, writer *kgo.Client
-	as             string
-	uncommitted    bool
+	options
+	env            *cli.Env
+	source, target *topic
+	checkpoints    checkpointStore // nil if the target cannot keep them
+	checkpointed   bool            // the store is not empty
+	partitions     []*partition
+	batchBytes     int // for the records of a batch, before compression
+	lastProgress   time.Time
 }
 
-// copy returns the number of records that it has written.
-func (c copier) copy(ctx context.Context, s span) (n int, err error) {
-	for s.start < s.end {
-		records, next, err := c.fetch(ctx, s)
-		if err != nil {
-			return n, err
+// partition is the state of the copy of one partition.
+type partition struct {
+	checkpoint
+	id      int32
+	end     int64       // the source offset before which the copy ends
+	skipped offsetRange // because of --start-offsets
+}
+
+func (p *partition) remaining() offsetRange { return offsetRange{p.Next, p.end} }
+
+func (c *copier) copyPartition(ctx context.Context, p *partition) error {
+	if p.Records > 0 && !p.remaining().empty() {
+		c.env.Advise("%s-%d: resuming at source offset %d", c.as, p.id, p.Next)
+	}
+	// The pending batch may still be on its way into the log. The broker detects the duplicate if it is sent unchanged.
+	if p.Pending != nil {
+		if err := c.copyUpTo(ctx, p, p.Pending.End, math.MaxInt); err != nil {
+			return err
 		}
-		var copies []*kgo.Record
-		for _, r := range records {
-			if r.Offset < s.end {
-				copies = append(copies, &kgo.Record{Topic: c.as, Partition: s.partition, Key: r.Key, Value: r.Value,
-					Headers: r.Headers, Timestamp: r.Timestamp})
+	}
+	if p.Pending != nil { // compaction has removed its records from the source
+		p.Producer, p.Pending = nil, nil
+	}
+	if err := c.copyUpTo(ctx, p, p.end, c.batchBytes); err != nil || p.Records == 0 {
+		return err
+	}
+	return c.saveCheckpoint(ctx, p.id, p.checkpoint)
+}
+
+// copyUpTo copies the records from p.Next to before end.
+func (c *copier) copyUpTo(ctx context.Context, p *partition, end int64, batchBytes int) error {
+	var buffered []sourceRecord
+	var size int
+	flush := func() error {
+		records := buffered
+		buffered, size = buffered[:0], 0
+		return c.write(ctx, p, records)
+	}
+	err := c.eachRecord(ctx, p, offsetRange{p.Next, end}, func(r sourceRecord) error {
+		if size+r.size > batchBytes {
+			if err := flush(); err != nil {
+				return err
 			}
 		}
-		if err := c.write(ctx, copies); err != nil {
-			return n, err
+		buffered, size = append(buffered, r), size+r.size
+		return nil
+	})
+	if err == nil || p.Pending == nil { // the records before a failed fetch are written, but not part of a pending batch
+		err = cmp.Or(flush(), err)
+	}
+	if err == nil {
+		p.Next = max(p.Next, end)
+	}
+	return err
+}
+
+func (c *copier) eachRecord(ctx context.Context, p *partition, r offsetRange, visit func(sourceRecord) error) error {
+	var it record.Iterator
+	defer it.Close()
+	return c.source.eachBatch(ctx, p.id, r, !p.Uncommitted, func(b fetchedBatch) error {
+		if b.skip {
+			return nil
 		}
-		n, s.start = n+len(copies), next
-	}
-	return n, nil
+		err := it.Reset(b.data, record.IterOptions{MaxBytes: math.MaxInt32})
+		for err == nil && it.Next() {
+			if one := it.Record(); r.start <= one.Offset && one.Offset < r.end {
+				if err := visit(newSourceRecord(one, b)); err != nil {
+					return err
+				}
+			}
+		}
+		if err = cmp.Or(err, it.Err()); err != nil {
+			return fmt.Errorf("decode the batch at offset %d: %w", b.BaseOffset, err)
+		}
+		return nil
+	})
 }
 
-// write has a limit of its own, because kgo.RecordDeliveryTimeout counts from the timestamp of a record.
-func (c copier) write(ctx context.Context, records []*kgo.Record) error {
-	ctx, cancel := context.WithTimeout(ctx, deliveryTimeout)
-	defer cancel()
-	return c.writer.ProduceSync(ctx, records...).FirstErr()
+// write splits a batch that the target rejects, until the parts are accepted or a single record is to blame.
+func (c *copier) write(ctx context.Context, p *partition, records []sourceRecord) error {
+	if len(records) == 0 {
+		return nil
+	}
+	err := c.writeBatch(ctx, p, records)
+	if errors.Is(err, kerr.UnknownProducerID) && p.Pending == nil { // before Kafka 2.5, once the producer has expired
+		p.Producer = nil
+		err = c.writeBatch(ctx, p, records)
+	}
+	switch half := len(records) / 2; {
+	case err == nil:
+		c.reportProgress(p)
+		return nil
+	case half == 0 || !rejectsRecords(err):
+		return fmt.Errorf("write the record from offset %d: %w", records[0].Offset, err)
+	default:
+		if err := c.write(ctx, p, records[:half]); err != nil {
+			return err
+		}
+		return c.write(ctx, p, records[half:])
+	}
 }
 
-// fetch returns the first records of a span, and the offset at which to go on. A consumer could not tell when it has
-// reached the end, because the last offsets may belong to aborted or compacted records.
-func (c copier) fetch(ctx context.Context, s span) (records []*kgo.Record, next int64, err error) {
-	partition := kmsg.NewFetchRequestTopicPartition()
-	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = s.partition, s.start, fetchBytes
-	request, isolation := kmsg.NewPtrFetchRequest(), kgo.ReadUncommitted()
-	request.ReplicaID, request.MaxBytes = -1, fetchBytes
-	request.Topics = []kmsg.FetchRequestTopic{{Topic: s.topic, TopicID: s.topicID,
-		Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
-	if !c.uncommitted {
-		request.IsolationLevel, isolation = 1, kgo.ReadCommitted()
+// writeBatch leaves p.Pending set if the outcome is unknown.
+func (c *copier) writeBatch(ctx context.Context, p *partition, records []sourceRecord) (err error) {
+	if p.Producer == nil {
+		if p.Producer, err = c.target.newProducer(ctx); err != nil {
+			return err
+		}
 	}
-	response, err := request.RequestWith(ctx, c.reader.Broker(int(s.leader)))
+	batch, err := encode(records, *p.Producer, c.batchBytes)
 	if err != nil {
-		return nil, 0, err
+		return err
 	}
-	if len(response.Topics) == 0 || len(response.Topics[0].Partitions) == 0 { // without an error, it is throttled
-		return nil, s.start, kerr.ErrorForCode(response.ErrorCode)
+	p.Next = records[0].Offset
+	intent := p.checkpoint
+	intent.Pending = &pendingBatch{End: records[len(records)-1].Offset + 1, Records: int32(len(records))}
+	if err := c.saveCheckpoint(ctx, p.id, intent); err != nil {
+		return err
 	}
-	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: s.start, IsolationLevel: isolation,
-		Topic: s.topic, Partition: s.partition}, &response.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
-	if next <= s.start { // no batch is left
-		next = s.end
+	offset, inDoubt, err := c.target.produce(ctx, p.id, batch)
+	switch {
+	case err == nil:
+		p.Pending = intent.Pending
+		p.acknowledge(offset)
+	case inDoubt:
+		p.Pending = intent.Pending
+	case rejectsRecords(err), errors.Is(err, kerr.UnknownProducerID):
+		p.Pending = nil
 	}
-	return got.Records, next, got.Err
+	return err
+}
+
+// saveCheckpoint lets a user without the permissions copy anyway, unless that would leave an outdated checkpoint.
+func (c *copier) saveCheckpoint(ctx context.Context, partition int32, state checkpoint) error {
+	if c.checkpoints == nil {
+		return nil
+	}
+	err := c.checkpoints.save(ctx, partition, state)
+	c.checkpointed = c.checkpointed || err == nil
+	if denied(err) && !c.checkpointed {
+		c.disableCheckpoints(err)
+		return nil
+	}
+	return err
 }

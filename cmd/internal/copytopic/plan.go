@@ -1,109 +1,190 @@
 package copytopic
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"tidemark/record"
 )
 
-// The client's batches stay between these sizes, whatever the topic allows.
-const leastBatchBytes, mostBatchBytes = 512, 64 << 20
-
-// span is the offsets of a partition from start to before end.
-type span struct {
-	topic             string
-	topicID           [16]byte
-	partition, leader int32
-	start, end        int64
-}
-
-type plan struct {
-	spans      []span
-	batchBytes int32
-}
-
-// plan makes every check that can be made before the first record is written.
-func (o options) plan(ctx context.Context, source, target *kadm.Client) (p plan, err error) {
-	if p.spans, err = spansOf(ctx, source, o.topic); err != nil {
-		return p, fmt.Errorf("read topic %s at %s: %w", o.topic, o.from, err)
+// plan makes every check that can be made before the first record is written, and finds where each partition starts.
+func (c *copier) plan(ctx context.Context) error {
+	if err := c.source.describe(ctx); err != nil {
+		return fmt.Errorf("read topic %s at %s: %w", c.topic, c.from, err)
 	}
-	if err := o.endAtOpenTransactions(ctx, source, p.spans); err != nil {
-		return p, err
+	for i, r := range c.source.offsets {
+		c.partitions = append(c.partitions, &partition{id: int32(i), end: r.end,
+			checkpoint: checkpoint{Start: r.start, Next: r.start, Uncommitted: c.isolation == uncommitted}})
 	}
-	there, err := spansOf(ctx, target, o.as)
-	if err != nil {
-		return p, fmt.Errorf("topic %s must exist at %s, with at least %d partitions: %w", o.as, o.to, len(p.spans), err)
+	if err := c.endAtOpenTransactions(ctx); err != nil {
+		return err
 	}
-	if len(there) < len(p.spans) {
-		return p, fmt.Errorf("topic %s at %s has %d of the %d partitions that it needs: add the others with "+
-			"kafka-topics --alter", o.as, o.to, len(there), len(p.spans))
+	needed := len(c.partitions)
+	if err := c.target.describe(ctx); err != nil {
+		return fmt.Errorf("topic %s must exist at %s, with at least %d partitions: %w", c.as, c.to, needed, err)
 	}
-	for _, s := range there {
-		if s.end > s.start && !o.appends {
-			return p, fmt.Errorf("topic %s at %s has records already: pass --append to write the copies after them, "+
-				"or --as to choose another topic", o.as, o.to)
-		}
+	if len(c.target.offsets) < needed {
+		return fmt.Errorf("topic %s at %s has %d of the %d partitions that it needs: add the others with "+
+			"kafka-topics --alter", c.as, c.to, len(c.target.offsets), needed)
 	}
-	p.batchBytes = batchBytes(ctx, target, o.as)
-	return p, nil
-}
-
-func spansOf(ctx context.Context, a *kadm.Client, topic string) (spans []span, err error) {
-	topics, err := a.ListTopicsWithInternal(ctx, topic)
-	if err = cmp.Or(err, topics[topic].Err); err != nil {
-		return nil, err
+	if err := c.resume(ctx); err != nil {
+		return err
 	}
-	for _, p := range topics[topic].Partitions.Sorted() {
-		if p.Leader < 0 {
-			return nil, fmt.Errorf("partition %d has no leader; a read-only broker needs a folder for it, which may be "+
-				"empty", p.Partition)
-		}
-		spans = append(spans, span{topic: topic, topicID: topics[topic].ID, partition: p.Partition, leader: p.Leader})
-	}
-	starts, err := a.ListStartOffsets(ctx, topic)
-	if err = cmp.Or(err, starts.Error()); err != nil {
-		return nil, err
-	}
-	ends, err := a.ListEndOffsets(ctx, topic)
-	for i, s := range spans {
-		spans[i].start, spans[i].end = starts[topic][s.partition].Offset, ends[topic][s.partition].Offset
-	}
-	return spans, cmp.Or(err, ends.Error())
+	c.batchBytes = maxBatchBytes(ctx, c.target) - record.HeaderSize
+	return c.applyStartOffsets()
 }
 
 // endAtOpenTransactions leaves out nothing unless the user has asked for it, because the records of other producers
 // behind an open transaction are hidden too.
-func (o options) endAtOpenTransactions(ctx context.Context, source *kadm.Client, spans []span) error {
-	if o.isolation == uncommitted {
+func (c *copier) endAtOpenTransactions(ctx context.Context) error {
+	if c.isolation == uncommitted {
 		return nil
 	}
-	stable, err := source.ListCommittedOffsets(ctx, o.topic)
-	if err = cmp.Or(err, stable.Error()); err != nil {
-		return fmt.Errorf("read topic %s at %s: %w", o.topic, o.from, err)
+	stable, err := c.source.listOffsets(ctx, c.source.admin().ListCommittedOffsets)
+	if err != nil {
+		return fmt.Errorf("read topic %s at %s: %w", c.topic, c.from, err)
 	}
-	for i, s := range spans {
-		open := stable[o.topic][s.partition].Offset
-		if open < s.end && o.isolation == "" {
+	for _, p := range c.partitions {
+		open := stable[p.id]
+		if open < p.end && c.isolation == "" {
 			return fmt.Errorf("a transaction is open in %s-%d from offset %d of %d: pass --isolation %s to end there, or "+
-				"%s to copy everything, aborted records included", s.topic, s.partition, open, s.end, committed, uncommitted)
+				"%s to copy everything, aborted records included", c.topic, p.id, open, p.end, committed, uncommitted)
 		}
-		spans[i].end = min(s.end, open)
+		p.end = min(p.end, open)
 	}
 	return nil
 }
 
-// batchBytes returns the largest batch that a topic takes, or about Kafka's default if the user may not ask.
-func batchBytes(ctx context.Context, a *kadm.Client, topic string) int32 {
-	described, _ := a.DescribeTopicConfigs(ctx, topic)
+// resume continues from the checkpoints of an unfinished copy. Any other record in the target needs --append.
+func (c *copier) resume(ctx context.Context) error {
+	saved, err := c.loadCheckpoints(ctx)
+	if err != nil {
+		return err
+	}
+	for i, existing := range c.target.offsets {
+		others := !existing.empty()
+		if i < len(c.partitions) {
+			p := c.partitions[i]
+			p.TargetOffset = existing.end
+			if last, ok := saved[p.id]; ok {
+				if others, err = c.resumePartition(ctx, p, last); err != nil {
+					return fmt.Errorf("resume the copy to %s-%d: %w", c.as, p.id, err)
+				}
+			}
+		}
+		switch {
+		case !others || c.appends:
+		case len(saved) > 0:
+			return fmt.Errorf("topic %s at %s has records already that are not from the unfinished copy: pass --append "+
+				"to resume the copy after them", c.as, c.to)
+		default:
+			return fmt.Errorf("topic %s at %s has records already, and no unfinished copy was found: pass --as to choose "+
+				"another topic, or --append to write after them, which duplicates any that were copied before", c.as, c.to)
+		}
+	}
+	return nil
+}
+
+func (c *copier) loadCheckpoints(ctx context.Context) (map[int32]checkpoint, error) {
+	if id := copyID(c.source, c.target); c.checkpointFile == "" {
+		c.checkpoints = &groupStore{target: c.target, group: groupPrefix + id}
+	} else {
+		c.checkpoints = &fileStore{name: c.checkpointFile, CopyID: id}
+	}
+	hasRecords := slices.ContainsFunc(c.target.offsets, func(r offsetRange) bool { return !r.empty() })
+	saved, err := c.checkpoints.load(ctx)
+	switch {
+	case err == nil:
+	case ctx.Err() != nil || c.checkpointFile != "":
+		return nil, err
+	case denied(err) || errors.Is(err, errNoOffsetsTopic) || !hasRecords || len(c.startOffsets) > 0:
+		c.disableCheckpoints(err)
+	default:
+		return nil, fmt.Errorf("cannot tell whether there is a copy to resume; try again later: %w", err)
+	}
+	for _, last := range saved {
+		if last.Records > 0 && !hasRecords {
+			c.env.Advise("the records of an unfinished copy were deleted from topic %s, so the copy starts again", c.as)
+			return nil, c.checkpoints.clear(ctx)
+		}
+	}
+	c.checkpointed = len(saved) > 0
+	return saved, nil
+}
+
+func (c *copier) disableCheckpoints(cause error) {
+	c.checkpoints = nil
+	c.env.Advise("warning: this copy cannot resume by itself without --checkpoint-file: %v", cause)
+}
+
+// resumePartition searches the target for the pending batch, because a broker soon forgets a producer whose
+// timestamps are old. It reports whether other clients have written since the checkpoint.
+func (c *copier) resumePartition(ctx context.Context, p *partition, last checkpoint) (others bool, err error) {
+	existing := c.target.offsets[p.id]
+	switch {
+	case last.Pending != nil && last.Producer == nil:
+		return false, errors.New("its checkpoint is corrupt")
+	case last.Uncommitted != p.Uncommitted:
+		return false, fmt.Errorf("it was started with another isolation level: pass --isolation %s",
+			map[bool]string{false: committed, true: uncommitted}[last.Uncommitted])
+	case existing.end < last.TargetOffset:
+		return false, fmt.Errorf("the target has lost its %v: pass --as to copy to another topic",
+			offsetRange{existing.end, last.TargetOffset})
+	case p.end < last.Next || last.Pending != nil && p.end < last.Pending.End:
+		return false, fmt.Errorf("the source now ends at offset %d, before records that were read from it: use the "+
+			"same source, or pass --as to copy to another topic", p.end)
+	}
+	p.checkpoint, existing.start = last, max(existing.start, last.TargetOffset)
+	if p.Pending == nil {
+		return !existing.empty(), nil
+	}
+	err = c.target.eachBatch(ctx, p.id, existing, false, func(b fetchedBatch) error {
+		if p.Pending != nil && b.ProducerID == p.Producer.ID && b.BaseSequence == p.Producer.Sequence {
+			p.acknowledge(b.BaseOffset)
+		} else {
+			others = true
+		}
+		return nil
+	})
+	return others, err
+}
+
+func (c *copier) applyStartOffsets() error {
+	for number, offset := range c.startOffsets {
+		id, err := strconv.Atoi(number)
+		if err != nil || id < 0 || id >= len(c.partitions) {
+			return fmt.Errorf("--start-offsets: topic %s has no partition %q", c.topic, number)
+		}
+		p := c.partitions[id]
+		if offset < 0 || offset > p.end {
+			return fmt.Errorf("--start-offsets: the offset of partition %d must be from 0 to %d", id, p.end)
+		}
+		if offset > p.Next { // with the old producer, the broker could mistake the next batch for the pending one
+			p.skipped, p.Next, p.Producer, p.Pending = offsetRange{p.Next, offset}, offset, nil, nil
+		}
+	}
+	for _, p := range c.partitions {
+		if deleted := (offsetRange{p.Next, c.source.offsets[p.id].start}); !deleted.empty() {
+			return fmt.Errorf("the %v of %s-%d were deleted before they were copied: pass --start-offsets %d=%d to resume "+
+				"without them", deleted, c.topic, p.id, p.id, deleted.end)
+		}
+	}
+	return nil
+}
+
+// maxBatchBytes returns about Kafka's default limit, or the topic's if that is lower and the user may describe it.
+func maxBatchBytes(ctx context.Context, t *topic) int {
+	limit := 1 << 20
+	described, _ := t.admin().DescribeTopicConfigs(ctx, t.name)
 	for _, resource := range described {
 		for _, c := range resource.Configs {
-			if n, err := strconv.ParseInt(c.MaybeValue(), 10, 32); c.Key == "max.message.bytes" && err == nil {
-				return int32(min(max(n, leastBatchBytes), mostBatchBytes))
+			if n, err := strconv.Atoi(c.MaybeValue()); c.Key == "max.message.bytes" && err == nil {
+				limit = min(limit, n)
 			}
 		}
 	}
-	return 1 << 20
+	return limit
 }

@@ -1,0 +1,55 @@
+package copytopic
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"tidemark/record"
+)
+
+// checkpoint is the progress of one partition. It is saved before each batch is sent, so that batch is the only one
+// whose outcome a later run has to find out.
+type checkpoint struct {
+	// Start and Next are source offsets. The records from the one to before the other are in the target.
+	Start       int64         `json:"start"`
+	Next        int64         `json:"next"`
+	Records     int64         `json:"records"`
+	Uncommitted bool          `json:"readUncommitted"`
+	Producer    *producer     `json:"producer"`
+	Pending     *pendingBatch `json:"pending,omitempty"`
+	// TargetOffset is where the next batch lands, unless other clients write too.
+	TargetOffset int64 `json:"targetOffset"`
+}
+
+// pendingBatch is a batch without an acknowledgement. It starts at checkpoint.Next.
+type pendingBatch struct {
+	End     int64 `json:"end"` // a source offset
+	Records int32 `json:"records"`
+}
+
+// acknowledge notes that the target has the pending batch at an offset.
+func (c *checkpoint) acknowledge(offset int64) {
+	records := c.Pending.Records
+	c.Next, c.Records, c.TargetOffset = c.Pending.End, c.Records+int64(records), offset+int64(records)
+	c.Producer.Sequence, c.Pending = record.AddSequence(c.Producer.Sequence, records), nil
+}
+
+// checkpointStore keeps the checkpoints of one copy, by partition.
+type checkpointStore interface {
+	load(ctx context.Context) (map[int32]checkpoint, error)
+	save(ctx context.Context, partition int32, c checkpoint) error
+	clear(ctx context.Context) error
+}
+
+// copyID identifies a copy by its two topics, whatever the addresses of their brokers are.
+func copyID(source, target *topic) string {
+	origin := source.id.String() // the cluster id of a read-only broker can depend on its path
+	if source.id == (kadm.TopicID{}) {
+		origin = source.cluster + "/" + source.name
+	}
+	sum := sha256.Sum256([]byte(origin + target.id.String()))
+	return fmt.Sprintf("%s-%x", target.name, sum[:6])
+}

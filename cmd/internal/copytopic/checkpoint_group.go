@@ -1,0 +1,108 @@
+package copytopic
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/kafka"
+	"tidemark/record"
+)
+
+const (
+	groupPrefix = "tidemark-copy-topic-"
+	// offsetsTopicWait is how long a cluster gets to create its offsets topic.
+	offsetsTopicWait = 5 * time.Second
+)
+
+var errNoOffsetsTopic = errors.New("the target cluster has not created " + kafka.OffsetsTopic +
+	"; it may have fewer brokers than offsets.topic.replication.factor")
+
+// groupStore keeps checkpoints as the committed offsets of a group in the target cluster. They outlive the machine or
+// container of the command, and are deleted with the target topic.
+type groupStore struct {
+	target *topic
+	group  string
+}
+
+// lacksOffsetsTopic tells a cluster that cannot have groups from one whose coordinator is down.
+func (s *groupStore) lacksOffsetsTopic(ctx context.Context) bool {
+	brief, cancel := context.WithTimeout(ctx, offsetsTopicWait)
+	defer cancel()
+	err := s.target.retry(brief, func() error { return s.target.admin().FindGroupCoordinators(brief, s.group).Error() })
+	if err == nil || denied(err) {
+		return false
+	}
+	metadata, err := s.target.admin().Metadata(ctx, kafka.OffsetsTopic)
+	return err == nil && errors.Is(metadata.Topics[kafka.OffsetsTopic].Err, kerr.UnknownTopicOrPartition)
+}
+
+func (s *groupStore) load(ctx context.Context) (map[int32]checkpoint, error) {
+	if s.lacksOffsetsTopic(ctx) {
+		return nil, errNoOffsetsTopic
+	}
+	var offsets kadm.OffsetResponses
+	err := s.target.retry(ctx, func() (err error) {
+		offsets, err = s.target.admin().FetchOffsets(ctx, s.group)
+		return cmp.Or(err, offsets.Error())
+	})
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, fmt.Errorf("read the offsets of group %s: %w", s.group, err)
+	}
+	saved := map[int32]checkpoint{}
+	for partition, o := range offsets[s.target.name] {
+		if o.Metadata == "" {
+			continue
+		}
+		var c checkpoint
+		if err := json.Unmarshal([]byte(o.Metadata), &c); err != nil {
+			return nil, fmt.Errorf("group %s has an offset that copy-topic did not commit", s.group)
+		}
+		saved[partition] = c
+	}
+	return saved, nil
+}
+
+func (s *groupStore) save(ctx context.Context, partition int32, c checkpoint) error {
+	metadata, err := json.Marshal(c)
+	if err == nil {
+		err = s.commit(ctx, kadm.Offset{Partition: partition, At: c.TargetOffset, Metadata: string(metadata)})
+	}
+	return err
+}
+
+// clear deletes the group. If the user lacks that permission, it overwrites the checkpoints, and the group expires.
+func (s *groupStore) clear(ctx context.Context) error {
+	if deleted, err := s.target.admin().DeleteGroup(ctx, s.group); cmp.Or(err, deleted.Err) == nil {
+		return nil
+	}
+	var blank []kadm.Offset
+	for partition := range s.target.leaders {
+		blank = append(blank, kadm.Offset{Partition: partition, At: -1})
+	}
+	return s.commit(ctx, blank...)
+}
+
+func (s *groupStore) commit(ctx context.Context, list ...kadm.Offset) error {
+	var offsets kadm.Offsets
+	for _, o := range list {
+		o.Topic, o.LeaderEpoch = s.target.name, record.NoLeaderEpoch
+		offsets.Add(o)
+	}
+	err := s.target.retry(ctx, func() error { return s.target.admin().CommitAllOffsets(ctx, s.group, offsets) })
+	if err != nil {
+		return fmt.Errorf("commit an offset of group %s: %w", s.group, err)
+	}
+	return nil
+}
+
+func denied(err error) bool {
+	return errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) ||
+		errors.Is(err, kerr.ClusterAuthorizationFailed)
+}

@@ -1,0 +1,321 @@
+package copytopic
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/test/harness/must"
+	"tidemark/tidemarktest"
+)
+
+// fixture is a broker with the topics "in" and "out", which have two partitions each.
+type fixture struct {
+	*tidemarktest.Broker
+	t     *testing.T
+	admin *kadm.Client
+}
+
+// smallBatches makes a batch hold two of the records of fill.
+var smallBatches = map[string]string{"max.message.bytes": "400"}
+
+func newFixture(t *testing.T, targetConfigs map[string]string) *fixture {
+	t.Parallel()
+	f := &fixture{t: t, Broker: tidemarktest.Start(t, tidemarktest.Options{})}
+	must.Succeed(t, f.CreateTopic(t.Context(), "in", 2, nil), f.CreateTopic(t.Context(), "out", 2, targetConfigs))
+	f.admin = kadm.NewClient(f.client())
+	return f
+}
+
+func (f *fixture) client(options ...kgo.Opt) *kgo.Client {
+	c := must.Value(kgo.NewClient(append(options, kgo.SeedBrokers(f.Addr()), kgo.DefaultProduceTopic("in"),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(8<<20))...))
+	f.t.Cleanup(c.Close)
+	return c
+}
+
+func (f *fixture) produce(c *kgo.Client, records ...*kgo.Record) {
+	f.t.Helper()
+	must.Succeed(f.t, c.ProduceSync(f.t.Context(), records...).FirstErr())
+}
+
+// fill writes six records to each partition, and returns their values.
+func (f *fixture) fill() (values []string) {
+	var records []*kgo.Record
+	for i := range int32(12) {
+		values = append(values, fmt.Sprintf("%-100d", i))
+		records = append(records, &kgo.Record{Partition: i / 6, Value: []byte(values[i])})
+	}
+	f.produce(f.client(), records...)
+	return values
+}
+
+func (f *fixture) deleteBefore(topic string, offset int64) {
+	deleted, err := f.admin.DeleteRecords(f.t.Context(), kadm.OffsetsList{{Topic: topic, At: offset}}.Offsets())
+	must.Succeed(f.t, err, deleted.Error())
+}
+
+// expectTarget compares the values in "out", partition after partition.
+func (f *fixture) expectTarget(want ...string) {
+	f.t.Helper()
+	ctx, left := f.t.Context(), int64(0)
+	must.Value(f.admin.ListEndOffsets(ctx, "out")).Each(func(o kadm.ListedOffset) { left += o.Offset })
+	must.Value(f.admin.ListStartOffsets(ctx, "out")).Each(func(o kadm.ListedOffset) { left -= o.Offset })
+	var values [2][]string
+	for c := f.client(kgo.ConsumeTopics("out"), kgo.FetchMaxWait(50*time.Millisecond)); left > 0; {
+		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+			values[r.Partition] = append(values[r.Partition], string(r.Value))
+			left--
+		})
+	}
+	if got := slices.Concat(values[:]...); !slices.Equal(got, want) {
+		f.t.Fatalf("the target has\n%.4q, want\n%.4q", got, want)
+	}
+}
+
+type lockedBuilder struct {
+	sync.Mutex
+	text strings.Builder
+}
+
+func (b *lockedBuilder) Write(p []byte) (int, error) {
+	b.Lock()
+	defer b.Unlock()
+	return b.text.Write(p)
+}
+
+func (f *fixture) run(ctx context.Context, succeeds bool, flags string, want ...string) {
+	f.t.Helper()
+	var out lockedBuilder
+	c := Command(&cli.Env{Stdout: &out, Stderr: &out, Now: time.Now})
+	c.SilenceUsage = true
+	c.SetErr(&out)
+	c.SetArgs(strings.Fields("--topic in --as out --from " + f.Addr() + " --bootstrap-server " + f.Addr() + " " + flags))
+	err := c.ExecuteContext(ctx)
+	text := out.text.String()
+	if (err == nil) != succeeds || strings.Contains(text, "delete it") ||
+		slices.ContainsFunc(want, func(part string) bool { return !strings.Contains(text, part) }) {
+		f.t.Fatalf("copy-topic %s: %v, want success %t and %q in\n%s", flags, err, succeeds, want, text)
+	}
+}
+
+func (f *fixture) succeeds(flags string, want ...string) {
+	f.t.Helper()
+	f.run(f.t.Context(), true, flags, want...)
+}
+
+func (f *fixture) fails(flags string, want ...string) {
+	f.t.Helper()
+	f.run(f.t.Context(), false, flags, want...)
+}
+
+// interrupt stops a copy at its nth request of an API, and drops the response. An interrupted copy sends no further
+// request, so the cluster is left as after SIGKILL.
+func (f *fixture) interrupt(key kmsg.Key, nth int32, applied bool, flags string, want ...string) {
+	f.t.Helper()
+	ctx, cancel := context.WithCancel(f.t.Context())
+	defer cancel()
+	f.Inject(key, tidemarktest.Fault{Match: request(nth), After: applied, Drop: true, Times: 1,
+		Hook: func(context.Context, *tidemarktest.Request) kmsg.Response { cancel(); return nil }})
+	f.run(ctx, false, flags, append(want, "interrupted")...)
+}
+
+func request(nth int32) func(*tidemarktest.Request) bool {
+	var seen atomic.Int32
+	return func(*tidemarktest.Request) bool { return seen.Add(1) == nth }
+}
+
+func withoutRecords(_ context.Context, r *tidemarktest.Request) kmsg.Response {
+	r.Response.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches = []byte{}
+	return r.Response
+}
+
+func TestTransientFailuresAreRetried(t *testing.T) {
+	f := newFixture(t, smallBatches)
+	want := f.fill()
+	f.Inject(kmsg.Fetch, tidemarktest.Fault{After: true, Hook: withoutRecords, Times: 2})
+	f.Inject(kmsg.Fetch, tidemarktest.Fault{Err: kerr.NotLeaderForPartition, Times: 1})
+	f.Inject(kmsg.Produce, tidemarktest.Fault{After: true, Drop: true, Times: 1})
+	f.Inject(kmsg.Produce, tidemarktest.Fault{Match: request(2), Err: kerr.UnknownProducerID})
+	f.succeeds("", "out-0: records copied: 6\nout-1: records copied: 6\n")
+	f.expectTarget(want...)
+	if groups := must.Value(f.admin.ListGroups(t.Context())); len(groups) > 0 {
+		t.Errorf("a complete copy leaves the groups %v", groups.Groups())
+	}
+	f.fails("", "has records already", "duplicates")
+}
+
+func TestEmptyFetchesFailTheCopy(t *testing.T) {
+	f := newFixture(t, nil)
+	f.fill()
+	f.Inject(kmsg.Fetch, tidemarktest.Fault{After: true, Hook: withoutRecords})
+	f.fails("--timeout 1ms --json", "in-0: fetch offset 0: no progress", "nothing was written",
+		`"partition":1,"records":0,"unacknowledgedRecords":0,"startOffset":0,"nextOffset":0,"endOffset":6`)
+}
+
+func TestResumeAfterEveryRequest(t *testing.T) {
+	for key, requests := range map[kmsg.Key]int32{kmsg.Produce: 6, kmsg.OffsetCommit: 8} {
+		for i := range 2 * requests {
+			nth, applied := 1+i/2, i%2 == 1
+			t.Run(fmt.Sprint(key.Name(), nth, applied), func(t *testing.T) {
+				f := newFixture(t, smallBatches)
+				want := f.fill()
+				f.interrupt(key, nth, applied, "", "out-0: ", "out-1: ")
+				f.succeeds("", "out-0: records copied: 6", "out-1: records copied: 6")
+				f.expectTarget(want...)
+			})
+		}
+	}
+}
+
+func TestResumeAmongOtherRecordsAndAfterRetention(t *testing.T) {
+	f := newFixture(t, smallBatches)
+	want := f.fill()
+	f.interrupt(kmsg.Produce, 2, true, "", "records copied: 2; source offsets 2 to 5 remain", "2 to 3 were sent")
+	f.produce(f.client(), &kgo.Record{Topic: "out", Value: []byte("live")})
+	f.deleteBefore("in", 4)
+	f.deleteBefore("out", 1)
+	f.fails("", "pass --append to resume")
+	f.fails("--append --isolation read_uncommitted", "pass --isolation read_committed")
+	f.succeeds("--append", "resuming at source offset 4")
+	f.expectTarget(slices.Insert(want, 4, "live")[1:]...)
+}
+
+func TestResumeWhileTheLastBatchIsAboveTheHighWatermark(t *testing.T) {
+	f := newFixture(t, smallBatches)
+	want := f.fill()
+	f.interrupt(kmsg.Produce, 2, true, "")
+	lag := f.Inject(kmsg.ListOffsets, tidemarktest.Fault{Topic: "out", After: true,
+		Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {
+			partitions := r.Response.(*kmsg.ListOffsetsResponse).Topics[0].Partitions
+			for i := range partitions {
+				partitions[i].Offset = min(partitions[i].Offset, 2)
+			}
+			return r.Response
+		}})
+	f.Inject(kmsg.DescribeConfigs, tidemarktest.Fault{Err: kerr.TopicAuthorizationFailed}) // changes the batch size
+	f.succeeds("", "resuming at source offset 2")
+	lag.Remove()
+	f.expectTarget(want...)
+}
+
+func TestResumeNamesOffsetsThatTheSourceHasDeleted(t *testing.T) {
+	f := newFixture(t, smallBatches)
+	want := f.fill()
+	f.interrupt(kmsg.Produce, 2, false, "")
+	f.deleteBefore("in", 5)
+	f.fails("", "offsets 2 to 4 of in-0 were deleted", "--start-offsets 0=5")
+	f.succeeds("--start-offsets 0=5", "offsets 2 to 4 are left out")
+	f.expectTarget(slices.Delete(want, 2, 5)...)
+}
+
+func TestResumeFromAFile(t *testing.T) {
+	f := newFixture(t, smallBatches)
+	want, flag := f.fill(), "--checkpoint-file "+filepath.Join(t.TempDir(), "copy.json")
+	f.Inject(kmsg.FindCoordinator, tidemarktest.Fault{Err: kerr.GroupAuthorizationFailed})
+	f.interrupt(kmsg.Produce, 5, true, flag, "run the same command again")
+	f.fails(flag+" --as in --append", "not a checkpoint of this source and target")
+	f.succeeds(flag)
+	f.expectTarget(want...)
+	f.fails(flag, "no unfinished copy")
+}
+
+func TestEmptiedTargetIsCopiedAgain(t *testing.T) {
+	f := newFixture(t, smallBatches)
+	want := f.fill()
+	f.interrupt(kmsg.Produce, 2, true, "")
+	f.deleteBefore("out", 4)
+	f.succeeds("", "starts again")
+	f.expectTarget(want...)
+}
+
+func TestMissingPermissions(t *testing.T) {
+	t.Run("Write", func(t *testing.T) {
+		f := newFixture(t, nil)
+		f.fill()
+		f.Inject(kmsg.Produce, tidemarktest.Fault{Err: kerr.TopicAuthorizationFailed})
+		f.fails("--append", "Write on topic out", "nothing was written")
+	})
+	t.Run("Delete", func(t *testing.T) {
+		f := newFixture(t, nil)
+		f.fill()
+		f.Inject(kmsg.DeleteGroups, tidemarktest.Fault{Err: kerr.GroupAuthorizationFailed})
+		f.succeeds("")
+		f.fails("", "no unfinished copy")
+	})
+	for _, key := range []kmsg.Key{kmsg.FindCoordinator, kmsg.OffsetCommit} {
+		t.Run(key.Name(), func(t *testing.T) {
+			f := newFixture(t, smallBatches)
+			want := f.fill()
+			f.Inject(key, tidemarktest.Fault{Err: kerr.GroupAuthorizationFailed})
+			const flags = "--append --start-offsets 0=6,1=2"
+			f.interrupt(kmsg.Produce, 5, false, "", "cannot resume by itself", flags+"\n")
+			f.succeeds(flags)
+			f.expectTarget(want...)
+		})
+	}
+}
+
+func TestRecordsThatFitOnlyCompressed(t *testing.T) {
+	f := newFixture(t, nil)
+	large := strings.Repeat(`{"paid":true}`, 90_000)
+	var want []string
+	for _, codec := range []kgo.CompressionCodec{kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(),
+		kgo.ZstdCompression()} {
+		c := f.client(kgo.ProducerBatchCompression(codec))
+		f.produce(c, kgo.StringRecord(large))
+		f.produce(c, kgo.StringRecord("a"), kgo.StringRecord(large), kgo.StringRecord("b"))
+		want = append(want, large, "a", large, "b")
+	}
+	f.succeeds("")
+	f.expectTarget(want...)
+}
+
+func TestNothingIsWrittenAfterARejectedRecord(t *testing.T) {
+	noise := make([]byte, 1000)
+	must.Value(rand.NewChaCha8([32]byte{}).Read(noise))
+	for code, bad := range map[string]*kgo.Record{"INVALID_RECORD": {}, "MESSAGE_TOO_LARGE": {Key: noise}} {
+		t.Run(code, func(t *testing.T) {
+			f := newFixture(t, map[string]string{"cleanup.policy": "compact", "max.message.bytes": "600"})
+			f.produce(f.client(), kgo.KeyStringRecord("a", "a"), bad, kgo.KeyStringRecord("b", "b"))
+			for range 2 {
+				f.fails("", "offset 1: "+code, "--start-offsets 0=2")
+				f.expectTarget("a")
+			}
+			f.succeeds("--start-offsets 0=2")
+			f.expectTarget("a", "b")
+		})
+	}
+}
+
+func TestTransactions(t *testing.T) {
+	f := newFixture(t, nil)
+	a, b := f.client(kgo.TransactionalID("a")), f.client(kgo.TransactionalID("b"))
+	for i, commit := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort} {
+		must.Succeed(t, a.BeginTransaction(), b.BeginTransaction())
+		f.produce(a, kgo.StringRecord(fmt.Sprint("a", i)))
+		f.produce(b, kgo.StringRecord(fmt.Sprint("b", i)))
+		must.Succeed(t, a.EndTransaction(t.Context(), commit), b.EndTransaction(t.Context(), !commit))
+	}
+	must.Succeed(t, a.BeginTransaction(), b.BeginTransaction())
+	f.produce(b, &kgo.Record{Partition: 1}) // waits for the last marker of b
+	f.produce(a, kgo.StringRecord("open"))
+	f.fails("", "a transaction is open")
+	f.succeeds("--isolation read_committed", "out-0: source offsets 12 to 12 are left out")
+	f.expectTarget("b0", "a1", "b2")
+	f.succeeds("--append --isolation read_uncommitted")
+	f.expectTarget("b0", "a1", "b2", "a0", "b0", "a1", "b1", "a2", "b2", "open", "")
+}

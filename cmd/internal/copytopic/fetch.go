@@ -1,0 +1,107 @@
+package copytopic
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/record"
+)
+
+const fetchBytes = 8 << 20
+
+// errEmptyFetch never means the end of the log. A broker responds without records while it waits for object storage,
+// for memory or for a quota, and while the high watermark of a new leader catches up.
+var errEmptyFetch = errors.New("the broker returns no records; if they are in object storage, that may be slow or down")
+
+// fetchedBatch is a batch as the broker stores it.
+type fetchedBatch struct {
+	record.Header
+	data []byte
+	skip bool // a control batch, or an aborted one with read_committed
+}
+
+// eachBatch visits the batches from the start of a range until one reaches its end. A consumer could not tell when it
+// has arrived there, because the last offsets may belong to aborted or compacted records.
+func (t *topic) eachBatch(ctx context.Context, partition int32, r offsetRange, readCommitted bool,
+	visit func(fetchedBatch) error) error {
+	for !r.empty() {
+		var batches []fetchedBatch
+		if err := t.retry(ctx, func() (err error) {
+			batches, err = t.fetch(ctx, partition, r.start, readCommitted)
+			return err
+		}); err != nil {
+			return fmt.Errorf("fetch offset %d: %w", r.start, err)
+		}
+		for _, b := range batches {
+			if err := visit(b); err != nil {
+				return err
+			}
+			if r.start = b.NextOffset(); r.empty() {
+				break
+			}
+		}
+	}
+	return nil
+}
+
+// fetch returns at least one batch, or an error.
+func (t *topic) fetch(ctx context.Context, partition int32, offset int64, readCommitted bool) ([]fetchedBatch, error) {
+	wanted := kmsg.NewFetchRequestTopicPartition()
+	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = partition, offset, fetchBytes
+	request := kmsg.NewPtrFetchRequest()
+	request.MaxBytes, request.MinBytes, request.MaxWaitMillis = fetchBytes, 1, 500
+	request.Topics = []kmsg.FetchRequestTopic{{Topic: t.name, TopicID: t.id,
+		Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
+	if readCommitted {
+		request.IsolationLevel = 1
+	}
+	response, err := request.RequestWith(ctx, t.leader(partition))
+	if err != nil {
+		return nil, err
+	}
+	if len(response.Topics) == 0 || len(response.Topics[0].Partitions) == 0 {
+		return nil, cmp.Or(kerr.ErrorForCode(response.ErrorCode), errEmptyFetch)
+	}
+	fetched := response.Topics[0].Partitions[0]
+	if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
+		return nil, err
+	}
+	batches, err := splitBatches(fetched.RecordBatches, offset, fetched.AbortedTransactions)
+	if len(batches) == 0 {
+		return nil, cmp.Or(err, errEmptyFetch)
+	}
+	return batches, nil // the next fetch starts at a corrupt batch, and reports it
+}
+
+type abortedTxn = kmsg.FetchResponseTopicPartitionAbortedTransaction
+
+// splitBatches returns the batches that reach an offset, up to the first one that is incomplete or corrupt.
+func splitBatches(data []byte, offset int64, aborted []abortedTxn) (batches []fetchedBatch, _ error) {
+	slices.SortFunc(aborted, func(a, b abortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	aborting := map[int64]bool{} // by producer id
+	for {
+		h, entry, rest, err := record.NextEntry(data)
+		if errors.Is(err, record.ErrShort) {
+			return batches, nil
+		}
+		if err != nil || !record.ValidCRC(entry) {
+			return batches, kerr.CorruptMessage
+		}
+		for ; len(aborted) > 0 && aborted[0].FirstOffset <= h.LastOffset; aborted = aborted[1:] {
+			aborting[aborted[0].ProducerID] = true
+		}
+		if h.IsControl() {
+			delete(aborting, h.ProducerID)
+		}
+		if h.LastOffset >= offset {
+			batches = append(batches, fetchedBatch{h, entry, h.IsControl() || h.IsTransactional() && aborting[h.ProducerID]})
+		}
+		data = rest
+	}
+}

@@ -1,0 +1,100 @@
+package copytopic
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+const progressInterval = 10 * time.Second
+
+// result is the output of --json for one partition. The offsets are those of the source.
+type result struct {
+	Type           string `json:"type"` // "copy"
+	Topic          string `json:"topic"`
+	Partition      int32  `json:"partition"`
+	Records        int64  `json:"records"`
+	Unacknowledged int32  `json:"unacknowledgedRecords"`
+	StartOffset    int64  `json:"startOffset"`
+	NextOffset     int64  `json:"nextOffset"`
+	EndOffset      int64  `json:"endOffset"`
+	Skipped        int64  `json:"skippedOffsets"`
+}
+
+func (c *copier) reportProgress(p *partition) {
+	if now := c.env.Now(); now.Sub(c.lastProgress) >= progressInterval {
+		c.lastProgress = now
+		c.env.Advise("%s-%d: at source offset %d of %d", c.as, p.id, p.Next, p.end)
+	}
+}
+
+// report says how far a partition has come. In text, standard output lists only the finished partitions.
+func (c *copier) report(p *partition) {
+	r := result{Type: "copy", Topic: c.as, Partition: p.id, Records: p.Records, StartOffset: p.Start, NextOffset: p.Next,
+		EndOffset: c.source.offsets[p.id].end, Skipped: p.skipped.end - p.skipped.start}
+	name := fmt.Sprintf("%s-%d", c.as, p.id)
+	if !p.remaining().empty() {
+		c.env.Advise("%s: incomplete: records copied: %d; source %v remain", name, p.Records, p.remaining())
+	}
+	if p.Pending != nil {
+		r.Unacknowledged = p.Pending.Records
+		c.env.Advise("%s: source %v were sent, but not acknowledged", name, offsetRange{p.Next, p.Pending.End})
+	}
+	if c.json {
+		_ = json.NewEncoder(c.env.Stdout).Encode(r) // a closed output is no reason to stop the copy
+	} else if p.remaining().empty() {
+		fmt.Fprintf(c.env.Stdout, "%s: records copied: %d\n", name, p.Records)
+	}
+	if p.Start > 0 {
+		c.env.Advise("%s: the source has no records before offset %d", name, p.Start)
+	}
+	if !p.skipped.empty() {
+		c.env.Advise("%s: source %v are left out because of --start-offsets", name, p.skipped)
+	}
+	if unstable := (offsetRange{p.end, r.EndOffset}); !unstable.empty() {
+		c.env.Advise("%s: source %v are left out because a transaction is open", name, unstable)
+	}
+}
+
+// mayHaveWritten includes the earlier runs that this one resumes.
+func (c *copier) mayHaveWritten() bool {
+	return slices.ContainsFunc(c.partitions, func(p *partition) bool { return p.Records > 0 || p.Pending != nil })
+}
+
+// advise says what to do after the copy of a partition has failed.
+func (c *copier) advise(failed *partition, err error) {
+	switch {
+	case rejectsRecords(err):
+		configs := "cleanup.policy and the limits on timestamps"
+		if tooLarge(err) {
+			configs = "max.message.bytes, segment.bytes and compression.type"
+		}
+		c.env.Advise("check %s of topic %s, or leave the record out with --start-offsets %d=%d", configs, c.as, failed.id,
+			failed.Next+1)
+	case errors.Is(err, kerr.CorruptMessage):
+		c.env.Advise("tidemark log verify shows the corrupt offsets of the source, and --start-offsets skips them")
+	case denied(err):
+		c.env.Advise("the copy needs Read on topic %s at %s, and Write on topic %s at %s", c.topic, c.from, c.as, c.to)
+	}
+	switch {
+	case !c.mayHaveWritten():
+		c.env.Advise("nothing was written to topic %s", c.as)
+	case errors.Is(err, errRecreated):
+	case c.checkpoints != nil:
+		c.env.Advise("to resume without duplicates, run the same command again")
+	default:
+		var starts []string
+		for _, p := range c.partitions {
+			starts = append(starts, fmt.Sprintf("%d=%d", p.id, p.Next))
+		}
+		if failed.Pending != nil {
+			c.env.Advise("resuming may duplicate the records that were not acknowledged")
+		}
+		c.env.Advise("to resume, run the command again with --append --start-offsets %s", strings.Join(starts, ","))
+	}
+}
