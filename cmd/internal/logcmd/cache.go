@@ -45,7 +45,7 @@ func (o *options) cache(args []string, files bool) error {
 	if err != nil {
 		return err
 	}
-	targets, err := o.targets(args)
+	targets, err := o.targets(args, settings)
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (o *options) residency(t target.Target, files bool) (*inspect.Residency, er
 	if err != nil {
 		return nil, line.fail(err)
 	}
-	return r, line.end(residencyTail{r.Kinds})
+	return r, line.end(o.withOmitted(residencyTail{r.Kinds}, t.Topic, t.Dir))
 }
 
 // residencyHead and residencyTail are the fields of an [inspect.Residency] before and after the list of files.

@@ -95,7 +95,12 @@ func (o *options) cut(ctx context.Context, args []string, f cutFlags) error {
 	if in.settings, err = o.settings(); err != nil {
 		return err
 	}
-	if in.targets, err = o.targets(args); err != nil {
+	found, err := o.resolve(args)
+	if err != nil {
+		return err
+	}
+	o.omitAbsent(args, found, in.settings)
+	if in.targets, err = o.filter(found, args); err != nil {
 		return err
 	}
 	if which.Schemas, err = o.loadSchemas(f.decodeFlags, args, in); err != nil {

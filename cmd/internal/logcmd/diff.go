@@ -71,6 +71,7 @@ func (o *options) diff(args []string, a diffOptions) error {
 	if err != nil {
 		return err
 	}
+	o.needOffsets(r.FromOffset, r.ToOffset)
 	bar := o.startProgress("diff", targets)
 	defer bar.end()
 	var status error
@@ -87,7 +88,7 @@ func (o *options) diff(args []string, a diffOptions) error {
 			status = &cli.Exit{Code: 1}
 		}
 		if o.json {
-			return o.emit(c)
+			return o.emit(o.withOmitted(c, t.Topic, t.Dir, cmp.Or(pairs[t.Dir].b, &t).Dir))
 		}
 		_, err = fmt.Fprintf(o.env.Stdout, "%s: %s\n", t.Name(), diffText(c, in.zone))
 		return err
@@ -137,7 +138,9 @@ func (o *options) diffPairs(pathA, pathB string, settings *target.Settings, comm
 
 // diffTargets reports whether path is a whole directory. If so, it leaves out strays and unfinished copies.
 func (o *options) diffTargets(path string, settings *target.Settings) (targets []target.Target, whole bool, err error) {
-	targets, err = o.bothTiers([]string{path}, settings)
+	if targets, err = o.resolveBothTiers([]string{path}); err == nil {
+		targets, err = o.selectBothTiers(targets, []string{path}, settings)
+	}
 	if errors.As(err, new(noPartitionError)) {
 		return nil, true, nil
 	}

@@ -95,8 +95,9 @@ func (o *options) exportFolder(from scan, out string) error {
 	if err != nil {
 		return fmt.Errorf("export %s: %w", from.target.Name(), err)
 	}
+	o.omitCorrupt(from.target, s.Left)
 	if o.json {
-		return o.emit(s)
+		return o.emitFor(from.target, s)
 	}
 	fmt.Fprintf(o.env.Stdout, "%s: offsets %d to %d, %d batches, %s", s.Dir, s.From, s.To-1, s.Batches,
 		human.FormatBytes(s.Bytes))
@@ -119,7 +120,7 @@ func (o *options) exportParquet(from scan, out string) error {
 		from.explainEmptyRange()
 	}
 	if o.json {
-		return o.emit(s)
+		return o.emitFor(from.target, s)
 	}
 	fmt.Fprintf(o.env.Stdout, "%s: %s, %s", s.File, phrase.Count(s.Records, "record"), human.FormatBytes(s.Bytes))
 	if s.Undecoded > 0 {

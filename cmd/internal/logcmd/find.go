@@ -110,6 +110,7 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 	}
 	if q.Offset != nil {
 		o.checkOffset(in, "--offset", *q.Offset, "give --time")
+		o.needOffsets(q.Offset, new(*q.Offset+1))
 	}
 	var first *inspect.FindResult
 	err = o.each(in.targets, func(t target.Target) error {
@@ -125,8 +126,11 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 		if !q.Nearest {
 			o.warnOfFuture(f)
 		}
+		if f.Damage != "" {
+			o.omit(t.OmitCorrupt())
+		}
 		if o.json {
-			return o.emit(f)
+			return o.emitFor(t, f)
 		}
 		o.printFound(f, in.zone)
 		if f.Explain != nil {
@@ -138,8 +142,12 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 		return nil
 	})
 	if first != nil && q.Time != nil && len(in.targets) > 1 {
-		fmt.Fprintf(o.env.Stderr, "first in time: %s-%d offset %d at %s\n", first.Topic, first.Partition,
-			first.Record.Offset, human.FormatTime(first.Record.Timestamp, in.zone))
+		caveat := ""
+		if err != nil || len(o.printOmitted()) > 0 {
+			caveat = " (only among the records that were searched)"
+		}
+		fmt.Fprintf(o.env.Stderr, "first in time: %s-%d offset %d at %s%s\n", first.Topic, first.Partition,
+			first.Record.Offset, human.FormatTime(first.Record.Timestamp, in.zone), caveat)
 	}
 	return err
 }

@@ -58,6 +58,8 @@ func (o *options) groups(ctx context.Context, args, ids []string) error {
 	if in.targets, err = inspect.WithSiblings(o.fs, named); err != nil {
 		return err
 	}
+	o.omit(settings.Uncovered(target.Selection{Found: in.targets, LogDirs: target.LogDirs(o.fs, args),
+		Topic: func(name string) bool { return name == kafka.OffsetsTopic }, Partition: func(int32) bool { return true }})...)
 	in.targets = inspect.LongestReplicas(o.fs, in.targets, settings)
 	all, status := o.readPositions(in)
 	if status != nil && !errors.As(status, new(*cli.Exit)) {
@@ -79,10 +81,24 @@ func (o *options) groups(ctx context.Context, args, ids []string) error {
 	if err := o.addOlder(read, settings); err != nil {
 		return err
 	}
+	// Remote offsets matter only if a group stands in them, which omitUnmeasured reports.
+	o.dropOmitted(target.RemoteOnly)
 	err = o.each(read, func(t target.Target) error {
 		return inspect.MeasureLag(ctx, o.fs, t, settings, byTopic[t.Topic])
 	})
+	o.omitUnmeasured(all)
 	return cmp.Or(o.printPositions(all, in), status, err)
+}
+
+// omitUnmeasured reports the partitions in which the next record of a group is out of reach.
+func (o *options) omitUnmeasured(all []*inspect.GroupPosition) {
+	reasons := map[string]target.Reason{"unknown": target.NotFound, "remote": target.RemoteOnly}
+	for _, p := range all {
+		if reason, ok := reasons[p.Status]; ok {
+			o.omit(target.OmitPartitions(reason, p.Topic, []int32{p.Partition},
+				"the first unread record of partition %d is not in the given paths", p.Partition))
+		}
+	}
 }
 
 // readPositions returns the readable positions even if it fails.

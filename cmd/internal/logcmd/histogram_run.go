@@ -179,7 +179,7 @@ func (r *histogramRun) print(targets []target.Target) error {
 		h.Outside, highest = h.Outside-b.Offsets.About, max(highest, b.Offsets.About)
 	}
 	if r.json {
-		return r.emit(h)
+		return r.emit(r.withOmitted(h, h.Topic, h.Dirs...))
 	}
 	name, what := h.Dirs[0], "offsets per "+human.FormatSpan(h.StepMs)+", from the indexes"
 	if len(targets) > 1 {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,10 +39,18 @@ Topic configs (index.interval.bytes, retention.ms, …) are read from the metada
 the log directory. If there is no metadata log, give them with --set, or give the broker's
 settings with --config. Otherwise Kafka's defaults apply.
 
-Exit status: 0 success, 1 verify or diff found a problem or repair left one, 2 the command failed.`
+A directory or a bucket may hold only a part of a topic. A command then names the partitions
+and offsets that it leaves out, on standard error and in the JSON field "omitted". With
+--fail-if-partial it also exits with 1, and --json ends with objects of type "omitted".
+
+Exit status: 0 success, 1 verify or diff found a problem, repair left one, or the result is
+partial with --fail-if-partial, 2 the command failed.`
 
 // exitPrefix starts the paragraph of a help text that becomes the section EXIT STATUS of the manual page.
 const exitPrefix = "Exit status:"
+
+// nodeCommands work on a whole node, and report what they leave out as warnings of their plan.
+var nodeCommands = []string{"undelete", "adopt", "as-of", "restore"}
 
 // options holds the flags and streams that all subcommands share.
 type options struct {
@@ -57,6 +66,7 @@ type options struct {
 	ctx        context.Context   // of the subcommand
 	properties map[string]string // of config, once it is read
 	tiers      tiers
+	omitted    omissions
 
 	stdout, stderr *output // the streams of env
 	parsedZone     *time.Location
@@ -105,8 +115,12 @@ func Command(env *cli.Env) *cobra.Command {
 		undeleteCommand, adoptCommand, asOfCommand, cutCommand, restoreCommand,
 	} {
 		sub := add(o)
+		if !slices.Contains(nodeCommands, sub.Name()) {
+			sub.Flags().BoolVar(&o.omitted.fail, "fail-if-partial", false,
+				"exit with 1 if selected partitions or offsets are left out")
+		}
 		if !strings.Contains(sub.Long, exitPrefix) {
-			sub.Long += "\n\n" + exitPrefix + " 0 success, 2 the command failed."
+			sub.Long += "\n\n" + exitPrefix + " 0 success, 1 a partial result with --fail-if-partial, 2 the command failed."
 		}
 		if sub.Args == nil {
 			sub.Args = requireDirs
@@ -143,7 +157,8 @@ func (o *options) printingErrors(step func(*cobra.Command, []string) error) func
 		o.ctx = c.Context()
 		defer o.tiers.close()
 		err := step(c, args)
-		return o.fail(cmp.Or(o.stdout.failed, err))
+		partial := o.finishOmitted()
+		return o.fail(cmp.Or(o.stdout.failed, err, partial))
 	}
 }
 

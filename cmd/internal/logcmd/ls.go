@@ -114,7 +114,7 @@ func (l *lister) add(t target.Target, cfg commitlog.Config, o inspect.ListOption
 	case err != nil:
 		return err
 	case line != nil:
-		return line.end(p.PartitionTotals)
+		return line.end(l.o.withOmitted(p.PartitionTotals, t.Topic, t.Dir))
 	case l.sort == "name":
 		return l.print(p)
 	}
@@ -143,7 +143,7 @@ func (l *lister) end() error {
 
 func (l *lister) print(p *inspect.PartitionInfo) error {
 	if l.o.json {
-		return l.o.emit(p)
+		return l.o.emit(l.o.withOmitted(p, p.Topic, p.Dir))
 	}
 	l.n, l.bytes, l.indexes = l.n+1, l.bytes+p.SizeBytes, l.indexes+p.IndexBytes
 	count := strconv.Itoa(p.SegmentCount)

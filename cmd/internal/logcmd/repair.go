@@ -112,7 +112,7 @@ func (o *options) repair(ctx context.Context, args []string, remote auditFlags, 
 		return err
 	}
 	if o.json {
-		if err := o.emit(summary); err != nil {
+		if err := o.emitSummary(summary); err != nil {
 			return err
 		}
 	} else {

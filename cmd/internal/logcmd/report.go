@@ -59,7 +59,7 @@ func (o *options) report(ctx context.Context, args []string, out string, most in
 	defer bar.end()
 	ro := htmlreport.Options{
 		Settings: in.settings, Now: o.env.Now(), Zone: in.zone, Title: strings.Join(args, ", "), MaxPartitions: most,
-		Progress: bar.add,
+		Progress: bar.add, Omitted: o.printOmitted(),
 	}
 	if len(o.topics)+len(o.parts) == 0 {
 		ro.LogDirs = target.LogDirs(vfs.OS(), args) // a bucket has none of their files

@@ -52,7 +52,7 @@ func (o *options) rescue(dirs []string, apply bool, idle string,
 		return err
 	}
 	if o.json {
-		o.printRescue(summary, zone)
+		_ = o.emitSummary(summary) // the output remembers a failed write
 	} else {
 		o.printRescueSummary(summary, idle)
 	}

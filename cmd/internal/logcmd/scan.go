@@ -33,7 +33,8 @@ func (o *options) scanEach(what string, args []string, in input, a catOptions, r
 	}
 	bar := o.startProgress(what, in.targets)
 	defer bar.end()
-	wanted.Progress = bar.add
+	wanted.Progress, wanted.Omit = bar.add, func(x target.Omission) { o.omit(x) }
+	o.needOffsets(wanted.FromOffset, wanted.ToOffset)
 	return o.each(in.targets, func(t target.Target) error {
 		config, _ := in.settings.Topic(t)
 		return read(scan{t, config, wanted, registry, func() { o.explainEmptyRange(in, a, t) }})

@@ -71,7 +71,7 @@ var rarelySeen = []string{"unknownBecause", "error", "mark", "damage", "kept", "
 
 // TestLogSchema checks that the commands write exactly the documented fields.
 func TestLogSchema(t *testing.T) {
-	documented, written := documentedFields(t), make(map[string]map[string]bool)
+	documented, written := documentedFields(t), map[string]map[string]bool{"any": {}}
 	for _, name := range []string{
 		"06-transactions", "10-crash-flip-middle-segment", "11-legacy-v1", "12-shapes", "13-data",
 	} {
@@ -100,6 +100,10 @@ func TestLogSchema(t *testing.T) {
 				var v any
 				if err := json.Unmarshal([]byte(line), &v); err != nil {
 					t.Fatalf("%s of %s: %v\n%s%s", command, name, err, line, errs)
+				}
+				if object, _ := v.(map[string]any); object["omitted"] != nil {
+					namesIn(map[string]any{"type": nil, "omitted": object["omitted"]}, written["any"])
+					delete(object, "omitted")
 				}
 				namesIn(v, names)
 			}

@@ -55,8 +55,9 @@ func (o *options) stats(args []string, segments bool) error {
 		if err != nil {
 			return err
 		}
+		o.omitCorrupt(t, s.CorruptParts)
 		if o.json {
-			return o.emit(s)
+			return o.emitFor(t, s)
 		}
 		printStats(o.env.Stdout, s, in.zone)
 		if !t.IsMetadata() {

@@ -66,7 +66,7 @@ func (o *options) summarize(ctx context.Context, args []string, apply bool) erro
 
 func (o *options) printSummarized(t target.Target, done repair.Summarized) error {
 	if o.json {
-		return o.emit(done)
+		return o.emit(o.withOmitted(done, done.Topic))
 	}
 	if done.Segments > 0 {
 		fmt.Fprintf(o.env.Stdout, "%s: %s\n", printable.Line(t.Name()), describeSegments(done))

@@ -29,7 +29,12 @@ func (o *options) openTargets(args []string) (in input, err error) {
 	if in.settings, err = o.settings(); err != nil {
 		return in, err
 	}
-	in.targets, err = o.bothTiers(args, in.settings)
+	found, err := o.resolveBothTiers(args)
+	if err != nil {
+		return in, err
+	}
+	o.omitAbsent(args, found, in.settings)
+	in.targets, err = o.selectBothTiers(found, args, in.settings)
 	return in, err
 }
 
@@ -41,15 +46,19 @@ func (o *options) targetsToChange(args []string) ([]target.Target, *target.Setti
 		return nil, nil, err
 	}
 	settings.Near(target.LogDirs(o.fs, args))
-	targets, err := o.targets(args)
+	targets, err := o.targets(args, settings)
 	return targets, settings, err
 }
 
-// targets returns the local partitions in args that match --topic and --partition.
-func (o *options) targets(args []string) ([]target.Target, error) {
+// targets returns the local partitions in args that match --topic and --partition, for a subcommand that maintains
+// files. Other brokers matter to it only if the user asks about topics.
+func (o *options) targets(args []string, settings *target.Settings) ([]target.Target, error) {
 	all, err := o.resolve(args)
 	if err != nil {
 		return nil, err
+	}
+	if len(o.topics) > 0 || o.omitted.fail {
+		o.omitAbsent(args, all, settings)
 	}
 	return o.filter(all, args)
 }
@@ -98,6 +107,7 @@ type noPartitionError struct{ error }
 func (o *options) each(targets []target.Target, do func(t target.Target) error) error {
 	var status error
 	for _, t := range targets {
+		o.printOmitted()
 		err := o.tiers.watch(t, do)
 		if err != nil && t.Lost() != nil {
 			err = t.Lost()

@@ -78,8 +78,8 @@ func (o *options) sayOnce(format string, args ...any) {
 	}
 }
 
-// bothTiers returns the partitions in args that match --topic and --partition, with their remote segments.
-func (o *options) bothTiers(args []string, settings *target.Settings) ([]target.Target, error) {
+// resolveBothTiers returns the partitions in the directories and buckets of args.
+func (o *options) resolveBothTiers(args []string) ([]target.Target, error) {
 	var dirs []string
 	var remote []target.Target
 	for _, arg := range args {
@@ -96,10 +96,13 @@ func (o *options) bothTiers(args []string, settings *target.Settings) ([]target.
 		})...)
 	}
 	local, err := o.resolve(dirs)
-	if err != nil {
-		return nil, err
-	}
-	targets, err := o.filter(append(local, remote...), args)
+	return append(local, remote...), err
+}
+
+// selectBothTiers returns the partitions that match --topic and --partition, with their remote segments.
+func (o *options) selectBothTiers(found []target.Target, args []string, settings *target.Settings,
+) ([]target.Target, error) {
+	targets, err := o.filter(found, args)
 	if err != nil {
 		return nil, err
 	}
@@ -150,13 +153,13 @@ func (o *options) keep(m mount.Mounted) target.Target {
 	if m.Unusable != nil {
 		o.sayOnce("warning: %s: %v; reading every manifest instead", m.Target.Name(), m.Unusable)
 	}
-	if len(m.Gaps) > 0 {
-		var runs []string
-		for _, g := range m.Gaps {
-			runs = append(runs, fmt.Sprintf("%d to %d", g.From, g.To-1))
-		}
-		o.sayOnce("warning: %s: no segment has the offsets %s; tidemark log verify checks the bucket", m.Target.Name(),
-			abridged(runs))
+	for _, g := range m.Gaps {
+		o.omit(m.Target.OmitOffsets(target.Gap, g.From, g.To,
+			"no segment has the offsets %d to %d; tidemark log verify checks the bucket", g.From, g.To-1))
+	}
+	if m.Target.OnlyInBucket() {
+		o.omit(m.Target.OmitOffsets(target.NotUploaded, m.End, -1,
+			"any records from offset %d on are not in the bucket", m.End))
 	}
 	return m.Target
 }
@@ -172,10 +175,7 @@ func (o *options) addOlder(targets []target.Target, settings *target.Settings) e
 		return fmt.Errorf("%w; without --config, the local records can still be read", err)
 	}
 	if store == nil {
-		if len(surely) > 0 {
-			o.sayOnce("note: the older records of %s are in remote storage; to see them too, give the broker's "+
-				"server.properties with --config", abridged(surely))
-		}
+		o.omitRemote(surely)
 		return nil
 	}
 	var logDirs []string
@@ -195,11 +195,24 @@ func (o *options) addOlder(targets []target.Target, settings *target.Settings) e
 	return nil
 }
 
-// withOlder returns the folders that lack the first records of their logs, by their place in targets. It names those
-// of them that a log directory shows to be tiered; any other may just be an incomplete copy.
-func (o *options) withOlder(targets []target.Target, settings *target.Settings) (map[int]mount.Local, []string) {
-	older, isTiered := map[int]mount.Local{}, settings.Tiered()
+// omitRemote reports the offsets that are left out because no store is configured.
+func (o *options) omitRemote(list []target.Omission) {
 	var names []string
+	for _, x := range list {
+		names = append(names, fmt.Sprintf("%s-%d", x.Topic, x.Partitions[0]))
+	}
+	if o.omit(list...); len(list) > 0 {
+		o.sayOnce("note: the older records of %s are in remote storage; to see them too, give the broker's "+
+			"server.properties with --config", abridged(names))
+	}
+}
+
+// withOlder returns the folders that lack the first records of their logs, by their place in targets. It describes
+// those that a log directory shows to be tiered; any other may just be an incomplete copy.
+func (o *options) withOlder(targets []target.Target, settings *target.Settings,
+) (map[int]mount.Local, []target.Omission) {
+	older, isTiered := map[int]mount.Local{}, settings.Tiered()
+	var remote []target.Omission
 	for i, t := range targets {
 		if t.Remote != nil || t.Segments != nil || t.State != layout.Live {
 			continue
@@ -214,9 +227,10 @@ func (o *options) withOlder(targets []target.Target, settings *target.Settings) 
 		}
 		if local.HasOlder() {
 			if older[i] = local; sure || t.LogDir != "" {
-				names = append(names, t.Name())
+				remote = append(remote, t.OmitOffsets(target.RemoteOnly, local.Start, local.FirstBase,
+					"offsets %d to %d are only in remote storage", local.Start, local.FirstBase-1))
 			}
 		}
 	}
-	return older, names
+	return older, remote
 }

@@ -64,8 +64,9 @@ func (o *options) transactions(args, states []string) error {
 		if err != nil {
 			return err
 		}
+		o.omitCorrupt(t, s.CorruptParts)
 		if o.json {
-			return o.emit(s)
+			return o.emitFor(t, s)
 		}
 		_, err = fmt.Fprintf(o.env.Stdout, "%s-%d: %d committed, %d aborted, %d open; last stable offset %d of %d\n",
 			s.Topic, s.Partition, s.Committed, s.Aborted, s.Open, s.LastStableOffset, s.EndOffset)

@@ -122,7 +122,7 @@ func (o *options) verify(ctx context.Context, args []string, remote auditFlags, 
 	}
 	v := verdict{Summary: &verify.Summary{Type: "summary", Findings: map[verify.Severity]int64{}, Whole: true}}
 	if v.local = len(dirs) > 0; v.local {
-		if v.Summary, err = o.verifyDirs(ctx, dirs, remote.Jobs, report); err != nil {
+		if v.Summary, err = o.verifyDirs(ctx, dirs, remote, report); err != nil {
 			return err
 		}
 	}
@@ -132,7 +132,7 @@ func (o *options) verify(ctx context.Context, args []string, remote auditFlags, 
 		}
 	}
 	if o.json {
-		err = o.emit(v)
+		err = o.emitSummary(v)
 	} else {
 		o.printVerdict(v)
 	}
@@ -158,23 +158,31 @@ func (v *verdict) add(r *audit.Result, report func(verify.Finding)) error {
 	return nil
 }
 
-func (o *options) verifyDirs(ctx context.Context, args []string, jobs int, report func(verify.Finding),
+func (o *options) verifyDirs(ctx context.Context, args []string, remote auditFlags, report func(verify.Finding),
 ) (*verify.Summary, error) {
 	settings, err := o.settings()
 	if err != nil {
 		return nil, err
 	}
 	dirs := target.LogDirs(o.fs, args)
-	targets, unmatched := o.targets(args)
+	targets, unmatched := o.targets(args, settings)
 	if unmatched != nil && (len(dirs) == 0 || !errors.As(unmatched, new(noPartitionError))) {
 		return nil, unmatched
 	}
 	settings.Near(dirs)
+	if remote.Store == nil {
+		_, unchecked := o.withOlder(targets, settings)
+		o.omitRemote(unchecked)
+	}
+	if !o.omitted.fail {
+		o.dropOmitted(target.NotFound) // a lost partition is a finding
+	}
+	o.printOmitted()
 	bar := o.startProgress("verify", targets)
 	defer bar.end()
 	summary, err := verify.Run(ctx, o.fs, targets, verify.Options{
-		Settings: settings, Jobs: jobs, Progress: bar.add, Unreadable: o.printFailure, LogDirs: dirs, Pause: pause,
-		Wanted: o.wantedPartition, NowMs: o.env.Now().UnixMilli(), Report: report,
+		Settings: settings, Jobs: remote.Jobs, Progress: bar.add, Unreadable: o.printFailure, LogDirs: dirs,
+		Pause: pause, Wanted: o.wantedPartition, NowMs: o.env.Now().UnixMilli(), Report: report,
 	})
 	if err == nil && summary.Found() == 0 && o.filterText() != "" {
 		err = unmatched // the filters match no partition, not even a missing one

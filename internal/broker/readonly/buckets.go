@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/broker/settings"
+	"tidemark/internal/human"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/offline/mount"
 	"tidemark/internal/storage/checkpoint"
@@ -80,12 +81,15 @@ func (f *Found) readBucket(ctx context.Context, b bucketDir) error {
 	}
 	_ = group.Wait() // the errors are in loaded
 	starts := checkpoint.Offsets{}
+	var ends []string
 	for _, l := range loaded {
 		if err := f.addRemote(b, place, l); err != nil {
 			return err
 		}
 		starts[l.Name] = l.Partition.StartOffset
+		ends = append(ends, fmt.Sprintf("%v from %d", l.Name, l.Partition.EndOffset))
 	}
+	f.log.Warn("offsets that were not uploaded are not served", "bucket", b.address, "offsets", human.List(ends))
 	return checkpoint.WriteOffsets(f.fs, filepath.Join(b.dir, checkpoint.LogStartOffsetFile), starts)
 }
 

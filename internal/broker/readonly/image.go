@@ -57,7 +57,9 @@ func (f *Found) incarnation() kafka.UUID {
 }
 
 func (f *Found) topicRecords(c *config.Broker, dirs *logdir.Set) (records []metadata.Record) {
-	for _, topic := range f.topics(c) {
+	topics := f.topics(c)
+	f.warnOfMissing(topics)
+	for _, topic := range topics {
 		id := f.topicID(topic.name)
 		records = append(records, metadata.Record{Body: &metadata.TopicRecord{Name: topic.name, TopicID: id}})
 		for partition := range topic.partitions() {

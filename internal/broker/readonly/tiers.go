@@ -79,6 +79,7 @@ func (f *Found) CloseStores() {
 func (f *Found) addOlder(ctx context.Context) error {
 	if f.storeErr != nil || f.store.Root == "" && f.store.S3.Bucket == "" {
 		f.warnOfNoStore()
+		f.warnOfOlder()
 		return nil
 	}
 	locals, err := f.tieredFolders()

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/observe/web"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/layout"
 )
@@ -30,6 +31,7 @@ func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 // page is the data of the template "main".
 type page struct {
 	Title      string
+	Omitted    []target.Omission
 	Front      *web.FrontPage
 	Findings   findingTable
 	Partitions partitionTable
@@ -71,7 +73,7 @@ type partitionSection struct {
 func (r *report) write(ctx context.Context, s *source, w io.Writer) error {
 	file := web.File{Source: s, Now: s.o.Now.In(r.zone)}
 	p := page{Title: r.Title, Front: file.Front(s.diagnosis, s.diagnosisErr, s.topics()), Findings: r.findingTable(),
-		Partitions: r.partitionTable()}
+		Partitions: r.partitionTable(), Omitted: s.o.Omitted}
 	done := map[string]bool{}
 	for _, one := range r.Drawn {
 		if topic := one.Target.Topic; !done[topic] {

@@ -33,6 +33,7 @@ type Options struct {
 	// MaxPartitions limits the partitions that get charts. The others appear only in the table.
 	MaxPartitions int
 	Progress      func(bytes int64) // may be nil
+	Omitted       []target.Omission
 }
 
 // report holds what was measured.

@@ -28,6 +28,14 @@ type CatOptions struct {
 	// Warn receives a message for each part that cannot be read, and for the first near miss of a [Term]. It may be nil.
 	Warn     func(text string)
 	Progress func(bytes int64) // see [scan.Options]
+	// Omit receives the parts of the range that are left out. It may be nil.
+	Omit func(target.Omission)
+}
+
+func (o *CatOptions) omit(x target.Omission) {
+	if o.Omit != nil {
+		o.Omit(x)
+	}
 }
 
 func (o *CatOptions) warn(text string) {
@@ -37,9 +45,10 @@ func (o *CatOptions) warn(text string) {
 }
 
 // scanOptions returns the options for a scan that warns of damage and skips it.
-func (o *CatOptions) scanOptions() scan.Options {
+func (o *CatOptions) scanOptions(t target.Target) scan.Options {
 	return scan.Options{Range: o.Range, Progress: o.Progress, Damage: func(err error) error {
 		o.warn(err.Error())
+		o.omit(t.OmitCorrupt())
 		return nil
 	}}
 }
@@ -83,7 +92,7 @@ func cat(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, f *fi
 		defer c.committed.close()
 	}
 	f.keys, f.grep, f.control, f.topic = o.Keys, o.Grep, o.Control && !o.Committed, t.Topic
-	return scan.Records(log, o.scanOptions(), f.newMatches, c.take)
+	return scan.Records(log, o.scanOptions(t), f.newMatches, c.take)
 }
 
 // catter does what depends on the order of the log: it hides aborted records, warns once, and counts up to the limit.
@@ -153,6 +162,8 @@ func (c *catter) judge(h *record.Header) (err error) {
 	}
 	c.judged = *h
 	if c.verdict, err = c.committed.judge(*h); err == nil && c.verdict == batchUnstable {
+		c.o.omit(c.target.OmitOffsets(target.OpenTransaction, h.BaseOffset, -1,
+			"a transaction is open, so read_committed leaves out the records from offset %d on", h.BaseOffset))
 		return scan.ErrStop
 	}
 	return err

@@ -36,6 +36,7 @@ type Statistics struct {
 	Timestamps         Timestamps         `json:"timestamps"`
 	Retention          Retention          `json:"retention"`
 	Samples            []Sample           `json:"-"`
+	CorruptParts       int64              `json:"-"` // that were skipped
 }
 
 // SegmentStatistic holds the statistics of one segment.
@@ -200,7 +201,7 @@ func (s *statistician) segment(base, next int64) error {
 	}
 	defer g.close()
 	stat := SegmentStatistic{BaseOffset: base, NextOffset: base, SizeBytes: info.Size(), LargestTimestamp: -1, DueMs: -1}
-	err = rawlog.EachGoodBatch(f, info.Size(), base, next, func(sc *batchlog.Reader) error {
+	err = rawlog.EachGoodBatch(f, info.Size(), base, next, &s.out.CorruptParts, func(sc *batchlog.Reader) error {
 		h := sc.Header()
 		s.batch(g, h, sc)
 		stat.NextOffset = max(stat.NextOffset, h.NextOffset())

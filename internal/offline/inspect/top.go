@@ -47,7 +47,7 @@ func (t *Top) Scan(fsys vfs.FS, from target.Target, cfg commitlog.Config, o CatO
 	var floor atomic.Int64
 	floor.Store(t.floor())
 	newPart := func() *candidates { return &candidates{top: Top{By: t.By, Limit: t.Limit}, floor: floor.Load()} }
-	return scan.Records(log, o.scanOptions(), newPart, func(c *candidates) error {
+	return scan.Records(log, o.scanOptions(from), newPart, func(c *candidates) error {
 		for _, l := range c.top.Records {
 			l.Topic, l.Partition = from.Topic, from.Partition
 			t.insert(l)

@@ -43,6 +43,7 @@ type TransactionSummary struct {
 	Open             int64  `json:"open"`
 	EndOffset        int64  `json:"endOffset"`
 	LastStableOffset int64  `json:"lastStableOffset"` // read_committed consumers stop here
+	CorruptParts     int64  `json:"-"`                // that were skipped
 }
 
 // Transactions calls each for every transaction in the order of their markers, and then for the open ones. It keeps
@@ -92,7 +93,7 @@ func (w *txnWalk) segment(fsys vfs.FS, base, next int64) error {
 	if err != nil {
 		return err
 	}
-	return rawlog.EachGoodBatch(f, info.Size(), base, next, func(r *batchlog.Reader) error {
+	return rawlog.EachGoodBatch(f, info.Size(), base, next, &w.summary.CorruptParts, func(r *batchlog.Reader) error {
 		return w.batch(r.Header(), r.Batch)
 	})
 }

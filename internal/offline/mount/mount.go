@@ -24,6 +24,8 @@ type Mounted struct {
 	Cost Cost
 	// Gaps are the offsets from the log start on that neither tier has.
 	Gaps []catalog.Gap
+	// End is the offset after the last remote segment, if the folder shows a bucket alone.
+	End int64
 	// Unusable says what is wrong with the partition's catalog, if anything.
 	Unusable error
 }
@@ -95,8 +97,9 @@ func (m *FS) Alone(p *Place, entries []Entry) ([]Mounted, error) {
 		}
 		f.pieces, starts[l.Name] = l.Partition.Pieces, l.Partition.StartOffset
 		all[i].Gaps, all[i].Unusable = catalog.Gaps(f.pieces), l.Partition.Unusable
+		all[i].End = l.Partition.EndOffset
 		if c := l.Partition.Catalog; c != nil {
-			all[i].Target.Remote.Configs = c.Configs
+			all[i].Target.Remote.Configs, all[i].Target.Remote.Partitions = c.Configs, c.Partitions
 		}
 	}
 	return all, checkpoint.WriteOffsets(m.own, startsFile, starts)

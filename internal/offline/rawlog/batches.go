@@ -23,8 +23,10 @@ func OffsetLimit(nextBase int64) int64 {
 	return nextBase
 }
 
-// EachGoodBatch calls each for the batches of a segment, and continues after damage as the broker does.
-func EachGoodBatch(log io.ReaderAt, size, base, nextBase int64, each func(*batchlog.Reader) error) error {
+// EachGoodBatch calls each for the batches of a segment, and continues after damage as the broker does. It counts
+// the skipped parts in corrupt, except for the tail of the last segment, which may be preallocated or half written.
+func EachGoodBatch(log io.ReaderAt, size, base, nextBase int64, corrupt *int64, each func(*batchlog.Reader) error,
+) error {
 	var r batchlog.Reader
 	r.Reset(log, 0, size, batchlog.Options{
 		Base: base, Limit: OffsetLimit(nextBase), Gaps: true, MaxBatchBytes: MaxDecodedBytes,
@@ -35,7 +37,12 @@ func EachGoodBatch(log io.ReaderAt, size, base, nextBase int64, each func(*batch
 				return err
 			}
 		}
-		if !r.SkipDamage() {
+		damage := batchlog.AsDamage(r.Err())
+		more := r.SkipDamage()
+		if damage != nil && (more || nextBase >= 0) {
+			*corrupt++
+		}
+		if !more {
 			return batchlog.IgnoreDamage(r.Err())
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier"
@@ -194,6 +195,7 @@ func (r *rewind) checkSelection() error {
 
 func (r *rewind) findTopic(t *metadata.Topic) error {
 	configs, self, tiered := topicConfigs(r.then.Image, t.Name), r.node.id(), r.untier(t)
+	var elsewhere []int32
 	for number, state := range t.Partitions() {
 		f, err := r.bestFolder(r.node, kafka.TopicIDPartition{TopicID: t.ID, Partition: number})
 		if err != nil {
@@ -201,6 +203,7 @@ func (r *rewind) findTopic(t *metadata.Topic) error {
 		}
 		// A replica that came to this node later holds the records of that time too.
 		if _, held := state.Directory(self); !held && (f == nil || f.State != layout.Live) {
+			elsewhere = append(elsewhere, number)
 			continue
 		}
 		dir := r.node.dataDirectory()
@@ -211,6 +214,10 @@ func (r *rewind) findTopic(t *metadata.Topic) error {
 		}
 		r.copies = append(r.copies, &logCopy{from: f, to: r.out.target[dir].liveFolder(t.Name, number, t.ID),
 			configs: configs, epoch: state.LeaderEpoch, tiered: tiered})
+	}
+	if len(elsewhere) > 0 {
+		r.warn("elsewhere", "the copy has %d of %d partitions of topic %s; other brokers have %s",
+			t.NumPartitions()-len(elsewhere), t.NumPartitions(), t.Name, target.FormatNumbers(elsewhere))
 	}
 	return nil
 }

@@ -38,6 +38,8 @@ type Remote struct {
 	// Alone says that the folder only shows a bucket. Configs are then the topic's, if the bucket has them.
 	Alone   bool
 	Configs map[string]string
+	// Partitions is the partition count of the topic in the catalog, or 0 if it is unknown.
+	Partitions int32
 }
 
 // InBucket describes the folder dir that shows a partition of a bucket. whole says that the user named more than it.

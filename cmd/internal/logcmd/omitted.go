@@ -1,0 +1,148 @@
+package logcmd
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/human"
+	"tidemark/internal/offline/target"
+	"tidemark/vfs"
+)
+
+// omissions collects what a subcommand leaves out. They change the exit status and the number of JSON objects only
+// with --fail-if-partial, because scripts that visit one broker after the other rely on both.
+type omissions struct {
+	fail    bool
+	queued  []target.Omission // not printed yet
+	all     []target.Omission
+	byTopic map[string][]target.Omission
+	seen    map[string]bool
+	counts  map[target.Reason]int
+}
+
+// omit queues omissions until the subcommand knows which offsets it needs.
+func (o *options) omit(list ...target.Omission) { o.omitted.queued = append(o.omitted.queued, list...) }
+
+// needOffsets drops the queued omissions that lie outside a range of offsets.
+func (o *options) needOffsets(from, to *int64) {
+	o.omitted.queued = slices.DeleteFunc(o.omitted.queued, func(x target.Omission) bool { return !x.Overlaps(from, to) })
+}
+
+// dropOmitted removes the queued omissions that a subcommand reports in its own way.
+func (o *options) dropOmitted(reason target.Reason) {
+	o.omitted.queued = slices.DeleteFunc(o.omitted.queued, func(x target.Omission) bool {
+		return x.Reason == reason && len(x.Partitions) > 0
+	})
+}
+
+// omitAbsent compares the partitions that were found in args with those that --topic and --partition ask for.
+func (o *options) omitAbsent(args []string, found []target.Target, settings *target.Settings) {
+	dirs := target.LogDirs(vfs.OS(), args)
+	settings.Near(dirs)
+	absent := settings.Uncovered(target.Selection{Found: found, LogDirs: dirs, Topic: o.matchesTopic,
+		Partition: o.wantedNumber})
+	o.omit(absent...)
+	if !slices.ContainsFunc(found, func(t target.Target) bool { return o.matchesTopic(t.Topic) }) {
+		return // the subcommand fails
+	}
+	for _, pattern := range o.topics {
+		matches := func(topic string) bool { ok, _ := path.Match(pattern, topic); return ok }
+		if !slices.ContainsFunc(found, func(t target.Target) bool { return matches(t.Topic) }) &&
+			!slices.ContainsFunc(absent, func(x target.Omission) bool { return matches(x.Topic) }) {
+			o.omit(target.OmitPartitions(target.NotFound, pattern, nil, "no partition matches this name in --topic"))
+		}
+	}
+}
+
+// omitCorrupt is for the subcommands that only count the corruption that they skip.
+func (o *options) omitCorrupt(t target.Target, parts int64) {
+	if parts > 0 {
+		o.omit(t.OmitCorrupt())
+	}
+}
+
+// printOmitted prints the queued omissions, and returns all so far.
+func (o *options) printOmitted() []target.Omission {
+	s := &o.omitted
+	if s.seen == nil {
+		s.seen, s.counts, s.byTopic = map[string]bool{}, map[target.Reason]int{}, map[string][]target.Omission{}
+	}
+	for _, x := range s.queued {
+		if s.seen[x.Dir+x.What] {
+			continue
+		}
+		s.seen[x.Dir+x.What], s.all, s.byTopic[x.Topic] = true, append(s.all, x), append(s.byTopic[x.Topic], x)
+		level := "note:"
+		if x.Reason == target.Gap {
+			level = "warning:"
+		}
+		if s.counts[x.Reason]++; s.counts[x.Reason] <= human.MaxListed {
+			fmt.Fprintln(o.env.Stderr, level, x.What)
+		}
+	}
+	s.queued = nil
+	return s.all
+}
+
+// withOmitted adds the field "omitted" to the JSON object of a result, if its topic lacks partitions or one of its
+// folders lacks offsets.
+func (o *options) withOmitted(result any, topic string, dirs ...string) any {
+	o.printOmitted()
+	p := partialResult{result: result}
+	for _, x := range o.omitted.byTopic[topic] {
+		if x.Dir == "" || slices.Contains(dirs, x.Dir) {
+			p.omitted = append(p.omitted, x)
+		}
+	}
+	return p
+}
+
+// emitFor writes the result of one partition.
+func (o *options) emitFor(t target.Target, result any) error {
+	return o.emit(o.withOmitted(result, t.Topic, t.Dir))
+}
+
+// emitSummary writes a result that covers all partitions.
+func (o *options) emitSummary(result any) error {
+	return o.emit(partialResult{result, o.printOmitted()})
+}
+
+type partialResult struct {
+	result  any
+	omitted []target.Omission
+}
+
+func (p partialResult) MarshalJSON() ([]byte, error) {
+	var object bytes.Buffer
+	if err := writeJSON(&object, p.result); err != nil || len(p.omitted) == 0 {
+		return object.Bytes(), err
+	}
+	list, err := json.Marshal(p.omitted)
+	return fmt.Appendf(bytes.TrimSuffix(object.Bytes(), []byte("}\n")), `,"omitted":%s}`, list), err
+}
+
+// finishOmitted runs after a subcommand, and returns the exit status that --fail-if-partial asks for.
+func (o *options) finishOmitted() error {
+	all := o.printOmitted()
+	for _, reason := range slices.Sorted(maps.Keys(o.omitted.counts)) {
+		if more := o.omitted.counts[reason] - human.MaxListed; more > 0 {
+			fmt.Fprintf(o.env.Stderr, "note: and %d more of the kind %s; --json --fail-if-partial lists all\n", more, reason)
+		}
+	}
+	if !o.omitted.fail || len(all) == 0 {
+		return nil
+	}
+	type object struct {
+		Type string `json:"type"`
+		target.Omission
+	}
+	for i := 0; o.json && i < len(all); i++ {
+		_ = o.emit(object{"omitted", all[i]}) // the output remembers a failed write
+	}
+	return &cli.Exit{Code: 1}
+}

@@ -1,0 +1,86 @@
+package target
+
+import (
+	"fmt"
+	"strings"
+
+	"tidemark/internal/human"
+)
+
+// Reason says why a result lacks some partitions or offsets.
+type Reason string
+
+// The reasons for leaving out partitions.
+const (
+	OtherBrokers Reason = "other-brokers"
+	OtherLogDirs Reason = "other-log-dirs"
+	NotInBucket  Reason = "not-in-bucket"
+	NotFound     Reason = "not-found"
+	UnknownCount Reason = "unknown-partition-count"
+)
+
+// The reasons for leaving out offsets.
+const (
+	OutOfSync       Reason = "out-of-sync"
+	RemoteOnly      Reason = "remote-only"
+	NotUploaded     Reason = "not-uploaded"
+	Gap             Reason = "gap"
+	Corrupt         Reason = "corrupt"
+	OpenTransaction Reason = "open-transaction"
+)
+
+// Omission is a part of a topic that the user asked for, and that the result does not cover.
+type Omission struct {
+	Reason     Reason  `json:"kind"`
+	Topic      string  `json:"topic"`
+	Partitions []int32 `json:"partitions"`
+	// The offsets from StartOffset to before EndOffset are left out. A bound is -1 if it is open or unknown.
+	StartOffset int64  `json:"startOffset"`
+	EndOffset   int64  `json:"endOffset"`
+	What        string `json:"what"`
+
+	// Dir is the folder that lacks the offsets, or "" if whole partitions are left out.
+	Dir string `json:"-"`
+}
+
+// OmitPartitions describes partitions that are left out. There may be none if their numbers are unknown.
+func OmitPartitions(reason Reason, topic string, partitions []int32, format string, args ...any) Omission {
+	return Omission{Reason: reason, Topic: topic, Partitions: append([]int32{}, partitions...), StartOffset: -1,
+		EndOffset: -1, What: topic + ": " + fmt.Sprintf(format, args...)}
+}
+
+// OmitOffsets describes offsets of the target that are left out.
+func (t Target) OmitOffsets(reason Reason, start, end int64, format string, args ...any) Omission {
+	return Omission{Reason: reason, Topic: t.Topic, Partitions: []int32{t.Partition}, StartOffset: start, EndOffset: end,
+		What: t.Name() + ": " + fmt.Sprintf(format, args...), Dir: t.Dir}
+}
+
+// OmitCorrupt says that a scan has skipped corrupt batches, whose offsets cannot be trusted.
+func (t Target) OmitCorrupt() Omission {
+	return t.OmitOffsets(Corrupt, -1, -1, "corrupt batches are left out; tidemark log verify lists them")
+}
+
+// Overlaps reports whether the omission can affect the offsets from one to before another. A nil bound is open.
+func (o Omission) Overlaps(from, to *int64) bool {
+	return (from == nil || o.EndOffset < 0 || *from < o.EndOffset) && (to == nil || o.StartOffset < *to)
+}
+
+// FormatNumbers lists ascending numbers of partitions or brokers, as in "0-3, 7 and 8".
+func FormatNumbers(numbers []int32) string {
+	var items []string
+	for len(numbers) > 0 {
+		run := 1
+		for run < len(numbers) && numbers[run] == numbers[run-1]+1 {
+			run++
+		}
+		if run < 3 {
+			items, numbers = append(items, fmt.Sprint(numbers[0])), numbers[1:]
+		} else {
+			items, numbers = append(items, fmt.Sprintf("%d-%d", numbers[0], numbers[run-1])), numbers[run:]
+		}
+	}
+	if last := len(items) - 1; last > 0 && last < human.MaxListed {
+		return strings.Join(items[:last], ", ") + " and " + items[last]
+	}
+	return human.List(items)
+}
