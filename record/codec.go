@@ -57,14 +57,16 @@ func appendDecompressed(dst []byte, c Codec, magic int8, src []byte, o IterOptio
 
 // decompressor turns one body into pieces of plain bytes.
 type decompressor interface {
-	// reset starts with another body; reset(nil, 0) lets go of it.
-	reset(src []byte, magic int8) error
+	// reset starts with another body; a nil body lets go of the last one. strict is [IterOptions.Strict].
+	reset(src []byte, magic int8, strict bool) error
 	// next returns the next piece, not empty and valid until the following
 	// call, and io.EOF after the last. A piece of more than left bytes is
 	// ErrTooLarge.
 	next(left int64) ([]byte, error)
 	// ended says that next would return io.EOF, where that is known without calling it.
 	ended() bool
+	// irregular is [Iterator.IrregularFraming] for the bytes read so far.
+	irregular() bool
 }
 
 // decompressors keeps the state of the codecs for reuse.

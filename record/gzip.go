@@ -9,6 +9,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
+const gzipMagic = "\x1f\x8b"
+
 // gzipPiece is how much is decompressed at a time.
 const gzipPiece = 16 << 10
 
@@ -66,24 +68,33 @@ func (e *gzipEncoder) add(dst, part []byte, last bool) ([]byte, error) {
 }
 
 type gunzipper struct {
-	src bytes.Reader
-	z   gzip.Reader
-	buf []byte
+	src      bytes.Reader
+	z        gzip.Reader
+	buf      []byte
+	strict   bool
+	trailing bool // bytes follow the first member
 }
 
-func (g *gunzipper) reset(body []byte, _ int8) error {
+func (g *gunzipper) reset(body []byte, _ int8, strict bool) error {
 	g.src.Reset(body)
+	g.strict, g.trailing = strict, false
 	if body == nil {
 		return nil
 	}
-	return g.z.Reset(&g.src)
+	return g.openMember()
+}
+
+func (g *gunzipper) openMember() error {
+	err := g.z.Reset(&g.src)
+	g.z.Multistream(false)
+	return err
 }
 
 // ended does not know: a checksum and other members may follow.
 func (g *gunzipper) ended() bool { return false }
 
-// next reads on into following members. Kafka: java.util.zip takes bytes after
-// a member that start no other for the end.
+func (g *gunzipper) irregular() bool { return g.trailing }
+
 func (g *gunzipper) next(int64) ([]byte, error) {
 	if g.buf == nil {
 		g.buf = make([]byte, gzipPiece)
@@ -93,11 +104,25 @@ func (g *gunzipper) next(int64) ([]byte, error) {
 		if n > 0 {
 			return g.buf[:n], nil
 		}
-		if errors.Is(err, gzip.ErrHeader) {
+		if errors.Is(err, io.EOF) && g.src.Len() > 0 {
+			err = g.nextMember()
+		}
+		if errors.Is(err, gzip.ErrHeader) && !g.strict {
 			return nil, io.EOF
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
+}
+
+// nextMember returns io.EOF if the remaining bytes are no member, because java.util.zip ignores such bytes.
+func (g *gunzipper) nextMember() error {
+	g.trailing = true
+	var magic [len(gzipMagic)]byte
+	_, _ = g.src.ReadAt(magic[:], g.src.Size()-int64(g.src.Len())) // fewer bytes do not match
+	if string(magic[:]) != gzipMagic {
+		return io.EOF
+	}
+	return g.openMember()
 }

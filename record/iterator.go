@@ -19,6 +19,9 @@ type IterOptions struct {
 	// Beside is the number of bytes that the caller needs while it uses the iterator, for example to build another
 	// batch. The iterator acquires them together with its own, because two separate acquisitions could deadlock.
 	Beside int64
+	// Strict is for validating a producer's data. It rejects compressed data that this package could decode but Kafka's
+	// clients cannot, and verifies the checksums inside it. Leave it unset to read stored entries.
+	Strict bool
 }
 
 func (o IterOptions) bound() int64 {
@@ -60,7 +63,7 @@ func NewIterator(entry []byte, o IterOptions) (*Iterator, error) {
 // Reset starts on another entry and reuses the iterator's memory. It returns the same errors as [NewIterator].
 func (it *Iterator) Reset(entry []byte, o IterOptions) error {
 	it.Close()
-	it.opt, it.err, it.left = o, nil, 0
+	it.opt, it.err, it.left, it.body.irregular = o, nil, 0, false
 	h, entry, _, err := NextEntry(entry)
 	if err == nil {
 		it.header = h
@@ -105,7 +108,7 @@ func (it *Iterator) ResetTo(s *Scanner, o IterOptions) error {
 		return it.Reset(entry, o)
 	}
 	it.Close()
-	it.opt, it.err, it.header = o, nil, s.Header()
+	it.opt, it.err, it.header, it.body.irregular = o, nil, s.Header(), false
 	if err := it.count(); err != nil {
 		it.fail(err)
 		return err
@@ -126,6 +129,11 @@ func (it *Iterator) Record() *Record { return &it.rec }
 
 // Err returns the error that stopped Next, or nil if Next reached the end of the records.
 func (it *Iterator) Err() error { return it.err }
+
+// IrregularFraming reports whether the compressed data consists of concatenated streams or has trailing bytes, in a way
+// that Kafka accepts but other clients than Java's may fail to decode. The result is valid once Next has returned false
+// with [IterOptions.Strict].
+func (it *Iterator) IrregularFraming() bool { return it.body.irregular }
 
 // Close releases the iterator's buffers; it may be called at any time.
 func (it *Iterator) Close() {

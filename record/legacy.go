@@ -134,7 +134,7 @@ func (it *Iterator) nextOld() bool {
 	}
 	h.LastOffset += it.old.base
 	size := int(h.SizeBytes)
-	if it.opt.SkipKV && size > max(skimAbove, len(it.body.chunk)) {
+	if it.opt.SkipKV && !it.opt.Strict && size > max(skimAbove, len(it.body.chunk)) {
 		return it.skimMessage(h)
 	}
 	it.forget()
@@ -144,6 +144,10 @@ func (it *Iterator) nextOld() bool {
 	}
 	entry := it.body.chunk[:size:size]
 	it.body.chunk = it.body.chunk[size:]
+	if it.opt.Strict && !ValidCRC(entry) {
+		it.fail(&CorruptError{Pos: -1, Offset: h.LastOffset, Reason: "checksum of a compressed message is wrong"})
+		return false
+	}
 	return it.message(entry, h)
 }
 

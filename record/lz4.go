@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -23,17 +24,18 @@ import (
 // byte of the xxHash-32 of FLG, BD and plain size. The high bit of a block's
 // size says that it is stored plain.
 const (
-	lz4Magic         = 0x184D2204
-	lz4FlagsOurs     = 0x60
-	lz4BlockOurs     = 0x40
-	lz4BlockSize     = 64 << 10
-	lz4Version       = 0xc0
-	lz4Independent   = 0x20
-	lz4BlockChecksum = 0x10
-	lz4PlainSize     = 0x08
-	lz4Reserved      = 0x03
-	lz4Plain         = 1 << 31
-	lz4MaxRatio      = 255
+	lz4Magic           = 0x184D2204
+	lz4FlagsOurs       = 0x60
+	lz4BlockOurs       = 0x40
+	lz4BlockSize       = 64 << 10
+	lz4Version         = 0xc0
+	lz4Independent     = 0x20
+	lz4BlockChecksum   = 0x10
+	lz4PlainSize       = 0x08
+	lz4ContentChecksum = 0x04
+	lz4Reserved        = 0x03
+	lz4Plain           = 1 << 31
+	lz4MaxRatio        = 255
 
 	// lz4FastLevel is Kafka's default of compression.lz4.level, at which it
 	// takes the fast compressor; all others are "high compression".
@@ -118,6 +120,8 @@ type lz4Reader struct {
 	flags    byte
 	maxBlock int
 	buf      []byte
+	strict   bool
+	content  lz4Content // only if strict
 }
 
 var errLZ4 = errors.New("not an lz4 frame that Kafka takes")
@@ -126,8 +130,8 @@ var errLZ4 = errors.New("not an lz4 frame that Kafka takes")
 //
 // Kafka: dependent blocks, dictionaries and reserved bits are refused
 // (Lz4BlockInputStream).
-func (r *lz4Reader) reset(body []byte, magic int8) error {
-	r.rest = nil
+func (r *lz4Reader) reset(body []byte, magic int8, strict bool) error {
+	r.rest, r.strict, r.content = nil, strict, lz4Content{}
 	if cap(r.buf) > maxKeptCarry {
 		r.buf = nil
 	}
@@ -152,6 +156,9 @@ func (r *lz4Reader) reset(body []byte, magic int8) error {
 	}
 	r.maxBlock = lz4BlockSize << (2 * (bd>>4 - 4))
 	r.rest = body[size+1:]
+	if strict && magic > 1 { // consumers never get the frame of a message set, because the broker converts it
+		r.content.expect(body)
+	}
 	return nil
 }
 
@@ -163,9 +170,27 @@ func lz4Memory(body []byte) int64 {
 	return int64(min(lz4BlockSize<<(2*(body[5]>>4-4)), lz4MaxRatio*len(body)))
 }
 
-func (r *lz4Reader) ended() bool { return len(r.rest) >= 4 && binary.LittleEndian.Uint32(r.rest) == 0 }
+// ended leaves the end of a frame to next if it is invalid.
+func (r *lz4Reader) ended() bool {
+	return len(r.rest) >= 4 && binary.LittleEndian.Uint32(r.rest) == 0 && (!r.strict || r.checkEnd() == nil)
+}
+
+func (r *lz4Reader) irregular() bool {
+	return len(r.rest) != r.trailerSize() || binary.LittleEndian.Uint32(r.rest) != 0
+}
 
 func (r *lz4Reader) next(left int64) ([]byte, error) {
+	piece, err := r.decodeBlock(left)
+	if r.strict {
+		r.content.add(piece)
+		if errors.Is(err, io.EOF) {
+			err = cmp.Or(r.checkEnd(), err)
+		}
+	}
+	return piece, err
+}
+
+func (r *lz4Reader) decodeBlock(left int64) ([]byte, error) {
 	for {
 		block, plain, err := r.block()
 		if err != nil {
@@ -181,6 +206,9 @@ func (r *lz4Reader) next(left int64) ([]byte, error) {
 		n, err := lz4.UncompressBlock(block, r.buf)
 		if err != nil {
 			return nil, err
+		}
+		if r.strict && (n == 0 || !validLZ4BlockEnd(block, r.maxBlock-n)) { // Java's consumer stops at an empty block
+			return nil, errors.New("lz4 block does not end with enough literals")
 		}
 		if int64(n) > left {
 			return nil, ErrTooLarge
@@ -198,7 +226,7 @@ func (r *lz4Reader) block() (block []byte, plain bool, err error) {
 		return nil, false, io.ErrUnexpectedEOF
 	}
 	word := binary.LittleEndian.Uint32(r.rest)
-	if word == 0 {
+	if word == 0 || r.strict && word == lz4Plain { // Java takes both for the end mark
 		return nil, false, io.EOF
 	}
 	n := int(word &^ lz4Plain)

@@ -46,13 +46,15 @@ func (e *snappyEncoder) add(dst, part []byte, _ bool) ([]byte, error) {
 }
 
 type unsnapper struct {
-	rest []byte
-	bare bool
-	buf  []byte
+	rest         []byte
+	bare         bool
+	strict       bool
+	concatenated bool
+	buf          []byte
 }
 
-func (s *unsnapper) reset(body []byte, _ int8) error {
-	s.rest, s.bare = body, false
+func (s *unsnapper) reset(body []byte, _ int8, strict bool) error {
+	s.rest, s.bare, s.strict, s.concatenated = body, false, strict, false
 	if cap(s.buf) > maxKeptCarry {
 		s.buf = nil
 	}
@@ -82,7 +84,7 @@ func (s *unsnapper) header() error {
 // snappyMemory is the size of the largest block, which one that is not xerial's may choose.
 func snappyMemory(body []byte) (most int64) {
 	var s unsnapper
-	for err := s.reset(body, 0); err == nil && len(s.rest) > 0; {
+	for err := s.reset(body, 0, false); err == nil && len(s.rest) > 0; {
 		var block []byte
 		if block, err = s.block(); err != nil {
 			break // next returns it
@@ -96,6 +98,8 @@ func snappyMemory(body []byte) (most int64) {
 }
 
 func (s *unsnapper) ended() bool { return len(s.rest) == 0 }
+
+func (s *unsnapper) irregular() bool { return s.concatenated }
 
 func (s *unsnapper) next(left int64) ([]byte, error) {
 	for len(s.rest) > 0 {
@@ -113,7 +117,11 @@ func (s *unsnapper) next(left int64) ([]byte, error) {
 		if int64(n) > left {
 			return nil, ErrTooLarge
 		}
-		s.buf, err = snappy.Decode(s.buf[:cap(s.buf)], block)
+		decode := snappy.Decode // also accepts the extensions of S2
+		if s.strict {
+			decode = snappy.DecodeStrict
+		}
+		s.buf, err = decode(s.buf[:cap(s.buf)], block)
 		if err != nil || n > 0 {
 			return s.buf, err
 		}
@@ -128,6 +136,7 @@ func (s *unsnapper) block() ([]byte, error) {
 		return block, nil
 	}
 	for bytes.HasPrefix(s.rest, []byte(xerialHeader[:4])) {
+		s.concatenated = true
 		if err := s.header(); err != nil {
 			return nil, err
 		}

@@ -21,6 +21,9 @@ type window struct {
 	left  int64 // how much more it may
 	most  int64 // what the body can decompress to, as far as its size bounds that
 
+	strict    bool
+	irregular bool // set when src is given back
+
 	memory Memory // nil: not bounded
 	held   int64  // bytes acquired
 	state  int64  // those of them for the codec and for the caller
@@ -38,7 +41,7 @@ func (w *window) open(c Codec, magic int8, body []byte, o IterOptions) error {
 	if !c.Known() {
 		return unknownCodec(c)
 	}
-	w.bound = o.bound()
+	w.bound, w.strict = o.bound(), o.Strict
 	w.codec, w.magic, w.body, w.memory = c, magic, body, o.Memory
 	w.most = min(maxRatio[c]*int64(len(body)), w.bound)
 	if w.memory != nil {
@@ -59,7 +62,7 @@ func (w *window) begin(room int64) error {
 	}
 	w.left = w.bound
 	w.src = decompressors[w.codec].Get().(decompressor)
-	if err := w.src.reset(w.body, w.magic); err != nil {
+	if err := w.src.reset(w.body, w.magic, w.strict); err != nil {
 		w.release()
 		return &CodecError{Codec: w.codec, Err: err}
 	}
@@ -219,7 +222,8 @@ func (w *window) release() {
 // stop gives the decompressor back.
 func (w *window) stop() {
 	if w.src != nil {
-		_ = w.src.reset(nil, 0) // an empty body may be an error; it is let go all the same
+		w.irregular = w.src.irregular()
+		_ = w.src.reset(nil, 0, false) // an empty body may be an error; it is let go all the same
 		decompressors[w.codec].Put(w.src)
 		w.src = nil
 	}

@@ -33,7 +33,7 @@ type zstdReader struct {
 	buf    []byte
 }
 
-func (z *zstdReader) reset(body []byte, _ int8) (err error) {
+func (z *zstdReader) reset(body []byte, _ int8, _ bool) (err error) {
 	if z.flows {
 		z.stream = nil // with its window: streams are large, and rare
 	}
@@ -61,6 +61,9 @@ func zstdMemory(body []byte) int64 {
 }
 
 func (z *zstdReader) ended() bool { return z.done }
+
+// irregular is false because all clients decode concatenated and skippable zstd frames.
+func (*zstdReader) irregular() bool { return false }
 
 func (z *zstdReader) next(left int64) ([]byte, error) {
 	switch {

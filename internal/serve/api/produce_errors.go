@@ -49,7 +49,7 @@ func (a *API) singleBatch(records []byte, version int16) ([]byte, error) {
 	o := record.DefaultBuilderOptions()
 	o.Codec = record.SetCodec(records)
 	began := a.Clock()
-	batch, err := record.UpConvert(records, o, record.IterOptions{Memory: a.Memory})
+	batch, err := record.UpConvert(records, o, record.IterOptions{Memory: a.Memory, Strict: true})
 	a.countConversion(kmsg.Produce, len(batch), began)
 	if err != nil {
 		return nil, refusedMessageSet(err)

@@ -21,6 +21,7 @@ type checker struct {
 	rebuild      *record.Builder // nil if the batch is stored as it arrived
 	inPlace      bool
 	partial      bool // keys and values are not read
+	irregular    bool // see record.Iterator.IrregularFraming
 	minTs, maxTs int64
 	count        int64
 	errs         []RecordError
@@ -109,8 +110,19 @@ func (c *checker) check(b []byte) (checked, error) {
 	target := c.cfg.targetCodec(source)
 	// As in Kafka, uncompressed control records stay uncompressed.
 	c.inPlace = source == target || (source == record.None && batch.IsControl())
-	c.partial = c.inPlace && source != record.None
-	c.minTs, c.maxTs = math.MaxInt64, record.NoTimestamp
+	result, err := c.checkBody(batch, target)
+	if err == nil && c.inPlace && c.irregular {
+		// Kafka accepts this batch, but librdkafka can decode it only after recompression.
+		c.inPlace = false
+		return c.checkBody(batch, target)
+	}
+	return result, err
+}
+
+// checkBody validates the records, and recompresses them unless the batch is stored in place.
+func (c *checker) checkBody(batch record.Batch, target record.Codec) (_ checked, err error) {
+	c.partial = c.inPlace && batch.Codec() != record.None
+	c.count, c.minTs, c.maxTs = 0, math.MaxInt64, record.NoTimestamp
 	if !c.inPlace {
 		c.rebuild = record.NewBuilder(record.BuilderOptions{
 			Codec: target, Level: c.cfg.compressionLevel(target),
@@ -174,7 +186,7 @@ func (c *checker) records(b record.Batch) error {
 		return nil
 	}
 	decode := c.decode
-	decode.SkipKV = c.inPlace
+	decode.SkipKV, decode.Strict = c.inPlace, true
 	if b.Codec() != record.None {
 		decode.MaxRecordBytes = c.cfg.MaxDecompressedMessageBytes
 	}
@@ -204,6 +216,7 @@ func (c *checker) records(b record.Batch) error {
 	if err := it.Err(); err != nil {
 		return c.decodeError(err)
 	}
+	c.irregular = it.IrregularFraming()
 	if c.rebuild != nil && negative < record.NoTimestamp && len(c.errs) == 0 {
 		// Kafka's batch builder refuses negative timestamps, although a batch stored unchanged may have them.
 		return reject(ErrUndecodable, "Invalid negative timestamp %d", negative)

@@ -47,16 +47,21 @@ func Install(t *testing.T, dir, key string, commands ...*exec.Cmd) {
 func Python(module string) func(t *testing.T, addr string) *exec.Cmd {
 	return func(t *testing.T, addr string) *exec.Cmd {
 		t.Helper()
-		dir := filepath.Join(CacheDir(t), "python")
-		python := filepath.Join(dir, "bin", "python")
-		requirements := repo.Path("test/harness/clients/python/requirements.txt")
-		key, err := os.ReadFile(requirements)
-		must.Succeed(t, err)
-		Install(t, dir, string(key), exec.Command("python3", "-m", "venv", "--clear", dir),
-			exec.Command(python, "-m", "pip", "install", "--quiet", "--no-deps", "-r", requirements))
-		cmd := exec.Command(python, "-B", repo.Path("test/harness/clients/python/driver.py"), module, addr)
-		return cmd
+		return exec.Command(PythonInterpreter(t), "-B", repo.Path("test/harness/clients/python/driver.py"), module, addr)
 	}
+}
+
+// PythonInterpreter returns the path of a Python that has the clients installed.
+func PythonInterpreter(t *testing.T) string {
+	t.Helper()
+	dir := filepath.Join(CacheDir(t), "python")
+	python := filepath.Join(dir, "bin", "python")
+	requirements := repo.Path("test/harness/clients/python/requirements.txt")
+	key, err := os.ReadFile(requirements)
+	must.Succeed(t, err)
+	Install(t, dir, string(key), exec.Command("python3", "-m", "venv", "--clear", dir),
+		exec.Command(python, "-m", "pip", "install", "--quiet", "--no-deps", "-r", requirements))
+	return python
 }
 
 // Java is Kafka's own client, whose program is in the directory java: it is compiled as it starts.
