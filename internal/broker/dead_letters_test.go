@@ -114,7 +114,7 @@ func (c letterTrio) member(node int) *shareMember {
 	eventually.True(c.t, "the leader of the queue", func() bool {
 		p, err := n.replicas().Partition("a", 0)
 		if err == nil {
-			_, err = p.Producers()
+			_, err = p.Leading()
 		}
 		return err == nil
 	})

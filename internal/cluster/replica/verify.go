@@ -162,13 +162,13 @@ func (p *Partition) interruptVerifications() {
 	p.verifications.some.Store(false)
 }
 
-// Producers returns the producers that the partition knows, in no order. This broker must lead the partition.
+// Producers returns the producers that the partition knows, in no order. A follower reports its own state.
 //
 // Errors: ErrNotLeader, *logdir.OfflineError.
 func (p *Partition) Producers() ([]producerstate.Entry, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	log, err := p.leaderLog(NoEpoch)
+	log, err := p.logFor(Consumer, NoEpoch, true)
 	if err != nil {
 		return nil, err
 	}

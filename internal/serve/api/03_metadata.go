@@ -152,8 +152,8 @@ func (a *API) refuseMetadata(c *call, request *kmsg.MetadataRequest, err error) 
 func (a *API) fillBrokers(c *call, image *metadata.Image, response *kmsg.MetadataResponse) {
 	var live []int32
 	for b := range image.Brokers() {
-		endpoint, ok := b.Endpoint(c.caller.Listener)
-		if b.Fenced || !ok {
+		endpoint, ok := liveEndpoint(c, b)
+		if !ok {
 			continue
 		}
 		out := kmsg.NewMetadataResponseBroker()
@@ -164,6 +164,22 @@ func (a *API) fillBrokers(c *call, image *metadata.Image, response *kmsg.Metadat
 	response.ControllerID = a.anyController(live)
 	cluster := a.ClusterID
 	response.ClusterID = &cluster
+}
+
+// liveEndpoint returns the address of a registered, unfenced broker on the caller's listener.
+func liveEndpoint(c *call, b *metadata.Broker) (metadata.Endpoint, bool) {
+	if b == nil || b.Fenced {
+		return metadata.Endpoint{}, false
+	}
+	return b.Endpoint(c.caller.Listener)
+}
+
+// listedBrokers returns those of the ids that fillBrokers lists.
+func listedBrokers(c *call, image *metadata.Image, ids []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool {
+		_, listed := liveEndpoint(c, image.Broker(id))
+		return !listed
+	})
 }
 
 // unknownName answers for a topic that does not exist or that the caller may not describe.
@@ -220,6 +236,12 @@ func (a *API) describePartition(c *call, version int16, image *metadata.Image, i
 	for _, replica := range p.Replicas {
 		if b := image.Broker(replica); b == nil || b.Fenced || a.inCluster() && !canServe(c, b, p) {
 			out.OfflineReplicas = append(out.OfflineReplicas, replica)
+		}
+	}
+	if version == 0 { // its clients fail on a replica that is not among the brokers of the response
+		out.Replicas, out.ISR = listedBrokers(c, image, p.Replicas), listedBrokers(c, image, p.ISR)
+		if len(out.Replicas) < len(p.Replicas) {
+			out.ErrorCode = kerr.ReplicaNotAvailable.Code
 		}
 	}
 	leader := image.Broker(p.Leader)

@@ -13,7 +13,7 @@ import (
 	"tidemark/internal/storage/producerstate"
 )
 
-// DescribeProducers (61), answered by the leader of a partition.
+// DescribeProducers (61), served by any replica of a partition.
 //
 // v0: KIP-664.
 

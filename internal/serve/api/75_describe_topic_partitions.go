@@ -149,7 +149,7 @@ func (p *partitionPage) describe(id int32, partition *metadata.Partition,
 ) kmsg.DescribeTopicPartitionsResponseTopicPartition {
 	known := p.api.describePartition(p.call, 12, p.image, id, partition)
 	out := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-	out.Partition, out.ErrorCode = id, known.ErrorCode
+	out.Partition = id // unlike in Metadata, a partition without a leader has no error code
 	out.LeaderID, out.LeaderEpoch = known.Leader, known.LeaderEpoch
 	out.Replicas, out.ISR, out.OfflineReplicas = known.Replicas, known.ISR, known.OfflineReplicas
 	out.EligibleLeaderReplicas = append([]int32{}, partition.ELR...)
