@@ -44,7 +44,7 @@ type wanted struct {
 	partition *replica.Partition
 	err       error             // why there is no partition
 	unread    bool              // not to be read: the metadata has no such partition, or the caller may not read it
-	truncated bool              // the first batch exceeds the limit of a client before v3
+	truncated bool              // the first message exceeds the limit of a client before v3
 	cached    *sessionPartition // what the session remembers of it; nil: no session
 	sizeBytes int               // of records in the answer
 	sentMark  int64             // the high watermark that the session sent last
@@ -178,7 +178,10 @@ func (w *wanted) found(p *replica.Partition, err error) {
 // partition failed, diverges, or should be read from another replica.
 func (a *API) readAll(f *fetching) (response []protocol.FetchPartitionResponse, bytes int, immediate bool) {
 	left := int(f.request.MaxBytes)
-	minOne := f.c.version() >= boundedFetch
+	minOne, read := true, a.readPartition
+	if f.c.version() < batchFetch {
+		read = a.readMessages
+	}
 	f.endpoints = nil
 	response = make([]protocol.FetchPartitionResponse, len(f.wanted))
 	for i := range f.wanted {
@@ -187,7 +190,7 @@ func (a *API) readAll(f *fetching) (response []protocol.FetchPartitionResponse, 
 			response[i] = a.unreadAnswer(f, w)
 			continue
 		}
-		answer, err := a.readPartition(f, w, left, minOne)
+		answer, err := read(f, w, left, minOne)
 		if err != nil {
 			answer = a.failedAnswer(f, w, answer, err)
 		}
@@ -314,13 +317,12 @@ func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (prot
 // get no records while the memory budget has no room for them, and ask again.
 func (a *API) fillRecords(f *fetching, answer *protocol.FetchPartitionResponse, w *wanted, s commitlog.Slice) error {
 	switch version := f.c.version(); {
-	case s.SizeBytes == 0 || (s.FirstBatchCut && version >= boundedFetch):
+	case s.SizeBytes == 0 || s.FirstBatchCut:
 		return nil
 	case version < batchFetch:
 		if !f.c.request.Reserve(f.inMemory + int64(s.SizeBytes)) {
 			return nil
 		}
-		w.truncated = s.FirstBatchCut
 		batches, err := s.Bytes()
 		if err != nil {
 			return err
@@ -329,16 +331,6 @@ func (a *API) fillRecords(f *fetching, answer *protocol.FetchPartitionResponse, 
 	default:
 		answer.Records, w.sizeBytes = protocol.FilePart(s.File, s.Pos, int64(s.SizeBytes)), s.SizeBytes
 	}
-	return nil
-}
-
-func (a *API) fillConverted(f *fetching, answer *protocol.FetchPartitionResponse, w *wanted, batches []byte) error {
-	old, err := a.downConvert(batches, w.in.FetchOffset, f.c.version())
-	if err != nil {
-		return err
-	}
-	answer.Records, w.sizeBytes = protocol.BytesPart(old), len(old)
-	f.inMemory += int64(len(old))
 	return nil
 }
 

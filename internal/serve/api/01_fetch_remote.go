@@ -40,6 +40,8 @@ type remoteReads struct {
 	parts []*remotePart
 	began await.Signal // one of them has got a reader
 
+	version  int16
+	memory   record.Memory
 	request  *protocol.Request
 	arrived  int // bytes of records
 	allotted int // the limits of the reads under way
@@ -55,7 +57,7 @@ func (f *fetching) readRemote(w *wanted, r replica.ReadRequest, left int) (repli
 			break
 		}
 		if f.remote == nil {
-			f.remote = &remoteReads{began: await.NewSignal(), request: f.c.request}
+			f.remote = &remoteReads{began: await.NewSignal(), version: f.c.version(), request: f.c.request}
 		}
 		w.remote.partition, w.remote.request, w.remote.left = w.partition, r, left
 		f.remote.parts = append(f.remote.parts, w.remote)
@@ -94,11 +96,10 @@ func (a *API) fillRemote(f *fetching, answer *protocol.FetchPartitionResponse, w
 		answer.AbortedTransactions = abortedList(records.AbortedTxns)
 	}
 	switch version := f.c.version(); {
-	case len(records.Batches) == 0 || records.FirstBatchCut && version >= boundedFetch:
+	case len(records.Batches) == 0 || records.FirstBatchCut:
 	case w.in.MaxBytes < 0:
 		return kerr.UnknownServerError
 	case version < batchFetch:
-		w.truncated = records.FirstBatchCut
 		return a.fillConverted(f, answer, w, records.Batches)
 	default:
 		answer.Records, w.sizeBytes = protocol.BytesPart(records.Batches), len(records.Batches)
@@ -110,6 +111,7 @@ func (a *API) fillRemote(f *fetching, answer *protocol.FetchPartitionResponse, w
 // limit that wait. ready says that the other partitions have something to tell already.
 func (a *API) fetchRemote(f *fetching, ready bool) {
 	settings := a.Replicas.TierSettings()
+	f.remote.memory = a.Memory
 	others := make(chan bool, 1) // gets whether the wait for them has expired
 	f.request.MinBytes = max(f.request.MinBytes, 1)
 	var parked replica.Parked
@@ -184,7 +186,7 @@ func (r *remoteReads) run(ctx context.Context, atOnce int) {
 		if ctx.Err() == nil && r.allot(p) {
 			running++
 			go func() {
-				p.records, p.err = p.partition.ReadRemote(ctx, p.request, r.began.Raise)
+				p.records, p.err = r.read(ctx, p)
 				done <- p
 			}()
 		}
@@ -194,10 +196,26 @@ func (r *remoteReads) run(ctx context.Context, atOnce int) {
 	}
 }
 
+// read downloads records. For a client before v4, it continues until they hold a message; see readMessages.
+func (r *remoteReads) read(ctx context.Context, p *remotePart) (replica.RemoteRecords, error) {
+	for request := p.request; ; {
+		records, err := p.partition.ReadRemote(ctx, request, r.began.Raise)
+		if err != nil || r.version >= batchFetch {
+			return records, err
+		}
+		from := request.Offset
+		records.Batches, request.Offset = skipToMessages(records.Batches, from, r.memory)
+		if len(records.Batches) > 0 || request.Offset == from {
+			return records, nil
+		}
+	}
+}
+
 // allot limits a read to what the other ones leave of the answer, and reports whether there is room for it.
 func (r *remoteReads) allot(p *remotePart) bool {
 	q, taken := &p.request, r.arrived+r.allotted
-	q.MaxBytes, q.MinOneBatch = min(q.MaxBytes, p.left-taken, remoteReadBytes), q.MinOneBatch && r.arrived == 0
+	q.MaxBytes = min(q.MaxBytes, p.left-taken, remoteReadBytes)
+	q.MinOneBatch = q.MinOneBatch && (r.arrived == 0 || r.version < boundedFetch)
 	if q.MaxBytes <= 0 && (taken > 0 || !q.MinOneBatch) {
 		return false
 	}

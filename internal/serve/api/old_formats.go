@@ -1,10 +1,108 @@
 package api
 
 import (
+	"bytes"
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka/protocol"
 	"tidemark/record"
 )
+
+// readMessages is readPartition for a client before Fetch v4. Such a client advances only past the messages that it
+// gets, and takes an empty response for the end of the log. So the read continues until it has found a message.
+func (a *API) readMessages(f *fetching, w *wanted, left int, minOne bool) (protocol.FetchPartitionResponse, error) {
+	if limit := int(w.in.MaxBytes); f.c.version() < boundedFetch {
+		// The client knows only the limit of each partition, and the messages of a larger batch may fit that.
+		minOne = limit > 0 && (minOne || limit <= left)
+	}
+	for {
+		from := w.in.FetchOffset
+		response, err := a.readPartition(f, w, left, minOne)
+		f.releaseSlices() // messages are sent from memory
+		if err != nil || w.sizeBytes > 0 || w.in.FetchOffset == from {
+			return response, err
+		}
+	}
+}
+
+// fillConverted puts the messages of some batches into the response. It moves a consumer's fetch offset past the
+// leading batches that have none.
+func (a *API) fillConverted(f *fetching, response *protocol.FetchPartitionResponse, w *wanted, batches []byte) error {
+	batches, next := skipToMessages(batches, w.in.FetchOffset, a.Memory)
+	if !f.c.replicates { // a follower's fetch offset is an acknowledgement
+		w.in.FetchOffset = next
+	}
+	if len(batches) == 0 {
+		return nil
+	}
+	set, err := a.downConvert(batches, next, f.c.version())
+	if err != nil {
+		return err
+	}
+	if limit := int(w.in.MaxBytes); f.c.version() < boundedFetch && min(len(batches), len(set)) > limit {
+		set, w.truncated = limitMessages(set, limit)
+	}
+	response.Records, w.sizeBytes = protocol.BytesPart(set), len(set)
+	f.inMemory += int64(len(set))
+	return nil
+}
+
+// skipToMessages drops the leading batches that have no message at or after an offset, and returns the offset after
+// them. rest is empty if no complete batch remains.
+func skipToMessages(batches []byte, offset int64, memory record.Memory) (rest []byte, next int64) {
+	for {
+		h, batch, after, err := record.NextEntry(batches)
+		if err != nil {
+			return nil, offset
+		}
+		if hasMessage(h, batch, offset, memory) {
+			return batches, offset
+		}
+		batches, offset = after, max(offset, h.NextOffset())
+	}
+}
+
+// hasMessage is false for a control batch, and if compaction has removed all records at or after offset.
+func hasMessage(h record.Header, batch []byte, offset int64, memory record.Memory) bool {
+	switch {
+	case h.Magic < 2:
+		return true
+	case h.IsControl() || h.Count == 0:
+		return false
+	case h.BaseOffset >= offset:
+		return true
+	}
+	it, err := record.NewIterator(batch, record.IterOptions{SkipKV: true, Memory: memory})
+	if err != nil {
+		return true // the conversion reports the error
+	}
+	defer it.Close()
+	for it.Next() {
+		if it.Record().Offset >= offset {
+			return true
+		}
+	}
+	return it.Err() != nil
+}
+
+// limitMessages returns a copy of the messages that fit a limit. If none does, it returns the beginning of the first,
+// which tells the client to raise its fetch size.
+func limitMessages(set []byte, limit int) (_ []byte, partial bool) {
+	size := 0
+	for {
+		_, message, _, err := record.NextEntry(set[size:limit])
+		if err != nil {
+			break
+		}
+		size += len(message)
+	}
+	if size == 0 {
+		return bytes.Clone(set[:limit]), true
+	}
+	return bytes.Clone(set[:size]), false
+}
 
 // downConvert turns the batches read into the message sets that Fetch v0 and v1 (magic 0) and v2 and v3 (magic 1)
 // carry. Messages can be larger than their batches, so the set ends with the batch that reaches the size that was read.
@@ -24,7 +122,11 @@ func (a *API) downConvert(batches []byte, firstOffset int64, version int16) ([]b
 		if err != nil {
 			break // the last batch is incomplete
 		}
-		if set, err = record.DownConvert(set, batch, magic, firstOffset, record.IterOptions{Memory: a.Memory}); err != nil {
+		set, err = record.DownConvert(set, batch, magic, firstOffset, record.IterOptions{Memory: a.Memory})
+		if errors.Is(err, record.ErrUnsupportedCodec) && len(set) > 0 {
+			break // the client gets the error when it reaches this batch
+		}
+		if err != nil {
 			return nil, err
 		}
 		if len(set) >= limit {

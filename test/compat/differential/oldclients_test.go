@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"testing"
 	"time"
 
@@ -215,10 +216,11 @@ func (w *wireTest) oldProduce(t *testing.T) {
 // sameRecords fetches from both sides and compares what is in the batches: compressors differ in their bytes.
 //
 // A Kafka that converts cuts the last message where Tidemark sends it whole: what Kafka lacks at the end is not
-// compared.
+// compared. But if Kafka sends even a part of a message, Tidemark's set must not be empty.
 func (w *wireTest) sameRecords(t *testing.T, name string, f fetchSpec, version int16, changes ...change) {
 	t.Helper()
 	var lengths []int // of Kafka's sets
+	var sizes [2]int
 	decode := func(s *side, tree any) any {
 		var walk func(tree any) any
 		walk = func(tree any) any {
@@ -231,6 +233,7 @@ func (w *wireTest) sameRecords(t *testing.T, name string, f fetchSpec, version i
 							t.Fatal(err)
 						}
 						list := describeSet(set)
+						sizes[slices.Index(w.sides[:], s)] += len(set)
 						if s == w.sides[0] {
 							lengths = append(lengths, len(list))
 						} else if len(lengths) > 0 {
@@ -254,6 +257,9 @@ func (w *wireTest) sameRecords(t *testing.T, name string, f fetchSpec, version i
 		return walk(tree)
 	}
 	w.same(t, name, f.request(version), append([]change{decode}, changes...)...)
+	if sizes[0] > 0 && sizes[1] == 0 {
+		t.Errorf("%s, version %d: the response is empty, but Kafka's has %d bytes of records", name, version, sizes[0])
+	}
 }
 
 // describeSet lists batches and messages with their records.

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"tidemark/test/harness/proc"
@@ -34,4 +35,18 @@ func (k *Kafka) App(t testing.TB, name, main string, args ...string) *proc.Proce
 	with := &Kafka{libs: libs, classes: k.classes}
 	return proc.Start(t, name, "java", with.java(k.serverLog, append(jvm, "-Xmx256m"), "Runner",
 		append([]string{"guard", main}, args...)...)...)
+}
+
+// RunWithKafka08 runs a Java source file with the Scala clients of Kafka 0.8, whose jars it caches beside those of k.
+func (k *Kafka) RunWithKafka08(t testing.TB, source string, args ...string) proc.Result {
+	t.Helper()
+	libs := filepath.Join(filepath.Dir(k.libs), "clients-0.8.2.2")
+	err := produceOnce(libs, func(dir string) error {
+		return copyJars([]string{"org.apache.kafka:kafka_2.11:0.8.2.2"}, appDependency, dir)
+	})
+	if err != nil {
+		t.Fatalf("NOT TESTED WITH THE CLIENTS OF KAFKA 0.8: %v", err)
+	}
+	return proc.Run(t, "", "java", slices.Concat(quickStart, []string{"-cp", filepath.Join(libs, "*"),
+		"-Dlog4j.configuration=file:" + k.toolsLog + ".log4j.properties", source}, args)...)
 }
