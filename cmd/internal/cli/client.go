@@ -234,6 +234,8 @@ type Admin struct {
 	client      *kgo.Client
 	timeout     time.Duration
 	attempt     time.Duration
+	seeds       []string
+	seedChosen  bool         // see chooseSeed
 	controllers *controllers // nil: brokers are asked
 }
 
@@ -256,10 +258,10 @@ func NewQuietAdmin(env *Env, settings Properties) (*Admin, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Admin{env: env, settings: settings, client: client, timeout: call, attempt: min(request, call)}
+	a := &Admin{env: env, settings: settings, client: client, timeout: call, attempt: min(request, call),
+		seeds: client.OptValue(kgo.SeedBrokers).([]string)}
 	if settings["bootstrap.controllers"] != "" {
-		a.controllers = &controllers{env: env, prefix: logPrefix(AdminClient, settings),
-			addresses: slices.Clone(client.OptValue(kgo.SeedBrokers).([]string))}
+		a.controllers = &controllers{env: env, prefix: logPrefix(AdminClient, settings), addresses: slices.Clone(a.seeds)}
 	}
 	return a, nil
 }
@@ -329,6 +331,7 @@ func askWith[R kmsg.Response](ctx context.Context, a *Admin, call string, reques
 // sending the requests for the controller to the same broker.
 func (a *Admin) try(ctx context.Context, request kmsg.Request, send func(context.Context) (kmsg.Response, error),
 ) (kmsg.Response, error) {
+	a.chooseSeed(ctx)
 	began, limit := time.Now(), a.attempt
 	if timed, ok := request.(kmsg.TimeoutRequest); ok {
 		limit = max(limit, time.Duration(timed.Timeout())*time.Millisecond)
@@ -336,10 +339,33 @@ func (a *Admin) try(ctx context.Context, request kmsg.Request, send func(context
 	limited, cancel := context.WithTimeout(ctx, limit+patience)
 	defer cancel()
 	response, err := send(limited)
+	if err != nil && a.seedChosen {
+		a.seedChosen = false
+		_ = a.client.UpdateSeedBrokers(a.seeds...) // it has accepted them before
+	}
 	if err != nil && a.controllers == nil && time.Since(began) >= a.attempt {
 		a.refreshBrokers(ctx)
 	}
 	return response, err
+}
+
+// chooseSeed limits the client to the first bootstrap server that responds promptly, until a request fails. The client
+// library keeps rotating through its seeds, so a frozen one would stall requests even after the brokers are known.
+func (a *Admin) chooseSeed(ctx context.Context) {
+	if a.seedChosen || len(a.seeds) == 1 || a.controllers != nil {
+		return
+	}
+	for i, seed := range a.client.SeedBrokers() {
+		brief, cancel := context.WithTimeout(ctx, patience)
+		_, err := seed.Request(brief, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+		cancel()
+		if err == nil {
+			a.seedChosen = a.client.UpdateSeedBrokers(a.seeds[i]) == nil
+		}
+		if err == nil || Refusal(err) != nil {
+			return
+		}
+	}
 }
 
 // refreshBrokers asks one broker after the other which ones are up, until one answers or fails at once.

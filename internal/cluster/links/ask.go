@@ -87,9 +87,9 @@ func (c *caller) refusal(code int16) error {
 	}
 }
 
-// askJava learns the epoch from the refusal of a Fetch. That Fetch has no replica id, because Java would count it as an
-// acknowledgement.
-func (c *caller) askJava(ctx context.Context, answer *Contact) error {
+// askForLeader sends a Fetch whose rejection names the leader and its epoch. That Fetch has no replica id, because Java
+// would count it as an acknowledgement.
+func (c *caller) askForLeader(ctx context.Context) (*kmsg.FetchResponse, error) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.CurrentLeaderEpoch, p.LastFetchedEpoch = 0, 0
 	req := kmsg.NewPtrFetchRequest()
@@ -98,14 +98,22 @@ func (c *caller) askJava(ctx context.Context, answer *Contact) error {
 		{Topic: kafka.MetadataTopic, TopicID: kafka.MetadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	resp, err := c.conn.Request(ctx, req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	fetched := resp.(*kmsg.FetchResponse)
 	if err := c.refusal(fetched.ErrorCode); err != nil {
-		return err
+		return nil, err
 	}
 	if len(fetched.Topics) != 1 || len(fetched.Topics[0].Partitions) != 1 {
-		return errOtherAnswer
+		return nil, errOtherAnswer
+	}
+	return fetched, nil
+}
+
+func (c *caller) askJava(ctx context.Context, answer *Contact) error {
+	fetched, err := c.askForLeader(ctx)
+	if err != nil {
+		return err
 	}
 	known := fetched.Topics[0].Partitions[0].CurrentLeader
 	if known.LeaderEpoch < 0 {

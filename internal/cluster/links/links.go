@@ -1,13 +1,15 @@
 // Package links connects a controller to the other controllers. It carries the messages of package voter, and keeps
 // asking each node about itself, so that the controller knows who leads, who runs Java and who is gone.
 //
-// All methods are safe for concurrent use, and only [Set.Probe] and [Set.Close] wait for the network.
+// All methods are safe for concurrent use, and only [Set.Probe], [Set.LeaderHint] and [Set.Close] wait for the network.
 package links
 
 import (
 	"context"
 	"maps"
+	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -206,4 +208,15 @@ func (s *Set) Probe(ctx context.Context, address string) (Contact, error) {
 	c := s.caller(address)
 	defer c.conn.Close()
 	return c.ask(ctx, nil)
+}
+
+// LeaderHint asks the controller at an address where its leader listens. It returns "" if there is no such response.
+func (s *Set) LeaderHint(ctx context.Context, address string) string {
+	c := s.caller(address)
+	defer c.conn.Close()
+	response, err := c.askForLeader(ctx)
+	if err != nil || len(response.Brokers) == 0 {
+		return ""
+	}
+	return net.JoinHostPort(response.Brokers[0].Host, strconv.Itoa(int(response.Brokers[0].Port)))
 }

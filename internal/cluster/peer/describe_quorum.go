@@ -10,8 +10,14 @@ import (
 	"tidemark/internal/kafka"
 )
 
+// Quorum is the state of the metadata log, with the endpoints of its voters.
+type Quorum struct {
+	kmsg.DescribeQuorumResponseTopicPartition
+	Nodes []kmsg.DescribeQuorumResponseNode // empty before Kafka 3.9
+}
+
 // DescribeQuorum returns the answer of an active controller. Any other fails with kerr.NotLeaderForPartition.
-func (c *Conn) DescribeQuorum(ctx context.Context) (*kmsg.DescribeQuorumResponseTopicPartition, error) {
+func (c *Conn) DescribeQuorum(ctx context.Context) (*Quorum, error) {
 	resp, err := c.Request(ctx, &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: kafka.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}})
 	if err != nil {
@@ -24,6 +30,6 @@ func (c *Conn) DescribeQuorum(ctx context.Context) (*kmsg.DescribeQuorumResponse
 	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != 1 {
 		return nil, errors.New("the answer does not describe the metadata log")
 	}
-	p := &answer.Topics[0].Partitions[0]
-	return p, kerr.ErrorForCode(p.ErrorCode)
+	p := answer.Topics[0].Partitions[0]
+	return &Quorum{p, answer.Nodes}, kerr.ErrorForCode(p.ErrorCode)
 }

@@ -60,6 +60,7 @@ type Node struct {
 	tokens      atomic.Uint64 // the last one of a confirmation
 	seenEpoch   atomic.Int32  // the highest that SawEpoch has got
 	resigned    atomic.Bool
+	leaderHints await.Value[[]string] // see collectLeaderHints
 
 	warnOfFormatting sync.Once
 
@@ -121,7 +122,7 @@ func newNode(o NodeOptions) *Node {
 // versions are those that it serves.
 func (n *Node) Start(own Requester, versions []protocol.Range) {
 	n.own, n.versions = own, versions
-	n.run(n.takePart, n.publishAll, n.holdOffices, n.snapshotPromptly, n.introduce, n.logChanges)
+	n.run(n.takePart, n.publishAll, n.holdOffices, n.snapshotPromptly, n.introduce, n.logChanges, n.collectLeaderHints)
 }
 
 // Close ends the node and closes its log. A second call does nothing.

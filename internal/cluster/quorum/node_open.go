@@ -81,6 +81,7 @@ func (n *Node) open() error {
 	if err != nil {
 		return err
 	}
+	n.learnControllers(whole)
 	n.log.ReserveFor(whole.Image())
 	if n.asVoter.Static, err = n.staticVoters(before, whole.Voters()); err != nil {
 		return err

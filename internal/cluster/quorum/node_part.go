@@ -118,7 +118,7 @@ func (n *Node) keepLinks(voters []int32) {
 	var seeds []string
 	r, p := n.reign.Get(), n.currentPart()
 	if n.options.Joins && (r.leader == metalog.None || p.standing != Voting) {
-		seeds = n.remote.configured()
+		seeds = n.seeds()
 	}
 	n.links.Keep(addresses, slices.DeleteFunc(seeds, func(a string) bool { return a == n.address() }), r.leader)
 }

@@ -41,6 +41,7 @@ type Observer struct {
 	applied await.Value[int64]
 	decided atomic.Int64
 	voters  await.Value[metalog.Voters] // of the image, or of the snapshot before the first one
+	logged  await.Value[[]string]       // the addresses of the controllers in the metadata log
 	trouble await.Value[error]          // why no controller is followed
 	current atomic.Bool                 // the log has reached the high watermark of a controller
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -29,6 +30,7 @@ type fetcher struct {
 	as      identity
 	address string
 	conn    *peer.Conn
+	listed  []string // the addresses of the voters, as the active controller last described them
 
 	epoch         int32     // the newest leader epoch that a controller has named
 	highWatermark int64     // from the last answer; a controller answers at once when it has a higher one
@@ -145,11 +147,11 @@ func (f *fetcher) otherCluster() error {
 		"if the controller has lost its disk, restore it from a broker's %s",
 		f.address, f.remote.ClusterID, kerr.InconsistentClusterID, folder)
 	old := f.active.Get()
-	if old == nil {
+	if old == nil && slices.Contains(f.remote.configured(), f.address) { // an address from the log may be outdated
 		return fmt.Errorf("%w\notherwise correct the controllers' addresses, or format an empty log directory with the "+
 			"id that `kafka-cluster cluster-id` prints", err)
 	}
-	if old.address == f.address { // forwarded requests carry no cluster id
+	if old != nil && old.address == f.address { // forwarded requests carry no cluster id
 		f.active.Set(&activeController{versions: old.versions})
 		old.close()
 	}

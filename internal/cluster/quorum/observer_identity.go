@@ -113,6 +113,7 @@ func (f *fetcher) askVoters() (voters []int32, static bool, err error) {
 	if err != nil {
 		return nil, false, fmt.Errorf("ask %s for the voters: %w", f.address, err)
 	}
+	f.learnVoters(p.Nodes)
 	static = true
 	for _, v := range p.CurrentVoters {
 		voters, static = append(voters, v.ReplicaID), static && v.ReplicaDirectoryID == kafka.ZeroUUID

@@ -40,6 +40,7 @@ func (ob *Observer) open() (metalog.State, error) {
 	ob.found = metadata.NewImage()
 	if whole, err := ob.replayAside(); err == nil {
 		ob.found = whole.Image()
+		ob.learnControllers(whole)
 	}
 	return state, nil
 }
@@ -48,6 +49,7 @@ func (ob *Observer) open() (metalog.State, error) {
 func (ob *Observer) restartReplay(r *metalog.Replay) {
 	ob.replay, ob.reloaded = r, true
 	ob.voters.Set(r.Voters())
+	ob.learnControllers(r)
 }
 
 // replayAside replays the whole log, committed or not, apart from the observer's own replay.

@@ -91,5 +91,6 @@ func (ob *Observer) nextImage() (*metadata.Delta, error) {
 		d, ob.reloaded = metadata.Between(ob.Image(), d.Image()), false
 	}
 	ob.voters.Set(ob.replay.Voters())
+	ob.learnControllers(ob.replay)
 	return d, nil
 }

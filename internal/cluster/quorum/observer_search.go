@@ -7,7 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"tidemark/internal/base/await"
+	"tidemark/internal/cluster/metalog"
+	"tidemark/internal/kafka/metadata"
 )
 
 const (
@@ -104,13 +108,40 @@ func (ob *Observer) VoterAddresses() map[int32]string {
 	return addresses
 }
 
-// candidates returns the configured addresses of the controllers, and those of the voters in the log.
-func (ob *Observer) candidates() []string {
-	list := ob.remote.configured()
-	for _, voter := range ob.voters.Get().List {
-		if address := ob.remote.addressIn(voter.Endpoints); address != "" && !slices.Contains(list, address) {
+// candidates returns every address at which a controller may listen, beginning with the configured ones.
+func (f *fetcher) candidates() []string {
+	list := f.remote.configured()
+	for _, address := range slices.Concat(f.listed, f.logged.Get()) {
+		if address != "" && !slices.Contains(list, address) {
 			list = append(list, address)
 		}
 	}
 	return list
+}
+
+// learnControllers takes the addresses of the voters from the log. The log of a static quorum does not list them, so
+// the registrations of the controllers stand in.
+func (ob *Observer) learnControllers(r *metalog.Replay) {
+	var addresses []string
+	for _, voter := range r.Voters().List {
+		addresses = append(addresses, ob.remote.addressIn(voter.Endpoints))
+	}
+	if len(addresses) == 0 {
+		for c := range r.Image().Controllers() {
+			for _, e := range c.Endpoints {
+				addresses = ob.remote.appendLearned(addresses, c.ID, e)
+			}
+		}
+	}
+	ob.logged.Set(addresses)
+}
+
+// learnVoters takes addresses from the active controller, which also knows the voters that have not registered yet.
+func (f *fetcher) learnVoters(nodes []kmsg.DescribeQuorumResponseNode) {
+	f.listed = nil
+	for _, n := range nodes {
+		for _, l := range n.Listeners {
+			f.listed = f.remote.appendLearned(f.listed, n.NodeID, metadata.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port})
+		}
+	}
 }

@@ -410,3 +410,26 @@ func TestEnvelopeNamesTheClient(t *testing.T) {
 	_, err = a.Forward(t.Context(), client, h, nil)
 	wantError(t, err, ErrClosed)
 }
+
+// The log may name an address that another cluster has taken since.
+func TestObserverStartsDespiteAnOutdatedRegistration(t *testing.T) {
+	s, fsys := newStage(t, "a"), vfs.NewMem()
+	s.do(func() {
+		s.leader = 100
+		s.add(&metadata.RegisterControllerRecord{ControllerID: 101, EndPoints: []metadata.Endpoint{
+			{Host: "127.0.0.1", Port: netip.MustParseAddrPort(s.addresses[101]).Port()}}}).commit()
+	})
+	a := s.observe(fsys)
+	a.expect("+a")
+	must.Succeed(t, a.Close())
+	var asked atomic.Bool
+	amend(s, func(node int32, _ kmsg.Request, resp *kmsg.FetchResponse) {
+		if node == 101 {
+			asked.Store(true)
+			resp.ErrorCode = kerr.InconsistentClusterID.Code
+		} else if !asked.Load() {
+			resp.ErrorCode = kerr.BrokerNotAvailable.Code
+		}
+	})
+	s.observe(fsys).expect("+a")
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/cluster/peer"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 )
 
@@ -45,6 +46,15 @@ func (r Remote) configured() []string {
 		}
 	}
 	return list
+}
+
+// appendLearned appends the address of an endpoint on the controllers' listener, unless the settings give one for that
+// controller.
+func (r Remote) appendLearned(addresses []string, id int32, e metadata.Endpoint) []string {
+	if r.Voters[id] != "" || e.Host == "" || !strings.EqualFold(e.Name, r.Listener) {
+		return addresses
+	}
+	return append(addresses, e.Address())
 }
 
 // endpointsOf returns the address of a static voter as its only endpoint, or nil.
