@@ -109,7 +109,11 @@ func TestOnlyAnOnlineLeaderServesRequests(t *testing.T) {
 		_, errs["LowWatermark"] = p.LowWatermark()
 		_, errs["LeaderHighWatermark"] = p.LeaderHighWatermark(0)
 		_, errs["Leading"] = p.Leading()
-		_, errs["Producers"] = p.Producers()
+		if _, err := p.Producers(); !errors.Is(want, ErrNotLeader) {
+			errs["Producers"] = err
+		} else if err != nil {
+			t.Errorf("a follower does not describe its producers: %v", err)
+		}
 		_, errs["BeginVerification"] = p.BeginVerification(7, 0, 0, false)
 		for name, err := range errs {
 			w.expectError(name, err, want)
