@@ -85,7 +85,7 @@ func foreseeService(ctx context.Context, b *base, dirs *disks, image *metadata.I
 	}
 	b.fds.WarnOfLimit(len(folders))
 	if b.tiers != nil {
-		b.dry.Skip("whether remote storage answers, and has the remote segments", "a start does not ask it; tidemark log "+
+		b.dry.Skip("whether remote storage answers, and has the remote segments", "this check does not ask it; tidemark log "+
 			"verify does, with this --config and the log directories")
 	}
 	if len(folders) > 0 {

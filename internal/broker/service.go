@@ -89,7 +89,7 @@ func newService(b *base, dirs *disks, o serviceOptions) *service {
 	s.replicas = replica.NewManager(replica.Options{NodeID: b.config().NodeID, Dirs: dirs.Logs(),
 		TopicConfig: b.settings.Topic, Timer: replica.RealTimer, Leadership: s.coordinators.Leadership,
 		Logger: b.loggers.Logger(loggers.Replica), Cluster: o.replication, Tier: b.tiers.ForReplicas(),
-		Clock:        time.Now,
+		Admit: b.tiers.Admit(), Clock: time.Now,
 		TierSettings: func() replica.TierSettings { return tiers.ReadSettings(b.settings.Node()) }})
 	b.tiers.Read(s.replicas, o.connect)
 	b.stops.call(endWaits, s.replicas.EndWaits)
@@ -166,5 +166,6 @@ func (s *service) scheduleHighWatermarks() {
 // needs no other.
 func (s *service) startTiering(controllerSilence func() time.Duration) error {
 	return s.base.tiers.Work(tiers.Leader{Replicas: s.replicas, Logs: s.dirs.Logs(), Home: s.dirs.Home().Path,
+		ClusterID: s.o.clusterID, Controller: s.o.metadata,
 		ControllerSilence: controllerSilence, CreateTopic: s.api.CreateOwnTopic})
 }

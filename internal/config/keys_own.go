@@ -12,6 +12,17 @@ const (
 // RemoteCacheKey sizes the cache of what was downloaded from the store.
 const RemoteCacheKey = "tidemark.remote.cache.bytes"
 
+// RemoteRecoveryKey says what a broker does if its bucket has records or an owner that the cluster does not know.
+const RemoteRecoveryKey = "tidemark.remote.recovery"
+
+// The values of RemoteRecoveryKey.
+const (
+	RecoveryNone     = "none"
+	RecoveryBucket   = "bucket"
+	RecoveryLocal    = "local"
+	RecoveryRehearse = "rehearse"
+)
+
 // slowLookupKey is the only own key that can change while the broker runs. Kafka stores it like any unknown key.
 const slowLookupKey = "tidemark.lookup.slow.ms"
 
@@ -47,6 +58,10 @@ var ownKeys = []Definition{
 	key(RemoteCacheKey, Long, "134217728", atLeast(16<<20), Medium,
 		"With tiered storage: memory in bytes for all that is downloaded from the store, in addition to "+
 			"tidemark.memory.bytes."),
+	key(RemoteRecoveryKey, String, RecoveryNone, oneOf(RecoveryNone, RecoveryBucket, RecoveryLocal, RecoveryRehearse),
+		Medium, "For one start with tiered storage, if the bucket is ahead of the logs or has another owner: bucket "+
+			"continues after the bucket's records, local continues after the local ones, and rehearse is like bucket but "+
+			"never changes the bucket."),
 	key("tidemark.scrub.bytes.per.second", Long, "20971520", atLeast(1), Low,
 		"Maximum bytes per second that the background check of segments reads."),
 	key("tidemark.scrub.interval.ms", Long, "3600000", atLeast(0), Low,

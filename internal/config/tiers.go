@@ -19,6 +19,8 @@ type Tiers struct {
 	// elsewhere. They are valid only if Enabled is set and [Node.CheckTiers] passes.
 	Store    tier.Settings
 	Metadata TierMetadata
+	// Recovery is the static value of [RemoteRecoveryKey].
+	Recovery string
 
 	TaskInterval    time.Duration
 	RetryBackoff    time.Duration
@@ -102,6 +104,7 @@ func (n *Node) readPlugins() *pluginSettings {
 	var storeErr, metadataErr error
 	p.Store, storeErr = storeReader{prefix: n.text(storePrefixKey), props: n.static}.read()
 	p.Store.CacheBytes = n.long(RemoteCacheKey)
+	p.Recovery = n.text(RemoteRecoveryKey)
 	p.Metadata, metadataErr = tierMetadata(n.text(metadataPrefixKey), n.static)
 	p.err = firstError(checkManager(n.text(managerKey)), checkMetadataManager(n.text(metadataManagerKey)), storeErr,
 		metadataErr)

@@ -68,6 +68,23 @@ func (n *Node) logDefaults() map[string]value {
 	return values
 }
 
+// DynamicTopicDefaults returns the topic configs whose defaults come from dynamic broker configs, with their values.
+func (n *Node) DynamicTopicDefaults() map[string]string {
+	configs := map[string]string{}
+	for name, synonym := range topicSynonyms {
+		if slices.ContainsFunc(brokerSynonyms(synonym), n.isSetDynamically) {
+			configs[name] = n.topicDefaults[name].canonical()
+		}
+	}
+	return configs
+}
+
+func (n *Node) isSetDynamically(name string) bool {
+	_, cluster := n.dynamicDefault[name]
+	_, own := n.dynamicBroker[name]
+	return cluster || own
+}
+
 // TopicDefaults returns Kafka's default settings of a log with the topic configs in overrides applied. It serves
 // programs that have no broker settings. Like [Node.Topic], it ignores unknown keys, which [CheckTopicConfigs] refuses.
 func TopicDefaults(overrides map[string]string) (commitlog.Config, error) {

@@ -67,6 +67,10 @@ func TestTieredReplicas(t *testing.T) {
 	runAndVerify(t, cluster.Options{Brokers: cluster.AllGo, Tiered: true}, scenario.TieredReplicas)
 }
 
+func TestTieredClusterFromBackups(t *testing.T) {
+	runAndVerify(t, cluster.Options{Combined: cluster.AllGo, Tiered: true}, scenario.TieredBackups)
+}
+
 func TestSharedTiers(t *testing.T) {
 	simulate(t, trial.Seed(t), scenario.SharedTiersOptions(cluster.Go), scenario.SharedTiers)
 }

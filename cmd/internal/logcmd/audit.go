@@ -100,7 +100,7 @@ func (o *options) matchesTopic(name string) bool {
 func (o *options) audit(ctx context.Context, dirs []string, f auditFlags, apply bool,
 	use func(*audit.Result) error) error {
 	run := func(source audit.Source) error {
-		f.Source, f.Now, f.Progress = source, o.env.Now(), o.bytesProgress
+		f.Source, f.Now, f.Progress, f.History = source, o.env.Now(), o.bytesProgress, o.history
 		result, err := audit.Run(ctx, f.Options)
 		if err != nil {
 			return err
@@ -161,6 +161,9 @@ func remoteVerdict(s *audit.Summary) string {
 		text[0] += ", with " + phrase.Count(s.Records, "record")
 	} else {
 		text[0] += ", but not read (--deep)"
+	}
+	if s.LeftOut > 0 {
+		text = append(text, phrase.Count(int64(s.LeftOut), "remote segment")+" with records that are not in the logs")
 	}
 	if alone := s.Partitions - s.Compared; alone > 0 {
 		text = append(text, phrase.Count(int64(alone), "partition")+" without the metadata topic")

@@ -49,6 +49,7 @@ func (o *options) openBucket(ctx context.Context, arg string) (*mount.Place, err
 	}
 	place, err := mount.Locate(ctx, vfs.OS(), arg, s, connect.Bucket)
 	if err == nil {
+		place.History, place.ListAll = o.history, o.tiers.listAll
 		o.tiers.stores = append(o.tiers.stores, place.Store)
 	}
 	return place, err

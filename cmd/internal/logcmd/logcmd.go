@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/storage/tier/catalog"
 	"tidemark/vfs"
 )
 
@@ -63,6 +64,8 @@ type options struct {
 	set    []string
 	config string
 
+	history []string
+
 	ctx        context.Context   // of the subcommand
 	properties map[string]string // of config, once it is read
 	tiers      tiers
@@ -107,6 +110,10 @@ func Command(env *cli.Env) *cobra.Command {
 		cobra.ShellCompDirectiveNoFileComp))
 	f.StringVar(&o.config, "config", "",
 		"`FILE` with the broker's settings (server.properties): defaults for topics, and remote storage")
+	f.StringSliceVar(&o.history, "history", nil,
+		"`WHICH` history, if a bucket holds several: latest, longest, or the segment ids that ls prints")
+	_ = c.RegisterFlagCompletionFunc("history", cobra.FixedCompletions([]string{catalog.Latest, catalog.Longest},
+		cobra.ShellCompDirectiveNoFileComp))
 	for _, add := range []func(*options) *cobra.Command{
 		listCommand, findCommand, catCommand, verifyCommand, repairCommand, statsCommand, txnsCommand,
 		exportCommand, cacheCommand, reportCommand, histogramCommand,
@@ -156,6 +163,9 @@ func (o *options) printingErrors(step func(*cobra.Command, []string) error) func
 		c.SetContext(o.withLongRetries(c.Context()))
 		o.ctx = c.Context()
 		defer o.tiers.close()
+		if err := catalog.Choice(o.history).Check(); err != nil {
+			return o.fail(fmt.Errorf("--history: %w", err))
+		}
 		err := step(c, args)
 		partial := o.finishOmitted()
 		return o.fail(cmp.Or(o.stdout.failed, err, partial))

@@ -40,14 +40,18 @@ that are open at the end are aborted. Compacted topics, committed offsets, users
 in a bucket.
 
 The new node deletes from the bucket as the old cluster did, so the two must never both run.
---apply asks you to confirm that, unless you give --old-cluster-is-gone. Only to read a bucket, use
-"tidemark serve --read-only" instead.
+--apply asks you to confirm that, unless you give --old-cluster-is-gone. To practice beside a
+running cluster, give --rehearse instead: that node reads the bucket, but never changes it.
+
+If the bucket holds several histories of a partition, as after an unclean election, the command
+lists them, and --apply needs --history. The node never deletes the segments that it leaves out.
 
 --json: objects of type "configChange", "restoredTopic", "restored", "action" and "warning", and a
 "summary".` + rescueExit
 
 const restoreExample = `  tidemark log restore --config server.properties s3://shelf/kafka /var/lib/tidemark
   tidemark log restore --apply --old-cluster-is-gone s3://shelf/kafka /var/lib/tidemark
+  tidemark log restore --apply --rehearse s3://shelf/kafka /var/tmp/rehearsal
   tidemark log restore --apply --topic orders --set retention.ms=-1 /mnt/shelf /var/lib/tidemark`
 
 func restoreCommand(o *options) *cobra.Command {
@@ -63,6 +67,9 @@ func restoreCommand(o *options) *cobra.Command {
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
+			if gone && to.Rehearse {
+				return errors.New("give either --rehearse or --old-cluster-is-gone")
+			}
 			if to.Confirm = o.confirmGone; gone {
 				to.Confirm = func() error { return nil }
 			}
@@ -72,6 +79,7 @@ func restoreCommand(o *options) *cobra.Command {
 	f := c.Flags()
 	f.BoolVar(&apply, "apply", false, "make the node")
 	f.BoolVar(&gone, "old-cluster-is-gone", false, "confirm that no broker of the old cluster will use the bucket again")
+	f.BoolVar(&to.Rehearse, "rehearse", false, "make a node that never changes the bucket, so the old cluster can run on")
 	f.BoolVar(&to.KeepDeleted, "keep-deleted", false, "also restore the segments below the log start offset")
 	f.StringVar(&to.ClusterID, "cluster-id", "", "the cluster `ID` of the node (default: a new one)")
 	noFiles(c, "cluster-id")
@@ -88,7 +96,7 @@ func (o *options) restore(ctx context.Context, address, dir string, to rescue.Re
 	if err := cmp.Or(o.findRestored(ctx, address, &to), o.readRestoredServer(&to)); err != nil {
 		return err
 	}
-	to.Random = rand.Reader
+	to.Random, to.History = rand.Reader, o.history
 	to.Hostname, _ = os.Hostname()
 	o.config, o.properties = "", nil // they may be those of a controller, or of the store alone
 	done := false
@@ -153,7 +161,7 @@ func (o *options) confirmGone() error {
 	const risk = "two clusters on one key prefix delete each other's objects"
 	if o.json || !cli.IsTerminal(o.env.Stdin) {
 		return errors.New("nothing was written: " + risk + ", so confirm with --old-cluster-is-gone that no broker of " +
-			"the old one will run again")
+			"the old one will run again, or give --rehearse")
 	}
 	fmt.Fprintf(o.env.Stderr, "Careful: %s. Is the old one gone for good? Type yes: ", risk)
 	answer, _ := bufio.NewReader(o.env.Stdin).ReadString('\n') // anything else is a no

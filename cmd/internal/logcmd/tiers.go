@@ -2,6 +2,7 @@ package logcmd
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -22,6 +23,7 @@ type tiers struct {
 	buckets map[string][]target.Target // by argument
 	said    map[string]bool
 	stores  []*objects.Store
+	listAll bool // the subcommand accounts for every segment in a bucket
 }
 
 // close ends the downloads that read ahead.
@@ -95,6 +97,9 @@ func (o *options) resolveBothTiers(args []string) ([]target.Target, error) {
 			return slices.ContainsFunc(remote, func(other target.Target) bool { return other.Dir == t.Dir })
 		})...)
 	}
+	if len(o.history) > 0 && len(o.tiers.buckets) == 0 {
+		return nil, errors.New("--history needs the address of a bucket, because a log directory has only one history")
+	}
 	local, err := o.resolve(dirs)
 	return append(local, remote...), err
 }
@@ -152,6 +157,13 @@ func (o *options) keep(m mount.Mounted) target.Target {
 	o.tiers.mounted[m.Target.Dir] = m
 	if m.Unusable != nil {
 		o.sayOnce("warning: %s: %v; reading every manifest instead", m.Target.Name(), m.Unusable)
+	}
+	for _, b := range m.Others {
+		o.omit(m.Target.OmitOffsets(target.OtherHistory, b[0].StartOffset, b[len(b)-1].EndOffset+1,
+			"leaving out another history of %v", b))
+	}
+	if len(m.BelowStart) > 0 && o.tiers.listAll {
+		o.sayOnce("note: %s: below the log start offset, leaving out %v", m.Target.Name(), m.BelowStart)
 	}
 	for _, g := range m.Gaps {
 		o.omit(m.Target.OmitOffsets(target.Gap, g.From, g.To,

@@ -101,6 +101,10 @@ func (f *Found) addRemote(b bucketDir, place *mount.Place, l mount.Loaded) error
 	if p.Unusable != nil {
 		f.log.Warn("read every manifest instead of the catalog", "partition", l.Name.String(), "error", p.Unusable)
 	}
+	for _, other := range p.Others {
+		f.log.Warn("the bucket holds another history, which is not served; tidemark log restore --rehearse makes a node "+
+			"of it", "partition", l.Name.String(), "history", other.String())
+	}
 	f.warnOfGaps(l.Name, catalog.Gaps(p.Pieces))
 	f.tier.fixed[partitionKey{p.ID.TopicID, p.ID.Partition}] = commitlog.Copied{Segments: p.Remotes(place.Store),
 		Highest: p.EndOffset - 1}

@@ -14,12 +14,15 @@ import (
 	"tidemark/internal/base/await"
 	"tidemark/internal/base/network"
 	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/peer"
+	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/cluster/tiering"
 	"tidemark/internal/cluster/tierlog"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logdir"
 	"tidemark/internal/storage/tier"
@@ -93,6 +96,14 @@ func (s *Storage) ForReplicas() replica.Tier {
 	return s.Manager
 }
 
+// Admit returns what keeps a leader from reusing the offsets of remote segments.
+func (s *Storage) Admit() replica.Admit {
+	if s == nil {
+		return nil
+	}
+	return s.Manager.Admit
+}
+
 // Follow takes a change of the metadata. It comes before the replicas get it; see [tiering.Manager.Follow].
 func (s *Storage) Follow(d *metadata.Delta, image *metadata.Image) {
 	if s != nil {
@@ -124,8 +135,10 @@ func (s *Storage) Read(replicas *replica.Manager, connect func(*metadata.Broker,
 
 // Leader holds what a broker needs to copy and delete segments.
 type Leader struct {
-	Replicas *replica.Manager
-	Logs     *logdir.Set
+	ClusterID  string
+	Controller quorum.Door
+	Replicas   *replica.Manager
+	Logs       *logdir.Set
 	// Home is the directory of the metadata log.
 	Home string
 	// ControllerSilence is nil on a node that needs no other.
@@ -140,6 +153,11 @@ func (s *Storage) Work(l Leader) error {
 	}
 	err := s.Manager.Start(tiering.Options{NodeID: s.settings.Broker().NodeID, Journal: s.Journal, Replicas: l.Replicas,
 		Folders: l.Logs, Config: s.config, TopicConfig: s.settings.Topic, KeepDeleted: s.keepDeleted,
+		ClusterID: l.ClusterID, Recovery: s.recovery(l.Home), DiskIdentity: s.diskIdentity(l),
+		DynamicDefaults: func() map[string]string { return s.settings.Node().DynamicTopicDefaults() },
+		AlterPartition: func(ctx context.Context, c controller.AlterPartition) (controller.AlterPartitionResult, error) {
+			return quorum.Ask[controller.AlterPartitionResult](ctx, l.Controller, c, auth.Anonymous)
+		},
 		Confirmed: func() bool { return l.ControllerSilence == nil || l.ControllerSilence() == 0 },
 		FS:        s.fs, Dir: l.Home, Clock: time.Now, Logger: s.log})
 	if err != nil {

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"math"
 	"slices"
 
 	"tidemark/internal/kafka"
@@ -22,7 +23,13 @@ type ISRProposal struct {
 	PartitionEpoch      int32
 	ISR                 []ISRMember
 	LeaderRecoveryState int8
+	// MinLeaderEpoch, if it is above LeaderEpoch, asks for that leader epoch instead of a new ISR. A cluster that was
+	// restored from backups needs it to skip the epochs that its remote segments already use. Kafka has no such field.
+	MinLeaderEpoch int32
 }
+
+// MinLeaderEpochTag is the tagged field of a partition in an AlterPartition request that carries MinLeaderEpoch.
+const MinLeaderEpochTag = 10_000
 
 // ISRMember is a replica with the broker epoch of its last fetch, or -1 if that is unknown.
 type ISRMember struct {
@@ -73,6 +80,12 @@ func (d *decider) alterPartition(sender int32, proposal ISRProposal) (*metadata.
 	if err := proposal.check(sender, p); err != nil {
 		return nil, err
 	}
+	if proposal.MinLeaderEpoch > p.LeaderEpoch {
+		raised := *p
+		raised.LeaderEpoch, raised.PartitionEpoch = proposal.MinLeaderEpoch, p.PartitionEpoch+1
+		d.records = append(d.records, raised.Record(t.ID, proposal.Partition, d.level))
+		return &raised, nil
+	}
 	for _, m := range proposal.ISR {
 		if !d.isActive(m.BrokerID) || m.BrokerEpoch != -1 && m.BrokerEpoch != d.Image.Broker(m.BrokerID).Epoch {
 			return nil, ErrIneligibleReplica
@@ -106,7 +119,7 @@ func (r ISRProposal) check(sender int32, p *metadata.Partition) error {
 		return ErrNotController
 	case r.LeaderEpoch < p.LeaderEpoch:
 		return ErrFencedLeaderEpoch
-	case sender != p.Leader:
+	case sender != p.Leader, r.MinLeaderEpoch > math.MaxInt32/2:
 		return ErrInvalidRequest
 	case r.PartitionEpoch < p.PartitionEpoch:
 		return ErrInvalidUpdateVersion

@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/wire"
 )
 
 // maxAssignments is the most partitions that a controller accepts in one AssignReplicasToDirs.
@@ -70,6 +71,9 @@ func (ob *Observer) alterPartition(ctx context.Context, c controller.AlterPartit
 func wireProposal(p controller.ISRProposal) kmsg.AlterPartitionRequestTopicPartition {
 	out := kmsg.AlterPartitionRequestTopicPartition{Partition: p.Partition, LeaderEpoch: p.LeaderEpoch,
 		PartitionEpoch: p.PartitionEpoch, LeaderRecoveryState: p.LeaderRecoveryState}
+	if p.MinLeaderEpoch > 0 {
+		out.UnknownTags.Set(controller.MinLeaderEpochTag, wire.AppendInt32(nil, p.MinLeaderEpoch))
+	}
 	for _, m := range p.ISR {
 		out.NewISR = append(out.NewISR, m.BrokerID)
 		out.NewEpochISR = append(out.NewEpochISR,

@@ -21,12 +21,17 @@ type AppendOptions struct {
 	TransactionVersion int16
 }
 
+var notAppended = commitlog.AppendInfo{BaseOffset: -1, LastOffset: -1, LogAppendTime: -1, LogStartOffset: -1}
+
 // Append appends one magic-2 batch, which is rewritten in place, to the leader's log and moves the high watermark.
 // For acks=all, the caller then waits for [Partition.Replicated].
 //
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrNotEnoughReplicas, *logdir.OfflineError,
-// and those of commitlog.Log.AppendAsLeader.
+// ErrBehindTier, and those of commitlog.Log.AppendAsLeader.
 func (p *Partition) Append(batch []byte, o AppendOptions) (commitlog.AppendInfo, error) {
+	if err := p.checkTier(o); err != nil {
+		return notAppended, err
+	}
 	var header [record.HeaderSize]byte // an append overwrites it, and a second try needs the client's
 	copy(header[:], batch)
 	info, err := p.appendLocked(batch, o)
@@ -46,15 +51,14 @@ func (p *Partition) Append(batch []byte, o AppendOptions) (commitlog.AppendInfo,
 }
 
 func (p *Partition) appendLocked(batch []byte, o AppendOptions) (commitlog.AppendInfo, error) {
-	refused := commitlog.AppendInfo{BaseOffset: -1, LastOffset: -1, LogAppendTime: -1, LogStartOffset: -1}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	log, err := p.leaderLog(o.LeaderEpoch)
 	if err != nil {
-		return refused, err
+		return notAppended, err
 	}
 	if o.AllInSync && !p.state.enoughInSync() {
-		return refused, ErrNotEnoughReplicas
+		return notAppended, ErrNotEnoughReplicas
 	}
 	c := commitlog.AppendOptions{LeaderEpoch: p.state.LeaderEpoch, Origin: o.Origin,
 		TransactionVersion: o.TransactionVersion}

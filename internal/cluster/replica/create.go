@@ -86,7 +86,7 @@ func (m *Manager) obtain(a *applying, tp metadata.LocalPartition) (*Partition, e
 		return p, nil
 	}
 	p = newPartition(tp.Topic.Name, tp.Topic.ID, tp.ID, m.opts.NodeID)
-	p.cluster, p.dirs, p.readers = m.cluster, m.opts.Dirs, m.readers
+	p.cluster, p.dirs, p.readers, p.admit = m.cluster, m.opts.Dirs, m.readers, m.opts.Admit
 	log, err := a.created[name].Log, a.created[name].Err
 	var offline *logdir.OfflineError
 	switch {

@@ -30,6 +30,8 @@ var (
 	ErrOffsetNotAvailable = errors.New("high watermark lags behind the start of the leader's epoch")
 	// ErrMovedToTier: a follower asks for records that only remote storage has. OFFSET_MOVED_TO_TIERED_STORAGE (109).
 	ErrMovedToTier = errors.New("the offset has moved to remote storage")
+	// ErrBehindTier: remote storage has the next offsets already, or may have them. KAFKA_STORAGE_ERROR (56).
+	ErrBehindTier = errors.New("an append could reuse offsets that remote storage has")
 	// ErrRemoteLate: the caller's time was over before remote storage answered. REQUEST_TIMED_OUT (7).
 	ErrRemoteLate = errors.New("remote storage has not answered in time")
 	// ErrReadersBusy: the queue of remote reads is full. KAFKA_STORAGE_ERROR (56).

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/tier"
 )
 
 // A follower whose next records are only in remote storage starts from the tier (KIP-405):
@@ -220,6 +221,11 @@ func epochsBelow(epochs []checkpoint.EpochEntry, end int64) []checkpoint.EpochEn
 func (f *fetcher) install(one *followed, state TierState) {
 	start := one.tier.leaderStart
 	state.Epochs = epochsBelow(state.Epochs, state.Next)
+	if n := len(state.Epochs); n > 0 && one.tier.targetEpoch-state.Epochs[n-1].Epoch >= tier.TakeoverEpochs {
+		if all, err := producerstate.DecodeSnapshot(state.Snapshot); err == nil { // the log reports a corrupt one
+			state.Snapshot = producerstate.EncodeSnapshot(onlyOpenTransactions(all))
+		}
+	}
 	if err := one.partition.startFromTier(one.at, start, state); err != nil {
 		f.failTierStart(one, fmt.Errorf("start from remote storage at offset %d: %w", state.Next, err))
 		return

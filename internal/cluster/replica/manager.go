@@ -37,6 +37,8 @@ type Options struct {
 	Cluster    *Cluster     // nil: a single node
 	// Tier is nil without remote storage. A follower that needs records from there then waits, and says why.
 	Tier Tier
+	// Admit is nil without remote storage.
+	Admit Admit
 	// TierSettings is called for each read from remote storage, so it must be quick; nil: Kafka's defaults.
 	TierSettings func() TierSettings
 	// Clock dates the reads from remote storage.

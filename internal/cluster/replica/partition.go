@@ -27,6 +27,7 @@ type Partition struct {
 	cluster *replication // nil on a single node
 	dirs    *logdir.Set  // nil outside a Manager
 	readers *readers     // likewise
+	admit   Admit        // nil without remote storage
 
 	mu    sync.RWMutex // guards the fields up to hwMu
 	state State

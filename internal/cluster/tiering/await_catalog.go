@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/config"
 	"tidemark/internal/storage/tier"
 )
 
@@ -40,8 +41,9 @@ func (m *Manager) requestCatalogs(pending map[tier.PartitionID]int64) (wait bool
 		switch p := m.partitions[id]; {
 		case p == nil || p.term == nil:
 			wait = true
-		case p.term.catalogStart.Load() >= start:
+		case p.term.catalogStart.Load() >= start, m.o.Recovery == config.RecoveryRehearse:
 			delete(pending, id)
+		case m.checkIsStuck(id): // the catalog waits for the check
 		case p.jobs[cataloguing].failure.Attempts < catalogAttempts:
 			if wait = true; !p.busy(cataloguing) {
 				m.enqueue(p, cataloguing)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 
+	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/catalog"
@@ -41,21 +42,38 @@ func (m *Manager) writeCatalog(t *term) error {
 	if _, lost := at.view.Head(); lost {
 		return nil // an earlier catalog knows more
 	}
-	configs := image.Config(metadata.TopicConfigs(t.id.Topic)).Map()
+	if len(at.view.MissingEpochs()) > 0 {
+		return nil // it would disown the segments of those epochs, until expire has restored them
+	}
+	configs := m.o.DynamicDefaults()
+	delete(configs, "cleanup.policy") // a tiered topic does not inherit compaction
+	maps.Copy(configs, image.Config(metadata.TopicConfigs(t.id.Topic)).Map())
+	g := m.guardOf(t.replica)
 	now := summary{at.known.Total(tier.CopyFinished), at.known.Reach(), at.view.Start, topic.NumPartitions()}
-	if now != t.catalog.summary || !maps.Equal(configs, t.catalog.configs) {
+	outdated := now != t.catalog.summary || !maps.Equal(configs, t.catalog.configs)
+	if outdated || g.rival.Load() != nil {
+		// A key without the permission to list can still write catalogs.
+		if err := m.findRival(ctx, g, t.epoch); err != nil && m.o.Recovery != config.RecoveryLocal {
+			return err
+		}
+	}
+	other := g.rival.Load()
+	if outdated && (other == nil || other.epoch != t.epoch) {
+		g.wroteEpoch.Store(t.epoch)
 		err := catalog.Write(ctx, m.store, catalog.Catalog{
 			Partition: t.id, LeaderEpoch: t.epoch, WrittenMs: m.nowMs(), StartOffset: at.view.Start,
 			Epochs: at.view.Epochs, Segments: at.known.Finished(), Partitions: int32(now.partitions), Configs: configs,
+			ClusterID: m.o.ClusterID,
 		})
 		if err != nil {
 			return err
 		}
 		t.catalog = written{summary: now, configs: configs, tidied: t.catalog.tidied || t.epoch == 0}
 	}
-	if !t.catalog.tidied {
+	if !t.catalog.tidied && other == nil {
 		err = catalog.DeleteBefore(ctx, m.store, t.id, t.epoch)
 		t.catalog.tidied = err == nil
+		g.tidied.Store(err == nil)
 	}
 	return err
 }

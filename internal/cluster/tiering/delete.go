@@ -64,6 +64,14 @@ func (m *Manager) deleteTopic(p *partition) (again bool, err error) {
 	if err := m.catchUp(m.life, p.id); err != nil {
 		return false, err
 	}
+	if other, err := m.usedByOthers(p.id); err != nil {
+		return false, err
+	} else if other {
+		m.o.Logger.Warn("keeping the objects of a deleted topic, because another cluster, or a later state of this one, "+
+			"has written to them", "partition", p.id.String())
+		m.deletions.done(p.id)
+		return false, nil
+	}
 	var verdicts []state.Verdict
 	for s := range m.metadata.Table().Of(p.id).All() {
 		verdicts = append(verdicts, state.Verdict{Segment: s, Reason: topicDeleted})

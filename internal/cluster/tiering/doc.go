@@ -7,6 +7,9 @@
 // A leader may have been deposed without knowing it. So a copy is finished only after another look at the journal, and
 // nothing is deleted that another leader could count on; package state has those rules.
 //
+// The cluster may also be an old copy of itself. So each replica is compared with the bucket once after the start,
+// before it takes writes or runs jobs: guard.go makes them wait, check.go compares, and takeover.go catches up.
+//
 // Locks: Manager.mu is never held during I/O or a call into a replica. [Manager.Copied] does not take it.
 //
 // Source: Kafka 4.3.1 RemoteLogManager.

@@ -138,6 +138,9 @@ func deletesAll(log *commitlog.Log) bool {
 func (m *Manager) deleteCondemned(
 	p *partition, t *term, start int64, verdicts []state.Verdict, remove func(state.Verdict) error,
 ) (again bool, err error) {
+	if len(verdicts) > 0 && m.hasRival(t) {
+		return false, nil
+	}
 	if len(verdicts) > 0 && start > t.savedStart {
 		m.starts.save(m.o.Folders)
 		t.savedStart = start

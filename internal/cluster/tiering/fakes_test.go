@@ -126,6 +126,13 @@ func (r *testReplica) Leading() (replica.Lead, error) {
 	return lead, nil
 }
 
+func (r *testReplica) Log() (*commitlog.Log, error) { return r.log, nil }
+
+func (r *testReplica) SkipToTier(s replica.Skip) error {
+	r.n.w.Errorf("node %d has lost no records, but skips from offset %d to %d", r.n.id, s.From, s.Next)
+	return replica.ErrNotLeader
+}
+
 func (r *testReplica) RaiseStart(epoch int32, offset int64) error {
 	return r.n.around("raising the start", func() error {
 		if epoch != r.epoch.Load() {

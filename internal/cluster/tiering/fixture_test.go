@@ -249,8 +249,10 @@ func (n *node) start() {
 func (n *node) options() Options {
 	w := n.w
 	return Options{NodeID: n.id, Journal: n.journal, Folders: n, FS: n.fs, Dir: "/", Clock: time.Now,
-		Logger:      slog.New(slog.NewTextHandler(w, nil)).With("node", n.id),
-		KeepDeleted: func() time.Duration { return time.Minute },
+		Logger:    slog.New(slog.NewTextHandler(w, nil)).With("node", n.id),
+		ClusterID: "ours", Recovery: config.RecoveryNone, DiskIdentity: "disk",
+		DynamicDefaults: func() map[string]string { return map[string]string{} },
+		KeepDeleted:     func() time.Duration { return time.Minute },
 		Config: func() config.Tiers {
 			w.mu.Lock()
 			defer w.mu.Unlock()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"tidemark/internal/config"
 )
 
 // kind is one of the jobs of a partition.
@@ -93,6 +95,7 @@ func (m *Manager) run(p *partition, k kind) (again bool, err error) {
 	t := p.term
 	m.mu.Unlock()
 	switch {
+	case m.o.Recovery == config.RecoveryRehearse, t != nil && !m.mayWork(t, k):
 	case k == deleting:
 		again, err = m.deleteSome(p, t)
 	case k == copying:

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/internal/storage/tier/state"
@@ -44,20 +46,29 @@ type Folders interface {
 
 // Options holds what the tasks of a leader need. All fields but Confirmed are required.
 type Options struct {
-	NodeID   int32
-	Journal  Journal
-	Replicas *replica.Manager
-	Folders  Folders
+	NodeID    int32
+	ClusterID string
+	Journal   Journal
+	Replicas  *replica.Manager
+	Folders   Folders
 	// Config returns the present settings. It must be quick.
 	Config func() config.Tiers
 	// TopicConfig is that of the replicas' options.
 	TopicConfig func(i *metadata.Image, topic string) replica.TopicConfig
+	// DynamicDefaults returns a new map of the topic configs whose defaults come from dynamic broker configs.
+	DynamicDefaults func() map[string]string
+	// AlterPartition sends a request to the controller.
+	AlterPartition func(context.Context, controller.AlterPartition) (controller.AlterPartitionResult, error)
+	// Recovery is a value of config.RemoteRecoveryKey.
+	Recovery string
+	// DiskIdentity changes when the log directories are replaced by copies.
+	DiskIdentity string
 	// KeepDeleted returns how long a node keeps the folders of a deleted topic.
 	KeepDeleted func() time.Duration
 	// Confirmed reports whether the node has lately heard from the controller and has its metadata. Nothing is deleted
 	// otherwise, because a node that was frozen may have outdated roles and configs. nil means always.
 	Confirmed func() bool
-	// Dir is a folder of FS for the file of deletions.
+	// Dir is a folder of FS for the file of deletions and the stamp.
 	FS     vfs.FS
 	Dir    string
 	Clock  func() time.Time
@@ -69,6 +80,8 @@ type leader interface {
 	TierID() tier.PartitionID
 	Leading() (replica.Lead, error)
 	RaiseStart(leaderEpoch int32, offset int64) error
+	Log() (*commitlog.Log, error)
+	SkipToTier(replica.Skip) error
 }
 
 // Manager is a node's commitlog.Tier and replica.Tier, and runs its tasks. It is safe for concurrent use.
@@ -92,6 +105,10 @@ type Manager struct {
 	quota     quota
 	starts    startSaver
 	warnings  shortRetention
+	guards    sync.Map      // tier.PartitionID → *guard
+	checks    chan struct{} // a semaphore
+	stamp     stamp
+	started   await.Value[bool] // o is set
 
 	topicWarnings topicWarnings
 
@@ -104,6 +121,7 @@ type Manager struct {
 // New returns a manager that answers logs and followers. Without [Manager.Start] it never writes.
 func New(from Metadata, store *objects.Store) *Manager {
 	m := &Manager{metadata: from, store: store, changed: await.NewSignal(), partitions: map[tier.PartitionID]*partition{}}
+	m.checks = make(chan struct{}, parallelChecks)
 	m.quota.turn = make(chan struct{}, 1)
 	m.life, m.end = context.WithCancel(context.Background())
 	return m
@@ -129,6 +147,8 @@ func (m *Manager) prepare(o Options, replicas func() []leader) error {
 	m.o, m.replicas = o, replicas
 	m.jitter = rand.New(rand.NewPCG(uint64(o.Clock().UnixNano()), uint64(o.NodeID)))
 	m.mu.Unlock()
+	m.stamp.open(&m.o)
+	m.started.Set(true)
 	return m.deletions.open(o)
 }
 
@@ -170,6 +190,9 @@ func (m *Manager) Close() {
 	m.mu.Unlock()
 	if !await.AtMost(closePatience, m.running.Wait) {
 		m.o.Logger.Warn("stopping without a call to remote storage that does not end")
+	}
+	if m.started.Get() {
+		m.updateStamp()
 	}
 }
 

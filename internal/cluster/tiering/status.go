@@ -59,6 +59,8 @@ type PartitionStatus struct {
 	// The jobs' present failures.
 	Copy, Delete, Catalog Failure
 	Lost                  *Lost // nil: the metadata is complete
+	// Blocked says why the partition rejects writes, and Rival who else uses its objects. Both are nil if all is well.
+	Blocked, Rival *Conflict
 }
 
 // UploadStatus is a running upload.
@@ -143,6 +145,7 @@ func (m *Manager) measure(p *PartitionStatus, t *term) {
 		return
 	}
 	p.Tiered, p.Lost = lead.Log.Tiered(), t.lost.Load()
+	p.Blocked, p.Rival = m.conflicts(p.ID)
 	if p.Copying = t.copies() == nil; !p.Copying {
 		return
 	}

@@ -64,6 +64,7 @@ func (m *Manager) sweep(all bool) {
 	if m.image.Load() == nil {
 		return
 	}
+	m.guardAll()
 	led := m.findLed()
 	doomed := m.deletions.due(m.image.Load)
 	m.warnings.check(m, led)

@@ -62,6 +62,15 @@ type Task struct {
 	// The offsets [LostFrom, LostTo) are neither local nor in the metadata topic.
 	LostFrom int64 `json:"LostFrom,omitempty"`
 	LostTo   int64 `json:"LostTo,omitempty"`
+	// Blocked says why the partition rejects writes, and Rival who else uses its objects.
+	Blocked Conflict `json:"Blocked,omitzero"`
+	Rival   Conflict `json:"Rival,omitzero"`
+}
+
+// Conflict is a disagreement between a partition and its bucket. The zero value means none.
+type Conflict struct {
+	What   string `json:"What"`
+	Advice string `json:"Advice"`
 }
 
 // Failure is an error of tiered storage. The zero value means none.
@@ -98,6 +107,12 @@ func TaskOf(p tiering.PartitionStatus) Task {
 		CondemnedSegments: int64(p.Condemned.Segments), CondemnedBytes: p.Condemned.Bytes, Delete: failure(p.Delete)}
 	if u := p.Upload; u != nil {
 		t.Upload = Upload{u.StartOffset, min(u.DoneBytes, u.SizeBytes), u.SizeBytes, u.Since.UnixMilli()}
+	}
+	if p.Blocked != nil {
+		t.Blocked = Conflict(*p.Blocked)
+	}
+	if p.Rival != nil {
+		t.Rival = Conflict(*p.Rival)
 	}
 	if p.Lost != nil {
 		t.LostFrom, t.LostTo = p.Lost.From, p.Lost.To

@@ -18,6 +18,8 @@ var outages = []cause{
 	{"full-disk", Disks, quick, []rule{fullDisks}},
 	{"offline-partition", Consumers, quick, []rule{offlinePartitions}},
 	{"too-few-replicas", Consumers, quick, []rule{tooFewReplicas}},
+	{"behind-bucket", Cluster, quick, []rule{eachTask(behindBucket)}},
+	{"other-bucket-owner", Cluster, quick, []rule{eachTask(otherBucketOwner)}},
 	{"remote-metadata-lost", Consumers, quick, []rule{eachTask(remoteMetadataLost)}},
 	{"remote-metadata-unreadable", Cluster, quick, []rule{eachNode(remoteMetadataUnreadable)}},
 	{"writes-wait", Cluster, quick, []rule{eachNode(writesWait)}},

@@ -32,6 +32,22 @@ func eachTask(check func(*facts, *node, *survey.Task) *Finding) rule {
 	}
 }
 
+func behindBucket(_ *facts, _ *node, t *survey.Task) *Finding {
+	if t.Blocked.What == "" {
+		return nil
+	}
+	return found(Error, "%s-%d rejects writes, so that no offset is used twice: %s.", t.Topic, t.Partition,
+		t.Blocked.What).advise("%s", t.Blocked.Advice)
+}
+
+func otherBucketOwner(_ *facts, _ *node, t *survey.Task) *Finding {
+	if t.Rival.What == "" || t.Blocked.What != "" {
+		return nil
+	}
+	return found(Error, "The remote segments of %s-%d have another owner, so this cluster deletes none of them: %s.",
+		t.Topic, t.Partition, t.Rival.What).advise("%s", t.Rival.Advice)
+}
+
 func remoteMetadataLost(f *facts, _ *node, t *survey.Task) *Finding {
 	if t.LostFrom >= t.LostTo {
 		return nil

@@ -21,6 +21,8 @@ type Options struct {
 	Wanted      func(tier.PartitionID) bool
 	WantedTopic func(catalog.Topic) bool
 
+	// History selects among the histories of a partition, where the metadata topic does not.
+	History catalog.Choice
 	// Deep reads every batch, in Jobs segments at a time; 0 means one per processor.
 	Deep bool
 	Jobs int
@@ -56,6 +58,8 @@ type Summary struct {
 	Bytes   int64 `json:"bytes"`
 	// MissingRecords is an upper bound of the records that cannot be read.
 	MissingRecords int64 `json:"missingRecords"`
+	// LeftOut counts the complete copies with records that are not in the logs.
+	LeftOut int `json:"leftOut"`
 }
 
 // Result is what [Run] has found.
@@ -88,6 +92,9 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
+	}
+	if err := o.History.CheckFound(a.Logs); err != nil && a.cluster == nil {
+		return nil, err
 	}
 	return &a.Result, a.checkForgotten()
 }

@@ -65,11 +65,21 @@ func (w *testBucket) must(err error) {
 }
 
 func (w *testBucket) upload(start, next int64, epoch int32) tier.Segment {
+	return w.uploadLog(start, next, epoch, tiertest.Batches(w, start, next, "ours"))
+}
+
+// uploadOther uploads other records under the log's leader epoch.
+func (w *testBucket) uploadOther(start, next int64) tier.Segment {
+	return w.uploadLog(start, next, 0, tiertest.Batches(w, start, next, "else"))
+}
+
+func (w *testBucket) uploadLog(start, next int64, epoch int32, log []byte) tier.Segment {
 	w.ids++
-	s := tier.Segment{Partition: orders, ID: kafka.UUID{9, w.ids}, StartOffset: start, EndOffset: next - 1, SizeBytes: 5,
+	s := tier.Segment{Partition: orders, ID: kafka.UUID{9, w.ids}, StartOffset: start, EndOffset: next - 1,
+		SizeBytes: int32(len(log)), EventTimestamp: int64(w.ids),
 		MaxTimestamp: 1000, Epochs: []checkpoint.EpochEntry{{Epoch: epoch, StartOffset: start}}}
 	none := tiertest.Section(nil)
-	_, err := w.store.Upload(w.Context(), s, objects.Source{Log: tiertest.Section([]byte("bytes")), OffsetIndex: none,
+	_, err := w.store.Upload(w.Context(), s, objects.Source{Log: tiertest.Section(log), OffsetIndex: none,
 		TimeIndex: none, Snapshot: []byte("x"), Epochs: checkpoint.FormatEpochs([]checkpoint.EpochEntry{{Epoch: epoch}})})
 	w.must(err)
 	return s
@@ -150,6 +160,18 @@ var cases = []struct {
 }{
 	{"whole", func(*testBucket) {}, "", 0, true},
 	{"a second copy", func(w *testBucket) { w.upload(10, 20, 0) }, "warning orphan-object", 3, true},
+	{"a second copy that rolls elsewhere", func(w *testBucket) { w.upload(5, 25, 0) }, "warning orphan-object", 3, true},
+	{"other records in the same epoch", func(w *testBucket) { w.uploadOther(10, 20) }, "warning foreign-object", 0, false},
+	{"a copy whose first record differs", func(w *testBucket) {
+		w.uploadLog(5, 25, 0, append(tiertest.Batches(w, 5, 6, "else"), tiertest.Batches(w, 6, 25, "ours")...))
+	}, "warning foreign-object", 0, false},
+	{"other records without their indexes", func(w *testBucket) { w.remove(w.store.Keys(w.uploadOther(10, 20)).Indexes) },
+		"warning foreign-object", 0, false},
+	{"other records at local offsets", func(w *testBucket) { w.uploadOther(30, 40) }, "note orphan-object", 0, false},
+	{"a recorded branch", func(w *testBucket) { w.journal = append(w.journal, Records(w.upload(30, 40, 7))...) },
+		"warning other-history", 0, false},
+	{"alone, two histories", func(w *testBucket) { w.options.Source = nil; w.uploadOther(10, 20) },
+		"warning other-history", 0, false},
 	{"a young second copy", func(w *testBucket) { w.upload(10, 20, 0); w.options.MinAge = longerThanAny },
 		"note orphan-object", 0, false},
 	{"half a copy", func(w *testBucket) { w.remove(w.store.Keys(w.upload(10, 20, 0)).Manifest) },
@@ -304,5 +326,26 @@ func TestRepairKeepsEveryOffset(t *testing.T) {
 				t.Fatalf("seed %d: offset %d has no copy", seed, offset)
 			}
 		}
+	}
+}
+
+func TestLostMetadataOfTwoHistoriesNeedsAChoice(t *testing.T) {
+	w := newTestBucket(t)
+	w.uploadOther(10, 20)
+	w.uploadOther(20, 30)
+	w.journal = nil
+	before := w.keys()
+	if found := w.repair(true); len(w.journal) > 0 {
+		t.Fatalf("the repair has chosen a history, after finding %s", found)
+	}
+	w.options.History = catalog.Choice{w.copies[2].ID.String()}
+	w.repair(true)
+	c, _ := w.Read(t.Context())
+	got := c.table.Of(orders).Finished()
+	if !slices.EqualFunc(got, w.copies, func(a, b tier.Segment) bool { return a.ID == b.ID }) {
+		t.Errorf("the repair has recorded %v", got)
+	}
+	if found := w.repair(true); found != "warning foreign-object" || !slices.Equal(before, w.keys()) {
+		t.Errorf("the next repair has found %q, and left %v", found, w.keys())
 	}
 }

@@ -30,6 +30,8 @@ const (
 	DeleteUnfinished verify.Kind = "delete-unfinished"
 	OrphanObject     verify.Kind = "orphan-object"  // no record names it, or its record says that it is deleted
 	ForeignObject    verify.Kind = "foreign-object" // no record names it, and it has records of another history
+	OtherHistory     verify.Kind = "other-history"  // complete copies of a branch that the log does not follow
+	BelowStart       verify.Kind = "below-start"
 	TopicDeleted     verify.Kind = "topic-deleted"
 	TopicUnknown     verify.Kind = "topic-unknown"
 	StrangeObject    verify.Kind = "strange-object"

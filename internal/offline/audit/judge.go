@@ -29,6 +29,10 @@ type judgement struct {
 	shared bool
 	// orphans are the findings whose objects go if the partition is sound and the topic is not shared.
 	orphans []orphan
+	// duplicates are the copies without a record whose offsets the log has in other copies.
+	duplicates []*segmentCopy
+	// undecided means that the lost copies belong to several histories, of which the user has chosen none.
+	undecided bool
 }
 
 func (a *audit) judge(ctx context.Context) error {
@@ -69,8 +73,11 @@ func (a *audit) judgeTopic(ctx context.Context, topic []*partition) (all []*judg
 		j.reportCatalog()
 		if j.findLog() {
 			a.Summary.Compared++
-			j.compare()
-		} else if err := j.judgeAlone(ctx, p.hint); err != nil {
+			err = j.compare(ctx)
+		} else {
+			err = j.judgeAlone(ctx, p.hint)
+		}
+		if err != nil {
 			return nil, err
 		}
 		for _, c := range p.copies {

@@ -40,9 +40,10 @@ func (j *judgement) judgeAlone(ctx context.Context, hint *catalog.Catalog) error
 			j.reportIncomplete(c, advice)
 		}
 	}
-	if hint != nil {
-		j.compareCatalog(hint)
+	if p.Catalog != nil {
+		j.compareCatalog(p.Catalog)
 	}
+	j.reportLeftOut(p)
 	j.reportGaps(p.StartOffset)
 	return nil
 }
@@ -65,7 +66,7 @@ func (j *judgement) assemble(ctx context.Context, hint *catalog.Catalog) (*catal
 				segments = append(segments, s)
 			}
 		}
-		p, err := catalog.Assemble(ctx, j.Store, j.id, segments, hint)
+		p, err := catalog.Assemble(ctx, j.Store, j.id, segments, hint, j.History)
 		if err == nil || last < 0 || StoreFailed(ctx, err) {
 			return p, err
 		}

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"context"
 	"slices"
 
 	"tidemark/internal/human"
@@ -28,27 +29,35 @@ func (j *judgement) findLog() (ok bool) {
 }
 
 // compare judges the copies by their records.
-func (j *judgement) compare() {
+func (j *judgement) compare(ctx context.Context) error {
 	finished := j.cluster.table.Of(j.id).Finished()
 	recorded := state.Lineage(finished, j.log.Epochs, j.log.End)
 	var lost, others []*segmentCopy
 	for _, c := range j.copies {
 		if j.isLost(c, recorded) {
-			lost, finished = append(lost, c), append(finished, c.Segment)
+			lost = append(lost, c)
 		} else {
 			others = append(others, c)
 		}
+	}
+	lost, rest, err := j.ofOneHistory(ctx, lost)
+	if err != nil {
+		return err
+	}
+	for _, c := range lost {
+		finished = append(finished, c.Segment)
 	}
 	j.pieces = state.Lineage(finished, j.log.Epochs, j.log.End)
 	from := j.log.Start
 	if j.cluster.Partial != "" { // retention may have gone on without this node
 		from = max(from, j.firstWithObjects())
 	}
-	for _, c := range others {
+	for _, c := range append(others, rest...) {
 		j.judgeCopy(c, from)
 	}
 	j.reportLost(lost)
 	j.reportGaps(from)
+	return j.compareDuplicates(ctx)
 }
 
 func (j *judgement) firstWithObjects() int64 {
@@ -60,10 +69,7 @@ func (j *judgement) firstWithObjects() int64 {
 
 // ownUpTo returns the offset up to which a copy has records of the log. It is the copy's start if it has none.
 func (j *judgement) ownUpTo(c *segmentCopy) int64 {
-	if pieces := state.Lineage([]tier.Segment{c.Segment}, j.log.Epochs, j.log.End); len(pieces) > 0 {
-		return pieces[0].Next
-	}
-	return c.StartOffset
+	return state.SharedEnd(&c.Segment, j.log.Epochs, j.log.End)
 }
 
 // isLost reports whether a copy has records of the log that no finished copy in the metadata topic has.
@@ -71,11 +77,8 @@ func (j *judgement) isLost(c *segmentCopy, recorded []state.Piece) bool {
 	if c.manifest == nil || c.changing || c.recorded && c.State != tier.CopyStarted {
 		return false
 	}
-	next := j.ownUpTo(c)
-	if c.recorded || !c.intact() || j.cluster.Partial != "" { // as long as its offsets are local, its story may go on
-		next = min(next, j.log.LocalStart)
-	}
-	return !covers(recorded, max(c.StartOffset, j.log.Start), next)
+	// A record would let the broker delete its local segment, whose records may differ from those of the copy.
+	return !covers(recorded, max(c.StartOffset, j.log.Start), min(j.ownUpTo(c), j.log.LocalStart))
 }
 
 func (j *judgement) reportLost(lost []*segmentCopy) {
@@ -85,13 +88,14 @@ func (j *judgement) reportLost(lost []*segmentCopy) {
 		f := verify.Finding{Severity: verify.Error, Kind: MetadataLost, Repair: "write its records again",
 			What:   "the copy of the " + c.offsets() + " is complete, but the metadata topic does not say so",
 			Breaks: "consumers cannot read these records, and Kafka would move the log start offset past them"}
-		if c.StartOffset >= j.log.LocalStart {
-			f.Severity, f.Breaks = verify.Warning, "the leader copies these records again, and never deletes this copy"
-		}
-		if j.cluster.Partial != "" {
+		switch {
+		case j.cluster.Partial != "":
 			f.Severity, f.Repair = verify.Warning, j.cluster.Partial
 			j.add(c, f)
-		} else {
+		case j.undecided:
+			f.Repair = "the bucket holds several histories, which tidemark log ls lists: choose this log's with --history"
+			j.add(c, f)
+		default:
 			j.add(c, f, remedy{partition: j.id, records: Records(c.Segment)})
 		}
 		j.reportFlaws(c, j.needs(c))
@@ -106,6 +110,7 @@ func (j *judgement) judgeCopy(c *segmentCopy, start int64) {
 	case c.is(tier.CopyFinished):
 		if c.EndOffset >= start {
 			j.reportFlaws(c, j.needs(c))
+			j.reportOtherBranch(c)
 		}
 	case c.is(tier.CopyStarted):
 		if !partial || !c.intact() {
@@ -152,15 +157,15 @@ func (j *judgement) judgeUnrecorded(c *segmentCopy) {
 			Breaks: "consumers cannot read it; Kafka moves the log start offset like this if the metadata topic is lost",
 			Repair: "tidemark log restore --keep-deleted makes a node with these records; " + ifSure})
 	case j.ownUpTo(c) <= c.EndOffset:
-		j.shared = true
-		j.add(c, verify.Finding{Severity: verify.Warning, Kind: ForeignObject,
-			What:   "the copy of the " + c.offsets() + " has no record, and its records are not those of this log",
-			Breaks: "if another cluster uses this key prefix, or this node is an old copy, they delete each other's objects",
-			Repair: byHand})
-	case !c.intact():
+		j.reportForeign(c)
+	case c.objects[logObject] == nil:
 		j.orphans = append(j.orphans, orphan{c, UploadUnfinished, "the copy is incomplete, and has no record"})
+	case !covers(j.pieces, max(c.StartOffset, j.log.Start), c.EndOffset+1):
+		j.add(c, verify.Finding{Severity: verify.Note, Kind: OrphanObject, Breaks: onlyCosts,
+			What:   "the copy of the " + c.offsets() + " has no record, and the log has no other remote copy of them",
+			Repair: "none until the leader has uploaded its local segment, so that the two can be compared"})
 	default:
-		j.orphans = append(j.orphans, orphan{c, OrphanObject, "the copy has no record, and the log has another one"})
+		j.duplicates = append(j.duplicates, c)
 	}
 }
 

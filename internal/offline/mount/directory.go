@@ -3,6 +3,7 @@ package mount
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -117,6 +118,10 @@ func (d *Directory) Older(ctx context.Context, store *objects.Store, t target.Ta
 	p, err := catalog.Load(ctx, store, l.ID)
 	if err != nil {
 		return Older{}, err
+	}
+	if p.Ambiguous {
+		return Older{}, fmt.Errorf("the bucket holds several histories of %v, and these directories lack the part of %s "+
+			"that tells them apart: read the bucket alone, and choose with --history", l.ID, tier.MetadataTopic)
 	}
 	for _, s := range p.Segments {
 		if _, known := d.table.Segment(l.ID, s.ID); !known {

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/objects"
@@ -28,6 +29,9 @@ type Mounted struct {
 	End int64
 	// Unusable says what is wrong with the partition's catalog, if anything.
 	Unusable error
+	// Others and BelowStart are the complete segments that the log of a bucket alone leaves out.
+	Others     []catalog.Branch
+	BelowStart catalog.Branch
 }
 
 // parallelPartitions limits the partitions that are loaded at once. Each sends many requests at a time.
@@ -49,7 +53,7 @@ func (p *Place) Load(ctx context.Context, entries []Entry) []Loaded {
 	for i, e := range entries {
 		group.Go(func() error {
 			ctx, meter := bucket.Measure(ctx)
-			partition, err := catalog.Load(ctx, p.Store, e.ID)
+			partition, err := p.load(ctx, e.ID)
 			if errors.Is(err, objects.ErrCorrupt) {
 				err = fmt.Errorf("%w; see that the address has the whole key.prefix, and run tidemark log verify on it", err)
 			}
@@ -59,6 +63,13 @@ func (p *Place) Load(ctx context.Context, entries []Entry) []Loaded {
 	}
 	_ = group.Wait() // the errors are in the result
 	return loaded
+}
+
+func (p *Place) load(ctx context.Context, id tier.PartitionID) (*catalog.Partition, error) {
+	if p.ListAll || len(p.History) > 0 {
+		return catalog.LoadAll(ctx, p.Store, id, p.History)
+	}
+	return catalog.Load(ctx, p.Store, id)
 }
 
 // FolderOf returns the path under which a partition is shown. It is a valid address too.
@@ -83,6 +94,7 @@ func (m *FS) Alone(p *Place, entries []Entry) ([]Mounted, error) {
 		return nil, err
 	}
 	all := make([]Mounted, len(entries))
+	var loaded []*catalog.Partition
 	for i, l := range p.Load(m.ctx, entries) {
 		f := &folder{mount: m, store: p.Store, alone: true, err: l.Err}
 		path := m.absolute(p.FolderOf(l.Entry))
@@ -91,6 +103,8 @@ func (m *FS) Alone(p *Place, entries []Entry) ([]Mounted, error) {
 		all[i].Target.Remote = &target.Remote{Described: f.described, Alone: true}
 		if l.Err != nil {
 			l.Partition = &catalog.Partition{ID: l.ID}
+		} else {
+			loaded = append(loaded, l.Partition)
 		}
 		if err := l.Partition.WriteEmptyLog(m.own, path); err != nil {
 			return nil, err
@@ -98,9 +112,13 @@ func (m *FS) Alone(p *Place, entries []Entry) ([]Mounted, error) {
 		f.pieces, starts[l.Name] = l.Partition.Pieces, l.Partition.StartOffset
 		all[i].Gaps, all[i].Unusable = catalog.Gaps(f.pieces), l.Partition.Unusable
 		all[i].End = l.Partition.EndOffset
+		all[i].Others, all[i].BelowStart = l.Partition.Others, l.Partition.BelowStart()
 		if c := l.Partition.Catalog; c != nil {
 			all[i].Target.Remote.Configs, all[i].Target.Remote.Partitions = c.Configs, c.Partitions
 		}
+	}
+	if err := p.History.CheckFound(loaded); err != nil && len(loaded) == len(entries) {
+		return nil, err
 	}
 	return all, checkpoint.WriteOffsets(m.own, startsFile, starts)
 }

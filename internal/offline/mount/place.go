@@ -36,6 +36,9 @@ type Place struct {
 	Dir string
 	// Topics are all under the key prefix, whatever the address selects.
 	Topics []catalog.Topic
+	// History selects among the histories of a partition. With it or with ListAll, [Place.Load] lists all keys.
+	History catalog.Choice
+	ListAll bool
 
 	topic     string // a name, perhaps with an id; "" selects all
 	partition int32  // -1 selects all

@@ -19,7 +19,7 @@ func (s Server) Restored(f Facts, store tier.Settings, note Note) (Server, *conf
 	maps.Copy(t.Values, s.Values)
 	t.useStore(store)
 	for _, key := range []string{"metadata.log.dir", "controller.quorum.bootstrap.servers",
-		"controller.quorum.auto.join.enable", "cordoned.log.dirs"} {
+		"controller.quorum.auto.join.enable", "cordoned.log.dirs", config.RemoteRecoveryKey} {
 		t.drop(key, "is left out, because it belongs to the old cluster")
 	}
 	t.identify(f)

@@ -19,9 +19,11 @@ import (
 	"tidemark/internal/offline/oldconfig"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/objects"
+	"tidemark/vfs"
 )
 
 // RestoreOptions describe a bucket, and the node that [Restore] makes of it.
@@ -37,9 +39,13 @@ type RestoreOptions struct {
 	Configs map[string]string
 	// KeepDeleted also restores the segments below the log start offset.
 	KeepDeleted bool
-	ClusterID   string // "" draws a new one
-	Hostname    string
-	Random      io.Reader // for new ids
+	// History must select one history of each partition that has several.
+	History catalog.Choice
+	// Rehearse makes a node that never changes the bucket.
+	Rehearse  bool
+	ClusterID string // "" draws a new one
+	Hostname  string
+	Random    io.Reader // for new ids
 	// Confirm is called after the plan is reported and before the first write. It fails unless the old cluster is gone.
 	Confirm func() error
 }
@@ -78,7 +84,7 @@ func Restore(ctx context.Context, o Options, to RestoreOptions) (*Summary, error
 	return run(ctx, o, func(p *plan) error {
 		r := &restoration{plan: p, RestoreOptions: to, result: Restored{Type: "restored"}}
 		for _, prepare := range []func() error{r.planTarget, r.chooseIDs, r.translateServer, r.readBucket, r.findTopics,
-			r.readProducers, r.planTopics} {
+			r.checkHistories, r.readProducers, r.planTopics} {
 			if err := prepare(); err != nil {
 				return err
 			}
@@ -92,7 +98,7 @@ func Restore(ctx context.Context, o Options, to RestoreOptions) (*Summary, error
 		}})
 		r.add(step{file: r.home.path, what: "write the checkpoints and meta.properties", do: r.finish})
 		r.Report(r.result)
-		if r.warnOfLosses(); r.Apply {
+		if r.warnOfLosses(); r.Apply && !r.Rehearse {
 			return r.Confirm()
 		}
 		return nil
@@ -145,8 +151,30 @@ func (r *restoration) translateServer() (err error) {
 // readBucket lists every object and reads every manifest, because a catalog may be out of date.
 func (r *restoration) readBucket() (err error) {
 	r.found, err = audit.Run(r.ctx, audit.Options{Store: r.Store, WantedTopic: r.Wanted, Now: r.Clock(),
-		MinAge: audit.DefaultMinAge, Progress: r.Progress, BelowStart: r.KeepDeleted})
+		MinAge: audit.DefaultMinAge, Progress: r.Progress, BelowStart: r.KeepDeleted, History: r.History})
 	return err
+}
+
+// checkHistories names what the restore leaves out, and rejects it unless the user has chosen.
+func (r *restoration) checkHistories() error {
+	var undecided []string
+	for _, t := range r.topics {
+		for _, l := range t.logs {
+			for _, b := range l.Others {
+				r.warn(string(audit.OtherHistory), "%v would end at offset %d, without another history of %v", l.ID,
+					l.EndOffset, b)
+			}
+			if len(l.Others) > 0 && !l.Chosen {
+				undecided = append(undecided, l.ID.String())
+			}
+		}
+	}
+	if len(undecided) == 0 {
+		return nil
+	}
+	return r.refuseToApply("choose-history", fmt.Errorf("the bucket holds several histories of %s: choose with "+
+		"--history %s (the last leader's, as shown), --history %s, or the --history of a warning above",
+		human.List(undecided), catalog.Latest, catalog.Longest))
 }
 
 // reportDamage passes on what keeps the records of a restored topic from being read.
@@ -158,6 +186,7 @@ func (r *restoration) reportDamage(t *restoredTopic) {
 		}
 		switch text := fmt.Sprintf("%q: %s; %s", f.File, f.What, f.Breaks); {
 		case !strings.HasPrefix(strings.TrimPrefix(f.File, catalog.Folder), folder):
+		case f.Kind == audit.OtherHistory: // see checkHistories
 		case f.Severity == verify.Error:
 			r.leave(string(f.Kind), "%s", text)
 		case f.Severity == verify.Warning:
@@ -182,13 +211,21 @@ func (r *restoration) warnOfLosses() {
 		r.leave(string(audit.ObjectMissing), "%s disappeared while the bucket was being read: a broker or a lifecycle "+
 			"rule is deleting from it", phrase.Count(n, "segment"))
 	}
-	if age := r.Clock().Sub(r.found.Modified); age < recently {
+	if r.Rehearse {
+		r.warn("rehearsal", "Tidemark will never change the bucket from this node; do not start Kafka or an older "+
+			"Tidemark on it, and give it its own advertised.listeners, or its clients will reach the old cluster")
+	} else if age := r.Clock().Sub(r.found.Modified); age < recently {
 		r.warn("in-use", "the bucket was last written %s ago, so its cluster may still be running",
 			human.FormatSpan(max(age.Milliseconds(), 0)))
 	}
 }
 
 func (r *restoration) finish() error {
+	if r.Rehearse {
+		if err := vfs.WriteFileAtomic(r.FS, r.home.file(layout.RehearsalFile), nil); err != nil {
+			return err
+		}
+	}
 	if err := r.writeCheckpoints(r.home); err != nil {
 		return err
 	}

@@ -50,6 +50,7 @@ type restoredTopic struct {
 
 type restoredLog struct {
 	*catalog.Partition
+	own          []tier.Segment        // the node must not know those of other histories, or it would delete them
 	open         []producerstate.Entry // the producers with an open transaction
 	lastProducer int64
 	noProducers  error // why the snapshot cannot be used
@@ -63,7 +64,7 @@ func (r *restoration) findTopics() error {
 			all = append(all, &restoredTopic{Topic: name})
 		}
 		t := all[len(all)-1]
-		t.logs, t.writtenMs = append(t.logs, &restoredLog{Partition: p}), max(t.writtenMs, p.WrittenMs())
+		t.logs, t.writtenMs = append(t.logs, &restoredLog{Partition: p, own: p.Own()}), max(t.writtenMs, p.WrittenMs())
 		if p.Catalog != nil && (t.hint == nil || p.Catalog.WrittenMs > t.hint.WrittenMs) {
 			t.hint = p.Catalog
 		}
@@ -91,10 +92,6 @@ func (r *restoration) findTopics() error {
 	return nil
 }
 
-// epochsAfterBucket covers the leader epochs that clients have seen, but that never reached the bucket. A client
-// ignores a leader whose epoch is lower than one that it knows.
-const epochsAfterBucket = 1000
-
 // completeLogs adds the partitions that have no objects, and sets the topic's epoch.
 func (r *restoration) completeLogs(t *restoredTopic) error {
 	count, epoch := int64(0), int64(0)
@@ -119,7 +116,7 @@ func (r *restoration) completeLogs(t *restoredTopic) error {
 			logs[i] = &restoredLog{Partition: &catalog.Partition{ID: id}}
 		}
 	}
-	t.logs, t.epoch = logs, int32(epoch)+epochsAfterBucket
+	t.logs, t.epoch = logs, int32(epoch)+tier.TakeoverEpochs
 	return nil
 }
 
@@ -127,7 +124,7 @@ func (r *restoration) completeLogs(t *restoredTopic) error {
 func (l *restoredLog) reachBack() {
 	for {
 		var best []checkpoint.EpochEntry // of the segment with the latest leader before the start
-		for _, s := range l.Segments {
+		for _, s := range l.own {
 			if s.StartOffset >= l.StartOffset || s.EndOffset+1 < l.StartOffset {
 				continue
 			}
@@ -150,13 +147,13 @@ func (l *restoredLog) reachBack() {
 			return a.Epoch == b.Epoch
 		})
 	}
-	l.Pieces = slices.DeleteFunc(state.Lineage(l.Segments, l.Epochs, l.EndOffset),
+	l.Pieces = slices.DeleteFunc(state.Lineage(l.own, l.Epochs, l.EndOffset),
 		func(p state.Piece) bool { return p.Next <= l.StartOffset })
 }
 
 // kept returns the segments that get records. A broker would delete the others.
 func (l *restoredLog) kept() []tier.Segment {
-	return slices.DeleteFunc(slices.Clone(l.Segments), func(s tier.Segment) bool { return s.EndOffset < l.StartOffset })
+	return slices.DeleteFunc(slices.Clone(l.own), func(s tier.Segment) bool { return s.EndOffset < l.StartOffset })
 }
 
 // catalogLag is far more than a leader needs to write its catalog after a copy.
@@ -187,6 +184,10 @@ func (r *restoration) chooseConfigs(t *restoredTopic) error {
 			delete(t.configs, key)
 		}
 	}
+	if t.hint != nil && t.hint.ClusterID == "" {
+		r.warn("no-defaults", "topic %s: its catalog is too old to hold what it inherited from dynamic broker configs; "+
+			"give those with --set", t.Name)
+	}
 	for _, key := range ofOldCluster {
 		delete(t.configs, key)
 	}
@@ -203,6 +204,8 @@ func (r *restoration) chooseConfigs(t *restoredTopic) error {
 			defaults.RetentionMs >= 0 {
 			t.configs["local.retention.ms"] = strconv.FormatInt(defaults.RetentionMs, 10) // or the disk would fill up
 		}
+	} else if t.hint == nil || t.outdated() {
+		r.warn("no-catalog", "topic %s: %s", t.Name, why)
 	}
 	if _, known := t.configs["retention.bytes"]; !known {
 		t.configs["retention.bytes"] = "-1"
@@ -237,13 +240,13 @@ func (r *restoration) describe(t *restoredTopic) {
 			}
 			expired++
 		}
-		below += len(l.Segments) - p.Segments
+		below += len(l.BelowStart())
 		out.Partitions = append(out.Partitions, p)
 		r.result.Segments, r.result.SizeBytes = r.result.Segments+p.Segments, r.result.SizeBytes+p.SizeBytes
 	}
 	r.result.Topics, r.result.Partitions = r.result.Topics+1, r.result.Partitions+len(t.logs)
 	r.Report(out)
-	if expired > 0 {
+	if expired > 0 && !r.Rehearse {
 		r.warn("expired", "topic %s: the node will at once delete %s from the bucket; --set retention.ms=-1 --set "+
 			"retention.bytes=-1 keeps them", t.Name, phrase.Count(int64(expired), "expired segment"))
 	}

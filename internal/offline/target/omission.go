@@ -24,6 +24,7 @@ const (
 	OutOfSync       Reason = "out-of-sync"
 	RemoteOnly      Reason = "remote-only"
 	NotUploaded     Reason = "not-uploaded"
+	OtherHistory    Reason = "other-history"
 	Gap             Reason = "gap"
 	Corrupt         Reason = "corrupt"
 	OpenTransaction Reason = "open-transaction"

@@ -17,7 +17,7 @@ import (
 var dirFiles = []string{
 	checkpoint.MetaPropertiesFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile,
 	checkpoint.LogStartOffsetFile, checkpoint.CleanerOffsetFile, layout.BootstrapFile, checkpoint.CleanShutdownFile,
-	layout.LockFile, layout.LocalStartsFile, layout.RemoteDeletionsFile,
+	layout.LockFile, layout.LocalStartsFile, layout.RemoteDeletionsFile, layout.RemoteCheckedFile, layout.RehearsalFile,
 }
 
 // standsForFolder reports whether a file, given among several paths, selects its whole directory. This makes DIR/* work

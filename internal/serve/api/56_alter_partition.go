@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/wire"
 )
 
 // AlterPartition (56).
@@ -39,6 +40,11 @@ func (a *API) alterPartition(c *call, request *kmsg.AlterPartitionRequest) kmsg.
 func isrProposal(topic kafka.UUID, p kmsg.AlterPartitionRequestTopicPartition) controller.ISRProposal {
 	proposal := controller.ISRProposal{TopicID: topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch,
 		PartitionEpoch: p.PartitionEpoch, LeaderRecoveryState: p.LeaderRecoveryState}
+	p.UnknownTags.Each(func(tag uint32, data []byte) {
+		if tag == controller.MinLeaderEpochTag {
+			proposal.MinLeaderEpoch = wire.NewReader(data).Int32()
+		}
+	})
 	for _, id := range p.NewISR {
 		proposal.ISR = append(proposal.ISR, controller.ISRMember{BrokerID: id, BrokerEpoch: -1})
 	}

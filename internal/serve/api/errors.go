@@ -45,6 +45,7 @@ var codes = []errorCode{
 	{commitlog.ErrTierUnknown, kerr.ReplicaNotAvailable.Code},
 	{replica.ErrMovedToTier, kerr.OffsetMovedToTieredStorage.Code},
 	{replica.ErrRemoteLate, kerr.RequestTimedOut.Code},
+	{replica.ErrBehindTier, kerr.KafkaStorageError.Code},
 	{replica.ErrReadersBusy, kerr.KafkaStorageError.Code},
 
 	{replica.ErrUnknownPartition, kerr.UnknownTopicOrPartition.Code},

@@ -48,11 +48,14 @@ func (r *Reader) Tiered() bool { return r.cfg.Load().RemoteStorageEnable }
 // LocalStartOffset returns the first offset that readers get without remote storage.
 func (r *Reader) LocalStartOffset() int64 { return max(r.StartOffset(), r.FirstBaseOffset()) }
 
-// tierState is what a Reader remembers for its tier. It stays empty unless the log is tiered.
+// tierState is what a Reader remembers for its tier. It matters only if the log is tiered.
 type tierState struct {
 	topicID atomic.Pointer[kafka.UUID]
 	env     atomic.Pointer[segment.Env] // see remoteEnv
 	maxima  atomic.Pointer[remoteMaxima]
+
+	// lostTail holds the offsets that Open has skipped. They count until the log is truncated or appended to.
+	lostTail struct{ from, to int64 }
 
 	shown *Tiers // set only in the result of [Tiers.Reader]
 }

@@ -81,6 +81,32 @@ func (l *Log) StartFromTier(start, localStart int64, epochs []checkpoint.EpochEn
 	return l.continueAfter(remotePart{start, localStart, epochs, snapshot})
 }
 
+// RecordsEnd returns the log end offset, less the offsets of lost records that Open has skipped at the end. Remote
+// storage may still have those.
+func (l *Log) RecordsEnd() int64 {
+	v := l.view.Load()
+	if lost := l.tier.lostTail; v.generation == 0 && v.end == lost.to {
+		return lost.from
+	}
+	return v.end
+}
+
+// SkipTo leaves the offsets below next unused. A lower one than the log end offset changes nothing.
+func (l *Log) SkipTo(next int64) error {
+	l.mu.Lock()
+	defer l.unlock()
+	if err := l.writable(); err != nil || next <= l.EndOffset() {
+		return err
+	}
+	if err := l.roll(next); err != nil {
+		return l.failUnlessFull("roll "+l.name, err)
+	}
+	v := *l.view.Load()
+	v.end = next
+	l.view.Store(&v)
+	return nil
+}
+
 func (l *Log) continueAfter(p remotePart) error {
 	l.lockAll()
 	defer l.unlockAll()

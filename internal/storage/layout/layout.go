@@ -127,6 +127,8 @@ const (
 	MetaPropertiesFile    = "meta.properties"                  // in a log directory
 	RecoveryPointFile     = "recovery-point-offset-checkpoint" // in a log directory
 	LocalStartsFile       = "tidemark.local-starts"            // in a log directory
+	RemoteCheckedFile     = "tidemark.remote-checked"          // in a log directory
+	RehearsalFile         = "tidemark.rehearsal"               // in a log directory
 	RemoteDeletionsFile   = "tidemark.remote-deletions"        // in a log directory
 	LeaderEpochFile       = "leader-epoch-checkpoint"          // in a partition's folder
 	PartitionMetadataFile = "partition.metadata"               // in a partition's folder

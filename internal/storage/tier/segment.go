@@ -10,6 +10,10 @@ import (
 // MetadataTopic lists the remote segments of a cluster.
 const MetadataTopic = "__remote_log_metadata"
 
+// TakeoverEpochs is how far a cluster that takes over a partition raises the leader epoch above the bucket's. It covers
+// the epochs that clients have seen but that never reached the bucket: a client ignores a leader with a lower one.
+const TakeoverEpochs = 1000
+
 // PartitionID names a partition. The topic id tells it from one of an earlier topic with the same name.
 type PartitionID struct {
 	Topic     string

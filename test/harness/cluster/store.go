@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"tidemark/internal/offline/audit"
+	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/connect"
@@ -157,10 +158,19 @@ var unexpectedTierErrors = compileEach(`WARN.* remote=true`, `ERROR.* remote=tru
 
 // VerifyBucket waits until "log verify" has read all copies of a topic without a finding. It allows only objects that
 // a leader has stored after its successor had deleted the copy: if it then dies, nobody knows of them.
-func (c *Cluster) VerifyBucket(t testing.TB, topic string) {
+//
+// Each of the expected kinds must be found.
+func (c *Cluster) VerifyBucket(t testing.TB, topic string, expected ...verify.Kind) {
 	t.Helper()
 	Retry(t, "a clean bucket", func(context.Context) error {
 		findings, err := c.env.auditBucket(t, topic)
+		for _, kind := range expected {
+			i := slices.IndexFunc(findings, func(f verify.Finding) bool { return f.Kind == kind })
+			if i < 0 {
+				return errors.Join(err, fmt.Errorf("no %s among %+v", kind, findings))
+			}
+			findings = slices.Delete(findings, i, i+1)
+		}
 		for _, f := range findings {
 			if f.Kind == audit.OrphanObject && strings.Contains(f.What, "this copy is deleted") {
 				t.Logf("%d copies of %s-%d were stored after their deletion", f.Count, topic, f.Partition)

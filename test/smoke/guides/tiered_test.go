@@ -19,18 +19,19 @@ import (
 func TestTieredGuide(t *testing.T) {
 	page, binary := read(t, "../../../doc/guides/tiered-storage.md"), proc.Tidemark(t)
 	t.Chdir(t.TempDir())
-	ports, store := proc.FreePorts(t, 2), s3test.Rclone(t, t.TempDir())
+	ports, store := proc.FreePorts(t, 3), s3test.Rclone(t, t.TempDir())
 	text := strings.NewReplacer("127.0.0.1:9092", fmt.Sprint("127.0.0.1:", ports[0]), "http://127.0.0.1:9000", store.URL,
+		"127.0.0.1:9192", fmt.Sprint("127.0.0.1:", ports[2]),
 		"=tester", "="+s3test.AccessKey, "=not-a-secret", "="+s3test.SecretKey, "\\\n", "").Replace(page)
 	settings := regexp.MustCompile("(?s)```properties\n(.*?)```").FindStringSubmatch(text)[1]
 	if err := os.WriteFile("server.properties", []byte(settings+"tidemark.admin.listener=\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	steps := regexp.MustCompile("(?m)^\\$ (?:printf '(.*)' \\| )?(.*)\n((?:[^$`].*\n)*)").FindAllStringSubmatch(text, -1)
-	if len(steps) < 13 {
+	if len(steps) < 32 {
 		t.Fatalf("found only %d commands", len(steps))
 	}
-	var broker *proc.Process
+	var brokers []*proc.Process
 	for _, step := range steps {
 		input, args, want := strings.ReplaceAll(step[1], `\n`, "\n"), strings.Fields(step[2]), step[3]
 		try := func() error {
@@ -42,11 +43,18 @@ func TestTieredGuide(t *testing.T) {
 		}
 		switch {
 		case args[0] == "kill":
-			broker.Stop(t)
+			brokers[len(brokers)-1].Stop(t)
+			brokers = brokers[:len(brokers)-1]
+		case args[0] == "wait": // Stop has waited
+		case args[0] != "tidemark":
+			if r := proc.Run(t, "", args[0], args[1:]...); r.Exit != 0 {
+				t.Fatalf("%s: %+v", step[2], r)
+			}
 		case args[len(args)-1] == "&":
 			moveController(t, args[3], ports[1])
-			broker = proc.Start(t, "tidemark", binary, args[1:len(args)-1]...)
+			broker := proc.Start(t, "tidemark", binary, args[1:len(args)-1]...)
 			mustLog(t, broker, ready)
+			brokers = append(brokers, broker)
 		case args[1] == "kafka-get-offsets":
 			eventually.NoError(t, try)
 		default:

@@ -32,7 +32,9 @@ type Catalog struct {
 	// Segments are the finished copies, in any order and of any branch.
 	Segments   []tier.Segment
 	Partitions int32             // of the topic
-	Configs    map[string]string // those that are set for the topic
+	Configs    map[string]string // those that are set for the topic, or that it inherits from dynamic broker configs
+	// ClusterID is that of the writer. It is empty before data format 5.
+	ClusterID string
 }
 
 // Folder follows the key prefix in the key of every catalog. It cannot be a topic's folder, which ends with an id.
@@ -104,7 +106,29 @@ func Read(ctx context.Context, store *objects.Store, id tier.PartitionID) (*Cata
 	if err != nil || len(epochs) == 0 {
 		return nil, err
 	}
-	epoch := epochs[len(epochs)-1]
+	return read(ctx, store, id, epochs[len(epochs)-1])
+}
+
+// ReadAll returns the usable catalogs in the order of their leader epochs, except for that of one epoch.
+func ReadAll(ctx context.Context, store *objects.Store, id tier.PartitionID, except int32) (all []*Catalog, err error) {
+	epochs, err := writers(ctx, store, id)
+	if err != nil {
+		return nil, err
+	}
+	for _, epoch := range epochs {
+		if epoch == except {
+			continue
+		}
+		if c, err := read(ctx, store, id, epoch); c != nil {
+			all = append(all, c)
+		} else if err != nil && !errors.Is(err, ErrUnusable) {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+func read(ctx context.Context, store *objects.Store, id tier.PartitionID, epoch int32) (*Catalog, error) {
 	key := Key(store.Prefix(), id, epoch)
 	data, err := download(ctx, store.Bucket(), key)
 	if errors.Is(err, bucket.ErrNotFound) { // a new leader may have just replaced it

@@ -25,6 +25,8 @@ const (
 	maxBytes = 48 << 20
 	// minSegmentBytes bounds the memory that a catalog can claim by its own size.
 	minSegmentBytes = 16 + 9
+
+	tagClusterID = 0
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -54,7 +56,11 @@ func encode(c Catalog, prefix string) []byte {
 	for _, s := range slices.SortedFunc(slices.Values(c.Segments), byOffsets) {
 		b, before = appendSegment(b, s, before), s
 	}
-	b = wire.AppendTags(b)
+	var tags []wire.Tag
+	if c.ClusterID != "" {
+		tags = append(tags, wire.Tag{Tag: tagClusterID, Data: []byte(c.ClusterID)})
+	}
+	b = wire.AppendTags(b, tags...)
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
@@ -102,7 +108,12 @@ func decode(data []byte, prefix string) (*Catalog, error) {
 		}
 		c.Segments[i] = s
 	}
-	if r.Tags(nil); r.Err() == nil && r.Len() > 0 {
+	r.Tags(func(tag uint32, data []byte) {
+		if tag == tagClusterID {
+			c.ClusterID = string(data)
+		}
+	})
+	if r.Err() == nil && r.Len() > 0 {
 		r.Fail(errors.New("bytes follow its end"))
 	}
 	return c, r.Err()

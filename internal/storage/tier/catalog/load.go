@@ -27,8 +27,52 @@ func Load(ctx context.Context, store *objects.Store, id tier.PartitionID) (*Part
 			return &l.Partition, nil
 		}
 	}
-	return l.listAll(ctx)
+	return l.listAll(ctx, nil)
 }
+
+// LoadAll is like [Load], but lists all keys. It thus also finds the histories that end long before the catalog's.
+func LoadAll(ctx context.Context, store *objects.Store, id tier.PartitionID, choice Choice) (*Partition, error) {
+	l, err := newLoader(ctx, store, id)
+	if err != nil {
+		return nil, err
+	}
+	return l.listAll(ctx, choice)
+}
+
+// Reach returns the offset after the last one that a partition has had in the bucket, in any history. It takes the
+// partition's catalogs, lists the keys after their segments, and reads only the last manifests.
+func Reach(ctx context.Context, store *objects.Store, id tier.PartitionID, catalogs []*Catalog) (int64, error) {
+	var reach, from int64
+	l := &loader{store: store, folder: store.Prefix() + objects.PartitionFolder(id), known: map[kafka.UUID]tier.Segment{}}
+	for _, c := range catalogs {
+		reach = max(reach, c.StartOffset)
+		for _, s := range c.Segments[max(len(c.Segments)-relisted, 0):] {
+			reach, l.known[s.ID] = max(reach, s.EndOffset+1), s
+		}
+		if len(c.Segments) > relisted {
+			from = max(from, c.Segments[len(c.Segments)-relisted].StartOffset)
+		}
+	}
+	listed, err := l.list(ctx, bucket.Query{Prefix: l.folder, After: l.folder + layout.FileName(from, "")})
+	if err != nil {
+		return 0, err
+	}
+	unknown := slices.DeleteFunc(listed, l.knows)
+	for _, s := range unknown[max(len(unknown)-lastManifests, 0):] {
+		switch m, err := store.Manifest(ctx, s); {
+		case RequestFailed(ctx, err):
+			return 0, err
+		case err != nil:
+			reach = max(reach, s.StartOffset+1)
+		default:
+			reach = max(reach, m.Segment.EndOffset+1)
+		}
+	}
+	return reach, nil
+}
+
+// lastManifests is more than one, because the segment that starts last need not end last.
+const lastManifests = 3
 
 type loader struct {
 	Partition
@@ -80,9 +124,9 @@ func (l *loader) extendCatalog(ctx context.Context) (fits bool, err error) {
 	}
 	added, err := l.describe(ctx, slices.DeleteFunc(listed[0], l.knows))
 	if err == nil {
-		err = l.arrange(ctx, l.store, slices.Concat(all, added))
+		err = separator{Partition: &l.Partition, store: l.store, quick: true}.arrange(ctx, slices.Concat(all, added), nil)
 	}
-	return len(added) == 0 || len(Gaps(l.Pieces)) == 0, err
+	return !l.Ambiguous && (len(added) == 0 || len(Gaps(l.Pieces)) == 0), err
 }
 
 func idsOf(segments []tier.Segment) map[kafka.UUID]bool {
@@ -98,7 +142,7 @@ func (l *loader) knows(s tier.Segment) bool {
 	return ok
 }
 
-func (l *loader) listAll(ctx context.Context) (*Partition, error) {
+func (l *loader) listAll(ctx context.Context, choice Choice) (*Partition, error) {
 	listed, err := l.list(ctx, bucket.Query{Prefix: l.folder})
 	if err != nil {
 		return nil, err
@@ -119,7 +163,7 @@ func (l *loader) listAll(ctx context.Context) (*Partition, error) {
 	}
 	added, err := l.describe(ctx, unknown)
 	if err == nil {
-		err = l.arrange(ctx, l.store, append(segments, added...))
+		err = separator{Partition: &l.Partition, store: l.store}.arrange(ctx, append(segments, added...), choice)
 	}
 	if err != nil {
 		return nil, err

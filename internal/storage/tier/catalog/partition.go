@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/segment"
@@ -31,6 +32,14 @@ type Partition struct {
 	// Catalog is nil if there is no usable one. Unusable then says what is wrong with it, if anything.
 	Catalog  *Catalog
 	Unusable error
+
+	// Others are the branches that the log leaves out. Ambiguous says that leader epochs do not tell them all apart.
+	Others    []Branch
+	Ambiguous bool
+	// Chosen says that the caller's [Choice] has selected this history.
+	Chosen bool
+
+	lineage []state.Piece // Pieces, and those below the log start offset
 }
 
 // WrittenMs returns the time of the newest segment's upload or of the catalog, or 0 if there is neither.
@@ -66,18 +75,19 @@ func Gaps(pieces []state.Piece) (gaps []Gap) {
 	return gaps
 }
 
-// Assemble makes the log of some segments, which it sorts. c may be nil. It needs a request only if the segments know
-// a later leader than the catalog.
+// Assemble makes the log of some segments, which it sorts. c may be nil. It needs requests only if the segments
+// overlap, branch, or know a later leader than the catalog.
 func Assemble(ctx context.Context, store *objects.Store, id tier.PartitionID, segments []tier.Segment, c *Catalog,
-) (*Partition, error) {
+	choice Choice) (*Partition, error) {
 	p := &Partition{ID: id, Catalog: c}
-	if err := p.arrange(ctx, store, segments); err != nil {
+	if err := (separator{Partition: p, store: store}).arrange(ctx, segments, choice); err != nil {
 		return nil, err
 	}
 	return p, nil
 }
 
-func (p *Partition) arrange(ctx context.Context, store *objects.Store, segments []tier.Segment) error {
+func (x separator) arrange(ctx context.Context, segments []tier.Segment, choice Choice) error {
+	p := x.Partition
 	slices.SortFunc(segments, byOffsets)
 	p.Segments, p.StartOffset, p.LeaderEpoch = segments, 0, -1
 	var epochs []checkpoint.EpochEntry
@@ -90,21 +100,27 @@ func (p *Partition) arrange(ctx context.Context, store *objects.Store, segments 
 		})
 		if lastEpoch(newest.Epochs) > lastEpoch(epochs) {
 			var err error
-			if epochs, err = epochsOf(ctx, store, newest); err != nil {
+			if epochs, err = epochsOf(ctx, x.store, newest); err != nil {
 				return err
 			}
 		}
 	}
-	if p.LeaderEpoch = max(p.LeaderEpoch, lastEpoch(epochs)); len(epochs) > 0 {
+	p.LeaderEpoch = max(p.LeaderEpoch, lastEpoch(epochs))
+	p.setLog(state.Lineage(segments, epochs, math.MaxInt64), epochs)
+	return x.separate(ctx, epochs, choice)
+}
+
+// setLog makes the log of the pieces from StartOffset on.
+func (p *Partition) setLog(lineage []state.Piece, epochs []checkpoint.EpochEntry) {
+	if len(epochs) > 0 {
 		p.StartOffset = max(p.StartOffset, epochs[0].StartOffset) // a log drops the epochs below its start
 	}
-	p.Pieces = slices.DeleteFunc(state.Lineage(segments, epochs, math.MaxInt64),
-		func(piece state.Piece) bool { return piece.Next <= p.StartOffset })
+	p.lineage = lineage
+	p.Pieces = lineage[sort.Search(len(lineage), func(i int) bool { return lineage[i].Next > p.StartOffset }):]
 	if p.EndOffset = p.StartOffset; len(p.Pieces) > 0 {
 		p.StartOffset, p.EndOffset = max(p.StartOffset, p.Pieces[0].Segment.StartOffset), p.Pieces[len(p.Pieces)-1].Next
 	}
 	p.Epochs = checkpoint.EpochsIn(epochs, p.StartOffset, p.EndOffset)
-	return nil
 }
 
 func lastEpoch(epochs []checkpoint.EpochEntry) int32 {

@@ -42,7 +42,7 @@ func Lineage(finished []tier.Segment, epochs []checkpoint.EpochEntry, end int64)
 	candidates := make([]candidate, 0, len(finished))
 	for i := range finished {
 		s := &finished[i]
-		if next := shared(s, epochs, end); next > s.StartOffset {
+		if next := SharedEnd(s, epochs, end); next > s.StartOffset {
 			candidates = append(candidates, candidate{s, next})
 		}
 	}
@@ -70,9 +70,10 @@ func Lineage(finished []tier.Segment, epochs []checkpoint.EpochEntry, end int64)
 	return pieces
 }
 
-// shared returns the offset up to which s has the records of a log, or its start offset if it has none. Two logs that
-// have one offset under the same epoch are equal up to there, so the last such offset decides.
-func shared(s *tier.Segment, epochs []checkpoint.EpochEntry, end int64) int64 {
+// SharedEnd returns the offset up to which s has the records of a log, or its start offset if it has none. Two logs of
+// one cluster that have an offset under the same epoch are equal up to there, so the last such offset decides. That
+// does not hold for a segment that the cluster's metadata topic does not list.
+func SharedEnd(s *tier.Segment, epochs []checkpoint.EpochEntry, end int64) int64 {
 	for i, e := range slices.Backward(s.Epochs) {
 		j, found := slices.BinarySearchFunc(epochs, e.Epoch, func(e checkpoint.EpochEntry, epoch int32) int {
 			return cmp.Compare(e.Epoch, epoch)

@@ -33,7 +33,7 @@ func (v View) Retained(r Retention) int64 {
 		if s.StartOffset > start || !r.tooOld(s) && !tooLarge {
 			break
 		}
-		start = max(start, shared(s, v.history, v.End))
+		start = max(start, SharedEnd(s, v.history, v.End))
 	}
 	return start
 }
@@ -92,7 +92,7 @@ func (v View) judge(s *tier.Segment, r Retention) Reason {
 // superfluous reports whether the log can do without an unfinished copy even if it is finished the next moment. A
 // former leader can do that just before the deletion is recorded, and replicas then drop their local segments at once.
 func (v View) superfluous(s *tier.Segment, nowMs int64) bool {
-	next := shared(s, v.history, v.End)
+	next := SharedEnd(s, v.history, v.End)
 	if next <= s.EndOffset && nowMs-s.EventTimestamp < branchGrace.Milliseconds() {
 		return false
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/offline/verify"
 	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/must"
 )
@@ -18,12 +19,13 @@ import (
 // second apart. Segments roll by these times, so a leader puts four records in each.
 type tieredTopic struct {
 	*cluster.Cluster
-	t       *testing.T
-	topic   string
-	began   time.Time
-	start   int64
-	records []*kgo.Record // from offset 0 on
-	written int           // also on other branches
+	t        *testing.T
+	topic    string
+	began    time.Time
+	start    int64
+	records  []*kgo.Record // from offset 0 on
+	written  int           // also on other branches
+	findings []verify.Kind // what the bucket must show
 }
 
 func newTieredTopic(t *testing.T, c *cluster.Cluster, topic string, configs map[string]string,
@@ -107,5 +109,5 @@ func (s *tieredTopic) checkEach(replicas ...*cluster.Node) {
 		s.MakeLeader(s.t, s.topic, n)
 		s.check(n)
 	}
-	s.VerifyBucket(s.t, s.topic)
+	s.VerifyBucket(s.t, s.topic, s.findings...)
 }

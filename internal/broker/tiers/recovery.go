@@ -1,0 +1,49 @@
+package tiers
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"tidemark/internal/config"
+	"tidemark/internal/storage/layout"
+)
+
+// recovery returns the value of config.RemoteRecoveryKey, and warns unless it is the default. The result of a rehearsed
+// restore stays a rehearsal with any settings.
+func (s *Storage) recovery(home string) string {
+	mode := s.config().Recovery
+	if _, err := s.fs.Stat(filepath.Join(home, layout.RehearsalFile)); err == nil {
+		mode = config.RecoveryRehearse
+	}
+	switch mode {
+	case config.RecoveryRehearse:
+		s.log.Warn("this is a rehearsal: the broker reads remote storage, but uploads and deletes nothing")
+	case config.RecoveryBucket, config.RecoveryLocal:
+		s.log.Warn("this broker takes over its remote segments from any other owner: remove the setting before the next "+
+			"start", config.RemoteRecoveryKey, mode)
+	}
+	return mode
+}
+
+// diskIdentity describes the meta.properties of each directory by attributes that a copy of the file does not keep.
+func (s *Storage) diskIdentity(l Leader) string {
+	dirs := []string{l.Home}
+	for _, d := range l.Logs.Directories() {
+		dirs = append(dirs, d.Path)
+	}
+	var identity []byte
+	for _, dir := range dirs {
+		name := filepath.Join(dir, layout.MetaPropertiesFile)
+		var stat unix.Stat_t
+		switch info, err := s.fs.Stat(name); {
+		case err != nil: // the directory is offline
+		case info.Sys() != nil && unix.Stat(name, &stat) == nil:
+			identity = fmt.Appendf(identity, "%d:%d,", stat.Ino, stat.Ctim.Nano())
+		default: // a file system in memory
+			identity = fmt.Appendf(identity, "%d,", info.ModTime().UnixNano())
+		}
+	}
+	return string(identity)
+}

@@ -1,0 +1,311 @@
+package tiering
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
+	"tidemark/internal/storage/tier"
+)
+
+const (
+	parallelChecks = 16
+	// checkWait is how long appends wait for a check, counted from its start.
+	checkWait = 5 * time.Second
+)
+
+// Conflict is a disagreement between a partition and its bucket.
+type Conflict struct {
+	What   string // a clause
+	Advice string // sentences
+}
+
+// guard keeps a replica from reusing offsets, and from deleting objects that another cluster needs.
+type guard struct {
+	id      tier.PartitionID
+	replica leader
+	ctx     context.Context // ends when the node no longer has the replica
+	end     context.CancelFunc
+	wake    await.Signal // ends the pause between two attempts
+
+	mu       sync.Mutex // serializes the changes of progress
+	progress await.Value[progress]
+
+	rival      atomic.Pointer[rival]
+	wroteEpoch atomic.Int32 // of the last catalog that this process has written, or -1
+	tidied     atomic.Bool  // this process has deleted the catalogs of earlier leaders
+}
+
+// progress is the state of a guard's check.
+type progress struct {
+	running  bool
+	deadline time.Time // for those who wait
+	// passed says that the cluster knows all that the bucket has beyond this replica.
+	passed bool
+	// epoch is the last leader epoch in which the log itself was not behind, and asked the last one that needed to know.
+	epoch, asked int32
+	failure      error     // of the last attempt
+	conflict     *Conflict // found by the last attempt that did not fail
+}
+
+func (g *guard) update(change func(*progress)) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := g.progress.Get()
+	change(&now)
+	g.progress.Set(now)
+}
+
+func (m *Manager) findGuard(id tier.PartitionID) *guard {
+	stored, _ := m.guards.Load(id)
+	g, _ := stored.(*guard)
+	return g
+}
+
+func (m *Manager) guardOf(r leader) *guard {
+	id := r.TierID()
+	if g := m.findGuard(id); g != nil && g.replica == r {
+		return g
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if g := m.findGuard(id); g != nil && g.replica == r {
+		return g
+	} else if g != nil {
+		g.end()
+	}
+	g := &guard{id: id, replica: r, wake: await.NewSignal()}
+	g.ctx, g.end = context.WithCancel(m.life)
+	g.wroteEpoch.Store(replica.NoEpoch)
+	g.progress.Set(progress{epoch: replica.NoEpoch, asked: replica.NoEpoch})
+	m.guards.Store(id, g)
+	return g
+}
+
+// guardAll starts the checks of all tiered replicas. Followers are checked too, so that a leader change needs no
+// request to object storage.
+func (m *Manager) guardAll() {
+	gone := map[any]any{}
+	maps.Insert(gone, m.guards.Range)
+	passed := true
+	for _, r := range m.replicas() {
+		delete(gone, r.TierID())
+		if log, err := r.Log(); err == nil && log.Tiered() {
+			g := m.guardOf(r)
+			m.require(g)
+			passed = passed && g.progress.Get().passed
+		}
+	}
+	for id, stored := range gone {
+		if g, _ := stored.(*guard); m.guards.CompareAndDelete(id, g) {
+			g.end()
+		}
+	}
+	if passed {
+		m.stamp.valid.Store(true)
+	}
+	m.updateStamp()
+}
+
+// updateStamp saves the stamp if the node has a tiered replica.
+func (m *Manager) updateStamp() {
+	reaches := map[string]int64{}
+	for key := range m.guards.Range {
+		id, _ := key.(tier.PartitionID)
+		reaches[stampKey(id)] = m.metadata.Table().Of(id).Reach()
+	}
+	if len(reaches) > 0 && m.o.Recovery != config.RecoveryRehearse {
+		m.stamp.save(reaches)
+	}
+}
+
+// require starts a check if the replica needs one in its present role.
+func (m *Manager) require(g *guard) {
+	lead, err := g.replica.Leading()
+	leads := err == nil
+	isNew := lead.LeaderEpoch == 0 && m.stamp.valid.Load() // a restart raises the epoch
+	g.update(func(p *progress) {
+		switch {
+		case p.passed && (!leads || p.epoch == lead.LeaderEpoch):
+		case p.running && (!leads || p.asked == lead.LeaderEpoch):
+		case leads && !p.running && (isNew || p.passed) && !m.behindJournal(g.id, lead):
+			p.passed, p.epoch = true, lead.LeaderEpoch
+		default:
+			if leads {
+				p.asked = lead.LeaderEpoch
+			}
+			if p.running {
+				g.wake.Raise()
+				return
+			}
+			p.running, p.deadline = true, time.Now().Add(checkWait)
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			if m.life.Err() == nil {
+				m.running.Go(func() { m.checkUntilPassed(g) })
+			}
+		}
+	})
+}
+
+// Admit implements [replica.Admit].
+func (m *Manager) Admit(p *replica.Partition, wait bool) error {
+	if !m.started.Get() {
+		if !wait {
+			return replica.ErrBehindTier
+		}
+		ctx, cancel := context.WithTimeout(m.life, checkWait)
+		defer cancel()
+		if _, err := m.started.Await(ctx, func(yes bool) bool { return yes }); err != nil {
+			return replica.ErrBehindTier
+		}
+	}
+	return m.admit(m.guardOf(p), wait)
+}
+
+func (m *Manager) admit(g *guard, wait bool) error {
+	for g.ctx.Err() == nil {
+		lead, err := g.replica.Leading()
+		if err != nil || g.progress.Get().epoch == lead.LeaderEpoch {
+			return err
+		}
+		m.require(g)
+		switch p := g.progress.Get(); {
+		case !p.running:
+		case p.awaited() && wait:
+			ctx, cancel := context.WithDeadline(g.ctx, p.deadline)
+			_, _ = g.progress.Await(ctx, func(p progress) bool { return !p.awaited() }) // the loop sees a timeout
+			cancel()
+		case p.awaited() || m.blocked(g, p, lead) != nil:
+			return replica.ErrBehindTier
+		default:
+			return nil
+		}
+	}
+	return replica.ErrNotLeader
+}
+
+// awaited reports whether the result of the check is still worth waiting for.
+func (p progress) awaited() bool {
+	return p.running && p.failure == nil && p.conflict == nil && time.Now().Before(p.deadline)
+}
+
+// checkIsStuck reports whether the check of a partition has failed, is overdue, or has found a conflict.
+func (m *Manager) checkIsStuck(id tier.PartitionID) bool {
+	g := m.findGuard(id)
+	if g == nil {
+		return false
+	}
+	p := g.progress.Get()
+	return p.running && !p.awaited()
+}
+
+// blocked returns why a leader whose check is not finished must reject writes, or nil.
+func (m *Manager) blocked(g *guard, p progress, lead replica.Lead) *Conflict {
+	if p.conflict != nil {
+		return p.conflict
+	}
+	cause := cmp.Or(p.failure, replica.ErrRemoteLate)
+	if m.behindJournal(g.id, lead) {
+		return catchingUp(lead.Log, cause)
+	}
+	if m.o.Recovery == config.RecoveryLocal || m.stamp.covers(g.id, lead.Log.EndOffset()) {
+		return nil
+	}
+	return &Conflict{fmt.Sprintf("the log may be an old copy, and cannot be compared with the bucket (%v)", cause),
+		"Writes resume when the broker can list and read the bucket. If its directories are not from a backup, you can " +
+			restartWith(config.RecoveryLocal)}
+}
+
+func restartWith(mode string) string {
+	return "start the brokers once with --set " + config.RemoteRecoveryKey + "=" + mode
+}
+
+// mayWork reports whether a leader may run a job. The catalog waits for the check, whose evidence it replaces.
+func (m *Manager) mayWork(t *term, k kind) bool {
+	if lead, err := t.leading(); err != nil || !lead.Log.Tiered() {
+		return true
+	}
+	g := m.guardOf(t.replica)
+	if m.admit(g, true) != nil {
+		return false
+	}
+	p := g.progress.Get()
+	return k != cataloguing || !p.running || p.failure != nil && m.o.Recovery == config.RecoveryLocal
+}
+
+// conflicts returns why a led partition rejects writes, and who else uses its objects.
+func (m *Manager) conflicts(id tier.PartitionID) (blocked, other *Conflict) {
+	g := m.findGuard(id)
+	if g == nil {
+		return nil, nil
+	}
+	p := g.progress.Get()
+	if lead, err := g.replica.Leading(); err == nil && p.running && !p.awaited() {
+		blocked = m.blocked(g, p, lead)
+	}
+	if r := g.rival.Load(); r != nil && r.certain {
+		other = &r.Conflict
+	}
+	return blocked, other
+}
+
+// checkUntilPassed repeats the check of a replica, and then queues the jobs that have waited for it.
+func (m *Manager) checkUntilPassed(g *guard) {
+	c, logged := m.o.Config(), ""
+	for pause := c.RetryBackoff; !m.attempt(g); pause = min(2*pause, c.RetryBackoffMax) {
+		if blocked, _ := m.conflicts(g.id); blocked != nil && blocked.Advice != logged && g.ctx.Err() == nil {
+			logged = blocked.Advice
+			m.o.Logger.Error("a tiered partition rejects writes, so that no offset is used twice", "partition",
+				g.id.String(), "reason", blocked.What, "advice", blocked.Advice)
+		}
+		if g.wake.Wait(g.ctx, pause); g.ctx.Err() != nil {
+			return
+		}
+	}
+	if logged != "" {
+		m.o.Logger.Info("a tiered partition takes writes again", "partition", g.id.String())
+	}
+	if !m.stamp.valid.Load() {
+		m.changed.Raise()
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p := m.partitions[g.id]; p != nil && p.term != nil {
+		for k := range kinds {
+			m.enqueue(p, k)
+		}
+	}
+}
+
+// attempt runs one check, and reports whether it has passed.
+func (m *Manager) attempt(g *guard) (passed bool) {
+	select {
+	case m.checks <- struct{}{}:
+		defer func() { <-m.checks }()
+	case <-g.ctx.Done():
+		return false
+	}
+	c := &check{Manager: m, guard: g}
+	conflict, err := c.run()
+	if passed = conflict == nil && err == nil; conflict != nil {
+		m.stamp.valid.Store(false)
+		m.stamp.save(nil)
+	}
+	g.update(func(p *progress) {
+		if p.failure = err; err == nil || conflict != nil {
+			p.conflict = conflict
+		}
+		if passed {
+			p.running, p.passed, p.epoch = false, true, c.lead.LeaderEpoch
+		}
+	})
+	return passed
+}

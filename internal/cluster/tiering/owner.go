@@ -1,0 +1,109 @@
+package tiering
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
+	"tidemark/internal/human"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/catalog"
+)
+
+// rival is another writer of a partition's catalogs.
+type rival struct {
+	Conflict
+	epoch int32 // of its catalog
+	since time.Time
+	// certain says that it is not just a successor of whom this broker has yet to hear.
+	certain bool
+}
+
+const (
+	// successorDelay is far more than a broker that is in touch with the controller needs to hear of an election.
+	successorDelay = 5 * time.Second
+	// rivalTimeout limits how long the search for a rival delays a deletion.
+	rivalTimeout = 10 * time.Second
+)
+
+func (m *Manager) isForeign(c *catalog.Catalog) bool {
+	return c.ClusterID != "" && c.ClusterID != m.o.ClusterID
+}
+
+// rivalAmong returns the newest catalog that neither this cluster nor a predecessor has written, or nil. No other
+// broker of this cluster has led in the epoch unused or later.
+func (m *Manager) rivalAmong(g *guard, catalogs []*catalog.Catalog, unused int32) *catalog.Catalog {
+	for _, c := range slices.Backward(catalogs) {
+		// A leader deletes the catalogs of earlier epochs, so one that comes back has a writer that still runs.
+		if c.LeaderEpoch >= unused && c.LeaderEpoch != g.wroteEpoch.Load() ||
+			g.tidied.Load() && (m.isForeign(c) || m.endsUnknown(c)) {
+			return c
+		}
+	}
+	return nil
+}
+
+// endsUnknown reports whether the last segment of a catalog is newer than all that this cluster has uploaded.
+func (m *Manager) endsUnknown(c *catalog.Catalog) bool {
+	n := len(c.Segments)
+	return n > 0 && c.Segments[n-1].EndOffset >= m.metadata.Table().Of(c.Partition).Reach() &&
+		m.stateOf(c.Segments[n-1]) == tier.DeleteFinished
+}
+
+// findRival brings g.rival up to date for the leader of an epoch. That usually takes one request.
+func (m *Manager) findRival(ctx context.Context, g *guard, epoch int32) error {
+	tidied := g.tidied.Load()
+	catalogs, err := catalog.ReadAll(ctx, m.store, g.id, g.wroteEpoch.Load())
+	if err == nil && tidied == g.tidied.Load() {
+		m.noteRival(g, m.rivalAmong(g, catalogs, epoch))
+	}
+	return err
+}
+
+// noteRival remembers the writer of a catalog, or that there is no rival if c is nil. It logs each rival once.
+func (m *Manager) noteRival(g *guard, c *catalog.Catalog) {
+	if c == nil {
+		g.rival.Store(nil)
+		return
+	}
+	writer := "a copy or a restore of this cluster"
+	if m.isForeign(c) {
+		writer = fmt.Sprintf("cluster %q", c.ClusterID)
+	}
+	now := &rival{epoch: c.LeaderEpoch, since: m.o.Clock(), Conflict: Conflict{
+		fmt.Sprintf("%s wrote a catalog in leader epoch %d at %s", writer, c.LeaderEpoch,
+			human.FormatTime(c.WrittenMs, time.UTC)),
+		"Stop one of the two for good. If this one is to stay, " + restartWith(config.RecoveryLocal)}}
+	if before := g.rival.Load(); before != nil && before.epoch == now.epoch {
+		now.since, now.certain = before.since, before.certain
+	}
+	if !now.certain && (m.isForeign(c) || m.confirmed() && m.o.Clock().Sub(now.since) >= successorDelay) {
+		now.certain = true
+		m.o.Logger.Error("the remote segments of a partition have another owner, so this cluster deletes none of them",
+			"partition", g.id.String(), "reason", now.What, "advice", now.Advice)
+	}
+	g.rival.Store(now)
+}
+
+// hasRival reports whether a leader must not delete. If the catalogs cannot be read, the last result stands.
+func (m *Manager) hasRival(t *term) bool {
+	ctx, cancel := context.WithTimeout(t.ctx, rivalTimeout)
+	defer cancel()
+	g := m.guardOf(t.replica)
+	_ = m.findRival(ctx, g, t.epoch) // the job that writes the catalog reports the failure
+	return g.rival.Load() != nil
+}
+
+// usedByOthers reports whether a catalog of a deleted topic's partition is not this cluster's.
+func (m *Manager) usedByOthers(id tier.PartitionID) (bool, error) {
+	ctx, cancel := context.WithTimeout(m.life, storePatience)
+	defer cancel()
+	catalogs, err := catalog.ReadAll(ctx, m.store, id, replica.NoEpoch)
+	if err != nil && m.o.Recovery == config.RecoveryLocal {
+		err = nil
+	}
+	return slices.ContainsFunc(catalogs, func(c *catalog.Catalog) bool { return m.isForeign(c) || m.endsUnknown(c) }), err
+}

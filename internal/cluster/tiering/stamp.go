@@ -1,0 +1,83 @@
+package tiering
+
+import (
+	"encoding/json"
+	"maps"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/tier"
+	"tidemark/vfs"
+)
+
+const (
+	// stampLifetime covers a restart. It is short because a snapshot of a disk looks like the disk itself.
+	stampLifetime = 15 * time.Minute
+	stampRefresh  = time.Minute
+)
+
+// stamp lets a node that has only been restarted take writes while object storage is down. Its file says that these
+// directories, and not copies of them, were recently in use and not behind the bucket.
+type stamp struct {
+	valid atomic.Bool
+	// reaches are those of the file at the start. They outlast the loss of the metadata topic.
+	reaches map[string]int64
+
+	mu     sync.Mutex
+	o      *Options
+	stored stampFile // zero if there is no file
+}
+
+type stampFile struct {
+	WrittenMs int64  `json:"writtenMs"`
+	Disk      string `json:"disk"`
+	// Reaches has the offset after the last uploaded one, by [stampKey].
+	Reaches map[string]int64 `json:"reaches"`
+}
+
+func stampKey(id tier.PartitionID) string {
+	return id.TopicID.String() + "-" + strconv.Itoa(int(id.Partition))
+}
+
+func (s *stamp) file() string { return filepath.Join(s.o.Dir, layout.RemoteCheckedFile) }
+
+func (s *stamp) age() time.Duration { return s.o.Clock().Sub(time.UnixMilli(s.stored.WrittenMs)).Abs() }
+
+func (s *stamp) open(o *Options) {
+	s.o = o
+	var found stampFile
+	text, err := vfs.ReadFile(o.FS, s.file())
+	if err == nil && json.Unmarshal(text, &found) == nil && found.Disk == o.DiskIdentity {
+		s.stored, s.reaches = found, found.Reaches
+		s.valid.Store(s.age() < stampLifetime)
+	}
+}
+
+// covers reports whether a log with this end offset may take writes without a look at the bucket.
+func (s *stamp) covers(id tier.PartitionID, end int64) bool {
+	return s.valid.Load() && end >= s.reaches[stampKey(id)]
+}
+
+// save writes the file of a valid stamp, and removes that of any other. After a failure, the next call tries again.
+func (s *stamp) save(reaches map[string]int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, reach := range reaches {
+		reaches[key] = max(reach, s.reaches[key]) // the metadata topic may not be loaded
+	}
+	switch valid := s.valid.Load(); {
+	case !valid && s.stored.WrittenMs != 0:
+		if s.o.FS.Remove(s.file()) == nil && s.o.FS.SyncDir(s.o.Dir) == nil {
+			s.stored = stampFile{}
+		}
+	case valid && reaches != nil && (s.age() >= stampRefresh || !maps.Equal(reaches, s.stored.Reaches)):
+		now := stampFile{s.o.Clock().UnixMilli(), s.o.DiskIdentity, reaches}
+		if text, err := json.Marshal(now); err == nil && vfs.WriteFileAtomic(s.o.FS, s.file(), text) == nil {
+			s.stored = now
+		}
+	}
+}
