@@ -41,7 +41,7 @@ func (m *Manager) describe(id tier.PartitionID, pieces []state.Piece) []segment.
 	}
 	segments := make([]segment.Remote, len(pieces))
 	for i, piece := range pieces {
-		segments[i] = piece.Remote(m.store.Files(piece.Segment))
+		segments[i] = piece.Remote(m.store.SharedFiles(&pieces[i].Segment))
 	}
 	m.memos.Store(id, &memo{&pieces[0], segments})
 	return segments

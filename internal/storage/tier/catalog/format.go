@@ -53,7 +53,11 @@ func encode(c Catalog, prefix string) []byte {
 	b = appendEpochs(b, c.Epochs, 0)
 	b = wire.AppendCompactArrayLen(b, len(c.Segments))
 	var before tier.Segment
-	for _, s := range slices.SortedFunc(slices.Values(c.Segments), byOffsets) {
+	if !slices.IsSortedFunc(c.Segments, byOffsets) {
+		c.Segments = slices.Clone(c.Segments)
+		slices.SortFunc(c.Segments, byOffsets)
+	}
+	for _, s := range c.Segments {
 		b, before = appendSegment(b, s, before), s
 	}
 	var tags []wire.Tag

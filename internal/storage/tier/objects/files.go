@@ -16,7 +16,10 @@ const maxBlockBytes = 64 << 20
 
 // Files returns the files of a segment, which also has one with the suffix [LeaderEpochs]. It sends no request;
 // opening the first file reads the manifest.
-func (s *Store) Files(seg tier.Segment) segment.RemoteFiles { return &files{store: s, seg: seg} }
+func (s *Store) Files(seg tier.Segment) segment.RemoteFiles { return s.SharedFiles(&seg) }
+
+// SharedFiles is like [Store.Files], but keeps no copy of the segment, which must not change.
+func (s *Store) SharedFiles(seg *tier.Segment) segment.RemoteFiles { return &files{store: s, seg: seg} }
 
 // ReadFile returns a whole file of a segment, for the small ones: the producer snapshot and the leader epochs. It
 // refuses one that is too large to be downloaded at once.
@@ -38,7 +41,7 @@ func (s *Store) ReadFile(ctx context.Context, seg tier.Segment, suffix string) (
 
 type files struct {
 	store *Store
-	seg   tier.Segment
+	seg   *tier.Segment
 	next  *files // the segment that a reader of the log goes on with, or nil
 }
 
@@ -49,7 +52,7 @@ func (f *files) Before(next segment.RemoteFiles) segment.RemoteFiles {
 }
 
 func (f *files) String() string {
-	keys := f.store.Keys(f.seg)
+	keys := f.store.Keys(*f.seg)
 	return f.store.show(keys.prefix, keys.Log)
 }
 
@@ -63,7 +66,7 @@ func (f *files) Open(ctx context.Context, suffix string) (segment.RemoteFile, er
 
 // part returns where a file lies.
 func (f *files) part(ctx context.Context, suffix string) (*download.Part, error) {
-	s, keys := f.store, f.store.Keys(f.seg)
+	s, keys := f.store, f.store.Keys(*f.seg)
 	m, err := s.manifest(ctx, keys)
 	if err != nil {
 		return nil, err

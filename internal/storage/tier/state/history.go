@@ -30,26 +30,33 @@ func (p *Partition) lineage(epochs []checkpoint.EpochEntry, end int64) *lineage 
 		return &lineage{history: epochs}
 	}
 	end = min(end, p.reach)
-	if l := p.memo.Load(); l != nil && l.end == end && slices.Equal(l.epochs, epochs) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l := p.memo; l != nil && l.end == end && slices.Equal(l.epochs, epochs) {
 		return l
 	}
-	finished := p.Finished()
+	finished := make([]*tier.Segment, 0, p.Len())
+	for _, s := range p.segments.All() {
+		if s.State == tier.CopyFinished {
+			finished = append(finished, s)
+		}
+	}
 	l := &lineage{epochs: slices.Clone(epochs), end: end}
 	l.history = extend(finished, l.epochs)
-	l.pieces = Lineage(finished, l.history, end)
-	p.memo.Store(l)
+	l.pieces = piecesOf(finished, l.history, end)
+	p.memo = l
 	return l
 }
 
 // extend continues epochs backwards with those of the segments that hold the offset before the first one.
-func extend(finished []tier.Segment, epochs []checkpoint.EpochEntry) []checkpoint.EpochEntry {
+func extend(finished []*tier.Segment, epochs []checkpoint.EpochEntry) []checkpoint.EpochEntry {
 	if len(epochs) == 0 {
 		return nil
 	}
 	var earlier, open []*tier.Segment
-	for i := range finished {
-		if finished[i].StartOffset < epochs[0].StartOffset {
-			earlier = append(earlier, &finished[i])
+	for _, s := range finished {
+		if s.StartOffset < epochs[0].StartOffset {
+			earlier = append(earlier, s)
 		}
 	}
 	slices.SortStableFunc(earlier, func(a, b *tier.Segment) int { return cmp.Compare(b.EndOffset, a.EndOffset) })

@@ -35,13 +35,20 @@ func (p Piece) Remote(files segment.RemoteFiles) segment.Remote {
 //
 // Kafka: RemoteLogManager.isRemoteSegmentWithinLeaderEpochs, and RemoteLogMetadataCache.remoteLogSegmentMetadata.
 func Lineage(finished []tier.Segment, epochs []checkpoint.EpochEntry, end int64) []Piece {
+	pointers := make([]*tier.Segment, len(finished))
+	for i := range pointers {
+		pointers[i] = &finished[i]
+	}
+	return piecesOf(pointers, epochs, end)
+}
+
+func piecesOf(finished []*tier.Segment, epochs []checkpoint.EpochEntry, end int64) []Piece {
 	type candidate struct {
 		*tier.Segment
 		next int64
 	}
 	candidates := make([]candidate, 0, len(finished))
-	for i := range finished {
-		s := &finished[i]
+	for _, s := range finished {
 		if next := SharedEnd(s, epochs, end); next > s.StartOffset {
 			candidates = append(candidates, candidate{s, next})
 		}

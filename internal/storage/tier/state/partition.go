@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
-	"sync/atomic"
+	"sync"
 
 	"tidemark/internal/base/ordered"
 	"tidemark/internal/kafka"
@@ -15,7 +15,9 @@ import (
 // Partition is what the metadata says about one partition at one moment. It never changes.
 type Partition struct {
 	facts
-	memo atomic.Pointer[lineage]
+
+	mu   sync.Mutex // held while memo is computed, so that concurrent callers do not each build a copy
+	memo *lineage
 }
 
 type facts struct {

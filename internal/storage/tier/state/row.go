@@ -12,13 +12,14 @@ import (
 // than a hash table.
 type row struct {
 	facts
+	topic   string // shared by all segments
 	byID    map[kafka.UUID]*tier.Segment
 	pending map[place]*tier.Segment // what facts.segments lacks; nil removes
 	now     *Partition              // nil after a change
 }
 
-func newRow() *row {
-	return &row{byID: map[kafka.UUID]*tier.Segment{}, facts: facts{
+func newRow(topic string) *row {
+	return &row{topic: topic, byID: map[kafka.UUID]*tier.Segment{}, facts: facts{
 		segments: ordered.New[place, *tier.Segment](place.compare),
 		copied:   ordered.New[int32, int64](cmp.Compare[int32]),
 		deleted:  ordered.New[int32, int64](cmp.Compare[int32]),

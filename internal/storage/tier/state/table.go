@@ -40,6 +40,7 @@ func (t *Table) Apply(r Record) bool {
 		after.State, after.Custom = r.Segment.State, r.Segment.Custom
 		after.BrokerID, after.EventTimestamp = r.Segment.BrokerID, r.Segment.EventTimestamp
 	}
+	after.Partition.Topic = row.topic
 	row.replace(before, &after)
 	return true
 }
@@ -48,7 +49,7 @@ func (t *Table) addRow(id tier.PartitionID) *row {
 	if t.partitions == nil {
 		t.partitions = map[tier.PartitionID]*row{}
 	}
-	r := newRow()
+	r := newRow(id.Topic)
 	t.partitions[id] = r
 	return r
 }
