@@ -18,6 +18,10 @@ const (
 	ordinaryRecord = 1 << 20
 )
 
+// DecompressorBytes returns the memory that decompressing the batch needs for the codec's state and buffers. It reads
+// only the headers of frames and blocks.
+func (b Batch) DecompressorBytes() int64 { return memoryOf(b.Codec(), b.Body()) }
+
 // memoryOf returns the memory that the codec needs for its state and buffers while it decodes body.
 func memoryOf(c Codec, body []byte) int64 {
 	switch c {

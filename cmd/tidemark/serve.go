@@ -17,6 +17,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/logformat"
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/broker"
 	"tidemark/internal/config"
 	"tidemark/internal/java/jaas"
@@ -209,6 +210,7 @@ func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready 
 	defer showRole(options.Properties)()
 	options.Logger, options.Version = cmp.Or(options.Logger, newLogger(env)), versionText(buildInfo())
 	options.SystemProperties = jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))
+	options.Heap = memlimit.Runtime{}
 	received := make(chan os.Signal, 2)
 	signal.Notify(received, cli.StopSignals()...)
 	defer close(received)

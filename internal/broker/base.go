@@ -69,7 +69,6 @@ const schedulerThreads = 10
 
 func newBase(p *process, t traits) (*base, error) {
 	b := &base{process: p, failure: t.failure}
-	budget.FitMemory(t.properties, p.opts.FS, p.log)
 	static, err := config.NewNodeOfAnyRelease(t.properties)
 	if err != nil {
 		return nil, err
@@ -102,6 +101,7 @@ func newBase(p *process, t traits) (*base, error) {
 	b.metrics.WatchLogs(&b.logMetrics)
 	b.metrics.WatchCaches(b.files, b.pages)
 	b.metrics.WatchDecompression(b.decompression.Taken)
+	b.metrics.WatchMemoryLimit(p.memoryLimit, p.rejections.Count)
 	b.metrics.WatchQuotas(b.quotas)
 
 	b.listeners = listeners.New(listeners.Options{Static: static, Config: b.settings.Node, Network: p.opts.Network,
@@ -115,7 +115,9 @@ func newBase(p *process, t traits) (*base, error) {
 }
 
 func (b *base) openTiers() (err error) {
-	if b.tiers, err = tiers.Open(b.opts.FS, b.opts.Network, b.settings, b.loggers.Logger(loggers.Tier)); err == nil {
+	b.tiers, err = tiers.Open(b.opts.FS, b.opts.Network, b.settings, budget.UploadBytes(b.memoryLimit.Bytes()),
+		b.loggers.Logger(loggers.Tier))
+	if err == nil {
 		b.stops.call(endWaits, b.tiers.Close)
 	}
 	return err

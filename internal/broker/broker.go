@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/base/network"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
@@ -27,6 +28,9 @@ type Options struct {
 	LogLevel slog.Leveler
 	FS       vfs.FS          // nil: the operating system's
 	Network  network.Network // nil: the operating system's
+	// Heap makes the node enforce its memory limit, which also configures the garbage collector. It is nil in a program
+	// that embeds a broker, because that program owns the heap.
+	Heap memlimit.Heap
 	// Version is the version of the program.
 	Version string
 	// ReadOnly lists paths to serve without changing anything on disk: log directories, other directories that contain
@@ -112,6 +116,7 @@ func configure(ctx context.Context, p *process) (b *Broker, err error) {
 		return nil, err
 	}
 	warnOfZooKeeper(p)
+	p.limitMemory()
 	b = &Broker{role: pickRole(ctx, p)}
 	b.base, err = b.role.configure(p)
 	return b, err

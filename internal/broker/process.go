@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/broker/budget"
 	"tidemark/internal/broker/dryrun"
 	"tidemark/internal/broker/ids"
@@ -26,6 +27,9 @@ type process struct {
 	log     *slog.Logger // the root logger
 	fds     *budget.Descriptors
 	secrets *settings.SecretFiles
+
+	memoryLimit *memlimit.Limit // nil if none is enforced
+	rejections  budget.Rejections
 
 	// Set only for [Check].
 	dry      *dryrun.Run
@@ -48,6 +52,17 @@ func newProcess(o Options) *process {
 	p.opts.FS = vfs.Patient(o.FS, p.fds.Again)
 	p.life, p.fail = context.WithCancelCause(context.Background())
 	return p
+}
+
+// limitMemory fits the configs to the memory limit, and begins to enforce it.
+func (p *process) limitMemory() {
+	limit := budget.MemoryLimit(p.opts.Properties, p.opts.FS)
+	p.opts.Properties = budget.FitMemory(p.opts.Properties, limit, p.log)
+	if limit != budget.NoLimit && p.opts.Heap != nil {
+		p.rejections.Log = p.log
+		p.memoryLimit = memlimit.New(memlimit.Options{Bytes: limit, Heap: p.opts.Heap, Clock: time.Now,
+			Rejected: p.rejections.Add})
+	}
 }
 
 // whileAlive returns a context that also ends when the node fails.

@@ -125,7 +125,8 @@ func withinGrace(stop func(context.Context)) func(context.Context) error {
 func apiOptions(b *base, clusterID string) api.Options {
 	return api.Options{NodeID: b.config().NodeID, ClusterID: clusterID, Node: b.settings.Node,
 		Authorizer: b.acls.Authorizer, Audit: b.audit, Quotas: b.quotas, LookupHost: b.lookupHost, Clock: time.Now,
-		Rand: rand.Uint64, Logger: b.loggers.Logger(loggers.API), Loggers: b.loggers, Metrics: b.metrics.Handlers()}
+		Rand: rand.Uint64, Logger: b.loggers.Logger(loggers.API), Loggers: b.loggers, Metrics: b.metrics.Handlers(),
+		MemoryLimit: b.memoryLimit}
 }
 
 // newServer returns a server with the limits of the configs, and with the quotas for addresses of an image.
@@ -136,7 +137,7 @@ func newServer(b *base, handler protocol.Handler, versions *protocol.Table, quot
 		Logger:  b.loggers.Logger(loggers.Server),
 		Metrics: b.fds.Counting(b.metrics.Server()), Spare: b.fds.Spare,
 		MaxRequestBytes: c.SocketRequestMaxBytes, TLSBufferBytes: budget.TLSBytes(c),
-		MaxQueuedBytes: budget.QueuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle,
+		MaxQueuedBytes: budget.QueuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle, MemoryLimit: b.memoryLimit,
 		Limits:          b.fds.ConnectionLimits(b.opts.Network, b.settings.Node(), quotas),
 		Windows:         quota.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
 		SendBufferBytes: int(c.SocketSendBufferBytes), ReceiveBufferBytes: int(c.SocketReceiveBufferBytes)})

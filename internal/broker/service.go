@@ -81,7 +81,7 @@ func newService(b *base, dirs *disks, o serviceOptions) *service {
 	s := &service{base: b, dirs: dirs, o: o}
 	s.coordinators = coordination.New(coordination.Options{Settings: b.settings, Metadata: o.metadata,
 		Shown: o.shown.Image, Connect: o.connect, Frozen: o.frozen, OwnGroups: o.ownGroups, Loggers: b.loggers,
-		Metrics: b.metrics})
+		Metrics: b.metrics, MemoryLimit: b.memoryLimit})
 	b.stops.call(endWaits, s.coordinators.EndWaits)
 	b.stops.call(closeCoordinators, s.coordinators.Close)
 
@@ -139,7 +139,9 @@ func (s *service) Follow(d *metadata.Delta, image *metadata.Image) {
 // applyConfigs overrides the static broker configs with the dynamic ones.
 func (s *service) applyConfigs(image *metadata.Image) {
 	s.base.settings.Apply(image)
-	s.dirs.Logs().Cleaner().Configure(settings.Cleaner(s.base.config()))
+	compaction := settings.Cleaner(s.base.config())
+	compaction.DedupeBufferBytes = budget.CleanerBytes(s.base.config(), s.base.memoryLimit.Bytes())
+	s.dirs.Logs().Cleaner().Configure(compaction)
 	s.reconfigure()
 }
 

@@ -52,6 +52,8 @@ func (n *Node) checkLogTimes() error {
 			"log.retention.ms must be unlimited (-1) or, greater than or equal to 1"),
 		require(n.long("log.cleaner.dedupe.buffer.size")/n.long("log.cleaner.threads") > 1<<20,
 			"log.cleaner.dedupe.buffer.size must be at least 1MB per cleaner thread."),
+		require(n.long(MemoryLimitKey) <= 0 || n.long(MemoryLimitKey) >= minMemoryLimitBytes,
+			MemoryLimitKey+" is in bytes, and must be at least 67108864 (64 MiB)."),
 	)
 }
 

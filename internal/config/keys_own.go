@@ -9,8 +9,17 @@ const (
 	MinMemoryBytes     = 16 << 20
 )
 
-// RemoteCacheKey sizes the cache of what was downloaded from the store.
-const RemoteCacheKey = "tidemark.remote.cache.bytes"
+// MemoryLimitKey overrides the memory limit of the process's cgroup.
+const MemoryLimitKey = "tidemark.memory.limit.bytes"
+
+// minMemoryLimitBytes is the lowest limit that the minimum budget fits.
+const minMemoryLimitBytes = 64 << 20
+
+// The key that sizes the cache of what was downloaded from the store, and its default.
+const (
+	RemoteCacheKey          = "tidemark.remote.cache.bytes"
+	DefaultRemoteCacheBytes = 128 << 20
+)
 
 // RemoteRecoveryKey says what a broker does if its bucket has records or an owner that the cluster does not know.
 const RemoteRecoveryKey = "tidemark.remote.recovery"
@@ -50,14 +59,17 @@ var ownKeys = []Definition{
 			"partitions that you assign to it, and full takes any."),
 	key(MemoryKey, Long, strconv.Itoa(DefaultMemoryBytes), atLeast(MinMemoryBytes), Medium,
 		"Memory in bytes for requests, caches and decompression together; if not set, at most a quarter of the "+
-			"cgroup's memory limit."),
+			"memory limit."),
+	key(MemoryLimitKey, Long, "0", atLeast(-1), Medium,
+		"Memory in bytes that the process stays below, if necessary by rejecting work: at least 67108864, 0 for the "+
+			"limit of its cgroup, or -1 for none."),
 	key("tidemark.oauth.unsecured", Boolean, "false", nil, Low,
 		"Whether OAUTHBEARER without a validator accepts unsigned tokens, which any client can make. Only for tests."),
 	nullKey("tidemark.open.files", Int, atLeast(16), Medium,
 		"Maximum number of open log and index files; by default half of the process's limit, up to 32768."),
-	key(RemoteCacheKey, Long, "134217728", atLeast(16<<20), Medium,
+	key(RemoteCacheKey, Long, strconv.Itoa(DefaultRemoteCacheBytes), atLeast(MinMemoryBytes), Medium,
 		"With tiered storage: memory in bytes for all that is downloaded from the store, in addition to "+
-			"tidemark.memory.bytes."),
+			"tidemark.memory.bytes; if not set, at most an eighth of the memory limit."),
 	key(RemoteRecoveryKey, String, RecoveryNone, oneOf(RecoveryNone, RecoveryBucket, RecoveryLocal, RecoveryRehearse),
 		Medium, "For one start with tiered storage, if the bucket is ahead of the logs or has another owner: bucket "+
 			"continues after the bucket's records, local continues after the local ones, and rehearse is like bucket but "+

@@ -2,15 +2,13 @@ package budget
 
 import (
 	"context"
-	"log/slog"
+	"runtime"
 	"runtime/debug"
-	"strconv"
 	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
 
 	"tidemark/internal/config"
-	"tidemark/vfs"
 )
 
 // Everything that grows with load shares the budget tidemark.memory.bytes. Half is for requests and their unsent
@@ -25,24 +23,6 @@ const (
 
 // tlsShare divides the budget for the buffers that encrypt responses. They come on top of it, and only with TLS.
 const tlsShare = 32
-
-// cgroupShare divides a cgroup's limit. The rest is for memory outside the budget and for uncollected garbage.
-const cgroupShare = 4
-
-// FitMemory lowers the budget in props to fit the memory limit of the process's cgroup, unless the key is set.
-func FitMemory(props map[string]string, fsys vfs.FS, log *slog.Logger) {
-	if _, set := props[config.MemoryKey]; set {
-		return
-	}
-	limit := cgroupMemoryLimit(fsys)
-	budget := max(limit/cgroupShare, config.MinMemoryBytes)
-	if budget >= config.DefaultMemoryBytes {
-		return
-	}
-	props[config.MemoryKey] = strconv.FormatInt(budget, 10)
-	log.Info("memory budget lowered to fit the limit of the cgroup", "config", config.MemoryKey, "bytes", budget,
-		"cgroup_limit", limit)
-}
 
 // PageBytes returns the size of the cache of index pages and time steps.
 func PageBytes(c *config.Broker) int64 { return c.MemoryBytes / pageShare }
@@ -90,6 +70,7 @@ func (d *Decompression) Acquire(n int64) {
 	d.taken.Add(n)
 	if n > d.size {
 		d.large <- struct{}{}
+		runtime.GC() // the runtime would allocate first, and collect afterwards
 		return
 	}
 	// Acquire cannot fail, because there is no deadline and n fits the budget.

@@ -19,13 +19,13 @@ import (
 func (s *Set) makeGroups(c *config.Broker) {
 	s.Groups = coordinator.NewGroups(coordinator.GroupsOptions{
 		Machine: group.Options{Config: s.groupConfig, ConsumerConfig: s.consumerConfig, NewID: randomUUID,
-			ShareConfig: s.shareConfig, StreamsConfig: s.streamsConfig,
+			ShareConfig: s.shareConfig, StreamsConfig: s.streamsConfig, MemoryLimit: s.o.MemoryLimit,
 			NewShortID: func() string { return ids.New().String() }, Counters: s.o.Metrics.GroupCounters()},
 		Loaded: s.o.Metrics.LoadTimer("group"), Shares: s.ShareStore,
 		Image: s.o.Shown, Clock: time.Now, Timer: replica.RealTimer,
 		Logger:      s.o.Loggers.Logger(loggers.Coordinator),
 		ExpireEvery: s.expireGroupsEvery(c), WriteTimeout: c.Groups.OffsetsCommitTimeout,
-		LoadBytes: int(c.Groups.OffsetsLoadBufferSizeBytes), Codec: record.Codec(c.Groups.OffsetsCodec),
+		LoadBytes: s.loadBytes(c.Groups.OffsetsLoadBufferSizeBytes), Codec: record.Codec(c.Groups.OffsetsCodec),
 	})
 	s.Markers.Offsets = s.Groups.EndTransaction
 	if configured, offered := c.Groups.ConsumerAssignors, assignorNames(c.Groups.ConsumerAssignors); len(offered) <

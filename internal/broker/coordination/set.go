@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/peer"
@@ -29,6 +30,8 @@ type Options struct {
 	Frozen bool
 	// OwnGroups says that the groups are not those of the cluster, so their share state stays in memory.
 	OwnGroups bool
+	// MemoryLimit rejects new groups and transactional ids; nil: no limit.
+	MemoryLimit *memlimit.Limit
 
 	Loggers *loggers.Set
 	Metrics *monitor.Metrics
@@ -88,4 +91,11 @@ func (s *Set) EndWaits() {
 func (s *Set) Close() {
 	s.Shares.Close()
 	s.Transactions.Close()
+}
+
+// loadShare divides the memory limit for a load buffer. All partitions load at once, by default 50 per coordinator.
+const loadShare = 2048
+
+func (s *Set) loadBytes(configured int32) int {
+	return int(min(int64(configured), s.o.MemoryLimit.Bytes()/loadShare))
 }

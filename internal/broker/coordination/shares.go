@@ -21,7 +21,8 @@ func (s *Set) makeShareState(routes *coordinator.Routes) {
 	c := s.o.Settings.Broker().ShareCoordinator
 	o := coordinator.SharesOptions{Image: s.o.Shown, Clock: time.Now, Timer: replica.RealTimer,
 		UpdatesPerSnapshot: int(c.UpdatesPerSnapshot), WriteTimeout: c.WriteTimeout,
-		LoadBytes: int(c.LoadBufferSizeBytes), Codec: record.Codec(c.Codec), Logger: s.o.Loggers.Logger(loggers.Coordinator)}
+		LoadBytes: s.loadBytes(c.LoadBufferSizeBytes), Codec: record.Codec(c.Codec),
+		Logger: s.o.Loggers.Logger(loggers.Coordinator)}
 	o.Loaded = s.o.Metrics.LoadTimer("share")
 	switch {
 	case s.o.OwnGroups:

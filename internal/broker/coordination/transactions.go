@@ -22,12 +22,12 @@ func (s *Set) makeTransactions() *coordinator.Routes {
 	o := coordinator.TransactionsOptions{
 		Machine: txn.Options{MaxTimeoutMs: int32(c.Transactions.MaxTimeout.Milliseconds()),
 			ExpirationMs: c.Transactions.IDExpiration.Milliseconds(), Version: s.transactionVersion,
-			NewProducerID: s.ProducerIDs.New},
+			NewProducerID: s.ProducerIDs.New, MemoryLimit: s.o.MemoryLimit},
 		Image: s.o.Metadata.Image, Markers: s.Markers, Clock: time.Now, Timer: replica.RealTimer,
 		Logger:      s.o.Loggers.Logger(loggers.Coordinator),
 		ExpireEvery: c.Transactions.ExpireInterval, RetryAfter: markerRetryAfter, WriteTimeout: c.RequestTimeout,
 		AdmitRetryAfter: c.Transactions.AddRetryBackoff, AdmitRetryMax: c.Transactions.AddRetryBackoffMax,
-		LoadBytes: int(c.Transactions.LoadBufferSizeBytes), Loaded: s.o.Metrics.LoadTimer("transaction"),
+		LoadBytes: s.loadBytes(c.Transactions.LoadBufferSizeBytes), Loaded: s.o.Metrics.LoadTimer("transaction"),
 	}
 	if s.o.Connect != nil {
 		routes := &coordinator.Routes{NodeID: c.NodeID, Image: s.o.Metadata.Image, Connect: s.connect,

@@ -45,11 +45,14 @@ type Storage struct {
 	image    await.Value[*metadata.Image]
 	stop     context.CancelFunc
 	creating sync.WaitGroup
+
+	uploadBytes int64
 }
 
 // Open returns the storage that the configs describe, or nil if they turn it off or name a store that Tidemark cannot
 // use. It sends no request and writes nothing, so a store that is down never keeps a broker from starting.
-func Open(fsys vfs.FS, nw network.Network, live *settings.Live, log *slog.Logger) (*Storage, error) {
+// uploadBytes limits the parts of uploads in memory, and also the buffers that compress and encrypt them.
+func Open(fsys vfs.FS, nw network.Network, live *settings.Live, uploadBytes int64, log *slog.Logger) (*Storage, error) {
 	node := live.Static()
 	if err := settings.CheckStore(node); err != nil {
 		if node.Tiers().Enabled {
@@ -57,10 +60,10 @@ func Open(fsys vfs.FS, nw network.Network, live *settings.Live, log *slog.Logger
 		}
 		return nil, nil
 	}
-	s := &Storage{fs: fsys, settings: live, log: log, stop: func() {}, Journal: tierlog.New()}
+	s := &Storage{fs: fsys, settings: live, log: log, stop: func() {}, Journal: tierlog.New(), uploadBytes: uploadBytes}
 	place := node.Tiers().Store
 	place.HasSegments = s.hasSegments
-	place.S3.Network = nw
+	place.S3.Network, place.S3.UploadBufferBytes = nw, uploadBytes
 	store, err := connect.Bucket(fsys, place)
 	if err == nil {
 		s.Store, err = objects.New(fsys, bucket.Observed(store, &s.Stats), place)
@@ -169,7 +172,16 @@ func (s *Storage) Work(l Leader) error {
 	return nil
 }
 
-func (s *Storage) config() config.Tiers { return s.settings.Node().Tiers() }
+func (s *Storage) config() config.Tiers { return fitCopiers(s.settings.Node().Tiers(), s.uploadBytes) }
+
+// fitCopiers limits the copier threads to those whose buffers fit into bytes. A thread that compresses or encrypts
+// holds a chunk in both forms.
+func fitCopiers(c config.Tiers, bytes int64) config.Tiers {
+	if each := 2 * int64(c.Store.ChunkBytes); each > 0 && (c.Store.Compress || c.Store.EncryptWith != "") {
+		c.CopierThreads = min(c.CopierThreads, max(int(bytes/each), 1))
+	}
+	return c
+}
 
 func (s *Storage) keepDeleted() time.Duration {
 	c := s.settings.Broker()

@@ -184,7 +184,7 @@ func TestGroupRequestsThatReachNoShard(t *testing.T) {
 	expect("", group.ErrInvalidGroupID, group.ErrInvalidGroupID)
 	expect("g", ErrLoading, nil)
 	w.List(group.Filter{}, errorTo[[]group.Listed](got))
-	w.Statuses(errorTo[[]group.Status](got))
+	w.Statuses("", errorTo[[]group.Status](got))
 	got.expect(t, ErrLoading, ErrLoading)
 
 	w.ConsumerHeartbeat(&group.ConsumerHeartbeat{}, errorTo[group.ConsumerAnswer](got))

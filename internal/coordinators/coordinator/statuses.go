@@ -8,8 +8,9 @@ import (
 	"tidemark/internal/coordinators/share/sharestate"
 )
 
-// Statuses collects the groups of all loaded partitions. If one is still loading, they come with ErrLoading.
-func (g *Groups) Statuses(done func([]group.Status, error)) {
+// Statuses collects the groups of all loaded partitions, or only one group unless that is "". If a partition is still
+// loading, they come with ErrLoading.
+func (g *Groups) Statuses(only string, done func([]group.Status, error)) {
 	partitions := g.runtime.Partitions()
 	parts := make([][]group.Status, len(partitions))
 	gathered := newGathering(len(partitions), func(errs []error) {
@@ -22,7 +23,35 @@ func (g *Groups) Statuses(done func([]group.Status, error)) {
 	for i, partition := range partitions {
 		g.runtime.Do(partition, Command[*groupShard]{Immediate: true,
 			Run: func(s *groupShard) *Write {
-				parts[i] = s.machine.Statuses()
+				if only == "" {
+					parts[i] = s.machine.Statuses()
+				} else if status, ok := s.machine.Status(only); ok {
+					parts[i] = []group.Status{status}
+				}
+				return nil
+			},
+			Done: func(err error) { gathered.set(i, err) },
+		})
+	}
+}
+
+// Size counts the contents of all loaded partitions.
+func (g *Groups) Size(done func(group.Size)) {
+	partitions := g.runtime.Partitions()
+	parts := make([]group.Size, len(partitions))
+	gathered := newGathering(len(partitions), func([]error) {
+		var sum group.Size
+		for _, part := range parts {
+			sum.Groups += part.Groups
+			sum.Members += part.Members
+			sum.Offsets += part.Offsets
+		}
+		done(sum)
+	})
+	for i, partition := range partitions {
+		g.runtime.Do(partition, Command[*groupShard]{Immediate: true,
+			Run: func(s *groupShard) *Write {
+				parts[i] = s.machine.Size()
 				return nil
 			},
 			Done: func(err error) { gathered.set(i, err) },

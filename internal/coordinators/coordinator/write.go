@@ -142,9 +142,11 @@ func (p *partition[S]) batch(writes []openWrite) ([]byte, error) {
 	}
 	o.Codec = p.o.Codec
 	b := &p.builder
-	if b.SizeBytes() > maxJointBytes {
-		*b = record.Builder{} // such a batch is rare: its memory is not kept
-	}
+	defer func() {
+		if b.SizeBytes() > maxJointBytes {
+			*b = record.Builder{} // such a batch is rare: its memory is not kept
+		}
+	}()
 	b.Reset(o)
 	for _, w := range writes {
 		for _, r := range w.Records {

@@ -31,7 +31,7 @@ type Position struct {
 func (m *Machine) Census() []Census {
 	all := make([]Census, 0, len(m.groups))
 	for _, l := range m.List(Filter{}) {
-		c := Census{Listed: l, Members: m.groups[l.ID].size()}
+		c := Census{Listed: l, Members: m.groups[l.ID].size(), Positions: make([]Position, 0, m.offsets.count(l.ID))}
 		for topic, partitions := range m.offsets[l.ID] {
 			for partition, o := range partitions {
 				c.Positions = append(c.Positions, Position{topic, partition, o.Offset})
@@ -40,4 +40,17 @@ func (m *Machine) Census() []Census {
 		all = append(all, c)
 	}
 	return all
+}
+
+// Size is what a coordinator holds.
+type Size struct{ Groups, Members, Offsets int }
+
+// Size counts the contents of the machine without copying them.
+func (m *Machine) Size() Size {
+	s := Size{Groups: len(m.groups)}
+	for id, g := range m.groups {
+		s.Members += g.size()
+		s.Offsets += m.offsets.count(id)
+	}
+	return s
 }

@@ -58,6 +58,10 @@ type JoinedMember struct {
 func (m *Machine) Join(r *JoinRequest, answer func(JoinResponse)) *Write {
 	reply := onceJoin(answer)
 	refuse := func(id string, err error) { reply(JoinResponse{Err: err, MemberID: id, Generation: NoGeneration}) }
+	if err := m.admitMember(r.Group, r.MemberID == ""); err != nil {
+		refuse("", err)
+		return nil
+	}
 	var ends []Record // the tombstones of an empty group of another type
 	if g, ok := m.groups[r.Group].(replayer); ok {
 		if c, ok := g.(*consumer); ok && !c.isEmpty() {

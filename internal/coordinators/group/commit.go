@@ -81,6 +81,9 @@ func (m *Machine) Commit(r *CommitRequest) (each []error, w *Write, err error) {
 	if k, ok := g.(*classic); ok {
 		k.committed(r.MemberID)
 	}
+	if err := m.admitCommit(r); err != nil {
+		return nil, nil, err
+	}
 	each, w = m.commit(r, noProducer)
 	return each, w, nil
 }
@@ -105,6 +108,9 @@ func (m *Machine) CommitTransactional(r *CommitRequest, producer int64) (each []
 		if err != nil {
 			return nil, nil, err
 		}
+	}
+	if err := m.admitCommit(r); err != nil {
+		return nil, nil, err
 	}
 	each, w = m.commit(r, producer)
 	return each, w, nil

@@ -83,6 +83,9 @@ func (m *Machine) ConsumerHeartbeat(r *ConsumerHeartbeat) (answer ConsumerAnswer
 	if r.Epoch == leavingEpoch || r.Epoch == staticLeaveEpoch {
 		return m.consumerLeave(r)
 	}
+	if err := m.admitMember(r.Group, r.Epoch == joiningEpoch); err != nil {
+		return answer, nil, err
+	}
 	c, records, err := m.consumerFor(r.Group, r.Epoch == joiningEpoch)
 	if err != nil {
 		return answer, nil, err

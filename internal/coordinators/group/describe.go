@@ -41,7 +41,7 @@ func (m *Machine) List(f Filter) []Listed {
 	var out []Listed
 	chosen := map[[2]string]bool{} // by state and kind, because a long filter must not be searched for each group
 	for id, g := range m.groups {
-		l := Listed{ID: id, ProtocolType: g.protocolTypeName(), State: g.stateName(), Kind: g.kind()}
+		l := listingOf(id, g)
 		key := [2]string{l.State, l.Kind}
 		if _, known := chosen[key]; !known {
 			chosen[key] = f.chooses(l)
@@ -154,4 +154,8 @@ func described(t stored.Target, image *metadata.Image) []DescribedPartitions {
 		}
 	}
 	return all
+}
+
+func listingOf(id string, g group) Listed {
+	return Listed{ID: id, ProtocolType: g.protocolTypeName(), State: g.stateName(), Kind: g.kind()}
 }

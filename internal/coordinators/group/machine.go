@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka/metadata"
 )
@@ -50,7 +51,7 @@ type Host interface {
 	StopTimer(key string)
 }
 
-// Options configures a Machine. All but Logger and Counters are required.
+// Options configures a Machine. All but Logger, Counters and MemoryLimit are required.
 type Options struct {
 	Config func() Config // returns the current settings
 	// ConsumerConfig returns the settings of a group, with the broker's as defaults.
@@ -65,6 +66,7 @@ type Options struct {
 	NewShortID      func() string // a random UUID in Kafka's form of 22 characters
 	Logger          *slog.Logger  // nil: silent
 	Counters        *Counters
+	MemoryLimit     *memlimit.Limit
 }
 
 // Machine holds the groups of one partition of __consumer_offsets.

@@ -57,6 +57,13 @@ func (t offsetTable) get(group, topic string, partition int32) (o Offset, ok boo
 	return o, ok
 }
 
+func (t offsetTable) count(group string) (n int) {
+	for _, partitions := range t[group] {
+		n += len(partitions)
+	}
+	return n
+}
+
 func (t offsetTable) put(group, topic string, partition int32, o Offset) {
 	topics := t[group]
 	if topics == nil {

@@ -45,6 +45,9 @@ func (r *ShareHeartbeat) Check() error {
 //
 // Errors: ErrNotFound, ErrMaxSize, ErrUnknownMember, ErrFencedMemberEpoch.
 func (m *Machine) ShareHeartbeat(r *ShareHeartbeat) (ConsumerAnswer, Initialization, *Write, error) {
+	if err := m.admitMember(r.Group, r.Epoch == joiningEpoch); err != nil {
+		return ConsumerAnswer{}, Initialization{}, nil, err
+	}
 	g, old, err := m.shareMemberFor(r)
 	if err != nil {
 		return ConsumerAnswer{}, Initialization{}, nil, err

@@ -124,6 +124,9 @@ func (m *Machine) SharedPartitions(id string) []DescribedPartitions {
 //
 // Errors: ErrNotFound, ErrNotEmpty.
 func (m *Machine) AlterShareOffsets(id string, starts []ShareStart) (Initialization, *Write, error) {
+	if err := m.admit(id, "more share partitions"); err != nil {
+		return Initialization{}, nil, err
+	}
 	g, err := m.emptyShare(id, true)
 	if err != nil {
 		return Initialization{}, nil, err

@@ -61,28 +61,32 @@ func (o Offset) committed(topic string, partition int32) Committed {
 
 // Statuses returns all groups by id. It takes time in proportion to the number of members and offsets.
 func (m *Machine) Statuses() []Status {
-	byID := make(map[string]*Status, len(m.groups))
-	for _, l := range m.List(Filter{}) {
-		s := &Status{Listed: l, Offsets: m.committedBy(l.ID)}
-		m.groups[l.ID].fillStatus(s)
-		byID[l.ID] = s
-	}
-	for _, generation := range []map[string]*History{m.histories.old, m.histories.young} {
-		for id, h := range generation {
-			if byID[id] == nil {
-				byID[id] = &Status{Listed: Listed{ID: id, State: Dead.String()}}
-			}
-			byID[id].History = h.clone()
-		}
-	}
-	all := make([]Status, 0, len(byID))
-	for _, id := range sortedKeys(byID) {
-		all = append(all, *byID[id])
+	ids := slices.Concat(sortedKeys(m.groups), sortedKeys(m.histories.old), sortedKeys(m.histories.young))
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	all := make([]Status, len(ids))
+	for i, id := range ids {
+		all[i], _ = m.Status(id)
 	}
 	return all
 }
 
+// Status returns one group, or false if there is neither a group nor a history with this id.
+func (m *Machine) Status(id string) (Status, bool) {
+	s := Status{Listed: Listed{ID: id, State: Dead.String()}}
+	g, h := m.groups[id], cmp.Or(m.histories.young[id], m.histories.old[id])
+	if g != nil {
+		s.Listed, s.Offsets = listingOf(id, g), m.committedBy(id)
+		g.fillStatus(&s)
+	}
+	if h != nil {
+		s.History = h.clone()
+	}
+	return s, g != nil || h != nil
+}
+
 func (m *Machine) committedBy(id string) (all []Committed) {
+	all = slices.Grow(all, m.offsets.count(id))
 	for topic, partitions := range m.offsets[id] {
 		for partition, o := range partitions {
 			if o.Offset >= 0 {

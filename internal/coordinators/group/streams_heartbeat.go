@@ -16,6 +16,9 @@ import (
 //
 // Errors: ErrNotFound, ErrMaxSize, ErrUnknownMember, ErrFencedMemberEpoch, ErrInvalidRequest, ErrInvalidTopology.
 func (m *Machine) StreamsHeartbeat(r *StreamsHeartbeat) (StreamsAnswer, *Write, error) {
+	if err := m.admitMember(r.Group, r.Epoch == joiningEpoch); err != nil {
+		return StreamsAnswer{}, nil, err
+	}
 	var g *streamsGroup
 	var ends []Record // the tombstones of an empty classic group
 	switch old := m.groups[r.Group].(type) {

@@ -1,5 +1,7 @@
 package txn
 
+import "tidemark/internal/base/memlimit"
+
 // Init gives a producer its id and epoch, and fences its predecessor. expected is the id and epoch that the producer
 // sent, or NoProducer.
 //
@@ -45,6 +47,9 @@ func (m *Machine) Init(id string, timeoutMs int32, expected Producer, nowMs int6
 func (m *Machine) valueForInit(id string) (Value, error) {
 	if t := m.byID[id]; t != nil {
 		return t.Value, nil
+	}
+	if err := m.o.MemoryLimit.Admit(memlimit.NewState, "a new transactional id"); err != nil {
+		return Value{}, err
 	}
 	v := newValue()
 	producerID, err := m.o.NewProducerID()

@@ -3,6 +3,7 @@ package txn
 import (
 	"fmt"
 
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/kafka"
 )
 
@@ -28,6 +29,8 @@ type Options struct {
 	Version func() int16
 	// NewProducerID returns an unused producer id. It must not block for long.
 	NewProducerID func() (int64, error)
+	// MemoryLimit rejects new transactional ids; nil: no limit.
+	MemoryLimit *memlimit.Limit
 }
 
 // Machine holds the transactional ids of one partition of __transaction_state.

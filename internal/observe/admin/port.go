@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/cluster/inquiry"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/monitor"
@@ -52,6 +53,8 @@ type Options struct {
 	Metrics *monitor.Metrics
 	Desk    *inquiry.Desk // for questions to any node of the cluster, and from them
 	Memory  record.Memory // for decompression
+	// MemoryLimit limits surveys; nil: no limit.
+	MemoryLimit *memlimit.Limit
 	// Spare frees a file descriptor when there is none for a connection, and reports whether it could.
 	Spare func() bool
 

@@ -16,7 +16,8 @@ func (p *Port) Surveyor() *survey.Surveyor { return p.surveyor }
 func (p *Port) newSurveyor() *survey.Surveyor {
 	startedMs := time.Now().UnixMilli()
 	return survey.New(survey.Options{Desk: p.o.Desk, Clock: time.Now, Memory: p.o.Memory, Dirs: p.o.Health.Dirs,
-		Image: p.image, Broker: p.readyBroker, State: func() survey.State { return p.state(startedMs) }})
+		Image: p.image, Broker: p.readyBroker, State: func() survey.State { return p.state(startedMs) },
+		MemoryLimit: p.o.MemoryLimit})
 }
 
 func (p *Port) image() *metadata.Image {

@@ -33,12 +33,12 @@ const readingTime = 2 * time.Second
 func (n *Node) readLag(ctx context.Context, totals, groups, groupTopics *samples, all []group.Census) {
 	// A share group commits no offsets, so it would pass for a group that has caught up.
 	all = slices.DeleteFunc(all, func(g group.Census) bool { return g.Kind == group.ShareType })
-	var positions []group.Position
+	each := make([][]group.Position, len(all))
 	for i := range all {
 		all[i].Positions = slices.DeleteFunc(all[i].Positions, func(at group.Position) bool { return at.Offset < 0 })
-		positions = append(positions, all[i].Positions...)
+		each[i] = all[i].Positions
 	}
-	lags := n.Surveyor.Lags(ctx, positions, readingTime)
+	lags := n.Surveyor.Lags(ctx, slices.Concat(each...), readingTime)
 	unmeasured, nowMs := 0.0, n.Clock().UnixMilli()
 	var total survey.Lag
 	for _, g := range all {

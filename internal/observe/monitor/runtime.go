@@ -45,7 +45,7 @@ var runtimeMetrics = map[string]*metric{
 	"/sync/mutex/wait/total:seconds": ofProcess.counter("go_mutex_wait_seconds_total",
 		"Time that goroutines waited for locks."),
 	"/gc/gomemlimit:bytes": ofProcess.gauge("go_memlimit_bytes",
-		"Memory limit of the runtime, from GOMEMLIMIT."),
+		"Soft memory limit of the runtime, from GOMEMLIMIT or the node's memory limit."),
 	"/sched/pauses/total/gc:seconds": ofProcess.histogram("go_gc_pauses_seconds", runtimeBuckets,
 		"Pauses in which garbage collection stopped all goroutines. The sum is a lower bound."),
 	"/sched/latencies:seconds": ofProcess.histogram("go_sched_latencies_seconds", runtimeBuckets,

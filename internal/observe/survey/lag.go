@@ -23,14 +23,14 @@ func (s *Surveyor) Lags(ctx context.Context, positions []group.Position, reading
 	})
 }
 
-// measure asks one broker for each partition. patienceWith returns 0 for those that should not be asked.
+// measure asks one broker for each partition. patienceWith returns 0 for those that should not be asked. A lag stays
+// partial if there is no memory to measure it.
 func (s *Surveyor) measure(ctx context.Context, image *metadata.Image, positions []group.Position,
 	reading time.Duration, patienceWith func(node int32) time.Duration,
 ) []Lag {
-	lags, asked := make([]Lag, len(positions)), map[int32][]int{}
+	lags, asked := slices.Repeat([]Lag{{Partial: true}}, len(positions)), map[int32][]int{}
 	b := s.broker()
 	for i, at := range positions {
-		lags[i] = Lag{Partial: true}
 		if id, found := s.measurer(b, image, at, patienceWith); found {
 			asked[id] = append(asked[id], i)
 		}
@@ -40,6 +40,14 @@ func (s *Surveyor) measure(ctx context.Context, image *metadata.Image, positions
 		asking.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, patienceWith(id))
 			defer cancel()
+			bytes := int64(len(indexes)) * lagBytes
+			if id != s.o.Desk.Self() {
+				bytes *= encodedFactor
+			}
+			if s.o.MemoryLimit.Reserve(ctx, bytes, "the lag of the groups") != nil {
+				return
+			}
+			defer s.o.MemoryLimit.Release(bytes)
 			q := lagQuestion{Reading: reading, Positions: make([]group.Position, len(indexes))}
 			for j, i := range indexes {
 				q.Positions[j] = positions[i]

@@ -1,7 +1,6 @@
 package survey
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -16,6 +15,9 @@ const askState inquiry.Kind[stateQuestion, description] = "state"
 
 type stateQuestion struct {
 	Group string `json:"Group"` // the only group to list, or "" for all
+	// MaxBytes is the memory that the asking node has for the groups. It is 0 if a node asks itself, and in the
+	// question of an older release.
+	MaxBytes int64 `json:"MaxBytes,omitempty"`
 }
 
 type description struct {
@@ -34,7 +36,10 @@ func (s *Surveyor) describe(ctx context.Context, b *Broker, q stateQuestion) (de
 	}
 	d.Standby = b.Standby
 	// The groups come first, so that an offset is never newer than the end with which it is compared.
-	d.Groups, d.GroupsMissing = s.listGroups(ctx, b, q.Group)
+	var err error
+	if d.Groups, err = s.listGroups(ctx, b, q); err != nil {
+		d.GroupsMissing = err.Error()
+	}
 	s.addShareStarts(ctx, b, d.Groups)
 	d.Disks, d.Unusable = s.disks(b), unusable(b)
 	d.Served = b.Replicas.Traffic.Produces.Load()+b.Replicas.Traffic.Fetches.Load() > 0
@@ -60,23 +65,6 @@ func (d *description) unpackTroubles() {
 		if text != "" && d.Quorum != nil && i < len(d.Quorum.Peers) {
 			d.Quorum.Peers[i].Trouble = errors.New(text)
 		}
-	}
-}
-
-// listGroups waits for half of the time at most, so that a busy coordinator does not silence its node.
-func (s *Surveyor) listGroups(ctx context.Context, b *Broker, only string) (groups []group.Status, missing string) {
-	ctx, cancel := context.WithTimeout(ctx, s.timeLeft(ctx)/2)
-	defer cancel()
-	done := make(chan inquiry.Reply[[]group.Status], 1)
-	b.Groups.Statuses(func(all []group.Status, err error) { done <- inquiry.Reply[[]group.Status]{Answer: all, Err: err} })
-	select {
-	case r := <-done:
-		if r.Err != nil {
-			missing = r.Err.Error()
-		}
-		return slices.DeleteFunc(r.Answer, func(g group.Status) bool { return g.ID != cmp.Or(only, g.ID) }), missing
-	case <-ctx.Done():
-		return nil, "the group coordinator is busy"
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/cluster/inquiry"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/coordinator"
@@ -21,6 +22,8 @@ type Options struct {
 	Clock  func() time.Time
 	Memory record.Memory // for decompression
 	Dirs   *logdir.Set
+	// MemoryLimit makes a survey leave out the groups or lags that do not fit; nil: no limit.
+	MemoryLimit *memlimit.Limit
 	// Image returns the node's metadata, which is empty while it has none.
 	Image func() *metadata.Image
 	// State returns the node's state without its disks and groups.
@@ -42,8 +45,9 @@ type Broker struct {
 
 // Surveyor takes surveys for one node, and answers those of the others. It is safe for concurrent use.
 type Surveyor struct {
-	o      Options
-	closed atomic.Bool
+	o       Options
+	closed  atomic.Bool
+	running atomic.Int64 // surveys
 
 	describing turn // guards newest
 	newest     map[place]int64

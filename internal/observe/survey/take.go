@@ -37,12 +37,18 @@ func (s *Surveyor) TakeFor(ctx context.Context, group string) *Cluster {
 		Partitions: map[kafka.TopicPartition]*Partition{}}
 	ids := s.nodes(c.Image)
 	replies := make([]inquiry.Reply[description], len(ids))
+	maxBytes := max(s.o.MemoryLimit.Available()/int64(len(ids))/s.running.Add(1), 1)
+	defer s.running.Add(-1)
 	var asking sync.WaitGroup
 	for i, id := range ids {
 		asking.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, c.patienceWith(id))
 			defer cancel()
-			replies[i].Answer, replies[i].Err = askState.Ask(ctx, s.o.Desk, id, stateQuestion{group})
+			q := stateQuestion{Group: group}
+			if id != c.Self {
+				q.MaxBytes = maxBytes
+			}
+			replies[i].Answer, replies[i].Err = askState.Ask(ctx, s.o.Desk, id, q)
 		})
 	}
 	asking.Wait()
@@ -51,7 +57,8 @@ func (s *Surveyor) TakeFor(ctx context.Context, group string) *Cluster {
 		c.addNode(id, replies[i], groups)
 	}
 	c.markVoters()
-	c.Groups = slices.SortedFunc(maps.Values(groups), func(a, b Group) int { return cmp.Compare(a.ID, b.ID) })
+	c.Groups = slices.AppendSeq(slices.Grow(c.Groups, len(groups)), maps.Values(groups))
+	slices.SortFunc(c.Groups, func(a, b Group) int { return cmp.Compare(a.ID, b.ID) })
 	s.addLags(ctx, c)
 	return c
 }
@@ -139,7 +146,11 @@ func (c *Cluster) markVoters() {
 }
 
 func (s *Surveyor) addLags(ctx context.Context, c *Cluster) {
-	var positions []group.Position
+	offsets := 0
+	for i := range c.Groups {
+		offsets += len(c.Groups[i].Offsets)
+	}
+	positions := make([]group.Position, 0, offsets)
 	for _, g := range c.Groups {
 		for _, at := range g.Offsets {
 			positions = append(positions, at.Position)

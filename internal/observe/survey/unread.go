@@ -37,7 +37,7 @@ func (s *Surveyor) measureHere(ctx context.Context, b *Broker, q lagQuestion) ([
 		return nil, errNotReady
 	}
 	lags := make([]Lag, len(q.Positions))
-	var backlogs []backlog
+	backlogs := make([]backlog, 0, len(q.Positions))
 	for i, at := range q.Positions {
 		p, err := b.Replicas.Partition(at.Topic, at.Partition)
 		var log *commitlog.Log
@@ -52,6 +52,7 @@ func (s *Surveyor) measureHere(ctx context.Context, b *Broker, q lagQuestion) ([
 		}
 	}
 	slices.SortFunc(backlogs, func(a, b backlog) int { return cmp.Compare(b.lag.Records, a.lag.Records) })
+	s.unread.size = int(min(generationSize, s.o.MemoryLimit.Bytes()/limitPerEntry))
 	s.unread.age(s.o.Clock())
 	allowed := s.allow(q.Reading)
 	// A long run of aborted records must not keep the answer from arriving.
@@ -71,7 +72,7 @@ func (s *Surveyor) dateBacklog(ctx context.Context, l backlog, allowed *allowanc
 			r, err = unread.Next(ctx, &l.log.Reader, r.Offset, l.end, s.o.Memory)
 			if l.lag.Undated = err != nil; needsTier(err) { // the description of the segment gives the least age
 				l.lag.Waiting, l.lag.OldestMs = true, remoteLargest(&l.log.Reader, r.Offset)
-				s.unread.young[l.from] = r
+				s.unread.put(l.from, r)
 				return
 			}
 		}
@@ -80,7 +81,7 @@ func (s *Surveyor) dateBacklog(ctx context.Context, l backlog, allowed *allowanc
 		l.lag.OldestMs = max(1, r.Timestamp)
 	}
 	r.Found = r.Found && r.Offset < stable // an open transaction may still be aborted
-	s.unread.young[l.from] = r
+	s.unread.put(l.from, r)
 }
 
 // unreadCache keeps the searches for first unread records, so that a group that stands still costs no read, and work
@@ -88,16 +89,25 @@ func (s *Surveyor) dateBacklog(ctx context.Context, l backlog, allowed *allowanc
 type unreadCache struct {
 	young, old map[place]unread.Record
 	born       time.Time
+	size       int // of a generation
 }
 
 const (
 	generationTime = 5 * time.Minute
 	generationSize = 200_000
+	// limitPerEntry keeps both generations within about 3 % of the memory limit.
+	limitPerEntry = 8 << 10
 )
 
 func (c *unreadCache) age(now time.Time) {
-	if c.young == nil || now.Sub(c.born) >= generationTime || len(c.young) >= generationSize {
+	if c.young == nil || now.Sub(c.born) >= generationTime || len(c.young) >= c.size {
 		c.young, c.old, c.born = map[place]unread.Record{}, c.young, now
+	}
+}
+
+func (c *unreadCache) put(at place, r unread.Record) {
+	if len(c.young) < c.size {
+		c.young[at] = r
 	}
 }
 

@@ -108,6 +108,9 @@ func (a *API) startFetch(f *fetching) {
 		return
 	}
 	limit := min(f.request.MaxBytes, a.Node().Broker().FetchMaxBytes, f.c.burst())
+	if f.c.version() < batchFetch {
+		limit = int32(min(int(limit), a.maxBufferedFetchBytes()))
+	}
 	f.request.MaxBytes, f.request.MinBytes = limit, min(f.request.MinBytes, limit)
 	response, bytes, immediate := a.readAll(f)
 	wait := time.Duration(f.request.MaxWaitMs) * time.Millisecond

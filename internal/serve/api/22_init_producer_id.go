@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/security/auth"
 )
@@ -40,6 +41,10 @@ func (a *API) initProducerID(c *call, request *kmsg.InitProducerIDRequest, done 
 			answer(p, err)
 		})
 	default:
+		if err := a.MemoryLimit.Admit(memlimit.NewState, "a new producer id"); err != nil {
+			answer(txn.NoProducer, err)
+			return
+		}
 		producerID, err := a.NewProducerID()
 		if err != nil {
 			answer(txn.NoProducer, err)

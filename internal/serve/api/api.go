@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
@@ -79,6 +80,8 @@ type Options struct {
 	Memory record.Memory
 	// FetchSessionBytes limits the memory of all fetch sessions together. 0 means no limit.
 	FetchSessionBytes int64
+	// MemoryLimit is that of the process; nil: there is none.
+	MemoryLimit *memlimit.Limit
 }
 
 // Metrics holds the callbacks that record metrics. Nil fields are skipped.
@@ -168,6 +171,9 @@ func New(o Options) *API {
 	}
 	a := &API{Options: o, handlers: map[int16]handler{}, sessions: newFetchSessions(o),
 		creations: creations{ends: map[string]chan struct{}{}}}
+	if o.MemoryLimit != nil && o.Metadata != nil {
+		a.Metadata = limitedMetadata{o.Metadata, a}
+	}
 	var built []protocol.Range
 	for _, h := range a.listenerHandlers() {
 		a.handlers[h.Key] = h

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/office"
 	"tidemark/internal/cluster/quorum"
@@ -39,6 +40,9 @@ var codes = []errorCode{
 	{coordinator.ErrNotCoordinator, kerr.NotCoordinator.Code},
 	{coordinator.ErrCannotWrite, kerr.UnknownServerError.Code},
 	{coordinator.ErrTimedOut, kerr.RequestTimedOut.Code},
+
+	// Kafka has no code for this. With this one, clients back off and retry on the same broker.
+	{memlimit.ErrExhausted, kerr.CoordinatorLoadInProgress.Code},
 
 	// A failure of the store may wrap any other error.
 	{segment.ErrRemoteFailed, kerr.KafkaStorageError.Code},

@@ -49,7 +49,8 @@ func (a *API) singleBatch(records []byte, version int16) ([]byte, error) {
 	o := record.DefaultBuilderOptions()
 	o.Codec = record.SetCodec(records)
 	began := a.Clock()
-	batch, err := record.UpConvert(records, o, record.IterOptions{Memory: a.Memory, Strict: true})
+	batch, err := record.UpConvert(records, o, record.IterOptions{Memory: a.Memory, Strict: true,
+		MaxBytes: min(a.maxDecompressionBytes(), record.DefaultMaxBytes)})
 	a.countConversion(kmsg.Produce, len(batch), began)
 	if err != nil {
 		return nil, refusedMessageSet(err)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/sasl"
 )
@@ -84,7 +85,7 @@ func newConn(s *Server, l *Listener, nc net.Conn, remote netip.AddrPort) *conn {
 	c.socket, c.out = newSocket(raw), newPartWriter(c, raw)
 	c.frames = frameReader{
 		in: bufio.NewReaderSize((*deadlineReader)(c), readBuffer), limit: s.opts.MaxRequestBytes, budget: s.budget,
-		pace: &c.receiving, client: &c.info, securityProtocol: c.info.SecurityProtocol,
+		pace: &c.receiving, client: &c.info, securityProtocol: c.info.SecurityProtocol, memoryLimit: s.opts.MemoryLimit,
 	}
 	c.receiving.evict = func() { c.fail(StalledFrame, errSlowSender) }
 	c.sending.evict = func() { c.fail(WriteTimeout, errSlowReader) }
@@ -216,8 +217,9 @@ func (c *conn) waiting() bool {
 	return c.inFlight > 0
 }
 
+// maxInFlight allows no pipelining near the memory limit, because no budget counts the requests that are parked.
 func (c *conn) maxInFlight() int {
-	if c.loggingIn() {
+	if c.loggingIn() || c.srv.opts.MemoryLimit.Above(memlimit.Connections) {
 		return 1
 	}
 	return c.srv.opts.MaxInFlight
@@ -260,7 +262,7 @@ func (c *conn) readReason(err error) CloseReason {
 		return ClientClosed
 	case errors.Is(err, errTruncated):
 		return TruncatedFrame
-	case errors.As(err, &oversized):
+	case errors.As(err, &oversized), errors.Is(err, memlimit.ErrExhausted):
 		return OversizedFrame
 	case isTimeout(err) && c.frames.inside:
 		return StalledFrame

@@ -7,8 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/kafka/protocol"
 )
 
@@ -54,7 +58,7 @@ func (e *oversizedError) otherProtocol() string {
 
 // frameReader splits a stream into frames. A forged size must not take much memory, so a frame gets at most twice the
 // bytes that have arrived, or smallFrame. The exception saves producers a copy: a frame of up to upfront bytes gets all
-// its memory at once, if the pool has plenty of room.
+// its memory at once, if the pool has plenty of room. So does a large frame once the budget counts all of it.
 type frameReader struct {
 	in      *bufio.Reader
 	limit   int32
@@ -66,12 +70,14 @@ type frameReader struct {
 	counted bool // inside a frame that the budget counts
 
 	securityProtocol string // for advice in errors
+	memoryLimit      *memlimit.Limit
 }
 
 // next reads a frame and strips its size. The caller must free the buffer. After a timeout between frames, next may be
 // called again.
 //
-// Errors: io.EOF between frames, errTruncated, *oversizedError, and the errors of ctx and the stream.
+// Errors: io.EOF between frames, errTruncated, *oversizedError, memlimit.ErrExhausted, and the errors of ctx and the
+// stream.
 func (r *frameReader) next(ctx context.Context) (*buffer, error) {
 	size, err := r.size()
 	if err != nil {
@@ -149,24 +155,55 @@ func (f *arrivingFrame) read(ctx context.Context) (*buffer, error) {
 	if proven && f.claim.takeAhead(int64(f.size)) {
 		f.held = f.size
 	}
-	for f.got < f.size && (!proven || f.held < f.size) {
+	// Chunks and their copy exist together, so a large frame has only as many chunks as fit into the pool.
+	direct := proven || f.size > usualFrame
+	for f.got < f.size && (!direct || f.held < f.size) {
 		if err := f.readChunk(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if f.got == f.size { // the time of the copy is not the client's
+	if f.got == f.size || f.size > usualFrame { // the time of the allocation and the copy is not the client's
 		f.r.pace.pause(f.r.budget.now())
 	}
-	whole, n := newBuffer(f.size), 0
+	whole, err := f.allocate(ctx)
+	if err != nil {
+		return nil, err
+	}
+	n := 0
 	for _, c := range f.chunks {
 		n += copy(whole.b[n:], c.b)
 	}
 	f.freeChunks()
+	if f.got < f.size && f.size > usualFrame {
+		f.r.pace.start(f.r.budget.now())
+	}
 	if _, err := io.ReadFull(f.r.in, whole.b[n:]); err != nil {
 		whole.free()
 		return nil, err
 	}
 	return whole, nil
+}
+
+// decodedFactor covers a frame, its decoded form, and a response that repeats its names. Only Produce needs no copy.
+const decodedFactor = 4
+
+// allocate returns the buffer for the complete frame. A large frame may exceed the budget, but not the memory limit.
+func (f *arrivingFrame) allocate(ctx context.Context) (*buffer, error) {
+	if f.size <= usualFrame {
+		return newBuffer(f.size), nil
+	}
+	need := int64(f.size)
+	if need > f.r.budget.pool.limit {
+		runtime.GC() // otherwise several earlier frames of this size would remain as garbage
+	}
+	if kmsg.Key(binary.BigEndian.Uint16(f.chunks[0].b)) != kmsg.Produce {
+		need *= decodedFactor
+	}
+	if err := f.r.memoryLimit.Reserve(ctx, need, fmt.Sprintf("a request of %d bytes", f.size)); err != nil {
+		return nil, err
+	}
+	defer f.r.memoryLimit.Release(need)
+	return newBuffer(f.size), nil
 }
 
 // readChunk takes memory for the next chunk once its first byte is there, and fills it.

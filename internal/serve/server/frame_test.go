@@ -100,3 +100,16 @@ func TestFrameMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestFrameAboveTheBudgetIsHeldOnce(t *testing.T) {
+	const size, limit = 16 << 20, 2 << 20
+	r := frameReader{in: bufio.NewReader(bytes.NewReader(frame(make([]byte, size)...))), limit: size,
+		budget: newBudget(limit, time.Now), pace: &pace{}, client: &protocol.Conn{}}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := r.next(t.Context())
+	runtime.ReadMemStats(&after)
+	if got := after.TotalAlloc - before.TotalAlloc; err != nil || got > size+limit {
+		t.Errorf("%d bytes allocated for a frame of %d: %v", got, size, err)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/security/quota"
 )
 
@@ -42,6 +43,7 @@ type Limits struct {
 
 // limits counts connections in total, per listener and per address, and measures how fast they come.
 type limits struct {
+	memory  *memlimit.Limit
 	windows quota.Windows
 	now     func() time.Time
 	began   time.Time // times of rates are counted from here
@@ -62,7 +64,7 @@ type limits struct {
 func newLimits(o *Options) *limits {
 	return &limits{windows: o.Windows, now: o.Now, began: o.Now(), bounds: o.Limits.clone(), listeners: map[string]int{},
 		counts: map[netip.Addr]int{}, moved: make(chan struct{}), listenerRates: map[string]*quota.Rate{},
-		ipRates: map[netip.Addr]*quota.Rate{}}
+		ipRates: map[netip.Addr]*quota.Rate{}, memory: o.MemoryLimit}
 }
 
 func (l Limits) clone() Limits {
@@ -136,7 +138,7 @@ func (e *tooFastError) Error() string {
 
 // admit counts a new connection, or refuses it with errNoDescriptors, errTooMany or a *tooFastError. As in Kafka, a
 // connection above max.connections waits, whereas a connection above max.connections.per.ip is refused. If ctx ends
-// during the wait, admit returns its error.
+// during the wait, admit returns its error. Near the memory limit it returns memlimit.ErrExhausted.
 func (l *limits) admit(ctx context.Context, listener string, ip netip.Addr) error {
 	for {
 		l.mu.Lock()
@@ -162,9 +164,17 @@ func (l *limits) roomLocked(listener string) bool {
 
 func below(n, bound int) bool { return bound == 0 || n < bound }
 
+// minConnections of each listener are admitted even near the memory limit, for operators and other nodes.
+const minConnections = 100
+
 func (l *limits) countLocked(listener string, ip netip.Addr) error {
 	if !below(l.total, l.bounds.Descriptors) {
 		return errNoDescriptors
+	}
+	if l.listeners[listener] >= minConnections && listener != l.bounds.Protected {
+		if err := l.memory.Admit(memlimit.Connections, "a new connection"); err != nil {
+			return err
+		}
 	}
 	if wait := l.ipDelayLocked(listener, ip); wait > 0 {
 		return &tooFastError{wait}

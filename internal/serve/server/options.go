@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/quota"
 )
@@ -52,6 +53,8 @@ type Options struct {
 	// MaxQueuedBytes limits the memory of the requests and answers of all connections (queued.max.request.bytes). Single
 	// frames that exceed their share of it still get through. 0 or less means no limit.
 	MaxQueuedBytes int64
+	// MemoryLimit rejects large frames and new connections that the process has no room for. nil: no limit.
+	MemoryLimit *memlimit.Limit
 	// MaxInFlight limits the unanswered requests of a connection. 0 means 64.
 	MaxInFlight int
 	// IdleTimeout closes a connection that neither sends nor waits for a response (connections.max.idle.ms), or that does

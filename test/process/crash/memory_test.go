@@ -15,13 +15,17 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"tidemark/record"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
+	"tidemark/test/harness/rawclient"
+	"tidemark/test/harness/scraper"
 )
 
 // mostResident limits the memory of a broker with default settings.
@@ -97,5 +101,26 @@ func TestSmallBatchesThatOpenToMuch(t *testing.T) {
 		if peak > mostResident {
 			t.Errorf("%s: %d MiB resident for batches of %d bytes", codec, peak>>20, len(batch))
 		}
+	}
+}
+
+func TestLargeRequestsStayBelowTheMemoryLimit(t *testing.T) {
+	const limit = 200 << 20
+	n := node.NewStandalone(t, node.Binary{Wrapper: []string{"env", "GOMEMLIMIT="}},
+		map[string]string{"tidemark.memory.limit.bytes": strconv.Itoa(limit)})
+	n.Start(t)
+	_, err := kadm.NewClient(patientClient(t, n)).CreateTopic(t.Context(), 1, 1, nil, "a")
+	must.Succeed(t, err)
+	request := &kmsg.ProduceRequest{Version: 8, Acks: 1, Topics: []kmsg.ProduceRequestTopic{{Topic: "a",
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Records: swollen(t, record.None, 1, 60<<20)}}}}}
+	conn := rawclient.Dial(t, n.Addr)
+	for range 3 {
+		code := conn.Do(t, request).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
+		if peak := peakBytes(t, n.Process()); code != kerr.MessageTooLarge.Code || peak > limit {
+			t.Errorf("error code %d, %d MiB resident", code, peak>>20)
+		}
+	}
+	if got := scraper.Get(t, n.AdminAddr).Samples["go_memlimit_bytes"]; got != 170<<20 {
+		t.Errorf("soft limit of the runtime: %v", got)
 	}
 }

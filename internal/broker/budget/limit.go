@@ -1,0 +1,74 @@
+package budget
+
+import (
+	"log/slog"
+	"maps"
+	"math"
+	"strconv"
+	"strings"
+
+	"tidemark/internal/config"
+	"tidemark/vfs"
+)
+
+// Each value divides the memory limit. The rest is for the state of partitions and coordinators, and for garbage.
+const (
+	budgetShare      = 4
+	remoteCacheShare = 8
+	uploadShare      = 16
+	cleanerShare     = 16
+)
+
+// NoLimit is the memory limit of a process that has none.
+const NoLimit = math.MaxInt64
+
+// MemoryLimit returns the memory limit that props set, or else that of the process's cgroup, or NoLimit.
+func MemoryLimit(props map[string]string, fsys vfs.FS) int64 {
+	limit := number(props[config.MemoryLimitKey])
+	if limit == 0 {
+		limit = cgroupMemoryLimit(fsys)
+	}
+	if limit < 0 || limit > NoLimit/2 { // cgroup v1 rounds "no limit" down to a page
+		return NoLimit
+	}
+	return limit
+}
+
+// number returns 0 for an invalid value, which package config reports.
+func number(text string) int64 {
+	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+	return n
+}
+
+// FitMemory returns a copy of props in which the budget and the remote cache fit a memory limit. Keys that are set keep
+// their values.
+func FitMemory(props map[string]string, limit int64, log *slog.Logger) map[string]string {
+	fitted := map[string]string{}
+	maps.Copy(fitted, props)
+	fit := func(name, key string, share, byDefault int64) {
+		bytes := max(limit/share, config.MinMemoryBytes)
+		switch text, set := props[key]; {
+		case set && number(text)/2 >= bytes:
+			log.Warn("a config is too large for the memory limit: remove it, or raise the limit", "config", key,
+				"bytes", text, "recommended", bytes, "limit", limit)
+		case !set && bytes < byDefault:
+			fitted[key] = strconv.FormatInt(bytes, 10)
+			log.Info(name+" lowered to fit the memory limit", "config", key, "bytes", bytes, "limit", limit)
+		}
+	}
+	fit("memory budget", config.MemoryKey, budgetShare, config.DefaultMemoryBytes)
+	fit("remote cache", config.RemoteCacheKey, remoteCacheShare, config.DefaultRemoteCacheBytes)
+	return fitted
+}
+
+// UploadBytes returns the memory for the parts of uploads. Their compression and encryption get as much again.
+func UploadBytes(limit int64) int64 { return limit / uploadShare }
+
+// minCleanerThreadBytes has room for the keys of a batch of the default maximum size.
+const minCleanerThreadBytes = 4 << 20
+
+// CleanerBytes returns the size of the key maps of compaction. A smaller map only costs more rounds, so the limit also
+// overrides a configured size.
+func CleanerBytes(c *config.Broker, limit int64) int64 {
+	return min(c.LogCleanerDedupeBufferSize, max(limit/cleanerShare, int64(c.LogCleanerThreads)*minCleanerThreadBytes))
+}

@@ -1,0 +1,38 @@
+package group
+
+import "tidemark/internal/base/memlimit"
+
+// Near the memory limit, commands that add a group, a member or an offset fail with memlimit.ErrExhausted. Records of
+// the log are always replayed.
+
+// admit checks that there is memory to add something to a group, which may be new itself.
+func (m *Machine) admit(id, what string) error {
+	if m.groups[id] == nil {
+		return m.o.MemoryLimit.Admit(memlimit.NewState, "a new group")
+	}
+	return m.o.MemoryLimit.Admit(memlimit.MoreState, what)
+}
+
+func (m *Machine) admitMember(id string, joins bool) error {
+	if !joins {
+		return nil
+	}
+	return m.admit(id, "a new group member")
+}
+
+// smallMetadata is the size up to which the metadata of an offset may always grow.
+const smallMetadata = 64
+
+// admitCommit always admits a commit that only replaces offsets.
+func (m *Machine) admitCommit(r *CommitRequest) error {
+	for _, t := range r.Topics {
+		committed := m.offsets[r.Group][t.Topic]
+		for _, p := range t.Partitions {
+			old, known := committed[p.Partition]
+			if !known || p.Metadata != nil && len(*p.Metadata) > max(len(old.Metadata), smallMetadata) {
+				return m.admit(r.Group, "more committed offsets")
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,65 @@
+package survey
+
+import (
+	"context"
+	"errors"
+
+	"tidemark/internal/cluster/inquiry"
+	"tidemark/internal/coordinators/group"
+)
+
+// The memory that a survey needs for each item, and the factor for items that travel between nodes as JSON.
+const (
+	groupBytes    = 1 << 10
+	memberBytes   = 256
+	offsetBytes   = 104
+	lagBytes      = 128
+	encodedFactor = 5
+)
+
+var (
+	errCoordinatorBusy = errors.New("the group coordinator is busy")
+	errTooManyGroups   = errors.New("the groups do not fit below the memory limit of the asking node")
+)
+
+// listGroups returns an error if groups are missing. It waits for half of the time at most, so that a busy coordinator
+// does not silence its node.
+func (s *Surveyor) listGroups(ctx context.Context, b *Broker, q stateQuestion) ([]group.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeLeft(ctx)/2)
+	defer cancel()
+	if q.Group == "" {
+		bytes, err := s.reserveGroups(ctx, b, q.MaxBytes)
+		if err != nil {
+			return nil, err
+		}
+		defer s.o.MemoryLimit.Release(bytes)
+	}
+	done := make(chan inquiry.Reply[[]group.Status], 1)
+	b.Groups.Statuses(q.Group, func(all []group.Status, err error) {
+		done <- inquiry.Reply[[]group.Status]{Answer: all, Err: err}
+	})
+	select {
+	case r := <-done:
+		return r.Answer, r.Err
+	case <-ctx.Done():
+		return nil, errCoordinatorBusy
+	}
+}
+
+// reserveGroups reserves the memory for a copy of all groups. maxBytes is that of the question.
+func (s *Surveyor) reserveGroups(ctx context.Context, b *Broker, maxBytes int64) (bytes int64, _ error) {
+	done := make(chan group.Size, 1)
+	b.Groups.Size(func(size group.Size) { done <- size })
+	select {
+	case size := <-done:
+		bytes = int64(size.Groups*groupBytes + size.Members*memberBytes + size.Offsets*offsetBytes)
+	case <-ctx.Done():
+		return 0, errCoordinatorBusy
+	}
+	if maxBytes > 0 {
+		if bytes *= encodedFactor; bytes > maxBytes {
+			return 0, errTooManyGroups
+		}
+	}
+	return bytes, s.o.MemoryLimit.Reserve(ctx, bytes, "a list of all groups")
+}

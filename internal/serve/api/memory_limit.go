@@ -1,0 +1,110 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/base/memlimit"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/tier"
+	"tidemark/record"
+)
+
+// Each value divides the memory limit, and gives what a single request may use.
+const (
+	decompressionShare = 8
+	fetchShare         = 64
+)
+
+// maxDecompressionBytes limits the memory for decompressing a batch of a producer.
+func (a *API) maxDecompressionBytes() int64 { return a.MemoryLimit.Bytes() / decompressionShare }
+
+// maxBufferedFetchBytes limits the records of a response that are not sent from files, apart from one batch.
+func (a *API) maxBufferedFetchBytes() int {
+	return int(max(a.MemoryLimit.Bytes()/fetchShare, remoteReadBytes))
+}
+
+// admitBatch rejects a batch if there is no memory to decompress it, or to keep the state of its producer.
+func (a *API) admitBatch(partition *replica.Partition, batch record.Batch) error {
+	if a.MemoryLimit == nil || len(batch) < record.HeaderSize {
+		return nil
+	}
+	if need, limit := batch.DecompressorBytes(), a.maxDecompressionBytes(); need > limit {
+		return kafka.Refuse(commitlog.ErrMessageTooLarge, fmt.Sprintf("Decompressing the record batch takes %d bytes, "+
+			"but the broker's memory limit allows %d: send smaller batches.", need, limit))
+	}
+	if !isNewProducer(partition, batch.ProducerID()) {
+		return nil
+	}
+	// Kafka has no code for this. All producers retry after a timeout.
+	return rejectAs(kerr.RequestTimedOut, a.MemoryLimit.Admit(memlimit.MoreState, "a new producer in a partition"))
+}
+
+func isNewProducer(partition *replica.Partition, id int64) bool {
+	log, err := partition.Log()
+	if id < 0 || err != nil || log == nil {
+		return false
+	}
+	_, known := log.Producer(id)
+	return !known
+}
+
+func rejectAs(code *kerr.Error, err error) error {
+	if err == nil {
+		return nil
+	}
+	return kafka.Refuse(code, err.Error())
+}
+
+// limitedMetadata rejects new partitions and delegation tokens near the memory limit. ACLs, quotas and configs are
+// exempt, because an operator needs them to stop the client that uses up the memory.
+type limitedMetadata struct {
+	Metadata
+	api *API
+}
+
+// partitionBytes estimates the live memory of a replica.
+const partitionBytes = 6 << 10
+
+// Submit implements quorum.Door.
+func (m limitedMetadata) Submit(ctx context.Context, cmd controller.Command, who auth.Principal) (any, error) {
+	if err := m.admit(cmd); err != nil {
+		return nil, rejectAs(kerr.PolicyViolation, err)
+	}
+	return m.Metadata.Submit(ctx, cmd, who)
+}
+
+func (m limitedMetadata) admit(cmd controller.Command) error {
+	partitions := 0
+	switch cmd := cmd.(type) {
+	case controller.CreateToken:
+		return m.api.MemoryLimit.Admit(memlimit.NewState, "a new delegation token")
+	case controller.CreateTopics:
+		for _, t := range cmd.Topics {
+			if m.Image().Topic(t.Name) == nil && !isInternal(t.Name) && t.Name != tier.MetadataTopic {
+				partitions += max(m.api.automaticPartitions(t), len(t.Assignments))
+			}
+		}
+	case controller.CreatePartitions:
+		for _, t := range cmd.Topics {
+			if topic := m.Image().Topic(t.Topic); topic != nil {
+				partitions += max(int(t.Count)-topic.NumPartitions(), 0)
+			}
+		}
+	}
+	if partitions == 0 {
+		return nil
+	}
+	replicas := 0 // that this node can expect at least
+	if image := m.Image(); image.Broker(m.api.NodeID) != nil {
+		replicas = min(partitions, controller.MaxNewPartitions) / len(slices.Collect(image.Brokers()))
+	}
+	return m.api.MemoryLimit.AdmitBytes(memlimit.NewState, int64(replicas)*partitionBytes, "the new partitions")
+}
