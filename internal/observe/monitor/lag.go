@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"time"
 
@@ -33,15 +34,12 @@ const readingTime = 2 * time.Second
 func (n *Node) readLag(ctx context.Context, totals, groups, groupTopics *samples, all []group.Census) {
 	// A share group commits no offsets, so it would pass for a group that has caught up.
 	all = slices.DeleteFunc(all, func(g group.Census) bool { return g.Kind == group.ShareType })
-	each := make([][]group.Position, len(all))
 	for i := range all {
 		all[i].Positions = slices.DeleteFunc(all[i].Positions, func(at group.Position) bool { return at.Offset < 0 })
-		each[i] = all[i].Positions
 	}
-	lags := n.Surveyor.Lags(ctx, slices.Concat(each...), readingTime)
 	unmeasured, nowMs := 0.0, n.Clock().UnixMilli()
 	var total survey.Lag
-	for _, g := range all {
+	for g, lags := range n.lagsOf(ctx, all) {
 		var ofGroup survey.Lag
 		topics := map[string]survey.Lag{}
 		for i, at := range g.Positions {
@@ -52,10 +50,31 @@ func (n *Node) readLag(ctx context.Context, totals, groups, groupTopics *samples
 			addLag(groupTopics, l, nowMs, groupTopicLagRecords, groupTopicLagSeconds, g.ID, topic)
 		}
 		addLag(groups, ofGroup, nowMs, groupLagRecords, groupLagSeconds, g.ID)
-		total, lags = total.Plus(ofGroup), lags[len(g.Positions):]
+		total = total.Plus(ofGroup)
 	}
 	addLag(totals, total, nowMs, totalLagRecords, maxLagSeconds)
 	totals.add(lagUnmeasured, unmeasured)
+}
+
+// lagsOf yields each group with the lags of its positions. If memory is short, it measures the groups in batches.
+func (n *Node) lagsOf(ctx context.Context, all []group.Census) iter.Seq2[group.Census, []survey.Lag] {
+	return func(yield func(group.Census, []survey.Lag) bool) {
+		limit := n.Surveyor.MaxPositions()
+		for rest := all; len(rest) > 0; {
+			var batch [][]group.Position
+			for i, size := 0, 0; i < len(rest) && size < limit; i++ {
+				batch, size = append(batch, rest[i].Positions), size+len(rest[i].Positions)
+			}
+			reading := readingTime * time.Duration(len(batch)) / time.Duration(len(all))
+			lags := n.Surveyor.Lags(ctx, slices.Concat(batch...), reading)
+			for _, positions := range batch {
+				if !yield(rest[0], lags[:len(positions)]) {
+					return
+				}
+				rest, lags = rest[1:], lags[len(positions):]
+			}
+		}
+	}
 }
 
 // addLag leaves out a lower bound of 0, which would pass for a group that has caught up.

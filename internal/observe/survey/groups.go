@@ -12,7 +12,7 @@ import (
 const (
 	groupBytes    = 1 << 10
 	memberBytes   = 256
-	offsetBytes   = 104
+	offsetBytes   = 168
 	lagBytes      = 128
 	encodedFactor = 5
 )

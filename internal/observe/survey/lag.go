@@ -23,6 +23,12 @@ func (s *Surveyor) Lags(ctx context.Context, positions []group.Position, reading
 	})
 }
 
+// MaxPositions returns for how many positions one call of [Surveyor.Lags] needs only a small part of the free memory.
+func (s *Surveyor) MaxPositions() int {
+	const share = 4
+	return int(max(s.o.MemoryLimit.Available()/share/(lagBytes*encodedFactor), 1))
+}
+
 // measure asks one broker for each partition. patienceWith returns 0 for those that should not be asked. A lag stays
 // partial if there is no memory to measure it.
 func (s *Surveyor) measure(ctx context.Context, image *metadata.Image, positions []group.Position,

@@ -108,6 +108,7 @@ func TestLargeRequestsStayBelowTheMemoryLimit(t *testing.T) {
 	const limit = 200 << 20
 	n := node.NewStandalone(t, node.Binary{Wrapper: []string{"env", "GOMEMLIMIT="}},
 		map[string]string{"tidemark.memory.limit.bytes": strconv.Itoa(limit)})
+	n.Settings["tidemark.admin.listener"] = n.AdminAddr
 	n.Start(t)
 	_, err := kadm.NewClient(patientClient(t, n)).CreateTopic(t.Context(), 1, 1, nil, "a")
 	must.Succeed(t, err)
