@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"math/rand/v2"
 	"testing"
 
@@ -38,7 +39,7 @@ type simulation struct {
 	bad    bool
 	events events
 	next   int
-	stable map[int32]string // the protocol that members received for each generation
+	stable map[int32]string // the client that leads each generation
 	also   func()           // done after each event; nil: nothing
 
 	clients   []*client
@@ -149,7 +150,7 @@ func (s *simulation) run(ms int64) {
 func (s *simulation) disturb() {
 	switch s.rng.IntN(400) {
 	case 0:
-		s.w.restart()
+		s.failOver()
 	case 1, 2, 3:
 		s.w.hold = true
 		s.after(s.rng.Int64N(3000), func() { s.w.release(nil) })
@@ -166,6 +167,14 @@ func (s *simulation) disturb() {
 			_ = s.w.write(write)
 		}
 	}
+}
+
+// failOver replaces the coordinator. As in Kafka, a generation is stored only with its assignment, so the new
+// coordinator reuses the numbers after the last stored one, possibly with other leaders.
+func (s *simulation) failOver() {
+	s.w.restart()
+	g := s.w.m.classicGroup("g")
+	maps.DeleteFunc(s.stable, func(generation int32, _ string) bool { return g == nil || generation > g.generation })
 }
 
 // check verifies the invariants of the group.
@@ -265,10 +274,16 @@ func ask[R any](c *client, patienceMs int64, request func(answer func(R)), answe
 func (c *client) join() {
 	ask(c, 70_000, func(answer func(JoinResponse)) {
 		protocols := []stored.Protocol{{Name: "range"}, {Name: "sticky"}}
+		respond := func(r JoinResponse) {
+			if r.Err == nil && r.Leader == r.MemberID && !r.SkipAssignment {
+				c.s.lead(c, r) // when it is sent, because the response may arrive after a failover
+			}
+			answer(r)
+		}
 		_ = c.s.w.write(c.s.w.m.Join(&JoinRequest{Group: "g", MemberID: c.memberID,
 			InstanceID: c.instanceID, ClientID: c.name,
 			SessionTimeoutMs: 10_000, RebalanceTimeoutMs: 60_000, ProtocolType: "consumer", Protocols: protocols,
-			NeedsMemberID: true, CanSkipAssignment: true}, answer))
+			NeedsMemberID: true, CanSkipAssignment: true}, respond))
 	}, c.joined)
 }
 
@@ -283,7 +298,6 @@ func (c *client) joined(r JoinResponse) {
 		c.memberID, c.generation = r.MemberID, r.Generation
 		var all []Assignment
 		if r.Leader == r.MemberID && !r.SkipAssignment {
-			c.s.lead(c, r)
 			for _, m := range r.Members {
 				all = append(all, Assignment{MemberID: m.ID, Bytes: []byte(share(m.ID, r.Generation))})
 			}
@@ -295,7 +309,7 @@ func (c *client) joined(r JoinResponse) {
 // lead notes who leads a generation: there is one leader each, whatever static member ids become.
 func (s *simulation) lead(c *client, r JoinResponse) {
 	before, ok := s.stable[r.Generation]
-	s.require(!ok || before == c.name || s.bad, "%s and %s lead generation %d", before, c.name, r.Generation)
+	s.require(!ok || before == c.name, "%s and %s lead generation %d", before, c.name, r.Generation)
 	s.stable[r.Generation] = c.name
 }
 
