@@ -7,10 +7,12 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
@@ -81,9 +83,9 @@ func TestReadersAndWritersMeanwhile(t *testing.T) {
 	must.Succeed(t, w.open())
 	const batches, keys = 600, 7
 	stop := make(chan struct{})
-	var readers sync.WaitGroup
+	var workers sync.WaitGroup
 	for range 2 {
-		readers.Go(func() {
+		workers.Go(func() {
 			for offset := int64(0); ; {
 				select {
 				case <-stop:
@@ -97,22 +99,23 @@ func TestReadersAndWritersMeanwhile(t *testing.T) {
 			}
 		})
 	}
-	rounds := make(chan int)
-	go func() {
-		n := 0
+	var cleaned atomic.Bool
+	workers.Go(func() {
 		for {
 			select {
 			case <-stop:
-				rounds <- n
 				return
 			default:
 				if w.c.Pass(context.Background()) {
-					n++
+					cleaned.Store(true)
 				}
 			}
 		}
-	}()
+	})
 	for i := range batches {
+		if i == batches/2 { // otherwise the writer may finish before the cleaner is scheduled
+			eventually.True(t, "a round of the cleaner", cleaned.Load)
+		}
 		b := record.NewBuilder(record.DefaultBuilderOptions())
 		must.Succeed(t, b.Append(w.nowMs, fmt.Appendf(nil, "%d", i%keys), fmt.Appendf(nil, "%d", i), nil))
 		_, err := w.log.AppendAsLeader(bytes.Clone(b.Bytes()), commitlog.AppendOptions{})
@@ -120,10 +123,7 @@ func TestReadersAndWritersMeanwhile(t *testing.T) {
 		w.log.UpdateHighWatermark(w.log.EndOffset())
 	}
 	close(stop)
-	if n := <-rounds; n == 0 {
-		t.Error("no round came to its end")
-	}
-	readers.Wait()
+	workers.Wait()
 	must.Succeed(t, w.log.Roll())
 	pass(w)
 	if got := len(rows(t, w.log)); got != keys {
