@@ -37,6 +37,7 @@ suite-quick:
 
 suite-unit:
 	@$(GOTEST) -tags long $(UNIT)
+	cd tools/dist && $(GOTEST) .
 
 suite-sim:
 	$(GOTEST) -tags synctests ./test/sim/...
@@ -97,7 +98,6 @@ $(addprefix part-,$(VERSION_PARTS)):
 REBUILDS := '^Test(ReplaceRecipe|Rename|SecondMachineBuildsTheSameBytes|Publish)$$'
 
 part-packages: dist
-	cd tools/dist && $(GOTEST) .
 	$(GOTEST) -tags dist -skip $(REBUILDS) ./test/dist/...
 
 part-builds: dist cross
