@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"tidemark/internal/broker/ids"
 	"tidemark/record"
 )
 
@@ -47,7 +48,8 @@ type checkpointStore interface {
 // copyID identifies a copy by its two topics, whatever the addresses of their brokers are.
 func copyID(source, target *topic) string {
 	origin := source.id.String() // the cluster id of a read-only broker can depend on its path
-	if source.id == (kadm.TopicID{}) {
+	// A read-only broker derives a missing topic id from the name, so unrelated topics can share that id.
+	if source.id == (kadm.TopicID{}) || source.id == kadm.TopicID(ids.Derived("topic "+source.name)) {
 		origin = source.cluster + "/" + source.name
 	}
 	sum := sha256.Sum256([]byte(origin + target.id.String()))

@@ -145,7 +145,7 @@ func (c *copier) writeBatch(ctx context.Context, p *partition, records []sourceR
 	if err := c.saveCheckpoint(ctx, p.id, intent); err != nil {
 		return err
 	}
-	offset, inDoubt, err := c.target.produce(ctx, p.id, batch)
+	offset, inDoubt, err := c.target.produce(ctx, p.id, batch, func() (int64, error) { return c.findSent(ctx, p) })
 	switch {
 	case err == nil:
 		p.Pending = intent.Pending
@@ -156,6 +156,23 @@ func (c *copier) writeBatch(ctx context.Context, p *partition, records []sourceR
 		p.Pending = nil
 	}
 	return err
+}
+
+// findSent searches the target for the batch that was sent last. A user without Read on the target has to rely on the
+// broker to detect a duplicate.
+func (c *copier) findSent(ctx context.Context, p *partition) (int64, error) {
+	written, err := c.target.currentOffsets(ctx, p.id)
+	if err != nil {
+		return notFound, err
+	}
+	written.start = max(written.start, p.TargetOffset)
+	offset, _, err := c.target.findBatch(ctx, p.id, written, *p.Producer)
+	if denied(err) {
+		c.env.Advise("warning: %s-%d: resending the batch from source offset %d may duplicate it if the broker has "+
+			"restarted; checking that needs Read on the topic", c.as, p.id, p.Next)
+		return offset, nil
+	}
+	return offset, err
 }
 
 // saveCheckpoint lets a user without the permissions copy anyway, unless that would leave an outdated checkpoint.

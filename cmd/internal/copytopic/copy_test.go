@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/broker/ids"
 	"tidemark/test/harness/must"
 	"tidemark/tidemarktest"
 )
@@ -164,6 +165,73 @@ func TestEmptyFetchesFailTheCopy(t *testing.T) {
 	f.Inject(kmsg.Fetch, tidemarktest.Fault{After: true, Hook: withoutRecords})
 	f.fails("--timeout 1ms --json", "in-0: fetch offset 0: no progress", "nothing was written",
 		`"partition":1,"records":0,"unacknowledgedRecords":0,"startOffset":0,"nextOffset":0,"endOffset":6`)
+}
+
+func TestBatchInDoubtIsResentOnlyIfMissing(t *testing.T) {
+	for applied, requests := range map[bool]int32{true: 6, false: 7} {
+		t.Run(fmt.Sprint(applied), func(t *testing.T) {
+			f := newFixture(t, smallBatches)
+			want := f.fill()
+			var sent atomic.Int32
+			f.Inject(kmsg.Produce, tidemarktest.Fault{After: applied, Drop: true,
+				Match: func(*tidemarktest.Request) bool { return sent.Add(1) == 2 }})
+			f.succeeds("", "out-0: records copied: 6")
+			f.expectTarget(want...)
+			if got := sent.Load(); got != requests {
+				t.Errorf("%d Produce requests, want %d", got, requests)
+			}
+		})
+	}
+}
+
+func TestResendWithoutReadPermissionWarns(t *testing.T) {
+	f := newFixture(t, smallBatches)
+	want := f.fill()
+	f.Inject(kmsg.Produce, tidemarktest.Fault{After: true, Drop: true, Times: 1})
+	denial := f.Inject(kmsg.Fetch, tidemarktest.Fault{Topic: "out", Err: kerr.TopicAuthorizationFailed})
+	f.succeeds("", "may duplicate it")
+	denial.Remove()
+	f.expectTarget(want...)
+}
+
+func TestSourceEndsInAnOffsetGap(t *testing.T) {
+	f := newFixture(t, nil)
+	want, flag := f.fill(), "--checkpoint-file "+filepath.Join(t.TempDir(), "copy.json")
+	f.Inject(kmsg.ListOffsets, tidemarktest.Fault{Topic: "in", After: true,
+		Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {
+			partitions := r.Response.(*kmsg.ListOffsetsResponse).Topics[0].Partitions
+			for i, p := range partitions {
+				if p.Partition == 0 && p.Offset == 6 {
+					partitions[i].Offset = 8
+				}
+			}
+			return r.Response
+		}})
+	f.fails(flag+" --timeout 1ms", "fetch offset 6", "offset gap", "log verify", "--start-offsets 0=8")
+	f.succeeds(flag + " --start-offsets 0=8")
+	f.expectTarget(want...)
+}
+
+func TestStartOffsetsDoNotIgnoreAnUnreadableCheckpoint(t *testing.T) {
+	f := newFixture(t, smallBatches)
+	want := f.fill()
+	f.interrupt(kmsg.Produce, 5, true, "")
+	outage := f.Inject(kmsg.OffsetFetch, tidemarktest.Fault{Err: kerr.UnknownServerError})
+	f.fails("--append --start-offsets 0=6 --timeout 1ms", "cannot tell whether there is a copy to resume")
+	outage.Remove()
+	f.succeeds("--append --start-offsets 0=6")
+	f.expectTarget(want...)
+}
+
+func TestCopyIDIncludesTheClusterUnlessTheTopicIDIsUnique(t *testing.T) {
+	t.Parallel()
+	target, derived := &topic{name: "out"}, kadm.TopicID(ids.Derived("topic in"))
+	for id, same := range map[kadm.TopicID]bool{{}: false, derived: false, {1}: true} {
+		a, b := &topic{name: "in", id: id, cluster: "a"}, &topic{name: "in", id: id, cluster: "b"}
+		if got := copyID(a, target) == copyID(b, target); got != same {
+			t.Errorf("topic id %v: two clusters share a checkpoint: %t, want %t", id, got, same)
+		}
+	}
 }
 
 func TestResumeAfterEveryRequest(t *testing.T) {

@@ -15,9 +15,11 @@ import (
 
 const fetchBytes = 8 << 20
 
-// errEmptyFetch never means the end of the log. A broker responds without records while it waits for object storage,
-// for memory or for a quota, and while the high watermark of a new leader catches up.
-var errEmptyFetch = errors.New("the broker returns no records; if they are in object storage, that may be slow or down")
+// errEmptyFetch never proves the end of the log. A broker responds without records while it waits for object storage,
+// for memory or for a quota, and while the high watermark of a new leader catches up. The response is the same
+// if the log ends in an offset gap.
+var errEmptyFetch = errors.New("the broker returns no records; if they are in object storage, that may be slow or " +
+	"down, or else the log may end in an offset gap")
 
 // fetchedBatch is a batch as the broker stores it.
 type fetchedBatch struct {

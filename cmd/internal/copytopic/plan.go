@@ -100,7 +100,7 @@ func (c *copier) loadCheckpoints(ctx context.Context) (map[int32]checkpoint, err
 	case err == nil:
 	case ctx.Err() != nil || c.checkpointFile != "":
 		return nil, err
-	case denied(err) || errors.Is(err, errNoOffsetsTopic) || !hasRecords || len(c.startOffsets) > 0:
+	case denied(err) || errors.Is(err, errNoOffsetsTopic) || !hasRecords:
 		c.disableCheckpoints(err)
 	default:
 		return nil, fmt.Errorf("cannot tell whether there is a copy to resume; try again later: %w", err)
@@ -141,14 +141,10 @@ func (c *copier) resumePartition(ctx context.Context, p *partition, last checkpo
 	if p.Pending == nil {
 		return !existing.empty(), nil
 	}
-	err = c.target.eachBatch(ctx, p.id, existing, false, func(b fetchedBatch) error {
-		if p.Pending != nil && b.ProducerID == p.Producer.ID && b.BaseSequence == p.Producer.Sequence {
-			p.acknowledge(b.BaseOffset)
-		} else {
-			others = true
-		}
-		return nil
-	})
+	offset, others, err := c.target.findBatch(ctx, p.id, existing, *p.Producer)
+	if offset != notFound {
+		p.acknowledge(offset)
+	}
 	return others, err
 }
 

@@ -37,7 +37,10 @@ func (t *topic) newProducer(ctx context.Context) (p *producer, err error) {
 }
 
 // produce writes a batch and returns its base offset. After an error, inDoubt says that the batch may be in the log.
-func (t *topic) produce(ctx context.Context, partition int32, batch []byte) (offset int64, inDoubt bool, err error) {
+// Such a batch is sent again only if search does not find it: a broker that has expired the producer, as it does at a
+// restart if the timestamps are old, would accept the duplicate.
+func (t *topic) produce(ctx context.Context, partition int32, batch []byte, search func() (int64, error),
+) (offset int64, inDoubt bool, err error) {
 	graceful, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(interruptGrace, cancel) })()
@@ -45,7 +48,12 @@ func (t *topic) produce(ctx context.Context, partition int32, batch []byte) (off
 	request.Acks, request.TimeoutMillis = -1, int32(produceTimeout.Milliseconds())
 	request.Topics = []kmsg.ProduceRequestTopic{{Topic: t.name, TopicID: t.id,
 		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}}}
-	err = t.retry(ctx, func() error {
+	err = t.retry(ctx, func() (err error) {
+		if inDoubt {
+			if offset, err = search(); err != nil || offset != notFound {
+				return err
+			}
+		}
 		response, err := request.RequestWith(graceful, t.leader(partition))
 		if err == nil {
 			offset, err = baseOffset(response)
@@ -54,6 +62,24 @@ func (t *topic) produce(ctx context.Context, partition int32, batch []byte) (off
 		return err
 	})
 	return offset, inDoubt, err
+}
+
+// notFound is the offset of a batch that is not in the log.
+const notFound = -1
+
+// findBatch returns the base offset of a producer's next batch in a range, and whether the range has other batches.
+func (t *topic) findBatch(ctx context.Context, partition int32, r offsetRange, p producer,
+) (offset int64, others bool, err error) {
+	offset = notFound
+	err = t.eachBatch(ctx, partition, r, false, func(b fetchedBatch) error {
+		if offset == notFound && b.ProducerID == p.ID && b.BaseSequence == p.Sequence {
+			offset = b.BaseOffset
+		} else {
+			others = true
+		}
+		return nil
+	})
+	return offset, others, err
 }
 
 func baseOffset(response *kmsg.ProduceResponse) (int64, error) {

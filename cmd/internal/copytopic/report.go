@@ -78,6 +78,9 @@ func (c *copier) advise(failed *partition, err error) {
 			failed.Next+1)
 	case errors.Is(err, kerr.CorruptMessage):
 		c.env.Advise("tidemark log verify shows the corrupt offsets of the source, and --start-offsets skips them")
+	case errors.Is(err, errEmptyFetch) && failed.Pending == nil: // a pending batch shows that records remain
+		c.env.Advise("check the source with tidemark log verify; only if %s-%d has no records from that offset on, skip "+
+			"the gap with --start-offsets %d=%d", c.topic, failed.id, failed.id, failed.end)
 	case denied(err):
 		c.env.Advise("the copy needs Read on topic %s at %s, and Write on topic %s at %s", c.topic, c.from, c.as, c.to)
 	}

@@ -95,6 +95,18 @@ func (t *topic) listOffsets(ctx context.Context, list func(context.Context, ...s
 	return offsets, nil
 }
 
+// currentOffsets returns the offsets that a partition has now, even if other partitions are offline.
+func (t *topic) currentOffsets(ctx context.Context, partition int32) (offsetRange, error) {
+	starts, startErr := t.admin().ListStartOffsets(ctx, t.name)
+	ends, endErr := t.admin().ListEndOffsets(ctx, t.name)
+	start, hasStart := starts.Lookup(t.name, partition)
+	end, hasEnd := ends.Lookup(t.name, partition)
+	if !hasStart || !hasEnd || end.Offset < 0 {
+		return offsetRange{}, cmp.Or[error](end.Err, startErr, endErr, kerr.OffsetNotAvailable)
+	}
+	return offsetRange{start.Offset, end.Offset}, cmp.Or(start.Err, end.Err)
+}
+
 // retry repeats a request until it succeeds, fails permanently or times out. The timeout does not cancel a request,
 // because the client may be waiting for its quota.
 func (t *topic) retry(ctx context.Context, request func() error) error {
