@@ -133,10 +133,13 @@ func TestMemoryLimitRejectsNewState(t *testing.T) {
 		n.expect("first batch", n.produce(n.batch(7, 0, 1)), nil)
 
 		n.fill(66)
-		n.expect("new member", n.join("old"), retry)
+		n.expect("new member", n.join("old"), kerr.MemberIDRequired)
 		n.expect("new offset", n.commit("old", "b", ""), retry)
 		n.expect("longer metadata", n.commit("old", "a", strings.Repeat("x", 1000)), retry)
-		n.expect("first batch", n.produce(n.batch(8, 0, 1)), kerr.RequestTimedOut)
+		n.expect("first batch", n.produce(n.batch(8, 0, 1)), nil)
+
+		n.fill(71)
+		n.expect("new member", n.join("old"), retry)
 
 		n.fill(90)
 		n.expect("known offset", n.commit("old", "a", ""), nil)
@@ -193,6 +196,26 @@ func TestMemoryLimitSplitsDownConversion(t *testing.T) {
 			got := len(n.conn.Do(t, r).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
 			if got < size || got > size+100 {
 				t.Errorf("offset %d: got %d bytes, want one message of %d", offset, got, size)
+			}
+		}
+	})
+}
+
+func TestMemoryLimitStarvesNoPartitionOfAnOldConsumer(t *testing.T) {
+	withLimitedNode(t, func(t *testing.T, n *limitedNode) {
+		const size = 3 << 20 // two such batches exceed the limit for a response
+		fetch := &kmsg.FetchRequest{ReplicaID: -1}
+		for _, topic := range []string{"a", "b"} {
+			produce := n.produceRequest(n.batch(-1, -1, size)).(*kmsg.ProduceRequest)
+			produce.Topics[0].Topic = topic
+			n.conn.Do(t, produce)
+			fetch.Topics = append(fetch.Topics, kmsg.FetchRequestTopic{Topic: topic,
+				Partitions: []kmsg.FetchRequestTopicPartition{{PartitionMaxBytes: 4 << 20}}})
+		}
+		response := n.conn.Do(t, fetch).(*kmsg.FetchResponse)
+		for i := range fetch.Topics {
+			if got := len(response.Topics[i].Partitions[0].RecordBatches); got < size {
+				t.Errorf("topic %s: got %d bytes, want a message of %d", response.Topics[i].Topic, got, size)
 			}
 		}
 	})

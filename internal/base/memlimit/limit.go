@@ -25,7 +25,7 @@ type Threshold int64
 // New applications are rejected first, so that the running ones keep working and an operator can still connect.
 const (
 	NewState    Threshold = 60 // such as a new group
-	MoreState   Threshold = 65 // such as a new member of an existing group
+	MoreState   Threshold = 65 // such as a new offset of an existing group
 	Connections Threshold = 70
 
 	// softLimit leaves the rest for socket buffers, the program's code, and a garbage collection that falls behind.

@@ -6,18 +6,19 @@ import "tidemark/internal/base/memlimit"
 // the log are always replayed.
 
 // admit checks that there is memory to add something to a group, which may be new itself.
-func (m *Machine) admit(id, what string) error {
+func (m *Machine) admit(id string, threshold memlimit.Threshold, what string) error {
 	if m.groups[id] == nil {
 		return m.o.MemoryLimit.Admit(memlimit.NewState, "a new group")
 	}
-	return m.o.MemoryLimit.Admit(memlimit.MoreState, what)
+	return m.o.MemoryLimit.Admit(threshold, what)
 }
 
+// admitMember has a higher threshold than admitCommit, so that consumers can restart after offsets have reached theirs.
 func (m *Machine) admitMember(id string, joins bool) error {
 	if !joins {
 		return nil
 	}
-	return m.admit(id, "a new group member")
+	return m.admit(id, memlimit.Connections, "a new group member")
 }
 
 // smallMetadata is the size up to which the metadata of an offset may always grow.
@@ -30,7 +31,7 @@ func (m *Machine) admitCommit(r *CommitRequest) error {
 		for _, p := range t.Partitions {
 			old, known := committed[p.Partition]
 			if !known || p.Metadata != nil && len(*p.Metadata) > max(len(old.Metadata), smallMetadata) {
-				return m.admit(r.Group, "more committed offsets")
+				return m.admit(r.Group, memlimit.MoreState, "more committed offsets")
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"tidemark/internal/base/memlimit"
 	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -124,7 +125,7 @@ func (m *Machine) SharedPartitions(id string) []DescribedPartitions {
 //
 // Errors: ErrNotFound, ErrNotEmpty.
 func (m *Machine) AlterShareOffsets(id string, starts []ShareStart) (Initialization, *Write, error) {
-	if err := m.admit(id, "more share partitions"); err != nil {
+	if err := m.admit(id, memlimit.MoreState, "more share partitions"); err != nil {
 		return Initialization{}, nil, err
 	}
 	g, err := m.emptyShare(id, true)

@@ -273,7 +273,7 @@ func (a *API) checkProduce(p *producing, topic *protocol.ProduceTopic, in *proto
 	case isInternal(partition.Topic) && p.c.caller.ClientID != adminClientID:
 		return partition, nil, kerr.InvalidTopicException
 	}
-	if err := a.admitBatch(partition, batch); err != nil {
+	if err := a.admitBatch(batch); err != nil {
 		return partition, nil, err
 	}
 	return partition, batch, nil

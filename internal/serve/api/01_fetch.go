@@ -108,7 +108,7 @@ func (a *API) startFetch(f *fetching) {
 		return
 	}
 	limit := min(f.request.MaxBytes, a.Node().Broker().FetchMaxBytes, f.c.burst())
-	if f.c.version() < batchFetch {
+	if f.c.version() == boundedFetch {
 		limit = int32(min(int(limit), a.maxBufferedFetchBytes()))
 	}
 	f.request.MaxBytes, f.request.MinBytes = limit, min(f.request.MinBytes, limit)
@@ -274,6 +274,9 @@ func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (prot
 		return protocol.FetchPartitionResponse{}, w.err
 	}
 	limit := min(int(w.in.MaxBytes), left)
+	if f.c.version() < boundedFetch {
+		limit = min(limit, a.maxBufferedFetchBytes())
+	}
 	r := f.readRequest(w)
 	r.MaxBytes, r.MinOneBatch = max(0, limit), minOne || limit < 0
 	if f.session.incremental {

@@ -88,7 +88,10 @@ func within(r replica.RemoteRecords, maxBytes int, minOneBatch bool) replica.Rem
 // fillRemote is fillRecords for records in memory. The fetch has reserved their room.
 func (a *API) fillRemote(f *fetching, answer *protocol.FetchPartitionResponse, w *wanted, r replica.ReadRequest,
 	left int) error {
-	records, err := f.readRemote(w, r, min(left, a.maxBufferedFetchBytes()))
+	if f.c.version() >= boundedFetch {
+		left = min(left, a.maxBufferedFetchBytes())
+	}
+	records, err := f.readRemote(w, r, left)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 
 	"tidemark/internal/base/memlimit"
 	"tidemark/internal/cluster/controller"
-	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
@@ -26,13 +25,15 @@ const (
 // maxDecompressionBytes limits the memory for decompressing a batch of a producer.
 func (a *API) maxDecompressionBytes() int64 { return a.MemoryLimit.Bytes() / decompressionShare }
 
-// maxBufferedFetchBytes limits the records of a response that are not sent from files, apart from one batch.
+// maxBufferedFetchBytes limits the records of a response that are not sent from files, apart from one batch. Before
+// boundedFetch it applies to each partition, because those clients do not rotate their partitions.
 func (a *API) maxBufferedFetchBytes() int {
 	return int(max(a.MemoryLimit.Bytes()/fetchShare, remoteReadBytes))
 }
 
-// admitBatch rejects a batch if there is no memory to decompress it, or to keep the state of its producer.
-func (a *API) admitBatch(partition *replica.Partition, batch record.Batch) error {
+// admitBatch rejects a batch if there is no memory to decompress it. The result must not depend on the memory in use:
+// a new producer may start at any sequence number, so its second batch could overtake a rejected first one.
+func (a *API) admitBatch(batch record.Batch) error {
 	if a.MemoryLimit == nil || len(batch) < record.HeaderSize {
 		return nil
 	}
@@ -40,20 +41,7 @@ func (a *API) admitBatch(partition *replica.Partition, batch record.Batch) error
 		return kafka.Refuse(commitlog.ErrMessageTooLarge, fmt.Sprintf("Decompressing the record batch takes %d bytes, "+
 			"but the broker's memory limit allows %d: send smaller batches.", need, limit))
 	}
-	if !isNewProducer(partition, batch.ProducerID()) {
-		return nil
-	}
-	// Kafka has no code for this. All producers retry after a timeout.
-	return rejectAs(kerr.RequestTimedOut, a.MemoryLimit.Admit(memlimit.MoreState, "a new producer in a partition"))
-}
-
-func isNewProducer(partition *replica.Partition, id int64) bool {
-	log, err := partition.Log()
-	if id < 0 || err != nil || log == nil {
-		return false
-	}
-	_, known := log.Producer(id)
-	return !known
+	return nil
 }
 
 func rejectAs(code *kerr.Error, err error) error {
