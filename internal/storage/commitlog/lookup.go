@@ -154,6 +154,9 @@ func (t Tiers) searchMax(v *view, p *remoteRange) (Found, bool, error) {
 	}
 	defer s.Release()
 	end, err := v.endOf(i)
+	if err == nil && r.offline { // the time index may describe a corrupt batch after the log end
+		end, err = s.Size()
+	}
 	if err != nil {
 		return Found{}, false, err
 	}

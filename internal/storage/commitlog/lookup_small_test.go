@@ -150,6 +150,19 @@ func TestLargestTimestampMovesOnFromACorruptBatch(t *testing.T) {
 	}
 }
 
+func TestOfflineLargestTimestampIgnoresACorruptLastBatch(t *testing.T) {
+	l := newSmallLog(t, 2)
+	replicate(t, l.log, fetched(2, 3, 0))
+	must.Succeed(t, l.close())
+	spoilBatch(t, l.testLog, 0, 2, inRecord)
+	r, err := OpenReader(Options{FS: l.mem, Dir: testDir, Topic: "t", Config: l.cfg})
+	must.Succeed(t, err)
+	defer r.Close()
+	if f, ok, err := r.MaxTimestamp(r.EndOffset()); !ok || f.Offset != 0 || f.Timestamp != 2 {
+		t.Errorf("%+v, %v, %v, want timestamp 2 at offset 0", f, ok, err)
+	}
+}
+
 func TestLookupContinuesAfterRetentionRemovesItsSegments(t *testing.T) {
 	l := newSmallLog(t, 2, 2, 2, 1)
 	must.Succeed(t, l.close())
