@@ -107,6 +107,10 @@ func (c *check) resolve(other *catalog.Catalog) (*Conflict, error) {
 		return nil, c.settleOwner(other)
 	case !c.leads():
 		return c.behind(), nil
+	case other == nil && len(c.remote.Pieces) == 0 && c.stamp.validAtStart && c.electedUncleanly(c.guard.id, c.lead.Log):
+		// The journal does not list records that were deleted before their upload, so only the stamp can
+		// distinguish a lagging replica from a restored backup.
+		return nil, nil
 	}
 	prefix, err := c.isPrefix()
 	switch {
@@ -116,7 +120,10 @@ func (c *check) resolve(other *catalog.Catalog) (*Conflict, error) {
 	case !prefix && (known || c.tookOver() || c.o.Recovery == config.RecoveryRehearse):
 		return nil, c.settleOwner(other)
 	case c.mayTakeOver() && c.o.Recovery == config.RecoveryLocal && !known:
-		return nil, c.raiseEpoch(c.remote.LeaderEpoch)
+		// The operator's choice resolves an earlier conflict even if the controller cannot raise the epoch.
+		err = c.raiseEpoch(c.remote.LeaderEpoch)
+		c.guard.update(func(p *progress) { p.conflict = nil })
+		return nil, err
 	case !prefix:
 		return c.diverged(), nil
 	case !c.mayTakeOver():
@@ -148,10 +155,17 @@ func (c *check) load(contested bool) (err error) {
 	if err := c.catchUp(g.ctx, g.id); err != nil && (c.remote.EndOffset > c.end || isEmpty(c.lead.Log)) {
 		return err
 	}
-	if !c.leads() || !c.behindJournal(g.id, c.lead) {
+	if !c.leads() || !c.behindJournal(g.id, c.lead) || c.emptiedOnNewBranch() {
 		return nil
 	}
 	return c.extend(catalog.Assemble(g.ctx, c.store, g.id, c.metadata.Table().Of(g.id).Finished(), nil, nil))
+}
+
+// emptiedOnNewBranch reports whether the bucket confirms the end offset of an empty log, in a later leader epoch than
+// that of any segment beyond it. An unclean election has then discarded those segments.
+func (c *check) emptiedOnNewBranch() bool {
+	return c.end > 0 && isEmpty(c.lead.Log) && c.remote.EndOffset == c.end &&
+		!anyReaches(c.metadata.Table().Of(c.guard.id).Finished(), c.end, c.remote.LeaderEpoch)
 }
 
 // extend replaces c.remote with a history that continues it.
@@ -227,9 +241,13 @@ func (m *Manager) behindJournal(id tier.PartitionID, lead replica.Lead) bool {
 	if known.Reach() <= end || known.LatestEpoch() > lead.LeaderEpoch || m.electedUncleanly(id, lead.Log) {
 		return false
 	}
-	lastEpoch := lead.Log.EpochAt(end - 1)
-	return isEmpty(lead.Log) || slices.ContainsFunc(known.Finished(), func(s tier.Segment) bool {
-		return s.EndOffset >= end && s.Epochs[len(s.Epochs)-1].Epoch >= lastEpoch
+	return isEmpty(lead.Log) || anyReaches(known.Finished(), end, lead.Log.EpochAt(end-1))
+}
+
+// anyReaches reports whether one of the segments ends at or after both an offset and a leader epoch.
+func anyReaches(segments []tier.Segment, offset int64, epoch int32) bool {
+	return slices.ContainsFunc(segments, func(s tier.Segment) bool {
+		return s.EndOffset >= offset && s.Epochs[len(s.Epochs)-1].Epoch >= epoch
 	})
 }
 

@@ -183,6 +183,8 @@ type node struct {
 	journal  *journal
 	store    *objects.Store
 	manager  *Manager
+	disk     string // its identity
+	recovery string
 
 	mu          sync.Mutex
 	hook        func(step string) error
@@ -191,7 +193,8 @@ type node struct {
 }
 
 func (w *testCluster) addNode() *node {
-	n := &node{w: w, id: int32(len(w.nodes) + 1), fs: vfs.NewMem(), faults: s3test.Faulty(w.bucket)}
+	n := &node{w: w, id: int32(len(w.nodes) + 1), fs: vfs.NewMem(), faults: s3test.Faulty(w.bucket),
+		disk: "disk", recovery: config.RecoveryNone}
 	for i := range w.partitions {
 		n.replicas = append(n.replicas, &testReplica{n: n, id: orders(i)})
 	}
@@ -250,7 +253,7 @@ func (n *node) options() Options {
 	w := n.w
 	return Options{NodeID: n.id, Journal: n.journal, Folders: n, FS: n.fs, Dir: "/", Clock: time.Now,
 		Logger:    slog.New(slog.NewTextHandler(w, nil)).With("node", n.id),
-		ClusterID: "ours", Recovery: config.RecoveryNone, DiskIdentity: "disk",
+		ClusterID: "ours", Recovery: n.recovery, DiskIdentity: n.disk, AlterPartition: keepLeaderEpoch,
 		DynamicDefaults: func() map[string]string { return map[string]string{} },
 		KeepDeleted:     func() time.Duration { return time.Minute },
 		Config: func() config.Tiers {

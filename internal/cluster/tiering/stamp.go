@@ -24,6 +24,8 @@ const (
 // directories, and not copies of them, were recently in use and not behind the bucket.
 type stamp struct {
 	valid atomic.Bool
+	// validAtStart says that the node was only restarted. Unlike valid, it is not reset by a conflict.
+	validAtStart bool
 	// reaches are those of the file at the start. They outlast the loss of the metadata topic.
 	reaches map[string]int64
 
@@ -53,7 +55,8 @@ func (s *stamp) open(o *Options) {
 	text, err := vfs.ReadFile(o.FS, s.file())
 	if err == nil && json.Unmarshal(text, &found) == nil && found.Disk == o.DiskIdentity {
 		s.stored, s.reaches = found, found.Reaches
-		s.valid.Store(s.age() < stampLifetime)
+		s.validAtStart = s.age() < stampLifetime
+		s.valid.Store(s.validAtStart)
 	}
 }
 
