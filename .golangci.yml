@@ -60,6 +60,8 @@ linters:
     lll:
       line-length: 120
       tab-width: 1
+    misspell:
+      ignore-rules: [decembre] # French, as typed without its accent
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -86,7 +88,10 @@ linters:
         text: the clock is passed in
         linters: [forbidigo]
       # The S3 client wraps the real network, and finds credentials where AWS's tools do.
-      - path: ^internal/storage/tier/(s3/|bucket/observed\.go)
+      - path: ^internal/storage/tier/(s3/|bucket/(observed|retries)\.go)
+        linters: [forbidigo]
+      # This file wraps Go's runtime, which reads GOMEMLIMIT from the real environment.
+      - path: ^internal/base/memlimit/heap\.go
         linters: [forbidigo]
       # A comment may begin with another word than the name.
       - text: should be of the form

@@ -8,7 +8,7 @@ import (
 
 func TestDefinitionsHold(t *testing.T) {
 	counts := map[*Definitions]int{topicDefinitions(): 41, Brokers(): 379, Groups(): 27, ClientMetrics(): 3,
-		ownDefinitions(): 17}
+		ownDefinitions(): 18}
 	for d, want := range counts {
 		if d.Len() != want || len(d.Names()) != want {
 			t.Errorf("%d keys, %d names, want %d", d.Len(), len(d.Names()), want)

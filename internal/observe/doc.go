@@ -8,5 +8,5 @@
 //   - htmlreport: the report of a directory, as one HTML file
 //   - admin: the HTTP port that serves the metrics, the page, "why" and the probes
 //
-// May import: human, java, kafka, storage, security, config, cluster, coordinators, serve, offline.
+// May import: base, human, java, kafka, storage, security, config, cluster, coordinators, serve, offline.
 package observe

@@ -145,7 +145,7 @@ func (m *Manager) require(g *guard) {
 				g.wake.Raise()
 				return
 			}
-			p.running, p.deadline = true, time.Now().Add(checkWait)
+			p.running, p.deadline = true, time.Now().Add(checkWait) //nolint:forbidigo // a context's deadline is in real time
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			if m.life.Err() == nil {
@@ -194,7 +194,8 @@ func (m *Manager) admit(g *guard, wait bool) error {
 
 // awaited reports whether the result of the check is still worth waiting for.
 func (p progress) awaited() bool {
-	return p.running && p.failure == nil && p.conflict == nil && time.Now().Before(p.deadline)
+	return p.running && p.failure == nil && p.conflict == nil &&
+		time.Now().Before(p.deadline) //nolint:forbidigo // a context's deadline is in real time
 }
 
 // checkIsStuck reports whether the check of a partition has failed, is overdue, or has found a conflict.

@@ -30,7 +30,7 @@ func ReadExtent(fsys vfs.FS, t target.Target, cfg commitlog.Config) (Extent, err
 
 // largestTimestamp returns -1 if the log has none, or its segments cannot be read.
 func largestTimestamp(log *commitlog.Reader) int64 {
-	largest := int64(record.NoTimestamp)
+	largest := record.NoTimestamp
 	if segments, err := log.Segments(); err == nil {
 		for _, s := range segments {
 			if s.SizeBytes > 0 {
