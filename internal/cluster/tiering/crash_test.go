@@ -55,14 +55,17 @@ func (n *node) freezeAt(step string) (thaw func()) {
 	return func() { resume(nil) }
 }
 
+// stepChooser is called with each step in turn, until it returns true.
+type stepChooser func(step string) bool
+
 // crashAt cuts the power at a step within the next rounds, and restarts the node. It returns the step, or "".
-func (n *node) crashAt(number, rounds int) string {
+func (n *node) crashAt(chosen stepChooser, rounds int) string {
 	var disk *vfs.Mem
 	var step string
 	var crashed bool
 	end := n.stopAt(func(name string) bool {
-		step, number = name, number-1
-		return number < 0
+		step = name
+		return chosen(name)
 	}, func() { disk = n.powerCut() })
 	n.w.pass(rounds)
 	n.set(func() { crashed = disk != nil }) // the hook outlives this call
@@ -76,11 +79,20 @@ func (n *node) crashAt(number, rounds int) string {
 }
 
 // crashEverywhere runs a test with a crash at each step in turn, and checks that these steps were among them.
-func crashEverywhere(t *testing.T, steps string, test func(t *testing.T, number int) (step string)) {
+// Concurrent jobs interleave differently in each run, so the occurrences are counted for each name.
+func crashEverywhere(t *testing.T, steps string, test func(t *testing.T, chosen stepChooser) string) {
 	t.Helper()
-	seen := map[string]bool{}
+	seen, crashes := map[string]bool{}, map[string]int{}
 	for number := 0; !seen[""] && !t.Failed(); number++ {
-		t.Run(fmt.Sprint(number), func(t *testing.T) { seen[test(t, number)] = true })
+		occurrences := map[string]int{}
+		t.Run(fmt.Sprint(number), func(t *testing.T) {
+			step := test(t, func(name string) bool {
+				occurrences[name]++
+				return occurrences[name] > crashes[name]
+			})
+			seen[step] = true
+			crashes[step]++
+		})
 	}
 	for step := range strings.SplitSeq(steps, ", ") {
 		if !seen["before "+step] || !seen["after "+step] {
@@ -91,12 +103,12 @@ func crashEverywhere(t *testing.T, steps string, test func(t *testing.T, number 
 
 func TestCrashAtEveryStepOfACopy(t *testing.T) {
 	const steps = "state 0, put .log, put .indexes, put .rsm-manifest, state 1"
-	crashEverywhere(t, steps, func(t *testing.T, number int) (step string) {
+	crashEverywhere(t, steps, func(t *testing.T, at stepChooser) (step string) {
 		inCluster(t, 1, func(w *testCluster, n *node) {
 			r := n.replicas[0]
 			w.pass(1)
 			r.produce(20, 10)
-			step = n.crashAt(number, 1)
+			step = n.crashAt(at, 1)
 			n.dropLocal()
 			r.expectWhole(0)
 			w.elect(n)
@@ -111,10 +123,10 @@ func TestCrashAtEveryStepOfACopy(t *testing.T) {
 const deletionSteps = "state 2, delete .rsm-manifest, delete .indexes, delete .log, state 3"
 
 func TestCrashAtEveryStepOfAnExpiry(t *testing.T) {
-	crashEverywhere(t, "raising the start, checkpoint, "+deletionSteps, func(t *testing.T, number int) (step string) {
+	crashEverywhere(t, "raising the start, checkpoint, "+deletionSteps, func(t *testing.T, at stepChooser) (step string) {
 		withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 			w.change(func() { w.topic.RetentionBytes = 25 * batchBytes })
-			step = n.crashAt(number, 1)
+			step = n.crashAt(at, 1)
 			r.expectWhole(r.log.StartOffset())
 			w.elect(n)
 			w.pass(2)
@@ -126,12 +138,12 @@ func TestCrashAtEveryStepOfAnExpiry(t *testing.T) {
 }
 
 func TestCrashAtEveryStepOfATopicsDeletion(t *testing.T) {
-	crashEverywhere(t, "delete .catalog, "+deletionSteps, func(t *testing.T, number int) (step string) {
+	crashEverywhere(t, "delete .catalog, "+deletionSteps, func(t *testing.T, at stepChooser) (step string) {
 		inCluster(t, 1, func(w *testCluster, n *node) {
 			n.replicas[0].produce(20, 10)
 			w.pass(1)
 			w.deleteTopic()
-			step = n.crashAt(number, 1)
+			step = n.crashAt(at, 1)
 			w.pass(2)
 			w.expectNothingLeft(n)
 		})

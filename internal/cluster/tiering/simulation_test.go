@@ -69,7 +69,11 @@ func (s *simulation) step() {
 	default:
 		s.thaw(s.leader)
 		l.produce(6, 3+int(s.leader.id))
-		s.leader.crashAt(s.rng.IntN(20), 1)
+		left := s.rng.IntN(20)
+		s.leader.crashAt(func(string) bool {
+			left--
+			return left < 0
+		}, 1)
 		s.elect(s.leader)
 	}
 	s.pass(1)
