@@ -1,6 +1,10 @@
 package commitlog
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"tidemark/internal/storage/segment"
+)
 
 // Kafka's recovery starts at the segment that holds the recovery point and deletes everything from the first bad batch
 // on. To keep the directory safe for Kafka, the log isolates known corruption: it rolls a corrupt active segment,
@@ -10,6 +14,7 @@ import "sync/atomic"
 type corruptionState struct {
 	noticed            atomic.Int64 // the value of Env.Corruptions for which isolateCorruption was last scheduled
 	savedRecoveryPoint atomic.Int64 // the last recovery point known to be in the checkpoint file
+	listener           atomic.Pointer[func()]
 }
 
 // isolateCorruptionAtOpen moves the recovery point past corruption that Open found. After a clean shutdown, the
@@ -82,4 +87,40 @@ func (l *Log) rollIfCorruptLocked() error {
 		return nil
 	}
 	return l.roll(v.end)
+}
+
+// CorruptRange is known corruption in a local segment. Its To is at most the base offset of the next segment, or the
+// log end offset. From equals To if the corrupt bytes hold no offsets.
+type CorruptRange struct {
+	Segment int64 // base offset of the segment
+	segment.Corruption
+}
+
+// CorruptRanges returns the corruption that reads, the scrub, the cleaner, uploads and recovery have found, in the
+// order of the log. It does no I/O. A range is forgotten when it is truncated, or its segment is replaced or deleted.
+func (r *Reader) CorruptRanges() []CorruptRange {
+	var out []CorruptRange
+	v := r.view.Load()
+	for i, s := range v.segments {
+		for _, c := range s.Corruption() {
+			c.To = min(c.To, v.nextOffset(i))
+			out = append(out, CorruptRange{Segment: s.BaseOffset(), Corruption: c})
+		}
+	}
+	return out
+}
+
+// OnCorruption sets the function to call whenever [Reader.CorruptRanges] grows, and calls it at once if corruption is
+// already known. Any lock may be held during a call, so fn must not block or use the log.
+func (l *Log) OnCorruption(fn func()) {
+	l.corruption.listener.Store(&fn)
+	if l.corruptFrom(0) {
+		fn()
+	}
+}
+
+func (l *Log) notifyCorruption() {
+	if fn := l.corruption.listener.Load(); fn != nil {
+		(*fn)()
+	}
 }

@@ -84,7 +84,7 @@ type failure struct{ err error }
 func newLog(o Options) *Log {
 	l := new(Log)
 	l.init(o)
-	l.afterRead = l.noticeCorruption
+	l.afterRead, l.env.Corrupted = l.noticeCorruption, l.notifyCorruption
 	l.verifyTransactions.Store(o.VerifyTransactions)
 	l.firstUnstable.Store(-1)
 	l.truncatedTo.Store(math.MaxInt64)

@@ -112,13 +112,9 @@ func (r *Reader) FirstCorruption() (offset int64, found bool) {
 func (r *Reader) AfterCorruption(offset int64) int64 {
 	v := r.view.Load()
 	i := max(v.floor(offset), 0)
-	next := v.end
-	if i+1 < len(v.segments) {
-		next = v.segments[i+1].BaseOffset()
-	}
 	for _, d := range v.segments[i].Corruption() {
 		if d.From <= offset && offset < d.To {
-			return min(d.To, next)
+			return min(d.To, v.nextOffset(i))
 		}
 	}
 	return offset

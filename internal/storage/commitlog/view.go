@@ -45,6 +45,14 @@ func (v *logView) endOf(i int) (int64, error) {
 	return v.segments[i].Size()
 }
 
+// nextOffset returns the base offset of the segment after segment i, or the log end offset.
+func (v *logView) nextOffset(i int) int64 {
+	if i+1 < len(v.segments) {
+		return v.segments[i+1].BaseOffset()
+	}
+	return v.end
+}
+
 // errGone means that a segment cannot be acquired, because the view is out of date or the log is closed.
 var errGone = errors.New("segment is gone")
 

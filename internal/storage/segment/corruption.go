@@ -105,6 +105,9 @@ func (s *Segment) recordCorruption(d Corruption) {
 	s.env.Metrics.CorruptBytes.Add(d.End - d.Pos)
 	s.env.Logger.Error("a log is corrupt; records before and after the corrupt range are still served", "error", d.Err,
 		"bytes", d.End-d.Pos, "first_offset", d.From, "next_offset", d.To)
+	if s.env.Corrupted != nil && !s.IsRemote() {
+		s.env.Corrupted()
+	}
 }
 
 // dropCorruption forgets corruption that reaches past pos, where the log was truncated.

@@ -39,6 +39,8 @@ type Env struct {
 	OpenTxns func(s *Segment) (OpenTxns, error)
 	// Seal, if not nil, returns the stored verification record of a segment. The segment checks whether it still matches.
 	Seal func(base int64) (Seal, bool)
+	// Corrupted, if not nil, is called when a local segment has recorded new corruption. Any lock may be held.
+	Corrupted func()
 
 	dir         atomic.Pointer[string]
 	lowered     atomic.Int64
