@@ -48,6 +48,7 @@ type conn struct {
 	session    *sasl.Session // nil without SASL
 	rejected   bool          // a failed authentication was reported
 	loginTimer *time.Timer   // nil unless a TLS handshake or authentication is in progress
+	sliceEnd   time.Time     // see yieldIfBusy
 
 	wakeWriter await.Signal // the oldest request has a response, or the connection is ending
 	wakeReader await.Signal // there is room for another request, or the connection is ending

@@ -28,6 +28,7 @@ type Server struct {
 	loginBudget *budget
 	diskReads   chan struct{} // limits concurrent reads from the disk
 	tlsBuffers  chan struct{} // counts the large buffers that tlsWriters hold
+	yields      yieldQueue
 	nextID      atomic.Uint64
 	incidents   incident.Log
 	logs        struct {
@@ -54,8 +55,8 @@ func New(o Options) (*Server, error) {
 	}
 	s := &Server{
 		opts: o, limits: newConnectionQuotas(&o), diskReads: make(chan struct{}, o.DiskReads),
-		tlsBuffers: make(chan struct{}, o.TLSBufferBytes/largeTLSBuffer),
-		listeners:  make(map[net.Listener]struct{}), conns: make(map[*conn]struct{}),
+		tlsBuffers: make(chan struct{}, o.TLSBufferBytes/largeTLSBuffer), yields: newYieldQueue(),
+		listeners: make(map[net.Listener]struct{}), conns: make(map[*conn]struct{}),
 	}
 	s.budget, s.loginBudget = newBudget(o.MaxQueuedBytes, o.Now), newBudget(loginBudgetBytes, o.Now)
 	s.budget.onWait = o.Metrics.RequestQueued
@@ -271,8 +272,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}()
 	select {
 	case <-done:
-		s.cancel()
-		return nil
+		return s.Close()
 	case <-ctx.Done():
 		err := s.Close()
 		<-done
@@ -288,6 +288,9 @@ func (s *Server) Close() error {
 	}
 	s.cancel()
 	s.running.Wait()
+	s.mu.Lock() // Close may be called concurrently
+	defer s.mu.Unlock()
+	s.yields.close()
 	return nil
 }
 

@@ -26,6 +26,8 @@ type socket struct {
 	n     int
 	err   error
 	step  func(fd uintptr) bool // the method read, bound once to save an allocation per call
+
+	blocked bool // a read found no bytes
 }
 
 // newSocket returns nil for a connection that is not a TCP socket.
@@ -57,6 +59,16 @@ func (s *socket) Read(p []byte) (int, error) {
 	return s.n, nil
 }
 
+// readAvailable is Read for a caller whose buffer may be larger than what the client will send.
+func (s *socket) readAvailable(p []byte) (int, error) { return s.Read(p[:min(len(p), largeRead-1)]) }
+
+// takeBlocked reports whether a read had to wait for the client since the last call.
+func (s *socket) takeBlocked() bool {
+	blocked := s.blocked
+	s.blocked = false
+	return blocked
+}
+
 // read attempts a non-blocking read. It returns false if the goroutine must wait for the socket to become readable.
 func (s *socket) read(fd uintptr) bool {
 	enough := 1
@@ -70,6 +82,7 @@ func (s *socket) read(fd uintptr) bool {
 		case errors.Is(err, unix.EINTR):
 		case errors.Is(err, unix.EAGAIN):
 			s.setWakeThreshold(fd, enough)
+			s.blocked = true
 			return false
 		default:
 			s.n, s.err = max(n, 0), err

@@ -13,3 +13,13 @@ type socket struct{}
 func newSocket(syscall.RawConn) *socket { return nil }
 
 func (*socket) Read([]byte) (int, error) { return 0, net.ErrClosed }
+
+func (*socket) readAvailable([]byte) (int, error) { return 0, net.ErrClosed }
+
+func (*socket) takeBlocked() bool { return true }
+
+// pollWaiter is unused on this platform, because only connections with a socket yield.
+type pollWaiter struct{}
+
+func (*pollWaiter) wait()  {}
+func (*pollWaiter) close() {}

@@ -19,7 +19,10 @@ func (c *conn) startTLS() (CloseReason, error) {
 	if c.listener.TLS == nil {
 		return 0, nil
 	}
-	socket := &recordSocket{Conn: c.net}
+	socket := &recordSocket{Conn: c.net, read: c.net.Read}
+	if c.socket != nil {
+		socket.read = c.socket.readAvailable
+	}
 	encrypted, principal, err := c.listener.TLS(c.ctx, socket)
 	var header tls.RecordHeaderError
 	switch {
@@ -49,6 +52,7 @@ func (c *conn) endTLS() {
 // several into one system call.
 type recordSocket struct {
 	net.Conn
+	read     func([]byte) (int, error)
 	received bool // the client has sent something
 
 	mu       sync.Mutex // reading can write too: an alert, or the response to a key update
@@ -56,7 +60,7 @@ type recordSocket struct {
 }
 
 func (s *recordSocket) Read(p []byte) (int, error) {
-	n, err := s.Conn.Read(p)
+	n, err := s.read(p)
 	s.received = s.received || n > 0
 	return n, err
 }
