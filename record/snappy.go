@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/snappy"
 )
 
@@ -36,7 +37,7 @@ func (e *snappyEncoder) add(dst, part []byte, _ bool) ([]byte, error) {
 		n := min(len(part), xerialBlock)
 		at := len(dst)
 		dst = grow(dst, at+4+snappy.MaxEncodedLen(n))
-		block := snappy.Encode(dst[at+4:], part[:n])
+		block := s2.EncodeSnappy(dst[at+4:], part[:n]) // snappy.Encode takes twice as long to save about 5 %
 		binary.BigEndian.PutUint32(dst[at:], uint32(len(block)))
 		dst = dst[:at+4+len(block)]
 		part = part[n:]

@@ -1,7 +1,6 @@
 package record
 
 import (
-	"cmp"
 	"errors"
 	"sync"
 
@@ -52,8 +51,12 @@ func (z *zstdEncoder) add(dst, part []byte, last bool) ([]byte, error) {
 	return dst, err
 }
 
+// zstdSpeed maps a level of libzstd to one of the library's four. On batches of JSON, log lines and binary records, the
+// fastest compresses as well as libzstd's default level, and on prose about 6 % worse. The next takes twice as long.
 func zstdSpeed(level int) zstd.EncoderLevel {
-	level = cmp.Or(level, zstdDefaultLevel)
+	if level <= zstdDefaultLevel {
+		return zstd.SpeedFastest
+	}
 	return zstd.EncoderLevelFromZstd(level)
 }
 
@@ -63,7 +66,8 @@ func takeZstdEncoder(speed zstd.EncoderLevel) (*zstd.Encoder, error) {
 	}
 	e, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(speed), zstd.WithEncoderConcurrency(1),
 		zstd.WithWindowSize(zstdWindow), zstd.WithEncoderCRC(false), zstd.WithZeroFrames(true),
-		zstd.WithLowerEncoderMem(true))
+		zstd.WithLowerEncoderMem(true),
+		zstd.WithAllLitEntropyCompression(true)) // otherwise SpeedFastest stores data such as base64 uncompressed
 	if err != nil {
 		return nil, &CodecError{Codec: Zstd, Err: err}
 	}

@@ -63,6 +63,7 @@ func (l *Log) AppendAsLeader(batch []byte, o AppendOptions) (AppendInfo, error) 
 	cfg := l.cfg.Load()
 	c := batchValidator{cfg: cfg, name: l.name, opts: o, nowMs: l.now(),
 		decode: record.IterOptions{MaxBytes: l.o.MaxDecompressedBytes, Memory: l.o.Memory}}
+	defer c.release()
 	good, err := c.check(batch)
 	if err != nil {
 		info := l.failedInfo()

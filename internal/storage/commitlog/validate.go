@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"sync"
 
 	"tidemark/record"
 )
@@ -125,7 +126,8 @@ func (c *batchValidator) checkBody(batch record.Batch, target record.Codec) (_ v
 	c.partial = c.inPlace && batch.Codec() != record.None
 	c.count, c.minTs, c.maxTs = 0, math.MaxInt64, record.NoTimestamp
 	if !c.inPlace {
-		c.rebuild = record.NewBuilder(record.BuilderOptions{
+		c.rebuild = builders.Get().(*record.Builder)
+		c.rebuild.Reset(record.BuilderOptions{
 			Codec: target, Level: c.cfg.compressionLevel(target),
 			ProducerID: batch.ProducerID(), ProducerEpoch: batch.ProducerEpoch(),
 			BaseSequence: batch.BaseSequence(), Transactional: batch.IsTransactional(),
@@ -144,6 +146,18 @@ func (c *batchValidator) checkBody(batch record.Batch, target record.Codec) (_ v
 		}
 	}
 	return validatedBatch{batch: batch, count: c.count, minTs: c.minTs, maxTs: c.maxTs}, nil
+}
+
+// builders holds the buffers for recompression, except those of batches above maxPooledBatchBytes.
+var builders = sync.Pool{New: func() any { return new(record.Builder) }}
+
+const maxPooledBatchBytes = 1 << 20
+
+// release makes the result of check invalid.
+func (c *batchValidator) release() {
+	if c.rebuild != nil && c.rebuild.SizeBytes() < maxPooledBatchBytes {
+		builders.Put(c.rebuild)
+	}
 }
 
 func (c *batchValidator) rebuilt() (record.Batch, error) {
