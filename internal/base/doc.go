@@ -2,6 +2,7 @@
 //
 //   - await: a sleep and a signal that a context can cancel
 //   - lists: set operations on slices
+//   - locks: mutexes that let a simulated clock run
 //   - memlimit: the memory limit of the process, which rejects work that does not fit
 //   - network: TCP and name lookups behind an interface
 //   - ordered: an immutable sorted map, and the difference between two of them

@@ -3,9 +3,9 @@ package broker
 import (
 	"context"
 	"math/rand/v2"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/broker/ids"
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/broker/ownership"
@@ -23,7 +23,7 @@ type disks struct {
 	*ownership.Dirs
 	base *baseNode
 
-	mu     sync.Mutex // guards the two lists
+	mu     locks.Mutex // guards the two lists
 	failed []func(dir string, partitions []kafka.TopicPartition, cause error)
 	online []func(partitions []kafka.TopicPartition)
 

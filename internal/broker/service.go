@@ -2,9 +2,9 @@ package broker
 
 import (
 	"context"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/broker/access"
 	"tidemark/internal/broker/budget"
 	"tidemark/internal/broker/coordination"
@@ -52,7 +52,7 @@ type brokerService struct {
 	api    *api.API
 	server *server.Server
 
-	limiting sync.Mutex // serializes limitConnections
+	limiting locks.Mutex // serializes limitConnections
 }
 
 // checkService runs the checks common to all roles that own partitions, and applies the configs of the expected

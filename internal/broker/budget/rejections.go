@@ -2,8 +2,9 @@ package budget
 
 import (
 	"log/slog"
-	"sync"
 	"time"
+
+	"tidemark/internal/base/locks"
 )
 
 // reportInterval is the shortest time between two warnings, and how long /ready mentions a rejection.
@@ -15,7 +16,7 @@ const rejectionAdvice = "raise the memory limit, or delete unused groups and top
 type Rejections struct {
 	Log *slog.Logger
 
-	mu               sync.Mutex
+	mu               locks.Mutex
 	count            int64
 	last             error
 	lastAt, warnedAt time.Time

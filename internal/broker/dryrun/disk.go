@@ -7,11 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
+	"tidemark/internal/base/locks"
 	"tidemark/vfs"
 )
 
@@ -25,7 +25,7 @@ type disk struct {
 	vfs.FS
 	run *Run
 
-	mu     sync.Mutex
+	mu     locks.Mutex
 	locked []string // the directories in which Lock has succeeded
 	// listed holds the entries that another process's directories had at the time of Lock. Later entries are hidden,
 	// because the metadata may have been read before their partitions were created.

@@ -7,8 +7,8 @@ package dryrun
 import (
 	"fmt"
 	"slices"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/vfs"
 )
 
@@ -20,7 +20,7 @@ type SkippedCheck struct {
 
 // Run collects the results of one dry run, other than warnings. Its zero value is ready for use.
 type Run struct {
-	mu     sync.Mutex
+	mu     locks.Mutex
 	holder *vfs.LockedError // lock error for the first directory that another process holds
 	gaps   []SkippedCheck
 }

@@ -7,9 +7,9 @@ import (
 	"net/netip"
 	"os"
 	"slices"
-	"sync"
 	"syscall"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/base/network"
 )
 
@@ -21,7 +21,7 @@ type sockets struct {
 	network.Network
 	run *Run
 
-	mu     sync.Mutex
+	mu     locks.Mutex
 	opened []*net.TCPAddr
 }
 

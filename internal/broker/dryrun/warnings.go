@@ -3,7 +3,8 @@ package dryrun
 import (
 	"context"
 	"log/slog"
-	"sync"
+
+	"tidemark/internal/base/locks"
 )
 
 // BufferWarnings returns a logger that buffers warnings and errors until release writes them to the given logger. It
@@ -20,7 +21,7 @@ func BufferWarnings(to *slog.Logger) (held *slog.Logger, release func()) {
 }
 
 type bufferedLines struct {
-	mu     sync.Mutex
+	mu     locks.Mutex
 	writes []func()
 }
 

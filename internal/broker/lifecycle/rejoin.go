@@ -3,8 +3,8 @@ package lifecycle
 import (
 	"cmp"
 	"slices"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -16,7 +16,7 @@ import (
 // replica of a leaderless partition in the ISR. So this process must first have seen the replica outside the ISR, or
 // must see it in the ISR of a partition that has a leader.
 type lostLogs struct {
-	mu         sync.Mutex
+	mu         locks.Mutex
 	wasOutside map[kafka.TopicIDPartition]bool
 }
 

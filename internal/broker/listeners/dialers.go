@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/config"
 	"tidemark/internal/java/textfile"
@@ -96,7 +96,7 @@ type clientStores struct {
 	opts     *Options
 	listener string
 
-	mu      sync.Mutex
+	mu      locks.Mutex
 	current *keystore.Client
 	node    *config.Node // the configs of the last load
 	loaded  time.Time

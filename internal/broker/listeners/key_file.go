@@ -5,8 +5,8 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/security/secretfile"
 )
 
@@ -17,7 +17,7 @@ type keyFile[T any] struct {
 	parse func([]byte) (T, error)
 	log   *slog.Logger
 
-	mu      sync.Mutex
+	mu      locks.Mutex
 	keys    T
 	loaded  fs.FileInfo
 	failing bool

@@ -9,10 +9,10 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
@@ -31,7 +31,7 @@ const (
 
 // tlsListeners holds the listeners that use TLS.
 type tlsListeners struct {
-	mu  sync.Mutex // guards all and serializes renewals; handshakes do not take it
+	mu  locks.Mutex // guards all and serializes renewals; handshakes do not take it
 	all []*tlsListener
 }
 

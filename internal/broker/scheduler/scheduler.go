@@ -5,6 +5,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"tidemark/internal/base/locks"
 )
 
 // Scheduler runs tasks on other goroutines. It implements logdir.Scheduler, and is safe for concurrent use.
@@ -15,7 +17,7 @@ type Scheduler struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	mu      sync.Mutex
+	mu      locks.Mutex
 	stopped bool
 	timers  map[*time.Timer]struct{}
 	running sync.WaitGroup

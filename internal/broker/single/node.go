@@ -7,8 +7,8 @@ package single
 
 import (
 	"log/slog"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/broker/settings"
@@ -41,7 +41,7 @@ type Node struct {
 	epoch     int64
 	endpoints []metadata.Endpoint
 
-	assigning sync.Mutex      // serializes assignDirectories with moves between log directories
+	assigning locks.Mutex     // serializes assignDirectories with moves between log directories
 	followed  *metadata.Image // the last image that followRegistration saw
 }
 

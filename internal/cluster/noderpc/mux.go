@@ -16,6 +16,8 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+
+	"tidemark/internal/base/locks"
 )
 
 // Errors that can occur even if the node is healthy.
@@ -111,7 +113,7 @@ type Reply[A any] struct {
 // CallEach sends each node its request concurrently, and returns when all have replied or ctx has ended.
 func (k Kind[Q, A]) CallEach(ctx context.Context, m *Mux, requests map[int32]Q) map[int32]Reply[A] {
 	var (
-		mu     sync.Mutex
+		mu     locks.Mutex
 		asking sync.WaitGroup
 	)
 	replies := make(map[int32]Reply[A], len(requests))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
@@ -66,7 +67,7 @@ type Network struct {
 	life context.Context
 	stop context.CancelFunc
 
-	mu      sync.Mutex // serializes spawn and Stop
+	mu      locks.Mutex // serializes spawn and Stop
 	running sync.WaitGroup
 }
 

@@ -3,11 +3,11 @@ package noderpc
 import (
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka/protocol"
 )
 
@@ -23,7 +23,7 @@ type pollers struct {
 	started time.Time
 	tickets atomic.Int64
 
-	mu      sync.Mutex
+	mu      locks.Mutex
 	brokers map[int32]*poller
 	open    map[ticket]chan protocol.Payload
 }

@@ -1,9 +1,9 @@
 package peer
 
 import (
-	"sync"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/base/locks"
 )
 
 // Client is the part of a [Conn] that most callers need.
@@ -17,7 +17,7 @@ type Client interface {
 type Pool[T comparable, C Client] struct {
 	MaxIdle int // maximum number of idle connections per node
 
-	mu     sync.Mutex
+	mu     locks.Mutex
 	idle   map[int32][]idleConn[T, C]
 	closed bool
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -17,7 +17,7 @@ import (
 // That is safe, because the manager neither serves nor replicates a waiting partition. The partition starts in the role
 // that the newest image gives it.
 type creationBacklog struct {
-	createMu sync.Mutex // held while a batch of partitions is created and registered; taken before Manager.changeMu
+	createMu locks.Mutex // held while a batch of partitions is created and registered; taken before Manager.changeMu
 
 	// Manager.changeMu guards the remaining fields.
 	waiting map[kafka.TopicPartition]*metadata.LocalPartition

@@ -3,10 +3,10 @@ package replica
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/java/javahash"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,7 +33,7 @@ type fetcher struct {
 	// The partitions that received records most recently come last, so that full responses starve no partition.
 	entries SessionPartitions
 
-	mu            sync.Mutex // only entries.mu is taken after it
+	mu            locks.Mutex // only entries.mu is taken after it
 	partitions    map[*Partition]*fetchState
 	added         bool          // partitions were added since the last round
 	removedStates []*fetchState // partitions removed since the last round

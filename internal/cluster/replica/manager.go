@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
@@ -57,10 +57,10 @@ type Manager struct {
 	cluster *replication // nil on a single node
 	readers *remoteReaders
 
-	changeMu sync.Mutex  // held while roles change; taken before mu
+	changeMu locks.Mutex // held while roles change; taken before mu
 	applied  atomic.Bool // an image was applied
 
-	mu         sync.RWMutex
+	mu         locks.RWMutex
 	partitions map[kafka.TopicPartition]*Partition
 	byID       map[kafka.TopicIDPartition]*Partition
 

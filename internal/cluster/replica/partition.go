@@ -2,9 +2,9 @@ package replica
 
 import (
 	"slices"
-	"sync"
 	"sync/atomic"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logdir"
@@ -29,7 +29,7 @@ type Partition struct {
 	readers *remoteReaders  // nil outside a Manager
 	admit   AdmitFunc       // nil without remote storage
 
-	mu    sync.RWMutex // guards the fields up to hwMu
+	mu    locks.RWMutex // guards the fields up to hwMu
 	state State
 	log   *commitlog.Log
 	// offline is the reason why the log is unavailable, or nil.
@@ -48,7 +48,7 @@ type Partition struct {
 	// tracker is nil unless this broker leads and has followers. Access to its fields requires hwMu, or mu for writing.
 	tracker *isrTracker
 
-	hwMu sync.Mutex // guards the movement of hw, and a follower's appends
+	hwMu locks.Mutex // guards the movement of hw, and a follower's appends
 	// hw is the high watermark: log start ≤ last stable offset ≤ hw ≤ log end. setHighWatermark is its only writer.
 	//
 	// A leader raises it to the lowest log end among the replicas that it waits for, and never lowers it. Records are
@@ -63,12 +63,12 @@ type Partition struct {
 	stalled atomic.Bool
 	full    atomic.Bool // the disk is full; see resign.go
 
-	watchMu      sync.Mutex
+	watchMu      locks.Mutex
 	watchers     map[anyWatcher]struct{}
 	cleanEntries []*SessionEntry
 	changes      atomic.Uint64 // counts the calls of markDirty and notify; written under watchMu
 
-	verifyMu      sync.Mutex // taken after mu; held during transactional appends, because they end verifications
+	verifyMu      locks.Mutex // taken after mu; held during transactional appends, because they end verifications
 	verifications verifications
 
 	rejected      rejectedBatches

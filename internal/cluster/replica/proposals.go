@@ -2,10 +2,10 @@ package replica
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/controller"
 )
 
@@ -16,7 +16,7 @@ const maxProposals = 5000
 type proposalQueue struct {
 	added await.Signal
 
-	mu      sync.Mutex // no other lock is taken while it is held
+	mu      locks.Mutex // no other lock is taken while it is held
 	waiting []queuedProposal
 }
 

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/security/quota"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/segment"
@@ -24,7 +24,7 @@ type remoteReaders struct {
 	ctx      context.Context // ends when the broker stops
 	stop     context.CancelFunc
 
-	mu          sync.Mutex      // never held together with another lock
+	mu          locks.Mutex     // never held together with another lock
 	queue       []chan struct{} // one channel per waiting read, closed when the read may start
 	rate        quota.Rate
 	warned      []*Partition

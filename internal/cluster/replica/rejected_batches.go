@@ -2,9 +2,9 @@ package replica
 
 import (
 	"math"
-	"sync"
 	"sync/atomic"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
@@ -18,7 +18,7 @@ const maxRejectedProducers = 1024
 type rejectedBatches struct {
 	pending atomic.Bool // the map is not empty; readable without the lock
 
-	mu    sync.Mutex
+	mu    locks.Mutex
 	first map[int64]batchPosition // by producer id
 }
 

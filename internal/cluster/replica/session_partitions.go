@@ -3,8 +3,9 @@ package replica
 import (
 	"cmp"
 	"slices"
-	"sync"
 	"time"
+
+	"tidemark/internal/base/locks"
 )
 
 // SessionPartitions lists the partitions of a fetch session, so that a fetch visits only those that need it. The leader
@@ -14,7 +15,7 @@ import (
 // nothing to do. The next change to its partition marks it dirty again. Clean entries add no cost to a fetch, and dirty
 // entries add no cost to a change.
 type SessionPartitions struct {
-	mu sync.Mutex // taken before Partition.watchMu, and after all other locks
+	mu locks.Mutex // taken before Partition.watchMu, and after all other locks
 	// dirty also holds the entries that were marked clean or removed since the round began.
 	dirty     []*SessionEntry
 	handed    int // dirty[:handed] has been returned to the current round

@@ -3,10 +3,10 @@ package replica
 import (
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/quota"
@@ -17,7 +17,7 @@ import (
 type throttle struct {
 	rules atomic.Pointer[throttleRules] // nil while no rate is set
 
-	mu   sync.Mutex // no other lock is taken while it is held
+	mu   locks.Mutex // no other lock is taken while it is held
 	rate quota.Rate
 }
 

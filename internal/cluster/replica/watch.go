@@ -2,9 +2,10 @@ package replica
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
+
+	"tidemark/internal/base/locks"
 )
 
 // Watcher is notified when the log end, a watermark, the last stable offset or the role of a partition changes.
@@ -101,7 +102,7 @@ type parkedOp struct {
 	onWake func()
 	ending *atomic.Bool // set by Manager.EndWaits
 
-	mu       sync.Mutex      // serializes Ready and Join; guards the remaining fields
+	mu       locks.Mutex     // serializes Ready and Join; guards the remaining fields
 	watches  [][]parkedWatch // one slice for each call of add, because the partitions point into them
 	watching int
 	finished bool

@@ -2,10 +2,10 @@ package coordinator
 
 import (
 	"math"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/record"
 )
 
@@ -26,7 +26,7 @@ type partition[S Shard] struct {
 	log   Log
 	shard S
 
-	mu      sync.Mutex // guards the four fields below
+	mu      locks.Mutex // guards the four fields below
 	state   state
 	queue   []func()
 	spare   []func() // reusable backing array for queue

@@ -3,9 +3,9 @@ package coordinator
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/cluster/replica"
@@ -22,7 +22,7 @@ type ProducerIDs struct {
 	// that is down must not hold up a coordinator's loop.
 	Timer replica.Timer
 
-	mu        sync.Mutex
+	mu        locks.Mutex
 	block     controller.ProducerIDBlock
 	used      int32                      // number of ids allocated from block
 	spare     controller.ProducerIDBlock // next block; empty until it is reserved

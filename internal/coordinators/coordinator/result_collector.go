@@ -2,12 +2,13 @@ package coordinator
 
 import (
 	"errors"
-	"sync"
+
+	"tidemark/internal/base/locks"
 )
 
 // resultCollector calls done when all expected results have arrived.
 type resultCollector struct {
-	mu   sync.Mutex
+	mu   locks.Mutex
 	errs []error
 	left int
 	done func(errs []error)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
@@ -25,7 +26,7 @@ type Router struct {
 	Local   MarkerWriter                                // writes the markers for partitions that no other broker leads
 	Logger  *slog.Logger
 
-	mu      sync.Mutex // guards the fields below and the queues of all connections
+	mu      locks.Mutex // guards the fields below and the queues of all connections
 	conns   map[connKey]*brokerConn
 	closed  bool
 	sending sync.WaitGroup

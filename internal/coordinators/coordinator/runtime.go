@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/java/javahash"
 	"tidemark/record"
@@ -41,7 +41,7 @@ type Runtime[S Shard] struct {
 	o       Options[S]
 	workers *workers
 
-	mu         sync.RWMutex
+	mu         locks.RWMutex
 	partitions map[int32]*partition[S]
 }
 

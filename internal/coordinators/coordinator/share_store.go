@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
 )
@@ -39,7 +40,7 @@ type ShareStore struct {
 	// Retries counts the failed attempts that were retried.
 	Retries atomic.Int64
 
-	mu          sync.Mutex
+	mu          locks.Mutex
 	queues      map[sharestate.Key][]*shareCall // the head of each queue is in progress
 	createTopic func()
 	createdAt   time.Time

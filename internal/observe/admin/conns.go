@@ -6,9 +6,9 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/vfs"
 )
 
@@ -30,8 +30,8 @@ type limitedListener struct {
 	spare func() bool // closes idle log files when Accept runs out of descriptors
 	log   *slog.Logger
 
-	mu   sync.Mutex // also guards the state of the connections
-	open []*conn    // the oldest first
+	mu   locks.Mutex // also guards the state of the connections
+	open []*conn     // the oldest first
 }
 
 func (l *limitedListener) Accept() (net.Conn, error) {

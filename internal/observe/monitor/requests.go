@@ -1,13 +1,13 @@
 package monitor
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/serve/server"
 )
@@ -59,7 +59,7 @@ type requestMetrics struct {
 type apiMetrics struct {
 	requests, bytes atomic.Int64
 
-	mu    sync.Mutex // guards times
+	mu    locks.Mutex // guards times
 	times apiTimes
 }
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
-	"sync"
 	"weak"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/commitlog"
@@ -67,7 +67,7 @@ func (s *Segment) Extent(nowMs int64) (from, to int64) {
 // Cache keeps the time ranges and index sizes of local segments between calls of Open. Its zero value is empty, and
 // safe for concurrent use.
 type Cache struct {
-	mu       sync.Mutex
+	mu       locks.Mutex
 	logs     map[weak.Pointer[commitlog.Reader]][]Segment
 	segments int
 }

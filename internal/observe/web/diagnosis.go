@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/observe/why"
 )
 
@@ -30,7 +30,7 @@ type diagnosis struct {
 
 // diagnosisCache runs one diagnosis at a time in the background, on demand, and caches the results.
 type diagnosisCache struct {
-	mu      sync.Mutex
+	mu      locks.Mutex
 	byGroup map[string]diagnosis // the key "" is for the whole cluster
 	running chan struct{}        // closed when the running diagnosis finishes; nil if idle
 }

@@ -3,9 +3,9 @@ package web
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/kafka"
 	"tidemark/internal/observe/timeline"
@@ -58,7 +58,7 @@ func (s *Site) handleSchemas(ctx context.Context, q schemasRequest) (a schemasRe
 
 // schemaCache caches the contents of the schema registry's topic. It is first loaded when records are viewed.
 type schemaCache struct {
-	mu      sync.Mutex
+	mu      locks.Mutex
 	topic   kafka.UUID
 	next    int64 // the first offset that was not applied
 	bytes   int

@@ -8,13 +8,13 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/timeline"
@@ -48,7 +48,7 @@ type Site struct {
 	registry  schemaCache
 	working   *semaphore.Weighted
 	searching *semaphore.Weighted
-	using     sync.RWMutex // read-locked while Source is in use
+	using     locks.RWMutex // read-locked while Source is in use
 	tails     atomic.Int32
 	searches  atomic.Int32
 	life      context.Context

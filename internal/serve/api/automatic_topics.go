@@ -6,11 +6,11 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/config"
@@ -29,7 +29,7 @@ const creationTimeout = time.Second
 
 // pendingCreations are the topics that are being created.
 type pendingCreations struct {
-	mu sync.Mutex
+	mu locks.Mutex
 	// ends has a channel for each topic, which is closed when the creation is over.
 	ends map[string]chan struct{}
 }

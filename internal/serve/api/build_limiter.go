@@ -3,8 +3,8 @@ package api
 import (
 	"context"
 	"net/netip"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/security/auth"
 )
 
@@ -23,7 +23,7 @@ type buildKey struct {
 
 // buildLimiter admits maxConcurrentBuilds queries per buildKey. The zero value is ready for use.
 type buildLimiter struct {
-	mu    sync.Mutex
+	mu    locks.Mutex
 	byKey map[buildKey]*buildSlots
 }
 

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/coordinators/streams"
@@ -26,7 +26,7 @@ const (
 
 // creationAttempts holds the creations that are running or have failed recently, by topic.
 type creationAttempts struct {
-	mu      sync.Mutex
+	mu      locks.Mutex
 	byTopic map[string]creationAttempt
 }
 

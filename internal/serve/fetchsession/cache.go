@@ -3,12 +3,12 @@ package fetchsession
 import (
 	"cmp"
 	"math"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/security/auth"
 )
@@ -43,7 +43,7 @@ type sessionShard struct {
 	clock  func() time.Time
 	rand   func() uint64
 
-	mu   sync.Mutex
+	mu   locks.Mutex
 	byID map[int32]*fetchSession
 }
 

@@ -6,9 +6,9 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/quota"
 )
@@ -82,7 +82,7 @@ const (
 
 // Log holds the incidents. The zero value is ready, and it is safe for concurrent use.
 type Log struct {
-	mu     sync.Mutex
+	mu     locks.Mutex
 	byKind [kinds][]Incident
 }
 

@@ -5,8 +5,9 @@ import (
 	"context"
 	"math"
 	"slices"
-	"sync"
 	"time"
+
+	"tidemark/internal/base/locks"
 )
 
 const (
@@ -30,7 +31,7 @@ type budget struct {
 	// onWait, if set, is called with the duration of each wait.
 	onWait func(time.Duration)
 
-	mu                  sync.Mutex // also guards the overflow pools and all allocations
+	mu                  locks.Mutex // also guards the overflow pools and all allocations
 	shared              memoryPool
 	requests, responses overflowPools
 }

@@ -11,12 +11,12 @@ import (
 	"net/netip"
 	"os"
 	"runtime/debug"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/base/memlimit"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/sasl"
@@ -59,7 +59,7 @@ type conn struct {
 	used     atomic.Int64 // time of the last request or response, in Unix nanoseconds
 	surplus  bool         // closed to enforce max.connections; guarded by Server.mu
 
-	mu         sync.Mutex
+	mu         locks.Mutex
 	head, tail *exchange // requests in arrival order
 	inFlight   int
 	unsent     int64     // memory of the responses that are not written yet

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"maps"
 	"net/netip"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/base/memlimit"
 	"tidemark/internal/security/quota"
 )
@@ -48,7 +48,7 @@ type connectionQuotas struct {
 	now     func() time.Time
 	began   time.Time // origin of the timestamps passed to quota.Rate
 
-	mu        sync.Mutex
+	mu        locks.Mutex
 	bounds    Limits
 	total     int
 	listeners map[string]int

@@ -3,8 +3,9 @@ package server
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"time"
+
+	"tidemark/internal/base/locks"
 )
 
 const (
@@ -15,7 +16,7 @@ const (
 
 // logLimit limits the log lines about one kind of event. Clients cause these events and retry quickly.
 type logLimit struct {
-	mu      sync.Mutex
+	mu      locks.Mutex
 	began   time.Time // start of the current interval
 	lines   int       // lines logged in the current interval
 	skipped int       // events since the last line

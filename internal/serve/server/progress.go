@@ -1,8 +1,9 @@
 package server
 
 import (
-	"sync"
 	"time"
+
+	"tidemark/internal/base/locks"
 )
 
 // A client counts as slow once it falls more than slowClientGrace behind a rate of minBytesPerSecond. It cannot build
@@ -18,7 +19,7 @@ type progressTracker struct {
 	// evict closes the connection, because others need its memory.
 	evict func()
 
-	mu       sync.Mutex
+	mu       locks.Mutex
 	due      time.Time     // when the client will count as slow; zero while the server does not wait for it
 	late     time.Duration // how much of slowClientGrace was used up when the last wait ended
 	finished int           // number of completed frames that were charged to the memory budget

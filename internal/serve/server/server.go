@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/serve/incident"
 	"tidemark/vfs"
 )
@@ -41,7 +42,7 @@ type Server struct {
 	stopping context.Context    // canceled by Shutdown or Close, to stop accepting
 	running  sync.WaitGroup     // connections, and rejected ones that are closed later
 
-	mu        sync.Mutex
+	mu        locks.Mutex
 	stopped   bool
 	listeners map[net.Listener]struct{}
 	conns     map[*conn]struct{}

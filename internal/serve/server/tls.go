@@ -5,8 +5,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka/protocol"
 )
 
@@ -55,8 +55,8 @@ type recordSocket struct {
 	read     func([]byte) (int, error)
 	received bool // the client has sent something
 
-	mu       sync.Mutex // reading can write too: an alert, or the response to a key update
-	gathered []byte     // buffered records; nil to write through
+	mu       locks.Mutex // reading can write too: an alert, or the response to a key update
+	gathered []byte      // buffered records; nil to write through
 }
 
 func (s *recordSocket) Read(p []byte) (int, error) {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"sort"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/vfs"
 )
 
@@ -29,10 +29,10 @@ type EpochEntry struct {
 type LeaderEpochs struct {
 	fsys vfs.FS
 
-	fileMu sync.Mutex    // held while writing the file; taken before mu
+	fileMu locks.Mutex   // held while writing the file; taken before mu
 	staged *StagedEpochs // the staged write that owns the temporary file, if any; guarded by fileMu
 
-	mu      sync.RWMutex
+	mu      locks.RWMutex
 	name    string
 	entries []EpochEntry // copy-on-write, because readers may keep the slice
 	dirty   bool         // the file is out of date

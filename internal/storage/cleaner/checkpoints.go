@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"maps"
 	"path/filepath"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/vfs"
@@ -17,7 +17,7 @@ type checkpoints struct {
 	fs     vfs.FS
 	logger *slog.Logger
 
-	mu    sync.Mutex
+	mu    locks.Mutex
 	known map[string]checkpoint.Offsets // by directory
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
@@ -56,7 +57,7 @@ type Cleaner struct {
 	checkpoints checkpoints
 	metrics     Metrics
 
-	mu          sync.Mutex
+	mu          locks.Mutex
 	cfg         Config
 	busy        map[kafka.TopicPartition]*job
 	paused      map[kafka.TopicPartition]int

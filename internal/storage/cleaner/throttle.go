@@ -3,8 +3,9 @@ package cleaner
 import (
 	"context"
 	"math"
-	"sync"
 	"time"
+
+	"tidemark/internal/base/locks"
 )
 
 // throttle limits the bytes per second that all threads together read and write.
@@ -12,7 +13,7 @@ type throttle struct {
 	now   func() time.Time
 	sleep func(ctx context.Context, d time.Duration) error
 
-	mu   sync.Mutex
+	mu   locks.Mutex
 	rate float64   // bytes per second
 	due  time.Time // when the bytes reserved so far will be within the rate
 }

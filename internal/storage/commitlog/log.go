@@ -6,10 +6,10 @@ import (
 	"io/fs"
 	"math"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/producerstate"
@@ -59,11 +59,11 @@ type Log struct {
 	checkedUpload      atomic.Pointer[checkedUpload]
 
 	// flushMu allows one flush at a time. It is separate from mu so that appends continue during a sync.
-	flushMu sync.Mutex
+	flushMu locks.Mutex
 
 	// mu serializes appends and every other change to the segment list, and guards writer. Code that may queue a task must
 	// release it with [Log.unlock].
-	mu     sync.Mutex
+	mu     locks.Mutex
 	writer struct {
 		producers          *producerstate.Manager
 		afterUnlock        []func()       // background tasks to start once mu is released

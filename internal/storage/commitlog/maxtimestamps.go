@@ -3,8 +3,8 @@ package commitlog
 import (
 	"math"
 	"sort"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/segment"
 )
 
@@ -12,7 +12,7 @@ import (
 // can go back, but these running maxima cannot, so they allow a binary search. They begin after the segment in which
 // the log starts, so that deleted records do not count, and reach only as far as lookups have needed them.
 type maxTimestamps struct {
-	mu         sync.Mutex
+	mu         locks.Mutex
 	generation uint64           // the logView.generation for which values is valid
 	lowered    int64            // Env.Lowered; changes when a segment corrects its largest timestamp downward
 	first      *segment.Segment // the segment of values[0]; changes with retention

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/segment"
 )
@@ -39,7 +39,7 @@ type Reader struct {
 	tier   tierState                // needs no lock
 
 	// truncateMu is held while a truncation changes files. A reader takes it only after an error; see outdated.
-	truncateMu sync.Mutex
+	truncateMu locks.Mutex
 
 	// opening is used only by Open, before any other goroutine can see the log.
 	opening struct {

@@ -3,8 +3,8 @@ package commitlog
 import (
 	"errors"
 	"io/fs"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -13,10 +13,10 @@ import (
 // deletionQueues holds the segments that retention removed from the segment list. Their files are first renamed to
 // *.deleted and later removed. Both steps run without Log.mu, so that appends do not wait for the file system.
 type deletionQueues struct {
-	renameMu sync.Mutex // guards toRename and is held during the renames; taken before Log.mu
+	renameMu locks.Mutex // guards toRename and is held during the renames; taken before Log.mu
 	toRename []removedSegment
 
-	removeMu sync.Mutex       // guards toRemove; never held during I/O
+	removeMu locks.Mutex      // guards toRemove; never held during I/O
 	toRemove []removedSegment // segments whose file.delete.delay.ms has passed
 }
 

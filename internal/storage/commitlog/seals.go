@@ -10,8 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -50,7 +50,7 @@ var crcTable = crc32.MakeTable(crc32.Castagnoli)
 type sealStore struct {
 	log *Reader
 
-	mu     sync.Mutex
+	mu     locks.Mutex
 	loaded bool
 	unread map[int64][]byte // encoded seals that their segments have not taken yet
 	dates  map[int64]int64  // time of the last full read in ms, by base offset; missing if unknown

@@ -5,9 +5,9 @@
 package filecache
 
 import (
-	"sync"
 	"sync/atomic"
 
+	"tidemark/internal/base/locks"
 	"tidemark/vfs"
 )
 
@@ -18,7 +18,7 @@ import (
 type Cache struct {
 	fsys vfs.FS
 
-	mu    sync.Mutex
+	mu    locks.Mutex
 	limit int
 	ring  []*File // files with an open descriptor
 	hand  int

@@ -2,8 +2,8 @@ package filecache
 
 import (
 	"os"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/vfs"
 )
 
@@ -15,7 +15,7 @@ type File struct {
 	cache *Cache
 	slot  int // index in cache.ring; guarded by cache.mu
 
-	mu       sync.Mutex
+	mu       locks.Mutex
 	name     string
 	flag     int
 	fd       vfs.File // nil when closed

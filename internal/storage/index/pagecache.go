@@ -1,8 +1,9 @@
 package index
 
 import (
-	"sync"
 	"sync/atomic"
+
+	"tidemark/internal/base/locks"
 )
 
 const (
@@ -45,7 +46,7 @@ type page struct {
 }
 
 type shard struct {
-	mu    sync.Mutex
+	mu    locks.Mutex
 	pages map[pageKey]*page
 	ring  []*page
 	hand  int

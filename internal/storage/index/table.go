@@ -6,8 +6,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/filecache"
 )
 
@@ -36,9 +36,9 @@ type table[E entry[E]] struct {
 	file        *filecache.File
 	remote      *remoteTable[E] // nil for a local file
 
-	wmu sync.Mutex // held by writers, and while loading
+	wmu locks.Mutex // held by writers, and while loading
 
-	mu sync.Mutex // guards st
+	mu locks.Mutex // guards st
 	st state[E]
 }
 

@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
@@ -36,7 +36,7 @@ type directory struct {
 	backoff backoff // delays Manager.RetryOffline
 	// checkpointMu serializes the writers of checkpoints, which share the names of the temporary files. It is taken before
 	// Manager.mu.
-	checkpointMu sync.Mutex
+	checkpointMu locks.Mutex
 	saved        savedCheckpoints // guarded by checkpointMu
 	// full is set while some logs are open in memory because the disk is full. A disk that has run out of inodes is full
 	// even if it has free bytes.

@@ -1,8 +1,7 @@
 package logdir
 
 import (
-	"sync"
-
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 )
 
@@ -15,7 +14,7 @@ type EarlyDeletion struct {
 
 // earlyDeletions holds the latest early deletion of each partition.
 type earlyDeletions struct {
-	mu     sync.Mutex
+	mu     locks.Mutex
 	latest map[kafka.TopicPartition]EarlyDeletion
 }
 

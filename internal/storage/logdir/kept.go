@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
@@ -26,12 +27,12 @@ const (
 
 // keptDirs lists the -delete directories that wait for their removal.
 type keptDirs struct {
-	freeing sync.Mutex // held by freeOldest, so that several writers do not each remove a partition directory
+	freeing locks.Mutex // held by freeOldest, so that several writers do not each remove a partition directory
 
-	mu         sync.Mutex // no lock is taken under it
-	waiting    list.List  // *keptDir elements, oldest first
-	watching   bool       // a run of freeKept is scheduled
-	rejections int64      // Metrics.DiskFull at the last run of freeKept; used only there
+	mu         locks.Mutex // no lock is taken under it
+	waiting    list.List   // *keptDir elements, oldest first
+	watching   bool        // a run of freeKept is scheduled
+	rejections int64       // Metrics.DiskFull at the last run of freeKept; used only there
 }
 
 type keptDir struct {

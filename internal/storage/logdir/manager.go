@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
@@ -21,8 +22,8 @@ type Manager struct {
 	opts          Options
 	summaryBudget segment.SummaryBudget // memory limit for the timestamp summaries of all logs
 
-	mu       sync.RWMutex // guards opts.Settings too
-	dirs     []*directory // in the order of log.dirs; replaced as a whole when one comes back
+	mu       locks.RWMutex // guards opts.Settings too
+	dirs     []*directory  // in the order of log.dirs; replaced as a whole when one comes back
 	cordoned []string
 	logs     map[kafka.TopicPartition]*entry
 	loaded   bool // Load has completed, so Close may write clean shutdown markers
@@ -61,7 +62,7 @@ type entry struct {
 	first   int64     // first base offset of the in-memory log when it was opened
 	backoff backoff   // delays attempts to move the in-memory log to disk
 
-	replacing sync.Mutex  // held while a move or reopenOnDisk replaces the entry; TryLock only
+	replacing locks.Mutex // held while a move or reopenOnDisk replaces the entry; TryLock only
 	queued    atomic.Bool // the entry is a future replica in moves.queue; changed under moves.mu
 }
 

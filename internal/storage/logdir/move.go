@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -23,7 +23,7 @@ import (
 type moves struct {
 	// mu is held while a future replica is created, deleted or promoted, and guards the fields below. It is taken before
 	// directory.checkpointMu and Manager.mu.
-	mu      sync.Mutex
+	mu      locks.Mutex
 	queue   []*move // the move at the front is in progress
 	running bool    // stepMoves is scheduled or running
 

@@ -3,8 +3,8 @@ package segment
 import (
 	"fmt"
 	"math"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/summary"
 	"tidemark/record"
 )
@@ -12,7 +12,7 @@ import (
 // writerState is the state of appends. There is only one writer at a time, but any reader may start a rebuild of the
 // indexes, and holds mu meanwhile to keep the writer out.
 type writerState struct {
-	mu sync.Mutex // guards appendPoint and all writes to the offset and time index
+	mu locks.Mutex // guards appendPoint and all writes to the offset and time index
 	appendPoint
 
 	// Only the writer uses these fields, so they need no lock.

@@ -3,9 +3,9 @@ package segment
 import (
 	"cmp"
 	"slices"
-	"sync"
 	"sync/atomic"
 
+	"tidemark/internal/base/locks"
 	"tidemark/record"
 )
 
@@ -20,7 +20,7 @@ type Corruption struct {
 
 // corruptionState holds the corruption that was found so far.
 type corruptionState struct {
-	mu    sync.Mutex                     // held to replace list
+	mu    locks.Mutex                    // held to replace list
 	list  atomic.Pointer[corruptionList] // never changed in place, so scans read it without a lock
 	count atomic.Int64                   // incremented for each newly found range; never decreases
 }

@@ -5,10 +5,10 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
@@ -28,9 +28,9 @@ const (
 
 // diskState holds the names and handles of a segment's files.
 type diskState struct {
-	mu      sync.Mutex // guards suffix, deleted and changes of handles
-	suffix  string     // appended to the file names: "", DeletedSuffix, CleanedSuffix or SwapSuffix
-	deleted bool       // the last Release removes the files
+	mu      locks.Mutex // guards suffix, deleted and changes of handles
+	suffix  string      // appended to the file names: "", DeletedSuffix, CleanedSuffix or SwapSuffix
+	deleted bool        // the last Release removes the files
 
 	handles       atomic.Pointer[files] // nil until the first use
 	present       atomic.Uint32         // holds a PresentFiles value

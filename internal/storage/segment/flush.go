@@ -1,9 +1,9 @@
 package segment
 
 import (
-	"sync"
 	"sync/atomic"
 
+	"tidemark/internal/base/locks"
 	"tidemark/vfs"
 )
 
@@ -14,7 +14,7 @@ type flushState struct {
 	dirty atomic.Bool
 
 	// mu is held during a sync. Otherwise a second Flush could find dirty cleared, and return before the data is durable.
-	mu sync.Mutex
+	mu locks.Mutex
 	// err is the first failure of a sync. It is final: the kernel may have dropped the unwritten pages, so a second
 	// sync could succeed without having written them.
 	err error

@@ -2,15 +2,15 @@ package segment
 
 import (
 	"math"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/summary"
 )
 
 // largestState caches the largest timestamp of the segment. It is always known while the segment is active.
 type largestState struct {
-	mu    sync.Mutex
+	mu    locks.Mutex
 	entry index.TimeEntry // the timestamp, and the last offset of the first batch that has it
 	known bool
 }

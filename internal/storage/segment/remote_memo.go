@@ -1,6 +1,6 @@
 package segment
 
-import "sync"
+import "tidemark/internal/base/locks"
 
 // remoteMemo caches the expensive results for a remote segment, which is opened anew for each call. Without it, every
 // fetch would report the same corruption, or download the whole log to rebuild the same index. Objects are immutable,
@@ -18,7 +18,7 @@ type remoteMemo struct {
 
 // remoteMemos holds the memos for the remote segments of one log. Its mutex is never held during I/O.
 type remoteMemos struct {
-	mu     sync.Mutex
+	mu     locks.Mutex
 	byBase map[int64]remoteMemo
 }
 

@@ -1,8 +1,9 @@
 package segment
 
 import (
-	"sync"
 	"time"
+
+	"tidemark/internal/base/locks"
 )
 
 // SummaryBudget limits the time that lookups spend on building timestamp summaries, over all logs that share it. A
@@ -12,7 +13,7 @@ import (
 // Builds may use half of the elapsed time, plus a burst of a few seconds. The zero value is ready for use, and a nil
 // budget permits no builds.
 type SummaryBudget struct {
-	mu     sync.Mutex
+	mu     locks.Mutex
 	paidAt time.Time // when the time spent on builds will be back within the limit
 }
 

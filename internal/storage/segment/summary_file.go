@@ -3,9 +3,9 @@ package segment
 import (
 	"errors"
 	"io/fs"
-	"sync"
 	"sync/atomic"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/summary"
 	"tidemark/vfs"
@@ -21,8 +21,8 @@ type summaryState struct {
 	// current covers every indexed batch. It is nil if there is no summary, or if it is only in its file.
 	current atomic.Pointer[summary.Summary]
 
-	mu       sync.Mutex // held to change current, and to load, write or remove the file
-	disowned bool       // another segment owns the file name, or may soon
+	mu       locks.Mutex // held to change current, and to load, write or remove the file
+	disowned bool        // another segment owns the file name, or may soon
 
 	stored       atomic.Bool  // the summary file is up to date
 	needed       atomic.Bool  // a lookup has hit a gap in the time index, so later ones begin with the summary

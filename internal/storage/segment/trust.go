@@ -2,8 +2,9 @@ package segment
 
 import (
 	"fmt"
-	"sync"
 	"sync/atomic"
+
+	"tidemark/internal/base/locks"
 )
 
 // trustLevel is the level to which the indexes of a segment were checked against its log, now or according to a stored
@@ -48,7 +49,7 @@ const fullCheckBytes = 64 << 20
 type checkState struct {
 	// mu is held for the whole of a check, rebuild, recovery or truncation. It guards the plain fields and changes of
 	// level. An operation that finds the level high enough does not take it.
-	mu    sync.Mutex
+	mu    locks.Mutex
 	level atomic.Int32 // holds a trust value
 
 	sealTried         bool  // Env.Seal has been called

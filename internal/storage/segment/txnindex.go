@@ -3,8 +3,8 @@ package segment
 import (
 	"errors"
 	"slices"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/index"
 	"tidemark/vfs"
 )
@@ -12,7 +12,7 @@ import (
 // pendingTxns holds entries of the transaction index that did not fit on a full disk. They follow the entries in the
 // file.
 type pendingTxns struct {
-	mu   sync.Mutex
+	mu   locks.Mutex
 	txns []index.AbortedTxn
 }
 

@@ -4,16 +4,16 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"sync"
 	"sync/atomic"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/batchlog"
 )
 
 // verifiedState records which parts of the log are verified: each batch there either had the right checksum or is known
 // to be corrupt. This lets reads verify a batch once, and afterwards send it without looking at it.
 type verifiedState struct {
-	mu    sync.Mutex
+	mu    locks.Mutex
 	spans []span      // sorted, with gaps between them
 	all   atomic.Bool // the whole log is verified, so readers need not take mu
 }

@@ -5,14 +5,15 @@ import (
 	"io"
 	"slices"
 	"sort"
-	"sync"
+
+	"tidemark/internal/base/locks"
 )
 
 // Summary holds the timestamp range of each block of batches in one segment. Blocks are grouped into pages. One
 // goroutine at a time may change it or write it to its file. Any number may search it meanwhile, and none of them holds
 // a lock during I/O.
 type Summary struct {
-	mu        sync.Mutex
+	mu        locks.Mutex
 	directory []entry  // one entry per full page
 	unwritten []blocks // the last full pages, which are not in the file yet
 	tail      blocks   // the closed blocks after the full pages; searches keep the slice, so its bytes never change

@@ -5,9 +5,9 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/record"
 )
@@ -30,7 +30,7 @@ type Follower struct {
 
 // followers holds the nodes that have fetched recently.
 type followers struct {
-	mu   sync.Mutex
+	mu   locks.Mutex
 	byID map[int32]Follower
 }
 

@@ -9,10 +9,10 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
-	"sync"
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -38,7 +38,7 @@ const (
 type history struct {
 	compared  await.Value[bool] // see awaitComparison
 	atStart   bool              // this is the first Controller of a process that began as the only voter
-	mu        sync.Mutex        // guards the fields below
+	mu        locks.Mutex       // guards the fields below
 	sent      int64             // no node has received a record of this epoch at or above this offset from this process
 	firstSent time.Time         // zero until a broker has fetched
 	warned    time.Time         // time of the last log message about a broker with unknown records

@@ -2,15 +2,15 @@ package active
 
 import (
 	"errors"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/controller"
 )
 
 // sessions holds the sessions of the brokers.
 type sessions struct {
-	mu          sync.Mutex // taken after writeMu
+	mu          locks.Mutex // taken after writeMu
 	byBroker    map[int32]*session
 	claims      map[int32]*duplicateRegistration // by broker
 	lastCheck   time.Time

@@ -3,10 +3,10 @@ package metalog
 import (
 	"errors"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -31,7 +31,7 @@ type Log struct {
 	snapshotAt time.Time  // time of the last snapshot, or of loading
 	lastUrgent SnapshotID // the last snapshot that was taken early
 
-	mu        sync.Mutex   // guards the fields below; never held during I/O
+	mu        locks.Mutex  // guards the fields below; never held during I/O
 	memory    vfs.FS       // in-memory overlay that receives all writes while the disk is full, or nil
 	snapshots []SnapshotID // oldest first; the slice is replaced, never changed
 	start     SnapshotID

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/vfs"
 )
@@ -43,8 +43,8 @@ type reserve struct {
 	short  atomic.Bool  // the disk was too full to reach the target size
 	low    atomic.Bool  // the disk is full or nearly full
 
-	mu       sync.Mutex // guards the fields below, and writes to the fields above
-	file     vfs.File   // nil while nothing is held
+	mu       locks.Mutex // guards the fields below, and writes to the fields above
+	file     vfs.File    // nil while nothing is held
 	held     int64
 	watching bool // a check is scheduled
 }

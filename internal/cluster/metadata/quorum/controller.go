@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/active"
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/cluster/metadata/rafttransport"
@@ -78,7 +79,7 @@ type Controller struct {
 
 	activeCtl atomic.Pointer[active.Controller] // nil unless this is the active controller
 
-	mu            sync.Mutex
+	mu            locks.Mutex
 	participation participation
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -21,7 +22,7 @@ type Relay struct {
 	leave   func() // ends the subscription to the node
 	running sync.WaitGroup
 
-	queueMu sync.Mutex
+	queueMu locks.Mutex
 	queue   []*metadata.Delta
 	queued  await.Signal
 }

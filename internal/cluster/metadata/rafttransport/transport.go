@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/active"
 	"tidemark/internal/cluster/peer"
 )
@@ -52,7 +53,7 @@ type Transport struct {
 	end     context.CancelFunc
 	running sync.WaitGroup
 
-	mu        sync.Mutex // guards the fields below, and those of each link
+	mu        locks.Mutex // guards the fields below, and those of each link
 	links     map[string]*link
 	voters    map[int32]string // addresses from the config or the log
 	announced map[int32]announcement

@@ -5,10 +5,10 @@ import (
 	"maps"
 	"path/filepath"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/vfs"
@@ -30,7 +30,7 @@ type checkMarker struct {
 	// remoteEnds holds the file's offsets at startup. They survive the loss of the remote log metadata.
 	remoteEnds map[string]int64
 
-	mu     sync.Mutex
+	mu     locks.Mutex
 	o      *Options
 	stored markerFile // zero if there is no file
 }

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -25,7 +25,7 @@ import (
 // Every broker records the deletion, because the leader may be down or never come back. The leader deletes the objects
 // once its partition directory is gone. The other brokers follow one by one, and usually find nothing left.
 type topicDeletions struct {
-	mu      sync.Mutex
+	mu      locks.Mutex
 	o       *Options                   // nil until the file is read
 	early   []func()                   // deletions seen before the file was read
 	waiting map[tier.PartitionID]int64 // earliest deletion time, in ms

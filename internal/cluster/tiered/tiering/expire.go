@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/catalog"
@@ -184,7 +184,7 @@ func (m *Manager) deleteExpired(
 
 // startSaver lets the jobs of many partitions share one write of the checkpoints.
 type startSaver struct {
-	mu    sync.Mutex
+	mu    locks.Mutex
 	begun atomic.Int64
 }
 

@@ -5,11 +5,11 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/storage/tier"
@@ -36,7 +36,7 @@ type guard struct {
 	end     context.CancelFunc
 	wake    await.Signal // ends the delay between two attempts
 
-	mu       sync.Mutex // serializes updates to progress
+	mu       locks.Mutex // serializes updates to progress
 	progress await.Value[checkProgress]
 	// uncleanEpoch is the last leader epoch that began with an unclean election. The cluster metadata forgets that when
 	// the ISR grows, which can happen between two attempts. Only the check uses it.

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
@@ -115,7 +116,7 @@ type Manager struct {
 
 	topicWarnings topicWarnings
 
-	mu         sync.Mutex
+	mu         locks.Mutex
 	partitions map[tier.PartitionID]*partition
 	pools      [kinds]workerPool
 	jitter     *rand.Rand

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
@@ -20,7 +20,7 @@ const (
 
 // topicWarnings limits the warnings that every partition or segment of a topic would repeat.
 type topicWarnings struct {
-	mu    sync.Mutex
+	mu    locks.Mutex
 	since time.Time
 	given map[[2]string]bool
 }

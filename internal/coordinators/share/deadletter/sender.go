@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/coordinator"
@@ -63,7 +63,7 @@ type Sender struct {
 	o      Options
 	broker Broker
 
-	mu     sync.Mutex
+	mu     locks.Mutex
 	slots  map[int32]chan struct{} // by leader; see batchesPerLeader
 	warned map[string]time.Time    // by group
 }

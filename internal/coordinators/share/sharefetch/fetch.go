@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/share"
@@ -34,7 +34,7 @@ type Fetch struct {
 	Waited time.Duration
 
 	m        *Manager
-	mu       sync.Mutex
+	mu       locks.Mutex
 	parts    []PartitionResult // in the order in which they are served
 	finished bool
 	stop     func() // cancels the wait timers; nil if the fetch never waited

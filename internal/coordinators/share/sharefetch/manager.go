@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/share"
@@ -49,7 +50,7 @@ type Manager struct {
 	// outboxes maps a sharestate.Key to the *outbox with its pending DLQ records, if any.
 	outboxes sync.Map
 
-	mu       sync.Mutex
+	mu       locks.Mutex
 	groups   map[string]*group
 	sessions int
 	bytes    int64 // memory used by sessions

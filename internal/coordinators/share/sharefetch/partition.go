@@ -3,10 +3,10 @@ package sharefetch
 import (
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/coordinators/share/sharestate"
@@ -25,7 +25,7 @@ type partition struct {
 	// wakes counts the calls of wake that serve has not handled yet. The call that raises it from 0 starts serve.
 	wakes atomic.Int32
 
-	mu         sync.Mutex
+	mu         locks.Mutex
 	machine    *share.Partition // nil until it is loaded
 	stateEpoch int32
 	dropped    error // why the partition was unloaded; nil while it is in use

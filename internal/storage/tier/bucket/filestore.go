@@ -11,10 +11,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 
+	"tidemark/internal/base/locks"
 	"tidemark/vfs"
 )
 
@@ -39,7 +39,7 @@ type fileStore struct {
 	fs   vfs.FS
 	root string
 	// treeMu prevents the removal of an empty directory between its creation and the creation of its first file.
-	treeMu sync.RWMutex
+	treeMu locks.RWMutex
 
 	hasSegments func() bool
 	// knownFile is the file that last proved the volume to be mounted. It saves a search as long as it exists.

@@ -2,8 +2,9 @@ package bucket
 
 import (
 	"context"
-	"sync"
 	"time"
+
+	"tidemark/internal/base/locks"
 )
 
 const (
@@ -12,7 +13,7 @@ const (
 )
 
 type longRetries struct {
-	mu     sync.Mutex
+	mu     locks.Mutex
 	warn   func(err error, left time.Duration)
 	warned time.Time
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 )
 
 const (
@@ -30,7 +31,7 @@ type Cache struct {
 	freed   await.Signal // wakes the holder of queueMu
 	pages   *pageAllocator
 
-	mu            sync.Mutex
+	mu            locks.Mutex
 	entries       map[cacheKey]*entry
 	used          int64     // memory charged for all blocks
 	idle          list.List // unpinned blocks, most recently used first

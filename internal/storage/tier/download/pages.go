@@ -3,9 +3,10 @@ package download
 import (
 	"io"
 	"runtime"
-	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"tidemark/internal/base/locks"
 )
 
 // slabPages is how many pages are mapped at a time.
@@ -16,7 +17,7 @@ type page = [plainBlockBytes]byte
 // pageAllocator allocates memory outside the Go heap. The garbage collector lets the heap reach twice its live size, so
 // a cache on the heap would take twice its limit.
 type pageAllocator struct {
-	mu    sync.Mutex
+	mu    locks.Mutex
 	spare []*page
 }
 

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/tier"
 )
 
@@ -40,7 +40,7 @@ type keyring struct {
 	local   func() (keys, error)
 	sources []source
 
-	mu      sync.Mutex
+	mu      locks.Mutex
 	current *keys
 	renewAt time.Time
 	pending *renewal

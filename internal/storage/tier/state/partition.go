@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"iter"
 	"slices"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/base/ordered"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
@@ -16,7 +16,7 @@ import (
 type Partition struct {
 	partitionData
 
-	mu   sync.Mutex // held while memo is computed, so that concurrent callers do not each build a copy
+	mu   locks.Mutex // held while memo is computed, so that concurrent callers do not each build a copy
 	memo *lineage
 }
 

@@ -3,8 +3,8 @@ package state
 import (
 	"cmp"
 	"slices"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/tier"
 )
@@ -12,7 +12,7 @@ import (
 // Table holds the state built by replaying the remote log metadata topic. It forgets a segment when its deletion has
 // finished. The zero value is empty. It is safe for concurrent use.
 type Table struct {
-	mu         sync.RWMutex
+	mu         locks.RWMutex
 	partitions map[tier.PartitionID]*row
 }
 
