@@ -14,6 +14,8 @@ type memData struct {
 	size  int64
 	pages map[int64]*[memPage]byte
 	owned map[int64]bool // pages that no copy shares
+
+	unreadable byteRanges // see Mem.FailReads
 }
 
 func newMemData() memData {
@@ -23,7 +25,7 @@ func newMemData() memData {
 // share returns a copy-on-write snapshot.
 func (d *memData) share() memData {
 	clear(d.owned)
-	return memData{size: d.size, pages: maps.Clone(d.pages), owned: map[int64]bool{}}
+	return memData{size: d.size, pages: maps.Clone(d.pages), owned: map[int64]bool{}, unreadable: d.unreadable}
 }
 
 // own returns a page that may be written to.
@@ -58,6 +60,7 @@ func (d *memData) readAt(p []byte, pos int64) int {
 
 func (d *memData) writeAt(p []byte, pos int64) {
 	d.size = max(d.size, pos+int64(len(p)))
+	d.unreadable = d.unreadable.without(byteRange{pos, pos + int64(len(p))})
 	for len(p) > 0 {
 		n := copy(d.own(pos / memPage)[pos%memPage:], p)
 		p, pos = p[n:], pos+int64(n)
@@ -66,6 +69,7 @@ func (d *memData) writeAt(p []byte, pos int64) {
 
 func (d *memData) resize(size int64) {
 	if size < d.size {
+		d.unreadable = d.unreadable.without(byteRange{size, d.size})
 		for i := range d.pages {
 			if i*memPage >= size {
 				delete(d.pages, i)
@@ -96,6 +100,7 @@ func (d *memData) crash(synced *memData, kept func() bool) memData {
 			out.crashPage(i, now, kept)
 		}
 	}
+	out.unreadable = d.unreadable.without(byteRange{out.size, max(out.size, d.size)})
 	return out
 }
 

@@ -40,7 +40,11 @@ func (f *memFile) ReadAt(p []byte, pos int64) (int, error) {
 	if pos < 0 {
 		return 0, pathError("read", f.name, fs.ErrInvalid)
 	}
-	n := f.node.data.readAt(p, pos)
+	readable := f.node.data.unreadable.distance(pos, len(p))
+	n := f.node.data.readAt(p[:readable], pos)
+	if readable < len(p) {
+		return n, pathError("read", f.name, syscall.EIO)
+	}
 	if n < len(p) {
 		return n, io.EOF
 	}

@@ -29,6 +29,8 @@ type Options struct {
 	LogLevel slog.Leveler
 	FS       vfs.FS          // defaults to the real file system
 	Network  network.Network // defaults to the real network
+	// Clock is the clock of the logs, replicas, coordinators and request handlers. It defaults to time.Now.
+	Clock func() time.Time
 	// Heap makes the node enforce its memory limit, which also configures the garbage collector. It is nil in a program
 	// that embeds a broker, because that program owns the heap.
 	Heap memlimit.Heap
@@ -58,6 +60,9 @@ type Options struct {
 func (o Options) withDefaults() Options {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Clock == nil {
+		o.Clock = time.Now
 	}
 	if o.FS == nil {
 		o.FS = vfs.OS()

@@ -36,7 +36,7 @@ func newClusterBroker(b *baseNode, o lifecycle.Options) (*clusterBroker, error) 
 		return nil, err
 	}
 	o.Settings, o.Dirs, o.AcceptLostLogs = b.settings, dirs.Dirs, b.opts.AcceptLostLogs
-	o.Fail, o.Scheduler, o.Network, o.Log = b.fail, b.scheduler, b.opts.Network, b.log
+	o.Fail, o.Scheduler, o.Network, o.Clock, o.Log = b.fail, b.scheduler, b.opts.Network, b.opts.Clock, b.log
 	m := lifecycle.New(o)
 	b.stops.add(leaveCluster, func(ctx context.Context) error {
 		m.ControlledShutdown(ctx)

@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"math/rand/v2"
-	"time"
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/broker/ids"
@@ -56,7 +55,7 @@ func (noLifecycle) AnnounceCordoned() {}
 func openDisks(b *baseNode, open func(ownership.Options) (*ownership.Dirs, error), replicated bool) (*disks, error) {
 	d, c := &disks{base: b, broker: noLifecycle{}}, b.config()
 	storage := logdir.Options{FS: b.opts.FS, Dirs: c.LogDirs, Settings: settings.Directories(c), Replicated: replicated,
-		Clock: time.Now, Rand: rand.Uint64, NewID: ids.New, Scheduler: b.scheduler,
+		Clock: b.opts.Clock, Rand: rand.Uint64, NewID: ids.New, Scheduler: b.scheduler,
 		Logger: b.loggers.Logger(loggers.LogDir), Files: b.files, Pages: b.pages, Metrics: &b.logMetrics,
 		Memory: b.decompression, AcceptLost: b.opts.AcceptLostLogs, Tier: b.tiers.ForLogs(),
 		Offline: d.directoryFailed, Online: d.directoryOnline, Hold: d.hold}

@@ -92,7 +92,7 @@ func quorumOptions(b *baseNode, dirs *disks) (quorum.Options, error) {
 		}
 	}
 	files := metalog.Options{
-		FS: b.opts.FS, LogDir: home.Path, OtherDirs: others, Clock: time.Now, Logger: b.loggers.Logger(loggers.Quorum),
+		FS: b.opts.FS, LogDir: home.Path, OtherDirs: others, Clock: b.opts.Clock, Logger: b.loggers.Logger(loggers.Quorum),
 		SegmentBytes: c.MetadataLogSegmentBytes, SegmentMs: c.MetadataLogSegmentAge.Milliseconds(),
 		SnapshotBytes: c.MetadataLogMaxRecordBytesBetweenSnapshots, SnapshotInterval: neverIfZero(c),
 		MaxRetentionBytes: c.MetadataMaxRetentionBytes, MaxRetention: c.MetadataMaxRetention,

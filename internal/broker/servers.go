@@ -125,7 +125,7 @@ func withDrainTimeout(stop func(context.Context)) func(context.Context) error {
 // apiOptions returns the options that the handlers for clients and those of the controller share.
 func apiOptions(b *baseNode, clusterID string) api.Options {
 	return api.Options{NodeID: b.config().NodeID, ClusterID: clusterID, Node: b.settings.Node,
-		Authorizer: b.acls.Authorizer, Audit: b.audit, Quotas: b.quotas, LookupHost: b.lookupHost, Clock: time.Now,
+		Authorizer: b.acls.Authorizer, Audit: b.audit, Quotas: b.quotas, LookupHost: b.lookupHost, Clock: b.opts.Clock,
 		Rand: rand.Uint64, Logger: b.loggers.Logger(loggers.API), Loggers: b.loggers, Metrics: b.metrics.Handlers(),
 		MemoryLimit: b.memoryLimit}
 }

@@ -81,7 +81,7 @@ func newBrokerService(b *baseNode, dirs *disks, o serviceOptions) *brokerService
 	s := &brokerService{base: b, dirs: dirs, o: o}
 	s.coordinators = coordination.New(coordination.Options{Settings: b.settings, Metadata: o.metadata,
 		ClientImage: o.clientView.Image, Connect: o.connect, Frozen: o.frozen, OwnGroups: o.ownGroups, Loggers: b.loggers,
-		Metrics: b.metrics, MemoryLimit: b.memoryLimit})
+		Metrics: b.metrics, MemoryLimit: b.memoryLimit, Clock: b.opts.Clock})
 	b.stops.call(completePending, s.coordinators.CompletePending)
 	b.stops.call(closeCoordinators, s.coordinators.Close)
 
@@ -89,7 +89,7 @@ func newBrokerService(b *baseNode, dirs *disks, o serviceOptions) *brokerService
 	s.replicas = replica.NewManager(replica.Options{NodeID: b.config().NodeID, Dirs: dirs.Logs(),
 		TopicConfig: b.settings.Topic, Timer: replica.RealTimer, Leadership: s.coordinators.OnLeadershipChange,
 		Logger: b.loggers.Logger(loggers.Replica), Cluster: o.replication, Tier: b.tiers.ForReplicas(),
-		Admit: b.tiers.Admit(), Clock: time.Now,
+		Admit: b.tiers.Admit(), Clock: b.opts.Clock,
 		TierSettings: func() replica.TierSettings { return tiers.ReadSettings(b.settings.Node()) }})
 	b.tiers.StartReading(s.replicas, o.connect)
 	b.stops.call(completePending, s.replicas.EndWaits)

@@ -33,6 +33,7 @@ type Options struct {
 	// MemoryLimit, if not nil, rejects new groups and transactional ids when memory is low.
 	MemoryLimit *memlimit.Limit
 
+	Clock   func() time.Time
 	Loggers *loggers.Set
 	Metrics *monitor.Metrics
 }

@@ -22,7 +22,7 @@ func (cs *Coordinators) makeGroups(c *config.Broker) {
 			ShareConfig: cs.shareConfig, StreamsConfig: cs.streamsConfig, MemoryLimit: cs.o.MemoryLimit,
 			NewShortID: func() string { return ids.New().String() }, Counters: cs.o.Metrics.GroupCounters()},
 		Loaded: cs.o.Metrics.LoadTimer("group"), Shares: cs.ShareStore,
-		Image: cs.o.ClientImage, Clock: time.Now, Timer: replica.RealTimer,
+		Image: cs.o.ClientImage, Clock: cs.o.Clock, Timer: replica.RealTimer,
 		Logger:      cs.o.Loggers.Logger(loggers.Coordinator),
 		ExpireEvery: cs.expireGroupsEvery(c), WriteTimeout: c.Groups.OffsetsCommitTimeout,
 		LoadBytes: cs.loadBytes(c.Groups.OffsetsLoadBufferSizeBytes), Codec: record.Codec(c.Groups.OffsetsCodec),

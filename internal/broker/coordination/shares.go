@@ -1,8 +1,6 @@
 package coordination
 
 import (
-	"time"
-
 	"tidemark/internal/broker/budget"
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/cluster/replica"
@@ -19,7 +17,7 @@ import (
 // routes is nil without other brokers.
 func (cs *Coordinators) makeShareState(routes *coordinator.Router) {
 	c := cs.o.Settings.Broker().ShareCoordinator
-	o := coordinator.SharesOptions{Image: cs.o.ClientImage, Clock: time.Now, Timer: replica.RealTimer,
+	o := coordinator.SharesOptions{Image: cs.o.ClientImage, Clock: cs.o.Clock, Timer: replica.RealTimer,
 		UpdatesPerSnapshot: int(c.UpdatesPerSnapshot), WriteTimeout: c.WriteTimeout,
 		LoadBytes: cs.loadBytes(c.LoadBufferSizeBytes), Codec: record.Codec(c.Codec),
 		Logger: cs.o.Loggers.Logger(loggers.Coordinator)}
@@ -54,12 +52,12 @@ func (cs *Coordinators) notifyShareState(d *metadata.Delta) {
 // makeShareFetches creates the manager of share sessions and share partitions, and the sender of their DLQ records.
 func (cs *Coordinators) makeShareFetches(routes *coordinator.Router) {
 	letters := deadletter.NewSender(deadletter.Options{Image: cs.o.Metadata.Image, Node: cs.o.Settings.Node,
-		Router: routes, Discard: cs.o.Frozen || cs.o.OwnGroups, Clock: time.Now,
+		Router: routes, Discard: cs.o.Frozen || cs.o.OwnGroups, Clock: cs.o.Clock,
 		Logger: cs.o.Loggers.Logger(loggers.Coordinator)})
 	cs.ShareFetches = sharefetch.NewManager(sharefetch.Options{Store: cs.ShareStore, Config: cs.shareDelivery,
 		DLQ:         letters,
 		MaxSessions: cs.o.Settings.Node().MaxShareSessions(), MaxBytes: budget.FetchSessionBytes(cs.o.Settings.Broker()),
-		Clock: time.Now, Timer: replica.RealTimer, Logger: cs.o.Loggers.Logger(loggers.API)})
+		Clock: cs.o.Clock, Timer: replica.RealTimer, Logger: cs.o.Loggers.Logger(loggers.API)})
 	cs.o.Metrics.WatchShareFetches(cs.ShareFetches)
 }
 

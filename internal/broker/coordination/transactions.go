@@ -20,12 +20,12 @@ const markerRetryAfter = 100 * time.Millisecond
 func (cs *Coordinators) makeTransactions() *coordinator.Router {
 	c := cs.o.Settings.Broker()
 	cs.ProducerIDs = &coordinator.ProducerIDs{Controller: cs.o.Metadata, Image: cs.o.Metadata.Image, NodeID: c.NodeID}
-	cs.Markers = &coordinator.LocalMarkers{Clock: time.Now, Timeout: c.RequestTimeout}
+	cs.Markers = &coordinator.LocalMarkers{Clock: cs.o.Clock, Timeout: c.RequestTimeout}
 	o := coordinator.TransactionsOptions{
 		Machine: txn.Options{MaxTimeoutMs: int32(c.Transactions.MaxTimeout.Milliseconds()),
 			ExpirationMs: c.Transactions.IDExpiration.Milliseconds(), Version: cs.transactionVersion,
 			NewProducerID: cs.ProducerIDs.New, MemoryLimit: cs.o.MemoryLimit},
-		Image: cs.o.Metadata.Image, Markers: cs.Markers, Clock: time.Now, Timer: replica.RealTimer,
+		Image: cs.o.Metadata.Image, Markers: cs.Markers, Clock: cs.o.Clock, Timer: replica.RealTimer,
 		Logger:      cs.o.Loggers.Logger(loggers.Coordinator),
 		ExpireEvery: c.Transactions.ExpireInterval, RetryAfter: markerRetryAfter, WriteTimeout: c.RequestTimeout,
 		AddPartitionsBackoff: c.Transactions.AddRetryBackoff, AddPartitionsTimeout: c.Transactions.AddRetryBackoffMax,

@@ -59,6 +59,7 @@ type Options struct {
 	// Fail is called with the reason when the broker cannot stay in the cluster.
 	Fail func(error)
 
+	Clock     func() time.Time
 	Network   network.Network
 	Scheduler *scheduler.Scheduler
 	Log       *slog.Logger

@@ -2,7 +2,6 @@ package lifecycle
 
 import (
 	"context"
-	"time"
 
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/cluster/metadata/quorum"
@@ -14,7 +13,7 @@ import (
 // Replication connects the partitions to their leaders and to the controller.
 func (m *Manager) Replication(peers Peers) *replica.Cluster {
 	return &replica.Cluster{BrokerEpoch: m.Epoch, Connect: peers.connectToLeader, Settings: m.replicaSettings,
-		Clock: time.Now, Standby: m.o.StayFenced, Resign: m.resign, Created: m.assign.Raise,
+		Clock: m.o.Clock, Standby: m.o.StayFenced, Resign: m.resign, Created: m.assign.Raise,
 		AlterPartition: func(ctx context.Context, c controller.AlterPartition) (controller.AlterPartitionResult, error) {
 			return quorum.Ask[controller.AlterPartitionResult](ctx, m.observer, c, auth.Anonymous)
 		}}

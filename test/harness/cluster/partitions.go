@@ -12,6 +12,13 @@ const (
 // Block stalls the connections that a node opens to the other nodes. Connections that they open to it keep working.
 func (c *Cluster) Block(from *Node, to ...*Node) { c.hold(toBroker|toController, from, to) }
 
+// BlockIncoming stalls the connections that other nodes open to a node. Its own and those of clients keep working.
+func (c *Cluster) BlockIncoming(to *Node) {
+	for _, from := range c.Nodes() {
+		c.Block(from, to)
+	}
+}
+
 // BlockQuorum is Block for the controllers' listeners alone.
 func (c *Cluster) BlockQuorum(from *Node, to ...*Node) { c.hold(toController, from, to) }
 

@@ -52,10 +52,13 @@ func (k InProcess) launch(_ testing.TB, n *Node) run {
 		Logger: slog.New(slog.NewTextHandler(r, &slog.HandlerOptions{Level: slog.LevelDebug})), LogLevel: slog.LevelInfo}
 	if n.Host != nil {
 		r.sockets = n.Host.NewProcess()
-		o.Network = r.sockets
+		o.Network, o.Clock = r.sockets, n.clock
 	}
 	if k.Configure != nil {
 		k.Configure(&o)
+	}
+	if n.Host != nil {
+		o.FS = newFaultyDisk(o.FS, r)
 	}
 	var serving sync.WaitGroup
 	serving.Go(func() { r.exit(r.serve(ctx, o)) })
@@ -117,7 +120,7 @@ func (r *inProcessRun) kill(t testing.TB) {
 	disk := r.node.simulatedDisk(t)
 	r.exit(errKilled) // first, so that the node acknowledges nothing that the clone lacks
 	after := disk.CrashClone(rand.New(rand.NewPCG(0, 0)), 1)
-	after.SetClock(time.Now)
+	after.SetClock(r.node.wallClock)
 	r.node.FS = after
 	r.cancel()
 }

@@ -139,7 +139,7 @@ func (n *Node) PowerOff(t testing.TB, rng *rand.Rand) {
 	n.Host.PowerOff()
 	keep := []float64{0, 0.5, 0.9}[rng.IntN(3)]
 	after := disk.CrashClone(rng, keep)
-	after.SetClock(time.Now)
+	after.SetClock(n.wallClock)
 	n.Kill(t)
 	n.FS = after
 }

@@ -6,8 +6,6 @@
 //
 // A simulated node still reads keystores and JAAS files from the real disk. It cannot use Kerberos, whose library
 // opens its own sockets, nor zstd, whose pooled encoders and decoders hold channels that must not leave their bubble.
-// A member of a cluster holds a partition's mutex while it reports a move between log directories to the controller,
-// which can stop the clock unless the latency is zero.
 package node
 
 import (
@@ -68,11 +66,13 @@ type Node struct {
 	Host    *simnet.Host    // nil on loopback
 	Network network.Network // on which the test reaches the node
 
-	owner      testing.TB
-	extraPorts int
-	paused     atomic.Bool
-	mu         sync.Mutex // guards runs
-	runs       []run
+	owner       testing.TB
+	extraPorts  int
+	paused      atomic.Bool
+	diskFault   atomic.Pointer[diskFault]
+	clockOffset atomic.Int64
+	mu          sync.Mutex // guards runs
+	runs        []run
 }
 
 // New returns a node on loopback with a temporary directory. It has both roles and is the only node of its cluster,
@@ -96,9 +96,9 @@ func NewStandalone(t testing.TB, kind Kind, settings ...map[string]string) *Node
 // Simulated is [New] for a host of a simulated network. The kind must remain [InProcess].
 func Simulated(t testing.TB, host *simnet.Host, settings ...map[string]string) *Node {
 	disk := vfs.NewMem()
-	disk.SetClock(time.Now)
 	n := &Node{Name: host.Name, Kind: InProcess{}, FS: disk, Host: host, Network: host.Network().Client(), owner: t,
 		Addr: host.Addr(BrokerPort), ControllerAddr: host.Addr(ControllerPort), AdminAddr: host.Addr(AdminPort)}
+	disk.SetClock(n.wallClock)
 	n.setUp("/data", settings)
 	return n
 }

@@ -85,6 +85,15 @@ func (n *Network) Partition(a, b *Host) {
 	n.update(func() { n.held[link{a, b}], n.held[link{b, a}] = true, true })
 }
 
+// Disconnect partitions a host from all others.
+func (n *Network) Disconnect(h *Host) {
+	n.update(func() {
+		for _, other := range n.hosts {
+			n.held[link{h, other}], n.held[link{other, h}] = true, true
+		}
+	})
+}
+
 // PartitionOneWay holds back the bytes that one host sends to another. It still receives on open connections, but
 // neither host can open a new one.
 func (n *Network) PartitionOneWay(from, to *Host) { n.update(func() { n.held[link{from, to}] = true }) }
