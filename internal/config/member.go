@@ -20,6 +20,7 @@ type Member struct {
 	Membership           string
 	HeartbeatInterval    time.Duration
 	SessionTimeout       time.Duration
+	FastFailover         bool // none of failoverKeys is set
 	RegistrationTimeout  time.Duration
 	ControlledShutdown   bool
 	LogDirFailureTimeout time.Duration
@@ -45,11 +46,17 @@ const (
 	rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 )
 
+// failoverKeys are the configs with which an operator chooses the failover time.
+var failoverKeys = []string{"broker.heartbeat.interval.ms", "broker.session.timeout.ms",
+	"controller.quorum.election.timeout.ms", "controller.quorum.fetch.timeout.ms"}
+
 func (n *Node) member() Member {
+	isSet := func(key string) bool { _, set := n.static[key]; return set }
 	return Member{
 		Membership:           n.text(MembershipKey),
 		HeartbeatInterval:    n.ms("broker.heartbeat.interval.ms"),
 		SessionTimeout:       n.ms("broker.session.timeout.ms"),
+		FastFailover:         !slices.ContainsFunc(failoverKeys, isSet),
 		RegistrationTimeout:  n.ms("initial.broker.registration.timeout.ms"),
 		ControlledShutdown:   n.bool("controlled.shutdown.enable"),
 		LogDirFailureTimeout: n.ms("log.dir.failure.timeout.ms"),

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/base/await"
 	"tidemark/internal/broker/features"
 	"tidemark/internal/broker/ownership"
+	"tidemark/internal/cluster/metadata/active"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/kafka"
@@ -125,6 +126,9 @@ func (m *Manager) sendHeartbeats() {
 		}
 		completed = err == nil
 		wait := c.HeartbeatInterval
+		if reply.ShortSession {
+			wait = active.ShortHeartbeatInterval
+		}
 		if err != nil || request.WantShutdown || reply.IsFenced != request.WantFence ||
 			anyInControlledShutdown(m.observer.Image()) {
 			wait = quickHeartbeat
@@ -147,7 +151,8 @@ func anyInControlledShutdown(image *metadata.Image) bool {
 func (m *Manager) nextHeartbeat() controller.BrokerHeartbeat {
 	state, c, closed := m.currentState(), m.config(), m.cordonsAll()
 	h := controller.BrokerHeartbeat{BrokerID: c.NodeID, BrokerEpoch: m.epoch, CurrentOffset: m.observer.Applied(),
-		WantFence: state < running || m.o.StayFenced, WantShutdown: state == shuttingDown}
+		WantFence: state < running || m.o.StayFenced, WantShutdown: state == shuttingDown,
+		ShortSession: c.Member.FastFailover}
 	cordoned := []kafka.UUID{}
 	for _, d := range m.dirs.Directories() {
 		switch {

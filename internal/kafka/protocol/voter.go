@@ -20,8 +20,11 @@ const (
 	maxFirstVoters    = 1 << 10
 )
 
-// firstVotersTag is the tag of [VoterStatus.FirstVoters].
-const firstVotersTag = 0
+// The tagged fields of [VoterResponse].
+const (
+	firstVotersTag = iota
+	fastFailoverTag
+)
 
 // VoterRequest carries messages of the Raft library from one controller to another. Without messages it is a probe. It
 // implements kmsg.Request. Like its response it is flexible, so tagged fields can be added without a new version.
@@ -54,7 +57,8 @@ type VoterStatus struct {
 	LowOnSpace  bool // the disk is full, and the metadata log has little room left
 	// FirstVoters is the sorted voter set with which the controller would bootstrap a cluster. It is nil once the
 	// controller has seen an election.
-	FirstVoters []int32
+	FirstVoters  []int32
+	FastFailover bool // the node may be replaced after a short silence
 }
 
 // VoterEndpoint is the address of one of a controller's listeners.
@@ -137,14 +141,18 @@ func (p *VoterResponse) AppendTo(dst []byte) []byte {
 	dst = wire.AppendInt32(dst, p.Leader)
 	dst = wire.AppendInt64(dst, p.EndOffset)
 	dst = wire.AppendBool(wire.AppendBool(dst, p.HasVote), p.LowOnSpace)
-	if len(p.FirstVoters) == 0 {
-		return wire.AppendTags(dst)
+	var tags []wire.Tag
+	if len(p.FirstVoters) > 0 {
+		voters := wire.AppendCompactArrayLen(nil, len(p.FirstVoters))
+		for _, id := range p.FirstVoters {
+			voters = wire.AppendInt32(voters, id)
+		}
+		tags = append(tags, wire.Tag{Tag: firstVotersTag, Data: voters})
 	}
-	voters := wire.AppendCompactArrayLen(nil, len(p.FirstVoters))
-	for _, id := range p.FirstVoters {
-		voters = wire.AppendInt32(voters, id)
+	if p.FastFailover {
+		tags = append(tags, wire.Tag{Tag: fastFailoverTag})
 	}
-	return wire.AppendTags(dst, wire.Tag{Tag: firstVotersTag, Data: voters})
+	return wire.AppendTags(dst, tags...)
 }
 
 // ReadFrom decodes a body. The error is a *MalformedError.
@@ -159,10 +167,15 @@ func (p *VoterResponse) ReadFrom(body []byte) error {
 	})
 	p.Epoch, p.Leader, p.EndOffset, p.HasVote, p.LowOnSpace = r.Int32(), r.Int32(), r.Int64(), r.Bool(), r.Bool()
 	r.tags(func(tag uint32, v *reader) bool {
-		if tag == firstVotersTag {
+		switch tag {
+		case firstVotersTag:
 			p.FirstVoters = readList(v, maxFirstVoters, v.Int32)
+		case fastFailoverTag:
+			p.FastFailover = true
+		default:
+			return false
 		}
-		return tag == firstVotersTag
+		return true
 	})
 	return r.malformed(KeyVoter, p.Version)
 }

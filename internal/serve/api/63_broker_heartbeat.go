@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/metadata/controller"
+	"tidemark/internal/cluster/metadata/quorum"
 )
 
 // BrokerHeartbeat (63).
@@ -14,11 +15,13 @@ func (a *API) brokerHeartbeat(c *call, request *kmsg.BrokerHeartbeatRequest) kms
 	reply, code := askAsBroker[controller.HeartbeatReply](a, c, controller.BrokerHeartbeat{
 		BrokerID: request.BrokerID, BrokerEpoch: request.BrokerEpoch, CurrentOffset: request.CurrentMetadataOffset,
 		WantFence: request.WantFence, WantShutdown: request.WantShutdown,
-		OfflineDirs: directoryIDs(request.OfflineLogDirs), CordonedDirs: directoryIDs(request.CordonedLogDirs)})
+		ShortSession: quorum.HasShortSession(&request.UnknownTags),
+		OfflineDirs:  directoryIDs(request.OfflineLogDirs), CordonedDirs: directoryIDs(request.CordonedLogDirs)})
 	response := newResponse[*kmsg.BrokerHeartbeatResponse](request)
 	if response.ErrorCode = code; code == none {
 		response.IsCaughtUp, response.IsFenced = reply.IsCaughtUp, reply.IsFenced
 		response.ShouldShutdown = reply.ShouldShutDown
+		quorum.SetShortSession(&response.UnknownTags, reply.ShortSession)
 	}
 	return response
 }

@@ -41,6 +41,8 @@ type Peer struct {
 	// FirstVoters is the voter set with which the peer would bootstrap a cluster. It is nil if unknown, or after an
 	// election.
 	FirstVoters []int32 `json:"FirstVoters"`
+	// FastFailover means that the peer supports fast failover, and has no configured timeouts.
+	FastFailover bool `json:"-"`
 
 	EndOffset int64     `json:"EndOffset"` // the peer's log end offset, or -1 if unknown
 	CaughtUp  time.Time `json:"CaughtUp"`  // when the peer was last fully caught up, or zero

@@ -32,6 +32,7 @@ type Options struct {
 	Listener    string // name of the listener on which voters reach each other
 
 	SessionTimeout time.Duration
+	FastFailover   bool // allows short sessions
 	Logger         *slog.Logger
 	// Stopped is called if the node must stop, because it is the only voter and has lost records.
 	Stopped func(error)

@@ -82,12 +82,13 @@ func (c *Controller) nextExpired() (expiredSession, bool) {
 	c.sessions.mu.Lock()
 	defer c.sessions.mu.Unlock()
 	now := c.opts.Clock()
+	c.noteDisruption(now)
 	c.excludePause(now)
 	var due []expiredSession
 	for id, s := range c.sessions.byBroker {
 		e := expiredSession{controller.FenceBroker{BrokerID: id, BrokerEpoch: s.epoch}, c.liveness(id, s, peers),
 			c.lastContact(id, s, peers)}
-		if e.liveness == running && now.Sub(e.contact) > c.opts.SessionTimeout {
+		if e.liveness == running && (now.Sub(e.contact) > c.opts.SessionTimeout || c.shortSessionExpired(id, s, peers, now)) {
 			e.liveness = timedOut
 		}
 		if e.liveness != running {

@@ -14,7 +14,8 @@ type sessions struct {
 	byBroker    map[int32]*session
 	claims      map[int32]*duplicateRegistration // by broker
 	lastCheck   time.Time
-	predecessor int32 // the voter whose session began before this Controller opened, or -1
+	disrupted   time.Time // see noteDisruption
+	predecessor int32     // the voter whose session began before this Controller opened, or -1
 }
 
 // session holds the heartbeat state of one incarnation of a broker. As in Kafka, it begins with the first heartbeat.
@@ -22,6 +23,7 @@ type session struct {
 	epoch   int64
 	contact time.Time // the timeout counts from here
 	alive   time.Time // when its last heartbeat arrived; zero if it has sent none to this Controller
+	short   shortSession
 
 	// These are guarded by writeMu.
 	applied int64 // offset of the last metadata record that the broker has applied
@@ -114,6 +116,7 @@ func (c *Controller) heartbeat(cmd controller.BrokerHeartbeat, arrived time.Time
 		return nil, err
 	}
 	reply := result.(controller.HeartbeatReply)
+	reply.ShortSession = cmd.ShortSession
 	s.applied, s.released = cmd.CurrentOffset, reply.ShouldShutDown
 	if c.Image().Broker(cmd.BrokerID) != before { // as in Kafka, any change of the registration requires a new report
 		s.applied = -1

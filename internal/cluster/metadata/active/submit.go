@@ -24,7 +24,10 @@ func (c *Controller) Submit(ctx context.Context, cmd controller.Command, _ auth.
 		run = func() (any, error) { return c.register(cmd) }
 	case controller.BrokerHeartbeat:
 		arrived := c.opts.Clock()
-		c.touchSession(cmd, arrived) // before any wait, so that a slow disk does not end the session
+		s := c.touchSession(cmd, arrived) // before any wait, so that a slow disk does not end the session
+		cmd.ShortSession = cmd.ShortSession && c.allowsShortSessions(c.opts.Consensus.Peers())
+		resume := c.suspendShortSession(s, cmd.ShortSession)
+		defer resume()
 		run = func() (any, error) { return c.heartbeat(cmd, arrived) }
 	case controller.AlterPartition, controller.AllocateProducerIDs:
 		c.awaitComparison(ctx)

@@ -155,6 +155,7 @@ type BrokerHeartbeat struct {
 	WantShutdown  bool
 	OfflineDirs   []kafka.UUID
 	CordonedDirs  []kafka.UUID // nil if not reported
+	ShortSession  bool         // the broker offers frequent heartbeats
 
 	// The active controller of a multi-node cluster fills these in from its broker sessions.
 	Leaving   bool // an earlier heartbeat began a controlled shutdown
@@ -167,6 +168,7 @@ type HeartbeatReply struct {
 	IsFenced             bool
 	InControlledShutdown bool
 	ShouldShutDown       bool
+	ShortSession         bool // the controller expects frequent heartbeats
 }
 
 func (c BrokerHeartbeat) decide(d *decider) (any, error) {

@@ -41,6 +41,7 @@ type ControllerOptions struct {
 	ElectionTimeout time.Duration // controller.quorum.fetch.timeout.ms; 0 means Kafka's default
 	SessionTimeout  time.Duration // broker.session.timeout.ms
 	AutoJoin        bool          // controller.quorum.auto.join.enable
+	FastFailover    bool          // the timeouts are defaults, so a silent node may be replaced before they expire
 
 	// Prepare may submit commands each time the node becomes active, before any other caller can. It may be nil.
 	Prepare func(ctx context.Context, o *active.Controller) error

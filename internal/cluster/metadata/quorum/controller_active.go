@@ -91,7 +91,8 @@ func (c *Controller) openActive(ctx context.Context, epoch int32, directoryID ka
 	c.stateMu.Unlock()
 	return active.Open(ctx, active.Options{FS: c.o.FS, Log: c.log, Replay: replay, Consensus: consensus{c},
 		Leader: c.o.leader(epoch, directoryID, c.options.Incarnation), Predecessor: c.predecessor.Swap(metalog.None),
-		Listener: c.remote.Listener, SessionTimeout: c.options.SessionTimeout, Logger: c.o.Logger, Stopped: c.stop})
+		Listener: c.remote.Listener, SessionTimeout: c.options.SessionTimeout, Logger: c.o.Logger, Stopped: c.stop,
+		FastFailover: c.options.FastFailover})
 }
 
 // PersistVoters returns once a snapshot contains the voter change at or before an offset. Until then, a restart would

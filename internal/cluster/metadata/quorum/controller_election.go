@@ -16,6 +16,8 @@ const (
 	campaignGap = 150 * time.Millisecond
 	// campaignRetry is the delay after a pre-vote that has failed.
 	campaignRetry = 400 * time.Millisecond
+	// leaderSilence is how long the leader's process may be silent with fast failover.
+	leaderSilence = 1200 * time.Millisecond
 )
 
 // election tracks leader changes.
@@ -50,7 +52,7 @@ func (d *raftDriver) watchLeader() {
 		d.voter.SawEpoch(seen)
 		d.election.begin(d.voter.Status(), n.o.Clock())
 	}
-	if d.leaderHasEnded() {
+	if d.leaderHasEnded() || d.leaderIsSilent() {
 		d.voter.ForgetLeader()
 	}
 	status := d.voter.Status()
@@ -81,6 +83,19 @@ func (d *raftDriver) leaderHasEnded() bool {
 	c := d.ctl.transport.Contact(e.leader)
 	calls := c.Heard.After(c.Since) && d.ctl.o.Clock().Sub(c.Heard) < 3*tick // the leader can still reach this node
 	return c.Gone && !calls || c.Responded && !c.Leads && c.Asked.After(e.since)
+}
+
+// leaderIsSilent reports whether the leader's whole process has stopped responding. A leader that only waits for its
+// disk still responds to probes, and gets the full election timeout. Ticks are counted too, because they exclude the
+// time for which this node was paused.
+func (d *raftDriver) leaderIsSilent() bool {
+	n, leader := d.ctl, d.election.leader
+	if !n.options.FastFailover || leader == metalog.None || leader == n.o.NodeID ||
+		d.voter.SilentTicks() < int(leaderSilence/tick) {
+		return false
+	}
+	c := n.transport.Contact(leader)
+	return c.FastFailover && n.o.Clock().Sub(c.Heard) >= leaderSilence && !n.Status().Mixed()
 }
 
 // rank returns the number of voters that may campaign before this one.

@@ -226,7 +226,7 @@ func (c *Controller) Exchange(request *protocol.VoterRequest) protocol.VoterStat
 	r, self := c.leadership.Get(), c.self()
 	status := protocol.VoterStatus{NodeID: self.ID, DirectoryID: self.DirectoryID, Incarnation: self.Incarnation,
 		Epoch: max(r.epoch, c.log.LastEpoch()), Leader: r.leader, EndOffset: self.EndOffset, HasVote: self.HasVote,
-		LowOnSpace: self.LowOnSpace, FirstVoters: self.FirstVoters}
+		LowOnSpace: self.LowOnSpace, FirstVoters: self.FirstVoters, FastFailover: c.options.FastFailover}
 	for _, e := range self.Endpoints {
 		status.Endpoints = append(status.Endpoints, protocol.VoterEndpoint(e))
 	}

@@ -19,10 +19,7 @@ const auditedTag = 10000
 func markAudited(tags *kmsg.Tags) { tags.Set(auditedTag, nil) }
 
 // IsAudited reports whether a request is tagged as already audited by its sender. Java brokers never set the tag.
-func IsAudited(tags *kmsg.Tags) (found bool) {
-	tags.Each(func(tag uint32, _ []byte) { found = found || tag == auditedTag })
-	return found
-}
+func IsAudited(tags *kmsg.Tags) bool { return hasTag(tags, auditedTag) }
 
 type lostResponseKey struct{}
 

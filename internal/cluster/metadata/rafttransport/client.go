@@ -70,6 +70,7 @@ func (c *client) askTidemark(ctx context.Context, messages [][]byte, status *Con
 	status.ID, status.Java, status.Epoch, status.Leads = reply.NodeID, false, reply.Epoch, reply.Leader == reply.NodeID
 	status.Incarnation, status.DirectoryID, status.EndOffset = reply.Incarnation, reply.DirectoryID, reply.EndOffset
 	status.HasVote, status.LowOnSpace, status.FirstVoters = reply.HasVote, reply.LowOnSpace, reply.FirstVoters
+	status.FastFailover = reply.FastFailover
 	for _, e := range reply.Endpoints {
 		status.Endpoints = append(status.Endpoints, record.Endpoint(e))
 	}

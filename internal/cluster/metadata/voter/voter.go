@@ -169,6 +169,9 @@ func (v *Voter) Tick() {
 	}
 }
 
+// SilentTicks returns the number of ticks since the last message from a leader.
+func (v *Voter) SilentTicks() int { return v.silence }
+
 // Campaign asks for pre-votes without waiting for the election timeout.
 func (v *Voter) Campaign() { v.run(v.node.Campaign) }
 
