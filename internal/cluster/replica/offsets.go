@@ -68,7 +68,20 @@ func (p *Partition) ListOffset(q OffsetQuery) (commitlog.TimestampOffset, error)
 	if err != nil {
 		return noOffset, err
 	}
+	if q.Timestamp >= 0 && len(p.state.Replicas) > 1 && followsCorruption(log, found, ok, upTo) {
+		return noOffset, ErrAwaitingRepair
+	}
 	return orNoOffset(found, ok, p.lagsBehindEpoch(q.Replica, hw))
+}
+
+// followsCorruption reports whether a timestamp lookup ended directly after corrupt batches. They may hold the true
+// result, so a consumer that started there would skip records.
+func followsCorruption(log *commitlog.Log, found commitlog.TimestampOffset, ok bool, upTo int64) bool {
+	if !ok {
+		found.Offset = upTo
+	}
+	before := found.Offset - 1
+	return before >= log.StartOffset() && log.AfterCorruption(before) > before
 }
 
 // offsetBounds returns the log that may serve a query, the offset below which the caller may see records, and the high

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"math"
 
 	"tidemark/internal/storage/commitlog"
@@ -107,7 +108,19 @@ func (p *Partition) read(r ReadRequest) (result ReadResult, effect fetchEffect, 
 	if err != nil && movedToTier(log, r) { // the local segment was deleted after the check above
 		err = ErrMovedToTier
 	}
-	return result, effect, err
+	return result, effect, p.retriableIfRepairable(err)
+}
+
+// ErrAwaitingRepair wraps corruption in a partition that has other replicas. Clients get an error that they retry at
+// the same offset, which they do not for CORRUPT_MESSAGE.
+var ErrAwaitingRepair = errors.New("waiting for a repair from another replica")
+
+// retriableIfRepairable adds ErrAwaitingRepair to the error of a read, where it applies. The caller holds mu.
+func (p *Partition) retriableIfRepairable(err error) error {
+	if errors.Is(err, commitlog.ErrCorruptMessage) && len(p.state.Replicas) > 1 {
+		return fmt.Errorf("%w: %w", ErrAwaitingRepair, err)
+	}
+	return err
 }
 
 // movedToTier reports whether a follower asks for an offset between the log start and the local log start.
@@ -143,9 +156,9 @@ func (p *Partition) ReadableBytes(r ReadRequest, measure bool) (int64, error) {
 	case r.Offset < log.ActiveBaseOffset():
 		return math.MaxInt32, nil
 	}
-	slice, err := log.Read(r.Offset, commitlog.ReadOptions{MaxBytes: r.MaxBytes, UpTo: upTo})
+	slice, err := log.Read(r.Offset, commitlog.ReadOptions{MaxBytes: r.MaxBytes, UpTo: upTo, SizeOnly: true})
 	if err != nil {
-		return 0, err
+		return 0, p.retriableIfRepairable(err)
 	}
 	defer slice.Release()
 	return int64(slice.SizeBytes), nil

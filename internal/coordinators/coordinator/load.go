@@ -3,59 +3,80 @@ package coordinator
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"tidemark/internal/storage/batchlog"
 	"tidemark/record"
 )
 
+// loadBackoff is the time between attempts to read a batch that is corrupt or unreadable.
+const loadBackoff = 500 * time.Millisecond
+
 // load replays the log into the shard and starts accepting commands.
 //
-// A partition whose log cannot be read returns ErrLoading until the next election. Records that the shard does not
-// understand are skipped.
+// The partition returns ErrLoading until its whole log has been read. At a corrupt batch, the load waits for the
+// repair. Records that the shard does not understand are skipped.
 func (p *partition[S]) load() {
-	start := p.now()
-	records := 0
+	l := &loader[S]{p: p, name: fmt.Sprintf("%s-%d", p.o.Topic, p.env.partition), start: p.now()}
+	l.run()
+}
+
+// run starts or continues the load.
+func (l *loader[S]) run() {
+	p := l.p
 	offset, end, err := p.log.Bounds()
-	if err == nil {
-		records, err = p.replayLog(offset, end)
-	}
-	name := fmt.Sprintf("%s-%d", p.o.Topic, p.env.partition)
-	if err != nil && p.isUnloaded() {
-		return // errors are expected while the partition is unloaded
+	if l.resumable = false; err == nil {
+		l.next = max(l.next, offset)
+		err = l.replay(end)
 	}
 	if err != nil {
-		p.o.Logger.Error("coordinator cannot load its partition: check for corruption with tidemark log verify, "+
-			"and remove it with tidemark log repair", "partition", name, "epoch", p.env.epoch, "error", err)
+		l.fail(err)
 		return
 	}
 	p.activateAt(end, func() {
-		took := p.now().Sub(start)
-		p.o.Logger.Debug("coordinator loaded", "partition", name, "epoch", p.env.epoch, "records", records, "took", took)
+		took := p.now().Sub(l.start)
+		p.o.Logger.Debug("coordinator loaded", "partition", l.name, "epoch", p.env.epoch, "records", l.records, "took", took)
 		if p.o.Loaded != nil {
-			p.o.Loaded(p.env.partition, records, took)
+			p.o.Loaded(p.env.partition, l.records, took)
 		}
 	})
+}
+
+func (l *loader[S]) fail(err error) {
+	p := l.p
+	if p.isUnloaded() {
+		return // errors are expected while the partition is unloaded
+	}
+	if !l.reported || !l.resumable {
+		l.reported = true
+		p.o.Logger.Error("coordinator cannot load its partition until the log is repaired; without another replica, use "+
+			"tidemark log verify and tidemark log repair", "partition", l.name, "epoch", p.env.epoch, "error", err)
+	}
+	if l.resumable {
+		p.o.Timer(loadBackoff, func() { p.o.Go(l.run) })
+	}
 }
 
 // errUnloaded ends a load that is no longer needed.
 var errUnloaded = errors.New("partition was unloaded before loading finished")
 
-func (p *partition[S]) replayLog(offset, end int64) (records int, err error) {
-	l := loader[S]{p: p, next: offset}
+func (l *loader[S]) replay(end int64) (err error) {
+	p := l.p
 	var buf []byte
 	for l.next < end {
 		if p.isUnloaded() {
-			return l.records, errUnloaded
+			return errUnloaded
 		}
 		before := l.next
 		if buf, err = p.log.Read(buf[:0], l.next, p.o.LoadBytes); err != nil {
-			return l.records, err
+			l.resumable = true
+			return err
 		}
 		if err := l.batches(buf); err != nil {
-			return l.records, err
+			return err
 		}
 		if l.next == before {
-			return l.records, nil // compaction removed all remaining records
+			return nil // compaction removed all remaining records
 		}
 	}
 	if l.next > end { // the log has grown, or a base offset is corrupt (the CRC does not cover it)
@@ -63,7 +84,7 @@ func (p *partition[S]) replayLog(offset, end int64) (records int, err error) {
 			err = fmt.Errorf("a batch ends at offset %d, beyond the log end offset %d", l.next-1, end)
 		}
 	}
-	return l.records, err
+	return err
 }
 
 func (p *partition[S]) isUnloaded() bool {
@@ -77,12 +98,18 @@ type loader[S Shard] struct {
 	p       *partition[S]
 	next    int64 // next offset to replay
 	records int
+	name    string
+	start   time.Time
+
+	resumable bool // the last failure left the shard with exactly the batches before next
+	reported  bool // a failure was logged
 }
 
 // batches replays whole batches and ignores an incomplete one at the end.
 func (l *loader[S]) batches(data []byte) error {
 	for b, err := range batchlog.Split(data) {
 		if err != nil {
+			l.resumable = true
 			return fmt.Errorf("batch at offset %d: %w", l.next, err)
 		}
 		if b.LastOffset < l.next {
@@ -118,7 +145,7 @@ func (l *loader[S]) record(h record.Header, r *record.Record) {
 		one.ProducerID, one.ProducerEpoch = h.ProducerID, h.ProducerEpoch
 	}
 	if err := l.p.shard.Replay(one); err != nil {
-		l.p.o.Logger.Warn("skipping a record that the coordinator cannot replay", "partition",
-			fmt.Sprintf("%s-%d", l.p.o.Topic, l.p.env.partition), "offset", r.Offset, "error", err)
+		l.p.o.Logger.Warn("skipping a record that the coordinator cannot replay", "partition", l.name,
+			"offset", r.Offset, "error", err)
 	}
 }

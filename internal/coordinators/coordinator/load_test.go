@@ -67,6 +67,17 @@ func TestUnreadablePartitionNeverBecomesActive(t *testing.T) {
 	}
 }
 
+func TestLoadContinuesAfterARepair(t *testing.T) {
+	b := withRecords(t, "a", "b", "c")
+	b.log.batches[1][30] ^= 1
+	b.rt.Elect(0, 2, b.log)
+	b.pass(t, time.Minute)
+	b.expectRead(ErrLoading)
+	b.log.batches[1][30] ^= 1
+	b.pass(t, loadBackoff)
+	b.expect("0:a=1 1:b=1 2:c=1 loaded")
+}
+
 func TestLoadSkipsDeletedAndCompactedOffsets(t *testing.T) {
 	b := withRecords(t, "a", "b", "c", "d", "e")
 	b.log.start, b.log.batches = 1, [][]byte{b.log.batches[0], b.log.batches[1], b.log.batches[3]}

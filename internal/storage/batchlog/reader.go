@@ -77,6 +77,20 @@ func (r *Reader) Next() bool {
 	return true
 }
 
+// Peek returns the next header without checking it or moving, or false if the bytes there are not a header. It shares
+// its read with the following call of Next, and returns only I/O errors.
+func (r *Reader) Peek() (record.Header, bool, error) {
+	if r.sc.End() >= r.end {
+		return record.Header{}, false, nil
+	}
+	if err := r.sc.Prefetch(record.HeaderSize); err != nil {
+		return record.Header{}, false, err
+	}
+	ahead := r.sc // the header is in the buffer, so the copy does not change it
+	ok := ahead.Next()
+	return ahead.Header(), ok, IgnoreCorruption(ahead.Err())
+}
+
 // check returns an error if the batch that the scanner has just reached is invalid at its position.
 func (r *Reader) check(h *record.Header, pos int64) error {
 	if offsets := (OffsetRange{From: r.now.from, Limit: r.opts.Limit}); !offsets.Holds(h) {

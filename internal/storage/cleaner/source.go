@@ -13,6 +13,8 @@ import (
 // corruption nor mistake it for the end of the segment.
 type segmentReader struct {
 	batches batchlog.Reader
+	segment *segment.Segment
+	size    int64
 	name    string
 	next    int64 // the offset after the last good batch
 	entry   []byte
@@ -26,7 +28,8 @@ func (r *segmentReader) open(seg *segment.Segment, pos, limit int64) error {
 		return err
 	}
 	r.name, r.next, r.err = seg.LogName(), seg.BaseOffset(), nil
-	r.batches.Reset(seg.Log(), pos, size, batchlog.Options{Name: r.name, Base: seg.BaseOffset(), Limit: limit})
+	r.segment, r.size = seg, size
+	r.batches.Reset(seg.Log(), pos, size, batchlog.Options{Name: r.name, Base: seg.BaseOffset(), Limit: limit, Gaps: true})
 	return nil
 }
 
@@ -40,6 +43,10 @@ func (r *segmentReader) scan() bool {
 	}
 	if !record.ValidCRC(r.entry) {
 		r.batches.Reject(batchlog.WrongChecksum)
+		return false
+	}
+	if problem := r.segment.EpochProblem(r.batches.Header(), r.batches.Pos(), r.size); problem != "" {
+		r.batches.Reject(problem)
 		return false
 	}
 	r.next, _ = r.batches.NextOffset()

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 
@@ -11,19 +12,25 @@ import (
 	"tidemark/vfs"
 )
 
-// abortedForRead returns the aborted transactions for a read that starts at offset and ends at pos in segment i.
+// abortedForRead returns the aborted transactions for a read of a part of segment i that starts at offset.
 //
 // As in Kafka, the upper bound comes from the offset index, so the list may include transactions after the data.
-func (r *Reader) abortedForRead(v *logView, i int, offset, pos int64) ([]index.AbortedTxn, error) {
-	upper, ok, err := v.segments[i].UpperBound(pos)
+func (r *Reader) abortedForRead(v *logView, i int, offset int64, part *readPart) ([]index.AbortedTxn, error) {
+	upper, ok, err := v.segments[i].UpperBound(part.first.Pos + part.size)
 	if err != nil {
 		return nil, err
 	}
 	if !ok {
-		upper = v.end
-		if i+1 < len(v.segments) {
-			upper = v.segments[i+1].BaseOffset()
-		}
+		upper = v.nextOffset(i)
+	}
+	upper = max(upper, part.verified.Next) // the index entry may be corrupt
+	a := abortSearch{log: r, from: offset, to: upper, found: []index.AbortedTxn{}, peek: true}
+	if err := a.visitAll(v.segments[i:]); err != nil || !a.unchecked {
+		return a.found, err
+	}
+	noTxns := part.size == 0 || part.verified.Reader != nil && !part.verified.Transactional
+	if noTxns || r.confirmAborted(v, i, offset, cmp.Or(part.verified.Next, upper), a.found) {
+		return a.found, nil
 	}
 	return r.collectAborted(v.segments[i:], offset, upper)
 }
@@ -64,6 +71,9 @@ type abortSearch struct {
 	found    []index.AbortedTxn
 	done     bool // all transactions that began before the end of the range have ended
 
+	peek      bool // use large transaction indexes without checking them first
+	unchecked bool // such an index was used
+
 	// lastRemote is the last remote segment that was used. Downloading its producer snapshot costs one request, and may
 	// make all later requests unnecessary.
 	lastRemote *segment.Segment
@@ -95,12 +105,21 @@ func (a *abortSearch) visit(s *segment.Segment) error {
 	if a.done {
 		return nil
 	}
-	txns, done, err := s.CollectAborted(a.from, a.to)
+	txns, done, err := a.collect(s)
 	if err == nil && a.log.Tiered() && s.Deleted() {
 		return errGone // a deleted segment would appear to have no aborted transactions
 	}
 	a.found, a.done = append(a.found, txns...), done
 	return err
+}
+
+func (a *abortSearch) collect(s *segment.Segment) ([]index.AbortedTxn, bool, error) {
+	if !a.peek {
+		return s.CollectAborted(a.from, a.to)
+	}
+	txns, done, checked, err := s.PeekAborted(a.from, a.to)
+	a.unchecked = a.unchecked || !checked
+	return txns, done, err
 }
 
 func (a *abortSearch) checkSnapshot() error {

@@ -92,7 +92,7 @@ func IsAborted(h *record.Header, aborted []index.AbortedTxn) bool {
 	})
 }
 
-// Verify checks the checksum, as a consumer does. The log verifies a batch only once, so it misses later corruption.
+// Verify checks the checksum, as a consumer does. The log does not verify batches that were just appended.
 func (b *Batch) Verify() error {
 	if valid, err := b.scanner.ValidCRC(); valid || err != nil {
 		return err

@@ -5,15 +5,15 @@ import (
 	"io/fs"
 
 	"tidemark/internal/storage/segment"
-	"tidemark/vfs"
 )
 
 // maxCopyBytes limits copyOut, unless the reader needs a first batch that is larger.
 const maxCopyBytes = 16 << 10
 
 // copyOut reads a slice into memory, so that a slow client keeps no file open. It is used when descriptors are scarce,
-// because readers that pin all of them could wait for each other. To limit memory, it may return less than size.
-func (r *Reader) copyOut(out *Slice, s *segment.Segment, first segment.Location, size int64, minOneBatch bool) error {
+// because readers that pin all of them could wait for each other. To limit memory, it may return less than the part.
+func (p *readPart) copyOut(out *Slice, s *segment.Segment, minOneBatch bool) error {
+	first, size := p.first, p.size
 	if limit := int64(maxCopyBytes); size > limit {
 		if size = limit; first.SizeBytes > limit {
 			if !minOneBatch {
@@ -27,28 +27,41 @@ func (r *Reader) copyOut(out *Slice, s *segment.Segment, first segment.Location,
 		return err
 	}
 	defer s.Unpin()
+	if p.verified.Reader != nil {
+		f = verifiedFile{StableReader: p.verified.Reader}
+	}
 	own := Slice{File: f, Pos: first.Pos, SizeBytes: int(size), SegmentBase: out.SegmentBase}
 	content, err := own.Bytes()
 	if err != nil {
 		return err
 	}
 	out.FirstBatchIncomplete = size < first.SizeBytes
-	out.File, out.Pos, out.SizeBytes = memoryRange{bytes.NewReader(content), first.Pos}, first.Pos, int(size)
+	out.File = memoryRange{content: bytes.NewReader(content), from: first.Pos}
+	out.Pos, out.SizeBytes = first.Pos, int(size)
 	return nil
 }
 
 // memoryRange is a read-only copy of a part of a file, addressed by the positions in that file.
 type memoryRange struct {
+	readOnlyFile
 	content *bytes.Reader
 	from    int64
 }
 
 func (c memoryRange) ReadAt(p []byte, pos int64) (int, error) { return c.content.ReadAt(p, pos-c.from) }
-func (c memoryRange) WriteAt([]byte, int64) (int, error)      { return 0, fs.ErrPermission }
-func (c memoryRange) Close() error                            { return nil }
-func (c memoryRange) Stat() (fs.FileInfo, error)              { return nil, fs.ErrInvalid }
-func (c memoryRange) Truncate(int64) error                    { return fs.ErrPermission }
-func (c memoryRange) Sync() error                             { return nil }
-func (c memoryRange) Fd() (fd uintptr, ok bool)               { return 0, false }
 
-var _ vfs.File = memoryRange{}
+// verifiedFile presents verified bytes as a file. It has no descriptor, because sendfile would read the disk again.
+type verifiedFile struct {
+	readOnlyFile
+	*segment.StableReader
+}
+
+// readOnlyFile has the methods of vfs.File other than ReadAt.
+type readOnlyFile struct{}
+
+func (readOnlyFile) WriteAt([]byte, int64) (int, error) { return 0, fs.ErrPermission }
+func (readOnlyFile) Close() error                       { return nil }
+func (readOnlyFile) Stat() (fs.FileInfo, error)         { return nil, fs.ErrInvalid }
+func (readOnlyFile) Truncate(int64) error               { return fs.ErrPermission }
+func (readOnlyFile) Sync() error                        { return nil }
+func (readOnlyFile) Fd() (fd uintptr, ok bool)          { return 0, false }

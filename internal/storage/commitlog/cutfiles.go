@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"syscall"
 
 	"tidemark/internal/storage/segment"
 )
@@ -26,6 +27,10 @@ func (l *Log) dropZeros(s *segment.Segment, r segment.RecoveryResult) (zeros boo
 // saveAndTruncateTail moves the bytes after the last good batch of a segment to a cut-* file, which preserves them for
 // the operator.
 func (l *Log) saveAndTruncateTail(s *segment.Segment, r segment.RecoveryResult) error {
+	if !l.o.refetches() && s.Unreadable(r.SizeBytes, r.SizeBytes+r.TailBytes) {
+		// There is no other copy, and the disk may read these bytes again.
+		return &fs.PathError{Op: "read", Path: s.LogName(), Err: syscall.EIO}
+	}
 	if zeros, err := l.dropZeros(s, r); zeros || err != nil {
 		return err
 	}

@@ -33,6 +33,7 @@ type testLog struct {
 	listed        bool // the checkpoint has a line for start
 	tier          RemoteLogSource
 	replicated    bool
+	buildIndexes  func(task func())
 	point         int64 // recovery point in the checkpoint
 	highWatermark int64 // in the checkpoint
 	many          int   // so many files are synced by one sync of all; 0: none are
@@ -105,6 +106,7 @@ func (w *testLog) open() error {
 		Save:  func() { w.point = w.log.RecoveryPoint() },
 		Files: filecache.New(w.fs, 4), Pages: index.NewCache(64 << 10),
 		After: func(_ time.Duration, task func()) { w.later = append(w.later, task) }, Logger: w.logger,
+		BuildIndexes: w.buildIndexes,
 	})
 	if err != nil {
 		return err

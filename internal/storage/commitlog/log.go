@@ -85,6 +85,9 @@ func newLog(o Options) *Log {
 	l := new(Log)
 	l.init(o)
 	l.afterRead, l.env.Corrupted = l.noticeCorruption, l.notifyCorruption
+	if o.BuildIndexes != nil {
+		l.env.BuildLater = l.buildLater
+	}
 	l.verifyTransactions.Store(o.VerifyTransactions)
 	l.firstUnstable.Store(-1)
 	l.truncatedTo.Store(math.MaxInt64)

@@ -40,6 +40,7 @@ func open(o Options) (*Log, error) {
 		return nil, fmt.Errorf("open log %s: %w", l.name, err)
 	}
 	l.opening.segments = nil
+	l.buildMissingIndexes()
 	return l, nil
 }
 
@@ -62,6 +63,9 @@ func (l *Log) load() error {
 	}
 	if l.epochs, err = l.openEpochs(found); err != nil {
 		return err
+	}
+	if !l.o.Gapless {
+		l.env.EpochAt = l.EpochAt
 	}
 	known := l.evidenceAtOpen(found)
 	l.opening.knownEnd = l.knownEnd(&known)

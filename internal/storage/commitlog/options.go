@@ -60,8 +60,6 @@ type Options struct {
 
 	Files *filecache.Cache // limits open descriptors; if nil, the log creates its own
 	Pages *index.Cache     // caches index pages; if nil, the log creates its own
-	// SummaryBudget limits the time that lookups spend on building timestamp summaries; if nil, the log creates its own.
-	SummaryBudget *segment.SummaryBudget
 
 	// SyncAll syncs the whole file system. Its cost depends on all dirty data there, so it is used only when at least
 	// SyncAllMinFiles files need a sync. If it is nil, every file is synced separately.
@@ -74,6 +72,9 @@ type Options struct {
 	// Background runs a task, such as the flush after a roll, on another goroutine. It must not run the task inline. If
 	// it is nil, the task runs before the call that caused it returns.
 	Background func(task func())
+	// BuildIndexes runs a task that reads a whole segment, later and on another goroutine. If it is nil, the read or
+	// lookup that needs an index check or a timestamp summary does that work itself.
+	BuildIndexes func(task func())
 	// After runs a task after a delay. The log uses it to remove *.deleted files. If it is nil, there is no delay.
 	After func(delay time.Duration, task func())
 	// Failed, if set, is called once with the first I/O error of an append, flush, roll or truncation. The log is

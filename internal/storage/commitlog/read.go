@@ -32,6 +32,8 @@ type ReadOptions struct {
 	UpTo int64
 	// With ReadCommitted, the read also collects the aborted transactions. The caller must still set UpTo.
 	Isolation Isolation
+	// SizeOnly skips the verification, for a caller that does not use the bytes.
+	SizeOnly bool
 }
 
 // Slice is a byte range in a segment. It starts with a batch, and its last batch may be incomplete. It stays valid
@@ -47,7 +49,8 @@ type Slice struct {
 	// nil for ReadUncommitted and never nil for ReadCommitted.
 	AbortedTxns []index.AbortedTxn
 
-	segment *segment.Segment
+	segment  *segment.Segment
+	verified *segment.StableReader // nil if File is the segment's own file
 }
 
 // Release drops the reference on the segment. It may be called more than once.
@@ -55,9 +58,10 @@ func (s *Slice) Release() {
 	if s.segment == nil {
 		return
 	}
+	s.verified.Release()
 	s.segment.Unpin()
 	s.segment.Release()
-	s.segment, s.File = nil, nil
+	s.segment, s.verified, s.File = nil, nil, nil
 }
 
 // AppendTo reads the bytes and appends them to dst.
@@ -81,7 +85,7 @@ func (s *Slice) Bytes() ([]byte, error) { return s.AppendTo(nil) }
 
 // Read returns the batches that start with the one holding offset, or with the next one if compaction left a gap. The
 // range ends at the end of the segment, at UpTo, or at MaxBytes, which may be inside a batch. The caller sends or reads
-// the Slice and then releases it.
+// the Slice and then releases it. Every call verifies the batches, unless they were just appended.
 //
 // An offset outside [log start offset, log end offset] gives an *[OffsetOutOfRangeError]. Any other offset at or above
 // UpTo gives an empty slice. If the batch at offset is corrupt, the error wraps [ErrCorruptMessage] and a
@@ -138,8 +142,10 @@ func (r *Reader) readSegment(v *logView, i int, offset, upTo int64, o ReadOption
 	if !r.acquire(v, s) {
 		return out, false, errGone
 	}
+	var part readPart
 	defer func() {
 		if out.segment == nil {
+			part.verified.Reader.Release()
 			s.Release()
 		}
 	}()
@@ -147,7 +153,10 @@ func (r *Reader) readSegment(v *logView, i int, offset, upTo int64, o ReadOption
 	if err != nil {
 		return out, false, err
 	}
-	part, err := r.findIn(v, i, offset, upTo, end, o)
+	if err := s.RetryUnreadable(); err != nil {
+		return out, false, err
+	}
+	part, err = r.findIn(v, i, offset, upTo, end, o)
 	at, size := part.first, part.size
 	if err != nil || at.SizeBytes == 0 {
 		return out, false, err
@@ -159,7 +168,7 @@ func (r *Reader) readSegment(v *logView, i int, offset, upTo int64, o ReadOption
 		return out, err == nil, err
 	}
 	if o.Isolation == ReadCommitted {
-		if out.AbortedTxns, err = r.abortedForRead(v, i, offset, at.Pos+size); err != nil {
+		if out.AbortedTxns, err = r.abortedForRead(v, i, offset, &part); err != nil {
 			return out, false, err
 		}
 	}
@@ -167,11 +176,14 @@ func (r *Reader) readSegment(v *logView, i int, offset, upTo int64, o ReadOption
 		return out, true, nil
 	}
 	if r.o.Files.Crowded() {
-		err = r.copyOut(&out, s, at, size, o.MinOneBatch)
+		err = part.copyOut(&out, s, o.MinOneBatch)
 		return out, true, err
 	}
 	if out.File, err = s.Pin(); err != nil {
 		return out, false, err
+	}
+	if out.verified = part.verified.Reader; out.verified != nil {
+		out.File = verifiedFile{StableReader: out.verified}
 	}
 	out.Pos, out.SizeBytes, out.segment = at.Pos, int(size), s
 	out.FirstBatchIncomplete = size < at.SizeBytes
@@ -180,30 +192,31 @@ func (r *Reader) readSegment(v *logView, i int, offset, upTo int64, o ReadOption
 
 // readPart is the part of a segment that a read returns.
 type readPart struct {
-	first  segment.Location    // zero if there is no batch to read
-	size   int64               // number of visible, verified bytes starting at first.Pos
-	loaded segment.LoadedRange // the downloaded bytes, if the segment is remote
+	first    segment.Location      // zero if there is no batch to read
+	size     int64                 // number of visible, verified bytes starting at first.Pos
+	loaded   segment.LoadedRange   // the downloaded bytes, if the segment is remote
+	verified segment.VerifiedRange // set if the segment is local
 }
 
 func (p *readPart) inMemory(base int64, o ReadOptions) Slice {
 	out := emptySlice(o)
 	if out.SegmentBase = base; p.size > 0 {
-		out.File = memoryRange{bytes.NewReader(p.loaded.Bytes), p.first.Pos}
+		out.File = memoryRange{content: bytes.NewReader(p.loaded.Bytes), from: p.first.Pos}
 		out.Pos, out.SizeBytes, out.FirstBatchIncomplete = p.first.Pos, int(p.size), p.size < p.first.SizeBytes
 	}
 	return out
 }
 
 // verify shortens the part so that it ends before the first corruption.
-func (p *readPart) verify(s *segment.Segment, end int64) (err error) {
+func (p *readPart) verify(s *segment.Segment, end, next int64) (err error) {
 	pos := p.first.Pos
 	if s.IsRemote() {
 		p.loaded, err = s.Load(p.first, pos+p.size, end)
 		p.size = int64(len(p.loaded.Bytes))
 		return err
 	}
-	good, err := s.Verify(pos, pos+p.size, end)
-	p.size = good - pos
+	p.verified, err = s.Read(pos, pos+p.size, end, next)
+	p.size = p.verified.End - pos
 	return err
 }
 
@@ -219,14 +232,20 @@ func (r *Reader) findIn(v *logView, i int, offset, upTo, end int64, o ReadOption
 		if err != nil {
 			return readPart{}, err
 		}
+		if at.LastOffset >= v.end && !s.IsRemote() {
+			visible = end // the base offset is corrupt, which verify must see
+		}
 		part := readPart{first: at, size: int64(max(o.MaxBytes, 0))}
 		if o.MinOneBatch {
 			part.size = max(part.size, at.SizeBytes)
 		}
-		if part.size = max(min(part.size, visible-at.Pos), 0); part.size == 0 {
+		if part.size = max(min(part.size, visible-at.Pos), 0); part.size == 0 || o.SizeOnly {
 			return part, nil
 		}
-		if err := part.verify(s, end); err != nil || part.size > 0 {
+		if !s.IsRemote() && r.o.Files.Crowded() {
+			part.size = min(part.size, max(maxCopyBytes, at.SizeBytes)) // copyOut returns no more
+		}
+		if err := part.verify(s, end, v.nextOffset(i)); err != nil || part.size > 0 {
 			return part, err
 		}
 		if at.Pos == bad {
@@ -234,7 +253,7 @@ func (r *Reader) findIn(v *logView, i int, offset, upTo, end int64, o ReadOption
 				File: s.LogName(), Pos: at.Pos, Offset: at.BaseOffset, Reason: "the batch cannot be read",
 			})
 		}
-		bad = at.Pos // Verify has recorded the corruption, so the next Find takes it into account
+		bad = at.Pos // verify has recorded the corruption, so the next Find takes it into account
 	}
 }
 

@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
 	"sync/atomic"
@@ -61,9 +60,7 @@ func (r *Reader) init(o Options) {
 		Files: o.Files, Pages: o.Pages, Logger: o.Logger, Clock: o.Clock, Metrics: &o.Metrics.Segment,
 		MaxDecompressedBytes: o.MaxDecompressedBytes, Memory: o.Memory, TimeStepsMinBytes: o.TimeStepsMinBytes,
 		Aborted: r.abortedIn, OpenTxns: r.openTxnsBefore, Seal: r.seals.take, Offline: r.offline,
-	}
-	if !r.offline {
-		r.env.SummaryBudget = cmp.Or(o.SummaryBudget, new(segment.SummaryBudget))
+		EagerSummaries: !r.offline,
 	}
 	r.env.SetDir(o.Dir)
 }

@@ -154,7 +154,10 @@ func (l *Log) rereadDue(s *segment.Segment) bool {
 // Reread checks a whole segment again after the caller has found corruption in it, so that [segment.Segment.Corruption]
 // is complete. It calls pace with the size of each step and stops if pace fails. Other errors are I/O errors.
 func (l *Log) Reread(s *segment.Segment, pace func(bytes int) error) error {
-	r := s.Recheck()
+	return l.finishRecheck(s.Recheck(), pace)
+}
+
+func (l *Log) finishRecheck(r *segment.Recheck, pace func(bytes int) error) error {
 	for whole := false; !whole; {
 		n, done, err := r.Step(rereadStep)
 		if err == nil {
@@ -165,7 +168,7 @@ func (l *Log) Reread(s *segment.Segment, pace func(bytes int) error) error {
 		}
 		whole = done
 	}
-	l.reseal(s)
+	l.reseal(r.Segment())
 	return nil
 }
 

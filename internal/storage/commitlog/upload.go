@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,9 +27,6 @@ type Upload struct {
 	Snapshot                    []byte            // the producer snapshot at Next
 	EpochFile                   []byte            // the leader epochs below Next, as in leader-epoch-checkpoint
 
-	// Corruption lists the corrupt ranges found in the segment. A warning has already been logged.
-	Corruption []segment.Corruption
-
 	log        *Log
 	generation uint64
 	release    func()
@@ -42,7 +40,8 @@ var ErrNoEpoch = errors.New("its records have no leader epoch, as in a format be
 // returns nil if there is none or the segment ends above lastStable. It reads the whole segment, unless ctx is
 // canceled. The caller holds no lock, and must call [Upload.Release].
 //
-// The error is [ErrNoEpoch], [ErrClosed], the context's error, or an I/O error.
+// The error is [ErrNoEpoch], [ErrClosed], the context's error, or an I/O error. It wraps [ErrCorruptMessage] until a
+// corrupt segment is repaired, because the upload would replace the intact copies of all replicas.
 func (l *Log) NextUpload(ctx context.Context, from, lastStable int64) (*Upload, error) {
 	for {
 		if l.closed.Load() {
@@ -61,10 +60,6 @@ func (l *Log) NextUpload(ctx context.Context, from, lastStable int64) (*Upload, 
 		if err != nil {
 			u.Release()
 			return nil, fmt.Errorf("prepare segment %020d of %s for remote storage: %w", u.Base, l.name, closedError(err))
-		}
-		if len(u.Corruption) > 0 {
-			l.o.Logger.Warn("uploading a corrupt segment to remote storage, because it would otherwise block all later "+
-				"uploads", "segment", u.Base, "first_offset", u.Corruption[0].From, "places", len(u.Corruption))
 		}
 		return u, nil
 	}
@@ -87,8 +82,9 @@ func (l *Log) prepareUpload(ctx context.Context, v *logView, i int) (*Upload, er
 	u.EpochFile = checkpoint.FormatEpochs(checkpoint.EpochsIn(all, -1, u.Next))
 	// After a power loss, the log must not end below its remote segments and reuse their offsets.
 	err := l.flushTo(u.Next, false)
+	var verified *segment.StableReader
 	if err == nil {
-		err = l.checkForUpload(ctx, v, s)
+		verified, err = l.checkForUpload(ctx, v, s)
 	}
 	if err == nil {
 		u.Snapshot, err = l.snapshotBefore(v, i+1)
@@ -96,35 +92,54 @@ func (l *Log) prepareUpload(ctx context.Context, v *logView, i int) (*Upload, er
 	if err != nil {
 		return u, err
 	}
-	return u, u.open(s)
+	return u, u.open(s, verified)
 }
 
 // checkedUpload identifies the segment that was last checked for an upload.
 type checkedUpload struct {
-	base       int64
+	segment    *segment.Segment
 	generation uint64
+	verified   *segment.StableReader
 }
 
 // checkForUpload verifies a segment and its indexes even if they were verified before: readers of remote storage trust
 // the indexes, and the files may have been corrupted since. Retries of the same upload do not repeat the check.
-func (l *Log) checkForUpload(ctx context.Context, v *logView, s *segment.Segment) error {
-	this := checkedUpload{s.BaseOffset(), v.generation}
-	if last := l.checkedUpload.Load(); last != nil && *last == this {
-		return ctx.Err()
-	}
+// The returned reader fails if the log changes on disk afterwards.
+func (l *Log) checkForUpload(ctx context.Context, v *logView, s *segment.Segment) (*segment.StableReader, error) {
 	if _, err := s.LargestTimestamp(); err != nil { // loads the verification record, which lists the known corruption
-		return err
+		return nil, err
+	}
+	if err := cmp.Or(s.RetryUnreadable(), corruptionError(s)); err != nil {
+		return nil, err
+	}
+	last := l.checkedUpload.Load()
+	if last != nil && last.segment == s && last.generation == v.generation && !last.verified.Changed() {
+		return last.verified, ctx.Err()
+	}
+	size, err := s.Size()
+	if err != nil {
+		return nil, err
 	}
 	defer l.afterRead()
-	if err := l.Reread(s, func(int) error { return ctx.Err() }); err != nil {
-		return err
+	check := s.Recheck()
+	verified := check.Reader(size)
+	if err := cmp.Or(l.finishRecheck(check, func(int) error { return ctx.Err() }), corruptionError(s)); err != nil {
+		return nil, err
 	}
-	l.checkedUpload.Store(&this)
+	l.checkedUpload.Store(&checkedUpload{s, v.generation, verified})
+	return verified, nil
+}
+
+// corruptionError returns the first known corruption of a segment, or nil.
+func corruptionError(s *segment.Segment) error {
+	if known := s.Corruption(); len(known) > 0 {
+		return wrapCorruption(known[0].Err)
+	}
 	return nil
 }
 
 // open keeps the .log file open, because the partition directory may be renamed or removed during the copy.
-func (u *Upload) open(s *segment.Segment) error {
+func (u *Upload) open(s *segment.Segment, verified *segment.StableReader) error {
 	size, err := s.Size()
 	if err != nil {
 		return err
@@ -136,15 +151,15 @@ func (u *Upload) open(s *segment.Segment) error {
 	if err != nil {
 		return err
 	}
-	file, err := s.Pin()
-	if err != nil {
+	if _, err := s.Pin(); err != nil {
 		return err
 	}
 	u.release = sync.OnceFunc(func() {
+		verified.Release()
 		s.Unpin()
 		s.Release()
 	})
-	u.Log, u.Corruption = io.NewSectionReader(file, 0, size), s.Corruption()
+	u.Log = io.NewSectionReader(verified, 0, size)
 	u.OffsetIndex, u.TimeIndex = section(indexes.Offsets), section(indexes.Times)
 	if len(indexes.Txns) > 0 {
 		u.TxnIndex = section(indexes.Txns)

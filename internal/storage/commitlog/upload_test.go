@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"slices"
-	"strings"
 	"testing"
 
 	"tidemark/internal/storage/checkpoint"
@@ -109,18 +107,19 @@ func TestUploadHasRightIndexes(t *testing.T) {
 	}
 }
 
-func TestCorruptSegmentIsUploadedWithAWarning(t *testing.T) {
+func TestCorruptSegmentIsNotUploaded(t *testing.T) {
 	w := fourEpochs(t)
-	var logged bytes.Buffer
-	w.restart(func() {
-		w.logger = slog.New(slog.NewTextHandler(&logged, nil))
-		w.flipByte(3, layout.Log, len(w.history[3])+100)
-	})
 	u := w.nextUpload(3)
+	u.Release()
+	must.Succeed(t, w.mem.FlipBit(testDir+"/"+layout.FileName(3, layout.Log), int64(len(w.history[3])+100), 0))
+	u = w.nextUpload(3) // a retry does not repeat the check
 	defer u.Release()
-	if len(u.Corruption) != 1 || u.Corruption[0].From != 4 || u.Log.Size() != int64(3*len(w.history[3])) ||
-		!strings.Contains(logged.String(), "uploading a corrupt segment") {
-		t.Errorf("damage %v, %d bytes, log:\n%s", u.Corruption, u.Log.Size(), &logged)
+	if _, err := io.ReadAll(u.Log); err == nil {
+		t.Error("the upload read bytes that had changed since the check")
+	}
+	_, err := w.log.NextUpload(t.Context(), 3, w.log.EndOffset())
+	if found := w.log.CorruptRanges(); !errors.Is(err, ErrCorruptMessage) || len(found) != 1 || found[0].From != 4 {
+		t.Errorf("error %v, corruption %v", err, found)
 	}
 }
 

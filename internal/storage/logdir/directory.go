@@ -28,6 +28,7 @@ type directory struct {
 	device      uint64    // device number of the file system; 0 if unknown
 	meta        checkpoint.MetaProperties
 	formatted   bool
+	indexBuilds indexBuilds
 	identityErr error // set if meta.properties is missing or invalid in a directory with data; see Manager.RestoreID
 	failure     error // guarded by Manager.mu; why the directory is offline
 	// retry means that the directory may come online later, because it failed before any of its partitions had a role.

@@ -215,7 +215,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 		Save:                   func() { m.saveOffsets(d) },
 		Tier:                   m.opts.Tier,
 		Metrics:                m.opts.Metrics,
-		SummaryBudget:          &m.summaryBudget,
+		BuildIndexes:           func(task func()) { d.indexBuilds.add(m.opts.Scheduler, task) },
 		Memory:                 m.opts.Memory,
 		ProducerIDExpirationMs: settings.ProducerIDExpirationMs,
 		VerifyTransactions:     settings.VerifyTransactions,

@@ -13,14 +13,12 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
 
 // Manager manages the log directories of one node.
 type Manager struct {
-	opts          Options
-	summaryBudget segment.SummaryBudget // memory limit for the timestamp summaries of all logs
+	opts Options
 
 	mu       locks.RWMutex // guards opts.Settings too
 	dirs     []*directory  // in the order of log.dirs; replaced as a whole when one comes back

@@ -55,6 +55,7 @@ func (s *Segment) Activate(next int64) error {
 		return err
 	}
 	s.check.inheritedSize.Store(size)
+	s.check.inheritedEnd.Store(next)
 	s.writer.indexedTo, s.writer.nextOffset = size, next
 	s.active.Store(true)
 	s.setVerifiedFrom(size)
@@ -100,6 +101,7 @@ func (s *Segment) Write(batches []byte, firstTs int64) (pos int64, err error) {
 	if pos == 0 {
 		s.writer.firstTs, s.writer.firstTsKnown = firstTs, true
 	}
+	s.fresh.noteAppend(pos, s.env.Clock())
 	s.size.Store(pos + int64(len(batches)))
 	return pos, nil
 }

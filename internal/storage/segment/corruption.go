@@ -77,6 +77,9 @@ func (s *Segment) lostError(offset int64) error {
 
 // recordCorruption adds corruption to the list. If it is new, it is also counted and logged.
 func (s *Segment) recordCorruption(d Corruption) {
+	if s.Unreadable(d.Pos, d.End) {
+		d.Err = &record.CorruptError{File: d.Err.File, Pos: d.Pos, Offset: d.From, Reason: reasonUnreadable}
+	}
 	s.corruption.mu.Lock()
 	defer s.corruption.mu.Unlock()
 	old := s.knownCorruption()
@@ -112,8 +115,12 @@ func (s *Segment) recordCorruption(d Corruption) {
 
 // dropCorruption forgets corruption that reaches past pos, where the log was truncated.
 func (s *Segment) dropCorruption(pos int64) {
+	s.forgetCorruption(func(d Corruption) bool { return d.End > pos })
+}
+
+func (s *Segment) forgetCorruption(matches func(Corruption) bool) {
 	s.corruption.mu.Lock()
 	defer s.corruption.mu.Unlock()
-	list := slices.DeleteFunc(slices.Clone(s.knownCorruption()), func(d Corruption) bool { return d.End > pos })
+	list := slices.DeleteFunc(slices.Clone(s.knownCorruption()), matches)
 	s.corruption.list.Store(&list)
 }

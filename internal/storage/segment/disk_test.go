@@ -69,7 +69,7 @@ func (d *disk) create(t testing.TB) *Segment {
 // open opens the segment as a new process does.
 func (d *disk) open() *Segment {
 	env := d.env()
-	env.SummaryBudget = new(SummaryBudget)
+	env.EagerSummaries = true
 	return Open(env, 100, diskConfig, presentFiles(env, 100))
 }
 

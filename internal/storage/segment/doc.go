@@ -12,9 +12,8 @@
 // effect. There the lookup uses the timestamp summary, a third index that Kafka does not have; see package summary.
 //
 // Appends keep the summary up to date, and it is stored in a file (summary_file.go). A segment without one, such as a
-// segment written by Kafka, gets it from the background scrub or from the first lookup that hits a gap, which reads all
-// batch headers (summary_build.go). Until then, and while the [SummaryBudget] is exhausted, the scan continues as in
-// Kafka.
+// segment written by Kafka, gets it from the scrub, or in the background after a lookup has hit a gap
+// (summary_build.go, background.go). Until then, the scan continues as in Kafka.
 //
 // # Checks
 //
@@ -30,15 +29,15 @@
 //	txnsChecked   the transaction index is right too: enough for read_committed
 //	compared      every entry is right, so lookups confirm nothing
 //
-// The first lookup takes a segment of up to 64 MiB straight to compared, and a larger one to usable. If any check
-// fails, the indexes are rebuilt from the log, and the level is compared (index_*.go, txnindex_*.go).
+// The first lookup takes a small segment straight to compared, and a larger one to usable. If any check fails, the
+// indexes are rebuilt from the log, and the level is compared (index_*.go, txnindex_*.go).
 //
-// The second is which parts of the log are verified. The checksums of a range of batches are verified when it is first
-// fetched (verified.go). Corrupt bytes stay in the file, are reported once, and are skipped by every scan
-// (corruption.go, scan.go).
+// The second is which parts of the log are corrupt. Every read verifies its batches (read.go, epoch.go), unless they
+// were just appended (fresh.go). Corrupt and unreadable bytes stay in the file, are reported once, and are skipped by
+// every scan (corruption.go, unreadable.go, scan.go).
 //
 // A background scrub completes both checks for inactive segments (scrub.go). Its result is stored as a [Seal]
-// (verification record), so that the next run begins with a verified log and a level of at least txnsChecked.
+// (verification record), so that the next run knows the corruption and has a level of at least txnsChecked.
 //
 // # Remote segments
 //

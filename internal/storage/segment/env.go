@@ -26,9 +26,14 @@ type Env struct {
 	// TimeStepsMinBytes is the size of the smallest batch that gets an in-memory time index ([timeSteps]); 0 means 16 KiB.
 	// For a compressed batch, which costs more to read, an eighth of that size is enough.
 	TimeStepsMinBytes int32
-	// SummaryBudget limits how often a lookup builds a missing timestamp summary. If it is nil, a lookup does so only once
-	// scans have cost as much, which suits a tool that does a single lookup.
-	SummaryBudget *SummaryBudget
+	// BuildLater, if not nil, has [Segment.BuildIndexes] called in the background. Lookups then neither compare large
+	// indexes with the log nor build timestamp summaries. It must not block.
+	BuildLater func(s *Segment)
+	// EagerSummaries makes the first lookup that needs a timestamp summary build it, if BuildLater is nil. Otherwise a
+	// lookup does so only once scans have cost as much, which suits a tool that does a single lookup.
+	EagerSummaries bool
+	// EpochAt, if not nil, returns the leader epoch of an offset according to the epoch cache, or -1.
+	EpochAt func(offset int64) int32
 	// Offline means that there is no writer.
 	Offline bool
 	// Aborted returns the aborted transactions that end in s, given a function that iterates over the batches of s. A
@@ -58,7 +63,7 @@ type Metrics struct {
 	SealsInvalid      atomic.Int64 // seals that no longer matched their segments
 	TimeStepSearches  atomic.Int64 // batches searched by their time steps: tidemark_lookup_marked_total
 	SummarySearches   atomic.Int64 // segments that a timestamp lookup searched by their summary
-	SummariesBuilt    atomic.Int64 // summaries that a lookup had to build first
+	SummariesBuilt    atomic.Int64 // summaries built because a lookup needed them
 }
 
 // Corruptions returns a counter that increases whenever a segment finds corruption.

@@ -2,7 +2,6 @@ package segment
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"sync/atomic"
@@ -129,9 +128,6 @@ func (s *Segment) path(suffix string) string {
 func (s *Segment) pathLocked(suffix string) string {
 	return s.env.join(layout.FileName(s.base, suffix) + s.disk.suffix)
 }
-
-// Log returns a reader of the .log file.
-func (s *Segment) Log() io.ReaderAt { return s.files().log }
 
 // LogName returns the current path of the .log file.
 func (s *Segment) LogName() string { return s.files().log.Name() }

@@ -22,9 +22,9 @@ const (
 	reasonRetained = "an older Kafka has indexed a compacted batch by its last record"
 )
 
-// isBadIndex reports whether err means that an index is corrupt or missing, which a rebuild fixes.
+// isBadIndex reports whether err means that an index is corrupt, missing or unreadable, which a rebuild fixes.
 func isBadIndex(err error) bool {
-	return errors.As(err, new(*index.CorruptError)) || errors.Is(err, fs.ErrNotExist)
+	return errors.As(err, new(*index.CorruptError)) || errors.Is(err, fs.ErrNotExist) || isUnreadable(err)
 }
 
 // rebuild writes the offset and time index from scratch, and marks them as fully trusted. It verifies every
@@ -37,6 +37,26 @@ func (s *Segment) rebuild(reason string) error {
 		return nil
 	}
 	return s.backend.rebuildLocked(reason)
+}
+
+// forceRebuild is like rebuild, but also rebuilds trusted indexes.
+func (s *Segment) forceRebuild(reason string) error {
+	s.check.mu.Lock()
+	defer s.check.mu.Unlock()
+	s.check.sealed.Store(false)
+	return s.backend.rebuildLocked(reason)
+}
+
+// searchIndex returns search(key). If the index has an unreadable sector, it rebuilds the indexes and searches again.
+func searchIndex[E any](s *Segment, search func(int64) (E, bool, error), key int64) (E, bool, error) {
+	e, ok, err := search(key)
+	if err == nil || !isUnreadable(err) || s.IsRemote() {
+		return e, ok, err
+	}
+	if err := s.forceRebuild(err.Error()); err != nil {
+		return e, false, err
+	}
+	return search(key)
 }
 
 func (s localSegment) rebuildLocked(reason string) error {

@@ -154,9 +154,9 @@ func TestRebuildInTheMiddleOfAnAppend(t *testing.T) {
 func TestLookupsWithoutASummary(t *testing.T) {
 	newHistory(t, 12).restart() // too small to get one
 	for _, interval := range []int64{500, 1 << 20} {
-		for _, summaryBudget := range []*SummaryBudget{nil, new(SummaryBudget)} {
+		for _, eager := range []bool{false, true} {
 			h := newHistory(t, 0)
-			h.s.cfg.IndexIntervalBytes, h.s.env.SummaryBudget = interval, summaryBudget
+			h.s.cfg.IndexIntervalBytes, h.s.env.EagerSummaries = interval, eager
 			h.append(40)
 			h.s.setSummary(nil)
 			// The summary that a reader builds must also cover the batches that it may not see yet.

@@ -34,8 +34,21 @@ func (s *Segment) Find(offset, end int64) (Location, bool, error) {
 	}
 	sc := s.scan(start.Pos, end, scanOptions{})
 	defer sc.close()
-	found := sc.seek(offset)
+	if err := sc.anchor(start); err != nil {
+		return Location{}, false, err
+	}
+	previous, found := sc.End(), false
+	for !found && sc.next() {
+		if found = sc.Header().LastOffset >= offset; !found {
+			previous = sc.Pos()
+		}
+	}
 	s.backend.noteScan(sc.Pos() - start.Pos)
+	if !s.IsRemote() && sc.Err() == nil && (!found || sc.Header().BaseOffset > offset) {
+		// No batch claims the offset. Either compaction removed it, or a header next to the gap is corrupt.
+		sc.restart(previous, scanOptions{checksums: true, gaps: true})
+		found = sc.seek(offset)
+	}
 	lost := s.lostError(offset) // the scan may have found new corruption
 	if !found {
 		return Location{}, false, cmp.Or(lost, sc.Err())
@@ -46,6 +59,24 @@ func (s *Segment) Find(offset, end int64) (Location, bool, error) {
 	}, true, lost
 }
 
+// anchor moves a new scanner from the index entry e to an earlier one, unless e matches its batch exactly. Either may
+// have been corrupted since they were compared, and only the preceding batch shows that a base offset is too low.
+func (sc *scanner) anchor(e index.OffsetEntry) (err error) {
+	for exact := true; e.Pos != 0 && !sc.s.IsRemote(); exact = false {
+		if e.Pos > 0 {
+			h, ok, err := sc.Peek()
+			if err != nil || ok && (h.LastOffset == e.Offset || !exact && h.LastOffset < e.Offset) {
+				return err
+			}
+		}
+		if e, _, err = sc.s.files().offsets.Lookup(e.Offset - 1); err != nil {
+			return err
+		}
+		sc.restart(e.Pos, sc.opts)
+	}
+	return nil
+}
+
 // offsetFloor returns the last offset index entry at or below offset, or the start of the segment. Unless the index is
 // fully trusted, it checks the entry against the log, and rebuilds the indexes if the entry is wrong.
 func (s *Segment) offsetFloor(offset, end int64) (index.OffsetEntry, error) {
@@ -54,11 +85,11 @@ func (s *Segment) offsetFloor(offset, end int64) (index.OffsetEntry, error) {
 			return index.OffsetEntry{Offset: b.From, Pos: b.Pos}, nil
 		}
 	}
-	if err := s.ensureTrust(usable); err != nil {
+	if err := s.ensureOffsetIndex(); err != nil {
 		return index.OffsetEntry{}, err
 	}
 	trusted := s.trusts(compared) // load this first: a concurrent rebuild does not fix an entry already read
-	e, ok, err := s.files().offsets.Lookup(offset)
+	e, ok, err := searchIndex(s, s.files().offsets.Lookup, offset)
 	if err != nil || !ok || trusted {
 		return e, err
 	}
@@ -87,7 +118,7 @@ func (s *Segment) blockOf(sum *summary.Summary, offset int64) (block summary.Blo
 // wrote one entry for several batches that were appended together, with the position of the first and the last offset
 // of the last.
 func (s localSegment) confirmOffsetEntry(e index.OffsetEntry, end int64) (problem string, err error) {
-	if e.Pos >= end {
+	if e.Pos >= end && e.Pos < s.size.Load() {
 		return "", nil // the caller reads nothing there
 	}
 	h, ok, err := s.headerAt(e.Pos, end)
@@ -102,11 +133,11 @@ func (s localSegment) confirmOffsetEntry(e index.OffsetEntry, end int64) (proble
 // If pos is exactly the position of the first entry, the result is the second entry, as in Kafka
 // (AbstractIndex.binarySearch).
 func (s *Segment) UpperBound(pos int64) (int64, bool, error) {
-	if err := s.ensureTrust(usable); err != nil {
+	if err := s.ensureOffsetIndex(); err != nil {
 		return 0, false, err
 	}
 	offsets := s.files().offsets
-	e, ok, err := offsets.LookupEnd(pos)
+	e, ok, err := searchIndex(s, offsets.LookupEnd, pos)
 	if err != nil || !ok || e.Pos != pos {
 		return e.Offset, ok, err
 	}

@@ -28,7 +28,7 @@ func (s *Segment) timeFloor(ts, from int64) (scanStart, error) {
 		return scanStart{}, err
 	}
 	trusted := s.trusts(compared) // load this first: a concurrent rebuild does not fix an entry already read
-	e, ok, err := s.files().times.Lookup(ts)
+	e, ok, err := searchIndex(s, s.files().times.Lookup, ts)
 	used := ok && e.Offset >= from
 	return scanStart{offset: max(e.Offset, from), entry: timeEntry{TimeEntry: e, unconfirmed: used && !trusted}}, err
 }
@@ -51,7 +51,7 @@ func (l *timeLookup) scanFrom(pos int64, entry timeEntry) error {
 	}
 
 	// Without a summary, the scan continues as it does in Kafka. Its cost counts toward building one.
-	r.stopAtGap = false
+	r.stopAtGap, sc.opts.whole = false, l.s.defersChecks()
 	err := l.scan(&sc, &r)
 	l.s.summary.scannedBytes.Add(sc.End() - pos)
 	return err

@@ -14,6 +14,7 @@ var readers = sync.Pool{New: func() any { return new(batchlog.Reader) }}
 // scanOptions configures a scanner. The zero value reads only headers and skips corruption.
 type scanOptions struct {
 	checksums, gaps  bool // see batchlog.Options
+	epochs           bool // check leader epochs; implied by checksums
 	noIndex          bool // the search after corruption must not use the offset index, which may be under construction
 	stopAtCorruption bool
 	pastClip         bool // continue past Segment.clip, the logical end of a remote segment
@@ -22,6 +23,7 @@ type scanOptions struct {
 	// caller decides how to handle it. A caller that holds writer.mu must set it, because recording the tail takes that
 	// lock.
 	mayBeTorn bool
+	log       *StableReader // if not nil, the scan reads the log through it
 }
 
 // scanner reads the good batches of a part of the log. It adds the segment's state to a batchlog.Reader: it jumps over
@@ -39,9 +41,19 @@ type scanner struct {
 
 // scan returns a scanner over the bytes [pos, end). A batch must begin at pos. The caller closes the scanner.
 func (s *Segment) scan(pos, end int64, o scanOptions) scanner {
-	r := readers.Get().(*batchlog.Reader)
-	r.Reset(s.files().log, pos, end, s.batchOptions(o))
-	return scanner{Reader: r, s: s, opts: o, end: end}
+	sc := scanner{Reader: readers.Get().(*batchlog.Reader), s: s, end: end}
+	sc.restart(pos, o)
+	return sc
+}
+
+// restart begins a new scan at pos, with the same end.
+func (sc *scanner) restart(pos int64, o scanOptions) {
+	log := sc.s.Log()
+	if o.log != nil {
+		log = o.log
+	}
+	*sc = scanner{Reader: sc.Reader, s: sc.s, opts: o, end: sc.end}
+	sc.Reset(log, pos, sc.end, sc.s.batchOptions(o))
 }
 
 func (s *Segment) batchOptions(o scanOptions) batchlog.Options {
@@ -68,7 +80,7 @@ func (sc *scanner) next() bool {
 			sc.done = true
 			break
 		}
-		if sc.Next() {
+		if sc.Next() && sc.checkEpoch() {
 			sc.done = !sc.opts.pastClip && sc.Header().LastOffset >= sc.s.clip
 			return !sc.done
 		}
@@ -222,7 +234,7 @@ func (s *Segment) firstOffset(h record.Header, pos, lowest int64) int64 {
 		return h.BaseOffset
 	}
 	var sc record.Scanner
-	sc.Reset(s.files().log, pos, pos+int64(h.SizeBytes))
+	sc.Reset(s.Log(), pos, pos+int64(h.SizeBytes))
 	if !sc.Next() {
 		return lowest
 	}
@@ -246,7 +258,7 @@ func (s *Segment) headerAt(pos, end int64) (record.Header, bool, error) {
 	if pos < 0 || pos >= end {
 		return record.Header{}, false, nil
 	}
-	h, err := batchlog.HeaderAt(s.files().log, pos, end)
+	h, err := batchlog.HeaderAt(s.Log(), pos, end)
 	if errors.Is(err, record.ErrShort) {
 		return h, false, nil
 	}

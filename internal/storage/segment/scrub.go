@@ -36,8 +36,9 @@ func (s *Segment) Scrub(budget int64) (read int64, done bool, err error) {
 // index. It is not safe for concurrent use.
 type Recheck struct {
 	s       *Segment
-	pos     int64 // where the next step begins
-	next    int64 // lowest offset that the batch at pos may have
+	pos     int64         // where the next step begins
+	next    int64         // lowest offset that the batch at pos may have
+	log     *StableReader // may be nil
 	indexes comparison
 	txns    *txnCheck
 	problem string           // the first problem of the offset or time index
@@ -50,6 +51,13 @@ const recheckCacheBytes = 64 << 10
 // Recheck starts a new check. [Recheck.Step] does the work.
 func (s *Segment) Recheck() *Recheck {
 	return &Recheck{s: s, next: s.base, indexes: comparison{s: s, largest: s.noLargest()}}
+}
+
+// Reader returns a reader for the bytes that the check will have verified. Call it before the first step, with the size
+// of the log.
+func (r *Recheck) Reader(size int64) *StableReader {
+	r.log = newStableReader(r.s.Log(), 0, size, false)
+	return r.log
 }
 
 // Segment returns the segment that is being checked.
@@ -115,7 +123,7 @@ func (r *Recheck) recordBadIndex(err error) error {
 
 // scan checks batches until one ends at or after upTo. ended is true if no batch is left.
 func (r *Recheck) scan(upTo, size int64) (ended bool, err error) {
-	sc := r.s.scan(r.pos, size, scanOptions{checksums: true, gaps: true})
+	sc := r.s.scan(r.pos, size, scanOptions{checksums: true, gaps: true, log: r.log})
 	defer sc.close()
 	sc.Expect(r.next)
 	for sc.next() {

@@ -137,6 +137,9 @@ func (s *Segment) sealMismatch(seal Seal) (string, error) {
 		return "the first or the last batch has changed", nil
 	}
 	sums, err := s.indexSums()
+	if isUnreadable(err) {
+		return err.Error(), nil
+	}
 	if err != nil {
 		return "", err
 	}
@@ -155,7 +158,7 @@ func (s *Segment) sealMismatch(seal Seal) (string, error) {
 // another replica. The fingerprint does not cover those bytes.
 func (s *Segment) isRepaired(d Corruption) (bool, error) {
 	var batches batchlog.Reader
-	batches.Reset(s.files().log, d.Pos, d.End, batchlog.Options{Base: d.From, Limit: d.To, Checksums: true})
+	batches.Reset(s.Log(), d.Pos, d.End, batchlog.Options{Base: d.From, Limit: d.To, Checksums: true})
 	return batches.Next(), batchlog.IgnoreCorruption(batches.Err())
 }
 
@@ -188,7 +191,7 @@ func (s *Segment) headerSum(pos, size int64) (uint32, error) {
 	if len(part) == 0 {
 		return 0, nil
 	}
-	if err := readFull(s.files().log, part, pos); err != nil {
+	if err := readFull(s.Log(), part, pos); err != nil {
 		return 0, err
 	}
 	return crc32.Checksum(part, castagnoli), nil

@@ -43,6 +43,7 @@ type Segment struct {
 	limit  atomic.Int64
 	active atomic.Bool // true from Create, Activate or Truncate until Finish
 
+	fresh           freshState
 	openTxn         atomic.Pointer[int64] // see OpenTxn
 	stepsGeneration atomic.Uint64         // cache key of this segment's [timeSteps] in env.Pages
 
@@ -58,6 +59,7 @@ type Segment struct {
 	largest    largestState
 	summary    summaryState
 	disk       diskState
+	unreadable unreadableState
 }
 
 func newSegment(env *Env, base int64, cfg Config) *Segment {

@@ -11,7 +11,7 @@ import (
 
 // A segment gets its timestamp summary from whatever reads or writes all of its batches anyway: the appends, a
 // recovery, a comparison or rebuild of the indexes, or the scrub (background verification). Only a lookup that hits a
-// gap in the time index reads the log for that purpose alone.
+// gap in the time index has the log read for that purpose alone.
 
 // continueSummary loads the summary, or builds one for a small log. It must run before each change to the log, because
 // the summary file no longer matches the log afterwards. The caller holds writer.mu.
@@ -140,25 +140,29 @@ func (s *Segment) smallestOf(sc *scanner) (int64, error) {
 }
 
 // summaryForLookup returns the summary for a lookup in the first end bytes that has hit a gap in the time index, or nil
-// if the lookup must scan. A missing summary is built if Env.SummaryBudget allows it, or once scans have cost as much
-// as a build.
+// if the lookup must scan.
 func (s *Segment) summaryForLookup(end int64) (*summary.Summary, error) {
 	if sum := s.loadSummary(); sum != nil || s.IsRemote() { // a build would download the whole log
 		return sum, nil
 	}
-	start := s.env.Clock()
-	if !s.env.SummaryBudget.permits(start) && s.summary.scannedBytes.Load() < end {
-		return nil, nil
+	switch {
+	case s.env.BuildLater != nil && end > inlineCheckBytes:
+		s.BuildLater()
+	case s.env.EagerSummaries || s.summary.scannedBytes.Load() >= end:
+		return s.buildSummary(end)
 	}
+	return nil, nil
+}
+
+// buildSummary builds a missing summary from the headers in the first end bytes, and of the batches appended since.
+func (s *Segment) buildSummary(end int64) (*summary.Summary, error) {
 	s.check.mu.Lock()
 	defer s.check.mu.Unlock()
 	if sum := s.loadSummary(); sum != nil || s.disk.replaced.Load() { // another lookup was here first
 		return sum, nil
 	}
 	sum := summary.New(s.base)
-	err := s.summarize(sum, 0, end, false)
-	s.env.SummaryBudget.spend(start, s.env.Clock())
-	if err != nil {
+	if err := s.summarize(sum, 0, end, false); err != nil {
 		return nil, err
 	}
 	s.summary.scannedBytes.Store(0)

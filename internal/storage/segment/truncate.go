@@ -14,6 +14,9 @@ var errReplaced = errors.New("the segment was replaced by a truncation")
 // TruncationPosition returns the position at which to truncate so that the log ends below offset. That is the start of
 // the first batch that reaches offset, the start of the corruption in which offset was lost, or else end.
 func (s *Segment) TruncationPosition(offset, end int64) (int64, error) {
+	if err := s.ensureTrust(usable); err != nil { // a truncation relies on the time index too
+		return 0, err
+	}
 	at, found, err := s.Find(offset, end)
 	if found && err == nil {
 		for _, d := range s.knownCorruption() {
@@ -43,6 +46,7 @@ func (s *Segment) Truncate(offset, pos int64) error {
 func (s *Segment) truncateFiles(offset, pos int64) error {
 	s.writer.mu.Lock()
 	defer s.writer.mu.Unlock()
+	s.check.inheritedSize.Store(s.inheritedBelow(pos))
 	if err := s.truncateIndexes(offset); err != nil {
 		return fmt.Errorf("truncate segment %020d: %w", s.base, err)
 	}
@@ -51,9 +55,16 @@ func (s *Segment) truncateFiles(offset, pos int64) error {
 	}
 	s.limit.Store(0)
 	s.check.sealed.Store(false) // the next roll must store a new verification record
-	s.check.inheritedSize.Store(min(s.check.inheritedSize.Load(), pos))
 	s.resetWriter(offset, pos)
 	return nil
+}
+
+// inheritedBelow returns the value of check.inheritedSize after a truncation at pos.
+func (s *Segment) inheritedBelow(pos int64) int64 {
+	if s.active.Load() {
+		return min(s.check.inheritedSize.Load(), pos)
+	}
+	return pos
 }
 
 // truncateIndexes drops the entries from offset on, and makes the segment active.
@@ -164,7 +175,8 @@ func (s *Segment) inherit(old *Segment, size int64) {
 	s.check.corruptionAtBuild = old.check.corruptionAtBuild
 	s.corruption.count.Store(old.corruption.count.Load())
 	s.size.Store(size)
-	s.check.inheritedSize.Store(min(old.check.inheritedSize.Load(), size))
+	s.check.inheritedSize.Store(old.inheritedBelow(size))
+	s.check.inheritedEnd.Store(old.check.inheritedEnd.Load())
 	list := slices.Clone(old.knownCorruption())
 	s.corruption.list.Store(&list)
 	s.dropCorruption(size)

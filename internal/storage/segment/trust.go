@@ -14,7 +14,7 @@ import (
 //	event                                                              level afterwards
 //	Open                                                               unchecked
 //	ensure(endsChecked)                                                endsChecked
-//	ensure(usable), log larger than fullCheckBytes                     usable
+//	ensure(usable), above fullCheckBytes or defersChecks               usable
 //	ensure(usable), smaller log                                        compared
 //	ensure(txnsChecked), log of any size                               compared
 //	first ensure, matching seal with TxnsUnchecked                     usable
@@ -41,8 +41,8 @@ const (
 	compared
 )
 
-// fullCheckBytes is the size of the largest log whose headers are all read before the first lookup. It limits the
-// delay of that lookup.
+// fullCheckBytes is the size of the largest log whose headers are all read before the first lookup, in a
+// process without background tasks. It limits the delay of that lookup.
 const fullCheckBytes = 64 << 20
 
 // checkState records how far the indexes were checked.
@@ -60,6 +60,11 @@ type checkState struct {
 	// inheritedSize is the length that an active segment had when it was activated. Only that part needs a check,
 	// because this process indexed the rest.
 	inheritedSize atomic.Int64
+	inheritedEnd  atomic.Int64 // the log end offset at that time, or 0
+
+	offsetEndValid atomic.Bool // see ensureOffsetIndex
+	txnOrderValid  atomic.Bool // see wroteTxnsFrom
+	scheduled      atomic.Bool // see BuildLater
 }
 
 func (s *Segment) trusts(t trustLevel) bool { return trustLevel(s.check.level.Load()) >= t }
@@ -104,9 +109,11 @@ func (s *Segment) ensureTrust(need trustLevel) error {
 	if err != nil {
 		return err
 	}
-	if need == usable && size > fullCheckBytes {
-		s.raiseTrust(usable)
-		return nil
+	if size > fullCheckBytes || s.defersChecks() {
+		s.raiseTrust(usable) // also keeps lookups from waiting for the comparison below
+		if need == usable {
+			return nil
+		}
 	}
 	problem, txnProblem, err := s.compare(size)
 	if err != nil {

@@ -60,6 +60,42 @@ func (s localSegment) collectAborted(from, to int64) (txns []index.AbortedTxn, d
 	if err := s.ensureTrust(txnsChecked); err != nil {
 		return nil, false, err
 	}
+	return s.readAborted(from, to)
+}
+
+// PeekAborted is like CollectAborted, but does not wait for the transaction index of a large segment to be compared
+// with the log. If checked is false, the caller must confirm the result.
+func (s *Segment) PeekAborted(from, to int64) (txns []index.AbortedTxn, done, checked bool, err error) {
+	if s.TxnsReady() || !s.defersChecks() {
+		txns, done, err = s.CollectAborted(from, to)
+		return txns, done, true, err
+	}
+	if !s.trusts(endsChecked) && s.check.mu.TryLock() {
+		err = s.trySeal()
+		s.check.mu.Unlock()
+		if err != nil {
+			return nil, false, false, err
+		}
+	}
+	checked = s.TxnsReady() // load this first: a concurrent rebuild does not fix entries already read
+	if txns, done, err = s.readAborted(from, to); isBadIndex(err) {
+		return nil, false, false, nil
+	}
+	return txns, done, checked || s.wroteTxnsFrom(from), err
+}
+
+// wroteTxnsFrom reports whether this process wrote all entries with markers from offset on, and a search finds them.
+func (s *Segment) wroteTxnsFrom(offset int64) bool {
+	if end := s.check.inheritedEnd.Load(); end == 0 || offset < end {
+		return false
+	}
+	if !s.check.txnOrderValid.Load() && (!s.has(HasTxn) || s.files().txns.Check() == nil) {
+		s.check.txnOrderValid.Store(true)
+	}
+	return s.check.txnOrderValid.Load()
+}
+
+func (s *Segment) readAborted(from, to int64) (txns []index.AbortedTxn, done bool, err error) {
 	if !s.has(HasTxn) {
 		return nil, false, nil
 	}

@@ -61,7 +61,7 @@ func (t *txnCheck) batch(sc *scanner) error {
 	if t.problem != "" || !listed && (!h.IsControl() || !h.HasProducerID()) {
 		return nil
 	}
-	aborts, err := isAbort(h, sc.Batch)
+	aborts, err := IsAbort(h, sc.Batch)
 	if err != nil {
 		return err
 	}
@@ -97,8 +97,8 @@ func (t *txnCheck) needsEntry(marker record.Header) (needed bool, err error) {
 	return t.earlier[marker.ProducerID], err
 }
 
-// isAbort reports whether a batch is a producer's abort marker. A batch that cannot be decoded is not.
-func isAbort(h record.Header, load func() ([]byte, error)) (bool, error) {
+// IsAbort reports whether a batch is a producer's abort marker. A batch that cannot be decoded is not.
+func IsAbort(h record.Header, load func() ([]byte, error)) (bool, error) {
 	if !h.IsControl() || !h.HasProducerID() {
 		return false, nil
 	}

@@ -62,6 +62,7 @@ func (s *Segment) readTxns() (txns []index.AbortedTxn, corrupt bool, err error) 
 }
 
 func (s *Segment) writeTxns(want []index.AbortedTxn, reason string) error {
+	s.check.inheritedEnd.Store(0) // readers must not rely on the file while it is incomplete
 	s.env.Metrics.TxnIndexesRebuilt.Add(1)
 	s.env.Logger.Warn("rebuilding the transaction index of a segment", "segment", s.LogName(), "reason", reason)
 	defer s.flush.dirty.Store(true)
@@ -81,7 +82,7 @@ func (s *Segment) writeTxns(want []index.AbortedTxn, reason string) error {
 // eachBatch calls fn for every batch in the first size bytes, and continues if fn reports corruption. Unlike
 // Batches it uses no index, so it can run during a check.
 func (s *Segment) eachBatch(size int64, fn BatchFunc) error {
-	sc := s.scan(0, size, scanOptions{gaps: true, noIndex: true, mayBeTorn: true})
+	sc := s.scan(0, size, scanOptions{checksums: true, gaps: true, noIndex: true, mayBeTorn: true})
 	defer sc.close()
 	for sc.next() {
 		if err := batchlog.IgnoreCorruption(fn(sc.Header(), sc.Batch)); err != nil {
@@ -115,7 +116,7 @@ func (k *txnFilter) batch(h record.Header, load func() ([]byte, error)) error {
 		t := k.rest[0]
 		k.rest = k.rest[1:]
 		if t.LastOffset >= h.BaseOffset {
-			aborts, err := isAbort(h, load)
+			aborts, err := IsAbort(h, load)
 			if err != nil {
 				return err
 			}

@@ -10,8 +10,8 @@ import (
 	"tidemark/internal/storage/batchlog"
 )
 
-// verifiedState records which parts of the log are verified: each batch there either had the right checksum or is known
-// to be corrupt. This lets reads verify a batch once, and afterwards send it without looking at it.
+// verifiedState records which parts of the log the first scrub can skip: each batch there either had the right checksum
+// or is known to be corrupt. Reads do not rely on it, because the disk can corrupt a batch at any time.
 type verifiedState struct {
 	mu    locks.Mutex
 	spans []span      // sorted, with gaps between them
@@ -73,9 +73,9 @@ func (s *Segment) verifiedTo(pos int64) int64 {
 	return pos
 }
 
-// checksumOK verifies the checksum of the scanner's batch, unless the batch is verified.
+// checksumOK verifies the checksum of the scanner's batch, unless the batch is fresh.
 func (s *Segment) checksumOK(sc *scanner) (bool, error) {
-	if s.verified.all.Load() || s.verifiedTo(sc.Pos()) >= sc.End() {
+	if s.isFresh(sc.Pos()) {
 		return true, nil
 	}
 	if sc.Header().SizeBytes <= readOnceBytes {

@@ -1,0 +1,53 @@
+package segment
+
+// inlineCheckBytes is the size of the largest log whose headers a request reads to check the indexes, if the check
+// could also run in the background.
+const inlineCheckBytes = 256 << 10
+
+// defersChecks reports whether work that reads the whole log is left to the scrub and to [Segment.BuildIndexes].
+func (s *Segment) defersChecks() bool {
+	if s.env.BuildLater == nil || s.IsRemote() {
+		return false
+	}
+	size, err := s.sizeToCheck()
+	return err == nil && size > inlineCheckBytes
+}
+
+// BuildLater schedules [Segment.BuildIndexes], if the log has background tasks and it is not scheduled already.
+func (s *Segment) BuildLater() {
+	if s.env.BuildLater != nil && s.check.scheduled.CompareAndSwap(false, true) {
+		s.env.BuildLater(s)
+	}
+}
+
+// LacksIndexes reports whether the first use may have to rebuild the indexes. It does no I/O.
+func (s *Segment) LacksIndexes() bool {
+	return !s.trusts(endsChecked) && (s.check.mustRebuild.Load() || !s.has(HasIndex) || !s.has(HasTime))
+}
+
+// BuildIndexes checks the indexes against the log and rebuilds wrong ones. It also builds the timestamp summary, if a
+// lookup has needed one. end is the position up to which it may read.
+func (s *Segment) BuildIndexes(end int64) error {
+	defer s.check.scheduled.Store(false)
+	before := s.summary.builtBytes.Load()
+	if err := s.ensureTrust(txnsChecked); err != nil || !s.summary.needed.Load() {
+		return err
+	}
+	_, err := s.buildSummary(end)
+	if s.summary.builtBytes.Load() > before {
+		s.env.Metrics.SummariesBuilt.Add(1)
+	}
+	return err
+}
+
+// ensureOffsetIndex prepares for a lookup in the offset index, whose result the caller confirms. If possible it skips
+// the check of the time index, which reads most of the log if timestamps stall.
+func (s *Segment) ensureOffsetIndex() error {
+	if !s.trusts(endsChecked) && s.defersChecks() {
+		if s.check.offsetEndValid.Load() || s.hasValidOffsetEnd(s.size.Load()) {
+			s.check.offsetEndValid.Store(true)
+			return nil
+		}
+	}
+	return s.ensureTrust(usable)
+}

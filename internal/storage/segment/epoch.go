@@ -1,0 +1,68 @@
+package segment
+
+import (
+	"fmt"
+
+	"tidemark/record"
+)
+
+// EpochProblem returns why the leader epoch of the batch h at pos is corrupt, or "". end is the length of the log.
+//
+// No checksum covers that field, or the leader epoch checkpoint. If the two disagree, the batch counts as corrupt only
+// if its neighbors in the segment agree with the checkpoint, and its epoch does not lie between theirs.
+func (s *Segment) EpochProblem(h record.Header, pos, end int64) string {
+	if s.matchesEpochCache(&h) {
+		return ""
+	}
+	after, hasAfter, err := s.headerAt(pos+int64(h.SizeBytes), end)
+	if err != nil || hasAfter && !s.matchesEpochCache(&after) {
+		return ""
+	}
+	before, hasBefore := s.headerBefore(h.BaseOffset, pos)
+	if hasBefore && !s.matchesEpochCache(&before) ||
+		hasBefore && hasAfter && before.LeaderEpoch <= h.LeaderEpoch && h.LeaderEpoch <= after.LeaderEpoch {
+		return ""
+	}
+	return fmt.Sprintf("leader epoch %d should be %d", h.LeaderEpoch, s.env.EpochAt(h.BaseOffset))
+}
+
+// matchesEpochCache is also true if the batch or the cache has no epoch.
+func (s *Segment) matchesEpochCache(h *record.Header) bool {
+	if s.env.EpochAt == nil || h.Magic < 2 || h.LeaderEpoch == -1 || s.IsRemote() {
+		return true
+	}
+	want := s.env.EpochAt(h.BaseOffset)
+	return want < 0 || want == h.LeaderEpoch
+}
+
+// headerBefore returns the header of the batch before the one with the given base offset and position.
+func (s *Segment) headerBefore(offset, pos int64) (record.Header, bool) {
+	start, _, err := s.files().offsets.Lookup(offset - 1)
+	if err != nil {
+		return record.Header{}, false
+	}
+	for sc := record.NewScanner(s.Log(), start.Pos, pos); sc.Next(); {
+		if sc.End() == pos {
+			return sc.Header(), true
+		}
+	}
+	return record.Header{}, false
+}
+
+// checkEpoch rejects the scanner's batch and returns false if its leader epoch is corrupt.
+func (sc *scanner) checkEpoch() bool {
+	if !sc.opts.checksums && !sc.opts.epochs {
+		return true
+	}
+	problem := sc.s.EpochProblem(sc.Header(), sc.Pos(), sc.end)
+	if problem == "" {
+		return true
+	}
+	if sc.opts.mayBeTorn { // after a crash, the checkpoint may lack the epoch of the last batch
+		if _, followed, _ := sc.s.headerAt(sc.End(), sc.end); !followed {
+			return true
+		}
+	}
+	sc.Reject(problem)
+	return false
+}

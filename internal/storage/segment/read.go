@@ -1,0 +1,57 @@
+package segment
+
+import (
+	"fmt"
+
+	"tidemark/internal/storage/batchlog"
+)
+
+// VerifiedRange is a part of a local segment that may be served.
+type VerifiedRange struct {
+	End int64 // the position at which the part ends
+	// Reader returns the verified bytes, and must be released. It is nil if the part is empty, or if its batches were
+	// appended so recently that the file can be sent as it is. The remaining fields are set only with a Reader.
+	Reader        *StableReader
+	Next          int64 // the offset after the last batch that begins in the part
+	Transactional bool  // one of the batches belongs to a transaction
+}
+
+// maxUnsentBytes is how far Read continues past its range to verify the batch in which the range ends. Receivers
+// discard that batch and fetch it again, so a large one would be verified twice.
+const maxUnsentBytes = 16 << 10
+
+// Read verifies the batches in [pos, upTo), records any corruption, and returns the part before it. A batch must begin
+// at pos. end and next are the position and the offset at which the segment ends.
+func (s *Segment) Read(pos, upTo, end, next int64) (VerifiedRange, error) {
+	if upTo = s.knownCorruption().goodUntil(pos, upTo); upTo == pos || s.isFresh(pos) {
+		return VerifiedRange{End: upTo}, nil
+	}
+	out := VerifiedRange{End: pos, Reader: newStableReader(s.Log(), pos, upTo, true)}
+	sc := s.scan(pos, end, scanOptions{gaps: true, epochs: true, log: out.Reader})
+	defer sc.close()
+	var err error
+	for err == nil && out.End < upTo && sc.next() && sc.Pos() == out.End {
+		h, intact := sc.Header(), true
+		if sc.End() <= upTo+maxUnsentBytes {
+			intact, err = sc.Scanner().ValidCRC()
+		}
+		switch {
+		case !intact:
+			sc.Reject(batchlog.WrongChecksum)
+		case h.LastOffset >= next:
+			sc.Reject(fmt.Sprintf("last offset %d is beyond the log end offset %d", h.LastOffset, next))
+		default:
+			out.End, out.Next = min(sc.End(), upTo), h.NextOffset()
+			out.Transactional = out.Transactional || h.IsTransactional()
+		}
+	}
+	if err == nil {
+		err = sc.ioErr()
+	}
+	if out.End = s.knownCorruption().goodUntil(pos, out.End); err != nil || out.End == pos {
+		out.Reader.Release()
+		return VerifiedRange{End: pos}, err
+	}
+	out.Reader.dropLast()
+	return out, nil
+}

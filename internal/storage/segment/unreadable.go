@@ -1,0 +1,118 @@
+package segment
+
+import (
+	"errors"
+	"io"
+	"syscall"
+	"time"
+
+	"tidemark/internal/base/locks"
+)
+
+const (
+	// pageBytes is the unit in which the page cache reads a file, and therefore fails to read it.
+	pageBytes = 4096
+	// unreadableFill replaces unreadable bytes. Zeros would look like preallocated space or a valid base offset.
+	unreadableFill = 0xff
+	// unreadableBackoff is the time between attempts to read such bytes again, because each can stall the disk.
+	unreadableBackoff = 5 * time.Second
+
+	reasonUnreadable = "unreadable sector (input/output error)"
+)
+
+// unreadableState records the reads of the log that the disk has failed.
+type unreadableState struct {
+	mu       locks.Mutex
+	from, to int64 // covers all of them
+	last     time.Time
+}
+
+// isUnreadable reports whether a read failed because of the stored bytes. File systems with checksums report EBADMSG.
+func isUnreadable(err error) bool {
+	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EBADMSG)
+}
+
+// Log returns a reader of the .log file. It replaces the bytes of unreadable sectors, so that a scan finds corruption
+// there and can still read the batches on both sides.
+func (s *Segment) Log() io.ReaderAt { return logReader{s} }
+
+type logReader struct{ s *Segment }
+
+func (r logReader) ReadAt(p []byte, pos int64) (int, error) {
+	log := r.s.files().log
+	n, err := log.ReadAt(p, pos)
+	if err == nil || !isUnreadable(err) || r.s.IsRemote() {
+		return n, err
+	}
+	for n < len(p) {
+		at := pos + int64(n)
+		page := p[n:min(len(p), n+int(pageBytes-at%pageBytes))]
+		if got, err := log.ReadAt(page, at); isUnreadable(err) {
+			for i := range page {
+				page[i] = unreadableFill
+			}
+			r.s.noteUnreadable(at, at+int64(len(page)))
+		} else if err != nil {
+			return n + got, err
+		}
+		n += len(page)
+	}
+	return n, nil
+}
+
+func (s *Segment) noteUnreadable(from, to int64) {
+	u := &s.unreadable
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.to == 0 {
+		u.from = from
+	}
+	u.from, u.to, u.last = min(u.from, from), max(u.to, to), s.env.Clock()
+}
+
+// Unreadable reports whether the disk may have failed to read some of the bytes [from, to).
+func (s *Segment) Unreadable(from, to int64) bool {
+	u := &s.unreadable
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return from < u.to && u.from < to
+}
+
+// retryDue reports whether unreadableBackoff has passed, and if so starts it again.
+func (u *unreadableState) retryDue(now time.Time) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	due := now.Sub(u.last).Abs() >= unreadableBackoff
+	if due {
+		u.last = now
+	}
+	return due
+}
+
+// RetryUnreadable forgets the corrupt ranges that were unreadable and can be read again, as after an outage of network
+// storage.
+func (s *Segment) RetryUnreadable() error {
+	if !s.Corrupt() || !s.unreadable.retryDue(s.env.Clock()) {
+		return nil
+	}
+	found := false
+	for _, d := range s.knownCorruption() {
+		if d.Err.Reason != reasonUnreadable {
+			continue
+		}
+		if eachChunk(s.files().log, d.Pos, d.End, func(int64, []byte) error { return nil }) == nil {
+			s.forgetCorruption(func(one Corruption) bool { return one.Pos == d.Pos })
+			found = true
+		}
+	}
+	if !found {
+		return nil
+	}
+	// The summary and the indexes may have been built without these batches.
+	const reason = "sectors of the log are readable again"
+	if sum := s.loadSummary(); sum != nil {
+		s.discardSummary(sum, errors.New(reason))
+	}
+	defer s.env.lowered.Add(1) // the largest timestamp may change
+	return s.forceRebuild(reason)
+}
