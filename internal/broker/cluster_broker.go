@@ -133,6 +133,7 @@ func (cb *clusterBroker) load(ctx context.Context) error {
 		return err
 	}
 	cb.service.scheduleHighWatermarks()
+	replicaLogs.Handle(cb.base.mux, cb.describeLogs)
 	return nil
 }
 

@@ -92,8 +92,9 @@ func (c *clusterController) nodeOptions() (quorum.ControllerOptions, error) {
 	remote, own := settings.Controllers(b.config()), b.settings.Static().Controller()
 	remote.ClusterID, remote.Dialer, remote.Stopped = c.dirs.ClusterID(), c.dialer, b.fail
 	return quorum.ControllerOptions{Options: o, Remote: remote, Incarnation: c.incarnation, Joins: c.joins,
-		AutoJoin: own.AutoJoin, ElectionTimeout: own.ElectionTimeout, SessionTimeout: b.config().Member.SessionTimeout,
-		FastFailover: b.config().Member.FastFailover}, err
+		DescribeLogs: c.requestLogs, AutoJoin: own.AutoJoin, ElectionTimeout: own.ElectionTimeout,
+		SessionTimeout: b.config().Member.SessionTimeout,
+		FastFailover:   b.config().Member.FastFailover}, err
 }
 
 // connectToPeers prepares the connections to the other controllers, and asks them for the cluster id if it is unknown.

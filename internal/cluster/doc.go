@@ -6,7 +6,7 @@
 //   - metadata/voter: consensus on that log, using etcd's Raft library
 //   - metadata/active: the active controller of one epoch
 //   - metadata/rafttransport: the connections of a controller to the other controllers
-//   - noderpc: diagnostic requests between nodes
+//   - noderpc: requests between nodes, for diagnostics and unclean recovery
 //   - metadata/quorum: the metadata of a running node: as a single node, as one of the controllers, or as a broker
 //   - replica: a partition with its role, high watermark and followers
 //   - tiered/remotemeta: reads and writes the topic that lists the remote segments

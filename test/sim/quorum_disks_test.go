@@ -37,8 +37,7 @@ func emptyDiskScenario(t *testing.T, c *cluster.Cluster) {
 	for _, topic := range topics {
 		c.Partitions(t, topic)
 	}
-	// If the wiped node answers the new leader late, it is fenced last, and its partitions then wait for the operator.
-	c.ElectUnclean(t, topics[0])
+	c.WaitInSync(t, topics[0])
 	scenario.NeedVoteOf(t, c, wiped, "after-empty-disk")
 }
 

@@ -10,10 +10,15 @@ import (
 	"tidemark/internal/security/quota"
 )
 
-// Replication connects the partitions to their leaders and to the controller.
+// Replication connects the partitions to their leaders and to the controller. Call it before Register.
 func (m *Manager) Replication(peers Peers) *replica.Cluster {
+	previous := int64(-1)
+	if last := m.observer.Image().Broker(m.config().NodeID); last != nil {
+		previous = last.Epoch
+	}
 	return &replica.Cluster{BrokerEpoch: m.Epoch, Connect: peers.connectToLeader, Settings: m.replicaSettings,
 		Clock: m.o.Clock, Standby: m.o.StayFenced, Resign: m.resign, Created: m.assign.Raise,
+		PreviousBrokerEpoch: previous,
 		AlterPartition: func(ctx context.Context, c controller.AlterPartition) (controller.AlterPartitionResult, error) {
 			return quorum.Ask[controller.AlterPartitionResult](ctx, m.observer, c, auth.Anonymous)
 		}}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka/protocol"
 )
 
@@ -58,4 +59,10 @@ func errorIn(l protocol.Payload) error {
 	default:
 		return err
 	}
+}
+
+// MayBeOlderRelease reports whether a release without node RPCs would cause err. A node that is just starting or
+// stopping can cause it too.
+func MayBeOlderRelease(err error) bool {
+	return errors.Is(err, errNeverPolled) || errors.Is(err, peer.ErrDisconnected) && errors.As(err, new(explainedError))
 }

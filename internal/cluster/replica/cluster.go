@@ -17,6 +17,8 @@ import (
 // Cluster connects a [Manager] to the other nodes. All functions are required.
 type Cluster struct {
 	BrokerEpoch func() int64
+	// PreviousBrokerEpoch is the epoch of the broker's registration before this run, or -1.
+	PreviousBrokerEpoch int64
 	// Connect opens a connection to a leader. After an error, the fetcher closes it and calls Connect again.
 	Connect        func(ctx context.Context, leader *metadata.Broker) (Conn, error)
 	AlterPartition func(context.Context, controller.AlterPartition) (controller.AlterPartitionResult, error)
@@ -63,6 +65,7 @@ type replication struct {
 
 	backlog   creationBacklog
 	proposals proposalQueue
+	synced    syncedReplicas
 	diskFull  await.Signal // raised when a write hits a full disk
 
 	sending, receiving throttle
@@ -79,6 +82,7 @@ func newReplication(m *Manager) *replication {
 		fetchers: map[fetcherID]*fetcher{}, assigned: map[*Partition]*fetcher{},
 		downloads: make(chan struct{}, maxDownloads)}
 	r.backlog.waiting = map[kafka.TopicPartition]*metadata.LocalPartition{}
+	r.synced.entries = map[*Partition]*syncedEntry{}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.spawn = func(loop func()) {
 		if r.ctx.Err() == nil {
@@ -128,6 +132,7 @@ func (r *replication) follow(changes metadata.LocalChanges) {
 		for _, tp := range list {
 			if p, err := r.manager.PartitionByID(tp.Topic.ID, tp.ID); err == nil {
 				r.assignFetcher(p)
+				r.addSynced(p, false)
 			}
 		}
 	}

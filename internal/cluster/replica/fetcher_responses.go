@@ -210,7 +210,7 @@ func (f *fetcher) truncate(state *fetchState, leader EpochEnd) error {
 	committed := p.HighWatermark()
 	end, err := p.truncate(state.at, leader)
 	if err != nil {
-		state.stopped = isPermanent(err)
+		state.stopped = isPermanent(err) && !commitlog.IsFull(err) // the cut-* files may fit later
 		return fmt.Errorf("truncate to the leader's log: %w", err)
 	}
 	if end == state.at.end { // no records were removed, at most an empty leader epoch
@@ -221,11 +221,14 @@ func (f *fetcher) truncate(state *fetchState, leader EpochEnd) error {
 	}
 	counts.Truncations.Add(1)
 	logger := f.cluster.logger.With("partition", p.Name().String(), "leader", f.leader, "from", state.at.end, "to", end)
-	if end < committed {
+	switch {
+	case end < committed:
 		counts.UncleanTruncations.Add(1)
 		logger.Error("the leader lacks committed records, as after an unclean election; they are kept in cut-* files",
 			"high_watermark", committed)
-	} else {
+	case state.at.mayFollowRecovery():
+		logger.Warn("the leader lacks records that may have been acknowledged; they are kept in cut-* files")
+	default:
 		logger.Info("removed uncommitted records that the leader does not have")
 	}
 	return nil

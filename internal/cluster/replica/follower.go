@@ -105,7 +105,7 @@ func (p *Partition) truncate(at fetchPosition, leader EpochEnd) (int64, error) {
 		if epoch, end := p.log.EpochEnd(leader.Epoch); epoch >= 0 {
 			to = min(to, end)
 		}
-		return p.log.TruncateReplica(to, to < p.hw.Load())
+		return p.log.TruncateReplica(to, to < p.hw.Load() || at.mayFollowRecovery())
 	})
 }
 

@@ -17,6 +17,8 @@ var (
 	controllerOffline = ofControllers.gauge("tidemark_controller_offline_partitions",
 		"Only on the active controller: partitions of the whole cluster that have no leader. Kafka: "+
 			"OfflinePartitionsCount.")
+	uncleanRecoveries = ofControllers.counter("tidemark_controller_unclean_recoveries_total",
+		"Leaders that this controller has elected automatically by comparing the logs of the replicas.")
 
 	quorumLeader = ofControllers.gauge("tidemark_quorum_leader",
 		"Node id of the active controller, or -1 if this node knows of none. Kafka: current-leader.")
@@ -52,6 +54,7 @@ func (m *Metrics) WatchController(status func() quorum.Status, image func() *met
 
 func readQuorum(s *samples, now quorum.Status) {
 	s.add(controllerActive, oneIf(now.Active))
+	s.addInt(uncleanRecoveries, now.Recovered)
 	s.add(quorumLeader, float64(now.Leader))
 	s.add(quorumEpoch, float64(now.Epoch))
 	s.add(quorumMixed, oneIf(now.Mixed()))

@@ -21,8 +21,11 @@ func offlinePartitions(cs *clusterState, add func(*Finding)) {
 	for _, u := range cs.offline {
 		report(u)
 	}
+	recoveries := cs.waitingRecoveries()
 	for _, p := range cs.unhealthy {
 		switch leader := cs.byID[p.state.Leader]; {
+		case p.state.Leader == metadata.NoLeader && recoveries[p.TopicPartition] != nil:
+			add(cs.recoveryWaits(recoveries[p.TopicPartition], len(recoveries) > 1))
 		case !p.offline || p.attributed && cs.q.summarizesByBroker():
 		case p.state.Leader == metadata.NoLeader:
 			report(unavailablePartition{p.Topic, p.Partition,

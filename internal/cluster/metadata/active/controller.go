@@ -25,8 +25,9 @@ type Options struct {
 	FS  vfs.FS // the file system that holds the log
 	Log *metalog.Replica
 	// The Controller takes ownership of Replay. It must be at the end of the log, all of which is committed.
-	Replay    *metalog.Replay
-	Consensus Consensus
+	Replay       *metalog.Replay
+	Consensus    Consensus
+	DescribeLogs DescribeLogsFunc // nil if no broker can respond
 
 	Predecessor int32  // the last leader that this node followed, or -1
 	Listener    string // name of the listener on which voters reach each other
@@ -56,6 +57,7 @@ type Controller struct {
 	sessions  sessions
 	followers followers
 	history   history
+	recovery  recovery
 
 	tickMu  await.Mutex
 	failing bool // the last Tick failed; guarded by tickMu

@@ -17,23 +17,21 @@ import (
 
 // liveness is what is known about the process of a session.
 //
-// Brokers are fenced in the order of these values. The one fenced last is the last member of the ISR, which the
-// partition then waits for, so it should be a broker that is restarting with its logs intact.
+// Brokers are fenced in the order of these values. That matters only without ELR or with older brokers, where a
+// partition waits for the last member of its ISR.
 type liveness int
 
 const (
-	running      liveness = iota // not known to have exited
-	diskReplaced                 // the node has restarted on a new disk
-	timedOut                     // heartbeats have stopped
-	gone                         // the node's controller listener refuses connections
-	restarted                    // the node's controller runs in a new process
+	running   liveness = iota // not known to have exited
+	timedOut                  // heartbeats have stopped
+	gone                      // the node's controller listener refuses connections
+	restarted                 // the node's controller runs in a new process
 )
 
 var fenceReasons = map[liveness]string{
-	diskReplaced: "its node has restarted on a new disk",
-	timedOut:     "its heartbeats have stopped",
-	gone:         "its node refuses connections",
-	restarted:    "its node has restarted",
+	timedOut:  "its heartbeats have stopped",
+	gone:      "its node refuses connections",
+	restarted: "its node has restarted",
 }
 
 // messageDelay is the time allowed for the last messages of an exited process to be read, and for a running process to
@@ -144,9 +142,6 @@ func (c *Controller) liveness(id int32, s *session, peers []Peer) liveness {
 	case p.Gone && !p.Heard.After(p.Since.Add(messageDelay)):
 		return gone
 	case c.isCurrent(p) && p.Incarnation != kafka.ZeroUUID && p.Incarnation != b.IncarnationID:
-		if !p.HasVote && !slices.Contains(b.LogDirs, p.DirectoryID) {
-			return diskReplaced
-		}
 		return restarted
 	}
 	return running

@@ -49,7 +49,7 @@ func AllowedWhenFull(cmd controller.Command, left DiskSpace) bool {
 		controller.BrokerHeartbeat, controller.AssignReplicasToDirs, controller.DirectoriesOnline:
 		return true
 	case controller.IncrementalAlterConfigs, controller.AlterConfigs, controller.FenceBroker, controller.AlterPartition,
-		controller.AllocateProducerIDs:
+		controller.AllocateProducerIDs, controller.RecoverPartitions:
 		return left != MemoryOnly
 	}
 	return left == EnoughSpace

@@ -148,24 +148,6 @@ func TestRestartOfAllNodes(t *testing.T) {
 	}
 }
 
-func TestRestartOfAllNodesWithANewDisk(t *testing.T) {
-	n := newNode(t, vfs.NewMem(), 2, 3)
-	n.serve(1, 2, 3)
-	must.Succeed(t, n.submit(controller.CreateTopics{Topics: []controller.NewTopic{{Name: "a", Partitions: -1,
-		ReplicationFactor: -1, Assignments: []controller.Assignment{{Partition: 0, Brokers: []int32{3, 2, 1}}}}}}))
-	n.restart()
-	n.replace(2, 2)
-	n.replace(3, 2)
-	n.change(3, func(p *Peer) { p.HasVote, p.DirectoryID = false, kafka.UUID{33} })
-	n.pass(1)
-	must.Succeed(t, n.enrol(1, 2))
-	must.Succeed(t, n.enrol(2, 2))
-	n.pass(1, 1, 2)
-	if p := n.Image().Topic("a").Partition(0); !slices.Contains([]int32{1, 2}, p.Leader) {
-		t.Errorf("the partition waits for the node that has lost it: %+v", p)
-	}
-}
-
 func TestSessionOfThePredecessor(t *testing.T) {
 	for name, c := range map[string]struct {
 		silence time.Duration // before the election

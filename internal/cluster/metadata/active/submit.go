@@ -29,6 +29,11 @@ func (c *Controller) Submit(ctx context.Context, cmd controller.Command, _ auth.
 		resume := c.suspendShortSession(s, cmd.ShortSession)
 		defer resume()
 		run = func() (any, error) { return c.heartbeat(cmd, arrived) }
+	case controller.ElectLeaders:
+		if cmd.Type == 1 { // unclean
+			cmd.Brokers = c.collectLogs(ctx, c.Image())
+			run = func() (any, error) { return c.writer.Execute(cmd) }
+		}
 	case controller.AlterPartition, controller.AllocateProducerIDs:
 		c.awaitComparison(ctx)
 	}

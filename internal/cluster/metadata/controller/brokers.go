@@ -72,12 +72,14 @@ func (c RegisterBroker) decide(d *decider) (any, error) {
 // endIncarnation removes a broker from all ISRs. After an unclean shutdown it may have lost records, so it is removed
 // from the eligible leader replicas too.
 func (d *decider) endIncarnation(broker int32, clean bool) {
-	if clean || !d.elrEnabled() {
+	if clean {
 		d.updateLeadersAndISRs(broker, metadata.NoLeader, metadata.NoLeader, inISR(broker))
 		return
 	}
 	d.updateLeadersAndISRs(metadata.NoLeader, metadata.NoLeader, broker, inISR(broker))
-	d.updateLeadersAndISRs(metadata.NoLeader, metadata.NoLeader, broker, inELR(broker))
+	if d.elrEnabled() {
+		d.updateLeadersAndISRs(metadata.NoLeader, metadata.NoLeader, broker, inELR(broker))
+	}
 }
 
 func (d *decider) checkDirectories(r Registration) error {

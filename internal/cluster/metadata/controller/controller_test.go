@@ -40,6 +40,9 @@ type cluster struct {
 	c      *Controller
 	image  *metadata.Image
 	random io.Reader
+
+	voters   []int32
+	tidemark bool // addBroker registers Tidemark brokers
 }
 
 func newCluster(t testing.TB) *cluster {
@@ -60,7 +63,7 @@ func (k *cluster) do(cmd Command) any {
 }
 
 func (k *cluster) decide(cmd Command) (Decision, error) {
-	return k.c.Decide(State{Image: k.image, NextOffset: k.image.Offset() + 1, Random: k.random}, cmd)
+	return k.c.Decide(State{Image: k.image, NextOffset: k.image.Offset() + 1, Random: k.random, Voters: k.voters}, cmd)
 }
 
 func (k *cluster) apply(d Decision) any {
@@ -89,9 +92,13 @@ func (k *cluster) addBroker(id int32, dirs ...kafka.UUID) int64 {
 	if dirs == nil {
 		dirs = []kafka.UUID{{0: 9, 15: byte(id)}}
 	}
+	incarnation := kafka.UUID{0: 8, 1: byte(k.image.Offset()), 15: byte(id)}
+	if k.tidemark {
+		incarnation = metadata.TidemarkIncarnation(incarnation)
+	}
 	epoch := k.do(RegisterBroker{Registration: Registration{
 		BrokerID: id, ClusterID: "4L6g3nShT-eMCtK--X86sw",
-		IncarnationID: kafka.UUID{0: 8, 1: byte(k.image.Offset()), 15: byte(id)},
+		IncarnationID: incarnation,
 		Features:      metadata.SupportedFeatures(), LogDirs: dirs, PreviousEpoch: -1,
 	}}).(BrokerRegistered).Epoch
 	reply := k.do(BrokerHeartbeat{BrokerID: id, BrokerEpoch: epoch, CurrentOffset: epoch}).(HeartbeatReply)

@@ -28,6 +28,8 @@ type partitionChange struct {
 	assignment *assignment
 	// recovered means that the leader has recovered from an unclean election.
 	recovered bool
+	// bestLog, if not nil, is the replica that unclean recovery has chosen.
+	bestLog *int32
 
 	elr    []int32
 	record *metadata.PartitionChangeRecord
@@ -66,7 +68,12 @@ func (d *decider) change(c partitionChange) *metadata.PartitionChangeRecord {
 		c.record.ISR = notNil(c.isr)
 	}
 	c.bumpEpochOnShrink()
-	if d.elrEnabled() {
+	switch compares := d.comparesLogs(c.partition); {
+	case compares && d.elrEnabled():
+		c.setLastKnownELR()
+	case compares:
+		c.markUncleanISR()
+	case d.elrEnabled():
 		c.setLastKnownLeader()
 	}
 	if c.directories != nil && !slices.Equal(c.directories, c.partition.Directories) {
@@ -99,7 +106,7 @@ func (c *partitionChange) targetELR() {
 // eligible reports whether a broker can be elected cleanly.
 func (c *partitionChange) eligible(broker int32) bool {
 	in := slices.Contains(c.isr, broker) || len(c.isr) == 0 && slices.Contains(c.elr, broker)
-	return in && c.accepts(broker)
+	return in && c.accepts(broker) && !c.hasUncleanISR()
 }
 
 // accepts reports whether a broker may lead and has its log directory online.
@@ -126,13 +133,24 @@ func (c *partitionChange) leader() (broker int32, unclean bool) {
 			return b, false
 		}
 	}
-	if c.d.elrEnabled() && len(c.isr) == 0 && len(c.elr) == 0 && len(c.partition.LastKnownELR) == 1 {
+	switch {
+	case c.bestLog != nil:
+		return *c.bestLog, true
+	case c.d.comparesLogs(c.partition):
+		return metadata.NoLeader, false
+	}
+	return c.leaderWithoutLogs()
+}
+
+// leaderWithoutLogs is Kafka's unclean election, for a partition with a single replica or with one on a Kafka broker.
+func (c *partitionChange) leaderWithoutLogs() (broker int32, unclean bool) {
+	if c.d.elrEnabled() && len(c.isr) == 0 && len(c.elr) == 0 && len(c.partition.LastKnownELR) > 0 {
 		if last := c.partition.LastKnownELR[0]; c.accepts(last) {
 			return last, true
 		}
 	}
 	if c.election == electUnclean || c.election == asConfigured && c.d.uncleanElectionEnabled(c.topic) {
-		for _, b := range replicas {
+		for _, b := range c.replicas() {
 			if c.accepts(b) {
 				return b, true
 			}
@@ -183,7 +201,7 @@ func (c *partitionChange) bumpEpochOnShrink() {
 
 // setLastKnownLeader records the previous leader when a partition loses its leader, and clears it after an election.
 //
-// As in Kafka, LastKnownELR holds only that leader, which unclean recovery relies on.
+// As in Kafka, LastKnownELR holds only that leader, which leaderWithoutLogs relies on.
 func (c *partitionChange) setLastKnownLeader() {
 	had, r := c.partition, c.record
 	switch {

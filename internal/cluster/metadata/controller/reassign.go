@@ -196,6 +196,8 @@ type ElectLeaders struct {
 	Type   int8 // 0 is preferred, 1 is unclean; other values are rejected
 	Topics []TopicPartitions
 	All    bool // all partitions, ignoring Topics; the result omits partitions that need no election
+	// The active controller of a cluster fills in Brokers for an unclean election.
+	Brokers map[int32]BrokerLogs
 }
 
 // TopicPartitions lists partitions of one topic.
@@ -228,7 +230,7 @@ func (c ElectLeaders) decide(d *decider) (any, error) {
 	for _, t := range topics {
 		out := TopicPartitionsResult{Topic: t.Topic}
 		for _, id := range t.Partitions {
-			err := d.electLeader(t.Topic, id, kind)
+			err := d.electLeader(t.Topic, id, kind, c.Brokers)
 			if c.All && err != nil && errors.Is(err, ErrElectionNotNeeded) {
 				continue
 			}
@@ -239,7 +241,7 @@ func (c ElectLeaders) decide(d *decider) (any, error) {
 	return res, nil
 }
 
-func (d *decider) electLeader(topic string, id int32, kind electionKind) *Error {
+func (d *decider) electLeader(topic string, id int32, kind electionKind, brokers map[int32]BrokerLogs) *Error {
 	t := d.Image.Topic(topic)
 	if t == nil {
 		return reject(ErrUnknownTopic, "No such topic as %s", topic)
@@ -251,7 +253,12 @@ func (d *decider) electLeader(topic string, id int32, kind electionKind) *Error 
 	case !needsElection(p, kind):
 		return reject(ErrElectionNotNeeded, "Leader election not needed for topic partition.")
 	}
-	c := partitionChange{topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR, election: kind}
+	c := partitionChange{d: d, topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR, election: kind}
+	if kind == electUnclean && d.comparesLogs(p) {
+		if best := c.recoveryInput(brokers).decide().Best; best != metadata.NoLeader {
+			c.bestLog = &best
+		}
+	}
 	if d.change(c) != nil {
 		return nil
 	}

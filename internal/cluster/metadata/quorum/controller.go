@@ -43,6 +43,8 @@ type ControllerOptions struct {
 	AutoJoin        bool          // controller.quorum.auto.join.enable
 	FastFailover    bool          // the timeouts are defaults, so a silent node may be replaced before they expire
 
+	DescribeLogs active.DescribeLogsFunc // for unclean recovery; may be nil
+
 	// Prepare may submit commands each time the node becomes active, before any other caller can. It may be nil.
 	Prepare func(ctx context.Context, o *active.Controller) error
 }
@@ -78,6 +80,7 @@ type Controller struct {
 	voteLostAt  time.Time
 	predecessor atomic.Int32 // the last leader other than this node, or none
 
+	recovered atomic.Int64                      // see Status.Recovered
 	activeCtl atomic.Pointer[active.Controller] // nil unless this is the active controller
 
 	mu            locks.Mutex

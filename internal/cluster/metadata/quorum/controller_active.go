@@ -67,6 +67,11 @@ func (c *Controller) runActive(epoch int32) error {
 	c.o.Logger.Info("this node is the active controller", "epoch", epoch, "end_offset", c.EndOffset())
 	c.activeCtl.Store(o)
 	defer c.activeCtl.Store(nil)
+	c.running.Go(func() {
+		for await.Sleep(epochCtx, tick) {
+			c.recovered.Add(int64(o.RecoverPartitions(epochCtx)))
+		}
+	})
 	for *c.directoryID.Load() == directoryID { // if the id changes, the next activation records it
 		_ = o.Tick(epochCtx) // it logs its failures
 		select {
@@ -90,7 +95,8 @@ func (c *Controller) openActive(ctx context.Context, epoch int32, directoryID ka
 	replay := c.replay.Fork()
 	c.stateMu.Unlock()
 	return active.Open(ctx, active.Options{FS: c.o.FS, Log: c.log, Replay: replay, Consensus: consensus{c},
-		Leader: c.o.leader(epoch, directoryID, c.options.Incarnation), Predecessor: c.predecessor.Swap(metalog.None),
+		DescribeLogs: c.options.DescribeLogs,
+		Leader:       c.o.leader(epoch, directoryID, c.options.Incarnation), Predecessor: c.predecessor.Swap(metalog.None),
 		Listener: c.remote.Listener, SessionTimeout: c.options.SessionTimeout, Logger: c.o.Logger, Stopped: c.stop,
 		FastFailover: c.options.FastFailover})
 }

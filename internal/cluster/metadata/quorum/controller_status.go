@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"tidemark/internal/cluster/metadata/active"
+	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/record"
 )
 
@@ -37,15 +38,18 @@ type Status struct {
 	Awaited    []int32    `json:"Awaited"` // in state NoVote, the voters that have not responded or that disagree
 
 	DuplicateIDs []active.DuplicateID `json:"Namesakes"` // set only on the active controller
+
+	Recoveries []controller.Recovery `json:"Recoveries,omitempty"` // see [active.Controller.Recoveries]
+	Recovered  int64                 `json:"-"`                    // unclean recoveries since startup
 }
 
 // Status returns this node's view of the quorum. It never blocks.
 func (c *Controller) Status() Status {
 	r, p := c.leadership.Get(), c.currentParticipation()
 	s := Status{Epoch: r.epoch, Leader: r.leader, Voters: p.voters, Self: c.self(), Peers: c.peers(p),
-		VoterState: p.voterState, Awaited: p.awaited}
+		VoterState: p.voterState, Awaited: p.awaited, Recovered: c.recovered.Load()}
 	if o := c.ActiveController(); o != nil {
-		s.Active, s.DuplicateIDs = true, o.DuplicateIDs()
+		s.Active, s.DuplicateIDs, s.Recoveries = true, o.DuplicateIDs(), o.Recoveries()
 	}
 	return s
 }

@@ -39,14 +39,25 @@ func (m Membership) endAsLastLeader(t *testing.T, topic string, end func()) {
 	m.Existing.Resume(t)
 }
 
-// staysLeaderless checks the topics once both brokers are unfenced, which is when the controller elects.
+// comparesLogs reports whether the controller can find the best replica by itself.
+func (m Membership) comparesLogs() bool {
+	return !slices.ContainsFunc(m.Nodes(), func(n *cluster.Node) bool { return n.Program != cluster.Go })
+}
+
+// staysLeaderless checks the topics once both brokers are unfenced, which is when the controller elects. A replicated
+// topic must recover instead if the controller compares the logs.
 func (m Membership) staysLeaderless(t *testing.T, topics ...string) {
 	t.Helper()
 	image := m.awaitRecord(t, "both brokers", func(i *metadata.Image) bool {
 		return i.Broker(1).Active() && i.Broker(2).Active()
 	})
 	for _, topic := range topics {
-		if p := image.Topic(topic).Partition(0); p.Leader != metadata.NoLeader {
+		p := image.Topic(topic).Partition(0)
+		if len(p.Replicas) > 1 && m.comparesLogs() {
+			m.WaitInSync(t, topic)
+			continue
+		}
+		if p.Leader != metadata.NoLeader {
 			t.Fatalf("%s has a leader: %+v", topic, p)
 		}
 		m.Joiner.AwaitPage(t, "/ready", http.StatusOK, topic+"-0")

@@ -1,0 +1,193 @@
+package active
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"tidemark/internal/cluster/metadata/controller"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+)
+
+// LogsRequest asks a broker to describe its logs. It is part of the protocol between nodes.
+type LogsRequest struct {
+	MetadataOffset int64                    `json:"MetadataOffset"` // the broker first applies the record at this offset
+	Partitions     []kafka.TopicIDPartition `json:"Partitions"`
+}
+
+// LogsResponse is the response to a [LogsRequest].
+type LogsResponse struct {
+	BrokerEpoch int64                    `json:"BrokerEpoch"`
+	Logs        []*controller.ReplicaLog `json:"Logs"` // in the order of the request; nil for an offline replica
+}
+
+// DescribeLogsFunc sends a request to a broker. Its error wraps errors.ErrUnsupported if the broker does not know the
+// request, or [ErrMaybeUnsupported] if that is one of the possible causes.
+type DescribeLogsFunc func(ctx context.Context, broker int32, r LogsRequest) (LogsResponse, error)
+
+// ErrMaybeUnsupported counts as errors.ErrUnsupported if it persists.
+var ErrMaybeUnsupported = errors.New("the broker may run an older release")
+
+const (
+	logsTimeout       = 3 * time.Second
+	maxLogsPerRequest = 5000
+	// recoveryInterval is how often the logs are requested again while the metadata does not change.
+	recoveryInterval = time.Second
+	// returnWait is how long an election waits for the missing replicas after another one has returned.
+	returnWait = 5 * time.Second
+	// unsupportedAfter exceeds the longest backoff of a broker that polls a dedicated controller for requests.
+	unsupportedAfter = 35 * time.Second
+	// maxListedRecoveries limits the size of the controller's status.
+	maxListedRecoveries = 1000
+)
+
+// recovery is the state that RecoverPartitions keeps between its calls.
+type recovery struct {
+	image   *metadata.Image // of the last round
+	retryAt time.Time       // zero if the last round had nothing to do
+
+	mu      sync.Mutex           // guards the fields below
+	brokers map[int32]respondent // the active brokers
+	waiting []controller.Recovery
+}
+
+type respondent struct {
+	epoch                     int64
+	activeSince, failingSince time.Time
+}
+
+// RecoverPartitions runs one round of unclean recovery, and returns the number of leaders that it elected. Call it
+// about ten times a second from one goroutine. It holds no lock while it waits for the brokers.
+func (c *Controller) RecoverPartitions(ctx context.Context) (elected int) {
+	r, s, now := &c.recovery, c.state.Get(), c.opts.Clock()
+	if s.image == r.image && (r.retryAt.IsZero() || now.Before(r.retryAt)) {
+		return 0
+	}
+	r.image, r.retryAt = s.image, time.Time{}
+	r.followBrokers(s.image, now)
+	cmd := controller.RecoverPartitions{Brokers: c.collectLogs(ctx, s.image)}
+	if len(cmd.Brokers) == 0 {
+		c.setWaiting(nil)
+		return 0
+	}
+	r.retryAt = now.Add(recoveryInterval)
+	// Most rounds elect nobody, and need not delay the writes.
+	d, err := c.opts.Controller.Decide(controller.State{Image: s.image, Voters: s.voters.IDs()}, cmd)
+	if len(d.Records) > 0 {
+		err = c.withWriteLock(ctx, func() (err error) {
+			d.Result, err = c.writer.Execute(cmd)
+			return err
+		})
+	}
+	if err != nil {
+		c.opts.Logger.Debug("unclean recovery will be retried", "error", err)
+		return 0
+	}
+	var waiting []controller.Recovery
+	for _, p := range d.Result.([]controller.Recovery) {
+		if p.Elected {
+			elected++
+			c.opts.Logger.Warn("elected a leader by unclean recovery", "partition", p.String(), "leader", p.Best,
+				"reason", p.Reason, "logs", p.DescribeLogs())
+		} else if len(waiting) < maxListedRecoveries {
+			waiting = append(waiting, p)
+		}
+	}
+	c.setWaiting(waiting)
+	return elected
+}
+
+func (c *Controller) setWaiting(waiting []controller.Recovery) {
+	c.recovery.mu.Lock()
+	defer c.recovery.mu.Unlock()
+	if len(waiting) > 0 && len(c.recovery.waiting) == 0 {
+		c.opts.Logger.Warn("partitions have no leader until more replicas return; tidemark why shows their logs",
+			"partition", waiting[0].String(), "reason", waiting[0].Reason)
+	}
+	c.recovery.waiting = waiting
+}
+
+// Recoveries returns the partitions whose unclean recovery is waiting. The result must not be modified.
+func (c *Controller) Recoveries() []controller.Recovery {
+	c.recovery.mu.Lock()
+	defer c.recovery.mu.Unlock()
+	return c.recovery.waiting
+}
+
+func (r *recovery) followBrokers(image *metadata.Image, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	active := map[int32]respondent{}
+	for b := range image.Brokers() {
+		known, ok := r.brokers[b.ID]
+		if !ok || known.epoch != b.Epoch {
+			known = respondent{epoch: b.Epoch, activeSince: now}
+		}
+		if b.Active() {
+			active[b.ID] = known
+		}
+	}
+	r.brokers = active
+}
+
+// collectLogs requests the logs of the leaderless partitions from all their active brokers concurrently.
+func (c *Controller) collectLogs(ctx context.Context, image *metadata.Image) map[int32]controller.BrokerLogs {
+	r, all := &c.recovery, map[int32]controller.BrokerLogs{}
+	var requests sync.WaitGroup
+	for id, partitions := range controller.LogsToCompare(image) {
+		requests.Go(func() {
+			logs, err := c.requestLogs(ctx, image, id, partitions)
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			logs.Recent, logs.Unsupported = r.noteResult(id, err, c.opts.Clock())
+			all[id] = logs
+		})
+	}
+	requests.Wait()
+	return all
+}
+
+// noteResult records the outcome of a request to a broker. The caller holds mu.
+func (r *recovery) noteResult(id int32, err error, now time.Time) (recent, unsupported bool) {
+	b, known := r.brokers[id]
+	if unsupported = errors.Is(err, errors.ErrUnsupported); err == nil || unsupported {
+		b.failingSince = time.Time{}
+	} else if b.failingSince.IsZero() {
+		b.failingSince = now
+	}
+	if known {
+		r.brokers[id] = b
+	}
+	return now.Sub(later(b.activeSince, b.failingSince)) < returnWait,
+		unsupported || errors.Is(err, ErrMaybeUnsupported) && now.Sub(b.failingSince) >= unsupportedAfter
+}
+
+func (c *Controller) requestLogs(ctx context.Context, image *metadata.Image, broker int32,
+	partitions []kafka.TopicIDPartition) (controller.BrokerLogs, error) {
+	result := controller.BrokerLogs{BrokerEpoch: image.Broker(broker).Epoch,
+		Logs: map[kafka.TopicIDPartition]*controller.ReplicaLog{}}
+	for _, id := range partitions {
+		result.Logs[id] = nil
+	}
+	if c.opts.DescribeLogs == nil {
+		return result, errors.ErrUnsupported
+	}
+	for batch := range slices.Chunk(partitions, maxLogsPerRequest) {
+		limited, cancel := context.WithTimeout(ctx, logsTimeout)
+		response, err := c.opts.DescribeLogs(limited, broker, LogsRequest{image.Offset(), batch})
+		cancel()
+		if err != nil {
+			return result, err
+		}
+		if response.BrokerEpoch != result.BrokerEpoch || len(response.Logs) != len(batch) {
+			return result, controller.ErrStaleBrokerEpoch
+		}
+		for i, log := range response.Logs {
+			result.Logs[batch[i]] = log
+		}
+	}
+	return result, nil
+}

@@ -1,0 +1,41 @@
+package active
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/test/harness/must"
+	"tidemark/vfs"
+)
+
+func TestRecoveryOfBrokersThatCannotReport(t *testing.T) {
+	const never = 60
+	for failure, want := range map[error]int{errors.ErrUnsupported: 0, ErrMaybeUnsupported: 35,
+		context.DeadlineExceeded: never} {
+		n := newNode(t, vfs.NewMem())
+		n.opts.DescribeLogs = func(context.Context, int32, LogsRequest) (LogsResponse, error) {
+			return LogsResponse{}, failure
+		}
+		start := func(incarnation byte) {
+			for _, id := range []int32{2, 3} {
+				r := incarnationOf(id, incarnation)
+				r.IncarnationID = metadata.TidemarkIncarnation(r.IncarnationID)
+				must.Succeed(t, n.submit(r))
+			}
+			n.pass(1, 2, 3)
+		}
+		start(1)
+		must.Succeed(t, n.submit(creation("a", 2)))
+		n.pass(10)
+		start(2)
+		seconds := 0
+		for ; seconds < never && n.RecoverPartitions(t.Context()) == 0; seconds++ {
+			n.pass(1, 2, 3)
+		}
+		if p := n.Image().Topic("a").Partition(0); seconds != want || want != never && p.Leader != 3 {
+			t.Errorf("%v: %+v after %d s, want the last leader after %d s", failure, p, seconds, want)
+		}
+	}
+}

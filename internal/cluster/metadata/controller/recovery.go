@@ -1,0 +1,207 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"tidemark/internal/base/lists"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+)
+
+// Unclean recovery (KIP-966) finds a leader when no member of the ISR or the ELR can be elected. Its state is in the
+// metadata and on the brokers' disks, so a new active controller only has to request the logs again.
+
+// BrokerLogs is a broker's description of its logs.
+type BrokerLogs struct {
+	BrokerEpoch int64
+	Logs        map[kafka.TopicIDPartition]*ReplicaLog // nil for a log that was requested but not reported
+	Unsupported bool                                   // the broker runs a release that cannot describe its logs
+	// Recent means that the broker has only just become active or stopped responding, so more logs may be reported soon.
+	Recent bool
+}
+
+// RecoverPartitions elects the most complete log of each leaderless partition, where that is safe or the topic allows
+// unclean elections. Its result is a []Recovery.
+type RecoverPartitions struct {
+	Brokers map[int32]BrokerLogs
+}
+
+// Recovery is the state of one partition's unclean recovery. It is part of the protocol between nodes.
+type Recovery struct {
+	kafka.TopicPartition
+	Logs    []ReplicaLog `json:"Logs"`
+	Missing []int32      `json:"Missing"` // replicas that cannot lead now, and may have records that Best lacks
+	Best    int32        `json:"Best"`    // the replica that an unclean election chooses, or NoLeader
+	Elected bool         `json:"Elected"`
+	Reason  string       `json:"Reason"` // why Best was or was not elected
+}
+
+// DescribeLogs lists the replicas' logs for operators.
+func (r Recovery) DescribeLogs() string {
+	var parts []string
+	silent := r.Missing
+	for _, l := range r.Logs {
+		text := fmt.Sprintf("broker %d ends at offset %d", l.Broker, l.EndOffset)
+		if l.LastEpoch() >= 0 {
+			text += fmt.Sprintf(" in leader epoch %d", l.LastEpoch())
+		}
+		if l.Incomplete {
+			text += " but has lost records"
+		}
+		parts, silent = append(parts, text), lists.Without(silent, []int32{l.Broker})
+	}
+	for _, id := range silent {
+		parts = append(parts, fmt.Sprintf("broker %d has not reported its log", id))
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (c RecoverPartitions) decide(d *decider) (any, error) {
+	d.atomic = false
+	var all []Recovery
+	for t := range d.Image.Topics() {
+		for id, p := range t.Partitions() {
+			if !leaderless(p) || !d.comparesLogs(p) {
+				continue
+			}
+			change := partitionChange{d: d, topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR}
+			r := change.recoveryInput(c.Brokers).decide()
+			r.TopicPartition = kafka.TopicPartition{Topic: t.Name, Partition: id}
+			if r.Elected {
+				change.bestLog = &r.Best
+				r.Best = d.change(change).Leader // a clean election takes precedence
+			}
+			if all = append(all, r); len(d.records) == maxElections {
+				return all, nil
+			}
+		}
+	}
+	return all, nil
+}
+
+// LogsToCompare returns, for each active broker, the partitions whose logs [RecoverPartitions] needs.
+func LogsToCompare(image *metadata.Image) map[int32][]kafka.TopicIDPartition {
+	wanted := map[int32][]kafka.TopicIDPartition{}
+	for t := range image.Topics() {
+		for id, p := range t.Partitions() {
+			if !leaderless(p) || !hasLogsToCompare(image, p) {
+				continue
+			}
+			for _, replica := range p.Replicas {
+				if b := image.Broker(replica); b != nil && b.Active() {
+					wanted[replica] = append(wanted[replica], kafka.TopicIDPartition{TopicID: t.ID, Partition: id})
+				}
+			}
+		}
+	}
+	return wanted
+}
+
+// comparesLogs reports whether unclean recovery applies to a partition. Otherwise Kafka's rules do.
+func (d *decider) comparesLogs(p *metadata.Partition) bool {
+	return len(d.Voters) > 0 && hasLogsToCompare(d.Image, p)
+}
+
+func hasLogsToCompare(image *metadata.Image, p *metadata.Partition) bool {
+	return len(awaitedReplicas(image, p)) > 1 && !slices.ContainsFunc(p.Replicas, func(id int32) bool {
+		b := image.Broker(id)
+		return b != nil && !b.IsTidemark()
+	})
+}
+
+// awaitedReplicas omits unregistered brokers and replicas that are still being added, such as a standby, unless they
+// were among the last in sync.
+func awaitedReplicas(image *metadata.Image, p *metadata.Partition) []int32 {
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool {
+		return (image.Broker(id) == nil || slices.Contains(p.AddingReplicas, id)) && !slices.Contains(lastInSync(p), id)
+	})
+}
+
+// lastInSync returns the replicas that received every committed record. The first is the last leader, if the partition
+// has lost its leader and that one is known.
+func lastInSync(p *metadata.Partition) []int32 { return slices.Concat(p.LastKnownELR, p.ISR, p.ELR) }
+
+// recoveryInput ignores a log that may have changed since it was reported, because its broker has restarted or the
+// partition has had a leader.
+func (c *partitionChange) recoveryInput(brokers map[int32]BrokerLogs) recoveryInput {
+	d, p := c.d, c.partition
+	in := recoveryInput{awaited: awaitedReplicas(d.Image, p), lastInSync: lastInSync(p), hasELR: len(p.ELR) > 0,
+		minISR: d.minISR(c.topic), uncleanAllowed: d.uncleanElectionEnabled(c.topic)}
+	for _, id := range p.Replicas {
+		if !d.isActive(id) {
+			continue
+		}
+		if c.accepts(id) {
+			in.electable = append(in.electable, id)
+		}
+		b := brokers[id]
+		reported, asked := b.Logs[kafka.TopicIDPartition{TopicID: c.topic.ID, Partition: c.id}]
+		if !asked || b.BrokerEpoch != d.Image.Broker(id).Epoch || reported != nil && reported.LeaderEpoch != p.LeaderEpoch {
+			in.recent = true
+			continue
+		}
+		in.recent, in.unsupported = in.recent || b.Recent, in.unsupported || b.Unsupported
+		if reported != nil {
+			log := *reported
+			log.Broker, log.Incomplete = id, log.Incomplete || !c.accepts(id)
+			in.logs = append(in.logs, log)
+		}
+	}
+	return in
+}
+
+// newLeader returns the leader after the change.
+func (c *partitionChange) newLeader() int32 {
+	if c.record.Leader == metadata.NoLeaderChange {
+		return c.partition.Leader
+	}
+	return c.record.Leader
+}
+
+// setLastKnownELR records the replicas that left the ISR or the ELR only because of an unclean shutdown, until the high
+// watermark can advance without them. The current or last leader comes first, because a Kafka controller treats a
+// single entry as the last leader.
+func (c *partitionChange) setLastKnownELR() {
+	p, leader := c.partition, c.newLeader()
+	minISR := min(c.d.minISR(c.topic), len(c.replicas()))
+	var known []int32
+	if len(p.ISR) < minISR {
+		known = slices.Clone(p.LastKnownELR)
+	}
+	known = append(known, lists.Without(c.uncleanlyStopped, known)...)
+	known = slices.DeleteFunc(known, func(id int32) bool { return !slices.Contains(c.replicas(), id) })
+	stopped := lists.Without(known, union(c.isr, c.elr))
+	switch {
+	case leader == metadata.NoLeader && !leaderless(p):
+		known = append([]int32{p.Leader}, lists.Without(stopped, []int32{p.Leader})...)
+	case leader == metadata.NoLeader:
+	case c.bestLog != nil, len(c.isr) >= minISR, len(stopped) == 0:
+		known = nil
+	default:
+		known = append([]int32{leader}, stopped...)
+	}
+	if !slices.Equal(known, p.LastKnownELR) {
+		c.record.LastKnownELR = notNil(known)
+	}
+}
+
+// markUncleanISR replaces setLastKnownELR in a cluster without ELR, where the last member stays in the ISR even after
+// an unclean shutdown. The leader recovery state of the leaderless partition records that shutdown.
+func (c *partitionChange) markUncleanISR() {
+	recovering := c.partition.LeaderRecoveryState == metadata.LeaderRecovering
+	switch stopped := len(c.uncleanlyStopped) > 0; {
+	case c.newLeader() != metadata.NoLeader:
+	case stopped && !recovering:
+		c.record.LeaderRecoveryState = metadata.LeaderRecovering
+	case !stopped && recovering && !leaderless(c.partition): // left over from an earlier election
+		c.record.LeaderRecoveryState = metadata.LeaderRecovered
+	}
+}
+
+// hasUncleanISR reports whether markUncleanISR has marked the partition.
+func (c *partitionChange) hasUncleanISR() bool {
+	p := c.partition
+	return leaderless(p) && len(p.ISR) > 0 && p.LeaderRecoveryState == metadata.LeaderRecovering && c.d.comparesLogs(p)
+}

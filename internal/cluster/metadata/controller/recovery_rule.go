@@ -1,0 +1,178 @@
+package controller
+
+import (
+	"slices"
+
+	"tidemark/internal/kafka/metadata"
+)
+
+// ReplicaLog describes the log of one replica. It is part of the protocol between nodes.
+type ReplicaLog struct {
+	Broker        int32        `json:"Broker"`
+	LeaderEpoch   int32        `json:"LeaderEpoch"` // of the partition, in the broker's metadata
+	Epochs        []EpochStart `json:"Epochs"`      // the last leader epochs that have records, oldest first
+	EndOffset     int64        `json:"EndOffset"`
+	HighWatermark int64        `json:"HighWatermark"`
+	// Synced means that the replica has synced every append since it was last in the ISR, and everything before that.
+	Synced bool `json:"Synced"`
+	// Incomplete means that the replica is known to have lost records.
+	Incomplete bool `json:"Incomplete"`
+}
+
+// EpochStart is the first offset of a leader epoch.
+type EpochStart struct {
+	Epoch  int32 `json:"Epoch"`
+	Offset int64 `json:"Offset"`
+}
+
+// LastEpoch returns the leader epoch of the last record, or -1 if the log is empty or has an old message format.
+func (l ReplicaLog) LastEpoch() int32 {
+	if len(l.Epochs) == 0 {
+		return -1
+	}
+	return l.Epochs[len(l.Epochs)-1].Epoch
+}
+
+func (l ReplicaLog) endsAfter(other ReplicaLog) bool {
+	if a, b := l.LastEpoch(), other.LastEpoch(); a != b && min(a, b) >= 0 {
+		return a > b
+	}
+	return l.EndOffset > other.EndOffset
+}
+
+// divergesUncommitted reports whether l has a later epoch where the other log still has records, and none of the
+// records from there on are known to be committed.
+func (l ReplicaLog) divergesUncommitted(other ReplicaLog) bool {
+	i := slices.IndexFunc(l.Epochs, func(e EpochStart) bool { return e.Epoch > other.LastEpoch() })
+	return i >= 0 && other.LastEpoch() >= 0 && l.HighWatermark <= l.Epochs[i].Offset &&
+		l.Epochs[i].Offset < other.EndOffset
+}
+
+// recoveryInput is what is known about a leaderless partition.
+type recoveryInput struct {
+	logs       []ReplicaLog // in order of preference
+	awaited    []int32      // see awaitedReplicas
+	lastInSync []int32      // see the function
+	electable  []int32      // active replicas with an online log directory, in order of preference
+	minISR     int
+
+	hasELR, uncleanAllowed bool
+	recent, unsupported    bool // see BrokerLogs
+}
+
+// decide chooses a leader, and determines whether to elect it without an operator.
+func (in recoveryInput) decide() Recovery {
+	best := in.bestLog()
+	r := Recovery{Logs: in.logs, Best: in.choose(best)}
+	for _, id := range in.awaited {
+		if l := in.logOf(id); l == nil || l.Incomplete && (best == nil || l.endsAfter(*best)) {
+			r.Missing = append(r.Missing, id)
+		}
+	}
+	doubt := in.doubt()
+	switch {
+	case r.Best == metadata.NoLeader:
+		r.Reason = "no running replica can lead"
+	case len(r.Missing) == 0:
+		r.Elected, r.Reason = true, "all replicas have reported their logs"
+	case in.unsupported && !in.hasELR && in.lastLeaderIsElectable():
+		r.Elected, r.Reason = true, "a replica cannot report its log, and the last leader has returned"
+	case doubt != "" && !in.uncleanAllowed:
+		r.Reason = doubt
+	case in.recent: // a missing replica may still have records that were written with acks=1
+		r.Reason = "the other replicas may be about to return"
+	case doubt == "":
+		r.Elected, r.Best, r.Reason = true, best.Broker, "the available replicas have every acknowledged record"
+	default:
+		r.Elected, r.Reason = true, "unclean.leader.election.enable is set"
+	}
+	return r
+}
+
+// doubt returns "" if bestLog provably has every committed record, and otherwise the reason why it may not.
+//
+//  1. A replica in lastInSync received every committed record. The high watermark waits for the ISR, and does not
+//     advance while the ISR is below min.insync.replicas. The ELR and the last known ELR hold only replicas that left
+//     the ISR during that time. Both are cleared when the ISR is large enough again, when min.insync.replicas changes,
+//     and by an unclean election. So earlier configs and assignments do not matter.
+//  2. If its log is Synced, a crash has removed none of those records. The broker reports what it did before the crash,
+//     whatever flush.messages is now and wherever that is set. A new disk or a copy from an earlier run is not Synced.
+//  3. bestLog is that log, extends it, or diverges from it only above the committed records.
+//  4. A missing replica that still acts as the leader commits nothing more. It needs another replica in its ISR, but
+//     those that have reported no longer fetch from it, and fewer than min.insync.replicas are left.
+//
+// Step 2 fails for a disk snapshot that was taken during the broker's last run, which the broker cannot distinguish
+// from a crash. Two checks limit that risk: the log must reach every reported high watermark, and so many intact
+// replicas must report that every possible ISR includes one of them.
+func (in recoveryInput) doubt() string {
+	unknown, committed := len(in.awaited), int64(0)
+	for _, l := range in.logs {
+		committed = max(committed, l.HighWatermark)
+		if !l.Incomplete && slices.Contains(in.awaited, l.Broker) {
+			unknown--
+		}
+	}
+	if unknown >= in.minISR {
+		return "the missing or incomplete replicas are enough to satisfy min.insync.replicas"
+	}
+	doubt := "no available replica is known to have been in sync until the outage"
+	for _, l := range in.logs {
+		switch {
+		case l.Incomplete || !in.wasInSync(l):
+		case !l.Synced:
+			doubt = "the available replicas are not known to have synced every write (flush.messages=1)"
+		case l.EndOffset < committed:
+			doubt = "a replica that was in sync has lost committed records"
+		default:
+			return ""
+		}
+	}
+	return doubt
+}
+
+// bestLog returns the intact log with the highest last epoch and then the highest end offset, or nil. A replica that
+// was in sync wins a tie, because it has also applied every DeleteRecords request.
+//
+// A later epoch does not always mean a better log, because a leader can commit the records of earlier epochs without
+// writing one of its own. So a replica that was out of sync cannot win with a divergent, uncommitted tail.
+func (in recoveryInput) bestLog() *ReplicaLog {
+	var inSync *ReplicaLog
+	for i, l := range in.logs {
+		if !l.Incomplete && in.wasInSync(l) && (inSync == nil || l.endsAfter(*inSync)) {
+			inSync = &in.logs[i]
+		}
+	}
+	best := inSync
+	for i, l := range in.logs {
+		if !l.Incomplete && (best == nil || l.endsAfter(*best)) && (inSync == nil || !l.divergesUncommitted(*inSync)) {
+			best = &in.logs[i]
+		}
+	}
+	return best
+}
+
+// choose returns the winner of an unclean election. Without the logs to compare, it follows Kafka.
+func (in recoveryInput) choose(best *ReplicaLog) int32 {
+	switch {
+	case in.lastLeaderIsElectable() && (best == nil || in.unsupported && in.logOf(in.lastInSync[0]) == nil):
+		return in.lastInSync[0]
+	case best != nil:
+		return best.Broker
+	case len(in.electable) > 0:
+		return in.electable[0]
+	}
+	return metadata.NoLeader
+}
+
+func (in recoveryInput) lastLeaderIsElectable() bool {
+	return len(in.lastInSync) > 0 && slices.Contains(in.electable, in.lastInSync[0])
+}
+
+func (in recoveryInput) wasInSync(l ReplicaLog) bool { return slices.Contains(in.lastInSync, l.Broker) }
+
+func (in recoveryInput) logOf(broker int32) *ReplicaLog {
+	if i := slices.IndexFunc(in.logs, func(l ReplicaLog) bool { return l.Broker == broker }); i >= 0 {
+		return &in.logs[i]
+	}
+	return nil
+}

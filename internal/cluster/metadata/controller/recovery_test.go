@@ -1,0 +1,127 @@
+package controller
+
+import (
+	"slices"
+	"testing"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+)
+
+func syncedLog(broker int32, end int64) ReplicaLog {
+	return ReplicaLog{Broker: broker, Epochs: []EpochStart{{4, 0}}, EndOffset: end, Synced: true}
+}
+
+func TestRecoveryRule(t *testing.T) {
+	type input = recoveryInput
+	third := func(in *input, end int64, incomplete bool) {
+		in.logs = append(in.logs, syncedLog(3, end))
+		in.logs[1].Synced, in.logs[2].Incomplete = false, incomplete
+	}
+	laterEpoch := func(in *input) { in.logs[0].Epochs, in.logs[0].EndOffset = []EpochStart{{4, 0}, {5, 10}}, 11 }
+	for name, c := range map[string]struct {
+		change  func(*input)
+		best    int32
+		elected bool
+	}{
+		"two of three":           {func(*input) {}, 1, true},
+		"just returned":          {func(in *input) { in.recent = true }, 1, false},
+		"tie":                    {func(in *input) { in.logs[0].EndOffset = 20 }, 2, true},
+		"not synced":             {func(in *input) { in.logs[1].Synced = false }, 1, false},
+		"not in sync":            {func(in *input) { in.lastInSync = []int32{3} }, 1, false},
+		"min.insync.replicas=1":  {func(in *input) { in.minISR = 1 }, 1, false},
+		"unclean allowed":        {func(in *input) { in.minISR, in.uncleanAllowed = 1, true }, 1, true},
+		"lost records":           {func(in *input) { in.logs[0].Incomplete = true }, 2, false},
+		"old snapshot":           {func(in *input) { in.logs[0].HighWatermark = 25 }, 1, false},
+		"all report":             {func(in *input) { third(in, 40, false) }, 3, true},
+		"new disk":               {func(in *input) { third(in, 0, true) }, 1, true},
+		"longest has a hole":     {func(in *input) { third(in, 40, true) }, 1, false},
+		"uncommitted divergence": {laterEpoch, 2, true},
+		"committed divergence":   {func(in *input) { laterEpoch(in); in.logs[0].HighWatermark = 11 }, 1, true},
+		"emptied by retention":   {func(in *input) { in.logs[0].Epochs = nil }, 1, true},
+		"older release":          {func(in *input) { in.unsupported, in.electable = true, in.awaited }, 3, true},
+		"no candidate":           {func(in *input) { in.logs, in.electable = nil, nil }, metadata.NoLeader, false},
+	} {
+		in := input{logs: []ReplicaLog{syncedLog(1, 30), syncedLog(2, 20)}, awaited: []int32{1, 2, 3},
+			lastInSync: []int32{3, 2}, electable: []int32{1, 2}, minISR: 2}
+		c.change(&in)
+		if r := in.decide(); r.Best != c.best || r.Elected != c.elected {
+			t.Errorf("%s: got %+v, want broker %d and elected=%v", name, r, c.best, c.elected)
+		}
+	}
+}
+
+// newCrashedCluster fences the replicas of topic "a" in the order 1, 2, 3. The first two restart before 3 is fenced.
+func newCrashedCluster(t *testing.T) *cluster {
+	k := newCluster(t)
+	k.voters, k.tidemark = []int32{1}, true
+	for id := range int32(4) {
+		k.addBroker(id + 1)
+	}
+	k.create(NewTopic{Name: "a", Partitions: -1, ReplicationFactor: -1,
+		Assignments: []Assignment{{Partition: 0, Brokers: []int32{1, 2, 3}}}})
+	k.setMinISR("2")
+	k.addBroker(1)
+	k.addBroker(2)
+	k.do(FenceBroker{3, k.image.Broker(3).Epoch})
+	return k
+}
+
+func (k *cluster) setMinISR(value string) {
+	k.do(IncrementalAlterConfigs{Resources: []AlterResource{
+		{metadata.TopicConfigs("a"), []ConfigOp{{minISRKey, OpSet, &value}}}}})
+}
+
+// reportLogs lets each active broker report a log that ends at its id.
+func (k *cluster) reportLogs() RecoverPartitions {
+	c := RecoverPartitions{map[int32]BrokerLogs{}}
+	for id, partitions := range LogsToCompare(k.image) {
+		l := syncedLog(id, int64(id))
+		l.LeaderEpoch = k.image.Topic("a").Partition(0).LeaderEpoch
+		c.Brokers[id] = BrokerLogs{BrokerEpoch: k.image.Broker(id).Epoch,
+			Logs: map[kafka.TopicIDPartition]*ReplicaLog{partitions[0]: &l}}
+	}
+	return c
+}
+
+func TestRecoverPartitions(t *testing.T) {
+	fence := func(k *cluster, id int32) { k.do(FenceBroker{id, k.image.Broker(id).Epoch}) }
+	for name, c := range map[string]struct {
+		run    func(*cluster)
+		leader int32
+	}{
+		"the absent replica is in the ELR": {func(k *cluster) { k.do(k.reportLogs()) }, 2},
+		"the last leader alone":            {func(k *cluster) { k.addBroker(3) }, metadata.NoLeader},
+		"the last leader runs Kafka":       {func(k *cluster) { k.tidemark = false; k.addBroker(3) }, 3},
+		"min.insync.replicas has changed": {func(k *cluster) {
+			k.setMinISR("1")
+			k.setMinISR("2")
+			k.do(k.reportLogs())
+		}, metadata.NoLeader},
+		"restart after the report": {func(k *cluster) {
+			logs := k.reportLogs()
+			k.addBroker(2)
+			k.do(logs)
+		}, metadata.NoLeader},
+		"leader after the report": {func(k *cluster) {
+			logs := k.reportLogs()
+			k.do(BrokerHeartbeat{BrokerID: 3, BrokerEpoch: k.image.Broker(3).Epoch, CurrentOffset: k.image.Offset()})
+			fence(k, 3)
+			k.do(logs)
+		}, metadata.NoLeader},
+		"a replica that is being added is away": {func(k *cluster) {
+			fence(k, 4)
+			k.do(AlterReassignments{Topics: []TopicReassignment{{"a", []NewReplicas{{0, []int32{1, 2, 4}}}}}})
+			k.do(k.reportLogs())
+		}, 2},
+	} {
+		k := newCrashedCluster(t)
+		if p := k.image.Topic("a").Partition(0); !slices.Equal(p.LastKnownELR, []int32{3, 2}) {
+			t.Fatalf("after the crash: %+v", p)
+		}
+		c.run(k)
+		if p := k.image.Topic("a").Partition(0); p.Leader != c.leader || p.Leader >= 0 && len(lastInSync(p)) != 1 {
+			t.Errorf("%s: got %+v, want leader %d", name, p, c.leader)
+		}
+	}
+}

@@ -1,0 +1,43 @@
+package replica
+
+import (
+	"tidemark/internal/cluster/metadata/controller"
+	"tidemark/internal/kafka"
+)
+
+// maxReportedEpochs is enough to find where two logs diverge, unless a replica has led that many epochs without
+// replicating a record.
+const maxReportedEpochs = 16
+
+// DescribeLogs describes replicas for an unclean recovery. The entry of an unknown or offline replica is nil.
+func (m *Manager) DescribeLogs(partitions []kafka.TopicIDPartition) []*controller.ReplicaLog {
+	logs := make([]*controller.ReplicaLog, len(partitions))
+	for i, id := range partitions {
+		if p, err := m.PartitionByID(id.TopicID, id.Partition); err == nil {
+			logs[i] = p.report(m.cluster.synced.has(p))
+		}
+	}
+	return logs
+}
+
+func (p *Partition) report(synced bool) *controller.ReplicaLog {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.offline != nil || p.log == nil {
+		return nil
+	}
+	l := &controller.ReplicaLog{Broker: p.nodeID, LeaderEpoch: p.state.LeaderEpoch, EndOffset: p.log.EndOffset(),
+		HighWatermark: p.hw.Load(), Synced: synced, Incomplete: p.log.HasHoles()}
+	epochs := p.log.Epochs()
+	for _, e := range epochs[max(len(epochs)-maxReportedEpochs, 0):] {
+		if e.StartOffset < l.EndOffset {
+			l.Epochs = append(l.Epochs, controller.EpochStart{Epoch: e.Epoch, Offset: e.StartOffset})
+		}
+	}
+	return l
+}
+
+// mayFollowRecovery reports whether an unclean recovery may have taken place since the follower's last record. Records
+// above its high watermark may then have been acknowledged. A follower that was down has not seen the recovery, but
+// that always takes one leader epoch without a leader, whereas a failover leads directly to the next epoch.
+func (at fetchPosition) mayFollowRecovery() bool { return at.leaderEpoch > at.lastEpoch+1 }
