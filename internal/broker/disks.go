@@ -58,7 +58,7 @@ func openDisks(b *baseNode, open func(ownership.Options) (*ownership.Dirs, error
 		Clock: b.opts.Clock, Rand: rand.Uint64, NewID: ids.New, Scheduler: b.scheduler,
 		Logger: b.loggers.Logger(loggers.LogDir), Files: b.files, Pages: b.pages, Metrics: &b.logMetrics,
 		Memory: b.decompression, AcceptLost: b.opts.AcceptLostLogs, Tier: b.tiers.ForLogs(),
-		Offline: d.directoryFailed, Online: d.directoryOnline, Hold: d.hold}
+		Offline: d.directoryFailed, Online: d.directoryOnline, Hold: d.hold, GroupCommit: true}
 	var err error
 	d.Dirs, err = open(ownership.Options{Storage: storage, MetadataDir: c.MetadataLogDir, NodeID: c.NodeID,
 		ClusterID: b.opts.ClusterID, AcceptStrays: b.opts.AcceptStrays, Log: b.log})

@@ -24,7 +24,8 @@ type AppendOptions struct {
 var notAppended = commitlog.AppendInfo{BaseOffset: -1, LastOffset: -1, LogAppendTime: -1, LogStartOffset: -1}
 
 // Append appends one magic-2 batch, which is rewritten in place, to the leader's log and moves the high watermark.
-// For acks=all, the caller then waits for [Partition.Replicated].
+// For acks=all, the caller then waits for [Partition.Replicated]. For acks=1, it waits for [Partition.Flushed] if the
+// result has FlushDeferred set.
 //
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrNotEnoughReplicas, *logdir.OfflineError,
 // ErrBehindTier, and those of commitlog.Log.AppendAsLeader.
@@ -89,7 +90,7 @@ func (p *Partition) Replicated(leaderEpoch int32, offset int64) (bool, error) {
 		return false, err
 	}
 	switch {
-	case p.hw.Load() <= offset:
+	case p.hw.Load() <= offset || p.ackLimit() <= offset: // flush.messages may have been lowered since
 		return false, nil
 	case !p.state.enoughInSync():
 		return true, ErrTooFewAfterAppend

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logdir"
 	"tidemark/record"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -109,14 +110,14 @@ func TestFollowerSyncsItsNewEpochsAtTheSameTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const rounds = 3
 		w := newTestCluster(t, 0)
-		w.setPartitions(rounds * maxEpochWriters)
+		w.setPartitions(rounds * logdir.MaxConcurrentFlushes)
 		w.publish()
 		n, f := w.nodes[1], w.nodes[1].fetcher()
 		_, batch, err := w.leader().produce(1, record.DefaultBuilderOptions())
 		w.must(err)
 		binary.BigEndian.PutUint32(batch[12:], 0) // the leader epoch
 		topic := kmsg.FetchResponseTopic{TopicID: w.partition.TopicID}
-		for id := range int32(rounds * maxEpochWriters) {
+		for id := range int32(rounds * logdir.MaxConcurrentFlushes) {
 			answer := kmsg.NewFetchResponseTopicPartition()
 			answer.Partition, answer.RecordBatches = id, batch
 			topic.Partitions = append(topic.Partitions, answer)

@@ -236,6 +236,8 @@ func (f *fetcher) visit(a *roundPlan, state *fetchState) {
 	}
 	token, follows := state.partition.idleToken(), false
 	state.at, follows = state.partition.fetchPosition(state.leaderEpoch)
+	// The fetch offset acknowledges all records below it, including those that this broker appended as the leader.
+	follows = follows && state.partition.flushIfDue() == nil
 	unsavedStart := state.at.durableStart < state.at.start
 	a.unsavedStart = a.unsavedStart || unsavedStart
 	switch {

@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logdir"
 )
 
 var (
@@ -101,7 +102,7 @@ func (f *fetcher) handlePartition(state *fetchState, a *kmsg.FetchResponseTopicP
 		f.cluster.manager.Replication.BytesIn.Add(int64(len(a.RecordBatches)))
 		f.cluster.receiving.count(state.partition, len(a.RecordBatches))
 		d := fetchedData{a.RecordBatches, a.HighWatermark, a.LogStartOffset}
-		if len(d.batches) > 0 && state.at.lastEpoch != state.at.leaderEpoch {
+		if len(d.batches) > 0 && (state.at.lastEpoch != state.at.leaderEpoch || state.partition.defersFlushes()) {
 			f.pendingAppends = append(f.pendingAppends, pendingAppend{to: state, fetchedData: d})
 			return
 		}
@@ -116,15 +117,15 @@ type pendingAppend struct {
 	err error
 }
 
-// appendConcurrently appends the data that may begin a leader epoch. Each such append first syncs its leader epoch
-// checkpoint, and after a failover there are thousands, so they run concurrently.
+// appendConcurrently appends the data that may need a sync, because it reaches flush.messages or begins a leader epoch.
+// After a failover there are thousands of such appends.
 func (f *fetcher) appendConcurrently() {
 	all := f.pendingAppends
 	if f.pendingAppends = nil; all == nil {
 		return
 	}
 	var group errgroup.Group
-	group.SetLimit(maxEpochWriters)
+	group.SetLimit(logdir.MaxConcurrentFlushes)
 	for i, a := range all {
 		group.Go(func() error {
 			all[i].err = a.to.partition.appendFetched(a.to.at, a.fetchedData)

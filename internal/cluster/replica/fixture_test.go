@@ -58,6 +58,7 @@ type node struct {
 	image    *metadata.Image
 	applied  int      // metadata records
 	loops    []func() // not started
+	flushes  []func() // not started
 	sessions leaderSessions
 }
 
@@ -114,7 +115,7 @@ func (w *testCluster) start(id int32, disk *vfs.Mem) {
 	fsys := faultfs.Wrap(disk, n)
 	dirs, err := logdir.Open(logdir.Options{FS: fsys, Dirs: []string{"/data"}, Settings: logdir.DefaultSettings(),
 		Clock: w.clock, NewID: func() kafka.UUID { return kafka.UUID{9} }, Scheduler: idle{}, Replicated: true,
-		Files: filecache.New(fsys, 1000), Pages: index.NewCache(64 << 10), Tier: w.tier})
+		Files: filecache.New(fsys, 1000), Pages: index.NewCache(64 << 10), Tier: w.tier, GroupCommit: true})
 	w.must(err)
 	w.must(dirs.Format("cluster", id))
 	w.must(dirs.Load(w.t.Context(), func(kafka.TopicPartition, kafka.UUID) logdir.Assignment {
@@ -130,6 +131,7 @@ func (w *testCluster) start(id int32, disk *vfs.Mem) {
 	n.learn(len(w.records))
 	n.p, err = n.Partition("a", 0)
 	w.must(err)
+	n.p.spawn = func(flush func()) { n.flushes = append(n.flushes, flush) }
 	w.nodes[id] = n
 }
 
@@ -348,6 +350,7 @@ func (w *testCluster) run(followers ...int32) {
 		for _, id := range followers {
 			w.nodes[id].fetch()
 		}
+		w.leader().flush()
 		w.leader().p.checkLag()
 		w.leader().propose()
 	}

@@ -73,6 +73,9 @@ type fetchedData struct {
 func (p *Partition) appendFetched(at fetchPosition, d fetchedData) error {
 	before := p.hw.Load()
 	err := p.store(at, d)
+	if err == nil && p.defersFlushes() {
+		err = p.flushFetched(at.leaderEpoch, d.highWatermark)
+	}
 	if moved := p.hw.Load() != before; moved || len(d.batches) > 0 || d.logStart > at.start {
 		p.changed(moved)
 	}
@@ -90,7 +93,9 @@ func (p *Partition) store(at fetchPosition, d fetchedData) error {
 	err := p.log.Replicate(d.batches, at.leaderEpoch, d.logStart)
 	end := p.log.EndOffset()
 	p.lag.Store(max(0, d.highWatermark-end))
-	if hw := min(max(p.hw.Load(), d.highWatermark, minHighWatermark(p.log)), end); hw != p.hw.Load() || end != at.end {
+	limit, _ := p.log.AckLimit()
+	hw := min(max(p.hw.Load(), min(d.highWatermark, limit), minHighWatermark(p.log)), end)
+	if hw != p.hw.Load() || end != at.end {
 		p.setHighWatermark(p.log, hw)
 	}
 	return err

@@ -58,7 +58,7 @@ func (p *Partition) raiseHighWatermark() bool {
 	if p.tracker != nil {
 		next = p.tracker.highWatermark(p.isrInput(), current)
 	}
-	if next > current {
+	if next = min(next, p.ackLimit()); next > current {
 		p.setHighWatermark(p.log, next)
 	}
 	return next > current

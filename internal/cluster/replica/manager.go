@@ -376,6 +376,9 @@ func (p *Partition) reconfigure(c TopicConfig) {
 		p.log.UpdateConfig(c.Log)
 	}
 	p.mu.Unlock()
+	if c.Log.FlushMessages == 1 {
+		p.startFlush() // an idle partition must not keep unsynced records
+	}
 	if lowered && p.advanceHighWatermark() {
 		p.notify()
 	}

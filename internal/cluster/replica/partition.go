@@ -63,6 +63,9 @@ type Partition struct {
 	stalled atomic.Bool
 	full    atomic.Bool // the disk is full; see resign.go
 
+	flushing atomic.Bool        // a background flush is scheduled or running
+	spawn    func(flush func()) // starts it; simulations replace it to choose when it runs
+
 	watchMu      locks.Mutex
 	watchers     map[anyWatcher]struct{}
 	cleanEntries []*SessionEntry
@@ -89,7 +92,7 @@ type State struct {
 
 func newPartition(topic string, id kafka.UUID, partition, nodeID int32) *Partition {
 	return &Partition{Topic: topic, TopicID: id, ID: partition, nodeID: nodeID,
-		state: noState(), watchers: map[anyWatcher]struct{}{}}
+		state: noState(), watchers: map[anyWatcher]struct{}{}, spawn: func(flush func()) { go flush() }}
 }
 
 // noState is the state before the first metadata image.
@@ -290,7 +293,7 @@ func (p *Partition) checkEpoch(caller int32) error {
 }
 
 // setHighWatermark updates the log first. That waits for an append that has moved the log end but is not finished, so
-// readers never see a high watermark that the last stable offset or a flush has yet to catch up with.
+// readers never see a high watermark that the last stable offset has yet to catch up with.
 func (p *Partition) setHighWatermark(log *commitlog.Log, hw int64) {
 	log.UpdateHighWatermark(hw)
 	p.hw.Store(hw)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/vfs/faultfs"
 )
@@ -32,19 +33,21 @@ func TestTheLogEndNeverPassesATransactionThatLooksStable(t *testing.T) {
 	}
 }
 
-// The append stops in its flush, after it has moved the log end.
+// The append stops in the write of the transaction index, after it has moved the log end.
 func TestTheHighWatermarkWaitsForAnUnfinishedAppend(t *testing.T) {
 	w := newTestCluster(t, 0)
 	w.partition.Replicas = []int32{0}
 	w.elect(0, 0)
 	l := w.leader()
 	l.learn(len(w.records))
-	w.config.Log.FlushMessages = 1
-	l.p.reconfigure(w.config)
+	_, _, err := l.produce(1, record.BuilderOptions{ProducerID: 7, Transactional: true})
+	w.must(err)
+	abort, err := record.EndTxnMarker(record.BuilderOptions{ProducerID: 7}, baseTime, record.EndTxn{})
+	w.must(err)
 	var others sync.WaitGroup
 	seen := int64(-1)
 	l.fault.Store(new(faultfs.Func(func(op faultfs.Op, name string) error {
-		if op == faultfs.Sync && strings.HasSuffix(name, ".log") && seen < 0 {
+		if op == faultfs.WriteAt && strings.HasSuffix(name, ".txnindex") && seen < 0 {
 			others.Go(func() { l.p.advanceHighWatermark() })
 			for l.p.hwMu.TryLock() {
 				l.p.hwMu.Unlock()
@@ -55,9 +58,10 @@ func TestTheHighWatermarkWaitsForAnUnfinishedAppend(t *testing.T) {
 		}
 		return nil
 	})))
-	l.write(1)
+	_, err = l.p.Append(abort, AppendOptions{Origin: commitlog.OriginCoordinator, LeaderEpoch: NoEpoch})
+	w.must(err)
 	others.Wait()
-	if l.expectHighWatermark(1); seen != 0 {
-		t.Errorf("the high watermark during the append: got %d, want 0", seen)
+	if l.expectHighWatermark(2); seen != 1 {
+		t.Errorf("the high watermark during the append: got %d, want 1", seen)
 	}
 }

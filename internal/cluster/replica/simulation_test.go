@@ -54,6 +54,9 @@ func TestSimulation(t *testing.T) {
 				timeouts:  map[any]*func(){},
 				committed: map[int64]string{}, leaders: map[int32]*node{}}
 			s.fromLastTiered = seed%2 == 1
+			if seed%4 == 3 {
+				s.setFlushMessages(1)
+			}
 			s.simulate(1500)
 		})
 	}
@@ -71,6 +74,9 @@ func (s *simulation) simulate(steps int) {
 		{5, s.tick}, {2, s.timeOut}, {1, s.disturb}, {1, s.maintain},
 	} {
 		actions = append(actions, slices.Repeat([]func(*node){a.act}, a.weight*(1+s.rand.IntN(4)))...)
+	}
+	if s.config.Log.FlushMessages == 1 {
+		actions = append(actions, slices.Repeat([]func(*node){(*node).flush}, 2+s.rand.IntN(30))...)
 	}
 	for range steps {
 		actions[s.rand.IntN(len(actions))](s.nodes[s.rand.IntN(3)])
@@ -185,8 +191,8 @@ func (s *simulation) disturb(n *node) {
 	switch kind := s.rand.IntN(5); {
 	case kind == 0:
 		s.fence(n.id)
-	case kind == 1 && slices.Equal(s.partition.ISR, []int32{n.id}):
-		s.crash(n.id, 1) // no protocol survives a loss on the only copy
+	case kind == 1 && slices.Equal(s.partition.ISR, []int32{n.id}) && s.config.Log.FlushMessages > 1:
+		s.crash(n.id, 1) // without a flush, no protocol survives a loss on the only copy
 	case kind == 1:
 		s.crash(n.id, []float64{0, 0.5, 0.9, 1}[s.rand.IntN(4)])
 	case slices.Contains(s.partition.ISR, n.id):
@@ -220,6 +226,13 @@ func (s *simulation) maintain(n *node) {
 func (s *simulation) commit(n *node, offset int64, batch string) {
 	if known, ok := s.committed[offset]; ok && known != batch {
 		s.t.Fatalf("broker %d has committed another batch at offset %d", n.id, offset)
+	}
+	if s.config.Log.FlushMessages == 1 && s.committed[offset] == "" {
+		for _, id := range s.partition.ISR {
+			if !s.nodes[id].survivesPowerLoss(batch) {
+				s.t.Fatalf("broker %d has not synced the committed offset %d", id, offset)
+			}
+		}
 	}
 	s.committed[offset] = batch
 }

@@ -39,7 +39,7 @@ type produceState struct {
 	request  protocol.ProduceRequest
 	response protocol.ProduceResponse
 	failed   bool            // a partition was rejected
-	appended []pendingAppend // appends whose replication acks=all may have to wait for
+	appended []pendingAppend // appends that may have to wait for a flush or for replication
 }
 
 type pendingAppend struct {
@@ -177,34 +177,49 @@ func (a *API) rejectPartition(p *produceState, result *protocol.ProducePartition
 	describeRejection(result, err)
 }
 
-// acknowledge responds at once, or when the appended batches are on all in-sync replicas.
+// acknowledge responds at once, or when the appended batches are flushed and replicated as required.
 func (a *API) acknowledge(p *produceState) {
 	if p.request.Acks == acksNone {
 		p.charge()
 		p.c.reply(protocol.Response{NoReply: true, Close: p.failed})
 		return
 	}
-	if p.request.Acks != acksAll || !a.mustWait(p) {
+	if !a.mustWait(p) {
 		p.send()
 		return
 	}
 	p.c.request.ReleaseBody()
 	partitions := make([]*replica.Partition, len(p.appended))
+	remote := false // as in Kafka, a wait for the leader's disk alone counts as local time
 	for i := range p.appended {
 		partitions[i] = p.appended[i].partition
+		remote = remote || p.request.Acks == acksAll && len(partitions[i].State().Replicas) > 1
 	}
 	timeout := time.Duration(p.request.TimeoutMs) * time.Millisecond
-	p.c.beginWait(a.Clock())
+	if remote {
+		p.c.beginWait(a.Clock())
+	}
 	ready := replica.AllReady(len(partitions), func(i int) bool { return a.settle(p, &p.appended[i]) })
 	a.Replicas.Park(p.c.ctx, partitions, timeout, ready, func(bool) {
-		p.c.endWait(a.Clock())
-		for _, one := range p.appended {
-			if !one.settled {
-				one.result.ErrorCode = a.reportError(p.c, kerr.RequestTimedOut)
+		for i := range p.appended {
+			if one := &p.appended[i]; !one.settled {
+				a.expireAppend(p, one)
 			}
+		}
+		if remote {
+			p.c.endWait(a.Clock())
 		}
 		p.send()
 	})
+}
+
+// expireAppend completes an append after the request's timeout or at shutdown. As in Kafka, these end only the wait for
+// the followers, not the wait for the leader's flush.
+func (a *API) expireAppend(p *produceState, one *pendingAppend) {
+	one.partition.AwaitFlushed(p.c.ctx, one.leaderEpoch, one.lastOffset)
+	if !a.settle(p, one) {
+		one.result.ErrorCode = a.reportError(p.c, kerr.RequestTimedOut)
+	}
 }
 
 // mustWait drops the completed appends, and reports whether any remain.
@@ -213,10 +228,14 @@ func (a *API) mustWait(p *produceState) bool {
 	return len(p.appended) > 0
 }
 
-// settle completes an append that is on all in-sync replicas or never will be, and reports whether it did. An append
+// settle completes an append that can be acknowledged or never will be, and reports whether it did. An append
 // that fails now keeps its offset in the response, because it is already in the log.
 func (a *API) settle(p *produceState, one *pendingAppend) bool {
-	done, err := one.partition.Replicated(one.leaderEpoch, one.lastOffset)
+	reached := (*replica.Partition).Replicated
+	if p.request.Acks == acksLeader {
+		reached = (*replica.Partition).Flushed
+	}
+	done, err := reached(one.partition, one.leaderEpoch, one.lastOffset)
 	if err != nil {
 		one.result.ErrorCode = a.reportError(p.c, err)
 	}
@@ -298,7 +317,7 @@ func (p *produceState) append(partition *replica.Partition, batch []byte, verifi
 		return err
 	}
 	result.BaseOffset, result.LogAppendTimeMs = info.BaseOffset, info.LogAppendTime
-	if p.request.Acks == acksAll {
+	if p.request.Acks == acksAll || info.FlushDeferred {
 		p.appended = append(p.appended, pendingAppend{partition, info.LeaderEpoch, info.LastOffset, result, false})
 	}
 	return nil

@@ -42,6 +42,8 @@ type AppendInfo struct {
 	SizeBytes      int   // bytes appended; 0 for a duplicate
 	// Duplicate means that the log already holds the batch. The offsets then refer to the stored batch.
 	Duplicate bool
+	// FlushDeferred means that the leader must check [Log.AckLimit] before it acknowledges the batch.
+	FlushDeferred bool
 	// RecordErrors are the records for which the batch was rejected, in order.
 	RecordErrors []RecordError
 }
@@ -80,7 +82,9 @@ func (l *Log) AppendAsLeader(batch []byte, o AppendOptions) (AppendInfo, error) 
 	if err := l.writable(); err != nil {
 		return l.failedInfo(), err
 	}
-	return l.appendChecked(good, o, cfg)
+	info, err := l.appendChecked(good, o, cfg)
+	info.FlushDeferred = l.DefersFlushes()
+	return info, err
 }
 
 // appendChecked sets the offsets, leader epoch and timestamp of a valid batch and stores it. The caller holds mu.
@@ -185,6 +189,7 @@ func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
 	}
 	v := *l.view.Load()
 	v.end, v.endPos = w.lastOffset+1, pos+int64(len(w.bytes))
+	l.requireFlush(v.end)
 	l.view.Store(&v)
 	if update != nil {
 		for _, done := range update.Completed() {
@@ -194,7 +199,7 @@ func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
 		}
 	}
 	l.writer.producers.SetEndOffset(v.end)
-	if v.end-l.RecoveryPoint() >= l.cfg.Load().FlushMessages {
+	if l.o.FlushSlots == nil && v.end-l.RecoveryPoint() >= l.cfg.Load().FlushMessages {
 		if err := l.flushLocked(v.end); err != nil {
 			return l.fail(what, err)
 		}

@@ -38,14 +38,17 @@
 // # Concurrency
 //
 // Unless its comment says otherwise, any method may be called from any goroutine. The lock order is Log.flushMu,
-// deletionQueues.renameMu, Log.mu, Reader.truncateMu, maxTimestamps.mu, and then the locks of lower packages.
-// Options.Background, After and Retract are called without a lock; Clock, Rand and Failed may be called with one.
+// commitState.mu, deletionQueues.renameMu, Log.mu, Reader.truncateMu, maxTimestamps.mu, and then the locks of lower
+// packages. Options.Background, After and Retract are called without a lock; Clock, Rand and Failed may be called with
+// one.
 //
 // # Durability
 //
 // An append reaches the page cache. It becomes durable through Flush, Close, flush.messages or the background flush
 // after a roll. Everything below [Log.RecoveryPoint] survives a power loss. If a change hits an I/O error, the log
 // rejects all further changes ([ErrFailed]). If the disk is merely full, the change is undone ([ErrDiskFull]).
+//
+// In a broker, concurrent appends share the sync for flush.messages (groupcommit.go).
 //
 // The behavior follows UnifiedLog, LocalLog, LogLoader and LogValidator of Kafka 4.3.1.
 package commitlog

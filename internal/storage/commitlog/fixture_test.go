@@ -38,6 +38,7 @@ type testLog struct {
 	highWatermark int64 // in the checkpoint
 	many          int   // so many files are synced by one sync of all; 0: none are
 	stepsMinBytes int32 // Options.TimeStepsMinBytes; 1 covers every batch
+	flushSlots    chan struct{}
 
 	acked []row   // records that an append has acknowledged, by offset
 	bases []int64 // base offsets of their batches
@@ -99,7 +100,7 @@ func (w *testLog) open() error {
 		return err
 	}
 	l, err := Open(Options{
-		SyncAll: syncAll, SyncAllMinFiles: w.many,
+		SyncAll: syncAll, SyncAllMinFiles: w.many, FlushSlots: w.flushSlots,
 		FS: w.fs, Dir: testDir, Topic: "t", Config: w.cfg, Clock: w.clock, TopicID: kafka.UUID{1},
 		TimeStepsMinBytes: w.stepsMinBytes, RecoveryPoint: w.point, StartOffset: w.start,
 		Clean: w.clean, HighWatermark: w.highWatermark, StartListed: w.listed, Tier: w.tier, Replicated: w.replicated,

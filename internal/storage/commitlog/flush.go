@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"tidemark/internal/storage/segment"
 )
@@ -23,6 +24,7 @@ func (l *Log) flushTo(offset int64, all bool) error {
 	if f := l.failure.Load(); f != nil {
 		return l.fail("flush "+l.name, f.err)
 	}
+	offset = min(offset, l.EndOffset()) // the log may have been truncated since the caller chose the offset
 	segments := l.unflushed(offset, all)
 	defer release(segments)
 	if err := l.flushSegments(segments); err != nil {
@@ -73,12 +75,15 @@ func (l *Log) flushLocked(offset int64) error {
 	return nil
 }
 
-// unflushed acquires and returns the segments with batches in [recovery point, offset). If all is set, it includes an
-// empty active segment too.
+// flushFrom returns the offset at which the next flush begins.
+func (l *Log) flushFrom() int64 { return min(l.RecoveryPoint(), l.commit.synced.Load()) }
+
+// unflushed acquires and returns the segments with unflushed batches below offset. It begins with the segment of the
+// last flushed batch, whose indexes a group commit has left out. If all is set, it includes an empty active segment.
 func (l *Log) unflushed(offset int64, all bool) []*segment.Segment {
 	v := l.view.Load()
 	var out []*segment.Segment
-	for i := max(v.floor(l.RecoveryPoint()), 0); i < len(v.segments); i++ {
+	for i := max(v.floor(l.flushFrom()-1), 0); i < len(v.segments); i++ {
 		s := v.segments[i]
 		last := i == len(v.segments)-1
 		if s.BaseOffset() >= offset && !(all && last) {
@@ -94,6 +99,10 @@ func (l *Log) unflushed(offset int64, all bool) []*segment.Segment {
 // flushSegments makes consecutive segments durable. It writes the leader epochs first, because recovery does not look
 // for epochs in batches below the recovery point.
 func (l *Log) flushSegments(segments []*segment.Segment) error {
+	return l.flushSegmentsWith(segments, (*segment.Segment).Flush)
+}
+
+func (l *Log) flushSegmentsWith(segments []*segment.Segment, flush func(*segment.Segment) error) error {
 	l.o.Metrics.Flushes.Add(1)
 	if flushed := l.o.Metrics.Flushed; flushed != nil {
 		began := l.o.Clock()
@@ -106,13 +115,13 @@ func (l *Log) flushSegments(segments []*segment.Segment) error {
 	if len(segments) >= l.o.SyncAllMinFiles && l.o.SyncAll != nil {
 		err = segment.FlushTogether(segments, l.o.SyncAll)
 	} else {
-		err = inParallel(parallelSyncs, len(segments), func(i int) error { return segments[i].Flush() })
+		err = inParallel(parallelSyncs, len(segments), func(i int) error { return flush(segments[i]) })
 	}
 	if err != nil {
 		return err
 	}
-	recoveryPoint := l.RecoveryPoint()
-	if slices.ContainsFunc(segments, func(s *segment.Segment) bool { return s.BaseOffset() >= recoveryPoint }) {
+	from := l.flushFrom()
+	if slices.ContainsFunc(segments, func(s *segment.Segment) bool { return s.BaseOffset() >= from }) {
 		return l.o.FS.SyncDir(l.Dir())
 	}
 	return nil
@@ -125,13 +134,16 @@ const parallelSyncs = 8
 // the leader epochs are not on disk, the recovery point stays, so that recovery can still find them in the batches.
 func (l *Log) advanceRecoveryPoint(offset int64) {
 	l.lastFlushMs.Store(l.now())
-	if l.epochs.Dirty() {
-		return
+	offset = min(offset, l.EndOffset())
+	if !l.epochs.Dirty() {
+		raiseOffset(&l.recoveryPoint, offset)
 	}
+	raiseOffset(&l.commit.synced, offset)
+}
+
+func raiseOffset(offset *atomic.Int64, to int64) {
 	for {
-		old := l.recoveryPoint.Load()
-		to := min(offset, l.EndOffset())
-		if to <= old || l.recoveryPoint.CompareAndSwap(old, to) {
+		if old := offset.Load(); to <= old || offset.CompareAndSwap(old, to) {
 			return
 		}
 	}

@@ -73,6 +73,7 @@ type Log struct {
 		truncatedForFuture int64          // see [Log.stateToCopy]
 	}
 
+	commit     commitState
 	deleting   deletionQueues
 	corruption corruptionState
 	scrub      scrubState

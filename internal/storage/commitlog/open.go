@@ -181,6 +181,7 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 	if l.o.Clean {
 		l.recoveryPoint.Store(end)
 	}
+	l.commit.synced.Store(l.RecoveryPoint())
 	if err := segments[len(segments)-1].Activate(end); err != nil {
 		return err
 	}
@@ -191,6 +192,9 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 		return err
 	}
 	if err := l.loadProducers(end); err != nil {
+		return err
+	}
+	if err := l.truncateTornWrite(); err != nil {
 		return err
 	}
 	if err := l.truncateAfterCrash(); err != nil {

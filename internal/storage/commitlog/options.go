@@ -68,6 +68,9 @@ type Options struct {
 	// SyncFollows means that the caller writes the pending leader epochs and calls SyncAll before it uses the log or
 	// saves its recovery point. Open then leaves those syncs out, so that the recoveries of many logs share them.
 	SyncFollows bool
+	// FlushSlots turns on group commit: appends leave the sync for flush.messages to [Log.FlushIfDue]. Its capacity limits
+	// the concurrent flushes of the logs that share it. If it is nil, an append syncs before it returns.
+	FlushSlots chan struct{}
 
 	// Background runs a task, such as the flush after a roll, on another goroutine. It must not run the task inline. If
 	// it is nil, the task runs before the call that caused it returns.

@@ -60,6 +60,9 @@ func (l *Log) Roll() error {
 // roll creates an active segment at base, writes a producer snapshot, finishes the old segment and queues it for a
 // flush. If the disk is full, the log stays as it was. The caller holds mu.
 func (l *Log) roll(base int64) error {
+	if err := l.flushBeforeRoll(); err != nil {
+		return err
+	}
 	v := *l.view.Load()
 	old := v.active()
 	var snapshot int64

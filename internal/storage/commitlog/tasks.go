@@ -21,6 +21,7 @@ func (l *Log) unlock() {
 // lockAll blocks appends, flushes and the renaming of removed segments.
 func (l *Log) lockAll() {
 	l.flushMu.Lock()
+	l.commit.mu.Lock()
 	l.deleting.renameMu.Lock()
 	l.mu.Lock()
 }
@@ -30,6 +31,7 @@ func (l *Log) unlockAll() {
 	l.writer.afterUnlock = nil
 	l.mu.Unlock()
 	l.deleting.renameMu.Unlock()
+	l.commit.mu.Unlock()
 	l.flushMu.Unlock()
 	l.background(tasks)
 }

@@ -56,6 +56,7 @@ func (l *Log) retract() error {
 func (l *Log) noteTruncation(offset int64) {
 	l.retracted.Store(false)
 	l.lowerStartState(offset)
+	l.commit.truncate(offset)
 	l.truncatedTo.Store(min(l.truncatedTo.Load(), offset))
 	l.writer.truncatedForFuture = min(l.writer.truncatedForFuture, offset)
 }

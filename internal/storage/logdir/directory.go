@@ -18,6 +18,10 @@ import (
 	"tidemark/vfs"
 )
 
+// MaxConcurrentFlushes limits the group commits in one log directory, each of which blocks a thread. Directories do not
+// share the limit, so that a slow disk does not delay the others.
+const MaxConcurrentFlushes = 32
+
 // directory is one entry of log.dirs.
 type directory struct {
 	fs          vfs.FS
@@ -35,6 +39,8 @@ type directory struct {
 	// Manager.mu guards it.
 	retry   bool
 	backoff backoff // delays Manager.RetryOffline
+
+	flushSlots chan struct{} // see MaxConcurrentFlushes
 	// checkpointMu serializes the writers of checkpoints, which share the names of the temporary files. It is taken before
 	// Manager.mu.
 	checkpointMu locks.Mutex
@@ -94,7 +100,7 @@ func (m *Manager) openDirectory(path string, readOnly bool) (*directory, error) 
 		return nil, fmt.Errorf("Failed to acquire lock on file .lock in %s. A Kafka instance in another process or "+
 			"thread is using this directory: %w", path, err)
 	}
-	d := &directory{fs: fsys, path: path, lock: lock}
+	d := &directory{fs: fsys, path: path, lock: lock, flushSlots: make(chan struct{}, MaxConcurrentFlushes)}
 	if errors.Is(absent, fs.ErrNotExist) {
 		d.made = []string{lockFile}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -97,7 +98,34 @@ func (m *Manager) openWithFallback(f foundDir, a Assignment) (*entry, error) {
 	m.opts.Logger.Error("the disk is full: the partition can be read, but rejects writes until space is freed",
 		"partition", f.tp.String(), "dir", f.dir.path, "error", err)
 	m.watchingSpace.Do(m.watchSpace)
+	if a.Config.FlushMessages != math.MaxInt64 && !f.closedCleanly() {
+		if err := syncBatches(m.opts.FS, f.path()); err != nil {
+			return nil, err
+		}
+	}
 	return m.openInMemory(f, a, nil)
+}
+
+// syncBatches syncs the .log files of a partition directory. A killed process may have left unsynced batches there,
+// which an in-memory log would serve but cannot flush.
+func syncBatches(fsys vfs.FS, dir string) error {
+	entries, err := fsys.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if !strings.HasSuffix(e.Name(), layout.Log) {
+			continue
+		}
+		file, err := fsys.Open(filepath.Join(dir, e.Name()))
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(file.Sync(), file.Close()); err != nil {
+			return err
+		}
+	}
+	return fsys.SyncDir(dir)
 }
 
 // watchSpace schedules persistInMemory. It starts on demand, to avoid wakeups on brokers whose disks never fill.

@@ -235,6 +235,9 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 	if m.opts.ReadOnly == nil {
 		o.Retract = func(log *commitlog.Log) error { return m.retractFor(d, tp, log) }
 	}
+	if m.opts.GroupCommit && m.opts.ReadOnly == nil {
+		o.FlushSlots = d.flushSlots
+	}
 	if whole != nil {
 		o.SyncAll = whole.Sync
 	}

@@ -39,6 +39,8 @@ type Options struct {
 
 	// Replicated is set for a broker in a cluster; see commitlog.Options.Replicated.
 	Replicated bool
+	// GroupCommit makes the caller responsible for flush.messages; see commitlog.Options.FlushSlots.
+	GroupCommit bool
 
 	// AcceptLost allows creating empty logs for existing partitions that no online directory holds; see
 	// NewPartition.Known.

@@ -30,7 +30,18 @@ func (s *Segment) Flush() error {
 	if !s.takeDirty() {
 		return s.flush.err
 	}
-	s.flush.err = s.syncFiles()
+	s.flush.err = s.syncFiles(true)
+	return s.flush.err
+}
+
+// FlushBatches is like Flush for an active segment, but leaves out the offset and time index, which recovery rebuilds.
+// The segment stays dirty, so the flush after its roll covers them.
+func (s *Segment) FlushBatches() error {
+	s.flush.mu.Lock()
+	defer s.flush.mu.Unlock()
+	if s.flush.err == nil && s.flush.dirty.Load() && !s.disk.replaced.Load() {
+		s.flush.err = s.syncFiles(false)
+	}
 	return s.flush.err
 }
 
@@ -39,7 +50,7 @@ func (s *Segment) takeDirty() bool {
 	return s.flush.err == nil && s.flush.dirty.Swap(false) && !s.disk.replaced.Load()
 }
 
-func (s *Segment) syncFiles() error {
+func (s *Segment) syncFiles(allIndexes bool) error {
 	f := s.files()
 	if err := s.writeOut(f); err != nil {
 		return err
@@ -47,12 +58,12 @@ func (s *Segment) syncFiles() error {
 	if err := f.log.Sync(); err != nil {
 		return err
 	}
-	if s.has(HasIndex) {
+	if allIndexes && s.has(HasIndex) {
 		if err := f.offsets.Sync(); err != nil {
 			return err
 		}
 	}
-	if s.has(HasTime) {
+	if allIndexes && s.has(HasTime) {
 		if err := f.times.Sync(); err != nil {
 			return err
 		}

@@ -1,0 +1,104 @@
+package commitlog
+
+import (
+	"math"
+	"sync/atomic"
+
+	"tidemark/internal/base/locks"
+	"tidemark/internal/storage/segment"
+)
+
+// With Options.FlushSlots, an append that reaches flush.messages only makes a flush due. The caller acknowledges
+// records up to [Log.AckLimit] and calls [Log.FlushIfDue], whose sync covers all appends so far (group commit).
+
+// commitState tracks the flushes that flush.messages requires. Only a truncation lowers its offsets.
+type commitState struct {
+	// mu keeps the log from being truncated or closed during FlushIfDue. It is separate from flushMu, which compaction
+	// holds while it syncs whole segments.
+	mu locks.Mutex
+	// synced is the offset below which the batches are durable. The recovery point cannot serve for that: it rises
+	// with the log start offset, and it stays behind while a full disk has no room for the leader epochs.
+	synced atomic.Int64
+	// required is the log end offset after the last append that reached flush.messages. That append waits for its
+	// flush even if the config is raised in the meantime.
+	required atomic.Int64
+}
+
+// AckLimit returns the offset below which flush.messages allows records to be acknowledged and shown to consumers. That
+// is the log end offset, unless a flush is outstanding. flushDue reports whether [Log.FlushIfDue] would raise the
+// limit, so it is false for a failed or closed log.
+func (l *Log) AckLimit() (limit int64, flushDue bool) {
+	end := l.EndOffset() // read first, because an append sets required before it moves the end
+	synced := l.commit.synced.Load()
+	if l.o.FlushSlots == nil || synced >= end ||
+		synced >= l.commit.required.Load() && end-synced < l.cfg.Load().FlushMessages {
+		return end, false
+	}
+	return synced, l.failure.Load() == nil && !l.closed.Load()
+}
+
+// DefersFlushes reports whether an append may end above [Log.AckLimit].
+func (l *Log) DefersFlushes() bool {
+	return l.o.FlushSlots != nil &&
+		(l.cfg.Load().FlushMessages != math.MaxInt64 || l.commit.synced.Load() < l.commit.required.Load())
+}
+
+// requireFlush makes a flush due if an append up to end reaches flush.messages. The caller holds mu.
+func (l *Log) requireFlush(end int64) {
+	if end-max(l.commit.synced.Load(), l.commit.required.Load()) >= l.cfg.Load().FlushMessages {
+		l.commit.required.Store(end)
+	}
+}
+
+// FlushIfDue makes all batches durable if flush.messages requires it. Appends and reads continue in the meantime. Any
+// I/O error fails the log, even a full disk, because the kernel may have dropped the pages that it could not write.
+func (l *Log) FlushIfDue() error {
+	if limit, _ := l.AckLimit(); l.o.FlushSlots == nil || limit >= l.EndOffset() {
+		return nil
+	}
+	l.o.FlushSlots <- struct{}{}
+	defer func() { <-l.o.FlushSlots }()
+	l.commit.mu.Lock()
+	defer l.commit.mu.Unlock()
+
+	l.mu.Lock() // waits for an unfinished append
+	v, err := l.view.Load(), l.writable()
+	_, due := l.AckLimit()
+	l.mu.Unlock()
+	if err != nil || !due {
+		return err
+	}
+	return l.flushBatches(v)
+}
+
+// flushBeforeRoll completes a due flush, so that a power loss cannot leave a gap before the new segment. The caller
+// holds mu.
+func (l *Log) flushBeforeRoll() error {
+	if _, due := l.AckLimit(); !due {
+		return nil
+	}
+	return l.flushBatches(l.view.Load())
+}
+
+// flushBatches flushes the log up to the end of v, except for the offset and time index of the active segment.
+func (l *Log) flushBatches(v *logView) error {
+	segments := l.unflushed(v.end, true)
+	defer release(segments)
+	err := l.flushSegmentsWith(segments, func(s *segment.Segment) error {
+		if s == v.active() {
+			return s.FlushBatches()
+		}
+		return s.Flush()
+	})
+	if err != nil {
+		return l.fail("flush "+l.name, err)
+	}
+	l.advanceRecoveryPoint(v.end)
+	return nil
+}
+
+// truncate must be called before a truncation to offset, under [Log.lockAll].
+func (c *commitState) truncate(offset int64) {
+	c.synced.Store(min(c.synced.Load(), offset))
+	c.required.Store(min(c.required.Load(), offset))
+}
