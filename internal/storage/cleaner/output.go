@@ -68,10 +68,8 @@ func (w *segmentWriter) flush() error {
 	if _, err := w.current.Write(w.buf, w.batches[0].MaxTimestamp); err != nil {
 		return err
 	}
-	for _, b := range w.batches {
-		if err := w.current.Index(b); err != nil && !errors.Is(err, index.ErrFull) {
-			return err
-		}
+	if err := w.current.Index(w.batches...); err != nil && !errors.Is(err, index.ErrFull) {
+		return err
 	}
 	w.written += int64(len(w.buf))
 	w.buf, w.batches = w.buf[:0], w.batches[:0]

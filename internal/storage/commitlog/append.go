@@ -209,6 +209,7 @@ func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
 
 // index adds every batch of a write to the indexes.
 func (l *Log) index(w *pendingWrite, pos int64) error {
+	batches := make([]segment.Batch, 0, 4) // stays on the stack for a small write
 	for rest := w.bytes; len(rest) > 0; {
 		h, _, more, err := record.NextEntry(rest)
 		if err != nil {
@@ -218,11 +219,9 @@ func (l *Log) index(w *pendingWrite, pos int64) error {
 		if w.minTsKnown && b.Smallest == summary.Unknown {
 			b.Smallest = w.minTs
 		}
-		if err := w.segment.Index(b); err != nil {
-			return err
-		}
+		batches = append(batches, b)
 		pos += int64(h.SizeBytes)
 		rest = more
 	}
-	return nil
+	return w.segment.Index(batches...)
 }

@@ -17,7 +17,7 @@
 // not wait for a writer's I/O: they copy the entry count and the generation, and start over if the generation has
 // changed. Lock order: table.wmu, table.mu, then the locks of package filecache.
 //
-// Durability: appends reach only the page cache until Sync.
+// Durability: appends reach only the page cache until Sync. Buffered entries must be written before that.
 //
 // Source: Kafka 4.3.1 AbstractIndex, OffsetIndex, TimeIndex, TransactionIndex, LazyIndex; KIP-33 (time index), KIP-98
 // (transaction index).

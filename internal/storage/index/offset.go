@@ -52,17 +52,29 @@ func OpenOffsetIndex(o Options) *OffsetIndex {
 // Append adds an entry. It returns ErrFull, an *OrderError if offset does not exceed that of the last entry, or a
 // *RangeError if offset or pos cannot be stored in an int32.
 func (x *OffsetIndex) Append(offset, pos int64) error {
+	if err := x.Buffer(offset, pos); err != nil {
+		return err
+	}
+	return x.WriteBuffered()
+}
+
+// Buffer is like Append, but may keep the entry in memory until WriteBuffered or another change to the index.
+func (x *OffsetIndex) Buffer(offset, pos int64) error {
 	if !x.CanHold(offset) {
 		return &RangeError{Name: x.Name(), What: "offset", Got: offset, BaseOffset: x.o.BaseOffset}
 	}
 	if !fitsInt32(pos) {
 		return &RangeError{Name: x.Name(), What: "position", Got: pos, BaseOffset: x.o.BaseOffset}
 	}
-	return x.write(func(s state[OffsetEntry]) error {
+	return x.extend(func(s state[OffsetEntry]) error {
 		if s.n > 0 && offset <= s.last.Offset {
 			return &OrderError{Name: x.Name(), What: "offset", Got: offset, Last: s.last.Offset}
 		}
-		return x.append(s, OffsetEntry{Offset: offset, Pos: pos}, 0)
+		if s.n >= x.capacity(s) {
+			return ErrFull
+		}
+		x.buffer(OffsetEntry{Offset: offset, Pos: pos})
+		return nil
 	})
 }
 

@@ -36,7 +36,8 @@ type table[E entry[E]] struct {
 	file        *filecache.File
 	remote      *remoteTable[E] // nil for a local file
 
-	wmu locks.Mutex // held by writers, and while loading
+	wmu      locks.Mutex    // held by writers, and while loading
+	buffered entryBuffer[E] // guarded by wmu
 
 	mu locks.Mutex // guards st
 	st state[E]
@@ -84,6 +85,7 @@ func (t *table[E]) SetName(newName string) { t.file.SetName(newName) }
 func (t *table[E]) Remove() error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
+	t.buffered = entryBuffer[E]{}
 	t.setState(state[E]{})
 	cerr := t.file.Close()
 	err := t.o.Files.FS().Remove(t.Name())
@@ -282,24 +284,6 @@ func (t *table[E]) entryAt(i int) (e E, err error) {
 	return e, err
 }
 
-// append adds an entry. It returns ErrFull if that would leave fewer than the given number of spare slots.
-func (t *table[E]) append(s state[E], e E, spare int64) error {
-	if s.n >= t.capacity(s)-spare && t.preallocate {
-		return ErrFull
-	}
-	buf := make([]byte, t.entrySize)
-	e.encode(buf, t.o.BaseOffset)
-	pos := s.n * t.entrySize
-	if _, err := t.file.WriteAt(buf, pos); err != nil {
-		return fmt.Errorf("append to index: %w", err)
-	}
-	s.n++
-	s.last = e
-	s.sizeBytes = max(s.sizeBytes, pos+t.entrySize)
-	t.setState(s)
-	return nil
-}
-
 // keep drops all but the first n entries. The file keeps its size.
 func (t *table[E]) keep(s state[E], n int64) error {
 	if n >= s.n {
@@ -334,10 +318,13 @@ func (t *table[E]) resize(s state[E], size int64) error {
 	return nil
 }
 
-// write calls fn with the current state while holding the write lock.
+// write calls fn with the current state while holding the write lock. It first writes the buffered entries.
 func (t *table[E]) write(fn func(s state[E]) error) error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
+	if err := t.writeBufferedLocked(); err != nil {
+		return err
+	}
 	s, err := t.loadLocked()
 	if err != nil {
 		return err
@@ -362,6 +349,7 @@ func (t *preallocatedTable[E]) Trim() error {
 func (t *preallocatedTable[E]) Reset() error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
+	t.buffered = entryBuffer[E]{}
 	t.file.CreateOnNextUse()
 	if err := t.file.Truncate(0); err != nil {
 		return fmt.Errorf("reset index: %w", err)

@@ -65,11 +65,16 @@ func OpenTimeIndex(o Options) *TimeIndex {
 // The last slot is reserved for the closing entry, for which the caller sets final. Append returns ErrFull, an
 // *OrderError if ts or offset is below that of the last entry, or a *RangeError if offset does not fit.
 func (x *TimeIndex) Append(ts, offset int64, final bool) (written bool, err error) {
-	err = x.write(func(s state[TimeEntry]) error {
-		spare := int64(1)
-		if final {
-			spare = 0
-		} else if x.isFull(s) {
+	if written, err = x.Buffer(ts, offset, final); err == nil {
+		err = x.WriteBuffered()
+	}
+	return written && err == nil, err
+}
+
+// Buffer is like Append, but may keep the entry in memory until WriteBuffered or another change to the index.
+func (x *TimeIndex) Buffer(ts, offset int64, final bool) (added bool, err error) {
+	err = x.extend(func(s state[TimeEntry]) error {
+		if !final && x.isFull(s) {
 			return ErrFull
 		}
 		if s.n > 0 && offset < s.last.Offset {
@@ -84,10 +89,14 @@ func (x *TimeIndex) Append(ts, offset int64, final bool) (written bool, err erro
 		if !x.CanHold(offset) {
 			return &RangeError{Name: x.Name(), What: "offset", Got: offset, BaseOffset: x.o.BaseOffset}
 		}
-		written = true
-		return x.append(s, TimeEntry{Timestamp: ts, Offset: offset}, spare)
+		if s.n >= x.capacity(s) {
+			return ErrFull
+		}
+		added = true
+		x.buffer(TimeEntry{Timestamp: ts, Offset: offset})
+		return nil
 	})
-	return written && err == nil, err
+	return added && err == nil, err
 }
 
 // lastEntry returns (NoTimestamp, base offset) for an empty index.

@@ -103,7 +103,8 @@ func (x *TxnIndex) Append(a AbortedTxn) error {
 			x.file.CreateOnNextUse()
 			s.generation = x.o.Pages.NewGeneration()
 		}
-		return x.append(s, txnEntry{AbortedTxn: a, version: txnVersion}, 0)
+		x.buffer(txnEntry{AbortedTxn: a, version: txnVersion})
+		return x.writeAfter(s)
 	})
 }
 

@@ -1,10 +1,13 @@
 package segment
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"math"
 
 	"tidemark/internal/base/locks"
+	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/summary"
 	"tidemark/record"
 )
@@ -76,7 +79,7 @@ func (s *Segment) Activate(next int64) error {
 }
 
 // Write appends whole batches and returns their position. firstTs is the MaxTimestamp of the first one. The caller then
-// calls [Segment.Index] for each batch. After an error the end of the file is undefined, and nothing more may be
+// calls [Segment.Index] for the batches. After an error the end of the file is undefined, and nothing more may be
 // written unless [Segment.Undo] succeeds.
 func (s *Segment) Write(batches []byte, firstTs int64) (pos int64, err error) {
 	s.writer.mu.Lock()
@@ -117,25 +120,39 @@ func (s *Segment) makeOffsetIndex(f *files) error {
 	return nil
 }
 
-// Index accounts for a written batch. It raises the largest timestamp and, if more than the index interval was written
-// since the last entry, adds an entry to both indexes.
+// Index accounts for written batches. For each, it raises the largest timestamp and, if more than the index interval
+// was written since the last entry, adds an entry to both indexes. The entries of one call share their writes. If an
+// index fills up, Index still accounts for all batches, and returns index.ErrFull.
 //
 // The entries are the same as Kafka's. The offset index gets the last offset of the batch and its start, and the first
 // batch of a segment never has an entry. The time index gets the largest timestamp so far and the last offset of the
 // first batch with that timestamp.
-func (s *Segment) Index(b Batch) error {
+func (s *Segment) Index(batches ...Batch) (err error) {
 	s.writer.mu.Lock()
 	defer s.writer.mu.Unlock()
+	defer s.flush.dirty.Store(true)
+	for _, b := range batches {
+		if err = cmp.Or(s.indexBatch(b), err); err != nil && !errors.Is(err, index.ErrFull) {
+			break
+		}
+	}
+	return cmp.Or(s.files().writeBuffered(), err)
+}
+
+func (f *files) writeBuffered() error {
+	return cmp.Or(f.offsets.WriteBuffered(), f.times.WriteBuffered())
+}
+
+func (s *Segment) indexBatch(b Batch) error {
 	s.writer.indexedTo, s.writer.nextOffset = b.Pos+b.SizeBytes, b.LastOffset+1
 	s.extendSummary(b.Batch)
 	largest := s.raiseLargest(b)
 	if s.writer.sinceEntry > s.cfg.IndexIntervalBytes {
-		defer s.flush.dirty.Store(true)
 		f := s.files()
-		if err := f.offsets.Append(b.LastOffset, b.Pos); err != nil {
+		if err := f.offsets.Buffer(b.LastOffset, b.Pos); err != nil {
 			return err
 		}
-		if _, err := f.times.Append(largest.Timestamp, largest.Offset, false); err != nil {
+		if _, err := f.times.Buffer(largest.Timestamp, largest.Offset, false); err != nil {
 			return err
 		}
 		s.writer.sinceEntry = 0

@@ -118,7 +118,7 @@ func (s *Segment) rebuildIndexes() (txnProblem string, err error) {
 	if s.active.Load() {
 		s.writer.sinceEntry = size - b.lastPos
 		s.setLargest(b.largest)
-		return txns.problem, nil
+		return txns.problem, b.f.writeBuffered()
 	}
 	return txns.problem, b.finish()
 }
@@ -167,9 +167,9 @@ func (b *indexBuilder) add(batch Batch) error {
 	if batch.Pos-b.lastPos <= b.interval || b.full || !b.s.CanHold(batch.LastOffset) {
 		return nil
 	}
-	err := b.f.offsets.Append(batch.LastOffset, batch.Pos)
+	err := b.f.offsets.Buffer(batch.LastOffset, batch.Pos)
 	if err == nil {
-		_, err = b.f.times.Append(b.largest.Timestamp, b.largest.Offset, false)
+		_, err = b.f.times.Buffer(b.largest.Timestamp, b.largest.Offset, false)
 		b.lastPos = batch.Pos
 	}
 	if errors.Is(err, index.ErrFull) { // segment.index.bytes was lowered since; lookups scan the rest

@@ -1,0 +1,67 @@
+package index
+
+import "fmt"
+
+// maxBufferedBytes is the size at which buffered entries are written in any case.
+const maxBufferedBytes = 64 << 10
+
+// entryBuffer holds the entries that follow those in the file. Readers do not see them until they are written.
+type entryBuffer[E any] struct {
+	data []byte
+	last E
+}
+
+// extend is like write for a function that only calls buffer. The state that fn gets includes the buffered entries.
+func (t *table[E]) extend(fn func(s state[E]) error) error {
+	t.wmu.Lock()
+	defer t.wmu.Unlock()
+	s, err := t.loadLocked()
+	if err != nil {
+		return err
+	}
+	if err := fn(t.withBuffered(s)); err != nil || len(t.buffered.data) < maxBufferedBytes {
+		return err
+	}
+	return t.writeAfter(s)
+}
+
+func (t *table[E]) withBuffered(s state[E]) state[E] {
+	if size := int64(len(t.buffered.data)); size > 0 {
+		s.n += size / t.entrySize
+		s.last, s.sizeBytes = t.buffered.last, max(s.sizeBytes, s.n*t.entrySize)
+	}
+	return s
+}
+
+// buffer adds an entry in memory. The caller holds wmu.
+func (t *table[E]) buffer(e E) {
+	b := &t.buffered
+	at := len(b.data)
+	b.data, b.last = append(b.data, make([]byte, t.entrySize)...), e
+	e.encode(b.data[at:], t.o.BaseOffset)
+}
+
+// WriteBuffered writes the buffered entries with one system call. If that fails, they are dropped.
+func (t *table[E]) WriteBuffered() error {
+	t.wmu.Lock()
+	defer t.wmu.Unlock()
+	return t.writeBufferedLocked()
+}
+
+func (t *table[E]) writeBufferedLocked() error {
+	if len(t.buffered.data) == 0 {
+		return nil
+	}
+	return t.writeAfter(t.snapshot())
+}
+
+// writeAfter writes the buffered entries after those of s, and publishes them. The caller holds wmu.
+func (t *table[E]) writeAfter(s state[E]) error {
+	data, next := t.buffered.data, t.withBuffered(s)
+	t.buffered = entryBuffer[E]{}
+	if _, err := t.file.WriteAt(data, s.n*t.entrySize); err != nil {
+		return fmt.Errorf("append to index: %w", err)
+	}
+	t.setState(next)
+	return nil
+}
