@@ -10,8 +10,8 @@ import (
 	"tidemark/internal/observe/admin"
 )
 
-// health is a role's contribution to the /ready response.
-type health interface {
+// roleHealth is a role's contribution to the /ready response.
+type roleHealth interface {
 	// NotReadyReason returns why the node cannot serve, or "" if it can or is only loading its logs.
 	NotReadyReason() string
 	// Warnings returns the problems that do not affect readiness.
@@ -29,7 +29,7 @@ func (standaloneHealth) ControllerSilence() time.Duration { return 0 }
 
 // openAdminPort runs before the partitions are loaded, so that a long recovery can be monitored. note is appended to
 // the node id in the title of the web UI.
-func openAdminPort(ctx context.Context, b *baseNode, dirs *disks, h health, note string) (*admin.Port, error) {
+func openAdminPort(ctx context.Context, b *baseNode, dirs *disks, h roleHealth, note string) (*admin.Port, error) {
 	c := b.config()
 	b.metrics.WatchDirectories(dirs.Logs())
 	port, err := admin.Open(ctx, admin.Options{
@@ -39,7 +39,7 @@ func openAdminPort(ctx context.Context, b *baseNode, dirs *disks, h health, note
 		Spare: b.fds.CloseIdle,
 		Mux:   b.mux, MemoryLimit: b.memoryLimit,
 		Health: admin.Health{Ready: b.ready.Load, NotReadyReason: h.NotReadyReason, Dirs: dirs.Logs(),
-			MetadataFailure: dirs.MetadataDirFailure, ControllerSilence: h.ControllerSilence,
+			MetadataFailure: dirs.MetadataDirFailure, ControllerSilence: h.ControllerSilence, Verdict: &b.verdict,
 			Remarks: func() []string { return slices.Concat(dirs.Warnings(), h.Warnings(), b.rejections.Warnings()) }},
 		Logger: b.log, Audit: b.audit, AuditLogger: b.auditLogger()})
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/broker/tiers"
+	"tidemark/internal/cluster/health"
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
@@ -56,6 +57,7 @@ type baseNode struct {
 	scheduler *scheduler.Scheduler
 	metrics   *monitor.Metrics
 	mux       *noderpc.Mux
+	verdict   health.Verdict
 	tiers     *tiers.Storage // nil without tiered storage
 
 	files         *filecache.Cache
@@ -98,7 +100,8 @@ func newBaseNode(p *process, t baseOptions) (*baseNode, error) {
 		Windows:         quota.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
 		MutationWindows: quota.Windows{Num: int(c.ControllerQuotaWindows), Size: c.ControllerQuotaWindow}})
 
-	b.metrics = monitor.New(monitor.Options{Version: p.opts.Version, Ready: p.ready.Load, Logger: p.log})
+	b.metrics = monitor.New(monitor.Options{Version: p.opts.Version, Ready: p.ready.Load, Verdict: &b.verdict,
+		Logger: p.log})
 	b.metrics.WatchLogs(&b.logMetrics)
 	b.metrics.WatchCaches(b.files, b.pages)
 	b.metrics.WatchDecompression(b.decompression.AcquiredBytes)

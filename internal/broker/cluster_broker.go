@@ -6,6 +6,7 @@ import (
 	"tidemark/internal/broker/access"
 	"tidemark/internal/broker/lifecycle"
 	"tidemark/internal/broker/ownership"
+	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/admin"
@@ -20,7 +21,8 @@ type clusterBroker struct {
 	base      *baseNode
 	dirs      *disks
 	lifecycle *lifecycle.Manager
-	peers     lifecycle.Peers // set by check
+	peers     lifecycle.Peers    // set by check
+	voter     *quorum.Controller // set in combined mode
 
 	// Set by observe and register.
 	observer lifecycle.Observer
@@ -110,6 +112,7 @@ func (cb *clusterBroker) register(ctx context.Context, o serviceOptions) error {
 	cb.peers.PrefetchCredentials(cb.observer)
 	o.clusterID, o.metadata, o.features = cb.dirs.ClusterID(), cb.observer, cb.lifecycle.Features
 	o.replication, o.connect, o.rpc = cb.lifecycle.Replication(cb.peers), cb.peers.Connect, cb.rpc
+	o.rejects = cb.lifecycle.Rejects
 	cb.service = newBrokerService(b, cb.dirs, o)
 	if err := b.listen(ctx); err != nil {
 		return err
@@ -155,7 +158,11 @@ func (cb *clusterBroker) serve(ctx context.Context) error {
 }
 
 func (cb *clusterBroker) becomeReady(port *admin.Port, standby bool) {
-	cb.service.startDiskTasks()
+	o := lifecycle.WatchdogOptions{Controller: cb.voter}
+	if !standby {
+		o.Broker, o.Peers, o.Disconnect = cb.lifecycle, cb.peers, cb.service.server.Disconnect
+	}
+	cb.service.startDiskTasks(o)
 	cb.service.becomeReady(port, adminView{controllerSilence: cb.lifecycle.ControllerSilence,
 		standby: standby, groupsElsewhere: true})
 }

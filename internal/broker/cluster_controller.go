@@ -232,10 +232,12 @@ func (c *clusterController) followAccess(stored *metadata.Image) {
 func (c *clusterController) QuorumLost() bool { return c.controller.Node().QuorumLost() }
 
 // health extends a health report with what an unformatted node is waiting for.
-func (c *clusterController) health(rest health) health { return controllerHealth{rest, &c.waiting} }
+func (c *clusterController) health(rest roleHealth) roleHealth {
+	return controllerHealth{rest, &c.waiting}
+}
 
 type controllerHealth struct {
-	health
+	roleHealth
 	waiting *atomic.Pointer[string]
 }
 
@@ -243,5 +245,5 @@ func (h controllerHealth) NotReadyReason() string {
 	if sentence := h.waiting.Load(); sentence != nil {
 		return *sentence
 	}
-	return h.health.NotReadyReason()
+	return h.roleHealth.NotReadyReason()
 }

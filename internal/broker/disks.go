@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/broker/ids"
+	"tidemark/internal/broker/lifecycle"
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/broker/settings"
@@ -123,13 +124,13 @@ func (d *disks) hold(tp kafka.TopicPartition, work func(logdir.RecordDirectory) 
 	return d.broker.Hold(tp, work)
 }
 
-// probe schedules periodic disk checks, so that an idle node notices a failed disk as quickly as Kafka does. Kafka
-// notices because it checkpoints its high watermarks at the same interval, even if they are unchanged.
-func (d *disks) probe() {
-	interval := d.base.config().ReplicaHighWatermarkCheckpointInterval
-	for _, set := range d.Sets() {
-		d.base.scheduler.Every(interval, interval, set.Probe)
-	}
+// watch starts the health checks of a writable node. The caller sets only the options that depend on its role.
+func (d *disks) watch(o lifecycle.WatchdogOptions) {
+	b := d.base
+	o.Settings, o.Dirs, o.Mux, o.Verdict, o.Log = b.settings, d.Dirs, b.mux, &b.verdict, b.log
+	w := lifecycle.StartWatchdog(o)
+	b.stops.call(leaveCluster, w.Stop)
+	b.stops.call(stopTasks, w.AwaitProbes)
 }
 
 // secret returns the id of a log directory, which is random and survives a restart, or nil if it has none yet.

@@ -84,6 +84,7 @@ func (r *combinedRole) start(ctx context.Context) error {
 		return err
 	}
 	node, dirs := r.control.controller.Node(), r.broker.dirs
+	r.broker.voter = node
 	relay := node.Relay()
 	r.broker.followMetadata(relay, lastSeen, r.control.rpc)
 	if err := r.broker.lifecycle.CatchUp(ctx); err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/broker/access"
 	"tidemark/internal/broker/control"
+	"tidemark/internal/broker/lifecycle"
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/admin"
@@ -98,7 +99,7 @@ func (r *controllerRole) dryRun(_ context.Context, checked error) error {
 func (r *controllerRole) adminPort() *admin.Port { return r.port }
 
 func (r *controllerRole) becomeReady() {
-	r.dirs.probe()
+	r.dirs.watch(lifecycle.WatchdogOptions{Controller: r.control.controller.Node()})
 	r.markReady()
 	r.logReady(r.port, r.dirs.ClusterID())
 }

@@ -6,6 +6,7 @@ import (
 	"tidemark/internal/broker/access"
 	"tidemark/internal/broker/control"
 	"tidemark/internal/broker/features"
+	"tidemark/internal/broker/lifecycle"
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/broker/single"
 	"tidemark/internal/cluster/metadata/quorum"
@@ -123,6 +124,6 @@ func (r *singleRole) becomeReady() {
 	r.stops.add(stopMetadata, func(ctx context.Context) error {
 		return wrap("leave the cluster", r.node.ControlledShutdown(ctx))
 	})
-	r.service.startDiskTasks()
+	r.service.startDiskTasks(lifecycle.WatchdogOptions{})
 	r.service.becomeReady(r.port, adminView{})
 }

@@ -39,7 +39,7 @@ func (s *brokerService) serve(ctx context.Context) error {
 	o.NewProducerID, o.Transactions, o.Markers = co.ProducerIDs.New, co.Transactions, co.Markers
 	o.Groups, o.ConsumerGroups = co.Groups, co.ConsumerGroups
 	o.Shares, o.ShareStore, o.ShareFetches = co.Shares, co.ShareStore, co.ShareFetches
-	o.NodeRPC, o.Standby = s.o.rpc, s.o.standby
+	o.NodeRPC, o.Standby, o.Rejects = s.o.rpc, s.o.standby, s.o.rejects
 	s.api = api.New(o)
 	var handler protocol.Handler = s.api
 	if b.opts.Intercept != nil {

@@ -33,6 +33,8 @@ type serviceOptions struct {
 	rpc         api.NodeRPC
 	replication *replica.Cluster
 	connect     func(other *metadata.Broker, timeout time.Duration) (*peer.Conn, error)
+	// rejects is passed to api.Options.
+	rejects func(key int16) bool
 	// frozen and ownGroups are passed to coordination.Options.
 	frozen, ownGroups bool
 	standby           *api.Standby

@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"tidemark/internal/broker/lifecycle"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/kafka"
 	"tidemark/internal/observe/admin"
@@ -77,9 +78,9 @@ func (s *brokerService) setup() survey.Setup {
 	return setup
 }
 
-// startDiskTasks starts the disk probes of a writable service, and registers the final high watermark checkpoint. Call
+// startDiskTasks starts the watchdog of a writable service, and registers the final high watermark checkpoint. Call
 // it before becomeReady, once startup can no longer fail.
-func (s *brokerService) startDiskTasks() {
-	s.dirs.probe()
+func (s *brokerService) startDiskTasks(o lifecycle.WatchdogOptions) {
+	s.dirs.watch(o)
 	s.base.stops.call(writeHighWatermarks, s.replicas.CheckpointHighWatermarks)
 }

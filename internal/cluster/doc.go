@@ -1,6 +1,7 @@
 // Package cluster groups the packages for cluster metadata, replication and tiered storage.
 //
 //   - metadata/controller: the rules for topics, brokers and elections, without I/O
+//   - health: the rules by which a node that cannot serve steps aside, without I/O
 //   - peer: connections to other nodes
 //   - metadata/metalog: the files of the metadata log
 //   - metadata/voter: consensus on that log, using etcd's Raft library

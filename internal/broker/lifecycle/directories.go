@@ -2,7 +2,6 @@ package lifecycle
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/cluster/metadata/quorum"
-	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
@@ -66,6 +64,7 @@ func (m *Manager) assignLoop() {
 	for await.Sleep(m.loopCtx, quickHeartbeat) { // one pass covers a burst of changes
 		select {
 		case <-m.assign:
+			m.resignRequested()
 			_ = m.sendAssignments(m.loopCtx, m.pendingAssignments) // it fails only at shutdown
 		case <-m.loopCtx.Done():
 		}
@@ -94,26 +93,6 @@ func (m *Manager) assignOnce(ctx context.Context, due func() []controller.Direct
 	m.assigning.Lock()
 	defer m.assigning.Unlock()
 	return m.submitAssignments(ctx, due())
-}
-
-// resign gives up the leadership of the partitions. Kafka has no request for that, but the controller replaces a leader
-// whose replica is assigned to kafka.DirLost. The real directory is then assigned twice: the first request makes the
-// replica electable again, and the second elects it if the other replicas have failed in the meantime.
-func (m *Manager) resign(ctx context.Context, partitions []*replica.Partition) error {
-	m.assigning.Lock()
-	defer m.assigning.Unlock()
-	defer m.assign.Raise()
-	var away, back []controller.DirectoryAssignment
-	for _, p := range partitions {
-		a := controller.DirectoryAssignment{Directory: kafka.DirLost, TopicID: p.TopicID, Partition: p.ID}
-		away = append(away, a)
-		a.Directory = m.recordedDirectory(m.observer.Image(), p)
-		if dir, found := m.dirs.DirectoryOf(p.Name()); found {
-			a.Directory = dir.ID
-		}
-		back = append(back, a)
-	}
-	return errors.Join(m.submitAssignments(ctx, away), m.submitAssignments(ctx, back), m.submitAssignments(ctx, back))
 }
 
 // submitAssignments sends the assignments once, without retrying. The caller must hold m.assigning.

@@ -88,6 +88,15 @@ type Manager struct {
 
 	assigning await.Mutex // serializes AssignReplicasToDirs requests
 
+	resigning sync.Map // the cause for each partition that was passed to resignSoon
+
+	// State that is shared with the Watchdog.
+	rolesChanged atomic.Bool // a partition has changed since it last checked
+	wantFence    atomic.Bool
+	fenced       atomic.Bool // according to the last heartbeat response
+	// See Rejects.
+	staleMetadata, servesNothing, coordinates atomic.Bool
+
 	uncordoning await.Mutex // held while AddReplicas has set uncordoned
 	uncordoned  atomic.Bool
 
@@ -205,6 +214,9 @@ func (m *Manager) follow(d *metadata.Delta, image *metadata.Image) {
 		m.o.Fail(err)
 	}
 	m.lost.follow(d, m.config().NodeID)
+	if len(d.Topics()) > 0 {
+		m.rolesChanged.Store(true)
+	}
 	if m.needsAssignment(d, image) {
 		m.assign.Raise()
 	}

@@ -17,7 +17,7 @@ func (m *Manager) Replication(peers Peers) *replica.Cluster {
 		previous = last.Epoch
 	}
 	return &replica.Cluster{BrokerEpoch: m.Epoch, Connect: peers.connectToLeader, Settings: m.replicaSettings,
-		Clock: m.o.Clock, Standby: m.o.StayFenced, Resign: m.resign, Created: m.assign.Raise,
+		Clock: m.o.Clock, Standby: m.o.StayFenced, Resign: m.resignSoon, Created: m.assign.Raise,
 		PreviousBrokerEpoch: previous,
 		AlterPartition: func(ctx context.Context, c controller.AlterPartition) (controller.AlterPartitionResult, error) {
 			return quorum.Ask[controller.AlterPartitionResult](ctx, m.observer, c, auth.Anonymous)

@@ -117,6 +117,7 @@ func (m *Manager) sendHeartbeats() {
 			return
 		}
 		if err == nil {
+			m.fenced.Store(reply.IsFenced)
 			m.lastContact.Store(int64(time.Since(m.started)))
 		}
 		if err != nil && completed {
@@ -151,7 +152,7 @@ func anyInControlledShutdown(image *metadata.Image) bool {
 func (m *Manager) nextHeartbeat() controller.BrokerHeartbeat {
 	state, c, closed := m.currentState(), m.config(), m.cordonsAll()
 	h := controller.BrokerHeartbeat{BrokerID: c.NodeID, BrokerEpoch: m.epoch, CurrentOffset: m.observer.Applied(),
-		WantFence: state < running || m.o.StayFenced, WantShutdown: state == shuttingDown,
+		WantFence: state < running || m.o.StayFenced || m.wantFence.Load(), WantShutdown: state == shuttingDown,
 		ShortSession: c.Member.FastFailover}
 	cordoned := []kafka.UUID{}
 	for _, d := range m.dirs.Directories() {

@@ -30,9 +30,13 @@ var notAppended = commitlog.AppendInfo{BaseOffset: -1, LastOffset: -1, LogAppend
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrNotEnoughReplicas, *logdir.OfflineError,
 // ErrBehindTier, and those of commitlog.Log.AppendAsLeader.
 func (p *Partition) Append(batch []byte, o AppendOptions) (commitlog.AppendInfo, error) {
+	if p.withdrawn.Load() {
+		return notAppended, ErrNotLeader
+	}
 	if err := p.checkTier(batch, o); err != nil {
 		return notAppended, err
 	}
+	defer p.beginWrite().End()
 	var header [record.HeaderSize]byte // saved for a retry, because an append rewrites the header
 	copy(header[:], batch)
 	info, err := p.appendLocked(batch, o)

@@ -22,8 +22,8 @@ type Cluster struct {
 	// Connect opens a connection to a leader. After an error, the fetcher closes it and calls Connect again.
 	Connect        func(ctx context.Context, leader *metadata.Broker) (Conn, error)
 	AlterPartition func(context.Context, controller.AlterPartition) (controller.AlterPartitionResult, error)
-	// Resign asks the controller to elect other leaders.
-	Resign func(context.Context, []*Partition) error
+	// Resign implements [Partition.StepAside]. It must not block, and may be nil.
+	Resign func(id kafka.TopicIDPartition, cause string)
 	// Created is called when new partitions have received their logs. It must not block.
 	Created func()
 	// Settings is called when the broker's configs may have changed.
@@ -66,7 +66,9 @@ type replication struct {
 	backlog   creationBacklog
 	proposals proposalQueue
 	synced    syncedReplicas
-	diskFull  await.Signal // raised when a write hits a full disk
+
+	keepFollowers atomic.Bool // see Manager.KeepFollowers
+	fetched       sync.Map    // an *atomic.Bool for each broker; see Manager.HasFetched
 
 	sending, receiving throttle
 	downloads          chan struct{} // see maxDownloads
@@ -78,8 +80,8 @@ type replication struct {
 
 func newReplication(m *Manager) *replication {
 	r := &replication{Cluster: *m.opts.Cluster, manager: m, logger: m.opts.Logger,
-		proposals: proposalQueue{added: await.NewSignal()}, diskFull: await.NewSignal(),
-		fetchers: map[fetcherID]*fetcher{}, assigned: map[*Partition]*fetcher{},
+		proposals: proposalQueue{added: await.NewSignal()},
+		fetchers:  map[fetcherID]*fetcher{}, assigned: map[*Partition]*fetcher{},
 		downloads: make(chan struct{}, maxDownloads)}
 	r.backlog.waiting = map[kafka.TopicPartition]*metadata.LocalPartition{}
 	r.synced.entries = map[*Partition]*syncedEntry{}
@@ -118,7 +120,6 @@ func (r *replication) applyImage(d *metadata.Delta) {
 	case old == nil:
 		r.spawn(r.sendProposals)
 		r.spawn(r.watchLag)
-		r.spawn(r.watchFullDisks)
 	case old.Fetchers != settings.Fetchers:
 		for _, p := range r.manager.Partitions() {
 			r.assignFetcher(p)

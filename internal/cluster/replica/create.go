@@ -111,7 +111,6 @@ const createRetryInterval = 2 * time.Second
 // createLater schedules another attempt to create a log if the first one failed because the disk was full.
 func (m *Manager) createLater(p *Partition, err error) {
 	if commitlog.IsFull(err) {
-		p.noteFullDisk(err)
 		m.opts.Timer(createRetryInterval, func() { m.retryCreate(p) })
 	}
 }

@@ -21,7 +21,9 @@ func (p *Partition) ackLimit() int64 {
 }
 
 func (p *Partition) flushInBackground() {
+	write := p.beginWrite()
 	_ = p.flushIfDue() // a failed log takes its directory offline, which ends all waits
+	write.End()
 	p.flushing.Store(false)
 	p.advanceHighWatermark()
 	p.notify()

@@ -20,7 +20,7 @@ type fetchPosition struct {
 	tiered        bool
 }
 
-// fetchPosition returns false if the partition is offline, waits for disk space, or is not a follower in that leader
+// fetchPosition returns false if the partition is offline, is withdrawn, or is not a follower in that leader
 // epoch. It first truncates a log with lost offset ranges, because the leader assumes that a replica is complete up to
 // its log end.
 func (p *Partition) fetchPosition(leaderEpoch int32) (fetchPosition, bool) {
@@ -37,7 +37,7 @@ func (p *Partition) fetchPosition(leaderEpoch int32) (fetchPosition, bool) {
 func (p *Partition) logPosition(leaderEpoch int32) (fetchPosition, bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if !p.followsIn(leaderEpoch) || p.full.Load() {
+	if !p.followsIn(leaderEpoch) || p.withdrawn.Load() {
 		return fetchPosition{}, false
 	}
 	p.hwMu.Lock()
@@ -72,10 +72,14 @@ type fetchedData struct {
 // Errors: errOutdated and those of commitlog.Log.Replicate.
 func (p *Partition) appendFetched(at fetchPosition, d fetchedData) error {
 	before := p.hw.Load()
+	if len(d.batches) > 0 {
+		defer p.beginWrite().End()
+	}
 	err := p.store(at, d)
 	if err == nil && p.defersFlushes() {
 		err = p.flushFetched(at.leaderEpoch, d.highWatermark)
 	}
+	p.noteFullDisk(err)
 	if moved := p.hw.Load() != before; moved || len(d.batches) > 0 || d.logStart > at.start {
 		p.changed(moved)
 	}

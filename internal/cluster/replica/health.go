@@ -25,7 +25,7 @@ func (p *Partition) Health() Health {
 	case s.Leader < 0:
 		return Health{Leaderless: true}
 	case s.Leader != p.nodeID:
-		return Health{Follows: true, Stalled: p.stalled.Load() || p.full.Load(), Lag: p.lag.Load()}
+		return Health{Follows: true, Stalled: p.stalled.Load() || p.withdrawn.Load(), Lag: p.lag.Load()}
 	default:
 		return Health{Leads: true, UnderReplicated: len(s.ISR) < len(s.Replicas)-s.Adding,
 			UnderMinISR: !s.enoughInSync(), AtMinISR: len(s.ISR) == min(s.MinInSyncReplicas, len(s.Replicas))}

@@ -33,6 +33,8 @@ type follower struct {
 	fetchedAt        time.Time // time of the last fetch that visited the partition
 	leaderEndAtLast  int64     // the leader's log end at fetchedAt
 	caughtUpAt       time.Time // the follower has all records that the leader had at this time; read it with caughtUp
+	member           bool      // it was in the ISR at the last update
+	leftAt           time.Time // when it last left the ISR
 }
 
 // followerPosition is the state that a follower reports in a fetch.
@@ -79,6 +81,13 @@ func (s *isrTracker) update(m isrInput) {
 			f.caughtUpAt = m.now
 		}
 		s.followers = append(s.followers, f)
+	}
+	for i := range s.followers {
+		f := &s.followers[i]
+		if f.member && !m.state.inSync(f.id) { // it may have stepped aside, so the high watermark must not wait for it
+			f.leftAt = m.now
+		}
+		f.member = m.state.inSync(f.id)
 	}
 }
 
@@ -131,6 +140,11 @@ func (f *follower) keepsUp(m isrInput) bool {
 	return !at.IsZero() && m.now.Sub(at) <= m.lagTime
 }
 
+// aboutToJoin reports whether a follower outside the ISR has caught up since it left, and is eligible.
+func (f *follower) aboutToJoin(m isrInput) bool {
+	return f.keepsUp(m) && f.eligible(m) && f.caughtUp().After(f.leftAt)
+}
+
 // settled reports whether further fetches at the same position have no effect while the partition and the brokers are
 // unchanged. The passing of time alone can unblock the high watermark, or end the backoff for joining the ISR.
 func (s *isrTracker) settled(m isrInput, f *follower, highWatermark int64) bool {
@@ -160,7 +174,7 @@ func (s *isrTracker) highWatermark(m isrInput, current int64) int64 {
 	next := m.logEnd
 	for i := range s.followers {
 		f := &s.followers[i]
-		if m.state.inSync(f.id) || s.inFlight != nil && s.inFlight.joining == f.id || f.keepsUp(m) && f.eligible(m) {
+		if m.state.inSync(f.id) || s.inFlight != nil && s.inFlight.joining == f.id || f.aboutToJoin(m) {
 			next = min(next, f.end)
 		}
 	}

@@ -100,7 +100,9 @@ func (p *Partition) checkLag() (moved bool) {
 	}
 	p.hwMu.Lock()
 	defer p.hwMu.Unlock()
-	p.submit(p.tracker.shrink(p.isrInput()))
+	if !p.cluster.keepFollowers.Load() {
+		p.submit(p.tracker.shrink(p.isrInput()))
+	}
 	return p.raiseHighWatermark()
 }
 

@@ -59,9 +59,9 @@ type Partition struct {
 	// readers except [Partition.HighWatermark]. During store, the log start offset advances just before hw does.
 	hw atomic.Int64
 
-	lag     atomic.Int64 // see Health
-	stalled atomic.Bool
-	full    atomic.Bool // the disk is full; see resign.go
+	lag       atomic.Int64 // see Health
+	stalled   atomic.Bool
+	withdrawn atomic.Bool // see Manager.Withdraw
 
 	flushing atomic.Bool        // a background flush is scheduled or running
 	spawn    func(flush func()) // starts it; simulations replace it to choose when it runs

@@ -62,6 +62,9 @@ type ReadResult struct {
 // [Partition.ReadRemote]; a follower gets ErrMovedToTier instead. With these two errors, the offsets in the result are
 // still valid.
 func (p *Partition) Read(r ReadRequest) (ReadResult, error) {
+	if p.withdrawn.Load() {
+		return ReadResult{}, ErrNotLeader
+	}
 	result, effect, err := p.read(r)
 	if effect.moved || effect.changed {
 		p.changed(effect.moved)

@@ -1,58 +1,67 @@
 package replica
 
 import (
-	"time"
+	"sync/atomic"
 
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 
-// A leader whose disk is full hands the partition to another in-sync replica. It does not fetch until there is space,
-// or it would return to the ISR at once and hold up the new leader's writes for the whole lag time.
+// Package health decides when a broker gives up its replicas. The functions in this file supply its input and apply
+// its decisions. They take no partition lock, because a hung disk can keep those held.
 
-// spaceCheckInterval is the time between checks of the partitions on a full disk.
-const spaceCheckInterval = time.Second
+// StepAside asks the controller to remove this replica from the ISR, and to elect another leader if it leads. Nothing
+// happens unless another in-sync replica is available. It does not block. The replica rejoins by fetching.
+func (p *Partition) StepAside(cause string) {
+	if p.cluster != nil && p.cluster.Resign != nil {
+		p.cluster.Resign(kafka.TopicIDPartition{TopicID: p.TopicID, Partition: p.ID}, cause)
+	}
+}
+
+// Withdraw sets the replicas that have left their ISRs and must stay out. They do not fetch, and they reject reads and
+// appends even if the metadata that ends their leadership cannot be applied.
+func (m *Manager) Withdraw(ids []kafka.TopicIDPartition) {
+	listed := make(map[kafka.TopicIDPartition]bool, len(ids))
+	for _, id := range ids {
+		listed[id] = true
+	}
+	for _, p := range m.Partitions() {
+		if out := listed[kafka.TopicIDPartition{TopicID: p.TopicID, Partition: p.ID}]; p.withdrawn.Swap(out) != out {
+			p.markDirty()
+		}
+	}
+}
+
+// KeepFollowers suspends or resumes the removal of lagging followers from the ISRs.
+func (m *Manager) KeepFollowers(keep bool) { m.cluster.keepFollowers.Store(keep) }
+
+// NoteFetch records that a fetch request from another broker has arrived.
+func (m *Manager) NoteFetch(broker int32) {
+	if m.cluster == nil {
+		return
+	}
+	if fetched, watched := m.cluster.fetched.Load(broker); watched {
+		fetched.(*atomic.Bool).Store(true)
+	}
+}
+
+// HasFetched reports whether a broker has sent a fetch request since the previous call.
+func (m *Manager) HasFetched(broker int32) bool {
+	fetched, _ := m.cluster.fetched.LoadOrStore(broker, new(atomic.Bool))
+	return fetched.(*atomic.Bool).Swap(false)
+}
+
+// beginWrite marks the start of disk I/O for which a producer or a leader waits.
+func (p *Partition) beginWrite() logdir.Write {
+	if p.dirs == nil {
+		return logdir.Write{}
+	}
+	return p.dirs.Writes.Begin()
+}
 
 func (p *Partition) noteFullDisk(err error) {
-	if p.cluster != nil && vfs.IsFull(err) && !p.full.Swap(true) {
-		p.cluster.diskFull.Raise()
+	if err != nil && p.dirs != nil && vfs.IsFull(err) {
+		p.dirs.NoteFull(p.Name())
 	}
-}
-
-func (r *replication) watchFullDisks() {
-	for r.ctx.Err() == nil {
-		select {
-		case <-r.diskFull:
-			if r.relieveFullDisks() && r.sleep(r.ctx, spaceCheckInterval, nil) {
-				r.diskFull.Raise()
-			}
-		case <-r.ctx.Done():
-		}
-	}
-}
-
-// relieveFullDisks gives up the leadership of partitions on a full disk. It reports whether another check is needed.
-func (r *replication) relieveFullDisks() (again bool) {
-	var led []*Partition
-	r.manager.changeMu.Lock() // a new partition has no role before Apply returns
-	all := r.manager.Partitions()
-	r.manager.changeMu.Unlock()
-	for _, p := range all {
-		if !p.full.Load() {
-			continue
-		}
-		again = true
-		if s := p.State(); s.Leader == p.nodeID && len(s.ISR) > 1 {
-			led = append(led, p)
-		} else if !r.manager.opts.Dirs.LacksRoom(p.Name()) {
-			p.full.Store(false)
-		}
-	}
-	if len(led) > 0 {
-		r.logger.Warn("the disk is full: moving leadership to other brokers", "partitions", len(led),
-			"among_them", led[0].Name().String())
-		if err := r.Resign(r.ctx, led); err != nil && r.ctx.Err() == nil {
-			r.logger.Warn("cannot move leadership to other brokers; retrying", "error", err)
-		}
-	}
-	return again
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/cluster/health"
 	"tidemark/internal/storage/logdir"
 )
 
@@ -16,6 +17,7 @@ type Health struct {
 	// NotReadyReason returns why the node cannot serve, or "" if it can or is only loading its logs.
 	NotReadyReason func() string
 	Dirs           *logdir.Manager
+	Verdict        *health.Verdict
 	// MetadataFailure returns an error if the directory of the metadata log is offline. It is called only while Ready.
 	MetadataFailure func() error
 	// Remarks returns a line for each problem that Dirs does not report. It is called only while Ready.
@@ -40,6 +42,9 @@ func (p *Port) serveReady(w http.ResponseWriter, r *http.Request) {
 			lines = h.problems()
 		}
 	}
+	if mayReadNames {
+		lines = append(h.Verdict.Status().Warnings(), lines...)
+	}
 	if trouble != "" {
 		http.Error(w, "not ready: "+trouble, http.StatusServiceUnavailable)
 	} else {
@@ -50,8 +55,11 @@ func (p *Port) serveReady(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// startupProblem returns why the node cannot serve, regardless of its disks and the quorum, or "".
+// startupProblem returns why the node cannot serve, regardless of offline directories and the quorum, or "".
 func (p *Port) startupProblem() string {
+	if trouble := p.o.Health.Verdict.Status().NotReadyReason(); trouble != "" {
+		return trouble
+	}
 	if trouble := p.o.Health.NotReadyReason(); trouble != "" || p.o.Health.Ready() {
 		return trouble
 	}

@@ -17,7 +17,7 @@ func (p *Port) newSurveyor() *survey.Surveyor {
 	startedMs := time.Now().UnixMilli()
 	return survey.New(survey.Options{Mux: p.o.Mux, Clock: time.Now, Memory: p.o.Memory, Dirs: p.o.Health.Dirs,
 		Image: p.image, Broker: p.readyBroker, State: func() survey.State { return p.state(startedMs) },
-		MemoryLimit: p.o.MemoryLimit})
+		MemoryLimit: p.o.MemoryLimit, Verdict: p.o.Health.Verdict})
 }
 
 func (p *Port) image() *metadata.Image {
@@ -38,7 +38,8 @@ func (p *Port) readyBroker() *survey.Broker {
 
 func (p *Port) state(startedMs int64) survey.State {
 	h := p.o.Health
-	s := survey.State{StartedMs: startedMs, NotReadyReason: p.startupProblem(), Quorum: p.quorumStatus()}
+	s := survey.State{StartedMs: startedMs, NotReadyReason: p.startupProblem(), Quorum: p.quorumStatus(),
+		Health: h.Verdict.Status()}
 	if !h.Ready() {
 		return s
 	}

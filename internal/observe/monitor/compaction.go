@@ -59,7 +59,6 @@ func readCleaner(s *samples, c *cleaner.Cleaner) {
 	s.add(cleanerIdle, secondsSince(m.LastPass()))
 	s.add(cleanerLeftOut, float64(c.SkippedSegments()))
 	s.add(uncleanableCount, float64(len(c.Uncleanable())))
-	s.add(uncleanableBytes, float64(c.UncleanableBytes()))
 }
 
 // secondsSince returns NaN for an event that has not happened yet.

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/cluster/health"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/serve/api"
@@ -25,8 +26,9 @@ var (
 type Options struct {
 	Version string
 	// Ready reports whether startup has finished and shutdown has not begun.
-	Ready  func() bool
-	Logger *slog.Logger
+	Ready   func() bool
+	Verdict *health.Verdict
+	Logger  *slog.Logger
 }
 
 // Metrics holds the metrics of one node. Each component is added when it starts, while scrapes may already be running.
@@ -57,6 +59,7 @@ func New(o Options) *Metrics {
 	registerProcess(r)
 	m.watch(m.readGroupCounters)
 	m.watch(m.readReplicas)
+	m.watch(m.readHealth)
 	m.watch(func(s *samples) {
 		s.add(buildInfo, 1, o.Version)
 		s.addInt(startTime, time.Duration(m.startTook.Load()).Milliseconds())

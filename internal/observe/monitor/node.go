@@ -38,6 +38,7 @@ func (m *Metrics) setNode(node *Node) {
 // not overlap.
 func (n *Node) read(ctx context.Context, s *nodeSamples) {
 	n.readDirectories(&s.totals)
+	s.totals.addInt(uncleanableBytes, n.Dirs.Cleaner().UncleanableBytes())
 	n.readUncleanable(s.newSeriesSet("uncleanable"))
 	groups, topics := s.newSeriesSet("group"), s.newSeriesSet("topic")
 	groupTopics, partitions := s.newSeriesSet("group_topic"), s.newSeriesSet("partition")

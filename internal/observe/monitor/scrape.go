@@ -25,7 +25,7 @@ var (
 const maxSeries = 10_000
 
 // Scrape writes all metrics as [ContentType]. timeout limits how long it waits for the coordinator and reads logs. A
-// scrape that is blocked for twice as long omits the metrics of the [Node].
+// scrape that is blocked for twice as long, or finds a disk stalled, omits the metrics of the [Node].
 func (m *Metrics) Scrape(w io.Writer, timeout time.Duration) {
 	node, blocked := m.readNode(timeout)
 	ready := m.o.Ready()
@@ -58,7 +58,9 @@ func (m *Metrics) readNode(timeout time.Duration) (_ *nodeSamples, blocked bool)
 	defer cancel()
 	waiting, stopWaiting := context.WithTimeout(context.Background(), 2*timeout)
 	defer stopWaiting()
-	if m.scraping.LockContext(waiting) != nil {
+	waiting, release := m.o.Verdict.UntilStalled(waiting)
+	defer release()
+	if waiting.Err() != nil || m.scraping.LockContext(waiting) != nil {
 		return new(nodeSamples), true
 	}
 	read := make(chan *nodeSamples, 1)

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"tidemark/internal/cluster/health"
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
@@ -70,6 +71,8 @@ type State struct {
 	// NotReadyReason says why the node is not ready, as /ready does. During startup and shutdown, the node reports no
 	// disks, partitions or groups.
 	NotReadyReason string `json:"Trouble"`
+	// Health is the node's own verdict. While a disk is stalled, the node reports no disks, partitions or groups.
+	Health health.Status `json:"Health,omitzero"`
 	// Standby means that the broker stays fenced on purpose.
 	Standby bool `json:"Standby"`
 	// Standalone means that the node is the whole cluster, and its own controller.

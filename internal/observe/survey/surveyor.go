@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/base/memlimit"
+	"tidemark/internal/cluster/health"
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/coordinator"
@@ -19,10 +20,11 @@ import (
 
 // Options describe the node of a [Surveyor]. The functions are called at any time until [Surveyor.Close].
 type Options struct {
-	Mux    *noderpc.Mux
-	Clock  func() time.Time
-	Memory record.Memory // for decompression
-	Dirs   *logdir.Manager
+	Mux     *noderpc.Mux
+	Clock   func() time.Time
+	Memory  record.Memory // for decompression
+	Dirs    *logdir.Manager
+	Verdict *health.Verdict
 	// MemoryLimit makes a survey omit groups or lags that would exceed it. It is nil for no limit.
 	MemoryLimit *memlimit.Limit
 	// Image returns the node's metadata, or an empty image if none is loaded yet.
@@ -60,7 +62,14 @@ type Surveyor struct {
 // New returns a surveyor and registers its handlers with o.Mux. It does no work until the first request.
 func New(o Options) *Surveyor {
 	s := &Surveyor{o: o}
-	askState.Handle(o.Mux, serialized(s, &s.describing, s.describe))
+	describe := serialized(s, &s.describing, s.describe)
+	askState.Handle(o.Mux, func(ctx context.Context, q stateRequest) (stateResponse, error) {
+		response, err := describe(ctx, q)
+		if err != nil && o.Verdict.Status().Stalled() {
+			return s.describe(ctx, nil, q) // without the broker, it reads no log
+		}
+		return response, err
+	})
 	askLags.Handle(o.Mux, serialized(s, &s.measuring, s.measureLocalLags))
 	return s
 }
@@ -88,7 +97,9 @@ var errBusy = errors.New("it cannot read its own state in time; a disk may be hu
 func serialized[Q, A any](s *Surveyor, mu *await.Mutex, handle func(context.Context, *Broker, Q) (A, error),
 ) func(context.Context, Q) (A, error) {
 	return func(ctx context.Context, q Q) (none A, _ error) {
-		if mu.LockContext(ctx) != nil {
+		ctx, cancel := s.o.Verdict.UntilStalled(ctx)
+		defer cancel()
+		if ctx.Err() != nil || mu.LockContext(ctx) != nil {
 			return none, errBusy
 		}
 		done := make(chan noderpc.Reply[A], 1)

@@ -55,7 +55,9 @@ func (s *Surveyor) TakeFor(ctx context.Context, group string) *Cluster {
 	asking.Wait()
 	groups := map[string]Group{}
 	for i, id := range ids {
-		c.addNode(id, replies[i], groups)
+		if c.addNode(id, replies[i], groups); replies[i].Err != nil {
+			c.Nodes[i].Health = s.o.Verdict.Peer(id, s.o.Clock())
+		}
 	}
 	c.markVoters()
 	c.Groups = slices.AppendSeq(slices.Grow(c.Groups, len(groups)), maps.Values(groups))

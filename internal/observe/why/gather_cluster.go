@@ -156,6 +156,8 @@ func (cs *clusterState) listUnexamined(r *Report) {
 	}
 	for _, n := range cs.nodes {
 		switch {
+		case n.Health.Stalled():
+			r.Limits = append(r.Limits, printableLine("Not examined: node %d, because %s.", n.ID, n.Health.Problem.Describe()))
 		case n.Err == nil && (n.Broker == nil || len(n.Disks) > 0 || n.NotReadyReason == ""):
 		case n.Err == nil:
 			r.Limits = append(r.Limits, printableLine("Not examined: broker %d, which is not ready.", n.ID))

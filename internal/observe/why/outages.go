@@ -14,6 +14,7 @@ var outages = []cause{
 	{"broker-down", "Broker is down", Cluster, quick, []rule{eachNode(brokerDown)}},
 	{"broker-unreachable", "Broker is not responding", Cluster, quick, []rule{eachNode(brokerUnreachable)}},
 	{"repeated-node-id", "Duplicate node.id", Cluster, quick, []rule{surveyRule(duplicateNodeIDs)}},
+	{"unhealthy-node", "Node has a disk or network problem", Cluster, quick, []rule{eachNode(unhealthyNode)}},
 	{"not-ready", "Node is not ready", Cluster, quick, []rule{eachNode(notReady)}},
 	{"controller-unreachable", "Broker cannot reach the active controller", Cluster, quick,
 		[]rule{eachNode(controllerUnreachable)}},

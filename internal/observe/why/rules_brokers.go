@@ -102,7 +102,7 @@ func (cs *clusterState) mayBeAlive(n *node) bool {
 
 func brokerDown(cs *clusterState, n *node) *Finding {
 	switch {
-	case n.Err == nil || n.Broker == nil || !n.Broker.Fenced || cs.q.narrowed() && n.absent.empty():
+	case n.Err == nil || n.Health.Aside || n.Broker == nil || !n.Broker.Fenced || cs.q.narrowed() && n.absent.empty():
 		return nil
 	case n.replicas == 0 && cs.quorumImpact(n) == "":
 		return newFinding(Note, "Broker %d (%s) is out of service, but holds no replicas.", n.ID, n.addresses()).
@@ -122,7 +122,7 @@ const uncleanAdvice = "If another replica is available, an unclean leader electi
 	"it the leader, but loses the records that it has not replicated."
 
 func brokerUnreachable(cs *clusterState, n *node) *Finding {
-	if !n.Unresponsive() || n.Broker == nil || n.Broker.Fenced || cs.q.narrowed() && n.absent.empty() {
+	if !n.Unresponsive() || n.Health.Aside || n.Broker == nil || n.Broker.Fenced || cs.q.narrowed() && n.absent.empty() {
 		return nil
 	}
 	advice := "Check that the broker is running and is not frozen. The controller fences a dead broker after " +
@@ -141,7 +141,8 @@ func brokerUnreachable(cs *clusterState, n *node) *Finding {
 }
 
 func notReady(cs *clusterState, n *node) *Finding {
-	if n.Err != nil || n.NotReadyReason == "" && !n.outOfService() || cs.q.narrowed() && n.absent.empty() {
+	if n.Err != nil || n.Health.NotReadyReason() != "" || n.NotReadyReason == "" && !n.outOfService() ||
+		cs.q.narrowed() && n.absent.empty() {
 		return nil
 	}
 	advice := "Wait if it is starting or stopping; its /ready shows the progress, and its log shows what it is " +

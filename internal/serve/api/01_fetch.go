@@ -91,6 +91,7 @@ func (a *API) parseFetch(c *call) (*fetchState, error) {
 	c.request.ReleaseBody()
 	if c.replicates = f.request.ReplicaID >= 0 && a.allowed(c, auth.ClusterAction, auth.Cluster); c.replicates {
 		c.exempt()
+		a.Replicas.NoteFetch(f.request.ReplicaID)
 	}
 	f.session = fetchsession.Fetch{Request: &f.request, Version: c.version(), Conn: c.request.Conn, Caller: &c.caller,
 		Follower: c.replicates, Partitions: &f.wanted}

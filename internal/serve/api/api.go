@@ -31,6 +31,9 @@ type Metadata interface {
 
 // Options holds the dependencies of the handlers. All but Logger, Loggers, Metrics and LookupHost are required.
 type Options struct {
+	// Rejects reports whether requests with an API key must close their connections now. It may be nil.
+	Rejects func(key int16) bool
+
 	NodeID     int32
 	ClusterID  string
 	Profile    protocol.Profile
@@ -211,6 +214,8 @@ func newCall(ctx context.Context, r *protocol.Request, reply func(protocol.Respo
 func (a *API) dispatch(c *call) {
 	switch h, ok := a.handlers[c.key()]; {
 	case !ok || !a.table.Accepts(c.key(), c.version()) && !a.servesDroppedVersion(c.key(), c.version()):
+		c.send(protocol.Response{Close: true})
+	case a.Rejects != nil && a.Rejects(c.key()):
 		c.send(protocol.Response{Close: true})
 	case a.Quotas.Active():
 		a.serveMetered(h, c)

@@ -295,6 +295,15 @@ func (s *Server) Close() error {
 	return nil
 }
 
+// Disconnect closes the current connections without waiting for their handlers. The server keeps accepting new ones.
+func (s *Server) Disconnect() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		go c.fail(ServerClosed, nil) // closing waits for a sendfile, which may wait for the disk
+	}
+}
+
 // Wakeups returns how often a goroutine of a connection has run because of new bytes or a response. Waiting requests
 // do not raise it.
 func (s *Server) Wakeups() uint64 {

@@ -47,7 +47,9 @@ type directory struct {
 	saved        savedCheckpoints // guarded by checkpointMu
 	// full is set while some logs are open in memory because the disk is full. A disk that has run out of inodes is full
 	// even if it has free bytes.
-	full atomic.Bool
+	full       atomic.Bool
+	rejected   atomic.Bool // see Manager.NoteFull
+	probedFull bool        // the result of the last probe
 	// syncDeferred is set during log recovery if syncs are deferred to Manager.syncRecoveries.
 	syncDeferred bool
 

@@ -118,7 +118,10 @@ func TestProbeFindsADiskThatFailsOnlyToSync(t *testing.T) {
 	s := openManager(t, testOptions(disk, &byHand{}, "/one", "/two"))
 	for _, want := range []bool{false, true} {
 		broken.Store(want)
-		if s.Probe(); anyOffline(s) != want {
+		for _, disk := range s.Disks() {
+			disk.Probe(func() {})
+		}
+		if anyOffline(s) != want {
 			t.Errorf("sync fails: %v; directories: %+v", want, s.Directories())
 		}
 	}

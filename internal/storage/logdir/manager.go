@@ -18,6 +18,9 @@ import (
 
 // Manager manages the log directories of one node.
 type Manager struct {
+	// Writes tracks the appends to all directories.
+	Writes Writes
+
 	opts Options
 
 	mu       locks.RWMutex // guards opts.Settings too

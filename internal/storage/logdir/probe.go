@@ -4,36 +4,119 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync/atomic"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/vfs"
 )
 
-// probeFile has the name of a checkpoint's temporary file, so that Kafka and Tidemark both replace one that a crash has
-// left.
-const probeFile = checkpoint.HighWatermarkFile + ".tmp"
+// probeFile exists only during a probe. If a crash leaves it, Kafka ignores it and the next probe removes it.
+const probeFile = "tidemark.probe.tmp"
 
-// Probe writes, syncs and removes a small file in each online directory, and takes the directory offline if that fails.
-// Without it, an idle node would not notice a failed disk. A full disk stays online. The manager need not be loaded.
-func (m *Manager) Probe() {
-	m.eachOnline(func(d *directory) error {
-		err := d.probe()
-		if err == nil || commitlog.IsFull(err) {
-			return nil
-		}
-		return fmt.Errorf("the directory is not writable: %w", err)
-	})
+// Disk is an online directory that can be probed. It is comparable.
+type Disk struct {
+	Path string
+	ID   kafka.UUID
+	m    *Manager
+	dir  *directory
 }
 
-func (d *directory) probe() error {
-	d.checkpointMu.Lock()
-	defer d.checkpointMu.Unlock()
-	f, err := d.fs.OpenFile(d.file(probeFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+// Disks returns the online directories. The manager need not be loaded.
+func (m *Manager) Disks() (online []Disk) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, d := range m.dirs {
+		if d.failure == nil {
+			online = append(online, Disk{Path: d.path, ID: d.meta.DirectoryID, m: m, dir: d})
+		}
+	}
+	return online
+}
+
+// NoteFull records that an append to a partition found its disk full. A probe may still fit.
+func (m *Manager) NoteFull(tp kafka.TopicPartition) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if e := m.logs[tp]; e != nil {
+		e.dir.rejected.Store(true)
+	}
+}
+
+// Rejected reports whether an append has found the disk full since the last probe.
+func (k Disk) Rejected() bool { return k.dir.rejected.Load() }
+
+// Probe writes, syncs, reads and removes a small file, and calls progress after each step. It takes the directory
+// offline if that fails, unless the disk is full. A disk that was full stays so until it has some room to spare. Calls
+// must not overlap.
+func (k Disk) Probe(progress func()) (full bool) {
+	d := k.dir
+	err := d.probe(progress)
+	if err != nil && !commitlog.IsFull(err) {
+		k.m.fail(d, fmt.Errorf("the directory is not writable: %w", err))
+	}
+	full = d.rejected.Swap(false) || vfs.IsFull(err) || d.full.Load()
+	if !full && d.probedFull {
+		total, usable, _ := k.m.Space(d.path)
+		full = total > 0 && usable < minFreeBytes
+	}
+	d.probedFull = full
+	return full
+}
+
+func (d *directory) probe(progress func()) error {
+	f, err := d.fs.OpenFile(d.file(probeFile), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}
-	if _, err = f.WriteAt([]byte{'\n'}, 0); err == nil {
+	progress()
+	content := []byte{'\n'}
+	if _, err = f.WriteAt(content, 0); err == nil {
+		progress()
 		err = f.Sync()
 	}
+	if progress(); err == nil {
+		_, _ = f.ReadAt(content, 0) // only its duration matters; read errors never take a directory offline
+		progress()
+	}
 	return errors.Join(err, f.Close(), d.fs.Remove(d.file(probeFile)))
+}
+
+// Writes tracks the appends in progress, to detect those that take long without reading a clock for each.
+type Writes struct {
+	generation atomic.Uint32
+	running    [2]atomic.Int64 // by the parity of the generation in which they began
+	completed  atomic.Bool
+}
+
+// Write is an append in progress. The zero value is not tracked.
+type Write struct {
+	all    *Writes
+	parity uint32
+}
+
+// Begin records the start of an append.
+func (w *Writes) Begin() Write {
+	parity := w.generation.Load() % 2
+	w.running[parity].Add(1)
+	return Write{w, parity}
+}
+
+// End records that the append has returned.
+func (w Write) End() {
+	if w.all == nil {
+		return
+	}
+	if w.all.running[w.parity].Add(-1); !w.all.completed.Load() {
+		w.all.completed.Store(true)
+	}
+}
+
+// Sample reports whether any append has completed since the previous call, and whether one has been running since
+// before it. Calls must not overlap.
+func (w *Writes) Sample() (completed, stalled bool) {
+	if stalled = w.running[(w.generation.Load()+1)%2].Load() > 0; !stalled {
+		w.generation.Add(1)
+	}
+	return w.completed.Swap(false), stalled
 }

@@ -65,6 +65,7 @@ type Controller struct {
 	tokens      atomic.Uint64 // the last token used for a Raft ReadIndex request
 	seenEpoch   atomic.Int32  // the highest epoch passed to SawEpoch
 	resigned    atomic.Bool
+	yielded     atomic.Int32          // the last epoch in which Yield gave up the leadership
 	leaderHints await.Value[[]string] // see collectLeaderHints
 
 	warnOfFormatting sync.Once

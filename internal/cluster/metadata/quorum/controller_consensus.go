@@ -18,8 +18,11 @@ type consensus struct{ *Controller }
 func (c consensus) Propose(ctx context.Context, epoch int32, batch record.Batch) error {
 	var dropped error
 	d, err := c.runOnDriver(ctx, func(d *raftDriver) { dropped = d.voter.Propose(epoch, batch) })
-	if err != nil || dropped != nil {
-		return errors.Join(err, dropped)
+	if err != nil {
+		return err
+	}
+	if dropped != nil {
+		return dropped
 	}
 	end := batch.NextOffset()
 	_, err = c.leadership.Await(ctx, func(r leadership) bool { return r.committed >= end || !c.leads(r, epoch) })

@@ -193,7 +193,8 @@ func (d *raftDriver) publish(status voter.Status) (asked bool) {
 	return asked
 }
 
-// runOnDriver runs a function on the goroutine of the driver, and waits for it. It returns that driver.
+// runOnDriver runs a function on the goroutine of the driver, and waits for it. It returns that driver. After an
+// error, the function may still be running, for example on a hung disk.
 func (c *Controller) runOnDriver(ctx context.Context, f func(*raftDriver)) (*raftDriver, error) {
 	d := c.driver.Load()
 	if d == nil {
@@ -202,8 +203,12 @@ func (c *Controller) runOnDriver(ctx context.Context, f func(*raftDriver)) (*raf
 	done := make(chan struct{})
 	select {
 	case d.calls <- func() { f(d); close(done) }:
-		<-done
-		return d, nil
+		select {
+		case <-done:
+			return d, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	case <-d.life.Done():
 		return nil, context.Cause(d.life)
 	case <-ctx.Done():
@@ -224,6 +229,9 @@ func (c *Controller) Exchange(request *protocol.VoterRequest) protocol.VoterStat
 		}
 	}
 	r, self := c.leadership.Get(), c.self()
+	if c.leads(r, c.yielded.Load()) {
+		r.leader = metalog.None
+	}
 	status := protocol.VoterStatus{NodeID: self.ID, DirectoryID: self.DirectoryID, Incarnation: self.Incarnation,
 		Epoch: max(r.epoch, c.log.LastEpoch()), Leader: r.leader, EndOffset: self.EndOffset, HasVote: self.HasVote,
 		LowOnSpace: self.LowOnSpace, FirstVoters: self.FirstVoters, FastFailover: c.options.FastFailover}

@@ -46,6 +46,7 @@ type Observer struct {
 	lastErr await.Value[error]          // the last error in reaching the active controller
 	current atomic.Bool                 // the log has reached the high watermark of a controller
 
+	switching  await.Mutex  // serializes switchTo and switchToLocal
 	publishing await.Mutex  // taken before stateMu
 	progress   await.Signal // wakes the publisher
 

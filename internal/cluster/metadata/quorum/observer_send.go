@@ -44,6 +44,8 @@ type activeController struct {
 
 // switchTo sends the broker's requests to the leader of an epoch from now on.
 func (ob *Observer) switchTo(leader, epoch int32, address string, versions []protocol.Range) {
+	ob.switching.Lock()
+	defer ob.switching.Unlock()
 	old := ob.active.Get()
 	if old != nil && old.epoch == epoch && old.address == address {
 		return
@@ -59,6 +61,8 @@ func (ob *Observer) switchTo(leader, epoch int32, address string, versions []pro
 
 // switchToLocal is switchTo for the controller in this process.
 func (ob *Observer) switchToLocal(epoch int32, own Requester, versions []protocol.Range) {
+	ob.switching.Lock()
+	defer ob.switching.Unlock()
 	old := ob.active.Get()
 	if old != nil && old.epoch == epoch && old.address == localAddress {
 		return

@@ -1,0 +1,186 @@
+package lifecycle
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/broker/ownership"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/health"
+	"tidemark/internal/cluster/metadata/quorum"
+	"tidemark/internal/cluster/noderpc"
+)
+
+// WatchdogOptions are the inputs of a [Watchdog].
+type WatchdogOptions struct {
+	Settings *settings.Live
+	Dirs     *ownership.Dirs
+	Mux      *noderpc.Mux
+	Verdict  *health.Verdict
+	Log      *slog.Logger
+
+	// Controller is nil unless the node is a controller in a cluster.
+	Controller *quorum.Controller
+
+	// The remaining fields are set only for a broker that can lead partitions in a cluster.
+	Broker *Manager
+	Peers  Peers
+	// Disconnect closes the connections of all clients.
+	Disconnect func()
+}
+
+// Watchdog checks a node's health, and carries out the decisions of package health. It never waits for a disk, or for a
+// lock that is held during I/O. While nothing is suspicious, it sends no requests.
+type Watchdog struct {
+	o      WatchdogOptions
+	id     int32
+	probes prober
+
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+	due     await.Signal // triggers a step
+
+	followers followerWatch
+	silent    atomic.Pointer[[]int32] // the in-sync followers that have stopped fetching
+
+	// Only the goroutine that runs decide uses these.
+	node      health.Node
+	view      health.View
+	last      health.Decision
+	wasFenced bool
+}
+
+// defaultSessionTimeout is assumed for the controllers, whose config a broker does not know.
+const defaultSessionTimeout = 9 * time.Second
+
+// StartWatchdog starts the checks. An idle disk is probed as often as Kafka writes its high watermarks, so that both
+// notice a failed disk equally soon.
+func StartWatchdog(o WatchdogOptions) *Watchdog {
+	c := o.Settings.Broker()
+	w := &Watchdog{o: o, id: c.NodeID, due: await.NewSignal(),
+		probes: prober{dirs: o.Dirs, metadataPath: o.Dirs.MetadataDir().Path,
+			interval: c.ReplicaHighWatermarkCheckpointInterval},
+		node: health.Node{ID: c.NodeID, FencedWithin: max(c.Member.SessionTimeout, defaultSessionTimeout) * 4 / 3}}
+	w.silent.Store(new([]int32))
+	askHealth.Handle(o.Mux, w.report)
+	askPing.Handle(o.Mux, func(context.Context, struct{}) (struct{}, error) { return struct{}{}, nil })
+	var ctx context.Context
+	ctx, w.cancel = context.WithCancel(context.Background())
+	w.running.Go(func() { w.watch(ctx) })
+	w.running.Go(func() { w.decide(ctx) })
+	return w
+}
+
+// Stop ends the checks. The last decision stays in effect.
+func (w *Watchdog) Stop() {
+	w.cancel()
+	w.running.Wait()
+}
+
+// AwaitProbes waits until no probe uses a directory. Call it after Stop.
+func (w *Watchdog) AwaitProbes() { w.probes.stop() }
+
+// watch runs the local checks, and triggers steps from the first suspicion until one step after the last.
+func (w *Watchdog) watch(ctx context.Context) {
+	for before := false; await.Sleep(ctx, health.Tick); {
+		w.probes.tick()
+		disks := w.probes.summary()
+		suspicious := disks.problem != "" || w.o.Verdict.Status().Problem != ""
+		if m := w.o.Broker; m != nil {
+			silent := w.followers.tick(m)
+			w.silent.Store(&silent)
+			suspicious = suspicious || len(silent) > 0 || m.heartbeatsOverdue()
+		}
+		if w.o.Controller != nil && (disks.pending > 0 || disks.metadataStalled) {
+			w.o.Controller.FollowNewerLeader()
+		}
+		if suspicious || before {
+			w.due.Raise()
+		}
+		before = suspicious
+	}
+}
+
+func (w *Watchdog) decide(ctx context.Context) {
+	for {
+		select {
+		case <-w.due:
+			w.step(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (w *Watchdog) step(ctx context.Context) {
+	disks, m := w.probes.summary(), w.o.Broker
+	in := health.Input{Disk: disks.problem, Dir: disks.dir, FullDirs: disks.full, HasRoom: disks.hasRoom}
+	if c := w.o.Controller; c != nil && disks.metadataStalled && c.Status().Leader == w.id {
+		c.Yield(ctx, w.healthyVoters(ctx, disks.problem))
+	}
+	if m != nil {
+		in.Peers = w.askBrokers(ctx, disks.problem == "")
+		in.View, in.Applied, in.NoController = w.view, m.observer.Applied(), m.heartbeatsOverdue()
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	in.Now = time.Now()
+	d := w.node.Step(in)
+	w.o.Verdict.Set(d.Status)
+	w.logChange(w.last.Status, d.Status)
+	if m != nil {
+		w.apply(ctx, m, &d)
+	}
+	w.last = d
+}
+
+// apply carries out a decision. It adds the replicas that have just resigned to d.Withdrawn.
+func (w *Watchdog) apply(ctx context.Context, m *Manager, d *health.Decision) {
+	m.replicas.KeepFollowers(d.KeepFollowers)
+	moved := false
+	if len(d.Resign) > 0 {
+		if err := m.resign(ctx, d.Resign); err == nil {
+			w.node.Resigned(d.Resign)
+			for _, p := range d.Resign {
+				d.Withdrawn, moved = append(d.Withdrawn, p.ID()), moved || p.Leader == w.id
+			}
+		} else if len(w.last.Resign) == 0 && ctx.Err() == nil {
+			w.o.Log.Warn("cannot hand partitions to other brokers; retrying", "error", err)
+		}
+	}
+	if len(d.Withdrawn)+len(w.last.Withdrawn) > 0 {
+		m.replicas.Withdraw(d.Withdrawn)
+	}
+	if m.wantFence.Swap(d.Fence) != d.Fence {
+		m.heartbeatNow.Raise()
+	}
+	fenced := d.Stale && (d.Problem == health.CutOff || d.Fence && (m.fenced.Load() || !w.isActive(w.id)))
+	m.staleMetadata.Store(d.Stale)
+	m.servesNothing.Store(fenced)
+	m.coordinates.Store(!fenced && d.Coordinates)
+	// Requests that wait for the disk cannot be completed, so their clients would wait for their own timeouts.
+	if fenced && !w.wasFenced || moved && d.Stalled() {
+		w.o.Disconnect()
+	}
+	w.wasFenced = fenced
+}
+
+func (w *Watchdog) logChange(before, now health.Status) {
+	attrs := []any{"cause", string(now.Problem)}
+	if now.Dir != "" {
+		attrs = append(attrs, "dir", now.Dir)
+	}
+	switch {
+	case now.Aside && !before.Aside:
+		w.o.Log.Warn("this broker steps aside, because "+now.Problem.Describe(), append(attrs, "replicas_kept", now.Kept)...)
+	case now.Problem != "" && before.Problem == "":
+		w.o.Log.Warn("this node is unhealthy, because "+now.Problem.Describe(), attrs...)
+	case now.Problem == "" && before.Problem != "":
+		w.o.Log.Info("this node is healthy again", "cause", string(before.Problem))
+	}
+}

@@ -1,0 +1,250 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/kafka"
+)
+
+// returnBackoff is how long a broker must be free of problems before it returns. It doubles with each relapse.
+var returnBackoff = await.Backoff{Min: 5 * time.Second, Max: 5 * time.Minute}
+
+// relapseWindow is the time in service after which the backoff starts over.
+const relapseWindow = 10 * time.Minute
+
+var coordinatorTopics = []string{kafka.OffsetsTopic, kafka.TransactionsTopic, kafka.ShareStateTopic}
+
+// Input is what a [Node] knows at one step.
+type Input struct {
+	Now time.Time
+	// Disk is the worst problem of any directory, and Dir is the path of that directory.
+	Disk Problem
+	Dir  string
+	// FullDirs lists the full log directories, and HasRoom means that there are others.
+	FullDirs []kafka.UUID
+	HasRoom  bool
+	// NoController means that the heartbeats fail.
+	NoController bool
+	// Applied is the metadata offset that the broker has applied.
+	Applied int64
+	View    View
+	Peers   map[int32]Peer
+}
+
+// Decision says what a broker must do until the next step.
+type Decision struct {
+	Status
+	// Fence asks the controller to fence the broker. It is set if the broker keeps no replica in service.
+	Fence bool
+	// Without Fence, the broker must leave the ISRs of Resign, and must neither serve nor fetch Withdrawn.
+	Resign    []Partition
+	Withdrawn []kafka.TopicIDPartition
+	// KeepFollowers forbids shrinking ISRs, because the fault seems to be this broker's.
+	KeepFollowers bool
+	// Stale means that the broker's metadata is outdated, and that clients can get it from another broker.
+	Stale bool
+	// Coordinates means that the broker keeps the leadership of a coordinator's partition.
+	Coordinates bool
+}
+
+// Node is the state machine that decides when a broker steps aside and when it returns.
+type Node struct {
+	ID int32
+	// FencedWithin is the time after which the controller has certainly fenced a dead broker.
+	FencedWithin time.Duration
+
+	status   Status
+	fullDirs []kafka.UUID // those that were last seen full
+	backoff  time.Duration
+	lastSeen time.Time // when a problem was last seen
+	returned time.Time
+	offset   int64 // of the previous step's view
+
+	lostSince map[int32]time.Time // since when each broker has seemed unable to reach this one
+	// resigned holds the partition epochs in which the broker has left an ISR. The view may not show that yet.
+	resigned map[kafka.TopicIDPartition]int32
+}
+
+// Step decides what to do next.
+func (n *Node) Step(in Input) Decision {
+	unreachable, suspected := n.checkReachability(in)
+	problem := in.Disk
+	switch {
+	case problem.Stalls():
+	case in.NoController && len(in.View.Active) > 0 && !slices.Contains(in.View.Active, n.ID) &&
+		in.View.Offset > in.Applied:
+		problem = CutOff
+	case problem == "" && unreachable:
+		problem = Unreachable
+	}
+	n.update(in, problem)
+
+	d := Decision{KeepFollowers: suspected}
+	if n.status.Kept = 0; n.status.Problem != "" {
+		n.plan(in, &d)
+	}
+	d.Status, d.Stale = n.status, n.isStale(in, problem, d.Fence)
+	n.offset = in.View.Offset
+	return d
+}
+
+// isStale reports whether the problem delays the broker's metadata, while another broker's is current. An unreachable
+// voter is affected because the active controller cannot send to it.
+func (n *Node) isStale(in Input, problem Problem, fence bool) bool {
+	replaced := problem == CutOff || problem.Stalls() && n.status.Aside || problem == Unreachable && fence
+	behind := problem.Stalls() && in.Applied < n.offset
+	for id, p := range in.Peers {
+		if replaced && p.Responded && (p.Report == nil || !p.Report.Problem.Stalls()) || behind && n.canReplace(in, id) {
+			return true
+		}
+	}
+	return false
+}
+
+// update moves between the states: healthy, with a problem, aside, and recovering.
+func (n *Node) update(in Input, problem Problem) {
+	switch s := &n.status; {
+	case problem != "":
+		s.Problem, s.Dir, s.Recovering, s.Partial = problem, "", false, problem == FullDisk && in.HasRoom
+		if problem == in.Disk {
+			s.Dir = in.Dir
+		}
+		n.lastSeen, n.fullDirs = in.Now, in.FullDirs
+	case s.Aside && in.Now.Sub(n.lastSeen) < n.backoff:
+		s.Recovering = true
+	default:
+		if s.Aside {
+			n.returned = in.Now
+		}
+		*s, n.resigned = Status{StepAsides: s.StepAsides}, nil
+	}
+}
+
+// checkReachability reports whether most of the other brokers are running but cannot reach this one, and whether there
+// are first signs of that. A broker proves it by failing to call back twice. Otherwise, it has to stay unfenced for
+// longer than a dead broker would, and a second broker must agree, because one broken link does not show which end is
+// at fault.
+func (n *Node) checkReachability(in Input) (unreachable, suspected bool) {
+	already := n.status.Problem == Unreachable
+	lostSince := map[int32]time.Time{}
+	var reported, confirmed, inferred int
+	for id, p := range in.Peers {
+		since, known := n.lostSince[id]
+		if !known {
+			since = in.Now
+		}
+		switch {
+		case in.Disk != "":
+			continue
+		case p.Report != nil && p.Report.CallBackFailed:
+			if reported++; known {
+				confirmed++
+			}
+		case p.Report == nil && !in.NoController && (p.Silent || !p.Responded && (already || anySilent(in.Peers))):
+			if in.Now.Sub(since) >= n.FencedWithin {
+				inferred++
+			}
+		default:
+			continue
+		}
+		lostSince[id] = since
+	}
+	n.lostSince = lostSince
+	unreachable = 2*(confirmed+inferred) > len(in.Peers) && (confirmed > 0 || inferred > 1)
+	return unreachable, unreachable || 2*reported > len(in.Peers)
+}
+
+func anySilent(peers map[int32]Peer) bool {
+	for _, p := range peers {
+		if p.Silent {
+			return true
+		}
+	}
+	return false
+}
+
+// plan decides for each affected replica whether it stays in service.
+func (n *Node) plan(in Input, d *Decision) {
+	s := &n.status
+	for i := range in.View.Partitions {
+		p := &in.View.Partitions[i]
+		if s.Partial && !p.mayBeIn(n.ID, n.fullDirs) {
+			continue
+		}
+		epoch, resigned := n.resigned[p.ID()]
+		switch inSync := slices.Contains(p.ISR, n.ID) && (!resigned || p.Epoch > epoch); {
+		case inSync && n.mayLeave(in, p):
+			d.Resign = append(d.Resign, *p)
+		case inSync || n.isNeeded(p):
+			s.Kept++
+			d.Coordinates = d.Coordinates || p.Leader == n.ID && slices.Contains(coordinatorTopics, p.Topic)
+		default:
+			d.Withdrawn = append(d.Withdrawn, p.ID())
+		}
+	}
+	if !s.Aside && (s.Problem == CutOff || len(d.Resign)+len(d.Withdrawn) == 0 || !n.anyCanReplace(in)) {
+		d.Withdrawn = nil
+		return
+	}
+	if !s.Aside {
+		if in.Now.Sub(n.returned) >= relapseWindow {
+			n.backoff = 0
+		}
+		s.Aside, s.StepAsides, n.backoff = true, s.StepAsides+1, returnBackoff.Next(n.backoff)
+	}
+	if s.Kept == 0 && !s.Partial { // a fenced broker cannot join an ISR, so it may keep fetching
+		d.Fence, d.Resign, d.Withdrawn = true, nil, nil
+	}
+}
+
+// mayLeave reports whether enough healthy in-sync replicas remain without this one. Slow writes are better than none,
+// so that normally takes min.insync.replicas. A leader that cannot commit anything yields to a single one.
+func (n *Node) mayLeave(in Input, p *Partition) bool {
+	if n.status.Recovering || n.status.Problem == CutOff {
+		return false
+	}
+	healthy := 0
+	for _, id := range p.ISR {
+		if r := in.Peers[id].Report; n.canReplace(in, id) && (r == nil || !p.mayBeIn(id, r.FullDirs)) {
+			healthy++
+		}
+	}
+	return healthy > 0 && (healthy >= p.MinISR || p.Leader == n.ID && n.status.Problem != SlowDisk)
+}
+
+// isNeeded reports whether a replica outside the ISR must return early, because the partition is unavailable.
+func (n *Node) isNeeded(p *Partition) bool {
+	canWrite := n.status.Recovering || n.status.Problem != HungDisk && n.status.Problem != FullDisk
+	return p.Leader < 0 || canWrite && len(p.ISR) < p.MinISR
+}
+
+// canReplace reports whether another broker is healthy. One that cannot send a report only has to be running.
+func (n *Node) canReplace(in Input, id int32) bool {
+	p := in.Peers[id]
+	if p.Report != nil {
+		return p.Report.CanReplace(n.status.Problem)
+	}
+	since, lost := n.lostSince[id]
+	return p.Responded || lost && in.Now.Sub(since) >= n.FencedWithin
+}
+
+func (n *Node) anyCanReplace(in Input) bool {
+	for id := range in.Peers {
+		if n.canReplace(in, id) {
+			return true
+		}
+	}
+	return false
+}
+
+// Resigned records that the controller has carried out [Decision.Resign].
+func (n *Node) Resigned(partitions []Partition) {
+	if n.resigned == nil {
+		n.resigned = map[kafka.TopicIDPartition]int32{}
+	}
+	for _, p := range partitions {
+		n.resigned[p.ID()] = p.Epoch
+	}
+}

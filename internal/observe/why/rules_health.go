@@ -1,0 +1,41 @@
+package why
+
+import (
+	"cmp"
+
+	"tidemark/internal/cluster/health"
+)
+
+var healthAdvice = map[health.Problem]string{
+	health.FullDisk:    "Free space by lowering a retention limit or deleting a topic.",
+	health.Unreachable: "Check the network and any firewall in front of its inter-broker listener.",
+	health.CutOff:      "Check the network between it and the controllers; its log has the error.",
+}
+
+// unhealthyNode reports a node's own verdict. A full disk that has moved no partition is left to fullDisks.
+func unhealthyNode(cs *clusterState, n *node) *Finding {
+	h := n.Health
+	if h.Problem == "" || h.Problem == health.FullDisk && !h.Aside ||
+		cs.q.narrowed() && n.absent.empty() && !h.Stalled() {
+		return nil
+	}
+	effect := cs.consequences(&n.absent)
+	if h.Recovering {
+		return newFinding(Warning, "Broker %d has stepped aside (%s), and is healthy again.%s", n.ID, h.Problem, effect).
+			advise("Wait. It returns after 5 seconds, or after up to 5 minutes if the problem has recurred.")
+	}
+	state, cause := "is unhealthy", h.Problem.Describe()
+	if h.Aside {
+		state = "has stepped aside"
+	}
+	if h.Dir != "" {
+		cause += " (" + h.Dir + ")"
+	}
+	if h.Kept > 0 && h.Problem != health.CutOff {
+		effect = " It keeps " + numFmt.Count(int64(h.Kept), "replica") + " that no healthy broker can take over."
+	}
+	serious := h.Kept > 0 || n.Standalone || n.absent.stopsClients()
+	return newFinding(errorIf(serious), "Node %d %s, because %s.%s", n.ID, state, cause, effect).
+		advise("%s The node recovers without a restart.",
+			cmp.Or(healthAdvice[h.Problem], "Check the disk's latency and the kernel log."))
+}
