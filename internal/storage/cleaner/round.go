@@ -272,32 +272,32 @@ func (r *round) oldDeleteHorizon() (int64, error) {
 // rewriteGroup compacts the segments [i, j) into one.
 func (r *round) rewriteGroup(i, j int, legacy int64) error {
 	group := r.plan.held.Segments[i:j]
-	out := &segmentWriter{log: r.plan.Log, bufferBytes: r.bufferBytes}
+	out := &commitlog.ReplacementWriter{Log: r.plan.Log, BufferBytes: r.bufferBytes}
 	if err := r.fillGroup(i, j, legacy, out); err != nil {
-		out.discard()
+		out.Discard()
 		return err
 	}
 	modified, err := group[len(group)-1].LastModified()
 	if err == nil {
-		err = out.setTime(modified)
+		err = out.SetTime(modified)
 	}
 	if err != nil {
-		out.discard()
+		out.Discard()
 		return err
 	}
-	r.stats.BytesWritten += out.written
+	r.stats.BytesWritten += out.Written
 	r.stats.SegmentsBefore += int64(len(group))
-	r.stats.SegmentsAfter += int64(len(out.done))
-	return r.plan.Log.ReplaceSegments(group, out.done)
+	r.stats.SegmentsAfter += int64(len(out.Done))
+	return r.plan.Log.ReplaceSegments(group, out.Done)
 }
 
-func (r *round) fillGroup(i, j int, legacy int64, out *segmentWriter) error {
+func (r *round) fillGroup(i, j int, legacy int64, out *commitlog.ReplacementWriter) error {
 	segments := r.plan.held.Segments
-	if err := out.open(segments[i].BaseOffset()); err != nil {
+	if err := out.Open(segments[i].BaseOffset()); err != nil {
 		return err
 	}
 	r.filter.producers = r.plan.Log.LastRecords()
-	r.filter.txns.keep = func(t index.AbortedTxn) error { return out.current.AppendAborted(t) }
+	r.filter.txns.keep = func(t index.AbortedTxn) error { return out.Current.AppendAborted(t) }
 	for ; i < j; i++ {
 		s, limit := segments[i], segments[i+1].BaseOffset()
 		// Kafka omits the transactions below the log start offset. It keeps their records without an index entry, so
@@ -316,10 +316,10 @@ func (r *round) fillGroup(i, j int, legacy int64, out *segmentWriter) error {
 			return err
 		}
 	}
-	return out.finish()
+	return out.Finish()
 }
 
-func (r *round) rewriteSegment(s *segment.Segment, limit int64, out *segmentWriter) error {
+func (r *round) rewriteSegment(s *segment.Segment, limit int64, out *commitlog.ReplacementWriter) error {
 	if err := r.src.open(s, 0, limit); err != nil {
 		return err
 	}
@@ -341,7 +341,7 @@ func (r *round) rewriteSegment(s *segment.Segment, limit int64, out *segmentWrit
 		if err := r.throttle.wait(r.ctx, len(r.out)); err != nil {
 			return err
 		}
-		if err := out.add(r.out); err != nil {
+		if err := out.Add(r.out); err != nil {
 			return fmt.Errorf("write the compacted log: %w", err)
 		}
 	}

@@ -1,0 +1,109 @@
+package commitlog
+
+import (
+	"errors"
+	"math"
+	"time"
+
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// ReplacementWriter writes batches to one replacement segment, or to several if one
+// overflows.
+type ReplacementWriter struct {
+	Log         *Log
+	BufferBytes int // size of the write buffer
+	Done        []*segment.Segment
+	Current     *segment.Segment
+	buf         []byte
+	batches     []segment.Batch // the batches in buf
+	Written     int64           // total bytes written to all segments
+}
+
+// Open starts a segment. It returns errors from Log.NewReplacement.
+func (w *ReplacementWriter) Open(base int64) error {
+	s, err := w.Log.NewReplacement(base)
+	if err == nil {
+		w.Current = s
+	}
+	return err
+}
+
+// Add appends one batch.
+func (w *ReplacementWriter) Add(batch []byte) error {
+	h, err := record.ParseHeader(batch)
+	if err != nil {
+		return err
+	}
+	size, err := w.Current.Size()
+	if err != nil {
+		return err
+	}
+	pos := size + int64(len(w.buf))
+	if !w.Current.CanHold(h.LastOffset) || pos+int64(len(batch)) > math.MaxInt32 {
+		if err := w.Finish(); err != nil {
+			return err
+		}
+		if err := w.Open(h.BaseOffset); err != nil {
+			return err
+		}
+		pos = 0
+	}
+	w.buf = append(w.buf, batch...)
+	w.batches = append(w.batches, segment.BatchOf(h, pos))
+	if len(w.buf) >= w.BufferBytes {
+		return w.flush()
+	}
+	return nil
+}
+
+// flush writes the buffer. A full index is not an error, because lookups scan the part that it does not cover.
+func (w *ReplacementWriter) flush() error {
+	if len(w.batches) == 0 {
+		return nil
+	}
+	if _, err := w.Current.Write(w.buf, w.batches[0].MaxTimestamp); err != nil {
+		return err
+	}
+	if err := w.Current.Index(w.batches...); err != nil && !errors.Is(err, index.ErrFull) {
+		return err
+	}
+	w.Written += int64(len(w.buf))
+	w.buf, w.batches = w.buf[:0], w.batches[:0]
+	return nil
+}
+
+// Finish completes the current segment and adds it to Done.
+func (w *ReplacementWriter) Finish() error {
+	if err := w.flush(); err != nil {
+		return err
+	}
+	if err := w.Current.Finish(); err != nil {
+		return err
+	}
+	w.Done, w.Current = append(w.Done, w.Current), nil
+	return nil
+}
+
+// SetTime sets the modification time of the segments, in whole milliseconds.
+func (w *ReplacementWriter) SetTime(t time.Time) error {
+	for _, s := range w.Done {
+		if err := s.SetLastModified(time.UnixMilli(t.UnixMilli())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Discard removes the segments.
+func (w *ReplacementWriter) Discard() {
+	if w.Current != nil {
+		w.Done, w.Current = append(w.Done, w.Current), nil
+	}
+	for _, s := range w.Done {
+		s.Discard()
+	}
+	w.Done = nil
+}
