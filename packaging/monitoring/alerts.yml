@@ -145,7 +145,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Stored records are corrupt"
-          description: "Run tidemark log verify on the log directory, and check the disk."
+          description: "Check the disk. Replicated partitions repair themselves, and tidemark why shows any corruption that remains."
       - alert: TidemarkSlowDisk
         expr: histogram_quantile(0.9, rate(tidemark_flush_seconds_bucket[30m])) > 10
         for: 30m

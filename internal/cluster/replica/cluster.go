@@ -66,6 +66,7 @@ type replication struct {
 	backlog   creationBacklog
 	proposals proposalQueue
 	synced    syncedReplicas
+	repairs   repairQueue
 
 	keepFollowers atomic.Bool // see Manager.KeepFollowers
 	fetched       sync.Map    // an *atomic.Bool for each broker; see Manager.HasFetched
@@ -85,6 +86,7 @@ func newReplication(m *Manager) *replication {
 		downloads: make(chan struct{}, maxDownloads)}
 	r.backlog.waiting = map[kafka.TopicPartition]*metadata.LocalPartition{}
 	r.synced.entries = map[*Partition]*syncedEntry{}
+	r.repairs.added = await.NewSignal()
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.spawn = func(loop func()) {
 		if r.ctx.Err() == nil {
@@ -120,6 +122,7 @@ func (r *replication) applyImage(d *metadata.Delta) {
 	case old == nil:
 		r.spawn(r.sendProposals)
 		r.spawn(r.watchLag)
+		r.spawn(r.repairCorruption)
 	case old.Fetchers != settings.Fetchers:
 		for _, p := range r.manager.Partitions() {
 			r.assignFetcher(p)

@@ -7,7 +7,8 @@
 //
 // In a cluster, a leader tracks its ISR with a pure state machine (isr_tracker.go) and sends the changes to the
 // controller (proposals.go). A fetcher appends to and truncates a follower's log (fetcher.go). The logs of new
-// partitions are created in the background (backlog.go).
+// partitions are created in the background (backlog.go). Corrupt segments are restored from the other replicas
+// (repair.go).
 //
 // A fetch session visits only the partitions that have changed, on the leader and on the follower
 // (session_partitions.go).

@@ -8,6 +8,7 @@ type ReplicationCounts struct {
 	ISRExpands, ISRShrinks, FailedISRChanges atomic.Int64
 	Truncations                              atomic.Int64
 	UncleanTruncations                       atomic.Int64 // truncations below the high watermark
+	Repairs                                  atomic.Int64 // corrupt segments restored from other replicas
 }
 
 // Health describes the replication of a partition. Only its leader reports on the ISR, so that a sum over all brokers

@@ -76,6 +76,7 @@ type Partition struct {
 
 	rejected      rejectedBatches
 	remoteFailure atomic.Pointer[RemoteFailure]
+	repairFailure atomic.Pointer[string]
 }
 
 // State is a partition's part of the cluster metadata.
@@ -132,6 +133,7 @@ func (p *Partition) open(log *commitlog.Log, highWatermark int64) {
 func (p *Partition) useLog(log *commitlog.Log, highWatermark int64) {
 	p.log, p.offline = log, nil
 	log.OnRetention(p.markDirty)
+	log.OnCorruption(p.scheduleRepair)
 	p.setHighWatermark(log, min(max(highWatermark, minHighWatermark(log)), log.EndOffset()))
 }
 
@@ -223,6 +225,7 @@ func (p *Partition) takeRole(before, s State) error {
 		p.interruptVerifications()
 		p.rejected.clear()
 	}
+	p.log.SetRepairable(p.cluster != nil && len(s.Replicas) > 1)
 	p.trackFollowers()
 	if s.Leader != p.nodeID {
 		if newEpoch && s.Leader >= 0 {

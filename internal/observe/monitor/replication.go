@@ -39,10 +39,14 @@ var (
 		"Times that a follower removed records that its leader does not have.")
 	uncleanTruncations = ofReplication.counter("tidemark_unclean_truncations_total",
 		"Truncations below the high watermark; their records are kept in cut-* files.")
+	segmentsRepaired = ofReplication.counter("tidemark_segments_repaired_total",
+		"Corrupt segments that were restored from other replicas.")
+	partitionsUnrepaired = ofReplication.gauge("tidemark_partitions_unrepaired",
+		"Corrupt replicas on this broker whose repair keeps failing, usually because no intact copy is reachable.")
 )
 
 func (n *Node) readReplication(totals, partitions *samples) {
-	var leads, leaderless, under, underMin, atMin, stalled, maxLag float64
+	var leads, leaderless, under, underMin, atMin, stalled, unrepaired, maxLag float64
 	for _, p := range n.Replicas.Partitions() {
 		h := p.Health()
 		leads += oneIf(h.Leads)
@@ -51,6 +55,7 @@ func (n *Node) readReplication(totals, partitions *samples) {
 		underMin += oneIf(h.UnderMinISR)
 		atMin += oneIf(h.AtMinISR)
 		stalled += oneIf(h.Stalled)
+		unrepaired += oneIf(p.RepairFailure() != "")
 		if h.Follows {
 			maxLag = max(maxLag, float64(h.Lag))
 			partitions.add(fetchLag, float64(h.Lag), p.Topic, strconv.Itoa(int(p.ID)))
@@ -72,4 +77,6 @@ func (n *Node) readReplication(totals, partitions *samples) {
 	totals.addInt(isrFailures, c.FailedISRChanges.Load())
 	totals.addInt(truncations, c.Truncations.Load())
 	totals.addInt(uncleanTruncations, c.UncleanTruncations.Load())
+	totals.addInt(segmentsRepaired, c.Repairs.Load())
+	totals.add(partitionsUnrepaired, unrepaired)
 }

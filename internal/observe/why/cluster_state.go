@@ -67,6 +67,9 @@ type partition struct {
 	// cleanedTo is the first dirty offset, or -1 if unknown.
 	cleanedTo   int64
 	uncleanable error
+	replicated  bool // the partition has other replicas
+	// repairFailure is why the broker cannot repair corruption from the other replicas, or "".
+	repairFailure string
 	// state is the leader and the ISR. It is nil if unknown, as on a stopped node, whose metadata is out of date.
 	state *metadata.Partition
 }

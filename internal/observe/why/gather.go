@@ -192,7 +192,7 @@ func (g *gatherer) readPartitions(ctx context.Context, all []unreadPartition,
 			g.noteUnexamined("%s cannot be read: %v", c.Name(), err)
 		default:
 			p := &c.known
-			p.TopicPartition, p.Profile, p.dir = tp, profile, c.Dir
+			p.TopicPartition, p.Profile, p.dir, p.replicated = tp, profile, c.Dir, g.isReplicated(tp)
 			if c.OnlyInBucket() {
 				p.OpenTxn = nil // its marker may not have been uploaded yet
 			}
@@ -212,6 +212,11 @@ func (g *gatherer) readPartitions(ctx context.Context, all []unreadPartition,
 			done(p.SizeBytes)
 		}
 	}
+}
+
+func (g *gatherer) isReplicated(tp kafka.TopicPartition) bool {
+	state := g.stateOf(tp)
+	return state != nil && len(state.Replicas) > 1
 }
 
 func (g *gatherer) addPartition(p *partition) {

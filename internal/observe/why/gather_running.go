@@ -75,11 +75,12 @@ type logsResponse struct {
 
 type describedReplica struct {
 	kafka.TopicPartition
-	Profile     *inspect.Profile `json:"Profile"`
-	Dir         string           `json:"Folder"`
-	Follows     bool             `json:"Follows,omitempty"`
-	CleanedTo   int64            `json:"CleanedTo"`
-	Uncleanable string           `json:"Uncleanable,omitempty"`
+	Profile       *inspect.Profile `json:"Profile"`
+	Dir           string           `json:"Folder"`
+	Follows       bool             `json:"Follows,omitempty"`
+	CleanedTo     int64            `json:"CleanedTo"`
+	Uncleanable   string           `json:"Uncleanable,omitempty"`
+	RepairFailure string           `json:"RepairFailure,omitempty"`
 }
 
 type describedLeftover struct {
@@ -146,7 +147,7 @@ func (n Node) describeLogs(ctx context.Context, q logsRequest) logsResponse {
 			!p.hasLocalProblem() {
 			continue
 		}
-		r := describedReplica{p.TopicPartition, p.Profile, p.dir, p.mayLag, p.cleanedTo, ""}
+		r := describedReplica{p.TopicPartition, p.Profile, p.dir, p.mayLag, p.cleanedTo, "", p.repairFailure}
 		if p.uncleanable != nil {
 			r.Uncleanable = p.uncleanable.Error()
 		}
@@ -175,7 +176,8 @@ func (n Node) candidates() (all []unreadPartition) {
 		}
 		target := target.Target{Dir: log.Dir(), LogDir: filepath.Dir(log.Dir()), Topic: p.Topic, Partition: p.ID}
 		all = append(all, unreadPartition{Target: target, log: log, known: partition{config: log.Config(),
-			mayLag: p.State().Leader != n.ID || n.ReadOnly, uncleanable: uncleanable[p.Name()]}})
+			mayLag: p.State().Leader != n.ID || n.ReadOnly, uncleanable: uncleanable[p.Name()],
+			repairFailure: p.RepairFailure()}})
 	}
 	return all
 }

@@ -17,9 +17,20 @@ import (
 const defaultBatchBytes = 1<<20 + 12
 
 func repairAdvice(p *partition) []adviceStep {
+	switch {
+	case p.repairFailure != "":
+		return []adviceStep{
+			say("The broker keeps trying to repair it from the other replicas, but " + p.repairFailure + ". Start any " +
+				"replica that is down."),
+			suggest("If no replica or backup has an intact copy, stop the broker and preview a repair. With --apply, this "+
+				"deletes the corrupt records from the log:", shell.Tidemark("log repair").Paths(p.dir)),
+		}
+	case p.replicated:
+		return []adviceStep{say("A running Tidemark broker repairs it from another replica automatically.")}
+	}
 	return []adviceStep{
 		suggest("Check the partition:", shell.Tidemark("log verify").Paths(p.dir)),
-		suggest("Then restore it from a replica, or stop the broker and preview a repair. With --apply, this deletes the "+
+		suggest("Then restore it from a backup, or stop the broker and preview a repair. With --apply, this deletes the "+
 			"corrupt records from the log:", shell.Tidemark("log repair").Paths(p.dir)),
 	}
 }

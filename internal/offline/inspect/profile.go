@@ -90,6 +90,10 @@ func ReadProfile(ctx context.Context, fsys vfs.FS, t target.Target, o ProfileOpt
 			return nil, err
 		}
 	}
+	if o.Log != nil && p.CorruptAt >= 0 { // the broker repairs only corruption that its own reads have found
+		s, _ := p.log.Read(p.CorruptAt, commitlog.ReadOptions{MinOneBatch: true, UpTo: p.End})
+		s.Release()
+	}
 	if offset, found := p.log.FirstCorruption(); found {
 		p.noteCorruption(offset)
 	}

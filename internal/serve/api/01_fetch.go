@@ -89,7 +89,11 @@ func (a *API) parseFetch(c *call) (*fetchState, error) {
 		return nil, err
 	}
 	c.request.ReleaseBody()
-	if c.replicates = f.request.ReplicaID >= 0 && a.allowed(c, auth.ClusterAction, auth.Cluster); c.replicates {
+	// Unlike in Kafka, a broker that repairs its log needs no more permissions than a follower.
+	c.replicates = f.request.ReplicaID >= 0 && a.allowed(c, auth.ClusterAction, auth.Cluster) ||
+		f.request.ReplicaID == replica.DebuggingReplica && c.version() >= idFetch &&
+			a.allowedQuietly(c, auth.ClusterAction, auth.Cluster)
+	if c.replicates {
 		c.exempt()
 		a.Replicas.NoteFetch(f.request.ReplicaID)
 	}

@@ -214,6 +214,12 @@ func (c *Cleaner) begin(ctx context.Context, tp kafka.TopicPartition) (context.C
 	if c.busy[tp] != nil || c.paused[tp] > 0 {
 		return nil, nil, false
 	}
+	ctx, end := c.reserve(ctx, tp)
+	return ctx, end, true
+}
+
+// reserve registers a job for a partition that has none. The caller holds mu.
+func (c *Cleaner) reserve(ctx context.Context, tp kafka.TopicPartition) (_ context.Context, end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	j := &job{cancel: cancel, done: make(chan struct{})}
 	c.busy[tp] = j
@@ -223,7 +229,7 @@ func (c *Cleaner) begin(ctx context.Context, tp kafka.TopicPartition) (context.C
 		c.mu.Unlock()
 		cancel()
 		close(j.done)
-	}, true
+	}
 }
 
 // Forget drops the state of partitions that were deleted from a log directory. Errors go to Options.Failed.

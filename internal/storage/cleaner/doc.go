@@ -5,7 +5,8 @@
 // segments.
 //
 // A segment that is corrupt or cannot be decoded is skipped and stays unchanged. The round still reads it, because
-// later segments must keep the markers of its transactions and the tombstones of its keys.
+// later segments must keep the markers of its transactions and the tombstones of its keys. A corrupt log with other
+// replicas is not compacted until it is repaired.
 //
 // Tombstones and markers stay for delete.retention.ms after the first round that could have removed them. The last
 // batch of each known producer and the last batch of a round stay at least as a header.

@@ -136,7 +136,9 @@ func (c *Cleaner) clean(ctx context.Context, p *plan) bool {
 		bufferBytes: max(cfg.IOBufferBytes/threads/2, 1),
 	}
 	end, err := r.run(c.o.Clock)
-	c.noteSkipped(p.Partition, r.skipped)
+	if !p.held.AwaitsRepair() {
+		c.noteSkipped(p.Partition, r.skipped)
+	}
 	switch {
 	case err == nil:
 		c.updateCheckpoint(p.Dir, func(all checkpoint.Offsets) { all[p.Name] = end })

@@ -36,7 +36,7 @@ func (p *plan) ratio() float64 { return float64(p.dirtyBytes) / float64(p.cleanB
 
 // wanted reports whether the log should be compacted now.
 func (p *plan) wanted() bool {
-	return p.cleanBytes+p.dirtyBytes > 0 &&
+	return p.cleanBytes+p.dirtyBytes > 0 && !p.held.AwaitsRepair() &&
 		(p.delayMs > 0 && p.dirtyBytes > 0 || p.ratio() > p.cfg.MinCleanableDirtyRatio)
 }
 

@@ -234,6 +234,9 @@ func (r *round) rewrite(end int64) error {
 // rewriteFrom compacts the next group in [i, n) or steps over a skipped segment. It returns the index to continue with.
 func (r *round) rewriteFrom(i, n int, legacy int64) (int, error) {
 	p := r.plan
+	if p.held.AwaitsRepair() {
+		return i, errStopped
+	}
 	if r.isSkipped(p.held.Segments[i]) {
 		return i + 1, r.trackSkipped(i)
 	}

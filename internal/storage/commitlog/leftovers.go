@@ -60,9 +60,9 @@ func (r *Reader) finishSwap(found *dirListing) (*dirListing, error) {
 		if err := r.o.FS.Rename(r.path(name), r.path(strings.TrimSuffix(name, segment.SwapSuffix))); err != nil {
 			return nil, err
 		}
-	}
-	if err := r.o.FS.SyncDir(r.Dir()); err != nil {
-		return nil, err
+		if err := r.o.FS.SyncDir(r.Dir()); err != nil { // see renameToPlain
+			return nil, err
+		}
 	}
 	return r.list()
 }

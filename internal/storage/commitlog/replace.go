@@ -47,6 +47,14 @@ func (l *Log) ReplaceFailed(err error) error {
 // The error is ErrChanged, ErrClosed, or an I/O error as from [Log.ReplaceFailed]. From the first rename on, a full
 // disk fails the log too.
 func (l *Log) ReplaceSegments(old, fresh []*segment.Segment) error {
+	err := l.replaceSegments(old, fresh)
+	if err == nil {
+		l.o.Metrics.SegmentsCompacted.Add(int64(len(old)))
+	}
+	return err
+}
+
+func (l *Log) replaceSegments(old, fresh []*segment.Segment) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	if err := l.prepareReplacement(old, fresh); err != nil {
@@ -225,7 +233,6 @@ func (l *Log) publishReplacement(old, fresh []*segment.Segment) {
 	v.segments = slices.Concat(v.segments[:i], fresh, v.segments[i+len(old):])
 	v.generation++
 	l.view.Store(&v)
-	l.o.Metrics.SegmentsCompacted.Add(int64(len(old)))
 }
 
 // renameToCleaned undoes renameToSwap. The old segments must still be untouched.
@@ -240,12 +247,13 @@ func (l *Log) renameToCleaned(fresh []*segment.Segment) error {
 	return nil
 }
 
-// renameToPlain gives the replacements their final names, once the renaming of the old files is durable.
+// renameToPlain gives the replacements their final names, once the renaming of the old files is durable. They must
+// reach the disk in order, because Open removes a segment that lies between two .swap files.
 func (l *Log) renameToPlain(fresh []*segment.Segment) error {
-	if err := l.o.FS.SyncDir(l.Dir()); err != nil {
-		return err
-	}
 	for _, s := range fresh {
+		if err := l.o.FS.SyncDir(l.Dir()); err != nil {
+			return err
+		}
 		if err := s.Rename(""); err != nil {
 			return fmt.Errorf("put segment %020d in place: %w", s.BaseOffset(), err)
 		}

@@ -97,9 +97,10 @@ func (l *Log) storeReplicated(w *pendingWrite) error {
 }
 
 // TruncateReplica is like [Log.TruncateTo], but leaves no gap if offset is inside a batch: the log then ends where that
-// batch began. If keep is set, it first copies the bytes to cut-* files, and changes nothing if that fails.
+// batch began. If keep is set or the bytes may be corrupt, it first copies the bytes to cut-* files, and changes
+// nothing if that fails.
 func (l *Log) TruncateReplica(offset int64, keep bool) error {
-	offset, err := l.prepareTruncation(offset, keep)
+	offset, err := l.prepareTruncation(offset, keep || l.corruptFrom(offset))
 	if err != nil {
 		return fmt.Errorf("truncate log %s: %w", l.name, err)
 	}
@@ -160,6 +161,15 @@ func (l *Log) truncateAfterCrash() error {
 	return err
 }
 
+// looksTorn reports whether corruption may be a write that did not reach the disk before a crash.
+func looksTorn(s *segment.Segment, c segment.Corruption) (bool, error) {
+	size, err := s.Size()
+	if err != nil || c.End >= size || c.From >= c.To {
+		return true, err
+	}
+	return hasUnwrittenSector(s.Log(), c)
+}
+
 // firstLostInCrash looks above the recovery point for corruption, and for a gap between segments that compaction cannot
 // explain, not even under an earlier cleanup policy.
 func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
@@ -169,7 +179,12 @@ func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
 		for _, d := range s.Corruption() {
 			// From equals To if the lost bytes include the base offset of the next batch, which no checksum covers.
 			if d.To > l.o.RecoveryPoint || d.From >= l.o.RecoveryPoint {
-				return d.From, true, nil
+				// Bit rot in committed or synced records is left to [Log.Repair]. If every replica truncated at its own corruption,
+				// the later records would be lost.
+				settled := d.To <= l.o.HighWatermark || l.cfg.Load().FlushMessages == 1
+				if torn, err := looksTorn(s, d); torn || !settled || err != nil {
+					return d.From, true, err
+				}
 			}
 		}
 		if s == v.active() || v.segments[i+1].BaseOffset() <= max(l.o.RecoveryPoint, l.o.FirstDirty) ||

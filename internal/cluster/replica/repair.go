@@ -1,0 +1,144 @@
+package replica
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/storage/commitlog"
+)
+
+const (
+	maxConcurrentRepairs = 4
+	// reportRepairAfter is the number of failed attempts after which a repair is reported as stuck. The first ones often
+	// fail only because a high watermark or the metadata is behind.
+	reportRepairAfter = 6
+	// repairRetryRate limits the traffic of attempts that keep failing, in bytes per second.
+	repairRetryRate = 8 << 20
+)
+
+var repairBackoff = await.Backoff{Min: 100 * time.Millisecond, Max: 10 * time.Second}
+
+// repairQueue holds the partitions in which corruption was found since the repair loop last looked.
+type repairQueue struct {
+	found sync.Map // the keys are *Partition
+	added await.Signal
+}
+
+// pendingRepair is the repair loop's state for a corrupt partition.
+type pendingRepair struct {
+	failures int
+	due      time.Time
+	done     bool
+}
+
+// scheduleRepair may be called with any lock held.
+func (p *Partition) scheduleRepair() {
+	if p.cluster != nil {
+		p.cluster.repairs.found.Store(p, nil)
+		p.cluster.repairs.added.Raise()
+	}
+}
+
+// RepairFailure returns why the corruption in this replica cannot be repaired at present, or "".
+func (p *Partition) RepairFailure() string {
+	if reason := p.repairFailure.Load(); reason != nil {
+		return *reason
+	}
+	return ""
+}
+
+// repairCorruption restores corrupt logs from their other replicas, on leaders and followers alike.
+func (r *replication) repairCorruption() {
+	pending := map[*Partition]*pendingRepair{}
+	for r.awaitRepairs(pending) {
+		for p := range r.repairs.found.Range {
+			r.repairs.found.Delete(p)
+			pending[p.(*Partition)] = new(pendingRepair)
+		}
+		var group errgroup.Group
+		group.SetLimit(maxConcurrentRepairs)
+		for p, state := range pending {
+			if !r.Clock().Before(state.due) {
+				group.Go(func() error {
+					r.attemptRepair(p, state)
+					return nil
+				})
+			}
+		}
+		_ = group.Wait()
+	}
+}
+
+// awaitRepairs drops the finished repairs, and waits until there is work. It returns false at shutdown.
+func (r *replication) awaitRepairs(pending map[*Partition]*pendingRepair) bool {
+	wait := repairBackoff.Max
+	for p, state := range pending {
+		if state.done {
+			p.repairFailure.Store(nil)
+			delete(pending, p)
+		} else {
+			wait = min(wait, state.due.Sub(r.Clock()))
+		}
+	}
+	if len(pending) > 0 {
+		return r.sleep(r.ctx, max(wait, time.Millisecond), r.repairs.added)
+	}
+	select {
+	case <-r.repairs.added:
+	case <-r.ctx.Done():
+	}
+	return r.ctx.Err() == nil
+}
+
+func (r *replication) attemptRepair(p *Partition, state *pendingRepair) {
+	log, offline := p.Log()
+	if state.done = offline != nil || len(log.CorruptRanges()) == 0; state.done {
+		return
+	}
+	fetched, err := r.repairFromPeers(p, log)
+	left := log.CorruptRanges()
+	if state.done = len(left) == 0; state.done || r.ctx.Err() != nil {
+		return
+	}
+	state.failures++
+	state.due = r.Clock().Add(max(repairBackoff.Delay(state.failures), time.Duration(fetched/repairRetryRate)*time.Second))
+	if err == nil || state.failures < reportRepairAfter {
+		return
+	}
+	if errors.Is(err, commitlog.ErrChanged) {
+		err = errors.New("the log changed during the repair")
+	}
+	if p.repairFailure.Swap(new(err.Error())) == nil {
+		r.logger.Error("cannot repair a corrupt log from other replicas; keeping it unchanged and retrying",
+			"partition", p.Name().String(), "first_offset", left[0].From, "error", err)
+	}
+	// Followers neither serve uncommitted records nor get past the corruption, so only another leader can commit again.
+	if p.State().Leader == p.nodeID && left[len(left)-1].To > p.HighWatermark() {
+		p.StepAside("uncommitted records are corrupt")
+	}
+}
+
+// repairFromPeers returns the number of bytes that it fetched. It does nothing for a partition's only replica.
+func (r *replication) repairFromPeers(p *Partition, log *commitlog.Log) (fetched int64, err error) {
+	peers := r.repairPeers(p)
+	if len(peers) == 0 {
+		return 0, nil
+	}
+	var sources []commitlog.RepairSource
+	for _, peer := range peers {
+		sources = append(sources, commitlog.RepairSource{Broker: peer.id, AgreesBelow: peer.agreesBelow, Fetch: peer.fetch})
+	}
+	repaired, err := r.manager.opts.Dirs.Cleaner().Repair(r.ctx, p.Name(), log, sources)
+	for _, peer := range peers {
+		fetched += peer.fetched
+		peer.close()
+	}
+	r.manager.Replication.BytesIn.Add(fetched)
+	r.manager.Replication.Repairs.Add(int64(repaired))
+	p.notify() // even a failed attempt may have moved the last stable offset
+	return fetched, err
+}

@@ -1,0 +1,200 @@
+package commitlog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/storage/segment"
+)
+
+// A repair replaces a corrupt segment with a copy in which other replicas have supplied the lost batches. It first
+// reads what they can supply, without writing anything (repair_plan.go). It then writes the replacement, corrects the
+// state that was derived from the corrupt log (repair_producers.go), and swaps the segments as compaction does.
+
+// RepairSource is another replica of the partition.
+type RepairSource struct {
+	Broker int32
+	// AgreesBelow is the offset below which both logs are known to be complete and to have the same history. A later batch
+	// is accepted only if it has the leader epoch that this log expects at its offset.
+	AgreesBelow int64
+	// Fetch returns committed batches, starting with the one that holds or follows offset. The last one may be
+	// incomplete. The bytes are valid until the next call.
+	Fetch func(ctx context.Context, offset int64) ([]byte, error)
+}
+
+// SetRepairable records whether the partition has other replicas from which [Log.Repair] could fetch.
+func (l *Log) SetRepairable(repairable bool) { l.repairable.Store(repairable) }
+
+// AwaitsRepair reports whether other replicas may yet restore a corrupt part of these segments. Compaction must wait
+// for that, because it would remove the tombstones and markers that belong to the unreadable records.
+func (p *PinnedSegments) AwaitsRepair() bool {
+	return p.log.repairable.Load() && slices.ContainsFunc(p.Segments, (*segment.Segment).Corrupt)
+}
+
+// Repair restores the segments that have known corruption from the sources, which it tries in order, and keeps the
+// corrupt bytes in cut-* files. A segment that cannot be restored completely stays unchanged. Repair returns the number
+// of repaired segments and the first error. After ErrChanged, the caller should try again at once.
+//
+// Calls must not overlap with each other or with compaction. markDirty must durably make the cleaner treat the whole
+// log as dirty. It is called before the log gets records that the cleaner may have removed already.
+func (l *Log) Repair(ctx context.Context, sources []RepairSource, markDirty func() error) (repaired int, err error) {
+	if _, err := l.rollIfCorrupt(); err != nil {
+		return 0, err
+	}
+	for _, s := range l.view.Load().segments {
+		if !s.Corrupt() || s.Deleted() {
+			continue
+		}
+		r := repair{ctx: ctx, log: l, sources: sources, markDirty: markDirty}
+		if failure := r.run(s); failure != nil {
+			err = cmp.Or(err, failure)
+		} else {
+			repaired++
+		}
+	}
+	return repaired, err
+}
+
+// repair is one attempt to restore one corrupt segment.
+type repair struct {
+	ctx       context.Context
+	log       *Log
+	sources   []RepairSource
+	markDirty func() error
+
+	view      *logView // its segments are pinned
+	start     int64    // log start offset
+	compacted bool
+
+	first   int       // index of the first segment to replace
+	patches [][]patch // for each segment to replace, sorted by position
+	copying bool      // see planCopy
+	brokers []int32   // the sources that supplied batches
+}
+
+const repairBufferBytes = 256 << 10
+
+func (r *repair) run(s *segment.Segment) error {
+	l := r.log
+	held, err := l.PinSegments()
+	if err != nil {
+		return err
+	}
+	defer held.Release(len(held.Segments))
+	r.view, r.start, r.first = held.view, held.Start, slices.Index(held.Segments, s)
+	r.compacted = l.cfg.Load().CleanupPolicy.Compact() || s.BaseOffset() < l.o.FirstDirty
+	if r.first < 0 || s == r.view.active() {
+		return ErrChanged
+	}
+	if err := r.plan(); err != nil {
+		return err
+	}
+	old := held.Segments[r.first:][:len(r.patches)]
+	fresh, kept, err := r.prepare(old)
+	if err != nil {
+		for _, one := range fresh {
+			one.Discard()
+		}
+		return err
+	}
+	if err := l.replaceSegments(old, fresh); err != nil {
+		return err
+	}
+	l.o.Logger.Warn("repaired a corrupt segment from other replicas", "segment", s.BaseOffset(), "first_offset",
+		s.Corruption()[0].From, "brokers", r.brokers, "segments", len(old), "kept", kept)
+	return nil
+}
+
+// prepare does everything except the swap. After a crash in between, the corruption is still there and the repair is
+// repeated. The caller owns the fresh segments even after an error.
+func (r *repair) prepare(old []*segment.Segment) (fresh []*segment.Segment, kept []string, err error) {
+	r.brokers = nil
+	for i, s := range old {
+		w := &ReplacementWriter{Log: r.log, BufferBytes: repairBufferBytes}
+		if err := r.rewrite(s, r.patches[i], w); err != nil {
+			w.Discard()
+			return fresh, nil, err
+		}
+		fresh = append(fresh, w.Done...)
+	}
+	for _, s := range old {
+		for _, c := range s.Corruption() {
+			name := r.log.path(segment.CutName(s.BaseOffset(), c.Pos))
+			if name, err = s.SaveCorruption(c, name); err != nil {
+				return fresh, nil, err
+			}
+			r.log.o.Metrics.CutBytes.Add(c.End - c.Pos)
+			kept = append(kept, filepath.Base(name))
+		}
+	}
+	if err = r.restoreProducers(old, fresh); err == nil && r.copying {
+		err = r.markDirty()
+	}
+	return fresh, kept, err
+}
+
+// rewrite writes the replacement of one segment. It keeps the modification time, which retention may depend on.
+func (r *repair) rewrite(s *segment.Segment, patches []patch, w *ReplacementWriter) error {
+	modified, err := s.LastModified()
+	if err != nil {
+		return err
+	}
+	if err := w.Open(s.BaseOffset()); err != nil {
+		return err
+	}
+	if r.copying {
+		err = r.apply(patches[0], w)
+	} else {
+		err = r.merge(s, patches, w)
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(w.Finish(), w.SetTime(modified))
+}
+
+// merge writes the intact batches of s with the patches between them. If it finds more corruption, it only reads on, so
+// that the next attempt knows all of it.
+func (r *repair) merge(s *segment.Segment, patches []patch, w *ReplacementWriter) error {
+	size, err := s.Size()
+	if err != nil {
+		return err
+	}
+	done := int64(0) // the position in s up to which w is complete
+	applyDue := func() error {
+		for ; len(patches) > 0 && patches[0].Pos == done; patches = patches[1:] {
+			if err := r.apply(patches[0], w); err != nil {
+				return err
+			}
+			done = patches[0].End
+		}
+		return r.ctx.Err()
+	}
+	err = s.EachIntact(func(pos int64, batch []byte) error {
+		if err := applyDue(); err != nil || pos != done {
+			return err
+		}
+		done += int64(len(batch))
+		return w.Add(batch)
+	})
+	if err == nil {
+		err = applyDue()
+	}
+	if err == nil && done != size {
+		return ErrChanged
+	}
+	return err
+}
+
+// apply fetches the batches of a patch again and writes them. They must be unchanged since the plan, which also proves
+// that the source did not compact them between two fetches.
+func (r *repair) apply(p patch, w *ReplacementWriter) error {
+	got, err := r.fetch(p, w.Add)
+	if err == nil && got != p.content {
+		return ErrChanged
+	}
+	return err
+}

@@ -1,0 +1,241 @@
+package commitlog
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// Recovery and truncation skip corrupt batches when they replay the log. The producer state may then have missed a
+// marker or the start of a transaction, and so have all later snapshots and transaction indexes. A repair therefore
+// replays the restored log until the result agrees with a stored snapshot, which is usually the very next one.
+
+// repairReplay derives the producer state and the aborted transactions from a repaired log, in memory.
+type repairReplay struct {
+	replayer
+	from    int64           // offset of the snapshot at which the replay began, or 0
+	markers map[int64]int64 // offset of the last replayed marker, by producer id
+}
+
+// restoreProducers writes the transaction indexes of the fresh segments, and corrects the state after them.
+func (r *repair) restoreProducers(old, fresh []*segment.Segment) error {
+	replay, err := r.replayEarlier()
+	if err != nil {
+		return err
+	}
+	var stored []index.AbortedTxn
+	for _, s := range old {
+		txns, err := s.StoredAborted()
+		if err != nil {
+			return err
+		}
+		stored = append(stored, txns...)
+	}
+	for _, s := range fresh {
+		aborted, err := replay.abortedIn(s, stored)
+		if err != nil {
+			return err
+		}
+		for _, t := range aborted {
+			if err := s.AppendAborted(t); err != nil {
+				return err
+			}
+		}
+	}
+	return r.log.correctProducers(replay, old)
+}
+
+// replayEarlier returns the state before the first segment to replace. In a compacted log it cannot start at a snapshot
+// with an open transaction, whose marker may have been removed since.
+func (r *repair) replayEarlier() (*repairReplay, error) {
+	l, segments := r.log, r.view.segments
+	replay := &repairReplay{markers: map[int64]int64{}}
+	var snapshots []int64
+	i := r.first
+	for ; i >= 0; i-- {
+		if open := l.oldestOpenTxn(segments[i]); open == math.MaxInt64 || open >= 0 && !r.compacted {
+			if _, ok := l.readSnapshot(segments[i].BaseOffset()); ok && segments[i].BaseOffset() > l.StartOffset() {
+				replay.from = segments[i].BaseOffset()
+				snapshots = []int64{replay.from}
+				break
+			}
+		}
+	}
+	replay.replayer = replayer{log: &l.Reader, producers: l.newProducers(vfs.Overlay(l.o.FS), snapshots)}
+	if err := replay.producers.TruncateAndReload(0, replay.from, l.now()); err != nil {
+		return nil, err
+	}
+	for _, s := range segments[max(i, 0):r.first] {
+		if _, err := replay.abortedIn(s, nil); err != nil {
+			return nil, err
+		}
+		if s.Corrupt() {
+			return nil, fmt.Errorf("segment %020d must be repaired first", s.BaseOffset())
+		}
+	}
+	return replay, nil
+}
+
+func (l *Log) readSnapshot(offset int64) ([]producerstate.Entry, bool) {
+	data, err := vfs.ReadFile(l.o.FS, l.path(producerstate.SnapshotName(offset)))
+	if err != nil {
+		return nil, false
+	}
+	entries, err := producerstate.DecodeSnapshot(data)
+	return entries, err == nil
+}
+
+// mayHaveBegunAt reports whether the current transaction of a producer may have begun at an offset. The replay can see
+// a later start, or no transaction at all, because retention and compaction remove records.
+func (r *repairReplay) mayHaveBegunAt(producer, first int64) bool {
+	replayed := int64(math.MaxInt64)
+	if e, ok := r.producers.Get(producer); ok && e.CurrentTxnFirstOffset >= 0 {
+		replayed = e.CurrentTxnFirstOffset
+	}
+	marker, ended := r.markers[producer]
+	return first == replayed || r.from <= first && first < replayed && (!ended || marker < first)
+}
+
+// abortedIn replays a segment and returns the entries for its transaction index. It keeps a stored entry that knows an
+// earlier start of its transaction.
+func (r *repairReplay) abortedIn(s *segment.Segment, stored []index.AbortedTxn) (out []index.AbortedTxn, err error) {
+	size, err := s.Size()
+	if err != nil {
+		return nil, err
+	}
+	err = s.Batches(s.BaseOffset(), size, func(h record.Header, entry func() ([]byte, error)) error {
+		if !h.IsControl() {
+			return r.batch(h, entry, nil)
+		}
+		for len(stored) > 0 && stored[0].LastOffset < h.LastOffset {
+			stored = stored[1:]
+		}
+		keep := len(stored) > 0 && stored[0].LastOffset == h.LastOffset && stored[0].ProducerID == h.ProducerID &&
+			r.mayHaveBegunAt(h.ProducerID, stored[0].FirstOffset)
+		if keep {
+			out = append(out, stored[0])
+		}
+		r.markers[h.ProducerID] = h.LastOffset
+		return r.batch(h, entry, func(t index.AbortedTxn) error {
+			if !keep {
+				out = append(out, t)
+			} else if kept := &out[len(out)-1]; !kept.Matches(t) &&
+				(kept.LastStableOffset > t.LastStableOffset || !r.log.Config().CleanupPolicy.Compact()) {
+				kept.LastStableOffset = t.LastStableOffset
+			}
+			return nil
+		})
+	})
+	return out, err
+}
+
+// agrees reports whether a stored state has the same open transactions as the replay, and has missed no batch.
+func (r *repairReplay) agrees(stored []producerstate.Entry) bool {
+	r.producers.Expire(r.log.now())
+	matched := 0
+	for _, e := range stored {
+		replayed, known := r.producers.Get(e.ProducerID)
+		open := known && replayed.CurrentTxnFirstOffset >= 0
+		if open != (e.CurrentTxnFirstOffset >= 0) || open && !r.mayHaveBegunAt(e.ProducerID, e.CurrentTxnFirstOffset) {
+			return false
+		}
+		have, _ := e.LastBatch()
+		if want, _ := replayed.LastBatch(); known && (e.ProducerEpoch > replayed.ProducerEpoch ||
+			e.ProducerEpoch == replayed.ProducerEpoch && have.LastOffset >= want.LastOffset) {
+			matched++
+		}
+	}
+	return matched == r.producers.Len()
+}
+
+// correction is the state that a segment after the repaired ones should have.
+type correction struct {
+	segment    *segment.Segment
+	snapshot   []byte // for its base offset
+	aborted    []index.AbortedTxn
+	wrongIndex bool
+}
+
+// correctProducers continues a replay after the old segments. It also stops at a corrupt segment, whose own repair
+// continues from there.
+func (l *Log) correctProducers(replay *repairReplay, old []*segment.Segment) error {
+	l.lockAll()
+	defer l.unlockAll()
+	if err := l.replaceable(old); err != nil {
+		return err
+	}
+	later := l.view.Load().segments[l.indexOf(old)+len(old):]
+	var corrections []correction
+	reachedEnd := true
+	for _, s := range later {
+		if stored, ok := l.readSnapshot(s.BaseOffset()); ok && replay.agrees(stored) {
+			reachedEnd = false
+			break
+		}
+		c := correction{segment: s, snapshot: producerstate.EncodeSnapshot(replay.producers.ActiveProducers())}
+		stored, err := s.StoredAborted()
+		if err == nil {
+			c.aborted, err = replay.abortedIn(s, stored)
+		}
+		reachedEnd = !s.Corrupt()
+		c.wrongIndex = reachedEnd && !slices.Equal(stored, c.aborted)
+		if corrections = append(corrections, c); !reachedEnd {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		replay.producers.UpdateHighWatermark(l.highWatermark.Load())
+	}
+	for _, offset := range l.writer.producers.Snapshots() { // these are optional, and may be wrong too
+		if offset > old[0].BaseOffset() && !startsAt(later, offset) {
+			if err := l.writer.producers.DeleteSnapshot(offset); err != nil {
+				return err
+			}
+		}
+	}
+	if err := l.o.FS.SyncDir(l.Dir()); err != nil {
+		return err
+	}
+	for _, c := range corrections {
+		if c.wrongIndex {
+			if err := c.segment.RewriteAborted(c.aborted, l.restartReaders); err != nil {
+				return err
+			}
+		}
+	}
+	if reachedEnd && !replay.agrees(l.writer.producers.ActiveProducers()) {
+		l.writer.producers.Adopt(replay.producers)
+		l.refreshFirstUnstable()
+	}
+	return l.correctSnapshots(corrections)
+}
+
+// correctSnapshots writes the last snapshot first, because a repeated repair stops at the first correct one.
+func (l *Log) correctSnapshots(corrections []correction) error {
+	for _, c := range slices.Backward(corrections) {
+		base := c.segment.BaseOffset()
+		open, _ := producerstate.OldestOpenTxn(c.snapshot) // it was just encoded
+		c.segment.SetOpenTxn(open)
+		if err := l.writer.producers.AddSnapshot(base, c.snapshot); err != nil {
+			return err
+		}
+		if err := producerstate.SyncSnapshot(l.o.FS, l.Dir(), base); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restartReaders makes the current reads start over. The caller holds mu.
+func (l *Log) restartReaders() {
+	v := *l.view.Load()
+	v.generation++
+	l.view.Store(&v)
+}
