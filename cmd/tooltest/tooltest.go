@@ -31,7 +31,7 @@ type Env = cli.Env
 
 var tools = []cli.Tool{admin.ClusterTool, admin.GetOffsetsTool, admin.LogDirsTool, admin.QuorumTool, configs.Tool,
 	consumer.ConsoleTool, groups.Tool, producer.ConsoleTool, reassign.Tool, storage.FeaturesTool, storage.Tool,
-	topics.Tool, transactions.Tool, acls.Tool, {Name: "standby", Run: runStandby}}
+	topics.Tool, transactions.Tool, acls.Tool, admin.LeaderElectionTool, {Name: "standby", Run: runStandby}}
 
 // The first use of os/signal starts goroutines that never end, so it must happen outside a testing/synctest bubble.
 func init() {
