@@ -99,6 +99,45 @@ func TestRecordsDeletedOnAFullDisk(t *testing.T) {
 	}
 }
 
+// The killed process may have left batches that waited for a group commit.
+func TestLogInMemoryServesOnlySyncedRecords(t *testing.T) {
+	mem, config := vfs.NewMem(), smallSegments()
+	log, err := openSmall(t, mem).Create(partitionA, kafka.UUID{9}, config)
+	must.Succeed(t, err)
+	appendOne(t, log, "unsynced")
+	config.FlushMessages = 1
+	synced := false
+	killed := faultfs.Wrap(mem.CrashClone(rand.New(rand.NewPCG(1, 1)), 1),
+		faultfs.Func(func(op faultfs.Op, name string) error {
+			if op == faultfs.WriteAt {
+				return &fs.PathError{Op: string(op), Path: name, Err: syscall.ENOSPC}
+			}
+			if op == faultfs.Sync && strings.HasSuffix(name, layout.Log) {
+				synced = true
+			}
+			return nil
+		}))
+	s, err := Open(testOptions(killed, &byHand{}, "/one"))
+	must.Succeed(t, err)
+	must.Succeed(t, s.Load(t.Context(), func(kafka.TopicPartition, kafka.UUID) Assignment {
+		return Assignment{Assigned: true, TopicID: kafka.UUID{9}, Config: config}
+	}))
+	if !synced || len(s.inMemory()) != 1 {
+		t.Errorf("synced: %v; %d logs are in memory", synced, len(s.inMemory()))
+	}
+}
+
+// Without GroupCommit, as in the public package, nobody else would flush the log.
+func TestAppendSyncsUnlessGroupCommitIsSet(t *testing.T) {
+	config := smallSegments()
+	config.FlushMessages = 1
+	log, err := openSmall(t, vfs.NewMem()).Create(partitionA, kafka.UUID{9}, config)
+	must.Succeed(t, err)
+	if appendOne(t, log, "value"); log.UnflushedMessages() != 0 {
+		t.Error("the append has returned before its sync")
+	}
+}
+
 func oneRecord(t *testing.T) []byte {
 	t.Helper()
 	b := record.NewBuilder(record.DefaultBuilderOptions())
