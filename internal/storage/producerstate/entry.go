@@ -110,6 +110,17 @@ func (e *Entry) addBatch(s StoredBatch) {
 	e.batches = append(e.batches, s)
 }
 
+func (e *Entry) addData(b Batch) {
+	e.setEpoch(b.ProducerEpoch)
+	e.addBatch(StoredBatch{
+		LastSequence: b.LastSequence,
+		LastOffset:   b.LastOffset,
+		OffsetDelta:  int32(b.LastOffset - b.BaseOffset),
+		Timestamp:    b.MaxTimestamp,
+	})
+	e.LastTimestamp = b.MaxTimestamp
+}
+
 // merge applies the result of an append.
 func (e *Entry) merge(next *Entry) {
 	e.setEpoch(next.ProducerEpoch)

@@ -85,6 +85,14 @@ func (m *Manager) Apply(u *Update) {
 // a transaction, it returns that transaction and the last stable offset for its index entry. The error is an
 // *InvalidTxnStateError or *UnknownTxnError.
 func (m *Manager) Replay(b Batch) (done *CompletedTxn, lastStable int64, err error) {
+	// Most batches neither begin nor end a transaction. Recovery replays millions of them, so they skip the Update.
+	e, known := m.producers.get(b.ProducerID)
+	if known && !b.Control && b.ProducerEpoch == e.ProducerEpoch &&
+		b.Transactional == (e.CurrentTxnFirstOffset != NoOffset) {
+		e.addData(b)
+		m.SetEndOffset(b.LastOffset + 1)
+		return nil, 0, nil
+	}
 	u := m.Begin(Replication)
 	if err := u.Add(b); err != nil {
 		return nil, 0, err

@@ -107,14 +107,7 @@ func (u *Update) addData(p *pendingEntry, b Batch) error {
 		}
 	}
 	e := &p.updated
-	e.setEpoch(b.ProducerEpoch)
-	e.addBatch(StoredBatch{
-		LastSequence: b.LastSequence,
-		LastOffset:   b.LastOffset,
-		OffsetDelta:  int32(b.LastOffset - b.BaseOffset),
-		Timestamp:    b.MaxTimestamp,
-	})
-	e.LastTimestamp = b.MaxTimestamp
+	e.addData(b)
 	open := e.CurrentTxnFirstOffset != NoOffset
 	switch {
 	case open && !b.Transactional:
