@@ -64,6 +64,7 @@ type replication struct {
 	background func(task func()) // like spawn, for a task that a simulation can run at once
 
 	backlog   creationBacklog
+	clocks    peerClocks
 	proposals proposalQueue
 	synced    syncedReplicas
 	repairs   repairQueue

@@ -60,6 +60,8 @@ type fetchState struct {
 	held    *fetchedData  // fetched data that is waiting for disk space
 	current bool          // the last response was stored, with its high watermark and log start offset
 	backoff backoff
+	polling bool // the next request only asks for the leader's log start offset; see pollsStart
+	pollAt  time.Time
 	stopped bool // fetching is suspended until the next leader epoch
 }
 
@@ -182,7 +184,7 @@ func (f *fetcher) plan() (*fetcherRequest, time.Duration) {
 	for _, e := range f.beginRound(now) {
 		f.visit(&a, e.Value.(*fetchState))
 	}
-	if a.unsavedStart {
+	if a.unsavedStart || f.starts.requested {
 		a.wait = min(a.wait, f.starts.save(f.cluster))
 	} else {
 		f.starts.backoff = backoff{}
@@ -229,6 +231,11 @@ func (f *fetcher) visit(a *roundPlan, state *fetchState) {
 	if state.tier != nil && state.tier.download != nil {
 		f.handleDownload(state)
 	}
+	if state.polling = state.pollsStart(a.now); state.polling {
+		a.lookingUp = append(a.lookingUp, state)
+		f.session.forget(state)
+		return
+	}
 	if a.now.Before(state.backoff.until) {
 		a.wait = min(a.wait, state.backoff.until.Sub(a.now))
 		f.session.forget(state)
@@ -242,12 +249,14 @@ func (f *fetcher) visit(a *roundPlan, state *fetchState) {
 	a.unsavedStart = a.unsavedStart || unsavedStart
 	switch {
 	case !follows || state.stopped:
-		if _, offline := state.partition.Log(); offline != nil || state.stopped {
+		if _, offline := state.partition.Log(); offline != nil {
 			state.entry.MarkClean(token)
 		}
 	case state.tier != nil && state.tier.needsEpochEnd:
 		a.askingEpochs = append(a.askingEpochs, state)
 	case state.tier != nil && state.lookup == 0: // a download from remote storage is in progress
+	case state.at.mayLackRecords && !state.at.backfilling:
+		state.lookup, a.lookingUp = Earliest, append(a.lookingUp, state)
 	case state.at.unchecked: // truncate only after the leader responds, so that the records can be fetched again
 		state.lookup = Latest
 		fallthrough

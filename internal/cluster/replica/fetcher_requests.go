@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
 )
 
 // fetchRequest builds the next Fetch. Its max wait is capped so that the response arrives when the earliest partition
@@ -14,6 +15,7 @@ func (f *fetcher) fetchRequest(wanted []*fetchState, brokerEpoch int64, wait tim
 	settings, node := f.cluster.settings.Load(), f.cluster.manager.opts.NodeID
 	r := kmsg.NewPtrFetchRequest()
 	r.Version = metadata.FetchVersion(f.cluster.image.Load().MetadataVersion())
+	protocol.SetClock(&r.UnknownTags, f.cluster.manager.opts.Clock().UnixMilli())
 	const replicaStateVersion = 15
 	if r.Version >= replicaStateVersion {
 		r.ReplicaState.ID, r.ReplicaState.Epoch = node, brokerEpoch
@@ -50,6 +52,9 @@ func (f *fetcher) offsetsRequest(all []*fetchState) kmsg.Request {
 		}
 		in, topic := kmsg.NewListOffsetsRequestTopicPartition(), &r.Topics[topics[name]]
 		in.Partition, in.CurrentLeaderEpoch, in.Timestamp = state.partition.ID, state.leaderEpoch, state.lookup
+		if state.polling {
+			in.Timestamp = Earliest
+		}
 		topic.Partitions = append(topic.Partitions, in)
 	}
 	return r

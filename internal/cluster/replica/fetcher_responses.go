@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logdir"
 )
@@ -57,6 +58,7 @@ func (f *fetcher) handleFetch(x *fetcherRequest, r *kmsg.FetchResponse) error {
 	case err != nil:
 		return err
 	}
+	f.cluster.manager.ExchangeClocks(f.leader, protocol.Clock(&r.UnknownTags))
 	answered := map[*fetchState]bool{}
 	for _, t := range r.Topics {
 		for i := range t.Partitions {
@@ -86,6 +88,9 @@ func (f *fetcher) handlePartition(state *fetchState, a *kmsg.FetchResponseTopicP
 	state.current = false
 	state.entry.MarkDirty()
 	switch {
+	case state.at.backfilling &&
+		isAny(kerr.ErrorForCode(a.ErrorCode), kerr.OffsetOutOfRange, kerr.OffsetMovedToTieredStorage):
+		state.lookup = Earliest
 	case a.ErrorCode == kerr.OffsetOutOfRange.Code:
 		state.lookup = Latest
 	case a.ErrorCode == kerr.OffsetMovedToTieredStorage.Code:
@@ -102,6 +107,11 @@ func (f *fetcher) handlePartition(state *fetchState, a *kmsg.FetchResponseTopicP
 		f.cluster.manager.Replication.BytesIn.Add(int64(len(a.RecordBatches)))
 		f.cluster.receiving.count(state.partition, len(a.RecordBatches))
 		d := fetchedData{a.RecordBatches, a.HighWatermark, a.LogStartOffset}
+		if state.at.backfilling {
+			// state.current stays unset, so that the leader repeats even a response without batches.
+			f.scheduleNext(state, state.partition.backfill(state.at, d))
+			return
+		}
 		if len(d.batches) > 0 && (state.at.lastEpoch != state.at.leaderEpoch || state.partition.defersFlushes()) {
 			f.pendingAppends = append(f.pendingAppends, pendingAppend{to: state, fetchedData: d})
 			return
@@ -150,10 +160,16 @@ func (f *fetcher) handleOffsets(x *fetcherRequest, r *kmsg.ListOffsetsResponse) 
 	}
 	for _, state := range x.requested {
 		switch a := responses[state.partition.Name()]; {
+		case state.polling:
+			if a != nil && a.ErrorCode == 0 && state.partition.adoptStart(state.leaderEpoch, a.Offset) {
+				f.starts.requested = true
+			}
 		case a == nil:
 			f.scheduleNext(state, errPartitionMissing)
 		case a.ErrorCode != 0:
 			f.scheduleNext(state, kerr.ErrorForCode(a.ErrorCode))
+		case state.at.mayLackRecords:
+			f.scheduleNext(state, state.partition.beginBackfill(state.at, a.Offset))
 		case state.at.unchecked:
 			f.scheduleNext(state, f.truncateUnchecked(state))
 		case state.tier != nil:

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
@@ -50,16 +51,17 @@ type testCluster struct {
 // node is one run of a broker.
 type node struct {
 	*Manager
-	w        *testCluster
-	id       int32
-	disk     *vfs.Mem
-	fault    atomic.Pointer[faultfs.Func]
-	p        *Partition
-	image    *metadata.Image
-	applied  int      // metadata records
-	loops    []func() // not started
-	flushes  []func() // not started
-	sessions leaderSessions
+	w           *testCluster
+	id          int32
+	disk        *vfs.Mem
+	fault       atomic.Pointer[faultfs.Func]
+	p           *Partition
+	image       *metadata.Image
+	applied     int      // metadata records
+	loops       []func() // not started
+	flushes     []func() // not started
+	sessions    leaderSessions
+	clockOffset time.Duration
 }
 
 // idle is a scheduler that runs nothing, so that rolled segments stay unflushed.
@@ -122,7 +124,7 @@ func (w *testCluster) start(id int32, disk *vfs.Mem) {
 		return logdir.Assignment{Assigned: true, TopicID: w.partition.TopicID, Config: w.config.Log}
 	}))
 	n.Manager = NewManager(Options{NodeID: id, Dirs: dirs, Timer: RealTimer, Tier: w, TierSettings: w.tierSettings,
-		Clock:       time.Now,
+		Clock:       func() time.Time { return w.now.Add(n.clockOffset) },
 		TopicConfig: func(*metadata.Image, string) TopicConfig { return w.config },
 		Cluster: &Cluster{BrokerEpoch: func() int64 { return epoch }, Clock: w.clock,
 			Settings: func() Settings { return w.settings }, Created: func() {}}})
@@ -273,7 +275,10 @@ func (n *node) serve(request kmsg.Request) kmsg.Response {
 			Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: found.Offset, LeaderEpoch: found.LeaderEpoch,
 				ErrorCode: n.w.code(err)}}}}}
 	}
-	return n.serveFetch(request.(*kmsg.FetchRequest))
+	fetch := request.(*kmsg.FetchRequest)
+	response := n.serveFetch(fetch)
+	protocol.SetClock(&response.UnknownTags, n.ExchangeClocks(fetch.ReplicaState.ID, protocol.Clock(&fetch.UnknownTags)))
+	return response
 }
 
 func (n *node) readFor(r ReadRequest) (kmsg.FetchResponseTopicPartition, IdleToken) {

@@ -11,30 +11,19 @@ var errOutdated = errors.New("the response is out of date")
 
 // fetchPosition is the state of a follower's log when it sends a fetch.
 type fetchPosition struct {
-	leaderEpoch   int32
-	start, end    int64
-	durableStart  int64 // sent as the log start offset, because the leader relies on it to acknowledge DeleteRecords
-	lastEpoch     int32 // NoEpoch if the log has none
-	hasLostRanges bool  // the log has lost offset ranges
-	unchecked     bool  // see Partition.unchecked
-	tiered        bool
+	leaderEpoch    int32
+	start, end     int64
+	durableStart   int64 // sent as the log start offset, because the leader relies on it to acknowledge DeleteRecords
+	lastEpoch      int32 // NoEpoch if the log has none
+	mayLackRecords bool  // see Partition.mayLackRecords
+	backfilling    bool  // end is not the log end, but the next offset of a missing range
+	unchecked      bool  // see Partition.unchecked
+	tiered         bool
 }
 
 // fetchPosition returns false if the partition is offline, is withdrawn, or is not a follower in that leader
-// epoch. It first truncates a log with lost offset ranges, because the leader assumes that a replica is complete up to
-// its log end.
+// epoch.
 func (p *Partition) fetchPosition(leaderEpoch int32) (fetchPosition, bool) {
-	at, ok := p.logPosition(leaderEpoch)
-	if !ok || !at.hasLostRanges {
-		return at, ok
-	}
-	if _, err := p.rewrite(at, func() error { return p.log.TruncateAtHole() }); err != nil {
-		return fetchPosition{}, false // the disk is full, or the partition goes offline
-	}
-	return p.logPosition(leaderEpoch)
-}
-
-func (p *Partition) logPosition(leaderEpoch int32) (fetchPosition, bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if !p.followsIn(leaderEpoch) || p.withdrawn.Load() {
@@ -43,9 +32,12 @@ func (p *Partition) logPosition(leaderEpoch int32) (fetchPosition, bool) {
 	p.hwMu.Lock()
 	defer p.hwMu.Unlock()
 	at := fetchPosition{leaderEpoch: leaderEpoch, start: p.log.StartOffset(), end: p.log.EndOffset(), lastEpoch: NoEpoch,
-		hasLostRanges: p.log.HasHoles(), unchecked: p.unchecked, tiered: p.log.Tiered(),
+		mayLackRecords: p.mayLackRecords, unchecked: p.unchecked, tiered: p.log.Tiered(),
 		durableStart: p.log.DurableStartOffset()}
-	if epoch, known := p.log.LatestEpoch(); known {
+	if next, filling := p.log.BackfillOffset(); filling {
+		at.backfilling, at.unchecked, at.end = true, false, next
+		at.start, at.durableStart = min(at.start, next), min(at.durableStart, next)
+	} else if epoch, known := p.log.LatestEpoch(); known {
 		at.lastEpoch = epoch
 	}
 	return at, true
@@ -56,7 +48,14 @@ func (p *Partition) followsIn(leaderEpoch int32) bool {
 }
 
 func (p *Partition) isAt(at fetchPosition) bool {
-	return p.followsIn(at.leaderEpoch) && p.log.EndOffset() == at.end
+	if !p.followsIn(at.leaderEpoch) {
+		return false
+	}
+	next, filling := p.log.BackfillOffset()
+	if !filling {
+		next = p.log.EndOffset()
+	}
+	return filling == at.backfilling && next == at.end
 }
 
 // fetchedData is a leader's response to a follower whose log has not diverged.
@@ -114,6 +113,7 @@ func (p *Partition) truncate(at fetchPosition, leader EpochEnd) (int64, error) {
 		if epoch, end := p.log.EpochEnd(leader.Epoch); epoch >= 0 {
 			to = min(to, end)
 		}
+		p.mayLackRecords = to < at.start // the log restarts there, but the leader may have earlier records
 		return p.log.TruncateReplica(to, to < p.hw.Load() || at.mayFollowRecovery())
 	})
 }

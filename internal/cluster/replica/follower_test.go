@@ -204,8 +204,8 @@ func TestRetentionOnAFollowerWhoseClockIsAhead(t *testing.T) {
 	f := w.nodes[1]
 	f.catchUp()
 	_, err := f.p.log.DeleteOldSegments(w.now.AddDate(1, 0, 0))
-	if start := f.p.log.StartOffset(); err != nil || start != 100 {
-		t.Errorf("the log starts at %d (%v), want the high watermark 100", start, err)
+	if start := f.p.log.StartOffset(); err != nil || start != 0 {
+		t.Errorf("the log starts at %d (%v), but the leader's at 0", start, err)
 	}
 	w.expectEqual()
 	if start := w.leader().p.log.StartOffset(); start != 0 {
@@ -231,7 +231,11 @@ func TestFollowerOnAFullDisk(t *testing.T) {
 	})))
 	w.run(1)
 	w.expectISR(0)
-	if w.pass(time.Minute); f.fetch() || !f.p.Health().Stalled || l.Replication.ISRExpands.Load() != 0 {
+	w.pass(time.Minute)
+	if x, _ := f.fetcher().plan(); x == nil || !x.requested[0].polling {
+		t.Error("the follower does not ask for the leader's log start offset")
+	}
+	if w.pass(2 * time.Second); f.fetch() || !f.p.Health().Stalled || l.Replication.ISRExpands.Load() != 0 {
 		t.Errorf("the follower still fetches: %+v", f.p.Health())
 	}
 	f.fault.Store(nil)

@@ -6,6 +6,7 @@ import "sync/atomic"
 type ReplicationCounts struct {
 	BytesIn, BytesOut                        atomic.Int64
 	ISRExpands, ISRShrinks, FailedISRChanges atomic.Int64
+	Backfills                                atomic.Int64
 	Truncations                              atomic.Int64
 	UncleanTruncations                       atomic.Int64 // truncations below the high watermark
 	Repairs                                  atomic.Int64 // corrupt segments restored from other replicas

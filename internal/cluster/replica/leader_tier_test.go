@@ -2,12 +2,16 @@ package replica
 
 import (
 	"errors"
+	"log/slog"
 	"math"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
+	"tidemark/vfs/faultfs"
 )
 
 func TestBatchCannotOvertakeOneThatWasBehindTheTier(t *testing.T) {
@@ -75,6 +79,25 @@ func TestLeaderAbortsTheTransactionsOfAnInterruptedSkip(t *testing.T) {
 	_, _, err := w.leader().produce(1, record.BuilderOptions{ProducerID: 8, Transactional: true})
 	w.must(errors.Join(err, w.leader().p.log.Flush()))
 	restart(21, 22) // an ordinary transaction stays open
+}
+
+func TestFailedAbortAtAnElectionIsLogged(t *testing.T) {
+	w := leftBehind(t)
+	n := w.leader()
+	open := onlyOpenTransactions([]producerstate.Entry{{ProducerID: 8, CurrentTxnFirstOffset: 15}})
+	w.must(n.p.log.StartFromTier(0, 20, n.p.log.Epochs(), producerstate.EncodeSnapshot(open)))
+	var out strings.Builder
+	n.p.logger = slog.New(slog.NewTextHandler(&out, nil))
+	n.fault.Store(new(faultfs.Func(func(op faultfs.Op, name string) error {
+		if op == faultfs.WriteAt && strings.HasSuffix(name, ".log") {
+			return syscall.ENOSPC
+		}
+		return nil
+	})))
+	w.elect(0, 0)
+	if w.publish(); !strings.Contains(out.String(), "cannot abort") {
+		t.Errorf("the election logged %q", &out)
+	}
 }
 
 // Consumers may have read the abort marker, so its offset must not be used again.

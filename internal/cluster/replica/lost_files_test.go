@@ -76,6 +76,20 @@ var losses = []struct {
 	{"last zeroed", true, func(f partitionDir) { f.change(-1, allZeros) }},
 	{"last two emptied", true, func(f partitionDir) { f.change(-1, emptied); f.change(-2, emptied) }},
 	{"first segment", false, func(f partitionDir) { f.remove(f.path(0, "")) }},
+	{"first segment, seals and epochs", false, func(f partitionDir) {
+		f.remove(f.path(0, ""))
+		f.remove("/data/a-0/" + commitlog.SealsFile)
+		f.remove("/data/a-0/" + checkpoint.LeaderEpochFile)
+	}},
+	{"middle segment and seals", false, func(f partitionDir) {
+		f.remove(f.path(1, ""))
+		f.remove("/data/a-0/" + commitlog.SealsFile)
+	}},
+	{"repaired last segment", false, func(f partitionDir) {
+		f.change(-1, func(b []byte) []byte { return b[len(halved(b)):] })
+		f.remove(f.path(-1, layout.OffsetIndex))
+		f.w.must(vfs.WriteFileAtomic(f.disk, "/data/a-0/"+layout.HoleMarkerName(f.bases[len(f.bases)-1]), nil))
+	}},
 	{"all but the last", false, func(f partitionDir) {
 		for i := range len(f.bases) - 1 {
 			f.remove(f.path(i, ""))
@@ -208,6 +222,8 @@ func TestDeletedSegmentsAreNoHoles(t *testing.T) {
 	w, f := stopWithSegments(t, true)
 	w.start(1, f.disk)
 	w.expectEqual()
+	w.elect(1, 0, 1, 2)
+	w.publish()
 	n := w.nodes[1]
 	var disks []*vfs.Mem
 	n.onRename(func() { disks = append(disks, n.disk.CrashClone(newRand(0), 1), n.disk.CrashClone(newRand(0), 0)) })

@@ -42,7 +42,7 @@ type Options struct {
 	Admit AdmitFunc
 	// TierSettings is called for each read from remote storage, so it must be fast. If it is nil, Kafka's defaults apply.
 	TierSettings func() TierSettings
-	// Clock provides the time for reads from remote storage.
+	// Clock provides the time for reads from remote storage, and the wall clock that other brokers are told.
 	Clock func() time.Time
 }
 

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"log/slog"
 	"slices"
 	"sync/atomic"
 
@@ -24,6 +25,7 @@ type Partition struct {
 	Traffic Traffic
 
 	nodeID  int32
+	logger  *slog.Logger
 	cluster *replication    // nil on a single node
 	dirs    *logdir.Manager // nil outside a Manager
 	readers *remoteReaders  // nil outside a Manager
@@ -45,6 +47,8 @@ type Partition struct {
 	// unchecked means that a follower has records above hw that its leader cannot check, because the log has no leader
 	// epochs. It must not fetch before truncateUnchecked.
 	unchecked bool
+	// mayLackRecords means that a follower must not fetch at its log end yet; see backfill.go.
+	mayLackRecords bool
 	// tracker is nil unless this broker leads and has followers. Access to its fields requires hwMu, or mu for writing.
 	tracker *isrTracker
 
@@ -93,7 +97,8 @@ type State struct {
 
 func newPartition(topic string, id kafka.UUID, partition, nodeID int32) *Partition {
 	return &Partition{Topic: topic, TopicID: id, ID: partition, nodeID: nodeID,
-		state: noState(), watchers: map[anyWatcher]struct{}{}, spawn: func(flush func()) { go flush() }}
+		logger: slog.New(slog.DiscardHandler), state: noState(), watchers: map[anyWatcher]struct{}{},
+		spawn: func(flush func()) { go flush() }}
 }
 
 // noState is the state before the first metadata image.
@@ -132,6 +137,7 @@ func (p *Partition) open(log *commitlog.Log, highWatermark int64) {
 
 func (p *Partition) useLog(log *commitlog.Log, highWatermark int64) {
 	p.log, p.offline = log, nil
+	p.mayLackRecords = log.MayLackRecords()
 	log.OnRetention(p.markDirty)
 	log.OnCorruption(p.scheduleRepair)
 	p.setHighWatermark(log, min(max(highWatermark, minHighWatermark(log)), log.EndOffset()))
@@ -176,7 +182,10 @@ func (p *Partition) apply(s State) (err error) {
 		elected := s.Leader == p.nodeID && s.LeaderEpoch > p.state.LeaderEpoch
 		if err = p.takeRole(p.state, s); err == nil && elected && p.log.Tiered() {
 			// A full disk or a read-only log must not fail the election. The next election tries again.
-			_ = p.abortLostTransactions()
+			if err := p.abortLostTransactions(); err != nil {
+				p.logger.Error("cannot abort the transactions whose records were lost; read_committed consumers wait "+
+					"until the next leader election", "partition", p.Name().String(), "error", err)
+			}
 		}
 	}
 	moved := p.watched() != before
@@ -220,7 +229,9 @@ func (p *Partition) takeRole(before, s State) error {
 	newEpoch := s.LeaderEpoch > before.LeaderEpoch
 	if newEpoch {
 		p.epochStart = p.log.EndOffset()
+		p.log.CancelBackfill()
 	}
+	p.log.SetRole(p.logRole(s))
 	if before.Leader != s.Leader {
 		p.interruptVerifications()
 		p.rejected.clear()
@@ -240,6 +251,7 @@ func (p *Partition) takeRole(before, s State) error {
 	}
 	if newEpoch {
 		p.log.AcceptHoles()
+		p.mayLackRecords = false
 		if err := p.log.NoteEpoch(s.LeaderEpoch); err != nil {
 			return err
 		}

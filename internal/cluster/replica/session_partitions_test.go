@@ -94,11 +94,12 @@ func TestRetentionReachesIdleSessions(t *testing.T) {
 	w := newTestCluster(t, 0)
 	w.leader().write(50, 50)
 	w.expectRest(1, 2)
-	for _, n := range []*node{w.nodes[1], w.leader()} {
-		_, err := n.p.log.DeleteOldSegments(w.now.AddDate(1, 0, 0))
-		w.must(err)
-		w.expectRest(1, 2)
-		if start := w.leader().p.tracker.follower(1).start; start != 100 {
+	w.leader().ExchangeClocks(1, w.now.AddDate(1, 0, 0).UnixMilli())
+	_, err := w.leader().p.log.DeleteOldSegments(w.now.AddDate(1, 0, 0))
+	w.must(err)
+	w.expectRest(1, 2)
+	for _, id := range []int32{1, 2} {
+		if start := w.leader().p.tracker.follower(id).start; start != 100 {
 			t.Errorf("the leader takes %d for the follower's start", start)
 		}
 	}

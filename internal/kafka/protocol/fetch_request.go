@@ -54,6 +54,8 @@ type FetchRequest struct {
 	Topics                  []FetchTopic
 	Forgotten               []ForgottenTopic
 	RackID                  string
+	// ClockMs is the wall clock of a Tidemark follower, or 0.
+	ClockMs int64
 
 	partitions []FetchPartition // backs all Topics[i].Partitions
 	indexes    []int32          // backs all Forgotten[i].Partitions
@@ -303,6 +305,8 @@ func (r *FetchRequest) tagged(tag uint32, v *reader, version int16, names *NameC
 		r.ReplicaID = v.Int32()
 		r.ReplicaEpoch = v.Int64()
 		v.tags(nil)
+	case tag == clockTag:
+		r.ClockMs = v.Int64()
 	case tag == 1:
 		v.Fail(errLaterTag)
 	default:

@@ -36,6 +36,8 @@ type FetchResponse struct {
 	SessionID     int32
 	Topics        []FetchTopicResponse
 	NodeEndpoints []NodeEndpoint
+	// ClockMs is the wall clock for a follower that has sent its own. It is omitted if 0.
+	ClockMs int64
 }
 
 // FetchTopicResponse is the response for one topic.
@@ -96,7 +98,7 @@ func (r *FetchResponse) Encode(version int16) Parts {
 
 // headerBound returns an upper bound of the bytes besides records, and the number of partitions with records.
 func (r *FetchResponse) headerBound() (size, partitions int) {
-	const head, topic, partition, aborted, tags = 24, 30, 64, 17, 64
+	const head, topic, partition, aborted, tags = 35, 30, 64, 17, 64
 	size = head + endpointsSize(r.NodeEndpoints)
 	for i := range r.Topics {
 		size += topic + len(r.Topics[i].Name)
@@ -154,10 +156,15 @@ func (e *fetchEncoder) response(r *FetchResponse) {
 		}
 		e.buf = appendNoTags(e.buf, e.flex)
 	}
+	tagCount := len(e.buf)
 	if e.version >= 16 {
 		e.buf = appendEndpoints(e.buf, r.NodeEndpoints)
 	} else {
 		e.buf = appendNoTags(e.buf, e.flex)
+	}
+	if e.flex && r.ClockMs != 0 {
+		e.buf[tagCount]++
+		e.buf = wire.AppendInt64(append(wire.AppendUvarint(e.buf, clockTag), 8), r.ClockMs)
 	}
 }
 

@@ -37,6 +37,8 @@ var (
 		"ISR changes that the controller rejected or did not respond to. Kafka: FailedIsrUpdatesPerSec.")
 	truncations = ofReplication.counter("tidemark_truncations_total",
 		"Times that a follower removed records that its leader does not have.")
+	backfills = ofReplication.counter("tidemark_replica_backfills_total",
+		"Times that a follower fetched records again that were missing at the start or in the middle of its log.")
 	uncleanTruncations = ofReplication.counter("tidemark_unclean_truncations_total",
 		"Truncations below the high watermark; their records are kept in cut-* files.")
 	segmentsRepaired = ofReplication.counter("tidemark_segments_repaired_total",
@@ -76,6 +78,7 @@ func (n *Node) readReplication(totals, partitions *samples) {
 	totals.addInt(isrShrinks, c.ISRShrinks.Load())
 	totals.addInt(isrFailures, c.FailedISRChanges.Load())
 	totals.addInt(truncations, c.Truncations.Load())
+	totals.addInt(backfills, c.Backfills.Load())
 	totals.addInt(uncleanTruncations, c.UncleanTruncations.Load())
 	totals.addInt(segmentsRepaired, c.Repairs.Load())
 	totals.add(partitionsUnrepaired, unrepaired)

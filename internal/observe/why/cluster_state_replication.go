@@ -56,6 +56,12 @@ func (n *node) outOfService() bool {
 		(n.Broker.Fenced || n.Unresponsive() || n.NotReadyReason != "")
 }
 
+// hasLostLog reports whether the broker has told the controller that its replica is incomplete.
+func (n *node) hasLostLog(p *partitionState) bool {
+	dir, _ := p.state.Directory(n.ID)
+	return dir == kafka.DirLost
+}
+
 func (n *node) hasLostDisk(p *partitionState) bool {
 	if !slices.ContainsFunc(n.Disks, func(d survey.Disk) bool { return d.Offline != "" }) {
 		return false

@@ -154,6 +154,9 @@ func underReplicated(cs *clusterState, n *node) *Finding {
 	if bytes > 0 {
 		amount = ", with about " + size(bytes) + " to copy"
 	}
+	if slices.ContainsFunc(n.behind, n.hasLostLog) {
+		amount = " because it has lost records, which it is fetching again" + amount
+	}
 	one := newFinding(errorIf(i.stopsClients()), "Broker %d is running, but is out of sync%s.%s",
 		n.ID, amount, cs.consequences(&i))
 	if key, broker, rate := cs.throttle(n.ID, n.behind); key != "" {

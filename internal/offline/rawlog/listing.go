@@ -112,6 +112,9 @@ func IsUnnumberedFile(name string) bool {
 	if _, ok := layout.ParseStartMarker(name); ok {
 		return true
 	}
+	if _, ok := layout.ParseHoleMarker(name); ok || name == layout.ManifestFile {
+		return true
+	}
 	switch name {
 	case checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, commitlog.SealsFile, layout.QuorumStateFile:
 		return true

@@ -13,6 +13,7 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/verify"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
@@ -74,6 +75,7 @@ func (p *partitionPlan) planSegment(r *verify.SegmentReport, i int) error {
 		return err
 	}
 	if changed {
+		l.planHoleMarker(p.listing.NextBase(i) < 0)
 		l.planLog()
 	}
 	l.planIndexes(built, changed)
@@ -202,6 +204,25 @@ func flippedOffset(offset, least, most int64) (right int64, ok bool) {
 		right, n = o, n+1
 	}
 	return right, n == 1
+}
+
+// planHoleMarker makes a replica fetch the removed records from its leader, instead of leading without them. A torn
+// tail after a crash needs no marker, because the controller does not expect that log to be complete.
+func (l *logRepair) planHoleMarker(last bool) {
+	t := l.p.target
+	shutdown, _ := checkpoint.ReadCleanShutdown(l.p.fs, t.LogDir) // verification reports an unreadable marker
+	losesRecords := func(b verify.BadRange) bool {
+		return slices.Contains(l.removed, [2]int64{b.From, b.To}) && b.Least <= b.Most &&
+			(!last || b.To < l.size || shutdown.Found && !b.Zeros)
+	}
+	if t.IsMetadata() || l.p.settings.Replicas(t) == 1 || !slices.ContainsFunc(l.r.Ranges, losesRecords) {
+		return
+	}
+	name := l.p.path(layout.HoleMarkerName(l.r.Base))
+	l.p.steps = append(l.p.steps, step{
+		action: Action{File: name, What: "create it, so that a replica fetches the removed records from its leader"},
+		do:     func(fsys vfs.FS) error { return vfs.WriteFileAtomic(fsys, name, nil) },
+	})
 }
 
 // planLog plans to save the old bytes and then change the log.

@@ -52,6 +52,7 @@ type fetchState struct {
 	wanted  fetchPartitions // partitions to read; excludes those that the session knows to be unchanged
 	slices  []commitlog.Slice
 	waited  bool
+	clockMs int64 // see protocol.FetchResponse.ClockMs
 	// readable is the total of fetchPartition.readable for all partitions.
 	readable int64
 	// inMemory is the size of the records that the response holds in memory: remote ones, and those converted for a
@@ -96,6 +97,7 @@ func (a *API) parseFetch(c *call) (*fetchState, error) {
 	if c.replicates {
 		c.exempt()
 		a.Replicas.NoteFetch(f.request.ReplicaID)
+		f.clockMs = a.Replicas.ExchangeClocks(f.request.ReplicaID, f.request.ClockMs)
 	}
 	f.session = fetchsession.Fetch{Request: &f.request, Version: c.version(), Conn: c.request.Conn, Caller: &c.caller,
 		Follower: c.replicates, Partitions: &f.wanted}
@@ -364,6 +366,7 @@ func (a *API) completeFetch(f *fetchState, read []protocol.FetchPartitionRespons
 		a.countFetch(f, read)
 		response = f.session.Respond(read)
 	}
+	response.ClockMs = f.clockMs
 	response.NodeEndpoints, response.ThrottleMs = f.endpoints, f.c.meter.throttleMs()
 	f.c.reply(protocol.Response{Body: response.Encode(f.c.version()), Release: f.releaseSlices})
 	a.nextFetch(f)

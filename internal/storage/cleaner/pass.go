@@ -100,7 +100,11 @@ func (c *Cleaner) plan(part Partition) *plan {
 		}
 		return nil
 	}
-	p, err := makePlan(part, checkpointed, known, c.o.Clock())
+	now, _, clockKnown := part.Log.ClockRange(c.o.Clock())
+	if !clockKnown {
+		return nil
+	}
+	p, err := makePlan(part, checkpointed, known, now)
 	switch {
 	case errors.Is(err, commitlog.ErrClosed):
 		return nil

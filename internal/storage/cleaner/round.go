@@ -18,6 +18,7 @@ type round struct {
 	ctx         context.Context
 	plan        *plan
 	nowMs       int64
+	skewMs      int64 // how much later than nowMs it may be
 	options     record.IterOptions
 	offsets     *offsetMap
 	filter      filter
@@ -53,7 +54,8 @@ var errMapTooSmall = errors.New("log.cleaner.dedupe.buffer.size is too small: ra
 // commitlog.ErrChanged, or an I/O error from ReplaceFailed. Any other error means that the log is uncleanable.
 func (r *round) run(now func() time.Time) (int64, error) {
 	began := now()
-	r.nowMs = began.UnixMilli()
+	earliest, latest, _ := r.plan.Log.ClockRange(began)
+	r.nowMs, r.skewMs = earliest.UnixMilli(), latest.UnixMilli()-earliest.UnixMilli()
 	if err := r.fillMap(); err != nil {
 		return 0, r.classify(err)
 	}
@@ -219,7 +221,7 @@ func (r *round) rewrite(end int64) error {
 		n++
 	}
 	r.filter = filter{
-		offsets: r.offsets, nowMs: r.nowMs, retentionMs: p.cfg.DeleteRetentionMs, end: p.end,
+		offsets: r.offsets, nowMs: r.nowMs, retentionMs: addMs(r.skewMs, p.cfg.DeleteRetentionMs), end: p.end,
 		txns: newTransactions(), options: r.options, stats: &r.stats, older: keySet{keys: r.older},
 	}
 	for i := 0; i < n; {

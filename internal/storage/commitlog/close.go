@@ -43,8 +43,12 @@ func (l *Log) finish(durable bool) error {
 	if err := l.epochs.Flush(); err != nil {
 		return err
 	}
-	if err := l.view.Load().active().Finish(); err != nil || !durable {
+	if err := l.view.Load().active().Finish(); err != nil {
 		return err
+	}
+	if !durable {
+		l.manifest.durableTo = l.EndOffset()
+		return l.saveManifest()
 	}
 	segments := l.unflushed(l.EndOffset(), true)
 	defer release(segments)
@@ -55,7 +59,10 @@ func (l *Log) finish(durable bool) error {
 		return err
 	}
 	l.advanceRecoveryPoint(l.EndOffset())
-	return l.o.FS.SyncDir(l.Dir())
+	if err := l.o.FS.SyncDir(l.Dir()); err != nil {
+		return err
+	}
+	return l.saveManifest()
 }
 
 // Abandon closes the log as a crash would, without writing anything. The next Open must recover it.

@@ -113,6 +113,7 @@ func (w *testLog) open() error {
 		return err
 	}
 	w.log, w.clean = l, false
+	l.SetRole(Role{Leads: true})
 	l.UpdateHighWatermark(l.EndOffset())
 	return nil
 }

@@ -132,7 +132,7 @@ func (l *Log) appendCopied(original *logView, base int64, batches []byte) (n int
 // retention uses for records without timestamps. The caller holds mu.
 func (l *Log) rollAsOriginal(original *logView, base int64) error {
 	finished := l.view.Load().active()
-	l.writer.producers.Expire(l.now())
+	l.writer.producers.Expire(l.ExpiryTime(l.o.Clock()).UnixMilli())
 	if err := l.roll(base); err != nil {
 		return err
 	}
@@ -183,6 +183,9 @@ func (l *Log) CompleteFuture(original *Log) error {
 	if err := l.Flush(); err != nil {
 		return err
 	}
+	if err := l.adoptManifest(original); err != nil {
+		return err
+	}
 	if err := l.o.FS.SyncDir(l.Dir()); err != nil {
 		return l.fail("flush "+l.name, err)
 	}
@@ -204,6 +207,7 @@ func (l *Log) adopt(original *Log) error {
 	l.cfg.Store(original.cfg.Load())
 	l.highWatermark.Store(original.highWatermark.Load())
 	l.holes.Store(original.holes.Load())
+	l.role.Store(original.role.Load())
 	l.truncatedTo.Store(original.truncatedTo.Load())
 	l.writer.producers.Adopt(original.writer.producers)
 	l.refreshFirstUnstable()

@@ -1,26 +1,30 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/evidence"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
 )
 
 // lostRanges describes offset ranges that were lost because another program removed or shortened the files of inactive
 // segments. A leader compares only the end of a follower's log, so it would not notice. Package evidence detects such
-// losses from checkpoints, leader epochs and seals (verification records).
+// losses from checkpoints, leader epochs, the manifest, hole markers and seals (verification records).
 //
-// Open does not repair the log, because the other replicas may have lost more. The log is truncated at the first lost
-// offset when the replica becomes a follower, and the loss is accepted when it becomes the leader. Until then the files
+// Open does not repair the log, because the other replicas may have lost more. The ranges are fetched again
+// when the replica becomes a follower, and the loss is accepted when it becomes the leader. Until then the files
 // that prove the loss are kept, so that the next startup detects it again.
 type lostRanges struct {
-	first int64 // the lowest missing offset
-	gaps  []evidence.Gap
+	first    int64 // the lowest missing offset
+	gaps     []evidence.Gap
+	unfilled []evidence.Gap // the gaps that no backfill has filled yet
 }
 
 // evidenceAtOpen combines the options with the files that Open has found.
@@ -32,18 +36,26 @@ func (l *Log) evidenceAtOpen(found *dirListing) evidence.Log {
 	}
 }
 
-// findHoles returns the offset ranges that are certainly lost, or nil. It reads a segment only if the seals suggest a
-// loss.
+// findHoles returns the offset ranges that are certainly lost, or nil. It reads a segment only if its recorded size
+// suggests a loss.
 func (r *Reader) findHoles(known *evidence.Log) (*lostRanges, error) {
+	var err error
+	if slices.Contains(known.Others, layout.ManifestFile) {
+		if known.Manifest, err = evidence.ReadManifest(r.o.FS, r.Dir()); err != nil {
+			return nil, err
+		}
+	}
 	if len(known.Segments) == 0 {
 		return nil, nil
 	}
 	gaps, err := r.findGaps(known)
+	gaps = append(gaps, known.MarkedGaps()...)
+	slices.SortStableFunc(gaps, func(a, b evidence.Gap) int { return cmp.Compare(a.From, b.From) })
 	switch start := known.Start(); {
 	case start.Certain:
-		return &lostRanges{start.Offset, gaps}, err
+		return &lostRanges{start.Offset, gaps, gaps}, err
 	case len(gaps) > 0:
-		return &lostRanges{gaps[0].From, gaps}, err
+		return &lostRanges{gaps[0].From, gaps, gaps}, err
 	}
 	return nil, err
 }
@@ -66,6 +78,38 @@ func (r *Reader) findGaps(known *evidence.Log) ([]evidence.Gap, error) {
 	}
 	scan := func(i int) (int64, error) { return segment.ScanNextOffset(r.o.Files, path(i), known.Segments[i]) }
 	return known.Gaps(seals, sizeOf, scan)
+}
+
+// markHole stores the first missing offset in a hole marker.
+func (l *Log) markHole(h *lostRanges) error {
+	h.gaps = append(slices.Clip(h.gaps), evidence.Gap{Segment: h.first, From: h.first})
+	return vfs.WriteFileAtomic(l.o.FS, l.path(layout.HoleMarkerName(h.first)), nil)
+}
+
+// findUnlistedGaps treats a gap after a segment that the manifest does not list as a hole, unless compaction explains
+// it. The leader may have the same gap, so [CheckIntact] does not count it; a backfill then finds nothing to add.
+func (l *Log) findUnlistedGaps() {
+	if !l.o.refetches() || l.HasHoles() || l.Tiered() || l.Config().CleanupPolicy.Compact() {
+		return
+	}
+	var gaps []evidence.Gap
+	segments := l.view.Load().segments
+	for i, s := range segments[:len(segments)-1] {
+		next := segments[i+1].BaseOffset()
+		if _, listed := l.manifest.saved.Sizes[s.BaseOffset()]; listed || next <= max(l.o.FirstDirty, l.StartOffset()) {
+			continue
+		}
+		size, err := s.Size()
+		if err != nil {
+			continue // the scrub reports a segment that is unreadable or corrupt
+		}
+		if end, _, err := s.QuickEnd(size); err == nil && end < next && !s.Corrupt() {
+			gaps = append(gaps, evidence.Gap{Segment: end, From: end})
+		}
+	}
+	if gaps != nil {
+		l.holes.Store(&lostRanges{gaps[0].From, gaps, gaps})
+	}
 }
 
 // ExpectedFirstOffset returns the base offset of the first segment, or the start of a lost range before it.
@@ -140,8 +184,8 @@ func (r *Reader) highestSegmentName() (int64, error) {
 	return highest, err
 }
 
-// HasHoles reports whether a replica has lost records before its last segment. If so, it must call [Log.TruncateAtHole]
-// before it becomes a follower, or [Log.AcceptHoles] before it becomes the leader.
+// HasHoles reports whether a replica has lost records before its end. If so, it must call [Log.BeginBackfill]
+// before it fetches, or [Log.AcceptHoles] before it becomes the leader.
 func (l *Log) HasHoles() bool { return l.holes.Load() != nil }
 
 // TruncateAtHole truncates the log at the first lost offset, so that the follower fetches the rest again. The later
@@ -159,12 +203,34 @@ func (l *Log) TruncateAtHole() error {
 	truncate := l.truncateTo
 	if h.first <= l.StartOffset() {
 		truncate = l.truncateFully
+	} else if err := l.keepRestOfSegment(h.first); err != nil {
+		return l.failUnlessFull("truncate "+l.name, err)
 	}
 	if err := truncate(h.first, l.keepSegment); err != nil {
 		return l.fail("truncate "+l.name, err)
 	}
-	l.holes.Store(nil)
-	return nil
+	return l.forgetHoles()
+}
+
+// keepRestOfSegment copies the bytes that a truncation to offset removes from the segment that stays to a cut-* file.
+func (l *Log) keepRestOfSegment(offset int64) error {
+	v := l.view.Load()
+	i := v.floor(offset)
+	if i < 0 {
+		return nil
+	}
+	s := v.segments[i]
+	end, err := v.endOf(i)
+	if err != nil {
+		return err
+	}
+	from, err := s.TruncationPosition(offset, end)
+	if err != nil || from >= end {
+		return err
+	}
+	l.o.Metrics.CutBytes.Add(end - from)
+	_, err = segment.SaveCutFile(l.o.FS, s.Log(), l.path(segment.CutName(s.BaseOffset(), from)), from, end)
+	return err
 }
 
 // keepSegment is like dropSegment, but renames the .log file to cut-*, which needs no free disk space.
@@ -184,23 +250,35 @@ func (l *Log) keepSegment(s *segment.Segment) error {
 	return l.o.FS.Rename(l.path(layout.FileName(s.BaseOffset(), layout.Log+segment.DeletedSuffix)), l.path(name))
 }
 
-// AcceptHoles accepts the loss as permanent by removing the leader epochs and seals that prove it. If that fails, the
-// next startup just detects the loss again.
+// AcceptHoles accepts the loss as permanent by removing its evidence. If that fails, the next startup just detects the
+// loss again.
 func (l *Log) AcceptHoles() {
-	h := l.holes.Swap(nil)
+	h := l.holes.Load()
 	if h == nil {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.lockAll()
+	defer l.unlockAll()
 	l.o.Logger.Warn("leading a log whose segment files are missing or shortened", "offset", h.first)
+	if err := l.forgetHoles(); err != nil {
+		l.o.Logger.Warn("cannot record that the missing segments are accepted", "error", err)
+	}
+}
+
+// forgetHoles removes the evidence of the holes. The caller holds all locks.
+func (l *Log) forgetHoles() error {
+	err := l.writable()
+	if err != nil {
+		return err
+	}
 	if l.epochs.TruncateFromStart(l.StartOffset()) {
 		l.writer.epochsPending = true
 	}
-	for _, gap := range h.gaps {
-		if err := l.seals.invalidate(gap.Segment, l.now()); err != nil {
-			l.o.Logger.Warn("cannot invalidate the verification record of a missing segment", "segment", gap.Segment,
-				"error", err)
-		}
+	for _, gap := range l.holes.Swap(nil).gaps {
+		err = errors.Join(err, l.seals.invalidate(gap.Segment, l.now()), l.removeDurably(layout.HoleMarkerName(gap.Segment)))
 	}
+	if err = errors.Join(err, l.saveManifest()); err != nil {
+		return l.failUnlessFull("list the segments of "+l.name, err)
+	}
+	return nil
 }

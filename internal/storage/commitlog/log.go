@@ -56,6 +56,7 @@ type Log struct {
 	holes              atomic.Pointer[lostRanges] // nil unless records are missing before the last segment
 	startState         atomic.Pointer[startState]
 	failure            atomic.Pointer[failure]
+	role               atomic.Pointer[Role]
 	onRetention        atomic.Pointer[func()]
 	checkedUpload      atomic.Pointer[checkedUpload]
 
@@ -76,6 +77,8 @@ type Log struct {
 
 	commit     commitState
 	deleting   deletionQueues
+	manifest   manifestState
+	backfill   *backfill // nil unless one is in progress
 	corruption corruptionState
 	scrub      scrubState
 }

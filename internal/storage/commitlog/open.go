@@ -61,6 +61,7 @@ func (l *Log) load() error {
 	if !slices.Contains(found.others, SealsFile) {
 		l.seals.forget()
 	}
+	hadEpochs := slices.Contains(found.others, checkpoint.LeaderEpochFile)
 	if l.epochs, err = l.openEpochs(found); err != nil {
 		return err
 	}
@@ -69,18 +70,28 @@ func (l *Log) load() error {
 	}
 	known := l.evidenceAtOpen(found)
 	l.opening.knownEnd = l.knownEnd(&known)
+	if !hadEpochs {
+		known.Epochs = nil // they were derived from the remaining batches
+	}
 	if l.o.Replicated {
 		holes, err := l.findHoles(&known)
+		if err == nil && holes != nil && !hadEpochs { // the next startup would trust the derived epochs
+			err = l.markHole(holes)
+		}
 		if err != nil {
 			return err
 		}
 		l.holes.Store(holes)
+		l.manifest.saved = known.Manifest
 	}
 	segments, err := l.openAll(found)
 	if err != nil {
 		return err
 	}
-	return l.finishOpen(segments)
+	if err := l.finishOpen(segments); err != nil {
+		return err
+	}
+	return l.openManifest(&known)
 }
 
 // makeSmallFiles creates partition.metadata and an empty leader-epoch-checkpoint if they are missing, so that the topic

@@ -26,10 +26,11 @@ func (r *replicaLog) remove(kind string, bases ...int64) {
 	}
 }
 
-// crashedAt makes the next startup a recovery. It removes the seals, because only flushed segments have one.
+// crashedAt makes the next startup a recovery. It removes the seals and the manifest, which list only flushed segments.
 func (r *replicaLog) crashedAt(recoveryPoint int64) {
 	r.clean, r.point = false, recoveryPoint
 	must.Succeed(r.t, r.mem.Remove(testDir+"/"+SealsFile))
+	must.Succeed(r.t, r.mem.Remove(testDir+"/"+layout.ManifestFile))
 }
 
 // startupCases change the files of stoppedReplica. Afterwards it must open like a replica that has fetched up to end.

@@ -37,6 +37,9 @@ func (l *Log) flushLater(r pendingFlush) {
 func (l *Log) flushPending() {
 	for work := l.takePending(maxPerFlush); len(work) > 0; work = l.takePending(maxPerFlush) {
 		err := l.flushWork(work)
+		if err == nil {
+			err = l.updateManifest()
+		}
 		if err != nil {
 			l.o.Logger.Warn("flush after a roll failed", "error", err)
 		}

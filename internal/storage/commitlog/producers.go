@@ -47,7 +47,7 @@ func (l *Log) CountProducers() (n int, txnWrittenMs int64) {
 func (l *Log) ExpireProducers(now time.Time) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.writer.producers.Expire(now.UnixMilli())
+	return l.writer.producers.Expire(l.ExpiryTime(now).UnixMilli())
 }
 
 // LastRecord describes the last data batch of a producer.

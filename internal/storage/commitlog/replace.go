@@ -87,6 +87,9 @@ func (l *Log) replaceSegments(old, fresh []*segment.Segment) error {
 	for _, s := range fresh {
 		l.seal(s)
 	}
+	if err := l.saveManifest(); err != nil {
+		return l.ReplaceFailed(err)
+	}
 	return nil
 }
 
@@ -109,6 +112,9 @@ func (l *Log) prepareReplacement(old, fresh []*segment.Segment) error {
 	}
 	if !l.o.Replicated {
 		return nil
+	}
+	if err := l.saveManifest(old...); err != nil {
+		return l.ReplaceFailed(err)
 	}
 	for _, s := range old { // a leftover verification record would make its segment look lost
 		if err := l.seals.invalidate(s.BaseOffset(), l.now()); err != nil {

@@ -56,7 +56,11 @@ func (r *replayer) batch(h record.Header, entry func() ([]byte, error), onAbort 
 
 // load restores the newest usable snapshot, replays the batches up to end and writes a snapshot there.
 func (r *replayer) load(segments []*segment.Segment, start, end int64) error {
-	if err := r.producers.TruncateAndReload(start, end, r.log.now()); err != nil {
+	nowMs := r.log.now()
+	if r.log.o.refetches() {
+		nowMs = 0 // left to [Log.ExpireProducers], which does not rely on this broker's clock alone
+	}
+	if err := r.producers.TruncateAndReload(start, end, nowMs); err != nil {
 		return err
 	}
 	v := logView{segments: segments}

@@ -32,6 +32,11 @@ func (l *Log) Replicate(batches []byte, epoch int32, leaderStart int64) error {
 		}
 		batches = batches[len(w.bytes):]
 	}
+	return l.AdoptStart(leaderStart)
+}
+
+// AdoptStart raises a follower's log start offset to the leader's, as far as the log reaches.
+func (l *Log) AdoptStart(leaderStart int64) error {
 	if start := min(leaderStart, l.EndOffset()); start > l.StartOffset() {
 		return l.SetStartOffset(start)
 	}

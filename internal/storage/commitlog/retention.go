@@ -13,7 +13,8 @@ import (
 const maxPerDeletion = 64
 
 // DeleteOldSegments deletes the expired segments and returns their number. If all have expired, it rolls first. The log
-// start offset moves up to the first remaining segment, unless the deleted ones are in remote storage.
+// start offset moves up to the first remaining segment, unless the deleted ones are in remote storage. See [Role] for
+// replicas.
 func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 	total := 0
 	for _, why := range []Reason{BelowStart, TooLarge, TooOld} {
@@ -46,6 +47,8 @@ type expiry struct {
 	cfg *Config // configs with the local retention limits
 	// below limits the deletion to segments that end at or before this offset. It applies only to tiered logs.
 	below int64
+	// follows leaves the decision to delete records to the leader.
+	follows bool
 }
 
 // newExpiry uses the current configs. synced is the result of syncLocalStart or syncLogStart.
@@ -55,6 +58,9 @@ func (l *Log) newExpiry(why Reason, now time.Time, synced int64) expiry {
 		e.below = min(l.copiedBelow(), synced)
 	} else if e.cfg.RemoteStorageEnable {
 		e.below = synced
+	}
+	if !e.keepsStart() {
+		e.now, e.follows = l.ExpiryTime(now), !l.leads()
 	}
 	return e
 }
@@ -83,7 +89,7 @@ func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error)
 	if total > 0 {
 		l.o.Logger.Info("segments deleted", "count", total, "reason", string(why))
 		// Writing the epochs once at the end is enough: entries for deleted offsets do no harm.
-		err = errors.Join(err, l.flushEpochsUnlocked("delete segments of "))
+		err = errors.Join(err, l.flushEpochsUnlocked("delete segments of "), l.updateManifest())
 	}
 	return total, err
 }
@@ -127,7 +133,8 @@ func (l *Log) takeExpired(why Reason, now time.Time, synced int64) (int, error) 
 // expired returns how many segments have expired. It may stop counting at limit.
 func (l *Log) expired(e expiry, limit int) (int, error) {
 	cfg, why, now := e.cfg, e.why, e.now
-	if why == TooLarge && cfg.RetentionBytes < 0 || why == TooOld && cfg.RetentionMs < 0 {
+	if e.follows && why != BelowStart ||
+		why == TooLarge && cfg.RetentionBytes < 0 || why == TooOld && cfg.RetentionMs < 0 {
 		return 0, nil // the rule is off, so avoid the I/O
 	}
 	segments, err := l.candidates(e, limit)
@@ -135,7 +142,7 @@ func (l *Log) expired(e expiry, limit int) (int, error) {
 		return 0, err
 	}
 	return Retention{
-		NowMs: now.UnixMilli(), StartOffset: l.StartOffset(), Config: cfg,
+		NowMs: now.UnixMilli(), StartOffset: l.StartOffset(), Config: cfg, Follows: e.follows,
 		HighWatermark: min(l.highWatermark.Load(), e.below),
 	}.Expired(why, segments), nil
 }

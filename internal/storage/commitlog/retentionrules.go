@@ -15,6 +15,8 @@ type Retention struct {
 	StartOffset   int64
 	HighWatermark int64
 	Config        *Config
+	// Follows lets the last segment expire by the log start offset, because no other rule applies to a follower.
+	Follows bool
 }
 
 // Reason identifies the rule under which a segment is deleted.
@@ -44,7 +46,7 @@ func (r Retention) Expired(why Reason, segments []Candidate) int {
 func (r Retention) rule(why Reason, segments []Candidate) func(Candidate) bool {
 	switch {
 	case why == BelowStart:
-		return func(c Candidate) bool { return !c.Last && c.NextBase <= r.StartOffset }
+		return func(c Candidate) bool { return (!c.Last || r.Follows) && c.NextBase <= r.StartOffset }
 	case !r.Config.CleanupPolicy.Delete():
 	case why == TooLarge && r.Config.RetentionBytes >= 0:
 		excess := -r.Config.RetentionBytes

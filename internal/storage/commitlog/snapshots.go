@@ -19,7 +19,7 @@ func (l *Log) snapshotBefore(v *logView, i int) ([]byte, error) {
 	if _, err := producerstate.DecodeSnapshot(data); err == nil {
 		return data, nil
 	}
-	l.o.Logger.Info("rebuilding a producer snapshot for remote storage", "offset", base)
+	l.o.Logger.Info("rebuilding a producer snapshot", "offset", base)
 	if data, err = l.replayBefore(v, i); err != nil {
 		return nil, err
 	}

@@ -157,7 +157,7 @@ func (l *Log) afterTruncation(offset int64) error {
 		return err
 	}
 	l.refreshFirstUnstable()
-	return nil
+	return l.saveManifest()
 }
 
 // TruncateFully removes all records and sets both the log start and the log end offset to start.
@@ -200,5 +200,5 @@ func (l *Log) truncateFully(start int64, drop dropFunc) error {
 		return err
 	}
 	l.refreshFirstUnstable()
-	return nil
+	return l.saveManifest()
 }

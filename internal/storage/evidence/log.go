@@ -29,6 +29,7 @@ type Log struct {
 	Segments, Snapshots []int64  // the offsets in the names of these files, ascending
 	Others              []string // the names of the other files, except indexes
 	Epochs              []checkpoint.EpochEntry
+	Manifest            Manifest
 }
 
 // Start returns the expected first offset if the log's first segment begins after it, and the zero Bound otherwise.
@@ -46,6 +47,8 @@ func (l *Log) Start() (b Bound) {
 	case l.Tiered, deleting && !l.Clean: // the epochs prove nothing
 	case len(l.Epochs) > 0:
 		b = Bound{l.Epochs[0].StartOffset, checkpoint.LeaderEpochFile, !deleting}
+	case len(l.Manifest.Sizes) > 0:
+		b = Bound{slices.Min(slices.Collect(maps.Keys(l.Manifest.Sizes))), layout.ManifestFile, !deleting}
 	case l.Clean && l.StartListed:
 		b = Bound{l.StartOffset, checkpoint.LogStartOffsetFile, false}
 	}
@@ -73,30 +76,30 @@ func (l *Log) End() Bound {
 // DurableEnd returns the end of the flushed and committed records, which survive a power loss and a change of leader.
 func (l *Log) DurableEnd() int64 { return min(l.RecoveryPoint, l.HighWatermark) }
 
-// Gap describes a segment that is missing, or shorter than its seal (verification record) says.
+// Gap describes a segment that is missing, or incomplete.
 type Gap struct {
 	Segment int64 // base offset of the segment
 	From    int64 // where the records before the gap end
 }
 
-// Gaps returns the losses between segments that the seals prove, in order. Missing offsets alone prove nothing, because
-// a follower copies the gaps of its leader. sizeOf and endOf return the size and the next offset of Segments[i]. endOf
-// is called only if a seal points to a loss, and only once per segment.
+// Gaps returns the losses between segments that the manifest or the seals prove, in order. Missing offsets alone prove
+// nothing, because a follower copies the gaps of its leader. sizeOf and endOf return the size and the next offset of
+// Segments[i]. endOf is called only if one of them points to a loss, and only once per segment.
 func (l *Log) Gaps(seals map[int64]segment.Seal, sizeOf, endOf func(i int) (int64, error)) (gaps []Gap, err error) {
-	ends := map[int]int64{}
-	for _, base := range slices.Sorted(maps.Keys(seals)) {
+	ends, sizes := map[int]int64{}, l.expectedSizes(seals)
+	for _, base := range slices.Sorted(maps.Keys(sizes)) {
 		i, present := slices.BinarySearch(l.Segments, base)
 		if !present {
 			i--
 		}
-		if i < 0 || i == len(l.Segments)-1 || base < l.FirstDirty || l.Segments[i+1] <= l.StartOffset {
+		if i < 0 || i == len(l.Segments)-1 || l.Segments[i+1] <= l.StartOffset {
 			continue
 		}
 		size, err := sizeOf(i)
 		if err != nil {
 			return nil, err
 		}
-		if seals[base].SizeBytes == 0 || present && size >= seals[base].SizeBytes {
+		if sizes[base] == 0 || present && size >= sizes[base] {
 			continue
 		}
 		if _, scanned := ends[i]; !scanned {
@@ -104,9 +107,39 @@ func (l *Log) Gaps(seals map[int64]segment.Seal, sizeOf, endOf func(i int) (int6
 				return nil, err
 			}
 		}
-		if ends[i] < l.Segments[i+1] && (present || ends[i] <= base) { // otherwise the seal predates a truncation
+		if ends[i] < l.Segments[i+1] && (present || ends[i] <= base) { // otherwise the size predates a truncation
 			gaps = append(gaps, Gap{base, ends[i]})
 		}
 	}
 	return gaps, nil
+}
+
+// expectedSizes returns the recorded sizes of the segments that no cleaner can have replaced since.
+func (l *Log) expectedSizes(seals map[int64]segment.Seal) map[int64]int64 {
+	sizes := map[int64]int64{}
+	for base, seal := range seals {
+		if base >= l.FirstDirty {
+			sizes[base] = seal.SizeBytes
+		}
+	}
+	for base, size := range l.Manifest.Sizes {
+		if base >= l.FirstDirty || l.FirstDirty <= l.Manifest.CompactedTo {
+			sizes[base] = size
+		}
+	}
+	return sizes
+}
+
+// MarkedGaps returns the segments that have a hole marker.
+func (l *Log) MarkedGaps() (gaps []Gap) {
+	for _, name := range l.Others {
+		if offset, ok := layout.ParseHoleMarker(name); ok {
+			gap := Gap{offset, offset}
+			if i, present := slices.BinarySearch(l.Segments, offset); !present && i > 0 {
+				gap.From = l.Segments[i-1] // another broker may have merged the segment into this one
+			}
+			gaps = append(gaps, gap)
+		}
+	}
+	return gaps
 }

@@ -169,10 +169,25 @@ func StartMarkerName(offset int64) string { return startMarkerPrefix + strconv.F
 
 // ParseStartMarker returns the log start offset in the name of a start marker.
 func ParseStartMarker(name string) (offset int64, ok bool) {
-	digits, ok := strings.CutPrefix(name, startMarkerPrefix)
+	return parseMarker(name, startMarkerPrefix)
+}
+
+func parseMarker(name, prefix string) (offset int64, ok bool) {
+	digits, ok := strings.CutPrefix(name, prefix)
 	if !ok {
 		return 0, false
 	}
 	offset, err := strconv.ParseInt(digits, 10, 64)
-	return offset, err == nil && name == StartMarkerName(offset)
+	return offset, err == nil && digits == strconv.FormatInt(offset, 10)
 }
+
+// ManifestFile lists the segments that a replica should have.
+const ManifestFile = "tidemark.segments"
+
+const holeMarkerPrefix = "tidemark.missing."
+
+// HoleMarkerName returns the name of the empty file that marks the segment at an offset as incomplete.
+func HoleMarkerName(offset int64) string { return holeMarkerPrefix + strconv.FormatInt(offset, 10) }
+
+// ParseHoleMarker returns the offset in the name of a hole marker.
+func ParseHoleMarker(name string) (offset int64, ok bool) { return parseMarker(name, holeMarkerPrefix) }

@@ -217,6 +217,7 @@ func TestCompactedSegmentsAreNoHoles(t *testing.T) {
 	config.CleanupPolicy = commitlog.CleanupCompact
 	log, err := s.Create(partitionA, kafka.UUID{1}, config)
 	must.Succeed(t, err)
+	log.SetRole(commitlog.Role{Leads: true})
 	for _, key := range "abbbbbbbb" {
 		appendKey(t, log, string(key), "v")
 		must.Succeed(t, log.Roll())
@@ -245,6 +246,7 @@ func TestGapsOfAnEarlierCompactionAreNoLossesOfACrash(t *testing.T) {
 	config.CleanupPolicy = commitlog.CleanupCompact
 	log, err := s.Create(partitionA, kafka.UUID{1}, config)
 	must.Succeed(t, err)
+	log.SetRole(commitlog.Role{Leads: true})
 	for _, key := range "abbbbbbbbbbbbbbbbbbbbbbb" {
 		appendKey(t, log, string(key), strings.Repeat("v", 100))
 		must.Succeed(t, log.Roll())

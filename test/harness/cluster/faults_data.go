@@ -15,8 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/test/harness/ledger"
 	"tidemark/test/harness/must"
@@ -40,28 +38,9 @@ type fileLoss struct {
 	lose func(n *Node, logs []string) error
 }
 
-// innerLosses can leave the end of the log intact. Tidemark does not detect them in a compacted log, where a gap is
-// normal, and Kafka makes no such promise.
-var innerLosses = []fileLoss{
+var fileLosses = []fileLoss{
 	{"the first segment", func(n *Node, logs []string) error { return n.RemoveSegments(logs[:1]) }},
-	{"a middle segment", removeMiddleSegment},
-}
-
-// removeMiddleSegment also removes the later segments if the middle one has no verification record yet, as after a
-// recent crash. A replica cannot detect such a hole; see "Holes" in doc/reference/replica-recovery.md.
-func removeMiddleSegment(n *Node, logs []string) error {
-	later := logs[len(logs)/2:]
-	seals, err := commitlog.ReadSeals(n.FS, filepath.Dir(later[0]))
-	if err != nil {
-		return err
-	}
-	if base, _, _ := layout.ParseFile(filepath.Base(later[0])); seals[base].SizeBytes == 0 {
-		return n.RemoveSegments(later)
-	}
-	return n.RemoveSegments(later[:1])
-}
-
-var tailLosses = []fileLoss{
+	{"a middle segment", func(n *Node, logs []string) error { return n.RemoveSegments(logs[len(logs)/2:][:1]) }},
 	{"all segments", (*Node).RemoveSegments},
 	{"the later segments", func(n *Node, logs []string) error { return n.RemoveSegments(logs[len(logs)/2:]) }},
 	{"the last .log file", func(n *Node, logs []string) error { return n.FS.Remove(logs[len(logs)-1]) }},
@@ -95,15 +74,11 @@ func (s *injection) loseFiles() {
 	s.awaitReplicas()
 	s.node.Stop(t)
 	for _, topic := range s.topics() {
-		losses := slices.Concat(innerLosses, tailLosses)
-		if s.compacted != nil && topic == s.compacted.Topic {
-			losses = tailLosses
-		}
 		for _, p := range c.Partitions(t, topic) {
 			if !slices.Contains(p.Replicas, s.node.ID) {
 				continue
 			}
-			loss := pick(s.rng, losses)
+			loss := pick(s.rng, fileLosses)
 			c.Logf(t, "%s-%d loses %s", topic, p.Partition, loss.name)
 			must.Succeed(t, loss.lose(s.node, s.node.SegmentFiles(topic, p.Partition)))
 		}

@@ -80,7 +80,7 @@ func (m *Manager) goneFromBucket(t *leaderTerm, from, to int64) bool {
 // finishes in between is left out instead of being counted twice.
 func (m *Manager) retention(log *commitlog.Log) (state.Retention, error) {
 	c := log.Config()
-	rules := state.Retention{Ms: -1, Bytes: -1, NowMs: m.nowMs()}
+	rules := state.Retention{Ms: -1, Bytes: -1, NowMs: log.ExpiryTime(m.o.Clock()).UnixMilli()}
 	if c.CleanupPolicy.Delete() {
 		rules.Ms, rules.Bytes = c.RetentionMs, c.RetentionBytes
 	}

@@ -1,0 +1,89 @@
+package replica
+
+import (
+	"slices"
+	"testing"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+func (n *node) expectAllBatches() {
+	n.w.t.Helper()
+	if got := len(n.batches(0)); got != 38 {
+		n.w.t.Errorf("broker %d has %d of 38 batches", n.id, got)
+	}
+}
+
+// No file shows these losses, as after another broker's retention with a wrong clock.
+func TestBackfillWithoutLocalEvidence(t *testing.T) {
+	for _, lost := range [][]int{{0}, {0, 1, 2}, {1}, {0, 2}} {
+		w, f := stopWithSegments(t, true)
+		for _, i := range lost {
+			f.remove(f.path(i, ""))
+		}
+		f.remove("/data/a-0/tidemark.")
+		f.remove("/data/a-0/" + checkpoint.LeaderEpochFile)
+		w.start(1, f.disk)
+		n := w.nodes[1]
+		for range 60 {
+			w.publish()
+			n.fetch()
+			if w.leader().propose(); slices.Contains(w.partition.ISR, 1) {
+				n.expectAllBatches()
+			}
+			if end := n.p.log.EndOffset(); end != 38*5 {
+				t.Fatalf("the log without the segments %v was truncated to %d", lost, end)
+			}
+		}
+		if w.expectEqual(); n.Replication.Backfills.Load() == 0 {
+			t.Error("no backfill was counted")
+		}
+		w.must(w.stop(1, true).survey(false))
+	}
+}
+
+func TestBackfillKeepsRecordsThatTheLeaderLacks(t *testing.T) {
+	w, f := stopWithSegments(t, true)
+	leader := w.stop(0, true)
+	leader.remove(leader.path(-2, ""))
+	w.elect(0, 0)
+	w.start(0, leader.disk)
+	f.change(0, halved)
+	w.start(1, f.disk)
+	w.run(1)
+	w.nodes[1].expectAllBatches()
+}
+
+func TestBackfillSurvivesACrash(t *testing.T) {
+	w, f := stopWithSegments(t, true)
+	f.remove(f.path(0, ""))
+	f.change(2, torn)
+	w.start(1, f.disk)
+	var disks []*vfs.Mem
+	w.nodes[1].onRename(func() {
+		disks = append(disks, f.disk.CrashClone(newRand(0), 1), f.disk.CrashClone(newRand(0), 0))
+	})
+	w.expectEqual()
+	for _, disk := range disks {
+		w.fence(1)
+		w.start(1, disk)
+		w.expectEqual()
+		w.nodes[1].expectAllBatches()
+	}
+}
+
+func TestBackfillFromADivergedLeader(t *testing.T) {
+	for _, batches := range []int{0, 10, 50} {
+		w, f := stopWithSegments(t, true)
+		w.fence(2)
+		w.elect(2, 2)
+		w.start(2, vfs.NewMem())
+		w.leader().write(slices.Repeat([]int{5}, batches)...)
+		w.run(0)
+		f.remove(f.path(1, layout.Log))
+		w.start(1, f.disk)
+		w.expectEqual()
+	}
+}

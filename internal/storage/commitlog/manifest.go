@@ -1,0 +1,110 @@
+package commitlog
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"slices"
+
+	"tidemark/internal/storage/evidence"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+)
+
+// manifestState is what a replica needs to maintain its [evidence.Manifest]. Log.flushMu guards it.
+type manifestState struct {
+	saved       evidence.Manifest
+	compactedTo int64
+	durableTo   int64 // segments below this offset are listed even if the recovery point is lower
+}
+
+// openManifest lists the segments that Open has found. A log outside a cluster removes the manifest, which only a
+// replica keeps up to date.
+func (l *Log) openManifest(known *evidence.Log) error {
+	if !l.o.Replicated {
+		if slices.Contains(known.Others, layout.ManifestFile) {
+			return l.removeDurably(layout.ManifestFile)
+		}
+		return nil
+	}
+	l.findUnlistedGaps()
+	l.manifest.compactedTo, l.manifest.durableTo = min(l.o.FirstDirty, l.EndOffset()), l.EndOffset()
+	return l.saveManifest()
+}
+
+// saveManifest brings the manifest up to date, leaving out the segments that are about to be replaced. While the log
+// has holes, the old manifest stays as their evidence. The caller holds flushMu.
+func (l *Log) saveManifest(replaced ...*segment.Segment) error {
+	if !l.o.Replicated || l.HasHoles() {
+		return nil
+	}
+	m, v := &l.manifest, l.view.Load()
+	m.durableTo = min(max(m.durableTo, l.RecoveryPoint()), v.active().BaseOffset())
+	sizes := map[int64]int64{}
+	for i, s := range v.segments[:len(v.segments)-1] {
+		switch next := v.segments[i+1].BaseOffset(); {
+		case slices.Contains(replaced, s):
+			m.compactedTo = max(m.compactedTo, next)
+		case next <= m.durableTo:
+			if size, err := s.Size(); err == nil {
+				sizes[s.BaseOffset()] = size
+			} else if !s.Deleted() {
+				return err
+			}
+		}
+	}
+	if maps.Equal(sizes, m.saved.Sizes) && (len(sizes) == 0 || m.compactedTo == m.saved.CompactedTo) {
+		return nil
+	}
+	current := evidence.Manifest{CompactedTo: m.compactedTo, Sizes: sizes}
+	text, err := json.Marshal(current)
+	if err == nil {
+		err = vfs.WriteFileAtomic(l.o.FS, l.path(layout.ManifestFile), text)
+	}
+	if IsFull(err) { // an outdated manifest would make an intact log look incomplete
+		current, err = evidence.Manifest{}, l.removeDurably(layout.ManifestFile)
+	}
+	if err != nil && !IsFull(err) {
+		return err
+	}
+	m.saved = current
+	return nil
+}
+
+// updateManifest is saveManifest for a caller that holds no lock.
+func (l *Log) updateManifest() error {
+	if !l.o.Replicated {
+		return nil
+	}
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	if l.closed.Load() || l.failure.Load() != nil {
+		return nil
+	}
+	if err := l.saveManifest(); err != nil {
+		return l.failUnlessFull("list the segments of "+l.name, err)
+	}
+	return nil
+}
+
+// adoptManifest lists the segments of a future log, which inherits the cleaner's checkpoint from its original.
+func (l *Log) adoptManifest(original *Log) error {
+	original.flushMu.Lock()
+	compactedTo := original.manifest.compactedTo
+	original.flushMu.Unlock()
+	l.flushMu.Lock()
+	l.manifest.compactedTo = compactedTo
+	l.flushMu.Unlock()
+	return l.updateManifest()
+}
+
+func (l *Log) removeDurably(name string) error {
+	if err := l.o.FS.Remove(l.path(name)); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return l.o.FS.SyncDir(l.Dir())
+}

@@ -1,0 +1,103 @@
+//go:build synctests
+
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/offlinetest"
+)
+
+var frequentRetention = cluster.Options{Combined: cluster.AllGo, Settings: map[string]string{
+	"log.retention.check.interval.ms": "1000", "log.initial.task.delay.ms": "0", "log.cleaner.backoff.ms": "1000"}}
+
+func TestOneWrongClockDeletesNothing(t *testing.T) {
+	runAndVerify(t, frequentRetention, func(t *testing.T, c *cluster.Cluster) {
+		const topic = "kept"
+		c.CreateTopic(t, topic, nil, []int32{1, 2, 3}, []int32{2, 3, 1})
+		c.FillTopic(t, topic, 100, 100)
+		n := c.Broker(2) // follows one partition and leads the other
+		n.SetClockOffset(8 * 24 * time.Hour)
+		time.Sleep(5 * time.Second)
+		n.Stop(t)
+		n.Start(t)
+		c.MakeLeader(t, topic, n)
+		time.Sleep(5 * time.Second)
+		c.CheckTopic(t, topic, 100, 100)
+		n.SetClockOffset(0)
+
+		cluster.Retry(t, "a short retention", func(ctx context.Context) error {
+			return cluster.RequestConfig(ctx, c, topic, "retention.ms", "1000")
+		})
+		cluster.Retry(t, "the deletion on all replicas", func(context.Context) error {
+			for _, n := range c.Brokers {
+				if len(n.PartitionFiles(topic, 0, "00000000000000000000.log")) > 0 {
+					return fmt.Errorf("%v still has its first segment", n)
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// fillSegments writes records with distinct keys, which compaction leaves in several segments of 1 MiB.
+func fillSegments(t *testing.T, c *cluster.Cluster, topic string, count int) {
+	client := c.Client(t)
+	defer client.Close()
+	value := make([]byte, 300<<10)
+	must.Value(rand.NewChaCha8([32]byte{}).Read(value))
+	for i := range count {
+		r := &kgo.Record{Topic: topic, Key: []byte{byte(i)}, Value: value}
+		must.Succeed(t, client.ProduceSync(t.Context(), r).FirstErr())
+	}
+}
+
+func TestReplicaRestoresMissingRecords(t *testing.T) {
+	const topic, count = "holes", 12
+	repair := func(segment int) func(*testing.T, *cluster.Node) error {
+		return func(t *testing.T, n *cluster.Node) error {
+			for pos := range int64(512) {
+				n.FlipBit(t, n.SegmentFiles(topic, 0)[segment], 400<<10+pos, 1)
+			}
+			_, _, _, err := offlinetest.Repair(t, n.FS, n.Dir(), true)
+			return err
+		}
+	}
+	remove := func(segment int) func(*testing.T, *cluster.Node) error {
+		return func(_ *testing.T, n *cluster.Node) error {
+			return errors.Join(n.RemoveSegments(n.SegmentFiles(topic, 0)[segment:][:1]),
+				n.FS.Remove(n.PartitionFiles(topic, 0, commitlog.SealsFile)[0]),
+				n.FS.Remove(n.PartitionFiles(topic, 0, checkpoint.LeaderEpochFile)[0]))
+		}
+	}
+	all := scenarios{}
+	for name, lose := range map[string]func(*testing.T, *cluster.Node) error{
+		"first segment": remove(0), "middle segment": remove(1), "log repair": repair(1), "log repair at the end": repair(3),
+	} {
+		for _, policy := range []string{"delete", "compact"} {
+			all[policy+" "+name] = func(t *testing.T, c *cluster.Cluster) {
+				c.CreateTopic(t, topic, map[string]string{"cleanup.policy": policy, "segment.bytes": "1048576",
+					"min.cleanable.dirty.ratio": "0"}, []int32{1, 2, 3})
+				fillSegments(t, c, topic, count)
+				time.Sleep(3 * time.Second) // for the cleaner
+				n := c.Broker(1)
+				n.Stop(t)
+				must.Succeed(t, lose(t, n))
+				n.Start(t)
+				c.CheckTopic(t, topic, count)
+			}
+		}
+	}
+	runEach(t, frequentRetention, all)
+}
