@@ -139,21 +139,11 @@ func (w *Watchdog) step(ctx context.Context) {
 	w.last = d
 }
 
-// apply carries out a decision. It adds the replicas that have just resigned to d.Withdrawn.
+// apply carries out a decision.
 func (w *Watchdog) apply(ctx context.Context, m *Manager, d *health.Decision) {
 	m.replicas.KeepFollowers(d.KeepFollowers)
-	moved := false
-	if len(d.Resign) > 0 {
-		if err := m.resign(ctx, d.Resign); err == nil {
-			w.node.Resigned(d.Resign)
-			for _, p := range d.Resign {
-				d.Withdrawn, moved = append(d.Withdrawn, p.ID()), moved || p.Leader == w.id
-			}
-		} else if len(w.last.Resign) == 0 && ctx.Err() == nil {
-			w.o.Log.Warn("cannot hand partitions to other brokers; retrying", "error", err)
-		}
-	}
-	if len(d.Withdrawn)+len(w.last.Withdrawn) > 0 {
+	moved := len(d.Resign) > 0 && !m.heartbeatsOverdue() && w.handOver(ctx, m, d)
+	if len(d.Resign)+len(d.Withdrawn)+len(w.last.Withdrawn) > 0 {
 		m.replicas.Withdraw(d.Withdrawn)
 	}
 	if m.wantFence.Swap(d.Fence) != d.Fence {
@@ -168,6 +158,25 @@ func (w *Watchdog) apply(ctx context.Context, m *Manager, d *health.Decision) {
 		w.o.Disconnect()
 	}
 	w.wasFenced = fenced
+}
+
+// handOver resigns the replicas of d.Resign, adds them to d.Withdrawn, and reports whether a leadership has moved. They
+// stop fetching first, because one more fetch would make their leaders wait for them again.
+func (w *Watchdog) handOver(ctx context.Context, m *Manager, d *health.Decision) (moved bool) {
+	all := d.Withdrawn
+	for _, p := range d.Resign {
+		all, moved = append(all, p.ID()), moved || p.Leader == w.id
+	}
+	m.replicas.Withdraw(all)
+	if err := m.resign(ctx, d.Resign); err != nil {
+		if len(w.last.Resign) == 0 && ctx.Err() == nil {
+			w.o.Log.Warn("cannot hand partitions to other brokers; retrying", "error", err)
+		}
+		return false
+	}
+	w.node.Resigned(d.Resign)
+	d.Withdrawn = all
+	return moved
 }
 
 func (w *Watchdog) logChange(before, now health.Status) {

@@ -142,7 +142,7 @@ func (f *follower) keepsUp(m isrInput) bool {
 
 // aboutToJoin reports whether a follower outside the ISR has caught up since it left, and is eligible.
 func (f *follower) aboutToJoin(m isrInput) bool {
-	return f.keepsUp(m) && f.eligible(m) && f.caughtUp().After(f.leftAt)
+	return f.keepsUp(m) && f.eligible(m) && !f.caughtUp().Before(f.leftAt)
 }
 
 // settled reports whether further fetches at the same position have no effect while the partition and the brokers are
