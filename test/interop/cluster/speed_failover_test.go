@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -16,90 +17,136 @@ import (
 	"tidemark/test/harness/proc"
 )
 
-var failoverRounds = flag.Int("failover-rounds", 3, "how often the benchmark of the failover repeats each fault")
+var (
+	failoverRounds = flag.Int("failover-rounds", 3, "how often the failover benchmark repeats each fault")
+	failoverLimit  = flag.Duration("failover-limit", time.Minute, "how long the failover benchmark waits for writes")
+)
 
-// outage is a fault that the benchmark of the failover measures.
+// outage is a fault that the failover benchmark measures.
 type outage struct {
-	signal string
-	begin  func(*cluster.Node, testing.TB)
+	fault  string
 	active bool // it hits the active controller
 }
 
+const sigkill, sigstop, hungDisk = "SIGKILL", "SIGSTOP", "hung disk"
+
 var outages = []outage{
-	{"SIGKILL", (*cluster.Node).Kill, true}, {"SIGKILL", (*cluster.Node).Kill, false},
-	{"SIGSTOP", (*cluster.Node).Pause, true}, {"SIGSTOP", (*cluster.Node).Pause, false},
+	{sigkill, true}, {sigkill, false}, {sigstop, true}, {sigstop, false}, {hungDisk, true}, {hungDisk, false},
 }
 
 const failoverTopic = "failover"
 
-// BenchmarkFailover measures how long acks=all writes fail when one of three combined nodes is lost. The clusters
-// mostly wait for timeouts then, so they get each fault at the same moment.
+// failoverCluster is the cluster of one program, with its results.
+type failoverCluster struct {
+	*cluster.Cluster // nil if the flags leave the program out
+	disks            map[*cluster.Node]*loopDisk
+	rounds           map[outage][]round
+	stalled          map[outage]bool // writes did not resume, so the outage is not repeated
+}
+
+// BenchmarkFailover measures how long acks=all writes fail when one of three combined nodes is lost, or its disk hangs.
+// The clusters mostly wait for timeouts then, so they get each fault at the same moment.
 func BenchmarkFailover(b *testing.B) {
-	clusters := map[cluster.Program]*cluster.Cluster{}
-	for kind, rows := range speedRows {
-		if *rows != "none" {
-			c := cluster.Start(b, cluster.Options{Combined: []cluster.Program{kind, kind, kind}, Measured: true})
-			c.CreateTopic(b, failoverTopic, map[string]string{"min.insync.replicas": "2"}, cluster.DefaultAssignment...)
-			clusters[kind] = c
-		}
+	if !canFreezeDisks() {
+		b.Log("hung disks are not measured, because they need root and loop devices")
 	}
-	report, seconds := tableHead("fault"), figure{decimals: 2, of: func(r round) float64 { return r.elapsed.Seconds() }}
+	kafka, ours := startFailoverCluster(b, cluster.Java), startFailoverCluster(b, cluster.Go)
+	report := tableHead("fault")
 	for _, o := range outages {
-		rounds := map[cluster.Program][]round{}
 		for range *failoverRounds {
-			for kind, elapsed := range o.measure(b, clusters) {
-				rounds[kind] = append(rounds[kind], round{elapsed: *elapsed})
-			}
+			o.measure(b, kafka, ours)
 		}
-		theirs, theirCell := seconds.summarize(rounds[cluster.Java])
-		own, ownCell := seconds.summarize(rounds[cluster.Go])
+		theirs, theirCell := kafka.summarize(o)
+		own, ownCell := ours.summarize(o)
 		report = fmt.Appendf(report, "| %v | until writes work, s | %s | %s | %s |\n", o, theirCell, ownCell,
 			ratioCell(own, theirs))
 	}
 	publish(b, "failover", "make bench-cluster ONLY=Failover", string(report))
 }
 
-func (o outage) String() string {
-	if o.active {
-		return o.signal + " of the active controller"
+func startFailoverCluster(b *testing.B, kind cluster.Program) *failoverCluster {
+	c := &failoverCluster{disks: map[*cluster.Node]*loopDisk{}, rounds: map[outage][]round{}, stalled: map[outage]bool{}}
+	if *speedRows[kind] == "none" {
+		return c
 	}
-	return o.signal + " of another node"
+	c.Cluster = cluster.New(b, cluster.Options{Combined: []cluster.Program{kind, kind, kind}, Measured: true})
+	if canFreezeDisks() {
+		for _, n := range c.Nodes() {
+			c.disks[n] = newLoopDisk(b)
+			n.Settings["log.dirs"] = filepath.Join(c.disks[n].dir, "data")
+		}
+	}
+	c.Format(b)
+	c.Launch(b)
+	c.CreateTopic(b, failoverTopic, map[string]string{"min.insync.replicas": "2"}, cluster.DefaultAssignment...)
+	return c
 }
 
-func (o outage) measure(b *testing.B,
-	clusters map[cluster.Program]*cluster.Cluster) map[cluster.Program]*time.Duration {
-	victims, elapsed := map[cluster.Program]*cluster.Node{}, map[cluster.Program]*time.Duration{}
-	for kind, c := range clusters {
-		c.EndFaults(b)
-		c.WaitInSync(b, failoverTopic)
-		c.ElectPreferred(b, failoverTopic)
-		c.AwaitVoters(b)
-		awaitWrites(b, c, c.Brokers)
-		if victims[kind] = c.ActiveController(b); !o.active {
-			victims[kind] = c.Others(victims[kind])[rand.IntN(2)]
+func (c *failoverCluster) summarize(o outage) (median float64, cell string) {
+	if c.stalled[o] {
+		return 0, fmt.Sprintf("not within %.0f", failoverLimit.Seconds())
+	}
+	return figure{decimals: 2, of: func(r round) float64 { return r.elapsed.Seconds() }}.summarize(c.rounds[o])
+}
+
+// nextVictim restores the cluster, so that each node leads a partition, and picks a node for an outage.
+func (c *failoverCluster) nextVictim(b *testing.B, o outage) *cluster.Node {
+	c.EndFaults(b)
+	c.WaitInSync(b, failoverTopic)
+	c.ElectPreferred(b, failoverTopic)
+	c.AwaitVoters(b)
+	if !c.awaitWrites(b, c.Brokers, proc.Timeout) {
+		b.Fatalf("%v took no writes for %v", c.Brokers, proc.Timeout)
+	}
+	active := c.ActiveController(b)
+	if o.active {
+		return active
+	}
+	return c.Others(active)[rand.IntN(2)]
+}
+
+func (o outage) String() string {
+	if o.active {
+		return o.fault + " of the active controller"
+	}
+	return o.fault + " of another node"
+}
+
+func (o outage) measure(b *testing.B, clusters ...*failoverCluster) {
+	victims := map[*failoverCluster]*cluster.Node{}
+	for _, c := range clusters {
+		if c.Cluster != nil && !c.stalled[o] && (o.fault != hungDisk || len(c.disks) > 0) {
+			victims[c] = c.nextVictim(b, o)
 		}
 	}
 	time.Sleep(rand.N(2 * time.Second)) // to any point between two heartbeats
 	var waiting sync.WaitGroup
-	for kind, n := range victims {
-		began, took := time.Now(), new(time.Duration)
-		o.begin(n, b)
-		elapsed[kind] = took
+	for c, n := range victims {
+		began := time.Now()
+		switch o.fault {
+		case sigkill:
+			n.Kill(b)
+		case sigstop:
+			n.Pause(b)
+		}
 		waiting.Go(func() {
-			awaitWrites(b, n.Cluster, n.Cluster.Others(n))
-			*took = time.Since(began)
+			if o.fault == hungDisk {
+				c.disks[n].fsfreeze(b, "--freeze")
+				defer c.disks[n].fsfreeze(b, "--unfreeze")
+			}
+			c.stalled[o] = !c.awaitWrites(b, c.Others(n), *failoverLimit)
+			c.rounds[o] = append(c.rounds[o], round{elapsed: time.Since(began)})
 		})
 	}
 	if waiting.Wait(); b.Failed() {
 		b.FailNow()
 	}
-	return elapsed
 }
 
-// awaitWrites returns when each partition has acknowledged a record. It offers one to each of the brokers every 20 ms,
-// so no client library's timeouts or old metadata count.
-func awaitWrites(b *testing.B, c *cluster.Cluster, brokers []*cluster.Node) {
-	patience, giveUp := context.WithTimeout(b.Context(), proc.Timeout)
+// awaitWrites reports whether each partition acknowledges a record in time. It offers one to each of the brokers every
+// 20 ms, so no client library's timeouts or old metadata count.
+func (c *failoverCluster) awaitWrites(b *testing.B, brokers []*cluster.Node, limit time.Duration) bool {
+	patience, giveUp := context.WithTimeout(b.Context(), limit)
 	defer giveUp()
 	var writers sync.WaitGroup
 	for partition := range int32(len(cluster.DefaultAssignment)) {
@@ -119,7 +166,6 @@ func awaitWrites(b *testing.B, c *cluster.Cluster, brokers []*cluster.Node) {
 			})
 		}
 	}
-	if writers.Wait(); patience.Err() != nil {
-		b.Errorf("%v took no writes for %v", brokers, proc.Timeout)
-	}
+	writers.Wait()
+	return patience.Err() == nil
 }
