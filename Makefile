@@ -63,7 +63,7 @@ bench-kafka: ## benchmark Kafka and Tidemark side by side (35 min; ONLY=LookUps 
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench '$(SIDE_BY_SIDE)' -test.benchtime 1x $(PAGE) $(BENCHFLAGS)
 
-bench-cluster: ## benchmark three-node clusters of Kafka and Tidemark (12 min; ONLY=Failover or Speed; SPEEDFLAGS="-speed-kafka none" selects)
+bench-cluster: ## benchmark three-node clusters of Kafka and Tidemark (16 min; ONLY=Failover or Speed; SPEEDFLAGS="-speed-kafka none" selects)
 	$(GO) test -tags oracle -run '^$$' -bench '$(or $(ONLY),Speed|Failover)' -benchtime 1x -timeout 30m ./test/interop/cluster $(SPEEDFLAGS)
 
 bench-page: ## run bench-kafka and bench-cluster, and update the benchmark pages (50 min; ONLY=LookUps or Failover updates only those tables)
