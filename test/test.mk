@@ -108,7 +108,7 @@ part-fuzz:
 
 part-seeds: export TIDEMARK_SCALE ?= 50
 part-seeds:
-	$(GOTEST) -tags synctests -run '^TestRandomFaults$$' ./test/sim
+	$(GOTEST) -tags synctests -run '^TestRandom(Partial)?Faults$$' ./test/sim
 
 part-models:
 	TIDEMARK_SCALE=200 $(GOTEST) -tags long -run 'TestSimulation$$|TestPlantedBugs|TestModel' \

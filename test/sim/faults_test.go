@@ -4,8 +4,11 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 
 	"tidemark/test/harness/cluster"
@@ -13,31 +16,45 @@ import (
 	"tidemark/test/harness/trial"
 )
 
-const faultsPerSeed = 5
+// seedPlan describes what each seed of a test chooses from.
+type seedPlan struct {
+	basicFaults, partialFaults int
+	tieredOneIn, securedOneIn  int
+}
 
-// TestRandomFaults lets each seed choose a cluster and its faults. A seed does not fix the order in which goroutines
-// run, so a failure may need several runs to recur.
 func TestRandomFaults(t *testing.T) {
+	runSeeds(t, 20, seedPlan{basicFaults: 5, partialFaults: 1, tieredOneIn: 2, securedOneIn: 8})
+}
+
+// TestRandomPartialFaults has short runs and few expensive clusters, so that it can cover thousands of seeds.
+func TestRandomPartialFaults(t *testing.T) {
+	runSeeds(t, 10, seedPlan{partialFaults: 2, tieredOneIn: 10, securedOneIn: 50})
+}
+
+// runSeeds lets each seed choose a cluster and its faults. A seed does not fix the order in which goroutines run, so a
+// failure may need several runs to recur.
+func runSeeds(t *testing.T, seeds int, plan seedPlan) {
 	t.Parallel()
-	seeds := 20
 	if testing.Short() {
 		seeds = 2
 	}
+	counts := newFaultCounts(t)
 	for seed := range trial.Seeds(t, seeds) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
-			o := randomOptions(rng)
+			o := randomOptions(rng, plan)
 			simulate(t, seed, o, func(t *testing.T, c *cluster.Cluster) {
 				c.Logf(t, "cluster: %+v", o)
 				c.Format(t)
 				c.Launch(t)
-				order, left := rng.Perm(len(cluster.AllFaults)), faultsPerSeed
 				faults := c.StartFaultRun(t, "ledger", rng)
-				for _, i := range order {
-					if f := cluster.AllFaults[i]; left > 0 && len(f.Targets(c.Nodes())) > 0 {
-						faults.Inject(f, c.Nodes())
-						left--
+				defer counts.add(faults.Counts)
+				for _, turn := range rng.Perm(plan.basicFaults + plan.partialFaults) {
+					list := cluster.BasicFaults
+					if turn < plan.partialFaults {
+						list = cluster.PartialFaults
 					}
+					faults.Inject(randomFault(rng, list, c), c.Nodes())
 				}
 				faults.Check()
 				c.Finish(t)
@@ -46,10 +63,48 @@ func TestRandomFaults(t *testing.T) {
 	}
 }
 
-func randomOptions(rng *rand.Rand) cluster.Options {
+// faultCounts adds up the faults of all seeds, and logs them at the end of the test.
+type faultCounts struct {
+	mu     sync.Mutex
+	byKind map[string]int
+}
+
+func newFaultCounts(t *testing.T) *faultCounts {
+	c := &faultCounts{byKind: map[string]int{}}
+	t.Cleanup(func() {
+		for _, kind := range slices.Sorted(maps.Keys(c.byKind)) {
+			t.Logf("injected: %5d %s", c.byKind[kind], kind)
+		}
+	})
+	return c
+}
+
+func (c *faultCounts) add(more map[string]int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for kind, n := range more {
+		c.byKind[kind] += n
+	}
+}
+
+func randomFault(rng *rand.Rand, list []cluster.Fault, c *cluster.Cluster) cluster.Fault {
+	for {
+		if f := list[rng.IntN(len(list))]; len(f.Targets(c.Nodes())) > 0 {
+			return f
+		}
+	}
+}
+
+// faultSettings let retention run while a fault lasts.
+func faultSettings() map[string]string {
+	return map[string]string{"min.insync.replicas": "2", "log.retention.check.interval.ms": "2400",
+		"log.initial.task.delay.ms": "2400"}
+}
+
+func randomOptions(rng *rand.Rand, plan seedPlan) cluster.Options {
 	oneIn := func(n int) bool { return rng.IntN(n) == 0 }
-	o := cluster.Options{Dynamic: oneIn(2), Tiered: oneIn(2), Racks: oneIn(4), Secured: oneIn(8),
-		Settings: map[string]string{"min.insync.replicas": "2"}}
+	o := cluster.Options{Dynamic: oneIn(2), Tiered: oneIn(plan.tieredOneIn), Racks: oneIn(4),
+		Secured: oneIn(plan.securedOneIn), Settings: faultSettings()}
 	brokers := slices.Repeat([]cluster.Program{cluster.Go}, 3+max(0, rng.IntN(4)-1))
 	switch {
 	case oneIn(2):
@@ -65,6 +120,9 @@ func randomOptions(rng *rand.Rand) cluster.Options {
 	if oneIn(4) {
 		o.Settings["log.flush.interval.messages"] = "1"
 	}
+	if oneIn(4) {
+		o.Settings["tidemark.scrub.interval.ms"], o.Settings["tidemark.scrub.sealed.interval.ms"] = "20000", "10000"
+	}
 	return o
 }
 
@@ -72,10 +130,9 @@ func randomOptions(rng *rand.Rand) cluster.Options {
 // choose.
 func TestEachFault(t *testing.T) {
 	t.Parallel()
-	for _, f := range cluster.AllFaults {
-		o := cluster.Options{Combined: cluster.AllGo, Brokers: []cluster.Program{cluster.Go},
-			Settings: map[string]string{"min.insync.replicas": "2"}}
-		if f.Name == cluster.PowerLossOfAll.Name {
+	for _, f := range slices.Concat(cluster.BasicFaults, cluster.PartialFaults) {
+		o := cluster.Options{Combined: cluster.AllGo, Brokers: []cluster.Program{cluster.Go}, Settings: faultSettings()}
+		if strings.HasPrefix(f.Name, cluster.PowerLossOfAll.Name) {
 			o.Settings["log.flush.interval.messages"] = "1"
 		}
 		t.Run(f.Name, func(t *testing.T) {

@@ -110,6 +110,9 @@ func (c *Cluster) CompareReplicas(t testing.TB, topic string) {
 		if err != nil {
 			return err
 		}
+		if c.compactsUnevenly && slices.Contains(CoordinatorTopics, topic) {
+			return equalAfterCompaction(replicas)
+		}
 		return equalReplicas(replicas)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -89,6 +90,32 @@ func equalReplicas(partitions [][]StoredLog) error {
 		}
 	}
 	return nil
+}
+
+// equalAfterCompaction compares the last committed record of each key.
+func equalAfterCompaction(partitions [][]StoredLog) error {
+	same := func(a, b *kgo.Record) bool { return a.Offset == b.Offset && sameRecord(a, b) }
+	for partition, replicas := range partitions {
+		want := replicas[0].latestByKey()
+		for _, l := range replicas[1:] {
+			if !maps.EqualFunc(l.latestByKey(), want, same) {
+				return fmt.Errorf("the latest records of partition %d differ between brokers %d and %d", partition,
+					replicas[0].node, l.node)
+			}
+		}
+	}
+	return nil
+}
+
+func (l StoredLog) latestByKey() map[string]*kgo.Record {
+	latest := map[string]*kgo.Record{}
+	records, _ := l.committed()
+	for _, r := range records {
+		if latest[string(r.Key)] = r; r.Value == nil {
+			delete(latest, string(r.Key))
+		}
+	}
+	return latest
 }
 
 // committed returns the records that read_committed shows, and the number of records in open transactions.

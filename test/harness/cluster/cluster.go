@@ -63,6 +63,8 @@ type Cluster struct {
 	steps     []string                   // see Logf
 	afterStop []func(testing.TB)         // see Finish
 	committed metadataHistory
+	// compactsUnevenly is set once a fault may have made some replicas of the coordinators' topics roll and compact.
+	compactsUnevenly bool
 }
 
 type endpoint struct {

@@ -12,13 +12,14 @@ type FaultRun struct {
 	*Workload
 	// ExtraDuration is added to the random duration of each fault, which is at most two session timeouts.
 	ExtraDuration time.Duration
+	// Counts says how often each kind of fault was injected.
+	Counts map[string]int
 
 	remote      *Workload          // on a tiered topic; nil if the cluster has no store
 	compacted   *compactedWorkload // nil if the cluster has Java nodes
 	t           *testing.T
 	rng         *rand.Rand
-	storeFaults []storeFault   // those that have not had their turn yet
-	counts      map[string]int // by the name of the fault
+	storeFaults []storeFault // those that have not had their turn yet
 }
 
 // injection is one occurrence of a fault.
@@ -28,6 +29,7 @@ type injection struct {
 	store  storeFault    // the current object storage fault
 	node   *Node         // the target
 	length time.Duration // how long the fault lasts once it has begun
+	end    func()        // runs before the nodes that are down start again
 	after  func()        // remaining steps and checks, for when all nodes are running again
 }
 
@@ -37,7 +39,7 @@ func (c *Cluster) StartFaultRun(t *testing.T, topic string, rng *rand.Rand) *Fau
 	c.allowApplication(t, topic)
 	c.CreateTopic(t, topic, map[string]string{"min.insync.replicas": "2", "segment.ms": c.interval(2 * time.Second)},
 		c.spreadAssignment()...)
-	r := &FaultRun{Workload: c.StartWorkload(t, topic), t: t, rng: rng, counts: map[string]int{}}
+	r := &FaultRun{Workload: c.StartWorkload(t, topic), t: t, rng: rng, Counts: map[string]int{}}
 	if !c.hasJava() {
 		r.ChangeMetadata()
 		r.startRereaders(rng)
@@ -55,7 +57,7 @@ func (c *Cluster) StartFaultRun(t *testing.T, topic string, rng *rand.Rand) *Fau
 func (r *FaultRun) Inject(f Fault, among []*Node) {
 	c, t := r.Cluster, r.t
 	rng := rand.New(rand.NewPCG(r.rng.Uint64(), 0))
-	s := &injection{FaultRun: r, rng: rng, after: func() {},
+	s := &injection{FaultRun: r, rng: rng, end: func() {}, after: func() {},
 		length: r.ExtraDuration + time.Duration(rng.Int64N(2*c.SessionTimeout.Milliseconds()))*time.Millisecond}
 	targets, active, preferActive := f.Targets(among), c.ActiveController(t), rng.IntN(2) == 0
 	if slices.Contains(targets, active) && (preferActive || len(targets) == 1) {
@@ -67,13 +69,13 @@ func (r *FaultRun) Inject(f Fault, among []*Node) {
 	c.Logf(t, "fault: %s, on %v; the active controller is %v", f.Name, s.node, active)
 	s.breakStore()
 	s.run(f)
-	r.counts[f.Name]++
+	r.Counts[f.Name]++
 }
 
 // Check stops the workloads and checks their histories.
 func (r *FaultRun) Check() {
 	r.t.Helper()
-	r.Cluster.Logf(r.t, "checking after the faults %v", r.counts)
+	r.Cluster.Logf(r.t, "checking after the faults %v", r.Counts)
 	if r.compacted != nil {
 		r.compacted.verify(r.t)
 	}
@@ -100,6 +102,7 @@ func (s *injection) run(f Fault) {
 		s.AwaitProgressOf(t, MetadataClient)
 	}
 	c.Logf(t, "the fault ends")
+	s.end()
 	c.EndFaults(t)
 	s.healStore()
 	s.after()

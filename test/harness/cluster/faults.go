@@ -9,8 +9,8 @@ import (
 )
 
 // Fault is something that happens to a node until [Cluster.EndFaults]. To add one, define it and list it in
-// [AllFaults]. It must keep Kafka's guarantees intact: a fault that destroys data first waits until other replicas have
-// all of it.
+// [BasicFaults] or [PartialFaults]. It must keep Kafka's guarantees intact: a fault that destroys data first waits
+// until other replicas have all of it.
 type Fault struct {
 	Name string
 	// survivable means that all partitions accept records again while the fault lasts.
@@ -20,8 +20,9 @@ type Fault struct {
 	begin         func(*injection)
 }
 
-// AllFaults lists every fault. Some apply only to certain nodes or clusters.
-var AllFaults = slices.Concat(CombinedFaults, []Fault{partitionFromControllers, longPause, recreateTopic,
+// BasicFaults are crashes, network partitions, lost files and an operator's changes. Some apply only to certain nodes
+// or clusters.
+var BasicFaults = slices.Concat(CombinedFaults, []Fault{partitionFromControllers, longPause, recreateTopic,
 	createOnKilled, reassignReplicas, powerLoss, PowerLossOfAll, addBroker, removeBroker})
 
 // Targets returns the nodes that the fault can hit.
@@ -82,6 +83,9 @@ func (c *Cluster) EndFaults(t testing.TB) {
 	t.Helper()
 	c.Heal()
 	for _, n := range c.Nodes() {
+		n.HealDisk()
+		n.SetClockOffset(0)
+		n.impaired = false
 		switch {
 		case n.Paused():
 			n.Resume(t)

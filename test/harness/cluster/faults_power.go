@@ -17,3 +17,15 @@ var PowerLossOfAll = Fault{Name: "power loss of all", takesMajority: true,
 			n.PowerOff(s.t, s.rng)
 		}
 	}}
+
+// powerLossWithLateNode keeps the target silent while the others return. Together they hold every acknowledged record.
+var powerLossWithLateNode = Fault{Name: "power loss of all with a late node", survivable: true,
+	applies: func(n *Node) bool { return PowerLossOfAll.applies(n) && !n.isOnlyController() },
+	begin: func(s *injection) {
+		others := without(s.Cluster.Nodes(), s.impair())
+		PowerLossOfAll.begin(s)
+		for _, n := range others {
+			n.Launch(s.t)
+		}
+		s.AwaitWrites(s.t)
+	}}

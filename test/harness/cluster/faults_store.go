@@ -38,7 +38,7 @@ func (s *injection) breakStore() {
 	s.setStore(s.storeFaults[0])
 	s.storeFaults = s.storeFaults[1:]
 	s.Cluster.Logf(s.t, "the store %s", s.store.name)
-	s.counts["store "+s.store.name]++
+	s.Counts["store "+s.store.name]++
 }
 
 func (s *injection) setStore(f storeFault) {

@@ -43,6 +43,7 @@ type Node struct {
 	proxyAddr string // other nodes connect to its broker here
 	innerAddr string // its broker listens for them here
 	signalled bool   // the test has ended the last process
+	impaired  bool   // it runs, but a fault may keep it from responding or from following the metadata
 }
 
 func (c *Cluster) newNode(id int32, program Program) *Node {
@@ -194,7 +195,7 @@ func (n *Node) wantRunning(t testing.TB) {
 	}
 }
 
-func (n *Node) responsive() bool { return n.Running() && !n.Paused() }
+func (n *Node) responsive() bool { return n.Running() && !n.Paused() && !n.impaired }
 
 // Kill ends the node as SIGKILL does.
 func (n *Node) Kill(t testing.TB) {

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -37,7 +36,8 @@ type FetchResult struct {
 	partition     int32
 	from, next    int64
 	records       []*kgo.Record
-	start, stable int64 // the log start offset and the last stable offset
+	start, stable int64  // the log start offset and the last stable offset
+	batches       []byte // as they were sent
 }
 
 // LookupResult is a leader's response to a timestamp lookup.
@@ -66,10 +66,14 @@ func (s Reader) Fetch(ctx context.Context, offset int64) (FetchResult, error) {
 	p := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 	decoded, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, Partition: s.partition,
 		IsolationLevel: kgo.ReadCommitted()}, p, kgo.DefaultDecompressor(), nil)
+	if decoded.Err != nil && p.ErrorCode == 0 {
+		decoded.Err = fmt.Errorf("%w: %w", kerr.CorruptMessage, decoded.Err)
+	}
 	if decoded.Err == nil && next <= offset {
 		decoded.Err = errNoRecords
 	}
-	return FetchResult{s.partition, offset, next, decoded.Records, p.LogStartOffset, p.LastStableOffset}, decoded.Err
+	return FetchResult{s.partition, offset, next, decoded.Records, p.LogStartOffset, p.LastStableOffset,
+		p.RecordBatches}, decoded.Err
 }
 
 // Lookup requests the offset for a timestamp.
@@ -144,7 +148,7 @@ func (r Reads) AgreeWith(logs []StoredLog) error {
 		all := committed[e.partition]
 		want := all[firstFrom(all, e.from):firstFrom(all, e.next)]
 		if !slices.EqualFunc(e.records, want, func(a, b *kgo.Record) bool {
-			return a.Offset == b.Offset && a.Timestamp.Equal(b.Timestamp) && bytes.Equal(a.Value, b.Value)
+			return a.Offset == b.Offset && sameRecord(a, b)
 		}) {
 			return fmt.Errorf("a fetch of partition %d gave %d records from offset %d to %d, which are not the %d "+
 				"committed ones", e.partition, len(e.records), e.from, e.next-1, len(want))

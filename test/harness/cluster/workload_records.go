@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -141,7 +142,8 @@ func (w *Workload) startConsumer(t testing.TB, name string, options ...kgo.Opt) 
 	w.repeat(name, 200*time.Millisecond, func() error {
 		fetches := client.PollFetches(w.ctx)
 		fetches.EachError(func(_ string, _ int32, err error) {
-			if _, lost := errors.AsType[*kgo.ErrDataLoss](err); lost {
+			_, lost := errors.AsType[*kgo.ErrDataLoss](err)
+			if lost || errors.Is(err, kerr.CorruptMessage) || strings.Contains(err.Error(), "calculated crc") {
 				w.reportViolation("%s: %v", name, err)
 			}
 		})
