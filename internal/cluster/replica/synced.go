@@ -2,9 +2,9 @@ package replica
 
 import (
 	"maps"
-	"sync"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -17,7 +17,7 @@ import (
 type syncedReplicas struct {
 	saveMu await.Mutex // serializes the writes; taken before mu
 
-	mu       sync.Mutex
+	mu       locks.Mutex
 	entries  map[*Partition]*syncedEntry
 	flushing bool // flushSynced is running
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -49,7 +50,7 @@ type recovery struct {
 	image   *metadata.Image // of the last round
 	retryAt time.Time       // zero if the last round had nothing to do
 
-	mu      sync.Mutex           // guards the fields below
+	mu      locks.Mutex          // guards the fields below
 	brokers map[int32]respondent // the active brokers
 	waiting []controller.Recovery
 }
