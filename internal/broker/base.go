@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"tidemark/internal/broker/access"
@@ -64,6 +65,8 @@ type baseNode struct {
 	pages         *index.Cache
 	decompression *budget.Decompression
 	logMetrics    commitlog.Metrics
+
+	metadataRepairs atomic.Int64
 }
 
 // schedulerThreads limits how many background tasks run at once. It is Kafka's default for background.threads.
@@ -103,6 +106,7 @@ func newBaseNode(p *process, t baseOptions) (*baseNode, error) {
 	b.metrics = monitor.New(monitor.Options{Version: p.opts.Version, Ready: p.ready.Load, Verdict: &b.verdict,
 		Logger: p.log})
 	b.metrics.WatchLogs(&b.logMetrics)
+	b.metrics.WatchMetadataRepairs(b.metadataRepairs.Load)
 	b.metrics.WatchCaches(b.files, b.pages)
 	b.metrics.WatchDecompression(b.decompression.AcquiredBytes)
 	b.metrics.WatchMemoryLimit(p.memoryLimit, p.rejections.Count)

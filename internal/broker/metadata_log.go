@@ -95,7 +95,7 @@ func quorumOptions(b *baseNode, dirs *disks) (quorum.Options, error) {
 		FS: b.opts.FS, LogDir: home.Path, OtherDirs: others, Clock: b.opts.Clock, Logger: b.loggers.Logger(loggers.Quorum),
 		SegmentBytes: c.MetadataLogSegmentBytes, SegmentMs: c.MetadataLogSegmentAge.Milliseconds(),
 		SnapshotBytes: c.MetadataLogMaxRecordBytesBetweenSnapshots, SnapshotInterval: neverIfZero(c),
-		MaxRetentionBytes: c.MetadataMaxRetentionBytes, MaxRetention: c.MetadataMaxRetention,
+		MaxRetentionBytes: c.MetadataMaxRetentionBytes, MaxRetention: c.MetadataMaxRetention, Repairs: &b.metadataRepairs,
 		Files: b.files, Pages: b.pages, Background: b.scheduler.Background, After: b.scheduler.After,
 	}
 	return quorum.Options{Options: files, DirectoryID: home.ID, NodeID: c.NodeID, Controller: controller.New(decides),

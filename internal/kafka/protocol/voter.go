@@ -24,6 +24,7 @@ const (
 const (
 	firstVotersTag = iota
 	fastFailoverTag
+	repairTag // also in the request
 )
 
 // VoterRequest carries messages of the Raft library from one controller to another. Without messages it is a probe. It
@@ -35,6 +36,7 @@ type VoterRequest struct {
 	From      int32
 	Address   string // the sender's listener address
 	Messages  [][]byte
+	Repair    []byte // asks for records with which to repair a corrupt log
 }
 
 // VoterResponse is the response to a [VoterRequest]. It implements kmsg.Response.
@@ -58,7 +60,8 @@ type VoterStatus struct {
 	// FirstVoters is the sorted voter set with which the controller would bootstrap a cluster. It is nil once the
 	// controller has seen an election.
 	FirstVoters  []int32
-	FastFailover bool // the node may be replaced after a short silence
+	FastFailover bool   // the node may be replaced after a short silence
+	Repair       []byte // the response to [VoterRequest.Repair]
 }
 
 // VoterEndpoint is the address of one of a controller's listeners.
@@ -94,6 +97,9 @@ func (q *VoterRequest) AppendTo(dst []byte) []byte {
 	for _, m := range q.Messages {
 		dst = wire.AppendCompactBytes(dst, m)
 	}
+	if len(q.Repair) > 0 {
+		return wire.AppendTags(dst, wire.Tag{Tag: repairTag, Data: q.Repair})
+	}
 	return wire.AppendTags(dst)
 }
 
@@ -102,7 +108,12 @@ func (q *VoterRequest) ReadFrom(body []byte) error {
 	r := newReader(body, true)
 	*q = VoterRequest{Version: q.Version, ClusterID: string(r.string()), From: r.Int32(), Address: string(r.string())}
 	q.Messages = readList(&r, maxVoterMessages, r.nullableBytes)
-	r.tags(nil)
+	r.tags(func(tag uint32, v *reader) bool {
+		if tag == repairTag && v.Len() > 0 {
+			q.Repair = v.Raw(v.Len())
+		}
+		return tag == repairTag
+	})
 	return r.malformed(KeyVoter, q.Version)
 }
 
@@ -152,6 +163,9 @@ func (p *VoterResponse) AppendTo(dst []byte) []byte {
 	if p.FastFailover {
 		tags = append(tags, wire.Tag{Tag: fastFailoverTag})
 	}
+	if len(p.Repair) > 0 {
+		tags = append(tags, wire.Tag{Tag: repairTag, Data: p.Repair})
+	}
 	return wire.AppendTags(dst, tags...)
 }
 
@@ -170,6 +184,8 @@ func (p *VoterResponse) ReadFrom(body []byte) error {
 		switch tag {
 		case firstVotersTag:
 			p.FirstVoters = readList(v, maxFirstVoters, v.Int32)
+		case repairTag:
+			p.Repair = append([]byte(nil), v.Raw(v.Len())...)
 		case fastFailoverTag:
 			p.FastFailover = true
 		default:

@@ -58,6 +58,10 @@ func selfCannotVote(s *quorum.Status) *Finding {
 	const lacks, keep = "Voter %d cannot vote", "Do not stop another voter in the meantime."
 	dissenter, disputed := s.MismatchedVoter()
 	switch id := s.Self.ID; {
+	case s.Repairing:
+		return newFinding(Warning, lacks+" because it is repairing its corrupt metadata log.", id).
+			advise("Start every voter. If this persists, no voter has an intact copy of the corrupt records; see this " +
+				"node's log and the manual on disk failures.")
 	case s.VoterState == quorum.NoVote && disputed:
 		return newFinding(Warning, lacks+" because it lists %s, but node %d lists %s.", id, formatIDs("voter", s.Voters),
 			dissenter.ID, formatIDs("voter", dissenter.FirstVoters)).

@@ -116,7 +116,8 @@ func IsUnnumberedFile(name string) bool {
 		return true
 	}
 	switch name {
-	case checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, commitlog.SealsFile, layout.QuorumStateFile:
+	case checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, commitlog.SealsFile, layout.QuorumStateFile,
+		layout.MetadataRepairFile:
 		return true
 	}
 	return false

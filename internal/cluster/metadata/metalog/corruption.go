@@ -2,12 +2,15 @@ package metalog
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -108,7 +111,9 @@ func isSegment(e fs.DirEntry) bool {
 // Discard renames the log's files so that Kafka ignores them; a renamed directory would stop Kafka from starting. It
 // removes quorum-state first and then works from the newest file backwards, so a crash leaves a prefix of the log and a
 // node that cannot vote.
-func (r *Replica) Discard() error {
+func (r *Replica) Discard() error { return r.discardExcept() }
+
+func (r *Replica) discardExcept(keep ...string) error {
 	if err := errors.Join(r.Abandon(), r.RemoveState()); err != nil {
 		return err
 	}
@@ -117,8 +122,8 @@ func (r *Replica) Discard() error {
 		return err
 	}
 	for _, e := range slices.Backward(entries) {
-		if name := e.Name(); !strings.HasPrefix(name, "cut-") {
-			if err := r.fs().Rename(filepath.Join(r.dir, name), filepath.Join(r.dir, "cut-"+name+".old")); err != nil {
+		if name := e.Name(); !strings.HasPrefix(name, "cut-") && !slices.Contains(keep, name) {
+			if err := r.fs().Rename(filepath.Join(r.dir, name), filepath.Join(r.dir, asideName(entries, name))); err != nil {
 				return err
 			}
 		}
@@ -126,8 +131,26 @@ func (r *Replica) Discard() error {
 	return r.fs().SyncDir(r.dir)
 }
 
-// IsCorruption reports whether an error means that the log is corrupt or incomplete.
-func IsCorruption(err error) bool { return isCorrupt(err) || errors.Is(err, errNoSnapshot) }
+// asideName returns a name for a discarded file that does not overwrite an earlier one.
+func asideName(entries []fs.DirEntry, name string) string {
+	aside := "cut-" + name + ".old"
+	for i := 1; slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == aside }); i++ {
+		aside = fmt.Sprintf("cut-%s.%d.old", name, i)
+	}
+	return aside
+}
+
+// IsCorruption reports whether an error means that the log is corrupt, unreadable or incomplete.
+func IsCorruption(err error) bool {
+	return isCorrupt(err) || isUnreadable(err) || errors.Is(err, errNoSnapshot) || errors.Is(err, ErrCorrupt) ||
+		errors.Is(err, commitlog.ErrCorruptMessage)
+}
+
+// isUnreadable reports whether a read has hit a bad sector.
+func isUnreadable(err error) bool {
+	failed, ok := errors.AsType[*fs.PathError](err)
+	return ok && failed.Op == "read" && errors.Is(failed, syscall.EIO)
+}
 
 func isCorrupt(err error) bool { return errors.As(err, new(*record.CorruptError)) }
 
@@ -135,6 +158,7 @@ func isCorrupt(err error) bool { return errors.As(err, new(*record.CorruptError)
 func (l *Log) setAside(name string, cause error) error {
 	kept, err := vfs.SetAside(l.fs(), name)
 	if err == nil {
+		l.o.Repairs.Add(1)
 		l.o.Logger.Warn("renamed an unusable file of the metadata log", "file", name, "kept", kept,
 			"error", cause)
 	}

@@ -26,6 +26,8 @@ type Log struct {
 	dir     string
 	opened  atomic.Pointer[commitlog.Log] // nil before the first load
 	reserve reserve
+	// verify runs each read of batches from an offset.
+	verify func(offset int64, read func() ([]byte, error)) error
 
 	// Used by the goroutine that takes snapshots.
 	snapshotAt time.Time  // time of the last snapshot, or of loading
@@ -40,6 +42,7 @@ type Log struct {
 func newLog(o Options) *Log {
 	l := &Log{o: o.WithDefaults(), dir: filepath.Join(o.LogDir, metadataDir)}
 	l.reserve.log = l
+	l.verify = func(_ int64, read func() ([]byte, error)) error { _, err := read(); return err }
 	return l
 }
 
@@ -137,6 +140,17 @@ func (l *Log) read(offset, end int64, fn func(record.Header, []byte) error) (err
 // readChunk appends complete batches to buf, beginning with the one that holds offset. It returns the offset after
 // them.
 func (l *Log) readChunk(buf []byte, offset, end int64, maxBytes int) (_ []byte, next int64, err error) {
+	err = l.verify(offset, func() ([]byte, error) {
+		buf, next, err = l.readUnverified(buf, offset, end, maxBytes)
+		return buf, err
+	})
+	if err != nil {
+		return nil, offset, err
+	}
+	return buf, next, nil
+}
+
+func (l *Log) readUnverified(buf []byte, offset, end int64, maxBytes int) (_ []byte, next int64, err error) {
 	slice, err := l.segments().Read(offset, commitlog.ReadOptions{MaxBytes: maxBytes, MinOneBatch: true, UpTo: end})
 	if err != nil {
 		return nil, offset, err

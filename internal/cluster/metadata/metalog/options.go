@@ -3,6 +3,7 @@ package metalog
 import (
 	"cmp"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"tidemark/internal/storage/commitlog"
@@ -17,7 +18,8 @@ type Options struct {
 	LogDir    string   // the log directory that contains the metadata log
 	OtherDirs []string // log directories that have copies of the bootstrap file
 	Clock     func() time.Time
-	Logger    *slog.Logger // nil disables logging
+	Logger    *slog.Logger  // nil disables logging
+	Repairs   *atomic.Int64 // counts the times that corrupt files were set aside; may be nil
 
 	// Clean means that the log directory had a clean shutdown marker.
 	Clean bool
@@ -44,6 +46,7 @@ type Options struct {
 func (o Options) WithDefaults() Options {
 	const week = 7 * 24 * time.Hour
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	o.Repairs = cmp.Or(o.Repairs, new(atomic.Int64))
 	o.SegmentBytes, o.SegmentMs = cmp.Or(o.SegmentBytes, 1<<30), cmp.Or(o.SegmentMs, week.Milliseconds())
 	o.SnapshotBytes, o.SnapshotInterval = cmp.Or(o.SnapshotBytes, 20<<20), cmp.Or(o.SnapshotInterval, time.Hour)
 	o.MaxRetentionBytes, o.MaxRetention = cmp.Or(o.MaxRetentionBytes, 100<<20), cmp.Or(o.MaxRetention, week)
@@ -52,7 +55,7 @@ func (o Options) WithDefaults() Options {
 
 // ForPreview returns options that keep every change in memory, and that share nothing with a later real startup.
 func (o Options) ForPreview() Options {
-	o.FS, o.Files, o.Pages = vfs.Overlay(o.FS), nil, nil
+	o.FS, o.Files, o.Pages, o.Repairs = vfs.Overlay(o.FS), nil, nil, nil
 	o.Background, o.After, o.Metrics, o.Reserve = nil, nil, nil, false
 	return o
 }

@@ -36,15 +36,39 @@ type Replica struct {
 	*Log
 	outline   atomic.Pointer[outline] // replaced after each change of the log
 	committed atomic.Int64
+
+	loaded   atomic.Bool  // the outline describes the files
+	rewrites atomic.Int64 // odd during a truncation; see beginRewrite
+	readErr  atomic.Pointer[error]
+	state    atomic.Pointer[QuorumState] // the last one that this process wrote
+	repair   atomic.Pointer[Repair]
+	salvaged *outline // the log after the last Salvage
 }
 
 // NewReplica returns a log that is not loaded yet.
-func NewReplica(o Options) *Replica { return &Replica{Log: newLog(o)} }
+func NewReplica(o Options) *Replica {
+	r := &Replica{Log: newLog(o)}
+	r.verify = r.verifyRead
+	return r
+}
 
 // Load recovers and checks the whole log. The replay is positioned at the newest snapshot, because only a leader knows
-// how much of the rest is committed. If [IsCorruption] holds for the error, [Replica.Discard] and another Load may
-// follow.
+// how much of the rest is committed. Unlike [Replica.Recover], it fails if the log is corrupt.
 func (r *Replica) Load() (*Replay, error) {
+	r.unload()
+	replay, err := r.load()
+	r.readErr.Store(nil)
+	r.loaded.Store(err == nil)
+	return replay, err
+}
+
+// unload keeps the reads that overlap a replacement of the files from reporting corruption.
+func (r *Replica) unload() {
+	defer r.beginRewrite()()
+	r.loaded.Store(false)
+}
+
+func (r *Replica) load() (*Replay, error) {
 	if err := r.makeDir(); err != nil {
 		return nil, err
 	}
@@ -72,7 +96,7 @@ func (r *Replica) Load() (*Replay, error) {
 		if dropped, dropErr := r.dropCoveredGap(err); dropErr != nil || !dropped {
 			return nil, cmp.Or(dropErr, err)
 		}
-		return r.Load()
+		return r.load()
 	}
 	if newest := r.LatestSnapshot(); newest.EndOffset > 0 && !r.holds(newest) { // a crash has interrupted Install
 		return replay, r.restart(r.Snapshots(), voters)
@@ -128,6 +152,7 @@ func (r *Replica) holds(id SnapshotID) bool {
 // restart empties the log and restarts it after the newest snapshot in the list. The caller passes that snapshot's
 // voter set.
 func (r *Replica) restart(list []SnapshotID, voters Voters) error {
+	defer r.beginRewrite()()
 	id := list[len(list)-1]
 	if err := r.restartAtNewest(list); err != nil {
 		return err
@@ -149,6 +174,9 @@ func (r *Replica) Sync() error {
 // EndOffset returns the offset of the next record.
 func (r *Replica) EndOffset() int64 { return r.outline.Load().last.EndOffset }
 
+// End returns the offset of the next record, and the leader epoch of the last one.
+func (r *Replica) End() SnapshotID { return r.outline.Load().last }
+
 // LastEpoch returns the leader epoch of the last record, which may exist only in a snapshot, or 0.
 func (r *Replica) LastEpoch() int32 { return r.outline.Load().last.Epoch }
 
@@ -167,7 +195,7 @@ func (r *Replica) VoterChanges() []VoterChange { return slices.Clip(r.outline.Lo
 
 // Batches returns at least one complete batch from the offset range [from, end).
 //
-// It may fail with ErrBeforeStart or an I/O error.
+// It may fail with ErrBeforeStart, ErrCorrupt or an I/O error.
 func (r *Replica) Batches(from, end int64, maxBytes int) ([]byte, error) {
 	batches, _, err := r.readChunk(nil, from, end, maxBytes)
 	if from < r.Start().EndOffset {
@@ -206,6 +234,7 @@ func (r *Replica) Truncate(offset int64) error {
 		return r.committedDiverged(offset)
 	}
 	r.o.Logger.Info("removing metadata that was never committed", "from_offset", offset, "end_offset", o.last.EndOffset)
+	defer r.beginRewrite()()
 	if err := r.segments().TruncateTo(offset); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 
@@ -70,6 +71,8 @@ func (r *Replica) ReturnToDisk(replay *Replay) (returned bool, err error) {
 		}
 		return false, err
 	}
+	r.unload()
+	defer r.loaded.Store(true)
 	r.moveTo(nil, disk.segments())
 	r.o.Logger.Info("metadata log written after disk space was freed", "dir", r.dir, "end_offset", id.EndOffset)
 	if restart {
@@ -93,9 +96,16 @@ func (r *Replica) loadDisk(disk *Replica) error {
 	if err != nil {
 		return err
 	}
-	if _, err = disk.Load(); IsCorruption(err) {
+	in, err := disk.inspect(nil)
+	if err != nil {
+		return err
+	}
+	if err = in.corruption; err == nil {
+		_, err = disk.Load()
+	}
+	if IsCorruption(err) {
 		r.o.Logger.Warn("metadata log on the disk is corrupt: renaming its files", "dir", r.dir, "error", err)
-		if stored, err = false, disk.Discard(); err == nil {
+		if stored, err = false, disk.discardExcept(layout.MetadataRepairFile); err == nil {
 			_, err = disk.Load()
 		}
 	}

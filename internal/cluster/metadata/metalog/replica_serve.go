@@ -21,9 +21,13 @@ type FetchResult struct {
 // ServeFetch handles a fetch from a node with the given log end offset and last epoch. It sends only committed records,
 // but checks for divergence against the whole log, because a voter may already have uncommitted records and must keep
 // those it has acknowledged.
-func (r *Replica) ServeFetch(offset int64, lastEpoch int32, maxBytes int) (got FetchResult, err error) {
+func (r *Replica) ServeFetch(offset int64, lastEpoch int32, maxBytes int) (FetchResult, error) {
+	return r.serveUpTo(r.Committed(), offset, lastEpoch, maxBytes)
+}
+
+func (r *Replica) serveUpTo(end, offset int64, lastEpoch int32, maxBytes int) (got FetchResult, err error) {
 	start, newest := r.Start(), r.LatestSnapshot()
-	got = FetchResult{StartOffset: start.EndOffset, HighWatermark: r.Committed()}
+	got = FetchResult{StartOffset: start.EndOffset, HighWatermark: end}
 	shared := r.outline.Load().epochEnd(lastEpoch)
 	got.Foreign = offset > start.EndOffset && (shared.Epoch != lastEpoch || offset > shared.EndOffset)
 	switch {
@@ -42,6 +46,11 @@ func (r *Replica) ServeFetch(offset int64, lastEpoch int32, maxBytes int) (got F
 func (r *Replica) ReadSnapshot(id SnapshotID, position int64, maxBytes int) (chunk []byte, size int64, err error) {
 	if !slices.Contains(r.Snapshots(), id) {
 		return nil, 0, kerr.SnapshotNotFound
+	}
+	if position == 0 {
+		if _, err := r.verifySnapshot(id); err != nil {
+			return nil, 0, err
+		}
 	}
 	file, err := r.fs().Open(r.snapshotFile(id))
 	if err != nil {

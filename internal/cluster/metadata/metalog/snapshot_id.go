@@ -13,8 +13,13 @@ import (
 
 // SnapshotID identifies a snapshot of all records below EndOffset. Epoch is the leader epoch of the last record.
 type SnapshotID struct {
-	EndOffset int64
-	Epoch     int32
+	EndOffset int64 `json:"endOffset"`
+	Epoch     int32 `json:"epoch"`
+}
+
+// Compare orders two log ends as Raft does: by epoch, and then by offset.
+func (s SnapshotID) Compare(other SnapshotID) int {
+	return cmp.Or(cmp.Compare(s.Epoch, other.Epoch), cmp.Compare(s.EndOffset, other.EndOffset))
 }
 
 // FileName returns the name of the snapshot's file.

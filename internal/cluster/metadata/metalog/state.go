@@ -1,6 +1,7 @@
 package metalog
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,13 +19,13 @@ const None = -1
 
 // QuorumState is the content of quorum-state, which is one line of JSON.
 type QuorumState struct {
-	Epoch  int32
-	Leader int32 // the leader of Epoch, or None
-	Voted  int32 // the candidate that this node voted for in Epoch, or None
+	Epoch  int32 `json:"epoch"`
+	Leader int32 `json:"leader"` // the leader of Epoch, or None
+	Voted  int32 `json:"voted"`  // the candidate that this node voted for in Epoch, or None
 	// Version is 1 if the quorum stores its voters in the log (KIP-853), and otherwise 0.
-	Version        int16
-	Voters         []int32    // version 0 only
-	VotedDirectory kafka.UUID // version 1 only; zero if unknown
+	Version        int16      `json:"-"`
+	Voters         []int32    `json:"voters"` // version 0 only
+	VotedDirectory kafka.UUID `json:"-"`      // version 1 only; zero if unknown
 }
 
 type votersV0 struct {
@@ -70,10 +71,6 @@ func readState(fsys vfs.FS, dir string) (QuorumState, bool, error) {
 	if err := json.Unmarshal(text, &s); err != nil {
 		return QuorumState{}, false, &checkpoint.MalformedError{File: name, Reason: err.Error()}
 	}
-	if s.DataVersion > 1 {
-		return QuorumState{}, false, fmt.Errorf("read %s: data_version %d is not known: a newer Kafka has written it",
-			name, s.DataVersion)
-	}
 	if s.DataVersion < 0 || s.LeaderEpoch < 0 {
 		return QuorumState{}, false, &checkpoint.MalformedError{File: name,
 			Reason: fmt.Sprintf("data_version %d, leaderEpoch %d", s.DataVersion, s.LeaderEpoch)}
@@ -86,7 +83,22 @@ func readState(fsys vfs.FS, dir string) (QuorumState, bool, error) {
 	for _, v := range s.CurrentVoters {
 		e.Voters = append(e.Voters, v.VoterID)
 	}
+	if e.Version > 1 {
+		return QuorumState{}, false, e.unknownVersion(name, text)
+	}
 	return e, true, nil
+}
+
+// errOnlyVersionDiffers suggests a flipped bit, because a new version would have other fields.
+var errOnlyVersionDiffers = errors.New("or it is corrupt")
+
+func (e QuorumState) unknownVersion(name string, text []byte) error {
+	err := fmt.Errorf("read %s: data_version %d is not known: a newer Kafka has written it", name, e.Version)
+	e.Version &= 1
+	if known, n := e.encode(), len(text)-len("0}"); len(known) == len(text) && bytes.Equal(known[:n], text[:n]) {
+		return fmt.Errorf("%w, %w", err, errOnlyVersionDiffers)
+	}
+	return err
 }
 
 // encode returns the file's content as Kafka writes it.
@@ -114,15 +126,17 @@ func (e QuorumState) write(fsys vfs.FS, dir string) error {
 	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, layout.QuorumStateFile), e.encode())
 }
 
-func removeState(fsys vfs.FS, dir string) error {
-	err := fsys.Remove(filepath.Join(dir, layout.QuorumStateFile))
+func (l *Log) stateFile() string { return filepath.Join(l.dir, layout.QuorumStateFile) }
+
+func removeDurably(fsys vfs.FS, name string) error {
+	err := fsys.Remove(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return fsys.SyncDir(dir)
+	return fsys.SyncDir(filepath.Dir(name))
 }
 
 // ReadState reads quorum-state, and reports whether it exists. It sets a malformed file aside, because the log also
@@ -130,7 +144,7 @@ func removeState(fsys vfs.FS, dir string) error {
 func (l *Log) ReadState() (QuorumState, bool, error) {
 	state, known, err := readState(l.fs(), l.dir)
 	if errors.As(err, new(*checkpoint.MalformedError)) {
-		err = l.setAside(filepath.Join(l.dir, layout.QuorumStateFile), err)
+		err = l.setAside(l.stateFile(), err)
 	}
 	if !known {
 		state = QuorumState{Leader: None, Voted: None}
@@ -149,4 +163,4 @@ func (l *Log) WriteState(s QuorumState) error {
 }
 
 // RemoveState durably removes quorum-state. The node cannot vote without it.
-func (l *Log) RemoveState() error { return removeState(l.fs(), l.dir) }
+func (l *Log) RemoveState() error { return removeDurably(l.fs(), l.stateFile()) }

@@ -79,6 +79,7 @@ type Controller struct {
 	driver      atomic.Pointer[raftDriver] // nil unless the node runs Raft
 	fetcher     *fetcher
 	voteLostAt  time.Time
+	triedRepair time.Time
 	predecessor atomic.Int32 // the last leader other than this node, or none
 
 	recovered atomic.Int64                      // see Status.Recovered
@@ -115,6 +116,7 @@ func newController(o ControllerOptions) *Controller {
 	n := &Controller{Observer: newObserver(o.Options, o.Remote), options: o, changed: await.NewSignal()}
 	n.asVoter = voter.Options{NodeID: o.NodeID, Log: n.log, Joins: o.Joins, ElectionTicks: int(o.ElectionTimeout / tick),
 		Now: o.Clock, Logger: n.o.Logger}
+	n.hasPeers = func() bool { return o.Joins && !n.isOnlyVoter(n.currentParticipation().voters) }
 	n.fetcher = &fetcher{Observer: n.Observer, as: controllerIdentity{n}}
 	n.transport = rafttransport.New(rafttransport.Options{ClusterID: o.Remote.ClusterID, NodeID: o.NodeID,
 		Address: n.address(),
@@ -131,7 +133,7 @@ func newController(o ControllerOptions) *Controller {
 func (c *Controller) Start(own Requester, versions []protocol.Range) {
 	c.own, c.versions = own, versions
 	c.run(c.participate, c.publishAll, c.activateWhenLeader, c.snapshotWhenUrgent, c.keepRegistered, c.logChanges,
-		c.collectLeaderHints)
+		c.collectLeaderHints, c.scrub)
 }
 
 // Close stops the node and closes its log. A second call does nothing.

@@ -36,7 +36,8 @@ func (c *Controller) activateWhenLeader() error {
 		if err == nil {
 			continue
 		}
-		if c.leads(c.leadership.Get(), r.epoch) && !errors.Is(err, controller.ErrNotController) && !metalog.IsDiskFull(err) {
+		if c.leads(c.leadership.Get(), r.epoch) && !errors.Is(err, controller.ErrNotController) &&
+			!metalog.IsDiskFull(err) && !c.isRepairable(err) {
 			return err
 		}
 		c.o.Logger.Debug("could not become the active controller", "epoch", r.epoch, "error", err)

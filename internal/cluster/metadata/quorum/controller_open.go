@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"tidemark/internal/cluster/metadata/active"
@@ -38,7 +37,7 @@ func PreviewController(o ControllerOptions) (StoredState, error) {
 	n.end(ErrClosed)
 	n.transport.Close()
 	voters := n.currentParticipation().voters
-	alone := n.isOnlyVoter(voters) && !n.onlyFormattedAlone(voters)
+	alone := n.isOnlyVoter(voters) && !n.onlyFormattedAlone(voters) && n.log.PendingRepair() == nil
 	return StoredState{Image: n.TakeStoredImage(), Voters: voters, Alone: alone}, n.log.Abandon()
 }
 
@@ -71,10 +70,8 @@ func (c *Controller) open() error {
 	if err := active.CheckOutdated(c.o.FS, c.o.LogDir); err != nil {
 		return err
 	}
-	before, _, err := c.log.ReadState() // read first, because recovery may remove quorum-state
-	if err != nil {
-		return err
-	}
+	c.asVoter.Static = c.remote.voterIDs()
+	before := c.log.TrustedState(c.asVoter.Static) // read first, because recovery may remove quorum-state
 	replay, err := voter.Recover(c.asVoter, !c.options.Joins || c.isOnlyVoter(before.Voters))
 	if err != nil {
 		return err
@@ -97,13 +94,14 @@ func (c *Controller) open() error {
 	if hasVote {
 		c.participation.voterState = Voting
 	}
-	c.setLeadership(max(state.Epoch, c.log.LastEpoch()), metalog.None, false)
+	epoch, _ := voter.Promised(c.log, state.Epoch)
+	c.setLeadership(epoch, metalog.None, false)
 	return cmp.Or(err, checkKRaftVersion(whole.Voters()), controller.CheckFeatures(c.found))
 }
 
 // staticVoters returns the voter set that applies while the log contains none.
 func (c *Controller) staticVoters(state metalog.QuorumState, inLog metalog.Voters) ([]int32, error) {
-	configured, stored := slices.Sorted(maps.Keys(c.remote.Voters)), storedVoters(state, inLog)
+	configured, stored := c.remote.voterIDs(), storedVoters(state, inLog)
 	switch self := []int32{c.o.NodeID}; {
 	case len(c.log.VoterChanges()) > 0:
 		return configured, nil

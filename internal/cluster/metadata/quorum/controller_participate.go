@@ -18,6 +18,13 @@ const diskFullBackoff = time.Second
 // goroutine that changes the end of the log or quorum-state.
 func (c *Controller) participate() error {
 	for c.life.Err() == nil {
+		if c.needsRecovery() {
+			c.updateParticipation(func(p *participation) { p.hasVote, p.voterState = false, NoVote })
+			c.voteLostAt = c.o.Clock()
+			if err := c.fetcher.recoverLog(true); err != nil {
+				return err
+			}
+		}
 		source, err := c.voteOrWait()
 		if metalog.IsDiskFull(err) {
 			source, err = c.handleFullDisk(err)
@@ -25,7 +32,7 @@ func (c *Controller) participate() error {
 		if err == nil && source != "" {
 			err = c.fetchFrom(source)
 		}
-		if err != nil {
+		if err != nil && !c.isRepairable(err) {
 			return err
 		}
 	}
@@ -79,6 +86,9 @@ func (c *Controller) handleFullDisk(cause error) (source string, err error) {
 func (c *Controller) claimVote() (bool, error) {
 	if c.currentParticipation().hasVote {
 		c.voteLostAt = c.o.Clock() // if the right to vote turns out to be lost, only later responses count
+	}
+	if err := c.repairFromPeers(); err != nil {
+		return false, err
 	}
 	voters := voter.Voters(c.asVoter)
 	if c.updatePeers(voters); c.mustNotBootstrap(voters) {
@@ -166,7 +176,7 @@ func (c *Controller) fetchFrom(address string) error {
 		f.conn = nil
 		c.setLeadership(c.leadership.Get().epoch, metalog.None, false)
 	}()
-	for c.life.Err() == nil {
+	for c.life.Err() == nil && !c.needsRecovery() {
 		asked := f.epoch
 		done, err := c.fetchOnce()
 		switch rejected := errors.As(err, new(redirectError)) || errors.As(err, new(retriableError)); {

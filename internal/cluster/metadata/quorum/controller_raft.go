@@ -63,7 +63,7 @@ func (d *raftDriver) run() error {
 	// A ticker drops missed ticks, so a process that was paused does not time out its leader on resuming.
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
-	for d.source == "" {
+	for d.source == "" && !d.ctl.needsRecovery() {
 		if err := d.advance(); err != nil {
 			return err
 		}
@@ -228,13 +228,15 @@ func (c *Controller) Exchange(request *protocol.VoterRequest) protocol.VoterStat
 		default:
 		}
 	}
+	repair := c.serveRepair(request.Repair) // first, so that the status is not older than the records
 	r, self := c.leadership.Get(), c.self()
 	if c.leads(r, c.yielded.Load()) {
 		r.leader = metalog.None
 	}
 	status := protocol.VoterStatus{NodeID: self.ID, DirectoryID: self.DirectoryID, Incarnation: self.Incarnation,
-		Epoch: max(r.epoch, c.log.LastEpoch()), Leader: r.leader, EndOffset: self.EndOffset, HasVote: self.HasVote,
+		Leader: r.leader, Repair: repair, HasVote: self.HasVote,
 		LowOnSpace: self.LowOnSpace, FirstVoters: self.FirstVoters, FastFailover: c.options.FastFailover}
+	status.Epoch, status.EndOffset = voter.Promised(c.log, r.epoch)
 	for _, e := range self.Endpoints {
 		status.Endpoints = append(status.Endpoints, protocol.VoterEndpoint(e))
 	}

@@ -37,6 +37,8 @@ type Status struct {
 	VoterState VoterState `json:"Standing"`
 	Awaited    []int32    `json:"Awaited"` // in state NoVote, the voters that have not responded or that disagree
 
+	Repairing bool `json:"Repairing,omitempty"` // the log was corrupt, and is not complete yet
+
 	DuplicateIDs []active.DuplicateID `json:"Namesakes"` // set only on the active controller
 
 	Recoveries []controller.Recovery `json:"Recoveries,omitempty"` // see [active.Controller.Recoveries]
@@ -47,7 +49,7 @@ type Status struct {
 func (c *Controller) Status() Status {
 	r, p := c.leadership.Get(), c.currentParticipation()
 	s := Status{Epoch: r.epoch, Leader: r.leader, Voters: p.voters, Self: c.self(), Peers: c.peers(p),
-		VoterState: p.voterState, Awaited: p.awaited, Recovered: c.recovered.Load()}
+		VoterState: p.voterState, Awaited: p.awaited, Recovered: c.recovered.Load(), Repairing: c.log.PendingRepair() != nil}
 	if o := c.ActiveController(); o != nil {
 		s.Active, s.DuplicateIDs, s.Recoveries = true, o.DuplicateIDs(), o.Recoveries()
 	}

@@ -30,7 +30,8 @@ type Observer struct {
 	found  *metadata.Image // see TakeStoredImage
 	// reject returns an error if this node must not follow a quorum of these voters.
 	reject     func(voters []int32, source string) error
-	previewing bool // fetch anonymously, because this node may never join the cluster
+	hasPeers   func() bool // other nodes can replace a corrupt log
+	previewing bool        // fetch anonymously, because this node may never join the cluster
 
 	life    context.Context // canceled with ErrClosed, or with the error that stopped the observer
 	end     context.CancelCauseFunc
@@ -63,7 +64,8 @@ func newObserver(o Options, remote Remote) *Observer {
 	remote.RequestTimeout = cmp.Or(remote.RequestTimeout, 2*time.Second)
 	remote.RetryBackoff = cmp.Or(remote.RetryBackoff, 20*time.Millisecond)
 	ob := &Observer{o: o, remote: remote, log: metalog.NewReplica(o.Options),
-		progress: await.NewSignal(), reject: func([]int32, string) error { return nil }}
+		progress: await.NewSignal(), reject: func([]int32, string) error { return nil },
+		hasPeers: func() bool { return true }}
 	ob.life, ob.end = context.WithCancelCause(context.Background())
 	ob.image.Store(metadata.NewImage())
 	ob.applied.Set(-1)
@@ -112,7 +114,7 @@ func observe(options Options, remote Remote, previewing bool) (*Observer, error)
 	}
 	f := &fetcher{Observer: ob, epoch: max(state.Epoch, ob.log.LastEpoch()), highWatermark: -1}
 	f.as = &brokerIdentity{fetcher: f}
-	ob.run(f.run, ob.publishAll)
+	ob.run(f.run, ob.publishAll, ob.scrub)
 	return ob, nil
 }
 

@@ -35,6 +35,7 @@ type fetcher struct {
 	epoch         int32     // the newest leader epoch that a controller has reported
 	highWatermark int64     // from the last response; a controller responds at once when it has a higher one
 	triedDisk     time.Time // when the disk was last found full
+	recovered     time.Time // when corrupt files were last set aside
 }
 
 // identity abstracts the differences between how a broker and a controller fetch the log.

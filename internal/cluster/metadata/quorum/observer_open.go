@@ -3,8 +3,6 @@ package quorum
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/kafka/metadata"
@@ -13,25 +11,15 @@ import (
 
 // open loads the newest snapshot. Later records are not applied until a controller reports which of them are committed.
 func (ob *Observer) open() (metalog.QuorumState, error) {
-	if err := ob.reject(slices.Collect(maps.Keys(ob.remote.Voters)), "controller.quorum.voters"); err != nil {
+	if err := ob.reject(ob.remote.voterIDs(), "controller.quorum.voters"); err != nil {
 		return metalog.QuorumState{}, err
 	}
-	state, _, err := ob.log.ReadState()
-	if err != nil {
-		return state, err
-	}
+	state := ob.log.TrustedState(ob.remote.voterIDs())
 	if err := ob.reject(state.Voters, layout.QuorumStateFile); err != nil {
 		return state, fmt.Errorf("%w\nif the node has left the quorum since then, move %s out of the log directory", err,
 			ob.log.Dir())
 	}
-	replay, err := ob.log.Load()
-	if metalog.IsCorruption(err) {
-		ob.o.Logger.Warn("metadata log is corrupt: renaming its files and fetching it again", "dir", ob.log.Dir(),
-			"error", err)
-		if err = ob.log.Discard(); err == nil {
-			replay, err = ob.log.Load()
-		}
-	}
+	replay, err := ob.log.Recover(false, ob.remote.voterIDs())
 	if err != nil {
 		return state, err
 	}

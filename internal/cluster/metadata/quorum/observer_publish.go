@@ -47,7 +47,9 @@ func (ob *Observer) publishAll() (err error) {
 	for err == nil {
 		select {
 		case <-ob.progress:
-			err = ob.publishCommitted()
+			if err = ob.publishCommitted(); ob.isRepairable(err) {
+				err = nil
+			}
 		case <-ob.life.Done():
 			err = ob.life.Err()
 		}
@@ -75,12 +77,14 @@ func (ob *Observer) nextImage() (*metadata.Delta, error) {
 	if ob.replay.Next() == committed && !ob.reloaded {
 		return nil, nil
 	}
-	if err := ob.replay.Advance(ob.log.Log, committed); err != nil {
+	if err := ob.replay.Advance(ob.log.Log, committed); ob.isRepairable(err) {
+		return nil, err
+	} else if err != nil {
 		ob.failure = fmt.Errorf("%w: %w", ErrFailed, err)
 		return nil, fmt.Errorf("replay the metadata log %s: %w", ob.log.Dir(), ob.explainReplay(err))
 	}
 	d := ob.replay.Publish()
-	if !current {
+	if !current || d.Image().Offset() < ob.Image().Offset() { // a repaired log may still be catching up
 		return nil, nil
 	}
 	if d.Image().MetadataVersion() == 0 { // a new cluster commits its leader before its features

@@ -17,6 +17,9 @@ import (
 const (
 	maxBackoff      = time.Second      // maximum delay between attempts to reach the same controller
 	warningInterval = 10 * time.Second // minimum time between warnings that no controller responds
+	// storedEpochRounds is how often a starting broker tries all controllers before it ignores the epoch in
+	// quorum-state. That file has no checksum, and no controller would ever reach an epoch that a flipped bit has raised.
+	storedEpochRounds = 8
 )
 
 // retriableError marks an error that a retry or another controller may resolve. Any other fetch error stops the
@@ -44,6 +47,12 @@ func (f *fetcher) run() error {
 	f.connect(f.candidates()[0])
 	defer func() { f.conn.Close() }()
 	for f.life.Err() == nil {
+		if f.needsRecovery() {
+			if err := f.recoverLog(false); err != nil {
+				return err
+			}
+			f.as = &brokerIdentity{fetcher: f} // writes quorum-state again
+		}
 		err := f.fetchDespiteFullDisk()
 		hint, redirected := errors.AsType[redirectError](err)
 		switch {
@@ -75,6 +84,9 @@ func (f *fetcher) tryAnother(s *leaderSearch, cause error) {
 	}
 	candidates := f.candidates()
 	rounds := min(s.failures/len(candidates), 10)
+	if rounds >= storedEpochRounds && f.active.Get() == nil {
+		f.epoch = f.log.LastEpoch()
+	}
 	backoff := await.Backoff{Min: f.remote.RetryBackoff, Max: maxBackoff / time.Duration(len(candidates))}
 	await.Sleep(f.life, backoff.Delay(rounds+1))
 	s.failures, s.failed = s.failures+1, f.address

@@ -30,6 +30,10 @@ func (f *fetcher) fetchSnapshot(id metalog.SnapshotID) error {
 	if err != nil {
 		return err
 	}
+	return f.install(download)
+}
+
+func (f *fetcher) install(download *metalog.Download) error {
 	f.stateMu.Lock()
 	defer f.stateMu.Unlock()
 	replay, err := f.log.Install(download)

@@ -2,8 +2,8 @@
 // and polls each node's status, so that the controller knows which node is the leader, which nodes run Apache Kafka and
 // which have exited.
 //
-// All methods are safe for concurrent use, and only [Transport.Probe], [Transport.LeaderHint] and [Transport.Close]
-// wait for the network.
+// All methods are safe for concurrent use, and only [Transport.Probe], [Transport.RequestRepair],
+// [Transport.LeaderHint] and [Transport.Close] wait for the network.
 package rafttransport
 
 import (
@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/active"
 	"tidemark/internal/cluster/peer"
+	"tidemark/internal/kafka/protocol"
 )
 
 const none = -1
@@ -211,6 +212,21 @@ func (t *Transport) Probe(ctx context.Context, address string) (Contact, error) 
 	c := t.newClient(address)
 	defer c.conn.Close()
 	return c.ask(ctx, nil)
+}
+
+// RequestRepair sends a repair request on a dedicated connection. It returns nil if that fails, if the peer does not
+// support repairs, or if its status is no longer the given one.
+func (t *Transport) RequestRepair(ctx context.Context, to Contact, request []byte) []byte {
+	c := t.newClient(to.Address)
+	defer c.conn.Close()
+	resp, err := c.conn.Request(ctx, &protocol.VoterRequest{ClusterID: t.o.ClusterID, From: none, Repair: request})
+	if err != nil {
+		return nil
+	}
+	if reply := resp.(*protocol.VoterResponse); reply.Incarnation == to.Incarnation && reply.HasVote == to.HasVote {
+		return reply.Repair
+	}
+	return nil
 }
 
 // LeaderHint asks the controller at an address where its leader listens. It returns "" if there is no such response.

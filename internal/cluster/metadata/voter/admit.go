@@ -15,31 +15,37 @@ import (
 // quorum-state first. The file is recreated only when the controller has caught up with every epoch and record that it
 // could have acknowledged.
 
-// Recover loads the log. If records may have been lost, it first removes quorum-state and renames the corrupt files. A
-// sole controller has no other node to recover from, so corruption is an error. It may keep voting, unless its files
-// show that the quorum has more voters than its config.
+// Recover loads the log. If records may have been lost, it first removes quorum-state and renames the corrupt files;
+// see [Repair]. A sole controller has no other node to recover from, so corruption is an error. It may keep voting,
+// unless its files show that the quorum has more voters than its config.
 func Recover(o Options, alone bool) (*metalog.Replay, error) {
-	state, found, err := o.Log.ReadState()
+	hasSegments, err := o.Log.HasSegments() // checked before loading, which creates a segment
 	if err != nil {
 		return nil, err
 	}
-	hasSegments, err := o.Log.HasSegments()
-	if err == nil && found && !hasSegments && !alone { // checked before loading, which creates a segment
-		found, err = false, giveUpVote(o, errNoSegment)
+	if alone {
+		return recoverAlone(o, hasSegments)
 	}
+	if !hasSegments {
+		_, found, err := o.Log.ReadState()
+		if found {
+			err = giveUpVote(o, errNoSegment)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return o.Log.Recover(true, o.Static)
+}
+
+func recoverAlone(o Options, hasSegments bool) (*metalog.Replay, error) {
+	state, found, err := o.Log.ReadState()
 	if err != nil {
 		return nil, err
 	}
 	replay, err := load(o.Log)
 	switch {
-	case metalog.IsCorruption(err) && !alone:
-		o.logger().Warn("metadata log is corrupt: renaming its files; this controller does not vote until it has "+
-			"copied the log again", "error", err)
-		if err := o.Log.Discard(); err != nil {
-			return nil, err
-		}
-		return o.Log.Load()
-	case err != nil, !found, alone && len(listedVoters(o)) <= 1:
+	case err != nil, !found, len(listedVoters(o)) <= 1:
 	case !hasSegments:
 		err = giveUpVote(o, errNoSegment)
 	case state.Epoch < o.Log.LastEpoch():
@@ -82,18 +88,15 @@ func Admit(o Options, reports []PeerStatus) (admitted bool, missing []int32, err
 	if _, found, err := o.Log.ReadState(); found || err != nil {
 		return found, nil, err
 	}
-	voters := slices.Concat(Voters(o), listedVoters(o))
-	slices.Sort(voters)
-	voters = slices.Compact(voters)
-	others := lists.Without(voters, []int32{o.NodeID})
+	others := otherVoters(o)
 	missing = slices.DeleteFunc(slices.Clone(others), func(id int32) bool {
 		return slices.ContainsFunc(reports, func(r PeerStatus) bool { return r.ID == id })
 	})
-	if len(voters) == 0 || len(missing) > 0 {
+	if len(listedVoters(o)) == 0 || len(missing) > 0 {
 		return false, missing, nil
 	}
 	goal := furthest(reports, others)
-	if !hasReached(o.Log, goal) || !goal.Leads && !needsNoLeader(o, len(others)) {
+	if !hasReached(o.Log, goal) || !goal.Leads && (!needsNoLeader(o, len(others)) || o.Log.PendingRepair() != nil) {
 		return false, nil, nil
 	}
 	// A log with a record of an epoch is newer than that of every candidate in that epoch, so no vote has to be recorded.
@@ -101,11 +104,24 @@ func Admit(o Options, reports []PeerStatus) (admitted bool, missing []int32, err
 	if goal.Leads && goal.Epoch == b.epoch && goal.ID != o.NodeID {
 		b = b.withLeader(goal.ID)
 	}
-	if err := o.Log.Sync(); err != nil {
-		return false, nil, err
-	}
-	err = o.Log.WriteState(b.state(o))
+	err = grantVote(o, b)
 	return err == nil, nil, err
+}
+
+func otherVoters(o Options) []int32 {
+	voters := slices.Concat(Voters(o), listedVoters(o))
+	slices.Sort(voters)
+	return lists.Without(slices.Compact(voters), []int32{o.NodeID})
+}
+
+func grantVote(o Options, b ballot) error {
+	if err := o.Log.Sync(); err != nil {
+		return err
+	}
+	if err := o.Log.WriteState(b.state(o)); err != nil {
+		return err
+	}
+	return o.Log.EndRepair()
 }
 
 // furthest returns the report of the leader of the latest epoch, or else that of the longest log in that epoch. A

@@ -140,7 +140,11 @@ func TestRecover(t *testing.T) {
 		end          int64
 		refusedAlone bool
 	}{
-		{"a bad last batch", flip(func(size int) int { return size - 1 }), true, 2, false},
+		{"a torn last batch", func(files vfs.FS) error {
+			content, err := vfs.ReadFile(files, segment)
+			return errors.Join(err, vfs.WriteFileAtomic(files, segment, content[:len(content)-1]))
+		}, true, 2, false},
+		{"a bad last batch", flip(func(size int) int { return size - 1 }), false, 2, false},
 		{"a bad batch inside", flip(func(int) int { return 70 }), false, 0, true},
 		{"no segment", func(files vfs.FS) error { return files.Remove(segment) }, false, 0, false},
 		{"a state older than the log", state(`{"leaderEpoch":1,"data_version":1}`), false, 4, false},
@@ -157,7 +161,7 @@ func TestRecover(t *testing.T) {
 			if metalog.IsCorruption(err) != c.refusedAlone {
 				t.Errorf("%s, alone: %v", c.name, err)
 			}
-			want := c.vote || len(static) == 1 && c.name != "a malformed state"
+			want := c.vote || c.name == "a bad last batch" || len(static) == 1 && c.name != "a malformed state"
 			if _, vote, _ := alone.Log.ReadState(); err == nil && vote != want {
 				t.Errorf("%s, alone by its settings, with the voters %v: vote %t", c.name, static, vote)
 			}

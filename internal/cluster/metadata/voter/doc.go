@@ -17,7 +17,7 @@
 // network and reach the disk.
 //
 // A controller may vote ("has a vote") only while it has a quorum-state file. [Recover] and [Voter.Receive] remove that
-// file when records may have been lost, and only [Admit] creates it.
+// file when records may have been lost, and only [Admit] and [Repair] create it.
 //
 // An old copy of the directory is detected only if a leader remembers more of that voter's log than the copy has. The
 // library applies a voter change when it is committed, and Kafka when it is appended, so the voters must not change

@@ -27,8 +27,8 @@ var plantedBugs = []plantedBug{
 		"return blankBallot(s.Epoch).withVote(",
 		"if PLANTED { s.Voted = metalog.None }; return blankBallot(s.Epoch).withVote("},
 	{"a vote from an empty disk", "admit.go",
-		"voters := slices.Concat(", "if PLANTED { return true, nil, o.Log.WriteState(blankBallot(0).state(o)) }\n" +
-			"voters := slices.Concat("},
+		"others := otherVoters(", "if PLANTED { return true, nil, o.Log.WriteState(blankBallot(0).state(o)) }\n" +
+			"others := otherVoters("},
 	{"a vote before the log has caught up", "admit.go",
 		"return cmp.Or(cmp.Compare(", "return PLANTED || cmp.Or(cmp.Compare("},
 	{"a confirmation without a majority", "voter.go",

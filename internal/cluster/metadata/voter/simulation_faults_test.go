@@ -51,7 +51,7 @@ var faultKinds = []func(*testQuorum, *node){
 	(*testQuorum).isolate, (*testQuorum).cutOneWay, (*testQuorum).reconnect, (*testQuorum).reconnect,
 	(*testQuorum).freeze, (*testQuorum).lightFuse,
 	(*testQuorum).cutPower, (*testQuorum).cutAllPower, (*testQuorum).fillDisk,
-	(*testQuorum).wipe, (*testQuorum).damage, (*testQuorum).takeBackup,
+	(*testQuorum).wipe, (*testQuorum).damage, (*testQuorum).takeBackup, (*testQuorum).corrupt,
 	(*testQuorum).handOver, (*testQuorum).rush, (*testQuorum).meetJava,
 }
 

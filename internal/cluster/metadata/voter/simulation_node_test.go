@@ -331,6 +331,9 @@ func (n *node) seekVote() error {
 	if _, found, err := n.log.ReadState(); found || err != nil {
 		return err
 	}
+	if err := n.repair(); err != nil {
+		return err
+	}
 	for _, other := range n.w.nodes {
 		if _, known := n.reports[other.id]; (!known || n.w.chance(0.5)) && n.w.talks(n, other) {
 			n.reports[other.id] = other.report()
@@ -351,7 +354,8 @@ func (n *node) seekVote() error {
 func (n *node) report() PeerStatus {
 	state, _, err := n.log.ReadState()
 	n.w.must(err)
-	return PeerStatus{ID: n.id, Epoch: max(state.Epoch, n.log.LastEpoch()), Leads: n.leads(), EndOffset: n.log.EndOffset()}
+	epoch, end := Promised(n.log, state.Epoch)
+	return PeerStatus{ID: n.id, Epoch: epoch, Leads: n.leads(), EndOffset: end}
 }
 
 // propose offers a batch whose first record says where it belongs. Like an active controller, it stays near the high

@@ -44,7 +44,8 @@ func TestSimulation(t *testing.T) {
 func TestSimulationMeetsEverything(t *testing.T) {
 	wanted := []string{"leader", "confirmation", "power cut", "kill", "truncation", "divergence", "snapshot installed",
 		"behind", "admitted", "wiped", "damaged", "old copy", "memory", "back on disk", "voter added", "voter removed",
-		"leader removed", "hand-over", "large batch", "minority down", "states removed"}
+		"leader removed", "hand-over", "large batch", "minority down", "states removed", "corrupt at startup",
+		"corrupt while running", "repaired"}
 	events := map[string]int{}
 	for seed := uint64(1); len(wanted) > 0; seed++ {
 		if seed > 500 {

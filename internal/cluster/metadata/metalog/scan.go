@@ -1,0 +1,132 @@
+package metalog
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"syscall"
+
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+const (
+	sectorBytes = 512
+
+	// Positions in a batch header.
+	lengthAt, epochAt, magicAt = 8, 12, 16
+)
+
+// badRange is a part of a segment that holds no intact batch.
+type badRange struct {
+	pos, size int64
+	data      []byte // its first maxBatchBytes
+}
+
+// scanFile passes each part of a segment to one of two callbacks. It judges batches only by their checksums, and
+// continues after corrupt and unreadable bytes.
+func scanFile(fsys vfs.FS, name string, intact func(record.Header, []byte) error, bad func(badRange)) error {
+	f, err := fsys.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	r := bufio.NewReaderSize(io.NewSectionReader(sectorReader{f}, 0, info.Size()), int(min(info.Size(), 2*maxBatchBytes)))
+	var skipped badRange
+	for pos := int64(0); pos < info.Size(); {
+		batch, err := peekBatch(r, min(info.Size()-pos, maxBatchBytes))
+		if err != nil {
+			return err
+		}
+		if batch == nil {
+			b, err := r.ReadByte()
+			if err != nil {
+				return err
+			}
+			if skipped.size++; skipped.size <= maxBatchBytes {
+				skipped.data = append(skipped.data, b)
+			}
+			pos++
+			continue
+		}
+		if skipped.size > 0 {
+			bad(skipped)
+		}
+		if err := intact(batch.Header(), batch); err != nil {
+			return err
+		}
+		_, _ = r.Discard(len(batch)) // these bytes are buffered
+		pos += int64(len(batch))
+		skipped = badRange{pos: pos}
+	}
+	if skipped.size > 0 {
+		bad(skipped)
+	}
+	return nil
+}
+
+// peekBatch returns nil unless an intact batch of at most limit bytes comes next.
+func peekBatch(r *bufio.Reader, limit int64) (record.Batch, error) {
+	if limit < record.HeaderSize {
+		return nil, nil
+	}
+	header, err := r.Peek(record.HeaderSize)
+	if err != nil || header[magicAt] != 2 || claimedSize(header) > limit {
+		return nil, err
+	}
+	batch, err := r.Peek(int(claimedSize(header)))
+	if err != nil || !record.ValidCRC(batch) {
+		return nil, err
+	}
+	return batch, nil
+}
+
+func claimedSize(header []byte) int64 {
+	return epochAt + int64(binary.BigEndian.Uint32(header[lengthAt:]))
+}
+
+// sectorReader returns filler bytes for unreadable sectors. They are not zeros, which would look like a torn write.
+type sectorReader struct{ file io.ReaderAt }
+
+func (r sectorReader) ReadAt(p []byte, pos int64) (n int, err error) {
+	if n, err = r.file.ReadAt(p, pos); !errors.Is(err, syscall.EIO) {
+		return n, err
+	}
+	for n = 0; n < len(p); {
+		at := pos + int64(n)
+		sector := p[n:min(len(p), n+int(sectorBytes-at%sectorBytes))]
+		if read, err := r.file.ReadAt(sector, at); errors.Is(err, syscall.EIO) {
+			copy(sector, bytes.Repeat([]byte{0xff}, len(sector)))
+		} else if read < len(sector) {
+			return n + read, err
+		}
+		n += len(sector)
+	}
+	return n, nil
+}
+
+// isTorn reports whether the range looks like an interrupted write of the batch at an offset: it ends early, or one of
+// its sectors was never written. Such a batch was not acknowledged.
+func (b badRange) isTorn(offset int64) bool {
+	const minZeros = 32 // an intact batch can begin or end with fewer
+	if b.size < record.HeaderSize {
+		return true
+	}
+	for rest, n := b.data, int(sectorBytes-b.pos%sectorBytes); len(rest) > 0; rest, n = rest[n:], sectorBytes {
+		if n = min(n, len(rest)); n >= minZeros && bytes.Count(rest[:n], []byte{0}) == n {
+			return true
+		}
+	}
+	if claimedSize(b.data) <= b.size || record.Batch(b.data).BaseOffset() != offset || b.data[magicAt] != 2 {
+		return false
+	}
+	resized := bytes.Clone(b.data)
+	binary.BigEndian.PutUint32(resized[lengthAt:], uint32(len(resized)-epochAt))
+	return !record.ValidCRC(resized) // otherwise only the length field is wrong
+}

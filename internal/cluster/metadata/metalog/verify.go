@@ -1,0 +1,123 @@
+package metalog
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// ErrCorrupt means that this node's files are corrupt or unreadable, and need [Replica.Recover].
+var ErrCorrupt = errors.New("the metadata log is corrupt")
+
+// ReadError returns the first corruption that a read has found since the log was loaded, or nil. It never blocks.
+func (r *Replica) ReadError() error {
+	if err := r.readErr.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+func (r *Replica) noteReadError(err error) error {
+	if !IsCorruption(err) {
+		return err
+	}
+	noted := fmt.Errorf("%w: %w", ErrCorrupt, err)
+	r.readErr.CompareAndSwap(nil, &noted)
+	return noted
+}
+
+// verifyRead runs a read from an offset, and checks the checksums, offsets and epochs of its batches.
+func (r *Replica) verifyRead(offset int64, read func() ([]byte, error)) error {
+	rewrites, loaded := r.rewrites.Load(), r.loaded.Load()
+	batches, err := read()
+	if !loaded {
+		return err
+	}
+	o, next := r.outline.Load(), offset
+	if err == nil {
+		err = EachBatch(batches, func(h record.Header, _ []byte) error {
+			fits := h.BaseOffset == next || next == offset && h.BaseOffset < offset && offset <= h.LastOffset
+			if !fits || h.LeaderEpoch != o.epochAt(next) {
+				return &record.CorruptError{File: r.dir, Offset: next, Reason: "a batch has the wrong offset or leader epoch"}
+			}
+			next = h.NextOffset()
+			return nil
+		})
+	}
+	if rewrites%2 == 1 || rewrites != r.rewrites.Load() || offset < r.Start().EndOffset || offset >= o.last.EndOffset {
+		return err // the records were removed during the read
+	}
+	return r.noteReadError(err)
+}
+
+// beginRewrite marks a change that can make a concurrent read fail or return other records.
+func (r *Replica) beginRewrite() (end func()) {
+	r.rewrites.Add(1)
+	return func() { r.rewrites.Add(1) }
+}
+
+// verifySnapshot checks the checksums of a snapshot, and returns its size.
+func (r *Replica) verifySnapshot(id SnapshotID) (size int64, err error) {
+	files := storedReader{fs: r.fs()}
+	err = files.batches(r.snapshotFile(id), false, func(_ record.Header, batch []byte) error {
+		size += int64(len(batch))
+		return nil
+	})
+	return size, r.noteReadError(err)
+}
+
+// Scrub reads the snapshots and the committed records, and returns their size. [Replica.ReadError] reports what it has
+// found. Other errors, such as a file that retention has just removed, are ignored.
+func (r *Replica) Scrub(ctx context.Context) (size int64) {
+	for _, id := range r.Snapshots() {
+		if ctx.Err() == nil {
+			n, _ := r.verifySnapshot(id)
+			size += n
+		}
+	}
+	_ = r.read(r.Start().EndOffset, r.Committed(), func(_ record.Header, batch []byte) error {
+		size += int64(len(batch))
+		return ctx.Err()
+	})
+	return size
+}
+
+// ReadState is like [Log.ReadState], but it restores a file that has become corrupt since this process wrote it.
+func (r *Replica) ReadState() (QuorumState, bool, error) {
+	if err := r.restoreState(); err != nil {
+		return QuorumState{}, false, err
+	}
+	return r.Log.ReadState()
+}
+
+// WriteState replaces quorum-state, durably.
+func (r *Replica) WriteState(s QuorumState) error {
+	r.state.Store(nil)
+	err := r.Log.WriteState(s)
+	if err == nil {
+		r.state.Store(&s)
+	}
+	return err
+}
+
+func (r *Replica) restoreState() error {
+	written := r.state.Load()
+	if written == nil {
+		return nil
+	}
+	switch text, err := vfs.ReadFile(r.fs(), r.stateFile()); {
+	case errors.Is(err, fs.ErrNotExist), err == nil && bytes.Equal(text, written.encode()):
+		return nil
+	case err != nil && !isUnreadable(err):
+		return err
+	}
+	if err := r.setAside(r.stateFile(), errors.New("it no longer holds what was written")); err != nil {
+		return err
+	}
+	return r.WriteState(*written)
+}

@@ -1,0 +1,158 @@
+package voter
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"tidemark/internal/cluster/metadata/metalog"
+	"tidemark/record"
+	"tidemark/test/harness/must"
+	"tidemark/vfs"
+)
+
+const firstSegment = folder + "/00000000000000000000.log"
+
+func (n *node) repair() error {
+	if n.log.PendingRepair() == nil {
+		return nil
+	}
+	var sources []RepairSource
+	for _, other := range n.w.nodes {
+		if !n.w.talks(n, other) {
+			continue
+		}
+		request := func(q metalog.RepairRequest) (metalog.RepairResponse, error) {
+			if p, err := other.log.ServeRepair(q); err == nil && n.w.talks(n, other) {
+				return p, nil
+			}
+			return metalog.RepairResponse{}, ErrNoResponse
+		}
+		sources = append(sources, RepairSource{other.report(), other.hasVote, request})
+	}
+	n.answer = nil // it may no longer continue the log
+	err := Repair(n.options(n.log), sources, func(d *metalog.Download) error {
+		replay, err := n.log.Install(d)
+		if err == nil {
+			n.replay = replay
+		}
+		return err
+	})
+	if err == nil && n.log.PendingRepair() == nil {
+		n.w.note(n, "repaired")
+	} else if err == nil {
+		n.answer = n.fetch()
+	}
+	return err
+}
+
+// corrupt flips a bit or makes a byte unreadable, in a segment or a snapshot. Half of the faults hit the header fields
+// that no checksum covers.
+func (w *testQuorum) corrupt(n *node) {
+	if n.voter == nil || !n.hasVote || n.disk.fullUntil > w.now || !w.mayLose(n) {
+		return
+	}
+	type place struct {
+		file      string
+		pos, size int
+	}
+	var batches []place
+	files := n.disk.files
+	for _, e := range must.Value(files.ReadDir(folder)) {
+		name, pos := filepath.Join(folder, e.Name()), 0
+		if ext := filepath.Ext(name); strings.HasPrefix(e.Name(), "0") && (ext == ".log" || ext == ".checkpoint") {
+			content, _ := vfs.ReadFile(files, name) // an old snapshot may be corrupt already
+			_ = metalog.EachBatch(content, func(_ record.Header, batch []byte) error {
+				batches, pos = append(batches, place{name, pos, len(batch)}), pos+len(batch)
+				return nil
+			})
+		}
+	}
+	if len(batches) == 0 {
+		return
+	}
+	b := batches[min(w.rng.IntN(len(batches)*3/2), len(batches)-1)]
+	if pos := int64(b.pos + w.rng.IntN([]int{17, b.size}[w.rng.IntN(2)])); w.chance(0.2) {
+		w.must(files.FailReads(b.file, pos, 1))
+	} else {
+		w.must(files.FlipBit(b.file, pos, w.rng.IntN(8)))
+	}
+	n.hasVote = false
+	if n.log.Scrub(w.t.Context()); n.log.ReadError() == nil || w.chance(0.5) {
+		w.note(n, "corrupt at startup")
+		n.stop(files, w.rng.IntN(electionTicks))
+		return
+	}
+	w.note(n, "corrupt while running")
+	n.process = process{log: n.log, reports: map[int32]PeerStatus{}}
+	n.act(func() (err error) {
+		n.replay, err = n.log.Recover(true, nil)
+		return err
+	})
+}
+
+// Node 0 is corrupt, node 1 has a new disk, and there is no leader.
+func TestCorruptionBesideANewDisk(t *testing.T) {
+	for _, c := range []struct {
+		name, file       string
+		batches, lagging int // the batches after the leader change that node 2 has and lacks
+	}{
+		{"leader change", firstSegment, 0, 0},
+		{"data", firstSegment, 1, 0},
+		{"lagging peer", firstSegment, 1, 2},
+		{"vote", stateFile, 1, 1},
+	} {
+		for pos, size := int64(-1), int64(1); pos < size; pos++ {
+			t.Run(fmt.Sprint(c.name, " ", pos), func(t *testing.T) {
+				w := quietQuorum(t, 3, 3)
+				a, b, intact := w.nodes[0], w.nodes[1], w.nodes[2]
+				for range c.batches {
+					a.propose(2)
+					w.flush()
+				}
+				size = must.Value(a.disk.files.Stat(c.file)).Size()
+				intact.stop(intact.disk.files, 0)
+				for range c.lagging {
+					a.propose(2)
+					w.flush()
+				}
+				a.stop(a.disk.files, 0)
+				b.stop(emptyFiles(), 0)
+				a.hasVote, b.hasVote = false, false
+				if pos >= 0 {
+					check(t, a.disk.files.FlipBit(c.file, pos, int(pos%3)))
+				} else if c.lagging == 0 || c.file == stateFile {
+					check(t, a.disk.files.FailReads(c.file, size-1, 1))
+				}
+				w.settle()
+			})
+		}
+	}
+}
+
+// Only nodes 0 and 1 have the last batch. If node 0 simply truncated it, node 2 could win an election and erase it.
+func TestCorruptLastBatchDecidesNoElection(t *testing.T) {
+	for _, field := range []int64{7, 10, 15, 16, 26, 70} {
+		w := quietQuorum(t, 3, 3)
+		a, b, c := w.nodes[0], w.nodes[1], w.nodes[2]
+		c.stop(c.disk.files, 0)
+		pos := must.Value(a.disk.files.Stat(firstSegment)).Size()
+		a.propose(3)
+		w.flush()
+		b.stop(b.disk.files, recoveryTicks)
+		check(t, a.disk.files.FlipBit(firstSegment, pos+field, 1))
+		a.hasVote = false
+		for range 2 { // the repair must survive a power loss
+			a.stop(a.disk.files.CrashClone(w.rng, 0), 0)
+			for range 10 * electionTicks {
+				w.tick()
+			}
+		}
+		if w.latestEpoch != 1 || a.hasVote {
+			t.Fatalf("byte %d: epoch %d has had a leader; %s", field, w.latestEpoch, a)
+		}
+		w.heal()
+		w.settle()
+	}
+}
