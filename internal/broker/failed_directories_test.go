@@ -118,7 +118,7 @@ func TestIdleNodeOfAClusterStopsWithoutItsMetadataDirectory(t *testing.T) {
 		for _, props := range []map[string]string{member, separate, controllerOnly} {
 			props["log.dirs"] = "/data"
 			home := cmp.Or(props["metadata.log.dir"], "/data")
-			fsys, disk := laterBroken(home+"/"+checkpoint.HighWatermarkFile+".", faultfs.Open, syscall.EACCES)
+			fsys, disk := laterBroken(home+"/tidemark.probe.", faultfs.Open, syscall.EACCES)
 			b := must(tryStart(t, Options{FS: fsys, Properties: props}))
 			time.Sleep(3 * b.config().ReplicaHighWatermarkCheckpointInterval) // past the first checkpoint
 			disk.well.Store(false)
