@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 
+	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/summary"
@@ -207,7 +208,8 @@ func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
 	return nil
 }
 
-// index adds every batch of a write to the indexes.
+// index adds every batch of a write to the indexes. If they fill up during a follower's write, lookups scan the
+// remaining batches, and the next write rolls the segment.
 func (l *Log) index(w *pendingWrite, pos int64) error {
 	batches := make([]segment.Batch, 0, 4) // stays on the stack for a small write
 	for rest := w.bytes; len(rest) > 0; {
@@ -223,5 +225,8 @@ func (l *Log) index(w *pendingWrite, pos int64) error {
 		pos += int64(h.SizeBytes)
 		rest = more
 	}
-	return w.segment.Index(batches...)
+	if err := w.segment.Index(batches...); !errors.Is(err, index.ErrFull) {
+		return err
+	}
+	return nil
 }

@@ -18,13 +18,6 @@ func TestCatchUpAndRecoveryWriteEachIndexOnce(t *testing.T) {
 		}
 		return nil
 	}))
-	var batches []byte
-	for offset := range int64(100) {
-		w.acked = append(w.acked, row{offset: offset, ts: w.nowMs + offset})
-		batch := record.Batch(newBatch(record.None, -1, 0, w.acked[offset:]))
-		batch.SetBaseOffset(offset)
-		batches = append(batches, batch...)
-	}
 	check := func(step string, err error) {
 		must.Succeed(t, err)
 		if must.Succeed(t, w.check()); writes != 2 {
@@ -33,7 +26,41 @@ func TestCatchUpAndRecoveryWriteEachIndexOnce(t *testing.T) {
 		writes = 0
 	}
 	must.Succeed(t, w.open())
-	check("catch-up", w.log.Replicate(batches, 0, 0))
+	check("catch-up", w.log.Replicate(w.nextFetch(100, 1), 0, 0))
 	w.kill()
 	check("recovery", w.open())
+}
+
+// nextFetch adds batches of one record to the model, and returns them as a leader would.
+func (w *testLog) nextFetch(count int, stepMs int64) (batches []byte) {
+	for range count {
+		offset := int64(len(w.acked))
+		w.acked = append(w.acked, row{offset: offset, ts: w.nowMs + offset*stepMs})
+		batch := record.Batch(newBatch(record.None, -1, 0, w.acked[offset:]))
+		batch.SetBaseOffset(offset)
+		batches = append(batches, batch...)
+	}
+	return batches
+}
+
+func TestIndexFillsUpWithinOneFetch(t *testing.T) {
+	for stepMs := range int64(2) { // with equal timestamps, only the offset index fills up
+		w := newTestLog(smallConfig())
+		w.cfg.SegmentBytes, w.cfg.IndexIntervalBytes = 1<<20, 1
+		must.Succeed(t, w.open())
+		for i := range int64(3) {
+			must.Succeed(t, w.log.Replicate(w.nextFetch(50, stepMs), 0, 0))
+			must.Succeed(t, w.check())
+			if got := w.log.ActiveBaseOffset(); got != 50*i {
+				t.Errorf("fetch %d went to segment %d", i, got)
+			}
+			if i == 0 {
+				must.Succeed(t, w.close())
+			} else {
+				w.kill()
+			}
+			must.Succeed(t, w.open())
+			must.Succeed(t, w.check())
+		}
+	}
 }
