@@ -163,6 +163,17 @@ func TestUncleanRecovery(t *testing.T) {
 			o.awaitLeader(1)
 			o.wantRecords(100)
 		},
+		"the last leader returns from a volume snapshot": func(t *testing.T, c *cluster.Cluster) {
+			o := newOutage(t, c, "flush.messages", "1")
+			o.write(20)
+			restore := c.Broker(3).BackUp(t, c.Broker(3).Dir())
+			o.write(80)
+			o.killAll()
+			restore()
+			o.startWithout(1)
+			o.awaitLeader(2)
+			o.wantRecords(100)
+		},
 		"only copies of an earlier run respond": func(t *testing.T, c *cluster.Cluster) {
 			o := newOutage(t, c, "flush.messages", "1")
 			o.write(20)

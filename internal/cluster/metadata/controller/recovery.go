@@ -63,7 +63,7 @@ func (c RecoverPartitions) decide(d *decider) (any, error) {
 	var all []Recovery
 	for t := range d.Image.Topics() {
 		for id, p := range t.Partitions() {
-			if !leaderless(p) || !d.comparesLogs(p) {
+			if !needsRecovery(d.Image, p) {
 				continue
 			}
 			change := partitionChange{d: d, topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR}
@@ -86,7 +86,7 @@ func LogsToCompare(image *metadata.Image) map[int32][]kafka.TopicIDPartition {
 	wanted := map[int32][]kafka.TopicIDPartition{}
 	for t := range image.Topics() {
 		for id, p := range t.Partitions() {
-			if !leaderless(p) || !hasLogsToCompare(image, p) {
+			if !needsRecovery(image, p) {
 				continue
 			}
 			for _, replica := range p.Replicas {
@@ -101,11 +101,19 @@ func LogsToCompare(image *metadata.Image) map[int32][]kafka.TopicIDPartition {
 
 // comparesLogs reports whether unclean recovery applies to a partition. Otherwise Kafka's rules do.
 func (d *decider) comparesLogs(p *metadata.Partition) bool {
-	return len(d.Voters) > 0 && hasLogsToCompare(d.Image, p)
+	return len(d.Voters) > 0 && len(awaitedReplicas(d.Image, p)) > 1 && !hasKafkaReplica(d.Image, p)
 }
 
-func hasLogsToCompare(image *metadata.Image, p *metadata.Partition) bool {
-	return len(awaitedReplicas(image, p)) > 1 && !slices.ContainsFunc(p.Replicas, func(id int32) bool {
+// needsRecovery also covers a partition with one awaited replica if the others were unregistered, because it may have
+// been waiting for them.
+func needsRecovery(image *metadata.Image, p *metadata.Partition) bool {
+	unregistered := func(id int32) bool { return image.Broker(id) == nil }
+	return leaderless(p) && !hasKafkaReplica(image, p) &&
+		(len(awaitedReplicas(image, p)) > 1 || slices.ContainsFunc(p.Replicas, unregistered))
+}
+
+func hasKafkaReplica(image *metadata.Image, p *metadata.Partition) bool {
+	return slices.ContainsFunc(p.Replicas, func(id int32) bool {
 		b := image.Broker(id)
 		return b != nil && !b.IsTidemark()
 	})
@@ -146,6 +154,8 @@ func (c *partitionChange) recoveryInput(brokers map[int32]BrokerLogs) recoveryIn
 		if reported != nil {
 			log := *reported
 			log.Broker, log.Incomplete = id, log.Incomplete || !c.accepts(id)
+			// No checksum covers the leader epoch of a batch, so ignore one that the partition has never had.
+			log.Epochs = slices.DeleteFunc(slices.Clone(log.Epochs), func(e EpochStart) bool { return e.Epoch > p.LeaderEpoch })
 			in.logs = append(in.logs, log)
 		}
 	}

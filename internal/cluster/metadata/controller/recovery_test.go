@@ -98,6 +98,13 @@ func TestRecoverPartitions(t *testing.T) {
 			k.setMinISR("2")
 			k.do(k.reportLogs())
 		}, metadata.NoLeader},
+		"the shorter log has a corrupt leader epoch": {func(k *cluster) {
+			logs := k.reportLogs()
+			for _, l := range logs.Brokers[1].Logs {
+				l.Epochs, l.HighWatermark = []EpochStart{{1 << 20, 0}}, l.EndOffset
+			}
+			k.do(logs)
+		}, 2},
 		"restart after the report": {func(k *cluster) {
 			logs := k.reportLogs()
 			k.addBroker(2)
@@ -124,4 +131,25 @@ func TestRecoverPartitions(t *testing.T) {
 			t.Errorf("%s: got %+v, want leader %d", name, p, c.leader)
 		}
 	}
+}
+
+func TestUnregisteringTheOtherReplicaEndsTheWait(t *testing.T) {
+	k := newCluster(t)
+	k.voters, k.tidemark = []int32{1}, true
+	k.addBroker(1)
+	k.addBroker(2)
+	k.create(NewTopic{Name: "a", Partitions: -1, ReplicationFactor: -1,
+		Assignments: []Assignment{{Partition: 0, Brokers: []int32{1, 2}}}})
+	wantLeader := func(leader int32) {
+		t.Helper()
+		k.do(k.reportLogs())
+		if p := k.image.Topic("a").Partition(0); p.Leader != leader {
+			t.Fatalf("got %+v, want leader %d", p, leader)
+		}
+	}
+	k.do(FenceBroker{2, k.image.Broker(2).Epoch})
+	k.addBroker(1)
+	wantLeader(metadata.NoLeader)
+	k.do(UnregisterBroker{BrokerID: 2})
+	wantLeader(1)
 }
