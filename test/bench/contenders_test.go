@@ -4,7 +4,6 @@ package bench
 
 import (
 	"net"
-	"os/exec"
 	"strconv"
 	"testing"
 
@@ -17,8 +16,6 @@ type contender struct {
 	name string
 	// start starts a server over dir on a port of the loopback interface and returns at once.
 	start func(b *testing.B, dir string, port int) *proc.Process
-	// offsets is the command line of kafka-get-offsets for a topic, in a process of its own.
-	offsets func(addr, topic string) *exec.Cmd
 }
 
 // contenders are Kafka and Tidemark, in the order of their turns, with the same settings beside their defaults.
@@ -31,8 +28,6 @@ func contenders(b *testing.B, settings map[string]string) []contender {
 func kafkaWith(k *oracle.Kafka, settings map[string]string) contender {
 	return contender{"Kafka", func(b *testing.B, dir string, port int) *proc.Process {
 		return k.Plain(b, dir, port, settings)
-	}, func(addr, topic string) *exec.Cmd {
-		return k.PlainTool("org.apache.kafka.tools.GetOffsetShell", "--bootstrap-server", addr, "--topic", topic)
 	}}
 }
 
@@ -45,8 +40,6 @@ func tidemarkAt(name, tidemark string, settings map[string]string) contender {
 			args = append(args, "--set", key+"="+value)
 		}
 		return proc.Start(b, "tidemark", tidemark, args...)
-	}, func(addr, topic string) *exec.Cmd {
-		return exec.Command(tidemark, "kafka-get-offsets", "--bootstrap-server", addr, "--topic", topic)
 	}}
 }
 

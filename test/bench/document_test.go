@@ -12,14 +12,15 @@ import (
 
 // Files that a run writes, relative to the top of the repository.
 const (
-	pageFile    = "doc/reference/benchmarks.md"
-	figuresFile = "test/bench/bench.json"
+	pageFile     = "doc/reference/benchmarks.md"
+	figuresFile  = "test/bench/bench.json"
+	headlineFile = "test/bench/headline.json"
 )
 
 // pageOf maps each generated block to the page that contains it.
 var pageOf = map[string]string{
 	"headline":        pageFile,
-	"latency":         pageFile,
+	"performance":     "README.md",
 	"growth":          pageFile,
 	"lookups":         "doc/reference/benchmarks-lookups.md",
 	"scans":           "doc/reference/benchmarks-features.md",
@@ -32,34 +33,20 @@ var pageOf = map[string]string{
 	"remote-memory":   "doc/reference/benchmarks-tiered-storage.md",
 }
 
-// document holds the rounds of the cases and curves. bench.json is its JSON.
+// document holds the rounds of a run: of the curves in bench.json, and of the workloads in headline.json.
 type document struct {
-	Date    string   `json:"date"`    // when the run began, UTC
-	Command string   `json:"command"` // that which began it
-	Machine machine  `json:"machine"`
-	Cases   []result `json:"cases"`
-	Growth  []growth `json:"growth"`
-}
-
-// result is one case.
-type result struct {
-	Name                string  `json:"name"`
-	Group               string  `json:"group"`          // cases of a group were measured with the same running brokers
-	Unit                string  `json:"unit,omitempty"` // what an operation is
-	Date                string  `json:"date"`           // when it began, UTC
-	Core                *int    `json:"core,omitempty"` // that the broker was bound to
-	KafkaWarmSeconds    float64 `json:"kafkaWarmSeconds"`
-	TidemarkWarmSeconds float64 `json:"tidemarkWarmSeconds"`
-	Seconds             float64 `json:"seconds"` // counted in each round
-	Failure             string  `json:"failure,omitempty"`
-	Rounds              []round `json:"rounds"`
+	Date      string             `json:"date"`    // when the run began, UTC
+	Command   string             `json:"command"` // that which began it
+	Machine   machine            `json:"machine"`
+	Workloads map[string][]round `json:"workloads,omitempty"`
+	Growth    []growth           `json:"growth,omitempty"`
 }
 
 // round is one turn of both brokers.
 type round struct {
 	Kafka    figures `json:"kafka"`
 	Tidemark figures `json:"tidemark"`
-	Bare     figures `json:"bare,omitempty"` // of the bare server
+	Bound    figures `json:"bound,omitempty"` // of the essential work, without a broker
 }
 
 // growth is a curve.
@@ -88,11 +75,6 @@ func openDocument() (d *document, err error) {
 	return shared, err
 }
 
-func (d *document) addCase(r result) error {
-	d.Cases = append(d.Cases, r)
-	return d.write()
-}
-
 func (d *document) addPoint(c *curve, p point) error {
 	i := slices.IndexFunc(d.Growth, func(g growth) bool { return g.Name == c.name })
 	if i < 0 {
@@ -100,26 +82,19 @@ func (d *document) addPoint(c *curve, p point) error {
 		d.Growth = append(d.Growth, growth{Name: c.name, Figure: c.figure, Unit: c.unit})
 	}
 	d.Growth[i].Points = append(d.Growth[i].Points, p)
-	return d.write()
+	return d.write(figuresFile)
 }
 
-// comparison is one figure of both, as means of rounds, and the ratio with its spread.
-type comparison struct{ kafka, tidemark, ratio, lowest, highest float64 }
-
-func compare(rounds []round, figure string) (c comparison) {
-	for i, r := range rounds {
-		c.kafka += r.Kafka[figure] / float64(len(rounds))
-		c.tidemark += r.Tidemark[figure] / float64(len(rounds))
-		ratio := r.Tidemark[figure] / r.Kafka[figure]
-		if c.highest = max(c.highest, ratio); i == 0 || ratio < c.lowest {
-			c.lowest = ratio
-		}
+// means returns the mean of a figure for Kafka and for Tidemark.
+func means(rounds []round, figure string) (both [2]float64) {
+	for _, r := range rounds {
+		both[0] += r.Kafka[figure] / float64(len(rounds))
+		both[1] += r.Tidemark[figure] / float64(len(rounds))
 	}
-	c.ratio = c.tidemark / c.kafka
-	return c
+	return both
 }
 
-func (d *document) write() error {
+func (d *document) write(file string) error {
 	if *outFlag == "" {
 		return nil
 	}
@@ -127,5 +102,5 @@ func (d *document) write() error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(*outFlag, figuresFile), append(text, '\n'), 0o644)
+	return os.WriteFile(filepath.Join(*outFlag, file), append(text, '\n'), 0o644)
 }

@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/proc"
@@ -159,44 +159,15 @@ func commitOffsets(group, topic string, partitions int, offset int64) *kmsg.Offs
 
 func commit(w *wire, r *kmsg.OffsetCommitRequest) error {
 	answer, err := ask[*kmsg.OffsetCommitResponse](w, r)
-	if err == nil && answer.Topics[0].Partitions[0].ErrorCode != 0 {
-		err = fmt.Errorf("commit: error %d", answer.Topics[0].Partitions[0].ErrorCode)
+	if err != nil {
+		return err
 	}
-	return err
-}
-
-// BenchmarkOffsetCommits is how many commits of one offset are answered per second to 1, 100 and 1 000 consumers at
-// once, each in a group of its own. Run it with -benchtime 1x.
-func BenchmarkOffsetCommits(b *testing.B) { atOnce(b, offsetsPerSecond) }
-
-func offsetsPerSecond(b *testing.B, addr string, n int) float64 {
-	var done sync.WaitGroup
-	var stopped atomic.Bool
-	var commits atomic.Int64
-	links := make([]*wire, n)
-	for i := range links {
-		links[i] = dial(b, addr)
-		awaitCoordinator(b, addr, fmt.Sprintf("%d-%d", n, i))
+	for _, p := range answer.Topics[0].Partitions {
+		if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+			return fmt.Errorf("commit: %w", err)
+		}
 	}
-	for i, l := range links {
-		group := fmt.Sprintf("%d-%d", n, i)
-		done.Go(func() {
-			for offset := int64(0); !stopped.Load(); offset++ {
-				if err := commit(l, commitOffsets(group, "t", 1, offset)); err != nil {
-					b.Errorf("%s: %v", group, err)
-					return
-				}
-				commits.Add(1)
-			}
-		})
-	}
-	time.Sleep(warmTime)
-	before, start := commits.Load(), time.Now()
-	time.Sleep(commitTime)
-	count, took := commits.Load()-before, time.Since(start)
-	stopped.Store(true)
-	done.Wait()
-	return float64(count) / took.Seconds()
+	return nil
 }
 
 const (

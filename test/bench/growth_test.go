@@ -72,6 +72,9 @@ func BenchmarkGrowth(b *testing.B) {
 		}
 	}
 	s.publish("growth", s.doc.growthTables())
+	if only() == "" {
+		s.publish("machine", s.doc.runTable())
+	}
 }
 
 // growthGroups are the curves that are wanted, each a group.
@@ -116,7 +119,7 @@ func (s *session) startsOverSegments() error {
 				return fmt.Errorf("%s: %w", who.name, err)
 			}
 		}
-		s.note(trial{curve: c, size: size}, result{Rounds: []round{{Kafka: both[0], Tidemark: both[1]}}})
+		s.note(trial{curve: c, size: size}, point{Rounds: []round{{Kafka: both[0], Tidemark: both[1]}}})
 	}
 	return nil
 }

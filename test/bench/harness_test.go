@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/record"
+	"tidemark/test/harness/repo"
 )
 
 // answering is a connection to a server that answers every request with one response.
@@ -87,46 +87,41 @@ func TestRequestTemplates(t *testing.T) {
 }
 
 func TestHeadlineTable(t *testing.T) {
-	d := &document{Cases: []result{{Name: lookUp4, Rounds: []round{
-		{Kafka: figures{"p99Millis": 8}, Tidemark: figures{"p99Millis": 2}},
-		{Kafka: figures{"p99Millis": 12}, Tidemark: figures{"p99Millis": 2}},
-	}}}}
-	const want = "| p99 of a timestamp lookup | 10.0 ms | 2.00 ms | **0.2** (0.167–0.25) |"
-	if table := d.headlineTable(); !strings.Contains(table, want) || strings.Contains(table, "produce") {
+	d := &document{Workloads: map[string][]round{"gzip": {
+		{figures{cpuEach: 8, resident: 600}, figures{cpuEach: 2, resident: 40}, figures{cpuEach: 1}},
+		{Kafka: figures{cpuEach: 10}, Tidemark: figures{cpuEach: 2}},
+		{Kafka: figures{cpuEach: 30}, Tidemark: figures{cpuEach: 3}},
+	}}}
+	const want = "| 10.0 | 2.00 | **0.2** (0.1–0.25) | 1.00 | 600 / 40.0 |"
+	if table := d.headlineTable(); !strings.Contains(table, want) || strings.Contains(table, "fsync") {
 		t.Errorf("want the line %q, and none of a case that was not measured, in\n%s", want, table)
 	}
 }
 
-// The page in doc is made from the figures of bench.json.
+// The pages show the stored figures. "make bench-page" writes both.
 func TestPage(t *testing.T) {
-	const top = "../.."
-	text, err := os.ReadFile(filepath.Join(top, figuresFile))
-	if err != nil {
-		t.Fatal(err)
+	read := func(file string) (d *document) {
+		text, err := os.ReadFile(repo.Path(file))
+		if err := errors.Join(err, json.Unmarshal(text, &d)); err != nil {
+			t.Fatal(err)
+		}
+		return d
 	}
-	d := &document{}
-	if err := json.Unmarshal(text, d); err != nil {
-		t.Fatal(err)
-	}
-	page, err := os.ReadFile(filepath.Join(top, pageFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(string(page), d.headlineTable()) || !strings.Contains(string(page), d.growthTables()) {
-		t.Errorf("%s does not show the figures of %s; make bench-page writes both", pageFile, figuresFile)
+	blocks := read(headlineFile).headlineBlocks()
+	blocks["growth"] = read(figuresFile).growthTables()
+	for block, want := range blocks {
+		if page, err := os.ReadFile(repo.Path(pageOf[block])); err != nil || !strings.Contains(string(page), want) {
+			t.Errorf("block %s of %s does not show the stored figures (error: %v); want\n%s", block, pageOf[block], err, want)
+		}
 	}
 }
 
-func TestEveryHeadlineHasOneCase(t *testing.T) {
-	cases := map[string]int{startClean: 1}
-	for _, g := range groups() {
-		for _, trial := range g.trials {
-			cases[trial.name]++
+func TestWorkloadNamesAreUnique(t *testing.T) {
+	seen := map[string]bool{}
+	for _, w := range workloads {
+		if seen[w.name] {
+			t.Errorf("two workloads are named %s", w.name)
 		}
-	}
-	for _, h := range headlines {
-		if cases[h.trial] != 1 {
-			t.Errorf("%q has %d cases", h.what, cases[h.trial])
-		}
+		seen[w.name] = true
 	}
 }

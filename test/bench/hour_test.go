@@ -16,11 +16,17 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/record"
 	"tidemark/test/harness/proc"
 	"tidemark/test/harness/scraper"
 )
 
 var lengthFlag = flag.Duration("length", time.Hour, "how long make bench-hour runs")
+
+const (
+	latencyValueBytes = 1024
+	topRate           = 100_000
+)
 
 // BenchmarkHour measures Tidemark's latencies at the top rate while every kind of background work runs.
 //
@@ -41,13 +47,15 @@ func BenchmarkHour(b *testing.B) {
 
 	t := timetable{topic: measured.topic, start: time.Now().Add(time.Second), beats: int64(windows) * windowBeats,
 		records: topRate / int(time.Second/beat)}
+	set, err := batch(t.records, latencyValueBytes, base, record.None)
+	s.check(err)
 	ctx, stop := context.WithCancelCause(s.ctx)
 	defer stop(nil)
 	go func() { stop(churn(ctx, r.addr, compacted.topic)) }()
 	var latencies []time.Duration
 	var load errgroup.Group
 	load.Go(func() (err error) {
-		if latencies, err = t.run(ctx, r.addr, latencyValueBytes); err != nil {
+		if latencies, err = t.run(ctx, r.addr, []record.Batch{set}); err != nil {
 			stop(err)
 		}
 		return err

@@ -3,64 +3,11 @@
 package bench
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime/debug"
-	"slices"
-	"testing"
 	"time"
-
-	"tidemark/record"
 )
-
-var (
-	turnFlag     = flag.Duration("turn", 2*time.Second, "how long a broker is measured in each round of the latencies")
-	baselineFlag = flag.String("baseline", "", "absolute `path` of an earlier tidemark, to be compared in the latencies")
-)
-
-const (
-	latencyValueBytes = 1024
-	topRate           = 100_000
-	// clientGCPercent makes the client's own collections rare, because their delays count as the broker's.
-	clientGCPercent = 400
-)
-
-// BenchmarkLatency measures the time from producer to consumer, and the broker's CPU time, at several rates.
-//
-//	make bench-kafka BENCHFLAGS="-cases latency"
-func BenchmarkLatency(b *testing.B) {
-	s := newSession(b)
-	if !s.wants("latency") {
-		return
-	}
-	defer debug.SetGCPercent(debug.SetGCPercent(clientGCPercent))
-	all := append([]contender{{name: "kfake", start: startKfake}}, s.both...)
-	if *baselineFlag != "" {
-		all = append(all, tidemarkAt(filepath.Base(*baselineFlag), *baselineFlag, quickRetention))
-	}
-	rigs := s.startAll(all)
-	rates := []int{2000, 20_000, topRate}
-	perRate := *rewarmFlag + *turnFlag*time.Duration(len(rigs)*(*roundsFlag))
-	s.steps, s.planned = len(rates), *warmFlag+perRate*time.Duration(len(rates))
-	s.warmUp(rigs[1], endToEnd("warm-up", scratch("latency", 1), topRate, latencyValueBytes))
-	table := ""
-	for _, rate := range slices.Backward(rates) {
-		s.step++
-		l := endToEnd(fmt.Sprint(rate, " records/s"), scratch("latency", 1), rate, latencyValueBytes)
-		rows := ""
-		for i, rounds := range s.interleave(rigs, l, *turnFlag) {
-			rows += latencyRow(rate, rigs[i].name, rounds)
-		}
-		table = rows + table
-		s.done += perRate
-	}
-	if *baselineFlag != "" {
-		table += s.largeBatches(rigs[len(rigs)-2:])
-	}
-	s.publish("latency", latencyHead+table)
-}
 
 // warmUp gives Kafka a load until its code is compiled. A turn ends early if its load runs out of records.
 func (s *session) warmUp(kafka *rig, l load) {
@@ -72,10 +19,14 @@ func (s *session) warmUp(kafka *rig, l load) {
 }
 
 // startAll starts contenders, which run until the benchmark ends.
-func (s *session) startAll(all []contender) (rigs []*rig) {
+func (s *session) startAll(all []contender) []*rig {
 	parent, err := workDir(false)
 	s.check(err)
 	s.b.Cleanup(func() { s.check(os.RemoveAll(parent)) })
+	return s.startIn(parent, all)
+}
+
+func (s *session) startIn(parent string, all []contender) (rigs []*rig) {
 	for i, c := range all {
 		r := &rig{name: c.name, dir: filepath.Join(parent, fmt.Sprint(i)), has: map[string]bool{}}
 		r.process, r.addr = c.onFreePort(s.b, r.dir)
@@ -108,18 +59,4 @@ func (s *session) interleave(rigs []*rig, l load, turn time.Duration) [][]figure
 		}
 	}
 	return rounds
-}
-
-// largeBatches shows whether a gain for small requests has made large ones more expensive.
-func (s *session) largeBatches(rigs []*rig) string {
-	table := fmt.Sprintf("\n| broker CPU, s/GB | %s | %s |\n|---|---:|---:|\n", rigs[0].name, rigs[1].name)
-	for _, l := range []load{
-		produce(produceBig, scratch("large", 1), 1, 1000, 1024, record.None),
-		consume(consumeWarm, data{storedTopic, 1, kept, 250, 1000, 1024, false}, 1, false),
-	} {
-		rounds := s.interleave(rigs, l, *turnFlag/4)
-		table += fmt.Sprintf("| %s | %s | %s |\n", l.name, medianAndRange(rounds[0], "cpuSecondsPerGB"),
-			medianAndRange(rounds[1], "cpuSecondsPerGB"))
-	}
-	return table
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"path/filepath"
 	"strconv"
 	"time"
 
@@ -196,18 +195,13 @@ func pipeline(ctx context.Context, w *wire, next func() []byte, done func()) err
 }
 
 // consume reads a topic from its start, again and again, on some connections, each for itself.
-func consume(name string, d data, connections int, cold bool) load {
+func consume(name string, d data, connections int) load {
 	run := func(ctx context.Context, r *rig, m *meter) error {
 		return r.each(ctx, m, connections, func(ctx context.Context, _ int, w *wire) error {
 			q := vary(fetchRequest(d.topic, 0, mark, 500, 4<<20))
 			for next := d.end(); ctx.Err() == nil; {
 				if next >= d.end() {
 					next = 0
-					if cold {
-						if err := r.dropLogs(d.topic); err != nil {
-							return err
-						}
-					}
 				}
 				if err := w.send(q.with(next)); err != nil {
 					return err
@@ -223,15 +217,6 @@ func consume(name string, d data, connections int, cold bool) load {
 		})
 	}
 	return load{name: name, unit: "fetch", data: d, run: run}
-}
-
-// dropLogs takes the log files of a topic out of the page cache.
-func (r *rig) dropLogs(topic string) error {
-	names, err := filepath.Glob(filepath.Join(r.dir, topic+"-*", "*.log"))
-	for _, name := range names {
-		err = errors.Join(err, dropFromCache(name))
-	}
-	return err
 }
 
 // lookUps asks for random times.

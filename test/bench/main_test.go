@@ -7,23 +7,3 @@
 //
 // The tests of the measuring code need only Go, and also run with the tag long.
 package bench
-
-import (
-	"flag"
-	"fmt"
-	"os"
-	"testing"
-)
-
-func TestMain(m *testing.M) {
-	flag.Parse()
-	if *bareFlag != "" {
-		fmt.Fprintln(os.Stderr, serveBare(*bareFlag))
-		os.Exit(1)
-	}
-	if *kfakeFlag != 0 {
-		fmt.Fprintln(os.Stderr, serveKfake(*kfakeFlag))
-		os.Exit(1)
-	}
-	m.Run()
-}

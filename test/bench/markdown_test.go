@@ -5,7 +5,6 @@ package bench
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -17,24 +16,6 @@ var curveLabels = map[string]string{
 	"cpuMicrosPerOperation": "broker CPU, µs/operation",
 	"anonymousMiB":          "anonymous memory, MiB",
 	"startMillis":           "until the first acknowledged produce, ms",
-}
-
-// headlineTable has the headline figures whose case was measured.
-func (d *document) headlineTable() string {
-	var rows string
-	for _, h := range headlines {
-		i := slices.IndexFunc(d.Cases, func(r result) bool { return r.Name == h.trial && len(r.Rounds) > 0 })
-		if i < 0 {
-			continue
-		}
-		c := compare(d.Cases[i].Rounds, h.figure)
-		rows += fmt.Sprintf("| %s | %s %s | %s %[3]s | **%[5]s** (%s–%s) |\n", h.what, number(c.kafka), h.unit,
-			number(c.tidemark), number(c.ratio), number(c.lowest), number(c.highest))
-	}
-	if rows == "" {
-		return ""
-	}
-	return "| | Kafka | Tidemark | ratio |\n|---|---:|---:|---:|\n" + rows
 }
 
 func (d *document) growthTables() string {
@@ -59,8 +40,7 @@ func (g growth) write(out *strings.Builder) {
 				fmt.Fprintf(out, " %s |", p.Failure)
 				continue
 			}
-			c := compare(p.Rounds, g.Figure)
-			fmt.Fprintf(out, " %s |", number([]float64{c.kafka, c.tidemark}[i]))
+			fmt.Fprintf(out, " %s |", number(means(p.Rounds, g.Figure)[i]))
 		}
 		out.WriteString("\n")
 	}

@@ -4,6 +4,7 @@ package bench
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,17 +13,6 @@ import (
 
 	"tidemark/test/harness/manual"
 )
-
-const latencyHead = "| records/s | broker | p50, ms | p99, ms | p99.9, ms | CPU per record, µs | received/s |\n" +
-	"|---:|---|---:|---:|---:|---:|---:|\n"
-
-func latencyRow(rate int, broker string, rounds []figures) string {
-	row := fmt.Sprintf("| %d | %s |", rate, broker)
-	for _, name := range []string{"p50Millis", "p99Millis", "p999Millis", "cpuMicrosPerOperation", "operationsPerSecond"} {
-		row += " " + medianAndRange(rounds, name) + " |"
-	}
-	return row + "\n"
-}
 
 func medianAndRange(rounds []figures, name string) string {
 	var all []float64
@@ -33,9 +23,16 @@ func medianAndRange(rounds []figures, name string) string {
 		}
 		all = append(all, value)
 	}
-	slices.Sort(all)
-	n := len(all)
-	return fmt.Sprintf("%s (%s–%s)", number((all[(n-1)/2]+all[n/2])/2), number(all[0]), number(all[n-1]))
+	return fmt.Sprintf("%s (%s–%s)", number(median(all)), number(slices.Min(all)), number(slices.Max(all)))
+}
+
+// median returns NaN if there are no values.
+func median(values []float64) float64 {
+	sorted, n := slices.Sorted(slices.Values(values)), len(values)
+	if n == 0 {
+		return math.NaN()
+	}
+	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 
 // publish prints a table and, with -out, writes it into its block of the page. It does nothing for an empty table. A
@@ -60,8 +57,9 @@ func replaceBlock(t testing.TB, page, block, text string) {
 }
 
 func TestPageHasABlockForEachTable(t *testing.T) {
-	row := latencyRow(2000, "a", []figures{{"p99Millis": 9}, {"p99Millis": 1}, {"p99Millis": 2}})
-	if want := "| 2000 | a | — | 2.00 (1.00–9.00) | — | — | — |\n"; row != want {
+	rounds := []figures{{"p99Millis": 9}, {"p99Millis": 1}, {"p99Millis": 2}}
+	row := fmt.Sprintf("| a | %s | %s |\n", medianAndRange(rounds, "p50Millis"), medianAndRange(rounds, "p99Millis"))
+	if want := "| a | — | 2.00 (1.00–9.00) |\n"; row != want {
 		t.Errorf("got %q, want %q", row, want)
 	}
 	for block, file := range pageOf {

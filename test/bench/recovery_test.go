@@ -23,7 +23,6 @@ import (
 var (
 	sealedSegments = flag.String("sealed", "1,1000,10000", "numbers of segments of BenchmarkStartSealed, with commas")
 	besideKafka    = flag.Int("beside", 10_000, "numbers up to which Kafka is measured too by BenchmarkStartSealed")
-	unflushedMiB   = flag.Int("unflushed", 1500, "MiB that BenchmarkRecovery has recovered")
 )
 
 // createT creates topic t with one partition and configs, and appends a record.
@@ -149,37 +148,6 @@ func reportProcess(b *testing.B, pid int) {
 	b.ReportMetric(float64(bytes.Count(maps, []byte("\n"))), "maps")
 }
 
-// BenchmarkRecovery starts over a log of which nothing was flushed, after SIGKILL: the time until the first
-// acknowledged record. The figure beside it shows the cost of one pass over the log and its checksums.
-func BenchmarkRecovery(b *testing.B) {
-	both := contenders(b, nil)
-	dir := filepath.Join(b.TempDir(), "data")
-	port := proc.FreePorts(b, 1)[0]
-	p := both[1].start(b, dir, port)
-	createT(b, loopback(port), with(kept, "max.message.bytes", "2000000"))
-	d := data{topic: startTopic, batches: *unflushedMiB, records: 1024, valueBytes: 1000}
-	if err := d.fill(b.Context(), loopback(port)); err != nil {
-		b.Fatal(err)
-	}
-	p.Kill(b)
-	for _, who := range []contender{both[1], both[0]} {
-		b.Run(who.name, func(b *testing.B) {
-			for b.Loop() {
-				b.StopTimer()
-				forgetRecoveryPoints(b, dir)
-				read := readChecksums(b, filepath.Join(dir, "t-0"))
-				b.StartTimer()
-				p := startT(b, who, dir, port)
-				b.StopTimer()
-				p.Kill(b)
-				b.ReportMetric(read.Seconds(), "s/checksums-alone")
-				b.StartTimer()
-			}
-			b.ReportMetric(b.Elapsed().Seconds()/float64(b.N), "s/recovery")
-		})
-	}
-}
-
 // forgetRecoveryPoints makes a directory one of which nothing was flushed.
 func forgetRecoveryPoints(b *testing.B, dir string) {
 	b.Helper()
@@ -190,10 +158,9 @@ func forgetRecoveryPoints(b *testing.B, dir string) {
 	}
 }
 
-// readChecksums reads all batches of a directory and verifies their checksums.
-func readChecksums(b *testing.B, folder string) time.Duration {
+// readChecksums reads all batches of the directories that match a pattern, and verifies their checksums.
+func readChecksums(b *testing.B, folder string) {
 	b.Helper()
-	began := time.Now()
 	logs, err := filepath.Glob(filepath.Join(folder, "*.log"))
 	if err != nil {
 		b.Fatal(err)
@@ -215,5 +182,4 @@ func readChecksums(b *testing.B, folder string) time.Duration {
 		}
 		f.Close()
 	}
-	return time.Since(began)
 }

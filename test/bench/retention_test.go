@@ -52,7 +52,7 @@ func makeSegments(b *testing.B, addr string) {
 	for range *expiredSegments + 1 {
 		appendAt(b, w, time.Now().Add(-time.Hour))
 	}
-	alter(b, w, "internal.segment.bytes", "1073741824")
+	alter(b, w, startTopic, "internal.segment.bytes", "1073741824")
 }
 
 // expire has the segments deleted.
@@ -66,7 +66,7 @@ func expire(b *testing.B, addr string) (quiet, stall, took time.Duration) {
 		quiet = max(quiet, appendAt(b, c, time.Now()))
 	}
 	admin := dial(b, addr)
-	alter(b, admin, "retention.ms", "600000")
+	alter(b, admin, startTopic, "retention.ms", "600000")
 	start := time.Now()
 	gone := make(chan time.Duration, 1)
 	go func() { gone <- untilStart(b, admin, int64(*expiredSegments), start) }()
@@ -94,12 +94,12 @@ func appendAt(b *testing.B, w *wire, at time.Time) time.Duration {
 	return time.Since(start)
 }
 
-func alter(b *testing.B, w *wire, key, value string) {
+func alter(b *testing.B, w *wire, topic, key, value string) {
 	b.Helper()
 	r := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	r.Version = 1
 	t := kmsg.NewIncrementalAlterConfigsRequestResource()
-	t.ResourceType, t.ResourceName = kmsg.ConfigResourceTypeTopic, startTopic
+	t.ResourceType, t.ResourceName = kmsg.ConfigResourceTypeTopic, topic
 	t.Configs = append(t.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
 	r.Resources = append(r.Resources, t)
 	answer, err := ask[*kmsg.IncrementalAlterConfigsResponse](w, r)

@@ -75,7 +75,7 @@ func (s *session) aclCosts() []cost {
 
 // withAndWithoutACLs starts two brokers and returns the rounds of each load.
 func (s *session) withAndWithoutACLs(loads []load) (rounds [][]costRound) {
-	p, err := newPair(false, "open", "guarded")
+	p, err := newPair("open", "guarded")
 	s.check(err)
 	defer p.close(s.b)
 	open, guarded := p.rigs[0], p.rigs[1]
@@ -143,11 +143,11 @@ func manyACLs() *kmsg.CreateACLsRequest {
 // tlsCost fills a topic through a plain listener and reads it through an encrypted one.
 func (s *session) tlsCost() cost {
 	s.step++
-	p, err := newPair(false, "Kafka", "Tidemark")
+	p, err := newPair("Kafka", "Tidemark")
 	s.check(err)
 	defer p.close(s.b)
 	ca := certs.NewCA(s.b)
-	l := consume("consume over TLS", data{storedTopic, 1, kept, 250, 1000, 1024, false}, 1, false)
+	l := consume("consume over TLS", data{storedTopic, 1, kept, 250, 1000, 1024, false}, 1)
 	for _, r := range p.rigs {
 		encrypted := s.startWithTLS(r, ca)
 		s.check(r.prepare(s.ctx, l.data))

@@ -111,8 +111,10 @@ func writeShaped(dir string, s shape, size int64) (*shapedLog, error) {
 }
 
 // removeOwnFiles leaves only Kafka's files in a partition directory.
-func removeOwnFiles(dir string) error {
-	names, err := filepath.Glob(filepath.Join(dir, "tidemark.*"))
+func removeOwnFiles(dir string) error { return removeMatching(filepath.Join(dir, "tidemark.*")) }
+
+func removeMatching(pattern string) error {
+	names, err := filepath.Glob(pattern)
 	for _, name := range names {
 		err = errors.Join(err, os.Remove(name))
 	}

@@ -41,11 +41,11 @@ func BenchmarkShareGroup(b *testing.B) {
 	table := "| consumers | broker | records/s | CPU per record, µs | CPU, Kafka = 1 |\n|---:|---|---:|---:|---:|\n"
 	const cpu = "cpuMicrosPerOperation"
 	sizes := []int{1, 10, 100}
-	perSize := *rewarmFlag + *turnFlag*time.Duration(len(rigs)*(*roundsFlag))
+	perSize := *rewarmFlag + *timeFlag*time.Duration(len(rigs)*(*roundsFlag))
 	s.steps, s.planned = len(sizes), *warmFlag+perSize*time.Duration(len(sizes))
 	for _, consumers := range sizes {
 		s.step++
-		all := s.interleave(rigs, workOff(backlog, consumers), *turnFlag)
+		all := s.interleave(rigs, workOff(backlog, consumers), *timeFlag)
 		s.done += perSize
 		for i, rounds := range all {
 			for j, f := range rounds {

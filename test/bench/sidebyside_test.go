@@ -11,7 +11,6 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -22,13 +21,12 @@ import (
 
 var (
 	casesFlag  = flag.String("cases", "", "regular `expression` of the cases and curves that run; none: all")
-	allFlag    = flag.Bool("all", false, "also run the cases that the page leaves out")
 	warmFlag   = flag.Duration("warm", time.Minute, "how long Kafka has a load before counting")
 	rewarmFlag = flag.Duration("rewarm", 5*time.Second, "how long, when it had another load of the same kind before")
 	ownFlag    = flag.Duration("own", time.Second, "how long Tidemark has it")
 	timeFlag   = flag.Duration("time", 2*time.Second, "how long is counted")
 	roundsFlag = flag.Int("rounds", 3, "how often both are measured, in turn")
-	pinFlag    = flag.Int("pin", -1, "`core` of the brokers in every case; -1: any, but core 0 for cases of one core")
+	pinFlag    = flag.Int("pin", -1, "`core` of the brokers for the curves and ACLs; -1: any, but core 0 for ACLs")
 	dirFlag    = flag.String("dir", "", "`directory` for the brokers' data; none: the one for temporary files")
 	outFlag    = flag.String("out", "", "top `directory` of the repository for page and figures; none: only print")
 )
@@ -44,35 +42,6 @@ type session struct {
 	planned time.Duration // what all take
 	done    time.Duration // of planned, what is over
 	began   time.Time
-}
-
-// BenchmarkSideBySide measures Kafka and Tidemark in turn, both running: throughput, CPU time of the broker, latencies,
-// memory, and starts.
-//
-//	make bench-kafka
-//	make bench-kafka BENCHFLAGS=-all
-//	make bench-kafka BENCHFLAGS="-cases lookup -warm 20s"
-func BenchmarkSideBySide(b *testing.B) {
-	s := newSession(b)
-	defer s.end()
-	wants := func(name string) bool { return s.wants(name) && (*allFlag || isHeadline(name)) }
-	all := selected(groups(), wants)
-	starts := slices.DeleteFunc([]string{startClean, startKilled}, func(name string) bool { return !wants(name) })
-	s.plan(all)
-	s.planned += s.startTime(len(starts))
-	s.steps += min(1, len(starts))
-	for _, g := range all {
-		if s.ctx.Err() == nil {
-			s.run(g)
-		}
-	}
-	if len(starts) > 0 && s.ctx.Err() == nil {
-		s.starts(starts)
-	}
-	s.publish("headline", s.doc.headlineTable())
-	if only() == "" {
-		s.publish("machine", s.doc.runTable())
-	}
 }
 
 // interrupt ends at the first signal; a second signal kills the process.
@@ -111,18 +80,6 @@ func (s *session) wants(name string) bool {
 	return expression.MatchString(name)
 }
 
-// selected are the groups with the trials that are wanted; the first of each has the full time to warm up.
-func selected(all []group, wants func(string) bool) (out []group) {
-	for _, g := range all {
-		g.trials = slices.DeleteFunc(g.trials, func(t trial) bool { return !wants(t.name) })
-		if len(g.trials) > 0 {
-			g.trials[0].full = true
-			out = append(out, g)
-		}
-	}
-	return out
-}
-
 // plan adds up what groups take.
 func (s *session) plan(all []group) {
 	for _, g := range all {
@@ -144,28 +101,19 @@ func (s *session) plan(all []group) {
 const startsOfPair = 10 * time.Second
 
 func (t trial) warm() time.Duration {
-	switch {
-	case t.full && t.curve != nil: // their requests are small, so the code is soon compiled
+	if t.full { // the requests are small, so the code is soon compiled
 		return *warmFlag / 2
-	case t.full:
-		return *warmFlag
 	}
 	return min(*warmFlag, *rewarmFlag)
 }
 
 // rounds is how often both are measured; for a point of a curve two are enough.
 func (t trial) rounds() int {
-	if t.curve != nil {
-		return min(2, *roundsFlag)
-	}
-	return *roundsFlag
+	return min(2, *roundsFlag)
 }
 
 func (t trial) takes() time.Duration {
 	turns := time.Duration(2 * t.rounds())
-	if t.bare {
-		turns += turns / 2
-	}
 	return t.fill + t.warm() + *ownFlag + turns*(*timeFlag)
 }
 
@@ -192,12 +140,11 @@ func (s *session) say(format string, args ...any) {
 type pair struct {
 	parent string
 	rigs   []*rig
-	bare   *rig // nil before it is needed
 }
 
 // startPair starts both brokers; the end of the session's benchmark ends them at the latest.
-func (s *session) startPair(disk bool) (*pair, error) {
-	p, err := newPair(disk, s.both[0].name, s.both[1].name)
+func (s *session) startPair() (*pair, error) {
+	p, err := newPair(s.both[0].name, s.both[1].name)
 	if err != nil {
 		return nil, err
 	}
@@ -208,8 +155,8 @@ func (s *session) startPair(disk bool) (*pair, error) {
 }
 
 // newPair returns a pair whose brokers have not started yet.
-func newPair(disk bool, first, second string) (*pair, error) {
-	parent, err := workDir(disk)
+func newPair(first, second string) (*pair, error) {
+	parent, err := workDir(false)
 	if err != nil {
 		return nil, err
 	}
@@ -222,7 +169,7 @@ func newPair(disk bool, first, second string) (*pair, error) {
 }
 
 func (p *pair) close(b *testing.B) {
-	for _, r := range p.running() {
+	for _, r := range p.rigs {
 		if r.process != nil {
 			r.process.Kill(b)
 		}
@@ -230,28 +177,6 @@ func (p *pair) close(b *testing.B) {
 	if err := os.RemoveAll(p.parent); err != nil {
 		b.Error(err)
 	}
-}
-
-// running are both brokers, and the bare server if there is one.
-func (p *pair) running() []*rig {
-	if p.bare == nil {
-		return p.rigs
-	}
-	return append(slices.Clip(p.rigs), p.bare)
-}
-
-// addBare starts the bare server and gives it the data of a case.
-func (p *pair) addBare(s *session, d data) error {
-	if p.bare == nil {
-		p.bare = &rig{name: "the bare server", dir: filepath.Join(p.parent, "bare"), other: p.rigs[0],
-			has: map[string]bool{}}
-		p.bare.process, p.bare.addr = startBare(s.b, p.bare.dir)
-	}
-	if p.bare.has[d.topic] {
-		return nil
-	}
-	p.bare.has[d.topic] = true
-	return d.fill(s.ctx, p.bare.addr)
 }
 
 var errNoDisk = errors.New("not measured: the file system for the data has no disk below it")
@@ -281,9 +206,9 @@ func (s *session) run(g group) {
 	s.step++
 	s.say("%s: both brokers start", g.name)
 	s.step--
-	p, err := s.startPair(g.disk)
+	p, err := s.startPair()
 	if err != nil {
-		s.skip(g, g.trials, err)
+		s.skip(g.trials, err)
 		return
 	}
 	defer p.close(s.b)
@@ -293,16 +218,15 @@ func (s *session) run(g group) {
 		result, err := s.trial(p, t)
 		s.done += t.takes()
 		if err != nil {
-			s.skip(g, g.trials[i:], err)
+			s.skip(g.trials[i:], err)
 			return
 		}
-		result.Group = g.name
 		s.note(t, result)
 	}
 }
 
 // skip notes why cases have no figures.
-func (s *session) skip(g group, trials []trial, err error) {
+func (s *session) skip(trials []trial, err error) {
 	if s.ctx.Err() != nil {
 		return
 	}
@@ -310,56 +234,34 @@ func (s *session) skip(g group, trials []trial, err error) {
 		s.step++
 		s.done += t.takes()
 	}
-	if !errors.Is(err, errNoDisk) {
-		s.b.Errorf("%s: %v", trials[0].name, err)
-	}
+	s.b.Errorf("%s: %v", trials[0].name, err)
 	s.say("%s: %v", trials[0].name, err)
 	for _, t := range trials {
-		s.note(t, result{Name: t.name, Group: g.name, Failure: err.Error()})
+		s.note(t, point{Failure: err.Error()})
 	}
 }
 
 // note keeps what a trial was found to be.
-func (s *session) note(t trial, r result) {
-	var err error
-	if t.curve != nil {
-		err = s.doc.addPoint(t.curve, point{Size: t.size, Rounds: r.Rounds, Failure: r.Failure})
-	} else {
-		err = s.doc.addCase(r)
-	}
-	if err != nil {
-		s.b.Fatal(err)
-	}
+func (s *session) note(t trial, p point) {
+	p.Size = t.size
+	s.check(s.doc.addPoint(t.curve, p))
 }
 
 // trial measures one case: each broker gets its data and its time to warm up, and then they are measured in turn, the
 // other one idle meanwhile.
-func (s *session) trial(p *pair, t trial) (out result, err error) {
-	out = result{Name: t.name, Unit: t.unit, Date: time.Now().UTC().Format(time.RFC3339),
-		KafkaWarmSeconds: t.warm().Seconds(), TidemarkWarmSeconds: ownFlag.Seconds(), Seconds: timeFlag.Seconds()}
+func (s *session) trial(p *pair, t trial) (out point, err error) {
 	for _, r := range p.rigs {
 		s.say("%s: prepare %s", t.name, r.name)
 		if err := r.prepare(s.ctx, t.data); err != nil {
 			return out, fmt.Errorf("prepare %s: %w", r.name, err)
 		}
 	}
-	if t.bare {
-		s.say("%s: prepare the bare server", t.name)
-		if err := p.addBare(s, t.data); err != nil {
-			return out, fmt.Errorf("prepare the bare server: %w", err)
-		}
-	}
-	core := *pinFlag
-	if t.pinned {
-		core = max(0, core)
-	}
-	if core >= 0 {
-		undo, err := apart(core, p.running()...)
+	if core := *pinFlag; core >= 0 {
+		undo, err := apart(core, p.rigs...)
 		if err != nil {
 			return out, err
 		}
 		defer func() { err = errors.Join(err, undo()) }()
-		out.Core = &core
 	}
 	for i, d := range []time.Duration{t.warm(), *ownFlag} {
 		s.say("%s: warm %s up for %v", t.name, p.rigs[i].name, d)
@@ -376,14 +278,11 @@ func (s *session) trial(p *pair, t trial) (out result, err error) {
 	return out, err
 }
 
-// rounds measures both in turn, and the bare server after them where that is asked for.
+// rounds measures both in turn.
 func (s *session) rounds(p *pair, t trial) (out []round, err error) {
 	for i := range t.rounds() {
-		var each [3]figures
-		for k, r := range p.running() {
-			if k == len(p.rigs) && !t.bare {
-				continue
-			}
+		var each [2]figures
+		for k, r := range p.rigs {
 			s.say("%s: round %d of %d, %s", t.name, i+1, t.rounds(), r.name)
 			if each[k], err = measure(s.ctx, r, t.load, *timeFlag); err == nil {
 				err = s.ctx.Err() // a round that was cut short does not count
@@ -392,7 +291,7 @@ func (s *session) rounds(p *pair, t trial) (out []round, err error) {
 				return out, fmt.Errorf("%s, round %d: %w", r.name, i+1, err)
 			}
 		}
-		out = append(out, round{each[0], each[1], each[2]})
+		out = append(out, round{Kafka: each[0], Tidemark: each[1]})
 	}
 	return out, nil
 }

@@ -16,22 +16,23 @@ import (
 // beat is the time between two batches of a timetable.
 const beat = time.Millisecond
 
-// timetable is a load on an empty topic that sends a batch at every beat. The consumer tells the batches apart by their
+// timetable is a load on one partition that sends a batch at every beat. The consumer tells the batches apart by their
 // offsets. Both sides reuse their buffers, because the client's garbage collection counts as the broker's delay. A
 // batch's time runs from the beat at which it was due, so a late producer hides no stall.
 type timetable struct {
 	topic   string
 	start   time.Time // of the first beat
 	beats   int64
-	records int // in each batch
+	first   int64 // the end offset at the start
+	records int   // in each batch
 }
 
 // run returns how long after its beat each batch reached the consumer.
-func (t timetable) run(ctx context.Context, addr string, valueBytes int) ([]time.Duration, error) {
+func (t timetable) run(ctx context.Context, addr string, batches []record.Batch) ([]time.Duration, error) {
 	latencies := make([]time.Duration, t.beats)
 	all, ctx := errgroup.WithContext(ctx)
 	for _, side := range []func(*wire) error{
-		func(w *wire) error { return t.produce(w, valueBytes) },
+		func(w *wire) error { return t.produce(ctx, addr, w, batches) },
 		func(w *wire) error { return t.consume(w, latencies) },
 	} {
 		all.Go(func() error {
@@ -51,14 +52,11 @@ func (t timetable) run(ctx context.Context, addr string, valueBytes int) ([]time
 
 func (t timetable) due(batch int64) time.Time { return t.start.Add(time.Duration(batch) * beat) }
 
-func (t timetable) produce(w *wire, valueBytes int) error {
-	set, err := batch(t.records, valueBytes, base, record.None)
+func (t timetable) produce(ctx context.Context, addr string, w *wire, batches []record.Batch) error {
+	p, err := traffic{data{topic: t.topic, partitions: 1}, batches, 1}.newProducer(ctx, addr, 0)
 	if err != nil {
 		return err
 	}
-	frame := appendFrame(nil, produceRequest(t.topic, 0, set))
-	const taggedFields = 3 // of the partition, the topic and the request
-	set = frame[len(frame)-taggedFields-len(set) : len(frame)-taggedFields]
 	var answers errgroup.Group
 	answers.Go(func() error {
 		for range t.beats {
@@ -70,7 +68,7 @@ func (t timetable) produce(w *wire, valueBytes int) error {
 		return nil
 	})
 	for n := int64(0); n < t.beats && err == nil; n++ {
-		moveTo(set, t.records, t.due(n).UnixMilli())
+		frame := p.nextFrame()
 		sleepUntil(t.due(n))
 		err = w.send(frame)
 	}
@@ -87,14 +85,14 @@ func sleepUntil(t time.Time) {
 func (t timetable) consume(w *wire, latencies []time.Duration) error {
 	q := vary(fetchRequest(t.topic, 0, mark, 500, 1<<20))
 	for n, records := int64(0), int64(t.records); n < t.beats; {
-		if err := w.send(q.with(n * records)); err != nil {
+		if err := w.send(q.with(t.first + n*records)); err != nil {
 			return err
 		}
-		_, next, err := w.fetched(n * records)
+		_, next, err := w.fetched(t.first + n*records)
 		if err != nil {
 			return err
 		}
-		for now := time.Now(); n < next/records; n++ {
+		for now := time.Now(); n < (next-t.first)/records; n++ {
 			latencies[n] = now.Sub(t.due(n))
 		}
 	}

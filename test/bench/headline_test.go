@@ -1,0 +1,224 @@
+//go:build linux && (oracle || long)
+
+package bench
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"testing"
+	"time"
+
+	"tidemark/test/harness/proc"
+)
+
+var (
+	aloneFlag  = flag.Bool("alone", false, "run the headline workloads without Kafka")
+	shrinkFlag = flag.Int("shrink", 1, "`divisor` of the headline workloads' log sizes, for a quick check")
+)
+
+// workload is a case of the headline benchmark.
+type workload struct {
+	name  string
+	setUp func(*headline) experiment
+	// restarts says that the workload restarts the brokers. It gets new ones with default settings, and no warm-up.
+	restarts bool
+	rows     []headlineRow
+}
+
+// experiment is a workload whose data is in place. Only measure is required.
+type experiment struct {
+	measure func(*rig) figures
+	warmUp  func(*rig, time.Duration)
+	bound   func() figures
+}
+
+// headline is a run of the headline benchmark.
+type headline struct {
+	*session
+	dir       string // for files outside the brokers' directories
+	rigs      []*rig // in the order of session.both, so Tidemark is the last
+	topics    int    // created so far
+	measuring string // the name of the workload, except during its setup and warm-up
+	cleanups  []func()
+}
+
+// steadySettings make retention, deletion and compaction start soon enough for short rounds.
+var steadySettings = with(quickRetention, "log.segment.delete.delay.ms", "100", "log.cleaner.backoff.ms", "500",
+	"offsets.topic.num.partitions", "4")
+
+// BenchmarkHeadline measures production workloads. Only a complete run updates the pages.
+//
+//	make bench-page ONLY=Headline
+//	make bench-kafka ONLY=Headline BENCHFLAGS="-alone -cases commits -profile /tmp"
+func BenchmarkHeadline(b *testing.B) {
+	h := &headline{session: &session{b: b, ctx: interrupt(), began: time.Now()}}
+	chosen := slices.DeleteFunc(slices.Clone(workloads), func(w workload) bool { return !h.wants(w.name) })
+	if len(chosen) == 0 {
+		b.Logf("-cases %q matches no workload", *casesFlag)
+		return
+	}
+	if *shrinkFlag < 1 || *roundsFlag < 1 {
+		b.Fatal("-shrink and -rounds must be at least 1")
+	}
+	var err error
+	h.dir, err = workDir(true)
+	h.check(err)
+	b.Cleanup(func() { h.check(os.RemoveAll(h.dir)) })
+	// The client's garbage collections count as the broker's latency.
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	var d document
+	complete := len(chosen) == len(workloads) && !*aloneFlag && *shrinkFlag == 1 && *profileFlag == ""
+	if complete {
+		run, err := openDocument()
+		h.check(err)
+		d = document{Date: run.Date, Command: run.Command, Machine: run.Machine}
+		d.Machine.FileSystem = fileSystem(h.dir)
+	}
+	d.Workloads = map[string][]round{}
+	defer func() { fmt.Print("\n", d.headlineTable()) }() // also after a failure
+	h.runAll(chosen, d.Workloads)
+	if complete && *outFlag != "" {
+		h.check(d.write(headlineFile))
+		for block, text := range d.headlineBlocks() {
+			replaceBlock(b, filepath.Join(*outFlag, pageOf[block]), block, text)
+		}
+	}
+}
+
+// runAll warms Kafka up with every workload before it measures any, because a new workload makes the JVM recompile code
+// that they share.
+func (h *headline) runAll(chosen []workload, results map[string][]round) {
+	warm := *warmFlag / 6
+	perWorkload := warm + 3*time.Duration(*roundsFlag)*(*timeFlag)
+	h.steps, h.planned = len(chosen), time.Duration(len(chosen))*(warm+perWorkload)
+	if !chosen[0].restarts {
+		h.replaceBrokers(steadySettings)
+	}
+	for _, w := range chosen {
+		if !w.restarts && !*aloneFlag && warm > 0 {
+			h.say("%s: warm Kafka up", w.name)
+			w.setUp(h).warmUp(h.rigs[0], warm)
+			h.cleanUp()
+		}
+		h.done += warm
+	}
+	for _, w := range chosen {
+		h.step++
+		h.say("%s", w.name)
+		if w.restarts {
+			h.replaceBrokers(nil)
+		}
+		e := w.setUp(h)
+		if !w.restarts && warm > 0 {
+			if !*aloneFlag {
+				e.warmUp(h.rigs[0], warm)
+			}
+			e.warmUp(h.tidemark(), *ownFlag)
+		}
+		for i := range *roundsFlag {
+			results[w.name] = append(results[w.name], h.runRound(w, e, i))
+		}
+		h.cleanUp()
+		h.done += perWorkload
+	}
+}
+
+// runRound measures each broker and the bound once. The brokers alternate in going first.
+func (h *headline) runRound(w workload, e experiment, n int) (out round) {
+	h.measuring = w.name
+	defer func() { h.measuring = "" }()
+	for i := range h.rigs {
+		r := h.rigs[(i+n)%len(h.rigs)]
+		h.check(syncAll(h.dir)) // one broker must not wait for the other's dirty pages
+		f := e.measure(r)
+		for _, row := range w.rows {
+			if _, ok := f[row.figure]; !ok {
+				h.b.Fatalf("%s: %s completed no request in a round; raise -time", w.name, r.name)
+			}
+		}
+		if r == h.tidemark() {
+			out.Tidemark = f
+		} else {
+			out.Kafka = f
+		}
+	}
+	if e.bound != nil {
+		out.Bound = e.bound()
+	}
+	return out
+}
+
+func (h *headline) tidemark() *rig { return h.rigs[len(h.rigs)-1] }
+
+// replaceBrokers starts brokers that have only startTopic, in place of those that are running.
+func (h *headline) replaceBrokers(settings map[string]string) {
+	for _, r := range h.rigs {
+		r.process.Kill(h.b)
+		h.check(os.RemoveAll(r.dir))
+	}
+	if *aloneFlag {
+		h.both = []contender{tidemarkAt("Tidemark", proc.Tidemark(h.b), settings)}
+	} else {
+		h.both = contenders(h.b, settings)
+	}
+	h.rigs = h.startIn(h.dir, h.both)
+	for _, r := range h.rigs {
+		createT(h.b, r.addr, kept)
+	}
+}
+
+func (h *headline) cleanUp() {
+	for _, undo := range slices.Backward(h.cleanups) {
+		undo()
+	}
+	h.cleanups = nil
+}
+
+func (h *headline) topicName() string {
+	h.topics++
+	return fmt.Sprint("orders", h.topics)
+}
+
+// newTopic creates a topic in every broker until the workload ends. The configs override those of scratch.
+func (h *headline) newTopic(partitions int32, configs ...string) data {
+	d := scratch(h.topicName(), partitions)
+	d.configs = with(d.configs, configs...)
+	for _, r := range h.rigs {
+		h.check(r.prepare(h.ctx, d))
+		h.cleanups = append(h.cleanups, func() { h.check(deleteTopic(h.ctx, r.addr, d.topic)) })
+	}
+	return d
+}
+
+// steady returns the experiment of a load that can run for any length of time.
+func (h *headline) steady(run func(context.Context, *rig, *meter) error, bound func() figures) experiment {
+	l := load{name: "workload", run: run}
+	return experiment{
+		measure: func(r *rig) figures {
+			defer h.profile(r)()
+			return h.turn(r, l, *timeFlag)
+		},
+		warmUp: func(r *rig, length time.Duration) { h.turn(r, l, length) },
+		bound:  bound,
+	}
+}
+
+// once returns the resources that a broker uses during an operation, and its memory afterwards.
+func (h *headline) once(r *rig, operation func()) figures {
+	defer h.profile(r)()
+	before, err := readCounters(r.process.PID())
+	h.check(err)
+	operation()
+	time.Sleep(time.Millisecond) // the clock of another process lags for threads that are still running
+	after, err := readCounters(r.process.PID())
+	f := figures{cpuMillis: (after.cpu - before.cpu).Seconds() * 1000,
+		readMB: float64(after.readBytes-before.readBytes) / 1e6}
+	h.check(errors.Join(err, f.noteMemory(r.process.PID())))
+	return f
+}
