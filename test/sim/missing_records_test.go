@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/offline/rescue"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/test/harness/cluster"
@@ -51,14 +53,14 @@ func TestOneWrongClockDeletesNothing(t *testing.T) {
 	})
 }
 
-// fillSegments writes records with distinct keys, which compaction leaves in several segments of 1 MiB.
-func fillSegments(t *testing.T, c *cluster.Cluster, topic string, count int) {
+// fillSegments writes one record per key. Three of them fill a segment of 1 MiB.
+func fillSegments(t *testing.T, c *cluster.Cluster, topic string, keys ...byte) {
 	client := c.Client(t)
 	defer client.Close()
 	value := make([]byte, 300<<10)
 	must.Value(rand.NewChaCha8([32]byte{}).Read(value))
-	for i := range count {
-		r := &kgo.Record{Topic: topic, Key: []byte{byte(i)}, Value: value}
+	for _, key := range keys {
+		r := &kgo.Record{Topic: topic, Key: []byte{key}, Value: value}
 		must.Succeed(t, client.ProduceSync(t.Context(), r).FirstErr())
 	}
 }
@@ -89,7 +91,7 @@ func TestReplicaRestoresMissingRecords(t *testing.T) {
 			all[policy+" "+name] = func(t *testing.T, c *cluster.Cluster) {
 				c.CreateTopic(t, topic, map[string]string{"cleanup.policy": policy, "segment.bytes": "1048576",
 					"min.cleanable.dirty.ratio": "0"}, []int32{1, 2, 3})
-				fillSegments(t, c, topic, count)
+				fillSegments(t, c, topic, []byte("abcdefghijkl")...)
 				time.Sleep(3 * time.Second) // for the cleaner
 				n := c.Broker(1)
 				n.Stop(t)
@@ -100,4 +102,28 @@ func TestReplicaRestoresMissingRecords(t *testing.T) {
 		}
 	}
 	runEach(t, frequentRetention, all)
+}
+
+// Compaction has removed the last batch of the segment, so only its size could show a loss.
+func TestLogCutLeavesNoHole(t *testing.T) {
+	runAndVerify(t, frequentRetention, func(t *testing.T, c *cluster.Cluster) {
+		const topic = "erased"
+		c.CreateTopic(t, topic, map[string]string{"cleanup.policy": "compact", "segment.bytes": "1048576",
+			"min.cleanable.dirty.ratio": "0"}, []int32{1, 2, 3})
+		fillSegments(t, c, topic, []byte("abccdef")...)
+		time.Sleep(3 * time.Second) // for the cleaner
+		for _, n := range c.Brokers {
+			n.Stop(t)
+			first := n.SegmentFiles(topic, 0)[0]
+			o := rescue.Options{FS: n.FS, Apply: true, Clock: time.Now, Settings: must.Value(target.NewSettings(n.FS, nil, nil)),
+				Report: func(any) {}, Progress: func(string, int64) (func(int64), func()) { return func(int64) {}, func() {} }}
+			must.Value(rescue.Cut(t.Context(), must.Value(target.Resolve(n.FS, []string{n.Dir()})), o,
+				rescue.CutOptions{Keys: [][]byte{{'a'}}}))
+			n.Start(t)
+			c.MakeLeader(t, topic, n)
+			if kept := n.PartitionFiles(topic, 0, "cut-*"); len(kept) != 1 {
+				t.Fatalf("%v should keep only the backup of %s, but has %v", n, first, kept)
+			}
+		}
+	})
 }

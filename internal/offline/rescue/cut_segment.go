@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/evidence"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
@@ -54,10 +55,29 @@ func (c *cutter) replace(s segmentFile) error {
 			return err
 		}
 	}
+	if err := c.updateManifest(s, fresh); err != nil {
+		return err
+	}
 	if err := c.FS.Rename(fresh, name); err != nil {
 		return err
 	}
 	return c.FS.SyncDir(s.dir)
+}
+
+// updateManifest records the size of a segment's replacement. A replica would otherwise treat the shorter file as a
+// loss, and fetch the removed records again.
+func (c *cutter) updateManifest(s segmentFile, replacement string) error {
+	info, err := c.FS.Stat(replacement)
+	if err != nil {
+		return err
+	}
+	manifest, err := evidence.ReadManifest(c.FS, s.dir)
+	if err != nil || manifest.Sizes[s.base] <= info.Size() {
+		return err
+	}
+	lost := max(manifest.Sizes[s.base]-s.size, 0) // an earlier loss must stay detectable
+	manifest.Sizes[s.base] = info.Size() + lost
+	return manifest.Write(c.FS, s.dir)
 }
 
 func (c *cutter) filter(s segmentFile, out vfs.File) error {

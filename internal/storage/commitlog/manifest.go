@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"maps"
@@ -10,7 +9,6 @@ import (
 	"tidemark/internal/storage/evidence"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
-	"tidemark/vfs"
 )
 
 // manifestState is what a replica needs to maintain its [evidence.Manifest]. Log.flushMu guards it.
@@ -59,10 +57,7 @@ func (l *Log) saveManifest(replaced ...*segment.Segment) error {
 		return nil
 	}
 	current := evidence.Manifest{CompactedTo: m.compactedTo, Sizes: sizes}
-	text, err := json.Marshal(current)
-	if err == nil {
-		err = vfs.WriteFileAtomic(l.o.FS, l.path(layout.ManifestFile), text)
-	}
+	err := current.Write(l.o.FS, l.Dir())
 	if IsFull(err) { // an outdated manifest would make an intact log look incomplete
 		current, err = evidence.Manifest{}, l.removeDurably(layout.ManifestFile)
 	}

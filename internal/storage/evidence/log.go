@@ -47,7 +47,8 @@ func (l *Log) Start() (b Bound) {
 	case l.Tiered, deleting && !l.Clean: // the epochs prove nothing
 	case len(l.Epochs) > 0:
 		b = Bound{l.Epochs[0].StartOffset, checkpoint.LeaderEpochFile, !deleting}
-	case len(l.Manifest.Sizes) > 0:
+	case len(l.Manifest.Sizes) > 0 && !slices.Contains(l.Others, checkpoint.LeaderEpochFile):
+		// An empty epoch file does not count: another broker's retention leaves one, and does not update the manifest.
 		b = Bound{slices.Min(slices.Collect(maps.Keys(l.Manifest.Sizes))), layout.ManifestFile, !deleting}
 	case l.Clean && l.StartListed:
 		b = Bound{l.StartOffset, checkpoint.LogStartOffsetFile, false}
@@ -122,12 +123,24 @@ func (l *Log) expectedSizes(seals map[int64]segment.Seal) map[int64]int64 {
 			sizes[base] = seal.SizeBytes
 		}
 	}
+	outdated := l.manifestOutdated()
 	for base, size := range l.Manifest.Sizes {
-		if base >= l.FirstDirty || l.FirstDirty <= l.Manifest.CompactedTo {
+		if base >= l.FirstDirty || !outdated {
 			sizes[base] = size
 		}
 	}
 	return sizes
+}
+
+// manifestOutdated reports whether a broker that does not maintain the manifest has compacted or rolled the log. A roll
+// counts because an interrupted compaction replaces segments without moving the cleaner's checkpoint.
+func (l *Log) manifestOutdated() bool {
+	if n := len(l.Segments); l.Clean && n > 1 {
+		if _, listed := l.Manifest.Sizes[l.Segments[n-2]]; !listed {
+			return true
+		}
+	}
+	return l.FirstDirty > l.Manifest.CompactedTo
 }
 
 // MarkedGaps returns the segments that have a hole marker.

@@ -27,3 +27,12 @@ func ReadManifest(fsys vfs.FS, dir string) (m Manifest, err error) {
 	}
 	return m, err
 }
+
+// Write durably replaces the manifest of a partition directory.
+func (m Manifest) Write(fsys vfs.FS, dir string) error {
+	text, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, layout.ManifestFile), text)
+}
