@@ -2,11 +2,15 @@ package replica
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/record"
 	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
 )
 
 func (n *node) expectAllBatches() {
@@ -85,5 +89,48 @@ func TestBackfillFromADivergedLeader(t *testing.T) {
 		f.remove(f.path(1, layout.Log))
 		w.start(1, f.disk)
 		w.expectEqual()
+	}
+}
+
+// The follower's cleaner has removed batches that the leader still has, which may be tombstones of the missing records.
+func TestBackfillOfACompactedStartRestoresLaterRecords(t *testing.T) {
+	w, f := stopWithSegments(t, true)
+	w.config.Log.CleanupPolicy = commitlog.CleanupCompact
+	f.remove(f.path(0, ""))
+	f.remove(f.path(2, ""))
+	f.remove("/data/a-0/tidemark.")
+	f.remove("/data/a-0/" + checkpoint.LeaderEpochFile)
+	w.start(1, f.disk)
+	w.expectEqual()
+	w.nodes[1].expectAllBatches()
+	w.must(w.stop(1, true).survey(false))
+}
+
+func TestBackfillReplaysLaterSegmentsOnlyIfNeeded(t *testing.T) {
+	for _, snapshotsLost := range []bool{false, true} {
+		w, o := newTestCluster(t, 0), record.DefaultBuilderOptions()
+		o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = 7, 0, 0, true
+		w.leader().write(slices.Repeat([]int{5}, 12)...)
+		_, _, err := w.leader().produce(5, o)
+		w.must(err)
+		w.leader().write(slices.Repeat([]int{5}, 38)...)
+		w.expectEqual()
+		f := w.stop(1, true)
+		after, _ := slices.BinarySearch(f.bases, 12*5+1)
+		if f.remove(f.path(after-1, "")); snapshotsLost {
+			for _, offset := range append(f.bases, 51*5) {
+				f.remove("/data/a-0/" + layout.FileName(offset, layout.Snapshot))
+			}
+		}
+		w.start(1, f.disk)
+		n, replayed := w.nodes[1], false
+		n.fault.Store(new(faultfs.Func(func(op faultfs.Op, name string) error {
+			replayed = replayed || op == faultfs.WriteAt && strings.HasPrefix(name, f.path(-1, layout.Snapshot))
+			return nil
+		})))
+		w.expectEqual()
+		if stable := n.p.log.LastStableOffset(n.p.HighWatermark()); stable != 12*5 || replayed != snapshotsLost {
+			t.Errorf("snapshots lost: %t, replayed: %t, last stable offset: %d", snapshotsLost, replayed, stable)
+		}
 	}
 }

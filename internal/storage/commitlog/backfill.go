@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"errors"
+	"maps"
 	"math"
 	"os"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/evidence"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -51,7 +53,7 @@ func (l *Log) BeginBackfill(leaderStart int64) error {
 		}
 	}
 	if l.lacksStart(leaderStart) {
-		l.backfill = &backfill{from: leaderStart, next: leaderStart, to: l.StartOffset()}
+		l.backfill = &backfill{from: leaderStart, next: leaderStart, to: l.compactedEnd()}
 		return nil
 	}
 	h := l.holes.Load()
@@ -76,6 +78,16 @@ func (l *Log) BeginBackfill(leaderStart int64) error {
 	l.lockAll()
 	defer l.unlockAll()
 	return l.forgetHoles()
+}
+
+// compactedEnd returns the base offset of the first segment that the cleaner cannot have changed. A missing start is
+// fetched up to there, because the cleaner may have removed the tombstones and markers of the missing records.
+func (l *Log) compactedEnd() int64 {
+	if !l.Config().CleanupPolicy.Compact() {
+		return l.StartOffset()
+	}
+	v := l.view.Load()
+	return v.segments[v.floor(max(l.StartOffset(), l.highWatermark.Load(), l.o.FirstDirty))].BaseOffset()
 }
 
 // rangeToFill returns the offsets of a gap, including those of the segment before it if that is incomplete.
@@ -124,7 +136,7 @@ func (l *Log) Backfill(batches []byte, epoch int32, leaderHighWatermark int64) (
 	}()
 	b := l.backfill
 	// The leader must not commit records that are only in temporary files. Those below the log start are committed.
-	if leaderHighWatermark < b.to && (b.to > l.StartOffset() || len(batches) == 0) {
+	if leaderHighWatermark < b.to && (b.from >= l.StartOffset() || len(batches) == 0) {
 		return false, ErrBackfillDiverged
 	}
 	w, err := l.followerWrite(batches, epoch)
@@ -235,7 +247,11 @@ func (l *Log) insertSegments(b *backfill) error {
 	l.noteTruncation(b.bases[0])
 	l.truncateMu.Lock()
 	defer l.truncateMu.Unlock()
-	if err := l.dropFromEnd(v.segments[first:after], l.keepSegment); err != nil {
+	drop := l.keepSegment
+	if b.from < l.StartOffset() && l.Config().CleanupPolicy.Delete() {
+		drop = l.dropSegment // after Kafka's retention, a later start is routine and no sign of a loss
+	}
+	if err := l.dropFromEnd(v.segments[first:after], drop); err != nil {
 		return err
 	}
 	fresh, limit := make([]*segment.Segment, len(b.bases)), b.to
@@ -252,7 +268,7 @@ func (l *Log) insertSegments(b *backfill) error {
 	v.segments = slices.Concat(v.segments[:first], fresh, v.segments[after:])
 	v.generation++
 	l.view.Store(&v)
-	if b.transactional && b.from >= l.StartOffset() { // the producer state may have been rebuilt without the range
+	if b.transactional && b.from >= l.StartOffset() && !l.snapshotCovers(b) {
 		if err := l.writer.producers.TruncateAndReload(l.StartOffset(), b.from, 0); err != nil {
 			return err
 		}
@@ -271,6 +287,32 @@ func (l *Log) insertSegments(b *backfill) error {
 		return err
 	}
 	return l.removeDurably(marker)
+}
+
+// snapshotCovers reports whether the producer snapshot after a restored range has the right open transactions. If not,
+// the state was rebuilt without the range, and the whole rest of the log must be replayed while it is locked.
+func (l *Log) snapshotCovers(b *backfill) bool {
+	v := l.view.Load()
+	stored, ok := l.readSnapshot(b.to)
+	found, err := l.list()
+	if !ok || err != nil || b.to == v.active().BaseOffset() { // replaying one segment is cheap
+		return false
+	}
+	earlier := slices.DeleteFunc(found.snapshots, func(offset int64) bool { return offset > b.from })
+	replay := replayer{log: &l.Reader, producers: l.newProducers(vfs.Overlay(l.o.FS), earlier)}
+	return replay.load(v.segments[:v.floor(b.to)], l.StartOffset(), b.to) == nil &&
+		maps.Equal(transactionStarts(stored), transactionStarts(replay.producers.ActiveProducers()))
+}
+
+// transactionStarts returns the first offset of each open transaction, by producer id.
+func transactionStarts(producers []producerstate.Entry) map[int64]int64 {
+	starts := map[int64]int64{}
+	for _, p := range producers {
+		if p.CurrentTxnFirstOffset >= 0 {
+			starts[p.ProducerID] = p.CurrentTxnFirstOffset
+		}
+	}
+	return starts
 }
 
 // openBackfilled durably turns a temporary file into a segment without indexes.
