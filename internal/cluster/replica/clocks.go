@@ -15,13 +15,17 @@ type peerClocks struct {
 }
 
 type peerClock struct {
-	ms     atomic.Int64 // 0 if the broker does not report its clock
-	skewed atomic.Bool
+	ms          atomic.Int64              // 0 if the broker does not report its clock
+	skewedSince atomic.Pointer[time.Time] // nil while the clock agrees with this broker's
 }
 
 // maxClockSkew is the difference between two clocks above which a broker logs a warning. It exceeds the time that a
 // fetch can be under way.
 const maxClockSkew = 5 * time.Minute
+
+// maxClockWait is how long a leader lets one other clock delay expiry. Two brokers cannot tell whose clock is wrong,
+// and waiting indefinitely would fill their disks.
+const maxClockWait = time.Hour
 
 // ExchangeClocks records the clock that another broker has sent, in Unix milliseconds, and returns the one to send
 // back. Both are 0 for a broker that does not report its clock.
@@ -37,31 +41,48 @@ func (m *Manager) ExchangeClocks(broker int32, ms int64) int64 {
 	}
 	peer := entry.(*peerClock)
 	if peer.ms.Store(ms); ms == 0 {
+		peer.skewedSince.Store(nil)
 		return 0
 	}
 	own := m.opts.Clock()
 	ahead := time.UnixMilli(ms).Sub(own)
-	if skewed := ahead.Abs() > maxClockSkew; peer.skewed.Swap(skewed) != skewed && skewed {
+	if ahead.Abs() <= maxClockSkew {
+		peer.skewedSince.Store(nil)
+	} else if peer.skewedSince.CompareAndSwap(nil, new(m.cluster.Clock())) {
 		m.opts.Logger.Warn("another broker's clock differs from this one's; check their time synchronization",
 			"broker", broker, "ahead", ahead.Round(time.Second))
 	}
 	return own.UnixMilli()
 }
 
-// latest returns the latest time that one of the brokers has reported. It returns own if none of them reports its
-// clock, and false if that is not known yet.
-func (c *peerClocks) latest(brokers []int32, own time.Time) (time.Time, bool) {
-	ms, heardAll := int64(0), true
+// closest returns the time nearest to own that one of the brokers has reported, so that one agreeing clock is enough.
+// It returns own if none of them reports its clock, and false if that is not known yet.
+func (c *peerClocks) closest(brokers []int32, own time.Time) (time.Time, bool) {
+	best, found, heardAll := own, false, true
 	for _, id := range brokers {
 		entry, heard := c.byBroker.Load(id)
-		if heardAll = heardAll && heard; heard {
-			ms = max(ms, entry.(*peerClock).ms.Load())
+		if heardAll = heardAll && heard; !heard {
+			continue
+		}
+		ms := entry.(*peerClock).ms.Load()
+		if t := time.UnixMilli(ms); ms != 0 && (!found || t.Sub(own).Abs() < best.Sub(own).Abs()) {
+			best, found = t, true
 		}
 	}
-	if ms == 0 {
-		return own, heardAll
+	return best, found || heardAll
+}
+
+// isOutlier reports whether a broker's clock has differed from this one's for maxClockWait, while no other clock does.
+func (c *peerClocks) isOutlier(broker int32, now time.Time) (outlier bool) {
+	for id, entry := range c.byBroker.Range {
+		if since := entry.(*peerClock).skewedSince.Load(); since != nil {
+			if id != broker {
+				return false
+			}
+			outlier = now.Sub(*since) >= maxClockWait
+		}
 	}
-	return time.UnixMilli(ms), true
+	return outlier
 }
 
 // logRole returns the role of the log in a state. A follower checks its clock against the leader's, and a leader
@@ -78,7 +99,12 @@ func (p *Partition) logRole(s State) commitlog.Role {
 		}
 	}
 	if p.cluster != nil {
-		role.PeerTime = func(own time.Time) (time.Time, bool) { return p.cluster.clocks.latest(peers, own) }
+		role.PeerTime = func(own time.Time) (time.Time, bool) {
+			if role.Leads && len(peers) == 1 && p.cluster.clocks.isOutlier(peers[0], p.cluster.Clock()) {
+				return own, true
+			}
+			return p.cluster.clocks.closest(peers, own)
+		}
 	}
 	return role
 }

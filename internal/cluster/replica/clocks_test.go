@@ -72,3 +72,33 @@ func TestFollowerThatCannotFetchFreesItsDisk(t *testing.T) {
 		t.Errorf("the follower still has the segment at offset %d", first)
 	}
 }
+
+func TestOnlyFollowerDelaysRetentionForALimitedTime(t *testing.T) {
+	for _, thirdAgrees := range []bool{true, false} {
+		w := newTestCluster(t, 0)
+		w.leader().write(5)
+		w.pass(pastRetention)
+		if w.nodes[1].clockOffset = -pastRetention; !thirdAgrees {
+			w.nodes[2].clockOffset = -pastRetention
+		}
+		w.expectEqual()
+		w.fence(2)
+		w.publish()
+		if segments, _ := w.leader().expire(); segments != 0 {
+			t.Error("the leader did not wait for the follower's clock")
+		}
+		w.pass(maxClockWait)
+		if segments, _ := w.leader().expire(); (segments > 0) != thirdAgrees {
+			t.Errorf("the leader deleted %d segments; the third broker agrees with it: %t", segments, thirdAgrees)
+		}
+	}
+}
+
+func TestFollowerAheadDoesNotPostponeDeleteHorizons(t *testing.T) {
+	w := newTestCluster(t, 0)
+	w.nodes[1].clockOffset = pastRetention
+	w.expectEqual()
+	if _, latest, _ := w.leader().p.log.ClockRange(w.now); latest.After(w.now) {
+		t.Errorf("deadlines are set %v too late", latest.Sub(w.now))
+	}
+}

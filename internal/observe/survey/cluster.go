@@ -68,6 +68,8 @@ type Node struct {
 // State is what a node reports about itself.
 type State struct {
 	StartedMs int64 `json:"StartedMs"`
+	// ClockMs is the node's wall clock. It is 0 in the response of an older release.
+	ClockMs int64 `json:"ClockMs,omitempty"`
 	// NotReadyReason says why the node is not ready, as /ready does. During startup and shutdown, the node reports no
 	// disks, partitions or groups.
 	NotReadyReason string `json:"Trouble"`

@@ -30,6 +30,7 @@ type stateResponse struct {
 
 func (s *Surveyor) describe(ctx context.Context, b *Broker, q stateRequest) (stateResponse, error) {
 	d := stateResponse{State: s.o.State()}
+	d.ClockMs = s.o.Clock().UnixMilli()
 	d.encodePeerErrors()
 	if b == nil {
 		return d, nil

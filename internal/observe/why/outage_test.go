@@ -190,6 +190,9 @@ var otherOutages = []outage{
 	{"mapped port", "note advertised-address", "", func(m *fakeSurvey) {
 		m.Nodes[1].Sockets = map[string]netip.AddrPort{"L": netip.MustParseAddrPort("[::]:7000")}
 	}},
+	{"wrong clock", "warning clock-skew", "behind that of node 1", func(m *fakeSurvey) {
+		m.Nodes[1].ClockMs, m.Nodes[2].ClockMs, m.Nodes[3].ClockMs = m.AtMs, m.AtMs-600_000, m.AtMs+3000
+	}},
 	{"one replica", "warning single-replica", "1 topic (a)", func(m *fakeSurvey) { m.topic("a", ids(1), ids(1)) }},
 	{"one replica by choice", "note single-replica", "", func(m *fakeSurvey) {
 		m.topic("a", ids(1), ids(1))

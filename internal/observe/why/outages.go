@@ -32,6 +32,7 @@ var outages = []cause{
 		[]rule{eachNode(remoteMetadataUnreadable)}},
 	{"writes-wait", "Slow follower is delaying writes", Cluster, quick, []rule{eachNode(writesWait)}},
 	{"under-replicated", "Partitions are under-replicated", Cluster, quick, []rule{eachNode(underReplicated)}},
+	{"clock-skew", "Node clocks differ", Cluster, quick, []rule{eachNode(clockSkew)}},
 	{"slow-reassignment", "Partition reassignment has not finished", Cluster, quick, []rule{eachNode(slowReassignment)}},
 	{"internal-topic", "Internal topic could not be created", Consumers, quick, []rule{surveyRule(internalTopics)}},
 	{"advertised-address", "Advertised address does not match the listener", Cluster, quick,

@@ -39,3 +39,30 @@ func unhealthyNode(cs *clusterState, n *node) *Finding {
 		advise("%s The node recovers without a restart.",
 			cmp.Or(healthAdvice[h.Problem], "Check the disk's latency and the kernel log."))
 }
+
+// maxClockSkewMs exceeds the time that the nodes have to respond to a survey.
+const maxClockSkewMs = 60_000
+
+// clockSkew reports a node whose clock agrees with no majority of the nodes. Of two nodes, either may be wrong.
+func clockSkew(cs *clusterState, n *node) *Finding {
+	var agreeing, differing []*node
+	for _, other := range cs.nodes {
+		switch ahead := n.ClockMs - other.ClockMs; {
+		case n.ClockMs == 0 || other.ClockMs == 0:
+		case max(ahead, -ahead) > maxClockSkewMs:
+			differing = append(differing, other)
+		default:
+			agreeing = append(agreeing, other)
+		}
+	}
+	if len(differing) == 0 || len(differing) < len(agreeing) {
+		return nil
+	}
+	skew, direction := n.ClockMs-differing[0].ClockMs, "ahead of"
+	if skew < 0 {
+		skew, direction = -skew, "behind"
+	}
+	return newFinding(Warning, "The clock of node %d is %s %s that of node %d. A wrong clock can delay retention, or "+
+		"make committed offsets and records expire early.", n.ID, numFmt.Span(skew), direction, differing[0].ID).
+		advise("Check the time synchronization (NTP) on node %d.", n.ID)
+}
