@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/must"
@@ -229,4 +230,46 @@ func TestBrokerThatIsCutOffFromTheController(t *testing.T) {
 		n.AwaitPage(t, "/ready", http.StatusOK)
 		c.WaitInSync(t, healthTopic)
 	})
+}
+
+func TestFaultsAfterANodeHasSteppedAside(t *testing.T) {
+	runEach(t, healthOptions, scenarios{
+		"the slowdown spreads": func(t *testing.T, c *cluster.Cluster) {
+			write := healthWriter(t, c, nil)
+			for _, n := range c.Brokers {
+				n.SlowDisk(2 * time.Second)
+				defer n.HealDisk()
+				for range 5 {
+					write(15 * time.Second)
+					time.Sleep(2 * time.Second)
+				}
+			}
+			wantNoneAside(t, c.Brokers[1:]...)
+		},
+		"a hung sole replica and a new topic": func(t *testing.T, c *cluster.Cluster) {
+			n := c.ActiveController(t)
+			c.CreateTopic(t, "sole", nil, []int32{n.ID})
+			write, client := healthWriter(t, c, nil), c.Client(t, kgo.DefaultProduceTopic("sole"))
+			must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{}).FirstErr())
+			n.HangDisk()
+			defer n.HealDisk()
+			blocked := make(chan error, 1)
+			client.Produce(t.Context(), &kgo.Record{}, func(_ *kgo.Record, err error) { blocked <- err })
+			write(10 * time.Second)
+
+			other, create := c.Client(t), kmsg.NewPtrCreateTopicsRequest()
+			create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 3, ReplicationFactor: 3}}
+			must.Value(create.RequestWith(t.Context(), other.Broker(int(n.ID%3+1))))
+			time.Sleep(3 * time.Second)
+			for _, p := range must.Value(c.Broker(n.ID%3+1).Metadata(t.Context(), "new")).Topics[0].Partitions[:3] {
+				if slices.Contains(p.ISR, n.ID) {
+					t.Errorf("the new topic waits for the hung broker: %+v", p)
+				}
+			}
+			time.Sleep(time.Minute)
+			write(time.Second)
+			n.HealDisk()
+			must.Succeed(t, <-blocked)
+			c.WaitInSync(t, "new")
+		}})
 }

@@ -37,6 +37,7 @@ type diskSummary struct {
 	problem         health.Problem // the worst of any directory
 	dir             string
 	full            []kafka.UUID
+	writable        []kafka.UUID // neither hung nor full
 	hasRoom         bool
 	metadataStalled bool
 	pending         time.Duration // the age of the oldest running probe
@@ -124,6 +125,9 @@ func (p *prober) summary() (s diskSummary) {
 			s.full = append(s.full, d.ID)
 		} else if d.hasLogs {
 			s.hasRoom = true
+			if problem != health.HungDisk {
+				s.writable = append(s.writable, d.ID)
+			}
 		}
 		s.metadataStalled = s.metadataStalled || problem.Stalls() && d.Path == p.metadataPath
 		s.pending = max(s.pending, d.state.Pending())

@@ -118,7 +118,8 @@ func (w *Watchdog) decide(ctx context.Context) {
 
 func (w *Watchdog) step(ctx context.Context) {
 	disks, m := w.probes.summary(), w.o.Broker
-	in := health.Input{Disk: disks.problem, Dir: disks.dir, FullDirs: disks.full, HasRoom: disks.hasRoom}
+	in := health.Input{Disk: disks.problem, Dir: disks.dir, FullDirs: disks.full, HasRoom: disks.hasRoom,
+		WritableDirs: disks.writable}
 	if c := w.o.Controller; c != nil && disks.metadataStalled && c.Status().Leader == w.id {
 		c.Yield(ctx, w.healthyVoters(ctx, disks.problem))
 	}

@@ -104,7 +104,7 @@ func (d *Disk) Pending() time.Duration {
 // Problem returns the disk's problem, or "".
 func (d *Disk) Problem() Problem {
 	switch {
-	case d.slow && d.stuck >= hungAfter:
+	case d.slow && d.stuck >= hungAfter && max(d.quiet, d.stalled) >= hungAfter:
 		return HungDisk
 	case d.slow:
 		return SlowDisk

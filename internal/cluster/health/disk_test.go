@@ -58,3 +58,14 @@ func TestWorkingDiskIsProbedRarely(t *testing.T) {
 		t.Errorf("%d probes, and then %+v", probes, d)
 	}
 }
+
+func TestDiskThatCompletesAppendsIsNotHung(t *testing.T) {
+	var d Disk
+	d.BeginProbe()
+	for range time.Minute / Tick {
+		d.Tick(Activity{Completed: true})
+	}
+	if d.Problem() != SlowDisk {
+		t.Errorf("got %q", d.Problem())
+	}
+}

@@ -25,6 +25,8 @@ type Input struct {
 	// FullDirs lists the full log directories, and HasRoom means that there are others.
 	FullDirs []kafka.UUID
 	HasRoom  bool
+	// WritableDirs lists the log directories that are neither hung nor full.
+	WritableDirs []kafka.UUID
 	// NoController means that the heartbeats fail.
 	NoController bool
 	// Applied is the metadata offset that the broker has applied.
@@ -184,7 +186,7 @@ func (n *Node) plan(in Input, d *Decision) {
 			d.Withdrawn = append(d.Withdrawn, p.ID())
 		}
 	}
-	if !s.Aside && (s.Problem == CutOff || len(d.Resign)+len(d.Withdrawn) == 0 || !n.anyCanReplace(in)) {
+	if !s.Aside && (s.Problem == CutOff || len(d.Resign) == 0 && (len(d.Withdrawn) == 0 || !n.anyHealthy(in))) {
 		d.Withdrawn = nil
 		return
 	}
@@ -211,7 +213,15 @@ func (n *Node) mayLeave(in Input, p *Partition) bool {
 			healthy++
 		}
 	}
-	return healthy > 0 && (healthy >= p.MinISR || p.Leader == n.ID && n.status.Problem != SlowDisk)
+	return healthy > 0 && (healthy >= p.MinISR || p.Leader == n.ID && n.cannotCommit(in, p))
+}
+
+// cannotCommit reports whether the problem stops all writes with acks=all to a partition that this broker leads.
+func (n *Node) cannotCommit(in Input, p *Partition) bool {
+	if n.status.Problem != Unreachable {
+		return n.status.Problem != SlowDisk && !slices.Contains(in.WritableDirs, p.Directory(n.ID))
+	}
+	return slices.ContainsFunc(p.ISR, func(id int32) bool { return !n.lostSince[id].IsZero() })
 }
 
 // isNeeded reports whether a replica outside the ISR must return early, because the partition is unavailable.
@@ -230,9 +240,10 @@ func (n *Node) canReplace(in Input, id int32) bool {
 	return p.Responded || lost && in.Now.Sub(since) >= n.FencedWithin
 }
 
-func (n *Node) anyCanReplace(in Input) bool {
-	for id := range in.Peers {
-		if n.canReplace(in, id) {
+// anyHealthy reports whether another broker is healthy, and has no full directory.
+func (n *Node) anyHealthy(in Input) bool {
+	for id, p := range in.Peers {
+		if n.canReplace(in, id) && (p.Report == nil || len(p.Report.FullDirs) == 0) {
 			return true
 		}
 	}

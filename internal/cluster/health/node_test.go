@@ -51,6 +51,8 @@ func TestWhatABrokerGivesUp(t *testing.T) {
 	elsewhere.Directories = []kafka.UUID{dirB, dirB, dirB}
 	oneFull := input(FullDisk, healthy, healthy, led, elsewhere)
 	oneFull.FullDirs, oneFull.HasRoom = []kafka.UUID{dirA}, true
+	otherHung := input(HungDisk, healthy, noAnswer, partition(2, 1, 2))
+	otherHung.WritableDirs = []kafka.UUID{dirA}
 	for name, c := range map[string]struct {
 		in   Input
 		want string
@@ -65,6 +67,9 @@ func TestWhatABrokerGivesUp(t *testing.T) {
 		"two hung":            {input(HungDisk, hung, healthy, led, followed), "resign 1, withdraw 0, keep 1"},
 		"all hung":            {input(HungDisk, hung, hung, led), "stay"},
 		"all full":            {input(FullDisk, full, full, led), "stay"},
+		"all full, lagging":   {input(FullDisk, full, full, led, partition(2, 2, 3)), "stay"},
+		"hung at min ISR":     {input(HungDisk, healthy, noAnswer, partition(2, 1, 2)), "fence"},
+		"another disk hung":   {otherHung, "stay"},
 		"others have room":    {input(FullDisk, full, full, elsewhere), "fence"},
 		"one full directory":  {oneFull, "resign 1, withdraw 0, keep 0"},
 		"dead followers":      {input(HungDisk, noAnswer, noAnswer, led), "stay"},
@@ -146,6 +151,15 @@ func TestCutOffNeedsProof(t *testing.T) {
 	}
 	in.View = View{Offset: 1, Active: []int32{2, 3}}
 	if d := n.Step(in); d.Problem != CutOff || !d.Stale || d.NotReadyReason() == "" {
+		t.Errorf("%+v", d)
+	}
+}
+
+func TestUnreachableLeaderKeepsAPartitionThatStillCommits(t *testing.T) {
+	n, in := Node{ID: 1}, input("", healthy, blocked, partition(2, 1, 2), partition(2, 1, 3))
+	in.Peers[4] = blocked
+	n.Step(in)
+	if d := n.Step(in); len(d.Resign) != 1 || d.Resign[0].Index != 1 {
 		t.Errorf("%+v", d)
 	}
 }
