@@ -126,3 +126,31 @@ func corruptMetadataScenario(fault metadataFault) scenarioFunc {
 		wantRepaired(third)
 	}
 }
+
+// If the leader took the zeros for a torn write, the lagging voter would win the election and erase the topic.
+func TestZeroedEndOfTheMetadataLog(t *testing.T) {
+	runAndVerify(t, cluster.Options{Combined: cluster.AllGo}, func(t *testing.T, c *cluster.Cluster) {
+		c.AwaitVoters(t)
+		leader := c.ActiveController(t)
+		lagging, intact := c.Others(leader)[0], c.Others(leader)[1]
+		lagging.Kill(t)
+		file := leader.MetadataFile("00000000000000000000.log")
+		shared := must.Value(leader.FS.Stat(file)).Size()
+		time.Sleep(c.SessionTimeout)
+		c.CreateTopic(t, "committed", nil, []int32{leader.ID, intact.ID})
+		time.Sleep(time.Second)
+		intact.Kill(t)
+		leader.Kill(t)
+		content := must.Value(vfs.ReadFile(leader.FS, file))
+		clear(content[shared:])
+		must.Succeed(t, vfs.WriteFileAtomic(leader.FS, file, content))
+		leader.Launch(t)
+		lagging.Launch(t)
+		time.Sleep(15 * time.Second)
+		intact.Start(t)
+		leader.AwaitReady(t)
+		lagging.AwaitReady(t)
+		c.AwaitVoters(t)
+		c.WaitInSync(t, "committed")
+	})
+}

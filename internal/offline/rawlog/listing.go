@@ -117,7 +117,7 @@ func IsUnnumberedFile(name string) bool {
 	}
 	switch name {
 	case checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, commitlog.SealsFile, layout.QuorumStateFile,
-		layout.MetadataRepairFile:
+		layout.MetadataCommitFile, layout.MetadataRepairFile:
 		return true
 	}
 	return false

@@ -134,6 +134,7 @@ const (
 	RemoteDeletionsFile   = "tidemark.remote-deletions"        // in a log directory
 	LeaderEpochFile       = "leader-epoch-checkpoint"          // in a partition directory
 	PartitionMetadataFile = "partition.metadata"               // in a partition directory
+	MetadataCommitFile    = "tidemark.committed"               // in MetadataDir
 	MetadataRepairFile    = "tidemark.repair"                  // in MetadataDir
 	QuorumStateFile       = "quorum-state"                     // in MetadataDir
 )

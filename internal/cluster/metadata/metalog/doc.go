@@ -6,6 +6,7 @@
 //	NNN.log, .index, …       the log itself, managed by package commitlog
 //	OOO-EEE.checkpoint       a snapshot of all records below offset OOO; EEE is the last record's leader epoch
 //	quorum-state             the leader epoch, its leader and this node's vote
+//	tidemark.committed       a voter's recent high watermark, below which no write can be torn
 //	tidemark.repair          replaces quorum-state while a voter repairs its log
 //	../bootstrap.checkpoint  the first records of a new cluster
 //

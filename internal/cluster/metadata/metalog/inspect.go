@@ -60,6 +60,9 @@ func (r *Replica) inspect(configured []int32) (*inspection, error) {
 			return nil, err
 		}
 	}
+	if in.torn != nil && in.End.EndOffset < r.commitHint() {
+		in.rejectTorn()
+	}
 	if n := len(snapshots); n > 0 && in.ReachedBy(snapshots[n-1]) {
 		in.End, in.TailBytes = snapshots[n-1], 0
 	}

@@ -112,7 +112,7 @@ func (r sectorReader) ReadAt(p []byte, pos int64) (n int, err error) {
 }
 
 // isTorn reports whether the range looks like an interrupted write of the batch at an offset: it ends early, or one of
-// its sectors was never written. Such a batch was not acknowledged.
+// its sectors was never written.
 func (b badRange) isTorn(offset int64) bool {
 	const minZeros = 32 // an intact batch can begin or end with fewer
 	if b.size < record.HeaderSize {

@@ -133,7 +133,7 @@ func newController(o ControllerOptions) *Controller {
 func (c *Controller) Start(own Requester, versions []protocol.Range) {
 	c.own, c.versions = own, versions
 	c.run(c.participate, c.publishAll, c.activateWhenLeader, c.snapshotWhenUrgent, c.keepRegistered, c.logChanges,
-		c.collectLeaderHints, c.scrub)
+		c.collectLeaderHints, c.scrub, c.writeCommitHints)
 }
 
 // Close stops the node and closes its log. A second call does nothing.

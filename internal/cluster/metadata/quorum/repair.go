@@ -33,6 +33,17 @@ func (ob *Observer) scrub() error {
 	return ob.life.Err()
 }
 
+// writeCommitHints follows the high watermark on its own goroutine, so that Raft does not wait for these writes.
+func (c *Controller) writeCommitHints() error {
+	for last := c.leadership.Get().committed; c.life.Err() == nil; {
+		r, err := c.leadership.Await(c.life, func(r leadership) bool { return r.committed != last })
+		if last = r.committed; err == nil && c.hasPeers() {
+			_ = c.log.WriteCommitHint(last) // an older hint stays valid
+		}
+	}
+	return c.life.Err()
+}
+
 // needsRecovery reports whether a read has found corruption that other nodes can repair.
 func (ob *Observer) needsRecovery() bool { return ob.log.ReadError() != nil && ob.hasPeers() }
 

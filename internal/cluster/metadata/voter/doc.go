@@ -23,6 +23,9 @@
 // library applies a voter change when it is committed, and Kafka when it is appended, so the voters must not change
 // while the quorum includes Kafka controllers.
 //
+// quorum-state has no checksum, so at startup it can only be compared with the log. A changed digit can go unnoticed.
+// That is unsafe only if the node had stopped in an epoch of which it has no record, because it could vote again.
+//
 // Concurrency: the package has no sockets, timers or goroutines. One goroutine at a time may call it for one log. While
 // a [Voter] is in use, nobody else may append to that log, truncate it or commit.
 //

@@ -156,3 +156,20 @@ func TestCorruptLastBatchDecidesNoElection(t *testing.T) {
 		w.settle()
 	}
 }
+
+func TestZeroedEndIsTornOnlyIfUncommitted(t *testing.T) {
+	w := newTestQuorum(t, 1, 1, 1)
+	for committed, torn := range map[int64]bool{2: true, 4: false} {
+		files, first, last := emptyFiles(), dataBatch(w, 0, 1, 2), dataBatch(w, 2, 1, 2)
+		o := logOf(t, files, []int32{0, 1, 2}, first, last)
+		start(t, o, 1)
+		check(t, o.Log.WriteCommitHint(committed))
+		check(t, vfs.WriteFileAtomic(files, firstSegment, append(first, make([]byte, len(last))...)))
+		o.Log = w.nodes[0].newLog(files)
+		_, err := Recover(o, false)
+		check(t, err)
+		if _, vote, _ := o.Log.ReadState(); vote != torn || (o.Log.PendingRepair() == nil) != torn {
+			t.Errorf("committed up to %d: vote %t, repair %+v", committed, vote, o.Log.PendingRepair())
+		}
+	}
+}
