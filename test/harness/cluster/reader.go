@@ -148,7 +148,11 @@ func (r Reads) AgreeWith(logs []StoredLog) error {
 		all := committed[e.partition]
 		want := all[firstFrom(all, e.from):firstFrom(all, e.next)]
 		if !slices.EqualFunc(e.records, want, func(a, b *kgo.Record) bool {
-			return a.Offset == b.Offset && sameRecord(a, b)
+			expected := *b
+			if b.LeaderEpoch < 0 { // the record is from a producer, which does not learn the epoch
+				expected.LeaderEpoch = a.LeaderEpoch
+			}
+			return a.Offset == b.Offset && sameRecord(a, &expected)
 		}) {
 			return fmt.Errorf("a fetch of partition %d gave %d records from offset %d to %d, which are not the %d "+
 				"committed ones", e.partition, len(e.records), e.from, e.next-1, len(want))
