@@ -64,7 +64,7 @@ func (w *Workload) startTransactors(t testing.TB, transactors []*transactor) {
 // late would rightly lower the offset.
 func (w *Workload) startCommitter() {
 	brokers, group := w.Cluster.rotate(proc.Timeout), w.Topic+"-committer"
-	known := int64(-1)
+	known, highestSent := int64(-1), int64(-1)
 	var epoch int32 // the epoch of the coordinator that returned or accepted the known offset
 	step := func(conn *peer.Conn, broker int32) error {
 		before, err := coordinatorEpoch(w.ctx, conn, group)
@@ -81,6 +81,10 @@ func (w *Workload) startCommitter() {
 		if offset < known {
 			w.reportViolation("the committed offset went back from %d to %d at broker %d", known, offset, broker)
 		}
+		if 0 <= highestSent && highestSent < offset {
+			w.reportViolation("broker %d returned the offset %d, which was never committed", broker, offset)
+		}
+		highestSent = max(highestSent, offset+1)
 		refused := w.CommitOffset(w.ctx, conn, group, offset+1)
 		if refused == nil {
 			offset++
