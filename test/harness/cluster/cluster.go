@@ -65,6 +65,8 @@ type Cluster struct {
 	committed metadataHistory
 	// compactsUnevenly is set once a fault may have made some replicas of the coordinators' topics roll and compact.
 	compactsUnevenly bool
+	// clockWasAhead is set once a coordinator may have written records with timestamps in the future.
+	clockWasAhead bool
 }
 
 type endpoint struct {

@@ -58,15 +58,37 @@ func failReads(s *injection, b *storedBatch) {
 }
 
 // corruptReplicas corrupts one batch in about half of the replicas of some brokers, and never the same batch twice.
-// Later, each of them has to serve its batches as the leader, and to have repaired them.
 func (s *injection) corruptReplicas(corrupt corruption, brokers ...*Node) {
+	s.corruptChosen(corrupt, brokers, func(topic string, partition int32) []*storedBatch {
+		return s.pickBatches(topic, partition, brokers...)
+	})
+}
+
+// corruptTwoCopies corrupts the same batches on two brokers, so that only the third replica can supply them.
+func (s *injection) corruptTwoCopies() {
+	second := s.node.next()
+	either := func(s *injection, b *storedBatch) { pick(s.rng, []corruption{flipBit, failReads})(s, b) }
+	s.corruptChosen(either, []*Node{s.node, second}, func(topic string, partition int32) []*storedBatch {
+		picked := s.pickBatches(topic, partition, s.node)
+		for _, b := range second.storedBatches(s.t, topic, partition) {
+			if len(picked) == 1 && b.offset == picked[0].offset {
+				picked = append(picked, b)
+			}
+		}
+		return picked
+	})
+}
+
+// corruptChosen corrupts the chosen batches of about half of the partitions. Later, each broker has to serve its
+// batches as the leader, and to have repaired them.
+func (s *injection) corruptChosen(corrupt corruption, brokers []*Node, choose func(string, int32) []*storedBatch) {
 	c, t := s.Cluster, s.t
 	s.awaitReplicas()
 	var batches []*storedBatch
 	for _, topic := range s.topics() {
 		for _, p := range c.Partitions(t, topic) {
 			if s.rng.IntN(2) == 0 {
-				batches = append(batches, s.pickBatches(topic, p.Partition, brokers...)...)
+				batches = append(batches, choose(topic, p.Partition)...)
 			}
 		}
 	}
@@ -106,24 +128,28 @@ func (s *injection) corruptMetadata(corrupt corruption) {
 func (s *injection) pickBatches(topic string, partition int32, nodes ...*Node) (picked []*storedBatch) {
 	synctest.Wait() // no file changes until this goroutine blocks
 	for _, n := range nodes {
-		var all []*storedBatch
-		for _, path := range n.SegmentFiles(topic, partition) {
-			content, err := vfs.ReadFile(n.FS, path)
-			must.Succeed(s.t, err)
-			for pos := 0; pos < len(content); {
-				offset, _, size := batchAt(content[pos:])
-				if !slices.ContainsFunc(picked, func(b *storedBatch) bool { return b.offset == offset }) {
-					all = append(all, &storedBatch{node: n, topic: topic, partition: partition, offset: offset, path: path,
-						pos: int64(pos), intact: content[pos : pos+size]})
-				}
-				pos += size
-			}
-		}
+		all := slices.DeleteFunc(n.storedBatches(s.t, topic, partition), func(b *storedBatch) bool {
+			return slices.ContainsFunc(picked, func(other *storedBatch) bool { return other.offset == b.offset })
+		})
 		if len(all) > 0 {
 			picked = append(picked, pick(s.rng, all))
 		}
 	}
 	return picked
+}
+
+func (n *Node) storedBatches(t testing.TB, topic string, partition int32) (all []*storedBatch) {
+	for _, path := range n.SegmentFiles(topic, partition) {
+		content, err := vfs.ReadFile(n.FS, path)
+		must.Succeed(t, err)
+		for pos := 0; pos < len(content); {
+			offset, _, size := batchAt(content[pos:])
+			all = append(all, &storedBatch{node: n, topic: topic, partition: partition, offset: offset, path: path,
+				pos: int64(pos), intact: content[pos : pos+size]})
+			pos += size
+		}
+	}
+	return all
 }
 
 // corruptOnDisk waits until the batches are replicated and no longer cached. It corrupts and returns those that

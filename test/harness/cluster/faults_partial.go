@@ -11,6 +11,7 @@ var PartialFaults = []Fault{
 	{Name: "flip bits", applies: (*Node).isBroker, begin: func(s *injection) { s.corruptReplicas(flipBit, s.node) }},
 	{Name: "flip bits on two", applies: (*Node).isBroker,
 		begin: func(s *injection) { s.corruptReplicas(flipBit, s.node, s.node.next()) }},
+	{Name: "one intact copy", applies: (*Node).isBroker, begin: (*injection).corruptTwoCopies},
 	{Name: "fail reads", applies: (*Node).isBroker, begin: func(s *injection) { s.corruptReplicas(failReads, s.node) }},
 	{Name: "flip a metadata bit", applies: canLoseDisk, begin: func(s *injection) { s.corruptMetadata(flipBit) }},
 	{Name: "fail metadata reads", applies: canLoseDisk, begin: func(s *injection) { s.corruptMetadata(failReads) }},
@@ -67,7 +68,7 @@ func (s *injection) advanceClock() {
 		c.MoveReplicas(t, w.Topic, assignment...)
 		c.ElectPreferred(t, w.Topic)
 	}
-	c.compactsUnevenly = true
+	c.compactsUnevenly, c.clockWasAhead = true, true
 	s.node.SetClockOffset(8 * 24 * time.Hour)
 	s.after = func() {
 		for _, w := range s.workloads() {

@@ -139,7 +139,9 @@ func (*simulation) verifyFiles(t testing.TB, n *Node) {
 	settings.AddSearchDirs(n.Dirs())
 	_, err = verify.Run(t.Context(), n.FS, targets, verify.Options{Settings: settings, LogDirs: n.Dirs(),
 		NowMs: time.Now().UnixMilli(), Report: func(f verify.Finding) {
-			if !ledger.InterruptedWrite(f) {
+			stampedByBroker := slices.Contains(CoordinatorTopics, f.Topic)
+			injected := f.Kind == verify.FutureTime && n.Cluster.clockWasAhead && stampedByBroker
+			if !ledger.InterruptedWrite(f) && !injected {
 				t.Errorf("the files of %v: %+v", n, f)
 			}
 		}})
