@@ -27,7 +27,7 @@ var (
 	summarySearches = ofLookups.counter("tidemark_lookup_summary_searches_total",
 		"Segments that a timestamp lookup searched using their timestamp summary, because the time index has a gap.")
 	summariesBuilt = ofLookups.counter("tidemark_lookup_summaries_built_total",
-		"Timestamp summaries that a lookup had to build first, by reading all batch headers of a segment.")
+		"Timestamp summaries built because a lookup needed them, by reading all batch headers of a segment.")
 )
 
 // WatchLogs adds the metrics shared by all logs. It must be called before a log is opened.

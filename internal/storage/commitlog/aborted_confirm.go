@@ -2,16 +2,17 @@ package commitlog
 
 import (
 	"errors"
+	"maps"
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
 
-// longTxnBytes is how far a read may search for markers before the transaction indexes are worth a background check.
-const longTxnBytes = 1 << 20
+// longTxnBytes is how far a read searches for markers before it tries ways with a higher fixed cost.
+const longTxnBytes = 256 << 10
 
-var errAbortsDiffer = errors.New("the transaction index does not match the markers")
+var errUnconfirmed = errors.New("the aborted transactions must come from checked indexes")
 
 // confirmAborted reports whether txns, which come from unchecked indexes, are right for the offsets [from, to) of
 // segment i. It reads the batch headers from there until the transactions of that range have ended.
@@ -30,11 +31,8 @@ func (r *Reader) confirmAborted(v *logView, i int, from, to int64, txns []index.
 		if err != nil || !r.acquire(v, s) {
 			return false
 		}
-		err = s.Batches(max(from, s.BaseOffset()), end, c.batch)
+		err = r.confirmIn(v, s, max(from, s.BaseOffset()), end, &c)
 		s.Release()
-		if c.bytesAhead > longTxnBytes && !s.TxnsReady() {
-			s.BuildLater()
-		}
 		if err != nil {
 			return errors.Is(err, errStop)
 		}
@@ -45,6 +43,43 @@ func (r *Reader) confirmAborted(v *logView, i int, from, to int64, txns []index.
 		}
 	}
 	return true
+}
+
+// confirmIn passes the batches of s to c. It returns errStop once the list is confirmed.
+func (r *Reader) confirmIn(v *logView, s *segment.Segment, from, end int64, c *abortCheck) error {
+	long := false
+	return s.Batches(from, end, func(h record.Header, load func() ([]byte, error)) error {
+		if err := c.batch(h, load); err != nil || long || c.bytesAhead <= longTxnBytes {
+			return err
+		}
+		long = true
+		maps.DeleteFunc(c.open, func(producer, first int64) bool {
+			listed := c.listed[producer]
+			return len(listed) > 0 && listed[0].FirstOffset <= first && r.hasAbortMarker(v, listed[0])
+		})
+		switch {
+		case len(c.open) == 0:
+			return errStop
+		case s.TxnsVerified():
+			return errUnconfirmed
+		}
+		s.BuildLater() // only the marker shows that the index has not lost an entry, so this read must go on
+		return nil
+	})
+}
+
+// hasAbortMarker reports whether the log has the marker of t.
+func (r *Reader) hasAbortMarker(v *logView, t index.AbortedTxn) bool {
+	data, _, err := r.readToCopy(v, t.LastOffset, 1)
+	if err != nil {
+		return false
+	}
+	h, err := record.ParseHeader(data)
+	if err != nil || h.LastOffset != t.LastOffset || h.ProducerID != t.ProducerID {
+		return false
+	}
+	aborts, err := segment.IsAbort(h, func() ([]byte, error) { return data, nil })
+	return aborts && err == nil
 }
 
 // abortCheck compares a list of aborted transactions with the markers in the log.
@@ -79,12 +114,12 @@ func (c *abortCheck) batch(h record.Header, load func() ([]byte, error)) error {
 	listed := c.listed[h.ProducerID]
 	if len(listed) == 0 || listed[0].FirstOffset > h.LastOffset {
 		if aborts && open {
-			return errAbortsDiffer
+			return errUnconfirmed
 		}
 		return nil
 	}
 	if t := listed[0]; !aborts || t.LastOffset != h.LastOffset || open && t.FirstOffset > first {
-		return errAbortsDiffer
+		return errUnconfirmed
 	}
 	c.listed[h.ProducerID] = listed[1:]
 	return nil

@@ -28,6 +28,9 @@ func (l *Log) close(durable bool) error {
 	}
 	l.sealAndRelease(l.writer.pending, err == nil)
 	l.writer.pending = nil
+	if err == nil {
+		l.sealActiveTxns()
+	}
 	l.closed.Store(true)
 	l.releaseAll()
 	return err

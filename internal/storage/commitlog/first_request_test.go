@@ -119,6 +119,47 @@ func TestFirstRequestsDoNotDependOnTheLogSize(t *testing.T) {
 	}
 }
 
+func TestFirstReadInALongTransaction(t *testing.T) {
+	for _, c := range []struct{ commit, fromKafka, indexLost bool }{
+		{commit: true}, {fromKafka: true}, {indexLost: true}, {fromKafka: true, indexLost: true},
+	} {
+		w := lateLog(t, 0)
+		o := record.DefaultBuilderOptions()
+		o.ProducerID, o.ProducerEpoch, o.Transactional = 5, 0, true
+		for o.BaseSequence = range int32(3000) {
+			b := record.NewBuilder(o)
+			must.Succeed(t, b.Append(t0, nil, make([]byte, 500), nil))
+			_, err := w.log.AppendAsLeader(b.Bytes(), AppendOptions{})
+			must.Succeed(t, err)
+		}
+		marker, err := record.EndTxnMarker(o, t0, record.EndTxn{Commit: c.commit})
+		must.Succeed(t, err)
+		_, err = w.log.AppendAsLeader(marker, AppendOptions{Origin: OriginCoordinator})
+		must.Succeed(t, err)
+		must.Succeed(t, w.close())
+		must.Succeed(t, w.open())
+		appendOne(t, w, "the verification record outlasts a run without reads")
+		if c.fromKafka {
+			w.closeAsKafka(t)
+		} else {
+			must.Succeed(t, w.close())
+		}
+		if c.indexLost {
+			must.Succeed(t, w.mem.Remove(segmentPath(0, layout.TxnIndex)))
+		}
+		disk := &meter{FS: w.mem}
+		w.fs = disk
+		must.Succeed(t, w.open())
+		disk.take()
+		s, err := w.log.Read(0, ReadOptions{MaxBytes: 1000, UpTo: 3001, Isolation: ReadCommitted})
+		must.Succeed(t, err)
+		s.Release()
+		if read := disk.take()[0].log; (len(s.AbortedTxns) == 0) != c.commit || !c.indexLost && read > 2*longTxnBytes {
+			t.Errorf("%+v: read %d bytes, aborted %v", c, read, s.AbortedTxns)
+		}
+	}
+}
+
 func TestSummaryIsBuiltInTheBackground(t *testing.T) {
 	w := lateLog(t, 6)
 	w.closeAsKafka(t)

@@ -91,7 +91,7 @@ func newLog(o Options) *Log {
 	l.init(o)
 	l.afterRead, l.env.Corrupted = l.noticeCorruption, l.notifyCorruption
 	if o.BuildIndexes != nil {
-		l.env.BuildLater = l.buildLater
+		l.env.BuildLater, l.env.TxnSeal = l.buildLater, l.seals.lastTxnSeal
 	}
 	l.verifyTransactions.Store(o.VerifyTransactions)
 	l.repairable.Store(o.refetches())

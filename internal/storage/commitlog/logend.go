@@ -66,14 +66,40 @@ func (l *Log) recoverEnd(last *segment.Segment, segments []*segment.Segment) (e 
 		return e, err
 	}
 	var corruption error
-	if e.offset, e.pos, corruption, err = last.End(size); err != nil || corruption == nil {
+	if e.offset, e.pos, corruption, err = last.End(size); err != nil {
 		return e, err
 	}
-	r, err := l.recoverSegment(last, segments[:len(segments)-1], segments, 0)
+	limit := int64(0)
+	if corruption == nil {
+		if !l.lastBatchMoved(last, e) {
+			return e, nil
+		}
+		limit = l.o.RecoveryPoint
+		defer last.SetLimit(0)
+	}
+	r, err := l.recoverSegment(last, segments[:len(segments)-1], segments, limit)
 	if err != nil {
 		return e, err
 	}
 	return l.keepOrTruncateTail(last, r)
+}
+
+// lastBatchMoved reports whether corruption has raised the base offset of the last batch since a clean shutdown. No
+// later batch can show that, but without the gap before the batch, the log ends exactly at the recovery point.
+func (l *Log) lastBatchMoved(s *segment.Segment, e logEnd) bool {
+	if !l.o.Clean || l.o.Gapless || e.offset <= l.o.RecoveryPoint || l.o.RecoveryPoint <= s.BaseOffset() {
+		return false
+	}
+	last, found, err := s.Find(e.offset-1, e.pos)
+	if !found || err != nil {
+		return false
+	}
+	base := last.BaseOffset - (e.offset - l.o.RecoveryPoint)
+	if last.Pos == 0 {
+		return base == s.BaseOffset()
+	}
+	before, found, err := s.Find(base-1, e.pos)
+	return found && err == nil && before.LastOffset == base-1 && before.Pos+before.SizeBytes == last.Pos
 }
 
 // keepOrTruncateTail handles the bytes after the last good batch. If records are known to have been there and cannot be

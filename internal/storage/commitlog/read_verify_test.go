@@ -80,6 +80,18 @@ func TestReadsDetectAnyFlippedBit(t *testing.T) {
 	}
 }
 
+func TestRaisedBaseOffsetOfTheLastBatch(t *testing.T) {
+	for pos := range 8 {
+		w, batches := agedLog(t, 1)
+		must.Succeed(t, w.close())
+		must.Succeed(t, w.mem.FlipBit(segmentPath(12, layout.Log), int64(5*len(batches[0])+pos), 0))
+		must.Succeed(t, w.open())
+		if err := checkReadsAround(w.log, batches, 11, 0); err != nil || w.log.EndOffset() != 24 {
+			t.Errorf("byte %d: the log ends at %d, %v", pos, w.log.EndOffset(), err)
+		}
+	}
+}
+
 func TestUnreadableSectorIsCorruption(t *testing.T) {
 	for _, bad := range []int{2, 11} {
 		w, batches := agedLog(t, 20_000)

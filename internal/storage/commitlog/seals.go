@@ -23,6 +23,7 @@ const SealsFile = "tidemark.seals"
 const (
 	sealsMagic      = "TMSEALS\x01"
 	sealFrameSize   = 8
+	txnSealSize     = 28
 	sealDateSize    = 16
 	maxSealsBytes   = 256 << 20
 	maxStrayEntries = 64
@@ -43,7 +44,7 @@ var crcTable = crc32.MakeTable(crc32.Castagnoli)
 //
 // A date entry consists of two int64 values: the inverted base offset (^base, which is negative) and the time of the
 // last full read in ms. The first release does not support date entries and skips them as seals of unknown segments. An
-// entry that holds only a base offset invalidates the seal of that segment.
+// entry that holds only a base offset invalidates the seal of that segment. A [segment.TxnSeal] also begins with ^base.
 //
 // The file is not synced. If a power loss destroys a seal, the segment is checked again. If it destroys data of a
 // segment, recovery replaces the seal.
@@ -56,6 +57,7 @@ type sealStore struct {
 	dates  map[int64]int64  // time of the last full read in ms, by base offset; missing if unknown
 	end    int64            // length of the valid part of the file
 	n      int              // entries in the file
+	txns   segment.TxnSeal
 }
 
 // sealsFile is the decoded content of the file.
@@ -64,6 +66,7 @@ type sealsFile struct {
 	dates map[int64]int64
 	end   int64 // length of the valid part
 	n     int
+	txns  segment.TxnSeal // the last one
 }
 
 // take returns the seal of a segment and drops it from memory, because the segment keeps its own state from then on.
@@ -101,7 +104,7 @@ func (s *sealStore) load() error {
 		return err
 	}
 	file := decodeSeals(data)
-	s.loaded, s.end, s.n = true, file.end, file.n
+	s.loaded, s.end, s.n, s.txns = true, file.end, file.n, file.txns
 	s.unread, s.dates = make(map[int64][]byte), make(map[int64]int64)
 	for _, one := range s.log.currentSegments() {
 		base := one.BaseOffset()
@@ -177,6 +180,9 @@ func decodeSeals(data []byte) sealsFile {
 			f.seals[base] = body
 		} else if size == sealDateSize {
 			f.dates[^base] = int64(be.Uint64(body[8:]))
+		} else if size == txnSealSize {
+			f.txns = segment.TxnSeal{BaseOffset: ^base, EndOffset: int64(be.Uint64(body[8:])),
+				SizeBytes: int64(be.Uint64(body[16:])), Sum: be.Uint32(body[24:])}
 		}
 		rest = rest[sealFrameSize+size:]
 		f.end += sealFrameSize + size
@@ -200,6 +206,32 @@ func appendDate(dst []byte, base, ms int64) []byte {
 func (s *sealStore) put(seal segment.Seal, now int64) error {
 	data := appendFrame(nil, seal.AppendTo(nil))
 	return s.append(seal.BaseOffset, appendDate(data, seal.BaseOffset, now), 2, now)
+}
+
+// lastTxnSeal implements segment.Env.TxnSeal.
+func (s *sealStore) lastTxnSeal() segment.TxnSeal {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_ = s.load() // without the seal, the index is checked
+	return s.txns
+}
+
+// sealActiveTxns saves the next run from searching the active segment for the marker of a long transaction.
+func (l *Log) sealActiveTxns() {
+	v := l.view.Load()
+	if l.env.TxnSeal == nil || v.endPos <= longTxnBytes {
+		return
+	}
+	seal, ok := v.active().TxnSeal(v.end)
+	if !ok {
+		return
+	}
+	var body []byte
+	for _, n := range []int64{^seal.BaseOffset, seal.EndOffset, seal.SizeBytes} {
+		body = binary.BigEndian.AppendUint64(body, uint64(n))
+	}
+	body = binary.BigEndian.AppendUint32(body, seal.Sum)
+	_ = l.seals.append(seal.BaseOffset, appendFrame(nil, body), 1, 0) // without the seal, the index is checked
 }
 
 // invalidate revokes the seal of a segment.

@@ -44,6 +44,8 @@ type Env struct {
 	OpenTxns func(s *Segment) (OpenTxns, error)
 	// Seal, if not nil, returns the stored verification record of a segment. The segment checks whether it still matches.
 	Seal func(base int64) (Seal, bool)
+	// TxnSeal, if not nil, returns the record that the last clean shutdown stored, or the zero value.
+	TxnSeal func() TxnSeal
 	// Corrupted, if not nil, is called when a local segment has recorded new corruption. Any lock may be held.
 	Corrupted func()
 

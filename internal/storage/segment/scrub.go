@@ -18,12 +18,12 @@ func (s *Segment) Scrub(budget int64) (read int64, done bool, err error) {
 		return 0, false, err
 	}
 	if !s.Verified() {
-		pos := s.verifiedTo(0)
-		if _, err := s.verify(pos, min(pos+budget, size), size); err != nil {
+		pos := s.verifiedPrefix()
+		if _, err := s.Verify(pos, min(pos+budget, size), size); err != nil {
 			return 0, false, err
 		}
-		read = max(s.verifiedTo(0), pos) - pos
-		if s.verifiedTo(0) < size {
+		read = max(min(s.verifiedPrefix(), size)-pos, 0)
+		if s.verifiedPrefix() < size {
 			return read, false, nil
 		}
 		s.setAllVerified(size)
@@ -32,8 +32,8 @@ func (s *Segment) Scrub(budget int64) (read int64, done bool, err error) {
 }
 
 // Recheck repeats the full check of an inactive segment, to find bytes that were corrupted on disk since it was
-// verified. Unlike [Segment.Scrub], it ignores the seal, the verified spans and the cached pages of the offset and time
-// index. It is not safe for concurrent use.
+// verified. Unlike [Segment.Scrub], it ignores the seal, the verified prefix and the cached pages of the offset and
+// time index. It is not safe for concurrent use.
 type Recheck struct {
 	s       *Segment
 	pos     int64         // where the next step begins

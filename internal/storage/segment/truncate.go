@@ -180,10 +180,5 @@ func (s *Segment) inherit(old *Segment, size int64) {
 	list := slices.Clone(old.knownCorruption())
 	s.corruption.list.Store(&list)
 	s.dropCorruption(size)
-	old.verified.mu.Lock()
-	spans := slices.Clone(old.verified.spans)
-	old.verified.mu.Unlock()
-	for _, one := range spans {
-		s.setVerified(one.from, min(one.to, size))
-	}
+	s.setVerified(0, min(old.verifiedPrefix(), size))
 }

@@ -64,6 +64,7 @@ type checkState struct {
 
 	offsetEndValid atomic.Bool // see ensureOffsetIndex
 	txnOrderValid  atomic.Bool // see wroteTxnsFrom
+	txnsSealed     atomic.Bool // see TxnsVerified
 	scheduled      atomic.Bool // see BuildLater
 }
 

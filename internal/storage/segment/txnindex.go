@@ -57,8 +57,10 @@ func (s *Segment) CollectAborted(from, to int64) (txns []index.AbortedTxn, done 
 }
 
 func (s localSegment) collectAborted(from, to int64) (txns []index.AbortedTxn, done bool, err error) {
-	if err := s.ensureTrust(txnsChecked); err != nil {
-		return nil, false, err
+	if !s.TxnsVerified() {
+		if err := s.ensureTrust(txnsChecked); err != nil {
+			return nil, false, err
+		}
 	}
 	return s.readAborted(from, to)
 }
@@ -126,7 +128,7 @@ func collectPending(txns, pending []index.AbortedTxn, from, to int64) (all []ind
 }
 
 // TxnsReady reports whether the transaction index was checked. If not, CollectAborted may have to read all headers.
-func (s *Segment) TxnsReady() bool { return s.trusts(txnsChecked) }
+func (s *Segment) TxnsReady() bool { return s.trusts(txnsChecked) || s.check.txnsSealed.Load() }
 
 // SetOpenTxn caches a value for [Segment.OpenTxn]. The segment itself does not use it.
 func (s *Segment) SetOpenTxn(first int64) { s.openTxn.Store(&first) }
