@@ -68,20 +68,17 @@ func (p *Partition) ListOffset(q OffsetQuery) (commitlog.TimestampOffset, error)
 	if err != nil {
 		return noOffset, err
 	}
-	if q.Timestamp >= 0 && len(p.state.Replicas) > 1 && followsCorruption(log, found, ok, upTo) {
+	if q.awaitsRepair(log, found, ok) {
 		return noOffset, ErrAwaitingRepair
 	}
 	return orNoOffset(found, ok, p.lagsBehindEpoch(q.Replica, hw))
 }
 
-// followsCorruption reports whether a timestamp lookup ended directly after corrupt batches. They may hold the true
-// result, so a consumer that started there would skip records.
-func followsCorruption(log *commitlog.Log, found commitlog.TimestampOffset, ok bool, upTo int64) bool {
-	if !ok {
-		found.Offset = upTo
-	}
-	before := found.Offset - 1
-	return before >= log.StartOffset() && log.AfterCorruption(before) > before
+// awaitsRepair reports whether corrupt batches may hold the true result of a timestamp lookup, so that a consumer would
+// skip records. Their timestamps are unknown, so that is the case wherever they precede the result.
+func (q OffsetQuery) awaitsRepair(log *commitlog.Log, found commitlog.TimestampOffset, ok bool) bool {
+	c, pending := log.PendingRepair(log.StartOffset())
+	return pending && (q.Timestamp == MaxTimestamp || q.Timestamp >= 0 && (!ok || c.From < found.Offset))
 }
 
 // offsetBounds returns the log that may serve a query, the offset below which the caller may see records, and the high

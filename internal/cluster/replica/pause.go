@@ -36,5 +36,6 @@ func (p *Partition) ReadToEnd(offset int64, maxBytes int) (commitlog.Slice, erro
 	if err != nil {
 		return commitlog.Slice{}, err
 	}
-	return log.Read(offset, commitlog.ReadOptions{MaxBytes: maxBytes, MinOneBatch: true, UpTo: log.EndOffset()})
+	slice, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: maxBytes, MinOneBatch: true, UpTo: log.EndOffset()})
+	return slice, p.retriableIfRepairable(err)
 }

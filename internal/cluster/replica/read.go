@@ -120,7 +120,7 @@ var ErrAwaitingRepair = errors.New("waiting for a repair from another replica")
 
 // retriableIfRepairable adds ErrAwaitingRepair to the error of a read, where it applies. The caller holds mu.
 func (p *Partition) retriableIfRepairable(err error) error {
-	if errors.Is(err, commitlog.ErrCorruptMessage) && len(p.state.Replicas) > 1 {
+	if errors.Is(err, commitlog.ErrCorruptMessage) && p.cluster != nil && len(p.state.Replicas) > 1 {
 		return fmt.Errorf("%w: %w", ErrAwaitingRepair, err)
 	}
 	return err

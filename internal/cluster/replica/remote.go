@@ -107,6 +107,9 @@ func (p *Partition) ListOffsetRemote(ctx context.Context, q OffsetQuery) (commit
 	if err != nil {
 		return noOffset, err
 	}
+	if log, offline := p.Log(); offline == nil && q.awaitsRepair(log, found, ok) {
+		return noOffset, ErrAwaitingRepair
+	}
 	return orNoOffset(found, ok, lags)
 }
 

@@ -25,14 +25,19 @@ func (r *Reader) abortedForRead(v *logView, i int, offset int64, part *readPart)
 	}
 	upper = max(upper, part.verified.Next) // the index entry may be corrupt
 	a := abortSearch{log: r, from: offset, to: upper, found: []index.AbortedTxn{}, peek: true}
-	if err := a.visitAll(v.segments[i:]); err != nil || !a.unchecked {
-		return a.found, err
+	if err := a.visitAll(v.segments[i:]); err != nil {
+		return nil, err
 	}
-	noTxns := part.size == 0 || part.verified.Reader != nil && !part.verified.Transactional
-	if noTxns || r.confirmAborted(v, i, offset, cmp.Or(part.verified.Next, upper), a.found) {
+	if part.size == 0 || part.verified.Reader != nil && !part.verified.Transactional {
 		return a.found, nil
 	}
-	return r.collectAborted(v.segments[i:], offset, upper)
+	next := cmp.Or(part.verified.Next, upper)
+	if a.unchecked && !r.confirmAborted(v, i, offset, next, a.found) {
+		if a.found, err = r.collectAborted(v.segments[i:], offset, upper); err != nil {
+			return nil, err
+		}
+	}
+	return a.found, r.checkOutcomesKnown(v, i, offset, next)
 }
 
 // collectAborted returns the aborted transactions that overlap [from, to) and end in one of the segments. The range

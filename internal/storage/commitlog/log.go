@@ -50,7 +50,6 @@ type Log struct {
 	lastFlushMs        atomic.Int64
 	truncatedTo        atomic.Int64 // see [Log.TruncatedTo]; math.MaxInt64 if there was no truncation
 	verifyTransactions atomic.Bool
-	repairable         atomic.Bool                // see [Log.SetRepairable]
 	full               atomic.Bool                // the disk was full at the last append
 	retracted          atomic.Bool                // retract has succeeded since Open and since the last truncation
 	holes              atomic.Pointer[lostRanges] // nil unless records are missing before the last segment

@@ -30,6 +30,7 @@ type Reader struct {
 	start                atomic.Int64
 	producerExpirationMs atomic.Int64
 	closed               atomic.Bool
+	repairable           atomic.Bool // see [Log.SetRepairable]
 
 	cfg    atomic.Pointer[Config]
 	epochs *checkpoint.LeaderEpochs // has its own lock; nil in a Reader from [OpenReader]
@@ -42,8 +43,9 @@ type Reader struct {
 
 	// opening is used only by Open, before any other goroutine can see the log.
 	opening struct {
-		segments []*segment.Segment // used until view is published; released if Open fails
-		knownEnd int64              // see [Log.knownEnd]
+		segments    []*segment.Segment // used until view is published; released if Open fails
+		knownEnd    int64              // see [Log.knownEnd]
+		epochsStale bool               // recovery has found an epoch that the checkpoint lacks
 	}
 }
 

@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"fmt"
+
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -118,11 +120,20 @@ func (l *Log) recoverSegment(
 	if err := replay.load(before, l.o.StartOffset, s.BaseOffset()); err != nil {
 		return segment.RecoveryResult{}, err
 	}
-	done := int64(0)
+	size, err := s.Size()
+	if err != nil {
+		return segment.RecoveryResult{}, err
+	}
+	done, next := int64(0), s.BaseOffset()
 	r, err := s.Recover(true, limit, func(h record.Header, entry func() ([]byte, error)) error {
 		l.o.Metrics.RecoveryBytesRead.Add(int64(h.SizeBytes))
 		done += int64(h.SizeBytes)
-		if h.Magic < 2 {
+		if done == size && s == all[len(all)-1] && h.Magic >= 2 {
+			if err := l.checkLastBatch(h, next); err != nil {
+				return err
+			}
+		}
+		if next = h.NextOffset(); h.Magic < 2 {
 			return nil
 		}
 		if err := l.noteRecoveredEpoch(h); err != nil {
@@ -146,6 +157,25 @@ func (l *Log) noteRecoveredEpoch(h record.Header) error {
 	if h.LeaderEpoch < 0 || known && h.LeaderEpoch <= latest.Epoch {
 		return nil
 	}
+	l.opening.epochsStale = true
 	_, err := l.epochs.Assign(h.LeaderEpoch, h.BaseOffset)
 	return err
+}
+
+// checkLastBatch checks the fields that neither a checksum nor a later batch covers. With a raised base offset or
+// leader epoch, this log would look like the most complete one. next is the offset after the previous batch.
+//
+// An epoch reaches the checkpoint before its first batch is written. A gap can be legitimate, but then the batch came
+// from an old part of the leader's log, and is fetched again.
+func (l *Log) checkLastBatch(h record.Header, next int64) error {
+	if !l.o.refetches() || l.o.Gapless {
+		return nil
+	}
+	if h.BaseOffset > next && h.NextOffset() > max(l.o.RecoveryPoint, l.o.HighWatermark) {
+		return &record.CorruptError{Reason: fmt.Sprintf("base offset %d should be %d", h.BaseOffset, next)}
+	}
+	if latest, known := l.epochs.Latest(); known && h.LeaderEpoch > latest.Epoch && !l.opening.epochsStale {
+		return &record.CorruptError{Reason: fmt.Sprintf("leader epoch %d should be %d", h.LeaderEpoch, latest.Epoch)}
+	}
+	return nil
 }

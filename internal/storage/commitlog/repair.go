@@ -86,7 +86,8 @@ func (r *repair) run(s *segment.Segment) error {
 	defer held.Release(len(held.Segments))
 	r.view, r.start, r.first = held.view, held.Start, slices.Index(held.Segments, s)
 	r.compacted = l.cfg.Load().CleanupPolicy.Compact() || s.BaseOffset() < l.o.FirstDirty
-	if r.first < 0 || s == r.view.active() {
+	corrupt := s.Corruption() // the list shrinks if a sector becomes readable again
+	if r.first < 0 || s == r.view.active() || len(corrupt) == 0 {
 		return ErrChanged
 	}
 	if err := r.plan(); err != nil {
@@ -104,7 +105,7 @@ func (r *repair) run(s *segment.Segment) error {
 		return err
 	}
 	l.o.Logger.Warn("repaired a corrupt segment from other replicas", "segment", s.BaseOffset(), "first_offset",
-		s.Corruption()[0].From, "brokers", r.brokers, "segments", len(old), "kept", kept)
+		corrupt[0].From, "brokers", r.brokers, "segments", len(old), "kept", kept)
 	return nil
 }
 

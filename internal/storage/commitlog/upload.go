@@ -27,6 +27,9 @@ type Upload struct {
 	Snapshot                    []byte            // the producer snapshot at Next
 	EpochFile                   []byte            // the leader epochs below Next, as in leader-epoch-checkpoint
 
+	// Corruption lists the corrupt ranges found in the segment. A warning has already been logged.
+	Corruption []segment.Corruption
+
 	log        *Log
 	generation uint64
 	release    func()
@@ -40,8 +43,8 @@ var ErrNoEpoch = errors.New("its records have no leader epoch, as in a format be
 // returns nil if there is none or the segment ends above lastStable. It reads the whole segment, unless ctx is
 // canceled. The caller holds no lock, and must call [Upload.Release].
 //
-// The error is [ErrNoEpoch], [ErrClosed], the context's error, or an I/O error. It wraps [ErrCorruptMessage] until a
-// corrupt segment is repaired, because the upload would replace the intact copies of all replicas.
+// The error is [ErrNoEpoch], [ErrClosed], the context's error, or an I/O error. It wraps [ErrCorruptMessage] while a
+// corrupt segment may yet be restored.
 func (l *Log) NextUpload(ctx context.Context, from, lastStable int64) (*Upload, error) {
 	for {
 		if l.closed.Load() {
@@ -60,6 +63,10 @@ func (l *Log) NextUpload(ctx context.Context, from, lastStable int64) (*Upload, 
 		if err != nil {
 			u.Release()
 			return nil, fmt.Errorf("prepare segment %020d of %s for remote storage: %w", u.Base, l.name, closedError(err))
+		}
+		if len(u.Corruption) > 0 {
+			l.o.Logger.Warn("uploading a corrupt segment to remote storage, because it would otherwise block all later "+
+				"uploads", "segment", u.Base, "first_offset", u.Corruption[0].From, "places", len(u.Corruption))
 		}
 		return u, nil
 	}
@@ -109,7 +116,7 @@ func (l *Log) checkForUpload(ctx context.Context, v *logView, s *segment.Segment
 	if _, err := s.LargestTimestamp(); err != nil { // loads the verification record, which lists the known corruption
 		return nil, err
 	}
-	if err := cmp.Or(s.RetryUnreadable(), corruptionError(s)); err != nil {
+	if err := cmp.Or(s.RetryUnreadable(), l.restorableCorruption(s)); err != nil {
 		return nil, err
 	}
 	last := l.checkedUpload.Load()
@@ -123,17 +130,21 @@ func (l *Log) checkForUpload(ctx context.Context, v *logView, s *segment.Segment
 	defer l.afterRead()
 	check := s.Recheck()
 	verified := check.Reader(size)
-	if err := cmp.Or(l.finishRecheck(check, func(int) error { return ctx.Err() }), corruptionError(s)); err != nil {
+	err = l.finishRecheck(check, func(int) error { return ctx.Err() })
+	if err := cmp.Or(err, l.restorableCorruption(s)); err != nil {
 		return nil, err
 	}
 	l.checkedUpload.Store(&checkedUpload{s, v.generation, verified})
 	return verified, nil
 }
 
-// corruptionError returns the first known corruption of a segment, or nil.
-func corruptionError(s *segment.Segment) error {
-	if known := s.Corruption(); len(known) > 0 {
-		return wrapCorruption(known[0].Err)
+// restorableCorruption returns an error if an upload would make corruption permanent: another replica may have the
+// records, or the disk may read them again. Waiting for any other corruption would only fill the disk.
+func (l *Log) restorableCorruption(s *segment.Segment) error {
+	for _, c := range s.Corruption() {
+		if l.repairable.Load() || c.IsUnreadable() {
+			return wrapCorruption(c.Err)
+		}
 	}
 	return nil
 }
@@ -159,7 +170,7 @@ func (u *Upload) open(s *segment.Segment, verified *segment.StableReader) error 
 		s.Unpin()
 		s.Release()
 	})
-	u.Log = io.NewSectionReader(verified, 0, size)
+	u.Log, u.Corruption = io.NewSectionReader(verified, 0, size), s.Corruption()
 	u.OffsetIndex, u.TimeIndex = section(indexes.Offsets), section(indexes.Times)
 	if len(indexes.Txns) > 0 {
 		u.TxnIndex = section(indexes.Txns)

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 
 	"tidemark/internal/storage/checkpoint"
@@ -107,8 +109,32 @@ func TestUploadHasRightIndexes(t *testing.T) {
 	}
 }
 
-func TestCorruptSegmentIsNotUploaded(t *testing.T) {
+func TestCorruptSegmentIsUploadedWithAWarning(t *testing.T) {
 	w := fourEpochs(t)
+	var logged bytes.Buffer
+	w.restart(func() {
+		w.logger = slog.New(slog.NewTextHandler(&logged, nil))
+		w.flipByte(3, layout.Log, len(w.history[3])+100)
+	})
+	u := w.nextUpload(3)
+	defer u.Release()
+	if len(u.Corruption) != 1 || u.Corruption[0].From != 4 || len(sectionBytes(t, u.Log)) != 3*len(w.history[3]) ||
+		!strings.Contains(logged.String(), "uploading a corrupt segment") {
+		t.Errorf("corruption %v, %d bytes, log:\n%s", u.Corruption, u.Log.Size(), &logged)
+	}
+}
+
+func TestUnreadableSegmentIsNotUploaded(t *testing.T) {
+	w := fourEpochs(t)
+	must.Succeed(t, w.mem.FailReads(segmentPath(3, layout.Log), 200, 1))
+	if _, err := w.log.NextUpload(t.Context(), 3, w.log.EndOffset()); !errors.Is(err, ErrCorruptMessage) {
+		t.Errorf("error %v", err)
+	}
+}
+
+func TestRepairableSegmentIsNotUploaded(t *testing.T) {
+	w := fourEpochs(t)
+	w.log.SetRepairable(true)
 	u := w.nextUpload(3)
 	u.Release()
 	must.Succeed(t, w.mem.FlipBit(testDir+"/"+layout.FileName(3, layout.Log), int64(len(w.history[3])+100), 0))

@@ -9,17 +9,17 @@ import (
 // EpochProblem returns why the leader epoch of the batch h at pos is corrupt, or "". end is the length of the log.
 //
 // No checksum covers that field, or the leader epoch checkpoint. If the two disagree, the batch counts as corrupt only
-// if its neighbors in the segment agree with the checkpoint, and its epoch does not lie between theirs.
+// if its neighbors in the segment agree with the checkpoint, and its epoch neither equals nor lies between theirs.
 func (s *Segment) EpochProblem(h record.Header, pos, end int64) string {
 	if s.matchesEpochCache(&h) {
 		return ""
 	}
 	after, hasAfter, err := s.headerAt(pos+int64(h.SizeBytes), end)
-	if err != nil || hasAfter && !s.matchesEpochCache(&after) {
+	if err != nil || hasAfter && (!s.matchesEpochCache(&after) || after.LeaderEpoch == h.LeaderEpoch) {
 		return ""
 	}
 	before, hasBefore := s.headerBefore(h.BaseOffset, pos)
-	if hasBefore && !s.matchesEpochCache(&before) ||
+	if hasBefore && (!s.matchesEpochCache(&before) || before.LeaderEpoch == h.LeaderEpoch) ||
 		hasBefore && hasAfter && before.LeaderEpoch <= h.LeaderEpoch && h.LeaderEpoch <= after.LeaderEpoch {
 		return ""
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 
+	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/summary"
 )
 
@@ -17,7 +18,11 @@ type scanStart struct {
 }
 
 func (s localSegment) searchTimeIndex(q summary.Query, _ int64) (scanStart, error) {
-	return s.timeFloor(q.Earliest, q.From)
+	start, err := s.timeFloor(q.Earliest, q.From)
+	if e := &start.entry; e.unconfirmed && e.Timestamp == q.Earliest && s.defersChecks() {
+		start.offset, e.mustBeFirst = max(start.offset-1, s.base), true
+	}
+	return start, err
 }
 
 // timeFloor starts a scan at the last time index entry at or below ts, but not before the given offset. An entry
@@ -33,13 +38,19 @@ func (s *Segment) timeFloor(ts, from int64) (scanStart, error) {
 	return scanStart{offset: max(e.Offset, from), entry: timeEntry{TimeEntry: e, unconfirmed: used && !trusted}}, err
 }
 
-// scanFrom scans the range that the indexes give, which begins at pos and has no known end. The record is usually a few
-// batches away. But the time index gets no entries while timestamps stall or go backward, so a scan that runs into such
-// a gap switches to the summary.
-func (l *timeLookup) scanFrom(pos int64, entry timeEntry) error {
-	r := scanRange{pos: pos, end: math.MaxInt64, stopAtGap: l.end > smallLogBytes, entry: entry}
-	sc := l.openScanner(pos)
+// scanFrom scans the range that the indexes give, which begins at floor and has no known end. The record is usually a
+// few batches away. But the time index gets no entries while timestamps stall or go backward, so a scan that runs into
+// such a gap switches to the summary.
+func (l *timeLookup) scanFrom(floor index.OffsetEntry, entry timeEntry) error {
+	sc := l.openScanner(floor.Pos)
 	defer l.closeScanner(&sc)
+	if err := sc.anchor(floor); err != nil {
+		return err
+	}
+	r := scanRange{pos: sc.End(), end: math.MaxInt64, next: -1, stopAtGap: l.end > smallLogBytes, entry: entry}
+	if r.pos == 0 {
+		r.next = l.s.base
+	}
 	if err := l.scan(&sc, &r); !errors.Is(err, errIndexGap) {
 		return err
 	}
@@ -53,7 +64,7 @@ func (l *timeLookup) scanFrom(pos int64, entry timeEntry) error {
 	// Without a summary, the scan continues as it does in Kafka. Its cost counts toward building one.
 	r.stopAtGap, sc.opts.whole = false, l.s.defersChecks()
 	err := l.scan(&sc, &r)
-	l.s.summary.scannedBytes.Add(sc.End() - pos)
+	l.s.summary.scannedBytes.Add(sc.End() - r.pos)
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 // scanRange is a part of the log that a timestamp lookup has chosen to scan.
 type scanRange struct {
 	pos, end  int64     // the batches to scan begin in [pos, end)
+	next      int64     // the base offset that the next batch should have, or -1
 	stopAtGap bool      // the scan returns errIndexGap if the record is not near pos
 	entry     timeEntry // the time index entry that led to pos, if any
 }
@@ -38,23 +39,29 @@ func (l *timeLookup) scanBlock(b summary.Block) error {
 	if err := sc.Scanner().Prefetch(summary.BlockBytes + record.HeaderSize); err != nil {
 		return err
 	}
-	return l.scan(&sc, &scanRange{pos: b.Pos, end: b.End})
+	return l.scan(&sc, &scanRange{pos: b.Pos, end: b.End, next: b.From})
 }
 
 // scan reads the batch headers of a range until it finds the record, which it stores in l.match.
 // Any batch that could match also checks r.entry, so a result never depends on an unconfirmed index entry.
 func (l *timeLookup) scan(sc *scanner, r *scanRange) error {
 	for sc.End() < r.end && sc.next() {
-		h := sc.Header()
+		h, expected := sc.Header(), r.next
+		if r.next = h.NextOffset(); sc.Pos() > r.pos {
+			expected = min(expected, h.BaseOffset) // the previous batch may have been rejected since
+		}
 		if !r.entry.check(&h, l.q.Earliest) {
 			return l.s.rebuildAndRestart(wrongTimeEntry(r.entry.TimeEntry))
 		}
 		if h.LastOffset >= l.s.clip && !r.entry.unconfirmed {
 			break // the rest of this remote segment is not part of the log
 		}
-		if h.MaxTimestamp >= l.q.Earliest && h.LastOffset >= l.q.From {
+		if (h.MaxTimestamp >= l.q.Earliest || l.s.hasDoubtfulTimestamp(&h)) && h.LastOffset >= l.q.From {
 			// The record is in this batch, unless the batch is corrupt or empty, or its matches are deleted.
 			if found, ok, err := l.s.searchBatch(sc, l.q); ok || err != nil {
+				if err := l.confirmHeader(&h, sc.Pos(), expected); err != nil {
+					return err
+				}
 				l.match = match{TimestampOffset: found, ok: ok, batchPos: sc.Pos()}
 				return err
 			}
@@ -77,6 +84,9 @@ type timeEntry struct {
 	// mustBeReached means that the entry is also wrong if the scan ends before its batch. A local segment does not need
 	// this, because checkEnds has ruled out entries past the end of its log.
 	mustBeReached bool
+	// mustBeFirst means that the entry is also wrong if an earlier batch has its timestamp. That matters only if it is the
+	// target timestamp, and the scan then begins at least one batch earlier.
+	mustBeFirst bool
 }
 
 // check takes the next header of a scan for the target timestamp, and returns false if it proves the entry wrong. The
@@ -84,7 +94,7 @@ type timeEntry struct {
 func (e *timeEntry) check(h *record.Header, target int64) bool {
 	if e.unconfirmed && (h.LastOffset >= e.Offset || h.MaxTimestamp >= target) {
 		e.unconfirmed = false
-		return h.MaxTimestamp == e.Timestamp
+		return h.MaxTimestamp == e.Timestamp && (!e.mustBeFirst || h.LastOffset >= e.Offset)
 	}
 	return true
 }

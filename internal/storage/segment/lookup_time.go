@@ -48,7 +48,7 @@ func (l *timeLookup) searchOnce() error {
 	l.trace.TimeEntry, l.trace.OffsetEntry = start.entry.TimeEntry, floor
 
 	// 4. Scan the batch headers from that position, and decode the first batch that is new enough.
-	return l.scanFrom(floor.Pos, start.entry)
+	return l.scanFrom(floor, start.entry)
 }
 
 // searchSegment calls searchOnce, and repeats it if an index or the summary turns out to be corrupt.
@@ -67,8 +67,9 @@ func searchSegment(c Candidate, ts int64, trace *Trace) (match, error) {
 	return l.match, err
 }
 
-// errRestart means that the indexes were rebuilt or the summary was discarded, so the search must start over. Restarts
-// are finite: rebuilt indexes are trusted, and maxSummaryFailures limits the summaries.
+// errRestart means that the indexes were rebuilt, the summary was discarded or corruption was found, so the search must
+// start over. Restarts are finite: rebuilt indexes are trusted, known corruption is skipped, and maxSummaryFailures
+// limits the summaries.
 var errRestart = errors.New("restart the lookup")
 
 // rebuildAndRestart rebuilds the indexes from the log, and returns errRestart if that succeeds.

@@ -1,10 +1,6 @@
 package segment
 
-import (
-	"fmt"
-
-	"tidemark/internal/storage/batchlog"
-)
+import "tidemark/internal/storage/batchlog"
 
 // VerifiedRange is a part of a local segment that may be served.
 type VerifiedRange struct {
@@ -39,7 +35,7 @@ func (s *Segment) Read(pos, upTo, end, next int64) (VerifiedRange, error) {
 		case !intact:
 			sc.Reject(batchlog.WrongChecksum)
 		case h.LastOffset >= next:
-			sc.Reject(fmt.Sprintf("last offset %d is beyond the log end offset %d", h.LastOffset, next))
+			sc.rejectBeyond(next)
 		default:
 			out.End, out.Next = min(sc.End(), upTo), h.NextOffset()
 			out.Transactional = out.Transactional || h.IsTransactional()

@@ -68,6 +68,7 @@ func (s *Segment) RewriteAborted(txns []index.AbortedTxn, restartReaders func())
 	s.check.mu.Lock()
 	level := s.check.level.Load()
 	s.check.level.Store(min(level, int32(usable)))
+	s.distrustTxnFile()
 	restartReaders()
 	err := s.writePendingTxns()
 	if err == nil {

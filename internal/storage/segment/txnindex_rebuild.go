@@ -61,8 +61,14 @@ func (s *Segment) readTxns() (txns []index.AbortedTxn, corrupt bool, err error) 
 	return txns, false, err
 }
 
+// distrustTxnFile keeps readers from relying on an unchecked transaction index while it is rewritten.
+func (s *Segment) distrustTxnFile() {
+	s.check.inheritedEnd.Store(0)
+	s.check.txnsSealed.Store(false)
+}
+
 func (s *Segment) writeTxns(want []index.AbortedTxn, reason string) error {
-	s.check.inheritedEnd.Store(0) // readers must not rely on the file while it is incomplete
+	s.distrustTxnFile()
 	s.env.Metrics.TxnIndexesRebuilt.Add(1)
 	s.env.Logger.Warn("rebuilding the transaction index of a segment", "segment", s.LogName(), "reason", reason)
 	defer s.flush.dirty.Store(true)

@@ -78,6 +78,16 @@ func (s *Segment) Unreadable(from, to int64) bool {
 	return from < u.to && u.from < to
 }
 
+// reset forgets the failed reads, so that other corruption in their range is not retried forever.
+func (u *unreadableState) reset() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.from, u.to = 0, 0
+}
+
+// IsUnreadable reports whether the cause is a failed read, which may be temporary.
+func (c Corruption) IsUnreadable() bool { return c.Err.Reason == reasonUnreadable }
+
 // retryDue reports whether unreadableBackoff has passed, and if so starts it again.
 func (u *unreadableState) retryDue(now time.Time) bool {
 	u.mu.Lock()
@@ -97,7 +107,7 @@ func (s *Segment) RetryUnreadable() error {
 	}
 	found := false
 	for _, d := range s.knownCorruption() {
-		if d.Err.Reason != reasonUnreadable {
+		if !d.IsUnreadable() {
 			continue
 		}
 		if eachChunk(s.files().log, d.Pos, d.End, func(int64, []byte) error { return nil }) == nil {
@@ -108,6 +118,7 @@ func (s *Segment) RetryUnreadable() error {
 	if !found {
 		return nil
 	}
+	s.unreadable.reset()
 	// The summary and the indexes may have been built without these batches.
 	const reason = "sectors of the log are readable again"
 	if sum := s.loadSummary(); sum != nil {

@@ -154,7 +154,7 @@ func withRemoteBatches(l StoredLog, copies []RemoteCopy, partition int32) (Store
 
 // unexpectedTierErrors matches the lines that neither a fault of a node nor one of the store explains.
 var unexpectedTierErrors = compileEach(`WARN.* remote=true`, `ERROR.* remote=true`, `does not list records`,
-	`remote log metadata records are missing`, `describes no remote segment`)
+	`remote log metadata records are missing`, `describes no remote segment`, `uploading a corrupt segment`)
 
 // VerifyBucket waits until "log verify" has read all copies of a topic without a finding. It allows only objects that
 // a leader has stored after its successor had deleted the copy: if it then dies, nobody knows of them.

@@ -18,8 +18,9 @@ import (
 // errSourceMoved means that another leader has to copy the records.
 var errSourceMoved = errors.New("this broker no longer has the log of the records")
 
-// errSourceRemote means that remote storage has not delivered the records to copy. Another attempt may get them.
-var errSourceRemote = fmt.Errorf("the records to copy are in remote storage: %w", kerr.KafkaStorageError)
+// errSourceRemote means that remote storage or a repair has not delivered the records to copy. Another attempt may get
+// them.
+var errSourceRemote = fmt.Errorf("the records to copy are remote or await repair: %w", kerr.KafkaStorageError)
 
 // sourceRecord holds the parts of a source record that are copied into its DLQ record.
 type sourceRecord struct {
@@ -70,7 +71,7 @@ func (s *source) read(ctx context.Context, offset int64) ([]byte, error) {
 	switch {
 	case errors.Is(err, commitlog.ErrRemote) && !s.localOnly:
 		return s.readRemote(ctx, offset)
-	case errors.Is(err, commitlog.ErrTierUnknown):
+	case errors.Is(err, commitlog.ErrTierUnknown), errors.Is(err, replica.ErrAwaitingRepair):
 		return nil, errSourceRemote
 	case err != nil:
 		return nil, err

@@ -1,0 +1,131 @@
+package commitlog
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/test/harness/must"
+	"tidemark/vfs"
+)
+
+// overwrite changes a file in place, which also makes its sectors readable again.
+func (w *testLog) overwrite(t *testing.T, name string, pos int, data []byte) {
+	f, err := w.mem.OpenFile(name, os.O_RDWR, 0)
+	must.Succeed(t, err)
+	_, err = f.WriteAt(data, int64(pos))
+	must.Succeed(t, errors.Join(err, f.Close()))
+}
+
+func TestLookupsDetectAFlippedHeader(t *testing.T) {
+	for _, bad := range []int{0, 1, 3, 5, 6, 9, 11} {
+		for bit := range 2 * record.HeaderSize {
+			w, batches := agedLog(t, 1)
+			ts := w.acked[2*bad].ts
+			must.Succeed(t, w.mem.FlipBit(segmentPath(int64(bad/6*12), layout.Log), int64(bad%6*len(batches[0])+bit/2), bit%2))
+			found, ok, err := w.log.OffsetForTime(ts, 24, nil)
+			corrupt := w.log.CorruptRanges()
+			if err != nil || ok && found.Offset != int64(2*bad+2) || len(corrupt) != 1 || corrupt[0].From != int64(2*bad) {
+				t.Errorf("batch %d, byte %d: found %+v, %v, corruption %+v", bad, bit/2, found, err, corrupt)
+			}
+		}
+	}
+}
+
+func TestTimeEntryMovedAmongEqualTimestamps(t *testing.T) {
+	w := lateLog(t, 0)
+	for i := range int64(80) {
+		_, err := w.append(record.None, -1, []row{{ts: t0 + i/10, value: strings.Repeat("v", 5000)}})
+		must.Succeed(t, err)
+	}
+	w.closeAsKafka(t)
+	w.overwrite(t, segmentPath(0, layout.TimeIndex), 12+8, binary.BigEndian.AppendUint32(nil, 14))
+	must.Succeed(t, w.open())
+	if found, _, err := w.log.OffsetForTime(t0+1, 80, nil); err != nil || found.Offset != 10 {
+		t.Errorf("found %+v, %v", found, err)
+	}
+}
+
+func TestReadCommittedWaitsForACorruptMarker(t *testing.T) {
+	w := newTestLog(smallConfig())
+	w.replicated = true
+	must.Succeed(t, w.open())
+	must.Succeed(t, abortOne(w.log, 5, 0))
+	must.Succeed(t, abortOne(w.log, 5, 1))
+	o := record.DefaultBuilderOptions()
+	o.ProducerID, o.ProducerEpoch = 5, 0
+	commit, err := record.EndTxnMarker(o, t0, record.EndTxn{Commit: true})
+	must.Succeed(t, err)
+	_, err = w.log.AppendAsLeader(commit, AppendOptions{Origin: OriginCoordinator})
+	must.Succeed(t, err)
+	w.kill()
+	data, err := vfs.ReadFile(w.mem, segmentPath(0, layout.Log))
+	must.Succeed(t, err)
+	must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), int64(len(data)-len(commit)-2), 0))
+	w.highWatermark = 5
+	must.Succeed(t, w.open())
+	for offset, want := range map[int64]error{0: nil, 2: ErrCorruptMessage, 4: nil} {
+		s, err := w.log.Read(offset, ReadOptions{MinOneBatch: true, UpTo: 5, Isolation: ReadCommitted})
+		if s.Release(); !errors.Is(err, want) {
+			t.Errorf("offset %d: aborted %v, error %v, want %v", offset, s.AbortedTxns, err, want)
+		}
+	}
+}
+
+func TestReplicaDropsARaisedLastBatchAfterACrash(t *testing.T) {
+	for _, pos := range []int{0, 4, 6, 7, 12, 15} {
+		w, batches := agedLog(t, 1)
+		w.kill()
+		must.Succeed(t, w.mem.FlipBit(segmentPath(12, layout.Log), int64(5*len(batches[0])+pos), 0))
+		w.replicated = true
+		must.Succeed(t, w.open())
+		if epoch, _ := w.log.LatestEpoch(); epoch != 0 || w.log.EndOffset() != 22 {
+			t.Errorf("byte %d: the log ends at %d in epoch %d", pos, w.log.EndOffset(), epoch)
+		}
+	}
+}
+
+func TestWrongEpochCacheAtTheEndOfASegment(t *testing.T) {
+	w, batches := agedLog(t, 1)
+	_, err := w.log.epochs.Note(7, 10)
+	must.Succeed(t, err)
+	must.Succeed(t, checkReadsAround(w.log, batches, -1, 0))
+}
+
+// withUnreadableBatch returns a log that has failed to read batch 2.
+func withUnreadableBatch(t *testing.T) (*testLog, [][]byte) {
+	w, batches := agedLog(t, 20_000)
+	must.Succeed(t, w.mem.FailReads(segmentPath(0, layout.Log), 50_000, 512))
+	must.Succeed(t, checkReadsAround(w.log, batches, 2, 0))
+	return w, batches
+}
+
+func TestSectorBecomesReadableDuringItsRepair(t *testing.T) {
+	w, batches := withUnreadableBatch(t)
+	fetch := func(context.Context, int64) ([]byte, error) {
+		w.overwrite(t, segmentPath(0, layout.Log), 2*len(batches[0]), batches[2])
+		w.nowMs += 60_000
+		return batches[2], checkReadsAround(w.log, batches, -1, 0)
+	}
+	_, err := w.log.Repair(t.Context(), []RepairSource{{AgreesBelow: 24, Fetch: fetch}}, nil)
+	must.Succeed(t, err)
+	must.Succeed(t, checkReadsAround(w.log, batches, -1, 0))
+}
+
+func TestReadableButCorruptSectorIsNotRetried(t *testing.T) {
+	w, batches := withUnreadableBatch(t)
+	w.overwrite(t, segmentPath(0, layout.Log), 42_000, bytes.Repeat([]byte("x"), 16_000))
+	for range 3 {
+		w.nowMs += 60_000
+		must.Succeed(t, checkReadsAround(w.log, batches, 2, 0))
+	}
+	if n := w.log.env.Metrics.IndexesRebuilt.Load(); n != 1 {
+		t.Errorf("the indexes were rebuilt %d times", n)
+	}
+}

@@ -1,0 +1,61 @@
+package commitlog
+
+import (
+	"errors"
+
+	"tidemark/record"
+)
+
+// PendingRepair returns the first corrupt range with an offset at or after from, if other replicas may yet restore it.
+func (r *Reader) PendingRepair(from int64) (CorruptRange, bool) {
+	if r.repairable.Load() && r.env.Corruptions() > 0 {
+		for _, c := range r.CorruptRanges() {
+			if max(c.From, from) < c.To {
+				return c, true
+			}
+		}
+	}
+	return CorruptRange{}, false
+}
+
+// checkOutcomesKnown fails if a transaction with records in the offsets [from, to) of segment i is still open at
+// corruption that awaits repair. Its marker may be there, and an index that was rebuilt without the marker gives it the
+// outcome of the producer's next transaction.
+func (r *Reader) checkOutcomesKnown(v *logView, i int, from, to int64) error {
+	corrupt, found := r.PendingRepair(from)
+	if !found {
+		return nil
+	}
+	open := map[int64]bool{}
+	track := func(h record.Header, _ func() ([]byte, error)) error {
+		switch {
+		case len(open) == 0 && h.BaseOffset >= min(to, corrupt.From):
+			return errStop
+		case h.BaseOffset >= corrupt.From:
+			return wrapCorruption(corrupt.Err)
+		case h.IsControl():
+			delete(open, h.ProducerID)
+		case h.IsTransactional() && h.Count > 0 && h.BaseOffset < to:
+			open[h.ProducerID] = true
+		}
+		return nil
+	}
+	for ; i < len(v.segments); i++ {
+		s := v.segments[i]
+		if !r.acquire(v, s) {
+			return errGone
+		}
+		end, err := v.endOf(i)
+		if err == nil {
+			err = s.Batches(max(from, s.BaseOffset()), end, track)
+		}
+		s.Release()
+		if errors.Is(err, errStop) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
