@@ -150,10 +150,14 @@ func (s *Segment) positionNear(offset, end int64) (int64, error) {
 		}
 	}
 	s.summary.needed.Store(true)
-	sum, err := s.summaryForLookup(end)
-	if sum == nil || err != nil {
-		return start.Pos, err
+	for range maxSummaryFailures { // blockOf discards a corrupt summary
+		sum, err := s.summaryForLookup(end)
+		if sum == nil || err != nil {
+			return start.Pos, err
+		}
+		if b, ok := s.blockOf(sum, offset); ok {
+			return max(start.Pos, b.Pos), nil
+		}
 	}
-	b, _ := s.blockOf(sum, offset)
-	return max(start.Pos, b.Pos), nil
+	return start.Pos, nil
 }
