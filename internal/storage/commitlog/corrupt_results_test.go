@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"math"
 	"os"
 	"strings"
 	"testing"
@@ -34,6 +35,17 @@ func TestLookupsDetectAFlippedHeader(t *testing.T) {
 			if err != nil || ok && found.Offset != int64(2*bad+2) || len(corrupt) != 1 || corrupt[0].From != int64(2*bad) {
 				t.Errorf("batch %d, byte %d: found %+v, %v, corruption %+v", bad, bit/2, found, err, corrupt)
 			}
+		}
+	}
+}
+
+func TestMaxTimestampDetectsAFlippedOffsetOrEpoch(t *testing.T) {
+	for _, pos := range []int{4, 6, 7, 12, 15} {
+		w, batches := agedLog(t, 1)
+		must.Succeed(t, w.mem.FlipBit(segmentPath(12, layout.Log), int64(5*len(batches[0])+pos), 0))
+		found, _, err := w.log.MaxTimestamp(math.MaxInt64)
+		if corrupt := w.log.CorruptRanges(); err != nil || found.Offset >= 22 || len(corrupt) != 1 {
+			t.Errorf("byte %d: found %+v, %v, corruption %+v", pos, found, err, corrupt)
 		}
 	}
 }

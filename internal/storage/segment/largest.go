@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"cmp"
+	"errors"
 	"math"
 
 	"tidemark/internal/base/locks"
@@ -97,6 +99,9 @@ func (s localSegment) maxTimestamp(end int64) (TimestampOffset, bool, error) {
 	for {
 		if !s.corruptSinceBuild() {
 			found, ok, err := s.findLargest(end)
+			if errors.Is(err, errRestart) {
+				continue
+			}
 			if ok || err != nil || !s.corruptSinceBuild() {
 				return found, ok, err
 			}
@@ -130,7 +135,11 @@ func (s *Segment) findLargest(end int64) (TimestampOffset, bool, error) {
 		if sc.Header().Magic == 0 {
 			return TimestampOffset{}, false, err
 		}
-		return found, ok, err
+		h, expected := sc.Header(), s.base // a batch that the time index does not confirm is checked like one after a gap
+		if h.LastOffset == largest.Offset {
+			expected = -1
+		}
+		return found, ok, cmp.Or(s.confirmHeader(&h, sc.Pos(), end, expected), err)
 	}
 	return TimestampOffset{}, false, sc.ioErr()
 }

@@ -18,8 +18,7 @@ func (s *Segment) hasDoubtfulTimestamp(h *record.Header) bool {
 // confirmHeader checks the base offset and the leader epoch of the batch with the result, which its checksum does not
 // cover. expected is its base offset if the log has no gap there, or -1 if an index entry has confirmed it. The error
 // is errRestart after new corruption.
-func (l *timeLookup) confirmHeader(h *record.Header, pos, expected int64) error {
-	s := l.s
+func (s *Segment) confirmHeader(h *record.Header, pos, end, expected int64) error {
 	if expected < 0 {
 		expected = h.BaseOffset
 	}
@@ -27,12 +26,12 @@ func (l *timeLookup) confirmHeader(h *record.Header, pos, expected int64) error 
 		return nil
 	}
 	known := s.corruption.count.Load()
-	sc := s.scan(pos, l.end, scanOptions{gaps: true, epochs: true})
+	sc := s.scan(pos, end, scanOptions{gaps: true, epochs: true})
 	defer sc.close()
 	sc.Expect(expected)
 	for sc.End() <= pos && sc.next() {
-		if sc.End() == l.end && s.active.Load() { // no later batch can contradict this one
-			if written, next := s.writtenEnd(); written >= l.end && sc.Header().LastOffset >= next {
+		if sc.End() == end && s.active.Load() { // no later batch can contradict this one
+			if written, next := s.writtenEnd(); written >= end && sc.Header().LastOffset >= next {
 				sc.rejectBeyond(next)
 			}
 		}

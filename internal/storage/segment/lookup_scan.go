@@ -59,7 +59,7 @@ func (l *timeLookup) scan(sc *scanner, r *scanRange) error {
 		if (h.MaxTimestamp >= l.q.Earliest || l.s.hasDoubtfulTimestamp(&h)) && h.LastOffset >= l.q.From {
 			// The record is in this batch, unless the batch is corrupt or empty, or its matches are deleted.
 			if found, ok, err := l.s.searchBatch(sc, l.q); ok || err != nil {
-				if err := l.confirmHeader(&h, sc.Pos(), expected); err != nil {
+				if err := l.s.confirmHeader(&h, sc.Pos(), l.end, expected); err != nil {
 					return err
 				}
 				l.match = match{TimestampOffset: found, ok: ok, batchPos: sc.Pos()}
