@@ -83,14 +83,20 @@ func describePartition(topic *metadata.Topic, id int32, minISR int) health.Parti
 
 func (w *Watchdog) isActive(broker int32) bool { return slices.Contains(w.view.Active, broker) }
 
-// askBrokers collects the reports of the other active brokers, and updates the view.
-func (w *Watchdog) askBrokers(ctx context.Context, callBack bool) map[int32]health.Peer {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
+// refreshView updates the view if the broker's own metadata is newer, and returns that metadata.
+func (w *Watchdog) refreshView() *metadata.Image {
 	image := w.o.Broker.observer.Image()
 	if image.Offset() > w.view.Offset {
 		w.view = w.o.Broker.viewOf(image, w.id)
 	}
+	return image
+}
+
+// askBrokers collects the reports of the other active brokers, and updates the view.
+func (w *Watchdog) askBrokers(ctx context.Context, callBack bool) map[int32]health.Peer {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	image := w.refreshView()
 	ids := w.view.Active
 	q := health.Request{From: w.id, Offset: w.view.Offset, Status: w.last.Status, CallBack: callBack}
 	results := make([]health.Peer, len(ids))
@@ -101,6 +107,7 @@ func (w *Watchdog) askBrokers(ctx context.Context, callBack bool) map[int32]heal
 		}
 	}
 	asking.Wait()
+	w.refreshView() // others may have stepped aside meanwhile
 	for _, p := range results {
 		if r := p.Report; r != nil && r.View != nil && r.View.Offset > w.view.Offset {
 			w.view = *r.View

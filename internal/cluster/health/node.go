@@ -14,6 +14,9 @@ var returnBackoff = await.Backoff{Min: 5 * time.Second, Max: 5 * time.Minute}
 // relapseWindow is the time in service after which the backoff starts over.
 const relapseWindow = 10 * time.Minute
 
+// handoverStagger is longer than a step takes, so that a replica sees the previous one's decision before it decides.
+const handoverStagger = 4 * time.Second
+
 var coordinatorTopics = []string{kafka.OffsetsTopic, kafka.TransactionsTopic, kafka.ShareStateTopic}
 
 // Input is what a [Node] knows at one step.
@@ -209,7 +212,8 @@ func (n *Node) mayLeave(in Input, p *Partition) bool {
 	}
 	healthy := 0
 	for _, id := range p.ISR {
-		if r := in.Peers[id].Report; n.canReplace(in, id) && (r == nil || !p.mayBeIn(id, r.FullDirs)) {
+		if r := in.Peers[id].Report; n.canReplace(in, id) && n.hasTurn(in, p, id) &&
+			(r == nil || !p.mayBeIn(id, r.FullDirs)) {
 			healthy++
 		}
 	}
@@ -222,6 +226,14 @@ func (n *Node) cannotCommit(in Input, p *Partition) bool {
 		return n.status.Problem != SlowDisk && !slices.Contains(in.WritableDirs, p.Directory(n.ID))
 	}
 	return slices.ContainsFunc(p.ISR, func(id int32) bool { return !n.lostSince[id].IsZero() })
+}
+
+// hasTurn reports whether this replica may rely on another one yet. A broker that does not respond may be about to step
+// aside too, because all brokers seem unreachable when all links between them fail. The replicas then leave in the
+// order of their assignment, so that the last one stays.
+func (n *Node) hasTurn(in Input, p *Partition, other int32) bool {
+	delay := time.Duration(slices.Index(p.Replicas, n.ID)) * handoverStagger
+	return in.Peers[other].Responded || in.Now.Sub(n.lostSince[other]) >= n.FencedWithin+delay
 }
 
 // isNeeded reports whether a replica outside the ISR must return early, because the partition is unavailable.

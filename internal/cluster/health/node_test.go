@@ -107,6 +107,18 @@ func TestReachability(t *testing.T) {
 	}
 }
 
+func TestReplicasWithoutContactLeaveInTurn(t *testing.T) {
+	second := partition(1, 2, 1, 3)
+	second.Replicas = second.ISR
+	n, in := Node{ID: 1, FencedWithin: handoverStagger}, input("", noAnswer, noAnswer, partition(1, 1, 2, 3), second)
+	for i, want := range []string{"stay", "resign 1, withdraw 0, keep 1", "fence"} {
+		if got := outcome(n.Step(in)); got != want {
+			t.Errorf("step %d: %s, want %s", i, got, want)
+		}
+		in.Now = in.Now.Add(handoverStagger)
+	}
+}
+
 func TestBackoffGrowsWithEachRelapse(t *testing.T) {
 	n, now := Node{ID: 1}, time.Unix(1e9, 0)
 	for i, want := range []time.Duration{5, 10, 20, 5} {
