@@ -94,6 +94,17 @@ func (w *testLog) wantSameState(when string, peer *testLog) {
 	}
 }
 
+// wantSnapshots checks that each segment but the first has a producer snapshot.
+func (w *testLog) wantSnapshots() {
+	w.t.Helper()
+	for _, name := range w.names() {
+		if base, suffix, ok := layout.ParseFile(name); ok && suffix == layout.Log && base > 0 {
+			_, err := w.mem.Stat(testDir + "/" + layout.FileName(base, layout.Snapshot))
+			must.Succeed(w.t, err)
+		}
+	}
+}
+
 func uncompacted() commitlog.Config {
 	cfg := smallLog()
 	cfg.CleanupPolicy = commitlog.CleanupDelete
@@ -122,6 +133,9 @@ func TestRepairPreservesCommittedState(t *testing.T) {
 			w.c.Pass(t.Context())
 			must.Succeed(t, w.repair(peer.source()))
 			w.wantSameState("after the repair", peer)
+			if i%2 != 0 {
+				w.wantSnapshots()
+			}
 			if i%3 == 0 && (!reflect.DeepEqual(batches(t, w.log), batches(t, peer.log)) ||
 				!reflect.DeepEqual(w.log.LastRecords(), peer.log.LastRecords())) {
 				t.Fatal("the batches or producers differ from those of the source")

@@ -73,6 +73,8 @@ type repair struct {
 	patches [][]patch // for each segment to replace, sorted by position
 	copying bool      // see planCopy
 	brokers []int32   // the sources that supplied batches
+
+	snapshots [][]byte // the producer state at the start of each replacement
 }
 
 const repairBufferBytes = 256 << 10
@@ -104,6 +106,7 @@ func (r *repair) run(s *segment.Segment) error {
 	if err := l.replaceSegments(old, fresh); err != nil {
 		return err
 	}
+	r.addSnapshots(fresh)
 	l.o.Logger.Warn("repaired a corrupt segment from other replicas", "segment", s.BaseOffset(), "first_offset",
 		corrupt[0].From, "brokers", r.brokers, "segments", len(old), "kept", kept)
 	return nil

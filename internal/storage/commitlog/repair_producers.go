@@ -38,6 +38,7 @@ func (r *repair) restoreProducers(old, fresh []*segment.Segment) error {
 		stored = append(stored, txns...)
 	}
 	for _, s := range fresh {
+		r.snapshots = append(r.snapshots, producerstate.EncodeSnapshot(replay.producers.ActiveProducers()))
 		aborted, err := replay.abortedIn(s, stored)
 		if err != nil {
 			return err
@@ -49,6 +50,17 @@ func (r *repair) restoreProducers(old, fresh []*segment.Segment) error {
 		}
 	}
 	return r.log.correctProducers(replay, old)
+}
+
+// addSnapshots writes the snapshots between the replacements, which correctProducers has removed. A failure is
+// harmless, because they only shorten a replay.
+func (r *repair) addSnapshots(fresh []*segment.Segment) {
+	v := r.log.view.Load()
+	for i := 1; i < len(fresh) && slices.Contains(v.segments, fresh[i]); i++ {
+		if r.log.addSnapshot(v, fresh[i].BaseOffset(), r.snapshots[i]) != nil {
+			return
+		}
+	}
 }
 
 // replayEarlier returns the state before the first segment to replace. In a compacted log it cannot start at a snapshot
