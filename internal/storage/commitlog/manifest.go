@@ -53,7 +53,7 @@ func (l *Log) saveManifest(replaced ...*segment.Segment) error {
 			}
 		}
 	}
-	if maps.Equal(sizes, m.saved.Sizes) && (len(sizes) == 0 || m.compactedTo == m.saved.CompactedTo) {
+	if maps.Equal(sizes, m.saved.Sizes) && (len(sizes)+len(replaced) == 0 || m.compactedTo == m.saved.CompactedTo) {
 		return nil
 	}
 	current := evidence.Manifest{CompactedTo: m.compactedTo, Sizes: sizes}

@@ -47,7 +47,7 @@ func (l *Log) AdoptStart(leaderStart int64) error {
 // two segments. Otherwise the gap would look like lost records after a crash; see firstLostInCrash.
 func (l *Log) checkpointGap(end int64) error {
 	base := l.ActiveBaseOffset()
-	if base <= end || l.cfg.Load().CleanupPolicy.Compact() || l.o.Save == nil {
+	if base <= end || l.o.Save == nil {
 		return nil
 	}
 	if err := l.flushTo(base, false); err != nil {
@@ -175,6 +175,16 @@ func looksTorn(s *segment.Segment, c segment.Corruption) (bool, error) {
 	return hasUnwrittenSector(s.Log(), c)
 }
 
+// wasDurable reports whether the segment with the offsets [base, next) was synced or compacted before the crash. The
+// checkpoints follow a compaction late, whereas the manifest precedes it.
+func (l *Log) wasDurable(base, next int64) bool {
+	if next <= max(l.o.RecoveryPoint, l.o.FirstDirty) {
+		return true
+	}
+	_, listed := l.manifest.saved.Sizes[base]
+	return l.cfg.Load().CleanupPolicy.Compact() && (listed || next <= l.manifest.saved.CompactedTo)
+}
+
 // firstLostInCrash looks above the recovery point for corruption, and for a gap between segments that compaction cannot
 // explain, not even under an earlier cleanup policy.
 func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
@@ -192,8 +202,7 @@ func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
 				}
 			}
 		}
-		if s == v.active() || v.segments[i+1].BaseOffset() <= max(l.o.RecoveryPoint, l.o.FirstDirty) ||
-			l.cfg.Load().CleanupPolicy.Compact() {
+		if s == v.active() || l.wasDurable(s.BaseOffset(), v.segments[i+1].BaseOffset()) {
 			continue
 		}
 		size, err := s.Size()
