@@ -146,7 +146,7 @@ func (cb *clusterBroker) serve(ctx context.Context) error {
 		return err
 	}
 	if cb.service.o.standby == nil {
-		if err := cb.service.startTiering(cb.lifecycle.ControllerSilence); err != nil {
+		if err := cb.service.startTiering(cb.lifecycle.InSession); err != nil {
 			return err
 		}
 	}

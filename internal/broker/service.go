@@ -166,11 +166,11 @@ func (s *brokerService) scheduleHighWatermarks() {
 	s.base.scheduler.Every(interval, interval, s.replicas.CheckpointHighWatermarks)
 }
 
-// startTiering starts uploading and deleting remote segments. Call it after serve. controllerSilence is nil on a single
+// startTiering starts uploading and deleting remote segments. Call it after serve. inSession is nil on a single
 // node.
-func (s *brokerService) startTiering(controllerSilence func() time.Duration) error {
+func (s *brokerService) startTiering(inSession func() bool) error {
 	return s.base.tiers.StartTasks(tiers.TaskOptions{Replicas: s.replicas, Logs: s.dirs.Logs(),
 		MetadataDir: s.dirs.MetadataDir().Path,
 		ClusterID:   s.o.clusterID, Controller: s.o.metadata,
-		ControllerSilence: controllerSilence, CreateTopic: s.api.CreateOwnTopic})
+		InSession: inSession, CreateTopic: s.api.CreateOwnTopic})
 }

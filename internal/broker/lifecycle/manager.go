@@ -82,6 +82,7 @@ type Manager struct {
 
 	state          atomic.Int32  // holds a value of type state
 	lastContact    atomic.Int64  // time of the last successful heartbeat, in ns since started
+	shortSession   atomic.Bool   // the controller has granted a short session
 	heartbeatNow   await.Signal  // triggers an immediate heartbeat
 	assign         await.Signal  // triggers a check of the directory assignments
 	heartbeatsDone chan struct{} // closed when the heartbeats have ended

@@ -118,6 +118,7 @@ func (m *Manager) sendHeartbeats() {
 		}
 		if err == nil {
 			m.fenced.Store(reply.IsFenced)
+			m.shortSession.Store(reply.ShortSession)
 			m.lastContact.Store(int64(time.Since(m.started)))
 		}
 		if err != nil && completed {
@@ -228,6 +229,15 @@ func (m *Manager) awaitShutdownApproval(ctx context.Context) bool {
 	}
 	m.o.Log.Warn("the controller has not confirmed the shutdown; remaining leaderships move when the session ends")
 	return false
+}
+
+// InSession reports whether the last heartbeat is so recent that the controller cannot have replaced this broker.
+func (m *Manager) InSession() bool {
+	timeout := m.config().Member.SessionTimeout
+	if m.shortSession.Load() {
+		timeout = 6 * active.ShortHeartbeatInterval // a short session lasts at least eight
+	}
+	return m.sinceLastHeartbeat() <= timeout
 }
 
 // sinceLastHeartbeat returns the time since the last successful heartbeat.

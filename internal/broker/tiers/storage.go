@@ -147,9 +147,9 @@ type TaskOptions struct {
 	Logs       *logdir.Manager
 	// MetadataDir is the directory of the metadata log.
 	MetadataDir string
-	// ControllerSilence is nil on a single node.
-	ControllerSilence func() time.Duration
-	CreateTopic       func(name string, partitions int32, replicas int16, configs map[string]string) error
+	// InSession reports whether the broker's session is certainly valid. It is nil on a single node.
+	InSession   func() bool
+	CreateTopic func(name string, partitions int32, replicas int16, configs map[string]string) error
 }
 
 // StartTasks starts the leader's tasks. Call it after StartReading.
@@ -164,7 +164,7 @@ func (s *Storage) StartTasks(l TaskOptions) error {
 		AlterPartition: func(ctx context.Context, c controller.AlterPartition) (controller.AlterPartitionResult, error) {
 			return quorum.Ask[controller.AlterPartitionResult](ctx, l.Controller, c, auth.Anonymous)
 		},
-		Confirmed: func() bool { return l.ControllerSilence == nil || l.ControllerSilence() == 0 },
+		Confirmed: l.InSession,
 		FS:        s.fs, Dir: l.MetadataDir, Clock: time.Now, Logger: s.log})
 	if err != nil {
 		return fmt.Errorf("tiered storage: %w", err)
