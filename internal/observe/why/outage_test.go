@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/cluster/metadata/active"
+	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/cluster/replica"
@@ -179,6 +180,21 @@ var otherOutages = []outage{
 	}},
 	{"offsets", "error internal-topic", "offsets.topic.replication.factor is 4", func(m *fakeSurvey) {
 		m.Nodes[1].InternalReplicas = map[string]int{kafka.OffsetsTopic: 4, kafka.TransactionsTopic: 4}
+	}},
+	{"offsets during an outage", "error internal-topic, warning broker-down", "back into service", func(m *fakeSurvey) {
+		m.Nodes[1].InternalReplicas = map[string]int{kafka.OffsetsTopic: 3}
+		m.silence(3, syscall.ECONNREFUSED, true)
+		m.topic("a", ids(1, 2, 3), ids(1, 2))
+	}},
+	{"all logs lost", "error offline-partition", "--accept-lost-logs", func(m *fakeSurvey) {
+		m.topic("a", ids(1, 2), nil)
+		m.replay(&metadata.PartitionRecord{TopicID: kafka.UUID{'a'}, Replicas: ids(1, 2), Leader: metadata.NoLeader,
+			Directories: []kafka.UUID{kafka.DirLost, kafka.DirLost}})
+	}},
+	{"all logs incomplete", "error offline-partition", "waiting does not help", func(m *fakeSurvey) {
+		m.Nodes[0].Quorum.Recoveries = []controller.Recovery{{TopicPartition: m.topic("a", ids(1, 2), nil).TopicPartition,
+			Best: 1, Missing: ids(1, 2), Reason: "both are incomplete",
+			Logs: []controller.ReplicaLog{{Broker: 1, Incomplete: true}, {Broker: 2, Incomplete: true}}}}
 	}},
 	{"transactions", "error internal-topic", "No transactional producer", func(m *fakeSurvey) {
 		m.Nodes[1].InternalReplicas = map[string]int{kafka.TransactionsTopic: 4}

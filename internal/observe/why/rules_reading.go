@@ -24,6 +24,8 @@ func repairAdvice(p *partition) []adviceStep {
 				"replica that is down."),
 			suggest("If no replica or backup has an intact copy, stop the broker and preview a repair. With --apply, this "+
 				"deletes the corrupt records from the log:", shell.Tidemark("log repair").Paths(p.dir)),
+			say("A replica from which records were deleted stays out of the ISR. In that case, repair every replica, and " +
+				"then run tidemark why for the command that elects a leader. Writes can fail until then."),
 		}
 	case p.replicated:
 		return []adviceStep{say("A running Tidemark broker repairs it from another replica automatically.")}

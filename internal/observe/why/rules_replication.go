@@ -27,6 +27,12 @@ func offlinePartitions(cs *clusterState, add func(*Finding)) {
 		case p.state.Leader == metadata.NoLeader && recoveries[p.TopicPartition] != nil:
 			add(cs.recoveryWaits(recoveries[p.TopicPartition], len(recoveries) > 1))
 		case !p.offline || p.attributed && cs.q.summarizesByBroker():
+		case p.state.Leader == metadata.NoLeader && allLogsLost(p.state):
+			report(unavailablePartition{p.Topic, p.Partition,
+				"every replica has lost records, and none can be elected",
+				"Stop the broker with the most complete log, and restore its missing segments from another replica or a " +
+					"backup. Start it once with --accept-lost-logs, which gives up any records that it still lacks. Then run " +
+					"tidemark why again."})
 		case p.state.Leader == metadata.NoLeader:
 			report(unavailablePartition{p.Topic, p.Partition,
 				fmt.Sprintf("none of its replicas on the brokers %v can lead", p.state.Replicas),
@@ -44,6 +50,13 @@ func offlinePartitions(cs *clusterState, add func(*Finding)) {
 				"Start that broker; tidemark why --about cluster shows its state."})
 		}
 	}
+}
+
+func allLogsLost(p *metadata.Partition) bool {
+	return !slices.ContainsFunc(p.Replicas, func(id int32) bool {
+		directory, _ := p.Directory(id)
+		return directory != kafka.DirLost
+	})
 }
 
 // lacksReplicas reports whether the ISR is too small for the high watermark to advance.

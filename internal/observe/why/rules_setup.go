@@ -23,7 +23,7 @@ var coordinated = map[string]struct{ clients, key string }{
 // internalTopics reports internal topics that cannot be created. Only __consumer_offsets is reported before an attempt
 // has failed, because many clusters never need the others.
 func internalTopics(cs *clusterState, add func(*Finding)) {
-	active, _ := cs.countBrokers()
+	active, all := cs.countBrokers()
 	for _, name := range slices.Sorted(maps.Keys(coordinated)) {
 		if cs.image.Topic(name) != nil || cs.readOnly || cs.q.Group == "" && !cs.q.matches(name) {
 			continue
@@ -38,9 +38,13 @@ func internalTopics(cs *clusterState, add func(*Finding)) {
 		const cannot = "No %s can start, because %s cannot be created: "
 		switch {
 		case replicas > active && active > 0 && (failed >= 0 || name == kafka.OffsetsTopic):
+			advice := "Bring the other brokers back into service; the next client's request creates the topic."
+			if replicas > all {
+				advice = fmt.Sprintf("Start more brokers, or set %s=%d and restart; the topic keeps that number of replicas.",
+					t.key, active)
+			}
 			add(newFinding(Error, cannot+"%s is %d, and the cluster has %s in service.", t.clients, name, t.key, replicas,
-				numFmt.Count(int64(active), "broker")).
-				advise("Start more brokers, or set %s=%d and restart; the topic keeps that number of replicas.", t.key, active))
+				numFmt.Count(int64(active), "broker")).advise("%s", advice))
 		case failed >= 0 && replicas <= active:
 			add(newFinding(Warning, "%s could not be created %s ago, so no %s could start: %s", name,
 				numFmt.Span(cs.nowMs-cs.incidents[failed].Last.UnixMilli()), t.clients, cs.incidents[failed].Detail).
