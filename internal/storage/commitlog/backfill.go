@@ -77,7 +77,7 @@ func (l *Log) BeginBackfill(leaderStart int64) error {
 	}
 	l.lockAll()
 	defer l.unlockAll()
-	return l.forgetHoles()
+	return l.forgetHoles(h)
 }
 
 // compactedEnd returns the base offset of the first segment that the cleaner cannot have changed. A missing start is

@@ -209,7 +209,7 @@ func (l *Log) TruncateAtHole() error {
 	if err := truncate(h.first, l.keepSegment); err != nil {
 		return l.fail("truncate "+l.name, err)
 	}
-	return l.forgetHoles()
+	return l.forgetHoles(h)
 }
 
 // keepRestOfSegment copies the bytes that a truncation to offset removes from the segment that stays to a cut-* file.
@@ -260,13 +260,13 @@ func (l *Log) AcceptHoles() {
 	l.lockAll()
 	defer l.unlockAll()
 	l.o.Logger.Warn("leading a log whose segment files are missing or shortened", "offset", h.first)
-	if err := l.forgetHoles(); err != nil {
+	if err := l.forgetHoles(h); err != nil {
 		l.o.Logger.Warn("cannot record that the missing segments are accepted", "error", err)
 	}
 }
 
 // forgetHoles removes the evidence of the holes. The caller holds all locks.
-func (l *Log) forgetHoles() error {
+func (l *Log) forgetHoles(h *lostRanges) error {
 	err := l.writable()
 	if err != nil {
 		return err
@@ -274,7 +274,8 @@ func (l *Log) forgetHoles() error {
 	if l.epochs.TruncateFromStart(l.StartOffset()) {
 		l.writer.epochsPending = true
 	}
-	for _, gap := range l.holes.Swap(nil).gaps {
+	l.holes.Store(nil)
+	for _, gap := range h.gaps {
 		err = errors.Join(err, l.seals.invalidate(gap.Segment, l.now()), l.removeDurably(layout.HoleMarkerName(gap.Segment)))
 	}
 	if err = errors.Join(err, l.saveManifest()); err != nil {
