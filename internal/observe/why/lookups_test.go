@@ -136,6 +136,7 @@ func TestMissingSummaryIsNotedUntilItsFirstUse(t *testing.T) {
 			expect(w.askDirectory(), true)
 		})
 		w.done(w.admin.ListOffsetsAfterMilli(w.Context(), ago(0), w.topic))
+		time.Sleep(2 * time.Second) // the build runs in the background, but the scrub has not started yet
 		expect(w.askBroker(), false)
 	})
 }

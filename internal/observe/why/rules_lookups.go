@@ -104,8 +104,8 @@ func missingSummary(cs *clusterState, p *partition) *Finding {
 	}
 	return newFinding(Note, "The first timestamp lookup in segment %d of %s may read the batch headers of all its %s, "+
 		"because its time index has gaps and it has no timestamp summary yet.", s.BaseOffset, p, size(s.UnsummarizedBytes)).
-		recommend(suggest("That lookup builds the summary, unless the background scrub builds it first. Without a "+
-			"broker, run:",
+		recommend(suggest("The broker builds the summary in the background, after that lookup or during the scrub. "+
+			"Without a broker, run:",
 			shell.Tidemark("log summarize --apply").Paths(p.dir)))
 }
 
