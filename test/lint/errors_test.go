@@ -51,6 +51,8 @@ var neverAnswered = map[string]string{
 	"producerstate.UnknownTxnError":      "a broken invariant",
 	"commitlog.ErrOffsetsOutOfOrder":     "follower only",
 	"commitlog.ErrUnexpectedOffset":      "follower only",
+	"commitlog.ErrBackfillDiverged":      "follower only",
+	"active.ErrMaybeUnsupported":         "unclean recovery only",
 	"commitlog.AppendError":              "wraps its reason",
 	"logdir.ErrUnknownPartition":         "a broken invariant",
 	"logdir.NameError":                   "start only",

@@ -16,8 +16,6 @@ import (
 
 // keptUnused lists exported names that stay although only tests use them, each with its reason.
 var keptUnused = map[string]string{
-
-	"commitlog.Log.Roll":                 "tests of higher packages choose where segments end",
 	"cleaner.DefaultConfig":              "the comparison with Kafka runs a cleaner without a broker",
 	"lifecycle.Manager.PauseAssignments": "a test of the broker changes the leader before a replica can be assigned",
 	"server.Server.Wakeups":              "the broker's tests count what an idle connection costs",

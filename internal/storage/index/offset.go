@@ -49,16 +49,9 @@ func OpenOffsetIndex(o Options) *OffsetIndex {
 	return x
 }
 
-// Append adds an entry. It returns ErrFull, an *OrderError if offset does not exceed that of the last entry, or a
-// *RangeError if offset or pos cannot be stored in an int32.
-func (x *OffsetIndex) Append(offset, pos int64) error {
-	if err := x.Buffer(offset, pos); err != nil {
-		return err
-	}
-	return x.WriteBuffered()
-}
-
-// Buffer is like Append, but may keep the entry in memory until WriteBuffered or another change to the index.
+// Buffer adds an entry, which may stay in memory until WriteBuffered or another change to the index. It returns
+// ErrFull, an *OrderError if offset does not exceed that of the last entry, or a *RangeError if offset or pos cannot be
+// stored in an int32.
 func (x *OffsetIndex) Buffer(offset, pos int64) error {
 	if !x.CanHold(offset) {
 		return &RangeError{Name: x.Name(), What: "offset", Got: offset, BaseOffset: x.o.BaseOffset}
