@@ -55,7 +55,8 @@ SERVER = . $(patsubst %,./internal/%/...,storage cluster coordinators serve brok
 suite-race part-race: export CGO_ENABLED := 1
 suite-race:
 	$(GOTEST) -race -tags long ./internal/storage/...
-	$(GOTEST) -race -short -tags long,synctests $(filter-out ./internal/storage/...,$(SERVER)) ./test/sim/...
+	$(GOTEST) -race -short -tags long $(filter-out ./internal/storage/...,$(SERVER))
+	$(GOTEST) -race -short -tags synctests ./test/sim/...
 
 record: PACKAGES ?= $(patsubst %/testdata/recordings,%,$(shell find . -path '*/testdata/recordings'))
 record: ## run the comparisons against a live Kafka and store its responses; PACKAGES=./test/compat/tools selects
