@@ -238,6 +238,15 @@ func (m *Manager) DeleteSnapshot(offset int64) error {
 	return nil
 }
 
+// InvalidateSnapshot deletes a snapshot that may be wrong. Unlike after [Manager.DeleteSnapshot], [Manager.Snapshot]
+// can then write a new one at the same offset.
+func (m *Manager) InvalidateSnapshot(offset int64) error {
+	if offset == m.lastEnd {
+		m.lastEnd = 0
+	}
+	return m.DeleteSnapshot(offset)
+}
+
 // DetachSnapshot hands a snapshot over to the caller for removal. It returns the path, or "" if there is no snapshot.
 func (m *Manager) DetachSnapshot(offset int64) (path string) {
 	if !m.forget(offset) {
