@@ -141,3 +141,21 @@ func TestReadableButCorruptSectorIsNotRetried(t *testing.T) {
 		t.Errorf("the indexes were rebuilt %d times", n)
 	}
 }
+
+// A follower fetches from its log end offset, so that must not lie beyond the records that it still has.
+func TestTruncationInsideCorruptionLeavesNoGap(t *testing.T) {
+	for _, known := range []bool{false, true} {
+		for _, offset := range []int64{16, 17, 18, 21} {
+			w, batches := agedLog(t, 1)
+			size := len(batches[0])
+			w.overwrite(t, segmentPath(12, layout.Log), 2*size, bytes.Repeat([]byte{0xff}, 3*size))
+			if known {
+				_, _ = readBytes(w.log, 16, 1)
+			}
+			must.Succeed(t, w.log.TruncateReplica(offset, false))
+			if end, kept := w.log.EndOffset(), w.log.o.Metrics.CutBytes.Load(); end != 16 || kept != int64(4*size) {
+				t.Errorf("offset %d, known %v: the log ends at %d, and %d bytes were kept", offset, known, end, kept)
+			}
+		}
+	}
+}

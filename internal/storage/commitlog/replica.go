@@ -101,9 +101,9 @@ func (l *Log) storeReplicated(w *pendingWrite) error {
 	return err
 }
 
-// TruncateReplica is like [Log.TruncateTo], but leaves no gap if offset is inside a batch: the log then ends where that
-// batch began. If keep is set or the bytes may be corrupt, it first copies the bytes to cut-* files, and changes
-// nothing if that fails.
+// TruncateReplica is like [Log.TruncateTo], but leaves no gap if offset is inside a batch or a corrupt range: the log
+// then ends where that began. If keep is set or the bytes may be corrupt, it first copies the bytes to cut-* files, and
+// changes nothing if that fails.
 func (l *Log) TruncateReplica(offset int64, keep bool) error {
 	offset, err := l.prepareTruncation(offset, keep || l.corruptFrom(offset))
 	if err != nil {
@@ -136,6 +136,11 @@ func (l *Log) prepareTruncation(offset int64, keep bool) (int64, error) {
 			}
 			if from, err = s.TruncationPosition(offset, end); err != nil {
 				return 0, err
+			}
+			for _, c := range s.Corruption() {
+				if c.End > from {
+					offset, from, keep = min(offset, c.From), min(from, c.Pos), true
+				}
 			}
 		}
 		if keep && from < end {
