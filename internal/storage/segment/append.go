@@ -19,9 +19,9 @@ type writerState struct {
 	appendPoint
 
 	// Only the writer uses these fields, so they need no lock.
+	createdMs    int64
 	firstTs      int64 // largest timestamp of the first batch, if firstTsKnown
 	firstTsKnown bool
-	createdMs    int64
 	preallocated bool // the .log file may be longer than its batches
 }
 

@@ -27,12 +27,13 @@ const (
 
 // diskState holds the names and handles of a segment's files.
 type diskState struct {
+	handles atomic.Pointer[files] // nil until the first use
+
 	mu      locks.Mutex // guards suffix, deleted and changes of handles
 	suffix  string      // appended to the file names: "", DeletedSuffix, CleanedSuffix or SwapSuffix
 	deleted bool        // the last Release removes the files
 
-	handles       atomic.Pointer[files] // nil until the first use
-	present       atomic.Uint32         // holds a PresentFiles value
+	present       atomic.Uint32 // holds a PresentFiles value
 	presentAtOpen PresentFiles
 
 	// replaced is set by Replace, under check.mu. The .log file is then unlinked and stays pinned for the remaining

@@ -33,15 +33,15 @@ type Segment struct {
 	backend backend
 	clip    int64 // batches that reach this offset are not part of the log; batchlog.NoLimit unless [Remote.Clipped]
 
-	refs atomic.Int32
+	refs   atomic.Int32
+	active atomic.Bool // true from Create, Activate or Truncate until Finish
 	// size is the length of the log without preallocated space; -1 until Size loads it. Write raises it before
 	// Index raises writer.indexedTo, so no index entry of an append points beyond it. Only Undo, a truncation and
 	// recovery lower it.
 	size atomic.Int64
 	// limit is the base offset of the next segment; 0 if there is none, and the offsets then have no such bound. The log
 	// sets it when it lists, rolls or compacts, and a truncation clears it.
-	limit  atomic.Int64
-	active atomic.Bool // true from Create, Activate or Truncate until Finish
+	limit atomic.Int64
 
 	fresh           freshState
 	openTxn         atomic.Pointer[int64] // see OpenTxn
@@ -59,7 +59,7 @@ type Segment struct {
 	largest    largestState
 	summary    summaryState
 	disk       diskState
-	unreadable unreadableState
+	unreadable atomic.Pointer[unreadableState] // nil until a read fails
 }
 
 func newSegment(env *Env, base int64, cfg Config) *Segment {

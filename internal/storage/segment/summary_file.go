@@ -26,9 +26,9 @@ type summaryState struct {
 
 	stored       atomic.Bool  // the summary file is up to date
 	needed       atomic.Bool  // a lookup has hit a gap in the time index, so later ones begin with the summary
+	sufficient   atomic.Bool  // see Summarized
 	scannedBytes atomic.Int64 // bytes that lookups have scanned because there was no summary
 	builtBytes   atomic.Int64 // log bytes from which new summaries were built
-	sufficient   atomic.Bool  // see Summarized
 }
 
 var errOutdated = errors.New("the log has changed since the summary was written")

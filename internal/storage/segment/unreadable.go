@@ -61,7 +61,8 @@ func (r logReader) ReadAt(p []byte, pos int64) (int, error) {
 }
 
 func (s *Segment) noteUnreadable(from, to int64) {
-	u := &s.unreadable
+	s.unreadable.CompareAndSwap(nil, new(unreadableState))
+	u := s.unreadable.Load()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.to == 0 {
@@ -72,7 +73,10 @@ func (s *Segment) noteUnreadable(from, to int64) {
 
 // Unreadable reports whether the disk may have failed to read some of the bytes [from, to).
 func (s *Segment) Unreadable(from, to int64) bool {
-	u := &s.unreadable
+	u := s.unreadable.Load()
+	if u == nil {
+		return false
+	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return from < u.to && u.from < to
@@ -102,7 +106,8 @@ func (u *unreadableState) retryDue(now time.Time) bool {
 // RetryUnreadable forgets the corrupt ranges that were unreadable and can be read again, as after an outage of network
 // storage.
 func (s *Segment) RetryUnreadable() error {
-	if !s.Corrupt() || !s.unreadable.retryDue(s.env.Clock()) {
+	u := s.unreadable.Load()
+	if u == nil || !s.Corrupt() || !u.retryDue(s.env.Clock()) {
 		return nil
 	}
 	found := false
@@ -118,7 +123,7 @@ func (s *Segment) RetryUnreadable() error {
 	if !found {
 		return nil
 	}
-	s.unreadable.reset()
+	u.reset()
 	// The summary and the indexes may have been built without these batches.
 	const reason = "sectors of the log are readable again"
 	if sum := s.loadSummary(); sum != nil {
