@@ -107,7 +107,8 @@ var quorumKeys = []Definition{
 	key("controller.quorum.bootstrap.servers", List, "", bootstrapServers, High,
 		"Controllers, as HOST:PORT,…, from which the quorum is found."),
 	key("controller.quorum.election.timeout.ms", Int, "1000", atLeast(0), High,
-		"How long in ms a candidate waits for votes before a new election.").is(fixedQuorum),
+		"Setting this turns off fast failover. The value is not used, because elections follow "+
+			"controller.quorum.fetch.timeout.ms.").is(inCluster),
 	key("controller.quorum.fetch.timeout.ms", Int, "2000", atLeast(0), High,
 		"A voter starts an election after this many ms without a response from the leader. A leader resigns after as "+
 			"long without fetches from a majority.").is(inCluster),
