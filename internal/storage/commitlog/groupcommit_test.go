@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
+	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
 
@@ -200,5 +202,26 @@ func TestFlippedBitIsNotATornWrite(t *testing.T) {
 	must.Succeed(t, m.mem.FlipBit(segmentPath(0, layout.Log), 70, 0))
 	if m.launch(); m.log.EndOffset() != end {
 		t.Errorf("log end offset %d, want %d", m.log.EndOffset(), end)
+	}
+}
+
+// A sector that the disk zeroed after the sync looks the same as one that was never written.
+func TestTornWriteIsKeptAndLogged(t *testing.T) {
+	m := newCommitModel(t, 0, 1)
+	for range 3 {
+		_, err := m.append(record.None, -1, []row{{ts: m.nowMs, value: strings.Repeat("x", 1000)}})
+		must.Succeed(t, err)
+	}
+	m.flush()
+	m.kill()
+	m.overwrite(t, segmentPath(0, layout.Log), sectorBytes, make([]byte, sectorBytes))
+	want, err := vfs.ReadFile(m.mem, segmentPath(0, layout.Log))
+	must.Succeed(t, err)
+	var logged strings.Builder
+	m.logger = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelError}))
+	m.launch()
+	kept, err := vfs.ReadFile(m.mem, m.log.path("cut-00000000000000000000.log.0"))
+	if err != nil || string(kept) != string(want) || !strings.Contains(logged.String(), "acknowledged") {
+		t.Errorf("kept %d of %d bytes: %v; logged %s", len(kept), len(want), err, &logged)
 	}
 }

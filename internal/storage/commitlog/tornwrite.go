@@ -32,7 +32,8 @@ func (l *Log) truncateTornWrite() error {
 			return err
 		}
 		if torn {
-			l.o.Logger.Warn("a crash interrupted a flush; moving the records after the torn write to cut-* files",
+			l.o.Logger.Error("a crash seems to have interrupted a flush; moving the records from the torn write on to "+
+				"cut-* files; if the disk lost the sector after the flush instead, they may have been acknowledged",
 				"offset", c.From, "end", v.end)
 			err = l.TruncateReplica(c.From, true)
 			l.opening.segments = l.view.Load().segments // Open releases these after an error
