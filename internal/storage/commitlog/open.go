@@ -67,6 +67,7 @@ func (l *Log) load() error {
 	}
 	if !l.o.Gapless {
 		l.env.EpochAt = l.EpochAt
+		l.env.StrictEpochs = func() bool { return l.repairable.Load() && !l.epochsInexact.Load() }
 	}
 	known := l.evidenceAtOpen(found)
 	l.opening.knownEnd = l.knownEnd(&known)
@@ -159,6 +160,9 @@ func (l *Log) openAll(found *dirListing) (segments []*segment.Segment, err error
 // finishOpen establishes the start and end of the log, publishes the segment list and prepares for appends.
 func (l *Log) finishOpen(segments []*segment.Segment) error {
 	e, err := l.establishEnd(segments)
+	if err == nil {
+		err = l.assignLastEpoch()
+	}
 	if err != nil {
 		return err
 	}

@@ -31,6 +31,7 @@ type Reader struct {
 	producerExpirationMs atomic.Int64
 	closed               atomic.Bool
 	repairable           atomic.Bool // see [Log.SetRepairable]
+	epochsInexact        atomic.Bool // a repair has fetched a batch that contradicts the epoch cache
 
 	cfg    atomic.Pointer[Config]
 	epochs *checkpoint.LeaderEpochs // has its own lock; nil in a Reader from [OpenReader]
@@ -43,9 +44,10 @@ type Reader struct {
 
 	// opening is used only by Open, before any other goroutine can see the log.
 	opening struct {
-		segments    []*segment.Segment // used until view is published; released if Open fails
-		knownEnd    int64              // see [Log.knownEnd]
-		epochsStale bool               // recovery has found an epoch that the checkpoint lacks
+		segments    []*segment.Segment     // used until view is published; released if Open fails
+		knownEnd    int64                  // see [Log.knownEnd]
+		epochsStale bool                   // recovery has found an epoch that the checkpoint lacks
+		newEpoch    *checkpoint.EpochEntry // see [Log.noteRecoveredEpoch]
 	}
 }
 

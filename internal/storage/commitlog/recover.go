@@ -3,6 +3,7 @@ package commitlog
 import (
 	"fmt"
 
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -128,6 +129,9 @@ func (l *Log) recoverSegment(
 	r, err := s.Recover(true, limit, func(h record.Header, entry func() ([]byte, error)) error {
 		l.o.Metrics.RecoveryBytesRead.Add(int64(h.SizeBytes))
 		done += int64(h.SizeBytes)
+		if err := l.noteRecoveredEpoch(h); err != nil {
+			return err
+		}
 		if done == size && s == all[len(all)-1] && h.Magic >= 2 {
 			if err := l.checkLastBatch(h, next); err != nil {
 				return err
@@ -135,9 +139,6 @@ func (l *Log) recoverSegment(
 		}
 		if next = h.NextOffset(); h.Magic < 2 {
 			return nil
-		}
-		if err := l.noteRecoveredEpoch(h); err != nil {
-			return err
 		}
 		return replay.batch(h, entry, s.AppendAborted)
 	})
@@ -152,14 +153,37 @@ func (l *Log) recoverSegment(
 	return r, nil
 }
 
+// noteRecoveredEpoch adds the leader epochs that the checkpoint lacks. No checksum covers that field, so a new epoch
+// counts only if the next batch has no lower one. Otherwise reads will find that its batch contradicts the cache.
 func (l *Log) noteRecoveredEpoch(h record.Header) error {
-	latest, known := l.epochs.Latest()
-	if h.LeaderEpoch < 0 || known && h.LeaderEpoch <= latest.Epoch {
+	if h.Magic < 2 || h.LeaderEpoch < 0 {
 		return nil
 	}
-	l.opening.epochsStale = true
-	_, err := l.epochs.Assign(h.LeaderEpoch, h.BaseOffset)
+	if e := l.opening.newEpoch; e != nil && h.BaseOffset > e.StartOffset && h.LeaderEpoch >= e.Epoch {
+		l.opening.epochsStale = true
+		if _, err := l.epochs.Assign(e.Epoch, e.StartOffset); err != nil {
+			return err
+		}
+	}
+	l.opening.newEpoch = nil
+	if latest, known := l.epochs.Latest(); !known || h.LeaderEpoch > latest.Epoch {
+		l.opening.newEpoch = &checkpoint.EpochEntry{Epoch: h.LeaderEpoch, StartOffset: h.BaseOffset}
+	}
+	return nil
+}
+
+// assignLastEpoch adds a new epoch that only the last recovered batch has, unless the checkpoint is more credible.
+func (l *Log) assignLastEpoch() (err error) {
+	if e := l.opening.newEpoch; e != nil && !l.trustsEpochCheckpoint() {
+		_, err = l.epochs.Assign(e.Epoch, e.StartOffset)
+	}
 	return err
+}
+
+// trustsEpochCheckpoint reports whether the checkpoint has been complete so far, and a batch that contradicts it can be
+// fetched again.
+func (l *Log) trustsEpochCheckpoint() bool {
+	return l.o.refetches() && !l.o.Gapless && !l.opening.epochsStale && len(l.Epochs()) > 0
 }
 
 // checkLastBatch checks the fields that neither a checksum nor a later batch covers. With a raised base offset or
@@ -174,7 +198,7 @@ func (l *Log) checkLastBatch(h record.Header, next int64) error {
 	if h.BaseOffset > next && h.NextOffset() > max(l.o.RecoveryPoint, l.o.HighWatermark) {
 		return &record.CorruptError{Reason: fmt.Sprintf("base offset %d should be %d", h.BaseOffset, next)}
 	}
-	if latest, known := l.epochs.Latest(); known && h.LeaderEpoch > latest.Epoch && !l.opening.epochsStale {
+	if latest, _ := l.epochs.Latest(); h.LeaderEpoch > latest.Epoch && l.trustsEpochCheckpoint() {
 		return &record.CorruptError{Reason: fmt.Sprintf("leader epoch %d should be %d", h.LeaderEpoch, latest.Epoch)}
 	}
 	return nil

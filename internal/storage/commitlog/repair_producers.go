@@ -21,6 +21,7 @@ type repairReplay struct {
 	replayer
 	from    int64           // offset of the snapshot at which the replay began, or 0
 	markers map[int64]int64 // offset of the last replayed marker, by producer id
+	seen    map[int64]bool  // producers with a replayed batch, even if they have expired
 }
 
 // restoreProducers writes the transaction indexes of the fresh segments, and corrects the state after them.
@@ -67,7 +68,7 @@ func (r *repair) addSnapshots(fresh []*segment.Segment) {
 // with an open transaction, whose marker may have been removed since.
 func (r *repair) replayEarlier() (*repairReplay, error) {
 	l, segments := r.log, r.view.segments
-	replay := &repairReplay{markers: map[int64]int64{}}
+	replay := &repairReplay{markers: map[int64]int64{}, seen: map[int64]bool{}}
 	var snapshots []int64
 	i := r.first
 	for ; i >= 0; i-- {
@@ -121,7 +122,8 @@ func (r *repairReplay) abortedIn(s *segment.Segment, stored []index.AbortedTxn) 
 	if err != nil {
 		return nil, err
 	}
-	err = s.Batches(s.BaseOffset(), size, func(h record.Header, entry func() ([]byte, error)) error {
+	err = s.VerifiedBatches(s.BaseOffset(), size, func(h record.Header, entry func() ([]byte, error)) error {
+		r.seen[h.ProducerID] = true
 		if !h.IsControl() {
 			return r.batch(h, entry, nil)
 		}
@@ -147,7 +149,8 @@ func (r *repairReplay) abortedIn(s *segment.Segment, stored []index.AbortedTxn) 
 	return out, err
 }
 
-// agrees reports whether a stored state has the same open transactions as the replay, and has missed no batch.
+// agrees reports whether a stored state has the same open transactions as the replay, has missed no batch, and has
+// no producer that came from a corrupt header.
 func (r *repairReplay) agrees(stored []producerstate.Entry) bool {
 	r.producers.Expire(r.log.now())
 	matched := 0
@@ -158,6 +161,9 @@ func (r *repairReplay) agrees(stored []producerstate.Entry) bool {
 			return false
 		}
 		have, _ := e.LastBatch()
+		if !known && !r.seen[e.ProducerID] && have.LastOffset >= max(r.from, r.log.FirstBaseOffset(), r.log.StartOffset()) {
+			return false
+		}
 		if want, _ := replayed.LastBatch(); known && (e.ProducerEpoch > replayed.ProducerEpoch ||
 			e.ProducerEpoch == replayed.ProducerEpoch && have.LastOffset >= want.LastOffset) {
 			matched++

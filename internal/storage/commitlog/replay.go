@@ -94,7 +94,7 @@ func (r *replayer) segment(segments []*segment.Segment, i int, start, end int64)
 	if err != nil {
 		return err
 	}
-	err = s.Batches(from, size, func(h record.Header, entry func() ([]byte, error)) error {
+	err = s.VerifiedBatches(from, size, func(h record.Header, entry func() ([]byte, error)) error {
 		if h.BaseOffset >= end {
 			return errStop
 		}

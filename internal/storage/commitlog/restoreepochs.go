@@ -34,6 +34,7 @@ type epochReader struct {
 	dir     string
 	entries []checkpoint.EpochEntry
 	end     int64 // offset after the last batch read, or -1
+	added   bool  // the last entry comes from the last batch read
 }
 
 // read collects the epochs of all segments. Leader epochs never decrease, so a segment needs no scan if it starts with
@@ -110,7 +111,16 @@ func (r *epochReader) segment(first, base int64) error {
 
 // note records the epoch of a batch. first is the base offset of the log.
 func (r *epochReader) note(first int64, h record.Header) {
-	if n := len(r.entries); h.LeaderEpoch >= 0 && (n == 0 || r.entries[n-1].Epoch < h.LeaderEpoch) {
+	if n := len(r.entries); r.added && 0 <= h.LeaderEpoch && h.LeaderEpoch < r.entries[n-1].Epoch {
+		// One of the two epochs is corrupt. Keep the lower one, because a raised epoch would hide all later ones.
+		if n == 1 {
+			r.entries[0].Epoch = h.LeaderEpoch
+		} else {
+			r.entries = r.entries[:n-1]
+		}
+	}
+	n := len(r.entries)
+	if r.added = h.LeaderEpoch >= 0 && (n == 0 || r.entries[n-1].Epoch < h.LeaderEpoch); r.added {
 		start := h.BaseOffset
 		if r.end < 0 { // the first epoch also covers earlier records that compaction removed
 			start = min(start, first)

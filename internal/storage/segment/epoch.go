@@ -9,18 +9,20 @@ import (
 // EpochProblem returns why the leader epoch of the batch h at pos is corrupt, or "". end is the length of the log.
 //
 // No checksum covers that field, or the leader epoch checkpoint. If the two disagree, the batch counts as corrupt only
-// if its neighbors in the segment agree with the checkpoint, and its epoch neither equals nor lies between theirs.
+// if its neighbors in the segment agree with the checkpoint. If its epoch equals or lies between theirs, the
+// checkpoint may just as well be wrong, so that counts only with [Env.StrictEpochs].
 func (s *Segment) EpochProblem(h record.Header, pos, end int64) string {
 	if s.matchesEpochCache(&h) {
 		return ""
 	}
 	after, hasAfter, err := s.headerAt(pos+int64(h.SizeBytes), end)
-	if err != nil || hasAfter && (!s.matchesEpochCache(&after) || after.LeaderEpoch == h.LeaderEpoch) {
+	if err != nil || hasAfter && !s.matchesEpochCache(&after) {
 		return ""
 	}
 	before, hasBefore := s.headerBefore(h.BaseOffset, pos)
-	if hasBefore && (!s.matchesEpochCache(&before) || before.LeaderEpoch == h.LeaderEpoch) ||
-		hasBefore && hasAfter && before.LeaderEpoch <= h.LeaderEpoch && h.LeaderEpoch <= after.LeaderEpoch {
+	plausible := hasBefore && before.LeaderEpoch == h.LeaderEpoch || hasAfter && after.LeaderEpoch == h.LeaderEpoch ||
+		hasBefore && hasAfter && before.LeaderEpoch <= h.LeaderEpoch && h.LeaderEpoch <= after.LeaderEpoch
+	if hasBefore && !s.matchesEpochCache(&before) || plausible && (s.env.StrictEpochs == nil || !s.env.StrictEpochs()) {
 		return ""
 	}
 	return fmt.Sprintf("leader epoch %d should be %d", h.LeaderEpoch, s.env.EpochAt(h.BaseOffset))

@@ -200,11 +200,20 @@ func (s *Segment) scanEnd(end int64) (next, pos int64, corruption, err error) {
 // Batches calls fn for every batch before the position end, starting with the one that holds or follows the given
 // offset. It skips corruption, and stops at the first error from fn.
 func (s *Segment) Batches(from, end int64, fn BatchFunc) error {
+	return s.batches(from, end, scanOptions{}, fn)
+}
+
+// VerifiedBatches is like [Segment.Batches], but verifies each batch first. Use it to derive state that is kept.
+func (s *Segment) VerifiedBatches(from, end int64, fn BatchFunc) error {
+	return s.batches(from, end, scanOptions{checksums: true, gaps: true}, fn)
+}
+
+func (s *Segment) batches(from, end int64, o scanOptions, fn BatchFunc) error {
 	start, err := s.offsetFloor(from, end)
 	if err != nil {
 		return err
 	}
-	sc := s.scan(start.Pos, end, scanOptions{})
+	sc := s.scan(start.Pos, end, o)
 	defer sc.close()
 	load := sc.Batch
 	for sc.seek(from) {

@@ -104,6 +104,9 @@ func replay(ctx context.Context, store *objects.Store, piece state.Piece, produc
 		if err != nil {
 			return err
 		}
+		if !record.ValidCRC(entry) {
+			continue // as in the recovery of a local segment
+		}
 		b, err := commitlog.ProducerBatch(h, entry)
 		if err == nil {
 			_, _, err = producers.Replay(b)

@@ -1,0 +1,128 @@
+package commitlog
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/record"
+	"tidemark/test/harness/must"
+	"tidemark/vfs"
+)
+
+// Positions of the lowest byte of two fields in a batch header.
+const leaderEpochByte, producerIDByte = 15, 50
+
+// logWithEpochs is like agedLog, but is replicated, and has one batch of producer 4 for each given leader epoch.
+func logWithEpochs(t *testing.T, epochs ...int32) (w *testLog, batches [][]byte) {
+	cfg := DefaultConfig()
+	cfg.SegmentIndexBytes = 240
+	w = newTestLog(cfg)
+	w.replicated = true
+	must.Succeed(t, w.open())
+	for i, epoch := range epochs {
+		batch := newBatch(record.None, 4, int32(2*i), []row{{ts: w.nowMs}, {ts: w.nowMs}})
+		_, err := w.log.AppendAsLeader(batch, AppendOptions{LeaderEpoch: epoch})
+		must.Succeed(t, err)
+		batch, err = readBytes(w.log, int64(2*i), 1)
+		must.Succeed(t, err)
+		if batches = append(batches, batch); i == 5 {
+			must.Succeed(t, w.log.Roll())
+		}
+	}
+	w.highWatermark = w.log.EndOffset()
+	w.log.UpdateHighWatermark(w.highWatermark)
+	w.nowMs += 60_000
+	return w, batches
+}
+
+// detectAndRepair expects that reads find one bad batch, and that all batches can be read after a repair.
+func detectAndRepair(t *testing.T, l *Log, batches [][]byte, bad int) {
+	t.Helper()
+	l.SetRepairable(true)
+	must.Succeed(t, checkReadsAround(l, batches[:6], bad, 0))
+	fetch := func(_ context.Context, offset int64) ([]byte, error) { return batches[offset/2], nil }
+	_, err := l.Repair(t.Context(), []RepairSource{{AgreesBelow: l.EndOffset(), Fetch: fetch}}, nil)
+	must.Succeed(t, err)
+	must.Succeed(t, checkReadsAround(l, batches[:6], -1, 0))
+}
+
+func TestFlippedEpochIsRepairedAfterACrash(t *testing.T) {
+	epochs := []int32{0, 0, 1, 1, 4, 4, 4}
+	for _, n := range []int{6, 7} { // with six batches, the last segment is empty
+		for bad := range 6 {
+			for bit := range 4 {
+				t.Run(fmt.Sprintf("batch %d of %d, bit %d", bad, n, bit), func(t *testing.T) {
+					w, batches := logWithEpochs(t, epochs[:n]...)
+					want := w.log.Epochs()
+					w.kill()
+					must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), int64(bad*len(batches[0])+leaderEpochByte), bit))
+					must.Succeed(t, w.open())
+					if got := w.log.Epochs(); !slices.Equal(got, want) {
+						t.Fatalf("epochs %v, want %v", got, want)
+					}
+					detectAndRepair(t, w.log, batches, bad)
+				})
+			}
+		}
+	}
+}
+
+func TestReplicaConfirmsABatchAgainstAWrongEpochCache(t *testing.T) {
+	w, batches := logWithEpochs(t, 0, 0, 0, 1, 1, 1)
+	_, err := w.log.epochs.Note(1, 4)
+	must.Succeed(t, err)
+	detectAndRepair(t, w.log, batches, 2)
+	w.nowMs += 60_000
+	must.Succeed(t, checkReadsAround(w.log, batches, -1, 0))
+}
+
+func TestRecoveryCompletesAStaleEpochCheckpoint(t *testing.T) {
+	w, _ := logWithEpochs(t, 0, 0, 0, 0, 0, 1, 2, 3)
+	want := w.log.Epochs()
+	w.kill()
+	must.Succeed(t, vfs.WriteFileAtomic(w.mem, w.log.path(checkpoint.LeaderEpochFile), checkpoint.FormatEpochs(want[:1])))
+	must.Succeed(t, w.open())
+	if got := w.log.Epochs(); !slices.Equal(got, want) {
+		t.Errorf("epochs %v, want %v", got, want)
+	}
+}
+
+func TestRestoredEpochsOmitARaisedOne(t *testing.T) {
+	for _, bad := range []int{0, 1, 3, 5} {
+		w, batches := logWithEpochs(t, 0, 0, 1, 1, 1, 1, 2)
+		must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), int64(bad*len(batches[0])+leaderEpochByte), 6))
+		if got, err := RestoreEpochs(w.mem, w.log.Dir(), nil); err != nil || !slices.Equal(got, w.log.Epochs()) {
+			t.Errorf("batch %d: epochs %v, want %v: %v", bad, got, w.log.Epochs(), err)
+		}
+	}
+}
+
+func TestTruncationDoesNotReplayACorruptHeader(t *testing.T) {
+	w, batches := logWithEpochs(t, 0, 0, 0, 0)
+	must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), int64(len(batches[0])+producerIDByte), 0))
+	must.Succeed(t, w.log.TruncateTo(6))
+	if got, corrupt := w.log.ActiveProducers(), w.log.CorruptRanges(); len(got) != 1 || len(corrupt) != 1 {
+		t.Errorf("producers %+v, corruption %+v", got, corrupt)
+	}
+}
+
+// Kafka replays headers without verifying them, so its snapshots can have such a producer.
+func TestRepairRemovesAProducerThatIsNotInTheLog(t *testing.T) {
+	w, batches := logWithEpochs(t, 0, 0, 0, 0, 0, 0)
+	stored := slices.Repeat(w.log.ActiveProducers(), 2)
+	stored[1].ProducerID++
+	must.Succeed(t, w.close())
+	name := w.log.path(producerstate.SnapshotName(12))
+	must.Succeed(t, vfs.WriteFileAtomic(w.mem, name, producerstate.EncodeSnapshot(stored)))
+	must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), producerIDByte, 0))
+	must.Succeed(t, w.open())
+	detectAndRepair(t, w.log, batches, 0)
+	if stored, _ = w.log.readSnapshot(12); len(stored) != 1 || len(w.log.ActiveProducers()) != 1 {
+		t.Errorf("snapshot %+v, producers %+v", stored, w.log.ActiveProducers())
+	}
+}
