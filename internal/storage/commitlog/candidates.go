@@ -1,50 +1,189 @@
 package commitlog
 
-import "tidemark/internal/storage/segment"
+import (
+	"cmp"
+
+	"tidemark/internal/storage/segment"
+)
 
 // Stretch is a range of consecutive batches in one segment.
 type Stretch = segment.Stretch
 
-// EachStretch calls fn, in offset order, for the stretches that may hold a record with a timestamp in [earliest,
-// latest] (ms) and an offset in [from, to). They cover all such records but hold others too, so the caller must test
-// each record. It stops at the first error from fn.
+// IndexStats describes the indexes that a search has used.
+type IndexStats = segment.IndexStats
+
+// CandidateQuery describes the records that a search looks for, and limits the work of one call.
+type CandidateQuery struct {
+	From, To         int64 // offsets [From, To)
+	Earliest, Latest int64 // timestamps [Earliest, Latest] in ms; math.MinInt64 and math.MaxInt64 leave a side open
+	// Keys, unless it is empty, selects the records that have one of these keys. A null key equals none of them.
+	Keys [][]byte
+
+	// MaxSegments limits the segments whose indexes one call reads; 0 means 64.
+	MaxSegments int
+	// MaxRanges limits the ranges that one call returns. If it is 0, a call never ends inside a segment.
+	MaxRanges int
+}
+
+const (
+	defaultMaxSegments = 64
+	// A call begins no further segment once it has this many ranges, or has read this much.
+	enoughRanges     = 4096
+	enoughIndexBytes = 8 << 20
+)
+
+// Candidates is the result of [Reader.Candidates].
+type Candidates struct {
+	// Ranges are in offset order and hold every matching record below Next. They hold other records too, so the caller
+	// must test each one. Their offsets are clipped to the query, but their positions are not.
+	Ranges []Stretch
+	Next   int64 // the From of the next call
+	Done   bool  // Next has reached the end of the query or of the log
+	Stats  IndexStats
+}
+
+// Candidates returns the parts of the log that its indexes cannot rule out for q. Unless the result is Done, the caller
+// continues at its Next, which is above q.From.
 //
 // Only a timestamp summary stores the minimum timestamps needed to rule out later batches. In a segment without one,
-// the stretch runs from the first record with a timestamp ≥ earliest to the end of the segment.
+// the range runs from the first record with a timestamp ≥ q.Earliest to the end of the segment.
 //
-// It returns [ErrClosed] if a segment is removed during the call.
-func (r *Reader) EachStretch(earliest, latest, from, to int64, fn func(Stretch) error) error {
-	v := r.view.Load()
-	for i := max(v.floor(from), 0); i < len(v.segments) && v.segments[i].BaseOffset() < to; i++ {
-		stretches, err := r.stretchesIn(v, i, earliest, latest)
+// If the remote log metadata shows that a remote segment may have a match, the error is [ErrRemote].
+func (r *Reader) Candidates(q CandidateQuery) (Candidates, error) {
+	return r.ownTieredLog().Candidates(q)
+}
+
+// Candidates is like [Reader.Candidates], but also searches remote segments.
+func (t TieredLog) Candidates(q CandidateQuery) (Candidates, error) {
+	for r := t.log; ; {
+		v := r.view.Load()
+		remote, err := r.remoteRange(v)
 		if err != nil {
-			return closedError(err)
+			return Candidates{}, err
 		}
-		for _, one := range stretches {
-			if one.To <= from || one.From >= to {
-				continue
-			}
+		c := r.newCandidateSearch(v, q)
+		if err = c.searchRemote(t, &remote); err == nil {
+			err = c.searchView(r, v)
+		}
+		if t.outdated(v, &remote, err) {
+			continue
+		}
+		if r.afterRead(); err != nil {
+			return Candidates{}, closedError(err)
+		}
+		c.Done = c.Next >= c.q.To
+		return c.Candidates, nil
+	}
+}
+
+// EachCandidate calls fn for all ranges that [Reader.Candidates] would return from the Reader's own segments, and stops
+// at the first error. It is for callers that read by position, so it uses one list of segments throughout, and returns
+// [ErrClosed] if one of them is removed during the call.
+func (r *Reader) EachCandidate(q CandidateQuery, fn func(Stretch) error) (stats IndexStats, err error) {
+	v := r.view.Load()
+	q.MaxSegments, q.MaxRanges = 1, 0
+	for q.From < q.To {
+		c := candidateSearch{q: q, Candidates: Candidates{Next: q.From}}
+		err := c.searchView(r, v)
+		if stats.Add(c.Stats); err != nil {
+			return stats, closedError(err)
+		}
+		for _, one := range c.Ranges {
 			if err := fn(one); err != nil {
-				return err
+				return stats, err
 			}
+		}
+		if q.From = c.Next; q.From >= v.end {
+			break
+		}
+	}
+	return stats, nil
+}
+
+// EachStretch is [Reader.EachCandidate] for the timestamps [earliest, latest] and the offsets [from, to).
+func (r *Reader) EachStretch(earliest, latest, from, to int64, fn func(Stretch) error) error {
+	_, err := r.EachCandidate(CandidateQuery{From: from, To: to, Earliest: earliest, Latest: latest}, fn)
+	return err
+}
+
+// candidateSearch collects the result of one call from one view of the log.
+type candidateSearch struct {
+	Candidates
+	q        CandidateQuery
+	searched int // segments that count toward q.MaxSegments
+}
+
+func (r *Reader) newCandidateSearch(v *logView, q CandidateQuery) *candidateSearch {
+	q.From, q.To = max(q.From, r.StartOffset()), min(q.To, v.end)
+	return &candidateSearch{q: q, Candidates: Candidates{Next: q.From}}
+}
+
+func (c *candidateSearch) finished() bool {
+	return c.Next >= c.q.To || c.Stats.BytesRead >= enoughIndexBytes ||
+		c.searched >= cmp.Or(max(c.q.MaxSegments, 0), defaultMaxSegments) ||
+		len(c.Ranges) >= cmp.Or(max(c.q.MaxRanges, 0), enoughRanges)
+}
+
+// searchRemote fails at offsets that no segment holds, because a match could be among them.
+func (c *candidateSearch) searchRemote(t TieredLog, p *remoteRange) error {
+	for i := p.endingAfter(c.Next); c.Next < p.local && !c.finished(); i++ {
+		if p.missingBefore(i, c.Next) != nil || i == len(p.segments) {
+			return t.missingBefore(p, i)
+		}
+		d := p.at(i)
+		if d.LargestTimestamp < c.q.Earliest {
+			c.Stats.Segments++
+			c.Next = min(d.Next, c.q.To)
+			continue
+		}
+		if t.ctx == nil {
+			return ErrRemote
+		}
+		if err := c.searchSegment(t.open(p, i), d.SizeBytes, d.Next); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func (r *Reader) stretchesIn(v *logView, i int, earliest, latest int64) ([]Stretch, error) {
-	s := v.segments[i]
-	if !r.acquire(v, s) {
-		return nil, errGone
+func (c *candidateSearch) searchView(r *Reader, v *logView) error {
+	for i := max(v.floor(c.Next), 0); i < len(v.segments) && !c.finished(); i++ {
+		s := v.segments[i]
+		if !r.acquire(v, s) {
+			return errGone
+		}
+		end, err := v.endOf(i)
+		if err == nil {
+			err = c.searchSegment(s, end, v.nextOffset(i))
+		}
+		if s.Release(); err != nil {
+			return err
+		}
 	}
-	defer s.Release()
-	end, err := v.endOf(i)
+	return nil
+}
+
+// searchSegment adds the ranges in the first end bytes of s. next is the offset after those bytes.
+func (c *candidateSearch) searchSegment(s *segment.Segment, end, next int64) error {
+	q, before := &c.q, c.Stats.BytesRead
+	found, err := s.Stretches(segment.Filter{Earliest: q.Earliest, Latest: q.Latest, Keys: q.Keys}, end, next, &c.Stats)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	next := v.end
-	if i+1 < len(v.segments) {
-		next = v.segments[i+1].BaseOffset()
+	if len(found) > 0 || c.Stats.BytesRead > before {
+		c.searched++
 	}
-	return s.Stretches(earliest, latest, end, next)
+	for _, one := range found {
+		if one.To <= q.From || one.From >= q.To {
+			continue
+		}
+		one.From, one.To = max(one.From, q.From), min(one.To, q.To)
+		if q.MaxRanges > 0 && len(c.Ranges) == q.MaxRanges {
+			c.Next = one.From
+			return nil
+		}
+		c.Ranges = append(c.Ranges, one)
+	}
+	c.Next = min(next, q.To)
+	return nil
 }

@@ -73,6 +73,9 @@ type Config struct {
 	MaxDecompressedMessageBytes int32
 
 	UncleanLeaderElectionEnable bool
+
+	// KeyIndex gives the inactive segments a key index. It comes from the broker's config, not from the topic's.
+	KeyIndex bool
 }
 
 // DefaultConfig returns Kafka 4.3.1's defaults of the topic configs.

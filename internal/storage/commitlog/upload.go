@@ -24,6 +24,7 @@ type Upload struct {
 
 	Log, OffsetIndex, TimeIndex *io.SectionReader
 	TxnIndex                    *io.SectionReader // nil if no transaction was aborted in the segment
+	KeyIndex                    *io.SectionReader // nil if the segment has no key index
 	Snapshot                    []byte            // the producer snapshot at Next
 	EpochFile                   []byte            // the leader epochs below Next, as in leader-epoch-checkpoint
 

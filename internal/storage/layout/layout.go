@@ -111,6 +111,12 @@ const (
 // SummaryName returns the file name of a segment's timestamp summary.
 func SummaryName(base int64) string { return summaryPrefix + FileName(base, summarySuffix) }
 
+// KeyIndex is the suffix of a key index.
+const KeyIndex = ".keyindex"
+
+// KeyIndexName returns the file name of a segment's key index.
+func KeyIndexName(base int64) string { return summaryPrefix + FileName(base, KeyIndex) }
+
 // ParseSummary returns the base offset in the name of a summary.
 func ParseSummary(name string) (base int64, ok bool) {
 	rest, prefixed := strings.CutPrefix(name, summaryPrefix)

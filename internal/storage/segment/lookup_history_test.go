@@ -108,7 +108,7 @@ func (h *history) check() {
 }
 
 func (h *history) checkStretches(earliest, latest int64) {
-	stretches, err := h.s.Stretches(earliest, latest, h.size(), h.next())
+	stretches, err := h.s.Stretches(Filter{Earliest: earliest, Latest: latest}, h.size(), h.next(), new(IndexStats))
 	must.Succeed(h.t, err)
 	for i, r := range h.records {
 		pos := int64(i/2) * historyBatchBytes

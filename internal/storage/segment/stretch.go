@@ -6,12 +6,44 @@ import "tidemark/internal/storage/summary"
 type Stretch struct {
 	Segment  int64 // base offset of the segment
 	Pos, End int64 // byte range; no batch crosses either boundary
-	From, To int64 // the records that match the time range have offsets in [From, To)
+	From, To int64 // the matching records have offsets in [From, To)
 }
 
-// Stretches returns the parts of the first end bytes that can hold a record with a timestamp in [earliest, latest], in
-// the order of the log. next is the offset after those bytes.
-func (s *Segment) Stretches(earliest, latest, end, next int64) ([]Stretch, error) {
+// SizeBytes returns the size of the batches.
+func (s Stretch) SizeBytes() int64 { return s.End - s.Pos }
+
+// Filter selects the records that have a timestamp in [Earliest, Latest] and, unless Keys is empty, one of the keys.
+type Filter struct {
+	Earliest, Latest int64
+	Keys             [][]byte
+}
+
+// IndexStats describes the indexes that a search has used.
+type IndexStats struct {
+	Segments int // segments considered
+	// These count the segments that were searched with each kind of index.
+	KeyIndexes, Summaries, TimeIndexes int
+	// WithoutKeyIndex counts the segments that must be scanned for a key, because they have no usable key index.
+	WithoutKeyIndex int
+	// BytesRead covers key indexes, timestamp summaries and the scans of timestamp lookups.
+	BytesRead int64
+}
+
+// Add adds the counts of another search.
+func (s *IndexStats) Add(other IndexStats) {
+	s.Segments += other.Segments
+	s.KeyIndexes += other.KeyIndexes
+	s.Summaries += other.Summaries
+	s.TimeIndexes += other.TimeIndexes
+	s.WithoutKeyIndex += other.WithoutKeyIndex
+	s.BytesRead += other.BytesRead
+}
+
+// Stretches returns the parts of the first end bytes that can hold a record matching f, in the order of the log, and
+// adds its work to stats. next is the offset after those bytes.
+func (s *Segment) Stretches(f Filter, end, next int64, stats *IndexStats) ([]Stretch, error) {
+	stats.Segments++
+	earliest, latest := f.Earliest, f.Latest
 	if largest, known := s.cachedLargest(); end == 0 || known && largest.Timestamp < earliest {
 		return nil, nil
 	}
