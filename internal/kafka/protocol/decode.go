@@ -32,6 +32,9 @@ func DecodeRequest(h RequestHeader, body []byte) (kmsg.Request, error) {
 	case KeyVoter:
 		req := &VoterRequest{Version: h.Version}
 		return req, req.ReadFrom(body)
+	case KeyFindRanges:
+		req := &FindRangesRequest{Version: h.Version}
+		return req, req.ReadFrom(body)
 	case KeyNodeRPC:
 		req := &NodeRPCRequest{Version: h.Version}
 		return req, req.ReadFrom(body)

@@ -155,6 +155,8 @@ func lookup(key int16) (api, bool) {
 		return voterAPI, true
 	case KeyNodeRPC:
 		return nodeRPCAPI, true
+	case KeyFindRanges:
+		return findRangesAPI, true
 	}
 	i, ok := slices.BinarySearchFunc(apis, key, func(a api, k int16) int { return int(a.key) - int(k) })
 	if !ok {
@@ -176,6 +178,8 @@ func APIName(key int16) string {
 		return "TidemarkVoter"
 	case KeyNodeRPC:
 		return "TidemarkInquiry"
+	case KeyFindRanges:
+		return "TidemarkFindRanges"
 	}
 	return kmsg.NameForKey(key)
 }
@@ -197,7 +201,7 @@ type VersionTable struct {
 // NewVersionTable intersects a profile's version ranges with the ranges for which handlers exist.
 func NewVersionTable(p Profile, built []Range) *VersionTable {
 	t := &VersionTable{}
-	for _, a := range append(slices.Clip(apis), voterAPI, nodeRPCAPI) {
+	for _, a := range append(slices.Clip(apis), voterAPI, nodeRPCAPI, findRangesAPI) {
 		i := slices.IndexFunc(built, func(r Range) bool { return r.Key == a.key })
 		if i < 0 || !a.broker && p != Controller || a.key == keyUnregisterController && p == Kafka {
 			continue
@@ -211,7 +215,7 @@ func NewVersionTable(p Profile, built []Range) *VersionTable {
 			continue
 		}
 		t.accepted = append(t.accepted, r)
-		if r.Key == KeyNodeRPC && p != Controller {
+		if r.Key == KeyNodeRPC && p != Controller || r.Key == KeyFindRanges {
 			continue
 		}
 		// As in Kafka, Produce is advertised from version 0 although 0 to 2 are rejected, because librdkafka uses the minimum

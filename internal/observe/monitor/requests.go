@@ -36,13 +36,17 @@ var (
 
 // The per-API metrics are indexed by Kafka's API key. Tidemark's own APIs use the slots after those.
 const (
-	voterSlot   = kmsg.MaxKey + 1
-	nodeRPCSlot = voterSlot + 1
+	voterSlot      = kmsg.MaxKey + 1
+	nodeRPCSlot    = voterSlot + 1
+	findRangesSlot = voterSlot + 2
 )
 
 func slotOf(key int16) int16 {
-	if key == protocol.KeyNodeRPC {
+	switch key {
+	case protocol.KeyNodeRPC:
 		return nodeRPCSlot
+	case protocol.KeyFindRanges:
+		return findRangesSlot
 	}
 	return min(key, voterSlot)
 }
@@ -51,7 +55,7 @@ func slotOf(key int16) int16 {
 // plain numbers under one lock, which a scrape converts to series. The Prometheus types would cost about fifteen atomic
 // operations per request.
 type requestMetrics struct {
-	apis           [nodeRPCSlot + 1]apiMetrics
+	apis           [findRangesSlot + 1]apiMetrics
 	received, sent atomic.Int64 // bytes
 	queued, panics prometheus.Counter
 }
@@ -111,7 +115,7 @@ func (m *requestMetrics) read(s *samples) {
 			m.apis[key].read(s, protocol.APIName(key))
 		}
 	}
-	for _, key := range []int16{protocol.KeyVoter, protocol.KeyNodeRPC} {
+	for _, key := range []int16{protocol.KeyVoter, protocol.KeyNodeRPC, protocol.KeyFindRanges} {
 		if own := &m.apis[slotOf(key)]; own.requests.Load() > 0 {
 			own.read(s, protocol.APIName(key))
 		}

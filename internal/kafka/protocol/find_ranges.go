@@ -1,0 +1,197 @@
+package protocol
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/wire"
+)
+
+// KeyFindRanges is the API that returns the offset ranges of a partition that may match a search. The client reads them
+// with Fetch requests.
+const KeyFindRanges = 10002
+
+var findRangesAPI = api{key: KeyFindRanges, broker: true}
+
+// SearchSoftware is the client software name (KIP-511) to which a broker advertises [KeyFindRanges]. All other clients
+// see the same APIs as on Kafka.
+const SearchSoftware = "tidemark-search"
+
+// The limits of a [FindRangesRequest].
+const (
+	MaxSearchKeys     = 64
+	MaxSearchKeyBytes = 1 << 20 // of all keys together
+)
+
+var errTooManyKeys = fmt.Errorf("more than %d keys, or more than %d bytes of keys", MaxSearchKeys, MaxSearchKeyBytes)
+
+// SearchKeysFit reports whether a request may carry these keys. A broker treats a request with more as malformed.
+func SearchKeysFit(keys [][]byte) bool {
+	total := 0
+	for _, key := range keys {
+		total += len(key)
+	}
+	return len(keys) <= MaxSearchKeys && total <= MaxSearchKeyBytes
+}
+
+// FindRangesRequest asks the leader of a partition which offsets may have a record in a time range and with one of some
+// keys. It implements kmsg.Request. The request and its response are flexible.
+type FindRangesRequest struct {
+	Version int16
+	Topic   string
+	// TopicID, unless zero, must be the id of Topic. It detects a topic that was deleted and created again.
+	TopicID            kafka.UUID
+	Partition          int32
+	CurrentLeaderEpoch int32 // −1 skips the check
+	// The search covers the offsets [FromOffset, ToOffset) that are below the high watermark.
+	FromOffset, ToOffset int64
+	// The time range in ms includes both ends. math.MinInt64 and math.MaxInt64 leave an end open.
+	Earliest, Latest int64
+	// Keys is empty if any key matches. It cannot select records without a key.
+	Keys [][]byte
+	// TimeoutMs limits the wait for object storage. The broker's own limit applies if it is lower, or if this is 0.
+	TimeoutMs int32
+}
+
+// OffsetRange is the offsets [From, To).
+type OffsetRange struct {
+	From, To int64
+	// SizeBytes estimates the size of the batches in the range, for the byte limit of a fetch.
+	SizeBytes int64
+}
+
+// FindRangesResponse is the response to a [FindRangesRequest]. It implements kmsg.Response.
+type FindRangesResponse struct {
+	Version    int16
+	ThrottleMs int32
+	// ErrorCode is one that a fetch could get for the partition, INVALID_REQUEST or REQUEST_TIMED_OUT. If it is not 0, the
+	// offsets are −1.
+	ErrorCode                     int16
+	LogStartOffset, HighWatermark int64
+	// NextOffset is where the next request continues. No record between FromOffset and NextOffset matches unless it is in
+	// Ranges, which are ascending and do not overlap.
+	NextOffset int64
+	Ranges     []OffsetRange
+	// Segments counts the segments that were considered. KeyIndexes and Summaries count those for which a key index or a
+	// timestamp summary was used, and IndexBytes is how much was read to find the ranges.
+	Segments, KeyIndexes, Summaries int32
+	IndexBytes                      int64
+}
+
+// Key returns [KeyFindRanges].
+func (*FindRangesRequest) Key() int16 { return KeyFindRanges }
+
+// MaxVersion returns the highest version.
+func (*FindRangesRequest) MaxVersion() int16 { return findRangesAPI.max }
+
+// SetVersion sets the version.
+func (q *FindRangesRequest) SetVersion(v int16) { q.Version = v }
+
+// GetVersion returns the version.
+func (q *FindRangesRequest) GetVersion() int16 { return q.Version }
+
+// IsFlexible is true for all versions.
+func (*FindRangesRequest) IsFlexible() bool { return true }
+
+// Timeout implements kmsg.TimeoutRequest, so that a client waits long enough for the response.
+func (q *FindRangesRequest) Timeout() int32 { return q.TimeoutMs }
+
+// Wait returns how long a broker with the given limit may wait for object storage.
+func (q *FindRangesRequest) Wait(limit time.Duration) time.Duration {
+	if q.TimeoutMs <= 0 {
+		return limit
+	}
+	return min(time.Duration(q.TimeoutMs)*time.Millisecond, limit)
+}
+
+// ResponseKind returns an empty response of the same version.
+func (q *FindRangesRequest) ResponseKind() kmsg.Response {
+	return &FindRangesResponse{Version: q.Version}
+}
+
+// AppendTo appends the encoded body.
+func (q *FindRangesRequest) AppendTo(dst []byte) []byte {
+	dst = wire.AppendUUID(wire.AppendCompactString(dst, q.Topic), q.TopicID)
+	dst = wire.AppendInt32(wire.AppendInt32(dst, q.Partition), q.CurrentLeaderEpoch)
+	dst = wire.AppendInt64(wire.AppendInt64(dst, q.FromOffset), q.ToOffset)
+	dst = wire.AppendInt64(wire.AppendInt64(dst, q.Earliest), q.Latest)
+	dst = wire.AppendCompactArrayLen(wire.AppendInt32(dst, q.TimeoutMs), len(q.Keys))
+	for _, key := range q.Keys {
+		dst = append(wire.AppendCompactArrayLen(dst, len(key)), key...)
+	}
+	return wire.AppendTags(dst)
+}
+
+// ReadFrom decodes a body, which the keys then alias. The error is a *MalformedError.
+func (q *FindRangesRequest) ReadFrom(body []byte) error {
+	r := newReader(body, true)
+	*q = FindRangesRequest{Version: q.Version, Topic: string(r.string()), TopicID: r.UUID(), Partition: r.Int32(),
+		CurrentLeaderEpoch: r.Int32(), FromOffset: r.Int64(), ToOffset: r.Int64(), Earliest: r.Int64(), Latest: r.Int64(),
+		TimeoutMs: r.Int32()}
+	for range min(r.array(1), MaxSearchKeys+1) {
+		q.Keys = append(q.Keys, r.Raw(r.array(1)))
+	}
+	if !SearchKeysFit(q.Keys) {
+		r.Fail(errTooManyKeys)
+	}
+	r.tags(nil)
+	return r.malformed(KeyFindRanges, q.Version)
+}
+
+// Key returns [KeyFindRanges].
+func (*FindRangesResponse) Key() int16 { return KeyFindRanges }
+
+// MaxVersion returns the highest version.
+func (*FindRangesResponse) MaxVersion() int16 { return findRangesAPI.max }
+
+// SetVersion sets the version.
+func (p *FindRangesResponse) SetVersion(v int16) { p.Version = v }
+
+// GetVersion returns the version.
+func (p *FindRangesResponse) GetVersion() int16 { return p.Version }
+
+// IsFlexible is true for all versions.
+func (*FindRangesResponse) IsFlexible() bool { return true }
+
+// Throttle implements kmsg.ThrottleResponse. The client waits after it has received the response (KIP-219).
+func (p *FindRangesResponse) Throttle() (ms int32, afterResponse bool) { return p.ThrottleMs, true }
+
+// SetThrottle implements kmsg.SetThrottleResponse.
+func (p *FindRangesResponse) SetThrottle(ms int32) { p.ThrottleMs = ms }
+
+// RequestKind returns an empty request of the same version.
+func (p *FindRangesResponse) RequestKind() kmsg.Request {
+	return &FindRangesRequest{Version: p.Version}
+}
+
+// AppendTo appends the encoded body.
+func (p *FindRangesResponse) AppendTo(dst []byte) []byte {
+	dst = wire.AppendInt16(wire.AppendInt32(dst, p.ThrottleMs), p.ErrorCode)
+	dst = wire.AppendInt64(wire.AppendInt64(dst, p.LogStartOffset), p.HighWatermark)
+	dst = wire.AppendInt32(wire.AppendInt64(dst, p.NextOffset), p.Segments)
+	dst = wire.AppendInt32(wire.AppendInt32(dst, p.KeyIndexes), p.Summaries)
+	dst = wire.AppendCompactArrayLen(wire.AppendInt64(dst, p.IndexBytes), len(p.Ranges))
+	for _, r := range p.Ranges {
+		dst = wire.AppendInt64(wire.AppendInt64(dst, r.From), r.To)
+		dst = wire.AppendTags(wire.AppendInt64(dst, r.SizeBytes))
+	}
+	return wire.AppendTags(dst)
+}
+
+// ReadFrom decodes a body. The error is a *MalformedError.
+func (p *FindRangesResponse) ReadFrom(body []byte) error {
+	const rangeBytes = 3*8 + 1
+	r := newReader(body, true)
+	*p = FindRangesResponse{Version: p.Version, ThrottleMs: r.Int32(), ErrorCode: r.Int16(), LogStartOffset: r.Int64(),
+		HighWatermark: r.Int64(), NextOffset: r.Int64(), Segments: r.Int32(), KeyIndexes: r.Int32(), Summaries: r.Int32(),
+		IndexBytes: r.Int64()}
+	for range r.array(rangeBytes) {
+		p.Ranges = append(p.Ranges, OffsetRange{From: r.Int64(), To: r.Int64(), SizeBytes: r.Int64()})
+		r.tags(nil)
+	}
+	r.tags(nil)
+	return r.malformed(KeyFindRanges, p.Version)
+}
