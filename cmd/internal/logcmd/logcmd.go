@@ -70,6 +70,7 @@ type options struct {
 	config string
 
 	history []string
+	cluster clusterFlags
 
 	ctx        context.Context   // the running subcommand's context
 	properties map[string]string // cached contents of --config

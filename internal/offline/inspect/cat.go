@@ -47,7 +47,7 @@ func (o *CatOptions) warn(text string) {
 
 // scanOptions returns the options for a scan that warns about corruption and skips it.
 func (o *CatOptions) scanOptions(t target.Target) scan.Options {
-	return scan.Options{Range: o.Range, Progress: o.Progress, OnCorruption: func(err error) error {
+	return scan.Options{Range: o.Range, Committed: o.Committed, Progress: o.Progress, OnCorruption: func(err error) error {
 		o.warn(err.Error())
 		o.omit(t.OmitCorrupt())
 		return nil
@@ -80,13 +80,13 @@ func Print(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, reg
 }
 
 func cat(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, f *filter, visit func(*match) error) error {
-	log, err := target.OpenLog(fsys, t, cfg)
+	log, err := target.OpenForScan(fsys, t, cfg)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
 	c := &catSink{o: o, target: t, visit: visit}
-	if o.Committed {
+	if o.Committed && t.Source == nil {
 		if c.committed, err = openCommitted(fsys, t, o.warn); err != nil {
 			return err
 		}

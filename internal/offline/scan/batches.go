@@ -14,10 +14,16 @@ import (
 // Options configures a scan. Its functions may be nil.
 type Options struct {
 	Range
+	// Keys, unless nil, allows the scan to skip records that have none of these keys. The caller must still compare.
+	Keys [][]byte
+	// Committed makes a [Source] read as a read_committed consumer. It has no effect on files.
+	Committed bool
+	Usage     *Usage // may be nil
 	// OnCorruption receives each part of the range that cannot be read, in log order with the results. The scan skips that
 	// part, unless the callback returns an error. Without a callback, corruption is an error.
 	OnCorruption func(error) error
-	// Progress receives the bytes of the log that were read or skipped. It may be called from another goroutine.
+	// Progress receives the bytes of the log that were read or skipped, or the offsets for a [Source]. It may be
+	// called from another goroutine.
 	Progress func(bytes int64)
 }
 
@@ -39,11 +45,11 @@ func (o *Options) report(corruption error) error {
 }
 
 // Batches calls visit, in order, for each valid batch that, according to its header, may contain a record of the range.
-// The arguments are valid only during the call. The log must come from [commitlog.OpenReader], and must not be used
-// concurrently. Errors come from the disk or from a callback.
-func Batches(log *commitlog.Reader, o Options, visit func(h *record.Header, entry []byte) error) error {
+// The arguments are valid only during the call. The log must not be used concurrently. Errors come from the
+// log or from a callback.
+func Batches(log Log, o Options, visit func(h *record.Header, entry []byte) error) error {
 	b := o.in(log)
-	return ignoreStop(readChunks(log, b, o.Progress, func(c *chunk) error {
+	return ignoreStop(readChunks(log, b, o, func(c *chunk) error {
 		defer c.release()
 		err := c.eachBatch(&b, func(h *record.Header, entry []byte, _ int64) error { return visit(h, entry) })
 		if err != nil {
@@ -53,9 +59,8 @@ func Batches(log *commitlog.Reader, o Options, visit func(h *record.Header, entr
 	}))
 }
 
-// readChunks reads the parts of the log that can hold records within b. The emit callback receives each chunk and must
-// release it.
-func readChunks(log *commitlog.Reader, b bounds, progress func(int64), emit func(*chunk) error) error {
+// readSegments is readChunks for a directory or a bucket.
+func readSegments(log *commitlog.Reader, b bounds, o Options, emit func(*chunk) error) error {
 	if b.from >= b.to {
 		return nil
 	}
@@ -63,7 +68,7 @@ func readChunks(log *commitlog.Reader, b bounds, progress func(int64), emit func
 	if err != nil {
 		return err
 	}
-	r := newSegmentReader(log.FS(), b, progress, emit)
+	r := newSegmentReader(log.FS(), b, o.Progress, emit)
 	for i, s := range segments {
 		r.Name = filepath.Join(log.Dir(), layout.FileName(s.BaseOffset, layout.Log))
 		r.Base, r.Limit, r.Size, r.remote = s.BaseOffset, s.NextOffset, s.SizeBytes, s.Remote

@@ -9,9 +9,9 @@ import (
 // A chunk is a run of valid batches of one segment, and the corruption that follows them.
 type chunk struct {
 	data       []byte
-	file       string
-	pos        int64 // file position of data
-	corruption error // may be nil
+	file       string // empty for a Source
+	pos        int64  // file position of data
+	corruption error  // may be nil
 }
 
 const (
@@ -63,6 +63,32 @@ func (c *chunk) eachBatch(b *bounds, visit func(h *record.Header, entry []byte, 
 		if err := visit(&h, c.data[at:at+int(h.SizeBytes)], c.pos+int64(at)); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// splitIntoChunks copies whole batches into chunks, so that several cores can decode one large read. It drops the
+// batches that begin at or after the offset end.
+func splitIntoChunks(batches []byte, end int64, emit func(*chunk) error) error {
+	for len(batches) > 0 {
+		size := 0
+		for most := fullChunkBytes; size < min(most, len(batches)); {
+			h, entry, _, err := record.NextEntry(batches[size:])
+			if err != nil {
+				return err
+			}
+			if h.Count >= 0 && h.BaseOffset >= end {
+				batches = batches[:size]
+				break
+			}
+			if size += len(entry); h.Codec() != record.None {
+				most = compressedChunkBytes
+			}
+		}
+		if err := emit(newChunk(batches[:size], 0)); err != nil {
+			return err
+		}
+		batches = batches[size:]
 	}
 	return nil
 }

@@ -49,5 +49,8 @@ func (r *segmentReader) skipCorruption(pos int64) (int64, error) {
 
 // undecodable describes a batch that has a valid checksum, but whose records cannot be read.
 func undecodable(file string, pos int64, h *record.Header, cause error) error {
+	if file == "" {
+		return fmt.Errorf("the batch at offset %d: %w", h.BaseOffset, cause)
+	}
 	return fmt.Errorf("%s at byte %d (offset %d): %w", file, pos, h.BaseOffset, cause)
 }

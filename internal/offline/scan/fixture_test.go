@@ -1,10 +1,11 @@
-package scan
+package scan_test
 
 import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
 
+	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -99,9 +100,9 @@ func (l *list) Add(r *record.Record) int {
 
 func newList() *list { return new(list) }
 
-func collect(t *testing.T, fsys vfs.FS, o Options) (all list) {
+func collect(t *testing.T, fsys vfs.FS, o scan.Options) (all list) {
 	t.Helper()
-	must.Succeed(t, Records(open(t, fsys), o, newList, func(l *list) error {
+	must.Succeed(t, scan.Records(open(t, fsys), o, newList, func(l *list) error {
 		all.records, all.batches = append(all.records, l.records...), all.batches+l.batches
 		return nil
 	}))

@@ -3,7 +3,6 @@ package scan
 import (
 	"math"
 
-	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
 
@@ -21,7 +20,7 @@ func EmptyOffsetSpan() *OffsetSpan { return &OffsetSpan{From: math.MaxInt64} }
 
 // FindOffsetSpan returns the span of r. It reads the log only for a time range. onCorruption receives each corrupt
 // part that might have held a record of the range.
-func FindOffsetSpan(log *commitlog.Reader, r Range, onCorruption func(error)) (*OffsetSpan, error) {
+func FindOffsetSpan(log Log, r Range, onCorruption func(error)) (*OffsetSpan, error) {
 	if !r.Timed() {
 		from, to := r.Offsets(log)
 		return &OffsetSpan{From: from, To: to}, nil

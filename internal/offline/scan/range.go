@@ -3,7 +3,6 @@ package scan
 import (
 	"math"
 
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/summary"
 	"tidemark/record"
 )
@@ -19,7 +18,7 @@ type Range struct {
 func (r Range) Timed() bool { return r.FromTime != nil || r.ToTime != nil }
 
 // Offsets returns the offsets [from, to) of the log that the range allows, whatever their timestamps.
-func (r Range) Offsets(log *commitlog.Reader) (from, to int64) {
+func (r Range) Offsets(log Log) (from, to int64) {
 	from, to = log.StartOffset(), log.EndOffset()
 	if r.FromOffset != nil {
 		from = max(from, *r.FromOffset)
@@ -37,7 +36,7 @@ type bounds struct {
 	earliest, latest int64 // timestamps [earliest, latest]
 }
 
-func (r Range) in(log *commitlog.Reader) bounds {
+func (r Range) in(log Log) bounds {
 	b := bounds{timed: r.Timed(), earliest: math.MinInt64, latest: math.MaxInt64}
 	b.from, b.to = r.Offsets(log)
 	if r.FromTime != nil {

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
 
@@ -34,12 +33,12 @@ const (
 )
 
 // Records adds the records of the range to parts created by newPart, on all cores. The take callback receives the parts
-// in log order. It runs on the caller's goroutine, as does o.OnCorruption. The log must come from
-// [commitlog.OpenReader], and must not be used concurrently. Errors come from the disk or from a callback.
-func Records[P Part](log *commitlog.Reader, o Options, newPart func() P, take func(P) error) error {
+// in log order. It runs on the caller's goroutine, as does o.OnCorruption. The log must not be used
+// concurrently. Errors come from the log or from a callback.
+func Records[P Part](log Log, o Options, newPart func() P, take func(P) error) error {
 	b := o.in(log)
 	return decodeChunks(b, o, newPart, take, func(emit func(*chunk) error) error {
-		return readChunks(log, b, o.Progress, emit)
+		return readChunks(log, b, o, emit)
 	})
 }
 

@@ -1,4 +1,4 @@
-package scan
+package scan_test
 
 import (
 	"errors"
@@ -9,13 +9,14 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"tidemark/internal/offline/scan"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
 )
 
-func (r Range) selects(s stored) bool {
+func selects(r scan.Range, s stored) bool {
 	timed := r.FromTime != nil || r.ToTime != nil
 	return (r.FromOffset == nil || s.offset >= *r.FromOffset) && (r.ToOffset == nil || s.offset < *r.ToOffset) &&
 		(r.FromTime == nil || s.ms >= *r.FromTime) && (r.ToTime == nil || s.ms < *r.ToTime) && (!timed || s.ms != -1)
@@ -44,15 +45,15 @@ func TestRangesAreExact(t *testing.T) {
 		fsys, all := shape{batches: 1000, records: 6, valueBytes: 200, segmentBytes: 200 << 10, time: time,
 			vary: rng}.write(t)
 		for range 40 {
-			var r Range
+			var r scan.Range
 			a, b := all[rng.IntN(len(all))], all[rng.IntN(len(all))]
 			for i, bound := range []**int64{&r.FromOffset, &r.ToOffset, &r.FromTime, &r.ToTime} {
 				if rng.IntN(4) < 1+i/2*2 {
 					*bound = &[]int64{min(a.offset, b.offset), max(a.offset, b.offset), min(a.ms, b.ms), max(a.ms, b.ms)}[i]
 				}
 			}
-			want := slices.DeleteFunc(slices.Clone(all), func(s stored) bool { return !r.selects(s) })
-			got := collect(t, fsys, Options{Range: r, OnCorruption: func(err error) error { return err }})
+			want := slices.DeleteFunc(slices.Clone(all), func(s stored) bool { return !selects(r, s) })
+			got := collect(t, fsys, scan.Options{Range: r, OnCorruption: func(err error) error { return err }})
 			if !slices.Equal(got.records, want) {
 				t.Fatalf("%s, between %v and %v: %d records, want %d", name, a, b, len(got.records), len(want))
 			}
@@ -75,7 +76,7 @@ func TestEachByteIsReadOnce(t *testing.T) {
 		size, err := log.SizeBytes()
 		must.Succeed(t, err)
 		before, records, told := fsys.Bytes.Load(), 0, int64(0)
-		must.Succeed(t, Records(log, Options{Progress: func(n int64) { told += n }}, newList, func(l *list) error {
+		must.Succeed(t, scan.Records(log, scan.Options{Progress: func(n int64) { told += n }}, newList, func(l *list) error {
 			records += len(l.records)
 			return nil
 		}))
@@ -88,7 +89,7 @@ func TestEachByteIsReadOnce(t *testing.T) {
 func TestTimeRangeSkips(t *testing.T) {
 	mem, all := shape{batches: 8000, records: 1, valueBytes: 1000, segmentBytes: 2 << 20, time: rising}.write(t)
 	fsys := &offlinetest.LogReads{FS: mem}
-	got := collect(t, fsys, Options{Range: Range{FromTime: &all[3000].ms, ToTime: &all[3100].ms}})
+	got := collect(t, fsys, scan.Options{Range: scan.Range{FromTime: &all[3000].ms, ToTime: &all[3100].ms}})
 	if len(got.records) != 100 || got.batches != 100 {
 		t.Errorf("%d records from %d decoded batches, want 100 of each", len(got.records), got.batches)
 	}
@@ -100,10 +101,10 @@ func TestTimeRangeSkips(t *testing.T) {
 func TestStopEndsTheReading(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	mem, _ := shape{batches: 8000, records: 5, valueBytes: 200, segmentBytes: 1 << 30, time: rising}.write(t)
-	for _, end := range []error{ErrStop, errors.New("the pipe is closed")} {
+	for _, end := range []error{scan.ErrStop, errors.New("the pipe is closed")} {
 		fsys, calls := &offlinetest.LogReads{FS: mem}, 0
-		err := Records(open(t, fsys), Options{}, newList, func(*list) error { calls++; return end })
-		if !errors.Is(err, ignoreStop(end)) || calls != 1 || fsys.Bytes.Load() > 2<<20 {
+		err := scan.Records(open(t, fsys), scan.Options{}, newList, func(*list) error { calls++; return end })
+		if !errors.Is(err, scan.IgnoreStop(end)) || calls != 1 || fsys.Bytes.Load() > 2<<20 {
 			t.Errorf("%v: %v after %d calls and %d bytes", end, err, calls, fsys.Bytes.Load())
 		}
 	}
@@ -116,19 +117,19 @@ func TestSlowCallerBoundsMemory(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(workers))
 	for _, s := range []shape{
 		{batches: 20, records: 100, valueBytes: 50_000},
-		{batches: 6, records: 1, valueBytes: 2 * ordinaryMemory},
+		{batches: 6, records: 1, valueBytes: 2 * scan.OrdinaryMemory},
 	} {
 		s.segmentBytes, s.time, s.codec = 20<<10, rising, record.Gzip
 		fsys, all := s.write(t)
-		most := int64(2 * (workers*chunksPerWorker + 2) * (partBytes + s.valueBytes))
-		if s.valueBytes > ordinaryMemory {
+		most := int64(2 * (workers*scan.ChunksPerWorker + 2) * (scan.PartBytes + s.valueBytes))
+		if s.valueBytes > scan.OrdinaryMemory {
 			most = 2 * int64(s.valueBytes)
 		}
 		synctest.Test(t, func(t *testing.T) {
 			var held atomic.Int64
 			var got []stored
 			newPart := func() *list { return &list{added: func(n int) { held.Add(int64(n)) }} }
-			must.Succeed(t, Records(open(t, fsys), Options{}, newPart, func(l *list) error {
+			must.Succeed(t, scan.Records(open(t, fsys), scan.Options{}, newPart, func(l *list) error {
 				if synctest.Wait(); held.Load() > most {
 					t.Errorf("the parts hold %d bytes, want at most %d", held.Load(), most)
 				}
@@ -155,13 +156,14 @@ func TestCorruptionCostsOneBatch(t *testing.T) {
 			offlinetest.Replace(t, fsys, dir+"/"+file, data)
 			reports := 0
 			count := func(error) error { reports++; return nil }
-			lost := Range{FromOffset: &b.Header.BaseOffset, ToOffset: new(b.Header.NextOffset())}
-			got := collect(t, fsys, Options{OnCorruption: count})
-			if !slices.Equal(got.records, slices.DeleteFunc(slices.Clone(all), lost.selects)) || reports != 1 {
+			lost := scan.Range{FromOffset: &b.Header.BaseOffset, ToOffset: new(b.Header.NextOffset())}
+			got := collect(t, fsys, scan.Options{OnCorruption: count})
+			want := slices.DeleteFunc(slices.Clone(all), func(s stored) bool { return selects(lost, s) })
+			if !slices.Equal(got.records, want) || reports != 1 {
 				t.Fatalf("%s at %d: %d of %d records, %d reports", what, b.Pos, len(got.records), len(all), reports)
 			}
-			collect(t, fsys, Options{Range: Range{ToOffset: lost.FromOffset}, OnCorruption: count})
-			collect(t, fsys, Options{Range: Range{FromOffset: lost.ToOffset}, OnCorruption: count})
+			collect(t, fsys, scan.Options{Range: scan.Range{ToOffset: lost.FromOffset}, OnCorruption: count})
+			collect(t, fsys, scan.Options{Range: scan.Range{FromOffset: lost.ToOffset}, OnCorruption: count})
 			if reports != 1 {
 				t.Fatalf("%s at %d is reported for a range without it", what, b.Pos)
 			}

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -20,6 +21,14 @@ func OpenLog(fsys vfs.FS, t Target, cfg commitlog.Config) (*commitlog.Reader, er
 		return nil, fmt.Errorf("%s: %w", t.Dir, err)
 	}
 	return log, nil
+}
+
+// OpenForScan opens a target in a directory, a bucket or a cluster. It does not use fsys and cfg for a cluster.
+func OpenForScan(fsys vfs.FS, t Target, cfg commitlog.Config) (scan.Log, error) {
+	if t.Source != nil {
+		return scan.FromSource(t.Source), t.Source.Info().Err
+	}
+	return OpenLog(fsys, t, cfg)
 }
 
 // LogOptions returns the options for reading a target's log, with only the selected segments.

@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -25,6 +26,8 @@ type Target struct {
 	Segments []int64 `json:"segments,omitempty"`
 	// Remote is nil unless the file system shows remote segments in the directory.
 	Remote *Remote `json:"-"`
+	// Source is set for a partition of a running cluster. It has no files, and Dir only identifies it.
+	Source scan.Source `json:"-"`
 
 	whole   bool  // the user named the whole log directory
 	named   bool  // the user named the directory or its files
@@ -47,6 +50,13 @@ type Remote struct {
 // more than this partition.
 func InBucket(logDir, dir string, tp kafka.TopicPartition, whole bool) Target {
 	return Target{Dir: dir, Topic: tp.Topic, Partition: tp.Partition, LogDir: logDir, whole: whole, named: !whole}
+}
+
+// InCluster returns the target for a partition of a running cluster.
+func InCluster(tp kafka.TopicPartition, source scan.Source) Target {
+	t := Target{Topic: tp.Topic, Partition: tp.Partition, Source: source}
+	t.Dir = t.Name()
+	return t
 }
 
 // OnlyInBucket reports whether the partition was mounted from a bucket and has no local directory.

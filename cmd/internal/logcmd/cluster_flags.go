@@ -1,0 +1,60 @@
+package logcmd
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+)
+
+// clusterHelp is part of the help of each command that calls addClusterFlags.
+const clusterHelp = `With --bootstrap-server instead of DIR, the command reads a running Tidemark or Kafka cluster,
+up to the high watermarks at its start. It needs Read permission on the topics. It joins no
+group, commits no offsets and creates no topic. If a topic does not exist, or a partition is
+offline or forbidden, it reports that, reads the others, and exits with 2.`
+
+// clusterFlags select a running cluster instead of directories and buckets.
+type clusterFlags struct{ bootstrap, clientConfig string }
+
+// notForClusters lists the flags that apply only to files, with advice.
+var notForClusters = []struct{ flag, advice string }{
+	{"config", "it takes a broker's settings; pass client settings as --command-config"},
+	{"set", "the brokers apply the topic configs; put client settings in the file of --command-config"},
+	{"history", "a cluster serves only its current history; to read another, specify the bucket instead"},
+}
+
+// addClusterFlags lets a subcommand take --bootstrap-server instead of its arguments.
+func (o *options) addClusterFlags(c *cobra.Command) {
+	c.Flags().StringVar(&o.cluster.bootstrap, "bootstrap-server", "",
+		"read the running cluster at `HOST:PORT` instead of DIR; separate several with commas")
+	c.Flags().StringVar(&o.cluster.clientConfig, "command-config", "",
+		"`FILE` with client settings for --bootstrap-server")
+	noFiles(c, "bootstrap-server")
+	c.Long += "\n\n" + clusterHelp
+	c.Args = o.checkSource
+}
+
+func (o *options) readsCluster() bool { return o.cluster.bootstrap != "" }
+
+// checkSource requires either paths or a cluster, and rejects the flags that belong to the other.
+func (o *options) checkSource(c *cobra.Command, args []string) error {
+	if !o.readsCluster() {
+		if o.cluster.clientConfig != "" {
+			return errors.New("--command-config needs --bootstrap-server; pass the settings of a bucket as --config")
+		}
+		if err := requireDirs(c, args); err != nil {
+			return fmt.Errorf("%w; for a running cluster, pass --bootstrap-server", err)
+		}
+		return nil
+	}
+	if len(args) > 0 {
+		return fmt.Errorf("--bootstrap-server cannot be combined with the path %s: select the topics of a cluster "+
+			"with --topic, and put quotes around a time that contains spaces", args[0])
+	}
+	for _, x := range notForClusters {
+		if c.Flags().Changed(x.flag) {
+			return fmt.Errorf("--%s cannot be combined with --bootstrap-server: %s", x.flag, x.advice)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,9 @@
+package scan
+
+const (
+	OrdinaryMemory  = ordinaryMemory
+	ChunksPerWorker = chunksPerWorker
+	PartBytes       = partBytes
+)
+
+var IgnoreStop = ignoreStop
