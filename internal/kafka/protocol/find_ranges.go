@@ -2,7 +2,6 @@ package protocol
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -10,7 +9,7 @@ import (
 	"tidemark/internal/kafka/wire"
 )
 
-// KeyFindRanges is the API that returns the offset ranges of a partition that may match a search. The client reads them
+// KeyFindRanges is the API that returns the offset ranges of partitions that may match a search. The client reads them
 // with Fetch requests.
 const KeyFindRanges = 10002
 
@@ -20,15 +19,17 @@ var findRangesAPI = api{key: KeyFindRanges, broker: true}
 // see the same APIs as on Kafka.
 const SearchSoftware = "tidemark-search"
 
-// The limits of a [FindRangesRequest].
+// The limits of a [FindRangesRequest]. A broker treats a larger request as malformed.
 const (
-	MaxSearchKeys     = 64
-	MaxSearchKeyBytes = 1 << 20 // of all keys together
+	MaxSearchPartitions = 1000
+	MaxSearchKeys       = 64
+	MaxSearchKeyBytes   = 1 << 20 // of all keys together
 )
 
-var errTooManyKeys = fmt.Errorf("more than %d keys, or more than %d bytes of keys", MaxSearchKeys, MaxSearchKeyBytes)
+var errSearchTooLarge = fmt.Errorf("more than %d partitions, %d keys or %d bytes of keys", MaxSearchPartitions,
+	MaxSearchKeys, MaxSearchKeyBytes)
 
-// SearchKeysFit reports whether a request may carry these keys. A broker treats a request with more as malformed.
+// SearchKeysFit reports whether a request may carry these keys.
 func SearchKeysFit(keys [][]byte) bool {
 	total := 0
 	for _, key := range keys {
@@ -37,23 +38,28 @@ func SearchKeysFit(keys [][]byte) bool {
 	return len(keys) <= MaxSearchKeys && total <= MaxSearchKeyBytes
 }
 
-// FindRangesRequest asks the leader of a partition which offsets may have a record in a time range and with one of some
-// keys. It implements kmsg.Request. The request and its response are flexible.
+// FindRangesRequest asks the leader of some partitions which offsets may have a record in a time range and with one of
+// the keys. It implements kmsg.Request. The request and its response are flexible.
 type FindRangesRequest struct {
 	Version int16
-	Topic   string
+	// TimeoutMs limits the wait for object storage. The broker's own limit applies if it is lower, or if this is 0.
+	TimeoutMs int32
+	// The time range in ms includes both ends. math.MinInt64 and math.MaxInt64 leave an end open.
+	Earliest, Latest int64
+	// Keys is empty if any key matches. It cannot select records without a key.
+	Keys       [][]byte
+	Partitions []FindRangesPartition
+}
+
+// FindRangesPartition is a partition to search.
+type FindRangesPartition struct {
+	Topic string
 	// TopicID, unless zero, must be the id of Topic. It detects a topic that was deleted and created again.
 	TopicID            kafka.UUID
 	Partition          int32
 	CurrentLeaderEpoch int32 // −1 skips the check
 	// The search covers the offsets [FromOffset, ToOffset) that are below the high watermark.
 	FromOffset, ToOffset int64
-	// The time range in ms includes both ends. math.MinInt64 and math.MaxInt64 leave an end open.
-	Earliest, Latest int64
-	// Keys is empty if any key matches. It cannot select records without a key.
-	Keys [][]byte
-	// TimeoutMs limits the wait for object storage. The broker's own limit applies if it is lower, or if this is 0.
-	TimeoutMs int32
 }
 
 // OffsetRange is the offsets [From, To).
@@ -67,18 +73,25 @@ type OffsetRange struct {
 type FindRangesResponse struct {
 	Version    int16
 	ThrottleMs int32
-	// ErrorCode is one that a fetch could get for the partition, INVALID_REQUEST or REQUEST_TIMED_OUT. If it is not 0, the
+	Partitions []FindRangesResult // one for each partition of the request, in the same order
+}
+
+// FindRangesResult is the result for one partition.
+type FindRangesResult struct {
+	// ErrorCode is one that a fetch could get for the partition, or REQUEST_TIMED_OUT. If it is not 0, the
 	// offsets are −1.
 	ErrorCode                     int16
 	LogStartOffset, HighWatermark int64
 	// NextOffset is where the next request continues. No record between FromOffset and NextOffset matches unless it is in
-	// Ranges, which are ascending and do not overlap.
+	// Ranges, which are ascending and do not overlap. It equals FromOffset if the broker had no time left for the
+	// partition, or if the high watermark is not above FromOffset.
 	NextOffset int64
 	Ranges     []OffsetRange
-	// Segments counts the segments that were considered. KeyIndexes and Summaries count those for which a key index or a
-	// timestamp summary was used, and IndexBytes is how much was read to find the ranges.
-	Segments, KeyIndexes, Summaries int32
-	IndexBytes                      int64
+	// Segments counts the segments that were considered. The others count those that were searched with each kind of
+	// index, and those that may have one of the keys but have no usable key index.
+	Segments, KeyIndexes, Summaries, TimeIndexes, WithoutKeyIndex int32
+	// IndexBytes is how much the broker read to find the ranges.
+	IndexBytes int64
 }
 
 // Key returns [KeyFindRanges].
@@ -99,13 +112,8 @@ func (*FindRangesRequest) IsFlexible() bool { return true }
 // Timeout implements kmsg.TimeoutRequest, so that a client waits long enough for the response.
 func (q *FindRangesRequest) Timeout() int32 { return q.TimeoutMs }
 
-// Wait returns how long a broker with the given limit may wait for object storage.
-func (q *FindRangesRequest) Wait(limit time.Duration) time.Duration {
-	if q.TimeoutMs <= 0 {
-		return limit
-	}
-	return min(time.Duration(q.TimeoutMs)*time.Millisecond, limit)
-}
+// SetTimeout implements kmsg.TimeoutRequest.
+func (q *FindRangesRequest) SetTimeout(ms int32) { q.TimeoutMs = ms }
 
 // ResponseKind returns an empty response of the same version.
 func (q *FindRangesRequest) ResponseKind() kmsg.Response {
@@ -114,13 +122,17 @@ func (q *FindRangesRequest) ResponseKind() kmsg.Response {
 
 // AppendTo appends the encoded body.
 func (q *FindRangesRequest) AppendTo(dst []byte) []byte {
-	dst = wire.AppendUUID(wire.AppendCompactString(dst, q.Topic), q.TopicID)
-	dst = wire.AppendInt32(wire.AppendInt32(dst, q.Partition), q.CurrentLeaderEpoch)
-	dst = wire.AppendInt64(wire.AppendInt64(dst, q.FromOffset), q.ToOffset)
+	dst = wire.AppendInt32(dst, q.TimeoutMs)
 	dst = wire.AppendInt64(wire.AppendInt64(dst, q.Earliest), q.Latest)
-	dst = wire.AppendCompactArrayLen(wire.AppendInt32(dst, q.TimeoutMs), len(q.Keys))
+	dst = wire.AppendCompactArrayLen(dst, len(q.Keys))
 	for _, key := range q.Keys {
 		dst = append(wire.AppendCompactArrayLen(dst, len(key)), key...)
+	}
+	dst = wire.AppendCompactArrayLen(dst, len(q.Partitions))
+	for _, p := range q.Partitions {
+		dst = wire.AppendUUID(wire.AppendCompactString(dst, p.Topic), p.TopicID)
+		dst = wire.AppendInt32(wire.AppendInt32(dst, p.Partition), p.CurrentLeaderEpoch)
+		dst = wire.AppendTags(wire.AppendInt64(wire.AppendInt64(dst, p.FromOffset), p.ToOffset))
 	}
 	return wire.AppendTags(dst)
 }
@@ -128,14 +140,21 @@ func (q *FindRangesRequest) AppendTo(dst []byte) []byte {
 // ReadFrom decodes a body, which the keys then alias. The error is a *MalformedError.
 func (q *FindRangesRequest) ReadFrom(body []byte) error {
 	r := newReader(body, true)
-	*q = FindRangesRequest{Version: q.Version, Topic: string(r.string()), TopicID: r.UUID(), Partition: r.Int32(),
-		CurrentLeaderEpoch: r.Int32(), FromOffset: r.Int64(), ToOffset: r.Int64(), Earliest: r.Int64(), Latest: r.Int64(),
-		TimeoutMs: r.Int32()}
+	*q = FindRangesRequest{Version: q.Version, TimeoutMs: r.Int32(), Earliest: r.Int64(), Latest: r.Int64()}
 	for range min(r.array(1), MaxSearchKeys+1) {
 		q.Keys = append(q.Keys, r.Raw(r.array(1)))
 	}
 	if !SearchKeysFit(q.Keys) {
-		r.Fail(errTooManyKeys)
+		r.Fail(errSearchTooLarge)
+	}
+	n := r.array(1)
+	if n > MaxSearchPartitions {
+		r.Fail(errSearchTooLarge)
+	}
+	for ; n > 0 && r.ok(); n-- {
+		q.Partitions = append(q.Partitions, FindRangesPartition{Topic: string(r.string()), TopicID: r.UUID(),
+			Partition: r.Int32(), CurrentLeaderEpoch: r.Int32(), FromOffset: r.Int64(), ToOffset: r.Int64()})
+		r.tags(nil)
 	}
 	r.tags(nil)
 	return r.malformed(KeyFindRanges, q.Version)
@@ -169,10 +188,19 @@ func (p *FindRangesResponse) RequestKind() kmsg.Request {
 
 // AppendTo appends the encoded body.
 func (p *FindRangesResponse) AppendTo(dst []byte) []byte {
-	dst = wire.AppendInt16(wire.AppendInt32(dst, p.ThrottleMs), p.ErrorCode)
+	dst = wire.AppendCompactArrayLen(wire.AppendInt32(dst, p.ThrottleMs), len(p.Partitions))
+	for i := range p.Partitions {
+		dst = p.Partitions[i].appendTo(dst)
+	}
+	return wire.AppendTags(dst)
+}
+
+func (p *FindRangesResult) appendTo(dst []byte) []byte {
+	dst = wire.AppendInt16(dst, p.ErrorCode)
 	dst = wire.AppendInt64(wire.AppendInt64(dst, p.LogStartOffset), p.HighWatermark)
 	dst = wire.AppendInt32(wire.AppendInt64(dst, p.NextOffset), p.Segments)
 	dst = wire.AppendInt32(wire.AppendInt32(dst, p.KeyIndexes), p.Summaries)
+	dst = wire.AppendInt32(wire.AppendInt32(dst, p.TimeIndexes), p.WithoutKeyIndex)
 	dst = wire.AppendCompactArrayLen(wire.AppendInt64(dst, p.IndexBytes), len(p.Ranges))
 	for _, r := range p.Ranges {
 		dst = wire.AppendInt64(wire.AppendInt64(dst, r.From), r.To)
@@ -183,15 +211,23 @@ func (p *FindRangesResponse) AppendTo(dst []byte) []byte {
 
 // ReadFrom decodes a body. The error is a *MalformedError.
 func (p *FindRangesResponse) ReadFrom(body []byte) error {
-	const rangeBytes = 3*8 + 1
 	r := newReader(body, true)
-	*p = FindRangesResponse{Version: p.Version, ThrottleMs: r.Int32(), ErrorCode: r.Int16(), LogStartOffset: r.Int64(),
-		HighWatermark: r.Int64(), NextOffset: r.Int64(), Segments: r.Int32(), KeyIndexes: r.Int32(), Summaries: r.Int32(),
-		IndexBytes: r.Int64()}
-	for range r.array(rangeBytes) {
+	*p = FindRangesResponse{Version: p.Version, ThrottleMs: r.Int32()}
+	for n := r.array(1); n > 0 && r.ok(); n-- {
+		p.Partitions = append(p.Partitions, readFindRangesResult(&r))
+	}
+	r.tags(nil)
+	return r.malformed(KeyFindRanges, p.Version)
+}
+
+func readFindRangesResult(r *reader) FindRangesResult {
+	p := FindRangesResult{ErrorCode: r.Int16(), LogStartOffset: r.Int64(), HighWatermark: r.Int64(),
+		NextOffset: r.Int64(), Segments: r.Int32(), KeyIndexes: r.Int32(), Summaries: r.Int32(), TimeIndexes: r.Int32(),
+		WithoutKeyIndex: r.Int32(), IndexBytes: r.Int64()}
+	for n := r.array(1); n > 0 && r.ok(); n-- {
 		p.Ranges = append(p.Ranges, OffsetRange{From: r.Int64(), To: r.Int64(), SizeBytes: r.Int64()})
 		r.tags(nil)
 	}
 	r.tags(nil)
-	return r.malformed(KeyFindRanges, p.Version)
+	return p
 }
