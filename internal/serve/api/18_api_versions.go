@@ -27,5 +27,9 @@ func (a *API) apiVersions(c *call, request *kmsg.ApiVersionsRequest) kmsg.Respon
 		a.reportError(c, kerr.InvalidRequest) // counts the error
 		return protocol.InvalidApiVersions(request.Version)
 	}
+	if h, ok := a.handlers[protocol.KeyFindRanges]; ok && request.ClientSoftwareName == protocol.SearchSoftware {
+		response.ApiKeys = append(response.ApiKeys,
+			kmsg.ApiVersionsResponseApiKey{ApiKey: h.Key, MinVersion: h.Min, MaxVersion: h.Max})
+	}
 	return response
 }

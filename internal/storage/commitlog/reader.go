@@ -99,6 +99,12 @@ func (r *Reader) FirstBaseOffset() int64 { return r.view.Load().segments[0].Base
 // ActiveBaseOffset returns the base offset of the active segment.
 func (r *Reader) ActiveBaseOffset() int64 { return r.view.Load().active().BaseOffset() }
 
+// SegmentBaseAt returns the base offset of the local segment that holds an offset, or else of the first one.
+func (r *Reader) SegmentBaseAt(offset int64) int64 {
+	v := r.view.Load()
+	return v.segments[max(v.floor(offset), 0)].BaseOffset()
+}
+
 // FirstCorruption returns the lowest offset that is known to be corrupt, or false if no corruption is known.
 func (r *Reader) FirstCorruption() (offset int64, found bool) {
 	for _, s := range r.view.Load().segments {

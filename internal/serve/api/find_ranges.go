@@ -1,0 +1,182 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/security/quota"
+	"tidemark/internal/storage/commitlog"
+)
+
+// FindRanges (Tidemark only) returns the offset ranges that may match a search.
+
+var findRangesHandler = decoding(protocol.KeyFindRanges, 0, 0, (*API).findRanges)
+
+// A request searches its partitions in steps, whose work package commitlog limits. It begins no further step once it
+// has reached one of these totals.
+const (
+	searchSegments   = 4096
+	searchRanges     = 16384
+	searchIndexBytes = 8 << 20
+)
+
+const (
+	rangesPerStep = 4096
+	// remoteSteps limits the remote segments of one partition, so that the client sees progress.
+	remoteSteps = 16
+)
+
+// rangeSearch is the state of one FindRanges request.
+type rangeSearch struct {
+	partitions []partitionSearch
+	maxBytes   int64
+
+	segments, ranges, indexBytes atomic.Int64 // totals of all steps
+}
+
+type partitionSearch struct {
+	partition *replica.Partition
+	query     replica.RangeQuery // From advances with each step
+	result    protocol.FindRangesResult
+	remote    bool // the search needs object storage
+	err       error
+}
+
+func (a *API) findRanges(c *call, request *protocol.FindRangesRequest) {
+	s := &rangeSearch{partitions: make([]partitionSearch, len(request.Partitions)),
+		maxBytes: min(searchIndexBytes, max(int64(c.burst()), 1))}
+	q := commitlog.CandidateQuery{Earliest: request.Earliest, Latest: request.Latest, MaxRanges: rangesPerStep}
+	for _, key := range request.Keys {
+		q.Keys = append(q.Keys, bytes.Clone(key)) // a remote search outlives the request body
+	}
+	remote := false
+	for i, in := range request.Partitions {
+		p := &s.partitions[i]
+		q.From, q.To = in.FromOffset, in.ToOffset
+		p.query = replica.RangeQuery{CandidateQuery: q, LeaderEpoch: in.CurrentLeaderEpoch}
+		if p.partition, p.err = a.searchedPartition(c, in); p.err == nil {
+			s.searchLocal(p)
+		}
+		remote = remote || p.remote
+	}
+	if !remote {
+		a.replyRanges(c, s)
+		return
+	}
+	settings := a.Replicas.TierSettings()
+	if request.TimeoutMs > 0 {
+		settings.LookupTimeout = min(settings.LookupTimeout, time.Duration(request.TimeoutMs)*time.Millisecond)
+	}
+	c.request.ReleaseBody()
+	c.beginWait(a.Clock())
+	go func() {
+		s.searchAllRemote(c.ctx, settings)
+		c.endWait(a.Clock())
+		a.replyRanges(c, s)
+	}()
+}
+
+// searchedPartition goes by the topic's name, because the error for an unknown id would show which topics exist.
+func (a *API) searchedPartition(c *call, in protocol.FindRangesPartition) (*replica.Partition, error) {
+	p, err := a.allowedByName(c, auth.Read, in.Topic, in.Partition)
+	if err == nil && in.TopicID != (kafka.UUID{}) && in.TopicID != p.TierID().TopicID {
+		return nil, kerr.InconsistentTopicID
+	}
+	return p, err
+}
+
+func (s *rangeSearch) exhausted() bool {
+	return s.segments.Load() >= searchSegments || s.ranges.Load() >= searchRanges || s.indexBytes.Load() >= s.maxBytes
+}
+
+func (s *rangeSearch) searchLocal(p *partitionSearch) {
+	if s.exhausted() {
+		p.query.To = p.query.From // only checks the leader and returns its offsets
+	}
+	found, err := p.partition.FindRanges(p.query)
+	if p.remote = errors.Is(err, commitlog.ErrRemote); p.remote {
+		found.Candidates, err = commitlog.Candidates{Next: p.query.From}, nil
+	}
+	p.err = err
+	s.add(p, found)
+}
+
+// searchAllRemote searches a few partitions at a time, so that it does not fill the broker's remote read queue.
+func (s *rangeSearch) searchAllRemote(ctx context.Context, settings replica.TierSettings) {
+	ctx, cancel := context.WithTimeout(ctx, settings.LookupTimeout)
+	defer cancel()
+	var group errgroup.Group
+	group.SetLimit(max(settings.Readers, 1))
+	for i := range s.partitions {
+		if p := &s.partitions[i]; p.remote {
+			group.Go(func() error {
+				s.searchRemote(ctx, p)
+				return nil
+			})
+		}
+	}
+	_ = group.Wait()
+}
+
+// searchRemote takes one step for each segment. Consumers can use the reader slot in between, and a failure or a
+// timeout keeps the results so far. A lasting failure then comes first in the client's next request.
+func (s *rangeSearch) searchRemote(ctx context.Context, p *partitionSearch) {
+	p.query.MaxSegments = 1
+	for step := 0; step < remoteSteps && !s.exhausted() && ctx.Err() == nil; step++ {
+		found, err := p.partition.FindRangesRemote(ctx, p.query)
+		if err != nil {
+			if step == 0 {
+				p.err = err
+			}
+			return
+		}
+		if s.add(p, found); found.Done {
+			return
+		}
+	}
+}
+
+// add records the result of a step.
+func (s *rangeSearch) add(p *partitionSearch, found replica.RangeResult) {
+	out, stats := &p.result, found.Stats
+	p.query.From = found.Next
+	out.LogStartOffset, out.HighWatermark, out.NextOffset = found.LogStartOffset, found.HighWatermark, found.Next
+	for _, r := range found.Ranges {
+		out.Ranges = append(out.Ranges, protocol.OffsetRange{From: r.From, To: r.To, SizeBytes: r.SizeBytes()})
+	}
+	out.Segments += int32(stats.Segments)
+	out.KeyIndexes += int32(stats.KeyIndexes)
+	out.Summaries += int32(stats.Summaries)
+	out.TimeIndexes += int32(stats.TimeIndexes)
+	out.WithoutKeyIndex += int32(stats.WithoutKeyIndex)
+	out.IndexBytes += stats.BytesRead
+	s.segments.Add(int64(stats.Segments))
+	s.ranges.Add(int64(len(found.Ranges)))
+	s.indexBytes.Add(stats.BytesRead)
+}
+
+// replyRanges charges the fetch quota with the response and with the index bytes that were read for it.
+func (a *API) replyRanges(c *call, s *rangeSearch) {
+	response := &protocol.FindRangesResponse{Version: c.version()}
+	for _, p := range s.partitions {
+		if p.err != nil {
+			p.result = protocol.FindRangesResult{ErrorCode: a.reportError(c, p.err), LogStartOffset: -1, HighWatermark: -1,
+				NextOffset: -1}
+		}
+		response.Partitions = append(response.Partitions, p.result)
+	}
+	if m := c.meter; m != nil {
+		m.impose(quota.Fetch, m.limiter(quota.Fetch).ChargeSent(s.indexBytes.Load()+int64(len(response.AppendTo(nil)))))
+	}
+	c.reply(c.encode(response))
+}
