@@ -3,6 +3,7 @@ package logcmd
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -32,19 +33,28 @@ The formats are:
   json   one object per record (the same as --json)
   hex    a hex dump of key and value
 
-The filters --key and --grep take regular expressions, and --key-equals takes an exact key.
-All three also match binary data in the common notations: 0x00c8, "00 c8", Base64, or a quoted
-string with escapes. A warning reports the first record that would match only as literal text
-or in another notation.
+The filter --key-equals takes a whole key as literal text, and --key-hex takes its bytes in
+hex. Both use the key index where there is one. The filters --key and --grep take regular
+expressions, and also match binary data in the common notations: 0x00c8, "00 c8", Base64, or a
+quoted string with escapes. A warning reports the first record that would match only as
+literal text or in another notation.
+
+With --newest, cat prints only the newest matching record of the key in each topic, even if it
+is a tombstone. That is the record with the highest offset in its partition. If several
+partitions have the key, the largest timestamp among these records decides.
+
+With --sort time, cat merges all partitions and topics by timestamp, and --limit applies to
+the merged result. The output starts when the search has ended. A large result is sorted in a
+temporary file in TMPDIR.
 
 With --decode, keys and values that were written with a schema registry (Avro, Protobuf, JSON
-Schema) are shown as JSON, and --key and --grep search that JSON. The schemas are read from
-_schemas-0 in the same log directory. JSON output gains the fields decodedKey and
-decodedValue.
+Schema) are shown as JSON, and --key, --key-equals and --grep search that JSON. The schemas
+are read from the topic _schemas in the same log directory or cluster. JSON output gains the
+fields decodedKey and decodedValue.
 
 With --isolation read_committed, cat skips aborted records and stops at the first open
-transaction. It reads little more than the selected range, except that the active segment of a
-running or killed broker must be read from its start.
+transaction. In a directory, it reads little more than the selected range, except that the
+active segment of a running or killed broker must be read from its start.
 
 Corrupt data is reported on standard error and skipped.
 
@@ -52,89 +62,132 @@ Corrupt data is reported on standard error and skipped.
 
 const catExample = `  tidemark log cat --from 1000 --to 1100 /var/lib/kafka/orders-0
   tidemark log cat --from "time:2h ago" --grep 'error|fatal' /var/lib/kafka/logs-3
-  tidemark log cat --key-equals a+b@example.org --topic users /var/lib/kafka
+  tidemark log cat --key-equals a+b@example.org --topic users --newest /var/lib/kafka
+  tidemark log cat --bootstrap-server kafka1:9092 --topic orders,payments --key-equals order-4711 --sort time
   tidemark log cat --decode --grep '"country":"NO"' /var/lib/kafka/orders-0
   tidemark log cat --format json --isolation read_committed --limit 10 /var/lib/kafka/orders-0`
 
 type catOptions struct {
-	from, to, key, grep, format, isolation string
-	keyEquals                              *string // nil if not given; a key may be empty
-	limit                                  int64
-	control                                bool
+	from, to, key, grep, format, isolation, sort string
+	keyEquals, keyHex                            *string // nil if not given; a key may be empty
+	limit                                        int64
+	control, newest, explain                     bool
 	decodeFlags
 }
 
+func (a *catOptions) committed() bool   { return a.isolation == "read_committed" }
+func (a *catOptions) sortsByTime() bool { return a.sort == "time" }
+
 var (
 	catFormats = []string{"text", "json", "hex"}
+	catOrders  = []string{"offset", "time"}
 	isolations = []string{"read_uncommitted", "read_committed"}
 )
 
 func catCommand(o *options) *cobra.Command {
 	var a catOptions
-	var keyEquals string
 	c := &cobra.Command{
 		Use: "cat DIR...", Short: "Print the records in an offset or time range",
 		Long: catHelp, Example: catExample,
-		RunE: func(c *cobra.Command, args []string) error {
-			if c.Flags().Changed("key-equals") {
-				a.keyEquals = &keyEquals
-			}
-			return o.cat(args, a)
-		},
+		RunE: func(_ *cobra.Command, args []string) error { return o.cat(args, a) },
 	}
 	f := c.Flags()
 	f.StringVar(&a.from, "from", "", "first OFFSET or TIME")
 	f.StringVar(&a.to, "to", "", "OFFSET or TIME to stop before")
 	f.StringVar(&a.key, "key", "", "only records whose key matches this regular expression")
-	f.StringVar(&keyEquals, "key-equals", "", "only records with exactly this `KEY`; specify a binary key as 0x00c8")
+	f.Func("key-equals", "only records with exactly this `KEY`", setKeyOnce(&a.keyEquals))
+	f.Func("key-hex", "only records whose key has exactly these `BYTES`, such as 00c8", setKeyOnce(&a.keyHex))
+	f.BoolVar(&a.newest, "newest", false, "only the newest record of the key in each topic")
+	f.StringVar(&a.sort, "sort", catOrders[0], "offset (one partition after another) or time (all partitions merged)")
 	f.StringVar(&a.grep, "grep", "", "only records whose key, value or headers match this regular expression")
 	f.StringVar(&a.format, "format", "text", strings.Join(catFormats, ", "))
 	f.StringVar(&a.isolation, "isolation", isolations[0], strings.Join(isolations, " or "))
-	f.Int64Var(&a.limit, "limit", 0, "stop after this many records per partition (0: no limit)")
+	f.Int64Var(&a.limit, "limit", 0,
+		"stop after this many records per partition, or in total with --sort time (0: no limit)")
 	f.BoolVar(&a.control, "control", false, "show control records too")
 	a.addTo(c)
-	noFiles(c, "from", "to", "key", "key-equals", "grep", "limit")
+	a.addExplainFlag(c)
+	o.addClusterFlags(c)
+	noFiles(c, "from", "to", "key", "key-equals", "key-hex", "grep", "limit")
+	_ = c.RegisterFlagCompletionFunc("sort", cobra.FixedCompletions(catOrders, cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(catFormats, cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("isolation", cobra.FixedCompletions(isolations, cobra.ShellCompDirectiveNoFileComp))
 	return c
 }
 
-func (o *options) cat(args []string, a catOptions) error {
-	if !slices.Contains(catFormats, a.format) || !slices.Contains(isolations, a.isolation) {
+// setKeyOnce rejects a repeated flag, because the records of the earlier key would silently be missing.
+func setKeyOnce(key **string) func(string) error {
+	return func(text string) error {
+		if *key != nil {
+			return errors.New("specify one key; for several, pass a regular expression such as --key '^(a|b)$'")
+		}
+		*key = &text
+		return nil
+	}
+}
+
+func (a *catOptions) check() error {
+	switch wholeKey := a.keyEquals != nil || a.keyHex != nil; {
+	case !slices.Contains(catFormats, a.format) || !slices.Contains(isolations, a.isolation):
 		return fmt.Errorf("--format must be one of %s, and --isolation must be %s",
 			strings.Join(catFormats, ", "), strings.Join(isolations, " or "))
-	}
-	if a.key != "" && a.keyEquals != nil {
-		return errors.New("pass either --key or --key-equals")
-	}
-	if a.limit < 0 {
+	case !slices.Contains(catOrders, a.sort):
+		return fmt.Errorf("--sort %s: must be %s", a.sort, strings.Join(catOrders, " or "))
+	case a.key != "" && wholeKey || a.keyEquals != nil && a.keyHex != nil:
+		return errors.New("pass only one of --key, --key-equals and --key-hex")
+	case a.limit < 0:
 		return fmt.Errorf("--limit %d: must be 0 or more", a.limit)
-	}
-	if a.wanted() && a.format == "hex" {
+	case a.newest && !wholeKey:
+		return errors.New("--newest needs --key-equals or --key-hex; for the last record of each partition, " +
+			"use tidemark log find --time latest")
+	case a.newest && a.limit > 0:
+		return errors.New("--newest prints one record for each topic: it cannot be combined with --limit")
+	case a.wanted() && a.format == "hex":
 		return errors.New("--format hex shows the stored bytes: it cannot be combined with --decode or --schemas")
+	}
+	return nil
+}
+
+func (o *options) cat(args []string, a catOptions) error {
+	if err := a.check(); err != nil {
+		return err
 	}
 	in, err := o.openRecords(args)
 	if err != nil {
 		return err
 	}
-	out := &watchedWriter{Writer: bufio.NewWriterSize(o.env.Stdout, 64<<10)}
-	err = o.scanEach("cat", args, in, a, func(s partitionScan) error {
-		p := recordPrinter{target: s.target, zone: in.zone}
-		if len(in.targets) > 1 {
-			p.prefix = printable.Line(s.target.Name()) + "\t"
-		}
-		format := p.text
-		if a.format == "json" || o.json {
-			format = p.json
-		} else if a.format == "hex" {
-			format = p.hex
-		}
-		return errors.Join(inspect.Print(o.fs, s.target, s.config, s.wanted, s.registry, format, out), out.Flush())
+	out, warned := &watchedWriter{Writer: bufio.NewWriterSize(o.env.Stdout, 64<<10)}, false
+	err = o.printInOrder(a, out, func(add func(inspect.Line) error) error {
+		return o.scanEach("cat", args, in, a, func(s partitionScan) error {
+			warn := s.wanted.Warn
+			s.wanted.Warn = func(text string) { warned = true; warn(text) }
+			to := inspect.Output{Format: o.recordFormat(a, in, s.target), Add: add, Flush: out.Flush}
+			return errors.Join(inspect.Print(o.fs, s.target, s.config, s.wanted, s.registry, to), out.Flush())
+		})
 	})
-	if err == nil && !out.used {
-		o.explainEmptyRange(in, a, in.targets...)
+	if err = cmp.Or(out.Flush(), err); err != nil || out.used {
+		return err
 	}
-	return err
+	o.explainEmptyRange(in, a, in.targets...)
+	if a.keyEquals != nil && !warned { // a key index skips the records that would have caused a specific warning
+		fmt.Fprintln(o.env.Stderr, "note: no record matches; a binary key needs --key-hex, and a key with a schema "+
+			`needs --decode and its JSON, as in --key-equals '"order-1"'`)
+	}
+	return nil
+}
+
+func (o *options) recordFormat(a catOptions, in input, t target.Target) inspect.Format {
+	p := recordPrinter{target: t, zone: in.zone}
+	if len(in.targets) > 1 {
+		p.prefix = printable.Line(t.Name()) + "\t"
+	}
+	switch {
+	case a.format == "json" || o.json:
+		return p.json
+	case a.format == "hex":
+		return p.hex
+	}
+	return p.text
 }
 
 type watchedWriter struct {

@@ -41,7 +41,8 @@ With --json, it prints one object of type "export" or "parquet" per partition.`
 const exportExample = `  tidemark log export --from "time:2026-11-30 08:00" --to "time:2026-11-30 09:00" ` +
 	`-o /tmp/hour /var/lib/kafka/orders-0
   tidemark log export --from 4000 --to 5000 -o /tmp/part /backup/orders-0
-  tidemark log export --format parquet --decode --topic orders -o /tmp/orders /var/lib/kafka`
+  tidemark log export --format parquet --decode --topic orders -o /tmp/orders /var/lib/kafka
+  tidemark log export --bootstrap-server kafka1:9092 --topic orders --from yesterday -o /tmp/orders`
 
 var exportFormats = []string{"log", "parquet"}
 
@@ -60,6 +61,8 @@ func exportCommand(o *options) *cobra.Command {
 	c.Flags().StringVar(&a.format, "format", exportFormats[0], strings.Join(exportFormats, " or "))
 	c.Flags().StringVar(&a.isolation, "isolation", isolations[0], strings.Join(isolations, " or "))
 	a.addTo(c)
+	a.addExplainFlag(c)
+	o.addClusterFlags(c)
 	_ = c.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(exportFormats, cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("isolation", cobra.FixedCompletions(isolations, cobra.ShellCompDirectiveNoFileComp))
 	return c
@@ -84,13 +87,18 @@ func (o *options) export(args []string, a catOptions, out string) error {
 	if a.format == "parquet" {
 		write = o.exportParquet
 	}
-	return o.scanEach("export", args, in, a, func(s partitionScan) error { return write(s, out) })
+	return o.scanEach("export", args, in, a, func(s partitionScan) error {
+		if name := s.target.Name(); name != filepath.Base(name) { // the name may come from a broker
+			return fmt.Errorf("%q is not a valid topic name", s.target.Topic)
+		}
+		return write(s, out)
+	})
 }
 
 func (o *options) exportLog(from partitionScan, out string) error {
 	_, err := o.fs.Stat(filepath.Join(out, layout.MetaPropertiesFile))
 	fsys := o.writableFS(err == nil) // inherit the directory's owner only inside a log directory
-	s, err := export.Segments(fsys, from.target, from.config, from.wanted.Range, out, o.env.Now(), from.wanted.Progress)
+	s, err := export.Segments(fsys, from.target, from.config, from.wanted, out, o.env.Now())
 	if errors.Is(err, export.ErrEmptyRange) {
 		from.explainEmptyRange()
 	}

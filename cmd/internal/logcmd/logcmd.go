@@ -29,6 +29,9 @@ directory of such objects. Append /TOPIC or /TOPIC-PARTITION to narrow the selec
 endpoint and keys come from --config or the AWS_ environment variables. Given a local
 directory and a --config with the remote storage settings, they show both tiers as one log.
 
+The commands find, cat, histogram, top and export can also read a running Tidemark or Kafka
+cluster: pass --bootstrap-server instead of DIR.
+
 DIR is changed only with --apply. Otherwise the commands only read it, take no lock, and are
 safe to use while a broker is running.
 

@@ -1,6 +1,8 @@
 package logcmd
 
 import (
+	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -10,12 +12,13 @@ import (
 	"tidemark/internal/offline/target"
 )
 
-// progress shows a bar of the bytes read so far, if standard error is a terminal.
+// progress shows a bar of the bytes read so far, if standard error is a terminal. For a cluster, it counts offsets.
 type progress struct {
-	done atomic.Int64
-	bars *mpb.Progress
-	bar  *mpb.Bar
-	stop chan struct{}
+	done    atomic.Int64
+	bars    *mpb.Progress
+	bar     *mpb.Bar
+	stop    chan struct{}
+	ticking sync.WaitGroup
 
 	// While the bar is shown, other output to the terminal is redirected so that it appears above the bar.
 	restore []func()
@@ -23,27 +26,57 @@ type progress struct {
 
 // startProgress shows a bar whose total is the size of the given partitions.
 func (o *options) startProgress(what string, targets []target.Target) *progress {
+	if o.readsCluster() {
+		return o.startClusterProgress(what, targets)
+	}
 	return o.startProgressOf(what, func() int64 { return target.SizeBytes(o.fs, targets) })
+}
+
+// progressInterval is the time between two lines of progress.
+const progressInterval = 10 * time.Second
+
+// startClusterProgress prints lines instead of a bar if standard error is not a terminal.
+func (o *options) startClusterProgress(what string, targets []target.Target) *progress {
+	var total int64
+	for _, t := range targets {
+		if info := t.Source.Info(); info.Err == nil {
+			total += info.End - info.Start
+		}
+	}
+	if o.stderr.terminal {
+		return o.startBar(what, total, decor.CountersNoUnit("%d / %d offsets"), decor.AverageSpeed(0, "%.0f/s"))
+	}
+	p := noProgress()
+	p.every(progressInterval, func() {
+		done := min(p.done.Load(), total)
+		fmt.Fprintf(o.env.Stderr, "progress: %d of %d offsets (%.0f%%)\n", done, total,
+			100*float64(done)/float64(max(total, 1)))
+	})
+	return p
 }
 
 // startProgressOf shows a bar if standard error is a terminal. It computes the total only in that case.
 func (o *options) startProgressOf(what string, size func() int64) *progress {
-	p := noProgress()
 	if !o.stderr.terminal {
-		return p
+		return noProgress()
 	}
-	total := size()
+	return o.startBar(what, size(), decor.CountersKibiByte("% .1f / % .1f"),
+		decor.AverageSpeed(decor.SizeB1024(0), "% .1f"))
+}
+
+func (o *options) startBar(what string, total int64, counters, speed decor.Decorator) *progress {
+	p := noProgress()
 	p.bars = mpb.New(mpb.WithOutput(o.stderr.stream()), mpb.WithWidth(40))
 	p.bar = p.bars.AddBar(total, mpb.BarRemoveOnComplete(),
-		mpb.PrependDecorators(decor.Name(what+" "), decor.CountersKibiByte("% .1f / % .1f")),
-		mpb.AppendDecorators(decor.Percentage(), decor.Name(" "), decor.AverageSpeed(decor.SizeB1024(0), "% .1f"),
+		mpb.PrependDecorators(decor.Name(what+" "), counters),
+		mpb.AppendDecorators(decor.Percentage(), decor.Name(" "), speed,
 			decor.Name(" "), decor.AverageETA(decor.ET_STYLE_GO)))
 	for _, out := range []*output{o.stdout, o.stderr} {
 		if out.terminal {
 			p.restore = append(p.restore, out.redirect(p.bars))
 		}
 	}
-	go p.show(total)
+	p.every(200*time.Millisecond, func() { p.bar.SetCurrent(min(p.done.Load(), total-1)) })
 	return p
 }
 
@@ -58,17 +91,20 @@ func (o *options) bytesProgress(what string, total int64) (add func(int64), end 
 
 func noProgress() *progress { return &progress{stop: make(chan struct{})} }
 
-func (p *progress) show(total int64) {
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			p.bar.SetCurrent(min(p.done.Load(), total-1))
-		case <-p.stop:
-			return
+// every calls show at an interval until the progress ends.
+func (p *progress) every(interval time.Duration, show func()) {
+	p.ticking.Go(func() {
+		tick := time.NewTicker(interval)
+		defer tick.Stop()
+		for {
+			select {
+			case <-tick.C:
+				show()
+			case <-p.stop:
+				return
+			}
 		}
-	}
+	})
 }
 
 // add may be called by several goroutines.
@@ -77,6 +113,7 @@ func (p *progress) add(bytes int64) { p.done.Add(bytes) }
 // end removes the bar and restores the streams.
 func (p *progress) end() {
 	close(p.stop)
+	p.ticking.Wait()
 	if p.bars == nil {
 		return
 	}

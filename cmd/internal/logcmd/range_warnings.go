@@ -19,7 +19,7 @@ func (o *options) checkOffset(in input, flag string, offset int64, advice string
 	for _, t := range in.targets {
 		config, _ := in.settings.Topic(t)
 		// The command itself reports a log that cannot be opened.
-		if log, err := target.OpenLog(o.fs, t, config); err == nil {
+		if log, err := target.OpenForScan(o.fs, t, config); err == nil {
 			end := log.EndOffset()
 			if _ = log.Close(); offset <= end {
 				return

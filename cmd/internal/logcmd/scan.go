@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/human/shell"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
@@ -31,12 +32,23 @@ func (o *options) scanEach(what string, args []string, in input, a catOptions, r
 	if err != nil {
 		return err
 	}
+	if a.explain && a.keyEquals != nil && wanted.Keys.IndexKeys(registry != nil) == nil {
+		fmt.Fprintln(o.env.Stderr, "note: with --decode, this key can match decoded keys, which no key index covers; "+
+			"to compare only the stored bytes, use --key-hex")
+	}
+	var explanations []scanExplanation
+	defer func() { o.printExplanations(explanations, o.json || a.format == "json") }()
 	bar := o.startProgress(what, in.targets)
 	defer bar.end()
 	wanted.Progress, wanted.Omit = bar.add, func(x target.Omission) { o.omit(x) }
 	o.needOffsets(wanted.FromOffset, wanted.ToOffset)
 	return o.eachPartition(in.targets, func(t target.Target) error {
 		config, _ := in.settings.Topic(t)
+		if a.explain {
+			wanted.Usage = new(scan.Usage)
+			cost := o.tiers.measure(t)
+			defer func() { explanations = append(explanations, explainScan(t, wanted.Usage, cost())) }()
+		}
 		return read(partitionScan{t, config, wanted, registry, func() { o.explainEmptyRange(in, a, t) }})
 	})
 }
@@ -45,10 +57,20 @@ func (o *options) catFilter(a catOptions, in input) (w inspect.CatOptions, err e
 	if w.Range, err = o.bounds(a.from, a.to, in); err != nil {
 		return w, err
 	}
-	w.Committed, w.Control, w.Limit = a.isolation == "read_committed", a.control, a.limit
+	w.Committed, w.Control = a.committed(), a.control
+	if !a.sortsByTime() { // the earliest records can be anywhere in a partition
+		w.Limit = a.limit
+	}
 	w.Warn = func(text string) { fmt.Fprintln(o.env.Stderr, "warning:", text) }
 	if a.keyEquals != nil {
 		w.Keys = inspect.NewKeyTerm(*a.keyEquals, o.warnOfInput)
+	}
+	if a.keyHex != nil {
+		key, err := inspect.ParseHexKey(*a.keyHex)
+		if err != nil {
+			return w, fmt.Errorf("--key-hex: %w", err)
+		}
+		w.Keys = inspect.NewStoredKeyTerm(key)
 	}
 	if a.key != "" {
 		if w.Keys, err = inspect.NewPatternTerm(a.key, regexp.Compile, o.warnOfInput); err != nil {

@@ -29,7 +29,8 @@ and skipped.
 With --json, it prints one object of type "large" per record.`
 
 const topExample = `  tidemark log top /var/lib/kafka
-  tidemark log top --by headers --limit 3 --from "2h ago" --topic orders /var/lib/kafka`
+  tidemark log top --by headers --limit 3 --from "2h ago" --topic orders /var/lib/kafka
+  tidemark log top --bootstrap-server kafka1:9092 --topic orders`
 
 const maxTop = 10_000
 
@@ -48,6 +49,8 @@ func topCommand(o *options) *cobra.Command {
 	f.StringVar(&a.to, "to", "", "OFFSET or TIME to stop before")
 	f.StringVar(&top.By, "by", topOrders[0], strings.Join(topOrders, ", "))
 	f.IntVarP(&top.Limit, "limit", "n", 10, "list this many records")
+	a.addExplainFlag(c)
+	o.addClusterFlags(c)
 	noFiles(c, "from", "to", "limit")
 	_ = c.RegisterFlagCompletionFunc("by", cobra.FixedCompletions(topOrders, cobra.ShellCompDirectiveNoFileComp))
 	return c

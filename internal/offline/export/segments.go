@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
@@ -36,17 +37,17 @@ type SegmentsSummary struct {
 var ErrEmptyRange = errors.New("nothing to export: the range contains no batches")
 
 // Segments copies the batches of a range, unchanged, into a new directory under out, and writes indexes, a producer
-// snapshot and leader epochs for them. It skips batches with a wrong checksum. progress, if not nil, receives the bytes
-// written.
+// snapshot and leader epochs for them. It skips batches with a wrong checksum. It uses only the Range, Progress and
+// Usage of o.
 //
 // The copy has no gaps. For a time range, it runs from the first to the last record in that range, and includes all
 // records between them. If the log start offset is inside the first batch, the records below it are removed.
 //
 // The directory's name ends in ".part" until the copy is complete, and a failed copy is removed. If the directory
 // already exists and is not empty, the error wraps os.ErrExist.
-func Segments(fsys vfs.FS, t target.Target, cfg commitlog.Config, r scan.Range, out string, now time.Time,
-	progress func(bytes int64)) (*SegmentsSummary, error) {
-	log, err := target.OpenLog(fsys, t, cfg)
+func Segments(fsys vfs.FS, t target.Target, cfg commitlog.Config, o inspect.CatOptions, out string,
+	now time.Time) (*SegmentsSummary, error) {
+	log, err := target.OpenForScan(o.Usage.Counting(fsys), t, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -55,9 +56,13 @@ func Segments(fsys vfs.FS, t target.Target, cfg commitlog.Config, r scan.Range, 
 	if entries, err := fsys.ReadDir(s.Dir); err == nil && len(entries) > 0 {
 		return nil, &os.PathError{Op: "export to", Path: s.Dir, Err: os.ErrExist}
 	}
-	x := &exporter{fs: fsys, target: t, cfg: cfg, summary: s, now: now, dir: s.Dir + partSuffix, progress: progress,
-		logStart: log.StartOffset(), timed: r.Timed(), corruption: map[string]bool{}}
-	c, err := scan.FindOffsetSpan(log, r, x.skipCorrupt)
+	x := &exporter{fs: fsys, target: t, cfg: cfg, summary: s, now: now, dir: s.Dir + partSuffix,
+		logStart: log.StartOffset(), timed: o.Timed(), corruption: map[string]bool{}}
+	options := scan.Options{Range: o.Range, OnCorruption: x.skipCorrupt, Progress: o.Progress, Usage: o.Usage}
+	if x.timed && o.Progress != nil {
+		options.Progress = func(n int64) { o.Progress(n / 2) } // there are two passes
+	}
+	c, err := scan.FindOffsetSpan(log, options)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +76,8 @@ func Segments(fsys vfs.FS, t target.Target, cfg commitlog.Config, r scan.Range, 
 	if err := x.makeDir(); err != nil {
 		return nil, err
 	}
-	if err := x.copy(log, scan.Range{FromOffset: &c.From, ToOffset: &c.To}); err != nil {
+	options.Range = scan.Range{FromOffset: &c.From, ToOffset: &c.To}
+	if err := x.copy(log, options); err != nil {
 		return nil, errors.Join(err, fsys.RemoveAll(x.dir))
 	}
 	s.CorruptParts, s.Outside = int64(len(x.corruption)), x.records-c.Records
@@ -89,9 +95,8 @@ func (x *exporter) makeDir() error {
 }
 
 // copy fills the temporary directory and then gives it its final name.
-func (x *exporter) copy(log *commitlog.Reader, r scan.Range) error {
-	leave := func(corruption error) error { x.skipCorrupt(corruption); return nil }
-	err := scan.Batches(log, scan.Options{Range: r, OnCorruption: leave}, x.write)
+func (x *exporter) copy(log scan.Log, o scan.Options) error {
+	err := scan.Batches(log, o, x.write)
 	if x.to != nil {
 		err = errors.Join(err, x.to.Close())
 	} else if err == nil {
@@ -110,14 +115,13 @@ func (x *exporter) copy(log *commitlog.Reader, r scan.Range) error {
 }
 
 type exporter struct {
-	fs       vfs.FS
-	target   target.Target
-	cfg      commitlog.Config
-	now      time.Time
-	dir      string // the temporary directory
-	progress func(bytes int64)
-	to       *commitlog.Log
-	summary  *SegmentsSummary
+	fs      vfs.FS
+	target  target.Target
+	cfg     commitlog.Config
+	now     time.Time
+	dir     string // the temporary directory
+	to      *commitlog.Log
+	summary *SegmentsSummary
 
 	logStart   int64
 	timed      bool
@@ -125,7 +129,22 @@ type exporter struct {
 	corruption map[string]bool // keyed by message, because the search and the copy can hit the same corruption
 }
 
-func (x *exporter) skipCorrupt(corruption error) { x.corruption[corruption.Error()] = true }
+func (x *exporter) skipCorrupt(corruption error) error {
+	x.corruption[corruption.Error()] = true
+	return nil
+}
+
+// topicID returns zero if the original has no topic id.
+func (x *exporter) topicID() kafka.UUID {
+	if x.target.Source != nil {
+		return x.target.Source.Info().TopicID
+	}
+	id, err := checkpoint.ReadPartitionMetadata(x.fs, filepath.Join(x.target.Dir, checkpoint.PartitionMetadataFile))
+	if err != nil {
+		return kafka.ZeroUUID
+	}
+	return id
+}
 
 // extentOf returns the offset at which a batch begins, and the number of its records. It decodes only a compressed
 // message of magic 0 or 1, whose header has neither.
@@ -163,14 +182,10 @@ func (x *exporter) write(h *record.Header, entry []byte) error {
 		if h, entry, err = x.withoutDeleted(h, entry); err != nil {
 			return fmt.Errorf("remove the records below the log start offset %d: %w", x.logStart, err)
 		}
-		id, err := checkpoint.ReadPartitionMetadata(x.fs, filepath.Join(x.target.Dir, checkpoint.PartitionMetadataFile))
-		if err != nil {
-			id = kafka.ZeroUUID // the copy gets no topic id either
-		}
 		x.cfg.Preallocate = false
 		s.From, _ = extentOf(h, entry)
 		x.to, err = commitlog.Open(commitlog.Options{
-			FS: x.fs, Dir: x.dir, Topic: x.target.Topic, Partition: x.target.Partition, TopicID: id, Config: x.cfg,
+			FS: x.fs, Dir: x.dir, Topic: x.target.Topic, Partition: x.target.Partition, TopicID: x.topicID(), Config: x.cfg,
 			StartOffset: s.From, Clock: func() time.Time { return x.now }, Clean: true,
 		})
 		if err != nil {
@@ -187,8 +202,5 @@ func (x *exporter) write(h *record.Header, entry []byte) error {
 		x.records += records
 	}
 	s.Bytes += int64(len(entry))
-	if x.progress != nil {
-		x.progress(int64(len(entry)))
-	}
 	return nil
 }

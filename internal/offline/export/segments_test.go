@@ -31,7 +31,7 @@ func TestExportOmitsDeletedRecordsOfItsFirstBatch(t *testing.T) {
 	for i, start := range all {
 		must.Succeed(t, checkpoint.WriteOffsets(fsys, filepath.Join(source.LogDir, checkpoint.LogStartOffsetFile),
 			checkpoint.Offsets{source.TopicPartition(): start}))
-		s := must.Value(export.Segments(fsys, source, cfg, inspect.Range{}, "/out", time.UnixMilli(1000), nil))
+		s := must.Value(export.Segments(fsys, source, cfg, inspect.CatOptions{}, "/out", time.UnixMilli(1000)))
 		if got := offsetsIn(s.Dir); !slices.Equal(got, all[i:]) {
 			t.Fatalf("the log starts at %d, and its export has the offsets %v", start, got)
 		}
@@ -50,7 +50,8 @@ func TestExportBeginsWithTheFirstRecordOfAnOldMessage(t *testing.T) {
 	}
 	for _, from := range offsetsIn(dir, inspect.Range{}) {
 		r := inspect.Range{FromOffset: &from, ToOffset: new(from + 3)}
-		s, err := export.Segments(fsys, offlinetest.Target(t, fsys, dir), cfg, r, "/out", time.UnixMilli(1000), nil)
+		s, err := export.Segments(fsys, offlinetest.Target(t, fsys, dir), cfg, inspect.CatOptions{Range: r}, "/out",
+			time.UnixMilli(1000))
 		must.Succeed(t, err)
 		if got, want := offsetsIn(s.Dir, r), offsetsIn(dir, r); !slices.Equal(got, want) || s.From > from {
 			t.Errorf("the directory begins at %d and has the offsets %v, want %v", s.From, got, want)

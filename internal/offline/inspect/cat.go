@@ -1,11 +1,10 @@
 package inspect
 
 import (
-	"cmp"
 	"fmt"
-	"io"
 
 	"tidemark/internal/human/shell"
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
@@ -29,6 +28,7 @@ type CatOptions struct {
 	// in another notation (a near miss). It may be nil.
 	Warn     func(text string)
 	Progress func(bytes int64) // see [scan.Options]
+	Usage    *scan.Usage       // may be nil
 	// Omit receives the parts of the range that are omitted. It may be nil.
 	Omit func(target.Omission)
 }
@@ -47,15 +47,16 @@ func (o *CatOptions) warn(text string) {
 
 // scanOptions returns the options for a scan that warns about corruption and skips it.
 func (o *CatOptions) scanOptions(t target.Target) scan.Options {
-	return scan.Options{Range: o.Range, Committed: o.Committed, Progress: o.Progress, OnCorruption: func(err error) error {
+	skip := func(err error) error {
 		o.warn(err.Error())
 		o.omit(t.OmitCorrupt())
 		return nil
-	}}
+	}
+	return scan.Options{Range: o.Range, Committed: o.Committed, Progress: o.Progress, Usage: o.Usage, OnCorruption: skip}
 }
 
 // Cat calls visit for each record in a range, in order. It reports corruption to o.Warn and skips it. Errors come from
-// the disk or the callback.
+// the log or the callback.
 func Cat(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, visit func(Record) error) error {
 	return CatDecoded(fsys, t, cfg, o, nil, func(r DecodedRecord) error { return visit(r.Record) })
 }
@@ -64,28 +65,53 @@ func Cat(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, visit
 // o.Warn is called once for each distinct reason why decoding fails or is incomplete.
 func CatDecoded(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
 	visit func(DecodedRecord) error) error {
-	return cat(fsys, t, cfg, o, &filter{registry: registry}, func(one *match) error { return visit(*one.record) })
+	c := &catSink{o: o, target: t, visit: func(one *match) error { return visit(*one.record) }}
+	return c.search(fsys, cfg, &filter{registry: registry})
 }
 
 // A Format appends the text of a record to out. It runs on several goroutines at once, and must not keep the record.
 type Format func(out []byte, r *DecodedRecord) ([]byte, error)
 
-// Print writes the records that [CatDecoded] selects to w, and formats them on all cores.
-func Print(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry, format Format,
-	w io.Writer) error {
-	return cat(fsys, t, cfg, o, &filter{registry: registry, format: format}, func(one *match) error {
-		_, err := w.Write(one.text)
-		return cmp.Or(one.err, err)
-	})
+// A Line is a formatted record.
+type Line struct {
+	kafka.TopicPartition
+	LineInfo
+	Text []byte
 }
 
-func cat(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, f *filter, visit func(*match) error) error {
+// LineInfo describes the record of a [Line].
+type LineInfo struct {
+	Offset, Timestamp        int64
+	Tombstone, Transactional bool
+}
+
+// Output tells [Print] what to do with the records.
+type Output struct {
+	Format Format
+	Add    func(Line) error // the text is valid only during the call
+	Flush  func() error     // called whenever the search may have to wait for further matches
+}
+
+// Print formats the records that [CatDecoded] selects on all cores, and adds them to out in log order.
+func Print(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
+	out Output) error {
+	c := &catSink{o: o, target: t, flush: out.Flush, visit: func(one *match) error {
+		if one.err != nil {
+			return one.err
+		}
+		return out.Add(Line{t.TopicPartition(), one.info, one.text})
+	}}
+	return c.search(fsys, cfg, &filter{registry: registry, format: out.Format})
+}
+
+func (c *catSink) search(fsys vfs.FS, cfg commitlog.Config, f *filter) error {
+	o, t := &c.o, c.target
+	fsys = o.Usage.Counting(fsys)
 	log, err := target.OpenForScan(fsys, t, cfg)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	c := &catSink{o: o, target: t, visit: visit}
 	if o.Committed && t.Source == nil {
 		if c.committed, err = openCommitted(fsys, t, o.warn); err != nil {
 			return err
@@ -93,7 +119,19 @@ func cat(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, f *fi
 		defer c.committed.close()
 	}
 	f.keys, f.grep, f.control, f.topic = o.Keys, o.Grep, o.Control && !o.Committed, t.Topic
-	return scan.Records(log, o.scanOptions(t), f.newMatches, c.take)
+	options := o.scanOptions(t)
+	if !f.control { // a key index omits control records
+		options.Keys = o.Keys.IndexKeys(f.registry != nil)
+	}
+	if err := scan.Records(log, options, f.newMatches, c.take); err != nil {
+		return err
+	}
+	if o.Committed && t.Source != nil && (o.Limit == 0 || c.emitted < o.Limit) {
+		if from, to := o.Offsets(log); max(from, t.Source.Info().Stable) < to {
+			c.omitUnstable(t.Source.Info().Stable)
+		}
+	}
+	return nil
 }
 
 // catSink does the work that depends on log order: it hides aborted records, deduplicates warnings and applies the
@@ -102,11 +140,12 @@ type catSink struct {
 	o       CatOptions
 	target  target.Target
 	visit   func(*match) error
+	flush   func() error // may be nil
 	emitted int64
 	warned  decodeFailures
 	missed  bool // a near miss was reported
 
-	committed  *committedView // nil for read_uncommitted
+	committed  *committedView // nil for read_uncommitted, and for a scan.Source, which hides records itself
 	classified record.Header  // the batch that verdict applies to
 	verdict    visibility
 }
@@ -138,7 +177,10 @@ func (c *catSink) take(m *matches) error {
 			return scan.ErrStop
 		}
 	}
-	return nil
+	if c.flush == nil {
+		return nil
+	}
+	return c.flush()
 }
 
 func (c *catSink) warnOfNearMiss(r *missedRecord) {
@@ -148,7 +190,7 @@ func (c *catSink) warnOfNearMiss(r *missedRecord) {
 	c.missed = true
 	instead, flags := suggest(r.byKey, r.byGrep), ""
 	if instead.Key != "" {
-		flags = " --key " + shell.Quote(instead.Key)
+		flags = " " + c.o.Keys.keyFlag(r.byKey.form)
 	}
 	if instead.Grep != "" {
 		flags += " --grep " + shell.Quote(instead.Grep)
@@ -164,9 +206,13 @@ func (c *catSink) classify(h *record.Header) (err error) {
 	}
 	c.classified = *h
 	if c.verdict, err = c.committed.classify(*h); err == nil && c.verdict == batchUnstable {
-		c.o.omit(c.target.OmitOffsets(target.OpenTransaction, h.BaseOffset, -1,
-			"a transaction is open, so read_committed omits the records from offset %d on", h.BaseOffset))
+		c.omitUnstable(h.BaseOffset)
 		return scan.ErrStop
 	}
 	return err
+}
+
+func (c *catSink) omitUnstable(from int64) {
+	c.o.omit(c.target.OmitOffsets(target.OpenTransaction, from, -1,
+		"a transaction is open, so read_committed omits the records from offset %d on", from))
 }

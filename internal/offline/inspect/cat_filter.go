@@ -40,7 +40,8 @@ type match struct {
 	batch   int // index in matches.batches
 	record  *DecodedRecord
 	text    []byte
-	err     error // formatting error
+	info    LineInfo // set with text
+	err     error    // formatting error
 	failure *decodeFailure
 	missed  *missedRecord
 }
@@ -117,7 +118,8 @@ func (m *matches) keepRecord(r *record.Record, key, value *schemas.Decoded) {
 		return
 	}
 	m.text, m.view = text, DecodedRecord{}
-	m.keep(match{text: text[start:]}, len(text)-start)
+	info := LineInfo{r.Offset, r.Timestamp, r.Value == nil, m.batch.IsTransactional()}
+	m.keep(match{text: text[start:], info: info}, len(text)-start)
 }
 
 func (m *matches) keep(one match, bytes int) {

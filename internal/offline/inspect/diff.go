@@ -105,7 +105,10 @@ func diffSide(fsys vfs.FS, t *target.Target, cfg commitlog.Config, r Range) (*Di
 	defer log.Close()
 	from, to := r.Offsets(log)
 	side := &DiffSide{Dir: t.Dir, Start: from, End: max(from, to)}
-	side.span, err = scan.FindOffsetSpan(log, r, func(corruption error) { side.hidden = cmp.Or(side.hidden, corruption) })
+	side.span, err = scan.FindOffsetSpan(log, scan.Options{Range: r, OnCorruption: func(corruption error) error {
+		side.hidden = cmp.Or(side.hidden, corruption)
+		return nil
+	}})
 	return side, err
 }
 

@@ -3,7 +3,8 @@
 // not change.
 //
 //   - [Find] and [List] read through package commitlog, so they return the same results as the broker.
-//   - [Cat], [Print] and [LargestRecords] read the same log through package scan.
+//   - [Cat], [Print] and [LargestRecords] read the same log through package scan, and also accept a partition of
+//     a running cluster. [TimeSorter] and [Newest] combine the results of several partitions.
 //   - [ComputeStatistics] (statistics) and [Transactions] read the valid batches through package rawlog.
 //   - [Diff] compares two copies of a partition, and [ReadGroups] reads the positions of consumer groups.
 //   - [ReadProfile] samples a log for "tidemark why", and [CacheResidency] asks the kernel what is in the page cache.

@@ -13,8 +13,12 @@ type Extent struct {
 	FirstMs, LargestMs int64 // the timestamp of the first record, and the largest one; -1 if unknown
 }
 
-// ReadExtent reads the list of segments and the first batch.
+// ReadExtent reads the list of segments and the first batch. For a cluster, it returns only the offsets.
 func ReadExtent(fsys vfs.FS, t target.Target, cfg commitlog.Config) (Extent, error) {
+	if t.Source != nil {
+		info := t.Source.Info()
+		return Extent{info.Start, info.End, record.NoTimestamp, record.NoTimestamp}, info.Err
+	}
 	log, err := target.OpenLog(fsys, t, cfg)
 	if err != nil {
 		return Extent{}, err

@@ -97,7 +97,7 @@ func readEverything(t *testing.T, fsys vfs.FS, dir string, times []int64) everyt
 	check("report", htmlreport.Write(context.Background(), fsys, []target.Target{at}, htmlreport.Options{
 		Settings: s, Zone: time.UTC, Now: time.UnixMilli(1_796_000_000_000),
 	}, new(bytes.Buffer)))
-	copied, err := export.Segments(fsys, at, cfg, inspect.Range{}, "/out", time.UnixMilli(1_796_000_000_000), nil)
+	copied, err := export.Segments(fsys, at, cfg, inspect.CatOptions{}, "/out", time.UnixMilli(1_796_000_000_000))
 	check("export", err)
 	for _, f := range offlinetest.Verify(t, fsys, copied.Dir) {
 		if f.Kind == verify.BadChecksum || f.Kind == verify.BadBatch || strings.Contains(string(f.Kind), "index") {

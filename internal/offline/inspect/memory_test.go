@@ -204,7 +204,7 @@ func operations(t *testing.T, dir string, visit func(inspect.Record) error) map[
 				htmlreport.Options{Settings: set, Now: now, Zone: time.UTC, MaxPartitions: 1}, io.Discard)
 		},
 		"export": func() error {
-			_, err := export.Segments(fsys, at, cfg, inspect.Range{}, filepath.Join(t.TempDir(), "out"), now, nil)
+			_, err := export.Segments(fsys, at, cfg, inspect.CatOptions{}, filepath.Join(t.TempDir(), "out"), now)
 			return err
 		},
 	}

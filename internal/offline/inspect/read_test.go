@@ -142,8 +142,8 @@ func TestExportGolden(t *testing.T) {
 			from := offlinetest.Target(t, fsys, dir)
 			cfg := commitlog.DefaultConfig()
 			first := int64(1)
-			s, err := export.Segments(fsys, from, cfg, inspect.Range{FromOffset: &first}, "/out",
-				time.UnixMilli(1_796_000_000_000), nil)
+			s, err := export.Segments(fsys, from, cfg, inspect.CatOptions{Range: inspect.Range{FromOffset: &first}}, "/out",
+				time.UnixMilli(1_796_000_000_000))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -162,7 +162,7 @@ func TestExportGolden(t *testing.T) {
 			if a, b := read(from), read(offlinetest.Target(t, fsys, s.Dir)); a != b || a == "" {
 				t.Errorf("the copy has other records")
 			}
-			_, err = export.Segments(fsys, from, cfg, inspect.Range{}, "/out", time.Time{}, nil)
+			_, err = export.Segments(fsys, from, cfg, inspect.CatOptions{}, "/out", time.Time{})
 			if !errors.Is(err, os.ErrExist) {
 				t.Errorf("a second export: %v", err)
 			}
@@ -353,8 +353,8 @@ func TestCatContinuesAfterCorruption(t *testing.T) {
 	if got := offsets(dir); !slices.Equal(got, want) {
 		t.Errorf("%d records, want %d", len(got), len(want))
 	}
-	copied, err := export.Segments(fsys, offlinetest.Target(t, fsys, dir), cfg, inspect.Range{}, "/out",
-		time.UnixMilli(1_796_000_000_000), nil)
+	copied, err := export.Segments(fsys, offlinetest.Target(t, fsys, dir), cfg, inspect.CatOptions{}, "/out",
+		time.UnixMilli(1_796_000_000_000))
 	if err != nil {
 		t.Fatal(err)
 	}

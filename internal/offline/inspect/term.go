@@ -16,14 +16,16 @@ import (
 
 // Term is what a user searches for in keys, values or headers.
 //
-// Besides its primary meaning, a term matches binary data that some tool prints as its text. Data that would match only
-// under another interpretation, such as the literal text of a regular expression, is a near miss. A search does not
-// select it, but reports it.
+// Besides its primary meaning, a pattern matches binary data that some tool prints as its text. Data that would match
+// only under another interpretation, such as the literal text of a regular expression, is a near miss. A search does
+// not select it, but reports it.
 type Term struct {
 	expression *pattern // may be nil
 	forms      []termVariant
 	headers    []record.RecordHeader // set if the text looks like NAME=VALUE
 	needed     [][]byte              // the literals that a [prefilter] searches for
+	wholeKey   bool                  // only a key that equals the first form is a hit
+	storedOnly bool                  // decoded data is not compared
 }
 
 // outcome is the result of a comparison. The order allows min and max to combine outcomes.
@@ -69,30 +71,6 @@ func (v *termVariant) suggestion() string {
 		text += "$"
 	}
 	return text
-}
-
-// NewKeyTerm returns a term for a whole key. It calls warn if the user probably means something else.
-func NewKeyTerm(text string, warn func(string)) *Term {
-	warnOfNull(text, warn)
-	t := &Term{forms: []termVariant{{[]byte(text), true, true, hit, hit}}}
-	for _, r := range interpretations(text) {
-		f := wholeForm(r)
-		if r.notation == labeled {
-			f.inText = hit
-		}
-		t.forms = append(t.forms, f)
-	}
-	if parts := termParts().FindStringSubmatch(text); strings.HasPrefix(parts[3], "…") {
-		for _, start := range append(KeysPrintedAs(parts[2]), []byte(parts[2])) {
-			t.forms = append(t.forms, termVariant{data: start, atStart: true, inText: nearMiss, inBinary: nearMiss})
-		}
-	}
-	if text != "" { // the key may be a string with a schema; try its decoded and stored forms
-		t.forms = append(t.forms, termVariant{data: []byte(`"` + text + `"`), inText: nearMiss, inBinary: nearMiss},
-			termVariant{data: []byte(text), atEnd: true, inBinary: nearMiss})
-	}
-	t.findNeeded()
-	return t
 }
 
 func wholeForm(r interpretation) termVariant {
@@ -266,7 +244,7 @@ func (t *Term) compare(c *comparison, stored []byte, d *schemas.Decoded) {
 		*c = comparison{outcome: hit}
 		return
 	}
-	if d != nil && d.Error == "" {
+	if d != nil && d.Error == "" && !t.storedOnly {
 		t.compareForms(c, d.JSON, nearMiss)
 		t.compareForms(c, stored, hit) // tools that do not decode print these bytes
 	} else if len(t.forms) > 0 {

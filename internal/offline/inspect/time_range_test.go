@@ -42,7 +42,7 @@ var disordered = []int64{0, 300, 20, 30, 40, 50, 60, 70, 80, 35, 100, 110}
 func TestExportsCoverATimeRangeInAnyOrder(t *testing.T) {
 	fsys, cfg := vfs.NewMem(), commitlog.DefaultConfig()
 	source := logOfTimes(t, fsys, "/a-0", disordered...)
-	s, err := export.Segments(fsys, *source, cfg, during(30, 60), "/out", time.UnixMilli(1000), nil)
+	s, err := export.Segments(fsys, *source, cfg, inspect.CatOptions{Range: during(30, 60)}, "/out", time.UnixMilli(1000))
 	must.Succeed(t, err)
 	if s.From != 2 || s.To != 10 || s.Batches != 4 || s.Outside != 4 {
 		t.Errorf("%+v", s)
@@ -57,7 +57,8 @@ func TestExportsCoverATimeRangeInAnyOrder(t *testing.T) {
 	if must.Succeed(t, err); p.Records != 4 {
 		t.Errorf("%+v", p)
 	}
-	if s, err := export.Segments(fsys, *source, cfg, during(200, 300), "/none", time.UnixMilli(1000), nil); err == nil {
+	later := inspect.CatOptions{Range: during(200, 300)}
+	if s, err := export.Segments(fsys, *source, cfg, later, "/none", time.UnixMilli(1000)); err == nil {
 		t.Errorf("an empty span gives %+v", s)
 	}
 }

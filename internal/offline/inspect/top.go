@@ -39,7 +39,7 @@ type LargestRecords struct {
 
 // Scan adds the largest data records in a range of a partition. It ignores the record filters and the limit in o.
 func (t *LargestRecords) Scan(fsys vfs.FS, from target.Target, cfg commitlog.Config, o CatOptions) error {
-	log, err := target.OpenForScan(fsys, from, cfg)
+	log, err := target.OpenForScan(o.Usage.Counting(fsys), from, cfg)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ type Options struct {
 	Keys [][]byte
 	// Committed makes a [Source] read as a read_committed consumer. It has no effect on files.
 	Committed bool
-	Usage     *Usage // may be nil
+	Usage     *Usage // may be nil; the bytes of files are counted only if the log was opened through Usage.Counting
 	// OnCorruption receives each part of the range that cannot be read, in log order with the results. The scan skips that
 	// part, unless the callback returns an error. Without a callback, corruption is an error.
 	OnCorruption func(error) error
@@ -78,8 +78,9 @@ func readSegments(log *commitlog.Reader, b bounds, o Options, emit func(*chunk) 
 		if i == len(segments)-1 {
 			r.Limit = batchlog.NoLimit
 		}
-		stretches, err := stretchesOf(log, s, b)
+		stretches, err := stretchesOf(log, s, b, o)
 		if err == nil {
+			r.sparse = s.Remote && o.Keys != nil && isSparse(stretches, s.SizeBytes)
 			err = r.read(stretches)
 		}
 		if err != nil {
@@ -91,22 +92,27 @@ func readSegments(log *commitlog.Reader, b bounds, o Options, emit func(*chunk) 
 
 // stretchesOf returns the byte ranges (stretches) of a segment that can hold a record within b. It reads no index if
 // the whole segment is selected.
-func stretchesOf(log *commitlog.Reader, s commitlog.SegmentOutline, b bounds) (all []commitlog.Stretch, err error) {
+func stretchesOf(log *commitlog.Reader, s commitlog.SegmentOutline, b bounds, o Options,
+) (all []commitlog.Stretch, err error) {
 	from, to := max(b.from, s.BaseOffset), min(b.to, s.NextOffset)
 	if from >= to || s.SizeBytes == 0 {
 		return nil, nil
 	}
 	defer func() { err = errors.Join(err, log.UnloadSegment(s.BaseOffset)) }()
-	if b.timed {
-		err = log.EachStretch(b.earliest, b.latest, from, to, func(one commitlog.Stretch) error {
+	filtered := b.timed || o.Keys != nil
+	if filtered {
+		var stats commitlog.IndexStats
+		q := commitlog.CandidateQuery{From: from, To: to, Earliest: b.earliest, Latest: b.latest, Keys: o.Keys}
+		stats, err = log.EachCandidate(q, func(one commitlog.Stretch) error {
 			all = append(all, one)
 			return nil
 		})
+		o.Usage.addIndexes(stats, s.Remote)
 	}
-	if !b.timed || rawlog.IsCorruption(err) { // the scan reports corruption and finds its end
+	if !filtered || rawlog.IsCorruption(err) { // the scan reports corruption and finds its end
 		all, err = []commitlog.Stretch{{Segment: s.BaseOffset, End: s.SizeBytes, From: s.BaseOffset, To: to}}, nil
 	}
-	if err != nil || len(all) == 0 || all[0].From >= from {
+	if err != nil || len(all) == 0 || from == s.BaseOffset || all[0].From > from {
 		return all, err
 	}
 	pos, err := positionOf(log, s.BaseOffset, from)

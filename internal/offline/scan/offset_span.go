@@ -18,15 +18,13 @@ type OffsetSpan struct {
 // EmptyOffsetSpan returns a span without offsets.
 func EmptyOffsetSpan() *OffsetSpan { return &OffsetSpan{From: math.MaxInt64} }
 
-// FindOffsetSpan returns the span of r. It reads the log only for a time range. onCorruption receives each corrupt
-// part that might have held a record of the range.
-func FindOffsetSpan(log Log, r Range, onCorruption func(error)) (*OffsetSpan, error) {
-	if !r.Timed() {
-		from, to := r.Offsets(log)
+// FindOffsetSpan returns the span of o.Range. It reads the log only for a time range.
+func FindOffsetSpan(log Log, o Options) (*OffsetSpan, error) {
+	if !o.Timed() {
+		from, to := o.Offsets(log)
 		return &OffsetSpan{From: from, To: to}, nil
 	}
 	all := EmptyOffsetSpan()
-	o := Options{Range: r, OnCorruption: func(err error) error { onCorruption(err); return nil }}
 	return all, Records(log, o, EmptyOffsetSpan, func(part *OffsetSpan) error {
 		all.Include(part.From, part.To)
 		all.Records += part.Records

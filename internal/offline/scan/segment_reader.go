@@ -24,6 +24,7 @@ type segmentReader struct {
 	// These fields describe the current segment.
 	rawlog.Segment
 	remote bool // if set, Size is an upper bound, because the segment may be truncated
+	sparse bool // each stretch is downloaded separately
 	file   vfs.File
 	pos    int64  // end of the bytes that were read or skipped
 	next   int64  // the lowest offset that the next batch may have
@@ -48,7 +49,7 @@ func (r *segmentReader) read(stretches []commitlog.Stretch) (err error) {
 		if r.file, err = r.fs.Open(r.Name); err != nil {
 			return err
 		}
-		defer r.file.Close()
+		defer func() { _ = r.file.Close() }() // nothing was written
 	}
 	if len(stretches) > 0 && r.remote {
 		info, err := r.file.Stat()
@@ -70,6 +71,11 @@ func (r *segmentReader) read(stretches []commitlog.Stretch) (err error) {
 func (r *segmentReader) readStretch(pos, end int64) error {
 	r.chunk = newChunk(nil, 0)
 	defer func() { r.chunk.release() }()
+	if r.sparse && pos < end && end-pos <= maxSparseBytes {
+		if err := r.download(pos, end); err != nil {
+			return err
+		}
+	}
 	for pos < end && r.next < r.bounds.to {
 		c := r.chunk
 		c.file, c.pos = r.Name, pos
@@ -91,6 +97,27 @@ func (r *segmentReader) readStretch(pos, end int64) error {
 		}
 	}
 	return nil
+}
+
+// maxSparseBytes is about the amount that object storage delivers in the time that another request would take.
+const maxSparseBytes = 4 << 20
+
+// isSparse reports whether a request for each stretch is preferable to reading ahead through the whole segment.
+func isSparse(stretches []commitlog.Stretch, segmentBytes int64) bool {
+	const few = 32
+	return int64(len(stretches)) <= max(few, segmentBytes/maxSparseBytes)
+}
+
+// download fills the chunk with a whole stretch, and with the next header for falseGap. It uses a single read of a
+// newly opened file, because successive reads of a remote file start its read-ahead.
+func (r *segmentReader) download(pos, end int64) error {
+	file, err := r.fs.Open(r.Name)
+	if err != nil {
+		return err
+	}
+	_ = r.file.Close() // nothing was written
+	r.file, r.chunk.pos = file, pos
+	return r.fill(int(min(end+record.HeaderSize, r.Size) - pos))
 }
 
 // load fills the chunk. It returns the length of the valid batches at its start, and whether corruption follows them.

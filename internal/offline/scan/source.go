@@ -1,8 +1,6 @@
 package scan
 
 import (
-	"sync/atomic"
-
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 )
@@ -40,20 +38,6 @@ type Query struct {
 	Usage    *Usage // never nil
 }
 
-// Usage counts what scans have read, and notes the indexes that they have used.
-type Usage struct {
-	// LogBytes are the bytes of batches that were read or fetched, and IndexBytes those of indexes. For a cluster, the
-	// brokers read the indexes.
-	LogBytes, IndexBytes atomic.Int64
-	Requests             atomic.Int64 // sent to a cluster
-
-	KeyIndex, TimeIndex, Summary atomic.Bool
-	// Unindexed counts the segments that a search by key had to read without a key index.
-	Unindexed atomic.Int64
-	// Fallback is set if a broker does not offer its indexes to clients, as with Kafka.
-	Fallback atomic.Bool
-}
-
 // A Log is the partition that a scan reads: a *[commitlog.Reader] from [commitlog.OpenReader] for a directory or a
 // bucket, or the result of [FromSource].
 type Log interface {
@@ -89,11 +73,15 @@ func readChunks(log Log, b bounds, o Options, emit func(*chunk) error) error {
 func readSource(s Source, b bounds, o Options, emit func(*chunk) error) error {
 	q := Query{From: b.from, To: b.to, Timed: b.timed, Earliest: b.earliest, Latest: b.latest, Keys: o.Keys,
 		Committed: o.Committed, Progress: o.Progress, Usage: o.Usage}
-	if q.Committed {
-		q.To = min(q.To, s.Info().Stable)
+	info := s.Info()
+	if info.Err != nil {
+		return info.Err
 	}
-	if err := s.Info().Err; err != nil || q.From >= q.To {
-		return err
+	if q.Committed {
+		q.To = min(q.To, info.Stable)
+	}
+	if o.Progress(info.End - info.Start - max(q.To-q.From, 0)); q.From >= q.To {
+		return nil
 	}
 	return s.Read(q, func(batches []byte) error { return splitIntoChunks(batches, q.To, emit) })
 }
