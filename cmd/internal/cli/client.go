@@ -269,6 +269,9 @@ func NewQuietAdmin(env *Env, settings Properties) (*Admin, error) {
 // Close closes the connections.
 func (a *Admin) Close() { a.client.Close() }
 
+// Client returns the underlying client, which makes a single attempt for each request and is safe for concurrent use.
+func (a *Admin) Client() *kgo.Client { return a.client }
+
 // Timeout returns how long a request is retried.
 func (a *Admin) Timeout() time.Duration { return a.timeout }
 

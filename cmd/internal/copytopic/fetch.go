@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/cmd/internal/clusterlog"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/record"
 )
@@ -86,21 +86,14 @@ type abortedTxn = kmsg.FetchResponseTopicPartitionAbortedTransaction
 
 // splitBatches returns the batches that end at or after offset, up to the first one that is incomplete or corrupt.
 func splitBatches(data []byte, offset int64, aborted []abortedTxn) (batches []fetchedBatch, _ error) {
-	slices.SortFunc(aborted, func(a, b abortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-	aborting := map[int64]bool{} // by producer id
+	filter := clusterlog.NewAbortFilter(aborted)
 	for b, err := range batchlog.Split(data) {
 		if err != nil {
 			return batches, kerr.CorruptMessage
 		}
 		h := b.Header
-		for ; len(aborted) > 0 && aborted[0].FirstOffset <= h.LastOffset; aborted = aborted[1:] {
-			aborting[aborted[0].ProducerID] = true
-		}
-		if h.IsControl() {
-			delete(aborting, h.ProducerID)
-		}
-		if h.LastOffset >= offset {
-			batches = append(batches, fetchedBatch{h, b.Bytes, h.IsControl() || h.IsTransactional() && aborting[h.ProducerID]})
+		if skip := filter.Aborted(&h) || h.IsControl(); h.LastOffset >= offset {
+			batches = append(batches, fetchedBatch{h, b.Bytes, skip})
 		}
 	}
 	return batches, nil

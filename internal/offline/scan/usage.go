@@ -73,3 +73,15 @@ func (f countingFile) ReadAt(p []byte, pos int64) (int, error) {
 	f.bytes.Add(int64(n))
 	return n, err
 }
+
+// Add adds the usage of another scan.
+func (u *Usage) Add(other *Usage) {
+	u.LogBytes.Add(other.LogBytes.Load())
+	u.IndexBytes.Add(other.IndexBytes.Load())
+	u.Requests.Add(other.Requests.Load())
+	u.Unindexed.Add(other.Unindexed.Load())
+	u.KeyIndex.CompareAndSwap(false, other.KeyIndex.Load())
+	u.TimeIndex.CompareAndSwap(false, other.TimeIndex.Load())
+	u.Summary.CompareAndSwap(false, other.Summary.Load())
+	u.Fallback.CompareAndSwap(false, other.Fallback.Load())
+}

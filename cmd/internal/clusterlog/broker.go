@@ -1,0 +1,168 @@
+package clusterlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/offline/scan"
+)
+
+// broker sends the requests for the partitions that one node leads.
+type broker struct {
+	cluster *Cluster
+	id      int32
+
+	offsets   combiner[int64, listedOffset]
+	epochEnds combiner[int32, int64]
+	ranges    combiner[scan.Query, protocol.FindRangesResult]
+	fetches   combiner[fetchQuery, fetched]
+
+	responseBytes atomic.Int64 // the limit of a fetch response
+	redirects     atomic.Bool  // the broker has told a fetch to read from a follower
+}
+
+func newBroker(c *Cluster, id int32) *broker {
+	b := &broker{cluster: c, id: id}
+	b.offsets.send, b.epochEnds.send = b.listOffsets, b.findEpochEnds
+	b.ranges.send, b.ranges.compatible = b.findRanges, sameFilter
+	b.fetches.send, b.fetches.compatible = b.fetch, fetchQuery.compatible
+	b.responseBytes.Store(firstResponseBytes)
+	return b
+}
+
+// errNoResponse wraps a failure to connect, or a timeout.
+var errNoResponse = errors.New("no response")
+
+// send makes one attempt. The client library limits the wait for the response. It first waits for the throttle time of
+// the previous one, which is why the context has no deadline.
+func send[R kmsg.Response](b *broker, request kmsg.Request) (none R, _ error) {
+	response, err := b.cluster.admin.Client().Broker(int(b.id)).Request(b.cluster.ctx, request)
+	if err != nil {
+		return none, fmt.Errorf("%w from broker %d: %w", errNoResponse, b.id, err)
+	}
+	return response.(R), nil
+}
+
+// A call is the share of one partition in a request and its response.
+type call[Q, R any] struct {
+	session
+	leaderEpoch int32
+	query       Q
+	result      R
+	err         error
+	done        chan struct{}
+}
+
+// A session is the context of the requests for one read or lookup in a partition.
+type session struct {
+	*Partition
+	ctx   context.Context
+	usage *scan.Usage
+}
+
+// A combiner collects the calls that arrive while requests are in flight, and then sends them in as few requests as
+// possible.
+type combiner[Q, R any] struct {
+	// send makes one request and sets the result and the error of each call. Its own error applies to all of them.
+	send func([]*call[Q, R]) error
+	// compatible reports whether two queries can share a request. If it is nil, all can.
+	compatible func(a, b Q) bool
+
+	mu      sync.Mutex
+	queue   []*call[Q, R]
+	sending bool
+}
+
+var errNotInResponse = errors.New("the partition is missing from the leader's response")
+
+func (m *combiner[Q, R]) do(s session, leaderEpoch int32, query Q) (none R, _ error) {
+	c := &call[Q, R]{session: s, leaderEpoch: leaderEpoch, query: query, err: errNotInResponse, done: make(chan struct{})}
+	m.mu.Lock()
+	if m.queue = append(m.queue, c); !m.sending {
+		m.sending = true
+		s.cluster.running.Go(m.run)
+	}
+	m.mu.Unlock()
+	select {
+	case <-c.done:
+		return c.result, c.err
+	case <-s.ctx.Done():
+		return none, s.ctx.Err()
+	}
+}
+
+func (m *combiner[Q, R]) run() {
+	for calls := m.take(true); len(calls) > 0; calls = m.take(true) {
+		var requests sync.WaitGroup
+		for _, group := range m.split(calls) {
+			requests.Go(func() { m.complete(group) })
+		}
+		requests.Wait()
+	}
+}
+
+// take empties the queue. If it is empty already and stopIfEmpty is set, the next call starts a new run.
+func (m *combiner[Q, R]) take(stopIfEmpty bool) (calls []*call[Q, R]) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	calls, m.queue = slices.DeleteFunc(m.queue, func(c *call[Q, R]) bool { return c.ctx.Err() != nil }), nil
+	if stopIfEmpty && len(calls) == 0 {
+		m.sending = false
+	}
+	return calls
+}
+
+func (m *combiner[Q, R]) complete(calls []*call[Q, R]) {
+	err := m.send(calls)
+	if errors.Is(err, errNoResponse) { // the queued calls should look for a new leader instead of timing out too
+		calls = append(calls, m.take(false)...)
+	} else if err == nil {
+		calls[0].usage.Requests.Add(1)
+	}
+	for _, c := range calls {
+		if err != nil {
+			c.err = err
+		}
+		close(c.done)
+	}
+}
+
+// split groups calls into requests, each of which may name a partition only once. A broker serves the partitions in
+// order until it reaches a limit, so those that the caller needs first come first.
+func (m *combiner[Q, R]) split(calls []*call[Q, R]) (groups [][]*call[Q, R]) {
+	slices.SortStableFunc(calls, func(a, b *call[Q, R]) int { return a.position - b.position })
+	firstFree := map[kafka.TopicPartition]int{}
+	for _, c := range calls {
+		i := firstFree[c.name]
+		for i < len(groups) && (len(groups[i]) == protocol.MaxSearchPartitions ||
+			m.compatible != nil && !m.compatible(groups[i][0].query, c.query)) {
+			i++
+		}
+		if i == len(groups) {
+			groups = append(groups, nil)
+		}
+		groups[i], firstFree[c.name] = append(groups[i], c), i+1
+	}
+	return groups
+}
+
+// byTopic groups the calls of a request by topic, and indexes them by topic and partition for the response.
+func byTopic[Q, R any](calls []*call[Q, R]) (topics [][]*call[Q, R], index map[string]map[int32]*call[Q, R]) {
+	index, at := map[string]map[int32]*call[Q, R]{}, map[string]int{}
+	for _, c := range calls {
+		name := c.name.Topic
+		if index[name] == nil {
+			index[name], at[name], topics = map[int32]*call[Q, R]{}, len(topics), append(topics, nil)
+		}
+		index[name][c.name.Partition], topics[at[name]] = c, append(topics[at[name]], c)
+	}
+	return topics, index
+}

@@ -1,0 +1,153 @@
+package clusterlog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/base/await"
+)
+
+// The failures that are final.
+var (
+	errUnknownTopic = errors.New("the topic does not exist, or this user has no permission to see it")
+	errForbidden    = errors.New("not authorized: this user needs Read permission on the topic")
+	errRecreated    = errors.New("the topic was deleted and created again during the search")
+	errTruncated    = errors.New("the log was truncated during the search")
+	errTimeout      = errors.New("gave up")
+)
+
+// The failures that are retried.
+var (
+	errOffline      = errors.New("the partition is offline: it has no leader")
+	errTopicDeleted = errors.New("the topic was deleted during the search")
+	errLeaderBehind = errors.New("the leader's high watermark is below the end offset of the search")
+	errEmptyFetch   = errors.New("the broker returns no records; if they are in object storage, it may be slow or down")
+	errThrottled    = errors.New("the broker throttles this client, which exceeds its quota")
+	// errDeferred means that the broker served other partitions of the request instead.
+	errDeferred = errors.New("the response had no room for the partition")
+)
+
+const (
+	// absentTimeout limits the wait for a deleted topic, and for a partition that is offline from the start, which delays
+	// the results of all others. It allows for an election and for a broker with stale metadata.
+	absentTimeout = 10 * time.Second
+	// A throttled client waits for this many timeouts. There is a limit because Kafka never returns a batch that is larger
+	// than the quota allows at once.
+	throttledTimeouts = 10
+
+	noticeDelay, noticeInterval = 5 * time.Second, 30 * time.Second
+)
+
+// retry calls attempt with the current leader until it succeeds, fails permanently or times out.
+func (s session) retry(attempt func(route) error) error {
+	var since time.Time
+	for failures := 0; ; {
+		if failed := s.failure.Load(); failed != nil {
+			return *failed
+		}
+		r, err := s.cluster.routeTo(s.name)
+		if err == nil {
+			err = s.checkTruncation(r)
+		}
+		if err == nil {
+			err = attempt(r)
+		}
+		switch {
+		case errors.Is(err, errDeferred):
+			failures = 0
+			continue
+		case errors.Is(err, kerr.TopicAuthorizationFailed):
+			return errForbidden
+		case err == nil || s.ctx.Err() != nil || !retriable(err):
+			return err
+		}
+		if failures++; failures == 1 {
+			since = time.Now()
+		}
+		if waited := time.Since(since); waited > s.timeoutFor(err) {
+			return s.giveUp(err, waited)
+		} else if waited > noticeDelay {
+			s.noteWaiting(err)
+		}
+		if !await.Sleep(s.ctx, cli.Backoff(failures)) {
+			return s.ctx.Err()
+		}
+		if !isAny(err, errEmptyFetch, errThrottled) {
+			s.cluster.refreshMetadata(s.ctx)
+		}
+	}
+}
+
+func isAny(err error, targets ...error) bool {
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
+}
+
+func retriable(err error) bool {
+	if errors.Is(err, errNoResponse) {
+		return cli.AuthFailure(err) == nil && !cli.IsUnsupported(err)
+	}
+	// Kafka reports a failure of object storage as UNKNOWN_SERVER_ERROR.
+	if rejected, ok := errors.AsType[*kerr.Error](err); ok {
+		return cli.Retriable(rejected.Code) || errors.Is(err, kerr.UnknownServerError)
+	}
+	return isAny(err, errOffline, errTopicDeleted, errLeaderBehind, errEmptyFetch, errThrottled, errNotInResponse)
+}
+
+func (p *Partition) timeoutFor(err error) time.Duration {
+	timeout := p.cluster.admin.Timeout()
+	switch {
+	case errors.Is(err, errThrottled):
+		return throttledTimeouts * timeout
+	case errors.Is(err, errTopicDeleted), errors.Is(err, errOffline) && !p.opened:
+		return min(timeout, absentTimeout)
+	}
+	return timeout
+}
+
+func (p *Partition) giveUp(cause error, waited time.Duration) error {
+	err := fmt.Errorf("%w (%w after %s)", cause, errTimeout, waited.Round(time.Second))
+	if p.opened && isAny(cause, errOffline, errTopicDeleted, errNoResponse, kerr.NotLeaderForPartition) {
+		defer p.cluster.checkAll()
+		return p.fail(err)
+	}
+	return err
+}
+
+// checkAll contacts the leaders of all partitions in the background. The partitions that share an outage then time out
+// together, and not one after another as the caller gets to them.
+func (c *Cluster) checkAll() {
+	if !c.checking.CompareAndSwap(false, true) {
+		return
+	}
+	c.mu.Lock()
+	opened := c.opened
+	c.mu.Unlock()
+	c.running.Go(func() {
+		defer c.checking.Store(false)
+		var checks sync.WaitGroup
+		for _, p := range opened {
+			checks.Go(func() { _, _ = p.newSession().listOffset(latest) }) // giveUp records the failure
+		}
+		checks.Wait()
+	})
+}
+
+// noteWaiting tells the user why the search stalls.
+func (p *Partition) noteWaiting(cause error) {
+	c := p.cluster
+	c.mu.Lock()
+	due := time.Since(c.lastNotice) >= noticeInterval
+	if due {
+		c.lastNotice = time.Now()
+	}
+	c.mu.Unlock()
+	if due {
+		fmt.Fprintf(c.env.Stderr, "note: still waiting for %s: %v\n", p.name, cause)
+	}
+}

@@ -1,0 +1,109 @@
+package clusterlog
+
+import (
+	"context"
+
+	"tidemark/internal/offline/scan"
+	"tidemark/internal/offline/target"
+)
+
+// A stream runs one query on its own goroutine. It is claimed once a Read takes its results.
+type stream struct {
+	session
+	cancel  context.CancelFunc
+	query   scan.Query // its callbacks and its usage are not used
+	claimed chan struct{}
+	results chan result // unbuffered; closed after err is set
+	err     error
+
+	reserved int64 // of the read-ahead memory; guarded by readAhead.mu
+
+	// These fields belong to the goroutine.
+	next       int64    // all offsets before it were read or excluded
+	held       []result // not sent yet
+	allowance  int64    // the bytes that the stream may still fetch before it is claimed
+	fetchBytes int64    // the size of the next fetch afterwards
+}
+
+type result struct {
+	batches  []byte
+	next     int64
+	omission *target.Omission
+}
+
+// Read implements [scan.Source].
+func (p *Partition) Read(q scan.Query, emit func(batches []byte) error) (err error) {
+	p.cluster.readers.Add(1)
+	defer p.cluster.readers.Add(-1)
+	s := p.readAhead.claim(p, q)
+	defer func() {
+		s.stop(q.Usage)
+		p.readAhead.learn(s, err)
+	}()
+	done := q.From
+	for r := range s.results {
+		if len(r.batches) > 0 {
+			if err := emit(r.batches); err != nil {
+				return err
+			}
+		}
+		if r.omission != nil {
+			p.cluster.omit(*r.omission)
+		}
+		q.Progress(r.next - done)
+		done = r.next
+	}
+	return s.err
+}
+
+func (p *Partition) newStream(q scan.Query, allowance int64) *stream {
+	s := &stream{session: p.newSession(), query: q, claimed: make(chan struct{}), results: make(chan result),
+		reserved: allowance, next: q.From, allowance: allowance, fetchBytes: max(allowance, minFetchBytes)}
+	s.ctx, s.cancel = context.WithCancel(s.ctx)
+	return s
+}
+
+func (s *stream) run() {
+	s.err = s.search()
+	s.flush()
+	if s.ctx.Err() != nil { // results may have been dropped
+		s.err = s.ctx.Err()
+	}
+	close(s.results)
+}
+
+// stop ends the stream and adds what it has read to total.
+func (s *stream) stop(total *scan.Usage) {
+	s.cancel()
+	total.Add(s.usage)
+}
+
+func (s *stream) isClaimed() bool {
+	select {
+	case <-s.claimed:
+		return true
+	default:
+		return false
+	}
+}
+
+// advance moves the stream to r.next and passes on the result. It waits for the reader, unless the stream may read
+// further ahead.
+func (s *stream) advance(r result) {
+	s.next = min(max(s.next, r.next), s.query.To)
+	r.next = s.next
+	s.held = append(s.held, r)
+	if s.isClaimed() || s.allowance < minFetchBytes/4 {
+		s.flush()
+	}
+}
+
+func (s *stream) flush() {
+	for _, r := range s.held {
+		select {
+		case s.results <- r:
+		case <-s.ctx.Done():
+		}
+	}
+	s.held = nil
+}
