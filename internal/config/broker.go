@@ -96,6 +96,8 @@ type Broker struct {
 
 	KeepDeletedTopics *time.Duration // nil to use LogSegmentDeleteDelay
 
+	KeyIndexBytesPerSecond int64
+
 	ScrubInterval       time.Duration // 0 disables background checksum verification
 	ScrubBytesPerSecond int64
 	// MoveBytesPerSecond throttles replica moves between log directories.
@@ -288,6 +290,7 @@ func (b *Broker) fillOwn(n *Node) {
 	if _, set := n.effective["tidemark.deleted.topics.keep.ms"]; set {
 		b.KeepDeletedTopics = new(n.ms("tidemark.deleted.topics.keep.ms"))
 	}
+	b.KeyIndexBytesPerSecond = n.long("tidemark.key.index.bytes.per.second")
 	b.ScrubInterval = n.ms("tidemark.scrub.interval.ms")
 	b.MoveBytesPerSecond = n.moveRate()
 	b.ScrubBytesPerSecond = n.long("tidemark.scrub.bytes.per.second")

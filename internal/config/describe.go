@@ -193,7 +193,7 @@ func (n *Node) brokerEntry(name string, v value) Entry {
 	if def := brokerDefinition(name); def != nil {
 		e.Type, e.Sensitive = def.Type, def.Sensitive()
 	}
-	if dynamicBrokerDefinitions().Lookup(name) != nil || name == slowLookupKey {
+	if dynamicBrokerDefinitions().Lookup(name) != nil || slices.Contains(dynamicOwnKeys, name) {
 		e.ReadOnly = false
 	}
 	if def := exactDefinition(name); def != nil {

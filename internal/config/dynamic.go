@@ -52,7 +52,7 @@ func filter(names []string, keep func(string) bool) []string {
 }
 
 func isStatic(name string) bool {
-	return dynamicBrokerDefinitions().Lookup(name) == nil && name != slowLookupKey &&
+	return dynamicBrokerDefinitions().Lookup(name) == nil && !slices.Contains(dynamicOwnKeys, name) &&
 		(brokerDefinitions().Lookup(name) != nil || ownDefinitions().Lookup(name) != nil)
 }
 
@@ -80,8 +80,10 @@ func checkDynamicTypes(props map[string]string) error {
 	}
 	dropProviders(bases)
 	_, err := parseAllAt(anyRelease, dynamicBrokerDefinitions(), bases)
-	if text, ok := props[slowLookupKey]; ok && err == nil {
-		_, err = parseAll(ownDefinitions(), map[string]string{slowLookupKey: text})
+	for _, name := range dynamicOwnKeys {
+		if text, ok := props[name]; ok && err == nil {
+			_, err = parseAll(ownDefinitions(), map[string]string{name: text})
+		}
 	}
 	return cmp.Or(err, checkClasses(bases))
 }

@@ -32,8 +32,10 @@ const (
 	RecoveryRehearse = "rehearse"
 )
 
-// slowLookupKey is the only tidemark.* key that can be changed dynamically. Kafka stores it like any unknown key.
 const slowLookupKey = "tidemark.lookup.slow.ms"
+
+// dynamicOwnKeys are the tidemark.* keys that can be changed dynamically. Kafka stores them like any unknown key.
+var dynamicOwnKeys = []string{keyIndexTopicsKey, slowLookupKey}
 
 // ownKeys are Tidemark's own broker keys. Kafka ignores them, so that one server.properties serves both. Their
 // descriptions appear in the help of "tidemark serve" and in doc/reference/configuration.md.
@@ -52,6 +54,10 @@ var ownKeys = []Definition{
 			"log.segment.delete.delay.ms."),
 	nullKey(JAASFileKey, String, nil, Medium,
 		"Path of a JAAS file with a section KafkaServer; by default -Djava.security.auth.login.config in KAFKA_OPTS."),
+	key("tidemark.key.index.bytes.per.second", Long, "209715200", atLeast(1<<20), Low,
+		"Maximum bytes per second that the broker reads to build key indexes in the background."),
+	key(keyIndexTopicsKey, List, "", topicPatterns, Medium,
+		"Topics whose rolled segments get a key index for fast searches by key; * stands for any characters."),
 	key(slowLookupKey, Long, "1000", atLeast(-1), Low,
 		"A timestamp lookup that takes at least this many ms is logged with its trace; 0 logs all, -1 none."),
 	key(MembershipKey, String, FullMember, oneOf(Standby, Chosen, FullMember), High,

@@ -6,6 +6,7 @@
 //   - batchlog: reads a .log file that may be corrupt
 //   - index: .index, .timeindex and .txnindex
 //   - summary: the smallest and largest timestamp of each block of a log, to cover gaps in the time index
+//   - keyindex: an optional hash table from record keys to blocks of a log
 //   - checkpoint: checkpoint files and other small text files
 //   - producerstate: idempotent and transactional producers; .snapshot
 //   - segment: one .log with its indexes, and the timestamp lookup inside it

@@ -127,7 +127,7 @@ func Command(env *cli.Env) *cobra.Command {
 	for _, add := range []func(*options) *cobra.Command{
 		listCommand, findCommand, catCommand, verifyCommand, repairCommand, statsCommand, txnsCommand,
 		exportCommand, cacheCommand, reportCommand, histogramCommand,
-		topCommand, diffCommand, summarizeCommand,
+		topCommand, diffCommand, summarizeCommand, indexCommand,
 		groupsCommand,
 		undeleteCommand, adoptCommand, asOfCommand, cutCommand, restoreCommand,
 	} {

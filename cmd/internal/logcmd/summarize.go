@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/human/printable"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
+	"tidemark/vfs"
 )
 
 const summarizeHelp = `Summarize writes a timestamp summary next to each segment that lacks one. Without --apply, it
@@ -31,28 +32,38 @@ const summarizeExample = `  tidemark log summarize /var/lib/kafka
   tidemark log summarize --apply --topic orders /var/lib/kafka`
 
 func summarizeCommand(o *options) *cobra.Command {
-	var apply bool
-	c := &cobra.Command{
+	kind := indexKind{name: "timestamp summary", verb: "summarize", past: "summarized", build: repair.Summarize}
+	return o.buildCommand(kind, &cobra.Command{
 		Use: "summarize DIR...", Short: "Build timestamp summaries for fast lookups (dry run without --apply)",
 		Long: summarizeHelp, Example: summarizeExample,
-		RunE: func(c *cobra.Command, args []string) error { return o.summarize(c.Context(), args, apply) },
-	}
+	})
+}
+
+// indexKind is a file that a command builds for each segment.
+type indexKind struct {
+	name, verb, past string
+	build            func(context.Context, vfs.FS, target.Target, repair.Options) (repair.BuildResult, error)
+}
+
+func (o *options) buildCommand(kind indexKind, c *cobra.Command) *cobra.Command {
+	var apply bool
+	c.RunE = func(c *cobra.Command, args []string) error { return o.buildIndexes(c.Context(), kind, args, apply) }
 	c.Flags().BoolVar(&apply, "apply", false, "write the files")
 	return c
 }
 
-func (o *options) summarize(ctx context.Context, args []string, apply bool) error {
+func (o *options) buildIndexes(ctx context.Context, kind indexKind, args []string, apply bool) error {
 	targets, settings, err := o.targetsToChange(args)
 	if err != nil {
 		return err
 	}
-	bar := o.startProgress("summarize", targets)
-	fsys, total := o.writableFS(apply), repair.SummarizeResult{Applied: apply}
+	bar := o.startProgress(kind.verb, targets)
+	fsys, total := o.writableFS(apply), repair.BuildResult{Applied: apply}
 	for _, t := range targets {
-		var done repair.SummarizeResult
-		done, err = repair.Summarize(ctx, fsys, t, repair.Options{Settings: settings, Apply: apply, Progress: bar.add})
+		var done repair.BuildResult
+		done, err = kind.build(ctx, fsys, t, repair.Options{Settings: settings, Apply: apply, Progress: bar.add})
 		if err == nil {
-			err = o.printSummarized(t, done)
+			err = o.printBuilt(t, done)
 		}
 		if err != nil {
 			break
@@ -61,12 +72,12 @@ func (o *options) summarize(ctx context.Context, args []string, apply bool) erro
 	}
 	bar.end()
 	if err == nil && !o.json {
-		fmt.Fprintln(o.env.Stdout, describeSummarized(total))
+		fmt.Fprintln(o.env.Stdout, kind.describe(total))
 	}
 	return err
 }
 
-func (o *options) printSummarized(t target.Target, done repair.SummarizeResult) error {
+func (o *options) printBuilt(t target.Target, done repair.BuildResult) error {
 	if o.json {
 		return o.emit(o.withOmitted(done, done.Topic))
 	}
@@ -76,16 +87,16 @@ func (o *options) printSummarized(t target.Target, done repair.SummarizeResult) 
 	return nil
 }
 
-func describeSegments(s repair.SummarizeResult) string {
+func describeSegments(s repair.BuildResult) string {
 	return numFmt.Count(int64(s.Segments), "segment") + " with " + human.FormatBytes(s.SizeBytes)
 }
 
-func describeSummarized(total repair.SummarizeResult) string {
+func (k indexKind) describe(total repair.BuildResult) string {
 	switch {
 	case total.Segments == 0:
-		return "no segment needs a timestamp summary"
+		return "no segment needs a " + k.name
 	case total.Applied:
-		return "summarized " + describeSegments(total)
+		return k.past + " " + describeSegments(total)
 	}
-	return "would summarize " + describeSegments(total) + "; run with --apply"
+	return "would " + k.verb + " " + describeSegments(total) + "; run with --apply"
 }

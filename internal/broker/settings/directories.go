@@ -22,6 +22,7 @@ func Directories(c *config.Broker) logdir.Settings {
 		VerifyTransactions:           c.Transactions.VerifyPartitions,
 		DeleteDelay:                  c.LogSegmentDeleteDelay,
 		KeepDeleted:                  c.KeepDeletedTopics,
+		KeyIndexBytesPerSecond:       c.KeyIndexBytesPerSecond,
 		ScrubInterval:                c.ScrubInterval,
 		ScrubBytesPerSecond:          c.ScrubBytesPerSecond,
 		ScrubSealedInterval:          c.ScrubSealedInterval,

@@ -75,5 +75,6 @@ func (l *Live) Topic(image *metadata.Image, topic string) replica.TopicConfig {
 		log, _ = node.Topic(node.ValidOverrides(overrides))
 	}
 	log.RemoteStorageEnable = log.RemoteStorageEnable && !config.NeverTiered(topic)
+	log.KeyIndex = node.HasKeyIndex(topic)
 	return replica.TopicConfig{Log: log, MinInSyncReplicas: int(log.MinInsyncReplicas)}
 }

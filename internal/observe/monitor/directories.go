@@ -17,6 +17,8 @@ var (
 		"1 while the scrub (background checksum verification) is reading segments.")
 	scrubBytes = ofCorruption.counter("tidemark_scrub_bytes_total",
 		"Bytes that the scrub read.")
+	keyIndexesPending = ofLookups.gauge("tidemark_key_index_pending_segments",
+		"Rolled segments whose key index has yet to be built or checked.")
 )
 
 // WatchDirectories adds the metrics for log loading, background verification (the scrub) and compaction.
@@ -31,6 +33,7 @@ func (m *Metrics) WatchDirectories(dirs *logdir.Manager) {
 		scrub := dirs.ScrubState()
 		s.add(scrubRunning, oneIf(scrub.Running))
 		s.addInt(scrubBytes, scrub.BytesRead)
+		s.addInt(keyIndexesPending, dirs.KeyIndexesPending())
 		readCleaner(s, dirs.Cleaner())
 	})
 }

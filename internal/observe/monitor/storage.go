@@ -28,6 +28,12 @@ var (
 		"Segments that a timestamp lookup searched using their timestamp summary, because the time index has a gap.")
 	summariesBuilt = ofLookups.counter("tidemark_lookup_summaries_built_total",
 		"Timestamp summaries built because a lookup needed them, by reading all batch headers of a segment.")
+	keyIndexSearches = ofLookups.counter("tidemark_key_index_searches_total",
+		"Segments that were searched using their key index.")
+	keyIndexesInvalid = ofLookups.counter("tidemark_key_index_invalid_total",
+		"Times that a search ignored a key index because it was corrupt, incomplete or outdated.")
+	keyIndexesBuilt = ofLookups.counter("tidemark_key_index_builds_total",
+		"Key indexes that were built.")
 )
 
 // WatchLogs adds the metrics shared by all logs. It must be called before a log is opened.
@@ -43,6 +49,9 @@ func (m *Metrics) WatchLogs(logs *commitlog.Metrics) {
 		s.addInt(lookupsInBatches, logs.Segment.TimeStepSearches.Load())
 		s.addInt(summarySearches, logs.Segment.SummarySearches.Load())
 		s.addInt(summariesBuilt, logs.Segment.SummariesBuilt.Load())
+		s.addInt(keyIndexSearches, logs.Segment.KeyIndexSearches.Load())
+		s.addInt(keyIndexesInvalid, logs.Segment.KeyIndexesInvalid.Load())
+		s.addInt(keyIndexesBuilt, logs.Segment.KeyIndexesBuilt.Load())
 		readRecovery(s, logs)
 		readCorruption(s, logs)
 	})

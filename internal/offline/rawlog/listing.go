@@ -106,7 +106,7 @@ func IsSegmentFile(suffix string) bool { return kindOf(suffix) != 0 }
 // IsUnnumberedFile reports whether name is one of the files in a partition directory whose name does not begin with an
 // offset.
 func IsUnnumberedFile(name string) bool {
-	if _, ok := layout.ParseSummary(name); ok {
+	if _, _, ok := layout.ParseOwnFile(name); ok {
 		return true
 	}
 	if _, ok := layout.ParseStartMarker(name); ok {

@@ -118,10 +118,12 @@ func (p *partitionPlan) planOrphans() {
 }
 
 // DerivedFiles returns the names of the files that must be removed before a segment's log changes. They include the
-// timestamp summary, which could still look valid: the log keeps its modification time, and may keep its size.
+// timestamp summary and the key index, which could still look valid: the log keeps its modification time, and may keep
+// its size.
 func DerivedFiles(base int64) []string {
 	return []string{
 		layout.FileName(base, layout.OffsetIndex), layout.FileName(base, layout.TimeIndex), layout.SummaryName(base),
+		layout.KeyIndexName(base),
 	}
 }
 

@@ -138,6 +138,9 @@ func (c *cutter) planLog(t target.Target, progress func(int64)) error {
 	if err != nil {
 		return err
 	}
+	if err := c.planStaleKeyIndexes(t.Dir, segments); err != nil {
+		return err
+	}
 	config, set := c.Settings.Topic(t)
 	segments = slices.DeleteFunc(segments, func(s segmentFile) bool {
 		return !c.overlaps(s.base, s.limit-1) || !t.Selects(s.base)

@@ -33,7 +33,7 @@ func (c *cutter) planSegment(s segmentFile, n int, disk string, config commitlog
 	}
 	c.add(step{file: s.path(layout.Log), what: "rebuild its offset and time index",
 		do: func() error { return c.writeIndexes(s, config) }})
-	return nil
+	return c.planKeyIndex(s)
 }
 
 // replace rewrites a segment. The indexes are removed before the rename, so that a broker never sees stale positions.
@@ -137,15 +137,19 @@ func (c *cutter) holdsMatch(h record.Header, entry []byte) (bool, error) {
 	return false, c.it.Err()
 }
 
+func (c *cutter) openSegment(fsys vfs.FS, s segmentFile, config segment.Config) *segment.Segment {
+	env := &segment.Env{Files: filecache.New(fsys, 8), Logger: slog.New(slog.DiscardHandler),
+		Metrics: new(segment.Metrics), Clock: c.Clock}
+	env.SetDir(s.dir)
+	return segment.Open(env, s.base, config, 0)
+}
+
 // writeIndexes runs the broker's recovery in memory and stores its result. The offset index comes last, because Kafka
 // rebuilds both indexes only if that one is missing.
 func (c *cutter) writeIndexes(s segmentFile, config commitlog.Config) error {
 	scratch := vfs.Overlay(c.FS)
-	env := &segment.Env{Files: filecache.New(scratch, 8), Logger: slog.New(slog.DiscardHandler),
-		Metrics: new(segment.Metrics), Clock: c.Clock}
-	env.SetDir(s.dir)
-	opened := segment.Open(env, s.base, segment.Config{IndexIntervalBytes: int64(config.IndexIntervalBytes),
-		MaxIndexBytes: int64(config.SegmentIndexBytes)}, 0)
+	opened := c.openSegment(scratch, s, segment.Config{IndexIntervalBytes: int64(config.IndexIntervalBytes),
+		MaxIndexBytes: int64(config.SegmentIndexBytes)})
 	defer opened.Release()
 	if _, err := opened.Recover(false, 0, func(record.Header, func() ([]byte, error)) error { return nil }); err != nil {
 		return err

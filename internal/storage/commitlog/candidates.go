@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"cmp"
+	"errors"
 
 	"tidemark/internal/storage/segment"
 )
@@ -45,7 +46,7 @@ type Candidates struct {
 // Candidates returns the parts of the log that its indexes cannot rule out for q. Unless the result is Done, the caller
 // continues at its Next, which is above q.From.
 //
-// Only a timestamp summary stores the minimum timestamps needed to rule out later batches. In a segment without one,
+// Only a timestamp summary or a key index has the minimum timestamps needed to rule out later batches. Without them,
 // the range runs from the first record with a timestamp ≥ q.Earliest to the end of the segment.
 //
 // If the remote log metadata shows that a remote segment may have a match, the error is [ErrRemote].
@@ -67,6 +68,9 @@ func (t TieredLog) Candidates(q CandidateQuery) (Candidates, error) {
 		}
 		if t.outdated(v, &remote, err) {
 			continue
+		}
+		if errors.Is(err, segment.ErrRemoteFailed) && c.searched > 0 {
+			err = nil // keep the progress; the next call tries that segment again
 		}
 		if r.afterRead(); err != nil {
 			return Candidates{}, closedError(err)

@@ -38,6 +38,9 @@ func (r *Reader) finishSwap(found *dirListing) (*dirListing, error) {
 	for _, e := range all {
 		name := e.Name()
 		base, kind, ok := layout.ParseFile(name)
+		if !ok {
+			base, kind, ok = layout.ParseOwnFile(name)
+		}
 		if !ok || e.IsDir() || base < from || base >= to || strings.HasSuffix(name, segment.SwapSuffix) ||
 			slices.Contains(leftovers, name) {
 			continue
@@ -155,14 +158,17 @@ func (r *Reader) swapRange(swaps []string) (from, to int64, err error) {
 	return from, to, nil
 }
 
-// removeOrphans removes index files and timestamp summaries that have no .log file.
+// removeOrphans removes index files, timestamp summaries and key indexes that have no .log file.
 func (r *Reader) removeOrphans(found *dirListing) error {
 	for base, p := range found.present {
 		if _, ok := slices.BinarySearch(found.logs, base); ok {
 			continue
 		}
-		if p&segment.HasSummary != 0 { // Kafka leaves it behind when it deletes a segment
-			if err := r.o.FS.Remove(r.path(layout.SummaryName(base))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		for kind, has := range ownKinds { // Kafka leaves them behind when it deletes a segment
+			if p&has == 0 {
+				continue
+			}
+			if err := r.o.FS.Remove(r.path(layout.OwnFileName(base, kind))); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 		}

@@ -23,14 +23,16 @@ var indexKinds = map[string]segment.PresentFiles{
 	layout.OffsetIndex: segment.HasIndex, layout.TimeIndex: segment.HasTime, layout.TxnIndex: segment.HasTxn,
 }
 
+var ownKinds = map[string]segment.PresentFiles{layout.Summary: segment.HasSummary, layout.KeyIndex: segment.HasKeyIndex}
+
 func (r *Reader) list() (*dirListing, error) {
 	found := &dirListing{present: make(map[int64]segment.PresentFiles)}
 	err := vfs.EachEntry(r.o.FS, r.Dir(), func(e fs.DirEntry) error {
 		if e.IsDir() {
 			return nil
 		}
-		if base, ok := layout.ParseSummary(e.Name()); ok {
-			found.present[base] |= segment.HasSummary
+		if base, kind, ok := layout.ParseOwnFile(e.Name()); ok {
+			found.present[base] |= ownKinds[kind]
 			return nil
 		}
 		base, kind, ok := layout.ParseFile(e.Name())

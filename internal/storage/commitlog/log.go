@@ -50,6 +50,7 @@ type Log struct {
 	lastFlushMs        atomic.Int64
 	truncatedTo        atomic.Int64 // see [Log.TruncatedTo]; math.MaxInt64 if there was no truncation
 	verifyTransactions atomic.Bool
+	opened             atomic.Bool                // Open has finished
 	full               atomic.Bool                // the disk was full at the last append
 	retracted          atomic.Bool                // retract has succeeded since Open and since the last truncation
 	holes              atomic.Pointer[lostRanges] // nil unless records are missing before the last segment
@@ -92,6 +93,7 @@ func newLog(o Options) *Log {
 	if o.BuildIndexes != nil {
 		l.env.BuildLater, l.env.TxnSeal = l.buildLater, l.seals.lastTxnSeal
 	}
+	l.env.KeyIndexLost = l.requestKeyIndexes
 	l.verifyTransactions.Store(o.VerifyTransactions)
 	l.repairable.Store(o.refetches())
 	l.firstUnstable.Store(-1)
@@ -111,11 +113,15 @@ func (l *Log) SetDir(dir string) {
 	}
 	l.writer.producers.SetDir(dir)
 	l.epochs.SetName(filepath.Join(dir, checkpoint.LeaderEpochFile))
+	l.requestKeyIndexes() // the rename may have made a build fail
 }
 
 // UpdateConfig replaces the configs. Index interval, index size, jitter and preallocation apply from the next segment.
 // If remote storage is switched off, the log start offset moves to the local start.
 func (l *Log) UpdateConfig(c Config) {
+	if c.KeyIndex && !l.cfg.Load().KeyIndex {
+		defer l.requestKeyIndexes()
+	}
 	if c.RemoteStorageEnable != l.Tiered() {
 		l.switchTiering(&c)
 		return

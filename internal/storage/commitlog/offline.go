@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"runtime"
 
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -162,3 +163,13 @@ func (r *Reader) LoadMaxTimestampsBefore(ts int64) error {
 
 // parallelReads limits how many segments are read at once.
 const parallelReads = 4
+
+// EachInParallel calls fn concurrently for every segment, so that a tool can build its timestamp summary or key index.
+// It returns the first error. It requires a Reader from [OpenReader] that no other goroutine uses.
+func (r *Reader) EachInParallel(fn func(s *segment.Segment, last bool) error) error {
+	segments := r.view.Load().segments
+	return inParallel(runtime.GOMAXPROCS(0), len(segments), func(i int) error {
+		defer func() { _ = segments[i].Unload() }() // nothing was written
+		return fn(segments[i], i == len(segments)-1)
+	})
+}

@@ -41,6 +41,8 @@ func open(o Options) (*Log, error) {
 	}
 	l.opening.segments = nil
 	l.buildMissingIndexes()
+	l.opened.Store(true)
+	l.requestKeyIndexes()
 	return l, nil
 }
 

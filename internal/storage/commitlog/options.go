@@ -78,6 +78,8 @@ type Options struct {
 	// BuildIndexes runs a task that reads a whole segment, later and on another goroutine. If it is nil, the read or
 	// lookup that needs an index check or a timestamp summary does that work itself.
 	BuildIndexes func(task func())
+	// KeyIndexesNeeded, if set, should have [Log.BuildKeyIndexes] called on another goroutine. It must not block.
+	KeyIndexesNeeded func(*Log)
 	// After runs a task after a delay. The log uses it to remove *.deleted files. If it is nil, there is no delay.
 	After func(delay time.Duration, task func())
 	// Failed, if set, is called once with the first I/O error of an append, flush, roll or truncation. The log is

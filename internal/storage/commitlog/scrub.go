@@ -26,6 +26,7 @@ func (l *Log) seal(s *segment.Segment) {
 	if !l.sealable(s) {
 		return
 	}
+	l.requestKeyIndexes()
 	if s.StoreSummary(); s.Sealed() {
 		return
 	}

@@ -31,9 +31,10 @@ type Upload struct {
 	// Corruption lists the corrupt ranges found in the segment. A warning has already been logged.
 	Corruption []segment.Corruption
 
-	log        *Log
-	generation uint64
-	release    func()
+	log          *Log
+	generation   uint64
+	release      func()
+	keyIndexFile io.Closer // may be nil
 }
 
 // ErrNoEpoch means that a segment cannot be copied, because remote segments are found by their leader epochs.
@@ -100,7 +101,10 @@ func (l *Log) prepareUpload(ctx context.Context, v *logView, i int) (*Upload, er
 	if err != nil {
 		return u, err
 	}
-	return u, u.open(s, verified)
+	if err := u.open(s, verified); err != nil {
+		return u, err
+	}
+	return u, u.attachKeyIndex(ctx, s)
 }
 
 // checkedUpload identifies the segment that was last checked for an upload.
@@ -167,6 +171,9 @@ func (u *Upload) open(s *segment.Segment, verified *segment.StableReader) error 
 		return err
 	}
 	u.release = sync.OnceFunc(func() {
+		if u.keyIndexFile != nil {
+			_ = u.keyIndexFile.Close() // nothing was written
+		}
 		verified.Release()
 		s.Unpin()
 		s.Release()

@@ -102,29 +102,32 @@ func ParseFile(name string) (base int64, suffix string, ok bool) {
 	return base, name[len(digits):], err == nil
 }
 
-// The name of a timestamp summary file does not begin with digits, so that patterns for Kafka's files do not match it.
+// Suffixes of Tidemark's own files for a segment.
 const (
-	summaryPrefix = "tidemark."
-	summarySuffix = ".summary"
+	Summary  = ".summary"
+	KeyIndex = ".keyindex"
 )
 
-// SummaryName returns the file name of a segment's timestamp summary.
-func SummaryName(base int64) string { return summaryPrefix + FileName(base, summarySuffix) }
+// ownPrefix precedes the base offset in those files, so that patterns for Kafka's files do not match them.
+const ownPrefix = "tidemark."
 
-// KeyIndex is the suffix of a key index.
-const KeyIndex = ".keyindex"
+// OwnFileName returns the name of one of Tidemark's own files for a segment.
+func OwnFileName(base int64, suffix string) string { return ownPrefix + FileName(base, suffix) }
+
+// SummaryName returns the file name of a segment's timestamp summary.
+func SummaryName(base int64) string { return OwnFileName(base, Summary) }
 
 // KeyIndexName returns the file name of a segment's key index.
-func KeyIndexName(base int64) string { return summaryPrefix + FileName(base, KeyIndex) }
+func KeyIndexName(base int64) string { return OwnFileName(base, KeyIndex) }
 
-// ParseSummary returns the base offset in the name of a summary.
-func ParseSummary(name string) (base int64, ok bool) {
-	rest, prefixed := strings.CutPrefix(name, summaryPrefix)
+// ParseOwnFile splits the name of a timestamp summary or a key index.
+func ParseOwnFile(name string) (base int64, suffix string, ok bool) {
+	rest, prefixed := strings.CutPrefix(name, ownPrefix)
 	if !prefixed {
-		return 0, false
+		return 0, "", false
 	}
-	base, suffix, ok := ParseFile(rest)
-	return base, ok && suffix == summarySuffix
+	base, suffix, ok = ParseFile(rest)
+	return base, suffix, ok && (suffix == Summary || suffix == KeyIndex)
 }
 
 // Files with fixed names.

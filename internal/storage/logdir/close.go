@@ -35,6 +35,7 @@ func (m *Manager) Close(brokerEpoch int64) error {
 	m.mu.Unlock()
 
 	m.cleaner.Stop()
+	m.keyIndexes.stop()
 	var errs []error
 	for _, d := range m.allDirs() {
 		if m.failed(d) {

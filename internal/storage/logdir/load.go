@@ -233,6 +233,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 		o.RecoveryPoint, o.StartOffset, o.StartListed, o.HighWatermark = 0, 0, false, 0
 	}
 	if m.opts.ReadOnly == nil {
+		o.KeyIndexesNeeded = m.queueKeyIndexes
 		o.Retract = func(log *commitlog.Log) error { return m.retractFor(d, tp, log) }
 	}
 	if m.opts.GroupCommit && m.opts.ReadOnly == nil {

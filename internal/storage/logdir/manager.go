@@ -48,6 +48,7 @@ type Manager struct {
 	progress progress
 	warnings retentionWarnings
 	scrubs
+	keyIndexes keyIndexBuilds
 	unservedDirs
 }
 

@@ -91,6 +91,7 @@ type Settings struct {
 	DeleteDelay                  time.Duration // log.segment.delete.delay.ms, also for deleted partitions
 	ScrubInterval                time.Duration // tidemark.scrub.interval.ms; 0 disables checksum scrubbing
 	ScrubBytesPerSecond          int64         // tidemark.scrub.bytes.per.second
+	KeyIndexBytesPerSecond       int64         // tidemark.key.index.bytes.per.second
 	ScrubSealedInterval          time.Duration // tidemark.scrub.sealed.interval.ms; 0 disables rereading
 	MoveBytesPerSecond           int64         // replica.alter.log.dirs.io.max.bytes.per.second; 0 pauses moves
 
@@ -113,6 +114,7 @@ func DefaultSettings() Settings {
 		VerifyTransactions:           true,
 		DeleteDelay:                  time.Minute,
 		ScrubInterval:                time.Hour,
+		KeyIndexBytesPerSecond:       200 << 20,
 		ScrubBytesPerSecond:          20 << 20,
 		ScrubSealedInterval:          30 * 24 * time.Hour,
 		MoveBytesPerSecond:           1<<63 - 1,

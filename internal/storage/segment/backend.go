@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/summary"
+	"tidemark/vfs"
 )
 
 // backend is the behavior that differs between a [localSegment] and a [remoteSegment]. A local segment can afford to
@@ -38,12 +39,17 @@ type backend interface {
 	newFilesLocked() *files
 	unloadLocked()
 
+	// openKeyIndex returns an error that wraps fs.ErrNotExist if the segment has no key index.
+	openKeyIndex() (vfs.File, error)
+	// checkFingerprint returns errOutdated if a timestamp summary or key index describes another log.
+	checkFingerprint(stored summary.Fingerprint) error
+
 	// These implement the exported methods of Segment with the same names.
 	collectAborted(from, to int64) (txns []index.AbortedTxn, done bool, err error)
 	lastModified() (time.Time, error)
 	maxTimestamp(end int64) (TimestampOffset, bool, error)
 	quickEnd(end int64) (next, pos int64, err error)
-	stretches(earliest, latest int64, whole Stretch) ([]Stretch, error)
+	stretches(earliest, latest int64, whole Stretch, stats *IndexStats) ([]Stretch, error)
 }
 
 // localSegment is the backend of a segment in a partition directory. Its longer methods are next to their callers.

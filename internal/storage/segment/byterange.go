@@ -97,3 +97,15 @@ func writeSynced(fsys vfs.FS, name string, fill func(vfs.File) error) error {
 func (s *Segment) copyLog(name string, from, to int64) error {
 	return writeSynced(s.env.Files.FS(), name, func(out vfs.File) error { return CopyRange(out, s.Log(), from, to) })
 }
+
+// countingReader adds the bytes that it reads to a total.
+type countingReader struct {
+	in    io.ReaderAt
+	total *int64
+}
+
+func (r countingReader) ReadAt(p []byte, pos int64) (int, error) {
+	n, err := r.in.ReadAt(p, pos)
+	*r.total += int64(n)
+	return n, err
+}

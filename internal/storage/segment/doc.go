@@ -15,6 +15,11 @@
 // segment written by Kafka, gets it from the scrub, or in the background after a lookup has hit a gap
 // (summary_build.go, background.go). Until then, the scan continues as in Kafka.
 //
+// # Search by key
+//
+// An inactive segment may have a key index, which [Segment.Stretches] uses if it matches the log; see package keyindex
+// and keyindex_*.go.
+//
 // # Checks
 //
 // Index files have no checksums, and a wrong entry silently gives a wrong result. Checking everything at startup would

@@ -50,6 +50,8 @@ type Env struct {
 	TxnSeal func() TxnSeal
 	// Corrupted, if not nil, is called when a local segment has recorded new corruption. Any lock may be held.
 	Corrupted func()
+	// KeyIndexLost, if not nil, is called when a key index turns out to be missing or unusable. It must not block.
+	KeyIndexLost func()
 
 	dir         atomic.Pointer[string]
 	lowered     atomic.Int64
@@ -68,6 +70,9 @@ type Metrics struct {
 	TimeStepSearches  atomic.Int64 // batches searched by their time steps: tidemark_lookup_marked_total
 	SummarySearches   atomic.Int64 // segments that a timestamp lookup searched by their summary
 	SummariesBuilt    atomic.Int64 // summaries built because a lookup needed them
+	KeyIndexSearches  atomic.Int64 // segments that were searched by their key index
+	KeyIndexesInvalid atomic.Int64 // searches that found a key index corrupt, incomplete or outdated
+	KeyIndexesBuilt   atomic.Int64
 }
 
 // Corruptions returns a counter that increases whenever a segment finds corruption.

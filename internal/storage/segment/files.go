@@ -23,6 +23,7 @@ const (
 	HasTime
 	HasTxn
 	HasSummary
+	HasKeyIndex // only for listings; a segment looks for the file whenever it needs it
 )
 
 // diskState holds the names and handles of a segment's files.

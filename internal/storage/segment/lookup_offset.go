@@ -107,7 +107,7 @@ func (s *Segment) offsetFloor(offset, end int64) (index.OffsetEntry, error) {
 // blockOf returns the timestamp summary block that holds offset, or false if sum is nil or unreadable.
 func (s *Segment) blockOf(sum *summary.Summary, offset int64) (block summary.Block, ok bool) {
 	q := summary.Query{Earliest: math.MinInt64, Latest: math.MaxInt64, From: offset}
-	s.eachBlock(sum, q, math.MaxInt64, func(b summary.Block) bool {
+	s.eachBlock(sum, q, math.MaxInt64, nil, func(b summary.Block) bool {
 		block, ok = b, true
 		return false
 	})

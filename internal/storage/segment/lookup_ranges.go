@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"io"
 	"math"
 
 	"tidemark/internal/storage/index"
@@ -117,7 +118,7 @@ func (l *timeLookup) searchSummary() (done bool, err error) {
 		return false, err
 	}
 	l.s.env.Metrics.SummarySearches.Add(1)
-	intact := l.s.eachBlock(sum, l.q, l.end, func(b summary.Block) bool {
+	intact := l.s.eachBlock(sum, l.q, l.end, nil, func(b summary.Block) bool {
 		err = l.scanBlock(b)
 		return err == nil && !l.match.ok
 	})
@@ -130,12 +131,18 @@ func (l *timeLookup) searchSummary() (done bool, err error) {
 }
 
 // eachBlock yields the blocks before the position end that can hold a record matching q, until yield returns false. The
-// result is false if sum is nil, or if it could not be read and was discarded.
-func (s *Segment) eachBlock(sum *summary.Summary, q summary.Query, end int64, yield func(summary.Block) bool) bool {
+// result is false if sum is nil, or if it could not be read and was discarded. bytesRead may be nil.
+func (s *Segment) eachBlock(sum *summary.Summary, q summary.Query, end int64, bytesRead *int64,
+	yield func(summary.Block) bool,
+) bool {
 	if sum == nil {
 		return false
 	}
-	err := sum.Search(s.files().summary, q, func(b summary.Block) bool { return b.Pos < end && yield(b) })
+	var file io.ReaderAt = s.files().summary
+	if bytesRead != nil {
+		file = countingReader{file, bytesRead}
+	}
+	err := sum.Search(file, q, func(b summary.Block) bool { return b.Pos < end && yield(b) })
 	if err != nil {
 		s.discardSummary(sum, err)
 	}

@@ -120,6 +120,7 @@ func (s *Segment) KeepTail(r RecoveryResult, next int64) {
 func (s *Segment) TruncateTail(size int64) error {
 	defer s.dropTimeSteps()
 	s.continueSummary(size)
+	s.removeKeyIndex(s.env.Files.FS())
 	defer s.flush.dirty.Store(true)
 	if err := s.files().log.Truncate(size); err != nil {
 		return fmt.Errorf("truncate segment %020d: %w", s.base, err)

@@ -79,7 +79,7 @@ func (s *Segment) DirMoved() {
 // Delete renames the files to *.deleted. They stay readable until the last reference is released, so the caller can
 // delay their removal by holding a reference.
 func (s *Segment) Delete() error {
-	s.disownSummary()
+	s.disownFiles()
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
 	if s.disk.deleted {
@@ -118,7 +118,7 @@ func (s *Segment) Deleted() bool {
 
 // Discard releases a new segment that never became part of a log, and removes its files.
 func (s *Segment) Discard() {
-	s.disownSummary()
+	s.disownFiles()
 	s.disk.mu.Lock()
 	s.disk.deleted = true
 	s.disk.mu.Unlock()
@@ -128,7 +128,7 @@ func (s *Segment) Discard() {
 // SetAside takes the segment out of the log without destroying records: it gives the .log file another name in the same
 // directory and removes the indexes. The caller must be the segment's only user.
 func (s *Segment) SetAside(name string) error {
-	s.disownSummary()
+	s.disownFiles()
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
 	f := s.filesLocked()

@@ -1,6 +1,10 @@
 package segment
 
-import "tidemark/internal/storage/summary"
+import (
+	"math"
+
+	"tidemark/internal/storage/summary"
+)
 
 // Stretch is a range of consecutive batches in one segment.
 type Stretch struct {
@@ -43,15 +47,27 @@ func (s *IndexStats) Add(other IndexStats) {
 // adds its work to stats. next is the offset after those bytes.
 func (s *Segment) Stretches(f Filter, end, next int64, stats *IndexStats) ([]Stretch, error) {
 	stats.Segments++
-	earliest, latest := f.Earliest, f.Latest
-	if largest, known := s.cachedLargest(); end == 0 || known && largest.Timestamp < earliest {
+	if largest, known := s.cachedLargest(); end == 0 || known && largest.Timestamp < f.Earliest {
 		return nil, nil
 	}
-	return s.backend.stretches(earliest, latest, Stretch{Segment: s.base, End: end, From: s.base, To: next})
+	whole := Stretch{Segment: s.base, End: end, From: s.base, To: next}
+	if len(f.Keys) > 0 {
+		if found, ok, err := s.stretchesByKey(f, whole, stats); ok || err != nil {
+			return found, err
+		}
+	}
+	found, err := s.backend.stretches(f.Earliest, f.Latest, whole, stats)
+	if len(f.Keys) > 0 && len(found) > 0 {
+		stats.WithoutKeyIndex++
+	}
+	return found, err
 }
 
 // stretches joins adjacent blocks of the timestamp summary, and falls back to the indexes.
-func (s localSegment) stretches(earliest, latest int64, whole Stretch) ([]Stretch, error) {
+func (s localSegment) stretches(earliest, latest int64, whole Stretch, stats *IndexStats) ([]Stretch, error) {
+	if earliest == math.MinInt64 && latest == math.MaxInt64 {
+		return []Stretch{whole}, nil
+	}
 	var found []Stretch
 	join := func(b summary.Block) bool {
 		if len(found) == 0 || found[len(found)-1].End != b.Pos {
@@ -61,14 +77,17 @@ func (s localSegment) stretches(earliest, latest int64, whole Stretch) ([]Stretc
 		last.End, last.To = min(b.End, whole.End), min(b.To, whole.To)
 		return true
 	}
-	if s.eachBlock(s.peekSummary(), summary.Query{Earliest: earliest, Latest: latest}, whole.End, join) {
+	sum := s.peekSummary()
+	if s.eachBlock(sum, summary.Query{Earliest: earliest, Latest: latest}, whole.End, &stats.BytesRead, join) {
+		stats.Summaries++
+		stats.BytesRead += sum.DirectoryBytes()
 		return found, nil
 	}
-	return s.stretchesByIndexes(earliest, whole)
+	return s.stretchesByIndexes(earliest, whole, stats)
 }
 
 // stretchesByIndexes can skip only the batches before the first record with a timestamp ≥ earliest.
-func (s *Segment) stretchesByIndexes(earliest int64, whole Stretch) ([]Stretch, error) {
+func (s *Segment) stretchesByIndexes(earliest int64, whole Stretch, stats *IndexStats) ([]Stretch, error) {
 	// Reading the first header avoids checking the indexes of the segments after the one in which the time range begins.
 	h, ok, err := s.headerAt(0, whole.End)
 	if err != nil || earliest < 0 || ok && h.MaxTimestamp >= earliest { // the time index has nothing below 0
@@ -77,23 +96,26 @@ func (s *Segment) stretchesByIndexes(earliest int64, whole Stretch) ([]Stretch, 
 	if largest, err := s.LargestTimestamp(); err != nil || largest < earliest {
 		return nil, err
 	}
-	return s.stretchFrom(earliest, whole.End, whole)
+	return s.stretchFrom(earliest, whole.End, whole, stats)
 }
 
 // stretches skips the search, and its requests, if the previous segment already has a timestamp ≥ earliest.
-func (s *remoteSegment) stretches(earliest, _ int64, whole Stretch) (found []Stretch, err error) {
+func (s *remoteSegment) stretches(earliest, _ int64, whole Stretch, stats *IndexStats) (found []Stretch, err error) {
 	if whole.End, err = s.ClippedSize(); err != nil || whole.End == 0 {
 		return nil, err
 	}
 	if whole.To = min(whole.To, s.meta.Next); earliest < 0 || s.earlier >= earliest {
 		return []Stretch{whole}, nil
 	}
-	return s.stretchFrom(earliest, s.meta.SizeBytes, whole)
+	return s.stretchFrom(earliest, s.meta.SizeBytes, whole, stats)
 }
 
 // stretchFrom narrows a stretch so that it starts at the first record with a timestamp ≥ earliest.
-func (s *Segment) stretchFrom(earliest, end int64, whole Stretch) ([]Stretch, error) {
-	m, err := searchSegment(Candidate{Segment: s, End: end}, earliest, new(Trace))
+func (s *Segment) stretchFrom(earliest, end int64, whole Stretch, stats *IndexStats) ([]Stretch, error) {
+	var trace Trace
+	m, err := searchSegment(Candidate{Segment: s, End: end}, earliest, &trace)
+	stats.TimeIndexes++
+	stats.BytesRead += trace.BytesScanned + trace.SummarizedBytes
 	if err != nil || !m.ok {
 		return nil, err
 	}

@@ -28,10 +28,9 @@ func (s *Segment) EncodeSummary() ([]byte, error) {
 	if err := s.summarize(sum, 0, before.SizeBytes, true); err != nil {
 		return nil, err
 	}
-	fingerprint, err := s.fingerprint(sum.LastPos())
+	fingerprint, err := s.fingerprintAfterScan(before, sum.LastPos())
 	if err != nil {
 		return nil, err
 	}
-	fingerprint.ModifiedNs = before.ModifiedNs // invalidates the summary if a broker has changed the log meanwhile
 	return sum.Encode(fingerprint)
 }

@@ -31,7 +31,7 @@ type summaryState struct {
 	builtBytes   atomic.Int64 // log bytes from which new summaries were built
 }
 
-var errOutdated = errors.New("the log has changed since the summary was written")
+var errOutdated = errors.New("the log has changed since the file was written")
 
 // loadSummary returns the summary, or nil if there is none. It keeps the summary in memory.
 func (s *Segment) loadSummary() *summary.Summary { return s.findSummary(true) }
@@ -70,11 +70,24 @@ func (s *Segment) readSummary() (*summary.Summary, error) {
 	if err != nil {
 		return nil, err
 	}
-	now, err := s.fingerprint(fingerprint.LastPos)
-	if err == nil && !fingerprint.Matches(now) {
+	return sum, s.backend.checkFingerprint(fingerprint)
+}
+
+func (s localSegment) checkFingerprint(stored summary.Fingerprint) error {
+	now, err := s.fingerprint(stored.LastPos)
+	if err == nil && !stored.Matches(now) {
 		err = errOutdated
 	}
-	return sum, err
+	return err
+}
+
+// fingerprintAfterScan completes a fingerprint that was taken before the log was read. The result does not match the
+// log if another process has changed it meanwhile.
+func (s *Segment) fingerprintAfterScan(before summary.Fingerprint, lastPos int64) (fp summary.Fingerprint, err error) {
+	fp = before
+	fp.LastPos = lastPos
+	fp.Last, err = s.headerSum(lastPos, fp.SizeBytes)
+	return fp, err
 }
 
 // fingerprint returns the current fingerprint of the log. Unlike the one in a [Seal], it includes the modification
@@ -130,29 +143,36 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// disownSummary removes the file of a segment that leaves the log. The file is not renamed with the others, because
-// Kafka would not know what to do with it after a crash.
-func (s *Segment) disownSummary() {
+// disownFiles removes the summary and the key index of a segment that leaves the log. They are not renamed with the
+// other files, because Kafka would not know what to do with them after a crash.
+func (s *Segment) disownFiles() {
 	s.summary.mu.Lock()
 	defer s.summary.mu.Unlock()
 	s.removeSummaryLocked()
+	s.removeKeyIndexLocked(s.env.Files.FS())
 	s.summary.disowned = true
 }
 
-// passSummary gives the summary and its file to the segment that replaces s.
+// passSummary gives the summary and its file to the segment that replaces s, and removes the key index.
 func (s *Segment) passSummary(to *Segment) {
 	s.summary.mu.Lock()
 	defer s.summary.mu.Unlock()
 	to.summary.current.Store(s.summary.current.Swap(nil))
+	s.removeKeyIndexLocked(s.env.Files.FS())
 	s.summary.disowned = true
 	s.disk.present.And(^uint32(HasSummary))
+}
+
+// ownsNamesLocked reports whether the segment may write and remove the summary and the key index of its base offset.
+// The caller holds summary.mu.
+func (s *Segment) ownsNamesLocked() bool {
+	return !s.summary.disowned && s.path(layout.Log) == s.env.join(layout.FileName(s.base, layout.Log))
 }
 
 // summaryFileLocked returns the file for writing, or false if the summary must stay in memory: the name belongs to
 // another segment, or writes would only reach memory anyway. The caller holds summary.mu.
 func (s *Segment) summaryFileLocked() (summary.File, bool) {
-	if s.summary.disowned || s.path(layout.Log) != s.env.join(layout.FileName(s.base, layout.Log)) ||
-		vfs.IsOverlay(s.env.Files.FS()) {
+	if !s.ownsNamesLocked() || vfs.IsOverlay(s.env.Files.FS()) {
 		return nil, false
 	}
 	s.setPresent(HasSummary)

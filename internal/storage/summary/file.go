@@ -149,6 +149,13 @@ func Read(file io.ReaderAt, size int64) (*Summary, Fingerprint, error) {
 	return s, f.Fingerprint, nil
 }
 
+// DirectoryBytes returns the size of the part of the file that [Read] loads.
+func (s *Summary) DirectoryBytes() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return int64(len(s.directory)*entrySize + len(s.tail) + blockSize + footerSize)
+}
+
 func readFooter(file io.ReaderAt, size int64) (footer, error) {
 	var f footer
 	if size < int64(footerSize) {

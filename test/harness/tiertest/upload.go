@@ -157,7 +157,7 @@ func DropLocal(t testing.TB, fsys vfs.FS, folder string, before int64) {
 	for _, e := range entries {
 		base, _, ok := layout.ParseFile(e.Name())
 		if !ok {
-			base, ok = layout.ParseSummary(e.Name())
+			base, _, ok = layout.ParseOwnFile(e.Name())
 		}
 		if ok && base < before {
 			must(t, fsys.Remove(filepath.Join(folder, e.Name())))

@@ -1,0 +1,100 @@
+package logdir
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
+	"tidemark/internal/storage/commitlog"
+)
+
+// keyIndexBackoff is the time before a failed build is tried again.
+const keyIndexBackoff = 5 * time.Minute
+
+// keyIndexBuilds queues the logs that may lack key indexes. One goroutine builds them, and exists only while there is
+// work. It is not a task of the scheduler, because shutdown waits for those and a build can take long.
+type keyIndexBuilds struct {
+	mu      locks.Mutex
+	queue   []*commitlog.Log
+	queued  map[*commitlog.Log]bool
+	cancel  context.CancelFunc // nil unless the goroutine is running
+	stopped bool
+	running sync.WaitGroup
+
+	retrying sync.Map // the logs for which a retry is scheduled
+}
+
+// queueKeyIndexes implements commitlog.Options.KeyIndexesNeeded.
+func (m *Manager) queueKeyIndexes(log *commitlog.Log) {
+	b := &m.keyIndexes
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.stopped || b.queued[log] {
+		return
+	}
+	if b.cancel == nil {
+		ctx, cancel := context.WithCancel(context.Background())
+		b.cancel, b.queued = cancel, map[*commitlog.Log]bool{}
+		b.running.Go(func() { m.buildKeyIndexes(ctx) })
+	}
+	b.queue, b.queued[log] = append(b.queue, log), true
+}
+
+// next returns nil if the goroutine must end.
+func (b *keyIndexBuilds) next() *commitlog.Log {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.stopped || len(b.queue) == 0 {
+		b.cancel()
+		b.cancel, b.queue, b.queued = nil, nil, nil
+		return nil
+	}
+	log := b.queue[0]
+	b.queue = b.queue[1:]
+	delete(b.queued, log)
+	return log
+}
+
+func (b *keyIndexBuilds) stop() {
+	b.mu.Lock()
+	if b.stopped = true; b.cancel != nil {
+		b.cancel()
+	}
+	b.mu.Unlock()
+	b.running.Wait()
+}
+
+func (m *Manager) buildKeyIndexes(ctx context.Context) {
+	b, last := &m.keyIndexes, m.opts.Clock()
+	pace := func(bytes int64) {
+		if rate := m.opts.Settings.KeyIndexBytesPerSecond; rate > 0 {
+			await.Sleep(ctx, time.Duration(bytes*int64(time.Second)/rate)-max(m.opts.Clock().Sub(last), 0))
+			last = m.opts.Clock()
+		}
+	}
+	for log := b.next(); log != nil; log = b.next() {
+		err := log.BuildKeyIndexes(ctx, pace)
+		if err == nil || ctx.Err() != nil {
+			continue
+		}
+		if _, scheduled := b.retrying.LoadOrStore(log, nil); !scheduled {
+			m.opts.Logger.Warn("cannot build a key index; will retry", "dir", log.Dir(), "error", err)
+			m.opts.Scheduler.After(keyIndexBackoff, func() {
+				b.retrying.Delete(log)
+				m.queueKeyIndexes(log)
+			})
+		}
+	}
+}
+
+// KeyIndexesPending returns the number of inactive segments whose key index has yet to be built or checked.
+func (m *Manager) KeyIndexesPending() (n int64) {
+	for _, d := range m.allDirs() {
+		for _, log := range m.onlineLogs(d) {
+			n += log.KeyIndexesPending()
+		}
+	}
+	return n
+}

@@ -1,0 +1,182 @@
+package segment
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"sync/atomic"
+
+	"tidemark/internal/storage/keyindex"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/summary"
+	"tidemark/vfs"
+)
+
+// A key index is opened by name and compared with the log for each use, so an operator may delete it or build it
+// offline at any time. Its name is guarded like that of the timestamp summary, by summary.mu and summary.disowned.
+
+// keyIndexState exists only in segments that have or need a key index.
+type keyIndexState struct {
+	building chan struct{} // a semaphore, so that an upload and the background task do not both build the index
+	valid    atomic.Bool   // the file matched the log, and no search has failed since
+	suspect  atomic.Bool   // a search has failed, so the next check must read the whole file
+}
+
+func (s *Segment) keyIndexState() *keyIndexState {
+	s.keyIndex.CompareAndSwap(nil, &keyIndexState{building: make(chan struct{}, 1)})
+	return s.keyIndex.Load()
+}
+
+func (s *Segment) keyIndexPath() string { return s.env.join(layout.KeyIndexName(s.base)) }
+
+// keyIndexFile is an open key index that matches its log.
+type keyIndexFile struct {
+	*keyindex.Index
+	file vfs.File
+	size int64
+}
+
+// loadKeyIndex adds all reads of the index to bytesRead. The caller closes the file. If there is none, the error wraps
+// fs.ErrNotExist.
+func (s *Segment) loadKeyIndex(bytesRead *int64) (k keyIndexFile, err error) {
+	if k.file, err = s.backend.openKeyIndex(); err != nil {
+		return k, err
+	}
+	info, err := k.file.Stat()
+	if err == nil {
+		k.size = info.Size()
+		k.Index, err = keyindex.Open(countingReader{k.file, bytesRead}, k.size)
+	}
+	if err == nil {
+		err = s.backend.checkFingerprint(k.Fingerprint())
+	}
+	if err != nil {
+		_ = k.file.Close() // nothing was written
+	}
+	return k, err
+}
+
+func (s localSegment) openKeyIndex() (vfs.File, error) {
+	return s.env.Files.FS().Open(s.keyIndexPath())
+}
+
+func (s *remoteSegment) openKeyIndex() (vfs.File, error) {
+	f, err := s.open(layout.KeyIndex)
+	if err != nil {
+		return nil, err
+	}
+	if f.Size() == 0 {
+		return nil, fs.ErrNotExist
+	}
+	return prefetchingFile{f}, nil
+}
+
+// prefetchingFile announces each read, so that adjacent reads do not trigger read-ahead.
+type prefetchingFile struct{ *storedFile }
+
+func (f prefetchingFile) ReadAt(p []byte, pos int64) (int, error) {
+	if err := f.file.Prefetch(pos, pos+int64(len(p))); err != nil {
+		return 0, storeFailure(err)
+	}
+	return f.storedFile.ReadAt(p, pos)
+}
+
+// checkFingerprint sends no request. The objects of a remote segment never change, and [RemoteFiles] returns only a key
+// index that was uploaded with this log.
+func (s *remoteSegment) checkFingerprint(stored summary.Fingerprint) error {
+	if stored.BaseOffset != s.base || stored.SizeBytes != s.meta.SizeBytes {
+		return errOutdated
+	}
+	return nil
+}
+
+// OpenKeyIndex returns the content of the key index after verifying all of it, or false if the segment has none that is
+// intact and current. The content is readable until the caller closes the file, even if the segment is deleted.
+func (s *Segment) OpenKeyIndex() (content *io.SectionReader, file io.Closer, ok bool) {
+	k, err := s.loadKeyIndex(new(int64))
+	if err == nil {
+		if err = k.Verify(); err == nil {
+			return io.NewSectionReader(k.file, 0, k.size), k.file, true
+		}
+		_ = k.file.Close() // nothing was written
+	}
+	s.distrustKeyIndex(err)
+	return nil, nil, false
+}
+
+// LacksKeyIndex reports whether a local segment has batches, but no intact and current key index. It reads the whole
+// index.
+func (s *Segment) LacksKeyIndex() (bool, error) {
+	size, err := s.Size()
+	return err == nil && size > 0 && !s.IsRemote() && !s.hasKeyIndex(true), err
+}
+
+func (s *Segment) hasKeyIndex(verify bool) bool {
+	k, err := s.loadKeyIndex(new(int64))
+	if err != nil {
+		return false
+	}
+	defer k.file.Close()
+	return !verify || k.Verify() == nil
+}
+
+// KeyIndexed reports whether [Segment.EnsureKeyIndex] is known to have nothing to do. It does no I/O.
+func (s *Segment) KeyIndexed() bool {
+	state := s.keyIndex.Load()
+	return state != nil && state.valid.Load()
+}
+
+// distrustKeyIndex asks for a new index, if the failed one was believed to be valid.
+func (s *Segment) distrustKeyIndex(cause error) {
+	if s.keyIndex.Load() == nil && errors.Is(cause, fs.ErrNotExist) {
+		return
+	}
+	state := s.keyIndexState()
+	if state.suspect.Store(true); !state.valid.Swap(false) {
+		return
+	}
+	s.env.Logger.Info("the key index of a segment cannot be used", "segment", s.LogName(), "reason", cause)
+	if s.env.KeyIndexLost != nil {
+		s.env.KeyIndexLost()
+	}
+}
+
+// ErrNotInLog means that a segment got no key index because it has left the log, or does not have its final name yet.
+var ErrNotInLog = errors.New("the segment was deleted or replaced")
+
+// createKeyIndex unlinks an existing file first, because a search, an upload or another process may have it open.
+func (s *Segment) createKeyIndex(fsys vfs.FS) (vfs.File, error) {
+	s.summary.mu.Lock()
+	defer s.summary.mu.Unlock()
+	if !s.ownsNamesLocked() {
+		return nil, ErrNotInLog
+	}
+	if err := ignoreMissing(fsys.Remove(s.keyIndexPath())); err != nil {
+		return nil, err
+	}
+	return fsys.OpenFile(s.keyIndexPath(), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+}
+
+// removeKeyIndex only logs a failure, because a file that stays behind does not match the changed log.
+func (s *Segment) removeKeyIndex(fsys vfs.FS) {
+	s.summary.mu.Lock()
+	defer s.summary.mu.Unlock()
+	s.removeKeyIndexLocked(fsys)
+}
+
+func (s *Segment) removeKeyIndexLocked(fsys vfs.FS) {
+	if state := s.keyIndex.Load(); state != nil {
+		state.valid.Store(false)
+	}
+	if !s.ownsNamesLocked() {
+		return
+	}
+	name := s.keyIndexPath()
+	if _, err := fsys.Stat(name); errors.Is(err, fs.ErrNotExist) { // unlike Remove, this does not lock the directory
+		return
+	}
+	if err := ignoreMissing(fsys.Remove(name)); err != nil {
+		s.env.Logger.Warn("cannot remove a key index", "file", name, "error", err)
+	}
+}
