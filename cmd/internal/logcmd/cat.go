@@ -50,7 +50,8 @@ temporary file in TMPDIR.
 With --decode, keys and values that were written with a schema registry (Avro, Protobuf, JSON
 Schema) are shown as JSON, and --key, --key-equals and --grep search that JSON. The schemas
 are read from the topic _schemas in the same log directory or cluster. JSON output gains the
-fields decodedKey and decodedValue.
+fields decodedKey and decodedValue. For a cluster, --schemas is the name of another topic,
+unless it contains a slash.
 
 With --isolation read_committed, cat skips aborted records and stops at the first open
 transaction. In a directory, it reads little more than the selected range, except that the
@@ -165,7 +166,7 @@ func (o *options) cat(args []string, a catOptions) error {
 			return errors.Join(inspect.Print(o.fs, s.target, s.config, s.wanted, s.registry, to), out.Flush())
 		})
 	})
-	if err = cmp.Or(out.Flush(), err); err != nil || out.used {
+	if err = cmp.Or(out.Flush(), err); err != nil || out.used || o.live.incomplete {
 		return err
 	}
 	o.explainEmptyRange(in, a, in.targets...)
@@ -178,7 +179,7 @@ func (o *options) cat(args []string, a catOptions) error {
 
 func (o *options) recordFormat(a catOptions, in input, t target.Target) inspect.Format {
 	p := recordPrinter{target: t, zone: in.zone}
-	if len(in.targets) > 1 {
+	if len(in.targets) > 1 || o.live.incomplete {
 		p.prefix = printable.Line(t.Name()) + "\t"
 	}
 	switch {

@@ -1,8 +1,10 @@
 package logcmd
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -32,6 +34,13 @@ func (o *options) loadSchemas(d decodeFlags, args []string, in input) (*schemas.
 	if !d.wanted() || len(in.targets) == 0 {
 		return nil, nil
 	}
+	if o.readsCluster() && !strings.Contains(d.schemas, "/") {
+		t, err := o.clusterSchemas(cmp.Or(d.schemas, schemas.Topic))
+		if err != nil {
+			return nil, fmt.Errorf("read the schemas: %w", err)
+		}
+		return o.readSchemas(t, in)
+	}
 	partitionDir := d.schemas
 	if partitionDir != "" {
 		args, in.targets = []string{partitionDir}, nil
@@ -50,8 +59,12 @@ func (o *options) loadSchemas(d decodeFlags, args []string, in input) (*schemas.
 	if len(found) != 1 {
 		return nil, fmt.Errorf("--schemas: %s has no %s; specify the registry topic's directory", partitionDir, schemasDir)
 	}
-	cfg, _ := in.settings.Topic(found[0])
-	return inspect.LoadSchemas(o.fs, found[0], cfg, func(text string) { fmt.Fprintln(o.env.Stderr, "warning:", text) })
+	return o.readSchemas(found[0], in)
+}
+
+func (o *options) readSchemas(t target.Target, in input) (*schemas.Registry, error) {
+	cfg, _ := in.settings.Topic(t)
+	return inspect.LoadSchemas(o.fs, t, cfg, func(text string) { fmt.Fprintln(o.env.Stderr, "warning:", text) })
 }
 
 // findSchemas looks for the schema registry's partition next to the selected partitions, and then inside the paths.

@@ -78,6 +78,7 @@ type options struct {
 	ctx        context.Context   // the running subcommand's context
 	properties map[string]string // cached contents of --config
 	tiers      remoteMounts
+	live       clusterConnection
 	omitted    omissions
 
 	stdout, stderr *output // the streams of env
@@ -174,8 +175,12 @@ func (o *options) printingErrors(step func(*cobra.Command, []string) error) func
 		c.SetContext(o.withLongRetries(c.Context()))
 		o.ctx = c.Context()
 		defer o.tiers.close()
+		defer o.live.close()
 		if err := catalog.Choice(o.history).Check(); err != nil {
 			return o.fail(fmt.Errorf("--history: %w", err))
+		}
+		for i, name := range o.topics { // as in "orders, payments"
+			o.topics[i] = strings.TrimSpace(name)
 		}
 		err := step(c, args)
 		partial := o.finishOmitted()

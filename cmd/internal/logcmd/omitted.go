@@ -15,7 +15,8 @@ import (
 )
 
 // omissions collects the partitions and offsets that a result does not cover. They affect the exit status and the
-// number of JSON objects only with --fail-if-partial, because scripts that run on each broker in turn rely on both.
+// number of JSON objects only with --fail-if-partial, because scripts that run on each broker in turn rely on both. A
+// cluster should have every partition, so there an omitted partition always makes the command fail.
 type omissions struct {
 	fail    bool
 	queued  []target.Omission // not printed yet
@@ -68,6 +69,9 @@ func (o *options) omitCorrupt(t target.Target, parts int64) {
 
 // printOmitted prints the queued omissions, and returns all so far.
 func (o *options) printOmitted() []target.Omission {
+	if o.live.Cluster != nil {
+		o.omit(o.live.Omissions()...)
+	}
 	s := &o.omitted
 	if s.seen == nil {
 		s.seen, s.counts, s.byTopic = map[string]bool{}, map[target.OmissionReason]int{}, map[string][]target.Omission{}
@@ -78,7 +82,7 @@ func (o *options) printOmitted() []target.Omission {
 		}
 		s.seen[x.Dir+x.What], s.all, s.byTopic[x.Topic] = true, append(s.all, x), append(s.byTopic[x.Topic], x)
 		level := "note:"
-		if x.Reason == target.Gap {
+		if x.Reason == target.Gap || o.readsCluster() && x.Reason != target.OpenTransaction {
 			level = "warning:"
 		}
 		if s.counts[x.Reason]++; s.counts[x.Reason] <= human.MaxListed {
@@ -126,7 +130,7 @@ func (p partialResult) MarshalJSON() ([]byte, error) {
 	return fmt.Appendf(bytes.TrimSuffix(object.Bytes(), []byte("}\n")), `,"omitted":%s}`, list), err
 }
 
-// finishOmitted runs after a subcommand, and returns the exit status that --fail-if-partial asks for.
+// finishOmitted runs after a subcommand, and returns the exit status that the omissions cause.
 func (o *options) finishOmitted() error {
 	all := o.printOmitted()
 	for _, reason := range slices.Sorted(maps.Keys(o.omitted.counts)) {
@@ -135,15 +139,18 @@ func (o *options) finishOmitted() error {
 				more, reason)
 		}
 	}
-	if !o.omitted.fail || len(all) == 0 {
-		return nil
-	}
 	type object struct {
 		Type string `json:"type"`
 		target.Omission
 	}
-	for i := 0; o.json && i < len(all); i++ {
+	for i := 0; o.json && o.omitted.fail && i < len(all); i++ {
 		_ = o.emit(object{"omitted", all[i]}) // o.stdout records write errors
 	}
-	return &cli.Exit{Code: 1}
+	switch {
+	case o.live.incomplete:
+		return &cli.Exit{Code: 2}
+	case o.omitted.fail && len(all) > 0:
+		return &cli.Exit{Code: 1}
+	}
+	return nil
 }

@@ -30,6 +30,10 @@ func (o *options) openTargets(args []string) (in input, err error) {
 	if in.settings, err = o.settings(); err != nil {
 		return in, err
 	}
+	if o.readsCluster() {
+		in.targets, err = o.clusterTargets()
+		return in, err
+	}
 	found, err := o.resolveBothTiers(args)
 	if err != nil {
 		return in, err
@@ -115,7 +119,7 @@ func (o *options) eachPartition(targets []target.Target, fn func(t target.Target
 		}
 		switch lost := o.stdout.failed; {
 		case err == nil:
-		case len(targets) == 1 || lost != nil:
+		case len(targets) == 1 || lost != nil || o.ctx.Err() != nil:
 			return err
 		default:
 			o.printFailure(t, err)
@@ -155,6 +159,9 @@ func (o *options) filterAdvice(all []target.Target) string {
 		}
 	}
 	if len(o.topics) == 0 {
+		if o.readsCluster() {
+			return "tidemark kafka-topics --describe lists the partitions"
+		}
 		return "tidemark log ls lists the partitions"
 	}
 	return "the topics are " + abridgeNames(topics)

@@ -16,6 +16,7 @@ const (
 	OtherLogDirs OmissionReason = "other-log-dirs"
 	NotInBucket  OmissionReason = "not-in-bucket"
 	NotFound     OmissionReason = "not-found"
+	Unreadable   OmissionReason = "unreadable"
 	UnknownCount OmissionReason = "unknown-partition-count"
 )
 

@@ -1,0 +1,55 @@
+package inspect
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"tidemark/internal/kafka"
+	"tidemark/test/harness/must"
+)
+
+func TestTimeSorter(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	rng := rand.New(rand.NewPCG(1, 2))
+	for _, memory := range []int{1, 2000, 1 << 20} {
+		for _, limit := range []int64{0, 1, 20, 200, 5000} {
+			s := TimeSorter{Limit: limit, MemoryBytes: memory}
+			var want []string
+			for _, tp := range []kafka.TopicPartition{{Topic: "b"}, {Topic: "a", Partition: 1}, {Topic: "a"}} {
+				for offset := range int64(150) {
+					l := Line{TopicPartition: tp, LineInfo: LineInfo{Offset: offset, Timestamp: rng.Int64N(60) - 1}}
+					l.Text = fmt.Appendf(nil, "%02d %v %03d\n", l.Timestamp, tp, offset)
+					want = append(want, string(l.Text))
+					must.Succeed(t, s.Add(l))
+					if clear(l.Text); len(s.lines)*len(l.Text) > memory {
+						t.Fatalf("%d lines in %d bytes of memory", len(s.lines), memory)
+					}
+				}
+			}
+			if slices.Sort(want); limit > 0 {
+				want = want[:min(int(limit), len(want))]
+			}
+			var got strings.Builder
+			if must.Succeed(t, s.Finish(&got)); got.String() != strings.Join(want, "") {
+				t.Errorf("memory %d, limit %d: got\n%.300s", memory, limit, got.String())
+			}
+			if files := must.Value(os.ReadDir(os.TempDir())); len(files) > 0 {
+				t.Errorf("a killed process would leave %v behind", files)
+			}
+			s.Close()
+		}
+	}
+}
+
+func TestTimeSorterWithoutRoomWritesNothing(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir()+"/missing")
+	s, out := TimeSorter{MemoryBytes: 1}, new(strings.Builder)
+	defer s.Close()
+	if s.Add(Line{Text: []byte("a")}) == nil || s.Finish(out) == nil || out.Len() > 0 {
+		t.Errorf("the failure was not reported; wrote %q", out)
+	}
+}
