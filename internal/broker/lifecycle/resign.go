@@ -88,7 +88,8 @@ func (m *Manager) Rejects(key int16) bool {
 	switch kmsg.Key(key) {
 	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, protocol.KeyNodeRPC:
 		return false
-	case kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch, kmsg.WriteTxnMarkers, protocol.KeyFindRanges:
+	case kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch, kmsg.WriteTxnMarkers,
+		protocol.KeyFindRanges:
 		return m.servesNothing.Load()
 	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeCluster, kmsg.DescribeTopicPartitions:
 		return true

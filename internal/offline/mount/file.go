@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"syscall"
 
+	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -18,6 +19,9 @@ type watchedFiles struct {
 
 func (w watchedFiles) Open(_ context.Context, suffix string) (segment.RemoteFile, error) {
 	f, err := w.RemoteFiles.Open(w.mount.ctx, suffix)
+	if suffix == layout.KeyIndex { // a search either returns the failure, or gets the same result without the index
+		return f, err
+	}
 	if err != nil {
 		return nil, w.mount.recordFailure(err)
 	}

@@ -32,6 +32,9 @@ func (pc *partitionCheck) checkWithoutMetadata(ctx context.Context, hint *catalo
 		}
 		switch {
 		case c.changing || c.intact() || len(c.present()) == 0 || c.recorded && c.State >= tier.DeleteStarted:
+		case c.onlyKeyIndex():
+			pc.add(c, verify.Finding{Severity: verify.Note, Kind: OrphanObject, What: leftoverKeyIndex, Breaks: onlyCosts,
+				Repair: advice})
 		case c.StartOffset < p.StartOffset && (c.manifest == nil || c.EndOffset < p.StartOffset):
 			pc.reportHead(c, hint, advice)
 		case c.objects[manifestObject] != nil:

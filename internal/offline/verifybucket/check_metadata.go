@@ -62,7 +62,7 @@ func (pc *partitionCheck) compare(ctx context.Context) error {
 }
 
 func (pc *partitionCheck) firstWithObjects() int64 {
-	if i := slices.IndexFunc(pc.segments, func(c *remoteSegment) bool { return len(c.present()) > 0 }); i >= 0 {
+	if i := slices.IndexFunc(pc.segments, (*remoteSegment).hasObjects); i >= 0 {
 		return pc.segments[i].StartOffset
 	}
 	return pc.log.LocalStart
@@ -125,6 +125,8 @@ func (pc *partitionCheck) checkSegment(c *remoteSegment, start int64) {
 			pc.add(c, verify.Finding{Severity: verify.Note, Kind: DeleteUnfinished, What: "the deletion was not finished",
 				Breaks: onlyCosts, Repair: byLeader})
 		}
+	case c.onlyKeyIndex():
+		pc.orphans = append(pc.orphans, orphan{c, OrphanObject, leftoverKeyIndex})
 	case c.is(tier.DeleteFinished):
 		pc.orphans = append(pc.orphans, orphan{c, OrphanObject,
 			"orphaned segment: the remote log metadata marks it as deleted"})

@@ -25,8 +25,9 @@ type deepCheck struct {
 	*partitionCheck
 	current, previous *remoteSegment // previous ends where this segment begins, or is nil
 	verify.RemoteSegmentReport
-	unreadable error
-	object     int // which of the segment's objects is unreadable
+	unreadable  error
+	object      int // which of the segment's objects is unreadable
+	badKeyIndex error
 }
 
 // readRecords checks the batches and indexes of the segments that the logs use.
@@ -110,8 +111,10 @@ func (d *deepCheck) read(ctx context.Context, progress func(int64)) error {
 		return err
 	}
 	input.FS = remoteLogFS{memory, name, log}
-	d.RemoteSegmentReport, err = input.Check()
-	return err
+	if d.RemoteSegmentReport, err = input.Check(); err != nil {
+		return err
+	}
+	return d.readKeyIndex(ctx)
 }
 
 // maxPartBytes limits an index or a snapshot, which is read into memory.
@@ -181,6 +184,7 @@ func (d *deepCheck) reportAll() {
 		d.reportUnreadable(c, d.object, d.unreadable)
 		return
 	}
+	d.reportKeyIndex()
 	for _, f := range d.RemoteSegmentReport.Findings {
 		object, pos := logObject, f.Pos
 		if suffix := filepath.Ext(f.File); suffix != layout.Log {

@@ -83,6 +83,9 @@ func (c *remoteSegment) name() string {
 			return c.keys[i]
 		}
 	}
+	if c.keyIndex != nil {
+		return c.keyIndex.Key
+	}
 	return c.keys[logObject]
 }
 
@@ -110,7 +113,7 @@ func (c *remoteSegment) defects() (all []defect) {
 				fmt.Sprintf("size mismatch: the object has %d bytes, but its manifest says %d", o.SizeBytes, c.wantBytes[i])})
 		}
 	}
-	if len(c.present()) == 0 {
+	if !c.hasObjects() {
 		return []defect{{ObjectMissing, logObject, "all three objects of the segment are missing"}}
 	}
 	if m := c.manifest; m != nil && (m.EndOffset != c.EndOffset || m.SizeBytes != c.SizeBytes) {

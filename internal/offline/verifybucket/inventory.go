@@ -207,14 +207,22 @@ func (v *verifier) add(s tier.Segment, recorded bool) {
 		c.changing = earlier == nil || earlier.State != s.State
 	}
 	for i, key := range c.keys {
-		if o, ok := v.listed[key]; ok {
-			c.objects[i] = &o
-			delete(v.listed, key)
-			v.count(o)
-		}
+		c.objects[i] = v.claim(key)
 	}
+	c.keyIndex = v.claim(keys.KeyIndex)
 	p := v.partition(s.Partition)
 	p.segments = append(p.segments, c)
+}
+
+// claim takes an object out of the listing and counts it. It returns nil if the key is not listed.
+func (v *verifier) claim(key string) *bucket.Object {
+	o, ok := v.listed[key]
+	if !ok {
+		return nil
+	}
+	delete(v.listed, key)
+	v.count(o)
+	return &o
 }
 
 func (v *verifier) count(o bucket.Object) {

@@ -96,7 +96,7 @@ func (r *Result) removeAll(ctx context.Context, apply bool, removals []fix, repo
 			continue
 		}
 		limit := parallelRequests
-		if len(one.remove) <= len(remoteSegment{}.keys) { // remove the manifest first, so that no reader uses the segment
+		if len(one.remove) <= maxSegmentObjects { // remove the manifest first, so that no reader uses the segment
 			limit = 1
 		}
 		err := forEachParallel(ctx, limit, one.remove, func(ctx context.Context, o bucket.Object) error {

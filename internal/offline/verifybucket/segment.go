@@ -19,6 +19,9 @@ const (
 	manifestObject
 )
 
+// maxSegmentObjects includes the key index.
+const maxSegmentObjects = 4
+
 // remoteSegment is the result of one attempt to upload a segment.
 type remoteSegment struct {
 	// Segment comes from the remote log metadata, or else from the manifest. Without either, it has only the fields that
@@ -27,8 +30,9 @@ type remoteSegment struct {
 	recorded bool // the segment is in the remote log metadata, so State is valid
 	changing bool // the state has changed during the run
 
-	keys    [3]string
-	objects [3]*bucket.Object // nil for a missing object
+	keys     [3]string
+	objects  [3]*bucket.Object // nil for a missing object
+	keyIndex *bucket.Object    // nil if there is none
 
 	manifest    *tier.Segment // nil if it is missing or bad
 	badManifest error
@@ -57,8 +61,14 @@ func (c *remoteSegment) present() (all []bucket.Object) {
 			all = append(all, *o)
 		}
 	}
+	if c.keyIndex != nil {
+		all = append(all, *c.keyIndex)
+	}
 	return all
 }
+
+// hasObjects reports whether any of the three required objects exists.
+func (c *remoteSegment) hasObjects() bool { return c.objects != [3]*bucket.Object{} }
 
 func newest(all []bucket.Object) (t time.Time) {
 	for _, o := range all {

@@ -147,6 +147,12 @@ func (w *testBucket) writeCatalog() {
 		Segments: w.segments, Partitions: 1}))
 }
 
+func (w *testBucket) putKeyIndex(s tier.Segment) { w.put(w.store.Keys(s).KeyIndex, "x") }
+
+func (w *testBucket) leaveKeyIndex() {
+	w.putKeyIndex(tier.Segment{Partition: orders, ID: kafka.UUID{8}})
+}
+
 const longerThanAny = time.Duration(math.MaxInt64)
 
 func partial(c *Cluster) { c.Partial = "ask the cluster" }
@@ -158,6 +164,12 @@ var cases = []struct {
 	removed int // objects
 	mended  bool
 }{
+	{"a key index", func(w *testBucket) { w.putKeyIndex(w.segments[1]) }, "", 0, true},
+	{"a key index that Kafka has left", (*testBucket).leaveKeyIndex, "warning orphan-object", 1, true},
+	{"alone, a key index that Kafka has left", func(w *testBucket) { w.options.Source = nil; w.leaveKeyIndex() },
+		"note orphan-object", 0, false},
+	{"a duplicate with a key index", func(w *testBucket) { w.putKeyIndex(w.upload(10, 20, 0)) },
+		"warning orphan-object", 4, true},
 	{"whole", func(*testBucket) {}, "", 0, true},
 	{"a second copy", func(w *testBucket) { w.upload(10, 20, 0) }, "warning orphan-object", 3, true},
 	{"a second copy that rolls elsewhere", func(w *testBucket) { w.upload(5, 25, 0) }, "warning orphan-object", 3, true},

@@ -14,7 +14,7 @@ func (s *Segment) stretchesByKey(f Filter, whole Stretch, stats *IndexStats) (fo
 		return nil, false, nil
 	}
 	ranges, err := s.searchKeyIndex(f, &stats.BytesRead)
-	if errors.Is(err, ErrRemoteFailed) {
+	if errors.Is(err, ErrRemoteFailed) && !errors.Is(err, ErrRemoteUnusable) {
 		return nil, false, err
 	}
 	if err != nil {

@@ -22,9 +22,9 @@ type Remote struct {
 
 // RemoteFiles opens the files of one remote segment.
 type RemoteFiles interface {
-	// Open returns a file by its suffix: layout.Log, OffsetIndex, TimeIndex, TxnIndex, or Snapshot for the producer
-	// snapshot at the end of the files. An absent transaction index is an empty file. Canceling ctx interrupts all
-	// calls on the file.
+	// Open returns a file by its suffix: layout.Log, OffsetIndex, TimeIndex, TxnIndex, KeyIndex, or Snapshot for the
+	// producer snapshot at the end of the files. An absent transaction index or key index is an empty file. Canceling ctx
+	// interrupts all calls on the file.
 	Open(ctx context.Context, suffix string) (RemoteFile, error)
 	// String identifies the segment's .log object in messages.
 	String() string
@@ -51,3 +51,7 @@ type RemoteFile interface {
 
 // ErrRemoteFailed means that a read from object storage failed. It never indicates corruption of the log.
 var ErrRemoteFailed = errors.New("remote storage failed")
+
+// ErrRemoteUnusable accompanies [ErrRemoteFailed] if the object is missing, corrupt or archived, so that a retry would
+// not help.
+var ErrRemoteUnusable = errors.New("unusable object")

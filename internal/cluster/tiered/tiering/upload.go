@@ -38,7 +38,7 @@ func (m *Manager) upload(p *partition, t *leaderTerm, s tier.Segment, u *commitl
 	defer cancel(nil)
 	m.running.Go(func() { cancel(m.watch(ctx, t, up)) })
 	custom, err := m.store.Upload(ctx, s, objects.Source{
-		Log: u.Log, OffsetIndex: u.OffsetIndex, TimeIndex: u.TimeIndex, TxnIndex: u.TxnIndex,
+		Log: u.Log, OffsetIndex: u.OffsetIndex, TimeIndex: u.TimeIndex, TxnIndex: u.TxnIndex, KeyIndex: u.KeyIndex,
 		Snapshot: u.Snapshot, Epochs: u.EpochFile, Progress: func(n int64) { up.done.Add(n) },
 	})
 	if err != nil && ctx.Err() != nil {

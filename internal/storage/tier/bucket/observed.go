@@ -54,7 +54,21 @@ func (s *Stats) note(c *Counters, err error) error {
 func WithStats(store Store, stats *Stats) Store {
 	return hookedStore{store, func(ctx context.Context, op Op) (context.Context, func(error) error) {
 		c := stats.of(op)
-		return countIn(ctx, &c.Meter), func(err error) error { return stats.note(c, err) }
+		return countIn(ctx, &c.Meter), func(err error) error {
+			if errors.Is(err, ErrNotFound) && ctx.Value(optionalKey{}) != nil {
+				return err
+			}
+			return stats.note(c, err)
+		}
+	}}
+}
+
+type optionalKey struct{}
+
+// Optional returns a store for objects that need not exist. [Stats] do not count its [ErrNotFound] as a failure.
+func Optional(store Store) Store {
+	return hookedStore{store, func(ctx context.Context, _ Op) (context.Context, func(error) error) {
+		return context.WithValue(ctx, optionalKey{}, true), func(err error) error { return err }
 	}}
 }
 

@@ -48,6 +48,9 @@ func (e *readError) Is(target error) bool {
 	switch target {
 	case segment.ErrRemoteFailed:
 		return true
+	case segment.ErrRemoteUnusable:
+		return errors.Is(e.cause, ErrCorrupt) || errors.Is(e.cause, bucket.ErrNotFound) ||
+			errors.Is(e.cause, bucket.ErrArchived)
 	case io.EOF, io.ErrUnexpectedEOF, fs.ErrNotExist:
 		return false
 	}

@@ -13,7 +13,12 @@ type Parser func(body io.Reader) (parsed any, bytes int64, err error)
 // Parsed returns the parsed value of an object. On a cache miss it calls the parser, which may use up to maxBytes of
 // memory. That limit is part of the cache key. Every error matches [segment.ErrRemoteFailed].
 func (c *Cache) Parsed(ctx context.Context, p Location, maxBytes int64, parse Parser) (any, error) {
-	blocks, err := c.acquire(ctx, &wholeObject{p, maxBytes, parse}, 0, 1)
+	return c.parsed(ctx, &wholeObject{p, maxBytes, parse})
+}
+
+func (c *Cache) parsed(ctx context.Context, src source) (any, error) {
+	p := src.location()
+	blocks, err := c.acquire(ctx, src, 0, 1)
 	if err != nil {
 		return nil, Failed(p.Shown, err)
 	}
@@ -40,3 +45,20 @@ func (w *wholeObject) read(body io.Reader, _ int, _ *pageAllocator) (pagedBuffer
 	parsed, bytes, err := w.parse(body)
 	return pagedBuffer{}, parsed, bytes, err
 }
+
+// Head returns the first bytes of an object, which the caller must not modify, or nil if there is no such object. Both
+// results are cached. Every error matches [segment.ErrRemoteFailed].
+func (c *Cache) Head(ctx context.Context, p Location, size int64) ([]byte, error) {
+	value, err := c.parsed(ctx, &objectHead{wholeObject{p, size, func(body io.Reader) (any, int64, error) {
+		head := make([]byte, size)
+		_, err := io.ReadFull(body, head)
+		return head, size, truncatedError(err, size)
+	}}})
+	head, _ := value.([]byte)
+	return head, err
+}
+
+// objectHead is a source whose only block is the start of an object that may be missing.
+type objectHead struct{ wholeObject }
+
+func (h *objectHead) stored(int) (int64, int64) { return 0, h.bytes }

@@ -69,6 +69,10 @@ func (c *Cache) download(ctx context.Context, src source, blocks []*block, watch
 	pos, _ := src.stored(blocks[0].n)
 	_, end := src.stored(blocks[len(blocks)-1].n)
 	response, err := src.location().Store.Get(ctx, src.location().Key, pos, end)
+	if _, optional := src.(*objectHead); optional && errors.Is(err, bucket.ErrNotFound) {
+		c.deliver(blocks[0], pagedBuffer{}, nil, 0)
+		return 1, nil
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -20,7 +20,7 @@ var customFields = []string{remoteSizeTag: "REMOTE_SIZE", prefixTag: "OBJECT_PRE
 
 // customMetadata is the custom metadata that Aiven's plugin can attach to a segment in the remote log metadata topic.
 type customMetadata struct {
-	storedBytes  int64 // total size of the log, indexes and manifest objects
+	storedBytes  int64 // total size of the segment's objects
 	prefix, name string
 }
 

@@ -66,6 +66,9 @@ func (f *files) Open(ctx context.Context, suffix string) (segment.RemoteFile, er
 
 // part returns the object and byte range that hold a file.
 func (f *files) part(ctx context.Context, suffix string) (*download.Part, error) {
+	if suffix == layout.KeyIndex {
+		return f.keyIndex(ctx)
+	}
 	s, keys := f.store, f.store.Keys(*f.seg)
 	m, err := s.manifest(ctx, keys)
 	if err != nil {

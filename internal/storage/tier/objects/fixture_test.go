@@ -86,7 +86,7 @@ func (s *sample) source() objects.Source {
 	section := func(suffix string) *io.SectionReader { return tiertest.Section(s.files[suffix]) }
 	return objects.Source{Log: section(layout.Log), OffsetIndex: section(layout.OffsetIndex),
 		TimeIndex: section(layout.TimeIndex), TxnIndex: section(layout.TxnIndex), Snapshot: s.files[layout.Snapshot],
-		Epochs: s.files[objects.LeaderEpochs]}
+		Epochs: s.files[objects.LeaderEpochs], KeyIndex: section(layout.KeyIndex)}
 }
 
 func (s *sample) upload(t testing.TB, store *objects.Store) *sample {

@@ -17,6 +17,7 @@ const (
 	LogSuffix      = ".log"
 	IndexesSuffix  = ".indexes"
 	ManifestSuffix = ".rsm-manifest"
+	KeyIndexSuffix = ".keyindex" // optional, and unknown to Kafka
 )
 
 // Ids can contain hyphens, and so can topics. Keys are therefore parsed by these lengths.
@@ -32,7 +33,7 @@ var legalTopic = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
 
 // Keys holds the object keys of a segment.
 type Keys struct {
-	Log, Indexes, Manifest string
+	Log, Indexes, Manifest, KeyIndex string
 
 	prefix string
 }
@@ -41,7 +42,8 @@ type Keys struct {
 func (s *Store) Keys(seg tier.Segment) Keys {
 	c := parseCustom(seg.Custom, customMetadata{prefix: s.Prefix(), name: nameOf(seg)})
 	stem := c.prefix + c.name
-	return Keys{Log: stem + LogSuffix, Indexes: stem + IndexesSuffix, Manifest: stem + ManifestSuffix, prefix: c.prefix}
+	return Keys{Log: stem + LogSuffix, Indexes: stem + IndexesSuffix, Manifest: stem + ManifestSuffix,
+		KeyIndex: stem + KeyIndexSuffix, prefix: c.prefix}
 }
 
 // Show formats a key for messages. It quotes the key, and masks the prefix if so configured.
@@ -82,7 +84,7 @@ func ParseKey(prefix, key string) (seg tier.Segment, suffix string, ok bool) {
 	start, startErr := strconv.ParseUint(file[:offsetLength], 10, 63)
 	id, idErr := kafka.ParseUUID(file[offsetLength+1 : stem])
 	seg.StartOffset, seg.ID, suffix = int64(start), id, file[stem:]
-	known := suffix == LogSuffix || suffix == IndexesSuffix || suffix == ManifestSuffix
+	known := suffix == LogSuffix || suffix == IndexesSuffix || suffix == ManifestSuffix || suffix == KeyIndexSuffix
 	if !ok || !known || startErr != nil || idErr != nil || nameOf(seg)+suffix != rest {
 		return tier.Segment{}, "", false
 	}

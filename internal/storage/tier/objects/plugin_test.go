@@ -45,7 +45,7 @@ func TestPluginReadsWhatTidemarkWrites(t *testing.T) {
 			}
 			store := tiertest.Open(t, bucket.FileStore(vfs.OS(), root), settings)
 			for _, sizes := range shapes {
-				s := newSample(t, sizes...)
+				s := newSample(t, sizes...).withKeyIndex(sizes[0] / 100)
 				if sizes[0] > int(chunk) {
 					clear(s.files[layout.Log][:chunk])
 				}

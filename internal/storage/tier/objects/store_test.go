@@ -125,10 +125,11 @@ func (d *diary) Delete(_ context.Context, key string) error           { return d
 func (d *diary) DeleteUnfinished(_ context.Context, key string) error { return d.note("abort", key) }
 
 func TestManifestComesLastAndGoesFirst(t *testing.T) {
-	want := []string{"put .log", "put .indexes", "put .rsm-manifest", "delete .rsm-manifest", "delete .log",
-		"delete .indexes", "abort .rsm-manifest", "abort .log", "abort .indexes"}
+	want := []string{"put .log", "put .indexes", "put .keyindex", "put .rsm-manifest",
+		"delete .rsm-manifest", "delete .keyindex", "delete .log", "delete .indexes",
+		"abort .rsm-manifest", "abort .keyindex", "abort .log", "abort .indexes"}
 	for i, failAt := range append(want, "") {
-		d, s := &diary{failAt: failAt}, newSample(t, shapes[2]...)
+		d, s := &diary{failAt: failAt}, newSample(t, shapes[2]...).withKeyIndex(100)
 		store := tiertest.Open(t, d, tier.Settings{KeyPrefix: "p/", MaskPrefix: i%2 == 0})
 		_, err := store.Upload(t.Context(), s.Segment, s.source())
 		if err == nil {

@@ -7,13 +7,14 @@ import (
 	"io"
 	"math"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/tier"
 	"tidemark/record"
 )
 
 // Source holds the local files of a segment to upload. A nil index counts as empty.
 type Source struct {
-	Log, OffsetIndex, TimeIndex, TxnIndex *io.SectionReader
+	Log, OffsetIndex, TimeIndex, TxnIndex, KeyIndex *io.SectionReader
 	// Snapshot is the producer snapshot at the end of the segment. Epochs are the leader epochs from the log start offset
 	// to the end of the segment, in the format of leader-epoch-checkpoint.
 	Snapshot, Epochs []byte
@@ -33,9 +34,9 @@ func (s *Store) Upload(ctx context.Context, seg tier.Segment, src Source) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	u := &upload{store: s, keys: s.Keys(seg), src: src, key: key, manifest: manifestJSON{Version: manifestVersion,
-		Compression: s.compresses(src.Log), Encryption: encryption, Segment: describe(seg)}}
-	for _, step := range []func(context.Context) error{u.putLog, u.putIndexes, u.putManifest} {
+	u := &upload{store: s, id: seg.ID, keys: s.Keys(seg), src: src, key: key, manifest: manifestJSON{
+		Version: manifestVersion, Compression: s.compresses(src.Log), Encryption: encryption, Segment: describe(seg)}}
+	for _, step := range []func(context.Context) error{u.putLog, u.putIndexes, u.putKeyIndex, u.putManifest} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -64,6 +65,7 @@ func (s *Store) compresses(log *io.SectionReader) bool {
 // upload is the state of one segment upload. Its steps fill in the manifest.
 type upload struct {
 	store       *Store
+	id          kafka.UUID
 	keys        Keys
 	src         Source
 	key         *dataKey // nil without encryption
