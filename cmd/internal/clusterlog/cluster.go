@@ -11,7 +11,6 @@
 package clusterlog
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -88,9 +87,7 @@ func (c *Cluster) Partitions() (all []kafka.TopicPartition) {
 			all = append(all, kafka.TopicPartition{Topic: name, Partition: number})
 		}
 	}
-	slices.SortFunc(all, func(a, b kafka.TopicPartition) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
+	slices.SortFunc(all, kafka.TopicPartition.Compare)
 	return all
 }
 

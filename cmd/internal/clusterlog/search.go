@@ -15,6 +15,8 @@ import (
 const (
 	// The fetches of a stream start small, because a limit may end it soon.
 	minFetchBytes, maxFetchBytes = 64 << 10, 8 << 20
+	// usualBatchBytes is the default batch.size of Kafka's producer.
+	usualBatchBytes = 16 << 10
 	// sharedFetchBytes is divided among concurrent reads.
 	sharedFetchBytes = 32 << 20
 	// maxPipelined limits the ranges of a partition that are fetched in one round trip.
@@ -107,6 +109,9 @@ func (s *stream) fetchRanges(ranges []protocol.OffsetRange) (fetches []*rangeFet
 	if claimed {
 		left = max(min(s.fetchBytes, sharedFetchBytes/max(s.cluster.readers.Load(), 1)), minFetchBytes)
 		s.fetchBytes = min(4*s.fetchBytes, maxFetchBytes)
+	}
+	if s.query.To-s.query.From == 1 {
+		left = usualBatchBytes
 	}
 	var running sync.WaitGroup
 	for i, r := range ranges[:min(len(ranges), maxPipelined)] {

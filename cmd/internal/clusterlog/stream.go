@@ -40,20 +40,24 @@ func (p *Partition) Read(q scan.Query, emit func(batches []byte) error) (err err
 		s.stop(q.Usage)
 		p.readAhead.learn(s, err)
 	}()
-	done := q.From
-	for r := range s.results {
-		if len(r.batches) > 0 {
+	for done := q.From; ; {
+		select {
+		case <-q.Stopped:
+			return scan.ErrStop
+		case r, ok := <-s.results:
+			if !ok {
+				return s.err
+			}
 			if err := emit(r.batches); err != nil {
 				return err
 			}
+			if r.omission != nil {
+				p.cluster.omit(*r.omission)
+			}
+			q.Progress(r.next - done)
+			done = r.next
 		}
-		if r.omission != nil {
-			p.cluster.omit(*r.omission)
-		}
-		q.Progress(r.next - done)
-		done = r.next
 	}
-	return s.err
 }
 
 func (p *Partition) newStream(q scan.Query, allowance int64) *stream {
@@ -93,7 +97,7 @@ func (s *stream) advance(r result) {
 	s.next = min(max(s.next, r.next), s.query.To)
 	r.next = s.next
 	s.held = append(s.held, r)
-	if s.isClaimed() || s.allowance < minFetchBytes/4 {
+	if s.isClaimed() || s.allowance < usualBatchBytes {
 		s.flush()
 	}
 }

@@ -25,6 +25,8 @@ type Options struct {
 	// Progress receives the bytes of the log that were read or skipped, or the offsets for a [Source]. It may be
 	// called from another goroutine.
 	Progress func(bytes int64)
+
+	stopped chan struct{} // see Query
 }
 
 // ErrStop ends a scan early if a callback returns it. The scan then returns nil.

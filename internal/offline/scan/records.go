@@ -37,7 +37,14 @@ const (
 // concurrently. Errors come from the log or from a callback.
 func Records[P Part](log Log, o Options, newPart func() P, take func(P) error) error {
 	b := o.in(log)
-	return decodeChunks(b, o, newPart, take, func(emit func(*chunk) error) error {
+	o.stopped = make(chan struct{})
+	takeOrStop := func(part P) (err error) {
+		if err = take(part); err != nil {
+			close(o.stopped)
+		}
+		return err
+	}
+	return decodeChunks(b, o, newPart, takeOrStop, func(emit func(*chunk) error) error {
 		return readChunks(log, b, o, emit)
 	})
 }

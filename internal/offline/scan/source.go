@@ -36,6 +36,8 @@ type Query struct {
 	// Progress receives the number of offsets that were read or skipped since its last call. It is never nil.
 	Progress func(offsets int64)
 	Usage    *Usage // never nil
+	// Stopped is closed if the scan needs no more batches. The source may then return [ErrStop]. It may be nil.
+	Stopped <-chan struct{}
 }
 
 // A Log is the partition that a scan reads: a *[commitlog.Reader] from [commitlog.OpenReader] for a directory or a
@@ -72,7 +74,7 @@ func readChunks(log Log, b bounds, o Options, emit func(*chunk) error) error {
 
 func readSource(s Source, b bounds, o Options, emit func(*chunk) error) error {
 	q := Query{From: b.from, To: b.to, Timed: b.timed, Earliest: b.earliest, Latest: b.latest, Keys: o.Keys,
-		Committed: o.Committed, Progress: o.Progress, Usage: o.Usage}
+		Committed: o.Committed, Progress: o.Progress, Usage: o.Usage, Stopped: o.stopped}
 	info := s.Info()
 	if info.Err != nil {
 		return info.Err
