@@ -4,10 +4,12 @@ package tooltest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
@@ -22,6 +24,7 @@ import (
 	"tidemark/cmd/internal/kafkatools/topics"
 	"tidemark/cmd/internal/kafkatools/transactions"
 	"tidemark/cmd/internal/livecluster"
+	"tidemark/cmd/internal/logcmd"
 	"tidemark/cmd/internal/standby"
 	"tidemark/internal/offline/verifybucket"
 )
@@ -31,7 +34,8 @@ type Env = cli.Env
 
 var tools = []cli.Tool{admin.ClusterTool, admin.GetOffsetsTool, admin.LogDirsTool, admin.QuorumTool, configs.Tool,
 	consumer.ConsoleTool, groups.Tool, producer.ConsoleTool, reassign.Tool, storage.FeaturesTool, storage.Tool,
-	topics.Tool, transactions.Tool, acls.Tool, admin.LeaderElectionTool, {Name: "standby", Run: runStandby}}
+	topics.Tool, transactions.Tool, acls.Tool, admin.LeaderElectionTool, subcommand("standby", standby.Command),
+	subcommand("log", logcmd.Command)}
 
 // The first use of os/signal starts goroutines that never end, so it must happen outside a testing/synctest bubble.
 func init() {
@@ -49,15 +53,21 @@ func Run(ctx context.Context, env *Env, name string, args ...string) int {
 	panic("tooltest: add " + name + " to the list of tools")
 }
 
-func runStandby(ctx context.Context, env *Env, args []string) int {
-	command := standby.Command(env)
-	command.SilenceErrors, command.SilenceUsage = true, true
-	command.SetArgs(args)
-	if err := command.ExecuteContext(ctx); err != nil {
-		fmt.Fprintln(env.Stderr, err)
-		return 1
-	}
-	return 0
+func subcommand(name string, newCommand func(*Env) *cobra.Command) cli.Tool {
+	return cli.Tool{Name: name, Run: func(ctx context.Context, env *Env, args []string) int {
+		command := newCommand(env)
+		command.SilenceErrors, command.SilenceUsage = true, true
+		command.SetArgs(args)
+		err := command.ExecuteContext(ctx)
+		if exit, ok := errors.AsType[*cli.Exit](err); ok {
+			return exit.Code
+		}
+		if err != nil {
+			fmt.Fprintln(env.Stderr, err)
+			return 1
+		}
+		return 0
+	}}
 }
 
 // VerifyBucket compares a bucket with a running cluster, as "tidemark log verify --bootstrap-server" does.

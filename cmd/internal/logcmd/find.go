@@ -40,7 +40,8 @@ entry (all records with a later timestamp come after its offset), the offset ind
 position where the scan starts), and how much was scanned. If a short scan does not reach the
 record, the time index has a gap there, and the segment's timestamp summary selects the blocks
 to read. Without a summary, the scan continues, as it always does in Kafka. For remote
-segments, it also counts the requests to object storage and the bytes downloaded.
+segments, it also counts the requests to object storage and the bytes downloaded. In a
+running cluster, the brokers take these steps, so it shows only the requests and bytes fetched.
 
 ` + metadataHelp + `
 
@@ -50,6 +51,7 @@ const findExample = `  tidemark log find --time 2026-11-30T12:00:00Z --explain /
   tidemark log find --time "2h ago" --topic 'orders*' /var/lib/kafka
   tidemark log find --time "2026-11-30 08:00" --zone Europe/Berlin /backup/orders-0
   tidemark log find --time 2026-03-01T09:00:00Z --topic orders s3://my-bucket/cluster-1
+  tidemark log find --time "yesterday 14:00" --topic orders --bootstrap-server kafka1:9092
   tidemark log find --offset 4711 --json /var/lib/kafka/orders-0`
 
 func findCommand(o *options) *cobra.Command {
@@ -78,6 +80,7 @@ func findCommand(o *options) *cobra.Command {
 	c.Flags().BoolVar(&nearest, "nearest", false, "order by timestamp, not by offset")
 	noFiles(c, "time", "offset")
 	c.Flags().BoolVar(&explain, "explain", false, "show each step of the lookup")
+	o.addClusterFlags(c)
 	return c
 }
 
@@ -114,16 +117,27 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 		o.checkOffset(in, "--offset", *q.Offset, "pass --time")
 		o.needOffsets(q.Offset, new(*q.Offset+1))
 	}
-	var first *inspect.FindResult
-	err = o.eachPartition(in.targets, func(t target.Target) error {
+	if o.readsCluster() {
+		return o.findInCluster(in, q, explain)
+	}
+	return o.printLookups(in, q, func(t target.Target) (*inspect.FindResult, error) {
 		cfg, _ := in.settings.Topic(t)
 		cost := o.tiers.measure(t)
 		f, err := inspect.Find(o.fs, t, cfg, q, explain)
-		if err = cmp.Or(err, o.tiers.takeFailure()); err != nil {
-			return err
-		}
-		if f.Explain != nil {
+		if err = cmp.Or(err, o.tiers.takeFailure()); err == nil && f.Explain != nil {
 			f.Explain.Store = cost()
+		}
+		return f, err
+	})
+}
+
+// printLookups prints the result of each partition, and then the earliest match.
+func (o *options) printLookups(in input, q inspect.Query, find func(target.Target) (*inspect.FindResult, error)) error {
+	var first *inspect.FindResult
+	err := o.eachPartition(in.targets, func(t target.Target) error {
+		f, err := find(t)
+		if err != nil {
+			return err
 		}
 		if !q.Nearest {
 			o.warnOfFuture(f)

@@ -23,7 +23,8 @@ Each bar is accurate to about one index interval at either edge, and shows the r
 possible counts. A late record is counted with the newer records around it, and never before
 its own timestamp. With --exact, histogram reads the records and counts each at its own
 timestamp, so a bar matches what "tidemark log cat" prints for the same time range. The
-bounds --from and --to are extended to full bars.
+bounds --from and --to are extended to full bars. A client cannot read the indexes of a running
+cluster, so --bootstrap-server implies --exact; limit a large topic with --from.
 
 The partitions of a topic are added up; select one with --partition. A second copy of a
 partition, or a partition directory that is not in use, gets its own histogram.
@@ -32,6 +33,7 @@ With --json, it prints one object of type "histogram" per topic.`
 
 const histogramExample = `  tidemark log histogram --topic orders /var/lib/kafka
   tidemark log histogram --by minute --from 'today 14:00' --to 'today 15:00' /var/lib/kafka/orders-0
+  tidemark log histogram --from yesterday --topic orders --bootstrap-server kafka1:9092
   tidemark log histogram --by hour --exact --json /var/lib/kafka/orders-0 | jq '.bars[].offsets.about'`
 
 const (
@@ -75,6 +77,7 @@ func histogramCommand(o *options) *cobra.Command {
 			if q.from, q.to, err = o.timeRange(from, to, in.zone); err != nil {
 				return err
 			}
+			q.exact = q.exact || o.readsCluster()
 			return o.histograms(c.Context(), in, q)
 		},
 	}
@@ -86,6 +89,7 @@ func histogramCommand(o *options) *cobra.Command {
 	f.BoolVar(&q.exact, "exact", false, "read the records instead of the indexes")
 	_ = c.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"second", "minute", "hour", "day"},
 		cobra.ShellCompDirectiveNoFileComp))
+	o.addClusterFlags(c)
 	return c
 }
 

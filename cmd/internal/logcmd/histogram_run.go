@@ -49,6 +49,9 @@ func (r *histogramRun) fill(ctx context.Context, targets []target.Target) ([]tar
 func (r *histogramRun) eachLog(ctx context.Context, targets []target.Target,
 	fn func(context.Context, *timeline.Log) error) []target.Target {
 	visit := func(t target.Target) error {
+		if t.Source != nil {
+			return fn(ctx, timeline.FromSource(t.Source))
+		}
 		cfg, _ := r.in.settings.Topic(t)
 		reader, err := target.OpenLog(r.fs, t, cfg)
 		if err != nil {
@@ -75,6 +78,12 @@ func (r *histogramRun) eachLog(ctx context.Context, targets []target.Target,
 
 // measure extends the time range to include the timestamps in a log's indexes.
 func (r *histogramRun) measure(_ context.Context, log *timeline.Log) error {
+	if r.readsCluster() { // without indexes, assume that the records reach the present until they are counted
+		if log.Start < log.End {
+			r.last = r.env.Now().UnixMilli()
+		}
+		return nil
+	}
 	first, last, err := log.TimeRange(r.env.Now().UnixMilli())
 	if err == nil && last >= 0 {
 		if r.last = max(r.last, last); r.first < 0 || first < r.first {

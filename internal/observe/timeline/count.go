@@ -19,6 +19,14 @@ type ReadOptions struct {
 	Progress func(bytes int64) // only if Offline; may be nil
 }
 
+// FromSource returns the log of a running cluster's partition. It has no segments, and supports only [Log.TallyInto]
+// and [Log.CountInto] with Offline set.
+func FromSource(s scan.Source) *Log {
+	l := &Log{source: s}
+	l.Start, l.End = s.Info().Start, s.Info().End
+	return l
+}
+
 // ReadTimeRange is like [Log.TimeRange], but reads all records instead of the indexes.
 func (l *Log) ReadTimeRange(ctx context.Context, nowMs int64, o ReadOptions) (from, to int64, err error) {
 	t := NewTally(0, NoEnd, quarterHour, nowMs)
@@ -59,7 +67,11 @@ func (l *Log) readSamples(ctx context.Context, from, to int64, o ReadOptions, fn
 		if from > 0 || to < NoEnd {
 			options.FromTime, options.ToTime = &from, &to
 		}
-		err = scan.Records(l.Reader, options, func() *sampler { return new(sampler) }, func(s *sampler) error {
+		var log scan.Log = l.Reader
+		if l.source != nil {
+			log = scan.FromSource(l.source)
+		}
+		err = scan.Records(log, options, func() *sampler { return new(sampler) }, func(s *sampler) error {
 			fn(s.samples)
 			return ctx.Err()
 		})

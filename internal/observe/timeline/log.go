@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/base/locks"
 	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
@@ -27,6 +28,8 @@ type Log struct {
 	RemoteErr error
 
 	cached float64 // fraction of the index pages in the page cache; -1 if unknown
+
+	source scan.Source // see FromSource
 }
 
 // Segment is a segment with its time range.

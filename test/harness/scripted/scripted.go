@@ -59,6 +59,8 @@ func serveRequest(t testing.TB, conn net.Conn, script Script) bool {
 	switch h.Key {
 	case protocol.KeyVoter:
 		req = new(protocol.VoterRequest)
+	case protocol.KeyFindRanges:
+		req = new(protocol.FindRangesRequest)
 	case protocol.KeyNodeRPC:
 		req = new(protocol.NodeRPCRequest)
 	}
