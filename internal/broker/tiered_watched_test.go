@@ -66,6 +66,7 @@ func startWatchedTiers(t *testing.T, more map[string]string) *watchedTiers {
 
 func (w *watchedTiers) produce(c *kgo.Client, after time.Duration) {
 	must(0, c.ProduceSync(w.t.Context(), &kgo.Record{Topic: "a", Timestamp: w.now.Add(after),
+		Key:   fmt.Appendf(nil, "k%d", -after/time.Hour),
 		Value: fmt.Appendf(nil, "age %d h.", -after/time.Hour)}).FirstErr())
 }
 
@@ -181,6 +182,19 @@ func TestWebUIShowsTheLocalPartWhileTheStoreFails(t *testing.T) {
 		w.page(fmt.Sprintf("&from=%d&to=%d", w.ago(3), w.ago(-1)), "drawn without their indexes", "Segment 24:",
 			`class="block remote"`)
 		w.page(fmt.Sprintf("&at=%d&show=records", w.ago(5)), "lookup failed", "remote records were skipped", "age 0 h.")
+	})
+}
+
+func TestWebUISearchesRemoteSegmentsByKey(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		w := startWatchedTiers(t, map[string]string{"tidemark.key.index.topics": "a"})
+		w.awaitRemote()
+		w.store.Set(s3test.Fault{Fail: true})
+		w.page("&key-equals=k20", "remote records were skipped", "!The search is complete")
+		w.store.Set(s3test.Fault{})
+		time.Sleep(time.Minute) // outlasts the backoff after failed downloads
+		w.page("&key-equals=k20", "age 20 h.", "!age 2 h.", "The search is complete", "Indexes used: key index")
 	})
 }
 

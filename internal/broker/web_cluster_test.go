@@ -34,25 +34,29 @@ func TestSearchCoversTheReplicasOfOtherBrokers(t *testing.T) {
 		})
 		for id := range int32(3) {
 			eventually.NoError(t, func() error {
-				record := &kgo.Record{Topic: "spread", Partition: id, Value: fmt.Append(nil, "needle-", id)}
+				record := &kgo.Record{Topic: "spread", Partition: id, Key: []byte("needle"),
+					Value: fmt.Append(nil, "needle-", id)}
 				return producer.ProduceSync(t.Context(), record).FirstErr()
 			})
 		}
 		for _, n := range nodes {
-			eventually.NoError(t, func() error {
-				response, err := httpClient(t).Get("http://" + n.AdminAddress() + "/?topic=spread&text=needle&node=1")
-				if err != nil {
-					return err
-				}
-				defer response.Body.Close()
-				page, err := io.ReadAll(response.Body)
-				for _, want := range []string{"needle-0", "needle-1", "needle-2", "The search is complete", `class="plot"`} {
-					if !strings.Contains(string(page), want) {
-						return fmt.Errorf("no %q in:\n%s", want, page)
+			for path, also := range map[string]string{"/?topic=spread&text=needle&node=1": `class="plot"`,
+				"/search?view=search&key-equals=needle": "covered 1 topic"} {
+				eventually.NoError(t, func() error {
+					response, err := httpClient(t).Get("http://" + n.AdminAddress() + path)
+					if err != nil {
+						return err
 					}
-				}
-				return err
-			})
+					defer response.Body.Close()
+					page, err := io.ReadAll(response.Body)
+					for _, want := range []string{"needle-0", "needle-1", "needle-2", "The search is complete", also} {
+						if !strings.Contains(string(page), want) {
+							return fmt.Errorf("no %q in:\n%s", want, page)
+						}
+					}
+					return err
+				})
+			}
 		}
 		for _, n := range nodes {
 			if log := n.log.String(); strings.Contains(log, "needle") || !strings.Contains(log, "client=127.0.0.1") {

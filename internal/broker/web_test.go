@@ -50,7 +50,8 @@ func TestWebUIWithoutToken(t *testing.T) {
 		wantPage(t, b, "/why", header, status)
 	}
 	b = startBroker(t, t.TempDir(), map[string]string{"authorizer.class.name": config.StandardAuthorizer})
-	for path, status := range map[string]int{"/": 403, "/tail?topic=a": 403, "/metrics": 200} {
+	for path, status := range map[string]int{"/": 403, "/tail?topic=a": 403, "/search?topic=a&key=k": 403,
+		"/metrics": 200} {
 		wantPage(t, b, path, "", status)
 	}
 }

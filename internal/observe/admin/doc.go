@@ -5,6 +5,7 @@
 //	/metrics  a scrape of package monitor              port.go
 //	/why      a report of package why, as JSON         why.go
 //	/, /tail  the web UI of package web                web.go, web_source.go, web_cluster.go
+//	/search   continues a search in the web UI         web.go
 //
 // survey.go reports the state of this node to package survey. token.go controls access, and conns.go keeps one client
 // from taking all connections.

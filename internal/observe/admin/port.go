@@ -131,6 +131,7 @@ func (p *Port) routes() *http.ServeMux {
 	mux.HandleFunc("GET /metrics", p.withToken(p.serveMetrics))
 	mux.HandleFunc("GET /why", p.serveWhy)
 	mux.HandleFunc("GET /{$}", p.guardWebUI(p.site.ServePage))
+	mux.HandleFunc("GET /search", p.guardWebUI(p.site.ServeSearch))
 	mux.HandleFunc("GET /tail", p.guardWebUI(p.site.ServeTail))
 	return mux
 }

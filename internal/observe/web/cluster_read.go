@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -44,6 +43,15 @@ func (w *replicaLocator) gather(ctx context.Context, q recordsRequest) clusterRe
 	replies := askRecords.CallEach(ctx, w.mux, requests)
 	for _, broker := range slices.Sorted(maps.Keys(replies)) {
 		a, err := replies[broker].Response, replies[broker].Err
+		if err == nil && a.Usage == nil {
+			if q.Terms.KeyEquals != "" { // the broker has ignored the key, so its rows are not matches
+				for id := range requests[broker].Starts {
+					g.unread[id] = fmt.Sprintf("broker %d runs an older version, which finds keys only by regular expression", broker)
+				}
+				continue
+			}
+			a.Usage = &usage{Flags: unreported}
+		}
 		for id := range requests[broker].Starts {
 			if at, ok := a.Cursors[id]; err != nil {
 				g.unread[id] = noResponse(broker, err)
@@ -53,8 +61,7 @@ func (w *replicaLocator) gather(ctx context.Context, q recordsRequest) clusterRe
 				g.outOfSync[id] = broker
 			}
 		}
-		g.Bytes, g.Undecoded = g.Bytes+a.Bytes, g.Undecoded || a.Undecoded
-		g.Instead = cmp.Or(g.Instead, a.Instead)
+		g.addTotals(a)
 		if q.Show == showTail {
 			g.takeNewest(a.Rows)
 		} else {

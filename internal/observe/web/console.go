@@ -26,6 +26,7 @@ type Cluster interface {
 // The values of the parameter "view".
 const (
 	viewNodes      = "nodes"
+	viewSearch     = "search"
 	viewTopics     = "topics"
 	viewGroups     = "groups"     // all groups, or those that read the selected topic
 	viewPartitions = "partitions" // requires a topic
@@ -33,7 +34,7 @@ const (
 )
 
 // needsLogs reports whether a URL selects the chart of a topic, which only a broker with its replicas can draw. All
-// other views belong to the console, which needs only a survey.
+// other views but the search belong to the console, which needs only a survey.
 func needsLogs(address url.Values) bool {
 	return address.Get("topic") != "" && address.Get("view") == ""
 }

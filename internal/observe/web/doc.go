@@ -9,7 +9,7 @@
 // that need the logs are computed in the background (diagnosis.go).
 //
 // The server draws everything, and the URL holds the whole state of a view. The script adds only dragging, arrow
-// keys and the live tail. Nothing is prepared before the first visit.
+// keys, the live tail, and the requests that continue a search (search.go). Nothing is prepared before the first visit.
 //
 // The node that serves a topic's page need not have its logs. It locates the replicas (replica_locator.go), asks one
 // broker to compute the chart (chart_request.go), and collects records from all brokers in bounded steps

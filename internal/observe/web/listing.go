@@ -1,23 +1,24 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
-	"time"
 
 	"tidemark/internal/observe/timeline"
 )
 
-// Limits for one HTTP request. The user can continue on the next page.
-const (
-	listBytes   = stepBytes
-	searchBytes = 16 * stepBytes
-	searchTime  = 5 * time.Second
-)
+// listBytes limits the work for one page of a list.
+const listBytes = stepBytes
+
+// listLimits bounds a listing. A step that has started is not canceled, so that every request makes progress.
+type listLimits struct {
+	rows    int
+	bytes   int64
+	allowed context.Context // no further step starts once it is done
+}
 
 // listing collects one page of records from all partitions, each in log order. It reads in bounded steps (see
 // askRecords).
@@ -29,7 +30,6 @@ type listing struct {
 	clusterRead          // combined result of the steps so far
 	after       bookmark // where the next page starts
 	lost        int64    // number of unreadable parts that the bookmark has skipped
-	timedOut    bool
 }
 
 // span returns the time filter of the list, or nil if there is none or the list starts at an offset or a timestamp.
@@ -44,7 +44,8 @@ func (v *view) span() *timeline.TimeRange {
 	return span
 }
 
-func (v *view) listRecords(ctx context.Context, locator *replicaLocator, span *timeline.TimeRange) *listing {
+func (v *view) listRecords(ctx context.Context, locator *replicaLocator, span *timeline.TimeRange,
+	limits listLimits) *listing {
 	l := &listing{view: v, locator: locator, span: span, clusterRead: newClusterRead(),
 		after: bookmark{begun: v.next.begun, offsets: map[int32]int64{}}}
 	for id, offset := range v.next.offsets {
@@ -52,17 +53,9 @@ func (v *view) listRecords(ctx context.Context, locator *replicaLocator, span *t
 			l.after.offsets[id] = offset
 		}
 	}
-	bytes, limit := int64(listBytes), stepTime
-	if v.show == showSearch {
-		bytes, limit = searchBytes, searchTime
-	}
-	// A step that has started is not canceled, so that every request makes progress.
-	allowed, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
 	for due := l.nextStartOffsets(); len(due) > 0; due = l.nextStartOffsets() {
-		l.step(ctx, due)
-		if l.timedOut = allowed.Err() != nil; l.timedOut || len(l.Rows) >= pageRecords || l.Bytes >= bytes ||
-			v.show == showRecord {
+		l.step(ctx, due, limits.rows-len(l.Rows))
+		if limits.allowed.Err() != nil || len(l.Rows) >= limits.rows || l.Bytes >= limits.bytes || v.show == showRecord {
 			break
 		}
 	}
@@ -88,11 +81,18 @@ func (l *listing) nextStartOffsets() map[int32]int64 {
 	return due
 }
 
-func (l *listing) step(ctx context.Context, starts map[int32]int64) {
+func (l *listing) step(ctx context.Context, starts map[int32]int64, rows int) {
 	g := l.locator.gather(ctx, recordsRequest{Visitor: l.visitor, Topic: l.topic, Show: l.show, Starts: starts, At: l.at,
-		Span: l.span, Terms: l.terms, Rows: pageRecords - len(l.Rows), Bytes: stepBytes / int64(len(starts))})
-	l.Rows, l.Bytes, l.Undecoded = merge(l.Rows, g.Rows), l.Bytes+g.Bytes, l.Undecoded || g.Undecoded
-	l.Instead = cmp.Or(l.Instead, g.Instead)
+		Span: l.span, Terms: l.terms, Rows: rows, Bytes: stepBytes / int64(len(starts))})
+	l.Rows = merge(l.Rows, g.Rows)
+	l.addTotals(g.recordsResponse)
+	for id, at := range g.Cursors {
+		// A search continues by itself, so it would repeat an error that it cannot get past forever.
+		if l.show == showSearch && at.Problem != "" && at.Next <= starts[id] && len(g.Rows) < rows {
+			g.unread[id] = fmt.Sprintf("the log cannot be read (%s)", at.Problem)
+			delete(g.Cursors, id)
+		}
+	}
 	maps.Copy(l.Cursors, g.Cursors)
 	maps.Copy(l.outOfSync, g.outOfSync)
 	for id, at := range g.Cursors {
@@ -112,6 +112,19 @@ func (l *listing) step(ctx context.Context, starts map[int32]int64) {
 	}
 }
 
+// splitUnread divides the unreadable partitions into those that the bookmark keeps and those that it has dropped.
+func (l *listing) splitUnread() (kept, dropped map[int32]string) {
+	kept, dropped = map[int32]string{}, map[int32]string{}
+	for id, reason := range l.unread {
+		if _, ok := l.after.offsets[id]; ok {
+			kept[id] = reason
+		} else {
+			dropped[id] = reason
+		}
+	}
+	return kept, dropped
+}
+
 // unfinished counts the partitions that still have records to list.
 func (l *listing) unfinished() int {
 	n := len(l.waiting())
@@ -123,20 +136,19 @@ func (l *listing) unfinished() int {
 	return n
 }
 
-// nextPageLink returns the link to the next page, or nil on the last one. It uses absolute times, because a relative
-// time such as "1h ago" would shift between pages.
+// nextPageLink returns the link to the next page, or nil on the last one.
 func (l *listing) nextPageLink() *link {
 	if len(l.after.offsets)+len(l.waiting()) == 0 || l.show == showRecord {
 		return nil
 	}
-	if id := l.locator.ids[0]; l.span == nil && l.show != showSearch && len(l.locator.ids) == 1 && l.unfinished() == 1 {
+	if id := l.locator.ids[0]; l.span == nil && len(l.locator.ids) == 1 && l.unfinished() == 1 {
 		return &link{Text: fmt.Sprint("Later records of partition ", id),
 			Address: l.recordsURL(id, l.after.offsets[id], showRecords)}
 	}
 	text := "More records"
 	if l.unfinished() == 0 {
 		text = "Retry the skipped parts"
-	} else if len(l.Rows) < pageRecords || l.show == showSearch {
+	} else if len(l.Rows) < pageRecords {
 		text = "Continue"
 	}
 	return &link{Text: text, Address: l.chartURL(l.nextPageParams()...) + "#records"}
@@ -144,27 +156,30 @@ func (l *listing) nextPageLink() *link {
 
 func (l *listing) nextPageParams() []string {
 	changes := []string{"show", showRecords, "next", l.after.String()}
-	if l.show == showSearch {
-		changes = append(changes, "show", showSearch, "key", l.terms.Key, "text", l.terms.Text)
-	}
-	if l.terms.Regexp {
-		changes = append(changes, "regexp", "1")
-	}
 	if gaps := max(l.gaps, 0) + l.lost; gaps > 0 {
 		changes = append(changes, "gaps", itoa(gaps))
 	}
 	switch {
 	case l.span != nil:
-		changes = append(changes, "from", itoa(l.span.Earliest))
-		if l.span.Latest != math.MaxInt64 {
-			changes = append(changes, "to", itoa(l.span.Latest+1))
-		}
+		changes = append(changes, spanParams(l.span)...)
 	case l.offset != unset:
 		changes = append(changes, "offset", itoa(l.offset))
 	case l.at != unset:
 		changes = append(changes, "at", itoa(l.at))
 	}
 	return changes
+}
+
+// spanParams returns the parameters for a time range, which may be nil. It uses absolute times, because a relative time
+// such as "1h ago" would shift between pages.
+func spanParams(span *timeline.TimeRange) []string {
+	switch {
+	case span == nil:
+		return nil
+	case span.Latest == math.MaxInt64:
+		return []string{"from", itoa(span.Earliest)}
+	}
+	return []string{"from", itoa(span.Earliest), "to", itoa(span.Latest + 1)}
 }
 
 // offsetRemark explains why a list does not start at the requested offset, or returns "".

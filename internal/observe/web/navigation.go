@@ -15,10 +15,12 @@ func (p sitePage) navigation() []tab {
 		current = p.Console.section
 	} else if p.Topic != nil {
 		current = viewTopics
+	} else if p.Search != nil {
+		current = viewSearch
 	}
 	to := func(text, name string) tab { return tab{text, "?view=" + name, name == current} }
 	return []tab{{"Overview", "./", current == ""}, to("Nodes", viewNodes), to("Topics", viewTopics),
-		to("Groups", viewGroups)}
+		to("Groups", viewGroups), to("Search", viewSearch)}
 }
 
 // topicTabs returns nil in a static report.

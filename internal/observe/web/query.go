@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"tidemark/internal/human"
 	"tidemark/internal/observe/timeline"
@@ -35,6 +36,8 @@ type query struct {
 	from, to, at      int64 // ms
 	node              int64 // the broker that should draw the chart
 	terms             terms
+	topics            []string // names and patterns, in a search across topics
+	totals            searchTotals
 	next              bookmark
 	gaps              int64 // number of unreadable parts that earlier pages skipped
 	exact             bool
@@ -42,16 +45,24 @@ type query struct {
 	warnings          []string  // warnings about ambiguous or ignored parameters
 }
 
-// maxParameter limits the length of each parameter except "next", because every link on the page repeats them.
-const maxParameter = 256
+const (
+	// maxParameter limits the length of most parameters, because every link on the page repeats them.
+	maxParameter = 256
+	// maxLongParameter applies to an exact key and a list of topics, which few links repeat.
+	maxLongParameter = 4096
+)
 
 var errEmptySpan = errors.New("the time range is empty: From must be earlier than To")
 
 func parseQuery(values url.Values, now time.Time) (q query, err error) {
 	q = query{values: values, topic: values.Get("topic"), show: values.Get("show"), exact: values.Has("exact"), now: now}
 	for key := range values {
-		if key != "next" && len(values.Get(key)) > maxParameter {
-			return q, fmt.Errorf("a URL parameter is longer than %d bytes", maxParameter)
+		limit := maxParameter
+		if key == "key-equals" || key == "topics" {
+			limit = maxLongParameter
+		}
+		if key != "next" && len(values.Get(key)) > limit {
+			return q, fmt.Errorf("a URL parameter is longer than %d bytes", limit)
 		}
 	}
 	q.checkParameters()
@@ -62,15 +73,17 @@ func parseQuery(values url.Values, now time.Time) (q query, err error) {
 		}
 		q.now = now.In(zone)
 	}
-	q.terms = terms{Key: values.Get("key"), Text: values.Get("text"), Regexp: values.Has("regexp")}
+	q.terms = terms{Key: values.Get("key"), Text: values.Get("text"), Regexp: values.Has("regexp"),
+		KeyEquals: values.Get("key-equals"), KeyFormat: values.Get("key-format")}
+	q.parseTopics()
 	q.next, err = parseBookmark(values.Get("next"))
 	err = cmp.Or(err, q.number("partition", &q.partition), q.number("offset", &q.offset),
-		q.number("node", &q.node), q.number("gaps", &q.gaps),
+		q.number("node", &q.node), q.number("gaps", &q.gaps), q.totals.parse(values.Get("totals")),
 		q.time("from", &q.from), q.time("to", &q.to), q.time("at", &q.at))
 	if err == nil && q.to != unset && q.from >= q.to {
 		err = errEmptySpan
 	}
-	if q.show == showSearch || q.terms.Key+q.terms.Text != "" {
+	if q.show == showSearch || q.terms.Key+q.terms.KeyEquals+q.terms.Text != "" {
 		q.warnOfIgnored("a search", "at", "offset")
 		q.show, q.at, q.offset = showSearch, unset, unset
 	}
@@ -78,6 +91,21 @@ func parseQuery(values url.Values, now time.Time) (q query, err error) {
 		q.show = showRecords
 	}
 	return q, err
+}
+
+// acrossTopics reports whether the URL selects the page that searches several topics.
+func (q *query) acrossTopics() bool { return q.values.Get("view") == viewSearch }
+
+func (q *query) parseTopics() {
+	if !q.acrossTopics() {
+		q.warnOfIgnored("a page without view=search", "topics")
+		return
+	}
+	q.topics = strings.FieldsFunc(q.topic+","+q.values.Get("topics"), func(r rune) bool {
+		return r == ',' || unicode.IsSpace(r)
+	})
+	q.warnOfIgnored("a search across topics", "partition")
+	q.values.Del("partition")
 }
 
 func (q *query) number(key string, into *int64) (err error) {
@@ -128,7 +156,8 @@ func (q *query) warnOfIgnored(by string, keys ...string) {
 
 // checkParameters warns of values that have no effect.
 func (q *query) checkParameters() {
-	for _, key := range []string{"topic", "partition", "offset", "from", "to", "at", "zone", "key", "text", "group"} {
+	for _, key := range []string{"topic", "partition", "offset", "from", "to", "at", "zone", "key", "text", "group",
+		"topics", "key-equals", "key-format"} {
 		if slices.ContainsFunc(q.values[key], func(value string) bool { return value != q.values.Get(key) }) {
 			q.warnOf(key)("it takes one value, so only the first one is used")
 		}

@@ -39,10 +39,19 @@ type recordsRequest struct {
 type recordsResponse struct {
 	Rows      []row
 	Cursors   map[int32]partitionCursor `json:"Places"`
-	Bytes     int64                     // work done, as in [timeline.Search]
+	Bytes     int64                     // work done, as in [commitlog.Search]
 	Undecoded bool                      // a search encountered a key or value with a missing or mismatched schema
 	// Instead suggests search terms that would match the first near miss.
 	Instead inspect.Suggestion `json:",omitzero"`
+	// Usage is nil if the broker is too old to know it. Such a broker also ignores [terms.KeyEquals].
+	Usage *usage
+}
+
+// addTotals adds everything but the rows and the cursors of another response.
+func (resp *recordsResponse) addTotals(other recordsResponse) {
+	resp.Bytes, resp.Undecoded = resp.Bytes+other.Bytes, resp.Undecoded || other.Undecoded
+	resp.Instead, resp.Usage = cmp.Or(resp.Instead, other.Instead), cmp.Or(resp.Usage, new(usage))
+	resp.Usage.add(other.Usage)
 }
 
 // partitionCursor is the position at which a step ended in a partition.
@@ -122,8 +131,9 @@ func (s *Site) handleRecords(ctx context.Context, q recordsRequest) (recordsResp
 	if len(q.Starts) == 0 || len(q.Starts) > maxOpenPartitions && q.Show != showTail || len(q.Topic) > maxParameter {
 		return recordsResponse{}, fmt.Errorf("a request must specify a topic and 1 to %d partitions", maxOpenPartitions)
 	}
-	q.Rows, q.Bytes = min(max(q.Rows, 1), pageRecords), min(q.Bytes, stepBytes/int64(len(q.Starts)))
-	r := &recordReader{recordsRequest: q, result: recordsResponse{Cursors: map[int32]partitionCursor{}},
+	q.Rows, q.Bytes = min(max(q.Rows, 1), scriptRecords), min(q.Bytes, stepBytes/int64(len(q.Starts)))
+	r := &recordReader{recordsRequest: q,
+		result: recordsResponse{Cursors: map[int32]partitionCursor{}, Usage: new(usage)},
 		memory: s.o.Memory, schemas: s.loadSchemas(ctx, q.Visitor), cache: &s.cache, now: s.o.Clock()}
 	work := s.withReadSlot
 	if q.Show == showSearch {
@@ -199,17 +209,10 @@ func (r *recordReader) readForward(ctx context.Context, p Partition, at *partiti
 			return nil, err
 		}
 	}
-	s := timeline.Search{Scan: timeline.Scan{From: at.Next, To: at.End, Isolation: commitlog.ReadCommitted},
-		TimeRange: timeline.TimeRange{Earliest: math.MinInt64, Latest: math.MaxInt64}}
-	if s.Memory = r.memory; r.Span != nil {
-		s.TimeRange = *r.Span
-	}
-	limit := r.Bytes
-	if r.Span == nil && r.matcher == nil { // without a filter, the row limit already bounds the work
-		limit = math.MaxInt64
-	}
+	s := r.newSearch(at.Next, at.End)
 	if ctx.Err() == nil {
-		err = s.Run(ctx, p.Log, limit, func(one timeline.Record) bool {
+		err = s.Run(ctx, p.Log, func(b *commitlog.Batch, found *record.Record) bool {
+			one := timeline.Record{Record: found, Batch: b.Header, Aborted: b.Aborted}
 			r.timer.reset()
 			if r.wants(one) {
 				rows = append(rows, r.newRow(p.ID, one))
@@ -221,7 +224,8 @@ func (r *recordReader) readForward(ctx context.Context, p Partition, at *partiti
 			return len(rows) <= r.Rows && r.Show != showRecord && ctx.Err() == nil
 		})
 	}
-	at.Next, r.result.Bytes = s.From, r.result.Bytes+s.Bytes
+	at.Next, r.result.Bytes = s.From, r.result.Bytes+s.Work
+	r.result.Usage.add(usageOf(s))
 	if r.matcher != nil && (!at.finished() || len(rows) > 0) {
 		at.Near, at.Far = r.extent(p)
 	}
@@ -229,6 +233,21 @@ func (r *recordReader) readForward(ctx context.Context, p Partition, at *partiti
 		err = nil // the next step resumes at Next
 	}
 	return rows, err
+}
+
+func (r *recordReader) newSearch(from, to int64) *commitlog.Search {
+	s := &commitlog.Search{Isolation: commitlog.ReadCommitted, Memory: r.memory,
+		CandidateQuery: commitlog.CandidateQuery{From: from, To: to, Earliest: math.MinInt64, Latest: math.MaxInt64}}
+	if r.Span != nil {
+		s.Earliest, s.Latest = r.Span.Earliest, r.Span.Latest
+	}
+	if r.matcher != nil {
+		s.Keys = r.matcher.storedKeys
+	}
+	if r.Span != nil || r.matcher != nil { // without a filter, the row limit already bounds the work
+		s.MaxWork = max(r.Bytes, 1)
+	}
+	return s
 }
 
 func (r *recordReader) wants(one timeline.Record) bool {

@@ -14,6 +14,8 @@ import (
 // pageRecords is the number of records on a page.
 const pageRecords = 25
 
+const earlierGaps = "Earlier pages skipped parts that could not be read."
+
 // recordList holds the records that the URL selects.
 type recordList struct {
 	Tail     string // URL of the live tail; if set, Rows holds the latest records, newest first
@@ -32,15 +34,14 @@ func (v *view) recordList(ctx context.Context, locator *replicaLocator, bar *tim
 		event := (&tail{view: v}).advance(ctx, locator)
 		return &recordList{Tail: "tail" + v.chartURL(), Rows: event.Rows, Problems: event.Problems}
 	}
-	l := v.listRecords(ctx, locator, cmp.Or(bar, v.span()))
+	allowed, cancel := context.WithTimeout(ctx, stepTime)
+	defer cancel()
+	l := v.listRecords(ctx, locator, cmp.Or(bar, v.span()), listLimits{pageRecords, listBytes, allowed})
 	list := &recordList{Rows: v.present(l.Rows), Problems: l.clusterRead.problems(), Later: l.nextPageLink(),
 		Remark: l.offsetRemark()}
 	list.From, list.To = v.formatSpan(l.span)
 	if v.gaps > 0 {
-		list.Problems = append(list.Problems, "Earlier pages skipped parts that could not be read.")
-	}
-	if v.show == showSearch {
-		list.Search = l.searchState()
+		list.Problems = append(list.Problems, earlierGaps)
 	}
 	return list
 }

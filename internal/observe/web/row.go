@@ -28,6 +28,8 @@ type row struct {
 	// Address and Time are filled in by the requesting node.
 	Address string // URL of the record's detail page
 	Time    string
+	Topic   string `json:"-"` // set in a search across topics
+	Order   string `json:"-"` // sorts the matches of a search by time, topic, partition and offset
 
 	// A transaction marker has Marker and ProducerID instead of the fields below.
 	Marker     string

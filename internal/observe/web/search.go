@@ -2,101 +2,162 @@ package web
 
 import (
 	"cmp"
+	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
 
-// findForms holds the initial values of the search form and the offset form.
-type findForms struct {
-	Kept                        []parameter
-	Terms                       terms
-	From, To, Partition, Offset string
-	Failure                     string // why the search terms are invalid
-}
+// Limits for one HTTP request of a search. The script, or else the user, continues with the next request.
+const (
+	searchBytes = 16 * stepBytes
+	searchTime  = 2 * time.Second
+	// scriptRecords is the number of matches in a response to the script. It is larger than a page, because matches that
+	// do not fit are read again.
+	scriptRecords = 4 * pageRecords
+)
 
-func (v *view) findForms() *findForms {
-	return &findForms{Kept: v.parameters("topic", "zone", "exact", "node"), Terms: v.terms,
-		From: v.timeFieldValue("from", v.from), To: v.timeFieldValue("to", v.to), Partition: v.values.Get("partition"),
-		Offset: v.values.Get("offset")}
-}
-
-// searchState describes the progress of a search, including earlier pages.
-type searchState struct {
-	Percent              int
-	Finished, Partitions int64
-	Unfinished           []searchPosition // up to maxRows unfinished partitions that this request read
-	Stop                 string           // the limit at which the request has paused; "" if nothing is left to search
-	Gaps                 bool             // something could not be read
-	Undecoded            bool
-	Instead              string // URL of a suggested search that would match the near misses
-}
-
-type searchPosition struct {
-	Partition int32
-	Next      link
-	End       int64
-}
-
-// The limits at which a search pauses.
+// The reasons for which a search pauses.
 const (
 	stopMatches = "matches"
 	stopBytes   = "bytes"
 	stopTime    = "time"
-	stopFailure = "failure"
 )
 
-func (l *listing) searchState() *searchState {
-	all, open := len(l.locator.ids), len(l.waiting())+len(l.after.offsets)
-	for id := range l.unread {
-		if _, kept := l.after.offsets[id]; !kept {
-			open++
+// search is one request's part of a search. It takes the topics in name order, and all partitions of a topic together.
+// No node keeps state between requests: the URL of the next one holds the position and the totals.
+type search struct {
+	*view
+	site       *Site
+	names      []string // the topics, sorted
+	done       int      // number of topics that are finished
+	after      bookmark // position in names[done]
+	latest     *listing // the latest read of names[done], or nil
+	partitions int      // number of partitions in the topic that was read last
+
+	result  recordsResponse
+	notes   []string // problems that a later request cannot fix
+	skipped int64    // number of such problems, including those of earlier requests
+	stop    string   // "" if the search has reached the end of everything that can be read
+}
+
+// search continues the search that the URL describes, until it has the given number of matches or reaches a limit.
+func (s *Site) search(ctx context.Context, v *view, topics []string, rows int) (*search, error) {
+	one := &search{view: v, site: s, names: topics, after: v.next, skipped: max(v.gaps, 0)}
+	if name := v.values.Get("next-topic"); name != "" && v.acrossTopics() {
+		var exists bool
+		if one.done, exists = slices.BinarySearch(topics, name); !exists {
+			one.after = bookmark{}
+			one.skip(fmt.Sprintf("The topic %s was deleted during the search.", name))
 		}
 	}
-	s := &searchState{Finished: int64(all - open), Partitions: int64(all), Undecoded: l.Undecoded,
-		Gaps: l.gaps > 0 || l.lost > 0 || len(l.unread)+len(l.outOfSync) > 0}
-	s.Instead = l.nearMissAddress()
-	done := float64(s.Finished)
-	for _, id := range slices.Sorted(maps.Keys(l.after.offsets)) {
-		if at, read := l.Cursors[id]; read {
-			done += at.share()
-			s.Unfinished = append(s.Unfinished,
-				searchPosition{id, link{Text: itoa(at.Next), Address: l.recordsURL(id, at.Next, showRecords)}, at.End})
+	err := one.run(ctx, rows)
+	if s.life.Err() != nil {
+		err = errStopping
+	}
+	return one, err
+}
+
+func (s *search) run(ctx context.Context, rows int) error {
+	allowed, cancel := context.WithTimeout(ctx, searchTime)
+	defer cancel()
+	for s.done < len(s.names) && s.stop == "" {
+		limits := listLimits{rows - len(s.result.Rows), searchBytes - s.result.Bytes, allowed}
+		switch blocked, err := s.readTopic(ctx, limits); {
+		case err != nil || blocked || s.done == len(s.names):
+			return err
+		case len(s.result.Rows) >= rows:
+			s.stop = stopMatches
+		case s.result.Bytes >= searchBytes:
+			s.stop = stopBytes
+		case allowed.Err() != nil:
+			s.stop = stopTime
 		}
 	}
-	s.Unfinished, s.Percent = atMost(s.Unfinished, maxRows), int(100*done/float64(all))
-	if open > 0 {
-		s.Percent = min(s.Percent, 99)
+	return nil
+}
+
+// readTopic continues in the current topic. It reports whether only unreadable partitions of the last topic remain.
+func (s *search) readTopic(ctx context.Context, limits listLimits) (blocked bool, err error) {
+	v := s.topicView()
+	locator, err := s.site.locate(ctx, v.topic, v.partition)
+	if errors.Is(err, errNotFound) {
+		s.skip(fmt.Sprintf("Skipped %v.", err))
+		s.nextTopic()
+		return false, nil
 	}
+	if err != nil {
+		return false, err
+	}
+	l := v.listRecords(ctx, locator, v.span(), limits)
+	s.collect(l)
 	switch {
-	case l.unfinished() == 0:
-	case len(l.Rows) >= pageRecords:
-		s.Stop = stopMatches
-	case l.Bytes >= searchBytes:
-		s.Stop = stopBytes
-	case l.timedOut:
-		s.Stop = stopTime
+	case l.unfinished() > 0:
+	case len(l.after.offsets) == 0:
+		s.nextTopic()
+	case v.next.begun == 0 || len(l.Cursors) > 0:
+		// The next call locates the unreadable partitions again, because another broker may have taken over.
+	case s.done == len(s.names)-1:
+		return true, nil
 	default:
-		s.Stop = stopFailure
+		s.skip(s.pendingProblems()...)
+		s.nextTopic()
 	}
-	return s
+	return false, nil
 }
 
-func (l *listing) nearMissAddress() string {
-	if l.Instead.Key+l.Instead.Grep == "" {
-		return ""
-	}
-	changes := []string{"key", cmp.Or(l.Instead.Key, l.terms.Key), "text", cmp.Or(l.Instead.Grep, l.terms.Text)}
-	if l.terms.Regexp || l.Instead.Grep != "" {
-		changes = append(changes, "regexp", "1")
-	}
-	return l.chartURL(changes...) + "#records"
+// topicView returns the view of the same search in the current topic alone.
+func (s *search) topicView() *view {
+	v := *s.view
+	v.topic, v.next, v.values = s.names[s.done], s.after, maps.Clone(s.values)
+	v.values.Set("topic", v.topic)
+	return &v
 }
 
-// share estimates the fraction of a partition that has been searched.
-func (p partitionCursor) share() float64 {
-	far := p.Far
-	if p.Next >= far { // past the expected range, the search continues for out-of-order records
-		far = p.End
+func (s *search) nextTopic() { s.done, s.after, s.latest = s.done+1, bookmark{}, nil }
+
+func (s *search) skip(problems ...string) {
+	for _, text := range problems {
+		if !slices.Contains(s.notes, text) {
+			s.notes, s.skipped = atMost(append(s.notes, text), maxRows), s.skipped+1
+		}
 	}
-	return min(max(float64(p.Next-p.Near)/float64(max(far-p.Near, 1)), 0), 1)
+}
+
+func (s *search) collect(l *listing) {
+	s.site.o.Audit(s.visitor.Address, append([]any{"topic", l.topic}, auditRows(l.Rows, showSearch)...)...)
+	s.after, s.latest, s.partitions = l.after, l, len(l.locator.ids)
+	s.result.addTotals(l.recordsResponse)
+	for _, r := range l.present(l.Rows) {
+		// Flipping the sign bit makes negative timestamps sort first.
+		r.Order = fmt.Sprintf("%016x %s %08x %016x", uint64(r.Timestamp)^1<<63, l.topic, r.Partition, r.Offset)
+		if s.acrossTopics() {
+			r.Topic = l.topic
+		}
+		s.result.Rows = append(s.result.Rows, r)
+	}
+	slices.SortFunc(s.result.Rows, func(a, b row) int { return cmp.Compare(a.Order, b.Order) })
+	final := l.clusterRead
+	_, final.unread = l.splitUnread()
+	s.skip(s.withTopic(final.problems())...)
+}
+
+// pendingProblems describes the unreadable partitions that the next request tries again.
+func (s *search) pendingProblems() []string {
+	if s.latest == nil {
+		return nil
+	}
+	kept, _ := s.latest.splitUnread()
+	return s.withTopic((&clusterRead{unread: kept}).problems())
+}
+
+func (s *search) withTopic(problems []string) []string {
+	if s.acrossTopics() {
+		for i, text := range problems {
+			problems[i] = fmt.Sprintf("Topic %s: %s", s.names[s.done], text)
+		}
+	}
+	return problems
 }

@@ -149,24 +149,36 @@ func (s *Site) newView(address url.Values, now time.Time) (*view, error) {
 
 var siteTemplates = NewTemplates()
 
-// sitePage is the data of the template "main". One of its first three fields is set.
+// sitePage is the data of the template "main". One of its first four fields is set.
 type sitePage struct {
 	Console *consolePage
 	Topic   *TopicPage
+	Search  *searchPage
 	Failure error
 
 	Warnings []string
 }
 
-// ServePage responds with a view of the console, or with the chart of a topic.
+// ServePage responds with a view of the console, the search across topics, or the chart of a topic.
 func (s *Site) ServePage(w http.ResponseWriter, r *http.Request) {
 	v, err := s.begin(w, r)
 	if err != nil {
 		s.fail(w, v, http.StatusBadRequest, err)
 		return
 	}
-	if !needsLogs(v.values) {
+	if !needsLogs(v.values) && !v.acrossTopics() {
 		s.serveConsole(w, r, v)
+		return
+	}
+	if v.show == showSearch {
+		defer s.searches.Add(-1)
+		if s.searches.Add(1) > maxSearches {
+			s.fail(w, v, http.StatusTooManyRequests, errTooManySearches)
+			return
+		}
+	}
+	if v.acrossTopics() {
+		s.serveSearchPage(w, r, v)
 		return
 	}
 	s.serveTopic(w, r, v)

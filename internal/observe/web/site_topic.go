@@ -3,24 +3,13 @@ package web
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 
 	"tidemark/internal/base/await"
 )
 
-// maxSearches limits concurrent searches, because each holds one of the admin port's few connections.
-const maxSearches = 4
-
 // serveTopic builds the page of a topic from the responses of the brokers that have its logs.
 func (s *Site) serveTopic(w http.ResponseWriter, r *http.Request, v *view) {
-	if v.show == showSearch {
-		defer s.searches.Add(-1)
-		if s.searches.Add(1) > maxSearches {
-			s.fail(w, v, http.StatusTooManyRequests, fmt.Errorf("%d searches are running; reload in a moment", maxSearches))
-			return
-		}
-	}
 	ctx, cancel := await.WithTimeout(r.Context(), s.life, viewTimeout)
 	defer cancel()
 	locator, err := s.locate(ctx, v.topic, v.partition)
@@ -45,11 +34,12 @@ func (s *Site) assemble(ctx context.Context, v *view, locator *replicaLocator) (
 	if v.at != unset {
 		page.Reset = v.resetPanel(s.o.Image(), page.Consumers)
 	}
-	if _, err := v.terms.matcher(v.topic, nil, v.warnOf("search")); err != nil {
-		page.Find.Failure = err.Error()
-		return page, http.StatusBadRequest
-	}
-	if v.show != "" {
+	if v.show == showSearch {
+		var searchStatus int
+		if page.Records, searchStatus = s.searchFromForm(ctx, v, page.Find); searchStatus != http.StatusOK {
+			status = searchStatus
+		}
+	} else if v.show != "" {
 		page.Records = v.recordList(ctx, locator, p.Bar)
 		s.o.Audit(v.visitor.Address, append([]any{"topic", v.topic}, auditRows(page.Records.Rows, v.show)...)...)
 	}

@@ -49,7 +49,7 @@ func (s *Site) ServeTail(w http.ResponseWriter, r *http.Request) {
 	defer ticker.Stop()
 	out := http.NewResponseController(w)
 	_ = out.SetWriteDeadline(v.now.Add(tailTime + viewTimeout))
-	v.warnOfIgnored("the live tail", "key", "text")
+	v.warnOfIgnored("the live tail", "key", "key-equals", "text")
 	if len(v.warnings) > 0 {
 		err = tailEvent{Problems: v.warnings}.send(w)
 	}

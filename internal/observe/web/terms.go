@@ -3,11 +3,14 @@ package web
 import (
 	"bytes"
 	"encoding/hex"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"regexp/syntax"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
@@ -19,12 +22,23 @@ type terms struct {
 	Key    string // a regular expression, as for "log cat --key"
 	Text   string // matched against the key, the value and the headers
 	Regexp bool   // Text is a regular expression, as for "log cat --grep"
+
+	KeyEquals string // a whole key
+	KeyFormat string // how KeyEquals is written
 }
 
-// matcher matches search terms against records as they are displayed. A record must match both terms.
+// The values of the parameter "key-format".
+const (
+	keyText    = ""        // as for "log cat --key-equals"
+	keyHex     = "hex"     // as for "log cat --key-hex"
+	keyDecoded = "decoded" // as for "log cat --key-equals --decode"
+)
+
+// matcher matches search terms against records as they are displayed. A record must match all terms.
 type matcher struct {
-	key, text           *inspect.Selector // nil if the term is empty
+	exact, key, text    *inspect.Selector // nil if the term is empty
 	keyBytes, textBytes []byte            // set if the term looks like displayed hex, such as "00 2a"
+	storedKeys          [][]byte          // if set, every match has one of these keys, so the key index applies
 }
 
 func (t terms) matcher(topic string, registry *schemas.Registry, warn func(string)) (*matcher, error) {
@@ -32,6 +46,18 @@ func (t terms) matcher(topic string, registry *schemas.Registry, warn func(strin
 		return nil, fmt.Errorf("a search term is longer than %d bytes", maxParameter)
 	}
 	m := &matcher{keyBytes: hexBytes(t.Key), textBytes: hexBytes(t.Text)}
+	if t.KeyEquals != "" {
+		term, err := t.exactKey(warn)
+		if err != nil {
+			return nil, err
+		}
+		var keySchemas *schemas.Registry
+		if t.KeyFormat == keyDecoded {
+			keySchemas = registry
+		}
+		m.exact = new(inspect.NewSelector(topic, term, nil, keySchemas))
+		m.storedKeys = term.IndexKeys(t.KeyFormat == keyDecoded)
+	}
 	if t.Key != "" {
 		pattern, err := inspect.NewPatternTerm(t.Key, compile, warn)
 		if err != nil {
@@ -51,6 +77,26 @@ func (t terms) matcher(topic string, registry *schemas.Registry, warn func(strin
 		m.text = new(inspect.NewSelector(topic, nil, term, registry))
 	}
 	return m, nil
+}
+
+func (t terms) exactKey(warn func(string)) (*inspect.Term, error) {
+	switch {
+	case len(t.KeyEquals) > maxLongParameter:
+		return nil, fmt.Errorf("the exact key is longer than %d bytes", maxLongParameter)
+	case !utf8.ValidString(t.KeyEquals): // JSON would change it on the way to other brokers
+		return nil, errors.New("the exact key is not valid UTF-8; write it in hex")
+	case t.KeyFormat == keyHex:
+		key, err := inspect.ParseHexKey(t.KeyEquals)
+		if err != nil {
+			return nil, fmt.Errorf("the exact key is invalid: %w", err)
+		}
+		return inspect.NewStoredKeyTerm(key), nil
+	case t.KeyFormat != keyText && t.KeyFormat != keyDecoded:
+		return nil, fmt.Errorf("the key format must be %s, %s or empty", keyHex, keyDecoded)
+	case t.KeyFormat == keyDecoded && !json.Valid([]byte(t.KeyEquals)):
+		warn("a decoded key is JSON, so a string needs double quotes")
+	}
+	return inspect.NewKeyTerm(t.KeyEquals, warn), nil
 }
 
 func (m *matcher) stopWhen(expired func() bool) {
@@ -97,6 +143,11 @@ func showsInHex(data, part []byte) bool {
 // a near miss, which terms would have matched.
 func (m *matcher) matches(r *record.Record) (matches, undecoded bool, instead inspect.Suggestion) {
 	var byKey, byText inspect.Suggestion
+	if m.exact != nil { // a suggestion takes the place of the key's regular expression, so that must be unused
+		if matches, undecoded, byKey = m.exact.Selects(r); !matches && (byKey.Key == "" || m.key != nil) {
+			return false, undecoded, instead
+		}
+	}
 	if m.key != nil && !showsInHex(r.Key, m.keyBytes) {
 		if matches, undecoded, byKey = m.key.Selects(r); !matches && byKey.Key == "" {
 			return false, undecoded, instead

@@ -58,7 +58,8 @@ func spanBytes(t *testing.T, fsys vfs.FS) (bytes int64) {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	if err := log.EachStretch(1100, 1109, 0, math.MaxInt64, func(s commitlog.Stretch) error {
+	q := commitlog.CandidateQuery{To: math.MaxInt64, Earliest: 1100, Latest: 1109}
+	if _, err := log.EachCandidate(q, func(s commitlog.Stretch) error {
 		if bytes += s.End - s.Pos; s.From > 100 || s.To < 110 {
 			t.Errorf("%+v misses records", s)
 		}

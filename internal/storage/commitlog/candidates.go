@@ -58,9 +58,12 @@ func (r *Reader) Candidates(q CandidateQuery) (Candidates, error) {
 func (t TieredLog) Candidates(q CandidateQuery) (Candidates, error) {
 	for r := t.log; ; {
 		v := r.view.Load()
-		remote, err := r.remoteRange(v)
-		if err != nil {
-			return Candidates{}, err
+		var remote remoteRange
+		var err error
+		if q.From < v.segments[0].BaseOffset() { // local offsets need no remote log metadata
+			if remote, err = r.remoteRange(v); err != nil {
+				return Candidates{}, err
+			}
 		}
 		c := r.newCandidateSearch(v, q)
 		if err = c.searchRemote(t, &remote); err == nil {
@@ -102,12 +105,6 @@ func (r *Reader) EachCandidate(q CandidateQuery, fn func(Stretch) error) (stats 
 		}
 	}
 	return stats, nil
-}
-
-// EachStretch is [Reader.EachCandidate] for the timestamps [earliest, latest] and the offsets [from, to).
-func (r *Reader) EachStretch(earliest, latest, from, to int64, fn func(Stretch) error) error {
-	_, err := r.EachCandidate(CandidateQuery{From: from, To: to, Earliest: earliest, Latest: latest}, fn)
-	return err
 }
 
 // candidateSearch collects the result of one call from one view of the log.

@@ -88,3 +88,6 @@ func (l *Log) releaseAll() {
 	l.deleting.toRename = nil
 	release(l.view.Load().segments)
 }
+
+// Closed reports whether the log has been closed.
+func (l *Log) Closed() bool { return l.closed.Load() }

@@ -13,3 +13,9 @@ func Sample[T any](n int, cases []T) []T {
 	}
 	return some
 }
+
+// EachStretch is [Reader.EachCandidate] for the timestamps [earliest, latest] and the offsets [from, to).
+func (r *Reader) EachStretch(earliest, latest, from, to int64, fn func(Stretch) error) error {
+	_, err := r.EachCandidate(CandidateQuery{From: from, To: to, Earliest: earliest, Latest: latest}, fn)
+	return err
+}

@@ -80,6 +80,31 @@ func endOf(last *segment.Segment) (end, pos int64, err error) {
 	return last.QuickEnd(size)
 }
 
+// ReplayLastStableOffset returns the last stable offset of a log from [OpenReader], which has no producer state. It
+// replays the batches after the newest producer snapshot, and writes only to memory.
+func (r *Reader) ReplayLastStableOffset() (int64, error) {
+	found, err := r.list()
+	if err != nil {
+		return 0, err
+	}
+	v := r.view.Load()
+	for i, s := range v.segments {
+		if !r.acquire(v, s) {
+			release(v.segments[:i])
+			return 0, ErrClosed
+		}
+	}
+	defer release(v.segments)
+	replay := replayer{log: r, producers: r.newProducers(vfs.Overlay(r.o.FS), found.snapshots)}
+	if err := replay.load(v.segments, r.StartOffset(), v.end); err != nil {
+		return 0, err
+	}
+	if first, open := replay.producers.FirstUndecidedOffset(); open {
+		return max(first, r.StartOffset()), nil
+	}
+	return v.end, nil
+}
+
 // EachSegment calls fn for every segment in a partition directory, oldest first, and stops at the first error. It
 // returns the log start and end offsets. Unlike [Reader.Segments], it loads only one segment at a time.
 func EachSegment(o Options, fn func(SegmentInfo) error) (start, end int64, err error) {

@@ -67,6 +67,9 @@ func TestReaderNeedsTheStoreOnlyForRemoteResults(t *testing.T) {
 	must.Succeed(t, errors.Join(w.askMax(w.log), w.askTime(w.log, t0+25, 20)))
 
 	w.fakeTier.unknown = true
+	if got, err := w.log.Candidates(CandidateQuery{From: 40, To: 60, Latest: math.MaxInt64}); len(got.Ranges) == 0 {
+		t.Errorf("no local candidates before the metadata is loaded: %v", err)
+	}
 	for _, l := range []asked{w.log, w.tiers()} {
 		must.Succeed(t, w.askRead(l, 40, everything))
 		for _, err := range []error{w.askRead(l, 39, everything), w.askTime(l, t0+50, 60), w.askMax(l)} {

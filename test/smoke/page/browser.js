@@ -184,6 +184,7 @@ async function consoleWithoutScript(page) {
   await follow("Views of the topic", "Partitions");
   await follow("Views of the topic", "Configs");
   await page.locator("tr", { hasText: "86400000" }).filter({ hasText: "retention.ms" }).first().waitFor();
+  await follow("Cluster", "Search");
   await follow("Cluster", "Groups");
   await page.getByRole("link", { name: "billing", exact: true }).press("Enter");
   await page.locator("#offsets [data-l=Offset] a").first().press("Enter");
@@ -212,11 +213,54 @@ async function tail(page) {
   await picture(page, "tail");
 }
 
+async function search(page) {
+  const key = "<u>vip</u>", card = page.locator("#records");
+  const shows = (text) => card.filter({ hasText: text }).waitFor();
+  const click = (name) => page.getByRole("button", { name, exact: true }).click();
+  const column = (n) => card.locator(`td:nth-child(${n})`).allTextContents();
+  let respond = () => {}; // leaves the request pending
+  await page.route((url) => url.pathname === "/search", (route) => respond(route));
+  await page.goto("/?view=search&zone=UTC");
+  await page.getByLabel("Exact key").fill(key);
+  await Promise.all([page.waitForRequest(/\/search\?/), click("Search")]);
+  await picture(page, "search-running", false);
+  await click("Stop");
+  await shows(/Stopped.*The search is not complete/s);
+
+  const failures = [429, 503];
+  respond = (route) => (failures.length ? route.fulfill({ status: failures.shift(), body: key }) : route.continue());
+  await click("Continue");
+  await shows(/Interrupted: <u>vip.*The search is not complete/s);
+  await click("Continue");
+  await shows("The search is complete");
+  const times = await column(1);
+  assert.ok(times.length > 125, "the search needs several requests");
+  assert.deepEqual(times, [...times].sort());
+  assert.deepEqual(new Set(await column(2)), new Set(["mails", "payments", "sensors"]));
+  assert.deepEqual(new Set(await column(5)), new Set([key]));
+  assert.match(await card.innerText(), new RegExp(`found ${times.length} records.*Indexes used: key index`, "s"));
+  assert.equal(await page.locator("u, #records button:visible").count(), 0);
+
+  await page.reload();
+  await shows("The search is complete");
+  assert.deepEqual(await column(1), times);
+  await page.evaluate(() => scrollTo(0, 0));
+  await picture(page, "search", false);
+  await page.setViewportSize(narrow.viewport);
+  await picture(page, "narrow-search", false);
+  assert.ok((await overflow(page)) <= 0, "the search scrolls sideways");
+
+  await page.goto("/?topic=orders&key=customer");
+  await shows(/many matches.*The search is not complete/s);
+}
+
 async function readOnly(page) {
   await page.goto("/?topic=orders&partition=0");
   await picture(page, "read-only");
   await showsOrders(page.locator(".chart"));
   assert.match(await page.locator("header").innerText(), /read-only/);
+  await page.goto("/?view=search&key=vip");
+  await page.getByText("The search is complete").waitFor();
   await page.goto("/?topic=orders&show=tail");
   await page.getByRole("status").filter({ hasText: "Live" }).waitFor();
 }
@@ -265,6 +309,7 @@ async function damagedReport(page) {
     await check("500 px in dark mode", { ...narrow, colorScheme: "dark" }, narrowAndDark);
     await check("without JavaScript", { javaScriptEnabled: false }, withoutScript);
     await check("console, at 500 px without JavaScript", { ...narrow, javaScriptEnabled: false }, consoleWithoutScript);
+    await check("search", {}, search);
     await check("live tail", {}, tail);
   } else if (mode === "damaged") {
     await check("report of damage", {}, damagedReport);

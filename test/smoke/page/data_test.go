@@ -69,6 +69,9 @@ func fill(t *testing.T, addr string) string {
 		if topic == "sensors" {
 			records[4000].Timestamp, records[1200].Timestamp = now.AddDate(1, 0, 0), records[1500].Timestamp
 		}
+		for i := 0; i < len(records); i += 50 {
+			records[i].Key = []byte("<u>vip</u>")
+		}
 		produce(c, records...)
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -33,7 +33,7 @@ func TestInChromium(t *testing.T) {
 	modules, dir, scratch := installDriver(t), t.TempDir(), t.TempDir()
 	live := node.Start(t, node.InProcess{}, map[string]string{"log.dirs": dir,
 		"offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2",
-		"transaction.max.timeout.ms": "7200000"})
+		"transaction.max.timeout.ms": "7200000", "tidemark.key.index.topics": "payments,sensors"})
 	producer := fill(t, live.Addr)
 	browse(t, modules, "running", "http://"+live.AdminAddr, producer)
 	live.Stop(t)

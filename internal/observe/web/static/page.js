@@ -1,5 +1,5 @@
 "use strict";
-// The server draws the page. This script adds dragging, arrow keys and the live tail.
+// The server draws the page. This script adds dragging, arrow keys and the live tail, and continues searches.
 
 const one = (selector, root = document) => root.querySelector(selector);
 const hint = "Click a bar for its records, or drag to select a time range. Keys: ← →, Shift, Enter.";
@@ -141,6 +141,76 @@ function followTail(status) {
   setTimeout(refresh, refreshMs);
 }
 
+// mergeMatches adds the next response of a search to the page. The server has escaped all text in it.
+function mergeMatches(card, fresh) {
+  const body = one("tbody", card), notes = one(".notes", card);
+  let later = body.firstElementChild;
+  for (const row of [...one("tbody", fresh).rows]) {
+    while (later && later.dataset.order < row.dataset.order) later = later.nextElementSibling;
+    body.insertBefore(row, later);
+  }
+  const known = new Set([...notes.children].map((note) => note.textContent));
+  notes.append(...[...one(".notes", fresh).children].filter((note) => !known.has(note.textContent)));
+  one(".search-state", card).replaceWith(one(".search-state", fresh));
+}
+
+// continueSearch follows the links that a user without the script would click. Only the server declares a search
+// complete, so one that is stopped or interrupted still reads as incomplete.
+function continueSearch(card) {
+  const rowsPerRun = 1000, backoffMs = 1000;
+  const button = one(".head button", card), activity = one(".activity", card), { rows } = one("tbody", card);
+  let next = null, running = null;
+
+  function takeLink(section) {
+    next = one(".later a", section);
+    for (const part of [".later", ".reason"]) one(part, section)?.remove();
+  }
+
+  function show(text) {
+    activity.textContent = text;
+    button.textContent = running ? "Stop" : next?.textContent;
+    button.hidden = !next;
+  }
+
+  async function step(signal) {
+    const base = location.origin + location.pathname; // fetch rejects a URL that has credentials
+    const response = await fetch(new URL(`search${next.getAttribute("href")}`, base), { signal });
+    const text = await response.text();
+    if (response.status === 429) {
+      show("Waiting for other searches…");
+      await new Promise((resolve) => setTimeout(resolve, backoffMs));
+      return step(signal);
+    }
+    if (!response.ok) throw new Error(text);
+    const fresh = new DOMParser().parseFromString(text, "text/html");
+    if (!one(".search-state", fresh)) throw new Error("the response is not from Tidemark");
+    takeLink(fresh);
+    mergeMatches(card, fresh);
+  }
+
+  async function run() {
+    const { signal } = (running = new AbortController());
+    const limit = rows.length + rowsPerRun;
+    let outcome = "";
+    try {
+      do {
+        show("Searching…");
+        await step(signal);
+      } while (one("[data-stop]", card) && rows.length < limit);
+      if (one("[data-stop]", card)) outcome = "Paused, because there are many matches";
+    } catch (error) {
+      outcome = signal.aborted ? "Stopped" : `Interrupted: ${error.message}`;
+    }
+    running = null;
+    show(outcome);
+  }
+
+  button.onclick = () => (running ? running.abort() : run());
+  takeLink(card);
+  show("");
+  if (one("[data-stop]", card)) run();
+}
+
 // awaitFindings asks for the page again until the logs have been examined. It leaves the card alone while that is in use.
 async function awaitFindings(card) {
   for (const seconds of [1, 2, 3, 5, 8, 8, 8, 8]) {
@@ -157,6 +227,7 @@ async function awaitFindings(card) {
 if (one("[data-pending]")) awaitFindings(one("[data-pending]"));
 for (const details of document.querySelectorAll(".fold")) details.open = false;
 enhanceChart();
+if (one(".search-state")) continueSearch(one("#records"));
 if (one("[data-tail]")) followTail(one("[data-tail]"));
 for (const radio of document.querySelectorAll("[name=unit]")) {
   if (radio.value === sessionStorage.getItem("unit")) radio.checked = true;
