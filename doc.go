@@ -1,5 +1,5 @@
 // Package tidemark stores logs in Kafka's format inside a Go program, without a broker. You can append records, read
-// them from an offset, and find the first record at or after a given time.
+// them from an offset, and find them by key or time.
 //
 // A [Store] is a log directory, like an entry of Kafka's log.dirs, and a [Log] is one partition in it. A Store writes
 // the same bytes as Kafka 4.3.1, so kafka-dump-log and Tidemark's offline tools can read its files. [OpenReadOnly]
@@ -10,6 +10,7 @@
 //	offset, err := log.Append(tidemark.Record{Key: []byte("k"), Value: []byte("v")})
 //	found, ok, err := log.OffsetForTime(time.Now().Add(-time.Hour))
 //	for r, err := range log.Read(found.Offset) { … }
+//	for r, err := range log.Find(ctx, tidemark.Query{Key: []byte("k")}) { … }
 //
 // All methods are safe for concurrent use, and readers do not wait for appends.
 //

@@ -1,6 +1,7 @@
 package tidemark_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"tidemark"
+	"tidemark/vfs"
 )
 
 // Store measurements, and then read them back from a given time.
@@ -190,4 +192,35 @@ func ExampleLog_OffsetForTime() {
 	// Output:
 	// 1 true <nil>
 	// in an hour: false <nil>
+}
+
+// Find what happened to one order since a given time.
+func ExampleLog_Find() {
+	store, err := tidemark.Open("/events", tidemark.Options{FS: vfs.NewMem(), KeyIndex: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer func() { _ = store.Close() }()
+	orders, err := store.Create("orders", 0)
+	if err != nil {
+		log.Fatal(err)
+	}
+	yesterday := time.Now().AddDate(0, 0, -1)
+	if _, err := orders.Append(
+		tidemark.Record{Key: []byte("order-4711"), Value: []byte("placed"), Time: yesterday.Add(-time.Hour)},
+		tidemark.Record{Key: []byte("order-4712"), Value: []byte("placed")},
+		tidemark.Record{Key: []byte("order-4711"), Value: []byte("shipped")},
+	); err != nil {
+		log.Fatal(err)
+	}
+
+	query := tidemark.Query{Key: []byte("order-4711"), From: yesterday, ReadCommitted: true}
+	for r, err := range orders.Find(context.Background(), query) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Printf("offset %d: %s\n", r.Offset, r.Value)
+	}
+	// Output:
+	// offset 2: shipped
 }

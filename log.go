@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tidemark/internal/storage/commitlog"
@@ -40,6 +41,7 @@ type Log struct {
 	reader          *commitlog.Reader
 	writer          *commitlog.Log // nil in a read-only store
 	highWatermarkMu sync.Mutex
+	stable          atomic.Pointer[int64] // caches the last stable offset in a read-only store
 }
 
 func writableLog(log *commitlog.Log) *Log { return &Log{reader: &log.Reader, writer: log} }

@@ -57,6 +57,10 @@ type Options struct {
 	Logger *slog.Logger
 	// FS is the file system. If it is nil, the store uses the operating system's.
 	FS vfs.FS
+	// KeyIndex makes [Open] build a key index for each full segment in the background, so that [Log.Find] reads only the
+	// parts that may hold a key. The index files are optional, and Kafka ignores them. [OpenReadOnly] builds none, but
+	// always uses those that exist.
+	KeyIndex bool
 }
 
 // Partition identifies a log in a store.
@@ -160,6 +164,7 @@ func newStore(dir string, o Options) (*Store, error) {
 		return nil, err
 	}
 	c.RemoteStorageEnable = false // otherwise retention would wait forever for segments to be uploaded
+	c.KeyIndex = o.KeyIndex
 	s := &Store{dir: dir, fs: o.FS, config: c, logs: map[Partition]*Log{}}
 	if s.fs == nil {
 		s.fs = vfs.OS()

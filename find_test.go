@@ -1,0 +1,164 @@
+package tidemark
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/test/golden"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/offlinetest"
+	"tidemark/vfs"
+)
+
+func findOffsets(t *testing.T, l *Log, q Query) (offsets []int64) {
+	t.Helper()
+	for r, err := range l.Find(t.Context(), q) {
+		must.Succeed(t, err)
+		offsets = append(offsets, r.Offset)
+	}
+	return offsets
+}
+
+func smallSegments(fsys vfs.FS, keyIndex bool) Options {
+	return Options{FS: fsys, KeyIndex: keyIndex, Config: map[string]string{"retention.ms": "-1",
+		"segment.bytes": "1048576", "segment.index.bytes": "65536"}}
+}
+
+func TestFindEqualsAScan(t *testing.T) {
+	s := open(t, "/logs", smallSegments(vfs.NewMem(), true))
+	defer closeStore(t, s)
+	l, rng := create(t, s, "t"), rand.New(rand.NewPCG(1, 2))
+	keys := [][]byte{nil, {}, {0, 0xc8}}
+	for i := range 40 {
+		keys = append(keys, fmt.Append(nil, "k", i))
+	}
+	var all []Record
+	for i := range 900 {
+		all = append(all, Record{Key: keys[rng.IntN(len(keys))], Value: make([]byte, 3000),
+			Time: at.Add(time.Duration(i-rng.IntN(200)) * time.Second)})
+	}
+	for batch := range slices.Chunk(all, 3) {
+		_, err := l.Append(batch...)
+		must.Succeed(t, err)
+	}
+	must.Succeed(t, l.BuildKeyIndex(t.Context()))
+	for _, key := range keys[:6] {
+		from, to := all[rng.IntN(300)].Time, all[500+rng.IntN(400)].Time
+		for _, q := range []Query{{}, {From: from}, {To: to}, {From: from, To: to}, {From: to, To: from}} {
+			var want []int64
+			for i, r := range all {
+				if (key == nil || r.Key != nil && bytes.Equal(r.Key, key)) && !r.Time.Before(q.From) &&
+					(q.To.IsZero() || r.Time.Before(q.To)) {
+					want = append(want, int64(i))
+				}
+			}
+			q.Key, q.ReadCommitted = key, rng.IntN(2) == 0
+			if got := findOffsets(t, l, q); !slices.Equal(got, want) {
+				t.Errorf("%+v:\n got %v\nwant %v", q, got, want)
+			}
+		}
+	}
+}
+
+func TestKeyIndexIsBuiltInTheBackground(t *testing.T) {
+	reads := &offlinetest.LogReads{FS: vfs.NewMem()}
+	s := open(t, "/logs", smallSegments(reads, true))
+	l := create(t, s, "t")
+	for i := range 105 {
+		_, err := l.Append(Record{Key: fmt.Append(nil, i), Value: make([]byte, 10_000)})
+		must.Succeed(t, err)
+	}
+	skips := func() error {
+		reads.Bytes.Store(0)
+		if got := findOffsets(t, l, Query{Key: []byte("7")}); !slices.Equal(got, []int64{7}) || reads.Bytes.Load() > 300_000 {
+			return fmt.Errorf("found %v in %d bytes", got, reads.Bytes.Load())
+		}
+		return nil
+	}
+	eventually.NoError(t, skips)
+	closeStore(t, s)
+	if err := l.BuildKeyIndex(t.Context()); !errors.Is(err, ErrClosed) {
+		t.Errorf("build: %v", err)
+	}
+
+	s, err := OpenReadOnly("/logs", Options{FS: reads})
+	must.Succeed(t, err)
+	defer closeStore(t, s)
+	l, err = s.Log("t", 0)
+	must.Succeed(t, err)
+	must.Succeed(t, skips())
+	if err := l.BuildKeyIndex(t.Context()); !errors.Is(err, ErrReadOnly) {
+		t.Errorf("build: %v", err)
+	}
+}
+
+func TestFindReadCommittedMatchesKafka(t *testing.T) {
+	for _, c := range golden.Cases(t, "05-", "06-", "07-", "08-", "11-") {
+		if !c.Has(golden.Dir0) {
+			continue
+		}
+		var want []int64
+		records, _ := c.CommittedRecords(t)
+		for _, r := range records {
+			want = append(want, r.Offset)
+		}
+		for _, open := range []func(string, Options) (*Store, error){OpenReadOnly, Open} {
+			s, err := open(logDirectory(t, c), Options{Config: map[string]string{"retention.ms": "-1"}})
+			must.Succeed(t, err)
+			l, err := s.Log(c.Info.Topic, c.Info.Partition)
+			must.Succeed(t, err)
+			if got := findOffsets(t, l, Query{ReadCommitted: true}); !slices.Equal(got, want) {
+				t.Errorf("%s:\n got %v\nwant %v", c.Name, got, want)
+			}
+			closeStore(t, s)
+		}
+	}
+}
+
+func TestFindErrors(t *testing.T) {
+	fsys := vfs.NewMem()
+	s := open(t, "/logs", smallSegments(fsys, false))
+	fill(t, create(t, s, "t"), 0, 4)
+	if err := create(t, s, "t").BuildKeyIndex(t.Context()); err == nil {
+		t.Error("an index is built without the option")
+	}
+	closeStore(t, s)
+	name := layout.FileName(0, layout.Log)
+	offlinetest.Replace(t, fsys, "/logs/t-0/"+name,
+		bytes.Replace(offlinetest.Read(t, fsys, "/logs/t-0", name), []byte("v1"), []byte("v9"), 1))
+	s, err := OpenReadOnly("/logs", Options{FS: fsys})
+	must.Succeed(t, err)
+	l, err := s.Log("t", 0)
+	must.Succeed(t, err)
+	check := func(ctx context.Context, each func(), wantErr error, want string) {
+		t.Helper()
+		var got []string
+		for r, err := range l.Find(ctx, Query{}) {
+			if each(); errors.Is(err, wantErr) {
+				r.Value = []byte("error")
+			}
+			got = append(got, string(r.Value))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%v: got %q, want %s", wantErr, got, want)
+		}
+	}
+	for range l.Find(t.Context(), Query{}) {
+		break // the runtime panics if the iterator continues
+	}
+	check(t.Context(), func() {}, ErrCorrupt, "v0 error v2 v3")
+	ctx, cancel := context.WithCancel(t.Context())
+	check(ctx, cancel, context.Canceled, "v0 error")
+	check(ctx, cancel, context.Canceled, "error")
+	closeStore(t, s)
+	check(t.Context(), func() {}, ErrClosed, "error")
+}
