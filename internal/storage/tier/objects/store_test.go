@@ -143,10 +143,10 @@ func TestManifestComesLastAndGoesFirst(t *testing.T) {
 	}
 }
 
-func TestFinishedCopyIsDeletedInThreeRequests(t *testing.T) {
+func TestFinishedCopyIsDeletedInFourRequests(t *testing.T) {
 	d := new(diary)
 	err := tiertest.Open(t, d, tier.Settings{}).Delete(t.Context(), tier.Segment{State: tier.CopyFinished})
-	if err != nil || len(d.lines) != 3 {
+	if err != nil || len(d.lines) != 4 {
 		t.Errorf("got %v after %q", err, d.lines)
 	}
 }
