@@ -134,6 +134,7 @@ func TestReaderReturnsNoRecordThatWasTruncatedMeanwhile(t *testing.T) {
 		},
 	} {
 		l := newSmallLog(t, 1, 3)
+		l.nowMs += 3000 // fresh batches are found without a read
 		l.once(faultfs.ReadAt, layout.Log, func() { l.truncate(2) })
 		if found, err := finds(l.log); found || err != nil {
 			t.Errorf("%s: found %v, error %v", name, found, err)

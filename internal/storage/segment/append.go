@@ -131,6 +131,7 @@ func (s *Segment) Index(batches ...Batch) (err error) {
 	s.writer.mu.Lock()
 	defer s.writer.mu.Unlock()
 	defer s.flush.dirty.Store(true)
+	s.fresh.noteBatches(batches)
 	for _, b := range batches {
 		if err = cmp.Or(s.indexBatch(b), err); err != nil && !errors.Is(err, index.ErrFull) {
 			break
@@ -208,6 +209,7 @@ func (s *Segment) Finish() error {
 	if err := s.trimLog(f); err != nil {
 		return err
 	}
+	s.fresh.forgetBatches(0)
 	s.active.Store(false)
 	return nil
 }

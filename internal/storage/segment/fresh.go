@@ -12,9 +12,15 @@ const (
 	freshBytes = 32 << 20
 )
 
-// freshState holds two recent appends, the older one first. They are at least half of freshAge apart, so every batch
-// stays fresh for at least that long.
-type freshState struct{ marks atomic.Pointer[[2]appendMark] }
+// freshState is empty until the first append, because most segments are only read.
+type freshState struct{ appends atomic.Pointer[lastAppends] }
+
+type lastAppends struct {
+	// marks holds two recent appends, the older one first. They are at least half of freshAge apart, so every batch
+	// stays fresh for at least that long.
+	marks  [2]appendMark
+	recent *recentBatches
+}
 
 // appendMark states that the bytes from pos on were written at or after a time. A truncation leaves that true.
 type appendMark struct {
@@ -30,21 +36,36 @@ func (m appendMark) within(limit time.Duration, now time.Time) bool {
 // noteAppend records an append at pos. Only the writer calls it.
 func (f *freshState) noteAppend(pos int64, now time.Time) {
 	mark := appendMark{pos, now}
-	if marks := f.marks.Load(); marks == nil {
-		f.marks.Store(&[2]appendMark{mark, mark})
-	} else if !marks[1].within(freshAge/2, now) {
-		f.marks.Store(&[2]appendMark{marks[1], mark})
+	if a := f.appends.Load(); a == nil {
+		f.appends.Store(&lastAppends{[2]appendMark{mark, mark}, new(recentBatches)})
+	} else if !a.marks[1].within(freshAge/2, now) {
+		f.appends.Store(&lastAppends{[2]appendMark{a.marks[1], mark}, a.recent})
+	}
+	f.forgetBatches(pos)
+}
+
+// noteBatches records the locations of appended batches.
+func (f *freshState) noteBatches(batches []Batch) {
+	if a := f.appends.Load(); a != nil {
+		a.recent.add(batches)
+	}
+}
+
+// forgetBatches drops at least the locations from pos on.
+func (f *freshState) forgetBatches(pos int64) {
+	if a := f.appends.Load(); a != nil {
+		a.recent.invalidate(pos)
 	}
 }
 
 // isFresh reports whether all batches from pos on are fresh.
 func (s *Segment) isFresh(pos int64) bool {
-	marks := s.fresh.marks.Load()
-	if marks == nil || s.size.Load()-pos > freshBytes {
+	appends := s.fresh.appends.Load()
+	if appends == nil || s.size.Load()-pos > freshBytes {
 		return false
 	}
 	now := s.env.Clock()
-	for _, m := range marks {
+	for _, m := range appends.marks {
 		if m.pos <= pos && m.within(freshAge, now) {
 			return true
 		}

@@ -22,11 +22,14 @@ type Location struct {
 }
 
 // Find returns the first batch before the position end whose last offset is at least offset, or false if there is none.
-// It reads about one index interval of the log. If the offset was lost to corruption, the error is a
+// It reads at most about one index interval of the log. If the offset was lost to corruption, the error is a
 // *record.CorruptError.
 func (s *Segment) Find(offset, end int64) (Location, bool, error) {
 	if err := s.lostError(offset); err != nil {
 		return Location{}, false, err
+	}
+	if at, ok := s.findRecent(offset, end); ok {
+		return at, true, nil
 	}
 	start, err := s.offsetFloor(offset, end)
 	if err != nil {
