@@ -17,25 +17,33 @@ const (
 // yieldQueue keeps busy connections from starving quiet ones. The Go runtime polls sockets only when a thread has
 // nothing else to run, or every 10 ms, so runtime.Gosched is not enough. Instead, a busy connection waits for the next
 // poll. Only a few do so at a time, so a quiet connection waits for about one time slice however many are busy.
-type yieldQueue chan *pollWaiter
+type yieldQueue chan *yieldSlot
+
+type yieldSlot struct {
+	pollWaiter
+	lastDelay time.Duration // how long the previous wait took
+}
 
 func newYieldQueue() yieldQueue {
 	q := make(yieldQueue, min(runtime.GOMAXPROCS(0), maxPollWaiters))
 	for range cap(q) {
-		q <- new(pollWaiter)
+		q <- new(yieldSlot)
 	}
 	return q
 }
 
-// yield waits for a poll and returns the end of the caller's next time slice. A late poll means that other work, such
+// yield waits for a poll and returns the end of the caller's next time slice. Late polls mean that other work, such
 // as compaction, occupies every thread. The slice then grows, so that busy connections keep a share of the CPU.
+// A single late poll does not count: after a pause of the whole process, a long slice would only add to the latency.
 func (q yieldQueue) yield(now func() time.Time) time.Time {
 	w := <-q
 	start := now()
 	w.wait()
-	q <- w
 	end := now()
-	return end.Add(min(max(end.Sub(start)/2, minTimeSlice), maxTimeSlice))
+	delay := min(end.Sub(start), w.lastDelay)
+	w.lastDelay = end.Sub(start)
+	q <- w
+	return end.Add(min(max(delay/2, minTimeSlice), maxTimeSlice))
 }
 
 // close releases the file descriptors. All connections must have ended.

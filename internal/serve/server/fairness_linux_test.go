@@ -55,6 +55,20 @@ func requestsBeforeQuietOne(t *testing.T) int64 {
 	return handledBeforeQuiet.Load() - arrivesAt
 }
 
+func TestTimeSliceStaysShortAfterOnePause(t *testing.T) {
+	q := newYieldQueue()
+	defer q.close()
+	var now time.Time
+	for _, delay := range []time.Duration{0, time.Second, 0, time.Second} {
+		for range cap(q) { // a pause delays every slot
+			end := q.yield(func() time.Time { now = now.Add(delay); return now })
+			if got := end.Sub(now); got != minTimeSlice {
+				t.Errorf("after a poll delay of %v, the time slice is %v, want %v", delay, got, minTimeSlice)
+			}
+		}
+	}
+}
+
 func TestTimeSliceGrowsWhenPollsAreLate(t *testing.T) {
 	q := newYieldQueue()
 	defer q.close()
@@ -62,7 +76,10 @@ func TestTimeSliceGrowsWhenPollsAreLate(t *testing.T) {
 		0: minTimeSlice, 10 * time.Millisecond: 5 * time.Millisecond, time.Minute: maxTimeSlice,
 	} {
 		var now time.Time
-		end := q.yield(func() time.Time { now = now.Add(delay); return now })
+		var end time.Time
+		for range cap(q) + 1 { // the first slot waits twice
+			end = q.yield(func() time.Time { now = now.Add(delay); return now })
+		}
 		if got := end.Sub(now); got != want {
 			t.Errorf("after a poll delay of %v, the time slice is %v, want %v", delay, got, want)
 		}
