@@ -68,6 +68,15 @@ func resident(fd uintptr, pos, n int64) bool {
 	return probe(fd, pos) && probe(fd, pos+n-1)
 }
 
+// readCached fills b and returns true if the whole range is in the page cache.
+func readCached(fd uintptr, b []byte, pos int64) bool {
+	n, err := unix.Preadv2(int(fd), [][]byte{b}, pos, unix.RWF_NOWAIT)
+	if err != nil && err != unix.EAGAIN && resident(fd, pos, int64(len(b))) { // not every file system has RWF_NOWAIT
+		n, err = unix.Pread(int(fd), b, pos)
+	}
+	return err == nil && n == len(b)
+}
+
 // probe reports whether the page at a position is in memory.
 func probe(fd uintptr, pos int64) bool {
 	var b [1]byte

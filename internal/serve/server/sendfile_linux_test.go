@@ -103,6 +103,22 @@ func TestResident(t *testing.T) {
 	}
 }
 
+// The temporary directory is often a tmpfs, which has no RWF_NOWAIT.
+func TestReadCachedNeedsTheWholeRange(t *testing.T) {
+	const n = 10_000
+	for _, dir := range []string{diskDir(t), t.TempDir()} {
+		f, data := randomFileIn(t, dir, n)
+		fd, _ := f.Fd()
+		b := make([]byte, n-100)
+		if !readCached(fd, b, 100) || string(b) != string(data[100:]) {
+			t.Errorf("%s: a range that was just written was not read", dir)
+		}
+		if readCached(fd, b, 101) {
+			t.Errorf("%s: a range past the end of the file counts as read", dir)
+		}
+	}
+}
+
 // A cold range waits while the limit on disk reads is reached. A cached range does not.
 func TestColdReadsAreBounded(t *testing.T) {
 	const n = 1 << 20

@@ -230,7 +230,10 @@ func (w *partWriter) copy(f vfs.File, pos, n int64) error {
 
 // readAt reads from a file. Only a limited number of reads that may wait for a disk run at a time.
 func (w *partWriter) readAt(f vfs.File, b []byte, pos int64) error {
-	if fd, ok := f.Fd(); ok && !resident(fd, pos, int64(len(b))) {
+	if fd, ok := f.Fd(); ok {
+		if readCached(fd, b, pos) {
+			return nil
+		}
 		w.conn.srv.diskReads <- struct{}{}
 		defer func() { <-w.conn.srv.diskReads }()
 	}
