@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -53,6 +54,29 @@ func TestQueuedCommandsShareABatch(t *testing.T) {
 		t.Errorf("records in batches: %s, want 3 1", got)
 	}
 	b.expect("3:a=2")
+}
+
+// The goroutines stand for connections whose requests arrived in the same poll.
+func TestRunnableClientsShareABatch(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	b := elected(t)
+	b.rt.o.Go = func(task func()) { go task() }
+	const clients = 100
+	var all sync.WaitGroup
+	for i := range clients {
+		all.Go(func() {
+			c, result := keyed(fmt.Sprint(i), "1", nil), make(chan error, 1)
+			c.Done = func(err error) { result <- err }
+			b.rt.Do(0, c)
+			if err := <-result; err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	all.Wait()
+	if len(b.log.batches) > clients/4 {
+		t.Errorf("records in batches: %s, want a few large batches", b.layout())
+	}
 }
 
 // TestACommandSeesWhatItMayLookAt: of the same key, or of all keys, a command runs after the shard has taken in what

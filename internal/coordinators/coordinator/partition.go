@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"math"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -90,6 +91,9 @@ func (p *partition[S]) enqueue(task func()) {
 // drain runs tasks until the queue is empty. The writes of tasks that were queued together are appended after the last
 // of them.
 func (p *partition[S]) drain() {
+	// Go runs a woken goroutine ahead of all others, so each command would get a batch of its own. Yielding lets the
+	// connections that already have a request queue theirs first.
+	runtime.Gosched()
 	for {
 		p.mu.Lock()
 		if len(p.queue) == 0 {
