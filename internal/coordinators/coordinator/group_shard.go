@@ -72,11 +72,7 @@ func (s *groupShard) write(w *group.Write) *Write {
 	if w == nil {
 		return nil
 	}
-	records := make([]Record, len(w.Records))
-	for i, r := range w.Records {
-		records[i] = Record(r)
-	}
-	return &Write{Records: records, Apply: w.Apply}
+	return &Write{Records: w.Records, Apply: w.Apply}
 }
 
 // writeNow appends a write that the state machine initiated, before another command can make it stale. It returns false

@@ -31,8 +31,9 @@ type ReplayedRecord struct {
 	Key, Value    []byte // Value is nil for a tombstone
 }
 
-// Record is a key and a value to write. A nil Value is a tombstone.
-type Record struct {
+// Record is a key and a value to write. A nil Value is a tombstone. It is an alias, like group.Record and
+// txn.Record, so that their slices need no conversion.
+type Record = struct {
 	Key, Value []byte
 }
 

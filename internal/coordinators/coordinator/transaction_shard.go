@@ -82,11 +82,7 @@ func (s *transactionShard) write(w *txn.Write) *Write {
 	if w == nil {
 		return nil
 	}
-	records := make([]Record, len(w.Records))
-	for i, r := range w.Records {
-		records[i] = Record(r)
-	}
-	return &Write{Records: records, Apply: func(int64) { s.machine.Apply(w) }, Committed: func() { s.committed(w) }}
+	return &Write{Records: w.Records, Apply: func(int64) { s.machine.Apply(w) }, Committed: func() { s.committed(w) }}
 }
 
 func (s *transactionShard) committed(w *txn.Write) {

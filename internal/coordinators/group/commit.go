@@ -139,7 +139,7 @@ func (m *StateMachine) checkPartitions(check commitCheck, r *CommitRequest) erro
 type keptOffset struct {
 	topic     string
 	partition int32
-	offset    Offset
+	commit    stored.Commit
 }
 
 func (m *StateMachine) commit(r *CommitRequest, producer int64) (each []error, w *Write) {
@@ -177,13 +177,12 @@ func (m *StateMachine) commit(r *CommitRequest, producer int64) (each []error, w
 	return each, &Write{Records: records, apply: func(base int64) {
 		m.o.Counters.OffsetCommits.Add(int64(len(kept)))
 		for i, k := range kept {
-			k.offset.record = base + int64(i)
-			m.storeOffset(r.Group, k.topic, k.partition, k.offset, producer)
+			m.storeOffset(r.Group, k.topic, k.partition, Offset{Commit: k.commit, record: base + int64(i)}, producer)
 		}
 	}}
 }
 
-func (p *CommitPartition) offset(nowMs int64) Offset {
+func (p *CommitPartition) offset(nowMs int64) stored.Commit {
 	o := stored.Commit{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, CommitMs: nowMs, ExpireMs: stored.NoExpiry}
 	if p.CommitMs >= 0 {
 		o.CommitMs = p.CommitMs
@@ -194,7 +193,7 @@ func (p *CommitPartition) offset(nowMs int64) Offset {
 	if p.Metadata != nil {
 		o.Metadata = *p.Metadata
 	}
-	return Offset{Commit: o}
+	return o
 }
 
 // utf16Len returns the length of s in UTF-16 code units, as Java's String.length does.

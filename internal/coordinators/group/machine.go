@@ -117,7 +117,7 @@ type group interface {
 }
 
 // Record is a key and value for the log; a nil Value is a tombstone.
-type Record struct {
+type Record = struct {
 	Key, Value []byte
 }
 

@@ -40,8 +40,8 @@ func (o *Offset) inherit(old Offset) {
 }
 
 // offsetRecord returns the record of an offset. Key and value share an array.
-func offsetRecord(group, topic string, partition int32, o Offset) Record {
-	const fixed = 80 // an upper bound for the fields of fixed size
+func offsetRecord(group, topic string, partition int32, o stored.Commit) Record {
+	const fixed = 56 // an upper bound for the fields of fixed size
 	b := make([]byte, 0, fixed+len(group)+len(topic)+len(o.Metadata))
 	b = stored.Key{Kind: stored.KindOffset, Group: group, Topic: topic, Partition: partition}.AppendTo(b)
 	n := len(b)

@@ -56,7 +56,7 @@ type txn struct {
 func (t *txn) blocked() bool { return t.pending || t.State.preparing() }
 
 // Record is a key and value for the log; a nil Value is a tombstone.
-type Record struct {
+type Record = struct {
 	Key, Value []byte
 }
 

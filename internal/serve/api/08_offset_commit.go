@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -43,6 +45,7 @@ func (a *API) offsetCommit(c *call, request *kmsg.OffsetCommitRequest, done func
 		i, separate := 0, len(results.response.Topics) == 0
 		for _, t := range commit.Topics {
 			out := results.topic(t.Topic, t.TopicID, separate)
+			out.Partitions = slices.Grow(out.Partitions, len(t.Partitions))
 			for _, p := range t.Partitions {
 				code := a.reportError(c, err)
 				if err == nil {
@@ -84,7 +87,8 @@ func (a *API) committable(c *call, t kmsg.OffsetCommitRequestTopic, results *com
 
 func (a *API) existing(c *call, t kmsg.OffsetCommitRequestTopic, topic *metadata.Topic, results *commitResults,
 ) (group.CommitTopic, bool) {
-	valid := group.CommitTopic{Topic: topic.Name, TopicID: topic.ID}
+	valid := group.CommitTopic{Topic: topic.Name, TopicID: topic.ID,
+		Partitions: make([]group.CommitPartition, 0, len(t.Partitions))}
 	for _, p := range t.Partitions {
 		if topic.Partition(p.Partition) == nil {
 			results.set(topic.Name, topic.ID, p.Partition, a.reportError(c, kerr.UnknownTopicOrPartition))

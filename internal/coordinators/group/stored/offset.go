@@ -64,7 +64,7 @@ func (o Commit) AppendTo(b []byte) []byte {
 	if o.TopicID == kafka.ZeroUUID {
 		return wire.AppendTags(b)
 	}
-	return wire.AppendTags(b, wire.Tag{Tag: tagTopicID, Data: wire.AppendUUID(nil, o.TopicID)})
+	return wire.AppendTags(b, wire.Tag{Tag: tagTopicID, Data: o.TopicID[:]})
 }
 
 // DecodeCommit reads the value of an offset's record, of any version.
