@@ -120,9 +120,21 @@ func (c *Cursor) seekByIndex() {
 		return
 	}
 	e, _ := s.searchIndex(c.fs, func(e index.OffsetEntry) bool { return e.Offset > c.o.From })
+	if e.Pos <= c.r.End() {
+		return
+	}
+	file := c.file
+	if _, local := file.Fd(); !local && c.r.End() > 0 {
+		// Repeated seeks in one remote file look like a sequential read, and would start its read-ahead.
+		if again, err := c.fs.Open(s.Name); err == nil {
+			file = again
+			defer func() { _ = file.Close() }() // whichever of the two is no longer used
+		}
+	}
 	// Older versions of Kafka wrote one entry for several batches, so the batch may end before the entry's offset.
-	h, err := batchlog.HeaderAt(c.file, e.Pos, c.size)
-	if err == nil && s.Base <= h.LastOffset && h.LastOffset <= e.Offset && e.Pos > c.r.End() {
+	h, err := batchlog.HeaderAt(file, e.Pos, c.size)
+	if err == nil && s.Base <= h.LastOffset && h.LastOffset <= e.Offset {
+		c.file, file = file, c.file
 		c.startAt(e.Pos)
 	}
 }
