@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
 	"tidemark/cmd/internal/cli"
@@ -75,4 +76,18 @@ func pseudoTerminal(t *testing.T) (terminal, end *os.File) {
 		t.Fatal(err)
 	}
 	return terminal, end
+}
+
+func TestProgressOfAClusterCountsOffsets(t *testing.T) {
+	t.Setenv("TERM", "xterm")
+	client, cluster := brokerWithTopics(t, 1, "orders")
+	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("paid")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	for _, order := range catOrders {
+		text := onPseudoTerminal(t, strings.Fields("log cat --sort "+order+cluster))
+		if !strings.Contains(text, " / 1 offsets") || !strings.Contains(text, "\tpaid") {
+			t.Errorf("--sort %s: no progress, or no record:\n%q", order, text)
+		}
+	}
 }

@@ -61,6 +61,9 @@ func UploadOne(t testing.TB, fsys vfs.FS, folder string, store *objects.Store, b
 		TimeIndex: open(layout.TimeIndex), TxnIndex: open(layout.TxnIndex)}
 	defer closeAll(t, src.Log, src.OffsetIndex, src.TimeIndex, src.TxnIndex)
 	var err error
+	if index, err := vfs.ReadFile(fsys, filepath.Join(folder, layout.KeyIndexName(base))); err == nil {
+		src.KeyIndex = Section(index)
+	}
 	src.Snapshot, err = vfs.ReadFile(fsys, filepath.Join(folder, layout.FileName(next, layout.Snapshot)))
 	if errors.Is(err, fs.ErrNotExist) {
 		src.Snapshot, err = producerstate.EncodeSnapshot(nil), nil
