@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/offline/scan"
@@ -27,6 +28,10 @@ type broker struct {
 
 	responseBytes atomic.Int64 // the limit of a fetch response
 	redirects     atomic.Bool  // the broker has told a fetch to read from a follower
+
+	mu       sync.Mutex
+	requests context.Context // see requestContext
+	failAll  context.CancelCauseFunc
 }
 
 func newBroker(c *Cluster, id int32) *broker {
@@ -38,15 +43,34 @@ func newBroker(c *Cluster, id int32) *broker {
 	return b
 }
 
+// requestContext returns the context that all requests share until one of them fails. The client library would
+// otherwise try to connect for each pending request in turn, and the timeouts would add up.
+func (b *broker) requestContext() (context.Context, context.CancelCauseFunc) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.requests == nil || b.requests.Err() != nil {
+		b.requests, b.failAll = context.WithCancelCause(b.cluster.ctx)
+	}
+	return b.requests, b.failAll
+}
+
 // errNoResponse wraps a failure to connect, or a timeout.
 var errNoResponse = errors.New("no response")
 
 // send makes one attempt. The client library limits the wait for the response. It first waits for the throttle time of
 // the previous one, which is why the context has no deadline.
 func send[R kmsg.Response](b *broker, request kmsg.Request) (none R, _ error) {
-	response, err := b.cluster.admin.Client().Broker(int(b.id)).Request(b.cluster.ctx, request)
+	ctx, failAll := b.requestContext()
+	response, err := b.cluster.admin.Client().Broker(int(b.id)).Request(ctx, request)
+	if cli.IsUnsupported(err) {
+		return none, errUnsupported
+	}
+	if failure := cli.AuthFailure(err); failure != nil {
+		return none, fmt.Errorf("broker %d: %w", b.id, failure)
+	}
 	if err != nil {
-		return none, fmt.Errorf("%w from broker %d: %w", errNoResponse, b.id, err)
+		failAll(err)
+		return none, fmt.Errorf("%w from broker %d: %w", errNoResponse, b.id, context.Cause(ctx))
 	}
 	return response.(R), nil
 }

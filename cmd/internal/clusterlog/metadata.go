@@ -142,7 +142,7 @@ func (c *Cluster) requestMetadata(topics []kmsg.MetadataRequestTopic) *kmsg.Meta
 			if i > 0 && !await.Sleep(waiting, time.Duration(i)*nextBrokerDelay) {
 				return
 			}
-			response, err := (&kmsg.MetadataRequest{Topics: topics}).RequestWith(c.ctx, c.admin.Client())
+			response, err := (&kmsg.MetadataRequest{Topics: topics}).RequestWith(waiting, c.admin.Client())
 			if err != nil {
 				response = nil
 			}

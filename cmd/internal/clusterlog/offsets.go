@@ -33,7 +33,7 @@ func firstVersion(timestamp int64) int16 {
 }
 
 // errUnsupported means that the leader does not offer a lookup. There is always a slower way without it.
-var errUnsupported = errors.New("the broker does not support the lookup")
+var errUnsupported = errors.New("the broker does not support the request")
 
 // listedOffset is a result of ListOffsets. The offset is -1 if there is none.
 type listedOffset struct{ offset, timestamp int64 }

@@ -104,7 +104,9 @@ func (s session) checkTruncation(r route) error {
 		return nil
 	}
 	end, err := r.epochEnds.do(s, r.epoch, s.openEpoch)
-	if err != nil {
+	if errors.Is(err, errUnsupported) {
+		end = -1
+	} else if err != nil {
 		return err
 	}
 	if 0 <= end && end < s.info.End {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"tidemark/cmd/internal/cli"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/offline/scan"
 )
@@ -49,8 +48,6 @@ func (b *broker) findRanges(calls []*call[scan.Query, protocol.FindRangesResult]
 	// The client library rejects the request itself unless the broker advertises it, which it checks on each connection.
 	response, err := send[*protocol.FindRangesResponse](b, request)
 	switch {
-	case cli.IsUnsupported(err):
-		return errUnsupported
 	case err != nil:
 		return err
 	case len(response.Partitions) != len(calls):

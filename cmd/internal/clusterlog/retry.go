@@ -89,14 +89,12 @@ func isAny(err error, targets ...error) bool {
 }
 
 func retriable(err error) bool {
-	if errors.Is(err, errNoResponse) {
-		return cli.AuthFailure(err) == nil && !cli.IsUnsupported(err)
-	}
 	// Kafka reports a failure of object storage as UNKNOWN_SERVER_ERROR.
 	if rejected, ok := errors.AsType[*kerr.Error](err); ok {
 		return cli.Retriable(rejected.Code) || errors.Is(err, kerr.UnknownServerError)
 	}
-	return isAny(err, errOffline, errTopicDeleted, errLeaderBehind, errEmptyFetch, errThrottled, errNotInResponse)
+	return isAny(err, errOffline, errTopicDeleted, errLeaderBehind, errEmptyFetch, errThrottled,
+		errNotInResponse, errNoResponse)
 }
 
 func (p *Partition) timeoutFor(err error) time.Duration {

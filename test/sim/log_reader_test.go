@@ -1,0 +1,141 @@
+//go:build synctests
+
+package sim
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/cmd/tooltest"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/cluster/scenario"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/proc"
+)
+
+// interruptedOutput calls a function before its first write.
+type interruptedOutput struct {
+	text      bytes.Buffer
+	interrupt func()
+}
+
+func (o *interruptedOutput) Write(p []byte) (int, error) {
+	if interrupt := o.interrupt; interrupt != nil {
+		o.interrupt = nil
+		interrupt()
+	}
+	return o.text.Write(p)
+}
+
+// readCluster runs "tidemark log", as the application if the cluster is secured. If during is not nil, it runs when the
+// first result is printed.
+func readCluster(t *testing.T, c *cluster.Cluster, command string, during func()) proc.Result {
+	client := c.Client(t)
+	options := []kgo.Opt{kgo.Dialer(client.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error)))}
+	if client.Close(); c.Options.Secured {
+		options = append(options, kgo.SASL(cluster.Login(cluster.AppUser).AsSha256Mechanism()))
+	}
+	stdout, stderr := &interruptedOutput{interrupt: during}, new(bytes.Buffer)
+	exit := tooltest.Run(t.Context(), &tooltest.Env{Stdout: stdout, Stderr: stderr, Now: time.Now, ClientOptions: options},
+		"log", append(strings.Fields(command), "--zone", "UTC", "--bootstrap-server", c.Broker(1).Addr)...)
+	return proc.Result{Stdout: stdout.text.String(), Stderr: stderr.String(), Exit: exit}
+}
+
+var readingCommands = []string{"cat", "cat --from @1700000000", "find --time earliest", "histogram"}
+
+func TestLogToolsSurviveLeaderChanges(t *testing.T) {
+	after := func(fault scenarioFunc) scenarioFunc {
+		return func(t *testing.T, c *cluster.Cluster) {
+			c.CreateTopic(t, "orders", nil, []int32{1, 2, 3}, []int32{1, 3, 2}, []int32{1, 2, 3})
+			c.FillTopic(t, "orders", 10, 10, 10)
+			c.WaitInSync(t, "orders")
+			const command = "cat --json --from @1700000000"
+			want := readCluster(t, c, command, nil)
+			got := readCluster(t, c, command, func() {
+				c.FillTopic(t, "orders", 1, 1, 1) // past the end of the search
+				fault(t, c)
+			})
+			if got.Exit != 0 || got.Stdout != want.Stdout || strings.Count(got.Stdout, "\n") != 30 {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+			c.EndFaults(t)
+		}
+	}
+	runEach(t, cluster.Options{Brokers: cluster.AllGo}, scenarios{
+		"election":   after(func(t *testing.T, c *cluster.Cluster) { c.MakeLeader(t, "orders", c.Broker(2)) }),
+		"crash":      after(func(t *testing.T, c *cluster.Cluster) { c.Broker(1).Kill(t) }),
+		"power loss": after(func(t *testing.T, c *cluster.Cluster) { c.Broker(1).PowerOff(t, scenario.NewRand(t)) }),
+	})
+}
+
+func TestLogToolsReportOfflinePartitions(t *testing.T) {
+	run(t, cluster.Options{Brokers: cluster.AllGo[:2]}, func(t *testing.T, c *cluster.Cluster) {
+		c.CreateTopic(t, "orders", nil, []int32{2}, []int32{2}, []int32{2}, []int32{1})
+		c.FillTopic(t, "orders", 1, 1, 1, 1)
+		c.Broker(2).Stop(t)
+		for _, command := range readingCommands {
+			began := time.Now()
+			r := readCluster(t, c, command+" --topic orders,missing", nil)
+			if r.Exit != 2 || !strings.Contains(r.Stdout, "orders") || time.Since(began) > 15*time.Second ||
+				cluster.ContainsAll(r.Stderr, "0-2", "offline", "missing") != nil {
+				t.Errorf("%s: after %s: %+v", command, time.Since(began), r)
+			}
+		}
+		c.Broker(1).WantNoTopic(t, "missing")
+	})
+}
+
+func TestLogToolsNeedReadPermission(t *testing.T) {
+	run(t, cluster.Options{Brokers: cluster.AllGo[:1], Secured: true}, func(t *testing.T, c *cluster.Cluster) {
+		for topic, operation := range map[string]string{"readable": "Read", "visible": "Describe", "hidden": "Create"} {
+			c.MustTidemark(t, "kafka-acls", "--bootstrap-server", c.Broker(1).Addr, "--add", "--allow-principal",
+				"User:"+cluster.AppUser, "--operation", operation, "--topic", topic)
+			c.CreateTopic(t, topic, nil, []int32{1})
+			c.FillTopic(t, topic, 3)
+		}
+		for _, command := range append(readingCommands, "find --time @4000000000") {
+			want := readCluster(t, c, command+" --json --topic readable", nil)
+			got := readCluster(t, c, command+" --json --topic readable,visible,hidden", nil)
+			if want.Exit != 0 || want.Stdout == "" || got.Exit != 2 || got.Stdout != want.Stdout ||
+				cluster.ContainsAll(got.Stderr, "visible", "Read permission", "hidden") != nil {
+				t.Errorf("%s: got %+v; only the readable topic gives %+v", command, got, want)
+			}
+		}
+	})
+}
+
+func TestFindAndHistogramOfCluster(t *testing.T) {
+	run(t, cluster.Options{Brokers: cluster.AllGo[:1]}, func(t *testing.T, c *cluster.Cluster) {
+		c.CreateTopic(t, "orders", nil, []int32{1})
+		client := c.Client(t)
+		for i, minute := range []int{1, 5, 2, 6, 4, 2} {
+			must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Key: fmt.Append(nil, i),
+				Timestamp: time.Date(2026, time.December, 31, 12, minute, 0, 0, time.UTC)}).FirstErr())
+		}
+		for command, want := range map[string]string{
+			"find --time NOON:03:00Z":                                   `orders-0  offset 1  2026-12-31T12:05`,
+			"find --time NOON:03:00Z --nearest":                         `key "4"`,
+			"find --time NOON:03:00Z --explain --json":                  `"indexes":["time-index"]`,
+			"find --time NOON:07:00Z":                                   "0 to 5; its largest timestamp is 2026-12-31T12:06",
+			"find --time max":                                           `key "3"`,
+			"find --time latest":                                        "(the end offset is 6)",
+			"find --offset 2":                                           `key "2"`,
+			"find --offset 6":                                           "none",
+			"histogram --by minute":                                     "12:02:00Z  2 ",
+			"histogram --by minute --from NOON:04:00Z":                  "not in these bars: 3 offsets",
+			"histogram --by minute --from NOON:02:00Z --to NOON:03:00Z": "12:02:00Z  2 ",
+		} {
+			r := readCluster(t, c, strings.ReplaceAll(command, "NOON", "2026-12-31T12"), nil)
+			if r.Exit != 0 || !strings.Contains(r.Stdout, want) {
+				t.Errorf("%s: got %+v, want %q", command, r, want)
+			}
+		}
+	})
+}
