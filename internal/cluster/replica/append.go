@@ -36,7 +36,6 @@ func (p *Partition) Append(batch []byte, o AppendOptions) (commitlog.AppendInfo,
 	if err := p.checkTier(batch, o); err != nil {
 		return notAppended, err
 	}
-	defer p.beginWrite().End()
 	var header [record.HeaderSize]byte // saved for a retry, because an append rewrites the header
 	copy(header[:], batch)
 	info, err := p.appendLocked(batch, o)
@@ -68,6 +67,7 @@ func (p *Partition) appendLocked(batch []byte, o AppendOptions) (commitlog.Appen
 	if o.AllInSync && !p.state.enoughInSync() {
 		return notAppended, ErrNotEnoughReplicas
 	}
+	defer p.beginWrite().End() // not before the lock, which a follower holds during a whole truncation
 	c := commitlog.AppendOptions{LeaderEpoch: p.state.LeaderEpoch, Origin: o.Origin,
 		TransactionVersion: o.TransactionVersion}
 	var info commitlog.AppendInfo

@@ -25,3 +25,16 @@ func TestWithdrawnReplicaStaysOutOfTheISR(t *testing.T) {
 	m.Withdraw(nil)
 	w.expectEqual()
 }
+
+// Such an append may wait for a long truncation, which is no sign of a slow disk.
+func TestAppendToAFollowerIsNotADiskWrite(t *testing.T) {
+	follower := newTestCluster(t, 0).nodes[1]
+	writes := &follower.cluster.manager.opts.Dirs.Writes
+	writes.Sample()
+	if _, _, err := follower.produce(1, record.DefaultBuilderOptions()); err == nil {
+		t.Fatal("the append succeeded")
+	}
+	if completed, _ := writes.Sample(); completed {
+		t.Error("the rejected append counts as a disk write")
+	}
+}
