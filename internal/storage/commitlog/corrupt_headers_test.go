@@ -113,7 +113,16 @@ func TestTruncationDoesNotReplayACorruptHeader(t *testing.T) {
 
 // Kafka replays headers without verifying them, so its snapshots can have such a producer.
 func TestRepairRemovesAProducerThatIsNotInTheLog(t *testing.T) {
+	repairWithExtraProducer(t, CleanupDelete, 1)
+}
+
+func TestRepairKeepsAProducerWhoseBatchesWereCompacted(t *testing.T) {
+	repairWithExtraProducer(t, CleanupCompact, 2)
+}
+
+func repairWithExtraProducer(t *testing.T, policy CleanupPolicy, want int) {
 	w, batches := logWithEpochs(t, 0, 0, 0, 0, 0, 0)
+	w.cfg.CleanupPolicy = policy
 	stored := slices.Repeat(w.log.ActiveProducers(), 2)
 	stored[1].ProducerID++
 	must.Succeed(t, w.close())
@@ -122,7 +131,19 @@ func TestRepairRemovesAProducerThatIsNotInTheLog(t *testing.T) {
 	must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), producerIDByte, 0))
 	must.Succeed(t, w.open())
 	detectAndRepair(t, w.log, batches, 0)
-	if stored, _ = w.log.readSnapshot(12); len(stored) != 1 || len(w.log.ActiveProducers()) != 1 {
+	if stored, _ = w.log.readSnapshot(12); len(stored) != want || len(w.log.ActiveProducers()) != want {
 		t.Errorf("snapshot %+v, producers %+v", stored, w.log.ActiveProducers())
 	}
+}
+
+// No neighbor has the epoch of the last batch, so only the other replica can show that the checkpoint is stale.
+func TestConfirmedEpochIsNotReportedAgain(t *testing.T) {
+	w, batches := logWithEpochs(t, 0, 0, 0, 0, 0, 1)
+	stale := checkpoint.FormatEpochs(w.log.Epochs()[:1])
+	w.kill()
+	must.Succeed(t, vfs.WriteFileAtomic(w.mem, w.log.path(checkpoint.LeaderEpochFile), stale))
+	must.Succeed(t, w.open())
+	detectAndRepair(t, w.log, batches, 5)
+	w.nowMs += 60_000
+	must.Succeed(t, checkReadsAround(w.log, batches, -1, 0))
 }

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"sort"
 
+	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 )
@@ -163,6 +164,27 @@ func (l *Log) EpochAt(offset int64) int32 {
 		return entries[i-1].Epoch
 	}
 	return checkpoint.UndefinedEpoch
+}
+
+// expectedEpoch is like [Log.EpochAt], but returns -1 where another replica has shown that the cache is wrong.
+func (l *Log) expectedEpoch(offset int64) int32 {
+	if c := l.confirmedEpochs.Load(); c != nil && c.From <= offset && offset < c.Limit {
+		return checkpoint.UndefinedEpoch
+	}
+	return l.EpochAt(offset)
+}
+
+// confirmEpoch accepts the leader epoch of a batch that a repair has fetched. If that contradicts the cache, the batch
+// would otherwise be repaired again and again.
+func (l *Log) confirmEpoch(h record.Header) {
+	if want := l.expectedEpoch(h.BaseOffset); want < 0 || want == h.LeaderEpoch {
+		return
+	}
+	span := batchlog.OffsetRange{From: h.BaseOffset, Limit: h.NextOffset()}
+	if old := l.confirmedEpochs.Load(); old != nil {
+		span.From, span.Limit = min(span.From, old.From), max(span.Limit, old.Limit)
+	}
+	l.confirmedEpochs.Store(&span)
 }
 
 // StartEpoch returns the leader epoch that ListOffsets reports with the log start offset: the oldest known epoch, or -1

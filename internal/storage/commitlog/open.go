@@ -68,8 +68,8 @@ func (l *Log) load() error {
 		return err
 	}
 	if !l.o.Gapless {
-		l.env.EpochAt = l.EpochAt
-		l.env.StrictEpochs = func() bool { return l.repairable.Load() && !l.epochsInexact.Load() }
+		l.env.EpochAt = l.expectedEpoch
+		l.env.StrictEpochs = func() bool { return l.repairable.Load() && l.confirmedEpochs.Load() == nil }
 	}
 	known := l.evidenceAtOpen(found)
 	l.opening.knownEnd = l.knownEnd(&known)

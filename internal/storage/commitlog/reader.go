@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/locks"
+	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/segment"
 )
@@ -31,7 +32,9 @@ type Reader struct {
 	producerExpirationMs atomic.Int64
 	closed               atomic.Bool
 	repairable           atomic.Bool // see [Log.SetRepairable]
-	epochsInexact        atomic.Bool // a repair has fetched a batch that contradicts the epoch cache
+	// confirmedEpochs spans the batches that a repair has fetched although they contradict the epoch cache. It is nil if
+	// there are none.
+	confirmedEpochs atomic.Pointer[batchlog.OffsetRange]
 
 	cfg    atomic.Pointer[Config]
 	epochs *checkpoint.LeaderEpochs // has its own lock; nil in a Reader from [OpenReader]

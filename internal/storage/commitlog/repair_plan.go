@@ -161,9 +161,7 @@ func (r *repair) fetch(p patch, add func(batch []byte) error) (c patchContent, e
 			c.checksum, c.gaps = crc32.Update(c.checksum, crcTable, b.Bytes), c.gaps || leavesGap(b.Header, next)
 			floor, next = b.NextOffset(), b.NextOffset()
 			if add != nil {
-				if b.LeaderEpoch != r.log.EpochAt(b.LastOffset) {
-					r.log.epochsInexact.Store(true) // otherwise this batch would be repaired again and again
-				}
+				r.log.confirmEpoch(b.Header)
 				if err := add(b.Bytes); err != nil {
 					return c, err
 				}

@@ -22,6 +22,8 @@ type repairReplay struct {
 	from    int64           // offset of the snapshot at which the replay began, or 0
 	markers map[int64]int64 // offset of the last replayed marker, by producer id
 	seen    map[int64]bool  // producers with a replayed batch, even if they have expired
+
+	compacted bool // a stored producer may have no batch left
 }
 
 // restoreProducers writes the transaction indexes of the fresh segments, and corrects the state after them.
@@ -68,7 +70,7 @@ func (r *repair) addSnapshots(fresh []*segment.Segment) {
 // with an open transaction, whose marker may have been removed since.
 func (r *repair) replayEarlier() (*repairReplay, error) {
 	l, segments := r.log, r.view.segments
-	replay := &repairReplay{markers: map[int64]int64{}, seen: map[int64]bool{}}
+	replay := &repairReplay{markers: map[int64]int64{}, seen: map[int64]bool{}, compacted: r.compacted}
 	var snapshots []int64
 	i := r.first
 	for ; i >= 0; i-- {
@@ -161,7 +163,8 @@ func (r *repairReplay) agrees(stored []producerstate.Entry) bool {
 			return false
 		}
 		have, _ := e.LastBatch()
-		if !known && !r.seen[e.ProducerID] && have.LastOffset >= max(r.from, r.log.FirstBaseOffset(), r.log.StartOffset()) {
+		if !known && !r.compacted && !r.seen[e.ProducerID] &&
+			have.LastOffset >= max(r.from, r.log.FirstBaseOffset(), r.log.StartOffset()) {
 			return false
 		}
 		if want, _ := replayed.LastBatch(); known && (e.ProducerEpoch > replayed.ProducerEpoch ||
