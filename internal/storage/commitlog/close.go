@@ -43,6 +43,10 @@ func (l *Log) finish(durable bool) error {
 	if _, _, err := l.writer.producers.Snapshot(durable); err != nil {
 		return err
 	}
+	// Uncommitted records may be truncated after the restart.
+	if err := l.writer.producers.StoreSavepoint(l.highWatermark.Load(), durable); err != nil && !IsFull(err) {
+		return err
+	}
 	if err := l.epochs.Flush(); err != nil {
 		return err
 	}

@@ -117,6 +117,7 @@ func (l *Log) recoverSegment(
 	l.o.Logger.Info("recovering segment", "segment", s.BaseOffset())
 	l.o.Metrics.SegmentsRecovered.Add(1)
 	producers := l.newProducers(l.o.FS, l.writer.producers.Snapshots())
+	producers.TakeSavepoints(l.writer.producers)
 	replay := replayer{log: &l.Reader, producers: producers, snapshotAt: snapshotOffsets(all)}
 	if err := replay.load(before, l.o.StartOffset, s.BaseOffset()); err != nil {
 		return segment.RecoveryResult{}, err
@@ -140,7 +141,11 @@ func (l *Log) recoverSegment(
 		if next = h.NextOffset(); h.Magic < 2 {
 			return nil
 		}
-		return replay.batch(h, entry, s.AppendAborted)
+		err := replay.batch(h, entry, s.AppendAborted)
+		if err == nil && l.o.refetches() {
+			producers.SaveIfDue(int64(h.SizeBytes), l.o.HighWatermark)
+		}
+		return err
 	})
 	if err != nil {
 		return r, err
@@ -150,6 +155,7 @@ func (l *Log) recoverSegment(
 		return r, err
 	}
 	l.writer.producers = l.newProducers(l.o.FS, producers.Snapshots())
+	l.writer.producers.TakeSavepoints(producers)
 	return r, nil
 }
 

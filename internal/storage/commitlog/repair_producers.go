@@ -214,6 +214,7 @@ func (l *Log) correctProducers(replay *repairReplay, old []*segment.Segment) err
 		}
 		replay.producers.UpdateHighWatermark(l.highWatermark.Load())
 	}
+	l.writer.producers.DropSavepoints()
 	for _, offset := range l.writer.producers.Snapshots() { // these are optional, and may be wrong too
 		if offset > old[0].BaseOffset() && !startsAt(later, offset) {
 			if err := l.writer.producers.InvalidateSnapshot(offset); err != nil {

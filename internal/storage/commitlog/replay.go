@@ -124,6 +124,10 @@ func (l *Log) loadProducers(end int64) error {
 	for _, s := range v.segments {
 		bases = append(bases, s.BaseOffset())
 	}
+	if offset := l.lastCommittedSnapshot(); l.o.refetches() && v.endPos > producerstate.SavepointBytes &&
+		v.active().BaseOffset() < offset && offset < end {
+		bases = append(bases, offset) // a truncation of the uncommitted records would start its replay there
+	}
 	if err := l.writer.producers.RemoveStraySnapshots(bases); err != nil {
 		return err
 	}
@@ -133,4 +137,14 @@ func (l *Log) loadProducers(end int64) error {
 	}
 	l.refreshFirstUnstable()
 	return nil
+}
+
+// lastCommittedSnapshot returns the offset of the last snapshot at or below the checkpointed high watermark, or -1.
+func (l *Log) lastCommittedSnapshot() int64 {
+	for _, offset := range slices.Backward(l.writer.producers.Snapshots()) {
+		if offset <= l.o.HighWatermark {
+			return offset
+		}
+	}
+	return -1
 }

@@ -30,6 +30,8 @@ type Manager struct {
 
 	end     int64 // the state covers the records before this offset
 	lastEnd int64 // value of end when the last snapshot was taken
+
+	savepoints savepoints
 }
 
 // New returns the state of an empty log. snapshots lists the offsets of the snapshot files in the directory. Nothing is
@@ -157,6 +159,11 @@ func (m *Manager) clear() {
 
 // Adopt replaces the state with a copy of other's, which must end at the same offset.
 func (m *Manager) Adopt(other *Manager) {
+	m.DropSavepoints()
+	m.copyFrom(other)
+}
+
+func (m *Manager) copyFrom(other *Manager) {
 	m.clear()
 	for _, e := range other.producers.all {
 		m.loadEntry(e.clone())

@@ -117,8 +117,8 @@ func SyncSnapshot(fsys vfs.FS, dir string, offset int64) (err error) {
 }
 
 // TruncateAndReload deletes the snapshots outside (logStart, logEnd]. Unless the state already ends at logEnd, it then
-// loads the newest readable snapshot without its expired producers, and deletes corrupt snapshots on the way. The
-// caller must replay the log from EndOffset, which is logStart if no snapshot is left.
+// loads the newest savepoint or readable snapshot without its expired producers, and deletes corrupt snapshots on the
+// way. The caller must replay the log from EndOffset, which is logStart if no snapshot is left.
 func (m *Manager) TruncateAndReload(logStart, logEnd, nowMs int64) error {
 	for _, offset := range m.Snapshots() {
 		if offset > logEnd || offset <= logStart {
@@ -127,8 +127,17 @@ func (m *Manager) TruncateAndReload(logStart, logEnd, nowMs int64) error {
 			}
 		}
 	}
+	m.savepoints.states = slices.DeleteFunc(m.savepoints.states, func(s *Manager) bool {
+		return s.end > logEnd || s.end <= logStart
+	})
 	if logEnd == m.end {
 		m.SetLogStartOffset(logStart)
+		return nil
+	}
+	if state := m.savepointFor(logEnd); state != nil {
+		m.copyFrom(state)
+		m.end = state.end
+		m.Expire(nowMs)
 		return nil
 	}
 	m.clear()
@@ -188,6 +197,7 @@ func (m *Manager) loadEntry(e Entry) {
 
 // TruncateFully clears the state, deletes every snapshot and restarts at offset.
 func (m *Manager) TruncateFully(offset int64) error {
+	m.DropSavepoints()
 	m.clear()
 	for _, s := range m.Snapshots() {
 		if err := m.DeleteSnapshot(s); err != nil {

@@ -1,0 +1,83 @@
+package commitlog
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/test/harness/must"
+)
+
+// appendLarge appends batches of 512 KiB up to the offset end. The high watermark stays two batches behind.
+func appendLarge(t *testing.T, w *testLog, producer, end int64) {
+	t.Helper()
+	value := strings.Repeat("x", 512<<10)
+	for w.log.EndOffset() < end {
+		w.nowMs++
+		batch := newBatch(record.None, producer, w.seq[producer], []row{{ts: w.nowMs, value: value}})
+		_, err := w.log.AppendAsLeader(batch, AppendOptions{})
+		must.Succeed(t, err)
+		w.seq[producer]++
+		w.highWatermark = max(w.log.EndOffset()-2, 0)
+		w.log.UpdateHighWatermark(w.highWatermark)
+	}
+}
+
+func emptyReplica(t *testing.T) *testLog {
+	cfg := DefaultConfig()
+	cfg.SegmentIndexBytes = 2400
+	w := newTestLog(cfg)
+	w.replicated = true
+	must.Succeed(t, w.open())
+	return w
+}
+
+func TestTruncationReplaysOnlyTheEndOfASegment(t *testing.T) {
+	for _, after := range []string{"leader change", "crash", "clean shutdown"} {
+		t.Run(after, func(t *testing.T) {
+			w := emptyReplica(t)
+			o := record.DefaultBuilderOptions()
+			o.Transactional, o.ProducerID, o.ProducerEpoch, o.BaseSequence = true, 3, 0, 0
+			open := record.NewBuilder(o)
+			must.Succeed(t, open.Append(w.nowMs, nil, nil, nil))
+			_, err := w.log.AppendAsLeader(open.Bytes(), AppendOptions{})
+			must.Succeed(t, err)
+			appendLarge(t, w, 4, 32)
+			want := w.log.ActiveProducers()
+			appendLarge(t, w, 5, 34) // the second savepoint lies in this part
+			switch after {
+			case "crash":
+				w.kill()
+				must.Succeed(t, w.open())
+			case "clean shutdown":
+				must.Succeed(t, w.close())
+				must.Succeed(t, w.open())
+			}
+			// A replay of the whole segment would notice this.
+			must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), 4<<20, 0))
+			must.Succeed(t, w.log.TruncateTo(32))
+			if len(w.log.CorruptRanges()) > 0 {
+				t.Error("the truncation read the start of the segment")
+			}
+			if got := w.log.ActiveProducers(); !reflect.DeepEqual(got, want) || w.log.firstUnstable.Load() != 0 {
+				t.Errorf("producers %+v, want %+v; first unstable offset %d", got, want, w.log.firstUnstable.Load())
+			}
+		})
+	}
+}
+
+func TestTruncationDiscardsLaterSavepoints(t *testing.T) {
+	for _, truncate := range []func(*Log, int64) error{(*Log).TruncateTo, (*Log).TruncateFully} {
+		w := emptyReplica(t)
+		appendLarge(t, w, 4, 14)
+		appendLarge(t, w, 5, 17)
+		must.Succeed(t, truncate(w.log, 14))
+		appendLarge(t, w, 6, 18)
+		must.Succeed(t, w.log.TruncateTo(17))
+		if e, known := w.log.Producer(5); known {
+			t.Errorf("a truncated producer is back: %+v", e)
+		}
+	}
+}
