@@ -43,6 +43,7 @@ var neverAnswered = map[string]string{
 	"logdir.IdentityError":               "start only",
 	"index.ErrFull":                      "rolls the segment",
 	"segment.ErrSeal":                    "the seal is void, its segment is checked",
+	"segment.ErrRemoteUnusable":          "always comes with ErrRemoteFailed",
 	"index.CorruptError":                 "the index is rebuilt",
 	"index.OrderError":                   "of the caller of an index",
 	"index.RangeError":                   "rolls the segment",
