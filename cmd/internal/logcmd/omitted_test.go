@@ -52,7 +52,8 @@ func TestEveryCommandNamesPartitionsOnOtherBrokers(t *testing.T) {
 	n1, _, _ := storedCluster(t)
 	const field = `"omitted":[{"kind":"other-brokers","topic":"copies","partitions":[2],`
 	for command, want := range map[string]string{
-		"cat --key none": "", "top": "", "summarize": "", "cut --key none": field, "ls": field, "ls --sort size": field,
+		"cat --key none": "", "top": "", "summarize": "", "index": "",
+		"cut --key none": field, "ls": field, "ls --sort size": field,
 		"find --time 0": field, "stats": field, "txns": field, "histogram": field, "verify": field, "repair": field,
 		"diff " + n1: field, "export -o " + t.TempDir(): field, "export --format parquet -o " + t.TempDir(): field,
 	} {

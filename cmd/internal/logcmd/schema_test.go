@@ -88,7 +88,7 @@ func TestLogSchema(t *testing.T) {
 			"ls", "ls --sort size", "find --time 0 --explain", "find --offset 3 --explain", "find --time max", "cat --control",
 			"find --time latest", "find --time 0 --nearest", "histogram",
 			"verify", "repair", "stats", "txns", "groups", "cache", "export -o " + t.TempDir(),
-			"export --format parquet -o " + t.TempDir(), "top", "diff " + dir, "summarize",
+			"export --format parquet -o " + t.TempDir(), "top", "diff " + dir, "summarize", "index",
 		} {
 			words := strings.Fields(command)
 			out, errs, _ := call(t, slices.Concat([]string{"log"}, words, []string{"--json", dir})...)

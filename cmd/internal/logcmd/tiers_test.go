@@ -237,7 +237,9 @@ func TestCommandsOnABucket(t *testing.T) {
 	if stdout, stderr, status := s.call(t, "diff "+out); status != 0 || strings.Count(stdout, "\n") != 3 {
 		t.Errorf("the export differs: status %d\n%s%s", status, stdout, stderr)
 	}
-	for _, command := range []string{"cache", "groups", "summarize", "cut --offset 1", "undelete", "adopt --node-id 2"} {
+	for _, command := range []string{
+		"cache", "groups", "summarize", "index", "cut --offset 1", "undelete", "adopt --node-id 2",
+	} {
 		if _, stderr, status := s.call(t, command); status != 2 || !strings.Contains(stderr, "is a bucket") {
 			t.Errorf("%s: status %d\n%s", command, status, stderr)
 		}
