@@ -16,7 +16,7 @@ import (
 
 var errTooLarge = errors.New("the segment is too large for a key index")
 
-// Builder collects the keys of a log, from its first batch to its last. It needs about 25 MiB for 100 million keys.
+// Builder collects the keys of a log, from its first batch to its last. It needs about 40 MiB for 100 million keys.
 type Builder struct {
 	footer footer
 	blocks []block
