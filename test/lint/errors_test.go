@@ -42,6 +42,7 @@ var neverAnswered = map[string]string{
 	"commitlog.ErrRemote":                "the handler repeats the call with remote storage",
 	"logdir.IdentityError":               "start only",
 	"index.ErrFull":                      "rolls the segment",
+	"segment.ErrNotInLog":                "of a key index build, which skips the segment",
 	"segment.ErrSeal":                    "the seal is void, its segment is checked",
 	"segment.ErrRemoteUnusable":          "always comes with ErrRemoteFailed",
 	"index.CorruptError":                 "the index is rebuilt",
