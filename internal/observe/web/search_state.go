@@ -20,15 +20,14 @@ type searchState struct {
 	Unfinished   []searchPosition // up to maxRows unfinished partitions that this request read
 	Stop         string           // the limit at which the request has paused, or ""
 	Gaps         bool             // something could not be read
+	Complete     bool             // the search has ended and has skipped nothing
+	Explanation  string           // the indexes used and the bytes read
 	Pending      []string         // problems that the next request may not have
 	Earlier      int64            // number of matches on earlier pages
 	Undecoded    bool
 	StoredKeys   bool   // an exact key was compared undecoded, although the cluster has schemas
 	Instead      string // URL of a suggested search that would match the near misses
 }
-
-// Complete reports whether the search has ended and has skipped nothing.
-func (s *searchState) Complete() bool { return s.Stop == "" && !s.Gaps }
 
 type searchPosition struct {
 	Partition int32
@@ -43,6 +42,7 @@ func (s *search) results() *recordList {
 		Earlier: s.totals.Matches, Undecoded: s.result.Undecoded, Instead: s.nearMissAddress()}
 	state.Matches += int64(len(s.result.Rows))
 	state.add(s.result.Usage)
+	state.Complete, state.Explanation = state.Stop == "" && !state.Gaps, state.explain()
 	state.StoredKeys = s.terms.KeyEquals != "" && s.terms.KeyFormat == keyText &&
 		s.site.o.Image().Topic(schemas.Topic) != nil
 	s.measureProgress(state)

@@ -41,8 +41,8 @@ func (u *usage) add(other *usage) {
 	}
 }
 
-// Explain describes the usage in sentences.
-func (u *usage) Explain() string {
+// explain describes the usage in sentences.
+func (u *usage) explain() string {
 	var used []string
 	for i, name := range []string{"key index", "timestamp summary", "time index"} {
 		if u.Flags&(usedKeyIndex<<i) != 0 {

@@ -239,7 +239,7 @@ async function search(page) {
   assert.deepEqual(new Set(await column(2)), new Set(["mails", "payments", "sensors"]));
   assert.deepEqual(new Set(await column(5)), new Set([key]));
   assert.match(await card.innerText(), new RegExp(`found ${times.length} records.*Indexes used: key index`, "s"));
-  assert.equal(await page.locator("u, #records button:visible").count(), 0);
+  assert.equal(await page.locator("u, .partial:visible, #records button:visible").count(), 0);
 
   await page.reload();
   await shows("The search is complete");
