@@ -1,8 +1,11 @@
 package rescue
 
 import (
+	"cmp"
+	"io/fs"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/repair"
@@ -37,6 +40,17 @@ func (c *cutter) hasKeyIndex(s segmentFile) bool {
 	defer opened.Release()
 	_, file, ok := opened.OpenKeyIndex()
 	return ok && file.Close() == nil
+}
+
+// changeFingerprint makes a rewritten segment one second newer if it has kept its size. Otherwise its key index would
+// also match a backup of the original, and hide the removed records there.
+func (c *cutter) changeFingerprint(rewritten string, original fs.FileInfo) error {
+	return withFile(c.FS, rewritten, func(f vfs.File, info fs.FileInfo) error {
+		if info.Size() != original.Size() {
+			return nil
+		}
+		return cmp.Or(c.FS.Chtimes(rewritten, original.ModTime().Add(time.Second)), f.Sync())
+	})
 }
 
 // planKeyIndex gives a rewritten segment a new key index if it has one now.

@@ -47,6 +47,9 @@ func (c *cutter) replace(s segmentFile) error {
 	if err := c.createLike(fresh, info, func(out vfs.File) error { return c.filter(s, out) }); err != nil {
 		return err
 	}
+	if err := c.changeFingerprint(fresh, info); err != nil {
+		return err
+	}
 	if err := c.backUpFile(name); err != nil {
 		return err
 	}
