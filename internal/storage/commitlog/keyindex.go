@@ -6,11 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 
 	"tidemark/internal/storage/segment"
 )
 
-var errKeyIndexOff = errors.New("the log needs no key index")
+var (
+	errKeyIndexOff = errors.New("the log needs no key index")
+	errAlmostFull  = fmt.Errorf("%w: the remaining space is reserved for appends", syscall.ENOSPC)
+)
 
 func (l *Log) wantsKeyIndexes() bool {
 	return l.cfg.Load().KeyIndex && !l.closed.Load() && l.failure.Load() == nil
@@ -24,8 +28,8 @@ func (l *Log) requestKeyIndexes() {
 }
 
 // BuildKeyIndexes gives every inactive segment a key index, newest first, as long as Config.KeyIndex is set. It calls
-// pace, which may be nil, with the bytes that it reads. A failure affects neither the log nor the other segments, and
-// the first one is returned.
+// pace, which may be nil, with the bytes that it reads. It returns the first failure, which never affects the log. Only
+// a full disk keeps it from trying the other segments.
 func (l *Log) BuildKeyIndexes(ctx context.Context, pace func(bytes int64)) (first error) {
 	segments := l.view.Load().segments
 	for _, s := range slices.Backward(segments[:len(segments)-1]) {
@@ -35,9 +39,12 @@ func (l *Log) BuildKeyIndexes(ctx context.Context, pace func(bytes int64)) (firs
 		if s.KeyIndexed() || !l.acquireInactive(s) {
 			continue
 		}
-		first = cmp.Or(first, l.buildKeyIndex(ctx, s, pace))
+		err := l.buildKeyIndex(ctx, s, pace)
 		s.Release()
 		l.afterRead()
+		if first = cmp.Or(first, err); IsFull(err) {
+			break
+		}
 	}
 	return cmp.Or(ctx.Err(), first)
 }
@@ -66,13 +73,22 @@ func (l *Log) buildKeyIndex(ctx context.Context, s *segment.Segment, pace func(i
 		if !l.wantsKeyIndexes() {
 			return errKeyIndexOff
 		}
-		return nil
+		return l.checkRoomForKeyIndex(s)
 	})
 	if err == nil || errors.Is(err, segment.ErrNotInLog) || errors.Is(err, errKeyIndexOff) || s.Deleted() ||
 		l.closed.Load() {
 		return nil
 	}
 	return fmt.Errorf("segment %020d: %w", s.BaseOffset(), err)
+}
+
+// checkRoomForKeyIndex assumes an eighth of the segment's size, which is enough for records of 32 bytes.
+func (l *Log) checkRoomForKeyIndex(s *segment.Segment) error {
+	size, err := s.Size()
+	if err == nil && l.o.ShortOfSpace != nil && l.o.ShortOfSpace(size/8) {
+		return errAlmostFull
+	}
+	return err
 }
 
 // attachKeyIndex adds the key index to an upload, and builds it first if it is missing or corrupt. If that fails, the

@@ -80,6 +80,8 @@ type Options struct {
 	BuildIndexes func(task func())
 	// KeyIndexesNeeded, if set, should have [Log.BuildKeyIndexes] called on another goroutine. It must not block.
 	KeyIndexesNeeded func(*Log)
+	// ShortOfSpace, if set, reports whether writing so many bytes would leave too little disk space for appends.
+	ShortOfSpace func(bytes int64) bool
 	// After runs a task after a delay. The log uses it to remove *.deleted files. If it is nil, there is no delay.
 	After func(delay time.Duration, task func())
 	// Failed, if set, is called once with the first I/O error of an append, flush, roll or truncation. The log is

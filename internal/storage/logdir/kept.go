@@ -20,8 +20,8 @@ import (
 const (
 	// keptCheckInterval is the time between checks of the free space while deleted directories are kept.
 	keptCheckInterval = time.Second
-	// keptReserveBytes is the free space that deleted directories must leave, so that they are removed before an append
-	// fails. On a small disk, one percent is enough.
+	// keptReserveBytes is the free space that deleted directories and new key indexes must leave, so that they never
+	// make an append fail. On a small disk, one percent is enough.
 	keptReserveBytes = 256 << 20
 )
 

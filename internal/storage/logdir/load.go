@@ -234,6 +234,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 	}
 	if m.opts.ReadOnly == nil {
 		o.KeyIndexesNeeded = m.queueKeyIndexes
+		o.ShortOfSpace = func(bytes int64) bool { return m.isShortOfSpace(d, bytes) }
 		o.Retract = func(log *commitlog.Log) error { return m.retractFor(d, tp, log) }
 	}
 	if m.opts.GroupCommit && m.opts.ReadOnly == nil {

@@ -90,8 +90,10 @@ func (s *Segment) collectKeys(b *keyindex.Builder, size int64, pace func(int64) 
 	var it record.Iterator
 	defer it.Close()
 	after, paced := keyindex.Boundary{Offset: s.base}, int64(0) // after is the end of the last good batch
+	// A block never ends with the first batch after corruption, whose base offset may be corrupt too.
+	doubtful := false
 	startBlock := func() (err error) {
-		if b.NeedsBlock(after.Pos) {
+		if !doubtful && b.NeedsBlock(after.Pos) {
 			after.HeaderSum, err = s.headerSum(after.Pos, size)
 			b.StartBlock(after)
 		}
@@ -104,7 +106,7 @@ func (s *Segment) collectKeys(b *keyindex.Builder, size int64, pace func(int64) 
 		if err := cmp.Or(startBlock(), s.addKeys(b, &sc, &it)); err != nil {
 			return 0, err
 		}
-		if sc.Pos() != after.Pos {
+		if doubtful = sc.Pos() != after.Pos; doubtful {
 			b.AddUnknown()
 		}
 		lastPos, after.Pos, after.Offset = sc.Pos(), sc.End(), sc.Header().NextOffset()
