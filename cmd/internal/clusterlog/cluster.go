@@ -12,7 +12,9 @@ package clusterlog
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,7 +26,6 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
-	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/record"
 )
@@ -56,10 +57,7 @@ func Connect(ctx context.Context, env *cli.Env, settings cli.Properties) (*Clust
 		kgo.MaxVersions(versions), kgo.BrokerMaxReadBytes(record.DefaultMaxBatch)}, env.ClientOptions...)
 	admin, err := cli.NewAdmin(&own, settings)
 	if err != nil {
-		if cause := cli.AsFailure(err).Cause; cause != nil { // the outer failure only names Kafka's constructor
-			err = cause
-		}
-		return nil, err
+		return nil, withCauses(cli.AsFailure(err))
 	}
 	response, err := cli.Send[*kmsg.MetadataResponse](ctx, admin, "listTopics", kmsg.NewPtrMetadataRequest())
 	if err != nil {
@@ -69,6 +67,17 @@ func Connect(ctx context.Context, env *cli.Env, settings cli.Properties) (*Clust
 	c := &Cluster{env: env, admin: admin, brokers: map[int32]*broker{}, metadata: newMetadata(response)}
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	return c, nil
+}
+
+// withCauses joins the messages of a failure and its causes, except those that only name a constructor in Kafka.
+func withCauses(f *cli.Failure) error {
+	switch {
+	case f.Cause == nil:
+		return f
+	case strings.HasPrefix(f.Message, "Failed to create new "):
+		return withCauses(f.Cause)
+	}
+	return fmt.Errorf("%w: %w", f, withCauses(f.Cause))
 }
 
 // Close ends all reads and closes the connections.
@@ -115,8 +124,8 @@ func (c *Cluster) Open(selected []kafka.TopicPartition) []*Partition {
 	var opening sync.WaitGroup
 	for _, p := range ahead.partitions {
 		opening.Go(func() {
-			if err := p.open(); err != nil {
-				p.info = scan.Info{Err: p.fail(err)}
+			if err := p.open(); err != nil { // an abandoned request may still read the topic id
+				p.info.Start, p.info.Stable, p.info.End, p.info.Err = 0, 0, 0, p.fail(err)
 			}
 		})
 	}

@@ -166,7 +166,7 @@ func (o *options) cat(args []string, a catOptions) error {
 			return errors.Join(inspect.Print(o.fs, s.target, s.config, s.wanted, s.registry, to), out.Flush())
 		})
 	})
-	if err = cmp.Or(out.Flush(), err); err != nil || out.used || o.live.incomplete {
+	if err = cmp.Or(out.Flush(), err); err != nil || out.used || o.clusterIncomplete() {
 		return err
 	}
 	o.explainEmptyRange(in, a, in.targets...)

@@ -1,6 +1,7 @@
 package logcmd
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -102,6 +103,36 @@ func TestSearchFlagsThatConflict(t *testing.T) {
 		"cat --sort key dir":                        "offset or time",
 	} {
 		expectLog(t, command, 2, advice)
+	}
+}
+
+func TestClientSettingsOfASearch(t *testing.T) {
+	_, cluster := brokerWithTopics(t, 1, "orders")
+	file := t.TempDir() + "/client.properties"
+	command := "cat --command-config " + file + cluster
+	expectLog(t, command, 2, "--command-config", "no such file")
+	must.Succeed(t, os.WriteFile(file, []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN"), 0o600))
+	expectLog(t, command, 2, "JAAS")
+	must.Succeed(t, os.WriteFile(file, []byte("isolation.level=read_committed"), 0o600))
+	expectLog(t, command, 0, "pass --isolation read_committed")
+}
+
+func TestSearchSkipsTheRemoteLogMetadata(t *testing.T) {
+	_, cluster := brokerWithTopics(t, 1, "orders", "__remote_log_metadata")
+	if out := expectLog(t, "find --time latest"+cluster, 0); strings.Contains(out, "__remote") {
+		t.Errorf("got %s", out)
+	}
+	expectLog(t, "find --time latest --topic _*,orders"+cluster, 0, "__remote_log_metadata-0")
+}
+
+func TestCorruptBatchFailsTheSearchOfACluster(t *testing.T) {
+	for bootstrap, fails := range map[string]bool{"": false, "kafka1:9092": true} {
+		o := newOptions(&cli.Env{Stdout: t.Output(), Stderr: t.Output()})
+		o.cluster.bootstrap = bootstrap
+		o.omitCorrupt(target.Target{Topic: "orders"}, 1)
+		if incomplete, err := o.clusterIncomplete(), o.finishOmitted(); incomplete != fails || (err != nil) != fails {
+			t.Errorf("--bootstrap-server %q: got %t and %v", bootstrap, incomplete, err)
+		}
 	}
 }
 

@@ -17,7 +17,7 @@ func (o *options) printInOrder(a catOptions, out io.Writer, search func(add func
 			var newest inspect.Newest
 			err := search(newest.Add)
 			for _, l := range newest.Lines() {
-				o.describeNewest(a, l, err == nil && !o.live.incomplete)
+				o.describeNewest(a, l, err == nil && !o.clusterIncomplete())
 				if err := add(l); err != nil {
 					return err
 				}

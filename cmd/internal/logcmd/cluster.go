@@ -1,8 +1,10 @@
 package logcmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -13,12 +15,14 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/tier"
 )
 
 // clusterConnection is the cluster of --bootstrap-server. It is zero until a subcommand opens its targets.
 type clusterConnection struct {
 	*clusterlog.Cluster
-	incomplete bool // a selected topic or partition cannot be read
+	incomplete     bool   // a selected topic, partition or batch cannot be read
+	isolationLevel string // in --command-config
 }
 
 func (c *clusterConnection) close() {
@@ -38,8 +42,10 @@ func (o *options) clusterTargets() ([]target.Target, error) {
 	}
 	settings, err := cli.ClientSettings(o.cluster.clientConfig, o.cluster.bootstrap)
 	if err != nil {
-		return nil, err
+		_, missing := os.Stat(o.cluster.clientConfig) // Kafka's message for a missing file is only its name
+		return nil, fmt.Errorf("--command-config: %w", cmp.Or(missing, err))
 	}
+	o.live.isolationLevel = settings["isolation.level"]
 	if o.live.Cluster, err = clusterlog.Connect(o.ctx, o.env, settings); err != nil {
 		return nil, fmt.Errorf("--bootstrap-server %s: %w", o.cluster.bootstrap, err)
 	}
@@ -60,7 +66,7 @@ func (o *options) selectInCluster() (selected []kafka.TopicPartition, err error)
 	var topics []string
 	matched := map[string]bool{}
 	for _, tp := range o.live.Partitions() {
-		visible := !o.live.IsInternal(tp.Topic)
+		visible := !o.live.IsInternal(tp.Topic) && tp.Topic != tier.MetadataTopic // which Kafka does not mark
 		for _, pattern := range o.topics {
 			if ok, _ := path.Match(pattern, tp.Topic); ok {
 				matched[pattern], visible = true, visible || strings.HasPrefix(pattern, "_")
@@ -123,6 +129,14 @@ func (o *options) omitUnreadable(x target.Omission) {
 	o.live.incomplete = true
 	o.omit(x)
 	o.printOmitted()
+}
+
+// clusterIncomplete reports whether a part of the cluster could not be read so far.
+func (o *options) clusterIncomplete() bool {
+	if o.readsCluster() {
+		o.printOmitted()
+	}
+	return o.live.incomplete
 }
 
 // clusterSchemas opens the topic of the schema registry, which has one partition.

@@ -11,7 +11,7 @@ import (
 const clusterHelp = `With --bootstrap-server instead of DIR, the command reads a running Tidemark or Kafka cluster,
 up to the high watermarks at its start. It needs Read permission on the topics. It joins no
 group, commits no offsets and creates no topic. If a topic does not exist, or a partition is
-offline or forbidden, it reports that, reads the others, and exits with 2.`
+offline, forbidden or corrupt, it reports that, reads the others, and exits with 2.`
 
 // clusterFlags select a running cluster instead of directories and buckets.
 type clusterFlags struct{ bootstrap, clientConfig string }

@@ -16,7 +16,7 @@ import (
 
 // omissions collects the partitions and offsets that a result does not cover. They affect the exit status and the
 // number of JSON objects only with --fail-if-partial, because scripts that run on each broker in turn rely on both. A
-// cluster should have every partition, so there an omitted partition always makes the command fail.
+// cluster should have every partition, so there an omitted partition or a corrupt batch always makes the command fail.
 type omissions struct {
 	fail    bool
 	queued  []target.Omission // not printed yet
@@ -81,6 +81,9 @@ func (o *options) printOmitted() []target.Omission {
 			continue
 		}
 		s.seen[x.Dir+x.What], s.all, s.byTopic[x.Topic] = true, append(s.all, x), append(s.byTopic[x.Topic], x)
+		if o.readsCluster() && x.Reason == target.Corrupt {
+			o.live.incomplete = true
+		}
 		level := "note:"
 		if x.Reason == target.Gap || o.readsCluster() && x.Reason != target.OpenTransaction {
 			level = "warning:"

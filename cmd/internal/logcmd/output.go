@@ -44,9 +44,11 @@ func (w *output) stream() io.Writer { return w.text.Out }
 
 // redirect replaces the underlying writer until restore is called.
 func (w *output) redirect(to io.Writer) (restore func()) {
+	w.mu.Lock() // the connections to a cluster write their warnings at any time
+	defer w.mu.Unlock()
 	before := w.text.Out
 	w.text.Out = to
-	return func() { w.text.Out = before }
+	return func() { w.redirect(before) }
 }
 
 // printColored prints a word, in color if the terminal allows it, and then plain text. The color is an SGR parameter.

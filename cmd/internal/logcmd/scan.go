@@ -3,6 +3,7 @@ package logcmd
 import (
 	"fmt"
 	"regexp"
+	"strings"
 
 	"tidemark/internal/human/shell"
 	"tidemark/internal/offline/inspect"
@@ -62,6 +63,9 @@ func (o *options) catFilter(a catOptions, in input) (w inspect.CatOptions, err e
 		w.Limit = a.limit
 	}
 	w.Warn = func(text string) { fmt.Fprintln(o.env.Stderr, "warning:", text) }
+	if a.isolation == "read_uncommitted" && strings.TrimSpace(o.live.isolationLevel) == "read_committed" {
+		w.Warn("isolation.level in --command-config has no effect; to hide aborted records, pass --isolation read_committed")
+	}
 	if a.keyEquals != nil {
 		w.Keys = inspect.NewKeyTerm(*a.keyEquals, o.warnOfInput)
 	}
