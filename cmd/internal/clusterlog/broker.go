@@ -7,7 +7,9 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
@@ -115,11 +117,20 @@ func (m *combiner[Q, R]) do(s session, leaderEpoch int32, query Q) (none R, _ er
 		s.cluster.running.Go(m.run)
 	}
 	m.mu.Unlock()
-	select {
-	case <-c.done:
-		return c.result, c.err
-	case <-s.ctx.Done():
-		return none, s.ctx.Err()
+	for {
+		select {
+		case <-c.done:
+			return c.result, c.err
+		case <-s.ctx.Done():
+			return none, s.ctx.Err()
+		case <-time.After(noticeDelay): // a broker that hangs loses its partitions long before the request times out
+			if r, err := s.cluster.routeTo(s.name); err == nil && r.epoch > leaderEpoch {
+				return none, kerr.NotLeaderForPartition
+			}
+			if s.cluster.startRefresh(); !s.opened { // no progress is shown yet
+				s.noteWaiting(fmt.Errorf("%w from its leader", errNoResponse))
+			}
+		}
 	}
 }
 

@@ -45,6 +45,7 @@ type fakeBroker struct {
 	ranges                 []protocol.OffsetRange // if set, the broker serves FindRanges
 	onFetch                func(*kmsg.FetchResponse)
 	fetchedBytes           int
+	remoteWorks            bool // the offsets below localStart can be fetched
 }
 
 type abortedTxn struct{ producer, first, marker int64 }
@@ -144,11 +145,13 @@ func (b *fakeBroker) metadata(q *kmsg.MetadataRequest) kmsg.Response {
 			kmsg.MetadataResponseTopicPartition{Partition: i, Leader: b.leader, LeaderEpoch: b.epoch})
 	}
 	host, port, _ := cli.HostPort(b.address)
-	return &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{Host: host, Port: int32(port)}},
+	return &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{Host: host, Port: int32(port)},
+		{NodeID: 1, Host: host, Port: int32(port) + 1}}[:max(b.leader, 0)+1],
 		Topics: []kmsg.MetadataResponseTopic{t}}
 }
 
-// lookUp treats each batch as a segment, so it finds nothing if the first match is below the log start offset.
+// lookUp treats each batch as a segment, so it finds nothing if the first match is below the log start offset. If that
+// segment is remote, it continues in the local log.
 func (b *fakeBroker) lookUp(timestamp int64) (offset, ms int64) {
 	if offset, ok := map[int64]int64{latest: b.end, earliest: b.start, earliestLocal: b.localStart}[timestamp]; ok {
 		return offset, -1
@@ -159,6 +162,11 @@ func (b *fakeBroker) lookUp(timestamp int64) (offset, ms int64) {
 		}
 	}
 	i := slices.IndexFunc(b.batches, func(batch record.Batch) bool { return batch.MaxTimestamp() >= timestamp })
+	if i >= 0 && b.batches[i].BaseOffset() < b.start && b.start < b.localStart {
+		i = slices.IndexFunc(b.batches, func(batch record.Batch) bool {
+			return batch.BaseOffset() >= b.localStart && batch.MaxTimestamp() >= timestamp
+		})
+	}
 	if i < 0 || b.batches[i].BaseOffset() < b.start {
 		return -1, -1
 	}
@@ -195,7 +203,7 @@ func (b *fakeBroker) fetch(q *kmsg.FetchRequest) kmsg.Response {
 			f.ErrorCode = kerr.UnknownTopicID.Code
 		case p.FetchOffset < b.start || p.FetchOffset > b.end:
 			f.ErrorCode = kerr.OffsetOutOfRange.Code
-		case f.ErrorCode == 0 && p.FetchOffset >= b.localStart: // object storage is down
+		case f.ErrorCode == 0 && (p.FetchOffset >= b.localStart || b.remoteWorks):
 			limit := max(min(int(p.PartitionMaxBytes), int(q.MaxBytes)-total), 0)
 			f.RecordBatches = b.slice(p.FetchOffset, limit, total == 0 && q.Version >= 3)
 		}

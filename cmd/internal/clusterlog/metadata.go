@@ -100,7 +100,18 @@ func (c *Cluster) routeTo(tp kafka.TopicPartition) (route, error) {
 
 // refreshMetadata tries to update the leaders. Concurrent calls share one request.
 func (c *Cluster) refreshMetadata(ctx context.Context) {
+	if done := c.startRefresh(); done != nil {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// startRefresh returns a channel that is closed when the refresh ends, or nil if the metadata is recent.
+func (c *Cluster) startRefresh() <-chan struct{} {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	m := &c.metadata
 	if m.refreshing == nil && time.Since(m.refreshed) >= minMetadataAge {
 		var topics []kmsg.MetadataRequestTopic
@@ -121,14 +132,7 @@ func (c *Cluster) refreshMetadata(ctx context.Context) {
 			m.refreshing, m.refreshed = nil, time.Now()
 		})
 	}
-	done := m.refreshing
-	c.mu.Unlock()
-	if done != nil {
-		select {
-		case <-done:
-		case <-ctx.Done():
-		}
-	}
+	return m.refreshing
 }
 
 // requestMetadata returns the first response, or nil after a failure. The client library picks the brokers in turn, so

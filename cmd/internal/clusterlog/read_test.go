@@ -78,6 +78,39 @@ func TestStartOfTimeRange(t *testing.T) {
 	})
 }
 
+func TestTimeRangeInTieredKafkaAfterDeleteRecords(t *testing.T) {
+	type test struct{ timestamps, want []int64 }
+	cases(t, map[string]test{
+		"ordered":                {[]int64{10, 20, 30, 40, 45, 50}, []int64{3, 5}},
+		"a remote match":         {[]int64{10, 20, 50, 40, 45, 50}, []int64{2, 3, 4, 5}},
+		"a deleted match":        {[]int64{99, 20, 50, 60, 45, 50}, []int64{1, 2, 3, 5}},
+		"a late record ends it":  {[]int64{99, 20, 50, 10, 45, 50}, []int64{1, 2, 3, 5}},
+		"the local log is empty": {[]int64{99, 20, 50, 60}, []int64{1, 2, 3}},
+	}, func(t *testing.T, b *fakeBroker, c test) {
+		b.start, b.localStart, b.remoteWorks = 1, 4, true
+		b.write(-1, 1, c.timestamps...)
+		b.onFetch = func(r *kmsg.FetchResponse) { // a response ends with its segment
+			f := &r.Topics[0].Partitions[0]
+			f.RecordBatches = f.RecordBatches[:min(len(f.RecordBatches), len(b.batches[0]))]
+		}
+		p := b.open()[0]
+		wantBatches(t, p, since(p, 50), c.want...)
+	})
+}
+
+func TestLeaderThatHangsIsReplaced(t *testing.T) {
+	simulate(t, func(t *testing.T, b *fakeBroker) {
+		host := b.network.Host("broker")
+		defer must.Value(host.NewProcess().Listen(t.Context(), host.IP.String()+":9093")).Close()
+		b.write(-1, 1, 1)
+		b.leader = 1
+		time.AfterFunc(9*time.Second, func() { b.change(func() { b.leader, b.epoch = 0, 1 }) })
+		defer within(t, 20*time.Second)()
+		p := b.open()[0]
+		wantBatches(t, p, everything(p), 0)
+	})
+}
+
 func TestLookups(t *testing.T) {
 	cases(t, releases, func(t *testing.T, b *fakeBroker, versions *kversion.Versions) {
 		b.write(-1, 1, 10, 50, 20)

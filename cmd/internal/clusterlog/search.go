@@ -61,9 +61,48 @@ func (s *stream) scanFromTime() error {
 			return err
 		}
 		s.skipDeleted(start)
+		if err := s.readMissedRemote(first); err != nil {
+			return err
+		}
 		s.advance(result{next: first})
 	}
 	return s.readRest()
+}
+
+// readMissedRemote reads the remote offsets that a timestamp lookup with the result first may have passed over. Kafka
+// searches only the first remote segment whose largest timestamp is large enough. If DeleteRecords has removed the
+// matches there, it continues in the local log. Only a remote result is therefore reliable, and the timestamp of the
+// last remote batch usually gives one that leaves just that batch to read.
+func (s *stream) readMissedRemote(first int64) error {
+	if s.info.Start == 0 {
+		return nil
+	}
+	local, err := s.listOffset(earliestLocal)
+	if errors.Is(err, errUnsupported) {
+		return nil
+	}
+	remote := protocol.OffsetRange{From: s.next, To: min(local.offset, s.query.To)}
+	if err != nil || remote.To <= remote.From || first < remote.To {
+		return err
+	}
+	last, err := s.fetch(fetchQuery{offset: remote.To - 1, maxBytes: usualBatchBytes})
+	if err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
+		return fmt.Errorf("cannot read offset %d: %w", remote.To-1, err)
+	}
+	var ms int64
+	for b, err := range batchlog.Split(last.RecordBatches) {
+		if err == nil && b.Header.BaseOffset < remote.To {
+			ms = max(ms, b.Header.MaxTimestamp)
+		}
+	}
+	found, err := s.listOffset(min(ms, s.query.Earliest))
+	if err != nil {
+		return err
+	}
+	if found.offset < remote.To {
+		remote.From = max(remote.From, found.offset)
+	}
+	return s.readRanges([]protocol.OffsetRange{remote})
 }
 
 func (s *stream) readRest() error {
