@@ -7,7 +7,7 @@ ARGS      ?=
 BENCH     ?= .
 BENCHFLAGS ?=
 export ONLY ?=
-SIDE_BY_SIDE := $(or $(ONLY),Headline|Growth|LookUps|Remote|Scans|Security|ShareGroup)
+SIDE_BY_SIDE := $(or $(ONLY),Headline|Growth|LookUps|Remote|Scans|Search|Security|ShareGroup)
 
 # Tests and the binary share compiled packages only if they agree on these. "make lint" runs vet; in tests it would
 # cost nearly as much as compiling them.
@@ -61,14 +61,14 @@ cross: ## vet the code and tests for darwin, and build for every platform
 bench: ## run the benchmarks; BENCH=regexp filters them
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-bench-kafka: ## benchmark Kafka and Tidemark side by side (35 min; ONLY=LookUps selects tables, BENCHFLAGS=-h lists all flags)
+bench-kafka: ## benchmark Kafka and Tidemark side by side (40 min; ONLY=LookUps selects tables, BENCHFLAGS=-h lists all flags)
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench '$(SIDE_BY_SIDE)' -test.benchtime 1x $(PAGE) $(BENCHFLAGS)
 
 bench-cluster: ## benchmark three-node clusters of Kafka and Tidemark (16 min; ONLY=Failover or Speed; SPEEDFLAGS="-speed-kafka none" selects)
 	$(GO) test -tags oracle -run '^$$' -bench '$(or $(ONLY),Speed|Failover)' -benchtime 1x -timeout 30m ./test/interop/cluster $(SPEEDFLAGS)
 
-bench-page: ## run bench-kafka and bench-cluster, and update the benchmark pages (50 min; ONLY=LookUps or Failover updates only those tables)
+bench-page: ## run bench-kafka and bench-cluster, and update the benchmark pages (55 min; ONLY=LookUps or Failover updates only those tables)
 ifeq ($(filter Speed Failover,$(ONLY)),)
 	$(MAKE) bench-kafka PAGE='-out $(CURDIR)'
 endif

@@ -24,6 +24,7 @@ var pageOf = map[string]string{
 	"growth":          pageFile,
 	"lookups":         "doc/reference/benchmarks-lookups.md",
 	"scans":           "doc/reference/benchmarks-features.md",
+	"search":          "doc/reference/benchmarks-search.md",
 	"security":        "doc/reference/benchmarks-features.md",
 	"share":           "doc/reference/benchmarks-features.md",
 	"machine":         "doc/reference/benchmarks-method.md",
