@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
@@ -50,7 +51,7 @@ func TestFindEqualsAScan(t *testing.T) {
 		_, err := l.Append(batch...)
 		must.Succeed(t, err)
 	}
-	must.Succeed(t, l.BuildKeyIndex(t.Context()))
+	must.Succeed(t, l.BuildKeyIndexes(t.Context()))
 	for _, key := range keys[:6] {
 		from, to := all[rng.IntN(300)].Time, all[500+rng.IntN(400)].Time
 		for _, q := range []Query{{}, {From: from}, {To: to}, {From: from, To: to}, {From: to, To: from}} {
@@ -86,7 +87,7 @@ func TestKeyIndexIsBuiltInTheBackground(t *testing.T) {
 	}
 	eventually.NoError(t, skips)
 	closeStore(t, s)
-	if err := l.BuildKeyIndex(t.Context()); !errors.Is(err, ErrClosed) {
+	if err := l.BuildKeyIndexes(t.Context()); !errors.Is(err, ErrClosed) {
 		t.Errorf("build: %v", err)
 	}
 
@@ -96,7 +97,7 @@ func TestKeyIndexIsBuiltInTheBackground(t *testing.T) {
 	l, err = s.Log("t", 0)
 	must.Succeed(t, err)
 	must.Succeed(t, skips())
-	if err := l.BuildKeyIndex(t.Context()); !errors.Is(err, ErrReadOnly) {
+	if err := l.BuildKeyIndexes(t.Context()); !errors.Is(err, ErrReadOnly) {
 		t.Errorf("build: %v", err)
 	}
 }
@@ -128,7 +129,7 @@ func TestFindErrors(t *testing.T) {
 	fsys := vfs.NewMem()
 	s := open(t, "/logs", smallSegments(fsys, false))
 	fill(t, create(t, s, "t"), 0, 4)
-	if err := create(t, s, "t").BuildKeyIndex(t.Context()); err == nil {
+	if err := create(t, s, "t").BuildKeyIndexes(t.Context()); err == nil {
 		t.Error("an index is built without the option")
 	}
 	closeStore(t, s)
@@ -161,4 +162,29 @@ func TestFindErrors(t *testing.T) {
 	check(ctx, cancel, context.Canceled, "error")
 	closeStore(t, s)
 	check(t.Context(), func() {}, ErrClosed, "error")
+}
+
+func TestFindTakesAnyTime(t *testing.T) {
+	s := open(t, "/logs", smallSegments(vfs.NewMem(), true))
+	defer closeStore(t, s)
+	l, key := create(t, s, "t"), []byte("k")
+	for _, ms := range []int64{-9000, -5000, record.NoTimestamp, 0, 5000, -5000} {
+		_, err := l.Append(Record{Key: key, Value: make([]byte, 400_000), Time: time.UnixMilli(ms)})
+		must.Succeed(t, err)
+	}
+	must.Succeed(t, l.BuildKeyIndexes(t.Context()))
+	for want, q := range map[string]Query{
+		"[0 1 2 3 4 5]": {},
+		"[0 1 3 5]":     {To: time.Unix(1, 0)},
+		"[1 3 4 5]":     {From: time.Unix(-5, 0)},
+		"[1 5]":         {From: time.Unix(-6, 0), To: time.Unix(-4, 0)},
+		"[0 1 3 4 5]":   {From: time.Unix(-1<<62, 0), To: time.Unix(1<<62, 0)},
+		"[]":            {To: time.Unix(-1<<62, 0)},
+	} {
+		for _, q.Key = range [][]byte{nil, key} {
+			if got := fmt.Sprint(findOffsets(t, l, q)); got != want {
+				t.Errorf("%+v: got %s, want %s", q, got, want)
+			}
+		}
+	}
 }

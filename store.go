@@ -57,9 +57,9 @@ type Options struct {
 	Logger *slog.Logger
 	// FS is the file system. If it is nil, the store uses the operating system's.
 	FS vfs.FS
-	// KeyIndex makes [Open] build a key index for each full segment in the background, so that [Log.Find] reads only the
-	// parts that may hold a key. The index files are optional, and Kafka ignores them. [OpenReadOnly] builds none, but
-	// always uses those that exist.
+	// KeyIndex makes [Open] build a key index for each rolled segment in the background, so that [Log.Find] reads only the
+	// parts that may hold a key. The index files are optional, and Kafka ignores them. Find uses those that exist
+	// even without this option. [OpenReadOnly] builds none.
 	KeyIndex bool
 }
 

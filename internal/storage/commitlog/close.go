@@ -93,5 +93,9 @@ func (l *Log) releaseAll() {
 	release(l.view.Load().segments)
 }
 
-// Closed reports whether the log has been closed.
-func (l *Log) Closed() bool { return l.closed.Load() }
+// Err returns an error if the log has failed or is closed.
+func (l *Log) Err() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.writable()
+}
