@@ -188,3 +188,49 @@ func TestFindTakesAnyTime(t *testing.T) {
 		}
 	}
 }
+
+// A read in the gap that compaction has left at the end of a segment continues in the next segment.
+func TestCorruptionAfterAGapIsReported(t *testing.T) {
+	fsys := vfs.NewMem()
+	s := open(t, "/logs", smallSegments(fsys, false))
+	l := create(t, s, "t")
+	for i := 0; i < 6; i += 2 {
+		fill(t, l, i, i+2)
+		must.Succeed(t, l.writer.Roll())
+	}
+	closeStore(t, s)
+	first, second, third := layout.FileName(0, layout.Log), layout.FileName(2, layout.Log), layout.FileName(4, layout.Log)
+	data := offlinetest.Read(t, fsys, "/logs/t-0", first)
+	must.Succeed(t, fsys.MkdirAll("/copy/t-0", 0o755))
+	for name, content := range map[string][]byte{
+		first:  data[:offlinetest.Batches(data)[1].Pos],
+		second: bytes.Replace(offlinetest.Read(t, fsys, "/logs/t-0", second), []byte("v2"), []byte("v9"), 1),
+		third:  offlinetest.Read(t, fsys, "/logs/t-0", third),
+	} {
+		must.Succeed(t, vfs.WriteFileAtomic(fsys, "/copy/t-0/"+name, content))
+	}
+	s, err := OpenReadOnly("/copy", Options{FS: fsys})
+	must.Succeed(t, err)
+	defer closeStore(t, s)
+	l, err = s.Log("t", 0)
+	must.Succeed(t, err)
+	for _, q := range []Query{{}, {From: at}, {ReadCommitted: true}} {
+		var got []string
+		for r, err := range l.Find(t.Context(), q) {
+			if errors.Is(err, ErrCorrupt) {
+				r.Value = []byte("error")
+			}
+			got = append(got, string(r.Value))
+		}
+		if want := "v0 error v3 v4 v5"; strings.Join(got, " ") != want {
+			t.Errorf("%+v: got %q, want %s", q, got, want)
+		}
+	}
+	var last error
+	for _, err := range l.Read(0) {
+		last = err
+	}
+	if !errors.Is(last, ErrCorrupt) {
+		t.Errorf("Read ends with %v", last)
+	}
+}

@@ -115,7 +115,7 @@ func (s *Site) withReadSlot(ctx context.Context, do func(context.Context) error)
 	return s.withSource(func() error { return do(ctx) })
 }
 
-// withSearchSlot is like work, but always leaves one slot free for other views.
+// withSearchSlot is like withReadSlot, but always leaves one slot free for other views.
 func (s *Site) withSearchSlot(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := await.WithTimeout(ctx, s.life, viewTimeout)
 	defer cancel()

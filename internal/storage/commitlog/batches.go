@@ -56,8 +56,9 @@ func (r *Reader) yieldSlice(b *Batch, yield func(*Batch, error) bool) (more bool
 		s.From = max(s.From, r.StartOffset())
 	}
 	start, end := s.From, r.EndOffset()
+	upTo := min(end, r.segmentEnd(s.To-1)) // corruption in a later segment does not concern the span
 	slice, err := r.Read(start, ReadOptions{
-		MaxBytes: max(s.ReadAhead, 1), MinOneBatch: true, UpTo: end, Isolation: s.Isolation})
+		MaxBytes: max(s.ReadAhead, 1), MinOneBatch: true, UpTo: upTo, Isolation: s.Isolation})
 	if err != nil {
 		return false, err
 	}
@@ -83,6 +84,12 @@ func (r *Reader) yieldSlice(b *Batch, yield func(*Batch, error) bool) (more bool
 		return false, wrapCorruption(b.scanner.Err())
 	}
 	return true, nil // if the scanner stopped at a batch, the next read begins with it
+}
+
+// segmentEnd returns the offset after the segment that covers the given offset.
+func (r *Reader) segmentEnd(offset int64) int64 {
+	v := r.view.Load()
+	return v.nextOffset(max(v.floor(offset), 0))
 }
 
 // IsAborted reports whether a batch holds records of one of the aborted transactions. An abort marker does not.

@@ -223,6 +223,7 @@ func (p *readPart) verify(s *segment.Segment, end, next int64) (err error) {
 // findIn returns the part of segment i that a read returns.
 func (r *Reader) findIn(v *logView, i int, offset, upTo, end int64, o ReadOptions) (readPart, error) {
 	s := v.segments[i]
+	offset = max(offset, s.BaseOffset()) // a read from a gap before s must not skip corruption at its start
 	for bad := int64(-1); ; {
 		at, found, err := s.Find(offset, end)
 		if err != nil || !found {

@@ -48,7 +48,8 @@ func (s *Search) readSegment(ctx context.Context, r *Reader, fn func(*Batch, *re
 	q.MaxSegments = 1
 	found, err := r.Candidates(q)
 	if batchlog.AsCorruption(err) != nil { // corruption hides where the time range begins
-		found = Candidates{Ranges: []Stretch{{End: searchReadBytes, From: s.From, To: s.To}}, Done: true}
+		to := min(r.segmentEnd(s.From), s.To)
+		found = Candidates{Ranges: []Stretch{{End: searchReadBytes, From: s.From, To: to}}, Next: to}
 	} else if err != nil {
 		return err
 	}
