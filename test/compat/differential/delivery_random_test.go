@@ -23,6 +23,10 @@ type deliveryHistory struct {
 	ends      []int64          // of the batches
 	sequences [2]int32
 	open      [2]bool
+	logStart  int64
+	// Crash recovery replays producers from the log start. If that lies between a batch and its marker, Kafka rejects
+	// the producer's next sequence number.
+	sequencesLost bool
 }
 
 var queueMembers = []string{"a", "b", "c"}
@@ -56,6 +60,10 @@ func continueDeliveryHistories(t *testing.T, all []*deliveryHistory) {
 		}
 		clear(h.held)
 		clear(h.epochs)
+		if h.sequencesLost = h.logStart > 0; h.sequencesLost {
+			// Kafka may have been killed before it stored the log start.
+			h.same(t, "delete records again", deleteRecords(2, h.name, 0, h.logStart))
+		}
 		h.past, h.lines = nil, append(h.lines, "the servers have swapped their directories")
 		h.run(60)
 	}
@@ -119,7 +127,7 @@ func (h *deliveryHistory) write() {
 	case h.open[i] && h.rng.IntN(3) > 0:
 		(&abortedLog{wireTest: h.wireTest, topic: h.name}).marker(h.t, id, h.rng.IntN(2) == 0)
 		h.open[i], n = false, 1
-	case h.rng.IntN(4) == 0:
+	case h.rng.IntN(4) == 0 && !h.sequencesLost:
 		b.attributes, b.producerID, b.sequence = transactional, id+1, h.sequences[i]
 		h.sequences[i], h.open[i] = h.sequences[i]+int32(n), true
 		fallthrough
@@ -140,6 +148,7 @@ func (h *deliveryHistory) deleteSome() {
 		}
 	}
 	h.same(h.t, "delete records", deleteRecords(2, h.name, 0, offset))
+	h.logStart = max(h.logStart, offset)
 	h.past, h.lines = nil, append(h.lines, fmt.Sprint("log start ", offset))
 	h.fetchSome("a")
 }
