@@ -153,8 +153,11 @@ func TestFindErrors(t *testing.T) {
 			t.Errorf("%v: got %q, want %s", wantErr, got, want)
 		}
 	}
-	for range l.Find(t.Context(), Query{}) {
-		break // the runtime panics if the iterator continues
+	for _, err := range l.Find(t.Context(), Query{}) {
+		if err != nil {
+			t.Error(err)
+		}
+break // the runtime panics if the iterator continues
 	}
 	check(t.Context(), func() {}, ErrCorrupt, "v0 error v2 v3")
 	ctx, cancel := context.WithCancel(t.Context())

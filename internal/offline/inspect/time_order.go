@@ -95,6 +95,7 @@ func (s *TimeSorter) spill() {
 	s.lines, s.held = s.lines[:0], 0
 }
 
+//nolint:forbidigo // the file is scratch space of this process, and the log's file system may be a bucket
 func (s *TimeSorter) writeRun() (err error) {
 	if s.file == nil {
 		if s.file, err = os.CreateTemp("", "tidemark-sort-"); err != nil {
