@@ -157,7 +157,7 @@ func TestFindErrors(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-break // the runtime panics if the iterator continues
+		break // the runtime panics if the iterator continues
 	}
 	check(t.Context(), func() {}, ErrCorrupt, "v0 error v2 v3")
 	ctx, cancel := context.WithCancel(t.Context())
