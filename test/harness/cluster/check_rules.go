@@ -180,13 +180,51 @@ func (e *Evidence) transfersAreAtomic() error {
 	}
 	for name, n := range committedRecords {
 		if n != 2 {
-			return fmt.Errorf("the sum is wrong: transfer %s has %d committed records", name, n)
+			return fmt.Errorf("the sum is wrong: transfer %s has %d committed records; its client saw %s%s", name, n,
+				e.clientOutcome(name), e.describeTransfer(name))
 		}
 	}
 	for name, committed := range e.transfers {
 		if committed != (committedRecords[name] > 0) {
-			return fmt.Errorf("transfer %s has the wrong outcome: its client saw committed=%v", name, committed)
+			return fmt.Errorf("transfer %s has the wrong outcome: its client saw %s%s", name, e.clientOutcome(name),
+				e.describeTransfer(name))
 		}
 	}
 	return nil
+}
+
+func (e *Evidence) clientOutcome(transfer string) string {
+	if committed, known := e.transfers[transfer]; known {
+		return fmt.Sprint("committed=", committed)
+	}
+	return "an error from the commit"
+}
+
+// describeTransfer lists each stored record of a transfer with the next marker of its producer, one per line.
+func (e *Evidence) describeTransfer(name string) (lines string) {
+	for _, l := range e.logs() {
+		for i, r := range l.Records {
+			if strings.HasPrefix(string(r.Key), name+" ") {
+				lines += fmt.Sprintf("\n%s: %s\n  %s", r.Key, describeRecord(r), describeMarker(l.Records[i:], r.ProducerID))
+			}
+		}
+	}
+	return lines
+}
+
+// describeMarker describes the first marker of a producer.
+func describeMarker(records []*kgo.Record, producerID int64) string {
+	i := slices.IndexFunc(records, func(r *kgo.Record) bool { return r.Attrs.IsControl() && r.ProducerID == producerID })
+	switch {
+	case i < 0:
+		return "no marker"
+	case records[i].Key[3] == 1:
+		return "commit marker: " + describeRecord(records[i])
+	}
+	return "abort marker: " + describeRecord(records[i])
+}
+
+func describeRecord(r *kgo.Record) string {
+	return fmt.Sprintf("partition %d, offset %d, producer epoch %d, leader epoch %d, time %s", r.Partition, r.Offset,
+		r.ProducerEpoch, r.LeaderEpoch, r.Timestamp.Format("15:04:05.000"))
 }
