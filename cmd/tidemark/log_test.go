@@ -33,7 +33,7 @@ func TestLogHelp(t *testing.T) {
 	if len(commands) < 10 {
 		t.Errorf("only %d commands", len(commands))
 	}
-	for _, c := range commands {
+	for i, c := range commands {
 		if c.Long == "" || c.Short == "" || !strings.Contains(c.Example, "tidemark log "+c.Name()) {
 			t.Errorf("%s: help or examples are missing", c.Name())
 		}
@@ -54,7 +54,7 @@ func TestLogHelp(t *testing.T) {
 			args, _, _ = strings.Cut(args, " | ")
 			words, err := splitWords(strings.ReplaceAll(args, `"`, "'"))
 			if err == nil {
-				err = c.ParseFlags(words)
+				err = logcmd.Command(env).Commands()[i].ParseFlags(words) // some flags may be set only once
 			}
 			if err != nil {
 				t.Errorf("%s: %s: %v", c.Name(), strings.TrimSpace(line), err)
