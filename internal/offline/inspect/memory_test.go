@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -285,14 +284,7 @@ func rerunWithoutConcurrentGC(t *testing.T) bool {
 	if os.Getenv("GODEBUG") == setting {
 		return false
 	}
-	child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$",
-		"-test.short="+strconv.FormatBool(testing.Short()))
-	child.Env = append(os.Environ(), "GODEBUG="+setting)
-	output, err := child.CombinedOutput()
-	t.Logf("%s", output)
-	if err != nil {
-		t.Fatal(err)
-	}
+	proc.Rerun(t, "env", "GODEBUG="+setting)
 	return true
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -23,7 +22,8 @@ const ownMounts = "TIDEMARK_TEST_OWN_MOUNTS"
 func TestFullDisks(t *testing.T) {
 	t.Parallel()
 	if os.Getenv(ownMounts) == "" {
-		repeatWithOwnMounts(t)
+		// This needs root, or a kernel that allows unprivileged user namespaces.
+		proc.Rerun(t, "env", ownMounts+"=1", proc.BinaryEnv+"="+proc.Tidemark(t), "unshare", "--map-root-user", "--mount")
 		return
 	}
 	c := cluster.New(t, cluster.Options{Combined: cluster.AllGo, Settings: longTimeouts})
@@ -37,17 +37,6 @@ func TestFullDisks(t *testing.T) {
 	c.Run("one", oneFullDiskScenario)
 	c.Run("all", allFullDisksScenario)
 	c.Finish(t)
-}
-
-// repeatWithOwnMounts needs root, or a kernel that gives users namespaces of their own.
-func repeatWithOwnMounts(t *testing.T) {
-	p := proc.Start(t, "test", "env", ownMounts+"=1", proc.BinaryEnv+"="+proc.Tidemark(t),
-		"unshare", "--map-root-user", "--mount", os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v",
-		"-test.timeout=20m")
-	<-p.Ended()
-	if t.Log(strings.ReplaceAll(p.Log(), "--- ", "")); p.Stop(t) != 0 { // CI would count those lines as tests
-		t.Fail()
-	}
 }
 
 // fillDisk takes every free byte of a node's file system, and returns the file that holds them.
