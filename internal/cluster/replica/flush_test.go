@@ -125,6 +125,23 @@ func TestFormerLeaderFlushesBeforeItFetches(t *testing.T) {
 	}
 }
 
+// A fetch session omits a partition that has not changed, so the leader may send its high watermark only once.
+func TestFollowerAdoptsTheHighWatermarkThatArrivesWithTheRecords(t *testing.T) {
+	w := newTestCluster(t, 0)
+	w.setFlushMessages(1)
+	w.setISR(0, 2)
+	w.publish()
+	l, follower := w.leader(), w.nodes[1]
+	l.write(1)
+	l.flush()
+	w.fetchTwice(2)
+	l.expectHighWatermark(1)
+	follower.fetch()
+	if follower.expectHighWatermark(1); !follower.survivesPowerLoss("<1>") {
+		t.Error("the fetched record is not durable")
+	}
+}
+
 func TestFailedFlushAcknowledgesNothing(t *testing.T) {
 	for failing := range 2 {
 		w := newTestCluster(t, 0)

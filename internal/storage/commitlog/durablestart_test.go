@@ -41,14 +41,17 @@ func TestFlushStartSyncsTheBatchesBelowTheStart(t *testing.T) {
 	w.wantStartAfterPowerLoss(t, 29)
 }
 
+// A single node depends on FlushStart alone, whereas a replica also syncs the directory when it writes its manifest.
 func TestFlushStartSyncsTheDeletionOfSegments(t *testing.T) {
-	w := unflushedReplica(t)
-	start := w.log.ActiveBaseOffset()
-	must.Succeed(t, w.log.Flush())
-	must.Succeed(t, w.log.SetStartOffset(start))
-	must.Value(w.log.DeleteOldSegments(w.clock()))
-	must.Succeed(t, w.log.FlushStart())
-	w.wantStartAfterPowerLoss(t, start)
+	for _, replicated := range []bool{false, true} {
+		w := stoppedReplica(t)
+		w.replicated = replicated
+		start := w.opened().log.ActiveBaseOffset()
+		must.Succeed(t, w.log.SetStartOffset(start))
+		must.Value(w.log.DeleteOldSegments(w.clock()))
+		must.Succeed(t, w.log.FlushStart())
+		w.wantStartAfterPowerLoss(t, start)
+	}
 }
 
 // A tiered log without a checkpoint entry takes its start offset from the leader epochs.

@@ -31,6 +31,36 @@ func TestEachStepOfASwapIsDurableBeforeTheNext(t *testing.T) {
 	}
 }
 
+// If a .swap name came back, the .cleaned file of the next compaction would make Open discard the only copy of its
+// records. The log is not a replica, because writing the manifest would sync the directory.
+func TestCompletedSwapSurvivesPowerLossDuringTheNextCompaction(t *testing.T) {
+	r := stoppedReplica(t)
+	r.replicated = false
+	l := r.opened().log
+	fresh := []*segment.Segment{replacement(t, l, 4, leaderBatch(t, 6))}
+	must.Succeed(t, l.ReplaceSegments(l.view.Load().segments[1:2], fresh))
+	replacement(t, l, 0)
+	want := must.Value(readAll(l))
+	for seed := range uint64(32) {
+		if got := must.Value(readAll(r.afterPowerLoss(seed, 0.5).opened().log)); !slices.Equal(got, want) {
+			t.Fatalf("seed %d: records %v, want %v", seed, got, want)
+		}
+	}
+}
+
+func TestReplacementWriterBuffersALimitedAmount(t *testing.T) {
+	w, added := ReplacementWriter{Log: newReplica(t, 0).log, BufferBytes: 200}, int64(0)
+	must.Succeed(t, w.Open(0))
+	for offset := range int64(10) {
+		batch := leaderBatch(t, offset)
+		must.Succeed(t, w.Add(batch))
+		added += int64(len(batch))
+		if buffered := added - must.Value(w.Current.Size()); buffered >= int64(w.BufferBytes) {
+			t.Fatalf("%d bytes are buffered, want fewer than %d", buffered, w.BufferBytes)
+		}
+	}
+}
+
 // The process was killed after it had renamed the replacement of the segments 4 and 8, but before it synced the
 // directory.
 func TestPowerLossWhileOpenCompletesASwap(t *testing.T) {

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"tidemark/internal/storage/layout"
@@ -46,6 +47,17 @@ func TestFlushMakesANewSegmentDurable(t *testing.T) {
 		must.Succeed(t, s.Flush())
 		d.wantDurable(t)
 		add(t, s, nth(t, i))
+	}
+}
+
+func TestRewrittenTransactionIndexIsDurable(t *testing.T) {
+	d := storedSegment(t, 200)
+	s := d.open()
+	txns := must.Value(s.StoredAborted())
+	txns[0].FirstOffset++
+	must.Succeed(t, s.RewriteAborted(txns, func() {}))
+	if got := must.Value(d.afterPowerLoss().open().StoredAborted()); !slices.Equal(got, txns) {
+		t.Errorf("after a power loss, the index has %v, want %v", got, txns)
 	}
 }
 

@@ -162,6 +162,18 @@ func TestSuccessfulChangesSurviveAPowerLoss(t *testing.T) {
 	}
 }
 
+// A voter without a segment stops voting. The log is empty, because clearing leader epochs would sync the directory.
+func TestLogHasASegmentAfterInstallAndPowerLoss(t *testing.T) {
+	disk := newDisk(t)
+	must.Succeed(t, loadCopy(t, disk).install(1, 1))
+	for seed := range uint64(32) {
+		crashed := disk.CrashClone(rand.New(rand.NewPCG(seed, 0)), 0.5)
+		if !must.Value(NewReplica(optionsOn(crashed)).HasSegments()) {
+			t.Fatalf("seed %d: no segment is left:\n%s", seed, crashed)
+		}
+	}
+}
+
 func TestAppendOfASingleNodeSurvivesAPowerLoss(t *testing.T) {
 	for _, full := range []bool{false, true} {
 		failEachWrite(t, func(disk *vfs.Mem, faulty vfs.FS, arm func()) error {
