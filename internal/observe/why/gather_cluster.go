@@ -160,7 +160,7 @@ func (cs *clusterState) listUnexamined(r *Report) {
 		case n.Health.Stalled():
 			r.Limits = append(r.Limits, printableLine("Not examined: node %d, because %s.", n.ID, n.Health.Problem.Describe()))
 		case n.Err == nil && (n.Broker == nil || len(n.Disks) > 0 || n.NotReadyReason == ""):
-			if n.Broker != nil && !n.ClientHosts.Complete && cs.q.covers(Cluster) && !cs.q.narrowed() {
+			if cs.client == nil && n.Broker != nil && !n.ClientHosts.Complete && cs.q.covers(Cluster) && !cs.q.narrowed() {
 				r.Limits = append(r.Limits, printableLine("Not checked: whether clients reach broker %d, which has too many "+
 					"client hosts or runs an older release.", n.ID))
 			}
