@@ -4,6 +4,7 @@ package sim
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -43,6 +44,49 @@ func TestWhyAsAClientFindsUnhealthyPartitions(t *testing.T) {
 		c.Broker(2).Start(t)
 		time.Sleep(time.Minute)
 		whyAsClient(t, c, "--topic s*,lenient").Want(t, "")
+	})
+}
+
+func TestWhyAsAClientDuringARebalance(t *testing.T) {
+	run(t, fourBrokers, operate(func(t *testing.T, c *cluster.Cluster, o clusterOperator) {
+		c.CreateTopic(t, "orders", nil, slices.Repeat([][]int32{{1, 2}}, 16)...)
+		c.Options.Network.SetLatency(10 * time.Millisecond)
+		rebalance, runs := o.start("rebalance --apply --max-moves 1"), 0
+		for ; len(rebalance.exit) == 0; runs++ {
+			if r := whyAsClient(t, c, "").Want(t, ""); strings.Count(r.Output, "Not checked") != 1 {
+				t.Errorf("want only the limits that every client has:\n%s", r.Output)
+			}
+		}
+		if rebalance.want(0); runs < 5 {
+			t.Errorf("only %d runs overlapped the rebalance", runs)
+		}
+	}))
+}
+
+func TestWhyAsAClientReportsTheStateAfterWatching(t *testing.T) {
+	run(t, fourBrokers, func(t *testing.T, c *cluster.Cluster) {
+		c.CreateTopic(t, "orders", nil, []int32{1, 2})
+		c.FillTopic(t, "orders", 100)
+		client := c.Client(t)
+		defer client.Close()
+		var offsets kadm.Offsets
+		offsets.AddOffset("orders", 0, 1, -1)
+		cluster.Retry(t, "a commit", func(ctx context.Context) error {
+			return kadm.NewClient(client).CommitAllOffsets(ctx, "billing", offsets)
+		})
+		meanwhile := func(change func()) connecttest.Result {
+			var changing sync.WaitGroup
+			defer changing.Wait()
+			changing.Go(func() {
+				time.Sleep(5 * time.Second)
+				change()
+			})
+			return whyAsClient(t, c, "--for 1m")
+		}
+		meanwhile(func() { c.MoveReplicas(t, "orders", []int32{3, 4}) }).Want(t, "", "lags by 99 records")
+		r := meanwhile(func() { c.Broker(4).Kill(t) })
+		must.Succeed(t, r.Check(1, "broker-down", "lags by 99 records", `"up":3,"total":4`))
+		c.Broker(4).Start(t)
 	})
 }
 

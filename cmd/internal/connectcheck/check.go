@@ -12,7 +12,10 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/base/network"
@@ -49,6 +52,7 @@ type checker struct {
 	cluster  *clusterMetadata
 	brokers  map[int32]*connection // the brokers that can be queried
 	problems []*problem
+	stale    atomic.Bool // a request has failed with a retriable error, as after a leader change
 
 	mu     sync.Mutex // guards the fields below during concurrent phases
 	view   why.ClientView
@@ -64,7 +68,10 @@ func Diagnose(ctx context.Context, o Options, q why.Question) (*why.Report, erro
 		c.notChecked("the advertised addresses, partitions and groups, because no bootstrap server could be used")
 	} else {
 		c.view.Bootstrap, c.view.Secured = c.seed.String(), c.Security.Protocol != plaintext
-		c.describeCluster(ctx)
+		var err error
+		if c.cluster, err = c.readMetadata(ctx); err != nil {
+			c.incomplete("the topics were not examined: %v", err)
+		}
 		c.Progress("connecting to " + numFmt.Count(int64(len(c.seed.metadata.Brokers)), "broker"))
 		c.checkAdvertised(ctx)
 		c.Progress("examining partitions and groups")
@@ -107,6 +114,13 @@ func (c *checker) incomplete(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.view.Gaps = append(c.view.Gaps, printable.Line(fmt.Sprintf(format, args...)))
+}
+
+// sampleFailed records a gap in a sample, which another attempt may close; see [checker.sampleWithRetries].
+func (c *checker) sampleFailed(err error, format string, args ...any) {
+	if c.incomplete("%s: %v", fmt.Sprintf(format, args...), err); kerr.IsRetriable(err) {
+		c.stale.Store(true)
+	}
 }
 
 // concurrently applies f to all items at once, and returns the results in the same order.

@@ -29,7 +29,7 @@ type groupReader struct {
 func (c *checker) readGroups(ctx context.Context, id int32) (all []survey.Group) {
 	r := groupReader{c.brokers[id], c.cluster.topics, map[string]*group.Status{}, map[error][]string{}}
 	if err := r.read(ctx, c.question.Group); err != nil {
-		c.incomplete("the groups on broker %d were not examined: %v", id, err)
+		c.sampleFailed(err, "the groups on broker %d were not examined", id)
 		return nil
 	}
 	for err, names := range r.failed {
@@ -45,7 +45,7 @@ func (c *checker) readGroups(ctx context.Context, id int32) (all []survey.Group)
 				c.incomplete("group %q was not examined"+needs, c.question.Group)
 			}
 		default:
-			c.incomplete("%s (%s) could not be examined: %v", numFmt.Count(int64(len(names)), "group"), listOf(names), err)
+			c.sampleFailed(err, "%s (%s) could not be examined", numFmt.Count(int64(len(names)), "group"), listOf(names))
 		}
 	}
 	for _, g := range r.groups {

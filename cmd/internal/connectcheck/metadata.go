@@ -3,6 +3,7 @@ package connectcheck
 import (
 	"context"
 	"encoding/binary"
+	"maps"
 	"math"
 	"slices"
 
@@ -17,6 +18,7 @@ import (
 // clusterMetadata is what the seed says about its cluster.
 type clusterMetadata struct {
 	operations int32            // the user's permissions on the cluster
+	listed     map[int32]bool   // the brokers that are in service and have the seed's listener
 	topics     map[string]int32 // the visible topics, with the user's permissions
 	absent     map[string]int   // see absentInternalTopics
 	partitions map[kafka.TopicPartition]*metadata.PartitionRecord
@@ -32,10 +34,10 @@ func allows(operations int32, operation kmsg.ACLOperation) bool {
 	return operations == unknownOperations || operations&(1<<operation) != 0
 }
 
-func (c *checker) describeCluster(ctx context.Context) {
-	m := &clusterMetadata{operations: unknownOperations, topics: map[string]int32{},
+// readMetadata returns the brokers even with an error, because the seed listed them when it was first reached.
+func (c *checker) readMetadata(ctx context.Context) (*clusterMetadata, error) {
+	m := &clusterMetadata{operations: unknownOperations, listed: map[int32]bool{}, topics: map[string]int32{},
 		partitions: map[kafka.TopicPartition]*metadata.PartitionRecord{}, led: map[int32][]kafka.TopicPartition{}}
-	c.cluster = m
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeClusterAuthorizedOperations, request.IncludeFencedBrokers = true, true
 	if r, err := send[*kmsg.DescribeClusterResponse](ctx, c.seed, request); err == nil && r.ErrorCode == 0 {
@@ -48,21 +50,31 @@ func (c *checker) describeCluster(ctx context.Context) {
 	}
 	r, err := send[*kmsg.MetadataResponse](ctx, c.seed, &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true})
 	if err != nil {
-		c.incomplete("the topics were not examined: %v", err)
 		r = c.seed.metadata
 	}
-	listed := map[int32]bool{}
 	for _, b := range r.Brokers {
-		listed[b.NodeID] = true
+		m.listed[b.NodeID] = true
 		m.addBroker(b.NodeID, endpointOf(b), b.Rack, false)
 	}
 	for _, t := range r.Topics {
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 			c.incomplete("topic %s was not examined: %v", cli.OrNull(t.Topic), err)
 		} else {
-			m.addTopic(t, listed)
+			m.addTopic(t)
 		}
 	}
+	return m, err
+}
+
+// refreshMetadata also stops querying the brokers that have been fenced, which lead nothing.
+func (c *checker) refreshMetadata(ctx context.Context) {
+	m, err := c.readMetadata(ctx)
+	if err != nil {
+		c.incomplete("the state of the brokers and partitions may be out of date: %v", err)
+		return
+	}
+	c.cluster = m
+	maps.DeleteFunc(c.brokers, func(id int32, _ *connection) bool { return !m.listed[id] })
 }
 
 func (m *clusterMetadata) addBroker(id int32, e endpoint, rack *string, fenced bool) {
@@ -70,7 +82,7 @@ func (m *clusterMetadata) addBroker(id int32, e endpoint, rack *string, fenced b
 		EndPoints: []metadata.Endpoint{{Host: e.host, Port: uint16(e.port)}}})
 }
 
-func (m *clusterMetadata) addTopic(t kmsg.MetadataResponseTopic, listed map[int32]bool) {
+func (m *clusterMetadata) addTopic(t kmsg.MetadataResponseTopic) {
 	name, id := cli.OrNull(t.Topic), kafka.UUID(t.TopicID)
 	m.topics[name] = t.AuthorizedOperations
 	if id == kafka.ZeroUUID { // before Kafka 2.8; an image needs distinct ids
@@ -80,7 +92,7 @@ func (m *clusterMetadata) addTopic(t kmsg.MetadataResponseTopic, listed map[int3
 	for _, p := range t.Partitions {
 		hasLeader := p.Leader != metadata.NoLeader || p.ErrorCode == kerr.ListenerNotFound.Code
 		for _, replica := range p.ISR {
-			if listed[replica] || !hasLeader {
+			if m.listed[replica] || !hasLeader {
 				continue
 			}
 			if p.Leader == metadata.NoLeader { // the response hides a leader that lacks the listener
@@ -97,39 +109,6 @@ func (m *clusterMetadata) addTopic(t kmsg.MetadataResponseTopic, listed map[int3
 		m.records = append(m.records, m.partitions[tp])
 		if p.Leader != metadata.NoLeader {
 			m.led[p.Leader] = append(m.led[p.Leader], tp)
-		}
-	}
-}
-
-// readReassignments keeps replicas that are being added from counting as out of sync.
-func (c *checker) readReassignments(ctx context.Context) {
-	needed := false
-	for _, p := range c.cluster.partitions {
-		needed = needed || len(p.ISR) < len(p.Replicas)
-	}
-	const subject = "whether the replicas outside the ISR belong to a reassignment"
-	if !needed {
-		return
-	}
-	if !allows(c.cluster.operations, kmsg.ACLOperationDescribe) {
-		c.notChecked(subject + "; that needs Describe on the cluster")
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout) // the broker waits if there is no active controller
-	defer cancel()
-	r, err := send[*kmsg.ListPartitionReassignmentsResponse](ctx, c.seed, kmsg.NewPtrListPartitionReassignmentsRequest())
-	if err == nil {
-		err = kerr.ErrorForCode(r.ErrorCode)
-	}
-	if err != nil {
-		c.notChecked(subject+", because the request to the controller failed (%v)", err)
-		return
-	}
-	for _, t := range r.Topics {
-		for _, moving := range t.Partitions {
-			if p := c.cluster.partitions[kafka.TopicPartition{Topic: t.Topic, Partition: moving.Partition}]; p != nil {
-				p.AddingReplicas, p.RemovingReplicas = moving.AddingReplicas, moving.RemovingReplicas
-			}
 		}
 	}
 }

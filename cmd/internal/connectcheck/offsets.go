@@ -76,7 +76,7 @@ func (c *checker) readPartitions(ctx context.Context, starts startOffsets) (all 
 	stable, stableErr := c.listOffsets(ctx, conn, led, latestOffset, readCommitted)
 	end, endErr := c.listOffsets(ctx, conn, led, latestOffset, readUncommitted)
 	if err := cmp.Or(starts.err, stableErr, endErr); err != nil {
-		c.incomplete("the offsets on broker %d were not examined: %v", id, err)
+		c.sampleFailed(err, "the offsets on broker %d were not examined", id)
 		return nil
 	}
 	failed := map[error][]string{}
@@ -89,7 +89,7 @@ func (c *checker) readPartitions(ctx context.Context, starts startOffsets) (all 
 		}
 	}
 	for err, names := range failed {
-		c.incomplete("broker %d returned no offsets for %s: %v", id, listOf(names), err)
+		c.sampleFailed(err, "broker %d returned no offsets for %s", id, listOf(names))
 	}
 	return all
 }

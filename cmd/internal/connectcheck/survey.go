@@ -18,22 +18,22 @@ var errFenced = errors.New("it is fenced")
 
 // survey collects what the user's permissions reveal, in the form in which a node's survey has it.
 func (c *checker) survey(ctx context.Context) {
-	ids := slices.Sorted(maps.Keys(c.brokers))
-	configs := c.readTopicConfigs(ctx)
-	s := c.sample(ctx, ids)
+	s := c.sampleWithRetries(ctx)
 	if c.Watch > 0 && len(s.Groups) > 0 {
 		c.Progress(fmt.Sprintf("watching the groups for %v", c.Watch))
 		await.Sleep(ctx, c.Watch)
+		c.refreshMetadata(ctx)
 		earlier := s
-		s = c.sample(ctx, ids)
+		s = c.sampleWithRetries(ctx)
 		addProgress(s, earlier)
 	}
+	configs := c.readTopicConfigs(ctx)
 	for tp, p := range s.Partitions {
 		if config, known := configs[tp.Topic]; known {
 			p.MinInSync, p.Retention = int(config.MinInsyncReplicas), survey.RetentionOf(config)
 		}
 	}
-	backlogs := c.measureLags(s)
+	backlogs, ids := c.measureLags(s), slices.Sorted(maps.Keys(c.brokers))
 	undated := concurrently(ids, func(id int32) []string { return c.dateBacklogs(ctx, c.brokers[id], backlogs[id]) })
 	if topics := slices.Concat(undated...); len(topics) > 0 {
 		c.notChecked("the age of some unread records in %s; that needs Read on the topic, and covers only the largest "+
@@ -65,9 +65,26 @@ func (c *checker) survey(ctx context.Context) {
 	c.view.Cluster = s
 }
 
+// sampleWithRetries repeats a sample with new metadata if a leader or a coordinator has changed. Only the gaps of the
+// last attempt are reported.
+func (c *checker) sampleWithRetries(ctx context.Context) *survey.Cluster {
+	const maxAttempts = 5
+	gaps := len(c.view.Gaps)
+	for attempt := 1; ; attempt++ {
+		c.stale.Store(false)
+		s := c.sample(ctx)
+		if !c.stale.Load() || attempt == maxAttempts || !await.Sleep(ctx, metadataDelay) {
+			return s
+		}
+		c.view.Gaps = c.view.Gaps[:gaps]
+		c.refreshMetadata(ctx)
+	}
+}
+
 // sample reads the groups after the log start offsets and before the high watermarks. All three advance, so in any
 // other order a valid committed offset could seem out of range.
-func (c *checker) sample(ctx context.Context, ids []int32) *survey.Cluster {
+func (c *checker) sample(ctx context.Context) *survey.Cluster {
+	ids := slices.Sorted(maps.Keys(c.brokers))
 	s := &survey.Cluster{Self: -1, Partitions: map[kafka.TopicPartition]*survey.Partition{}}
 	starts := concurrently(ids, func(id int32) startOffsets { return c.readStartOffsets(ctx, id) })
 	s.Groups = slices.Concat(concurrently(ids, func(id int32) []survey.Group { return c.readGroups(ctx, id) })...)
