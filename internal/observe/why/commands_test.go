@@ -51,14 +51,18 @@ func (w *fixture) paste(command string) string {
 	return text
 }
 
-// startWithACLs leaves the client no permission on topics, groups and transactional ids, but lets it change ACLs.
-func (w *fixture) startWithACLs() {
+func (w *fixture) startWithAuthorizer() {
 	tokenFile := w.TempDir() + "/token"
 	w.must(os.WriteFile(tokenFile, []byte(token), 0o600))
 	w.start("authorizer.class.name="+config.StandardAuthorizer, "allow.everyone.if.no.acl.found=true",
 		"tidemark.admin.token.file="+tokenFile)
 	w.create(1)
 	w.awaitCoordinator()
+}
+
+// startWithACLs leaves the client no permission on topics, groups and transactional ids, but lets it change ACLs.
+func (w *fixture) startWithACLs() {
+	w.startWithAuthorizer()
 	w.done(w.admin.CreateACLs(w.Context(), kadm.NewACLs().Topics("*").Groups("*").TransactionalIDs("*").
 		Allow("User:other").Operations(kadm.OpDescribe).ResourcePatternType(kadm.ACLPatternLiteral)))
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -170,5 +171,31 @@ func TestEachDeniedResourceIsCountedOnce(t *testing.T) {
 		w.wantAlarm("refused-request", " 5 times", "TOPIC_AUTHORIZATION_FAILED", "--topic a")
 		w.wantAlarm("refused-request", " 5 times", "TOPIC_AUTHORIZATION_FAILED", "--topic b")
 		w.wantAlarm("refused-request", " 5 times", "GROUP_AUTHORIZATION_FAILED", "--group g")
+	})
+}
+
+func TestDenialThatOnlyFiltersAResponseIsNoIncident(t *testing.T) {
+	simulate(t, true, func(t *testing.T, w *fixture) {
+		w.startWithAuthorizer()
+		w.commit(0)
+		w.beginTransaction(time.Now())
+		id := w.send(kmsg.NewPtrListTransactionsRequest()).(*kmsg.ListTransactionsResponse).
+			TransactionStates[0].TransactionalID
+		hide := func(acls *kadm.ACLBuilder) {
+			w.done(w.admin.CreateACLs(w.Context(),
+				acls.Allow("User:other").Operations(kadm.OpDescribe).ResourcePatternType(kadm.ACLPatternLiteral)))
+		}
+		hide(kadm.NewACLs().Topics(w.topic))
+		repeat(5, 5*time.Second, func() {
+			offsets := w.send(&kmsg.OffsetFetchRequest{Version: 7, Group: w.group}).(*kmsg.OffsetFetchResponse)
+			described := w.send(&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
+			if len(offsets.Topics)+len(described.(*kmsg.DescribeTransactionsResponse).TransactionStates[0].Topics) > 0 {
+				t.Fatal("the topic is not hidden")
+			}
+		})
+		hide(kadm.NewACLs().TransactionalIDs(id))
+		repeat(5, 5*time.Second, func() { w.send(kmsg.NewPtrListTransactionsRequest()) })
+		w.question.MinDuration = time.Hour
+		w.wantNoAlarm()
 	})
 }

@@ -145,7 +145,7 @@ func (a *API) fetchable(c *call, asked []kmsg.OffsetFetchRequestGroupTopic) (top
 
 // mayList reports whether the response may include a topic that the request did not name, and fills in its id.
 func (a *API) mayList(c *call, t *group.FetchedTopic) bool {
-	if !a.allowed(c, auth.Describe, auth.Topic(t.Topic)) {
+	if !a.allowedUnasked(c, auth.Describe, auth.Topic(t.Topic)) {
 		return false
 	}
 	if c.version() < idsInOffsets {

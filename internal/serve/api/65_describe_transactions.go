@@ -38,7 +38,7 @@ func (a *API) describeTransaction(c *call, d txn.Description, out *kmsg.Describe
 	out.ProducerID, out.ProducerEpoch = d.ID, d.Epoch
 	names, byName := groupByTopic(d.Partitions)
 	for _, name := range names {
-		if !a.allowed(c, auth.Describe, auth.Topic(name)) {
+		if !a.allowedUnasked(c, auth.Describe, auth.Topic(name)) {
 			continue
 		}
 		topic := kmsg.NewDescribeTransactionsResponseTransactionStateTopic()

@@ -28,7 +28,7 @@ func (a *API) listTransactions(c *call, request *kmsg.ListTransactionsRequest) k
 	}
 	response.UnknownStateFilters = unknown
 	for _, one := range all {
-		if !a.allowed(c, auth.Describe, auth.TransactionalID(one.ID)) {
+		if !a.allowedUnasked(c, auth.Describe, auth.TransactionalID(one.ID)) {
 			continue
 		}
 		response.TransactionStates = append(response.TransactionStates,

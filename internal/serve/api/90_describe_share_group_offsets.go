@@ -68,7 +68,7 @@ func (a *API) askedShareOffsets(c *call, topics []kmsg.DescribeShareGroupOffsets
 
 func (a *API) visibleShareOffsets(c *call, topics []group.DescribedPartitions) (all []coordinator.ShareOffset) {
 	for _, t := range topics {
-		if !a.allowed(c, auth.Describe, auth.Topic(t.Topic)) {
+		if !a.allowedUnasked(c, auth.Describe, auth.Topic(t.Topic)) {
 			continue
 		}
 		for _, p := range t.Partitions {

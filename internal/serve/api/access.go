@@ -13,11 +13,17 @@ import (
 // without permissions could find out which names are in use.
 
 func (a *API) allowed(c *call, op auth.Operation, r auth.Resource) bool {
-	ok := c.local || a.Authorizer.Allowed(&c.caller, op, r)
+	ok := a.allowedUnasked(c, op, r)
 	if !ok {
 		a.noteDenied(c, op, r)
 	}
 	return ok
+}
+
+// allowedUnasked is like allowed, for a resource that the request does not name and that a denial only removes from
+// the response. Kafka logs such a denial, but the client gets no error, so it is not an incident.
+func (a *API) allowedUnasked(c *call, op auth.Operation, r auth.Resource) bool {
+	return c.local || a.Authorizer.Allowed(&c.caller, op, r)
 }
 
 // allowedQuietly is like allowed, but treats a denial as routine. Use it to filter a list, or when another permission
