@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"tidemark/internal/broker"
+	"tidemark/test/harness/connecttest"
 	"tidemark/test/harness/node"
 	"tidemark/test/harness/simnet"
 )
@@ -173,5 +174,28 @@ func TestAdviceAddsReplicasToTopicsBelowTheirMinimum(t *testing.T) {
 		if strings.Count(w.describeTopics(""), "ReplicationFactor: 3") != 2 || w.paste(describe) != before {
 			t.Error("want three replicas and unchanged configs")
 		}
+	})
+}
+
+func TestAdviceCuresAWrongAddressBetweenBrokers(t *testing.T) {
+	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
+		nodes := startCluster(t, nw)
+		w, third := nodes[1], nodes[3]
+		advertise := func(port int) {
+			third.node.Stop(w)
+			third.node.Settings["advertised.listeners"] = fmt.Sprintf("PLAINTEXT://%s:%d", third.host.IP, port)
+			third.node.Start(w)
+			time.Sleep(time.Minute)
+		}
+		w.createOn("follows", 1, 2, 3)
+		advertise(9099)
+		w.wantAlarm("broker-unreachable", "If it is down, the impact", "correct its advertised.listeners")
+		w.createOn("leads", 3, 1, 2)
+		time.Sleep(time.Minute)
+		w.wantAlarm("unhealthy-node", third.host.IP.String()+":9099", "correct advertised.listeners and restart")
+		connecttest.Why(t, w.network, nil, w.address).Want(t, "broker-down", "advertised.listeners may be wrong")
+		advertise(9092)
+		w.Cleanup(func() { third.node.Stop(w) })
+		w.wantNoAlarm()
 	})
 }

@@ -120,15 +120,20 @@ func brokerUnreachable(cs *clusterState, n *node) *Finding {
 	}
 	advice := "Check that the broker is running and is not frozen. The controller fences a dead broker after " +
 		"broker.session.timeout.ms; if that does not happen, check its advertised.listeners and the network."
-	if cs.lacksController() {
-		advice = "Start it, or bring back a controller, which then moves its partitions to the other brokers."
+	caveat := " If the other nodes cannot reach it either, the impact is as follows."
+	switch {
+	case cs.lacksController():
+		advice, caveat = "Start it, or bring back a controller, which then moves its partitions to the other brokers.", ""
+	case n.refusesConnections(): // a broker with a wrong address still replicates, and the controller does not fence it
+		advice = "If the broker is running, it does not listen at that address: correct its advertised.listeners and " +
+			"restart it. Otherwise, start it."
+		caveat = " If it is down, the impact is as follows."
 	}
-	certain, caveat := !cs.mayBeAlive(n), ""
-	if !certain && !n.absent.empty() {
-		caveat = " If the other nodes cannot reach it either, the impact is as follows."
+	if n.absent.empty() {
+		caveat = ""
 	}
-	return newFinding(errorIf(certain && n.absent.stopsClients()), "Broker %d (%s) does not respond to node %d (%v), "+
-		"and is not fenced.%s%s%s", n.ID, n.addresses(), cs.survey.Self, n.Err, caveat, cs.consequences(&n.absent),
+	return newFinding(errorIf(!cs.mayBeAlive(n) && n.absent.stopsClients()), "Broker %d (%s) does not respond to node %d "+
+		"(%v), and is not fenced.%s%s%s", n.ID, n.addresses(), cs.survey.Self, n.Err, caveat, cs.consequences(&n.absent),
 		cs.quorumImpact(n)).
 		advise("%s", advice)
 }

@@ -7,9 +7,8 @@ import (
 )
 
 var healthAdvice = map[health.Problem]string{
-	health.FullDisk:    "Free space by lowering a retention limit or deleting a topic.",
-	health.Unreachable: "Check the network and any firewall in front of its inter-broker listener.",
-	health.CutOff:      "Check the network between it and the controllers; its log has the error.",
+	health.FullDisk: "Free space by lowering a retention limit or deleting a topic.",
+	health.CutOff:   "Check the network between it and the controllers; its log has the error.",
 }
 
 // unhealthyNode reports a node's own verdict. A full disk that has moved no partition is left to fullDisks.
@@ -30,6 +29,8 @@ func unhealthyNode(cs *clusterState, n *node) *Finding {
 	}
 	if h.Dir != "" {
 		cause += " (" + h.Dir + ")"
+	} else if h.Problem == health.Unreachable && n.Broker != nil {
+		cause += " (it advertises " + n.addresses() + ")"
 	}
 	if h.Kept > 0 && h.Problem != health.CutOff {
 		effect = cs.consequences(&impact{offline: n.absent.offline, belowMin: n.absent.belowMin,
@@ -37,9 +38,14 @@ func unhealthyNode(cs *clusterState, n *node) *Finding {
 		effect += " It keeps " + numFmt.Count(int64(h.Kept), "replica") + " that no healthy broker can take over."
 	}
 	serious := h.Kept > 0 || n.Standalone || n.absent.stopsClients()
-	return newFinding(errorIf(serious), "Node %d %s, because %s.%s", n.ID, state, cause, effect).
-		advise("%s The node recovers without a restart.",
-			cmp.Or(healthAdvice[h.Problem], "Check the disk's latency and the kernel log."))
+	one := newFinding(errorIf(serious), "Node %d %s, because %s.%s", n.ID, state, cause, effect)
+	if h.Problem == health.Unreachable {
+		return one.advise("If it advertises a wrong address for its inter-broker listener, correct advertised.listeners " +
+			"and restart it. Otherwise, check the network and any firewall in front of that listener; the node then " +
+			"recovers without a restart.")
+	}
+	return one.advise("%s The node recovers without a restart.",
+		cmp.Or(healthAdvice[h.Problem], "Check the disk's latency and the kernel log."))
 }
 
 // maxClockSkewMs exceeds the time that the nodes have to respond to a survey.
