@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -261,28 +260,6 @@ func (g *gatherer) openProducers() (ids []int64) {
 		}
 	}
 	return ids
-}
-
-// report applies the rules to what was gathered. The error wraps [ErrNotFound].
-func (g *gatherer) report() (*Report, error) {
-	r := g.buildReport()
-	switch {
-	case len(r.Findings)+r.HiddenNotes+len(r.Gaps) > 0:
-	case g.q.Group != "" && len(g.groups) == 0:
-		return nil, fmt.Errorf("there is no group %q%s: %w", g.q.Group, g.here()+g.nearestGroup, ErrNotFound)
-	case len(g.q.Topics) > 0 && !g.matchesAnyTopic():
-		return nil, fmt.Errorf("no partition%s matches %q%s: %w", g.here(), g.q.Topics, g.nearestTopic(g.q.Topics[0]),
-			ErrNotFound)
-	}
-	return r, nil
-}
-
-// here qualifies a "not found" message for directories, which may hold only part of their cluster.
-func (g *gatherer) here() string {
-	if g.survey == nil {
-		return " here"
-	}
-	return ""
 }
 
 func (g *gatherer) buildReport() *Report {

@@ -184,16 +184,3 @@ func (cs *clusterState) withBroker(one *Finding, broker int32) *Finding {
 	}
 	return one
 }
-
-// matchesAnyTopic reports whether any of the selected topics exists.
-func (g *gatherer) matchesAnyTopic() bool {
-	if g.survey == nil {
-		return len(g.partitions) > 0
-	}
-	for topic := range g.image.Topics() {
-		if g.q.Matches(topic.Name) {
-			return true
-		}
-	}
-	return false
-}

@@ -67,10 +67,13 @@ func ParseQuestion(v url.Values) (q Question, err error) {
 
 // Matches reports whether the question's patterns select a topic.
 func (q Question) Matches(topic string) bool {
-	return len(q.Topics) == 0 || slices.ContainsFunc(q.Topics, func(pattern string) bool {
-		ok, _ := path.Match(pattern, topic) // Check has validated the pattern
-		return ok
-	})
+	return len(q.Topics) == 0 ||
+		slices.ContainsFunc(q.Topics, func(pattern string) bool { return matchesTopic(pattern, topic) })
+}
+
+func matchesTopic(pattern, topic string) bool {
+	ok, _ := path.Match(pattern, topic) // Check has validated the pattern
+	return ok
 }
 
 // ConcernsControllers reports whether the findings of [DiagnoseQuorum] are relevant to the question.

@@ -272,7 +272,10 @@ func (cs *clusterState) describeReaders(topic string) string {
 			all = append(all, reader{fmt.Sprintf("%q (%s; %s)", g.ID, members, cs.describeProgress(g, p)), p.Records})
 		}
 	}
-	if len(all) == 0 {
+	switch {
+	case len(all) == 0 && cs.q.Group != "":
+		return fmt.Sprintf("Group %q is not known to read it.", cs.q.Group)
+	case len(all) == 0:
 		return "No group is known to read it."
 	}
 	slices.SortStableFunc(all, func(a, b reader) int { return cmp.Compare(b.records, a.records) })

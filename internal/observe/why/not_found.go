@@ -1,0 +1,58 @@
+package why
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// report applies the rules to what was gathered, and checks that the names in the question exist. The error wraps
+// [ErrNotFound].
+func (g *gatherer) report() (*Report, error) {
+	r, unmatched := g.buildReport(), g.unmatchedTopics()
+	switch {
+	case len(r.Gaps) > 0: // a name may be in the part that was not examined
+	case len(r.Findings)+r.HiddenNotes == 0 && g.q.Group != "" && len(g.groups) == 0:
+		return nil, fmt.Errorf("there is no group %q%s: %w", g.q.Group, g.here()+g.nearestGroup, ErrNotFound)
+	case len(unmatched) < len(g.q.Topics):
+		for _, pattern := range unmatched {
+			if !slices.ContainsFunc(r.Findings, func(f Finding) bool { return matchesTopic(pattern, f.Topic) }) {
+				r.Gaps = append(r.Gaps, printableLine("%v", g.noSuchTopic(pattern)))
+			}
+		}
+	case len(r.Findings)+r.HiddenNotes == 0 && len(unmatched) > 0:
+		return nil, g.noSuchTopic(unmatched...)
+	}
+	return r, nil
+}
+
+// unmatchedTopics returns the patterns of the question that select no topic.
+func (g *gatherer) unmatchedTopics() []string {
+	if len(g.q.Topics) == 0 {
+		return nil
+	}
+	names := slices.Collect(maps.Keys(g.topics))
+	if g.survey != nil {
+		names = g.topicNames()
+	}
+	return slices.DeleteFunc(slices.Clone(g.q.Topics), func(pattern string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return matchesTopic(pattern, name) })
+	})
+}
+
+func (g *gatherer) noSuchTopic(patterns ...string) error {
+	visible := ""
+	if g.client != nil {
+		visible = " among the topics that this user may describe"
+	}
+	return fmt.Errorf("no partition%s matches %q%s: %w", g.here(), patterns, visible+g.nearestTopic(patterns[0]),
+		ErrNotFound)
+}
+
+// here qualifies a "not found" message for directories, which may hold only part of their cluster.
+func (g *gatherer) here() string {
+	if g.survey == nil {
+		return " here"
+	}
+	return ""
+}
