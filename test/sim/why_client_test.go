@@ -35,7 +35,8 @@ func TestWhyAsAClientFindsUnhealthyPartitions(t *testing.T) {
 		c.CreateTopic(t, "strict", map[string]string{"min.insync.replicas": "2"}, []int32{1, 2})
 		whyAsClient(t, c, "").Want(t, "internal-topic", "reached 2 of 2", "No transactional producer can start")
 		c.Broker(2).Pause(t)
-		whyAsClient(t, c, "--topic lenient").Want(t, "no-response", "groups on broker 2, which could not be reached")
+		whyAsClient(t, c, "--topic lenient").Want(t, "no-response", "groups on broker 2, which could not be reached",
+			"that affects 1 partition", `"up":1,"total":2`)
 		c.Broker(2).Kill(t)
 		time.Sleep(time.Minute)
 		whyAsClient(t, c, "").Want(t, "broker-down internal-topic", "read or write 1 partition (of single)",

@@ -225,3 +225,16 @@ func TestUnusableClientSettings(t *testing.T) {
 		"sasl.password": connecttest.Password}
 	must.Succeed(t, connecttest.Why(t, networkTo(""), settings, bootstrap).Check(2, "", "sasl.jaas.config"))
 }
+
+func TestBrokerThatClosesTheConnectionAtMetadata(t *testing.T) {
+	server := scripted.Serve(t, scripted.Listen(t), func(request kmsg.Request) kmsg.Response {
+		if request.Key() == kmsg.Metadata.Int16() {
+			return nil
+		}
+		return scripted.Usual(request)
+	})
+	r := connecttest.Why(t, networkTo(server), nil, bootstrap).Want(t, "no-metadata", "starting, stopping or fenced")
+	if strings.Contains(r.Output, "security protocol") {
+		t.Errorf("the protocol matches, but is blamed:\n%s", r.Output)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/clusterlog"
+	"tidemark/internal/coordinators/group"
 	"tidemark/internal/kafka"
 	"tidemark/internal/observe/survey"
 	"tidemark/record"
@@ -24,9 +25,10 @@ const (
 // backlog is the part of a partition in which the first unread record of a group is still to be found.
 type backlog struct {
 	*survey.Partition
-	from int64
-	lag  *survey.Lag
-	done bool
+	committed *group.Committed
+	from      int64
+	lag       *survey.Lag
+	done      bool
 }
 
 // measureLags sets the lag of all groups, and returns the backlogs by leader.
@@ -45,7 +47,7 @@ func (c *checker) measureLags(s *survey.Cluster) map[int32][]*backlog {
 			// Until the records are read, a single offset may be a transaction marker.
 			lag.Undated, lag.Waiting = from < p.HighWatermark, from+1 < p.HighWatermark
 			if leader := c.cluster.partitions[p.TopicPartition].Leader; lag.Undated && c.question.Matches(at.Topic) {
-				backlogs[leader] = append(backlogs[leader], &backlog{Partition: p, from: from, lag: lag})
+				backlogs[leader] = append(backlogs[leader], &backlog{Partition: p, committed: &g.Offsets[j], from: from, lag: lag})
 			}
 		}
 	}
@@ -72,6 +74,17 @@ func (c *checker) dateBacklogs(ctx context.Context, conn *connection, all []*bac
 		}
 	}
 	return undated
+}
+
+// forgetIdleOffsets clears the time for which an offset has not advanced if its first unread record arrived after the
+// earlier sample. The record's timestamp does not show that, because a producer can set an old one.
+func forgetIdleOffsets(dated []*backlog, earlier *survey.Cluster) {
+	for _, b := range dated {
+		before := earlier.Partitions[b.TopicPartition]
+		if before != nil && b.from >= before.HighWatermark && b.committed.MovedMs == earlier.AtMs {
+			b.committed.MovedMs = 0
+		}
+	}
 }
 
 // fetchBacklogs sends one fetch, and returns the size of its records. Only the first partition of a fetch is certain to

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/peer"
 )
 
 const plaintext = "PLAINTEXT"
@@ -135,6 +137,9 @@ func (c *checker) explainRejection(conn *connection, err error) *problem {
 	case isTimeout(err):
 		return noResponse.problem("the broker responds to ApiVersions, but authentication and the Metadata request did not "+
 			"finish within %v.", c.Timeout).advise("Check the broker's log and load, or raise --timeout.")
+	case authenticated && errors.Is(err, peer.ErrDisconnected):
+		return noMetadata.problem("the broker responds to ApiVersions, but closes the connection at the Metadata request.").
+			advise("It may be starting, stopping or fenced. Check its log and its /ready, and any proxy in front of it.")
 	case authenticated:
 		return noMetadata.problem("the Metadata request failed (%v).", errors.Unwrap(err)).
 			advise("Check the broker's log, and any proxy in front of it.")

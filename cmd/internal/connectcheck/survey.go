@@ -18,13 +18,12 @@ var errFenced = errors.New("it is fenced")
 
 // survey collects what the user's permissions reveal, in the form in which a node's survey has it.
 func (c *checker) survey(ctx context.Context) {
-	s := c.sampleWithRetries(ctx)
+	s, earlier := c.sampleWithRetries(ctx), new(survey.Cluster)
 	if c.Watch > 0 && len(s.Groups) > 0 {
 		c.Progress(fmt.Sprintf("watching the groups for %v", c.Watch))
 		await.Sleep(ctx, c.Watch)
 		c.refreshMetadata(ctx)
-		earlier := s
-		s = c.sampleWithRetries(ctx)
+		earlier, s = s, c.sampleWithRetries(ctx)
 		addProgress(s, earlier)
 	}
 	configs := c.readTopicConfigs(ctx)
@@ -39,6 +38,9 @@ func (c *checker) survey(ctx context.Context) {
 		c.notChecked("the age of some unread records in %s; that needs Read on the topic, and covers only the largest "+
 			"lags outside open transactions", listOf(topics))
 	}
+	for _, dated := range backlogs {
+		forgetIdleOffsets(dated, earlier)
+	}
 	if len(ids) > 0 {
 		c.cluster.absent = c.absentInternalTopics(ctx, ids[0])
 	}
@@ -50,19 +52,21 @@ func (c *checker) survey(ctx context.Context) {
 		return
 	}
 	var unreached []int32
+	led := 0
 	for b := range s.Image.Brokers() {
 		n := survey.Node{ID: b.ID, Broker: b, State: survey.State{Setup: survey.Setup{InternalReplicas: c.cluster.absent}}}
 		if b.Fenced {
 			n.Err = errFenced
 		} else if c.brokers[b.ID] == nil {
-			unreached = append(unreached, b.ID)
+			unreached, led = append(unreached, b.ID), led+len(c.cluster.led[b.ID])
 		}
 		s.Nodes = append(s.Nodes, n)
 	}
 	if len(unreached) > 0 {
-		c.notChecked("the offsets and groups on %s, which could not be reached", brokerList(unreached))
+		c.notChecked("the offsets and groups on %s, which could not be reached; that affects %s",
+			brokerList(unreached), numFmt.Count(int64(led), "partition"))
 	}
-	c.view.Cluster = s
+	c.view.Cluster, c.view.Unreached = s, len(unreached)
 }
 
 // sampleWithRetries repeats a sample with new metadata if a leader or a coordinator has changed. Only the gaps of the

@@ -16,6 +16,8 @@ type ClientView struct {
 	// Cluster is nil if the client could not connect. Its Self is -1, and it has no sizes and no history. Commit times
 	// are known only if the client has watched the groups for a while.
 	Cluster *survey.Cluster
+	// Unreached is the number of unfenced brokers that the client could not reach. They do not count as up.
+	Unreached int
 	// Bootstrap is an address that works, for suggested commands. Secured is set if it needs SASL or TLS.
 	Bootstrap string
 	Secured   bool
@@ -40,7 +42,7 @@ func DiagnoseClient(v ClientView, q Question) (*Report, error) {
 				r.Partitions += topic.NumPartitions()
 			}
 		}
-		r.Brokers.Total += len(g.unlisted)
+		r.Brokers.Up, r.Brokers.Total = r.Brokers.Up-v.Unreached, r.Brokers.Total+len(g.unlisted)
 		// Brokers silently omit the offsets of hidden topics. If a group exists without __consumer_offsets, there are some.
 		if q.Group != "" && len(g.groups) > 0 && g.image.Topic(kafka.OffsetsTopic) == nil {
 			r.States[0].Sentence += " This covers only the topics that this user may describe."
