@@ -34,6 +34,10 @@ func TestConsumerGroupsTool(t *testing.T) {
 	c.runScript("groups.tsv")
 }
 
+func TestConsumerCommitsItsStartOffsets(t *testing.T) {
+	startComparison(t, nil).runScript("start_offsets.tsv")
+}
+
 // startMember consumes demo-b as a member of a group until the end of the test.
 func startMember(t *testing.T, addr, group string, options ...kgo.Opt) {
 	t.Helper()

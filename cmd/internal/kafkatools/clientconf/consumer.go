@@ -125,7 +125,7 @@ func (c *Consumer) Options() []kgo.Opt {
 		kgo.FetchMaxPartitionBytes(int32(c.Int("max.partition.fetch.bytes"))),
 		kgo.FetchMaxWait(c.clampMillis("fetch.max.wait.ms", shortestWait, forever)),
 	)
-	if c.Text("isolation.level") == "read_committed" {
+	if c.readsCommitted() {
 		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
 	if c.Bool("allow.auto.create.topics") {
@@ -137,6 +137,8 @@ func (c *Consumer) Options() []kgo.Opt {
 	return options
 }
 
+func (c *Consumer) readsCommitted() bool { return c.Text("isolation.level") == "read_committed" }
+
 // NeedsGroup reports whether a setting was given that only a member of a group can apply.
 func (c *Consumer) NeedsGroup() bool {
 	return c.Bool("enable.auto.commit") || c.Text("auto.offset.reset") == "none" || slices.ContainsFunc([]string{
@@ -144,7 +146,8 @@ func (c *Consumer) NeedsGroup() bool {
 		"heartbeat.interval.ms", "max.poll.interval.ms"}, c.Has)
 }
 
-// GroupOptions returns the options for joining the group. Auto-commit covers only the records that the caller marks.
+// GroupOptions returns the options for joining the group. Auto-commit covers the offsets at which the consumer starts,
+// and the records that the caller marks.
 func (c *Consumer) GroupOptions() []kgo.Opt {
 	commits := kgo.DisableAutoCommit()
 	if c.Bool("enable.auto.commit") {
@@ -156,6 +159,9 @@ func (c *Consumer) GroupOptions() []kgo.Opt {
 		kgo.SessionTimeout(c.clampMillis("session.timeout.ms", minTimeout, forever)),
 		kgo.HeartbeatInterval(c.clampMillis("heartbeat.interval.ms", time.Millisecond, forever)),
 		kgo.RebalanceTimeout(c.clampMillis("max.poll.interval.ms", minTimeout, forever)),
+	}
+	if c.Bool("enable.auto.commit") && c.Text("auto.offset.reset") != "none" {
+		options = append(options, kgo.OnOffsetsFetched(c.seekToStartOffsets))
 	}
 	if !c.Classic {
 		options = append(options, kgo.ServerSideBalancer())
