@@ -8,8 +8,8 @@ import (
 
 // These rules find replicas on brokers that the cluster does not list, and explain how to replace a lost broker.
 
-const startAdvice = "Start the broker. If it is already running, its log and its /ready show why it is fenced: it may " +
-	"not reach the controller, its disk may hang, or its advertised.listeners may be wrong."
+const startAdvice = "Start the broker. If it is already running, its log and its /ready show why it is fenced: it " +
+	"may not reach the controller, its disk may hang, or its advertised.listeners may be wrong."
 
 func eachUnlistedBroker(check func(*clusterState, *node) *Finding) rule {
 	return func(cs *clusterState, add func(*Finding)) {

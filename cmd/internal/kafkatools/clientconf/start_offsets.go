@@ -16,7 +16,8 @@ const startOffsetsTimeout = 5 * time.Second
 // records, so the next run would reset the others again and skip what was written in between.
 //
 // A partition that has no leader, or whose lookup fails, is left to the library, which resets it later.
-func (c *Consumer) seekToStartOffsets(ctx context.Context, client *kgo.Client, fetched *kmsg.OffsetFetchResponse) error {
+func (c *Consumer) seekToStartOffsets(ctx context.Context, client *kgo.Client, fetched *kmsg.OffsetFetchResponse,
+) error {
 	request := kmsg.NewPtrListOffsetsRequest()
 	if c.readsCommitted() {
 		request.IsolationLevel = 1
