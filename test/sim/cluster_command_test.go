@@ -198,7 +198,7 @@ func TestClusterCommand(t *testing.T) {
 		"failures": operationDuringFailures, "dead broker": operationOnDeadBroker, "overridden": operationOverridden,
 		"resumed": rebalanceResumed, "blocked writes": operationBlockingWrites, "malformed": operationWithMalformedJournal,
 		"concurrent": operationsConcurrent, "stale plan": operationWithStalePlan, "suspended": operationSuspended,
-		"factor": factorRaisedByOthers,
+		"factor": factorRaisedByOthers, "foreign rates": operationUnderForeignRates,
 	} {
 		t.Run(name, func(t *testing.T) { run(t, fourBrokers, operate(test)) })
 	}
@@ -214,6 +214,7 @@ func operationPlans(t *testing.T, c *cluster.Cluster, o clusterOperator) {
 		"set-replication-factor 5 --all-topics", "set-replication-factor 1 --topic orders"} {
 		o.start(command+" --apply --json").want(1, "nothing was changed", `"status":"rejected"`)
 	}
+	o.start("rebalance --json --command-config missing").want(1, `"status":"rejected"`, "cannot read --command-config")
 	o.wantState("", []string{"orders"})
 	o.start("rebalance --apply --json").want(0, `"type":"plan"`, `"status":"complete"`)
 	o.start("rebalance").want(0, "1 - up 2 -> 2 1 -> 1", "4 - up 2 -> 2 1 -> 1", "Nothing to move")
@@ -242,6 +243,38 @@ func operationBlockingWrites(t *testing.T, c *cluster.Cluster, o clusterOperator
 	c.FillBytes(t, "orders", 40_000)
 	r.kill()
 	r.want(1, "interrupted")
+}
+
+func operationUnderForeignRates(t *testing.T, c *cluster.Cluster, o clusterOperator) {
+	const rate, raise = "leader.replication.throttled.rate", "set-replication-factor 2 --topic orders"
+	wantUnlimited := func(command string) {
+		t.Helper()
+		r := o.start(command)
+		if r.want(0); strings.Contains(r.String(), "someone else") {
+			t.Errorf("a rate that does not apply is reported:\n%s", r)
+		}
+	}
+	o.fill("orders", map[string]string{"min.insync.replicas": "2"}, []int32{4})
+	o.tool("kafka-configs", "--alter --broker 1 --add-config "+rate+"=1")
+	wantUnlimited(raise)
+	o.tool("kafka-configs", "--alter --broker-defaults --add-config "+rate+"=2")
+	o.start(raise+" --apply").want(1, "nothing was changed", rate+" to 2 as the cluster default")
+	o.tool("kafka-configs", "--alter --broker 4 --add-config "+rate+"=3")
+	o.start(raise+" --apply").want(1, "nothing was changed", rate+" to 3 on broker 4")
+	wantUnlimited(raise + " --throttle none")
+
+	o.tool("kafka-configs", "--alter --topic orders --add-config leader.replication.throttled.replicas=0:4")
+	o.start(raise+" --throttle none --apply").want(1, "nothing was changed", rate+" to 3 on broker 4")
+	o.tool("kafka-configs",
+		"--alter --topic orders --add-config min.insync.replicas=1,leader.replication.throttled.replicas=*")
+	r := o.start(raise + " --throttle none --apply")
+	for range 15 {
+		time.Sleep(5 * time.Second)
+		c.FillBytes(t, "orders", 40_000)
+	}
+	r.await("raise the rates that someone else has set (" + rate + " is 3 on broker 4)")
+	o.tool("kafka-configs", "--alter --broker 4 --add-config "+rate+"=100000000")
+	r.want(0, "except where someone else's rate applies", "instead of --throttle: 3 on broker 4")
 }
 
 func operationWithMalformedJournal(_ *testing.T, _ *cluster.Cluster, o clusterOperator) {
@@ -359,7 +392,7 @@ func operationCanceled(t *testing.T, c *cluster.Cluster, o clusterOperator) {
 		o.start(other).want(1, "one operation at a time", removeFourth)
 	}
 	c.Broker(4).Stop(t)
-	o.start("decommission --cancel").want(1, "a broker that is down (broker 4)")
+	o.start("decommission --cancel").want(1, "canceled the operation and 2 moves", "a broker that is down (broker 4)")
 	first.want(1, "taken over or canceled")
 	o.wantNow("orders", func(p cluster.Partition) bool { return slices.Equal(p.Replicas, []int32{4, 1}) })
 	c.Broker(4).Start(t)

@@ -28,11 +28,14 @@ func (r *runner) cancelOperation(ctx context.Context) error {
 	if err := r.retry(ctx, r.dropMalformed); err != nil {
 		return err
 	}
-	_, err := r.finish(ctx, nil)
-	if err = cmp.Or(err, r.leftoverError()); err == nil {
-		r.printResult(statusCanceled)
+	if _, err := r.finish(ctx, nil); err != nil {
+		return err
 	}
-	return err
+	if err := r.leftoverError(); err != nil {
+		return fmt.Errorf("canceled the operation and %s in progress, but %w", count(r.result.Canceled, "move"), err)
+	}
+	r.printResult(statusCanceled)
+	return nil
 }
 
 func (r *runner) dropMalformed(ctx context.Context) error {

@@ -105,7 +105,8 @@ func (o *options) addFlags(c *cobra.Command) {
 	f.StringVar(&o.bootstrap, "bootstrap-server", "", "`HOST:PORT` of a broker; separate several with commas")
 	f.StringVar(&o.clientConfig, "command-config", "", "`FILE` with client settings")
 	f.BoolVar(&o.apply, "apply", false, "run or resume the plan, and wait until it is complete")
-	f.BoolVar(&o.cancel, "cancel", false, "stop the unfinished operation, and remove its throttle and cordon")
+	f.BoolVar(&o.cancel, "cancel", false,
+		"stop the unfinished operation and remove its throttle and cordon; overrides --apply")
 	f.Var(&o.throttle, "throttle", "`RATE` per broker in bytes per second, such as 200MB, or none (default 50MiB)")
 	f.IntVar(&o.maxMoves, "max-moves", defaultMaxMoves, "move at most `N` partitions at a time")
 	f.BoolVar(&o.json, "json", false, "print one JSON object per line instead of text")
@@ -157,14 +158,14 @@ func (o *options) resumeAdvice(operation string) string {
 		o.suggest("cluster "+operation, o.bootstrap))
 }
 
-func (o *options) run(ctx context.Context, env *cli.Env) error {
+func (o *options) newAdmin(env *cli.Env, out *output) (*cli.Admin, error) {
 	settings, err := cli.ClientSettings(o.clientConfig, o.bootstrap)
 	if err != nil {
 		_, cause := os.Stat(o.clientConfig) // for a missing file, err has only the name
-		return fmt.Errorf("cannot read --command-config: %w", cmp.Or(cause, err))
+		return nil, fmt.Errorf("cannot read --command-config: %w", cmp.Or(cause, err))
 	}
 	settings["client.id"] = settings.Get("client.id", "tidemark-cluster")
-	out, clientEnv := newOutput(env, o.json), *env
+	clientEnv := *env
 	clientEnv.BriefWarnings, clientEnv.Stderr = true, out
 	admin, err := cli.NewAdmin(&clientEnv, settings)
 	if err != nil {
@@ -172,7 +173,17 @@ func (o *options) run(ctx context.Context, env *cli.Env) error {
 		for cause.Cause != nil {
 			cause = cause.Cause
 		}
-		return fmt.Errorf("cannot create the client: %w", cause)
+		return nil, fmt.Errorf("cannot create the client: %w", cause)
+	}
+	return admin, nil
+}
+
+func (o *options) run(ctx context.Context, env *cli.Env) error {
+	out := newOutput(env, o.json)
+	admin, err := o.newAdmin(env, out)
+	if err != nil {
+		out.object(result{Type: "result", Status: statusRejected, Error: err.Error()})
+		return err
 	}
 	defer admin.Close()
 

@@ -23,6 +23,7 @@ type execution struct {
 	active    []move                   // the moves in the journal
 	started   map[partitionID][16]byte // the topic id of each move that this execution has started
 	elections []partitionID
+	limits    []foreignLimit
 	outdated  bool  // the plan was made for another state of the cluster
 	failure   error // once it is set, no further move starts
 	progress  progress
@@ -30,7 +31,7 @@ type execution struct {
 
 func newExecution(r *runner, p *plan) *execution {
 	e := &execution{runner: r, queue: slices.Clone(p.Moves), active: r.journal.moves(), elections: p.elections,
-		started: map[partitionID][16]byte{}, outdated: len(p.running) > 0}
+		limits: p.limits, started: map[partitionID][16]byte{}, outdated: len(p.running) > 0}
 	for i, m := range e.active {
 		if k := slices.IndexFunc(p.running, func(known move) bool { return idOf(known) == idOf(m) }); k >= 0 {
 			e.active[i].Bytes = p.running[k].Bytes

@@ -69,6 +69,7 @@ type plan struct {
 	placement.Plan
 	running   []move        // started by an earlier run; Plan.Bytes includes them
 	elections []partitionID // partitions that stay in place, and return to their preferred leader
+	limits    []foreignLimit
 }
 
 func (p *plan) empty() bool { return len(p.Moves)+len(p.running)+len(p.elections) == 0 }
@@ -216,6 +217,11 @@ func (o *options) checkBlockedWrites(p *plan, s *snapshot) error {
 	if speed == unlimited {
 		speed = defaultRate
 	}
+	cause := ""
+	if len(p.limits) > 0 && p.limits[0].rate < speed {
+		speed = max(p.limits[0].rate, 1)
+		cause = fmt.Sprintf(", and someone else has set %s to %s", p.limits[0].side.rateKey(), p.limits[0])
+	}
 	if p.Bytes/int64(speed) < maxBlockedSeconds {
 		p.Warnings = append(p.Warnings, problem+", so producers may have to retry: "+human.List(topicsOf(blocked)))
 		return nil
@@ -224,7 +230,7 @@ func (o *options) checkBlockedWrites(p *plan, s *snapshot) error {
 	for _, m := range blocked {
 		factors[m.Topic] = min(len(m.From), cmp.Or(factors[m.Topic], len(m.From)))
 	}
-	problem += "; lower that config to the current replication factor first, and restore it afterwards:"
+	problem += cause + "; lower min.insync.replicas to the current replication factor first, and restore it afterwards:"
 	for _, topic := range topicsOf(blocked) {
 		problem += fmt.Sprint("\n  ", o.suggest("kafka-configs", o.bootstrap).Add("--alter").Flag("--topic", topic).
 			Flag("--add-config", fmt.Sprint(minISRKey, "=", factors[topic])))

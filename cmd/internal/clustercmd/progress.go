@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -68,9 +69,17 @@ func (e *execution) reportProgress(ctx context.Context, v *view) {
 		p.counts = [2]int{}
 	} else if p.stalled(time.Now(), len(e.queue), len(e.active), totalLag) {
 		e.out.notice("stall", "the new replicas of %s are %s behind and not catching up; if producers write faster than "+
-			"the throttle allows, run the command again with a higher --throttle, and otherwise check the brokers' logs",
-			human.List(sortedNames(idsOf(e.active))), human.FormatBytes(totalLag))
+			"the throttle allows, %s, and otherwise check the brokers' logs",
+			human.List(sortedNames(idsOf(e.active))), human.FormatBytes(totalLag), e.throttleAdvice())
 	}
+}
+
+func (e *execution) throttleAdvice() string {
+	if len(e.limits) > 0 && (e.throttle == unlimited || e.limits[0].rate <= e.throttle) {
+		return fmt.Sprintf("use kafka-configs to raise the rates that someone else has set (%s is %s)",
+			e.limits[0].side.rateKey(), e.limits[0])
+	}
+	return "run the command again with a higher --throttle"
 }
 
 // reportBlocked names the brokers and leaders that moves are waiting for, and reports whether there are any.

@@ -104,9 +104,6 @@ func brokerTable(brokers []brokerObject) string {
 func (r *runner) printPlan(p *plan, s *snapshot, steps []step) {
 	o := r.describePlan(p)
 	o.Remaining = steps
-	if len(o.Moves) > 0 && r.throttle != unlimited {
-		o.Warnings = append(o.Warnings, r.journal.rateWarnings(s.brokers)...)
-	}
 	if len(s.hidden) > 0 {
 		o.Warnings = append(o.Warnings, "the plan does not count "+count(len(s.hidden), "topic")+" that you may not describe")
 	}
@@ -122,6 +119,9 @@ func (r *runner) printPlan(p *plan, s *snapshot, steps []step) {
 		limit := "without a throttle"
 		if r.throttle != unlimited {
 			limit = "at up to " + human.FormatBytes(int64(r.throttle)) + "/s per broker"
+		}
+		if len(p.limits) > 0 {
+			limit += ", except where someone else's rate applies"
 		}
 		r.out.text("Plan: reassign %s and move %s, %s.", count(len(o.Moves), "partition"), human.FormatBytes(p.Bytes), limit)
 	}

@@ -83,7 +83,8 @@ func (r *runner) makePlan(s *snapshot) (*plan, error) {
 	if r.name == rebalance {
 		r.result.Warnings = p.Warnings
 	}
-	p.Warnings = append(p.Warnings, r.cordonWarnings(s.brokers)...)
+	p.limits = r.foreignLimits(slices.Concat(p.Moves, p.running), s)
+	p.Warnings = slices.Concat(p.Warnings, r.cordonWarnings(s.brokers), describeLimits(p.limits))
 	return p, r.checkBlockedWrites(p, s)
 }
 
@@ -228,6 +229,6 @@ func (r *runner) leftoverError() error {
 	if brokers == nil {
 		return nil
 	}
-	return fmt.Errorf("a cordon or throttle rate cannot be removed from a broker that is down (%s); when it is back, "+
-		"run: %s --cancel", human.List(lists.Distinct(brokers)), r.suggest("cluster "+r.name, r.bootstrap))
+	return fmt.Errorf("a cordon or throttle rate cannot be removed from a broker that is down (%s); when it is back "+
+		"or unregistered, run: %s --cancel", human.List(lists.Distinct(brokers)), r.suggest("cluster "+r.name, r.bootstrap))
 }

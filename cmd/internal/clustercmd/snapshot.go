@@ -195,7 +195,9 @@ func (r *runner) readSnapshot(ctx context.Context) (s *snapshot, _ error) {
 				return err
 			}
 		}
-		if s.configs, err = r.topicConfigs(ctx, s.topics, minISRKey, tieredTopicKey); err != nil {
+		s.configs, err = r.topicConfigs(ctx, s.topics, minISRKey, tieredTopicKey,
+			leaderSide.listKey(), followerSide.listKey())
+		if err != nil {
 			return err
 		}
 		return r.findHidden(ctx, s)

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/base/lists"
-	"tidemark/internal/human"
 )
 
 // rate is the value of --throttle in bytes per second. It implements pflag.Value.
@@ -63,23 +62,30 @@ func (s side) rateKey() string { return string(s) + ".replication.throttled.rate
 
 func (s side) listKey() string { return string(s) + ".replication.throttled.replicas" }
 
+// brokers returns those that may send or receive the data of a move.
+func (s side) brokers(m move) []int32 {
+	brokers := adding(m)
+	if s == leaderSide && len(brokers) > 0 {
+		return m.From
+	}
+	return brokers
+}
+
 // elements returns what a move adds to the list of throttled replicas. Brokers parse an element as two numbers, but
 // edit the list as text, so the leading zero keeps ours apart from someone else's element for the same replica.
 func (s side) elements(m move) (elements []string) {
-	brokers := adding(m)
-	if s == leaderSide && len(brokers) > 0 {
-		brokers = m.From
-	}
-	for _, id := range brokers {
+	for _, id := range s.brokers(m) {
 		elements = append(elements, fmt.Sprintf("0%d:%d", m.Index, id))
 	}
 	return elements
 }
 
+func splitList(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
+
 // listEdits appends elements to a list or subtracts them from it. It avoids overwriting the list, which would lose a
 // concurrent change.
 func listEdits(key, list string, op kmsg.IncrementalAlterConfigOp, elements []string) []edit {
-	current := strings.Fields(strings.ReplaceAll(list, ",", " "))
+	current := splitList(list)
 	others := lists.Without(current, elements)
 	subtracts := op == kmsg.IncrementalAlterConfigOpSubtract
 	switch {
@@ -97,17 +103,15 @@ func (r *runner) editLists(ctx context.Context, op kmsg.IncrementalAlterConfigOp
 	if err != nil {
 		return err
 	}
-	edits := map[string][]edit{}
+	edits, moved := map[string][]edit{}, groupByTopic(moves)
 	for topic, current := range topics {
 		if current == nil {
 			return responseError("read the configs of topic "+topic, kerr.TopicAuthorizationFailed.Code, nil)
 		}
 		for _, s := range sides {
 			var elements []string
-			for _, m := range moves {
-				if m.Topic == topic {
-					elements = append(elements, s.elements(m)...)
-				}
+			for _, m := range moved[topic] {
+				elements = append(elements, s.elements(m)...)
 			}
 			edits[topic] = append(edits[topic], listEdits(s.listKey(), current.value(s.listKey()), op, elements)...)
 		}
@@ -139,27 +143,6 @@ func (j journal) ownsRate(b *broker, s side) bool {
 
 func (j journal) foreignRate(b *broker, s side) bool {
 	return b.configs.setOn(b.ID, s.rateKey()) && !j.ownsRate(b, s)
-}
-
-// rateWarnings describes the rates that take the place of --throttle.
-func (j journal) rateWarnings(brokers []*broker) (warnings []string) {
-	for _, s := range sides {
-		var found []string
-		for _, b := range j.withDefault(brokers) {
-			where := fmt.Sprint(" on broker ", b.ID)
-			if b.ID == clusterDefault {
-				where = " as the cluster default"
-			}
-			if j.foreignRate(b, s) {
-				found = append(found, b.configs.value(s.rateKey())+where)
-			}
-		}
-		if found != nil {
-			warnings = append(warnings, fmt.Sprintf("someone else has set %s, which stays unchanged and applies instead "+
-				"of --throttle: %s", s.rateKey(), human.List(found)))
-		}
-	}
-	return warnings
 }
 
 // setRates sets the rates as cluster defaults. Unlike a broker's own configs, those can be removed while it is down,
