@@ -257,6 +257,8 @@ func operationUnderForeignRates(t *testing.T, c *cluster.Cluster, o clusterOpera
 	o.fill("orders", map[string]string{"min.insync.replicas": "2"}, []int32{4})
 	o.tool("kafka-configs", "--alter --broker 1 --add-config "+rate+"=1")
 	wantUnlimited(raise)
+	c.CreateTopic(t, "other", nil, []int32{1})
+	o.start(raise+" --topic other").want(0, "1 on broker 1", "producers may have to retry")
 	o.tool("kafka-configs", "--alter --broker-defaults --add-config "+rate+"=2")
 	o.start(raise+" --apply").want(1, "nothing was changed", rate+" to 2 as the cluster default")
 	o.tool("kafka-configs", "--alter --broker 4 --add-config "+rate+"=3")

@@ -205,24 +205,15 @@ func checkMoves(moves []move, s *snapshot) error {
 const maxBlockedSeconds = 10
 
 // checkBlockedWrites rejects a plan that can block writes for long, and adds a warning if it does so briefly. The
-// effective min.insync.replicas is capped at the number of replicas, which includes those that are being added. All
-// moves share the throttle, so even a small partition can take as long as the whole plan.
-func (o *options) checkBlockedWrites(p *plan, s *snapshot) error {
+// effective min.insync.replicas is capped at the number of replicas, which includes those that are being added.
+func (r *runner) checkBlockedWrites(p *plan, s *snapshot) error {
 	blocked := filter(p.Moves, func(m move) bool { return len(m.From) < s.minISR(m.Topic) && len(adding(m)) > 0 })
 	if len(blocked) == 0 {
 		return nil
 	}
 	problem := "a partition with fewer replicas than min.insync.replicas rejects writes with acks=all while it moves"
-	speed := o.throttle
-	if speed == unlimited {
-		speed = defaultRate
-	}
-	cause := ""
-	if len(p.limits) > 0 && p.limits[0].rate < speed {
-		speed = max(p.limits[0].rate, 1)
-		cause = fmt.Sprintf(", and someone else has set %s to %s", p.limits[0].side.rateKey(), p.limits[0])
-	}
-	if p.Bytes/int64(speed) < maxBlockedSeconds {
+	seconds, cause := r.blockedSeconds(p, blocked, s)
+	if seconds < maxBlockedSeconds {
 		p.Warnings = append(p.Warnings, problem+", so producers may have to retry: "+human.List(topicsOf(blocked)))
 		return nil
 	}
@@ -232,8 +223,30 @@ func (o *options) checkBlockedWrites(p *plan, s *snapshot) error {
 	}
 	problem += cause + "; lower min.insync.replicas to the current replication factor first, and restore it afterwards:"
 	for _, topic := range topicsOf(blocked) {
-		problem += fmt.Sprint("\n  ", o.suggest("kafka-configs", o.bootstrap).Add("--alter").Flag("--topic", topic).
+		problem += fmt.Sprint("\n  ", r.suggest("kafka-configs", r.bootstrap).Add("--alter").Flag("--topic", topic).
 			Flag("--add-config", fmt.Sprint(minISRKey, "=", factors[topic])))
 	}
 	return errors.New(problem)
+}
+
+// blockedSeconds estimates how long some moves of a plan take. They share each rate with the other moves, so even a
+// small partition can take as long as the whole plan. If someone else's rate is the limit, cause says so.
+func (r *runner) blockedSeconds(p *plan, blocked []move, s *snapshot) (seconds int64, cause string) {
+	speed := r.throttle
+	if speed == unlimited {
+		speed = defaultRate
+	}
+	seconds = p.Bytes / int64(speed)
+	for _, l := range r.foreignLimits(blocked, s) {
+		var bytes int64
+		for _, m := range slices.Concat(p.Moves, p.running) {
+			if l.broker == clusterDefault || slices.Contains(l.side.brokers(m), l.broker) {
+				bytes += m.Bytes
+			}
+		}
+		if limited := bytes / int64(max(l.rate, 1)); limited > seconds {
+			seconds, cause = limited, fmt.Sprintf(", and someone else has set %s to %s", l.side.rateKey(), l)
+		}
+	}
+	return seconds, cause
 }
