@@ -38,6 +38,7 @@ type gatherer struct {
 	summary Summary
 
 	nearestGroup string                        // a hint if the group in the question is unknown
+	storedTopics []string                      // of all local partitions, whether or not the question selects them
 	cleaned      map[string]checkpoint.Offsets // by log directory
 	inUse        map[string]bool               // by log directory
 }
@@ -170,6 +171,9 @@ func (g *gatherer) sizeOf(c *unreadPartition) int64 {
 func (g *gatherer) readPartitions(ctx context.Context, all []unreadPartition,
 	positions map[kafka.TopicPartition][]int64, budget int64, done func(int64),
 ) {
+	for _, c := range all {
+		g.storedTopics = append(g.storedTopics, c.Topic)
+	}
 	all = slices.DeleteFunc(all, func(c unreadPartition) bool { return !g.selectsTopic(c.Topic) })
 	for i := range all {
 		all[i].bytes = g.sizeOf(&all[i])

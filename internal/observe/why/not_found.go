@@ -2,7 +2,6 @@ package why
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 )
 
@@ -31,7 +30,7 @@ func (g *gatherer) unmatchedTopics() []string {
 	if len(g.q.Topics) == 0 {
 		return nil
 	}
-	names := slices.Collect(maps.Keys(g.topics))
+	names := g.storedTopics
 	if g.survey != nil {
 		names = g.topicNames()
 	}

@@ -38,5 +38,9 @@ func TestTopicStateSpeaksOnlyOfTheSelectedGroup(t *testing.T) {
 		if len(states) == 0 || !strings.HasSuffix(states[len(states)-1].Sentence, `"billing" is not known to read it.`) {
 			t.Errorf("%+v", states)
 		}
+		w.question.Topics = []string{"orders", "other"}
+		if gaps := w.askDirectory().Gaps; len(gaps) > 0 {
+			t.Errorf("a topic that the group does not read is reported as missing: %q", gaps)
+		}
 	})
 }
