@@ -85,9 +85,11 @@ func TestWhyAsAClientReportsTheStateAfterWatching(t *testing.T) {
 			return whyAsClient(t, c, "--for 1m")
 		}
 		meanwhile(func() { c.MoveReplicas(t, "orders", []int32{3, 4}) }).Want(t, "", "lags by 99 records")
-		r := meanwhile(func() { c.Broker(4).Kill(t) })
-		must.Succeed(t, r.Check(1, "broker-down", "lags by 99 records", `"up":3,"total":4`))
-		c.Broker(4).Start(t)
+		meanwhile(func() { c.Broker(4).Kill(t) }).Want(t, "broker-down", "lags by 99 records", `"up":3,"total":4`)
+		r := meanwhile(func() { c.Broker(4).Start(t) })
+		must.Succeed(t, r.Check(2, "", "broker 4 was not examined, because it joined", `"up":4,"total":4`))
+		meanwhile(func() { c.Broker(1).Kill(t) }).Want(t, "broker-down", "lags by 99 records", `"up":3,"total":4`)
+		c.Broker(1).Start(t)
 	})
 }
 

@@ -66,9 +66,13 @@ func (c *checker) readMetadata(ctx context.Context) (*clusterMetadata, error) {
 	return m, err
 }
 
-// refreshMetadata also stops querying the brokers that have been fenced, which lead nothing.
+// refreshMetadata replaces a seed that has failed, and stops querying the brokers that have been fenced.
 func (c *checker) refreshMetadata(ctx context.Context) {
 	m, err := c.readMetadata(ctx)
+	for others := slices.Collect(maps.Values(c.brokers)); err != nil && len(others) > 0; others = others[1:] {
+		c.seed = others[0]
+		m, err = c.readMetadata(ctx)
+	}
 	if err != nil {
 		c.incomplete("the state of the brokers and partitions may be out of date: %v", err)
 		return

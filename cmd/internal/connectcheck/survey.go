@@ -18,6 +18,7 @@ var errFenced = errors.New("it is fenced")
 
 // survey collects what the user's permissions reveal, in the form in which a node's survey has it.
 func (c *checker) survey(ctx context.Context) {
+	listed := c.cluster.listed // when the connections were made
 	s, earlier := c.sampleWithRetries(ctx), new(survey.Cluster)
 	if c.Watch > 0 && len(s.Groups) > 0 {
 		c.Progress(fmt.Sprintf("watching the groups for %v", c.Watch))
@@ -51,13 +52,23 @@ func (c *checker) survey(ctx context.Context) {
 		c.incomplete("the partitions were not examined, because the metadata is inconsistent: %v", err)
 		return
 	}
+	c.addNodes(s, listed)
+	c.view.Cluster = s
+}
+
+// addNodes adds the brokers of the metadata to a survey, and notes those that could not be queried.
+func (c *checker) addNodes(s *survey.Cluster, listedAtFirst map[int32]bool) {
 	var unreached []int32
 	led := 0
 	for b := range s.Image.Brokers() {
 		n := survey.Node{ID: b.ID, Broker: b, State: survey.State{Setup: survey.Setup{InternalReplicas: c.cluster.absent}}}
-		if b.Fenced {
+		switch {
+		case b.Fenced:
 			n.Err = errFenced
-		} else if c.brokers[b.ID] == nil {
+		case c.brokers[b.ID] != nil:
+		case c.cluster.listed[b.ID] && !listedAtFirst[b.ID]:
+			c.incomplete("broker %d was not examined, because it joined during the check; run the check again", b.ID)
+		default:
 			unreached, led = append(unreached, b.ID), led+len(c.cluster.led[b.ID])
 		}
 		s.Nodes = append(s.Nodes, n)
@@ -66,7 +77,7 @@ func (c *checker) survey(ctx context.Context) {
 		c.notChecked("the offsets and groups on %s, which could not be reached; that affects %s",
 			brokerList(unreached), numFmt.Count(int64(led), "partition"))
 	}
-	c.view.Cluster, c.view.Unreached = s, len(unreached)
+	c.view.Unreached = len(unreached)
 }
 
 // sampleWithRetries repeats a sample with new metadata if a leader or a coordinator has changed. Only the gaps of the
