@@ -37,6 +37,7 @@ func runAbortedTransactions(t *testing.T, p *pair.Pair) {
 			})
 		}
 	}
+	w.run(t, "behind an open transaction", func(t *testing.T) { logs = append(logs, abortBehindOpenTransaction(t, w)) })
 	listed, above := 0, 0
 	for _, l := range logs {
 		listed, above = listed+l.listed, above+l.above
@@ -68,41 +69,65 @@ func newAbortedLog(t *testing.T, w *wireTest, seed uint64) *abortedLog {
 	return l
 }
 
+// abortBehindOpenTransaction covers a case that the random logs of some seeds lack. Without an index entry, a fetch
+// lists the aborted transactions up to the log end, including those above the last stable offset.
+func abortBehindOpenTransaction(t *testing.T, w *wireTest) *abortedLog {
+	l := &abortedLog{wireTest: w, topic: "aborted-behind-open"}
+	w.create(t, l.topic, 1, "retention.ms", "-1")
+	l.produce(t, 0, 1, false)
+	l.produce(t, 0, 1, true)
+	l.produce(t, 1, 1, true)
+	l.endTransaction(t, 1, false)
+	l.compare(t)
+	return l
+}
+
 // write makes steps: a producer writes in its transaction, or ends it.
 func (l *abortedLog) write(t *testing.T, steps int) {
 	t.Helper()
 	for range steps {
 		i := l.rng.IntN(len(l.open))
-		id := int64(1000 + i)
 		if l.open[i] && l.rng.IntN(2) == 0 {
-			l.marker(t, id, l.rng.IntN(4) == 0)
-			l.open[i] = false
-			l.end++
+			l.endTransaction(t, i, l.rng.IntN(4) == 0)
 			continue
 		}
 		size := []int{1, 100, 2000, 9000}[l.rng.IntN(4)]
 		if l.seed%4 == 0 && l.rng.IntN(6) == 0 {
 			size = 500_000 // fills segments
 		}
-		b := batch{records: []rec{{ts: base, key: []byte("k"), value: make([]byte, size)}}, sequence: -1}
-		if l.rng.IntN(5) > 0 {
-			b.attributes, b.producerID, b.sequence = transactional, id+1, l.sequences[i]
-			l.sequences[i]++
-			l.open[i] = true
-		}
-		name := fmt.Sprintf("producer-%d", i)
-		answer, ok := l.same(t, "produce", func(s *side) kmsg.Request {
-			req := produce(11, l.topic, 0, -1, b.encode())(s).(*kmsg.ProduceRequest)
-			if b.attributes != 0 {
-				req.TransactionID = &name
-			}
-			return req
-		}).(*kmsg.ProduceResponse)
-		if !ok || answer.Topics[0].Partitions[0].ErrorCode != 0 {
-			t.Fatalf("produce: %+v", answer)
-		}
-		l.end++
+		l.produce(t, i, size, l.rng.IntN(5) > 0)
 	}
+}
+
+const firstAbortingProducer = 1000
+
+func (l *abortedLog) produce(t *testing.T, producer, size int, inTransaction bool) {
+	t.Helper()
+	b := batch{records: []rec{{ts: base, key: []byte("k"), value: make([]byte, size)}}, sequence: -1}
+	if inTransaction {
+		b.attributes, b.producerID, b.sequence = transactional, int64(firstAbortingProducer+producer)+1, l.sequences[producer]
+		l.sequences[producer]++
+		l.open[producer] = true
+	}
+	name := fmt.Sprintf("producer-%d", producer)
+	answer, ok := l.same(t, "produce", func(s *side) kmsg.Request {
+		req := produce(11, l.topic, 0, -1, b.encode())(s).(*kmsg.ProduceRequest)
+		if inTransaction {
+			req.TransactionID = &name
+		}
+		return req
+	}).(*kmsg.ProduceResponse)
+	if !ok || answer.Topics[0].Partitions[0].ErrorCode != 0 {
+		t.Fatalf("produce: %+v", answer)
+	}
+	l.end++
+}
+
+func (l *abortedLog) endTransaction(t *testing.T, producer int, commit bool) {
+	t.Helper()
+	l.marker(t, int64(firstAbortingProducer+producer), commit)
+	l.open[producer] = false
+	l.end++
 }
 
 func (l *abortedLog) marker(t *testing.T, id int64, commit bool) {
