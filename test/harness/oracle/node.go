@@ -150,11 +150,19 @@ var (
 	unready = regexp.MustCompile(`\n.*(Remote log metadata cache is not initialized|invalid state, initialized: false)`)
 )
 
-// Errors returns the lines that the node logged as errors.
-func (n *Node) Errors() []string { return Errors(n.Log()) }
+// Errors returns the errors that the node logged, each with its next line, which usually names the exception.
+func (n *Node) Errors() []string { return errorsWithCauses(n.Log()) }
 
 // Errors returns the lines of a Kafka server's log that are errors.
 func Errors(log string) []string {
+	lines := errorsWithCauses(log)
+	for i := range lines {
+		lines[i], _, _ = strings.Cut(lines[i], "\n")
+	}
+	return lines
+}
+
+func errorsWithCauses(log string) []string {
 	var out []string
 	lines := strings.Split(log+"\n", "\n")
 	for i, line := range lines {
@@ -163,7 +171,7 @@ func Errors(log string) []string {
 		}
 		withCause := line + "\n" + lines[i+1]
 		if !early.MatchString(withCause) && !late.MatchString(withCause) && !unready.MatchString(withCause) {
-			out = append(out, line)
+			out = append(out, withCause)
 		}
 	}
 	return out
