@@ -30,6 +30,9 @@ func (r *recordRange) complete() bool {
 	return r.delivery == sharestate.Acknowledged || r.delivery == sharestate.Archived
 }
 
+// done reports whether the start offset may pass the records.
+func (r *recordRange) done() bool { return r.complete() && r.pending == nil }
+
 // inFlightBatch is a range of records that were first acquired together. No acquired range spans two batches, and the
 // size of a batch determines how many of its records are delivered at a time after several failures.
 type inFlightBatch struct {

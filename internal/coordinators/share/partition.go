@@ -80,15 +80,25 @@ func (p *Partition) Next(c Config) (offset int64, ok bool) {
 		}
 		at = batch.last + 1
 	}
-	if at-p.start >= c.MaxInFlight {
-		// Records that were archived without a write, such as aborted ones, could otherwise fill the window permanently.
-		p.unseen = never
-		p.advance()
+	if at-p.start >= c.MaxInFlight && p.allDone() {
+		// Normally a write moves the start offset. Aborted records are archived without one, and could otherwise fill the
+		// window permanently.
+		p.DropBelow(at)
 	}
 	return at, at-p.start < c.MaxInFlight
 }
 
-// advance moves the start offset past the records whose delivery is complete and stored.
+// allDone reports whether no record in flight will cause another write.
+func (p *Partition) allDone() bool {
+	for r := range p.runs {
+		if !r.done() {
+			return false
+		}
+	}
+	return true
+}
+
+// advance moves the start offset past the records whose delivery is complete and that wait for no write.
 func (p *Partition) advance() {
 	for i := range p.inFlight {
 		batch := &p.inFlight[i]
@@ -97,7 +107,7 @@ func (p *Partition) advance() {
 			return
 		}
 		for j := range batch.runs {
-			if r := &batch.runs[j]; !r.complete() || r.pending != nil {
+			if r := &batch.runs[j]; !r.done() {
 				p.DropBelow(r.first)
 				return
 			}

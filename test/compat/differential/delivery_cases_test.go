@@ -219,6 +219,37 @@ func (w *wireTest) testCompactedQueue(t *testing.T) {
 	q.sameOnDisk()
 }
 
+// testAbortedQueue fills the window of records in flight with an aborted transaction, first in part and then whole.
+func (w *wireTest) testAbortedQueue(t *testing.T) {
+	q := w.newQueue(t, "share-aborted", 1, append(fromEarliest, "share.partition.max.record.locks", "100",
+		"share.isolation.level", "read_committed"),
+		"segment.ms", "9000000000000") // a fetch reads one segment, and markers are much newer than the records
+	q.initialize(0, 1, -1)
+	abort := func(id int64, records int) {
+		q.append(0, batch{attributes: transactional, producerID: id + 1, records: some(records)})
+		(&abortedLog{wireTest: w, topic: q.name}).marker(t, id, false)
+	}
+	abort(1000, 60)
+	q.append(0, batch{records: some(50)})
+	q.want(q.fetch("behind the aborted records", "a"), "[{60 110 1}]")
+	abort(1001, 100)
+	q.append(0, batch{records: some(5)})
+	q.want(q.fetch("while the window is full", "b"), "[]")
+	q.acknowledge("accept", "a", verdictOn(60, 110, share.Accept))
+	q.sameOnDisk()
+
+	// No member has anything to acknowledge now, so Kafka's start offset never moves again.
+	for i, want := range []string{"[]", "[{211 216 1}]"} {
+		var all shareAnswer
+		for range 3 {
+			ask := shareAsk{member: "c", partitions: firstPartition, epoch: ptr[int32](0)}
+			a := readShareAnswer(t, w.sides[i].ask(t, q.request(w.sides[i], ask, 500)))
+			all.acquired = append(all.acquired, a.acquired...)
+		}
+		q.want(all, want)
+	}
+}
+
 func (w *wireTest) testFencedQueue(t *testing.T) {
 	q := w.newQueue(t, "share-fenced", 2, fromEarliest)
 	q.initialize(0, 1, -1)

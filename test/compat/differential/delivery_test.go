@@ -31,6 +31,7 @@ func runShareDelivery(t *testing.T, p *pair.Pair) {
 	w.run(t, "first offset", w.testFirstShareOffset)
 	w.run(t, "locks", w.testRecordLocks)
 	w.run(t, "compaction", w.testCompactedQueue)
+	w.run(t, "aborted records", w.testAbortedQueue)
 	w.run(t, "fenced state", w.testFencedQueue)
 	var histories []*deliveryHistory
 	for seed := range w.Seeds(t, 9) {
