@@ -93,6 +93,25 @@ func TestWhyAsAClientReportsTheStateAfterWatching(t *testing.T) {
 	})
 }
 
+func TestWhyAsAClientReportsABrokerThatJoinsDuringTheBootstrap(t *testing.T) {
+	run(t, fourBrokers, func(t *testing.T, c *cluster.Cluster) {
+		c.Broker(4).Kill(t)
+		time.Sleep(time.Minute)
+		c.Broker(3).Pause(t)
+		defer c.Broker(3).Resume(t)
+		var starting sync.WaitGroup
+		defer starting.Wait()
+		starting.Go(func() {
+			time.Sleep(time.Second)
+			c.Broker(4).Start(t)
+		})
+		r := connecttest.Why(t, c.Options.Network.Client(), nil, c.Broker(1).Addr+","+c.Broker(3).Addr+" --timeout 5s")
+		if !strings.Contains(r.Output, "broker 4 was not examined, because it joined") {
+			t.Errorf("want a gap for broker 4:\n%s", r.Output)
+		}
+	})
+}
+
 func TestWhyAsAClientWatchesAGroup(t *testing.T) {
 	o := cluster.Options{Brokers: []cluster.Program{cluster.Go, cluster.Go, cluster.Go}}
 	run(t, o, func(t *testing.T, c *cluster.Cluster) {

@@ -28,6 +28,9 @@ type advertisement struct {
 
 // checkAdvertised follows every advertised address, and keeps a connection to each broker that it finds.
 func (c *checker) checkAdvertised(ctx context.Context) {
+	for _, b := range c.seed.metadata.Brokers {
+		c.dialed[b.NodeID] = true
+	}
 	all := advertisementsOf(c.seed.metadata.Brokers)
 	seedID := c.identify(ctx, c.seed, all[0].nodes[0])
 	problems := concurrently(all, func(a *advertisement) *problem {

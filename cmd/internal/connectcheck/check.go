@@ -51,6 +51,7 @@ type checker struct {
 	seed     *connection // to the first bootstrap server that works
 	cluster  *clusterMetadata
 	brokers  map[int32]*connection // the brokers that can be queried
+	dialed   map[int32]bool        // the brokers whose address was tried, and that have been in service since
 	problems []*problem
 	stale    atomic.Bool // a request has failed with a retriable error, as after a leader change
 
@@ -61,7 +62,7 @@ type checker struct {
 
 // Diagnose answers a question with what a client can see. A failure to connect is a finding, not an error.
 func Diagnose(ctx context.Context, o Options, q why.Question) (*why.Report, error) {
-	c := &checker{Options: o, question: q, brokers: map[int32]*connection{}}
+	c := &checker{Options: o, question: q, brokers: map[int32]*connection{}, dialed: map[int32]bool{}}
 	defer c.close()
 	c.Progress("connecting to the bootstrap servers")
 	if c.checkBootstrap(ctx); c.seed == nil {

@@ -79,6 +79,7 @@ func (c *checker) refreshMetadata(ctx context.Context) {
 	}
 	c.cluster = m
 	maps.DeleteFunc(c.brokers, func(id int32, _ *connection) bool { return !m.listed[id] })
+	maps.DeleteFunc(c.dialed, func(id int32, _ bool) bool { return !m.listed[id] })
 }
 
 func (m *clusterMetadata) addBroker(id int32, e endpoint, rack *string, fenced bool) {

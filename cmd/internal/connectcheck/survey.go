@@ -18,7 +18,6 @@ var errFenced = errors.New("it is fenced")
 
 // survey collects what the user's permissions reveal, in the form in which a node's survey has it.
 func (c *checker) survey(ctx context.Context) {
-	listed := c.cluster.listed // when the connections were made
 	s, earlier := c.sampleWithRetries(ctx), new(survey.Cluster)
 	if c.Watch > 0 && len(s.Groups) > 0 {
 		c.Progress(fmt.Sprintf("watching the groups for %v", c.Watch))
@@ -52,12 +51,12 @@ func (c *checker) survey(ctx context.Context) {
 		c.incomplete("the partitions were not examined, because the metadata is inconsistent: %v", err)
 		return
 	}
-	c.addNodes(s, listed)
+	c.addNodes(s)
 	c.view.Cluster = s
 }
 
 // addNodes adds the brokers of the metadata to a survey, and notes those that could not be queried.
-func (c *checker) addNodes(s *survey.Cluster, listedAtFirst map[int32]bool) {
+func (c *checker) addNodes(s *survey.Cluster) {
 	var unreached []int32
 	led := 0
 	for b := range s.Image.Brokers() {
@@ -66,8 +65,9 @@ func (c *checker) addNodes(s *survey.Cluster, listedAtFirst map[int32]bool) {
 		case b.Fenced:
 			n.Err = errFenced
 		case c.brokers[b.ID] != nil:
-		case c.cluster.listed[b.ID] && !listedAtFirst[b.ID]:
-			c.incomplete("broker %d was not examined, because it joined during the check; run the check again", b.ID)
+		case c.cluster.listed[b.ID] && !c.dialed[b.ID]:
+			c.incomplete("broker %d was not examined, because it joined the cluster during the check; run the check again",
+				b.ID)
 		default:
 			unreached, led = append(unreached, b.ID), led+len(c.cluster.led[b.ID])
 		}
