@@ -135,10 +135,11 @@ func (c *checker) explainRejection(conn *connection, err error) *problem {
 	authenticated := c.Security.SASL == nil || len(conn.peer.Versions()) > 0
 	switch {
 	case isTimeout(err):
-		return noResponse.problem("the broker responds to ApiVersions, but authentication and the Metadata request did not "+
-			"finish within %v.", c.Timeout).advise("Check the broker's log and load, or raise --timeout.")
+		return noResponse.problem("authentication and the Metadata request did not finish within %v, although the broker "+
+			"responds to ApiVersions.", c.Timeout).advise("Check the broker's log and load, or raise --timeout.")
 	case authenticated && errors.Is(err, peer.ErrDisconnected):
-		return noMetadata.problem("the broker responds to ApiVersions, but closes the connection at the Metadata request.").
+		return noMetadata.problem("the broker responds to ApiVersions and then closes the connection at the Metadata "+
+			"request.").
 			advise("It may be starting, stopping or fenced. Check its log and its /ready, and any proxy in front of it.")
 	case authenticated:
 		return noMetadata.problem("the Metadata request failed (%v).", errors.Unwrap(err)).
@@ -192,7 +193,7 @@ func (c *checker) explainSilence(ctx context.Context, conn *connection, err erro
 			"its listeners config must bind the target port on 0.0.0.0 rather than localhost. Without a proxy, check the " +
 			"broker's log and max.connections.per.ip.")
 	if isTimeout(err) {
-		p = noResponse.problem("the server %s, but sends nothing within %v.", accepted, c.Timeout).
+		p = noResponse.problem("the server %s, and then sends nothing within %v.", accepted, c.Timeout).
 			advise("Check whether the broker is starting, frozen or at max.connections, and that any proxy can reach it. On a " +
 				"slow network, raise --timeout.")
 	}
