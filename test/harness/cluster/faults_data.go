@@ -167,8 +167,15 @@ func (s *injection) reassign() {
 			c.MoveReplicas(t, w.Topic, replicas...)
 		}
 	}
+	s.healStoreIfNeededBy(fewer)
 	move(fewer)
-	s.after = func() { move(all) }
+	s.after = func() {
+		move(all)
+		// As in Kafka, a reassignment never ends if it removes a replica that the previous one is still adding.
+		for _, w := range s.workloads() {
+			c.WaitInSync(t, w.Topic)
+		}
+	}
 }
 
 // reassignUnderVerification raises a leader's epoch while it asks a paused coordinator about a transaction's first

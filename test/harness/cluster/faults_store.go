@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/base/lists"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/test/harness/s3test"
 )
@@ -52,6 +53,16 @@ func (s *injection) healStore() {
 	if s.store.name != "" {
 		time.Sleep(500 * time.Millisecond * s.Cluster.slowdown)
 		s.setStore(storeFault{})
+	}
+}
+
+// healStoreIfNeededBy ends the object storage fault if a reassignment of the tiered topic would wait for a replica
+// outside the ISR, because that replica may need remote segments to catch up.
+func (s *injection) healStoreIfNeededBy(target [][]int32) {
+	waits := func(p Partition) bool { return len(lists.Without(target[p.Partition], p.ISR)) > 0 }
+	if s.remote != nil && slices.ContainsFunc(s.Cluster.Partitions(s.t, s.remote.Topic), waits) {
+		s.Cluster.Logf(s.t, "the store works again, because a replica has to catch up")
+		s.healStore()
 	}
 }
 
