@@ -117,6 +117,7 @@ var (
 	harmless = regexp.MustCompile(`Exceptionally slow|disconnected|Unable to register|Unable to send a heartbeat|` +
 		`NotControllerException|OutOfOrderSequenceException|TOPIC_ALREADY_EXISTS|Unloaded transaction metadata|` +
 		`STALE_BROKER_EPOCH|Execution of UpdateImage.* not the correct coordinator|` +
+		`Not generating snapshot \S+ because it already exists|` + // 3.4 replays the log past a snapshot of its own
 		`Failed to complete initial ACL load process`) // 3.7 says so at each stop
 	ourComplaint = regexp.MustCompile(`level=(ERROR|WARN) `)
 )
