@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/producerstate"
@@ -22,9 +23,14 @@ type repairReplay struct {
 	from    int64           // offset of the snapshot at which the replay began, or 0
 	markers map[int64]int64 // offset of the last replayed marker, by producer id
 	seen    map[int64]bool  // producers with a replayed batch, even if they have expired
+	gaps    []offsetGap     // offsets since from that no replayed batch covers, in ascending order
+	next    int64           // offset after the last replayed batch
 
 	compacted bool // a stored producer may have no batch left
 }
+
+// offsetGap is the offset range [from, to).
+type offsetGap struct{ from, to int64 }
 
 // restoreProducers writes the transaction indexes of the fresh segments, and corrects the state after them.
 func (r *repair) restoreProducers(old, fresh []*segment.Segment) error {
@@ -117,8 +123,16 @@ func (r *repairReplay) mayHaveBegunAt(producer, first int64) bool {
 	return first == replayed || r.from <= first && first < replayed && (!ended || marker < first)
 }
 
+// mayBeCompacted reports whether compaction may have removed the batch at an offset, and with it the start of a
+// transaction. Otherwise the replay knows whether a transaction that began there is still open.
+func (r *repairReplay) mayBeCompacted(offset int64) bool {
+	i := sort.Search(len(r.gaps), func(i int) bool { return r.gaps[i].to > offset })
+	return r.log.Config().CleanupPolicy.Compact() && i < len(r.gaps) && r.gaps[i].from <= offset
+}
+
 // abortedIn replays a segment and returns the entries for its transaction index. It keeps a stored entry that knows an
-// earlier start of its transaction.
+// earlier start of its transaction. A lower last stable offset stays only if compaction explains it, because it may
+// also come from a replay that missed a marker.
 func (r *repairReplay) abortedIn(s *segment.Segment, stored []index.AbortedTxn) (out []index.AbortedTxn, err error) {
 	size, err := s.Size()
 	if err != nil {
@@ -126,6 +140,10 @@ func (r *repairReplay) abortedIn(s *segment.Segment, stored []index.AbortedTxn) 
 	}
 	err = s.VerifiedBatches(s.BaseOffset(), size, func(h record.Header, entry func() ([]byte, error)) error {
 		r.seen[h.ProducerID] = true
+		if from := max(r.from, r.next); from < h.BaseOffset {
+			r.gaps = append(r.gaps, offsetGap{from, h.BaseOffset})
+		}
+		r.next = h.NextOffset()
 		if !h.IsControl() {
 			return r.batch(h, entry, nil)
 		}
@@ -142,7 +160,7 @@ func (r *repairReplay) abortedIn(s *segment.Segment, stored []index.AbortedTxn) 
 			if !keep {
 				out = append(out, t)
 			} else if kept := &out[len(out)-1]; !kept.Matches(t) &&
-				(kept.LastStableOffset > t.LastStableOffset || !r.log.Config().CleanupPolicy.Compact()) {
+				(kept.LastStableOffset > t.LastStableOffset || !r.mayBeCompacted(kept.LastStableOffset)) {
 				kept.LastStableOffset = t.LastStableOffset
 			}
 			return nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -39,10 +40,12 @@ func TestSnapshotAtTheLogEndAfterARepair(t *testing.T) {
 	}
 }
 
-// withCorruptBatch returns an open replica that has derived its producer state without one batch.
-func withCorruptBatch(t *testing.T, offset int64) *replicaLog {
+// withCorruptBatch returns an open replica that has derived its producer state without some batches.
+func withCorruptBatch(t *testing.T, offsets ...int64) *replicaLog {
 	r := stoppedReplica(t)
-	corruptBatch(t, r.testLog, offset/4*4, offset, inRecord)
+	for _, offset := range offsets {
+		corruptBatch(t, r.testLog, offset/4*4, offset, inRecord)
+	}
 	for name := range files(t, r.mem, testDir) {
 		if strings.HasSuffix(name, layout.Snapshot) || strings.HasSuffix(name, layout.TxnIndex) {
 			must.Succeed(t, r.mem.Remove(testDir+"/"+name))
@@ -74,6 +77,64 @@ func TestRepairDurablyCorrectsLaterSegments(t *testing.T) {
 		}
 		r.wantDurable(layout.OffsetIndex, layout.TimeIndex)
 		r.afterPowerLoss(1, 0).opened().wantState(newReplica(t, 15).state())
+	}
+}
+
+// storedAborted returns the entries of all transaction indexes.
+func (r *replicaLog) storedAborted() (all []index.AbortedTxn) {
+	for _, s := range r.log.view.Load().segments {
+		txns, err := s.StoredAborted()
+		must.Succeed(r.t, err)
+		all = append(all, txns...)
+	}
+	return all
+}
+
+// repairCompacted makes the topic compacted, finds all corruption and repairs it from the log of leaderBatch.
+func (r *replicaLog) repairCompacted() {
+	r.t.Helper()
+	r.configure(func(c *Config) { c.CleanupPolicy = CleanupCompact })
+	for _, s := range r.log.view.Load().segments {
+		must.Succeed(r.t, r.log.Reread(s, func(int) error { return nil }))
+	}
+	fetch := func(_ context.Context, at int64) ([]byte, error) { return leaderBatch(r.t, at), nil }
+	if n, err := r.log.Repair(r.t.Context(), []RepairSource{{AgreesBelow: 15, Fetch: fetch}}, nil); n == 0 || err != nil {
+		r.t.Fatalf("repaired %d segments: %v", n, err)
+	}
+}
+
+// A replay that misses a marker leaves its transaction open, which lowers the last stable offset of later entries.
+func TestRepairCorrectsLastStableOffsetsInACompactedTopic(t *testing.T) {
+	want := newReplica(t, 15).storedAborted()
+	for name, offsets := range map[string][]int64{
+		"a marker":                        {3},
+		"two markers":                     {3, 8},
+		"a marker and a later segment":    {3, 9},
+		"a marker and a later data batch": {3, 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := withCorruptBatch(t, offsets...)
+			r.repairCompacted()
+			if got := r.storedAborted(); !slices.Equal(got, want) {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+		})
+	}
+}
+
+func TestRepairKeepsALastStableOffsetThatCompactionExplains(t *testing.T) {
+	for stored, want := range map[int64]int64{5: 9, 6: 6, 7: 9} {
+		r := newReplica(t, 6)
+		replicate(t, r.log, leaderBatch(t, 7)) // compaction has removed offset 6
+		must.Succeed(t, r.fetchTo(15))
+		entry := index.AbortedTxn{ProducerID: 1, FirstOffset: 5, LastOffset: 8, LastStableOffset: stored}
+		must.Succeed(t, r.log.view.Load().segments[2].RewriteAborted([]index.AbortedTxn{entry}, func() {}))
+		must.Succeed(t, r.close())
+		corruptBatch(t, r.testLog, 8, 9, inRecord)
+		r.opened().repairCompacted()
+		if entry.LastStableOffset = want; !slices.Contains(r.storedAborted(), entry) {
+			t.Errorf("stored last stable offset %d: got %+v, want the entry %+v", stored, r.storedAborted(), entry)
+		}
 	}
 }
 
