@@ -27,7 +27,11 @@ type repairReplay struct {
 	next    int64           // offset after the last replayed batch
 
 	compacted bool // a stored producer may have no batch left
+	copying   bool // the old segments serve reads until they are replaced, and may hold batches that the replay lacks
 }
+
+// maxGaps limits the memory of a replay, because a compacted log can have a gap after every batch.
+const maxGaps = 1 << 16
 
 // offsetGap is the offset range [from, to).
 type offsetGap struct{ from, to int64 }
@@ -76,7 +80,7 @@ func (r *repair) addSnapshots(fresh []*segment.Segment) {
 // with an open transaction, whose marker may have been removed since.
 func (r *repair) replayEarlier() (*repairReplay, error) {
 	l, segments := r.log, r.view.segments
-	replay := &repairReplay{markers: map[int64]int64{}, seen: map[int64]bool{}, compacted: r.compacted}
+	replay := &repairReplay{markers: map[int64]int64{}, seen: map[int64]bool{}, compacted: r.compacted, copying: r.copying}
 	var snapshots []int64
 	i := r.first
 	for ; i >= 0; i-- {
@@ -127,7 +131,20 @@ func (r *repairReplay) mayHaveBegunAt(producer, first int64) bool {
 // transaction. Otherwise the replay knows whether a transaction that began there is still open.
 func (r *repairReplay) mayBeCompacted(offset int64) bool {
 	i := sort.Search(len(r.gaps), func(i int) bool { return r.gaps[i].to > offset })
-	return r.log.Config().CleanupPolicy.Compact() && i < len(r.gaps) && r.gaps[i].from <= offset
+	return r.log.Config().CleanupPolicy.Compact() && (r.copying || i < len(r.gaps) && r.gaps[i].from <= offset)
+}
+
+// noteBatch records the gap before a batch. At the limit it extends the last gap instead, which is safe, because that
+// only keeps lower last stable offsets.
+func (r *repairReplay) noteBatch(h record.Header) {
+	switch from := max(r.from, r.next); {
+	case from >= h.BaseOffset:
+	case len(r.gaps) == maxGaps:
+		r.gaps[maxGaps-1].to = h.BaseOffset
+	default:
+		r.gaps = append(r.gaps, offsetGap{from, h.BaseOffset})
+	}
+	r.seen[h.ProducerID], r.next = true, h.NextOffset()
 }
 
 // abortedIn replays a segment and returns the entries for its transaction index. It keeps a stored entry that knows an
@@ -139,11 +156,7 @@ func (r *repairReplay) abortedIn(s *segment.Segment, stored []index.AbortedTxn) 
 		return nil, err
 	}
 	err = s.VerifiedBatches(s.BaseOffset(), size, func(h record.Header, entry func() ([]byte, error)) error {
-		r.seen[h.ProducerID] = true
-		if from := max(r.from, r.next); from < h.BaseOffset {
-			r.gaps = append(r.gaps, offsetGap{from, h.BaseOffset})
-		}
-		r.next = h.NextOffset()
+		r.noteBatch(h)
 		if !h.IsControl() {
 			return r.batch(h, entry, nil)
 		}

@@ -90,15 +90,22 @@ func (r *replicaLog) storedAborted() (all []index.AbortedTxn) {
 	return all
 }
 
-// repairCompacted makes the topic compacted, finds all corruption and repairs it from the log of leaderBatch.
-func (r *replicaLog) repairCompacted() {
+// repairCompacted makes the topic compacted, finds all corruption and repairs it from the log of leaderBatch, in which
+// compaction has removed the given offsets.
+func (r *replicaLog) repairCompacted(removed ...int64) {
 	r.t.Helper()
 	r.configure(func(c *Config) { c.CleanupPolicy = CleanupCompact })
 	for _, s := range r.log.view.Load().segments {
 		must.Succeed(r.t, r.log.Reread(s, func(int) error { return nil }))
 	}
-	fetch := func(_ context.Context, at int64) ([]byte, error) { return leaderBatch(r.t, at), nil }
-	if n, err := r.log.Repair(r.t.Context(), []RepairSource{{AgreesBelow: 15, Fetch: fetch}}, nil); n == 0 || err != nil {
+	fetch := func(_ context.Context, at int64) ([]byte, error) {
+		for slices.Contains(removed, at) {
+			at++
+		}
+		return leaderBatch(r.t, at), nil
+	}
+	sources := []RepairSource{{AgreesBelow: 15, Fetch: fetch}}
+	if n, err := r.log.Repair(r.t.Context(), sources, func() error { return nil }); n == 0 || err != nil {
 		r.t.Fatalf("repaired %d segments: %v", n, err)
 	}
 }
@@ -135,6 +142,31 @@ func TestRepairKeepsALastStableOffsetThatCompactionExplains(t *testing.T) {
 		if entry.LastStableOffset = want; !slices.Contains(r.storedAborted(), entry) {
 			t.Errorf("stored last stable offset %d: got %+v, want the entry %+v", stored, r.storedAborted(), entry)
 		}
+	}
+}
+
+// A higher value could hide an aborted transaction that only the old segments have, while they still serve reads.
+func TestRepairThatCopiesACompactedLogRaisesNoLastStableOffset(t *testing.T) {
+	r := withCorruptBatch(t, 2, 3)
+	stale := r.storedAborted()
+	r.repairCompacted(2)
+	for _, entry := range stale {
+		if !slices.Contains(r.storedAborted(), entry) {
+			t.Errorf("got %+v, want the entry %+v", r.storedAborted(), entry)
+		}
+	}
+	if len(stale) == 0 {
+		t.Error("the replica had no entry")
+	}
+}
+
+func TestRepairReplayLimitsItsGaps(t *testing.T) {
+	r := &repairReplay{seen: map[int64]bool{}}
+	for i := range int64(maxGaps + 2) {
+		r.noteBatch(record.Header{BaseOffset: 2*i + 1, LastOffset: 2*i + 1})
+	}
+	if last := r.gaps[len(r.gaps)-1]; len(r.gaps) != maxGaps || last != (offsetGap{2*maxGaps - 2, 2*maxGaps + 3}) {
+		t.Errorf("%d gaps, of which the last is %+v", len(r.gaps), last)
 	}
 }
 
