@@ -138,7 +138,7 @@ func (c *checker) explainRejection(conn *connection, err error) *problem {
 		return noResponse.problem("authentication and the Metadata request did not finish within %v, although the broker "+
 			"responds to ApiVersions.", c.Timeout).advise("Check the broker's log and load, or raise --timeout.")
 	case authenticated && errors.Is(err, peer.ErrDisconnected):
-		return noMetadata.problem("the broker responds to ApiVersions and then closes the connection at the Metadata "+
+		return noMetadata.problem("the broker responds to ApiVersions and then closes the connection at the Metadata " +
 			"request.").
 			advise("It may be starting, stopping or fenced. Check its log and its /ready, and any proxy in front of it.")
 	case authenticated:
