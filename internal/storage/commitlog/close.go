@@ -31,8 +31,7 @@ func (l *Log) close(durable bool) error {
 	if err == nil {
 		l.sealActiveTxns()
 	}
-	l.closed.Store(true)
-	l.releaseAll()
+	l.markClosed()
 	return err
 }
 
@@ -76,14 +75,18 @@ func (l *Log) finish(durable bool) error {
 func (l *Log) Abandon() error {
 	l.lockAll()
 	defer l.unlockAll()
-	if l.closed.CompareAndSwap(false, true) {
-		l.releaseAll()
+	if !l.closed.Load() {
+		l.markClosed()
 	}
 	return nil
 }
 
-// releaseAll drops the log's references on its segments. Their files close when the last reader is done.
-func (l *Log) releaseAll() {
+// markClosed waits for a seal that is being written, and then drops the log's references on its segments. Their files
+// close when the last reader is done. The caller has called lockAll.
+func (l *Log) markClosed() {
+	l.sealMu.Lock()
+	l.closed.Store(true)
+	l.sealMu.Unlock()
 	l.sealAndRelease(l.writer.pending, false)
 	l.writer.pending = nil
 	for _, one := range l.deleting.toRename {

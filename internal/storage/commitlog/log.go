@@ -75,6 +75,10 @@ type Log struct {
 		truncatedForFuture int64          // see [Log.stateToCopy]
 	}
 
+	// sealMu is held while a segment is sealed and while the log is marked as closed, so that no seal is written after
+	// the caller has closed the log and renamed its directory. It is taken after mu.
+	sealMu locks.Mutex
+
 	commit     commitState
 	deleting   deletionQueues
 	manifest   manifestState

@@ -1,8 +1,10 @@
 package commitlog
 
 import (
+	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -134,4 +136,34 @@ func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
 		t.Errorf("%d logs are left after %d steps, want 0 after 4 or more", before, steps)
 	}
 	must.Succeed(t, w.log.Close())
+}
+
+// Deleting a partition or cancelling its move closes the log and then renames its directory.
+func TestClosingWaitsForSeal(t *testing.T) {
+	for name, closeLog := range map[string]func(*Log) error{"Abandon": (*Log).Abandon, "Close": (*Log).Close} {
+		t.Run(name, func(t *testing.T) {
+			w := newTestLog(smallConfig())
+			renamed := make(chan error, 1)
+			var armed atomic.Bool
+			w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
+				if op == faultfs.Open && strings.HasSuffix(name, SealsFile) && armed.CompareAndSwap(true, false) {
+					go func() { renamed <- errors.Join(closeLog(w.log), w.mem.Rename(testDir, testDir+"-delete")) }()
+					time.Sleep(50 * time.Millisecond)
+				}
+				return nil
+			}))
+			must.Succeed(t, w.open())
+			armed.Store(true)
+			rollTimes(t, w, 1)
+			w.tick()
+			if armed.Load() {
+				t.Fatal("no seal was written")
+			}
+			must.Succeed(t, <-renamed)
+			seals, err := ReadSeals(w.mem, testDir+"-delete")
+			if must.Succeed(t, err); len(seals) != 1 {
+				t.Errorf("%d seals, want 1", len(seals))
+			}
+		})
+	}
 }

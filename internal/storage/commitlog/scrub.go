@@ -23,6 +23,8 @@ const sealCheckCost = 32 << 10
 // seal stores the timestamp summary of an inactive segment, and its seal (verification record) if the whole segment is
 // verified. A failure is harmless: without a seal, the segment is checked again when it is first used after a restart.
 func (l *Log) seal(s *segment.Segment) {
+	l.sealMu.Lock()
+	defer l.sealMu.Unlock()
 	if !l.sealable(s) {
 		return
 	}
@@ -49,6 +51,8 @@ func (l *Log) sealable(s *segment.Segment) bool {
 // reseal replaces the seal of a segment that was read again. If no new seal can be made, it invalidates the old seal,
 // which would otherwise hide the new findings after a restart.
 func (l *Log) reseal(s *segment.Segment) {
+	l.sealMu.Lock()
+	defer l.sealMu.Unlock()
 	if !l.sealable(s) {
 		return
 	}

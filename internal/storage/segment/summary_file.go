@@ -223,8 +223,10 @@ func (s *Segment) storeSummaryLocked() {
 			return
 		}
 		if err := s.writeSummary(sum, file); err != nil {
-			s.env.Logger.Warn("the timestamp summary of a segment cannot be stored; it stays in memory",
-				"segment", s.LogName(), "error", err)
+			if ignoreMissing(err) != nil { // a reader may outlast the directory of a deleted or moved partition
+				s.env.Logger.Warn("the timestamp summary of a segment cannot be stored; it stays in memory",
+					"segment", s.LogName(), "error", err)
+			}
 			return
 		}
 		s.summary.stored.Store(true)
