@@ -117,7 +117,6 @@ var (
 	harmless = regexp.MustCompile(`Exceptionally slow|disconnected|Unable to register|Unable to send a heartbeat|` +
 		`NotControllerException|OutOfOrderSequenceException|TOPIC_ALREADY_EXISTS|Unloaded transaction metadata|` +
 		`STALE_BROKER_EPOCH|Execution of UpdateImage.* not the correct coordinator|` +
-		`Not generating snapshot \S+ because it already exists|` + // 3.4 replays the log past a snapshot of its own
 		`Failed to complete initial ACL load process`) // 3.7 says so at each stop
 	ourComplaint = regexp.MustCompile(`level=(ERROR|WARN) `)
 )
@@ -137,6 +136,9 @@ func (rl *Relay) checkLogOutput(s *Broker) {
 func (rl *Relay) kafkaComplains(line, next string) bool {
 	if strings.Contains(line, "] ERROR ") && len(oracle.Errors(line+"\n"+next)) == 0 {
 		return false
+	}
+	if strings.HasPrefix(rl.Kafka.Version, "3.4.") && strings.Contains(line, "Not generating snapshot") {
+		return false // this release replays the log past a snapshot that it has already written
 	}
 	return complaint.MatchString(line) && !harmless.MatchString(line) && !harmless.MatchString(next) &&
 		!slices.ContainsFunc(rl.AllowedErrors, func(text string) bool { return strings.Contains(line, text) })
