@@ -38,16 +38,19 @@ func leaderBatch(t testing.TB, offset int64) []byte {
 	return bytes.Clone(b)
 }
 
-// replicaLog is a follower of the log of leaderBatch. A test can intercept its file system calls.
+// replicaLog is a follower, by default of the log of leaderBatch. A test can intercept its file system calls.
 type replicaLog struct {
 	*testLog
 	t      *testing.T
 	inject faultfs.Func // may be nil
+	leader func(t testing.TB, offset int64) []byte
 }
 
 // newReplica returns an open replica with the offsets below end, four in each segment.
-func newReplica(t *testing.T, end int64) *replicaLog {
-	r := (&replicaLog{testLog: newTestLog(smallConfig())}).clone(t)
+func newReplica(t *testing.T, end int64) *replicaLog { return newReplicaOf(t, leaderBatch, end) }
+
+func newReplicaOf(t *testing.T, leader func(testing.TB, int64) []byte, end int64) *replicaLog {
+	r := (&replicaLog{testLog: newTestLog(smallConfig()), leader: leader}).clone(t)
 	r.replicated = true
 	must.Succeed(t, r.open())
 	must.Succeed(t, r.fetchTo(end))
@@ -69,7 +72,7 @@ func (r *replicaLog) clone(t *testing.T) *replicaLog {
 }
 
 func (r *replicaLog) afterPowerLoss(seed uint64, keep float64) *replicaLog {
-	c := &replicaLog{testLog: r.crash(rand.New(rand.NewPCG(seed, 0)), keep), t: r.t}
+	c := &replicaLog{testLog: r.crash(rand.New(rand.NewPCG(seed, 0)), keep), t: r.t, leader: r.leader}
 	c.fs = faultfs.Wrap(c.mem, faultfs.Func(func(op faultfs.Op, name string) error {
 		if c.inject == nil {
 			return nil
@@ -92,7 +95,7 @@ func (r *replicaLog) fetchTo(end int64) error {
 				return err
 			}
 		}
-		if err := r.log.Replicate(leaderBatch(r.t, offset), 99, 0); err != nil {
+		if err := r.log.Replicate(r.leader(r.t, offset), 99, 0); err != nil {
 			return err
 		}
 	}

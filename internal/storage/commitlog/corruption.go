@@ -57,7 +57,9 @@ func (l *Log) isolateCorruption() {
 		err = l.flushTo(base, false)
 	}
 	if err != nil {
-		l.o.Logger.Warn("cannot move the recovery point past a corrupt batch", "error", err)
+		if !l.closed.Load() {
+			l.o.Logger.Warn("cannot move the recovery point past a corrupt batch", "error", err)
+		}
 		return
 	}
 	if l.o.Save != nil {

@@ -27,7 +27,7 @@ func IsFull(err error) bool {
 
 // failUnlessFull is like fail, but leaves the log usable if [IsFull] is true. The caller must have undone its change.
 func (l *Log) failUnlessFull(what string, err error) error {
-	if !IsFull(err) {
+	if !IsFull(err) || l.closed.Load() {
 		return l.fail(what, err)
 	}
 	if vfs.NoDescriptor(err) {

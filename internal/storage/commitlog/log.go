@@ -153,8 +153,12 @@ func (l *Log) writable() error {
 	return nil
 }
 
-// fail records an I/O error and returns it wrapped in ErrFailed. The log rejects changes from now on.
+// fail records an I/O error and returns it wrapped in ErrFailed. The log rejects changes from now on. A closed log
+// returns ErrClosed instead: its directory may have been renamed, so the error says nothing about the disk.
 func (l *Log) fail(what string, err error) error {
+	if l.closed.Load() {
+		return ErrClosed
+	}
 	err = fmt.Errorf("%s: %w", what, err)
 	if l.failure.CompareAndSwap(nil, &failure{err}) {
 		l.o.Logger.Error("log failed", "error", err)

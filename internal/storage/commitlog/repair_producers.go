@@ -27,7 +27,6 @@ type repairReplay struct {
 	next    int64           // offset after the last replayed batch
 
 	compacted bool // a stored producer may have no batch left
-	copying   bool // the old segments serve reads until they are replaced, and may hold batches that the replay lacks
 }
 
 // maxGaps limits the memory of a replay, because a compacted log can have a gap after every batch.
@@ -62,7 +61,7 @@ func (r *repair) restoreProducers(old, fresh []*segment.Segment) error {
 			}
 		}
 	}
-	return r.log.correctProducers(replay, old)
+	return r.correctProducers(replay, old)
 }
 
 // addSnapshots writes the snapshots between the replacements, which correctProducers has removed. A failure is
@@ -80,7 +79,7 @@ func (r *repair) addSnapshots(fresh []*segment.Segment) {
 // with an open transaction, whose marker may have been removed since.
 func (r *repair) replayEarlier() (*repairReplay, error) {
 	l, segments := r.log, r.view.segments
-	replay := &repairReplay{markers: map[int64]int64{}, seen: map[int64]bool{}, compacted: r.compacted, copying: r.copying}
+	replay := &repairReplay{markers: map[int64]int64{}, seen: map[int64]bool{}, compacted: r.compacted}
 	var snapshots []int64
 	i := r.first
 	for ; i >= 0; i-- {
@@ -131,7 +130,7 @@ func (r *repairReplay) mayHaveBegunAt(producer, first int64) bool {
 // transaction. Otherwise the replay knows whether a transaction that began there is still open.
 func (r *repairReplay) mayBeCompacted(offset int64) bool {
 	i := sort.Search(len(r.gaps), func(i int) bool { return r.gaps[i].to > offset })
-	return r.log.Config().CleanupPolicy.Compact() && (r.copying || i < len(r.gaps) && r.gaps[i].from <= offset)
+	return r.log.Config().CleanupPolicy.Compact() && i < len(r.gaps) && r.gaps[i].from <= offset
 }
 
 // noteBatch records the gap before a batch. At the limit it extends the last gap instead, which is safe, because that
@@ -208,15 +207,17 @@ func (r *repairReplay) agrees(stored []producerstate.Entry) bool {
 
 // correction is the state that a segment after the repaired ones should have.
 type correction struct {
-	segment    *segment.Segment
-	snapshot   []byte // for its base offset
-	aborted    []index.AbortedTxn
-	wrongIndex bool
+	segment  *segment.Segment
+	snapshot []byte // for its base offset
+	stored   []index.AbortedTxn
+	aborted  []index.AbortedTxn
+	corrupt  bool // aborted is incomplete, so the transaction index must stay unchanged
 }
 
 // correctProducers continues a replay after the old segments. It also stops at a corrupt segment, whose own repair
 // continues from there.
-func (l *Log) correctProducers(replay *repairReplay, old []*segment.Segment) error {
+func (r *repair) correctProducers(replay *repairReplay, old []*segment.Segment) error {
+	l := r.log
 	l.lockAll()
 	defer l.unlockAll()
 	if err := l.replaceable(old); err != nil {
@@ -231,19 +232,24 @@ func (l *Log) correctProducers(replay *repairReplay, old []*segment.Segment) err
 			break
 		}
 		c := correction{segment: s, snapshot: producerstate.EncodeSnapshot(replay.producers.ActiveProducers())}
-		stored, err := s.StoredAborted()
-		if err == nil {
-			c.aborted, err = replay.abortedIn(s, stored)
+		var err error
+		if c.stored, err = s.StoredAborted(); err == nil {
+			c.aborted, err = replay.abortedIn(s, c.stored)
 		}
-		reachedEnd = !s.Corrupt()
-		c.wrongIndex = reachedEnd && !slices.Equal(stored, c.aborted)
-		if corrections = append(corrections, c); !reachedEnd {
+		c.corrupt = s.Corrupt()
+		if corrections = append(corrections, c); c.corrupt {
+			reachedEnd = false
 			break
 		}
 		if err != nil {
 			return err
 		}
 		replay.producers.UpdateHighWatermark(l.highWatermark.Load())
+	}
+	if r.copying {
+		if err := limitLastStableOffsets(corrections, later); err != nil {
+			return err
+		}
 	}
 	l.writer.producers.DropSavepoints()
 	for _, offset := range l.writer.producers.Snapshots() { // these are optional, and may be wrong too
@@ -257,7 +263,7 @@ func (l *Log) correctProducers(replay *repairReplay, old []*segment.Segment) err
 		return err
 	}
 	for _, c := range corrections {
-		if c.wrongIndex {
+		if !c.corrupt && !slices.Equal(c.stored, c.aborted) {
 			if err := c.segment.RewriteAborted(c.aborted, l.restartReaders); err != nil {
 				return err
 			}
@@ -268,6 +274,29 @@ func (l *Log) correctProducers(replay *repairReplay, old []*segment.Segment) err
 		l.refreshFirstUnstable()
 	}
 	return l.correctSnapshots(corrections)
+}
+
+// limitLastStableOffsets keeps each corrected last stable offset at or below the start of every transaction that was
+// open at its marker and was aborted later. A copy may lack that start, but the old segments serve it until they are
+// replaced, and a higher value would hide the abort from read_committed fetches.
+func limitLastStableOffsets(corrections []correction, later []*segment.Segment) error {
+	first := int64(math.MaxInt64)
+	for i, s := range slices.Backward(later) {
+		var txns []index.AbortedTxn
+		var err error
+		if i < len(corrections) && !corrections[i].corrupt {
+			txns = corrections[i].aborted
+		} else if txns, err = s.StoredAborted(); err != nil {
+			return err
+		}
+		for j, t := range slices.Backward(txns) {
+			if first < t.LastOffset {
+				txns[j].LastStableOffset = min(t.LastStableOffset, first)
+			}
+			first = min(first, t.FirstOffset)
+		}
+	}
+	return nil
 }
 
 // correctSnapshots writes the last snapshot first, because a repeated repair stops at the first correct one.

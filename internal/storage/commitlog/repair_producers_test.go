@@ -3,9 +3,11 @@ package commitlog
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"unicode"
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
@@ -42,7 +44,11 @@ func TestSnapshotAtTheLogEndAfterARepair(t *testing.T) {
 
 // withCorruptBatch returns an open replica that has derived its producer state without some batches.
 func withCorruptBatch(t *testing.T, offsets ...int64) *replicaLog {
-	r := stoppedReplica(t)
+	return stoppedReplica(t).withCorruptBatch(offsets...)
+}
+
+func (r *replicaLog) withCorruptBatch(offsets ...int64) *replicaLog {
+	t := r.t
 	for _, offset := range offsets {
 		corruptBatch(t, r.testLog, offset/4*4, offset, inRecord)
 	}
@@ -90,11 +96,15 @@ func (r *replicaLog) storedAborted() (all []index.AbortedTxn) {
 	return all
 }
 
-// repairCompacted makes the topic compacted, finds all corruption and repairs it from the log of leaderBatch, in which
-// compaction has removed the given offsets.
 func (r *replicaLog) repairCompacted(removed ...int64) {
 	r.t.Helper()
 	r.configure(func(c *Config) { c.CleanupPolicy = CleanupCompact })
+	r.repairWithout(removed...)
+}
+
+// repairWithout finds all corruption and repairs it from the leader, in whose log compaction has removed some offsets.
+func (r *replicaLog) repairWithout(removed ...int64) {
+	r.t.Helper()
 	for _, s := range r.log.view.Load().segments {
 		must.Succeed(r.t, r.log.Reread(s, func(int) error { return nil }))
 	}
@@ -102,7 +112,7 @@ func (r *replicaLog) repairCompacted(removed ...int64) {
 		for slices.Contains(removed, at) {
 			at++
 		}
-		return leaderBatch(r.t, at), nil
+		return r.leader(r.t, at), nil
 	}
 	sources := []RepairSource{{AgreesBelow: 15, Fetch: fetch}}
 	if n, err := r.log.Repair(r.t.Context(), sources, func() error { return nil }); n == 0 || err != nil {
@@ -145,18 +155,61 @@ func TestRepairKeepsALastStableOffsetThatCompactionExplains(t *testing.T) {
 	}
 }
 
-// A higher value could hide an aborted transaction that only the old segments have, while they still serve reads.
-func TestRepairThatCopiesACompactedLogRaisesNoLastStableOffset(t *testing.T) {
-	r := withCorruptBatch(t, 2, 3)
-	stale := r.storedAborted()
-	r.repairCompacted(2)
-	for _, entry := range stale {
-		if !slices.Contains(r.storedAborted(), entry) {
-			t.Errorf("got %+v, want the entry %+v", r.storedAborted(), entry)
+// logOf describes a log with one letter for each offset: a is a record of producer a's transaction, A aborts that
+// transaction, and a period is a record outside any transaction.
+func logOf(letters string) func(testing.TB, int64) []byte {
+	return func(t testing.TB, offset int64) []byte {
+		letter, o := rune(letters[offset]), record.DefaultBuilderOptions()
+		producer := int64(unicode.ToLower(letter))
+		if unicode.IsUpper(letter) {
+			return marker(t, offset, producer, 1, false)
+		}
+		if o.BaseOffset, o.LeaderEpoch = offset, 0; letter != '.' {
+			o.ProducerID, o.ProducerEpoch, o.Transactional = producer, 0, true
+			o.BaseSequence = int32(strings.Count(letters[:offset], string(letter)))
+		}
+		b := record.NewBuilder(o)
+		must.Succeed(t, b.Append(1, nil, []byte("v"), nil))
+		return b.Bytes()
+	}
+}
+
+// The copy lacks the first record of producer a, which the old segments serve until they are replaced. A last stable
+// offset above that record would hide the abort.
+func TestRepairThatCopiesACompactedLogRestoresLastStableOffsets(t *testing.T) {
+	for name, c := range map[string]struct {
+		log              string
+		corrupt, removed []int64
+	}{
+		"a missed marker":                {"c.aCbBa.A......", []int64{1, 3}, []int64{1, 2}},
+		"a missed transaction":           {"ab..B...A......", []int64{1, 2}, []int64{0, 2}},
+		"an abort after a good snapshot": {"ab..Ba.......A.", []int64{1, 2}, []int64{0, 2}},
+	} {
+		for _, policy := range []CleanupPolicy{CleanupCompact, CleanupDelete} {
+			t.Run(fmt.Sprint(name, ", ", policy), func(t *testing.T) {
+				r := newReplicaOf(t, logOf(c.log), 15)
+				copied := func(t index.AbortedTxn) bool { return t.LastOffset < 4 }
+				want := slices.DeleteFunc(r.storedAborted(), copied)
+				must.Succeed(t, r.close())
+				r = r.withCorruptBatch(c.corrupt...)
+				r.log.o.FirstDirty = 4
+				r.configure(func(c *Config) { c.CleanupPolicy = policy })
+				r.repairWithout(c.removed...)
+				if got := slices.DeleteFunc(r.storedAborted(), copied); len(got) != 2 || !slices.Equal(got, want) {
+					t.Errorf("got %+v, want %+v", got, want)
+				}
+			})
 		}
 	}
-	if len(stale) == 0 {
-		t.Error("the replica had no entry")
+}
+
+// A partition can be deleted or moved just before its repair. A failed log would take its log directory offline.
+func TestClosedLogDoesNotFail(t *testing.T) {
+	r := withCorruptBatch(t, 13)
+	r.log.o.Failed = func(err error) { t.Errorf("the log failed: %v", err) }
+	must.Succeed(t, r.log.Abandon())
+	if _, err := r.log.Repair(t.Context(), nil, nil); !errors.Is(err, ErrClosed) {
+		t.Errorf("got %v, want ErrClosed", err)
 	}
 }
 

@@ -26,12 +26,7 @@ func (l *Log) NewReplacement(base int64) (*segment.Segment, error) {
 
 // ReplaceFailed reports an I/O error that occurred while writing a replacement. If the disk is full, the result wraps
 // ErrDiskFull. Otherwise the log fails and the result wraps ErrFailed. A closed log just returns ErrClosed.
-func (l *Log) ReplaceFailed(err error) error {
-	if l.closed.Load() {
-		return ErrClosed
-	}
-	return l.failUnlessFull("compact "+l.name, err)
-}
+func (l *Log) ReplaceFailed(err error) error { return l.failUnlessFull("compact "+l.name, err) }
 
 // ReplaceSegments replaces old, a run of consecutive inactive segments, with fresh. The fresh segments must come from
 // [Log.NewReplacement] and be finished. Both lists are sorted and start at the same offset. The old files are removed

@@ -98,6 +98,9 @@ func (l *Log) Scrub(budget int64) (read int64, done bool, err error) {
 		read += n + sealCheckCost
 		if err != nil {
 			l.scrub.recheck = nil
+			if l.closed.Load() { // the directory may have been renamed
+				return read, true, ErrClosed
+			}
 			if l.outdated(v, err) {
 				return read, false, nil
 			}

@@ -246,3 +246,13 @@ func TestSealedCorruptionEndsWithItsBytes(t *testing.T) {
 		t.Errorf("%d of 9 records are served: %v", len(got), err)
 	}
 }
+
+func TestScrubOfALogThatIsClosedMeanwhile(t *testing.T) {
+	r := withCorruptBatch(t, 1)
+	r.log.o.RereadAfter = month
+	r.nowMs += month.Milliseconds()
+	r.inject = func(faultfs.Op, string) error { return errors.Join(r.log.Abandon(), os.ErrNotExist) }
+	if _, done, err := r.log.Scrub(1 << 20); !done || !errors.Is(err, ErrClosed) {
+		t.Errorf("got %t, %v; want true, ErrClosed", done, err)
+	}
+}
