@@ -134,10 +134,13 @@ func (r *repair) prepare(old []*segment.Segment) (fresh []*segment.Segment, kept
 			kept = append(kept, filepath.Base(name))
 		}
 	}
-	if err = r.restoreProducers(old, fresh); err == nil && r.copying {
-		err = r.markDirty()
+	if r.copying {
+		if err := r.markDirty(); err != nil {
+			return fresh, nil, err
+		}
 	}
-	return fresh, kept, err
+	// This step comes last, because it adapts the later segments to the fresh ones while the old ones still serve reads.
+	return fresh, kept, r.restoreProducers(old, fresh)
 }
 
 // rewrite writes the replacement of one segment. It keeps the modification time, which retention may depend on.

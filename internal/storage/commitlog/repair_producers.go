@@ -246,7 +246,7 @@ func (r *repair) correctProducers(replay *repairReplay, old []*segment.Segment) 
 		}
 		replay.producers.UpdateHighWatermark(l.highWatermark.Load())
 	}
-	if r.copying {
+	if r.copying && len(corrections) > 0 {
 		if err := limitLastStableOffsets(corrections, later); err != nil {
 			return err
 		}

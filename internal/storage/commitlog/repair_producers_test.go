@@ -102,8 +102,16 @@ func (r *replicaLog) repairCompacted(removed ...int64) {
 	r.repairWithout(removed...)
 }
 
-// repairWithout finds all corruption and repairs it from the leader, in whose log compaction has removed some offsets.
 func (r *replicaLog) repairWithout(removed ...int64) {
+	r.t.Helper()
+	n, err := r.log.Repair(r.t.Context(), r.sourceWithout(removed...), func() error { return nil })
+	if n == 0 || err != nil {
+		r.t.Fatalf("repaired %d segments: %v", n, err)
+	}
+}
+
+// sourceWithout finds all corruption, and returns the leader, in whose log compaction has removed some offsets.
+func (r *replicaLog) sourceWithout(removed ...int64) []RepairSource {
 	r.t.Helper()
 	for _, s := range r.log.view.Load().segments {
 		must.Succeed(r.t, r.log.Reread(s, func(int) error { return nil }))
@@ -114,10 +122,7 @@ func (r *replicaLog) repairWithout(removed ...int64) {
 		}
 		return r.leader(r.t, at), nil
 	}
-	sources := []RepairSource{{AgreesBelow: 15, Fetch: fetch}}
-	if n, err := r.log.Repair(r.t.Context(), sources, func() error { return nil }); n == 0 || err != nil {
-		r.t.Fatalf("repaired %d segments: %v", n, err)
-	}
+	return []RepairSource{{AgreesBelow: 15, Fetch: fetch}}
 }
 
 // A replay that misses a marker leaves its transaction open, which lowers the last stable offset of later entries.
@@ -200,6 +205,18 @@ func TestRepairThatCopiesACompactedLogRestoresLastStableOffsets(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestRepairChangesNoIndexIfTheLogCannotBeMarkedDirty(t *testing.T) {
+	r := newReplicaOf(t, logOf("a.Aa....A......"), 15)
+	must.Succeed(t, r.close())
+	r = r.withCorruptBatch(1, 2)
+	r.configure(func(c *Config) { c.CleanupPolicy = CleanupCompact })
+	want := r.storedAborted()
+	_, err := r.log.Repair(t.Context(), r.sourceWithout(1, 3), func() error { return ErrDiskFull })
+	if got := r.storedAborted(); !errors.Is(err, ErrDiskFull) || len(got) != 1 || !slices.Equal(got, want) {
+		t.Errorf("got %+v and %v, want %+v and ErrDiskFull", got, err, want)
 	}
 }
 
