@@ -5,7 +5,6 @@ package cluster_test
 import (
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"tidemark/internal/kafka/metadata"
@@ -62,6 +61,11 @@ func spareOldCoordinators(t *testing.T, c *cluster.Cluster) {
 var ofReloads = regexp.MustCompile(`(?m)^.* ERROR (TransactionMetadata\(.*this should not happen.*|` +
 	`.*\njava\.lang\.IllegalStateException: (TransactionalId |Transaction metadata's ).*)$`)
 
+// unavoidableErrors matches the errors of a slow machine, and of a group coordinator whose partition gets a new leader
+// while a write is pending, as in a controlled shutdown.
+var unavoidableErrors = regexp.MustCompile(`controller event queue overloaded|` +
+	`\[GroupCoordinator id=\d+\] .* failed due to.* the broker is not the current leader`)
+
 // wantQuietJava checks that no Java node has logged an error.
 func wantQuietJava(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
@@ -71,7 +75,7 @@ func wantQuietJava(t *testing.T, c *cluster.Cluster) {
 			output = ofReloads.ReplaceAllString(output, "")
 		}
 		for _, line := range oracle.Errors(output) {
-			if !strings.Contains(line, "controller event queue overloaded") { // the machine is slow
+			if !unavoidableErrors.MatchString(line) {
 				t.Errorf("node %d reports: %s", n.ID, line)
 			}
 		}
