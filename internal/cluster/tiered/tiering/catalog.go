@@ -51,13 +51,15 @@ func (m *Manager) writeCatalog(t *leaderTerm) error {
 	g := m.guardOf(t.replica)
 	now := catalogDigest{at.known.Total(tier.CopyFinished), at.known.UploadedEnd(), at.view.Start, topic.NumPartitions()}
 	outdated := now != t.catalog.digest || !maps.Equal(configs, t.catalog.configs)
-	if outdated || g.otherOwner.Load() != nil {
+	other := g.otherOwner.Load()
+	if outdated || other != nil {
+		var readErr error
+		other, readErr = m.findOtherOwner(ctx, g, t.epoch)
 		// Credentials without permission to list objects can still write catalogs.
-		if err := m.findOtherOwner(ctx, g, t.epoch); err != nil && m.o.Recovery != config.RecoveryLocal {
-			return err
+		if readErr != nil && m.o.Recovery != config.RecoveryLocal {
+			return readErr
 		}
 	}
-	other := g.otherOwner.Load()
 	if outdated && (other == nil || other.epoch != t.epoch) {
 		g.wroteEpoch.Store(t.epoch)
 		err := catalog.Write(ctx, m.store, catalog.Catalog{

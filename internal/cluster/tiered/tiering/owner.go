@@ -53,21 +53,25 @@ func (m *Manager) endsUnknown(c *catalog.Catalog) bool {
 		m.stateOf(c.Segments[n-1]) == tier.DeleteFinished
 }
 
-// findOtherOwner updates g.otherOwner for the leader of an epoch. That usually takes one request.
-func (m *Manager) findOtherOwner(ctx context.Context, g *guard, epoch int32) error {
+// findOtherOwner updates and returns g.otherOwner for the leader of an epoch. That usually takes one request. If the
+// catalogs cannot be read, it returns the last result with the error. Jobs run concurrently, so a job must act on the
+// returned owner: another job may overwrite g.otherOwner with what it read earlier.
+func (m *Manager) findOtherOwner(ctx context.Context, g *guard, epoch int32) (*otherOwner, error) {
 	pruned := g.pruned.Load()
 	catalogs, err := catalog.ReadAll(ctx, m.store, g.id, g.wroteEpoch.Load())
-	if err == nil && pruned == g.pruned.Load() {
-		m.noteOtherOwner(g, m.otherOwnerAmong(g, catalogs, epoch))
+	if err != nil || pruned != g.pruned.Load() {
+		return g.otherOwner.Load(), err
 	}
-	return err
+	return m.noteOtherOwner(g, m.otherOwnerAmong(g, catalogs, epoch)), nil
 }
 
-// noteOtherOwner records the writer of a catalog, or that there is none if c is nil. It logs each owner once.
-func (m *Manager) noteOtherOwner(g *guard, c *catalog.Catalog) {
+// noteOtherOwner records and returns the writer of a catalog, or nil if c is nil. It logs each owner once.
+func (m *Manager) noteOtherOwner(g *guard, c *catalog.Catalog) *otherOwner {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	if c == nil {
 		g.otherOwner.Store(nil)
-		return
+		return nil
 	}
 	writer := "a copy or a restore of this cluster"
 	if m.isForeign(c) {
@@ -86,15 +90,15 @@ func (m *Manager) noteOtherOwner(g *guard, c *catalog.Catalog) {
 			"partition", g.id.String(), "reason", now.What, "advice", now.Advice)
 	}
 	g.otherOwner.Store(now)
+	return now
 }
 
 // hasOtherOwner reports whether a leader must not delete. If the catalogs cannot be read, the last result stands.
 func (m *Manager) hasOtherOwner(t *leaderTerm) bool {
 	ctx, cancel := context.WithTimeout(t.ctx, ownerCheckTimeout)
 	defer cancel()
-	g := m.guardOf(t.replica)
-	_ = m.findOtherOwner(ctx, g, t.epoch) // the job that writes the catalog reports the failure
-	return g.otherOwner.Load() != nil
+	other, _ := m.findOtherOwner(ctx, m.guardOf(t.replica), t.epoch) // the job that writes the catalog reports a failure
+	return other != nil
 }
 
 // usedByOthers reports whether a catalog of a deleted topic's partition is not this cluster's.
