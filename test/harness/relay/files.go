@@ -118,7 +118,8 @@ var (
 		`NotControllerException|OutOfOrderSequenceException|TOPIC_ALREADY_EXISTS|Unloaded transaction metadata|` +
 		`STALE_BROKER_EPOCH|Execution of UpdateImage.* not the correct coordinator|` +
 		`Failed to complete initial ACL load process`) // 3.7 says so at each stop
-	ourComplaint = regexp.MustCompile(`level=(ERROR|WARN) `)
+	existingSnapshot = regexp.MustCompile(`Not generating snapshot \S+ because it already exists`)
+	ourComplaint     = regexp.MustCompile(`level=(ERROR|WARN) `)
 )
 
 // checkLogOutput reads the server's log. The line after a complaint has the details, such as the first line of a Java
@@ -137,7 +138,7 @@ func (rl *Relay) kafkaComplains(line, next string) bool {
 	if strings.Contains(line, "] ERROR ") && len(oracle.Errors(line+"\n"+next)) == 0 {
 		return false
 	}
-	if strings.HasPrefix(rl.Kafka.Version, "3.4.") && strings.Contains(line, "Not generating snapshot") {
+	if strings.HasPrefix(rl.Kafka.Version, "3.4.") && existingSnapshot.MatchString(line) {
 		return false // this release replays the log past a snapshot that it has already written
 	}
 	return complaint.MatchString(line) && !harmless.MatchString(line) && !harmless.MatchString(next) &&
