@@ -208,6 +208,24 @@ func TestRepairThatCopiesACompactedLogRestoresLastStableOffsets(t *testing.T) {
 	}
 }
 
+// The copy lacks the only record of producer a, so the repair cannot tell when that transaction was open.
+func TestRepairNeverRaisesALastStableOffsetAboveTheCorrectOne(t *testing.T) {
+	r := newReplicaOf(t, logOf("c.aCbB..A......"), 15)
+	want := r.storedAborted()[1:] // the first marker is in the copied segment
+	must.Succeed(t, r.close())
+	r = r.withCorruptBatch(1, 3)
+	r.log.o.FirstDirty = 4
+	r.repairCompacted(1, 2)
+	got := slices.DeleteFunc(r.storedAborted(), func(t index.AbortedTxn) bool { return t.LastOffset < 4 })
+	safe := func(got, want index.AbortedTxn) bool {
+		got.LastStableOffset = max(got.LastStableOffset, want.LastStableOffset)
+		return got == want
+	}
+	if len(want) != 2 || !slices.EqualFunc(got, want, safe) {
+		t.Errorf("got %+v, want %+v or lower last stable offsets", got, want)
+	}
+}
+
 func TestRepairChangesNoIndexIfTheLogCannotBeMarkedDirty(t *testing.T) {
 	r := newReplicaOf(t, logOf("a.Aa....A......"), 15)
 	must.Succeed(t, r.close())
