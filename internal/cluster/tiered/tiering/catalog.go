@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 
-	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/catalog"
@@ -52,12 +51,9 @@ func (m *Manager) writeCatalog(t *leaderTerm) error {
 	now := catalogDigest{at.known.Total(tier.CopyFinished), at.known.UploadedEnd(), at.view.Start, topic.NumPartitions()}
 	outdated := now != t.catalog.digest || !maps.Equal(configs, t.catalog.configs)
 	other := g.otherOwner.Load()
-	if outdated || other != nil {
-		var readErr error
-		other, readErr = m.findOtherOwner(ctx, g, t.epoch)
-		// Credentials without permission to list objects can still write catalogs.
-		if readErr != nil && m.o.Recovery != config.RecoveryLocal {
-			return readErr
+	if outdated || other != nil || !t.catalog.pruned {
+		if other, err = m.findOtherOwner(t); err != nil {
+			return err
 		}
 	}
 	if outdated && (other == nil || other.epoch != t.epoch) {
@@ -72,18 +68,24 @@ func (m *Manager) writeCatalog(t *leaderTerm) error {
 		}
 		t.catalog = catalogState{digest: now, configs: configs, pruned: t.catalog.pruned || t.epoch == 0}
 	}
-	if !t.catalog.pruned && other == nil {
-		err = catalog.DeleteBefore(ctx, m.store, t.id, t.epoch)
-		t.catalog.pruned = err == nil
-		g.pruned.Store(err == nil)
+	if t.catalog.pruned || g.otherOwner.Load() != nil {
+		return nil
 	}
-	return err
+	if err := catalog.DeleteBefore(ctx, m.store, t.id, t.epoch); err != nil {
+		return err
+	}
+	t.catalog.pruned = true
+	g.pruned.Store(true)
+	return nil
 }
 
 // removeCatalog deletes the catalogs of a topic that is no longer tiered, unless its remote segments are retained.
 func (m *Manager) removeCatalog(ctx context.Context, t *leaderTerm, at leaderSnapshot) error {
 	if t.catalog.removed || !deletesAll(at.Log) && at.known.Len() > 0 {
 		return nil
+	}
+	if other, err := m.findOtherOwner(t); other != nil || err != nil {
+		return err
 	}
 	t.catalog = catalogState{}
 	err := catalog.DeleteBefore(ctx, m.store, t.id, t.epoch+1)

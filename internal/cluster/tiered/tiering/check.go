@@ -128,7 +128,7 @@ func (c *bucketCheck) rejectOnError(err error) (*Conflict, error) {
 // probe returns the partition's end offset in the bucket, and sets c.other.
 func (c *bucketCheck) probe() (remoteEnd int64, err error) {
 	g, log := c.guard, c.lead.Log
-	loaded := c.metadata.Loaded(g.id)
+	loaded, pruned := c.metadata.Loaded(g.id), g.pruned.Load()
 	ctx, cancel := context.WithTimeout(g.ctx, storageTimeout)
 	defer cancel()
 	catalogs, err := catalog.ReadAll(ctx, c.store, g.id, replica.NoEpoch)
@@ -145,7 +145,7 @@ func (c *bucketCheck) probe() (remoteEnd int64, err error) {
 	if remoteEnd == 0 && !loaded && log.StartOffset() < log.LocalStartOffset() {
 		return 0, commitlog.ErrTierUnknown // file system storage needs the metadata to detect an unmounted volume
 	}
-	c.other = c.otherOwnerAmong(g, catalogs, unusedEpoch)
+	c.other = c.otherOwnerAmong(g, catalogs, unusedEpoch, pruned)
 	return remoteEnd, nil
 }
 

@@ -243,10 +243,10 @@ func TestCustomMetadata(t *testing.T) {
 	})
 }
 
-func TestFailedCatalogBlocksNothing(t *testing.T) {
+func TestFailedCatalogWriteBlocksNothing(t *testing.T) {
 	inCluster(t, 1, func(w *testCluster, n *node) {
 		w.pass(1)
-		n.faults.Set(s3test.Fault{Key: catalog.Dir, Hang: true})
+		n.faults.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpPut}, Key: catalog.Dir, Hang: true})
 		w.elect(n)
 		w.change(func() { w.topic.RetentionBytes = 20 * batchBytes })
 		n.replicas[0].produce(40, 10)

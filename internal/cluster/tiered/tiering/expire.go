@@ -163,8 +163,10 @@ func deletesAll(log *commitlog.Log) bool {
 func (m *Manager) deleteExpired(
 	p *partition, t *leaderTerm, start int64, deletable []state.Deletion, remove func(state.Deletion) error,
 ) (again bool, err error) {
-	if len(deletable) > 0 && m.hasOtherOwner(t) {
-		return false, nil
+	if len(deletable) > 0 {
+		if other, err := m.findOtherOwner(t); other != nil || err != nil {
+			return false, err
+		}
 	}
 	if len(deletable) > 0 && start > t.savedStart {
 		m.starts.save(m.o.LogDirs)

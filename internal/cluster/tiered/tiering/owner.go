@@ -22,24 +22,22 @@ type otherOwner struct {
 	certain bool
 }
 
-const (
-	// successorDelay is far more than a broker that is in touch with the controller needs to hear of an election.
-	successorDelay = 5 * time.Second
-	// ownerCheckTimeout limits how long the search for another owner delays a deletion.
-	ownerCheckTimeout = 10 * time.Second
-)
+// successorDelay is far more than a broker that is in touch with the controller needs to hear of an election.
+const successorDelay = 5 * time.Second
 
 func (m *Manager) isForeign(c *catalog.Catalog) bool {
 	return c.ClusterID != "" && c.ClusterID != m.o.ClusterID
 }
 
 // otherOwnerAmong returns the newest catalog that neither this cluster nor a predecessor has written, or nil. No other
-// broker of this cluster has led in unusedEpoch or later.
-func (m *Manager) otherOwnerAmong(g *guard, catalogs []*catalog.Catalog, unusedEpoch int32) *catalog.Catalog {
+// broker of this cluster has led in unusedEpoch or later. pruned is what g.pruned was before the catalogs were read.
+func (m *Manager) otherOwnerAmong(
+	g *guard, catalogs []*catalog.Catalog, unusedEpoch int32, pruned bool,
+) *catalog.Catalog {
 	for _, c := range slices.Backward(catalogs) {
 		// A leader deletes the catalogs of earlier epochs, so if one reappears, its writer is still running.
 		if c.LeaderEpoch >= unusedEpoch && c.LeaderEpoch != g.wroteEpoch.Load() ||
-			g.pruned.Load() && (m.isForeign(c) || m.endsUnknown(c)) {
+			pruned && (m.isForeign(c) || m.endsUnknown(c)) {
 			return c
 		}
 	}
@@ -53,26 +51,30 @@ func (m *Manager) endsUnknown(c *catalog.Catalog) bool {
 		m.stateOf(c.Segments[n-1]) == tier.DeleteFinished
 }
 
-// findOtherOwner updates and returns g.otherOwner for the leader of an epoch. That usually takes one request. If the
-// catalogs cannot be read, it returns the last result with the error. Jobs run concurrently, so a job must act on the
-// returned owner: another job may overwrite g.otherOwner with what it read earlier.
-func (m *Manager) findOtherOwner(ctx context.Context, g *guard, epoch int32) (*otherOwner, error) {
-	pruned := g.pruned.Load()
+// findOtherOwner updates and returns the other owner of a leader's partition, or nil. That usually takes one request. A
+// leader may delete objects only if it gets neither an owner nor an error.
+func (m *Manager) findOtherOwner(t *leaderTerm) (*otherOwner, error) {
+	ctx, cancel := context.WithTimeout(t.ctx, storageTimeout)
+	defer cancel()
+	g := m.guardOf(t.replica)
+	before, pruned := g.otherOwner.Load(), g.pruned.Load()
 	catalogs, err := catalog.ReadAll(ctx, m.store, g.id, g.wroteEpoch.Load())
-	if err != nil || pruned != g.pruned.Load() {
-		return g.otherOwner.Load(), err
+	if err != nil {
+		if m.o.Recovery == config.RecoveryLocal {
+			err = nil // this mode works with credentials that cannot list objects
+		}
+	} else if c := m.otherOwnerAmong(g, catalogs, t.epoch, pruned); c != nil {
+		m.noteOtherOwner(g, c)
+	} else {
+		g.otherOwner.CompareAndSwap(before, nil) // keeps an owner that another job has found during this read
 	}
-	return m.noteOtherOwner(g, m.otherOwnerAmong(g, catalogs, epoch)), nil
+	return g.otherOwner.Load(), err
 }
 
-// noteOtherOwner records and returns the writer of a catalog, or nil if c is nil. It logs each owner once.
-func (m *Manager) noteOtherOwner(g *guard, c *catalog.Catalog) *otherOwner {
+// noteOtherOwner records the writer of a catalog. It logs each owner once.
+func (m *Manager) noteOtherOwner(g *guard, c *catalog.Catalog) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if c == nil {
-		g.otherOwner.Store(nil)
-		return nil
-	}
 	writer := "a copy or a restore of this cluster"
 	if m.isForeign(c) {
 		writer = fmt.Sprintf("cluster %q", c.ClusterID)
@@ -90,15 +92,6 @@ func (m *Manager) noteOtherOwner(g *guard, c *catalog.Catalog) *otherOwner {
 			"partition", g.id.String(), "reason", now.What, "advice", now.Advice)
 	}
 	g.otherOwner.Store(now)
-	return now
-}
-
-// hasOtherOwner reports whether a leader must not delete. If the catalogs cannot be read, the last result stands.
-func (m *Manager) hasOtherOwner(t *leaderTerm) bool {
-	ctx, cancel := context.WithTimeout(t.ctx, ownerCheckTimeout)
-	defer cancel()
-	other, _ := m.findOtherOwner(ctx, m.guardOf(t.replica), t.epoch) // the job that writes the catalog reports a failure
-	return other != nil
 }
 
 // usedByOthers reports whether a catalog of a deleted topic's partition is not this cluster's.

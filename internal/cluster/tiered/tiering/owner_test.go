@@ -1,12 +1,17 @@
 package tiering
 
 import (
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/s3test"
 )
 
 func TestOtherOwnerIsReportedAndStopsDeletions(t *testing.T) {
@@ -44,6 +49,80 @@ func TestTakeoverFailsWithoutAHigherLeaderEpoch(t *testing.T) {
 		c := bucketCheck{Manager: n.manager, guard: n.manager.guardOf(n.replicas[0]), lead: lead}
 		if c.takeOver(&catalog.Catalog{LeaderEpoch: 1003}) == nil {
 			w.Error("an unregistered broker, which cannot raise the epoch, has taken over")
+		}
+	})
+}
+
+func TestTurningOffKeepsTheObjectsOfAnotherOwner(t *testing.T) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
+		must.Succeed(w, catalog.Write(w.Context(), n.store, catalog.Catalog{Partition: r.id, ClusterID: "theirs"}))
+		w.change(func() { w.topic.RemoteStorageEnable, w.topic.RemoteLogDeleteOnDisable = false, true })
+		w.pass(3)
+		if w.expectTidy(n, 4); n.status(0).OtherOwner == nil {
+			w.Error("the other owner is not reported")
+		}
+		must.Succeed(w, w.bucket.Delete(w.Context(), catalog.Key("", r.id, 0)))
+		w.pass(3)
+		if left := w.keys(""); len(left) > 0 {
+			w.Errorf("%v remain after the other owner has gone", left)
+		}
+	})
+}
+
+func TestUnreadableCatalogsStopOnlyDeletions(t *testing.T) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
+		n.faults.Set(s3test.Fault{Key: catalog.Dir, Hang: true})
+		w.change(func() { w.topic.RetentionBytes = 10 * batchBytes })
+		r.produce(5, 10)
+		w.pass(6)
+		r.expectStarts(40, 40)
+		if w.expectTidy(n, 5); n.status(0).Delete.Err == nil {
+			w.Error("the failure is not reported")
+		}
+		n.faults.Heal()
+		w.pass(3)
+		w.expectTidy(n, 1)
+	})
+}
+
+func TestLocalRecoveryDeletesWithoutPermissionToList(t *testing.T) {
+	withCopies(t, func(w *testCluster, n *node, _ *testReplica) {
+		n.recovery = config.RecoveryLocal
+		n.restart(n.fs)
+		w.elect(n)
+		n.faults.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpList}, Key: catalog.Dir, Fail: true})
+		w.change(func() { w.topic.RetentionBytes = 15 * batchBytes })
+		w.pass(3)
+		w.expectTidy(n, 1)
+	})
+}
+
+func TestFailureToDeleteOldCatalogsDoesNotHideAnotherOwner(t *testing.T) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
+		n.faults.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpDelete}, Key: catalog.Dir, Fail: true})
+		w.elect(n)
+		w.pass(2)
+		must.Succeed(w, catalog.Write(w.Context(), n.store, catalog.Catalog{Partition: r.id, ClusterID: "theirs"}))
+		n.faults.Heal()
+		w.change(func() { w.topic.RetentionBytes = 15 * batchBytes })
+		w.pass(3)
+		w.expectTidy(n, 4)
+	})
+}
+
+func TestOlderReadDoesNotClearAnotherOwner(t *testing.T) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
+		must.Succeed(w, catalog.Write(w.Context(), n.store, catalog.Catalog{Partition: r.id, ClusterID: "ours"}))
+		n.faults.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpGet}, Key: catalog.Dir, Times: 1, Delay: time.Second})
+		term := &leaderTerm{replica: r, epoch: w.epoch, ctx: w.Context()}
+		var older sync.WaitGroup
+		older.Go(func() { _, _ = n.manager.findOtherOwner(term) })
+		synctest.Wait()
+		must.Succeed(w, catalog.Write(w.Context(), n.store, catalog.Catalog{Partition: r.id, LeaderEpoch: 1003}))
+		other, err := n.manager.findOtherOwner(term)
+		older.Wait()
+		if stored := n.manager.guardOf(r).otherOwner.Load(); other == nil || stored != other || err != nil {
+			w.Errorf("found %+v and %v, and then stored %+v", other, err, stored)
 		}
 	})
 }
