@@ -93,10 +93,7 @@ func (m *Manager) deleteTopic(p *partition) (again bool, err error) {
 func (m *Manager) deleteEach(
 	p *partition, deletable []state.Deletion, remove func(state.Deletion) error,
 ) (again bool, err error) {
-	var left state.Total
-	for i := range deletable {
-		left.Add(&deletable[i].Segment, 1)
-	}
+	left := totalOf(deletable)
 	m.setDeletable(p, left)
 	// Deletions that have failed before come last, so that they do not block the others.
 	rank := func(v state.Deletion) int64 {
@@ -120,6 +117,13 @@ func (m *Manager) deleteEach(
 		}
 	}
 	return left.Segments > 0, err
+}
+
+func totalOf(deletable []state.Deletion) (total state.Total) {
+	for i := range deletable {
+		total.Add(&deletable[i].Segment, 1)
+	}
+	return total
 }
 
 func (m *Manager) setDeletable(p *partition, left state.Total) {

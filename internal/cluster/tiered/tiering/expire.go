@@ -164,7 +164,12 @@ func (m *Manager) deleteExpired(
 	p *partition, t *leaderTerm, start int64, deletable []state.Deletion, remove func(state.Deletion) error,
 ) (again bool, err error) {
 	if len(deletable) > 0 {
-		if other, err := m.findOtherOwner(t); other != nil || err != nil {
+		m.setDeletable(p, totalOf(deletable))
+		other, err := m.findOtherOwner(t)
+		if err != nil && t.ctx.Err() == nil {
+			m.Counts.FailedDeletions.Add(1)
+		}
+		if other != nil || err != nil {
 			return false, err
 		}
 	}

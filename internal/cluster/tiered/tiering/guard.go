@@ -36,7 +36,7 @@ type guard struct {
 	end     context.CancelFunc
 	wake    await.Signal // ends the delay between two attempts
 
-	mu       locks.Mutex // serializes updates to progress, and calls of noteOtherOwner
+	mu       locks.Mutex // serializes updates to progress and calls to noteOtherOwner
 	progress await.Value[checkProgress]
 	// uncleanEpoch is the last leader epoch that began with an unclean election. The cluster metadata forgets that when
 	// the ISR grows, which can happen between two attempts. Only the check uses it.

@@ -30,7 +30,7 @@ func (m *Manager) isForeign(c *catalog.Catalog) bool {
 }
 
 // otherOwnerAmong returns the newest catalog that neither this cluster nor a predecessor has written, or nil. No other
-// broker of this cluster has led in unusedEpoch or later. pruned is what g.pruned was before the catalogs were read.
+// broker of this cluster has led in unusedEpoch or later. pruned is the value of g.pruned before the read.
 func (m *Manager) otherOwnerAmong(
 	g *guard, catalogs []*catalog.Catalog, unusedEpoch int32, pruned bool,
 ) *catalog.Catalog {
@@ -52,7 +52,7 @@ func (m *Manager) endsUnknown(c *catalog.Catalog) bool {
 }
 
 // findOtherOwner updates and returns the other owner of a leader's partition, or nil. That usually takes one request. A
-// leader may delete objects only if it gets neither an owner nor an error.
+// leader may delete catalogs and finished segments only if it gets neither an owner nor an error.
 func (m *Manager) findOtherOwner(t *leaderTerm) (*otherOwner, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, storageTimeout)
 	defer cancel()

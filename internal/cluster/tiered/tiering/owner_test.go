@@ -69,6 +69,19 @@ func TestTurningOffKeepsTheObjectsOfAnotherOwner(t *testing.T) {
 	})
 }
 
+func TestOtherOwnerOfAnUntieredPartitionWithoutSegmentsIsReported(t *testing.T) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
+		w.change(func() { w.topic.RetentionBytes = 5 * batchBytes })
+		w.pass(2)
+		w.expectTidy(n, 0)
+		must.Succeed(w, catalog.Write(w.Context(), n.store, catalog.Catalog{Partition: r.id, ClusterID: "theirs"}))
+		w.change(func() { w.topic.RemoteStorageEnable, w.topic.RemoteLogDeleteOnDisable = false, true })
+		if w.pass(2); n.status(0).OtherOwner == nil {
+			w.Error("the other owner is not reported")
+		}
+	})
+}
+
 func TestUnreadableCatalogsStopOnlyDeletions(t *testing.T) {
 	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
 		n.faults.Set(s3test.Fault{Key: catalog.Dir, Hang: true})
@@ -76,8 +89,10 @@ func TestUnreadableCatalogsStopOnlyDeletions(t *testing.T) {
 		r.produce(5, 10)
 		w.pass(6)
 		r.expectStarts(40, 40)
-		if w.expectTidy(n, 5); n.status(0).Delete.Err == nil {
-			w.Error("the failure is not reported")
+		w.expectTidy(n, 5)
+		if s := n.status(0); s.Delete.Err == nil || s.Deletable.Segments != 4 ||
+			n.manager.Counts.FailedDeletions.Load() == 0 {
+			w.Errorf("the failure is not counted, or the status is %+v", s)
 		}
 		n.faults.Heal()
 		w.pass(3)

@@ -97,7 +97,7 @@ func (m *Manager) Status() Status {
 		m.measure(&s.Partitions[i], terms[i])
 	}
 	s.Partitions = slices.DeleteFunc(s.Partitions, func(p PartitionStatus) bool {
-		return !p.Tiered && p.Remote.Segments+p.Deletable.Segments == 0 && p.Delete.Err == nil
+		return !p.Tiered && p.Remote.Segments+p.Deletable.Segments == 0 && p.Delete.Err == nil && p.OtherOwner == nil
 	})
 	slices.SortFunc(s.Partitions, func(a, b PartitionStatus) int { return state.ComparePartitions(a.ID, b.ID) })
 	for _, p := range s.Partitions {
