@@ -21,6 +21,9 @@ import (
 type Client struct {
 	// NoLatest leaves out the lookup of the largest timestamp, which Kafka before 3.8 can answer wrongly (KAFKA-16310).
 	NoLatest bool
+	// RetryTimeouts repeats a lookup once after REQUEST_TIMED_OUT. Kafka returns that error immediately if a remote
+	// lookup finishes between the two calls to isDone in DelayedRemoteListOffsets.tryComplete.
+	RetryTimeouts bool
 
 	Addr    string
 	client  *kgo.Client
@@ -214,13 +217,26 @@ func (c *Client) listOffsets(t testing.TB, queries map[string]map[int32]int64) m
 		req.Topics = append(req.Topics, rt)
 	}
 	out := make(map[string]map[int32]listed)
-	for _, topic := range Ask[*kmsg.ListOffsetsResponse](t, c, req).Topics {
+	for _, topic := range c.lookUp(t, req).Topics {
 		out[topic.Topic] = make(map[int32]listed)
 		for _, p := range topic.Partitions {
 			out[topic.Topic][p.Partition] = listed{Found{p.Offset, p.Timestamp, p.LeaderEpoch}, p.ErrorCode}
 		}
 	}
 	return out
+}
+
+func (c *Client) lookUp(t testing.TB, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
+	t.Helper()
+	resp := Ask[*kmsg.ListOffsetsResponse](t, c, req)
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			if c.RetryTimeouts && p.ErrorCode == kerr.RequestTimedOut.Code {
+				return Ask[*kmsg.ListOffsetsResponse](t, c, req)
+			}
+		}
+	}
+	return resp
 }
 
 // ForTime returns the result and the error code of a timestamp lookup.
@@ -234,7 +250,7 @@ func (c *Client) ForTime(t testing.TB, topic string, partition int32, ts int64, 
 	rp.Partition, rp.Timestamp, rp.CurrentLeaderEpoch = partition, ts, -1
 	rt.Partitions = append(rt.Partitions, rp)
 	req.Topics = append(req.Topics, rt)
-	p := Ask[*kmsg.ListOffsetsResponse](t, c, req).Topics[0].Partitions[0]
+	p := c.lookUp(t, req).Topics[0].Partitions[0]
 	return Found{p.Offset, p.Timestamp, p.LeaderEpoch}, p.ErrorCode
 }
 

@@ -75,6 +75,7 @@ func (f *Fixture) Start() {
 	f.t.Helper()
 	f.Node.Start(f.t)
 	f.Client = ledger.Dial(f.t, f.Node.Addr, kgo.Dialer(f.Node.Network.DialContext))
+	_, f.RetryTimeouts = f.Node.Kind.(node.Kafka)
 	if _, exists := f.Metadata(f.t)[Topic]; exists {
 		f.lead()
 	}
