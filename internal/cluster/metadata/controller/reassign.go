@@ -256,7 +256,7 @@ func (d *decider) electLeader(topic string, id int32, kind electionKind, brokers
 	c := partitionChange{d: d, topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR, election: kind}
 	if kind == electUnclean && d.comparesLogs(p) {
 		if best := c.recoveryInput(brokers).decide().Best; best != metadata.NoLeader {
-			c.bestLog = &best
+			c.recoverWith(best)
 		}
 	}
 	if d.change(c) != nil {

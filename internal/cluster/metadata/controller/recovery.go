@@ -70,7 +70,7 @@ func (c RecoverPartitions) decide(d *decider) (any, error) {
 			r := change.recoveryInput(c.Brokers).decide()
 			r.TopicPartition = kafka.TopicPartition{Topic: t.Name, Partition: id}
 			if r.Elected {
-				change.bestLog = &r.Best
+				change.recoverWith(r.Best)
 				r.Best = d.change(change).Leader // a clean election takes precedence
 			}
 			if all = append(all, r); len(d.records) == maxElections {
@@ -160,6 +160,17 @@ func (c *partitionChange) recoveryInput(brokers map[int32]BrokerLogs) recoveryIn
 		}
 	}
 	return in
+}
+
+// recoverWith makes a broker the winner of the unclean election. If its log is marked as lost, the next change would
+// depose it again, so its directory becomes unassigned until the broker reports the real one.
+func (c *partitionChange) recoverWith(broker int32) {
+	p := c.partition
+	c.bestLog, c.elr = &broker, p.ELR
+	if _, unclean := c.leader(); unclean && !c.accepts(broker) {
+		c.directories = slices.Clone(p.Directories)
+		c.directories[slices.Index(p.Replicas, broker)] = kafka.DirUnassigned
+	}
 }
 
 // newLeader returns the leader after the change.

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 
 	"tidemark/internal/kafka/metadata"
@@ -17,6 +18,8 @@ type ReplicaLog struct {
 	Synced bool `json:"Synced"`
 	// Incomplete means that the replica is known to have lost records.
 	Incomplete bool `json:"Incomplete"`
+	// StartOffset is nil if the broker runs release 0.4.0.
+	StartOffset *int64 `json:"StartOffset,omitempty"`
 }
 
 // EpochStart is the first offset of a leader epoch.
@@ -38,6 +41,12 @@ func (l ReplicaLog) endsAfter(other ReplicaLog) bool {
 		return a > b
 	}
 	return l.EndOffset > other.EndOffset
+}
+
+// canLead excludes a log that has lost all its records, whose disk may only be unmounted. It also excludes an
+// incomplete log on release 0.4.0, whose leaders make their holes permanent.
+func (l ReplicaLog) canLead() bool {
+	return !l.Incomplete || l.StartOffset != nil && *l.StartOffset < l.EndOffset
 }
 
 // divergesUncommitted reports whether l has a later epoch where the other log still has records, and none of the
@@ -65,7 +74,7 @@ func (in recoveryInput) decide() Recovery {
 	best := in.bestLog()
 	r := Recovery{Logs: in.logs, Best: in.choose(best)}
 	for _, id := range in.awaited {
-		if l := in.logOf(id); l == nil || l.Incomplete && (best == nil || l.endsAfter(*best)) {
+		if l := in.logOf(id); l == nil || !l.canLead() && (best == nil || l.endsAfter(*best)) {
 			r.Missing = append(r.Missing, id)
 		}
 	}
@@ -73,6 +82,8 @@ func (in recoveryInput) decide() Recovery {
 	switch {
 	case r.Best == metadata.NoLeader:
 		r.Reason = "no running replica can lead"
+	case len(in.logs) == 1 && !slices.Contains(in.electable, r.Best):
+		r.Reason = "the only available log has lost records"
 	case len(r.Missing) == 0:
 		r.Elected, r.Reason = true, "all replicas have reported their logs"
 	case in.unsupported && !in.hasELR && in.lastLeaderIsElectable():
@@ -97,7 +108,8 @@ func (in recoveryInput) decide() Recovery {
 //     and by an unclean election. So earlier configs and assignments do not matter.
 //  2. If its log is Synced, a crash has removed none of those records. The broker reports what it did before the crash,
 //     whatever flush.messages is now and wherever that is set. A new disk or a copy from an earlier run is not Synced.
-//  3. bestLog is that log, extends it, or diverges from it only above the committed records.
+//  3. bestLog is that log, extends it, or diverges from it only above the committed records. So it can fill
+//     its holes from that log.
 //  4. A missing replica that still acts as the leader commits nothing more. It needs another replica in its ISR, but
 //     those that have reported no longer fetch from it, and fewer than min.insync.replicas are left.
 //
@@ -130,25 +142,37 @@ func (in recoveryInput) doubt() string {
 	return doubt
 }
 
-// bestLog returns the intact log with the highest last epoch and then the highest end offset, or nil. A replica that
-// was in sync wins a tie, because it has also applied every DeleteRecords request.
+// bestLog returns the log with the most history, or nil. Holes do not count against it, because a leader fills them
+// from the other replicas, whereas every record beyond the leader's end is truncated.
 //
 // A later epoch does not always mean a better log, because a leader can commit the records of earlier epochs without
-// writing one of its own. So a replica that was out of sync cannot win with a divergent, uncommitted tail.
+// writing one of its own. So no log can win with an uncommitted tail that diverges from a replica that was in sync.
 func (in recoveryInput) bestLog() *ReplicaLog {
-	var inSync *ReplicaLog
+	inSync := cmp.Or(in.bestOf(func(l ReplicaLog) bool { return in.wasInSync(l) && !l.Incomplete }),
+		in.bestOf(in.wasInSync))
+	return in.bestOf(func(l ReplicaLog) bool { return inSync == nil || !l.divergesUncommitted(*inSync) })
+}
+
+func (in recoveryInput) bestOf(qualifies func(ReplicaLog) bool) (best *ReplicaLog) {
 	for i, l := range in.logs {
-		if !l.Incomplete && in.wasInSync(l) && (inSync == nil || l.endsAfter(*inSync)) {
-			inSync = &in.logs[i]
-		}
-	}
-	best := inSync
-	for i, l := range in.logs {
-		if !l.Incomplete && (best == nil || l.endsAfter(*best)) && (inSync == nil || !l.divergesUncommitted(*inSync)) {
+		if l.canLead() && qualifies(l) && (best == nil || in.outranks(l, *best)) {
 			best = &in.logs[i]
 		}
 	}
 	return best
+}
+
+func (in recoveryInput) outranks(a, b ReplicaLog) bool {
+	switch {
+	case a.endsAfter(b) || b.endsAfter(a):
+		return a.endsAfter(b)
+	case a.Incomplete != b.Incomplete:
+		return b.Incomplete
+	case in.wasInSync(a) != in.wasInSync(b): // the other one may have missed a DeleteRecords request
+		return in.wasInSync(a)
+	}
+	// The followers adopt the leader's start offset, which may come from a loss that no file shows.
+	return a.StartOffset != nil && b.StartOffset != nil && *a.StartOffset < *b.StartOffset
 }
 
 // choose returns the winner of an unclean election. Without the logs to compare, it follows Kafka.

@@ -9,7 +9,8 @@ import (
 )
 
 func syncedLog(broker int32, end int64) ReplicaLog {
-	return ReplicaLog{Broker: broker, Epochs: []EpochStart{{4, 0}}, EndOffset: end, Synced: true}
+	return ReplicaLog{Broker: broker, Epochs: []EpochStart{{4, 0}}, EndOffset: end, Synced: true,
+		StartOffset: new(int64)}
 }
 
 func TestRecoveryRule(t *testing.T) {
@@ -18,6 +19,11 @@ func TestRecoveryRule(t *testing.T) {
 		in.logs = append(in.logs, syncedLog(3, end))
 		in.logs[1].Synced, in.logs[2].Incomplete = false, incomplete
 	}
+	onlyLost := func(in *input, end int64) {
+		in.logs, in.electable, in.uncleanAllowed = in.logs[:1], nil, true
+		in.logs[0].Incomplete, in.logs[0].EndOffset = true, end
+	}
+	startsLater := func(l *ReplicaLog) { *l.StartOffset, l.EndOffset = 10, 40 }
 	laterEpoch := func(in *input) { in.logs[0].Epochs, in.logs[0].EndOffset = []EpochStart{{4, 0}, {5, 10}}, 11 }
 	for name, c := range map[string]struct {
 		change  func(*input)
@@ -31,11 +37,16 @@ func TestRecoveryRule(t *testing.T) {
 		"not in sync":            {func(in *input) { in.lastInSync = []int32{3} }, 1, false},
 		"min.insync.replicas=1":  {func(in *input) { in.minISR = 1 }, 1, false},
 		"unclean allowed":        {func(in *input) { in.minISR, in.uncleanAllowed = 1, true }, 1, true},
-		"lost records":           {func(in *input) { in.logs[0].Incomplete = true }, 2, false},
+		"lost records":           {func(in *input) { in.logs[0].Incomplete = true }, 1, false},
 		"old snapshot":           {func(in *input) { in.logs[0].HighWatermark = 25 }, 1, false},
 		"all report":             {func(in *input) { third(in, 40, false) }, 3, true},
 		"new disk":               {func(in *input) { third(in, 0, true) }, 1, true},
-		"longest has a hole":     {func(in *input) { third(in, 40, true) }, 1, false},
+		"longest has a hole":     {func(in *input) { third(in, 40, true) }, 3, true},
+		"hole on release 0.4.0":  {func(in *input) { third(in, 40, true); in.logs[2].StartOffset = nil }, 1, false},
+		"intact wins a tie":      {func(in *input) { third(in, 30, true) }, 1, true},
+		"earlier start wins":     {func(in *input) { third(in, 40, false); startsLater(&in.logs[1]) }, 3, true},
+		"only a lost log":        {func(in *input) { onlyLost(in, 30) }, 1, false},
+		"only an empty disk":     {func(in *input) { onlyLost(in, 0) }, metadata.NoLeader, false},
 		"uncommitted divergence": {laterEpoch, 2, true},
 		"committed divergence":   {func(in *input) { laterEpoch(in); in.logs[0].HighWatermark = 11 }, 1, true},
 		"emptied by retention":   {func(in *input) { in.logs[0].Epochs = nil }, 1, true},
