@@ -74,6 +74,27 @@ func TestRepairFromReplicas(t *testing.T) {
 			n.FailReads(t, n.SegmentFiles(repairTopic, 0)[0], batch, 512)
 			wantRepaired(t, c, n)
 		},
+		"moved log": func(t *testing.T, c *cluster.Cluster) {
+			n := c.Broker(1)
+			n.Stop(t)
+			n.Settings["log.dirs"] += ",/second"
+			n.Wipe(t)
+			n.Start(t)
+			batch := fillForRepair(t, c)
+			c.MoveLog(t, repairTopic, n)
+			time.Sleep(time.Minute)
+			n.FlipBit(t, n.SegmentFiles(repairTopic, 0)[0], batch/2, 3)
+			wantRepaired(t, c, n)
+		},
+		"replicas were added": func(t *testing.T, c *cluster.Cluster) {
+			batch, n := fillForRepair(t, c), c.Broker(1)
+			c.MoveReplicas(t, repairTopic, []int32{1})
+			n.RestartAs(t, cluster.Go)
+			c.MoveReplicas(t, repairTopic, []int32{1, 2, 3})
+			time.Sleep(time.Minute)
+			n.FlipBit(t, n.SegmentFiles(repairTopic, 0)[0], batch/2, 3)
+			wantRepaired(t, c, n)
+		},
 		"intact copy is away": repairWaitsForIntactCopy,
 		"committed offsets":   repairCommittedOffsets,
 	})

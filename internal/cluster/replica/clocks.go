@@ -1,11 +1,10 @@
 package replica
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"tidemark/internal/storage/commitlog"
 )
 
 // peerClocks holds the wall clock that each broker reported in its last replica fetch or response. A reading is never
@@ -85,26 +84,17 @@ func (c *peerClocks) isOutlier(broker int32, now time.Time) (outlier bool) {
 	return outlier
 }
 
-// logRole returns the role of the log in a state. A follower checks its clock against the leader's, and a leader
-// against those of its in-sync followers.
-func (p *Partition) logRole(s State) commitlog.Role {
-	role := commitlog.Role{Leads: s.Leader == p.nodeID || p.cluster == nil}
-	var peers []int32
-	if !role.Leads {
-		peers = []int32{s.Leader}
+// peerTime returns the [commitlog.Role.PeerTime] for a state. A follower checks its clock against the leader's, and a
+// leader against those of its in-sync followers.
+func (p *Partition) peerTime(s State) func(own time.Time) (time.Time, bool) {
+	leads, peers := s.Leader == p.nodeID, []int32{s.Leader}
+	if leads {
+		peers = slices.DeleteFunc(slices.Clone(s.ISR), func(id int32) bool { return id == p.nodeID })
 	}
-	for _, id := range s.ISR {
-		if role.Leads && id != p.nodeID {
-			peers = append(peers, id)
+	return func(own time.Time) (time.Time, bool) {
+		if leads && len(peers) == 1 && p.cluster.clocks.isOutlier(peers[0], p.cluster.Clock()) {
+			return own, true
 		}
+		return p.cluster.clocks.closest(peers, own)
 	}
-	if p.cluster != nil {
-		role.PeerTime = func(own time.Time) (time.Time, bool) {
-			if role.Leads && len(peers) == 1 && p.cluster.clocks.isOutlier(peers[0], p.cluster.Clock()) {
-				return own, true
-			}
-			return p.cluster.clocks.closest(peers, own)
-		}
-	}
-	return role
 }

@@ -136,10 +136,9 @@ func (p *Partition) open(log *commitlog.Log, highWatermark int64) {
 }
 
 func (p *Partition) useLog(log *commitlog.Log, highWatermark int64) {
-	p.log, p.offline = log, nil
+	p.offline = nil
+	p.attach(log)
 	p.mayLackRecords = log.MayLackRecords()
-	log.OnRetention(p.markDirty)
-	log.OnCorruption(p.scheduleRepair)
 	p.setHighWatermark(log, min(max(highWatermark, minHighWatermark(log)), log.EndOffset()))
 }
 
@@ -231,12 +230,11 @@ func (p *Partition) takeRole(before, s State) error {
 		p.epochStart = p.log.EndOffset()
 		p.log.CancelBackfill()
 	}
-	p.log.SetRole(p.logRole(s))
+	p.attach(p.log)
 	if before.Leader != s.Leader {
 		p.interruptVerifications()
 		p.rejected.clear()
 	}
-	p.log.SetRepairable(p.cluster != nil && len(s.Replicas) > 1)
 	p.trackFollowers()
 	if s.Leader != p.nodeID {
 		if newEpoch && s.Leader >= 0 {

@@ -16,11 +16,10 @@ func (m *Manager) WithPartitionPaused(p *Partition, fn func() error) error {
 	err := fn()
 	log, offline := m.opts.Dirs.Log(p.Name())
 	if p.offline = offline; offline == nil {
-		p.log = log
-		log.OnRetention(p.markDirty)
+		p.attach(log)
 	}
 	p.mu.Unlock()
-	p.changed(offline != nil) // retention may have run on the new log before OnRetention was set
+	p.changed(offline != nil)
 	if offline != nil {
 		m.notifyLeadership(p, false)
 	}

@@ -25,6 +25,7 @@ var repairBackoff = await.Backoff{Min: 100 * time.Millisecond, Max: 10 * time.Se
 // repairQueue holds the partitions in which corruption was found since the repair loop last looked.
 type repairQueue struct {
 	found sync.Map // the keys are *Partition
+	begun sync.Map // the partitions that the loop has taken from found and not finished
 	added await.Signal
 }
 
@@ -43,6 +44,21 @@ func (p *Partition) scheduleRepair() {
 	}
 }
 
+// Unrepaired reports whether this replica has known corruption whose repair keeps failing, or is not being tried.
+func (p *Partition) Unrepaired() bool {
+	if p.cluster == nil || !p.needsRepair() {
+		return false
+	}
+	_, queued := p.cluster.repairs.found.Load(p)
+	_, begun := p.cluster.repairs.begun.Load(p)
+	return !queued && !begun || p.RepairFailure() != ""
+}
+
+func (p *Partition) needsRepair() bool {
+	log, offline := p.Log()
+	return offline == nil && log != nil && log.HasPeers() && len(log.CorruptRanges()) > 0
+}
+
 // RepairFailure returns why the corruption in this replica cannot be repaired at present, or "".
 func (p *Partition) RepairFailure() string {
 	if reason := p.repairFailure.Load(); reason != nil {
@@ -56,6 +72,7 @@ func (r *replication) repairCorruption() {
 	pending := map[*Partition]*pendingRepair{}
 	for r.awaitRepairs(pending) {
 		for p := range r.repairs.found.Range {
+			r.repairs.begun.Store(p, nil)
 			r.repairs.found.Delete(p)
 			pending[p.(*Partition)] = new(pendingRepair)
 		}
@@ -79,6 +96,7 @@ func (r *replication) awaitRepairs(pending map[*Partition]*pendingRepair) bool {
 	for p, state := range pending {
 		if state.done {
 			p.repairFailure.Store(nil)
+			r.repairs.begun.Delete(p)
 			delete(pending, p)
 		} else {
 			wait = min(wait, state.due.Sub(r.Clock()))
@@ -96,7 +114,7 @@ func (r *replication) awaitRepairs(pending map[*Partition]*pendingRepair) bool {
 
 func (r *replication) attemptRepair(p *Partition, state *pendingRepair) {
 	log, offline := p.Log()
-	if state.done = offline != nil || len(log.CorruptRanges()) == 0; state.done {
+	if state.done = offline != nil || !p.needsRepair(); state.done {
 		return
 	}
 	fetched, err := r.repairFromPeers(p, log)

@@ -61,7 +61,7 @@ func (n *Node) readReplication(totals, partitions, outOfSync *samples) {
 		underMin += oneIf(h.UnderMinISR)
 		atMin += oneIf(h.AtMinISR)
 		stalled += oneIf(h.Stalled)
-		unrepaired += oneIf(p.RepairFailure() != "")
+		unrepaired += oneIf(p.Unrepaired())
 		if h.UnderReplicated {
 			outOfSync.add(partitionUnderReplicated, 1, p.Topic, strconv.Itoa(int(p.ID)))
 		}

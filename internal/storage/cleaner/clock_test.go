@@ -14,7 +14,7 @@ func TestTombstoneOutlivesAWrongClock(t *testing.T) {
 	w := newTestLog(t, smallLog())
 	must.Succeed(t, w.open())
 	leader := w.clock()
-	w.log.SetRole(commitlog.Role{PeerTime: func(time.Time) (time.Time, bool) { return leader, true }})
+	w.log.Attach(commitlog.Role{PeerTime: func(time.Time) (time.Time, bool) { return leader, true }})
 	w.mustAppend(kv{"deleted", nil})
 	keptWith := func(skew time.Duration) bool {
 		w.nowMs = leader.Add(skew).UnixMilli()

@@ -129,7 +129,7 @@ func TestRepairPreservesCommittedState(t *testing.T) {
 				}
 				must.Succeed(t, w.reopen(false))
 			}
-			w.log.SetRepairable(true)
+			w.log.Attach(commitlog.Role{Leads: true, HasPeers: true})
 			w.c.Pass(t.Context())
 			must.Succeed(t, w.repair(peer.source()))
 			w.wantSameState("after the repair", peer)

@@ -200,7 +200,7 @@ func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
 		}
 	}
 	l.writer.producers.SetEndOffset(v.end)
-	if l.repairable.Load() { // only a log with other replicas is truncated
+	if l.HasPeers() { // only a log with other replicas is truncated
 		l.writer.producers.SaveIfDue(int64(len(w.bytes)), l.highWatermark.Load())
 	}
 	if l.o.FlushSlots == nil && v.end-l.RecoveryPoint() >= l.cfg.Load().FlushMessages {

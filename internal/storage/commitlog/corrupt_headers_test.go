@@ -44,7 +44,7 @@ func logWithEpochs(t *testing.T, epochs ...int32) (w *testLog, batches [][]byte)
 // detectAndRepair expects that reads find one bad batch, and that all batches can be read after a repair.
 func detectAndRepair(t *testing.T, l *Log, batches [][]byte, bad int) {
 	t.Helper()
-	l.SetRepairable(true)
+	l.Attach(Role{Leads: true, HasPeers: true})
 	must.Succeed(t, checkReadsAround(l, batches[:6], bad, 0))
 	fetch := func(_ context.Context, offset int64) ([]byte, error) { return batches[offset/2], nil }
 	_, err := l.Repair(t.Context(), []RepairSource{{AgreesBelow: l.EndOffset(), Fetch: fetch}}, nil)

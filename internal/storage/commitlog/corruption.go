@@ -14,7 +14,6 @@ import (
 type corruptionState struct {
 	noticed            atomic.Int64 // the value of Env.Corruptions for which isolateCorruption was last scheduled
 	savedRecoveryPoint atomic.Int64 // the last recovery point known to be in the checkpoint file
-	listener           atomic.Pointer[func()]
 }
 
 // isolateCorruptionAtOpen moves the recovery point past corruption that Open found. After a clean shutdown, the
@@ -110,19 +109,4 @@ func (r *Reader) CorruptRanges() []CorruptRange {
 		}
 	}
 	return out
-}
-
-// OnCorruption sets the function to call whenever [Reader.CorruptRanges] grows, and calls it at once if corruption is
-// already known. Any lock may be held during a call, so fn must not block or use the log.
-func (l *Log) OnCorruption(fn func()) {
-	l.corruption.listener.Store(&fn)
-	if l.corruptFrom(0) {
-		fn()
-	}
-}
-
-func (l *Log) notifyCorruption() {
-	if fn := l.corruption.listener.Load(); fn != nil {
-		(*fn)()
-	}
 }

@@ -113,7 +113,7 @@ func (w *testLog) open() error {
 		return err
 	}
 	w.log, w.clean = l, false
-	l.SetRole(Role{Leads: true})
+	l.Attach(Role{Leads: true, HasPeers: w.replicated})
 	l.UpdateHighWatermark(l.EndOffset())
 	return nil
 }

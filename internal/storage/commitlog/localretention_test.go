@@ -107,7 +107,7 @@ func TestTieringIsSwitchedOffAndOn(t *testing.T) {
 	w := fourEpochs(t)
 	w.offload(2)
 	moved := 0
-	w.log.OnRetention(func() { moved++ })
+	w.log.Attach(Role{Leads: true, StartMoved: func() { moved++ }})
 	w.configure(func(c *Config) { c.RemoteStorageEnable = false })
 	w.wantOffsets(6, 6, 13)
 	if moved != 1 {

@@ -56,8 +56,6 @@ type Log struct {
 	holes              atomic.Pointer[lostRanges] // nil unless records are missing before the last segment
 	startState         atomic.Pointer[startState]
 	failure            atomic.Pointer[failure]
-	role               atomic.Pointer[Role]
-	onRetention        atomic.Pointer[func()]
 	checkedUpload      atomic.Pointer[checkedUpload]
 
 	// flushMu allows one flush at a time. It is separate from mu so that appends continue during a sync.
@@ -99,7 +97,7 @@ func newLog(o Options) *Log {
 	}
 	l.env.KeyIndexLost = l.requestKeyIndexes
 	l.verifyTransactions.Store(o.VerifyTransactions)
-	l.repairable.Store(o.refetches())
+	l.role.Store(initialRole(o))
 	l.firstUnstable.Store(-1)
 	l.truncatedTo.Store(math.MaxInt64)
 	l.writer.truncatedForFuture = math.MaxInt64

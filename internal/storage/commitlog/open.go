@@ -69,7 +69,7 @@ func (l *Log) load() error {
 	}
 	if !l.o.Gapless {
 		l.env.EpochAt = l.expectedEpoch
-		l.env.StrictEpochs = func() bool { return l.repairable.Load() && l.confirmedEpochs.Load() == nil }
+		l.env.StrictEpochs = func() bool { return l.HasPeers() && l.confirmedEpochs.Load() == nil }
 	}
 	known := l.evidenceAtOpen(found)
 	l.opening.knownEnd = l.knownEnd(&known)

@@ -120,7 +120,8 @@ type Options struct {
 }
 
 // refetches reports whether the log can get missing records back from another replica. Such a log must never skip their
-// offsets. Any other log must never reuse them.
+// offsets. Any other log must never reuse them. Only Open may ask, because replicas can be added and removed later;
+// see [Reader.HasPeers].
 func (o Options) refetches() bool { return o.Replicated && !o.Sole }
 
 func (o Options) withDefaults() Options {

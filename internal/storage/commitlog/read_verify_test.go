@@ -68,7 +68,7 @@ func TestReadsDetectAnyFlippedBit(t *testing.T) {
 			for i, first := range []int{bad / 6 * 12, 2 * bad, 2*bad + 1, bad / 6 * 12, 2 * bad, 2*bad + 1} {
 				w, batches := agedLog(t, 1)
 				notified := 0
-				w.log.OnCorruption(func() { notified++ })
+				w.log.Attach(Role{Leads: true, Corrupted: func() { notified++ }})
 				must.Succeed(t, w.mem.FlipBit(segmentPath(int64(bad/6*12), layout.Log), int64(bad%6*len(batches[0])+pos), i/3))
 				err := checkReadsAround(w.log, batches, bad, first)
 				found := w.log.CorruptRanges()

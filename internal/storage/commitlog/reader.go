@@ -31,7 +31,7 @@ type Reader struct {
 	start                atomic.Int64
 	producerExpirationMs atomic.Int64
 	closed               atomic.Bool
-	repairable           atomic.Bool // see [Log.SetRepairable]
+	role                 atomic.Pointer[Role] // never nil; see [Log.Attach]
 	// confirmedEpochs spans the batches that a repair has fetched although they contradict the epoch cache. It is nil if
 	// there are none.
 	confirmedEpochs atomic.Pointer[batchlog.OffsetRange]
@@ -62,6 +62,7 @@ func (r *Reader) init(o Options) {
 	r.o, r.afterRead, r.seals.log = o, func() {}, r
 	cfg := o.Config
 	r.cfg.Store(&cfg)
+	r.role.Store(new(Role))
 	r.producerExpirationMs.Store(o.ProducerIDExpirationMs)
 	r.env = &segment.Env{
 		Files: o.Files, Pages: o.Pages, Logger: o.Logger, Clock: o.Clock, Metrics: &o.Metrics.Segment,

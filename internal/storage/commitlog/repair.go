@@ -25,13 +25,10 @@ type RepairSource struct {
 	Fetch func(ctx context.Context, offset int64) ([]byte, error)
 }
 
-// SetRepairable records whether the partition has other replicas from which [Log.Repair] could fetch.
-func (l *Log) SetRepairable(repairable bool) { l.repairable.Store(repairable) }
-
 // AwaitsRepair reports whether other replicas may yet restore a corrupt part of these segments. Compaction must wait
 // for that, because it would remove the tombstones and markers that belong to the unreadable records.
 func (p *PinnedSegments) AwaitsRepair() bool {
-	return p.log.repairable.Load() && slices.ContainsFunc(p.Segments, (*segment.Segment).Corrupt)
+	return p.log.HasPeers() && slices.ContainsFunc(p.Segments, (*segment.Segment).Corrupt)
 }
 
 // Repair restores the segments that have known corruption from the sources, which it tries in order, and keeps the

@@ -60,7 +60,7 @@ func (r *replicaLog) withCorruptBatch(offsets ...int64) *replicaLog {
 	r.opened().state()
 	must.Succeed(t, r.close())
 	r = r.clone(t).opened()
-	r.log.SetRepairable(true)
+	r.log.Attach(Role{Leads: true, HasPeers: true})
 	if _, err := readAll(r.log); !errors.Is(err, ErrCorruptMessage) {
 		t.Fatalf("read: %v", err)
 	}

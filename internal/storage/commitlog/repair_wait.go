@@ -8,7 +8,7 @@ import (
 
 // PendingRepair returns the first corrupt range with an offset at or after from, if other replicas may yet restore it.
 func (r *Reader) PendingRepair(from int64) (CorruptRange, bool) {
-	if r.repairable.Load() && r.env.Corruptions() > 0 {
+	if r.HasPeers() && r.env.Corruptions() > 0 {
 		for _, c := range r.CorruptRanges() {
 			if max(c.From, from) < c.To {
 				return c, true

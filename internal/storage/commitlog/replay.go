@@ -57,7 +57,7 @@ func (r *replayer) batch(h record.Header, entry func() ([]byte, error), onAbort 
 // load restores the newest usable snapshot, replays the batches up to end and writes a snapshot there.
 func (r *replayer) load(segments []*segment.Segment, start, end int64) error {
 	nowMs := r.log.now()
-	if r.log.o.refetches() {
+	if r.log.HasPeers() {
 		nowMs = 0 // left to [Log.ExpireProducers], which does not rely on this broker's clock alone
 	}
 	if err := r.producers.TruncateAndReload(start, end, nowMs); err != nil {
@@ -124,7 +124,7 @@ func (l *Log) loadProducers(end int64) error {
 	for _, s := range v.segments {
 		bases = append(bases, s.BaseOffset())
 	}
-	if offset := l.lastCommittedSnapshot(); l.o.refetches() && v.endPos > producerstate.SavepointBytes &&
+	if offset := l.lastCommittedSnapshot(); l.HasPeers() && v.endPos > producerstate.SavepointBytes &&
 		v.active().BaseOffset() < offset && offset < end {
 		bases = append(bases, offset) // a truncation of the uncommitted records would start its replay there
 	}

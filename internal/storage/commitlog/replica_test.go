@@ -261,7 +261,7 @@ func TestRetentionKeepsWhatIsNotReplicated(t *testing.T) {
 	r := newReplica(t, 15)
 	r.configure(func(c *Config) { c.RetentionBytes = 0 })
 	announced := int64(0)
-	r.log.OnRetention(func() { announced = r.log.StartOffset() })
+	r.log.Attach(Role{Leads: true, StartMoved: func() { announced = r.log.StartOffset() }})
 	r.inject = func(op faultfs.Op, name string) error {
 		if op == faultfs.Rename && strings.HasSuffix(name, layout.Log) && r.log.EpochsPending() {
 			t.Errorf("%s goes before its leader epochs, so after a crash it would count as lost", name)

@@ -30,16 +30,6 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 	return total, nil
 }
 
-// OnRetention registers a callback that DeleteOldSegments and UpdateConfig call, with no lock held, when they may have
-// raised the log start offset. These are the only offset changes that the caller does not make explicitly.
-func (l *Log) OnRetention(moved func()) { l.onRetention.Store(&moved) }
-
-func (l *Log) startMoved() {
-	if moved := l.onRetention.Load(); moved != nil {
-		(*moved)()
-	}
-}
-
 // expiry is one application of a retention rule.
 type expiry struct {
 	why Reason

@@ -147,7 +147,7 @@ func (l *Log) checkForUpload(ctx context.Context, v *logView, s *segment.Segment
 // records, or the disk may read them again. Waiting for any other corruption would only fill the disk.
 func (l *Log) restorableCorruption(s *segment.Segment) error {
 	for _, c := range s.Corruption() {
-		if l.repairable.Load() || c.IsUnreadable() {
+		if l.HasPeers() || c.IsUnreadable() {
 			return wrapCorruption(c.Err)
 		}
 	}

@@ -134,7 +134,7 @@ func TestUnreadableSegmentIsNotUploaded(t *testing.T) {
 
 func TestRepairableSegmentIsNotUploaded(t *testing.T) {
 	w := fourEpochs(t)
-	w.log.SetRepairable(true)
+	w.log.Attach(Role{Leads: true, HasPeers: true})
 	u := w.nextUpload(3)
 	u.Release()
 	must.Succeed(t, w.mem.FlipBit(testDir+"/"+layout.FileName(3, layout.Log), int64(len(w.history[3])+100), 0))

@@ -217,7 +217,7 @@ func TestCompactedSegmentsAreNoHoles(t *testing.T) {
 	config.CleanupPolicy = commitlog.CleanupCompact
 	log, err := s.Create(partitionA, kafka.UUID{1}, config)
 	must.Succeed(t, err)
-	log.SetRole(commitlog.Role{Leads: true})
+	log.Attach(commitlog.Role{Leads: true, HasPeers: log.HasPeers()})
 	for _, key := range "abbbbbbbb" {
 		appendKey(t, log, string(key), "v")
 		must.Succeed(t, log.Roll())
@@ -246,7 +246,7 @@ func TestGapsOfAnEarlierCompactionAreNoLossesOfACrash(t *testing.T) {
 	config.CleanupPolicy = commitlog.CleanupCompact
 	log, err := s.Create(partitionA, kafka.UUID{1}, config)
 	must.Succeed(t, err)
-	log.SetRole(commitlog.Role{Leads: true})
+	log.Attach(commitlog.Role{Leads: true, HasPeers: log.HasPeers()})
 	for _, key := range "abbbbbbbbbbbbbbbbbbbbbbb" {
 		appendKey(t, log, string(key), strings.Repeat("v", 100))
 		must.Succeed(t, log.Roll())

@@ -30,7 +30,7 @@ func TestPowerLossDoesNotMakeAReplicaLost(t *testing.T) {
 				must.Succeed(t, log.Flush())
 			}
 			log.UpdateHighWatermark(log.EndOffset())
-			log.SetRole(commitlog.Role{Leads: true})
+			log.Attach(commitlog.Role{Leads: true, HasPeers: log.HasPeers()})
 			if n := must.Value(log.DeleteOldSegments(time.Now().AddDate(10, 0, 0))); n != deletedSegments {
 				t.Fatalf("retention deleted %d segments, want %d", n, deletedSegments)
 			}

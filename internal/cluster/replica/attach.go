@@ -1,0 +1,17 @@
+package replica
+
+import "tidemark/internal/storage/commitlog"
+
+// attach makes log the partition's log and tells it the current role. Nothing else does either, so a log that was
+// loaded, created or moved behaves the same. The caller holds mu for writing.
+func (p *Partition) attach(log *commitlog.Log) {
+	p.log = log
+	role := commitlog.Role{Leads: true, Corrupted: p.scheduleRepair, StartMoved: p.markDirty}
+	if s := p.state; p.cluster != nil {
+		if len(s.Replicas) == 0 { // the first state follows
+			return
+		}
+		role.Leads, role.HasPeers, role.PeerTime = s.Leader == p.nodeID, len(s.Replicas) > 1, p.peerTime(s)
+	}
+	log.Attach(role)
+}
