@@ -92,9 +92,10 @@ type Manager struct {
 	resigning sync.Map // the cause for each partition that was passed to resignSoon
 
 	// State that is shared with the Watchdog.
-	rolesChanged atomic.Bool // a partition has changed since it last checked
-	wantFence    atomic.Bool
-	fenced       atomic.Bool // according to the last heartbeat response
+	rolesChanged    atomic.Bool // a partition has changed since it last checked
+	wantFence       atomic.Bool
+	avoidLeadership atomic.Bool
+	fenced          atomic.Bool // according to the last heartbeat response
 	// See Rejects.
 	staleMetadata, servesNothing, coordinates atomic.Bool
 

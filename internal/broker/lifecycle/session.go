@@ -154,7 +154,7 @@ func (m *Manager) nextHeartbeat() controller.BrokerHeartbeat {
 	state, c, closed := m.currentState(), m.config(), m.cordonsAll()
 	h := controller.BrokerHeartbeat{BrokerID: c.NodeID, BrokerEpoch: m.epoch, CurrentOffset: m.observer.Applied(),
 		WantFence: state < running || m.o.StayFenced || m.wantFence.Load(), WantShutdown: state == shuttingDown,
-		ShortSession: c.Member.FastFailover}
+		ShortSession: c.Member.FastFailover, AvoidLeadership: m.avoidLeadership.Load()}
 	cordoned := []kafka.UUID{}
 	for _, d := range m.dirs.Directories() {
 		switch {

@@ -142,6 +142,7 @@ func (w *Watchdog) step(ctx context.Context) {
 
 // apply carries out a decision.
 func (w *Watchdog) apply(ctx context.Context, m *Manager, d *health.Decision) {
+	m.avoidLeadership.Store(d.AvoidLeadership)
 	m.replicas.KeepFollowers(d.KeepFollowers)
 	moved := len(d.Resign) > 0 && !m.heartbeatsOverdue() && w.handOver(ctx, m, d)
 	if len(d.Resign)+len(d.Withdrawn)+len(w.last.Withdrawn) > 0 {
@@ -181,6 +182,7 @@ func (w *Watchdog) handOver(ctx context.Context, m *Manager, d *health.Decision)
 }
 
 func (w *Watchdog) logChange(before, now health.Status) {
+	unhealthy := func(s health.Status) bool { return s.Problem != "" && !s.Recovering }
 	attrs := []any{"cause", string(now.Problem)}
 	if now.Dir != "" {
 		attrs = append(attrs, "dir", now.Dir)
@@ -188,9 +190,9 @@ func (w *Watchdog) logChange(before, now health.Status) {
 	switch {
 	case now.Aside && !before.Aside:
 		w.o.Log.Warn("this broker steps aside, because "+now.Problem.Describe(), append(attrs, "replicas_kept", now.Kept)...)
-	case now.Problem != "" && before.Problem == "":
+	case unhealthy(now) && !unhealthy(before):
 		w.o.Log.Warn("this node is unhealthy, because "+now.Problem.Describe(), attrs...)
-	case now.Problem == "" && before.Problem != "":
+	case !unhealthy(now) && unhealthy(before):
 		w.o.Log.Info("this node is healthy again", "cause", string(before.Problem))
 	}
 }

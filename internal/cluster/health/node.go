@@ -8,8 +8,8 @@ import (
 	"tidemark/internal/kafka"
 )
 
-// returnBackoff is how long a broker must be free of problems before it returns. It doubles with each relapse.
-var returnBackoff = await.Backoff{Min: 5 * time.Second, Max: 5 * time.Minute}
+// leaderBackoff is how long a broker must be free of problems before it leads again. It doubles with each relapse.
+var leaderBackoff = await.Backoff{Min: 5 * time.Second, Max: 5 * time.Minute}
 
 // relapseWindow is the time in service after which the backoff starts over.
 const relapseWindow = 10 * time.Minute
@@ -46,6 +46,8 @@ type Decision struct {
 	// Without Fence, the broker must leave the ISRs of Resign, and must neither serve nor fetch Withdrawn.
 	Resign    []Partition
 	Withdrawn []kafka.TopicIDPartition
+	// AvoidLeadership asks the controller to elect this broker only where no other replica can lead.
+	AvoidLeadership bool
 	// KeepFollowers forbids shrinking ISRs, because the fault seems to be this broker's.
 	KeepFollowers bool
 	// Stale means that the broker's metadata is outdated, and that clients can get it from another broker.
@@ -60,12 +62,10 @@ type Node struct {
 	// FencedWithin is the time after which the controller has certainly fenced a dead broker.
 	FencedWithin time.Duration
 
-	status   Status
-	fullDirs []kafka.UUID // those that were last seen full
-	backoff  time.Duration
-	lastSeen time.Time // when a problem was last seen
-	returned time.Time
-	offset   int64 // of the previous step's view
+	status  Status
+	backoff time.Duration
+	leadsAt time.Time // when the backoff ends
+	offset  int64     // of the previous step's view
 
 	lostSince map[int32]time.Time // since when each broker has seemed unable to reach this one
 	// resigned holds the partition epochs in which the broker has left an ISR. The view may not show that yet.
@@ -87,9 +87,10 @@ func (n *Node) Step(in Input) Decision {
 	n.update(in, problem)
 
 	d := Decision{KeepFollowers: suspected}
-	if n.status.Kept = 0; n.status.Problem != "" {
+	if n.status.Kept = 0; problem != "" {
 		n.plan(in, &d)
 	}
+	d.AvoidLeadership = in.Now.Before(n.leadsAt)
 	d.Status, d.Stale = n.status, n.isStale(in, problem, d.Fence)
 	n.offset = in.View.Offset
 	return d
@@ -116,13 +117,9 @@ func (n *Node) update(in Input, problem Problem) {
 		if problem == in.Disk {
 			s.Dir = in.Dir
 		}
-		n.lastSeen, n.fullDirs = in.Now, in.FullDirs
-	case s.Aside && in.Now.Sub(n.lastSeen) < n.backoff:
-		s.Recovering = true
+	case in.Now.Before(n.leadsAt):
+		s.Aside, s.Recovering, n.resigned = false, true, nil
 	default:
-		if s.Aside {
-			n.returned = in.Now
-		}
 		*s, n.resigned = Status{StepAsides: s.StepAsides}, nil
 	}
 }
@@ -132,7 +129,7 @@ func (n *Node) update(in Input, problem Problem) {
 // longer than a dead broker would, and a second broker must agree, because one broken link does not show which end is
 // at fault.
 func (n *Node) checkReachability(in Input) (unreachable, suspected bool) {
-	already := n.status.Problem == Unreachable
+	already := n.status.Problem == Unreachable && !n.status.Recovering
 	lostSince := map[int32]time.Time{}
 	var reported, confirmed, inferred int
 	for id, p := range in.Peers {
@@ -175,7 +172,7 @@ func (n *Node) plan(in Input, d *Decision) {
 	s := &n.status
 	for i := range in.View.Partitions {
 		p := &in.View.Partitions[i]
-		if s.Partial && !p.mayBeIn(n.ID, n.fullDirs) {
+		if s.Partial && !p.mayBeIn(n.ID, in.FullDirs) {
 			continue
 		}
 		epoch, resigned := n.resigned[p.ID()]
@@ -194,11 +191,12 @@ func (n *Node) plan(in Input, d *Decision) {
 		return
 	}
 	if !s.Aside {
-		if in.Now.Sub(n.returned) >= relapseWindow {
+		if in.Now.Sub(n.leadsAt) >= relapseWindow {
 			n.backoff = 0
 		}
-		s.Aside, s.StepAsides, n.backoff = true, s.StepAsides+1, returnBackoff.Next(n.backoff)
+		s.Aside, s.StepAsides, n.backoff = true, s.StepAsides+1, leaderBackoff.Next(n.backoff)
 	}
+	n.leadsAt = in.Now.Add(n.backoff)
 	if s.Kept == 0 && !s.Partial { // a fenced broker cannot join an ISR, so it may keep fetching
 		d.Fence, d.Resign, d.Withdrawn = true, nil, nil
 	}
@@ -207,7 +205,7 @@ func (n *Node) plan(in Input, d *Decision) {
 // mayLeave reports whether enough healthy in-sync replicas remain without this one. Slow writes are better than none,
 // so that normally takes min.insync.replicas. A leader that cannot commit anything yields to a single one.
 func (n *Node) mayLeave(in Input, p *Partition) bool {
-	if n.status.Recovering || n.status.Problem == CutOff {
+	if n.status.Problem == CutOff {
 		return false
 	}
 	healthy := 0
@@ -238,7 +236,7 @@ func (n *Node) hasTurn(in Input, p *Partition, other int32) bool {
 
 // isNeeded reports whether a replica outside the ISR must return early, because the partition is unavailable.
 func (n *Node) isNeeded(p *Partition) bool {
-	canWrite := n.status.Recovering || n.status.Problem != HungDisk && n.status.Problem != FullDisk
+	canWrite := n.status.Problem != HungDisk && n.status.Problem != FullDisk
 	return p.Leader < 0 || canWrite && len(p.ISR) < p.MinISR
 }
 

@@ -127,7 +127,10 @@ func TestBackoffGrowsWithEachRelapse(t *testing.T) {
 		}
 		ill, well := input(SlowDisk, healthy, healthy, partition(2, 1, 2, 3)), input("", healthy, healthy, partition(2, 2, 3))
 		ill.Now, well.Now = now, now
-		for n.Step(ill); n.Step(well).Fence; {
+		for n.Step(ill); n.Step(well).AvoidLeadership; {
+			if d := n.Step(well); outcome(d) != "stay" || len(d.Withdrawn) > 0 || d.NotReadyReason() != "" {
+				t.Fatalf("a healthy broker stays out of service: %+v", d)
+			}
 			well.Now = well.Now.Add(Tick)
 		}
 		if now = well.Now; now.Sub(ill.Now) != want*time.Second {

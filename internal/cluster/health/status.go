@@ -51,7 +51,7 @@ type Status struct {
 	Dir     string  `json:"Dir"` // the affected directory, if any
 	// Aside means that the broker has given up replicas because of the problem.
 	Aside bool `json:"Aside"`
-	// Recovering means that the problem has ended, and that the broker returns when its backoff has passed.
+	// Recovering means that the problem has ended. The broker rejoins its ISRs, but avoids leadership for a while.
 	Recovering bool `json:"Recovering"`
 	// Partial means that the broker has log directories that the problem does not affect.
 	Partial bool `json:"Partial"`
@@ -68,9 +68,7 @@ func (s Status) Stalled() bool { return s.Problem.Stalls() && !s.Recovering }
 // unless others have taken over, or else a load balancer could drop all nodes at once.
 func (s Status) NotReadyReason() string {
 	switch {
-	case s.Partial:
-	case s.Recovering:
-		return "waiting to return after it stepped aside (" + string(s.Problem) + ")"
+	case s.Partial, s.Recovering:
 	case s.Aside:
 		return "stepped aside because " + s.Problem.Describe()
 	case s.Problem == HungDisk, s.Problem == CutOff:

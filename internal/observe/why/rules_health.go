@@ -14,14 +14,14 @@ var healthAdvice = map[health.Problem]string{
 // unhealthyNode reports a node's own verdict. A full disk that has moved no partition is left to fullDisks.
 func unhealthyNode(cs *clusterState, n *node) *Finding {
 	h := n.Health
-	if h.Problem == "" || h.Problem == health.FullDisk && !h.Aside ||
+	if h.Problem == "" || h.Problem == health.FullDisk && !h.Aside && !h.Recovering ||
 		cs.q.narrowed() && n.absent.empty() && !h.Stalled() {
 		return nil
 	}
 	effect := cs.consequences(&n.absent)
 	if h.Recovering {
 		return newFinding(Warning, "Broker %d has stepped aside (%s), and is healthy again.%s", n.ID, h.Problem, effect).
-			advise("Wait. It returns after 5 seconds, or after up to 5 minutes if the problem has recurred.")
+			advise("Wait. It leads again after 5 seconds, or after up to 5 minutes if the problem has recurred.")
 	}
 	state, cause := "is unhealthy", h.Problem.Describe()
 	if h.Aside {

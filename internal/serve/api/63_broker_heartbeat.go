@@ -12,16 +12,16 @@ import (
 // v0: KIP-631. v1: failed log directories (KIP-858). v2: cordoned log directories (KIP-1066).
 
 func (a *API) brokerHeartbeat(c *call, request *kmsg.BrokerHeartbeatRequest) kmsg.Response {
-	reply, code := askAsBroker[controller.HeartbeatReply](a, c, controller.BrokerHeartbeat{
+	heartbeat := quorum.WithHeartbeatTags(&request.UnknownTags, controller.BrokerHeartbeat{
 		BrokerID: request.BrokerID, BrokerEpoch: request.BrokerEpoch, CurrentOffset: request.CurrentMetadataOffset,
 		WantFence: request.WantFence, WantShutdown: request.WantShutdown,
-		ShortSession: quorum.HasShortSession(&request.UnknownTags),
-		OfflineDirs:  directoryIDs(request.OfflineLogDirs), CordonedDirs: directoryIDs(request.CordonedLogDirs)})
+		OfflineDirs: directoryIDs(request.OfflineLogDirs), CordonedDirs: directoryIDs(request.CordonedLogDirs)})
+	reply, code := askAsBroker[controller.HeartbeatReply](a, c, heartbeat)
 	response := newResponse[*kmsg.BrokerHeartbeatResponse](request)
 	if response.ErrorCode = code; code == none {
 		response.IsCaughtUp, response.IsFenced = reply.IsCaughtUp, reply.IsFenced
 		response.ShouldShutdown = reply.ShouldShutDown
-		quorum.SetShortSession(&response.UnknownTags, reply.ShortSession)
+		quorum.WriteReplyTags(&response.UnknownTags, reply)
 	}
 	return response
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"tidemark/internal/base/lists"
 	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/controller"
 )
@@ -116,7 +117,13 @@ func (c *Controller) heartbeat(cmd controller.BrokerHeartbeat, arrived time.Time
 		return nil, err
 	}
 	reply := result.(controller.HeartbeatReply)
-	reply.ShortSession = cmd.ShortSession
+	if reply.ShortSession = cmd.ShortSession; cmd.WantOffset {
+		reply.MetadataOffset = c.Image().Offset()
+	}
+	c.writer.avoidedLeaders = lists.Without(c.writer.avoidedLeaders, []int32{cmd.BrokerID})
+	if cmd.AvoidLeadership {
+		c.writer.avoidedLeaders = append(c.writer.avoidedLeaders, cmd.BrokerID)
+	}
 	s.applied, s.released = cmd.CurrentOffset, reply.ShouldShutDown
 	if c.Image().Broker(cmd.BrokerID) != before { // as in Kafka, any change of the registration requires a new report
 		s.applied = -1

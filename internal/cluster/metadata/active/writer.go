@@ -34,6 +34,8 @@ type Writer struct {
 	Publish func(*metadata.Delta)    // receives the changes of each committed batch
 	Space   func() DiskSpace
 	Peers   func() []Peer // the other voters whose status is current
+
+	avoidedLeaders []int32 // see controller.State.AvoidedLeaders
 }
 
 // Activate aborts an open transaction, writes the bootstrap records of a new cluster, and registers this controller.
@@ -59,7 +61,7 @@ func (w *Writer) isRegistered() bool {
 // error, or an error from Commit.
 func (w *Writer) Execute(cmd controller.Command) (any, error) {
 	input := controller.State{Image: w.Replay.Image(), NextOffset: w.Replay.Next(), Random: w.Random,
-		KRaftVersion: w.Replay.Voters().KRaftVersion}
+		KRaftVersion: w.Replay.Voters().KRaftVersion, AvoidedLeaders: w.avoidedLeaders}
 	if !w.SingleNode {
 		input.Voters = w.Replay.Voters().IDs()
 	}

@@ -158,6 +158,9 @@ type BrokerHeartbeat struct {
 	OfflineDirs   []kafka.UUID
 	CordonedDirs  []kafka.UUID // nil if not reported
 	ShortSession  bool         // the broker offers frequent heartbeats
+	// AvoidLeadership adds the broker to [State.AvoidedLeaders] until its next heartbeat.
+	AvoidLeadership bool
+	WantOffset      bool // asks for HeartbeatReply.MetadataOffset
 
 	// The active controller of a multi-node cluster fills these in from its broker sessions.
 	Leaving   bool // an earlier heartbeat began a controlled shutdown
@@ -171,6 +174,8 @@ type HeartbeatReply struct {
 	InControlledShutdown bool
 	ShouldShutDown       bool
 	ShortSession         bool // the controller expects frequent heartbeats
+	// MetadataOffset is the offset of the last committed record, or 0 if the controller does not report it.
+	MetadataOffset int64
 }
 
 func (c BrokerHeartbeat) decide(d *decider) (any, error) {

@@ -89,6 +89,9 @@ type State struct {
 	Voters []int32
 	// UnknownVoters are the static voters that have not reported their directory id, which kraft.version 1 records.
 	UnknownVoters []int32
+	// AvoidedLeaders are the brokers that were recently unhealthy. They are elected only if no other replica is eligible,
+	// or if an operator asks for it.
+	AvoidedLeaders []int32
 }
 
 // Decision is the outcome of a command.

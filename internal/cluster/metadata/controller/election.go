@@ -128,9 +128,11 @@ func (c *partitionChange) leader() (broker int32, unclean bool) {
 	if c.eligible(c.partition.Leader) {
 		return c.partition.Leader, false
 	}
-	for _, b := range replicas {
-		if c.eligible(b) {
-			return b, false
+	for _, avoided := range []bool{false, true} {
+		for _, b := range replicas {
+			if slices.Contains(c.d.AvoidedLeaders, b) == avoided && c.eligible(b) {
+				return b, false
+			}
 		}
 	}
 	switch {

@@ -1,6 +1,10 @@
 package controller
 
-import "tidemark/internal/kafka/metadata"
+import (
+	"slices"
+
+	"tidemark/internal/kafka/metadata"
+)
 
 // maxElections limits one round of periodic elections, so that heartbeats are handled in between.
 const maxElections = 1000
@@ -23,7 +27,8 @@ func (c ReviewLeaders) decide(d *decider) (any, error) {
 			continue
 		}
 		for id, p := range t.Partitions() {
-			if needsElection(p, kind) {
+			avoided := !leaderless(p) && len(p.Replicas) > 0 && slices.Contains(d.AvoidedLeaders, p.Replicas[0])
+			if needsElection(p, kind) && !avoided {
 				d.change(partitionChange{topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR, election: kind})
 			}
 			if len(d.records) == maxElections {

@@ -110,13 +110,14 @@ func (ob *Observer) heartbeat(ctx context.Context, c controller.BrokerHeartbeat)
 	req := &kmsg.BrokerHeartbeatRequest{BrokerID: c.BrokerID, BrokerEpoch: c.BrokerEpoch,
 		CurrentMetadataOffset: c.CurrentOffset, WantFence: c.WantFence, WantShutdown: c.WantShutdown,
 		OfflineLogDirs: wireIDs(c.OfflineDirs), CordonedLogDirs: wireIDs(c.CordonedDirs)}
-	SetShortSession(&req.UnknownTags, c.ShortSession)
+	writeHeartbeatTags(&req.UnknownTags, c)
 	resp, err := send(ctx, ob, heartbeatChannel, req, func(r *kmsg.BrokerHeartbeatResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return nil, err
 	}
 	return controller.HeartbeatReply{IsCaughtUp: resp.IsCaughtUp, IsFenced: resp.IsFenced,
-		ShouldShutDown: resp.ShouldShutdown, ShortSession: HasShortSession(&resp.UnknownTags)}, nil
+		ShouldShutDown: resp.ShouldShutdown, ShortSession: hasTag(&resp.UnknownTags, shortSessionTag),
+		MetadataOffset: metadataOffset(&resp.UnknownTags)}, nil
 }
 
 func (ob *Observer) allocateProducerIDs(ctx context.Context, c controller.AllocateProducerIDs) (any, error) {

@@ -1,20 +1,55 @@
 package quorum
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"encoding/binary"
 
-// shortSessionTag is a Tidemark-specific tagged field of BrokerHeartbeat. It offers a short session in the request, and
-// grants it in the response.
-const shortSessionTag = 10100
+	"github.com/twmb/franz-go/pkg/kmsg"
 
-// SetShortSession tags a heartbeat or its response, if short is true.
-func SetShortSession(tags *kmsg.Tags, short bool) {
-	if short {
-		tags.Set(shortSessionTag, nil)
+	"tidemark/internal/cluster/metadata/controller"
+)
+
+// The Tidemark-specific tagged fields of BrokerHeartbeat. A response has only those that its request had.
+const (
+	shortSessionTag    = 10100
+	avoidLeadershipTag = 10101
+	metadataOffsetTag  = 10102
+)
+
+func writeHeartbeatTags(tags *kmsg.Tags, h controller.BrokerHeartbeat) {
+	setTagIf(tags, shortSessionTag, h.ShortSession)
+	setTagIf(tags, avoidLeadershipTag, h.AvoidLeadership)
+	setTagIf(tags, metadataOffsetTag, h.WantOffset)
+}
+
+// WithHeartbeatTags returns h with the fields that the tags of its request carry.
+func WithHeartbeatTags(tags *kmsg.Tags, h controller.BrokerHeartbeat) controller.BrokerHeartbeat {
+	h.ShortSession, h.AvoidLeadership = hasTag(tags, shortSessionTag), hasTag(tags, avoidLeadershipTag)
+	h.WantOffset = hasTag(tags, metadataOffsetTag)
+	return h
+}
+
+// WriteReplyTags sets the tags of a heartbeat response.
+func WriteReplyTags(tags *kmsg.Tags, r controller.HeartbeatReply) {
+	setTagIf(tags, shortSessionTag, r.ShortSession)
+	if r.MetadataOffset > 0 {
+		tags.Set(metadataOffsetTag, binary.AppendVarint(nil, r.MetadataOffset))
 	}
 }
 
-// HasShortSession reports whether a heartbeat offers a short session, or its response grants one.
-func HasShortSession(tags *kmsg.Tags) bool { return hasTag(tags, shortSessionTag) }
+func metadataOffset(tags *kmsg.Tags) (offset int64) {
+	tags.Each(func(tag uint32, value []byte) {
+		if tag == metadataOffsetTag {
+			offset, _ = binary.Varint(value)
+		}
+	})
+	return offset
+}
+
+func setTagIf(tags *kmsg.Tags, tag uint32, set bool) {
+	if set {
+		tags.Set(tag, nil)
+	}
+}
 
 func hasTag(tags *kmsg.Tags, wanted uint32) (found bool) {
 	tags.Each(func(tag uint32, _ []byte) { found = found || tag == wanted })
