@@ -63,6 +63,7 @@ type Cleaner struct {
 	paused      map[kafka.TopicPartition]int
 	uncleanable map[kafka.TopicPartition]UncleanablePartition
 	skipped     map[kafka.TopicPartition]skipReasons // segments that compaction skips
+	delayed     map[kafka.TopicPartition]bool        // see ExpiryDelayed
 	stop        context.CancelFunc                   // stops the threads; nil if they are not running
 	ctx         context.Context                      // canceled by stop
 	idle        context.Context                      // idle threads sleep on it; a config change cancels it
@@ -97,6 +98,7 @@ func New(o Options) *Cleaner {
 		paused:      make(map[kafka.TopicPartition]int),
 		uncleanable: make(map[kafka.TopicPartition]UncleanablePartition),
 		skipped:     make(map[kafka.TopicPartition]skipReasons),
+		delayed:     make(map[kafka.TopicPartition]bool),
 	}
 	c.checkpoints.fs, c.checkpoints.logger = o.FS, o.Logger
 	c.throttle = throttle{now: o.Clock, sleep: o.Sleep, rate: o.Config.BytesPerSecond}
@@ -238,6 +240,7 @@ func (c *Cleaner) Forget(dir string, tps ...kafka.TopicPartition) {
 	for _, tp := range tps {
 		delete(c.uncleanable, tp)
 		delete(c.skipped, tp)
+		delete(c.delayed, tp)
 	}
 	c.mu.Unlock()
 	c.updateCheckpoint(dir, func(all checkpoint.Offsets) {

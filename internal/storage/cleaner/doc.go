@@ -8,8 +8,9 @@
 // later segments must keep the markers of its transactions and the tombstones of its keys. A corrupt log with other
 // replicas is not compacted until it is repaired.
 //
-// Tombstones and markers stay for delete.retention.ms after the first round that could have removed them. The last
-// batch of each known producer and the last batch of a round stay at least as a header.
+// Tombstones and markers stay for delete.retention.ms after the first round that could have removed them, and for
+// as long as a replica is out of sync. The last batch of each known producer and the last batch of a round stay at
+// least as a header.
 //
 // The package owns cleaner-offset-checkpoint, which holds the first dirty offset of each log in a log directory. It is
 // written after a round, so a crash only causes the round to be repeated. For the durability of segments, see

@@ -17,6 +17,7 @@ type filter struct {
 	txns        *transactions
 	options     record.IterOptions
 	stats       *Stats
+	expiry      expiry
 
 	// older holds the keys in earlier segments that were skipped.
 	older keySet
@@ -44,7 +45,7 @@ func (f *filter) batch(dst []byte, h record.Header, entry []byte) ([]byte, error
 	}
 	gone := discardable
 	if h.IsControl() {
-		gone = discardable && f.horizonPassed(h)
+		gone = discardable && f.horizonPassed(h) && f.expiry.expire(h.LastOffset)
 	}
 	header := f.needsHeader(h)
 	if gone && !header {
@@ -134,10 +135,11 @@ func (f *filter) keepsRecord(h record.Header, r *record.Record) bool {
 	if f.older.has(r.Key) {
 		return true
 	}
-	if h.Magic < 2 {
-		return f.keepLegacyTombstones
+	overdue := !f.keepLegacyTombstones
+	if h.Magic >= 2 {
+		overdue = f.horizonPassed(h)
 	}
-	return !f.horizonPassed(h)
+	return !overdue || !f.expiry.expire(r.Offset)
 }
 
 // write appends the kept records, and copies the entry if nothing changes. The first round that keeps a tombstone or a

@@ -115,6 +115,7 @@ func (c *Cleaner) plan(part Partition) *plan {
 		c.markUncleanable(part, err)
 		return nil
 	}
+	p.expiryDue = !part.Log.KeepsTombstones() && c.ExpiryDelayed(part.Name)
 	if p.reset {
 		// Retention routinely overtakes the checkpoint, so Kafka does not warn in that case.
 		if !p.cfg.CleanupPolicy.Delete() || checkpointed > p.held.End {
@@ -146,6 +147,7 @@ func (c *Cleaner) clean(ctx context.Context, p *plan) bool {
 	switch {
 	case err == nil:
 		c.updateCheckpoint(p.Dir, func(all checkpoint.Offsets) { all[p.Name] = end })
+		c.noteDelayed(p.Name, r.filter.expiry.delayed)
 		c.metrics.add(&r.stats)
 		c.report(p, end, &r.stats)
 		return true

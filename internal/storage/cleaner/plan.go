@@ -29,7 +29,11 @@ type plan struct {
 
 	cleanBytes, dirtyBytes int64
 	delayMs                int64 // time past max.compaction.lag.ms, or 0
+	expiryDue              bool  // all replicas now have the tombstones and markers that the last round kept for them
 }
+
+// onlyExpires reports whether the round has no dirty part to read.
+func (p *plan) onlyExpires() bool { return p.expiryDue && p.end <= p.firstDirty }
 
 // ratio returns the dirty fraction of the bytes that a round would read.
 func (p *plan) ratio() float64 { return float64(p.dirtyBytes) / float64(p.cleanBytes+p.dirtyBytes) }
@@ -37,7 +41,7 @@ func (p *plan) ratio() float64 { return float64(p.dirtyBytes) / float64(p.cleanB
 // wanted reports whether the log should be compacted now.
 func (p *plan) wanted() bool {
 	return p.cleanBytes+p.dirtyBytes > 0 && !p.held.AwaitsRepair() &&
-		(p.delayMs > 0 && p.dirtyBytes > 0 || p.ratio() > p.cfg.MinCleanableDirtyRatio)
+		(p.expiryDue || p.delayMs > 0 && p.dirtyBytes > 0 || p.ratio() > p.cfg.MinCleanableDirtyRatio)
 }
 
 // makePlan plans a round. known is false if the log has no checkpointed offset. The caller must release the plan. The

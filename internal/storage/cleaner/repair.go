@@ -20,6 +20,7 @@ func (c *Cleaner) Repair(
 	c.mu.Unlock()
 	defer end()
 	return log.Repair(ctx, sources, func() error {
+		log.NoteExpiry(commitlog.ExpiryBounds{Unknown: log.EndOffset()})
 		for _, p := range c.o.Logs() {
 			if p.Log == log {
 				return c.EditCheckpoint(p.Dir, func(all checkpoint.Offsets) { delete(all, tp) })

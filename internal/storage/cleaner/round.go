@@ -56,19 +56,21 @@ func (r *round) run(now func() time.Time) (int64, error) {
 	began := now()
 	earliest, latest, _ := r.plan.Log.ClockRange(began)
 	r.nowMs, r.skewMs = earliest.UnixMilli(), latest.UnixMilli()-earliest.UnixMilli()
-	if err := r.fillMap(); err != nil {
+	if r.plan.onlyExpires() {
+		r.offsets.latest = r.plan.end - 1
+	} else if err := r.fillMap(); err != nil {
 		return 0, r.classify(err)
 	}
 	r.stats.Keys, r.stats.BufferUtilization = int64(r.offsets.size), r.offsets.utilization()
 	end := r.offsets.latest + 1
-	if end <= r.plan.firstDirty {
+	if end <= r.plan.firstDirty && !r.plan.onlyExpires() {
 		return 0, errMapTooSmall
 	}
 	if err := r.rewrite(end); err != nil {
 		return 0, r.classify(err)
 	}
 	r.stats.Took = now().Sub(began)
-	return end, nil
+	return max(end, r.plan.firstDirty), nil
 }
 
 // classify reports an I/O error to the log, unless it came from the log.
@@ -278,6 +280,7 @@ func (r *round) oldDeleteHorizon() (int64, error) {
 func (r *round) rewriteGroup(i, j int, legacy int64) error {
 	group := r.plan.held.Segments[i:j]
 	out := &commitlog.ReplacementWriter{Log: r.plan.Log, BufferBytes: r.bufferBytes}
+	r.filter.expiry.beginGroup(r.plan.Log)
 	if err := r.fillGroup(i, j, legacy, out); err != nil {
 		out.Discard()
 		return err
@@ -285,6 +288,9 @@ func (r *round) rewriteGroup(i, j int, legacy int64) error {
 	modified, err := group[len(group)-1].LastModified()
 	if err == nil {
 		err = out.SetTime(modified)
+	}
+	if err == nil {
+		err = r.filter.expiry.commitGroup(r.plan.Log)
 	}
 	if err != nil {
 		out.Discard()

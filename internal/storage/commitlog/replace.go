@@ -225,6 +225,8 @@ func (l *Log) publishReplacement(old, fresh []*segment.Segment) {
 	for _, s := range old {
 		l.scrub.unreadable.Delete(s.BaseOffset())
 	}
+	// A repair can bring segments that were compacted further than those that a future log has copied so far.
+	l.writer.truncatedForFuture = min(l.writer.truncatedForFuture, old[0].BaseOffset())
 	v := *l.view.Load()
 	i := l.indexOf(old)
 	limits := append(slices.Clone(fresh[1:]), v.segments[i+len(old)])

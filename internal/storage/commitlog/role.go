@@ -9,6 +9,10 @@ type Role struct {
 	Leads bool
 	// HasPeers means that the partition has other replicas, from which the log can get records back.
 	HasPeers bool
+	// ReplicaBehind means that an assigned replica is not in the ISR, so no tombstone or marker may expire.
+	ReplicaBehind bool
+	// Expiry, if set, records where tombstones and markers have expired.
+	Expiry *ExpiryHistory
 	// PeerTime returns the time according to other brokers, or false if it is not known yet. It must not block. If it is
 	// nil, the broker's own clock decides alone.
 	PeerTime func(own time.Time) (time.Time, bool)

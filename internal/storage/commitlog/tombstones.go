@@ -1,0 +1,90 @@
+package commitlog
+
+import (
+	"math"
+	"time"
+
+	"tidemark/internal/base/locks"
+	"tidemark/record"
+)
+
+// ExpiryBounds says where compaction may have removed expired tombstones and transaction markers from a log. At or
+// above both offsets, it has removed only superseded and aborted records, which no replica needs.
+type ExpiryBounds struct {
+	Expired int64 // a tombstone or marker just below this offset has expired
+	Unknown int64 // what has expired below this offset is not known
+}
+
+// ExpiryHistory tracks the [ExpiryBounds] of a replica. It is kept only in memory, so after a restart nothing is known
+// about the existing records. Its lock is taken last.
+type ExpiryHistory struct {
+	mu     locks.Mutex
+	bounds ExpiryBounds
+}
+
+// Bounds returns the current bounds. They are raised before the log changes, so they cover every earlier read.
+func (h *ExpiryHistory) Bounds() ExpiryBounds {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.bounds
+}
+
+// Raise raises each bound to at least the given one.
+func (h *ExpiryHistory) Raise(b ExpiryBounds) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.bounds = ExpiryBounds{Expired: max(h.bounds.Expired, b.Expired), Unknown: max(h.bounds.Unknown, b.Unknown)}
+}
+
+// KeepsTombstones reports whether another replica may still need the tombstones and markers of this log.
+func (l *Log) KeepsTombstones() bool { return l.role.Load().ReplicaBehind }
+
+// NoteExpiry must be called before segments are replaced with ones that may lack tombstones or markers.
+func (l *Log) NoteExpiry(b ExpiryBounds) {
+	if h := l.role.Load().Expiry; h != nil {
+		h.Raise(b)
+	}
+}
+
+// MissingOffsets returns a range that covers all offsets without a record in batches that were fetched at an offset.
+// The range is empty if there are none.
+func MissingOffsets(batches []byte, offset int64) (from, to int64) {
+	for {
+		h, _, rest, err := record.NextEntry(batches)
+		if err != nil {
+			return from, to
+		}
+		if leavesGap(h, offset) {
+			if to == 0 {
+				from = offset
+			}
+			to = h.NextOffset()
+		}
+		batches, offset = rest, h.NextOffset()
+	}
+}
+
+// IsEmptyFrom reports whether the log would have neither a record nor an open transaction if it began at start.
+func (l *Log) IsEmptyFrom(start int64) bool {
+	return max(start, l.StartOffset()) >= l.EndOffset() && l.LastStableOffset(math.MaxInt64) == math.MaxInt64
+}
+
+// LastProduced estimates when the last record was produced, and returns the zero time if it cannot. It takes the
+// earlier of two times, because a timestamp can be in the future, and a file can be a recent copy of old records.
+func (l *Log) LastProduced() time.Time {
+	v := l.view.Load()
+	s := v.segments[max(v.floor(v.end-1), 0)]
+	if !l.acquire(v, s) {
+		return time.Time{}
+	}
+	defer s.Release()
+	largest, err := s.LargestTimestamp()
+	if err != nil {
+		return time.Time{}
+	}
+	modified, err := s.LastModified()
+	if err != nil {
+		return time.Time{}
+	}
+	return time.UnixMilli(min(largest, modified.UnixMilli()))
+}
