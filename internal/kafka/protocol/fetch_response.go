@@ -63,6 +63,7 @@ type FetchPartitionResponse struct {
 	DivergingEpoch *EpochEnd
 	CurrentLeader  *LeaderAndEpoch
 	SnapshotID     *EpochEnd
+	Expiry         *ExpiryBounds
 }
 
 // AbortedTransaction is a transaction whose records a reader must drop.
@@ -105,7 +106,7 @@ func (r *FetchResponse) headerBound() (size, partitions int) {
 		for j := range r.Topics[i].Partitions {
 			p := &r.Topics[i].Partitions[j]
 			size += partition + aborted*len(p.AbortedTransactions)
-			if p.DivergingEpoch != nil || p.CurrentLeader != nil || p.SnapshotID != nil {
+			if p.DivergingEpoch != nil || p.CurrentLeader != nil || p.SnapshotID != nil || p.Expiry != nil {
 				size += tags
 			}
 			if p.Records.SizeBytes() > 0 {
@@ -218,7 +219,7 @@ func (e *fetchEncoder) records(p Part) {
 
 func (e *fetchEncoder) partitionTags(p *FetchPartitionResponse) {
 	n := byte(0)
-	for _, has := range [...]bool{p.DivergingEpoch != nil, p.CurrentLeader != nil, p.SnapshotID != nil} {
+	for _, has := range [...]bool{p.DivergingEpoch != nil, p.CurrentLeader != nil, p.SnapshotID != nil, p.Expiry != nil} {
 		if has {
 			n++
 		}
@@ -238,5 +239,8 @@ func (e *fetchEncoder) partitionTags(p *FetchPartitionResponse) {
 		e.buf = wire.AppendInt64(e.buf, s.EndOffset)
 		e.buf = wire.AppendInt32(e.buf, s.Epoch)
 		e.buf = append(e.buf, 0)
+	}
+	if p.Expiry != nil {
+		e.buf = p.Expiry.appendTag(e.buf)
 	}
 }

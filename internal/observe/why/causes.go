@@ -74,6 +74,7 @@ var causes = []cause{
 	{"uncompacted-offsets", "Offsets topic is not being compacted", Disks, deep,
 		[]rule{eachPartition(uncompactedOffsets)}},
 	{"stuck-cleaner", "Log compaction is not making progress", Disks, deep, []rule{eachReplica(stuckCleaner)}},
+	{"delayed-expiry", "Replica is delaying the expiry of tombstones", Disks, deep, []rule{eachPartition(delayedExpiry)}},
 	{"never-rolls", "Active segment has not rolled", Disks, deep,
 		[]rule{eachPartition(neverRolls), eachPartition(idleTieredSegment)}},
 	{"small-segments", "Partition has many small segments", Disks, deep, []rule{eachPartition(smallSegments)}},
@@ -118,7 +119,7 @@ var symptomOf = map[string][]string{
 	"offsets-expired":  {"recreated-topic"},
 	"stuck-cleaner":    {"uncompacted-offsets"},
 	"dirty-ratio":      {"uncompacted-offsets", "stuck-cleaner", "unique-keys"},
-	"obsolete-records": {"stuck-cleaner"},
+	"obsolete-records": {"stuck-cleaner", "delayed-expiry"},
 	"never-rolls":      {"future-timestamp", "unique-keys"},
 	"future-record":    {"future-timestamp"},
 

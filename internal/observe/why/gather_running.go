@@ -81,6 +81,7 @@ type describedReplica struct {
 	CleanedTo     int64            `json:"CleanedTo"`
 	Uncleanable   string           `json:"Uncleanable,omitempty"`
 	RepairFailure string           `json:"RepairFailure,omitempty"`
+	ExpiryDelayed bool             `json:"ExpiryDelayed,omitempty"`
 }
 
 type describedLeftover struct {
@@ -147,7 +148,7 @@ func (n Node) describeLogs(ctx context.Context, q logsRequest) logsResponse {
 			!p.hasLocalProblem() {
 			continue
 		}
-		r := describedReplica{p.TopicPartition, p.Profile, p.dir, p.mayLag, p.cleanedTo, "", p.repairFailure}
+		r := describedReplica{p.TopicPartition, p.Profile, p.dir, p.mayLag, p.cleanedTo, "", p.repairFailure, p.expiryDelayed}
 		if p.uncleanable != nil {
 			r.Uncleanable = p.uncleanable.Error()
 		}
@@ -177,7 +178,7 @@ func (n Node) candidates() (all []unreadPartition) {
 		target := target.Target{Dir: log.Dir(), LogDir: filepath.Dir(log.Dir()), Topic: p.Topic, Partition: p.ID}
 		all = append(all, unreadPartition{Target: target, log: log, known: partition{config: log.Config(),
 			mayLag: p.State().Leader != n.ID || n.ReadOnly, uncleanable: uncleanable[p.Name()],
-			repairFailure: p.RepairFailure()}})
+			repairFailure: p.RepairFailure(), expiryDelayed: n.Dirs.Cleaner().ExpiryDelayed(p.Name())}})
 	}
 	return all
 }

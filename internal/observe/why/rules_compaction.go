@@ -2,6 +2,7 @@ package why
 
 import (
 	"fmt"
+	"slices"
 
 	"tidemark/internal/kafka"
 )
@@ -89,6 +90,23 @@ func (cs *clusterState) cleanerObstacle(p *partition, d dirtyStats) (reason stri
 				"log.cleaner.io.max.bytes.per.second.")}
 	}
 	return "", nil
+}
+
+// delayedExpiry names the replicas for which the cleaner keeps overdue tombstones and markers.
+func delayedExpiry(_ *clusterState, p *partition) *Finding {
+	if !p.expiryDelayed || p.state == nil || !p.config.CleanupPolicy.Compact() {
+		return nil
+	}
+	behind := slices.DeleteFunc(slices.Clone(p.state.Replicas), func(id int32) bool {
+		return slices.Contains(p.state.ISR, id)
+	})
+	if len(behind) == 0 {
+		return nil
+	}
+	return newFinding(Warning, "%s keeps tombstones or transaction markers beyond delete.retention.ms, because it is "+
+		"out of sync on %s.", p, formatIDs("broker", behind)).
+		advise("They expire once every replica is in sync, so start any stopped broker and let it catch up. If a broker " +
+			"will not return, move its replicas with tidemark cluster decommission or kafka-reassign-partitions.")
 }
 
 // dirtyRatio reports a log whose dirty ratio is too low for compaction. It warns if the log has waited for twice the
