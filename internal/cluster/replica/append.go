@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
 )
 
@@ -38,10 +39,18 @@ func (p *Partition) Append(batch []byte, o AppendOptions) (commitlog.AppendInfo,
 	}
 	var header [record.HeaderSize]byte // saved for a retry, because an append rewrites the header
 	copy(header[:], batch)
+	again := func() (commitlog.AppendInfo, error) {
+		copy(batch, header[:])
+		return p.appendLocked(batch, o)
+	}
 	info, err := p.appendLocked(batch, o)
 	if errors.Is(err, commitlog.ErrDiskFull) && p.dirs != nil && p.dirs.MakeRoom(len(batch)) {
-		copy(batch, header[:])
-		info, err = p.appendLocked(batch, o)
+		info, err = again()
+	}
+	if _, search := errors.AsType[*producerstate.SearchNeededError](err); search {
+		if log, offline := p.Log(); offline == nil {
+			info, err = log.AppendSearching(commitlog.RetrySearchBytes, again)
+		}
 	}
 	if err == nil {
 		p.rejected.forget(batch)

@@ -173,6 +173,8 @@ func codeOfType(err error) int16 {
 		return kerr.OffsetOutOfRange.Code
 	case isA[*producerstate.OutOfOrderSequenceError](err):
 		return kerr.OutOfOrderSequenceNumber.Code
+	case isA[*producerstate.SearchNeededError](err):
+		return kerr.RequestTimedOut.Code
 	case isA[*producerstate.InvalidProducerEpochError](err):
 		return kerr.InvalidProducerEpoch.Code
 	case isA[*producerstate.InvalidTxnStateError](err):

@@ -41,7 +41,8 @@ type AppendInfo struct {
 	MaxTimestamp   int64 // ms; the largest timestamp stored, or -1
 	LeaderEpoch    int32 // leader epoch of the last batch, or -1
 	SizeBytes      int   // bytes appended; 0 for a duplicate
-	// Duplicate means that the log already holds the batch. The offsets then refer to the stored batch.
+	// Duplicate means that the log has stored the batch before. The offsets then refer to the stored batch. If that has
+	// been removed since, BaseOffset is -1 and LastOffset is an upper bound.
 	Duplicate bool
 	// FlushDeferred means that the leader must check [Log.AckLimit] before it acknowledges the batch.
 	FlushDeferred bool
@@ -62,6 +63,8 @@ func (l *Log) failedInfo() AppendInfo {
 // If the producer has sent the batch before, the result describes the stored batch. A rejection is an *AppendError, or
 // a producerstate error about the sequence number, epoch or transaction. Nothing is appended then, although a segment
 // may have been rolled. For I/O errors, see [ErrFailed]. Concurrent appends wait for each other.
+//
+// For a *producerstate.SearchNeededError, see [Log.AppendSearching].
 func (l *Log) AppendAsLeader(batch []byte, o AppendOptions) (AppendInfo, error) {
 	cfg := l.cfg.Load()
 	c := batchValidator{cfg: cfg, name: l.name, opts: o, nowMs: l.now(),
@@ -111,8 +114,8 @@ func (l *Log) appendChecked(g validatedBatch, o AppendOptions, cfg *Config) (App
 		return l.failedInfo(), reject(ErrInvalidRecord, "%v", err)
 	}
 	if pb.ProducerID >= 0 && o.Origin == OriginClient {
-		if stored, ok := l.writer.producers.Duplicate(pb); ok {
-			return l.duplicate(stored, info), nil
+		if stored, err := l.recognizeRetry(pb); stored.Duplicate || err != nil {
+			return stored, err
 		}
 	}
 	update, err := l.producerUpdate(pb, o)
@@ -125,16 +128,6 @@ func (l *Log) appendChecked(g validatedBatch, o AppendOptions, cfg *Config) (App
 	info.BaseOffset, info.LastOffset = w.first.BaseOffset, w.lastOffset
 	info.MaxTimestamp, info.LeaderEpoch, info.SizeBytes = w.maxTs, o.LeaderEpoch, len(b)
 	return info, nil
-}
-
-// duplicate returns the result for a batch that the log already holds. As in Kafka, the append time is the largest
-// timestamp of the stored batch, even on CreateTime topics.
-func (l *Log) duplicate(stored producerstate.StoredBatch, info AppendInfo) AppendInfo {
-	info.Duplicate = true
-	info.BaseOffset, info.LastOffset = stored.BaseOffset(), stored.LastOffset
-	info.LogAppendTime = stored.Timestamp
-	info.LogStartOffset = l.StartOffset()
-	return info
 }
 
 // pendingWrite holds complete batches, with offsets assigned, that are about to be appended together.

@@ -4,8 +4,8 @@
 // The package owns the .snapshot files. The snapshot named N holds the state after all records below offset N.
 //
 // The state can always be restored by replaying the log from a snapshot ([Manager.TruncateAndReload],
-// [Manager.Replay]). A snapshot keeps only the last batch of each producer, so after a restart only that batch is
-// recognized as a duplicate. New batches widen the window to [BatchesKept] again.
+// [Manager.Replay]). A snapshot keeps only the last batch of each producer, but the last [BatchesKept] can be
+// retried. Unlike in Kafka, the others are restored from the log when a retry needs them; see [Search].
 //
 // A Manager is not safe for concurrent use; the log's lock guards it.
 //

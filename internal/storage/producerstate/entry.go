@@ -46,6 +46,7 @@ type Entry struct {
 	CurrentTxnFirstOffset int64 // NoOffset if no transaction is open
 
 	batches []StoredBatch // oldest first, at most BatchesKept
+	search  *Search       // the last search of the log, or nil; never modified
 }
 
 // emptyEntry returns the state of an unknown producer.
