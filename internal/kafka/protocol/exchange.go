@@ -30,6 +30,9 @@ type Request struct {
 	Body     []byte
 	Conn     *Conn
 	Received time.Time
+	// Serial makes the server send the response before it reads the next request. The handler must set it before it
+	// replies or returns.
+	Serial bool
 
 	// Owner may be nil. Handlers use it through the methods of the request.
 	Owner Owner
@@ -121,11 +124,21 @@ type Conn struct {
 
 	// FetchEmptied is set if a quota emptied the last Fetch response.
 	FetchEmptied atomic.Bool
+	// RejectedBatches holds the last batch of each producer and partition, if it got a retriable error. It may be used
+	// only inside Handle, before it returns.
+	RejectedBatches map[uint64]RejectedBatch
 
 	mu        sync.Mutex
 	principal Principal
 	token     bool
 	names     NameCache
+}
+
+// RejectedBatch describes a batch that an idempotent producer has to send again.
+type RejectedBatch struct {
+	Sequence  int32
+	Epoch     int16
+	ErrorCode int16
 }
 
 // Principal returns the connection's principal, which is [Anonymous] until it is set.

@@ -71,6 +71,10 @@ func (a *API) produce(c *call) {
 			p.failed = p.failed || result.ErrorCode != none
 		}
 	}
+	if a.tooManyRejections(c.request.Conn) {
+		c.reply(protocol.Response{NoReply: true, Close: true, Err: errTooManyRejections})
+		return
+	}
 	a.acknowledge(p)
 }
 
@@ -254,12 +258,20 @@ func (p *produceState) send() {
 // producePartition appends the batch for one partition and fills in its response.
 func (a *API) producePartition(p *produceState, topic *protocol.ProduceTopic, in *protocol.ProducePartition,
 	admitted txnVerification, result *protocol.ProducePartitionResponse) {
+	sequenced := sequenceOf(p.c.request.Conn, topic, in)
 	partition, batch, err := a.checkProduce(p, topic, in, admitted)
+	if err == nil {
+		err = sequenced.checkOvertaking(partition)
+	}
 	if err == nil && batch != nil {
 		err = p.append(partition, batch, admitted.verification, result)
 	}
+	err = sequenced.finish(err)
 	a.countProduce(partition, batch, len(in.Records), err)
 	if err == nil {
+		if sequenced.idempotent() && !a.mayPipeline(partition) {
+			p.c.request.Serial = true
+		}
 		return
 	}
 	a.rejectPartition(p, result, err)
@@ -316,6 +328,9 @@ func (p *produceState) append(partition *replica.Partition, batch []byte, verifi
 		return err
 	}
 	result.BaseOffset, result.LogAppendTimeMs = info.BaseOffset, info.LogAppendTime
+	if info.Duplicate && info.BaseOffset < 0 {
+		result.ErrorCode = kerr.DuplicateSequenceNumber.Code // clients report success without an offset
+	}
 	if p.request.Acks == acksAll || info.FlushDeferred {
 		p.appended = append(p.appended, pendingAppend{partition, info.LeaderEpoch, info.LastOffset, result, false})
 	}

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"tidemark/internal/base/await"
 	"tidemark/internal/base/locks"
 	"tidemark/internal/base/memlimit"
@@ -50,6 +52,8 @@ type conn struct {
 	loginTimer *time.Timer   // nil unless a TLS handshake or authentication is in progress
 	sliceEnd   time.Time     // see yieldIfBusy
 	hostDue    time.Time     // see noteHost
+	lastKey    int16         // API key of the last request
+	serial     bool          // the last request has set protocol.Request.Serial
 
 	wakeWriter await.Signal // the oldest request has a response, or the connection is ending
 	wakeReader await.Signal // there is room for another request, or the connection is ending
@@ -219,10 +223,10 @@ func (c *conn) waiting() bool {
 	return c.inFlight > 0
 }
 
-// maxInFlight disables pipelining during authentication and near the process memory limit. Waiting requests, such as
-// long polls, are not charged to any memory budget.
+// maxInFlight disables pipelining at the handler's request, during authentication and near the process memory limit.
+// Waiting requests, such as long polls, are not charged to any memory budget.
 func (c *conn) maxInFlight() int {
-	if c.loggingIn() || c.srv.opts.MemoryLimit.Above(memlimit.Connections) {
+	if c.serial || c.loggingIn() || c.srv.opts.MemoryLimit.Above(memlimit.Connections) {
 		return 1
 	}
 	return c.srv.opts.MaxInFlight
@@ -252,6 +256,16 @@ func (c *conn) waitForRoom(limit int) error {
 			return c.ctx.Err()
 		}
 	}
+}
+
+// waitForTurn waits for the earlier responses when the API key changes. Kafka handles one request at a time, so a
+// client may expect that an OffsetFetch sees the OffsetCommit before it, for example. Nothing depends on a Fetch.
+func (c *conn) waitForTurn(key int16) error {
+	last := c.lastKey
+	if c.lastKey = key; key == last || kmsg.Key(last) == kmsg.Fetch || !c.waiting() {
+		return nil
+	}
+	return c.waitForRoom(1)
 }
 
 var errDraining = errors.New("server is stopping")
@@ -290,6 +304,10 @@ func (c *conn) handle(buf *buffer) (CloseReason, error) {
 		x.FreeBody()
 		return BadFrame, err
 	}
+	if err := c.waitForTurn(header.Key); err != nil {
+		x.FreeBody()
+		return ServerClosed, err
+	}
 	x.Request = protocol.Request{Header: header, Body: body, Conn: &c.info, Received: c.srv.opts.Now(), Owner: x}
 	c.used.Store(x.Received.UnixNano())
 	accepted := c.srv.opts.Versions.Accepts(header.Key, header.Version)
@@ -308,6 +326,7 @@ func (c *conn) handle(buf *buffer) (CloseReason, error) {
 	} else if reason, err := c.dispatch(x); err != nil {
 		return reason, err
 	}
+	c.serial = x.Serial
 	if c.taken = c.takeNow(x, c.taken[:0]); len(c.taken) > 0 {
 		c.respond(c.taken)
 	}
