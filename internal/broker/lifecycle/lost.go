@@ -19,7 +19,8 @@ import (
 // The controller assumes that a log directory with an unchanged id has lost no data. If it elected a replica that has
 // lost records (a "lost log"), the other replicas would truncate their logs to match. So a directory with such a
 // replica gets a new id, and the replica is assigned to kafka.DirLost until it is back in sync. That assignment
-// survives a restart, after which the recreated log would be indistinguishable from an intact one.
+// survives a restart, after which the recreated log would be indistinguishable from an intact one. Such a replica
+// can still win an unclean recovery, which compares the logs.
 
 // ownReplica is a replica on this broker, as an image shows it.
 type ownReplica struct {
@@ -72,6 +73,7 @@ func (m *Manager) findLostLogs() (announce func(), err error) {
 			return nil, err
 		}
 		if m.o.AcceptLostLogs && !m.hasOtherReplica(image, r) {
+			m.lost.accept(r.id)
 			accepted = append(accepted, r.name.String())
 			continue
 		}
@@ -84,7 +86,7 @@ func (m *Manager) findLostLogs() (announce func(), err error) {
 
 func (m *Manager) announceLost(listed []ownReplica, causes map[ownReplica]string, accepted []string) {
 	for _, r := range listed {
-		m.o.Log.Error("a log has lost records, so this broker does not lead it until it is in sync again",
+		m.o.Log.Error("a log has lost records, so this broker leads it only if no other replica has a longer log",
 			"partition", r.name.String(), "cause", causes[r], "next", adviceOnLost(r))
 	}
 	if more := m.lost.count() - human.MaxListed; more > 0 {

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
@@ -18,6 +19,14 @@ import (
 type lostLogs struct {
 	mu         locks.Mutex
 	wasOutside map[kafka.TopicIDPartition]bool
+	accepted   sync.Map // the keys are the kafka.TopicIDPartition of the logs that --accept-lost-logs applies to
+}
+
+func (l *lostLogs) accept(id kafka.TopicIDPartition) { l.accepted.Store(id, nil) }
+
+func (l *lostLogs) isAccepted(id kafka.TopicIDPartition) bool {
+	_, accepted := l.accepted.Load(id)
+	return accepted
 }
 
 func (l *lostLogs) add(id kafka.TopicIDPartition) {

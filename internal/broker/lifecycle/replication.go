@@ -18,7 +18,7 @@ func (m *Manager) Replication(peers Peers) *replica.Cluster {
 	}
 	return &replica.Cluster{BrokerEpoch: m.Epoch, Connect: peers.connectToLeader, Settings: m.replicaSettings,
 		Clock: m.o.Clock, Standby: m.o.StayFenced, Resign: m.resignSoon, Created: m.assign.Raise,
-		PreviousBrokerEpoch: previous,
+		PreviousBrokerEpoch: previous, AcceptsLoss: m.lost.isAccepted,
 		AlterPartition: func(ctx context.Context, c controller.AlterPartition) (controller.AlterPartitionResult, error) {
 			return quorum.Ask[controller.AlterPartitionResult](ctx, m.observer, c, auth.Anonymous)
 		}}

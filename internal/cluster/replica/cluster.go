@@ -24,6 +24,8 @@ type Cluster struct {
 	AlterPartition func(context.Context, controller.AlterPartition) (controller.AlterPartitionResult, error)
 	// Resign implements [Partition.StepAside]. It must not block, and may be nil.
 	Resign func(id kafka.TopicIDPartition, cause string)
+	// AcceptsLoss reports whether the operator has given up the holes that no replica can fill. It may be nil.
+	AcceptsLoss func(id kafka.TopicIDPartition) bool
 	// Created is called when new partitions have received their logs. It must not block.
 	Created func()
 	// Settings is called when the broker's configs may have changed.

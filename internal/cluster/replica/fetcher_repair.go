@@ -30,6 +30,7 @@ type repairPeer struct {
 	conn        Conn
 	unreachable error // the attempt does not wait for this peer again
 	fetched     int64
+	logStart    int64 // from the last successful fetch
 }
 
 // repairPeers lists the other replicas, starting with those in the ISR. The leader epoch in each request ensures that
@@ -74,6 +75,7 @@ func (peer *repairPeer) fetch(ctx context.Context, offset int64) ([]byte, error)
 	if out.ErrorCode != 0 {
 		return nil, errors.New(kerr.TypedErrorForCode(out.ErrorCode).Message)
 	}
+	peer.logStart = out.LogStartOffset
 	peer.fetched += int64(len(out.RecordBatches))
 	return out.RecordBatches, nil
 }

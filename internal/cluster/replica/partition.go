@@ -247,9 +247,11 @@ func (p *Partition) takeRole(before, s State) error {
 	if before.Leader != p.nodeID {
 		p.ledSince = s.LeaderEpoch
 	}
-	if newEpoch {
+	if len(s.Replicas) == 1 {
 		p.log.AcceptHoles()
-		p.mayLackRecords = false
+	}
+	if newEpoch {
+		p.mayLackRecords = p.log.HasHoles()
 		if err := p.log.NoteEpoch(s.LeaderEpoch); err != nil {
 			return err
 		}

@@ -34,6 +34,7 @@ type pendingRepair struct {
 	failures int
 	due      time.Time
 	done     bool
+	backfill backfillProgress
 }
 
 // scheduleRepair may be called with any lock held.
@@ -117,7 +118,14 @@ func (r *replication) attemptRepair(p *Partition, state *pendingRepair) {
 	if state.done = offline != nil || !p.needsRepair(); state.done {
 		return
 	}
+	if state.backfill.advances(p) {
+		state.due = r.Clock().Add(backfillPatience)
+		return
+	}
 	fetched, err := r.repairFromPeers(p, log)
+	if state.failures+1 >= reportRepairAfter && p.acceptsLoss() {
+		log.AcceptHoles()
+	}
 	left := log.CorruptRanges()
 	if state.done = len(left) == 0; state.done || r.ctx.Err() != nil {
 		return
@@ -146,6 +154,7 @@ func (r *replication) repairFromPeers(p *Partition, log *commitlog.Log) (fetched
 	if len(peers) == 0 {
 		return 0, nil
 	}
+	p.skipDeletedHoles(r.ctx, log, peers)
 	var sources []commitlog.RepairSource
 	for _, peer := range peers {
 		sources = append(sources, commitlog.RepairSource{Broker: peer.id, AgreesBelow: peer.agreesBelow, Fetch: peer.fetch})
@@ -157,6 +166,9 @@ func (r *replication) repairFromPeers(p *Partition, log *commitlog.Log) (fetched
 	}
 	r.manager.Replication.BytesIn.Add(fetched)
 	r.manager.Replication.Repairs.Add(int64(repaired))
+	if repaired > 0 {
+		p.restartBackfill()
+	}
 	p.notify() // even a failed attempt may have moved the last stable offset
 	return fetched, err
 }

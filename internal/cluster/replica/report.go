@@ -27,7 +27,7 @@ func (p *Partition) report(synced bool) *controller.ReplicaLog {
 		return nil
 	}
 	l := &controller.ReplicaLog{Broker: p.nodeID, LeaderEpoch: p.state.LeaderEpoch, EndOffset: p.log.EndOffset(),
-		HighWatermark: p.hw.Load(), Synced: synced, Incomplete: p.log.HasHoles()}
+		HighWatermark: p.hw.Load(), Synced: synced, Incomplete: p.log.HasHoles(), StartOffset: new(p.log.StartOffset())}
 	epochs := p.log.Epochs()
 	for _, e := range epochs[max(len(epochs)-maxReportedEpochs, 0):] {
 		if e.StartOffset < l.EndOffset {

@@ -20,7 +20,7 @@ func (cs *clusterState) waitingRecoveries() map[kafka.TopicPartition]*controller
 	}
 	waiting := map[kafka.TopicPartition]*controller.Recovery{}
 	for i, r := range active.Quorum.Recoveries {
-		if r.Best != metadata.NoLeader {
+		if r.Best != metadata.NoLeader && len(r.Missing) > 0 {
 			waiting[r.TopicPartition] = &active.Quorum.Recoveries[i]
 		}
 	}

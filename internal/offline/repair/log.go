@@ -206,7 +206,7 @@ func flippedOffset(offset, least, most int64) (right int64, ok bool) {
 	return right, n == 1
 }
 
-// planHoleMarker makes a replica fetch the removed records from its leader, instead of leading without them. A torn
+// planHoleMarker makes a replica fetch the removed records from the others, instead of skipping them. A torn
 // tail after a crash needs no marker, because the controller does not expect that log to be complete.
 func (l *logRepair) planHoleMarker(last bool) {
 	t := l.p.target
@@ -215,12 +215,23 @@ func (l *logRepair) planHoleMarker(last bool) {
 		return slices.Contains(l.removed, [2]int64{b.From, b.To}) && b.Least <= b.Most &&
 			(!last || b.To < l.size || shutdown.Found && !b.Zeros)
 	}
-	if t.IsMetadata() || l.p.settings.Replicas(t) == 1 || !slices.ContainsFunc(l.r.Ranges, losesRecords) {
+	if t.IsMetadata() || l.p.settings.Replicas(t) == 1 {
 		return
 	}
-	name := l.p.path(layout.HoleMarkerName(l.r.Base))
+	var offsets []int64
+	for _, b := range l.r.Ranges {
+		if losesRecords(b) {
+			offsets = append(offsets, max(b.Least, l.r.Base))
+		}
+	}
+	for _, offset := range slices.Compact(offsets) {
+		l.planMarkerFile(l.p.path(layout.HoleMarkerName(offset)))
+	}
+}
+
+func (l *logRepair) planMarkerFile(name string) {
 	l.p.steps = append(l.p.steps, step{
-		action: Action{File: name, What: "create it, so that a replica fetches the removed records from its leader"},
+		action: Action{File: name, What: "create it, so that the broker fetches the removed records from another replica"},
 		do:     func(fsys vfs.FS) error { return vfs.WriteFileAtomic(fsys, name, nil) },
 	})
 }

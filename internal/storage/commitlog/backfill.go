@@ -2,18 +2,14 @@ package commitlog
 
 import (
 	"errors"
-	"maps"
 	"math"
 	"os"
 	"slices"
 
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/evidence"
 	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
-	"tidemark/vfs"
 )
 
 // backfill fetches an offset range that a follower lacks before its last segment. The batches collect in temporary
@@ -33,7 +29,9 @@ type backfill struct {
 var ErrBackfillDiverged = errors.New("the leader's log differs from this replica's")
 
 // MayLackRecords reports whether the log has holes, or starts where only the leader can tell that nothing is missing.
-func (l *Log) MayLackRecords() bool { return l.HasHoles() || l.lacksStart(0) }
+func (l *Log) MayLackRecords() bool {
+	return l.HasHoles() || l.unlistedGaps.Load() != nil || l.lacksStart(0)
+}
 
 // lacksStart ignores a log start offset above the first base offset, because only a leader can have set it.
 func (l *Log) lacksStart(leaderStart int64) bool {
@@ -42,42 +40,35 @@ func (l *Log) lacksStart(leaderStart int64) bool {
 
 // BeginBackfill prepares to fetch the first range that the log lacks at or above the leader's log start offset.
 // [Log.BackfillOffset] shows whether there is one.
-//
-// A compacted or tiered log is truncated at its first hole instead. The leader may have the range only in remote
-// storage, or may still have values whose tombstones this log has removed.
 func (l *Log) BeginBackfill(leaderStart int64) error {
 	l.CancelBackfill()
-	if l.HasHoles() && (l.Tiered() || l.Config().CleanupPolicy.Compact()) {
-		if err := l.TruncateAtHole(); err != nil {
-			return err
-		}
-	}
 	if l.lacksStart(leaderStart) {
 		l.backfill = &backfill{from: leaderStart, next: leaderStart, to: l.compactedEnd()}
 		return nil
 	}
-	h := l.holes.Load()
-	if h == nil {
+	if !l.HasHoles() && l.unlistedGaps.Load() == nil {
 		return nil
 	}
 	if err := l.AdoptStart(leaderStart); err != nil {
 		return err
 	}
-	for _, gap := range h.unfilled {
-		if v := l.view.Load(); gap.Segment >= v.active().BaseOffset() && v.endPos > 0 {
-			if err := l.Roll(); err != nil {
-				return err
-			}
-		}
-		if from, to := rangeToFill(l.view.Load(), gap); max(from, l.StartOffset()) < to {
-			from = max(from, l.StartOffset())
-			l.backfill = &backfill{from: from, next: from, to: to}
-			return nil
+	if _, err := l.rollIfCorrupt(); err != nil {
+		return err
+	}
+	if first := l.view.Load().segments[0]; first.HasHoles() && l.StartOffset() < first.BaseOffset() {
+		if _, ok := l.readSnapshot(first.BaseOffset()); !ok { // only remote storage knows the open transactions
+			return l.TruncateAtHole()
 		}
 	}
 	l.lockAll()
 	defer l.unlockAll()
-	return l.forgetHoles(h)
+	if err := l.forgetHoles(l.StartOffset()); err != nil {
+		return err
+	}
+	if from, to := l.rangeToFill(); from < to {
+		l.backfill = &backfill{from: from, next: from, to: to}
+	}
+	return nil
 }
 
 // compactedEnd returns the base offset of the first segment that the cleaner cannot have changed. A missing start is
@@ -90,16 +81,21 @@ func (l *Log) compactedEnd() int64 {
 	return v.segments[v.floor(max(l.StartOffset(), l.highWatermark.Load(), l.o.FirstDirty))].BaseOffset()
 }
 
-// rangeToFill returns the offsets of a gap, including those of the segment before it if that is incomplete.
-func rangeToFill(v *logView, gap evidence.Gap) (from, to int64) {
-	i := v.floor(gap.Segment)
-	switch {
-	case i < 0 || i == len(v.segments)-1:
-		return 0, 0
-	case gap.From == gap.Segment:
-		return gap.From, v.segments[i+1].BaseOffset()
+// rangeToFill returns the first segment with a hole, or the first unlisted gap. A compacted log gets its whole compacted
+// part from the leader, because either cleaner may have removed tombstones and markers that the other's records need.
+func (l *Log) rangeToFill() (from, to int64) {
+	v := l.view.Load()
+	for i, s := range v.segments[:len(v.segments)-1] {
+		switch gap, unlisted := l.unlistedGapIn(v, i); {
+		case s.HasHoles() && l.Config().CleanupPolicy.Compact():
+			from, to = l.StartOffset(), max(v.nextOffset(i), l.compactedEnd())
+		case s.HasHoles():
+			return max(s.BaseOffset(), l.StartOffset()), v.nextOffset(i)
+		case unlisted && to == 0:
+			return max(gap, l.StartOffset()), v.nextOffset(i)
+		}
 	}
-	return v.segments[i].BaseOffset(), v.segments[i+1].BaseOffset()
+	return from, to
 }
 
 // BackfillOffset returns the offset to fetch next, or false if no backfill is in progress.
@@ -137,16 +133,28 @@ func (l *Log) Backfill(batches []byte, epoch int32, leaderHighWatermark int64) (
 	b := l.backfill
 	// The leader must not commit records that are only in temporary files. Those below the log start are committed.
 	if leaderHighWatermark < b.to && (b.from >= l.StartOffset() || len(batches) == 0) {
-		return false, ErrBackfillDiverged
+		return false, l.shortenBackfill(leaderHighWatermark)
 	}
 	w, err := l.followerWrite(batches, epoch)
 	for rest := w.bytes; err == nil && len(rest) > 0 && b.next < b.to; {
 		rest, err = l.stageBatches(b, rest)
 	}
+	if errors.Is(err, ErrBackfillDiverged) {
+		return false, l.shortenBackfill(b.next)
+	}
 	if err != nil || b.next < b.to {
 		return false, err
 	}
+	affectsProducers := len(b.bases) > 0 && l.affectsProducers(b)
 	if err := l.installBackfill(b); err != nil {
+		return false, err
+	}
+	if affectsProducers {
+		if err := l.replayRestored(b.bases[0], b.to); err != nil {
+			return false, l.fail("backfill "+l.name, err)
+		}
+	}
+	if err := l.finishBackfill(b); err != nil {
 		return false, err
 	}
 	if len(b.bases) == 0 { // the leader has the same gap
@@ -155,6 +163,17 @@ func (l *Log) Backfill(batches []byte, epoch int32, leaderHighWatermark int64) (
 	}
 	l.o.Logger.Warn("fetched missing records from the leader", "from", b.from, "to", b.to)
 	return true, l.retract()
+}
+
+// shortenBackfill handles a range that the leader can supply only below an offset. If that is past the first hole, the
+// log is truncated there and the backfill starts over. The records in between stay, because the leader may need them
+// for a repair of its own.
+func (l *Log) shortenBackfill(offset int64) error {
+	if hole, found := l.firstHole(); !found || offset <= hole.To {
+		return ErrBackfillDiverged
+	}
+	l.CancelBackfill()
+	return l.TruncateReplica(offset, true)
 }
 
 // stageBatches writes the first batches that belong in the same temporary file, and returns the others.
@@ -222,12 +241,21 @@ func (l *Log) installBackfill(b *backfill) error {
 	if err := l.insertSegments(b); err != nil {
 		return l.fail("backfill "+l.name, err)
 	}
-	if h := l.holes.Load(); h != nil {
-		left := *h
-		left.unfilled = slices.DeleteFunc(slices.Clone(h.unfilled), func(g evidence.Gap) bool { return g.Segment < b.to })
-		l.holes.Store(&left)
-	}
 	return nil
+}
+
+// finishBackfill removes the hole markers of the range, and derives the files that the new segments lack.
+func (l *Log) finishBackfill(b *backfill) error {
+	l.lockAll()
+	defer l.unlockAll()
+	fresh := slices.DeleteFunc(slices.Clone(l.view.Load().segments), func(s *segment.Segment) bool {
+		return !slices.Contains(b.bases, s.BaseOffset())
+	})
+	l.afterUnlock(func() {
+		l.indexBackfilled(fresh)
+		l.restoreSnapshots()
+	})
+	return l.forgetHoles(b.to)
 }
 
 // insertSegments makes the temporary files a part of the log. An incomplete segment in their range is kept as a cut-*
@@ -236,12 +264,12 @@ func (l *Log) insertSegments(b *backfill) error {
 	if len(b.bases) == 0 {
 		return nil
 	}
-	v, marker := *l.view.Load(), layout.HoleMarkerName(b.bases[0])
+	v := *l.view.Load()
 	first, after := v.floor(b.bases[0]-1)+1, v.floor(b.to)
 	if b.from <= l.StartOffset() {
 		first = 0 // the segment that holds the log start offset may overlap the range
 	}
-	if err := vfs.WriteFileAtomic(l.o.FS, l.path(marker), nil); err != nil {
+	if err := l.markHole(b.bases[0]); err != nil {
 		return err
 	}
 	l.noteTruncation(b.bases[0])
@@ -268,51 +296,44 @@ func (l *Log) insertSegments(b *backfill) error {
 	v.segments = slices.Concat(v.segments[:first], fresh, v.segments[after:])
 	v.generation++
 	l.view.Store(&v)
-	if b.transactional && b.from >= l.StartOffset() && !l.snapshotCovers(b) {
-		if err := l.writer.producers.TruncateAndReload(l.StartOffset(), b.from, 0); err != nil {
-			return err
-		}
-		if err := l.loadProducers(v.end); err != nil {
-			return err
-		}
-	}
 	l.start.Store(min(l.StartOffset(), b.from))
 	l.refreshFirstUnstable()
 	l.epochs.Prepend(b.epochs)
-	l.afterUnlock(func() {
-		l.indexBackfilled(fresh)
-		l.restoreSnapshots()
-	})
-	if err := errors.Join(l.epochs.Flush(), l.saveManifest()); err != nil {
+	return l.epochs.Flush()
+}
+
+// affectsProducers reports whether the state after a range has to be checked against it. Without transactions, that is
+// needed only if a startup may have rebuilt the state while the range was missing.
+func (l *Log) affectsProducers(b *backfill) bool {
+	_, stored := l.readSnapshot(b.to)
+	return b.from >= l.StartOffset() && (b.transactional || !stored || b.to >= l.o.RecoveryPoint)
+}
+
+// replayRestored corrects the producer state and the transaction indexes after the inactive segments [from, to).
+// Corruption before them is left to its own repair, which replays from there.
+func (l *Log) replayRestored(from, to int64) error {
+	held, err := l.PinSegments()
+	if err != nil {
 		return err
 	}
-	return l.removeDurably(marker)
-}
-
-// snapshotCovers reports whether the producer snapshot after a restored range has the right open transactions. If not,
-// the state was rebuilt without the range, and the whole rest of the log must be replayed while it is locked.
-func (l *Log) snapshotCovers(b *backfill) bool {
-	v := l.view.Load()
-	stored, ok := l.readSnapshot(b.to)
-	found, err := l.list()
-	if !ok || err != nil || b.to == v.active().BaseOffset() { // replaying one segment is cheap
-		return false
+	defer held.Release(len(held.Segments))
+	r := repair{log: l, view: held.view, first: max(held.view.floor(from), 0),
+		compacted: l.Config().CleanupPolicy.Compact() || from < l.o.FirstDirty}
+	restored := held.Segments[r.first:max(held.view.floor(to), r.first)]
+	replay, err := r.replayEarlier()
+	if len(restored) == 0 || err != nil && slices.ContainsFunc(held.Segments[:r.first], (*segment.Segment).Corrupt) {
+		return nil
 	}
-	earlier := slices.DeleteFunc(found.snapshots, func(offset int64) bool { return offset > b.from })
-	replay := replayer{log: &l.Reader, producers: l.newProducers(vfs.Overlay(l.o.FS), earlier)}
-	return replay.load(v.segments[:v.floor(b.to)], l.StartOffset(), b.to) == nil &&
-		maps.Equal(transactionStarts(stored), transactionStarts(replay.producers.ActiveProducers()))
-}
-
-// transactionStarts returns the first offset of each open transaction, by producer id.
-func transactionStarts(producers []producerstate.Entry) map[int64]int64 {
-	starts := map[int64]int64{}
-	for _, p := range producers {
-		if p.CurrentTxnFirstOffset >= 0 {
-			starts[p.ProducerID] = p.CurrentTxnFirstOffset
-		}
+	for i := 0; i < len(restored) && err == nil; i++ {
+		_, err = replay.abortedIn(restored[i], nil)
 	}
-	return starts
+	if err == nil {
+		err = r.correctProducers(replay, restored)
+	}
+	if errors.Is(err, ErrChanged) { // the segments were deleted or repaired meanwhile
+		return nil
+	}
+	return err
 }
 
 // openBackfilled durably turns a temporary file into a segment without indexes.

@@ -26,8 +26,9 @@ func withoutSegments(t *testing.T, bases ...int64) *replicaLog {
 }
 
 func TestBackfillIsDurable(t *testing.T) {
-	r := withoutSegments(t, 0, 4).opened()
-	r.configure(func(c *Config) { c.SegmentBytes = 300 })
+	r := withoutSegments(t, 0, 4)
+	must.Succeed(t, r.mem.Remove(testDir+"/"+layout.ManifestFile))
+	r.opened().configure(func(c *Config) { c.SegmentBytes = 300 })
 	must.Succeed(t, r.log.BeginBackfill(0))
 	// The hole marker covers only the first segment, so the later one must be durable before that appears.
 	r.once(faultfs.Rename, "00.log"+segment.TemporarySuffix, func() {

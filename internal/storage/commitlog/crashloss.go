@@ -1,9 +1,13 @@
 package commitlog
 
-import "tidemark/internal/storage/segment"
+import (
+	"errors"
 
-// truncateAfterCrash truncates a recovered replica at the first offset lost in the crash. A follower fetches only
-// from its log end, so it would never get them back, and would lose them for all replicas once it leads.
+	"tidemark/internal/storage/segment"
+)
+
+// truncateAfterCrash truncates a recovered replica at the first offset lost in the crash, so that it fetches the rest
+// again. A loss that committed records follow is left to [Log.Repair], because no other replica may have those.
 func (l *Log) truncateAfterCrash() error {
 	if !l.o.refetches() || l.o.Clean {
 		return nil
@@ -39,33 +43,61 @@ func (l *Log) wasDurable(base, next int64) bool {
 }
 
 // firstLostInCrash looks above the recovery point for corruption, and for a gap between segments that compaction cannot
-// explain, not even under an earlier cleanup policy.
+// explain, not even under an earlier cleanup policy. A gap that committed records follow becomes a hole.
 func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
 	v := l.view.Load()
 	for i := max(v.floor(l.o.RecoveryPoint-1), 0); i < len(v.segments); i++ {
 		s := v.segments[i]
-		for _, d := range s.Corruption() {
-			// From equals To if the lost bytes include the base offset of the next batch, which no checksum covers.
-			if d.To > l.o.RecoveryPoint || d.From >= l.o.RecoveryPoint {
-				// Bit rot in committed or synced records is left to [Log.Repair]. If every replica truncated at its own corruption,
-				// the later records would be lost.
-				settled := d.To <= l.o.HighWatermark || l.cfg.Load().FlushMessages == 1
-				if torn, err := looksTorn(s, d); torn || !settled || err != nil {
-					return d.From, true, err
-				}
+		for _, c := range s.Corruption() {
+			if ends, err := l.endsLog(v, s, c); ends || err != nil {
+				return c.From, true, err
 			}
 		}
-		if s == v.active() || l.wasDurable(s.BaseOffset(), v.segments[i+1].BaseOffset()) {
+		if s == v.active() || l.wasDurable(s.BaseOffset(), v.nextOffset(i)) {
 			continue
 		}
 		size, err := s.Size()
 		if err != nil {
 			return 0, false, err
 		}
-		end, _, corruption, err := s.End(size)
-		if err != nil || corruption == nil && end < v.segments[i+1].BaseOffset() {
-			return end, true, err
+		switch end, _, corruption, err := s.End(size); {
+		case err != nil:
+			return 0, false, err
+		case corruption != nil || end >= v.nextOffset(i):
+		case !l.hasCommittedFrom(v, v.nextOffset(i)):
+			return end, true, nil
+		default:
+			if err := errors.Join(l.markHole(end), l.loadHolesOf(v, i)); err != nil {
+				return 0, false, err
+			}
 		}
 	}
 	return 0, false, nil
+}
+
+// endsLog reports whether a replica is truncated at corruption that it finds after a crash.
+func (l *Log) endsLog(v *logView, s *segment.Segment, c segment.Corruption) (bool, error) {
+	// From equals To if the lost bytes include the base offset of the next batch, which no checksum covers.
+	if c.IsHole() || c.To <= l.o.RecoveryPoint && c.From < l.o.RecoveryPoint || l.hasCommittedFrom(v, c.To) {
+		return false, nil
+	}
+	// The checkpoint lags, so bit rot in committed or synced records may precede acknowledged ones too.
+	settled := c.To <= l.o.HighWatermark || l.cfg.Load().FlushMessages == 1
+	torn, err := looksTorn(s, c)
+	return torn || !settled, err
+}
+
+// hasCommittedFrom reports whether an intact batch lies between an offset and the checkpointed high watermark.
+func (l *Log) hasCommittedFrom(v *logView, offset int64) bool {
+	for offset < min(l.o.HighWatermark, v.end) {
+		i := max(v.floor(offset), 0)
+		if size, err := v.endOf(i); err == nil && size == 0 {
+			offset = v.nextOffset(i)
+		} else if next := l.AfterCorruption(offset); next > offset {
+			offset = next
+		} else {
+			return true
+		}
+	}
+	return false
 }

@@ -206,7 +206,7 @@ func (l *Log) adopt(original *Log) error {
 	}
 	l.cfg.Store(original.cfg.Load())
 	l.highWatermark.Store(original.highWatermark.Load())
-	l.holes.Store(original.holes.Load())
+	l.unlistedGaps.Store(original.unlistedGaps.Load())
 	l.role.Store(original.role.Load()) // retention may run before the replica has attached this log
 	l.confirmedEpochs.Store(original.confirmedEpochs.Load())
 	l.truncatedTo.Store(original.truncatedTo.Load())

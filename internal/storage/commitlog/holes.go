@@ -1,215 +1,218 @@
 package commitlog
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
+	"maps"
+	"math"
 	"slices"
-	"strings"
 
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/evidence"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
 
-// lostRanges describes offset ranges that were lost because another program removed or shortened the files of inactive
-// segments. A leader compares only the end of a follower's log, so it would not notice. Package evidence detects such
-// losses from checkpoints, leader epochs, the manifest, hole markers and seals (verification records).
-//
-// Open does not repair the log, because the other replicas may have lost more. The ranges are fetched again
-// when the replica becomes a follower, and the loss is accepted when it becomes the leader. Until then the files
-// that prove the loss are kept, so that the next startup detects it again.
-type lostRanges struct {
-	first    int64 // the lowest missing offset
-	gaps     []evidence.Gap
-	unfilled []evidence.Gap // the gaps that no backfill has filled yet
-}
+// A hole is an offset range that a replica has lost before its log end. It counts as corruption of the segment that
+// covers it: reads fail there, and it ends when that segment is repaired, fetched again or deleted. Until then a marker
+// file lets the next startup find it. A marker names the gap at its offset, or all gaps of the segment that begins
+// there.
 
-// evidenceAtOpen combines the options with the files that Open has found.
-func (l *Log) evidenceAtOpen(found *dirListing) evidence.Log {
-	return evidence.Log{
-		Clean: l.o.Clean, RecoveryPoint: l.o.RecoveryPoint, HighWatermark: l.o.HighWatermark, StartOffset: l.o.StartOffset,
-		FirstDirty: l.o.FirstDirty, FirstAtShutdown: l.o.FirstAtShutdown, Tiered: l.o.Config.mayHaveBeenTiered(),
-		Segments: found.logs, Snapshots: found.snapshots, Others: found.others, Epochs: l.epochs.Entries(),
+// markLosses writes a marker for each loss that the files prove. It recreates the missing segments as empty files, so
+// that the log keeps its start offset, and each of them can be repaired on its own. A partition's only replica accepts
+// the losses instead.
+func (l *Log) markLosses(found *dirListing, known *evidence.Log) error {
+	lost, err := l.findHoles(known)
+	l.manifest.saved = known.Manifest
+	for _, gap := range known.MarkedGaps() {
+		l.manifest.markers = append(l.manifest.markers, gap.Segment)
 	}
-}
-
-// findHoles returns the offset ranges that are certainly lost, or nil. It reads a segment only if its recorded size
-// suggests a loss.
-func (r *Reader) findHoles(known *evidence.Log) (*lostRanges, error) {
-	var err error
-	if slices.Contains(known.Others, layout.ManifestFile) {
-		if known.Manifest, err = evidence.ReadManifest(r.o.FS, r.Dir()); err != nil {
-			return nil, err
-		}
-	}
-	if len(known.Segments) == 0 {
-		return nil, nil
-	}
-	gaps, err := r.findGaps(known)
-	gaps = append(gaps, known.MarkedGaps()...)
-	slices.SortStableFunc(gaps, func(a, b evidence.Gap) int { return cmp.Compare(a.From, b.From) })
-	switch start := known.Start(); {
-	case start.Certain:
-		return &lostRanges{start.Offset, gaps, gaps}, err
-	case len(gaps) > 0:
-		return &lostRanges{gaps[0].From, gaps, gaps}, err
-	}
-	return nil, err
-}
-
-func (r *Reader) findGaps(known *evidence.Log) ([]evidence.Gap, error) {
-	if len(known.Segments) < 2 {
-		return nil, nil
-	}
-	seals, err := ReadSeals(r.o.FS, r.Dir())
-	if err != nil {
-		return nil, err
-	}
-	path := func(i int) string { return r.path(layout.FileName(known.Segments[i], layout.Log)) }
-	sizeOf := func(i int) (int64, error) {
-		info, err := r.o.FS.Stat(path(i))
-		if err != nil {
-			return 0, err
-		}
-		return info.Size(), nil
-	}
-	scan := func(i int) (int64, error) { return segment.ScanNextOffset(r.o.Files, path(i), known.Segments[i]) }
-	return known.Gaps(seals, sizeOf, scan)
-}
-
-// markHole stores the first missing offset in a hole marker.
-func (l *Log) markHole(h *lostRanges) error {
-	h.gaps = append(slices.Clip(h.gaps), evidence.Gap{Segment: h.first, From: h.first})
-	return vfs.WriteFileAtomic(l.o.FS, l.path(layout.HoleMarkerName(h.first)), nil)
-}
-
-// findUnlistedGaps treats a gap after a segment that the manifest does not list as a hole, unless compaction explains
-// it. The leader may have the same gap, so [CheckIntact] does not count it; a backfill then finds nothing to add.
-func (l *Log) findUnlistedGaps() {
-	if !l.o.refetches() || l.HasHoles() || l.Tiered() || l.Config().CleanupPolicy.Compact() {
-		return
-	}
-	var gaps []evidence.Gap
-	segments := l.view.Load().segments
-	for i, s := range segments[:len(segments)-1] {
-		next := segments[i+1].BaseOffset()
-		if _, listed := l.manifest.saved.Sizes[s.BaseOffset()]; listed || next <= max(l.o.FirstDirty, l.StartOffset()) {
-			continue
-		}
-		size, err := s.Size()
-		if err != nil {
-			continue // the scrub reports a segment that is unreadable or corrupt
-		}
-		if end, _, err := s.QuickEnd(size); err == nil && end < next && !s.Corrupt() {
-			gaps = append(gaps, evidence.Gap{Segment: end, From: end})
-		}
-	}
-	if gaps != nil {
-		l.holes.Store(&lostRanges{gaps[0].From, gaps, gaps})
-	}
-}
-
-// ExpectedFirstOffset returns the base offset of the first segment, or the start of a lost range before it.
-func (l *Log) ExpectedFirstOffset() int64 {
-	if h := l.holes.Load(); h != nil {
-		return min(h.first, l.FirstBaseOffset())
-	}
-	return l.FirstBaseOffset()
-}
-
-// CheckIntact returns an error if the log in a directory has certainly lost records, or cannot be read. The known
-// argument holds the facts stored outside that directory. If o.Sole is set, only the end of the log is checked, because
-// no other replica could supply lost records. CheckIntact changes nothing on disk.
-func CheckIntact(o Options, known evidence.Log) error {
-	o.StartOffset = known.StartOffset
-	r := newOffline(o)
-	required := known.DurableEnd()
-	switch highest, err := r.highestSegmentName(); {
-	case err != nil:
+	if err != nil || lost == nil {
 		return err
-	case highest < 0:
-		return fmt.Errorf("%s has no segment", r.Dir())
-	case highest >= required && o.Sole:
-		return nil
-	case highest >= required:
-		required = 0
 	}
-	found, err := r.listOffline()
+	if l.o.Sole {
+		l.o.Logger.Warn("segment files are missing or shortened, and there is no other replica", "offset", lost.first)
+	}
+	for _, gap := range slices.Concat(l.lostFirstSegments(known), lost.gaps) {
+		if !l.o.Sole {
+			if err := l.markHole(max(gap.Segment, gap.From)); err != nil {
+				return err
+			}
+			if err := l.recreateSegment(found, gap.Segment); err != nil {
+				return err
+			}
+		}
+		if err := l.seals.invalidate(gap.Segment, l.now()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lostFirstSegments returns the segments that are missing before the first one.
+func (l *Log) lostFirstSegments(known *evidence.Log) (gaps []evidence.Gap) {
+	start := known.Start()
+	if !start.Certain {
+		// Only a marker shows that a backfill was interrupted while it replaced the first segment of a tiered log.
+		if !l.Tiered() || len(l.manifest.markers) == 0 {
+			return nil
+		}
+		if start.Offset = max(slices.Min(l.manifest.markers), known.StartOffset); start.Offset >= known.Segments[0] {
+			return nil
+		}
+	}
+	gaps = []evidence.Gap{{Segment: start.Offset}}
+	for _, base := range slices.Sorted(maps.Keys(known.Manifest.Sizes)) {
+		if base <= start.Offset { // the log start offset may lie inside a batch
+			gaps[0].Segment = base
+		} else if base < known.Segments[0] {
+			gaps = append(gaps, evidence.Gap{Segment: base})
+		}
+	}
+	return gaps
+}
+
+// recreateSegment creates an empty segment unless it exists. For retention, it is as old as the next one.
+func (l *Log) recreateSegment(found *dirListing, base int64) error {
+	i, exists := slices.BinarySearch(found.logs, base)
+	if exists {
+		return nil
+	}
+	next, err := l.o.FS.Stat(l.path(layout.FileName(found.logs[i], layout.Log)))
 	if err != nil {
 		return err
 	}
-	if !o.Sole {
-		known.Segments, known.Snapshots, known.Others = found.logs, found.snapshots, found.others
-		if epochs, err := checkpoint.OpenLeaderEpochs(r.o.FS, r.path(checkpoint.LeaderEpochFile)); err == nil {
-			known.Epochs = epochs.Entries()
-		} else if !errors.As(err, new(*checkpoint.MalformedError)) {
-			return err
-		}
-		switch h, err := r.findHoles(&known); {
-		case err != nil:
-			return err
-		case h != nil:
-			return fmt.Errorf("%s is missing records starting at offset %d", r.Dir(), h.first)
-		}
-		if end := known.End(); end.Certain { // a follower learns of a commit late, so every record counts
-			required = end.Offset
-		}
+	name := l.path(layout.FileName(base, layout.Log))
+	if err := vfs.WriteFileAtomic(l.o.FS, name, nil); err != nil {
+		return err
 	}
-	last := len(found.logs) - 1
-	if required <= found.logs[last] {
+	found.logs = slices.Insert(slices.Clone(found.logs), i, base)
+	delete(found.present, base)
+	return l.o.FS.Chtimes(name, next.ModTime())
+}
+
+func (l *Log) markHole(offset int64) error {
+	if slices.Contains(l.manifest.markers, offset) {
 		return nil
 	}
-	s := r.openSegment(found, last)
-	defer s.Release()
-	end, _, err := endOf(s)
-	if err == nil && end < required {
-		err = fmt.Errorf("%s ends at offset %d, but had reached %d", r.Dir(), end, required)
+	l.manifest.markers = append(l.manifest.markers, offset)
+	return vfs.WriteFileAtomic(l.o.FS, l.path(layout.HoleMarkerName(offset)), nil)
+}
+
+// loadHoles gives the segments the holes that their markers name.
+func (l *Log) loadHoles() error {
+	if !l.o.refetches() || len(l.manifest.markers) == 0 {
+		return nil
 	}
+	v := l.view.Load()
+	for i := range v.segments {
+		if err := l.loadHolesOf(v, i); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *Log) loadHolesOf(v *logView, i int) error {
+	s := v.segments[i]
+	markers := slices.DeleteFunc(slices.Clone(l.manifest.markers), func(offset int64) bool {
+		return offset < s.BaseOffset() || offset >= v.nextOffset(i)
+	})
+	if len(markers) == 0 {
+		return nil
+	}
+	size, err := s.Size()
+	if err != nil {
+		return err
+	}
+	gaps, err := s.Gaps(v.nextOffset(i))
+	if err != nil {
+		return err
+	}
+	restored := size > 0 && size == l.manifest.saved.Sizes[s.BaseOffset()] // from a backup, for example
+	whole, after := slices.Contains(markers, s.BaseOffset()) && !restored, s.BaseOffset()+1
+	var holes []segment.Corruption
+	for _, gap := range gaps {
+		named := slices.ContainsFunc(markers, func(offset int64) bool { return after <= offset && offset < gap.To })
+		if after = gap.To; (whole || named) && gap.To > l.StartOffset() {
+			holes = append(holes, gap)
+		}
+	}
+	if s.SetHoles(holes); holes != nil {
+		l.o.Logger.Error("records are missing from a log; they cannot be read until another replica supplies them",
+			"first_offset", holes[0].From, "next_offset", holes[len(holes)-1].To)
+		return nil
+	}
+	if s == v.active() || s.Corrupt() {
+		return nil
+	}
+	return l.replayRestored(s.BaseOffset(), v.nextOffset(i)) // a crash may have interrupted this step of a backfill
+}
+
+// removeUnusedMarkers removes the markers of the segments that have no holes anymore. The caller holds flushMu.
+func (l *Log) removeUnusedMarkers() (err error) {
+	v := l.view.Load()
+	l.manifest.markers = slices.DeleteFunc(l.manifest.markers, func(offset int64) bool {
+		if i := v.floor(offset); err != nil || i >= 0 && offset < v.end && v.segments[i].HasHoles() {
+			return false
+		}
+		err = l.removeDurably(layout.HoleMarkerName(offset))
+		return err == nil
+	})
 	return err
 }
 
-// highestSegmentName returns the highest base offset in the directory, or -1. Deleted segments count, because a
-// truncation does not lower the checkpoints at once.
-func (r *Reader) highestSegmentName() (int64, error) {
-	entries, err := r.o.FS.ReadDir(r.Dir())
-	highest := int64(-1)
-	for _, e := range entries {
-		if base, suffix, ok := layout.ParseFile(e.Name()); ok && strings.HasPrefix(suffix, layout.Log) {
-			highest = max(highest, base)
-		}
-	}
-	return highest, err
+// HasHoles reports whether a replica has lost records before its end.
+func (l *Log) HasHoles() bool {
+	_, found := l.firstHole()
+	return found
 }
 
-// HasHoles reports whether a replica has lost records before its end. If so, it must call [Log.BeginBackfill]
-// before it fetches, or [Log.AcceptHoles] before it becomes the leader.
-func (l *Log) HasHoles() bool { return l.holes.Load() != nil }
+func (l *Log) firstHole() (segment.Corruption, bool) {
+	if l.env.Corruptions() > 0 {
+		for _, s := range l.view.Load().segments {
+			if holes := s.Holes(); len(holes) > 0 {
+				return holes[0], true
+			}
+		}
+	}
+	return segment.Corruption{}, false
+}
 
-// TruncateAtHole truncates the log at the first lost offset, so that the follower fetches the rest again. The later
-// segments are kept as cut-* files.
+// unlistedGapIn returns the start of the gap at the end of segment i, if findUnlistedGaps has noted one.
+func (l *Log) unlistedGapIn(v *logView, i int) (int64, bool) {
+	if gaps := l.unlistedGaps.Load(); gaps != nil && i+1 < len(v.segments) {
+		if j, _ := slices.BinarySearch(*gaps, v.segments[i].BaseOffset()); j < len(*gaps) {
+			return (*gaps)[j], (*gaps)[j] < v.nextOffset(i)
+		}
+	}
+	return 0, false
+}
+
+// TruncateAtHole truncates a follower's log at its first hole or unlisted gap, if the leader's batches do not fit there.
+// The later segments are kept as cut-* files.
 func (l *Log) TruncateAtHole() error {
 	l.lockAll()
 	defer l.unlockAll()
-	h := l.holes.Load()
-	if err := l.writable(); err != nil || h == nil {
+	hole, found := l.firstHole()
+	first := hole.From
+	if gaps := l.unlistedGaps.Load(); gaps != nil && (!found || (*gaps)[0] < first) {
+		first, found = (*gaps)[0], true
+	}
+	if err := l.writable(); err != nil || !found {
 		return err
 	}
 	l.o.Logger.Warn("segment files are missing or shortened; moving the later ones to cut-* files to fetch them all "+
-		"again; remove those files once the replica is in sync", "offset", h.first, "end", l.EndOffset())
-	l.noteTruncation(h.first)
+		"again; remove those files once the replica is in sync", "offset", first, "end", l.EndOffset())
 	truncate := l.truncateTo
-	if h.first <= l.StartOffset() {
-		truncate = l.truncateFully
-	} else if err := l.keepRestOfSegment(h.first); err != nil {
+	if first <= l.LocalStartOffset() {
+		first, truncate = l.StartOffset(), l.truncateFully
+	} else if err := l.keepRestOfSegment(first); err != nil {
 		return l.failUnlessFull("truncate "+l.name, err)
 	}
-	if err := truncate(h.first, l.keepSegment); err != nil {
+	l.noteTruncation(first)
+	if err := truncate(first, l.keepSegment); err != nil {
 		return l.fail("truncate "+l.name, err)
 	}
-	return l.forgetHoles(h)
+	return l.forgetHoles(math.MaxInt64)
 }
 
 // keepRestOfSegment copies the bytes that a truncation to offset removes from the segment that stays to a cut-* file.
@@ -250,36 +253,53 @@ func (l *Log) keepSegment(s *segment.Segment) error {
 	return l.o.FS.Rename(l.path(layout.FileName(s.BaseOffset(), layout.Log+segment.DeletedSuffix)), l.path(name))
 }
 
-// AcceptHoles accepts the loss as permanent by removing its evidence. If that fails, the next startup just detects the
-// loss again.
+// AcceptHoles turns the holes into ordinary gaps, which reads skip. If that cannot be stored, the next startup just
+// finds the holes again.
 func (l *Log) AcceptHoles() {
-	h := l.holes.Load()
-	if h == nil {
+	hole, found := l.firstHole()
+	if !found {
 		return
 	}
 	l.lockAll()
 	defer l.unlockAll()
-	l.o.Logger.Warn("leading a log whose segment files are missing or shortened", "offset", h.first)
-	if err := l.forgetHoles(h); err != nil {
+	l.o.Logger.Warn("leading a log whose segment files are missing or shortened", "offset", hole.From)
+	if err := l.forgetHoles(math.MaxInt64); err != nil {
 		l.o.Logger.Warn("cannot record that the missing segments are accepted", "error", err)
 	}
 }
 
-// forgetHoles removes the evidence of the holes. The caller holds all locks.
-func (l *Log) forgetHoles(h *lostRanges) error {
-	err := l.writable()
-	if err != nil {
+// forgetHoles forgets the holes and unlisted gaps that end at or below an offset. The caller holds all locks.
+func (l *Log) forgetHoles(below int64) error {
+	if err := l.writable(); err != nil {
 		return err
 	}
-	if l.epochs.TruncateFromStart(l.StartOffset()) {
-		l.writer.epochsPending = true
+	v := l.view.Load()
+	var unlisted []int64
+	for i, s := range v.segments {
+		if s.HasHoles() {
+			s.SetHoles(slices.DeleteFunc(slices.Clone(s.Holes()), func(h segment.Corruption) bool { return h.To <= below }))
+		}
+		if from, found := l.unlistedGapIn(v, i); found && v.nextOffset(i) > below {
+			unlisted = append(unlisted, from)
+		}
 	}
-	l.holes.Store(nil)
-	for _, gap := range h.gaps {
-		err = errors.Join(err, l.seals.invalidate(gap.Segment, l.now()), l.removeDurably(layout.HoleMarkerName(gap.Segment)))
+	if l.unlistedGaps.Store(nil); unlisted != nil {
+		l.unlistedGaps.Store(&unlisted)
 	}
-	if err = errors.Join(err, l.saveManifest()); err != nil {
+	if err := l.saveManifest(); err != nil {
 		return l.failUnlessFull("list the segments of "+l.name, err)
 	}
 	return nil
+}
+
+// uploadedHoles returns how many local segments to delete so that remote storage, which has the records below an offset,
+// serves them in place of the holes.
+func (l *Log) uploadedHoles(below int64) (n int) {
+	v := l.view.Load()
+	for i, s := range v.segments[:max(v.floor(below), 0)] {
+		if s.HasHoles() {
+			n = i + 1
+		}
+	}
+	return n
 }

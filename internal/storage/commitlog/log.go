@@ -50,10 +50,10 @@ type Log struct {
 	lastFlushMs        atomic.Int64
 	truncatedTo        atomic.Int64 // see [Log.TruncatedTo]; math.MaxInt64 if there was no truncation
 	verifyTransactions atomic.Bool
-	opened             atomic.Bool                // Open has finished
-	full               atomic.Bool                // the disk was full at the last append
-	retracted          atomic.Bool                // retract has succeeded since Open and since the last truncation
-	holes              atomic.Pointer[lostRanges] // nil unless records are missing before the last segment
+	opened             atomic.Bool             // Open has finished
+	full               atomic.Bool             // the disk was full at the last append
+	retracted          atomic.Bool             // retract has succeeded since Open and since the last truncation
+	unlistedGaps       atomic.Pointer[[]int64] // see findUnlistedGaps; nil if there are none
 	startState         atomic.Pointer[startState]
 	failure            atomic.Pointer[failure]
 	checkedUpload      atomic.Pointer[checkedUpload]

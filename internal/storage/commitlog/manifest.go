@@ -15,7 +15,8 @@ import (
 type manifestState struct {
 	saved       evidence.Manifest
 	compactedTo int64
-	durableTo   int64 // segments below this offset are listed even if the recovery point is lower
+	durableTo   int64   // segments below this offset are listed even if the recovery point is lower
+	markers     []int64 // the offsets of the hole markers
 }
 
 // openManifest lists the segments that Open has found. A log outside a cluster removes the manifest, which only a
@@ -32,19 +33,58 @@ func (l *Log) openManifest(known *evidence.Log) error {
 	return l.saveManifest()
 }
 
-// saveManifest brings the manifest up to date, leaving out the segments that are about to be replaced. While the log
-// has holes, the old manifest stays as their evidence. The caller holds flushMu.
+// dropOutdatedManifest removes the manifest and the seals if a broker that does not maintain them, such as Kafka, has
+// begun to replace a listed segment. The shorter replacement would look like a hole.
+func (l *Log) dropOutdatedManifest(found *dirListing) error {
+	for _, name := range found.others {
+		base, kind, _ := layout.ParseFile(name)
+		if kind != layout.Log+segment.SwapSuffix || !l.o.Replicated {
+			continue
+		}
+		m, err := evidence.ReadManifest(l.o.FS, l.Dir())
+		if _, listed := m.Sizes[base]; !listed {
+			return err
+		}
+		if err := l.removeDurably(SealsFile); err != nil {
+			return err
+		}
+		return l.removeDurably(layout.ManifestFile)
+	}
+	return nil
+}
+
+// saveManifest brings the manifest up to date, leaving out the segments that are about to be replaced. It then removes
+// the hole markers that are no longer needed. The caller holds flushMu.
 func (l *Log) saveManifest(replaced ...*segment.Segment) error {
-	if !l.o.Replicated || l.HasHoles() {
+	if !l.o.Replicated {
 		return nil
 	}
+	if err := l.writeManifest(replaced); err != nil {
+		return err
+	}
+	return l.removeUnusedMarkers()
+}
+
+// listedSize returns the size of a segment according to the manifest, or 0.
+func (l *Log) listedSize(s *segment.Segment) int64 {
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	return l.manifest.saved.Sizes[s.BaseOffset()]
+}
+
+func (l *Log) writeManifest(replaced []*segment.Segment) error {
 	m, v := &l.manifest, l.view.Load()
 	m.durableTo = min(max(m.durableTo, l.RecoveryPoint()), v.active().BaseOffset())
 	sizes := map[int64]int64{}
 	for i, s := range v.segments[:len(v.segments)-1] {
+		_, unlisted := l.unlistedGapIn(v, i)
 		switch next := v.segments[i+1].BaseOffset(); {
 		case slices.Contains(replaced, s):
 			m.compactedTo = max(m.compactedTo, next)
+		case s.HasHoles() || unlisted: // the old entry shows how much is missing
+			if size, listed := m.saved.Sizes[s.BaseOffset()]; listed {
+				sizes[s.BaseOffset()] = size
+			}
 		case next <= m.durableTo:
 			if size, err := s.Size(); err == nil {
 				sizes[s.BaseOffset()] = size

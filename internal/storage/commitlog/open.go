@@ -48,6 +48,9 @@ func open(o Options) (*Log, error) {
 
 func (l *Log) load() error {
 	found, err := l.list()
+	if err == nil {
+		err = l.dropOutdatedManifest(found)
+	}
 	if err != nil {
 		return err
 	}
@@ -77,15 +80,9 @@ func (l *Log) load() error {
 		known.Epochs = nil // they were derived from the remaining batches
 	}
 	if l.o.Replicated {
-		holes, err := l.findHoles(&known)
-		if err == nil && holes != nil && !hadEpochs { // the next startup would trust the derived epochs
-			err = l.markHole(holes)
-		}
-		if err != nil {
+		if err := l.markLosses(found, &known); err != nil {
 			return err
 		}
-		l.holes.Store(holes)
-		l.manifest.saved = known.Manifest
 	}
 	segments, err := l.openAll(found)
 	if err != nil {
@@ -211,11 +208,10 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 	if err := l.loadProducers(end); err != nil {
 		return err
 	}
-	if err := l.truncateTornWrite(); err != nil {
-		return err
-	}
-	if err := l.truncateAfterCrash(); err != nil {
-		return err
+	for _, step := range []func() error{l.loadHoles, l.truncateTornWrite, l.truncateAfterCrash} {
+		if err := step(); err != nil {
+			return err
+		}
 	}
 	return l.isolateCorruptionAtOpen()
 }

@@ -31,7 +31,7 @@ type Options struct {
 	StartOffset   int64
 	// StartListed distinguishes a checkpointed StartOffset of 0 from a missing entry. Only a tiered log needs it.
 	StartListed bool
-	// FirstAtShutdown is the result of [Log.ExpectedFirstOffset] at the last shutdown, if nobody has opened the log since.
+	// FirstAtShutdown is the result of [Reader.FirstBaseOffset] at the last shutdown, if nobody has opened the log since.
 	// Only a tiered replica needs it.
 	FirstAtShutdown *int64
 	// HighWatermark comes from its checkpoint file. After a clean shutdown, an unreplicated log never ends below it.

@@ -240,7 +240,7 @@ func (r *Reader) findIn(v *logView, i int, offset, upTo, end int64, o ReadOption
 		if o.MinOneBatch {
 			part.size = max(part.size, at.SizeBytes)
 		}
-		if part.size = max(min(part.size, visible-at.Pos), 0); part.size == 0 || o.SizeOnly {
+		if part.size = max(min(part.size, s.ContiguousUntil(at.Pos, visible)-at.Pos), 0); part.size == 0 || o.SizeOnly {
 			return part, nil
 		}
 		if !s.IsRemote() && r.o.Files.Crowded() {

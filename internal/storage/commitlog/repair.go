@@ -122,7 +122,7 @@ func (r *repair) prepare(old []*segment.Segment) (fresh []*segment.Segment, kept
 		fresh = append(fresh, w.Done...)
 	}
 	for _, s := range old {
-		for _, c := range s.Corruption() {
+		for _, c := range slices.DeleteFunc(s.Corruption(), segment.Corruption.IsHole) {
 			name := r.log.path(segment.CutName(s.BaseOffset(), c.Pos))
 			if name, err = s.SaveCorruption(c, name); err != nil {
 				return fresh, nil, err

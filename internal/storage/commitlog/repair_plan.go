@@ -35,7 +35,7 @@ func (r *repair) plan() error {
 	var patches []patch
 	for _, c := range s.Corruption() {
 		var err error
-		if c.To = min(c.To, r.view.nextOffset(r.first)); !r.compacted {
+		if c.To = min(c.To, r.view.nextOffset(r.first)); !r.compacted && !s.HasHoles() {
 			if c, err = s.WithDoubtfulSuccessor(c); err != nil {
 				return err
 			}
@@ -66,6 +66,12 @@ func (r *repair) planPatch(c segment.Corruption) (p patch, err error) {
 			return p, err
 		}
 		exact, complete := p.content.bytes == c.End-c.Pos, !p.content.gaps && !r.compacted
+		if r.coversHole(c) {
+			if complete, err = r.fillsHole(p); err != nil {
+				return p, err
+			}
+			exact = false
+		}
 		if c.To <= r.start || !p.content.overlaps && (exact || complete) {
 			return p, nil
 		}

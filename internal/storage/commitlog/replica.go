@@ -138,7 +138,7 @@ func (l *Log) prepareTruncation(offset int64, keep bool) (int64, error) {
 				return 0, err
 			}
 			for _, c := range s.Corruption() {
-				if c.End > from {
+				if c.End > from || c.IsHole() && c.End == from {
 					offset, from, keep = min(offset, c.From), min(from, c.Pos), true
 				}
 			}

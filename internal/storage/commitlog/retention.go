@@ -123,6 +123,11 @@ func (l *Log) takeExpired(why Reason, now time.Time, synced int64) (int, error) 
 // expired returns how many segments have expired. It may stop counting at limit.
 func (l *Log) expired(e expiry, limit int) (int, error) {
 	cfg, why, now := e.cfg, e.why, e.now
+	if e.keepsStart() {
+		if n := l.uploadedHoles(min(l.highWatermark.Load(), e.below)); n > 0 {
+			return n, nil
+		}
+	}
 	if e.follows && why != BelowStart ||
 		why == TooLarge && cfg.RetentionBytes < 0 || why == TooOld && cfg.RetentionMs < 0 {
 		return 0, nil // the rule is off, so avoid the I/O

@@ -78,13 +78,10 @@ func (l *Log) Scrub(budget int64) (read int64, done bool, err error) {
 	if l.closed.Load() {
 		return 0, true, ErrClosed
 	}
-	if l.HasHoles() {
-		return 0, true, nil // a new seal would overwrite the one that proves the loss
-	}
 	v := l.view.Load()
 	for _, s := range v.segments[:len(v.segments)-1] {
 		_, unreadable := l.scrub.unreadable.Load(s.BaseOffset())
-		if unreadable || s.Sealed() && s.Summarized() && !l.rereadDue(s) {
+		if unreadable || s.HasHoles() || s.Sealed() && s.Summarized() && !l.rereadDue(s) {
 			continue
 		}
 		if !l.acquire(v, s) {

@@ -39,9 +39,7 @@ func (l *Log) switchTiering(c *Config) {
 		return
 	}
 	l.moveStartInMemory(l.FirstBaseOffset())
-	if !l.HasHoles() {
-		l.epochs.TruncateFromStart(l.StartOffset())
-	}
+	l.epochs.TruncateFromStart(l.StartOffset())
 	l.writer.epochsPending = l.writer.epochsPending || l.epochs.Dirty()
 	l.afterUnlock(func() {
 		l.startMoved()
@@ -146,14 +144,14 @@ func (l *Log) restartTiered(p remotePart, drop dropFunc) error {
 	l.start.Store(p.start)
 	l.view.Store(&logView{segments: []*segment.Segment{fresh}, end: p.end, generation: v.generation + 1})
 	l.scrub.restart.Store(true)
-	l.holes.Store(nil)
+	l.unlistedGaps.Store(nil)
 	l.highWatermark.Store(p.end)
 	l.refreshFirstUnstable()
 	if err := l.o.FS.SyncDir(l.Dir()); err != nil {
 		return err
 	}
 	l.recoveryPoint.Store(p.end)
-	return nil
+	return l.removeUnusedMarkers()
 }
 
 // installRemotePart durably replaces the leader epochs and the producer state.

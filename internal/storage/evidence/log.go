@@ -36,11 +36,7 @@ type Log struct {
 // Retention and DeleteRecords trim the leader epochs, so an epoch before the first segment shows a loss. Segments must
 // not be empty.
 func (l *Log) Start() (b Bound) {
-	// If retention has just run, the broker may have stopped before it trimmed the epochs.
-	deleting := slices.ContainsFunc(l.Others, func(name string) bool {
-		base, kind, _ := layout.ParseFile(name)
-		return kind == layout.Log+segment.DeletedSuffix && base < l.Segments[0]
-	})
+	deleting := l.mayBeDeleting()
 	switch {
 	case l.FirstAtShutdown != nil:
 		b = Bound{*l.FirstAtShutdown, layout.LocalStartsFile, true}
@@ -57,6 +53,24 @@ func (l *Log) Start() (b Bound) {
 		return Bound{}
 	}
 	return b
+}
+
+// mayBeDeleting reports whether retention may have deleted the segment in which the leader epochs begin, and stopped
+// before it trimmed them. A *.deleted file shows that, unless it is left from an earlier segment or from a compaction.
+func (l *Log) mayBeDeleting() bool {
+	first := int64(-1)
+	for base := range l.Manifest.Sizes {
+		if len(l.Epochs) > 0 && base <= max(l.Epochs[0].StartOffset, l.StartOffset) {
+			first = max(first, base)
+		}
+	}
+	if first >= 0 && !l.manifestOutdated() {
+		first = max(first, l.Manifest.CompactedTo)
+	}
+	return slices.ContainsFunc(l.Others, func(name string) bool {
+		base, kind, _ := layout.ParseFile(name)
+		return kind == layout.Log+segment.DeletedSuffix && first <= base && base < l.Segments[0]
+	})
 }
 
 // End returns the highest offset that the log has reached. After a crash, only [Log.DurableEnd] is certain.

@@ -26,7 +26,7 @@ func (m *Manager) cleanable(onlyCompacted bool) (out []cleaner.Partition) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for tp, e := range m.logs {
-		if e.dir.failure == nil && e.memory == nil && !e.log.HasHoles() &&
+		if e.dir.failure == nil && e.memory == nil &&
 			(!onlyCompacted || e.log.Config().CleanupPolicy.Compact()) {
 			out = append(out, cleaner.Partition{Name: tp, Log: e.log, Dir: e.dir.path})
 		}

@@ -81,7 +81,7 @@ func reopening(o commitlog.Options, former *commitlog.Log) commitlog.Options {
 		return o
 	}
 	if o.StartOffset = max(o.StartOffset, former.StartOffset()); o.FirstAtShutdown != nil {
-		o.FirstAtShutdown = new(former.ExpectedFirstOffset())
+		o.FirstAtShutdown = new(former.FirstBaseOffset())
 	}
 	return o
 }

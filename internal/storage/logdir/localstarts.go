@@ -27,7 +27,7 @@ func (m *Manager) saveLocalStarts(d *directory, brokerEpoch int64) error {
 	now := evidence.LocalStarts{BrokerEpoch: brokerEpoch, Offsets: map[string]int64{}}
 	for tp, log := range m.onlineLogs(d) {
 		if m.opts.Replicated && log.Tiered() {
-			now.Offsets[tp.String()] = log.ExpectedFirstOffset()
+			now.Offsets[tp.String()] = log.FirstBaseOffset()
 		}
 	}
 	if len(now.Offsets) > 0 || len(d.localStarts.Offsets) == 0 {

@@ -22,6 +22,7 @@ type Corruption struct {
 type corruptionState struct {
 	mu    locks.Mutex                    // held to replace list
 	list  atomic.Pointer[corruptionList] // never changed in place, so scans read it without a lock
+	holes atomic.Pointer[[]Corruption]   // see [Segment.SetHoles]; scans and seals do not need them
 	count atomic.Int64                   // incremented for each newly found range; never decreases
 }
 
@@ -59,15 +60,17 @@ func (s *Segment) knownCorruption() corruptionList {
 	return nil
 }
 
-// Corruption returns the known corruption, sorted by position.
-func (s *Segment) Corruption() []Corruption { return slices.Clone(s.backend.allCorruption()) }
+// Corruption returns the known corruption and the holes, sorted by position.
+func (s *Segment) Corruption() []Corruption {
+	return slices.Clone(s.withHoles(s.backend.allCorruption()))
+}
 
-// Corrupt reports whether any corruption is known.
-func (s *Segment) Corrupt() bool { return len(s.knownCorruption()) > 0 }
+// Corrupt reports whether any corruption or hole is known.
+func (s *Segment) Corrupt() bool { return len(s.knownCorruption()) > 0 || s.HasHoles() }
 
 // lostError returns the cause if an offset lies in known corruption, and nil otherwise.
 func (s *Segment) lostError(offset int64) error {
-	for _, d := range s.knownCorruption() {
+	for _, d := range s.withHoles(s.knownCorruption()) {
 		if d.From <= offset && offset < d.To {
 			return d.Err
 		}
@@ -116,6 +119,7 @@ func (s *Segment) recordCorruption(d Corruption) {
 // dropCorruption forgets corruption that reaches past pos, where the log was truncated.
 func (s *Segment) dropCorruption(pos int64) {
 	s.forgetCorruption(func(d Corruption) bool { return d.End > pos })
+	s.dropHoles(pos)
 }
 
 func (s *Segment) forgetCorruption(matches func(Corruption) bool) {

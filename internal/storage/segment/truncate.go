@@ -181,6 +181,7 @@ func (s *Segment) inherit(old *Segment, size int64) {
 	s.check.inheritedEnd.Store(old.check.inheritedEnd.Load())
 	list := slices.Clone(old.knownCorruption())
 	s.corruption.list.Store(&list)
+	s.corruption.holes.Store(old.corruption.holes.Load())
 	s.dropCorruption(size)
 	s.setVerified(0, min(old.verifiedPrefix(), size))
 }

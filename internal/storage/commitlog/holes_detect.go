@@ -1,0 +1,164 @@
+package commitlog
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/evidence"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+)
+
+// lostRanges describes the losses that checkpoints, leader epochs, the manifest, hole markers and seals (verification
+// records) prove.
+type lostRanges struct {
+	first int64          // the lowest missing offset
+	gaps  []evidence.Gap // between segments, except those that only a marker shows
+}
+
+// evidenceAtOpen combines the options with the files that Open has found.
+func (l *Log) evidenceAtOpen(found *dirListing) evidence.Log {
+	return evidence.Log{
+		Clean: l.o.Clean, RecoveryPoint: l.o.RecoveryPoint, HighWatermark: l.o.HighWatermark, StartOffset: l.o.StartOffset,
+		FirstDirty: l.o.FirstDirty, FirstAtShutdown: l.o.FirstAtShutdown, Tiered: l.o.Config.mayHaveBeenTiered(),
+		Segments: found.logs, Snapshots: found.snapshots, Others: found.others, Epochs: l.epochs.Entries(),
+	}
+}
+
+// findHoles returns the offset ranges that are certainly lost, or nil. It reads a segment only if its recorded size
+// suggests a loss.
+func (r *Reader) findHoles(known *evidence.Log) (*lostRanges, error) {
+	var err error
+	if slices.Contains(known.Others, layout.ManifestFile) {
+		if known.Manifest, err = evidence.ReadManifest(r.o.FS, r.Dir()); err != nil {
+			return nil, err
+		}
+	}
+	if len(known.Segments) == 0 {
+		return nil, nil
+	}
+	gaps, err := r.findGaps(known)
+	all := slices.Concat(gaps, known.MarkedGaps())
+	slices.SortStableFunc(all, func(a, b evidence.Gap) int { return cmp.Compare(a.From, b.From) })
+	switch start := known.Start(); {
+	case start.Certain:
+		return &lostRanges{start.Offset, gaps}, err
+	case len(all) > 0:
+		return &lostRanges{all[0].From, gaps}, err
+	}
+	return nil, err
+}
+
+func (r *Reader) findGaps(known *evidence.Log) ([]evidence.Gap, error) {
+	if len(known.Segments) < 2 {
+		return nil, nil
+	}
+	seals, err := ReadSeals(r.o.FS, r.Dir())
+	if err != nil {
+		return nil, err
+	}
+	path := func(i int) string { return r.path(layout.FileName(known.Segments[i], layout.Log)) }
+	sizeOf := func(i int) (int64, error) {
+		info, err := r.o.FS.Stat(path(i))
+		if err != nil {
+			return 0, err
+		}
+		return info.Size(), nil
+	}
+	scan := func(i int) (int64, error) { return segment.ScanNextOffset(r.o.Files, path(i), known.Segments[i]) }
+	return known.Gaps(seals, sizeOf, scan)
+}
+
+// findUnlistedGaps notes each gap after a segment that the manifest does not list, unless compaction explains it. All
+// replicas may have that gap, so it is not a hole: reads skip it, and only a follower tries to fill it.
+func (l *Log) findUnlistedGaps() {
+	if !l.o.refetches() || l.Tiered() || l.Config().CleanupPolicy.Compact() {
+		return
+	}
+	var gaps []int64
+	segments := l.view.Load().segments
+	for i, s := range segments[:len(segments)-1] {
+		next := segments[i+1].BaseOffset()
+		if _, listed := l.manifest.saved.Sizes[s.BaseOffset()]; listed || next <= max(l.o.FirstDirty, l.StartOffset()) {
+			continue
+		}
+		size, err := s.Size()
+		if err != nil {
+			continue // the scrub reports a segment that is unreadable or corrupt
+		}
+		if end, _, err := s.QuickEnd(size); err == nil && end < next && !s.Corrupt() {
+			gaps = append(gaps, end)
+		}
+	}
+	if gaps != nil {
+		l.unlistedGaps.Store(&gaps)
+	}
+}
+
+// CheckIntact returns an error if the log in a directory has certainly lost records, or cannot be read. The known
+// argument holds the facts stored outside that directory. If o.Sole is set, only the end of the log is checked, because
+// no other replica could supply lost records. CheckIntact changes nothing on disk.
+func CheckIntact(o Options, known evidence.Log) error {
+	o.StartOffset = known.StartOffset
+	r := newOffline(o)
+	required := known.DurableEnd()
+	switch highest, err := r.highestSegmentName(); {
+	case err != nil:
+		return err
+	case highest < 0:
+		return fmt.Errorf("%s has no segment", r.Dir())
+	case highest >= required && o.Sole:
+		return nil
+	case highest >= required:
+		required = 0
+	}
+	found, err := r.listOffline()
+	if err != nil {
+		return err
+	}
+	if !o.Sole {
+		known.Segments, known.Snapshots, known.Others = found.logs, found.snapshots, found.others
+		if epochs, err := checkpoint.OpenLeaderEpochs(r.o.FS, r.path(checkpoint.LeaderEpochFile)); err == nil {
+			known.Epochs = epochs.Entries()
+		} else if !errors.As(err, new(*checkpoint.MalformedError)) {
+			return err
+		}
+		switch h, err := r.findHoles(&known); {
+		case err != nil:
+			return err
+		case h != nil:
+			return fmt.Errorf("%s is missing records starting at offset %d", r.Dir(), h.first)
+		}
+		if end := known.End(); end.Certain { // a follower learns of a commit late, so every record counts
+			required = end.Offset
+		}
+	}
+	last := len(found.logs) - 1
+	if required <= found.logs[last] {
+		return nil
+	}
+	s := r.openSegment(found, last)
+	defer s.Release()
+	end, _, err := endOf(s)
+	if err == nil && end < required {
+		err = fmt.Errorf("%s ends at offset %d, but had reached %d", r.Dir(), end, required)
+	}
+	return err
+}
+
+// highestSegmentName returns the highest base offset in the directory, or -1. Deleted segments count, because a
+// truncation does not lower the checkpoints at once.
+func (r *Reader) highestSegmentName() (int64, error) {
+	entries, err := r.o.FS.ReadDir(r.Dir())
+	highest := int64(-1)
+	for _, e := range entries {
+		if base, suffix, ok := layout.ParseFile(e.Name()); ok && strings.HasPrefix(suffix, layout.Log) {
+			highest = max(highest, base)
+		}
+	}
+	return highest, err
+}

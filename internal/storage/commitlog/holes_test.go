@@ -1,0 +1,147 @@
+package commitlog
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
+	"tidemark/vfs"
+)
+
+// holeCases are the losses of a stoppedReplica, by the first missing offset.
+var holeCases = map[int64]func(*replicaLog){
+	0: func(r *replicaLog) { r.remove(layout.Log, 0) },
+	4: func(r *replicaLog) { r.remove(layout.Log, 4, 8) },
+	5: func(r *replicaLog) { // as tidemark log repair leaves it
+		rest := slices.Concat(leaderBatch(r.t, 4), leaderBatch(r.t, 6), leaderBatch(r.t, 7))
+		must.Succeed(r.t, vfs.WriteFileAtomic(r.mem, segmentPath(4, layout.Log), rest))
+		must.Succeed(r.t, vfs.WriteFileAtomic(r.mem, testDir+"/"+layout.HoleMarkerName(5), nil))
+	},
+	7:  func(r *replicaLog) { r.shorten(segmentPath(4, layout.Log), len(leaderBatch(r.t, 7))) },
+	11: func(r *replicaLog) { r.shorten(segmentPath(8, layout.Log), 7) },
+}
+
+// withHole returns an open replica that has derived its producer state without the lost records, and has restarted.
+func withHole(t *testing.T, first int64) *replicaLog {
+	r := stoppedReplica(t)
+	holeCases[first](r)
+	for name := range files(t, r.mem, testDir) {
+		if strings.HasSuffix(name, layout.Snapshot) || strings.HasSuffix(name, layout.TxnIndex) {
+			must.Succeed(t, r.mem.Remove(testDir+"/"+name))
+		}
+	}
+	_, _, err := r.opened().log.Scrub(1 << 30)
+	must.Succeed(t, errors.Join(err, r.close()))
+	return r.opened()
+}
+
+func (r *replicaLog) wantNoHoles() {
+	r.t.Helper()
+	whole := newReplica(r.t, 15).state()
+	r.wantState(whole)
+	must.Succeed(r.t, r.close())
+	r.opened().wantState(whole)
+}
+
+func (r *replicaLog) repairFrom(sources ...RepairSource) error {
+	_, err := r.log.Repair(r.t.Context(), sources, func() error { return nil })
+	return err
+}
+
+func TestReadsStopAtAHoleUntilItIsRepaired(t *testing.T) {
+	for first := range holeCases {
+		r, next := withHole(t, first), int64(0)
+		var stop error
+		for b, err := range r.log.Batches(t.Context(), Span{To: 15, ReadAhead: 1 << 20}) {
+			if stop = err; err == nil {
+				next = b.NextOffset()
+			}
+		}
+		if next != first || !errors.Is(stop, ErrCorruptMessage) {
+			t.Errorf("hole at %d: the read ended at %d with %v", first, next, stop)
+		}
+		must.Succeed(t, r.repairFrom(r.sourceWithout()...))
+		r.wantNoHoles()
+	}
+}
+
+func (r *replicaLog) backfillAll(leaderHighWatermark int64) {
+	for r.log.HasHoles() {
+		must.Succeed(r.t, r.log.BeginBackfill(0))
+		for offset, more := r.log.BackfillOffset(); more; offset, more = r.log.BackfillOffset() {
+			must.Value(r.log.Backfill(leaderBatch(r.t, offset), 99, leaderHighWatermark))
+		}
+	}
+}
+
+func TestBackfillCorrectsLaterSegments(t *testing.T) {
+	for first := range holeCases {
+		r := withHole(t, first)
+		r.backfillAll(15)
+		r.wantNoHoles()
+	}
+}
+
+func TestBackfillKeepsCommittedRecordsAfterTheHole(t *testing.T) {
+	r := withHole(t, 5)
+	r.backfillAll(7)
+	r.wantState(newReplica(t, 7).state())
+}
+
+func TestHoleBecomesAGapOnlyIfAllSourcesHaveIt(t *testing.T) {
+	r := withHole(t, 7)
+	lacking := r.sourceWithout(7)[0]
+	down := RepairSource{Fetch: func(context.Context, int64) ([]byte, error) { return nil, context.DeadlineExceeded }}
+	if err := r.repairFrom(lacking, down); err == nil || !r.log.HasHoles() {
+		t.Errorf("the hole was given up while a replica was down: %v", err)
+	}
+	must.Succeed(t, errors.Join(r.repairFrom(lacking, lacking), r.close()))
+	if r.opened().log.HasHoles() {
+		t.Error("the gap counts as a hole again")
+	}
+}
+
+func TestCrashKeepsCommittedRecordsAfterAGap(t *testing.T) {
+	for highWatermark, end := range map[int64]int64{8: 7, 9: 15} {
+		r := stoppedReplica(t)
+		holeCases[7](r)
+		must.Succeed(t, errors.Join(r.mem.Remove(testDir+"/"+layout.ManifestFile), r.mem.Remove(testDir+"/"+SealsFile)))
+		l := must.Value(Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Replicated: true,
+			HighWatermark: highWatermark}))
+		if l.EndOffset() != end || l.HasHoles() != (end == 15) {
+			t.Errorf("high watermark %d: the log ends at %d and lacks %v", highWatermark, l.EndOffset(), l.CorruptRanges())
+		}
+	}
+}
+
+func TestLeftoverFileDoesNotHideALostFirstSegment(t *testing.T) {
+	r := newReplica(t, 15)
+	must.Succeed(t, r.log.SetStartOffset(4))
+	must.Value(r.log.DeleteOldSegments(r.log.o.Clock()))
+	must.Succeed(t, r.close())
+	must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(0, layout.Log+".deleted"), nil))
+	r.clean = false
+	r.remove(layout.Log, 4)
+	if l := r.opened().log; l.StartOffset() != 4 || !l.HasHoles() {
+		t.Errorf("the log starts at %d and lacks %v", l.StartOffset(), l.CorruptRanges())
+	}
+}
+
+func TestRemoteStorageReplacesAnUploadedHole(t *testing.T) {
+	w := fourEpochs(t)
+	w.upload(3)
+	w.restart(func() {
+		w.replicated = true
+		must.Succeed(t, w.mem.Remove(segmentPath(3, layout.Log)))
+	})
+	cfg := w.log.Config()
+	cfg.LocalRetentionMs, cfg.LocalRetentionBytes = -1, -1
+	w.log.UpdateConfig(cfg)
+	w.log.UpdateHighWatermark(13)
+	must.Value(w.log.DeleteOldSegments(w.log.o.Clock()))
+	w.wantOffsets(0, 6, 13)
+}

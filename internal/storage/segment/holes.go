@@ -1,0 +1,86 @@
+package segment
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"tidemark/record"
+)
+
+// IsHole reports whether the batches of the range are missing from the file. Pos is then where they belong.
+func (c Corruption) IsHole() bool { return c.Err != nil && c.Err.Reason == reasonMissing }
+
+const reasonMissing = "records are missing because a segment file was removed or shortened"
+
+// Gaps returns the offset ranges below next that no intact batch covers. Only the log can tell which of them are holes,
+// because compaction leaves gaps too. It reads the whole segment, which must not grow meanwhile.
+func (s *Segment) Gaps(next int64) (gaps []Corruption, err error) {
+	end, from := int64(0), s.base
+	resumeAt := func(offset int64) {
+		if from < offset {
+			gaps = append(gaps, Corruption{Pos: end, End: end, From: from, To: offset,
+				Err: &record.CorruptError{File: s.LogName(), Pos: end, Offset: from, Reason: reasonMissing}})
+		}
+	}
+	err = s.EachIntact(func(pos int64, batch []byte) error {
+		h, err := record.ParseHeader(batch)
+		if h.Count >= 0 { // a compressed message of magic 0 or 1 has only its last offset
+			resumeAt(h.BaseOffset)
+		}
+		end, from = pos+int64(len(batch)), h.NextOffset()
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("find the gaps of segment %020d: %w", s.base, err)
+	}
+	resumeAt(next)
+	return gaps, nil
+}
+
+// SetHoles makes some results of [Segment.Gaps] count as corruption, in place of the earlier ones.
+func (s *Segment) SetHoles(holes []Corruption) {
+	s.corruption.holes.Store(&holes)
+	s.env.corruptions.Add(int64(len(holes)))
+}
+
+// Holes returns the holes in order. The caller must not change the result.
+func (s *Segment) Holes() []Corruption {
+	if holes := s.corruption.holes.Load(); holes != nil {
+		return *holes
+	}
+	return nil
+}
+
+// HasHoles reports whether the segment has a hole.
+func (s *Segment) HasHoles() bool { return len(s.Holes()) > 0 }
+
+// ContiguousUntil returns the position of the first hole after the batch at pos, but at most end.
+func (s *Segment) ContiguousUntil(pos, end int64) int64 {
+	return corruptionList(s.Holes()).goodUntil(pos, end)
+}
+
+// withHoles adds the holes to a list. A hole next to corrupt bytes becomes a part of their range.
+func (s *Segment) withHoles(corrupt corruptionList) corruptionList {
+	if !s.HasHoles() {
+		return corrupt
+	}
+	all := slices.Clone(corrupt)
+	for _, h := range s.Holes() {
+		if i := slices.IndexFunc(corrupt, func(c Corruption) bool { return c.Pos <= h.Pos && h.Pos <= c.End }); i >= 0 {
+			all[i].From, all[i].To = min(all[i].From, h.From), max(all[i].To, h.To)
+		} else {
+			all = append(all, h)
+		}
+	}
+	slices.SortFunc(all, func(a, b Corruption) int { return cmp.Compare(a.Pos, b.Pos) })
+	return all
+}
+
+// dropHoles forgets the holes that no batch follows after a truncation at pos.
+func (s *Segment) dropHoles(pos int64) {
+	if s.HasHoles() {
+		kept := slices.DeleteFunc(slices.Clone(s.Holes()), func(h Corruption) bool { return h.Pos >= pos })
+		s.corruption.holes.Store(&kept)
+	}
+}
