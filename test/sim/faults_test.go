@@ -20,6 +20,7 @@ import (
 type seedPlan struct {
 	basicFaults, partialFaults int
 	tieredOneIn, securedOneIn  int
+	overlapping                bool
 }
 
 func TestRandomFaults(t *testing.T) {
@@ -29,6 +30,11 @@ func TestRandomFaults(t *testing.T) {
 // TestRandomPartialFaults has short runs and few expensive clusters, so that it can cover thousands of seeds.
 func TestRandomPartialFaults(t *testing.T) {
 	runSeeds(t, 10, seedPlan{partialFaults: 2, tieredOneIn: 10, securedOneIn: 50})
+}
+
+// TestOverlappingFaults goes through the kinds of cluster.Overlaps, one for each seed.
+func TestOverlappingFaults(t *testing.T) {
+	runSeeds(t, 12, seedPlan{overlapping: true, tieredOneIn: 10, securedOneIn: 50})
 }
 
 // runSeeds lets each seed choose a cluster and its faults. A seed does not fix the order in which goroutines run, so a
@@ -42,13 +48,19 @@ func runSeeds(t *testing.T, seeds int, plan seedPlan) {
 	for seed := range trial.Seeds(t, seeds) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
-			o := randomOptions(rng, plan)
+			o, overlap := randomOptions(rng, plan), cluster.Overlaps[seed%uint64(len(cluster.Overlaps))]
+			if plan.overlapping && overlap.Configure != nil {
+				overlap.Configure(&o)
+			}
 			simulate(t, seed, o, func(t *testing.T, c *cluster.Cluster) {
 				c.Logf(t, "cluster: %+v", o)
 				c.Format(t)
 				c.Launch(t)
 				faults := c.StartFaultRun(t, "ledger", rng)
 				defer counts.add(faults.Counts)
+				if plan.overlapping {
+					faults.InjectOverlapping(overlap)
+				}
 				for _, turn := range rng.Perm(plan.basicFaults + plan.partialFaults) {
 					list := cluster.BasicFaults
 					if turn < plan.partialFaults {
@@ -121,7 +133,7 @@ func randomOptions(rng *rand.Rand, plan seedPlan) cluster.Options {
 		o.Settings["log.flush.interval.messages"] = "1"
 	}
 	if oneIn(4) {
-		o.Settings["tidemark.scrub.interval.ms"], o.Settings["tidemark.scrub.sealed.interval.ms"] = "20000", "10000"
+		cluster.ScrubOften(&o)
 	}
 	return o
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"tidemark/internal/storage/tier"
 )
 
 // FaultRun injects faults one after another while workloads run.
@@ -83,6 +85,23 @@ func (r *FaultRun) Check() {
 		r.remote.Check(r.t)
 	}
 	r.Workload.Check(r.t)
+	if !r.Cluster.hasJava() {
+		for _, topic := range r.topics() {
+			r.Cluster.compareCommitted(r.t, topic)
+		}
+	}
+}
+
+// topics returns all topics that the workloads depend on.
+func (r *FaultRun) topics() []string {
+	topics := append(slices.Clone(CoordinatorTopics), r.Topic)
+	if r.remote != nil {
+		topics = append(topics, r.remote.Topic, tier.MetadataTopic)
+	}
+	if r.compacted != nil {
+		topics = append(topics, r.compacted.Topic)
+	}
+	return topics
 }
 
 func pick[T any](rng *rand.Rand, all []T) T { return all[rng.IntN(len(all))] }

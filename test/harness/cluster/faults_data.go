@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"tidemark/internal/storage/tier"
 	"tidemark/test/harness/ledger"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
@@ -88,18 +87,6 @@ func (s *injection) loseFiles() {
 		s.awaitReplicas()
 		s.leadAgain()
 	}
-}
-
-// topics returns all topics that the workloads depend on.
-func (s *injection) topics() []string {
-	topics := append(slices.Clone(CoordinatorTopics), s.Topic)
-	if s.remote != nil {
-		topics = append(topics, s.remote.Topic, tier.MetadataTopic)
-	}
-	if s.compacted != nil {
-		topics = append(topics, s.compacted.Topic)
-	}
-	return topics
 }
 
 // awaitReplicas suspends the object storage fault while it waits, because a replica may need remote segments.

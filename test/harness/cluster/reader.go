@@ -54,10 +54,17 @@ func batchAt(b []byte) (first, after int64, size int) {
 
 // Fetch uses the last version that followers refuse. It returns errNoRecords if the store has not responded in time.
 func (s Reader) Fetch(ctx context.Context, offset int64) (FetchResult, error) {
+	return s.fetch(ctx, offset, followerFetchVersion-1)
+}
+
+// followerFetchVersion is the first version of Fetch in which a follower serves consumers.
+const followerFetchVersion = 11
+
+func (s Reader) fetch(ctx context.Context, offset int64, version int16) (FetchResult, error) {
 	in := kmsg.NewFetchRequestTopicPartition()
 	in.Partition, in.FetchOffset, in.PartitionMaxBytes = s.partition, offset, 1<<20
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.IsolationLevel, req.SessionEpoch = 10, 1, -1
+	req.Version, req.IsolationLevel, req.SessionEpoch = version, 1, -1
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: s.topic, Partitions: []kmsg.FetchRequestTopicPartition{in}}}
 	resp, err := s.conn.RequestPinned(ctx, req)
 	if err != nil {

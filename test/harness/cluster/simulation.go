@@ -134,6 +134,10 @@ func (*simulation) verifyFiles(t testing.TB, n *Node) {
 	t.Helper()
 	targets, err := target.Resolve(n.FS, n.Dirs())
 	must.Succeed(t, err)
+	// A replica that was reassigned away keeps its damage, because nothing repairs or reads it again.
+	targets = slices.DeleteFunc(targets, func(dir target.Target) bool {
+		return dir.State == layout.Stray || dir.State == layout.Deleted
+	})
 	settings, err := target.NewSettings(n.FS, nil, nil)
 	must.Succeed(t, err)
 	settings.AddSearchDirs(n.Dirs())
