@@ -71,3 +71,20 @@ func TestLongTransactionIsAbortedOnlyByItsMarker(t *testing.T) {
 		}
 	}
 }
+
+func TestChangedFirstOffsetOfAnAbortIsRestored(t *testing.T) {
+	const firstOffsetByte = 34 + 17 // in the second entry
+	for _, rolls := range []bool{false, true} {
+		w := newTestLog(DefaultConfig())
+		must.Succeed(t, w.open())
+		if must.Succeed(t, errors.Join(abortOne(w.log, 5, 0), abortOne(w.log, 5, 1))); rolls {
+			must.Succeed(t, w.log.Roll())
+		}
+		must.Succeed(t, errors.Join(w.close(), w.mem.FlipBit(segmentPath(0, layout.TxnIndex), firstOffsetByte, 0), w.open()))
+		s := must.Value(w.log.Read(0, ReadOptions{MaxBytes: 1 << 20, UpTo: 4, Isolation: ReadCommitted}))
+		if len(s.AbortedTxns) != 2 || s.AbortedTxns[1].FirstOffset != 2 {
+			t.Errorf("rolled %t: aborted transactions %v", rolls, s.AbortedTxns)
+		}
+		s.Release()
+	}
+}

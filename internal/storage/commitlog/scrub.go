@@ -79,7 +79,7 @@ func (l *Log) Scrub(budget int64) (read int64, done bool, err error) {
 		return 0, true, ErrClosed
 	}
 	v := l.view.Load()
-	for _, s := range v.segments[:len(v.segments)-1] {
+	for i, s := range v.segments[:len(v.segments)-1] {
 		_, unreadable := l.scrub.unreadable.Load(s.BaseOffset())
 		if unreadable || s.HasHoles() || s.Sealed() && s.Summarized() && !l.rereadDue(s) {
 			continue
@@ -103,6 +103,9 @@ func (l *Log) Scrub(budget int64) (read int64, done bool, err error) {
 			}
 			l.scrub.unreadable.Store(s.BaseOffset(), nil)
 			return read, false, err
+		}
+		if whole {
+			l.scrubSnapshot(v, i+1)
 		}
 		if !whole || read >= budget {
 			return read, false, nil

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"io/fs"
+	"slices"
 
 	"tidemark/internal/storage/producerstate"
 	"tidemark/vfs"
@@ -31,6 +32,24 @@ func (l *Log) snapshotBefore(v *logView, i int) ([]byte, error) {
 		return nil, err
 	}
 	return data, nil
+}
+
+// scrubSnapshot replaces a replica's producer snapshot at the start of segment i if it is corrupt or missing. It waits
+// for pending repairs, because a replay would skip their batches.
+func (l *Log) scrubSnapshot(v *logView, i int) {
+	base := v.segments[i].BaseOffset()
+	if !l.o.Replicated || base <= l.StartOffset() || l.env.Corruptions() > 0 && l.corruptFrom(0) {
+		return
+	}
+	l.mu.Lock() // a roll publishes the segment before it writes the snapshot
+	needed := slices.Contains(l.writer.producers.Snapshots(), base) || len(l.writer.producers.ActiveProducers()) > 0
+	l.mu.Unlock()
+	if !needed {
+		return
+	}
+	if _, err := l.snapshotBefore(v, i); err != nil && !errors.Is(err, errGone) && !l.closed.Load() {
+		l.o.Logger.Warn("cannot rebuild a producer snapshot", "offset", base, "error", err)
+	}
 }
 
 // replayBefore builds the producer snapshot for the start of segment i in memory, without changing any file.

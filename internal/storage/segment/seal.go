@@ -99,6 +99,9 @@ func (s *Segment) trySeal() error {
 		s.env.Metrics.SealsInvalid.Add(1)
 		s.env.Logger.Info("segment changed since it was verified; it will be checked again",
 			"segment", s.LogName(), "reason", reason)
+		if reason == reasonTxnsChanged {
+			return s.rebuildTxns(reason)
+		}
 		return nil
 	}
 	for _, d := range seal.Corruption {
@@ -142,6 +145,9 @@ func (s *Segment) sealMismatch(seal Seal) (string, error) {
 	}
 	if err != nil {
 		return "", err
+	}
+	if sums[2] != seal.Indexes[2] && sums[2].SizeBytes == seal.Indexes[2].SizeBytes {
+		return reasonTxnsChanged, nil
 	}
 	if sums != seal.Indexes {
 		return "an index has changed", nil

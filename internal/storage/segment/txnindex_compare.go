@@ -2,6 +2,7 @@ package segment
 
 import (
 	"fmt"
+	"math"
 
 	"tidemark/internal/storage/index"
 	"tidemark/record"
@@ -16,6 +17,7 @@ type txnCheck struct {
 	segment *Segment
 	open    OpenTxns // open transactions according to the batches of this segment
 	earlier OpenTxns // open transactions at the start of this segment; loaded on demand
+	starts  txnStarts
 }
 
 // OpenTxns holds, by producer id, whether transactional records have followed the producer's last marker.
@@ -26,6 +28,43 @@ func (o OpenTxns) Add(h record.Header) {
 	if h.IsTransactional() && (h.IsControl() || h.Count > 0) {
 		o[h.ProducerID] = !h.IsControl()
 	}
+}
+
+// txnStarts tracks where the current transaction of each producer can have begun.
+type txnStarts struct {
+	next   int64
+	bounds map[int64]startBounds // by producer id
+}
+
+type startBounds struct{ lowest, highest int64 }
+
+// advanceTo forgets everything at a gap, which may have held markers and records.
+func (s *txnStarts) advanceTo(h record.Header) {
+	if h.BaseOffset != s.next {
+		clear(s.bounds)
+	}
+	s.next = h.NextOffset()
+}
+
+func (s *txnStarts) add(h record.Header) {
+	if !h.IsTransactional() {
+		return
+	}
+	if s.bounds == nil {
+		s.bounds = map[int64]startBounds{}
+	}
+	switch b, known := s.bounds[h.ProducerID]; {
+	case h.IsControl():
+		s.bounds[h.ProducerID] = startBounds{h.NextOffset(), math.MaxInt64}
+	case h.Count > 0 && (!known || h.BaseOffset < b.highest):
+		s.bounds[h.ProducerID] = startBounds{b.lowest, h.BaseOffset}
+	}
+}
+
+// allow is false if an entry would hide records of an earlier transaction, or expose some of its own.
+func (s *txnStarts) allow(t index.AbortedTxn) bool {
+	b, known := s.bounds[t.ProducerID]
+	return !known || b.lowest <= t.FirstOffset && t.FirstOffset <= b.highest
 }
 
 func (s *Segment) startTxnCheck() (*txnCheck, error) {
@@ -54,6 +93,8 @@ func (s *Segment) startTxnCheck() (*txnCheck, error) {
 func (t *txnCheck) batch(sc *scanner) error {
 	h := sc.Header()
 	defer t.open.Add(h)
+	t.starts.advanceTo(h)
+	defer t.starts.add(h)
 	for t.i < len(t.txns) && t.txns[t.i].LastOffset < h.BaseOffset {
 		t.i++
 	}
@@ -69,6 +110,8 @@ func (t *txnCheck) batch(sc *scanner) error {
 	case listed && !(aborts && t.txns[t.i].ProducerID == h.ProducerID):
 		t.problem = fmt.Sprintf("the transaction index has an abort at offset %d, but the log has none",
 			t.txns[t.i].LastOffset)
+	case listed && !t.starts.allow(t.txns[t.i]):
+		t.problem = fmt.Sprintf("the abort at offset %d has a wrong first offset", h.LastOffset)
 	case aborts && !listed:
 		if needed, err := t.needsEntry(h); err != nil || !needed {
 			return err

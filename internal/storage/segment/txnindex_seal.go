@@ -56,3 +56,7 @@ func (s *Segment) TxnsVerified() bool {
 	}
 	return s.TxnsReady()
 }
+
+// reasonTxnsChanged leads to a replay, because the comparison with the markers does not notice every wrong first
+// offset or last stable offset.
+const reasonTxnsChanged = "an entry of the transaction index has changed"
