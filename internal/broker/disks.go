@@ -156,7 +156,7 @@ func (d *disks) assignments(image func() *metadata.Image) func(kafka.TopicPartit
 	return func(tp kafka.TopicPartition, id kafka.UUID) logdir.Assignment {
 		image, node := image(), live.Broker().NodeID
 		topic := image.Topic(tp.Topic)
-		if topic == nil || id != kafka.ZeroUUID && topic.ID != id {
+		if topic == nil || !checkpoint.NamesTopic(id, topic.ID) {
 			return logdir.Assignment{Config: commitlog.DefaultConfig()}
 		}
 		a := logdir.Assignment{TopicID: topic.ID, Config: live.Topic(image, tp.Topic).Log,

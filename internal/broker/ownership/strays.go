@@ -124,7 +124,7 @@ func (ds *Dirs) notAssignedBy(image *metadata.Image, strays []stray) []stray {
 // directory, or zero if the directory has none.
 func IsAssigned(image *metadata.Image, node int32, tp kafka.TopicPartition, id kafka.UUID) bool {
 	topic := image.Topic(tp.Topic)
-	if topic == nil || id != kafka.ZeroUUID && topic.ID != id {
+	if topic == nil || !checkpoint.NamesTopic(id, topic.ID) {
 		return false
 	}
 	p := topic.Partition(tp.Partition)

@@ -62,6 +62,7 @@ type fetchState struct {
 	backoff backoff
 	polling bool // the next request only asks for the leader's log start offset; see pollsStart
 	pollAt  time.Time
+	refuses bool // the last response asked for a truncation of committed records; see truncation.refused
 	stopped bool // fetching is suspended until the next leader epoch
 }
 

@@ -34,6 +34,9 @@ func (f *fetcher) fetchRequest(wanted []*fetchState, brokerEpoch int64, wait tim
 		in.Partition, in.CurrentLeaderEpoch = state.partition.ID, state.leaderEpoch
 		in.PartitionMaxBytes = settings.FetchMaxBytes
 		in.FetchOffset, in.LastFetchedEpoch, in.LogStartOffset = state.at.end, state.at.lastEpoch, state.at.durableStart
+		if state.refuses {
+			protocol.SetRefusesTruncation(&in.UnknownTags)
+		}
 		topic.Partitions = append(topic.Partitions, in)
 	}
 	return r

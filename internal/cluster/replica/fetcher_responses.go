@@ -226,6 +226,9 @@ func (f *fetcher) truncate(state *fetchState, leader EpochEnd) error {
 	p, counts := state.partition, &f.cluster.manager.Replication
 	committed := p.HighWatermark()
 	end, err := p.truncate(state.at, leader)
+	if isAny(err, errLeaderLacksCommitted, ErrAwaitingRepair) {
+		return err
+	}
 	if err != nil {
 		state.stopped = isPermanent(err) && !commitlog.IsFull(err) // the cut-* files may fit later
 		return fmt.Errorf("truncate to the leader's log: %w", err)
@@ -280,7 +283,7 @@ func (f *fetcher) restart(state *fetchState, start int64) error {
 // the backoff starts short and only a persistent error is logged.
 func (f *fetcher) scheduleNext(state *fetchState, err error) {
 	p := state.partition
-	state.lookup = 0
+	state.lookup, state.refuses = 0, errors.Is(err, errLeaderLacksCommitted)
 	state.endTierStart()
 	if errors.Is(err, errOutdated) {
 		return

@@ -36,7 +36,7 @@ func (p *Partition) fetchPosition(leaderEpoch int32) (fetchPosition, bool) {
 		durableStart: p.log.DurableStartOffset()}
 	if next, filling := p.log.BackfillOffset(); filling {
 		at.backfilling, at.unchecked, at.end = true, false, next
-		at.start, at.durableStart = min(at.start, next), min(at.durableStart, next)
+		at.start = min(at.start, next) // durableStart stays, because the leader may need it; see confirmStart
 	} else if epoch, known := p.log.LatestEpoch(); known {
 		at.lastEpoch = epoch
 	}
@@ -107,11 +107,19 @@ func (p *Partition) store(at fetchPosition, d fetchedData) error {
 // truncate truncates a follower's log where it diverges from the leader's, and returns the new log end. The leader has
 // sent its largest epoch that is not above the follower's last one, and the end of that epoch. If the follower never
 // had that epoch, the next fetch finds the next divergence.
+//
+// Errors: errLeaderLacksCommitted, ErrAwaitingRepair, errOutdated and those of commitlog.Log.TruncateReplica.
 func (p *Partition) truncate(at fetchPosition, leader EpochEnd) (int64, error) {
 	return p.rewrite(at, func() error {
+		if err := checkEpochEnd(p.log, leader.Epoch); err != nil {
+			return err
+		}
 		to := leader.EndOffset
 		if epoch, end := p.log.EpochEnd(leader.Epoch); epoch >= 0 {
 			to = min(to, end)
+		}
+		if leader.Epoch != NoEpoch && p.refusesTruncation(to) {
+			return errLeaderLacksCommitted
 		}
 		p.mayLackRecords = to < at.start // the log restarts there, but the leader may have earlier records
 		return p.log.TruncateReplica(to, to < p.hw.Load() || at.mayFollowRecovery())

@@ -113,7 +113,6 @@ func (p *Partition) adoptStart(leaderEpoch int32, leaderStart int64) bool {
 		return false
 	}
 	p.log.CancelBackfill()
-	_ = p.log.AdoptStart(leaderStart) // on a full disk the offset still moves, and the log reports other errors
-	p.setHighWatermark(p.log, max(p.hw.Load(), minHighWatermark(p.log)))
+	p.moveStart(leaderStart)
 	return p.log.StartOffset() > before
 }

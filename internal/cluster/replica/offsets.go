@@ -51,6 +51,9 @@ func (p *Partition) ListOffset(q OffsetQuery) (commitlog.TimestampOffset, error)
 		}
 		return commitlog.TimestampOffset{Timestamp: -1, Offset: upTo, LeaderEpoch: p.state.LeaderEpoch}, nil
 	case Earliest, EarliestLocal:
+		if err := p.checkStartConfirmed(q.Replica, log.StartOffset()); err != nil {
+			return noOffset, err
+		}
 		if q.Timestamp == EarliestLocal && log.Tiered() {
 			return withEpoch(log, log.LocalStartOffset()), nil
 		}
@@ -64,6 +67,9 @@ func (p *Partition) ListOffset(q OffsetQuery) (commitlog.TimestampOffset, error)
 		found, ok, err = log.MaxTimestamp(upTo)
 	default:
 		found, ok, err = log.OffsetForTime(q.Timestamp, upTo, q.Trace)
+	}
+	if err == nil && ok {
+		err = p.checkStartConfirmed(q.Replica, found.Offset)
 	}
 	if err != nil {
 		return noOffset, err

@@ -29,6 +29,8 @@ type ReadRequest struct {
 	// The remaining fields apply only to followers.
 	BrokerEpoch    int64 // -1 skips the check
 	LogStartOffset int64
+	// RefusesTruncation means that the follower has committed records after the diverging offset, and keeps them.
+	RefusesTruncation bool
 	// Waited marks the second read of a parked fetch, which says nothing new about the follower.
 	Waited bool
 	// Entry is the partition's entry in the fetch session, or nil. The fetches that skip it count as repeats of this one.
@@ -86,9 +88,13 @@ func (p *Partition) read(r ReadRequest) (result ReadResult, effect fetchEffect, 
 		}
 		return result, effect, ErrUnknownLeaderEpoch // the follower may have seen a reassignment that this broker has not
 	}
+	p.confirmStart(r)
+	if err := p.checkStartConfirmed(r.Replica, r.Offset); err != nil {
+		return result, effect, err
+	}
 	result.LogStartOffset = log.StartOffset() // read first: Kafka's followers fail if it exceeds the high watermark
 	if result.PreferredReplica = p.preferredReadReplica(r); result.PreferredReplica == nil {
-		result.Diverging, err = diverging(log, r)
+		result.Diverging, err = p.checkDivergence(log, r)
 	}
 	if err == nil && result.Diverging == nil && movedToTier(log, r) {
 		err = ErrMovedToTier
@@ -206,11 +212,14 @@ func diverging(log *commitlog.Log, r ReadRequest) (*EpochEnd, error) {
 
 // EpochEnd returns the largest leader epoch that is not above epoch, and its end offset.
 //
-// Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, *logdir.OfflineError.
+// Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrAwaitingRepair, *logdir.OfflineError.
 func (p *Partition) EpochEnd(callerEpoch, epoch int32) (EpochEnd, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	log, err := p.logFor(Consumer, callerEpoch, false)
+	if err == nil {
+		err = checkEpochEnd(log, epoch)
+	}
 	if err != nil {
 		return EpochEnd{Epoch: -1, EndOffset: -1}, err
 	}

@@ -115,6 +115,11 @@ func (r *replication) awaitRepairs(pending map[*Partition]*pendingRepair) bool {
 
 func (r *replication) attemptRepair(p *Partition, state *pendingRepair) {
 	log, offline := p.Log()
+	if offline == nil {
+		if err := log.CorrectEpochs(r.ctx); isPermanent(err) && r.ctx.Err() == nil {
+			r.logger.Error("cannot compare the leader epochs with the batches", "partition", p.Name().String(), "error", err)
+		}
+	}
 	if state.done = offline != nil || !p.needsRepair(); state.done {
 		return
 	}

@@ -79,6 +79,7 @@ type FetchPartition struct {
 	MaxBytes           int32
 	ReplicaDirectoryID kafka.UUID // zero when not given
 	HighWatermark      int64      // MaxInt64 when not given
+	RefusesTruncation  bool       // see refusalTag
 }
 
 // ForgottenTopic lists partitions to remove from a fetch session.
@@ -269,6 +270,8 @@ func (p *FetchPartition) read(b *reader, version int16) {
 			p.ReplicaDirectoryID = v.UUID()
 		case tag == 1 && version >= 18:
 			p.HighWatermark = v.Int64()
+		case tag == refusalTag:
+			p.RefusesTruncation = true
 		case tag <= 1:
 			v.Fail(errLaterTag)
 		default:

@@ -278,7 +278,8 @@ func (f *fetchState) readRequest(w *fetchPartition) replica.ReadRequest {
 		LastFetchedEpoch: w.Request.LastFetchedEpoch, MaxBytes: int(w.Request.MaxBytes),
 		Isolation: commitlog.Isolation(f.request.IsolationLevel), Replica: f.request.ReplicaID,
 		AnyReplica: f.c.version() >= nearestFetch, BrokerEpoch: f.request.ReplicaEpoch,
-		LogStartOffset: w.Request.LogStartOffset, Waited: f.waited, Rack: f.request.RackID, Listener: f.c.caller.Listener}
+		RefusesTruncation: w.Request.RefusesTruncation,
+		LogStartOffset:    w.Request.LogStartOffset, Waited: f.waited, Rack: f.request.RackID, Listener: f.c.caller.Listener}
 }
 
 func (a *API) readPartition(f *fetchState, w *fetchPartition, left int, minOne bool,

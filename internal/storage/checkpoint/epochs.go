@@ -171,6 +171,39 @@ func (l *LeaderEpochs) Prepend(older []EpochEntry) (changed bool) {
 	})
 }
 
+// EpochAt returns the leader epoch of an offset, or UndefinedEpoch if it lies before all entries.
+func EpochAt(entries []EpochEntry, offset int64) int32 {
+	if i := sort.Search(len(entries), func(i int) bool { return entries[i].StartOffset > offset }); i > 0 {
+		return entries[i-1].Epoch
+	}
+	return UndefinedEpoch
+}
+
+// EpochSpan says that the offsets [From, To) belong to a leader epoch.
+type EpochSpan struct {
+	Epoch    int32
+	From, To int64
+}
+
+// Overwrite makes the history agree with a span, in memory. Other offsets change their epoch only as far as the order
+// requires, and the history keeps its first offset.
+func (l *LeaderEpochs) Overwrite(s EpochSpan) {
+	l.change(func(entries []EpochEntry) (all []EpochEntry) {
+		if len(entries) == 0 || s.To <= entries[0].StartOffset {
+			return entries
+		}
+		from := max(s.From, entries[0].StartOffset)
+		for _, e := range EpochsIn(entries, -1, from) {
+			all, _ = assign(all, EpochEntry{min(e.Epoch, s.Epoch), e.StartOffset})
+		}
+		all, _ = assign(all, EpochEntry{s.Epoch, from})
+		for _, e := range EpochsIn(entries, s.To, -1) {
+			all, _ = assign(all, EpochEntry{max(e.Epoch, s.Epoch), e.StartOffset})
+		}
+		return all
+	})
+}
+
 // Clear drops all entries, in memory.
 func (l *LeaderEpochs) Clear() (changed bool) {
 	return l.change(func([]EpochEntry) []EpochEntry { return nil })

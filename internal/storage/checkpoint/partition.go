@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"errors"
 	"fmt"
+	"math/bits"
 	"strings"
 
 	"tidemark/internal/kafka"
@@ -54,6 +55,25 @@ func parsePartitionMetadata(name, data string) (id kafka.UUID, err error) {
 		return kafka.ZeroUUID, malformed(1, err.Error())
 	}
 	return id, nil
+}
+
+// NamesTopic reports whether the id from a partition.metadata belongs to a topic. A zero id, which stands for a missing
+// or malformed file, fits any topic.
+func NamesTopic(stored, topic kafka.UUID) bool {
+	return stored == kafka.ZeroUUID || stored == topic || IsCorruptedID(stored, topic)
+}
+
+// IsCorruptedID reports whether the text of a stored id differs from a topic's id in exactly one bit. Topic ids are
+// random, so no other topic has such an id.
+func IsCorruptedID(stored, topic kafka.UUID) bool {
+	if stored == topic || stored == kafka.ZeroUUID || topic == kafka.ZeroUUID {
+		return false
+	}
+	a, b, flipped := stored.String(), topic.String(), 0
+	for i := range len(a) {
+		flipped += bits.OnesCount8(a[i] ^ b[i])
+	}
+	return flipped == 1
 }
 
 // metadataField returns the value in "name:value" or "name: value".

@@ -144,6 +144,7 @@ func TestConfirmedEpochIsNotReportedAgain(t *testing.T) {
 	w.kill()
 	must.Succeed(t, vfs.WriteFileAtomic(w.mem, w.log.path(checkpoint.LeaderEpochFile), stale))
 	must.Succeed(t, w.open())
+	must.Succeed(t, w.log.AssignEpoch(2))
 	detectAndRepair(t, w.log, batches, 5)
 	w.nowMs += 60_000
 	must.Succeed(t, checkReadsAround(w.log, batches, -1, 0))

@@ -10,6 +10,8 @@ type startState struct {
 	flushed   int64 // the log start offset at the last FlushStart
 	firstBase int64 // segments below this offset are durably deleted
 	durable   int64 // the checkpointed log start offset; never above flushed
+
+	unconfirmed unconfirmedStart
 }
 
 // StartNeedsFlush reports whether the log start offset or the first segment has changed since [Log.FlushStart].
@@ -49,7 +51,9 @@ func (l *Log) FlushStart() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.startState.Store(&startState{flushed: start, firstBase: firstBase, durable: min(l.DurableStartOffset(), start)})
+	s := *l.startState.Load()
+	s.flushed, s.firstBase, s.durable = start, firstBase, min(s.durable, start)
+	l.startState.Store(&s)
 	return nil
 }
 
@@ -67,6 +71,9 @@ func (l *Log) flushEach(segments []*segment.Segment) error {
 // it. A tiered log always needs an entry, because it may start below its first segment.
 func (l *Log) FlushedStart() (offset int64, needsEntry bool) {
 	s := l.startState.Load()
+	if u := s.unconfirmed; u.checkpointed && u.offset > s.flushed {
+		return u.offset, true
+	}
 	return s.flushed, l.Tiered() || s.flushed > s.firstBase
 }
 
@@ -84,6 +91,10 @@ func (l *Log) DurableStartOffset() int64 { return l.startState.Load().durable }
 
 // lowerStartState must be called before a truncation to offset. The caller holds flushMu and mu.
 func (l *Log) lowerStartState(offset int64) {
-	s := l.startState.Load()
-	l.startState.Store(&startState{min(s.flushed, offset), min(s.firstBase, offset), min(s.durable, offset)})
+	s := *l.startState.Load()
+	s.flushed, s.firstBase, s.durable = min(s.flushed, offset), min(s.firstBase, offset), min(s.durable, offset)
+	if offset < s.unconfirmed.offset {
+		s.unconfirmed = unconfirmedStart{}
+	}
+	l.startState.Store(&s)
 }

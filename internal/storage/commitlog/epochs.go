@@ -1,9 +1,6 @@
 package commitlog
 
 import (
-	"sort"
-
-	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 )
@@ -158,34 +155,7 @@ func (l *Log) LatestEpoch() (int32, bool) {
 func (l *Log) Epochs() []checkpoint.EpochEntry { return l.epochs.Entries() }
 
 // EpochAt returns the leader epoch of an offset, or -1 if it lies before all known epochs.
-func (l *Log) EpochAt(offset int64) int32 {
-	entries := l.epochs.Entries()
-	if i := sort.Search(len(entries), func(i int) bool { return entries[i].StartOffset > offset }); i > 0 {
-		return entries[i-1].Epoch
-	}
-	return checkpoint.UndefinedEpoch
-}
-
-// expectedEpoch is like [Log.EpochAt], but returns -1 where another replica has shown that the cache is wrong.
-func (l *Log) expectedEpoch(offset int64) int32 {
-	if c := l.confirmedEpochs.Load(); c != nil && c.From <= offset && offset < c.Limit {
-		return checkpoint.UndefinedEpoch
-	}
-	return l.EpochAt(offset)
-}
-
-// confirmEpoch accepts the leader epoch of a batch that a repair has fetched. If that contradicts the cache, the batch
-// would otherwise be repaired again and again.
-func (l *Log) confirmEpoch(h record.Header) {
-	if want := l.expectedEpoch(h.BaseOffset); want < 0 || want == h.LeaderEpoch {
-		return
-	}
-	span := batchlog.OffsetRange{From: h.BaseOffset, Limit: h.NextOffset()}
-	if old := l.confirmedEpochs.Load(); old != nil {
-		span.From, span.Limit = min(span.From, old.From), max(span.Limit, old.Limit)
-	}
-	l.confirmedEpochs.Store(&span)
-}
+func (l *Log) EpochAt(offset int64) int32 { return checkpoint.EpochAt(l.Epochs(), offset) }
 
 // StartEpoch returns the leader epoch that ListOffsets reports with the log start offset: the oldest known epoch, or -1
 // if that epoch began later.

@@ -208,7 +208,6 @@ func (l *Log) adopt(original *Log) error {
 	l.highWatermark.Store(original.highWatermark.Load())
 	l.unlistedGaps.Store(original.unlistedGaps.Load())
 	l.role.Store(original.role.Load()) // retention may run before the replica has attached this log
-	l.confirmedEpochs.Store(original.confirmedEpochs.Load())
 	l.truncatedTo.Store(original.truncatedTo.Load())
 	l.writer.producers.Adopt(original.writer.producers)
 	l.refreshFirstUnstable()

@@ -82,6 +82,7 @@ type Log struct {
 	manifest   manifestState
 	backfill   *backfill // nil unless one is in progress
 	corruption corruptionState
+	epochCheck epochCheck
 	scrub      scrubState
 }
 

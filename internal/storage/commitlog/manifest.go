@@ -28,6 +28,9 @@ func (l *Log) openManifest(known *evidence.Log) error {
 		}
 		return nil
 	}
+	if err := l.checkFirstDirty(); err != nil {
+		return err
+	}
 	l.findUnlistedGaps()
 	l.manifest.compactedTo, l.manifest.durableTo = min(l.o.FirstDirty, l.EndOffset()), l.EndOffset()
 	return l.saveManifest()
@@ -49,6 +52,27 @@ func (l *Log) dropOutdatedManifest(found *dirListing) error {
 			return err
 		}
 		return l.removeDurably(layout.ManifestFile)
+	}
+	return nil
+}
+
+// checkFirstDirty lowers an entry of the cleaner's checkpoint that is above the manifest's bound, unless another broker
+// has compacted those segments. With an entry that is too high, the cleaner would remove tombstones without first
+// removing the records that they delete.
+func (l *Log) checkFirstDirty() error {
+	m, v := l.manifest.saved, l.view.Load()
+	bound := max(m.CompactedTo, l.StartOffset())
+	if l.o.LowerFirstDirty == nil || len(m.Sizes) == 0 || l.o.FirstDirty <= bound || l.o.FirstDirty > v.end {
+		return nil
+	}
+	for _, s := range v.segments[max(v.floor(bound), 0) : len(v.segments)-1] {
+		if size, err := s.Size(); s.BaseOffset() < l.o.FirstDirty && (err != nil || size != m.Sizes[s.BaseOffset()]) {
+			return nil //nolint:nilerr // the scrub reports a segment that cannot be read
+		}
+	}
+	l.o.FirstDirty = bound
+	if err := l.o.LowerFirstDirty(bound); !IsFull(err) {
+		return err
 	}
 	return nil
 }

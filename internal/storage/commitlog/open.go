@@ -67,12 +67,11 @@ func (l *Log) load() error {
 		l.seals.forget()
 	}
 	hadEpochs := slices.Contains(found.others, checkpoint.LeaderEpochFile)
-	if l.epochs, err = l.openEpochs(found); err != nil {
+	if err := l.openEpochs(found); err != nil {
 		return err
 	}
 	if !l.o.Gapless {
-		l.env.EpochAt = l.expectedEpoch
-		l.env.StrictEpochs = func() bool { return l.HasPeers() && l.confirmedEpochs.Load() == nil }
+		l.env.EpochAt, l.env.EpochMismatch, l.env.StrictEpochs = l.EpochAt, l.doubtEpochs, l.HasPeers
 	}
 	known := l.evidenceAtOpen(found)
 	l.opening.knownEnd = l.knownEnd(&known)
@@ -189,7 +188,7 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 	l.opening.segments = segments
 	l.view.Store(&logView{segments: segments, end: end, endPos: e.pos})
 	l.start.Store(l.startAtOpen(segments[0].BaseOffset()))
-	l.startState.Store(&startState{flushed: l.StartOffset(), firstBase: l.FirstBaseOffset(), durable: l.StartOffset()})
+	l.initStartState()
 	l.highWatermark.Store(l.LocalStartOffset())
 	l.recoveryPoint.Store(min(l.o.RecoveryPoint, end))
 	if l.o.Clean {
@@ -200,6 +199,9 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 		return err
 	}
 	if err := l.trimEpochsAtOpen(end); err != nil {
+		return err
+	}
+	if err := l.checkEpochsAtOpen(); err != nil {
 		return err
 	}
 	if err := l.sealRecovered(segments[:len(segments)-1]); err != nil {

@@ -31,6 +31,9 @@ type Options struct {
 	StartOffset   int64
 	// StartListed distinguishes a checkpointed StartOffset of 0 from a missing entry. Only a tiered log needs it.
 	StartListed bool
+	// StartLost means that the checkpoint was damaged and may have had an entry. StartVerified means that StartOffset
+	// comes from memory. Only a replica needs them; see startcheck.go.
+	StartLost, StartVerified bool
 	// FirstAtShutdown is the result of [Reader.FirstBaseOffset] at the last shutdown, if nobody has opened the log since.
 	// Only a tiered replica needs it.
 	FirstAtShutdown *int64
@@ -38,6 +41,8 @@ type Options struct {
 	HighWatermark int64
 	// FirstDirty comes from the cleaner's checkpoint. Below it, compaction may have left gaps. Only a replica needs it.
 	FirstDirty int64
+	// LowerFirstDirty, if set, corrects that checkpoint when Open finds FirstDirty too high.
+	LowerFirstDirty func(offset int64) error
 	// Clean means that the last shutdown was clean, so Open skips recovery.
 	Clean bool
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"tidemark/internal/base/locks"
-	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/segment"
 )
@@ -32,9 +31,6 @@ type Reader struct {
 	producerExpirationMs atomic.Int64
 	closed               atomic.Bool
 	role                 atomic.Pointer[Role] // never nil; see [Log.Attach]
-	// confirmedEpochs spans the batches that a repair has fetched although they contradict the epoch cache. It is nil if
-	// there are none.
-	confirmedEpochs atomic.Pointer[batchlog.OffsetRange]
 
 	cfg    atomic.Pointer[Config]
 	epochs *checkpoint.LeaderEpochs // has its own lock; nil in a Reader from [OpenReader]
@@ -49,6 +45,7 @@ type Reader struct {
 	opening struct {
 		segments    []*segment.Segment     // used until view is published; released if Open fails
 		knownEnd    int64                  // see [Log.knownEnd]
+		unconfirmed unconfirmedStart       // see [Log.checkStartAtOpen]
 		epochsStale bool                   // recovery has found an epoch that the checkpoint lacks
 		newEpoch    *checkpoint.EpochEntry // see [Log.noteRecoveredEpoch]
 	}

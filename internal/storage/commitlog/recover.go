@@ -201,7 +201,10 @@ func (l *Log) checkLastBatch(h record.Header, next int64) error {
 	if !l.o.refetches() || l.o.Gapless {
 		return nil
 	}
-	if h.BaseOffset > next && h.NextOffset() > max(l.o.RecoveryPoint, l.o.HighWatermark) {
+	if h.NextOffset() <= max(l.o.RecoveryPoint, l.o.HighWatermark) {
+		return nil // the batch may be committed, so it stays until another replica has a replacement
+	}
+	if h.BaseOffset > next {
 		return &record.CorruptError{Reason: fmt.Sprintf("base offset %d should be %d", h.BaseOffset, next)}
 	}
 	if latest, _ := l.epochs.Latest(); h.LeaderEpoch > latest.Epoch && l.trustsEpochCheckpoint() {

@@ -19,7 +19,7 @@ func TestLogThatEndsBeforeItsStartOffset(t *testing.T) {
 		"single node, at the end":      {false, false, 15, [3]int64{0, 15, 15}},
 		"single node without segments": {false, true, 20, [3]int64{20, 20, 20}},
 		"replica":                      {true, false, 20, [3]int64{0, 0, 15}},
-		"replica, at the end":          {true, false, 15, [3]int64{0, 15, 15}},
+		"replica, at the end":          {true, false, 15, [3]int64{0, 0, 15}}, // the epochs do not confirm it
 		"replica without segments":     {true, true, 20, [3]int64{0, 0, 0}},
 	} {
 		r := stopped.clone(t)

@@ -167,7 +167,9 @@ func (r *repair) fetch(p patch, add func(batch []byte) error) (c patchContent, e
 			c.checksum, c.gaps = crc32.Update(c.checksum, crcTable, b.Bytes), c.gaps || leavesGap(b.Header, next)
 			floor, next = b.NextOffset(), b.NextOffset()
 			if add != nil {
-				r.log.confirmEpoch(b.Header)
+				if err := r.log.confirmFetchedEpoch(r.view, b.Header); err != nil {
+					return c, err
+				}
 				if err := add(b.Bytes); err != nil {
 					return c, err
 				}
@@ -206,7 +208,7 @@ func (r *repair) fetchFrom(source RepairSource, offset int64) (batches []batchlo
 			return batches, err
 		case b.LastOffset < offset:
 			return batches, errors.New("its offsets are out of order")
-		case b.LastOffset >= source.AgreesBelow && (b.LeaderEpoch < 0 || b.LeaderEpoch != r.log.EpochAt(b.LastOffset)):
+		case b.LastOffset >= source.AgreesBelow && !r.log.hasEpochAt(b.LastOffset, b.LeaderEpoch):
 			return batches, errors.New("its log diverges from this one")
 		}
 		batches, offset = append(batches, b), b.NextOffset()

@@ -37,6 +37,7 @@ func (l *Log) Replicate(batches []byte, epoch int32, leaderStart int64) error {
 
 // AdoptStart raises a follower's log start offset to the leader's, as far as the log reaches.
 func (l *Log) AdoptStart(leaderStart int64) error {
+	l.rejectUnconfirmedStart(leaderStart)
 	if start := min(leaderStart, l.EndOffset()); start > l.StartOffset() {
 		return l.SetStartOffset(start)
 	}

@@ -1,15 +1,19 @@
 package commitlog
 
 import (
+	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
+	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -58,8 +62,7 @@ func (r *epochReader) read() error {
 		}
 	}
 	for i, base := range bases {
-		if i+1 < len(bases) && firsts[i].Magic == 2 && firsts[i+1].Magic == 2 &&
-			firsts[i].LeaderEpoch == firsts[i+1].LeaderEpoch {
+		if i+1 < len(bases) && sameEpoch(firsts[i], firsts[i+1]) {
 			r.note(bases[0], firsts[i])
 			continue
 		}
@@ -76,19 +79,33 @@ func (r *epochReader) path(base int64) string {
 
 // first returns the header of the first batch in a segment, or the zero value if there is none.
 func (r *epochReader) first(base int64) (record.Header, error) {
-	var head [record.HeaderSize]byte
-	n, err := vfs.ReadPart(r.fs, r.path(base), head[:], 0)
+	f, err := r.fs.Open(r.path(base))
 	if err != nil {
+		return record.Header{}, err
+	}
+	defer f.Close()
+	return firstHeader(segment.FillUnreadable(f))
+}
+
+func sameEpoch(a, b record.Header) bool {
+	return a.Magic == 2 && b.Magic == 2 && a.LeaderEpoch == b.LeaderEpoch
+}
+
+// firstHeader returns the zero value if a file does not begin with a header.
+func firstHeader(log io.ReaderAt) (record.Header, error) {
+	var head [record.HeaderSize]byte
+	n, err := log.ReadAt(head[:], 0)
+	if err != nil && !errors.Is(err, io.EOF) {
 		return record.Header{}, err
 	}
 	h, err := record.ParseHeader(head[:n])
 	if err != nil {
-		return record.Header{}, nil //nolint:nilerr // the scan of the segment ends there
+		return record.Header{}, nil //nolint:nilerr // the scan of the segment skips the corruption
 	}
 	return h, nil
 }
 
-// segment collects the epochs of a segment, up to the first unreadable header.
+// segment collects the epochs of a segment.
 func (r *epochReader) segment(first, base int64) error {
 	f, err := r.fs.Open(r.path(base))
 	if err != nil {
@@ -99,14 +116,22 @@ func (r *epochReader) segment(first, base int64) error {
 	if err != nil {
 		return err
 	}
-	sc := record.NewScanner(f, 0, info.Size())
-	for sc.Next() {
-		r.note(first, sc.Header())
+	return eachHeader(context.Background(), segment.FillUnreadable(f), info.Size(), base, batchlog.NoLimit,
+		func(h record.Header) { r.note(first, h) })
+}
+
+// eachHeader calls fn for the batches of a file with the offsets [base, limit), and skips corruption.
+func eachHeader(ctx context.Context, log io.ReaderAt, size, base, limit int64, fn func(record.Header)) error {
+	var batches batchlog.Reader
+	batches.Reset(log, 0, size, batchlog.Options{Base: base, Limit: limit, Gaps: true})
+	for ctx.Err() == nil {
+		if batches.Next() {
+			fn(batches.Header())
+		} else if !batches.SkipCorruption() {
+			return batchlog.IgnoreCorruption(batches.Err())
+		}
 	}
-	if errors.As(sc.Err(), new(*record.CorruptError)) {
-		return nil
-	}
-	return sc.Err()
+	return ctx.Err()
 }
 
 // note records the epoch of a batch. first is the base offset of the log.
@@ -146,63 +171,79 @@ func emptyEpoch(data []byte, end int64) (e checkpoint.EpochEntry, ok bool) {
 	return e, ok
 }
 
-// openEpochs reads leader-epoch-checkpoint. If the file is malformed, or is empty although the batches have epochs, it
-// restores the epochs from the batches. A malformed file is kept under another name.
+// openEpochs reads leader-epoch-checkpoint, and compares it with the log start offset. If the file is malformed, or is
+// empty although the batches have epochs, it restores the epochs from the batches.
 //
 // Kafka takes the log directory offline for a malformed file, and leaves an empty file empty.
-func (l *Log) openEpochs(found *dirListing) (*checkpoint.LeaderEpochs, error) {
-	name := l.path(checkpoint.LeaderEpochFile)
-	epochs, err := checkpoint.OpenLeaderEpochs(l.o.FS, name)
+func (l *Log) openEpochs(found *dirListing) (err error) {
+	l.epochs, err = checkpoint.OpenLeaderEpochs(l.o.FS, l.path(checkpoint.LeaderEpochFile))
 	malformed := errors.As(err, new(*checkpoint.MalformedError))
 	if err != nil && !malformed {
-		return nil, err
+		return err
 	}
-	if !malformed && (len(epochs.Entries()) > 0 || !l.hasEpochs(found)) {
-		return l.extendEpochs(epochs, found)
+	if !malformed && (len(l.Epochs()) > 0 || !l.hasEpochs(found)) {
+		l.epochCheck.disordered = l.epochs.Dirty()
+		l.checkStartAtOpen(found, l.epochCheck.disordered)
+		return l.extendEpochs(found)
 	}
+	if err := l.replaceEpochs(malformed); err != nil {
+		return err
+	}
+	l.checkStartAtOpen(found, true)
+	return nil
+}
+
+// replaceEpochs derives the leader epochs from the batches. A malformed file is kept under another name.
+func (l *Log) replaceEpochs(malformed bool) (err error) {
 	var old []byte
-	kept := ""
+	name, kept := l.path(checkpoint.LeaderEpochFile), ""
 	if malformed {
 		if old, err = vfs.ReadFile(l.o.FS, name); err == nil {
 			kept, err = vfs.SetAside(l.o.FS, name)
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
 	entries, err := RestoreEpochs(l.o.FS, l.Dir(), old)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	l.o.Logger.Warn("the leader epoch checkpoint is unusable; restoring it from the batches", "file", name,
 		"epochs", len(entries), "kept", kept)
-	return checkpoint.NewLeaderEpochs(l.o.FS, name, entries), nil
+	l.epochs = checkpoint.NewLeaderEpochs(l.o.FS, name, entries)
+	return nil
 }
 
 // extendEpochs restores the epochs of a replica's oldest records. Those epochs are dropped as soon as the log start
 // offset rises, but a crash resets that offset to its last checkpoint. Without them, two replicas could diverge there
 // unnoticed.
-func (l *Log) extendEpochs(epochs *checkpoint.LeaderEpochs, found *dirListing) (*checkpoint.LeaderEpochs, error) {
-	first, ok := epochs.Earliest()
+func (l *Log) extendEpochs(found *dirListing) error {
+	first, ok := l.epochs.Earliest()
 	if !l.o.Replicated || !ok || len(found.logs) == 0 || first.StartOffset <= max(l.o.StartOffset, found.logs[0]) {
-		return epochs, nil
+		return nil
 	}
 	r := epochReader{fs: l.o.FS, dir: l.Dir(), end: -1}
 	if h, err := r.first(found.logs[0]); err != nil || h.SizeBytes > 0 && h.Magic < 2 {
-		return epochs, err // magic 0 and 1 have no epochs, so every startup would scan them again
+		return err // magic 0 and 1 have no epochs, so every startup would scan them again
 	}
 	if err := r.read(); err != nil {
-		return nil, err
+		return err
 	}
-	epochs.Prepend(r.entries)
-	return epochs, nil
+	l.epochs.Prepend(r.entries)
+	return nil
 }
 
-// hasEpochs reports whether recent batches have leader epochs. It tries two segments because the last may be empty.
+// hasEpochs reports whether recent batches have leader epochs. It tries two segments because the last may be empty. A
+// replica also looks past a corrupt first batch.
 func (l *Log) hasEpochs(found *dirListing) bool {
 	r := epochReader{fs: l.o.FS, dir: l.Dir()}
 	for _, base := range found.logs[max(len(found.logs)-2, 0):] {
-		if h, err := r.first(base); err == nil && h.Magic == 2 && h.LeaderEpoch >= 0 {
+		h, err := r.first(base)
+		if err == nil && h.SizeBytes == 0 && l.o.Replicated {
+			err = r.segment(base, base)
+		}
+		if err == nil && (hasEpoch(h) || len(r.entries) > 0) {
 			return true
 		}
 	}

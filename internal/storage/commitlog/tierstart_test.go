@@ -27,7 +27,7 @@ func TestStartOfATieredLogAtOpen(t *testing.T) {
 			for _, clean := range []bool{false, true} {
 				w := fourEpochs(t)
 				w.offload(2)
-				must.Succeed(t, w.log.SetStartOffset(2))
+				must.Succeed(t, w.log.SetStartOffset(max(c.line, 2)))
 				w.restart(func() { w.start, w.listed, w.replicated, w.clean, w.point = c.line, c.listed, replicated, clean, 0 })
 				if w.log.StartOffset() != c.want || w.log.HasHoles() {
 					t.Errorf("%s, replicated %t, clean %t: start %d, holes %t", name, replicated, clean,

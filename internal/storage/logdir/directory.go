@@ -57,6 +57,7 @@ type directory struct {
 	clean          checkpoint.CleanShutdown
 	recoveryPoints checkpoint.Offsets
 	startOffsets   checkpoint.Offsets
+	startsLost     bool // the file was damaged, so startOffsets may lack entries
 	highWatermarks checkpoint.Offsets
 	localStarts    evidence.LocalStarts
 }
@@ -158,6 +159,7 @@ func (d *directory) readCheckpoints(logger *slog.Logger) (err error) {
 		return err
 	}
 	d.localStarts = evidence.ReadLocalStarts(d.fs, d.path, d.clean)
+	d.startsLost = d.hasLostStartOffsets()
 	for name, into := range map[string]*checkpoint.Offsets{checkpoint.RecoveryPointFile: &d.recoveryPoints,
 		checkpoint.LogStartOffsetFile: &d.startOffsets, checkpoint.HighWatermarkFile: &d.highWatermarks} {
 		kept := ""

@@ -80,6 +80,7 @@ func reopening(o commitlog.Options, former *commitlog.Log) commitlog.Options {
 	if o.Clean = false; former == nil {
 		return o
 	}
+	o.StartVerified = former.StartOffset() >= o.StartOffset
 	if o.StartOffset = max(o.StartOffset, former.StartOffset()); o.FirstAtShutdown != nil {
 		o.FirstAtShutdown = new(former.FirstBaseOffset())
 	}

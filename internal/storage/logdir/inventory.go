@@ -101,7 +101,7 @@ func (v *Inventory) Check(e ExpectedLog) error {
 		return layout.BrokenLink(f.path(), f.broken)
 	}
 	id, err := checkpoint.ReadPartitionMetadata(f.dir.fs, filepath.Join(f.path(), checkpoint.PartitionMetadataFile))
-	if err == nil && id != e.TopicID {
+	if err == nil && !checkpoint.NamesTopic(id, e.TopicID) {
 		return fmt.Errorf("%s belongs to another topic of that name", f.path())
 	}
 	in := v.dirs[f.dir]

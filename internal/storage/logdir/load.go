@@ -169,6 +169,13 @@ func (m *Manager) assignment(f foundDir, assign AssignFunc) (Assignment, error) 
 		return Assignment{}, fmt.Errorf("read topic id of %s: %w", f.path(), err)
 	}
 	a := assign(f.tp, id)
+	if a.Assigned && checkpoint.IsCorruptedID(id, a.TopicID) {
+		kept, err := vfs.SetAside(m.opts.FS, name)
+		if err != nil {
+			return Assignment{}, fmt.Errorf("correct topic id of %s: %w", f.path(), err)
+		}
+		m.opts.Logger.Warn("partition.metadata has a corrupt topic id and will be rewritten", "file", name, "kept", kept)
+	}
 	if a.TopicID == kafka.ZeroUUID {
 		a.TopicID = id
 	}
@@ -222,6 +229,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 		RereadAfter:            settings.ScrubSealedInterval,
 	}
 	_, o.StartListed = f.dir.startOffsets[f.tp]
+	o.StartLost = d.startsLost && !o.StartListed
 	if o.Replicated {
 		o.FirstDirty = firstDirty(m.cleaner.FirstDirty(d.path, tp))
 	}
@@ -236,6 +244,11 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 		o.KeyIndexesNeeded = m.queueKeyIndexes
 		o.ShortOfSpace = func(bytes int64) bool { return m.isShortOfSpace(d, bytes) }
 		o.Retract = func(log *commitlog.Log) error { return m.retractFor(d, tp, log) }
+	}
+	if o.FirstDirty > 0 && f.state == layout.Live && m.opts.ReadOnly == nil {
+		o.LowerFirstDirty = func(offset int64) error {
+			return m.cleaner.EditCheckpoint(d.path, func(entries checkpoint.Offsets) { entries[tp] = offset })
+		}
 	}
 	if m.opts.GroupCommit && m.opts.ReadOnly == nil {
 		o.FlushSlots = d.flushSlots

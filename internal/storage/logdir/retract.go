@@ -30,7 +30,7 @@ func (m *Manager) checkpointFiles(d *directory) []checkpointFile {
 		}}
 	}
 	return []checkpointFile{
-		own(&d.saved.startOffsets, (*commitlog.Log).StartOffset),
+		own(&d.saved.startOffsets, (*commitlog.Log).MaxCheckpointedStart),
 		own(&d.saved.recoveryPoints, (*commitlog.Log).RecoveryPoint),
 		own(&d.saved.highWatermarks, (*commitlog.Log).EndOffset),
 		{

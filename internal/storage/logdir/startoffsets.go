@@ -72,7 +72,8 @@ type risenStart struct {
 
 func (m *Manager) risenStarts(d *directory) (risen []risenStart) {
 	for tp, log := range m.checkpointedLogs(d) {
-		if offset, _ := log.FlushedStart(); offset > log.DurableStartOffset() {
+		offset, _ := log.FlushedStart() // an unconfirmed offset is above the log start offset, and must get no marker
+		if offset = min(offset, log.StartOffset()); offset > log.DurableStartOffset() {
 			risen = append(risen, risenStart{tp, log, offset})
 		}
 	}
@@ -101,4 +102,16 @@ func (m *Manager) startOffsets(d *directory) checkpoint.Offsets {
 		}
 	}
 	return starts
+}
+
+// hasLostStartOffsets reports whether the checkpoint is not as a broker would have left it. A broker that crashed may
+// not have written it yet.
+func (d *directory) hasLostStartOffsets() bool {
+	name := d.file(checkpoint.LogStartOffsetFile)
+	info, err := d.fs.Stat(name)
+	if err != nil {
+		return d.clean.Found
+	}
+	_, err = checkpoint.ReadOffsets(d.fs, name)
+	return err != nil || info.Size() < int64(len("0\n0\n"))
 }

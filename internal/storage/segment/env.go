@@ -34,6 +34,8 @@ type Env struct {
 	EagerSummaries bool
 	// EpochAt, if not nil, returns the leader epoch of an offset according to the epoch cache, or -1.
 	EpochAt func(offset int64) int32
+	// EpochMismatch, if not nil, is called when a batch disagrees with EpochAt. Any lock may be held.
+	EpochMismatch func()
 	// StrictEpochs, if not nil, reports whether a repair can settle a disagreement between a batch and the epoch cache.
 	StrictEpochs func() bool
 	// Offline means that there is no writer.

@@ -2,9 +2,14 @@ package segment
 
 import (
 	"fmt"
+	"strings"
 
+	"tidemark/internal/storage/batchlog"
 	"tidemark/record"
 )
+
+// reasonEpoch begins each result of [Segment.EpochProblem].
+const reasonEpoch = "leader epoch"
 
 // EpochProblem returns why the leader epoch of the batch h at pos is corrupt, or "". end is the length of the log.
 //
@@ -14,6 +19,9 @@ import (
 func (s *Segment) EpochProblem(h record.Header, pos, end int64) string {
 	if s.matchesEpochCache(&h) {
 		return ""
+	}
+	if s.env.EpochMismatch != nil {
+		s.env.EpochMismatch()
 	}
 	after, hasAfter, err := s.headerAt(pos+int64(h.SizeBytes), end)
 	if err != nil || hasAfter && !s.matchesEpochCache(&after) {
@@ -25,7 +33,7 @@ func (s *Segment) EpochProblem(h record.Header, pos, end int64) string {
 	if hasBefore && !s.matchesEpochCache(&before) || plausible && (s.env.StrictEpochs == nil || !s.env.StrictEpochs()) {
 		return ""
 	}
-	return fmt.Sprintf("leader epoch %d should be %d", h.LeaderEpoch, s.env.EpochAt(h.BaseOffset))
+	return fmt.Sprintf(reasonEpoch+" %d should be %d", h.LeaderEpoch, s.env.EpochAt(h.BaseOffset))
 }
 
 // matchesEpochCache is also true if the batch or the cache has no epoch.
@@ -67,4 +75,45 @@ func (sc *scanner) checkEpoch() bool {
 	}
 	sc.Reject(problem)
 	return false
+}
+
+// HeaderOf returns the header of the batch that [Segment.Find] locates, even if its leader epoch counts as corrupt. It
+// returns false after other corruption, and only I/O errors.
+func (s *Segment) HeaderOf(offset, end int64) (record.Header, bool, error) {
+	at, found, err := s.Find(offset, end)
+	if found && err == nil {
+		return s.headerAt(at.Pos, end)
+	}
+	for _, c := range s.knownCorruption() {
+		if c.From <= offset && offset < c.To {
+			h, ok := s.rejectedForEpoch(c)
+			return h, ok, nil
+		}
+	}
+	return record.Header{}, false, batchlog.IgnoreCorruption(err)
+}
+
+// rejectedForEpoch returns the header of a corrupt range that is one batch with an unexpected leader epoch.
+func (s *Segment) rejectedForEpoch(c Corruption) (record.Header, bool) {
+	if !strings.HasPrefix(c.Err.Reason, reasonEpoch) {
+		return record.Header{}, false
+	}
+	h, ok, _ := s.headerAt(c.Pos, c.End)
+	return h, ok && c.Pos+int64(h.SizeBytes) == c.End
+}
+
+// RetryEpochs forgets the corruption that was only a mistake of the epoch cache, after that has been corrected. It
+// leaves transactional batches to a repair, because the state of their transactions may have been derived without them.
+func (s *Segment) RetryEpochs() error {
+	found := false
+	for _, c := range s.knownCorruption() {
+		if h, ok := s.rejectedForEpoch(c); ok && s.matchesEpochCache(&h) && !h.IsTransactional() {
+			s.forgetCorruption(func(one Corruption) bool { return one.Pos == c.Pos })
+			found = true
+		}
+	}
+	if !found {
+		return nil
+	}
+	return s.reindex("the leader epochs were corrected")
 }

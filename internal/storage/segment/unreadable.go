@@ -39,9 +39,25 @@ func (s *Segment) Log() io.ReaderAt { return logReader{s} }
 type logReader struct{ s *Segment }
 
 func (r logReader) ReadAt(p []byte, pos int64) (int, error) {
-	log := r.s.files().log
+	if r.s.IsRemote() {
+		return r.s.files().log.ReadAt(p, pos)
+	}
+	return readFilling(r.s.files().log, p, pos, r.s.noteUnreadable)
+}
+
+// FillUnreadable is like [Segment.Log], for a .log file that is not open as a segment.
+func FillUnreadable(log io.ReaderAt) io.ReaderAt { return fillingReader{log} }
+
+type fillingReader struct{ log io.ReaderAt }
+
+func (r fillingReader) ReadAt(p []byte, pos int64) (int, error) {
+	return readFilling(r.log, p, pos, func(int64, int64) {})
+}
+
+// readFilling replaces the bytes of each unreadable page, and passes their range to filled.
+func readFilling(log io.ReaderAt, p []byte, pos int64, filled func(from, to int64)) (int, error) {
 	n, err := log.ReadAt(p, pos)
-	if err == nil || !isUnreadable(err) || r.s.IsRemote() {
+	if err == nil || !isUnreadable(err) {
 		return n, err
 	}
 	for n < len(p) {
@@ -51,7 +67,7 @@ func (r logReader) ReadAt(p []byte, pos int64) (int, error) {
 			for i := range page {
 				page[i] = unreadableFill
 			}
-			r.s.noteUnreadable(at, at+int64(len(page)))
+			filled(at, at+int64(len(page)))
 		} else if err != nil {
 			return n + got, err
 		}
@@ -124,8 +140,11 @@ func (s *Segment) RetryUnreadable() error {
 		return nil
 	}
 	u.reset()
-	// The summary and the indexes may have been built without these batches.
-	const reason = "sectors of the log are readable again"
+	return s.reindex("sectors of the log are readable again")
+}
+
+// reindex discards the summary and rebuilds the indexes, which may lack batches that no longer count as corrupt.
+func (s *Segment) reindex(reason string) error {
 	if sum := s.loadSummary(); sum != nil {
 		s.discardSummary(sum, errors.New(reason))
 	}

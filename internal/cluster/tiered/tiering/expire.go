@@ -33,6 +33,9 @@ func (m *Manager) expire(p *partition, t *leaderTerm) (again bool, err error) {
 		t.lost.Store(nil)
 		return m.turnOff(p, t, at)
 	}
+	if spans := at.view.CorrectedEpochs(); spans != nil { // the next run works with the corrected epochs
+		return false, t.unlessOver(at.Log.CorrectRemoteEpochs(spans))
+	}
 	if missing := at.view.MissingEpochs(); len(missing) > 0 {
 		if err := at.Log.ExtendEpochs(missing); err != nil {
 			return false, t.unlessOver(err)

@@ -106,3 +106,23 @@ func (v View) MissingEpochs() (missing []checkpoint.EpochEntry) {
 	}
 	return missing
 }
+
+// CorrectedEpochs returns the leader epochs of the remote part of the log, if the log's own epochs leave a gap there
+// but those in the remote segments do not. Only the latter are covered by a checksum.
+func (v View) CorrectedEpochs() (spans []checkpoint.EpochSpan) {
+	if v.CopiedFrom(v.Start) >= v.LocalStart {
+		return nil
+	}
+	local := v.Log
+	local.Epochs = checkpoint.EpochsIn(v.Epochs, v.LocalStart, -1)
+	derived := v.partition.View(local)
+	if derived.CopiedFrom(v.Start) < v.LocalStart {
+		return nil
+	}
+	remote := checkpoint.EpochsIn(derived.history, v.Start, v.LocalStart)
+	for i, e := range remote {
+		spans = append(spans, checkpoint.EpochSpan{Epoch: e.Epoch, From: e.StartOffset,
+			To: epochEnd(remote, i, v.LocalStart)})
+	}
+	return spans
+}

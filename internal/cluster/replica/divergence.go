@@ -1,0 +1,58 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+
+	"tidemark/internal/storage/commitlog"
+)
+
+var errLeaderLacksCommitted = errors.New("the leader lacks committed records; asking it to give up its leadership")
+
+// truncation is a leader's demand that a follower truncate its log.
+type truncation struct {
+	to, highWatermark int64
+	inSync            bool // the follower is in the ISR of the leader's epoch
+	leaderCanYield    bool // the leader runs Tidemark
+}
+
+// refused reports whether the follower keeps its records, and asks the leader to yield.
+//
+// An unclean election leaves only the leader in the ISR, under any controller, and a follower rejoins only with a
+// matching log. So a follower in the ISR has missed no unclean election. Yielding is safe even if its high watermark is
+// wrong, because another member of the ISR takes over. The old leader leaves the ISR and so cannot refuse in turn. If a
+// leader does not yield, the refusal ends when it removes the follower from the ISR.
+func (t truncation) refused() bool { return t.to < t.highWatermark && t.inSync && t.leaderCanYield }
+
+// refusesTruncation requires that the caller holds mu.
+func (p *Partition) refusesTruncation(to int64) bool {
+	return truncation{to: to, highWatermark: p.hw.Load(), inSync: p.state.inSync(p.nodeID),
+		leaderCanYield: p.cluster != nil && p.cluster.image.Load().Broker(p.state.Leader).IsTidemark()}.refused()
+}
+
+// checkDivergence is like diverging, but first checks the leader epochs that the result depends on. It also yields the
+// leadership to a follower that refuses to truncate. The caller holds mu.
+func (p *Partition) checkDivergence(log *commitlog.Log, r ReadRequest) (*EpochEnd, error) {
+	if r.LastFetchedEpoch == NoEpoch {
+		return nil, nil
+	}
+	if err := checkEpochEnd(log, r.LastFetchedEpoch); err != nil {
+		return nil, err
+	}
+	if r.Replica >= 0 {
+		log.ConfirmEpoch(r.Offset-1, r.LastFetchedEpoch)
+	}
+	d, err := diverging(log, r)
+	if d != nil && r.RefusesTruncation && p.state.inSync(r.Replica) {
+		p.StepAside(fmt.Sprintf("it lacks committed records that broker %d has", r.Replica))
+	}
+	return d, err
+}
+
+// checkEpochEnd returns an error that callers retry if the end of a leader epoch may be wrong.
+func checkEpochEnd(log *commitlog.Log, epoch int32) error {
+	if err := log.CheckEpochEnd(epoch); err != nil {
+		return fmt.Errorf("%w: %w", ErrAwaitingRepair, err)
+	}
+	return nil
+}

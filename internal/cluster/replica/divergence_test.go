@@ -1,0 +1,66 @@
+package replica
+
+import (
+	"errors"
+	"testing"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/vfs"
+)
+
+// A leader that ignores the refusal stands for an older release.
+func TestFollowerKeepsCommittedRecordsOnlyAfterACleanElection(t *testing.T) {
+	for name, c := range map[string]struct {
+		isr            []int32
+		tidemark, kept bool
+	}{
+		"clean":        {[]int32{1, 2}, true, true},
+		"unclean":      {[]int32{2}, true, false},
+		"Kafka leader": {[]int32{1, 2}, false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newTestCluster(t, 0)
+			if c.tidemark {
+				w.brokers[2].IncarnationID[6] = 8 << 4
+				w.setFenced(2, false)
+			}
+			w.leader().write(2)
+			w.expectEqual()
+			w.leader().write(3)
+			w.run(1)
+			w.elect(2, c.isr...)
+			w.publish()
+			f := w.nodes[1]
+			if f.fetch(); (f.p.log.EndOffset() == 5) != c.kept {
+				t.Errorf("the follower's log ends at %d", f.p.log.EndOffset())
+			}
+			w.expectEqual()
+		})
+	}
+}
+
+func TestConsumersWaitForAnUnconfirmedStartOffset(t *testing.T) {
+	for _, followersReturn := range []bool{true, false} {
+		w := newTestCluster(t, 0)
+		w.leader().write(2, 2, 2)
+		w.expectEqual()
+		_, err := w.leader().p.DeleteRecords(3)
+		w.must(err)
+		w.expectEqual()
+		w.setISR(0)
+		w.must(vfs.WriteFileAtomic(w.leader().disk, "/data/"+checkpoint.LogStartOffsetFile, []byte("0\n1\na 0 1\n")))
+		w.crash(0, 1)
+		earliest := OffsetQuery{Timestamp: Earliest, LeaderEpoch: NoEpoch, Replica: Consumer}
+		if got, err := w.leader().p.ListOffset(earliest); !errors.Is(err, ErrAwaitingRepair) {
+			t.Errorf("before any fetch: %+v, %v", got, err)
+		}
+		want := int64(1)
+		if w.run(); followersReturn {
+			w.expectEqual()
+			want = 3
+		}
+		if got, err := w.leader().p.ListOffset(earliest); err != nil || got.Offset != want {
+			t.Errorf("the log starts at %d, want %d: %v", got.Offset, want, err)
+		}
+	}
+}

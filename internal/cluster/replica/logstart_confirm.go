@@ -1,0 +1,62 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+)
+
+// A log whose files disagree about its start offset begins at the lower one; see commitlog.Log.UnconfirmedStart. A
+// follower then takes the leader's start offset as usual. A leader moves to the higher offset if a follower has it too.
+
+var errStartUnconfirmed = fmt.Errorf("%w: no follower has confirmed the log start offset", ErrAwaitingRepair)
+
+// useUncontestedStart lets a new leader use a start offset that no file contradicts. The caller holds mu for writing.
+func (p *Partition) useUncontestedStart() {
+	if offset, uncontested := p.log.UnconfirmedStart(); uncontested {
+		p.moveStart(offset)
+	}
+}
+
+// confirmStart compares a leader's unconfirmed start offset with the one in a follower's fetch. One follower with
+// another offset proves nothing, because it may have missed the deletion. The caller holds mu.
+func (p *Partition) confirmStart(r ReadRequest) {
+	offset, _ := p.log.UnconfirmedStart()
+	if offset == 0 || r.Replica < 0 || p.tracker == nil {
+		return
+	}
+	p.hwMu.Lock()
+	defer p.hwMu.Unlock()
+	unheard := func(f follower) bool { return f.id != r.Replica && f.end < 0 }
+	switch {
+	case r.LogStartOffset == offset:
+		p.moveStart(offset)
+	case !slices.ContainsFunc(p.tracker.followers, unheard):
+		p.moveStart(p.log.StartOffset())
+	default:
+		return
+	}
+	p.markDirty()
+}
+
+// checkStartConfirmed makes a consumer retry a read of records that may have been deleted. A leader waits for its
+// followers only for replica.lag.time.max.ms, because they may never return. The caller holds mu.
+func (p *Partition) checkStartConfirmed(reader int32, offset int64) error {
+	start, _ := p.log.UnconfirmedStart()
+	if reader != Consumer || offset < 0 || offset >= start || p.tracker == nil {
+		return nil
+	}
+	p.hwMu.Lock()
+	defer p.hwMu.Unlock()
+	m := p.isrInput()
+	awaited := func(f follower) bool { return f.end < 0 && m.now.Sub(f.movedAt) <= m.lagTime }
+	if slices.ContainsFunc(p.tracker.followers, awaited) {
+		return errStartUnconfirmed
+	}
+	return nil
+}
+
+// moveStart adopts a log start offset. The caller holds mu and hwMu, or mu for writing.
+func (p *Partition) moveStart(start int64) {
+	p.setHighWatermark(p.log, max(p.hw.Load(), min(start, p.log.EndOffset())))
+	_ = p.log.AdoptStart(start) // on a full disk the offset still moves, and the log reports other errors
+}
