@@ -32,6 +32,7 @@ const (
 var causes = []cause{
 	{"damaged-batch", "Corrupt record batch", Consumers, deep,
 		[]rule{eachOffset(stuckAtCorruption), eachReplica(corruptBatch)}},
+	{"repair-needs-space", "Repair is waiting for disk space", Consumers, deep, []rule{eachReplica(repairNeedsSpace)}},
 	{"missing-object", "Remote segment is missing from object storage", Consumers, quick, []rule{failedReads(true)}},
 	{"remote-read-fails", "Reads from object storage are failing", Consumers, quick,
 		[]rule{failedReads(false), eachNode(failedDownload)}},

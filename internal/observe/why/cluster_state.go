@@ -71,6 +71,7 @@ type partition struct {
 	replicated  bool // the partition has other replicas
 	// repairFailure is why the broker cannot repair corruption from the other replicas, or "".
 	repairFailure string
+	awaitedSpace  int64 // the bytes of disk space for which a repair is waiting
 	// expiryDelayed is set if the cleaner has kept overdue tombstones or markers for another replica.
 	expiryDelayed bool
 	// state is the leader and the ISR. It is nil if unknown, as on a stopped node, whose metadata is out of date.

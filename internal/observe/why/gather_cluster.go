@@ -93,7 +93,7 @@ func (g *gatherer) addReplicas(broker int32, a *logsResponse, follows bool) {
 		p := &partition{TopicPartition: r.TopicPartition, Profile: r.Profile, dir: r.Dir, broker: broker,
 			config: a.Configs[r.Topic], mayLag: r.Follows, cleanedTo: r.CleanedTo, cleanerOff: a.CleanerOff,
 			onlyTidemark: g.image.OnlyTidemarkServes(r.TopicPartition), repairFailure: r.RepairFailure,
-			replicated: g.isReplicated(r.TopicPartition), expiryDelayed: r.ExpiryDelayed}
+			replicated: g.isReplicated(r.TopicPartition), awaitedSpace: r.AwaitedSpace, expiryDelayed: r.ExpiryDelayed}
 		if r.Uncleanable != "" {
 			p.uncleanable = errors.New(r.Uncleanable)
 		}

@@ -81,6 +81,7 @@ type describedReplica struct {
 	CleanedTo     int64            `json:"CleanedTo"`
 	Uncleanable   string           `json:"Uncleanable,omitempty"`
 	RepairFailure string           `json:"RepairFailure,omitempty"`
+	AwaitedSpace  int64            `json:"AwaitedSpace,omitempty"`
 	ExpiryDelayed bool             `json:"ExpiryDelayed,omitempty"`
 }
 
@@ -148,7 +149,8 @@ func (n Node) describeLogs(ctx context.Context, q logsRequest) logsResponse {
 			!p.hasLocalProblem() {
 			continue
 		}
-		r := describedReplica{p.TopicPartition, p.Profile, p.dir, p.mayLag, p.cleanedTo, "", p.repairFailure, p.expiryDelayed}
+		r := describedReplica{p.TopicPartition, p.Profile, p.dir, p.mayLag, p.cleanedTo, "", p.repairFailure,
+			p.awaitedSpace, p.expiryDelayed}
 		if p.uncleanable != nil {
 			r.Uncleanable = p.uncleanable.Error()
 		}
@@ -162,7 +164,7 @@ func (n Node) describeLogs(ctx context.Context, q logsRequest) logsResponse {
 
 // hasLocalProblem reports whether a replica has a problem that other replicas may not have.
 func (p *partition) hasLocalProblem() bool {
-	return p.CorruptAt >= 0 || p.CutBytes > 0 || len(p.MissingIndexes) > 0 || p.uncleanable != nil
+	return p.CorruptAt >= 0 || p.CutBytes > 0 || p.awaitedSpace > 0 || len(p.MissingIndexes) > 0 || p.uncleanable != nil
 }
 
 func (n Node) candidates() (all []unreadPartition) {
@@ -178,7 +180,8 @@ func (n Node) candidates() (all []unreadPartition) {
 		target := target.Target{Dir: log.Dir(), LogDir: filepath.Dir(log.Dir()), Topic: p.Topic, Partition: p.ID}
 		all = append(all, unreadPartition{Target: target, log: log, known: partition{config: log.Config(),
 			mayLag: p.State().Leader != n.ID || n.ReadOnly, uncleanable: uncleanable[p.Name()],
-			repairFailure: p.RepairFailure(), expiryDelayed: n.Dirs.Cleaner().ExpiryDelayed(p.Name())}})
+			repairFailure: p.RepairFailure(), awaitedSpace: log.AwaitedSpace(),
+			expiryDelayed: n.Dirs.Cleaner().ExpiryDelayed(p.Name())}})
 	}
 	return all
 }

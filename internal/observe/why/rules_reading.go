@@ -19,6 +19,8 @@ const defaultBatchBytes = 1<<20 + 12
 
 func repairAdvice(p *partition) []adviceStep {
 	switch {
+	case p.awaitedSpace > 0 && p.replicated:
+		return []adviceStep{say("The broker repairs it as soon as its disk has enough free space.")}
 	case p.repairFailure != "":
 		return []adviceStep{
 			say("The broker keeps trying to repair it from the other replicas, but " + p.repairFailure + ". Start any " +

@@ -19,6 +19,16 @@ func nearlyFull(d *survey.Disk, logBytes int64) bool {
 	return d.FreeBytes < min(d.TotalBytes/10, plentyBytes) && d.FreeBytes < max(4*logBytes, scarceBytes)
 }
 
+func repairNeedsSpace(_ *clusterState, p *partition) *Finding {
+	if p.awaitedSpace == 0 {
+		return nil
+	}
+	return newFinding(Error, "The repair of %s is waiting for disk space. It needs at least %s in %s, in addition to the "+
+		"space that is kept free for appends.", p, size(p.awaitedSpace), p.dir).
+		advise("Enlarge the disk, delete old cut-* files, or lower the retention of a topic on it. The repair then " +
+			"continues automatically.")
+}
+
 func fullDisks(cs *clusterState, add func(*Finding)) {
 	for i := range cs.disks {
 		add(cs.fullDisk(&cs.disks[i], ""))

@@ -21,6 +21,7 @@ type backfill struct {
 	from, next, to int64   // [from, next) is fetched; to is the base offset of a segment
 	bases          []int64 // of the temporary files
 	size           int64   // of the last temporary file
+	staged         int64   // size of all temporary files
 	epochs         []checkpoint.EpochEntry
 	transactional  bool
 }
@@ -123,7 +124,7 @@ func (l *Log) backfillPath(base int64) string {
 // Backfill stores batches that were fetched at [Log.BackfillOffset] in a leader epoch, and reports whether they have
 // restored the range. Any error cancels the backfill.
 //
-// Errors: ErrBackfillDiverged and those of [Log.AppendFetched].
+// Errors: ErrBackfillDiverged, *SpaceError and those of [Log.AppendFetched].
 func (l *Log) Backfill(batches []byte, epoch int32, leaderHighWatermark int64) (done bool, err error) {
 	defer func() {
 		if done || err != nil {
@@ -203,6 +204,17 @@ func (l *Log) stageBatches(b *backfill, batches []byte) (rest []byte, err error)
 	if n == 0 {
 		return nil, nil
 	}
+	if b.staged == 0 {
+		if err := l.checkAwaitedSpace(); err != nil {
+			return nil, err
+		}
+	}
+	space, err := l.reserveSpace(n, b.staged)
+	if err != nil {
+		return nil, err
+	}
+	defer space.release()
+	b.staged += n
 	f, err := l.o.FS.OpenFile(l.backfillPath(b.bases[len(b.bases)-1]), os.O_WRONLY|os.O_CREATE, 0o644)
 	if err == nil {
 		_, err = f.WriteAt(batches[:n], b.size)

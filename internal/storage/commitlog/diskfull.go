@@ -27,6 +27,9 @@ func IsFull(err error) bool {
 
 // failUnlessFull is like fail, but leaves the log usable if [IsFull] is true. The caller must have undone its change.
 func (l *Log) failUnlessFull(what string, err error) error {
+	if errors.As(err, new(*SpaceError)) {
+		return fmt.Errorf("%s: %w", what, err)
+	}
 	if !IsFull(err) || l.closed.Load() {
 		return l.fail(what, err)
 	}

@@ -231,6 +231,11 @@ func (l *Log) keepRestOfSegment(offset int64) error {
 	if err != nil || from >= end {
 		return err
 	}
+	space, err := l.reserveSpace(end-from, 0)
+	if err != nil {
+		return err
+	}
+	defer space.release()
 	l.o.Metrics.CutBytes.Add(end - from)
 	_, err = segment.SaveCutFile(l.o.FS, s.Log(), l.path(segment.CutName(s.BaseOffset(), from)), from, end)
 	return err

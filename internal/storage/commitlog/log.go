@@ -84,6 +84,7 @@ type Log struct {
 	corruption corruptionState
 	epochCheck epochCheck
 	scrub      scrubState
+	space      spaceWait
 }
 
 // failure holds the I/O error that failed the log.

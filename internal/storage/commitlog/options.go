@@ -89,6 +89,8 @@ type Options struct {
 	KeyIndexesNeeded func(*Log)
 	// ShortOfSpace, if set, reports whether writing so many bytes would leave too little disk space for appends.
 	ShortOfSpace func(bytes int64) bool
+	// Reserved is shared by the logs of a file system; if nil, the log creates its own.
+	Reserved *ReservedSpace
 	// After runs a task after a delay. The log uses it to remove *.deleted files. If it is nil, there is no delay.
 	After func(delay time.Duration, task func())
 	// Failed, if set, is called once with the first I/O error of an append, flush, roll or truncation. The log is
@@ -145,6 +147,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Pages == nil {
 		o.Pages = index.NewCache(1 << 20)
+	}
+	if o.Reserved == nil {
+		o.Reserved = new(ReservedSpace)
 	}
 	if o.Metrics == nil {
 		o.Metrics = new(Metrics)

@@ -33,7 +33,8 @@ func (p *PinnedSegments) AwaitsRepair() bool {
 
 // Repair restores the segments that have known corruption from the sources, which it tries in order, and keeps the
 // corrupt bytes in cut-* files. A segment that cannot be restored completely stays unchanged. Repair returns the number
-// of repaired segments and the first error. After ErrChanged, the caller should try again at once.
+// of repaired segments and the first error. After ErrChanged, the caller should try again at once. After a
+// *SpaceError, it should try again later.
 //
 // Calls must not overlap with each other or with compaction. markDirty must durably make the cleaner treat the whole
 // log as dirty. It is called before the log gets records that the cleaner may have removed already.
@@ -71,6 +72,7 @@ type repair struct {
 	copying bool      // see planCopy
 	brokers []int32   // the sources that supplied batches
 
+	space     *reservation
 	snapshots [][]byte // the producer state at the start of each replacement
 }
 
@@ -93,6 +95,14 @@ func (r *repair) run(s *segment.Segment) error {
 		return err
 	}
 	old := held.Segments[r.first:][:len(r.patches)]
+	needed, err := r.spaceNeeded(old)
+	if err != nil {
+		return err
+	}
+	if r.space, err = l.reserveSpace(needed, 0); err != nil {
+		return err
+	}
+	defer r.space.release()
 	fresh, kept, err := r.prepare(old)
 	if err != nil {
 		for _, one := range fresh {
@@ -182,7 +192,7 @@ func (r *repair) merge(s *segment.Segment, patches []patch, w *ReplacementWriter
 			return err
 		}
 		done += int64(len(batch))
-		return w.Add(batch)
+		return r.write(w, batch)
 	})
 	if err == nil {
 		err = applyDue()
@@ -193,10 +203,17 @@ func (r *repair) merge(s *segment.Segment, patches []patch, w *ReplacementWriter
 	return err
 }
 
+func (r *repair) write(w *ReplacementWriter, batch []byte) error {
+	if err := r.space.use(int64(len(batch))); err != nil {
+		return err
+	}
+	return w.Add(batch)
+}
+
 // apply fetches the batches of a patch again and writes them. They must be unchanged since the plan, which also proves
 // that the source did not compact them between two fetches.
 func (r *repair) apply(p patch, w *ReplacementWriter) error {
-	got, err := r.fetch(p, w.Add)
+	got, err := r.fetch(p, func(batch []byte) error { return r.write(w, batch) })
 	if err == nil && got != p.content {
 		return ErrChanged
 	}

@@ -124,6 +124,7 @@ func (l *Log) prepareTruncation(offset int64, keep bool) (int64, error) {
 	defer held.Release(len(held.Segments))
 	v := held.view
 	first := max(v.floor(offset), 0)
+	var space *reservation
 	for i := first; offset < v.end && i < len(v.segments) && (keep || i == first); i++ {
 		s := v.segments[i]
 		end, err := v.endOf(i)
@@ -145,6 +146,12 @@ func (l *Log) prepareTruncation(offset int64, keep bool) (int64, error) {
 			}
 		}
 		if keep && from < end {
+			if space == nil {
+				if space, err = l.reserveTail(v, i, from); err != nil {
+					return 0, err
+				}
+				defer space.release()
+			}
 			name := l.path(segment.CutName(s.BaseOffset(), from))
 			if _, err := segment.SaveCutFile(l.o.FS, s.Log(), name, from, end); err != nil {
 				return 0, fmt.Errorf("save the truncated bytes of segment %020d: %w", s.BaseOffset(), err)

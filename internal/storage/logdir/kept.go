@@ -20,8 +20,8 @@ import (
 const (
 	// keptCheckInterval is the time between checks of the free space while deleted directories are kept.
 	keptCheckInterval = time.Second
-	// keptReserveBytes is the free space that deleted directories and new key indexes must leave, so that they never
-	// make an append fail. On a small disk, one percent is enough.
+	// keptReserveBytes is the free space that deleted directories, key indexes and repairs must leave, so that they
+	// never make an append fail. On a small disk, one percent is enough.
 	keptReserveBytes = 256 << 20
 )
 
@@ -135,7 +135,7 @@ func (m *Manager) freeOldest(partitionDirs []*keptDir, rejected bool, bytes int6
 			continue
 		}
 		// The free bytes do not show that inodes or a quota have run out.
-		if !m.isShortOfSpace(f.dir, bytes) &&
+		if !m.isShortOfSpace(f.dir.path, bytes) &&
 			(!rejected && !f.dir.full.Load() || !commitlog.NoRoomToOpen(m.opts.FS, f.path)) {
 			hasRoom[f.dir] = true
 			continue
@@ -161,11 +161,24 @@ func (k *keptDirs) all() (partitionDirs []*keptDir) {
 	return partitionDirs
 }
 
-func (m *Manager) isShortOfSpace(d *directory, bytes int64) bool {
-	free, known, err := vfs.FreeBytes(m.opts.FS, d.path)
+// spaceOf returns the space check and the reservations of a partition's file system, which log directories may share.
+func (m *Manager) spaceOf(d *directory, partitionDir string, mayBeLink bool,
+) (short func(bytes int64) bool, _ *commitlog.ReservedSpace) {
+	path, device := d.path, d.device
+	if mayBeLink {
+		if there, ok := placeOf(d.fs, partitionDir); ok && there.Device != device {
+			path, device = partitionDir, there.Device
+		}
+	}
+	reserved, _ := m.reserved.LoadOrStore(device, new(commitlog.ReservedSpace))
+	return func(bytes int64) bool { return m.isShortOfSpace(path, bytes) }, reserved.(*commitlog.ReservedSpace)
+}
+
+func (m *Manager) isShortOfSpace(path string, bytes int64) bool {
+	free, known, err := vfs.FreeBytes(m.opts.FS, path)
 	if free -= bytes; err != nil || !known || free >= keptReserveBytes {
 		return false
 	}
-	total, _, _ := vfs.TotalBytes(m.opts.FS, d.path) // 0 if unknown
+	total, _, _ := vfs.TotalBytes(m.opts.FS, path) // 0 if unknown
 	return free < max(minFreeBytes, total/100)
 }

@@ -242,7 +242,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 	}
 	if m.opts.ReadOnly == nil {
 		o.KeyIndexesNeeded = m.queueKeyIndexes
-		o.ShortOfSpace = func(bytes int64) bool { return m.isShortOfSpace(d, bytes) }
+		o.ShortOfSpace, o.Reserved = m.spaceOf(d, o.Dir, whole == nil)
 		o.Retract = func(log *commitlog.Log) error { return m.retractFor(d, tp, log) }
 	}
 	if o.FirstDirty > 0 && f.state == layout.Live && m.opts.ReadOnly == nil {

@@ -34,7 +34,7 @@ func (m *Manager) BeginResync(tp kafka.TopicPartition, topicID kafka.UUID, start
 	if err != nil {
 		return nil, err
 	}
-	if original.memory != nil || m.isShortOfSpace(original.dir, bytes) {
+	if original.memory != nil || !original.log.HasRoomFor(bytes) {
 		return nil, ErrNoRoomToResync
 	}
 	r := &Resync{m: m, tp: tp, topicID: topicID, original: original}
@@ -71,7 +71,7 @@ func (r *Resync) Log() *commitlog.Log { return r.log }
 //
 // Errors: ErrNoRoomToResync and those of commitlog.Log.Replicate.
 func (r *Resync) Append(batches []byte, epoch int32, leaderStart, highWatermark int64) error {
-	if r.m.isShortOfSpace(r.original.dir, int64(len(batches))) {
+	if !r.original.log.HasRoomFor(int64(len(batches))) {
 		return ErrNoRoomToResync
 	}
 	err := r.log.Replicate(batches, epoch, leaderStart)

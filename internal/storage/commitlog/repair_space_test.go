@@ -1,0 +1,98 @@
+package commitlog
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"tidemark/internal/storage/segment"
+	"tidemark/test/harness/must"
+	"tidemark/vfs/faultfs"
+)
+
+// limitSpace lets the files of the log grow by so many bytes.
+func (r *replicaLog) limitSpace(free int64) {
+	used := func() (n int64) {
+		for _, e := range must.Value(r.mem.ReadDir(testDir)) {
+			n += must.Value(e.Info()).Size()
+		}
+		return n
+	}
+	capacity := used() + free
+	r.log.o.ShortOfSpace = func(bytes int64) bool { return used()+bytes > capacity }
+}
+
+func (r *replicaLog) tryRepair(removed ...int64) error {
+	fetch := func(_ context.Context, at int64) ([]byte, error) {
+		for slices.Contains(removed, at) {
+			at++
+		}
+		return leaderBatch(r.t, at), nil
+	}
+	_, err := r.log.Repair(r.t.Context(), []RepairSource{{AgreesBelow: 15, Fetch: fetch}}, func() error { return nil })
+	return err
+}
+
+func TestRepairsWaitForSpace(t *testing.T) {
+	patched, copied, truncated := withCorruptBatch(t, 9), withCorruptBatch(t, 9), stoppedReplica(t).opened()
+	copied.configure(func(c *Config) { c.CleanupPolicy = CleanupCompact })
+	filled := withoutSegments(t, 0, 4).opened()
+	must.Succeed(t, filled.log.BeginBackfill(0)) // writes the manifest
+	for name, c := range map[string]struct {
+		*replicaLog
+		free int64
+		try  func() error
+	}{
+		"patch":     {patched, 200, func() error { return patched.tryRepair() }},
+		"copy":      {copied, 600, func() error { return copied.tryRepair(9) }},
+		"cut files": {truncated, 600, func() error { return truncated.log.TruncateReplica(1, true) }},
+		"backfill": {filled, 200, func() error {
+			err := filled.log.BeginBackfill(0)
+			for offset := int64(0); offset < 4 && err == nil; offset++ {
+				_, err = filled.log.Backfill(leaderBatch(t, offset), 99, 15)
+			}
+			return err
+		}},
+	} {
+		c.limitSpace(c.free)
+		before := files(t, c.mem, testDir)
+		for range 2 {
+			if err := c.try(); !errors.As(err, new(*SpaceError)) || c.log.AwaitedSpace() <= c.free {
+				t.Fatalf("%s: error %v, waiting for %d bytes", name, err, c.log.AwaitedSpace())
+			}
+		}
+		if !maps.Equal(before, files(t, c.mem, testDir)) {
+			t.Errorf("%s: the files have changed", name)
+		}
+		c.limitSpace(1 << 20)
+		if err := c.try(); err != nil || c.log.AwaitedSpace() != 0 || c.log.o.Reserved.bytes.Load() != 0 {
+			t.Errorf("%s with enough space: error %v, waiting for %d bytes", name, err, c.log.AwaitedSpace())
+		}
+	}
+}
+
+func TestConcurrentRepairsShareTheSpace(t *testing.T) {
+	first, second := withCorruptBatch(t, 9), withCorruptBatch(t, 9)
+	second.log.o.Reserved = first.log.o.Reserved
+	second.limitSpace(600)
+	var during error
+	first.once(faultfs.WriteAt, segment.CleanedSuffix, func() { during = second.tryRepair() })
+	must.Succeed(t, first.tryRepair())
+	if !errors.As(during, new(*SpaceError)) {
+		t.Errorf("during the other repair: %v", during)
+	}
+	must.Succeed(t, second.tryRepair())
+}
+
+func TestReservationYieldsToAppends(t *testing.T) {
+	r := stoppedReplica(t).opened()
+	space := must.Value(r.log.reserveSpace(4*repairBufferBytes, 0))
+	must.Succeed(t, space.use(repairBufferBytes))
+	r.limitSpace(repairBufferBytes)
+	if err := space.use(repairBufferBytes); err == nil || !strings.Contains(err.Error(), "free disk space") {
+		t.Errorf("got %v", err)
+	}
+}
