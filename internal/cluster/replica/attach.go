@@ -12,6 +12,7 @@ func (p *Partition) attach(log *commitlog.Log) {
 			return
 		}
 		role.Leads, role.HasPeers, role.PeerTime = s.Leader == p.nodeID, len(s.Replicas) > 1, p.peerTime(s)
+		role.ReplicaBehind, role.Expiry = role.HasPeers && len(s.ISR) < len(s.Replicas), &p.expiry
 	}
 	log.Attach(role)
 }

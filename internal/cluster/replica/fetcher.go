@@ -44,6 +44,7 @@ type fetcher struct {
 	conn           Conn
 	session        fetchSession
 	backoff        backoff         // delays reconnecting
+	fetchedAt      time.Time       // when the last fetch was sent; after a pause, its response is that old
 	pendingAppends []pendingAppend // appends from the current response that may need an fsync
 	heldBytes      int             // total size of fetchState.held over all partitions
 }
@@ -64,6 +65,10 @@ type fetchState struct {
 	pollAt  time.Time
 	refuses bool // the last response asked for a truncation of committed records; see truncation.refused
 	stopped bool // fetching is suspended until the next leader epoch
+
+	resync      *resync // nil unless the follower fetches the whole log again
+	catchUp     catchUp // decides whether it must
+	resyncBytes int64   // free space that the next resync needs, after one ran out of it
 }
 
 // backoff holds the current retry delay and the time at which it ends. The zero value has no delay.
@@ -149,6 +154,7 @@ func (r *replication) updateFetchers() {
 }
 
 func (f *fetcher) run() {
+	defer f.endResyncs()
 	defer f.disconnect()
 	for f.ctx.Err() == nil {
 		x, wait := f.plan()
@@ -196,6 +202,7 @@ func (f *fetcher) plan() (*fetcherRequest, time.Duration) {
 	case len(a.askingEpochs) > 0:
 		return &fetcherRequest{f.epochsRequest(a.askingEpochs), a.askingEpochs}, 0
 	case len(a.fetching) > 0 || len(f.session.known) > 0:
+		f.fetchedAt = now
 		return &fetcherRequest{f.fetchRequest(a.fetching, brokerEpoch, a.wait), a.fetching}, 0
 	}
 	return nil, a.wait
@@ -204,14 +211,16 @@ func (f *fetcher) plan() (*fetcherRequest, time.Duration) {
 // beginRound cleans up after removed partitions, and returns the session entries that need a visit.
 func (f *fetcher) beginRound(now time.Time) []*SessionEntry {
 	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, state := range f.removedStates {
+	removed := f.removedStates
+	f.removedStates, f.added = nil, false
+	_, dirty := f.entries.Begin(now)
+	f.mu.Unlock()
+	for _, state := range removed {
 		f.release(state)
+		state.endResync()
 		state.endTierStart()
 		f.session.forget(state)
 	}
-	f.removedStates, f.added = nil, false
-	_, dirty := f.entries.Begin(now)
 	return dirty
 }
 
@@ -244,6 +253,7 @@ func (f *fetcher) visit(a *roundPlan, state *fetchState) {
 	}
 	token, follows := state.partition.idleToken(), false
 	state.at, follows = state.partition.fetchPosition(state.leaderEpoch)
+	state.positionResync()
 	// The fetch offset acknowledges all records below it, including those that this broker appended as the leader.
 	follows = follows && state.partition.flushIfDue() == nil
 	unsavedStart := state.at.durableStart < state.at.start

@@ -78,6 +78,7 @@ type Partition struct {
 	verifyMu      locks.Mutex // taken after mu; held during transactional appends, because they end verifications
 	verifications verifications
 
+	expiry        commitlog.ExpiryHistory
 	rejected      rejectedBatches
 	remoteFailure atomic.Pointer[RemoteFailure]
 	repairFailure atomic.Pointer[string]
@@ -138,6 +139,7 @@ func (p *Partition) open(log *commitlog.Log, highWatermark int64) {
 func (p *Partition) useLog(log *commitlog.Log, highWatermark int64) {
 	p.offline = nil
 	p.attach(log)
+	p.expiry.Raise(commitlog.ExpiryBounds{Unknown: log.EndOffset()})
 	p.mayLackRecords = log.MayLackRecords()
 	p.setHighWatermark(log, min(max(highWatermark, minHighWatermark(log)), log.EndOffset()))
 }

@@ -53,6 +53,8 @@ type ReadResult struct {
 	Diverging *EpochEnd
 	// PreferredReplica is set if the consumer should read from that follower. Slice is empty then.
 	PreferredReplica *int32
+	// Expiry is set if a follower gets records of a log that is or was compacted.
+	Expiry *commitlog.ExpiryBounds
 	// Idle is set if the same request would get the same empty response, and change nothing, until the partition changes.
 	Idle IdleToken
 }
@@ -111,6 +113,9 @@ func (p *Partition) read(r ReadRequest) (result ReadResult, effect fetchEffect, 
 	upTo := p.bound(log, r, result.HighWatermark, result.LastStableOffset)
 	result.Slice, err = log.Read(r.Offset, commitlog.ReadOptions{
 		MaxBytes: r.MaxBytes, MinOneBatch: r.MinOneBatch, Isolation: r.Isolation, UpTo: upTo})
+	if r.Replica >= 0 && result.Slice.SizeBytes > 0 {
+		result.Expiry = p.expiryBounds()
+	}
 	if err == nil && r.Offset >= upTo && (r.Replica < 0 || effect.settled) {
 		result.Idle = token
 	}

@@ -322,6 +322,9 @@ func (a *API) readPartition(f *fetchState, w *fetchPartition, left int, minOne b
 			EndOffset: result.Diverging.EndOffset}
 		return out, nil
 	}
+	if f.clockMs != 0 { // the follower runs Tidemark
+		out.Expiry = (*protocol.ExpiryBounds)(result.Expiry)
+	}
 	if err := a.fillRecords(f, &out, w, result.Slice); err != nil {
 		return protocol.FetchPartitionResponse{}, err
 	}
