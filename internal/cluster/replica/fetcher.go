@@ -66,9 +66,8 @@ type fetchState struct {
 	refuses bool // the last response asked for a truncation of committed records; see truncation.refused
 	stopped bool // fetching is suspended until the next leader epoch
 
-	resync      *resync // nil unless the follower fetches the whole log again
-	catchUp     catchUp // decides whether it must
-	resyncBytes int64   // free space that the next resync needs, after one ran out of it
+	resync  *resync // nil unless the follower fetches the whole log again
+	catchUp catchUp // decides whether it must
 }
 
 // backoff holds the current retry delay and the time at which it ends. The zero value has no delay.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,9 +22,6 @@ type resync struct {
 	originalEnd int64
 	catchUp     catchUp
 }
-
-// resyncSpaceBackoff is the pause after a copy did not fit on the disk.
-const resyncSpaceBackoff = time.Minute
 
 // resyncs handles a response that must not be appended to the follower's log, and reports whether it was one.
 func (f *fetcher) resyncs(state *fetchState, d fetchedData, tags *kmsg.Tags) bool {
@@ -47,10 +43,7 @@ func (f *fetcher) resyncs(state *fetchState, d fetchedData, tags *kmsg.Tags) boo
 		}
 		err = fmt.Errorf("resync the log: %w", err)
 	}
-	if f.scheduleNext(state, err); errors.Is(err, logdir.ErrNoRoomToResync) {
-		state.backoff.until = f.cluster.Clock().Add(resyncSpaceBackoff)
-		f.cluster.logger.Warn("cannot resync a log; retrying", "partition", state.partition.Name().String(), "error", err)
-	}
+	f.scheduleNext(state, err)
 	return true
 }
 
@@ -91,7 +84,7 @@ func (f *fetcher) beginResync(state *fetchState, leaderStart int64) error {
 	if !follows {
 		return errOutdated
 	}
-	copied, err := f.cluster.manager.opts.Dirs.BeginResync(p.Name(), p.TopicID, max(leaderStart, 0), state.resyncBytes)
+	copied, err := f.cluster.manager.opts.Dirs.BeginResync(p.Name(), p.TopicID, max(leaderStart, 0))
 	if err != nil {
 		return err
 	}
@@ -104,9 +97,6 @@ func (f *fetcher) beginResync(state *fetchState, leaderStart int64) error {
 func (f *fetcher) continueResync(state *fetchState, d fetchedData) error {
 	p, r := state.partition, state.resync
 	if err := r.Append(d.batches, state.leaderEpoch, d.logStart, d.highWatermark); err != nil {
-		if size, _ := r.Log().SizeBytes(); errors.Is(err, logdir.ErrNoRoomToResync) {
-			state.resyncBytes = size + size/4 + int64(len(d.batches))
-		}
 		return err
 	}
 	end := r.Log().EndOffset()

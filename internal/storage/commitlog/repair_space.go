@@ -59,14 +59,17 @@ func (l *Log) reserveSpace(bytes, written int64) (*reservation, error) {
 	return r, nil
 }
 
-// HasRoomFor reports whether a copy that will replace this log may write so many bytes. If not, the log counts as
-// waiting for that space.
-func (l *Log) HasRoomFor(bytes int64) bool {
-	r, err := l.reserveSpace(bytes, 0)
+// CheckSpaceForCopy returns a *SpaceError unless a copy of this log, of which written bytes exist, may grow by bytes. A
+// new copy waits for the space that the last one needed.
+func (l *Log) CheckSpaceForCopy(bytes, written int64) error {
+	if written == 0 {
+		bytes = max(bytes, l.AwaitedSpace())
+	}
+	r, err := l.reserveSpace(bytes, written)
 	if err == nil {
 		r.release()
 	}
-	return err == nil
+	return err
 }
 
 // checkAwaitedSpace fails while the space that the last attempt needed is still missing. It saves an attempt from

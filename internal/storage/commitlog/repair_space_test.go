@@ -36,6 +36,18 @@ func (r *replicaLog) tryRepair(removed ...int64) error {
 	return err
 }
 
+func TestCopyWaitsForTheSpaceThatTheLastOneNeeded(t *testing.T) {
+	r := stoppedReplica(t).opened()
+	r.limitSpace(50)
+	first := r.log.CheckSpaceForCopy(100, 900)
+	r.limitSpace(950)
+	if again := r.log.CheckSpaceForCopy(1, 0); !errors.Is(first, ErrDiskFull) || !errors.Is(again, ErrDiskFull) {
+		t.Fatalf("got %v, and then %v", first, again)
+	}
+	r.limitSpace(1000)
+	must.Succeed(t, r.log.CheckSpaceForCopy(1, 0))
+}
+
 func TestRepairsWaitForSpace(t *testing.T) {
 	patched, copied, truncated := withCorruptBatch(t, 9), withCorruptBatch(t, 9), stoppedReplica(t).opened()
 	copied.configure(func(c *Config) { c.CleanupPolicy = CleanupCompact })

@@ -18,24 +18,23 @@ type Resync struct {
 	topicID  kafka.UUID
 	original *entry
 	log      *commitlog.Log
-	renamed  bool // Install has made it a future replica
+	written  int64 // bytes
+	renamed  bool  // Install has made it a future replica
 }
 
-// ErrNoRoomToResync means that a second copy of a log would leave too little disk space for appends.
-var ErrNoRoomToResync = errors.New("the disk has no room for a second copy of the log; free some space, or " +
-	"reassign the replica")
-
-// BeginResync creates an empty copy that begins at start, if there is room for so many bytes. The caller must call
-// [Resync.Discard] in the end.
+// BeginResync creates an empty copy that begins at start. The caller must call [Resync.Discard] in the end.
 //
-// Errors: ErrNoRoomToResync, those of [Manager.Log], and I/O errors.
-func (m *Manager) BeginResync(tp kafka.TopicPartition, topicID kafka.UUID, start, bytes int64) (*Resync, error) {
+// Errors: commitlog.ErrDiskFull, those of [Manager.Log], and I/O errors.
+func (m *Manager) BeginResync(tp kafka.TopicPartition, topicID kafka.UUID, start int64) (*Resync, error) {
 	original, _, err := m.logAndFuture(tp)
 	if err != nil {
 		return nil, err
 	}
-	if original.memory != nil || !original.log.HasRoomFor(bytes) {
-		return nil, ErrNoRoomToResync
+	if original.memory != nil {
+		return nil, commitlog.ErrDiskFull
+	}
+	if err := original.log.CheckSpaceForCopy(1, 0); err != nil {
+		return nil, err
 	}
 	r := &Resync{m: m, tp: tp, topicID: topicID, original: original}
 	o := r.options(dirName(tp, m.opts.NewID(), layout.Deleted))
@@ -69,11 +68,12 @@ func (r *Resync) Log() *commitlog.Log { return r.log }
 
 // Append stores a response of the leader.
 //
-// Errors: ErrNoRoomToResync and those of commitlog.Log.Replicate.
+// Errors: commitlog.ErrDiskFull and those of commitlog.Log.Replicate.
 func (r *Resync) Append(batches []byte, epoch int32, leaderStart, highWatermark int64) error {
-	if !r.original.log.HasRoomFor(int64(len(batches))) {
-		return ErrNoRoomToResync
+	if err := r.original.log.CheckSpaceForCopy(int64(len(batches)), r.written); err != nil {
+		return err
 	}
+	r.written += int64(len(batches))
 	err := r.log.Replicate(batches, epoch, leaderStart)
 	r.log.UpdateHighWatermark(max(min(highWatermark, r.log.EndOffset()), r.log.StartOffset()))
 	return err

@@ -11,7 +11,7 @@ import (
 
 // resyncFrom replaces the log with a copy of the leader's.
 func (m *mover) resyncFrom(leader *mover) {
-	r, err := m.BeginResync(partitionA, kafka.UUID{1}, 2, 0)
+	r, err := m.BeginResync(partitionA, kafka.UUID{1}, 2)
 	must.Succeed(m.t, err)
 	defer r.Discard()
 	for r.Log().EndOffset() < leader.acked {
