@@ -129,3 +129,49 @@ func TestLeaderWithoutCommittedRecordsYields(t *testing.T) {
 		}
 	})
 }
+
+// The followers have deleted the segments below the start offset, so they try to fetch them from a leader that starts
+// earlier. They must correct that leader instead.
+func TestDamagedStartAtASegmentBoundary(t *testing.T) {
+	scenario := func(file string, damage fileDamage, wait time.Duration) scenarioFunc {
+		return func(t *testing.T, c *cluster.Cluster) {
+			c.CreateTopic(t, "t", map[string]string{"segment.ms": "100"}, []int32{1, 2, 3})
+			fillBatches(t, c, 5)
+			c.DeleteRecords(t, "t", 300)
+			time.Sleep(wait)
+			for _, id := range []int32{3, 2, 1} {
+				c.Broker(id).Stop(t)
+			}
+			damage(t, c.Broker(1), c.Broker(1).Dir()+"/"+file)
+			c.Broker(1).Start(t)
+			c.EndFaults(t)
+			c.WaitInSync(t, "t")
+			for _, n := range c.Brokers {
+				c.MakeLeader(t, "t", n)
+				n.ReadThrough(t, "t", 0, 300, 500)
+			}
+		}
+	}
+	const epochs = "t-0/" + checkpoint.LeaderEpochFile
+	runEach(t, cluster.Options{Brokers: cluster.AllGo}, scenarios{
+		"lowered start":               scenario(checkpoint.LogStartOffsetFile, flipping("300", 1), 0),
+		"early epoch":                 scenario(epochs, flipping("300", 1), 0),
+		"early epoch after retention": scenario(epochs, flipping("300", 1), 6*time.Minute),
+	})
+}
+
+func TestLeaderKeepsItsStartWithOneFileAndNoFollower(t *testing.T) {
+	run(t, cluster.Options{Brokers: cluster.AllGo}, func(t *testing.T, c *cluster.Cluster) {
+		c.CreateTopic(t, "t", nil, []int32{1, 2})
+		fillBatches(t, c, 2)
+		c.DeleteRecords(t, "t", 150)
+		c.Broker(2).Stop(t)
+		n := c.Broker(1)
+		for _, file := range []string{checkpoint.LogStartOffsetFile, "t-0/" + checkpoint.LeaderEpochFile} {
+			n.Stop(t)
+			removing(t, n, n.Dir()+"/"+file)
+			n.Start(t)
+			n.ReadThrough(t, "t", 0, 150, 200)
+		}
+	})
+}
