@@ -1,5 +1,6 @@
 // Package clustercmd implements "tidemark cluster", which moves replicas between the brokers of a Tidemark or Kafka
-// cluster with standard requests. Package placement makes the plans.
+// cluster with standard requests. Package placement makes the plans. The subcommand accept-loss moves nothing, and
+// uses a request that only Tidemark serves.
 //
 // The command can be killed at any point, so it keeps a journal in the cluster. An entry is written before the change
 // that it describes, and removed after that change has ended or been undone. Every step can be repeated.
@@ -19,6 +20,8 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/human/shell"
 )
+
+const rootHelp = `The following applies to the commands that move replicas. Accept-loss has its own help.`
 
 const commonHelp = `Without --apply, the command only prints its plan. With --apply, it moves the replicas with a
 throttle, elects the preferred leaders, removes its throttle, and returns. It works on Tidemark
@@ -64,8 +67,8 @@ type options struct {
 func Command(env *cli.Env) *cobra.Command {
 	const server = " --bootstrap-server kafka1:9092"
 	o := new(options)
-	root := &cobra.Command{Use: "cluster COMMAND", Long: commonHelp, Args: cobra.NoArgs,
-		Short: "Rebalance a cluster, decommission a broker or change a replication factor",
+	root := &cobra.Command{Use: "cluster COMMAND", Long: rootHelp + "\n\n" + commonHelp, Args: cobra.NoArgs,
+		Short: "Rebalance, decommission a broker, change a replication factor or accept a loss",
 		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() }}
 	root.FParseErrWhitelist.UnknownFlags = true // report a misspelled subcommand instead of its flags
 	add := func(use, short, help, example string) *cobra.Command {
@@ -97,20 +100,27 @@ func Command(env *cli.Env) *cobra.Command {
 	c.Args = cobra.MaximumNArgs(1)
 	c.Flags().StringSliceVar(&o.topics, "topic", nil, "`NAMES` of the topics, separated by commas")
 	c.Flags().BoolVar(&o.allTopics, "all-topics", false, "change all topics, including internal ones")
+	root.AddCommand(acceptLossCommand(env))
+	root.Example += "\n" + acceptLossExample
 	return root
 }
 
-func (o *options) addFlags(c *cobra.Command) {
+func (o *options) addConnectionFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.bootstrap, "bootstrap-server", "", "`HOST:PORT` of a broker; separate several with commas")
 	f.StringVar(&o.clientConfig, "command-config", "", "`FILE` with client settings")
+	_ = c.MarkFlagRequired("bootstrap-server") // fails only for an unknown flag
+}
+
+func (o *options) addFlags(c *cobra.Command) {
+	o.addConnectionFlags(c)
+	f := c.Flags()
 	f.BoolVar(&o.apply, "apply", false, "run or resume the plan, and wait until it is complete")
 	f.BoolVar(&o.cancel, "cancel", false,
 		"stop the unfinished operation and remove its throttle and cordon; overrides --apply")
 	f.Var(&o.throttle, "throttle", "`RATE` per broker in bytes per second, such as 200MB, or none (default 50MiB)")
 	f.IntVar(&o.maxMoves, "max-moves", defaultMaxMoves, "move at most `N` partitions at a time")
 	f.BoolVar(&o.json, "json", false, "print one JSON object per line instead of text")
-	_ = c.MarkFlagRequired("bootstrap-server") // fails only for an unknown flag
 }
 
 // check validates the command line and completes the operation.

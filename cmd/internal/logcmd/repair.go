@@ -33,6 +33,9 @@ Repair never replaces missing partitions, segments or records with empty ones, b
 would hide the loss. It also keeps the checkpoints, indexes and other files that show the
 loss. Copy the missing files from the original or from another replica.
 
+If the partition has other replicas, do not remove corrupt records with this command. A running
+broker restores them, and "tidemark cluster accept-loss" gives up those that no replica has.
+
 A broker can open the directory after every step, even if the power fails before the next one.
 If a broker holds the directory's .lock, or the disk has too little free space, --apply stops
 before it changes anything. If a partition directory is a symbolic link, specify the path of

@@ -33,6 +33,11 @@ type repairPeer struct {
 	logStart    int64 // from the last successful fetch
 }
 
+// peerError is an error code in the response of a repairPeer.
+type peerError int16
+
+func (e peerError) Error() string { return kerr.TypedErrorForCode(int16(e)).Message }
+
 // repairPeers lists the other replicas, starting with those in the ISR. The leader epoch in each request ensures that
 // no election has happened since.
 func (r *replication) repairPeers(p *Partition) (peers []*repairPeer) {
@@ -73,7 +78,7 @@ func (peer *repairPeer) fetch(ctx context.Context, offset int64) ([]byte, error)
 	}
 	out := &r.Topics[0].Partitions[0]
 	if out.ErrorCode != 0 {
-		return nil, errors.New(kerr.TypedErrorForCode(out.ErrorCode).Message)
+		return nil, peerError(out.ErrorCode)
 	}
 	peer.logStart = out.LogStartOffset
 	peer.fetched += int64(len(out.RecordBatches))

@@ -144,7 +144,8 @@ func (r *replication) attemptRepair(p *Partition, state *pendingRepair) {
 		err = errors.New("the log changed during the repair")
 	}
 	if p.repairFailure.Swap(new(err.Error())) == nil {
-		r.logger.Error("cannot repair a corrupt log from other replicas; keeping it unchanged and retrying",
+		r.logger.Error("cannot repair a corrupt log from other replicas; keeping it unchanged and retrying. If no "+
+			"replica has an intact copy, \"tidemark cluster accept-loss\" gives up only the affected offsets",
 			"partition", p.Name().String(), "first_offset", left[0].From, "error", err)
 	}
 	// Followers neither serve uncommitted records nor get past the corruption, so only another leader can commit again.

@@ -49,8 +49,8 @@ func (l *loader[S]) fail(err error) {
 	}
 	if !l.reported || !l.resumable {
 		l.reported = true
-		p.o.Logger.Error("coordinator cannot load its partition until the log is repaired; without another replica, use "+
-			"tidemark log verify and tidemark log repair", "partition", l.name, "epoch", p.env.epoch, "error", err)
+		p.o.Logger.Error("coordinator cannot load its partition until the log is repaired; if no replica is intact, use "+
+			"tidemark cluster accept-loss", "partition", l.name, "epoch", p.env.epoch, "error", err)
 	}
 	if l.resumable {
 		p.o.Timer(loadBackoff, func() { p.o.Go(l.run) })

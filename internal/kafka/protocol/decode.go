@@ -35,6 +35,9 @@ func DecodeRequest(h RequestHeader, body []byte) (kmsg.Request, error) {
 	case KeyFindRanges:
 		req := &FindRangesRequest{Version: h.Version}
 		return req, req.ReadFrom(body)
+	case KeyAcceptLoss:
+		req := &AcceptLossRequest{Version: h.Version}
+		return req, req.ReadFrom(body)
 	case KeyNodeRPC:
 		req := &NodeRPCRequest{Version: h.Version}
 		return req, req.ReadFrom(body)

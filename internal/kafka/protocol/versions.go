@@ -157,6 +157,8 @@ func lookup(key int16) (api, bool) {
 		return nodeRPCAPI, true
 	case KeyFindRanges:
 		return findRangesAPI, true
+	case KeyAcceptLoss:
+		return acceptLossAPI, true
 	}
 	i, ok := slices.BinarySearchFunc(apis, key, func(a api, k int16) int { return int(a.key) - int(k) })
 	if !ok {
@@ -180,6 +182,8 @@ func APIName(key int16) string {
 		return "TidemarkInquiry"
 	case KeyFindRanges:
 		return "TidemarkFindRanges"
+	case KeyAcceptLoss:
+		return "TidemarkAcceptLoss"
 	}
 	return kmsg.NameForKey(key)
 }
@@ -201,7 +205,7 @@ type VersionTable struct {
 // NewVersionTable intersects a profile's version ranges with the ranges for which handlers exist.
 func NewVersionTable(p Profile, built []Range) *VersionTable {
 	t := &VersionTable{}
-	for _, a := range append(slices.Clip(apis), voterAPI, nodeRPCAPI, findRangesAPI) {
+	for _, a := range append(slices.Clip(apis), voterAPI, nodeRPCAPI, findRangesAPI, acceptLossAPI) {
 		i := slices.IndexFunc(built, func(r Range) bool { return r.Key == a.key })
 		if i < 0 || !a.broker && p != Controller || a.key == keyUnregisterController && p == Kafka {
 			continue
@@ -215,7 +219,7 @@ func NewVersionTable(p Profile, built []Range) *VersionTable {
 			continue
 		}
 		t.accepted = append(t.accepted, r)
-		if r.Key == KeyNodeRPC && p != Controller || r.Key == KeyFindRanges {
+		if r.Key == KeyNodeRPC && p != Controller || r.Key == KeyFindRanges || r.Key == KeyAcceptLoss {
 			continue
 		}
 		// As in Kafka, Produce is advertised from version 0 although 0 to 2 are rejected, because librdkafka uses the minimum

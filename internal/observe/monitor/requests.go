@@ -39,6 +39,7 @@ const (
 	voterSlot      = kmsg.MaxKey + 1
 	nodeRPCSlot    = voterSlot + 1
 	findRangesSlot = voterSlot + 2
+	acceptLossSlot = voterSlot + 3
 )
 
 func slotOf(key int16) int16 {
@@ -47,6 +48,8 @@ func slotOf(key int16) int16 {
 		return nodeRPCSlot
 	case protocol.KeyFindRanges:
 		return findRangesSlot
+	case protocol.KeyAcceptLoss:
+		return acceptLossSlot
 	}
 	return min(key, voterSlot)
 }
@@ -55,7 +58,7 @@ func slotOf(key int16) int16 {
 // plain numbers under one lock, which a scrape converts to series. The Prometheus types would cost about fifteen atomic
 // operations per request.
 type requestMetrics struct {
-	apis           [findRangesSlot + 1]apiMetrics
+	apis           [acceptLossSlot + 1]apiMetrics
 	received, sent atomic.Int64 // bytes
 	queued, panics prometheus.Counter
 }
@@ -115,7 +118,7 @@ func (m *requestMetrics) read(s *samples) {
 			m.apis[key].read(s, protocol.APIName(key))
 		}
 	}
-	for _, key := range []int16{protocol.KeyVoter, protocol.KeyNodeRPC, protocol.KeyFindRanges} {
+	for _, key := range []int16{protocol.KeyVoter, protocol.KeyNodeRPC, protocol.KeyFindRanges, protocol.KeyAcceptLoss} {
 		if own := &m.apis[slotOf(key)]; own.requests.Load() > 0 {
 			own.read(s, protocol.APIName(key))
 		}

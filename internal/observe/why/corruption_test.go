@@ -25,6 +25,7 @@ func TestCorruptOffsetsLeadToTheRepair(t *testing.T) {
 		w.awaitResponse("group="+w.group, "run again with --topic "+kafka.OffsetsTopic)
 		w.awaitResponse("topic="+kafka.OffsetsTopic, "No group that is stored in __consumer_offsets-0")
 		w.awaitResponse("topic="+kafka.OffsetsTopic, "tidemark log verify "+folder)
+		w.awaitResponse("topic="+kafka.OffsetsTopic, "tidemark cluster accept-loss")
 
 		w.whileStopped(func() { w.repair(folder) })
 		w.awaitCoordinator()

@@ -79,7 +79,7 @@ func (cs *clusterState) cleanerObstacle(p *partition, d dirtyStats) (reason stri
 	case p.OpenTxn != nil && inactive(p.OpenTxn.FirstOffset):
 		return cs.overdueTxn(p)
 	case p.CorruptAt >= p.cleanedTo && inactive(p.CorruptAt):
-		return fmt.Sprintf("the batch at offset %d is corrupt", p.CorruptAt), repairAdvice(p)
+		return fmt.Sprintf("the batch at offset %d is corrupt", p.CorruptAt), cs.repairAdvice(p, p.CorruptAt)
 	case p.Future != nil && inactive(p.Future.Offset) && d.cleanable < d.dirty:
 		return fmt.Sprintf("min.compaction.lag.ms waits for the future timestamp at offset %d", p.Future.Offset),
 			[]adviceStep{say(clockAdvice + "; set min.compaction.lag.ms=0 until the log is compacted, which deletes all " +

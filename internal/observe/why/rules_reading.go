@@ -17,7 +17,11 @@ import (
 // defaultBatchBytes is the default of message.max.bytes. Every client can read such a batch with its own defaults.
 const defaultBatchBytes = 1<<20 + 12
 
-func repairAdvice(p *partition) []adviceStep {
+func (cs *clusterState) repairAdvice(p *partition, offset int64) []adviceStep {
+	// The offset makes the broker look there, even if it has restarted since it found the corruption.
+	acceptLoss := suggest("If no replica or backup has an intact copy, you can give up only the affected offsets while "+
+		"Tidemark is running. This shows what would be lost, and changes nothing:", cs.toolCommand("cluster accept-loss").
+		Flag("--topic", p.Topic).Flag("--partition", p.Partition).Flag("--offsets", offset))
 	switch {
 	case p.awaitedSpace > 0 && p.replicated:
 		return []adviceStep{say("The broker repairs it as soon as its disk has enough free space.")}
@@ -25,13 +29,13 @@ func repairAdvice(p *partition) []adviceStep {
 		return []adviceStep{
 			say("The broker keeps trying to repair it from the other replicas, but " + p.repairFailure + ". Start any " +
 				"replica that is down."),
-			suggest("If no replica or backup has an intact copy, stop the broker and preview a repair. With --apply, this "+
-				"deletes the corrupt records from the log:", shell.Tidemark("log repair").Paths(p.dir)),
-			say("A replica from which records were deleted stays out of the ISR. In that case, repair every replica, and " +
-				"then run tidemark why for the command that elects a leader. Writes can fail until then."),
+			acceptLoss,
 		}
 	case p.replicated:
-		return []adviceStep{say("A running Tidemark broker repairs it from another replica automatically.")}
+		return []adviceStep{say("A running Tidemark broker repairs it from another replica automatically."), acceptLoss}
+	case cs.survey != nil && !cs.readOnly:
+		return []adviceStep{suggest("Check the partition. If a single bit is flipped, tidemark log repair can correct it "+
+			"while the broker is stopped:", shell.Tidemark("log verify").Paths(p.dir)), acceptLoss}
 	}
 	return []adviceStep{
 		suggest("Check the partition:", shell.Tidemark("log verify").Paths(p.dir)),
@@ -40,24 +44,24 @@ func repairAdvice(p *partition) []adviceStep {
 	}
 }
 
-func stuckAtCorruption(_ *clusterState, g *group.Status, c group.Committed, p *partition) *Finding {
+func stuckAtCorruption(cs *clusterState, g *group.Status, c group.Committed, p *partition) *Finding {
 	if next := p.Next[c.Offset]; next.Corrupt {
 		return newFinding(Error, "Group %q is stuck in %s because the batch at offset %d is corrupt.",
-			g.ID, p, next.Offset).recommend(repairAdvice(p)...)
+			g.ID, p, next.Offset).recommend(cs.repairAdvice(p, next.Offset)...)
 	}
 	return nil
 }
 
-func corruptBatch(_ *clusterState, p *partition) *Finding {
+func corruptBatch(cs *clusterState, p *partition) *Finding {
 	if p.CorruptAt < 0 {
 		return nil
 	}
 	if p.isCoordinatorState() {
 		return newFinding(Error, "No %s that is stored in %s can find a coordinator, because the batch at offset %d is "+
-			"corrupt.", coordinated[p.Topic].clients, p, p.CorruptAt).recommend(repairAdvice(p)...)
+			"corrupt.", coordinated[p.Topic].clients, p, p.CorruptAt).recommend(cs.repairAdvice(p, p.CorruptAt)...)
 	}
 	return newFinding(Error, "Consumers of %s stop at offset %d because the batch there is corrupt.", p, p.CorruptAt).
-		recommend(repairAdvice(p)...)
+		recommend(cs.repairAdvice(p, p.CorruptAt)...)
 }
 
 // overdueTxn describes the oldest open transaction of a partition and how to end it. The description is "" if there is

@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 )
@@ -89,7 +90,11 @@ func (c *segmentCheck) checkOffsets(h *record.Header, pos int64, entry []byte) b
 	r.next = max(r.next, h.NextOffset())
 	r.newMagic = r.newMagic || h.LeaderEpoch >= 0
 	r.producers = r.producers || h.HasProducerID()
-	r.Compacted = r.Compacted || h.HasDeleteHorizon() || h.Magic == 2 && h.Count <= h.LastOffsetDelta()
+	if commitlog.IsPlaceholder(*h) {
+		r.placeholder = true
+	} else if h.HasDeleteHorizon() || h.Magic == 2 && h.Count <= h.LastOffsetDelta() {
+		r.Compacted = true
+	}
 	return fits
 }
 

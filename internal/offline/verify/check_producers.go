@@ -190,7 +190,9 @@ const (
 	filtersOthers = "read_committed consumers filter out the wrong records"
 )
 
-func (c *segmentCheck) compactedSoFar() bool { return c.report.Compacted || c.report.gaps > 0 }
+func (c *segmentCheck) compactedSoFar() bool {
+	return c.report.Compacted || c.report.placeholder || c.report.gaps > 0
+}
 
 // finish reports the findings that neither corruption nor compaction explains, and checks the next snapshot.
 func (x *producerCheck) finish(c *segmentCheck) error {

@@ -64,6 +64,7 @@ type SegmentReport struct {
 	EpochMismatches []EpochMismatch
 
 	findings    []Finding
+	placeholder bool  // records were given up; unlike compaction, that explains no gap
 	firstOffset int64 // base offset of the first batch, or -1
 	next        int64 // the offset after the last valid batch
 	records     int64

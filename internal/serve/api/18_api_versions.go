@@ -27,9 +27,16 @@ func (a *API) apiVersions(c *call, request *kmsg.ApiVersionsRequest) kmsg.Respon
 		a.reportError(c, kerr.InvalidRequest) // counts the error
 		return protocol.InvalidApiVersions(request.Version)
 	}
-	if h, ok := a.handlers[protocol.KeyFindRanges]; ok && request.ClientSoftwareName == protocol.SearchSoftware {
+	key, isTool := toolAPIs[request.ClientSoftwareName]
+	if h, ok := a.handlers[key]; ok && isTool {
 		response.ApiKeys = append(response.ApiKeys,
 			kmsg.ApiVersionsResponseApiKey{ApiKey: h.Key, MinVersion: h.Min, MaxVersion: h.Max})
 	}
 	return response
+}
+
+// toolAPIs holds the APIs that are advertised only to one of Tidemark's tools, by its client software name.
+var toolAPIs = map[string]int16{
+	protocol.SearchSoftware:     protocol.KeyFindRanges,
+	protocol.AcceptLossSoftware: protocol.KeyAcceptLoss,
 }

@@ -33,7 +33,7 @@ type Controller interface {
 // listenerHandlers returns the APIs of a broker listener or a controller listener.
 func (a *API) listenerHandlers() []handler {
 	if !a.onController() {
-		all := append(a.withForwarding(slices.Clone(handlers)), findRangesHandler)
+		all := append(a.withForwarding(slices.Clone(handlers)), findRangesHandler, acceptLossHandler)
 		if a.NodeRPC != nil {
 			all = append(all, nodeRPCHandler)
 		}

@@ -56,6 +56,7 @@ type Cleaner struct {
 	throttle    throttle
 	checkpoints checkpoints
 	metrics     Metrics
+	repairs     sync.Map // for each partition under repair, a channel that is closed afterwards
 
 	mu          locks.Mutex
 	cfg         Config

@@ -78,29 +78,52 @@ type repair struct {
 
 const repairBufferBytes = 256 << 10
 
-func (r *repair) run(s *segment.Segment) error {
+// pin fixes the view in which s is repaired. The caller releases the result.
+func (r *repair) pin(s *segment.Segment) (*PinnedSegments, error) {
 	l := r.log
 	held, err := l.PinSegments()
+	if err != nil {
+		return nil, err
+	}
+	r.view, r.start, r.first = held.view, held.Start, slices.Index(held.Segments, s)
+	r.compacted = l.cfg.Load().CleanupPolicy.Compact() || s.BaseOffset() < l.o.FirstDirty
+	if r.first < 0 || s == r.view.active() {
+		held.Release(len(held.Segments))
+		return nil, ErrChanged
+	}
+	return held, nil
+}
+
+func (r *repair) run(s *segment.Segment) error {
+	held, err := r.pin(s)
 	if err != nil {
 		return err
 	}
 	defer held.Release(len(held.Segments))
-	r.view, r.start, r.first = held.view, held.Start, slices.Index(held.Segments, s)
-	r.compacted = l.cfg.Load().CleanupPolicy.Compact() || s.BaseOffset() < l.o.FirstDirty
 	corrupt := s.Corruption() // the list shrinks if a sector becomes readable again
-	if r.first < 0 || s == r.view.active() || len(corrupt) == 0 {
+	if len(corrupt) == 0 {
 		return ErrChanged
 	}
 	if err := r.plan(); err != nil {
 		return err
 	}
-	old := held.Segments[r.first:][:len(r.patches)]
+	kept, err := r.replace()
+	if err == nil {
+		r.log.o.Logger.Warn("repaired a corrupt segment from other replicas", "segment", s.BaseOffset(), "first_offset",
+			corrupt[0].From, "brokers", r.brokers, "segments", len(r.patches), "kept", kept)
+	}
+	return err
+}
+
+// replace applies the patches, and returns the names of the cut-* files.
+func (r *repair) replace() ([]string, error) {
+	l, old := r.log, r.view.segments[r.first:][:len(r.patches)]
 	needed, err := r.spaceNeeded(old)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if r.space, err = l.reserveSpace(needed, 0); err != nil {
-		return err
+		return nil, err
 	}
 	defer r.space.release()
 	fresh, kept, err := r.prepare(old)
@@ -108,15 +131,13 @@ func (r *repair) run(s *segment.Segment) error {
 		for _, one := range fresh {
 			one.Discard()
 		}
-		return err
+		return nil, err
 	}
 	if err := l.replaceSegments(old, fresh); err != nil {
-		return err
+		return nil, err
 	}
 	r.addSnapshots(fresh)
-	l.o.Logger.Warn("repaired a corrupt segment from other replicas", "segment", s.BaseOffset(), "first_offset",
-		corrupt[0].From, "brokers", r.brokers, "segments", len(old), "kept", kept)
-	return nil
+	return kept, nil
 }
 
 // prepare does everything except the swap. After a crash in between, the corruption is still there and the repair is

@@ -23,7 +23,7 @@ func (r *repair) fillsHole(p patch) (bool, error) {
 		return false, err
 	case listed > size && listed == size-(p.End-p.Pos)+p.content.bytes:
 		return true, nil
-	case !p.content.gaps && r.compacted:
+	case !p.content.gaps && r.compacted && p.content.data:
 		removed, err := r.compactedAfter(p.To)
 		return !removed, err
 	case !p.content.gaps:

@@ -24,6 +24,7 @@ type patchContent struct {
 	bytes    int64
 	checksum uint32
 	gaps     bool // some offsets have no record
+	data     bool // some batch is neither a marker nor a placeholder
 	overlaps bool // a batch reaches beyond the range
 }
 
@@ -58,14 +59,14 @@ func (r *repair) plan() error {
 }
 
 // planPatch looks for batches that fill a corrupt range exactly. Unless the log is compacted, it is also enough that
-// they have a record for every offset.
+// they have a record for every offset. Markers and placeholders alone cannot bring back a deleted key.
 func (r *repair) planPatch(c segment.Corruption) (p patch, err error) {
 	for i := range r.sources {
 		p = patch{Corruption: c, sources: slices.Concat(r.sources[i:], r.sources[:i])}
 		if p.content, err = r.fetch(p, nil); err != nil {
 			return p, err
 		}
-		exact, complete := p.content.bytes == c.End-c.Pos, !p.content.gaps && !r.compacted
+		exact, complete := p.content.bytes == c.End-c.Pos, !p.content.gaps && !(r.compacted && p.content.data)
 		if r.coversHole(c) {
 			if complete, err = r.fillsHole(p); err != nil {
 				return p, err
@@ -143,7 +144,7 @@ func (r *repair) lacksRecords(i int) (lacks bool, err error) {
 
 // leavesGap reports whether an offset from next to the end of a batch may have no record.
 func leavesGap(h record.Header, next int64) bool {
-	return h.BaseOffset > next || int64(h.Count) != h.NextOffset()-h.BaseOffset
+	return h.BaseOffset > next || int64(h.Count) != h.NextOffset()-h.BaseOffset && !IsPlaceholder(h)
 }
 
 // fetch passes the batches of a patch to add, which may be nil. When a source fails, the next one continues at the same
@@ -160,6 +161,8 @@ func (r *repair) fetch(p patch, add func(batch []byte) error) (c patchContent, e
 				c.gaps = c.gaps || next < p.To
 				return c, nil
 			}
+			b = clipPlaceholder(b, floor, p.To)
+			c.data = c.data || !b.IsControl() && !IsPlaceholder(b.Header) || b.HasDeleteHorizon()
 			if c.overlaps = b.BaseOffset < floor || b.LastOffset >= p.To; c.overlaps {
 				return c, nil
 			}

@@ -11,6 +11,7 @@ import (
 // returns the same errors as [Log.AppendFetched], but accepts any batch that a leader's log can contain. After an
 // error, some of the batches may have been appended. Calls must not overlap with each other or with a truncation.
 func (l *Log) Replicate(batches []byte, epoch int32, leaderStart int64) error {
+	batches = clipFirstPlaceholder(batches, l.EndOffset())
 	singly := len(batches) > int(l.cfg.Load().SegmentBytes)
 	for len(batches) > 0 {
 		w, err := l.followerWrite(nextPiece(batches, singly), epoch)

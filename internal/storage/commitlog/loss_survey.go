@@ -1,0 +1,260 @@
+package commitlog
+
+import (
+	"errors"
+	"slices"
+
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// lossSurvey splits the damage of a log into the parts that another replica can supply and those that are lost.
+type lossSurvey struct {
+	repair
+	consent LossConsent
+	report  LossReport
+	running map[int64]bool   // the producers that had an open transaction just before the segments were pinned
+	damaged []damagedSegment // up to the last one with a lost part; the ordinary repair handles the later ones
+}
+
+type damagedSegment struct {
+	*segment.Segment
+	parts []damagedPart
+}
+
+// damagedPart is a patch with a single source. Only the last part of a corrupt range replaces any bytes.
+type damagedPart struct {
+	patch
+	lost *LostRange // nil if the source is another replica
+}
+
+func (s *lossSurvey) run() error {
+	l := s.log
+	if err := s.reread(); err != nil {
+		return err
+	}
+	if _, err := l.rollIfCorrupt(); err != nil {
+		return err
+	}
+	s.running = map[int64]bool{}
+	for _, e := range l.ActiveProducers() {
+		s.running[e.ProducerID] = e.CurrentTxnFirstOffset >= 0
+	}
+	held, err := l.PinSegments()
+	if err != nil {
+		return err
+	}
+	defer held.Release(len(held.Segments))
+	s.view, s.start, s.compacted = held.view, held.Start, l.Config().CleanupPolicy.Compact()
+	s.report = LossReport{Lost: []*LostRange{}, Repairable: []RepairableRange{}, CutFiles: []string{}}
+	needed := 0
+	for i, one := range held.Segments[:len(held.Segments)-1] {
+		s.compacted = s.compacted || one.Corrupt() && one.BaseOffset() < l.o.FirstDirty
+		before := len(s.report.Lost)
+		if err := s.surveySegment(i); err != nil {
+			return err
+		}
+		if len(s.report.Lost) > before {
+			needed = len(s.damaged)
+		}
+	}
+	if s.damaged, s.report.Compacted = s.damaged[:needed], s.compacted; needed == 0 {
+		return nil
+	}
+	if err := s.checkNotUploaded(); err != nil {
+		return err
+	}
+	return s.surveyTransactions()
+}
+
+// reread completes the known corruption of the segments that have some, or that the operator has named.
+func (s *lossSurvey) reread() error {
+	held, err := s.log.PinSegments()
+	if err != nil {
+		return err
+	}
+	defer held.Release(len(held.Segments))
+	for i, one := range held.Segments {
+		named := func(o OffsetSpan) bool { return o.First < held.view.nextOffset(i) && one.BaseOffset() <= o.Last }
+		if one.Corrupt() || slices.ContainsFunc(s.consent.Offsets, named) {
+			if err := s.log.Reread(one, func(int) error { return s.ctx.Err() }); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkNotUploaded refuses to give up records that are in object storage.
+func (s *lossSurvey) checkNotUploaded() error {
+	if !s.log.Tiered() {
+		return nil
+	}
+	remote, err := s.log.RemoteLog()
+	if err != nil {
+		return refuseLoss("cannot tell whether object storage has a copy; try again later: %v", err)
+	}
+	if first := s.report.Lost[0].First; first <= remote.Highest {
+		return refuseLoss("object storage has a copy of offset %d; lower the topic's local.retention.ms until the broker "+
+			"has deleted the local segment", first)
+	}
+	return nil
+}
+
+// damageIn returns the corrupt ranges and holes of inactive segment i. A log without other replicas does not track its
+// holes, so there a gap after the segment counts as one, unless compaction explains it.
+func (s *lossSurvey) damageIn(i int) ([]segment.Corruption, error) {
+	one, next := s.view.segments[i], s.view.nextOffset(i)
+	all := one.Corruption()
+	if len(s.sources) > 0 || s.compacted || next <= max(s.start, s.log.o.FirstDirty) {
+		return all, nil
+	}
+	size, err := one.Size()
+	if err != nil || len(all) > 0 && all[len(all)-1].End >= size {
+		return all, err
+	}
+	end, _, err := one.QuickEnd(size)
+	if len(one.Corruption()) != len(all) {
+		return nil, ErrChanged
+	}
+	if err == nil && end < next {
+		all = append(all, segment.Corruption{Pos: size, End: size, From: end, To: next})
+	}
+	return all, err
+}
+
+func (s *lossSurvey) surveySegment(i int) error {
+	all, err := s.damageIn(i)
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	d := damagedSegment{Segment: s.view.segments[i]}
+	for j, c := range all {
+		if c.To = min(c.To, s.view.nextOffset(i)); !s.compacted {
+			wider, err := d.WithDoubtfulSuccessor(c)
+			if err != nil {
+				return err
+			}
+			if j == len(all)-1 || wider.To <= all[j+1].From {
+				c = wider
+			}
+		}
+		pos := c.Pos
+		if c.From < s.start { // as in plan
+			pos, d.parts = 0, nil
+		}
+		parts, err := s.split(c)
+		if err != nil {
+			return err
+		}
+		for _, p := range append(parts, damagedPart{}) {
+			if p.Pos, p.End = pos, pos; p.lost != nil {
+				p.lost.onlyData = isOneDataBatch(d.Segment, c)
+			}
+			d.parts = append(d.parts, p)
+		}
+		d.parts[len(d.parts)-1].End = c.End
+	}
+	s.damaged = append(s.damaged, d)
+	return nil
+}
+
+// isOneDataBatch reports whether a corrupt range still has a header that matches its size and offsets, and that cannot
+// be a marker's with a flipped bit.
+func isOneDataBatch(s *segment.Segment, c segment.Corruption) bool {
+	header := make([]byte, record.HeaderSize)
+	if _, err := s.Log().ReadAt(header, c.Pos); err != nil {
+		return false
+	}
+	h, err := record.ParseHeader(header)
+	return err == nil && int64(h.SizeBytes) == c.End-c.Pos && h.BaseOffset == c.From && h.NextOffset() == c.To &&
+		!h.IsControl() && (h.SizeBytes != markerBytes || h.IsTransactional() && h.BaseSequence >= 0)
+}
+
+// markerBytes is the size of a batch with a transaction marker.
+const markerBytes = 78
+
+// split asks the sources for each offset of a damaged range.
+func (s *lossSurvey) split(c segment.Corruption) (parts []damagedPart, err error) {
+	lacksUntil, responses := make([]int64, len(s.sources)), make([]ReplicaResponse, len(s.sources))
+	for next := max(c.From, s.start); next < c.To; next = parts[len(parts)-1].To {
+		var p damagedPart
+		p.From, p.To = next, c.To
+		for i, source := range s.sources {
+			if lacksUntil[i] <= next {
+				var end int64
+				if end, lacksUntil[i], responses[i] = s.ask(source, next, c.To); end > next {
+					p.To, p.sources = end, s.sources[i:i+1]
+					break
+				}
+			}
+			p.To = min(p.To, lacksUntil[i])
+		}
+		if p.sources != nil {
+			s.report.Repairable = append(s.report.Repairable, RepairableRange{OffsetSpan{next, p.To - 1}, p.sources[0].Broker})
+			if next == s.start {
+				p.From = c.From // the log start offset may be inside a batch
+			}
+			if p.content, err = s.fetch(p.patch, nil); err == nil && p.content.overlaps {
+				err = ErrChanged
+			}
+			parts = append(parts, p)
+		} else {
+			parts = s.addLost(parts, p, c, responses)
+		}
+		if err = errors.Join(err, s.ctx.Err()); err != nil {
+			return nil, err
+		}
+	}
+	return parts, nil
+}
+
+// addLost appends a lost part, or extends the last one.
+func (s *lossSurvey) addLost(parts []damagedPart, p damagedPart, c segment.Corruption, responses []ReplicaResponse,
+) []damagedPart {
+	if len(parts) == 0 || parts[len(parts)-1].lost == nil {
+		p.lost = &LostRange{OffsetSpan: OffsetSpan{First: p.From}, Cause: "its segment file is missing or truncated",
+			NextTimestamp: record.NoTimestamp, Replicas: slices.Clone(responses), Transactions: []*InterruptedTxn{}}
+		if c.Pos < c.End {
+			p.lost.Cause = "its copy is corrupt: " + c.Err.Reason
+		}
+		parts, s.report.Lost = append(parts, p), append(s.report.Lost, p.lost)
+	}
+	last := &parts[len(parts)-1]
+	last.To, last.lost.Last, last.lost.MaxRecords = p.To, p.To-1, p.To-last.From
+	for i, r := range responses {
+		if r.Unavailable {
+			last.lost.Replicas[i] = r
+		}
+	}
+	return parts
+}
+
+// ask finds out that a source has the offsets [from, end), and that it cannot supply [end, until).
+func (s *lossSurvey) ask(source RepairSource, from, to int64) (end, until int64, why ReplicaResponse) {
+	for end = from; end < to; {
+		batches, err := s.fetchFrom(source, end)
+		var noCopy *NoCopyError
+		switch {
+		case len(batches) > 0:
+		case errors.As(err, &noCopy):
+			return end, max(noCopy.Until, end+1), ReplicaResponse{source.Broker, noCopy.Reason, false}
+		case errors.As(err, new(*record.CorruptError)): // Kafka sends corrupt batches
+			return end, end + 1, ReplicaResponse{source.Broker, "its copy is corrupt too", false}
+		default:
+			return end, to, ReplicaResponse{source.Broker, err.Error(), true}
+		}
+		for _, b := range batches {
+			switch b = clipPlaceholder(b, end, to); {
+			case b.BaseOffset > end && !s.compacted:
+				return end, b.BaseOffset, ReplicaResponse{source.Broker, "its log has a gap there", false}
+			case b.BaseOffset >= to:
+				return to, to, why
+			case b.BaseOffset < end && end > s.start || b.LastOffset >= to:
+				return end, b.NextOffset(), ReplicaResponse{source.Broker, "its batches do not fit into the range", true}
+			}
+			end = b.NextOffset()
+		}
+	}
+	return end, to, why
+}
