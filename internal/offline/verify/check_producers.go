@@ -239,6 +239,9 @@ func (x *producerCheck) compareSnapshot(c *segmentCheck, at int64) error {
 		reason := "it does not appear in the log"
 		if ok {
 			reason = x.producerDifference(c, &entries[i], &want)
+		} else if idleSince(&entries[i], c.logStart) {
+			// A move between log directories copies no deleted batches, so only its last snapshot has their producers.
+			continue
 		} else if c.remote && idleSince(&entries[i], c.base) {
 			// The replica that uploaded the previous segment had forgotten this producer. Each replica expires producers
 			// on its own, and a follower of Kafka that starts from the remote log forgets all of them.

@@ -4,8 +4,10 @@ import (
 	"path/filepath"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/test/golden"
@@ -73,9 +75,9 @@ func TestLateSnapshot(t *testing.T) {
 // The snapshot at offset 120 gets a producer that is neither in the snapshot at 55 nor in the segment between them.
 func TestProducerThatThePreviousSnapshotLacks(t *testing.T) {
 	for _, c := range []struct {
-		name                   string
-		copiedFrom, openTxnAt  int64
-		wantFindingsWhenRemote int
+		name                    string
+		copiedFrom, openTxnAt   int64
+		wantFindingsIfExplained int
 	}{
 		{"idle", 55, producerstate.NoOffset, 0},
 		{"open transaction", 55, 10, 1},
@@ -95,8 +97,16 @@ func TestProducerThatThePreviousSnapshotLacks(t *testing.T) {
 		}
 		remote := verify.RemoteSegment{FS: fsys, Target: target.Target{Dir: dir}, Base: 55, Next: 120, Snapshots: []int64{55,
 			120}}
-		if found := must.Value(remote.Check()).Findings; len(found) != c.wantFindingsWhenRemote {
+		if found := must.Value(remote.Check()).Findings; len(found) != c.wantFindingsIfExplained {
 			t.Errorf("%s: found in the remote segment:\n%s", c.name, offlinetest.Texts(found))
+		}
+
+		starts := map[kafka.TopicPartition]int64{must.Value(target.Resolve(fsys, []string{dir}))[0].TopicPartition(): 55}
+		file := filepath.Join(filepath.Dir(dir), checkpoint.LogStartOffsetFile)
+		must.Succeed(t, checkpoint.WriteOffsets(fsys, file, starts))
+		found := offlinetest.Verify(t, fsys, dir)
+		if offlinetest.HasFinding(found, verify.SnapshotStale, name) != (c.wantFindingsIfExplained > 0) {
+			t.Errorf("%s: found after the earlier records were deleted:\n%s", c.name, offlinetest.Texts(found))
 		}
 	}
 }
