@@ -41,10 +41,11 @@ type Node struct {
 	VoterAddr      string          // other nodes connect to its controller here
 	Processes      []*proc.Process // one for each start
 
-	proxyAddr string // other nodes connect to its broker here
-	innerAddr string // its broker listens for them here
-	signalled bool   // the test has ended the last process
-	impaired  bool   // it runs, but a fault may keep it from responding or from following the metadata
+	proxyAddr string   // other nodes connect to its broker here
+	innerAddr string   // its broker listens for them here
+	signalled bool     // the test has ended the last process
+	impaired  bool     // it runs, but a fault may keep it from responding or from following the metadata
+	damaged   []string // the files that damageOneOf has changed
 }
 
 func (c *Cluster) newNode(id int32, program Program) *Node {

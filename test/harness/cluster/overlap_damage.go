@@ -163,5 +163,6 @@ func (s *overlap) damageOneOf(n *Node, paths []string, how string) {
 		}
 	}
 	must.Succeed(s.t, err)
+	n.damaged = append(n.damaged, path)
 	s.Cluster.Logf(s.t, "damage: %s: %s", path, how)
 }

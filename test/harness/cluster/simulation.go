@@ -143,13 +143,23 @@ func (*simulation) verifyFiles(t testing.TB, n *Node) {
 	settings.AddSearchDirs(n.Dirs())
 	_, err = verify.Run(t.Context(), n.FS, targets, verify.Options{Settings: settings, LogDirs: n.Dirs(),
 		NowMs: time.Now().UnixMilli(), Report: func(f verify.Finding) {
-			stampedByBroker := slices.Contains(CoordinatorTopics, f.Topic)
-			injected := f.Kind == verify.FutureTime && n.Cluster.clockWasAhead && stampedByBroker
-			if !ledger.InterruptedWrite(f) && !injected {
+			if !ledger.InterruptedWrite(f) && !n.explains(f) {
 				t.Errorf("the files of %v: %+v", n, f)
 			}
 		}})
 	must.Succeed(t, err)
+}
+
+// explains reports whether a finding only shows an injected fault that a broker need not undo.
+func (n *Node) explains(f verify.Finding) bool {
+	switch f.Kind {
+	case verify.FutureTime:
+		return n.Cluster.clockWasAhead && slices.Contains(CoordinatorTopics, f.Topic)
+	case verify.TxnEntryWrong:
+		// A broker keeps an entry with a lower first or last stable offset if it selects the same records.
+		return slices.Contains(n.damaged, f.File)
+	}
+	return false
 }
 
 func (s *simulation) verifyBucket(t testing.TB, topic string) (findings []verify.Finding, err error) {
