@@ -13,6 +13,10 @@ func (p *Partition) attach(log *commitlog.Log) {
 		}
 		role.Leads, role.HasPeers, role.PeerTime = s.Leader == p.nodeID, len(s.Replicas) > 1, p.peerTime(s)
 		role.ReplicaBehind, role.Expiry = role.HasPeers && len(s.ISR) < len(s.Replicas), &p.expiry
+		log.LimitEpochs(s.LeaderEpoch)
+		if role.Leads {
+			p.useUncontestedStart()
+		}
 	}
 	log.Attach(role)
 }
