@@ -73,6 +73,14 @@ func (a absence) fill(seconds int) {
 	}
 }
 
+// deleteBefore deletes records without waiting for a full ISR.
+func (a absence) deleteBefore(offset int64) {
+	var offsets kadm.Offsets
+	offsets.AddOffset("t", 0, offset, -1)
+	deleted, err := kadm.NewClient(a.plain).DeleteRecords(a.t.Context(), offsets)
+	must.Succeed(a.t, err, deleted["t"][0].Err)
+}
+
 func (a absence) wantTombstone(want bool, nodes ...*cluster.Node) {
 	for _, n := range nodes {
 		stored, err := n.StoredLog("t", 0)
@@ -191,15 +199,15 @@ func TestNoReplicaMissesATombstoneOrMarker(t *testing.T) {
 			a.follower.Wipe(a.t)
 			a.assignAgain()
 		}),
-		"assigned again":             withAbsence("compact", true, absence.assignAgain),
-		"restored":                   withAbsence("compact", true, func(a absence) { a.restoreBackup(false) }),
-		"restored, leader restarted": withAbsence("compact", true, func(a absence) { a.restoreBackup(true) }),
+		"assigned again":          withAbsence("compact", true, absence.assignAgain),
+		"restored":                withAbsence("compact", true, func(a absence) { a.restoreBackup(false) }),
+		"restored after restarts": withAbsence("compact", true, func(a absence) { a.restoreBackup(true) }),
 		"deleted up to its log end": withAbsence("compact,delete", true, func(a absence) {
-			a.DeleteRecords(a.t, "t", followerEnd)
+			a.deleteBefore(followerEnd)
 			a.assignAgain()
 		}),
 		"markers were deleted": withAbsence("compact,delete", false, func(a absence) {
-			a.DeleteRecords(a.t, "t", followerEnd+2)
+			a.deleteBefore(followerEnd + 2)
 			a.fill(30)
 			a.follower.Start(a.t)
 		}),
