@@ -34,7 +34,7 @@ func (p *Partition) Append(batch []byte, o AppendOptions) (commitlog.AppendInfo,
 	if p.withdrawn.Load() {
 		return notAppended, ErrNotLeader
 	}
-	if err := p.checkTier(batch, o); err != nil {
+	if err := p.checkTier(o); err != nil {
 		return notAppended, err
 	}
 	var header [record.HeaderSize]byte // saved for a retry, because an append rewrites the header
@@ -51,9 +51,6 @@ func (p *Partition) Append(batch []byte, o AppendOptions) (commitlog.AppendInfo,
 		if log, offline := p.Log(); offline == nil {
 			info, err = log.AppendSearching(commitlog.RetrySearchBytes, again)
 		}
-	}
-	if err == nil {
-		p.rejected.forget(batch)
 	}
 	if err == nil && !info.Duplicate {
 		p.advanceHighWatermark()

@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"errors"
-
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/producerstate"
@@ -13,7 +11,7 @@ import (
 // a few seconds after the broker's startup. It is called without a lock.
 type AdmitFunc func(p *Partition, wait bool) error
 
-func (p *Partition) checkTier(batch []byte, o AppendOptions) error {
+func (p *Partition) checkTier(o AppendOptions) error {
 	if p.admit == nil {
 		return nil
 	}
@@ -24,13 +22,7 @@ func (p *Partition) checkTier(batch []byte, o AppendOptions) error {
 		return err
 	}
 	wait := o.Origin == commitlog.OriginClient // coordinators must not block; they retry instead
-	if err = p.admit(p, wait); err == nil {
-		return p.rejected.check(p, log, batch)
-	}
-	if errors.Is(err, ErrBehindTier) {
-		p.rejected.add(batch)
-	}
-	return err
+	return p.admit(p, wait)
 }
 
 // TierSkip describes how a leader whose log is behind remote storage skips ahead to the end of the remote log.

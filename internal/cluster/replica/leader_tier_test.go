@@ -3,62 +3,14 @@ package replica
 import (
 	"errors"
 	"log/slog"
-	"math"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
 	"tidemark/vfs/faultfs"
 )
-
-func TestBatchCannotOvertakeOneThatWasBehindTheTier(t *testing.T) {
-	for _, sequences := range [][3]int32{{0, 1, 2}, {40, 41, 42}, {math.MaxInt32, 0, 1}} {
-		w := leftBehind(t)
-		send := func(producer int64, i int) error {
-			_, _, err := w.leader().produce(1, record.BuilderOptions{ProducerID: producer, BaseSequence: sequences[i]})
-			return err
-		}
-		admission := ErrBehindTier
-		w.leader().p.admit = func(*Partition, bool) error { return admission }
-		for i := range 2 {
-			if err := send(8, i); !errors.Is(err, ErrBehindTier) {
-				t.Fatalf("sequence %d gets %v during the check", sequences[i], err)
-			}
-		}
-		admission = nil
-		for i := 1; i < len(sequences); i++ {
-			if _, rejected := errors.AsType[*producerstate.OutOfOrderSequenceError](send(8, i)); !rejected {
-				t.Fatalf("sequence %d overtakes %d", sequences[i], sequences[0])
-			}
-		}
-		w.must(send(9, 2)) // another producer may still start anywhere
-		for i := range sequences {
-			w.must(send(8, i))
-		}
-		if w.leader().p.rejected.pending.Load() {
-			t.Error("the rejected batch is still remembered")
-		}
-	}
-}
-
-func TestRejectedDuplicateDoesNotBlockAnExpiredProducer(t *testing.T) {
-	w := leftBehind(t)
-	send := func(sequence int32, admission error) error {
-		w.leader().p.admit = func(*Partition, bool) error { return admission }
-		_, _, err := w.leader().produce(1, record.BuilderOptions{ProducerID: 8, BaseSequence: sequence})
-		return err
-	}
-	w.must(send(0, nil))
-	if err := send(0, ErrBehindTier); !errors.Is(err, ErrBehindTier) {
-		t.Fatalf("the retry gets %v during the check", err)
-	}
-	w.must(send(0, nil))
-	w.leader().p.log.ExpireProducers(time.UnixMilli(math.MaxInt64 / 2))
-	w.must(send(1, nil))
-}
 
 func TestLeaderAbortsTheTransactionsOfAnInterruptedSkip(t *testing.T) {
 	w := leftBehind(t)
@@ -110,24 +62,5 @@ func TestSkipToTierSurvivesPowerLoss(t *testing.T) {
 	w.crash(0, 0)
 	if got := w.nodes[0].batches(20)[20]; got != marker || marker == "" {
 		t.Errorf("offset 20 holds %q, want %q", got, marker)
-	}
-}
-
-func TestNoProducerOvertakesItsRejectedBatch(t *testing.T) {
-	w := newTestCluster(t, 0)
-	p := w.leader().p
-	batch := func(producer int64, sequence int32) record.Batch {
-		b := record.NewBuilder(record.BuilderOptions{ProducerID: producer, BaseSequence: sequence})
-		w.must(b.Append(0, nil, nil, nil))
-		return b.Bytes()
-	}
-	for producer := range int64(3) {
-		p.rejected.add(batch(producer, 5))
-	}
-	for producer := range int64(3) {
-		w.must(p.rejected.check(p, p.log, batch(producer, 5)))
-		if p.rejected.check(p, p.log, batch(producer, 6)) == nil {
-			t.Errorf("producer %d may skip its rejected batch", producer)
-		}
 	}
 }

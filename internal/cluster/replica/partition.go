@@ -79,7 +79,6 @@ type Partition struct {
 	verifications verifications
 
 	expiry        commitlog.ExpiryHistory
-	rejected      rejectedBatches
 	remoteFailure atomic.Pointer[RemoteFailure]
 	repairFailure atomic.Pointer[string]
 }
@@ -235,7 +234,6 @@ func (p *Partition) takeRole(before, s State) error {
 	p.attach(p.log)
 	if before.Leader != s.Leader {
 		p.interruptVerifications()
-		p.rejected.clear()
 	}
 	p.trackFollowers()
 	if s.Leader != p.nodeID {

@@ -7,10 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/record"
+	"tidemark/test/harness/faketier"
 )
 
 func (w *testBroker) sequencedRequest(producer int64, sequence int32) *kmsg.ProduceRequest {
@@ -97,5 +99,21 @@ func TestPipeliningNeedsReplicasThatSearchForRetries(t *testing.T) {
 		if w.Handle(t.Context(), r, func(protocol.Response) {}); r.Serial != c.serial {
 			t.Errorf("%s: Serial is %v", name, r.Serial)
 		}
+	}
+}
+
+func TestBatchCannotOvertakeOneThatWasBehindTheTier(t *testing.T) {
+	admission := replica.ErrBehindTier
+	w := newTestBrokerWith(t, faketier.New(), func(o *replica.Options) {
+		o.TopicConfig = func(i *metadata.Image, _ string) replica.TopicConfig { return tieredConfig(i, "remote") }
+		o.Admit = func(*replica.Partition, bool) error { return admission }
+	})
+	w.topic("a", 1, self)
+	w.wantProduced(kerr.KafkaStorageError, 7, 40)
+	w.wantProduced(kerr.KafkaStorageError, 8, 40)
+	admission = nil
+	for _, producer := range []int64{7, 8} {
+		w.wantProduced(kerr.KafkaStorageError, producer, 41, 42)
+		w.wantProduced(nil, producer, 40, 41, 42)
 	}
 }
