@@ -6,10 +6,11 @@ PART      ?= $(PARTS)
 TESTFLAGS ?=
 FUZZTIME  ?= 30s
 SAMPLE    ?= 50
+CLUSTER   := Kafka|Tidemark|mixed
 
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
-PARTS  := live interop clusters $(VERSION_PARTS) packages builds fuzz seeds models histories mutants race
+PARTS  := live interop clusters faults $(VERSION_PARTS) packages builds fuzz seeds models histories mutants race
 .PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
 
 # TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/harness/trial.
@@ -73,7 +74,7 @@ test-full: ## run what CI leaves out, with a fresh seed (hours; needs .ci/instal
 # Cached results would ignore the programs that these tests start.
 suite-compat suite-process suite-smoke $(addprefix part-,$(PARTS)): GOTEST += -count=1
 
-LIVE = $(GOTEST) -tags oracle -skip '^TestVersions'
+LIVE = $(GOTEST) -tags oracle -skip '^Test(Versions|Mild)'
 
 part-live:
 	$(LIVE) ./test/compat/... ./test/bench \
@@ -85,6 +86,11 @@ part-interop:
 part-clusters: export TIDEMARK_SCALE ?= 2
 part-clusters:
 	$(LIVE) -parallel 4 ./test/interop/cluster -full
+
+# The disks that this test freezes are mounted in a private namespace. Without -v, a passing test would hide its tables.
+part-faults:
+	unshare --mount $(GO) test -tags oracle -count=1 -v -timeout $${TIDEMARK_SCALE:-1}h ./test/interop/cluster \
+	  -run '^TestMild/($(CLUSTER))' $(TESTFLAGS)
 
 part-versions-early: export TIDEMARK_VERSIONS ?= 2 3.2 3.3 3.4 3.5 3.6
 part-versions-3: export TIDEMARK_VERSIONS ?= 3.7 3.8 3.9

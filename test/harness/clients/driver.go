@@ -36,9 +36,10 @@ type Request struct {
 	Instance      string   `json:"instance,omitempty"`
 	Committed     bool     `json:"committed,omitempty"` // reads committed records only
 	Offset        int64    `json:"offset,omitempty"`
-	Time          int64    `json:"time,omitempty"`  // milliseconds
-	From          string   `json:"from,omitempty"`  // the topic that is copied
-	Count         int      `json:"count,omitempty"` // number of records to copy
+	Time          int64    `json:"time,omitempty"`     // milliseconds
+	From          string   `json:"from,omitempty"`     // the topic that is copied
+	Count         int      `json:"count,omitempty"`    // number of records to copy, or that a Stream may have pending
+	Interval      int64    `json:"interval,omitempty"` // milliseconds between the records of a [Stream]
 	Login         *Login   `json:"login,omitempty"`
 }
 
@@ -50,6 +51,9 @@ type Response struct {
 	Records  []Record
 	Assigned []string // "topic-partition"; nil if the client does not report them
 	Offset   int64
+
+	Acks     []Ack
+	Failures []Failure
 }
 
 // Record is a record that a consumer has read.

@@ -12,6 +12,9 @@ import java.util.Map;
 import java.util.Properties;
 import java.util.TreeSet;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.regex.Pattern;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewTopic;
@@ -22,6 +25,7 @@ import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.consumer.SubscriptionPattern;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
@@ -42,6 +46,7 @@ public final class Driver {
     private final Admin admin;
     private final Map<String, KafkaProducer<String, String>> producers = new HashMap<>();
     private final Map<String, KafkaConsumer<String, String>> consumers = new HashMap<>();
+    private final Map<String, Stream> streams = new HashMap<>();
 
     private Driver(String addr) {
         connection.put("bootstrap.servers", addr);
@@ -250,8 +255,83 @@ public final class Driver {
             }
             case "poll" -> poll(r, answer);
             case "commit" -> commit(r);
+            case "stream" -> streams.put(id, new Stream(settings(), r));
+            case "report" -> streams.get(id).report(answer);
+            case "finish" -> streams.get(id).finish();
             case "close" -> close(id);
             default -> throw new IllegalArgumentException("no such request");
+        }
+    }
+
+    /** Produces numbered records in the background; see stream.go. */
+    private static final class Stream {
+        private final FutureTask<Void> task;
+        private ObjectNode unreported = JSON.createObjectNode();
+        private volatile boolean finished;
+        private int number;
+
+        Stream(Properties p, JsonNode r) {
+            p.put("enable.idempotence", r.path("idempotent").asBoolean());
+            p.put("acks", r.path("idempotent").asBoolean() ? "all" : "1");
+            p.put("delivery.timeout.ms", Integer.MAX_VALUE);
+            p.put("max.block.ms", Integer.MAX_VALUE);
+            task = new FutureTask<>(() -> {
+                while (!finished) {
+                    runProducer(p, r);
+                }
+                return null;
+            });
+            new Thread(task).start();
+        }
+
+        private void runProducer(Properties p, JsonNode r) throws InterruptedException {
+            var producer = new KafkaProducer<>(p, new StringSerializer(), new StringSerializer());
+            var error = new AtomicReference<Exception>();
+            var permits = new HashMap<Integer, Semaphore>();
+            try {
+                while (!finished && error.get() == null) {
+                    for (int partition = 0; partition < r.get("partitions").asInt(); partition++) {
+                        Semaphore room = permits.computeIfAbsent(partition, k -> new Semaphore(r.get("count").asInt()));
+                        if (!room.tryAcquire()) {
+                            continue;
+                        }
+                        ObjectNode ack = JSON.createObjectNode().put("number", ++number).put("partition", partition)
+                            .put("sent", System.currentTimeMillis());
+                        producer.send(new ProducerRecord<>(text(r, "topic"), partition, null, "" + number), (m, e) -> {
+                            room.release();
+                            if (e == null) {
+                                add("acks", ack);
+                            } else {
+                                error.compareAndSet(null, e);
+                            }
+                        });
+                    }
+                    Thread.sleep(r.get("interval").asLong());
+                }
+                if (error.get() == null) {
+                    producer.flush();
+                }
+            } catch (KafkaException e) {
+                error.compareAndSet(null, e);
+            }
+            if (error.get() != null) {
+                add("failures", JSON.createObjectNode().put("error", error.get().toString()));
+            }
+            producer.close(Duration.ZERO);
+        }
+
+        private synchronized void add(String list, ObjectNode event) {
+            unreported.withArray(list).add(event.put("time", System.currentTimeMillis()));
+        }
+
+        synchronized void report(ObjectNode answer) {
+            answer.setAll(unreported);
+            unreported = JSON.createObjectNode();
+        }
+
+        void finish() throws Exception {
+            finished = true;
+            task.get();
         }
     }
 

@@ -6,6 +6,7 @@ arguments are the library (the name of a module beside this one) and the broker.
 A library has the methods create, remove, list, offset_for_time, producer, consumer and copy; a producer has produce,
 begin, end and close; a consumer has poll, commit and close. For the test of logins, a library also has login, which
 sets how the next producers and consumers connect, and connect, which makes one attempt to log in and send a request.
+For the comparison under faults, it has stream, whose result has report and finish; see stream.go.
 """
 import importlib
 import json
@@ -41,7 +42,7 @@ class Session:
             return {"topics": list(self.library.list())}
         elif what == "time":
             return {"offset": self.library.offset_for_time(r["topic"], r.get("time", 0))}
-        elif what in ("producer", "consumer"):
+        elif what in ("producer", "consumer", "stream"):
             self.opened[r["id"]] = getattr(self.library, what)(r)
         elif what == "copy":
             self.library.copy(r)
@@ -57,6 +58,10 @@ class Session:
             return {"records": records, "assigned": sorted(assigned)}
         elif what == "commit":
             one.commit(r.get("topic"), r.get("offset", 0))
+        elif what == "report":
+            return one.report()
+        elif what == "finish":
+            one.finish()
         elif what == "close":
             self.opened.pop(r["id"]).close()
         else:

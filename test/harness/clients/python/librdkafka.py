@@ -1,5 +1,10 @@
 """librdkafka, through confluent-kafka."""
+import collections
 import contextlib
+import functools
+import threading
+from concurrent import futures
+from time import time_ns
 
 import confluent_kafka as ck
 from confluent_kafka import admin
@@ -58,6 +63,9 @@ class Library:
     def consumer(self, r):
         return Consumer(self.base, r)
 
+    def stream(self, r):
+        return Stream(self.base, r)
+
     def copy(self, r):
         producer = ck.Producer(self.base | {"transactional.id": r["transactional"]})
         producer.init_transactions(PATIENCE)
@@ -108,6 +116,63 @@ class Producer:
 
     def close(self):
         self.p.flush(PATIENCE)
+
+
+def now_ms():
+    return time_ns() // 1_000_000
+
+
+class Stream:
+    """Produces numbered records in the background; see stream.go."""
+
+    def __init__(self, base, r):
+        self.config = base | {"delivery.timeout.ms": 0, "queue.buffering.max.messages": 0}
+        self.config |= {"enable.idempotence": True} if r.get("idempotent") else {"acks": 1}
+        self.topic, self.partitions, self.interval = r["topic"], r["partitions"], r["interval"] / 1000
+        self.acks, self.failures = collections.deque(), collections.deque()
+        self.number, self.error, self.max_pending = 0, None, r["count"]
+        self.finished = threading.Event()
+        self.task = futures.ThreadPoolExecutor(1).submit(self.run)
+
+    def run(self):
+        while not self.finished.is_set():
+            self.error = None
+            try:
+                self.send(ck.Producer(self.config))
+            except (ck.KafkaException, SystemError) as e:  # the binding may wrap a fatal error in a SystemError
+                self.error = e.__cause__ or e
+            if self.error:
+                self.failures.append({"time": now_ms(), "error": str(self.error)})
+
+    def send(self, producer):
+        pending = collections.Counter()
+        while not self.error and not self.finished.wait(self.interval):
+            for partition in range(self.partitions):
+                if pending[partition] >= self.max_pending:
+                    continue
+                pending[partition] += 1
+                self.number += 1
+                ack = {"number": self.number, "partition": partition, "sent": now_ms()}
+                producer.produce(self.topic, str(self.number), partition=partition,
+                                 on_delivery=functools.partial(self.delivered, pending, ack))
+            producer.poll(0)
+        while not self.error and len(producer):
+            producer.poll(self.interval)
+
+    def delivered(self, pending, ack, error, _):
+        pending[ack["partition"]] -= 1
+        if error:
+            self.error = self.error or error
+        else:
+            self.acks.append(ack | {"time": now_ms()})
+
+    def report(self):
+        queues = {"acks": self.acks, "failures": self.failures}
+        return {name: [queue.popleft() for _ in range(len(queue))] for name, queue in queues.items()}
+
+    def finish(self):
+        self.finished.set()
+        self.task.result()
 
 
 class Consumer:

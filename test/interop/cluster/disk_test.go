@@ -22,7 +22,7 @@ type loopDisk struct {
 }
 
 // loopDiskScript mounts an image, and passes each line of its input to fsfreeze. Not even SIGKILL ends a process that
-// waits for a frozen disk, so the script releases the disk when its input closes, however the benchmark has ended.
+// waits for a frozen disk, so the script releases the disk when its input closes, however the test has ended.
 const loopDiskScript = `
 trap '' HUP INT TERM PIPE
 truncate -s 4G "$1.img" && mkfs.ext4 -q "$1.img" >&2 && mkdir "$1" && mount -o loop "$1.img" "$1" || exit
