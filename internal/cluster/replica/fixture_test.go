@@ -365,6 +365,10 @@ func (w *testCluster) run(followers ...int32) {
 func (n *node) batches(offset int64) map[int64]string {
 	all, log := map[int64]string{}, n.p.log
 	for offset = max(offset, log.StartOffset()); offset < log.EndOffset(); {
+		if next := log.AfterCorruption(offset); next > offset && !slices.Contains(n.w.partition.ISR, n.id) {
+			offset = next
+			continue
+		}
 		slice, err := log.TieredLog(n.w.t.Context()).Read(offset,
 			commitlog.ReadOptions{MaxBytes: 1 << 20, UpTo: log.EndOffset()})
 		n.w.must(err)

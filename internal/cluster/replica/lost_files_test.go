@@ -176,9 +176,9 @@ func TestLossAboveTheHighWatermarkCounts(t *testing.T) {
 	}
 }
 
-// Until a replica follows a leader, it keeps its later records, and every startup finds the holes again. If it is made
-// the leader instead, the holes become a part of the log.
-func TestHolesWaitForARole(t *testing.T) {
+// A replica keeps its later records and finds its holes again at every startup, even as the leader. They become a part
+// of the log when no other replica is left.
+func TestHolesLastWhileThereAreOtherReplicas(t *testing.T) {
 	for _, c := range losses {
 		if c.atEnd {
 			continue
@@ -196,6 +196,13 @@ func TestHolesWaitForARole(t *testing.T) {
 			if end := w.nodes[1].p.log.EndOffset(); end != 38*5 {
 				t.Errorf("the leader's log ends at %d", end)
 			}
+			p := w.nodes[1].p
+			if !p.log.HasHoles() || p.log.StartOffset() != 0 {
+				t.Errorf("the leader has accepted the loss, and starts at %d", p.log.StartOffset())
+			}
+			alone := p.State()
+			alone.Replicas = []int32{1}
+			w.must(p.apply(alone))
 			w.must(w.stop(1, true).survey(false))
 		})
 	}
@@ -254,6 +261,7 @@ func TestGapsOfTheLeaderAreNoHoles(t *testing.T) {
 	leader.remove(leader.path(1, ""))
 	w.elect(0, 0)
 	w.start(0, leader.disk)
+	w.nodes[0].p.log.AcceptHoles()
 	f.remove("/data/a-0/0")
 	w.start(1, f.disk)
 	w.run(1)
@@ -281,6 +289,7 @@ func TestCopiedGapsAreNoLossesOfACrash(t *testing.T) {
 	leader.remove(leader.path(1, ""))
 	w.elect(0, 0)
 	w.start(0, leader.disk)
+	w.nodes[0].p.log.AcceptHoles()
 	f.remove("/data/a-0/0")
 	w.start(1, f.disk)
 	w.run(1)

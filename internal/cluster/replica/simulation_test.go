@@ -197,7 +197,7 @@ func (s *simulation) disturb(n *node) {
 		s.crash(n.id, []float64{0, 0.5, 0.9, 1}[s.rand.IntN(4)])
 	case slices.Contains(s.partition.ISR, n.id):
 		s.elect(n.id, s.partition.ISR...)
-	case s.unclean && !s.brokers[n.id].Fenced:
+	case s.unclean && !s.brokers[n.id].Fenced && !n.p.log.HasHoles(): // this cluster runs no repair loop
 		s.elect(n.id, n.id)
 	}
 }

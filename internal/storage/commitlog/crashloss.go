@@ -2,12 +2,13 @@ package commitlog
 
 import (
 	"errors"
+	"slices"
 
 	"tidemark/internal/storage/segment"
 )
 
 // truncateAfterCrash truncates a recovered replica at the first offset lost in the crash, so that it fetches the rest
-// again. A loss that committed records follow is left to [Log.Repair], because no other replica may have those.
+// again. A loss that committed records follow is repaired in place, because no other replica may have those.
 func (l *Log) truncateAfterCrash() error {
 	if !l.o.refetches() || l.o.Clean {
 		return nil
@@ -42,49 +43,63 @@ func (l *Log) wasDurable(base, next int64) bool {
 	return l.cfg.Load().CleanupPolicy.Compact() && (listed || next <= l.manifest.saved.CompactedTo)
 }
 
-// firstLostInCrash looks above the recovery point for corruption, and for a gap between segments that compaction cannot
-// explain, not even under an earlier cleanup policy. A gap that committed records follow becomes a hole.
+// firstLostInCrash returns the first loss above the recovery point that no committed records follow. The earlier losses
+// become holes, so that a follower fills them before it joins the ISR.
 func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
 	v := l.view.Load()
-	for i := max(v.floor(l.o.RecoveryPoint-1), 0); i < len(v.segments); i++ {
-		s := v.segments[i]
-		for _, c := range s.Corruption() {
-			if ends, err := l.endsLog(v, s, c); ends || err != nil {
-				return c.From, true, err
-			}
-		}
-		if s == v.active() || l.wasDurable(s.BaseOffset(), v.nextOffset(i)) {
-			continue
-		}
-		size, err := s.Size()
+	for i := max(v.floor(l.o.RecoveryPoint-1), 0); i < len(v.segments) && !found; i++ {
+		lost, err := l.lostInCrash(v, i)
 		if err != nil {
 			return 0, false, err
 		}
-		switch end, _, corruption, err := s.End(size); {
-		case err != nil:
+		if j := slices.IndexFunc(lost, func(g offsetGap) bool {
+			return g.from >= g.to || !l.hasCommittedFrom(v, g.to)
+		}); j >= 0 {
+			offset, found, lost = lost[j].from, true, lost[:j]
+		}
+		for _, gap := range lost {
+			err = errors.Join(err, l.markHole(gap.from))
+		}
+		if err == nil && len(lost) > 0 {
+			err = l.loadHolesOf(v, i)
+		}
+		if err != nil {
 			return 0, false, err
-		case corruption != nil || end >= v.nextOffset(i):
-		case !l.hasCommittedFrom(v, v.nextOffset(i)):
-			return end, true, nil
-		default:
-			if err := errors.Join(l.markHole(end), l.loadHolesOf(v, i)); err != nil {
-				return 0, false, err
-			}
 		}
 	}
-	return 0, false, nil
+	return offset, found, nil
 }
 
-// endsLog reports whether a replica is truncated at corruption that it finds after a crash.
-func (l *Log) endsLog(v *logView, s *segment.Segment, c segment.Corruption) (bool, error) {
-	// From equals To if the lost bytes include the base offset of the next batch, which no checksum covers.
-	if c.IsHole() || c.To <= l.o.RecoveryPoint && c.From < l.o.RecoveryPoint || l.hasCommittedFrom(v, c.To) {
-		return false, nil
+// lostInCrash returns the torn writes of segment i, and a gap after it that compaction cannot explain, not even under an
+// earlier cleanup policy.
+func (l *Log) lostInCrash(v *logView, i int) (lost []offsetGap, err error) {
+	s, next := v.segments[i], v.nextOffset(i)
+	for _, c := range s.Corruption() {
+		// From equals To if the lost bytes include the base offset of the next batch, which no checksum covers.
+		if c.IsHole() || c.To <= l.o.RecoveryPoint && c.From < l.o.RecoveryPoint {
+			continue
+		}
+		torn, err := looksTorn(s, c)
+		if err != nil {
+			return nil, err
+		}
+		// Bit rot in committed or synced records is no loss of the crash.
+		if settled := c.To <= l.o.HighWatermark || l.cfg.Load().FlushMessages == 1; torn || !settled {
+			lost = append(lost, offsetGap{c.From, min(c.To, next)})
+		}
 	}
-	// The checkpoint lags, so bit rot in committed or synced records may precede acknowledged ones too.
-	settled := c.To <= l.o.HighWatermark || l.cfg.Load().FlushMessages == 1
-	torn, err := looksTorn(s, c)
-	return torn || !settled, err
+	if s == v.active() || l.wasDurable(s.BaseOffset(), next) {
+		return lost, nil
+	}
+	size, err := s.Size()
+	if err != nil {
+		return nil, err
+	}
+	end, _, corruption, err := s.End(size)
+	if corruption == nil && end < next {
+		lost = append(lost, offsetGap{end, next})
+	}
+	return lost, err
 }
 
 // hasCommittedFrom reports whether an intact batch lies between an offset and the checkpointed high watermark.

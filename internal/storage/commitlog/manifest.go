@@ -45,8 +45,15 @@ func (l *Log) dropOutdatedManifest(found *dirListing) error {
 			continue
 		}
 		m, err := evidence.ReadManifest(l.o.FS, l.Dir())
-		if _, listed := m.Sizes[base]; !listed {
+		if err != nil {
 			return err
+		}
+		swap, err := l.o.FS.Stat(l.path(name))
+		if err != nil {
+			return err
+		}
+		if size, listed := m.Sizes[base]; !listed || size == swap.Size() {
+			continue
 		}
 		if err := l.removeDurably(SealsFile); err != nil {
 			return err

@@ -7,7 +7,7 @@ import (
 	"tidemark/record"
 )
 
-// coversHole reports whether a corrupt range includes a hole. Its size then says nothing about the lost batches.
+// coversHole reports whether a corrupt range includes a hole. The lost batches may then be larger than the range.
 func (r *repair) coversHole(c segment.Corruption) bool {
 	return slices.ContainsFunc(r.view.segments[r.first].Holes(), func(h segment.Corruption) bool {
 		return c.From < h.To && h.From < c.To

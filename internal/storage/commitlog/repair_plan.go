@@ -35,8 +35,11 @@ func (r *repair) plan() error {
 	s := r.view.segments[r.first]
 	var patches []patch
 	for _, c := range s.Corruption() {
+		if n := len(patches); c.IsHole() && n > 0 && c.To <= patches[n-1].To {
+			continue // the previous patch was extended over this hole
+		}
 		var err error
-		if c.To = min(c.To, r.view.nextOffset(r.first)); !r.compacted && !s.HasHoles() {
+		if c.To = min(c.To, r.view.nextOffset(r.first)); !r.compacted && !c.IsHole() {
 			if c, err = s.WithDoubtfulSuccessor(c); err != nil {
 				return err
 			}
@@ -71,7 +74,7 @@ func (r *repair) planPatch(c segment.Corruption) (p patch, err error) {
 			if complete, err = r.fillsHole(p); err != nil {
 				return p, err
 			}
-			exact = false
+			exact = exact && !c.IsHole()
 		}
 		if c.To <= r.start || !p.content.overlaps && (exact || complete) {
 			return p, nil
