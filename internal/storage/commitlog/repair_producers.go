@@ -64,11 +64,14 @@ func (r *repair) restoreProducers(old, fresh []*segment.Segment) error {
 	return r.correctProducers(replay, old)
 }
 
-// addSnapshots writes the snapshots between the replacements, which correctProducers has removed. A failure is
-// harmless, because they only shorten a replay.
+// addSnapshots writes the snapshots between the replacements, which correctProducers has removed, and the one before
+// them if it was lost with its segment. A failure is harmless, because they only shorten a replay.
 func (r *repair) addSnapshots(fresh []*segment.Segment) {
-	v := r.log.view.Load()
-	for i := 1; i < len(fresh) && slices.Contains(v.segments, fresh[i]); i++ {
+	v, first := r.log.view.Load(), 1
+	if _, ok := r.log.readSnapshot(fresh[0].BaseOffset()); !ok && r.first > 0 {
+		first = 0
+	}
+	for i := first; i < len(fresh) && slices.Contains(v.segments, fresh[i]); i++ {
 		if r.log.addSnapshot(v, fresh[i].BaseOffset(), r.snapshots[i]) != nil {
 			return
 		}
