@@ -29,6 +29,9 @@ func (e *MalformedError) Error() string {
 
 const textVersion = 0
 
+// MinTextBytes is the size of a checkpoint that was written without entries.
+const MinTextBytes = int64(len("0\n0\n"))
+
 // readText reads a checkpoint file and passes the fields of every entry to the parse callback. An absent file has no
 // entries.
 func readText(fsys vfs.FS, name string, nFields int, parse func(fields []string) error) error {

@@ -189,7 +189,11 @@ func (l *Log) openEpochs(found *dirListing) (err error) {
 	if err := l.replaceEpochs(malformed); err != nil {
 		return err
 	}
-	l.checkStartAtOpen(found, true)
+	// A complete file without entries is not lost. It remains after all records were deleted.
+	info, err := l.o.FS.Stat(l.path(checkpoint.LeaderEpochFile))
+	if malformed || err != nil || info.Size() < checkpoint.MinTextBytes {
+		l.checkStartAtOpen(found, true)
+	}
 	return nil
 }
 

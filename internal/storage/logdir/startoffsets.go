@@ -58,6 +58,8 @@ func (m *Manager) flushStarts(d *directory) error {
 	for _, e := range m.entriesIn(d) {
 		if e.log.StartNeedsFlush() {
 			group.Go(e.log.FlushStart)
+		} else if _, listed := e.log.FlushedStart(); listed && m.opts.Replicated && e.log.EpochsPending() {
+			group.Go(e.log.FlushEpochs) // they must confirm the entry, but a full disk may have delayed them
 		}
 	}
 	return group.Wait()
@@ -113,5 +115,5 @@ func (d *directory) hasLostStartOffsets() bool {
 		return d.clean.Found
 	}
 	_, err = checkpoint.ReadOffsets(d.fs, name)
-	return err != nil || info.Size() < int64(len("0\n0\n"))
+	return err != nil || info.Size() < checkpoint.MinTextBytes
 }
