@@ -118,6 +118,7 @@ func lossBesideStaleFollower(t *testing.T, c *cluster.Cluster) {
 	if must.Succeed(t, json.Unmarshal([]byte(printed), &result)); !leader.Exists(result.CutFiles[1]) {
 		t.Errorf("%v do not exist", result.CutFiles)
 	}
+	acceptLoss(t, c, "t --offsets 700-799 --apply", 1, "no offsets are lost")
 	leader.AwaitLog(t, "record loss accepted")
 	wantAfterLoss(t, c, 9900)
 	c.CompareReplicas(t, "t")

@@ -33,9 +33,6 @@ func (s *lossSurvey) run() error {
 	if err := s.reread(); err != nil {
 		return err
 	}
-	if _, err := l.rollIfCorrupt(); err != nil {
-		return err
-	}
 	s.running = map[int64]bool{}
 	for _, e := range l.ActiveProducers() {
 		s.running[e.ProducerID] = e.CurrentTxnFirstOffset >= 0
@@ -67,16 +64,25 @@ func (s *lossSurvey) run() error {
 	return s.surveyTransactions()
 }
 
-// reread completes the known corruption of the segments that have some, or that the operator has named.
+// reread completes the known corruption of the segments that have some, or that the operator has named. Only an
+// inactive segment can be checked and replaced, so the log may have to roll first.
 func (s *lossSurvey) reread() error {
+	suspect := func(v *logView, i int) bool {
+		named := func(o OffsetSpan) bool { return o.First < v.nextOffset(i) && v.segments[i].BaseOffset() <= o.Last }
+		return v.segments[i].Corrupt() || slices.ContainsFunc(s.consent.Offsets, named)
+	}
+	if v := s.log.view.Load(); v.end > v.active().BaseOffset() && suspect(v, len(v.segments)-1) {
+		if err := s.log.Roll(); err != nil {
+			return err
+		}
+	}
 	held, err := s.log.PinSegments()
 	if err != nil {
 		return err
 	}
 	defer held.Release(len(held.Segments))
-	for i, one := range held.Segments {
-		named := func(o OffsetSpan) bool { return o.First < held.view.nextOffset(i) && one.BaseOffset() <= o.Last }
-		if one.Corrupt() || slices.ContainsFunc(s.consent.Offsets, named) {
+	for i, one := range held.Segments[:len(held.Segments)-1] {
+		if suspect(held.view, i) {
 			if err := s.log.Reread(one, func(int) error { return s.ctx.Err() }); err != nil {
 				return err
 			}
