@@ -32,8 +32,9 @@ func (r *combinedRole) configure(p *process) (_ *baseNode, err error) {
 func (r *combinedRole) check(ctx context.Context) (err error) {
 	r.control = newClusterController(r.baseNode)
 	r.broker, err = newClusterBroker(r.baseNode, lifecycle.Options{Incarnation: r.control.incarnation,
-		LocalController: r.control,
-		Controllers:     func() []string { return []string{r.listeners.Controller()[0].Advertised.Address()} }})
+		AllowFastFailover: func(allowed bool) { r.control.controller.Node().AllowFastFailover(allowed) },
+		LocalController:   r.control,
+		Controllers:       func() []string { return []string{r.listeners.Controller()[0].Advertised.Address()} }})
 	if err != nil {
 		return err
 	}

@@ -52,6 +52,8 @@ type Options struct {
 	// LocalController is the controller in this process, or nil. If it is set, startup waits indefinitely for an active
 	// controller, because exiting would remove a voter from the quorum.
 	LocalController LocalController
+	// AllowFastFailover tells that controller whether the broker offers a short session. It may be nil.
+	AllowFastFailover func(allowed bool)
 	// StayFenced makes the broker only replicate: it never becomes leader or joins the ISR.
 	StayFenced bool
 	// AcceptLostLogs lets a log that has lost records lead, if no other broker has a copy.
@@ -80,9 +82,9 @@ type Manager struct {
 	endLoops context.CancelFunc
 	loops    sync.WaitGroup
 
-	state          atomic.Int32  // holds a value of type state
-	lastContact    atomic.Int64  // time of the last successful heartbeat, in ns since started
-	shortSession   atomic.Bool   // the controller has granted a short session
+	state          atomic.Int32 // holds a value of type state
+	lastContact    atomic.Int64 // time of the last successful heartbeat, in ns since started
+	lease          *replica.Lease
 	heartbeatNow   await.Signal  // triggers an immediate heartbeat
 	assign         await.Signal  // triggers a check of the directory assignments
 	heartbeatsDone chan struct{} // closed when the heartbeats have ended
@@ -135,6 +137,7 @@ func New(o Options) *Manager {
 	m := &Manager{o: o, dirs: o.Dirs.Logs(), started: time.Now(), epoch: checkpoint.UnknownBrokerEpoch,
 		heartbeatNow: await.NewSignal(),
 		assign:       await.NewSignal(), heartbeatsDone: make(chan struct{})}
+	m.lease = replica.NewLease(time.Now, replica.RealTimer, m.heartbeatNow.Raise)
 	m.loopCtx, m.endLoops = context.WithCancel(context.Background())
 	return m
 }

@@ -74,6 +74,9 @@ func (m *Manager) resignRequested() {
 	if len(partitions) == 0 {
 		return
 	}
+	resume := m.lease.Suspend()
+	defer resume()
+	pollBriefly(m.loopCtx, func() bool { return !anyListed(partitions, m.lease.Unreplicated()) })
 	if err := m.resign(m.loopCtx, partitions); err != nil && m.loopCtx.Err() == nil {
 		m.o.Log.Warn("cannot hand partitions to other brokers", "error", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/cluster/metadata/active"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/cluster/metadata/quorum"
+	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
@@ -108,7 +109,10 @@ func (m *Manager) registration(endpoints []metadata.Endpoint) controller.Registr
 func (m *Manager) sendHeartbeats() {
 	defer close(m.heartbeatsDone)
 	for completed := true; ; {
-		c, request := m.config().Member, m.nextHeartbeat()
+		c, request, sent := m.config().Member, m.nextHeartbeat(), time.Now()
+		if m.o.AllowFastFailover != nil {
+			m.o.AllowFastFailover(request.ShortSession)
+		}
 		ctx, cancel := context.WithTimeout(m.loopCtx, c.SessionTimeout/2)
 		reply, err := quorum.Ask[controller.HeartbeatReply](ctx, m.observer, request, auth.Anonymous)
 		cancel()
@@ -118,7 +122,6 @@ func (m *Manager) sendHeartbeats() {
 		}
 		if err == nil {
 			m.fenced.Store(reply.IsFenced)
-			m.shortSession.Store(reply.ShortSession)
 			m.lastContact.Store(int64(time.Since(m.started)))
 		}
 		if err != nil && completed {
@@ -128,8 +131,8 @@ func (m *Manager) sendHeartbeats() {
 		}
 		completed = err == nil
 		wait := c.HeartbeatInterval
-		if reply.ShortSession {
-			wait = active.ShortHeartbeatInterval
+		if err == nil && m.renewLease(sent, request, reply) {
+			wait = min(wait, active.ShortHeartbeatInterval)
 		}
 		if err != nil || request.WantShutdown || reply.IsFenced != request.WantFence ||
 			anyInControlledShutdown(m.observer.Image()) {
@@ -154,7 +157,8 @@ func (m *Manager) nextHeartbeat() controller.BrokerHeartbeat {
 	state, c, closed := m.currentState(), m.config(), m.cordonsAll()
 	h := controller.BrokerHeartbeat{BrokerID: c.NodeID, BrokerEpoch: m.epoch, CurrentOffset: m.observer.Applied(),
 		WantFence: state < running || m.o.StayFenced || m.wantFence.Load(), WantShutdown: state == shuttingDown,
-		ShortSession: c.Member.FastFailover, AvoidLeadership: m.avoidLeadership.Load()}
+		ShortSession: m.lease.OfferShortSession() && c.Member.FastFailover, WantOffset: true,
+		AvoidLeadership: m.avoidLeadership.Load()}
 	cordoned := []kafka.UUID{}
 	for _, d := range m.dirs.Directories() {
 		switch {
@@ -195,9 +199,11 @@ func (m *Manager) ControlledShutdown(ctx context.Context) {
 	if m.currentState() != running || !m.config().Member.ControlledShutdown {
 		return
 	}
-	m.setState(shuttingDown)
 	ctx, cancel := context.WithTimeout(ctx, shutdownTimeout)
 	defer cancel()
+	m.lease.Suspend() // never resumed
+	pollBriefly(ctx, func() bool { return len(m.lease.Unreplicated()) == 0 })
+	m.setState(shuttingDown)
 	if !m.awaitShutdownApproval(ctx) {
 		return
 	}
@@ -209,6 +215,7 @@ func (m *Manager) ControlledShutdown(ctx context.Context) {
 	})
 	// Record which lost logs are back in sync, because the next run could not tell. On failure they stay marked as lost.
 	_ = m.assignOnce(brief, m.pendingAssignments)
+	pollBriefly(brief, m.lease.Idle)
 	m.replicas.AwaitLogs(ctx) // the clean shutdown marker covers the new logs too
 }
 
@@ -232,12 +239,16 @@ func (m *Manager) awaitShutdownApproval(ctx context.Context) bool {
 }
 
 // InSession reports whether the last heartbeat is so recent that the controller cannot have replaced this broker.
-func (m *Manager) InSession() bool {
+func (m *Manager) InSession() bool { return m.lease.InSession() }
+
+// renewLease counts the session from when the heartbeat was sent, because its response may have waited during a pause.
+func (m *Manager) renewLease(sent time.Time, h controller.BrokerHeartbeat, r controller.HeartbeatReply) (soon bool) {
 	timeout := m.config().Member.SessionTimeout
-	if m.shortSession.Load() {
+	if r.ShortSession {
 		timeout = 6 * active.ShortHeartbeatInterval // a short session lasts at least eight
 	}
-	return m.sinceLastHeartbeat() <= timeout
+	return m.lease.Renew(replica.Heartbeat{Sent: sent, Expires: sent.Add(timeout), OfferedShort: h.ShortSession,
+		Short: r.ShortSession, Fenced: r.IsFenced, Committed: r.MetadataOffset, Applied: m.observer.Applied()})
 }
 
 // sinceLastHeartbeat returns the time since the last successful heartbeat.

@@ -52,6 +52,7 @@ type Watchdog struct {
 	view      health.View
 	last      health.Decision
 	wasFenced bool
+	drain     drain
 }
 
 // defaultSessionTimeout is assumed for the controllers, whose config a broker does not know.
@@ -142,6 +143,7 @@ func (w *Watchdog) step(ctx context.Context) {
 
 // apply carries out a decision.
 func (w *Watchdog) apply(ctx context.Context, m *Manager, d *health.Decision) {
+	w.drain.postpone(m.lease, d)
 	m.avoidLeadership.Store(d.AvoidLeadership)
 	m.replicas.KeepFollowers(d.KeepFollowers)
 	moved := len(d.Resign) > 0 && !m.heartbeatsOverdue() && w.handOver(ctx, m, d)

@@ -25,8 +25,7 @@ type AppendOptions struct {
 var notAppended = commitlog.AppendInfo{BaseOffset: -1, LastOffset: -1, LogAppendTime: -1, LogStartOffset: -1}
 
 // Append appends one magic-2 batch, which is rewritten in place, to the leader's log and moves the high watermark.
-// For acks=all, the caller then waits for [Partition.Replicated]. For acks=1, it waits for [Partition.Flushed] if the
-// result has FlushDeferred set.
+// For acks=all, the caller then waits for [Partition.Replicated]. For acks=1, it waits for [Partition.Acknowledge].
 //
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrNotEnoughReplicas, *logdir.OfflineError,
 // ErrBehindTier, and those of commitlog.Log.AppendAsLeader.

@@ -249,7 +249,7 @@ func (f *fetcher) truncate(state *fetchState, leader EpochEnd) error {
 		counts.UncleanTruncations.Add(1)
 		logger.Error("the leader lacks committed records, as after an unclean election; they are kept in cut-* files",
 			"high_watermark", committed)
-	case state.at.mayFollowRecovery():
+	case state.at.mayBeAcknowledged(end):
 		logger.Warn("the leader lacks records that may have been acknowledged; they are kept in cut-* files")
 	default:
 		logger.Info("removed uncommitted records that the leader does not have")

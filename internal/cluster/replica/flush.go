@@ -72,13 +72,17 @@ func (p *Partition) flushFetched(leaderEpoch int32, highWatermark int64) error {
 	return nil
 }
 
-// Flushed is like [Partition.Replicated] for acks=1: it reports whether the leader has met flush.messages for an
-// append. Without followers, the records are then visible too.
+// Flushed reports whether the leader has met flush.messages for an append. Without followers, the records are then
+// visible too.
 //
 // Errors: ErrNotLeader, *logdir.OfflineError, ErrUnknownPartition when the partition was deleted.
 func (p *Partition) Flushed(leaderEpoch int32, offset int64) (bool, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
+	return p.flushed(leaderEpoch, offset)
+}
+
+func (p *Partition) flushed(leaderEpoch int32, offset int64) (bool, error) {
 	if err := p.checkLedSince(leaderEpoch); err != nil {
 		return false, err
 	}

@@ -11,14 +11,15 @@ var errOutdated = errors.New("the response is out of date")
 
 // fetchPosition is the state of a follower's log when it sends a fetch.
 type fetchPosition struct {
-	leaderEpoch    int32
-	start, end     int64
-	durableStart   int64 // sent as the log start offset, because the leader relies on it to acknowledge DeleteRecords
-	lastEpoch      int32 // NoEpoch if the log has none
-	mayLackRecords bool  // see Partition.mayLackRecords
-	backfilling    bool  // end is not the log end, but the next offset of a missing range
-	unchecked      bool  // see Partition.unchecked
-	tiered         bool
+	leaderEpoch     int32
+	start, end      int64
+	acknowledgedEnd int64 // see Partition.acknowledgedEnd
+	durableStart    int64 // sent as the log start offset, because the leader relies on it to acknowledge DeleteRecords
+	lastEpoch       int32 // NoEpoch if the log has none
+	mayLackRecords  bool  // see Partition.mayLackRecords
+	backfilling     bool  // end is not the log end, but the next offset of a missing range
+	unchecked       bool  // see Partition.unchecked
+	tiered          bool
 }
 
 // fetchPosition returns false if the partition is offline, is withdrawn, or is not a follower in that leader
@@ -33,7 +34,7 @@ func (p *Partition) fetchPosition(leaderEpoch int32) (fetchPosition, bool) {
 	defer p.hwMu.Unlock()
 	at := fetchPosition{leaderEpoch: leaderEpoch, start: p.log.StartOffset(), end: p.log.EndOffset(), lastEpoch: NoEpoch,
 		mayLackRecords: p.mayLackRecords, unchecked: p.unchecked, tiered: p.log.Tiered(),
-		durableStart: p.log.DurableStartOffset()}
+		durableStart: p.log.DurableStartOffset(), acknowledgedEnd: p.acknowledgedEnd}
 	if next, filling := p.log.BackfillOffset(); filling {
 		at.backfilling, at.unchecked, at.end = true, false, next
 		at.start = min(at.start, next) // durableStart stays, because the leader may need it; see confirmStart
@@ -122,7 +123,7 @@ func (p *Partition) truncate(at fetchPosition, leader EpochEnd) (int64, error) {
 			return errLeaderLacksCommitted
 		}
 		p.mayLackRecords = to < at.start // the log restarts there, but the leader may have earlier records
-		return p.log.TruncateReplica(to, to < p.hw.Load() || at.mayFollowRecovery())
+		return p.log.TruncateReplica(to, to < p.hw.Load() || at.mayBeAcknowledged(to))
 	})
 }
 
@@ -164,6 +165,13 @@ func (p *Partition) rewrite(at fetchPosition, change func() error) (end int64, e
 	}
 	err = change()
 	end = p.log.EndOffset()
+	p.acknowledgedEnd = min(p.acknowledgedEnd, end)
 	p.setHighWatermark(p.log, min(max(p.hw.Load(), minHighWatermark(p.log)), end))
 	return end, err
+}
+
+// mayBeAcknowledged reports whether records from an offset on may have been acknowledged, although they are above the
+// high watermark.
+func (at fetchPosition) mayBeAcknowledged(offset int64) bool {
+	return offset < at.acknowledgedEnd || at.mayFollowRecovery()
 }

@@ -18,6 +18,7 @@ import (
 type isrTracker struct {
 	leaderEpoch  int32
 	epochStart   int64 // see Partition.epochStart
+	awaitedEnd   int64 // the end of the last append with acks=1 that had to wait for a follower
 	followers    []follower
 	inFlight     *isrProposal // the proposal whose outcome is not known yet, or nil
 	backoffUntil time.Time    // no proposals before this time; set after a rejection
@@ -178,11 +179,25 @@ func (s *isrTracker) highWatermark(m isrInput, current int64) int64 {
 	next := m.logEnd
 	for i := range s.followers {
 		f := &s.followers[i]
-		if m.state.inSync(f.id) || s.inFlight != nil && s.inFlight.joining == f.id || f.aboutToJoin(m) {
+		if s.waitsFor(m, f) {
 			next = min(next, f.end)
 		}
 	}
 	return max(current, next)
+}
+
+func (s *isrTracker) waitsFor(m isrInput, f *follower) bool {
+	return m.state.inSync(f.id) || s.inFlight != nil && s.inFlight.joining == f.id || f.aboutToJoin(m)
+}
+
+// lacking returns the followers that are in sync or about to be, and whose logs end before an offset.
+func (s *isrTracker) lacking(m isrInput, end int64) (ids []int32) {
+	for i := range s.followers {
+		if f := &s.followers[i]; f.end < end && s.waitsFor(m, f) {
+			ids = append(ids, f.id)
+		}
+	}
+	return ids
 }
 
 // lowWatermark returns the smallest log start offset of the leader and its unfenced followers.

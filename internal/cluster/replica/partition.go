@@ -49,6 +49,9 @@ type Partition struct {
 	unchecked bool
 	// mayLackRecords means that a follower must not fetch at its log end yet; see backfill.go.
 	mayLackRecords bool
+	// acknowledgedEnd is the offset below which this broker may have acknowledged uncommitted records with acks=1, in
+	// this run or an earlier one. Access requires hwMu, or mu for writing.
+	acknowledgedEnd int64
 	// tracker is nil unless this broker leads and has followers. Access to its fields requires hwMu, or mu for writing.
 	tracker *isrTracker
 
@@ -139,7 +142,7 @@ func (p *Partition) useLog(log *commitlog.Log, highWatermark int64) {
 	p.offline = nil
 	p.attach(log)
 	p.expiry.Raise(commitlog.ExpiryBounds{Unknown: log.EndOffset()})
-	p.mayLackRecords = log.MayLackRecords()
+	p.mayLackRecords, p.acknowledgedEnd = log.MayLackRecords(), log.EndOffset()
 	p.setHighWatermark(log, min(max(highWatermark, minHighWatermark(log)), log.EndOffset()))
 }
 

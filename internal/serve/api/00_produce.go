@@ -33,6 +33,9 @@ const (
 	idProduceVersion     = 13 // topics by id
 )
 
+// minLeaderAckTimeout outlasts a controller failover. Kafka ignores the timeout with acks=1, so clients may send any.
+const minLeaderAckTimeout = 5 * time.Second
+
 // produceState is the state of one produce request.
 type produceState struct {
 	c        *call
@@ -43,11 +46,10 @@ type produceState struct {
 }
 
 type pendingAppend struct {
-	partition   *replica.Partition
-	leaderEpoch int32
-	lastOffset  int64
-	result      *protocol.ProducePartitionResponse
-	settled     bool // result is final
+	partition *replica.Partition
+	replica.LeaderAck
+	result  *protocol.ProducePartitionResponse
+	settled bool // result is final
 }
 
 func (a *API) produce(c *call) {
@@ -198,9 +200,12 @@ func (a *API) acknowledge(p *produceState) {
 	remote := false // as in Kafka, a wait for the leader's disk alone counts as local time
 	for i := range p.appended {
 		partitions[i] = p.appended[i].partition
-		remote = remote || p.request.Acks == acksAll && len(partitions[i].State().Replicas) > 1
+		remote = remote || len(partitions[i].State().Replicas) > 1
 	}
 	timeout := time.Duration(p.request.TimeoutMs) * time.Millisecond
+	if remote && p.request.Acks == acksLeader {
+		timeout = max(timeout, minLeaderAckTimeout)
+	}
 	if remote {
 		p.c.beginWait(a.Clock())
 	}
@@ -221,7 +226,7 @@ func (a *API) acknowledge(p *produceState) {
 // expireAppend completes an append after the request's timeout or at shutdown. As in Kafka, these end only the wait for
 // the followers, not the wait for the leader's flush.
 func (a *API) expireAppend(p *produceState, one *pendingAppend) {
-	one.partition.AwaitFlushed(p.c.ctx, one.leaderEpoch, one.lastOffset)
+	one.partition.AwaitFlushed(p.c.ctx, one.LeaderEpoch, one.LastOffset)
 	if !a.settle(p, one) {
 		one.result.ErrorCode = a.reportError(p.c, kerr.RequestTimedOut)
 	}
@@ -236,11 +241,13 @@ func (a *API) mustWait(p *produceState) bool {
 // settle completes an append that can be acknowledged or never will be, and reports whether it did. An append
 // that fails now keeps its offset in the response, because it is already in the log.
 func (a *API) settle(p *produceState, one *pendingAppend) bool {
-	reached := (*replica.Partition).Replicated
+	var done bool
+	var err error
 	if p.request.Acks == acksLeader {
-		reached = (*replica.Partition).Flushed
+		done, err = one.partition.Acknowledge(&one.LeaderAck)
+	} else {
+		done, err = one.partition.Replicated(one.LeaderEpoch, one.LastOffset)
 	}
-	done, err := reached(one.partition, one.leaderEpoch, one.lastOffset)
 	if err != nil {
 		one.result.ErrorCode = a.reportError(p.c, err)
 	}
@@ -331,8 +338,9 @@ func (p *produceState) append(partition *replica.Partition, batch []byte, verifi
 	if info.Duplicate && info.BaseOffset < 0 {
 		result.ErrorCode = kerr.DuplicateSequenceNumber.Code // clients report success without an offset
 	}
-	if p.request.Acks == acksAll || info.FlushDeferred {
-		p.appended = append(p.appended, pendingAppend{partition, info.LeaderEpoch, info.LastOffset, result, false})
+	if p.request.Acks == acksAll || info.FlushDeferred || partition.InCluster() {
+		ack := replica.LeaderAck{LeaderEpoch: info.LeaderEpoch, LastOffset: info.LastOffset}
+		p.appended = append(p.appended, pendingAppend{partition, ack, result, false})
 	}
 	return nil
 }

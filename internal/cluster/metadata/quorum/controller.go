@@ -57,16 +57,17 @@ type ControllerOptions struct {
 // Its subscribers must be quick, because the response to each change waits for them. A broker subscribes to a [Relay].
 type Controller struct {
 	*Observer
-	options     ControllerOptions
-	asVoter     voter.Options
-	transport   *rafttransport.Transport
-	changed     await.Signal // raised by transport
-	directoryID atomic.Pointer[kafka.UUID]
-	tokens      atomic.Uint64 // the last token used for a Raft ReadIndex request
-	seenEpoch   atomic.Int32  // the highest epoch passed to SawEpoch
-	resigned    atomic.Bool
-	yielded     atomic.Int32          // the last epoch in which Yield gave up the leadership
-	leaderHints await.Value[[]string] // see collectLeaderHints
+	options        ControllerOptions
+	asVoter        voter.Options
+	transport      *rafttransport.Transport
+	changed        await.Signal // raised by transport
+	directoryID    atomic.Pointer[kafka.UUID]
+	tokens         atomic.Uint64 // the last token used for a Raft ReadIndex request
+	seenEpoch      atomic.Int32  // the highest epoch passed to SawEpoch
+	resigned       atomic.Bool
+	regularSession atomic.Bool           // see AllowFastFailover
+	yielded        atomic.Int32          // the last epoch in which Yield gave up the leadership
+	leaderHints    await.Value[[]string] // see collectLeaderHints
 
 	warnOfFormatting sync.Once
 

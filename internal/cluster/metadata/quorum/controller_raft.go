@@ -235,7 +235,8 @@ func (c *Controller) Exchange(request *protocol.VoterRequest) protocol.VoterStat
 	}
 	status := protocol.VoterStatus{NodeID: self.ID, DirectoryID: self.DirectoryID, Incarnation: self.Incarnation,
 		Leader: r.leader, Repair: repair, HasVote: self.HasVote,
-		LowOnSpace: self.LowOnSpace, FirstVoters: self.FirstVoters, FastFailover: c.options.FastFailover}
+		LowOnSpace: self.LowOnSpace, FirstVoters: self.FirstVoters,
+		FastFailover: c.options.FastFailover && !c.regularSession.Load()}
 	status.Epoch, status.EndOffset = voter.Promised(c.log, r.epoch)
 	for _, e := range self.Endpoints {
 		status.Endpoints = append(status.Endpoints, protocol.VoterEndpoint(e))
@@ -250,3 +251,7 @@ func (c *Controller) SawEpoch(epoch int32) {
 	}
 	c.changed.Raise()
 }
+
+// AllowFastFailover tells the other voters whether this node's broker offers a short session. The next active
+// controller needs to know that before it receives a heartbeat.
+func (c *Controller) AllowFastFailover(allowed bool) { c.regularSession.Store(!allowed) }
