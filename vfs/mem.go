@@ -28,12 +28,18 @@ type Mem struct {
 	clock func() time.Time
 	ticks atomic.Int64
 	locks map[*memNode]bool
+	boot  int64
 }
+
+// memID is the [Identity] of a node. Both numbers come from memIDs, so that they differ between file systems.
+type memID struct{ boot, inode int64 }
+
+var memIDs atomic.Int64
 
 // NewMem returns an empty file system. Its modification times start on 1 January 2000 and advance by one millisecond
 // per change; see [Mem.SetClock].
 func NewMem() *Mem {
-	m := &Mem{locks: make(map[*memNode]bool)}
+	m := &Mem{locks: make(map[*memNode]bool), boot: memIDs.Add(1)}
 	start := time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
 	m.clock = func() time.Time { return start.Add(time.Duration(m.ticks.Add(1)) * time.Millisecond) }
 	m.root = m.newNode(true)
@@ -49,8 +55,9 @@ func (m *Mem) SetClock(now func() time.Time) {
 
 // memNode is a file or a directory. All fields are guarded by Mem.mu.
 type memNode struct {
-	dir   bool
-	mtime time.Time
+	dir          bool
+	id           memID
+	mtime, ctime time.Time
 
 	children map[string]*memNode // directory entries
 	durable  map[string]*memNode // entries as of the last SyncDir
@@ -60,12 +67,15 @@ type memNode struct {
 }
 
 func (m *Mem) newNode(dir bool) *memNode {
-	n := &memNode{dir: dir, mtime: m.clock(), data: newMemData(), synced: newMemData()}
+	n := &memNode{dir: dir, id: memID{m.boot, memIDs.Add(1)}, data: newMemData(), synced: newMemData()}
+	n.touch(m.clock())
 	if dir {
 		n.children, n.durable = map[string]*memNode{}, map[string]*memNode{}
 	}
 	return n
 }
+
+func (n *memNode) touch(now time.Time) { n.mtime, n.ctime = now, now }
 
 func pathError(op, name string, err error) error {
 	return &fs.PathError{Op: op, Path: name, Err: err}
@@ -126,7 +136,7 @@ func (m *Mem) OpenFile(name string, flag int, _ fs.FileMode) (File, error) {
 	case n == nil:
 		n = m.newNode(false)
 		dir.children[base] = n
-		dir.mtime = n.mtime
+		dir.touch(n.mtime)
 	case flag&(os.O_CREATE|os.O_EXCL) == os.O_CREATE|os.O_EXCL:
 		return nil, pathError("open", name, fs.ErrExist)
 	}
@@ -135,7 +145,8 @@ func (m *Mem) OpenFile(name string, flag int, _ fs.FileMode) (File, error) {
 		return nil, pathError("open", name, syscall.EISDIR)
 	}
 	if flag&os.O_TRUNC != 0 && writable {
-		n.data, n.mtime = newMemData(), m.clock()
+		n.data = newMemData()
+		n.touch(m.clock())
 	}
 	return &memFile{m: m, node: n, name: name, read: flag&os.O_WRONLY == 0, write: writable}, nil
 }
@@ -180,7 +191,7 @@ func (m *Mem) MkdirAll(name string, _ fs.FileMode) error {
 		if next == nil {
 			next = m.newNode(true)
 			n.children[part] = next
-			n.mtime = next.mtime
+			n.touch(next.mtime)
 		}
 		if !next.dir {
 			return pathError("mkdir", name, syscall.ENOTDIR)
@@ -206,7 +217,7 @@ func (m *Mem) Remove(name string) error {
 		return pathError("remove", name, syscall.ENOTEMPTY)
 	}
 	delete(dir.children, base)
-	dir.mtime = m.clock()
+	dir.touch(m.clock())
 	return nil
 }
 
@@ -222,7 +233,7 @@ func (m *Mem) RemoveAll(name string) error {
 		return err
 	}
 	delete(dir.children, base)
-	dir.mtime = m.clock()
+	dir.touch(m.clock())
 	return nil
 }
 
@@ -247,8 +258,8 @@ func (m *Mem) Rename(oldName, newName string) error {
 	}
 	delete(from.children, oldBase)
 	to.children[newBase] = n
-	from.mtime = m.clock()
-	to.mtime = from.mtime
+	from.touch(m.clock())
+	to.touch(from.mtime)
 	return nil
 }
 
@@ -289,7 +300,7 @@ func (m *Mem) Chtimes(name string, mtime time.Time) error {
 	if err != nil {
 		return err
 	}
-	n.mtime = mtime
+	n.mtime, n.ctime = mtime, m.clock()
 	return nil
 }
 
@@ -349,13 +360,22 @@ func (n *memNode) syncAll() {
 //
 // If a directory was not synced, a file in it may be lost even though its bytes were synced. As on journaling file
 // systems, an unsynced rename within a directory leaves the old name, the new name or both, but never neither.
+//
+// With keep 1, the copy is what a killed process leaves. Otherwise it belongs to a new boot; see [Identity].
 func (m *Mem) CrashClone(rng *rand.Rand, keep float64) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := NewMem()
 	c.ticks.Store(m.ticks.Load())
 	kept := func() bool { return rng.Float64() < keep }
-	c.root = crashNode(m.root, kept, map[*memNode]*memNode{})
+	copies := map[*memNode]*memNode{}
+	c.root = crashNode(m.root, kept, copies)
+	if keep >= 1 {
+		c.boot = m.boot
+	}
+	for _, n := range copies {
+		n.id.boot = c.boot
+	}
 	return c
 }
 
@@ -363,7 +383,7 @@ func crashNode(n *memNode, kept func() bool, done map[*memNode]*memNode) *memNod
 	if c := done[n]; c != nil {
 		return c // both names of a file share one node
 	}
-	c := &memNode{dir: n.dir, mtime: n.mtime}
+	c := &memNode{dir: n.dir, id: n.id, mtime: n.mtime, ctime: n.ctime}
 	done[n] = c
 	if !n.dir {
 		c.data = n.data.crash(&n.synced, kept)

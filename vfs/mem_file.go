@@ -64,7 +64,7 @@ func (f *memFile) WriteAt(p []byte, pos int64) (int, error) {
 		return 0, nil
 	}
 	f.node.data.writeAt(p, pos)
-	f.node.mtime = f.m.clock()
+	f.node.touch(f.m.clock())
 	return len(p), nil
 }
 
@@ -78,7 +78,7 @@ func (f *memFile) Truncate(size int64) error {
 		return pathError("truncate", f.name, fs.ErrInvalid)
 	}
 	f.node.data.resize(size)
-	f.node.mtime = f.m.clock()
+	f.node.touch(f.m.clock())
 	return nil
 }
 
@@ -115,14 +115,15 @@ func (f *memFile) Fd() (uintptr, bool) { return 0, false }
 
 // memInfo is a snapshot of a node's metadata.
 type memInfo struct {
-	name  string
-	size  int64
-	dir   bool
-	mtime time.Time
+	name         string
+	size         int64
+	dir          bool
+	id           memID
+	mtime, ctime time.Time
 }
 
 func (n *memNode) info(name string) fs.FileInfo {
-	return memInfo{name: name, size: n.data.size, dir: n.dir, mtime: n.mtime}
+	return memInfo{name: name, size: n.data.size, dir: n.dir, id: n.id, mtime: n.mtime, ctime: n.ctime}
 }
 
 func (i memInfo) Name() string       { return i.name }

@@ -65,3 +65,8 @@ func setDefault(props map[string]string, key, value string) {
 		props[key] = value
 	}
 }
+
+const uncleanRecoveryKey = "tidemark.unclean.recovery.enable"
+
+// UncleanRecovery reports whether a controller compares the logs of crashed replicas before it elects one.
+func (n *Node) UncleanRecovery() bool { return n.bool(uncleanRecoveryKey) }

@@ -86,6 +86,9 @@ var ownKeys = []Definition{
 		"Interval in ms between background checks of unverified segments; 0 turns it off."),
 	key("tidemark.scrub.sealed.interval.ms", Long, "2592000000", atLeast(0), Low,
 		"Time in ms after which a verified segment is checked again, to detect bit rot; 0 turns this off."),
+	key(uncleanRecoveryKey, Boolean, "true", nil, Medium,
+		"Whether a controller compares the logs after all in-sync replicas have crashed; false selects Kafka's rule, "+
+			"which elects the last leader when it returns, even if it has lost records."),
 	key(withoutGuardsKey, List, "", anyList, Medium,
 		"Keys with unsupported security settings, such as a Java class of your own. The broker starts without such a "+
 			"protection only if its key is listed here."),

@@ -55,12 +55,14 @@ func (o outage) snapshot(id int32) (restore func()) {
 	return o.Broker(id).BackUp(o.t, o.Broker(id).Dir()+"/"+outageTopic+"-0")
 }
 
+// killAll is a power loss that happens to lose no write.
 func (o outage) killAll() {
 	for _, n := range o.Nodes() {
 		o.Isolate(n)
 	}
 	for _, n := range o.Nodes() {
 		n.Kill(o.t)
+		reboot(o.t, n)
 	}
 	o.Heal()
 }

@@ -79,7 +79,7 @@ func (p *Partition) acknowledgedState() (replicated, committed bool) {
 		return false, false
 	}
 	defer p.hwMu.Unlock()
-	committed = p.offline != nil || p.tracker == nil || p.hw.Load() >= p.acknowledgedEnd
+	committed = p.offline != nil || p.tracker == nil || p.hw.Load() >= min(p.acknowledgedEnd, p.log.EndOffset())
 	return committed || len(p.tracker.lacking(p.isrInput(), p.acknowledgedEnd)) == 0, committed
 }
 

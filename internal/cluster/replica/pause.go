@@ -22,6 +22,8 @@ func (m *Manager) WithPartitionPaused(p *Partition, fn func() error) error {
 	p.changed(offline != nil)
 	if offline != nil {
 		m.notifyLeadership(p, false)
+	} else if m.cluster != nil {
+		m.cluster.trackFiles(p, false)
 	}
 	return err
 }

@@ -14,7 +14,9 @@ func (m *Manager) DescribeLogs(partitions []kafka.TopicIDPartition) []*controlle
 	logs := make([]*controller.ReplicaLog, len(partitions))
 	for i, id := range partitions {
 		if p, err := m.PartitionByID(id.TopicID, id.Partition); err == nil {
-			logs[i] = p.report(m.cluster.synced.has(p))
+			if logs[i] = p.report(m.cluster.synced.has(p)); logs[i] != nil {
+				logs[i].Survived = m.cluster.survivors.has(p)
+			}
 		}
 	}
 	return logs

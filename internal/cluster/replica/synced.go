@@ -48,15 +48,25 @@ func (s *syncedReplicas) remove(p *Partition) {
 	delete(s.entries, p)
 }
 
-// inheritSynced continues the set of the broker's previous run. The caller holds changeMu.
+// inheritSynced continues the sets of the broker's previous run. The caller holds changeMu.
 func (r *replication) inheritSynced() {
-	dirs := r.manager.opts.Dirs
-	for _, id := range dirs.SyncedReplicas(r.PreviousBrokerEpoch) {
+	defer r.inheritSurvivors()
+	for _, id := range r.manager.opts.Dirs.SyncedReplicas(r.PreviousBrokerEpoch) {
 		p, err := r.manager.PartitionByID(id.TopicID, id.Partition)
-		if err == nil && p.HighWatermark() >= dirs.HighWatermark(p.Name()) { // otherwise its end was corrupt
+		if err == nil && r.reachesCheckpoint(p) {
 			r.addSynced(p, true)
 		}
 	}
+}
+
+// reachesCheckpoint is false at startup if the end of a log was corrupt or is missing.
+func (r *replication) reachesCheckpoint(p *Partition) bool {
+	return p.HighWatermark() >= r.manager.opts.Dirs.HighWatermark(p.Name())
+}
+
+func (p *Partition) isInSyncWithPeers() bool {
+	state := p.State()
+	return state.Leader >= 0 && len(state.Replicas) > 1 && state.inSync(p.nodeID)
 }
 
 // addSynced adds a replica if it qualifies. The caller holds changeMu.
@@ -65,7 +75,7 @@ func (r *replication) addSynced(p *Partition, inherited bool) {
 	if err != nil || log == nil || log.Config().FlushMessages > 1 {
 		return
 	}
-	if state := p.State(); !inherited && (state.Leader < 0 || len(state.Replicas) == 1 || !state.inSync(p.nodeID)) {
+	if !inherited && !p.isInSyncWithPeers() {
 		return
 	}
 	s := &r.synced
@@ -143,5 +153,5 @@ func (r *replication) saveSynced() {
 			ids = append(ids, kafka.TopicIDPartition{TopicID: p.TopicID, Partition: p.ID})
 		}
 	}
-	r.manager.opts.Dirs.SaveSyncedReplicas(r.BrokerEpoch(), ids)
+	r.manager.opts.Dirs.SaveSyncedReplicas(r.BrokerEpoch(), ids, r.survivors.files()...)
 }

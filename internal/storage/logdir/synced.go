@@ -16,12 +16,15 @@ import (
 type syncedReplicas struct {
 	BrokerEpoch int64              `json:"brokerEpoch"`
 	Partitions  map[string][]int32 `json:"partitions"` // by topic id
+	// See Manager.Survivors.
+	Logs        []LogFiles `json:"logs,omitempty"`
+	MetaChanged int64      `json:"metaChanged,omitempty"`
 }
 
-// SaveSyncedReplicas stores, in every log directory, the replicas that sync each append. An outdated list must not
-// remain, so the file is removed if it cannot be written.
-func (m *Manager) SaveSyncedReplicas(brokerEpoch int64, replicas []kafka.TopicIDPartition) {
-	content := syncedReplicas{brokerEpoch, map[string][]int32{}}
+// SaveSyncedReplicas stores, in every log directory, the replicas that sync each append, and the files of its
+// logs that were in sync. An outdated list must not remain, so the file is removed if it cannot be written.
+func (m *Manager) SaveSyncedReplicas(brokerEpoch int64, replicas []kafka.TopicIDPartition, logs ...LogFiles) {
+	content := syncedReplicas{BrokerEpoch: brokerEpoch, Partitions: map[string][]int32{}}
 	for _, r := range replicas {
 		topic := r.TopicID.String()
 		content.Partitions[topic] = append(content.Partitions[topic], r.Partition)
@@ -29,17 +32,30 @@ func (m *Manager) SaveSyncedReplicas(brokerEpoch int64, replicas []kafka.TopicID
 	for _, partitions := range content.Partitions {
 		slices.Sort(partitions)
 	}
-	text, err := json.Marshal(content)
 	m.eachOnline(func(d *directory) error {
-		name := d.file(layout.SyncedReplicasFile)
-		if err == nil && len(replicas) > 0 && vfs.WriteFileAtomic(d.fs, name, text) == nil {
+		own := content
+		own.Logs = slices.DeleteFunc(slices.Clone(logs), func(f LogFiles) bool { return f.logDir != d })
+		own.MetaChanged = d.metaChanged()
+		text, err := json.Marshal(own)
+		if err == nil && len(replicas)+len(own.Logs) > 0 &&
+			vfs.WriteFileAtomic(d.fs, d.file(layout.SyncedReplicasFile), text) == nil && !m.failed(d) {
 			return nil
 		}
-		if err := d.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := d.removeSyncedReplicas(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		return d.fs.SyncDir(d.path)
 	})
+}
+
+func (d *directory) removeSyncedReplicas() error {
+	return d.fs.Remove(d.file(layout.SyncedReplicasFile))
+}
+
+func (d *directory) readSyncedReplicas(brokerEpoch int64) (content syncedReplicas, valid bool) {
+	text, err := vfs.ReadFile(d.fs, d.file(layout.SyncedReplicasFile))
+	valid = err == nil && json.Unmarshal(text, &content) == nil && content.BrokerEpoch == brokerEpoch
+	return content, valid
 }
 
 // SyncedReplicas returns the replicas that all online log directories list for a broker epoch.
@@ -47,9 +63,8 @@ func (m *Manager) SyncedReplicas(brokerEpoch int64) (replicas []kafka.TopicIDPar
 	online := slices.DeleteFunc(slices.Clone(m.allDirs()), m.failed)
 	listed := map[kafka.TopicIDPartition]int{}
 	for _, d := range online {
-		var content syncedReplicas
-		text, err := vfs.ReadFile(d.fs, d.file(layout.SyncedReplicasFile))
-		if err != nil || json.Unmarshal(text, &content) != nil || content.BrokerEpoch != brokerEpoch {
+		content, valid := d.readSyncedReplicas(brokerEpoch)
+		if !valid {
 			return nil
 		}
 		for topic, partitions := range content.Partitions {

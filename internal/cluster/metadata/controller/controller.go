@@ -21,6 +21,7 @@ type Options struct {
 	DefaultReplicationFactor int16                   // default.replication.factor
 	MinInsyncReplicas        int32                   // static min.insync.replicas
 	UncleanLeaderElection    bool                    // static unclean.leader.election.enable
+	NoUncleanRecovery        bool                    // tidemark.unclean.recovery.enable=false
 	NoTopicDeletion          bool                    // delete.topic.enable=false
 	Features                 []metadata.FeatureRange // the levels that this node supports
 	Tokens                   config.DelegationTokens
@@ -42,9 +43,10 @@ func NodeOptions(clusterID string, static *config.Node, current func() *config.N
 		ClusterID: clusterID, NodeID: b.NodeID,
 		DefaultPartitions: b.NumPartitions, DefaultReplicationFactor: int16(b.DefaultReplicationFactor),
 		MinInsyncReplicas: topic.MinInsyncReplicas, UncleanLeaderElection: topic.UncleanLeaderElectionEnable,
-		NoTopicDeletion: !b.DeleteTopicEnable,
-		Features:        metadata.SupportedFeatures(),
-		Tokens:          static.DelegationTokens(),
+		NoUncleanRecovery: !static.UncleanRecovery(),
+		NoTopicDeletion:   !b.DeleteTopicEnable,
+		Features:          metadata.SupportedFeatures(),
+		Tokens:            static.DelegationTokens(),
 		Validate: func(oldest metadata.Release, r metadata.ConfigResource, after, before map[string]string) error {
 			resource := config.Resource{Type: config.ResourceType(r.Type), Name: r.Name}
 			return rejection(v.Validate(oldest, resource, after, before))

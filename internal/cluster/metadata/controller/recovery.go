@@ -67,6 +67,12 @@ func (c RecoverPartitions) decide(d *decider) (any, error) {
 				continue
 			}
 			change := partitionChange{d: d, topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR}
+			if d.NoUncleanRecovery { // the partition may have been waiting since before the setting changed
+				if len(d.records) < maxElections {
+					d.change(change)
+				}
+				continue
+			}
 			r := change.recoveryInput(c.Brokers).decide()
 			r.TopicPartition = kafka.TopicPartition{Topic: t.Name, Partition: id}
 			if r.Elected {
@@ -101,7 +107,8 @@ func LogsToCompare(image *metadata.Image) map[int32][]kafka.TopicIDPartition {
 
 // comparesLogs reports whether unclean recovery applies to a partition. Otherwise Kafka's rules do.
 func (d *decider) comparesLogs(p *metadata.Partition) bool {
-	return len(d.Voters) > 0 && len(awaitedReplicas(d.Image, p)) > 1 && !hasKafkaReplica(d.Image, p)
+	return !d.NoUncleanRecovery && len(d.Voters) > 0 && len(awaitedReplicas(d.Image, p)) > 1 &&
+		!hasKafkaReplica(d.Image, p)
 }
 
 // needsRecovery also covers a partition with one awaited replica if the others were unregistered, because it may have

@@ -16,6 +16,8 @@ type ReplicaLog struct {
 	HighWatermark int64        `json:"HighWatermark"`
 	// Synced means that the replica has synced every append since it was last in the ISR, and everything before that.
 	Synced bool `json:"Synced"`
+	// Survived means that only the process has crashed since the replica was last in the ISR, so it has lost no write.
+	Survived bool `json:"Survived,omitempty"`
 	// Incomplete means that the replica is known to have lost records.
 	Incomplete bool `json:"Incomplete"`
 	// StartOffset is nil if the broker runs release 0.4.0.
@@ -90,7 +92,7 @@ func (in recoveryInput) decide() Recovery {
 		r.Elected, r.Reason = true, "a replica cannot report its log, and the last leader has returned"
 	case doubt != "" && !in.uncleanAllowed:
 		r.Reason = doubt
-	case in.recent: // a missing replica may still have records that were written with acks=1
+	case in.recent && (doubt != "" || !in.lastLeaderSurvived()): // a missing replica may have records with acks=1
 		r.Reason = "the other replicas may be about to return"
 	case doubt == "":
 		r.Elected, r.Best, r.Reason = true, best.Broker, "the available replicas have every acknowledged record"
@@ -115,7 +117,8 @@ func (in recoveryInput) decide() Recovery {
 //
 // Step 2 fails for a disk snapshot that was taken during the broker's last run, which the broker cannot distinguish
 // from a crash. Two checks limit that risk: the log must reach every reported high watermark, and so many intact
-// replicas must report that every possible ISR includes one of them.
+// replicas must report that every possible ISR includes one of them. A log that has Survived needs only the first
+// check, because its broker has verified that the files are the originals.
 func (in recoveryInput) doubt() string {
 	unknown, committed := len(in.awaited), int64(0)
 	for _, l := range in.logs {
@@ -123,6 +126,11 @@ func (in recoveryInput) doubt() string {
 		if !l.Incomplete && slices.Contains(in.awaited, l.Broker) {
 			unknown--
 		}
+	}
+	if slices.ContainsFunc(in.logs, func(l ReplicaLog) bool {
+		return l.Survived && !l.Incomplete && in.wasInSync(l) && l.EndOffset >= committed
+	}) {
+		return ""
 	}
 	if unknown >= in.minISR {
 		return "the missing or incomplete replicas are enough to satisfy min.insync.replicas"
@@ -190,6 +198,11 @@ func (in recoveryInput) choose(best *ReplicaLog) int32 {
 
 func (in recoveryInput) lastLeaderIsElectable() bool {
 	return len(in.lastInSync) > 0 && slices.Contains(in.electable, in.lastInSync[0])
+}
+
+func (in recoveryInput) lastLeaderSurvived() bool {
+	return in.lastLeaderIsElectable() &&
+		slices.ContainsFunc(in.logs, func(l ReplicaLog) bool { return l.Broker == in.lastInSync[0] && l.Survived })
 }
 
 func (in recoveryInput) wasInSync(l ReplicaLog) bool { return slices.Contains(in.lastInSync, l.Broker) }

@@ -1,0 +1,129 @@
+package logdir
+
+import (
+	"encoding/binary"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+)
+
+// A process crash loses no write, because the page cache survives it. To tell it from a power loss, a remount or a
+// restored copy, a broker stores the identities of its files, and compares them at the next startup.
+
+// LogFiles identifies the files of a log. It is part of layout.SyncedReplicasFile.
+type LogFiles struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Mount     string `json:"mount"`
+	Dir       string `json:"dir"`
+	// The remaining fields describe the last segment.
+	BaseOffset int64  `json:"baseOffset"`
+	Segment    string `json:"segment"`
+	Changed    int64  `json:"changed"`
+
+	logDir         *directory
+	size, modified int64
+}
+
+// Name returns the log's partition.
+func (f LogFiles) Name() kafka.TopicPartition {
+	return kafka.TopicPartition{Topic: f.Topic, Partition: f.Partition}
+}
+
+// continues reports whether appends and rolls explain the difference from an earlier state. An append sets both times
+// of a file, whereas a tool that preserves modification times makes them differ.
+func (f LogFiles) continues(earlier LogFiles) bool {
+	return f.Mount == earlier.Mount && f.Dir == earlier.Dir &&
+		(f.Segment == earlier.Segment || f.BaseOffset > earlier.BaseOffset) &&
+		(f.Changed == f.modified || f.Changed == earlier.Changed)
+}
+
+// IdentifyLog returns false if a log is offline, or if its file system has no reliable identities.
+func (m *Manager) IdentifyLog(tp kafka.TopicPartition) (LogFiles, bool) {
+	m.mu.RLock()
+	e := m.logs[tp]
+	m.mu.RUnlock()
+	if e == nil || m.failed(e.dir) {
+		return LogFiles{}, false
+	}
+	return e.dir.identifyLog(tp)
+}
+
+func (d *directory) identifyLog(tp kafka.TopicPartition) (LogFiles, bool) {
+	path := d.file(tp.String())
+	dir, known := vfs.Identify(d.fs, path)
+	entries, err := d.fs.ReadDir(path)
+	if !known || err != nil {
+		return LogFiles{}, false
+	}
+	for _, e := range slices.Backward(entries) {
+		if base, suffix, ok := layout.ParseFile(e.Name()); ok && suffix == layout.Log {
+			name := filepath.Join(path, e.Name())
+			last, known := vfs.Identify(d.fs, name)
+			info, err := d.fs.Stat(name)
+			if !known || err != nil {
+				break
+			}
+			return LogFiles{Topic: tp.Topic, Partition: tp.Partition, Mount: last.Mount, Dir: dir.File, BaseOffset: base,
+				Segment: last.File, Changed: last.Changed, logDir: d, size: info.Size(),
+				modified: info.ModTime().UnixNano()}, true
+		}
+	}
+	return LogFiles{}, false
+}
+
+// metaChanged returns when meta.properties last changed. That reveals a backup that was copied over the existing files.
+func (d *directory) metaChanged() int64 {
+	id, _ := vfs.Identify(d.fs, d.file(checkpoint.MetaPropertiesFile))
+	return id.Changed
+}
+
+// Survivors returns the logs whose files are as the crash of the run with a broker epoch left them. Call it before
+// Load, and then confirm each log with [LogFiles.RecoveredFully].
+func (m *Manager) Survivors(brokerEpoch int64) (logs []LogFiles) {
+	for _, d := range m.allDirs() {
+		if m.failed(d) || d.has(checkpoint.CleanShutdownFile) {
+			continue
+		}
+		content, valid := d.readSyncedReplicas(brokerEpoch)
+		if !valid || content.MetaChanged != d.metaChanged() {
+			continue
+		}
+		for _, stored := range content.Logs {
+			if found, known := d.identifyLog(stored.Name()); known && found.continues(stored) {
+				logs = append(logs, found)
+			}
+		}
+	}
+	return logs
+}
+
+// RecoveredFully reports whether log recovery has removed at most the batch that the process was writing when it died.
+// Anything more points to a failed write-back, which the process may not have lived to see.
+func (f LogFiles) RecoveredFully() bool {
+	fsys, dir := f.logDir.fs, f.logDir.file(f.Name().String())
+	info, err := fsys.Stat(filepath.Join(dir, layout.FileName(f.BaseOffset, layout.Log)))
+	if err != nil {
+		return false
+	}
+	var prefix [12]byte // a batch's base offset and length
+	removed := f.size - info.Size() - int64(len(prefix))
+	if removed < 0 {
+		return true
+	}
+	cut, err := fsys.Open(filepath.Join(dir, segment.CutName(f.BaseOffset, info.Size())))
+	if err != nil {
+		return false
+	}
+	defer cut.Close()
+	_, err = cut.ReadAt(prefix[:], 0)
+	return err == nil && removed < int64(int32(binary.BigEndian.Uint32(prefix[8:])))
+}
+
+// DirectoryID returns the id of the log directory.
+func (f LogFiles) DirectoryID() kafka.UUID { return f.logDir.meta.DirectoryID }

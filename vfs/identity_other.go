@@ -1,0 +1,5 @@
+//go:build !linux
+
+package vfs
+
+func identify(string, uint64) (Identity, bool) { return Identity{}, false }
