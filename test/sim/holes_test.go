@@ -55,7 +55,6 @@ func TestLongestLogLeadsAndFillsItsHoles(t *testing.T) {
 		"aborted transaction":      holeWithAbortedRecords,
 		"compacted since":          holeCompactedAfterFollowerLeft,
 		"good copy is away":        holeWaitsForGoodCopy,
-		"accepted loss":            holeIsAcceptedAtStartup,
 		"deleted elsewhere":        holeBelowEveryOtherStart,
 	})
 }
@@ -199,13 +198,18 @@ func holeWaitsForGoodCopy(t *testing.T, c *cluster.Cluster) {
 		return err
 	})
 	fillBatches(t, c, 1)
-	n.ReadThrough(t, "t", 0, 100, 400)
+	cluster.RetryRead(t, n, n.Reader("t", 0).Fetch, 100)
 	n.AwaitLog(t, "cannot repair a corrupt log")
 	if _, err := n.Reader("t", 0).Fetch(t.Context(), 0); err == nil {
 		t.Error("a consumer can skip the hole")
 	}
 	c.Broker(2).Start(t)
 	wantRecordsOnBoth(t, c, 400)
+}
+
+// The files are not verified, because they keep the gap.
+func TestAcceptLostLogsGivesUpHoles(t *testing.T) {
+	run(t, cluster.Options{Brokers: cluster.AllGo}, holeIsAcceptedAtStartup)
 }
 
 func holeIsAcceptedAtStartup(t *testing.T, c *cluster.Cluster) {
