@@ -3,7 +3,6 @@
 package sim
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/storage/checkpoint"
@@ -185,25 +183,24 @@ func holeCompactedAfterFollowerLeft(t *testing.T, c *cluster.Cluster) {
 func holeWaitsForGoodCopy(t *testing.T, c *cluster.Cluster) {
 	c.CreateTopic(t, "t", segmentPerBatch, []int32{1, 2})
 	fillBatches(t, c, 3)
-	n := c.Broker(1)
-	c.Broker(2).Stop(t)
+	n, other := c.Broker(1), c.Broker(2)
+	flip := func() {
+		other.Stop(t)
+		other.FlipBit(t, other.SegmentFiles("t", 0)[0], 100, 0)
+	}
+	flip()
+	fillBatches(t, c, 1)
 	n.Stop(t)
 	loseSegments(t, n, 0, 1)
-	n.Start(t)
-	cluster.Retry(t, "an unclean election", func(ctx context.Context) error {
-		_, err := c.Request(ctx, &kmsg.ElectLeadersRequest{ElectionType: 1, TimeoutMillis: 10_000})
-		if err == nil {
-			_, err = c.CheckPartitions(ctx, "t", func(p cluster.Partition) bool { return p.Leader == n.ID })
-		}
-		return err
-	})
-	fillBatches(t, c, 1)
-	cluster.RetryRead(t, n, n.Reader("t", 0).Fetch, 100)
+	c.EndFaults(t)
+	time.Sleep(time.Minute)
+	n.ReadThrough(t, "t", 0, 100, 400)
 	n.AwaitLog(t, "cannot repair a corrupt log")
 	if _, err := n.Reader("t", 0).Fetch(t.Context(), 0); err == nil {
 		t.Error("a consumer can skip the hole")
 	}
-	c.Broker(2).Start(t)
+	flip()
+	other.Start(t)
 	wantRecordsOnBoth(t, c, 400)
 }
 

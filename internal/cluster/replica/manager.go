@@ -233,6 +233,9 @@ func (m *Manager) changeAll(a *applyState, all []metadata.LocalPartition) error 
 			Replicas: tp.Partition.Replicas, ISR: tp.Partition.ISR, Adding: len(tp.Partition.AddingReplicas),
 			MinInSyncReplicas: m.config(a, tp.Topic.Name).MinInSyncReplicas}}
 		c.err = p.apply(c.after)
+		if m.cluster != nil && c.after.Leader == p.nodeID && c.before.Leader != p.nodeID {
+			m.cluster.noteElection(p, a.image, tp.Partition.LeaderRecoveryState == metadata.LeaderRecovering)
+		}
 		changes = append(changes, c)
 	}
 	m.writeEpochs(changes)

@@ -23,6 +23,8 @@ type ReadRequest struct {
 	Replica int32
 	// AnyReplica lets a follower serve a consumer, up to its own high watermark.
 	AnyReplica bool
+	// Repairs marks a broker that fetches as DebuggingReplica.
+	Repairs bool
 	// Rack and Listener are the consumer's rack and the listener that it connects to.
 	Rack, Listener string
 
@@ -181,6 +183,9 @@ func (p *Partition) ReadableBytes(r ReadRequest, measure bool) (int64, error) {
 // bound returns the offset below which the reader may see records.
 func (p *Partition) bound(log *commitlog.Log, r ReadRequest, highWatermark, lastStable int64) int64 {
 	switch {
+	case r.Repairs && r.LeaderEpoch != NoEpoch && p.state.Leader >= 0 && !p.state.inSync(p.nodeID) && !p.unchecked:
+		// A follower that is stuck at the leader's damage never learns the high watermark. The caller compares the epochs.
+		return log.EndOffset()
 	case r.Replica < 0:
 		return consumerBound(highWatermark, lastStable, r.Isolation)
 	case p.throttlesFollower(r.Replica):

@@ -27,6 +27,8 @@ type repairQueue struct {
 	found sync.Map // the keys are *Partition
 	begun sync.Map // the partitions that the loop has taken from found and not finished
 	added await.Signal
+	// passedOver maps a *Partition with holes to the []int32 of replicas that were absent from its unclean election.
+	passedOver sync.Map
 }
 
 // pendingRepair is the repair loop's state for a corrupt partition.
@@ -35,6 +37,7 @@ type pendingRepair struct {
 	due      time.Time
 	done     bool
 	backfill backfillProgress
+	giveUp   giveUpSchedule
 }
 
 // scheduleRepair may be called with any lock held.
@@ -98,6 +101,7 @@ func (r *replication) awaitRepairs(pending map[*Partition]*pendingRepair) bool {
 		if state.done {
 			p.repairFailure.Store(nil)
 			r.repairs.begun.Delete(p)
+			r.repairs.passedOver.Delete(p)
 			delete(pending, p)
 		} else {
 			wait = min(wait, state.due.Sub(r.Clock()))
@@ -128,8 +132,8 @@ func (r *replication) attemptRepair(p *Partition, state *pendingRepair) {
 		return
 	}
 	fetched, err := r.repairFromPeers(p, log)
-	if state.failures+1 >= reportRepairAfter && p.acceptsLoss() {
-		log.AcceptHoles()
+	if state.failures+1 >= reportRepairAfter {
+		r.giveUpHoles(p, log, &state.giveUp)
 	}
 	left := log.CorruptRanges()
 	if state.done = len(left) == 0; state.done || r.ctx.Err() != nil {

@@ -232,7 +232,7 @@ func (l *logRepair) planHoleMarker(last bool) {
 func (l *logRepair) planMarkerFile(name string) {
 	l.p.steps = append(l.p.steps, step{
 		action: Action{File: name, What: "create it, so that the broker fetches the removed records from another replica"},
-		do:     func(fsys vfs.FS) error { return vfs.WriteFileAtomic(fsys, name, nil) },
+		do:     func(fsys vfs.FS) error { return vfs.WriteFileAtomic(fsys, name, []byte(layout.DiscardedHole)) },
 	})
 }
 

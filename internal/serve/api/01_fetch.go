@@ -279,6 +279,7 @@ func (f *fetchState) readRequest(w *fetchPartition) replica.ReadRequest {
 		Isolation: commitlog.Isolation(f.request.IsolationLevel), Replica: f.request.ReplicaID,
 		AnyReplica: f.c.version() >= nearestFetch, BrokerEpoch: f.request.ReplicaEpoch,
 		RefusesTruncation: w.Request.RefusesTruncation,
+		Repairs:           f.c.replicates && f.request.ReplicaID == replica.DebuggingReplica,
 		LogStartOffset:    w.Request.LogStartOffset, Waited: f.waited, Rack: f.request.RackID, Listener: f.c.caller.Listener}
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 )
 
@@ -58,7 +59,7 @@ func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
 			offset, found, lost = lost[j].from, true, lost[:j]
 		}
 		for _, gap := range lost {
-			err = errors.Join(err, l.markHole(gap.from))
+			err = errors.Join(err, l.writeHoleMarker(gap.from, layout.DiscardedHole))
 		}
 		if err == nil && len(lost) > 0 {
 			err = l.loadHolesOf(v, i)

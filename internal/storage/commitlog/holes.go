@@ -89,12 +89,14 @@ func (l *Log) recreateSegment(found *dirListing, base int64) error {
 	return l.o.FS.Chtimes(name, next.ModTime())
 }
 
-func (l *Log) markHole(offset int64) error {
+func (l *Log) markHole(offset int64) error { return l.writeHoleMarker(offset, "") }
+
+func (l *Log) writeHoleMarker(offset int64, content string) error {
 	if slices.Contains(l.manifest.markers, offset) {
 		return nil
 	}
 	l.manifest.markers = append(l.manifest.markers, offset)
-	return vfs.WriteFileAtomic(l.o.FS, l.path(layout.HoleMarkerName(offset)), nil)
+	return vfs.WriteFileAtomic(l.o.FS, l.path(layout.HoleMarkerName(offset)), []byte(content))
 }
 
 // loadHoles gives the segments the holes that their markers name.
@@ -164,6 +166,24 @@ func (l *Log) removeUnusedMarkers() (err error) {
 func (l *Log) HasHoles() bool {
 	_, found := l.firstHole()
 	return found
+}
+
+// Hole is an offset range that a replica has lost before its end.
+type Hole struct {
+	OffsetSpan
+	// Discarded means that the cause was a crash or "tidemark log repair", so there is no file to put back.
+	Discarded bool
+}
+
+// Holes returns the holes in order. It reads their markers.
+func (l *Log) Holes() (holes []Hole) {
+	for _, s := range l.view.Load().segments {
+		for _, h := range s.Holes() {
+			content, err := vfs.ReadFile(l.o.FS, l.path(layout.HoleMarkerName(h.From)))
+			holes = append(holes, Hole{OffsetSpan{h.From, h.To - 1}, err == nil && string(content) == layout.DiscardedHole})
+		}
+	}
+	return holes
 }
 
 func (l *Log) firstHole() (segment.Corruption, bool) {

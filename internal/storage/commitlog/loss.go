@@ -22,6 +22,9 @@ type OffsetSpan struct {
 
 func (s OffsetSpan) String() string { return fmt.Sprintf("%d-%d", s.First, s.Last) }
 
+// Overlaps reports whether two ranges have an offset in common.
+func (s OffsetSpan) Overlaps(o OffsetSpan) bool { return s.First <= o.Last && o.First <= s.Last }
+
 func (s OffsetSpan) count() int64 { return s.Last - s.First + 1 }
 
 // FormatSpans returns a list such as "700-799,950-950".
@@ -41,6 +44,8 @@ type LossConsent struct {
 	Outcomes map[int64]Outcome `json:"outcomes"`
 	// IgnoreUnavailable accepts the loss although a replica that cannot be asked may have a copy.
 	IgnoreUnavailable bool `json:"ignore_unavailable"`
+	// Approve, if set, decides in place of the other fields. Transactions then get the suggested outcomes.
+	Approve func(*LossReport) error `json:"-"`
 }
 
 // LossReport describes the corrupt and missing offsets of a log.
@@ -107,8 +112,11 @@ func (r *LossReport) Spans() (spans []OffsetSpan) {
 
 // covers returns an error unless the operator has agreed to exactly the loss in a report.
 func (c LossConsent) covers(report *LossReport) error {
+	if c.Approve != nil {
+		return c.Approve(report)
+	}
 	for _, r := range report.Repairable {
-		if slices.ContainsFunc(c.Offsets, func(s OffsetSpan) bool { return s.First <= r.Last && r.First <= s.Last }) {
+		if slices.ContainsFunc(c.Offsets, r.Overlaps) {
 			return refuseLoss("broker %d has an intact copy of offsets %v; tidemark why shows what delays their repair",
 				r.Broker, r.OffsetSpan)
 		}
@@ -202,7 +210,7 @@ func (s *lossSurvey) replaceDamaged(d damagedSegment) error {
 	for _, p := range d.parts {
 		if p.lost != nil {
 			p.lost.Accepted = true
-			s.log.o.Logger.Warn("gave up lost records at an operator's request", "first_offset", p.lost.First,
+			s.log.o.Logger.Warn("gave up records that no replica has supplied", "first_offset", p.lost.First,
 				"last_offset", p.lost.Last, "kept", kept)
 		}
 	}

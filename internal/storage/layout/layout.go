@@ -197,7 +197,11 @@ const ManifestFile = "tidemark.segments"
 
 const holeMarkerPrefix = "tidemark.missing."
 
-// HoleMarkerName returns the name of the empty file that marks the segment at an offset as incomplete.
+// DiscardedHole is the content of a hole marker if a crash or "tidemark log repair" has discarded the records. Other
+// markers are empty.
+const DiscardedHole = "discarded\n"
+
+// HoleMarkerName returns the name of the file that marks the segment at an offset as incomplete.
 func HoleMarkerName(offset int64) string { return holeMarkerPrefix + strconv.FormatInt(offset, 10) }
 
 // ParseHoleMarker returns the offset in the name of a hole marker.

@@ -1,0 +1,94 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/commitlog"
+)
+
+// A hole in the leader's log stops consumers and followers. It does not wait for an operator if the loss is already
+// decided: by a power loss without fsync, by "tidemark log repair", or by an unclean election without some replicas.
+
+// giveUpBackoff is longer than repairBackoff, because each attempt reads the damaged segments.
+var giveUpBackoff = await.Backoff{Min: time.Second, Max: 5 * time.Minute}
+
+type giveUpSchedule struct {
+	attempts int
+	due      time.Time
+}
+
+// decidedLoss is what a leader may give up by itself.
+type decidedLoss struct {
+	holes      []commitlog.Hole
+	passedOver []int32 // the replicas that it does not wait for
+}
+
+func (d decidedLoss) includes(h commitlog.Hole) bool { return h.Discarded || len(d.passedOver) > 0 }
+
+func (d decidedLoss) approve(report *commitlog.LossReport) error {
+	if len(report.Lost) == 0 {
+		return errors.New("other replicas have the records")
+	}
+	for _, lost := range report.Lost {
+		explains := func(h commitlog.Hole) bool { return d.includes(h) && h.Overlaps(lost.OffsetSpan) }
+		if !slices.ContainsFunc(d.holes, explains) {
+			return fmt.Errorf("only an operator can give up offsets %v", lost.OffsetSpan)
+		}
+		for _, r := range lost.Replicas {
+			if r.Unavailable && !slices.Contains(d.passedOver, r.Broker) {
+				return fmt.Errorf("broker %d may have offsets %v: %s", r.Broker, lost.OffsetSpan, r.Response)
+			}
+		}
+	}
+	return nil
+}
+
+// noteElection is called when this broker has become the leader.
+func (r *replication) noteElection(p *Partition, image *metadata.Image, unclean bool) {
+	if log, offline := p.Log(); unclean && offline == nil && log.HasHoles() {
+		r.repairs.passedOver.Store(p, p.absentReplicas(image))
+	} else {
+		r.repairs.passedOver.Delete(p)
+	}
+}
+
+func (p *Partition) absentReplicas(image *metadata.Image) []int32 {
+	return slices.DeleteFunc(slices.Clone(p.State().Replicas), func(id int32) bool {
+		broker := image.Broker(id)
+		return id == p.nodeID || broker != nil && !broker.Fenced
+	})
+}
+
+// giveUpHoles is called after repeated failures of a repair.
+func (r *replication) giveUpHoles(p *Partition, log *commitlog.Log, schedule *giveUpSchedule) {
+	if p.acceptsLoss() {
+		log.AcceptHoles()
+	}
+	if p.State().Leader != p.nodeID || r.Clock().Before(schedule.due) {
+		return
+	}
+	loss := decidedLoss{holes: log.Holes()}
+	if ids, found := r.repairs.passedOver.Load(p); found {
+		loss.passedOver = ids.([]int32)
+	}
+	awaited := func(id int32) bool { return !slices.Contains(loss.passedOver, id) }
+	if !slices.ContainsFunc(loss.holes, loss.includes) || slices.ContainsFunc(p.absentReplicas(r.image.Load()), awaited) {
+		return
+	}
+	err := r.manager.withLossSources(p, func(log *commitlog.Log, sources []commitlog.RepairSource) error {
+		defer p.notify()
+		_, err := r.manager.opts.Dirs.Cleaner().AcceptLoss(r.ctx, p.Name(), log, sources,
+			commitlog.LossConsent{Approve: loss.approve})
+		return err
+	})
+	if err != nil {
+		schedule.attempts++
+		schedule.due = r.Clock().Add(giveUpBackoff.Delay(schedule.attempts))
+		r.logger.Info("keeping the holes of a log for now", "partition", p.Name().String(), "reason", err)
+	}
+}

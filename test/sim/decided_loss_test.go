@@ -1,0 +1,106 @@
+//go:build synctests
+
+package sim
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/offlinetest"
+	"tidemark/vfs"
+)
+
+func TestDecidedLossNeedsNoCommand(t *testing.T) {
+	all := scenarios{
+		"log repair":           logRepairBesideStaleFollower,
+		"unclean election":     uncleanElectionWithHole,
+		"stale high watermark": copyAboveFollowersHighWatermark,
+	}
+	for seed := range uint64(6) {
+		all[fmt.Sprint("power loss ", seed)] = powerLossWithoutFsync(seed)
+	}
+	runEach(t, cluster.Options{Brokers: cluster.AllGo}, all)
+}
+
+func logRepairBesideStaleFollower(t *testing.T, c *cluster.Cluster) {
+	c.CreateTopic(t, "t", nil, []int32{1, 2})
+	fillBatches(t, c, 5)
+	c.Broker(2).Stop(t)
+	fillBatches(t, c, 95)
+	n := c.Broker(1)
+	zeroBatch(t, n, "t", 700)
+	c.Broker(2).Start(t)
+	time.Sleep(time.Minute)
+	n.Stop(t)
+	_, _, _, err := offlinetest.Repair(t, n.FS, n.Dir(), true)
+	must.Succeed(t, err)
+	n.Start(t)
+	wantAfterLoss(t, c, 9900)
+}
+
+func uncleanElectionWithHole(t *testing.T, c *cluster.Cluster) {
+	c.CreateTopic(t, "t", segmentPerBatch, []int32{1, 2})
+	fillBatches(t, c, 1)
+	c.Broker(2).Stop(t)
+	fillBatches(t, c, 4)
+	n := c.Broker(1)
+	n.Stop(t)
+	loseSegments(t, n, 2, 3)
+	n.Start(t)
+	cluster.Retry(t, "an unclean election", func(ctx context.Context) error {
+		_, err := c.Request(ctx, &kmsg.ElectLeadersRequest{ElectionType: 1, TimeoutMillis: 10_000})
+		if err == nil {
+			_, err = c.CheckPartitions(ctx, "t", func(p cluster.Partition) bool { return p.Leader == n.ID })
+		}
+		return err
+	})
+	n.AwaitLog(t, "gave up records")
+	c.Broker(2).Start(t)
+	wantAfterLoss(t, c, 400)
+}
+
+// The follower's log ends inside the leader's damage, so it never gets a response with the high watermark.
+func copyAboveFollowersHighWatermark(t *testing.T, c *cluster.Cluster) {
+	c.CreateTopic(t, "t", nil, []int32{1, 2})
+	fillBatches(t, c, 2)
+	follower := c.Broker(2)
+	follower.Stop(t)
+	must.Succeed(t, vfs.ReplaceFile(follower.FS, filepath.Join(follower.Dir(), "replication-offset-checkpoint"),
+		[]byte("0\n1\nt 0 100\n")))
+	fillBatches(t, c, 3)
+	n := c.Broker(1)
+	n.Stop(t)
+	zeroBatch(t, n, "t", 200)
+	zeroBatch(t, n, "t", 100)
+	_, _, _, err := offlinetest.Repair(t, n.FS, n.Dir(), true)
+	must.Succeed(t, err)
+	c.EndFaults(t)
+	wantAfterLoss(t, c, 400)
+}
+
+// Each replica loses other sectors below its checkpointed high watermark.
+func powerLossWithoutFsync(seed uint64) scenarioFunc {
+	return func(t *testing.T, c *cluster.Cluster) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		c.CreateTopic(t, "t", map[string]string{"cleanup.policy": []string{"delete", "compact"}[seed%2],
+			"min.compaction.lag.ms": "86400000", "min.insync.replicas": "2"}, []int32{1, 2, 3})
+		client := c.Client(t, kgo.ProducerBatchCompression(kgo.NoCompression()))
+		for i := range 40 {
+			put(t, client, fmt.Sprint(i), fmt.Sprintf("%3000d", i))
+		}
+		for _, n := range c.Brokers {
+			n.PowerOff(t, rng)
+		}
+		c.EndFaults(t)
+		wantAfterLoss(t, c, len(c.Broker(c.WaitInSync(t, "t")[0].Leader).Table(t, "t")))
+	}
+}
