@@ -281,7 +281,8 @@ func (x *producerCheck) producerDifference(c *segmentCheck, a, b *producerstate.
 	}
 	txnForgotten := deleted && b.CurrentTxnFirstOffset >= 0 && b.CurrentTxnFirstOffset < a.CurrentTxnFirstOffset &&
 		a.CurrentTxnFirstOffset <= x.markers.firstOf(a.ProducerID, c.logStart)
-	markerForgotten := deleted && a.CoordinatorEpoch < 0 || c.remote && b.CoordinatorEpoch < 0
+	mayHaveExpired := a.CurrentTxnFirstOffset >= c.base // between its last marker and this transaction
+	markerForgotten := (deleted || mayHaveExpired) && a.CoordinatorEpoch < 0 || c.remote && b.CoordinatorEpoch < 0
 	switch {
 	case a.ProducerEpoch != b.ProducerEpoch:
 		return fmt.Sprintf("epoch %d, but the log has %d", a.ProducerEpoch, b.ProducerEpoch)

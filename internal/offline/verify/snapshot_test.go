@@ -110,3 +110,23 @@ func TestProducerThatThePreviousSnapshotLacks(t *testing.T) {
 		}
 	}
 }
+
+// A producer that expires and returns loses its coordinator epoch. In the segment from 43 to 48, producer 18 begins a
+// transaction, 17 is idle, and 16 cannot expire, because its transaction is open.
+func TestProducerThatExpiredAndReturned(t *testing.T) {
+	for producer, wantFinding := range map[int64]bool{16: true, 17: true, 18: false} {
+		fsys, dir := offlinetest.Load(t, golden.Load(t, "06-transactions"), golden.Dir0)
+		entries := must.Value(producerstate.DecodeSnapshot(offlinetest.Read(t, fsys, dir, producerstate.SnapshotName(48))))
+		for i := range entries {
+			if entries[i].ProducerID == producer {
+				entries[i].CoordinatorEpoch = -1
+			}
+		}
+		name := filepath.Join(dir, producerstate.SnapshotName(48))
+		must.Succeed(t, vfs.WriteFileAtomic(fsys, name, producerstate.EncodeSnapshot(entries)))
+		found := offlinetest.Verify(t, fsys, dir)
+		if offlinetest.HasFinding(found, verify.SnapshotStale, name) != wantFinding {
+			t.Errorf("producer %d: found:\n%s", producer, offlinetest.Texts(found))
+		}
+	}
+}
