@@ -70,8 +70,12 @@ func IsCorruptedID(stored, topic kafka.UUID) bool {
 		return false
 	}
 	a, b, flipped := stored.String(), topic.String(), 0
-	for i := range len(a) {
+	last := len(a) - 1
+	for i := range last {
 		flipped += bits.OnesCount8(a[i] ^ b[i])
+	}
+	if a[last] != b[last] { // parsing has dropped the unused bits of this character
+		flipped++
 	}
 	return flipped == 1
 }
