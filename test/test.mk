@@ -10,7 +10,8 @@ CLUSTER   := Kafka|Tidemark|mixed
 
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
-PARTS  := live interop clusters faults $(VERSION_PARTS) packages builds fuzz seeds models histories mutants race
+PARTS  := live interop clusters faults $(VERSION_PARTS) packages builds fuzz seeds overlaps models histories \
+  mutants race
 .PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
 
 # TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/harness/trial.
@@ -116,6 +117,10 @@ part-fuzz:
 part-seeds: export TIDEMARK_SCALE ?= 50
 part-seeds:
 	$(GOTEST) -tags synctests -run '^TestRandom(Partial)?Faults$$' ./test/sim
+
+part-overlaps: export TIDEMARK_SCALE ?= 84
+part-overlaps:
+	$(GOTEST) -tags synctests -run '^TestOverlappingFaults$$' ./test/sim
 
 part-models:
 	TIDEMARK_SCALE=200 $(GOTEST) -tags long -run 'TestSimulation$$|TestPlantedBugs|TestModel' \

@@ -36,8 +36,10 @@ func (s *overlap) planAbsence() []func() {
 
 	absent := c.Broker(pick(s.rng, replicasFrom(s.lossy)))
 	s.known.transact(t, 6, sync.OnceFunc(func() { s.takeDown(absent, byStop, " for longer than any expiry") }))
-	_, err := admin.DeleteGroup(t.Context(), group)
-	must.Succeed(t, err)
+	Retry(t, "the deletion of a group", func(ctx context.Context) error {
+		_, err := admin.DeleteGroup(ctx, group)
+		return err
+	})
 	// Producers expire only now, because a retry after the expiry would be stored twice.
 	s.setProducerExpiry(admin, kadm.AlterConfig{Value: &expiry})
 	s.known.keepCompacting(t, 4*shortExpiry)
