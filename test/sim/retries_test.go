@@ -35,16 +35,16 @@ func TestRetriedBatchesInTieredStorage(t *testing.T) {
 		fillBatches(t, c, 5)
 		cluster.AwaitEviction(t, "t", 0, c.Broker(1))
 		c.MoveReplicas(t, "t", []int32{2})
-		batches.wantOffsets(t, c, -1, -1, -1, -1, 4)
+		batches[3:].wantOffsets(t, c, outOfOrder, 4)
 	})
 }
 
-// batchesInFlight are the requests of one producer for topic "t". All records have the same key.
+// batchesInFlight are the requests of one producer for topic "t". All records but the first have the same key.
 type batchesInFlight []*kmsg.ProduceRequest
 
 func fiveBatches(t *testing.T, c *cluster.Cluster, transactionalID *string) (requests batchesInFlight) {
 	b := ledger.Batch{Transactional: transactionalID != nil,
-		Records: []ledger.Record{{Timestamp: time.Now().UnixMilli(), Key: []byte("k"), Value: []byte("v")}}}
+		Records: []ledger.Record{{Timestamp: time.Now().UnixMilli(), Key: []byte("first"), Value: []byte("v")}}}
 	var options []kgo.Opt
 	if b.Transactional {
 		options = append(options, kgo.TransactionalID(*transactionalID), kgo.TransactionTimeout(10*time.Minute))
@@ -58,6 +58,7 @@ func fiveBatches(t *testing.T, c *cluster.Cluster, transactionalID *string) (req
 		requests = append(requests, &kmsg.ProduceRequest{Version: 12, Acks: -1, TimeoutMillis: 30_000,
 			TransactionID: transactionalID, Topics: []kmsg.ProduceRequestTopic{{Topic: "t",
 				Partitions: []kmsg.ProduceRequestTopicPartition{{Records: must.Value(b.Encode())}}}}})
+		b.Records[0].Key = []byte("k")
 	}
 	return requests
 }
@@ -71,18 +72,22 @@ func (requests batchesInFlight) send(t *testing.T, n *cluster.Node) *rawclient.C
 	return conn
 }
 
-// wantOffsets sends the batches to the leader. The offset -1 stands for DUPLICATE_SEQUENCE_NUMBER.
+// Errors that wantOffsets accepts in place of an offset.
+const (
+	duplicateSequence = -1
+	outOfOrder        = -2
+)
+
+// wantOffsets sends the batches to the leader.
 func (requests batchesInFlight) wantOffsets(t *testing.T, c *cluster.Cluster, offsets ...int64) {
 	t.Helper()
 	offsetOf(t, c, -1) // waits until the leader serves the partition
 	conn := requests.send(t, c.Broker(c.WaitInSync(t, "t")[0].Leader))
 	for i, r := range requests {
-		var want error
-		if offsets[i] < 0 {
-			want = kerr.DuplicateSequenceNumber
-		}
+		want := map[int64]error{duplicateSequence: kerr.DuplicateSequenceNumber,
+			outOfOrder: kerr.OutOfOrderSequenceNumber}[offsets[i]]
 		got := must.Value(conn.Receive(r)).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-		if err := kerr.ErrorForCode(got.ErrorCode); err != want || got.BaseOffset != offsets[i] {
+		if err := kerr.ErrorForCode(got.ErrorCode); err != want || got.BaseOffset != max(offsets[i], -1) {
 			t.Errorf("batch %d: offset %d, %v; want offset %d", i, got.BaseOffset, err, offsets[i])
 		}
 	}
@@ -123,9 +128,14 @@ func retriesOfCompactedBatches(t *testing.T, c *cluster.Cluster) {
 	}
 	c.Broker(1).Stop(t)
 	c.Broker(1).Start(t)
-	batches.wantOffsets(t, c, -1, -1, -1, -1, 4)
-	c.MoveReplicas(t, "t", []int32{2}) // this replica never sees the first four
-	batches.wantOffsets(t, c, -1, -1, -1, -1, 4)
+	batches.wantOffsets(t, c, 0, duplicateSequence, duplicateSequence, duplicateSequence, 4)
+	c.MoveReplicas(t, "t", []int32{2}) // this replica never sees the compacted batches
+	batches.wantOffsets(t, c, 0, duplicateSequence, duplicateSequence, duplicateSequence, 4)
+
+	overtaken := fiveBatches(t, c, nil)
+	overtaken[1:2].wantOffsets(t, c, 45)
+	c.MoveReplicas(t, "t", []int32{3})
+	overtaken[:2].wantOffsets(t, c, outOfOrder, 45) // the gaps in the log do not show that the first was stored
 }
 
 func retriesAfterMove(t *testing.T, c *cluster.Cluster) {

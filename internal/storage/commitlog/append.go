@@ -114,7 +114,7 @@ func (l *Log) appendChecked(g validatedBatch, o AppendOptions, cfg *Config) (App
 		return l.failedInfo(), reject(ErrInvalidRecord, "%v", err)
 	}
 	if pb.ProducerID >= 0 && o.Origin == OriginClient {
-		if stored, err := l.recognizeRetry(pb); stored.Duplicate || err != nil {
+		if stored, err := l.recognizeRetry(pb, nowMs); stored.Duplicate || err != nil {
 			return stored, err
 		}
 	}

@@ -19,14 +19,14 @@ const (
 
 // recognizeRetry sets Duplicate in its result if the producer has written the batch before. As in Kafka, the append
 // time is then the largest timestamp of the stored batch, even on CreateTime topics. The caller holds mu.
-func (l *Log) recognizeRetry(b producerstate.Batch) (info AppendInfo, err error) {
+func (l *Log) recognizeRetry(b producerstate.Batch, nowMs int64) (info AppendInfo, err error) {
 	info = l.failedInfo()
 	if stored, ok := l.writer.producers.Duplicate(b); ok {
 		info.Duplicate = true
 		info.BaseOffset, info.LastOffset, info.LogAppendTime = stored.BaseOffset(), stored.LastOffset, stored.Timestamp
 		return info, nil
 	}
-	maxOffset, removed, err := l.writer.producers.Removed(b)
+	maxOffset, removed, err := l.writer.producers.Removed(b, nowMs)
 	if removed {
 		info.Duplicate, info.LastOffset = true, maxOffset
 	}

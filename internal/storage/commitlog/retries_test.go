@@ -118,8 +118,7 @@ func TestRetryOfDeletedBatch(t *testing.T) {
 	w := newRetryLog(t, DefaultConfig(), 0)
 	must.Succeed(t, w.log.SetStartOffset(w.offsets[3]))
 	w.restart(t)
-	w.wantRemoved(t, 1)
-	w.wantRemoved(t, 2)
+	w.wantOutOfOrder(t, 4) // the log would look the same if this batch had been overtaken
 	w.wantStored(t, 3, 4, 5)
 }
 
@@ -135,6 +134,8 @@ func TestRetriesAroundCorruptBatch(t *testing.T) {
 	w.wantStored(t, 1, 2)
 	w.wantRemoved(t, 3)
 	w.wantStored(t, 4, 5)
+	w.nowMs += defaultProducerExpirationMs
+	w.wantOutOfOrder(t, 6) // the producer may have expired before its next batch
 }
 
 func TestOvertakenBatchIsNotAcknowledged(t *testing.T) {
@@ -147,5 +148,7 @@ func TestOvertakenBatchIsNotAcknowledged(t *testing.T) {
 	w.log.ExpireProducers(time.UnixMilli(math.MaxInt64 / 2))
 	must.Succeed(t, w.log.SetStartOffset(w.log.EndOffset()))
 	must.Value(w.sendRecords(20, 0))
+	w.wantOutOfOrder(t, 18)
+	w.restart(t)
 	w.wantOutOfOrder(t, 18)
 }

@@ -35,13 +35,14 @@ func (e *SearchNeededError) Error() string {
 		e.Search.To)
 }
 
-// Removed is for a batch that is not a [Manager.Duplicate]. It reports whether b repeats a batch that compaction,
-// retention or corruption has removed from the local log, and returns an upper bound for that batch's offsets.
+// Removed is for a batch that is not a [Manager.Duplicate]. It reports whether b repeats a batch that compaction or
+// corruption has removed from the log, and returns an upper bound for that batch's offsets.
 //
-// A later sequence number alone does not prove that b was stored, because an unknown producer may start at any number.
-// The log must therefore lack enough offsets at the place where b would be. If that place has not been searched, the
-// error is a *SearchNeededError, and the result says whether the part searched so far lacks enough.
-func (m *Manager) Removed(b Batch) (maxOffset int64, removed bool, err error) {
+// A later batch alone does not prove that b was stored, because an unknown or expired producer may start at any
+// sequence number. The proof also needs an earlier batch that has not expired, and enough missing offsets between the
+// two. While the search for those is incomplete, the error is a *SearchNeededError, and the result is based on the part
+// searched so far.
+func (m *Manager) Removed(b Batch, nowMs int64) (maxOffset int64, removed bool, err error) {
 	e, ok := m.producers.get(b.ProducerID)
 	if !ok || e.ProducerEpoch != b.ProducerEpoch || !SequenceBefore(b.BaseSequence, e.lastSequence()) {
 		return NoOffset, false, nil
@@ -55,7 +56,8 @@ func (m *Manager) Removed(b Batch) (maxOffset int64, removed bool, err error) {
 	if s.From < s.To && s.Missing+s.To-s.From >= needed {
 		err = &SearchNeededError{b.ProducerID, b.ProducerEpoch, s}
 	}
-	return next.BaseOffset() - 1, s.Missing >= needed, err
+	checked := i > 0 && nowMs-e.batches[i-1].Timestamp < m.o.ExpirationMs
+	return next.BaseOffset() - 1, checked && s.Missing >= needed, err
 }
 
 // searchBefore returns the search for the predecessor of the i-th known batch.

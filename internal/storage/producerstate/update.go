@@ -105,9 +105,6 @@ func (u *Update) addData(p *pendingEntry, b Batch) error {
 		if err := u.checkSequence(p, b); err != nil {
 			return err
 		}
-		if p.updated.ProducerEpoch == NoEpoch && b.BaseSequence != 0 {
-			p.updated.search = &Search{next: b.LastOffset} // no gap in the log proves that earlier batches were stored
-		}
 	}
 	e := &p.updated
 	e.addData(b)
