@@ -108,6 +108,20 @@ func TestBriefFaultsLoseNoLeaderAcks(t *testing.T) {
 	t.Run("active controller", func(t *testing.T) { runEach(t, cluster.Options{Combined: cluster.AllGo}, all) })
 }
 
+func TestLeaderAcksWaitForAControllerThatFollows(t *testing.T) {
+	run(t, cluster.Options{Combined: cluster.AllGo}, func(t *testing.T, c *cluster.Cluster) {
+		w := newLeaderAcks(t, c, nil)
+		c.MakeLeader(t, "t", w.successor)
+		longest, duplicates := w.during(func() {
+			c.ActiveController(t).Pause(t)
+			time.Sleep(8 * time.Second)
+		})
+		if t.Log("the longest write took", longest); longest > 4*time.Second || duplicates > 0 {
+			t.Errorf("a write took %v; %d duplicates", longest, duplicates)
+		}
+	})
+}
+
 func TestLeaderAcks(t *testing.T) {
 	wantNoStall := func(w leaderAcks, fault func()) {
 		if longest, _ := w.during(func() { fault(); time.Sleep(12 * time.Second) }); longest > 200*time.Millisecond {
@@ -117,6 +131,23 @@ func TestLeaderAcks(t *testing.T) {
 	runEach(t, cluster.Options{Brokers: cluster.AllGo}, scenarios{
 		"a paused follower": func(t *testing.T, c *cluster.Cluster) {
 			wantNoStall(newLeaderAcks(t, c, nil), func() { c.Broker(2).Pause(t) })
+		},
+		"a follower that cannot fetch": func(t *testing.T, c *cluster.Cluster) {
+			wantNoStall(newLeaderAcks(t, c, nil), func() { c.Block(c.Broker(2), c.Broker(1)) })
+		},
+		"a paused controller": func(t *testing.T, c *cluster.Cluster) {
+			wantNoStall(newLeaderAcks(t, c, nil), func() { c.Controllers[0].Pause(t) })
+		},
+		"no controller with one replica": func(t *testing.T, c *cluster.Cluster) {
+			w := newLeaderAcks(t, c, nil)
+			c.MoveReplicas(t, "t", []int32{1})
+			wantNoStall(w, func() { c.Controllers[0].Kill(t) })
+		},
+		"a changing number of replicas": func(t *testing.T, c *cluster.Cluster) {
+			wantNoStall(newLeaderAcks(t, c, nil), func() {
+				c.MoveReplicas(t, "t", []int32{1})
+				c.MoveReplicas(t, "t", []int32{1, 2, 3})
+			})
 		},
 		"no controller below min ISR": func(t *testing.T, c *cluster.Cluster) {
 			w := newLeaderAcks(t, c, map[string]string{"min.insync.replicas": "3"})

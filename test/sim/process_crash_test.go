@@ -66,6 +66,22 @@ func TestCrashBesideAStoppedBroker(t *testing.T) {
 		"kill during a write": crashAlone(1, afterKill(func(t *testing.T, n *cluster.Node, segment string) {
 			rewriteInPlace(t, n, segment, func(b []byte) []byte { return append(b, b[:65]...) })
 		})),
+		"two kills": crashAlone(1, afterKill(func(t *testing.T, n *cluster.Node, _ string) {
+			n.Start(t)
+			n.Kill(t)
+		})),
+		"kill after a move": func(t *testing.T, c *cluster.Cluster) {
+			n := c.Broker(1)
+			n.Stop(t)
+			n.Settings["log.dirs"] += ",/second"
+			n.Wipe(t)
+			n.Start(t)
+			crashAlone(1, func(t *testing.T, n *cluster.Node, _ string) {
+				c.MoveLog(t, "t", n)
+				time.Sleep(time.Second)
+				n.Kill(t)
+			})(t, c)
+		},
 		"failed sync": crashAlone(-1, func(t *testing.T, n *cluster.Node, _ string) {
 			n.FailSyncs()
 			time.Sleep(10 * time.Second)
@@ -92,6 +108,7 @@ func TestCrashBesideAStoppedBroker(t *testing.T) {
 		"shortened segment": func(t *testing.T, n *cluster.Node, segment string) {
 			rewriteInPlace(t, n, segment, func([]byte) []byte { return nil })
 		},
+		"removed segment": func(t *testing.T, n *cluster.Node, segment string) { must.Succeed(t, n.FS.Remove(segment)) },
 		"unnoticed write error": func(t *testing.T, n *cluster.Node, segment string) {
 			rewriteInPlace(t, n, segment, func(b []byte) []byte { return append(b, make([]byte, 4096)...) })
 		},
