@@ -68,7 +68,18 @@ func writeEpochs(fsys vfs.FS, t target.Target) error {
 	if err != nil {
 		return err
 	}
+	// A replica serves deleted records again if its first epoch contradicts the log start offset and no peer confirms it.
+	entries = checkpoint.EpochsIn(entries, startAtCleanShutdown(fsys, t), -1)
 	return checkpoint.NewLeaderEpochs(fsys, name, entries).Flush()
+}
+
+// startAtCleanShutdown returns the checkpointed log start offset, or 0 if it may be wrong. After a crash, the entry can
+// describe an earlier log of the same name.
+func startAtCleanShutdown(fsys vfs.FS, t target.Target) int64 {
+	if _, err := fsys.Stat(filepath.Join(t.LogDir, checkpoint.CleanShutdownFile)); err != nil {
+		return 0
+	}
+	return target.StartOffset(fsys, t)
 }
 
 // planSnapshots rebuilds producer snapshots from the log, if there is a known state to start from.
