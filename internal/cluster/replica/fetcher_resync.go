@@ -13,9 +13,9 @@ import (
 	"tidemark/internal/storage/logdir"
 )
 
-// resync fetches the leader's whole log into a second directory. The follower's own log stays unchanged until that
+// resync fetches the leader's whole log into a second directory. The follower keeps its own log until that
 // copy has reached the high watermark. All fetch offsets are below it until then, which keeps the follower out of the
-// ISR under any leader. A resync ends with its leader epoch, and needs no record on disk: the unchanged log meets the
+// ISR under any leader. A resync ends with its leader epoch, and needs no record on disk: the old log meets the
 // same gap again.
 type resync struct {
 	*logdir.Resync
@@ -32,13 +32,18 @@ func (f *fetcher) resyncs(state *fetchState, d fetchedData, tags *kmsg.Tags) boo
 		err = errOutdated
 	case r == nil && f.mayAppend(state, &state.catchUp, log, d, reported):
 		return false
+	case r != nil && d.logStart > r.originalEnd: // the follower's own log is obsolete, so the next fetch empties it
+		state.endResync()
 	case r != nil && f.mayAppend(state, &r.catchUp, r.Log(), d, reported):
 		err = f.continueResync(state, d)
 	default:
 		err = f.beginResync(state, d.logStart)
 	}
 	if err != nil {
-		if !errors.Is(err, commitlog.ErrCorruptMessage) { // the batch is fetched again
+		if state.resync != nil && !errors.Is(err, commitlog.ErrCorruptMessage) { // a corrupt batch is fetched again
+			// scheduleNext would never log this error, because the progress of each attempt resets the backoff.
+			f.cluster.logger.Warn("discarding an unfinished resync", "partition", state.partition.Name().String(),
+				"leader", f.leader, "error", err)
 			state.endResync()
 		}
 		err = fmt.Errorf("resync the log: %w", err)
@@ -98,6 +103,9 @@ func (f *fetcher) continueResync(state *fetchState, d fetchedData) error {
 	p, r := state.partition, state.resync
 	if err := r.Append(d.batches, state.leaderEpoch, d.logStart, d.highWatermark); err != nil {
 		return err
+	}
+	if d.logStart > state.at.start { // DeleteRecords waits for the start offset of the follower's own log
+		p.adoptStart(state.leaderEpoch, d.logStart)
 	}
 	end := r.Log().EndOffset()
 	if lag := max(d.highWatermark, r.originalEnd) - end; lag > 0 {

@@ -93,3 +93,36 @@ func TestResyncKeepsTheLogUntilTheCopyIsComplete(t *testing.T) {
 		t.Errorf("the copy of broker %d ends at %d", w.partition.Leader, n.p.HighWatermark())
 	}
 }
+
+func TestDeleteRecordsDoesNotWaitForAResync(t *testing.T) {
+	for _, before := range []int64{9, 36, 72} { // the follower's log ends at 36
+		w, n := absentDuringCompaction(t, 48*time.Hour)
+		l, original := w.leader(), n.p.log
+		cfg := l.p.log.Config()
+		cfg.CleanupPolicy |= commitlog.CleanupDelete
+		l.p.log.UpdateConfig(cfg)
+		for range 12 { // each segment takes at least one fetch
+			l.write(9)
+			w.must(l.p.log.Roll())
+		}
+		w.run(1)
+		state := n.fetcher().partitions[n.p]
+		for round := 0; state.resync == nil || state.resync.Log().EndOffset() < before; round++ {
+			if n.fetch(); round == 30 {
+				t.Fatalf("no copy has reached offset %d", before)
+			}
+		}
+		w.must(l.deleteRecords(before))
+		for range 8 {
+			w.pass(time.Second)
+			w.nodes[1].fetch()
+			n.fetch()
+		}
+		if got, err := l.p.LowWatermark(); err != nil || got != before || n.p.log != original {
+			t.Errorf("low watermark %d, want %d before the log is replaced: %v", got, before, err)
+		}
+		if w.run(1, 2); len(w.partition.ISR) != 3 || n.p.log.StartOffset() != before {
+			t.Errorf("the ISR is %v, and the follower starts at %d, want %d", w.partition.ISR, n.p.log.StartOffset(), before)
+		}
+	}
+}
