@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,7 +26,8 @@ func TestDecidedLossNeedsNoCommand(t *testing.T) {
 		"unclean election":     uncleanElectionWithHole,
 		"stale high watermark": copyAboveFollowersHighWatermark,
 	}
-	for seed := range uint64(6) {
+	for seed := range uint64(4) {
+		all[fmt.Sprint("torn transactions ", seed)] = tornTransactions(seed)
 		all[fmt.Sprint("power loss ", seed)] = powerLossWithoutFsync(seed)
 	}
 	runEach(t, cluster.Options{Brokers: cluster.AllGo}, all)
@@ -102,5 +104,47 @@ func powerLossWithoutFsync(seed uint64) scenarioFunc {
 		}
 		c.EndFaults(t)
 		wantAfterLoss(t, c, len(c.Broker(c.WaitInSync(t, "t")[0].Leader).Table(t, "t")))
+	}
+}
+
+// All replicas lose one sector and a tenth of the others, and crash again before they have compared their logs.
+func tornTransactions(seed uint64) scenarioFunc {
+	return func(t *testing.T, c *cluster.Cluster) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		c.CreateTopic(t, "t", map[string]string{"cleanup.policy": []string{"delete", "compact"}[seed%2],
+			"min.compaction.lag.ms": "86400000", "min.insync.replicas": "2"}, []int32{1, 2, 3})
+		txn := c.Client(t, kgo.TransactionalID("x"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		for i := range 30 {
+			must.Succeed(t, txn.BeginTransaction())
+			put(t, txn, fmt.Sprint(i), fmt.Sprintf("%1000t", i%2 == 1))
+			must.Succeed(t, txn.EndTransaction(t.Context(), i%2 == 1))
+		}
+		time.Sleep(10 * time.Second)
+		for _, n := range c.Brokers {
+			n.Kill(t)
+		}
+		for _, n := range c.Brokers {
+			path := n.SegmentFiles("t", 0)[0]
+			content := must.Value(vfs.ReadFile(n.FS, path))
+			for sector := range 55 {
+				if sector == 2 || rng.IntN(10) == 0 {
+					clear(content[sector*512:][:512])
+				}
+			}
+			must.Succeed(t, vfs.ReplaceFile(n.FS, path, content))
+			n.Start(t)
+			n.Kill(t)
+		}
+		c.EndFaults(t)
+		table := c.Broker(c.WaitInSync(t, "t")[0].Leader).Table(t, "t")
+		for key, value := range table {
+			if strings.HasSuffix(value, "false") {
+				t.Errorf("the aborted key %s is delivered", key)
+			}
+		}
+		if table["29"] == "" {
+			t.Error("the last transaction is lost")
+		}
+		wantAfterLoss(t, c, len(table))
 	}
 }

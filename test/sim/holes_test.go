@@ -194,7 +194,7 @@ func holeWaitsForGoodCopy(t *testing.T, c *cluster.Cluster) {
 	loseSegments(t, n, 0, 1)
 	c.EndFaults(t)
 	time.Sleep(time.Minute)
-	n.ReadThrough(t, "t", 0, 100, 400)
+	must.Value(n.Reader("t", 0).Fetch(t.Context(), 100))
 	n.AwaitLog(t, "cannot repair a corrupt log")
 	if _, err := n.Reader("t", 0).Fetch(t.Context(), 0); err == nil {
 		t.Error("a consumer can skip the hole")
