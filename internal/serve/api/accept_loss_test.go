@@ -12,6 +12,7 @@ import (
 
 func TestAcceptLossPermissions(t *testing.T) {
 	w := newTestBroker(t)
+	w.topic("a", 1, self)
 	w.Authorizer = auth.NewAuthorizer(auth.Options{Settings: &auth.Settings{},
 		Audit: auth.NewAudit(slog.New(slog.DiscardHandler), idle{}.After), Denied: func(int16) {}})
 	cluster, topic := kerr.ClusterAuthorizationFailed.Code, kerr.TopicAuthorizationFailed.Code
