@@ -68,7 +68,7 @@ func (r *repair) restoreProducers(old, fresh []*segment.Segment) error {
 // them if it was lost with its segment. A failure is harmless, because they only shorten a replay.
 func (r *repair) addSnapshots(fresh []*segment.Segment) {
 	v, first := r.log.view.Load(), 1
-	if _, ok := r.log.readSnapshot(fresh[0].BaseOffset()); !ok && r.first > 0 {
+	if _, ok := r.log.readSnapshot(fresh[0].BaseOffset()); !ok && r.first > 0 && r.view.segments[r.first].HasHoles() {
 		first = 0
 	}
 	for i := first; i < len(fresh) && slices.Contains(v.segments, fresh[i]); i++ {
