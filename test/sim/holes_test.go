@@ -32,6 +32,10 @@ func TestLongestLogLeadsAndFillsItsHoles(t *testing.T) {
 		"hole against a stale log": againstStaleLog(segmentPerBatch, remove(1, 2)),
 		"first segments":           againstStaleLog(segmentPerBatch, remove(0, 2)),
 		"up to the stale end":      againstStaleLog(segmentPerBatch, remove(3, 5)),
+		"hole after an unreadable sector": againstStaleLog(segmentPerBatch, func(t *testing.T, n *cluster.Node) {
+			remove(1, 2)(t, n)
+			n.FailReads(t, n.SegmentFiles("t", 0)[0], 100, 1)
+		}),
 		"zeroed sector and kill": againstStaleLog(nil, func(t *testing.T, n *cluster.Node) {
 			n.Kill(t)
 			zeroSecondSector(t, n)

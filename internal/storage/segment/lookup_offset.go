@@ -228,14 +228,14 @@ func (s *Segment) batches(from, end int64, o scanOptions, fn BatchFunc) error {
 }
 
 // ScanNextOffset returns the offset after the last batch of a .log file that is not open as a segment, or base if the
-// file has no batch.
+// file has no batch. It stops at corruption or an unreadable sector.
 func ScanNextOffset(files *filecache.Cache, name string, base int64) (int64, error) {
 	f := files.File(name, os.O_RDONLY)
 	size, err := f.Size()
 	if err != nil {
 		return 0, err
 	}
-	sc := record.NewScanner(f, 0, size)
+	sc := record.NewScanner(FillUnreadable(f), 0, size)
 	sc.File = name
 	next := base
 	for sc.Next() {
