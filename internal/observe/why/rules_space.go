@@ -25,8 +25,8 @@ func repairNeedsSpace(_ *clusterState, p *partition) *Finding {
 	}
 	return newFinding(Error, "The repair of %s is waiting for disk space. It needs at least %s in %s, in addition to the "+
 		"space that is kept free for appends.", p, size(p.awaitedSpace), p.dir).
-		advise("Enlarge the disk, delete old cut-* files, or lower the retention of a topic on it. The repair then " +
-			"continues automatically.")
+		advise("Enlarge the disk, delete old cut-* files, or lower the retention of a topic on it, which deletes its " +
+			"oldest records. The repair then continues automatically.")
 }
 
 func fullDisks(cs *clusterState, add func(*Finding)) {
