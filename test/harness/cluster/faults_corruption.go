@@ -30,6 +30,7 @@ type storedBatch struct {
 	pos       int64
 	intact    []byte
 	altered   []byte // nil unless a bit was flipped
+	nearGaps  bool   // compaction may have removed the batches beside it
 }
 
 func (b *storedBatch) String() string {
@@ -43,6 +44,10 @@ type corruption func(*injection, *storedBatch)
 func flipBit(s *injection, b *storedBatch) {
 	const uncheckedBytes = 17 // offset, length, leader epoch and magic
 	at, bit := s.rng.IntN(pick(s.rng, []int{uncheckedBytes, len(b.intact), len(b.intact)})), s.rng.IntN(8)
+	const lastOffsetByte = 7
+	if at == lastOffsetByte && b.nearGaps { // nothing shows that an offset has moved within a gap
+		at--
+	}
 	b.altered = slices.Clone(b.intact)
 	b.altered[at] ^= 1 << bit
 	b.node.FlipBit(s.t, b.path, b.pos+int64(at), bit)

@@ -71,11 +71,12 @@ func (r *FaultRun) InjectOverlapping(kind Overlap) {
 	s.traps.Store(false)
 	s.sleep(time.Second)
 	s.checkRecovery()
+	s.after()
 }
 
 func (r *FaultRun) newOverlap() *overlap {
 	c, t, rng := r.Cluster, r.t, rand.New(rand.NewPCG(r.rng.Uint64(), 0))
-	s := &overlap{injection: &injection{FaultRun: r, rng: rng}, trapped: make(chan *Node, 16),
+	s := &overlap{injection: &injection{FaultRun: r, rng: rng, after: func() {}}, trapped: make(chan *Node, 16),
 		lossy: pick(rng, c.Brokers), candidates: map[*Node][]*storedBatch{}, assignments: map[string][][]int32{}}
 	s.second, c.compactsUnevenly = s.lossy.next(), true
 	for range 2 { // several segments and leader epochs

@@ -23,12 +23,18 @@ func (s *overlap) chooseBatches() {
 		for p := range s.assignments[topic] {
 			for _, b := range s.pickBatches(topic, int32(p), s.lossy, s.second) {
 				if s.rng.IntN(3) > 0 && (topic != trimmedTopic || b.offset >= s.known.ranges[topic].start) {
+					b.nearGaps = losesWholeBatches(topic)
 					s.candidates[b.node] = append(s.candidates[b.node], b)
 				}
 			}
 		}
 	}
 	time.Sleep(cachedFor)
+}
+
+// losesWholeBatches reports whether compaction can leave gaps between the batches of a topic.
+func losesWholeBatches(topic string) bool {
+	return topic == tableTopic || slices.Contains(CoordinatorTopics, topic)
 }
 
 // corrupt corrupts the chosen batches of a node, as far as it still has them.
@@ -116,6 +122,7 @@ func ScrubOften(o *Options) {
 
 // planOtherFiles loses no segments, because the other files are the only evidence of some such losses.
 func (s *overlap) planOtherFiles() []func() {
+	s.after = func() { time.Sleep(30 * time.Second) } // for a scrub
 	return []func(){s.damageOtherFiles}
 }
 
