@@ -4,7 +4,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"tidemark/internal/kafka"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
@@ -101,9 +100,9 @@ func TestProducerThatThePreviousSnapshotLacks(t *testing.T) {
 			t.Errorf("%s: found in the remote segment:\n%s", c.name, offlinetest.Texts(found))
 		}
 
-		starts := map[kafka.TopicPartition]int64{must.Value(target.Resolve(fsys, []string{dir}))[0].TopicPartition(): 55}
-		file := filepath.Join(filepath.Dir(dir), checkpoint.LogStartOffsetFile)
-		must.Succeed(t, checkpoint.WriteOffsets(fsys, file, starts))
+		starts := checkpoint.Offsets{offlinetest.Target(t, fsys, dir).TopicPartition(): 55}
+		must.Succeed(t, checkpoint.WriteOffsets(fsys, "/data/"+checkpoint.RecoveryPointFile, nil))
+		must.Succeed(t, checkpoint.WriteOffsets(fsys, "/data/"+checkpoint.LogStartOffsetFile, starts))
 		found := offlinetest.Verify(t, fsys, dir)
 		if offlinetest.HasFinding(found, verify.SnapshotStale, name) != (c.wantFindingsIfExplained > 0) {
 			t.Errorf("%s: found after the earlier records were deleted:\n%s", c.name, offlinetest.Texts(found))
