@@ -88,3 +88,18 @@ func TestChangedFirstOffsetOfAnAbortIsRestored(t *testing.T) {
 		s.Release()
 	}
 }
+
+// An entry that ends too late would hide the producer's later transactions.
+func TestRaisedLastOffsetOfAnAbortIsDropped(t *testing.T) {
+	const lastOffsetByte = 24
+	w := newTestLog(DefaultConfig())
+	must.Succeed(t, w.open())
+	must.Succeed(t, errors.Join(abortOne(w.log, 5, 0), w.log.Roll(), w.close(),
+		w.mem.FlipBit(segmentPath(0, layout.TxnIndex), lastOffsetByte, 3), w.open()))
+	s := must.Value(w.log.Read(0, ReadOptions{MaxBytes: 1 << 20, UpTo: 2, Isolation: ReadCommitted}))
+	s.Release()
+	stored := must.Value(w.log.view.Load().segments[0].StoredAborted())
+	if len(stored) != 1 || stored[0].LastOffset != 1 {
+		t.Errorf("the transaction index has %v", stored)
+	}
+}

@@ -28,7 +28,7 @@ func (s *Segment) rebuildTxns(reason string) error {
 	if err != nil {
 		return err
 	}
-	old := txnFilter{rest: s.plausibleTxns(have)}
+	old := txnFilter{rest: s.plausibleTxns(have), lastMarker: map[int64]int64{}}
 	replayed, err := s.env.Aborted(s, func(fn BatchFunc) error {
 		return s.eachBatch(size, func(h record.Header, load func() ([]byte, error)) error {
 			if err := old.batch(h, load); err != nil {
@@ -40,7 +40,7 @@ func (s *Segment) rebuildTxns(reason string) error {
 	if err != nil {
 		return err
 	}
-	want := mergeTxns(append(old.kept, old.rest...), replayed)
+	want := mergeTxns(append(old.kept, slices.DeleteFunc(old.rest, old.spansMarker)...), replayed)
 	if !corrupt && slices.Equal(have, want) {
 		return nil
 	}
@@ -114,8 +114,17 @@ func (s *Segment) plausibleTxns(txns []index.AbortedTxn) []index.AbortedTxn {
 	return out
 }
 
-// txnFilter drops an entry if the batch at its offset is not an abort marker of its producer.
-type txnFilter struct{ kept, rest []index.AbortedTxn }
+// txnFilter drops an entry if the batch at its offset is not an abort marker of its producer, or if an earlier
+// marker has ended its transaction.
+type txnFilter struct {
+	kept, rest []index.AbortedTxn
+	lastMarker map[int64]int64 // offsets by producer id
+}
+
+func (k *txnFilter) spansMarker(t index.AbortedTxn) bool {
+	marker, found := k.lastMarker[t.ProducerID]
+	return found && t.FirstOffset <= marker
+}
 
 func (k *txnFilter) batch(h record.Header, load func() ([]byte, error)) error {
 	for len(k.rest) > 0 && k.rest[0].LastOffset <= h.LastOffset {
@@ -130,7 +139,12 @@ func (k *txnFilter) batch(h record.Header, load func() ([]byte, error)) error {
 				continue
 			}
 		}
-		k.kept = append(k.kept, t)
+		if !k.spansMarker(t) {
+			k.kept = append(k.kept, t)
+		}
+	}
+	if h.IsControl() {
+		k.lastMarker[h.ProducerID] = h.LastOffset
 	}
 	return nil
 }
