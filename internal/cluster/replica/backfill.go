@@ -13,7 +13,8 @@ import (
 // end. This keeps it out of the ISR under any leader, including Kafka. The holes of a leader, and those that the
 // leader cannot fill, are left to the repair loop, which asks every replica.
 
-// backfillPatience is how long the repair loop waits for a backfill to advance, so that both do not fetch the same range.
+// backfillPatience is how long the repair loop waits for a backfill to advance, so that both do not fetch the same
+// range.
 const backfillPatience = 2 * time.Second
 
 // backfillProgress is what the repair loop last saw of a partition's backfill.

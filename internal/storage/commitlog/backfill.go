@@ -82,8 +82,9 @@ func (l *Log) compactedEnd() int64 {
 	return v.segments[v.floor(max(l.StartOffset(), l.highWatermark.Load(), l.o.FirstDirty))].BaseOffset()
 }
 
-// rangeToFill returns the first segment with a hole, or the first unlisted gap. A compacted log gets its whole compacted
-// part from the leader, because either cleaner may have removed tombstones and markers that the other's records need.
+// rangeToFill returns the first segment with a hole, or the first unlisted gap. A compacted log gets its whole
+// compacted part from the leader, because either cleaner may have removed tombstones and markers that the other's
+// records need.
 func (l *Log) rangeToFill() (from, to int64) {
 	v := l.view.Load()
 	for i, s := range v.segments[:len(v.segments)-1] {

@@ -71,8 +71,8 @@ func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
 	return offset, found, nil
 }
 
-// lostInCrash returns the torn writes of segment i, and a gap after it that compaction cannot explain, not even under an
-// earlier cleanup policy.
+// lostInCrash returns the torn writes of segment i, and a gap after it that compaction cannot explain, not even under
+// an earlier cleanup policy.
 func (l *Log) lostInCrash(v *logView, i int) (lost []offsetGap, err error) {
 	s, next := v.segments[i], v.nextOffset(i)
 	for _, c := range s.Corruption() {

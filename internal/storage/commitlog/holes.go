@@ -207,8 +207,8 @@ func (l *Log) unlistedGapIn(v *logView, i int) (int64, bool) {
 	return 0, false
 }
 
-// TruncateAtHole truncates a follower's log at its first hole or unlisted gap, if the leader's batches do not fit there.
-// The later segments are kept as cut-* files.
+// TruncateAtHole truncates a follower's log at its first hole or unlisted gap, if the leader's batches do not fit
+// there. The later segments are kept as cut-* files.
 func (l *Log) TruncateAtHole() error {
 	l.lockAll()
 	defer l.unlockAll()
@@ -317,8 +317,8 @@ func (l *Log) forgetHoles(below int64) error {
 	return nil
 }
 
-// uploadedHoles returns how many local segments to delete so that remote storage, which has the records below an offset,
-// serves them in place of the holes.
+// uploadedHoles returns how many local segments to delete so that remote storage, which has the records below an
+// offset, serves them in place of the holes.
 func (l *Log) uploadedHoles(below int64) (n int) {
 	v := l.view.Load()
 	for i, s := range v.segments[:max(v.floor(below), 0)] {
