@@ -101,6 +101,7 @@ func TestProducerThatThePreviousSnapshotLacks(t *testing.T) {
 		}
 
 		starts := checkpoint.Offsets{offlinetest.Target(t, fsys, dir).TopicPartition(): 55}
+		must.Succeed(t, checkpoint.WriteCleanShutdown(fsys, "/data", 1))
 		must.Succeed(t, checkpoint.WriteOffsets(fsys, "/data/"+checkpoint.RecoveryPointFile, nil))
 		must.Succeed(t, checkpoint.WriteOffsets(fsys, "/data/"+checkpoint.LogStartOffsetFile, starts))
 		found := offlinetest.Verify(t, fsys, dir)
