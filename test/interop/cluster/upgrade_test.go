@@ -15,10 +15,15 @@ import (
 	"tidemark/test/harness/release"
 )
 
-// TestRollingUpgrade replaces three nodes of the last release one by one under load, and then rolls them back.
+// TestRollingUpgrade replaces three nodes of a release one by one under load, and then rolls them back.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	released, current := release.Binary(t, "9b3b8f68"), proc.Tidemark(t)
+	for version, commit := range map[string]string{"0.3.0": "9b3b8f68", "0.4.0": "d68e7870"} {
+		t.Run(version, func(t *testing.T) { upgradeAndRollBack(t, release.Binary(t, commit), proc.Tidemark(t)) })
+	}
+}
+
+func upgradeAndRollBack(t *testing.T, released, current string) {
 	c := cluster.New(t, scenario.CombinedOptions(false))
 	for _, n := range c.Brokers {
 		n.Binary = released
