@@ -40,7 +40,29 @@ func (m *StateMachine) Init(id string, timeoutMs int32, expected Producer, nowMs
 	}
 	next.State, next.Partitions, next.StartMs = Empty, nil, -1
 	next.TimeoutMs, next.LastUpdateMs = timeoutMs, nowMs
-	return next.Producer, m.write(id, before, next), nil
+	w := m.write(id, before, next)
+	if next.Producer != before.Producer && next.LastEpoch != NoProducerEpoch {
+		w.Records = append(w.Records, w.Records[0]) // see lastEpochOf
+	}
+	return next.Producer, w, nil
+}
+
+// lastEpochOf restores the LastEpoch of a replayed value, so that a coordinator change does not fence a producer that
+// missed the response to its epoch bump (KAFKA-20357). previous is the producer in the id's preceding record.
+//
+// The records of Kafka 4.3 have no field for it, and a bump that a producer asked for looks like one that fenced it.
+// However, only an accepted retry writes an Empty record that leaves the producer unchanged. Init therefore stores a
+// requested bump as if it had been retried once. Once compaction has removed the first record, a retry is fenced.
+func lastEpochOf(v Value, previous Producer) int16 {
+	retried := v.State == Empty && v.Producer == previous
+	bumpedByEnd := (v.State.preparing() || v.State.complete()) && v.ClientVersion >= version2
+	switch {
+	case !retried && !bumpedByEnd:
+		return NoProducerEpoch
+	case v.Epoch == 0: // the producer id was replaced
+		return maxEpoch - 1
+	}
+	return v.Epoch - 1
 }
 
 // valueForInit returns the state of an id. A new id gets a producer id but no epoch yet.

@@ -115,6 +115,11 @@ func (m *StateMachine) Replay(key, value []byte) error {
 	if err != nil {
 		return fmt.Errorf("transactional id %q: %w", id, err)
 	}
+	previous := NoProducer
+	if t := m.byID[id]; t != nil {
+		previous = t.Producer
+	}
+	v.LastEpoch = lastEpochOf(v, previous)
 	m.byID[id] = &txn{Value: v}
 	return nil
 }

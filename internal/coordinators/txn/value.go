@@ -72,7 +72,7 @@ type Value struct {
 	// NextProducerID takes over when the transaction is complete, if the epochs are exhausted.
 	NextProducerID    int64
 	NextProducerEpoch int16
-	// LastEpoch is the epoch before the last bump, so that a repeated request is recognized. It is not stored.
+	// LastEpoch is the epoch before the last bump, so that a repeated request is recognized. See lastEpochOf.
 	LastEpoch     int16
 	TimeoutMs     int32
 	State         State
