@@ -2,6 +2,7 @@
 package pair
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -35,9 +36,11 @@ type Pair struct {
 }
 
 // Run runs a test with a pair that is not started yet. The test must use [Subtest] instead of t.Run.
+//
+// TIDEMARK_KAFKA selects another release of Kafka for a live run.
 func Run(t *testing.T, test func(*testing.T, *Pair)) {
 	t.Helper()
-	RunVersion(t, oracle.Version, test)
+	RunVersion(t, cmp.Or(os.Getenv("TIDEMARK_KAFKA"), oracle.Version), test)
 }
 
 // RunVersion is [Run] with another version of Kafka.
