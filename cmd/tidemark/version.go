@@ -13,7 +13,8 @@ import (
 	"tidemark/cmd/internal/cli"
 )
 
-// versionFile is the only source of the version number. tools/dist reads the same file.
+// versionFile is the only source of the version number. tools/dist reads the same file. Between releases, it holds
+// the next version with the suffix "-dev".
 //
 //go:embed VERSION
 var versionFile string

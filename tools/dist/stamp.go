@@ -65,7 +65,7 @@ func readHead() (commit, seconds string, err error) {
 }
 
 // defaultVersion appends the commit's time and hash to the number that every build prints, so that package managers
-// see a later commit as an upgrade. A tagged commit gets them too: the bare number would sort below earlier commits.
+// see a later commit as an upgrade. Between releases, the suffix "-dev" makes the result sort below the next release.
 func (s stamp) defaultVersion() (string, error) {
 	number, err := os.ReadFile(mainPackage + "/VERSION")
 	if err != nil {
