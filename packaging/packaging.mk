@@ -17,7 +17,7 @@ bench-packages: dist ## measure the time from an empty Python or npm project to 
 	$(GO) test -tags dist -run '^$$' -bench FirstRecord -benchtime 5x ./test/dist
 
 publish: dist $(PYTHON_TOOLS) ## build VERSION=1.2.3 and upload its wheels to PYPI=URL, its npm package to NPM=URL and its chart to CHARTS=oci://…
-	PATH="$(CURDIR)/$(TOOLS)/python/bin:$$PATH" PYPI='$(PYPI)' NPM='$(NPM)' CHARTS='$(CHARTS)' packaging/publish '$(VERSION)' dist
+	PATH="$(CURDIR)/$(TOOLS)/python/bin:$$PATH" PYPI='$(PYPI)' NPM='$(NPM)' CHARTS='$(CHARTS)' IMAGE='$(IMAGE)' packaging/publish '$(VERSION)' dist
 
 lint-python: $(PYTHON_TOOLS) ## run ruff and mypy on the Python package and its tests; needs Python 3.11
 	$(TOOLS)/python/bin/ruff check --no-cache --config tools/lint/ruff.toml $(PYTHON_SOURCES)

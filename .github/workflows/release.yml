@@ -31,8 +31,9 @@ jobs:
           persist-credentials: false
       - name: Compare the tag with the source
         run: |
-          version=${GITHUB_REF_NAME%%-*}
-          [ "$version" = "v$(cat cmd/tidemark/VERSION)" ] || { echo "change cmd/tidemark/VERSION, and tag again"; exit 1; }
+          version=v$(cat cmd/tidemark/VERSION)
+          [ "$version" = "$GITHUB_REF_NAME" ] || [ "$version" = "${GITHUB_REF_NAME%%-*}" ] ||
+            { echo "change cmd/tidemark/VERSION, and tag again"; exit 1; }
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26" # go-version-file would select 1.26.0, which is too old for tools/dist
@@ -59,6 +60,7 @@ jobs:
           PYPI: ${{ vars.PYPI }}
           NPM: ${{ vars.NPM }}
           CHARTS: ${{ vars.CHARTS }}
+          IMAGE: ${{ vars.IMAGE }}
           UV_PUBLISH_TOKEN: ${{ secrets.PYPI_TOKEN }}
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
         run: |

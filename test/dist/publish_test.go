@@ -97,9 +97,9 @@ func TestPublish(t *testing.T) {
 	contains(t, all.fail(t, "packaging/publish", "", out), "give the version of a release")
 	contains(t, all.fail(t, "packaging/publish", "1.2.3+1.abc", out), "give the version of a release")
 	contains(t, all.fail(t, "packaging/publish", "1.2.4", out), "does not hold exactly the release 1.2.4")
-	for _, charts := range []string{"oci://" + host, "oci://" + host + "/team", server.URL + "/charts"} {
-		contains(t, all.with("CHARTS="+charts).fail(t, "packaging/publish", version, out), "could replace the image")
-	}
+	contains(t, all.with("CHARTS="+server.URL+"/charts").fail(t, "packaging/publish", version, out), "oci:// address")
+	contains(t, all.with("IMAGE="+host+"/charts/tidemark").fail(t, "packaging/publish", version, out),
+		"could replace the image")
 	chart := read(t, out+"/tidemark-chart.tgz")
 	write(t, out+"/tidemark-chart.tgz", "other", 0o644)
 	contains(t, all.fail(t, "packaging/publish", version, out), "has changed since it was built")
