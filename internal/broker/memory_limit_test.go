@@ -32,6 +32,7 @@ func (n *limitedNode) Usage() memlimit.Usage {
 }
 func (n *limitedNode) Collect()                 {}
 func (n *limitedNode) SetSoftLimit(bytes int64) { n.soft.Store(bytes) }
+func (*limitedNode) ExplicitLimit() int64       { return 0 }
 
 // withLimitedNode runs a test on a broker that has the topics a and b, and the group "old" with an offset in a.
 func withLimitedNode(t *testing.T, test func(*testing.T, *limitedNode)) {

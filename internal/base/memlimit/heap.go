@@ -22,6 +22,8 @@ type Heap interface {
 	Collect()
 	// SetSoftLimit makes the garbage collector keep the memory below a size if it can.
 	SetSoftLimit(bytes int64)
+	// ExplicitLimit returns the soft limit that the user has set, or 0.
+	ExplicitLimit() int64
 }
 
 // Runtime is the [Heap] of this process.
@@ -45,4 +47,12 @@ func (Runtime) SetSoftLimit(bytes int64) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(bytes)
 	}
+}
+
+// ExplicitLimit implements [Heap]. It returns math.MaxInt64 for GOMEMLIMIT=off.
+func (Runtime) ExplicitLimit() int64 {
+	if os.Getenv("GOMEMLIMIT") == "" {
+		return 0
+	}
+	return debug.SetMemoryLimit(-1)
 }

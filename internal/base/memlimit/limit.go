@@ -54,8 +54,9 @@ type Options struct {
 
 // Limit is the memory limit of a process. It is safe for concurrent use. A nil *Limit admits everything.
 type Limit struct {
-	o    Options
-	last atomic.Pointer[sample]
+	o       Options
+	granted int64 // the memory that the user has explicitly given to the heap
+	last    atomic.Pointer[sample]
 
 	mu           sync.Mutex
 	reserved     int64
@@ -70,13 +71,16 @@ type sample struct {
 
 // New returns a limit, and sets the soft limit of the heap.
 func New(o Options) *Limit {
-	l := &Limit{o: o}
+	l := &Limit{o: o, granted: min(o.Heap.ExplicitLimit(), o.Bytes)}
 	l.last.Store(new(sample))
 	o.Heap.SetSoftLimit(l.bytesAt(softLimit))
 	return l
 }
 
-func (l *Limit) bytesAt(t Threshold) int64 { return l.o.Bytes / 100 * int64(t) }
+// bytesAt never returns less than the granted memory. The thresholds keep their order in the space above it.
+func (l *Limit) bytesAt(t Threshold) int64 {
+	return max(l.o.Bytes/100*int64(t), l.granted+(l.o.Bytes-l.granted)/int64(100-NewState)*int64(t-NewState))
+}
 
 // Bytes returns the limit, or math.MaxInt64 if there is none.
 func (l *Limit) Bytes() int64 {

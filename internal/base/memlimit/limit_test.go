@@ -11,10 +11,11 @@ import (
 )
 
 // fakeHeap finds out what is reachable only in a collection.
-type fakeHeap struct{ reachable, live, used, collections atomic.Int64 }
+type fakeHeap struct{ reachable, live, used, collections, explicit atomic.Int64 }
 
-func (h *fakeHeap) Usage() Usage     { return Usage{Live: h.live.Load(), Used: h.used.Load()} }
-func (*fakeHeap) SetSoftLimit(int64) {}
+func (h *fakeHeap) Usage() Usage         { return Usage{Live: h.live.Load(), Used: h.used.Load()} }
+func (*fakeHeap) SetSoftLimit(int64)     {}
+func (h *fakeHeap) ExplicitLimit() int64 { return h.explicit.Load() }
 
 func (h *fakeHeap) Collect() {
 	h.collections.Add(1)
@@ -88,6 +89,18 @@ func TestGOMEMLIMITTakesPrecedence(t *testing.T) {
 		Runtime{}.SetSoftLimit(2 << 30)
 		if got := debug.SetMemoryLimit(-1); got != want {
 			t.Errorf("GOMEMLIMIT=%s: got %d, want %d", variable, got, want)
+		}
+	}
+}
+
+func TestExplicitLimitRaisesTheThresholds(t *testing.T) {
+	for explicit, want := range map[int64][3]int64{0: {600, 700, 850}, 300: {600, 700, 850}, 800: {800, 850, 925},
+		1 << 62: {1000, 1000, 1000}} {
+		h := new(fakeHeap)
+		h.explicit.Store(explicit)
+		l := New(Options{Bytes: 1000, Heap: h})
+		if got := [3]int64{l.bytesAt(NewState), l.bytesAt(Connections), l.bytesAt(softLimit)}; got != want {
+			t.Errorf("explicit limit %d: got %v, want %v", explicit, got, want)
 		}
 	}
 }

@@ -14,6 +14,7 @@ type fullHeap struct{}
 func (fullHeap) Usage() memlimit.Usage { return memlimit.Usage{Live: 1 << 30} }
 func (fullHeap) Collect()              {}
 func (fullHeap) SetSoftLimit(int64)    {}
+func (fullHeap) ExplicitLimit() int64  { return 0 }
 
 func TestCommitNeedsMemoryOnlyForLargerMetadata(t *testing.T) {
 	m := newTestHost().m
