@@ -71,6 +71,22 @@ func (l *Log) freeBytes() (free int64, known bool) {
 	return free, known
 }
 
+// lacksSpace reports whether the disk has no room for a number of bytes. The reported free space excludes the blocks
+// that the file system reserves for root, so a low value is confirmed with a write.
+func (l *Log) lacksSpace(bytes int64) bool {
+	if free, known := l.freeBytes(); !known || free >= bytes {
+		return false
+	}
+	file, err := createUnlinked(l.o.FS, filepath.Join(l.o.LogDir, reserveName))
+	if err != nil {
+		return true
+	}
+	random := make([]byte, bytes)
+	rand.Read(random)
+	_, err = file.WriteAt(random, 0)
+	return errors.Join(err, file.Close()) != nil
+}
+
 // ReserveFor grows the reserve to what the partitions of an image need. Call it at startup, before the broker can use
 // the space that the previous process freed.
 func (l *Log) ReserveFor(image *metadata.Image) { l.reserve.keep(image.NumPartitions()) }
@@ -174,8 +190,7 @@ func (r *reserve) refill() {
 	case was && err == nil:
 		o.Logger.Info("the reserved space of the metadata log is fully restored", "dir", r.log.dir)
 	}
-	free, known := r.log.freeBytes()
-	r.low.Store(full || known && free < lowFreeBytes)
+	r.low.Store(full || r.log.lacksSpace(lowFreeBytes))
 }
 
 // grow extends the file to the target size. It writes random bytes, because some file systems compress zeros or do not
@@ -204,18 +219,20 @@ func (r *reserve) grow() error {
 	return nil
 }
 
-func (r *reserve) open() error {
-	if r.file != nil {
-		return nil
+func (r *reserve) open() (err error) {
+	if r.file == nil {
+		r.file, err = createUnlinked(r.log.o.FS, filepath.Join(r.log.dir, reserveName))
 	}
-	name := filepath.Join(r.log.dir, reserveName)
-	file, err := r.log.o.FS.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	return err
+}
+
+func createUnlinked(fsys vfs.FS, name string) (vfs.File, error) {
+	file, err := fsys.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := r.log.o.FS.Remove(name); err != nil {
-		return errors.Join(err, file.Close())
+	if err := fsys.Remove(name); err != nil {
+		return nil, errors.Join(err, file.Close())
 	}
-	r.file = file
-	return nil
+	return file, nil
 }
