@@ -35,7 +35,10 @@ type pendingBatch struct {
 func (c *checkpoint) acknowledge(offset int64) {
 	records := c.Pending.Records
 	c.Next, c.Records, c.TargetOffset = c.Pending.End, c.Records+int64(records), offset+int64(records)
-	c.Producer.Sequence, c.Pending = record.AddSequence(c.Producer.Sequence, records), nil
+	c.Pending = nil
+	if c.Producer.idempotent() {
+		c.Producer.Sequence = record.AddSequence(c.Producer.Sequence, records)
+	}
 }
 
 // checkpointStore keeps the checkpoints of one copy, by partition.

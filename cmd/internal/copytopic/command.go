@@ -34,7 +34,8 @@ each partition. After an error, a signal or a crash, run the same command again:
 without duplicates or gaps. Until the copy is complete, its progress is stored in the target
 cluster as the offsets of a group with the prefix ` + groupPrefix + `. This requires Read
 permission on the group and the target topic. Without these permissions,
-pass --checkpoint-file.
+pass --checkpoint-file. If the target does not support idempotent producers, the command
+warns that a retry may duplicate records.
 
 With --json, it prints one object of type "copy" per partition, even if the copy stops early.
 
@@ -113,8 +114,8 @@ func (o options) run(ctx context.Context, env *cli.Env) error {
 	}
 	defer writer.Close()
 	c := &copier{options: o, env: env, lastProgress: env.Now(),
-		source: &topic{client: reader, name: o.topic, timeout: o.timeout},
-		target: &topic{client: writer, name: o.as, timeout: o.timeout}}
+		source: &topic{client: reader, name: o.topic, timeout: o.timeout, advise: env.Advise},
+		target: &topic{client: writer, name: o.as, timeout: o.timeout, advise: env.Advise}}
 	ctx, exitStatus := cli.Interruptible(ctx)
 	complete := c.copyTopic(ctx)
 	if status := exitStatus(1); !complete {

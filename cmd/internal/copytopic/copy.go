@@ -24,6 +24,7 @@ type copier struct {
 	partitions     []*partition
 	batchBytes     int // limit for the uncompressed records of a batch
 	lastProgress   time.Time
+	noIdempotence  bool // the target has refused a producer id
 }
 
 // partition is the state of the copy of one partition.
@@ -130,14 +131,17 @@ func (c *copier) write(ctx context.Context, p *partition, records []sourceRecord
 
 // writeBatch leaves p.Pending set if the outcome is unknown.
 func (c *copier) writeBatch(ctx context.Context, p *partition, records []sourceRecord) (err error) {
-	if p.Producer == nil {
-		if p.Producer, err = c.target.newProducer(ctx); err != nil {
+	if p.Producer == nil || !p.Producer.idempotent() && p.Pending == nil { // a resumed copy asks for an id again
+		if p.Producer, err = c.newProducer(ctx); err != nil {
 			return err
 		}
 	}
 	batch, err := encode(records, *p.Producer, c.batchBytes)
 	if err != nil {
 		return err
+	}
+	if !p.Producer.idempotent() {
+		p.Producer.Checksum = record.Batch(batch).CRC()
 	}
 	p.Next = records[0].Offset
 	intent := p.checkpoint
@@ -156,6 +160,19 @@ func (c *copier) writeBatch(ctx context.Context, p *partition, records []sourceR
 		p.Pending = nil
 	}
 	return err
+}
+
+// newProducer returns an idempotent producer if the target allows that.
+func (c *copier) newProducer(ctx context.Context) (*producer, error) {
+	if !c.noIdempotence {
+		p, err := c.target.newProducer(ctx)
+		if !lacksIdempotence(err) {
+			return p, err
+		}
+		c.noIdempotence = true
+		c.env.Advise("warning: the target does not allow idempotent producers, so a retry may duplicate records: %v", err)
+	}
+	return &producer{ID: -1, Epoch: -1, Sequence: -1}, nil
 }
 
 // findSent searches the target for the batch that was sent last. A user without Read on the target has to rely on the

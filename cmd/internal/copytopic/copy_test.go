@@ -194,7 +194,49 @@ func TestResendWithoutReadPermissionWarns(t *testing.T) {
 	f.expectTarget(want...)
 }
 
-func TestSourceEndsInAnOffsetGap(t *testing.T) {
+func TestRemoteOrThrottledRecordsAreNoOffsetGap(t *testing.T) {
+	const earliestLocal, maxTimestamp = -4, -3
+	for name, c := range map[string]struct {
+		localStart int64
+		throttleMs int32
+	}{"remote": {localStart: 6}, "throttled": {throttleMs: 1}} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, nil)
+			f.fill()
+			f.Inject(kmsg.Fetch, tidemarktest.Fault{After: true,
+				Hook: func(ctx context.Context, r *tidemarktest.Request) kmsg.Response {
+					r.Response.(*kmsg.FetchResponse).ThrottleMillis = c.throttleMs
+					return withoutRecords(ctx, r)
+				}})
+			f.Inject(kmsg.ListOffsets, tidemarktest.Fault{Topic: "in", After: true,
+				Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {
+					asked := r.Body.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp
+					if offset, ok := map[int64]int64{earliestLocal: c.localStart, maxTimestamp: -1}[asked]; ok {
+						partitions := r.Response.(*kmsg.ListOffsetsResponse).Topics[0].Partitions
+						partitions[0].Offset, partitions[1].Offset = offset, offset
+					}
+					return r.Response
+				}})
+			f.fails("--timeout 1ms", "fetch offset 0: no progress")
+		})
+	}
+}
+
+func TestResumeWithoutIdempotence(t *testing.T) {
+	for _, applied := range []bool{true, false} {
+		t.Run(fmt.Sprint(applied), func(t *testing.T) {
+			f := newFixture(t, smallBatches)
+			want := f.fill()
+			f.Inject(kmsg.InitProducerID, tidemarktest.Fault{Err: kerr.ClusterAuthorizationFailed})
+			f.interrupt(kmsg.Produce, 2, applied, "", "a retry may duplicate records")
+			f.produce(f.client(kgo.DisableIdempotentWrite()), &kgo.Record{Topic: "out", Value: []byte("other")})
+			f.succeeds("--append", "out-0: records copied: 6")
+			f.expectTarget(slices.Insert(want, map[bool]int{true: 4, false: 2}[applied], "other")...)
+		})
+	}
+}
+
+func TestHighWatermarkBehindTheEndIsNoOffsetGap(t *testing.T) {
 	f := newFixture(t, nil)
 	want, flag := f.fill(), "--checkpoint-file "+filepath.Join(t.TempDir(), "copy.json")
 	f.Inject(kmsg.ListOffsets, tidemarktest.Fault{Topic: "in", After: true,

@@ -36,10 +36,14 @@ func (t *topic) eachBatch(ctx context.Context, partition int32, r offsetRange, r
 	for !r.empty() {
 		var batches []fetchedBatch
 		if err := t.retry(ctx, func() (err error) {
-			batches, err = t.fetch(ctx, partition, r.start, readCommitted)
+			batches, err = t.fetchUnlessGap(ctx, partition, r, readCommitted)
 			return err
 		}); err != nil {
 			return fmt.Errorf("fetch offset %d: %w", r.start, err)
+		}
+		if len(batches) == 0 {
+			t.advise("%s-%d: the log ends in an offset gap: %v hold no records", t.name, partition, r)
+			return nil
 		}
 		for _, b := range batches {
 			if err := visit(b); err != nil {
@@ -74,6 +78,12 @@ func (t *topic) fetch(ctx context.Context, partition int32, offset int64, readCo
 	fetched := response.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
 		return nil, err
+	}
+	if len(fetched.RecordBatches) == 0 && response.ThrottleMillis == 0 {
+		if readCommitted && fetched.LastStableOffset >= 0 {
+			return nil, emptyResponse{fetched.LastStableOffset}
+		}
+		return nil, emptyResponse{fetched.HighWatermark}
 	}
 	batches, err := splitBatches(fetched.RecordBatches, offset, fetched.AbortedTransactions)
 	if len(batches) == 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/internal/kafka/protocol"
 )
 
@@ -17,11 +18,26 @@ const (
 	interruptGrace = 2 * time.Second
 )
 
-// producer is the state of an idempotent producer in one partition.
+// producer is the state of a producer in one partition.
 type producer struct {
 	ID       int64 `json:"id"`
 	Epoch    int16 `json:"epoch"`
 	Sequence int32 `json:"sequence"` // next sequence number
+	// Checksum identifies the last batch that a producer without an id has sent.
+	Checksum uint32 `json:"checksum,omitempty"`
+}
+
+func (p producer) idempotent() bool { return p.ID >= 0 }
+
+// sent reports whether a stored batch is the producer's unacknowledged one.
+func (p producer) sent(b fetchedBatch) bool {
+	return b.ProducerID == p.ID && b.BaseSequence == p.Sequence && (p.idempotent() || b.CRC == p.Checksum)
+}
+
+// lacksIdempotence recognizes a target that gives out no producer ids. Before Kafka 2.8, they need their own ACL.
+func lacksIdempotence(err error) bool {
+	return cli.IsUnsupported(err) || errors.Is(err, kerr.UnsupportedVersion) ||
+		errors.Is(err, kerr.ClusterAuthorizationFailed)
 }
 
 func (t *topic) newProducer(ctx context.Context) (p *producer, err error) {
@@ -71,7 +87,7 @@ func (t *topic) findBatch(ctx context.Context, partition int32, r offsetRange, p
 ) (offset int64, others bool, err error) {
 	offset = notFound
 	err = t.eachBatch(ctx, partition, r, false, func(b fetchedBatch) error {
-		if offset == notFound && b.ProducerID == p.ID && b.BaseSequence == p.Sequence {
+		if offset == notFound && p.sent(b) {
 			offset = b.BaseOffset
 		} else {
 			others = true

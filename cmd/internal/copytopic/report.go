@@ -88,6 +88,8 @@ func (c *copier) advise(failed *partition, err error) {
 	case !c.mayHaveWritten():
 		c.env.Advise("nothing was written to topic %s", c.as)
 	case errors.Is(err, errRecreated):
+	case c.checkpoints != nil && c.noIdempotence:
+		c.env.Advise("to resume, run the same command again")
 	case c.checkpoints != nil:
 		c.env.Advise("to resume without duplicates, run the same command again")
 	default:

@@ -22,6 +22,7 @@ type topic struct {
 	client  *kgo.Client
 	name    string
 	timeout time.Duration // how long a request is retried
+	advise  func(format string, args ...any)
 
 	cluster string
 	id      kadm.TopicID
