@@ -17,6 +17,7 @@ import (
 // The image reads every mounted server.properties with the same function as the argument of "container start".
 func TestSavedFilesOfTheImage(t *testing.T) {
 	name := t.TempDir() + "/file"
+	t.Setenv("KAFKA_LOG_DIRS", t.TempDir())
 	start := func(key string, args ...string) func() string {
 		return func() string {
 			var out lockedBuffer

@@ -55,11 +55,12 @@ func (s *startConfig) inCluster() bool {
 	return config.BrokerOnly(s.properties) || config.ServesBrokers(s.properties) || s.hasOtherControllers()
 }
 
-// fillQuorum completes the settings with which the node finds the controllers.
-func (s *startConfig) fillQuorum() {
+// fillQuorum completes the settings with which the node finds the controllers. Even an ignored variable of Bitnami's
+// rules out the default cluster id, because the node may be joining a cluster that was created with mergedConvention.
+func (s *startConfig) fillQuorum(anyBitnami bool) {
 	if len(s.list(votersKey)) > 0 {
 		s.ignore(initialKey, s.sourceName(votersKey)+" lists the voters")
-		if s.hasOtherControllers() && s.clusterID == "" && !s.bitnami {
+		if s.hasOtherControllers() && s.clusterID == "" && !anyBitnami {
 			s.clusterID = apacheClusterID
 		}
 		return
@@ -103,7 +104,7 @@ func (s *startConfig) planFormat(in input) error {
 		s.ignore(initialKey, "a single node is its own controller")
 	}
 	dynamic := s.hasOtherControllers() && len(s.list(votersKey)) == 0
-	formatted := slices.ContainsFunc(append(config.LogDirs(s.properties), s.list("metadata.log.dir")...), in.holdsData)
+	formatted := slices.ContainsFunc(s.directories(), in.holdsData)
 	switch list := s.take(initialKey); {
 	case !dynamic || formatted:
 	case list == "":

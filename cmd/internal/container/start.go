@@ -39,6 +39,7 @@ func (c *commands) start(ctx context.Context, edited string) error {
 	if os.Getpid() == 1 {
 		go reapOrphans()
 	}
+	c.keepConvention(ctx, s)
 	ready := func(b *broker.Broker) {
 		c.createTopics(ctx, s, b.Addresses()[max(s.plainListener, 0)])
 		for _, address := range s.controllerAddresses { // some health checks probe the controller's port

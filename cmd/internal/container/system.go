@@ -21,7 +21,8 @@ import (
 
 // load builds this container's startConfig. The argument is the file that "configure" wrote, or "".
 func (c *commands) load(ctx context.Context, edited string) (s *startConfig, err error) {
-	in := input{variables: map[string]string{}, mounts: mountPoints(), exists: exists, read: textfile.Read}
+	in := input{variables: map[string]string{}, mounts: mountPoints(), exists: exists, read: textfile.Read,
+		volume: inspectVolume}
 	for _, pair := range os.Environ() {
 		name, value, _ := strings.Cut(pair, "=")
 		in.variables[name] = value
@@ -72,13 +73,15 @@ func readValueFiles(variables map[string]string) error {
 	return nil
 }
 
+const bitnamiConfigFile = "/bitnami/kafka/config/server.properties"
+
 // These are the places where users put a server.properties. Later files override earlier ones.
 var (
 	mountedFiles = []string{"/etc/kafka/docker/server.properties",
 		"/opt/bitnami/kafka/config/kraft/server.properties", "/opt/bitnami/kafka/config/server.properties",
 		"/mnt/shared/config/server.properties"}
 	bitnamiFiles = []string{"/opt/bitnami/kafka/conf/server.properties",
-		"/bitnami/kafka/config/kraft/server.properties", "/bitnami/kafka/config/server.properties"}
+		"/bitnami/kafka/config/kraft/server.properties", bitnamiConfigFile}
 )
 
 // readMounted reads the files that variables override. In the image's sample file, only the user's changes count.

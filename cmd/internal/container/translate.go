@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"maps"
 	"strings"
+	"sync"
 
 	"tidemark/internal/config"
 )
@@ -25,6 +26,7 @@ type input struct {
 	exists    func(path string) bool
 	read      func(path string) (text string, err error)
 	shell     func(command string) (output string, err error)
+	volume    func(*startConfig) volume // inspects log directories that hold data
 }
 
 // startConfig holds the broker settings and startup actions that result from translating the environment variables.
@@ -39,6 +41,7 @@ type startConfig struct {
 	scramUsers map[string]string // passwords by name
 	zooKeeper  string            // the value of zookeeper.connect
 	bitnami    bool              // the variables were written for bitnami/kafka, which has different defaults
+	convention convention        // to be stored in the log directories; unknown if no variable depends on it
 
 	initialControllers string // the first voters of a dynamic quorum, if the log directories are to be formatted with them
 
@@ -50,9 +53,47 @@ type startConfig struct {
 
 // translate turns the environment variables into a startConfig. Errors mention the variables that caused them.
 func translate(in input) (*startConfig, error) {
-	s := &startConfig{properties: map[string]string{}, origin: map[string]string{}, ignored: map[string]string{}}
+	suggested := in.conventionOfVariables()
+	disputed := in.ignoredBy(suggested)
+	if len(disputed) == 0 {
+		return translateAs(in, mergedConvention)
+	}
+	in.shell = runOnce(in.shell)
+	chosen, err := in.chooseConvention(suggested)
+	if err != nil {
+		return nil, err
+	}
+	s, err := translateAs(in, chosen)
+	if err != nil {
+		return nil, err
+	}
+	mixed := suggested != unknownConvention ||
+		len(in.ignoredBy(apacheConvention)) > 0 && len(in.ignoredBy(bitnamiConvention)) > 0
+	if s.convention = chosen; chosen == mergedConvention && mixed {
+		s.warnAboutMerging(disputed)
+	}
+	return s, nil
+}
+
+// runOnce caches the result of each command, so that several conventions can be tried.
+func runOnce(shell func(string) (string, error)) func(string) (string, error) {
+	results := map[string]func() (string, error){}
+	return func(command string) (string, error) {
+		if results[command] == nil {
+			results[command] = sync.OnceValues(func() (string, error) { return shell(command) })
+		}
+		return results[command]()
+	}
+}
+
+// readSettings combines the variables of a convention with the files and the defaults, without validating them.
+func readSettings(in input, c convention) (*startConfig, error) {
+	s := &startConfig{properties: map[string]string{}, origin: map[string]string{}, ignored: in.ignoredBy(c)}
 	maps.Copy(s.properties, in.mounted)
 	variables := kafkaVariables(in.variables)
+	anyBitnami := hasBitnamiVariables(variables)
+	s.bitnami = c == bitnamiConvention || c == mergedConvention && anyBitnami
+	maps.DeleteFunc(variables, func(name, _ string) bool { return s.ignored[name] != "" })
 	if err := s.runCommands(variables, in.shell); err != nil {
 		return nil, err
 	}
@@ -64,11 +105,19 @@ func translate(in input) (*startConfig, error) {
 		return nil, err
 	}
 	s.fillNodeID()
-	s.fillQuorum()
+	s.fillQuorum(anyBitnami)
 	s.fillListeners(in.variables["HOSTNAME"])
 	s.fillDirectories(in)
 	s.setDefault("tidemark.admin.listener", ":9464")
 	maps.Copy(s.properties, in.edited)
+	return s, nil
+}
+
+func translateAs(in input, c convention) (*startConfig, error) {
+	s, err := readSettings(in, c)
+	if err != nil {
+		return nil, err
+	}
 	if err := cmp.Or(s.rejectMissingBrokers(), s.checkNodeID(), s.planFormat(in)); err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // TestTranslate prints the settings that differ from those of a container without variables. An input line is a
-// variable, or starts with "mount", "exists", "mounted" or "edited". The shell knows only echo.
+// variable, or starts with "mount", "exists", "mounted", "fixed", "edited" or "volume". The shell knows only echo.
 func TestTranslate(t *testing.T) {
 	bare, err := translate(parseInput(""))
 	if err != nil {
@@ -36,7 +36,8 @@ func TestTranslate(t *testing.T) {
 }
 
 func parseInput(text string) input {
-	lines := map[string]map[string]string{"": {}, "mount": {}, "exists": {}, "mounted": {}, "edited": {}}
+	lines := map[string]map[string]string{"": {}, "mount": {}, "exists": {}, "mounted": {}, "edited": {},
+		"fixed": {}, "volume": {}}
 	for _, line := range split(text, "\n") {
 		kind, rest, _ := strings.Cut(line, " ")
 		if lines[kind] == nil {
@@ -46,7 +47,10 @@ func parseInput(text string) input {
 		lines[kind][name] = value
 	}
 	return input{variables: lines[""], mounts: slices.Collect(maps.Keys(lines["mount"])), mounted: lines["mounted"],
-		edited: lines["edited"],
+		edited: lines["edited"], fixed: lines["fixed"],
+		volume: func(*startConfig) volume {
+			return volume{lines["volume"]["from"] == "kafka", convention(lines["volume"]["convention"])}
+		},
 		exists: func(path string) bool { _, found := lines["exists"][path]; return found },
 		shell: func(command string) (string, error) {
 			if output, found := strings.CutPrefix(command, "echo "); found {

@@ -13,7 +13,7 @@ import (
 	"tidemark/internal/java/properties"
 )
 
-const bitnamiPrefix = "KAFKA_CFG_"
+const plainPrefix, bitnamiPrefix = "KAFKA_", "KAFKA_CFG_"
 
 // settingVariables matches the variables whose names map to config names.
 const settingVariables = "KAFKA_* TIDEMARK_* CLUSTER_ID"
@@ -25,7 +25,7 @@ var unsupported = []struct{ patterns, reason string }{
 	{"KAFKA_*LOG4J* LOG4J_* BITNAMI_DEBUG", "there is no Log4j; only the root log level can be set"},
 	{"KAFKA_*ZOOKEEPER_* ZOOKEEPER_* KAFKA_*ENABLE_KRAFT KAFKA_KRAFT_*", "the broker always runs in KRaft mode"},
 	{"KAFKA_CONFLUENT_* CONFLUENT_* KAFKA_REST_*", "Confluent's additions to Kafka are not included"},
-	{"ALLOW_PLAINTEXT_LISTENER", "plaintext listeners are always allowed"},
+	{plaintextVariable, "plaintext listeners are always allowed"},
 	{"KAFKA_*SSL_* KAFKA_TLS_* KAFKA_*SASL_* KAFKA_CLIENT_* KAFKA_*_USER KAFKA_*_PASSWORD",
 		"no listener with SSL or SASL uses it"},
 	{"KAFKA_*PORT_*_TCP* KAFKA_*SERVICE_HOST KAFKA_*SERVICE_PORT*", fromKubernetes},
@@ -124,9 +124,8 @@ func (s *startConfig) readVariables(variables map[string]string) error {
 			plain = append(plain, name)
 		}
 	}
-	s.bitnami = len(prefixed) > 0 || variables["ALLOW_PLAINTEXT_LISTENER"] != ""
 	for _, name := range append(plain, prefixed...) {
-		key, value := s.keyOf(name), unquote(variables[name])
+		key, value := keyOf(name, s.bitnami), unquote(variables[name])
 		switch {
 		case key == separatorKey: // often a newline, or bash's way to write one
 			s.set(key, strings.ReplaceAll(cmp.Or(value, variables[name]), `$'\n'`, "\n"), name)
@@ -192,22 +191,25 @@ var (
 	keySpelling     = strings.NewReplacer("-", "___", "_", "__", ".", "_")
 )
 
-func (s *startConfig) keyOf(name string) string {
+func keyOf(name string, bitnami bool) string {
 	if rest, found := strings.CutPrefix(name, bitnamiPrefix); found {
 		return bitnamiSpelling.Replace(apacheSpelling.Replace(strings.ToLower(rest)))
 	}
-	if key := bitnamiAliases[name]; key != "" && s.bitnami {
+	if key := bitnamiAliases[name]; key != "" && bitnami {
 		return key
 	}
-	return cmp.Or(aliases[name], apacheSpelling.Replace(strings.ToLower(strings.TrimPrefix(name, "KAFKA_"))))
+	return cmp.Or(aliases[name], apacheSpelling.Replace(strings.ToLower(strings.TrimPrefix(name, plainPrefix))))
 }
 
 // variableFor returns the variable name for a config, in the style of the user's other variables.
 func (s *startConfig) variableFor(key string) string {
-	prefix := "KAFKA_"
 	if s.bitnami {
-		prefix = bitnamiPrefix
+		return variableName(bitnamiPrefix, key)
 	}
+	return variableName(plainPrefix, key)
+}
+
+func variableName(prefix, key string) string {
 	return prefix + strings.ToUpper(keySpelling.Replace(key))
 }
 

@@ -23,9 +23,31 @@ func TidemarkIncarnation(random kafka.UUID) kafka.UUID {
 	return random
 }
 
+// Program is the kind of software that made a registration.
+type Program int
+
+// The programs that an incarnation id distinguishes.
+const (
+	UnknownProgram Program = iota // there is no registration
+	Kafka
+	EarlyTidemark // up to 0.4.0
+	CurrentTidemark
+)
+
+// ProgramOf returns the program that generated an incarnation id.
+func ProgramOf(incarnation kafka.UUID) Program {
+	switch {
+	case !isTidemark(incarnation):
+		return Kafka
+	case string(incarnation[7:11]) != revisionTag:
+		return EarlyTidemark
+	}
+	return CurrentTidemark
+}
+
 // revision returns 0 for nil, for Kafka and for Tidemark up to 0.4.0.
 func (b *Broker) revision() byte {
-	if !b.IsTidemark() || string(b.IncarnationID[7:11]) != revisionTag {
+	if b == nil || ProgramOf(b.IncarnationID) != CurrentTidemark {
 		return 0
 	}
 	return b.IncarnationID[11]

@@ -18,7 +18,7 @@ var dirFiles = []string{
 	checkpoint.MetaPropertiesFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile,
 	checkpoint.LogStartOffsetFile, checkpoint.CleanerOffsetFile, layout.BootstrapFile, checkpoint.CleanShutdownFile,
 	layout.LockFile, layout.LocalStartsFile, layout.RemoteDeletionsFile, layout.RemoteCheckedFile, layout.RehearsalFile,
-	layout.SyncedReplicasFile,
+	layout.SyncedReplicasFile, layout.ConventionFile,
 }
 
 // selectsDir reports whether a file, given among several paths, selects its whole directory. This makes DIR/* work

@@ -140,6 +140,7 @@ const (
 	LocalStartsFile       = "tidemark.local-starts"            // in a log directory
 	RemoteCheckedFile     = "tidemark.remote-checked"          // in a log directory
 	RehearsalFile         = "tidemark.rehearsal"               // in a log directory
+	ConventionFile        = "tidemark.image-convention"        // in a log directory
 	RemoteDeletionsFile   = "tidemark.remote-deletions"        // in a log directory
 	LeaderEpochFile       = "leader-epoch-checkpoint"          // in a partition directory
 	PartitionMetadataFile = "partition.metadata"               // in a partition directory

@@ -1,0 +1,63 @@
+package container
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestConventions(t *testing.T) {
+	const (
+		apache = "KAFKA_PROCESS_ROLES=broker,controller;KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER;" +
+			"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093;"
+		bitnami = "KAFKA_CFG_PROCESS_ROLES=broker,controller;KAFKA_CFG_CONTROLLER_LISTENER_NAMES=CONTROLLER;" +
+			"KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@a:9093;"
+		file = "exists " + bitnamiConfigFile + ";fixed process.roles=broker,controller;" +
+			"fixed controller.quorum.voters=1@a:9093;"
+
+		inApache  = "exists " + defaultData + "/meta.properties;"
+		inBitnami = "exists " + bitnamiData + "/meta.properties;"
+		elsewhere = "exists /d/meta.properties;KAFKA_LOG_DIRS=/d;"
+		kafka     = "volume from=kafka;"
+		merged    = "volume convention=merged;"
+
+		plain      = "KAFKA_LOG_RETENTION_MINUTES=5;"
+		prefixed   = "KAFKA_CFG_LOG_RETENTION_MINUTES=7;"
+		hours      = "KAFKA_LOG_RETENTION_HOURS=9;KAFKA_CFG_LOG_RETENTION_HOURS=1;"
+		authorizer = "KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer;"
+		tls        = "KAFKA_ADVERTISED_LISTENERS=SSL://a:1;"
+	)
+	for name, c := range map[string]struct{ input, want, unwanted string }{
+		"Bitnami, new":        {bitnami + plain, "ignored KAFKA_LOG_RETENTION_MINUTES", "minutes="},
+		"Apache, new":         {apache + plain + prefixed, "minutes=5", "applies"},
+		"unclear, new":        {prefixed + "KAFKA_LOG_ROLL_MS=5", "minutes=7", "ignored "},
+		"only one prefix":     {prefixed, "minutes=7", "applies"},
+		"alias wins":          {bitnami + hours + inBitnami + kafka, "hours=9", "applies"},
+		"alias after 0.4.0":   {bitnami + hours + inBitnami + merged, "hours=1", "hours=9"},
+		"Bitnami's file":      {file + prefixed + inBitnami + kafka, "ignored KAFKA_CFG_LOG", "minutes="},
+		"file after 0.4.0":    {file + prefixed + inBitnami + merged, "minutes=7", "ignored "},
+		"argument":            {apache + prefixed + argumentsVariable + "=KAFKA_CFG_LOG_RETENTION_MINUTES", "=7", "ignored "},
+		"own config":          {apache + "KAFKA_CFG_TIDEMARK_LOOKUP_SLOW_MS=3", "slow.ms=3", "ignored "},
+		"Bitnami by location": {apache + bitnami + plain + inBitnami + kafka, "ignored KAFKA_LOG_RET", "minutes="},
+		"Apache by location":  {apache + bitnami + prefixed + inApache + kafka, "ignored KAFKA_CFG_LOG", "minutes="},
+		"stored":              {apache + bitnami + plain + inBitnami + "volume convention=bitnami", "ignored", "minutes="},
+		"rewritten":           {apache + plain + prefixed + inBitnami + "volume convention=bitnami", "minutes=5", "applies"},
+		"unclear, harmless":   {apache + bitnami + elsewhere + kafka, "log.dirs=/d", "cannot tell"},
+		"unclear, dangerous":  {apache + bitnami + plain + elsewhere + kafka, "used KAFKA_LOG_RETENTION_MINUTES", "="},
+		"unclear after 0.4.0": {apache + bitnami + plain + elsewhere + merged, "minutes=5", "cannot tell"},
+		"ignored directory":   {apache + elsewhere + kafka + "KAFKA_CFG_LOG_DIRS=/e", "log.dirs=/d", "=/e"},
+		"protection, new":     {bitnami + authorizer, "KAFKA_AUTHORIZER_CLASS_NAME applies", "ignored "},
+		"protection, Kafka":   {bitnami + authorizer + inBitnami + kafka, "ignored KAFKA_AUTH", "class.name="},
+		"Bitnami's defaults":  {apache + tls + prefixed + inApache + kafka, "SSL://a:1", "client.auth"},
+		"defaults, 0.4.0":     {apache + tls + prefixed + inApache + merged, "client.auth=required", "ignored "},
+	} {
+		s, err := translate(parseInput(strings.ReplaceAll(c.input, ";", "\n")))
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = describe(s)
+		}
+		if !strings.Contains(got, c.want) || strings.Contains(got, c.unwanted) {
+			t.Errorf("%s: want %q without %q in\n%s", name, c.want, c.unwanted, got)
+		}
+	}
+}
