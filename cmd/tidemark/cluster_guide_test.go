@@ -134,9 +134,9 @@ func (g *clusterGuide) follow(name string, headings ...string) {
 // TestClusterGuideMaintenance restarts a node, adds a broker, moves partitions to it, and decommissions it.
 func TestClusterGuideMaintenance(t *testing.T) {
 	g := readClusterGuide(t)
-	first, third := g.file(1, t.TempDir()), g.file(3, t.TempDir())
+	first, third := g.file(1, proc.RoomyDir(t)), g.file(3, proc.RoomyDir(t))
 	first[len(first)-1] += g.localize("127.0.0.1:9464") // the admin listener
-	nodes := g.serve(first, g.file(2, t.TempDir()), third)
+	nodes := g.serve(first, g.file(2, proc.RoomyDir(t)), third)
 	g.follow("cluster.md", "Check the cluster")
 	g.follow("migrate.md", "Choose a migration path")
 
@@ -149,7 +149,7 @@ func TestClusterGuideMaintenance(t *testing.T) {
 	g.await("PartitionCount: 12",
 		g.words("kafka-topics --bootstrap-server kafka1:9092 --alter --topic orders --partitions 12"), describe)
 	g.page = g.read("add-broker.md")
-	added := g.serve(g.file(4, t.TempDir()))[0]
+	added := g.serve(g.file(4, proc.RoomyDir(t)))[0]
 	g.follow("add-broker.md", "Start the broker", "Move partitions to it")
 	g.await(`Replicas: [\d,]*4`, describe)
 	g.follow("reassign-partitions.md", "Change the replication factor")

@@ -19,6 +19,7 @@ import (
 // broker role. The other brokers know only the controller's address, and they find a snapshot there.
 func singleNode(t *testing.T, o cluster.Options) *cluster.Cluster {
 	c := cluster.New(t, o)
+	useRoomyDirs(t, c)
 	controller, first := c.Controllers[0], c.Broker(1)
 	controller.ID, first.ControllerAddr = first.ID, controller.Addr
 	first.Settings["controller.quorum.voters"] = ""
@@ -37,6 +38,15 @@ func singleNode(t *testing.T, o cluster.Options) *cluster.Cluster {
 	c.MustTidemark(t, "kafka-configs", append(user, "--add-config", cluster.Mechanism+"=[password=p]")...)
 	c.MustTidemark(t, "kafka-configs", append(user, "--delete-config", cluster.Mechanism)...) // this causes the snapshot
 	return c
+}
+
+// useRoomyDirs makes spread independent of the host's free space. The brokers must not have started yet.
+func useRoomyDirs(t *testing.T, c *cluster.Cluster) {
+	if !c.Simulated() {
+		for _, n := range c.Brokers {
+			n.Settings["log.dirs"] = proc.RoomyDir(t) + "/data"
+		}
+	}
 }
 
 // spread gives all partitions three replicas with the commands of the manual.

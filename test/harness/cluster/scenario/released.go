@@ -32,10 +32,12 @@ type ReleasedNode struct {
 
 // ReleasedNodes lists the cases of [GrowReleasedNode] by name.
 var ReleasedNodes = map[string]ReleasedNode{"de0028e": {Release: "de0028e"}, "c98f511": {Release: "c98f511"},
-	"9b3b8f68": {Release: "9b3b8f68"}, "static voter": {Release: "c98f511", StaticVoter: true}}
+	"9b3b8f68": {Release: "9b3b8f68"}, "d68e7870": {Release: "d68e7870"},
+	"static voter": {Release: "c98f511", StaticVoter: true}}
 
 // GrowReleasedNode gives the single node of a release two peers, which then do without it. The cluster must be new.
 func GrowReleasedNode(t *testing.T, c *cluster.Cluster, from ReleasedNode) {
+	useRoomyDirs(t, c)
 	Unpack(t, from.Release+"/data.tar.gz", map[string]*cluster.Node{"data": c.Broker(1)})
 	if from.StaticVoter {
 		startAsStaticVoter(t, c.Broker(1))
