@@ -18,7 +18,8 @@ import (
 )
 
 // Mem is an in-memory file system that tracks what would survive a power loss: the bytes of a file as of its last Sync,
-// and the entries of a directory as of its last SyncDir. [Mem.CrashClone] simulates such a loss.
+// and the entries of a directory as of its last SyncDir. [Mem.CrashClone] simulates such a loss, and
+// [Mem.FailWriteBack] a disk that fails to write.
 //
 // Names are cleaned, and relative names start at the root. There are no links, permissions or file descriptors. An open
 // file stays usable after it is renamed or removed.
@@ -29,6 +30,8 @@ type Mem struct {
 	ticks atomic.Int64
 	locks map[*memNode]bool
 	boot  int64
+
+	failures memFailures // of all files
 }
 
 // memID is the [Identity] of a node. Both numbers come from memIDs, so that they differ between file systems.
@@ -64,6 +67,7 @@ type memNode struct {
 
 	data   memData // file contents
 	synced memData // contents as of the last Sync
+	cache  memCache
 }
 
 func (m *Mem) newNode(dir bool) *memNode {
@@ -145,10 +149,12 @@ func (m *Mem) OpenFile(name string, flag int, _ fs.FileMode) (File, error) {
 		return nil, pathError("open", name, syscall.EISDIR)
 	}
 	if flag&os.O_TRUNC != 0 && writable {
-		n.data = newMemData()
+		n.data, n.cache.unwritten = newMemData(), nil
 		n.touch(m.clock())
 	}
-	return &memFile{m: m, node: n, name: name, read: flag&os.O_WRONLY == 0, write: writable}, nil
+	n.cache.users++
+	return &memFile{m: m, node: n, name: name, read: flag&os.O_WRONLY == 0, write: writable,
+		reported: n.cache.reported}, nil
 }
 
 // ReadDir lists a directory, sorted by name.
@@ -335,7 +341,7 @@ func (l *memLock) Close() error {
 	return nil
 }
 
-// SyncAll makes everything durable, for example after setting up a test.
+// SyncAll makes everything durable, for example after setting up a test. It skips the pages whose write-back failed.
 func (m *Mem) SyncAll() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -344,7 +350,7 @@ func (m *Mem) SyncAll() {
 
 func (n *memNode) syncAll() {
 	if !n.dir {
-		n.synced = n.data.share()
+		n.synced = n.writable()
 		return
 	}
 	n.durable = maps.Clone(n.children)
@@ -361,7 +367,8 @@ func (n *memNode) syncAll() {
 // If a directory was not synced, a file in it may be lost even though its bytes were synced. As on journaling file
 // systems, an unsynced rename within a directory leaves the old name, the new name or both, but never neither.
 //
-// With keep 1, the copy is what a killed process leaves. Otherwise it belongs to a new boot; see [Identity].
+// With keep 1, the copy is what a killed process leaves. Pages whose write-back failed are then still readable, and
+// still not durable. Otherwise the copy belongs to a new boot; see [Identity].
 func (m *Mem) CrashClone(rng *rand.Rand, keep float64) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -371,10 +378,12 @@ func (m *Mem) CrashClone(rng *rand.Rand, keep float64) *Mem {
 	copies := map[*memNode]*memNode{}
 	c.root = crashNode(m.root, kept, copies)
 	if keep >= 1 {
-		c.boot = m.boot
+		c.boot, c.failures = m.boot, m.failures
 	}
-	for _, n := range copies {
-		n.id.boot = c.boot
+	for original, n := range copies {
+		if n.id.boot = c.boot; keep >= 1 && !n.dir {
+			n.inheritCache(original)
+		}
 	}
 	return c
 }
@@ -386,7 +395,8 @@ func crashNode(n *memNode, kept func() bool, done map[*memNode]*memNode) *memNod
 	c := &memNode{dir: n.dir, id: n.id, mtime: n.mtime, ctime: n.ctime}
 	done[n] = c
 	if !n.dir {
-		c.data = n.data.crash(&n.synced, kept)
+		written := n.writable()
+		c.data = written.crash(&n.synced, kept)
 		c.synced = c.data.share()
 		return c
 	}

@@ -15,6 +15,7 @@ type memFile struct {
 	name        string
 	read, write bool
 	closed      bool
+	reported    int // the number of failed write-backs that Sync need not report
 }
 
 // usable is called with the lock held.
@@ -64,6 +65,7 @@ func (f *memFile) WriteAt(p []byte, pos int64) (int, error) {
 		return 0, nil
 	}
 	f.node.data.writeAt(p, pos)
+	f.node.cache.markDirty(pos, pos+int64(len(p)))
 	f.node.touch(f.m.clock())
 	return len(p), nil
 }
@@ -77,6 +79,7 @@ func (f *memFile) Truncate(size int64) error {
 	if size < 0 {
 		return pathError("truncate", f.name, fs.ErrInvalid)
 	}
+	f.node.cache.truncate(size)
 	f.node.data.resize(size)
 	f.node.touch(f.m.clock())
 	return nil
@@ -88,8 +91,8 @@ func (f *memFile) Sync() error {
 	if err := f.usable("sync", true); err != nil {
 		return err
 	}
-	f.node.synced = f.node.data.share()
-	return nil
+	f.node.synced = f.node.writable()
+	return f.node.cache.report(&f.reported, "sync", f.name)
 }
 
 func (f *memFile) Stat() (fs.FileInfo, error) {
@@ -98,7 +101,9 @@ func (f *memFile) Stat() (fs.FileInfo, error) {
 	if f.closed {
 		return nil, pathError("stat", f.name, fs.ErrClosed)
 	}
-	return f.node.info(filepath.Base(f.name)), nil
+	info := f.node.info(filepath.Base(f.name))
+	info.file = f
+	return info, nil
 }
 
 func (f *memFile) Close() error {
@@ -108,6 +113,7 @@ func (f *memFile) Close() error {
 		return pathError("close", f.name, fs.ErrClosed)
 	}
 	f.closed = true
+	f.node.cache.users--
 	return nil
 }
 
@@ -120,9 +126,10 @@ type memInfo struct {
 	dir          bool
 	id           memID
 	mtime, ctime time.Time
+	file         *memFile // set by the Stat of an open file; see asMemFile
 }
 
-func (n *memNode) info(name string) fs.FileInfo {
+func (n *memNode) info(name string) memInfo {
 	return memInfo{name: name, size: n.data.size, dir: n.dir, id: n.id, mtime: n.mtime, ctime: n.ctime}
 }
 
@@ -137,4 +144,11 @@ func (i memInfo) Mode() fs.FileMode {
 		return fs.ModeDir | 0o755
 	}
 	return 0o644
+}
+
+// asMemFile returns the file of a [Mem] behind any wrappers, or nil.
+func asMemFile(f File) *memFile {
+	info, _ := f.Stat()
+	inMemory, _ := info.(memInfo)
+	return inMemory.file
 }

@@ -78,3 +78,18 @@ func Evict(f File, size int64, stop func() bool) {
 		}
 	}
 }
+
+// HoldInode keeps the inode of a file in memory without using a descriptor, until release is called. Linux stores a
+// write-back error there, and forgets it when it evicts the inode of a closed file. The result is nil if the system
+// cannot do this, or if too many inodes are held.
+func HoldInode(f File) (release func()) {
+	if fd, ok := f.Fd(); ok {
+		return holdInode(int(fd))
+	}
+	inMemory := asMemFile(f)
+	if inMemory == nil {
+		return nil
+	}
+	inMemory.addUsers(1)
+	return func() { inMemory.addUsers(-1) }
+}

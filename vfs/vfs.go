@@ -63,7 +63,7 @@ type File interface {
 	// Truncate shrinks the file to size bytes, or extends it with zeros (sparsely, if the file system supports that).
 	Truncate(size int64) error
 	// Sync makes the bytes of the file durable. A failed Sync must not be tried
-	// again: the kernel may have dropped the dirty pages.
+	// again: the next one can succeed without writing anything; see [Rewriter].
 	Sync() error
 	// Fd returns the descriptor for calls such as sendfile, or false if there is none. It stays valid until Close.
 	Fd() (fd uintptr, ok bool)

@@ -1,12 +1,20 @@
 package vfs
 
-import "io"
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"sync"
+	"syscall"
+)
 
 // Whole syncs an entire file system at once. Close it after use.
 type Whole interface {
 	// Sync makes all earlier writes to the file system durable, both file contents and directory entries. Its cost
 	// depends on the amount of dirty data, including that of other programs, and not on the number of files. It also
-	// returns write-back errors that occurred since the Whole was opened or last synced.
+	// returns the write-back errors of files below the directory for which it was opened. After an error, every later
+	// call fails too.
 	Sync() error
 	io.Closer
 }
@@ -23,16 +31,90 @@ func OpenWhole(fsys FS, dir string) (Whole, error) {
 }
 
 // OpenWhole implements [OpenWhole].
-func (osFS) OpenWhole(dir string) (Whole, error) { return openWhole(dir) }
-
-// OpenWhole returns a Whole for all of m. It ignores the directory.
-func (m *Mem) OpenWhole(string) (Whole, error) { return memWhole{m}, nil }
-
-type memWhole struct{ m *Mem }
-
-func (w memWhole) Sync() error {
-	w.m.SyncAll()
-	return nil
+func (o osFS) OpenWhole(dir string) (Whole, error) {
+	whole, err := openWhole(dir)
+	if whole == nil || err != nil {
+		return nil, err
+	}
+	return &dirWhole{Whole: whole, fs: o, dir: dir}, nil
 }
 
-func (memWhole) Close() error { return nil }
+// dirWhole ignores the errors that syncfs reports for files outside a directory.
+type dirWhole struct {
+	Whole
+	fs  FS
+	dir string
+
+	mu  sync.Mutex // held during a sync, because the kernel reports an error to only one of several concurrent calls
+	err error
+}
+
+func (w *dirWhole) Sync() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.err != nil {
+		return w.err
+	}
+	// A write-back error does not name the file, but the sync of that file reports it again.
+	if err := w.Whole.Sync(); errors.Is(err, syscall.EBADF) {
+		w.err = err
+	} else if err != nil {
+		if own := syncTree(w.fs, w.dir); own != nil {
+			w.err = errors.Join(err, own)
+		}
+	}
+	return w.err
+}
+
+// syncTree syncs a directory and everything below it, except for what this process cannot have written.
+func syncTree(fsys FS, dir string) error {
+	err := EachEntry(fsys, dir, func(e fs.DirEntry) error {
+		name := filepath.Join(dir, e.Name())
+		info, err := fsys.Stat(name)
+		switch {
+		case err != nil:
+		case info.IsDir():
+			err = syncTree(fsys, name)
+		case info.Mode().IsRegular() && filepath.Ext(name) != ".lock": // closing a file would release its lock
+			var f File
+			if f, err = fsys.Open(name); err == nil {
+				err = errors.Join(f.Sync(), f.Close())
+			}
+		}
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return fsys.SyncDir(dir)
+}
+
+// OpenWhole returns a Whole for all of m. If the directory does not exist, it reports the errors of all files.
+func (m *Mem) OpenWhole(dir string) (Whole, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	top, err := m.walk("open", dir)
+	if err != nil {
+		top, dir = m.root, "/"
+	}
+	return &dirWhole{Whole: &memWhole{m, top, m.failures.reported}, fs: m, dir: dir}, nil
+}
+
+// memWhole behaves like syncfs.
+type memWhole struct {
+	m        *Mem
+	dir      *memNode
+	reported int
+}
+
+func (w *memWhole) Sync() error {
+	w.m.mu.Lock()
+	defer w.m.mu.Unlock()
+	w.m.root.syncAll()
+	return w.m.failures.report(&w.reported, "syncfs", "/")
+}
+
+func (*memWhole) Close() error { return nil }

@@ -64,7 +64,8 @@ type Func func(op Op, name string) error
 func (f Func) Inject(op Op, name string) error { return f(op, name) }
 
 // Wrap returns a file system that asks inj before each call to fsys. A failing WriteAt still writes the first half of
-// its bytes, like a disk that fills up.
+// its bytes, like a disk that fills up. On a [vfs.Mem], a failing sync leaves the data readable, but later syncs do not
+// write it; see [vfs.Mem.FailWriteBack].
 func Wrap(fsys vfs.FS, inj Injector) vfs.FS { return &faultFS{fsys, inj} }
 
 // Nth fails the Nth matching call, counting from 1. With Sticky, all later matching calls fail too, as on a dead disk.
@@ -222,6 +223,7 @@ type faultWhole struct {
 
 func (f *faultWhole) Sync() error {
 	if err := f.inj.Inject(SyncAll, f.dir); err != nil {
+		vfs.FailSync(f.Whole)
 		return err
 	}
 	return f.Whole.Sync()
@@ -264,6 +266,7 @@ func (f *faultFile) Truncate(size int64) error {
 
 func (f *faultFile) Sync() error {
 	if err := f.inj.Inject(Sync, f.name); err != nil {
+		vfs.FailSync(f.File)
 		return err
 	}
 	return f.File.Sync()

@@ -111,7 +111,7 @@ func (c *Cache) add(f *File) {
 
 func (c *Cache) close(victims []*File) {
 	for _, v := range victims {
-		_ = v.closeLocked() // the next Sync reports the error
+		v.evictLocked()
 		v.mu.Unlock()
 		c.evictions.Add(1)
 	}

@@ -2,6 +2,7 @@ package filecache
 
 import (
 	"os"
+	"sync/atomic"
 
 	"tidemark/internal/base/locks"
 	"tidemark/vfs"
@@ -9,20 +10,24 @@ import (
 
 // File is a handle that opens its descriptor on demand. It is safe for concurrent use.
 //
-// Closing a descriptor does not endanger the bytes written through it. They stay in the kernel's page cache, and a Sync
-// through a new descriptor covers the whole file. If a close fails, the next Sync reports it.
+// A Sync through a new descriptor covers the whole file, but reports a failed write-back only if the kernel still has
+// the inode. The cache therefore holds the inode when it evicts a file with unsynced writes. If a close fails, the next
+// Sync reports that too.
 type File struct {
 	cache *Cache
 	slot  int // index in cache.ring; guarded by cache.mu
 
-	mu       locks.Mutex
-	name     string
-	flag     int
-	fd       vfs.File // nil when closed
-	pins     int
-	used     bool  // the reference bit of the cache's clock algorithm
-	closing  bool  // close at the last Release
-	closeErr error // the first failed close, which may have lost writes
+	mu           locks.Mutex
+	name         string
+	flag         int
+	fd           vfs.File // nil when closed
+	pins         int
+	used         bool   // the reference bit of the cache's clock algorithm
+	closing      bool   // close at the last Release
+	closeErr     error  // the first failed close, which may have lost writes
+	releaseInode func() // see vfs.HoldInode; nil unless the file is evicted
+
+	unsynced atomic.Bool // a write has ended since the last Sync began
 }
 
 // Name returns the current path.
@@ -45,6 +50,7 @@ func (f *File) Acquire() (vfs.File, error) {
 		// A later open must not bring back a file that was removed meanwhile.
 		f.flag &^= os.O_CREATE | os.O_TRUNC | os.O_EXCL
 		f.fd = fd
+		f.releaseInodeLocked()
 		f.cache.add(f)
 	}
 	if f.pins++; f.pins == 1 {
@@ -83,6 +89,7 @@ func (f *File) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.fd == nil {
+		f.releaseInodeLocked()
 		return nil
 	}
 	if f.pins > 0 {
@@ -95,6 +102,20 @@ func (f *File) Close() error {
 func (f *File) dropLocked() error {
 	f.cache.remove(f)
 	return f.closeLocked()
+}
+
+func (f *File) evictLocked() {
+	if f.unsynced.Load() {
+		f.releaseInode = vfs.HoldInode(f.fd)
+	}
+	_ = f.closeLocked() // the next Sync reports the error
+}
+
+func (f *File) releaseInodeLocked() {
+	if f.releaseInode != nil {
+		f.releaseInode()
+		f.releaseInode = nil
+	}
 }
 
 func (f *File) closeLocked() error {
@@ -123,6 +144,7 @@ func (f *File) WriteAt(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	defer f.Release()
+	defer f.unsynced.Store(true)
 	return fd.WriteAt(p, off)
 }
 
@@ -158,6 +180,7 @@ func (f *File) Sync() error {
 		return err
 	}
 	defer f.Release()
+	f.unsynced.Store(false)
 	if err := fd.Sync(); err != nil {
 		return err
 	}
