@@ -40,6 +40,8 @@ func TestMemoryBudgetFollowsTheCgroup(t *testing.T) {
 		{"no cgroup", "", nil, "", 256},
 		{"v2", "0::/", files{"memory.max": small}, "", 32},
 		{"v2 without a limit", "0::/", files{"memory.max": "max"}, "", 256},
+		{"memory.high", "0::/a/b", files{"a/b/memory.max": large, "a/memory.high": small}, "", 32},
+		{"a higher memory.high", "0::/", files{"memory.max": small, "memory.high": large}, "", 32},
 		{"a large limit", "0::/", files{"memory.max": large}, "", 256},
 		{"the minimum", "0::/", files{"memory.max": "33554432"}, "", 16},
 		{"a lower parent", "0::/a/b", files{"a/b/memory.max": large, "a/memory.max": small}, "", 32},

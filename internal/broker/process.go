@@ -57,11 +57,15 @@ func newProcess(o Options) *process {
 // limitMemory adjusts the configs to the memory limit, and starts enforcing the limit.
 func (p *process) limitMemory() {
 	limit := budget.MemoryLimit(p.opts.Properties, p.opts.FS)
-	p.opts.Properties = budget.FitMemory(p.opts.Properties, limit, p.log)
+	target := budget.MemoryTarget(p.opts.Properties, p.opts.FS)
+	p.opts.Properties = budget.FitMemory(p.opts.Properties, target, p.log)
 	if limit != budget.NoLimit && p.opts.Heap != nil {
 		p.rejections.Log = p.log
 		p.memoryLimit = memlimit.New(memlimit.Options{Bytes: limit, Heap: p.opts.Heap, Clock: time.Now,
 			Rejected: p.rejections.Add})
+	}
+	if target < limit && p.opts.Heap != nil {
+		memlimit.SetTarget(p.opts.Heap, target)
 	}
 }
 

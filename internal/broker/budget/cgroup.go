@@ -13,8 +13,8 @@ import (
 
 // cgroupMemoryLimit returns the lowest memory limit of the process's cgroup and its ancestors, or math.MaxInt64 if it
 // finds none. The walk to the root also covers a container that sees the host's name for its cgroup, but has that
-// cgroup mounted as the root.
-func cgroupMemoryLimit(fsys vfs.FS) int64 {
+// cgroup mounted as the root. v2File selects one of the limits of cgroup v2.
+func cgroupMemoryLimit(fsys vfs.FS, v2File string) int64 {
 	lowest := int64(math.MaxInt64)
 	for line := range strings.SplitSeq(readKernelFile(fsys, "/proc/self/cgroup"), "\n") {
 		fields := strings.SplitN(line, ":", 3) // id, controllers, path
@@ -23,7 +23,7 @@ func cgroupMemoryLimit(fsys vfs.FS) int64 {
 		case len(fields) < 3:
 			continue
 		case fields[1] == "": // v2
-			mount, file = "/sys/fs/cgroup", "memory.max"
+			mount, file = "/sys/fs/cgroup", v2File
 		case slices.Contains(strings.Split(fields[1], ","), "memory"): // v1
 			mount, file = "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
 		default:

@@ -26,10 +26,20 @@ const NoLimit = math.MaxInt64
 func MemoryLimit(props map[string]string, fsys vfs.FS) int64 {
 	limit := number(props[config.MemoryLimitKey])
 	if limit == 0 {
-		limit = cgroupMemoryLimit(fsys)
+		limit = cgroupMemoryLimit(fsys, "memory.max")
 	}
 	if limit < 0 || limit > NoLimit/2 { // cgroup v1 rounds "no limit" down to a page
 		return NoLimit
+	}
+	return limit
+}
+
+// MemoryTarget is like [MemoryLimit], but includes the cgroup's memory.high. Above that, the kernel only slows the
+// process down, so it is a reason to use less memory, but not to reject work.
+func MemoryTarget(props map[string]string, fsys vfs.FS) int64 {
+	limit := MemoryLimit(props, fsys)
+	if high := cgroupMemoryLimit(fsys, "memory.high"); number(props[config.MemoryLimitKey]) == 0 && high <= NoLimit/2 {
+		return min(limit, high)
 	}
 	return limit
 }
