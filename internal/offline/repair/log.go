@@ -13,6 +13,7 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/verify"
+	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
@@ -29,7 +30,7 @@ type logRepair struct {
 	size    int64
 	removed [][2]int64
 	kept    [][2]int64 // byte ranges to save in cut-* files
-	patches []patch
+	patches []batchlog.Patch
 }
 
 // logKinds lists the findings that changing the log file can fix.
@@ -106,12 +107,12 @@ func (l *logRepair) decideRanges() error {
 
 // restoreRange returns the patches that restore a corrupt batch, if its offsets are then in order. The checksum does
 // not cover the base offset, so a wrong one is corrected only if the batch exactly fills the gap between its neighbors.
-func restoreRange(b verify.BadRange, entry []byte) ([]patch, bool) {
-	c, ok := restoreBatch(entry, b.From)
+func restoreRange(b verify.BadRange, entry []byte) ([]batchlog.Patch, bool) {
+	c, ok := batchlog.RestoreBatch(entry, b.From)
 	if !ok {
 		return nil, false
 	}
-	copy(entry[c.pos-b.From:], c.data)
+	copy(entry[c.Pos-b.From:], c.Data)
 	h, err := record.ParseHeader(entry)
 	if err != nil {
 		return nil, false
@@ -119,11 +120,11 @@ func restoreRange(b verify.BadRange, entry []byte) ([]patch, bool) {
 	delta := h.LastOffset - h.BaseOffset
 	switch {
 	case h.BaseOffset >= b.Least && h.LastOffset <= b.Most:
-		return []patch{c}, true
+		return []batchlog.Patch{c}, true
 	case b.Isolated && b.Least+delta == b.Most:
-		offset := patch{b.From, binary.BigEndian.AppendUint64(nil, uint64(b.Least)),
-			"the base offset that fits between the adjacent batches"}
-		return []patch{offset, c}, true
+		offset := batchlog.Patch{Pos: b.From, Data: binary.BigEndian.AppendUint64(nil, uint64(b.Least)),
+			What: "the base offset that fits between the adjacent batches"}
+		return []batchlog.Patch{offset, c}, true
 	}
 	return nil, false
 }
@@ -137,12 +138,12 @@ func (l *logRepair) decideEpochs() {
 		}
 	}
 	for _, e := range l.r.EpochMismatches {
-		if slices.ContainsFunc(l.patches, func(c patch) bool { return c.pos == e.Pos }) {
+		if slices.ContainsFunc(l.patches, func(c batchlog.Patch) bool { return c.Pos == e.Pos }) {
 			continue // its offset was wrong, not its epoch
 		}
-		l.patches = append(l.patches, patch{
-			e.Pos + 12, binary.BigEndian.AppendUint32(nil, uint32(e.Want)),
-			"the one flipped bit of the leader epoch",
+		l.patches = append(l.patches, batchlog.Patch{
+			Pos: e.Pos + 12, Data: binary.BigEndian.AppendUint32(nil, uint32(e.Want)),
+			What: "the one flipped bit of the leader epoch",
 		})
 		l.kept = append(l.kept, [2]int64{e.Pos, e.Pos + record.HeaderSize})
 		l.p.epochs = true
@@ -168,8 +169,8 @@ func (l *logRepair) decideOffsets(nextBase int64) {
 			expected = cur.LastOffset + 1
 			return
 		}
-		l.patches = append(l.patches, patch{cur.pos, binary.BigEndian.AppendUint64(nil, uint64(right)),
-			"the base offset"})
+		l.patches = append(l.patches, batchlog.Patch{Pos: cur.pos, Data: binary.BigEndian.AppendUint64(nil, uint64(right)),
+			What: "the base offset"})
 		l.kept = append(l.kept, [2]int64{cur.pos, cur.pos + record.HeaderSize})
 		expected = right + length
 	}
@@ -262,7 +263,7 @@ func (l *logRepair) planLog() {
 func (l *logRepair) changeText() string {
 	text := ""
 	for _, c := range l.patches {
-		text += fmt.Sprintf("; restore %s at position %d", c.what, c.pos)
+		text += fmt.Sprintf("; restore %s at position %d", c.What, c.Pos)
 	}
 	for _, w := range l.removed {
 		if w[1] == l.size {
@@ -296,12 +297,7 @@ func (l *logRepair) change(fsys vfs.FS) error {
 	}
 	view := newLogView(f, l.size, l.removed, l.patches)
 	if view.inPlace() {
-		for _, c := range l.patches {
-			if _, err := f.WriteAt(c.data, c.pos); err != nil {
-				return errors.Join(err, f.Close())
-			}
-		}
-		err = errors.Join(f.Truncate(view.size), f.Sync(), f.Close())
+		err = errors.Join(patchInPlace(f, l.patches, view.size), f.Close())
 	} else {
 		err = errors.Join(writeCopy(fsys, l.name+segment.TemporarySuffix, view), f.Close())
 		if err == nil {
@@ -315,6 +311,26 @@ func (l *logRepair) change(fsys vfs.FS) error {
 		return err
 	}
 	return errors.Join(fsys.Chtimes(l.name, info.ModTime()), fsys.SyncDir(dir))
+}
+
+// patchInPlace patches, truncates and syncs a log. After an error it restores the old bytes, because the next repair
+// would otherwise find the patches in the page cache and take the log for intact.
+func patchInPlace(f vfs.File, patches []batchlog.Patch, size int64) (err error) {
+	for _, c := range patches {
+		old := make([]byte, len(c.Data))
+		if _, err := f.ReadAt(old, c.Pos); err != nil {
+			return err
+		}
+		defer func() {
+			if err != nil {
+				_, _ = f.WriteAt(old, c.Pos) // the first error takes precedence
+			}
+		}()
+		if _, err := f.WriteAt(c.Data, c.Pos); err != nil {
+			return err
+		}
+	}
+	return errors.Join(f.Truncate(size), f.Sync())
 }
 
 // writeCopy writes the repaired segment to a file and syncs it.

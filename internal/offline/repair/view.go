@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sort"
 
+	"tidemark/internal/storage/batchlog"
 	"tidemark/vfs"
 )
 
@@ -14,7 +15,7 @@ import (
 type logView struct {
 	file    vfs.File
 	spans   []span // in order
-	patches []patch
+	patches []batchlog.Patch
 	size    int64
 }
 
@@ -26,7 +27,7 @@ type span struct {
 
 // newLogView applies the patches and leaves out the given byte ranges [from, to), which must be sorted and must not
 // overlap.
-func newLogView(file vfs.File, size int64, removed [][2]int64, patches []patch) *logView {
+func newLogView(file vfs.File, size int64, removed [][2]int64, patches []batchlog.Patch) *logView {
 	v := &logView{file: file, patches: patches}
 	pos := int64(0)
 	keep := func(to int64) {
@@ -78,8 +79,8 @@ func (v *logView) ReadAt(p []byte, off int64) (n int, err error) {
 // patch applies the patches to p, which was read from the old file at pos.
 func (v *logView) patch(p []byte, pos int64) {
 	for _, c := range v.patches {
-		for i, b := range c.data {
-			if at := c.pos + int64(i) - pos; at >= 0 && at < int64(len(p)) {
+		for i, b := range c.Data {
+			if at := c.Pos + int64(i) - pos; at >= 0 && at < int64(len(p)) {
 				p[at] = b
 			}
 		}

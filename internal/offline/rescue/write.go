@@ -24,7 +24,7 @@ func (p *planRunner) changeLog(f *partitionDir, configs map[string]string, point
 func (p *planRunner) logOptions(f *partitionDir, configs map[string]string, point int64) commitlog.Options {
 	return commitlog.Options{
 		FS: p.FS, Dir: f.path, Topic: f.Topic, Partition: f.Partition, TopicID: f.id, Config: p.logConfig(configs),
-		Clock: p.Clock, RecoveryPoint: point, Gapless: f.Topic == kafka.MetadataTopic,
+		Clock: p.Clock, RecoveryPoint: point, Gapless: f.Topic == kafka.MetadataTopic, KeepIntact: true,
 	}
 }
 

@@ -2,36 +2,88 @@ package commitlog
 
 import (
 	"errors"
+	"io/fs"
 	"slices"
+	"strings"
 
+	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 )
 
-// truncateAfterCrash truncates a recovered replica at the first offset lost in the crash, so that it fetches the rest
-// again. A loss that committed records follow is repaired in place, because no other replica may have those.
+// truncateAfterCrash truncates a recovered log at the first offset lost in the crash, so that a prefix remains. With
+// other replicas, a loss that committed records follow is repaired in place, because none of them may have those.
 func (l *Log) truncateAfterCrash() error {
-	if !l.o.refetches() || l.o.Clean {
+	if l.o.Clean || !l.o.refetches() && (l.o.Gapless || l.o.KeepIntact) {
 		return nil
 	}
 	hole, found, err := l.firstLostInCrash()
 	if err != nil || !found {
 		return err
 	}
-	l.o.Logger.Warn("records were lost in a crash; moving the later ones to cut-* files to fetch them all again",
-		"offset", hole, "end", l.EndOffset())
+	if l.o.refetches() {
+		l.o.Logger.Warn("records were lost in a crash; moving the later ones to cut-* files to fetch them all again",
+			"offset", hole, "end", l.EndOffset())
+	} else {
+		l.o.Logger.Error("a write did not reach the disk before a crash; moving the records from there on to cut-* "+
+			"files; they may have been acknowledged", "offset", hole, "end", l.EndOffset())
+	}
 	err = l.TruncateReplica(hole, true)
 	l.opening.segments = l.view.Load().segments // Open releases these after an error
 	return err
 }
 
-// looksTorn reports whether corruption may be a write that did not reach the disk before a crash.
-func looksTorn(s *segment.Segment, c segment.Corruption) (bool, error) {
-	size, err := s.Size()
-	if err != nil || c.End >= size || c.From >= c.To {
-		return true, err
+// syncedBeforeCrash returns an offset below which no write can be torn. Neither the high watermark nor a roll gets
+// further ahead of the last sync than flush.messages allows.
+func (l *Log) syncedBeforeCrash(v *logView) int64 {
+	reached := max(l.o.HighWatermark, v.segments[max(v.floor(v.end-1), 0)].BaseOffset())
+	return max(l.o.RecoveryPoint, l.StartOffset(), reached-(l.cfg.Load().FlushMessages-1))
+}
+
+// isCrashLoss reports whether corruption counts as a loss of the crash.
+func (l *Log) isCrashLoss(v *logView, s *segment.Segment, size int64, c segment.Corruption) (bool, error) {
+	switch {
+	case c.IsHole() || c.To <= l.o.RecoveryPoint && c.From < l.o.RecoveryPoint:
+		return false, nil
+	case !l.o.refetches():
+		if c.From < l.syncedBeforeCrash(v) || c.From >= c.To && c.End >= size || c.IsUnreadable() {
+			return false, nil
+		}
+	case c.From >= c.To: // the lost bytes include the base offset of the next batch, which no checksum covers
+		return true, nil
+	case c.To > l.o.HighWatermark && l.cfg.Load().FlushMessages != 1: // neither committed nor synced
+		return true, nil
 	}
-	return hasUnwrittenSector(s.Log(), c)
+	return batchlog.BadRange{Log: s.Log(), Size: size, Pos: c.Pos, End: c.End, Offset: c.From}.IsTorn()
+}
+
+// mayHaveBeenRemoved reports whether compaction, a repair or a deleted file can explain the gap after a segment of the
+// only replica. Consumers skip a gap, so in doubt the later records stay.
+func (l *Log) mayHaveBeenRemoved(v *logView, s *segment.Segment, gap offsetGap) (bool, error) {
+	_, listed := l.manifest.saved.Sizes[s.BaseOffset()]
+	if listed || gap.from < l.syncedBeforeCrash(v) || l.cfg.Load().CleanupPolicy.Compact() || !s.CanHold(gap.to-1) ||
+		slices.Contains(l.opening.orphans, gap.from) {
+		return true, nil
+	}
+	// A log that was copied without its config and checkpoints shows compaction only by gaps inside its segments.
+	for _, one := range v.segments[max(v.floor(l.o.RecoveryPoint), 0):] {
+		if gaps, err := one.Gaps(0); err != nil || len(gaps) > 0 && !one.Corrupt() {
+			return true, err
+		}
+	}
+	log, err := l.o.FS.Stat(s.LogName())
+	if err != nil {
+		return false, err
+	}
+	// An offline repair saves what it removes and, unlike a recovery, keeps the modification time of the segment.
+	entries, err := l.o.FS.ReadDir(l.Dir())
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		if !strings.HasPrefix(e.Name(), "cut-"+log.Name()) {
+			return false
+		}
+		cut, err := e.Info()
+		return err != nil || cut.ModTime().After(log.ModTime())
+	}), err
 }
 
 // wasDurable reports whether the segment with the offsets [base, next) was synced or compacted before the crash. The
@@ -44,8 +96,8 @@ func (l *Log) wasDurable(base, next int64) bool {
 	return l.cfg.Load().CleanupPolicy.Compact() && (listed || next <= l.manifest.saved.CompactedTo)
 }
 
-// firstLostInCrash returns the first loss above the recovery point that no committed records follow. The earlier losses
-// become holes, so that a follower fills them before it joins the ISR.
+// firstLostInCrash returns the first loss above the recovery point. With other replicas, it skips the losses that
+// committed records follow. Those become holes, so that a follower fills them before it joins the ISR.
 func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
 	v := l.view.Load()
 	for i := max(v.floor(l.o.RecoveryPoint-1), 0); i < len(v.segments) && !found; i++ {
@@ -54,7 +106,7 @@ func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
 			return 0, false, err
 		}
 		if j := slices.IndexFunc(lost, func(g offsetGap) bool {
-			return g.from >= g.to || !l.hasCommittedFrom(v, g.to)
+			return !l.o.refetches() || g.from >= g.to || !l.hasCommittedFrom(v, g.to)
 		}); j >= 0 {
 			offset, found, lost = lost[j].from, true, lost[:j]
 		}
@@ -75,32 +127,30 @@ func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
 // an earlier cleanup policy.
 func (l *Log) lostInCrash(v *logView, i int) (lost []offsetGap, err error) {
 	s, next := v.segments[i], v.nextOffset(i)
+	size, err := s.Size()
+	if err != nil {
+		return nil, err
+	}
 	for _, c := range s.Corruption() {
-		// From equals To if the lost bytes include the base offset of the next batch, which no checksum covers.
-		if c.IsHole() || c.To <= l.o.RecoveryPoint && c.From < l.o.RecoveryPoint {
-			continue
-		}
-		torn, err := looksTorn(s, c)
-		if err != nil {
+		if isLoss, err := l.isCrashLoss(v, s, size, c); err != nil {
 			return nil, err
-		}
-		// Bit rot in committed or synced records is no loss of the crash.
-		if settled := c.To <= l.o.HighWatermark || l.cfg.Load().FlushMessages == 1; torn || !settled {
+		} else if isLoss {
 			lost = append(lost, offsetGap{c.From, min(c.To, next)})
 		}
 	}
 	if s == v.active() || l.wasDurable(s.BaseOffset(), next) {
 		return lost, nil
 	}
-	size, err := s.Size()
-	if err != nil {
-		return nil, err
-	}
 	end, _, corruption, err := s.End(size)
-	if corruption == nil && end < next {
-		lost = append(lost, offsetGap{end, next})
+	if err != nil || corruption != nil || end >= next {
+		return lost, err
 	}
-	return lost, err
+	if !l.o.refetches() {
+		if removed, err := l.mayHaveBeenRemoved(v, s, offsetGap{end, next}); err != nil || removed {
+			return lost, err
+		}
+	}
+	return append(lost, offsetGap{end, next}), nil
 }
 
 // hasCommittedFrom reports whether an intact batch lies between an offset and the checkpointed high watermark.

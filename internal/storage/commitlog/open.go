@@ -57,6 +57,11 @@ func (l *Log) load() error {
 	if found, err = l.finishSwap(found); err != nil {
 		return err
 	}
+	for base := range found.present {
+		if _, hasLog := slices.BinarySearch(found.logs, base); !hasLog {
+			l.opening.orphans = append(l.opening.orphans, base)
+		}
+	}
 	if err := l.removeOrphans(found); err != nil {
 		return err
 	}
@@ -145,6 +150,7 @@ func (l *Log) openAll(found *dirListing) (segments []*segment.Segment, err error
 		}
 		release(segments)
 		split = append(split, bases...)
+		l.o.KeepIntact = true // a split moves the gaps of a segment to the ends of its parts
 		l.opening.segments = nil
 		if found, err = l.list(); err == nil {
 			found, err = l.finishSwap(found)
@@ -210,10 +216,11 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 	if err := l.loadProducers(end); err != nil {
 		return err
 	}
-	for _, step := range []func() error{l.loadHoles, l.truncateTornWrite, l.truncateAfterCrash} {
-		if err := step(); err != nil {
-			return err
-		}
+	if err := l.loadHoles(); err != nil {
+		return err
+	}
+	if err := l.truncateAfterCrash(); err != nil {
+		return err
 	}
 	return l.isolateCorruptionAtOpen()
 }

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"cmp"
 	"log/slog"
+	"math"
 	"time"
 
 	"tidemark/internal/kafka"
@@ -39,12 +40,17 @@ type Options struct {
 	FirstAtShutdown *int64
 	// HighWatermark comes from its checkpoint file. After a clean shutdown, an unreplicated log never ends below it.
 	HighWatermark int64
-	// FirstDirty comes from the cleaner's checkpoint. Below it, compaction may have left gaps. Only a replica needs it.
+	// FirstDirty comes from the cleaner's checkpoint. Below it, compaction may have left gaps.
 	FirstDirty int64
 	// LowerFirstDirty, if set, corrects that checkpoint when Open finds FirstDirty too high.
 	LowerFirstDirty func(offset int64) error
 	// Clean means that the last shutdown was clean, so Open skips recovery.
 	Clean bool
+	// SyncedTo is for a log without a recovery point. Recovery checks the batches below it, but does not rewrite them.
+	SyncedTo int64
+	// KeepIntact means that RecoveryPoint may be far too low, so corruption above it need not come from a crash. A log
+	// without other replicas then truncates no intact batch.
+	KeepIntact bool
 
 	// Gapless is for the metadata log, which must not miss any offset. If no good batch follows bad bytes, the log is
 	// truncated there, even if it is known to have been longer.
@@ -130,6 +136,14 @@ type Options struct {
 // offsets. Any other log must never reuse them. Only Open may ask, because replicas can be added and removed later;
 // see [Reader.HasPeers].
 func (o Options) refetches() bool { return o.Replicated && !o.Sole }
+
+// firstUnsynced returns the offset from which batches may exist only in the page cache.
+func (o Options) firstUnsynced() int64 {
+	if o.Clean {
+		return math.MaxInt64
+	}
+	return max(o.RecoveryPoint, o.SyncedTo)
+}
 
 func (o Options) withDefaults() Options {
 	if o.ParallelSyncs == 0 {

@@ -48,6 +48,7 @@ type Reader struct {
 		unconfirmed unconfirmedStart       // see [Log.checkStartAtOpen]
 		epochsStale bool                   // recovery has found an epoch that the checkpoint lacks
 		newEpoch    *checkpoint.EpochEntry // see [Log.noteRecoveredEpoch]
+		orphans     []int64                // base offsets of the indexes that had no .log file
 	}
 }
 

@@ -1,19 +1,23 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/vfs"
 )
 
 // recoverSegments checks segments[from:] after a crash. Bad bytes stay, marked as corrupt, if a good
 // batch follows anywhere in the log, or if they were durable. Everything else after the last good batch is truncated or
 // moved to cut-* files.
 func (l *Log) recoverSegments(segments []*segment.Segment, from int) ([]*segment.Segment, error) {
-	if from > 0 && segments[from].BaseOffset() == l.o.RecoveryPoint {
-		segments[from-1].RequireRebuild()
+	if err := l.recoverLastRoll(segments, from); err != nil {
+		return nil, err
 	}
 	if err := l.countRecoveryBytes(segments[from:]); err != nil {
 		return nil, err
@@ -43,6 +47,29 @@ func (l *Log) recoverSegments(segments []*segment.Segment, from int) ([]*segment
 		}
 	}
 	return l.endRecovery(segments, results, from, last)
+}
+
+// recoverLastRoll rewrites the files of the roll that began segments[from]. Recovery does not derive them again, but
+// the recovery point can get there before they are synced.
+func (l *Log) recoverLastRoll(segments []*segment.Segment, from int) error {
+	if from >= len(segments) || segments[from].BaseOffset() == 0 {
+		return nil
+	}
+	base := segments[from].BaseOffset()
+	names := []string{layout.FileName(base, layout.Snapshot)}
+	if from > 0 && base == l.o.RecoveryPoint {
+		rolled := segments[from-1]
+		rolled.RequireRebuild()
+		for _, kind := range []string{layout.OffsetIndex, layout.TimeIndex} {
+			names = append(names, layout.FileName(rolled.BaseOffset(), kind))
+		}
+	}
+	for _, name := range names {
+		if err := vfs.RewriteFile(l.o.FS, l.path(name), !l.o.SyncFollows); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
 }
 
 // countRecoveryBytes publishes the total in advance, so that progress can be shown.
@@ -127,7 +154,7 @@ func (l *Log) recoverSegment(
 		return segment.RecoveryResult{}, err
 	}
 	done, next := int64(0), s.BaseOffset()
-	r, err := s.Recover(true, limit, func(h record.Header, entry func() ([]byte, error)) error {
+	r, err := s.RecoverUnsynced(l.o.firstUnsynced(), limit, func(h record.Header, entry func() ([]byte, error)) error {
 		l.o.Metrics.RecoveryBytesRead.Add(int64(h.SizeBytes))
 		done += int64(h.SizeBytes)
 		if err := l.noteRecoveredEpoch(h); err != nil {

@@ -79,7 +79,7 @@ func (w *testLog) crashNow(rng *rand.Rand, keep float64, step command) error {
 	if lost := after.visible(after.log.EndOffset(), durable); len(lost) > 0 {
 		return fmt.Errorf("what was durable is lost: %v", lost)
 	}
-	got, err := after.readAround()
+	got, err := readAll(after.log)
 	if err != nil {
 		return err
 	}

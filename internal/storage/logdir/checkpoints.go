@@ -20,13 +20,15 @@ func (m *Manager) flushRecovered(d *directory) error {
 	if m.opts.ReadOnly != nil {
 		return nil
 	}
-	if err := m.syncRecoveries(d); err != nil {
-		return fmt.Errorf("make recovered logs durable: %w", err)
+	err := m.syncRecoveries(d)
+	if err == nil && !d.clean.Found {
+		err = m.flushAll(d)
 	}
-	if !d.clean.Found {
-		if err := m.flushAll(d); err != nil {
-			return err
+	if err != nil {
+		if err = fmt.Errorf("make recovered logs durable: %w", err); isSyncError(err) {
+			m.fail(d, err) // even if the disk is only full, because a later sync would skip the failed pages
 		}
+		return err
 	}
 	if maps.Equal(m.recoveryPoints(d), d.recoveryPoints) {
 		return nil
@@ -75,10 +77,7 @@ func (m *Manager) flushAll(d *directory) error {
 	for whole, logs := range together {
 		err = errors.Join(err, commitlog.FlushAll(logs, whole.Sync))
 	}
-	if err != nil {
-		return fmt.Errorf("make recovered logs durable: %w", err)
-	}
-	return nil
+	return err
 }
 
 func (m *Manager) recoveryPoints(d *directory) checkpoint.Offsets {

@@ -56,6 +56,7 @@ type directory struct {
 	// Read at the start of loading, not changed afterwards.
 	clean          checkpoint.CleanShutdown
 	recoveryPoints checkpoint.Offsets
+	pointsLost     bool // the file was damaged, so recoveryPoints may lack entries
 	startOffsets   checkpoint.Offsets
 	startsLost     bool // the file was damaged, so startOffsets may lack entries
 	highWatermarks checkpoint.Offsets
@@ -167,6 +168,7 @@ func (d *directory) readCheckpoints(logger *slog.Logger) (err error) {
 			return err
 		}
 		if kept != "" {
+			d.pointsLost = d.pointsLost || name == checkpoint.RecoveryPointFile
 			logger.Warn("checkpoint file was malformed and has been rewritten with its usable lines", "file",
 				d.file(name), "lines", len(*into), "kept", kept)
 		}
@@ -195,6 +197,7 @@ func (d *directory) readCheckpointsLeniently(logger *slog.Logger) {
 	for name, offsets := range map[string]*checkpoint.Offsets{checkpoint.RecoveryPointFile: &d.recoveryPoints,
 		checkpoint.LogStartOffsetFile: &d.startOffsets, checkpoint.HighWatermarkFile: &d.highWatermarks} {
 		if *offsets, err = checkpoint.ReadOffsets(d.fs, d.file(name)); err != nil {
+			d.pointsLost = d.pointsLost || name == checkpoint.RecoveryPointFile
 			logger.Warn("checkpoint cannot be read and is ignored", "error", err)
 		}
 	}

@@ -211,8 +211,27 @@ func TestEmptiedListOfSyncedReplicasSurvivesPowerLoss(t *testing.T) {
 func TestSyncBatchesCoversANewSegment(t *testing.T) {
 	disk, name := vfs.NewMem(), "/"+layout.FileName(0, layout.Log)
 	writeFile(t, disk, "/new", oneRecord(t))
-	must.Succeed(t, errors.Join(disk.Rename("/new", name), syncBatches(disk, "/")))
+	must.Succeed(t, errors.Join(disk.Rename("/new", name), syncBatches(disk, "/", 0)))
 	if !exists(t, afterPowerLoss(disk), name) {
 		t.Error("a power loss removes the segment")
+	}
+}
+
+func TestTornWriteIsTruncatedOnlyIfTheRecoveryPointIsKnown(t *testing.T) {
+	for points, want := range map[string]int64{"0\n1\na 0 1\n": 1, "malformed": 3} {
+		disk, name := stoppedDisk(t, 1), "/data/a-0/"+firstSegment
+		log, err := openManager(t, testOptions(disk, &byHand{}, "/data")).Log(partitionA)
+		must.Succeed(t, err)
+		appendIn(t, log, strings.Repeat("x", 2000), 0)
+		appendIn(t, log, "v", 0)
+		torn := mustRead(t, disk, name)
+		clear(torn[512:1024])
+		disk = afterPowerLoss(disk)
+		writeFile(t, disk, name, torn)
+		writeFile(t, disk, "/data/"+layout.RecoveryPointFile, []byte(points))
+		log, err = openManager(t, testOptions(disk, &byHand{}, "/data")).Log(partitionA)
+		if must.Succeed(t, err); log.EndOffset() != want {
+			t.Errorf("%q: the log ends at %d, want %d", points, log.EndOffset(), want)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"math"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -100,30 +101,39 @@ func (m *Manager) openWithFallback(f foundDir, a Assignment) (*entry, error) {
 		"partition", f.tp.String(), "dir", f.dir.path, "error", err)
 	m.watchingSpace.Do(m.watchSpace)
 	if a.Config.FlushMessages != math.MaxInt64 && !f.closedCleanly() {
-		if err := syncBatches(m.opts.FS, f.path()); err != nil {
+		if err := syncBatches(m.opts.FS, f.path(), f.dir.recoveryPoints[f.tp]); err != nil {
 			return nil, err
 		}
 	}
 	return m.openInMemory(f, a, nil)
 }
 
-// syncBatches syncs the .log files of a partition directory. A killed process may have left unsynced batches there,
-// which an in-memory log would serve but cannot flush.
-func syncBatches(fsys vfs.FS, dir string) error {
+// syncBatches rewrites and syncs the .log files from the recovery point on. A killed process may have left unsynced
+// batches there, which an in-memory log would serve but cannot flush.
+func syncBatches(fsys vfs.FS, dir string, recoveryPoint int64) error {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
 		return err
 	}
-	for _, e := range entries {
-		if !strings.HasSuffix(e.Name(), layout.Log) {
+	for _, e := range slices.Backward(entries) {
+		base, suffix, _ := layout.ParseFile(e.Name())
+		if suffix != layout.Log {
 			continue
 		}
-		file, err := fsys.Open(filepath.Join(dir, e.Name()))
+		name := filepath.Join(dir, e.Name())
+		// A copy-on-write file system needs space for this. The rewrite is repeated when the log returns to the disk.
+		if err := vfs.RewriteFile(fsys, name, false); err != nil && !vfs.IsFull(err) {
+			return err
+		}
+		file, err := fsys.Open(name)
 		if err != nil {
 			return err
 		}
 		if err := errors.Join(file.Sync(), file.Close()); err != nil {
 			return err
+		}
+		if base <= recoveryPoint {
+			break
 		}
 	}
 	return fsys.SyncDir(dir)

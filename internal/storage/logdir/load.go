@@ -230,7 +230,8 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 	}
 	_, o.StartListed = f.dir.startOffsets[f.tp]
 	o.StartLost = d.startsLost && !o.StartListed
-	if o.Replicated {
+	o.KeepIntact = d.pointsLost || d.clean.Found || !a.Assigned || f.state != layout.Live
+	if o.Replicated || !o.Clean {
 		o.FirstDirty = firstDirty(m.cleaner.FirstDirty(d.path, tp))
 	}
 	if f.state == layout.Live {

@@ -28,8 +28,11 @@ func SaveCutFile(fsys vfs.FS, log io.ReaderAt, name string, from, to int64) (kep
 		if errors.Is(err, fs.ErrNotExist) {
 			break
 		}
-		if err != nil || same {
+		if err != nil {
 			return kept, err
+		}
+		if same { // the earlier attempt may have failed to sync the name
+			return kept, fsys.SyncDir(filepath.Dir(kept))
 		}
 		kept = fmt.Sprintf("%s.%d", name, i)
 	}

@@ -30,18 +30,22 @@ type BatchFunc func(h record.Header, load func() ([]byte, error)) error
 // Recover does not change the log, because the handling of a bad tail depends on the later segments. The caller chooses
 // between [Segment.TruncateTail] and [Segment.KeepTail].
 func (s *Segment) Recover(strict bool, limit int64, fn BatchFunc) (RecoveryResult, error) {
+	return s.recoverWith(strict, limit, nil, fn)
+}
+
+func (s *Segment) recoverWith(strict bool, limit int64, w *batchRewriter, fn BatchFunc) (RecoveryResult, error) {
 	s.check.mu.Lock()
 	defer s.check.mu.Unlock()
 	s.writer.mu.Lock()
 	defer s.writer.mu.Unlock()
-	r, err := s.recoverLocked(strict, limit, fn)
+	r, err := s.recoverLocked(strict, limit, w, fn)
 	if err != nil {
 		return r, fmt.Errorf("recover segment %020d: %w", s.base, err)
 	}
 	return r, nil
 }
 
-func (s *Segment) recoverLocked(strict bool, limit int64, fn BatchFunc) (RecoveryResult, error) {
+func (s *Segment) recoverLocked(strict bool, limit int64, w *batchRewriter, fn BatchFunc) (RecoveryResult, error) {
 	r := RecoveryResult{NextOffset: s.base}
 	f := s.files()
 	size, err := f.log.Size()
@@ -67,6 +71,9 @@ func (s *Segment) recoverLocked(strict bool, limit int64, fn BatchFunc) (Recover
 	sc := s.scan(0, size, o)
 	defer sc.close()
 	for sc.next() {
+		if err := w.add(sc.Header(), sc.Pos()); err != nil {
+			return r, err
+		}
 		if err := s.recoverBatch(&sc, &r, b, fn); err != nil {
 			return r, err
 		}

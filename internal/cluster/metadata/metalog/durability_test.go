@@ -225,3 +225,22 @@ func TestSalvagedBatchesSurviveAPowerLoss(t *testing.T) {
 		t.Errorf("the log ends at %d, want 4", end)
 	}
 }
+
+func TestRestartAfterAFailedSyncMakesTheLogDurable(t *testing.T) {
+	disk := newDisk(t)
+	var broken atomic.Bool
+	c := loadCopy(t, faultfs.Wrap(disk, &faultfs.Nth{N: 1, Match: func(op faultfs.Op, _ string) bool {
+		return broken.Load() && op == faultfs.Sync
+	}}), 1)
+	must.Succeed(t, errors.Join(c.Sync(), c.snapshot()))
+	for range 200 { // several pages
+		must.Succeed(t, c.Append(batchAt(t, c.EndOffset(), 1)))
+	}
+	if broken.Store(true); c.Sync() == nil {
+		t.Fatal("the sync has succeeded")
+	}
+	must.Succeed(t, errors.Join(c.Abandon(), loadCopy(t, disk, 2).Close()))
+	if end := loadCopy(t, afterPowerLoss(disk)).EndOffset(); end != 202 {
+		t.Errorf("the log ends at %d", end)
+	}
+}

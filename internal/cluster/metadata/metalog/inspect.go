@@ -109,7 +109,7 @@ func (in *inspection) report(reason string) {
 }
 
 func (in *inspection) noteBadRange(b badRange) {
-	if in.torn = &b; !b.isTorn(in.End.EndOffset) {
+	if in.torn = &b; !b.torn {
 		in.rejectTorn()
 	}
 }

@@ -108,6 +108,14 @@ func (l *Log) openSegments(memory vfs.FS, clean bool) (*commitlog.Log, error) {
 	o.ParallelSyncs = 1 // there are few segments, and a fixed order makes a simulated crash repeatable
 	if memory == nil {
 		o.FS, o.Clean, o.Files, o.Pages = l.o.FS, clean, l.o.Files, l.o.Pages
+		entries, err := l.o.FS.ReadDir(l.dir)
+		if err != nil {
+			return nil, err
+		}
+		// A voter syncs its records before a snapshot covers them, and an observer can fetch them again.
+		for _, id := range snapshotsOf(entries) {
+			o.SyncedTo = max(o.SyncedTo, id.EndOffset)
+		}
 	}
 	return commitlog.Open(o)
 }

@@ -6,23 +6,23 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"path/filepath"
 	"syscall"
 
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
 
-const (
-	sectorBytes = 512
-
-	// Positions in a batch header.
-	lengthAt, epochAt, magicAt = 8, 12, 16
-)
+// Positions in a batch header.
+const lengthAt, epochAt, magicAt = 8, 12, 16
 
 // badRange is a part of a segment that holds no intact batch.
 type badRange struct {
 	pos, size int64
 	data      []byte // its first maxBatchBytes
+	torn      bool   // only the end of a file can be torn
 }
 
 // scanFile passes each part of a segment to one of two callbacks. It judges batches only by their checksums, and
@@ -39,6 +39,7 @@ func scanFile(fsys vfs.FS, name string, intact func(record.Header, []byte) error
 	}
 	r := bufio.NewReaderSize(io.NewSectionReader(sectorReader{f}, 0, info.Size()), int(min(info.Size(), 2*maxBatchBytes)))
 	var skipped badRange
+	next, _, _ := layout.ParseFile(filepath.Base(name))
 	for pos := int64(0); pos < info.Size(); {
 		batch, err := peekBatch(r, min(info.Size()-pos, maxBatchBytes))
 		if err != nil {
@@ -61,11 +62,16 @@ func scanFile(fsys vfs.FS, name string, intact func(record.Header, []byte) error
 		if err := intact(batch.Header(), batch); err != nil {
 			return err
 		}
+		next = batch.NextOffset()
 		_, _ = r.Discard(len(batch)) // these bytes are buffered
 		pos += int64(len(batch))
 		skipped = badRange{pos: pos}
 	}
 	if skipped.size > 0 {
+		tail := batchlog.BadRange{Log: sectorReader{f}, Size: info.Size(), Pos: skipped.pos, End: info.Size(), Offset: next}
+		if skipped.torn, err = tail.IsTorn(); err != nil {
+			return err
+		}
 		bad(skipped)
 	}
 	return nil
@@ -100,7 +106,7 @@ func (r sectorReader) ReadAt(p []byte, pos int64) (n int, err error) {
 	}
 	for n = 0; n < len(p); {
 		at := pos + int64(n)
-		sector := p[n:min(len(p), n+int(sectorBytes-at%sectorBytes))]
+		sector := p[n:min(len(p), n+int(batchlog.SectorBytes-at%batchlog.SectorBytes))]
 		if read, err := r.file.ReadAt(sector, at); errors.Is(err, syscall.EIO) {
 			copy(sector, bytes.Repeat([]byte{0xff}, len(sector)))
 		} else if read < len(sector) {
@@ -109,24 +115,4 @@ func (r sectorReader) ReadAt(p []byte, pos int64) (n int, err error) {
 		n += len(sector)
 	}
 	return n, nil
-}
-
-// isTorn reports whether the range looks like an interrupted write of the batch at an offset: it ends early, or one of
-// its sectors was never written.
-func (b badRange) isTorn(offset int64) bool {
-	const minZeros = 32 // an intact batch can begin or end with fewer
-	if b.size < record.HeaderSize {
-		return true
-	}
-	for rest, n := b.data, int(sectorBytes-b.pos%sectorBytes); len(rest) > 0; rest, n = rest[n:], sectorBytes {
-		if n = min(n, len(rest)); n >= minZeros && bytes.Count(rest[:n], []byte{0}) == n {
-			return true
-		}
-	}
-	if claimedSize(b.data) <= b.size || record.Batch(b.data).BaseOffset() != offset || b.data[magicAt] != 2 {
-		return false
-	}
-	resized := bytes.Clone(b.data)
-	binary.BigEndian.PutUint32(resized[lengthAt:], uint32(len(resized)-epochAt))
-	return !record.ValidCRC(resized) // otherwise only the length field is wrong
 }

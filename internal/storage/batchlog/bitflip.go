@@ -1,4 +1,4 @@
-package repair
+package batchlog
 
 import (
 	"encoding/binary"
@@ -8,43 +8,40 @@ import (
 	"tidemark/record"
 )
 
-// magicAt is the position of the magic byte in a batch.
-const magicAt = 16
-
-// patch replaces the bytes of a file at pos.
-type patch struct {
-	pos  int64
-	data []byte
-	what string
+// Patch replaces the bytes of a file at Pos.
+type Patch struct {
+	Pos  int64
+	Data []byte
+	What string
 }
 
-// restoreBatch tries to undo one flipped bit, or a wrong length or magic. It succeeds only if the checksum confirms the
+// RestoreBatch tries to undo one flipped bit, or a wrong length or magic. It succeeds only if the checksum confirms the
 // result. entry holds all bytes between the neighboring batches and is not modified.
-func restoreBatch(entry []byte, pos int64) (patch, bool) {
+func RestoreBatch(entry []byte, pos int64) (Patch, bool) {
 	if len(entry) < record.HeaderSize {
-		return patch{}, false
+		return Patch{}, false
 	}
 	fixed := append([]byte(nil), entry...)
 	binary.BigEndian.PutUint32(fixed[8:], uint32(len(entry)-12))
 	framed := fixed[magicAt] == 2 && string(fixed) == string(entry)
 	fixed[magicAt] = 2
 	if !framed && record.ValidCRC(fixed) && recordCountMatches(fixed) {
-		return patch{pos + 8, append([]byte(nil), fixed[8:magicAt+1]...), "the length and magic that the checksum confirms"},
+		return Patch{pos + 8, append([]byte(nil), fixed[8:magicAt+1]...), "the length and magic that the checksum confirms"},
 			true
 	}
 	at, ok := flippedBit(fixed)
 	if !ok {
-		return patch{}, false
+		return Patch{}, false
 	}
 	fixed[at/8] ^= 1 << (at % 8)
 	if !record.ValidCRC(fixed) || !recordCountMatches(fixed) {
-		return patch{}, false
+		return Patch{}, false
 	}
 	from, to := at/8, at/8+1
 	if !framed {
 		from, to = min(from, 8), max(to, magicAt+1)
 	}
-	return patch{pos + int64(from), append([]byte(nil), fixed[from:to]...),
+	return Patch{pos + int64(from), append([]byte(nil), fixed[from:to]...),
 		"the flipped bit"}, true
 }
 
