@@ -10,7 +10,7 @@ CLUSTER   := Kafka|Tidemark|mixed
 
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
-PARTS  := live interop clusters faults $(VERSION_PARTS) packages builds fuzz seeds overlaps models histories \
+PARTS  := live newest interop clusters faults $(VERSION_PARTS) packages builds fuzz seeds overlaps models histories \
   mutants race
 .PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
 
@@ -80,6 +80,11 @@ LIVE = $(GOTEST) -tags oracle -skip '^Test(Versions|Mild)'
 part-live:
 	$(LIVE) ./test/compat/... ./test/bench \
 	  $(call containing,'^//go:build .*oracle|/harness/recording"',./cmd ./internal ./tidemarktest ./test/harness)
+
+# A comparison with the reference release cannot find the bugs that Tidemark shares with it.
+part-newest: export TIDEMARK_KAFKA ?= 4.4.0
+part-newest:
+	$(LIVE) -run 'Groups$$|Share|Transactions$$|NoCoordinator' ./test/compat/differential
 
 part-interop:
 	$(LIVE) $(filter-out %/cluster,$(wildcard ./test/interop/*))

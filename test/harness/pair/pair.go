@@ -59,6 +59,9 @@ func RunVersion(t *testing.T, version string, test func(*testing.T, *Pair)) {
 	}
 }
 
+// KafkaBefore reports whether the pair's Kafka is older than a release, such as "4.4".
+func (p *Pair) KafkaBefore(release string) bool { return oracle.Before(p.version, release) }
+
 // Subtest is t.Run in a live run. A bubble allows no subtests, so a replay runs the function as a part of t.
 func Subtest(t *testing.T, name string, test func(*testing.T)) (passed bool) {
 	t.Helper()
