@@ -10,7 +10,7 @@ CLUSTER   := Kafka|Tidemark|mixed
 
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
-PARTS  := live newest interop clusters faults $(VERSION_PARTS) packages builds fuzz seeds overlaps models histories \
+PARTS  := live newest interop clusters faults power $(VERSION_PARTS) packages builds fuzz seeds overlaps models histories \
   mutants race
 .PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
 
@@ -97,6 +97,11 @@ part-clusters:
 part-faults:
 	unshare --mount $(GO) test -tags oracle -count=1 -v -timeout $${TIDEMARK_SCALE:-1}h ./test/interop/cluster \
 	  -run '^TestMild/($(CLUSTER))' $(TESTFLAGS)
+
+# The test enters a private network namespace, in which it could not download the modules of the binary.
+part-power:
+	$(GO) mod download
+	$(GO) test -tags oracle -count=1 -v -timeout $${TIDEMARK_SCALE:-1}h -parallel 2 ./test/power $(TESTFLAGS)
 
 part-versions-early: export TIDEMARK_VERSIONS ?= 2 3.2 3.3 3.4 3.5 3.6
 part-versions-3: export TIDEMARK_VERSIONS ?= 3.7 3.8 3.9
