@@ -75,6 +75,9 @@ func (in input) conventionOfVariables() convention {
 		return prefixed(key) && !plain(key) && in.mounted[key] == ""
 	})
 	needsApache := plain("process.roles") && plain("controller.listener.names") && !prefixed("controller.listener.names")
+	if hasBitnamiVariables(variables) && in.holdsData(bitnamiData) && !plain("log.dirs") {
+		needsApache = false // some of Bitnami's images have a default for controller.listener.names
+	}
 	switch {
 	case needsBitnami == needsApache:
 		return unknownConvention

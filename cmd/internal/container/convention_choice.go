@@ -20,6 +20,7 @@ const (
 // the convention that the variables suggest.
 func (in input) chooseConvention(suggested convention) (convention, error) {
 	v := in.findVolume()
+	in.edited = nil // it holds the result of "configure", which would hide the differences between conventions
 	switch {
 	case v.convention == mergedConvention:
 		return mergedConvention, nil
