@@ -9,5 +9,5 @@ import (
 func TestMessagesOfReleases(t *testing.T) {
 	release.CheckMessages(t, askState)
 	release.CheckMessages(t, askLags)
-	release.CheckNewMessages(t, askCommits)
+	release.CheckMessages(t, askCommits)
 }

@@ -11,6 +11,6 @@ func TestMessagesOfReleases(t *testing.T) {
 	release.CheckMessages(t, askChart)
 	release.CheckMessages(t, askRecords)
 	release.CheckMessages(t, askSchemas)
-	release.CheckNewMessages(t, askExtent)
-	release.CheckNewMessages(t, askPart)
+	release.CheckMessages(t, askExtent)
+	release.CheckMessages(t, askPart)
 }

@@ -17,11 +17,18 @@ import (
 // segments are compressed with zstd, which simulated nodes cannot use.
 func TestReleasedCluster(t *testing.T) {
 	t.Parallel()
+	for _, release := range []string{"9b3b8f68", "d68e7870"} {
+		t.Run(release, func(t *testing.T) { startReleasedCluster(t, release) })
+	}
+}
+
+func startReleasedCluster(t *testing.T, release string) {
+	t.Parallel()
 	settings := map[string]string{"rlmm.config.remote.log.metadata.topic.num.partitions": "2"}
 	maps.Copy(settings, longTimeouts)
 	maps.Copy(settings, scenario.ReleasedSettings)
 	c := cluster.New(t, cluster.Options{Combined: cluster.AllGo, Tiered: true, Settings: settings})
-	dir := scenario.Unpack(t, "9b3b8f68/cluster.tar.gz", map[string]*cluster.Node{"n1": c.Broker(1), "n2": c.Broker(2),
+	dir := scenario.Unpack(t, release+"/cluster.tar.gz", map[string]*cluster.Node{"n1": c.Broker(1), "n2": c.Broker(2),
 		"n3": c.Broker(3)})
 	objects := os.DirFS(filepath.Join(dir, "shelf"))
 	must.Succeed(t, fs.WalkDir(objects, ".", func(key string, e fs.DirEntry, err error) error {
