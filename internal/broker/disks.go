@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"math/rand/v2"
+	"sync/atomic"
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/broker/ids"
@@ -28,6 +29,8 @@ type disks struct {
 	online []func(partitions []kafka.TopicPartition)
 
 	broker brokerLifecycle // set before the node is ready
+	// crashed is set if the loaded logs were not shut down cleanly.
+	crashed atomic.Bool
 }
 
 // brokerLifecycle manages the broker's registration with its controller. It is a *single.Node or a *lifecycle.Manager.
@@ -147,7 +150,12 @@ func (d *disks) load(ctx context.Context, image func() *metadata.Image) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return d.Logs().Load(ctx, d.assignments(image))
+	if err := d.Logs().Load(ctx, d.assignments(image)); err != nil {
+		return err
+	}
+	clean, _ := d.Logs().CleanShutdown()
+	d.crashed.Store(!clean && len(d.Logs().Partitions()) > 0)
+	return nil
 }
 
 // assignments returns a function that looks up a partition found on disk in the metadata.

@@ -38,6 +38,7 @@ func (s *brokerService) serve(ctx context.Context) error {
 	o.Replicas, o.Dirs, o.Memory, o.FetchSessionBytes = s.replicas, s.dirs.Logs(), b.decompression,
 		budget.FetchSessionBytes(c)
 	o.NewProducerID, o.Transactions, o.Markers = co.ProducerIDs.New, co.Transactions, co.Markers
+	o.Resolver = co.Resolver
 	o.Groups, o.ConsumerGroups = co.Groups, co.ConsumerGroups
 	o.Shares, o.ShareStore, o.ShareFetches = co.Shares, co.ShareStore, co.ShareFetches
 	o.NodeRPC, o.Standby, o.Rejects = s.o.rpc, s.o.standby, s.o.rejects

@@ -83,7 +83,7 @@ func newBrokerService(b *baseNode, dirs *disks, o serviceOptions) *brokerService
 	s := &brokerService{base: b, dirs: dirs, o: o}
 	s.coordinators = coordination.New(coordination.Options{Settings: b.settings, Metadata: o.metadata,
 		ClientImage: o.clientView.Image, Connect: o.connect, Frozen: o.frozen, OwnGroups: o.ownGroups, Loggers: b.loggers,
-		Metrics: b.metrics, MemoryLimit: b.memoryLimit, Clock: b.opts.Clock})
+		Metrics: b.metrics, MemoryLimit: b.memoryLimit, Clock: b.opts.Clock, Mux: b.mux, Crashed: dirs.crashed.Load})
 	b.stops.call(completePending, s.coordinators.CompletePending)
 	b.stops.call(closeCoordinators, s.coordinators.Close)
 
@@ -98,7 +98,7 @@ func newBrokerService(b *baseNode, dirs *disks, o serviceOptions) *brokerService
 	b.stops.call(closeReplicas, b.metrics.ForgetNode) // waits for a scrape that reads the logs
 	b.stops.call(closeReplicas, s.replicas.Close)
 	b.metrics.WatchReplicas(s.replicas)
-	s.coordinators.Markers.Replicas = s.replicas
+	s.coordinators.Attach(s.replicas)
 
 	dirs.onFailure(s.replicas.Offline)
 	dirs.onOnline(func(partitions []kafka.TopicPartition) {

@@ -6,6 +6,7 @@
 //   - txn: transactions
 //   - share: the records that a share group has in flight; subpackages handle stored state, fetches and the DLQ
 //   - coordinator: runs the state machines on the internal topics
+//   - txnrecovery: keeps transactions consistent across a power loss
 //
 // May import: base, java, kafka, storage, security, config, cluster.
 package coordinators

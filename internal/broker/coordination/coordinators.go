@@ -3,6 +3,7 @@
 package coordination
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -10,10 +11,12 @@ import (
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/metadata/quorum"
+	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/share/sharefetch"
+	"tidemark/internal/coordinators/txnrecovery"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/monitor"
 )
@@ -26,6 +29,9 @@ type Options struct {
 	ClientImage func() *metadata.Image
 	// Connect connects to another broker. It is nil if there are no other brokers.
 	Connect func(other *metadata.Broker, timeout time.Duration) (*peer.Conn, error)
+	Mux     *noderpc.Mux
+	// Crashed reports whether the broker's previous run ended without a clean shutdown.
+	Crashed func() bool
 	// Frozen means that the logs are served as they were found: no offset expires, and no transaction is aborted.
 	Frozen bool
 	// OwnGroups is set if groups are local to this broker, so that their share state stays in memory.
@@ -41,14 +47,18 @@ type Options struct {
 // Coordinators holds the coordinators of one broker. They load a partition when the broker becomes its leader.
 type Coordinators struct {
 	ProducerIDs  *coordinator.ProducerIDs
-	Markers      *coordinator.LocalMarkers // Markers.Replicas must be set before any partition has a leader
+	Markers      *coordinator.LocalMarkers
 	Transactions *coordinator.Transactions
+	Resolver     *txnrecovery.Resolver // nil if the logs are frozen
 	Groups       *coordinator.Groups
 	Shares       *coordinator.Shares
 	ShareStore   *coordinator.ShareStore
 	ShareFetches *sharefetch.Manager
 
 	o             Options
+	syncer        *txnrecovery.Syncer
+	epochs        *txnrecovery.Epochs
+	stopRecovery  context.CancelFunc
 	groupSettings atomic.Pointer[groupSettings] // caches the result of groupConfig
 }
 
@@ -66,6 +76,9 @@ func New(o Options) *Coordinators {
 func (cs *Coordinators) OnLeadershipChange(p *replica.Partition, leaderEpoch int32, leads bool) {
 	if !cs.o.Frozen { // the coordinator would abort transactions that were left open
 		cs.Transactions.Leadership(p, leaderEpoch, leads)
+		if leads {
+			cs.Resolver.Check(p)
+		}
 	}
 	cs.Shares.Leadership(p, leaderEpoch, leads)
 	cs.Groups.Leadership(p, leaderEpoch, leads)
@@ -74,10 +87,13 @@ func (cs *Coordinators) OnLeadershipChange(p *replica.Partition, leaderEpoch int
 	}
 }
 
-// Follow notifies the coordinators of created and deleted topics.
+// Follow notifies the coordinators of created and deleted topics, and of elections.
 func (cs *Coordinators) Follow(d *metadata.Delta, image *metadata.Image) {
 	cs.NotifyGroups(d, image)
 	cs.notifyShareState(d)
+	if !cs.o.Frozen {
+		cs.Resolver.Follow(d)
+	}
 }
 
 // CompletePending completes the waiting requests of group members and share consumers, and rejects new ones.
@@ -90,6 +106,7 @@ func (cs *Coordinators) CompletePending() {
 // Close closes the coordinators that remain after CompletePending. Call it after the partitions have closed, because a
 // new partition may make this broker a coordinator.
 func (cs *Coordinators) Close() {
+	cs.stopRecovery()
 	cs.Shares.Close()
 	cs.Transactions.Close()
 }

@@ -1,6 +1,7 @@
 package coordination
 
 import (
+	"context"
 	"time"
 
 	"tidemark/internal/broker/features"
@@ -9,6 +10,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/coordinators/txnrecovery"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -37,8 +39,26 @@ func (cs *Coordinators) makeTransactions() *coordinator.Router {
 		cs.o.Metadata.Subscribe(routes.Apply)
 		o.Markers, o.Router, cs.ProducerIDs.Timer = routes, routes, replica.RealTimer
 	}
+	synced := &syncedTopics{settings: cs.o.Settings, image: o.Image}
+	node := txnrecovery.Node{Mux: cs.o.Mux, Image: o.Image, Crashed: cs.o.Crashed, Syncs: synced.has, Clock: o.Clock,
+		Logger: o.Logger, Replicas: func() *replica.Manager { return cs.Markers.Replicas }}
+	node.Lifetime, cs.stopRecovery = context.WithCancel(context.Background())
+	cs.syncer, cs.epochs = txnrecovery.NewSyncer(node), txnrecovery.NewEpochs(node)
+	o.Syncer, o.CheckEpochs = cs.syncer, cs.epochs.Check
 	cs.Transactions = coordinator.NewTransactions(o)
+	if !cs.o.Frozen {
+		cs.Resolver = txnrecovery.NewResolver(node, cs.Transactions, cs.Markers)
+		cs.Markers.Delays = cs.Resolver.DelaysMarker
+	}
 	return o.Router
+}
+
+// Attach gives the coordinators the broker's partitions. Call it before any partition has a leader.
+func (cs *Coordinators) Attach(replicas *replica.Manager) {
+	cs.Markers.Replicas = replicas
+	if !cs.o.Frozen {
+		txnrecovery.Serve(cs.Resolver, cs.epochs, cs.syncer)
+	}
 }
 
 func (cs *Coordinators) connect(other *metadata.Broker) (peer.Client, error) {

@@ -20,6 +20,8 @@ type AppendOptions struct {
 	Verification *Verification
 	// TransactionVersion is the version of the transaction that a marker ends.
 	TransactionVersion int16
+	// Ends, if not nil, rejects a marker unless the producer's open transaction is still exactly this one.
+	Ends *OpenTxn
 }
 
 var notAppended = commitlog.AppendInfo{BaseOffset: -1, LastOffset: -1, LogAppendTime: -1, LogStartOffset: -1}

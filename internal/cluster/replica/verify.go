@@ -117,6 +117,11 @@ func (p *Partition) appendVerified(log *commitlog.Log, batch record.Batch, o App
 	if o.Verification != nil && o.Verification.interrupted {
 		return rejected, ErrNotLeader // the client retries, and the retry is verified again
 	}
+	if o.Ends != nil {
+		if open, ok := p.openTxn(log, id); !ok || open != *o.Ends {
+			return rejected, errTxnChanged
+		}
+	}
 	current := p.verifications.byID[id]
 	if current != nil && o.Origin == commitlog.OriginClient {
 		if err := checkFirst(log, current, batch); err != nil {

@@ -239,7 +239,7 @@ func (g *Groups) EndTransaction(partition int32, m Marker, done func(error)) {
 	g.runtime.Do(partition, Command[*groupShard]{
 		Run: func(*groupShard) *Write {
 			return &Write{ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, TransactionVersion: m.Version,
-				Marker: &record.EndTxn{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}}
+				Marker: &record.EndTxn{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}, Ends: m.Ends}
 		},
 		Done: done,
 	})

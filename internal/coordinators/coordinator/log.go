@@ -28,6 +28,7 @@ type AppendOptions struct {
 	Verification *replica.Verification
 	// TransactionVersion is the version of the transaction that a marker ends.
 	TransactionVersion int16
+	Ends               *replica.OpenTxn // see Marker
 }
 
 // PartitionLog returns the log of a partition that this broker leads in a leader epoch. Appends fail once the broker
@@ -60,7 +61,7 @@ func (l partitionLog) Read(dst []byte, offset int64, maxBytes int) ([]byte, erro
 
 func (l partitionLog) Append(batch []byte, o AppendOptions) (base, last int64, err error) {
 	info, err := l.Partition.Append(batch, replica.AppendOptions{Origin: commitlog.OriginCoordinator, AllInSync: true,
-		LeaderEpoch: l.epoch, Verification: o.Verification, TransactionVersion: o.TransactionVersion})
+		LeaderEpoch: l.epoch, Verification: o.Verification, TransactionVersion: o.TransactionVersion, Ends: o.Ends})
 	return info.BaseOffset, info.LastOffset, err
 }
 

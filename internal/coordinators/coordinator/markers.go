@@ -19,6 +19,8 @@ type Marker struct {
 	CoordinatorEpoch int32
 	// Version is the transaction version. From 2 on, the epoch must exceed the producer's last epoch in the partition.
 	Version int16
+	// Ends is set only when a partition's leader ends a hanging transaction; see replica.AppendOptions.
+	Ends *replica.OpenTxn
 }
 
 // MarkerWriter writes markers to partitions.
@@ -39,6 +41,8 @@ type LocalMarkers struct {
 	// If Offsets is nil, such partitions are written like any other.
 	Offsets func(partition int32, m Marker, done func(error))
 	Timeout time.Duration // replication timeout
+	// Delays, if not nil, reports whether a marker must be retried later. It then fails with ErrLoading.
+	Delays func(kafka.TopicPartition, Marker) bool
 }
 
 // Write implements [MarkerWriter]. A partition can fail with ErrTimedOut, or with an error from
@@ -47,6 +51,10 @@ func (l *LocalMarkers) Write(m Marker, partitions []kafka.TopicPartition, done f
 	results := newResultCollector(len(partitions), done)
 	var appended []appendedMarker
 	for i, tp := range partitions {
+		if l.Delays != nil && l.Delays(tp, m) {
+			results.set(i, ErrLoading)
+			continue
+		}
 		if tp.Topic == kafka.OffsetsTopic && l.Offsets != nil {
 			l.Offsets(tp.Partition, m, func(err error) { results.set(i, err) })
 			continue
@@ -80,7 +88,7 @@ func (l *LocalMarkers) append(m Marker, tp kafka.TopicPartition) (appendedMarker
 		return appendedMarker{}, err
 	}
 	info, err := p.Append(batch, replica.AppendOptions{Origin: commitlog.OriginCoordinator, AllInSync: true,
-		LeaderEpoch: replica.NoEpoch, TransactionVersion: m.Version})
+		LeaderEpoch: replica.NoEpoch, TransactionVersion: m.Version, Ends: m.Ends})
 	return appendedMarker{partition: p, leaderEpoch: info.LeaderEpoch, last: info.LastOffset}, err
 }
 

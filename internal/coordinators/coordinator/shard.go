@@ -48,6 +48,7 @@ type Write struct {
 	// Marker, when not nil, ends the producer's transaction; there are no Records then.
 	Marker             *record.EndTxn
 	TransactionVersion int16
+	Ends               *replica.OpenTxn
 
 	// Apply updates the shard after the append. If it is nil, the records or the marker are replayed.
 	Apply func(base int64)

@@ -20,6 +20,7 @@ type transactionShard struct {
 	machine *txn.StateMachine
 	// stuck holds the ids whose current step has failed and was logged. Its retries are silent.
 	stuck map[string]bool
+	syncs transactionSyncs
 }
 
 // Timer keys. All but expiryTimer are prefixes for a transactional id.
@@ -51,7 +52,7 @@ func (s *transactionShard) ReplayMarker(int64, int16, bool) {}
 
 func (s *transactionShard) Loaded() {
 	for _, m := range s.machine.Loaded(s.nowMs()) {
-		s.writeMarkers(m)
+		s.syncState(m.ID, func() { s.beginMarkers(m) })
 	}
 	for _, id := range s.machine.OngoingIDs() {
 		s.watchDeadline(id)
@@ -59,7 +60,11 @@ func (s *transactionShard) Loaded() {
 	s.env.SetTimer(expiryTimer, s.env.Now().Add(s.t.o.ExpireEvery))
 }
 
-func (s *transactionShard) Unloaded() {}
+func (s *transactionShard) Unloaded() {
+	for id := range s.syncs.responses {
+		s.syncs.respond(id, ErrNotCoordinator)
+	}
+}
 
 func (s *transactionShard) Timeout(key string) {
 	if key == expiryTimer {
@@ -82,12 +87,14 @@ func (s *transactionShard) write(w *txn.Write) *Write {
 	if w == nil {
 		return nil
 	}
-	return &Write{Records: w.Records, Apply: func(int64) { s.machine.Apply(w) }, Committed: func() { s.committed(w) }}
+	return &Write{Records: w.Records, Apply: func(int64) { s.machine.Apply(w) }, Committed: func() {
+		s.syncState(w.IDs()[0], func() { s.committed(w) }) // only tombstones come with several ids
+	}}
 }
 
 func (s *transactionShard) committed(w *txn.Write) {
 	for _, m := range s.machine.Committed(w, s.nowMs()) {
-		s.writeMarkers(m)
+		s.beginMarkers(m)
 	}
 	for _, id := range w.IDs() {
 		delete(s.stuck, id)
@@ -209,12 +216,12 @@ func (s *transactionShard) marked(m txn.Markers, partitions []kafka.TopicPartiti
 	if !s.machine.MarkersWritten(m.ID, m.Producer, ended...) {
 		return nil
 	}
-	return s.write(s.machine.Complete(m.ID))
+	return s.completion(m.ID)
 }
 
 // complete closes a transaction once every partition has its marker.
 func (s *transactionShard) complete(id string) {
-	s.env.Do(id, func() *Write { return s.write(s.machine.Complete(id)) }, func(err error) { s.retryOnError(id, err) })
+	s.env.Do(id, func() *Write { return s.completion(id) }, func(err error) { s.retryOnError(id, err) })
 }
 
 // retryOnError schedules another attempt to complete a transaction, unless the write succeeded or this broker is no

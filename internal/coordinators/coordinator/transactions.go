@@ -13,7 +13,8 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
-// TransactionsOptions configures the transaction coordinator. All but Router, Go, Logger and Loaded are required.
+// TransactionsOptions configures the transaction coordinator. Router, Syncer, CheckEpochs, Go, Logger and Loaded are
+// optional.
 type TransactionsOptions struct {
 	Machine txn.Options
 	// Image returns the newest metadata. The coordinator needs it for the partition count of __transaction_state, and
@@ -23,6 +24,9 @@ type TransactionsOptions struct {
 	Router  *Router // for AddOrVerify; nil on a single node
 	Clock   func() time.Time
 	Timer   replica.Timer
+	Syncer  Syncer
+	// CheckEpochs looks up a producer id in all partitions; see txn.StateMachine.Unchecked. It must not block.
+	CheckEpochs func(producerID, updatedMs int64, done func(txn.EpochCheck))
 	// ExpireEvery is the interval of the check for expired ids
 	// (transaction.remove.expired.transaction.cleanup.interval.ms).
 	ExpireEvery time.Duration
@@ -56,7 +60,8 @@ func NewTransactions(o TransactionsOptions) *Transactions {
 		Topic: kafka.TransactionsTopic, Clock: o.Clock, Timer: o.Timer, Go: o.Go, Logger: o.Logger,
 		WriteTimeout: o.WriteTimeout, LoadBytes: o.LoadBytes, Loaded: o.Loaded,
 		NewShard: func(e *Env) *transactionShard {
-			return &transactionShard{t: t, env: e, machine: txn.New(o.Machine), stuck: map[string]bool{}}
+			return &transactionShard{t: t, env: e, machine: txn.New(o.Machine), stuck: map[string]bool{},
+				syncs: newTransactionSyncs()}
 		},
 	})
 	return t
@@ -100,6 +105,27 @@ func (t *Transactions) command(id string, run func(s *transactionShard) *Write, 
 	t.runtime.Do(partition, Command[*transactionShard]{Key: id, Run: run, Done: done})
 }
 
+// change runs a command that may write. If the transaction is durable, done also waits for the sync of that write.
+func (t *Transactions) change(id string, p txn.Producer, run func(s *transactionShard) (*txn.Write, error),
+	done func(error)) {
+	var writer *transactionShard
+	var rejected error
+	respond := func(err error) { done(cmp.Or(err, rejected)) }
+	t.command(id, func(s *transactionShard) *Write {
+		w, err := run(s)
+		if rejected = s.machine.ExplainRejection(id, p, err); w != nil {
+			writer = s
+		}
+		return s.write(w)
+	}, func(err error) {
+		if err != nil || writer == nil {
+			respond(err)
+			return
+		}
+		writer.syncs.await(id, respond)
+	})
+}
+
 // Init gives a producer its id and epoch; see txn.StateMachine.Init.
 func (t *Transactions) Init(id string, timeoutMs int32, expected txn.Producer, done func(txn.Producer, error)) {
 	switch {
@@ -110,16 +136,34 @@ func (t *Transactions) Init(id string, timeoutMs int32, expected txn.Producer, d
 		done(txn.NoProducer, txn.ErrInvalidTimeout)
 		return
 	}
-	producer, rejected := txn.NoProducer, error(nil)
-	t.command(id, func(s *transactionShard) *Write {
-		var w *txn.Write
-		producer, w, rejected = s.machine.Init(id, timeoutMs, expected, s.nowMs())
-		return s.write(w)
-	}, func(err error) {
-		if err = cmp.Or(err, rejected); err != nil {
+	producer := txn.NoProducer
+	respond := func(err error) {
+		if err != nil {
 			producer = txn.NoProducer
 		}
 		done(producer, err)
+	}
+	var producerID, updatedMs int64
+	var unchecked bool
+	t.change(id, expected, func(s *transactionShard) (w *txn.Write, err error) {
+		if t.o.CheckEpochs != nil {
+			producerID, updatedMs, unchecked = s.machine.Unchecked(id)
+		}
+		if !unchecked {
+			producer, w, err = s.machine.Init(id, timeoutMs, expected, s.nowMs())
+		}
+		return w, err
+	}, func(err error) {
+		if err != nil || !unchecked {
+			respond(err)
+			return
+		}
+		t.o.CheckEpochs(producerID, updatedMs, func(c txn.EpochCheck) {
+			t.change(id, expected, func(s *transactionShard) (w *txn.Write, err error) {
+				producer, w, err = s.machine.InitChecked(id, timeoutMs, expected, c, s.nowMs())
+				return w, err
+			}, respond)
+		})
 	})
 }
 
@@ -130,12 +174,9 @@ func (t *Transactions) Add(id string, p txn.Producer, partitions []kafka.TopicPa
 		done(txn.ErrInvalidRequest)
 		return
 	}
-	var rejected error
-	t.command(id, func(s *transactionShard) *Write {
-		var w *txn.Write
-		w, rejected = s.machine.Add(id, p, partitions, version, s.nowMs())
-		return s.write(w)
-	}, func(err error) { done(cmp.Or(err, rejected)) })
+	t.change(id, p, func(s *transactionShard) (*txn.Write, error) {
+		return s.machine.Add(id, p, partitions, version, s.nowMs())
+	}, done)
 }
 
 // Verify checks for each partition whether it is in the producer's transaction; see txn.StateMachine.Verify.
@@ -149,6 +190,7 @@ func (t *Transactions) Verify(id string, p txn.Producer, partitions []kafka.Topi
 	var rejected error
 	t.command(id, func(s *transactionShard) *Write {
 		each, rejected = s.machine.Verify(id, p, partitions)
+		rejected = s.machine.ExplainRejection(id, p, rejected)
 		return nil
 	}, func(err error) { done(each, cmp.Or(err, rejected)) })
 }
@@ -160,17 +202,53 @@ func (t *Transactions) End(id string, p txn.Producer, commit bool, version int16
 		done(txn.NoProducer, txn.ErrInvalidRequest)
 		return
 	}
-	next, rejected := txn.NoProducer, error(nil)
-	t.command(id, func(s *transactionShard) *Write {
-		var w *txn.Write
-		next, w, rejected = s.machine.End(id, p, commit, version, s.nowMs())
-		return s.write(w)
-	}, func(err error) {
-		if err = cmp.Or(err, rejected); err != nil {
+	next := txn.NoProducer
+	respond := func(err error) {
+		if err != nil {
 			next = txn.NoProducer
 		}
 		done(next, err)
+	}
+	var before txn.Value
+	var unsynced []kafka.TopicPartition
+	t.change(id, p, func(s *transactionShard) (w *txn.Write, err error) {
+		if next, w, err = s.machine.End(id, p, commit, version, s.nowMs()); w != nil && commit {
+			before = s.machine.Current(id)
+			if unsynced = t.unsynced(before.Partitions, before.Partitions...); len(unsynced) > 0 {
+				return nil, nil // the records must be durable before the outcome
+			}
+		}
+		return w, err
+	}, func(err error) {
+		if err != nil || len(unsynced) == 0 {
+			respond(err)
+			return
+		}
+		t.o.Syncer.Sync(unsynced, func(err error) {
+			if err != nil {
+				respond(syncError(err))
+				return
+			}
+			t.change(id, p, func(s *transactionShard) (w *txn.Write, err error) {
+				if now := s.machine.Current(id); now.StartMs != before.StartMs || len(now.Partitions) != len(before.Partitions) {
+					return nil, txn.ErrConcurrent
+				}
+				next, w, err = s.machine.End(id, p, commit, version, s.nowMs())
+				return w, err
+			}, respond)
+		})
 	})
+}
+
+// StatesOf searches one partition of __transaction_state for producer ids; see txn.StateMachine.StatesOf.
+func (t *Transactions) StatesOf(partition int32, producerIDs []int64,
+	done func(states []txn.Value, leaderEpoch int32, err error)) {
+	var states []txn.Value
+	var leaderEpoch int32
+	t.runtime.Do(partition, Command[*transactionShard]{Run: func(s *transactionShard) *Write {
+		states, leaderEpoch = s.machine.StatesOf(producerIDs), s.env.LeaderEpoch()
+		return nil
+	}, Done: func(err error) { done(states, leaderEpoch, err) }})
 }
 
 // Describe describes a transactional id; see txn.StateMachine.Describe.

@@ -122,7 +122,7 @@ func (p *partition[S]) appendBatch(writes []openWrite) (base, last int64, err er
 	}
 	first := writes[0]
 	base, last, err = p.log.Append(batch, AppendOptions{Verification: first.Verification,
-		TransactionVersion: first.TransactionVersion})
+		TransactionVersion: first.TransactionVersion, Ends: first.Ends})
 	if err != nil {
 		err = appendError(err)
 	}

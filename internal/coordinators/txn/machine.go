@@ -47,7 +47,8 @@ type txn struct {
 	// completedMs is the time at which the outcome was decided. The Complete record carries this time.
 	completedMs int64
 	// added is Partitions as a set, or nil until Verify needs it.
-	added map[kafka.TopicPartition]bool
+	added  map[kafka.TopicPartition]bool
+	loaded loadedState
 }
 
 // blocked reports whether commands for the id must wait.
@@ -121,6 +122,7 @@ func (m *StateMachine) Replay(key, value []byte) error {
 	}
 	v.LastEpoch = lastEpochOf(v, previous)
 	m.byID[id] = &txn{Value: v}
+	m.byID[id].loaded = loadedState{producerID: v.ID, updatedMs: v.LastUpdateMs, unchecked: true}
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/serve/incident"
@@ -19,8 +20,8 @@ import (
 // These rules report every error that the brokers remember. An error needs no entry in errorAdvice to be reported.
 
 const (
-	fencedAdvice = "Give each producer its own transactional.id, and a transaction.timeout.ms that is longer than its " +
-		"transactions."
+	fencedAdvice = "If the brokers have just lost power, restart the producer. Otherwise give each producer its own " +
+		"transactional.id, and a transaction.timeout.ms that is longer than its transactions."
 	instanceAdvice = "Give each consumer its own group.instance.id, and stop a consumer before you start its replacement."
 	rejoinAdvice   = "A consumer recovers by rejoining. If this repeats, raise its max.poll.interval.ms or " +
 		"session.timeout.ms. A client that assigns partitions itself needs a group.id that no subscriber uses."
@@ -131,6 +132,9 @@ func (cs *clusterState) rejectionAdvice(in *incident.Incident) []adviceStep {
 	switch {
 	case in.API == kmsg.EndTxn && strings.Contains(in.Detail, "transaction.timeout.ms"):
 		return []adviceStep{say("Raise the producer's transaction.timeout.ms, or commit sooner.")}
+	case strings.Contains(in.Detail, txn.ErrEpochLost.Error()):
+		return []adviceStep{say("Restart the producer. To keep transactions across a power loss, set flush.messages=1 " +
+			"on one of their topics.")}
 	case in.Operation == auth.IdempotentWrite && !cs.readOnly:
 		fallback = fmt.Sprintf("If %s may produce, allow it to write to its topics with kafka-acls.", in.Principal)
 	case in.Operation != 0:

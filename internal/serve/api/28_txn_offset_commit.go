@@ -110,6 +110,10 @@ func (a *API) admitOffsets(c *call, request *kmsg.TxnOffsetCommitRequest, produc
 		done(nil, coordinator.ErrNotCoordinator)
 		return
 	}
+	if !a.Resolver.Admit(c.ctx, p, producer) {
+		done(nil, coordinator.ErrLoading)
+		return
+	}
 	v, err := p.BeginVerification(producer.ID, producer.Epoch, -1, adding)
 	if err != nil || v == nil || !adding && !a.Node().Broker().Transactions.VerifyPartitions {
 		done(v, err)
@@ -123,6 +127,8 @@ func (a *API) admitOffsets(c *call, request *kmsg.TxnOffsetCommitRequest, produc
 // rejectedOffsets converts a coordinator's error to one that the client's version knows.
 func (a *API) rejectedOffsets(c *call, err error) error {
 	switch {
+	case errors.Is(err, txn.ErrEpochLost):
+		return txn.ErrEpochLost
 	case errors.Is(err, txn.ErrFenced):
 		return kerr.InvalidProducerEpoch
 	case errors.Is(err, txn.ErrAbortable) && c.version() < abortableTxnOffsets:

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/share/sharefetch"
+	"tidemark/internal/coordinators/txnrecovery"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
@@ -71,6 +72,7 @@ type Options struct {
 	NewProducerID func() (int64, error)
 	Transactions  *coordinator.Transactions
 	Markers       coordinator.MarkerWriter
+	Resolver      *txnrecovery.Resolver // may be nil
 	Groups        *coordinator.Groups
 	// Shares is this broker's share coordinator. ShareStore routes requests to the share coordinator on any broker.
 	Shares     *coordinator.Shares

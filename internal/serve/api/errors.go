@@ -83,6 +83,7 @@ var codes = []errorCode{
 	{txn.ErrInvalidTimeout, kerr.InvalidTransactionTimeout.Code},
 	{txn.ErrConcurrent, kerr.ConcurrentTransactions.Code},
 	{txn.ErrFenced, kerr.ProducerFenced.Code},
+	{txn.ErrEpochLost, kerr.InvalidProducerEpoch.Code},
 	{txn.ErrInvalidMapping, kerr.InvalidProducerIDMapping.Code},
 	{txn.ErrInvalidState, kerr.InvalidTxnState.Code},
 	{txn.ErrAbortable, kerr.TransactionAbortable.Code},

@@ -76,11 +76,7 @@ func (a *API) admitTransaction(c *call, request *protocol.ProduceRequest) (txnVe
 	if id == nil || !a.allowed(c, auth.Write, auth.TransactionalID(*id)) {
 		return nil, kerr.TransactionalIDAuthorizationFailed
 	}
-	adding := c.version() >= addingProduce
-	if !adding && !a.Node().Broker().Transactions.VerifyPartitions {
-		return nil, nil
-	}
-	requested := coordinator.AddOrVerifyRequest{ID: *id, Producer: producer, Adding: adding}
+	requested := coordinator.AddOrVerifyRequest{ID: *id, Producer: producer, Adding: c.version() >= addingProduce}
 	return a.askAdmission(c, request, batches, requested), nil
 }
 
@@ -89,11 +85,19 @@ func (a *API) askAdmission(c *call, request *protocol.ProduceRequest, batches ma
 	requested coordinator.AddOrVerifyRequest) txnVerifications {
 	all := txnVerifications{}
 	var asked []partitionPosition
+	delayed := false // a request waits in vain for at most one partition
 	for at, b := range batches {
 		topic := &request.Topics[at.topic]
 		p, err := a.partitionToProduce(c, topic, topic.Partitions[at.partition].Index)
 		if err != nil {
 			continue // the error is reported later
+		}
+		if delayed = delayed || !a.Resolver.Admit(c.ctx, p, requested.Producer); delayed {
+			all[at] = a.rejectedAdmission(c, coordinator.ErrLoading)
+			continue
+		}
+		if !requested.Adding && !a.Node().Broker().Transactions.VerifyPartitions {
+			continue
 		}
 		v, err := p.BeginVerification(requested.Producer.ID, requested.Producer.Epoch, b.BaseSequence(), requested.Adding)
 		switch {
@@ -133,6 +137,8 @@ func (a *API) waitAdmission(ctx context.Context, requested coordinator.AddOrVeri
 func (a *API) rejectedAdmission(c *call, err error) txnVerification {
 	const unable = "Unable to verify the partition has been added to the transaction. Underlying error: "
 	switch {
+	case errors.Is(err, txn.ErrEpochLost):
+		return txnVerification{err: txn.ErrEpochLost}
 	case errors.Is(err, txn.ErrFenced):
 		return txnVerification{err: kerr.InvalidProducerEpoch}
 	case errors.Is(err, txn.ErrAbortable) && c.version() < abortableProduce, errors.Is(err, txn.ErrInvalidState):

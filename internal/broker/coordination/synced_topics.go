@@ -1,0 +1,40 @@
+package coordination
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+)
+
+const flushMessagesKey = "flush.messages"
+
+// syncedTopics tells which topics sync each append. Each step of a transaction asks, so it caches the parsed configs.
+type syncedTopics struct {
+	settings *settings.Live
+	image    func() *metadata.Image
+	cache    atomic.Pointer[flushCache]
+}
+
+type flushCache struct {
+	node       *config.Node
+	byOverride sync.Map // from a topic's flush.messages, or "" for the default, to the result
+}
+
+func (s *syncedTopics) has(topic string) bool {
+	cache := s.cache.Load()
+	if node := s.settings.Node(); cache == nil || cache.node != node {
+		cache = &flushCache{node: node}
+		s.cache.Store(cache)
+	}
+	image := s.image()
+	override, _ := image.Config(metadata.TopicConfigs(topic)).Get(flushMessagesKey)
+	syncs, known := cache.byOverride.Load(override)
+	if !known {
+		syncs = s.settings.Topic(image, topic).Log.FlushMessages <= 1
+		cache.byOverride.Store(override, syncs)
+	}
+	return syncs.(bool)
+}

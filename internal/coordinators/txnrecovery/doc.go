@@ -1,0 +1,12 @@
+// Package txnrecovery lets transactional applications continue after a power loss, which leaves an independent prefix
+// of each log. A partition can then be ahead of the transaction coordinator, or behind it.
+//
+//   - [Resolver] ends the transactions that are open in a partition, but that no coordinator will end.
+//   - [Epochs] tells a coordinator whether partitions have producer epochs that it has lost.
+//   - [Syncer] syncs the other logs of a transaction that includes a topic with flush.messages=1.
+//
+// The package stores nothing. Each election repeats the checks, so a restart or a leader change cannot interrupt them.
+//
+// Brokers use node RPCs for all three. ListTransactions could not prove that a producer is unknown: it omits the ids
+// that ACLs hide, and does not say which partitions it covers. A Kafka broker therefore provides no evidence.
+package txnrecovery

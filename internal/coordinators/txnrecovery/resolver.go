@@ -1,0 +1,280 @@
+package txnrecovery
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+)
+
+const (
+	minBackoff = 10 * time.Millisecond
+	maxBackoff = 5 * time.Second
+	// maxDelay limits how long a producer waits for a decision, and a decision for a broker that is not the coordinator.
+	maxDelay = 30 * time.Second
+)
+
+// Resolver ends hanging transactions in the partitions that this broker leads. A log loses records only across an
+// election, so it checks the transactions that are open when their partition or any coordinator gets a new leader.
+type Resolver struct {
+	node         Node
+	transactions *coordinator.Transactions
+	markers      coordinator.MarkerWriter
+	wake         await.Signal
+
+	mu      locks.Mutex // a leaf
+	elected map[*replica.Partition]bool
+	tracked map[txnKey]progress
+	running bool
+}
+
+// txnKey identifies an open transaction during one leader epoch.
+type txnKey struct {
+	replica     *replica.Partition
+	leaderEpoch int32
+	producerID  int64
+	firstOffset int64
+}
+
+func keyOf(p *replica.Partition, open replica.OpenTxn) txnKey {
+	return txnKey{p, open.LeaderEpoch, open.ProducerID, open.FirstOffset}
+}
+
+type progress struct {
+	since    time.Time
+	released bool // the producer's batches and markers no longer wait
+	settled  bool // no further check is needed before the next election
+}
+
+// check is one attempt to decide on a transaction.
+type check struct {
+	evidence
+	replica *replica.Partition
+	overdue bool // maxDelay has passed
+}
+
+func (c *check) producer() txn.Producer {
+	return txn.Producer{ID: c.open.ProducerID, Epoch: c.open.ProducerEpoch}
+}
+
+// NewResolver returns a broker's Resolver. markers writes to local partitions.
+func NewResolver(n Node, transactions *coordinator.Transactions, markers coordinator.MarkerWriter) *Resolver {
+	return &Resolver{node: n, transactions: transactions, markers: markers, wake: await.NewSignal(),
+		elected: map[*replica.Partition]bool{}, tracked: map[txnKey]progress{}}
+}
+
+// Check schedules a check of the open transactions in partitions. It must follow each election of this broker.
+func (r *Resolver) Check(partitions ...*replica.Partition) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, p := range partitions {
+		r.elected[p] = true
+	}
+	r.wake.Raise()
+	if !r.running {
+		r.running = true
+		go r.run()
+	}
+}
+
+// Follow checks all partitions if a transaction coordinator was elected.
+func (r *Resolver) Follow(d *metadata.Delta) {
+	for _, topic := range d.Topics() {
+		if topic.After == nil || topic.After.Name != kafka.TransactionsTopic {
+			continue
+		}
+		for p := range topic.Partitions() {
+			if p.Before != nil && p.After != nil && p.After.Leader >= 0 && p.After.LeaderEpoch != p.Before.LeaderEpoch {
+				r.Check(r.node.Replicas().Partitions()...)
+				return
+			}
+		}
+	}
+}
+
+// DelaysMarker reports whether a marker must be retried, because it could end an earlier transaction than its own.
+func (r *Resolver) DelaysMarker(tp kafka.TopicPartition, m coordinator.Marker) bool {
+	p, err := r.node.Replicas().Partition(tp.Topic, tp.Partition)
+	if err != nil || m.Ends != nil {
+		return false
+	}
+	if m.Version >= version2 {
+		m.Producer.Epoch-- // the epoch of the transaction's records
+	}
+	return r.delays(p, m.Producer)
+}
+
+// Admit waits briefly while a producer's batch could become part of a hanging transaction. If it returns false, the
+// producer must retry. r may be nil.
+func (r *Resolver) Admit(ctx context.Context, p *replica.Partition, producer txn.Producer) bool {
+	for waited := time.Duration(0); r != nil && r.delays(p, producer); waited += minBackoff {
+		if waited >= lookupTimeout || !await.Sleep(ctx, minBackoff) {
+			return false
+		}
+	}
+	return true
+}
+
+// delays lets a transaction continue in its own epoch unless this broker has crashed, so a failover takes no longer.
+func (r *Resolver) delays(p *replica.Partition, producer txn.Producer) bool {
+	open, ok := p.OpenTxn(producer.ID)
+	if !ok || producer.Epoch < open.ProducerEpoch ||
+		producer.Epoch == open.ProducerEpoch && !(open.Inherited && r.node.Crashed()) {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	state, tracked := r.tracked[keyOf(p, open)]
+	if state.released || !tracked && !open.Inherited {
+		return false
+	}
+	r.wake.Raise()
+	return true
+}
+
+// run ends when all tracked transactions have ended.
+func (r *Resolver) run() {
+	ctx := r.node.Lifetime
+	for backoff := minBackoff; ctx.Err() == nil; backoff = min(2*backoff, maxBackoff) {
+		if r.discover() {
+			backoff = minBackoff
+		}
+		if checks := r.unsettled(); len(checks) > 0 {
+			r.resolve(checks)
+		}
+		if r.stopIfIdle() {
+			return
+		}
+		await.Sleep(ctx, min(backoff, 10*minBackoff)) // waiting producers raise the signal constantly
+		r.wake.Wait(ctx, backoff)
+	}
+}
+
+func (r *Resolver) stopIfIdle() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.running = len(r.elected)+len(r.tracked) > 0
+	return !r.running
+}
+
+// discover tracks the open transactions after an election, and reports whether there was one.
+func (r *Resolver) discover() bool {
+	r.mu.Lock()
+	elected := r.elected
+	r.elected = map[*replica.Partition]bool{}
+	r.mu.Unlock()
+	for p := range elected {
+		for _, open := range p.OpenTxns() {
+			r.mu.Lock()
+			r.tracked[keyOf(p, open)] = progress{since: r.node.Clock()}
+			r.mu.Unlock()
+		}
+	}
+	return len(elected) > 0
+}
+
+// unsettled drops the transactions that have ended, and returns those that need a check.
+func (r *Resolver) unsettled() (checks []*check) {
+	r.mu.Lock()
+	tracked := maps.Clone(r.tracked)
+	r.mu.Unlock()
+	for key, state := range tracked {
+		switch open, ok := key.replica.OpenTxn(key.producerID); {
+		case !ok || keyOf(key.replica, open) != key:
+			r.mu.Lock()
+			delete(r.tracked, key)
+			r.mu.Unlock()
+		case !state.settled:
+			checks = append(checks, &check{evidence: evidence{partition: key.replica.Name(), open: open},
+				replica: key.replica, overdue: r.node.Clock().Sub(state.since).Abs() >= maxDelay})
+		}
+	}
+	return checks
+}
+
+func (r *Resolver) release(c *check, settled bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	key := keyOf(c.replica, c.open)
+	r.tracked[key] = progress{since: r.tracked[key].since, released: true, settled: settled}
+}
+
+func (r *Resolver) resolve(checks []*check) {
+	producerIDs := make([]int64, len(checks))
+	for i, c := range checks {
+		producerIDs[i] = c.open.ProducerID
+	}
+	replies := askBrokers(r.node, askStates, producerIDs)
+	topic := r.node.Image().Topic(kafka.TransactionsTopic)
+	if topic == nil { // the logs come from another cluster
+		for _, c := range checks {
+			r.release(c, true)
+		}
+		return
+	}
+	view := combineStates(topic, replies)
+	var doubtful []*check
+	for _, c := range checks {
+		c.state, c.allResponded = view.states[c.open.ProducerID], view.allResponded
+		current, _ := c.replica.OpenTxn(c.open.ProducerID)
+		switch d := decide(c.evidence); {
+		case d == live && (!c.open.Inherited || !r.node.Crashed()):
+			r.release(c, true)
+		case d == undecided && (view.unsupported || c.overdue), awaitsRepair(c.replica):
+			r.release(c, false)
+		case d != undecided && current == c.open:
+			doubtful = append(doubtful, c)
+		}
+	}
+	if len(doubtful) == 0 {
+		return
+	}
+	complete := r.addHistory(doubtful, view)
+	for _, c := range doubtful {
+		switch d := decide(c.evidence); {
+		case r.node.Lifetime.Err() != nil, !complete && !c.overdue: // the search was cut short
+		case d == live || d == unlisted:
+			r.release(c, d == live)
+		case d != abort || !view.unreachable || c.overdue:
+			r.end(c, d)
+		}
+	}
+}
+
+// awaitsRepair reports whether a log has lost a range, which may include markers that another replica still has.
+func awaitsRepair(p *replica.Partition) bool {
+	log, err := p.Log()
+	return err == nil && log.HasHoles()
+}
+
+// end writes a marker. If that fails, the transaction stays open and is checked again.
+func (r *Resolver) end(c *check, d decision) {
+	// The coordinator epoch is unchanged, so that the marker fences no coordinator.
+	m := coordinator.Marker{Producer: c.producer(), Commit: d == commitV1 || d == commitV2,
+		CoordinatorEpoch: max(c.open.CoordinatorEpoch, 0), Ends: &c.open}
+	if (d == commitV2 || d == abort) && m.Producer.Epoch < math.MaxInt16 {
+		m.Producer.Epoch++
+	}
+	message := "aborted a hanging transaction that its coordinator no longer tracks; no commit was found"
+	if m.Commit {
+		message = "committed a hanging transaction whose commit marker was lost"
+	}
+	r.markers.Write(m, []kafka.TopicPartition{c.partition}, func(errs []error) {
+		logger := r.node.Logger.With("partition", c.partition.String(), "producer id", c.open.ProducerID,
+			"producer epoch", c.open.ProducerEpoch, "first offset", c.open.FirstOffset)
+		if err := errs[0]; err != nil && !errors.Is(err, coordinator.ErrTimedOut) {
+			logger.Debug("cannot end a hanging transaction yet", "error", err)
+			return
+		}
+		logger.Warn(message)
+	})
+}

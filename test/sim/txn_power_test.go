@@ -1,0 +1,233 @@
+//go:build synctests
+
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/kafka"
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/trial"
+)
+
+type txnScenarios map[string]func(*txnFixture)
+
+// run runs each scenario with both transaction versions.
+func (all txnScenarios) run(t *testing.T, options ...cluster.Options) {
+	t.Parallel()
+	for name, scenario := range all {
+		for _, o := range options {
+			for _, version := range []int{1, 2} {
+				t.Run(fmt.Sprintf("%s/nodes=%d/v%d", name, len(o.Combined), version), func(t *testing.T) {
+					run(t, o, func(t *testing.T, c *cluster.Cluster) { scenario(newTxnFixture(t, c, version == 2)) })
+				})
+			}
+		}
+	}
+}
+
+// leaveCoordinatorBehind commits "1" and leaves "2" open. A power loss removes both from the coordinator's log.
+func (f *txnFixture) leaveCoordinatorBehind() *txnProducer {
+	f.start()
+	f.writeBack(txnLogs...)
+	f.start()
+	p := f.start().write("1").sendOffset(1).end(true).write("2").sendOffset(2)
+	f.writeBack("a", "b", kafka.OffsetsTopic)
+	return p
+}
+
+func (f *txnFixture) syncTopicA() {
+	_, err := kadm.NewClient(f.client).AlterTopicConfigs(f.t.Context(),
+		[]kadm.AlterConfig{{Name: "flush.messages", Value: new("1")}}, "a")
+	must.Succeed(f.t, err)
+	time.Sleep(time.Second)
+}
+
+func TestTransactionsContinueAfterPowerLoss(t *testing.T) {
+	txnScenarios{
+		"coordinator lost the id": func(f *txnFixture) {
+			f.start().write("1").sendOffset(1)
+			f.writeBack("a", kafka.OffsetsTopic)
+			f.cutPower()
+			f.want(f.start(), "", "")
+			f.wantOffset(0)
+			f.wantLogged("aborted a hanging transaction", true)
+		},
+		"coordinator lost epochs": func(f *txnFixture) {
+			survivor := f.leaveCoordinatorBehind()
+			f.cutPower()
+			if err := survivor.tryEnd(true); err != kerr.ProducerFenced {
+				f.t.Errorf("the commit of a lost transaction: %v", err)
+			}
+			wantPageWithin(f.t, time.Minute, f.Broker(1), "/why", http.StatusOK, "To keep transactions across a power loss")
+			f.want(f.start(), "1", "1")
+			f.wantOffset(1)
+		},
+		"clean restart before the producer returns": func(f *txnFixture) {
+			f.leaveCoordinatorBehind()
+			f.cutPower()
+			for _, n := range f.Brokers {
+				n.Stop(f.t)
+				n.Start(f.t)
+			}
+			f.want(f.start(), "1", "1")
+		},
+		"all logs lost a zombie": func(f *txnFixture) {
+			f.start()
+			f.writeBack(txnLogs...)
+			zombie := f.start()
+			f.cutPower()
+			p := f.start().write("1")
+			if err := zombie.tryEnd(false); err != kerr.ProducerFenced {
+				f.t.Errorf("the zombie's abort: %v", err)
+			}
+			f.want(p.end(true), "1", "1")
+		},
+		"partition lost a commit marker": func(f *txnFixture) {
+			p := f.start().write("0").end(false).write("1").sendOffset(1)
+			f.writeBack("a", kafka.OffsetsTopic)
+			p.end(true).write("2").end(false).write("3")
+			f.writeBack(kafka.TransactionsTopic)
+			f.cutPower()
+			f.want(f.start(), "1", "")
+			f.wantOffset(1)
+			f.wantLogged("committed a hanging transaction", true)
+		},
+		"producer survives a lost abort marker": func(f *txnFixture) {
+			p := f.start().write("1").end(true).write("2")
+			f.writeBack("a")
+			p.end(false)
+			f.writeBack("b", kafka.TransactionsTopic)
+			f.cutPower()
+			f.want(p, "1", "1")
+		},
+		"coordinator knows only the previous commit": func(f *txnFixture) {
+			p := f.start().write("1").end(true)
+			f.writeBack(txnLogs...)
+			p.write("2")
+			f.writeBack("a")
+			f.cutPower()
+			f.want(f.start(), "1", "1")
+		},
+		"only another partition has the marker": func(f *txnFixture) {
+			p := f.start().write("1")
+			f.writeBack(txnLogs...)
+			p.end(true)
+			f.writeBack("b")
+			f.cutPower()
+			if f.v2 {
+				f.want(f.start(), "1", "1")
+			} else { // a marker of transactions v1 does not identify its transaction
+				f.want(f.start(), "", "1")
+			}
+		},
+		"one topic syncs": func(f *txnFixture) {
+			f.syncTopicA()
+			p := f.start().write("1").sendOffset(1).end(true).write("2").sendOffset(2)
+			for _, n := range f.Brokers {
+				n.SlowDisk(10 * time.Millisecond)
+			}
+			must.Succeed(f.t, p.tryEnd(true))
+			f.cutPower()
+			f.wantOffset(2)
+			must.Succeed(f.t, p.write("3").end(true).produce("a", "4"))
+			f.cutPower()
+			f.want(p.end(true), "1 2 3 4", "1 2 3")
+			f.wantLogged("hanging transaction", false)
+		},
+	}.run(t, txnOptions(1), txnOptions(3))
+}
+
+func TestTransactionsWithASeparateCoordinator(t *testing.T) {
+	o := txnOptions(3)
+	o.Secured = true
+	separate := func(f *txnFixture) *cluster.Node {
+		f.PlaceTransactions(f.t, []int32{2})
+		return f.Broker(2)
+	}
+	txnScenarios{
+		"live transaction outlasts outages": func(f *txnFixture) {
+			coordinator := separate(f)
+			p := f.start().write("1").end(false).write("2").sendOffset(2)
+			coordinator.Kill(f.t)
+			f.Broker(1).Kill(f.t)
+			f.Broker(1).Start(f.t)
+			time.Sleep(time.Minute)
+			coordinator.Start(f.t)
+			f.PlaceTransactions(f.t, []int32{3})
+			time.Sleep(10 * time.Second)
+			f.want(p.write("3").end(true), "2 3", "2 3")
+			f.wantOffset(2)
+			f.wantLogged("hanging transaction", false)
+			if next := f.start(); next.id != p.id || next.epoch != p.epoch+1 {
+				f.t.Errorf("producer %d with epoch %d follows %d with epoch %d", next.id, next.epoch, p.id, p.epoch)
+			}
+		},
+		"only the coordinator loses power": func(f *txnFixture) {
+			coordinator := separate(f)
+			f.leaveCoordinatorBehind()
+			coordinator.PowerOff(f.t, rand.New(loseAll{}))
+			coordinator.Start(f.t)
+			f.connect()
+			f.want(f.start(), "1", "1")
+			f.wantOffset(1)
+		},
+	}.run(t, o)
+}
+
+func TestTransactionsWithRandomPrefixes(t *testing.T) {
+	all := txnScenarios{}
+	for seed := range trial.Seeds(t, 3) {
+		all[fmt.Sprint("seed=", seed)] = func(f *txnFixture) { f.cutRandomly(rand.New(rand.NewPCG(seed, 0))) }
+	}
+	all.run(t, txnOptions(1), txnOptions(3))
+}
+
+func (f *txnFixture) cutRandomly(rng *rand.Rand) {
+	durable := rng.IntN(3) == 0
+	if durable {
+		f.syncTopicA()
+	}
+	writeBackSome := func() {
+		f.writeBack(slices.DeleteFunc(slices.Clone(txnLogs), func(string) bool { return rng.IntN(4) > 0 })...)
+	}
+	var committed []string
+	for round := range 3 {
+		p := f.start()
+		for left := rng.IntN(5); left >= 0; left-- {
+			value := fmt.Sprint(round, "-", left)
+			p.write(value)
+			writeBackSome()
+			p.sendOffset(int64(len(committed) + 1))
+			writeBackSome()
+			if commit := rng.IntN(3) > 0; left > 0 || rng.IntN(2) == 0 {
+				must.Succeed(f.t, p.tryEnd(commit))
+				if commit {
+					committed = append(committed, value)
+				}
+				writeBackSome()
+			}
+		}
+		f.cutPower()
+	}
+	f.start().write("last").end(true)
+	for _, topic := range []string{"a", "b"} {
+		got := f.read(topic)
+		uncommitted := slices.ContainsFunc(got, func(value string) bool { return !slices.Contains(committed, value) })
+		if uncommitted || durable && !slices.Equal(got, committed) {
+			f.t.Errorf("%s has %q, but the producer committed %q", topic, got, committed)
+		}
+	}
+	if got, want := f.offset(), int64(len(committed)); got > want || durable && got != want {
+		f.t.Errorf("the offset is %d, but the producer committed %d", got, want)
+	}
+}
