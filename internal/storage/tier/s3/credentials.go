@@ -137,9 +137,16 @@ func fetchWith(nw network.Network, provider credentials.Provider) (credentials.V
 var shownProfileErrors = []string{"profile ", "section ", "open ", "exec", "exit status", "cached SSO",
 	"reading cached SSO", "fetching SSO"}
 
-// rejectProfileRole fails if the profile assumes a role. minio-go ignores role_arn, so requests would be sent under
-// another identity: that of the profile's own keys, or of the next source.
-func rejectProfileRole() error {
+// IgnoredRole returns a warning if the credentials come from a profile that assumes a role. minio-go ignores role_arn,
+// so requests are sent under another identity: that of the profile's own keys, or of the next source.
+func IgnoredRole(s tier.S3) error {
+	if k, err := newKeyring(s, s.Region); err == nil && len(k.sources) > 0 && k.sources[0].name == tier.FromProfile {
+		return checkProfileRole()
+	}
+	return nil
+}
+
+func checkProfileRole() error {
 	name := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
 	home, _ := os.UserHomeDir() // without a home directory, only the environment variables apply
 	for variable, base := range map[string]string{"AWS_CONFIG_FILE": "config",
@@ -157,9 +164,6 @@ func rejectProfileRole() error {
 }
 
 func profileKeys(nw network.Network) (credentials.Value, error) {
-	if err := rejectProfileRole(); err != nil {
-		return credentials.Value{}, err
-	}
 	v, err := fetchWith(nw, new(credentials.FileAWSCredentials))
 	if err == nil && v.AccessKeyID != "" {
 		return v, nil
@@ -170,7 +174,8 @@ func profileKeys(nw network.Network) (credentials.Value, error) {
 	case absent && os.Getenv("AWS_PROFILE") == "":
 		return v, errNotSetUp
 	case err == nil:
-		return v, errors.New("AWS_PROFILE has neither keys, nor a credential_process, nor single sign-on")
+		return v, cmp.Or(checkProfileRole(),
+			errors.New("AWS_PROFILE has neither keys, nor a credential_process, nor single sign-on"))
 	case slices.ContainsFunc(shownProfileErrors, begins):
 		return v, err
 	default:

@@ -86,8 +86,8 @@ func TestCredentialsOfEnvironmentAndProfile(t *testing.T) {
 		{"AWS_PROFILE=other", "[default]\n" + good, `no credentials from the profile: section "other"`},
 		{"AWS_PROFILE=work", "[work]\nregion=a\n", "AWS_PROFILE has neither"},
 		{"AWS_PROFILE=work", "[work]\nrole_arn=a\n", `profile "work" has role_arn`},
-		{"", "[default]\nrole_arn=a\nsource_profile=work\n[work]\n" + good, `profile "default" has role_arn`},
-		{"", "[default]\nrole_arn=a\n" + good, `profile "default" has role_arn`},
+		{"", "[default]\nrole_arn=a\nsource_profile=work\n[work]\n" + good, "no credentials: set"},
+		{"", "[default]\nrole_arn=a\n" + good, "<nil>"},
 		{"", "[default]\n" + good + "[work]\nrole_arn=a\n", "<nil>"},
 		{"", "[default]\nhush\n", "cannot be parsed"},
 		{"", "[default]\nregion=a\n", "no credentials: set storage.aws.access.key.id"},
@@ -151,9 +151,10 @@ func TestKeysAreRenewedBeforeTheyExpire(t *testing.T) {
 	})
 }
 
-func TestRoleInTheConfigFileIsRejected(t *testing.T) {
+func TestRoleInTheConfigFileIsReported(t *testing.T) {
 	write(t, filepath.Join(setEnvironment(t, "AWS_PROFILE=work"), ".aws", "config"), "[profile work]\nrole_arn=a\n")
-	mentions(t, rejectProfileRole(), "export-credentials --profile work")
+	mentions(t, IgnoredRole(tier.S3{}), "export-credentials --profile work")
+	must.Succeed(t, IgnoredRole(tier.S3{AccessKeyID: "a"}))
 }
 
 func TestEndpointsOfRoles(t *testing.T) {
