@@ -10,6 +10,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/broker"
 	"tidemark/internal/broker/lifecycle"
+	"tidemark/internal/broker/tiers"
 	"tidemark/internal/config"
 	"tidemark/internal/java/jaas"
 )
@@ -26,6 +27,8 @@ func reportCheck(env *cli.Env, o serveOptions, checked broker.CheckResult, start
 	switch {
 	case errors.Is(startErr, lifecycle.ErrNoController):
 		verdict, status, level = "INCOMPLETE: startup would wait for a controller and may time out", 2, slog.LevelError
+	case errors.Is(startErr, tiers.ErrCannotList):
+		verdict, status, level = "FAILED: the node would start, but its tiered topics lack a permission", 1, slog.LevelError
 	case startErr != nil:
 		verdict, status, level = "FAILED: the node would not start", 1, slog.LevelError
 	case checked.Holder != "":

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/broker/access"
 	"tidemark/internal/broker/dryrun"
 	"tidemark/internal/broker/lifecycle"
+	"tidemark/internal/broker/tiers"
 	"tidemark/internal/coordinators/share/deadletter"
 	"tidemark/internal/kafka/metadata"
 )
@@ -36,6 +37,7 @@ type CheckResult struct {
 // o.FS must be backed by the real file system.
 //
 // If the error wraps lifecycle.ErrNoController, all other checks passed, and Start would wait longer for a controller.
+// If it wraps tiers.ErrCannotList, Start would succeed.
 func Check(ctx context.Context, o Options) (CheckResult, error) {
 	o = o.withDefaults()
 	log := o.Logger
@@ -45,7 +47,7 @@ func Check(ctx context.Context, o Options) (CheckResult, error) {
 		run := new(dryrun.Run)
 		err := checkOnce(ctx, newDryProcess(o, run))
 		if err == nil || run.LockHolder() == "" || errors.Is(err, lifecycle.ErrNoController) || pass == checkAttempts ||
-			!await.Sleep(ctx, checkBackoff<<(pass-1)) {
+			errors.Is(err, tiers.ErrCannotList) || !await.Sleep(ctx, checkBackoff<<(pass-1)) {
 			release()
 			return CheckResult{Holder: run.LockHolder(), Gaps: run.SkippedChecks()}, err
 		}
@@ -86,14 +88,16 @@ func dryRunService(ctx context.Context, b *baseNode, dirs *disks, image *metadat
 	}
 	b.fds.WarnOfLimit(len(partitions))
 	if b.tiers != nil {
-		b.dry.Skip("whether remote storage is reachable and has the remote segments",
-			"this check does not contact it; "+
-				"tidemark log verify does, with this --config and the log directories")
+		b.dry.Skip("whether remote storage has the remote segments",
+			"tidemark log verify checks that, with this --config and the log directories")
 	}
 	if len(partitions) > 0 {
 		skipLogs(b)
 	}
-	return b.listen(ctx)
+	if err := b.listen(ctx); err != nil {
+		return err
+	}
+	return b.tiers.CheckBucket(ctx, image)
 }
 
 func skipLogs(b *baseNode) {

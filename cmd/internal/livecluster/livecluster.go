@@ -53,9 +53,15 @@ const leaderNotAvailable = 5
 
 // Read implements [verifybucket.Source].
 func (s Source) Read(ctx context.Context) (c *verifybucket.Cluster, err error) {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{}
+	cluster, err := cli.Send[*kmsg.MetadataResponse](ctx, s.Admin, "describeCluster", request)
+	if err != nil {
+		return nil, err
+	}
 	err = s.retry(ctx, func(topics []kmsg.MetadataResponseTopic) error {
 		c = verifybucket.NewCluster()
-		c.Running = true
+		c.ID, c.Running = *cmp.Or(cluster.ClusterID, new("")), true
 		if err := s.readMetadata(ctx, c, topics); err != nil {
 			return err
 		}
@@ -77,7 +83,8 @@ func (s Source) readConfigs(ctx context.Context, c *verifybucket.Cluster, topics
 		if err := failure(name, t.ErrorCode); err != nil {
 			return err
 		}
-		byName[name] = &verifybucket.Topic{Name: name, RetentionMs: -1, Logs: map[int32]state.Log{}}
+		byName[name] = &verifybucket.Topic{Name: name, RetentionMs: -1, Logs: map[int32]state.Log{},
+			LeaderEpochs: map[int32]int32{}}
 		c.Topics[t.TopicID] = byName[name]
 		request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{ResourceName: name,
 			ResourceType: kmsg.ConfigResourceTypeTopic, ConfigNames: []string{"remote.storage.enable", "retention.ms"}})
@@ -146,6 +153,7 @@ func (s Source) readLogs(ctx context.Context, c *verifybucket.Cluster, topics []
 				return err
 			}
 			c.Topics[t.TopicID].Logs[p.ID] = log
+			c.Topics[t.TopicID].LeaderEpochs[p.ID] = t.Partitions[i].LeaderEpoch
 		}
 	}
 	return nil

@@ -2,12 +2,18 @@ package tiers
 
 import (
 	"fmt"
+	"io/fs"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"tidemark/internal/cluster/tiered/tiering"
 	"tidemark/internal/config"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
 )
 
 // recovery returns the value of config.RemoteRecoveryKey, and warns unless it is the default. A node restored with
@@ -36,15 +42,64 @@ func (s *Storage) diskIdentity(l TaskOptions) string {
 	}
 	var identity []byte
 	for _, dir := range dirs {
-		name := filepath.Join(dir, layout.MetaPropertiesFile)
-		var stat unix.Stat_t
-		switch info, err := s.fs.Stat(name); {
+		switch inode, changed, err := statFile(s.fs, filepath.Join(dir, layout.MetaPropertiesFile)); {
 		case err != nil: // the directory is offline
-		case info.Sys() != nil && unix.Stat(name, &stat) == nil:
-			identity = fmt.Appendf(identity, "%d:%d,", stat.Ino, stat.Ctim.Nano())
-		default: // a file system in memory
-			identity = fmt.Appendf(identity, "%d,", info.ModTime().UnixNano())
+		case inode != 0:
+			identity = fmt.Appendf(identity, "%d:%d,", inode, changed.UnixNano())
+		default:
+			identity = fmt.Appendf(identity, "%d,", changed.UnixNano())
 		}
 	}
 	return string(identity)
+}
+
+// statFile returns a file's inode number and ctime. For a file system in memory, it returns 0 and the mtime.
+func statFile(fsys vfs.FS, name string) (inode uint64, changed time.Time, err error) {
+	info, err := fsys.Stat(name)
+	if err != nil {
+		return 0, time.Time{}, err
+	}
+	var stat unix.Stat_t
+	if info.Sys() != nil && unix.Stat(name, &stat) == nil {
+		return stat.Ino, time.Unix(0, stat.Ctim.Nano()), nil
+	}
+	return 0, info.ModTime(), nil
+}
+
+// readShutdown examines the clean shutdown markers of the log directories.
+func readShutdown(fsys vfs.FS, dirs []string) tiering.Shutdown {
+	var times []time.Time
+	for _, dir := range dirs {
+		switch marker, err := fsys.Stat(filepath.Join(dir, checkpoint.CleanShutdownFile)); {
+		case err != nil: // the broker has crashed, or the directory is new or offline
+		case copiedSince(fsys, dir, marker.ModTime()):
+			return tiering.Shutdown{}
+		default:
+			times = append(times, marker.ModTime())
+		}
+	}
+	if len(times) == 0 {
+		return tiering.Shutdown{Unclean: true}
+	}
+	return tiering.Shutdown{Time: slices.MinFunc(times, time.Time.Compare)}
+}
+
+// minUptime is less than any broker with remote segments has been running since it was formatted.
+const minUptime = 100 * time.Millisecond
+
+// copiedSince reports whether a log directory may have been copied since the shutdown that its marker dates from. A
+// copy cannot preserve ctimes. If it does not preserve the marker's mtime either, it is recognized only if it was quick
+// or has created a partition directory after the marker.
+func copiedSince(fsys vfs.FS, dir string, shutdown time.Time) bool {
+	changedAfter := func(name string, limit time.Time) bool {
+		_, changed, err := statFile(fsys, filepath.Join(dir, name))
+		return err != nil || changed.After(limit)
+	}
+	copied := changedAfter(layout.MetaPropertiesFile, shutdown.Add(-minUptime))
+	err := vfs.EachEntry(fsys, dir, func(e fs.DirEntry) error {
+		// The metadata log may be closed after the marker is written.
+		copied = copied || e.IsDir() && e.Name() != layout.MetadataDir && changedAfter(e.Name(), shutdown)
+		return nil
+	})
+	return copied || err != nil
 }

@@ -29,6 +29,7 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/connect"
 	"tidemark/internal/storage/tier/objects"
+	"tidemark/internal/storage/tier/s3"
 	"tidemark/vfs"
 )
 
@@ -46,7 +47,8 @@ type Storage struct {
 	stop     context.CancelFunc
 	creating sync.WaitGroup
 
-	uploadBytes int64
+	uploadBytes  int64
+	lastShutdown tiering.Shutdown
 }
 
 // Open returns the configured storage, or nil if it is disabled or unsupported. It sends no request and writes nothing,
@@ -72,6 +74,11 @@ func Open(fsys vfs.FS, nw network.Network, live *settings.Live, uploadBytes int6
 	if err != nil {
 		return nil, fmt.Errorf("tiered storage: %w", err)
 	}
+	if err := s3.IgnoredRole(storeSettings.S3); err != nil && storeSettings.Root == "" {
+		log.Warn("the role of the AWS profile is ignored, so requests use the profile's own keys or the machine's role",
+			"reason", err.Error())
+	}
+	s.lastShutdown = readShutdown(fsys, live.Broker().LogDirs) // loading the logs removes the markers
 	s.Manager = tiering.New(s.Metadata, s.Store)
 	return s, nil
 }
@@ -157,6 +164,7 @@ func (s *Storage) StartTasks(l TaskOptions) error {
 	if s == nil {
 		return nil
 	}
+	image := s.image.Get()
 	err := s.Manager.Start(tiering.Options{NodeID: s.settings.Broker().NodeID, MetadataTopic: s.Metadata,
 		Replicas: l.Replicas, LogDirs: l.Logs, Config: s.config, TopicConfig: s.settings.Topic, KeepDeleted: s.keepDeleted,
 		ClusterID: l.ClusterID, Recovery: s.recovery(l.MetadataDir), DiskIdentity: s.diskIdentity(l),
@@ -164,8 +172,9 @@ func (s *Storage) StartTasks(l TaskOptions) error {
 		AlterPartition: func(ctx context.Context, c controller.AlterPartition) (controller.AlterPartitionResult, error) {
 			return quorum.Ask[controller.AlterPartitionResult](ctx, l.Controller, c, auth.Anonymous)
 		},
-		Confirmed: l.InSession,
-		FS:        s.fs, Dir: l.MetadataDir, Clock: time.Now, Logger: s.log})
+		Confirmed: l.InSession, LastShutdown: s.lastShutdown,
+		OnlyBroker: image == nil || len(slices.Collect(image.Brokers())) <= 1,
+		FS:         s.fs, Dir: l.MetadataDir, Clock: time.Now, Logger: s.log})
 	if err != nil {
 		return fmt.Errorf("tiered storage: %w", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/kafka"
@@ -75,6 +76,8 @@ func (s *nodeSource) read() (c *verifybucket.Cluster, err error) {
 		return nil, fmt.Errorf("%w: %w", verifybucket.ErrNoMetadata, err)
 	}
 	n, c := s.node, verifybucket.NewCluster()
+	_, err = s.FS.Stat(filepath.Join(n.home.path, layout.RehearsalFile))
+	c.ID, c.Rehearsal = n.home.meta.ClusterID, err == nil
 	if c.Running = s.running; n.inCluster() {
 		c.Partial = "this node is part of a cluster and may not have the latest metadata, so query the cluster with " +
 			"--bootstrap-server instead of the directories"
@@ -138,7 +141,7 @@ func (s *nodeSource) readRemoteMetadata(c *verifybucket.Cluster) error {
 func (s *nodeSource) readTopic(t *metadata.Topic, described bool) (*verifybucket.Topic, error) {
 	configs := topicConfigs(s.node.stored.Image, t.Name)
 	topic := &verifybucket.Topic{Name: t.Name, Tiered: target.IsTiered(configs), RetentionMs: -1,
-		Logs: map[int32]state.Log{}}
+		Logs: map[int32]state.Log{}, LeaderEpochs: map[int32]int32{}}
 	if _, own := configs["retention.ms"]; own { // the broker's default may differ from the one in --config
 		topic.RetentionMs = s.logConfig(configs).RetentionMs
 	}
@@ -159,7 +162,7 @@ func (s *nodeSource) readTopic(t *metadata.Topic, described bool) (*verifybucket
 				log.Start = log.Epochs[0].StartOffset
 			}
 			log.LocalStart = max(log.Start, l.FirstBaseOffset())
-			topic.Logs[number] = log
+			topic.Logs[number], topic.LeaderEpochs[number] = log, t.Partition(number).LeaderEpoch
 			return err
 		})
 		if err != nil {

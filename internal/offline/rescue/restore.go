@@ -152,7 +152,8 @@ func (r *restoration) translateServer() (err error) {
 // readBucket lists every object and reads every manifest, because a catalog may be out of date.
 func (r *restoration) readBucket() (err error) {
 	r.found, err = verifybucket.Run(r.ctx, verifybucket.Options{Store: r.Store, WantedTopic: r.Wanted, Now: r.Clock(),
-		MinAge: verifybucket.DefaultMinAge, Progress: r.Progress, BelowStart: r.KeepDeleted, History: r.History})
+		MinAge: verifybucket.DefaultMinAge, Progress: r.Progress, BelowStart: r.KeepDeleted, History: r.History,
+		NeedsKeys: true})
 	return err
 }
 

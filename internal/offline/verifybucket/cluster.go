@@ -23,6 +23,10 @@ var ErrNoMetadata = errors.New("the bucket is checked without remote log metadat
 
 // Cluster is the state that was read from a [Source].
 type Cluster struct {
+	ID string
+	// Rehearsal means that the node was restored for a test, and does not own the bucket.
+	Rehearsal bool
+
 	Topics map[kafka.UUID]*Topic
 	// Kept holds the path of a remaining directory for each deleted topic that "log undelete" could still restore.
 	Kept map[kafka.UUID]string
@@ -40,10 +44,11 @@ type Cluster struct {
 
 // Topic is a topic that exists in the cluster.
 type Topic struct {
-	Name        string
-	RetentionMs int64 // -1 if unlimited or unknown
-	Tiered      bool
-	Logs        map[int32]state.Log // the partitions that the source knows
+	Name         string
+	RetentionMs  int64 // -1 if unlimited or unknown
+	Tiered       bool
+	Logs         map[int32]state.Log // the partitions that the source knows
+	LeaderEpochs map[int32]int32     // the current leader epochs of those partitions
 }
 
 // NewCluster returns a cluster without topics and records.

@@ -9,5 +9,6 @@
 //   - cluster.go holds the state read from a node's directories or a running cluster.
 //   - check*.go produce the findings, each with a fix if there is a safe one.
 //   - deep.go reads the records of the segments.
+//   - owner.go allows removals only if the cluster owns the partition.
 //   - repair.go applies the fixes.
 package verifybucket

@@ -1,6 +1,7 @@
 package verifybucket
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -84,22 +85,24 @@ func (r *Result) removeAll(ctx context.Context, apply bool, removals []fix, repo
 	}
 	add, end := r.o.Progress("remove", total)
 	defer end()
-	store := r.o.Store.Bucket()
 	for _, one := range removals {
 		what := fmt.Sprintf("remove %s with %s: %s", numFmt.Count(int64(len(one.remove)), "object"),
 			human.FormatBytes(sizeOf(one.remove)), one.why)
-		remove := store.Delete
-		if unfinished, ok := store.(bucket.UnfinishedStore); ok && one.parts {
-			what, remove = "remove the parts of the unfinished upload", unfinished.DeleteUnfinished
+		if one.parts {
+			what = "remove the parts of the unfinished upload"
 		}
 		if report(Change{one.partition, r.displayKey(one.remove[0].Key), what}); !apply {
 			continue
+		}
+		remove, err := r.remover(ctx, one)
+		if err != nil {
+			return err
 		}
 		limit := parallelRequests
 		if len(one.remove) <= maxSegmentObjects { // remove the manifest first, so that no reader uses the segment
 			limit = 1
 		}
-		err := forEachParallel(ctx, limit, one.remove, func(ctx context.Context, o bucket.Object) error {
+		err = forEachParallel(ctx, limit, one.remove, func(ctx context.Context, o bucket.Object) error {
 			defer add(o.SizeBytes)
 			return remove(ctx, o.Key)
 		})
@@ -108,6 +111,19 @@ func (r *Result) removeAll(ctx context.Context, apply bool, removals []fix, repo
 		}
 	}
 	return nil
+}
+
+// remover returns the function that removes a key of a fix. It checks the owner again, because a run can take hours.
+// The parts of an unfinished upload need no check, because no cluster can read them.
+func (r *Result) remover(ctx context.Context, one fix) (func(context.Context, string) error, error) {
+	if unfinished, ok := r.o.Store.Bucket().(bucket.UnfinishedStore); ok && one.parts {
+		return unfinished.DeleteUnfinished, nil
+	}
+	d, refused, err := r.authorize(ctx, one.partition)
+	if d == nil {
+		return nil, cmp.Or(err, fmt.Errorf("cannot remove objects of %v, because %s", one.partition, refused))
+	}
+	return d.DeleteObject, nil
 }
 
 // checkUnfinished reports multipart uploads that were never completed. No log can read their parts. Listing them

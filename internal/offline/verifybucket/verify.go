@@ -28,6 +28,8 @@ type Options struct {
 	Jobs int
 	// BelowStart also checks the encryption keys and storage classes of the segments below the log start offset.
 	BelowStart bool
+	// NeedsKeys makes a missing encryption key an error even without Deep.
+	NeedsKeys bool
 
 	Now time.Time
 	// MinAge is how long an object without metadata must have been in the store before it counts as abandoned.
@@ -75,7 +77,8 @@ type Result struct {
 	// Modified is the time of the newest object.
 	Modified time.Time
 
-	o Options
+	o       Options
+	cluster *Cluster // the state after the bucket was listed, or nil
 }
 
 // Finding is a problem in a bucket. Its File is an object key without the key prefix.
@@ -88,7 +91,7 @@ type Finding struct {
 func Run(ctx context.Context, o Options) (*Result, error) {
 	a := &verifier{Result: Result{o: o, Summary: Summary{Deep: o.Deep}}, Options: o}
 	for _, step := range []func(context.Context) error{a.readSource, a.list, a.readSourceAgain, a.group, a.readCatalogs,
-		a.readManifests, a.confirmAbsences, a.check, a.checkUnfinished} {
+		a.readManifests, a.confirmAbsences, a.check, a.checkOwners, a.checkUnfinished} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -104,10 +107,10 @@ type verifier struct {
 	Result
 	Options
 	inventory
-	// The cluster's state before and after the bucket was listed. A broker records an upload before it begins, so the
+	// before is the cluster's state before the bucket was listed. A broker records an upload before it begins, so the
 	// later state covers every listed object of this cluster. A segment that is finished in both states was complete
 	// throughout the listing.
-	before, cluster *Cluster
+	before *Cluster
 }
 
 func (v *verifier) readSource(ctx context.Context) (err error) {

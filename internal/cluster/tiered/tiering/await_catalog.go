@@ -44,7 +44,7 @@ func (m *Manager) requestCatalogs(pending map[tier.PartitionID]int64) (wait bool
 			wait = true
 		case p.term.catalogStart.Load() >= start, m.o.Recovery == config.RecoveryRehearse:
 			delete(pending, id)
-		case m.checkIsStuck(id): // no catalog is written until the bucket check passes
+		case p.term.guard.progress.Get().stuck(): // no catalog is written until the bucket check passes
 		case p.jobs[cataloguing].failure.Attempts < catalogAttempts:
 			if wait = true; !p.busy(cataloguing) {
 				m.enqueue(p, cataloguing)
@@ -57,13 +57,13 @@ func (m *Manager) requestCatalogs(pending map[tier.PartitionID]int64) (wait bool
 // catalogAttempts is the number of failures in a row after which DeleteRecords no longer waits for a catalog.
 const catalogAttempts = 3
 
-func (m *Manager) runCatalogJob(t *leaderTerm) error {
+func (m *Manager) runCatalogJob(p *partition, t *leaderTerm) error {
 	lead, err := t.leading()
 	if err != nil {
 		return err
 	}
 	start := lead.Log.StartOffset()
-	if err := m.writeCatalog(t); err != nil {
+	if err := m.writeCatalog(p, t); err != nil {
 		return err
 	}
 	t.catalogStart.Store(start)

@@ -3,6 +3,7 @@ package tiering
 import (
 	"context"
 	"maps"
+	"slices"
 
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/tier"
@@ -26,7 +27,7 @@ type catalogDigest struct {
 }
 
 // writeCatalog brings the partition's catalog up to date.
-func (m *Manager) writeCatalog(t *leaderTerm) error {
+func (m *Manager) writeCatalog(p *partition, t *leaderTerm) error {
 	at, err := m.snapshot(t)
 	image := m.image.Load()
 	topic := image.TopicByID(t.id.TopicID)
@@ -36,7 +37,7 @@ func (m *Manager) writeCatalog(t *leaderTerm) error {
 	ctx, cancel := context.WithTimeout(t.ctx, storageTimeout)
 	defer cancel()
 	if !at.Log.Tiered() {
-		return m.removeCatalog(ctx, t, at)
+		return m.removeCatalog(ctx, p, t, at)
 	}
 	if _, lost := at.view.Head(); lost {
 		return nil // an earlier catalog is more complete
@@ -47,48 +48,54 @@ func (m *Manager) writeCatalog(t *leaderTerm) error {
 	configs := m.o.DynamicDefaults()
 	delete(configs, "cleanup.policy") // a tiered topic does not inherit compaction
 	maps.Copy(configs, image.Config(metadata.TopicConfigs(t.id.Topic)).Map())
-	g := m.guardOf(t.replica)
 	now := catalogDigest{at.known.Total(tier.CopyFinished), at.known.UploadedEnd(), at.view.Start, topic.NumPartitions()}
 	outdated := now != t.catalog.digest || !maps.Equal(configs, t.catalog.configs)
-	other := g.otherOwner.Load()
-	if outdated || other != nil || !t.catalog.pruned {
-		if other, err = m.findOtherOwner(t); err != nil {
-			return err
-		}
-	}
-	if outdated && (other == nil || other.epoch != t.epoch) {
-		g.wroteEpoch.Store(t.epoch)
-		err := catalog.Write(ctx, m.store, catalog.Catalog{
-			Partition: t.id, LeaderEpoch: t.epoch, WrittenMs: m.nowMs(), StartOffset: at.view.Start,
-			Epochs: at.view.Epochs, Segments: at.known.Finished(), Partitions: int32(now.partitions), Configs: configs,
-			ClusterID: m.o.ClusterID,
-		})
-		if err != nil {
-			return err
-		}
-		t.catalog = catalogState{digest: now, configs: configs, pruned: t.catalog.pruned || t.epoch == 0}
-	}
-	if t.catalog.pruned || g.otherOwner.Load() != nil {
+	if !outdated && t.catalog.pruned && !m.hasOtherOwner(p) {
 		return nil
 	}
-	if err := catalog.DeleteBefore(ctx, m.store, t.id, t.epoch); err != nil {
+	d, entries, err := m.authorize(ctx, p, t.epoch, true)
+	if err != nil {
 		return err
 	}
-	t.catalog.pruned = true
-	g.pruned.Store(true)
-	return nil
+	i := slices.IndexFunc(entries, func(e catalog.Entry) bool { return e.LeaderEpoch == t.epoch })
+	intact := i >= 0 && entries[i].Writer == m.writer
+	if i >= 0 && !intact && (entries[i].Err == nil || t.catalog.digest == catalogDigest{}) {
+		return nil // another cluster has this key; a leader overwrites a corrupt catalog only if it has written it
+	}
+	c := catalog.Catalog{
+		Partition: t.id, LeaderEpoch: t.epoch, WrittenMs: m.nowMs(), StartOffset: at.view.Start,
+		Epochs: at.view.Epochs, Segments: at.known.Finished(), Partitions: int32(now.partitions), Configs: configs,
+		ClusterID: m.o.ClusterID, Writer: m.writer, TakingOver: d != nil && d.TakingOver(),
+	}
+	t.catalog.pruned = false
+	if outdated || !intact || entries[i].TakingOver != c.TakingOver {
+		if err := catalog.Write(ctx, m.store, c); err != nil {
+			return err
+		}
+		t.catalog = catalogState{digest: now, configs: configs}
+	}
+	if d == nil {
+		return nil
+	}
+	if err = d.DeleteCatalogs(ctx, t.epoch-1); err == nil && c.TakingOver {
+		c.TakingOver = false
+		err = catalog.Write(ctx, m.store, c)
+	}
+	t.catalog.pruned = err == nil
+	return err
 }
 
 // removeCatalog deletes the catalogs of a topic that is no longer tiered, unless its remote segments are retained.
-func (m *Manager) removeCatalog(ctx context.Context, t *leaderTerm, at leaderSnapshot) error {
+func (m *Manager) removeCatalog(ctx context.Context, p *partition, t *leaderTerm, at leaderSnapshot) error {
 	if t.catalog.removed || !deletesAll(at.Log) && at.known.Len() > 0 {
 		return nil
 	}
-	if other, err := m.findOtherOwner(t); other != nil || err != nil {
+	d, _, err := m.authorize(ctx, p, t.epoch, true)
+	if d == nil {
 		return err
 	}
 	t.catalog = catalogState{}
-	err := catalog.DeleteBefore(ctx, m.store, t.id, t.epoch+1)
+	err = d.DeleteCatalogs(ctx, t.epoch)
 	t.catalog.removed = err == nil
 	return err
 }

@@ -82,8 +82,6 @@ func (m *Manager) localFacts(id tier.PartitionID, lead replica.LeaderView) check
 func (c *bucketCheck) act(f checkResults) (*Conflict, error) {
 	switch decide(f) {
 	case accept:
-	case reportOwner:
-		c.noteOtherOwner(c.guard, c.other)
 	case leaveToLeader:
 		return nil, errLeaderDecides
 	case takeOver:
@@ -128,10 +126,10 @@ func (c *bucketCheck) rejectOnError(err error) (*Conflict, error) {
 // probe returns the partition's end offset in the bucket, and sets c.other.
 func (c *bucketCheck) probe() (remoteEnd int64, err error) {
 	g, log := c.guard, c.lead.Log
-	loaded, pruned := c.metadata.Loaded(g.id), g.pruned.Load()
+	loaded := c.metadata.Loaded(g.id)
 	ctx, cancel := context.WithTimeout(g.ctx, storageTimeout)
 	defer cancel()
-	catalogs, err := catalog.ReadAll(ctx, c.store, g.id, replica.NoEpoch)
+	entries, err := catalog.List(ctx, c.store, g.id)
 	if err != nil {
 		return 0, err
 	}
@@ -139,14 +137,28 @@ func (c *bucketCheck) probe() (remoteEnd int64, err error) {
 	if unusedEpoch == replica.NoEpoch {
 		unusedEpoch = c.partitionState(g.id).LeaderEpoch + 1
 	}
-	if remoteEnd, err = catalog.EndOffset(ctx, c.store, g.id, catalogs); err != nil {
+	if remoteEnd, err = catalog.EndOffset(ctx, c.store, g.id, entries); err != nil {
 		return 0, err
 	}
 	if remoteEnd == 0 && !loaded && log.StartOffset() < log.LocalStartOffset() {
 		return 0, commitlog.ErrTierUnknown // file system storage needs the metadata to detect an unmounted volume
 	}
-	c.other = c.otherOwnerAmong(g, catalogs, unusedEpoch, pruned)
+	// Only an owner that this replica could not replace without a higher leader epoch matters for writes.
+	self := c.claim(g.id, unusedEpoch, true)
+	self.TakesOver, self.Copy = true, false
+	if _, refusal := catalog.Authorize(c.store, self, entries); refusal != nil {
+		c.other = &refusal.Catalog
+	} else if n := len(entries); n > 0 && c.replacesWriterOf(entries[n-1]) {
+		c.other = &entries[n-1].Catalog
+	}
 	return remoteEnd, nil
+}
+
+// replacesWriterOf reports whether this node is a restored backup, and a catalog is the original's. The backup takes
+// over even a partition that is not behind, because the original could pass its leader epoch after a few elections.
+func (c *bucketCheck) replacesWriterOf(e catalog.Entry) bool {
+	return c.o.Recovery == config.RecoveryBucket && c.marker.copied && !c.guard.progress.Get().passed &&
+		e.WrittenMs < c.startedMs
 }
 
 // load sets c.remote. It reads the remote log metadata after the bucket, so that it recognizes all of this cluster's

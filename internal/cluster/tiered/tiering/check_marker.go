@@ -2,13 +2,18 @@ package tiering
 
 import (
 	"encoding/json"
+	"errors"
+	"io/fs"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"tidemark/internal/base/locks"
+	"tidemark/internal/config"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/vfs"
@@ -21,6 +26,13 @@ const (
 	markerRefresh  = time.Minute
 )
 
+// Shutdown describes how a broker stopped.
+type Shutdown struct {
+	Unclean bool
+	// Time is when it shut down cleanly. It is zero if the log directories may have been copied since then.
+	Time time.Time
+}
+
 // checkMarker lets a node that was only restarted accept writes while object storage is down. Its file records that the
 // node's log directories, and not copies of them, were recently in use and not behind the bucket.
 type checkMarker struct {
@@ -30,16 +42,19 @@ type checkMarker struct {
 	// remoteEnds holds the file's offsets at startup. They survive the loss of the remote log metadata.
 	remoteEnds map[string]int64
 
-	mu     locks.Mutex
-	o      *Options
-	stored markerFile // zero if there is no file
+	mu      locks.Mutex
+	o       *Options
+	content markerFile
+	saved   bool // the file has that content
 }
 
 type markerFile struct {
-	WrittenMs int64  `json:"writtenMs"`
+	WrittenMs int64  `json:"writtenMs"` // 0 if the marker is invalid
 	Disk      string `json:"disk"`
 	// RemoteEnds maps each partition's [markerKey] to its last uploaded offset + 1.
 	RemoteEnds map[string]int64 `json:"reaches"`
+	// Shared means that another node with the same history may be using the bucket. Only a takeover resets it.
+	Shared bool `json:"shared,omitempty"`
 }
 
 func markerKey(id tier.PartitionID) string {
@@ -48,20 +63,58 @@ func markerKey(id tier.PartitionID) string {
 
 func (s *checkMarker) file() string { return filepath.Join(s.o.Dir, layout.RemoteCheckedFile) }
 
-func (s *checkMarker) age() time.Duration {
-	return s.o.Clock().Sub(time.UnixMilli(s.stored.WrittenMs)).Abs()
-}
+func (s *checkMarker) age(of time.Time) time.Duration { return s.o.Clock().Sub(of).Abs() }
 
 func (s *checkMarker) open(o *Options) {
-	s.o = o
+	s.o, s.content = o, markerFile{Disk: o.DiskIdentity}
+	// Kafka and releases before data format 5 do not write the file, so their clean shutdown takes its place.
+	justStopped := s.age(o.LastShutdown.Time) < markerLifetime
 	var found markerFile
 	text, err := vfs.ReadFile(o.FS, s.file())
 	if err != nil || json.Unmarshal(text, &found) != nil {
+		s.valid.Store(justStopped && errors.Is(err, fs.ErrNotExist))
 		return
 	}
+	s.content = found
 	if s.copied = found.Disk != o.DiskIdentity; !s.copied {
-		s.stored, s.remoteEnds = found, found.RemoteEnds
-		s.valid.Store(s.age() < markerLifetime)
+		s.remoteEnds = found.RemoteEnds
+		s.valid.Store(found.WrittenMs != 0 && (justStopped || s.age(time.UnixMilli(found.WrittenMs)) < markerLifetime))
+	}
+	if s.copied && found.WrittenMs != 0 && !sameFiles(found.Disk, o.DiskIdentity) {
+		if o.Recovery == config.RecoveryNone {
+			o.Logger.Warn("the log directories are copies, and this broker will write to the bucket of the original. If the " +
+				"original is still in use, restart this broker with " + config.RemoteRecoveryKey + "=" + config.RecoveryRehearse)
+		}
+		// A node is stopped before it moves to another disk. In a larger cluster, a crashed broker may be rejoining.
+		s.content.WrittenMs, s.content.Shared = 0, found.Shared || o.LastShutdown.Unclean && o.OnlyBroker
+	}
+	s.content.Shared = s.content.Shared && !o.takesOver()
+	if s.content.Shared != found.Shared || s.content.WrittenMs != found.WrittenMs {
+		s.write()
+	}
+}
+
+// sameFiles reports whether two disk identities have an inode number or a change time in common. They do after a chown,
+// or after a log directory was added, but not after a copy.
+func sameFiles(a, b string) bool {
+	split := func(identity string) []string {
+		return strings.FieldsFunc(identity, func(r rune) bool { return r == ':' || r == ',' })
+	}
+	return slices.ContainsFunc(split(a), func(part string) bool { return slices.Contains(split(b), part) })
+}
+
+func (s *checkMarker) shared() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.content.Shared
+}
+
+func (s *checkMarker) setShared() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.content.Shared {
+		s.content.Shared = true
+		s.write()
 	}
 }
 
@@ -70,19 +123,32 @@ func (s *checkMarker) covers(id tier.PartitionID, end int64) bool {
 	return s.valid.Load() && end >= s.remoteEnds[markerKey(id)]
 }
 
-// save writes the file if the marker is valid, and removes it otherwise. After a failure, the next call tries again.
+// save updates the file. An invalid marker is written too, because a missing one would let the next startup trust a
+// clean shutdown. After a failure, the next call tries again.
 func (s *checkMarker) save(remoteEnds map[string]int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	c := &s.content
+	outdated := s.age(time.UnixMilli(c.WrittenMs)) >= markerRefresh || c.Disk != s.o.DiskIdentity ||
+		!maps.Equal(remoteEnds, c.RemoteEnds)
 	switch valid := s.valid.Load(); {
-	case !valid && s.stored.WrittenMs != 0:
-		if s.o.FS.Remove(s.file()) == nil && s.o.FS.SyncDir(s.o.Dir) == nil {
-			s.stored = markerFile{}
-		}
-	case valid && remoteEnds != nil && (s.age() >= markerRefresh || !maps.Equal(remoteEnds, s.stored.RemoteEnds)):
-		now := markerFile{s.o.Clock().UnixMilli(), s.o.DiskIdentity, remoteEnds}
-		if text, err := json.Marshal(now); err == nil && vfs.WriteFileAtomic(s.o.FS, s.file(), text) == nil {
-			s.stored = now
-		}
+	case !valid && c.WrittenMs != 0:
+		c.WrittenMs, c.RemoteEnds = 0, nil
+	case s.o.Recovery == config.RecoveryRehearse:
+		return
+	case valid && remoteEnds != nil && outdated:
+		c.WrittenMs, c.Disk, c.RemoteEnds = s.o.Clock().UnixMilli(), s.o.DiskIdentity, remoteEnds
+	case s.saved:
+		return
+	}
+	s.write()
+}
+
+// write is called with mu held, or by open.
+func (s *checkMarker) write() {
+	text, err := json.Marshal(s.content)
+	s.saved = err == nil && vfs.WriteFileAtomic(s.o.FS, s.file(), text) == nil
+	if !s.saved && s.content.WrittenMs == 0 && !s.content.Shared && s.o.FS.Remove(s.file()) == nil {
+		_ = s.o.FS.SyncDir(s.o.Dir) // a full disk must not keep a marker valid; the next save tries again
 	}
 }

@@ -166,6 +166,7 @@ func TestInvalidatedCheckMarkerDoesNotReturnAfterPowerLoss(t *testing.T) {
 		for _, valid := range []bool{true, false} {
 			n.manager.marker.valid.Store(valid)
 			n.manager.marker.save(nil)
+			n.shutdown.Time = time.Now()
 			o := n.options()
 			o.FS = n.powerCut()
 			var after checkMarker

@@ -41,7 +41,6 @@ type action string
 
 const (
 	accept          action = "accept writes"
-	reportOwner     action = "accept writes, but delete nothing"
 	leaveToLeader   action = "check again, in case the replica becomes the leader"
 	takeOver        action = "replace the other owner"
 	compareRecords  action = "compare the records, and decide again"
@@ -89,8 +88,6 @@ func decideOwner(f checkResults) action {
 		return takeOver
 	case f.mayTakeOver():
 		return leaveToLeader
-	case f.leads:
-		return reportOwner
 	}
 	return accept
 }

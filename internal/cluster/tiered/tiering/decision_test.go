@@ -40,11 +40,11 @@ func factsOf(words string) checkResults {
 func TestDecide(t *testing.T) {
 	for words, want := range map[string]action{
 		"current":                             accept,
-		"current other-owner":                 reportOwner,
+		"current other-owner":                 accept,
 		"current other-owner follower":        accept,
 		"current other-owner rehearse":        accept,
 		"current other-owner local":           takeOver,
-		"current other-owner local rechecked": reportOwner,
+		"current other-owner local rechecked": accept,
 		"current other-owner bucket follower": leaveToLeader,
 
 		"follower uploaded":      accept,
@@ -82,7 +82,7 @@ func TestDecide(t *testing.T) {
 		"divergent rehearse":             accept,
 		"divergent took-over":            accept,
 		"divergent uploaded":             accept,
-		"divergent uploaded other-owner": reportOwner,
+		"divergent uploaded other-owner": accept,
 		"divergent purged":               accept,
 		"divergent purged sole":          rejectDiverged,
 		"divergent purged copied":        rejectDiverged,

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/cluster/replica"
 	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/state"
 )
@@ -47,7 +49,7 @@ func (m *Manager) deleteSome(p *partition, t *leaderTerm) (again bool, err error
 func (m *Manager) deleteAbandoned(p *partition, s tier.Segment) error {
 	// Keep the segment if "log repair" has marked it as finished because its objects are complete.
 	if m.stateOf(s) != tier.CopyFinished {
-		if err := m.deleteSegment(state.Deletion{Segment: s, Reason: copyFailed}); err != nil {
+		if err := m.discardUpload(p, s); err != nil {
 			return err
 		}
 	}
@@ -57,32 +59,53 @@ func (m *Manager) deleteAbandoned(p *partition, s tier.Segment) error {
 	return nil
 }
 
+// discardUpload deletes a failed upload, unless another cluster has taken over, which may have found its objects
+// complete. Without proof of ownership, it leaves the segment to the retention of the partition's leader.
+func (m *Manager) discardUpload(p *partition, s tier.Segment) error {
+	entries, err := m.listCatalogs(m.life, p)
+	if errors.Is(err, bucket.ErrDenied) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	// A former leader may know neither the epoch nor the uploads of its successor.
+	epoch := catalog.EpochBound(max(m.partitionState(p.id).LeaderEpoch, s.Epochs[len(s.Epochs)-1].Epoch))
+	d, _ := catalog.Authorize(m.store, catalog.Claim{ClusterID: m.o.ClusterID, LeaderEpoch: epoch}, entries)
+	if d == nil {
+		return nil
+	}
+	return m.deleteSegment(d, state.Deletion{Segment: s, Reason: copyFailed})
+}
+
 // deleteTopic deletes some segments of a deleted topic's partition, and finally its catalogs.
 func (m *Manager) deleteTopic(p *partition) (again bool, err error) {
-	if !m.deletions.has(p.id) {
+	epoch, pending := m.deletions.lastEpoch(p.id)
+	if !pending {
 		return false, nil
 	}
 	if err := m.catchUp(m.life, p.id); err != nil {
 		return false, err
 	}
-	if other, err := m.usedByOthers(p.id); err != nil {
+	uploadedEpoch := m.metadata.Table().Of(p.id).LatestEpochEver()
+	if epoch == replica.NoEpoch {
+		epoch = catalog.EpochBound(uploadedEpoch)
+	}
+	epoch = max(epoch, uploadedEpoch) // one metadata change can contain both an election and the deletion
+	d, _, err := m.authorize(m.life, p, epoch, false)
+	if d == nil {
 		return false, err
-	} else if other {
-		m.o.Logger.Warn("keeping the objects of a deleted topic, because another cluster, or a later state of this one, "+
-			"has written to them", "partition", p.id.String())
-		m.deletions.done(p.id)
-		return false, nil
 	}
 	var deletable []state.Deletion
 	for s := range m.metadata.Table().Of(p.id).All() {
 		deletable = append(deletable, state.Deletion{Segment: s, Reason: topicDeleted})
 	}
-	if again, err := m.deleteEach(p, deletable, m.deleteSegment); again || err != nil {
+	remove := func(v state.Deletion) error { return m.deleteSegment(d, v) }
+	if again, err := m.deleteEach(p, deletable, remove); again || err != nil {
 		return again, err
 	}
 	ctx, cancel := context.WithTimeout(m.life, storageTimeout)
 	defer cancel()
-	if err := catalog.Delete(ctx, m.store, p.id); err != nil {
+	if err := d.DeleteCatalogs(ctx, epoch); err != nil {
 		return false, err
 	}
 	m.deletions.done(p.id)
@@ -135,7 +158,7 @@ func (m *Manager) setDeletable(p *partition, left state.Total) {
 // deleteSegment takes a segment from its current state to DeleteFinished. Once DeleteStarted is recorded, nobody reads
 // the segment, so the remaining steps are safe after losing leadership. It also deletes the objects of a segment that
 // is no longer in the remote log metadata, because a stale leader can store them late.
-func (m *Manager) deleteSegment(v state.Deletion) error {
+func (m *Manager) deleteSegment(d *catalog.Deleter, v state.Deletion) error {
 	s := v.Segment
 	if m.stateOf(s) < tier.DeleteStarted {
 		if err := m.recordTransition(m.life, s, tier.DeleteStarted); err != nil {
@@ -145,7 +168,7 @@ func (m *Manager) deleteSegment(v state.Deletion) error {
 	ctx, cancel := context.WithTimeout(m.life, storageTimeout)
 	defer cancel()
 	m.Counts.Deletions.Add(1)
-	if err := m.store.Delete(ctx, s); err != nil {
+	if err := d.DeleteSegment(ctx, s); err != nil {
 		m.Counts.FailedDeletions.Add(1)
 		return err
 	}

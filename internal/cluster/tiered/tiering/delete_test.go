@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier/bucket"
@@ -220,6 +221,8 @@ func TestNodeThatHasNotHeardFromTheControllerDeletesNothing(t *testing.T) {
 }
 
 func (w *testCluster) deleteTopic() {
+	w.publish(&metadata.PartitionRecord{TopicID: ordersID, Leader: 1, LeaderEpoch: w.epoch,
+		Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Directories: make([]kafka.UUID, 2)})
 	w.publish(&metadata.RemoveTopicRecord{TopicID: ordersID})
 	for _, n := range w.nodes {
 		n.replicas[0].epoch.Store(-1)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"tidemark/internal/base/locks"
+	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -26,10 +27,15 @@ import (
 // once its partition directory is gone. The other brokers follow one by one, and usually find nothing left.
 type topicDeletions struct {
 	mu      locks.Mutex
-	o       *Options                   // nil until the file is read
-	early   []func()                   // deletions seen before the file was read
-	waiting map[tier.PartitionID]int64 // earliest deletion time, in ms
+	o       *Options // nil until the file is read
+	early   []func() // deletions seen before the file was read
+	waiting map[tier.PartitionID]pendingDeletion
 	dirty   bool
+}
+
+type pendingDeletion struct {
+	notBefore int64 // earliest deletion time, in ms
+	epoch     int32 // the partition's last leader epoch, or replica.NoEpoch before data format 6
 }
 
 // deletedTopics returns the topics that the changes delete and that may have remote segments.
@@ -60,12 +66,12 @@ func (d *topicDeletions) open(o Options) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	d.o, d.waiting = &o, map[tier.PartitionID]int64{}
+	d.o, d.waiting = &o, map[tier.PartitionID]pendingDeletion{}
 	for line := range strings.Lines(string(text)) {
 		var id tier.PartitionID
 		var topicID string
-		var notBefore int64
-		if _, err = fmt.Sscanf(line, "%s %s %d %d\n", &id.Topic, &topicID, &id.Partition, &notBefore); err == nil {
+		var value int64
+		if _, err = fmt.Sscanf(line, "%s %s %d %d\n", &id.Topic, &topicID, &id.Partition, &value); err == nil {
 			id.TopicID, err = kafka.ParseUUID(topicID)
 		}
 		if err != nil {
@@ -73,7 +79,16 @@ func (d *topicDeletions) open(o Options) error {
 				"finds them", "file", name, "error", err)
 			continue
 		}
-		d.waiting[id] = notBefore
+		pending, found := d.waiting[id]
+		if !found {
+			pending.epoch = replica.NoEpoch
+		}
+		if value < 0 {
+			pending.epoch = int32(-1 - value)
+		} else {
+			pending.notBefore = value
+		}
+		d.waiting[id] = pending
 	}
 	for _, note := range d.early {
 		note()
@@ -112,7 +127,7 @@ func (d *topicDeletions) add(topics []*metadata.Topic, image *metadata.Image) {
 				turn := slices.Index(slices.Concat(p.Replicas, brokers, []int32{d.o.NodeID}), d.o.NodeID)
 				notBefore = kept + int64(turn+1)*step
 			}
-			d.waiting[tier.PartitionID{Topic: t.Name, TopicID: t.ID, Partition: n}] = notBefore
+			d.waiting[tier.PartitionID{Topic: t.Name, TopicID: t.ID, Partition: n}] = pendingDeletion{notBefore, p.LeaderEpoch}
 		}
 	}
 	d.dirty = true
@@ -125,7 +140,11 @@ func (d *topicDeletions) save() {
 	}
 	var text []byte
 	for _, id := range slices.SortedFunc(maps.Keys(d.waiting), state.ComparePartitions) {
-		text = fmt.Appendf(text, "%s %s %d %d\n", id.Topic, id.TopicID, id.Partition, d.waiting[id])
+		// Earlier releases reject a line with more fields, but ignore all lines of a partition except the last.
+		if epoch := d.waiting[id].epoch; epoch != replica.NoEpoch {
+			text = fmt.Appendf(text, "%s %s %d %d\n", id.Topic, id.TopicID, id.Partition, -1-epoch)
+		}
+		text = fmt.Appendf(text, "%s %s %d %d\n", id.Topic, id.TopicID, id.Partition, d.waiting[id].notBefore)
 	}
 	var err error
 	if name := filepath.Join(d.o.Dir, layout.RemoteDeletionsFile); len(text) > 0 {
@@ -143,11 +162,11 @@ func (d *topicDeletions) save() {
 func (d *topicDeletions) due(latestImage func() *metadata.Image) map[tier.PartitionID]bool {
 	d.mu.Lock()
 	image, now, due := latestImage(), d.o.Clock().UnixMilli(), map[tier.PartitionID]bool{}
-	for id, notBefore := range d.waiting {
+	for id, pending := range d.waiting {
 		if image.TopicByID(id.TopicID) != nil {
 			delete(d.waiting, id)
 			d.dirty = true
-		} else if now >= notBefore {
+		} else if now >= pending.notBefore {
 			due[id] = true
 		}
 	}
@@ -159,11 +178,11 @@ func (d *topicDeletions) due(latestImage func() *metadata.Image) map[tier.Partit
 	return due
 }
 
-func (d *topicDeletions) has(id tier.PartitionID) bool {
+func (d *topicDeletions) lastEpoch(id tier.PartitionID) (epoch int32, found bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	_, ok := d.waiting[id]
-	return ok
+	pending, found := d.waiting[id]
+	return pending.epoch, found
 }
 
 // done forgets a partition. The next sweep updates the file.

@@ -12,6 +12,8 @@
 // startup, before it accepts writes or runs jobs: guard.go blocks writes and jobs, check.go compares, decision.go has
 // the rules, and takeover.go catches up.
 //
+// Another cluster may use the same objects. So each deletion needs a catalog.Deleter, which owner.go requests.
+//
 // Locks: Manager.mu is never held during I/O or a call into a replica. [Manager.RemoteLog] does not take it.
 //
 // Source: Kafka 4.3.1 RemoteLogManager.

@@ -147,13 +147,13 @@ func (m *Manager) turnOff(p *partition, t *leaderTerm, at leaderSnapshot) (again
 	}
 	// These segments are above the log start. If tiering were enabled again between the check and the metadata write, the
 	// log would rely on one of them and delete its local segment.
-	return m.deleteExpired(p, t, at.view.Start, deletable, func(v state.Deletion) error {
+	return m.deleteExpired(p, t, at.view.Start, deletable, func(d *catalog.Deleter, v state.Deletion) error {
 		m.unreliable.Store(t.id, true)
 		defer m.unreliable.Delete(t.id)
 		if v.Reason == turnedOff && !deletesAll(at.Log) {
 			return errTermOver
 		}
-		return m.deleteSegment(v)
+		return m.deleteSegment(d, v)
 	})
 }
 
@@ -164,19 +164,20 @@ func deletesAll(log *commitlog.Log) bool {
 
 // deleteExpired deletes some of the deletable segments, once the log start offset that allows it is durable.
 func (m *Manager) deleteExpired(
-	p *partition, t *leaderTerm, start int64, deletable []state.Deletion, remove func(state.Deletion) error,
+	p *partition, t *leaderTerm, start int64, deletable []state.Deletion,
+	remove func(*catalog.Deleter, state.Deletion) error,
 ) (again bool, err error) {
-	if len(deletable) > 0 {
-		m.setDeletable(p, totalOf(deletable))
-		other, err := m.findOtherOwner(t)
-		if err != nil && t.ctx.Err() == nil {
-			m.Counts.FailedDeletions.Add(1)
-		}
-		if other != nil || err != nil {
-			return false, err
-		}
+	if m.setDeletable(p, totalOf(deletable)); len(deletable) == 0 {
+		return false, nil
 	}
-	if len(deletable) > 0 && start > t.savedStart {
+	d, _, err := m.authorize(t.ctx, p, t.epoch, true)
+	if err != nil && t.ctx.Err() == nil {
+		m.Counts.FailedDeletions.Add(1)
+	}
+	if d == nil {
+		return false, err
+	}
+	if start > t.savedStart {
 		m.starts.save(m.o.LogDirs)
 		t.savedStart = start
 	}
@@ -188,7 +189,7 @@ func (m *Manager) deleteExpired(
 			return errUnconfirmed
 		}
 		t.changed.Store(true)
-		return remove(v)
+		return remove(d, v)
 	})
 }
 

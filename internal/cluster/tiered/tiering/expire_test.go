@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/test/harness/must"
 )
@@ -25,7 +26,8 @@ func TestLogStartsAfterAGapOnlyIfItsSegmentsWereDeleted(t *testing.T) {
 					must.Succeed(w, n.manager.recordTransition(w.Context(), deleted, tier.CopyStarted))
 					must.Succeed(w, n.manager.recordTransition(w.Context(), deleted, tier.CopyFinished))
 				}
-				must.Succeed(w, n.manager.deleteSegment(state.Deletion{Segment: deleted}))
+				d, _ := catalog.Authorize(n.store, catalog.Claim{}, nil)
+				must.Succeed(w, n.manager.deleteSegment(d, state.Deletion{Segment: deleted}))
 				if name == "lost objects too" {
 					must.Succeed(w, n.manager.store.Delete(w.Context(), segments[1]))
 				}

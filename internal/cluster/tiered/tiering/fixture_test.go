@@ -186,6 +186,7 @@ type node struct {
 	manager       *Manager
 	disk          string // its identity
 	recovery      string
+	shutdown      Shutdown
 
 	mu          sync.Mutex
 	hook        func(step string) error
@@ -255,6 +256,7 @@ func (n *node) options() Options {
 	return Options{NodeID: n.id, MetadataTopic: n.metadataTopic, LogDirs: n, FS: n.fs, Dir: "/", Clock: time.Now,
 		Logger:    slog.New(slog.NewTextHandler(w, nil)).With("node", n.id),
 		ClusterID: "ours", Recovery: n.recovery, DiskIdentity: n.disk, AlterPartition: keepLeaderEpoch,
+		LastShutdown: n.shutdown, OnlyBroker: len(w.nodes) == 1,
 		DynamicDefaults: func() map[string]string { return map[string]string{} },
 		KeepDeleted:     func() time.Duration { return time.Minute },
 		Config: func() config.TieredStorage {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"sync/atomic"
 	"time"
 
 	"tidemark/internal/base/await"
@@ -27,8 +26,8 @@ type Conflict struct {
 	Advice string // the remedy, in full sentences
 }
 
-// guard keeps a replica from reusing offsets, and from deleting objects that another cluster needs. It blocks writes
-// until a check has compared the replica's log with the bucket.
+// guard keeps a replica from reusing offsets. It blocks writes until a check has compared the replica's log with the
+// bucket.
 type guard struct {
 	id      tier.PartitionID
 	replica localReplica
@@ -36,15 +35,11 @@ type guard struct {
 	end     context.CancelFunc
 	wake    await.Signal // ends the delay between two attempts
 
-	mu       locks.Mutex // serializes updates to progress and calls to noteOtherOwner
+	mu       locks.Mutex // serializes updates to progress
 	progress await.Value[checkProgress]
 	// uncleanEpoch is the last leader epoch that began with an unclean election. The cluster metadata forgets that when
 	// the ISR grows, which can happen between two attempts. Only the check uses it.
 	uncleanEpoch int32
-
-	otherOwner atomic.Pointer[otherOwner]
-	wroteEpoch atomic.Int32 // leader epoch of the last catalog (segment list) that this process wrote, or -1
-	pruned     atomic.Bool  // this process has deleted the catalogs of earlier leaders
 }
 
 // checkProgress is the state of a guard's check.
@@ -89,7 +84,6 @@ func (m *Manager) guardOf(r localReplica) *guard {
 	}
 	g := &guard{id: id, replica: r, wake: await.NewSignal(), uncleanEpoch: replica.NoEpoch}
 	g.ctx, g.end = context.WithCancel(m.life)
-	g.wroteEpoch.Store(replica.NoEpoch)
 	g.progress.Set(checkProgress{epoch: replica.NoEpoch, requestedEpoch: replica.NoEpoch})
 	m.guards.Store(id, g)
 	return g
@@ -100,13 +94,14 @@ func (m *Manager) guardOf(r localReplica) *guard {
 func (m *Manager) guardAll() {
 	gone := map[any]any{}
 	maps.Insert(gone, m.guards.Range)
-	passed := true
+	passed, conflict := true, false
 	for _, r := range m.replicas() {
 		delete(gone, r.TierID())
 		if log, err := r.Log(); err == nil && log.Tiered() {
 			g := m.guardOf(r)
 			m.require(g)
-			passed = passed && g.progress.Get().passed
+			p := g.progress.Get()
+			passed, conflict = passed && p.passed, conflict || p.conflict != nil
 		}
 	}
 	for id, stored := range gone {
@@ -114,8 +109,8 @@ func (m *Manager) guardAll() {
 			g.end()
 		}
 	}
-	if passed {
-		m.marker.valid.Store(true)
+	if passed || conflict {
+		m.marker.valid.Store(!conflict)
 	}
 	m.updateMarker()
 }
@@ -127,7 +122,7 @@ func (m *Manager) updateMarker() {
 		g, _ := stored.(*guard)
 		remoteEnds[markerKey(g.id)] = m.requiredEnd(g)
 	}
-	if len(remoteEnds) > 0 && m.o.Recovery != config.RecoveryRehearse {
+	if len(remoteEnds) > 0 {
 		m.marker.save(remoteEnds)
 	}
 }
@@ -218,11 +213,6 @@ func (p checkProgress) awaited() bool {
 // stuck reports whether the check has failed, is overdue, or has found a conflict.
 func (p checkProgress) stuck() bool { return p.running && !p.awaited() }
 
-func (m *Manager) checkIsStuck(id tier.PartitionID) bool {
-	g := m.findGuard(id)
-	return g != nil && g.progress.Get().stuck()
-}
-
 // blocked returns why a leader whose check is not finished must reject writes, or nil.
 func (m *Manager) blocked(g *guard, p checkProgress, lead replica.LeaderView) *Conflict {
 	if p.conflict != nil {
@@ -254,7 +244,7 @@ func (m *Manager) mayWork(t *leaderTerm, k jobKind) bool {
 	if lead, err := t.leading(); err != nil || !lead.Log.Tiered() {
 		return true
 	}
-	g := m.guardOf(t.replica)
+	g := t.guard
 	if m.admit(g, true) != nil {
 		return false
 	}
@@ -262,27 +252,20 @@ func (m *Manager) mayWork(t *leaderTerm, k jobKind) bool {
 	return k != cataloguing || !p.running || p.failure != nil && m.o.Recovery == config.RecoveryLocal
 }
 
-// conflicts returns why a partition's leader rejects writes, and which other cluster uses its objects.
-func (m *Manager) conflicts(id tier.PartitionID) (blocked, other *Conflict) {
-	g := m.findGuard(id)
-	if g == nil {
-		return nil, nil
-	}
+// writeConflict returns why a partition's leader rejects writes, or nil.
+func (m *Manager) writeConflict(g *guard) *Conflict {
 	p := g.progress.Get()
 	if lead, err := g.replica.Leading(); err == nil && p.stuck() {
-		blocked = m.blocked(g, p, lead)
+		return m.blocked(g, p, lead)
 	}
-	if r := g.otherOwner.Load(); r != nil && r.certain {
-		other = &r.Conflict
-	}
-	return blocked, other
+	return nil
 }
 
 // checkUntilPassed repeats the check of a replica, and then queues the jobs that have waited for it.
 func (m *Manager) checkUntilPassed(g *guard) {
 	logged := ""
 	for failures := 1; !m.attempt(g); failures++ {
-		if blocked, _ := m.conflicts(g.id); blocked != nil && blocked.Advice != logged && g.ctx.Err() == nil {
+		if blocked := m.writeConflict(g); blocked != nil && blocked.Advice != logged && g.ctx.Err() == nil {
 			logged = blocked.Advice
 			m.o.Logger.Error("a tiered partition rejects writes, so that no offset is used twice", "partition",
 				g.id.String(), "reason", blocked.What, "advice", blocked.Advice)

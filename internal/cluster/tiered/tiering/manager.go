@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"context"
+	cryptorand "crypto/rand"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -64,8 +65,13 @@ type Options struct {
 	AlterPartition func(context.Context, controller.AlterPartition) (controller.AlterPartitionResult, error)
 	// Recovery is a value of config.RemoteRecoveryKey.
 	Recovery string
-	// DiskIdentity changes when the log directories are replaced by copies.
+	// DiskIdentity changes when the log directories are replaced by copies. It has the form "inode:ctime," for
+	// each directory.
 	DiskIdentity string
+	// LastShutdown describes how the previous process left the log directories.
+	LastShutdown Shutdown
+	// OnlyBroker means that the cluster has no other broker.
+	OnlyBroker bool
 	// KeepDeleted returns how long a node keeps the directories of a deleted topic.
 	KeepDeleted func() time.Duration
 	// Confirmed reports whether the node has recently heard from the controller and has its metadata. Nothing is deleted
@@ -95,12 +101,14 @@ type Manager struct {
 
 	metadata      Metadata
 	store         *objects.Store
+	writer        string   // identifies this process in its catalogs
 	segmentCaches sync.Map // tier.PartitionID → *memo
 	unreliable    sync.Map // the tier.PartitionID of each partition whose remote segments cannot be relied on now
 	image         atomic.Pointer[metadata.Image]
 	changed       await.Signal // raised when the image changes
 
 	o         Options
+	startedMs int64
 	replicas  func() []localReplica
 	life      context.Context
 	end       context.CancelFunc
@@ -125,7 +133,7 @@ type Manager struct {
 // New returns a manager that serves logs and followers. Without [Manager.Start] it never writes.
 func New(from Metadata, store *objects.Store) *Manager {
 	m := &Manager{metadata: from, store: store, changed: await.NewSignal(), partitions: map[tier.PartitionID]*partition{}}
-	m.checks = semaphore.NewWeighted(parallelChecks)
+	m.checks, m.writer = semaphore.NewWeighted(parallelChecks), cryptorand.Text()
 	m.life, m.end = context.WithCancel(context.Background())
 	return m
 }
@@ -147,7 +155,7 @@ func (m *Manager) Start(o Options) error {
 
 func (m *Manager) prepare(o Options, replicas func() []localReplica) error {
 	m.mu.Lock()
-	m.o, m.replicas = o, replicas
+	m.o, m.replicas, m.startedMs = o, replicas, o.Clock().UnixMilli()
 	m.jitter = rand.New(rand.NewPCG(uint64(o.Clock().UnixNano()), uint64(o.NodeID)))
 	m.mu.Unlock()
 	m.marker.open(&m.o)

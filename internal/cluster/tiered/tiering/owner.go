@@ -2,21 +2,19 @@ package tiering
 
 import (
 	"context"
-	"fmt"
-	"slices"
+	"errors"
 	"time"
 
-	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
-	"tidemark/internal/human"
 	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 )
 
-// otherOwner describes another cluster that writes a partition's catalogs (its segment lists in the bucket).
+// otherOwner is the report of a refused deletion.
 type otherOwner struct {
 	Conflict
-	epoch int32 // leader epoch of that cluster's catalog
+	epoch int32 // leader epoch of the other cluster's catalog (its segment list in the bucket)
 	since time.Time
 	// certain means that the writer is not just a new leader that this broker has not heard of yet.
 	certain bool
@@ -25,82 +23,87 @@ type otherOwner struct {
 // successorDelay is far more than a broker that is in touch with the controller needs to hear of an election.
 const successorDelay = 5 * time.Second
 
-func (m *Manager) isForeign(c *catalog.Catalog) bool {
-	return c.ClusterID != "" && c.ClusterID != m.o.ClusterID
-}
-
-// otherOwnerAmong returns the newest catalog that neither this cluster nor a predecessor has written, or nil. No other
-// broker of this cluster has led in unusedEpoch or later. pruned is the value of g.pruned before the read.
-func (m *Manager) otherOwnerAmong(
-	g *guard, catalogs []*catalog.Catalog, unusedEpoch int32, pruned bool,
-) *catalog.Catalog {
-	for _, c := range slices.Backward(catalogs) {
-		// A leader deletes the catalogs of earlier epochs, so if one reappears, its writer is still running.
-		if c.LeaderEpoch >= unusedEpoch && c.LeaderEpoch != g.wroteEpoch.Load() ||
-			pruned && (m.isForeign(c) || m.endsUnknown(c)) {
-			return c
-		}
+// claim describes this cluster, in which the partition has reached the given leader epoch.
+func (m *Manager) claim(id tier.PartitionID, epoch int32, leads bool) catalog.Claim {
+	self := catalog.Claim{ClusterID: m.o.ClusterID, LeaderEpoch: epoch, Known: m.metadata.Table().Of(id),
+		TakesOver: m.o.takesOver(), Copy: m.marker.shared()}
+	if leads {
+		self.Writer = m.writer
 	}
-	return nil
+	return self
 }
 
-// endsUnknown reports whether the last segment of a catalog is newer than everything that this cluster has uploaded.
-func (m *Manager) endsUnknown(c *catalog.Catalog) bool {
-	n := len(c.Segments)
-	return n > 0 && c.Segments[n-1].EndOffset >= m.metadata.Table().Of(c.Partition).UploadedEnd() &&
-		m.stateOf(c.Segments[n-1]) == tier.DeleteFinished
+func (o *Options) takesOver() bool {
+	return o.Recovery == config.RecoveryBucket || o.Recovery == config.RecoveryLocal
 }
 
-// findOtherOwner updates and returns the other owner of a leader's partition, or nil. That usually takes one request. A
-// leader may delete catalogs and finished segments only if it gets neither an owner nor an error.
-func (m *Manager) findOtherOwner(t *leaderTerm) (*otherOwner, error) {
-	ctx, cancel := context.WithTimeout(t.ctx, storageTimeout)
+// listCatalogs reads a partition's catalogs. Local recovery works with credentials that cannot list objects, and then
+// relies on the operator's confirmation, unless another owner is already known.
+func (m *Manager) listCatalogs(ctx context.Context, p *partition) ([]catalog.Entry, error) {
+	ctx, cancel := context.WithTimeout(ctx, storageTimeout)
 	defer cancel()
-	g := m.guardOf(t.replica)
-	before, pruned := g.otherOwner.Load(), g.pruned.Load()
-	catalogs, err := catalog.ReadAll(ctx, m.store, g.id, g.wroteEpoch.Load())
-	if err != nil {
-		if m.o.Recovery == config.RecoveryLocal {
-			err = nil // this mode works with credentials that cannot list objects
-		}
-	} else if c := m.otherOwnerAmong(g, catalogs, t.epoch, pruned); c != nil {
-		m.noteOtherOwner(g, c)
-	} else {
-		g.otherOwner.CompareAndSwap(before, nil) // keeps an owner that another job has found during this read
+	entries, err := catalog.List(ctx, m.store, p.id)
+	if failed, ok := errors.AsType[*bucket.Error](err); ok && failed.Op == bucket.OpList && ctx.Err() == nil &&
+		m.o.Recovery == config.RecoveryLocal && !m.hasOtherOwner(p) {
+		return nil, nil
 	}
-	return g.otherOwner.Load(), err
+	return entries, err
 }
 
-// noteOtherOwner records the writer of a catalog. It logs each owner once.
-func (m *Manager) noteOtherOwner(g *guard, c *catalog.Catalog) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	writer := "a copy or a restore of this cluster"
-	if m.isForeign(c) {
-		writer = fmt.Sprintf("cluster %q", c.ClusterID)
+// authorize returns a deleter if this cluster owns a partition's objects. Otherwise it reports the other owner and
+// returns nil.
+func (m *Manager) authorize(ctx context.Context, p *partition, epoch int32, leads bool,
+) (*catalog.Deleter, []catalog.Entry, error) {
+	entries, err := m.listCatalogs(ctx, p)
+	if err != nil {
+		return nil, nil, err
 	}
-	now := &otherOwner{epoch: c.LeaderEpoch, since: m.o.Clock(), Conflict: Conflict{
-		fmt.Sprintf("%s wrote a catalog in leader epoch %d at %s", writer, c.LeaderEpoch,
-			human.FormatTime(c.WrittenMs, time.UTC)),
-		"Stop one of the two clusters permanently. To keep this one, " + restartWith(config.RecoveryLocal)}}
-	if before := g.otherOwner.Load(); before != nil && before.epoch == now.epoch {
+	d, refusal := catalog.Authorize(m.store, m.claim(p.id, epoch, leads), entries)
+	if found := m.setOtherOwner(p, refusal, leads); found != nil {
+		m.o.Logger.Error("the remote segments of a partition have another owner, so this cluster deletes none of them",
+			"partition", p.id.String(), "reason", found.What, "advice", found.Advice)
+		// A few elections later, the catalog of a node with the same history would look like that of a former leader.
+		if refusal.Reason == catalog.SameEpoch || refusal.Reason == catalog.LaterEpoch && leads && m.marker.copied {
+			m.marker.setShared()
+		}
+	}
+	return d, entries, nil
+}
+
+func (m *Manager) hasOtherOwner(p *partition) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return p.otherOwner != nil
+}
+
+// setOtherOwner updates a partition's status. It returns each conflict once, when it becomes certain.
+func (m *Manager) setOtherOwner(p *partition, r *catalog.Refusal, leads bool) *Conflict {
+	confirmed := m.confirmed()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	before := p.otherOwner
+	if p.otherOwner = nil; r == nil {
+		return nil
+	}
+	now := &otherOwner{Conflict: Conflict{r.String(), m.ownerAdvice(r, leads)}, epoch: r.LeaderEpoch, since: m.o.Clock()}
+	if p.otherOwner = now; before != nil && before.epoch == now.epoch && before.Advice == now.Advice {
 		now.since, now.certain = before.since, before.certain
 	}
-	if !now.certain && (m.isForeign(c) || m.confirmed() && m.o.Clock().Sub(now.since) >= successorDelay) {
-		now.certain = true
-		m.o.Logger.Error("the remote segments of a partition have another owner, so this cluster deletes none of them",
-			"partition", g.id.String(), "reason", now.What, "advice", now.Advice)
+	mayLag := leads && (r.Reason == catalog.LaterEpoch || r.Reason == catalog.OtherUploads)
+	if now.certain || !confirmed || mayLag && m.o.Clock().Sub(now.since) < successorDelay {
+		return nil
 	}
-	g.otherOwner.Store(now)
+	now.certain = true
+	return &now.Conflict
 }
 
-// usedByOthers reports whether a catalog of a deleted topic's partition is not this cluster's.
-func (m *Manager) usedByOthers(id tier.PartitionID) (bool, error) {
-	ctx, cancel := context.WithTimeout(m.life, storageTimeout)
-	defer cancel()
-	catalogs, err := catalog.ReadAll(ctx, m.store, id, replica.NoEpoch)
-	if err != nil && m.o.Recovery == config.RecoveryLocal {
-		err = nil
+func (m *Manager) ownerAdvice(r *catalog.Refusal, leads bool) string {
+	switch {
+	case r.Reason == catalog.CopiedNode:
+		return "If no other cluster uses the bucket, " + restartWith(config.RecoveryLocal)
+	case r.Reason == catalog.Unreadable, !leads:
+		return "If no other cluster uses the partition, delete " +
+			m.store.Show(catalog.Key(m.store.Prefix(), r.Partition, r.LeaderEpoch)) + " from the bucket."
 	}
-	return slices.ContainsFunc(catalogs, func(c *catalog.Catalog) bool { return m.isForeign(c) || m.endsUnknown(c) }), err
+	return "Stop one of the two clusters permanently. To keep this one, " + restartWith(config.RecoveryLocal)
 }

@@ -125,19 +125,21 @@ func TestFailureToDeleteOldCatalogsDoesNotHideAnotherOwner(t *testing.T) {
 	})
 }
 
-func TestOlderReadDoesNotClearAnotherOwner(t *testing.T) {
+func TestOtherOwnerIsFoundWhileItChangesItsLeader(t *testing.T) {
 	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
-		must.Succeed(w, catalog.Write(w.Context(), n.store, catalog.Catalog{Partition: r.id, ClusterID: "ours"}))
+		theirs := catalog.Catalog{Partition: r.id, LeaderEpoch: 1003, ClusterID: "theirs"}
+		must.Succeed(w, catalog.Write(w.Context(), n.store, theirs))
 		n.faults.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpGet}, Key: catalog.Dir, Times: 1, Delay: time.Second})
-		term := &leaderTerm{replica: r, epoch: w.epoch, ctx: w.Context()}
-		var older sync.WaitGroup
-		older.Go(func() { _, _ = n.manager.findOtherOwner(term) })
+		var check sync.WaitGroup
+		check.Go(func() {
+			if d, _, err := n.manager.authorize(w.Context(), &partition{id: r.id}, w.epoch, true); d != nil || err != nil {
+				w.Errorf("got the deleter %v and the error %v, want a refusal", d, err)
+			}
+		})
 		synctest.Wait()
-		must.Succeed(w, catalog.Write(w.Context(), n.store, catalog.Catalog{Partition: r.id, LeaderEpoch: 1003}))
-		other, err := n.manager.findOtherOwner(term)
-		older.Wait()
-		if stored := n.manager.guardOf(r).otherOwner.Load(); other == nil || stored != other || err != nil {
-			w.Errorf("found %+v and %v, and then stored %+v", other, err, stored)
-		}
+		theirs.LeaderEpoch++
+		must.Succeed(w, catalog.Write(w.Context(), n.store, theirs))
+		must.Succeed(w, w.bucket.Delete(w.Context(), catalog.Key("", r.id, 1003)))
+		check.Wait()
 	})
 }

@@ -121,6 +121,9 @@ func (m *Manager) jobStatus(s *Status) (terms []*leaderTerm) {
 		}
 		one := PartitionStatus{ID: id, Deleted: deleted[id], Sizes: Sizes{Deletable: p.deletable},
 			Copy: p.jobs[copying].failure, Delete: p.jobs[deleting].failure, Catalog: p.jobs[cataloguing].failure}
+		if other := p.otherOwner; other != nil && other.certain {
+			one.OtherOwner = &other.Conflict
+		}
 		if up := p.upload; up != nil {
 			one.Upload = &UploadStatus{StartOffset: up.segment.StartOffset, EndOffset: up.segment.EndOffset,
 				DoneBytes: up.done.Load(), SizeBytes: int64(up.segment.SizeBytes), Since: up.since}
@@ -147,7 +150,7 @@ func (m *Manager) measure(p *PartitionStatus, t *leaderTerm) {
 		return
 	}
 	p.Tiered, p.Lost = lead.Log.Tiered(), t.lost.Load()
-	p.Blocked, p.OtherOwner = m.conflicts(p.ID)
+	p.Blocked = m.writeConflict(t.guard)
 	if p.Copying = t.checkCopyEnabled() == nil; !p.Copying {
 		return
 	}

@@ -19,6 +19,7 @@ type partition struct {
 	abandoned   []tier.Segment
 	deletionDue bool // the topic was deleted, and its objects are due for deletion
 	deletable   state.Total
+	otherOwner  *otherOwner // nil unless the last deletion was refused
 	upload      *upload
 	uploaded    atomic.Pointer[uploadedSegment] // only the copy job changes it
 
@@ -116,7 +117,7 @@ func (m *Manager) findLed() map[tier.PartitionID]*ledPartition {
 			continue
 		}
 		if c := lead.Log.Config(); c.RemoteStorageEnable || metadataTopic && c.RemoteLogDeleteOnDisable || known.Len() > 0 {
-			led[id] = &ledPartition{r, lead.LeaderEpoch, c.RetentionMs, c.RemoteStorageEnable}
+			led[id] = &ledPartition{m.guardOf(r), lead.LeaderEpoch, c.RetentionMs, c.RemoteStorageEnable}
 		}
 	}
 	m.pruneSegmentCaches(local)
@@ -129,7 +130,7 @@ func hasMetadataTopic(image *metadata.Image) bool { return image.Topic(tier.Meta
 
 // ledPartition describes a partition that this node leads, at the time of a sweep.
 type ledPartition struct {
-	replica     localReplica
+	guard       *guard
 	epoch       int32
 	retentionMs int64
 	tiered      bool
@@ -145,7 +146,7 @@ func (m *Manager) ensurePartition(id tier.PartitionID) {
 // setTerm starts a leadership term for r, ending any other. If r is nil, it only ends the term. The caller holds mu.
 func (m *Manager) setTerm(p *partition, r *ledPartition) {
 	if t := p.term; t != nil {
-		if r != nil && t.replica == r.replica && t.epoch == r.epoch {
+		if r != nil && t.guard == r.guard && t.epoch == r.epoch {
 			return
 		}
 		t.end()

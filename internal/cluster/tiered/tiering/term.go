@@ -22,6 +22,7 @@ var errStaleLeader = errors.New("this broker acts as leader, but another one has
 type leaderTerm struct {
 	id      tier.PartitionID
 	replica localReplica
+	guard   *guard
 	epoch   int32
 	ctx     context.Context
 	end     context.CancelFunc
@@ -42,7 +43,7 @@ type leaderTerm struct {
 }
 
 func newTerm(life context.Context, id tier.PartitionID, r *ledPartition) *leaderTerm {
-	t := &leaderTerm{id: id, replica: r.replica, epoch: r.epoch}
+	t := &leaderTerm{id: id, replica: r.guard.replica, guard: r.guard, epoch: r.epoch}
 	t.ctx, t.end = context.WithCancel(life)
 	return t
 }

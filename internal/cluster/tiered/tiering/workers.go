@@ -102,7 +102,7 @@ func (m *Manager) run(p *partition, k jobKind) (again bool, err error) {
 	case k == copying:
 		again, err = m.copyOne(p, t)
 	case t != nil:
-		err = m.runCatalogJob(t)
+		err = m.runCatalogJob(p, t)
 	}
 	if errors.Is(err, errTermOver) || errors.Is(err, context.Canceled) && t != nil && t.ctx.Err() != nil {
 		return false, nil

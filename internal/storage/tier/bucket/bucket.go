@@ -16,6 +16,9 @@ var ErrNotFound = errors.New("no such object")
 // ErrArchived is wrapped by the error for an object that cannot be read until it is restored from an archive.
 var ErrArchived = errors.New("the object is in an archive class")
 
+// ErrDenied is wrapped by the error for a request that the credentials have no permission for.
+var ErrDenied = errors.New("permission denied")
+
 // ToEnd is the range end that makes Get read to the end of the object.
 const ToEnd = -1
 

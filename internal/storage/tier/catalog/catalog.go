@@ -3,6 +3,8 @@
 // A segment is complete if its manifest exists, so a reader would need one request per segment. To avoid that, a leader
 // keeps a [Catalog] of its partition in the bucket. The catalog is only a hint, because Kafka does not update it:
 // [Load] checks its first and last segments against the object keys.
+//
+// The catalogs also show which cluster owns a partition, and may therefore delete its objects: see [Authorize].
 package catalog
 
 import (
@@ -11,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,6 +36,10 @@ type Catalog struct {
 	Configs    map[string]string // topic configs, including those inherited from dynamic broker configs
 	// ClusterID identifies the writer's cluster. It is empty before data format 5.
 	ClusterID string
+	// Writer identifies the process that wrote the catalog. It is empty before data format 6.
+	Writer string
+	// TakingOver means that the writer has yet to delete the catalogs of a cluster that it replaces.
+	TakingOver bool
 }
 
 // Dir follows the key prefix in the key of every catalog. It cannot collide with a topic's directory, which ends with
@@ -58,24 +63,6 @@ func Write(ctx context.Context, store *objects.Store, c Catalog) error {
 	}
 	key := Key(store.Prefix(), c.Partition, c.LeaderEpoch)
 	_, err := store.Bucket().Put(ctx, key, bytes.NewReader(data), int64(len(data)))
-	return err
-}
-
-// Delete removes all catalogs of a partition.
-func Delete(ctx context.Context, store *objects.Store, id tier.PartitionID) error {
-	return deleteUpTo(ctx, store, id, math.MaxInt32)
-}
-
-// DeleteBefore removes the catalogs of earlier leaders. A leader calls it once, after its first [Write].
-func DeleteBefore(ctx context.Context, store *objects.Store, id tier.PartitionID, leaderEpoch int32) error {
-	return deleteUpTo(ctx, store, id, leaderEpoch-1)
-}
-
-func deleteUpTo(ctx context.Context, store *objects.Store, id tier.PartitionID, last int32) error {
-	epochs, err := catalogEpochs(ctx, store, id)
-	for i := 0; err == nil && i < len(epochs) && epochs[i] <= last; i++ {
-		err = store.Bucket().Delete(ctx, Key(store.Prefix(), id, epochs[i]))
-	}
 	return err
 }
 
@@ -110,25 +97,44 @@ func Read(ctx context.Context, store *objects.Store, id tier.PartitionID) (*Cata
 	return read(ctx, store, id, epochs[len(epochs)-1])
 }
 
-// ReadAll returns the usable catalogs sorted by leader epoch, skipping the catalog of exceptEpoch.
-func ReadAll(
-	ctx context.Context, store *objects.Store, id tier.PartitionID, exceptEpoch int32,
-) (all []*Catalog, err error) {
+// Entry is a listed catalog. If it is unusable, it has only the partition and the leader epoch from its key.
+type Entry struct {
+	Catalog
+	Err error // nil, or wraps ErrUnusable
+}
+
+// listAttempts limits how often [List] starts over.
+const listAttempts = 5
+
+// List returns all catalogs of a partition, sorted by leader epoch. It starts over if a listed catalog has disappeared,
+// because the listing may lack the one that has replaced it.
+func List(ctx context.Context, store *objects.Store, id tier.PartitionID) ([]Entry, error) {
+	for range listAttempts {
+		if all, complete, err := listOnce(ctx, store, id); complete || err != nil {
+			return all, err
+		}
+	}
+	return nil, fmt.Errorf("the catalogs of %s keep changing while they are read", id)
+}
+
+func listOnce(ctx context.Context, store *objects.Store, id tier.PartitionID) (_ []Entry, complete bool, _ error) {
 	epochs, err := catalogEpochs(ctx, store, id)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	for _, epoch := range epochs {
-		if epoch == exceptEpoch {
-			continue
-		}
-		if c, err := read(ctx, store, id, epoch); c != nil {
-			all = append(all, c)
-		} else if err != nil && !errors.Is(err, ErrUnusable) {
-			return nil, err
+	all := make([]Entry, len(epochs))
+	// The newest comes first, so that a completed takeover is never seen together with a catalog that it has deleted.
+	for i, epoch := range slices.Backward(epochs) {
+		switch c, err := read(ctx, store, id, epoch); {
+		case c != nil:
+			all[i].Catalog = *c
+		case errors.Is(err, ErrUnusable):
+			all[i] = Entry{Catalog{Partition: id, LeaderEpoch: epoch}, err}
+		default:
+			return nil, false, err
 		}
 	}
-	return all, nil
+	return all, true, nil
 }
 
 func read(ctx context.Context, store *objects.Store, id tier.PartitionID, epoch int32) (*Catalog, error) {

@@ -26,7 +26,9 @@ const (
 	// minSegmentBytes is the smallest encoded segment. It keeps allocations proportional to the size of the input.
 	minSegmentBytes = 16 + 9
 
-	tagClusterID = 0
+	tagClusterID  = 0
+	tagWriter     = 1
+	tagTakingOver = 2
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -63,6 +65,12 @@ func encode(c Catalog, prefix string) []byte {
 	var tags []wire.Tag
 	if c.ClusterID != "" {
 		tags = append(tags, wire.Tag{Tag: tagClusterID, Data: []byte(c.ClusterID)})
+	}
+	if c.Writer != "" {
+		tags = append(tags, wire.Tag{Tag: tagWriter, Data: []byte(c.Writer)})
+	}
+	if c.TakingOver {
+		tags = append(tags, wire.Tag{Tag: tagTakingOver})
 	}
 	b = wire.AppendTags(b, tags...)
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
@@ -113,8 +121,13 @@ func decode(data []byte, prefix string) (*Catalog, error) {
 		c.Segments[i] = s
 	}
 	r.Tags(func(tag uint32, data []byte) {
-		if tag == tagClusterID {
+		switch tag {
+		case tagClusterID:
 			c.ClusterID = string(data)
+		case tagWriter:
+			c.Writer = string(data)
+		case tagTakingOver:
+			c.TakingOver = true
 		}
 	})
 	if r.Err() == nil && r.Len() > 0 {

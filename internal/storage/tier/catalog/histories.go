@@ -195,13 +195,13 @@ func (x separator) follow(ctx context.Context, tip tier.Segment) error {
 	if err != nil {
 		return err
 	}
-	catalogs, err := ReadAll(ctx, x.store, x.ID, checkpoint.UndefinedEpoch)
+	catalogs, err := List(ctx, x.store, x.ID)
 	if err != nil {
 		return err
 	}
 	for _, c := range catalogs {
 		if idsOf(c.Segments)[tip.ID] {
-			x.Catalog = c
+			x.Catalog = &c.Catalog
 		}
 	}
 	if x.StartOffset = 0; x.Catalog != nil && x.Catalog.StartOffset <= tip.EndOffset {

@@ -42,7 +42,7 @@ func LoadAll(ctx context.Context, store *objects.Store, id tier.PartitionID, cho
 
 // EndOffset returns the offset after the highest one that a partition has ever had in the bucket, in any history. Given
 // the partition's catalogs, it lists the keys after their segments and reads only the last manifests.
-func EndOffset(ctx context.Context, store *objects.Store, id tier.PartitionID, catalogs []*Catalog) (int64, error) {
+func EndOffset(ctx context.Context, store *objects.Store, id tier.PartitionID, catalogs []Entry) (int64, error) {
 	var reach, from int64
 	l := &loader{store: store, dir: store.Prefix() + objects.PartitionDir(id), known: map[kafka.UUID]tier.Segment{}}
 	for _, c := range catalogs {

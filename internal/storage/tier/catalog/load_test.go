@@ -66,7 +66,7 @@ func TestStaleCatalog(t *testing.T) {
 		s := newTestBucket(t, "")
 		c.kafka(s, s.fill(40))
 		hinted, requests := s.load()
-		must.Succeed(t, Delete(t.Context(), s.store, orders))
+		must.Succeed(t, s.deleter().DeleteCatalogs(t.Context(), 100))
 		plain, _ := s.load()
 		if ends(hinted) != c.want || requests != c.requests {
 			t.Errorf("%s: %s after %d requests, want %s after %d", name, ends(hinted), requests, c.want, c.requests)
@@ -88,7 +88,7 @@ func TestLatestLeaderDecides(t *testing.T) {
 	if p, _ := s.load(); ends(p) != "[12,25) [{0 12}] 10-20 20-25" || p.LeaderEpoch != 10 {
 		t.Errorf("got %s in epoch %d", ends(p), p.LeaderEpoch)
 	}
-	must.Succeed(t, DeleteBefore(t.Context(), s.store, orders, 10))
+	must.Succeed(t, s.deleter().DeleteCatalogs(t.Context(), 9))
 	if left, err := catalogEpochs(t.Context(), s.store, orders); err != nil || !slices.Equal(left, []int32{10}) {
 		t.Errorf("catalogs left: %v, %v", left, err)
 	}

@@ -144,6 +144,9 @@ func (s *Store) newDataKey() (*dataKey, *encryptionJSON, error) {
 // ErrNoKey is wrapped by the error for a segment that the configured key pairs do not decrypt.
 var ErrNoKey = errors.New("missing encryption key")
 
+// HasKeys reports whether any key pair is configured.
+func (s *Store) HasKeys() bool { return len(s.pairs) > 0 }
+
 // CheckKey returns an [ErrNoKey] if a broker with the store's settings cannot decrypt a segment. It reads only the
 // manifest, which is in the cache after [Store.Manifest].
 func (s *Store) CheckKey(ctx context.Context, seg tier.Segment) error {

@@ -80,10 +80,18 @@ func (s *store) classify(needs permission, err error, keys keys, region string) 
 		status == http.StatusTooManyRequests, status == http.StatusRequestTimeout,
 		strings.Contains(response.Code, "Throttl"): // such as RequestThrottled and KMS.ThrottlingException
 		return true, errors.New(message)
+	case response.Code == minio.AccessDenied:
+		return false, deniedError(message + advice(needs, response, keys.origin))
 	default:
 		return false, errors.New(message + advice(needs, response, keys.origin))
 	}
 }
+
+// deniedError is a [bucket.ErrDenied] with a more specific message.
+type deniedError string
+
+func (e deniedError) Error() string { return string(e) }
+func (deniedError) Unwrap() error   { return bucket.ErrDenied }
 
 // permission is the IAM action that a request needs.
 type permission string

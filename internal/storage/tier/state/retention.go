@@ -110,3 +110,12 @@ func (p *Partition) LatestEpoch() int32 {
 	}
 	return latest
 }
+
+// LatestEpochEver is like [Partition.LatestEpoch], but includes the uploaded segments that have been deleted.
+func (p *Partition) LatestEpochEver() int32 {
+	latest := p.LatestEpoch()
+	for epoch := range p.copied.All() {
+		latest = max(latest, epoch)
+	}
+	return latest
+}

@@ -1,0 +1,53 @@
+package tiers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/tier"
+	"tidemark/internal/storage/tier/bucket"
+	"tidemark/internal/storage/tier/catalog"
+	"tidemark/internal/storage/tier/objects"
+)
+
+// ErrCannotList means that a node would start, but lacks a permission that its tiered topics need.
+var ErrCannotList = errors.New("the broker is not allowed to list its bucket")
+
+const (
+	listTimeout = 5 * time.Second
+
+	withoutListing = "remote segments are not deleted, and tiered topics accept writes only if the broker " +
+		"starts within 15 minutes of a clean shutdown"
+	withoutCheck = "if the log directories are not from a backup and no other cluster uses the bucket, set " +
+		config.RemoteRecoveryKey + "=" + config.RecoveryLocal
+)
+
+// CheckBucket sends the request with which a broker begins to compare a tiered topic with the bucket. It returns
+// [ErrCannotList] if that is denied, and logs a warning for an outage.
+func (s *Storage) CheckBucket(ctx context.Context, image *metadata.Image) error {
+	if s == nil {
+		return nil
+	}
+	names := settings.TieredTopics(image)
+	if len(names) == 0 || s.config().Recovery == config.RecoveryLocal {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	dir := objects.PartitionDir(tier.PartitionID{Topic: names[0], TopicID: image.Topic(names[0]).ID})
+	switch _, err := s.Store.Bucket().List(ctx, bucket.Query{Prefix: s.Store.Prefix() + catalog.Dir + dir}); {
+	case errors.Is(err, bucket.ErrDenied), errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("%w (%w). Until it is, %s. Grant the permission or, %s", ErrCannotList, err, withoutListing,
+			withoutCheck)
+	case err != nil:
+		s.log.Warn("cannot list the bucket; until that works, "+withoutListing, "error", err,
+			"advice", "Fix that error or, "+withoutCheck)
+	}
+	return nil
+}
