@@ -3,20 +3,26 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/kafka"
 	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
+	"tidemark/vfs/faultfs"
 )
 
 type txnScenarios map[string]func(*txnFixture)
@@ -230,4 +236,41 @@ func (f *txnFixture) cutRandomly(rng *rand.Rand) {
 	if got, want := f.offset(), int64(len(committed)); got > want || durable && got != want {
 		f.t.Errorf("the offset is %d, but the producer committed %d", got, want)
 	}
+}
+
+func TestTransactionsShareSyncs(t *testing.T) {
+	run(t, txnOptions(1), func(t *testing.T, c *cluster.Cluster) {
+		const producers, rounds = 32, 4
+		newTxnFixture(t, c, true).syncTopicA()
+		var syncs atomic.Int64
+		c.Broker(1).SlowDisk(5 * time.Millisecond)
+		c.Broker(1).TrapDisk(func(op faultfs.Op, path string) bool {
+			if op == faultfs.Sync && strings.Contains(path, kafka.TransactionsTopic) && strings.HasSuffix(path, ".log") {
+				syncs.Add(1)
+			}
+			return false
+		})
+		// Without sharing, a transaction on a takes two syncs.
+		for topic, limit := range map[string]int64{"a": producers * rounds, "b": 0} {
+			var running sync.WaitGroup
+			for i := range producers {
+				client := c.Client(t, kgo.TransactionalID(fmt.Sprint(topic, i)))
+				running.Go(func() {
+					for range rounds {
+						if err := errors.Join(client.BeginTransaction(),
+							client.ProduceSync(t.Context(), &kgo.Record{Topic: topic}).FirstErr(),
+							client.EndTransaction(t.Context(), kgo.TryCommit)); err != nil {
+							t.Error(err)
+						}
+					}
+				})
+			}
+			running.Wait()
+			got := syncs.Swap(0)
+			t.Logf("%d transactions on %s synced the coordinator's log %d times", producers*rounds, topic, got)
+			if got > limit {
+				t.Errorf("want at most %d syncs", limit)
+			}
+		}
+	})
 }
