@@ -2,6 +2,7 @@ package txnrecovery
 
 import (
 	"context"
+	"time"
 
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/coordinators/txn"
@@ -20,14 +21,14 @@ type epochReplies = map[int32]noderpc.Reply[[]producerEpochs]
 
 // Epochs looks up the epochs of producers in all partitions of the cluster.
 type Epochs struct {
-	node      Node
-	startedMs int64
-	lookups   batcher[int64, epochReplies]
+	node                Node
+	startedMs, bootedMs int64
+	lookups             batcher[int64, epochReplies]
 }
 
-// NewEpochs returns an Epochs for a broker that is starting.
-func NewEpochs(n Node) *Epochs {
-	e := &Epochs{node: n, startedMs: n.Clock().UnixMilli()}
+// NewEpochs returns an Epochs for a broker that is starting. uptime is that of its machine, or 0 if unknown.
+func NewEpochs(n Node, uptime time.Duration) *Epochs {
+	e := &Epochs{node: n, startedMs: n.Clock().UnixMilli(), bootedMs: n.Clock().Add(-uptime).UnixMilli()}
 	e.lookups.run = func(ids []int64) epochReplies { return askBrokers(n, askEpochs, ids) }
 	return e
 }
@@ -36,8 +37,7 @@ func NewEpochs(n Node) *Epochs {
 func (e *Epochs) Check(producerID, updatedMs int64, done func(txn.EpochCheck)) {
 	e.lookups.add([]int64{producerID}, func(replies epochReplies) {
 		c := txn.EpochCheck{ProducerID: producerID, Highest: txn.NoProducerEpoch, Written: txn.NoProducerEpoch,
-			Complete:    true,
-			MayHaveLost: e.node.Crashed() && updatedMs <= e.startedMs && !e.node.Syncs(kafka.TransactionsTopic)}
+			Complete: true}
 		for b := range e.node.Image().Brokers() {
 			reply, asked := replies[b.ID]
 			c.Complete = c.Complete && asked && (reply.Err == nil || unsupported(reply.Err))
@@ -47,6 +47,9 @@ func (e *Epochs) Check(producerID, updatedMs int64, done func(txn.EpochCheck)) {
 				}
 			}
 		}
+		// A crash without a reboot normally loses nothing, so it counts only if some partitions could not be checked.
+		c.MayHaveLost = e.node.Crashed() && !e.node.Syncs(kafka.TransactionsTopic) &&
+			(updatedMs <= e.bootedMs || updatedMs <= e.startedMs && !c.Complete)
 		done(c)
 	})
 }

@@ -107,6 +107,13 @@ func (r *Resolver) DelaysMarker(tp kafka.TopicPartition, m coordinator.Marker) b
 	if err != nil || m.Ends != nil {
 		return false
 	}
+	if !m.Commit {
+		// An operator's abort is meant for the open transaction. It repeats the partition's coordinator epoch.
+		if open, _ := p.OpenTxn(m.Producer.ID); m.Producer.Epoch == open.ProducerEpoch &&
+			m.CoordinatorEpoch <= max(open.CoordinatorEpoch, 0) {
+			return false
+		}
+	}
 	if m.Version >= version2 {
 		m.Producer.Epoch-- // the epoch of the transaction's records
 	}
