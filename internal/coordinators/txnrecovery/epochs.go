@@ -28,7 +28,10 @@ type Epochs struct {
 
 // NewEpochs returns an Epochs for a broker that is starting. uptime is that of its machine, or 0 if unknown.
 func NewEpochs(n Node, uptime time.Duration) *Epochs {
-	e := &Epochs{node: n, startedMs: n.Clock().UnixMilli(), bootedMs: n.Clock().Add(-uptime).UnixMilli()}
+	e := &Epochs{node: n, startedMs: n.Clock().UnixMilli()}
+	if uptime > 0 {
+		e.bootedMs = e.startedMs - uptime.Milliseconds()
+	}
 	e.lookups.run = func(ids []int64) epochReplies { return askBrokers(n, askEpochs, ids) }
 	return e
 }
