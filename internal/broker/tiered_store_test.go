@@ -57,7 +57,7 @@ func TestEmptyMountPointTakesNoUpload(t *testing.T) {
 	})
 }
 
-func TestCheckSaysThatItAsksNoStore(t *testing.T) {
+func TestCheckSaysThatItSkipsTheRemoteSegments(t *testing.T) {
 	t.Parallel()
 	checked := must(Check(t.Context(), goldenOptions(t)))
 	if !slices.ContainsFunc(checked.Gaps, func(g dryrun.SkippedCheck) bool {
