@@ -35,7 +35,7 @@ func (m *StateMachine) End(id string, p Producer, commit bool, version int16, no
 func (v Value) explainTimeout(p Producer, err error) error {
 	timedOut := v.State == CompleteAbort && v.ID == p.ID && v.Epoch == p.Epoch+1 &&
 		v.LastUpdateMs-v.StartMs > int64(v.TimeoutMs)
-	if timedOut && (errors.Is(err, ErrFenced) || errors.Is(err, ErrInvalidState)) {
+	if timedOut && errors.Is(err, ErrFenced) {
 		return fmt.Errorf("%w: the transaction was aborted after it exceeded transaction.timeout.ms=%d", err, v.TimeoutMs)
 	}
 	return err
@@ -92,6 +92,9 @@ func (m *StateMachine) endV2(id string, t *txn, p Producer, commit bool, nowMs i
 		return m.bumpEpoch(id, t.Value, t.StartMs, commit, nowMs)
 	case repeated && t.State == completeState(commit):
 		return t.Producer, nil, nil
+	case repeated && commit:
+		// The coordinator has aborted the transaction. Kafka Streams recovers only from this error (KAFKA-20785).
+		return NoProducer, nil, ErrFenced
 	case repeated || commit:
 		return NoProducer, nil, ErrInvalidState
 	}

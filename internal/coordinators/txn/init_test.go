@@ -42,3 +42,17 @@ func TestRestartDoesNotChangeWhoIsFenced(t *testing.T) {
 		}
 	}
 }
+
+func TestCommitAfterTimeoutIsFenced(t *testing.T) {
+	for _, p := range []Producer{{1000, 5}, {1000, maxEpoch - 1}} {
+		w := shardIn(t, Ongoing, p)
+		write, _ := w.m.AbortTimedOut("t", 60_001)
+		w.write(write)
+		markers, _ := w.m.PendingMarkers("t")
+		w.m.MarkersWritten("t", markers.Producer, markers.Partitions...)
+		w.write(w.m.Complete("t"))
+		if _, _, err := w.m.End("t", p, true, version2, 60_002); !errors.Is(err, ErrFenced) {
+			t.Errorf("%v: got %v", p, err)
+		}
+	}
+}
