@@ -91,7 +91,7 @@ func (m *StateMachine) Join(r *JoinRequest, respond func(JoinResponse)) *Write {
 	}
 	var w *Write
 	switch {
-	case !c.accepts(r.MemberID):
+	case !c.accepts(r):
 		c.remove(r.MemberID)
 		reject("", ErrMaxSize)
 	case r.MemberID == "":
@@ -131,12 +131,15 @@ func (c *classicGroup) writeNew(oldTombstones []Record, reply func(JoinResponse)
 	}
 }
 
-// accepts reports whether there is room for a member.
+// accepts reports whether there is room for a member. A static member that restarts takes its previous place.
 //
 // Kafka's equivalent is GroupMetadataManager.acceptJoiningMember.
-func (c *classicGroup) accepts(id string) bool {
+func (c *classicGroup) accepts(r *JoinRequest) bool {
 	most := int(c.m.o.Config().MaxSize)
-	one := c.byID[id]
+	one := c.byID[r.MemberID]
+	if r.MemberID == "" && r.InstanceID != nil {
+		one = c.byID[c.static[*r.InstanceID]]
+	}
 	switch c.state {
 	case PreparingRebalance:
 		return one != nil && one.join != nil || c.waitingJoin < most

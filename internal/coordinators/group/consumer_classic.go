@@ -54,7 +54,7 @@ func (s *consumerStep) joinClassic(r *JoinRequest) (next *stored.ConsumerMember,
 	switch {
 	case config.ConsumerMigration == MigrateNever:
 		return nil, false, ErrInconsistentProtocol
-	case len(c.members) >= int(config.ConsumerMaxSize) && c.members[id] == nil:
+	case !c.hasRoomFor(id, r.InstanceID):
 		return nil, false, ErrMaxSize
 	case !c.supportsClassic(r):
 		return nil, false, ErrInconsistentProtocol

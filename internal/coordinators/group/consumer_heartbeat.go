@@ -132,7 +132,7 @@ type consumerStep struct {
 
 func (s *consumerStep) heartbeat(r *ConsumerHeartbeat) (ConsumerResponse, error) {
 	c := s.c
-	if len(c.members) >= int(c.m.o.Config().ConsumerMaxSize) && (r.MemberID == "" || c.members[r.MemberID] == nil) {
+	if !c.hasRoomFor(r.MemberID, r.InstanceID) {
 		return ConsumerResponse{}, reject(ErrMaxSize, "The consumer group has reached its maximum capacity of %d members.",
 			c.m.o.Config().ConsumerMaxSize)
 	}
@@ -149,7 +149,7 @@ func (s *consumerStep) heartbeat(r *ConsumerHeartbeat) (ConsumerResponse, error)
 	if err != nil {
 		return ConsumerResponse{}, err
 	}
-	s.maybeBumpEpoch(next, bump)
+	s.maybeBumpEpoch(next, bump || c.changesAssignor(old, next))
 	to, toEpoch := s.targetFor(next)
 	next, err = s.reconcile(next, to, toEpoch, changed, r.Owned)
 	if err != nil {
@@ -169,6 +169,13 @@ func (s *consumerStep) heartbeat(r *ConsumerHeartbeat) (ConsumerResponse, error)
 		response.Assigned, response.Partitions = true, listOwned(next.Assigned)
 	}
 	return response, nil
+}
+
+// hasRoomFor reports whether the size limit admits a member. A static member that returns with a new member id takes
+// its previous place (KAFKA-20601).
+func (c *consumerGroup) hasRoomFor(id string, instanceID *string) bool {
+	return len(c.members) < int(c.m.o.Config().ConsumerMaxSize) || c.members[id] != nil ||
+		instanceID != nil && c.static[*instanceID] != ""
 }
 
 // listOwned returns the partitions grouped by topic.
@@ -236,6 +243,9 @@ func (s *consumerStep) staticMemberFor(r *ConsumerHeartbeat, id string) (*stored
 		return newConsumerMember(id), nil
 	}
 	if m.Classic == nil && m.Epoch != staticLeaveEpoch {
+		if m.ID == id { // it was fenced, or has missed the response to its join
+			return m, nil
+		}
 		return nil, reject(ErrUnreleasedInstance, "Static member %s with instance id %s cannot join the group because "+
 			"the instance id is owned by %s member.", id, *r.InstanceID, m.ID)
 	}

@@ -124,13 +124,13 @@ func (c *consumerGroup) remove(id string) {
 	c.release(m)
 	c.forgetMember(id)
 	delete(c.members, id)
-	if m.InstanceID != nil && c.static[*m.InstanceID] == id {
-		delete(c.static, *m.InstanceID)
-	}
 }
 
-// release ends a member's ownership of its partitions, unless another member has taken them since.
+// release ends a member's ownership of its instance id and partitions, unless another member has taken them since.
 func (c *consumerGroup) release(m *stored.ConsumerMember) {
+	if m.InstanceID != nil && c.static[*m.InstanceID] == m.ID {
+		delete(c.static, *m.InstanceID)
+	}
 	for _, held := range []stored.OwnedPartitions{m.Assigned, m.Revoking} {
 		for id, partitions := range held {
 			for p := range partitions {

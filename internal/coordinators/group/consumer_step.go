@@ -281,6 +281,14 @@ func (c *consumerGroup) assignorFor(all membership) string {
 	return best
 }
 
+// changesAssignor reports whether the update of a member gives the group another assignor (KAFKA-20434).
+func (c *consumerGroup) changesAssignor(old, next *stored.ConsumerMember) bool {
+	if next.Assignor == nil || old.Assignor != nil && *old.Assignor == *next.Assignor {
+		return false
+	}
+	return c.assignorFor(c.membersWithout(nil)) != c.assignorFor(c.membersWith(next))
+}
+
 // topicIDs returns the ids of the existing topics that a member subscribes to.
 func (c *consumerGroup) topicIDs(image *metadata.Image, m *stored.ConsumerMember) map[kafka.UUID]bool {
 	ids := map[kafka.UUID]bool{}

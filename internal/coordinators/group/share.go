@@ -1,6 +1,9 @@
 package group
 
-import "tidemark/internal/coordinators/group/stored"
+import (
+	"tidemark/internal/coordinators/group/stored"
+	"tidemark/internal/kafka"
+)
 
 // shareGroup is a share group (KIP-932). Its members may read the same partition concurrently, so a member receives its
 // target assignment at once and revokes nothing. The group commits no offsets, because the share coordinator stores its
@@ -13,6 +16,9 @@ type shareGroup struct {
 	states *stored.ShareStates
 	// statesMs is when states was last replayed. The retry interval for pending initializations counts from then.
 	statesMs int64
+	// failedStarts holds the partitions of a newly subscribed topic whose initialization failed, so that a retry does not
+	// mistake them for added partitions. It is not stored.
+	failedStarts map[kafka.TopicIDPartition]bool
 }
 
 // SimpleAssignor is the assignor of share groups.
@@ -20,7 +26,7 @@ const SimpleAssignor = "simple"
 
 func newShareGroup(m *StateMachine, id string) *shareGroup {
 	return &shareGroup{modernGroup: newModernGroup(m, id), members: map[string]*stored.ShareMember{},
-		targets: map[string]stored.Target{}}
+		targets: map[string]stored.Target{}, failedStarts: map[kafka.TopicIDPartition]bool{}}
 }
 
 // shareFor finds a share group. With create, it returns a new one if the id is free; its first record adds it to the

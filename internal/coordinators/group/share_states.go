@@ -57,10 +57,20 @@ func (g *shareGroup) missingStates(image *metadata.Image, topics []string) (miss
 		case g.states != nil && g.states.Initializing.Has(p) && recent:
 			waits = true
 		default:
-			missing = append(missing, ShareStart{p, -1})
+			missing = append(missing, ShareStart{p, g.firstOffset(p)})
 		}
 	}
 	return missing, waits
+}
+
+// firstOffset returns the [ShareStart] offset of a partition without state. A partition that is added to a topic of the
+// group starts at 0, because "latest" would skip what is written until a member fetches it (KAFKA-20742).
+func (g *shareGroup) firstOffset(p kafka.TopicIDPartition) int64 {
+	if s := g.states; s != nil && !g.failedStarts[p] &&
+		(len(s.Initialized[p.TopicID]) > 0 || len(s.Initializing[p.TopicID]) > 0 && !s.Initializing.Has(p)) {
+		return 0
+	}
+	return -1
 }
 
 // initialize marks partitions as initializing.
@@ -95,6 +105,9 @@ func (m *StateMachine) FinishInitialization(task Initialization, each []error) *
 		}
 		if ended[p.TopicIDPartition] = true; each[i] == nil {
 			ready[p.TopicID] = append(ready[p.TopicID], p.Partition)
+			delete(g.failedStarts, p.TopicIDPartition)
+		} else if p.Offset < 0 {
+			g.failedStarts[p.TopicIDPartition] = true
 		}
 	}
 	if len(ended) == 0 {

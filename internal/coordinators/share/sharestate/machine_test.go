@@ -165,9 +165,8 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-func TestLateWriteTakesNoProgressBackWithDeadLetters(t *testing.T) {
+func TestLateWriteTakesNoProgressBack(t *testing.T) {
 	w, k := newTestShard(t), Key{Group: "g", TopicID: topicID("a")}
-	w.publish(t, &metadata.FeatureLevelRecord{Name: metadata.ShareVersionFeature, FeatureLevel: 2})
 	for _, request := range []Request{
 		{Op: Initialize, Key: k},
 		{Write, k, State{StartOffset: 10, DeliveryCompleteCount: 3}},

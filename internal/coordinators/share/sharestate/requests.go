@@ -1,10 +1,6 @@
 package sharestate
 
-import (
-	"math"
-
-	"tidemark/internal/kafka/metadata"
-)
+import "math"
 
 // Op is a kind of request. Its number is the API key.
 type Op int16
@@ -54,10 +50,7 @@ func (m *StateMachine) Do(r Request) (State, *Record, error) {
 			DeliveryCompleteCount: Unset, Batches: e.Batches}, m.fence(e, r.LeaderEpoch), nil
 	case r.Op == Write:
 		r.LeaderEpoch = e.LeaderEpoch // only a Read raises the leader epoch
-		if metadata.SupportsDeadLetters(m.o.Image().FeatureLevel(metadata.ShareVersionFeature)) {
-			r.State = r.notBehind(e.State)
-		}
-		return State{}, m.change(e, r.State), nil
+		return State{}, m.change(e, r.notBehind(e.State)), nil
 	case r.Op == Delete:
 		return State{}, m.Drop(r.Key), nil
 	case e == nil:
@@ -69,8 +62,8 @@ func (m *StateMachine) Do(r Request) (State, *Record, error) {
 }
 
 // notBehind adjusts a write so that it lowers neither the stored start offset nor DeliveryCompleteCount. Kafka's
-// leaders store DLQ progress from several threads, so an older write can arrive last. Kafka 4.3 makes no such
-// adjustment.
+// leaders write from several threads, so an older write can arrive last. In Kafka 4.3, acknowledged records are then
+// delivered again.
 func (s State) notBehind(stored State) State {
 	switch {
 	case s.StartOffset < stored.StartOffset:
