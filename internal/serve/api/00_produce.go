@@ -270,6 +270,9 @@ func (a *API) producePartition(p *produceState, topic *protocol.ProduceTopic, in
 	if err == nil {
 		err = sequenced.checkOvertaking(partition)
 	}
+	if err == nil {
+		err = a.firstBatches.check(&sequenced, partition)
+	}
 	if err == nil && batch != nil {
 		err = p.append(partition, batch, admitted.verification, result)
 	}

@@ -117,6 +117,7 @@ type API struct {
 	attempts      creationAttempts // tracks the creation of internal topics for streams groups
 	incidents     incident.Log
 	incidentLines incident.LogLimit
+	firstBatches  firstBatches
 }
 
 // handler serves one API key in a range of versions.

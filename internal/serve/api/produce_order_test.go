@@ -54,7 +54,7 @@ func TestFirstBatchOfNewPartitionIsNotOvertaken(t *testing.T) {
 		w := newTestBroker(t)
 		w.wantProduced(kerr.UnknownTopicOrPartition, 7, sequences[0])
 		w.topic("a", 1, self)
-		w.wantProduced(nil, 8, 100) // a producer keeps counting when its topic is created again
+		w.wantProduced(nil, 8, 0)
 		w.wantProduced(kerr.UnknownTopicOrPartition, 7, sequences[1:]...)
 		w.wantProduced(nil, 7, sequences...)
 		if n := len(w.conn.RejectedBatches); n > 0 {
@@ -67,6 +67,7 @@ func TestAbandonedBatchCostsOneRetry(t *testing.T) {
 	w := newTestBroker(t)
 	w.wantProduced(kerr.UnknownTopicOrPartition, 7, 0)
 	w.topic("a", 1, self)
+	w.wantProduced(nil, 8, 0)
 	w.wantProduced(kerr.UnknownTopicOrPartition, 7, 50)
 	w.wantProduced(nil, 7, 50)
 }
@@ -103,12 +104,14 @@ func TestPipeliningNeedsReplicasThatSearchForRetries(t *testing.T) {
 }
 
 func TestBatchCannotOvertakeOneThatWasBehindTheTier(t *testing.T) {
-	admission := replica.ErrBehindTier
+	var admission error
 	w := newTestBrokerWith(t, faketier.New(), func(o *replica.Options) {
 		o.TopicConfig = func(i *metadata.Image, _ string) replica.TopicConfig { return tieredConfig(i, "remote") }
 		o.Admit = func(*replica.Partition, bool) error { return admission }
 	})
 	w.topic("a", 1, self)
+	w.wantProduced(nil, 6, 0)
+	admission = replica.ErrBehindTier
 	w.wantProduced(kerr.KafkaStorageError, 7, 40)
 	w.wantProduced(kerr.KafkaStorageError, 8, 40)
 	admission = nil
