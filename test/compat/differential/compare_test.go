@@ -113,8 +113,10 @@ func (w *wireTest) same(t *testing.T, name string, ask request, changes ...chang
 	t.Helper()
 	var answers [2]kmsg.Response
 	var trees [2]any
+	var req kmsg.Request
 	for i, s := range w.sides {
-		answers[i] = s.ask(t, ask(s))
+		req = ask(s)
+		answers[i] = s.askRetrying(t, req)
 		trees[i] = s.tree(t, answers[i])
 		for _, c := range changes {
 			trees[i] = c(s, trees[i])
@@ -124,8 +126,8 @@ func (w *wireTest) same(t *testing.T, name string, ask request, changes ...chang
 		t.Logf("%s: Kafka never answers; Tidemark does, or closes the connection, so that the client learns of it", name)
 		return nil
 	}
+	w.alignReleases(t, req, trees)
 	if d := difference(trees[0], trees[1]); d != "" {
-		req := ask(w.sides[0])
 		w.report.add(name, kmsg.NameForKey(req.Key()), req.GetVersion(), d)
 	}
 	return answers[0]

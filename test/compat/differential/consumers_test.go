@@ -230,6 +230,9 @@ func (w *groupTest) testOneConsumer(t *testing.T) {
 	w.beat(t, "gave up", beats("one", "a", 4).has(""))
 	w.beat(t, "rack, timeout and assignor", beats("one", "a", 5).with(func(b *beatSpec) {
 		b.rack, b.timeout, b.assignor = "r", 5000, "range"
+		if w.KafkaBefore("4.4") { // it starts no epoch for another assignor (KAFKA-20434)
+			b.assignor = "uniform"
+		}
 	}))
 	w.describeConsumers(t, "describe", "one")
 	w.beat(t, "leaves", beats("one", "a", -1))

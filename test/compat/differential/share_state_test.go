@@ -121,6 +121,9 @@ func (h *stateHistory) play(t *testing.T, steps int) {
 		}
 	}
 	h.last = h.look(t, h.sides[0])
+	if d := difference(h.last, h.look(t, h.sides[1])); d != "" {
+		t.Errorf("the final states differ:\n%s", d)
+	}
 	t.Logf("error codes so far: %v", h.codes)
 }
 
@@ -155,6 +158,13 @@ func (h *stateHistory) drawPart() statePart {
 	p := statePart{topic: h.topics[h.rng.IntN(3)/2], partition: h.rng.Int32N(sharedPartitions),
 		stateEpoch: int32(near(h.steps/20, 2)), leader: int32(near(h.steps/20, 2)), count: int32(near(0, 9)),
 		start: int64(near(h.steps/10, 4))}
+	base := h.steps / 10
+	if h.KafkaBefore("4.4") { // it would let a late write undo progress, so every request advances
+		base = h.steps
+		p.start, p.count = int64(base+3), int32(base%9)
+	} else { // it rejects negative epochs
+		p.stateEpoch, p.leader = max(p.stateEpoch, 0), max(p.leader, 0)
+	}
 	switch h.rng.IntN(80) {
 	case 0:
 		p.topic = "none"
@@ -166,7 +176,7 @@ func (h *stateHistory) drawPart() statePart {
 		p.hollow = true
 	}
 	for range h.rng.IntN(7) {
-		first := int64(h.steps/10 + h.rng.IntN(40))
+		first := int64(base + h.rng.IntN(40))
 		p.batches = append(p.batches, kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch{FirstOffset: first,
 			LastOffset: first + h.rng.Int64N(8), DeliveryState: int8(2 * h.rng.IntN(3)), DeliveryCount: int16(h.rng.IntN(3))})
 	}
@@ -186,9 +196,14 @@ func everyPart(topics []string) (parts []statePart) {
 // look returns the state and the summary of all share partitions.
 func (h *stateHistory) look(t *testing.T, s *side) any {
 	var trees []any
+	parts := everyPart(h.topics)
+	if !h.KafkaBefore("4.4") { // a read needs a leader epoch, which is then stored
+		for i := range parts {
+			parts[i].leader = int32(h.steps/20 + 1)
+		}
+	}
 	for _, group := range stateGroups {
-		for _, ask := range []request{stateRequest(84, 0, group, everyPart(h.topics)),
-			stateRequest(87, 1, group, everyPart(h.topics))} {
+		for _, ask := range []request{stateRequest(84, 0, group, parts), stateRequest(87, 1, group, parts)} {
 			trees = append(trees, sorted("Topics", "Partitions")(s, s.tree(t, s.ask(t, ask(s)))))
 		}
 	}

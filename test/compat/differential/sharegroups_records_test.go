@@ -188,7 +188,8 @@ const (
 func (g *groupTail) add(t *testing.T, s *side, record *kgo.Record) {
 	key := wire.NewReader(record.Key)
 	kind, group := key.Int16(), key.Str()
-	if kind < shareMemberRecord || kind > shareStatesRecord {
+	if kind < shareMemberRecord || kind > shareStatesRecord ||
+		kind == shareTargetEpochRecord && isEmptyGroupTarget(record.Value) {
 		return
 	}
 	r, text := wire.NewReader(record.Value), "tombstone"

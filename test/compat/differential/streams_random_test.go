@@ -106,7 +106,15 @@ func (h *streamsHistory) build(t *testing.T) {
 	// The last one has no internal topics, so the application outlives more partitions in its source.
 	h.resize(t, h.app+"-plain", size)
 	h.topology = topologyOf(append(subs, reads(h.app+"-plain"))...)
-	h.configure(t, h.app, "streams.num.standby.replicas", h.IntN(3))
+	h.configure(t, h.app, "streams.num.standby.replicas", h.standbys())
+}
+
+// standbys draws a number of standby replicas. Kafka 4.4 places and promotes them differently.
+func (h *streamsHistory) standbys() int {
+	if !h.KafkaBefore("4.4") {
+		return 0
+	}
+	return h.IntN(3)
 }
 
 func (h *streamsHistory) resize(t *testing.T, topic string, partitions int32) {
@@ -132,7 +140,7 @@ func (h *streamsHistory) play(t *testing.T) {
 		m := h.members[id]
 		switch dice := h.IntN(100); {
 		case dice < 2:
-			h.configure(t, h.app, "streams.num.standby.replicas", h.IntN(3))
+			h.configure(t, h.app, "streams.num.standby.replicas", h.standbys())
 		case dice < 8:
 			h.changeTopics(t, dice == 2)
 		case m == nil && dice < 50, m != nil && dice < 10:
@@ -171,7 +179,7 @@ func (h *streamsHistory) changeTopics(t *testing.T, grow bool) {
 func (h *streamsHistory) joinAs(t *testing.T, name, id string) {
 	b := streamsJoin(h.app, id, h.topology)
 	b.ProcessID = kmsg.StringPtr(fmt.Sprint("process-", (uint64(id[0])*h.seed+uint64(id[0]/2))%4))
-	if h.endpoints && id != "a" {
+	if h.endpoints && id != "a" && h.KafkaBefore("4.4") { // 4.4 raises the endpoint epoch at other times
 		b.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: id, Port: 8080}
 	}
 	h.members[id] = &thread{}

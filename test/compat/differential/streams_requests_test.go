@@ -217,6 +217,8 @@ func (s *side) streamsLog(t *testing.T) map[string][]string {
 			value = value[:14]
 		case key.Kind == classicRecord:
 			value = value[:2]
+		case key.Kind == targetEpochRecord && isEmptyGroupTarget(value):
+			continue
 		case key.Kind == targetEpochRecord:
 			clear(value[9:])
 		case key.Kind == streamsEpochRecord:

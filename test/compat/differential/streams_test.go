@@ -88,6 +88,10 @@ func (w *streamsTest) testRefusedStreams(t *testing.T) {
 	}) {
 		b := streamsJoin("refused", "m", topologyOf(reads("s1")))
 		edit(b)
+		if !w.KafkaBefore("4.4") &&
+			(b.InstanceID != nil || b.TaskOffsets != nil || b.TaskEndOffsets != nil || len(b.WarmupTasks) > 0) {
+			continue // features that Tidemark lacks
+		}
 		if w.stream(t, name, b).ErrorCode == 0 {
 			t.Errorf("%s: Kafka accepts it", name)
 		}
@@ -238,6 +242,9 @@ func (w *streamsTest) testStreamsDelays(t *testing.T) {
 		w.describe(t, "describe", id)
 		w.stream(t, "first leaves", streamsAt(id, "a", -1))
 		w.stream(t, "second leaves", streamsAt(id, "b", -1))
+	}
+	if !w.KafkaBefore("4.4") { // the first member of an emptied group waits at another epoch (KAFKA-20442)
+		return
 	}
 	w.stream(t, "the delay outlasts the members", streamsJoin("initial", "a", of))
 	w.stream(t, "leaves", streamsAt("initial", "a", -1))

@@ -50,7 +50,7 @@ func runRandomTransactions(t *testing.T, p *pair.Pair) {
 			w.start(t)
 		}
 		each(phase, func(r *randomRun, t *testing.T) {
-			r.deletes = phase != "after a restart"
+			r.deletes, r.restarted = phase != "after a restart", i > 0
 			r.phase(t, steps)
 			if (r.seed+i)%3 == 0 {
 				r.lapse()
@@ -97,6 +97,8 @@ type randomRun struct {
 	// deletes: records may be deleted. Not before SIGKILL: Kafka writes down where logs start once a minute.
 	deletes bool
 	starts  [randomPartitions]int64 // of the logs, at the end
+
+	restarted bool // the brokers have loaded their state at least once
 }
 
 // handle is a producer as a client has it. Several may share a transactional id; all but the newest are fenced.
@@ -190,8 +192,13 @@ func (r *randomRun) ask(what string, ask request, changes ...change) [2]kmsg.Res
 	}
 	var answers [2]kmsg.Response
 	var trees [2]any
+	var req kmsg.Request
 	for i, s := range r.sides {
-		answers[i] = s.ask(r.t, ask(s))
+		req = ask(s)
+		answers[i] = s.askRetrying(r.t, req)
+		if i == 0 && r.restarted && r.fencedRetry(r.t, req, answers[0]) {
+			return [2]kmsg.Response{answers[0], answers[0]}
+		}
 		trees[i] = s.tree(r.t, answers[i])
 		if i == 0 {
 			r.note(strings.Fields(what)[0], trees[i])
@@ -200,6 +207,7 @@ func (r *randomRun) ask(what string, ask request, changes ...change) [2]kmsg.Res
 			trees[i] = c(s, trees[i])
 		}
 	}
+	r.alignReleases(r.t, req, trees)
 	if d := difference(trees[0], trees[1]); d != "" {
 		r.t.Fatalf("seed %d, step %d: the answers differ:\n%s\nthe last steps:\n  %s", r.seed, r.steps, d,
 			strings.Join(r.trail, "\n  "))

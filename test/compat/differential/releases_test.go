@@ -1,0 +1,98 @@
+package differential
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/record"
+)
+
+// This file allows for the fixes that Tidemark takes from later releases of Kafka (doc/reference/kafka-fixes.md), and
+// for the changes in Kafka 4.4 that it does not follow.
+
+// alignReleases removes the known differences from Kafka's and Tidemark's responses. req is Tidemark's request.
+func (w *wireTest) alignReleases(t *testing.T, req kmsg.Request, trees [2]any) {
+	kafka, _ := trees[0].(map[string]any)
+	switch req := req.(type) {
+	case *kmsg.EndTxnRequest: // KAFKA-20785
+		if req.Version >= 5 && req.Commit && kafka["ErrorCode"] == jsonNumber(kerr.InvalidTxnState.Code) &&
+			w.isPreviousEpoch(t, req.TransactionalID, req.ProducerEpoch) {
+			kafka["ErrorCode"] = jsonNumber(kerr.ProducerFenced.Code)
+		}
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		if w.KafkaBefore("4.4") {
+			alignAddedPartitions(trees)
+		}
+	case *kmsg.ConsumerGroupDescribeRequest, *kmsg.ShareGroupDescribeRequest, *kmsg.StreamsGroupDescribeRequest:
+		for _, tree := range trees {
+			for _, g := range elements(tree, "Groups") {
+				if !w.KafkaBefore("4.4") && len(elements(g, "Members")) == 0 { // KAFKA-20442
+					delete(g, "AssignmentEpoch")
+				}
+			}
+		}
+	}
+}
+
+// alignAddedPartitions accepts that the later partitions of a topic start at 0 on only one side (KAFKA-20742). That can
+// be either side, because they swap their directories.
+func alignAddedPartitions(trees [2]any) {
+	a, b := elements(trees[0], "Groups", "Topics", "Partitions"), elements(trees[1], "Groups", "Topics", "Partitions")
+	for i := range min(len(a), len(b)) {
+		starts := fmt.Sprintf("%v %v", a[i]["StartOffset"], b[i]["StartOffset"])
+		if a[i]["Partition"] != jsonNumber(0) && (starts == "-1 0" || starts == "0 -1") {
+			a[i]["StartOffset"], a[i]["Lag"] = b[i]["StartOffset"], b[i]["Lag"]
+		}
+	}
+}
+
+// fencedRetry reports whether Kafka has fenced what may be the retry of an epoch bump. After a restart, only Tidemark
+// recognizes it (KAFKA-20357).
+func (w *wireTest) fencedRetry(t *testing.T, req kmsg.Request, kafka kmsg.Response) bool {
+	response, ok := kafka.(*kmsg.InitProducerIDResponse)
+	if !ok || response.ErrorCode != kerr.ProducerFenced.Code && response.ErrorCode != kerr.InvalidProducerEpoch.Code {
+		return false
+	}
+	bump := req.(*kmsg.InitProducerIDRequest)
+	return w.isPreviousEpoch(t, *bump.TransactionalID, bump.ProducerEpoch)
+}
+
+func (w *wireTest) isPreviousEpoch(t *testing.T, id string, epoch int16) bool {
+	s := w.sides[1]
+	return s.ask(t, describeTxn(id)(s)).(*kmsg.DescribeTransactionsResponse).TransactionStates[0].ProducerEpoch == epoch+1
+}
+
+// askRetrying retries a batch that Tidemark has rejected because its partition is empty (KAFKA-15591).
+func (s *side) askRetrying(t *testing.T, req kmsg.Request) kmsg.Response {
+	t.Helper()
+	response := s.ask(t, req)
+	if r, ok := response.(*kmsg.ProduceResponse); ok && len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 &&
+		s.Name == "Tidemark" && producedCode(r) == kerr.NotEnoughReplicas.Code && req.GetVersion() >= 3 &&
+		record.Batch(req.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records).BaseSequence() > 0 {
+		return s.ask(t, req)
+	}
+	return response
+}
+
+// isEmptyGroupTarget recognizes the value of a target epoch record without a timestamp, which Kafka 4.4 writes when the
+// last member leaves (KAFKA-20442).
+func isEmptyGroupTarget(value []byte) bool { return len(value) == 2+4+1 }
+
+func jsonNumber(n int16) json.Number { return json.Number(fmt.Sprint(n)) }
+
+// elements returns the objects at the end of a path of nested lists.
+func elements(tree any, path ...string) (all []map[string]any) {
+	object, _ := tree.(map[string]any)
+	if len(path) == 0 {
+		return []map[string]any{object}
+	}
+	list, _ := object[path[0]].([]any)
+	for _, element := range list {
+		all = append(all, elements(element, path[1:]...)...)
+	}
+	return all
+}
