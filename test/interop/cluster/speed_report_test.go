@@ -66,7 +66,7 @@ func ratioCell(own, theirs float64) string {
 // publish prints tables. With -speed-page it also writes them into a section of the page, and says where they are from.
 func publish(b *testing.B, section, command, tables string) {
 	fmt.Print(tables)
-	if *speedPage == "" {
+	if *speedPage == "" || tables == "" {
 		return
 	}
 	revision := proc.Run(b, "", "git", "describe", "--always", "--abbrev=12", "--exclude=*", "--dirty= with changes")
@@ -85,6 +85,7 @@ func loadsReport(kafka, ours *contender) string {
 		if p.rate == 0 {
 			name, figures = fmt.Sprintf("full speed, records of %d B", p.recordBytes), floodFigures
 		}
+		name += ", `acks=" + p.acks + "`"
 		for _, f := range figures {
 			theirs, theirCell := f.summarize(kafka.rounds[p])
 			own, ownCell := f.summarize(ours.rounds[p])

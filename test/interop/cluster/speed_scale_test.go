@@ -148,7 +148,7 @@ func (c *contender) writeInTurn(b *testing.B) (latencies []time.Duration) {
 	for began := time.Now(); time.Since(began) < *speedRound/3; {
 		record := &kgo.Record{Topic: "paced", Partition: int32(len(latencies) % 3), Value: make([]byte, 100)}
 		handed := time.Now()
-		must.Succeed(b, c.client.ProduceSync(ctx, record).FirstErr())
+		must.Succeed(b, c.clients["all"].ProduceSync(ctx, record).FirstErr())
 		latencies = append(latencies, time.Since(handed))
 	}
 	return latencies

@@ -37,9 +37,12 @@ var (
 )
 
 // pace is a load. A rate of 0 means as fast as possible.
-type pace struct{ rate, recordBytes int }
+type pace struct {
+	rate, recordBytes int
+	acks              string
+}
 
-var paces = []pace{{20_000, 100}, {2_000, 100}, {0, 1024}}
+var paces = []pace{{20_000, 100, "all"}, {2_000, 100, "all"}, {0, 1024, "all"}, {2_000, 100, "1"}, {0, 1024, "1"}}
 
 // floodBytes ends a round early, before the kernel begins to write it back and the disk sets the pace.
 const floodBytes = 512 << 20
@@ -56,22 +59,23 @@ type memory struct{ residentMiB, anonymousMiB float64 }
 // contender is a cluster under measurement.
 type contender struct {
 	*cluster.Cluster
-	kind   cluster.Program
-	rows   []string // those that the flags ask for
-	client *kgo.Client
-	floods int
-	rounds map[pace][]round
-	scale  []scaleValue
+	kind    cluster.Program
+	rows    []string               // those that the flags ask for
+	clients map[string]*kgo.Client // by acks
+	floods  int
+	rounds  map[pace][]round
+	scale   []scaleValue
 }
 
 // BenchmarkSpeed measures three Java brokers and three Go brokers.
 func BenchmarkSpeed(b *testing.B) {
 	kafka, ours := newContender(b, cluster.Java), newContender(b, cluster.Go)
 	measureLoads(b, slices.DeleteFunc([]*contender{kafka, ours}, func(c *contender) bool { return !c.wants("loads") }))
+	publish(b, "cluster", "make bench-cluster ONLY=Speed", loadsReport(kafka, ours))
 	for _, c := range []*contender{ours, kafka} {
 		c.measureScale(b)
 	}
-	publish(b, "cluster", "make bench-cluster ONLY=Speed", loadsReport(kafka, ours)+scaleReport(kafka, ours))
+	publish(b, "idle", "make bench-cluster ONLY=Speed", scaleReport(kafka, ours))
 }
 
 // newContender starts no cluster if the flags ask for none of its rows.
@@ -90,8 +94,12 @@ func newContender(b *testing.B, kind cluster.Program) *contender {
 		Measured: true,
 		Settings: map[string]string{"log.segment.delete.delay.ms": "100", "log.initial.task.delay.ms": "0",
 			"auto.leader.rebalance.enable": "false"}})
-	c.client = c.Client(b, kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.MetadataMaxAge(time.Hour))
+	client := func(options ...kgo.Opt) *kgo.Client {
+		return c.Client(b, append(options, kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
+			kgo.MetadataMaxAge(time.Hour))...)
+	}
+	c.clients = map[string]*kgo.Client{"all": client(), "1": client(kgo.RequiredAcks(kgo.LeaderAck()),
+		kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(5))}
 	c.prepare(b, "paced")
 	return c
 }
@@ -113,11 +121,13 @@ func measureLoads(b *testing.B, order []*contender) {
 	}
 }
 
-// prepare returns when all followers fetch a new topic. No record is acknowledged with fewer than three copies.
+// prepare returns when all followers fetch a new topic. With acks=all, a record needs three copies.
 func (c *contender) prepare(b *testing.B, topic string) {
 	c.CreateTopic(b, topic, map[string]string{"min.insync.replicas": "3"},
 		[]int32{1, 2, 3}, []int32{2, 3, 1}, []int32{3, 1, 2})
-	c.produce(b, topic, pace{1000, 1}, 10*time.Millisecond)
+	for _, acks := range []string{"all", "1"} {
+		c.produce(b, topic, pace{1000, 1, acks}, 10*time.Millisecond)
+	}
 }
 
 // warmUp repeats a load for one of so many shares of the warm-up.
@@ -151,8 +161,10 @@ func (c *contender) measure(b *testing.B, p pace) round {
 
 // discard returns when the files of a topic are gone, so that their removal does not disturb the next round.
 func (c *contender) discard(b *testing.B, topic string) {
-	c.client.PurgeTopicsFromClient(topic)
-	_, err := kadm.NewClient(c.client).DeleteTopic(b.Context(), topic)
+	for _, client := range c.clients {
+		client.PurgeTopicsFromClient(topic)
+	}
+	_, err := kadm.NewClient(c.clients["all"]).DeleteTopic(b.Context(), topic)
 	must.Succeed(b, err)
 	for _, n := range c.Brokers {
 		cluster.Retry(b, "the removal of "+topic, func(context.Context) error {
@@ -170,7 +182,7 @@ func (c *contender) discard(b *testing.B, topic string) {
 func (c *contender) produce(b *testing.B, topic string, p pace, length time.Duration) (latencies []time.Duration) {
 	ctx, cancel := context.WithTimeout(b.Context(), length+proc.Timeout)
 	defer cancel()
-	value := make([]byte, p.recordBytes)
+	client, value := c.clients[p.acks], make([]byte, p.recordBytes)
 	_, failure := rand.NewChaCha8([32]byte{}).Read(value)
 	began := time.Now()
 	for sent := 0; sent < 3 || time.Since(began) < length && sent*len(value) < floodBytes; {
@@ -186,10 +198,10 @@ func (c *contender) produce(b *testing.B, topic string, p pace, length time.Dura
 			}
 		}
 		for ; sent < due; sent++ {
-			c.client.Produce(ctx, &kgo.Record{Topic: topic, Partition: int32(sent % 3), Value: value}, acknowledged)
+			client.Produce(ctx, &kgo.Record{Topic: topic, Partition: int32(sent % 3), Value: value}, acknowledged)
 		}
 	}
-	must.Succeed(b, c.client.Flush(ctx))
+	must.Succeed(b, client.Flush(ctx))
 	must.Succeed(b, failure)
 	return latencies
 }
