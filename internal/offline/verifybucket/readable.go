@@ -64,20 +64,20 @@ func (pc *partitionCheck) reportInaccessible(c *remoteSegment, f verify.Finding)
 	pc.add(c, f)
 }
 
-// checkKey reports a missing key. That is usually a note, so that someone who may not decrypt a bucket can verify it.
+// checkKey reports a missing key. That is usually no finding, so that a bucket can be verified without its keys.
 func (pc *partitionCheck) checkKey(c *remoteSegment) {
 	if c.keyErr == nil {
 		return
 	}
-	f := verify.Finding{Severity: verify.Note, Kind: KeyMissing, What: c.keyErr.Error(),
-		Breaks: fmt.Sprintf("with this configuration, consumers cannot read the segments of key pair %.64q", c.keyPair),
-		Repair: "add the key pair to the broker configuration, and pass that file as --config"}
+	pc.healthy = false // another segment may be the only readable copy
 	// Before they destroy a rotated key, operators verify their cluster with the remaining ones, and rely on the result.
 	if pc.Deep || pc.NeedsKeys || pc.cluster != nil && pc.Store.HasKeys() {
-		f.Severity = verify.Error
+		pc.add(c, verify.Finding{Severity: verify.Error, Kind: KeyMissing, What: c.keyErr.Error(),
+			Breaks: fmt.Sprintf("with this configuration, consumers cannot read the segments of key pair %.64q", c.keyPair),
+			Repair: "add the key pair to the broker configuration, and pass that file as --config"})
+	} else if !slices.ContainsFunc(pc.Unchecked, func(err error) bool { return err.Error() == c.keyErr.Error() }) {
+		pc.Unchecked = append(pc.Unchecked, c.keyErr)
 	}
-	pc.healthy = false // another segment may be the only readable copy
-	pc.add(c, f)
 }
 
 func (pc *partitionCheck) checkArchived(c *remoteSegment) {
