@@ -4,6 +4,7 @@ package sim
 
 import (
 	"bytes"
+	"encoding/binary"
 	"os"
 	"testing"
 	"time"
@@ -64,7 +65,12 @@ func TestCrashBesideAStoppedBroker(t *testing.T) {
 	all := scenarios{
 		"kill": crashAlone(1, func(t *testing.T, n *cluster.Node, _ string) { n.Kill(t) }),
 		"kill during a write": crashAlone(1, afterKill(func(t *testing.T, n *cluster.Node, segment string) {
-			rewriteInPlace(t, n, segment, func(b []byte) []byte { return append(b, b[:65]...) })
+			rewriteInPlace(t, n, segment, func(b []byte) []byte {
+				header := bytes.Clone(b[:65])
+				binary.BigEndian.PutUint32(header[8:], 1<<16) // the length of the batch
+				b = append(b, header...)
+				return append(b, bytes.Repeat([]byte{1}, 4096-len(b)%4096)...)
+			})
 		})),
 		"two kills": crashAlone(1, afterKill(func(t *testing.T, n *cluster.Node, _ string) {
 			n.Start(t)
@@ -122,6 +128,39 @@ func TestCrashBesideAStoppedBroker(t *testing.T) {
 		all[name] = crashAlone(-1, afterKill(change))
 	}
 	runEach(t, cluster.Options{Brokers: cluster.AllGo}, all)
+}
+
+// The checkpointed high watermark does not cover the last records, so only the files can show that they are gone.
+func TestKilledLeaderLosesItsLastRecords(t *testing.T) {
+	all := scenarios{}
+	for name, lose := range map[string]crashFunc{
+		"half a batch": func(t *testing.T, n *cluster.Node, segment string) {
+			rewriteInPlace(t, n, segment, func(b []byte) []byte { return b[:len(b)/2] })
+		},
+		"log file": func(t *testing.T, n *cluster.Node, segment string) { must.Succeed(t, n.FS.Remove(segment)) },
+		"segment": func(t *testing.T, n *cluster.Node, segment string) {
+			must.Succeed(t, n.RemoveSegments([]string{segment}))
+		},
+	} {
+		all[name] = func(t *testing.T, c *cluster.Cluster) {
+			c.CreateTopic(t, "t", map[string]string{"segment.ms": "100", "flush.messages": "1", "min.insync.replicas": "2"},
+				[]int32{1, 2})
+			fillBatches(t, c, 3)
+			time.Sleep(2 * time.Second)
+			n := c.Broker(1)
+			c.Broker(2).Kill(t)
+			n.Kill(t)
+			segments := n.SegmentFiles("t", 0)
+			lose(t, n, segments[len(segments)-1])
+			n.Start(t)
+			time.Sleep(20 * time.Second)
+			wantLeaderNow(t, c, -1)
+			c.EndFaults(t)
+			c.CheckTopic(t, "t", 300)
+		}
+	}
+	runEach(t, cluster.Options{Brokers: cluster.AllGo,
+		Settings: map[string]string{"replica.high.watermark.checkpoint.interval.ms": "3600000"}}, all)
 }
 
 func TestKafkaElectionRule(t *testing.T) {

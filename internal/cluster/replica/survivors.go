@@ -62,11 +62,7 @@ func (s *survivors) takePending() []*Partition {
 }
 
 // inheritSurvivors adds the replicas that have survived the previous run. The caller holds changeMu.
-func (r *replication) inheritSurvivors() {
-	survived := map[kafka.TopicPartition]bool{}
-	for _, files := range r.Survivors {
-		survived[files.Name()] = files.RecoveredFully()
-	}
+func (r *replication) inheritSurvivors(survived map[kafka.TopicPartition]bool) {
 	for _, p := range r.manager.Partitions() {
 		if survived[p.Name()] && r.reachesCheckpoint(p) {
 			r.trackFiles(p, true)

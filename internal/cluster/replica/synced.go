@@ -50,10 +50,18 @@ func (s *syncedReplicas) remove(p *Partition) {
 
 // inheritSynced continues the sets of the broker's previous run. The caller holds changeMu.
 func (r *replication) inheritSynced() {
-	defer r.inheritSurvivors()
+	survived, damaged := map[kafka.TopicPartition]bool{}, map[kafka.TopicPartition]bool{}
+	for _, files := range r.Survivors {
+		if files.RecoveredFully() {
+			survived[files.Name()] = true
+		} else {
+			damaged[files.Name()] = true // the power did not fail, so synced records may be missing too
+		}
+	}
+	defer r.inheritSurvivors(survived)
 	for _, id := range r.manager.opts.Dirs.SyncedReplicas(r.PreviousBrokerEpoch) {
 		p, err := r.manager.PartitionByID(id.TopicID, id.Partition)
-		if err == nil && r.reachesCheckpoint(p) {
+		if err == nil && r.reachesCheckpoint(p) && !damaged[p.Name()] {
 			r.addSynced(p, true)
 		}
 	}

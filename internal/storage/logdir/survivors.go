@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/evidence"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -28,6 +29,7 @@ type LogFiles struct {
 
 	logDir         *directory
 	size, modified int64
+	lostSegments   bool // other files show that the last segment had a successor
 }
 
 // Name returns the log's partition.
@@ -61,8 +63,13 @@ func (d *directory) identifyLog(tp kafka.TopicPartition) (LogFiles, bool) {
 	if !known || err != nil {
 		return LogFiles{}, false
 	}
+	var lastIndex int64
 	for _, e := range slices.Backward(entries) {
-		if base, suffix, ok := layout.ParseFile(e.Name()); ok && suffix == layout.Log {
+		base, suffix, ok := layout.ParseFile(e.Name())
+		if ok && suffix == layout.OffsetIndex {
+			lastIndex = max(lastIndex, base)
+		}
+		if ok && suffix == layout.Log {
 			name := filepath.Join(path, e.Name())
 			last, known := vfs.Identify(d.fs, name)
 			info, err := d.fs.Stat(name)
@@ -71,7 +78,7 @@ func (d *directory) identifyLog(tp kafka.TopicPartition) (LogFiles, bool) {
 			}
 			return LogFiles{Topic: tp.Topic, Partition: tp.Partition, Mount: last.Mount, Dir: dir.File, BaseOffset: base,
 				Segment: last.File, Changed: last.Changed, logDir: d, size: info.Size(),
-				modified: info.ModTime().UnixNano()}, true
+				modified: info.ModTime().UnixNano(), lostSegments: lastIndex > base}, true
 		}
 	}
 	return LogFiles{}, false
@@ -96,6 +103,9 @@ func (m *Manager) Survivors(brokerEpoch int64) (logs []LogFiles) {
 		}
 		for _, stored := range content.Logs {
 			if found, known := d.identifyLog(stored.Name()); known && found.continues(stored) {
+				manifest, err := evidence.ReadManifest(d.fs, d.file(found.Name().String()))
+				_, rolled := manifest.Sizes[found.BaseOffset]
+				found.lostSegments = found.lostSegments || rolled || err != nil
 				logs = append(logs, found)
 			}
 		}
@@ -103,12 +113,15 @@ func (m *Manager) Survivors(brokerEpoch int64) (logs []LogFiles) {
 	return logs
 }
 
-// RecoveredFully reports whether log recovery has removed at most the batch that the process was writing when it died.
-// Anything more points to a failed write-back, which the process may not have lived to see.
+// pageBytes divides every page size. A fatal signal interrupts a write only between two pages of the file.
+const pageBytes = 4096
+
+// RecoveredFully reports whether a log lacks at most the batch that the process was writing when it died. Anything more
+// points to another program, or to a failed write-back that the process did not live to see.
 func (f LogFiles) RecoveredFully() bool {
 	fsys, dir := f.logDir.fs, f.logDir.file(f.Name().String())
 	info, err := fsys.Stat(filepath.Join(dir, layout.FileName(f.BaseOffset, layout.Log)))
-	if err != nil {
+	if err != nil || f.lostSegments || info.Size() < f.size && f.size%pageBytes != 0 {
 		return false
 	}
 	var prefix [12]byte // a batch's base offset and length
