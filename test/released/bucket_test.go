@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/node"
@@ -30,7 +29,7 @@ func stoppedTieredNode(t *testing.T) *tierednode.Fixture {
 	f.Restart()
 	f.Check()
 	f.Node.Stop(t)
-	must.Succeed(t, os.RemoveAll(filepath.Join(f.Node.Dir(), layout.RemoteCheckedFile)))
+	tierednode.ImitateFormat4(t, vfs.OS(), f.Node.Dir())
 	return f
 }
 

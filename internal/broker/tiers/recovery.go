@@ -9,8 +9,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/cluster/tiered/tiering"
 	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -67,12 +69,12 @@ func statFile(fsys vfs.FS, name string) (inode uint64, changed time.Time, err er
 }
 
 // readShutdown examines the clean shutdown markers of the log directories.
-func readShutdown(fsys vfs.FS, dirs []string) tiering.Shutdown {
+func (s *Storage) readShutdown() tiering.Shutdown {
 	var times []time.Time
-	for _, dir := range dirs {
-		switch marker, err := fsys.Stat(filepath.Join(dir, checkpoint.CleanShutdownFile)); {
+	for _, dir := range s.settings.Broker().LogDirs {
+		switch marker, err := s.fs.Stat(filepath.Join(dir, checkpoint.CleanShutdownFile)); {
 		case err != nil: // the broker has crashed, or the directory is new or offline
-		case copiedSince(fsys, dir, marker.ModTime()):
+		case copiedSince(s.fs, dir, marker.ModTime()):
 			return tiering.Shutdown{}
 		default:
 			times = append(times, marker.ModTime())
@@ -81,7 +83,22 @@ func readShutdown(fsys vfs.FS, dirs []string) tiering.Shutdown {
 	if len(times) == 0 {
 		return tiering.Shutdown{Unclean: true}
 	}
+	if s.checkMarkerDeleted() {
+		return tiering.Shutdown{}
+	}
 	return tiering.Shutdown{Time: slices.MinFunc(times, time.Time.Compare)}
+}
+
+// checkMarkerDeleted reports whether layout.RemoteCheckedFile is missing although the previous process was a version
+// that writes it. Operators delete the file from a restored disk snapshot.
+func (s *Storage) checkMarkerDeleted() bool {
+	c := s.settings.Broker()
+	if _, err := s.fs.Stat(filepath.Join(c.MetadataLogDir, layout.RemoteCheckedFile)); err == nil {
+		return false
+	}
+	image, _ := metalog.ReadImage(s.fs, c.MetadataLogDir) // opening the metadata log reports any error
+	last := image.Broker(c.NodeID)
+	return last == nil || metadata.ProgramOf(last.IncarnationID) == metadata.CurrentTidemark
 }
 
 // minUptime is less than any broker with remote segments has been running since it was formatted.

@@ -78,7 +78,7 @@ func Open(fsys vfs.FS, nw network.Network, live *settings.Live, uploadBytes int6
 		log.Warn("the role of the AWS profile is ignored, so requests use the profile's own keys or the machine's role",
 			"reason", err.Error())
 	}
-	s.lastShutdown = readShutdown(fsys, live.Broker().LogDirs) // loading the logs removes the markers
+	s.lastShutdown = s.readShutdown() // loading the logs removes the markers
 	s.Manager = tiering.New(s.Metadata, s.Store)
 	return s, nil
 }

@@ -5,15 +5,16 @@ import (
 	"fmt"
 	"slices"
 
+	"tidemark/internal/config"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/catalog"
 )
 
 // claim describes the cluster as the owner of a partition's objects.
-func (c *Cluster) claim(id tier.PartitionID) catalog.Claim {
+func (c *Cluster) claim(id tier.PartitionID, entries []catalog.Entry) catalog.Claim {
 	known := c.table.Of(id)
 	self := catalog.Claim{ClusterID: c.ID, LeaderEpoch: catalog.EpochBound(known.LatestEpochEver()), Known: known,
-		Copy: c.Rehearsal}
+		Copy: c.Rehearsal || len(entries) > 0 && entries[len(entries)-1].Shared}
 	if t := c.Topics[id.TopicID]; t != nil {
 		self.LeaderEpoch = t.LeaderEpochs[id.Partition]
 	}
@@ -26,18 +27,21 @@ func (r *Result) authorize(ctx context.Context, id tier.PartitionID) (_ *catalog
 	if err != nil {
 		return nil, "", err
 	}
-	d, refusal := catalog.Authorize(r.o.Store, r.cluster.claim(id), entries)
+	d, refusal := catalog.Authorize(r.o.Store, r.cluster.claim(id, entries), entries)
 	if refusal != nil && r.cluster.Running { // the catalog may be newer than the cluster's state
 		if r.cluster, err = r.o.Source.Read(ctx); err != nil {
 			return nil, "", err
 		}
-		d, refusal = catalog.Authorize(r.o.Store, r.cluster.claim(id), entries)
+		d, refusal = catalog.Authorize(r.o.Store, r.cluster.claim(id, entries), entries)
 	}
 	switch {
 	case refusal == nil:
 		return d, "", nil
 	case r.cluster.Rehearsal:
 		return nil, "this node is a rehearsal, which never changes the bucket", nil
+	case refusal.Reason == catalog.CopiedNode:
+		return nil, fmt.Sprintf("the objects may have another owner: %v; if it is not, start the brokers once with "+
+			"--set %s=%s", refusal, config.RemoteRecoveryKey, config.RecoveryLocal), nil
 	}
 	return nil, fmt.Sprintf("the objects have another owner: %v; if no other cluster uses them, delete %s first", refusal,
 		catalog.Key("", id, refusal.LeaderEpoch)), nil

@@ -18,6 +18,9 @@ func TestRepairKeepsTheObjectsOfAnotherOwner(t *testing.T) {
 		"a restored backup": write(1000, "ours"),
 		"another cluster":   write(0, "theirs"),
 		"a corrupt catalog": func(w *testBucket) { w.put(catalog.Key("k/", orders, 0), "x") },
+		"a copy of a running node": func(w *testBucket) {
+			w.must(catalog.Write(w.Context(), w.store, catalog.Catalog{Partition: orders, ClusterID: "ours", Shared: true}))
+		},
 	} {
 		for _, removal := range []string{"duplicate", "deleted topic"} {
 			t.Run(name+"/"+removal, func(t *testing.T) {

@@ -65,10 +65,10 @@ func (m *Manager) writeCatalog(p *partition, t *leaderTerm) error {
 	c := catalog.Catalog{
 		Partition: t.id, LeaderEpoch: t.epoch, WrittenMs: m.nowMs(), StartOffset: at.view.Start,
 		Epochs: at.view.Epochs, Segments: at.known.Finished(), Partitions: int32(now.partitions), Configs: configs,
-		ClusterID: m.o.ClusterID, Writer: m.writer, TakingOver: d != nil && d.TakingOver(),
+		ClusterID: m.o.ClusterID, Writer: m.writer, TakingOver: d != nil && d.TakingOver(), Shared: m.marker.shared(),
 	}
 	t.catalog.pruned = false
-	if outdated || !intact || entries[i].TakingOver != c.TakingOver {
+	if outdated || !intact || entries[i].TakingOver != c.TakingOver || entries[i].Shared != c.Shared {
 		if err := catalog.Write(ctx, m.store, c); err != nil {
 			return err
 		}

@@ -25,6 +25,8 @@ type bucketCheck struct {
 	lead  replica.LeaderView // on a follower, it has only the log and replica.NoEpoch
 	end   int64              // the offset after the last record of the log
 	other *catalog.Catalog   // the catalog of another owner, or nil
+	// optionalTakeover means that other is from an earlier leader epoch: see replacesWriterOf.
+	optionalTakeover bool
 	// remote is the partition's history in the bucket. It is loaded only if there is a discrepancy.
 	remote *catalog.Partition
 }
@@ -64,7 +66,12 @@ func (c *bucketCheck) run() (_ *Conflict, err error) {
 		f.purged = len(c.remote.Pieces) == 0
 		f.epochsAhead = c.lead.LeaderEpoch - c.remote.LeaderEpoch
 	}
-	return c.act(f)
+	conflict, err := c.act(f)
+	if c.optionalTakeover && errors.Is(err, errCannotRaiseEpoch) {
+		c.other, f.otherOwner = nil, false
+		return c.act(f)
+	}
+	return conflict, err
 }
 
 // localFacts returns the facts that depend on neither the bucket nor earlier checks.
@@ -149,13 +156,14 @@ func (c *bucketCheck) probe() (remoteEnd int64, err error) {
 	if _, refusal := catalog.Authorize(c.store, self, entries); refusal != nil {
 		c.other = &refusal.Catalog
 	} else if n := len(entries); n > 0 && c.replacesWriterOf(entries[n-1]) {
-		c.other = &entries[n-1].Catalog
+		c.other, c.optionalTakeover = &entries[n-1].Catalog, true
 	}
 	return remoteEnd, nil
 }
 
 // replacesWriterOf reports whether this node is a restored backup, and a catalog is the original's. The backup takes
 // over even a partition that is not behind, because the original could pass its leader epoch after a few elections.
+// That is only a precaution, and is skipped if the controller cannot raise the epoch.
 func (c *bucketCheck) replacesWriterOf(e catalog.Entry) bool {
 	return c.o.Recovery == config.RecoveryBucket && c.marker.copied && !c.guard.progress.Get().passed &&
 		e.WrittenMs < c.startedMs

@@ -29,7 +29,7 @@ const (
 // Shutdown describes how a broker stopped.
 type Shutdown struct {
 	Unclean bool
-	// Time is when it shut down cleanly. It is zero if the log directories may have been copied since then.
+	// Time is when it shut down cleanly. It is zero if the log directories may have been copied or restored since.
 	Time time.Time
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/storage/tier"
-	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/state"
 )
@@ -63,7 +62,7 @@ func (m *Manager) deleteAbandoned(p *partition, s tier.Segment) error {
 // complete. Without proof of ownership, it leaves the segment to the retention of the partition's leader.
 func (m *Manager) discardUpload(p *partition, s tier.Segment) error {
 	entries, err := m.listCatalogs(m.life, p)
-	if errors.Is(err, bucket.ErrDenied) {
+	if isDenied(err) {
 		return nil
 	} else if err != nil {
 		return err

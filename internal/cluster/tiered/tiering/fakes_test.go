@@ -89,6 +89,14 @@ func (s steppedStore) Delete(ctx context.Context, key string) error {
 	return s.n.around("delete "+path.Ext(key), func() error { return s.FaultyStore.Delete(ctx, key) })
 }
 
+func (s steppedStore) List(ctx context.Context, q bucket.Query) ([]bucket.Object, error) {
+	var denied bool
+	if s.n.set(func() { denied = s.n.cannotList }); denied {
+		return nil, &bucket.Error{Op: bucket.OpList, Key: q.Prefix, Err: bucket.ErrDenied}
+	}
+	return s.FaultyStore.List(ctx, q)
+}
+
 // testReplica is a real log whose role the test sets. All its records count as committed.
 type testReplica struct {
 	n          *node

@@ -192,6 +192,7 @@ type node struct {
 	hook        func(step string) error
 	keeps       bool
 	unconfirmed bool
+	cannotList  bool
 }
 
 func (w *testCluster) addNode() *node {

@@ -3,6 +3,7 @@ package tiering
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"time"
 
 	"tidemark/internal/config"
@@ -38,16 +39,20 @@ func (o *Options) takesOver() bool {
 }
 
 // listCatalogs reads a partition's catalogs. Local recovery works with credentials that cannot list objects, and then
-// relies on the operator's confirmation, unless another owner is already known.
+// relies on the operator's confirmation, unless another owner is already known. An outage is always an error.
 func (m *Manager) listCatalogs(ctx context.Context, p *partition) ([]catalog.Entry, error) {
 	ctx, cancel := context.WithTimeout(ctx, storageTimeout)
 	defer cancel()
 	entries, err := catalog.List(ctx, m.store, p.id)
-	if failed, ok := errors.AsType[*bucket.Error](err); ok && failed.Op == bucket.OpList && ctx.Err() == nil &&
+	if failed, ok := errors.AsType[*bucket.Error](err); ok && failed.Op == bucket.OpList && isDenied(err) &&
 		m.o.Recovery == config.RecoveryLocal && !m.hasOtherOwner(p) {
 		return nil, nil
 	}
 	return entries, err
+}
+
+func isDenied(err error) bool {
+	return errors.Is(err, bucket.ErrDenied) || errors.Is(err, fs.ErrPermission)
 }
 
 // authorize returns a deleter if this cluster owns a partition's objects. Otherwise it reports the other owner and
@@ -63,7 +68,9 @@ func (m *Manager) authorize(ctx context.Context, p *partition, epoch int32, lead
 		m.o.Logger.Error("the remote segments of a partition have another owner, so this cluster deletes none of them",
 			"partition", p.id.String(), "reason", found.What, "advice", found.Advice)
 		// A few elections later, the catalog of a node with the same history would look like that of a former leader.
-		if refusal.Reason == catalog.SameEpoch || refusal.Reason == catalog.LaterEpoch && leads && m.marker.copied {
+		// With several brokers, a later epoch may only mean that this one is slow to hear of an election.
+		if refusal.Reason == catalog.SameEpoch ||
+			refusal.Reason == catalog.LaterEpoch && leads && m.marker.copied && m.o.OnlyBroker {
 			m.marker.setShared()
 		}
 	}

@@ -108,6 +108,9 @@ func TestLocalRecoveryDeletesWithoutPermissionToList(t *testing.T) {
 		n.faults.Set(s3test.Fault{Ops: []bucket.Op{bucket.OpList}, Key: catalog.Dir, Fail: true})
 		w.change(func() { w.topic.RetentionBytes = 15 * batchBytes })
 		w.pass(3)
+		w.expectTidy(n, 4) // an outage is not a missing permission
+		n.set(func() { n.cannotList = true })
+		w.pass(3)
 		w.expectTidy(n, 1)
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/test/harness/must"
@@ -230,4 +231,46 @@ func TestUpgradeDuringAnOutageNeedsARecentShutdown(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBrokerThatLearnsOfAnElectionLateDeletesAgain(t *testing.T) {
+	withCopies(t, func(w *testCluster, n *node, _ *testReplica) {
+		w.addNode().stop()
+		n.disk = "moved"
+		n.restartAsLeader()
+		n.putCatalog(w.epoch+1, "ours")
+		w.change(func() { w.topic.RetentionBytes = 5 * batchBytes })
+		w.pass(3)
+		w.expectTidy(n, 4)
+		w.epoch++
+		n.restartAsLeader()
+		w.expectTidy(n, 0)
+	})
+}
+
+func TestCurrentBackupIsRestoredUnderKafkaControllers(t *testing.T) {
+	withCopies(t, func(w *testCluster, n *node, _ *testReplica) {
+		w.publish(&metadata.RegisterBrokerRecord{BrokerID: n.id})
+		w.pass(1)
+		n.stop()
+		n.disk, n.recovery = "copy", config.RecoveryBucket
+		n.restartAsLeader()
+		n.expectAdmission(nil)
+		w.change(func() { w.topic.RetentionBytes = 5 * batchBytes })
+		w.pass(3)
+		w.expectTidy(n, 0)
+	})
+}
+
+func TestCatalogShowsACopyUntilItTakesOver(t *testing.T) {
+	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
+		startCopyOfRunningNode(w, n)
+		for _, want := range []bool{true, false} {
+			if got := must.Value(catalog.Read(w.Context(), n.store, r.id)).Shared; got != want {
+				w.Errorf("Shared is %t, want %t", got, want)
+			}
+			n.recovery = config.RecoveryLocal
+			n.restartAsLeader()
+		}
+	})
 }

@@ -53,6 +53,8 @@ func (c *bucketCheck) raiseEpoch(used int32) error {
 	return ctx.Err()
 }
 
+var errCannotRaiseEpoch = errors.New("the controller is Kafka or an older Tidemark, which cannot do that")
+
 func (c *bucketCheck) requestEpoch(ctx context.Context, want int32) error {
 	id := c.guard.id
 	p, self := c.partitionState(id), c.image.Load().Broker(c.o.NodeID)
@@ -72,7 +74,7 @@ func (c *bucketCheck) requestEpoch(ctx context.Context, want int32) error {
 	case result.Partitions[0].Err != nil:
 		return result.Partitions[0].Err
 	case result.Partitions[0].LeaderEpoch < want:
-		return errors.New("the controller is Kafka or an older Tidemark, which cannot do that")
+		return errCannotRaiseEpoch
 	}
 	return nil
 }

@@ -40,6 +40,8 @@ type Catalog struct {
 	Writer string
 	// TakingOver means that the writer has yet to delete the catalogs of a cluster that it replaces.
 	TakingOver bool
+	// Shared tells tools that the writer deletes nothing, because another copy of its node may be running.
+	Shared bool
 }
 
 // Dir follows the key prefix in the key of every catalog. It cannot collide with a topic's directory, which ends with

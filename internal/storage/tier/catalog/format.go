@@ -29,6 +29,7 @@ const (
 	tagClusterID  = 0
 	tagWriter     = 1
 	tagTakingOver = 2
+	tagShared     = 3
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -71,6 +72,9 @@ func encode(c Catalog, prefix string) []byte {
 	}
 	if c.TakingOver {
 		tags = append(tags, wire.Tag{Tag: tagTakingOver})
+	}
+	if c.Shared {
+		tags = append(tags, wire.Tag{Tag: tagShared})
 	}
 	b = wire.AppendTags(b, tags...)
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
@@ -128,6 +132,8 @@ func decode(data []byte, prefix string) (*Catalog, error) {
 			c.Writer = string(data)
 		case tagTakingOver:
 			c.TakingOver = true
+		case tagShared:
+			c.Shared = true
 		}
 	})
 	if r.Err() == nil && r.Len() > 0 {
