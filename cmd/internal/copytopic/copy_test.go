@@ -194,26 +194,39 @@ func TestResendWithoutReadPermissionWarns(t *testing.T) {
 	f.expectTarget(want...)
 }
 
-func TestRemoteOrThrottledRecordsAreNoOffsetGap(t *testing.T) {
+func TestWithheldRecordsAreNoOffsetGap(t *testing.T) {
 	const earliestLocal, maxTimestamp = -4, -3
 	for name, c := range map[string]struct {
-		localStart int64
-		throttleMs int32
-	}{"remote": {localStart: 6}, "throttled": {throttleMs: 1}} {
+		localStart, newest  int64
+		throttleMs, replica int32
+		lookupError         int16
+	}{
+		"remote":        {localStart: 6, newest: 100, replica: -1},
+		"throttled":     {throttleMs: 1, newest: 100, replica: -1},
+		"redirected":    {newest: 100, replica: 2},
+		"still growing": {newest: 99, replica: -1},
+		"failed lookup": {lookupError: kerr.RequestTimedOut.Code, replica: -1},
+	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, nil)
 			f.fill()
 			f.Inject(kmsg.Fetch, tidemarktest.Fault{After: true,
 				Hook: func(ctx context.Context, r *tidemarktest.Request) kmsg.Response {
-					r.Response.(*kmsg.FetchResponse).ThrottleMillis = c.throttleMs
+					response := r.Response.(*kmsg.FetchResponse)
+					p := &response.Topics[0].Partitions[0]
+					response.ThrottleMillis, p.PreferredReadReplica = c.throttleMs, c.replica
+					p.HighWatermark, p.LastStableOffset = 100, 100
 					return withoutRecords(ctx, r)
 				}})
 			f.Inject(kmsg.ListOffsets, tidemarktest.Fault{Topic: "in", After: true,
 				Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {
 					asked := r.Body.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp
-					if offset, ok := map[int64]int64{earliestLocal: c.localStart, maxTimestamp: -1}[asked]; ok {
+					if offset, ok := map[int64]int64{earliestLocal: c.localStart, maxTimestamp: c.newest}[asked]; ok {
 						partitions := r.Response.(*kmsg.ListOffsetsResponse).Topics[0].Partitions
 						partitions[0].Offset, partitions[1].Offset = offset, offset
+						if asked == maxTimestamp {
+							partitions[0].ErrorCode, partitions[1].ErrorCode = c.lookupError, c.lookupError
+						}
 					}
 					return r.Response
 				}})

@@ -79,7 +79,7 @@ func (t *topic) fetch(ctx context.Context, partition int32, offset int64, readCo
 	if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
 		return nil, err
 	}
-	if len(fetched.RecordBatches) == 0 && response.ThrottleMillis == 0 {
+	if len(fetched.RecordBatches) == 0 && response.ThrottleMillis == 0 && fetched.PreferredReadReplica < 0 {
 		if readCommitted && fetched.LastStableOffset >= 0 {
 			return nil, emptyResponse{fetched.LastStableOffset}
 		}

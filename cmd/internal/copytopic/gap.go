@@ -7,11 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// gapConfirmations is the number of further fetches that must be empty, because a broker that is short of memory also
-// responds without records.
+// gapConfirmations is the number of further fetches that must be empty, because a busy broker may also respond
+// without records.
 const gapConfirmations = 3
 
-// emptyResponse is an [errEmptyFetch] from a broker that has not throttled the client.
+// emptyResponse is an [errEmptyFetch] from a broker that has neither throttled nor redirected the client.
 type emptyResponse struct {
 	readable int64 // the high watermark, or the last stable offset with read_committed
 }
@@ -26,7 +26,8 @@ func (t *topic) fetchUnlessGap(ctx context.Context, partition int32, r offsetRan
 	for range 1 + gapConfirmations {
 		batches, err := t.fetch(ctx, partition, r.start, readCommitted)
 		var empty emptyResponse
-		if !errors.As(err, &empty) || empty.readable < r.end || !t.mayBeGap(ctx, partition, r) {
+		if !errors.As(err, &empty) || empty.readable < r.end ||
+			!t.mayBeGap(ctx, partition, offsetRange{start: r.start, end: empty.readable}) {
 			return batches, err
 		}
 	}
@@ -45,5 +46,8 @@ func (t *topic) mayBeGap(ctx context.Context, partition int32, r offsetRange) bo
 	}
 	largest, _ := t.admin().ListMaxTimestampOffsets(ctx, t.name)
 	newest, found := largest.Lookup(t.name, partition)
-	return !found || newest.Err != nil || newest.Timestamp < 0 || newest.Offset < r.start || newest.Offset >= r.end
+	if !found || newest.Err != nil { // old brokers do not have this lookup
+		return found && !kerr.IsRetriable(newest.Err)
+	}
+	return newest.Timestamp < 0 || newest.Offset < r.start || newest.Offset >= r.end
 }
