@@ -3,6 +3,8 @@ package differential
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -41,6 +43,19 @@ func (w *wireTest) alignReleases(t *testing.T, req kmsg.Request, trees [2]any) {
 // alignAddedPartitions accepts that the later partitions of a topic start at 0 on only one side (KAFKA-20742). That can
 // be either side, because they swap their directories.
 func alignAddedPartitions(trees [2]any) {
+	sortBy := func(list any, field string) {
+		all, _ := list.([]any)
+		key := func(element any) string { return fmt.Sprint(element.(map[string]any)[field]) }
+		slices.SortStableFunc(all, func(a, b any) int { return strings.Compare(key(a), key(b)) })
+	}
+	for _, tree := range trees { // the order must not depend on the offsets
+		for _, group := range elements(tree, "Groups") {
+			sortBy(group["Topics"], "Topic")
+			for _, topic := range elements(group, "Topics") {
+				sortBy(topic["Partitions"], "Partition")
+			}
+		}
+	}
 	a, b := elements(trees[0], "Groups", "Topics", "Partitions"), elements(trees[1], "Groups", "Topics", "Partitions")
 	for i := range min(len(a), len(b)) {
 		starts := fmt.Sprintf("%v %v", a[i]["StartOffset"], b[i]["StartOffset"])
