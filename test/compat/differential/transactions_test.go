@@ -638,6 +638,8 @@ func (w *txnTest) testTransactionLog(t *testing.T) {
 	var logs [2]map[string][]string
 	for i, s := range w.sides {
 		logs[i] = s.transactionLog(t)
+		// This producer asks for epoch bumps, whose records Tidemark writes twice (KAFKA-20357).
+		logs[i]["i2"] = slices.Compact(logs[i]["i2"])
 	}
 	for id, kafka := range logs[0] {
 		if d := difference(tree(kafka), tree(logs[1][id])); d != "" {
