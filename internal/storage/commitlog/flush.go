@@ -10,6 +10,14 @@ import (
 // Flush makes everything appended so far durable and moves the recovery point to the log end offset.
 func (l *Log) Flush() error { return l.flushTo(l.EndOffset(), true) }
 
+// UnflushedActiveBytes estimates the bytes of the active segment above the recovery point.
+func (l *Log) UnflushedActiveBytes() int64 {
+	if l.UnflushedMessages() == 0 {
+		return 0
+	}
+	return l.view.Load().active().UnflushedBytes()
+}
+
 // flushTo makes every batch below offset durable and, if all is set, the active segment too. Appends continue in the
 // meantime and are not covered.
 func (l *Log) flushTo(offset int64, all bool) error {

@@ -33,7 +33,7 @@ func (m *Manager) schedule() {
 		m.opts.Scheduler.After(first, m.flushDue) // Kafka runs the task once even if the interval is infinite
 	}
 	every(first, c.FlushSchedulerInterval, m.flushDue)
-	every(first, c.RecoveryPointInterval, func() { m.eachOnline(m.checkpointRecoveryPoints) })
+	every(first, c.RecoveryPointInterval, func() { m.eachOnline(m.advanceRecoveryPoints) })
 	every(first, c.StartOffsetInterval, func() { m.eachOnline(m.checkpointStartOffsets) })
 	// Kafka waits a whole interval before the first run (ReplicaManager, UnifiedLog).
 	every(c.ProducerIDExpirationInterval, c.ProducerIDExpirationInterval, m.expireProducers)
@@ -98,10 +98,15 @@ func (m *Manager) flushDue() {
 		if log.UnflushedMessages() == 0 || now.Sub(log.LastFlush()) < due {
 			return
 		}
-		if err := log.Flush(); err != nil && !errors.Is(err, commitlog.ErrClosed) {
-			m.opts.Logger.Error("cannot flush the log", "partition", tp.String(), "error", err)
-		}
+		m.flushLog(tp, log)
 	})
+}
+
+// flushLog only logs an error, because a log that fails takes its directory offline itself.
+func (m *Manager) flushLog(tp kafka.TopicPartition, log *commitlog.Log) {
+	if err := log.Flush(); err != nil && !errors.Is(err, commitlog.ErrClosed) {
+		m.opts.Logger.Error("cannot flush the log", "partition", tp.String(), "error", err)
+	}
 }
 
 func (m *Manager) expireProducers() {

@@ -19,8 +19,12 @@ type flushState struct {
 	// sync could succeed without having written them.
 	err error
 	// writtenOut is the length of the log at the last flush. It is only a hint, so a truncation need not lower it.
-	writtenOut int64
+	// It is read without the lock.
+	writtenOut atomic.Int64
 }
+
+// UnflushedBytes estimates how much the log has grown since the last flush. It does not wait for a flush in progress.
+func (s *Segment) UnflushedBytes() int64 { return max(s.size.Load()-s.flush.writtenOut.Load(), 0) }
 
 // Flush makes the files durable, the log first. It waits for a flush in progress, and does nothing if nothing changed
 // or the segment was replaced. After an error, every later flush returns the same error.
@@ -77,8 +81,8 @@ func (s *Segment) syncFiles(allIndexes bool) error {
 // writeOut writes a large amount of dirty data back gradually, so that the following sync does not fill the disk's
 // queue. The caller holds flush.mu.
 func (s *Segment) writeOut(f *files) error {
-	from, size := s.flush.writtenOut, s.size.Load() // -1 if this process has not used the log
-	if s.flush.writtenOut = max(size, 0); size-from < vfs.ManyPagesBytes {
+	from, size := s.flush.writtenOut.Load(), s.size.Load() // -1 if this process has not used the log
+	if s.flush.writtenOut.Store(max(size, 0)); size-from < vfs.ManyPagesBytes {
 		return nil
 	}
 	log, err := f.log.Acquire()
