@@ -120,12 +120,17 @@ func (c *conversion) copyLog(one *logCopy) error {
 		point = min(point, one.from.checkpointed(checkpoint.RecoveryPointFile))
 	}
 	o := c.logOptions(one.to, one.configs, point)
-	if _, listed := one.from.dir.checkpoints[checkpoint.RecoveryPointFile][one.from.key()]; listed {
+	if synced, listed := one.from.dir.checkpoints[checkpoint.RecoveryPointFile][one.from.key()]; listed {
 		// The copy will count as clean, so this is the last chance to truncate a torn write.
 		o.KeepIntact, o.FirstDirty = one.from.dir.clean.Found, one.from.checkpointed(checkpoint.CleanerOffsetFile)
+		o.SyncedTo = synced
 		o.Config.FlushMessages = math.MaxInt64 // nothing is appended, and the old broker may not have synced
 	}
 	err := withLog(o, one.noteState)
+	if end := one.to.checkpointed(checkpoint.HighWatermarkFile); err == nil && !o.KeepIntact && end < one.end.offset {
+		c.warn("torn-write", "%s has a torn write at offset %d, so the copy ends there; the later records are in its "+
+			"cut-* files", one.from.path, end)
+	}
 	if end := one.from.closedAt(); err == nil && one.to.checkpointed(checkpoint.HighWatermarkFile) < end {
 		// Consumers may have committed the lost offsets, so they must not be reused. A log that is opened as clean continues
 		// at the high watermark.

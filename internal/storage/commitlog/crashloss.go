@@ -37,7 +37,7 @@ func (l *Log) truncateAfterCrash() error {
 // further ahead of the last sync than flush.messages allows.
 func (l *Log) syncedBeforeCrash(v *logView) int64 {
 	reached := max(l.o.HighWatermark, v.segments[max(v.floor(v.end-1), 0)].BaseOffset())
-	return max(l.o.RecoveryPoint, l.StartOffset(), reached-(l.cfg.Load().FlushMessages-1))
+	return max(l.o.firstUnsynced(), l.StartOffset(), reached-(l.cfg.Load().FlushMessages-1))
 }
 
 // isCrashLoss reports whether corruption counts as a loss of the crash.

@@ -46,7 +46,8 @@ type Options struct {
 	LowerFirstDirty func(offset int64) error
 	// Clean means that the last shutdown was clean, so Open skips recovery.
 	Clean bool
-	// SyncedTo is for a log without a recovery point. Recovery checks the batches below it, but does not rewrite them.
+	// SyncedTo is for a log that is known to be synced beyond RecoveryPoint. Recovery checks the batches below it, but
+	// neither rewrites them nor takes them for torn writes.
 	SyncedTo int64
 	// KeepIntact means that RecoveryPoint may be far too low, so corruption above it need not come from a crash. A log
 	// without other replicas then truncates no intact batch.
