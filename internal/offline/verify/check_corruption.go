@@ -54,13 +54,20 @@ func (c *segmentCheck) badTail(at int64, corruption *record.CorruptError) error 
 	if c.inUse && c.last() {
 		return nil // preallocated, or an append is under way
 	}
+	torn := false
+	if corruption.Incomplete { // a corrupt length has the same effect
+		tail := batchlog.BadRange{Log: c.file, Size: c.size, Pos: at, End: c.size, Offset: c.report.next}
+		if torn, err = tail.IsTorn(); err != nil {
+			return c.readError(err)
+		}
+	}
 	c.report.Corrupt = true
 	kind, what := GarbageTail, fmt.Sprintf("corrupt data at the end of the segment: %d bytes after the last batch are "+
 		"not a valid batch: %s", n, corruption.Reason)
 	switch {
 	case zeros:
 		kind, what = ZeroTail, fmt.Sprintf("the segment ends in zeros: %d zero bytes after the last batch", n)
-	case corruption.Incomplete:
+	case torn:
 		kind, what = TornTail, fmt.Sprintf("the last batch is incomplete: only %d bytes of it are present", n)
 	}
 	breaks := fmt.Sprintf("records from offset %d on cannot be read; after a clean shutdown, Kafka either fails to "+

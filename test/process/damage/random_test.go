@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -50,6 +51,7 @@ type spoiler struct {
 	rng   *rand.Rand
 	whole []batch
 	dir   string
+	torn  []int64  // the rolled segments in which an incomplete last batch is a torn write
 	done  []string // what was done
 }
 
@@ -64,6 +66,11 @@ func (s *spoiler) place(template string, c golden.Case) string {
 		points := checkpoint.Offsets{kafka.TopicPartition{Topic: topic}: point}
 		must.Succeed(s.t, checkpoint.WriteOffsets(vfs.OS(), filepath.Join(dir, checkpoint.RecoveryPointFile), points))
 		s.note("recovery point %d", point)
+		for i, next := range bases[1:] {
+			if next > point {
+				s.torn = append(s.torn, bases[i])
+			}
+		}
 	}
 	for range 1 + s.rng.IntN(2) {
 		s.spoil()
@@ -207,10 +214,10 @@ func (s *spoiler) length(base int64) {
 	})
 }
 
-// missing takes bytes out of a batch.
+// missing takes bytes out of a batch. It creates no torn write that later segments follow, because the log ends there.
 func (s *spoiler) missing(base int64) {
 	s.edit(logName(base), "bytes missing", func(b []byte) []byte {
-		if pos, size := s.dataBatch(b); size > 0 {
+		if pos, size := s.dataBatch(b); size > 0 && (pos+size < len(b) || !slices.Contains(s.torn, base)) {
 			n := 1 + s.rng.IntN(min(60, size-17))
 			at := pos + 16 + s.rng.IntN(size-16-n)
 			s.note("%d at %d of the batch at %d", n, at-pos, pos)
