@@ -163,6 +163,22 @@ func TestKilledLeaderLosesItsLastRecords(t *testing.T) {
 		Settings: map[string]string{"replica.high.watermark.checkpoint.interval.ms": "3600000"}}, all)
 }
 
+func TestKilledLeaderWithAPreallocatedSegmentStillCountsAsSynced(t *testing.T) {
+	runAndVerify(t, cluster.Options{Brokers: cluster.AllGo}, func(t *testing.T, c *cluster.Cluster) {
+		c.CreateTopic(t, "t", map[string]string{"preallocate": "true", "segment.bytes": "1048576", "segment.ms": "100",
+			"flush.messages": "1", "min.insync.replicas": "2"}, []int32{1, 2})
+		fillBatches(t, c, 3)
+		time.Sleep(2 * time.Second)
+		c.Broker(2).Kill(t)
+		c.Broker(1).Kill(t)
+		c.Broker(1).Start(t)
+		time.Sleep(20 * time.Second)
+		wantLeaderNow(t, c, 1)
+		c.EndFaults(t)
+		c.CheckTopic(t, "t", 300)
+	})
+}
+
 func TestKafkaElectionRule(t *testing.T) {
 	runAndVerify(t, cluster.Options{Brokers: cluster.AllGo,
 		Settings: map[string]string{"tidemark.unclean.recovery.enable": "false"}},

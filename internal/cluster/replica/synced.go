@@ -61,10 +61,16 @@ func (r *replication) inheritSynced() {
 	defer r.inheritSurvivors(survived)
 	for _, id := range r.manager.opts.Dirs.SyncedReplicas(r.PreviousBrokerEpoch) {
 		p, err := r.manager.PartitionByID(id.TopicID, id.Partition)
-		if err == nil && r.reachesCheckpoint(p) && !damaged[p.Name()] {
+		if err == nil && r.reachesCheckpoint(p) && (!damaged[p.Name()] || p.preallocates()) {
 			r.addSynced(p, true)
 		}
 	}
+}
+
+// preallocates reports whether recovery shortens the last segment even if it is intact.
+func (p *Partition) preallocates() bool {
+	log, err := p.Log()
+	return err == nil && log != nil && log.Config().Preallocate
 }
 
 // reachesCheckpoint is false at startup if the end of a log was corrupt or is missing.
