@@ -153,6 +153,35 @@ func TestTransactionsContinueAfterPowerLoss(t *testing.T) {
 	}.run(t, txnOptions(1), txnOptions(3))
 }
 
+func TestTransactionsCommitOnlyAsAWhole(t *testing.T) {
+	txnScenarios{
+		"power loss": func(f *txnFixture) {
+			f.syncTopicA()
+			p := f.start().write("1").sendOffset(1)
+			f.cutPower()
+			want := kerr.InvalidTxnState
+			if f.v2 {
+				want = kerr.TransactionAbortable
+			}
+			if err := p.tryEnd(true); err != want {
+				f.t.Fatalf("the commit without the records in b: %v", err)
+			}
+			p.end(false)
+			f.want(f.start(), "", "")
+			f.wantOffset(0)
+		},
+		"process crash": func(f *txnFixture) {
+			f.syncTopicA()
+			p := f.start().write("1")
+			f.Broker(1).Kill(f.t)
+			f.Broker(1).Start(f.t)
+			f.connect()
+			f.want(p.sendOffset(1).end(true), "1", "1")
+			f.wantOffset(1)
+		},
+	}.run(t, txnOptions(1), txnOptions(3))
+}
+
 func TestTransactionsWithASeparateCoordinator(t *testing.T) {
 	o := txnOptions(3)
 	o.Secured = true

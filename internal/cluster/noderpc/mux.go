@@ -1,5 +1,5 @@
-// Package noderpc sends Tidemark's own requests between the nodes of a cluster, for diagnostics and unclean recovery.
-// They change nothing on the receiving node.
+// Package noderpc sends Tidemark's own requests between the nodes of a cluster, for diagnostics, unclean recovery
+// and transactions. They change no data on the receiving node.
 //
 // Requests and responses are JSON, so that nodes of different versions ignore the fields that they do not know. The
 // names of fields and the values of constants are therefore fixed, and test/released holds those of each release.

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -16,9 +17,16 @@ import (
 type Syncer interface {
 	// Syncs reports whether a topic syncs each append by itself.
 	Syncs(topic string) bool
-	// Sync syncs the partitions on their in-sync replicas. It does not block.
-	Sync(partitions []kafka.TopicPartition, done func(error))
+	// Sync syncs the partitions on their in-sync replicas. It does not block. Unless commit is zero, it can fail with
+	// ErrRecordsLost.
+	Sync(partitions []kafka.TopicPartition, commit PendingCommit, done func(error))
 }
+
+// PendingCommit identifies an open transaction whose records are synced for its commit.
+type PendingCommit struct{ ProducerID, StartMs int64 }
+
+// ErrRecordsLost rejects the commit of a durable transaction that is no longer whole. The producer must abort it.
+var ErrRecordsLost = fmt.Errorf("%w: a broker crash has lost the transaction's records", txn.ErrAbortable)
 
 // transactionSyncs tracks the syncs that the transactions of a shard still need, by transactional id.
 type transactionSyncs struct {
@@ -73,7 +81,7 @@ func (s *transactionShard) syncState(id string, next func()) {
 
 // sync retries until the partitions are synced, and then calls next on the loop. It ends when the shard is unloaded.
 func (s *transactionShard) sync(id string, partitions []kafka.TopicPartition, next func()) {
-	s.t.o.Syncer.Sync(partitions, func(err error) {
+	s.t.o.Syncer.Sync(partitions, PendingCommit{}, func(err error) {
 		s.env.Do(id, func() *Write {
 			if err == nil {
 				next()
@@ -89,8 +97,11 @@ func (s *transactionShard) sync(id string, partitions []kafka.TopicPartition, ne
 	})
 }
 
-// syncError does not wrap the cause, whose error code would mislead a client.
+// syncError does not wrap a transient cause, whose error code would mislead a client.
 func syncError(cause error) error {
+	if errors.Is(cause, ErrRecordsLost) {
+		return ErrRecordsLost
+	}
 	return fmt.Errorf("%w: cannot sync the transaction: %s", ErrNotAvailable, cause.Error())
 }
 

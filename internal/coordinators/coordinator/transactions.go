@@ -224,16 +224,14 @@ func (t *Transactions) End(id string, p txn.Producer, commit bool, version int16
 			respond(err)
 			return
 		}
-		t.o.Syncer.Sync(unsynced, func(err error) {
-			if err != nil {
-				respond(syncError(err))
-				return
-			}
+		t.o.Syncer.Sync(unsynced, PendingCommit{before.ID, before.StartMs}, func(syncErr error) {
 			t.change(id, p, func(s *transactionShard) (w *txn.Write, err error) {
 				if now := s.machine.Current(id); now.StartMs != before.StartMs || len(now.Partitions) != len(before.Partitions) {
 					return nil, txn.ErrConcurrent
 				}
-				next, w, err = s.machine.End(id, p, commit, version, s.nowMs())
+				if next, w, err = s.machine.End(id, p, commit, version, s.nowMs()); w != nil && syncErr != nil {
+					return nil, syncError(syncErr)
+				}
 				return w, err
 			}, respond)
 		})

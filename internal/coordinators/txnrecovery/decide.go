@@ -42,6 +42,7 @@ type producerState struct {
 	Epoch      int16
 	State      txn.State
 	Version    int16
+	StartMs    int64
 	UpdatedMs  int64
 	Partitions []kafka.TopicPartition // those that the coordinator will send a marker to
 }
@@ -106,6 +107,9 @@ func (e evidence) decideByPosition(preparing bool) decision {
 			return abort // the coordinator is repeating the marker of an earlier transaction
 		}
 		outcomes = outcomes[:len(outcomes)-1]
+	} else if s := e.state; s != nil && s.State == txn.Ongoing && outcomes[len(outcomes)-1].DecidedMs > s.StartMs &&
+		s.Epoch == e.open.ProducerEpoch {
+		outcomes = outcomes[:len(outcomes)-1] // the transaction was decided after the coordinator had responded
 	}
 	if at.last >= len(outcomes) || e.open.LastTimestamp > outcomes[at.last].DecidedMs {
 		return undecided

@@ -2,12 +2,14 @@ package txnrecovery
 
 import (
 	"context"
+	"log/slog"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -18,7 +20,8 @@ import (
 func TestDecide(t *testing.T) {
 	tp := kafka.TopicPartition{Topic: "a"}
 	state := func(s txn.State, epoch, version int16, partitions ...kafka.TopicPartition) evidence {
-		return evidence{state: &producerState{State: s, Epoch: epoch, Version: version, Partitions: partitions}}
+		return evidence{state: &producerState{State: s, Epoch: epoch, Version: version, StartMs: 200,
+			Partitions: partitions}}
 	}
 	counted := func(e evidence, first, last int, outcomes ...outcome) evidence {
 		e.position, e.history.Outcomes = &position{first, last}, outcomes
@@ -47,6 +50,7 @@ func TestDecide(t *testing.T) {
 		"v1 has aborted":                {counted(state(txn.Ongoing, 5, 0, tp), 0, 0, aborted, committed), abortV1},
 		"v1 has committed the previous": {counted(state(txn.CompleteCommit, 5, 0), 1, 1, committed), abort},
 		"v1 is ambiguous":               {counted(state(txn.CompleteCommit, 5, 0), 0, 1, aborted, committed), abort},
+		"v1 commits during the search":  {counted(state(txn.Ongoing, 5, 0, tp), 0, 1, aborted, outcome{true, 300}), live},
 		"v1 count is too low":           {counted(state(txn.Ongoing, 5, 0, tp), 0, 0, earlier), live},
 	} {
 		c.partition, c.open = tp, replica.OpenTxn{ProducerEpoch: 5, LastTimestamp: 100}
@@ -96,9 +100,34 @@ func TestOnlyTheCurrentCoordinatorProvidesEvidence(t *testing.T) {
 	}
 }
 
+func TestAFailedSearchEndsNoTransaction(t *testing.T) {
+	for _, c := range []struct {
+		historyErr, commitsErr error
+		markers                markerCount
+	}{{nil, nil, 1}, {context.DeadlineExceeded, nil, 0}, {nil, context.DeadlineExceeded, 0}} {
+		mux := noderpc.NewMux(1)
+		askHistory.Handle(mux, func(context.Context, historyRequest) ([]history, error) {
+			return []history{{}}, c.historyErr
+		})
+		askCommits.Handle(mux, func(context.Context, []txn.Producer) ([]txn.Producer, error) { return nil, c.commitsErr })
+		var markers markerCount
+		r := NewResolver(Node{Lifetime: t.Context(), Mux: mux, Logger: slog.New(slog.DiscardHandler)}, nil, &markers)
+		r.resolveFromLogs([]*check{{evidence: evidence{allResponded: true}, waited: 2 * maxDelay}},
+			coordinatorView{leaders: map[int32]int32{0: 1}, brokers: []int32{1}})
+		if markers != c.markers {
+			t.Errorf("%+v: wrote %d markers", c, markers)
+		}
+	}
+}
+
+type markerCount int
+
+func (n *markerCount) Write(coordinator.Marker, []kafka.TopicPartition, func([]error)) { *n++ }
+
 func TestReleasedMessages(t *testing.T) {
 	release.CheckNewMessages(t, askStates)
 	release.CheckNewMessages(t, askHistory)
+	release.CheckNewMessages(t, askCommits)
 	release.CheckNewMessages(t, askEpochs)
 	release.CheckNewMessages(t, askSync)
 }

@@ -19,8 +19,10 @@ import (
 const (
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = 5 * time.Second
-	// maxDelay limits how long a producer waits for a decision, and a decision for a broker that is not the coordinator.
+	// maxDelay limits how long a decision waits for an unreachable broker that is not the coordinator.
 	maxDelay = 30 * time.Second
+	// maxSearchDelay limits how long an abort waits for such a broker if it responds, but cannot finish its search.
+	maxSearchDelay = 15 * time.Minute
 )
 
 // Resolver ends hanging transactions in the partitions that this broker leads. A log loses records only across an
@@ -59,7 +61,7 @@ type progress struct {
 type check struct {
 	evidence
 	replica *replica.Partition
-	overdue bool // maxDelay has passed
+	waited  time.Duration
 }
 
 func (c *check) producer() txn.Producer {
@@ -202,17 +204,18 @@ func (r *Resolver) unsettled() (checks []*check) {
 			r.mu.Unlock()
 		case !state.settled:
 			checks = append(checks, &check{evidence: evidence{partition: key.replica.Name(), open: open},
-				replica: key.replica, overdue: r.node.Clock().Sub(state.since).Abs() >= maxDelay})
+				replica: key.replica, waited: r.node.Clock().Sub(state.since).Abs()})
 		}
 	}
 	return checks
 }
 
-func (r *Resolver) release(c *check, settled bool) {
+func (r *Resolver) update(c *check, next progress) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	key := keyOf(c.replica, c.open)
-	r.tracked[key] = progress{since: r.tracked[key].since, released: true, settled: settled}
+	next.since = r.tracked[key].since
+	r.tracked[key] = next
 }
 
 func (r *Resolver) resolve(checks []*check) {
@@ -224,34 +227,46 @@ func (r *Resolver) resolve(checks []*check) {
 	topic := r.node.Image().Topic(kafka.TransactionsTopic)
 	if topic == nil { // the logs come from another cluster
 		for _, c := range checks {
-			r.release(c, true)
+			r.update(c, progress{released: true, settled: true})
 		}
 		return
 	}
 	view := combineStates(topic, replies)
-	var doubtful []*check
+	var active, hanging []*check
 	for _, c := range checks {
 		c.state, c.allResponded = view.states[c.open.ProducerID], view.allResponded
 		current, _ := c.replica.OpenTxn(c.open.ProducerID)
 		switch d := decide(c.evidence); {
 		case d == live && (!c.open.Inherited || !r.node.Crashed()):
-			r.release(c, true)
-		case d == undecided && (view.unsupported || c.overdue), awaitsRepair(c.replica):
-			r.release(c, false)
-		case d != undecided && current == c.open:
-			doubtful = append(doubtful, c)
+			r.update(c, progress{released: true, settled: true})
+		case awaitsRepair(c.replica):
+			r.update(c, progress{released: true})
+		case d == undecided: // no time limit, because a returning coordinator may repeat an earlier marker at once
+			r.update(c, progress{released: view.unsupported})
+		case current != c.open:
+		case d == live:
+			active = append(active, c)
+		default:
+			hanging = append(hanging, c)
 		}
 	}
-	if len(doubtful) == 0 {
-		return
-	}
-	complete := r.addHistory(doubtful, view)
-	for _, c := range doubtful {
+	r.resolveFromLogs(active, view) // their producers do not wait for the longer search
+	r.resolveFromLogs(hanging, view)
+}
+
+func (r *Resolver) resolveFromLogs(checks []*check, view coordinatorView) {
+	checks = r.addHistory(checks, view)
+	complete := r.addCommits(checks, view.brokers)
+	r.addPositions(checks)
+	for _, c := range checks {
 		switch d := decide(c.evidence); {
-		case r.node.Lifetime.Err() != nil, !complete && !c.overdue: // the search was cut short
+		case r.node.Lifetime.Err() != nil: // the search was cut short
 		case d == live || d == unlisted:
-			r.release(c, d == live)
-		case d != abort || !view.unreachable || c.overdue:
+			if complete || c.waited >= maxDelay {
+				r.update(c, progress{released: true, settled: d == live})
+			}
+		case d == abort && (!complete && c.waited < maxSearchDelay || view.unreachable && c.waited < maxDelay):
+		default:
 			r.end(c, d)
 		}
 	}

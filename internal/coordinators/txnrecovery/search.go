@@ -2,6 +2,7 @@ package txnrecovery
 
 import (
 	"context"
+	"math"
 	"slices"
 
 	"tidemark/internal/cluster/replica"
@@ -11,7 +12,7 @@ import (
 )
 
 const (
-	searchBytes = 64 << 20 // limits the search of one log
+	searchBytes = 64 << 20 // limits the search of a partition with records
 	readBytes   = 256 << 10
 	firstWindow = 256 // offsets
 )
@@ -26,8 +27,19 @@ type search[T any] struct {
 
 	items map[int64][]T
 	// covered has the producer ids whose items include the beginning of their epoch.
-	covered map[int64]bool
-	bytes   int
+	covered   map[int64]bool
+	bytesLeft int
+	err       error // why a read has failed
+}
+
+func earliestEpochs(producers []txn.Producer) map[int64]int16 {
+	epochs := map[int64]int16{}
+	for _, p := range producers {
+		if epoch, seen := epochs[p.ID]; !seen || p.Epoch < epoch {
+			epochs[p.ID] = p.Epoch
+		}
+	}
+	return epochs
 }
 
 func (s *search[T]) run(ctx context.Context, start, end int64) {
@@ -84,25 +96,26 @@ func (s *search[T]) readWindow(ctx context.Context, from, to int64) (first int64
 
 // read returns nil if the search has reached a limit, or the log is unreadable.
 func (s *search[T]) read(ctx context.Context, offset int64) []byte {
-	if ctx.Err() != nil || s.bytes >= searchBytes {
+	if s.err = ctx.Err(); s.err != nil || s.bytesLeft <= 0 {
 		return nil
 	}
 	slice, err := s.partition.ReadToEnd(offset, readBytes)
-	if err != nil {
+	if s.err = err; err != nil {
 		return nil
 	}
 	defer slice.Release()
 	data, err := slice.AppendTo(nil)
-	if err != nil {
+	if s.err = err; err != nil {
 		return nil
 	}
-	s.bytes += len(data)
+	s.bytesLeft -= len(data)
 	return data
 }
 
 // searchBatches finds the transactional batches and markers of producers.
-func searchBatches(ctx context.Context, p *replica.Partition, epochs map[int64]int16) *search[producerBatch] {
-	s := &search[producerBatch]{partition: p, epochs: epochs, parse: parseBatch}
+func searchBatches(ctx context.Context, p *replica.Partition, producers []txn.Producer) *search[producerBatch] {
+	s := &search[producerBatch]{partition: p, epochs: earliestEpochs(producers), parse: parseBatch,
+		bytesLeft: searchBytes}
 	if log, err := p.Log(); err == nil {
 		s.run(ctx, log.LocalStartOffset(), log.EndOffset())
 	}
@@ -132,13 +145,15 @@ func parseBatch(h record.Header, batch []byte, add func(txn.Producer, producerBa
 }
 
 // searchStates finds the records of producers in a partition of __transaction_state. It ends at the high watermark,
-// because an outcome above it is not final.
-func searchStates(ctx context.Context, p *replica.Partition, epochs map[int64]int16) map[int64][]txn.Value {
-	s := &search[txn.Value]{partition: p, epochs: epochs, parse: parseStates}
-	if log, err := p.Log(); err == nil {
-		s.run(ctx, log.StartOffset(), p.HighWatermark())
+// because an outcome above it is not final. Compaction limits how much it reads.
+func searchStates(ctx context.Context, p *replica.Partition, producers []txn.Producer) (map[int64][]txn.Value, error) {
+	log, err := p.Log()
+	if err != nil {
+		return nil, err
 	}
-	return s.items
+	s := &search[txn.Value]{partition: p, epochs: earliestEpochs(producers), parse: parseStates, bytesLeft: math.MaxInt}
+	s.run(ctx, log.StartOffset(), p.HighWatermark())
+	return s.items, s.err
 }
 
 func parseStates(_ record.Header, batch []byte, add func(txn.Producer, txn.Value)) error {

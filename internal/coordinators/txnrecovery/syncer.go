@@ -11,34 +11,46 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/cluster/noderpc"
+	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/kafka"
+	"tidemark/internal/storage/producerstate"
 )
 
-// askSync returns the partitions that could not be synced.
-const askSync noderpc.Kind[[]kafka.TopicPartition, []kafka.TopicPartition] = "txn-sync"
+const askSync noderpc.Kind[[]syncRequest, syncResponse] = "txn-sync"
+
+type syncRequest struct {
+	Partition kafka.TopicPartition
+	Commit    coordinator.PendingCommit `json:",omitzero"`
+}
+
+type syncResponse struct {
+	Failed []kafka.TopicPartition
+	Lost   []syncRequest
+}
 
 const (
 	syncTimeout   = 5 * time.Second
 	parallelSyncs = 32
 )
 
-type syncReply = noderpc.Reply[[]kafka.TopicPartition]
+type syncReply = noderpc.Reply[syncResponse]
 
 // Syncer implements coordinator.Syncer. The transactions that arrive while a broker syncs share its next sync.
 type Syncer struct {
-	node    Node
-	brokers sync.Map // from a broker id to its batcher
+	node      Node
+	startedMs int64
+	brokers   sync.Map // from a broker id to its batcher
 }
 
 // NewSyncer returns a broker's Syncer.
-func NewSyncer(n Node) *Syncer { return &Syncer{node: n} }
+func NewSyncer(n Node) *Syncer { return &Syncer{node: n, startedMs: n.Clock().UnixMilli()} }
 
 // Syncs reports whether a topic syncs each append by itself.
 func (s *Syncer) Syncs(topic string) bool { return s.node.Syncs(topic) }
 
 // Sync syncs partitions on their in-sync replicas. It skips deleted partitions, and brokers that lack the request.
-func (s *Syncer) Sync(partitions []kafka.TopicPartition, done func(error)) {
-	image, byBroker := s.node.Image(), map[int32][]kafka.TopicPartition{}
+func (s *Syncer) Sync(partitions []kafka.TopicPartition, commit coordinator.PendingCommit, done func(error)) {
+	image, byBroker := s.node.Image(), map[int32][]syncRequest{}
 	for _, tp := range partitions {
 		topic := image.Topic(tp.Topic)
 		if topic == nil || topic.Partition(tp.Partition) == nil {
@@ -50,7 +62,7 @@ func (s *Syncer) Sync(partitions []kafka.TopicPartition, done func(error)) {
 			return
 		}
 		for _, id := range p.ISR {
-			byBroker[id] = append(byBroker[id], tp)
+			byBroker[id] = append(byBroker[id], syncRequest{tp, commit})
 		}
 	}
 	results := make(chan error, len(byBroker))
@@ -66,39 +78,42 @@ func (s *Syncer) Sync(partitions []kafka.TopicPartition, done func(error)) {
 	}()
 }
 
-func syncResult(broker int32, partitions []kafka.TopicPartition, r syncReply) error {
+func syncResult(broker int32, requests []syncRequest, r syncReply) error {
 	// A release without node RPCs closes the connection. Waiting for it would block transactions during an upgrade.
 	if r.Err != nil && !unsupported(r.Err) && !noderpc.MayBeOlderRelease(r.Err) {
 		return fmt.Errorf("broker %d: %w", broker, r.Err)
 	}
-	for _, tp := range r.Response {
-		if slices.Contains(partitions, tp) {
-			return fmt.Errorf("%s is offline on broker %d", tp, broker)
+	for _, q := range requests {
+		switch {
+		case slices.Contains(r.Response.Failed, q.Partition):
+			return fmt.Errorf("%s is offline on broker %d", q.Partition, broker)
+		case slices.Contains(r.Response.Lost, q):
+			return coordinator.ErrRecordsLost
 		}
 	}
 	return nil
 }
 
-func (s *Syncer) batcherOf(broker int32) *batcher[kafka.TopicPartition, syncReply] {
-	b, _ := s.brokers.LoadOrStore(broker, &batcher[kafka.TopicPartition, syncReply]{
-		run: func(partitions []kafka.TopicPartition) (r syncReply) {
+func (s *Syncer) batcherOf(broker int32) *batcher[syncRequest, syncReply] {
+	b, _ := s.brokers.LoadOrStore(broker, &batcher[syncRequest, syncReply]{
+		run: func(requests []syncRequest) (r syncReply) {
 			ctx, cancel := context.WithTimeout(s.node.Lifetime, syncTimeout)
 			defer cancel()
-			r.Response, r.Err = askSync.Call(ctx, s.node.Mux, broker, partitions)
+			r.Response, r.Err = askSync.Call(ctx, s.node.Mux, broker, requests)
 			if noderpc.MayBeOlderRelease(r.Err) { // a broker that has just stopped fails differently the second time
-				r.Response, r.Err = askSync.Call(ctx, s.node.Mux, broker, partitions)
+				r.Response, r.Err = askSync.Call(ctx, s.node.Mux, broker, requests)
 			}
 			return r
 		}})
-	return b.(*batcher[kafka.TopicPartition, syncReply])
+	return b.(*batcher[syncRequest, syncReply])
 }
 
-func (s *Syncer) serve(_ context.Context, partitions []kafka.TopicPartition) (failed []kafka.TopicPartition, _ error) {
+func (s *Syncer) serve(_ context.Context, requests []syncRequest) (response syncResponse, _ error) {
 	var group errgroup.Group
 	group.SetLimit(parallelSyncs)
-	seen, errs := map[kafka.TopicPartition]bool{}, make([]error, len(partitions))
-	for i, tp := range partitions {
-		if !seen[tp] {
+	seen, errs := map[kafka.TopicPartition]bool{}, make([]error, len(requests))
+	for i, q := range requests {
+		if tp := q.Partition; !seen[tp] {
 			seen[tp] = true
 			group.Go(func() error {
 				errs[i] = s.flush(tp)
@@ -109,10 +124,29 @@ func (s *Syncer) serve(_ context.Context, partitions []kafka.TopicPartition) (fa
 	_ = group.Wait()
 	for i, err := range errs {
 		if err != nil { // the log directory reports the cause
-			failed = append(failed, partitions[i])
+			response.Failed = append(response.Failed, requests[i].Partition)
+		} else if s.lostRecords(requests[i]) {
+			response.Lost = append(response.Lost, requests[i])
 		}
 	}
-	return failed, nil
+	return response, nil
+}
+
+// lostRecords reports whether this broker has crashed during a transaction, and has none of its records in a partition.
+func (s *Syncer) lostRecords(q syncRequest) bool {
+	if q.Commit == (coordinator.PendingCommit{}) || q.Commit.StartMs > s.startedMs || !s.node.Crashed() {
+		return false
+	}
+	p, err := s.node.Replicas().Partition(q.Partition.Topic, q.Partition.Partition)
+	if err != nil {
+		return false
+	}
+	log, err := p.Log()
+	if err != nil || log == nil {
+		return false
+	}
+	entry, known := log.Producer(q.Commit.ProducerID)
+	return !known || entry.CurrentTxnFirstOffset == producerstate.NoOffset
 }
 
 func (s *Syncer) flush(tp kafka.TopicPartition) error {

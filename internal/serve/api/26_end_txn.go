@@ -1,10 +1,13 @@
 package api
 
 import (
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -15,6 +18,9 @@ import (
 
 // firstEpochBumpVersion is the first version that uses transactions v2.
 const firstEpochBumpVersion = 5
+
+// abortableEndTxn is the first version that knows TRANSACTION_ABORTABLE.
+const abortableEndTxn = 4
 
 func (a *API) endTxn(c *call, request *kmsg.EndTxnRequest, done func(kmsg.Response)) {
 	response := newResponse[*kmsg.EndTxnResponse](request)
@@ -31,6 +37,9 @@ func (a *API) endTxn(c *call, request *kmsg.EndTxnRequest, done func(kmsg.Respon
 	producer := txn.Producer{ID: request.ProducerID, Epoch: request.ProducerEpoch}
 	a.Transactions.End(request.TransactionalID, producer, request.Commit, version,
 		func(next txn.Producer, err error) {
+			if errors.Is(err, txn.ErrAbortable) && request.Version < abortableEndTxn {
+				err = kafka.Reject(kerr.InvalidTxnState, err.Error())
+			}
 			response.ErrorCode = a.txnErrorCode(c, 2, err)
 			response.ProducerID, response.ProducerEpoch = next.ID, next.Epoch
 			done(response)
