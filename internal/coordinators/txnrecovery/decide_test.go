@@ -112,10 +112,15 @@ func TestAFailedSearchEndsNoTransaction(t *testing.T) {
 		askCommits.Handle(mux, func(context.Context, []txn.Producer) ([]txn.Producer, error) { return nil, c.commitsErr })
 		var markers markerCount
 		r := NewResolver(Node{Lifetime: t.Context(), Mux: mux, Logger: slog.New(slog.DiscardHandler)}, nil, &markers)
-		r.resolveFromLogs([]*check{{evidence: evidence{allResponded: true}, waited: 2 * maxDelay}},
-			coordinatorView{leaders: map[int32]int32{0: 1}, brokers: []int32{1}})
+		view := coordinatorView{leaders: map[int32]int32{0: 1}, brokers: []int32{1}}
+		r.resolveFromLogs([]*check{{evidence: evidence{allResponded: true}, waited: 2 * maxDelay}}, view)
 		if markers != c.markers {
 			t.Errorf("%+v: wrote %d markers", c, markers)
+		}
+		ongoing := &check{waited: maxDelay,
+			evidence: evidence{state: &producerState{State: txn.Ongoing, Partitions: []kafka.TopicPartition{{}}}}}
+		if r.resolveFromLogs([]*check{ongoing}, view); !r.tracked[txnKey{}].released {
+			t.Errorf("%+v: a live transaction still waits", c)
 		}
 	}
 }

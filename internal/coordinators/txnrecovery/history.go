@@ -31,8 +31,8 @@ func producersOf(checks []*check) (all []txn.Producer) {
 }
 
 // addHistory searches the log of each producer's coordinator, or of all coordinators if none has the producer id
-// anymore. It returns the checks for which that has succeeded.
-func (r *Resolver) addHistory(checks []*check, view coordinatorView) []*check {
+// anymore. It returns the checks for which that has failed.
+func (r *Resolver) addHistory(checks []*check, view coordinatorView) map[*check]bool {
 	failed := map[*check]bool{}
 	for coordinator, leader := range view.leaders {
 		var own []*check
@@ -56,7 +56,7 @@ func (r *Resolver) addHistory(checks []*check, view coordinatorView) []*check {
 			}
 		}
 	}
-	return slices.DeleteFunc(checks, func(c *check) bool { return failed[c] })
+	return failed
 }
 
 func (h *history) merge(other history) {

@@ -19,7 +19,8 @@ import (
 const (
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = 5 * time.Second
-	// maxDelay limits how long a decision waits for an unreachable broker that is not the coordinator.
+	// maxDelay limits how long a live transaction waits for failing searches, and an abort for an unreachable broker
+	// that is not the coordinator.
 	maxDelay = 30 * time.Second
 	// maxSearchDelay limits how long an abort waits for such a broker if it responds, but cannot finish its search.
 	maxSearchDelay = 15 * time.Minute
@@ -255,16 +256,17 @@ func (r *Resolver) resolve(checks []*check) {
 }
 
 func (r *Resolver) resolveFromLogs(checks []*check, view coordinatorView) {
-	checks = r.addHistory(checks, view)
+	failed := r.addHistory(checks, view)
 	complete := r.addCommits(checks, view.brokers)
 	r.addPositions(checks)
 	for _, c := range checks {
 		switch d := decide(c.evidence); {
 		case r.node.Lifetime.Err() != nil: // the search was cut short
 		case d == live || d == unlisted:
-			if complete || c.waited >= maxDelay {
+			if complete && !failed[c] || c.waited >= maxDelay {
 				r.update(c, progress{released: true, settled: d == live})
 			}
+		case failed[c] && d != commitV2:
 		case d == abort && (!complete && c.waited < maxSearchDelay || view.unreachable && c.waited < maxDelay):
 		default:
 			r.end(c, d)
