@@ -8,7 +8,7 @@ import (
 
 func TestOnlyTheDeleterDeletesFromBuckets(t *testing.T) {
 	exempt := regexp.MustCompile(`^test/|_test\.go$|^internal/storage/tier/(bucket/|s3/|objects/store|catalog/deleter)`)
-	deletes := regexp.MustCompile(`([sS]tore|Bucket\(\))\.Delete\b|\.Delete\(ctx,`)
+	deletes := regexp.MustCompile(`([sS]tore|Bucket\(\))\.Delete[^\w\]]|\.Delete\(ctx,`) // not links in comments
 	for _, name := range files(t, ".go") {
 		if text := read(t, name); !exempt.MatchString(name) && strings.Contains(text, "internal/storage/tier") &&
 			deletes.MatchString(text) {

@@ -42,6 +42,7 @@ var neverAnswered = map[string]string{
 	"commitlog.LossRefusedError":         "its only handler sets the code",
 	"commitlog.NoCopyError":              "becomes part of a loss report",
 	"commitlog.SpaceError":               "wraps ErrDiskFull",
+	"coordinator.ErrRecordsLost":         "wraps txn.ErrAbortable",
 	"commitlog.ErrNoEpoch":               "of an upload",
 	"commitlog.ErrRemote":                "the handler repeats the call with remote storage",
 	"logdir.IdentityError":               "start only",

@@ -44,7 +44,8 @@ func earliestEpochs(producers []txn.Producer) map[int64]int16 {
 
 func (s *search[T]) run(ctx context.Context, start, end int64) {
 	s.items, s.covered = map[int64][]T{}, map[int64]bool{}
-	for size, ok := int64(firstWindow), true; end > start && len(s.covered) < len(s.epochs); size += size / 2 {
+	for size := int64(firstWindow); end > start && len(s.covered) < len(s.epochs); size += size / 2 {
+		var ok bool
 		if end, ok = s.readWindow(ctx, max(start, end-size), end); !ok {
 			return
 		}
