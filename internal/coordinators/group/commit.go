@@ -92,7 +92,7 @@ func (m *StateMachine) Commit(r *CommitRequest) (each []error, w *Write, err err
 const noProducer = -1
 
 // CommitTransactional commits offsets as a part of a producer's transaction. They take effect at its commit marker.
-// RetentionMs, Version and topic ids are not used.
+// RetentionMs and Version are not used. The topic ids are stored, as in Kafka 4.4 (KAFKA-20444).
 //
 // Errors: ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration. Per partition: ErrMetadataTooLarge.
 func (m *StateMachine) CommitTransactional(r *CommitRequest, producer int64) (each []error, w *Write, err error) {
@@ -160,7 +160,7 @@ func (m *StateMachine) commit(r *CommitRequest, producer int64) (each []error, w
 			}
 			o := p.offset(now)
 			o.NonFlexible = nonFlexible
-			if producer == noProducer && !nonFlexible {
+			if !nonFlexible {
 				o.TopicID = t.TopicID
 			}
 			if producer == noProducer && r.RetentionMs != -1 {
