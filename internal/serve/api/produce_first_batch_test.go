@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/kafka/metadata"
 )
 
 func TestEmptyPartitionWaitsForTheOldestBatch(t *testing.T) {
@@ -22,8 +24,26 @@ func TestEmptyPartitionWaitsForTheOldestBatch(t *testing.T) {
 	}
 }
 
+func TestRetriedBatchCannotOvertakeOnAnEmptyPartition(t *testing.T) {
+	w := newTestBroker(t)
+	w.topic("a", 1, self)
+	w.wantProduced(kerr.NotEnoughReplicas, 7, 3, 4)
+	w.wantProduced(kerr.NotEnoughReplicas, 7, 1, 2, 3, 4)
+	w.wantProduced(nil, 7, 0, 1, 2, 3, 4)
+}
+
+func TestFirstBatchesAreBounded(t *testing.T) {
+	var f firstBatches
+	for key := range uint64(maxFirstBatches + 1) {
+		if b := (firstBatch{key: key}); !f.add(b) || f.add(b) || len(f.rejected) > maxFirstBatches {
+			t.Fatalf("batch %d was not rejected exactly once, or %d entries are too many", key, len(f.rejected))
+		}
+	}
+}
+
 func TestEmptyFollowerRedirectsAnySequence(t *testing.T) {
 	w := newTestBroker(t)
 	w.topic("a", 1, other, self)
+	w.replay(&metadata.PartitionChangeRecord{TopicID: topicID("a"), Leader: other})
 	w.wantProduced(kerr.NotLeaderForPartition, 7, 3)
 }

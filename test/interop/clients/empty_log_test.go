@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,13 +22,16 @@ import (
 	"tidemark/test/harness/rawclient"
 )
 
-// A running producer keeps its sequence numbers when its partition becomes empty. It must see no error.
+// A running producer keeps its sequence numbers when its partition becomes empty. It must see no error, unless it uses
+// transactions v2, which require sequence 0 as in Kafka. librdkafka uses transactions v1.
 func TestProducersContinueOnAnEmptyLog(t *testing.T) {
 	n := node.New(t, node.Binary{}, node.Quick)
 	n.Start(t)
 	producers := map[string]lineProducer{} // by topic
 	for _, library := range []string{"librdkafka", "java", "franz-go"} {
 		producers[library] = startLineProducer(t, library, n.Addr, library, "")
+	}
+	for _, library := range []string{"librdkafka", "franz-go"} {
 		producers[library+"-txn"] = startLineProducer(t, library, n.Addr, library+"-txn", library)
 	}
 	writeTwo := func(when, topic string) {
@@ -46,13 +50,17 @@ func TestProducersContinueOnAnEmptyLog(t *testing.T) {
 		must.Succeed(t, os.Truncate(filepath.Join(n.Dir(), topic+"-0", "00000000000000000000.log"), 0))
 	}
 	n.Start(t)
+	if got := producers["franz-go-txn"].write(); got != kerr.OutOfOrderSequenceNumber.Error() {
+		t.Errorf("transactions v2: got %q, want a sequence error", got)
+	}
+	delete(producers, "franz-go-txn")
 	for topic := range producers {
 		writeTwo("after the loss of its records", topic)
 	}
 
 	// franz-go does not follow a topic to a new id.
 	admin := rawclient.Dial(t, n.Addr)
-	for _, topic := range []string{"librdkafka", "librdkafka-txn", "java", "java-txn"} {
+	for _, topic := range []string{"librdkafka", "librdkafka-txn", "java"} {
 		admin.Do(t, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{topic}, TimeoutMillis: 60_000})
 		admin.Do(t, &kmsg.CreateTopicsRequest{Version: 5, TimeoutMillis: 60_000,
 			Topics: []kmsg.CreateTopicsRequestTopic{{Topic: topic, NumPartitions: 1, ReplicationFactor: 1}}})
