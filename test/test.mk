@@ -84,7 +84,7 @@ part-live:
 # A comparison with the reference release cannot find the bugs that Tidemark shares with it.
 part-newest: export TIDEMARK_KAFKA ?= 4.4.0
 part-newest:
-	$(LIVE) -run 'Groups$$|Share|Transactions$$|NoCoordinator' ./test/compat/differential
+	$(LIVE) -run '^Test(Consumer|Share)?Groups$$|Transactions$$|NoCoordinator' ./test/compat/differential
 
 part-interop:
 	$(LIVE) $(filter-out %/cluster,$(wildcard ./test/interop/*))

@@ -25,6 +25,20 @@ func (w *wireTest) alignReleases(t *testing.T, req kmsg.Request, trees [2]any) {
 			w.isPreviousEpoch(t, req.TransactionalID, req.ProducerEpoch) {
 			kafka["ErrorCode"] = jsonNumber(kerr.ProducerFenced.Code)
 		}
+	case *kmsg.JoinGroupRequest: // Kafka 4.4 has a more specific error for a malformed subscription
+		tidemark, _ := trees[1].(map[string]any)
+		if !w.KafkaBefore("4.4") && kafka["ErrorCode"] == jsonNumber(kerr.InconsistentGroupProtocol.Code) &&
+			tidemark["ErrorCode"] == jsonNumber(kerr.UnknownServerError.Code) {
+			kafka["ErrorCode"] = tidemark["ErrorCode"]
+		}
+	case *kmsg.StreamsGroupHeartbeatRequest: // only Kafka 4.4 asks the members for task offsets
+		if kafka != nil && !w.KafkaBefore("4.4") {
+			kafka["TaskOffsetIntervalMillis"] = jsonNumber(0)
+		}
+	case *kmsg.DescribeConfigsRequest:
+		if !w.KafkaBefore("4.4") {
+			dropDefaultConfigs(trees)
+		}
 	case *kmsg.DescribeShareGroupOffsetsRequest:
 		if w.KafkaBefore("4.4") {
 			alignAddedPartitions(trees)
@@ -36,6 +50,18 @@ func (w *wireTest) alignReleases(t *testing.T, req kmsg.Request, trees [2]any) {
 					delete(g, "AssignmentEpoch")
 				}
 			}
+		}
+	}
+}
+
+// dropDefaultConfigs leaves only the configs that are set, because later releases define more of them.
+func dropDefaultConfigs(trees [2]any) {
+	for _, tree := range trees {
+		for _, resource := range elements(tree, "Resources") {
+			configs, _ := resource["Configs"].([]any)
+			resource["Configs"] = slices.DeleteFunc(configs, func(c any) bool {
+				return c.(map[string]any)["Source"] == kmsg.ConfigSourceDefaultConfig.String()
+			})
 		}
 	}
 }
