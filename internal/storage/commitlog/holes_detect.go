@@ -69,7 +69,13 @@ func (r *Reader) findGaps(known *evidence.Log) ([]evidence.Gap, error) {
 		}
 		return info.Size(), nil
 	}
-	scan := func(i int) (int64, error) { return segment.ScanNextOffset(r.o.Files, path(i), known.Segments[i]) }
+	scan := func(i int) (int64, error) {
+		next, err := segment.ScanNextOffset(r.o.Files, path(i), known.Segments[i])
+		if next > known.Segments[i+1] { // no checksum covers the base offset of a batch
+			next = known.Segments[i]
+		}
+		return next, err
+	}
 	return known.Gaps(seals, sizeOf, scan)
 }
 

@@ -145,3 +145,16 @@ func TestRemoteStorageReplacesAnUploadedHole(t *testing.T) {
 	must.Value(w.log.DeleteOldSegments(w.log.o.Clock()))
 	w.wantOffsets(0, 6, 13)
 }
+
+func TestCorruptHeaderDoesNotHideTheLossOfTheNextSegment(t *testing.T) {
+	for field, at := range map[string]int{"base offset": 6, "last offset delta": 26} {
+		r := stoppedReplica(t)
+		r.remove(layout.Log, 8)
+		data := must.Value(vfs.ReadFile(r.mem, segmentPath(4, layout.Log)))
+		data[len(data)-len(leaderBatch(t, 7))+at] ^= 2
+		must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(4, layout.Log), data))
+		if got, want := r.opened().log.Holes(), []Hole{{OffsetSpan: OffsetSpan{8, 11}}}; !slices.Equal(got, want) {
+			t.Errorf("corrupt %s: the holes are %v, want %v", field, got, want)
+		}
+	}
+}

@@ -228,7 +228,8 @@ func (s *Segment) batches(from, end int64, o scanOptions, fn BatchFunc) error {
 }
 
 // ScanNextOffset returns the offset after the last batch of a .log file that is not open as a segment, or base if the
-// file has no batch. It stops at corruption or an unreadable sector.
+// file has no batch. It stops at corruption or an unreadable sector. If the last batch has a wrong checksum, only its
+// first offset counts.
 func ScanNextOffset(files *filecache.Cache, name string, base int64) (int64, error) {
 	f := files.File(name, os.O_RDONLY)
 	size, err := f.Size()
@@ -237,9 +238,17 @@ func ScanNextOffset(files *filecache.Cache, name string, base int64) (int64, err
 	}
 	sc := record.NewScanner(FillUnreadable(f), 0, size)
 	sc.File = name
-	next := base
+	last := size
 	for sc.Next() {
-		next = sc.Header().NextOffset()
+		last = sc.Pos()
 	}
-	return next, errors.Join(batchlog.IgnoreCorruption(sc.Err()), f.Close())
+	next, scanErr := base, batchlog.IgnoreCorruption(sc.Err())
+	if sc.Reset(FillUnreadable(f), last, size); sc.Next() {
+		var intact bool
+		next = sc.Header().BaseOffset + 1
+		if intact, err = sc.ValidCRC(); intact {
+			next = sc.Header().NextOffset()
+		}
+	}
+	return next, errors.Join(scanErr, batchlog.IgnoreCorruption(sc.Err()), err, f.Close())
 }
