@@ -54,9 +54,19 @@ suite-smoke:
 # The layers of a running broker. The part "race" of test-full has the rest.
 SERVER = . $(patsubst %,./internal/%/...,storage cluster coordinators serve broker) ./internal/observe/admin
 
-suite-race part-race: export CGO_ENABLED := 1
+race-log race-others part-race: export CGO_ENABLED := 1
+# The tests of the log use one core for about as long as all the others take, so they run beside those.
 suite-race:
-	$(GOTEST) -race -tags long ./internal/storage/...
+	@$(MAKE) --no-print-directory -j2 race-log race-others
+
+.PHONY: race-log race-others
+race-log:
+	@output=$$($(GOTEST) -race -tags long ./internal/storage/commitlog 2>&1); status=$$?; \
+	printf '%s\n' "$$output"; exit $$status
+
+race-others: JOBS := $(shell getconf _NPROCESSORS_ONLN)
+race-others:
+	$(GOTEST) -race -tags long $(filter-out %/commitlog,$(shell $(GO) list ./internal/storage/...))
 	$(GOTEST) -race -short -tags long $(filter-out ./internal/storage/...,$(SERVER))
 	$(GOTEST) -race -short -tags synctests ./test/sim/...
 
