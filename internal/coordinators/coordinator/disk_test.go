@@ -84,7 +84,12 @@ func (d *disk) start() {
 	d.t.Helper()
 	d.forget()
 	d.starts++
-	guarded := dyingFS{d.fs, func() { d.write() }}
+	loaded := false // recovery rewrites batches unchanged, in goroutines whose panic the test could not recover
+	guarded := dyingFS{d.fs, func() {
+		if loaded {
+			d.write()
+		}
+	}}
 	set, err := logdir.Open(logdir.Options{FS: guarded, Dirs: []string{"/data"}, Settings: logdir.DefaultSettings(),
 		Clock: d.clock, NewID: func() kafka.UUID { return kafka.UUID{15: 1} }, Scheduler: idle{},
 		Files: filecache.New(guarded, 64), Pages: index.NewCache(1 << 20)})
@@ -95,7 +100,7 @@ func (d *disk) start() {
 	d.check(set.Load(context.Background(), func(kafka.TopicPartition, kafka.UUID) logdir.Assignment {
 		return logdir.Assignment{Assigned: true, Config: commitlog.DefaultConfig()}
 	}))
-	d.set = set
+	d.set, loaded = set, true
 	markers := &LocalMarkers{Clock: d.clock, Timeout: 30 * time.Second}
 	next := 1000 * d.starts
 	d.coord = NewTransactions(TransactionsOptions{
