@@ -395,7 +395,7 @@ func TestOpenTransactionsAreAbortedInTime(t *testing.T) {
 	err := w.until(func(done func(error)) {
 		w.coord.End("t1", p, true, 2, func(_ txn.Producer, err error) { done(err) })
 	})
-	if !errors.Is(err, txn.ErrInvalidState) {
+	if !errors.Is(err, txn.ErrFenced) {
 		t.Errorf("commit after the abort: %v", err)
 	}
 }
