@@ -152,10 +152,7 @@ func (l *Log) openAll(found *dirListing) (segments []*segment.Segment, err error
 		split = append(split, bases...)
 		l.o.KeepIntact = true // a split moves the gaps of a segment to the ends of its parts
 		l.opening.segments = nil
-		if found, err = l.list(); err == nil {
-			found, err = l.finishSwap(found)
-		}
-		if err != nil {
+		if found, err = l.finishSplit(wide.BaseOffset(), bases); err != nil {
 			return nil, err
 		}
 	}

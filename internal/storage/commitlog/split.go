@@ -1,8 +1,6 @@
 package commitlog
 
 import (
-	"errors"
-	"io/fs"
 	"slices"
 
 	"tidemark/internal/storage/layout"
@@ -42,6 +40,12 @@ func (l *Log) split(s *segment.Segment) (bases []int64, err error) {
 	if err != nil || len(parts) == 0 || len(parts) == 1 && parts[0].Base == s.BaseOffset() {
 		return nil, err
 	}
+	for _, p := range parts {
+		bases = append(bases, p.Base)
+	}
+	if bases[0] != s.BaseOffset() { // finishSwap removes the segment only if its name is in the range of the .swap files
+		parts = slices.Insert(parts, 0, segment.Part{Base: s.BaseOffset()})
+	}
 	for i, p := range parts {
 		err := s.CopyPart(p)
 		if IsFull(err) {
@@ -51,15 +55,11 @@ func (l *Log) split(s *segment.Segment) (bases []int64, err error) {
 		if err != nil {
 			return nil, err
 		}
-		bases = append(bases, p.Base)
 	}
 	l.o.Logger.Info("splitting a segment whose offset range is too wide for one index", "segment", s.BaseOffset(),
 		"into", bases)
-	if err := l.renameLog(s.BaseOffset(), bases[0]); err != nil {
-		return nil, err
-	}
-	return bases, l.renameAllToSwap(len(bases), func(i int) error {
-		name := l.path(layout.FileName(bases[i], layout.Log))
+	return bases, l.renameAllToSwap(len(parts), func(i int) error {
+		name := l.path(layout.FileName(parts[i].Base, layout.Log))
 		return l.o.FS.Rename(name+segment.CleanedSuffix, name+segment.SwapSuffix)
 	})
 }
@@ -73,18 +73,19 @@ func (l *Log) removeCopies(parts []segment.Part) error {
 	return nil
 }
 
-// renameLog names a segment after its first record, because finishSwap removes it only if its name is in the range of
-// the .swap files. The indexes are relative to the old base offset, so they are removed first.
-func (l *Log) renameLog(from, to int64) error {
-	if from == to {
-		return nil
+// finishSplit puts the parts of the segment with the given base offset in place, and removes the empty one.
+func (l *Log) finishSplit(base int64, bases []int64) (*dirListing, error) {
+	found, err := l.list()
+	if err != nil {
+		return nil, err
 	}
-	for kind := range indexKinds {
-		if err := l.o.FS.Remove(l.path(layout.FileName(from, kind))); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
+	if found, err = l.finishSwap(found); err != nil || bases[0] == base {
+		return found, err
 	}
-	return l.o.FS.Rename(l.path(layout.FileName(from, layout.Log)), l.path(layout.FileName(to, layout.Log)))
+	if err := l.removeDurably(layout.FileName(base, layout.Log)); err != nil {
+		return nil, err
+	}
+	return l.list()
 }
 
 // recoverParts builds the indexes of the segments that a split created and that the regular recovery skips.

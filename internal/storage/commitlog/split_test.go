@@ -210,8 +210,8 @@ func TestSplitSurvivesFailures(t *testing.T) {
 			if err == nil {
 				err = w.log.Abandon()
 			}
-			for _, keep := range Sample(3, []float64{0, 0.5, 1}) {
-				after := w.crash(rand.New(rand.NewPCG(runs, 1)), keep)
+			for i, keep := range Sample(6, []float64{0, 0.5, 0.5, 0.5, 0.5, 1}) {
+				after := w.crash(rand.New(rand.NewPCG(runs, uint64(i))), keep)
 				must.Succeed(t, after.open())
 				if cerr := after.check(); cerr != nil {
 					t.Fatalf("run %d, keep %g, after %v: %v", runs, keep, err, cerr)
