@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -242,5 +243,24 @@ func TestRestartAfterAFailedSyncMakesTheLogDurable(t *testing.T) {
 	must.Succeed(t, errors.Join(c.Abandon(), loadCopy(t, disk, 2).Close()))
 	if end := loadCopy(t, afterPowerLoss(disk)).EndOffset(); end != 202 {
 		t.Errorf("the log ends at %d", end)
+	}
+}
+
+// A power loss could otherwise keep the new batch and lose a recovered one, and the node would not start again.
+func TestRecoveredBatchesAreSyncedBeforeTheNextAppend(t *testing.T) {
+	var unsynced bool
+	disk := faultfs.Wrap(newDisk(t), faultfs.Func(func(op faultfs.Op, name string) error {
+		if strings.HasSuffix(name, layout.Log) && (op == faultfs.WriteAt || op == faultfs.Sync) {
+			if op == faultfs.WriteAt && unsynced {
+				t.Errorf("%s is written twice without a sync", name)
+			}
+			unsynced = op == faultfs.WriteAt
+		}
+		return nil
+	}))
+	for range 2 {
+		s := NewStandalone(Options{FS: disk, LogDir: "/data", Clock: time.Now})
+		must.Value(s.Load(nil))
+		must.Succeed(t, s.Append(batchAt(t, s.EndOffset(), 1)), s.Abandon())
 	}
 }
