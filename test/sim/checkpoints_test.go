@@ -119,13 +119,20 @@ func TestLeaderWithoutCommittedRecordsYields(t *testing.T) {
 		_, err := c.Broker(1).Conn.RequestPinned(t.Context(), fetch)
 		must.Succeed(t, err)
 		time.Sleep(time.Second)
+		// Broker 1 truncates and rejoins before broker 3 can object, so it is elected next and has to yield too.
+		c.Block(c.Broker(3), n)
 		c.Broker(1).Stop(t)
+		c.Broker(1).Start(t)
+		time.Sleep(time.Second)
 		c.EndFaults(t)
+		time.Sleep(10 * time.Second)
 		if end := offsetOf(t, c, replica.Latest); end != 301 {
 			t.Errorf("%d of 301 records are left", end)
 		}
-		if !strings.Contains(n.History(), "it lacks committed records") {
-			t.Errorf("%v has not yielded", n)
+		for _, n := range c.Brokers[:2] {
+			if !strings.Contains(n.History(), "it lacks committed records") {
+				t.Errorf("%v has not yielded", n)
+			}
 		}
 	})
 }

@@ -76,6 +76,7 @@ type replication struct {
 	synced    syncedReplicas
 	survivors survivors
 	repairs   repairQueue
+	yields    yields
 
 	keepFollowers atomic.Bool // see Manager.KeepFollowers
 	fetched       sync.Map    // an *atomic.Bool for each broker; see Manager.HasFetched

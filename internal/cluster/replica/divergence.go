@@ -3,6 +3,8 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"sync"
+	"time"
 
 	"tidemark/internal/storage/commitlog"
 )
@@ -43,10 +45,39 @@ func (p *Partition) checkDivergence(log *commitlog.Log, r ReadRequest) (*EpochEn
 		log.ConfirmEpoch(r.Offset-1, r.LastFetchedEpoch)
 	}
 	d, err := diverging(log, r)
-	if d != nil && r.RefusesTruncation && p.state.inSync(r.Replica) {
+	if d != nil && r.RefusesTruncation && p.state.inSync(r.Replica) && p.cluster != nil {
+		p.cluster.yields.add(p, r.Replica, p.cluster.Clock())
 		p.StepAside(fmt.Sprintf("it lacks committed records that broker %d has", r.Replica))
 	}
 	return d, err
+}
+
+// yieldTimeout is long enough for all other replicas to yield in turn.
+const yieldTimeout = 5 * time.Second
+
+// yields keeps a leader that has yielded out of the ISR until the follower with the records leads. The controller may
+// first elect another replica that lacks them, and the two would otherwise succeed each other forever.
+type yields struct {
+	byPartition sync.Map // from *Partition to yield
+}
+
+type yield struct {
+	to    int32
+	until time.Time
+}
+
+func (y *yields) add(p *Partition, to int32, now time.Time) {
+	y.byPartition.Store(p, yield{to, now.Add(yieldTimeout)})
+}
+
+// firstFetch returns when a replica may begin to fetch from a new leader. The zero time means at once.
+func (y *yields) firstFetch(p *Partition, leader int32, now time.Time) time.Time {
+	found, _ := y.byPartition.Load(p)
+	if last, ok := found.(yield); ok && last.to != leader && now.Before(last.until) {
+		return last.until
+	}
+	y.byPartition.Delete(p)
+	return time.Time{}
 }
 
 // checkEpochEnd returns an error that callers retry if the end of a leader epoch may be wrong.

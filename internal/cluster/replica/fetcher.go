@@ -103,6 +103,7 @@ func (r *replication) assignFetcher(p *Partition) {
 	if known := f.partitions[p]; known == nil || known.leaderEpoch != meta.LeaderEpoch {
 		f.removePartition(p)
 		state := &fetchState{partition: p, leaderEpoch: meta.LeaderEpoch}
+		state.backoff.until = r.yields.firstFetch(p, meta.Leader, r.Clock())
 		state.entry = f.entries.Add(state)
 		f.partitions[p], f.added = state, true
 	}
