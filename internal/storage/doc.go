@@ -11,6 +11,7 @@
 //   - producerstate: idempotent and transactional producers; .snapshot
 //   - segment: one .log with its indexes, and the timestamp lookup inside it
 //   - evidence: decides whether a log has lost data
+//   - logview: the snapshots that background jobs read, and the edits that they commit
 //   - commitlog: one partition's log: appends, reads, lookups, recovery, retention
 //   - cleaner: compaction
 //   - unread: the first record that a group has not read

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logview"
 )
 
 func TestWhichGapsMayHideAnExpiry(t *testing.T) {
@@ -53,13 +54,13 @@ func absentDuringCompaction(t *testing.T, absence time.Duration) (*testCluster, 
 		w.must(w.nodes[1].p.log.Roll())
 	}
 	for _, n := range w.nodes[:2] {
-		held, err := n.p.log.PinSegments()
+		held, err := n.p.log.Snapshot(logview.All)
 		w.must(err)
 		empty := &commitlog.ReplacementWriter{Log: n.p.log, BufferBytes: 1}
 		w.must(empty.Open(held.Segments[1].BaseOffset()))
 		w.must(empty.Finish())
-		w.must(n.p.log.ReplaceSegments(held.Segments[1:2], empty.Done))
-		held.Release(len(held.Segments))
+		w.must(n.p.log.Commit(logview.Edit{Old: held.Segments[1:2], New: empty.Done}))
+		held.Release()
 	}
 	w.pass(absence)
 	return w, w.nodes[2]

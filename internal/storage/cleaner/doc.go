@@ -14,7 +14,7 @@
 //
 // The package owns cleaner-offset-checkpoint, which holds the first dirty offset of each log in a log directory. It is
 // written after a round, so a crash only causes the round to be repeated. For the durability of segments, see
-// commitlog.Log.ReplaceSegments.
+// commitlog.Log.Commit.
 //
 // Between Start and Stop, a [Cleaner] runs log.cleaner.threads goroutines, each on a different log. Its methods are
 // safe for concurrent use, and its lock is never held during work on a log.

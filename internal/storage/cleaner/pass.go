@@ -141,7 +141,7 @@ func (c *Cleaner) clean(ctx context.Context, p *plan) bool {
 		bufferBytes: max(cfg.IOBufferBytes/threads/2, 1),
 	}
 	end, err := r.run(c.o.Clock)
-	if !p.held.AwaitsRepair() {
+	if !p.awaitsRepair() {
 		c.noteSkipped(p.Partition, r.skipped)
 	}
 	switch {

@@ -2,11 +2,12 @@ package cleaner
 
 import (
 	"math"
-	"sort"
+	"slices"
 	"time"
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 )
 
@@ -20,7 +21,7 @@ type Partition struct {
 // plan describes the part of a log that the next compaction round would clean.
 type plan struct {
 	Partition
-	held *commitlog.PinnedSegments
+	held *logview.Snapshot
 	cfg  commitlog.Config
 
 	firstDirty int64 // the first offset that no round has seen
@@ -38,16 +39,22 @@ func (p *plan) onlyExpires() bool { return p.expiryDue && p.end <= p.firstDirty 
 // ratio returns the dirty fraction of the bytes that a round would read.
 func (p *plan) ratio() float64 { return float64(p.dirtyBytes) / float64(p.cleanBytes+p.dirtyBytes) }
 
+// awaitsRepair reports whether other replicas may yet restore a corrupt part of the segments. Compaction must wait for
+// that, because it would remove the tombstones and markers that belong to the unreadable records.
+func (p *plan) awaitsRepair() bool {
+	return p.Log.HasPeers() && slices.ContainsFunc(p.held.Segments, (*segment.Segment).Corrupt)
+}
+
 // wanted reports whether the log should be compacted now.
 func (p *plan) wanted() bool {
-	return p.cleanBytes+p.dirtyBytes > 0 && !p.held.AwaitsRepair() &&
+	return p.cleanBytes+p.dirtyBytes > 0 && !p.awaitsRepair() &&
 		(p.expiryDue || p.delayMs > 0 && p.dirtyBytes > 0 || p.ratio() > p.cfg.MinCleanableDirtyRatio)
 }
 
 // makePlan plans a round. known is false if the log has no checkpointed offset. The caller must release the plan. The
 // error is commitlog.ErrClosed or an I/O error.
 func makePlan(part Partition, checkpointed int64, known bool, now time.Time) (*plan, error) {
-	held, err := part.Log.PinSegments()
+	held, err := part.Log.Snapshot(logview.All)
 	if err != nil {
 		return nil, err
 	}
@@ -60,10 +67,10 @@ func makePlan(part Partition, checkpointed int64, known bool, now time.Time) (*p
 	return p, nil
 }
 
-func (p *plan) release() { p.held.Release(len(p.held.Segments)) }
+func (p *plan) release() { p.held.Release() }
 
 // firstDirty returns where the dirty part begins. It ignores a checkpoint outside the log.
-func firstDirty(h *commitlog.PinnedSegments, checkpointed int64, known bool) (offset int64, reset bool) {
+func firstDirty(h *logview.Snapshot, checkpointed int64, known bool) (offset int64, reset bool) {
 	switch {
 	case !known:
 		return h.Start, false
@@ -168,6 +175,5 @@ func (p *plan) delay(dirty []*segment.Segment, nowMs int64) (int64, error) {
 
 // floorSegment returns the index of the segment that holds offset, or 0 if offset precedes all segments.
 func floorSegment(segments []*segment.Segment, offset int64) int {
-	n := sort.Search(len(segments), func(i int) bool { return segments[i].BaseOffset() > offset })
-	return max(n-1, 0)
+	return max(logview.Floor(segments, offset), 0)
 }

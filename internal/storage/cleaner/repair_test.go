@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logview"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
@@ -62,9 +63,9 @@ func (w *testLog) source() commitlog.RepairSource {
 
 // corruptBatches flips a bit in each batch of the inactive segments that pick selects, and lets the log find out.
 func (w *testLog) corruptBatches(pick func(h record.Header) bool) {
-	held, err := w.log.PinSegments()
+	held, err := w.log.Snapshot(logview.All)
 	must.Succeed(w.t, err)
-	defer held.Release(len(held.Segments))
+	defer held.Release()
 	for _, s := range held.Segments[:len(held.Segments)-1] {
 		data, err := vfs.ReadFile(w.mem, s.LogName())
 		must.Succeed(w.t, err)

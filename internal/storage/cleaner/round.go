@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -90,7 +91,7 @@ func (r *round) fillMap() error {
 	p := r.plan
 	segments := p.held.Segments[floorSegment(p.held.Segments, p.firstDirty):]
 	txns := newTransactions()
-	aborted, err := p.held.Aborted(floorSegment(p.held.Segments, p.firstDirty), p.firstDirty, p.end)
+	aborted, err := p.Log.Aborted(segments, p.firstDirty, p.end)
 	if err != nil {
 		return err
 	}
@@ -230,7 +231,7 @@ func (r *round) rewrite(end int64) error {
 		if i, err = r.rewriteFrom(i, n, legacy); err != nil {
 			return err
 		}
-		p.held.Release(i)
+		p.held.ReleaseBefore(i)
 	}
 	return nil
 }
@@ -238,7 +239,7 @@ func (r *round) rewrite(end int64) error {
 // rewriteFrom compacts the next group in [i, n) or steps over a skipped segment. It returns the index to continue with.
 func (r *round) rewriteFrom(i, n int, legacy int64) (int, error) {
 	p := r.plan
-	if p.held.AwaitsRepair() {
+	if p.awaitsRepair() {
 		return i, errStopped
 	}
 	if r.isSkipped(p.held.Segments[i]) {
@@ -299,7 +300,7 @@ func (r *round) rewriteGroup(i, j int, legacy int64) error {
 	r.stats.BytesWritten += out.Written
 	r.stats.SegmentsBefore += int64(len(group))
 	r.stats.SegmentsAfter += int64(len(out.Done))
-	return r.plan.Log.ReplaceSegments(group, out.Done)
+	return r.plan.Log.Commit(logview.Edit{Old: group, New: out.Done, Compaction: true})
 }
 
 func (r *round) fillGroup(i, j int, legacy int64, out *commitlog.ReplacementWriter) error {
@@ -313,7 +314,7 @@ func (r *round) fillGroup(i, j int, legacy int64, out *commitlog.ReplacementWrit
 		s, limit := segments[i], segments[i+1].BaseOffset()
 		// Kafka omits the transactions below the log start offset. It keeps their records without an index entry, so
 		// they appear as committed if that offset is lost or lowered.
-		aborted, err := r.plan.held.Aborted(i, s.BaseOffset(), limit)
+		aborted, err := r.plan.Log.Aborted(segments[i:], s.BaseOffset(), limit)
 		if err != nil {
 			return err
 		}

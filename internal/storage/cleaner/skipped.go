@@ -96,7 +96,7 @@ func (r *round) mapSkipped(s *segment.Segment, offset int64, txns *transactions)
 // and tombstones, or else deleted records would reappear.
 func (r *round) trackSkipped(i int) error {
 	segments, f := r.plan.held.Segments, &r.filter
-	aborted, err := r.plan.held.Aborted(i, segments[i].BaseOffset(), segments[i+1].BaseOffset())
+	aborted, err := r.plan.Log.Aborted(segments[i:], segments[i].BaseOffset(), segments[i+1].BaseOffset())
 	if err != nil {
 		return err
 	}

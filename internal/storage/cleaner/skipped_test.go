@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logview"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -301,9 +302,9 @@ func (m *model) corrupt(r *rapid.T) {
 		return // the cleaner finds it
 	}
 	// Readers would go astray in a false header, so that there is nothing to compare with.
-	held, err := m.log.PinSegments()
+	held, err := m.log.Snapshot(logview.All)
 	m.must(r, err)
-	defer held.Release(len(held.Segments))
+	defer held.Release()
 	for _, s := range held.Segments {
 		if s.BaseOffset() == base {
 			m.must(r, m.log.Reread(s, func(int) error { return nil }))

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -325,14 +326,14 @@ func (l *Log) affectsProducers(b *backfill) bool {
 // replayRestored corrects the producer state and the transaction indexes after the inactive segments [from, to).
 // Corruption before them is left to its own repair, which replays from there.
 func (l *Log) replayRestored(from, to int64) error {
-	held, err := l.PinSegments()
+	held, err := l.Snapshot(logview.All)
 	if err != nil {
 		return err
 	}
-	defer held.Release(len(held.Segments))
-	r := repair{log: l, view: held.view, first: max(held.view.floor(from), 0),
+	defer held.Release()
+	r := repair{log: l, view: viewOf(held), first: max(held.Floor(from), 0),
 		compacted: l.Config().CleanupPolicy.Compact() || from < l.o.FirstDirty}
-	restored := held.Segments[r.first:max(held.view.floor(to), r.first)]
+	restored := held.Segments[r.first:max(held.Floor(to), r.first)]
 	replay, err := r.replayEarlier()
 	if len(restored) == 0 || err != nil && slices.ContainsFunc(held.Segments[:r.first], (*segment.Segment).Corrupt) {
 		return nil

@@ -126,7 +126,7 @@ func (r *replicaLog) once(kind faultfs.Op, suffix string, action func()) {
 
 func segmentPath(base int64, kind string) string { return testDir + "/" + layout.FileName(base, kind) }
 
-// replacement returns a finished segment for ReplaceSegments.
+// replacement returns a finished segment for Commit.
 func replacement(t *testing.T, l *Log, base int64, batches ...[]byte) *segment.Segment {
 	s, err := l.NewReplacement(base)
 	must.Succeed(t, err)

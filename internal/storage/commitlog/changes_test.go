@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
@@ -42,7 +43,7 @@ func (r *replicaLog) prepareCompaction() func() error {
 	fresh := []*segment.Segment{
 		replacement(r.t, r.log, 4, leaderBatch(r.t, 6)), replacement(r.t, r.log, 7, leaderBatch(r.t, 10)),
 	}
-	return func() error { return r.log.ReplaceSegments(old, fresh) }
+	return func() error { return r.log.Commit(logview.Edit{Old: old, New: fresh}) }
 }
 
 var snapshots = []string{layout.Snapshot}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logview"
 	"tidemark/record"
 )
 
@@ -94,14 +95,14 @@ func (l *Log) headerOf(offset int64) (record.Header, bool, error) {
 // the batches prove them wrong. It reads the headers of each segment in which the epoch changes.
 func (l *Log) CorrectEpochs(ctx context.Context) error {
 	for l.epochCheck.pending() {
-		held, err := l.PinSegments()
+		held, err := l.Snapshot(logview.All)
 		if err != nil {
 			return err
 		}
-		spans, err := findWrongEpochs(ctx, held.view, l.Epochs(), l.epochCheck.disordered)
-		held.Release(len(held.Segments))
+		spans, err := findWrongEpochs(ctx, viewOf(held), l.Epochs(), l.epochCheck.disordered)
+		held.Release()
 		if err == nil {
-			err = l.adoptEpochs(held.view, spans...)
+			err = l.adoptEpochs(viewOf(held), spans...)
 		}
 		if !errors.Is(err, ErrChanged) {
 			l.epochCheck.done.Store(true)

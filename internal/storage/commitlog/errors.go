@@ -3,6 +3,8 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+
+	"tidemark/internal/storage/logview"
 )
 
 // The reasons for which a batch is rejected; an [*AppendError] wraps one. Each has one Kafka error code.
@@ -24,7 +26,7 @@ var (
 var ErrFailed = errors.New("log failed")
 
 // ErrClosed is returned by a closed log.
-var ErrClosed = errors.New("log is closed")
+var ErrClosed = logview.ErrClosed
 
 // AppendError reports a rejected batch. Nothing was appended.
 type AppendError struct {

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logview"
 )
 
 // A future log (Kafka's future replica) copies another log of this process in order to replace it in another log
@@ -273,12 +274,12 @@ func (l *Log) verifyActive() error {
 
 // bytesBetween returns the size of the batches whose last offset is in [from, to).
 func (l *Log) bytesBetween(from, to int64) (total int64, err error) {
-	held, err := l.PinSegments()
+	held, err := l.Snapshot(logview.All)
 	if err != nil {
 		return 0, err
 	}
-	defer held.Release(len(held.Segments))
-	v := held.view
+	defer held.Release()
+	v := viewOf(held)
 	for i := max(v.floor(from), 0); i <= v.floor(to-1); i++ {
 		end, err := v.endOf(i)
 		if err != nil {

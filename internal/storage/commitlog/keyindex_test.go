@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/storage/keyindex"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -172,7 +173,7 @@ func TestKeyIndexFollowsCompactionAndRetention(t *testing.T) {
 	w.wantFiles(0, 100, 200)
 	out := ReplacementWriter{Log: w.log}
 	must.Succeed(t, out.Open(0), out.Add(keyedBatch(199, "a", 4096)), out.Finish())
-	must.Succeed(t, w.log.ReplaceSegments(w.log.view.Load().segments[:2], out.Done))
+	must.Succeed(t, w.log.Commit(logview.Edit{Old: w.log.view.Load().segments[:2], New: out.Done}))
 	w.wantFiles(200)
 	w.build().tick()
 	w.wantFound(&w.log.Reader, "a49", 2, 199, 249)

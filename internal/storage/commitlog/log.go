@@ -97,7 +97,10 @@ func newLog(o Options) *Log {
 	if o.BuildIndexes != nil {
 		l.env.BuildLater, l.env.TxnSeal = l.buildLater, l.seals.lastTxnSeal
 	}
-	l.env.KeyIndexLost = l.requestKeyIndexes
+	l.env.KeyIndexLost = func() {
+		l.requestKeyIndexes()
+		l.changed()
+	}
 	l.verifyTransactions.Store(o.VerifyTransactions)
 	l.role.Store(initialRole(o))
 	l.firstUnstable.Store(-1)
@@ -118,11 +121,15 @@ func (l *Log) SetDir(dir string) {
 	l.writer.producers.SetDir(dir)
 	l.epochs.SetName(filepath.Join(dir, checkpoint.LeaderEpochFile))
 	l.requestKeyIndexes() // the rename may have made a build fail
+	l.changed()
 }
 
 // UpdateConfig replaces the configs. Index interval, index size, jitter and preallocation apply from the next segment.
 // If remote storage is switched off, the log start offset moves to the local start.
 func (l *Log) UpdateConfig(c Config) {
+	if c != l.Config() {
+		defer l.changed()
+	}
 	if c.KeyIndex && !l.cfg.Load().KeyIndex {
 		defer l.requestKeyIndexes()
 	}
@@ -142,7 +149,7 @@ func (l *Log) LastFlush() time.Time { return time.UnixMilli(l.lastFlushMs.Load()
 // UnflushedMessages returns the number of offsets that are not durable yet.
 func (l *Log) UnflushedMessages() int64 { return l.EndOffset() - l.RecoveryPoint() }
 
-// writable returns an error if the log has failed or is closed. The caller holds mu.
+// writable returns an error if the log has failed or is closed.
 func (l *Log) writable() error {
 	if f := l.failure.Load(); f != nil {
 		return fmt.Errorf("%w: %w", ErrFailed, f.err)

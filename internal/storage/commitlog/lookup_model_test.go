@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -343,7 +344,7 @@ func (m *lookupModel) compact() {
 	}
 	modified, err := old[len(old)-1].LastModified()
 	must.Succeed(m.t, errors.Join(err, fresh.Finish(), fresh.SetLastModified(modified)))
-	must.Succeed(m.t, m.log.ReplaceSegments(old, []*segment.Segment{fresh}))
+	must.Succeed(m.t, m.log.Commit(logview.Edit{Old: old, New: []*segment.Segment{fresh}}))
 	m.tick()
 	m.histories[fresh.BaseOffset()] = &history{loose: true}
 	m.did("compact %d segments from %d to %d%%", len(old), fresh.BaseOffset(), kept)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
@@ -48,7 +49,8 @@ func (l smallLog) merge(i int) {
 	for _, r := range l.visible(base, segments[2].BaseOffset()) {
 		batches = append(batches, fetched(r.offset, r.ts, 0))
 	}
-	must.Succeed(l.t, l.log.ReplaceSegments(segments[:2], []*segment.Segment{replacement(l.t, l.log, base, batches...)}))
+	must.Succeed(l.t, l.log.Commit(logview.Edit{Old: segments[:2],
+		New: []*segment.Segment{replacement(l.t, l.log, base, batches...)}}))
 }
 
 // checkLookups asks for each record with the visible end just after it and at it.

@@ -190,7 +190,7 @@ func (s *lossSurvey) replaceDamaged(d damagedSegment) error {
 	if err != nil {
 		return err
 	}
-	defer held.Release(len(held.Segments))
+	defer held.Release()
 	for _, p := range d.parts {
 		if p.lost != nil {
 			p.sources = []RepairSource{s.log.substitutes(p.lost)}

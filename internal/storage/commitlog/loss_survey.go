@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -37,12 +38,12 @@ func (s *lossSurvey) run() error {
 	for _, e := range l.ActiveProducers() {
 		s.running[e.ProducerID] = e.CurrentTxnFirstOffset >= 0
 	}
-	held, err := l.PinSegments()
+	held, err := l.Snapshot(logview.All)
 	if err != nil {
 		return err
 	}
-	defer held.Release(len(held.Segments))
-	s.view, s.start, s.compacted = held.view, held.Start, l.Config().CleanupPolicy.Compact()
+	defer held.Release()
+	s.view, s.start, s.compacted = viewOf(held), held.Start, l.Config().CleanupPolicy.Compact()
 	s.report = LossReport{Lost: []*LostRange{}, Repairable: []RepairableRange{}, CutFiles: []string{}}
 	needed := 0
 	for i, one := range held.Segments[:len(held.Segments)-1] {
@@ -76,13 +77,13 @@ func (s *lossSurvey) reread() error {
 			return err
 		}
 	}
-	held, err := s.log.PinSegments()
+	held, err := s.log.Snapshot(logview.All)
 	if err != nil {
 		return err
 	}
-	defer held.Release(len(held.Segments))
+	defer held.Release()
 	for i, one := range held.Segments[:len(held.Segments)-1] {
-		if suspect(held.view, i) {
+		if suspect(viewOf(held), i) {
 			if err := s.log.Reread(one, func(int) error { return s.ctx.Err() }); err != nil {
 				return err
 			}

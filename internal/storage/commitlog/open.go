@@ -43,6 +43,7 @@ func open(o Options) (*Log, error) {
 	l.buildMissingIndexes()
 	l.opened.Store(true)
 	l.requestKeyIndexes()
+	l.changed()
 	return l, nil
 }
 

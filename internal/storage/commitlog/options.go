@@ -89,6 +89,11 @@ type Options struct {
 	// Background runs a task, such as the flush after a roll, on another goroutine. It must not run the task inline. If
 	// it is nil, the task runs before the call that caused it returns.
 	Background func(task func())
+	// Changed, if set, tells background jobs to look at the log again. It is called at the end of Open, when rolled
+	// segments have been flushed, after an edit, a truncation, a config change or a rename of the directory, and when
+	// corruption or an unusable key index is found. Appends and retention do not call it. Any lock may be held, so it
+	// must not block; it should add the log to a set that another goroutine visits.
+	Changed func(*Log)
 	// BuildIndexes runs a task that reads a whole segment, later and on another goroutine. If it is nil, the read or
 	// lookup that needs an index check or a timestamp summary does that work itself.
 	BuildIndexes func(task func())

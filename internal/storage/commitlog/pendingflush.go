@@ -44,6 +44,7 @@ func (l *Log) flushPending() {
 			l.o.Logger.Warn("flush after a roll failed", "error", err)
 		}
 		l.sealAndRelease(work, err == nil)
+		l.changed()
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 )
 
@@ -23,12 +24,6 @@ type RepairSource struct {
 	// Fetch returns committed batches, starting with the one that holds or follows offset. The last one may be
 	// incomplete. The bytes are valid until the next call.
 	Fetch func(ctx context.Context, offset int64) ([]byte, error)
-}
-
-// AwaitsRepair reports whether other replicas may yet restore a corrupt part of these segments. Compaction must wait
-// for that, because it would remove the tombstones and markers that belong to the unreadable records.
-func (p *PinnedSegments) AwaitsRepair() bool {
-	return p.log.HasPeers() && slices.ContainsFunc(p.Segments, (*segment.Segment).Corrupt)
 }
 
 // Repair restores the segments that have known corruption from the sources, which it tries in order, and keeps the
@@ -79,16 +74,16 @@ type repair struct {
 const repairBufferBytes = 256 << 10
 
 // pin fixes the view in which s is repaired. The caller releases the result.
-func (r *repair) pin(s *segment.Segment) (*PinnedSegments, error) {
+func (r *repair) pin(s *segment.Segment) (*logview.Snapshot, error) {
 	l := r.log
-	held, err := l.PinSegments()
+	held, err := l.Snapshot(logview.All)
 	if err != nil {
 		return nil, err
 	}
-	r.view, r.start, r.first = held.view, held.Start, slices.Index(held.Segments, s)
+	r.view, r.start, r.first = viewOf(held), held.Start, slices.Index(held.Segments, s)
 	r.compacted = l.cfg.Load().CleanupPolicy.Compact() || s.BaseOffset() < l.o.FirstDirty
 	if r.first < 0 || s == r.view.active() {
-		held.Release(len(held.Segments))
+		held.Release()
 		return nil, ErrChanged
 	}
 	return held, nil
@@ -99,7 +94,7 @@ func (r *repair) run(s *segment.Segment) error {
 	if err != nil {
 		return err
 	}
-	defer held.Release(len(held.Segments))
+	defer held.Release()
 	corrupt := s.Corruption() // the list shrinks if a sector becomes readable again
 	if len(corrupt) == 0 {
 		return ErrChanged
@@ -133,7 +128,7 @@ func (r *repair) replace() ([]string, error) {
 		}
 		return nil, err
 	}
-	if err := l.replaceSegments(old, fresh); err != nil {
+	if err := l.Commit(logview.Edit{Old: old, New: fresh}); err != nil {
 		return nil, err
 	}
 	r.addSnapshots(fresh)

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
@@ -223,10 +224,10 @@ func (r *repair) correctProducers(replay *repairReplay, old []*segment.Segment) 
 	l := r.log
 	l.lockAll()
 	defer l.unlockAll()
-	if err := l.replaceable(old); err != nil {
+	if err := l.replaceable(logview.Edit{Old: old}); err != nil {
 		return err
 	}
-	later := l.view.Load().segments[l.indexOf(old)+len(old):]
+	later := l.view.Load().segments[indexOf(l.view.Load().segments, old)+len(old):]
 	var corrections []correction
 	reachedEnd := true
 	for _, s := range later {

@@ -8,14 +8,14 @@ import (
 	"strings"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 )
 
-// ErrChanged is returned by [Log.ReplaceSegments] if retention or a truncation has removed or changed the old segments
-// in the meantime. The log is left as it was.
-var ErrChanged = errors.New("the segments changed during compaction")
+// ErrChanged is [logview.ErrChanged].
+var ErrChanged = logview.ErrChanged
 
-// NewReplacement creates an empty segment for [Log.ReplaceSegments]. Its files end in .cleaned, so Open removes them
+// NewReplacement creates an empty segment for [Log.Commit]. Its files end in .cleaned, so Open removes them
 // after a crash. The caller passes I/O errors to [Log.ReplaceFailed].
 func (l *Log) NewReplacement(base int64) (*segment.Segment, error) {
 	if l.closed.Load() {
@@ -28,10 +28,9 @@ func (l *Log) NewReplacement(base int64) (*segment.Segment, error) {
 // ErrDiskFull. Otherwise the log fails and the result wraps ErrFailed. A closed log just returns ErrClosed.
 func (l *Log) ReplaceFailed(err error) error { return l.failUnlessFull("compact "+l.name, err) }
 
-// ReplaceSegments replaces old, a run of consecutive inactive segments, with fresh. The fresh segments must come from
-// [Log.NewReplacement] and be finished. Both lists are sorted and start at the same offset. The old files are removed
-// after file.delete.delay.ms, once their last reader is done, and so are producer snapshots that no longer match a base
-// offset.
+// Commit applies an edit, whose new segments come from [Log.NewReplacement]. The old files are removed after
+// file.delete.delay.ms, once their last reader is done, and so are producer snapshots that no longer match a base
+// offset. Only one job at a time may prepare an edit of a log, because Commit removes all other .cleaned files.
 //
 // Each step is durable before the next begins, so both Kafka and [Open] can recover from a crash at any point. The
 // replacement takes effect when the last .cleaned file is renamed to .swap.
@@ -41,21 +40,40 @@ func (l *Log) ReplaceFailed(err error) error { return l.failUnlessFull("compact 
 //
 // The error is ErrChanged, ErrClosed, or an I/O error as from [Log.ReplaceFailed]. From the first rename on, a full
 // disk fails the log too.
-func (l *Log) ReplaceSegments(old, fresh []*segment.Segment) error {
-	err := l.replaceSegments(old, fresh)
-	if err == nil {
-		l.o.Metrics.SegmentsCompacted.Add(int64(len(old)))
+func (l *Log) Commit(e logview.Edit) error {
+	if err := l.prepareReplacement(e); err != nil {
+		discard(e.New)
+		return err
 	}
-	return err
+	if err := l.swap(e); err != nil {
+		return err
+	}
+	for _, s := range e.New {
+		if l.acquireInactive(s) {
+			l.seal(s)
+			s.Release()
+		}
+	}
+	if e.Compaction {
+		l.o.Metrics.SegmentsCompacted.Add(int64(len(e.Old)))
+	}
+	l.changed()
+	return nil
 }
 
-func (l *Log) replaceSegments(old, fresh []*segment.Segment) error {
+func discard(segments []*segment.Segment) {
+	for _, s := range segments {
+		s.Discard()
+	}
+}
+
+// swap renames the files of an edit and publishes it.
+func (l *Log) swap(e logview.Edit) error {
+	fresh := e.New
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
-	if err := l.prepareReplacement(old, fresh); err != nil {
-		for _, s := range fresh {
-			s.Discard()
-		}
+	if err := l.unlist(e); err != nil {
+		discard(fresh)
 		return err
 	}
 	var replaced []removedSegment
@@ -63,7 +81,7 @@ func (l *Log) replaceSegments(old, fresh []*segment.Segment) error {
 	if err != nil {
 		err = l.fail("compact "+l.name, err)
 	} else {
-		replaced, err = l.putInPlace(old, fresh)
+		replaced, err = l.putInPlace(e)
 	}
 	if err != nil {
 		for _, s := range fresh {
@@ -79,9 +97,6 @@ func (l *Log) replaceSegments(old, fresh []*segment.Segment) error {
 	if err := l.renameToPlain(fresh); err != nil {
 		return l.fail("compact "+l.name, err)
 	}
-	for _, s := range fresh {
-		l.seal(s)
-	}
 	if err := l.saveManifest(); err != nil {
 		return l.ReplaceFailed(err)
 	}
@@ -90,28 +105,30 @@ func (l *Log) replaceSegments(old, fresh []*segment.Segment) error {
 
 // prepareReplacement makes the fresh segments durable. It also removes the .cleaned files of earlier attempts, because
 // they would make Open discard the new .swap files.
-func (l *Log) prepareReplacement(old, fresh []*segment.Segment) error {
-	l.mu.Lock()
-	err := l.replaceable(old)
-	l.mu.Unlock()
-	if err != nil {
+func (l *Log) prepareReplacement(e logview.Edit) error {
+	if err := l.replaceable(e); err != nil {
 		return err
 	}
-	for _, s := range fresh {
+	for _, s := range e.New {
 		if err := s.Flush(); err != nil {
 			return l.ReplaceFailed(err)
 		}
 	}
-	if err := l.removeCleaned(fresh); err != nil {
+	if err := l.removeCleaned(e.New); err != nil {
 		return l.ReplaceFailed(err)
 	}
-	if !l.o.Replicated {
-		return nil
+	return nil
+}
+
+// unlist removes the old segments from the files that prove a loss. The caller holds flushMu.
+func (l *Log) unlist(e logview.Edit) error {
+	if err := l.replaceable(e); err != nil || !l.o.Replicated {
+		return err
 	}
-	if err := l.saveManifest(old...); err != nil {
+	if err := l.saveManifest(e.Old...); err != nil {
 		return l.ReplaceFailed(err)
 	}
-	for _, s := range old { // a leftover verification record would make its segment look lost
+	for _, s := range e.Old { // a leftover verification record would make its segment look lost
 		if err := l.seals.invalidate(s.BaseOffset(), l.now()); err != nil {
 			return l.ReplaceFailed(err)
 		}
@@ -141,20 +158,20 @@ func startsAt(segments []*segment.Segment, base int64) bool {
 	return slices.ContainsFunc(segments, func(s *segment.Segment) bool { return s.BaseOffset() == base })
 }
 
-// replaceable returns an error unless old is still a run of inactive segments in the log. The caller holds mu.
-func (l *Log) replaceable(old []*segment.Segment) error {
+// replaceable returns an error unless an edit still applies to the log. The result is final only under mu.
+func (l *Log) replaceable(e logview.Edit) error {
 	if err := l.writable(); err != nil {
 		return err
 	}
-	if i := l.indexOf(old); i < 0 || i+len(old) >= len(l.view.Load().segments) {
+	v := l.view.Load()
+	if indexOf(v.segments[:len(v.segments)-1], e.Old) < 0 || e.DependsOn != nil && e.DependsOn.Generation != v.generation {
 		return ErrChanged
 	}
 	return nil
 }
 
-// indexOf returns the index of a run of segments in the log's segment list, or -1.
-func (l *Log) indexOf(some []*segment.Segment) int {
-	segments := l.view.Load().segments
+// indexOf returns the index of a run of segments in a list, or -1.
+func indexOf(segments, some []*segment.Segment) int {
 	i := slices.Index(segments, some[0])
 	if i < 0 || i+len(some) > len(segments) || !slices.Equal(segments[i:i+len(some)], some) {
 		return -1
@@ -186,33 +203,33 @@ func (l *Log) renameAllToSwap(n int, rename func(i int) error) error {
 // putInPlace renames the old files to *.deleted and publishes the replacements. On error, the segment list is
 // unchanged. Appends continue during the renames. renameMu blocks everything that could remove the old segments
 // meanwhile.
-func (l *Log) putInPlace(old, fresh []*segment.Segment) ([]removedSegment, error) {
+func (l *Log) putInPlace(e logview.Edit) ([]removedSegment, error) {
 	l.deleting.renameMu.Lock()
 	defer l.deleting.renameMu.Unlock()
-	replaced, err := l.detachReplaced(old, fresh)
+	replaced, err := l.detachReplaced(e)
 	if err != nil {
-		return nil, errors.Join(err, l.renameToCleaned(fresh))
+		return nil, errors.Join(err, l.renameToCleaned(e.New))
 	}
 	for i := range replaced {
 		if err := l.markDeleted(&replaced[i]); err != nil {
 			return nil, l.fail("compact "+l.name, err)
 		}
 	}
-	l.publishReplacement(old, fresh)
+	l.publishReplacement(e.Old, e.New)
 	return replaced, nil
 }
 
 // detachReplaced returns the files to delete. A producer snapshot stays if a replacement has the same base offset.
-func (l *Log) detachReplaced(old, fresh []*segment.Segment) ([]removedSegment, error) {
+func (l *Log) detachReplaced(e logview.Edit) ([]removedSegment, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.replaceable(old); err != nil {
+	if err := l.replaceable(e); err != nil {
 		return nil, err
 	}
-	replaced := make([]removedSegment, len(old))
-	for i, s := range old {
+	replaced := make([]removedSegment, len(e.Old))
+	for i, s := range e.Old {
 		replaced[i].segment = s
-		if !startsAt(fresh, s.BaseOffset()) {
+		if !startsAt(e.New, s.BaseOffset()) {
 			replaced[i].snapshot = l.writer.producers.DetachSnapshot(s.BaseOffset())
 		}
 	}
@@ -228,7 +245,7 @@ func (l *Log) publishReplacement(old, fresh []*segment.Segment) {
 	// A repair can bring segments that were compacted further than those that a future log has copied so far.
 	l.writer.truncatedForFuture = min(l.writer.truncatedForFuture, old[0].BaseOffset())
 	v := *l.view.Load()
-	i := l.indexOf(old)
+	i := indexOf(v.segments, old)
 	limits := append(slices.Clone(fresh[1:]), v.segments[i+len(old)])
 	for n, s := range fresh {
 		s.SetLimit(limits[n].BaseOffset())

@@ -13,7 +13,9 @@ import (
 // ReplacementWriter writes batches to one replacement segment, or to several if one
 // overflows.
 type ReplacementWriter struct {
-	Log         *Log
+	Log interface {
+		NewReplacement(base int64) (*segment.Segment, error)
+	}
 	BufferBytes int // size of the write buffer
 	Done        []*segment.Segment
 	Current     *segment.Segment

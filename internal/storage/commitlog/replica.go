@@ -3,6 +3,7 @@ package commitlog
 import (
 	"fmt"
 
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -118,12 +119,12 @@ func (l *Log) TruncateReplica(offset int64, keep bool) error {
 }
 
 func (l *Log) prepareTruncation(offset int64, keep bool) (int64, error) {
-	held, err := l.PinSegments()
+	held, err := l.Snapshot(logview.All)
 	if err != nil {
 		return 0, err
 	}
-	defer held.Release(len(held.Segments))
-	v := held.view
+	defer held.Release()
+	v := viewOf(held)
 	first := max(v.floor(offset), 0)
 	var space *reservation
 	for i := first; offset < v.end && i < len(v.segments) && (keep || i == first); i++ {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -33,7 +34,8 @@ func TestCompactedReplicaFindsRecordsLostInACrash(t *testing.T) {
 func TestGapsOfCompactionSurviveCrashes(t *testing.T) {
 	for name, makeGap := range map[string]func(*Log) error{
 		"own": func(l *Log) error {
-			return l.ReplaceSegments(l.view.Load().segments[:1], []*segment.Segment{replacement(t, l, 0, leaderBatch(t, 1))})
+			return l.Commit(logview.Edit{Old: l.view.Load().segments[:1],
+				New: []*segment.Segment{replacement(t, l, 0, leaderBatch(t, 1))}})
 		},
 		"the leader's": func(l *Log) error {
 			cfg := l.Config()

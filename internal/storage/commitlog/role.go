@@ -46,6 +46,7 @@ func (r *Reader) HasPeers() bool { return r.role.Load().HasPeers }
 func (l *Log) leads() bool { return l.role.Load().Leads }
 
 func (l *Log) notifyCorruption() {
+	l.changed()
 	if corrupted := l.role.Load().Corrupted; corrupted != nil {
 		corrupted()
 	}

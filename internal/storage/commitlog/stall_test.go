@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -55,7 +56,8 @@ func TestAppendsDoNotWaitForMaintenance(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			return errors.Join(fresh.Finish(), l.ReplaceSegments(l.view.Load().segments[:2], []*segment.Segment{fresh}))
+			return errors.Join(fresh.Finish(), l.Commit(logview.Edit{Old: l.view.Load().segments[:2],
+				New: []*segment.Segment{fresh}}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -38,7 +39,7 @@ func TestCompletedSwapSurvivesPowerLossDuringTheNextCompaction(t *testing.T) {
 	r.replicated = false
 	l := r.opened().log
 	fresh := []*segment.Segment{replacement(t, l, 4, leaderBatch(t, 6))}
-	must.Succeed(t, l.ReplaceSegments(l.view.Load().segments[1:2], fresh))
+	must.Succeed(t, l.Commit(logview.Edit{Old: l.view.Load().segments[1:2], New: fresh}))
 	replacement(t, l, 0)
 	want := must.Value(readAll(l))
 	for seed := range uint64(32) {

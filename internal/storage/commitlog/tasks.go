@@ -33,6 +33,7 @@ func (l *Log) unlockAll() {
 	l.deleting.renameMu.Unlock()
 	l.commit.mu.Unlock()
 	l.flushMu.Unlock()
+	l.changed()
 	l.background(tasks)
 }
 

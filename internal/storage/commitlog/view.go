@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 )
 
@@ -24,18 +25,7 @@ type logView struct {
 func (v *logView) active() *segment.Segment { return v.segments[len(v.segments)-1] }
 
 // floor returns the index of the last segment whose base offset is at most offset, or -1.
-func (v *logView) floor(offset int64) int {
-	lo, hi := 0, len(v.segments)
-	for lo < hi {
-		mid := int(uint(lo+hi) >> 1)
-		if v.segments[mid].BaseOffset() <= offset {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	return lo - 1
-}
+func (v *logView) floor(offset int64) int { return logview.Floor(v.segments, offset) }
 
 // endOf returns the length of segment i in bytes.
 func (v *logView) endOf(i int) (int64, error) {

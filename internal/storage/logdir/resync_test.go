@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logview"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
@@ -70,12 +71,12 @@ func TestMoveCopiesReplacedSegmentsAgain(t *testing.T) {
 	m := newMover(t, 20)
 	must.Succeed(t, m.Move(partitionA, "/e"))
 	m.run(4)
-	held, err := m.log().PinSegments()
+	held, err := m.log().Snapshot(logview.All)
 	must.Succeed(t, err)
 	w, second := &commitlog.ReplacementWriter{Log: m.log(), BufferBytes: 1}, held.Segments[1].BaseOffset()
 	must.Succeed(t, w.Open(0), w.Finish())
-	must.Succeed(t, m.log().ReplaceSegments(held.Segments[:1], w.Done))
-	held.Release(len(held.Segments))
+	must.Succeed(t, m.log().Commit(logview.Edit{Old: held.Segments[:1], New: w.Done}))
+	held.Release()
 	m.finish()
 	slice, err := m.log().Read(0, commitlog.ReadOptions{MinOneBatch: true, UpTo: m.acked})
 	if slice.Release(); err != nil || slice.SegmentBase != second || m.log().Dir() != "/e/a-0" {

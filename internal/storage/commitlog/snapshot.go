@@ -1,0 +1,47 @@
+package commitlog
+
+import (
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/segment"
+)
+
+// Snapshot lists the segments and offsets of the log, and references the segments in r until the caller releases
+// them. It takes no lock. The only error is ErrClosed.
+func (l *Log) Snapshot(r logview.Range) (*logview.Snapshot, error) {
+	for !l.closed.Load() {
+		v, start := l.view.Load(), l.StartOffset()
+		hw := min(l.highWatermark.Load(), v.end)
+		s := &logview.Snapshot{
+			Segments: v.segments, LogStart: start, Start: max(start, v.segments[0].BaseOffset()), End: v.end,
+			EndPos: v.endPos, HighWatermark: hw, LastStable: l.LastStableOffset(hw), Generation: v.generation,
+		}
+		if s.Acquire(r) && l.view.Load().generation == v.generation { // see acquire for the order
+			return s, nil
+		}
+		s.Release()
+	}
+	return nil, ErrClosed
+}
+
+// viewOf returns the view from which a snapshot was taken.
+func viewOf(s *logview.Snapshot) *logView {
+	return &logView{segments: s.Segments, end: s.End, endPos: s.EndPos, generation: s.Generation}
+}
+
+// Outdated reports whether a job must discard what it has read from a snapshot: the log was truncated or edited in the
+// meantime, or retention has deleted a segment and may have caused err.
+func (l *Log) Outdated(s *logview.Snapshot, err error) bool { return l.outdated(viewOf(s), err) }
+
+// Aborted returns the aborted transactions that overlap [from, to) and end in one of the referenced segments. The range
+// must start in the first of them.
+func (l *Log) Aborted(segments []*segment.Segment, from, to int64) ([]index.AbortedTxn, error) {
+	return l.collectAborted(segments, from, to)
+}
+
+// changed calls Options.Changed. Any lock may be held.
+func (l *Log) changed() {
+	if l.o.Changed != nil && l.opened.Load() && !l.closed.Load() {
+		l.o.Changed(l)
+	}
+}
