@@ -51,6 +51,14 @@ func (f *txnFixture) leaveCoordinatorBehind() *txnProducer {
 	return p
 }
 
+// restartCleanly hides an earlier power loss from the coordinator, so that a producer can keep its id.
+func (f *txnFixture) restartCleanly() {
+	for _, n := range f.Brokers {
+		n.Stop(f.t)
+		n.Start(f.t)
+	}
+}
+
 func (f *txnFixture) syncTopicA() {
 	_, err := kadm.NewClient(f.client).AlterTopicConfigs(f.t.Context(),
 		[]kadm.AlterConfig{{Name: "flush.messages", Value: new("1")}}, "a")
@@ -81,10 +89,7 @@ func TestTransactionsContinueAfterPowerLoss(t *testing.T) {
 		"clean restart before the producer returns": func(f *txnFixture) {
 			f.leaveCoordinatorBehind()
 			f.cutPower()
-			for _, n := range f.Brokers {
-				n.Stop(f.t)
-				n.Start(f.t)
-			}
+			f.restartCleanly()
 			f.want(f.start(), "1", "1")
 		},
 		"all logs lost a zombie": func(f *txnFixture) {
@@ -123,6 +128,19 @@ func TestTransactionsContinueAfterPowerLoss(t *testing.T) {
 			f.writeBack("a")
 			f.cutPower()
 			f.want(f.start(), "1", "1")
+		},
+		"coordinator lost some of the partitions": func(f *txnFixture) {
+			p := f.start()
+			must.Succeed(f.t, p.produce("a", "1"))
+			f.writeBack(txnLogs...)
+			must.Succeed(f.t, p.produce("b", "1"))
+			p.sendOffset(1)
+			f.writeBack("b", kafka.OffsetsTopic)
+			f.cutPower()
+			f.restartCleanly()
+			time.Sleep(12 * time.Second) // the leaders now check only every few seconds
+			f.want(f.start(), "", "")
+			f.wantOffset(0)
 		},
 		"only another partition has the marker": func(f *txnFixture) {
 			p := f.start().write("1")
@@ -240,8 +258,10 @@ func (f *txnFixture) cutRandomly(rng *rand.Rand) {
 		p := f.start()
 		for left := rng.IntN(5); left >= 0; left-- {
 			value := fmt.Sprint(round, "-", left)
-			p.write(value)
-			writeBackSome()
+			for _, topic := range []string{"a", "b"} {
+				must.Succeed(f.t, p.produce(topic, value))
+				writeBackSome()
+			}
 			p.sendOffset(int64(len(committed) + 1))
 			writeBackSome()
 			if commit := rng.IntN(3) > 0; left > 0 || rng.IntN(2) == 0 {
@@ -253,6 +273,10 @@ func (f *txnFixture) cutRandomly(rng *rand.Rand) {
 			}
 		}
 		f.cutPower()
+		if rng.IntN(2) == 0 {
+			f.restartCleanly()
+		}
+		time.Sleep(time.Duration(rng.IntN(3)*rng.IntN(6000)) * time.Millisecond)
 	}
 	f.start().write("last").end(true)
 	for _, topic := range []string{"a", "b"} {

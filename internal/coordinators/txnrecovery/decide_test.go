@@ -119,7 +119,7 @@ func TestAFailedSearchEndsNoTransaction(t *testing.T) {
 		}
 		ongoing := &check{waited: maxDelay,
 			evidence: evidence{state: &producerState{State: txn.Ongoing, Partitions: []kafka.TopicPartition{{}}}}}
-		if r.resolveFromLogs([]*check{ongoing}, view); !r.tracked[txnKey{}].released {
+		if r.resolveFromLogs([]*check{ongoing}, view); r.tracked[txnKey{}].stage != settled {
 			t.Errorf("%+v: a live transaction still waits", c)
 		}
 	}

@@ -53,10 +53,19 @@ func keyOf(p *replica.Partition, open replica.OpenTxn) txnKey {
 }
 
 type progress struct {
-	since    time.Time
-	released bool // the producer's batches and markers no longer wait
-	settled  bool // no further check is needed before the next election
+	since time.Time
+	stage stage
 }
+
+// stage says which of a producer's batches and markers may follow its open transaction. The others wait.
+type stage int
+
+const (
+	checking  stage = iota // none
+	sameEpoch              // those of its epoch; a later transaction would otherwise commit its records
+	anyEpoch               // all, because no decision is possible for now
+	settled                // all, and no further check is needed before the next election
+)
 
 // check is one attempt to decide on a transaction.
 type check struct {
@@ -110,6 +119,9 @@ func (r *Resolver) DelaysMarker(tp kafka.TopicPartition, m coordinator.Marker) b
 	if err != nil || m.Ends != nil {
 		return false
 	}
+	if _, err := p.Leading(); errors.Is(err, replica.ErrNotLeader) {
+		return true // the broker could be elected between this check and the append
+	}
 	if !m.Commit {
 		// An operator's abort is meant for the open transaction. It repeats the partition's coordinator epoch.
 		if open, _ := p.OpenTxn(m.Producer.ID); m.Producer.Epoch == open.ProducerEpoch &&
@@ -144,7 +156,8 @@ func (r *Resolver) delays(p *replica.Partition, producer txn.Producer) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	state, tracked := r.tracked[keyOf(p, open)]
-	if state.released || !tracked && !open.Inherited {
+	if state.stage >= anyEpoch || state.stage == sameEpoch && producer.Epoch == open.ProducerEpoch ||
+		!tracked && !open.Inherited {
 		return false
 	}
 	r.wake.Raise()
@@ -203,7 +216,7 @@ func (r *Resolver) unsettled() (checks []*check) {
 			r.mu.Lock()
 			delete(r.tracked, key)
 			r.mu.Unlock()
-		case !state.settled:
+		case state.stage != settled:
 			checks = append(checks, &check{evidence: evidence{partition: key.replica.Name(), open: open},
 				replica: key.replica, waited: r.node.Clock().Sub(state.since).Abs()})
 		}
@@ -211,12 +224,11 @@ func (r *Resolver) unsettled() (checks []*check) {
 	return checks
 }
 
-func (r *Resolver) update(c *check, next progress) {
+func (r *Resolver) update(c *check, next stage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	key := keyOf(c.replica, c.open)
-	next.since = r.tracked[key].since
-	r.tracked[key] = next
+	r.tracked[key] = progress{r.tracked[key].since, next}
 }
 
 func (r *Resolver) resolve(checks []*check) {
@@ -228,7 +240,7 @@ func (r *Resolver) resolve(checks []*check) {
 	topic := r.node.Image().Topic(kafka.TransactionsTopic)
 	if topic == nil { // the logs come from another cluster
 		for _, c := range checks {
-			r.update(c, progress{released: true, settled: true})
+			r.update(c, settled)
 		}
 		return
 	}
@@ -239,11 +251,13 @@ func (r *Resolver) resolve(checks []*check) {
 		current, _ := c.replica.OpenTxn(c.open.ProducerID)
 		switch d := decide(c.evidence); {
 		case d == live && (!c.open.Inherited || !r.node.Crashed()):
-			r.update(c, progress{released: true, settled: true})
+			r.update(c, settled)
 		case awaitsRepair(c.replica):
-			r.update(c, progress{released: true})
+			r.update(c, anyEpoch)
+		case d == undecided && view.unsupported:
+			r.update(c, anyEpoch)
 		case d == undecided: // no time limit, because a returning coordinator may repeat an earlier marker at once
-			r.update(c, progress{released: view.unsupported})
+			r.update(c, checking)
 		case current != c.open:
 		case d == live:
 			active = append(active, c)
@@ -262,10 +276,11 @@ func (r *Resolver) resolveFromLogs(checks []*check, view coordinatorView) {
 	for _, c := range checks {
 		switch d := decide(c.evidence); {
 		case r.node.Lifetime.Err() != nil: // the search was cut short
-		case d == live || d == unlisted:
-			if complete && !failed[c] || c.waited >= maxDelay {
-				r.update(c, progress{released: true, settled: d == live})
-			}
+		case (d == live || d == unlisted) && (!complete || failed[c]) && c.waited < maxDelay:
+		case d == live:
+			r.update(c, settled)
+		case d == unlisted:
+			r.update(c, sameEpoch)
 		case failed[c] && d != commitV2:
 		case d == abort && (!complete && c.waited < maxSearchDelay || view.unreachable && c.waited < maxDelay):
 		default:
