@@ -28,7 +28,7 @@ func (r *Reader) abortedForRead(v *logView, i int, offset int64, part *readPart)
 	if err := a.visitAll(v.segments[i:]); err != nil {
 		return nil, err
 	}
-	if part.size == 0 || part.verified.Reader != nil && !part.verified.Transactional {
+	if part.size == 0 || part.verified.Next > 0 && !part.verified.Transactional {
 		return a.found, nil
 	}
 	next := cmp.Or(part.verified.Next, upper)
@@ -55,12 +55,11 @@ func (t TieredLog) collectAborted(v *logView, p *remoteRange, i int, s *segment.
 	err := a.visit(s)
 	for i++; err == nil && !a.done && i <= len(p.segments); i++ {
 		if missing := p.missingBefore(i, from); missing != nil {
-			a.lastRemote = t.open(p, i-1)
-			if err = a.checkSnapshot(); err == nil && !a.done {
+			if a.done, err = t.open(p, i-1).TxnsEnded(to); err == nil && !a.done {
 				err = missing // the abort marker may be in the missing offset range
 			}
 		} else if i < len(p.segments) && !p.segments[i].NoAborts {
-			err = a.visit(t.open(p, i))
+			err = a.visit(t.open(p, i).Segment)
 		}
 	}
 	if err == nil {
@@ -78,10 +77,6 @@ type abortSearch struct {
 
 	peek      bool // use large transaction indexes without checking them first
 	unchecked bool // such an index was used
-
-	// lastRemote is the last remote segment that was used. Downloading its producer snapshot costs one request, and may
-	// make all later requests unnecessary.
-	lastRemote *segment.Segment
 }
 
 func (a *abortSearch) visitAll(segments []*segment.Segment) error {
@@ -94,19 +89,8 @@ func (a *abortSearch) visitAll(segments []*segment.Segment) error {
 }
 
 func (a *abortSearch) visit(s *segment.Segment) error {
-	switch {
-	case a.done:
-	case !s.IsRemote():
-		// If every transaction in the range has ended, the indexes of this segment need no check.
-		a.done = s.BaseOffset() >= a.to && !s.TxnsReady() && a.log.oldestOpenTxn(s) >= a.to
-	case s.Metadata().NoAborts && a.lastRemote != nil:
-		return nil
-	default:
-		if err := a.checkSnapshot(); err != nil {
-			return err
-		}
-		a.lastRemote = s
-	}
+	// If every transaction in the range has ended, the indexes of this segment need no check.
+	a.done = a.done || s.BaseOffset() >= a.to && !s.TxnsReady() && a.log.oldestOpenTxn(s) >= a.to
 	if a.done {
 		return nil
 	}
@@ -125,15 +109,6 @@ func (a *abortSearch) collect(s *segment.Segment) ([]index.AbortedTxn, bool, err
 	txns, done, checked, err := s.PeekAborted(a.from, a.to)
 	a.unchecked = a.unchecked || !checked
 	return txns, done, err
-}
-
-func (a *abortSearch) checkSnapshot() error {
-	if a.lastRemote == nil {
-		return nil
-	}
-	first, err := a.lastRemote.OpenTxnAtEnd()
-	a.done = first >= a.to
-	return err
 }
 
 // oldestOpenTxn returns the first offset of the oldest transaction that was open at the start of s: math.MaxInt64 if

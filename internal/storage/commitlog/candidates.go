@@ -140,7 +140,7 @@ func (c *candidateSearch) searchRemote(t TieredLog, p *remoteRange) error {
 		if t.ctx == nil {
 			return ErrRemote
 		}
-		if err := c.searchSegment(t.open(p, i), d.SizeBytes, d.Next); err != nil {
+		if err := c.searchSegment(t.open(p, i).Segment, d.SizeBytes, d.Next); err != nil {
 			return err
 		}
 	}

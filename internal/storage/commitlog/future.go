@@ -285,10 +285,10 @@ func (l *Log) bytesBetween(from, to int64) (total int64, err error) {
 		if err != nil {
 			return 0, err
 		}
-		upper, err := l.visibleEnd(v, i, to, end)
+		upper, err := v.visibleEnd(i, to, end)
 		lower := int64(0)
 		if err == nil && v.segments[i].BaseOffset() < from {
-			lower, err = l.visibleEnd(v, i, from, end)
+			lower, err = v.visibleEnd(i, from, end)
 		}
 		if err != nil {
 			return 0, err

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"slices"
 
-	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -66,12 +65,8 @@ func (r *Reader) openSegments(found *dirListing) []*segment.Segment {
 
 // openSegment returns segment i of a listing without touching its files.
 func (r *Reader) openSegment(found *dirListing, i int) *segment.Segment {
-	if d, remote := r.described(found, i); remote {
-		earlier := int64(index.Unknown)
-		if before, remote := r.described(found, i-1); remote {
-			earlier = before.LargestTimestamp
-		}
-		return segment.OpenRemote(context.Background(), r.env, d, earlier)
+	if d := r.described(found, i); d != nil {
+		return segment.OpenRemote(context.Background(), r.remoteEnv(), *d, r.described(found, i-1)).Segment
 	}
 	c := r.segmentConfig(r.cfg.Load())
 	c.PreallocateBytes = 0
@@ -82,14 +77,17 @@ func (r *Reader) openSegment(found *dirListing, i int) *segment.Segment {
 	return s
 }
 
-// described returns the metadata of segment i from Options.Described, if it is remote. It is clipped at the next
-// segment.
-func (r *Reader) described(found *dirListing, i int) (d segment.Remote, remote bool) {
+// described returns the metadata of segment i from Options.Described, clipped at the next segment, or nil.
+func (r *Reader) described(found *dirListing, i int) *segment.Remote {
 	if r.o.Described == nil || !r.offline || i < 0 {
-		return d, false
+		return nil
 	}
-	if d, remote = r.o.Described(found.logs[i]); remote && i+1 < len(found.logs) {
+	d, ok := r.o.Described(found.logs[i])
+	if !ok {
+		return nil
+	}
+	if i+1 < len(found.logs) {
 		d = d.Until(found.logs[i+1])
 	}
-	return d, remote
+	return &d
 }

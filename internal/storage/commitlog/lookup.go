@@ -13,7 +13,7 @@ import (
 //   - logView.generation signals that a truncation or compaction has changed the batches. Any result is then discarded.
 //   - errGone signals that a segment of the view cannot be used any more. [Reader.outdated] decides whether there is a
 //     newer view to try; if there is none, the log was closed. Callers never see errGone.
-//   - Env.Lowered signals that the largest timestamp of a segment has decreased, which corruption can cause within one
+//   - errLowered signals that the largest timestamp of a segment has decreased, which corruption can cause within one
 //     view. The cached maxima are then computed again. A maximum that is too high only makes OffsetForTime begin too
 //     early, but it makes MaxTimestamp pick the wrong segment, so only the latter starts over.
 //
@@ -87,15 +87,16 @@ func (t TieredLog) MaxTimestamp(upTo int64) (f TimestampOffset, ok bool, err err
 		if err != nil {
 			return TimestampOffset{}, false, err
 		}
-		lowered := r.env.Lowered()
 		f, ok, err = t.searchMax(v, &remote)
-		if t.outdated(v, &remote, err) || lowered != r.env.Lowered() {
+		if errors.Is(err, errLowered) || t.outdated(v, &remote, err) {
 			continue
 		}
 		r.afterRead()
 		return f, ok && f.Offset < upTo, closedError(err)
 	}
 }
+
+var errLowered = errors.New("the largest timestamp of the segment has decreased")
 
 func (t TieredLog) searchMax(v *logView, remote *remoteRange) (TimestampOffset, bool, error) {
 	r := t.log
@@ -118,5 +119,10 @@ func (t TieredLog) searchMax(v *logView, remote *remoteRange) (TimestampOffset, 
 	if err != nil {
 		return TimestampOffset{}, false, err
 	}
-	return s.MaxTimestamp(end)
+	f, ok, err := s.MaxTimestamp(end)
+	if s.CachedInfo().Largest < largest {
+		r.maxima.reset()
+		return TimestampOffset{}, false, errLowered
+	}
+	return f, ok, err
 }

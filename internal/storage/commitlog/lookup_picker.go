@@ -30,7 +30,7 @@ func (p *segmentPicker) next() (c segment.Candidate, ok bool, err error) {
 	}
 	if ok {
 		p.trace.SegmentsSearched++
-		p.trace.SegmentBase, p.trace.Remote = c.Segment.BaseOffset(), c.Segment.IsRemote()
+		p.trace.SegmentBase, p.trace.Remote = c.Segment.BaseOffset(), c.Segment.CachedInfo().Remote
 	}
 	return c, ok, err
 }
@@ -85,7 +85,8 @@ func (p *segmentPicker) pickRemote() (c segment.Candidate, ok bool, err error) {
 			return c, false, ErrRemote
 		}
 		p.nextRemote = i + 1
-		return segment.Candidate{Segment: p.tiers.open(remote, i), From: remote.start, End: remote.at(i).SizeBytes}, true, nil
+		s := p.tiers.open(remote, i).Segment
+		return segment.Candidate{Segment: s, From: remote.start, End: remote.at(i).SizeBytes}, true, nil
 	}
 }
 

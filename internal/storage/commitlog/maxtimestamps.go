@@ -19,6 +19,12 @@ type maxTimestamps struct {
 	values     []int64
 }
 
+func (m *maxTimestamps) reset() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.values = nil
+}
+
 // runningMaxima returns the running maxima of the inactive segments in v.segments[first:]. The result may end at the
 // first maximum that is at least ts. Each segment's largest timestamp is loaded only once.
 func (r *Reader) runningMaxima(v *logView, first int, ts int64) ([]int64, error) {

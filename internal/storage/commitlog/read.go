@@ -156,72 +156,49 @@ func (r *Reader) readSegment(v *logView, i int, offset, upTo int64, o ReadOption
 	if err := s.RetryUnreadable(); err != nil {
 		return out, false, err
 	}
-	part, err = r.findIn(v, i, offset, upTo, end, o)
-	at, size := part.first, part.size
-	if err != nil || at.SizeBytes == 0 {
+	part, err = v.findIn(i, offset, upTo, end, o)
+	if err != nil || part.first.SizeBytes == 0 {
 		return out, false, err
-	}
-	if s.IsRemote() {
-		if out = part.inMemory(s.BaseOffset(), o); o.Isolation == ReadCommitted && size > 0 {
-			out.AbortedTxns, err = r.collectAborted(v.segments[i:], offset, part.loaded.Next)
-		}
-		return out, err == nil, err
 	}
 	if o.Isolation == ReadCommitted {
 		if out.AbortedTxns, err = r.abortedForRead(v, i, offset, &part); err != nil {
 			return out, false, err
 		}
 	}
-	if size == 0 {
-		return out, true, nil
-	}
-	if r.o.Files.Crowded() {
-		err = part.copyOut(&out, s, o.MinOneBatch)
-		return out, true, err
-	}
-	if out.File, err = s.Pin(); err != nil {
-		return out, false, err
-	}
-	if out.verified = part.verified.Reader; out.verified != nil {
-		out.File = verifiedFile{StableReader: out.verified}
-	}
-	out.Pos, out.SizeBytes, out.segment = at.Pos, int(size), s
-	out.FirstBatchIncomplete = size < at.SizeBytes
-	return out, true, nil
+	err = part.fill(&out, s, o)
+	return out, err == nil, err
 }
 
 // readPart is the part of a segment that a read returns.
 type readPart struct {
-	first    segment.Location      // zero if there is no batch to read
-	size     int64                 // number of visible, verified bytes starting at first.Pos
-	loaded   segment.LoadedRange   // the downloaded bytes, if the segment is remote
-	verified segment.VerifiedRange // set if the segment is local
+	first    segment.Location // zero if there is no batch to read
+	size     int64            // number of visible, verified bytes starting at first.Pos
+	verified segment.VerifiedRange
 }
 
-func (p *readPart) inMemory(base int64, o ReadOptions) Slice {
-	out := emptySlice(o)
-	if out.SegmentBase = base; p.size > 0 {
-		out.File = memoryRange{content: bytes.NewReader(p.loaded.Bytes), from: p.first.Pos}
-		out.Pos, out.SizeBytes, out.FirstBatchIncomplete = p.first.Pos, int(p.size), p.size < p.first.SizeBytes
+// fill gives a Slice the content of the part. Unless that is in memory, the Slice takes over the reference on s.
+func (p *readPart) fill(out *Slice, s *segment.Segment, o ReadOptions) (err error) {
+	switch {
+	case p.size == 0:
+		return nil
+	case p.verified.Bytes != nil || o.SizeOnly:
+		out.File = memoryRange{content: bytes.NewReader(p.verified.Bytes), from: p.first.Pos}
+	case s.Crowded():
+		return p.copyOut(out, s, o.MinOneBatch)
+	default:
+		if out.File, err = s.Pin(); err != nil {
+			return err
+		}
+		if out.segment, out.verified = s, p.verified.Reader; out.verified != nil {
+			out.File = verifiedFile{StableReader: out.verified}
+		}
 	}
-	return out
-}
-
-// verify shortens the part so that it ends before the first corruption.
-func (p *readPart) verify(s *segment.Segment, end, next int64) (err error) {
-	pos := p.first.Pos
-	if s.IsRemote() {
-		p.loaded, err = s.Load(p.first, pos+p.size, end)
-		p.size = int64(len(p.loaded.Bytes))
-		return err
-	}
-	p.verified, err = s.Read(pos, pos+p.size, end, next)
-	p.size = p.verified.End - pos
-	return err
+	out.Pos, out.SizeBytes, out.FirstBatchIncomplete = p.first.Pos, int(p.size), p.size < p.first.SizeBytes
+	return nil
 }
 
 // findIn returns the part of segment i that a read returns.
-func (r *Reader) findIn(v *logView, i int, offset, upTo, end int64, o ReadOptions) (readPart, error) {
+func (v *logView) findIn(i int, offset, upTo, end int64, o ReadOptions) (readPart, error) {
 	s := v.segments[i]
 	offset = max(offset, s.BaseOffset()) // a read from a gap before s must not skip corruption at its start
 	for bad := int64(-1); ; {
@@ -229,12 +206,12 @@ func (r *Reader) findIn(v *logView, i int, offset, upTo, end int64, o ReadOption
 		if err != nil || !found {
 			return readPart{}, wrapCorruption(err)
 		}
-		visible, err := r.visibleEnd(v, i, upTo, end)
+		visible, err := v.visibleEnd(i, upTo, end)
 		if err != nil {
 			return readPart{}, err
 		}
-		if at.LastOffset >= v.end && !s.IsRemote() {
-			visible = end // the base offset is corrupt, which verify must see
+		if at.LastOffset >= v.end {
+			visible = end // the base offset is corrupt, which Read must see
 		}
 		part := readPart{first: at, size: int64(max(o.MaxBytes, 0))}
 		if o.MinOneBatch {
@@ -243,10 +220,11 @@ func (r *Reader) findIn(v *logView, i int, offset, upTo, end int64, o ReadOption
 		if part.size = max(min(part.size, s.ContiguousUntil(at.Pos, visible)-at.Pos), 0); part.size == 0 || o.SizeOnly {
 			return part, nil
 		}
-		if !s.IsRemote() && r.o.Files.Crowded() {
+		if s.Crowded() {
 			part.size = min(part.size, max(maxCopyBytes, at.SizeBytes)) // copyOut returns no more
 		}
-		if err := part.verify(s, end, v.nextOffset(i)); err != nil || part.size > 0 {
+		part.verified, err = s.Read(at, at.Pos+part.size, end, v.nextOffset(i))
+		if part.size = part.verified.End - at.Pos; err != nil || part.size > 0 {
 			return part, err
 		}
 		if at.Pos == bad {
@@ -254,7 +232,7 @@ func (r *Reader) findIn(v *logView, i int, offset, upTo, end int64, o ReadOption
 				File: s.LogName(), Pos: at.Pos, Offset: at.BaseOffset, Reason: "the batch cannot be read",
 			})
 		}
-		bad = at.Pos // verify has recorded the corruption, so the next Find takes it into account
+		bad = at.Pos // Read has recorded the corruption, so the next Find takes it into account
 	}
 }
 
@@ -266,13 +244,11 @@ func wrapCorruption(err error) error {
 	return err
 }
 
-// visibleEnd returns the position of the first batch in segment i that reaches upTo, or end if there is none.
-func (r *Reader) visibleEnd(v *logView, i int, upTo, end int64) (_ int64, err error) {
-	size := end
-	if v.segments[i].IsRemote() {
-		if end, err = v.segments[i].ClippedSize(); err != nil {
-			return 0, err
-		}
+// visibleEnd returns the position of the first batch in segment i that reaches upTo, or else the end of its batches.
+func (v *logView) visibleEnd(i int, upTo, size int64) (int64, error) {
+	end, _, err := v.segments[i].Extent(size, v.end)
+	if err != nil {
+		return 0, err
 	}
 	if upTo >= v.end || (i+1 < len(v.segments) && v.segments[i+1].BaseOffset() <= upTo) {
 		return end, nil

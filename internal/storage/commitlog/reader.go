@@ -198,6 +198,6 @@ func describeSegment(s *segment.Segment, size int64) (SegmentInfo, error) {
 	}
 	return SegmentInfo{
 		BaseOffset: s.BaseOffset(), SizeBytes: size, LargestTimestamp: largest, LastModified: modified,
-		Remote: s.IsRemote(),
+		Remote: s.CachedInfo().Remote,
 	}, nil
 }

@@ -54,7 +54,7 @@ func (r *Reader) LocalStartOffset() int64 { return max(r.StartOffset(), r.FirstB
 // tierState is the state that a Reader needs only for a tiered log.
 type tierState struct {
 	topicID atomic.Pointer[kafka.UUID]
-	env     atomic.Pointer[segment.Env] // see remoteEnv
+	env     atomic.Pointer[segment.RemoteEnv] // see remoteEnv
 	maxima  atomic.Pointer[remoteMaxTimestamps]
 
 	// lostTail is the offset range that Open skipped because its records were missing at the end of the log. It is valid

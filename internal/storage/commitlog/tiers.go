@@ -3,7 +3,6 @@ package commitlog
 import (
 	"context"
 	"errors"
-	"log/slog"
 
 	"tidemark/internal/storage/segment"
 )
@@ -34,26 +33,18 @@ func (r *Reader) ownTieredLog() TieredLog {
 }
 
 // open opens remote segment i for the current call. Read-ahead stops at the end of p, because later records are local.
-func (t TieredLog) open(p *remoteRange, i int) *segment.Segment {
+func (t TieredLog) open(p *remoteRange, i int) *segment.RemoteSegment {
 	d := p.at(i)
 	if i+1 < len(p.segments) {
 		d = d.Before(p.segments[i+1].Files)
 	}
-	return segment.OpenRemote(t.ctx, t.log.remoteEnv(), d, p.earlier(i))
+	return segment.OpenRemote(t.ctx, t.log.remoteEnv(), d, p.previous(i))
 }
 
-// remoteEnv returns the environment of the remote segments. It is separate from the local one, because remote
-// corruption must not cause a roll, and because caching index pages of segments that live for one call would waste
-// memory.
-func (r *Reader) remoteEnv() *segment.Env {
-	if env := r.tier.env.Load(); env != nil {
-		return env
+func (r *Reader) remoteEnv() *segment.RemoteEnv {
+	if r.tier.env.Load() == nil {
+		r.tier.env.CompareAndSwap(nil, segment.NewRemoteEnv(r.env))
 	}
-	env := &segment.Env{
-		Logger: r.o.Logger.With(slog.Bool("remote", true)), Clock: r.o.Clock, Metrics: &r.o.Metrics.Segment,
-		MaxDecompressedBytes: r.o.MaxDecompressedBytes, Memory: r.o.Memory,
-	}
-	r.tier.env.CompareAndSwap(nil, env)
 	return r.tier.env.Load()
 }
 
@@ -116,8 +107,8 @@ func (t TieredLog) readRemote(v *logView, p *remoteRange, offset int64, o ReadOp
 				return Slice{}, false, err
 			}
 		}
-		alone := &logView{segments: []*segment.Segment{s}, end: d.Next, endPos: d.SizeBytes}
-		part, err := t.log.findIn(alone, 0, offset, upTo, d.SizeBytes, o)
+		alone := &logView{segments: []*segment.Segment{s.Segment}, end: d.Next, endPos: d.SizeBytes}
+		part, err := alone.findIn(0, offset, upTo, d.SizeBytes, o)
 		if err != nil {
 			return Slice{}, false, err
 		}
@@ -125,8 +116,10 @@ func (t TieredLog) readRemote(v *logView, p *remoteRange, offset int64, o ReadOp
 			offset = d.Next
 			continue
 		}
-		if out = part.inMemory(d.Base, o); o.Isolation == ReadCommitted && part.size > 0 {
-			out.AbortedTxns, err = t.collectAborted(v, p, i, s, offset, part.loaded.Next)
+		out = emptySlice(o)
+		out.SegmentBase = d.Base
+		if err = part.fill(&out, s.Segment, o); err == nil && o.Isolation == ReadCommitted && part.size > 0 {
+			out.AbortedTxns, err = t.collectAborted(v, p, i, s.Segment, offset, part.verified.Next)
 		}
 		return out, err == nil, err
 	}

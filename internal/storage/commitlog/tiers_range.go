@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sort"
 
-	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/segment"
 )
 
@@ -18,7 +17,7 @@ type remoteRange struct {
 	start, local int64
 	// segments lists the remote segments that overlap the range. The first and the last may extend beyond it.
 	segments []segment.Remote
-	before   int64 // largest timestamp of the remote segment before segments[0], or index.Unknown
+	before   *segment.Remote // the remote segment before segments[0], or nil
 }
 
 // remoteRange returns the part of the log before the local segments of v.
@@ -27,7 +26,7 @@ type remoteRange struct {
 // deleted only after its upload is known, and a remote one only after the log start offset has passed it. A gap in the
 // result is therefore real.
 func (r *Reader) remoteRange(v *logView) (remoteRange, error) {
-	p := remoteRange{name: r.name, start: r.StartOffset(), local: v.segments[0].BaseOffset(), before: index.Unknown}
+	p := remoteRange{name: r.name, start: r.StartOffset(), local: v.segments[0].BaseOffset()}
 	if p.start >= p.local || !r.Tiered() {
 		return remoteRange{}, nil
 	}
@@ -41,7 +40,7 @@ func (r *Reader) remoteRange(v *logView) (remoteRange, error) {
 	p.start, p.segments = r.StartOffset(), copied.Segments
 	first := p.endingAfter(p.start)
 	if first > 0 {
-		p.before = p.segments[first-1].LargestTimestamp
+		p.before = &p.segments[first-1]
 	}
 	p.segments = p.segments[first:]
 	p.segments = p.segments[:sort.Search(len(p.segments), func(i int) bool { return p.segments[i].Base >= p.local })]
@@ -51,12 +50,12 @@ func (r *Reader) remoteRange(v *logView) (remoteRange, error) {
 // at describes segment i. It ends where the local segments begin, because a local copy is preferred.
 func (p *remoteRange) at(i int) segment.Remote { return p.segments[i].Until(p.local) }
 
-// earlier returns the largest timestamp of the segment before segment i, or index.Unknown.
-func (p *remoteRange) earlier(i int) int64 {
+// previous returns the segment before segment i, or nil.
+func (p *remoteRange) previous(i int) *segment.Remote {
 	if i == 0 {
 		return p.before
 	}
-	return p.segments[i-1].LargestTimestamp
+	return &p.segments[i-1]
 }
 
 // endingAfter returns the index of the first segment that ends after offset, or len(p.segments).

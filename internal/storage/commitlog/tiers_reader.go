@@ -32,13 +32,15 @@ func (t TieredLog) Reader() (*Reader, error) {
 	}
 	both := *v
 	both.segments = make([]*segment.Segment, 0, len(p.segments)+len(v.segments))
+	files := tieredFS{FS: log.o.FS, dir: log.Dir(), segments: make(map[int64]*segment.RemoteSegment, len(p.segments))}
 	for i := range p.segments {
-		both.segments = append(both.segments, t.open(&p, i))
+		s := t.open(&p, i)
+		both.segments, files.segments[s.BaseOffset()] = append(both.segments, s.Segment), s
 	}
 	both.segments = append(both.segments, v.segments...)
 
 	r := &Reader{o: log.o, name: log.name, env: log.env, afterRead: log.afterRead, epochs: log.epochs}
-	r.o.FS = tieredFS{FS: log.o.FS, dir: log.Dir(), both: &both}
+	r.o.FS = files
 	r.tier.delegate = &t
 	r.cfg.Store(log.cfg.Load())
 	r.view.Store(&both)
@@ -50,37 +52,34 @@ func (t TieredLog) Reader() (*Reader, error) {
 // tieredFS adds the files of remote segments to a partition directory, but not to its listing.
 type tieredFS struct {
 	vfs.FS
-	dir  string
-	both *logView
+	dir      string
+	segments map[int64]*segment.RemoteSegment // by base offset
 }
 
-// remote returns the remote segment that a file belongs to, or nil.
-func (t tieredFS) remote(name string) (s *segment.Segment, suffix string) {
+// owner returns the remote segment that a file belongs to, or nil.
+func (t tieredFS) owner(name string) (s *segment.RemoteSegment, suffix string) {
 	base, suffix, ok := layout.ParseFile(filepath.Base(name))
 	if !ok || filepath.Dir(name) != t.dir || suffix != layout.Log && indexKinds[suffix] == 0 {
 		return nil, ""
 	}
-	if i := t.both.floor(base); i >= 0 && t.both.segments[i].BaseOffset() == base && t.both.segments[i].IsRemote() {
-		return t.both.segments[i], suffix
-	}
-	return nil, ""
+	return t.segments[base], suffix
 }
 
 func (t tieredFS) Open(name string) (vfs.File, error) { return t.OpenFile(name, os.O_RDONLY, 0) }
 
 func (t tieredFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
-	if s, suffix := t.remote(name); s != nil {
-		return s.OpenRemoteFile(suffix)
+	if s, suffix := t.owner(name); s != nil {
+		return s.OpenFile(suffix)
 	}
 	return t.FS.OpenFile(name, flag, perm)
 }
 
 func (t tieredFS) Stat(name string) (fs.FileInfo, error) {
-	s, suffix := t.remote(name)
+	s, suffix := t.owner(name)
 	if s == nil {
 		return t.FS.Stat(name)
 	}
-	f, err := s.OpenRemoteFile(suffix)
+	f, err := s.OpenFile(suffix)
 	if err != nil {
 		return nil, err
 	}

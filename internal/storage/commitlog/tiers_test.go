@@ -141,7 +141,7 @@ func TestReadCommittedAsksFewSegments(t *testing.T) {
 			w.askRead(w.tiers(), offset, ReadOptions{MinOneBatch: true, UpTo: 300, Isolation: ReadCommitted})))
 	}
 	for offset, want := range map[int64]string{
-		0: "000.snapshot", 20: "020.snapshot 050.txnindex", 30: "030.snapshot 050.txnindex",
+		0: "040.snapshot", 20: "040.snapshot 050.txnindex", 30: "040.snapshot 050.txnindex",
 		100: "100.snapshot 100.txnindex", 260: "260.txnindex", 270: "",
 	} {
 		w.log.tier.env.Store(nil) // forget the snapshots

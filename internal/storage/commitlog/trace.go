@@ -3,8 +3,6 @@ package commitlog
 import (
 	"errors"
 
-	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -38,16 +36,16 @@ func (r *Reader) TraceOffset(offset int64) (Trace, bool, error) {
 			return Trace{}, false, err
 		}
 		if ok {
-			t, err := r.traceIn(s, offset, found)
+			t, err := traceIn(s, offset, found)
 			return t, err == nil, err
 		}
 	}
 	return Trace{}, false, nil
 }
 
-func (r *Reader) traceIn(s *segment.Segment, offset int64, found segment.Location) (Trace, error) {
-	t := Trace{SegmentsSearched: 1, SegmentBase: s.BaseOffset(), Remote: s.IsRemote()}
-	e, err := r.offsetEntry(s, offset)
+func traceIn(s *segment.Segment, offset int64, found segment.Location) (Trace, error) {
+	t := Trace{SegmentsSearched: 1, SegmentBase: s.BaseOffset(), Remote: s.CachedInfo().Remote}
+	e, err := s.TraceEntry(offset)
 	if err != nil {
 		return t, err
 	}
@@ -61,17 +59,4 @@ func (r *Reader) traceIn(s *segment.Segment, offset int64, found segment.Locatio
 	}
 	t.BytesScanned = sc.BytesRead()
 	return t, sc.Err()
-}
-
-// offsetEntry reads the index of a local segment directly, because the segment would first check it against the log.
-func (r *Reader) offsetEntry(s *segment.Segment, offset int64) (index.OffsetEntry, error) {
-	if s.IsRemote() {
-		return s.OffsetFloor(offset, s.Metadata().SizeBytes)
-	}
-	offsets := index.OpenOffsetIndex(index.Options{
-		Files: r.o.Files, Name: r.path(layout.FileName(s.BaseOffset(), layout.OffsetIndex)), BaseOffset: s.BaseOffset(),
-		MaxSizeBytes: int64(r.cfg.Load().SegmentIndexBytes), ReadOnly: true,
-	})
-	e, _, err := offsets.Lookup(offset)
-	return e, errors.Join(err, offsets.Close())
 }

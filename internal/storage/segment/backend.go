@@ -8,7 +8,7 @@ import (
 	"tidemark/vfs"
 )
 
-// backend is the behavior that differs between a [localSegment] and a [remoteSegment]. A local segment can afford to
+// backend is the behavior that differs between a [localSegment] and a [RemoteSegment]. A local segment can afford to
 // read its whole log, to check its indexes or to build a timestamp summary. For a remote segment every read is a
 // request, so it relies on its metadata, confirms only the index entries that it uses, and downloads a byte range
 // before scanning it.
@@ -44,8 +44,13 @@ type backend interface {
 	// checkFingerprint returns errOutdated if a timestamp summary or key index describes another log.
 	checkFingerprint(stored summary.Fingerprint) error
 
+	// describe completes the result of [Segment.CachedInfo].
+	describe(CachedInfo) CachedInfo
+
 	// These implement the exported methods of Segment with the same names.
 	collectAborted(from, to int64) (txns []index.AbortedTxn, done bool, err error)
+	extent(end, next int64) (int64, int64, error)
+	read(first Location, upTo, end, next int64) (VerifiedRange, error)
 	lastModified() (time.Time, error)
 	maxTimestamp(end int64) (TimestampOffset, bool, error)
 	quickEnd(end int64) (next, pos int64, err error)
@@ -59,3 +64,6 @@ func (s localSegment) prefetchBatch(_, _ int64) error { return nil }
 func (s localSegment) noteScan(int64)                 {}
 func (s localSegment) noteCorruption(corruptionList)  {}
 func (s localSegment) allCorruption() corruptionList  { return s.knownCorruption() }
+
+func (s localSegment) describe(info CachedInfo) CachedInfo          { return info }
+func (s localSegment) extent(end, next int64) (int64, int64, error) { return end, next, nil }

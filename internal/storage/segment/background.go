@@ -6,7 +6,7 @@ const inlineCheckBytes = 256 << 10
 
 // defersChecks reports whether work that reads the whole log is left to the scrub and to [Segment.BuildIndexes].
 func (s *Segment) defersChecks() bool {
-	if s.env.BuildLater == nil || s.IsRemote() {
+	if s.env.BuildLater == nil {
 		return false
 	}
 	size, err := s.sizeToCheck()

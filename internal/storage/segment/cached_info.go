@@ -12,10 +12,9 @@ type CachedInfo struct {
 
 // CachedInfo returns the results of the checks so far. It does not trigger a check.
 func (s *Segment) CachedInfo() CachedInfo {
-	k := CachedInfo{Largest: index.NoTimestamp, Corrupt: s.Corrupt(), Remote: s.IsRemote()}
-	k.IndexesChecked = s.trusts(compared) || s.trusts(txnsChecked) && !k.Remote // OpenRemote assumes txnsChecked
+	k := CachedInfo{Largest: index.NoTimestamp, Corrupt: s.Corrupt(), IndexesChecked: s.trusts(txnsChecked)}
 	if e, known := s.cachedLargest(); known {
 		k.Largest = e.Timestamp
 	}
-	return k
+	return s.backend.describe(k)
 }

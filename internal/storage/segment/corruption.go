@@ -111,7 +111,7 @@ func (s *Segment) recordCorruption(d Corruption) {
 	s.env.Metrics.CorruptBytes.Add(d.End - d.Pos)
 	s.env.Logger.Error("a log is corrupt; records before and after the corrupt range are still served", "error", d.Err,
 		"bytes", d.End-d.Pos, "first_offset", d.From, "next_offset", d.To)
-	if s.env.Corrupted != nil && !s.IsRemote() {
+	if s.env.Corrupted != nil {
 		s.env.Corrupted()
 	}
 }

@@ -50,8 +50,8 @@
 // interface in backend.go lists what differs. An object storage failure is an I/O error that wraps [ErrRemoteFailed].
 //
 // A remote segment is opened for a single call, whose context governs its requests. Expensive results, such as corrupt
-// ranges and indexes rebuilt in memory, are cached in the [Env]. A remote segment is clipped if only a prefix of its
-// files belongs to the log; every scan then stops at the end of that prefix.
+// ranges and indexes rebuilt in memory, are cached in the [RemoteEnv]. A remote segment is clipped if only a prefix of
+// its files belongs to the log; every scan then stops at the end of that prefix.
 //
 // # Concurrency
 //

@@ -50,7 +50,7 @@ type Env struct {
 	Seal func(base int64) (Seal, bool)
 	// TxnSeal, if not nil, returns the record that the last clean shutdown stored, or the zero value.
 	TxnSeal func() TxnSeal
-	// Corrupted, if not nil, is called when a local segment has recorded new corruption. Any lock may be held.
+	// Corrupted, if not nil, is called when a segment has recorded new corruption. Any lock may be held.
 	Corrupted func()
 	// KeyIndexLost, if not nil, is called when a key index turns out to be missing or unusable. It must not block.
 	KeyIndexLost func()
@@ -58,7 +58,6 @@ type Env struct {
 	dir         atomic.Pointer[string]
 	lowered     atomic.Int64
 	corruptions atomic.Int64
-	memos       remoteMemos
 }
 
 // Metrics counts events in segments. The counters may be read at any time.

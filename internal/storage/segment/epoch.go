@@ -38,7 +38,7 @@ func (s *Segment) EpochProblem(h record.Header, pos, end int64) string {
 
 // matchesEpochCache is also true if the batch or the cache has no epoch.
 func (s *Segment) matchesEpochCache(h *record.Header) bool {
-	if s.env.EpochAt == nil || h.Magic < 2 || h.LeaderEpoch == -1 || s.IsRemote() {
+	if s.env.EpochAt == nil || h.Magic < 2 || h.LeaderEpoch == -1 {
 		return true
 	}
 	want := s.env.EpochAt(h.BaseOffset)

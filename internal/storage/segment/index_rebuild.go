@@ -50,7 +50,7 @@ func (s *Segment) forceRebuild(reason string) error {
 // searchIndex returns search(key). If the index has an unreadable sector, it rebuilds the indexes and searches again.
 func searchIndex[E any](s *Segment, search func(int64) (E, bool, error), key int64) (E, bool, error) {
 	e, ok, err := search(key)
-	if err == nil || !isUnreadable(err) || s.IsRemote() {
+	if err == nil || !isUnreadable(err) {
 		return e, ok, err
 	}
 	if err := s.forceRebuild(err.Error()); err != nil {

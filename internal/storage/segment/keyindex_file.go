@@ -61,7 +61,7 @@ func (s localSegment) openKeyIndex() (vfs.File, error) {
 	return s.env.Files.FS().Open(s.keyIndexPath())
 }
 
-func (s *remoteSegment) openKeyIndex() (vfs.File, error) {
+func (s *RemoteSegment) openKeyIndex() (vfs.File, error) {
 	f, err := s.open(layout.KeyIndex)
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (f prefetchingFile) ReadAt(p []byte, pos int64) (int, error) {
 
 // checkFingerprint sends no request. The objects of a remote segment never change, and [RemoteFiles] returns only a key
 // index that was uploaded with this log.
-func (s *remoteSegment) checkFingerprint(stored summary.Fingerprint) error {
+func (s *RemoteSegment) checkFingerprint(stored summary.Fingerprint) error {
 	if stored.BaseOffset != s.base || stored.SizeBytes != s.meta.SizeBytes {
 		return errOutdated
 	}
@@ -105,11 +105,11 @@ func (s *Segment) OpenKeyIndex() (content *io.SectionReader, file io.Closer, ok 
 	return nil, nil, false
 }
 
-// LacksKeyIndex reports whether a local segment has batches, but no intact and current key index. It reads the whole
-// index.
+// LacksKeyIndex reports whether a segment in a directory has batches, but no intact and current key index. It reads the
+// whole index.
 func (s *Segment) LacksKeyIndex() (bool, error) {
 	size, err := s.Size()
-	return err == nil && size > 0 && !s.IsRemote() && !s.hasKeyIndex(true), err
+	return err == nil && size > 0 && s.ownsNames() && !s.hasKeyIndex(true), err
 }
 
 func (s *Segment) hasKeyIndex(verify bool) bool {

@@ -26,9 +26,8 @@ func (s *Segment) stretchesByKey(f Filter, whole Stretch, stats *IndexStats) (fo
 	}
 	stats.KeyIndexes++
 	s.env.Metrics.KeyIndexSearches.Add(1)
-	if s.IsRemote() && len(ranges) > 0 {
-		whole.To = min(whole.To, s.Metadata().Next)
-		if whole.End, err = s.ClippedSize(); err != nil {
+	if len(ranges) > 0 {
+		if whole.End, whole.To, err = s.Extent(whole.End, whole.To); err != nil {
 			return nil, false, err
 		}
 	}
@@ -50,7 +49,7 @@ func (s *Segment) searchKeyIndex(f Filter, bytesRead *int64) ([]keyindex.Range, 
 	}
 	defer k.file.Close()
 	ranges, err := k.Search(f.Keys, f.Earliest, f.Latest)
-	if err != nil || !s.env.Offline || s.IsRemote() {
+	if err != nil || !s.env.Offline {
 		return ranges, err
 	}
 	return ranges, s.confirmPositions(ranges, k.Fingerprint().SizeBytes)

@@ -22,7 +22,7 @@ func (s *Segment) confirmHeader(h *record.Header, pos, end, expected int64) erro
 	if expected < 0 {
 		expected = h.BaseOffset
 	}
-	if s.IsRemote() || h.Magic < 2 || h.BaseOffset == expected && s.matchesEpochCache(h) {
+	if h.Magic < 2 || h.BaseOffset == expected && s.matchesEpochCache(h) {
 		return nil
 	}
 	known := s.corruption.count.Load()

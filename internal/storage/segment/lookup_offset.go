@@ -47,7 +47,7 @@ func (s *Segment) Find(offset, end int64) (Location, bool, error) {
 		}
 	}
 	s.backend.noteScan(sc.Pos() - start.Pos)
-	if !s.IsRemote() && sc.Err() == nil && (!found || sc.Header().BaseOffset > offset) {
+	if sc.Err() == nil && (!found || sc.Header().BaseOffset > offset) {
 		// No batch claims the offset. Either compaction removed it, or a header next to the gap is corrupt.
 		sc.restart(previous, scanOptions{checksums: true, gaps: true})
 		found = sc.seek(offset)
@@ -65,7 +65,7 @@ func (s *Segment) Find(offset, end int64) (Location, bool, error) {
 // anchor moves a new scanner from the index entry e to an earlier one, unless e matches its batch exactly. Either may
 // have been corrupted since they were compared, and only the preceding batch shows that a base offset is too low.
 func (sc *scanner) anchor(e index.OffsetEntry) (err error) {
-	for exact := true; e.Pos != 0 && !sc.s.IsRemote(); exact = false {
+	for exact := true; e.Pos != 0; exact = false {
 		if e.Pos > 0 {
 			h, ok, err := sc.Peek()
 			if err != nil || ok && (h.LastOffset == e.Offset || !exact && h.LastOffset < e.Offset) {

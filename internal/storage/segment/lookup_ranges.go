@@ -148,3 +148,10 @@ func (s *Segment) eachBlock(sum *summary.Summary, q summary.Query, end int64, by
 	}
 	return err == nil
 }
+
+// TraceEntry returns the last offset index entry at or below offset, to explain a [Segment.Find] that has just run. It
+// starts no check of the index.
+func (s *Segment) TraceEntry(offset int64) (index.OffsetEntry, error) {
+	e, _, err := s.files().offsets.Lookup(offset)
+	return e, err
+}

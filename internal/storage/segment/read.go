@@ -2,23 +2,37 @@ package segment
 
 import "tidemark/internal/storage/batchlog"
 
-// VerifiedRange is a part of a local segment that may be served.
+// VerifiedRange is a part of a segment that may be served. Its content is in Reader or in Bytes. Only End is set if the
+// part is empty, or if its batches were appended so recently that the file can be sent as it is.
 type VerifiedRange struct {
-	End int64 // the position at which the part ends
-	// Reader returns the verified bytes, and must be released. It is nil if the part is empty, or if its batches were
-	// appended so recently that the file can be sent as it is. The remaining fields are set only with a Reader.
-	Reader        *StableReader
+	End           int64         // the position at which the part ends
+	Reader        *StableReader // must be released
+	Bytes         []byte
 	Next          int64 // the offset after the last batch that begins in the part
-	Transactional bool  // one of the batches belongs to a transaction
+	Transactional bool  // one of the batches may belong to a transaction
 }
 
 // maxUnsentBytes is how far Read continues past its range to verify the batch in which the range ends. Receivers
 // discard that batch and fetch it again, so a large one would be verified twice.
 const maxUnsentBytes = 16 << 10
 
-// Read verifies the batches in [pos, upTo), records any corruption, and returns the part before it. A batch must begin
-// at pos. end and next are the position and the offset at which the segment ends.
-func (s *Segment) Read(pos, upTo, end, next int64) (VerifiedRange, error) {
+// Extent takes the length of the .log file and an upper bound for its offsets. It returns the position and the offset
+// at which the batches that belong to the log end.
+func (s *Segment) Extent(end, next int64) (pos, offset int64, err error) {
+	return s.backend.extent(end, next)
+}
+
+// Crowded reports whether descriptors are so scarce that a slow reader must not [Segment.Pin] the log.
+func (s *Segment) Crowded() bool { return s.env.Files.Crowded() }
+
+// Read verifies the batches in [first.Pos, upTo), records any corruption, and returns the part before it. end and next
+// are the position and the offset at which the segment ends.
+func (s *Segment) Read(first Location, upTo, end, next int64) (VerifiedRange, error) {
+	return s.backend.read(first, upTo, end, next)
+}
+
+func (s localSegment) read(first Location, upTo, end, next int64) (VerifiedRange, error) {
+	pos := first.Pos
 	if upTo = s.knownCorruption().goodUntil(pos, upTo); upTo == pos || s.isFresh(pos) {
 		return VerifiedRange{End: upTo}, nil
 	}

@@ -20,13 +20,13 @@ import (
 
 // newFilesLocked gives the handles a file cache of their own, because they take no descriptors and belong to one
 // caller's context.
-func (s *remoteSegment) newFilesLocked() *files {
+func (s *RemoteSegment) newFilesLocked() *files {
 	r := &s.meta
 	name := r.Files.String()
-	cache := filecache.New(remoteFS{FS: vfs.NewMem(), s: s.Segment, log: name}, len(fileKinds))
+	cache := filecache.New(remoteFS{FS: vfs.NewMem(), s: s, log: name}, len(fileKinds))
 	options := func(suffix string) index.Options {
 		described := index.Remote{
-			LogBytes: r.SizeBytes, NextOffset: r.Next, Earliest: s.earlier, Latest: r.LargestTimestamp,
+			LogBytes: r.SizeBytes, NextOffset: r.Next, Earliest: s.earlier(), Latest: r.LargestTimestamp,
 			Prefetch: func(from, to int64) error { return s.prefetch(suffix, from, to) },
 		}
 		if r.Clipped {
@@ -46,7 +46,7 @@ func (s *remoteSegment) newFilesLocked() *files {
 	}
 }
 
-func (s *remoteSegment) unloadLocked() {
+func (s *RemoteSegment) unloadLocked() {
 	s.opened.Clear()
 	s.trustStore()
 }
@@ -57,28 +57,28 @@ const partMark = ", part "
 // remoteFS opens the files of one remote segment by the names that appear in messages.
 type remoteFS struct {
 	vfs.FS // an empty file system that supplies the other methods
-	s      *Segment
+	s      *RemoteSegment
 	log    string
 }
 
 func (r remoteFS) OpenFile(name string, _ int, _ fs.FileMode) (vfs.File, error) {
 	if suffix, ok := strings.CutPrefix(name, r.log+partMark); ok {
-		return r.s.OpenRemoteFile(suffix)
+		return r.s.OpenFile(suffix)
 	}
-	return r.s.OpenRemoteFile(layout.Log)
+	return r.s.OpenFile(layout.Log)
 }
 
-// OpenRemoteFile returns a file of a remote segment for reading; see [RemoteFiles.Open]. The file includes any data
+// OpenFile returns a file of a remote segment for reading; see [RemoteFiles.Open]. The file includes any data
 // past Remote.Next.
-func (s *Segment) OpenRemoteFile(suffix string) (vfs.File, error) {
-	f, err := s.remote().open(suffix)
+func (s *RemoteSegment) OpenFile(suffix string) (vfs.File, error) {
+	f, err := s.open(suffix)
 	if err != nil {
 		return nil, err
 	}
 	return f, nil
 }
 
-func (s *remoteSegment) open(suffix string) (*storedFile, error) {
+func (s *RemoteSegment) open(suffix string) (*storedFile, error) {
 	if f, ok := s.opened.Load(suffix); ok {
 		return f.(*storedFile), nil
 	}
@@ -95,7 +95,7 @@ func (s *remoteSegment) open(suffix string) (*storedFile, error) {
 	return stored, nil
 }
 
-func (s *remoteSegment) prefetch(suffix string, from, to int64) error {
+func (s *RemoteSegment) prefetch(suffix string, from, to int64) error {
 	f, err := s.open(suffix)
 	if err != nil {
 		return err
@@ -106,8 +106,8 @@ func (s *remoteSegment) prefetch(suffix string, from, to int64) error {
 	return storeFailure(f.file.Prefetch(from, to))
 }
 
-// storeFailure converts err to an error that wraps [ErrRemoteFailed] and cannot be mistaken for corruption, EOF or a
-// missing file. It returns nil for nil.
+// storeFailure converts err to an error that wraps [ErrRemoteFailed] and cannot be mistaken for corruption, EOF, an
+// unreadable sector or a missing file. It returns nil for nil.
 func storeFailure(err error) error {
 	switch {
 	case err == nil:
@@ -163,5 +163,5 @@ func (f *storedFile) Sys() any           { return nil }
 // segment is clipped.
 func ClippedSize(ctx context.Context, d Remote) (int64, error) {
 	env := &Env{Logger: slog.New(slog.DiscardHandler), Metrics: new(Metrics)}
-	return OpenRemote(ctx, env, d, index.Unknown).ClippedSize()
+	return OpenRemote(ctx, NewRemoteEnv(env), d, nil).clippedSize()
 }

@@ -22,7 +22,7 @@ const (
 
 // searchTimeIndex finds the entries on both sides of the target. The second one bounds the scan, so that its bytes can
 // be downloaded in one request.
-func (s *remoteSegment) searchTimeIndex(q summary.Query, end int64) (scanStart, error) {
+func (s *RemoteSegment) searchTimeIndex(q summary.Query, end int64) (scanStart, error) {
 	// Do not start at an entry with exactly the target timestamp. If its offset were too high, a later batch with the same
 	// timestamp would wrongly confirm it.
 	ts := q.Earliest
@@ -63,7 +63,7 @@ func (start scanStart) skipTo(offset int64) scanStart {
 // entry points to the batch that raised the largest timestamp. The largest timestamp was sampled at each offset index
 // entry before that batch, and was still below the target. So the record is in the last index interval before that
 // batch.
-func (s *remoteSegment) prepareScan(start scanStart, next index.TimeEntry, target, end int64) (scanStart, error) {
+func (s *RemoteSegment) prepareScan(start scanStart, next index.TimeEntry, target, end int64) (scanStart, error) {
 	at, err := s.boundsOf(start.offset, next.Offset)
 	switch {
 	case err != nil:
@@ -93,7 +93,7 @@ type scanBounds struct {
 	last, stop int64
 }
 
-func (s *remoteSegment) boundsOf(from, to int64) (at scanBounds, err error) {
+func (s *RemoteSegment) boundsOf(from, to int64) (at scanBounds, err error) {
 	offsets := s.files().offsets
 	err = offsets.Follow(s.files().times)
 	lookup := func(offset int64) (e index.OffsetEntry) {
@@ -117,17 +117,17 @@ func (s *remoteSegment) boundsOf(from, to int64) (at scanBounds, err error) {
 }
 
 // prefetchScan downloads the bytes [from, to) of the log, and as many after them as a scanner may have read ahead.
-func (s *remoteSegment) prefetchScan(from, to int64) error {
+func (s *RemoteSegment) prefetchScan(from, to int64) error {
 	return s.prefetch(layout.Log, from, to+min(to-from, readAheadBytes))
 }
 
-func (s *remoteSegment) prefetchBatch(pos, end int64) error {
+func (s *RemoteSegment) prefetchBatch(pos, end int64) error {
 	return s.prefetch(layout.Log, pos, min(end, pos+trustedLengthBytes))
 }
 
 // prefetchWide handles index entries that are far apart. If the cause is large batches, the scan needs only their
 // headers. Otherwise it needs all bytes up to the match, which is expected at the given fraction of the interval.
-func (s *remoteSegment) prefetchWide(at scanBounds, share float64) error {
+func (s *RemoteSegment) prefetchWide(at scanBounds, share float64) error {
 	from, span := at.start.Pos, min(at.last-at.start.Pos, maxWideBytes)
 	h, ok, err := s.headerAt(from, s.meta.SizeBytes)
 	if err != nil || !ok || h.SizeBytes > readAheadBytes {
@@ -137,7 +137,7 @@ func (s *remoteSegment) prefetchWide(at scanBounds, share float64) error {
 }
 
 // confirmSkip reports whether the scan may begin at near. It rebuilds the indexes if a time entry is wrong.
-func (s *remoteSegment) confirmSkip(entry, next index.TimeEntry, near index.OffsetEntry, end int64) (bool, error) {
+func (s *RemoteSegment) confirmSkip(entry, next index.TimeEntry, near index.OffsetEntry, end int64) (bool, error) {
 	if s.trusts(compared) {
 		return true, nil
 	}
@@ -155,7 +155,7 @@ func (s *remoteSegment) confirmSkip(entry, next index.TimeEntry, near index.Offs
 
 // confirmTimeEntry checks that the batch to which e points has e's timestamp. If not, it rebuilds the indexes and
 // returns errRestart.
-func (s *remoteSegment) confirmTimeEntry(e index.TimeEntry) error {
+func (s *RemoteSegment) confirmTimeEntry(e index.TimeEntry) error {
 	size := s.meta.SizeBytes
 	at, _, err := s.files().offsets.Lookup(e.Offset)
 	if err == nil {
@@ -184,7 +184,7 @@ func (s *remoteSegment) confirmTimeEntry(e index.TimeEntry) error {
 
 // confirmOffsetEntry is stricter than for a local segment, whose index has passed checkEnds. Other bytes can look like
 // a header by chance, so a batch that does not end at the entry's offset must also have a valid checksum.
-func (s *remoteSegment) confirmOffsetEntry(e index.OffsetEntry, end int64) (problem string, err error) {
+func (s *RemoteSegment) confirmOffsetEntry(e index.OffsetEntry, end int64) (problem string, err error) {
 	h, ok, err := s.headerAt(e.Pos, end)
 	if !ok || h.LastOffset < s.base {
 		return wrongOffsetEntry(e), err
@@ -200,7 +200,7 @@ func (s *remoteSegment) confirmOffsetEntry(e index.OffsetEntry, end int64) (prob
 
 // lacksTimestamps reports whether no record has a timestamp, in which case the metadata holds the file's modification
 // time. It confirms an empty time index against as many batches as one request returns.
-func (s *remoteSegment) lacksTimestamps() (bool, error) {
+func (s *RemoteSegment) lacksTimestamps() (bool, error) {
 	if n, err := s.files().times.Len(); n > 0 || err != nil {
 		return false, err
 	}
@@ -221,7 +221,7 @@ func (s *remoteSegment) lacksTimestamps() (bool, error) {
 }
 
 // maxTimestamp also makes [Segment.LargestTimestamp] exact.
-func (s *remoteSegment) maxTimestamp(end int64) (TimestampOffset, bool, error) {
+func (s *RemoteSegment) maxTimestamp(end int64) (TimestampOffset, bool, error) {
 	var m match
 	for {
 		trusted := s.trusts(compared)
@@ -247,7 +247,7 @@ func (s *remoteSegment) maxTimestamp(end int64) (TimestampOffset, bool, error) {
 
 // largestBeforeClip returns the largest timestamp below Remote.Next (the clip point), from the last time index entry
 // before that offset and the batches after the entry.
-func (s *remoteSegment) largestBeforeClip(end int64) (int64, error) {
+func (s *RemoteSegment) largestBeforeClip(end int64) (int64, error) {
 	if timeless, err := s.lacksTimestamps(); timeless || err != nil {
 		return index.NoTimestamp, err
 	}
@@ -272,7 +272,7 @@ func (s *remoteSegment) largestBeforeClip(end int64) (int64, error) {
 
 // timeEntryBeforeClip returns the last time index entry before the clip point. It confirms the entry, and checks that
 // the index continues past that point or ends with the largest timestamp.
-func (s *remoteSegment) timeEntryBeforeClip() (index.TimeEntry, error) {
+func (s *RemoteSegment) timeEntryBeforeClip() (index.TimeEntry, error) {
 	trusted, times := s.trusts(compared), s.files().times
 	e, ok, err := times.Before(s.meta.Next)
 	if err != nil || trusted {

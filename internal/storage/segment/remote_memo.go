@@ -10,9 +10,9 @@ type remoteMemo struct {
 	corruption *corruptionList
 	rebuild    *remoteRebuild
 
-	clipOffset, clipPos int64 // cached Remote.Next and ClippedSize of a clipped segment, or 0
+	clipOffset, clipPos int64 // cached Remote.Next and clippedSize of a clipped segment, or 0
 
-	openTxn      int64 // see [Segment.OpenTxnAtEnd]
+	openTxn      int64 // see [RemoteSegment.TxnsEnded]
 	openTxnKnown bool
 }
 
@@ -28,8 +28,8 @@ const (
 	maxRemoteRebuilds = 4
 )
 
-func (s *remoteSegment) memo() remoteMemo {
-	all := &s.env.memos
+func (s *RemoteSegment) memo() remoteMemo {
+	all := &s.shared.memos
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if f, ok := all.byBase[s.base]; ok && f.name == s.meta.Files.String() {
@@ -38,8 +38,8 @@ func (s *remoteSegment) memo() remoteMemo {
 	return remoteMemo{}
 }
 
-func (s *remoteSegment) updateMemo(change func(*remoteMemo)) {
-	all, name := &s.env.memos, s.meta.Files.String()
+func (s *RemoteSegment) updateMemo(change func(*remoteMemo)) {
+	all, name := &s.shared.memos, s.meta.Files.String()
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	f := all.byBase[s.base]
@@ -55,12 +55,12 @@ func (s *remoteSegment) updateMemo(change func(*remoteMemo)) {
 	all.byBase[s.base] = f
 }
 
-func (s *remoteSegment) noteCorruption(list corruptionList) {
+func (s *RemoteSegment) noteCorruption(list corruptionList) {
 	s.updateMemo(func(f *remoteMemo) { f.corruption = &list })
 }
 
 // allCorruption includes what other calls have found since this one opened the segment.
-func (s *remoteSegment) allCorruption() corruptionList {
+func (s *RemoteSegment) allCorruption() corruptionList {
 	if list := s.memo().corruption; list != nil {
 		return *list
 	}

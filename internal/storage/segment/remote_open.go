@@ -5,15 +5,37 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
+	"tidemark/vfs"
 )
 
-// remoteSegment is the backend of a segment in object storage.
-type remoteSegment struct {
+// RemoteEnv holds what the remote segments of one log share.
+type RemoteEnv struct {
+	// env has no callbacks, because nothing in a remote segment concerns the log's writer or its background jobs. It has
+	// no page cache, because the segments live for one call.
+	env   Env
+	memos remoteMemos
+}
+
+// NewRemoteEnv takes the logger, clock, metrics and memory limits from the environment of the local segments.
+func NewRemoteEnv(local *Env) *RemoteEnv {
+	e := &RemoteEnv{env: Env{
+		Files: filecache.New(vfs.NewMem(), 1), Logger: local.Logger.With("remote", true), Clock: local.Clock,
+		Metrics: local.Metrics, MaxDecompressedBytes: local.MaxDecompressedBytes, Memory: local.Memory,
+	}}
+	e.env.SetDir("")
+	return e
+}
+
+// RemoteSegment is a segment in object storage. It is the backend of its Segment, and adds the methods that make no
+// sense for a local one.
+type RemoteSegment struct {
 	*Segment
-	meta    Remote
-	ctx     context.Context // context for all object storage requests
-	earlier int64           // see OpenRemote
+	shared   *RemoteEnv
+	meta     Remote
+	previous *Remote         // nil if unknown
+	ctx      context.Context // context for all object storage requests
 
 	// opened maps suffixes to *storedFile. Each file is opened once, so that the store's cache sees one reader.
 	opened sync.Map
@@ -36,17 +58,14 @@ func (d Remote) Before(next RemoteFiles) Remote {
 }
 
 // OpenRemote returns a read-only segment that uses ctx for its requests. It does no I/O, and need not be released. The
-// last argument is the largest timestamp of the previous segment, or index.Unknown; searches use it to estimate where
-// this segment's timestamps begin.
+// previous segment may be nil; knowing it saves requests.
 //
 // [Segment.Size] and [Segment.LargestTimestamp] use the metadata, so they are upper bounds if the segment is clipped.
-func OpenRemote(ctx context.Context, env *Env, d Remote, earlier int64) *Segment {
-	s := newSegment(env, d.Base, Config{})
-	if earlier < 0 || earlier > d.LargestTimestamp {
-		earlier = index.Unknown
-	}
-	r := &remoteSegment{Segment: s, meta: d, ctx: ctx, earlier: earlier}
+func OpenRemote(ctx context.Context, env *RemoteEnv, d Remote, previous *Remote) *RemoteSegment {
+	s := newSegment(&env.env, d.Base, Config{})
+	r := &RemoteSegment{Segment: s, shared: env, meta: d, previous: previous, ctx: ctx}
 	s.backend = r
+	s.summary.disowned = true
 	s.size.Store(d.SizeBytes)
 	if d.Clipped {
 		s.clip = d.Next
@@ -55,12 +74,12 @@ func OpenRemote(ctx context.Context, env *Env, d Remote, earlier int64) *Segment
 	}
 	s.largest.entry, s.largest.known = index.TimeEntry{Timestamp: d.LargestTimestamp, Offset: d.Base}, true
 	r.trustStore()
-	return s
+	return r
 }
 
 // trustStore sets the initial [trustLevel] of the indexes. Checking a whole index would download the log, so it
 // assumes txnsChecked, unless an earlier call has found the indexes to be wrong.
-func (s *remoteSegment) trustStore() {
+func (s *RemoteSegment) trustStore() {
 	level, found := txnsChecked, s.memo()
 	if found.rebuild != nil {
 		level = unchecked
@@ -71,33 +90,39 @@ func (s *remoteSegment) trustStore() {
 	s.check.level.Store(int32(level))
 }
 
-// IsRemote reports whether the segment comes from [OpenRemote].
-func (s *Segment) IsRemote() bool { return s.remote() != nil }
-
-// remote returns the backend for the methods that only a remote segment supports. It is nil for a local segment.
-func (s *Segment) remote() *remoteSegment {
-	r, _ := s.backend.(*remoteSegment)
-	return r
+// earlier estimates where the segment's timestamps begin, or returns index.Unknown.
+func (s *RemoteSegment) earlier() int64 {
+	if p := s.previous; p != nil && 0 <= p.LargestTimestamp && p.LargestTimestamp <= s.meta.LargestTimestamp {
+		return p.LargestTimestamp
+	}
+	return index.Unknown
 }
 
-// Metadata returns the metadata that was passed to [OpenRemote].
-func (s *Segment) Metadata() Remote { return s.remote().meta }
+func (s *RemoteSegment) describe(info CachedInfo) CachedInfo {
+	info.Remote, info.IndexesChecked = true, s.trusts(compared) // any lower level is only assumed
+	return info
+}
 
-func (s *remoteSegment) quickEnd(end int64) (next, pos int64, err error) {
+func (s *RemoteSegment) extent(_, next int64) (int64, int64, error) {
+	pos, err := s.clippedSize()
+	return pos, min(next, s.meta.Next), err
+}
+
+func (s *RemoteSegment) quickEnd(end int64) (next, pos int64, err error) {
 	return s.meta.Next, end, nil
 }
 
-func (s *remoteSegment) lastModified() (time.Time, error) {
+func (s *RemoteSegment) lastModified() (time.Time, error) {
 	return time.UnixMilli(s.meta.LargestTimestamp), nil
 }
 
-// ClippedSize returns the number of bytes of a remote segment that belong to the log.
-func (s *Segment) ClippedSize() (int64, error) {
-	r := s.Metadata()
+// clippedSize returns the number of bytes of a remote segment that belong to the log.
+func (s *RemoteSegment) clippedSize() (int64, error) {
+	r := &s.meta
 	if !r.Clipped {
 		return r.SizeBytes, nil
 	}
-	if found := s.remote().memo(); found.clipOffset == r.Next {
+	if found := s.memo(); found.clipOffset == r.Next {
 		return found.clipPos, nil
 	}
 	start, err := s.offsetFloor(r.Next-1, r.SizeBytes)
@@ -113,11 +138,6 @@ func (s *Segment) ClippedSize() (int64, error) {
 	if err := sc.ioErr(); err != nil {
 		return 0, err
 	}
-	s.remote().updateMemo(func(f *remoteMemo) { f.clipOffset, f.clipPos = r.Next, pos })
+	s.updateMemo(func(f *remoteMemo) { f.clipOffset, f.clipPos = r.Next, pos })
 	return pos, nil
-}
-
-// OffsetFloor returns the entry of the offset index at which a scan for an offset begins, or the start of the segment.
-func (s *Segment) OffsetFloor(offset, end int64) (index.OffsetEntry, error) {
-	return s.offsetFloor(offset, end)
 }

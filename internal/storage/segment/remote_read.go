@@ -10,20 +10,14 @@ import (
 	"tidemark/record"
 )
 
-// LoadedRange is a part of a remote segment's log in memory.
-type LoadedRange struct {
-	Bytes []byte
-	Next  int64 // the offset after the last batch that begins in Bytes
-}
-
 // trustedLengthBytes is the size above which a batch is verified in pieces before memory is allocated for it, because
 // its length field may be corrupt.
 const trustedLengthBytes = 16 << 20
 
 // PrefetchRead downloads the part of a remote log that a read of the given size at offset will need. It uses one
-// request instead of one for each step of [Segment.Find] and [Segment.Load].
-func (s *Segment) PrefetchRead(offset, bytes int64) error {
-	end, err := s.ClippedSize()
+// request instead of one for each step of [Segment.Find] and [Segment.Read].
+func (s *RemoteSegment) PrefetchRead(offset, bytes int64) error {
+	end, err := s.clippedSize()
 	if err == nil {
 		err = s.ensureTrust(usable)
 	}
@@ -42,37 +36,39 @@ func (s *Segment) PrefetchRead(offset, bytes int64) error {
 		next.Pos = end
 	}
 	to := min(next.Pos, start.Pos+oneRequestBytes) + bytes + record.HeaderSize
-	return s.remote().prefetch(layout.Log, start.Pos, min(to, end))
+	return s.prefetch(layout.Log, start.Pos, min(to, end))
 }
 
-// Load is like Verify for a remote segment, but also returns the bytes, using a single read. It returns the complete,
-// valid batches in [first.Pos, upTo), or a prefix of the first batch if that extends past upTo. If the first batch is
-// corrupt, it returns no bytes and records the corruption.
-func (s *Segment) Load(first Location, upTo, end int64) (LoadedRange, error) {
+// read downloads the range at once, so that sending it never waits for object storage. It returns only complete
+// batches, or a prefix of the first batch if that extends past upTo.
+func (s *RemoteSegment) read(first Location, upTo, end, _ int64) (VerifiedRange, error) {
 	pos, firstEnd := first.Pos, first.Pos+first.SizeBytes
+	out := VerifiedRange{End: pos}
 	if first.SizeBytes > trustedLengthBytes {
 		if good, err := s.Verify(pos, pos+1, end); err != nil || good == pos {
-			return LoadedRange{}, err
+			return out, err
 		}
 	}
 	// The header after the last batch shows whether a gap before that batch is real.
 	part := loadedPart{log: s.Log(), pos: pos, bytes: make([]byte, min(upTo+record.HeaderSize, end)-pos)}
 	if err := readFull(part.log, part.bytes, pos); err != nil {
-		return LoadedRange{}, err
+		return out, err
 	}
 	var batches batchlog.Reader
 	batches.Reset(&part, pos, pos+int64(len(part.bytes)), s.batchOptions(scanOptions{checksums: true, gaps: true}))
-	var out LoadedRange
 	for batches.Next() && batches.End() <= upTo && batches.Header().LastOffset < s.clip {
-		out = LoadedRange{Bytes: part.bytes[:batches.End()-pos], Next: batches.Header().NextOffset()}
+		h := batches.Header()
+		out.End, out.Bytes, out.Next = batches.End(), part.bytes[:batches.End()-pos], h.NextOffset()
+		out.Transactional = out.Transactional || h.IsTransactional()
 	}
 	if err := batchlog.IgnoreCorruption(batches.Err()); err != nil || len(out.Bytes) > 0 {
 		return out, err
 	}
 	if good, err := s.Verify(pos, pos+1, end); err != nil || good == pos {
-		return LoadedRange{}, err
+		return out, err
 	}
-	return LoadedRange{Bytes: part.bytes[:min(upTo, firstEnd)-pos], Next: first.LastOffset + 1}, nil
+	upTo = min(upTo, firstEnd)
+	return VerifiedRange{End: upTo, Bytes: part.bytes[:upTo-pos], Next: first.LastOffset + 1, Transactional: true}, nil
 }
 
 // loadedPart reads a log that is partly in memory.
@@ -89,9 +85,14 @@ func (l *loadedPart) ReadAt(p []byte, pos int64) (int, error) {
 	return l.log.ReadAt(p, pos)
 }
 
-func (s *remoteSegment) collectAborted(from, to int64) (txns []index.AbortedTxn, done bool, err error) {
+func (s *RemoteSegment) collectAborted(from, to int64) (txns []index.AbortedTxn, done bool, err error) {
 	if s.meta.NoAborts {
 		return nil, false, nil
+	}
+	if s.previous != nil { // its producer snapshot costs one request, and may make all later ones unnecessary
+		if done, err := OpenRemote(s.ctx, s.shared, *s.previous, nil).TxnsEnded(to); done || err != nil {
+			return nil, done, err
+		}
 	}
 	txns, done, err = s.files().txns.CollectBelow(s.meta.Next, from, to)
 	return txns, done, storeFailure(err) // a remote transaction index cannot be rebuilt
@@ -100,17 +101,22 @@ func (s *remoteSegment) collectAborted(from, to int64) (txns []index.AbortedTxn,
 // maxSnapshotBytes limits the size of a producer snapshot. It is enough for more than a million producers.
 const maxSnapshotBytes = 64 << 20
 
-// OpenTxnAtEnd returns the first offset of the oldest transaction that was open at the end of a remote segment:
-// math.MaxInt64 if none was, or -1 if that is unknown. The first call downloads the producer snapshot.
-func (s *Segment) OpenTxnAtEnd() (int64, error) {
-	r := s.remote()
-	if r.meta.Clipped { // the snapshot describes the end of the files, which is past meta.Next
-		return -1, nil
+// TxnsEnded reports whether all transactions that began below an offset are known to have ended by the end of the
+// segment. The first call downloads the producer snapshot.
+func (s *RemoteSegment) TxnsEnded(below int64) (bool, error) {
+	if below > s.meta.Next || s.meta.Clipped { // the snapshot of a clipped segment describes a later offset
+		return false, nil
 	}
-	if found := r.memo(); found.openTxnKnown {
+	first, err := s.oldestOpenTxn()
+	return first >= below, err
+}
+
+// oldestOpenTxn returns math.MaxInt64 if no transaction was open at the end of the files, and -1 if that is unknown.
+func (s *RemoteSegment) oldestOpenTxn() (int64, error) {
+	if found := s.memo(); found.openTxnKnown {
 		return found.openTxn, nil
 	}
-	f, err := r.open(layout.Snapshot)
+	f, err := s.open(layout.Snapshot)
 	if err != nil || f.Size() <= 0 || f.Size() > maxSnapshotBytes {
 		return -1, err
 	}
@@ -122,6 +128,6 @@ func (s *Segment) OpenTxnAtEnd() (int64, error) {
 	if err != nil {
 		s.env.Logger.Warn("a producer snapshot cannot be read", "segment", s.LogName(), "error", err)
 	}
-	r.updateMemo(func(f *remoteMemo) { f.openTxn, f.openTxnKnown = first, true })
+	s.updateMemo(func(f *remoteMemo) { f.openTxn, f.openTxnKnown = first, true })
 	return first, nil
 }

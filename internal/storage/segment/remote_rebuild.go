@@ -33,7 +33,7 @@ const (
 )
 
 // beginRemoteRebuild returns the remote rebuild of the segment's files, which it creates if there is none.
-func (s *remoteSegment) beginRemoteRebuild(reason string) (m *remoteRebuild) {
+func (s *RemoteSegment) beginRemoteRebuild(reason string) (m *remoteRebuild) {
 	fresh := false
 	s.updateMemo(func(f *remoteMemo) {
 		if fresh = f.rebuild == nil; fresh {
@@ -50,18 +50,18 @@ func (s *remoteSegment) beginRemoteRebuild(reason string) (m *remoteRebuild) {
 }
 
 // noteScan makes the next use of a remote segment rebuild its indexes if a scan for an offset has run too far.
-func (s *remoteSegment) noteScan(bytes int64) {
+func (s *RemoteSegment) noteScan(bytes int64) {
 	if bytes > sparseBytes && !s.trusts(compared) {
 		s.beginRemoteRebuild(fmt.Sprintf("the offset index has no entry for %d bytes", bytes))
 		s.check.level.CompareAndSwap(int32(txnsChecked), int32(unchecked))
 	}
 }
 
-func (s *remoteSegment) firstCheckLocked() error {
+func (s *RemoteSegment) firstCheckLocked() error {
 	return s.rebuildLocked("an earlier read found its indexes to be corrupt")
 }
 
-func (s *remoteSegment) rebuildLocked(reason string) error {
+func (s *RemoteSegment) rebuildLocked(reason string) error {
 	m := s.beginRemoteRebuild(reason)
 	if err := m.mu.LockContext(s.ctx); err != nil {
 		return storeFailure(fmt.Errorf("wait for the new indexes of %s: %w", s.LogName(), err))
@@ -82,7 +82,7 @@ func (s *remoteSegment) rebuildLocked(reason string) error {
 
 // advance reads the rest of the log through s. It covers the entire files, because Remote.Next may differ in a later
 // call.
-func (m *remoteRebuild) advance(s *remoteSegment) (err error) {
+func (m *remoteRebuild) advance(s *RemoteSegment) (err error) {
 	b := &m.builder
 	if b.f == nil {
 		b.f, b.largest = memoryIndexes(s.base), s.noLargest()

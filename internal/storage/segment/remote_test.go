@@ -8,7 +8,6 @@ import (
 	"math"
 	"testing"
 
-	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -48,9 +47,9 @@ func (o diskObject) ReadAt(p []byte, pos int64) (int, error) {
 
 // remoteOpener returns a function that opens the disk's storedSegment as a remote one that ends before next.
 func remoteOpener(t *testing.T, d *disk, next int64) func() *Segment {
-	env := d.env()
+	env := NewRemoteEnv(d.env())
 	whole := Remote{Base: 100, Next: 140, SizeBytes: sizeOf(t, d.open()), LargestTimestamp: 1013, Files: diskStore{d}}
-	return func() *Segment { return OpenRemote(t.Context(), env, whole.Until(next), index.Unknown) }
+	return func() *Segment { return OpenRemote(t.Context(), env, whole.Until(next), nil).Segment }
 }
 
 // truncatedCopy returns a local copy of the disk's segment that ends before next.
@@ -67,13 +66,13 @@ func fetch(s *Segment, size int64) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if !s.IsRemote() {
-		data := make([]byte, 3*at.SizeBytes)
-		err := readFull(s.Log(), data, at.Pos)
-		return string(data), err
+	part, err := s.Read(at, at.Pos+3*at.SizeBytes, size, math.MaxInt64)
+	if part.Reader != nil {
+		defer part.Reader.Release()
+		part.Bytes = make([]byte, part.End-at.Pos)
+		err = readFull(part.Reader, part.Bytes, at.Pos)
 	}
-	loaded, err := s.Load(at, at.Pos+3*at.SizeBytes, size)
-	return string(loaded.Bytes), err
+	return string(part.Bytes), err
 }
 
 func TestRemoteQueryEqualsTheLocalOneOrReportsTheFailedRequest(t *testing.T) {
@@ -127,7 +126,7 @@ func TestRemoteLookupsEndAtEveryClipPoint(t *testing.T) {
 		if got, want := results(remote), results(local); got != want {
 			t.Fatalf("cut at %d:\n%s\nwant:\n%s", next, got, want)
 		}
-		if size, err := remote.ClippedSize(); size != sizeOf(t, local) || err != nil {
+		if size, _, err := remote.Extent(sizeOf(t, remote), next); size != sizeOf(t, local) || err != nil {
 			t.Errorf("cut at %d: %d bytes, %v, want %d", next, size, err, sizeOf(t, local))
 		}
 	}

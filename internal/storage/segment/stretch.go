@@ -100,11 +100,11 @@ func (s *Segment) stretchesByIndexes(earliest int64, whole Stretch, stats *Index
 }
 
 // stretches skips the search, and its requests, if the previous segment already has a timestamp ≥ earliest.
-func (s *remoteSegment) stretches(earliest, _ int64, whole Stretch, stats *IndexStats) (found []Stretch, err error) {
-	if whole.End, err = s.ClippedSize(); err != nil || whole.End == 0 {
+func (s *RemoteSegment) stretches(earliest, _ int64, whole Stretch, stats *IndexStats) (found []Stretch, err error) {
+	if whole.End, whole.To, err = s.extent(whole.End, whole.To); err != nil || whole.End == 0 {
 		return nil, err
 	}
-	if whole.To = min(whole.To, s.meta.Next); earliest < 0 || s.earlier >= earliest {
+	if earliest < 0 || s.earlier() >= earliest {
 		return []Stretch{whole}, nil
 	}
 	return s.stretchFrom(earliest, s.meta.SizeBytes, whole, stats)

@@ -142,7 +142,7 @@ func (s *Segment) smallestOf(sc *scanner) (int64, error) {
 // summaryForLookup returns the summary for a lookup in the first end bytes that has hit a gap in the time index, or nil
 // if the lookup must scan.
 func (s *Segment) summaryForLookup(end int64) (*summary.Summary, error) {
-	if sum := s.loadSummary(); sum != nil || s.IsRemote() { // a build would download the whole log
+	if sum := s.loadSummary(); sum != nil || !s.ownsNames() {
 		return sum, nil
 	}
 	switch {

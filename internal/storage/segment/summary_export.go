@@ -10,7 +10,7 @@ import (
 // is corrupt. It reads the whole summary file.
 func (s *Segment) LacksExactSummary() (bool, error) {
 	size, err := s.Size()
-	if err != nil || size <= smallLogBytes || s.IsRemote() {
+	if err != nil || size <= smallLogBytes || !s.ownsNames() {
 		return false, err
 	}
 	sum := s.peekSummary()

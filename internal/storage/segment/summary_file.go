@@ -163,6 +163,12 @@ func (s *Segment) passSummary(to *Segment) {
 	s.disk.present.And(^uint32(HasSummary))
 }
 
+func (s *Segment) ownsNames() bool {
+	s.summary.mu.Lock()
+	defer s.summary.mu.Unlock()
+	return s.ownsNamesLocked()
+}
+
 // ownsNamesLocked reports whether the segment may write and remove the summary and the key index of its base offset.
 // The caller holds summary.mu.
 func (s *Segment) ownsNamesLocked() bool {

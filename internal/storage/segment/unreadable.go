@@ -39,9 +39,6 @@ func (s *Segment) Log() io.ReaderAt { return logReader{s} }
 type logReader struct{ s *Segment }
 
 func (r logReader) ReadAt(p []byte, pos int64) (int, error) {
-	if r.s.IsRemote() {
-		return r.s.files().log.ReadAt(p, pos)
-	}
 	return readFilling(r.s.files().log, p, pos, r.s.noteUnreadable)
 }
 
