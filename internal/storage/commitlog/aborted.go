@@ -198,17 +198,17 @@ func (r *Reader) openTxnsBefore(s *segment.Segment) (segment.OpenTxns, error) {
 // compaction.
 func (r *Reader) acquireBefore(s *segment.Segment) ([]*segment.Segment, error) {
 	for {
-		v := r.view.Load() // nil while the log is being opened
-		if v != nil && s.BaseOffset() > v.active().BaseOffset() {
+		v := r.view.Load()
+		if len(v.segments) > 0 && s.BaseOffset() > v.active().BaseOffset() {
 			return nil, ErrChanged // a truncation removed s and may still be truncating the active segment
 		}
 		var before []*segment.Segment
-		for _, one := range r.currentSegments() {
+		for _, one := range v.segments {
 			if one.BaseOffset() < s.BaseOffset() && one.Acquire() {
 				before = append(before, one)
 			}
 		}
-		if v == nil || r.view.Load().generation == v.generation {
+		if r.view.Load().generation == v.generation {
 			return before, nil
 		}
 		release(before)

@@ -18,7 +18,7 @@ type corruptionState struct {
 
 // isolateCorruptionAtOpen moves the recovery point past corruption that Open found. After a clean shutdown, the
 // recovery point is already at the log end.
-func (l *Log) isolateCorruptionAtOpen() error {
+func (l *loader) isolateCorruptionAtOpen() error {
 	l.corruption.noticed.Store(l.env.Corruptions())
 	l.corruption.savedRecoveryPoint.Store(l.o.RecoveryPoint)
 	if l.o.Clean || l.o.Gapless || !l.corruptFrom(l.o.RecoveryPoint) {

@@ -13,7 +13,7 @@ import (
 
 // truncateAfterCrash truncates a recovered log at the first offset lost in the crash, so that a prefix remains. With
 // other replicas, a loss that committed records follow is repaired in place, because none of them may have those.
-func (l *Log) truncateAfterCrash() error {
+func (l *loader) truncateAfterCrash() error {
 	if l.o.Clean || !l.o.refetches() && (l.o.Gapless || l.o.KeepIntact) {
 		return nil
 	}
@@ -28,20 +28,18 @@ func (l *Log) truncateAfterCrash() error {
 		l.o.Logger.Error("a write did not reach the disk before a crash; moving the records from there on to cut-* "+
 			"files; they may have been acknowledged", "offset", hole, "end", l.EndOffset())
 	}
-	err = l.TruncateReplica(hole, true)
-	l.opening.segments = l.view.Load().segments // Open releases these after an error
-	return err
+	return l.TruncateReplica(hole, true)
 }
 
 // syncedBeforeCrash returns an offset below which no write can be torn. Neither the high watermark nor a roll gets
 // further ahead of the last sync than flush.messages allows.
-func (l *Log) syncedBeforeCrash(v *logView) int64 {
+func (l *loader) syncedBeforeCrash(v *logView) int64 {
 	reached := max(l.o.HighWatermark, v.segments[max(v.floor(v.end-1), 0)].BaseOffset())
 	return max(l.o.firstUnsynced(), l.StartOffset(), reached-(l.cfg.Load().FlushMessages-1))
 }
 
 // isCrashLoss reports whether corruption counts as a loss of the crash.
-func (l *Log) isCrashLoss(v *logView, s *segment.Segment, size int64, c segment.Corruption) (bool, error) {
+func (l *loader) isCrashLoss(v *logView, s *segment.Segment, size int64, c segment.Corruption) (bool, error) {
 	switch {
 	case c.IsHole() || c.To <= l.o.RecoveryPoint && c.From < l.o.RecoveryPoint:
 		return false, nil
@@ -59,10 +57,10 @@ func (l *Log) isCrashLoss(v *logView, s *segment.Segment, size int64, c segment.
 
 // mayHaveBeenRemoved reports whether compaction, a repair or a deleted file can explain the gap after a segment of the
 // only replica. Consumers skip a gap, so in doubt the later records stay.
-func (l *Log) mayHaveBeenRemoved(v *logView, s *segment.Segment, gap offsetGap) (bool, error) {
+func (l *loader) mayHaveBeenRemoved(v *logView, s *segment.Segment, gap offsetGap) (bool, error) {
 	_, listed := l.manifest.saved.Sizes[s.BaseOffset()]
 	if listed || gap.from < l.syncedBeforeCrash(v) || l.cfg.Load().CleanupPolicy.Compact() || !s.CanHold(gap.to-1) ||
-		slices.Contains(l.opening.orphans, gap.from) {
+		slices.Contains(l.orphans, gap.from) {
 		return true, nil
 	}
 	// A log that was copied without its config and checkpoints shows compaction only by gaps inside its segments.
@@ -88,7 +86,7 @@ func (l *Log) mayHaveBeenRemoved(v *logView, s *segment.Segment, gap offsetGap) 
 
 // wasDurable reports whether the segment with the offsets [base, next) was synced or compacted before the crash. The
 // checkpoints follow a compaction late, whereas the manifest precedes it.
-func (l *Log) wasDurable(base, next int64) bool {
+func (l *loader) wasDurable(base, next int64) bool {
 	if next <= max(l.o.RecoveryPoint, l.o.FirstDirty) {
 		return true
 	}
@@ -98,7 +96,7 @@ func (l *Log) wasDurable(base, next int64) bool {
 
 // firstLostInCrash returns the first loss above the recovery point. With other replicas, it skips the losses that
 // committed records follow. Those become holes, so that a follower fills them before it joins the ISR.
-func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
+func (l *loader) firstLostInCrash() (offset int64, found bool, err error) {
 	v := l.view.Load()
 	for i := max(v.floor(l.o.RecoveryPoint-1), 0); i < len(v.segments) && !found; i++ {
 		lost, err := l.lostInCrash(v, i)
@@ -125,7 +123,7 @@ func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
 
 // lostInCrash returns the torn writes of segment i, and a gap after it that compaction cannot explain, not even under
 // an earlier cleanup policy.
-func (l *Log) lostInCrash(v *logView, i int) (lost []offsetGap, err error) {
+func (l *loader) lostInCrash(v *logView, i int) (lost []offsetGap, err error) {
 	s, next := v.segments[i], v.nextOffset(i)
 	size, err := s.Size()
 	if err != nil {
@@ -154,7 +152,7 @@ func (l *Log) lostInCrash(v *logView, i int) (lost []offsetGap, err error) {
 }
 
 // hasCommittedFrom reports whether an intact batch lies between an offset and the checkpointed high watermark.
-func (l *Log) hasCommittedFrom(v *logView, offset int64) bool {
+func (l *loader) hasCommittedFrom(v *logView, offset int64) bool {
 	for offset < min(l.o.HighWatermark, v.end) {
 		i := max(v.floor(offset), 0)
 		if size, err := v.endOf(i); err == nil && size == 0 {

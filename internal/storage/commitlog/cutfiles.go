@@ -12,7 +12,7 @@ import (
 
 // dropZeros removes the bytes after the last good batch if they are all zero. Preallocation and crashes leave such
 // tails, and they hold nothing worth keeping.
-func (l *Log) dropZeros(s *segment.Segment, r segment.RecoveryResult) (zeros bool, err error) {
+func (l *loader) dropZeros(s *segment.Segment, r segment.RecoveryResult) (zeros bool, err error) {
 	if r.TailBytes == 0 {
 		return false, nil
 	}
@@ -26,7 +26,7 @@ func (l *Log) dropZeros(s *segment.Segment, r segment.RecoveryResult) (zeros boo
 
 // saveAndTruncateTail moves the bytes after the last good batch of a segment to a cut-* file, which preserves them for
 // the operator.
-func (l *Log) saveAndTruncateTail(s *segment.Segment, r segment.RecoveryResult) error {
+func (l *loader) saveAndTruncateTail(s *segment.Segment, r segment.RecoveryResult) error {
 	if !l.o.refetches() && s.Unreadable(r.SizeBytes, r.SizeBytes+r.TailBytes) {
 		// There is no other copy, and the disk may read these bytes again.
 		return &fs.PathError{Op: "read", Path: s.LogName(), Err: syscall.EIO}
@@ -63,7 +63,7 @@ func (l *Log) asideName(base int64) (string, error) {
 
 // setAsideFrom removes segments[i:] from the log. It renames their .log files to cut-* and removes their
 // indexes and snapshots. A .log file that is empty or all zeros is removed too.
-func (l *Log) setAsideFrom(segments []*segment.Segment, i int) ([]*segment.Segment, error) {
+func (l *loader) setAsideFrom(segments []*segment.Segment, i int) ([]*segment.Segment, error) {
 	for _, s := range segments[i:] {
 		if err := l.setAside(s); err != nil {
 			return nil, err
@@ -73,7 +73,7 @@ func (l *Log) setAsideFrom(segments []*segment.Segment, i int) ([]*segment.Segme
 	if i > 0 {
 		segments[i-1].SetLimit(0)
 	}
-	l.opening.segments = segments[:i:i]
+	l.setSegments(segments[:i:i])
 	if i < len(segments) {
 		if err := l.o.FS.SyncDir(l.Dir()); err != nil {
 			return nil, err
@@ -82,7 +82,7 @@ func (l *Log) setAsideFrom(segments []*segment.Segment, i int) ([]*segment.Segme
 	return segments[:i:i], nil
 }
 
-func (l *Log) setAside(s *segment.Segment) error {
+func (l *loader) setAside(s *segment.Segment) error {
 	size, err := s.Size()
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func (l *Log) setAside(s *segment.Segment) error {
 	return l.writer.producers.DeleteSnapshot(s.BaseOffset())
 }
 
-func (l *Log) setAsideAll(segments []*segment.Segment) ([]*segment.Segment, error) {
+func (l *loader) setAsideAll(segments []*segment.Segment) ([]*segment.Segment, error) {
 	rest, err := l.setAsideFrom(segments, 0)
 	if err != nil {
 		return nil, err

@@ -38,7 +38,7 @@ func (l *Log) doubtEpochs() {
 }
 
 // checkEpochsAtOpen checks the last epoch, which fetches and elections rely on. Open has just read its last batch.
-func (l *Log) checkEpochsAtOpen() error {
+func (l *loader) checkEpochsAtOpen() error {
 	if !l.o.Replicated || l.o.Gapless {
 		return nil
 	}
@@ -187,7 +187,7 @@ func (l *Log) overwriteEpochs(v *logView, spans ...checkpoint.EpochSpan) error {
 		return err
 	}
 	latest, _ := l.epochs.Latest()
-	isCurrent := l.opened.Load() && l.leads() // a leader's latest epoch comes from the controller
+	isCurrent := l.leads() // a leader's latest epoch comes from the controller
 	for _, span := range spans {
 		if isCurrent && span.Epoch > latest.Epoch {
 			continue

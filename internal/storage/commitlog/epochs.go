@@ -86,7 +86,7 @@ func FlushEpochsTogether(logs []*Log, sync func() error) error {
 
 // trimEpochsAtOpen drops the epochs outside the log, usually just a last epoch without records. It defers the write if
 // it can, because a new epoch often begins soon and one write then covers both changes.
-func (l *Log) trimEpochsAtOpen(end int64) error {
+func (l *loader) trimEpochsAtOpen(end int64) error {
 	canWait := (l.o.Clean || l.o.SyncFollows) && !l.epochs.Dirty()
 	trimmed := l.epochs.TruncateFromEnd(end)
 	start := l.o.StartOffset

@@ -19,7 +19,7 @@ import (
 // markLosses writes a marker for each loss that the files prove. It recreates the missing segments as empty files, so
 // that the log keeps its start offset, and each of them can be repaired on its own. A partition's only replica accepts
 // the losses instead.
-func (l *Log) markLosses(found *dirListing, known *evidence.Log) error {
+func (l *loader) markLosses(found *dirListing, known *evidence.Log) error {
 	lost, err := l.findHoles(known)
 	l.manifest.saved = known.Manifest
 	for _, gap := range known.MarkedGaps() {
@@ -48,7 +48,7 @@ func (l *Log) markLosses(found *dirListing, known *evidence.Log) error {
 }
 
 // lostFirstSegments returns the segments that are missing before the first one.
-func (l *Log) lostFirstSegments(known *evidence.Log) (gaps []evidence.Gap) {
+func (l *loader) lostFirstSegments(known *evidence.Log) (gaps []evidence.Gap) {
 	start := known.Start()
 	if !start.Certain {
 		// Only a marker shows that a backfill was interrupted while it replaced the first segment of a tiered log.
@@ -71,7 +71,7 @@ func (l *Log) lostFirstSegments(known *evidence.Log) (gaps []evidence.Gap) {
 }
 
 // recreateSegment creates an empty segment unless it exists. For retention, it is as old as the next one.
-func (l *Log) recreateSegment(found *dirListing, base int64) error {
+func (l *loader) recreateSegment(found *dirListing, base int64) error {
 	i, exists := slices.BinarySearch(found.logs, base)
 	if exists {
 		return nil
@@ -100,7 +100,7 @@ func (l *Log) writeHoleMarker(offset int64, content string) error {
 }
 
 // loadHoles gives the segments the holes that their markers name.
-func (l *Log) loadHoles() error {
+func (l *loader) loadHoles() error {
 	if !l.o.refetches() || len(l.manifest.markers) == 0 {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (l *Log) loadHoles() error {
 	return nil
 }
 
-func (l *Log) loadHolesOf(v *logView, i int) error {
+func (l *loader) loadHolesOf(v *logView, i int) error {
 	s := v.segments[i]
 	markers := slices.DeleteFunc(slices.Clone(l.manifest.markers), func(offset int64) bool {
 		return offset < s.BaseOffset() || offset >= v.nextOffset(i)

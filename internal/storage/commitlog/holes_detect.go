@@ -21,7 +21,7 @@ type lostRanges struct {
 }
 
 // evidenceAtOpen combines the options with the files that Open has found.
-func (l *Log) evidenceAtOpen(found *dirListing) evidence.Log {
+func (l *loader) evidenceAtOpen(found *dirListing) evidence.Log {
 	return evidence.Log{
 		Clean: l.o.Clean, RecoveryPoint: l.o.RecoveryPoint, HighWatermark: l.o.HighWatermark, StartOffset: l.o.StartOffset,
 		FirstDirty: l.o.FirstDirty, FirstAtShutdown: l.o.FirstAtShutdown, Tiered: l.o.Config.mayHaveBeenTiered(),
@@ -81,7 +81,7 @@ func (r *Reader) findGaps(known *evidence.Log) ([]evidence.Gap, error) {
 
 // findUnlistedGaps notes each gap after a segment that the manifest does not list, unless compaction explains it. All
 // replicas may have that gap, so it is not a hole: reads skip it, and only a follower tries to fill it.
-func (l *Log) findUnlistedGaps() {
+func (l *loader) findUnlistedGaps() {
 	if !l.o.refetches() || l.Tiered() || l.Config().CleanupPolicy.Compact() {
 		return
 	}

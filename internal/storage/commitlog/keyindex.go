@@ -22,7 +22,7 @@ func (l *Log) wantsKeyIndexes() bool {
 
 // requestKeyIndexes is called whenever an inactive segment may lack its key index. Any lock may be held.
 func (l *Log) requestKeyIndexes() {
-	if l.o.KeyIndexesNeeded != nil && l.opened.Load() && l.wantsKeyIndexes() {
+	if l.o.KeyIndexesNeeded != nil && l.wantsKeyIndexes() {
 		l.o.KeyIndexesNeeded(l)
 	}
 }

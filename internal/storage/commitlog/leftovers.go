@@ -158,18 +158,20 @@ func (r *Reader) swapRange(swaps []string) (from, to int64, err error) {
 	return from, to, nil
 }
 
-// removeOrphans removes index files, timestamp summaries and key indexes that have no .log file.
-func (r *Reader) removeOrphans(found *dirListing) error {
+// removeOrphans removes index files, timestamp summaries and key indexes that have no .log file. It returns their base
+// offsets.
+func (l *loader) removeOrphans(found *dirListing) (bases []int64, _ error) {
 	for base, p := range found.present {
 		if _, ok := slices.BinarySearch(found.logs, base); ok {
 			continue
 		}
+		bases = append(bases, base)
 		for kind, has := range ownKinds { // Kafka leaves them behind when it deletes a segment
 			if p&has == 0 {
 				continue
 			}
-			if err := r.o.FS.Remove(r.path(layout.OwnFileName(base, kind))); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err
+			if err := l.o.FS.Remove(l.path(layout.OwnFileName(base, kind))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, err
 			}
 		}
 		for kind, has := range indexKinds {
@@ -177,11 +179,11 @@ func (r *Reader) removeOrphans(found *dirListing) error {
 				continue
 			}
 			name := layout.FileName(base, kind)
-			r.o.Logger.Warn("removing an index file that has no log file", "file", name)
-			if err := r.o.FS.Remove(r.path(name)); err != nil {
-				return err
+			l.o.Logger.Warn("removing an index file that has no log file", "file", name)
+			if err := l.o.FS.Remove(l.path(name)); err != nil {
+				return nil, err
 			}
 		}
 	}
-	return nil
+	return bases, nil
 }

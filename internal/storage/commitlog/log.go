@@ -50,7 +50,6 @@ type Log struct {
 	lastFlushMs        atomic.Int64
 	truncatedTo        atomic.Int64 // see [Log.TruncatedTo]; math.MaxInt64 if there was no truncation
 	verifyTransactions atomic.Bool
-	opened             atomic.Bool             // Open has finished
 	full               atomic.Bool             // the disk was full at the last append
 	retracted          atomic.Bool             // retract has succeeded since Open and since the last truncation
 	unlistedGaps       atomic.Pointer[[]int64] // see findUnlistedGaps; nil if there are none
@@ -102,7 +101,6 @@ func newLog(o Options) *Log {
 		l.changed()
 	}
 	l.verifyTransactions.Store(o.VerifyTransactions)
-	l.role.Store(initialRole(o))
 	l.firstUnstable.Store(-1)
 	l.truncatedTo.Store(math.MaxInt64)
 	l.writer.truncatedForFuture = math.MaxInt64

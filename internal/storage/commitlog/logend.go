@@ -8,9 +8,9 @@ import (
 	"tidemark/internal/storage/segment"
 )
 
-// knownEnd returns an offset below which the log must not reuse offsets, or 0. After a crash only the recovery point
+// findKnownEnd returns an offset below which no offset may be reused, or 0. After a crash only the recovery point
 // counts, because later records may never have reached the disk.
-func (l *Log) knownEnd(known *evidence.Log) int64 {
+func (l *loader) findKnownEnd(known *evidence.Log) int64 {
 	switch {
 	case l.o.Gapless || l.o.refetches():
 		return 0
@@ -36,7 +36,7 @@ type logEnd struct {
 //
 // Kafka takes the end from the last batch headers, or uses the base offset of the last segment if the offset index
 // points past the batches.
-func (l *Log) establishEnd(segments []*segment.Segment) (e logEnd, err error) {
+func (l *loader) establishEnd(segments []*segment.Segment) (e logEnd, err error) {
 	e.offset = l.o.StartOffset
 	if len(segments) > 0 {
 		last := segments[len(segments)-1]
@@ -45,7 +45,7 @@ func (l *Log) establishEnd(segments []*segment.Segment) (e logEnd, err error) {
 		}
 		e.needsRoll = last.Corrupt() && !l.o.Gapless
 	}
-	switch known := l.opening.knownEnd; {
+	switch known := l.knownEnd; {
 	case e.offset >= known:
 	case l.Tiered() && len(segments) == 0:
 		l.o.Logger.Error("all local segments of a tiered log are missing; records that were not uploaded are lost",
@@ -60,7 +60,7 @@ func (l *Log) establishEnd(segments []*segment.Segment) (e logEnd, err error) {
 	return e, nil
 }
 
-func (l *Log) recoverEnd(last *segment.Segment, segments []*segment.Segment) (e logEnd, err error) {
+func (l *loader) recoverEnd(last *segment.Segment, segments []*segment.Segment) (e logEnd, err error) {
 	size, err := last.Size()
 	if err != nil {
 		return e, err
@@ -86,7 +86,7 @@ func (l *Log) recoverEnd(last *segment.Segment, segments []*segment.Segment) (e 
 
 // lastBatchMoved reports whether corruption has raised the base offset of the last batch since a clean shutdown. No
 // later batch can show that, but without the gap before the batch, the log ends exactly at the recovery point.
-func (l *Log) lastBatchMoved(s *segment.Segment, e logEnd) bool {
+func (l *loader) lastBatchMoved(s *segment.Segment, e logEnd) bool {
 	if !l.o.Clean || l.o.Gapless || e.offset <= l.o.RecoveryPoint || l.o.RecoveryPoint <= s.BaseOffset() {
 		return false
 	}
@@ -104,12 +104,12 @@ func (l *Log) lastBatchMoved(s *segment.Segment, e logEnd) bool {
 
 // keepOrTruncateTail handles the bytes after the last good batch. If records are known to have been there and cannot be
 // fetched again, the bytes stay, marked as corrupt. Otherwise they are truncated.
-func (l *Log) keepOrTruncateTail(last *segment.Segment, r segment.RecoveryResult) (logEnd, error) {
+func (l *loader) keepOrTruncateTail(last *segment.Segment, r segment.RecoveryResult) (logEnd, error) {
 	e := logEnd{offset: r.NextOffset, pos: r.SizeBytes}
 	if r.TailBytes == 0 {
 		return e, nil
 	}
-	reached := l.opening.knownEnd
+	reached := l.knownEnd
 	if l.o.Clean && !l.o.refetches() && reached < r.NextOffset { // only the batches themselves show where the log ended
 		reached = endByHeaders(last, r)
 	}
@@ -137,7 +137,7 @@ func endByHeaders(s *segment.Segment, r segment.RecoveryResult) int64 {
 }
 
 // addSegment creates a new active segment during Open.
-func (l *Log) addSegment(segments []*segment.Segment, base int64) ([]*segment.Segment, error) {
+func (l *loader) addSegment(segments []*segment.Segment, base int64) ([]*segment.Segment, error) {
 	fresh, err := segment.Create(l.env, base, l.segmentConfig(l.cfg.Load()))
 	if err != nil {
 		return nil, err

@@ -21,7 +21,7 @@ type manifestState struct {
 
 // openManifest lists the segments that Open has found. A log outside a cluster removes the manifest, which only a
 // replica keeps up to date.
-func (l *Log) openManifest(known *evidence.Log) error {
+func (l *loader) openManifest(known *evidence.Log) error {
 	if !l.o.Replicated {
 		if slices.Contains(known.Others, layout.ManifestFile) {
 			return l.removeDurably(layout.ManifestFile)
@@ -38,7 +38,7 @@ func (l *Log) openManifest(known *evidence.Log) error {
 
 // dropOutdatedManifest removes the manifest and the seals if a broker that does not maintain them, such as Kafka, has
 // begun to replace a listed segment. The shorter replacement would look like a hole.
-func (l *Log) dropOutdatedManifest(found *dirListing) error {
+func (l *loader) dropOutdatedManifest(found *dirListing) error {
 	for _, name := range found.others {
 		base, kind, _ := layout.ParseFile(name)
 		if kind != layout.Log+segment.SwapSuffix || !l.o.Replicated {
@@ -66,7 +66,7 @@ func (l *Log) dropOutdatedManifest(found *dirListing) error {
 // checkFirstDirty lowers an entry of the cleaner's checkpoint that is above the manifest's bound, unless another broker
 // has compacted those segments. With an entry that is too high, the cleaner would remove tombstones without first
 // removing the records that they delete.
-func (l *Log) checkFirstDirty() error {
+func (l *loader) checkFirstDirty() error {
 	m, v := l.manifest.saved, l.view.Load()
 	bound := max(m.CompactedTo, l.StartOffset())
 	if l.o.LowerFirstDirty == nil || len(m.Sizes) == 0 || l.o.FirstDirty <= bound || l.o.FirstDirty > v.end {

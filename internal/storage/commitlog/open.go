@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 )
 
@@ -29,25 +30,56 @@ func Open(o Options) (*Log, error) {
 // replicas once this one becomes the leader.
 var errEndsBeforeStart = errors.New("the log ends before its start offset")
 
+// loader holds the state that only Open needs. No other goroutine can see its log.
+type loader struct {
+	*Log
+
+	knownEnd    int64                  // see findKnownEnd
+	unconfirmed unconfirmedStart       // see checkStartAtOpen
+	epochsStale bool                   // recovery has found an epoch that the checkpoint lacks
+	newEpoch    *checkpoint.EpochEntry // see noteRecoveredEpoch
+	orphans     []int64                // base offsets of the indexes that had no .log file
+}
+
 func open(o Options) (*Log, error) {
-	l := newLog(o)
+	l := &loader{Log: newLog(o)}
+	connect := l.disconnect()
 	err := l.load()
 	if err == nil && o.Idle {
 		err = l.view.Load().active().CloseFiles()
 	}
 	if err != nil {
-		release(l.opening.segments)
+		release(l.view.Load().segments)
 		return nil, fmt.Errorf("open log %s: %w", l.name, err)
 	}
-	l.opening.segments = nil
+	connect()
 	l.buildMissingIndexes()
-	l.opened.Store(true)
 	l.requestKeyIndexes()
 	l.changed()
-	return l, nil
+	return l.Log, nil
 }
 
-func (l *Log) load() error {
+// disconnect hides the log from background jobs until the result is called. Until then, the log also does not lead, and
+// does not wait for disk space.
+func (l *loader) disconnect() (connect func()) {
+	o, role := l.o, initialRole(l.o)
+	var builds []func()
+	l.o.Changed, l.o.ShortOfSpace = nil, nil
+	l.o.KeyIndexesNeeded = nil
+	l.o.BuildIndexes = func(task func()) { builds = append(builds, task) }
+	l.role.Store(&Role{HasPeers: role.HasPeers, PeerTime: role.PeerTime})
+	return func() {
+		l.role.Store(role)
+		l.o.Changed, l.o.ShortOfSpace = o.Changed, o.ShortOfSpace
+		l.o.KeyIndexesNeeded = o.KeyIndexesNeeded
+		l.o.BuildIndexes = o.BuildIndexes
+		for _, task := range builds {
+			o.BuildIndexes(task)
+		}
+	}
+}
+
+func (l *loader) load() error {
 	found, err := l.list()
 	if err == nil {
 		err = l.dropOutdatedManifest(found)
@@ -58,12 +90,7 @@ func (l *Log) load() error {
 	if found, err = l.finishSwap(found); err != nil {
 		return err
 	}
-	for base := range found.present {
-		if _, hasLog := slices.BinarySearch(found.logs, base); !hasLog {
-			l.opening.orphans = append(l.opening.orphans, base)
-		}
-	}
-	if err := l.removeOrphans(found); err != nil {
+	if l.orphans, err = l.removeOrphans(found); err != nil {
 		return err
 	}
 	if err := l.makeSmallFiles(found); err != nil {
@@ -80,7 +107,7 @@ func (l *Log) load() error {
 		l.env.EpochAt, l.env.EpochMismatch, l.env.StrictEpochs = l.EpochAt, l.doubtEpochs, l.HasPeers
 	}
 	known := l.evidenceAtOpen(found)
-	l.opening.knownEnd = l.knownEnd(&known)
+	l.knownEnd = l.findKnownEnd(&known)
 	if !hadEpochs {
 		known.Epochs = nil // they were derived from the remaining batches
 	}
@@ -101,7 +128,7 @@ func (l *Log) load() error {
 
 // makeSmallFiles creates partition.metadata and an empty leader-epoch-checkpoint if they are missing, so that the topic
 // id is on disk before any data. A new directory is not synced here, because the first flush of data syncs it.
-func (l *Log) makeSmallFiles(found *dirListing) error {
+func (l *loader) makeSmallFiles(found *dirListing) error {
 	if !slices.Contains(found.others, checkpoint.PartitionMetadataFile) && l.o.TopicID != kafka.ZeroUUID {
 		write := checkpoint.WritePartitionMetadata
 		if len(found.logs) == 0 {
@@ -123,15 +150,15 @@ func (l *Log) makeSmallFiles(found *dirListing) error {
 
 // openAll opens the segments and, unless the last shutdown was clean, recovers them. If the offsets of a segment span
 // more than an index can hold, it splits the segment and starts over.
-func (l *Log) openAll(found *dirListing) (segments []*segment.Segment, err error) {
+func (l *loader) openAll(found *dirListing) (segments []*segment.Segment, err error) {
 	var split []int64 // base offsets of split segments, which have no indexes yet
 	for {
 		l.writer.producers = l.newProducers(l.o.FS, found.snapshots)
 		segments = l.openSegments(found)
-		l.opening.segments = segments
+		l.setSegments(segments)
 		from := len(segments)
 		if !l.o.Clean {
-			from = max((&logView{segments: segments}).floor(l.o.RecoveryPoint), 0)
+			from = max(logview.Floor(segments, l.o.RecoveryPoint), 0)
 		}
 		if err := l.recoverParts(segments[:from], segments, split); err != nil {
 			return nil, err
@@ -152,7 +179,7 @@ func (l *Log) openAll(found *dirListing) (segments []*segment.Segment, err error
 		release(segments)
 		split = append(split, bases...)
 		l.o.KeepIntact = true // a split moves the gaps of a segment to the ends of its parts
-		l.opening.segments = nil
+		l.setSegments(nil)
 		if found, err = l.finishSplit(wide.BaseOffset(), bases); err != nil {
 			return nil, err
 		}
@@ -160,7 +187,7 @@ func (l *Log) openAll(found *dirListing) (segments []*segment.Segment, err error
 }
 
 // finishOpen establishes the start and end of the log, publishes the segment list and prepares for appends.
-func (l *Log) finishOpen(segments []*segment.Segment) error {
+func (l *loader) finishOpen(segments []*segment.Segment) error {
 	e, err := l.establishEnd(segments)
 	if err == nil {
 		err = l.assignLastEpoch()
@@ -189,7 +216,6 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 		e.pos = 0
 	}
 	end := e.offset
-	l.opening.segments = segments
 	l.view.Store(&logView{segments: segments, end: end, endPos: e.pos})
 	l.start.Store(l.startAtOpen(segments[0].BaseOffset()))
 	l.initStartState()
@@ -225,7 +251,7 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 
 // sealRecovered writes a seal (verification record) for each segment that recovery has verified. The old seals may
 // describe the files before recovery, so if a new one cannot be written, the whole seal file is removed.
-func (l *Log) sealRecovered(segments []*segment.Segment) error {
+func (l *loader) sealRecovered(segments []*segment.Segment) error {
 	for _, s := range segments {
 		if !s.Verified() {
 			continue

@@ -40,16 +40,6 @@ type Reader struct {
 
 	// truncateMu is held while a truncation changes files. A reader takes it only after an error; see outdated.
 	truncateMu locks.Mutex
-
-	// opening is used only by Open, before any other goroutine can see the log.
-	opening struct {
-		segments    []*segment.Segment     // used until view is published; released if Open fails
-		knownEnd    int64                  // see [Log.knownEnd]
-		unconfirmed unconfirmedStart       // see [Log.checkStartAtOpen]
-		epochsStale bool                   // recovery has found an epoch that the checkpoint lacks
-		newEpoch    *checkpoint.EpochEntry // see [Log.noteRecoveredEpoch]
-		orphans     []int64                // base offsets of the indexes that had no .log file
-	}
 }
 
 // init prepares a Reader that has no segments yet.
@@ -60,6 +50,7 @@ func (r *Reader) init(o Options) {
 	r.o, r.afterRead, r.seals.log = o, func() {}, r
 	cfg := o.Config
 	r.cfg.Store(&cfg)
+	r.setSegments(nil)
 	r.role.Store(new(Role))
 	r.producerExpirationMs.Store(o.ProducerIDExpirationMs)
 	r.env = &segment.Env{

@@ -15,7 +15,7 @@ import (
 // recoverSegments checks segments[from:] after a crash. Bad bytes stay, marked as corrupt, if a good
 // batch follows anywhere in the log, or if they were durable. Everything else after the last good batch is truncated or
 // moved to cut-* files.
-func (l *Log) recoverSegments(segments []*segment.Segment, from int) ([]*segment.Segment, error) {
+func (l *loader) recoverSegments(segments []*segment.Segment, from int) ([]*segment.Segment, error) {
 	if err := l.recoverLastRoll(segments, from); err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (l *Log) recoverSegments(segments []*segment.Segment, from int) ([]*segment
 
 // recoverLastRoll rewrites the files of the roll that began segments[from]. Recovery does not derive them again, but
 // the recovery point can get there before they are synced.
-func (l *Log) recoverLastRoll(segments []*segment.Segment, from int) error {
+func (l *loader) recoverLastRoll(segments []*segment.Segment, from int) error {
 	if from >= len(segments) || segments[from].BaseOffset() == 0 {
 		return nil
 	}
@@ -73,7 +73,7 @@ func (l *Log) recoverLastRoll(segments []*segment.Segment, from int) error {
 }
 
 // countRecoveryBytes publishes the total in advance, so that progress can be shown.
-func (l *Log) countRecoveryBytes(segments []*segment.Segment) error {
+func (l *loader) countRecoveryBytes(segments []*segment.Segment) error {
 	for _, s := range segments {
 		size, err := s.Size()
 		if err != nil {
@@ -97,7 +97,7 @@ func nextBase(segments []*segment.Segment, i int) (int64, error) {
 }
 
 // endRecovery keeps or truncates the bad tail of each recovered segment. last is the last segment with a good batch.
-func (l *Log) endRecovery(segments []*segment.Segment, results []segment.RecoveryResult, from, last int) (
+func (l *loader) endRecovery(segments []*segment.Segment, results []segment.RecoveryResult, from, last int) (
 	[]*segment.Segment, error,
 ) {
 	for i := from; i < last; i++ {
@@ -113,7 +113,7 @@ func (l *Log) endRecovery(segments []*segment.Segment, results []segment.Recover
 			segments[i].KeepTail(results[i], next)
 		}
 	}
-	if last < len(segments) && results[last].NextOffset < l.opening.knownEnd {
+	if last < len(segments) && results[last].NextOffset < l.knownEnd {
 		for i := last; i < len(segments)-1; i++ {
 			segments[i].KeepTail(results[i], segments[i+1].BaseOffset())
 		}
@@ -138,7 +138,7 @@ func (l *Log) endRecovery(segments []*segment.Segment, results []segment.Recover
 //
 // Because it writes and deletes producer snapshots, it also replaces writer.producers with an empty state that knows
 // the new set of snapshots. loadProducers fills that state at the end of Open.
-func (l *Log) recoverSegment(
+func (l *loader) recoverSegment(
 	s *segment.Segment, before, all []*segment.Segment, limit int64,
 ) (segment.RecoveryResult, error) {
 	l.o.Logger.Info("recovering segment", "segment", s.BaseOffset())
@@ -188,26 +188,26 @@ func (l *Log) recoverSegment(
 
 // noteRecoveredEpoch adds the leader epochs that the checkpoint lacks. No checksum covers that field, so a new epoch
 // counts only if the next batch has no lower one. Otherwise reads will find that its batch contradicts the cache.
-func (l *Log) noteRecoveredEpoch(h record.Header) error {
+func (l *loader) noteRecoveredEpoch(h record.Header) error {
 	if h.Magic < 2 || h.LeaderEpoch < 0 {
 		return nil
 	}
-	if e := l.opening.newEpoch; e != nil && h.BaseOffset > e.StartOffset && h.LeaderEpoch >= e.Epoch {
-		l.opening.epochsStale = true
+	if e := l.newEpoch; e != nil && h.BaseOffset > e.StartOffset && h.LeaderEpoch >= e.Epoch {
+		l.epochsStale = true
 		if _, err := l.epochs.Assign(e.Epoch, e.StartOffset); err != nil {
 			return err
 		}
 	}
-	l.opening.newEpoch = nil
+	l.newEpoch = nil
 	if latest, known := l.epochs.Latest(); !known || h.LeaderEpoch > latest.Epoch {
-		l.opening.newEpoch = &checkpoint.EpochEntry{Epoch: h.LeaderEpoch, StartOffset: h.BaseOffset}
+		l.newEpoch = &checkpoint.EpochEntry{Epoch: h.LeaderEpoch, StartOffset: h.BaseOffset}
 	}
 	return nil
 }
 
 // assignLastEpoch adds a new epoch that only the last recovered batch has, unless the checkpoint is more credible.
-func (l *Log) assignLastEpoch() (err error) {
-	if e := l.opening.newEpoch; e != nil && !l.trustsEpochCheckpoint() {
+func (l *loader) assignLastEpoch() (err error) {
+	if e := l.newEpoch; e != nil && !l.trustsEpochCheckpoint() {
 		_, err = l.epochs.Assign(e.Epoch, e.StartOffset)
 	}
 	return err
@@ -215,8 +215,8 @@ func (l *Log) assignLastEpoch() (err error) {
 
 // trustsEpochCheckpoint reports whether the checkpoint has been complete so far, and a batch that contradicts it can be
 // fetched again.
-func (l *Log) trustsEpochCheckpoint() bool {
-	return l.o.refetches() && !l.o.Gapless && !l.opening.epochsStale && len(l.Epochs()) > 0
+func (l *loader) trustsEpochCheckpoint() bool {
+	return l.o.refetches() && !l.o.Gapless && !l.epochsStale && len(l.Epochs()) > 0
 }
 
 // checkLastBatch checks the fields that neither a checksum nor a later batch covers. With a raised base offset or
@@ -224,7 +224,7 @@ func (l *Log) trustsEpochCheckpoint() bool {
 //
 // An epoch reaches the checkpoint before its first batch is written. A gap can be legitimate, but then the batch came
 // from an old part of the leader's log, and is fetched again.
-func (l *Log) checkLastBatch(h record.Header, next int64) error {
+func (l *loader) checkLastBatch(h record.Header, next int64) error {
 	if !l.o.refetches() || l.o.Gapless {
 		return nil
 	}

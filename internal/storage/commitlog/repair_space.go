@@ -129,12 +129,8 @@ func (r *repair) spaceNeeded(old []*segment.Segment) (int64, error) {
 	return batches + batches/max(int64(r.log.Config().IndexIntervalBytes), smallestBatch)*entryBytes + cut, nil
 }
 
-// reserveTail reserves room for cut-* copies of everything from a position in segment i on. Open cannot wait, so it
-// reserves nothing.
+// reserveTail reserves room for cut-* copies of everything from a position in segment i on.
 func (l *Log) reserveTail(v *logView, i int, pos int64) (*reservation, error) {
-	if l.opening.segments != nil {
-		return l.reserveSpace(0, 0)
-	}
 	bytes := -pos
 	for ; i < len(v.segments); i++ {
 		end, err := v.endOf(i)

@@ -118,7 +118,7 @@ func (r *replayer) segment(segments []*segment.Segment, i int, start, end int64)
 //
 // If there is no snapshot after a clean shutdown, Kafka assumes an old log and starts with an empty state. This code
 // replays the whole log instead, because otherwise consumers could see records of open transactions.
-func (l *Log) loadProducers(end int64) error {
+func (l *loader) loadProducers(end int64) error {
 	v := l.view.Load()
 	var bases []int64
 	for _, s := range v.segments {
@@ -140,7 +140,7 @@ func (l *Log) loadProducers(end int64) error {
 }
 
 // lastCommittedSnapshot returns the offset of the last snapshot at or below the checkpointed high watermark, or -1.
-func (l *Log) lastCommittedSnapshot() int64 {
+func (l *loader) lastCommittedSnapshot() int64 {
 	for _, offset := range slices.Backward(l.writer.producers.Snapshots()) {
 		if offset <= l.o.HighWatermark {
 			return offset

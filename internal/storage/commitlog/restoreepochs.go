@@ -175,7 +175,7 @@ func emptyEpoch(data []byte, end int64) (e checkpoint.EpochEntry, ok bool) {
 // empty although the batches have epochs, it restores the epochs from the batches.
 //
 // Kafka takes the log directory offline for a malformed file, and leaves an empty file empty.
-func (l *Log) openEpochs(found *dirListing) (err error) {
+func (l *loader) openEpochs(found *dirListing) (err error) {
 	l.epochs, err = checkpoint.OpenLeaderEpochs(l.o.FS, l.path(checkpoint.LeaderEpochFile))
 	malformed := errors.As(err, new(*checkpoint.MalformedError))
 	if err != nil && !malformed {
@@ -198,7 +198,7 @@ func (l *Log) openEpochs(found *dirListing) (err error) {
 }
 
 // replaceEpochs derives the leader epochs from the batches. A malformed file is kept under another name.
-func (l *Log) replaceEpochs(malformed bool) (err error) {
+func (l *loader) replaceEpochs(malformed bool) (err error) {
 	var old []byte
 	name, kept := l.path(checkpoint.LeaderEpochFile), ""
 	if malformed {
@@ -222,7 +222,7 @@ func (l *Log) replaceEpochs(malformed bool) (err error) {
 // extendEpochs restores the epochs of a replica's oldest records. Those epochs are dropped as soon as the log start
 // offset rises, but a crash resets that offset to its last checkpoint. Without them, two replicas could diverge there
 // unnoticed.
-func (l *Log) extendEpochs(found *dirListing) error {
+func (l *loader) extendEpochs(found *dirListing) error {
 	first, ok := l.epochs.Earliest()
 	if !l.o.Replicated || !ok || len(found.logs) == 0 || first.StartOffset <= max(l.o.StartOffset, found.logs[0]) {
 		return nil
@@ -240,7 +240,7 @@ func (l *Log) extendEpochs(found *dirListing) error {
 
 // hasEpochs reports whether recent batches have leader epochs. It tries two segments because the last may be empty. A
 // replica also looks past a corrupt first batch.
-func (l *Log) hasEpochs(found *dirListing) bool {
+func (l *loader) hasEpochs(found *dirListing) bool {
 	r := epochReader{fs: l.o.FS, dir: l.Dir()}
 	for _, base := range found.logs[max(len(found.logs)-2, 0):] {
 		h, err := r.first(base)

@@ -41,7 +41,7 @@ func (l *Log) Aborted(segments []*segment.Segment, from, to int64) ([]index.Abor
 
 // changed calls Options.Changed. Any lock may be held.
 func (l *Log) changed() {
-	if l.o.Changed != nil && l.opened.Load() && !l.closed.Load() {
+	if l.o.Changed != nil && !l.closed.Load() {
 		l.o.Changed(l)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // findOverflowed returns a segment whose offsets span more than an index can hold, or nil. It examines only the
 // segments that Kafka reads at startup: segments[from:], and those without an offset index. Other overflowed
 // segments are served as they are.
-func (l *Log) findOverflowed(found *dirListing, segments []*segment.Segment, from int) (*segment.Segment, error) {
+func (l *loader) findOverflowed(found *dirListing, segments []*segment.Segment, from int) (*segment.Segment, error) {
 	if vfs.IsOverlay(l.o.FS) {
 		return nil, nil // a vfs.Overlay would hold the copied segments in memory
 	}
@@ -35,7 +35,7 @@ func (l *Log) findOverflowed(found *dirListing, segments []*segment.Segment, fro
 // segment is served as it is.
 //
 // The resulting files match those of Kafka's LocalLog.splitOverflowedSegment.
-func (l *Log) split(s *segment.Segment) (bases []int64, err error) {
+func (l *loader) split(s *segment.Segment) (bases []int64, err error) {
 	parts, err := s.Parts()
 	if err != nil || len(parts) == 0 || len(parts) == 1 && parts[0].Base == s.BaseOffset() {
 		return nil, err
@@ -64,7 +64,7 @@ func (l *Log) split(s *segment.Segment) (bases []int64, err error) {
 	})
 }
 
-func (l *Log) removeCopies(parts []segment.Part) error {
+func (l *loader) removeCopies(parts []segment.Part) error {
 	for _, p := range parts {
 		if err := l.o.FS.Remove(l.path(layout.FileName(p.Base, layout.Log) + segment.CleanedSuffix)); err != nil {
 			return err
@@ -74,7 +74,7 @@ func (l *Log) removeCopies(parts []segment.Part) error {
 }
 
 // finishSplit puts the parts of the segment with the given base offset in place, and removes the empty one.
-func (l *Log) finishSplit(base int64, bases []int64) (*dirListing, error) {
+func (l *loader) finishSplit(base int64, bases []int64) (*dirListing, error) {
 	found, err := l.list()
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (l *Log) finishSplit(base int64, bases []int64) (*dirListing, error) {
 }
 
 // recoverParts builds the indexes of the segments that a split created and that the regular recovery skips.
-func (l *Log) recoverParts(skipped, all []*segment.Segment, created []int64) error {
+func (l *loader) recoverParts(skipped, all []*segment.Segment, created []int64) error {
 	for i, s := range skipped {
 		if !slices.Contains(created, s.BaseOffset()) {
 			continue

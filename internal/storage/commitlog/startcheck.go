@@ -43,7 +43,7 @@ func (e startEvidence) compare() (int64, unconfirmedStart) {
 
 // checkStartAtOpen lowers Options.StartOffset to what the leader epochs confirm. epochsLost means that their file was
 // missing or is known to be wrong.
-func (l *Log) checkStartAtOpen(found *dirListing, epochsLost bool) {
+func (l *loader) checkStartAtOpen(found *dirListing, epochsLost bool) {
 	first, known := l.epochs.Earliest()
 	marked := slices.Contains(found.others, layout.StartMarkerName(l.o.StartOffset)) // the epochs did not fit on the disk
 	if !l.o.refetches() || l.o.StartVerified || marked || !known || len(found.logs) == 0 {
@@ -64,13 +64,13 @@ func (l *Log) checkStartAtOpen(found *dirListing, epochsLost bool) {
 			return
 		}
 	}
-	l.o.StartOffset, l.opening.unconfirmed = start, higher
+	l.o.StartOffset, l.unconfirmed = start, higher
 }
 
 // initStartState runs when Open has established the start and the end of the log.
-func (l *Log) initStartState() {
+func (l *loader) initStartState() {
 	s := startState{flushed: l.StartOffset(), firstBase: l.FirstBaseOffset(), durable: l.StartOffset()}
-	if u := l.opening.unconfirmed; l.StartOffset() < u.offset && u.offset <= l.EndOffset() {
+	if u := l.unconfirmed; l.StartOffset() < u.offset && u.offset <= l.EndOffset() {
 		l.o.Logger.Info("the checkpoints disagree about the log start offset; asking the other replicas",
 			"lower", l.StartOffset(), "higher", u.offset)
 		s.unconfirmed = u

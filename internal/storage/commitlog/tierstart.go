@@ -16,7 +16,7 @@ import (
 // the start offset rises.
 //
 // Kafka starts at 0 if there is no entry.
-func (l *Log) startAtOpen(first int64) int64 {
+func (l *loader) startAtOpen(first int64) int64 {
 	if !l.Tiered() {
 		return max(l.o.StartOffset, first)
 	}

@@ -90,10 +90,7 @@ func closedError(err error) error {
 	return err
 }
 
-// currentSegments returns the segments of the view or, during Open, the segments found so far.
-func (r *Reader) currentSegments() []*segment.Segment {
-	if v := r.view.Load(); v != nil {
-		return v.segments
-	}
-	return r.opening.segments
-}
+func (r *Reader) currentSegments() []*segment.Segment { return r.view.Load().segments }
+
+// setSegments publishes the segments before the log end is known, because the recovery of one reads the earlier ones.
+func (r *Reader) setSegments(segments []*segment.Segment) { r.view.Store(&logView{segments: segments}) }
