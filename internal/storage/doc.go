@@ -12,6 +12,10 @@
 //   - segment: one .log with its indexes, and the timestamp lookup inside it
 //   - evidence: decides whether a log has lost data
 //   - logview: the snapshots that background jobs read, and the edits that they commit
+//   - deletion: renames and removes the files of deleted segments
+//   - manifest: maintains a replica's list of segments and its hole markers
+//   - leaderepoch: derives leader epochs from batches, and checks the stored ones
+//   - logstart: the rules for the durability of the log start offset
 //   - commitlog: one partition's log: appends, reads, lookups, recovery, retention
 //   - cleaner: compaction
 //   - unread: the first record that a group has not read

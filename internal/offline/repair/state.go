@@ -11,8 +11,8 @@ import (
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/leaderepoch"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/vfs"
 )
@@ -64,7 +64,7 @@ func writeEpochs(fsys vfs.FS, t target.Target) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	entries, err := commitlog.RestoreEpochs(fsys, t.Dir, old)
+	entries, err := leaderepoch.Restore(fsys, t.Dir, old)
 	if err != nil {
 		return err
 	}

@@ -53,7 +53,7 @@ func (l *Log) finish(durable bool) error {
 		return err
 	}
 	if !durable {
-		l.manifest.durableTo = l.EndOffset()
+		l.manifest.NoteDurable(l.EndOffset())
 		return l.saveManifest()
 	}
 	segments := l.unflushed(l.EndOffset(), true)
@@ -89,10 +89,7 @@ func (l *Log) markClosed() {
 	l.sealMu.Unlock()
 	l.sealAndRelease(l.writer.pending, false)
 	l.writer.pending = nil
-	for _, one := range l.deleting.toRename {
-		one.segment.Release()
-	}
-	l.deleting.toRename = nil
+	l.deleting.Close()
 	release(l.view.Load().segments)
 }
 

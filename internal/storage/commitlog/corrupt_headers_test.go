@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/leaderepoch"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -97,7 +98,7 @@ func TestRestoredEpochsOmitARaisedOne(t *testing.T) {
 	for _, bad := range []int{0, 1, 3, 5} {
 		w, batches := logWithEpochs(t, 0, 0, 1, 1, 1, 1, 2)
 		must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), int64(bad*len(batches[0])+leaderEpochByte), 6))
-		if got, err := RestoreEpochs(w.mem, w.log.Dir(), nil); err != nil || !slices.Equal(got, w.log.Epochs()) {
+		if got, err := leaderepoch.Restore(w.mem, w.log.Dir(), nil); err != nil || !slices.Equal(got, w.log.Epochs()) {
 			t.Errorf("batch %d: epochs %v, want %v: %v", bad, got, w.log.Epochs(), err)
 		}
 	}

@@ -58,7 +58,7 @@ func (l *loader) isCrashLoss(v *logView, s *segment.Segment, size int64, c segme
 // mayHaveBeenRemoved reports whether compaction, a repair or a deleted file can explain the gap after a segment of the
 // only replica. Consumers skip a gap, so in doubt the later records stay.
 func (l *loader) mayHaveBeenRemoved(v *logView, s *segment.Segment, gap offsetGap) (bool, error) {
-	_, listed := l.manifest.saved.Sizes[s.BaseOffset()]
+	_, listed := l.manifest.Saved().Sizes[s.BaseOffset()]
 	if listed || gap.from < l.syncedBeforeCrash(v) || l.cfg.Load().CleanupPolicy.Compact() || !s.CanHold(gap.to-1) ||
 		slices.Contains(l.orphans, gap.from) {
 		return true, nil
@@ -90,8 +90,8 @@ func (l *loader) wasDurable(base, next int64) bool {
 	if next <= max(l.o.RecoveryPoint, l.o.FirstDirty) {
 		return true
 	}
-	_, listed := l.manifest.saved.Sizes[base]
-	return l.cfg.Load().CleanupPolicy.Compact() && (listed || next <= l.manifest.saved.CompactedTo)
+	_, listed := l.manifest.Saved().Sizes[base]
+	return l.cfg.Load().CleanupPolicy.Compact() && (listed || next <= l.manifest.Saved().CompactedTo)
 }
 
 // firstLostInCrash returns the first loss above the recovery point. With other replicas, it skips the losses that

@@ -1,23 +1,16 @@
 package commitlog
 
-import "tidemark/internal/storage/segment"
+import (
+	"tidemark/internal/storage/logstart"
+	"tidemark/internal/storage/segment"
+)
 
 // A new log start offset becomes durable in two steps. [Log.FlushStart] syncs the files that it depends on. The caller
 // then checkpoints [Log.FlushedStart], for many logs at once, and calls [Log.StartCheckpointed].
 
-// startState tracks the durability of the log start offset. It is immutable, and replaced under Log.mu.
-type startState struct {
-	flushed   int64 // the log start offset at the last FlushStart
-	firstBase int64 // segments below this offset are durably deleted
-	durable   int64 // the checkpointed log start offset; never above flushed
-
-	unconfirmed unconfirmedStart
-}
-
 // StartNeedsFlush reports whether the log start offset or the first segment has changed since [Log.FlushStart].
 func (l *Log) StartNeedsFlush() bool {
-	s := l.startState.Load()
-	return s.flushed != l.StartOffset() || s.firstBase != l.FirstBaseOffset()
+	return l.startState.Load().NeedsFlush(l.StartOffset(), l.FirstBaseOffset())
 }
 
 // FlushStart prepares the log start offset for a checkpoint. It syncs the batches below that offset, because a replica
@@ -32,12 +25,9 @@ func (l *Log) FlushStart() error {
 	if f := l.failure.Load(); f != nil {
 		return l.fail("flush "+l.name, f.err)
 	}
-	l.deleting.renameMu.Lock()
-	start, v, firstBase := l.StartOffset(), l.view.Load(), l.FirstBaseOffset()
-	if waiting := l.deleting.toRename; len(waiting) > 0 {
-		firstBase = min(firstBase, waiting[0].segment.BaseOffset())
-	}
-	l.deleting.renameMu.Unlock()
+	l.renameMu.Lock()
+	start, v, firstBase := l.StartOffset(), l.view.Load(), min(l.FirstBaseOffset(), l.deleting.Oldest())
+	l.renameMu.Unlock()
 
 	if err := l.flushEpochs("flush "); err != nil {
 		return err
@@ -51,9 +41,7 @@ func (l *Log) FlushStart() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := *l.startState.Load()
-	s.flushed, s.firstBase, s.durable = start, firstBase, min(s.durable, start)
-	l.startState.Store(&s)
+	l.setStart(l.startState.Load().Flushed(start, firstBase))
 	return nil
 }
 
@@ -70,31 +58,19 @@ func (l *Log) flushEach(segments []*segment.Segment) error {
 // FlushedStart returns the log start offset for a checkpoint. needsEntry is false if the first segment's name implies
 // it. A tiered log always needs an entry, because it may start below its first segment.
 func (l *Log) FlushedStart() (offset int64, needsEntry bool) {
-	s := l.startState.Load()
-	if u := s.unconfirmed; u.checkpointed && u.offset > s.flushed {
-		return u.offset, true
-	}
-	return s.flushed, l.Tiered() || s.flushed > s.firstBase
+	offset, needsEntry = l.startState.Load().ForCheckpoint()
+	return offset, needsEntry || l.Tiered()
 }
 
 // StartCheckpointed records that the caller has durably stored a result of [Log.FlushedStart].
 func (l *Log) StartCheckpointed(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := *l.startState.Load()
-	s.durable = min(offset, s.flushed)
-	l.startState.Store(&s)
+	l.setStart(l.startState.Load().Checkpointed(offset))
 }
 
 // DurableStartOffset returns the offset below which no record reappears after a crash or a power loss.
-func (l *Log) DurableStartOffset() int64 { return l.startState.Load().durable }
+func (l *Log) DurableStartOffset() int64 { return l.startState.Load().Durable() }
 
-// lowerStartState must be called before a truncation to offset. The caller holds flushMu and mu.
-func (l *Log) lowerStartState(offset int64) {
-	s := *l.startState.Load()
-	s.flushed, s.firstBase, s.durable = min(s.flushed, offset), min(s.firstBase, offset), min(s.durable, offset)
-	if offset < s.unconfirmed.offset {
-		s.unconfirmed = unconfirmedStart{}
-	}
-	l.startState.Store(&s)
-}
+// setStart publishes a new state of the log start offset. The caller holds mu.
+func (l *Log) setStart(s logstart.State) { l.startState.Store(&s) }

@@ -3,9 +3,9 @@ package commitlog
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/leaderepoch"
 	"tidemark/internal/storage/logview"
 	"tidemark/record"
 )
@@ -17,22 +17,9 @@ import (
 // ErrEpochsInDoubt means that a batch contradicts the leader epochs, and [Log.CorrectEpochs] has not finished yet.
 var ErrEpochsInDoubt = errors.New("the leader epochs are being compared with the batches")
 
-// epochCheck tracks the comparison of the epochs that Open has read with the batches. One full comparison is enough,
-// because the file is not read again.
-type epochCheck struct {
-	// Only Open sets these two fields.
-	inheritedEnd int64 // an epoch that begins here or later does not come from the file
-	disordered   bool  // the entries of the file were out of order, so it is certainly wrong
-
-	doubted, done atomic.Bool
-}
-
-func (c *epochCheck) pending() bool { return c.doubted.Load() && !c.done.Load() }
-
 // doubtEpochs asks the replica to call [Log.CorrectEpochs]. Any lock may be held.
 func (l *Log) doubtEpochs() {
-	if l.o.Replicated && !l.epochCheck.done.Load() {
-		l.epochCheck.doubted.Store(true)
+	if l.o.Replicated && l.epochCheck.Doubt() {
 		l.notifyCorruption()
 	}
 }
@@ -42,22 +29,22 @@ func (l *loader) checkEpochsAtOpen() error {
 	if !l.o.Replicated || l.o.Gapless {
 		return nil
 	}
-	l.epochCheck.inheritedEnd = l.EndOffset()
+	l.epochCheck.InheritedEnd = l.EndOffset()
 	last, found, err := l.headerOf(l.EndOffset() - 1)
 	if err != nil {
 		return err
 	}
-	if found && contradicts(last, l.Epochs()) || l.epochCheck.disordered {
+	if found && leaderepoch.Contradicts(last, l.Epochs()) || l.epochsDisordered {
 		l.doubtEpochs()
 	}
-	return l.CorrectEpochs(context.Background())
+	return l.correctEpochs(context.Background(), l.epochsDisordered)
 }
 
 // CheckEpochEnd compares the result of [Log.EpochEnd] with the batches on both sides of it. The only error is
 // ErrEpochsInDoubt.
 func (l *Log) CheckEpochEnd(epoch int32) error {
 	_, end := l.EpochEnd(epoch)
-	if c := &l.epochCheck; end < 0 || end >= c.inheritedEnd || c.done.Load() {
+	if c := &l.epochCheck; end < 0 || end >= c.InheritedEnd || c.Done() {
 		return nil
 	}
 	for _, offset := range []int64{end - 1, end} {
@@ -73,7 +60,7 @@ func (l *Log) CheckEpochEnd(epoch int32) error {
 // contradicts nothing.
 func (l *Log) contradictionAt(offset int64) (record.Header, bool) {
 	h, found, _ := l.headerOf(offset)
-	return h, found && contradicts(h, l.Epochs())
+	return h, found && leaderepoch.Contradicts(h, l.Epochs())
 }
 
 // headerOf returns the batch that holds a local offset, or follows it in the same segment.
@@ -93,19 +80,21 @@ func (l *Log) headerOf(offset int64) (record.Header, bool, error) {
 
 // CorrectEpochs compares the leader epochs with the batches if one has contradicted them, and corrects the epochs where
 // the batches prove them wrong. It reads the headers of each segment in which the epoch changes.
-func (l *Log) CorrectEpochs(ctx context.Context) error {
-	for l.epochCheck.pending() {
+func (l *Log) CorrectEpochs(ctx context.Context) error { return l.correctEpochs(ctx, false) }
+
+func (l *Log) correctEpochs(ctx context.Context, knownWrong bool) error {
+	for l.epochCheck.Pending() {
 		held, err := l.Snapshot(logview.All)
 		if err != nil {
 			return err
 		}
-		spans, err := findWrongEpochs(ctx, viewOf(held), l.Epochs(), l.epochCheck.disordered)
+		spans, err := leaderepoch.FindWrong(ctx, held, l.Epochs(), knownWrong)
 		held.Release()
 		if err == nil {
 			err = l.adoptEpochs(viewOf(held), spans...)
 		}
 		if !errors.Is(err, ErrChanged) {
-			l.epochCheck.done.Store(true)
+			l.epochCheck.Finish()
 			return err
 		}
 	}
@@ -128,12 +117,13 @@ func (l *Log) LimitEpochs(current int32) {
 }
 
 func (l *Log) trustBatchIf(offset int64, confirmed func(record.Header) bool) {
-	if !l.epochCheck.done.Load() {
+	if !l.epochCheck.Done() {
 		return
 	}
 	v := l.view.Load()
 	if h, found := l.contradictionAt(offset); found && confirmed(h) {
-		_ = l.adoptEpochs(v, spanOf(h)) // a failed write has marked the log as failed, and a repair covers the rest
+		// A failed write has marked the log as failed, and a repair covers the rest.
+		_ = l.adoptEpochs(v, leaderepoch.SpanOf(h))
 	}
 }
 
@@ -149,10 +139,10 @@ func (l *Log) hasEpochAt(offset int64, epoch int32) bool {
 // confirmFetchedEpoch accepts the leader epoch of a batch that a repair of v has fetched. If that contradicts the
 // epochs, the batch would otherwise be repaired again and again.
 func (l *Log) confirmFetchedEpoch(v *logView, h record.Header) error {
-	if !contradicts(h, l.Epochs()) {
+	if !leaderepoch.Contradicts(h, l.Epochs()) {
 		return nil
 	}
-	return l.overwriteEpochs(v, spanOf(h))
+	return l.overwriteEpochs(v, leaderepoch.SpanOf(h))
 }
 
 // CorrectRemoteEpochs replaces the leader epochs of offsets that are only in remote storage.

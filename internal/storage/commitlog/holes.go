@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/storage/evidence"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/manifest"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -21,10 +22,7 @@ import (
 // the losses instead.
 func (l *loader) markLosses(found *dirListing, known *evidence.Log) error {
 	lost, err := l.findHoles(known)
-	l.manifest.saved = known.Manifest
-	for _, gap := range known.MarkedGaps() {
-		l.manifest.markers = append(l.manifest.markers, gap.Segment)
-	}
+	l.manifest = manifest.NewTracker(known)
 	if err != nil || lost == nil {
 		return err
 	}
@@ -52,10 +50,10 @@ func (l *loader) lostFirstSegments(known *evidence.Log) (gaps []evidence.Gap) {
 	start := known.Start()
 	if !start.Certain {
 		// Only a marker shows that a backfill was interrupted while it replaced the first segment of a tiered log.
-		if !l.Tiered() || len(l.manifest.markers) == 0 {
+		if !l.Tiered() || len(l.manifest.Markers()) == 0 {
 			return nil
 		}
-		if start.Offset = max(slices.Min(l.manifest.markers), known.StartOffset); start.Offset >= known.Segments[0] {
+		if start.Offset = max(slices.Min(l.manifest.Markers()), known.StartOffset); start.Offset >= known.Segments[0] {
 			return nil
 		}
 	}
@@ -92,16 +90,12 @@ func (l *loader) recreateSegment(found *dirListing, base int64) error {
 func (l *Log) markHole(offset int64) error { return l.writeHoleMarker(offset, "") }
 
 func (l *Log) writeHoleMarker(offset int64, content string) error {
-	if slices.Contains(l.manifest.markers, offset) {
-		return nil
-	}
-	l.manifest.markers = append(l.manifest.markers, offset)
-	return vfs.WriteFileAtomic(l.o.FS, l.path(layout.HoleMarkerName(offset)), []byte(content))
+	return l.manifest.MarkHole(l.o.FS, l.Dir(), offset, content)
 }
 
 // loadHoles gives the segments the holes that their markers name.
 func (l *loader) loadHoles() error {
-	if !l.o.refetches() || len(l.manifest.markers) == 0 {
+	if !l.o.refetches() || len(l.manifest.Markers()) == 0 {
 		return nil
 	}
 	v := l.view.Load()
@@ -115,7 +109,7 @@ func (l *loader) loadHoles() error {
 
 func (l *loader) loadHolesOf(v *logView, i int) error {
 	s := v.segments[i]
-	markers := slices.DeleteFunc(slices.Clone(l.manifest.markers), func(offset int64) bool {
+	markers := slices.DeleteFunc(slices.Clone(l.manifest.Markers()), func(offset int64) bool {
 		return offset < s.BaseOffset() || offset >= v.nextOffset(i)
 	})
 	if len(markers) == 0 {
@@ -129,7 +123,7 @@ func (l *loader) loadHolesOf(v *logView, i int) error {
 	if err != nil {
 		return err
 	}
-	restored := size > 0 && size == l.manifest.saved.Sizes[s.BaseOffset()] // from a backup, for example
+	restored := size > 0 && size == l.manifest.Saved().Sizes[s.BaseOffset()] // from a backup, for example
 	whole, after := slices.Contains(markers, s.BaseOffset()) && !restored, s.BaseOffset()+1
 	var holes []segment.Corruption
 	for _, gap := range gaps {
@@ -150,16 +144,12 @@ func (l *loader) loadHolesOf(v *logView, i int) error {
 }
 
 // removeUnusedMarkers removes the markers of the segments that have no holes anymore. The caller holds flushMu.
-func (l *Log) removeUnusedMarkers() (err error) {
+func (l *Log) removeUnusedMarkers() error {
 	v := l.view.Load()
-	l.manifest.markers = slices.DeleteFunc(l.manifest.markers, func(offset int64) bool {
-		if i := v.floor(offset); err != nil || i >= 0 && offset < v.end && v.segments[i].HasHoles() {
-			return false
-		}
-		err = l.removeDurably(layout.HoleMarkerName(offset))
-		return err == nil
+	return l.manifest.RemoveMarkers(l.o.FS, l.Dir(), func(offset int64) bool {
+		i := v.floor(offset)
+		return i >= 0 && offset < v.end && v.segments[i].HasHoles()
 	})
-	return err
 }
 
 // HasHoles reports whether a replica has lost records before its end.

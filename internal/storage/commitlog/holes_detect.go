@@ -89,7 +89,7 @@ func (l *loader) findUnlistedGaps() {
 	segments := l.view.Load().segments
 	for i, s := range segments[:len(segments)-1] {
 		next := segments[i+1].BaseOffset()
-		if _, listed := l.manifest.saved.Sizes[s.BaseOffset()]; listed || next <= max(l.o.FirstDirty, l.StartOffset()) {
+		if _, listed := l.manifest.Saved().Sizes[s.BaseOffset()]; listed || next <= max(l.o.FirstDirty, l.StartOffset()) {
 			continue
 		}
 		size, err := s.Size()

@@ -12,6 +12,10 @@ import (
 	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/deletion"
+	"tidemark/internal/storage/leaderepoch"
+	"tidemark/internal/storage/logstart"
+	"tidemark/internal/storage/manifest"
 	"tidemark/internal/storage/producerstate"
 )
 
@@ -53,12 +57,14 @@ type Log struct {
 	full               atomic.Bool             // the disk was full at the last append
 	retracted          atomic.Bool             // retract has succeeded since Open and since the last truncation
 	unlistedGaps       atomic.Pointer[[]int64] // see findUnlistedGaps; nil if there are none
-	startState         atomic.Pointer[startState]
+	startState         atomic.Pointer[logstart.State]
 	failure            atomic.Pointer[failure]
 	checkedUpload      atomic.Pointer[checkedUpload]
 
 	// flushMu allows one flush at a time. It is separate from mu so that appends continue during a sync.
 	flushMu locks.Mutex
+	// renameMu is held while segments leave the log and their files are renamed. Appends continue meanwhile.
+	renameMu locks.Mutex
 
 	// mu serializes appends and every other change to the segment list, and guards writer. Code that may queue a task must
 	// release it with [Log.unlock].
@@ -77,11 +83,11 @@ type Log struct {
 	sealMu locks.Mutex
 
 	commit     commitState
-	deleting   deletionQueues
-	manifest   manifestState
+	deleting   deletion.Queue
+	manifest   manifest.Tracker
 	backfill   *backfill // nil unless one is in progress
 	corruption corruptionState
-	epochCheck epochCheck
+	epochCheck leaderepoch.Check
 	scrub      scrubState
 	space      spaceWait
 }

@@ -1,9 +1,6 @@
 package commitlog
 
 import (
-	"errors"
-	"io/fs"
-	"maps"
 	"slices"
 
 	"tidemark/internal/storage/evidence"
@@ -11,20 +8,12 @@ import (
 	"tidemark/internal/storage/segment"
 )
 
-// manifestState is what a replica needs to maintain its [evidence.Manifest]. Log.flushMu guards it.
-type manifestState struct {
-	saved       evidence.Manifest
-	compactedTo int64
-	durableTo   int64   // segments below this offset are listed even if the recovery point is lower
-	markers     []int64 // the offsets of the hole markers
-}
-
 // openManifest lists the segments that Open has found. A log outside a cluster removes the manifest, which only a
 // replica keeps up to date.
 func (l *loader) openManifest(known *evidence.Log) error {
 	if !l.o.Replicated {
 		if slices.Contains(known.Others, layout.ManifestFile) {
-			return l.removeDurably(layout.ManifestFile)
+			return l.manifest.Remove(l.o.FS, l.Dir())
 		}
 		return nil
 	}
@@ -32,7 +21,8 @@ func (l *loader) openManifest(known *evidence.Log) error {
 		return err
 	}
 	l.findUnlistedGaps()
-	l.manifest.compactedTo, l.manifest.durableTo = min(l.o.FirstDirty, l.EndOffset()), l.EndOffset()
+	l.manifest.CompactedTo = min(l.o.FirstDirty, l.EndOffset())
+	l.manifest.NoteDurable(l.EndOffset())
 	return l.saveManifest()
 }
 
@@ -58,7 +48,7 @@ func (l *loader) dropOutdatedManifest(found *dirListing) error {
 		if err := l.removeDurably(SealsFile); err != nil {
 			return err
 		}
-		return l.removeDurably(layout.ManifestFile)
+		return l.manifest.Remove(l.o.FS, l.Dir())
 	}
 	return nil
 }
@@ -67,7 +57,7 @@ func (l *loader) dropOutdatedManifest(found *dirListing) error {
 // has compacted those segments. With an entry that is too high, the cleaner would remove tombstones without first
 // removing the records that they delete.
 func (l *loader) checkFirstDirty() error {
-	m, v := l.manifest.saved, l.view.Load()
+	m, v := l.manifest.Saved(), l.view.Load()
 	bound := max(m.CompactedTo, l.StartOffset())
 	if l.o.LowerFirstDirty == nil || len(m.Sizes) == 0 || l.o.FirstDirty <= bound || l.o.FirstDirty > v.end {
 		return nil
@@ -90,7 +80,16 @@ func (l *Log) saveManifest(replaced ...*segment.Segment) error {
 	if !l.o.Replicated {
 		return nil
 	}
-	if err := l.writeManifest(replaced); err != nil {
+	v := l.view.Load()
+	l.manifest.NoteDurable(l.RecoveryPoint())
+	err := l.manifest.Save(l.o.FS, l.Dir(), v.segments, replaced, func(i int) bool {
+		_, unlisted := l.unlistedGapIn(v, i)
+		return unlisted || v.segments[i].HasHoles()
+	})
+	if IsFull(err) {
+		err = l.manifest.Remove(l.o.FS, l.Dir())
+	}
+	if err != nil && !IsFull(err) {
 		return err
 	}
 	return l.removeUnusedMarkers()
@@ -100,43 +99,7 @@ func (l *Log) saveManifest(replaced ...*segment.Segment) error {
 func (l *Log) listedSize(s *segment.Segment) int64 {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
-	return l.manifest.saved.Sizes[s.BaseOffset()]
-}
-
-func (l *Log) writeManifest(replaced []*segment.Segment) error {
-	m, v := &l.manifest, l.view.Load()
-	m.durableTo = min(max(m.durableTo, l.RecoveryPoint()), v.active().BaseOffset())
-	sizes := map[int64]int64{}
-	for i, s := range v.segments[:len(v.segments)-1] {
-		_, unlisted := l.unlistedGapIn(v, i)
-		switch next := v.segments[i+1].BaseOffset(); {
-		case slices.Contains(replaced, s):
-			m.compactedTo = max(m.compactedTo, next)
-		case s.HasHoles() || unlisted: // the old entry shows how much is missing
-			if size, listed := m.saved.Sizes[s.BaseOffset()]; listed {
-				sizes[s.BaseOffset()] = size
-			}
-		case next <= m.durableTo:
-			if size, err := s.Size(); err == nil {
-				sizes[s.BaseOffset()] = size
-			} else if !s.Deleted() {
-				return err
-			}
-		}
-	}
-	if maps.Equal(sizes, m.saved.Sizes) && (len(sizes)+len(replaced) == 0 || m.compactedTo == m.saved.CompactedTo) {
-		return nil
-	}
-	current := evidence.Manifest{CompactedTo: m.compactedTo, Sizes: sizes}
-	err := current.Write(l.o.FS, l.Dir())
-	if IsFull(err) { // an outdated manifest would make an intact log look incomplete
-		current, err = evidence.Manifest{}, l.removeDurably(layout.ManifestFile)
-	}
-	if err != nil && !IsFull(err) {
-		return err
-	}
-	m.saved = current
-	return nil
+	return l.manifest.Saved().Sizes[s.BaseOffset()]
 }
 
 // updateManifest is saveManifest for a caller that holds no lock.
@@ -158,19 +121,10 @@ func (l *Log) updateManifest() error {
 // adoptManifest lists the segments of a future log, which inherits the cleaner's checkpoint from its original.
 func (l *Log) adoptManifest(original *Log) error {
 	original.flushMu.Lock()
-	compactedTo := original.manifest.compactedTo
+	compactedTo := original.manifest.CompactedTo
 	original.flushMu.Unlock()
 	l.flushMu.Lock()
-	l.manifest.compactedTo = compactedTo
+	l.manifest.CompactedTo = compactedTo
 	l.flushMu.Unlock()
 	return l.updateManifest()
-}
-
-func (l *Log) removeDurably(name string) error {
-	if err := l.o.FS.Remove(l.path(name)); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	return l.o.FS.SyncDir(l.Dir())
 }

@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logstart"
 	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 )
@@ -34,11 +35,12 @@ var errEndsBeforeStart = errors.New("the log ends before its start offset")
 type loader struct {
 	*Log
 
-	knownEnd    int64                  // see findKnownEnd
-	unconfirmed unconfirmedStart       // see checkStartAtOpen
-	epochsStale bool                   // recovery has found an epoch that the checkpoint lacks
-	newEpoch    *checkpoint.EpochEntry // see noteRecoveredEpoch
-	orphans     []int64                // base offsets of the indexes that had no .log file
+	knownEnd         int64                  // see findKnownEnd
+	unconfirmed      logstart.Unconfirmed   // see checkStartAtOpen
+	epochsStale      bool                   // recovery has found an epoch that the checkpoint lacks
+	epochsDisordered bool                   // the entries of the checkpoint were out of order, so it is certainly wrong
+	newEpoch         *checkpoint.EpochEntry // see noteRecoveredEpoch
+	orphans          []int64                // base offsets of the indexes that had no .log file
 }
 
 func open(o Options) (*Log, error) {

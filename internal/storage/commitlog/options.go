@@ -33,7 +33,7 @@ type Options struct {
 	// StartListed distinguishes a checkpointed StartOffset of 0 from a missing entry. Only a tiered log needs it.
 	StartListed bool
 	// StartLost means that the checkpoint was damaged and may have had an entry. StartVerified means that StartOffset
-	// comes from memory. Only a replica needs them; see startcheck.go.
+	// comes from memory. Only a replica needs them; see package logstart.
 	StartLost, StartVerified bool
 	// FirstAtShutdown is the result of [Reader.FirstBaseOffset] at the last shutdown, if nobody has opened the log since.
 	// Only a tiered replica needs it.

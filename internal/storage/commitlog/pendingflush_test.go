@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/storage/deletion"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
@@ -101,7 +102,7 @@ func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
 	w := newTestLog(smallConfig())
 	w.cfg.RetentionMs = 1000
 	queue, _, _ := openQueued(t, w, 8)
-	const n = 3*maxPerRemoval + 1
+	const n = 3*deletion.GroupSize + 1
 	rollTimes(t, w, n)
 	(*queue)[0]()
 	w.log.UpdateHighWatermark(w.log.EndOffset())
@@ -125,7 +126,7 @@ func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
 		task := w.later[0]
 		w.later = w.later[1:]
 		task()
-		if now := deleted(); before-now > maxPerRemoval {
+		if now := deleted(); before-now > deletion.GroupSize {
 			t.Fatalf("%d segments were removed at once", before-now)
 		} else {
 			before = now

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/storage/deletion"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
@@ -76,7 +77,7 @@ func (l *Log) swap(e logview.Edit) error {
 		discard(fresh)
 		return err
 	}
-	var replaced []removedSegment
+	var replaced []deletion.Entry
 	err := l.renameToSwap(fresh)
 	if err != nil {
 		err = l.fail("compact "+l.name, err)
@@ -203,15 +204,15 @@ func (l *Log) renameAllToSwap(n int, rename func(i int) error) error {
 // putInPlace renames the old files to *.deleted and publishes the replacements. On error, the segment list is
 // unchanged. Appends continue during the renames. renameMu blocks everything that could remove the old segments
 // meanwhile.
-func (l *Log) putInPlace(e logview.Edit) ([]removedSegment, error) {
-	l.deleting.renameMu.Lock()
-	defer l.deleting.renameMu.Unlock()
+func (l *Log) putInPlace(e logview.Edit) ([]deletion.Entry, error) {
+	l.renameMu.Lock()
+	defer l.renameMu.Unlock()
 	replaced, err := l.detachReplaced(e)
 	if err != nil {
 		return nil, errors.Join(err, l.renameToCleaned(e.New))
 	}
 	for i := range replaced {
-		if err := l.markDeleted(&replaced[i]); err != nil {
+		if err := replaced[i].Rename(l.o.FS); err != nil {
 			return nil, l.fail("compact "+l.name, err)
 		}
 	}
@@ -220,17 +221,17 @@ func (l *Log) putInPlace(e logview.Edit) ([]removedSegment, error) {
 }
 
 // detachReplaced returns the files to delete. A producer snapshot stays if a replacement has the same base offset.
-func (l *Log) detachReplaced(e logview.Edit) ([]removedSegment, error) {
+func (l *Log) detachReplaced(e logview.Edit) ([]deletion.Entry, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.replaceable(e); err != nil {
 		return nil, err
 	}
-	replaced := make([]removedSegment, len(e.Old))
+	replaced := make([]deletion.Entry, len(e.Old))
 	for i, s := range e.Old {
-		replaced[i].segment = s
+		replaced[i].Segment = s
 		if !startsAt(e.New, s.BaseOffset()) {
-			replaced[i].snapshot = l.writer.producers.DetachSnapshot(s.BaseOffset())
+			replaced[i].Snapshot = l.writer.producers.DetachSnapshot(s.BaseOffset())
 		}
 	}
 	return replaced, nil

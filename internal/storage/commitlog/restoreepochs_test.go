@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/leaderepoch"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -39,7 +40,7 @@ func TestEpochsAreRestored(t *testing.T) {
 		old, err := vfs.ReadFile(w.mem, name)
 		must.Succeed(t, err)
 		must.Succeed(t, vfs.WriteFileAtomic(w.mem, name, append([]byte("?\n"), old...)))
-		if got, err := RestoreEpochs(w.mem, w.log.Dir(), old); err != nil || !slices.Equal(got, whole) {
+		if got, err := leaderepoch.Restore(w.mem, w.log.Dir(), old); err != nil || !slices.Equal(got, whole) {
 			t.Errorf("round %d: restored %v, want %v: %v", round, got, whole, err)
 		}
 		must.Succeed(t, w.open())

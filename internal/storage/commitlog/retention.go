@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"tidemark/internal/storage/deletion"
 	"tidemark/internal/storage/segment"
 )
 
@@ -86,17 +87,17 @@ func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error)
 
 // deleteSomeExpired deletes up to maxPerDeletion segments. If more is true, the caller should call it again.
 func (l *Log) deleteSomeExpired(why Reason, now time.Time, synced int64) (n int, more bool, err error) {
-	l.deleting.renameMu.Lock()
-	var done []removedSegment
+	l.renameMu.Lock()
+	var done []deletion.Entry
 	if n, err = l.takeExpired(why, now, synced); err == nil && n > 0 && l.o.Replicated {
 		err = l.flushEpochs("delete segments of ") // leftover epochs would make the deleted records look lost
 	}
 	if err == nil {
-		if done, err = l.renameRemoved(); err != nil {
+		if done, err = l.deleting.Rename(l.o.FS, l.Dir(), l.o.Replicated); err != nil {
 			err = l.failUnlessFull("delete segments of "+l.name, err)
 		}
 	}
-	l.deleting.renameMu.Unlock()
+	l.renameMu.Unlock()
 	l.removeLater(done)
 	return n, err == nil && n >= maxPerDeletion, err
 }
@@ -219,7 +220,7 @@ func (l *Log) takeFirst(n int, copied bool) (int, error) {
 	l.o.Metrics.SegmentsDeleted.Add(int64(n))
 	for _, s := range gone {
 		snapshot := l.writer.producers.DetachSnapshot(s.BaseOffset())
-		l.deleting.toRename = append(l.deleting.toRename, removedSegment{segment: s, snapshot: snapshot})
+		l.deleting.Add(deletion.Entry{Segment: s, Snapshot: snapshot})
 	}
 	return n, nil
 }
@@ -228,8 +229,8 @@ func (l *Log) takeFirst(n int, copied bool) (int, error) {
 // returns an *[OffsetOutOfRangeError] for an offset above the log end. The next [Log.DeleteOldSegments] deletes the
 // segments below it. The new offset is not durable yet; see [Log.FlushStart].
 func (l *Log) SetStartOffset(offset int64) error {
-	l.deleting.renameMu.Lock() // not flushMu, which would make a follower wait for the sync of a whole segment
-	defer l.deleting.renameMu.Unlock()
+	l.renameMu.Lock() // not flushMu, which would make a follower wait for the sync of a whole segment
+	defer l.renameMu.Unlock()
 	if err := l.moveStart(offset); err != nil {
 		return err
 	}

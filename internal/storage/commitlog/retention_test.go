@@ -2,8 +2,6 @@ package commitlog
 
 import (
 	"testing"
-
-	"tidemark/test/harness/must"
 )
 
 func TestExpired(t *testing.T) {
@@ -52,21 +50,5 @@ func TestExpired(t *testing.T) {
 				t.Errorf("got %d, want %d", got, test.want)
 			}
 		})
-	}
-}
-
-func TestEvictionHurriesAtItsDeadlineOrAtClose(t *testing.T) {
-	w := newTestLog(smallConfig())
-	must.Succeed(t, w.open())
-	hurry := w.log.deadlineAfter(maxEvictionMs)
-	if w.nowMs += maxEvictionMs - 1; hurry() {
-		t.Error("the eviction ends before its deadline")
-	}
-	if w.nowMs++; !hurry() {
-		t.Error("the eviction goes on after its deadline")
-	}
-	hurry = w.log.deadlineAfter(maxEvictionMs)
-	if must.Succeed(t, w.close()); !hurry() {
-		t.Error("the eviction goes on in a closed log")
 	}
 }

@@ -2,7 +2,6 @@ package commitlog
 
 import (
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -22,7 +21,7 @@ func (l *Log) unlock() {
 func (l *Log) lockAll() {
 	l.flushMu.Lock()
 	l.commit.mu.Lock()
-	l.deleting.renameMu.Lock()
+	l.renameMu.Lock()
 	l.mu.Lock()
 }
 
@@ -30,7 +29,7 @@ func (l *Log) unlockAll() {
 	tasks := l.writer.afterUnlock
 	l.writer.afterUnlock = nil
 	l.mu.Unlock()
-	l.deleting.renameMu.Unlock()
+	l.renameMu.Unlock()
 	l.commit.mu.Unlock()
 	l.flushMu.Unlock()
 	l.changed()
@@ -46,15 +45,6 @@ func (l *Log) background(tasks []func()) {
 			t()
 		}
 	}
-}
-
-// after passes a task to Options.After, or runs it at once if that is nil.
-func (l *Log) after(ms int64, task func()) {
-	if l.o.After == nil {
-		task()
-		return
-	}
-	l.o.After(time.Duration(min(ms, int64(1<<62)/1e6))*time.Millisecond, task)
 }
 
 // inParallel calls fn for each i in [0, n), on up to limit goroutines, and returns the first error.

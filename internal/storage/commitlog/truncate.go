@@ -55,7 +55,7 @@ func (l *Log) retract() error {
 // noteTruncation records offset for the checkpoints, the cleaner and a future log. The caller holds flushMu and mu.
 func (l *Log) noteTruncation(offset int64) {
 	l.retracted.Store(false)
-	l.lowerStartState(offset)
+	l.setStart(l.startState.Load().Truncated(offset))
 	l.commit.truncate(offset)
 	l.truncatedTo.Store(min(l.truncatedTo.Load(), offset))
 	l.writer.truncatedForFuture = min(l.writer.truncatedForFuture, offset)

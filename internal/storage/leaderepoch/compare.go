@@ -1,22 +1,25 @@
-package commitlog
+package leaderepoch
 
 import (
 	"context"
 
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logview"
 	"tidemark/record"
 )
 
-func hasEpoch(h record.Header) bool { return h.Magic >= 2 && h.LeaderEpoch >= 0 }
+// Has reports whether a batch has a leader epoch.
+func Has(h record.Header) bool { return h.Magic >= 2 && h.LeaderEpoch >= 0 }
 
-func spanOf(h record.Header) checkpoint.EpochSpan {
+// SpanOf returns the leader epoch and the offsets of a batch.
+func SpanOf(h record.Header) checkpoint.EpochSpan {
 	return checkpoint.EpochSpan{Epoch: h.LeaderEpoch, From: h.BaseOffset, To: h.NextOffset()}
 }
 
-// contradicts reports whether the entries give any offset of a batch another leader epoch than its header does.
-func contradicts(h record.Header, entries []checkpoint.EpochEntry) bool {
+// Contradicts reports whether the entries give any offset of a batch another leader epoch than its header does.
+func Contradicts(h record.Header, entries []checkpoint.EpochEntry) bool {
 	last := checkpoint.EpochAt(entries, h.LastOffset)
-	return hasEpoch(h) && last >= 0 && (last != h.LeaderEpoch || splits(h, entries))
+	return Has(h) && last >= 0 && (last != h.LeaderEpoch || splits(h, entries))
 }
 
 // splits reports whether the leader epoch changes inside a batch.
@@ -39,11 +42,11 @@ type epochComparison struct {
 }
 
 func (c *epochComparison) add(h record.Header) {
-	if !hasEpoch(h) {
+	if !Has(h) {
 		return
 	}
 	c.disordered, c.previous = c.disordered || h.LeaderEpoch < c.previous, h.LeaderEpoch
-	if !contradicts(h, c.entries) {
+	if !Contradicts(h, c.entries) {
 		c.endRun()
 		return
 	}
@@ -56,7 +59,7 @@ func (c *epochComparison) add(h record.Header) {
 	if n > 0 && c.run[n-1].Epoch == h.LeaderEpoch {
 		c.run[n-1].To = h.NextOffset()
 	} else {
-		c.run = append(c.run, spanOf(h))
+		c.run = append(c.run, SpanOf(h))
 	}
 }
 
@@ -67,27 +70,27 @@ func (c *epochComparison) endRun() {
 	c.run, c.proven, c.disordered = nil, false, false
 }
 
-// findWrongEpochs runs an epochComparison over pinned segments. Unlike their own scans, it includes the batches that
-// count as corrupt because of the entries.
-func findWrongEpochs(ctx context.Context, v *logView, entries []checkpoint.EpochEntry, knownWrong bool) (
+// FindWrong returns the offsets for which the batches prove the entries wrong; see epochComparison. The snapshot must
+// reference all segments. Unlike their own scans, it includes the batches that count as corrupt because of the entries.
+func FindWrong(ctx context.Context, v *logview.Snapshot, entries []checkpoint.EpochEntry, knownWrong bool) (
 	[]checkpoint.EpochSpan, error,
 ) {
-	firsts := make([]record.Header, len(v.segments)+1)
-	for i, s := range v.segments {
+	firsts := make([]record.Header, len(v.Segments)+1)
+	for i, s := range v.Segments {
 		var err error
 		if firsts[i], err = firstHeader(s.Log()); err != nil {
 			return nil, err
 		}
 	}
 	c := epochComparison{entries: entries, knownWrong: knownWrong}
-	for i, s := range v.segments {
-		if sameEpoch(firsts[i], firsts[i+1]) && !contradicts(firsts[i], entries) && !contradicts(firsts[i+1], entries) {
+	for i, s := range v.Segments {
+		if sameEpoch(firsts[i], firsts[i+1]) && !Contradicts(firsts[i], entries) && !Contradicts(firsts[i+1], entries) {
 			c.add(firsts[i])
 			continue
 		}
-		end, err := v.endOf(i)
+		end, err := v.EndOf(i)
 		if err == nil {
-			err = eachHeader(ctx, s.Log(), end, s.BaseOffset(), v.nextOffset(i), c.add)
+			err = eachHeader(ctx, s.Log(), end, s.BaseOffset(), v.NextOffset(i), c.add)
 		}
 		if err != nil {
 			return nil, err
