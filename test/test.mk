@@ -52,7 +52,8 @@ suite-smoke:
 	$(GOTEST) -tags oracle ./test/smoke/...
 
 # The layers of a running broker. The part "race" of test-full has the rest.
-SERVER = . $(patsubst %,./internal/%/...,storage cluster coordinators serve broker) ./internal/observe/admin
+SERVER = . $(patsubst %,./internal/%/...,storage cluster coordinators serve broker) ./internal/observe/admin \
+  ./test/broker
 
 race-log race-others part-race: export CGO_ENABLED := 1
 # The tests of the log use one core for about as long as all the others take, so they run beside those.

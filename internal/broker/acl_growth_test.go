@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"fmt"
@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/config"
+	"tidemark/test/harness/brokertest"
+	"tidemark/test/harness/must"
 )
 
 func allocatedBy(work func()) uint64 {
@@ -23,9 +25,9 @@ func allocatedBy(work func()) uint64 {
 // Allocated bytes stand for the work, so this test must not run beside others.
 func TestOneChangeDoesNotPayForAllACLsAndQuotas(t *testing.T) {
 	const many = 5000
-	b := startBroker(t, t.TempDir(), map[string]string{"authorizer.class.name": config.StandardAuthorizer,
+	b := brokertest.Start(t, t.TempDir(), map[string]string{"authorizer.class.name": config.StandardAuthorizer,
 		"super.users": "User:ANONYMOUS"})
-	cl := client(t, b)
+	cl := brokertest.Client(t, b)
 	admin := kadm.NewClient(cl)
 	acls := func(user string, topics ...string) *kadm.ACLBuilder {
 		return kadm.NewACLs().Topics(topics...).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:" + user).
@@ -40,20 +42,20 @@ func TestOneChangeDoesNotPayForAllACLsAndQuotas(t *testing.T) {
 	for i := range many {
 		topics, quotas = append(topics, fmt.Sprint("t", i)), append(quotas, quota(fmt.Sprint("u", i)))
 	}
-	must(admin.CreateACLs(t.Context(), acls("many", topics...)))
-	must(admin.AlterClientQuotas(t.Context(), quotas))
+	must.Value(admin.CreateACLs(t.Context(), acls("many", topics...)))
+	must.Value(admin.AlterClientQuotas(t.Context(), quotas))
 	for name, change := range map[string]func(name string){
 		"ACL": func(name string) {
-			must(admin.CreateACLs(t.Context(), acls(name, "t7")))
-			if gone := must(admin.DeleteACLs(t.Context(), acls(name, "t7"))); len(gone[0].Deleted) != 1 {
+			must.Value(admin.CreateACLs(t.Context(), acls(name, "t7")))
+			if gone := must.Value(admin.DeleteACLs(t.Context(), acls(name, "t7"))); len(gone[0].Deleted) != 1 {
 				t.Fatalf("deleted %v", gone)
 			}
 		},
 		"quota": func(name string) {
-			must(admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{quota(name)}))
+			must.Value(admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{quota(name)}))
 		},
 		"user": func(name string) {
-			must((&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
+			must.Value((&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
 				Name: name, Mechanism: 1, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: make([]byte, 32)}},
 			}).RequestWith(t.Context(), cl))
 		},
@@ -66,7 +68,7 @@ func TestOneChangeDoesNotPayForAllACLsAndQuotas(t *testing.T) {
 			t.Errorf("one %s allocates %d bytes", name, least)
 		}
 	}
-	if n := b.base.acls.Authorizer.NumACLs(); n != many {
+	if n := b.ACLs().Authorizer.NumACLs(); n != many {
 		t.Errorf("%d ACLs are in force, want %d", n, many)
 	}
 }

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"errors"
@@ -8,7 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/broker"
 	"tidemark/internal/config"
+	"tidemark/test/harness/brokertest"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -65,15 +68,15 @@ func TestMemoryBudgetFollowsTheCgroup(t *testing.T) {
 			for name, limit := range c.limits {
 				put("/sys/fs/cgroup/"+name, limit)
 			}
-			props := map[string]string{"log.dirs": "/data", "listeners": "PLAINTEXT://127.0.0.1:0", adminKey: ""}
+			props := map[string]string{"log.dirs": "/data", "listeners": "PLAINTEXT://127.0.0.1:0", brokertest.AdminKey: ""}
 			if c.set != "" {
 				props[config.MemoryKey] = c.set
 			}
 			var logged strings.Builder
-			b := must(tryStart(t, Options{FS: kernelFiles{mem}, Properties: props,
+			b := must.Value(brokertest.TryStart(t, broker.Options{FS: kernelFiles{mem}, Properties: props,
 				Logger: slog.New(slog.NewTextHandler(&logged, nil))}))
-			stopBroker(t, b)
-			if got := b.config().MemoryBytes; got != c.wantMiB<<20 {
+			brokertest.Stop(t, b)
+			if got := b.Config().MemoryBytes; got != c.wantMiB<<20 {
 				t.Errorf("budget: got %d, want %d MiB", got, c.wantMiB)
 			}
 			if strings.Contains(logged.String(), "memory budget lowered") != (c.wantMiB < 256) {

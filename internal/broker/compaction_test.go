@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
 	"tidemark/vfs"
 )
@@ -17,10 +18,10 @@ import (
 // Changing topic and broker configs starts compaction in a running broker.
 func TestCompactionByConfigs(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		dir := t.TempDir()
-		b := startBroker(t, dir, map[string]string{"log.cleaner.backoff.ms": "3600000", "log.cleaner.threads": "1"})
-		cl := client(t, b)
+		b := brokertest.Start(t, dir, map[string]string{"log.cleaner.backoff.ms": "3600000", "log.cleaner.threads": "1"})
+		cl := brokertest.Client(t, b)
 		admin := kadm.NewClient(cl)
 		value := func(s string) *string { return &s }
 		if _, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": value("compact"),
@@ -44,8 +45,8 @@ func TestCompactionByConfigs(t *testing.T) {
 			all, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(dir, checkpoint.CleanerOffsetFile))
 			return err == nil && all[name] > 30
 		})
-		eventually.True(t, "the round is counted", func() bool { return b.dirs().Cleaner().Metrics().Rounds.Load() > 0 })
-		all := metricsPage(t, b).Samples
+		eventually.True(t, "the round is counted", func() bool { return b.Dirs().Cleaner().Metrics().Rounds.Load() > 0 })
+		all := brokertest.MetricsPage(t, b).Samples
 		for _, name := range []string{"tidemark_cleaner_uncleanable_partitions", "tidemark_cleaner_max_dirty_ratio",
 			"tidemark_segments_compacted_total"} {
 			if _, ok := all[name]; !ok {

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"context"
@@ -21,21 +21,23 @@ import (
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 // dlqTrio has the queue on node 0, and its dead-letter topic on node 1 alone.
 type dlqTrio struct {
-	trio
+	brokertest.Trio
 	t     *testing.T
 	topic kafka.UUID
 }
 
 func startDLQTrio(t *testing.T) dlqTrio {
-	c := dlqTrio{t: t, trio: newTrio(t, map[string]string{"share.coordinator.state.topic.num.partitions": "1",
+	c := dlqTrio{t: t, Trio: brokertest.NewTrio(t, map[string]string{"share.coordinator.state.topic.num.partitions": "1",
 		"group.share.record.lock.duration.ms": "3600000", "group.share.max.record.lock.duration.ms": "3600000"})}
 	c.start()
-	first := c.trio[0]
+	first := c.Trio[0]
 	eventually.NoError(t, func() error {
 		r, err := (&kmsg.UpdateFeaturesRequest{TimeoutMillis: 60_000,
 			FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
@@ -50,9 +52,9 @@ func startDLQTrio(t *testing.T) dlqTrio {
 	c.setGroup("errors.deadletterqueue.topic.name", "dlq.a")
 	c.setGroup("errors.deadletterqueue.copy.record.enable", "true")
 	c.createOn("a", 0)
-	c.topic = first.quorum().Image().Topic("a").ID
+	c.topic = first.Quorum().Image().Topic("a").ID
 	c.change(initialize)
-	produceValues(t, c.client(0), "a", 0, 4)
+	brokertest.ProduceValues(t, c.client(0), "a", 0, 4)
 	return c
 }
 
@@ -62,7 +64,7 @@ func (c dlqTrio) key() sharestate.Key { return sharestate.Key{Group: "g", TopicI
 func (c dlqTrio) change(call func(*coordinator.ShareStore, sharestate.Key, func(error))) {
 	eventually.NoError(c.t, func() error {
 		done := make(chan error)
-		call(c.trio[0].coordinators().ShareStore, c.key(), func(err error) { done <- err })
+		call(c.Trio[0].Coordinators().ShareStore, c.key(), func(err error) { done <- err })
 		return <-done
 	})
 }
@@ -73,15 +75,15 @@ func initialize(s *coordinator.ShareStore, k sharestate.Key, done func(error)) {
 
 // start starts the nodes. They drop no DLQ record, however long a step of the test takes.
 func (c dlqTrio) start() {
-	c.trio.start()
-	for _, n := range c.trio {
-		n.coordinators().ShareFetches.DLQ.RetryTimeout = time.Hour
+	c.Trio.Start()
+	for _, n := range c.Trio {
+		n.Coordinators().ShareFetches.DLQ.RetryTimeout = time.Hour
 	}
 }
 
 func (c dlqTrio) client(node int, options ...kgo.Opt) *kgo.Client {
-	b := c.trio[node].Broker
-	return client(c.t, b, append(options, kgo.SeedBrokers(b.Addresses()[0]))...)
+	b := c.Trio[node].Broker
+	return brokertest.Client(c.t, b, append(options, kgo.SeedBrokers(b.Addresses()[0]))...)
 }
 
 func (c dlqTrio) setGroup(key, value string) {
@@ -91,7 +93,7 @@ func (c dlqTrio) setGroup(key, value string) {
 			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group.Name,
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}}}},
 		}).RequestWith(c.t.Context(), c.client(0)) // the image tells whether it has worked
-		got, _ := c.trio[0].quorum().Image().Config(group).Get(key)
+		got, _ := c.Trio[0].Quorum().Image().Config(group).Get(key)
 		return got == value
 	})
 }
@@ -104,15 +106,15 @@ func (c dlqTrio) createOn(topic string, replicas ...int32) {
 			Configs: []kmsg.CreateTopicsRequestTopicConfig{
 				{Name: "errors.deadletterqueue.group.enable", Value: new("true")}}}},
 		}).RequestWith(c.t.Context(), c.client(0)) // the image tells whether it has worked
-		return c.trio[0].quorum().Image().Topic(topic) != nil
+		return c.Trio[0].Quorum().Image().Topic(topic) != nil
 	})
 }
 
 // member joins at a node once that leads the queue.
 func (c dlqTrio) member(node int) *shareMember {
-	n := c.trio[node]
+	n := c.Trio[node]
 	eventually.True(c.t, "the leader of the queue", func() bool {
-		p, err := n.replicas().Partition("a", 0)
+		p, err := n.Replicas().Partition("a", 0)
 		if err == nil {
 			_, err = p.Leading()
 		}
@@ -130,8 +132,8 @@ func (m *shareMember) reject(offset int64) {
 
 // rejectWithoutLeader stops the leader of the dead-letter topic, and leaves node 0 with a DLQ record for it.
 func (c dlqTrio) rejectWithoutLeader(m *shareMember, offset int64) {
-	c.trio[1].stop()
-	letters := c.trio[0].coordinators().ShareFetches.DLQ
+	c.Trio[1].Stop()
+	letters := c.Trio[0].Coordinators().ShareFetches.DLQ
 	before := letters.Retries.Load()
 	m.reject(offset)
 	eventually.True(c.t, "a retry", func() bool { return letters.Retries.Load() > before })
@@ -156,7 +158,7 @@ func (c dlqTrio) wantDLQRecords(topic string, want ...string) {
 func (c dlqTrio) awaitArchived(offset int64) {
 	eventually.True(c.t, "the stored end of a letter", func() bool {
 		done := make(chan bool)
-		c.trio[0].coordinators().ShareStore.Summary(c.key(), func(s sharestate.State, err error) {
+		c.Trio[0].Coordinators().ShareStore.Summary(c.key(), func(s sharestate.State, err error) {
 			done <- err == nil && s.StartOffset+int64(s.DeliveryCompleteCount) > offset
 		})
 		return <-done
@@ -165,7 +167,7 @@ func (c dlqTrio) awaitArchived(offset int64) {
 
 func TestDLQRecordsForAnotherBroker(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		c := startDLQTrio(t)
 		m := c.member(0)
 		m.reject(0)
@@ -183,30 +185,32 @@ func TestDLQRecordsForAnotherBroker(t *testing.T) {
 		m = c.member(0)
 		m.reject(2)
 		c.wantDLQRecords("dlq.here", "v1", "v2")
-		eventually.True(t, "the count", func() bool { return m.coordinators().ShareFetches.DLQ.Written.Load() == 3 })
+		eventually.True(t, "the count", func() bool { return m.Coordinators().ShareFetches.DLQ.Written.Load() == 3 })
 
 		c.setGroup("errors.deadletterqueue.topic.name", "dlq.missing")
-		c.trio[0].awaitLine(`msg="cannot use the dead-letter topic of a share group"`)
+		c.Trio[0].AwaitLine(`msg="cannot use the dead-letter topic of a share group"`)
 		m.reject(3)
-		c.trio[0].awaitLine(`msg="dropped DLQ records"`)
-		checkSamples(t, m.Broker, samples{"share_dead_letters_total": 3, "share_dead_letters_dropped_total": 1,
-			"share_dead_letters_uncopied_total": 0, "share_dead_letter_retries_total": positive})
+		c.Trio[0].AwaitLine(`msg="dropped DLQ records"`)
+		brokertest.CheckSamples(t, m.Broker, brokertest.Samples{"share_dead_letters_total": 3,
+			"share_dead_letters_dropped_total":  1,
+			"share_dead_letters_uncopied_total": 0, "share_dead_letter_retries_total": brokertest.Positive})
 	})
 }
 
 func TestWhyReportsDroppedDLQRecords(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		c := startDLQTrio(t)
-		must(kadm.NewClient(c.client(0)).AlterTopicConfigs(t.Context(),
+		must.Value(kadm.NewClient(c.client(0)).AlterTopicConfigs(t.Context(),
 			[]kadm.AlterConfig{{Name: "max.message.bytes", Value: new("1")}}, "dlq.a"))
 		time.Sleep(time.Second) // until all nodes have the config
 		c.member(0).reject(0)
 		c.awaitArchived(0)
-		web := http.Client{Transport: &http.Transport{DialContext: networkOf(t).DialContext, DisableKeepAlives: true}}
-		response := must(web.Get(fmt.Sprintf("http://127.0.0.1:%d/why?group=g", c.trio[2].adminPort)))
+		web := http.Client{Transport: &http.Transport{DialContext: brokertest.NetworkOf(t).DialContext,
+			DisableKeepAlives: true}}
+		response := must.Value(web.Get(fmt.Sprintf("http://127.0.0.1:%d/why?group=g", c.Trio[2].AdminPort)))
 		defer response.Body.Close()
-		if body := string(must(io.ReadAll(response.Body))); !strings.Contains(body, `"dropped-dead-letters"`) ||
+		if body := string(must.Value(io.ReadAll(response.Body))); !strings.Contains(body, `"dropped-dead-letters"`) ||
 			!strings.Contains(body, "max.message.bytes") {
 			t.Error(body)
 		}
@@ -215,10 +219,10 @@ func TestWhyReportsDroppedDLQRecords(t *testing.T) {
 
 func TestDLQRecordsSurviveShutdown(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		c := startDLQTrio(t)
 		c.rejectWithoutLeader(c.member(0), 0)
-		c.stop()
+		c.Stop()
 		c.start()
 		c.member(0).send().expect("1#1")
 		c.wantDLQRecords("dlq.a", "v0")
@@ -227,17 +231,17 @@ func TestDLQRecordsSurviveShutdown(t *testing.T) {
 
 func TestDLQRecordsFollowTheirPartition(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		c := startDLQTrio(t)
 		c.rejectWithoutLeader(c.member(0), 0)
 		var move kadm.AlterPartitionAssignmentsReq
 		move.Assign("a", 0, []int32{2})
 		eventually.True(t, "the move", func() bool {
-			_, _ = c.trio[0].admin().AlterPartitionAssignments(t.Context(), move) // the directory tells whether it has worked
-			return !c.trio[0].has("a-0")
+			_, _ = c.Trio[0].Admin().AlterPartitionAssignments(t.Context(), move) // the directory tells whether it has worked
+			return !c.Trio[0].Has("a-0")
 		})
-		c.trio[1].launch()
-		c.trio[1].awaitReady()
+		c.Trio[1].Launch()
+		c.Trio[1].AwaitReady()
 		c.member(2).send().expect("1#1")
 		c.wantDLQRecords("dlq.a", "v0")
 	})
@@ -246,7 +250,7 @@ func TestDLQRecordsFollowTheirPartition(t *testing.T) {
 // A new group of the same name begins with low epochs again, so nothing fences a write for the old one.
 func TestLateDLQRecordLeavesANewGroupAlone(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		c := startDLQTrio(t)
 		c.createOn("dlq.here", 0, 2)
 		m := c.member(0)

@@ -1,44 +1,42 @@
 package broker
 
 import (
+	"tidemark/internal/broker/access"
 	"tidemark/internal/broker/control"
 	"tidemark/internal/broker/coordination"
 	"tidemark/internal/broker/lifecycle"
+	"tidemark/internal/broker/listeners"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/broker/tiers"
 	"tidemark/internal/cluster/metadata/quorum"
+	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/observe/admin"
+	"tidemark/internal/observe/monitor"
 	"tidemark/internal/serve/server"
 	"tidemark/internal/storage/logdir"
 )
 
-const (
-	adminKey      = admin.ListenerKey
-	adminTokenKey = "tidemark.admin.token.file"
-)
-
-// AdminAddress returns the address of the admin port, or "" if there is none.
-func (b *Broker) AdminAddress() string { return b.role.adminPort().Address() }
-
-// parts are the pieces of a role that tests look into. Those that the role lacks are nil.
-type parts struct {
-	dirs       *disks
+// Parts are the pieces of a role that tests look into. Those that the role lacks are nil.
+type Parts struct {
+	Dirs       *disks
 	service    *brokerService
 	membership *clusterBroker
-	controller *control.Controller
+	Controller *control.Controller
 }
 
-func (b *Broker) parts() parts {
-	ofMember := func(m *clusterBroker, c *control.Controller) parts {
-		return parts{m.dirs, m.service, m, c}
+func (b *Broker) Parts() Parts {
+	ofMember := func(m *clusterBroker, c *control.Controller) Parts {
+		return Parts{m.dirs, m.service, m, c}
 	}
 	switch r := b.role.(type) {
 	case *singleRole:
-		return parts{dirs: r.dirs, service: r.service}
+		return Parts{Dirs: r.dirs, service: r.service}
 	case *readOnlyRole:
-		return parts{dirs: r.dirs, service: r.service}
+		return Parts{Dirs: r.dirs, service: r.service}
 	case *controllerRole:
-		return parts{dirs: r.dirs, controller: r.control.controller}
+		return Parts{Dirs: r.dirs, Controller: r.control.controller}
 	case *brokerRole:
 		return ofMember(r.broker, nil)
 	case *standbyRole:
@@ -49,15 +47,22 @@ func (b *Broker) parts() parts {
 	panic("unknown role")
 }
 
-func (b *Broker) config() *config.Broker                   { return b.base.config() }
-func (b *Broker) clusterID() string                        { return b.parts().service.o.clusterID }
-func (b *Broker) dirs() *logdir.Manager                    { return b.parts().dirs.Logs() }
-func (b *Broker) quorum() quorum.Source                    { return b.parts().service.o.metadata }
-func (b *Broker) replicas() *replica.Manager               { return b.parts().service.replicas }
-func (b *Broker) server() *server.Server                   { return b.parts().service.server }
-func (b *Broker) coordinators() *coordination.Coordinators { return b.parts().service.coordinators }
-func (b *Broker) member() *lifecycle.Manager               { return b.parts().membership.lifecycle }
-func (b *Broker) observer() lifecycle.Observer             { return b.parts().membership.observer }
+func (b *Broker) Config() *config.Broker                   { return b.base.config() }
+func (b *Broker) ServedClusterID() string                  { return b.Parts().service.o.clusterID }
+func (b *Broker) Dirs() *logdir.Manager                    { return b.Parts().Dirs.Logs() }
+func (b *Broker) Quorum() quorum.Source                    { return b.Parts().service.o.metadata }
+func (b *Broker) Replicas() *replica.Manager               { return b.Parts().service.replicas }
+func (b *Broker) Server() *server.Server                   { return b.Parts().service.server }
+func (b *Broker) Coordinators() *coordination.Coordinators { return b.Parts().service.coordinators }
+func (b *Broker) Member() *lifecycle.Manager               { return b.Parts().membership.lifecycle }
+func (b *Broker) Observer() lifecycle.Observer             { return b.Parts().membership.observer }
+func (b *Broker) ACLs() *access.ACLs                       { return &b.base.acls }
+func (b *Broker) Settings() *settings.Live                 { return b.base.settings }
+func (b *Broker) Listeners() *listeners.Set                { return b.base.listeners }
+func (b *Broker) Metrics() *monitor.Metrics                { return b.base.metrics }
+func (b *Broker) Mux() *noderpc.Mux                        { return b.base.mux }
+func (b *Broker) Tiers() *tiers.Storage                    { return b.base.tiers }
+func (b *Broker) AdminPort() *admin.Port                   { return b.role.adminPort() }
 
-// newest returns the metadata of a node's controller, which its broker may not have applied yet.
-func (b *Broker) newest() quorum.LocalView { return b.parts().controller.Node().LocalView() }
+// Newest returns the metadata of a node's controller, which its broker may not have applied yet.
+func (b *Broker) Newest() quorum.LocalView { return b.Parts().Controller.Node().LocalView() }

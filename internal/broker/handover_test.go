@@ -1,9 +1,7 @@
-package broker
+package broker_test
 
 import (
-	"bytes"
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,51 +13,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark"
+	"tidemark/internal/broker"
+	"tidemark/test/harness/brokertest"
 )
-
-// startLogged starts a broker on a directory and returns what it has logged up to the end of its start.
-func startLogged(t *testing.T, o Options) (b *Broker, logged string) {
-	t.Helper()
-	var log bytes.Buffer
-	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
-	if o.Properties == nil {
-		o.Properties = map[string]string{}
-	}
-	o.Properties["listeners"], o.Properties["tidemark.admin.listener"] = "PLAINTEXT://127.0.0.1:0", ""
-	b, err := tryStart(t, o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	stopBroker(t, b) // nothing writes to the log any more
-	return b, log.String()
-}
 
 // When startup recreates a partition, it logs how many records were expected.
 func TestMissingPartitionIsNamed(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
-	b := startBroker(t, dir, nil)
-	c := client(t, b)
+	b := brokertest.Start(t, dir, nil)
+	c := brokertest.Client(t, b)
 	if _, err := kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, nil, "full"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, nil, "empty"); err != nil {
 		t.Fatal(err)
 	}
-	produceValues(t, c, "full", 0, 7)
-	stopBroker(t, b)
+	brokertest.ProduceValues(t, c, "full", 0, 7)
+	brokertest.Stop(t, b)
 	for _, folder := range []string{"full-0", "empty-0"} {
 		if err := os.RemoveAll(filepath.Join(dir, folder)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	_, log := startLogged(t, Options{Properties: map[string]string{"log.dirs": dir}})
+	_, log := brokertest.StartLogged(t, broker.Options{Properties: map[string]string{"log.dirs": dir}})
 	lines := regexp.MustCompile(`level=WARN msg="a partition directory is missing.*`).FindAllString(log, -1)
 	if len(lines) != 1 || !strings.HasSuffix(lines[0], "partition=full-0 dir="+dir+
 		" expected_records=7 expected_end_offset=7") {
 		t.Errorf("got %q, want one line about full-0", lines)
 	}
-	if _, log = startLogged(t, Options{Properties: map[string]string{"log.dirs": dir}}); strings.Contains(log, "missing") {
+	_, log = brokertest.StartLogged(t, broker.Options{Properties: map[string]string{"log.dirs": dir}})
+	if strings.Contains(log, "missing") {
 		t.Errorf("the next start warns again:\n%s", log)
 	}
 }
@@ -67,17 +51,18 @@ func TestMissingPartitionIsNamed(t *testing.T) {
 // A copy that Kafka began in another log directory is listed as a future log. Cancelling the move deletes it.
 func TestHalfMovedPartition(t *testing.T) {
 	t.Parallel()
-	dirs := usedDirs(t, "d", "e")
+	dirs := brokertest.UsedDirs(t, "d", "e")
 	for i, dir := range dirs {
 		from, to := filepath.Join(dir, "a-0"), filepath.Join(dirs[1-i], "a-0.6f7caada4be843dbaf633b7373e811e9-future")
 		if err := os.CopyFS(to, os.DirFS(from)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			t.Fatal(err)
 		}
 	}
-	b := startBroker(t, strings.Join(dirs, ","), map[string]string{"replica.alter.log.dirs.io.max.bytes.per.second": "0"})
-	admin := kadm.NewClient(client(t, b))
+	b := brokertest.Start(t, strings.Join(dirs, ","),
+		map[string]string{"replica.alter.log.dirs.io.max.bytes.per.second": "0"})
+	admin := kadm.NewClient(brokertest.Client(t, b))
 	described := func() (home string, copies int) {
-		all, err := admin.DescribeBrokerLogDirs(t.Context(), b.config().NodeID, nil)
+		all, err := admin.DescribeBrokerLogDirs(t.Context(), b.Config().NodeID, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +81,7 @@ func TestHalfMovedPartition(t *testing.T) {
 	}
 	stay := kadm.AlterReplicaLogDirsReq{}
 	stay.Add(home, kadm.TopicsSet{"a": {0: {}}})
-	answer, err := admin.AlterBrokerReplicaLogDirs(t.Context(), b.config().NodeID, stay)
+	answer, err := admin.AlterBrokerReplicaLogDirs(t.Context(), b.Config().NodeID, stay)
 	if err != nil || answer["a"][0].Err != nil {
 		t.Fatalf("a-0 is to stay: %v, %v", err, answer)
 	}
@@ -109,9 +94,9 @@ func TestHalfMovedPartition(t *testing.T) {
 func TestLinkedPartitionIsServed(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
-	b := startBroker(t, dir, nil)
-	produceValues(t, client(t, b, kgo.AllowAutoTopicCreation()), "a", 0, 3)
-	stopBroker(t, b)
+	b := brokertest.Start(t, dir, nil)
+	brokertest.ProduceValues(t, brokertest.Client(t, b, kgo.AllowAutoTopicCreation()), "a", 0, 3)
+	brokertest.Stop(t, b)
 	for _, name := range []string{"a-0", "__cluster_metadata-0"} {
 		target, folder := filepath.Join(t.TempDir(), "elsewhere"), filepath.Join(dir, name)
 		if err := errors.Join(os.Rename(folder, target), os.Symlink(target, folder)); err != nil {
@@ -126,8 +111,8 @@ func TestLinkedPartitionIsServed(t *testing.T) {
 	if partitions, err := store.Partitions(); err != nil || !slices.Contains(partitions, tidemark.Partition{Topic: "a"}) {
 		t.Errorf("partitions of the store: %v, %v", partitions, err)
 	}
-	b = startBroker(t, dir, nil)
-	if got := consumeValues(t, b, "a", 3); !slices.Equal(got, []string{"v0", "v1", "v2"}) {
+	b = brokertest.Start(t, dir, nil)
+	if got := brokertest.ConsumeValues(t, b, "a", 3); !slices.Equal(got, []string{"v0", "v1", "v2"}) {
 		t.Errorf("got %v", got)
 	}
 }
@@ -135,7 +120,7 @@ func TestLinkedPartitionIsServed(t *testing.T) {
 // If a partition's disk is not mounted, only that partition is offline, and it returns with the disk.
 func TestPartitionWithoutItsDisk(t *testing.T) {
 	t.Parallel()
-	dirs := usedDirs(t, "d", "e")
+	dirs := brokertest.UsedDirs(t, "d", "e")
 	found, err := filepath.Glob(filepath.Join(filepath.Dir(dirs[0]), "*", "a-0"))
 	if err != nil || len(found) != 1 {
 		t.Fatalf("folders of a-0: %v, %v", found, err)
@@ -150,9 +135,9 @@ func TestPartitionWithoutItsDisk(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		b := startBroker(t, strings.Join(dirs, ","), nil)
+		b := brokertest.Start(t, strings.Join(dirs, ","), nil)
 		for id := range int32(4) {
-			p, err := b.replicas().Partition("a", id)
+			p, err := b.Replicas().Partition("a", id)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -160,7 +145,7 @@ func TestPartitionWithoutItsDisk(t *testing.T) {
 				t.Errorf("mounted %v: log of a-%d: %v", mounted, id, err)
 			}
 		}
-		stopBroker(t, b)
+		brokertest.Stop(t, b)
 	}
 }
 
@@ -169,10 +154,10 @@ func TestClusterIDAppliesOnlyToNewDirectories(t *testing.T) {
 	const first, second = "MkU3OEVBNTcwNTJENDM2Qk", "5L6g3nShT-eMCtK--X86sw"
 	dir := t.TempDir()
 	for _, id := range []string{first, first, "", second} {
-		b, log := startLogged(t, Options{ClusterID: id, Properties: map[string]string{"log.dirs": dir}})
+		b, log := brokertest.StartLogged(t, broker.Options{ClusterID: id, Properties: map[string]string{"log.dirs": dir}})
 		warned := strings.Contains(log, "configured="+id+" stored="+first)
-		if b.clusterID() != first || warned != (id == second) {
-			t.Errorf("started with %q: cluster id %s, log:\n%s", id, b.clusterID(), log)
+		if b.ServedClusterID() != first || warned != (id == second) {
+			t.Errorf("started with %q: cluster id %s, log:\n%s", id, b.ServedClusterID(), log)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"slices"
@@ -8,7 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/kafka/metadata"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -16,25 +18,25 @@ import (
 // and broker 2 would then drop all its records.
 func TestUncleanElectionPassesOverANewDisk(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		first := startNode(t, vfs.NewMem(), combinedNode("127.0.0.1:0"))
-		props := memberProperties(t, first.Addresses()[1])
+	brokertest.Simulate(t, func(t *testing.T) {
+		first := startNode(t, vfs.NewMem(), brokertest.CombinedNode("127.0.0.1:0"))
+		props := brokertest.MemberProperties(t, first.Addresses()[1])
 		kept := vfs.NewMem()
 		second, third := startNode(t, kept, props), joinNode(t, first, "3", vfs.NewMem())
 		createOn(t, first, "a", 3, 2)
 		await := func(what string, holds func(*metadata.Partition) bool) {
 			t.Helper()
-			eventually.True(t, what, func() bool { return holds(first.newest().Image().Topic("a").Partition(0)) })
+			eventually.True(t, what, func() bool { return holds(first.Newest().Image().Topic("a").Partition(0)) })
 		}
-		stopBroker(t, third)
+		brokertest.Stop(t, third)
 		await("broker 2 alone in sync", func(p *metadata.Partition) bool { return slices.Equal(p.ISR, []int32{2}) })
-		stopBroker(t, second)
+		brokertest.Stop(t, second)
 		await("no leader", func(p *metadata.Partition) bool { return p.Leader == metadata.NoLeader })
 
 		joinNode(t, first, "3", vfs.NewMem())
-		admin := kadm.NewClient(client(t, first, kgo.SeedBrokers(first.Addresses()[0])))
-		must(admin.ElectLeaders(t.Context(), kadm.ElectLiveReplica, nil))
-		if p := first.newest().Image().Topic("a").Partition(0); p.Leader != metadata.NoLeader {
+		admin := kadm.NewClient(brokertest.Client(t, first, kgo.SeedBrokers(first.Addresses()[0])))
+		must.Value(admin.ElectLeaders(t.Context(), kadm.ElectLiveReplica, nil))
+		if p := first.Newest().Image().Topic("a").Partition(0); p.Leader != metadata.NoLeader {
 			t.Fatalf("the empty log leads: %+v", p)
 		}
 		startNode(t, kept, props)

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"log/slog"
@@ -10,45 +10,49 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/broker"
+	"tidemark/test/harness/brokertest"
+	"tidemark/test/harness/must"
 )
 
 // unmountedPartition returns a log directory in which a-0, with one record, is a link to a missing target.
 func unmountedPartition(t *testing.T) (dir string, mount func()) {
 	t.Helper()
 	dir, target := t.TempDir(), filepath.Join(t.TempDir(), "target")
-	b := startBroker(t, dir, nil)
-	c := ledgerClient(t, b)
+	b := brokertest.Start(t, dir, nil)
+	c := brokertest.LedgerClient(t, b)
 	c.CreateTopic(t, "a", 1)
-	if code := produceOne(t, c, 0); code != 0 {
+	if code := brokertest.ProduceOne(t, c, 0); code != 0 {
 		t.Fatal(kerr.ErrorForCode(code))
 	}
-	stopBroker(t, b)
-	move(t, filepath.Join(dir, "a-0"), target+".aside")
+	brokertest.Stop(t, b)
+	brokertest.Rename(t, filepath.Join(dir, "a-0"), target+".aside")
 	if err := os.Symlink(target, filepath.Join(dir, "a-0")); err != nil {
 		t.Fatal(err)
 	}
-	return dir, func() { move(t, target+".aside", target) }
+	return dir, func() { brokertest.Rename(t, target+".aside", target) }
 }
 
 func TestLinkedPartitionIsServedOnceMounted(t *testing.T) {
 	t.Parallel()
 	dir, mount := unmountedPartition(t)
-	b := startBroker(t, dir, nil)
-	c := ledgerClient(t, b)
+	b := brokertest.Start(t, dir, nil)
+	c := brokertest.LedgerClient(t, b)
 	want := "ready\npartition a-0 is offline: " + filepath.Join(dir, "a-0") + " is a broken symbolic link"
-	if code, body := get(t, b, "/ready"); code != http.StatusOK || !strings.HasPrefix(body, want) {
+	if code, body := brokertest.Get(t, b, "/ready"); code != http.StatusOK || !strings.HasPrefix(body, want) {
 		t.Errorf("/ready: %d %s", code, body)
 	}
-	if code := produceOne(t, c, 0); code != kerr.KafkaStorageError.Code {
+	if code := brokertest.ProduceOne(t, c, 0); code != kerr.KafkaStorageError.Code {
 		t.Errorf("produce without the disk: %v", kerr.ErrorForCode(code))
 	}
 	mount()
-	b.dirs().RetryOffline()
+	b.Dirs().RetryOffline()
 	c.AwaitLeaders(t, "a", 1)
-	if code, end := produceOne(t, c, 0), c.EndOffset(t, "a", 0); code != 0 || end != 2 {
+	if code, end := brokertest.ProduceOne(t, c, 0), c.EndOffset(t, "a", 0); code != 0 || end != 2 {
 		t.Errorf("produce with the disk: %v; the log ends at %d, want 2", kerr.ErrorForCode(code), end)
 	}
-	if _, body := get(t, b, "/ready"); body != "ready\n" {
+	if _, body := brokertest.Get(t, b, "/ready"); body != "ready\n" {
 		t.Errorf("/ready with the disk: %s", body)
 	}
 }
@@ -57,16 +61,16 @@ func TestLinkedPartitionIsServedOnceMounted(t *testing.T) {
 func TestLinkToAnEarlierTopicBecomesStray(t *testing.T) {
 	t.Parallel()
 	dir, mount := unmountedPartition(t)
-	b := startBroker(t, dir, nil)
-	c := ledgerClient(t, b)
+	b := brokertest.Start(t, dir, nil)
+	c := brokertest.LedgerClient(t, b)
 	c.DeleteTopic(t, "a")
-	if _, err := kadm.NewClient(client(t, b)).CreateTopic(t.Context(), 1, 1, nil, "a"); err != nil {
+	if _, err := kadm.NewClient(brokertest.Client(t, b)).CreateTopic(t.Context(), 1, 1, nil, "a"); err != nil {
 		t.Fatal(err)
 	}
 	mount()
-	b.dirs().RetryOffline()
+	b.Dirs().RetryOffline()
 	c.AwaitLeaders(t, "a", 1)
-	kept := must(filepath.Glob(filepath.Join(dir, "a-0.*-stray", "*.log")))
+	kept := must.Value(filepath.Glob(filepath.Join(dir, "a-0.*-stray", "*.log")))
 	if end := c.EndOffset(t, "a", 0); end != 0 || len(kept) != 1 {
 		t.Errorf("the new log ends at %d; old segments: %v", end, kept)
 	}
@@ -78,13 +82,13 @@ func TestReadOnlyExplainsABrokenLink(t *testing.T) {
 	link := filepath.Join(dir, "a-0")
 	want := link + " is a broken symbolic link"
 	var logged strings.Builder
-	o := Options{ReadOnly: []string{link}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
-		Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", adminKey: ""}}
-	if _, err := tryStart(t, o); err == nil || !strings.Contains(err.Error(), want) {
+	o := broker.Options{ReadOnly: []string{link}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
+		Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", brokertest.AdminKey: ""}}
+	if _, err := brokertest.TryStart(t, o); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %q", err, want)
 	}
 	o.ReadOnly = []string{dir}
-	stopBroker(t, must(tryStart(t, o)))
+	brokertest.Stop(t, must.Value(brokertest.TryStart(t, o)))
 	if !strings.Contains(logged.String(), want) {
 		t.Errorf("the log lacks %q:\n%s", want, &logged)
 	}

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"encoding/binary"
@@ -13,15 +13,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/base/memlimit"
+	"tidemark/internal/broker"
 	"tidemark/internal/config"
 	"tidemark/record"
+	"tidemark/test/harness/brokertest"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/rawclient"
 	"tidemark/vfs"
 )
 
 // limitedNode is a broker with a memory limit of 100 MiB, and the heap that it measures.
 type limitedNode struct {
-	*Broker
+	*broker.Broker
 	t          *testing.T
 	conn       *rawclient.Conn
 	live, soft atomic.Int64
@@ -37,13 +40,13 @@ func (*limitedNode) ExplicitLimit() int64       { return 0 }
 // withLimitedNode runs a test on a broker that has the topics a and b, and the group "old" with an offset in a.
 func withLimitedNode(t *testing.T, test func(*testing.T, *limitedNode)) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		n := &limitedNode{t: t}
-		n.Broker = must(tryStart(t, Options{FS: vfs.NewMem(), Heap: n, Properties: map[string]string{
-			"log.dirs": "/data", "listeners": "PLAINTEXT://127.0.0.1:0", adminKey: "127.0.0.1:0",
+		n.Broker = must.Value(brokertest.TryStart(t, broker.Options{FS: vfs.NewMem(), Heap: n, Properties: map[string]string{
+			"log.dirs": "/data", "listeners": "PLAINTEXT://127.0.0.1:0", brokertest.AdminKey: "127.0.0.1:0",
 			"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
 			"message.max.bytes": "10000000", config.MemoryLimitKey: "104857600"}}))
-		t.Cleanup(func() { stopBroker(t, n.Broker) })
+		t.Cleanup(func() { brokertest.Stop(t, n.Broker) })
 		n.conn = rawclient.New(dial(t, n.Broker))
 		n.expect("topic a", n.create("a", 1), nil)
 		n.expect("topic b", n.create("b", 1), nil)
@@ -146,8 +149,10 @@ func TestMemoryLimitRejectsNewState(t *testing.T) {
 		n.expect("known offset", n.commit("old", "a", ""), nil)
 		n.expect("known producer", n.produce(n.batch(7, 1, 1)), nil)
 		n.expect("known transactional id", n.initProducer(new("old")), nil)
-		checkSamples(t, n.Broker, samples{"memory_limit_bytes": 100 << 20, "memory_rejections_total": positive})
-		if _, body := get(t, n.Broker, "/ready"); !strings.HasPrefix(body, "ready\nthe node is near its memory limit") {
+		brokertest.CheckSamples(t, n.Broker, brokertest.Samples{"memory_limit_bytes": 100 << 20,
+			"memory_rejections_total": brokertest.Positive})
+		if _, body := brokertest.Get(t, n.Broker, "/ready"); !strings.HasPrefix(body,
+			"ready\nthe node is near its memory limit") {
 			t.Errorf("/ready: %s", body)
 		}
 
@@ -225,14 +230,14 @@ func TestMemoryLimitStarvesNoPartitionOfAnOldConsumer(t *testing.T) {
 func TestMemoryLimitMakesSurveysPartial(t *testing.T) {
 	withLimitedNode(t, func(t *testing.T, n *limitedNode) {
 		n.expect("commit", n.commit("other", "a", ""), nil)
-		surveyor := n.role.adminPort().Surveyor()
+		surveyor := n.AdminPort().Surveyor()
 		if c := surveyor.Take(t.Context()); len(c.Groups) != 2 || c.GroupsErr() != nil || c.Groups[0].Lags[0].Partial {
 			t.Errorf("with memory: %+v, %v", c.Groups, c.GroupsErr())
 		}
 		n.expect("produce", n.produce(n.batch(-1, -1, 1)), nil)
 		n.live.Store(85<<20 - 200) // leaves room for the lag of one offset at a time
 		time.Sleep(time.Second)
-		checkSamples(t, n.Broker, samples{"lag_records": 2, "lag_unmeasured_offsets": 0})
+		brokertest.CheckSamples(t, n.Broker, brokertest.Samples{"lag_records": 2, "lag_unmeasured_offsets": 0})
 		n.fill(85)
 		if c := surveyor.Take(t.Context()); len(c.Groups) != 0 || c.GroupsErr() == nil || len(c.Partitions) == 0 {
 			t.Errorf("without memory: %+v, %v", c.Groups, c.GroupsErr())
@@ -245,9 +250,9 @@ func TestMemoryLimitMakesSurveysPartial(t *testing.T) {
 
 func TestEmbeddedBrokerEnforcesNoMemoryLimit(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t, t.TempDir(), map[string]string{config.MemoryLimitKey: "104857600"})
-	checkSamples(t, b, samples{"memory_limit_bytes": 0})
-	if got := b.config().MemoryBytes; got != 25<<20 {
+	b := brokertest.Start(t, t.TempDir(), map[string]string{config.MemoryLimitKey: "104857600"})
+	brokertest.CheckSamples(t, b, brokertest.Samples{"memory_limit_bytes": 0})
+	if got := b.Config().MemoryBytes; got != 25<<20 {
 		t.Errorf("budget: %d", got)
 	}
 }

@@ -1,6 +1,6 @@
 //go:build long
 
-package broker
+package broker_test
 
 import (
 	"context"
@@ -15,20 +15,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/broker"
 	"tidemark/internal/kafka"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 // keepMoving sends partition a-0 back and forth, and scrapes the metrics in between.
-func keepMoving(ctx context.Context, b *Broker, dirs []string) {
+func keepMoving(ctx context.Context, b *broker.Broker, dirs []string) {
 	tp := kafka.TopicPartition{Topic: "a"}
 	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
 		target := dirs[0]
-		if at, _ := b.dirs().DirectoryOf(tp); at.Path == target {
+		if at, _ := b.Dirs().DirectoryOf(tp); at.Path == target {
 			target = dirs[1]
 		}
-		_ = b.dirs().Move(tp, target) // the topic may be deleted
-		b.base.metrics.Scrape(io.Discard, time.Minute)
+		_ = b.Dirs().Move(tp, target) // the topic may be deleted
+		b.Metrics().Scrape(io.Discard, time.Minute)
 	}
 }
 
@@ -36,7 +39,7 @@ func keepMoving(ctx context.Context, b *Broker, dirs []string) {
 func TestMovesRaceWithRetentionAndDeletion(t *testing.T) {
 	base := t.TempDir()
 	dirs := []string{base + "/1", base + "/2"}
-	b := startBroker(t, strings.Join(dirs, ","), map[string]string{"log.initial.task.delay.ms": "0",
+	b := brokertest.Start(t, strings.Join(dirs, ","), map[string]string{"log.initial.task.delay.ms": "0",
 		"log.retention.check.interval.ms": "2", "log.segment.delete.delay.ms": "3", "log.cleaner.backoff.ms": "2",
 		"log.cleaner.min.cleanable.ratio": "0", "auto.create.topics.enable": "false"})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -45,31 +48,32 @@ func TestMovesRaceWithRetentionAndDeletion(t *testing.T) {
 	defer cancel()
 	moving.Go(func() { keepMoving(ctx, b, dirs) })
 	for _, policy := range []string{"delete", "compact,delete", "delete"} {
-		admin := kadm.NewClient(client(t, b))
-		must(admin.CreateTopic(ctx, 1, 1, map[string]*string{"cleanup.policy": &policy,
+		admin := kadm.NewClient(brokertest.Client(t, b))
+		must.Value(admin.CreateTopic(ctx, 1, 1, map[string]*string{"cleanup.policy": &policy,
 			"internal.segment.bytes": new("1024"), "retention.bytes": new("2000")}, "a"))
 		writeAndReadBack(ctx, t, b)
-		must(admin.DeleteTopic(ctx, "a"))
+		must.Value(admin.DeleteTopic(ctx, "a"))
 	}
-	eventually.True(t, "the folders are removed", func() bool { return must(filepath.Glob(base+"/*/a-0*")) == nil })
-	if _, ready := get(t, b, "/ready"); ready != "ready\n" {
+	eventually.True(t, "the folders are removed", func() bool { return must.Value(filepath.Glob(base+"/*/a-0*")) == nil })
+	if _, ready := brokertest.Get(t, b, "/ready"); ready != "ready\n" {
 		t.Error(ready)
 	}
 }
 
 // writeAndReadBack expects each record at its offset, and deletes the earlier ones now and then.
-func writeAndReadBack(ctx context.Context, t *testing.T, b *Broker) {
-	c := client(t, b, kgo.ConsumeTopics("a"), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
+func writeAndReadBack(ctx context.Context, t *testing.T, b *broker.Broker) {
+	c := brokertest.Client(t, b, kgo.ConsumeTopics("a"), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ProducerLinger(0))
 	defer c.Close()
 	for i := range int64(60) {
 		sent := &kgo.Record{Topic: "a", Key: []byte{byte(i % 20)}, Value: fmt.Appendf(nil, "%200d", i)}
-		must(0, c.ProduceSync(ctx, sent).FirstErr())
+		must.Value(0, c.ProduceSync(ctx, sent).FirstErr())
 		fetches := c.PollFetches(ctx)
 		if got := fetches.Records(); len(got) != 1 || got[0].Offset != i || string(got[0].Value) != string(sent.Value) {
 			t.Fatalf("offset %d: got %v, %v", i, got, fetches.Err())
 		}
 		if i%25 == 24 {
-			must(0, must(kadm.NewClient(c).DeleteRecords(ctx, kadm.Offsets{"a": {0: {Topic: "a", At: i}}})).Error())
+			must.Value(0, must.Value(kadm.NewClient(c).DeleteRecords(ctx, kadm.Offsets{"a": {0: {Topic: "a", At: i}}})).Error())
 		}
 		time.Sleep(2 * time.Millisecond) // leaves room for several moves
 	}

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"context"
@@ -16,21 +16,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/broker"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/logdir"
+	"tidemark/test/harness/brokertest"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
 
 // moveEverything returns when all partitions are in dir.
-func moveEverything(t *testing.T, b *Broker, dir string) {
-	for _, tp := range b.dirs().Partitions() {
-		if err := b.dirs().Move(tp, dir); err != nil {
+func moveEverything(t *testing.T, b *broker.Broker, dir string) {
+	for _, tp := range b.Dirs().Partitions() {
+		if err := b.Dirs().Move(tp, dir); err != nil {
 			t.Errorf("move %s: %v", tp, err)
 		}
 	}
 	deadline := time.Now().Add(2 * time.Minute)
-	for slices.ContainsFunc(b.dirs().Locate(), func(l logdir.LocatedLog) bool { return l.Future }) {
+	for slices.ContainsFunc(b.Dirs().Locate(), func(l logdir.LocatedLog) bool { return l.Future }) {
 		if time.Sleep(time.Millisecond); time.Now().After(deadline) {
 			t.Error("the moves do not end")
 			return
@@ -45,10 +47,10 @@ func TestTransactionsAndOffsetsDuringMoves(t *testing.T) {
 	settings := map[string]string{"log.cleanup.policy": "compact", "log.roll.ms": "20", "log.cleaner.backoff.ms": "5",
 		"log.cleaner.min.cleanable.ratio": "0", "offsets.topic.num.partitions": "1",
 		"transaction.state.log.num.partitions": "1", "log.segment.delete.delay.ms": "0"}
-	b := startBroker(t, strings.Join(dirs, ","), settings)
+	b := brokertest.Start(t, strings.Join(dirs, ","), settings)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	c := client(t, b, kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("a"),
+	c := brokertest.Client(t, b, kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("a"),
 		kgo.TransactionTimeout(10*time.Minute))
 	var want, got []string
 	var moving sync.WaitGroup
@@ -70,31 +72,31 @@ func TestTransactionsAndOffsetsDuringMoves(t *testing.T) {
 		}
 	}
 	moving.Wait()
-	stopBroker(t, b)
+	brokertest.Stop(t, b)
 
-	b = startBroker(t, strings.Join(dirs, ","), settings)
-	c = client(t, b, kgo.ConsumeTopics("a"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	b = brokertest.Start(t, strings.Join(dirs, ","), settings)
+	c = brokertest.Client(t, b, kgo.ConsumeTopics("a"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	for len(got) < len(want) && ctx.Err() == nil {
 		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
 	}
 	offsets, err := kadm.NewClient(c).FetchOffsets(ctx, "g")
-	if !slices.Equal(got, want) || err != nil || offsets["a"][0].At != 11 || b.dirs().Directories()[0].Partitions != 3 {
-		t.Errorf("read %v, want %v; offsets %v, %v; %+v", got, want, offsets, err, b.dirs().Directories())
+	if !slices.Equal(got, want) || err != nil || offsets["a"][0].At != 11 || b.Dirs().Directories()[0].Partitions != 3 {
+		t.Errorf("read %v, want %v; offsets %v, %v; %+v", got, want, offsets, err, b.Dirs().Directories())
 	}
 }
 
 func TestDirectoryIsChosenBeforeThePartitionExists(t *testing.T) {
 	t.Parallel()
 	first, second := t.TempDir(), t.TempDir()
-	b := startBroker(t, first+","+second, nil)
-	admin, request := kadm.NewClient(client(t, b)), kadm.AlterReplicaLogDirsReq{}
+	b := brokertest.Start(t, first+","+second, nil)
+	admin, request := kadm.NewClient(brokertest.Client(t, b)), kadm.AlterReplicaLogDirsReq{}
 	request.Add(second, kadm.TopicsSet{"a": {0: {}}})
-	answer, err := admin.AlterBrokerReplicaLogDirs(t.Context(), b.config().NodeID, request)
+	answer, err := admin.AlterBrokerReplicaLogDirs(t.Context(), b.Config().NodeID, request)
 	if err != nil || !errors.Is(answer["a"][0].Err, kerr.UnknownTopicOrPartition) {
 		t.Fatalf("%v, %v", answer, err)
 	}
 	_, err = admin.CreateTopic(t.Context(), 1, 1, nil, "a")
-	if at, _ := b.dirs().DirectoryOf(kafka.TopicPartition{Topic: "a"}); err != nil || at.Path != second {
+	if at, _ := b.Dirs().DirectoryOf(kafka.TopicPartition{Topic: "a"}); err != nil || at.Path != second {
 		t.Errorf("created in %q: %v", at.Path, err)
 	}
 }
@@ -103,9 +105,9 @@ func TestDirectoryIsChosenBeforeThePartitionExists(t *testing.T) {
 func TestMoveOffAFullDisk(t *testing.T) {
 	t.Parallel()
 	first, second := t.TempDir(), t.TempDir()
-	b := startBroker(t, first+","+second, nil)
-	produceValues(t, client(t, b, kgo.AllowAutoTopicCreation()), "a", 0, 3)
-	stopBroker(t, b)
+	b := brokertest.Start(t, first+","+second, nil)
+	brokertest.ProduceValues(t, brokertest.Client(t, b, kgo.AllowAutoTopicCreation()), "a", 0, 3)
+	brokertest.Stop(t, b)
 	if err := os.Remove(first + "/.kafka_cleanshutdown"); err != nil {
 		t.Fatal(err)
 	}
@@ -115,17 +117,18 @@ func TestMoveOffAFullDisk(t *testing.T) {
 		}
 		return nil
 	}))
-	b, err := tryStart(t, Options{FS: full, Properties: map[string]string{"log.dirs": first + "," + second,
-		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
+	b, err := brokertest.TryStart(t, broker.Options{FS: full,
+		Properties: map[string]string{"log.dirs": first + "," + second,
+			"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stopBroker(t, b)
+	defer brokertest.Stop(t, b)
 	moveEverything(t, b, second)
-	produceValues(t, client(t, b, kgo.DisableIdempotentWrite()), "a", 3, 3)
-	stopBroker(t, b)
-	again := startBroker(t, first+","+second, nil)
-	if got := consumeValues(t, again, "a", 6); len(got) != 6 || again.dirs().Directories()[1].Partitions != 1 {
-		t.Errorf("read %v from %+v", got, again.dirs().Directories())
+	brokertest.ProduceValues(t, brokertest.Client(t, b, kgo.DisableIdempotentWrite()), "a", 3, 3)
+	brokertest.Stop(t, b)
+	again := brokertest.Start(t, first+","+second, nil)
+	if got := brokertest.ConsumeValues(t, again, "a", 6); len(got) != 6 || again.Dirs().Directories()[1].Partitions != 1 {
+		t.Errorf("read %v from %+v", got, again.Dirs().Directories())
 	}
 }

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"math"
@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/harness/brokertest"
 )
 
 // parkedFetches is how many consumers wait in the test below.
@@ -32,20 +34,20 @@ func waitingFetch() []byte {
 // connection runs and no parked fetch is looked at. One record then answers them all.
 func TestThousandWaitingConsumersCostNothing(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		const quiet = 5 * time.Second
-		b := startBroker(t, t.TempDir(), nil)
-		if _, err := kadm.NewClient(client(t, b)).CreateTopic(t.Context(), 1, 1, nil, "a"); err != nil {
+		b := brokertest.Start(t, t.TempDir(), nil)
+		if _, err := kadm.NewClient(brokertest.Client(t, b)).CreateTopic(t.Context(), 1, 1, nil, "a"); err != nil {
 			t.Fatal(err)
 		}
-		producer := client(t, b, kgo.DefaultProduceTopic("a"))
+		producer := brokertest.Client(t, b, kgo.DefaultProduceTopic("a"))
 		if err := producer.Ping(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		frame, before := waitingFetch(), b.server().Wakeups()
+		frame, before := waitingFetch(), b.Server().Wakeups()
 		conns := make([]net.Conn, parkedFetches)
 		for i := range conns {
-			c, err := networkOf(t).DialContext(t.Context(), "tcp", b.Addresses()[0])
+			c, err := brokertest.NetworkOf(t).DialContext(t.Context(), "tcp", b.Addresses()[0])
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -56,13 +58,13 @@ func TestThousandWaitingConsumersCostNothing(t *testing.T) {
 			conns[i] = c
 		}
 		time.Sleep(time.Second)
-		settled := b.server().Wakeups()
+		settled := b.Server().Wakeups()
 		if settled-before < parkedFetches {
 			t.Fatalf("only %d connections have run", settled-before)
 		}
-		looks := b.replicas().WakeUps()
+		looks := b.Replicas().WakeUps()
 		time.Sleep(quiet)
-		if woken, looked := b.server().Wakeups()-settled, b.replicas().WakeUps()-looks; woken != 0 || looked != 0 {
+		if woken, looked := b.Server().Wakeups()-settled, b.Replicas().WakeUps()-looks; woken != 0 || looked != 0 {
 			t.Errorf("in %v with %d waiting fetches: %d runs of connections and %d looks at fetches, want none",
 				quiet, parkedFetches, woken, looked)
 		}

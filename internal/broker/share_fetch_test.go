@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"encoding/binary"
@@ -14,16 +14,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/broker"
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/coordinators/share/sharefetch"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 // queue is a broker whose share group "g" begins at offset 0 of the topic "a".
 type queue struct {
-	*Broker
+	*broker.Broker
 	t      *testing.T
 	client *kgo.Client
 	topic  kafka.UUID
@@ -31,11 +34,11 @@ type queue struct {
 
 func startQueue(t *testing.T, more map[string]string) *queue {
 	more["share.coordinator.state.topic.num.partitions"] = "1"
-	q := &queue{Broker: startBroker(t, t.TempDir(), more), t: t}
-	q.client = client(t, q.Broker)
-	q.topic = kafka.UUID(must(kadm.NewClient(q.client).CreateTopic(t.Context(), 1, 1, nil, "a")).ID)
+	q := &queue{Broker: brokertest.Start(t, t.TempDir(), more), t: t}
+	q.client = brokertest.Client(t, q.Broker)
+	q.topic = kafka.UUID(must.Value(kadm.NewClient(q.client).CreateTopic(t.Context(), 1, 1, nil, "a")).ID)
 	done := make(chan error)
-	q.coordinators().ShareStore.Initialize(sharestate.Key{Group: "g", TopicID: q.topic}, 1, 0,
+	q.Coordinators().ShareStore.Initialize(sharestate.Key{Group: "g", TopicID: q.topic}, 1, 0,
 		func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
@@ -45,7 +48,7 @@ func startQueue(t *testing.T, more map[string]string) *queue {
 
 func (q *queue) waitFor(want sharefetch.Stats) {
 	q.t.Helper()
-	eventually.True(q.t, fmt.Sprintf("%+v", want), func() bool { return q.coordinators().ShareFetches.Stats() == want })
+	eventually.True(q.t, fmt.Sprintf("%+v", want), func() bool { return q.Coordinators().ShareFetches.Stats() == want })
 }
 
 // shareMember is a connection with a share session.
@@ -57,7 +60,7 @@ type shareMember struct {
 }
 
 func (q *queue) member(id string) *shareMember {
-	conn := must(networkOf(q.t).DialContext(q.t.Context(), "tcp", q.Addresses()[0]))
+	conn := must.Value(brokertest.NetworkOf(q.t).DialContext(q.t.Context(), "tcp", q.Addresses()[0]))
 	q.t.Cleanup(func() { _ = conn.Close() })
 	return &shareMember{queue: q, conn: conn, id: id}
 }
@@ -71,7 +74,7 @@ func (m *shareMember) send(edits ...func(*kmsg.ShareFetchRequest)) *shareMember 
 		edit(r)
 	}
 	m.epoch++
-	must(m.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("member")).AppendRequest(nil, r, 1)))
+	must.Value(m.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("member")).AppendRequest(nil, r, 1)))
 	return m
 }
 
@@ -91,9 +94,9 @@ func (m *shareMember) expect(want ...any) *kmsg.ShareFetchResponse {
 	_ = m.conn.SetReadDeadline(time.Now().Add(2 * time.Minute))
 	const header = 5
 	var size [4]byte
-	must(io.ReadFull(m.conn, size[:]))
+	must.Value(io.ReadFull(m.conn, size[:]))
 	frame := make([]byte, binary.BigEndian.Uint32(size[:]))
-	must(io.ReadFull(m.conn, frame))
+	must.Value(io.ReadFull(m.conn, frame))
 	r := &kmsg.ShareFetchResponse{Version: 2}
 	if err := r.ReadFrom(frame[header:]); err != nil {
 		m.t.Fatal(err)
@@ -122,7 +125,7 @@ func (m *shareMember) expect(want ...any) *kmsg.ShareFetchResponse {
 
 func TestShareFetchesAreServedInOrder(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		q := startQueue(t, map[string]string{})
 		var members []*shareMember
 		for i := range 4 {
@@ -132,16 +135,17 @@ func TestShareFetchesAreServedInOrder(t *testing.T) {
 		members[0].send(withoutWait) // a newer request ends the wait of the older one
 		members[0].expect()
 		members[0].expect()
-		produceValues(t, q.client, "a", 0, 1)
+		brokertest.ProduceValues(t, q.client, "a", 0, 1)
 		members[1].expect("0#1")
 		members[1].send(judging(0, share.Release)).expect()
 		members[2].expect("0#2")
 		_ = members[2].conn.Close()
 		members[3].expect("0#3")
 		members[3].send(judging(0, share.Accept)).expect()
-		checkSamples(t, q.Broker, samples{"share_sessions": 3, "share_loaded_partitions": 1, "share_waiting_fetches": 0,
-			"share_acquired_total": 3, `share_acknowledgements_total{type="accept"}`: 1,
-			`share_acknowledgements_total{type="release"}`: 1, "bytes_out_total": positive})
+		brokertest.CheckSamples(t, q.Broker, brokertest.Samples{"share_sessions": 3, "share_loaded_partitions": 1,
+			"share_waiting_fetches": 0,
+			"share_acquired_total":  3, `share_acknowledgements_total{type="accept"}`: 1,
+			`share_acknowledgements_total{type="release"}`: 1, "bytes_out_total": brokertest.Positive})
 		for _, m := range members {
 			_ = m.conn.Close()
 		}
@@ -151,39 +155,39 @@ func TestShareFetchesAreServedInOrder(t *testing.T) {
 
 func TestShareFetchWaitsForMinBytes(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		q := startQueue(t, map[string]string{})
-		produceValues(t, q.client, "a", 0, 1)
+		brokertest.ProduceValues(t, q.client, "a", 0, 1)
 		m := q.member("m").send(func(r *kmsg.ShareFetchRequest) { r.MinBytes, r.MaxRecords = 150, 10 })
 		q.waitFor(sharefetch.Stats{Sessions: 1, Partitions: 1, Waiting: 1})
-		produceValues(t, q.client, "a", 1, 2) // a batch has 70 bytes
+		brokertest.ProduceValues(t, q.client, "a", 1, 2) // a batch has 70 bytes
 		m.expect("0#1", "1#1", "2#1")
 	})
 }
 
 func TestRecordLockRunsOut(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		q := startQueue(t, map[string]string{})
-		produceValues(t, q.client, "a", 0, 1)
+		brokertest.ProduceValues(t, q.client, "a", 0, 1)
 		slow := q.member("slow")
 		slow.send().expect("0#1")
 		q.member("next").send().expect("0#2")
 		slow.send(judging(0, share.Accept)).expect(kerr.InvalidRecordState)
-		checkSamples(t, q.Broker, samples{"share_expired_locks_total": positive})
+		brokertest.CheckSamples(t, q.Broker, brokertest.Samples{"share_expired_locks_total": brokertest.Positive})
 	})
 }
 
 func TestShareFetchOfADeletedTopic(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		q := startQueue(t, map[string]string{})
-		produceValues(t, q.client, "a", 0, 1)
+		brokertest.ProduceValues(t, q.client, "a", 0, 1)
 		m := q.member("m")
 		m.send().expect("0#1")
 		m.send()
 		q.waitFor(sharefetch.Stats{Sessions: 1, Partitions: 1, Waiting: 1})
-		must(kadm.NewClient(q.client).DeleteTopic(t.Context(), "a"))
+		must.Value(kadm.NewClient(q.client).DeleteTopic(t.Context(), "a"))
 		m.expect(kerr.UnknownTopicOrPartition)
 		q.waitFor(sharefetch.Stats{Sessions: 1})
 		q.member("new").send().expect(kerr.UnknownTopicID)
@@ -192,14 +196,14 @@ func TestShareFetchOfADeletedTopic(t *testing.T) {
 
 func TestShareSessionLimitAndStop(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		q := startQueue(t, map[string]string{"group.share.max.size": "1", "group.share.max.share.sessions": "1"})
 		first := q.member("first").send()
 		q.waitFor(sharefetch.Stats{Sessions: 1, Partitions: 1, Waiting: 1})
 		q.member("second").send(withoutWait).expect(kerr.ShareSessionLimitReached)
 		third := q.member("third").send()
 		q.waitFor(sharefetch.Stats{Sessions: 1, Partitions: 1, Waiting: 2})
-		stopBroker(t, q.Broker)
+		brokertest.Stop(t, q.Broker)
 		first.expect()
 		third.expect(kerr.ShareSessionLimitReached)
 	})
@@ -208,10 +212,10 @@ func TestShareSessionLimitAndStop(t *testing.T) {
 // A member over its quota gets the records that were locked for it, and has to wait afterwards.
 func TestShareFetchQuota(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		q := startQueue(t, map[string]string{})
-		produceValues(t, q.client, "a", 0, 1)
-		must(kadm.NewClient(q.client).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+		brokertest.ProduceValues(t, q.client, "a", 0, 1)
+		must.Value(kadm.NewClient(q.client).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
 			Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("member")}},
 			Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 1}}}}))
 		if r := q.member("m").send().expect("0#1"); r.ThrottleMillis <= 0 {
@@ -222,14 +226,14 @@ func TestShareFetchQuota(t *testing.T) {
 
 func TestShareFetchNeedsPermissions(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		q := startQueue(t, map[string]string{"allow.everyone.if.no.acl.found": "true",
 			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
 		deny := func(b *kadm.ACLBuilder) {
-			must(kadm.NewClient(q.client).CreateACLs(t.Context(),
+			must.Value(kadm.NewClient(q.client).CreateACLs(t.Context(),
 				b.Deny("User:ANONYMOUS").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)))
 		}
-		produceValues(t, q.client, "a", 0, 2)
+		brokertest.ProduceValues(t, q.client, "a", 0, 2)
 		m := q.member("m")
 		m.send().expect("0#1")
 		deny(kadm.NewACLs().Topics("a"))

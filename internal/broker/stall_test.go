@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"context"
@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/broker"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -55,15 +57,15 @@ func (d *stalledDisk) awaitBlocked(t *testing.T, name string) {
 	t.Fatalf("no call for %s arrived", name)
 }
 
-func (d *stalledDisk) start(t *testing.T) *Broker {
+func (d *stalledDisk) start(t *testing.T) *broker.Broker {
 	t.Helper()
-	b, err := tryStart(t, Options{FS: faultfs.Wrap(d.mem, d), Properties: map[string]string{
+	b, err := brokertest.TryStart(t, broker.Options{FS: faultfs.Wrap(d.mem, d), Properties: map[string]string{
 		"log.dirs": "/data", "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": "",
 		"log.index.size.max.bytes": "1024", "log.roll.ms": "1", "replica.high.watermark.checkpoint.interval.ms": "10"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { stopBroker(t, b) })
+	t.Cleanup(func() { brokertest.Stop(t, b) })
 	return b
 }
 
@@ -73,11 +75,11 @@ func TestProduceNeedsNoSync(t *testing.T) {
 		return op == faultfs.Sync || op == faultfs.SyncAll
 	}}
 	b := disk.start(t)
-	c, admin := client(t, b, kgo.ProducerLinger(0)), kadm.NewClient(client(t, b))
+	c, admin := brokertest.Client(t, b, kgo.ProducerLinger(0)), kadm.NewClient(brokertest.Client(t, b))
 	if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "a"); err != nil {
 		t.Fatal(err)
 	}
-	produceValues(t, c, "a", 0, 1)
+	brokertest.ProduceValues(t, c, "a", 0, 1)
 	var creating sync.WaitGroup
 	defer creating.Wait()
 	defer disk.stall(t)()
@@ -85,11 +87,11 @@ func TestProduceNeedsNoSync(t *testing.T) {
 	disk.awaitBlocked(t, "/data/__cluster_metadata-0/00000000000000000000.log")
 	for i := 1; i < 5; i++ {
 		time.Sleep(3 * time.Millisecond) // longer than log.roll.ms
-		produceValues(t, c, "a", i, 1)
+		brokertest.ProduceValues(t, c, "a", i, 1)
 		disk.awaitBlocked(t, "/data/a-0/00000000000000000000.log")
 		disk.awaitBlocked(t, "/data/"+checkpoint.HighWatermarkFile+".tmp")
 	}
-	if got := consumeValues(t, b, "a", 5); len(got) != 5 {
+	if got := brokertest.ConsumeValues(t, b, "a", 5); len(got) != 5 {
 		t.Errorf("consumed %q", got)
 	}
 }
@@ -100,15 +102,15 @@ func TestCleanStartSyncsNoPartition(t *testing.T) {
 		return (op == faultfs.Sync || op == faultfs.SyncDir) && strings.HasPrefix(name, "/data/a-")
 	}}
 	b := disk.start(t)
-	if _, err := kadm.NewClient(client(t, b)).CreateTopic(t.Context(), partitions, 1, nil, "a"); err != nil {
+	if _, err := kadm.NewClient(brokertest.Client(t, b)).CreateTopic(t.Context(), partitions, 1, nil, "a"); err != nil {
 		t.Fatal(err)
 	}
-	stopBroker(t, b)
+	brokertest.Stop(t, b)
 	resume := disk.stall(t)
 	b = disk.start(t)
 	resume()
 	for i := range int32(partitions) {
-		want := fmt.Sprintf("0\n1\n%d 0\n", b.quorum().Image().Topic("a").Partition(i).LeaderEpoch)
+		want := fmt.Sprintf("0\n1\n%d 0\n", b.Quorum().Image().Topic("a").Partition(i).LeaderEpoch)
 		eventually.NoError(t, func() error {
 			got, err := vfs.ReadFile(disk.mem, fmt.Sprintf("/data/a-%d/%s", i, checkpoint.LeaderEpochFile))
 			if string(got) != want {

@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"bytes"
@@ -14,14 +14,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/broker"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/proc"
 )
 
 // dial opens a raw connection to the broker.
-func dial(t *testing.T, b *Broker) net.Conn {
+func dial(t *testing.T, b *broker.Broker) net.Conn {
 	t.Helper()
-	c, err := networkOf(t).DialContext(t.Context(), "tcp", b.Addresses()[0])
+	c, err := brokertest.NetworkOf(t).DialContext(t.Context(), "tcp", b.Addresses()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,30 +38,21 @@ func send(t *testing.T, c net.Conn, r kmsg.Request) {
 	}
 }
 
-func createTopic(t *testing.T, b *Broker, name string) {
-	t.Helper()
-	admin := kadm.NewClient(client(t, b))
-	admin.SetTimeoutMillis(int32(proc.Timeout.Milliseconds()))
-	if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, name); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // A fetch that waits is answered when the broker stops, and does not hold it up.
 func TestStopCompletesAWaitingFetch(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		b := startBroker(t, t.TempDir(), nil)
-		createTopic(t, b, "a")
+	brokertest.Simulate(t, func(t *testing.T) {
+		b := brokertest.Start(t, t.TempDir(), nil)
+		brokertest.CreateTopic(t, b, "a")
 		c := dial(t, b)
-		looks := b.server().Wakeups()
+		looks := b.Server().Wakeups()
 		if _, err := c.Write(waitingFetch()); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		eventually.True(t, "the fetch arrives", func() bool { return b.server().Wakeups() > looks })
+		eventually.True(t, "the fetch arrives", func() bool { return b.Server().Wakeups() > looks })
 		began := time.Now()
-		stopBroker(t, b)
+		brokertest.Stop(t, b)
 		if took := time.Since(began); took > 30*time.Second {
 			t.Errorf("the stop took %v", took)
 		}
@@ -74,9 +66,9 @@ func TestStopCompletesAWaitingFetch(t *testing.T) {
 // A client that does not read its responses cannot prevent a clean shutdown.
 func TestStopCutsOffAClientThatDoesNotRead(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t, t.TempDir(), nil)
-	createTopic(t, b, "a")
-	producer := client(t, b, kgo.DefaultProduceTopic("a"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	b := brokertest.Start(t, t.TempDir(), nil)
+	brokertest.CreateTopic(t, b, "a")
+	producer := brokertest.Client(t, b, kgo.DefaultProduceTopic("a"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err := producer.ProduceSync(t.Context(), &kgo.Record{Value: make([]byte, 900_000)}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +82,7 @@ func TestStopCutsOffAClientThatDoesNotRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	stopBroker(t, b)
+	brokertest.Stop(t, b)
 	if took := time.Since(began); took > 30*time.Second {
 		t.Errorf("the stop took %v", took)
 	}
@@ -99,9 +91,9 @@ func TestStopCutsOffAClientThatDoesNotRead(t *testing.T) {
 // A member that waits for the others of its group is answered when the broker stops.
 func TestStopCompletesAMemberThatJoins(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		b := startBroker(t, t.TempDir(), map[string]string{"group.initial.rebalance.delay.ms": "600000"})
-		c := client(t, b)
+	brokertest.Simulate(t, func(t *testing.T) {
+		b := brokertest.Start(t, t.TempDir(), map[string]string{"group.initial.rebalance.delay.ms": "600000"})
+		c := brokertest.Client(t, b)
 		find := kmsg.NewPtrFindCoordinatorRequest()
 		find.CoordinatorKey = "g"
 		eventually.True(t, "the coordinator is there", func() bool {
@@ -122,7 +114,7 @@ func TestStopCompletesAMemberThatJoins(t *testing.T) {
 			r, err := kadm.NewClient(c).DescribeGroups(t.Context(), "g")
 			return err == nil && r["g"].State == "PreparingRebalance"
 		})
-		stopBroker(t, b)
+		brokertest.Stop(t, b)
 		answer, err := io.ReadAll(conn)
 		if err != nil || len(answer) < 14 {
 			t.Errorf("got % x, %v, want an answer", answer, err)
@@ -134,7 +126,7 @@ func TestStopCompletesAMemberThatJoins(t *testing.T) {
 func TestStopWhileTopicsAreCreated(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	b := startBroker(t, dir, nil)
+	b := brokertest.Start(t, dir, nil)
 	m := kmsg.NewPtrMetadataRequest()
 	m.Version, m.AllowAutoTopicCreation = 8, true
 	const asked = 2500
@@ -142,13 +134,13 @@ func TestStopWhileTopicsAreCreated(t *testing.T) {
 		m.Topics = append(m.Topics, kmsg.MetadataRequestTopic{Topic: kmsg.StringPtr(fmt.Sprint("t", i))})
 	}
 	send(t, dial(t, b), m)
-	eventually.True(t, "topics are there", func() bool { return b.quorum().Image().NumTopics() > 0 })
-	createTopic(t, b, "between")
-	if n := b.quorum().Image().NumTopics(); n > asked {
+	eventually.True(t, "topics are there", func() bool { return b.Quorum().Image().NumTopics() > 0 })
+	brokertest.CreateTopic(t, b, "between")
+	if n := b.Quorum().Image().NumTopics(); n > asked {
 		t.Errorf("another topic came after all %d", n)
 	}
-	stopBroker(t, b)
-	if n := b.quorum().Image().NumTopics(); n > asked {
+	brokertest.Stop(t, b)
+	if n := b.Quorum().Image().NumTopics(); n > asked {
 		t.Errorf("all %d topics were created after the stop began", n)
 	}
 }
@@ -156,8 +148,8 @@ func TestStopWhileTopicsAreCreated(t *testing.T) {
 // The Metadata response that creates a topic already names the leader, which accepts records at once.
 func TestMetadataNamesTheLeaderOfANewTopic(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t, t.TempDir(), nil)
-	c := client(t, b)
+	b := brokertest.Start(t, t.TempDir(), nil)
+	c := brokertest.Client(t, b)
 	m := kmsg.NewPtrMetadataRequest()
 	m.AllowAutoTopicCreation = true
 	m.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("new")}}
@@ -173,8 +165,8 @@ func TestMetadataNamesTheLeaderOfANewTopic(t *testing.T) {
 // A request that asks for more new partitions than one CreateTopics may create gets none, as in Kafka.
 func TestMetadataDoesNotCreateTooManyTopics(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t, t.TempDir(), map[string]string{"num.partitions": "5001"})
-	c := client(t, b)
+	b := brokertest.Start(t, t.TempDir(), map[string]string{"num.partitions": "5001"})
+	c := brokertest.Client(t, b)
 	m := kmsg.NewPtrMetadataRequest()
 	m.AllowAutoTopicCreation = true
 	m.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("a")}, {Topic: kmsg.StringPtr("b")}}
@@ -182,7 +174,7 @@ func TestMetadataDoesNotCreateTooManyTopics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(r.Topics) != 2 || r.Topics[0].ErrorCode != 3 || b.quorum().Image().NumTopics() != 0 {
-		t.Errorf("got %+v and %d topics, want none", r.Topics, b.quorum().Image().NumTopics())
+	if len(r.Topics) != 2 || r.Topics[0].ErrorCode != 3 || b.Quorum().Image().NumTopics() != 0 {
+		t.Errorf("got %+v and %d topics, want none", r.Topics, b.Quorum().Image().NumTopics())
 	}
 }

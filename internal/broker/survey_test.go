@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"errors"
@@ -9,46 +9,48 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/broker"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/kafka"
 	"tidemark/internal/observe/survey"
 	"tidemark/internal/security/auth"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
 )
 
-func (b *Broker) survey(t *testing.T) *survey.Cluster {
-	return b.role.adminPort().Surveyor().Take(t.Context())
+func takeSurvey(t *testing.T, b *broker.Broker) *survey.Cluster {
+	return b.AdminPort().Surveyor().Take(t.Context())
 }
 
 // The group's coordinator is the first broker, and only the second has the topic.
 func TestLagInAPartitionOfAnotherBroker(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		nodes := newTrio(t, nil)
-		nodes.start()
+	brokertest.Simulate(t, func(t *testing.T) {
+		nodes := brokertest.NewTrio(t, nil)
+		nodes.Start()
 		for topic, broker := range map[string]int32{kafka.OffsetsTopic: 0, "a": 1} {
 			create := controller.CreateTopics{Topics: []controller.NewTopic{{Name: topic, Partitions: -1, ReplicationFactor: -1,
 				Assignments: []controller.Assignment{{Brokers: []int32{broker}}}}}}
 			eventually.NoError(t, func() error { // an election can depose the controller that is asked
-				active, _ := nodes.active()
-				_, err := quorum.Ask[controller.CreateTopicsResult](t.Context(), active.newest(), create, auth.Anonymous)
+				active, _ := activeVoter(nodes)
+				_, err := quorum.Ask[controller.CreateTopicsResult](t.Context(), active.Newest(), create, auth.Anonymous)
 				return err
 			})
 			eventually.True(t, "the leader of "+topic, func() bool { return leads(nodes[broker].Broker, topic) })
 		}
-		c := client(t, nodes[1].Broker, kgo.SeedBrokers(nodes[1].Addresses()[0]))
-		produceAged(t, c, 9, 7, 5, 0, 0)
+		c := brokertest.Client(t, nodes[1].Broker, kgo.SeedBrokers(nodes[1].Addresses()[0]))
+		brokertest.ProduceAged(t, c, 9, 7, 5, 0, 0)
 		var offsets kadm.Offsets
 		offsets.AddOffset("a", 0, 2, -1)
 		eventually.NoError(t, func() error { return kadm.NewClient(c).CommitAllOffsets(t.Context(), "g", offsets) })
 
 		eventually.True(t, "the lag in the coordinator's metrics", func() bool {
-			all := scrape(t, nodes[0].Broker)
+			all := brokertest.Scrape(t, nodes[0].Broker)
 			return all[`group_lag_records{group="g"}`] == 3 && math.Round(all[`group_lag_seconds{group="g"}`]/3600) == 5
 		})
 		eventually.NoError(t, func() error {
-			cluster := nodes[2].survey(t)
+			cluster := takeSurvey(t, nodes[2].Broker)
 			g, p := cluster.Group("g"), cluster.Partitions[kafka.TopicPartition{Topic: "a"}]
 			if g == nil || p == nil || len(g.Lags) == 0 || g.Lags[0].Partial || g.Lags[0].Undated {
 				return errors.New("a node has not answered in time")
@@ -60,12 +62,12 @@ func TestLagInAPartitionOfAnotherBroker(t *testing.T) {
 			return nil
 		})
 
-		nodes[1].stop()
+		nodes[1].Stop()
 		eventually.True(t, "a lag that does not pass for 0", func() bool {
-			cluster := nodes[2].survey(t)
+			cluster := takeSurvey(t, nodes[2].Broker)
 			g := cluster.Group("g")
 			return g != nil && len(g.Lags) > 0 && g.Lags[0].Partial && cluster.Node(1).Err != nil
 		})
-		checkAbsent(t, scrape(t, nodes[0].Broker), "group_lag")
+		checkAbsent(t, brokertest.Scrape(t, nodes[0].Broker), "group_lag")
 	})
 }

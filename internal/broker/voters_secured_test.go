@@ -1,4 +1,4 @@
-package broker
+package broker_test
 
 import (
 	"crypto/tls"
@@ -16,8 +16,10 @@ import (
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/protocol"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/certs"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 	"tidemark/vfs"
 )
@@ -37,11 +39,12 @@ func securedController(t *testing.T, ca *certs.Certificate, mechanism, jaas stri
 // probeAs returns the error code with which a controller answers the request of a voter, once the login succeeds.
 func probeAs(t *testing.T, ca *certs.Certificate, login sasl.Mechanism, address string) (code int16) {
 	t.Helper()
-	dialer := peer.Dialer{Clock: time.Now, Network: networkOf(t), SASL: login, TLS: func(host string) *tls.Config {
-		c := ca.ClientConfig(nil)
-		c.ServerName = host
-		return c
-	}}
+	dialer := peer.Dialer{Clock: time.Now, Network: brokertest.NetworkOf(t), SASL: login,
+		TLS: func(host string) *tls.Config {
+			c := ca.ClientConfig(nil)
+			c.ServerName = host
+			return c
+		}}
 	conn := dialer.NewConn(address, proc.Timeout)
 	defer conn.Close()
 	eventually.NoError(t, func() error {
@@ -69,23 +72,23 @@ func TestSecuredVotersStartWithoutMetadata(t *testing.T) {
 	} {
 		t.Run(mechanism, func(t *testing.T) {
 			t.Parallel()
-			simulate(t, func(t *testing.T) {
+			brokertest.Simulate(t, func(t *testing.T) {
 				ca := certs.NewCA(t)
-				nodes := newTrio(t, securedController(t, ca, mechanism, c.jaas))
-				passes := func(user string) bool { return probeAs(t, ca, c.login(user), nodes[0].address) == 0 }
+				nodes := brokertest.NewTrio(t, securedController(t, ca, mechanism, c.jaas))
+				passes := func(user string) bool { return probeAs(t, ca, c.login(user), nodes[0].Address) == 0 }
 				startAll := func(when string) {
-					if nodes[0].launch(); !passes("node") || passes("alice") {
+					if nodes[0].Launch(); !passes("node") || passes("alice") {
 						t.Errorf("%s, a voter without metadata does not admit just the super user", when)
 					}
-					nodes[1:].launch()
-					nodes.awaitReady()
-					nodes.awaitVotes()
+					nodes[1:].Launch()
+					nodes.AwaitReady()
+					nodes.AwaitVotes()
 				}
 				for _, n := range nodes {
 					n.FirstUsers = map[string]string{"node": "secret", "alice": "secret"}
 				}
 				startAll("at the first start")
-				nodes.stop()
+				nodes.Stop()
 				for _, n := range nodes {
 					n.FirstUsers = nil
 				}
@@ -93,7 +96,7 @@ func TestSecuredVotersStartWithoutMetadata(t *testing.T) {
 					t.Error("allow.everyone.if.no.acl.found has no effect after the start")
 				}
 				acl := kadm.NewACLs().Clusters().Allow("User:bob").AllowHosts().Operations(kadm.OpDescribe)
-				must(nodes[0].admin().CreateACLs(t.Context(), acl))
+				must.Value(nodes[0].Admin().CreateACLs(t.Context(), acl))
 				eventually.True(t, "the refusal of an ordinary user", func() bool { return !passes("alice") })
 			})
 		})
@@ -102,29 +105,30 @@ func TestSecuredVotersStartWithoutMetadata(t *testing.T) {
 
 func TestSecuredSoleControllerGrows(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		nodes := newTrio(t, securedController(t, certs.NewCA(t), "PLAIN", "org.apache.kafka.common.security.plain."+
-			`PlainLoginModule required username="node" password="secret" user_node="secret";`))
-		nodes.formatDynamic(nodes[:1], nodes[0].address+","+nodes[1].address)
+	brokertest.Simulate(t, func(t *testing.T) {
+		nodes := brokertest.NewTrio(t, securedController(t, certs.NewCA(t), "PLAIN",
+			"org.apache.kafka.common.security.plain."+
+				`PlainLoginModule required username="node" password="secret" user_node="secret";`))
+		nodes.FormatDynamic(nodes[:1], nodes[0].Address+","+nodes[1].Address)
 		nodes[1].Properties["controller.quorum.auto.join.enable"] = "true"
-		nodes[:2].start()
-		eventually.True(t, "two voters", func() bool { return len(nodes[1].parts().controller.Node().Status().Voters) == 2 })
-		nodes[:2].create("a")
+		nodes[:2].Start()
+		eventually.True(t, "two voters", func() bool { return len(nodes[1].Parts().Controller.Node().Status().Voters) == 2 })
+		nodes[:2].Create("a")
 	})
 }
 
 // The node has no password of its own, and no super user could be it.
 func TestSoleControllerNeedsNoLoginToItself(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		props := combinedNode("127.0.0.1:0")
+	brokertest.Simulate(t, func(t *testing.T) {
+		props := brokertest.CombinedNode("127.0.0.1:0")
 		maps.Copy(props, securedController(t, certs.NewCA(t), "PLAIN",
 			`org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";`))
 		props["super.users"], props["allow.everyone.if.no.acl.found"] = "User:admin", "true"
 		b := startNode(t, vfs.NewMem(), props)
-		admin := kadm.NewClient(client(t, b, kgo.SeedBrokers(b.Addresses()[0])))
-		must(admin.CreateTopic(t.Context(), 1, 1, nil, "a"))
-		if b.quorum().Image().Topic("a") == nil {
+		admin := kadm.NewClient(brokertest.Client(t, b, kgo.SeedBrokers(b.Addresses()[0])))
+		must.Value(admin.CreateTopic(t.Context(), 1, 1, nil, "a"))
+		if b.Quorum().Image().Topic("a") == nil {
 			t.Error("the broker does not show a topic that it has confirmed")
 		}
 	})

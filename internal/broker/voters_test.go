@@ -1,12 +1,10 @@
-package broker
+package broker_test
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,37 +15,37 @@ import (
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/config"
-	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/record"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
 func TestThreeVotersAreOneCluster(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		nodes := newTrio(t, nil)
-		nodes.start()
-		nodes.create("a")
+	brokertest.Simulate(t, func(t *testing.T) {
+		nodes := brokertest.NewTrio(t, nil)
+		nodes.Start()
+		nodes.Create("a")
 		for _, n := range nodes {
-			if n.clusterID() != nodes[0].clusterID() {
-				t.Errorf("cluster ids %s and %s", n.clusterID(), nodes[0].clusterID())
+			if n.ServedClusterID() != nodes[0].ServedClusterID() {
+				t.Errorf("cluster ids %s and %s", n.ServedClusterID(), nodes[0].ServedClusterID())
 			}
-			if got := n.base.listeners.ControllerEndpoints()[0].Address(); got != n.address {
-				t.Errorf("the controller at %s advertises %s", n.address, got)
+			if got := n.Listeners().ControllerEndpoints()[0].Address(); got != n.Address {
+				t.Errorf("the controller at %s advertises %s", n.Address, got)
 			}
-			if got := n.config().OffsetsTopic.ReplicationFactor; got != 3 {
+			if got := n.Config().OffsetsTopic.ReplicationFactor; got != 3 {
 				t.Errorf("offsets get %d replicas, want Kafka's default", got)
 			}
 		}
-		active, others := nodes.active()
-		active.stop()
-		others.create("b")
-		c := client(t, others[0].Broker, kgo.SeedBrokers(others[0].Addresses()[0]))
-		must(c.ProduceSync(t.Context(), &kgo.Record{Topic: "a"}).First())
-		trio{active}.start()
-		if active.quorum().Image().Topic("b") == nil {
+		active, others := activeVoter(nodes)
+		active.Stop()
+		others.Create("b")
+		c := brokertest.Client(t, others[0].Broker, kgo.SeedBrokers(others[0].Addresses()[0]))
+		must.Value(c.ProduceSync(t.Context(), &kgo.Record{Topic: "a"}).First())
+		brokertest.Trio{active}.Start()
+		if active.Quorum().Image().Topic("b") == nil {
 			t.Error("a node serves without the topic that was created while it was down")
 		}
 	})
@@ -57,29 +55,29 @@ func TestThreeVotersAreOneCluster(t *testing.T) {
 // a broker that is thought to be running.
 func TestVotersStopWithoutWaitingInVain(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		nodes := newTrio(t, withLongSessions(map[string]string{}))
-		inSequence := func(order ...*voterNode) {
+	brokertest.Simulate(t, func(t *testing.T) {
+		nodes := brokertest.NewTrio(t, withLongSessions(map[string]string{}))
+		inSequence := func(order ...*brokertest.VoterNode) {
 			for _, n := range order {
-				n.stop()
+				n.Stop()
 			}
 		}
 		for how, stop := range map[string]func(){
-			"together": nodes.stop,
+			"together": nodes.Stop,
 			"the active one first": func() {
-				active, others := nodes.active()
+				active, others := activeVoter(nodes)
 				inSequence(active, others[0], others[1])
 			},
 			"the active one last": func() {
-				active, others := nodes.active()
+				active, others := activeVoter(nodes)
 				inSequence(others[0], others[1], active)
 			},
 		} {
-			nodes.start()
-			nodes.create("a")
+			nodes.Start()
+			nodes.Create("a")
 			stop()
 			for id, n := range nodes {
-				if !n.has(".kafka_cleanshutdown") || strings.Contains(n.log.String(), "has not confirmed the shutdown") {
+				if !n.Has(".kafka_cleanshutdown") || strings.Contains(n.Log.String(), "has not confirmed the shutdown") {
 					t.Fatalf("stopped %s, node %d has waited in vain or has no clean marker", how, id)
 				}
 			}
@@ -87,47 +85,30 @@ func TestVotersStopWithoutWaitingInVain(t *testing.T) {
 	})
 }
 
-// awaitNotReady waits until /ready of a starting node gives a reason.
-func (n *voterNode) awaitNotReady(want string) {
-	n.t.Helper()
-	eventually.NoError(n.t, func() error {
-		response, err := httpClient(n.t).Get(fmt.Sprintf("http://127.0.0.1:%d/ready", n.adminPort))
-		if err != nil {
-			return err
-		}
-		defer response.Body.Close()
-		if body, _ := io.ReadAll(response.Body); response.StatusCode == http.StatusOK ||
-			!strings.Contains(string(body), want) {
-			return fmt.Errorf("/ready says %d %q, want %q", response.StatusCode, body, want)
-		}
-		return nil
-	})
-}
-
 // The unreachable voter may be the only one that still has the cluster.
 func TestUnformattedVotersBeginNoSecondCluster(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		nodes := newTrio(t, nil)
-		nodes.start()
-		cluster := nodes[0].clusterID()
-		nodes.stop()
+	brokertest.Simulate(t, func(t *testing.T) {
+		nodes := brokertest.NewTrio(t, nil)
+		nodes.Start()
+		cluster := nodes[0].ServedClusterID()
+		nodes.Stop()
 		wiped := nodes[:2]
 		for _, n := range wiped {
 			n.FS = vfs.NewMem()
 		}
-		wiped.launch()
+		wiped.Launch()
 		for _, n := range wiped {
-			n.awaitNotReady("waiting for the cluster id from voter 2")
+			n.AwaitNotReady("waiting for the cluster id from voter 2")
 		}
-		if wiped.stop(); !errors.Is(wiped[0].err, context.Canceled) || wiped[0].has("") || wiped[1].has("") {
-			t.Fatalf("the cancelled start gives %v, or has left a directory", wiped[0].err)
+		if wiped.Stop(); !errors.Is(wiped[0].Err, context.Canceled) || wiped[0].Has("") || wiped[1].Has("") {
+			t.Fatalf("the cancelled start gives %v, or has left a directory", wiped[0].Err)
 		}
 
-		nodes.launch()
+		nodes.Launch()
 		for _, n := range wiped {
-			eventually.True(t, "meta.properties", func() bool { return n.has(checkpoint.MetaPropertiesFile) })
-			if got := must(checkpoint.ReadMetaProperties(n.FS, "/data/meta.properties")).ClusterID; got != cluster {
+			eventually.True(t, "meta.properties", func() bool { return n.Has(checkpoint.MetaPropertiesFile) })
+			if got := must.Value(checkpoint.ReadMetaProperties(n.FS, "/data/meta.properties")).ClusterID; got != cluster {
 				t.Errorf("a wiped node is in cluster %s, want %s", got, cluster)
 			}
 		}
@@ -136,15 +117,15 @@ func TestUnformattedVotersBeginNoSecondCluster(t *testing.T) {
 
 func TestWipedVoterRejoins(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		nodes := newTrio(t, nil)
+	brokertest.Simulate(t, func(t *testing.T) {
+		nodes := brokertest.NewTrio(t, nil)
 		nodes[2].ClusterID = ids.New().String()
-		nodes.start()
-		nodes.create("a")
-		nodes[0].stop()
+		nodes.Start()
+		nodes.Create("a")
+		nodes[0].Stop()
 		nodes[0].FS = vfs.NewMem()
-		nodes[:1].start()
-		if got := nodes[0].clusterID(); got != nodes[2].ClusterID || nodes[0].quorum().Image().Topic("a") == nil {
+		nodes[:1].Start()
+		if got := nodes[0].ServedClusterID(); got != nodes[2].ClusterID || nodes[0].Quorum().Image().Topic("a") == nil {
 			t.Errorf("the wiped node is in cluster %s, want %s with its topic", got, nodes[2].ClusterID)
 		}
 	})
@@ -152,53 +133,53 @@ func TestWipedVoterRejoins(t *testing.T) {
 
 func TestVoterOutlastsTheRegistrationTimeout(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		nodes := newTrio(t, map[string]string{"initial.broker.registration.timeout.ms": "1"})
+	brokertest.Simulate(t, func(t *testing.T) {
+		nodes := brokertest.NewTrio(t, map[string]string{"initial.broker.registration.timeout.ms": "1"})
 		nodes[0].ClusterID = ids.New().String()
-		nodes[0].launch()
-		nodes[0].awaitLine("waiting for voters 1, 2")
-		nodes[1:].launch()
-		nodes.awaitReady()
+		nodes[0].Launch()
+		nodes[0].AwaitLine("waiting for voters 1, 2")
+		nodes[1:].Launch()
+		nodes.AwaitReady()
 	})
 }
 
 func TestStraysOfVoters(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		nodes := newTrio(t, nil)
-		nodes.start()
-		nodes.create("kept")
-		nodes.create("deleted")
-		nodes[0].stop()
-		nodes[1:].delete("deleted")
-		nodes[:1].start()
+	brokertest.Simulate(t, func(t *testing.T) {
+		nodes := brokertest.NewTrio(t, nil)
+		nodes.Start()
+		nodes.Create("kept")
+		nodes.Create("deleted")
+		nodes[0].Stop()
+		deleteTopic(nodes[1:], "deleted")
+		nodes[:1].Start()
 
-		nodes[0].stop()
-		check(t, nodes[0].FS.RemoveAll("/data/__cluster_metadata-0"))
-		if nodes[:1].start(); !nodes[0].has("kept-0") || nodes[0].has("deleted-0") {
+		nodes[0].Stop()
+		must.Succeed(t, nodes[0].FS.RemoveAll("/data/__cluster_metadata-0"))
+		if nodes[:1].Start(); !nodes[0].Has("kept-0") || nodes[0].Has("deleted-0") {
 			t.Error("a voter that has copied the metadata log again does not have just the partitions that it lists")
 		}
 
-		nodes.stop()
+		nodes.Stop()
 		for _, n := range nodes {
-			check(t, n.FS.RemoveAll("/data/__cluster_metadata-0"))
+			must.Succeed(t, n.FS.RemoveAll("/data/__cluster_metadata-0"))
 		}
-		nodes.launch()
-		var first *voterNode // the others may then be left without a majority
+		nodes.Launch()
+		var first *brokertest.VoterNode // the others may then be left without a majority
 		select {
-		case <-nodes[0].started:
+		case <-nodes[0].Started:
 			first = nodes[0]
-		case <-nodes[1].started:
+		case <-nodes[1].Started:
 			first = nodes[1]
-		case <-nodes[2].started:
+		case <-nodes[2].Started:
 			first = nodes[2]
 		}
-		if !errors.As(first.err, new(*ownership.RefusedError)) || !strings.Contains(first.err.Error(), "kept-0") {
-			t.Errorf("a start after all voters have lost their logs: %v", first.err)
+		if !errors.As(first.Err, new(*ownership.RefusedError)) || !strings.Contains(first.Err.Error(), "kept-0") {
+			t.Errorf("a start after all voters have lost their logs: %v", first.Err)
 		}
-		nodes.stop()
+		nodes.Stop()
 		for id, n := range nodes {
-			if !n.has("kept-0") {
+			if !n.Has("kept-0") {
 				t.Errorf("node %d has lost its partition", id)
 			}
 		}
@@ -208,73 +189,52 @@ func TestStraysOfVoters(t *testing.T) {
 // Kafka's broker can stop before it has removed the directories of a topic whose deletion its controller has stored.
 func TestVoterStartsBesideDirsOfDeletedTopics(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
 		for name, snapshot := range map[string]bool{"whole log": false, "only a snapshot": true} {
-			nodes := newTrio(t, nil)
-			nodes.start()
-			nodes.create("deleted")
-			nodes[0].stop()
-			nodes[1:].delete("deleted")
-			nodes.stop()
+			nodes := brokertest.NewTrio(t, nil)
+			nodes.Start()
+			nodes.Create("deleted")
+			nodes[0].Stop()
+			deleteTopic(nodes[1:], "deleted")
+			nodes.Stop()
 			if snapshot {
 				for _, n := range nodes[1:] {
-					check(t, must(metalog.ReadOffline(n.FS, "/data")).Snapshot(time.Now()))
+					must.Succeed(t, must.Value(metalog.ReadOffline(n.FS, "/data")).Snapshot(time.Now()))
 				}
-				check(t, nodes[0].FS.RemoveAll("/data/__cluster_metadata-0"))
+				must.Succeed(t, nodes[0].FS.RemoveAll("/data/__cluster_metadata-0"))
 			} else {
 				const log = "/data/__cluster_metadata-0/00000000000000000000.log"
-				check(t, vfs.WriteFileAtomic(nodes[0].FS, log, must(vfs.ReadFile(nodes[1].FS, log))))
+				must.Succeed(t, vfs.WriteFileAtomic(nodes[0].FS, log, must.Value(vfs.ReadFile(nodes[1].FS, log))))
 			}
-			if nodes.start(); nodes[0].has("deleted-0") {
+			if nodes.Start(); nodes[0].Has("deleted-0") {
 				t.Errorf("%s: the folder of the deleted topic is still in use", name)
 			}
-			nodes.stop()
+			nodes.Stop()
 		}
 	})
 }
 
-// formatDynamic does what kafka-storage format --initial-controllers does, and has every node name servers.
-func (nodes trio) formatDynamic(initial trio, servers string) {
-	cluster, directories := ids.New().String(), []kafka.UUID{ids.New(), ids.New(), ids.New()}
-	var voters []record.VoterInfo
-	for id, n := range initial {
-		port := must(netip.ParseAddrPort(n.address)).Port()
-		voters = append(voters, record.VoterInfo{Voter: record.Voter{ID: int32(id), DirectoryID: directories[id]},
-			Endpoints: []record.Endpoint{{Name: "CONTROLLER", Host: "127.0.0.1", Port: port}}})
-	}
-	for id, n := range nodes {
-		delete(n.Properties, "controller.quorum.voters")
-		n.Properties["controller.quorum.bootstrap.servers"] = servers
-		check(n.t, n.FS.MkdirAll("/data", 0o755))
-		check(n.t, checkpoint.WriteMetaProperties(n.FS, "/data/meta.properties",
-			checkpoint.MetaProperties{ClusterID: cluster, NodeID: int32(id), DirectoryID: directories[id]}, time.Now()))
-		if id < len(initial) {
-			check(n.t, metalog.WriteVoters(n.FS, "/data", time.Now(), voters))
-		}
-	}
-}
-
 func TestDynamicControllersServeABroker(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		nodes := newTrio(t, map[string]string{"process.roles": "controller"})
-		servers := nodes[0].address + "," + nodes[1].address + "," + nodes[2].address
-		nodes.formatDynamic(nodes, servers)
+	brokertest.Simulate(t, func(t *testing.T) {
+		nodes := brokertest.NewTrio(t, map[string]string{"process.roles": "controller"})
+		servers := nodes[0].Address + "," + nodes[1].Address + "," + nodes[2].Address
+		nodes.FormatDynamic(nodes, servers)
 		for _, n := range nodes {
-			n.Properties["listeners"] = "CONTROLLER://" + n.address
+			n.Properties["listeners"] = "CONTROLLER://" + n.Address
 		}
-		nodes.start()
-		props := memberProperties(t, servers)
+		nodes.Start()
+		props := brokertest.MemberProperties(t, servers)
 		props["node.id"] = "7"
 		broker := startNode(t, vfs.NewMem(), props)
 
-		active, _ := nodes.active()
-		active.stop()
+		active, _ := activeVoter(nodes)
+		active.Stop()
 		createDespiteElections(t, broker, "a")
 		active.FS = vfs.NewMem()
-		trio{active}.start()
-		if got := active.parts().dirs.ClusterID(); got != broker.clusterID() {
-			t.Errorf("the wiped controller is in cluster %s, want %s", got, broker.clusterID())
+		brokertest.Trio{active}.Start()
+		if got := active.Parts().Dirs.ClusterID(); got != broker.ServedClusterID() {
+			t.Errorf("the wiped controller is in cluster %s, want %s", got, broker.ServedClusterID())
 		}
 	})
 }
@@ -282,21 +242,47 @@ func TestDynamicControllersServeABroker(t *testing.T) {
 // These settings are also those of a single node. The directories tell them apart, before and after the nodes vote.
 func TestOneBootstrapServerLeadsToAQuorum(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		nodes := newTrio(t, nil)
-		nodes.formatDynamic(nodes[:1], nodes[0].address)
+	brokertest.Simulate(t, func(t *testing.T) {
+		nodes := brokertest.NewTrio(t, nil)
+		nodes.FormatDynamic(nodes[:1], nodes[0].Address)
 		nodes[0].Properties[config.OpenControllerKey] = "true"
 		nodes[1].Properties["controller.quorum.auto.join.enable"] = "true"
 		for range 2 {
-			nodes.launch()
-			nodes.awaitReady()
-			nodes.create("a")
+			nodes.Launch()
+			nodes.AwaitReady()
+			nodes.Create("a")
 			eventually.True(t, "two voters", func() bool {
-				return fmt.Sprint(nodes[1].parts().controller.Node().Status().Voters) == "[0 1]"
+				return fmt.Sprint(nodes[1].Parts().Controller.Node().Status().Voters) == "[0 1]"
 			})
-			nodes[2].stop()
-			nodes.stop()
+			nodes[2].Stop()
+			nodes.Stop()
 			delete(nodes[1].Properties, "controller.quorum.auto.join.enable")
 		}
+	})
+}
+
+// activeVoter returns the active controller, and the other nodes.
+func activeVoter(nodes brokertest.Trio) (*brokertest.VoterNode, brokertest.Trio) {
+	var i int
+	eventually.True(nodes[0].T, "an active controller", func() bool {
+		i = slices.IndexFunc(nodes, func(n *brokertest.VoterNode) bool {
+			return n.Parts().Controller.Node().ActiveController() != nil
+		})
+		return i >= 0
+	})
+	return nodes[i], slices.Delete(slices.Clone(nodes), i, i+1)
+}
+
+// deleteTopic removes a topic, and waits until the nodes know that.
+func deleteTopic(nodes brokertest.Trio, topic string) {
+	t := nodes[0].T
+	t.Helper()
+	admin := nodes[0].Admin()
+	eventually.NoError(t, func() error {
+		_, err := admin.DeleteTopic(t.Context(), topic) // an attempt may time out, or repeat one that has worked
+		if slices.ContainsFunc(nodes, func(n *brokertest.VoterNode) bool { return n.Quorum().Image().Topic(topic) != nil }) {
+			return errors.Join(fmt.Errorf("%s still exists", topic), err)
+		}
+		return nil
 	})
 }
