@@ -96,7 +96,7 @@ func (s *Segment) Write(batches []byte, firstTs int64) (pos int64, err error) {
 	if err := s.makeOffsetIndex(f); err != nil {
 		return 0, err
 	}
-	s.continueSummary(pos)
+	s.summary.beginChange(s, pos)
 	defer s.flush.dirty.Store(true)
 	if _, err := f.log.WriteAt(batches, pos); err != nil {
 		return 0, err
@@ -146,7 +146,7 @@ func (f *files) writeBuffered() error {
 
 func (s *Segment) indexBatch(b Batch) error {
 	s.writer.indexedTo, s.writer.nextOffset = b.Pos+b.SizeBytes, b.LastOffset+1
-	s.extendSummary(b.Batch)
+	s.summary.extend(b)
 	largest := s.raiseLargest(b)
 	if s.writer.sinceEntry > s.cfg.IndexIntervalBytes {
 		f := s.files()

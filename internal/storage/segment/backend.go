@@ -41,7 +41,7 @@ type backend interface {
 
 	// openKeyIndex returns an error that wraps fs.ErrNotExist if the segment has no key index.
 	openKeyIndex() (vfs.File, error)
-	// checkFingerprint returns errOutdated if a timestamp summary or key index describes another log.
+	// checkFingerprint returns errOutdated if a key index describes another log.
 	checkFingerprint(stored summary.Fingerprint) error
 
 	// describe completes the result of [Segment.CachedInfo].

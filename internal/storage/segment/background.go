@@ -29,12 +29,12 @@ func (s *Segment) LacksIndexes() bool {
 // lookup has needed one. end is the position up to which it may read.
 func (s *Segment) BuildIndexes(end int64) error {
 	defer s.check.scheduled.Store(false)
-	before := s.summary.builtBytes.Load()
-	if err := s.ensureTrust(txnsChecked); err != nil || !s.summary.needed.Load() {
+	before := s.summary.builtBytes()
+	if err := s.ensureTrust(txnsChecked); err != nil || !s.summary.needed() {
 		return err
 	}
 	_, err := s.buildSummary(end)
-	if s.summary.builtBytes.Load() > before {
+	if s.summary.builtBytes() > before {
 		s.env.Metrics.SummariesBuilt.Add(1)
 	}
 	return err

@@ -11,7 +11,7 @@
 // The time index has gaps where timestamps stall or go backward. DeleteRecords and a large index interval have the same
 // effect. There the lookup uses the timestamp summary, a third index that Kafka does not have; see package summary.
 //
-// Appends keep the summary up to date, and it is stored in a file (summary_file.go). A segment without one, such as a
+// Appends keep the summary up to date, and it is stored in a file (summary_store.go). A segment without one, such as a
 // segment written by Kafka, gets it from the scrub, or in the background after a lookup has hit a gap
 // (summary_build.go, background.go). Until then, the scan continues as in Kafka.
 //

@@ -51,7 +51,6 @@ type files struct {
 	offsets *index.OffsetIndex
 	times   *index.TimeIndex
 	txns    *index.TxnIndex
-	summary *filecache.File // never renamed
 }
 
 type handle interface {
@@ -97,7 +96,6 @@ func (s localSegment) newFilesLocked() *files {
 		offsets: index.OpenOffsetIndex(options(layout.OffsetIndex)),
 		times:   index.OpenTimeIndex(options(layout.TimeIndex)),
 		txns:    index.OpenTxnIndex(options(layout.TxnIndex)),
-		summary: s.env.Files.File(s.env.join(layout.SummaryName(s.base)), os.O_RDWR),
 	}
 }
 
@@ -110,6 +108,7 @@ func (s *Segment) CloseFiles() error {
 }
 
 func (s *Segment) closeFilesLocked() error {
+	s.summary.closeFile()
 	f := s.disk.handles.Load()
 	if f == nil {
 		return nil
@@ -117,7 +116,6 @@ func (s *Segment) closeFilesLocked() error {
 	if s.disk.replaced.Load() {
 		f.log.Release()
 	}
-	_ = f.summary.Close() // a lost write only invalidates the summary
 	return errors.Join(f.log.Close(), f.offsets.Close(), f.times.Close(), f.txns.Close())
 }
 
@@ -154,7 +152,7 @@ func (s *Segment) Unload() error {
 }
 
 func (s localSegment) unloadLocked() {
-	s.summary.current.Store(nil)
+	s.summary.unload()
 	rebuilt := false
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
 		rebuilt = vfs.Forget(s.env.Files.FS(), s.pathLocked(suffix)) || rebuilt

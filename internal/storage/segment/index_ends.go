@@ -93,7 +93,7 @@ func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64
 	if !ok && lastOffsetEntry.Pos > smallLogBytes && s.hasNothingAfter(last.Timestamp) {
 		at = lastOffsetEntry
 	}
-	sc := s.scan(at.Pos, size, scanOptions{mayBeTorn: true, whole: !s.has(HasSummary)})
+	sc := s.scan(at.Pos, size, scanOptions{mayBeTorn: true, whole: !s.summary.hasFile()})
 	defer sc.close()
 	largest := last
 	for met := !ok; sc.next(); {
@@ -134,7 +134,7 @@ func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64
 
 // hasNothingAfter reports whether the summary shows that no record is newer than ts.
 func (s *Segment) hasNothingAfter(ts int64) bool {
-	sum := s.peekSummary()
+	sum := s.summary.peek(s)
 	if sum == nil {
 		return false
 	}

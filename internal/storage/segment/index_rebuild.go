@@ -111,7 +111,7 @@ func (s *Segment) rebuildIndexes() (txnProblem string, err error) {
 	s.check.corruptionAtBuild = s.corruption.count.Load()
 	s.setVerified(0, sc.End())
 	if b.summary != nil {
-		if err := s.adoptSummaryLocked(b.summary, size); err != nil {
+		if err := s.adoptSummary(b.summary, size); err != nil {
 			return "", err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // A key index is opened by name and compared with the log for each use, so an operator may delete it or build it
-// offline at any time. Its name is guarded like that of the timestamp summary, by summary.mu and summary.disowned.
+// offline at any time. Its name is guarded like that of the timestamp summary, by a [nameGuard].
 
 // keyIndexState exists only in segments that have or need a key index.
 type keyIndexState struct {
@@ -109,7 +109,7 @@ func (s *Segment) OpenKeyIndex() (content *io.SectionReader, file io.Closer, ok 
 // whole index.
 func (s *Segment) LacksKeyIndex() (bool, error) {
 	size, err := s.Size()
-	return err == nil && size > 0 && s.ownsNames() && !s.hasKeyIndex(true), err
+	return err == nil && size > 0 && s.names.owned() && !s.hasKeyIndex(true), err
 }
 
 func (s *Segment) hasKeyIndex(verify bool) bool {
@@ -146,31 +146,24 @@ func (s *Segment) distrustKeyIndex(cause error) {
 var ErrNotInLog = errors.New("the segment was deleted or replaced")
 
 // createKeyIndex unlinks an existing file first, because a search, an upload or another process may have it open.
-func (s *Segment) createKeyIndex(fsys vfs.FS) (vfs.File, error) {
-	s.summary.mu.Lock()
-	defer s.summary.mu.Unlock()
-	if !s.ownsNamesLocked() {
-		return nil, ErrNotInLog
-	}
-	if err := ignoreMissing(fsys.Remove(s.keyIndexPath())); err != nil {
-		return nil, err
-	}
-	return fsys.OpenFile(s.keyIndexPath(), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+func (s *Segment) createKeyIndex(fsys vfs.FS) (file vfs.File, err error) {
+	err = ErrNotInLog
+	s.names.whileOwned(func() {
+		if err = ignoreMissing(fsys.Remove(s.keyIndexPath())); err == nil {
+			file, err = fsys.OpenFile(s.keyIndexPath(), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+		}
+	})
+	return file, err
 }
 
 // removeKeyIndex only logs a failure, because a file that stays behind does not match the changed log.
 func (s *Segment) removeKeyIndex(fsys vfs.FS) {
-	s.summary.mu.Lock()
-	defer s.summary.mu.Unlock()
-	s.removeKeyIndexLocked(fsys)
+	s.names.whileOwned(func() { s.removeKeyIndexLocked(fsys) })
 }
 
 func (s *Segment) removeKeyIndexLocked(fsys vfs.FS) {
 	if state := s.keyIndex.Load(); state != nil {
 		state.valid.Store(false)
-	}
-	if !s.ownsNamesLocked() {
-		return
 	}
 	name := s.keyIndexPath()
 	if _, err := fsys.Stat(name); errors.Is(err, fs.ErrNotExist) { // unlike Remove, this does not lock the directory

@@ -158,7 +158,7 @@ func (s *Segment) positionNear(offset, end int64) (int64, error) {
 			return start.Pos, sc.ioErr()
 		}
 	}
-	s.summary.needed.Store(true)
+	s.summary.noteGap(0)
 	for range maxSummaryFailures { // blockOf discards a corrupt summary
 		sum, err := s.summaryForLookup(end)
 		if sum == nil || err != nil {

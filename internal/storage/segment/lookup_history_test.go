@@ -130,7 +130,7 @@ func TestLookupsAfterEveryPairOfChanges(t *testing.T) {
 				h.append(8)
 				h.check()
 				h.restart()
-				if h.s.peekSummary() == nil {
+				if h.s.summary.peek(h.s) == nil {
 					t.Error("no valid summary was stored")
 				}
 			})
@@ -158,7 +158,7 @@ func TestLookupsWithoutASummary(t *testing.T) {
 			h := newHistory(t, 0)
 			h.s.cfg.IndexIntervalBytes, h.s.env.EagerSummaries = interval, eager
 			h.append(40)
-			h.s.setSummary(nil)
+			h.s.summary.set(nil)
 			// The summary that a reader builds must also cover the batches that it may not see yet.
 			if _, ok, err := h.s.OffsetForTime(15, 0, 20*historyBatchBytes, nil); ok || err != nil {
 				t.Errorf("found a record beyond the visible end: %v, %v", ok, err)

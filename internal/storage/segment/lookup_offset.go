@@ -84,7 +84,7 @@ func (sc *scanner) anchor(e index.OffsetEntry) (err error) {
 // fully trusted, it checks the entry against the log, and rebuilds the indexes if the entry is wrong.
 func (s *Segment) offsetFloor(offset, end int64) (index.OffsetEntry, error) {
 	if s.env.Offline && !s.trusts(usable) { // a tool reads too little to gain from a check of the index
-		if b, ok := s.blockOf(s.loadSummary(), offset); ok {
+		if b, ok := s.blockOf(s.summary.load(s), offset); ok {
 			return index.OffsetEntry{Offset: b.From, Pos: b.Pos}, nil
 		}
 	}
@@ -110,7 +110,7 @@ func (s *Segment) offsetFloor(offset, end int64) (index.OffsetEntry, error) {
 // blockOf returns the timestamp summary block that holds offset, or false if sum is nil or unreadable.
 func (s *Segment) blockOf(sum *summary.Summary, offset int64) (block summary.Block, ok bool) {
 	q := summary.Query{Earliest: math.MinInt64, Latest: math.MaxInt64, From: offset}
-	s.eachBlock(sum, q, math.MaxInt64, nil, func(b summary.Block) bool {
+	s.summary.eachBlock(sum, q, math.MaxInt64, nil, func(b summary.Block) bool {
 		block, ok = b, true
 		return false
 	})

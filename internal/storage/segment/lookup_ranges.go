@@ -2,7 +2,6 @@ package segment
 
 import (
 	"errors"
-	"io"
 	"math"
 
 	"tidemark/internal/storage/index"
@@ -57,7 +56,7 @@ func (l *timeLookup) scanFrom(floor index.OffsetEntry, entry timeEntry) error {
 	}
 
 	l.trace.IndexGap = true
-	l.s.summary.needed.Store(true)
+	l.s.summary.noteGap(0)
 	if done, err := l.searchSummary(); done || err != nil {
 		return err
 	}
@@ -65,7 +64,7 @@ func (l *timeLookup) scanFrom(floor index.OffsetEntry, entry timeEntry) error {
 	// Without a summary, the scan continues as it does in Kafka. Its cost counts toward building one.
 	r.stopAtGap, sc.opts.whole = false, l.s.defersChecks()
 	err := l.scan(&sc, &r)
-	l.s.summary.scannedBytes.Add(sc.End() - r.pos)
+	l.s.summary.noteGap(sc.End() - r.pos)
 	return err
 }
 
@@ -76,10 +75,10 @@ func (l *timeLookup) trySummaryFirst() (done bool, err error) {
 	if err := s.ensureTrust(endsChecked); err != nil {
 		return false, err
 	}
-	slowIndexes := s.summary.needed.Load() || // an earlier lookup ran into a gap
+	slowIndexes := s.summary.needed() || // an earlier lookup ran into a gap
 		l.q.From > s.base || // the time index may describe deleted records
 		!s.trusts(usable) // the indexes would have to be checked against the log first
-	if !slowIndexes || l.end <= smallLogBytes || s.loadSummary() == nil {
+	if !slowIndexes || l.end <= smallLogBytes || s.summary.load(s) == nil {
 		return false, nil
 	}
 	if done, err := l.searchSummary(); !done || err != nil {
@@ -118,7 +117,7 @@ func (l *timeLookup) searchSummary() (done bool, err error) {
 		return false, err
 	}
 	l.s.env.Metrics.SummarySearches.Add(1)
-	intact := l.s.eachBlock(sum, l.q, l.end, nil, func(b summary.Block) bool {
+	intact := l.s.summary.eachBlock(sum, l.q, l.end, nil, func(b summary.Block) bool {
 		err = l.scanBlock(b)
 		return err == nil && !l.match.ok
 	})
@@ -128,25 +127,6 @@ func (l *timeLookup) searchSummary() (done bool, err error) {
 	}
 	l.trace.SummaryBlocks = sum.Blocks()
 	return true, err
-}
-
-// eachBlock yields the blocks before the position end that can hold a record matching q, until yield returns false. The
-// result is false if sum is nil, or if it could not be read and was discarded. bytesRead may be nil.
-func (s *Segment) eachBlock(sum *summary.Summary, q summary.Query, end int64, bytesRead *int64,
-	yield func(summary.Block) bool,
-) bool {
-	if sum == nil {
-		return false
-	}
-	var file io.ReaderAt = s.files().summary
-	if bytesRead != nil {
-		file = countingReader{file, bytesRead}
-	}
-	err := sum.Search(file, q, func(b summary.Block) bool { return b.Pos < end && yield(b) })
-	if err != nil {
-		s.discardSummary(sum, err)
-	}
-	return err == nil
 }
 
 // TraceEntry returns the last offset index entry at or below offset, to explain a [Segment.Find] that has just run. It

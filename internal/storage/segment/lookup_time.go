@@ -55,12 +55,12 @@ func (l *timeLookup) searchOnce() error {
 func searchSegment(c Candidate, ts int64, trace *Trace) (match, error) {
 	s := c.Segment
 	l := timeLookup{s: s, q: summary.Query{Earliest: ts, Latest: math.MaxInt64, From: c.From}, end: c.End, trace: trace}
-	before := s.summary.builtBytes.Load() // a check of the indexes may build the summary too
+	before := s.summary.builtBytes() // a check of the indexes may build the summary too
 	err := l.searchOnce()
 	for errors.Is(err, errRestart) {
 		err = l.searchOnce()
 	}
-	if built := s.summary.builtBytes.Load() - before; built > 0 {
+	if built := s.summary.builtBytes() - before; built > 0 {
 		trace.SummarizedBytes += built
 		s.env.Metrics.SummariesBuilt.Add(1)
 	}

@@ -88,7 +88,7 @@ func (s *Segment) recoverLocked(strict bool, limit int64, w *batchRewriter, fn B
 	s.trustOwnIndexes()
 	if strict {
 		s.setVerified(0, r.SizeBytes)
-		s.setSummary(b.summary)
+		s.summary.set(b.summary)
 	}
 	return r, nil
 }
@@ -126,7 +126,7 @@ func (s *Segment) KeepTail(r RecoveryResult, next int64) {
 // that point.
 func (s *Segment) TruncateTail(size int64) error {
 	defer s.dropTimeSteps()
-	s.continueSummary(size)
+	s.summary.beginChange(s, size)
 	s.removeKeyIndex(s.env.Files.FS())
 	defer s.flush.dirty.Store(true)
 	if err := s.files().log.Truncate(size); err != nil {
@@ -134,6 +134,6 @@ func (s *Segment) TruncateTail(size int64) error {
 	}
 	s.size.Store(size)
 	s.dropCorruption(size)
-	s.truncateSummary(size)
+	s.summary.truncate(s, size)
 	return nil
 }

@@ -42,7 +42,6 @@ func (s *RemoteSegment) newFilesLocked() *files {
 		offsets: index.OpenOffsetIndex(options(layout.OffsetIndex)),
 		times:   index.OpenTimeIndex(options(layout.TimeIndex)),
 		txns:    index.OpenTxnIndex(options(layout.TxnIndex)),
-		summary: cache.File("", os.O_RDONLY), // never opened
 	}
 }
 

@@ -62,10 +62,9 @@ func (d Remote) Before(next RemoteFiles) Remote {
 //
 // [Segment.Size] and [Segment.LargestTimestamp] use the metadata, so they are upper bounds if the segment is clipped.
 func OpenRemote(ctx context.Context, env *RemoteEnv, d Remote, previous *Remote) *RemoteSegment {
-	s := newSegment(&env.env, d.Base, Config{})
+	s := newSegment(&env.env, d.Base, Config{}, 0)
 	r := &RemoteSegment{Segment: s, shared: env, meta: d, previous: previous, ctx: ctx}
 	s.backend = r
-	s.summary.disowned = true
 	s.size.Store(d.SizeBytes)
 	if d.Clipped {
 		s.clip = d.Next

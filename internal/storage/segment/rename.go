@@ -47,6 +47,7 @@ func (s *Segment) Rename(suffix string) error {
 	all := s.filesLocked().all()
 	renamed, err := s.renameLocked(all[:], suffix)
 	if err == nil {
+		s.names.setSuffix(suffix)
 		return nil
 	}
 	_, undoErr := s.renameLocked(all[:renamed], old)
@@ -66,13 +67,13 @@ func (s *Segment) renameLocked(handles []handle, suffix string) (int, error) {
 
 // DirMoved updates the paths of the files. Call it after the directory was renamed and [Env.SetDir] was called.
 func (s *Segment) DirMoved() {
+	s.summary.dirMoved()
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
 	if f := s.disk.handles.Load(); f != nil {
 		for i, h := range f.all() {
 			h.SetName(s.pathLocked(fileKinds[i]))
 		}
-		f.summary.SetName(s.env.join(layout.SummaryName(s.base)))
 	}
 }
 

@@ -92,7 +92,7 @@ func TestSegmentFollowsItsDir(t *testing.T) {
 	must.Succeed(t, errors.Join(s.CloseFiles(), d.Rename("/d", "/moved")))
 	s.env.SetDir("/moved")
 	s.DirMoved()
-	if s.peekSummary() == nil {
+	if s.summary.peek(s) == nil {
 		t.Error("the summary is lost")
 	}
 	wantFound(t, s, 1011, 134)

@@ -48,7 +48,7 @@ func (s *Segment) Undo(p Savepoint, from int64) error {
 	}
 	s.size.Store(p.size)
 	if s.writer.indexedTo > p.size {
-		s.truncateSummary(p.size)
+		s.summary.truncate(s, p.size)
 	}
 	s.writer.appendPoint, s.writer.firstTsKnown = p.point, p.firstTsKnown
 	s.largest.mu.Lock()

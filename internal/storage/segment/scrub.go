@@ -74,7 +74,7 @@ func (r *Recheck) Step(budget int64) (read int64, done bool, err error) {
 		if r.txns, err = r.s.startTxnCheck(); err != nil {
 			return 0, false, err
 		}
-		if size > smallLogBytes && !isExact(r.s.peekSummary()) {
+		if size > smallLogBytes && !isExact(r.s.summary.peek(r.s)) {
 			r.summary = summary.New(r.s.base)
 		}
 	}

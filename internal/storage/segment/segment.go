@@ -58,14 +58,16 @@ type Segment struct {
 	corruption corruptionState
 	verified   verifiedState
 	largest    largestState
-	summary    summaryState
+	names      nameGuard
+	summary    summaryStore
 	disk       diskState
 	unreadable atomic.Pointer[unreadableState] // nil until a read fails
 }
 
-func newSegment(env *Env, base int64, cfg Config) *Segment {
+func newSegment(env *Env, base int64, cfg Config, present PresentFiles) *Segment {
 	s := &Segment{env: env, base: base, cfg: cfg, clip: batchlog.NoLimit}
 	s.backend = localSegment{s}
+	s.summary.init(env, base, &s.names, present)
 	s.dropTimeSteps()
 	s.refs.Store(1)
 	return s
@@ -74,7 +76,8 @@ func newSegment(env *Env, base int64, cfg Config) *Segment {
 // Open returns the segment of an existing .log file. It does no I/O, so that startup time does not depend on
 // the number of segments.
 func Open(env *Env, base int64, cfg Config, present PresentFiles) *Segment {
-	s := newSegment(env, base, cfg)
+	s := newSegment(env, base, cfg, present)
+	s.names.setSuffix("")
 	s.disk.presentAtOpen = present
 	s.disk.present.Store(uint32(present))
 	s.size.Store(-1)
@@ -87,7 +90,8 @@ func Create(env *Env, base int64, cfg Config) (*Segment, error) { return create(
 
 // create is like Create, but appends a suffix to the file names.
 func create(env *Env, base int64, cfg Config, suffix string) (*Segment, error) {
-	s := newSegment(env, base, cfg)
+	s := newSegment(env, base, cfg, 0)
+	s.names.setSuffix(suffix)
 	s.disk.suffix = suffix
 	s.trustOwnIndexes()
 	s.active.Store(true)

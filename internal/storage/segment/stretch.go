@@ -77,8 +77,8 @@ func (s localSegment) stretches(earliest, latest int64, whole Stretch, stats *In
 		last.End, last.To = min(b.End, whole.End), min(b.To, whole.To)
 		return true
 	}
-	sum := s.peekSummary()
-	if s.eachBlock(sum, summary.Query{Earliest: earliest, Latest: latest}, whole.End, &stats.BytesRead, join) {
+	sum := s.summary.peek(s)
+	if s.summary.eachBlock(sum, summary.Query{Earliest: earliest, Latest: latest}, whole.End, &stats.BytesRead, join) {
 		stats.Summaries++
 		stats.BytesRead += sum.DirectoryBytes()
 		return found, nil

@@ -13,81 +13,35 @@ import (
 // recovery, a comparison or rebuild of the indexes, or the scrub (background verification). Only a lookup that hits a
 // gap in the time index has the log read for that purpose alone.
 
-// continueSummary loads the summary, or builds one for a small log. It must run before each change to the log, because
-// the summary file no longer matches the log afterwards. The caller holds writer.mu.
-func (s *Segment) continueSummary(size int64) {
-	if s.loadSummary() == nil && size <= smallLogBytes {
-		sum := summary.New(s.base)
-		if s.summarize(sum, 0, size, true) == nil {
-			s.setSummary(sum)
-		}
-	}
-	s.summary.stored.Store(false)
-}
-
-// setSummary makes sum, which must cover every indexed batch, the segment's summary. The caller holds writer.mu.
-func (s *Segment) setSummary(sum *summary.Summary) {
-	s.summary.mu.Lock()
-	defer s.summary.mu.Unlock()
-	s.summary.current.Store(sum)
-	s.summary.stored.Store(false)
-}
-
-// extendSummary accounts for an appended batch. The caller holds writer.mu.
-func (s *Segment) extendSummary(b summary.Batch) {
-	if sum := s.summary.current.Load(); sum != nil && sum.Add(b) {
-		s.writeSummaryPages(sum)
-	}
-}
-
-// truncateSummary updates the summary after the log was truncated to size bytes. The caller holds writer.mu.
-func (s *Segment) truncateSummary(size int64) {
-	sum := s.summary.current.Load()
-	if sum == nil {
-		return
-	}
-	pos, err := sum.Truncate(s.files().summary, size)
+// adoptSummary takes a summary of the first covered bytes, and adds the batches that were appended since. The caller
+// holds check.mu, which excludes truncations.
+func (s *Segment) adoptSummary(sum *summary.Summary, covered int64) error {
+	size, err := s.Size()
 	if err == nil {
-		err = s.summarize(sum, pos, size, true)
+		err = s.summary.adopt(s, sum, covered, size)
 	}
-	if err != nil {
-		s.discardSummary(sum, err)
-	}
-}
-
-// adoptSummary takes a summary of the first size bytes, and adds the batches that were appended since. The caller holds
-// check.mu, which excludes truncations.
-func (s *Segment) adoptSummary(sum *summary.Summary, size int64) error {
-	s.writer.mu.Lock()
-	defer s.writer.mu.Unlock()
-	return s.adoptSummaryLocked(sum, size)
-}
-
-func (s *Segment) adoptSummaryLocked(sum *summary.Summary, size int64) error {
-	end, err := s.indexedSizeLocked()
 	if err == nil {
-		err = s.summarize(sum, size, end, false)
+		s.StoreSummary()
 	}
-	if err != nil {
-		return err
-	}
-	s.setSummary(sum)
-	s.summary.builtBytes.Add(end)
-	if s.active.Load() {
-		s.writeSummaryPages(sum)
-	} else {
-		s.storeSummaryLocked()
-	}
-	return nil
+	return err
 }
 
-// catchUpBytes limits how much of the log adoptSummary reads to complete a summary while appends wait.
+// StoreSummary completes the summary file of a finished segment, and frees the summary's memory until it is needed.
+// Call it once the log has its final name and modification time.
+func (s *Segment) StoreSummary() { s.summary.store(s, s.Verified()) }
+
+func (s *Segment) finishedSize() (int64, bool) {
+	finished := !s.active.Load() // load this first, because the size is final only afterwards
+	return s.size.Load(), finished
+}
+
+// catchUpBytes limits how much of the log adoptSummary reads to complete the summary from an index check.
 const catchUpBytes = 4 << 20
 
 // draftSummary returns an empty summary that a pass over the headers in the first size bytes can fill. It returns nil
 // if the summary would gain nothing, or if too much of the log would remain uncovered.
 func (s *Segment) draftSummary(size int64) *summary.Summary {
-	if size <= smallLogBytes || s.size.Load()-size > catchUpBytes || s.peekSummary() != nil {
+	if size <= smallLogBytes || s.size.Load()-size > catchUpBytes || s.summary.peek(s) != nil {
 		return nil
 	}
 	return summary.New(s.base)
@@ -142,13 +96,13 @@ func (s *Segment) smallestOf(sc *scanner) (int64, error) {
 // summaryForLookup returns the summary for a lookup in the first end bytes that has hit a gap in the time index, or nil
 // if the lookup must scan.
 func (s *Segment) summaryForLookup(end int64) (*summary.Summary, error) {
-	if sum := s.loadSummary(); sum != nil || !s.ownsNames() {
+	if sum := s.summary.load(s); sum != nil {
 		return sum, nil
 	}
 	switch {
 	case s.env.BuildLater != nil && end > inlineCheckBytes:
 		s.BuildLater()
-	case s.env.EagerSummaries || s.summary.scannedBytes.Load() >= end:
+	case s.env.EagerSummaries || s.summary.worthBuilding(end):
 		return s.buildSummary(end)
 	}
 	return nil, nil
@@ -158,19 +112,18 @@ func (s *Segment) summaryForLookup(end int64) (*summary.Summary, error) {
 func (s *Segment) buildSummary(end int64) (*summary.Summary, error) {
 	s.check.mu.Lock()
 	defer s.check.mu.Unlock()
-	if sum := s.loadSummary(); sum != nil || s.disk.replaced.Load() { // another lookup was here first
+	if sum := s.summary.load(s); sum != nil || !s.names.owned() { // another lookup was here first
 		return sum, nil
 	}
 	sum := summary.New(s.base)
 	if err := s.summarize(sum, 0, end, false); err != nil {
 		return nil, err
 	}
-	s.summary.scannedBytes.Store(0)
 	return sum, s.adoptSummary(sum, end)
 }
 
 // Summarized reports whether the segment is known not to need a new summary. It does no I/O.
-func (s *Segment) Summarized() bool { return s.summary.sufficient.Load() }
+func (s *Segment) Summarized() bool { return s.summary.sufficient() }
 
 // NeedsSummary reports whether the scrub should give an inactive segment a new summary, which [Segment.Recheck] does.
 // It should if the segment has none, or if its summary lacks smallest timestamps and the log has to be read anyway.
@@ -185,9 +138,9 @@ func (s *Segment) NeedsSummary() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	sum := s.peekSummary()
+	sum := s.summary.peek(s)
 	needs := size > smallLogBytes && (sum == nil || !s.Verified() && !isExact(sum))
-	s.summary.sufficient.Store(!needs)
+	s.summary.setSufficient(!needs)
 	return needs, nil
 }
 

@@ -10,12 +10,12 @@ import (
 // is corrupt. It reads the whole summary file.
 func (s *Segment) LacksExactSummary() (bool, error) {
 	size, err := s.Size()
-	if err != nil || size <= smallLogBytes || !s.ownsNames() {
+	if err != nil || size <= smallLogBytes || !s.names.owned() {
 		return false, err
 	}
-	sum := s.peekSummary()
+	sum := s.summary.peek(s)
 	all := summary.Query{Earliest: math.MinInt64, Latest: math.MaxInt64}
-	return !isExact(sum) || sum.Search(s.files().summary, all, func(summary.Block) bool { return true }) != nil, nil
+	return !isExact(sum) || sum.Search(s.summary.handle(), all, func(summary.Block) bool { return true }) != nil, nil
 }
 
 // EncodeSummary reads all records and returns the content of a summary file, for an offline tool to write.

@@ -136,14 +136,14 @@ func (s *Segment) recomputeLargest(size int64) error {
 func (s *Segment) Replace(offset, pos int64) (*Segment, error) {
 	s.check.mu.Lock()
 	defer s.check.mu.Unlock()
-	s.continueSummary(pos)
+	s.summary.beginChange(s, pos)
 	if err := s.handOverFiles(pos); err != nil {
 		return nil, fmt.Errorf("truncate segment %020d: %w", s.base, err)
 	}
 	fresh := Open(s.env, s.base, s.cfg, PresentFiles(s.disk.present.Load()))
 	fresh.inherit(s, pos)
 	s.passSummary(fresh)
-	fresh.truncateSummary(pos)
+	fresh.summary.truncate(fresh, pos)
 	if err := fresh.truncateIndexes(offset); err != nil {
 		return nil, fmt.Errorf("truncate segment %020d: %w", s.base, err)
 	}

@@ -142,8 +142,8 @@ func (s *Segment) RetryUnreadable() error {
 
 // reindex discards the summary and rebuilds the indexes, which may lack batches that no longer count as corrupt.
 func (s *Segment) reindex(reason string) error {
-	if sum := s.loadSummary(); sum != nil {
-		s.discardSummary(sum, errors.New(reason))
+	if sum := s.summary.load(s); sum != nil {
+		s.summary.discard(sum, errors.New(reason))
 	}
 	defer s.env.lowered.Add(1) // the largest timestamp may change
 	return s.forceRebuild(reason)

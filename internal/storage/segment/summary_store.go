@@ -1,0 +1,231 @@
+package segment
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/summary"
+)
+
+// smallLogBytes is the size up to which a lookup may as well scan the whole log. Such a segment gets no timestamp
+// summary file.
+const smallLogBytes = 64 << 10
+
+// summaryStore owns the timestamp summary of a segment, in memory and in its file. No failure here fails an operation:
+// the segment then has no summary, and lookups scan until it gets a new one.
+//
+// Every change holds names.mu, which appends need too. A change that depends on the disk therefore reads first, and
+// then publishes its result only if the state is still the same.
+type summaryStore struct {
+	env   *Env
+	base  int64
+	names *nameGuard
+
+	state atomic.Pointer[summaryState]
+	// gapBytes is how far lookups have scanned in gaps of the time index. Once it is positive, lookups begin with the
+	// summary, which then stays in memory.
+	gapBytes atomic.Int64
+	backlog  *summaryBacklog // nil until the log changes or a summary is built
+}
+
+// summaryState is immutable, although appends extend sum.
+type summaryState struct {
+	sum        *summary.Summary // covers every indexed batch; nil if there is none, or if it is only in the file
+	file       summaryFileState
+	handle     *filecache.File // nil until the first use
+	sufficient bool            // see [Segment.Summarized]
+	builtBytes int64           // log bytes from which new summaries were built
+}
+
+type summaryFileState uint8
+
+const (
+	fileMissing  summaryFileState = iota
+	filePartial                   // it has only the pages that sum has moved there
+	fileComplete                  // it can be loaded, if its fingerprint matches the log
+)
+
+// summaryBacklog lets a new summary catch up with the log without making appends wait. It has the batches of the last
+// append, which may still be undone and so must not be read from the log, and of all appends during the catch-up.
+type summaryBacklog struct {
+	pos        int64 // where the batches begin
+	batches    []summary.Batch
+	catchingUp bool
+}
+
+// summarizedLog is what a summaryStore needs from the .log file.
+type summarizedLog interface {
+	fingerprint(lastPos int64) (summary.Fingerprint, error)
+	summarize(sum *summary.Summary, pos, end int64, exact bool) error
+	// finishedSize returns false while the log takes appends. It neither locks nor reads anything.
+	finishedSize() (int64, bool)
+}
+
+// Segments share their initial states, so that an unused one allocates nothing.
+var withoutSummary, withSummaryFile = &summaryState{}, &summaryState{file: fileComplete}
+
+func (m *summaryStore) init(env *Env, base int64, names *nameGuard, present PresentFiles) {
+	m.env, m.base, m.names = env, base, names
+	m.state.Store(withoutSummary)
+	if present&HasSummary != 0 {
+		m.state.Store(withSummaryFile)
+	}
+}
+
+func (m *summaryStore) needed() bool      { return m.gapBytes.Load() > 0 }
+func (m *summaryStore) hasFile() bool     { return m.state.Load().file != fileMissing }
+func (m *summaryStore) builtBytes() int64 { return m.state.Load().builtBytes }
+
+// noteGap records that a lookup has hit a gap in the time index, and how far it has scanned for lack of a summary.
+func (m *summaryStore) noteGap(scanned int64) { m.gapBytes.Add(max(scanned, 1)) }
+
+// worthBuilding reports whether the scans have cost as much as reading the first end bytes. If so, it counts anew.
+func (m *summaryStore) worthBuilding(end int64) bool {
+	scanned := m.gapBytes.Load()
+	return scanned >= end && m.gapBytes.CompareAndSwap(scanned, 1)
+}
+
+// update publishes a changed copy of the state.
+func (m *summaryStore) update(change func(*summaryState)) *summaryState {
+	m.names.mu.Lock()
+	defer m.names.mu.Unlock()
+	return m.updateLocked(change)
+}
+
+func (m *summaryStore) updateLocked(change func(*summaryState)) *summaryState {
+	next := *m.state.Load()
+	change(&next)
+	m.state.Store(&next)
+	return &next
+}
+
+// ifUnchanged calls commit under the lock if the state is still before, and reports whether it is.
+func (m *summaryStore) ifUnchanged(before *summaryState, commit func()) bool {
+	m.names.mu.Lock()
+	defer m.names.mu.Unlock()
+	if m.state.Load() != before {
+		return false
+	}
+	commit()
+	return true
+}
+
+// set takes a summary that covers every indexed batch, or nil.
+func (m *summaryStore) set(sum *summary.Summary) {
+	m.names.mu.Lock()
+	defer m.names.mu.Unlock()
+	m.setLocked(sum)
+}
+
+func (m *summaryStore) setLocked(sum *summary.Summary) *summaryState {
+	return m.updateLocked(func(st *summaryState) { st.sum, st.file = sum, min(st.file, filePartial) })
+}
+
+func (m *summaryStore) setSufficient(sufficient bool) {
+	m.update(func(st *summaryState) { st.sufficient = sufficient })
+}
+
+func (m *summaryStore) sufficient() bool { return m.state.Load().sufficient }
+
+// beginChange must precede each append to a log of the given size, and each truncation to that size, because the file
+// no longer matches the log afterwards. The first call loads the summary, or builds one for a small log.
+func (m *summaryStore) beginChange(log summarizedLog, size int64) {
+	if m.load(log) == nil && size <= smallLogBytes {
+		if sum := summary.New(m.base); log.summarize(sum, 0, size, true) == nil {
+			m.set(sum)
+		}
+	}
+	m.names.mu.Lock()
+	defer m.names.mu.Unlock()
+	if st := m.state.Load(); st.file == fileComplete {
+		m.setLocked(st.sum)
+	}
+	if b := m.backlogLocked(size); !b.catchingUp {
+		b.pos, b.batches = size, nil
+	}
+}
+
+func (m *summaryStore) backlogLocked(size int64) *summaryBacklog {
+	if m.backlog == nil {
+		m.backlog = &summaryBacklog{pos: size}
+	}
+	return m.backlog
+}
+
+// extend accounts for an appended batch.
+func (m *summaryStore) extend(batch Batch) {
+	m.names.mu.Lock()
+	defer m.names.mu.Unlock()
+	sum := m.state.Load().sum
+	if b := m.backlogLocked(batch.Pos); sum == nil || b.catchingUp {
+		b.batches = append(b.batches, batch.Batch)
+	} else {
+		b.pos, b.batches = batch.Pos+batch.SizeBytes, nil
+	}
+	if sum != nil && sum.Add(batch.Batch) {
+		m.writePagesLocked(sum)
+	}
+}
+
+// truncate updates the summary after the log was truncated to size bytes. New lookups do without it meanwhile.
+func (m *summaryStore) truncate(log summarizedLog, size int64) {
+	file := m.handle()
+	m.names.mu.Lock()
+	b := m.backlogLocked(size)
+	b.pos = min(b.pos, size)
+	b.batches = slices.DeleteFunc(b.batches, func(one summary.Batch) bool { return one.Pos >= size })
+	sum := m.state.Load().sum
+	before := m.setLocked(nil)
+	m.names.mu.Unlock()
+	if sum == nil {
+		return
+	}
+	pos, err := sum.Truncate(file, size)
+	if err == nil {
+		err = log.summarize(sum, pos, size, true)
+	}
+	if err != nil {
+		m.discard(sum, err)
+		return
+	}
+	m.ifUnchanged(before, func() { m.setLocked(sum) })
+}
+
+// adopt takes a summary of the first covered bytes of a log that now has size bytes, and adds the remaining batches.
+// Appends and their undoing may continue, but the caller must exclude truncations and other calls of adopt.
+func (m *summaryStore) adopt(log summarizedLog, sum *summary.Summary, covered, size int64) error {
+	m.names.mu.Lock()
+	b := m.backlogLocked(size)
+	b.catchingUp = true
+	end := b.pos
+	m.names.mu.Unlock()
+
+	err := log.summarize(sum, covered, end, false)
+
+	m.names.mu.Lock()
+	defer m.names.mu.Unlock()
+	if b.catchingUp = false; err != nil || b.pos < end { // in the second case, the scan has read an undone append
+		return err
+	}
+	for _, one := range b.batches {
+		if one.Pos >= covered {
+			sum.Add(one)
+		}
+	}
+	m.setLocked(sum)
+	m.updateLocked(func(st *summaryState) { st.builtBytes += size })
+	m.writePagesLocked(sum)
+	return nil
+}
+
+// moveLocked hands the summary and its file to a store that is not in use yet.
+func (m *summaryStore) moveLocked(to *summaryStore) {
+	m.updateLocked(func(st *summaryState) {
+		to.state.Store(&summaryState{sum: st.sum, file: st.file})
+		st.sum, st.file = nil, fileMissing
+	})
+}
+
+// unload frees the memory of the summary.
+func (m *summaryStore) unload() { m.update(func(st *summaryState) { st.sum = nil }) }
