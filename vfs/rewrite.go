@@ -7,10 +7,10 @@ import (
 	"syscall"
 )
 
-const (
-	minPageBytes = 4096
-	rewritePiece = 256 << 10
-)
+// MinPageBytes divides the page size of every supported system.
+const MinPageBytes = 4096
+
+const rewritePiece = 256 << 10
 
 // Rewriter makes the next Sync cover bytes that an earlier process wrote. After a failed write-back, Linux keeps the
 // pages readable but marks them as clean, and nothing shows afterwards which pages those are.
@@ -46,7 +46,7 @@ func NewRewriter(f File) (*Rewriter, error) {
 
 // Rewrite writes the bytes [from, to) again, unchanged. It skips those that are unreadable.
 func (r *Rewriter) Rewrite(from, to int64) error {
-	nextPage := func(pos int64) int64 { return min(pos-pos%minPageBytes+minPageBytes, to) }
+	nextPage := func(pos int64) int64 { return min(pos-pos%MinPageBytes+MinPageBytes, to) }
 	for to = min(to, r.size); from < to; {
 		end := from
 		for end < to && end-from < rewritePiece && r.cached(end) {

@@ -52,7 +52,7 @@ func (s *syncedReplicas) remove(p *Partition) {
 func (r *replication) inheritSynced() {
 	survived, damaged := map[kafka.TopicPartition]bool{}, map[kafka.TopicPartition]bool{}
 	for _, files := range r.Survivors {
-		if files.RecoveredFully() {
+		if r.manager.opts.Dirs.RecoveredFully(files) {
 			survived[files.Name()] = true
 		} else {
 			damaged[files.Name()] = true // the power did not fail, so synced records may be missing too
@@ -61,16 +61,10 @@ func (r *replication) inheritSynced() {
 	defer r.inheritSurvivors(survived)
 	for _, id := range r.manager.opts.Dirs.SyncedReplicas(r.PreviousBrokerEpoch) {
 		p, err := r.manager.PartitionByID(id.TopicID, id.Partition)
-		if err == nil && r.reachesCheckpoint(p) && (!damaged[p.Name()] || p.preallocates()) {
+		if err == nil && r.reachesCheckpoint(p) && !damaged[p.Name()] {
 			r.addSynced(p, true)
 		}
 	}
-}
-
-// preallocates reports whether recovery shortens the last segment even if it is intact.
-func (p *Partition) preallocates() bool {
-	log, err := p.Log()
-	return err == nil && log != nil && log.Config().Preallocate
 }
 
 // reachesCheckpoint is false at startup if the end of a log was corrupt or is missing.

@@ -91,7 +91,7 @@ func (d *directory) metaChanged() int64 {
 }
 
 // Survivors returns the logs whose files are as the crash of the run with a broker epoch left them. Call it before
-// Load, and then confirm each log with [LogFiles.RecoveredFully].
+// Load, and then confirm each log with [Manager.RecoveredFully].
 func (m *Manager) Survivors(brokerEpoch int64) (logs []LogFiles) {
 	for _, d := range m.allDirs() {
 		if m.failed(d) || d.has(checkpoint.CleanShutdownFile) {
@@ -113,29 +113,58 @@ func (m *Manager) Survivors(brokerEpoch int64) (logs []LogFiles) {
 	return logs
 }
 
-// pageBytes divides every page size. A fatal signal interrupts a write only between two pages of the file.
-const pageBytes = 4096
-
 // RecoveredFully reports whether a log lacks at most the batch that the process was writing when it died. Anything more
 // points to another program, or to a failed write-back that the process did not live to see.
-func (f LogFiles) RecoveredFully() bool {
-	fsys, dir := f.logDir.fs, f.logDir.file(f.Name().String())
-	info, err := fsys.Stat(filepath.Join(dir, layout.FileName(f.BaseOffset, layout.Log)))
-	if err != nil || f.lostSegments || info.Size() < f.size && f.size%pageBytes != 0 {
+func (m *Manager) RecoveredFully(f LogFiles) bool {
+	m.mu.RLock()
+	e := m.logs[f.Name()]
+	m.mu.RUnlock()
+	if e == nil || f.lostSegments {
 		return false
 	}
-	var prefix [12]byte // a batch's base offset and length
-	removed := f.size - info.Size() - int64(len(prefix))
-	if removed < 0 {
-		return true
-	}
-	cut, err := fsys.Open(filepath.Join(dir, segment.CutName(f.BaseOffset, info.Size())))
+	fsys, dir, cfg := f.logDir.fs, f.logDir.file(f.Name().String()), e.log.Config()
+	info, err := fsys.Stat(filepath.Join(dir, layout.FileName(f.BaseOffset, layout.Log)))
 	if err != nil {
 		return false
 	}
+	tail := removedTail{from: info.Size(), to: f.size, preallocated: cfg.Preallocate && f.size == int64(cfg.SegmentBytes)}
+	return tail.from >= tail.to || tail.isHarmless(fsys, filepath.Join(dir, segment.CutName(f.BaseOffset, tail.from)))
+}
+
+// removedTail is the range of bytes that recovery has removed from the last segment.
+type removedTail struct {
+	from, to     int64
+	preallocated bool
+}
+
+// isHarmless reports whether the tail holds only an interrupted write and preallocated space. A fatal signal interrupts
+// a write only between two pages of the file.
+func (t removedTail) isHarmless(fsys vfs.FS, cutName string) bool {
+	var prefix [12]byte // a batch's base offset and length
+	if !t.preallocated && t.to%vfs.MinPageBytes != 0 {
+		return false
+	}
+	if t.to-t.from < int64(len(prefix)) {
+		return true
+	}
+	cut, err := fsys.Open(cutName)
+	if err != nil {
+		return t.preallocated && isNotExist(err) // recovery does not save zeros
+	}
 	defer cut.Close()
-	_, err = cut.ReadAt(prefix[:], 0)
-	return err == nil && removed < int64(int32(binary.BigEndian.Uint32(prefix[8:])))
+	if _, err := cut.ReadAt(prefix[:], 0); err != nil {
+		return false
+	}
+	batchEnd := t.from + int64(len(prefix)) + int64(int32(binary.BigEndian.Uint32(prefix[8:])))
+	if !t.preallocated {
+		return t.to < batchEnd
+	}
+	lastPage := (batchEnd - 1) / vfs.MinPageBytes * vfs.MinPageBytes
+	if lastPage <= t.from || batchEnd > t.to {
+		return false
+	}
+	zeros, _ := segment.ZerosOnly(cut, lastPage-t.from, t.to-t.from) // false after an error
+	return zeros
 }
 
 // DirectoryID returns the id of the log directory.
