@@ -33,11 +33,7 @@ func withLog(o commitlog.Options, change func(*commitlog.Log) error) error {
 	if err != nil {
 		return err
 	}
-	// Recovery rewrites batches that may not be on disk. They must get there before any later write does.
-	if err = log.Flush(); err == nil {
-		err = change(log)
-	}
-	if err != nil {
+	if err := change(log); err != nil {
 		return errors.Join(err, log.Abandon())
 	}
 	return log.Close()

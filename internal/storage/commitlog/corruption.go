@@ -16,17 +16,6 @@ type corruptionState struct {
 	savedRecoveryPoint atomic.Int64 // the last recovery point known to be in the checkpoint file
 }
 
-// isolateCorruptionAtOpen moves the recovery point past corruption that Open found. After a clean shutdown, the
-// recovery point is already at the log end.
-func (l *loader) isolateCorruptionAtOpen() error {
-	l.corruption.noticed.Store(l.env.Corruptions())
-	l.corruption.savedRecoveryPoint.Store(l.o.RecoveryPoint)
-	if l.o.Clean || l.o.Gapless || !l.corruptFrom(l.o.RecoveryPoint) {
-		return nil
-	}
-	return l.Flush()
-}
-
 // corruptFrom reports whether the segment that holds offset, or a later segment, has known corruption.
 func (l *Log) corruptFrom(offset int64) bool {
 	v := l.view.Load()

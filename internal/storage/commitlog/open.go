@@ -16,7 +16,8 @@ import (
 
 // Open opens the log in an existing directory, or creates an empty log there. After a clean shutdown it lists the
 // directory and reads only the last segment. Otherwise it checks every batch, starting at the segment that holds the
-// recovery point, and moves the bytes after the last good batch to cut-* files. It returns only I/O errors.
+// recovery point, moves the bytes after the last good batch to cut-* files, and flushes the log unless
+// Options.SyncFollows is set. It returns only I/O errors.
 func Open(o Options) (*Log, error) {
 	l, err := open(o)
 	if errors.Is(err, errEndsBeforeStart) {
@@ -124,6 +125,13 @@ func (l *loader) load() error {
 	}
 	if err := l.finishOpen(segments); err != nil {
 		return err
+	}
+	// Recovery has rewritten batches that may not be on disk. They must get there before any later write does. The flush
+	// also moves the recovery point past any corruption that stays in the log.
+	if !l.o.Clean && !l.o.SyncFollows && len(found.logs) > 0 {
+		if err := l.Flush(); err != nil {
+			return err
+		}
 	}
 	return l.openManifest(&known)
 }
@@ -248,7 +256,9 @@ func (l *loader) finishOpen(segments []*segment.Segment) error {
 	if err := l.truncateAfterCrash(); err != nil {
 		return err
 	}
-	return l.isolateCorruptionAtOpen()
+	l.corruption.noticed.Store(l.env.Corruptions())
+	l.corruption.savedRecoveryPoint.Store(l.o.RecoveryPoint)
+	return nil
 }
 
 // sealRecovered writes a seal (verification record) for each segment that recovery has verified. The old seals may

@@ -79,7 +79,7 @@ type Options struct {
 	SyncAllMinFiles int // 0 means 64
 	// ParallelSyncs limits the segments that are synced at once; 0 means 8.
 	ParallelSyncs int
-	// SyncFollows means that the caller writes the pending leader epochs and calls SyncAll before it uses the log or
+	// SyncFollows means that the caller writes the pending leader epochs and calls [FlushAll] before it uses the log or
 	// saves its recovery point. Open then leaves those syncs out, so that the recoveries of many logs share them.
 	SyncFollows bool
 	// FlushSlots turns on group commit: appends leave the sync for flush.messages to [Log.FlushIfDue]. Its capacity limits

@@ -146,14 +146,11 @@ func (m *Manager) loadLinked(l *brokenLink) error {
 	if err != nil {
 		return err
 	}
-	if a.Assigned {
-		err = e.log.Flush()
-	} else {
+	if !a.Assigned {
 		m.setStray(f, e)
-		err = m.failureOf(f.dir)
-	}
-	if err != nil {
-		return errors.Join(err, e.log.Abandon())
+		if err := m.failureOf(f.dir); err != nil {
+			return errors.Join(err, e.log.Abandon())
+		}
 	}
 	m.mu.Lock()
 	delete(m.links, f.tp)

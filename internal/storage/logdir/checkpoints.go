@@ -6,8 +6,6 @@ import (
 	"iter"
 	"maps"
 
-	"golang.org/x/sync/errgroup"
-
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
@@ -20,11 +18,7 @@ func (m *Manager) flushRecovered(d *directory) error {
 	if m.opts.ReadOnly != nil {
 		return nil
 	}
-	err := m.syncRecoveries(d)
-	if err == nil && !d.clean.Found {
-		err = m.flushAll(d)
-	}
-	if err != nil {
+	if err := m.syncRecoveries(d); err != nil {
 		if err = fmt.Errorf("make recovered logs durable: %w", err); isSyncError(err) {
 			m.fail(d, err) // even if the disk is only full, because a later sync would skip the failed pages
 		}
@@ -48,33 +42,28 @@ func (m *Manager) deferRecoverySyncs(partitionDirs []foundDir) {
 	}
 }
 
-// syncRecoveries makes the leader epochs and producer snapshots of the recovered logs durable.
-func (m *Manager) syncRecoveries(d *directory) error {
+// syncRecoveries flushes the logs that were opened with SyncFollows, with a few syncs of each file system.
+func (m *Manager) syncRecoveries(d *directory) (err error) {
 	if !d.syncDeferred {
 		return nil
 	}
 	d.syncDeferred = false
-	if together, _ := pendingEpochs(m.entriesIn(d)); together != nil {
-		return commitlog.FlushEpochsTogether(together, d.whole.Sync)
-	}
-	return d.whole.Sync()
-}
-
-// flushAll flushes every log of a directory. If there are many logs, it syncs the file system once.
-func (m *Manager) flushAll(d *directory) error {
-	together := map[vfs.Whole][]*commitlog.Log{}
-	var group errgroup.Group
-	group.SetLimit(diskWorkers)
 	held := m.entriesIn(d)
-	for _, e := range held {
-		if e.whole != nil && len(held) >= syncfsThreshold {
-			together[e.whole] = append(together[e.whole], e.log)
-			continue
-		}
-		group.Go(e.log.Flush)
+	if together, _ := pendingEpochs(held); together != nil {
+		err = commitlog.FlushEpochsTogether(together, d.whole.Sync)
+	} else {
+		err = d.whole.Sync()
 	}
-	err := group.Wait()
-	for whole, logs := range together {
+	if err != nil {
+		return err
+	}
+	byFileSystem := map[vfs.Whole][]*commitlog.Log{}
+	for _, e := range held {
+		if e.whole != nil {
+			byFileSystem[e.whole] = append(byFileSystem[e.whole], e.log)
+		}
+	}
+	for whole, logs := range byFileSystem {
 		err = errors.Join(err, commitlog.FlushAll(logs, whole.Sync))
 	}
 	return err

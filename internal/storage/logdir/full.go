@@ -94,7 +94,7 @@ func (m *Manager) openWithFallback(f foundDir, a Assignment) (*entry, error) {
 	if err == nil {
 		return &entry{log: log, dir: f.dir, whole: whole}, nil
 	}
-	if !vfs.IsFull(err) || m.opts.ReadOnly != nil {
+	if !vfs.IsFull(err) || m.opts.ReadOnly != nil || m.failed(f.dir) {
 		return nil, err
 	}
 	m.opts.Logger.Error("the disk is full: the partition can be read, but rejects writes until space is freed",

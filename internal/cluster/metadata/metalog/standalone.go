@@ -121,11 +121,6 @@ func (s *Standalone) Lead(state QuorumState) error {
 
 // Append appends a batch and syncs it. [Log.CheckCorruption] relies on that sync.
 func (s *Standalone) Append(batch record.Batch) error {
-	if s.segments().UnflushedMessages() > 0 { // recovery has rewritten them, and they may not be on disk yet
-		if err := s.Sync(); err != nil {
-			return err
-		}
-	}
 	if err := s.reserve.spend(len(batch), func() error { return appendAsLeader(s.segments(), batch) }); err != nil {
 		return err
 	}

@@ -71,15 +71,12 @@ func (s *Standalone) writeMissing(segments *commitlog.Log) error {
 		if batch.Header().BaseOffset < segments.EndOffset() {
 			continue // an earlier attempt wrote this batch
 		}
-		if err := segments.Flush(); err != nil { // see [Log.CheckCorruption]
-			return err
-		}
 		if err := appendAsLeader(segments, bytes.Clone(batch)); err != nil {
 			return err
 		}
-	}
-	if err := segments.Flush(); err != nil {
-		return err
+		if err := segments.Flush(); err != nil { // see [Log.CheckCorruption]
+			return err
+		}
 	}
 	segments.UpdateHighWatermark(segments.EndOffset())
 	return nil
