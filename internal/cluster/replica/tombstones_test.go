@@ -56,7 +56,7 @@ func absentDuringCompaction(t *testing.T, absence time.Duration) (*testCluster, 
 	for _, n := range w.nodes[:2] {
 		held, err := n.p.log.Snapshot(logview.All)
 		w.must(err)
-		empty := &commitlog.ReplacementWriter{Log: n.p.log, BufferBytes: 1}
+		empty := &logview.ReplacementWriter{Log: n.p.log, BufferBytes: 1}
 		w.must(empty.Open(held.Segments[1].BaseOffset()))
 		w.must(empty.Finish())
 		w.must(n.p.log.Commit(logview.Edit{Old: held.Segments[1:2], New: empty.Done}))

@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"tidemark/internal/offline/rawlog"
-	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
 )
 
@@ -134,7 +134,7 @@ func (s *txnScanner) add(h record.Header, load func() ([]byte, error)) error {
 		if err != nil && !rawlog.IsCorruption(err) {
 			return err
 		}
-		b, err := commitlog.ProducerBatch(h, entry)
+		b, err := producerstate.BatchOf(h, entry)
 		if err != nil || !record.ValidCRC(entry) {
 			s.addCorrupt(h)
 			return nil

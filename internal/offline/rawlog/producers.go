@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
@@ -45,7 +44,7 @@ func (r *Replay) Batch(h record.Header, entry []byte) (done *producerstate.Compl
 		r.m.SetEndOffset(h.NextOffset())
 		return nil, aborted, nil
 	}
-	b, err := commitlog.ProducerBatch(h, entry)
+	b, err := producerstate.BatchOf(h, entry)
 	if err != nil {
 		return nil, aborted, err
 	}

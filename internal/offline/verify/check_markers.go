@@ -3,7 +3,7 @@ package verify
 import (
 	"fmt"
 
-	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
 )
 
@@ -29,7 +29,7 @@ func (m *markerCheck) batch(x *producerCheck, c *segmentCheck, h record.Header, 
 		}
 		return
 	}
-	if b, err := commitlog.ProducerBatch(h, entry); err == nil && b.Marker != nil && b.Marker.Abort {
+	if b, err := producerstate.BatchOf(h, entry); err == nil && b.Marker != nil && b.Marker.Abort {
 		m.abort(x, c, h)
 	}
 	delete(m.first, h.ProducerID)

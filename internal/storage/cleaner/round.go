@@ -280,7 +280,7 @@ func (r *round) oldDeleteHorizon() (int64, error) {
 // rewriteGroup compacts the segments [i, j) into one.
 func (r *round) rewriteGroup(i, j int, legacy int64) error {
 	group := r.plan.held.Segments[i:j]
-	out := &commitlog.ReplacementWriter{Log: r.plan.Log, BufferBytes: r.bufferBytes}
+	out := &logview.ReplacementWriter{Log: r.plan.Log, BufferBytes: r.bufferBytes}
 	r.filter.expiry.beginGroup(r.plan.Log)
 	if err := r.fillGroup(i, j, legacy, out); err != nil {
 		out.Discard()
@@ -303,7 +303,7 @@ func (r *round) rewriteGroup(i, j int, legacy int64) error {
 	return r.plan.Log.Commit(logview.Edit{Old: group, New: out.Done, Compaction: true})
 }
 
-func (r *round) fillGroup(i, j int, legacy int64, out *commitlog.ReplacementWriter) error {
+func (r *round) fillGroup(i, j int, legacy int64, out *logview.ReplacementWriter) error {
 	segments := r.plan.held.Segments
 	if err := out.Open(segments[i].BaseOffset()); err != nil {
 		return err
@@ -331,7 +331,7 @@ func (r *round) fillGroup(i, j int, legacy int64, out *commitlog.ReplacementWrit
 	return out.Finish()
 }
 
-func (r *round) rewriteSegment(s *segment.Segment, limit int64, out *commitlog.ReplacementWriter) error {
+func (r *round) rewriteSegment(s *segment.Segment, limit int64, out *logview.ReplacementWriter) error {
 	if err := r.src.open(s, 0, limit); err != nil {
 		return err
 	}

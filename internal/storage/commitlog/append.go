@@ -109,7 +109,7 @@ func (l *Log) appendChecked(g validatedBatch, o AppendOptions, cfg *Config) (App
 	if err := l.prepareWrite(&w, cfg); err != nil {
 		return l.failedInfo(), err
 	}
-	pb, err := ProducerBatch(w.first, b)
+	pb, err := producerstate.BatchOf(w.first, b)
 	if err != nil {
 		return l.failedInfo(), reject(ErrInvalidRecord, "%v", err)
 	}

@@ -128,7 +128,7 @@ func segmentPath(base int64, kind string) string { return testDir + "/" + layout
 
 // replacement returns a finished segment for Commit.
 func replacement(t *testing.T, l *Log, base int64, batches ...[]byte) *segment.Segment {
-	s, err := l.NewReplacement(base)
+	s, err := l.NewReplacement(base, segment.CleanedSuffix)
 	must.Succeed(t, err)
 	for _, b := range batches {
 		h := record.Batch(b).Header()

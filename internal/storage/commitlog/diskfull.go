@@ -6,13 +6,14 @@ import (
 	"os"
 	"path/filepath"
 
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
 
 // ErrDiskFull is wrapped by the error of a change that ran out of disk space. The log is unchanged and stays usable, so
 // the caller can retry later. It wraps [ErrFailed] because both map to KAFKA_STORAGE_ERROR.
-var ErrDiskFull = fmt.Errorf("%w: the disk is full", ErrFailed)
+var ErrDiskFull = logview.ErrDiskFull
 
 // noDescriptor reports a lack of file descriptors. It wraps [ErrDiskFull] because callers handle both alike.
 type noDescriptor struct{}

@@ -23,7 +23,7 @@ var (
 
 // ErrFailed is wrapped by the I/O error of an append, flush, roll or truncation (KAFKA_STORAGE_ERROR). The log then
 // rejects all further changes, unless the error also wraps [ErrDiskFull].
-var ErrFailed = errors.New("log failed")
+var ErrFailed = logview.ErrFailed
 
 // ErrClosed is returned by a closed log.
 var ErrClosed = logview.ErrClosed

@@ -101,7 +101,7 @@ func (l *Log) followerUpdate(batches []byte) (*producerstate.Update, error) {
 		if !h.HasProducerID() {
 			continue
 		}
-		b, err := ProducerBatch(h, entry)
+		b, err := producerstate.BatchOf(h, entry)
 		if err != nil {
 			return nil, reject(ErrCorruptMessage, "%v", err)
 		}

@@ -169,9 +169,9 @@ func TestKeyIndexFollowsTruncation(t *testing.T) {
 
 func TestKeyIndexFollowsCompactionAndRetention(t *testing.T) {
 	w := newKeyedLog(t).build()
-	must.Value(w.log.NewReplacement(0)).Discard()
+	must.Value(w.log.NewReplacement(0, segment.CleanedSuffix)).Discard()
 	w.wantFiles(0, 100, 200)
-	out := ReplacementWriter{Log: w.log}
+	out := logview.ReplacementWriter{Log: w.log}
 	must.Succeed(t, out.Open(0), out.Add(keyedBatch(199, "a", 4096)), out.Finish())
 	must.Succeed(t, w.log.Commit(logview.Edit{Old: w.log.view.Load().segments[:2], New: out.Done}))
 	w.wantFiles(200)

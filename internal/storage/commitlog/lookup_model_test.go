@@ -326,7 +326,7 @@ func (m *lookupModel) compact() {
 	}
 	i := m.rng.IntN(len(segments) - 1)
 	old := segments[i:min(i+1+m.rng.IntN(2), len(segments)-1)]
-	fresh, err := m.log.NewReplacement(old[0].BaseOffset())
+	fresh, err := m.log.NewReplacement(old[0].BaseOffset(), segment.CleanedSuffix)
 	must.Succeed(m.t, err)
 	kept, pos := pick(m.rng, 0, 30, 90, 100), int64(0)
 	for _, s := range m.truth.segments[i:][:len(old)] {

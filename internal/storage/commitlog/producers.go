@@ -2,13 +2,11 @@ package commitlog
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
-	"tidemark/record"
 	"tidemark/vfs"
 )
 
@@ -74,47 +72,6 @@ func (r *Reader) newProducers(fsys vfs.FS, snapshots []int64) *producerstate.Man
 		FS: fsys, Dir: r.Dir(), Topic: r.o.Topic, Partition: r.o.Partition,
 		ExpirationMs: r.producerExpirationMs.Load(), Logger: r.o.Logger,
 	}, snapshots)
-}
-
-// ProducerBatch extracts the fields that the producer state needs. It reads entry only for a control batch, and fails
-// if the control record is malformed.
-func ProducerBatch(h record.Header, entry []byte) (producerstate.Batch, error) {
-	b := producerstate.Batch{
-		ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch,
-		BaseSequence: h.BaseSequence, LastSequence: h.LastSequence(),
-		BaseOffset: h.BaseOffset, LastOffset: h.LastOffset, MaxTimestamp: h.MaxTimestamp,
-		Transactional: h.IsTransactional(), Control: h.IsControl(),
-	}
-	if !b.Control || h.ProducerID < 0 {
-		return b, nil
-	}
-	var err error
-	b.Marker, err = parseMarker(entry)
-	return b, err
-}
-
-// parseMarker decodes the transaction marker in a control batch. It returns nil if compaction removed the record.
-func parseMarker(entry []byte) (*producerstate.Marker, error) {
-	it, err := record.NewIterator(entry, record.IterOptions{})
-	if err != nil {
-		return nil, err
-	}
-	defer it.Close()
-	if !it.Next() {
-		return nil, it.Err()
-	}
-	r := it.Record()
-	kind, message, err := record.ParseControl(r.Key, r.Value)
-	if err != nil {
-		return nil, err
-	}
-	end, ok := message.(record.EndTxn)
-	if !ok {
-		return nil, fmt.Errorf("a control record of type %v has a producer id", kind)
-	}
-	return &producerstate.Marker{
-		Abort: kind == record.ControlAbort, CoordinatorEpoch: end.CoordinatorEpoch, Timestamp: r.Timestamp,
-	}, nil
 }
 
 // producerUpdate checks a batch against the state of its producer. It returns nil if the batch has no producer id.

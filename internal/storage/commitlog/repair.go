@@ -140,7 +140,7 @@ func (r *repair) replace() ([]string, error) {
 func (r *repair) prepare(old []*segment.Segment) (fresh []*segment.Segment, kept []string, err error) {
 	r.brokers = nil
 	for i, s := range old {
-		w := &ReplacementWriter{Log: r.log, BufferBytes: repairBufferBytes}
+		w := &logview.ReplacementWriter{Log: r.log, BufferBytes: repairBufferBytes}
 		if err := r.rewrite(s, r.patches[i], w); err != nil {
 			w.Discard()
 			return fresh, nil, err
@@ -167,7 +167,7 @@ func (r *repair) prepare(old []*segment.Segment) (fresh []*segment.Segment, kept
 }
 
 // rewrite writes the replacement of one segment. It keeps the modification time, which retention may depend on.
-func (r *repair) rewrite(s *segment.Segment, patches []patch, w *ReplacementWriter) error {
+func (r *repair) rewrite(s *segment.Segment, patches []patch, w *logview.ReplacementWriter) error {
 	modified, err := s.LastModified()
 	if err != nil {
 		return err
@@ -188,7 +188,7 @@ func (r *repair) rewrite(s *segment.Segment, patches []patch, w *ReplacementWrit
 
 // merge writes the intact batches of s with the patches between them. If it finds more corruption, it only reads on, so
 // that the next attempt knows all of it.
-func (r *repair) merge(s *segment.Segment, patches []patch, w *ReplacementWriter) error {
+func (r *repair) merge(s *segment.Segment, patches []patch, w *logview.ReplacementWriter) error {
 	size, err := s.Size()
 	if err != nil {
 		return err
@@ -219,7 +219,7 @@ func (r *repair) merge(s *segment.Segment, patches []patch, w *ReplacementWriter
 	return err
 }
 
-func (r *repair) write(w *ReplacementWriter, batch []byte) error {
+func (r *repair) write(w *logview.ReplacementWriter, batch []byte) error {
 	if err := r.space.use(int64(len(batch))); err != nil {
 		return err
 	}
@@ -228,7 +228,7 @@ func (r *repair) write(w *ReplacementWriter, batch []byte) error {
 
 // apply fetches the batches of a patch again and writes them. They must be unchanged since the plan, which also proves
 // that the source did not compact them between two fetches.
-func (r *repair) apply(p patch, w *ReplacementWriter) error {
+func (r *repair) apply(p patch, w *logview.ReplacementWriter) error {
 	got, err := r.fetch(p, func(batch []byte) error { return r.write(w, batch) })
 	if err == nil && got != p.content {
 		return ErrChanged

@@ -16,13 +16,13 @@ import (
 // ErrChanged is [logview.ErrChanged].
 var ErrChanged = logview.ErrChanged
 
-// NewReplacement creates an empty segment for [Log.Commit]. Its files end in .cleaned, so Open removes them
-// after a crash. The caller passes I/O errors to [Log.ReplaceFailed].
-func (l *Log) NewReplacement(base int64) (*segment.Segment, error) {
+// NewReplacement creates an empty segment for [Log.Commit]. The suffix of its files must be one that Open removes
+// after a crash, and .cleaned at the time of the commit. The caller passes I/O errors to [Log.ReplaceFailed].
+func (l *Log) NewReplacement(base int64, suffix string) (*segment.Segment, error) {
 	if l.closed.Load() {
 		return nil, ErrClosed
 	}
-	return segment.CreateCleaned(l.env, base, l.segmentConfig(l.cfg.Load()))
+	return segment.CreateReplacement(l.env, base, l.segmentConfig(l.cfg.Load()), suffix)
 }
 
 // ReplaceFailed reports an I/O error that occurred while writing a replacement. If the disk is full, the result wraps

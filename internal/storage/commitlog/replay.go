@@ -40,7 +40,7 @@ func (r *replayer) batch(h record.Header, entry func() ([]byte, error), onAbort 
 			return err
 		}
 	}
-	b, err := ProducerBatch(h, data)
+	b, err := producerstate.BatchOf(h, data)
 	if err != nil {
 		return &record.CorruptError{Pos: -1, Offset: h.BaseOffset, Reason: err.Error()}
 	}

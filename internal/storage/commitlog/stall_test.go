@@ -52,7 +52,7 @@ func TestAppendsDoNotWaitForMaintenance(t *testing.T) {
 			return err
 		},
 		"compaction": func(l *Log) error {
-			fresh, err := l.NewReplacement(0)
+			fresh, err := l.NewReplacement(0, segment.CleanedSuffix)
 			if err != nil {
 				return err
 			}

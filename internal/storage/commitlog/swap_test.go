@@ -50,7 +50,7 @@ func TestCompletedSwapSurvivesPowerLossDuringTheNextCompaction(t *testing.T) {
 }
 
 func TestReplacementWriterBuffersALimitedAmount(t *testing.T) {
-	w, added := ReplacementWriter{Log: newReplica(t, 0).log, BufferBytes: 200}, int64(0)
+	w, added := logview.ReplacementWriter{Log: newReplica(t, 0).log, BufferBytes: 200}, int64(0)
 	must.Succeed(t, w.Open(0))
 	for offset := range int64(10) {
 		batch := leaderBatch(t, offset)

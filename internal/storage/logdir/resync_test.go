@@ -73,7 +73,7 @@ func TestMoveCopiesReplacedSegmentsAgain(t *testing.T) {
 	m.run(4)
 	held, err := m.log().Snapshot(logview.All)
 	must.Succeed(t, err)
-	w, second := &commitlog.ReplacementWriter{Log: m.log(), BufferBytes: 1}, held.Segments[1].BaseOffset()
+	w, second := &logview.ReplacementWriter{Log: m.log(), BufferBytes: 1}, held.Segments[1].BaseOffset()
 	must.Succeed(t, w.Open(0), w.Finish())
 	must.Succeed(t, m.log().Commit(logview.Edit{Old: held.Segments[:1], New: w.Done}))
 	held.Release()

@@ -4,13 +4,18 @@ package logview
 
 import (
 	"errors"
+	"fmt"
 	"math"
 
 	"tidemark/internal/storage/segment"
 )
 
-// ErrClosed is returned by a closed log.
-var ErrClosed = errors.New("log is closed")
+// The errors of a log, which package commitlog describes.
+var (
+	ErrClosed   = errors.New("log is closed")
+	ErrFailed   = errors.New("log failed")
+	ErrDiskFull = fmt.Errorf("%w: the disk is full", ErrFailed)
+)
 
 // Range selects the segments that a snapshot references: those that cover the offsets [From, To).
 type Range struct{ From, To int64 }

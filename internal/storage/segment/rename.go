@@ -17,14 +17,14 @@ const (
 	TemporarySuffix = ".tmp"     // an incomplete copy; Kafka ignores such a file
 )
 
-// CreateCleaned creates a segment that is to replace others. The names of its files end in .cleaned until
+// CreateReplacement creates a segment that is to replace others. The names of its files end in suffix until
 // [Segment.Rename]. Files that an earlier attempt left under these names are removed first.
-func CreateCleaned(env *Env, base int64, cfg Config) (*Segment, error) {
-	if err := removeFiles(env, base, CleanedSuffix); err != nil {
+func CreateReplacement(env *Env, base int64, cfg Config, suffix string) (*Segment, error) {
+	if err := removeFiles(env, base, suffix); err != nil {
 		return nil, err
 	}
 	cfg.PreallocateBytes = 0
-	s, err := create(env, base, cfg, CleanedSuffix)
+	s, err := create(env, base, cfg, suffix)
 	if err != nil {
 		return nil, err
 	}

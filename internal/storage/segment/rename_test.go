@@ -13,7 +13,7 @@ import (
 func TestFailedCreationLeavesNoFiles(t *testing.T) {
 	cfg := diskConfig
 	cfg.PreallocateBytes = 1000
-	for _, create := range []func(*Env, int64, Config) (*Segment, error){Create, CreateCleaned} {
+	for _, create := range []func(*Env, int64, Config) (*Segment, error){Create, createCleaned} {
 		complete := newDisk(t)
 		_, err := create(complete.env(), 100, cfg)
 		must.Succeed(t, err)
@@ -33,7 +33,7 @@ func TestReplacementInheritsNothingFromAnEarlierAttempt(t *testing.T) {
 	used, empty := storedSegment(t, 200), newDisk(t)
 	must.Succeed(t, used.open().Rename(CleanedSuffix))
 	for _, d := range []*disk{used, empty} {
-		_, err := CreateCleaned(d.env(), 100, diskConfig)
+		_, err := createCleaned(d.env(), 100, diskConfig)
 		must.Succeed(t, err)
 	}
 	used.wantFiles(t, empty.files(t))
@@ -98,4 +98,8 @@ func TestSegmentFollowsItsDir(t *testing.T) {
 	wantFound(t, s, 1011, 134)
 	collect(t, s)
 	wantTrust(t, s, compared, 0)
+}
+
+func createCleaned(env *Env, base int64, cfg Config) (*Segment, error) {
+	return CreateReplacement(env, base, cfg, CleanedSuffix)
 }

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/tier/objects"
@@ -107,7 +106,7 @@ func replay(ctx context.Context, store *objects.Store, piece state.Piece, produc
 		if !record.ValidCRC(entry) {
 			continue // as in the recovery of a local segment
 		}
-		b, err := commitlog.ProducerBatch(h, entry)
+		b, err := producerstate.BatchOf(h, entry)
 		if err == nil {
 			_, _, err = producers.Replay(b)
 		}

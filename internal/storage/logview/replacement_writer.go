@@ -1,6 +1,7 @@
-package commitlog
+package logview
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"time"
@@ -14,9 +15,10 @@ import (
 // overflows.
 type ReplacementWriter struct {
 	Log interface {
-		NewReplacement(base int64) (*segment.Segment, error)
+		NewReplacement(base int64, suffix string) (*segment.Segment, error)
 	}
-	BufferBytes int // size of the write buffer
+	Suffix      string // of the file names; the default is .cleaned
+	BufferBytes int    // size of the write buffer
 	Done        []*segment.Segment
 	Current     *segment.Segment
 	buf         []byte
@@ -26,7 +28,7 @@ type ReplacementWriter struct {
 
 // Open starts a segment. It returns errors from Log.NewReplacement.
 func (w *ReplacementWriter) Open(base int64) error {
-	s, err := w.Log.NewReplacement(base)
+	s, err := w.Log.NewReplacement(base, cmp.Or(w.Suffix, segment.CleanedSuffix))
 	if err == nil {
 		w.Current = s
 	}
@@ -56,13 +58,13 @@ func (w *ReplacementWriter) Add(batch []byte) error {
 	w.buf = append(w.buf, batch...)
 	w.batches = append(w.batches, segment.BatchOf(h, pos))
 	if len(w.buf) >= w.BufferBytes {
-		return w.flush()
+		return w.Flush()
 	}
 	return nil
 }
 
-// flush writes the buffer. A full index is not an error, because lookups scan the part that it does not cover.
-func (w *ReplacementWriter) flush() error {
+// Flush writes the buffer. A full index is not an error, because lookups scan the part that it does not cover.
+func (w *ReplacementWriter) Flush() error {
 	if len(w.batches) == 0 {
 		return nil
 	}
@@ -79,7 +81,7 @@ func (w *ReplacementWriter) flush() error {
 
 // Finish completes the current segment and adds it to Done.
 func (w *ReplacementWriter) Finish() error {
-	if err := w.flush(); err != nil {
+	if err := w.Flush(); err != nil {
 		return err
 	}
 	if err := w.Current.Finish(); err != nil {
