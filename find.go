@@ -103,7 +103,7 @@ func (l *Log) BuildKeyIndexes(ctx context.Context) error {
 	if !l.reader.Config().KeyIndex {
 		return errors.New("build key indexes: the store was opened without Options.KeyIndex")
 	}
-	if err := l.writer.BuildKeyIndexes(ctx, nil); err != nil {
+	if err := l.keys.Build(ctx, l.writer, nil); err != nil {
 		return err
 	}
 	return l.writer.Err() // a log that has failed or is closed builds nothing

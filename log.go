@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/keyindexer"
 	"tidemark/record"
 )
 
@@ -39,12 +40,15 @@ const readChunk = 1 << 20
 // Log is the log of one partition. Get it from [Store.Create] or [Store.Log].
 type Log struct {
 	reader          *commitlog.Reader
-	writer          *commitlog.Log // nil in a read-only store
+	writer          *commitlog.Log      // nil in a read-only store
+	keys            *keyindexer.Indexer // nil in a read-only store
 	highWatermarkMu sync.Mutex
 	stable          atomic.Pointer[int64] // caches the last stable offset in a read-only store
 }
 
-func writableLog(log *commitlog.Log) *Log { return &Log{reader: &log.Reader, writer: log} }
+func (s *Store) writableLog(log *commitlog.Log) *Log {
+	return &Log{reader: &log.Reader, writer: log, keys: s.set.KeyIndexer()}
+}
 
 // StartOffset returns the first offset that can be read.
 func (l *Log) StartOffset() int64 { return l.reader.StartOffset() }

@@ -243,7 +243,7 @@ func (s *Store) Create(topic string, partition int32) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create %s: %w", tp, err)
 	}
-	return s.keep(Partition{topic, partition}, writableLog(log)), nil
+	return s.keep(Partition{topic, partition}, s.writableLog(log)), nil
 }
 
 // Log returns the log of an existing partition. It can fail with [ErrUnknownPartition], [ErrClosed] or an I/O error.
@@ -272,7 +272,7 @@ func (s *Store) open(p Partition) (*Log, error) {
 		if err != nil {
 			return nil, err
 		}
-		return writableLog(log), nil
+		return s.writableLog(log), nil
 	}
 	partitionDir := filepath.Join(s.dir, tp.String())
 	if _, err := s.fs.Stat(partitionDir); err != nil {

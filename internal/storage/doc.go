@@ -2,6 +2,7 @@
 // nodes.
 //
 //   - layout: the names of directories and files
+//   - logconfig: the topic configs of a log
 //   - filecache: the limit on open files
 //   - batchlog: reads a .log file that may be corrupt
 //   - index: .index, .timeindex and .txnindex
@@ -17,6 +18,11 @@
 //   - leaderepoch: derives leader epochs from batches, and checks the stored ones
 //   - logstart: the rules for the durability of the log start offset
 //   - commitlog: one partition's log: appends, reads, lookups, recovery, retention
+//   - seals: the verification records of a log's segments
+//   - scrub: verifies checksums, indexes and producer snapshots in the background
+//   - keyindexer: builds key indexes
+//   - upload: verifies a segment and gathers its files for remote storage
+//   - retentionwarn: finds surprising effects of retention by time
 //   - cleaner: compaction
 //   - unread: the first record that a group has not read
 //   - logdir: all partitions under log.dirs

@@ -43,7 +43,6 @@ var neverAnswered = map[string]string{
 	"commitlog.NoCopyError":              "becomes part of a loss report",
 	"commitlog.SpaceError":               "wraps ErrDiskFull",
 	"coordinator.ErrRecordsLost":         "wraps txn.ErrAbortable",
-	"commitlog.ErrNoEpoch":               "of an upload",
 	"commitlog.ErrRemote":                "the handler repeats the call with remote storage",
 	"logdir.IdentityError":               "start only",
 	"index.ErrFull":                      "rolls the segment",

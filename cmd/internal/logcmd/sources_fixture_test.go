@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/keyindexer"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -123,7 +124,7 @@ func (l *searchLog) endTransaction(producer int64, commit bool) {
 func (l *searchLog) rollAndIndex() {
 	must.Succeed(l, l.log.Roll())
 	l.log.UpdateHighWatermark(l.log.EndOffset())
-	must.Succeed(l, l.log.BuildKeyIndexes(l.Context(), nil))
+	must.Succeed(l, new(keyindexer.Indexer).Build(l.Context(), l.log, nil))
 }
 
 func (l *searchLog) compact() {

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logdir"
+	"tidemark/internal/storage/scrub"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -187,7 +188,7 @@ func TestHolesLastWhileThereAreOtherReplicas(t *testing.T) {
 			w, f := stopWithSegments(t, true)
 			c.lose(f)
 			w.start(1, f.disk)
-			_, _, err := w.nodes[1].p.log.Scrub(1 << 30)
+			_, _, err := new(scrub.Scrubber).Step(w.nodes[1].p.log, 1<<30, scrub.Options{})
 			if w.must(err); w.stop(1, true).survey(false) == nil {
 				t.Error("the second start takes the log for whole")
 			}

@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/observe/survey"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/scrub"
 )
 
 var (
@@ -87,7 +88,7 @@ func (n *Node) readLog(s *samples, p *replica.Partition, log *commitlog.Log, sum
 			s.add(partitionSizeRatio, float64(size+survey.OnlyRemoteBytes(&log.Reader))/float64(limit), labels...)
 		}
 	}
-	_, segments := log.CountVerified()
+	_, segments := scrub.CountVerified(log)
 	sums.segments += float64(segments)
 	s.add(partitionSegments, float64(segments), labels...)
 	s.add(partitionStart, float64(log.StartOffset()), labels...)

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/keyindexer"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
@@ -104,7 +105,7 @@ func TestSearchUsesTheKeyIndex(t *testing.T) {
 	cfg := log.Config()
 	cfg.KeyIndex = true
 	log.UpdateConfig(cfg)
-	must.Succeed(t, log.BuildKeyIndexes(t.Context(), nil))
+	must.Succeed(t, new(keyindexer.Indexer).Build(t.Context(), log, nil))
 	reads.Bytes.Store(0)
 	runSearch(t, s, "topic=t&key-equals=k500", "#500 ", "Indexes used: key index.", "KiB of records", "is complete")
 	if n := reads.Bytes.Load(); n > 128<<10 {

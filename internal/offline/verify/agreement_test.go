@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/scrub"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"
@@ -68,7 +69,7 @@ func brokerRebuilds(t *testing.T, fsys vfs.FS, dir string) bool {
 		must.Succeed(t, err)
 		slice.Release()
 	}
-	_, _, err = log.Scrub(1 << 40)
+	_, _, err = new(scrub.Scrubber).Step(log, 1<<40, scrub.Options{})
 	must.Succeed(t, errors.Join(err, log.Abandon()))
 	return metrics.Segment.IndexesRebuilt.Load()+metrics.Segment.TxnIndexesRebuilt.Load() > 0
 }

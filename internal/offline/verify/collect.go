@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 )
 
 // collect waits for the partitions in order and reports their findings. It cannot block forever, because every segment
@@ -36,7 +36,7 @@ func (v *verifier) finish(p *partitionCheck) {
 		end = max(end, r.next)
 	}
 	if p.target.Segments == nil && len(p.reports) > 0 {
-		p.logCtx.seals, _ = commitlog.ReadSeals(v.fs, p.target.Dir) // unreadable verification records count as missing
+		p.logCtx.seals, _ = seals.Read(v.fs, p.target.Dir) // unreadable verification records count as missing
 		v.summary.Unverified += p.unverified()
 	}
 	if !unreadable {

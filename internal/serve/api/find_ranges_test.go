@@ -20,6 +20,7 @@ import (
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/quota"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/keyindexer"
 	"tidemark/record"
 	"tidemark/test/harness/faketier"
 )
@@ -85,7 +86,7 @@ func (w *testBroker) addSegment(topic string, keys ...string) {
 	log, err := p.Log()
 	w.must(err)
 	w.must(log.Roll())
-	w.must(log.BuildKeyIndexes(w.t.Context(), nil))
+	w.must(new(keyindexer.Indexer).Build(w.t.Context(), log, nil))
 }
 
 func TestFindRangesIsAdvertisedOnlyToTheSearchClient(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/scrub"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
@@ -76,7 +77,7 @@ func (w *testLog) corruptBatches(pick func(h record.Header) bool) {
 				must.Succeed(w.t, w.mem.FlipBit(s.LogName(), pos-1, 0))
 			}
 		}
-		must.Succeed(w.t, w.log.Reread(s, func(int) error { return nil }))
+		must.Succeed(w.t, scrub.Reread(w.log.Seals(), s.Recheck(), func(int) error { return nil }))
 	}
 }
 

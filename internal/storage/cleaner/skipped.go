@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"tidemark/internal/storage/scrub"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -36,7 +37,7 @@ func asBadSegment(s *segment.Segment, err error) error {
 // skip excludes a segment from the round. It rereads the segment, so that the log finds all corruption and serves none.
 func (r *round) skip(bad *badSegment) error {
 	r.skipped[bad.segment.BaseOffset()] = bad.cause
-	return r.plan.Log.Reread(bad.segment, r.pace)
+	return scrub.Reread(r.plan.Log.Seals(), bad.segment.Recheck(), r.pace)
 }
 
 func (r *round) isSkipped(s *segment.Segment) bool {
@@ -69,7 +70,7 @@ func (r *round) eachGood(s *segment.Segment, offset int64, fn func(h record.Head
 		return fn(h, data)
 	})
 	if err == nil && more {
-		err = r.plan.Log.Reread(s, r.pace)
+		err = scrub.Reread(r.plan.Log.Seals(), s.Recheck(), r.pace)
 	}
 	return err
 }

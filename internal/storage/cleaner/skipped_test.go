@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/scrub"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -307,7 +308,7 @@ func (m *model) corrupt(r *rapid.T) {
 	defer held.Release()
 	for _, s := range held.Segments {
 		if s.BaseOffset() == base {
-			m.must(r, m.log.Reread(s, func(int) error { return nil }))
+			m.must(r, scrub.Reread(m.log.Seals(), s.Recheck(), func(int) error { return nil }))
 		}
 	}
 }

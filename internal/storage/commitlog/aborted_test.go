@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -42,9 +43,9 @@ func TestAbortedRecordWhoseEntryCompactionDropped(t *testing.T) {
 			base := w.log.ActiveBaseOffset()
 			must.Succeed(t, w.log.Roll())
 			if c.sealed {
-				seal := must.Value(ReadSeals(w.fs, testDir))[base]
+				seal := must.Value(seals.Read(w.fs, testDir))[base]
 				seal.Aborts, seal.Indexes[2], seal.TxnsUnchecked = false, segment.FileSum{SizeBytes: -1}, true
-				must.Succeed(t, w.log.seals.put(seal, w.nowMs))
+				must.Succeed(t, w.appendSeal(seal))
 			}
 			must.Succeed(t, errors.Join(w.close(), w.fs.Remove(w.log.path(layout.FileName(base, layout.TxnIndex))), w.open()))
 

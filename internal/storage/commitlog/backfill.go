@@ -352,7 +352,7 @@ func (l *Log) replayRestored(from, to int64) error {
 
 // openBackfilled durably turns a temporary file into a segment without indexes.
 func (l *Log) openBackfilled(base, limit int64) (*segment.Segment, error) {
-	if err := errors.Join(l.removeLeftovers(base), l.seals.invalidate(base, l.now())); err != nil {
+	if err := errors.Join(l.removeLeftovers(base), l.seals.Invalidate(base)); err != nil {
 		return nil, err
 	}
 	if err := l.o.FS.Rename(l.backfillPath(base), l.path(layout.FileName(base, layout.Log))); err != nil {
@@ -378,7 +378,7 @@ func (l *Log) indexBackfilled(fresh []*segment.Segment) {
 			continue
 		}
 		if _, _, err := s.Scrub(math.MaxInt32); err == nil { // the periodic scrub retries, and reports an error
-			l.seal(s)
+			l.seals.Add(s)
 		}
 		s.Release()
 	}

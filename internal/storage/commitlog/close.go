@@ -84,18 +84,13 @@ func (l *Log) Abandon() error {
 // markClosed waits for a seal that is being written, and then drops the log's references on its segments. Their files
 // close when the last reader is done. The caller has called lockAll.
 func (l *Log) markClosed() {
-	l.sealMu.Lock()
+	l.seals.Close()
 	l.closed.Store(true)
-	l.sealMu.Unlock()
 	l.sealAndRelease(l.writer.pending, false)
 	l.writer.pending = nil
 	l.deleting.Close()
 	release(l.view.Load().segments)
 }
 
-// Err returns an error if the log has failed or is closed.
-func (l *Log) Err() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.writable()
-}
+// Err returns an error if the log has failed or is closed. It takes no lock.
+func (l *Log) Err() error { return l.writable() }

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/seals"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
@@ -179,8 +180,8 @@ func TestFailedFlushSealsNoSegment(t *testing.T) {
 	fault := faultfs.Nth{N: 1, Match: func(op faultfs.Op, _ string) bool { return op == faultfs.Sync }}
 	r.inject = fault.Inject
 	must.Succeed(t, r.log.Roll())
-	if seals, _ := ReadSeals(r.mem, testDir); len(seals) > 0 || r.log.RecoveryPoint() > 0 {
-		t.Errorf("seals %v, recovery point %d", seals, r.log.RecoveryPoint())
+	if stored, _ := seals.Read(r.mem, testDir); len(stored) > 0 || r.log.RecoveryPoint() > 0 {
+		t.Errorf("seals %v, recovery point %d", stored, r.log.RecoveryPoint())
 	}
 }
 

@@ -90,7 +90,7 @@ func (l *loader) trimEpochsAtOpen(end int64) error {
 	canWait := (l.o.Clean || l.o.SyncFollows) && !l.epochs.Dirty()
 	trimmed := l.epochs.TruncateFromEnd(end)
 	start := l.o.StartOffset
-	if l.o.Replicated || l.o.Config.mayHaveBeenTiered() {
+	if l.o.Replicated || l.o.Config.MayHaveBeenTiered() {
 		start = l.StartOffset() // otherwise the next startup would treat deleted records as lost or remote
 	}
 	if !l.epochs.TruncateFromStart(start) && canWait {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/scrub"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"
@@ -70,11 +71,11 @@ func unsealedLog(t *testing.T) *testLog {
 	return w
 }
 
-func scrubAll(t *testing.T, l *Log) {
+func scrubAll(t *testing.T, w *testLog) {
 	t.Helper()
 	for done := false; !done; {
 		var err error
-		if _, done, err = l.Scrub(100); err != nil {
+		if _, done, err = w.scrub(100); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -83,10 +84,10 @@ func scrubAll(t *testing.T, l *Log) {
 // TestScrubSeals proves every segment and seals it; the next opening takes the seals, unless they are void.
 func TestScrubSeals(t *testing.T) {
 	w := unsealedLog(t)
-	if n, total := w.log.CountVerified(); n != 0 || total != 3 {
+	if n, total := scrub.CountVerified(w.log); n != 0 || total != 3 {
 		t.Errorf("%d of %d proven at the start", n, total)
 	}
-	scrubAll(t, w.log)
+	scrubAll(t, w)
 	if n := w.log.o.Metrics.Seals.Load(); n != 2 {
 		t.Errorf("%d segments sealed", n)
 	}
@@ -113,7 +114,7 @@ func TestScrubSeals(t *testing.T) {
 				}}))
 			}
 			must.Succeed(t, after.open())
-			scrubAll(t, after.log)
+			scrubAll(t, after)
 			m := after.log.o.Metrics
 			if m.Segment.SealsInvalid.Load() != c.invalidate || m.Seals.Load() != c.invalidate {
 				t.Errorf("%d seals void, %d made", m.Segment.SealsInvalid.Load(), m.Seals.Load())
@@ -136,7 +137,7 @@ func TestSealsRememberCorruption(t *testing.T) {
 	must.Succeed(t, w.corrupt(command{"spoil", map[string]string{
 		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",
 	}}))
-	scrubAll(t, w.log)
+	scrubAll(t, w)
 	must.Succeed(t, w.close())
 	must.Succeed(t, w.open())
 	if _, err := w.log.Read(4, ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: 9}); !errors.Is(err, ErrCorruptMessage) {

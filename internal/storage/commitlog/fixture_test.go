@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/keyindexer"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -39,6 +40,8 @@ type testLog struct {
 	many          int   // so many files are synced by one sync of all; 0: none are
 	stepsMinBytes int32 // Options.TimeStepsMinBytes; 1 covers every batch
 	flushSlots    chan struct{}
+
+	testJobs
 
 	acked []row   // records that an append has acknowledged, by offset
 	bases []int64 // base offsets of their batches
@@ -99,6 +102,7 @@ func (w *testLog) open() error {
 	if err != nil {
 		return err
 	}
+	w.testJobs = testJobs{keys: new(keyindexer.Indexer)}
 	l, err := Open(Options{
 		SyncAll: syncAll, SyncAllMinFiles: w.many, FlushSlots: w.flushSlots,
 		FS: w.fs, Dir: testDir, Topic: "t", Config: w.cfg, Clock: w.clock, TopicID: kafka.UUID{1},
@@ -107,7 +111,7 @@ func (w *testLog) open() error {
 		Save:  func() { w.point = w.log.RecoveryPoint() },
 		Files: filecache.New(w.fs, 4), Pages: index.NewCache(64 << 10),
 		After: func(_ time.Duration, task func()) { w.later = append(w.later, task) }, Logger: w.logger,
-		BuildIndexes: w.buildIndexes,
+		DeferChecks: w.buildIndexes != nil, Changed: w.changed,
 	})
 	if err != nil {
 		return err

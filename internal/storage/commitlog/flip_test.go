@@ -166,7 +166,7 @@ func (w *testLog) useAll() error {
 		return fmt.Errorf("lookup in the segment whose time index was cut: %v %+v", ok, f)
 	}
 	for done := false; !done; {
-		if _, done, err = w.log.Scrub(1 << 20); err != nil {
+		if _, done, err = w.scrub(1 << 20); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,9 @@ import (
 // Flush makes everything appended so far durable and moves the recovery point to the log end offset.
 func (l *Log) Flush() error { return l.flushTo(l.EndOffset(), true) }
 
+// FlushTo makes the log durable below an offset.
+func (l *Log) FlushTo(offset int64) error { return l.flushTo(offset, false) }
+
 // UnflushedActiveBytes estimates the bytes of the active segment above the recovery point.
 func (l *Log) UnflushedActiveBytes() int64 {
 	if l.UnflushedMessages() == 0 {

@@ -38,7 +38,7 @@ func (l *loader) markLosses(found *dirListing, known *evidence.Log) error {
 				return err
 			}
 		}
-		if err := l.seals.invalidate(gap.Segment, l.now()); err != nil {
+		if err := l.seals.Invalidate(gap.Segment); err != nil {
 			return err
 		}
 	}

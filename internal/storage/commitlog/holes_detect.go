@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/evidence"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
 )
 
@@ -24,7 +25,7 @@ type lostRanges struct {
 func (l *loader) evidenceAtOpen(found *dirListing) evidence.Log {
 	return evidence.Log{
 		Clean: l.o.Clean, RecoveryPoint: l.o.RecoveryPoint, HighWatermark: l.o.HighWatermark, StartOffset: l.o.StartOffset,
-		FirstDirty: l.o.FirstDirty, FirstAtShutdown: l.o.FirstAtShutdown, Tiered: l.o.Config.mayHaveBeenTiered(),
+		FirstDirty: l.o.FirstDirty, FirstAtShutdown: l.o.FirstAtShutdown, Tiered: l.o.Config.MayHaveBeenTiered(),
 		Segments: found.logs, Snapshots: found.snapshots, Others: found.others, Epochs: l.epochs.Entries(),
 	}
 }
@@ -57,7 +58,7 @@ func (r *Reader) findGaps(known *evidence.Log) ([]evidence.Gap, error) {
 	if len(known.Segments) < 2 {
 		return nil, nil
 	}
-	seals, err := ReadSeals(r.o.FS, r.Dir())
+	stored, err := seals.Read(r.o.FS, r.Dir())
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +77,7 @@ func (r *Reader) findGaps(known *evidence.Log) ([]evidence.Gap, error) {
 		}
 		return next, err
 	}
-	return known.Gaps(seals, sizeOf, scan)
+	return known.Gaps(stored, sizeOf, scan)
 }
 
 // findUnlistedGaps notes each gap after a segment that the manifest does not list, unless compaction explains it. All

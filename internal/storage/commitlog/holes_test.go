@@ -34,7 +34,7 @@ func withHole(t *testing.T, first int64) *replicaLog {
 			must.Succeed(t, r.mem.Remove(testDir+"/"+name))
 		}
 	}
-	_, _, err := r.opened().log.Scrub(1 << 30)
+	_, _, err := r.opened().scrub(1 << 30)
 	must.Succeed(t, errors.Join(err, r.close()))
 	return r.opened()
 }

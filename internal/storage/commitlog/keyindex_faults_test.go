@@ -47,7 +47,6 @@ func TestKeyIndexOfACorruptSegmentCoversItsBackup(t *testing.T) {
 func TestKeyIndexFollowsARepair(t *testing.T) {
 	w := newKeyedLog(t)
 	w.indexCorrupt(func(log []byte, batchBytes int) { log[21*batchBytes+100] ^= 1 })
-	w.log.o.KeyIndexesNeeded = func(*Log) { w.requests++ }
 	w.log.UpdateHighWatermark(310)
 	fetch := func(_ context.Context, offset int64) ([]byte, error) { return keyedBatch(offset, "a", 4096), nil }
 	must.Value(w.log.Repair(t.Context(), []RepairSource{{AgreesBelow: 310, Fetch: fetch}}, nil))
@@ -69,10 +68,10 @@ func TestKeyIndexBuildStopsAtAFullDisk(t *testing.T) {
 	expectFailure := func() {
 		t.Helper()
 		segmentsRead := 0
-		if err := w.log.BuildKeyIndexes(t.Context(), func(int64) { segmentsRead++ }); !IsFull(err) || segmentsRead > 1 {
+		if err := w.keys.Build(t.Context(), w.log, func(int64) { segmentsRead++ }); !IsFull(err) || segmentsRead > 1 {
 			t.Errorf("read %d segments: %v", segmentsRead, err)
 		}
-		must.Value(w.log.NextUpload(t.Context(), 0, 310)).Release()
+		must.Value(w.preparer.Next(t.Context(), w.log, w.keys, 0, 310)).Release()
 		w.wantFiles()
 	}
 	expectFailure()

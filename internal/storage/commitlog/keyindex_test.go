@@ -22,8 +22,7 @@ import (
 // keyedLog has three rolled segments of 100 batches, and an active one of 10. A timestamp equals its offset.
 type keyedLog struct {
 	*testLog
-	t        *testing.T
-	requests int
+	t *testing.T
 }
 
 func keyedBatch(offset int64, prefix string, valueBytes int) []byte {
@@ -41,7 +40,6 @@ func newKeyedLog(t *testing.T) *keyedLog {
 	cfg.KeyIndex, cfg.RetentionMs = true, -1
 	w := &keyedLog{testLog: newTestLog(cfg), t: t}
 	must.Succeed(t, w.open())
-	w.log.o.KeyIndexesNeeded = func(*Log) { w.requests++ }
 	w.fillTo(310, "a")
 	return w
 }
@@ -60,9 +58,9 @@ func (w *keyedLog) fillTo(end int64, prefix string) {
 
 // build does what the broker does if the log has asked for it.
 func (w *keyedLog) build() *keyedLog {
-	if w.requests > 0 {
-		w.requests = 0
-		must.Succeed(w.t, w.log.BuildKeyIndexes(w.t.Context(), nil))
+	if w.keyRequests > 0 {
+		w.keyRequests = 0
+		must.Succeed(w.t, w.keys.Build(w.t.Context(), w.log, nil))
 	}
 	return w
 }
@@ -141,15 +139,15 @@ func TestKeyIndexIsOptional(t *testing.T) {
 	w := newKeyedLog(t)
 	w.log.UpdateConfig(DefaultConfig())
 	w.build().fillTo(410, "a")
-	if w.wantFiles(); w.requests > 0 || w.log.KeyIndexesPending() > 0 {
+	if w.wantFiles(); w.keyRequests > 0 || len(w.keys.Pending(w.log)) > 0 {
 		t.Fatal("a log without key indexes has asked for one")
 	}
-	if w.log.UpdateConfig(w.cfg); w.log.KeyIndexesPending() != 4 {
-		t.Errorf("%d segments are pending", w.log.KeyIndexesPending())
+	if w.log.UpdateConfig(w.cfg); len(w.keys.Pending(w.log)) != 4 {
+		t.Errorf("%d segments are pending", len(w.keys.Pending(w.log)))
 	}
 	w.build().wantFiles(0, 100, 200, 300)
 	must.Succeed(t, w.close(), w.open())
-	must.Succeed(t, w.log.BuildKeyIndexes(t.Context(), func(int64) { t.Error("a restart has caused a rebuild") }))
+	must.Succeed(t, w.keys.Build(t.Context(), w.log, func(int64) { t.Error("a restart has caused a rebuild") }))
 }
 
 func TestKeyIndexFollowsTruncation(t *testing.T) {
@@ -195,11 +193,11 @@ func TestInterruptedBuildLeavesNoKeyIndex(t *testing.T) {
 	w := newKeyedLog(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	if err := w.log.BuildKeyIndexes(ctx, func(int64) { cancel() }); !errors.Is(err, context.Canceled) {
+	if err := w.keys.Build(ctx, w.log, func(int64) { cancel() }); !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
 	w.wantFiles()
-	must.Succeed(t, w.log.BuildKeyIndexes(t.Context(), func(int64) { must.Succeed(t, w.log.TruncateTo(250)) }))
+	must.Succeed(t, w.keys.Build(t.Context(), w.log, func(int64) { must.Succeed(t, w.log.TruncateTo(250)) }))
 	w.wantFiles(0, 100)
 }
 
@@ -218,7 +216,7 @@ func TestUnusableKeyIndexIsIgnoredAndRebuilt(t *testing.T) {
 		w.build().wantFound(&w.log.Reader, "a21", 3, 121, 171)
 
 		spoil()
-		u := must.Value(w.log.NextUpload(t.Context(), 100, 310))
+		u := must.Value(w.preparer.Next(t.Context(), w.log, w.keys, 100, 310))
 		must.Succeed(t, must.Value(keyindex.Open(u.KeyIndex, u.KeyIndex.Size())).Verify())
 		u.Release()
 		w.build().wantFound(w.offline(), "a21", 3, 121, 171)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/retentionwarn"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
@@ -162,8 +163,8 @@ func TestFullDiskDeletesOnlyCopiedSegments(t *testing.T) {
 
 func TestRetentionWarningsOfTieredLogs(t *testing.T) {
 	w := fourEpochs(t)
-	kinds := func() (all []WarningKind) {
-		warnings, err := w.log.RetentionWarnings(w.clock())
+	kinds := func() (all []retentionwarn.Kind) {
+		warnings, err := retentionwarn.Check(w.log, w.clock())
 		must.Succeed(t, err)
 		for _, one := range warnings {
 			all = append(all, one.Kind)
@@ -172,7 +173,7 @@ func TestRetentionWarningsOfTieredLogs(t *testing.T) {
 	}
 	w.configure(func(c *Config) { c.LocalRetentionMs = 1000 })
 	w.nowMs -= 3_600_000
-	if got := kinds(); !slices.Equal(got, []WarningKind{FutureTimestamp}) {
+	if got := kinds(); !slices.Equal(got, []retentionwarn.Kind{retentionwarn.FutureTimestamp}) {
 		t.Errorf("timestamps in the future hold back local retention: %q", got)
 	}
 	w.nowMs += 7_200_000
@@ -181,7 +182,7 @@ func TestRetentionWarningsOfTieredLogs(t *testing.T) {
 		t.Errorf("old records only move to remote storage: %q", got)
 	}
 	w.configure(func(c *Config) { c.RetentionMs = 2000 })
-	if got := kinds(); !slices.Equal(got, []WarningKind{OldOnArrival}) {
+	if got := kinds(); !slices.Equal(got, []retentionwarn.Kind{retentionwarn.OldOnArrival}) {
 		t.Errorf("old records are deleted: %q", got)
 	}
 }
@@ -259,7 +260,7 @@ func TestFutureTimestampDoesNotKeepCopiedSegments(t *testing.T) {
 	must.Succeed(t, w.log.Roll())
 	w.offload(1)
 	w.wantOffsets(0, 0, 1)
-	if got := must.Value(w.log.RetentionWarnings(w.clock())); len(got) > 0 {
+	if got := must.Value(retentionwarn.Check(w.log, w.clock())); len(got) > 0 {
 		t.Errorf("warnings: %+v", got)
 	}
 

@@ -59,7 +59,6 @@ type Log struct {
 	unlistedGaps       atomic.Pointer[[]int64] // see findUnlistedGaps; nil if there are none
 	startState         atomic.Pointer[logstart.State]
 	failure            atomic.Pointer[failure]
-	checkedUpload      atomic.Pointer[checkedUpload]
 
 	// flushMu allows one flush at a time. It is separate from mu so that appends continue during a sync.
 	flushMu locks.Mutex
@@ -78,17 +77,12 @@ type Log struct {
 		truncatedForFuture int64          // see [Log.stateToCopy]
 	}
 
-	// sealMu is held while a segment is sealed and while the log is marked as closed, so that no seal is written after
-	// the caller has closed the log and renamed its directory. It is taken after mu.
-	sealMu locks.Mutex
-
 	commit     commitState
 	deleting   deletion.Queue
 	manifest   manifest.Tracker
 	backfill   *backfill // nil unless one is in progress
 	corruption corruptionState
 	epochCheck leaderepoch.Check
-	scrub      scrubState
 	space      spaceWait
 }
 
@@ -99,12 +93,9 @@ func newLog(o Options) *Log {
 	l := new(Log)
 	l.init(o)
 	l.afterRead, l.env.Corrupted = l.noticeCorruption, l.notifyCorruption
-	if o.BuildIndexes != nil {
-		l.env.BuildLater, l.env.TxnSeal = l.buildLater, l.seals.lastTxnSeal
-	}
-	l.env.KeyIndexLost = func() {
-		l.requestKeyIndexes()
-		l.changed()
+	l.env.Found = l.notify
+	if o.DeferChecks {
+		l.env.DeferChecks, l.env.TxnSeal = true, l.seals.TxnSeal
 	}
 	l.verifyTransactions.Store(o.VerifyTransactions)
 	l.firstUnstable.Store(-1)
@@ -124,7 +115,6 @@ func (l *Log) SetDir(dir string) {
 	}
 	l.writer.producers.SetDir(dir)
 	l.epochs.SetName(filepath.Join(dir, checkpoint.LeaderEpochFile))
-	l.requestKeyIndexes() // the rename may have made a build fail
 	l.changed()
 }
 
@@ -133,9 +123,6 @@ func (l *Log) SetDir(dir string) {
 func (l *Log) UpdateConfig(c Config) {
 	if c != l.Config() {
 		defer l.changed()
-	}
-	if c.KeyIndex && !l.cfg.Load().KeyIndex {
-		defer l.requestKeyIndexes()
 	}
 	if c.RemoteStorageEnable != l.Tiered() {
 		l.switchTiering(&c)
@@ -176,6 +163,7 @@ func (l *Log) fail(what string, err error) error {
 		if l.o.Failed != nil {
 			l.o.Failed(err)
 		}
+		l.seals.Close()
 	}
 	return fmt.Errorf("%w: %w", ErrFailed, err)
 }

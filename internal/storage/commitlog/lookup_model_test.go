@@ -353,7 +353,7 @@ func (m *lookupModel) compact() {
 func (m *lookupModel) scrub() {
 	for done := false; !done; {
 		var err error
-		_, done, err = m.log.Scrub(pick[int64](m.rng, 100<<10, 1<<30))
+		_, done, err = m.testLog.scrub(pick[int64](m.rng, 100<<10, 1<<30))
 		must.Succeed(m.t, err)
 		done = done || m.rng.IntN(10) == 0
 	}

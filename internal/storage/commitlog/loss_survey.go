@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/scrub"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -84,7 +85,7 @@ func (s *lossSurvey) reread() error {
 	defer held.Release()
 	for i, one := range held.Segments[:len(held.Segments)-1] {
 		if suspect(viewOf(held), i) {
-			if err := s.log.Reread(one, func(int) error { return s.ctx.Err() }); err != nil {
+			if err := scrub.Reread(s.log.Seals(), one.Recheck(), func(int) error { return s.ctx.Err() }); err != nil {
 				return err
 			}
 		}

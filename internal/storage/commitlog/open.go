@@ -56,8 +56,11 @@ func open(o Options) (*Log, error) {
 		return nil, fmt.Errorf("open log %s: %w", l.name, err)
 	}
 	connect()
-	l.buildMissingIndexes()
-	l.requestKeyIndexes()
+	for _, s := range l.view.Load().segments {
+		if s.LacksIndexes() { // the rebuild would otherwise delay the first requests
+			s.BuildLater()
+		}
+	}
 	l.changed()
 	return l.Log, nil
 }
@@ -66,19 +69,11 @@ func open(o Options) (*Log, error) {
 // does not wait for disk space.
 func (l *loader) disconnect() (connect func()) {
 	o, role := l.o, initialRole(l.o)
-	var builds []func()
 	l.o.Changed, l.o.ShortOfSpace = nil, nil
-	l.o.KeyIndexesNeeded = nil
-	l.o.BuildIndexes = func(task func()) { builds = append(builds, task) }
 	l.role.Store(&Role{HasPeers: role.HasPeers, PeerTime: role.PeerTime})
 	return func() {
 		l.role.Store(role)
 		l.o.Changed, l.o.ShortOfSpace = o.Changed, o.ShortOfSpace
-		l.o.KeyIndexesNeeded = o.KeyIndexesNeeded
-		l.o.BuildIndexes = o.BuildIndexes
-		for _, task := range builds {
-			o.BuildIndexes(task)
-		}
 	}
 }
 
@@ -100,7 +95,7 @@ func (l *loader) load() error {
 		return err
 	}
 	if !slices.Contains(found.others, SealsFile) {
-		l.seals.forget()
+		l.seals.Reset()
 	}
 	hadEpochs := slices.Contains(found.others, checkpoint.LeaderEpochFile)
 	if err := l.openEpochs(found); err != nil {
@@ -268,14 +263,14 @@ func (l *loader) sealRecovered(segments []*segment.Segment) error {
 		if !s.Verified() {
 			continue
 		}
-		if l.seal(s); s.Sealed() {
+		if l.seals.Add(s); s.Sealed() {
 			continue
 		}
 		err := l.o.FS.Remove(l.path(SealsFile))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		l.seals.forget()
+		l.seals.Reset()
 	}
 	return nil
 }

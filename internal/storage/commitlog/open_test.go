@@ -144,7 +144,7 @@ func TestReplicaFetchesMissingSegmentsAgain(t *testing.T) {
 		})
 		r.inject = nil
 		// Neither a scrub nor a restart may remove the evidence.
-		_, _, err := r.opened().log.Scrub(1 << 30)
+		_, _, err := r.opened().scrub(1 << 30)
 		must.Succeed(t, errors.Join(err, r.close()))
 		r.start = 0 // the checkpoint omits a log start offset that equals the first base offset
 

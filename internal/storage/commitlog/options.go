@@ -89,16 +89,14 @@ type Options struct {
 	// Background runs a task, such as the flush after a roll, on another goroutine. It must not run the task inline. If
 	// it is nil, the task runs before the call that caused it returns.
 	Background func(task func())
-	// Changed, if set, tells background jobs to look at the log again. It is called at the end of Open, when rolled
-	// segments have been flushed, after an edit, a truncation, a config change or a rename of the directory, and when
-	// corruption or an unusable key index is found. Appends and retention do not call it. Any lock may be held, so it
-	// must not block; it should add the log to a set that another goroutine visits.
-	Changed func(*Log)
-	// BuildIndexes runs a task that reads a whole segment, later and on another goroutine. If it is nil, the read or
-	// lookup that needs an index check or a timestamp summary does that work itself.
-	BuildIndexes func(task func())
-	// KeyIndexesNeeded, if set, should have [Log.BuildKeyIndexes] called on another goroutine. It must not block.
-	KeyIndexesNeeded func(*Log)
+	// Changed, if set, tells background jobs to look at the log again. It is called with each finding of a request. It is
+	// called without a finding at the end of Open, when rolled segments have been flushed, after an edit, a truncation, a
+	// config change, a rename of the directory or a close, and when corruption is found. Appends and retention do not
+	// call it. Any lock may be held, so it must not block; it should add the log to a set that another goroutine visits.
+	Changed func(*Log, segment.Finding)
+	// DeferChecks makes a read or lookup report an index check or a timestamp summary that it needs as a finding, instead
+	// of reading a whole segment itself.
+	DeferChecks bool
 	// ShortOfSpace, if set, reports whether writing so many bytes would leave too little disk space for appends.
 	ShortOfSpace func(bytes int64) bool
 	// Reserved is shared by the logs of a file system; if nil, the log creates its own.
@@ -124,9 +122,6 @@ type Options struct {
 	MaxDecompressedBytes int64
 	// Memory limits the memory for decompression, shared by all logs of a process; nil means no limit.
 	Memory record.Memory
-
-	// RereadAfter is how long [Log.Scrub] waits before it verifies a segment again; 0 means never.
-	RereadAfter time.Duration
 
 	// TimeStepsMinBytes is the minimum size of a batch whose record timestamps a lookup caches in Pages; 0 means 16 KiB.
 	TimeStepsMinBytes int32

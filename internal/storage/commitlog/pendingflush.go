@@ -113,7 +113,7 @@ func (l *Log) syncSnapshots(work []pendingFlush) error {
 func (l *Log) sealAndRelease(work []pendingFlush, durable bool) {
 	for _, r := range work {
 		if durable {
-			l.seal(r.segment)
+			l.seals.Add(r.segment)
 		}
 		r.segment.Release()
 	}

@@ -12,6 +12,8 @@ import (
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/scrub"
+	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -71,7 +73,7 @@ func TestRollsAreMadeDurableTogether(t *testing.T) {
 		t.Errorf("recovery point %d after %d syncs of all and %d others, want 20, some, 4 at most",
 			w.log.RecoveryPoint(), *whole, *syncs)
 	}
-	if n, _ := w.log.CountVerified(); n < 20 {
+	if n, _ := scrub.CountVerified(w.log); n < 20 {
 		t.Errorf("%d segments are proven, want 20", n)
 	}
 	rollTimes(t, w, 1)
@@ -91,9 +93,9 @@ func TestCloseMakesRollsDurable(t *testing.T) {
 		t.Errorf("recovery point %d, want 5", w.log.RecoveryPoint())
 	}
 	(*queue)[0]()
-	seals, err := ReadSeals(w.mem, testDir)
-	if must.Succeed(t, err); len(seals) != 5 {
-		t.Errorf("%d seals, want 5", len(seals))
+	stored, err := seals.Read(w.mem, testDir)
+	if must.Succeed(t, err); len(stored) != 5 {
+		t.Errorf("%d seals, want 5", len(stored))
 	}
 }
 
@@ -161,9 +163,9 @@ func TestClosingWaitsForSeal(t *testing.T) {
 				t.Fatal("no seal was written")
 			}
 			must.Succeed(t, <-renamed)
-			seals, err := ReadSeals(w.mem, testDir+"-delete")
-			if must.Succeed(t, err); len(seals) != 1 {
-				t.Errorf("%d seals, want 1", len(seals))
+			stored, err := seals.Read(w.mem, testDir+"-delete")
+			if must.Succeed(t, err); len(stored) != 1 {
+				t.Errorf("%d seals, want 1", len(stored))
 			}
 		})
 	}

@@ -2,12 +2,14 @@ package commitlog
 
 import (
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"sync/atomic"
 	"time"
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
 )
 
@@ -35,7 +37,7 @@ type Reader struct {
 	cfg    atomic.Pointer[Config]
 	epochs *checkpoint.LeaderEpochs // has its own lock; nil in a Reader from [OpenReader]
 	maxima maxTimestamps            // has its own lock
-	seals  sealStore                // has its own lock
+	seals  *seals.Store             // has its own lock
 	tier   tierState                // needs no lock
 
 	// truncateMu is held while a truncation changes files. A reader takes it only after an error; see outdated.
@@ -47,7 +49,7 @@ func (r *Reader) init(o Options) {
 	o = o.withDefaults()
 	r.name = fmt.Sprintf("%s-%d", o.Topic, o.Partition)
 	o.Logger = o.Logger.With("partition", r.name)
-	r.o, r.afterRead, r.seals.log = o, func() {}, r
+	r.o, r.afterRead = o, func() {}
 	cfg := o.Config
 	r.cfg.Store(&cfg)
 	r.setSegments(nil)
@@ -56,10 +58,11 @@ func (r *Reader) init(o Options) {
 	r.env = &segment.Env{
 		Files: o.Files, Pages: o.Pages, Logger: o.Logger, Clock: o.Clock, Metrics: &o.Metrics.Segment,
 		MaxDecompressedBytes: o.MaxDecompressedBytes, Memory: o.Memory, TimeStepsMinBytes: o.TimeStepsMinBytes,
-		Aborted: r.abortedIn, OpenTxns: r.openTxnsBefore, Seal: r.seals.take, Offline: r.offline,
+		Aborted: r.abortedIn, OpenTxns: r.openTxnsBefore, Seal: r.takeSeal, Offline: r.offline,
 		EagerSummaries: !r.offline,
 	}
 	r.env.SetDir(o.Dir)
+	r.seals = seals.NewStore(seals.Options{Env: r.env, FS: o.FS, Segments: r.currentSegments, Added: &o.Metrics.Seals})
 }
 
 // Close releases the segments. Their files close when the last [Slice] is released. The error is always nil.
@@ -69,6 +72,12 @@ func (r *Reader) Close() error {
 	}
 	return nil
 }
+
+// Name returns the topic and the partition, as in "orders-0".
+func (r *Reader) Name() string { return r.name }
+
+// Logger returns a logger whose messages name the partition.
+func (r *Reader) Logger() *slog.Logger { return r.o.Logger }
 
 // Dir returns the current path of the partition directory.
 func (r *Reader) Dir() string { return r.env.Dir() }

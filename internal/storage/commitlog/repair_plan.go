@@ -12,6 +12,8 @@ import (
 	"tidemark/record"
 )
 
+var crcTable = crc32.MakeTable(crc32.Castagnoli)
+
 // patch replaces the bytes [Pos, End) of a segment with the batches that the sources have at the offsets [From, To).
 type patch struct {
 	segment.Corruption

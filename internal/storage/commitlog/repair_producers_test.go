@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/scrub"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
@@ -114,7 +115,7 @@ func (r *replicaLog) repairWithout(removed ...int64) {
 func (r *replicaLog) sourceWithout(removed ...int64) []RepairSource {
 	r.t.Helper()
 	for _, s := range r.log.view.Load().segments {
-		must.Succeed(r.t, r.log.Reread(s, func(int) error { return nil }))
+		must.Succeed(r.t, scrub.Reread(r.log.Seals(), s.Recheck(), func(int) error { return nil }))
 	}
 	fetch := func(_ context.Context, at int64) ([]byte, error) {
 		for slices.Contains(removed, at) {
@@ -273,7 +274,7 @@ func TestRepairRejectsASourceWithAGapInsideTheRange(t *testing.T) {
 	corruptBatch(t, r.testLog, 0, 1, inRecord)
 	corruptBatch(t, r.testLog, 0, 2, inRecord)
 	r.opened()
-	must.Succeed(t, r.log.Reread(r.log.view.Load().segments[0], func(int) error { return nil }))
+	must.Succeed(t, scrub.Reread(r.log.Seals(), r.log.view.Load().segments[0].Recheck(), func(int) error { return nil }))
 	fetch := func(context.Context, int64) ([]byte, error) {
 		return slices.Concat(leaderBatch(t, 2), leaderBatch(t, 3)), nil
 	}

@@ -50,9 +50,9 @@ func (l *Log) Commit(e logview.Edit) error {
 		return err
 	}
 	for _, s := range e.New {
-		if l.acquireInactive(s) {
-			l.seal(s)
-			s.Release()
+		if held, err := l.Snapshot(logview.At(s.BaseOffset())); err == nil {
+			l.seals.Add(s) // does nothing unless s is still part of the log
+			held.Release()
 		}
 	}
 	if e.Compaction {
@@ -73,6 +73,8 @@ func (l *Log) swap(e logview.Edit) error {
 	fresh := e.New
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
+	l.seals.Exclude(e.Old)
+	defer l.seals.Exclude(nil)
 	if err := l.unlist(e); err != nil {
 		discard(fresh)
 		return err
@@ -130,7 +132,7 @@ func (l *Log) unlist(e logview.Edit) error {
 		return l.ReplaceFailed(err)
 	}
 	for _, s := range e.Old { // a leftover verification record would make its segment look lost
-		if err := l.seals.invalidate(s.BaseOffset(), l.now()); err != nil {
+		if err := l.seals.Invalidate(s.BaseOffset()); err != nil {
 			return l.ReplaceFailed(err)
 		}
 	}
@@ -240,9 +242,6 @@ func (l *Log) detachReplaced(e logview.Edit) ([]deletion.Entry, error) {
 func (l *Log) publishReplacement(old, fresh []*segment.Segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, s := range old {
-		l.scrub.unreadable.Delete(s.BaseOffset())
-	}
 	// A repair can bring segments that were compacted further than those that a future log has copied so far.
 	l.writer.truncatedForFuture = min(l.writer.truncatedForFuture, old[0].BaseOffset())
 	v := *l.view.Load()

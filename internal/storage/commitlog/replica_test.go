@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -57,8 +58,8 @@ func TestCheckpointsAreLoweredBeforeOffsetsAreReused(t *testing.T) {
 		}
 		r.log.o.Retract = func(*Log) error { return nil }
 		must.Succeed(t, appendBatch(r.log))
-		if seals, err := ReadSeals(r.mem, testDir); len(seals) != 1 {
-			t.Errorf("%s: seals %v, %v; want only that of segment 0", name, seals, err)
+		if stored, err := seals.Read(r.mem, testDir); len(stored) != 1 {
+			t.Errorf("%s: seals %v, %v; want only that of segment 0", name, stored, err)
 		}
 	}
 }

@@ -179,18 +179,8 @@ func (l *Log) candidates(e expiry, limit int) ([]Candidate, error) {
 
 // retentionTimestamp returns the time from which the age of a local segment counts.
 func retentionTimestamp(s *segment.Segment, cfg *Config, nowMs int64) (int64, error) {
-	largest, err := largestOrModified(s)
+	largest, err := segment.LargestOrModified(s)
 	if err != nil || !cfg.AgesByFileTime(largest, nowMs) {
-		return largest, err
-	}
-	modified, err := s.LastModified()
-	return modified.UnixMilli(), err
-}
-
-// largestOrModified returns the largest timestamp of a segment or, if it has none, the modification time of its file.
-func largestOrModified(s *segment.Segment) (int64, error) {
-	largest, err := s.LargestTimestamp()
-	if err != nil || largest >= 0 {
 		return largest, err
 	}
 	modified, err := s.LastModified()

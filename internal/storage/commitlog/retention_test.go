@@ -1,7 +1,12 @@
 package commitlog
 
 import (
+	"fmt"
 	"testing"
+	"time"
+
+	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 func TestExpired(t *testing.T) {
@@ -49,6 +54,29 @@ func TestExpired(t *testing.T) {
 			if got := test.r.Expired(test.why, test.segments); got != test.want {
 				t.Errorf("got %d, want %d", got, test.want)
 			}
+		})
+	}
+}
+
+// TestManySegmentsGoInSteps: between the steps of a long deletion appends get on, and all goes that must.
+func TestManySegmentsGoInSteps(t *testing.T) {
+	for _, n := range []int{maxPerDeletion - 1, maxPerDeletion, maxPerDeletion + 1, 3*maxPerDeletion + 7} {
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			w := newTestLog(smallConfig())
+			w.cfg.RetentionMs = 1000
+			must.Succeed(t, w.open())
+			for i := range n {
+				if i > 0 {
+					must.Succeed(t, w.log.Roll())
+				}
+				_, err := w.append(record.None, -1, []row{{ts: t0}})
+				must.Succeed(t, err)
+			}
+			got, err := w.log.DeleteOldSegments(time.UnixMilli(t0 + 2000))
+			if must.Succeed(t, err); got != n || w.log.StartOffset() != int64(n) || w.log.EndOffset() != int64(n) {
+				t.Errorf("%d deleted, log %d to %d", got, w.log.StartOffset(), w.log.EndOffset())
+			}
+			must.Succeed(t, w.log.Abandon())
 		})
 	}
 }

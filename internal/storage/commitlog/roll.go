@@ -27,7 +27,7 @@ func (r *Reader) segmentConfig(cfg *Config) segment.Config {
 func (l *Log) maybeRoll(w *pendingWrite, cfg *Config) error {
 	roll, err := l.view.Load().active().ShouldRoll(segment.RollParams{
 		SizeBytes: int64(len(w.bytes)), MaxTimestamp: w.maxTs, LastOffset: w.lastOffset,
-		SegmentBytes: int64(cfg.SegmentBytes), SegmentMs: cfg.maxSegmentMs(), NowMs: w.nowMs,
+		SegmentBytes: int64(cfg.SegmentBytes), SegmentMs: cfg.MaxSegmentMs(), NowMs: w.nowMs,
 	})
 	if err != nil || !roll {
 		return err

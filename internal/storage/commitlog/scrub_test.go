@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -28,7 +29,7 @@ func (w *testLog) after(t *testing.T, later time.Duration) {
 	must.Succeed(t, w.close())
 	w.nowMs += later.Milliseconds()
 	must.Succeed(t, w.open())
-	w.log.o.RereadAfter = month
+	w.rereadAfter = month
 }
 
 // corruptSealed flips a bit in the middle batch of the second segment, where a seal has no sum.
@@ -48,12 +49,12 @@ func TestScrubReadsSealedSegmentsAgain(t *testing.T) {
 	var log strings.Builder
 	w.logger = slog.New(slog.NewTextHandler(&log, nil))
 	w.after(t, month/2)
-	scrubAll(t, w.log)
+	scrubAll(t, w)
 	if m := w.log.o.Metrics; m.Reread.Load() != 0 || m.Segment.Corruptions.Load() != 0 {
 		t.Errorf("after half of the time: %d segments read again", m.Reread.Load())
 	}
 	w.after(t, month/2)
-	scrubAll(t, w.log)
+	scrubAll(t, w)
 	if m := w.log.o.Metrics; m.Reread.Load() != 2 || m.Segment.Corruptions.Load() != 1 ||
 		m.Segment.CorruptBytes.Load() == 0 {
 		t.Errorf("when it is time: %d segments read again, %d damages", m.Reread.Load(), m.Segment.Corruptions.Load())
@@ -83,9 +84,9 @@ func TestScrubContinuesWithItsSchedule(t *testing.T) {
 	w := threeSegments(t)
 	w.after(t, month)
 	for run := range 3 {
-		_, done, err := w.log.Scrub(1)
+		_, done, err := w.scrub(1)
 		for err == nil && !done && w.log.o.Metrics.Reread.Load() == 0 {
-			_, done, err = w.log.Scrub(1)
+			_, done, err = w.scrub(1)
 		}
 		must.Succeed(t, err)
 		if n, want := w.log.o.Metrics.Reread.Load(), int64(min(1, 2-run)); n != want {
@@ -107,7 +108,7 @@ func TestScrubFindsRotInIndexes(t *testing.T) {
 		must.Succeed(t, err)
 		must.Succeed(t, w.corrupt(command{"spoil",
 			map[string]string{"file": layout.FileName(3, suffix), "at": "3", "xor": "1"}}))
-		scrubAll(t, w.log)
+		scrubAll(t, w)
 		if now, err := vfs.ReadFile(w.mem, name); err != nil || string(now) != string(good) {
 			t.Errorf("%s: %x %v, want %x", suffix, now, err, good)
 		}
@@ -120,12 +121,12 @@ func TestScrubFindsRotInIndexes(t *testing.T) {
 func TestInvalidSeal(t *testing.T) {
 	w := threeSegments(t)
 	w.after(t, 0)
-	must.Succeed(t, w.log.seals.invalidate(3, w.nowMs))
+	must.Succeed(t, w.log.seals.Invalidate(3))
 	must.Succeed(t, w.close())
-	seals, err := ReadSeals(w.mem, testDir)
+	stored, err := seals.Read(w.mem, testDir)
 	must.Succeed(t, err)
-	if _, ok := seals[0]; !ok || len(seals) != 1 {
-		t.Errorf("seals of %v, want that of segment 0 alone", seals)
+	if _, ok := stored[0]; !ok || len(stored) != 1 {
+		t.Errorf("seals of %v, want that of segment 0 alone", stored)
 	}
 }
 
@@ -145,8 +146,8 @@ func TestSealsOfDataFormat1(t *testing.T) {
 	}
 	for run, want := range []int64{1, 0} {
 		must.Succeed(t, w.open())
-		w.log.o.RereadAfter = month
-		scrubAll(t, w.log)
+		w.rereadAfter = month
+		scrubAll(t, w)
 		m := w.log.o.Metrics
 		if m.Reread.Load() != want || m.Seals.Load() != 0 || m.Segment.SealsInvalid.Load() != 0 {
 			t.Errorf("run %d: %d segments read again, want %d; %d sealed, %d seals void", run, m.Reread.Load(), want,
@@ -172,9 +173,9 @@ func TestSealsOfDataFormat1(t *testing.T) {
 func TestSealsFileStaysSmall(t *testing.T) {
 	w := threeSegments(t)
 	for range 200 {
-		w.log.o.RereadAfter = time.Millisecond
+		w.rereadAfter = time.Millisecond
 		w.nowMs += 10
-		scrubAll(t, w.log)
+		scrubAll(t, w)
 	}
 	info, err := w.mem.Stat(testDir + "/" + SealsFile)
 	must.Succeed(t, err)
@@ -182,7 +183,7 @@ func TestSealsFileStaysSmall(t *testing.T) {
 		t.Errorf("%d bytes for 2 segments", info.Size())
 	}
 	w.after(t, 0)
-	scrubAll(t, w.log)
+	scrubAll(t, w)
 	if n := w.log.o.Metrics.Seals.Load() + w.log.o.Metrics.Reread.Load(); n != 0 {
 		t.Errorf("%d segments were read again after a restart", n)
 	}
@@ -214,16 +215,16 @@ func TestRereadFailures(t *testing.T) {
 		if err := after.open(); err != nil {
 			return err
 		}
-		after.log.o.RereadAfter = month
-		_, done, err := after.log.Scrub(1 << 20)
+		after.rereadAfter = month
+		_, done, err := after.scrub(1 << 20)
 		if err == nil && done {
 			must.Succeed(t, corrupt())
 		}
 		must.Succeed(t, after.log.Abandon())
 		after.fs, after.clean = after.mem, true
 		must.Succeed(t, after.open())
-		after.log.o.RereadAfter = month
-		scrubAll(t, after.log)
+		after.rereadAfter = month
+		scrubAll(t, after)
 		must.Succeed(t, corrupt())
 		must.Succeed(t, after.log.Abandon())
 		return err
@@ -236,7 +237,7 @@ func TestSealedCorruptionEndsWithItsBytes(t *testing.T) {
 	w.after(t, 0)
 	w.corruptSealed(t)
 	w.after(t, month)
-	scrubAll(t, w.log)
+	scrubAll(t, w)
 	if _, corrupt := w.log.FirstCorruption(); !corrupt {
 		t.Fatal("the scrub finds no damage")
 	}
@@ -249,10 +250,10 @@ func TestSealedCorruptionEndsWithItsBytes(t *testing.T) {
 
 func TestScrubOfALogThatIsClosedMeanwhile(t *testing.T) {
 	r := withCorruptBatch(t, 1)
-	r.log.o.RereadAfter = month
+	r.rereadAfter = month
 	r.nowMs += month.Milliseconds()
 	r.inject = func(faultfs.Op, string) error { return errors.Join(r.log.Abandon(), os.ErrNotExist) }
-	if _, done, err := r.log.Scrub(1 << 20); !done || !errors.Is(err, ErrClosed) {
+	if _, done, err := r.scrub(1 << 20); !done || !errors.Is(err, ErrClosed) {
 		t.Errorf("got %t, %v; want true, ErrClosed", done, err)
 	}
 }

@@ -24,6 +24,42 @@ func (l *Log) Snapshot(r logview.Range) (*logview.Snapshot, error) {
 	return nil, ErrClosed
 }
 
+// WithSegment calls read with a snapshot that references only s, at index i, and then has any corruption isolated that
+// read has found. The caller holds no lock. The error is ErrClosed, ErrChanged if s has left the log or a change may
+// have made read fail, or else the error of read.
+func (l *Log) WithSegment(s *segment.Segment, read func(held *logview.Snapshot, i int) error) error {
+	held, err := l.Snapshot(logview.At(s.BaseOffset()))
+	if err != nil {
+		return err
+	}
+	defer l.afterRead()
+	defer held.Release()
+	i := held.Index(s)
+	if i < 0 {
+		return ErrChanged
+	}
+	return l.explain(held, read(held, i))
+}
+
+// explain replaces an error that says nothing about the disk, because the log has changed since the snapshot, or was
+// closed and its directory may have been renamed.
+func (l *Log) explain(view *logview.Snapshot, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case l.closed.Load():
+		return ErrClosed
+	case l.outdated(viewOf(view), err):
+		return ErrChanged
+	}
+	return err
+}
+
+// ShortOfSpace reports whether writing so many bytes would leave too little disk space for appends.
+func (l *Log) ShortOfSpace(bytes int64) bool {
+	return l.o.ShortOfSpace != nil && l.o.ShortOfSpace(bytes)
+}
+
 // viewOf returns the view from which a snapshot was taken.
 func viewOf(s *logview.Snapshot) *logView {
 	return &logView{segments: s.Segments, end: s.End, endPos: s.EndPos, generation: s.Generation}
@@ -39,9 +75,11 @@ func (l *Log) Aborted(segments []*segment.Segment, from, to int64) ([]index.Abor
 	return l.collectAborted(segments, from, to)
 }
 
-// changed calls Options.Changed. Any lock may be held.
-func (l *Log) changed() {
-	if l.o.Changed != nil && !l.closed.Load() {
-		l.o.Changed(l)
+// changed calls Options.Changed without a finding. Any lock may be held.
+func (l *Log) changed() { l.notify(segment.Finding{}) }
+
+func (l *Log) notify(f segment.Finding) {
+	if l.o.Changed != nil {
+		l.o.Changed(l, f)
 	}
 }

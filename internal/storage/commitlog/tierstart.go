@@ -143,7 +143,6 @@ func (l *Log) restartTiered(p remotePart, drop dropFunc) error {
 	}
 	l.start.Store(p.start)
 	l.view.Store(&logView{segments: []*segment.Segment{fresh}, end: p.end, generation: v.generation + 1})
-	l.scrub.restart.Store(true)
 	l.unlistedGaps.Store(nil)
 	l.highWatermark.Store(p.end)
 	l.refreshFirstUnstable()

@@ -40,7 +40,7 @@ func (l *Log) retract() error {
 	}
 	var err error
 	if l.o.Replicated { // only a replica fills the same offsets again
-		err = l.seals.invalidateFrom(l.ActiveBaseOffset(), l.now())
+		err = l.seals.InvalidateFrom(l.ActiveBaseOffset())
 	}
 	if err == nil && l.o.Retract != nil {
 		err = l.o.Retract(l)
@@ -100,7 +100,6 @@ func (l *Log) truncateTo(offset int64, drop dropFunc) error {
 	defer l.truncateMu.Unlock()
 	next := logView{segments: v.segments[: keep+1 : keep+1], end: offset, endPos: pos, generation: v.generation + 1}
 	l.view.Store(&next)
-	l.scrub.restart.Store(true)
 	if err := l.dropFromEnd(v.segments[keep+1:], drop); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/storage/logview"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 )
@@ -44,9 +45,11 @@ func TestStaleViewRecordsNoCorruption(t *testing.T) {
 			_, _, err := l.ownTieredLog().searchMax(v, new(remoteRange))
 			return err
 		},
-		"retention warning": func(l *Log, v *logView) error {
-			_, err := l.newWarning(FutureTimestamp, v, 0)
-			return err
+		"background job": func(l *Log, v *logView) error {
+			return l.WithSegment(v.segments[0], func(held *logview.Snapshot, i int) error {
+				_, _, err := held.Segments[i].MaxTimestamp(must.Value(held.EndOf(i)))
+				return err
+			})
 		},
 	}
 	for name, use := range uses {
@@ -73,12 +76,12 @@ func TestStaleViewRecordsNoCorruption(t *testing.T) {
 func TestScrubStartsOverAfterTruncation(t *testing.T) {
 	w := newTestLog(smallConfig())
 	must.Succeed(t, w.open())
-	w.log.o.RereadAfter = month
+	w.rereadAfter = month
 	appendValues(t, w, 3, 10)
 	must.Succeed(t, w.log.Roll())
 	appendValues(t, w, 1, 10)
 	w.nowMs += 2 * month.Milliseconds()
-	if _, done, err := w.log.Scrub(1); done || err != nil {
+	if _, done, err := w.scrub(1); done || err != nil {
 		t.Fatalf("the first step: done %v, error %v", done, err)
 	}
 	must.Succeed(t, w.log.TruncateTo(0))
@@ -86,7 +89,7 @@ func TestScrubStartsOverAfterTruncation(t *testing.T) {
 	appendValues(t, w, 3, 70)
 	must.Succeed(t, w.log.Roll())
 	w.nowMs += 2 * month.Milliseconds()
-	if _, done, err := w.log.Scrub(1 << 20); !done || err != nil {
+	if _, done, err := w.scrub(1 << 20); !done || err != nil {
 		t.Fatalf("the second step: done %v, error %v", done, err)
 	}
 	wantNoCorruption(t, w)

@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
+	"tidemark/internal/storage/upload"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -127,9 +128,9 @@ func sectionBytes(t *testing.T, r *io.SectionReader) []byte {
 	return data
 }
 
-func (w *uploadLog) nextUpload(from int64) *Upload {
+func (w *uploadLog) nextUpload(from int64) *upload.Segment {
 	w.t.Helper()
-	u, err := w.log.NextUpload(w.t.Context(), from, w.log.LastStableOffset(w.log.EndOffset()))
+	u, err := w.preparer.Next(w.t.Context(), w.log, w.keys, from, w.log.LastStableOffset(w.log.EndOffset()))
 	must.Succeed(w.t, err)
 	return u
 }

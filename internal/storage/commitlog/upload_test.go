@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/upload"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -127,7 +128,7 @@ func TestCorruptSegmentIsUploadedWithAWarning(t *testing.T) {
 func TestUnreadableSegmentIsNotUploaded(t *testing.T) {
 	w := fourEpochs(t)
 	must.Succeed(t, w.mem.FailReads(segmentPath(3, layout.Log), 200, 1))
-	if _, err := w.log.NextUpload(t.Context(), 3, w.log.EndOffset()); !errors.Is(err, ErrCorruptMessage) {
+	if _, err := w.preparer.Next(t.Context(), w.log, w.keys, 3, w.log.EndOffset()); !errors.Is(err, upload.ErrCorrupt) {
 		t.Errorf("error %v", err)
 	}
 }
@@ -143,8 +144,8 @@ func TestRepairableSegmentIsNotUploaded(t *testing.T) {
 	if _, err := io.ReadAll(u.Log); err == nil {
 		t.Error("the upload read bytes that had changed since the check")
 	}
-	_, err := w.log.NextUpload(t.Context(), 3, w.log.EndOffset())
-	if found := w.log.CorruptRanges(); !errors.Is(err, ErrCorruptMessage) || len(found) != 1 || found[0].From != 4 {
+	_, err := w.preparer.Next(t.Context(), w.log, w.keys, 3, w.log.EndOffset())
+	if found := w.log.CorruptRanges(); !errors.Is(err, upload.ErrCorrupt) || len(found) != 1 || found[0].From != 4 {
 		t.Errorf("error %v, corruption %v", err, found)
 	}
 }
@@ -179,20 +180,20 @@ func TestUploadRejections(t *testing.T) {
 	w := newUploadLog(t)
 	_, err := w.log.AppendAsFollower(fetched(0, t0, -1))
 	must.Succeed(t, errors.Join(err, w.log.Roll()))
-	if _, err := w.log.NextUpload(t.Context(), 0, 1); !errors.Is(err, ErrNoEpoch) {
+	if _, err := w.preparer.Next(t.Context(), w.log, w.keys, 0, 1); !errors.Is(err, upload.ErrNoEpoch) {
 		t.Errorf("records without an epoch: %v", err)
 	}
 	w = fourEpochs(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := w.log.NextUpload(ctx, 0, 13); !errors.Is(err, context.Canceled) {
+	if _, err := w.preparer.Next(ctx, w.log, w.keys, 0, 13); !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled: %v", err)
 	}
 	if w.log.view.Load().segments[0].Shared() {
 		t.Error("the segment is still held")
 	}
 	must.Succeed(t, w.close())
-	if _, err := w.log.NextUpload(t.Context(), 0, 13); !errors.Is(err, ErrClosed) {
+	if _, err := w.preparer.Next(t.Context(), w.log, w.keys, 0, 13); !errors.Is(err, ErrClosed) {
 		t.Errorf("closed: %v", err)
 	}
 }

@@ -109,7 +109,7 @@ func (c *batchValidator) check(b []byte) (validatedBatch, error) {
 		return validatedBatch{}, err
 	}
 	source := batch.Codec()
-	target := c.cfg.targetCodec(source)
+	target := c.cfg.TargetCodec(source)
 	// As in Kafka, uncompressed control records stay uncompressed.
 	c.inPlace = source == target || (source == record.None && batch.IsControl())
 	result, err := c.checkBody(batch, target)
@@ -128,7 +128,7 @@ func (c *batchValidator) checkBody(batch record.Batch, target record.Codec) (_ v
 	if !c.inPlace {
 		c.rebuild = builders.Get().(*record.Builder)
 		c.rebuild.Reset(record.BuilderOptions{
-			Codec: target, Level: c.cfg.compressionLevel(target),
+			Codec: target, Level: c.cfg.CompressionLevel(target),
 			ProducerID: batch.ProducerID(), ProducerEpoch: batch.ProducerEpoch(),
 			BaseSequence: batch.BaseSequence(), Transactional: batch.IsTransactional(),
 			LeaderEpoch: c.opts.LeaderEpoch, MaxBytes: c.maxBatchBytes(),

@@ -4,6 +4,9 @@ import (
 	"time"
 
 	"tidemark/internal/base/locks"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/scrub"
+	"tidemark/internal/storage/segment"
 )
 
 // indexBuildDelay lets the requests that found an index missing finish before its build competes for the disk.
@@ -11,35 +14,48 @@ const indexBuildDelay = time.Second
 
 // indexBuilds runs the background index builds of a log directory one at a time, because each reads a whole segment.
 type indexBuilds struct {
-	mu    locks.Mutex
-	queue []func() // the first task is scheduled or running
+	mu     locks.Mutex
+	queue  []indexBuild // the first one is scheduled or running
+	queued map[*segment.Segment]bool
 }
 
-func (b *indexBuilds) add(s Scheduler, task func()) {
+type indexBuild struct {
+	log     *commitlog.Log
+	segment *segment.Segment
+}
+
+func (b *indexBuilds) add(s Scheduler, log *commitlog.Log, one *segment.Segment) {
+	build := indexBuild{log, one}
 	b.mu.Lock()
-	b.queue = append(b.queue, task)
-	first := len(b.queue) == 1
+	first := len(b.queue) == 0
+	if first {
+		b.queued = make(map[*segment.Segment]bool)
+	}
+	if !b.queued[one] {
+		b.queue, b.queued[one] = append(b.queue, build), true
+	}
 	b.mu.Unlock()
 	if first {
-		s.After(indexBuildDelay, func() { b.start(s, task) })
+		s.After(indexBuildDelay, func() { b.start(s, build) })
 	}
 }
 
-func (b *indexBuilds) start(s Scheduler, task func()) {
+func (b *indexBuilds) start(s Scheduler, build indexBuild) {
 	s.Background(func() {
-		task()
-		if next := b.advance(); next != nil {
+		scrub.CheckIndexes(build.log, build.segment)
+		if next, ok := b.advance(); ok {
 			b.start(s, next)
 		}
 	})
 }
 
-func (b *indexBuilds) advance() (next func()) {
+func (b *indexBuilds) advance() (next indexBuild, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	delete(b.queued, b.queue[0].segment)
 	if b.queue = b.queue[1:]; len(b.queue) == 0 {
-		b.queue = nil
-		return nil
+		b.queue, b.queued = nil, nil
+		return next, false
 	}
-	return b.queue[0]
+	return b.queue[0], true
 }

@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/base/await"
 	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/keyindexer"
 )
 
 // keyIndexBackoff is the time before a failed build is tried again.
@@ -16,6 +17,8 @@ const keyIndexBackoff = 5 * time.Minute
 // keyIndexBuilds queues the logs that may lack key indexes. One goroutine builds them, and exists only while there is
 // work. It is not a task of the scheduler, because shutdown waits for those and a build can take long.
 type keyIndexBuilds struct {
+	indexer keyindexer.Indexer
+
 	mu      locks.Mutex
 	queue   []*commitlog.Log
 	queued  map[*commitlog.Log]bool
@@ -26,7 +29,9 @@ type keyIndexBuilds struct {
 	retrying sync.Map // the logs for which a retry is scheduled
 }
 
-// queueKeyIndexes implements commitlog.Options.KeyIndexesNeeded.
+// KeyIndexer returns the indexer of all logs, for a caller that cannot wait for the background builds.
+func (m *Manager) KeyIndexer() *keyindexer.Indexer { return &m.keyIndexes.indexer }
+
 func (m *Manager) queueKeyIndexes(log *commitlog.Log) {
 	b := &m.keyIndexes
 	b.mu.Lock()
@@ -75,7 +80,7 @@ func (m *Manager) buildKeyIndexes(ctx context.Context) {
 		}
 	}
 	for log := b.next(); log != nil; log = b.next() {
-		err := log.BuildKeyIndexes(ctx, pace)
+		err := b.indexer.Build(ctx, log, pace)
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
@@ -93,7 +98,7 @@ func (m *Manager) buildKeyIndexes(ctx context.Context) {
 func (m *Manager) KeyIndexesPending() (n int64) {
 	for _, d := range m.allDirs() {
 		for _, log := range m.onlineLogs(d) {
-			n += log.KeyIndexesPending()
+			n += int64(len(m.KeyIndexer().Pending(log)))
 		}
 	}
 	return n

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
 
@@ -222,11 +223,11 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 		Save:                   func() { m.saveOffsets(d) },
 		Tier:                   m.opts.Tier,
 		Metrics:                m.opts.Metrics,
-		BuildIndexes:           func(task func()) { d.indexBuilds.add(m.opts.Scheduler, task) },
+		Changed:                func(log *commitlog.Log, found segment.Finding) { m.logChanged(d, log, found) },
+		DeferChecks:            true,
 		Memory:                 m.opts.Memory,
 		ProducerIDExpirationMs: settings.ProducerIDExpirationMs,
 		VerifyTransactions:     settings.VerifyTransactions,
-		RereadAfter:            settings.ScrubSealedInterval,
 	}
 	_, o.StartListed = f.dir.startOffsets[f.tp]
 	o.StartLost = d.startsLost && !o.StartListed
@@ -242,7 +243,6 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 		o.RecoveryPoint, o.StartOffset, o.StartListed, o.HighWatermark = 0, 0, false, 0
 	}
 	if m.opts.ReadOnly == nil {
-		o.KeyIndexesNeeded = m.queueKeyIndexes
 		o.ShortOfSpace, o.Reserved = m.spaceOf(d, o.Dir, whole == nil)
 		o.Retract = func(log *commitlog.Log) error { return m.retractFor(d, tp, log) }
 	}

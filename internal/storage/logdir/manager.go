@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/scrub"
 	"tidemark/vfs"
 )
 
@@ -64,6 +65,8 @@ type entry struct {
 	memory  *foundDir // the partition directory, if the log is in memory because the disk is full
 	first   int64     // first base offset of the in-memory log when it was opened
 	backoff backoff   // delays attempts to move the in-memory log to disk
+
+	scrubber scrub.Scrubber // used only by the running scrubRound
 
 	replacing locks.Mutex // held while a move or reopenOnDisk replaces the entry; TryLock only
 	queued    atomic.Bool // the entry is a future replica in moves.queue; changed under moves.mu

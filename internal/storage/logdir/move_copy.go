@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/scrub"
 )
 
 const (
@@ -23,7 +24,8 @@ const (
 type move struct {
 	tp          kafka.TopicPartition
 	future      *entry
-	interrupted bool // the future replica has not been compared with the original yet
+	interrupted bool           // the future replica has not been compared with the original yet
+	scrubber    scrub.Scrubber // verifies an interrupted future replica
 
 	resumeCleaner func() // nil until the copying begins
 	unflushed     int    // bytes copied since the last flush
@@ -120,7 +122,7 @@ func (m *Manager) checkpointDirectory(d *directory) error {
 // check verifies a part of an interrupted future replica. At the end it decides whether to resume the move or to start
 // over.
 func (m *Manager) check(mv *move, original *entry, maxBytes int) error {
-	read, done, err := mv.future.log.Scrub(int64(maxBytes))
+	read, done, err := mv.scrubber.Step(mv.future.log, int64(maxBytes), m.scrubOptions())
 	m.moves.throttle.spend(int(read))
 	if err != nil || !done {
 		return err

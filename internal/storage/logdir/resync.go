@@ -38,8 +38,8 @@ func (m *Manager) BeginResync(tp kafka.TopicPartition, topicID kafka.UUID, start
 	}
 	r := &Resync{m: m, tp: tp, topicID: topicID, original: original}
 	o := r.options(dirName(tp, m.opts.NewID(), layout.Deleted))
-	o.Save, o.Retract = nil, nil           // the checkpoints describe the original
-	o.After, o.KeyIndexesNeeded = nil, nil // the copy has no readers
+	o.Save, o.Retract = nil, nil  // the checkpoints describe the original
+	o.After, o.Changed = nil, nil // the copy has no readers
 	if err := m.opts.FS.MkdirAll(o.Dir, 0o755); err != nil {
 		return nil, err
 	}

@@ -1,13 +1,14 @@
 package logdir
 
 import (
-	"errors"
 	"log/slog"
 	"time"
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/retentionwarn"
 )
 
 const (
@@ -20,7 +21,7 @@ const (
 // warningKey identifies the cause of a retention warning.
 type warningKey struct {
 	tp      kafka.TopicPartition
-	kind    commitlog.WarningKind
+	kind    retentionwarn.Kind
 	segment int64
 }
 
@@ -51,16 +52,16 @@ func (w *retentionWarnings) end(logger *slog.Logger) {
 // check logs the warnings for one log. It must run before retention deletes the log's old segments.
 func (w *retentionWarnings) check(logger *slog.Logger, tp kafka.TopicPartition, log *commitlog.Log,
 	now time.Time) {
-	found, err := log.RetentionWarnings(now)
-	if err != nil && !errors.Is(err, commitlog.ErrClosed) {
+	found, err := retentionwarn.Check(log, now)
+	if err != nil && !logview.Interrupted(err) {
 		logger.Debug("cannot check for retention warnings", "partition", tp.String(), "error", err)
 	}
 	for _, warning := range found {
-		if warning.Kind == commitlog.OldOnArrival {
+		if warning.Kind == retentionwarn.OldOnArrival {
 			w.early.note(tp, EarlyDeletion{now.UnixMilli(), warning.Timestamp})
 		}
 		key := warningKey{tp, warning.Kind, warning.Segment}
-		if warning.Kind == commitlog.NoTimestamp {
+		if warning.Kind == retentionwarn.NoTimestamp {
 			key.segment = 0 // warn once per partition, because all of its segments are affected
 		}
 		if w.warned[key] {
@@ -76,11 +77,12 @@ func (w *retentionWarnings) check(logger *slog.Logger, tp kafka.TopicPartition, 
 	}
 }
 
-func warningFields(tp kafka.TopicPartition, log *commitlog.Log, w commitlog.RetentionWarning,
+func warningFields(tp kafka.TopicPartition, log *commitlog.Log, w retentionwarn.Warning,
 	now time.Time) []any {
 	cfg := log.Config()
-	retentionMs, holdsBack := cfg.RetentionMs, w.Kind == commitlog.FutureTimestamp || w.Kind == commitlog.YoungRecord
-	if w.Kind == commitlog.YoungRecord || holdsBack && retentionMs < 0 {
+	retentionMs := cfg.RetentionMs
+	holdsBack := w.Kind == retentionwarn.FutureTimestamp || w.Kind == retentionwarn.YoungRecord
+	if w.Kind == retentionwarn.YoungRecord || holdsBack && retentionMs < 0 {
 		retentionMs = cfg.Local().RetentionMs
 	}
 	fields := []any{"topic", tp.Topic, "partition", tp.Partition,

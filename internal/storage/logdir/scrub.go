@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/scrub"
 )
 
 // scrubPause is the time between two steps of a scrub (a background checksum verification). Each step reads the bytes
@@ -18,34 +19,45 @@ func (m *Manager) scrub() {
 		return
 	}
 	round := &scrubRound{set: m, maxBytes: max(m.opts.Settings.ScrubBytesPerSecond/int64(time.Second/scrubPause), 1)}
-	for _, d := range m.allDirs() {
-		for _, log := range m.onlineLogs(d) {
-			round.logs = append(round.logs, log)
+	m.mu.RLock()
+	for _, e := range m.logs {
+		if e.dir.failure == nil {
+			round.logs = append(round.logs, e)
 		}
 	}
+	m.mu.RUnlock()
 	round.step()
+}
+
+func (m *Manager) scrubOptions() scrub.Options {
+	o := scrub.Options{RereadAfter: m.settings().ScrubSealedInterval, Clock: m.opts.Clock}
+	if m.opts.Metrics != nil {
+		o.Reread = &m.opts.Metrics.Reread
+	}
+	return o
 }
 
 // scrubRound is one pass over all logs.
 type scrubRound struct {
 	set      *Manager
-	logs     []*commitlog.Log // remaining logs
-	maxBytes int64            // bytes per step
+	logs     []*entry // remaining logs
+	maxBytes int64    // bytes per step
 	read     int64
 }
 
 // step reads one step's share of bytes and schedules the next step.
 func (r *scrubRound) step() {
+	o := r.set.scrubOptions()
 	for left := r.maxBytes; len(r.logs) > 0 && left > 0 && !r.set.isClosed(); {
-		log := r.logs[0]
-		n, done, err := log.Scrub(left)
+		log := r.logs[0].log
+		n, done, err := r.logs[0].scrubber.Step(log, left, o)
 		left -= n
 		r.read += n
 		r.set.scrubbed.Add(n)
 		if err != nil && !errors.Is(err, commitlog.ErrClosed) {
 			r.set.opts.Logger.Error("cannot verify the checksums of a log", "dir", log.Dir(), "error", err)
 		}
-		if done || errors.Is(err, commitlog.ErrClosed) {
+		if done {
 			r.logs = r.logs[1:]
 		} else if n == 0 && err == nil { // the log is being changed
 			break
@@ -67,7 +79,7 @@ func (r *scrubRound) step() {
 func (m *Manager) CountVerified() (verified, unverified int64) {
 	for _, d := range m.allDirs() {
 		for _, log := range m.onlineLogs(d) {
-			n, total := log.CountVerified()
+			n, total := scrub.CountVerified(log)
 			verified += int64(n)
 			unverified += int64(total - n)
 		}

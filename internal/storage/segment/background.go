@@ -6,17 +6,17 @@ const inlineCheckBytes = 256 << 10
 
 // defersChecks reports whether work that reads the whole log is left to the scrub and to [Segment.BuildIndexes].
 func (s *Segment) defersChecks() bool {
-	if s.env.BuildLater == nil {
+	if !s.env.DeferChecks {
 		return false
 	}
 	size, err := s.sizeToCheck()
 	return err == nil && size > inlineCheckBytes
 }
 
-// BuildLater schedules [Segment.BuildIndexes], if the log has background tasks and it is not scheduled already.
+// BuildLater asks for [Segment.BuildIndexes], if the log has background jobs.
 func (s *Segment) BuildLater() {
-	if s.env.BuildLater != nil && s.check.scheduled.CompareAndSwap(false, true) {
-		s.env.BuildLater(s)
+	if s.env.DeferChecks {
+		s.env.report(Finding{Kind: IndexesUnchecked, Segment: s})
 	}
 }
 
@@ -28,7 +28,6 @@ func (s *Segment) LacksIndexes() bool {
 // BuildIndexes checks the indexes against the log and rebuilds wrong ones. It also builds the timestamp summary, if a
 // lookup has needed one. end is the position up to which it may read.
 func (s *Segment) BuildIndexes(end int64) error {
-	defer s.check.scheduled.Store(false)
 	before := s.summary.builtBytes()
 	if err := s.ensureTrust(txnsChecked); err != nil || !s.summary.needed() {
 		return err

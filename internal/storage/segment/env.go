@@ -26,10 +26,10 @@ type Env struct {
 	// TimeStepsMinBytes is the size of the smallest batch that gets an in-memory time index ([timeSteps]); 0 means 16 KiB.
 	// For a compressed batch, which costs more to read, an eighth of that size is enough.
 	TimeStepsMinBytes int32
-	// BuildLater, if not nil, has [Segment.BuildIndexes] called in the background. Lookups then neither compare large
-	// indexes with the log nor build timestamp summaries. It must not block.
-	BuildLater func(s *Segment)
-	// EagerSummaries makes the first lookup that needs a timestamp summary build it, if BuildLater is nil. Otherwise a
+	// DeferChecks makes lookups report [IndexesUnchecked] instead of comparing large indexes with the log or building
+	// timestamp summaries.
+	DeferChecks bool
+	// EagerSummaries makes the first lookup that needs a timestamp summary build it, without DeferChecks. Otherwise a
 	// lookup does so only once scans have cost as much, which suits a tool that does a single lookup.
 	EagerSummaries bool
 	// EpochAt, if not nil, returns the leader epoch of an offset according to the epoch cache, or -1.
@@ -52,8 +52,8 @@ type Env struct {
 	TxnSeal func() TxnSeal
 	// Corrupted, if not nil, is called when a segment has recorded new corruption. Any lock may be held.
 	Corrupted func()
-	// KeyIndexLost, if not nil, is called when a key index turns out to be missing or unusable. It must not block.
-	KeyIndexLost func()
+	// Found, if not nil, passes a finding to the background jobs. It must not block.
+	Found func(Finding)
 
 	dir         atomic.Pointer[string]
 	lowered     atomic.Int64

@@ -15,34 +15,12 @@ import (
 // paceBytes is how much of the log a build reads between two calls of its pace function.
 const paceBytes = 1 << 20
 
-// EnsureKeyIndex calls [Segment.WriteKeyIndex] for an inactive segment, unless it is empty or has a current key index.
-// The caller's reference keeps the segment from being truncated in place.
-func (s *Segment) EnsureKeyIndex(ctx context.Context, pace func(bytes int64) error) error {
-	state := s.keyIndexState()
-	select {
-	case state.building <- struct{}{}:
-		defer func() { <-state.building }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	size, err := s.Size()
-	if err != nil {
-		return err
-	}
-	if size > 0 && !s.hasKeyIndex(state.suspect.Load()) {
-		if err := s.WriteKeyIndex(ctx, s.env.Files.FS(), pace); err != nil {
-			return err
-		}
-		s.env.Metrics.KeyIndexesBuilt.Add(1)
-	}
-	state.suspect.Store(false)
-	state.valid.Store(true)
-	return nil
-}
-
 // WriteKeyIndex reads all records and writes the key index to fsys. It regularly calls pace, which may be nil, with the
 // bytes that it has read since the last call, and stops if pace fails. After an error, the segment has no key index.
 func (s *Segment) WriteKeyIndex(ctx context.Context, fsys vfs.FS, pace func(bytes int64) error) error {
+	if fsys == nil {
+		fsys = s.env.Files.FS()
+	}
 	before, err := s.fingerprint(0)
 	if err != nil || before.SizeBytes == 0 {
 		return err
@@ -78,8 +56,10 @@ func (s *Segment) WriteKeyIndex(ctx context.Context, fsys vfs.FS, pace func(byte
 	}
 	if err = cmp.Or(b.Finish(ctx, io.NewOffsetWriter(file, 0), fingerprint), file.Close()); err != nil {
 		s.removeKeyIndex(fsys)
+		return err
 	}
-	return err
+	s.env.Metrics.KeyIndexesBuilt.Add(1)
+	return nil
 }
 
 // collectKeys returns the position of the last good batch. A block with corruption matches every key, so that a search

@@ -5,7 +5,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"sync/atomic"
 
 	"tidemark/internal/storage/keyindex"
 	"tidemark/internal/storage/layout"
@@ -15,18 +14,6 @@ import (
 
 // A key index is opened by name and compared with the log for each use, so an operator may delete it or build it
 // offline at any time. Its name is guarded like that of the timestamp summary, by a [nameGuard].
-
-// keyIndexState exists only in segments that have or need a key index.
-type keyIndexState struct {
-	building chan struct{} // a semaphore, so that an upload and the background task do not both build the index
-	valid    atomic.Bool   // the file matched the log, and no search has failed since
-	suspect  atomic.Bool   // a search has failed, so the next check must read the whole file
-}
-
-func (s *Segment) keyIndexState() *keyIndexState {
-	s.keyIndex.CompareAndSwap(nil, &keyIndexState{building: make(chan struct{}, 1)})
-	return s.keyIndex.Load()
-}
 
 func (s *Segment) keyIndexPath() string { return s.env.join(layout.KeyIndexName(s.base)) }
 
@@ -101,7 +88,6 @@ func (s *Segment) OpenKeyIndex() (content *io.SectionReader, file io.Closer, ok 
 		}
 		_ = k.file.Close() // nothing was written
 	}
-	s.distrustKeyIndex(err)
 	return nil, nil, false
 }
 
@@ -109,37 +95,17 @@ func (s *Segment) OpenKeyIndex() (content *io.SectionReader, file io.Closer, ok 
 // whole index.
 func (s *Segment) LacksKeyIndex() (bool, error) {
 	size, err := s.Size()
-	return err == nil && size > 0 && s.names.owned() && !s.hasKeyIndex(true), err
+	return err == nil && size > 0 && s.names.owned() && !s.HasKeyIndex(true), err
 }
 
-func (s *Segment) hasKeyIndex(verify bool) bool {
+// HasKeyIndex reports whether the segment has a key index that matches its log. With verify, it reads the whole index.
+func (s *Segment) HasKeyIndex(verify bool) bool {
 	k, err := s.loadKeyIndex(new(int64))
 	if err != nil {
 		return false
 	}
 	defer k.file.Close()
 	return !verify || k.Verify() == nil
-}
-
-// KeyIndexed reports whether [Segment.EnsureKeyIndex] is known to have nothing to do. It does no I/O.
-func (s *Segment) KeyIndexed() bool {
-	state := s.keyIndex.Load()
-	return state != nil && state.valid.Load()
-}
-
-// distrustKeyIndex asks for a new index, if the failed one was believed to be valid.
-func (s *Segment) distrustKeyIndex(cause error) {
-	if s.keyIndex.Load() == nil && errors.Is(cause, fs.ErrNotExist) {
-		return
-	}
-	state := s.keyIndexState()
-	if state.suspect.Store(true); !state.valid.Swap(false) {
-		return
-	}
-	s.env.Logger.Info("the key index of a segment cannot be used", "segment", s.LogName(), "reason", cause)
-	if s.env.KeyIndexLost != nil {
-		s.env.KeyIndexLost()
-	}
 }
 
 // ErrNotInLog means that a segment got no key index because it has left the log, or does not have its final name yet.
@@ -162,9 +128,6 @@ func (s *Segment) removeKeyIndex(fsys vfs.FS) {
 }
 
 func (s *Segment) removeKeyIndexLocked(fsys vfs.FS) {
-	if state := s.keyIndex.Load(); state != nil {
-		state.valid.Store(false)
-	}
 	name := s.keyIndexPath()
 	if _, err := fsys.Stat(name); errors.Is(err, fs.ErrNotExist) { // unlike Remove, this does not lock the directory
 		return

@@ -21,7 +21,7 @@ func (s *Segment) stretchesByKey(f Filter, whole Stretch, stats *IndexStats) (fo
 		if !errors.Is(err, fs.ErrNotExist) {
 			s.env.Metrics.KeyIndexesInvalid.Add(1)
 		}
-		s.distrustKeyIndex(err)
+		s.env.report(Finding{Kind: KeyIndexUnusable, Segment: s, Cause: err})
 		return nil, false, nil
 	}
 	stats.KeyIndexes++

@@ -45,8 +45,7 @@ type Segment struct {
 
 	fresh           freshState
 	openTxn         atomic.Pointer[int64] // see OpenTxn
-	keyIndex        atomic.Pointer[keyIndexState]
-	stepsGeneration atomic.Uint64 // cache key of this segment's [timeSteps] in env.Pages
+	stepsGeneration atomic.Uint64         // cache key of this segment's [timeSteps] in env.Pages
 
 	// Each group below has its own mutex, and the type's comment gives its rules. Take the mutexes in this order, and
 	// those of the packages index and filecache after them. A rebuild of the transaction index reads earlier segments

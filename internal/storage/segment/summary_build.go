@@ -100,7 +100,7 @@ func (s *Segment) summaryForLookup(end int64) (*summary.Summary, error) {
 		return sum, nil
 	}
 	switch {
-	case s.env.BuildLater != nil && end > inlineCheckBytes:
+	case s.env.DeferChecks && end > inlineCheckBytes:
 		s.BuildLater()
 	case s.env.EagerSummaries || s.summary.worthBuilding(end):
 		return s.buildSummary(end)

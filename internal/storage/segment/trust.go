@@ -65,7 +65,6 @@ type checkState struct {
 	offsetEndValid atomic.Bool // see ensureOffsetIndex
 	txnOrderValid  atomic.Bool // see wroteTxnsFrom
 	txnsSealed     atomic.Bool // see TxnsVerified
-	scheduled      atomic.Bool // see BuildLater
 }
 
 func (s *Segment) trusts(t trustLevel) bool { return trustLevel(s.check.level.Load()) >= t }

@@ -16,11 +16,13 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/keyindexer"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/state"
+	"tidemark/internal/storage/upload"
 )
 
 // Faults describes the failures to inject.
@@ -73,7 +75,7 @@ func (f *Tier) Set(faults Faults) {
 func (f *Tier) Copy(t testing.TB, id tier.PartitionID, log *commitlog.Log, lastStable int64) {
 	t.Helper()
 	for from := max(f.table.Of(id).HighestOffset(log.Epochs(), log.EndOffset())+1, log.StartOffset()); ; {
-		u, err := log.NextUpload(context.Background(), from, lastStable)
+		u, err := new(upload.Preparer).Next(context.Background(), log, new(keyindexer.Indexer), from, lastStable)
 		if err == nil && u != nil {
 			err, from = f.add(id, u), u.Next
 			u.Release()
@@ -87,7 +89,7 @@ func (f *Tier) Copy(t testing.TB, id tier.PartitionID, log *commitlog.Log, lastS
 	}
 }
 
-func (f *Tier) add(id tier.PartitionID, u *commitlog.Upload) (err error) {
+func (f *Tier) add(id tier.PartitionID, u *upload.Segment) (err error) {
 	c := &copied{tier: f, name: fmt.Sprintf("%s/%d", id, u.Base), files: map[string][]byte{layout.Snapshot: u.Snapshot}}
 	if c.epochs, err = checkpoint.ParseEpochs(c.name, u.EpochFile); err != nil {
 		return err

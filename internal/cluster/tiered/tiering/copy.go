@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"tidemark/internal/cluster/metadata/controller"
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/state"
+	"tidemark/internal/storage/upload"
 )
 
 // copier is the state of the copy job during one term (a leader epoch in which this node leads).
@@ -17,6 +17,7 @@ type copier struct {
 	// halted is a failure that every further attempt would repeat.
 	halted    error
 	attempted time.Time
+	preparer  upload.Preparer
 }
 
 // uploadedSegment is a segment whose objects are complete. It is kept if the metadata write fails, to avoid a second
@@ -53,7 +54,8 @@ func (m *Manager) copyOne(p *partition, t *leaderTerm) (again bool, err error) {
 	if err := m.mayAttempt(p, t); err != nil {
 		return false, err
 	}
-	u, err := at.Log.NextUpload(t.ctx, at.view.NextUploadOffset(), at.LastStableOffset)
+	u, err := t.copier.preparer.Next(t.ctx, at.Log, m.o.LogDirs.KeyIndexer(),
+		at.view.NextUploadOffset(), at.LastStableOffset)
 	if err != nil || u == nil {
 		return false, t.unlessOver(err)
 	}
@@ -96,7 +98,7 @@ func (m *Manager) mayAttempt(p *partition, t *leaderTerm) error {
 }
 
 // startCopy records COPY_SEGMENT_STARTED and uploads the segment's objects.
-func (m *Manager) startCopy(p *partition, t *leaderTerm, u *commitlog.Upload) error {
+func (m *Manager) startCopy(p *partition, t *leaderTerm, u *upload.Segment) error {
 	id, err := controller.NewUUID(rand.Reader)
 	if err != nil {
 		return err

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/keyindexer"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"
@@ -332,3 +333,5 @@ func (n *node) status(partition int) PartitionStatus {
 	n.w.Fatal("no status of partition", partition)
 	return PartitionStatus{}
 }
+
+func (n *node) KeyIndexer() *keyindexer.Indexer { return new(keyindexer.Indexer) }

@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/keyindexer"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/internal/storage/tier/state"
@@ -46,6 +47,8 @@ type LogDirs interface {
 	Keeps(topicID kafka.UUID, tp kafka.TopicPartition) bool
 	// Checkpoint makes the log start offsets durable.
 	Checkpoint()
+	// KeyIndexer builds the key index of a segment that is uploaded before the background build reaches it.
+	KeyIndexer() *keyindexer.Indexer
 }
 
 // Options configure the leader's upload and deletion tasks. All fields except Confirmed are required.

@@ -20,7 +20,7 @@ type partition struct {
 	deletionDue bool // the topic was deleted, and its objects are due for deletion
 	deletable   state.Total
 	otherOwner  *otherOwner // nil unless the last deletion was refused
-	upload      *upload
+	upload      *transfer
 	uploaded    atomic.Pointer[uploadedSegment] // only the copy job changes it
 
 	sinceMs     int64 // when the node took the partition over

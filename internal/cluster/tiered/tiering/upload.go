@@ -8,9 +8,9 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/human"
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/objects"
+	"tidemark/internal/storage/upload"
 )
 
 const (
@@ -19,19 +19,19 @@ const (
 	maxStall = 10 * time.Minute
 )
 
-// upload is the transfer of one segment's objects.
-type upload struct {
+// transfer is the upload of one segment's objects.
+type transfer struct {
 	segment tier.Segment
 	since   time.Time
 	done    atomic.Int64
 }
 
 // upload stores the objects of s, and returns its custom metadata.
-func (m *Manager) upload(p *partition, t *leaderTerm, s tier.Segment, u *commitlog.Upload) ([]byte, error) {
+func (m *Manager) upload(p *partition, t *leaderTerm, s tier.Segment, u *upload.Segment) ([]byte, error) {
 	if err := t.checkCopyEnabled(); err != nil {
 		return nil, err
 	}
-	up := &upload{segment: s, since: m.o.Clock()}
+	up := &transfer{segment: s, since: m.o.Clock()}
 	m.setUpload(p, up)
 	defer m.setUpload(p, nil)
 	ctx, cancel := context.WithCancelCause(m.watchExpiration(t, s))
@@ -47,14 +47,14 @@ func (m *Manager) upload(p *partition, t *leaderTerm, s tier.Segment, u *commitl
 	return custom, err
 }
 
-func (m *Manager) setUpload(p *partition, up *upload) {
+func (m *Manager) setUpload(p *partition, up *transfer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p.upload = up
 }
 
 // watch logs the progress of an upload until ctx ends, or returns why the upload must end.
-func (m *Manager) watch(ctx context.Context, t *leaderTerm, up *upload) error {
+func (m *Manager) watch(ctx context.Context, t *leaderTerm, up *transfer) error {
 	var before int64
 	var stalled time.Duration
 	for await.Sleep(ctx, progressEvery) {

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/vfs"
 )
@@ -34,22 +35,22 @@ func (l *Log) snapshotBefore(v *logView, i int) ([]byte, error) {
 	return data, nil
 }
 
-// scrubSnapshot replaces a replica's producer snapshot at the start of segment i if it is corrupt or missing. It waits
-// for pending repairs, because a replay would skip their batches.
-func (l *Log) scrubSnapshot(v *logView, i int) {
-	base := v.segments[i].BaseOffset()
+// ProducerSnapshot returns the content of the producer snapshot at the start of segment i, and first rebuilds a file
+// that is missing or corrupt. The error is ErrChanged, ErrClosed or an I/O error.
+func (l *Log) ProducerSnapshot(view *logview.Snapshot, i int) ([]byte, error) {
+	data, err := l.snapshotBefore(viewOf(view), i)
+	return data, l.explain(view, err)
+}
+
+// ExpectsProducerSnapshot reports whether a replica should have an intact producer snapshot at a base offset. That is
+// never so while a repair is pending, because a replay would skip its batches.
+func (l *Log) ExpectsProducerSnapshot(base int64) bool {
 	if !l.o.Replicated || base <= l.StartOffset() || l.env.Corruptions() > 0 && l.corruptFrom(0) {
-		return
+		return false
 	}
 	l.mu.Lock() // a roll publishes the segment before it writes the snapshot
-	needed := slices.Contains(l.writer.producers.Snapshots(), base) || len(l.writer.producers.ActiveProducers()) > 0
-	l.mu.Unlock()
-	if !needed {
-		return
-	}
-	if _, err := l.snapshotBefore(v, i); err != nil && !errors.Is(err, errGone) && !l.closed.Load() {
-		l.o.Logger.Warn("cannot rebuild a producer snapshot", "offset", base, "error", err)
-	}
+	defer l.mu.Unlock()
+	return slices.Contains(l.writer.producers.Snapshots(), base) || len(l.writer.producers.ActiveProducers()) > 0
 }
 
 // replayBefore builds the producer snapshot for the start of segment i in memory, without changing any file.
