@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/keyindexer"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -19,7 +20,7 @@ func IndexKeys(ctx context.Context, fsys vfs.FS, t target.Target, o Options) (Bu
 		}
 	}
 	return buildMissing(ctx, fsys, t, o, "indexed", (*segment.Segment).LacksKeyIndex, func(s *segment.Segment) error {
-		return s.WriteKeyIndex(ctx, fsys, nil)
+		return keyindexer.Write(ctx, s, s.KeyIndexFile().On(fsys), nil)
 	})
 }
 

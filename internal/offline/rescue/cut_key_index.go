@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/repair"
+	"tidemark/internal/storage/keyindexer"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -61,7 +62,7 @@ func (c *cutter) planKeyIndex(s segmentFile) error {
 	c.add(step{file: s.path(layout.Log), what: "rebuild its key index", do: func() error {
 		opened := c.openSegment(vfs.Overlay(c.FS), s, segment.Config{})
 		defer opened.Release()
-		return opened.WriteKeyIndex(c.ctx, c.FS, nil)
+		return keyindexer.Write(c.ctx, opened, opened.KeyIndexFile().On(c.FS), nil)
 	}})
 	return nil
 }

@@ -89,7 +89,10 @@ func (l *Log) markClosed() {
 	l.sealAndRelease(l.writer.pending, false)
 	l.writer.pending = nil
 	l.deleting.Close()
-	release(l.view.Load().segments)
+	for _, s := range l.view.Load().segments {
+		s.ReleaseNames()
+		s.Release()
+	}
 }
 
 // Err returns an error if the log has failed or is closed. It takes no lock.

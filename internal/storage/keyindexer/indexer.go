@@ -188,7 +188,7 @@ func isInactive(log Log, s *segment.Segment) bool {
 }
 
 func build(ctx context.Context, log Log, s *segment.Segment, size int64, pace func(int64)) error {
-	return s.WriteKeyIndex(ctx, nil, func(bytes int64) error {
+	return Write(ctx, s, s.KeyIndexFile(), func(bytes int64) error {
 		if pace != nil {
 			pace(bytes)
 		}

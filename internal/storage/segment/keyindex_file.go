@@ -1,138 +1,86 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
 	"os"
 
-	"tidemark/internal/storage/keyindex"
 	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/summary"
 	"tidemark/vfs"
 )
 
-// A key index is opened by name and compared with the log for each use, so an operator may delete it or build it
-// offline at any time. Its name is guarded like that of the timestamp summary, by a [nameGuard].
-
-func (s *Segment) keyIndexPath() string { return s.env.join(layout.KeyIndexName(s.base)) }
-
-// keyIndexFile is an open key index that matches its log.
-type keyIndexFile struct {
-	*keyindex.Index
-	file vfs.File
-	size int64
-}
-
-// loadKeyIndex adds all reads of the index to bytesRead. The caller closes the file. If there is none, the error wraps
-// fs.ErrNotExist.
-func (s *Segment) loadKeyIndex(bytesRead *int64) (k keyIndexFile, err error) {
-	if k.file, err = s.backend.openKeyIndex(); err != nil {
-		return k, err
-	}
-	info, err := k.file.Stat()
-	if err == nil {
-		k.size = info.Size()
-		k.Index, err = keyindex.Open(countingReader{k.file, bytesRead}, k.size)
-	}
-	if err == nil {
-		err = s.backend.checkFingerprint(k.Fingerprint())
-	}
-	if err != nil {
-		_ = k.file.Close() // nothing was written
-	}
-	return k, err
-}
-
-func (s localSegment) openKeyIndex() (vfs.File, error) {
-	return s.env.Files.FS().Open(s.keyIndexPath())
-}
-
-func (s *RemoteSegment) openKeyIndex() (vfs.File, error) {
-	f, err := s.open(layout.KeyIndex)
-	if err != nil {
-		return nil, err
-	}
-	if f.Size() == 0 {
-		return nil, fs.ErrNotExist
-	}
-	return prefetchingFile{f}, nil
-}
-
-// prefetchingFile announces each read, so that adjacent reads do not trigger read-ahead.
-type prefetchingFile struct{ *storedFile }
-
-func (f prefetchingFile) ReadAt(p []byte, pos int64) (int, error) {
-	if err := f.file.Prefetch(pos, pos+int64(len(p))); err != nil {
-		return 0, storeFailure(err)
-	}
-	return f.storedFile.ReadAt(p, pos)
-}
-
-// checkFingerprint sends no request. The objects of a remote segment never change, and [RemoteFiles] returns only a key
-// index that was uploaded with this log.
-func (s *RemoteSegment) checkFingerprint(stored summary.Fingerprint) error {
-	if stored.BaseOffset != s.base || stored.SizeBytes != s.meta.SizeBytes {
-		return errOutdated
-	}
-	return nil
-}
-
-// OpenKeyIndex returns the content of the key index after verifying all of it, or false if the segment has none that is
-// intact and current. The content is readable until the caller closes the file, even if the segment is deleted.
-func (s *Segment) OpenKeyIndex() (content *io.SectionReader, file io.Closer, ok bool) {
-	k, err := s.loadKeyIndex(new(int64))
-	if err == nil {
-		if err = k.Verify(); err == nil {
-			return io.NewSectionReader(k.file, 0, k.size), k.file, true
-		}
-		_ = k.file.Close() // nothing was written
-	}
-	return nil, nil, false
-}
-
-// LacksKeyIndex reports whether a segment in a directory has batches, but no intact and current key index. It reads the
-// whole index.
-func (s *Segment) LacksKeyIndex() (bool, error) {
-	size, err := s.Size()
-	return err == nil && size > 0 && s.names.owned() && !s.HasKeyIndex(true), err
-}
-
-// HasKeyIndex reports whether the segment has a key index that matches its log. With verify, it reads the whole index.
-func (s *Segment) HasKeyIndex(verify bool) bool {
-	k, err := s.loadKeyIndex(new(int64))
-	if err != nil {
-		return false
-	}
-	defer k.file.Close()
-	return !verify || k.Verify() == nil
+// KeyIndexFile writes and removes the key index of a segment, as long as the segment owns that name. A segment keeps no
+// state about the file: it is opened by name and compared with the log for each use, so an operator may delete it or
+// build it offline at any time.
+type KeyIndexFile struct {
+	fs    vfs.FS
+	env   *Env
+	base  int64
+	names *nameGuard
 }
 
 // ErrNotInLog means that a segment got no key index because it has left the log, or does not have its final name yet.
 var ErrNotInLog = errors.New("the segment was deleted or replaced")
 
-// createKeyIndex unlinks an existing file first, because a search, an upload or another process may have it open.
-func (s *Segment) createKeyIndex(fsys vfs.FS) (file vfs.File, err error) {
+// KeyIndexFile does no I/O.
+func (s *Segment) KeyIndexFile() KeyIndexFile {
+	return KeyIndexFile{s.env.Files.FS(), s.env, s.base, &s.names}
+}
+
+// On selects another file system. An offline tool needs it, because its segments write only to memory.
+func (k KeyIndexFile) On(fsys vfs.FS) KeyIndexFile {
+	k.fs = fsys
+	return k
+}
+
+// Scratch removes the index, and returns a temporary file that is already unlinked, so that a crash cannot leave it
+// behind.
+func (k KeyIndexFile) Scratch() (vfs.File, error) {
+	file, err := k.create()
+	if err == nil {
+		k.remove()
+	}
+	return file, err
+}
+
+// Write replaces the index with the output of fill. After an error, the segment has no key index.
+func (k KeyIndexFile) Write(fill func(io.Writer) error) error {
+	file, err := k.create()
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(fill(io.NewOffsetWriter(file, 0)), file.Close()); err != nil {
+		k.remove()
+		return err
+	}
+	k.env.Metrics.KeyIndexesBuilt.Add(1)
+	return nil
+}
+
+func (k KeyIndexFile) path() string { return k.env.join(layout.KeyIndexName(k.base)) }
+
+// create unlinks an existing file first, because a search, an upload or another process may have it open.
+func (k KeyIndexFile) create() (file vfs.File, err error) {
 	err = ErrNotInLog
-	s.names.whileOwned(func() {
-		if err = ignoreMissing(fsys.Remove(s.keyIndexPath())); err == nil {
-			file, err = fsys.OpenFile(s.keyIndexPath(), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+	k.names.whileOwned(func() {
+		if err = ignoreMissing(k.fs.Remove(k.path())); err == nil {
+			file, err = k.fs.OpenFile(k.path(), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
 		}
 	})
 	return file, err
 }
 
-// removeKeyIndex only logs a failure, because a file that stays behind does not match the changed log.
-func (s *Segment) removeKeyIndex(fsys vfs.FS) {
-	s.names.whileOwned(func() { s.removeKeyIndexLocked(fsys) })
-}
+// remove only logs a failure, because a file that stays behind does not match the changed log.
+func (k KeyIndexFile) remove() { k.names.whileOwned(k.removeLocked) }
 
-func (s *Segment) removeKeyIndexLocked(fsys vfs.FS) {
-	name := s.keyIndexPath()
-	if _, err := fsys.Stat(name); errors.Is(err, fs.ErrNotExist) { // unlike Remove, this does not lock the directory
+func (k KeyIndexFile) removeLocked() {
+	name := k.path()
+	if _, err := k.fs.Stat(name); errors.Is(err, fs.ErrNotExist) { // unlike Remove, this does not lock the directory
 		return
 	}
-	if err := ignoreMissing(fsys.Remove(name)); err != nil {
-		s.env.Logger.Warn("cannot remove a key index", "file", name, "error", err)
+	if err := ignoreMissing(k.fs.Remove(name)); err != nil {
+		k.env.Logger.Warn("cannot remove a key index", "file", name, "error", err)
 	}
 }

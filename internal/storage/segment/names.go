@@ -61,7 +61,7 @@ func (s *Segment) ReleaseNames() { s.names.release(func() {}) }
 func (s *Segment) disownFiles() {
 	s.names.release(func() {
 		s.summary.discardLocked()
-		s.removeKeyIndexLocked(s.env.Files.FS())
+		s.KeyIndexFile().removeLocked()
 	})
 }
 
@@ -69,6 +69,6 @@ func (s *Segment) disownFiles() {
 func (s *Segment) passSummary(to *Segment) {
 	s.names.release(func() {
 		s.summary.moveLocked(&to.summary)
-		s.removeKeyIndexLocked(s.env.Files.FS())
+		s.KeyIndexFile().removeLocked()
 	})
 }

@@ -127,7 +127,7 @@ func (s *Segment) KeepTail(r RecoveryResult, next int64) {
 func (s *Segment) TruncateTail(size int64) error {
 	defer s.dropTimeSteps()
 	s.summary.beginChange(s, size)
-	s.removeKeyIndex(s.env.Files.FS())
+	s.KeyIndexFile().remove()
 	defer s.flush.dirty.Store(true)
 	if err := s.files().log.Truncate(size); err != nil {
 		return fmt.Errorf("truncate segment %020d: %w", s.base, err)

@@ -1,0 +1,102 @@
+package segment
+
+import (
+	"io"
+	"io/fs"
+
+	"tidemark/internal/storage/keyindex"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/summary"
+	"tidemark/vfs"
+)
+
+// loadedKeyIndex is an open key index that matches its log.
+type loadedKeyIndex struct {
+	*keyindex.Index
+	file vfs.File
+	size int64
+}
+
+// loadKeyIndex adds all reads of the index to bytesRead. The caller closes the file. If there is none, the error wraps
+// fs.ErrNotExist.
+func (s *Segment) loadKeyIndex(bytesRead *int64) (k loadedKeyIndex, err error) {
+	if k.file, err = s.backend.openKeyIndex(); err != nil {
+		return k, err
+	}
+	info, err := k.file.Stat()
+	if err == nil {
+		k.size = info.Size()
+		k.Index, err = keyindex.Open(countingReader{k.file, bytesRead}, k.size)
+	}
+	if err == nil {
+		err = s.backend.checkFingerprint(k.Fingerprint())
+	}
+	if err != nil {
+		_ = k.file.Close() // nothing was written
+	}
+	return k, err
+}
+
+func (s localSegment) openKeyIndex() (vfs.File, error) {
+	return s.env.Files.FS().Open(s.KeyIndexFile().path())
+}
+
+func (s *RemoteSegment) openKeyIndex() (vfs.File, error) {
+	f, err := s.open(layout.KeyIndex)
+	if err != nil {
+		return nil, err
+	}
+	if f.Size() == 0 {
+		return nil, fs.ErrNotExist
+	}
+	return prefetchingFile{f}, nil
+}
+
+// prefetchingFile announces each read, so that adjacent reads do not trigger read-ahead.
+type prefetchingFile struct{ *storedFile }
+
+func (f prefetchingFile) ReadAt(p []byte, pos int64) (int, error) {
+	if err := f.file.Prefetch(pos, pos+int64(len(p))); err != nil {
+		return 0, storeFailure(err)
+	}
+	return f.storedFile.ReadAt(p, pos)
+}
+
+// checkFingerprint sends no request. The objects of a remote segment never change, and [RemoteFiles] returns only a key
+// index that was uploaded with this log.
+func (s *RemoteSegment) checkFingerprint(stored summary.Fingerprint) error {
+	if stored.BaseOffset != s.base || stored.SizeBytes != s.meta.SizeBytes {
+		return errOutdated
+	}
+	return nil
+}
+
+// OpenKeyIndex returns the content of the key index after verifying all of it, or false if the segment has none that is
+// intact and current. The content is readable until the caller closes the file, even if the segment is deleted.
+func (s *Segment) OpenKeyIndex() (content *io.SectionReader, file io.Closer, ok bool) {
+	k, err := s.loadKeyIndex(new(int64))
+	if err == nil {
+		if err = k.Verify(); err == nil {
+			return io.NewSectionReader(k.file, 0, k.size), k.file, true
+		}
+		_ = k.file.Close() // nothing was written
+	}
+	return nil, nil, false
+}
+
+// LacksKeyIndex reports whether a segment in a directory has batches, but no intact and current key index. It reads the
+// whole index.
+func (s *Segment) LacksKeyIndex() (bool, error) {
+	size, err := s.Size()
+	return err == nil && size > 0 && s.names.owned() && !s.HasKeyIndex(true), err
+}
+
+// HasKeyIndex reports whether the segment has a key index that matches its log. With verify, it reads the whole index.
+func (s *Segment) HasKeyIndex(verify bool) bool {
+	k, err := s.loadKeyIndex(new(int64))
+	if err != nil {
+		return false
+	}
+	defer k.file.Close()
+	return !verify || k.Verify() == nil
+}
