@@ -10,6 +10,8 @@
 //   - keyindex: an optional hash table from record keys to blocks of a log
 //   - checkpoint: checkpoint files and other small text files
 //   - producerstate: idempotent and transactional producers; .snapshot
+//   - validation: the checks that a batch must pass before a leader appends it
+//   - legacyoffsets: ListOffsets v0
 //   - segment: one .log with its indexes, and the timestamp lookup inside it
 //   - evidence: decides whether a log has lost data
 //   - logview: the snapshots that background jobs read, and the edits that they commit

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/validation"
 )
 
 // Produce (0).
@@ -84,7 +85,7 @@ func (a *API) produce(c *call) {
 func (a *API) admitProduce(p *produceState) (txnVerifications, error) {
 	for _, t := range p.request.Topics {
 		for i := range t.Partitions {
-			if err := commitlog.CheckFirst(t.Partitions[i].Records); err != nil {
+			if err := validation.CheckFirst(t.Partitions[i].Records); err != nil {
 				return nil, err
 			}
 		}

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/validation"
 	"tidemark/record"
 )
 
@@ -37,7 +38,7 @@ func describeRejection(result *protocol.ProducePartitionResponse, err error) {
 // to 2 are converted to a batch. If a set holds no complete message, it returns nil and no error.
 func (a *API) singleBatch(records []byte, version int16) ([]byte, error) {
 	if version >= firstBatchVersion {
-		return commitlog.SingleBatch(records, version)
+		return validation.SingleBatch(records, version)
 	}
 	n, err := checkMessageSet(records)
 	if n == 0 || err != nil {

@@ -7,17 +7,18 @@ import (
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/validation"
 	"tidemark/record"
 )
 
 // Origin identifies the source of a batch, which determines the checks it must pass.
-type Origin uint8
+type Origin = validation.Origin
 
 // The origins of a batch.
 const (
-	OriginClient      Origin = iota // a produce request; all checks apply
-	OriginCoordinator               // a group or transaction coordinator; may write markers
-	OriginRaft                      // the leader of the metadata log; the batch must carry its epoch
+	OriginClient      = validation.OriginClient
+	OriginCoordinator = validation.OriginCoordinator
+	OriginRaft        = validation.OriginRaft
 )
 
 // AppendOptions describe one append on the leader.
@@ -47,7 +48,7 @@ type AppendInfo struct {
 	// FlushDeferred means that the leader must check [Log.AckLimit] before it acknowledges the batch.
 	FlushDeferred bool
 	// RecordErrors are the records for which the batch was rejected, in order.
-	RecordErrors []RecordError
+	RecordErrors []validation.RecordError
 }
 
 func (l *Log) failedInfo() AppendInfo {
@@ -67,10 +68,10 @@ func (l *Log) failedInfo() AppendInfo {
 // For a *producerstate.SearchNeededError, see [Log.AppendSearching].
 func (l *Log) AppendAsLeader(batch []byte, o AppendOptions) (AppendInfo, error) {
 	cfg := l.cfg.Load()
-	c := batchValidator{cfg: cfg, name: l.name, opts: o, nowMs: l.now(),
-		decode: record.IterOptions{MaxBytes: l.o.MaxDecompressedBytes, Memory: l.o.Memory}}
-	defer c.release()
-	good, err := c.check(batch)
+	c := validation.Validator{Config: cfg, Name: l.name, Origin: o.Origin, LeaderEpoch: o.LeaderEpoch, NowMs: l.now(),
+		Decode: record.IterOptions{MaxBytes: l.o.MaxDecompressedBytes, Memory: l.o.Memory}}
+	defer c.Release()
+	good, err := c.Check(batch)
 	if err != nil {
 		info := l.failedInfo()
 		if rejected, ok := errors.AsType[*AppendError](err); ok {
@@ -92,26 +93,26 @@ func (l *Log) AppendAsLeader(batch []byte, o AppendOptions) (AppendInfo, error) 
 }
 
 // appendChecked sets the offsets, leader epoch and timestamp of a valid batch and stores it. The caller holds mu.
-func (l *Log) appendChecked(g validatedBatch, o AppendOptions, cfg *Config) (AppendInfo, error) {
+func (l *Log) appendChecked(g validation.Result, o AppendOptions, cfg *Config) (AppendInfo, error) {
 	info := l.failedInfo()
-	b := g.batch
+	b := g.Batch
 	nowMs := l.now()
-	b.SetLastOffset(l.EndOffset() + g.count - 1)
+	b.SetLastOffset(l.EndOffset() + g.Count - 1)
 	b.SetLeaderEpoch(o.LeaderEpoch)
 	if cfg.MessageTimestampType == record.LogAppendTime {
 		b.SetMaxTimestamp(nowMs, record.LogAppendTime)
 		info.LogAppendTime = nowMs
 	} else {
-		b.SetMaxTimestamp(g.maxTs, record.CreateTime)
+		b.SetMaxTimestamp(g.MaxTimestamp, record.CreateTime)
 	}
 	w := pendingWrite{bytes: b, first: b.Header(), lastOffset: b.LastOffset(), maxTs: b.MaxTimestamp(), nowMs: nowMs}
-	w.minTs, w.minTsKnown = g.minTs, true
+	w.minTs, w.minTsKnown = g.MinTimestamp, true
 	if err := l.prepareWrite(&w, cfg); err != nil {
 		return l.failedInfo(), err
 	}
 	pb, err := producerstate.BatchOf(w.first, b)
 	if err != nil {
-		return l.failedInfo(), reject(ErrInvalidRecord, "%v", err)
+		return l.failedInfo(), validation.Reject(ErrInvalidRecord, "%v", err)
 	}
 	if pb.ProducerID >= 0 && o.Origin == OriginClient {
 		if stored, err := l.recognizeRetry(pb, nowMs); stored.Duplicate || err != nil {
@@ -150,7 +151,7 @@ func (l *Log) prepareWrite(w *pendingWrite, cfg *Config) error {
 		return l.failUnlessFull("append to "+l.name, err)
 	}
 	if len(w.bytes) > int(cfg.SegmentBytes) {
-		return reject(ErrRecordListTooLarge, "Message batch size is %d bytes in append to partition %s, "+
+		return validation.Reject(ErrRecordListTooLarge, "Message batch size is %d bytes in append to partition %s, "+
 			"which exceeds the maximum configured segment size of %d.", len(w.bytes), l.name, cfg.SegmentBytes)
 	}
 	if err := l.maybeRoll(w, cfg); err != nil {

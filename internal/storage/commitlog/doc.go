@@ -9,9 +9,9 @@
 //
 // # Appends
 //
-// The leader validates a batch without a lock (validate.go). Under Log.mu it then assigns offsets, records the leader
-// epoch, rolls if needed, checks the producer, writes once and updates the indexes (append.go). A follower stores
-// batches unchanged.
+// The leader validates a batch without a lock (package validation). Under Log.mu it then assigns offsets, records the
+// leader epoch, rolls if needed, checks the producer, writes once and updates the indexes (append.go). A follower
+// stores batches unchanged.
 //
 // # Reads and lookups
 //

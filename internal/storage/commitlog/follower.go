@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/validation"
 	"tidemark/record"
 )
 
@@ -44,7 +45,7 @@ func (l *Log) AppendFetched(batches []byte, epoch int32) (AppendInfo, error) {
 // storeFetched appends batches that followerWrite has checked. The caller holds mu.
 func (l *Log) storeFetched(w *pendingWrite, cfg *Config) error {
 	if end := l.EndOffset(); w.first.BaseOffset < end {
-		return reject(ErrUnexpectedOffset, "Unexpected offset in append to %s. First offset %d is less "+
+		return validation.Reject(ErrUnexpectedOffset, "Unexpected offset in append to %s. First offset %d is less "+
 			"than the next offset %d. Last offset in append: %d. Log start offset = %d",
 			l.name, w.first.BaseOffset, end, w.lastOffset, l.StartOffset())
 	}
@@ -67,7 +68,7 @@ func (l *Log) followerWrite(batches []byte, epoch int32) (pendingWrite, error) {
 			break
 		}
 		if err != nil {
-			return w, reject(ErrCorruptMessage, "Record is corrupt in topic partition %s: %v", l.name, err)
+			return w, validation.Reject(ErrCorruptMessage, "Record is corrupt in topic partition %s: %v", l.name, err)
 		}
 		if h.Magic >= 2 && h.LeaderEpoch > epoch {
 			l.o.Logger.Info("ignoring fetched batches from a later leader epoch", "offset", h.BaseOffset,
@@ -75,12 +76,13 @@ func (l *Log) followerWrite(batches []byte, epoch int32) (pendingWrite, error) {
 			break
 		}
 		if !record.ValidCRC(entry) {
-			return w, reject(ErrCorruptMessage, "Record is corrupt (stored crc = %d) in topic partition %s.", h.CRC, l.name)
+			return w, validation.Reject(ErrCorruptMessage,
+				"Record is corrupt (stored crc = %d) in topic partition %s.", h.CRC, l.name)
 		}
 		if w.first.SizeBytes == 0 {
 			w.first = h
 		} else if h.LastOffset <= w.lastOffset {
-			return w, reject(ErrOffsetsOutOfOrder, "Out of order offsets found in append to %s: %d after %d",
+			return w, validation.Reject(ErrOffsetsOutOfOrder, "Out of order offsets found in append to %s: %d after %d",
 				l.name, h.LastOffset, w.lastOffset)
 		}
 		w.lastOffset, w.maxTs, w.lastEpoch = h.LastOffset, max(w.maxTs, h.MaxTimestamp), h.LeaderEpoch
@@ -103,7 +105,7 @@ func (l *Log) followerUpdate(batches []byte) (*producerstate.Update, error) {
 		}
 		b, err := producerstate.BatchOf(h, entry)
 		if err != nil {
-			return nil, reject(ErrCorruptMessage, "%v", err)
+			return nil, validation.Reject(ErrCorruptMessage, "%v", err)
 		}
 		if err := update.Add(b); err != nil {
 			return nil, err

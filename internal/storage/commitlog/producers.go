@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
+	"tidemark/internal/storage/validation"
 	"tidemark/vfs"
 )
 
@@ -81,7 +82,7 @@ func (l *Log) producerUpdate(b producerstate.Batch, o AppendOptions) (*producers
 	}
 	if l.verifyTransactions.Load() && b.Transactional && !b.Control && !o.VerifiedTransaction && o.Origin != OriginRaft &&
 		l.opensTransaction(b) {
-		return nil, reject(ErrInvalidTxnState, "Record was not part of an ongoing transaction")
+		return nil, validation.Reject(ErrInvalidTxnState, "Record was not part of an ongoing transaction")
 	}
 	if b.Marker != nil {
 		b.Marker.TransactionVersion = o.TransactionVersion

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/legacyoffsets"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -329,11 +330,11 @@ func TestLegacyOffsetsIncludeRemoteSegments(t *testing.T) {
 			t.Errorf("time %d: %v, %v; want %v", ts, got, err, want)
 		}
 	}
-	want(LatestTimestamp, 10, 50, 40, 30, 20, 13)
+	want(legacyoffsets.Latest, 10, 50, 40, 30, 20, 13)
 	want(t0+29, 10, 20, 13)
 	w.fakeTier.unknown = true
-	want(EarliestTimestamp, 10, 13)
-	want(LatestTimestamp, 1, 50)
+	want(legacyoffsets.Earliest, 10, 13)
+	want(legacyoffsets.Latest, 1, 50)
 	if _, err := w.log.LegacyOffsets(t0+29, 10, -1); !errors.Is(err, ErrTierUnknown) || w.fakeTier.uses > 0 {
 		t.Errorf("%v, after %d uses of the store", err, w.fakeTier.uses)
 	}

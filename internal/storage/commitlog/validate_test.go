@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/validation"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 )
@@ -132,8 +133,8 @@ func rejectedRecords() []rejection {
 			Reason: ErrInvalidRecord, OnWire: true,
 			Text: "One or more records have been rejected due to 4 record errors in total, and only showing the first " +
 				"three errors at most: [" + noKey(0) + ", " + noKey(2) + ", " + noKey(3) + "]",
-			RecordErrors: []RecordError{
-				{0, noKeyText}, {2, noKeyText}, {3, noKeyText}, {4, noKeyText},
+			RecordErrors: []validation.RecordError{
+				{BatchIndex: 0, Message: noKeyText}, {BatchIndex: 2, Message: noKeyText}, {BatchIndex: 3, Message: noKeyText}, {BatchIndex: 4, Message: noKeyText},
 			},
 		}},
 	}
@@ -147,28 +148,31 @@ func rejectedTimes() []rejection {
 			at(record.Gzip, nowMs-1000, nowMs-1001, nowMs+2000, nowMs+2001), &AppendError{
 				Reason: ErrInvalidTimestamp, OnWire: true,
 				Text: "One or more records have been rejected due to invalid timestamp",
-				RecordErrors: []RecordError{
-					{1, "Timestamp 1796007234801 of message with offset 1 is out of range. " + within},
-					{3, "Timestamp 1796007237803 of message with offset 3 is out of range. " + within},
+				RecordErrors: []validation.RecordError{
+					{BatchIndex: 1, Message: "Timestamp 1796007234801 of message with offset 1 is out of range. " + within},
+					{BatchIndex: 3, Message: "Timestamp 1796007237803 of message with offset 3 is out of range. " + within},
 				},
 			}},
 		{"timestamp far", nil, at(0, nowMs+3_600_001), &AppendError{
 			Reason: ErrInvalidTimestamp, OnWire: true,
 			Text: "One or more records have been rejected due to invalid timestamp",
-			RecordErrors: []RecordError{{0, "Timestamp 1796010835803 of message with offset 0 is out of range. " +
-				"The timestamp should be within [-9223370240847540005, 1796010835802]"}},
+			RecordErrors: []validation.RecordError{{BatchIndex: 0,
+				Message: "Timestamp 1796010835803 of message with offset 0 is out of range. " +
+					"The timestamp should be within [-9223370240847540005, 1796010835802]"}},
 		}},
 		{"timestamp type", appendTime, with(kv(0, k), put16(21, 8)), &AppendError{
 			Reason: ErrInvalidTimestamp, OnWire: true,
 			Text: "One or more records have been rejected due to invalid timestamp",
-			RecordErrors: []RecordError{{0, "Invalid timestamp type in message DefaultRecord(offset=0, " +
-				"timestamp=1796007235802, key=1 bytes, value=1 bytes). Producer should not set timestamp type to LogAppendTime."}},
+			RecordErrors: []validation.RecordError{{BatchIndex: 0,
+				Message: "Invalid timestamp type in message DefaultRecord(offset=0, " +
+					"timestamp=1796007235802, key=1 bytes, value=1 bytes). Producer should not set timestamp type to LogAppendTime."}},
 		}},
 		{"timestamp type without timestamp", nil, with(at(0, -1), put16(21, 8)), &AppendError{
 			Reason: ErrInvalidTimestamp, OnWire: true,
 			Text: "One or more records have been rejected due to invalid timestamp",
-			RecordErrors: []RecordError{{0, "Invalid timestamp type in message DefaultRecord(offset=0, timestamp=-1, " +
-				"key=1 bytes, value=1 bytes). Producer should not set timestamp type to LogAppendTime."}},
+			RecordErrors: []validation.RecordError{{BatchIndex: 0,
+				Message: "Invalid timestamp type in message DefaultRecord(offset=0, timestamp=-1, " +
+					"key=1 bytes, value=1 bytes). Producer should not set timestamp type to LogAppendTime."}},
 		}},
 		{"negative timestamp, recompressed", toGzip, at(0, nowMs, -1, -2, -3),
 			&AppendError{Reason: ErrUndecodable, Text: "Invalid negative timestamp -2"}},
@@ -437,7 +441,7 @@ func TestSingleBatch(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			batch, err := SingleBatch(test.records, test.version)
+			batch, err := validation.SingleBatch(test.records, test.version)
 			if test.want == nil {
 				if err != nil || len(batch) != record.Batch(batch).SizeBytes() {
 					t.Fatalf("%d bytes, %v", len(batch), err)

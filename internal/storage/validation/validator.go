@@ -1,4 +1,8 @@
-package commitlog
+// Package validation checks the batches that a leader is asked to append, and recompresses them if the topic requires
+// it. No check depends on the state of a log, so none needs a lock or I/O.
+//
+// The behavior follows LogValidator of Kafka 4.3.1.
+package validation
 
 import (
 	"encoding/binary"
@@ -8,17 +12,28 @@ import (
 	"strings"
 	"sync"
 
+	"tidemark/internal/storage/logconfig"
 	"tidemark/record"
 )
 
-// batchValidator validates one batch for the leader. It needs no lock, because no check depends on the state of the
-// log.
-type batchValidator struct {
-	cfg    *Config
-	name   string // topic-partition, for error texts
-	opts   AppendOptions
-	nowMs  int64
-	decode record.IterOptions
+// Origin identifies the source of a batch, which determines the checks it must pass.
+type Origin uint8
+
+// The origins of a batch.
+const (
+	OriginClient      Origin = iota // a produce request; all checks apply
+	OriginCoordinator               // a group or transaction coordinator; may write markers
+	OriginRaft                      // the leader of the metadata log; the batch must carry its epoch
+)
+
+// Validator validates one batch. The caller sets its exported fields.
+type Validator struct {
+	Config      *logconfig.Config
+	Name        string // topic-partition, for error texts
+	Origin      Origin
+	LeaderEpoch int32
+	NowMs       int64
+	Decode      record.IterOptions
 
 	rebuild      *record.Builder // nil if the batch is stored as it arrived
 	inPlace      bool
@@ -30,86 +45,86 @@ type batchValidator struct {
 	badTime      bool // a record was rejected for its timestamp
 }
 
-// validatedBatch is a valid batch that still lacks its offsets, leader epoch and append time.
-type validatedBatch struct {
-	batch record.Batch
-	count int64 // number of records
-	minTs int64 // the smallest CreateTime
-	maxTs int64 // the largest CreateTime, or -1
+// Result is a valid batch that still lacks its offsets, leader epoch and append time.
+type Result struct {
+	Batch        record.Batch
+	Count        int64 // number of records
+	MinTimestamp int64 // the smallest CreateTime
+	MaxTimestamp int64 // the largest CreateTime, or -1
 }
 
 // frame runs the checks that Kafka runs before it locks the log.
-func (c *batchValidator) frame(b []byte) (record.Batch, error) {
+func (c *Validator) frame(b []byte) (record.Batch, error) {
 	batch, err := record.ParseBatch(b)
 	if err != nil {
 		return nil, c.corrupt(b)
 	}
-	if c.opts.Origin == OriginRaft && batch.LeaderEpoch() != c.opts.LeaderEpoch {
-		return nil, reject(ErrInvalidRecord, "Append from Raft leader did not set the batch epoch correctly, "+
-			"expected %d but the batch has %d", c.opts.LeaderEpoch, batch.LeaderEpoch())
+	if c.Origin == OriginRaft && batch.LeaderEpoch() != c.LeaderEpoch {
+		return nil, Reject(ErrInvalidRecord, "Append from Raft leader did not set the batch epoch correctly, "+
+			"expected %d but the batch has %d", c.LeaderEpoch, batch.LeaderEpoch())
 	}
-	if c.opts.Origin == OriginClient && batch.BaseOffset() != 0 {
-		return nil, reject(ErrInvalidRecord,
-			"The baseOffset of the record batch in the append to %s should be 0, but it is %d", c.name, batch.BaseOffset())
+	if c.Origin == OriginClient && batch.BaseOffset() != 0 {
+		return nil, Reject(ErrInvalidRecord,
+			"The baseOffset of the record batch in the append to %s should be 0, but it is %d", c.Name, batch.BaseOffset())
 	}
-	if c.opts.Origin != OriginRaft && len(batch) > int(c.cfg.MaxMessageBytes) {
-		return nil, reject(ErrMessageTooLarge, "The record batch size in the append to %s is %d bytes "+
-			"which exceeds the maximum configured value of %d).", c.name, len(batch), c.cfg.MaxMessageBytes)
+	if c.Origin != OriginRaft && len(batch) > int(c.Config.MaxMessageBytes) {
+		return nil, Reject(ErrMessageTooLarge, "The record batch size in the append to %s is %d bytes "+
+			"which exceeds the maximum configured value of %d).", c.Name, len(batch), c.Config.MaxMessageBytes)
 	}
 	if !batch.ValidCRC() {
 		return nil, c.corrupt(b)
 	}
 	if !batch.Codec().Known() {
-		return nil, reject(ErrUndecodable, "Unknown compression type id: %d", int8(batch.Codec()))
+		return nil, Reject(ErrUndecodable, "Unknown compression type id: %d", int8(batch.Codec()))
 	}
 	return batch, nil
 }
 
-func (c *batchValidator) corrupt(b []byte) error {
+func (c *Validator) corrupt(b []byte) error {
 	crc := uint32(0)
 	if len(b) >= toMagicBytes+4 {
 		crc = binary.BigEndian.Uint32(b[toMagicBytes:])
 	}
-	return reject(ErrCorruptMessage, "Record is corrupt (stored crc = %d) in topic partition %s.", crc, c.name)
+	return Reject(ErrCorruptMessage, "Record is corrupt (stored crc = %d) in topic partition %s.", crc, c.Name)
 }
 
 // header validates the header fields of a client's batch.
-func (c *batchValidator) header(b record.Batch) error {
-	if c.opts.Origin != OriginClient {
+func (c *Validator) header(b record.Batch) error {
+	if c.Origin != OriginClient {
 		return nil
 	}
 	last, count := b.LastOffset(), int64(b.Count())
 	switch fromOffsets := int64(b.LastOffsetDelta()) + 1; {
 	case fromOffsets <= 0:
-		return reject(ErrInvalidRecord, "Batch has an invalid offset range: [%d, %d] in topic partition %s",
-			b.BaseOffset(), last, c.name)
+		return Reject(ErrInvalidRecord, "Batch has an invalid offset range: [%d, %d] in topic partition %s",
+			b.BaseOffset(), last, c.Name)
 	case count <= 0:
-		return reject(ErrInvalidRecord, "Invalid reported count for record batch: %d in topic partition %s", count, c.name)
+		return Reject(ErrInvalidRecord, "Invalid reported count for record batch: %d in topic partition %s", count, c.Name)
 	case fromOffsets != count:
-		return reject(ErrInvalidRecord,
+		return Reject(ErrInvalidRecord,
 			"Inconsistent batch offset range [%d, %d] and count of records %d in topic partition %s",
-			b.BaseOffset(), last, count, c.name)
+			b.BaseOffset(), last, count, c.Name)
 	case b.IsControl():
-		return reject(ErrInvalidRecord, "Clients are not allowed to write control records in topic partition %s", c.name)
+		return Reject(ErrInvalidRecord, "Clients are not allowed to write control records in topic partition %s", c.Name)
 	case b.ProducerID() >= 0 && b.BaseSequence() < 0:
-		return reject(ErrInvalidRecord,
+		return Reject(ErrInvalidRecord,
 			"Invalid sequence number %d in record batch with producerId %d in topic partition %s",
-			b.BaseSequence(), b.ProducerID(), c.name)
+			b.BaseSequence(), b.ProducerID(), c.Name)
 	}
 	return nil
 }
 
-// check validates a batch and converts it to the topic's codec.
-func (c *batchValidator) check(b []byte) (validatedBatch, error) {
+// Check validates a batch and converts it to the topic's codec. Every error is an *[Error].
+func (c *Validator) Check(b []byte) (Result, error) {
 	batch, err := c.frame(b)
 	if err != nil {
-		return validatedBatch{}, err
+		return Result{}, err
 	}
 	if err := c.header(batch); err != nil {
-		return validatedBatch{}, err
+		return Result{}, err
 	}
 	source := batch.Codec()
-	target := c.cfg.TargetCodec(source)
+	target := c.Config.TargetCodec(source)
 	// As in Kafka, uncompressed control records stay uncompressed.
 	c.inPlace = source == target || (source == record.None && batch.IsControl())
 	result, err := c.checkBody(batch, target)
@@ -122,30 +137,30 @@ func (c *batchValidator) check(b []byte) (validatedBatch, error) {
 }
 
 // checkBody validates the records, and recompresses them unless the batch is stored in place.
-func (c *batchValidator) checkBody(batch record.Batch, target record.Codec) (_ validatedBatch, err error) {
+func (c *Validator) checkBody(batch record.Batch, target record.Codec) (_ Result, err error) {
 	c.partial = c.inPlace && batch.Codec() != record.None
 	c.count, c.minTs, c.maxTs = 0, math.MaxInt64, record.NoTimestamp
 	if !c.inPlace {
 		c.rebuild = builders.Get().(*record.Builder)
 		c.rebuild.Reset(record.BuilderOptions{
-			Codec: target, Level: c.cfg.CompressionLevel(target),
+			Codec: target, Level: c.Config.CompressionLevel(target),
 			ProducerID: batch.ProducerID(), ProducerEpoch: batch.ProducerEpoch(),
 			BaseSequence: batch.BaseSequence(), Transactional: batch.IsTransactional(),
-			LeaderEpoch: c.opts.LeaderEpoch, MaxBytes: c.maxBatchBytes(),
+			LeaderEpoch: c.LeaderEpoch, MaxBytes: c.maxBatchBytes(),
 		})
 	}
 	if err := c.records(batch); err != nil {
-		return validatedBatch{}, err
+		return Result{}, err
 	}
 	if len(c.errs) > 0 {
-		return validatedBatch{}, c.recordErrors()
+		return Result{}, c.recordErrors()
 	}
 	if c.rebuild != nil {
 		if batch, err = c.rebuilt(); err != nil {
-			return validatedBatch{}, err
+			return Result{}, err
 		}
 	}
-	return validatedBatch{batch: batch, count: c.count, minTs: c.minTs, maxTs: c.maxTs}, nil
+	return Result{Batch: batch, Count: c.count, MinTimestamp: c.minTs, MaxTimestamp: c.maxTs}, nil
 }
 
 // builders holds the buffers for recompression, except those of batches above maxPooledBatchBytes.
@@ -153,42 +168,43 @@ var builders = sync.Pool{New: func() any { return new(record.Builder) }}
 
 const maxPooledBatchBytes = 1 << 20
 
-// release makes the result of check invalid.
-func (c *batchValidator) release() {
+// Release makes the result of Check invalid.
+func (c *Validator) Release() {
 	if c.rebuild != nil && c.rebuild.SizeBytes() < maxPooledBatchBytes {
 		builders.Put(c.rebuild)
 	}
 }
 
-func (c *batchValidator) rebuilt() (record.Batch, error) {
+func (c *Validator) rebuilt() (record.Batch, error) {
 	b := c.rebuild.Bytes()
 	if size := c.rebuild.BatchBytes(); b == nil && size > 0 {
 		// The missing space is in Kafka's text too.
-		return nil, reject(ErrMessageTooLarge, "Message batch size is %d bytes in append topartition %s "+
-			"which exceeds the maximum configured size of %d.", size, c.name, c.cfg.MaxMessageBytes)
+		return nil, Reject(ErrMessageTooLarge, "Message batch size is %d bytes in append topartition %s "+
+			"which exceeds the maximum configured size of %d.", size, c.Name, c.Config.MaxMessageBytes)
 	}
 	return b, nil
 }
 
 // maxBatchBytes returns the size limit for a batch, or 0 for no limit.
-func (c *batchValidator) maxBatchBytes() int {
-	if c.opts.Origin == OriginRaft {
+func (c *Validator) maxBatchBytes() int {
+	if c.Origin == OriginRaft {
 		return 0
 	}
-	return max(int(c.cfg.MaxMessageBytes), 1)
+	return max(int(c.Config.MaxMessageBytes), 1)
 }
 
 // acceptQuickly is the fast path for a valid batch that needs no rewriting: it avoids decoding each record. If it
 // returns false, the full check decides.
-func (c *batchValidator) acceptQuickly(b record.Batch) bool {
+func (c *Validator) acceptQuickly(b record.Batch) bool {
 	if c.rebuild != nil {
 		return false
 	}
 	s, ok := b.Survey()
-	if !ok || s.MinTimestamp < 0 || s.NullKeys && c.cfg.CleanupPolicy.Compact() {
+	if !ok || s.MinTimestamp < 0 || s.NullKeys && c.Config.CleanupPolicy.Compact() {
 		return false
 	}
-	if c.cfg.MessageTimestampType == record.CreateTime && (c.outOfRange(s.MinTimestamp) || c.outOfRange(s.MaxTimestamp)) {
+	if c.Config.MessageTimestampType == record.CreateTime &&
+		(c.outOfRange(s.MinTimestamp) || c.outOfRange(s.MaxTimestamp)) {
 		return false
 	}
 	c.count, c.minTs, c.maxTs = int64(b.Count()), s.MinTimestamp, s.MaxTimestamp
@@ -196,14 +212,14 @@ func (c *batchValidator) acceptQuickly(b record.Batch) bool {
 }
 
 // records reads and checks every record.
-func (c *batchValidator) records(b record.Batch) error {
+func (c *Validator) records(b record.Batch) error {
 	if c.acceptQuickly(b) {
 		return nil
 	}
-	decode := c.decode
+	decode := c.Decode
 	decode.SkipKV, decode.Strict = c.inPlace, true
 	if b.Codec() != record.None {
-		decode.MaxRecordBytes = c.cfg.MaxDecompressedMessageBytes
+		decode.MaxRecordBytes = c.Config.MaxDecompressedMessageBytes
 	}
 	if c.rebuild != nil {
 		decode.Beside = int64(c.maxBatchBytes())
@@ -224,7 +240,7 @@ func (c *batchValidator) records(b record.Batch) error {
 		c.count++
 		if c.rebuild != nil && len(c.errs) == 0 {
 			if err := c.rebuild.Append(r.Timestamp, r.Key, r.Value, r.Headers); err != nil {
-				return reject(ErrUndecodable, "%v", err)
+				return Reject(ErrUndecodable, "%v", err)
 			}
 		}
 	}
@@ -234,43 +250,43 @@ func (c *batchValidator) records(b record.Batch) error {
 	c.irregular = it.IrregularFraming()
 	if c.rebuild != nil && negative < record.NoTimestamp && len(c.errs) == 0 {
 		// Kafka's batch builder rejects negative timestamps, although a batch stored unchanged may have them.
-		return reject(ErrUndecodable, "Invalid negative timestamp %d", negative)
+		return Reject(ErrUndecodable, "Invalid negative timestamp %d", negative)
 	}
 	if c.partial && !inOrder && len(c.errs) == 0 {
 		// Kafka tries to rebuild such a batch and fails, because it has skipped the keys and values.
-		return reject(ErrUndecodable, "offsets in the compressed batch are not 0, 1, 2, … in topic partition %s", c.name)
+		return Reject(ErrUndecodable, "offsets in the compressed batch are not 0, 1, 2, … in topic partition %s", c.Name)
 	}
 	return nil
 }
 
 // decodeError returns the rejection for records that cannot be decoded, for data that does not decompress, and for data
 // that decompresses to more than the limit.
-func (c *batchValidator) decodeError(err error) error {
+func (c *Validator) decodeError(err error) error {
 	var invalid *record.InvalidRecordError
 	switch {
 	case errors.As(err, &invalid):
-		return reject(ErrInvalidRecord, "%s", invalid.Reason)
+		return Reject(ErrInvalidRecord, "%s", invalid.Reason)
 	case errors.Is(err, record.ErrTooLarge):
 		return c.decompressesTooLarge()
 	}
-	return reject(ErrUndecodable, "%v", err)
+	return Reject(ErrUndecodable, "%v", err)
 }
 
 // decompressesTooLarge rejects a batch that decompresses to more than the limit. Kafka has no such limit. The reason is
 // ErrMessageTooLarge because Kafka's clients then split the batch.
-func (c *batchValidator) decompressesTooLarge() error {
-	bound := c.decode.MaxBytes
+func (c *Validator) decompressesTooLarge() error {
+	bound := c.Decode.MaxBytes
 	if bound <= 0 {
 		bound = record.DefaultMaxBytes
 	}
-	return &AppendError{Reason: ErrMessageTooLarge, OnWire: true, Text: fmt.Sprintf("The record batch in the append to "+
+	return &Error{Reason: ErrMessageTooLarge, OnWire: true, Text: fmt.Sprintf("The record batch in the append to "+
 		"%s decompresses to more than %d bytes or holds a record too large for tidemark.memory.bytes: "+
 		"send fewer records in a batch, or smaller ones.",
-		c.name, bound)}
+		c.Name, bound)}
 }
 
 // record checks one record. A missing key takes precedence over a bad timestamp.
-func (c *batchValidator) record(b record.Batch, r *record.Record) {
+func (c *Validator) record(b record.Batch, r *record.Record) {
 	if text, badTime := c.recordFault(b, r); text != "" {
 		c.errs = append(c.errs, RecordError{BatchIndex: int32(c.count), Message: text})
 		c.badTime = c.badTime || badTime
@@ -279,15 +295,15 @@ func (c *batchValidator) record(b record.Batch, r *record.Record) {
 	c.minTs, c.maxTs = min(c.minTs, r.Timestamp), max(c.maxTs, r.Timestamp)
 }
 
-func (c *batchValidator) recordFault(b record.Batch, r *record.Record) (text string, badTime bool) {
-	if c.cfg.CleanupPolicy.Compact() && r.KeySize < 0 {
-		return "Compacted topic cannot accept message without key in topic partition " + c.name, false
+func (c *Validator) recordFault(b record.Batch, r *record.Record) (text string, badTime bool) {
+	if c.Config.CleanupPolicy.Compact() && r.KeySize < 0 {
+		return "Compacted topic cannot accept message without key in topic partition " + c.Name, false
 	}
-	if c.cfg.MessageTimestampType == record.CreateTime && r.Timestamp != record.NoTimestamp {
+	if c.Config.MessageTimestampType == record.CreateTime && r.Timestamp != record.NoTimestamp {
 		if c.outOfRange(r.Timestamp) {
 			return fmt.Sprintf("Timestamp %d of message with offset %d is out of range. "+
 				"The timestamp should be within [%d, %d]", r.Timestamp, r.Offset,
-				c.nowMs-c.cfg.MessageTimestampBeforeMaxMs, c.nowMs+c.cfg.MessageTimestampAfterMaxMs), true
+				c.NowMs-c.Config.MessageTimestampBeforeMaxMs, c.NowMs+c.Config.MessageTimestampAfterMaxMs), true
 		}
 		return "", false
 	}
@@ -299,13 +315,13 @@ func (c *batchValidator) recordFault(b record.Batch, r *record.Record) (text str
 }
 
 // outOfRange lets the difference overflow, to match Java.
-func (c *batchValidator) outOfRange(ts int64) bool {
-	diff := c.nowMs - ts
-	return diff > c.cfg.MessageTimestampBeforeMaxMs || -diff > c.cfg.MessageTimestampAfterMaxMs
+func (c *Validator) outOfRange(ts int64) bool {
+	diff := c.NowMs - ts
+	return diff > c.Config.MessageTimestampBeforeMaxMs || -diff > c.Config.MessageTimestampAfterMaxMs
 }
 
 // describe formats a record as Kafka does. For a compressed batch that is stored unchanged, Kafka reads only the sizes.
-func (c *batchValidator) describe(r *record.Record) string {
+func (c *Validator) describe(r *record.Record) string {
 	name, keyLen, valueLen := "DefaultRecord", max(r.KeySize, 0), max(r.ValueSize, 0)
 	if c.partial {
 		name, keyLen, valueLen = "PartialDefaultRecord", r.KeySize, r.ValueSize
@@ -315,8 +331,8 @@ func (c *batchValidator) describe(r *record.Record) string {
 }
 
 // recordErrors returns the error for a batch with invalid records.
-func (c *batchValidator) recordErrors() error {
-	e := &AppendError{Reason: ErrInvalidRecord, OnWire: true, RecordErrors: c.errs}
+func (c *Validator) recordErrors() error {
+	e := &Error{Reason: ErrInvalidRecord, OnWire: true, RecordErrors: c.errs}
 	if c.badTime {
 		e.Reason = ErrInvalidTimestamp
 		e.Text = "One or more records have been rejected due to invalid timestamp"

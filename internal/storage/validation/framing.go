@@ -1,4 +1,4 @@
-package commitlog
+package validation
 
 import (
 	"encoding/binary"
@@ -8,7 +8,7 @@ import (
 )
 
 // SingleBatch extracts the one magic-2 batch that a produce request may hold for a partition. It ignores an incomplete
-// second batch and rejects a complete one. The result aliases records. Every error is an *AppendError.
+// second batch and rejects a complete one. The result aliases records. Every error is an *Error.
 func SingleBatch(records []byte, version int16) ([]byte, error) {
 	size, magic, err := nextEntry(records)
 	if err != nil {
@@ -37,7 +37,7 @@ func SingleBatch(records []byte, version int16) ([]byte, error) {
 }
 
 func rejectProduce(reason error, version int16, why string) error {
-	return reject(reason, "Produce requests with version %d %s", version, why)
+	return Reject(reason, "Produce requests with version %d %s", version, why)
 }
 
 // CheckFirst returns ErrCorruptMessage if the first entry has an impossible size or magic. Kafka rejects the whole
@@ -61,14 +61,14 @@ func nextEntry(b []byte) (size int, magic int8, err error) {
 	}
 	n := int32(binary.BigEndian.Uint32(b[8:]))
 	if n < minEntrySize {
-		return 0, 0, reject(ErrCorruptMessage,
+		return 0, 0, Reject(ErrCorruptMessage,
 			"Record size %d is less than the minimum record overhead (%d)", n, minEntrySize)
 	}
 	if len(b) < toMagicBytes {
 		return 0, 0, nil
 	}
 	if magic = int8(b[toMagicBytes-1]); magic < 0 || magic > 2 {
-		return 0, 0, &AppendError{
+		return 0, 0, &Error{
 			Reason: ErrCorruptMessage, OnWire: true,
 			Text: fmt.Sprintf("Invalid magic found in record: %d", magic),
 		}

@@ -1,8 +1,9 @@
-package commitlog
+package validation
 
 import (
 	"testing"
 
+	"tidemark/internal/storage/logconfig"
 	"tidemark/record"
 )
 
@@ -27,13 +28,13 @@ func BenchmarkProduceChecks(b *testing.B) {
 			}
 		}
 		batch := builder.Bytes()
-		cfg := DefaultConfig()
-		cfg.CompressionType = CompressionType(c.target)
+		cfg := logconfig.Default()
+		cfg.CompressionType = logconfig.CompressionType(c.target)
 		b.Run(c.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				k := batchValidator{cfg: &cfg, name: "t-0", nowMs: 1_790_000_000_000}
-				if _, err := k.check(batch); err != nil {
+				k := Validator{Config: &cfg, Name: "t-0", NowMs: 1_790_000_000_000}
+				if _, err := k.Check(batch); err != nil {
 					b.Fatal(err)
 				}
 			}
