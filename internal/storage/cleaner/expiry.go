@@ -2,7 +2,7 @@ package cleaner
 
 import (
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logview"
 )
 
 // expiry decides whether a round removes the tombstones and markers whose time has come. They stay while a replica is
@@ -14,7 +14,7 @@ type expiry struct {
 }
 
 // beginGroup prepares for the next group of segments.
-func (e *expiry) beginGroup(log *commitlog.Log) { e.suspended, e.below = log.KeepsTombstones(), 0 }
+func (e *expiry) beginGroup(log Replica) { e.suspended, e.below = log.KeepsTombstones(), 0 }
 
 // expire reports whether to remove an overdue tombstone or marker.
 func (e *expiry) expire(offset int64) bool {
@@ -28,11 +28,11 @@ func (e *expiry) expire(offset int64) bool {
 
 // commitGroup must succeed before the segments are replaced. It returns errStopped if a replica that may need the
 // expired records was added or has left the ISR in the meantime.
-func (e *expiry) commitGroup(log *commitlog.Log) error {
+func (e *expiry) commitGroup(log Replica) error {
 	if e.below > 0 && log.KeepsTombstones() {
 		return errStopped
 	}
-	log.NoteExpiry(commitlog.ExpiryBounds{Expired: e.below})
+	log.NoteExpiry(logview.ExpiryBounds{Expired: e.below})
 	return nil
 }
 

@@ -3,7 +3,7 @@ package cleaner
 import (
 	"math"
 
-	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logview"
 	"tidemark/record"
 )
 
@@ -13,7 +13,7 @@ type filter struct {
 	nowMs       int64
 	retentionMs int64 // delete.retention.ms
 	end         int64 // end offset of the compacted range; the last batch before it keeps at least its header
-	producers   map[int64]commitlog.LastRecord
+	producers   map[int64]logview.LastRecord
 	txns        *transactions
 	options     record.IterOptions
 	stats       *Stats

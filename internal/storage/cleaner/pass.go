@@ -9,8 +9,8 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logview"
 	"tidemark/record"
 )
 
@@ -106,7 +106,7 @@ func (c *Cleaner) plan(part Partition) *plan {
 	}
 	p, err := makePlan(part, checkpointed, known, now)
 	switch {
-	case errors.Is(err, commitlog.ErrClosed):
+	case errors.Is(err, logview.ErrClosed):
 		return nil
 	case err != nil && isIOError(err):
 		c.o.Logger.Error("compaction failed", "partition", part.Name.String(), "error", part.Log.ReplaceFailed(err))
@@ -151,12 +151,12 @@ func (c *Cleaner) clean(ctx context.Context, p *plan) bool {
 		c.metrics.add(&r.stats)
 		c.report(p, end, &r.stats)
 		return true
-	case errors.Is(err, errStopped), errors.Is(err, commitlog.ErrClosed), errors.Is(err, commitlog.ErrChanged):
+	case errors.Is(err, errStopped), errors.Is(err, logview.ErrClosed), errors.Is(err, logview.ErrChanged):
 		c.o.Logger.Debug("compaction was interrupted", "partition", p.Name.String(), "reason", err)
-	case errors.Is(err, commitlog.ErrDiskFull):
+	case errors.Is(err, logview.ErrDiskFull):
 		c.o.Logger.Warn("compaction ran out of disk space and will be retried", "partition", p.Name.String(),
 			"error", err)
-	case errors.Is(err, commitlog.ErrFailed):
+	case errors.Is(err, logview.ErrFailed):
 		c.o.Logger.Error("compaction failed", "partition", p.Name.String(), "error", err)
 	default:
 		c.markUncleanable(p.Partition, err)
@@ -267,7 +267,7 @@ func (c *Cleaner) ApplyRetention(ctx context.Context) {
 		}
 		n, err := part.Log.DeleteOldSegments(c.o.Clock())
 		end()
-		if err != nil && !errors.Is(err, commitlog.ErrClosed) {
+		if err != nil && !errors.Is(err, logview.ErrClosed) {
 			c.o.Logger.Error("retention failed", "partition", part.Name.String(), "error", err)
 		}
 		if n > 0 {

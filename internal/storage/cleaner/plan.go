@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logconfig"
 	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 )
@@ -14,7 +14,7 @@ import (
 // Partition is a log that may be compacted.
 type Partition struct {
 	Name kafka.TopicPartition
-	Log  *commitlog.Log
+	Log  Log
 	Dir  string // log directory that holds the partition
 }
 
@@ -22,7 +22,7 @@ type Partition struct {
 type plan struct {
 	Partition
 	held *logview.Snapshot
-	cfg  commitlog.Config
+	cfg  logconfig.Config
 
 	firstDirty int64 // the first offset that no round has seen
 	end        int64 // base offset of the first segment that is not compacted
@@ -52,7 +52,7 @@ func (p *plan) wanted() bool {
 }
 
 // makePlan plans a round. known is false if the log has no checkpointed offset. The caller must release the plan. The
-// error is commitlog.ErrClosed or an I/O error.
+// error is logview.ErrClosed or an I/O error.
 func makePlan(part Partition, checkpointed int64, known bool, now time.Time) (*plan, error) {
 	held, err := part.Log.Snapshot(logview.All)
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"time"
 
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
@@ -51,8 +50,8 @@ var errStopped = errors.New("compaction was stopped")
 // errMapTooSmall means that the map cannot hold a single key.
 var errMapTooSmall = errors.New("log.cleaner.dedupe.buffer.size is too small: raise it or lower log.cleaner.threads")
 
-// run compacts the log and returns the new first dirty offset. The error is errStopped, commitlog.ErrClosed,
-// commitlog.ErrChanged, or an I/O error from ReplaceFailed. Any other error means that the log is uncleanable.
+// run compacts the log and returns the new first dirty offset. The error is errStopped, logview.ErrClosed,
+// logview.ErrChanged, or an I/O error from ReplaceFailed. Any other error means that the log is uncleanable.
 func (r *round) run(now func() time.Time) (int64, error) {
 	began := now()
 	earliest, latest, _ := r.plan.Log.ClockRange(began)
@@ -76,7 +75,7 @@ func (r *round) run(now func() time.Time) (int64, error) {
 
 // classify reports an I/O error to the log, unless it came from the log.
 func (r *round) classify(err error) error {
-	known := errors.Is(err, commitlog.ErrFailed) || errors.Is(err, commitlog.ErrClosed)
+	known := errors.Is(err, logview.ErrFailed) || errors.Is(err, logview.ErrClosed)
 	if !known && isIOError(err) {
 		return r.plan.Log.ReplaceFailed(err)
 	}

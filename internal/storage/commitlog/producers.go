@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/validation"
@@ -49,20 +50,14 @@ func (l *Log) ExpireProducers(now time.Time) int {
 	return l.writer.producers.Expire(l.ExpiryTime(now).UnixMilli())
 }
 
-// LastRecord describes the last data batch of a producer.
-type LastRecord struct {
-	Offset int64 // last offset of the batch, or -1 if there is none
-	Epoch  int16 // producer epoch
-}
-
 // LastRecords returns the last data batch of each known producer, by producer id.
-func (l *Log) LastRecords() map[int64]LastRecord {
+func (l *Log) LastRecords() map[int64]logview.LastRecord {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := make(map[int64]LastRecord, l.writer.producers.Len())
+	out := make(map[int64]logview.LastRecord, l.writer.producers.Len())
 	for _, e := range l.writer.producers.ActiveProducers() {
 		last, _ := e.LastBatch()
-		out[e.ProducerID] = LastRecord{Offset: last.LastOffset, Epoch: e.ProducerEpoch}
+		out[e.ProducerID] = logview.LastRecord{Offset: last.LastOffset, Epoch: e.ProducerEpoch}
 	}
 	return out
 }

@@ -5,15 +5,12 @@ import (
 	"time"
 
 	"tidemark/internal/base/locks"
+	"tidemark/internal/storage/logview"
 	"tidemark/record"
 )
 
-// ExpiryBounds says where compaction may have removed expired tombstones and transaction markers from a log. At or
-// above both offsets, it has removed only superseded and aborted records, which no replica needs.
-type ExpiryBounds struct {
-	Expired int64 // a tombstone or marker just below this offset has expired
-	Unknown int64 // what has expired below this offset is not known
-}
+// ExpiryBounds is [logview.ExpiryBounds].
+type ExpiryBounds = logview.ExpiryBounds
 
 // ExpiryHistory tracks the [ExpiryBounds] of a replica. It is kept only in memory, so after a restart nothing is known
 // about the existing records. Its lock is taken last.
