@@ -79,12 +79,9 @@ func (l *Log) AppendAsLeader(batch []byte, o AppendOptions) (AppendInfo, error) 
 		}
 		return info, err
 	}
-	if err := l.retract(); err != nil {
-		return l.failedInfo(), err
-	}
-	l.mu.Lock()
+	err = l.lockForAppend()
 	defer l.unlock()
-	if err := l.writable(); err != nil {
+	if err != nil {
 		return l.failedInfo(), err
 	}
 	info, err := l.appendChecked(good, o, cfg)
@@ -165,17 +162,16 @@ func (l *Log) prepareWrite(w *pendingWrite, cfg *Config) error {
 // passes its first batch. The log end offset moves before the transaction index is written, so that an error in that
 // step cannot cause offsets to be assigned twice.
 func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
-	what := "append to " + l.name
 	savepoint, err := w.segment.Savepoint()
 	if err != nil {
-		return l.fail(what, err)
+		return l.fail("append to "+l.name, err)
 	}
 	pos, err := w.segment.Write(w.bytes, w.first.MaxTimestamp)
 	if err == nil {
 		err = l.index(w, pos)
 	}
 	if err != nil {
-		return l.undo(w, savepoint, what, err)
+		return l.undo(w, savepoint, "append to "+l.name, err)
 	}
 	l.clearDiskFull()
 	if update != nil {
@@ -189,7 +185,7 @@ func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
 	if update != nil {
 		for _, done := range update.Completed() {
 			if err := l.completeTxn(w.segment, done); err != nil {
-				return l.fail(what, err)
+				return l.fail("append to "+l.name, err)
 			}
 		}
 	}
@@ -199,7 +195,7 @@ func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
 	}
 	if l.o.FlushSlots == nil && v.end-l.RecoveryPoint() >= l.cfg.Load().FlushMessages {
 		if err := l.flushLocked(v.end); err != nil {
-			return l.fail(what, err)
+			return l.fail("append to "+l.name, err)
 		}
 	}
 	return nil

@@ -25,12 +25,9 @@ func (l *Log) AppendFetched(batches []byte, epoch int32) (AppendInfo, error) {
 	if err != nil || len(w.bytes) == 0 {
 		return l.failedInfo(), err
 	}
-	if err := l.retract(); err != nil {
-		return l.failedInfo(), err
-	}
-	l.mu.Lock()
+	err = l.lockForAppend()
 	defer l.unlock()
-	if err := l.writable(); err != nil {
+	if err != nil {
 		return l.failedInfo(), err
 	}
 	if err := l.storeFetched(&w, l.cfg.Load()); err != nil {

@@ -95,10 +95,7 @@ func (r *Reader) readToCopy(v *logView, offset int64, maxBytes int) (batches []b
 // appendCopied stores the complete batches in a segment that begins at base. It flushes rolled segments before it
 // returns, so that no background task uses the directory while it is being renamed.
 func (l *Log) appendCopied(original *logView, base int64, batches []byte) (n int, err error) {
-	if err := l.retract(); err != nil {
-		return 0, err
-	}
-	l.mu.Lock()
+	err = l.lockForAppend()
 	defer func() {
 		tasks := l.writer.afterUnlock
 		l.writer.afterUnlock = nil
@@ -107,7 +104,7 @@ func (l *Log) appendCopied(original *logView, base int64, batches []byte) (n int
 			task()
 		}
 	}()
-	if err := l.writable(); err != nil {
+	if err != nil {
 		return 0, err
 	}
 	if base > l.ActiveBaseOffset() && base >= l.EndOffset() {
@@ -209,7 +206,7 @@ func (l *Log) adopt(original *Log) error {
 	l.highWatermark.Store(original.highWatermark.Load())
 	l.unlistedGaps.Store(original.unlistedGaps.Load())
 	l.role.Store(original.role.Load()) // retention may run before the replica has attached this log
-	l.truncatedTo.Store(original.truncatedTo.Load())
+	l.writer.truncatedTo = original.writer.truncatedTo
 	l.writer.producers.Adopt(original.writer.producers)
 	l.refreshFirstUnstable()
 	l.epochs.Clear()

@@ -51,14 +51,11 @@ type Log struct {
 	// flushed. After an unclean shutdown or a truncation it may lie below the log start.
 	recoveryPoint atomic.Int64
 
-	lastFlushMs        atomic.Int64
-	truncatedTo        atomic.Int64 // see [Log.TruncatedTo]; math.MaxInt64 if there was no truncation
-	verifyTransactions atomic.Bool
-	full               atomic.Bool             // the disk was full at the last append
-	retracted          atomic.Bool             // retract has succeeded since Open and since the last truncation
-	unlistedGaps       atomic.Pointer[[]int64] // see findUnlistedGaps; nil if there are none
-	startState         atomic.Pointer[logstart.State]
-	failure            atomic.Pointer[failure]
+	lastFlushMs  atomic.Int64
+	full         atomic.Bool             // the disk was full at the last append
+	unlistedGaps atomic.Pointer[[]int64] // see findUnlistedGaps; nil if there are none
+	startState   atomic.Pointer[logstart.State]
+	failure      atomic.Pointer[failure]
 
 	// flushMu allows one flush at a time. It is separate from mu so that appends continue during a sync.
 	flushMu locks.Mutex
@@ -74,7 +71,10 @@ type Log struct {
 		pending            []pendingFlush // rolled segments that wait for the background flush
 		flushing           bool           // flushPending is scheduled or running
 		epochsPending      bool           // the leader epochs may not be on disk; the next append first flushes them
-		truncatedForFuture int64          // see [Log.stateToCopy]
+		retracted          bool           // retract has succeeded since Open and since the last truncation
+		truncatedTo        int64          // see [Log.TruncatedTo]; math.MaxInt64 if there was no truncation
+		verifyTransactions bool
+		truncatedForFuture int64 // see [Log.stateToCopy]
 	}
 
 	commit     commitState
@@ -97,9 +97,9 @@ func newLog(o Options) *Log {
 	if o.DeferChecks {
 		l.env.DeferChecks, l.env.TxnSeal = true, l.seals.TxnSeal
 	}
-	l.verifyTransactions.Store(o.VerifyTransactions)
+	l.writer.verifyTransactions = o.VerifyTransactions
 	l.firstUnstable.Store(-1)
-	l.truncatedTo.Store(math.MaxInt64)
+	l.writer.truncatedTo = math.MaxInt64
 	l.writer.truncatedForFuture = math.MaxInt64
 	l.lastFlushMs.Store(l.now())
 	return l

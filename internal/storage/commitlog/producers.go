@@ -25,7 +25,7 @@ func (l *Log) ConfigureProducers(expirationMs int64, verify bool) {
 	defer l.mu.Unlock()
 	expirationMs = cmp.Or(expirationMs, defaultProducerExpirationMs)
 	l.producerExpirationMs.Store(expirationMs)
-	l.verifyTransactions.Store(verify)
+	l.writer.verifyTransactions = verify
 	l.writer.producers.SetExpiration(expirationMs)
 }
 
@@ -75,7 +75,7 @@ func (l *Log) producerUpdate(b producerstate.Batch, o AppendOptions) (*producers
 	if b.ProducerID < 0 {
 		return nil, nil
 	}
-	if l.verifyTransactions.Load() && b.Transactional && !b.Control && !o.VerifiedTransaction && o.Origin != OriginRaft &&
+	if l.writer.verifyTransactions && b.Transactional && !b.Control && !o.VerifiedTransaction && o.Origin != OriginRaft &&
 		l.opensTransaction(b) {
 		return nil, validation.Reject(ErrInvalidTxnState, "Record was not part of an ongoing transaction")
 	}

@@ -85,17 +85,14 @@ func (l *Log) rewindFor(first record.Header, leaderStart int64) error {
 }
 
 func (l *Log) storeReplicated(w *pendingWrite) error {
-	if err := l.retract(); err != nil {
-		return err
-	}
-	l.mu.Lock()
+	err := l.lockForAppend()
 	defer l.unlock()
-	if err := l.writable(); err != nil {
+	if err != nil {
 		return err
 	}
 	cfg := l.Config()
 	cfg.SegmentBytes = max(cfg.SegmentBytes, int32(len(w.bytes))) // the limit may have been higher for the leader
-	err := l.storeFetched(w, &cfg)
+	err = l.storeFetched(w, &cfg)
 	// The epochs of batches that were not stored must be dropped, or the next attempt would move the start of an earlier
 	// epoch.
 	if err != nil && l.epochs.TruncateFromEnd(l.EndOffset()) {

@@ -31,13 +31,26 @@ func (l *Log) TruncateTo(offset int64) error {
 	return nil
 }
 
+// lockForAppend locks mu and makes sure that the log may be appended to. The caller unlocks mu even after an error.
+func (l *Log) lockForAppend() error {
+	l.mu.Lock()
+	if err := l.writable(); err != nil || l.writer.retracted {
+		return err
+	}
+	l.mu.Unlock()
+	err := l.retract()
+	l.mu.Lock()
+	if err != nil {
+		return err
+	}
+	l.writer.retracted = true
+	return l.writable()
+}
+
 // retract removes all references to records beyond the log end from the checkpoints and verification records. It must
 // precede every append. Deferring it until then lets the truncations of many logs share one checkpoint write. The
 // caller holds no lock.
 func (l *Log) retract() error {
-	if l.retracted.Load() || l.closed.Load() || l.failure.Load() != nil {
-		return nil
-	}
 	var err error
 	if l.o.Replicated { // only a replica fills the same offsets again
 		err = l.seals.InvalidateFrom(l.ActiveBaseOffset())
@@ -48,23 +61,25 @@ func (l *Log) retract() error {
 	if err != nil {
 		return l.failUnlessFull("correct the checkpoints and verification records of "+l.name, err)
 	}
-	l.retracted.Store(true)
 	return nil
 }
 
 // noteTruncation records offset for the checkpoints, the cleaner and a future log. The caller holds flushMu and mu.
 func (l *Log) noteTruncation(offset int64) {
-	l.retracted.Store(false)
+	l.writer.retracted = false
 	l.setStart(l.startState.Load().Truncated(offset))
 	l.commit.truncate(offset)
-	l.truncatedTo.Store(min(l.truncatedTo.Load(), offset))
+	l.writer.truncatedTo = min(l.writer.truncatedTo, offset)
 	l.writer.truncatedForFuture = min(l.writer.truncatedForFuture, offset)
 }
 
 // TruncatedTo returns the lowest offset to which the log was truncated since the last call, or false if it was not
 // truncated. The caller must discard its knowledge of the offsets from there on.
 func (l *Log) TruncatedTo() (int64, bool) {
-	to := l.truncatedTo.Swap(math.MaxInt64)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	to := l.writer.truncatedTo
+	l.writer.truncatedTo = math.MaxInt64
 	return to, to != math.MaxInt64
 }
 

@@ -134,7 +134,8 @@ func rejectedRecords() []rejection {
 			Text: "One or more records have been rejected due to 4 record errors in total, and only showing the first " +
 				"three errors at most: [" + noKey(0) + ", " + noKey(2) + ", " + noKey(3) + "]",
 			RecordErrors: []validation.RecordError{
-				{BatchIndex: 0, Message: noKeyText}, {BatchIndex: 2, Message: noKeyText}, {BatchIndex: 3, Message: noKeyText}, {BatchIndex: 4, Message: noKeyText},
+				{BatchIndex: 0, Message: noKeyText}, {BatchIndex: 2, Message: noKeyText},
+				{BatchIndex: 3, Message: noKeyText}, {BatchIndex: 4, Message: noKeyText},
 			},
 		}},
 	}
