@@ -225,6 +225,20 @@ func TestTransactionsWithASeparateCoordinator(t *testing.T) {
 				f.t.Errorf("producer %d with epoch %d follows %d with epoch %d", next.id, next.epoch, p.id, p.epoch)
 			}
 		},
+		"coordinator repeats an earlier commit": func(f *txnFixture) {
+			coordinator := separate(f)
+			p := f.start().write("1")
+			f.Broker(1).SlowDisk(10 * time.Millisecond) // the coordinator waits for the markers
+			must.Succeed(f.t, p.tryEnd(true))
+			f.writeBack(kafka.TransactionsTopic)
+			f.Broker(1).SlowDisk(0)
+			p.write("2")
+			coordinator.PowerOff(f.t, rand.New(loseAll{}))
+			coordinator.Start(f.t)
+			f.connect()
+			f.want(f.start(), "1", "1")
+			f.wantLogged("aborted a hanging transaction", true)
+		},
 		"only the coordinator loses power": func(f *txnFixture) {
 			coordinator := separate(f)
 			f.leaveCoordinatorBehind()

@@ -132,13 +132,13 @@ func (r *Resolver) DelaysMarker(tp kafka.TopicPartition, m coordinator.Marker) b
 	if m.Version >= version2 {
 		m.Producer.Epoch-- // the epoch of the transaction's records
 	}
-	return r.delays(p, m.Producer)
+	return r.delays(p, m.Producer, m.Commit && m.Version < version2)
 }
 
 // Admit waits briefly while a producer's batch could become part of a hanging transaction. If it returns false, the
 // producer must retry. r may be nil.
 func (r *Resolver) Admit(ctx context.Context, p *replica.Partition, producer txn.Producer) bool {
-	for waited := time.Duration(0); r != nil && r.delays(p, producer); waited += minBackoff {
+	for waited := time.Duration(0); r != nil && r.delays(p, producer, false); waited += minBackoff {
 		if waited >= lookupTimeout || !await.Sleep(ctx, minBackoff) {
 			return false
 		}
@@ -146,11 +146,16 @@ func (r *Resolver) Admit(ctx context.Context, p *replica.Partition, producer txn
 	return true
 }
 
-// delays lets a transaction continue in its own epoch unless this broker has crashed, so a failover takes no longer.
-func (r *Resolver) delays(p *replica.Partition, producer txn.Producer) bool {
+// doubts reports whether the logs must confirm that an open transaction is the producer's current one, although the
+// epochs match. Usually they need not, so that a failover takes no longer. A commit under transactions v1 is always
+// in doubt, because a coordinator that has lost records repeats the marker of an earlier transaction.
+func (r *Resolver) doubts(open replica.OpenTxn, commitsV1 bool) bool {
+	return commitsV1 || open.Inherited && r.node.Crashed()
+}
+
+func (r *Resolver) delays(p *replica.Partition, producer txn.Producer, commitsV1 bool) bool {
 	open, ok := p.OpenTxn(producer.ID)
-	if !ok || producer.Epoch < open.ProducerEpoch ||
-		producer.Epoch == open.ProducerEpoch && !(open.Inherited && r.node.Crashed()) {
+	if !ok || producer.Epoch < open.ProducerEpoch || producer.Epoch == open.ProducerEpoch && !r.doubts(open, commitsV1) {
 		return false
 	}
 	r.mu.Lock()
@@ -250,7 +255,7 @@ func (r *Resolver) resolve(checks []*check) {
 		c.state, c.allResponded = view.states[c.open.ProducerID], view.allResponded
 		current, _ := c.replica.OpenTxn(c.open.ProducerID)
 		switch d := decide(c.evidence); {
-		case d == live && (!c.open.Inherited || !r.node.Crashed()):
+		case d == live && !r.doubts(c.open, c.state.State == txn.PrepareCommit && c.state.Version < version2):
 			r.update(c, settled)
 		case awaitsRepair(c.replica):
 			r.update(c, anyEpoch)
