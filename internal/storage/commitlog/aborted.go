@@ -55,11 +55,11 @@ func (t TieredLog) collectAborted(v *logView, p *remoteRange, i int, s *segment.
 	err := a.visit(s)
 	for i++; err == nil && !a.done && i <= len(p.segments); i++ {
 		if missing := p.missingBefore(i, from); missing != nil {
-			if a.done, err = t.open(p, i-1).TxnsEnded(to); err == nil && !a.done {
+			if a.done, err = p.open(i - 1).TxnsEnded(to); err == nil && !a.done {
 				err = missing // the abort marker may be in the missing offset range
 			}
 		} else if i < len(p.segments) && !p.segments[i].NoAborts {
-			err = a.visit(t.open(p, i).Segment)
+			err = a.visit(p.open(i).Segment)
 		}
 	}
 	if err == nil {

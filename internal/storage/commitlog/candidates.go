@@ -51,7 +51,7 @@ type Candidates struct {
 //
 // If the remote log metadata shows that a remote segment may have a match, the error is [ErrRemote].
 func (r *Reader) Candidates(q CandidateQuery) (Candidates, error) {
-	return r.ownTieredLog().Candidates(q)
+	return r.tiers.Candidates(q)
 }
 
 // Candidates is like [Reader.Candidates], but also searches remote segments.
@@ -61,12 +61,12 @@ func (t TieredLog) Candidates(q CandidateQuery) (Candidates, error) {
 		var remote remoteRange
 		var err error
 		if q.From < v.segments[0].BaseOffset() { // local offsets need no remote log metadata
-			if remote, err = r.remoteRange(v); err != nil {
+			if remote, err = t.remoteRange(v); err != nil {
 				return Candidates{}, err
 			}
 		}
 		c := r.newCandidateSearch(v, q)
-		if err = c.searchRemote(t, &remote); err == nil {
+		if err = c.searchRemote(&remote); err == nil {
 			err = c.searchView(r, v)
 		}
 		if t.outdated(v, &remote, err) {
@@ -126,10 +126,10 @@ func (c *candidateSearch) finished() bool {
 }
 
 // searchRemote fails at offsets that no segment holds, because a match could be among them.
-func (c *candidateSearch) searchRemote(t TieredLog, p *remoteRange) error {
+func (c *candidateSearch) searchRemote(p *remoteRange) error {
 	for i := p.endingAfter(c.Next); c.Next < p.local && !c.finished(); i++ {
-		if p.missingBefore(i, c.Next) != nil || i == len(p.segments) {
-			return t.missingBefore(p, i)
+		if err := p.missingBefore(i, c.Next); err != nil { // also if no segment is left
+			return cmp.Or(p.checkMayWait(), err)
 		}
 		d := p.at(i)
 		if d.LargestTimestamp < c.q.Earliest {
@@ -137,10 +137,10 @@ func (c *candidateSearch) searchRemote(t TieredLog, p *remoteRange) error {
 			c.Next = min(d.Next, c.q.To)
 			continue
 		}
-		if t.ctx == nil {
-			return ErrRemote
+		if err := p.checkMayWait(); err != nil {
+			return err
 		}
-		if err := c.searchSegment(t.open(p, i).Segment, d.SizeBytes, d.Next); err != nil {
+		if err := c.searchSegment(p.open(i).Segment, d.SizeBytes, d.Next); err != nil {
 			return err
 		}
 	}

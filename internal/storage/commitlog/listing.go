@@ -66,7 +66,7 @@ func (r *Reader) openSegments(found *dirListing) []*segment.Segment {
 // openSegment returns segment i of a listing without touching its files.
 func (r *Reader) openSegment(found *dirListing, i int) *segment.Segment {
 	if d := r.described(found, i); d != nil {
-		return segment.OpenRemote(context.Background(), r.remoteEnv(), *d, r.described(found, i-1)).Segment
+		return segment.OpenRemote(context.Background(), r.remote.env(r.env), *d, r.described(found, i-1)).Segment
 	}
 	c := r.segmentConfig(r.cfg.Load())
 	c.PreallocateBytes = 0

@@ -37,6 +37,10 @@ import (
 type Log struct {
 	Reader
 
+	// lostTail is the offset range that Open skipped because its records were missing at the end of the log. It is valid
+	// until the next truncation or append.
+	lostTail struct{ from, to int64 }
+
 	// These fields can be read without a lock.
 
 	// highWatermark is set by [Log.UpdateHighWatermark]. It equals the local start after Open. The log

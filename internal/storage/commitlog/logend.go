@@ -54,7 +54,7 @@ func (l *loader) establishEnd(segments []*segment.Segment) (e logEnd, err error)
 	case l.o.Clean:
 		l.o.Logger.Error("records are missing at the end of a log that was closed cleanly; their offsets will not "+
 			"be reused", "first_offset", e.offset, "next_offset", known)
-		l.tier.lostTail.from, l.tier.lostTail.to = e.offset, known
+		l.lostTail.from, l.lostTail.to = e.offset, known
 		e.offset, e.needsRoll = known, true
 	}
 	return e, nil

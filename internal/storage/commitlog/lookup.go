@@ -35,7 +35,7 @@ type TimestampOffset = segment.TimestampOffset
 //
 // If the remote log metadata shows that a remote segment may have a match, the error is [ErrRemote].
 func (r *Reader) OffsetForTime(ts, upTo int64, trace *Trace) (TimestampOffset, bool, error) {
-	return r.ownTieredLog().OffsetForTime(ts, upTo, trace)
+	return r.tiers.OffsetForTime(ts, upTo, trace)
 }
 
 // OffsetForTime is like [Reader.OffsetForTime], but also searches remote segments.
@@ -46,7 +46,7 @@ func (t TieredLog) OffsetForTime(ts, upTo int64, trace *Trace) (f TimestampOffse
 	for r := t.log; ; {
 		trace.reset()
 		v := r.view.Load()
-		remote, err := r.remoteRange(v)
+		remote, err := t.remoteRange(v)
 		if err != nil {
 			return TimestampOffset{}, false, err
 		}
@@ -65,7 +65,7 @@ func (t TieredLog) OffsetForTime(ts, upTo int64, trace *Trace) (f TimestampOffse
 // searchTime returns the first matching record in one view of the log. The record may lie at or above upTo.
 func (t TieredLog) searchTime(v *logView, remote remoteRange, ts, upTo int64, trace *Trace,
 ) (TimestampOffset, bool, error) {
-	picker := segmentPicker{tiers: t, view: v, remote: remote, ts: ts, upTo: upTo, trace: trace}
+	picker := segmentPicker{log: t.log, view: v, remote: remote, ts: ts, upTo: upTo, trace: trace}
 	defer picker.release()
 	return segment.OffsetForTime(ts, picker.next, &trace.Trace)
 }
@@ -76,14 +76,14 @@ func (t TieredLog) searchTime(v *logView, remote remoteRange, ts, upTo int64, tr
 // As in Kafka, records below the log start offset count until their segment is deleted.
 // If the record may be in a remote segment, the error is [ErrRemote].
 func (r *Reader) MaxTimestamp(upTo int64) (TimestampOffset, bool, error) {
-	return r.ownTieredLog().MaxTimestamp(upTo)
+	return r.tiers.MaxTimestamp(upTo)
 }
 
 // MaxTimestamp is like [Reader.MaxTimestamp], but also searches remote segments.
 func (t TieredLog) MaxTimestamp(upTo int64) (f TimestampOffset, ok bool, err error) {
 	for r := t.log; ; {
 		v := r.view.Load()
-		remote, err := r.remoteRange(v)
+		remote, err := t.remoteRange(v)
 		if err != nil {
 			return TimestampOffset{}, false, err
 		}
@@ -100,11 +100,11 @@ var errLowered = errors.New("the largest timestamp of the segment has decreased"
 
 func (t TieredLog) searchMax(v *logView, remote *remoteRange) (TimestampOffset, bool, error) {
 	r := t.log
-	i, largest, err := r.newestSegment(v)
+	i, largest, err := r.maxima.newestSegment(v, r.StartOffset())
 	if err != nil {
 		return TimestampOffset{}, false, err
 	}
-	if f, ok, err := t.searchRemoteMax(remote, largest); ok || err != nil {
+	if f, ok, err := remote.maxTimestamp(largest); ok || err != nil {
 		return f, ok, err
 	}
 	s := v.segments[i]
@@ -120,7 +120,7 @@ func (t TieredLog) searchMax(v *logView, remote *remoteRange) (TimestampOffset, 
 		return TimestampOffset{}, false, err
 	}
 	f, ok, err := s.MaxTimestamp(end)
-	if s.CachedInfo().Largest < largest {
+	if now, loadErr := s.LargestTimestamp(); loadErr == nil && now < largest {
 		r.maxima.reset()
 		return TimestampOffset{}, false, errLowered
 	}

@@ -1,6 +1,10 @@
 package commitlog
 
-import "tidemark/internal/storage/segment"
+import (
+	"cmp"
+
+	"tidemark/internal/storage/segment"
+)
 
 // segmentPicker is step 1 of a timestamp lookup. It returns the segments that begin below upTo and have a timestamp of
 // at least ts, in offset order: first the remote ones, then the local ones.
@@ -9,7 +13,7 @@ import "tidemark/internal/storage/segment"
 // may then belong to a deleted record. A binary search over the running [maxTimestamps] of the other segments skips
 // those that are too old.
 type segmentPicker struct {
-	tiers    TieredLog
+	log      *Reader
 	view     *logView
 	remote   remoteRange
 	ts, upTo int64
@@ -22,7 +26,7 @@ type segmentPicker struct {
 // next returns the next candidate, which is valid until the following call of next or release.
 func (p *segmentPicker) next() (c segment.Candidate, ok bool, err error) {
 	p.release()
-	if p.nextLocal == 0 && p.remote.start < p.remote.local { // some offsets are only in remote storage
+	if p.nextLocal == 0 && !p.remote.empty() {
 		c, ok, err = p.pickRemote()
 	}
 	if !ok && err == nil {
@@ -36,12 +40,13 @@ func (p *segmentPicker) next() (c segment.Candidate, ok bool, err error) {
 }
 
 func (p *segmentPicker) pickLocal() (c segment.Candidate, ok bool, err error) {
-	log, segments := p.tiers.log, p.view.segments
+	log, segments := p.log, p.view.segments
 	from := log.StartOffset()
 	first := max(p.view.floor(from), 0)
 	for i := max(first, p.nextLocal); i < len(segments) && segments[i].BaseOffset() < p.upTo; i++ {
 		if i == first+1 { // the first segment had no match, so binary search the rest
-			if i, err = log.firstReaching(p.view, i, p.ts, p.trace); err != nil || segments[i].BaseOffset() >= p.upTo {
+			i, err = log.maxima.firstReaching(p.view, i, p.ts, p.trace)
+			if err != nil || segments[i].BaseOffset() >= p.upTo {
 				return c, false, err
 			}
 		}
@@ -69,23 +74,26 @@ func (p *segmentPicker) pickRemote() (c segment.Candidate, ok bool, err error) {
 	remote := &p.remote
 	for i := p.nextRemote; ; i++ {
 		if i == 1 { // as in pickLocal
-			i = p.tiers.log.firstRemoteReaching(remote, p.ts, p.trace)
+			i = remote.firstReaching(p.ts, p.trace)
 		}
 		if remote.nextAfter(i-1) >= p.upTo {
 			return c, false, nil
 		}
-		if err := p.tiers.missingBefore(remote, i); err != nil || i == len(remote.segments) {
-			return c, false, err
+		if err := remote.missingBefore(i, remote.start); err != nil {
+			return c, false, cmp.Or(remote.checkMayWait(), err)
+		}
+		if i == len(remote.segments) {
+			return c, false, nil
 		}
 		p.trace.SegmentsConsidered++
 		if remote.segments[i].LargestTimestamp < p.ts {
 			continue
 		}
-		if p.tiers.ctx == nil { // the caller must not wait for object storage
-			return c, false, ErrRemote
+		if err := remote.checkMayWait(); err != nil {
+			return c, false, err
 		}
 		p.nextRemote = i + 1
-		s := p.tiers.open(remote, i).Segment
+		s := remote.open(i).Segment
 		return segment.Candidate{Segment: s, From: remote.start, End: remote.at(i).SizeBytes}, true, nil
 	}
 }

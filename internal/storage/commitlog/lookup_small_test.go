@@ -115,9 +115,9 @@ func TestLateLookupLeavesNoStaleTimestamps(t *testing.T) {
 		l := newSmallLog(t, 1, 1, 1, 1, 2, 1)
 		stale := l.log.view.Load()
 		change(l)
-		_, err := l.log.runningMaxima(l.log.view.Load(), 1, 0)
+		_, err := l.log.maxima.running(l.log.view.Load(), 1, 0)
 		must.Succeed(t, err)
-		tiers := l.log.ownTieredLog()
+		tiers := l.log.tiers
 		if _, _, err := tiers.searchTime(stale, remoteRange{}, 3, stale.end, new(Trace)); !errors.Is(err, errGone) {
 			must.Succeed(t, err)
 		}
@@ -203,5 +203,22 @@ func TestEmptyLogHasNoLargestTimestamp(t *testing.T) {
 	must.Succeed(t, l.TruncateFully(5))
 	if got, ok, err := l.MaxTimestamp(5); ok || err != nil {
 		t.Errorf("%+v, %v, %v", got, ok, err)
+	}
+}
+
+func TestLookupDoesNotWaitForAnotherThatLoadsAColdSegment(t *testing.T) {
+	l := newSmallLog(t, 1, 2, 2, 3, 1)
+	must.Succeed(t, l.close())
+	must.Succeed(t, l.mem.Remove(testDir+"/"+SealsFile))
+	log := l.opened().log
+	var offsets []int64
+	lookUp := func(ts int64) {
+		f, _, err := log.OffsetForTime(ts, 10, nil)
+		must.Succeed(t, err)
+		offsets = append(offsets, f.Offset)
+	}
+	l.once(faultfs.ReadAt, layout.FileName(6, layout.Log), func() { lookUp(2) })
+	if lookUp(3); !slices.Equal(offsets, []int64{2, 6}) {
+		t.Errorf("offsets %v, want 2 and then 6", offsets)
 	}
 }

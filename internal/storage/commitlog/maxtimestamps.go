@@ -2,62 +2,75 @@ package commitlog
 
 import (
 	"math"
+	"slices"
 	"sort"
+	"sync/atomic"
 
-	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/segment"
 )
 
 // maxTimestamps caches, for inactive segments, the largest timestamp in that segment and the earlier ones. Timestamps
 // can go back, but these running maxima cannot, so they allow a binary search. They begin after the segment in which
 // the log starts, so that deleted records do not count, and reach only as far as lookups have needed them.
+//
+// The cache has no lock, so a lookup that loads a cold segment delays no other.
 type maxTimestamps struct {
-	mu         locks.Mutex
-	generation uint64           // the logView.generation for which values is valid
+	env     *segment.Env
+	current atomic.Pointer[runningMaxima]
+}
+
+// runningMaxima is immutable.
+type runningMaxima struct {
+	key    maximaKey
+	values []int64
+}
+
+// maximaKey identifies the state of the log for which maxima are valid.
+type maximaKey struct {
+	generation uint64           // of the view
 	lowered    int64            // Env.Lowered; changes when a segment corrects its largest timestamp downward
-	first      *segment.Segment // the segment of values[0]; changes with retention
-	values     []int64
+	first      *segment.Segment // the segment of the first value; changes with retention
 }
 
-func (m *maxTimestamps) reset() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.values = nil
-}
+func (m *maxTimestamps) reset() { m.current.Store(nil) }
 
-// runningMaxima returns the running maxima of the inactive segments in v.segments[first:]. The result may end at the
-// first maximum that is at least ts. Each segment's largest timestamp is loaded only once.
-func (r *Reader) runningMaxima(v *logView, first int, ts int64) ([]int64, error) {
+// running returns the running maxima of the inactive segments in v.segments[first:]. The result may end at the first
+// maximum that is at least ts.
+func (m *maxTimestamps) running(v *logView, first int, ts int64) ([]int64, error) {
 	inactive := len(v.segments) - 1 - first
 	if inactive <= 0 {
 		return nil, nil
 	}
-	m, lowered := &r.maxima, r.env.Lowered()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if v.generation < m.generation {
+	key, old := maximaKey{v.generation, m.env.Lowered(), v.segments[first]}, m.current.Load()
+	var values []int64
+	switch {
+	case old == nil:
+	case old.key.generation > v.generation:
 		return nil, errGone
+	case old.key == key:
+		values = slices.Clip(old.values) // so that append makes a copy
 	}
-	if v.generation > m.generation || m.first != v.segments[first] || lowered != m.lowered {
-		m.generation, m.first, m.lowered, m.values = v.generation, v.segments[first], lowered, nil
-	}
-	for n := len(m.values); n < inactive && (n == 0 || m.values[n-1] < ts); n++ {
+	cached := len(values)
+	for n := cached; n < inactive && (n == 0 || values[n-1] < ts); n++ {
 		largest, err := v.segments[first+n].LargestTimestamp()
 		if err != nil {
 			return nil, err
 		}
 		if n > 0 {
-			largest = max(largest, m.values[n-1])
+			largest = max(largest, values[n-1])
 		}
-		m.values = append(m.values, largest)
+		values = append(values, largest)
 	}
-	return m.values[:min(inactive, len(m.values))], nil
+	if len(values) > cached {
+		m.current.CompareAndSwap(old, &runningMaxima{key, values})
+	}
+	return values[:min(inactive, len(values))], nil
 }
 
 // firstReaching returns the index of the earliest segment in v.segments[first:] with a timestamp of at least ts, or
 // else the index of the active segment.
-func (r *Reader) firstReaching(v *logView, first int, ts int64, trace *Trace) (int, error) {
-	running, err := r.runningMaxima(v, first, ts)
+func (m *maxTimestamps) firstReaching(v *logView, first int, ts int64, trace *Trace) (int, error) {
+	running, err := m.running(v, first, ts)
 	return first + sort.Search(len(running), func(i int) bool {
 		trace.SegmentsConsidered++
 		return running[i] >= ts
@@ -65,10 +78,10 @@ func (r *Reader) firstReaching(v *logView, first int, ts int64, trace *Trace) (i
 }
 
 // newestSegment returns the index of the first segment that holds the log's largest timestamp, and that timestamp.
-func (r *Reader) newestSegment(v *logView) (newest int, largest int64, err error) {
+func (m *maxTimestamps) newestSegment(v *logView, logStart int64) (newest int, largest int64, err error) {
 	last := len(v.segments) - 1
-	first := max(v.floor(r.StartOffset()), 0) + 1
-	running, err := r.runningMaxima(v, first, math.MaxInt64)
+	first := max(v.floor(logStart), 0) + 1
+	running, err := m.running(v, first, math.MaxInt64)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -143,8 +143,7 @@ func (r *Reader) describeListed(found *dirListing, i int) (SegmentInfo, error) {
 	} else {
 		next = found.logs[i+1]
 	}
-	info, err := describeSegment(s, size)
-	info.NextOffset, info.Active = next, active && !info.Remote
+	info, err := describeSegment(s, size, next, active)
 	return info, errors.Join(err, s.Unload())
 }
 

@@ -37,8 +37,8 @@ func (r *Reader) legacyRemote(v *logView, q *legacyoffsets.Query) error {
 		q.Segments = []legacyoffsets.Segment{{BaseOffset: q.LogStart}}
 		return nil
 	}
-	p, err := r.remoteRange(v)
-	if err != nil || p.start >= p.local {
+	p, err := r.tiers.remoteRange(v)
+	if err != nil || p.empty() {
 		return err
 	}
 	for _, d := range p.segments {

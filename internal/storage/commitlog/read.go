@@ -2,7 +2,6 @@ package commitlog
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -92,25 +91,7 @@ func (s *Slice) Bytes() ([]byte, error) { return s.AppendTo(nil) }
 // *record.CorruptError; a read that starts earlier ends before the corruption. An offset that only remote storage has
 // gives [ErrRemote] or [ErrTierUnknown]. All other errors are I/O errors.
 func (r *Reader) Read(offset int64, o ReadOptions) (Slice, error) {
-	if r.tier.delegate != nil {
-		return r.tier.delegate.Read(offset, o)
-	}
-	for {
-		v := r.view.Load()
-		if start := r.StartOffset(); offset < start || offset > v.end {
-			return Slice{}, &OffsetOutOfRangeError{Requested: offset, Start: start, End: v.end}
-		}
-		if offset < v.segments[0].BaseOffset() && offset < o.UpTo && r.Tiered() {
-			_, err := r.remoteRange(v)
-			return Slice{}, cmp.Or(err, ErrRemote)
-		}
-		s, err := r.readView(v, offset, o)
-		if !r.outdated(v, err) {
-			r.afterRead()
-			return s, closedError(err)
-		}
-		s.Release()
-	}
+	return r.tiers.Read(offset, o)
 }
 
 func emptySlice(o ReadOptions) Slice {

@@ -22,6 +22,9 @@ type Reader struct {
 	env       *segment.Env
 	offline   bool   // there is no writer, and o.FS keeps all changes in memory
 	afterRead func() // lets the writer react to corruption that a read or lookup has found
+	// tiers serves the reads and lookups. It is this Reader without a context, or the receiver of [TieredLog.Reader].
+	tiers TieredLog
+	tier  struct{ delegate *TieredLog } // see acquire
 
 	// The writer changes these fields under Log.mu. Readers load them without a lock.
 	view atomic.Pointer[logView]
@@ -36,9 +39,9 @@ type Reader struct {
 
 	cfg    atomic.Pointer[Config]
 	epochs *checkpoint.LeaderEpochs // has its own lock; nil in a Reader from [OpenReader]
-	maxima maxTimestamps            // has its own lock
-	seals  *seals.Store             // has its own lock
-	tier   tierState                // needs no lock
+	maxima maxTimestamps
+	remote remoteCache
+	seals  *seals.Store // has its own lock
 
 	// truncateMu is held while a truncation changes files. A reader takes it only after an error; see outdated.
 	truncateMu locks.Mutex
@@ -62,6 +65,7 @@ func (r *Reader) init(o Options) {
 		EagerSummaries: !r.offline,
 	}
 	r.env.SetDir(o.Dir)
+	r.tiers.log, r.maxima.env = r, r.env
 	r.seals = seals.NewStore(seals.Options{Env: r.env, FS: o.FS, Segments: r.currentSegments, Added: &o.Metrics.Seals})
 }
 
@@ -165,14 +169,9 @@ func (r *Reader) Segments() ([]SegmentInfo, error) {
 		if err != nil {
 			return nil, err
 		}
-		info, err := describeSegment(s, size)
+		info, err := describeSegment(s, size, v.nextOffset(i), i == len(v.segments)-1)
 		if err != nil {
 			return nil, err
-		}
-		if i == len(v.segments)-1 {
-			info.NextOffset, info.Active = v.end, !info.Remote
-		} else {
-			info.NextOffset = v.segments[i+1].BaseOffset()
 		}
 		out = append(out, info)
 		if r.offline && !info.Active {
@@ -184,7 +183,7 @@ func (r *Reader) Segments() ([]SegmentInfo, error) {
 	return out, nil
 }
 
-func describeSegment(s *segment.Segment, size int64) (SegmentInfo, error) {
+func describeSegment(s *segment.Segment, size, next int64, last bool) (SegmentInfo, error) {
 	modified, err := s.LastModified()
 	if err != nil {
 		return SegmentInfo{}, err
@@ -196,8 +195,9 @@ func describeSegment(s *segment.Segment, size int64) (SegmentInfo, error) {
 	if largest < 0 {
 		largest = modified.UnixMilli()
 	}
+	cached := s.CachedInfo()
 	return SegmentInfo{
-		BaseOffset: s.BaseOffset(), SizeBytes: size, LargestTimestamp: largest, LastModified: modified,
-		Remote: s.CachedInfo().Remote,
+		BaseOffset: s.BaseOffset(), NextOffset: next, SizeBytes: size, LargestTimestamp: largest, LastModified: modified,
+		Active: last && !cached.Remote, Remote: cached.Remote,
 	}, nil
 }

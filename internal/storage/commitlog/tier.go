@@ -3,7 +3,6 @@ package commitlog
 import (
 	"errors"
 	"io/fs"
-	"sync/atomic"
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
@@ -51,19 +50,6 @@ func (r *Reader) Tiered() bool { return r.cfg.Load().RemoteStorageEnable }
 // LocalStartOffset returns the first offset that can be read without remote storage.
 func (r *Reader) LocalStartOffset() int64 { return max(r.StartOffset(), r.FirstBaseOffset()) }
 
-// tierState is the state that a Reader needs only for a tiered log.
-type tierState struct {
-	topicID atomic.Pointer[kafka.UUID]
-	env     atomic.Pointer[segment.RemoteEnv] // see remoteEnv
-	maxima  atomic.Pointer[remoteMaxTimestamps]
-
-	// lostTail is the offset range that Open skipped because its records were missing at the end of the log. It is valid
-	// until the next truncation or append.
-	lostTail struct{ from, to int64 }
-
-	delegate *TieredLog // set only in the result of [TieredLog.Reader]
-}
-
 // RemoteLog returns the remote segments that match the current leader epochs. A log that is not tiered has no remote
 // segments. It does not lock the log, and only its first call may read from disk.
 func (r *Reader) RemoteLog() (RemoteLog, error) { return r.copiedUpTo(r.EndOffset()) }
@@ -96,15 +82,11 @@ func (r *Reader) tierTopicID() (kafka.UUID, error) {
 	if r.o.TopicID != kafka.ZeroUUID {
 		return r.o.TopicID, nil
 	}
-	if id := r.tier.topicID.Load(); id != nil {
-		return *id, nil
-	}
-	id, err := checkpoint.ReadPartitionMetadata(r.o.FS, r.path(checkpoint.PartitionMetadataFile))
+	id, err := r.remote.topicID(func() (kafka.UUID, error) {
+		return checkpoint.ReadPartitionMetadata(r.o.FS, r.path(checkpoint.PartitionMetadataFile))
+	})
 	if errors.Is(err, fs.ErrNotExist) {
 		return id, ErrTierUnknown
-	}
-	if err == nil {
-		r.tier.topicID.Store(&id)
 	}
 	return id, err
 }

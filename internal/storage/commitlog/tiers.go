@@ -3,6 +3,7 @@ package commitlog
 import (
 	"context"
 	"errors"
+	"sort"
 
 	"tidemark/internal/storage/segment"
 )
@@ -13,67 +14,77 @@ import (
 // holds, the error wraps segment.ErrRemoteFailed.
 type TieredLog struct {
 	log *Reader
-	ctx context.Context // nil for a Reader's own lookups, which must not wait for object storage
+	ctx context.Context // nil for a Reader's own calls, which must not wait for object storage
 }
 
 // TieredLog returns both tiers of the log without doing I/O. Canceling ctx cancels the requests of all calls.
 func (r *Reader) TieredLog(ctx context.Context) TieredLog {
-	if r.tier.delegate != nil {
-		r = r.tier.delegate.log
-	}
-	return TieredLog{log: r, ctx: ctx}
+	return TieredLog{log: r.tiers.log, ctx: ctx}
 }
 
-// ownTieredLog returns the TieredLog that the Reader's own lookups use.
-func (r *Reader) ownTieredLog() TieredLog {
-	if r.tier.delegate != nil {
-		return *r.tier.delegate
+// remoteRange returns the part of the log before the local segments of v.
+//
+// The local segments, the remote segments and the log start offset must be loaded in this order. A local segment is
+// deleted only after its upload is known, and a remote one only after the log start offset has passed it. A gap in the
+// result is therefore real.
+func (t TieredLog) remoteRange(v *logView) (remoteRange, error) {
+	r := t.log
+	p := remoteRange{name: r.name, start: r.StartOffset(), local: v.segments[0].BaseOffset()}
+	if p.empty() || !r.Tiered() {
+		return remoteRange{start: p.start}, nil
 	}
-	return TieredLog{log: r}
-}
-
-// open opens remote segment i for the current call. Read-ahead stops at the end of p, because later records are local.
-func (t TieredLog) open(p *remoteRange, i int) *segment.RemoteSegment {
-	d := p.at(i)
-	if i+1 < len(p.segments) {
-		d = d.Before(p.segments[i+1].Files)
+	if r.closed.Load() {
+		return p, ErrClosed
 	}
-	return segment.OpenRemote(t.ctx, t.log.remoteEnv(), d, p.previous(i))
-}
-
-func (r *Reader) remoteEnv() *segment.RemoteEnv {
-	if r.tier.env.Load() == nil {
-		r.tier.env.CompareAndSwap(nil, segment.NewRemoteEnv(r.env))
+	copied, err := r.copiedUpTo(v.end)
+	if err != nil {
+		return p, err
 	}
-	return r.tier.env.Load()
+	p.start, p.segments = r.StartOffset(), copied.Segments
+	p.ctx, p.env, p.cache = t.ctx, r.remote.env(r.env), &r.remote
+	first := p.endingAfter(p.start)
+	if first > 0 {
+		p.before = &p.segments[first-1]
+	}
+	p.segments = p.segments[first:]
+	p.segments = p.segments[:sort.Search(len(p.segments), func(i int) bool { return p.segments[i].Base >= p.local })]
+	return p, nil
 }
 
 // Read is like [Reader.Read], but also reads remote segments. A Slice of a remote segment is in memory, and holds only
 // whole batches unless FirstBatchIncomplete is set.
 func (t TieredLog) Read(offset int64, o ReadOptions) (Slice, error) {
-	r := t.log
-	for {
-		if s, err := r.Read(offset, o); !errors.Is(err, ErrRemote) {
-			return s, err
-		}
+	for r := t.log; ; {
 		v := r.view.Load()
-		p, err := r.remoteRange(v)
-		if err != nil {
-			return Slice{}, err
+		if start := r.StartOffset(); offset < start || offset > v.end {
+			return Slice{}, &OffsetOutOfRangeError{Requested: offset, Start: start, End: v.end}
 		}
-		if offset < p.start || offset >= p.local {
-			continue // the log start offset or the local start offset has moved
+		var remote remoteRange
+		if offset < min(v.segments[0].BaseOffset(), o.UpTo) { // other reads need no remote log metadata
+			var err error
+			if remote, err = t.remoteRange(v); err != nil {
+				return Slice{}, err
+			}
+			if offset < remote.start {
+				continue // the log start offset has moved
+			}
 		}
-		s, found, err := t.readRemote(v, &p, offset, o)
-		switch {
-		case t.outdated(v, &p, err):
-		case found || err != nil:
+		s, err := t.readView(v, &remote, offset, o)
+		if !t.outdated(v, &remote, err) {
 			r.afterRead()
 			return s, closedError(err)
-		default:
-			offset = p.local
+		}
+		s.Release()
+	}
+}
+
+func (t TieredLog) readView(v *logView, p *remoteRange, offset int64, o ReadOptions) (Slice, error) {
+	if offset < p.local {
+		if s, found, err := t.readRemote(v, p, offset, o); found || err != nil {
+			return s, err
 		}
 	}
+	return t.log.readView(v, max(offset, p.local), o)
 }
 
 // outdated is like [Reader.outdated], but for a call that has used remote segments. Their objects may be deleted as
@@ -82,7 +93,7 @@ func (t TieredLog) outdated(v *logView, p *remoteRange, err error) bool {
 	if err != nil && (errors.Is(err, ErrRemote) || errors.Is(err, segment.ErrRemoteFailed) && t.isCanceled()) {
 		return false
 	}
-	return t.log.outdated(v, err) || err != nil && p.start < p.local && t.log.StartOffset() != p.start
+	return t.log.outdated(v, err) || err != nil && !p.empty() && t.log.StartOffset() != p.start
 }
 
 func (t TieredLog) isCanceled() bool { return t.ctx != nil && t.ctx.Err() != nil }
@@ -90,6 +101,9 @@ func (t TieredLog) isCanceled() bool { return t.ctx != nil && t.ctx.Err() != nil
 // readRemote returns false if no remote segment has a batch at or after offset.
 func (t TieredLog) readRemote(v *logView, p *remoteRange, offset int64, o ReadOptions,
 ) (out Slice, found bool, err error) {
+	if err := p.checkMayWait(); err != nil {
+		return Slice{}, false, err
+	}
 	upTo := min(o.UpTo, v.end)
 	if o.MaxBytes <= 0 && !o.MinOneBatch {
 		return emptySlice(o), true, nil
@@ -101,7 +115,7 @@ func (t TieredLog) readRemote(v *logView, p *remoteRange, offset int64, o ReadOp
 		if err := p.missingBefore(i, offset); err != nil || i == len(p.segments) {
 			return Slice{}, false, err
 		}
-		s, d := t.open(p, i), p.at(i)
+		s, d := p.open(i), p.at(i)
 		if upTo >= d.Next {
 			if err := s.PrefetchRead(offset, int64(max(o.MaxBytes, 0))); err != nil {
 				return Slice{}, false, err
@@ -123,45 +137,4 @@ func (t TieredLog) readRemote(v *logView, p *remoteRange, offset int64, o ReadOp
 		}
 		return out, err == nil, err
 	}
-}
-
-// missingBefore reports a gap before segment i. A caller that must not block gets ErrRemote instead, so that remote
-// storage errors reach only the callers that handle them.
-func (t TieredLog) missingBefore(p *remoteRange, i int) error {
-	err := p.missingBefore(i, p.start)
-	if err != nil && t.ctx == nil {
-		return ErrRemote
-	}
-	return err
-}
-
-// searchRemoteMax returns the first remote record with the largest timestamp, unless it is below minimum. The metadata
-// gives only upper bounds, so it searches the segments in descending order of those bounds, until no remaining segment
-// can improve the result.
-func (t TieredLog) searchRemoteMax(p *remoteRange, minimum int64) (best TimestampOffset, found bool, err error) {
-	if p.start >= p.local || !t.log.mayReach(p, minimum) {
-		return TimestampOffset{}, false, nil
-	}
-	if t.ctx == nil {
-		return TimestampOffset{}, false, ErrRemote
-	}
-	candidates, err := p.reaching(minimum)
-	for _, i := range candidates {
-		d := p.at(i)
-		if found && !isBetter(TimestampOffset{Timestamp: d.LargestTimestamp, Offset: d.Base}, best) {
-			break
-		}
-		f, ok, err := t.open(p, i).MaxTimestamp(d.SizeBytes)
-		if err != nil {
-			return TimestampOffset{}, false, err
-		}
-		if ok && f.Timestamp >= minimum && (!found || isBetter(f, best)) {
-			best, found = f, true
-		}
-	}
-	return best, found, err
-}
-
-func isBetter(a, b TimestampOffset) bool {
-	return a.Timestamp > b.Timestamp || a.Timestamp == b.Timestamp && a.Offset < b.Offset
 }

@@ -2,61 +2,52 @@ package commitlog
 
 import (
 	"cmp"
+	"context"
 	"fmt"
-	"math"
 	"slices"
 	"sort"
 
 	"tidemark/internal/storage/segment"
 )
 
-// remoteRange is the part of a log that only remote storage has: the offsets [start, local). It is empty if start is
-// not below local.
+// remoteRange is the part of a log that only remote storage has: the offsets [start, local). It serves one call.
 type remoteRange struct {
 	name         string // topic-partition, for error messages
 	start, local int64
 	// segments lists the remote segments that overlap the range. The first and the last may extend beyond it.
 	segments []segment.Remote
 	before   *segment.Remote // the remote segment before segments[0], or nil
+
+	ctx   context.Context // as in [TieredLog]
+	env   *segment.RemoteEnv
+	cache *remoteCache
 }
 
-// remoteRange returns the part of the log before the local segments of v.
-//
-// The local segments, the remote segments and the log start offset must be loaded in this order. A local segment is
-// deleted only after its upload is known, and a remote one only after the log start offset has passed it. A gap in the
-// result is therefore real.
-func (r *Reader) remoteRange(v *logView) (remoteRange, error) {
-	p := remoteRange{name: r.name, start: r.StartOffset(), local: v.segments[0].BaseOffset()}
-	if p.start >= p.local || !r.Tiered() {
-		return remoteRange{}, nil
+func (p *remoteRange) empty() bool { return p.start >= p.local }
+
+// checkMayWait returns [ErrRemote] to a caller that must not wait for object storage. It precedes open, and any error
+// about a gap, so that remote storage errors reach only the callers that handle them.
+func (p *remoteRange) checkMayWait() error {
+	if p.ctx == nil {
+		return ErrRemote
 	}
-	if r.closed.Load() {
-		return p, ErrClosed
+	return nil
+}
+
+// open opens segment i without I/O. Read-ahead stops at the end of the range, because later records are local.
+func (p *remoteRange) open(i int) *segment.RemoteSegment {
+	d, previous := p.at(i), p.before
+	if i+1 < len(p.segments) {
+		d = d.Before(p.segments[i+1].Files)
 	}
-	copied, err := r.copiedUpTo(v.end)
-	if err != nil {
-		return p, err
+	if i > 0 {
+		previous = &p.segments[i-1]
 	}
-	p.start, p.segments = r.StartOffset(), copied.Segments
-	first := p.endingAfter(p.start)
-	if first > 0 {
-		p.before = &p.segments[first-1]
-	}
-	p.segments = p.segments[first:]
-	p.segments = p.segments[:sort.Search(len(p.segments), func(i int) bool { return p.segments[i].Base >= p.local })]
-	return p, nil
+	return segment.OpenRemote(p.ctx, p.env, d, previous)
 }
 
 // at describes segment i. It ends where the local segments begin, because a local copy is preferred.
 func (p *remoteRange) at(i int) segment.Remote { return p.segments[i].Until(p.local) }
-
-// previous returns the segment before segment i, or nil.
-func (p *remoteRange) previous(i int) *segment.Remote {
-	if i == 0 {
-		return p.before
-	}
-	return &p.segments[i-1]
-}
 
 // endingAfter returns the index of the first segment that ends after offset, or len(p.segments).
 func (p *remoteRange) endingAfter(offset int64) int {
@@ -119,40 +110,10 @@ func (p *remoteRange) reaching(ts int64) ([]int, error) {
 	return found, nil
 }
 
-// remoteMaxTimestamps is the counterpart of [maxTimestamps] for the segments of a remote range. It is immutable.
-type remoteMaxTimestamps struct {
-	// The RemoteLogSource returns the same slice until the remote segments change, so its first element and length
-	// identify it.
-	first *segment.Remote
-	// values[i] is the largest timestamp of the segments 1 to i+1. A gap counts as math.MaxInt64.
-	values []int64
-}
-
-// runningRemoteMaxima recomputes the maxima only when the remote segments have changed.
-func (r *Reader) runningRemoteMaxima(p *remoteRange) []int64 {
-	if len(p.segments) < 2 {
-		return nil
-	}
-	if m := r.tier.maxima.Load(); m != nil && m.first == &p.segments[0] && len(m.values) == len(p.segments)-1 {
-		return m.values
-	}
-	m := &remoteMaxTimestamps{first: &p.segments[0], values: make([]int64, len(p.segments)-1)}
-	largest := int64(math.MinInt64)
-	for i := range m.values {
-		if from, to := p.gapBefore(i + 1); from < to {
-			largest = math.MaxInt64
-		}
-		largest = max(largest, p.segments[i+1].LargestTimestamp)
-		m.values[i] = largest
-	}
-	r.tier.maxima.Store(m)
-	return m.values
-}
-
-// firstRemoteReaching returns the first segment after segment 0 that may have a timestamp of at least ts or that
+// firstReaching returns the first segment after segment 0 that may have a timestamp of at least ts or that
 // follows a gap, or else the number of segments.
-func (r *Reader) firstRemoteReaching(p *remoteRange, ts int64, trace *Trace) int {
-	running := r.runningRemoteMaxima(p)
+func (p *remoteRange) firstReaching(ts int64, trace *Trace) int {
+	running := p.cache.runningMaxima(p.segments)
 	return 1 + sort.Search(len(running), func(i int) bool {
 		trace.SegmentsConsidered++
 		return running[i] >= ts
@@ -160,11 +121,42 @@ func (r *Reader) firstRemoteReaching(p *remoteRange, ts int64, trace *Trace) int
 }
 
 // mayReach reports whether a range that is not empty may have a timestamp of at least ts.
-func (r *Reader) mayReach(p *remoteRange, ts int64) bool {
+func (p *remoteRange) mayReach(ts int64) bool {
 	n := len(p.segments)
 	if n == 0 || p.segments[0].Base > p.start || p.segments[n-1].Next < p.local {
 		return true
 	}
-	running := r.runningRemoteMaxima(p)
+	running := p.cache.runningMaxima(p.segments)
 	return p.segments[0].LargestTimestamp >= ts || n > 1 && running[n-2] >= ts
+}
+
+// maxTimestamp returns the first remote record with the largest timestamp, unless it is below minimum. The metadata
+// gives only upper bounds, so it searches the segments in descending order of those bounds, until no remaining segment
+// can improve the result.
+func (p *remoteRange) maxTimestamp(minimum int64) (best TimestampOffset, found bool, err error) {
+	if p.empty() || !p.mayReach(minimum) {
+		return TimestampOffset{}, false, nil
+	}
+	if err := p.checkMayWait(); err != nil {
+		return TimestampOffset{}, false, err
+	}
+	candidates, err := p.reaching(minimum)
+	for _, i := range candidates {
+		d := p.at(i)
+		if found && !isBetter(TimestampOffset{Timestamp: d.LargestTimestamp, Offset: d.Base}, best) {
+			break
+		}
+		f, ok, err := p.open(i).MaxTimestamp(d.SizeBytes)
+		if err != nil {
+			return TimestampOffset{}, false, err
+		}
+		if ok && f.Timestamp >= minimum && (!found || isBetter(f, best)) {
+			best, found = f, true
+		}
+	}
+	return best, found, err
+}
+
+func isBetter(a, b TimestampOffset) bool {
+	return a.Timestamp > b.Timestamp || a.Timestamp == b.Timestamp && a.Offset < b.Offset
 }

@@ -20,11 +20,11 @@ import (
 func (t TieredLog) Reader() (*Reader, error) {
 	log := t.log
 	v := log.view.Load()
-	p, err := log.remoteRange(v)
+	p, err := t.remoteRange(v)
 	if err != nil {
 		return nil, err
 	}
-	if p.start >= p.local {
+	if p.empty() {
 		return log, nil
 	}
 	if err := p.checkContiguous(); err != nil {
@@ -34,14 +34,14 @@ func (t TieredLog) Reader() (*Reader, error) {
 	both.segments = make([]*segment.Segment, 0, len(p.segments)+len(v.segments))
 	files := tieredFS{FS: log.o.FS, dir: log.Dir(), segments: make(map[int64]*segment.RemoteSegment, len(p.segments))}
 	for i := range p.segments {
-		s := t.open(&p, i)
+		s := p.open(i)
 		both.segments, files.segments[s.BaseOffset()] = append(both.segments, s.Segment), s
 	}
 	both.segments = append(both.segments, v.segments...)
 
 	r := &Reader{o: log.o, name: log.name, env: log.env, afterRead: log.afterRead, epochs: log.epochs}
 	r.o.FS = files
-	r.tier.delegate = &t
+	r.tiers, r.tier.delegate = t, &t
 	r.cfg.Store(log.cfg.Load())
 	r.view.Store(&both)
 	r.start.Store(p.start)

@@ -145,7 +145,7 @@ func TestReadCommittedAsksFewSegments(t *testing.T) {
 		0: "040.snapshot", 20: "040.snapshot 050.txnindex", 30: "040.snapshot 050.txnindex",
 		100: "100.snapshot 100.txnindex", 260: "260.txnindex", 270: "",
 	} {
-		w.log.tier.env.Store(nil) // forget the snapshots
+		w.log.remote.current.Store(nil) // forget the snapshots
 		w.opened()
 		must.Succeed(t, w.askRead(w.tiers(), offset, everything))
 		if got := w.opened(); got != want {
@@ -422,9 +422,9 @@ func TestChoiceAmongManyRemoteSegments(t *testing.T) {
 		trace.SegmentsConsidered > 20 {
 		t.Errorf("%+v, %v after %d segments", f, err, trace.SegmentsConsidered)
 	}
-	before := l.tier.maxima.Load()
+	before := l.remote.current.Load()
 	if _, _, err := l.OffsetForTime(t0+9_999, math.MaxInt64, nil); !errors.Is(err, ErrRemote) ||
-		l.tier.maxima.Load() != before {
+		l.remote.current.Load() != before {
 		t.Errorf("%v, or the maxima were computed again", err)
 	}
 }

@@ -84,7 +84,7 @@ func (l *Log) StartFromTier(start, localStart int64, epochs []checkpoint.EpochEn
 // Remote storage may still have those records.
 func (l *Log) RecordsEnd() int64 {
 	v := l.view.Load()
-	if lost := l.tier.lostTail; v.generation == 0 && v.end == lost.to {
+	if lost := l.lostTail; v.generation == 0 && v.end == lost.to {
 		return lost.from
 	}
 	return v.end

@@ -38,11 +38,11 @@ func TestStaleViewRecordsNoCorruption(t *testing.T) {
 		},
 		"lookup by time": func(l *Log, v *logView) error {
 			ts := v.segments[0].CachedInfo().Largest // so that the segment is picked, and scanned to its last batch
-			_, _, err := l.ownTieredLog().searchTime(v, remoteRange{}, ts, v.end, new(Trace))
+			_, _, err := l.tiers.searchTime(v, remoteRange{}, ts, v.end, new(Trace))
 			return err
 		},
 		"largest timestamp": func(l *Log, v *logView) error {
-			_, _, err := l.ownTieredLog().searchMax(v, new(remoteRange))
+			_, _, err := l.tiers.searchMax(v, new(remoteRange))
 			return err
 		},
 		"background job": func(l *Log, v *logView) error {
