@@ -31,3 +31,13 @@ func sources(t *testing.T) []source {
 	}
 	return out
 }
+
+// parseSource returns a file on which a rule can be tested.
+func parseSource(t *testing.T, name, text string) source {
+	t.Helper()
+	file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return source{name: name, file: file}
+}
