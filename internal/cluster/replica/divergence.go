@@ -32,18 +32,23 @@ func (p *Partition) refusesTruncation(to int64) bool {
 		leaderCanYield: p.cluster != nil && p.cluster.image.Load().Broker(p.state.Leader).IsTidemark()}.refused()
 }
 
-// checkDivergence is like diverging, but first checks the leader epochs that the result depends on. It also yields the
-// leadership to a follower that refuses to truncate. The caller holds mu.
-func (p *Partition) checkDivergence(log *commitlog.Log, r ReadRequest) (*EpochEnd, error) {
+// checkFetchedEpoch compares the leader epochs that checkDivergence depends on with their batches.
+func (p *Partition) checkFetchedEpoch(r ReadRequest) error {
 	if r.LastFetchedEpoch == NoEpoch {
-		return nil, nil
+		return nil
 	}
-	if err := checkEpochEnd(log, r.LastFetchedEpoch); err != nil {
-		return nil, err
-	}
-	if r.Replica >= 0 {
-		log.ConfirmEpoch(r.Offset-1, r.LastFetchedEpoch)
-	}
+	return p.readUnlocked(func() (*commitlog.Log, error) { return p.logToFetch(r) }, func(log *commitlog.Log) error {
+		err := checkEpochEnd(log, r.LastFetchedEpoch)
+		if err == nil && r.Replica >= 0 {
+			log.ConfirmEpoch(r.Offset-1, r.LastFetchedEpoch)
+		}
+		return err
+	})
+}
+
+// checkDivergence is like diverging, and also yields the leadership to a follower that refuses to truncate. The caller
+// holds mu.
+func (p *Partition) checkDivergence(log *commitlog.Log, r ReadRequest) (*EpochEnd, error) {
 	d, err := diverging(log, r)
 	if d != nil && r.RefusesTruncation && p.state.inSync(r.Replica) && p.cluster != nil {
 		p.cluster.yields.add(p, r.Replica, p.cluster.Clock())
@@ -80,7 +85,7 @@ func (y *yields) firstFetch(p *Partition, leader int32, now time.Time) time.Time
 	return time.Time{}
 }
 
-// checkEpochEnd returns an error that callers retry if the end of a leader epoch may be wrong.
+// checkEpochEnd returns an error that callers retry if the end of a leader epoch may be wrong. It may read the disk.
 func checkEpochEnd(log *commitlog.Log, epoch int32) error {
 	if err := log.CheckEpochEnd(epoch); err != nil {
 		return fmt.Errorf("%w: %w", ErrAwaitingRepair, err)

@@ -111,9 +111,10 @@ func (p *Partition) store(at fetchPosition, d fetchedData) error {
 //
 // Errors: errLeaderLacksCommitted, ErrAwaitingRepair, errOutdated and those of commitlog.Log.TruncateReplica.
 func (p *Partition) truncate(at fetchPosition, leader EpochEnd) (int64, error) {
+	epochsErr := p.readUnlocked(p.ownLog, func(log *commitlog.Log) error { return checkEpochEnd(log, leader.Epoch) })
 	return p.rewrite(at, func() error {
-		if err := checkEpochEnd(p.log, leader.Epoch); err != nil {
-			return err
+		if epochsErr != nil {
+			return epochsErr
 		}
 		to := leader.EndOffset
 		if epoch, end := p.log.EpochEnd(leader.Epoch); epoch >= 0 {

@@ -38,21 +38,29 @@ func (p *Partition) confirmStart(r ReadRequest) {
 	p.markDirty()
 }
 
-// checkStartConfirmed makes a consumer retry a read of records that may have been deleted. A leader waits for its
-// followers only for replica.lag.time.max.ms, because they may never return. The caller holds mu.
-func (p *Partition) checkStartConfirmed(reader int32, offset int64) error {
+// checkStartConfirmed makes a consumer retry a read of records that may have been deleted.
+func checkStartConfirmed(offset, unconfirmedBelow int64) error {
+	if 0 <= offset && offset < unconfirmedBelow {
+		return errStartUnconfirmed
+	}
+	return nil
+}
+
+// unconfirmedBelow returns the offset below which a reader must wait for the followers to confirm the log start, or 0.
+// A leader waits only for replica.lag.time.max.ms, because they may never return. The caller holds mu.
+func (p *Partition) unconfirmedBelow(reader int32) int64 {
 	start, _ := p.log.UnconfirmedStart()
-	if reader != Consumer || offset < 0 || offset >= start || p.tracker == nil {
-		return nil
+	if reader != Consumer || start == 0 || p.tracker == nil {
+		return 0
 	}
 	p.hwMu.Lock()
 	defer p.hwMu.Unlock()
 	m := p.isrInput()
 	awaited := func(f follower) bool { return f.end < 0 && m.now.Sub(f.movedAt) <= m.lagTime }
 	if slices.ContainsFunc(p.tracker.followers, awaited) {
-		return errStartUnconfirmed
+		return start
 	}
-	return nil
+	return 0
 }
 
 // moveStart adopts a log start offset. The caller holds mu and hwMu, or mu for writing.

@@ -36,22 +36,62 @@ var noOffset = commitlog.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch:
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrOffsetNotAvailable, *logdir.OfflineError,
 // and those of the log's lookups. After commitlog.ErrRemote, the caller continues with [Partition.ListOffsetRemote].
 func (p *Partition) ListOffset(q OffsetQuery) (commitlog.TimestampOffset, error) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	log, upTo, hw, err := p.offsetBounds(q)
+	var b offsetBounds
+	var found commitlog.TimestampOffset
+	err := p.readUnlocked(func() (*commitlog.Log, error) { return p.logToLookUp(q, &b) },
+		func(log *commitlog.Log) (err error) {
+			found, err = q.lookUp(log, log, b)
+			return err
+		})
 	if err != nil {
 		return noOffset, err
 	}
-	var found commitlog.TimestampOffset
+	return found, nil
+}
+
+// offsetBounds is the state of a partition that an OffsetQuery depends on.
+type offsetBounds struct {
+	upTo             int64 // the caller may see the records below it
+	unconfirmedBelow int64
+	leaderEpoch      int32
+	// lags means that a consumer must wait, because a new leader does not know yet which records of earlier leaders are
+	// on all in-sync replicas.
+	lags bool
+}
+
+// logToLookUp returns the log that may serve a query, and sets b. The caller holds mu.
+func (p *Partition) logToLookUp(q OffsetQuery, b *offsetBounds) (*commitlog.Log, error) {
+	log, err := p.logFor(q.Replica, q.LeaderEpoch, false)
+	if q.Replica == DebugReplica {
+		log, err = p.anyLog(q.LeaderEpoch)
+	}
+	if err != nil {
+		return nil, err
+	}
+	*b = offsetBounds{upTo: log.EndOffset(), unconfirmedBelow: p.unconfirmedBelow(q.Replica),
+		leaderEpoch: p.state.LeaderEpoch}
+	if hw := p.hw.Load(); q.Replica == Consumer {
+		b.upTo = consumerBound(hw, log.LastStableOffset(hw), q.Isolation)
+		b.lags = p.epochStart > hw && p.state.Leader == p.nodeID
+	}
+	return log, nil
+}
+
+// timeSearcher is a log with or without its remote segments.
+type timeSearcher interface {
+	MaxTimestamp(upTo int64) (commitlog.TimestampOffset, bool, error)
+	OffsetForTime(ts, upTo int64, trace *commitlog.Trace) (commitlog.TimestampOffset, bool, error)
+}
+
+func (q OffsetQuery) lookUp(log *commitlog.Log, s timeSearcher, b offsetBounds,
+) (found commitlog.TimestampOffset, err error) {
 	var ok bool
 	switch q.Timestamp {
 	case Latest:
-		if p.lagsBehindEpoch(q.Replica, hw) {
-			return noOffset, ErrOffsetNotAvailable
-		}
-		return commitlog.TimestampOffset{Timestamp: -1, Offset: upTo, LeaderEpoch: p.state.LeaderEpoch}, nil
+		found, ok = commitlog.TimestampOffset{Timestamp: -1, Offset: b.upTo, LeaderEpoch: b.leaderEpoch}, !b.lags
+		return orNoOffset(found, ok, b.lags)
 	case Earliest, EarliestLocal:
-		if err := p.checkStartConfirmed(q.Replica, log.StartOffset()); err != nil {
+		if err := checkStartConfirmed(log.StartOffset(), b.unconfirmedBelow); err != nil {
 			return noOffset, err
 		}
 		if q.Timestamp == EarliestLocal && log.Tiered() {
@@ -62,14 +102,14 @@ func (p *Partition) ListOffset(q OffsetQuery) (commitlog.TimestampOffset, error)
 		if found, err = remoteEnd(log, q.Timestamp); err == nil && found.Offset < 0 {
 			return noOffset, nil
 		}
-		ok = found.Offset < upTo
+		ok = found.Offset < b.upTo
 	case MaxTimestamp:
-		found, ok, err = log.MaxTimestamp(upTo)
+		found, ok, err = s.MaxTimestamp(b.upTo)
 	default:
-		found, ok, err = log.OffsetForTime(q.Timestamp, upTo, q.Trace)
+		found, ok, err = s.OffsetForTime(q.Timestamp, b.upTo, q.Trace)
 	}
 	if err == nil && ok {
-		err = p.checkStartConfirmed(q.Replica, found.Offset)
+		err = checkStartConfirmed(found.Offset, b.unconfirmedBelow)
 	}
 	if err != nil {
 		return noOffset, err
@@ -77,7 +117,7 @@ func (p *Partition) ListOffset(q OffsetQuery) (commitlog.TimestampOffset, error)
 	if q.awaitsRepair(log, found, ok) {
 		return noOffset, ErrAwaitingRepair
 	}
-	return orNoOffset(found, ok, p.lagsBehindEpoch(q.Replica, hw))
+	return orNoOffset(found, ok, b.lags)
 }
 
 // awaitsRepair reports whether corrupt batches may hold the true result of a timestamp lookup, so that a consumer would
@@ -87,24 +127,7 @@ func (q OffsetQuery) awaitsRepair(log *commitlog.Log, found commitlog.TimestampO
 	return pending && (q.Timestamp == MaxTimestamp || q.Timestamp >= 0 && (!ok || c.From < found.Offset))
 }
 
-// offsetBounds returns the log that may serve a query, the offset below which the caller may see records, and the high
-// watermark. The caller holds mu.
-func (p *Partition) offsetBounds(q OffsetQuery) (log *commitlog.Log, upTo, hw int64, err error) {
-	log, err = p.logFor(q.Replica, q.LeaderEpoch, false)
-	if q.Replica == DebugReplica {
-		log, err = p.anyLog(q.LeaderEpoch)
-	}
-	if err != nil {
-		return nil, 0, 0, err
-	}
-	hw = p.hw.Load()
-	if q.Replica == Consumer {
-		return log, consumerBound(hw, log.LastStableOffset(hw), q.Isolation), hw, nil
-	}
-	return log, log.EndOffset(), hw, nil
-}
-
-// orNoOffset turns the result of a search into the response. lags is the result of lagsBehindEpoch.
+// orNoOffset turns the result of a search into the response.
 func orNoOffset(found commitlog.TimestampOffset, ok, lags bool) (commitlog.TimestampOffset, error) {
 	switch {
 	case ok:
@@ -142,25 +165,21 @@ func remoteEnd(log *commitlog.Log, timestamp int64) (commitlog.TimestampOffset, 
 	}
 }
 
-// lagsBehindEpoch reports whether a consumer must wait, because a new leader does not know yet which records of earlier
-// leaders are on all in-sync replicas. The caller holds mu.
-func (p *Partition) lagsBehindEpoch(replica int32, hw int64) bool {
-	return replica == Consumer && p.epochStart > hw && p.state.Leader == p.nodeID
-}
-
 // LegacyOffsets answers ListOffsets version 0: at most n offsets, newest first, see commitlog.Log.LegacyOffsets.
 //
 // Errors: ErrNotLeader, *logdir.OfflineError, I/O errors.
 func (p *Partition) LegacyOffsets(timestamp int64, n int, replica int32) ([]int64, error) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	log, err := p.logFor(replica, NoEpoch, false)
-	if err != nil {
-		return nil, err
-	}
-	hw := p.hw.Load()
-	if replica != Consumer {
-		hw = log.EndOffset()
-	}
-	return log.LegacyOffsets(timestamp, n, hw)
+	var upTo int64
+	var offsets []int64
+	err := p.readUnlocked(func() (*commitlog.Log, error) {
+		offsets, upTo = nil, p.hw.Load()
+		return p.logFor(replica, NoEpoch, false)
+	}, func(log *commitlog.Log) (err error) {
+		if replica != Consumer {
+			upTo = log.EndOffset()
+		}
+		offsets, err = log.LegacyOffsets(timestamp, n, upTo)
+		return err
+	})
+	return offsets, err
 }

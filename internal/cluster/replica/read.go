@@ -71,69 +71,116 @@ func (p *Partition) Read(r ReadRequest) (ReadResult, error) {
 	if p.withdrawn.Load() {
 		return ReadResult{}, ErrNotLeader
 	}
-	result, effect, err := p.read(r)
-	if effect.moved || effect.changed {
-		p.changed(effect.moved)
+	epochsErr := p.checkFetchedEpoch(r)
+	var plan readPlan
+	var slice commitlog.Slice
+	err := p.readUnlocked(func() (log *commitlog.Log, err error) {
+		plan, log, err = p.planRead(r, epochsErr)
+		return log, err
+	}, func(log *commitlog.Log) (err error) {
+		if plan.effect.moved || plan.effect.changed { // before the read, because acknowledgments wait for it
+			p.changed(plan.effect.moved)
+		}
+		slice.Release() // of an earlier attempt
+		slice, err = log.Read(r.Offset, commitlog.ReadOptions{
+			MaxBytes: r.MaxBytes, MinOneBatch: r.MinOneBatch, Isolation: r.Isolation, UpTo: plan.upTo})
+		if plan.result.Slice = slice; r.Replica >= 0 && slice.SizeBytes > 0 {
+			plan.result.Expiry = p.expiryBounds(log)
+		}
+		if err == nil && r.Offset >= plan.upTo && (r.Replica < 0 || plan.effect.settled) {
+			plan.result.Idle = plan.token
+		}
+		if err != nil && movedToTier(log, r) { // the local segment was deleted after planRead
+			return ErrMovedToTier
+		}
+		return err
+	})
+	if plan.result.Slice.SizeBytes == 0 { // the last attempt may have ended in planRead
+		slice.Release()
 	}
-	return result, err
+	return plan.result, p.retriableIfRepairable(err)
 }
 
-func (p *Partition) read(r ReadRequest) (result ReadResult, effect fetchEffect, err error) {
-	token := p.idleToken()
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	log, err := p.logFor(r.Replica, r.LeaderEpoch, r.AnyReplica)
-	if err != nil {
-		return result, effect, err
-	}
-	if r.Replica >= 0 && !p.state.isReplica(r.Replica) {
-		if r.LeaderEpoch == NoEpoch {
-			return result, effect, ErrNotLeader
-		}
-		return result, effect, ErrUnknownLeaderEpoch // the follower may have seen a reassignment that this broker has not
+// readPlan is the part of a read that needs the partition's lock.
+type readPlan struct {
+	result ReadResult
+	effect fetchEffect
+	token  IdleToken
+	upTo   int64
+}
+
+// planRead returns no log if the result is complete without records. epochsErr is the result of checkFetchedEpoch. The
+// caller holds mu.
+func (p *Partition) planRead(r ReadRequest, epochsErr error) (plan readPlan, log *commitlog.Log, err error) {
+	plan.token = p.idleToken()
+	if log, err = p.logToFetch(r); err != nil {
+		return plan, nil, err
 	}
 	p.confirmStart(r)
-	if err := p.checkStartConfirmed(r.Replica, r.Offset); err != nil {
-		return result, effect, err
+	if err := checkStartConfirmed(r.Offset, p.unconfirmedBelow(r.Replica)); err != nil {
+		return plan, nil, err
 	}
+	result := &plan.result
 	result.LogStartOffset = log.StartOffset() // read first: Kafka's followers fail if it exceeds the high watermark
 	if result.PreferredReplica = p.preferredReadReplica(r); result.PreferredReplica == nil {
-		result.Diverging, err = p.checkDivergence(log, r)
+		if err = epochsErr; err == nil {
+			result.Diverging, err = p.checkDivergence(log, r)
+		}
 	}
 	if err == nil && result.Diverging == nil && movedToTier(log, r) {
 		err = ErrMovedToTier
 	}
 	if r.Replica >= 0 && !r.Waited && err == nil && result.Diverging == nil &&
 		r.Offset >= result.LogStartOffset && r.Offset <= log.EndOffset() {
-		effect, err = p.noteFetch(r)
+		plan.effect, err = p.noteFetch(r)
 	}
 	result.HighWatermark = p.hw.Load()
 	result.LastStableOffset = log.LastStableOffset(result.HighWatermark)
 	if err != nil || result.Diverging != nil || result.PreferredReplica != nil {
-		return result, effect, err
+		return plan, nil, err
 	}
-	upTo := p.bound(log, r, result.HighWatermark, result.LastStableOffset)
-	result.Slice, err = log.Read(r.Offset, commitlog.ReadOptions{
-		MaxBytes: r.MaxBytes, MinOneBatch: r.MinOneBatch, Isolation: r.Isolation, UpTo: upTo})
-	if r.Replica >= 0 && result.Slice.SizeBytes > 0 {
-		result.Expiry = p.expiryBounds()
-	}
-	if err == nil && r.Offset >= upTo && (r.Replica < 0 || effect.settled) {
-		result.Idle = token
-	}
-	if err != nil && movedToTier(log, r) { // the local segment was deleted after the check above
-		err = ErrMovedToTier
-	}
-	return result, effect, p.retriableIfRepairable(err)
+	plan.upTo = p.bound(log, r, result.HighWatermark, result.LastStableOffset)
+	return plan, log, nil
 }
+
+// logToFetch is like logFor, and also rejects a broker that has no replica. The caller holds mu.
+func (p *Partition) logToFetch(r ReadRequest) (*commitlog.Log, error) {
+	log, err := p.logFor(r.Replica, r.LeaderEpoch, r.AnyReplica)
+	switch {
+	case err != nil || r.Replica < 0 || p.state.isReplica(r.Replica):
+		return log, err
+	case r.LeaderEpoch == NoEpoch:
+		return nil, ErrNotLeader
+	}
+	return nil, ErrUnknownLeaderEpoch // the follower may have seen a reassignment that this broker has not
+}
+
+// ReadToEnd reads up to the log end, on a leader or a follower. Unlike a read through [Partition.Log], it continues in
+// the new log after a move. After commitlog.ErrRemote, the caller continues with [Partition.ReadToEndRemote].
+func (p *Partition) ReadToEnd(offset int64, maxBytes int) (commitlog.Slice, error) {
+	var slice commitlog.Slice
+	err := p.readUnlocked(p.ownLog, func(log *commitlog.Log) (err error) {
+		slice.Release() // of an earlier attempt
+		slice, err = log.Read(offset, commitlog.ReadOptions{MaxBytes: maxBytes, MinOneBatch: true, UpTo: log.EndOffset()})
+		return err
+	})
+	if err != nil {
+		slice.Release()
+		return commitlog.Slice{}, p.retriableIfRepairable(err)
+	}
+	return slice, nil
+}
+
+// ownLog returns the log for the broker's own reads, in any role. The caller holds mu.
+func (p *Partition) ownLog() (*commitlog.Log, error) { return p.anyLog(NoEpoch) }
 
 // ErrAwaitingRepair wraps corruption in a partition that has other replicas. Clients get an error that they retry at
 // the same offset, which they do not for CORRUPT_MESSAGE.
 var ErrAwaitingRepair = errors.New("waiting for a repair from another replica")
 
-// retriableIfRepairable adds ErrAwaitingRepair to the error of a read, where it applies. The caller holds mu.
+// retriableIfRepairable adds ErrAwaitingRepair to the error of a read, where it applies.
 func (p *Partition) retriableIfRepairable(err error) error {
-	if errors.Is(err, commitlog.ErrCorruptMessage) && p.cluster != nil && len(p.state.Replicas) > 1 {
+	if errors.Is(err, commitlog.ErrCorruptMessage) && p.cluster != nil && len(p.State().Replicas) > 1 {
 		return fmt.Errorf("%w: %w", ErrAwaitingRepair, err)
 	}
 	return err
@@ -144,40 +191,43 @@ func movedToTier(log *commitlog.Log, r ReadRequest) bool {
 	return r.Replica >= 0 && log.Tiered() && r.Offset < log.LocalStartOffset() && r.Offset >= log.StartOffset()
 }
 
-// ReadableBytes returns how many bytes Read would return, if possible without reading. If measure is false, a positive
-// result only means that there is data. A reader that has not reached the active segment always gets a large number.
+// ReadableBytes returns how many bytes Read would return. If measure is false, it does no I/O, and a positive result
+// only means that there is data. A reader that has not reached the active segment always gets a large number.
 //
 // Errors: those of Read, and an error if the caller's log has diverged. The caller should then respond at once.
 func (p *Partition) ReadableBytes(r ReadRequest, measure bool) (int64, error) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	log, err := p.logFor(r.Replica, r.LeaderEpoch, r.AnyReplica)
-	if err != nil {
-		return 0, err
-	}
-	hw := p.hw.Load()
-	upTo := p.bound(log, r, hw, log.LastStableOffset(hw))
-	d, err := diverging(log, r)
-	switch {
-	case err != nil:
-		return 0, err
-	case r.Offset > log.EndOffset() || r.Offset < log.StartOffset():
-		return 0, &commitlog.OffsetOutOfRangeError{Requested: r.Offset, Start: log.StartOffset(), End: log.EndOffset()}
-	case d != nil:
-		return 0, errDiverging
-	case r.Offset >= upTo:
-		return 0, nil
-	case !measure:
-		return 1, nil
-	case r.Offset < log.ActiveBaseOffset():
-		return math.MaxInt32, nil
-	}
-	slice, err := log.Read(r.Offset, commitlog.ReadOptions{MaxBytes: r.MaxBytes, UpTo: upTo, SizeOnly: true})
-	if err != nil {
-		return 0, p.retriableIfRepairable(err)
-	}
-	defer slice.Release()
-	return int64(slice.SizeBytes), nil
+	var size, upTo int64
+	err := p.readUnlocked(func() (*commitlog.Log, error) {
+		size = 0
+		log, err := p.logFor(r.Replica, r.LeaderEpoch, r.AnyReplica)
+		if err != nil {
+			return nil, err
+		}
+		hw := p.hw.Load()
+		upTo = p.bound(log, r, hw, log.LastStableOffset(hw))
+		switch d, err := diverging(log, r); {
+		case err != nil:
+			return nil, err
+		case r.Offset > log.EndOffset() || r.Offset < log.StartOffset():
+			return nil, &commitlog.OffsetOutOfRangeError{Requested: r.Offset, Start: log.StartOffset(), End: log.EndOffset()}
+		case d != nil:
+			return nil, errDiverging
+		case r.Offset >= upTo:
+		case !measure:
+			size = 1
+		case r.Offset < log.ActiveBaseOffset():
+			size = math.MaxInt32
+		default:
+			return log, nil
+		}
+		return nil, nil
+	}, func(log *commitlog.Log) error {
+		slice, err := log.Read(r.Offset, commitlog.ReadOptions{MaxBytes: r.MaxBytes, UpTo: upTo, SizeOnly: true})
+		size = int64(slice.SizeBytes)
+		slice.Release()
+		return err
+	})
+	return size, p.retriableIfRepairable(err)
 }
 
 // bound returns the offset below which the reader may see records.
@@ -224,18 +274,23 @@ func diverging(log *commitlog.Log, r ReadRequest) (*EpochEnd, error) {
 //
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrAwaitingRepair, *logdir.OfflineError.
 func (p *Partition) EpochEnd(callerEpoch, epoch int32) (EpochEnd, error) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	log, err := p.logFor(Consumer, callerEpoch, false)
-	if err == nil {
-		err = checkEpochEnd(log, epoch)
-	}
+	var found EpochEnd
+	var state State
+	err := p.readUnlocked(func() (*commitlog.Log, error) {
+		state = p.state
+		return p.logFor(Consumer, callerEpoch, false)
+	}, func(log *commitlog.Log) error {
+		if err := checkEpochEnd(log, epoch); err != nil {
+			return err
+		}
+		found.Epoch, found.EndOffset = log.EpochEnd(epoch)
+		if found.Epoch < 0 && state.Leader != p.nodeID && epoch >= 0 && epoch <= state.LeaderEpoch {
+			found = EpochEnd{epoch, log.EndOffset()} // a standby's log learns of an epoch only with its first record
+		}
+		return nil
+	})
 	if err != nil {
 		return EpochEnd{Epoch: -1, EndOffset: -1}, err
 	}
-	e, end := log.EpochEnd(epoch)
-	if e < 0 && p.state.Leader != p.nodeID && epoch >= 0 && epoch <= p.state.LeaderEpoch {
-		e, end = epoch, log.EndOffset() // a standby's log learns of an epoch only with its first record
-	}
-	return EpochEnd{Epoch: e, EndOffset: end}, nil
+	return found, nil
 }

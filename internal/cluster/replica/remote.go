@@ -9,9 +9,8 @@ import (
 	"tidemark/internal/storage/segment"
 )
 
-// Read, ReadToEnd and ListOffset hold the partition's lock, so they return commitlog.ErrRemote instead of waiting for
-// object storage. Their callers continue here, on a goroutine that may wait. Each call takes its bounds under the lock,
-// reads without it, and then checks that the leader epoch is still the same.
+// Read, ReadToEnd and ListOffset return commitlog.ErrRemote instead of waiting for object storage. Their callers
+// continue here, on a goroutine that may wait.
 
 // RemoteRecords are batches in memory.
 type RemoteRecords struct {
@@ -64,11 +63,13 @@ func (p *Partition) ReadToEndRemote(ctx context.Context, offset int64, maxBytes 
 func (p *Partition) readRemote(ctx context.Context, offset int64, o commitlog.ReadOptions, b boundsFunc, onStart func(),
 ) (RemoteRecords, error) {
 	var out RemoteRecords
-	err := p.runRemote(ctx, b, func(tiers commitlog.TieredLog, upTo int64) error {
+	err := p.runRemote(ctx, func() (log *commitlog.Log, err error) {
+		log, o.UpTo, err = b()
+		return log, err
+	}, func(_ *commitlog.Log, tiers commitlog.TieredLog) error {
 		if onStart != nil {
 			onStart()
 		}
-		o.UpTo = upTo
 		slice, err := tiers.Read(offset, o)
 		if err != nil {
 			return err
@@ -91,56 +92,43 @@ func (p *Partition) readRemote(ctx context.Context, offset int64, o commitlog.Re
 func (p *Partition) ListOffsetRemote(ctx context.Context, q OffsetQuery) (commitlog.TimestampOffset, error) {
 	p.readers.counts.Lookups.Add(1)
 	var found commitlog.TimestampOffset
-	var ok, lags bool
-	err := p.runRemote(ctx, func() (*commitlog.Log, int64, error) {
-		log, upTo, hw, err := p.offsetBounds(q)
-		lags = lags || err == nil && p.lagsBehindEpoch(q.Replica, hw)
-		return log, upTo, err
-	}, func(tiers commitlog.TieredLog, upTo int64) (err error) {
-		if q.Timestamp == MaxTimestamp {
-			found, ok, err = tiers.MaxTimestamp(upTo)
-		} else {
-			found, ok, err = tiers.OffsetForTime(q.Timestamp, upTo, q.Trace)
-		}
-		return err
-	})
+	var b offsetBounds
+	err := p.runRemote(ctx, func() (*commitlog.Log, error) { return p.logToLookUp(q, &b) },
+		func(log *commitlog.Log, tiers commitlog.TieredLog) (err error) {
+			found, err = q.lookUp(log, tiers, b)
+			return err
+		})
 	if err != nil {
 		return noOffset, err
 	}
-	if log, offline := p.Log(); offline == nil && q.awaitsRepair(log, found, ok) {
-		return noOffset, ErrAwaitingRepair
-	}
-	return orNoOffset(found, ok, lags)
+	return found, nil
 }
 
-// runRemote calls the read function in one of the broker's reader slots, without holding the partition's lock.
-func (p *Partition) runRemote(ctx context.Context, b boundsFunc, read func(commitlog.TieredLog, int64) error) error {
-	err := p.readers.run(ctx, func(ctx context.Context) error {
-		for {
-			log, upTo, epoch, err := p.takeBounds(b)
-			if err != nil {
-				return err
-			}
-			start := log.StartOffset()
-			failure := read(log.TieredLog(ctx), upTo)
-			switch _, _, now, err := p.takeBounds(b); {
-			case err != nil:
-				return err
-			case now != epoch: // the records may no longer belong to the log
-				return ErrNotLeader
-			case errors.Is(failure, segment.ErrRemoteFailed) && log.StartOffset() > start && ctx.Err() == nil:
-				continue // retention may have deleted the object in the meantime
-			}
-			return failure
+// runRemote is like readUnlocked, but runs in one of the broker's reader slots and also provides the remote segments.
+// After an election it returns ErrNotLeader instead of keeping the slot for another attempt.
+func (p *Partition) runRemote(ctx context.Context, prepare func() (*commitlog.Log, error),
+	read func(*commitlog.Log, commitlog.TieredLog) error) error {
+	epoch := int32(NoEpoch)
+	inSameEpoch := func() (*commitlog.Log, error) {
+		log, err := prepare()
+		if err == nil && p.checkEpoch(epoch) != nil {
+			return nil, ErrNotLeader
 		}
+		epoch = p.state.LeaderEpoch
+		return log, err
+	}
+	err := p.readers.run(ctx, func(ctx context.Context) error {
+		return p.readUnlocked(inSameEpoch, func(log *commitlog.Log) error {
+			for {
+				start := log.StartOffset()
+				err := read(log, log.TieredLog(ctx))
+				mayBeDeleted := errors.Is(err, segment.ErrRemoteFailed) && log.StartOffset() > start
+				if !mayBeDeleted || ctx.Err() != nil {
+					return err
+				}
+			}
+		})
 	})
 	p.readers.noteFailure(p, err)
 	return err
-}
-
-func (p *Partition) takeBounds(b boundsFunc) (log *commitlog.Log, upTo int64, leaderEpoch int32, err error) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	log, upTo, err = b()
-	return log, upTo, p.state.LeaderEpoch, err
 }

@@ -20,24 +20,20 @@ type RangeResult struct {
 	LogStartOffset, HighWatermark int64
 }
 
-// FindRanges searches the indexes of the local log. It holds no lock meanwhile, so it cannot delay a leader change.
+// FindRanges searches the indexes of the local log.
 //
 // Errors: those of Read. After commitlog.ErrRemote, the log start offset and the high watermark in the result are
 // valid, and the caller continues with [Partition.FindRangesRemote].
-func (p *Partition) FindRanges(q RangeQuery) (RangeResult, error) {
-	bounds := p.searchBounds(q)
-	log, hw, epoch, err := p.takeBounds(bounds)
-	if err != nil {
-		return RangeResult{}, err
-	}
-	found, failure := findRanges(log, log.Candidates, q.CandidateQuery, hw)
-	switch _, _, now, err := p.takeBounds(bounds); {
-	case err != nil:
-		return RangeResult{}, err
-	case now != epoch:
-		return RangeResult{}, ErrNotLeader
-	}
-	return found, failure
+func (p *Partition) FindRanges(q RangeQuery) (found RangeResult, err error) {
+	var hw int64
+	err = p.readUnlocked(func() (*commitlog.Log, error) {
+		found, hw = RangeResult{}, p.hw.Load()
+		return p.logToSearch(q)
+	}, func(log *commitlog.Log) (err error) {
+		found, err = findRanges(log, log.Candidates, q.CandidateQuery, hw)
+		return err
+	})
+	return found, err
 }
 
 // FindRangesRemote is like FindRanges, but waits for object storage and for the broker's remote fetch quota.
@@ -49,11 +45,12 @@ func (p *Partition) FindRangesRemote(ctx context.Context, q RangeQuery) (found R
 			return found, ErrRemoteTimeout
 		}
 	}
-	err = p.runRemote(ctx, p.searchBounds(q), func(tiers commitlog.TieredLog, hw int64) error {
-		log, err := p.Log()
-		if err == nil {
-			found, err = findRanges(log, tiers.Candidates, q.CandidateQuery, hw)
-		}
+	var hw int64
+	err = p.runRemote(ctx, func() (*commitlog.Log, error) {
+		hw = p.hw.Load()
+		return p.logToSearch(q)
+	}, func(log *commitlog.Log, tiers commitlog.TieredLog) (err error) {
+		found, err = findRanges(log, tiers.Candidates, q.CandidateQuery, hw)
 		return err
 	})
 	if err != nil {
@@ -63,14 +60,12 @@ func (p *Partition) FindRangesRemote(ctx context.Context, q RangeQuery) (found R
 	return found, nil
 }
 
-func (p *Partition) searchBounds(q RangeQuery) boundsFunc {
-	return func() (*commitlog.Log, int64, error) {
-		if p.withdrawn.Load() {
-			return nil, 0, ErrNotLeader
-		}
-		log, err := p.logFor(Consumer, q.LeaderEpoch, false)
-		return log, p.hw.Load(), err
+// logToSearch requires that the caller holds mu.
+func (p *Partition) logToSearch(q RangeQuery) (*commitlog.Log, error) {
+	if p.withdrawn.Load() {
+		return nil, ErrNotLeader
 	}
+	return p.logFor(Consumer, q.LeaderEpoch, false)
 }
 
 func findRanges(log *commitlog.Log, search func(commitlog.CandidateQuery) (commitlog.Candidates, error),

@@ -19,9 +19,9 @@ var unreportedExpiry = commitlog.ExpiryBounds{Unknown: math.MaxInt64}
 // start over forever.
 const minCopyPause = 10 * time.Minute
 
-// expiryBounds returns the bounds to send with records, or nil if the log is not compacted. The caller holds mu.
-func (p *Partition) expiryBounds() *commitlog.ExpiryBounds {
-	if b := p.expiry.Bounds(); b.Expired > 0 || p.log.Config().CleanupPolicy.Compact() {
+// expiryBounds returns the bounds to send with records, or nil if the log is not compacted.
+func (p *Partition) expiryBounds(log *commitlog.Log) *commitlog.ExpiryBounds {
+	if b := p.expiry.Bounds(); b.Expired > 0 || log.Config().CleanupPolicy.Compact() {
 		return new(b)
 	}
 	return nil

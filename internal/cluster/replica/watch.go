@@ -87,6 +87,8 @@ type ParkOptions struct {
 	Timeout    time.Duration
 	Ready      ReadyFunc
 	Done       func(expired bool)
+	// ReadsDisk means that Ready may read the disk. It then never runs on the goroutine that made a change.
+	ReadsDisk bool
 	// Resume chooses the goroutine for Done. It must not block.
 	Resume func(fn func())
 	// Join is set for a fetch that also waits for the idle partitions of its session. When some of them change, it is
@@ -114,6 +116,7 @@ type parkedWatch struct {
 	op        *parkedOp
 	partition *Partition
 	index     int
+	queued    atomic.Bool // a goroutine is about to call Ready
 }
 
 // Park registers a delayed operation and returns immediately. When the ready callback returns true or the timeout
@@ -158,7 +161,7 @@ func (m *Manager) ParkWith(ctx context.Context, w ParkOptions) ParkedHandle {
 func (op *parkedOp) add(partitions []*Partition) (ready bool) {
 	watches := make([]parkedWatch, 0, len(partitions))
 	for i := 0; i < len(partitions) && !ready; i++ {
-		watches = append(watches, parkedWatch{op, partitions[i], op.watching})
+		watches = append(watches, parkedWatch{op: op, partition: partitions[i], index: op.watching})
 		partitions[i].watch(&watches[i])
 		ready = op.Ready(op.watching)
 		op.watching++
@@ -168,10 +171,19 @@ func (op *parkedOp) add(partitions []*Partition) (ready bool) {
 }
 
 func (w *parkedWatch) moved() {
+	w.op.onWake()
+	if !w.op.ReadsDisk {
+		w.check()
+	} else if w.queued.CompareAndSwap(false, true) {
+		go w.check()
+	}
+}
+
+func (w *parkedWatch) check() {
 	op := w.op
-	op.onWake()
 	op.mu.Lock()
 	defer op.mu.Unlock()
+	w.queued.Store(false)
 	if !op.finished {
 		op.tryFinish(op.Ready(w.index))
 	}
@@ -179,6 +191,14 @@ func (w *parkedWatch) moved() {
 
 func (op *parkedOp) entryDirtied() {
 	op.onWake()
+	if op.ReadsDisk {
+		go op.join()
+	} else {
+		op.join()
+	}
+}
+
+func (op *parkedOp) join() {
 	op.mu.Lock()
 	defer op.mu.Unlock()
 	if !op.finished {

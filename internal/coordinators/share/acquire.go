@@ -39,7 +39,7 @@ func (p *Partition) Acquire(d AcquireRequest, read *BatchReader, c Config, nowMs
 	if d.MaxRecords <= 0 || read.reach(p.start) < p.start {
 		return nil
 	}
-	end, ceiling := p.end(), int64(never)
+	end, ceiling := p.End(), int64(never)
 	a := acquisition{AcquireRequest: d, p: p, read: read, limit: c.DeliveryLimit, expires: nowMs + c.LockMs,
 		left: min(d.MaxRecords, c.MaxInFlight-(end-p.start))}
 	if a.left <= 0 { // the in-flight limit is reached, so only redeliveries are possible

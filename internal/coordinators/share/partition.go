@@ -57,8 +57,8 @@ func Restore(start int64, batches []sharestate.Batch) (*Partition, error) {
 // Start returns the start offset: the group is done with all records below it.
 func (p *Partition) Start() int64 { return p.start }
 
-// end returns the offset after the last record in flight.
-func (p *Partition) end() int64 {
+// End returns the offset after the last record in flight.
+func (p *Partition) End() int64 {
 	if len(p.inFlight) == 0 {
 		return p.start
 	}
@@ -113,7 +113,7 @@ func (p *Partition) advance() {
 			}
 		}
 	}
-	p.DropBelow(p.end())
+	p.DropBelow(p.End())
 }
 
 // DropBelow forgets the records below an offset, such as the log start, whatever their state is.

@@ -19,7 +19,8 @@ func (a *API) parkFetch(f *fetchState, wait time.Duration, done func(expired boo
 	f.unread = slices.Clone(f.wanted[len(partitions):])
 	f.wanted = f.wanted[:len(partitions)]
 	f.waited, f.eager = true, f.c.replicates && f.session.Incremental && a.Replicas.RackAware()
-	w := replica.ParkOptions{Partitions: partitions, Timeout: wait, Ready: f.ready, Done: done, Resume: f.c.request.Resume}
+	w := replica.ParkOptions{Partitions: partitions, Timeout: wait, Ready: f.ready, Done: done, Resume: f.c.request.Resume,
+		ReadsDisk: f.measures()}
 	if f.session.Incremental {
 		w.Round, w.Join = f.session.Round, f.session.AddDirty
 	}
@@ -39,11 +40,14 @@ func (a *API) readAgain(f *fetchState) {
 	a.completeFetch(f, response)
 }
 
+// measures reports whether the fetch needs the size of the new data, and not only whether there is any.
+func (f *fetchState) measures() bool { return f.request.MinBytes > 1 }
+
 // ready rechecks partition i, and reports whether the parked fetch has enough data. i also indexes f.wanted, which
 // excludes the unreadable partitions during the wait.
 func (f *fetchState) ready(i int) bool {
 	w := &f.wanted[i]
-	n, err := w.Replica.ReadableBytes(f.readRequest(w), f.request.MinBytes > 1)
+	n, err := w.Replica.ReadableBytes(f.readRequest(w), f.measures())
 	if err != nil || f.eager && w.Replica.HighWatermark() != w.SentHighWatermark {
 		return true
 	}

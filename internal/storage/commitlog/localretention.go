@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"math"
 	"time"
 
 	"tidemark/internal/storage/producerstate"
@@ -98,23 +99,28 @@ func (l *Log) syncSnapshot(offset int64) error {
 // rollExpired rolls the active segment if it is the only one and exceeds the local retention limits, so that the
 // records of an idle log get copied too.
 func (l *Log) rollExpired(now time.Time) error {
+	v, cfg := l.view.Load(), l.cfg.Load()
+	if !cfg.RemoteCopyEnabled() || len(v.segments) > 1 {
+		return nil
+	}
+	e := expiry{why: TooLarge, now: now, cfg: cfg.Local(), below: math.MaxInt64}
+	n, err := l.expired(e, 1)
+	if err == nil && n == 0 {
+		e.why = TooOld
+		n, err = l.expired(e, 1)
+	}
+
 	l.mu.Lock()
 	defer l.unlock()
-	v, cfg := l.view.Load(), l.cfg.Load()
-	if err := l.writable(); err != nil || !cfg.RemoteCopyEnabled() || len(v.segments) > 1 {
+	current := l.view.Load()
+	if err := l.writable(); err != nil || current.generation != v.generation || current.active() != v.active() {
 		return err
 	}
-	for _, why := range []Reason{TooLarge, TooOld} {
-		n, err := l.expired(expiry{why: why, now: now, cfg: cfg.Local(), below: v.end}, 1)
-		if err == nil && n > 0 {
-			err = l.roll(v.end)
-		}
-		if err != nil && !IsFull(err) {
-			return l.fail("roll "+l.name, err)
-		}
-		if n > 0 {
-			break
-		}
+	if err == nil && n > 0 {
+		err = l.roll(current.end)
+	}
+	if err != nil && !IsFull(err) {
+		return l.fail("roll "+l.name, err)
 	}
 	return nil
 }

@@ -43,6 +43,9 @@ func (v *logView) nextOffset(i int) int64 {
 	return v.end
 }
 
+// Generation changes whenever existing batches are truncated or replaced.
+func (r *Reader) Generation() uint64 { return r.view.Load().generation }
+
 // errGone means that a segment cannot be acquired, because the view is out of date or the log is closed.
 var errGone = errors.New("segment is gone")
 

@@ -25,6 +25,10 @@ type partition struct {
 	// wakes counts the calls of wake that serve has not handled yet. The call that raises it from 0 starts serve.
 	wakes atomic.Int32
 
+	// acquireMu keeps two fetches from reading the same records. Only they take it, before mu.
+	acquireMu locks.Mutex
+
+	// mu is never held during a read of the log, because acknowledgements and leader changes need it.
 	mu         locks.Mutex
 	machine    *share.Partition // nil until it is loaded
 	stateEpoch int32

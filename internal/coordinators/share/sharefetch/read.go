@@ -21,22 +21,31 @@ func (f *Fetch) readRequest(offset int64, maxBytes int) replica.ReadRequest {
 	return r
 }
 
-// offer reports whether the share partition can deliver records, and how many bytes are readable, up to maxBytes. If
-// maxBytes is 0, the byte count only indicates whether there are any.
-func (p *partition) offer(f *Fetch, maxBytes int) (open bool, bytes int64, err error) {
+// position returns the offset to read next and the end of the records in flight. If open is false, the share partition
+// cannot deliver records now.
+func (p *partition) position(f *Fetch) (offset, end int64, open bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.dropped != nil || p.machine == nil {
-		return false, 0, p.dropped
+		return 0, 0, false, p.dropped
 	}
-	offset, open := p.machine.Next(shareConfig(&f.Config))
+	offset, open = p.machine.Next(shareConfig(&f.Config))
+	return offset, p.machine.End(), open, nil
+}
+
+// offer reports whether the share partition can deliver records, and how many bytes are readable, up to maxBytes. If
+// maxBytes is 0, the byte count only indicates whether there are any.
+func (p *partition) offer(f *Fetch, maxBytes int) (open bool, bytes int64, err error) {
+	offset, _, open, err := p.position(f)
 	if !open {
-		return false, 0, nil
+		return false, 0, err
 	}
 	bytes, err = p.log.ReadableBytes(f.readRequest(offset, maxBytes), maxBytes > 0)
 	if outside := outOfRange(err); outside != nil && offset > outside.End {
 		return true, 0, nil // wait until the log reaches offset
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if p.awaitsBuffer(offset) {
 		bytes = 0
 	}
@@ -52,60 +61,95 @@ func outOfRange(err error) *commitlog.OffsetOutOfRangeError {
 // if no record was acquired.
 func (p *partition) acquire(f *Fetch, out *PartitionResult, d share.AcquireRequest, maxBytes int, minOneBatch bool,
 ) (found bool) {
+	p.acquireMu.Lock()
+	defer p.acquireMu.Unlock()
+	s := scans.Get().(*batchScanner)
+	defer s.recycle()
+	for {
+		offset, end, open, _ := p.position(f)
+		if !open {
+			return false
+		}
+		read := logRead{request: f.readRequest(offset, maxBytes), batches: s}
+		read.request.MinOneBatch = minOneBatch
+		if read.ReadResult, read.err = p.log.Read(read.request); read.Slice.SizeBytes > 0 {
+			s.begin(read.Slice.File, read.Slice.Pos, read.Slice.SizeBytes, read.Slice.AbortedTxns)
+			s.scan(end, min(d.MaxRecords, shareConfig(&f.Config).MaxInFlight))
+		}
+		found, outdated := p.acquireFrom(&read, f, out, d)
+		if read.Slice.Release(); !outdated {
+			return found
+		}
+	}
+}
+
+// logRead is everything that an acquisition needs from the disk.
+type logRead struct {
+	request replica.ReadRequest
+	replica.ReadResult
+	err     error
+	batches *batchScanner
+}
+
+// acquireFrom moves the slice of the read to out if it acquires records. A read is outdated if the next offset has
+// changed, for example because a member has released records.
+func (p *partition) acquireFrom(read *logRead, f *Fetch, out *PartitionResult, d share.AcquireRequest,
+) (found, outdated bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c := shareConfig(&f.Config)
 	offset, open := p.machine.Next(c)
 	if !open || p.dropped != nil || f.Session.closed.Load() { // a closed session would never release the records
-		return false
+		return false, false
 	}
-	request := f.readRequest(offset, maxBytes)
-	request.MinOneBatch = minOneBatch
-	result, err := p.log.Read(request)
-	if outside := outOfRange(err); outside != nil {
+	if offset != read.request.Offset {
+		return false, true
+	}
+	if outside := outOfRange(read.err); outside != nil {
 		p.machine.DropBelow(outside.Start)
-		return offset < outside.Start
+		return offset < outside.Start, false
 	}
-	if errors.Is(err, commitlog.ErrRemote) {
-		return p.acquireRemote(out, d, c, request)
+	if errors.Is(read.err, commitlog.ErrRemote) {
+		return p.acquireRemote(out, d, c, read.request), false
 	}
-	if out.Err = err; err != nil || result.Slice.SizeBytes == 0 {
-		return err != nil
+	if out.Err = read.err; read.err != nil || read.Slice.SizeBytes == 0 {
+		return read.err != nil, false
 	}
-	s := scans.Get().(*batchScanner)
-	defer s.recycle()
-	s.begin(result.Slice.File, result.Slice.Pos, result.Slice.SizeBytes, result.Slice.AbortedTxns)
+	s := read.batches
 	out.Acquired = p.machine.Acquire(d, &share.BatchReader{Offset: offset, Next: s.next}, c, p.m.nowMs())
 	if len(out.Acquired) == 0 {
-		if len(s.positions) == 0 && !result.Slice.FirstBatchIncomplete {
+		if len(s.positions) == 0 && !read.Slice.FirstBatchIncomplete {
 			out.Err = s.Err()
 		}
-		result.Slice.Release()
-		return true
+		return true, false
 	}
 	p.armLockTimer()
 	from, to := s.span(out.Acquired)
-	out.Records = result.Slice
+	out.Records, read.Slice = read.Slice, commitlog.Slice{}
 	out.Records.Pos, out.Records.SizeBytes = from, int(to-from)
-	return true
+	return true, false
 }
 
-// batchScanner iterates over the headers of the complete batches in a range of the log.
+// batchScanner collects the headers of the complete batches in a range of the log.
 type batchScanner struct {
 	record.Scanner
 	aborted   []index.AbortedTxn
 	positions []batchPosition
+	taken     int // the number of batches that next has returned
 }
 
 // batchPosition is the position of a batch in its file.
-type batchPosition struct{ baseOffset, pos, end int64 }
+type batchPosition struct {
+	share.Batch
+	pos, end int64
+}
 
 // scans pools scanners to reuse their read buffers.
 var scans = sync.Pool{New: func() any { return new(batchScanner) }}
 
 func (s *batchScanner) begin(file io.ReaderAt, pos int64, size int, aborted []index.AbortedTxn) {
 	s.Reset(file, pos, pos+int64(size))
-	s.aborted, s.positions = aborted, s.positions[:0]
+	s.aborted, s.positions, s.taken = aborted, s.positions[:0], 0
 }
 
 func (s *batchScanner) recycle() {
@@ -113,13 +157,25 @@ func (s *batchScanner) recycle() {
 	scans.Put(s)
 }
 
+// scan reads the headers that an acquisition can need: those below end, and those of maxRecords more offsets.
+func (s *batchScanner) scan(end, maxRecords int64) {
+	for s.Next() {
+		h := s.Header()
+		b := share.Batch{First: h.BaseOffset, Last: h.LastOffset, Aborted: commitlog.IsAborted(&h, s.aborted)}
+		s.positions = append(s.positions, batchPosition{b, s.Pos(), s.End()})
+		if h.NextOffset()-max(end, s.positions[0].First) >= maxRecords {
+			return
+		}
+	}
+}
+
+// next iterates over the result of scan.
 func (s *batchScanner) next() (share.Batch, bool) {
-	if !s.Next() {
+	if s.taken == len(s.positions) {
 		return share.Batch{}, false
 	}
-	h := s.Header()
-	s.positions = append(s.positions, batchPosition{h.BaseOffset, s.Pos(), s.End()})
-	return share.Batch{First: h.BaseOffset, Last: h.LastOffset, Aborted: commitlog.IsAborted(&h, s.aborted)}, true
+	s.taken++
+	return s.positions[s.taken-1].Batch, true
 }
 
 // span returns the byte range of the batches that contain the acquired records.
@@ -127,10 +183,10 @@ func (s *batchScanner) span(acquired []share.Range) (from, to int64) {
 	first, last := acquired[0].First, acquired[len(acquired)-1].Last
 	from, to = s.positions[0].pos, s.positions[0].end
 	for _, b := range s.positions {
-		if b.baseOffset <= first {
+		if b.First <= first {
 			from = b.pos
 		}
-		if b.baseOffset <= last {
+		if b.First <= last {
 			to = b.end
 		}
 	}

@@ -60,6 +60,7 @@ func (p *partition) acquireRemote(out *PartitionResult, d share.AcquireRequest, 
 	s := scans.Get().(*batchScanner)
 	defer s.recycle()
 	s.begin(bytes.NewReader(batches), 0, min(len(batches), r.MaxBytes), w.records.AbortedTxns)
+	s.scan(p.machine.End(), min(d.MaxRecords, c.MaxInFlight))
 	out.Acquired = p.machine.Acquire(d, &share.BatchReader{Offset: r.Offset, Next: s.next}, c, p.m.nowMs())
 	if len(out.Acquired) > 0 {
 		p.armLockTimer()
