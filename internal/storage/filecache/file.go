@@ -25,6 +25,7 @@ type File struct {
 	used         bool   // the reference bit of the cache's clock algorithm
 	closing      bool   // close at the last Release
 	closeErr     error  // the first failed close, which may have lost writes
+	retired      error  // see Retire
 	releaseInode func() // see vfs.HoldInode; nil unless the file is evicted
 
 	unsynced atomic.Bool // a write has ended since the last Sync began
@@ -42,6 +43,9 @@ func (f *File) Name() string {
 func (f *File) Acquire() (vfs.File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.retired != nil {
+		return nil, f.retired
+	}
 	if f.fd == nil {
 		fd, err := f.cache.fsys.OpenFile(f.name, f.flag, 0o644)
 		if err != nil {
@@ -97,6 +101,15 @@ func (f *File) Close() error {
 		return nil
 	}
 	return f.dropLocked()
+}
+
+// Retire closes the handle for good, before another file takes its name. Calls in progress finish on the old file, and
+// later ones that need a descriptor return cause.
+func (f *File) Retire(cause error) {
+	f.mu.Lock()
+	f.retired = cause
+	f.mu.Unlock()
+	_ = f.Close() // the content is no longer needed
 }
 
 func (f *File) dropLocked() error {

@@ -1,6 +1,9 @@
 package index
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // maxBufferedBytes is the size at which buffered entries are written in any case.
 const maxBufferedBytes = 64 << 10
@@ -62,6 +65,32 @@ func (t *table[E]) writeAfter(s state[E]) error {
 	if _, err := t.file.WriteAt(data, s.n*t.entrySize); err != nil {
 		return fmt.Errorf("append to index: %w", err)
 	}
-	t.setState(next)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	next.synced = false
+	t.st = next
+	t.sums.extend(data, s.n*t.entrySize, t.pageSize())
 	return nil
+}
+
+// Savepoint is the state of an index before an append.
+type Savepoint[E any] struct {
+	state state[E]
+	sums  checksums
+}
+
+// Savepoint returns the current state, without the buffered entries.
+func (t *table[E]) Savepoint() Savepoint[E] {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return Savepoint[E]{t.st, t.sums}
+}
+
+// Undo drops the entries that were added since a savepoint, at which the index must have been loaded. It does no I/O.
+func (t *preallocatedTable[E]) Undo(p Savepoint[E]) {
+	t.wmu.Lock()
+	defer t.wmu.Unlock()
+	t.buffered = entryBuffer[E]{}
+	p.state.generation, p.sums.pages = t.o.Pages.NewGeneration(), slices.Clip(p.sums.pages)
+	t.shrinkTo(p.state, p.sums)
 }

@@ -7,8 +7,8 @@ type CheckOptions struct {
 	LogSizeBytes int64 // 0 if unknown
 }
 
-// checkChunk is the number of entries that a check reads at once.
-const checkChunk = 4096
+// checkPages is the number of pages that a check reads at once.
+const checkPages = 16
 
 // Check reads the whole index and returns a *CorruptError for the first fault, or fs.ErrNotExist. It never creates or
 // changes the file. It does not read the log, so a wrong index may pass.
@@ -98,12 +98,12 @@ func (t *table[E]) check(bounded bool, validate func(i int64, e E) (CorruptKind,
 
 func (t *table[E]) checkEntries(s state[E], validate func(i int64, e E) (CorruptKind, string)) error {
 	var zero E
-	buf := make([]byte, min(s.n, checkChunk)*t.entrySize)
 	for i := int64(0); i < s.n; {
-		n := min(s.n-i, checkChunk)
-		if err := t.readFull(buf[:n*t.entrySize], i*t.entrySize); err != nil {
+		buf, err := t.readPages(s, i*t.entrySize/t.pageSize(), checkPages)
+		if err != nil {
 			return err
 		}
+		n := int64(len(buf)) / t.entrySize
 		for j := range n {
 			e := zero.decode(buf[j*t.entrySize:], t.o.BaseOffset)
 			if kind, reason := validate(i+j, e); kind != 0 {

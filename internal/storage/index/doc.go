@@ -11,6 +11,9 @@
 // Until Trim truncates the file to its entries, their number exists only in memory, so after a crash the index must be
 // rebuilt.
 //
+// An open index keeps a checksum of each page in memory, as far as it has written or read the file from its start. A
+// page that changes on disk afterwards is reported as corrupt when it is read again.
+//
 // An index of a remote segment is read-only, and uses an interpolation search ([Remote]).
 //
 // Concurrency: all methods are safe for concurrent use. Writers exclude each other. Once an index is loaded, readers do

@@ -19,6 +19,7 @@ const (
 	NotIncreasing                        // an entry is out of order
 	OutOfRange                           // an entry lies outside its segment
 	BadVersion                           // an entry has an unsupported version
+	Changed                              // a page differs from what this process wrote or read before
 )
 
 // String returns a short name for logs and metrics.
@@ -36,6 +37,8 @@ func (k CorruptKind) String() string {
 		return "out-of-range"
 	case BadVersion:
 		return "bad-version"
+	case Changed:
+		return "changed"
 	}
 	return fmt.Sprintf("CorruptKind(%d)", int(k))
 }

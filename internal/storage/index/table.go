@@ -19,6 +19,7 @@ type Options struct {
 	BaseOffset   int64   // base offset of the segment
 	MaxSizeBytes int64   // segment.index.bytes; the transaction index has no limit
 	ReadOnly     bool    // using a missing file returns fs.ErrNotExist instead of creating it
+	MustExist    bool    // like ReadOnly, but only for reads
 	Remote       *Remote // nil for a local file
 }
 
@@ -36,11 +37,12 @@ type table[E entry[E]] struct {
 	file        *filecache.File
 	remote      *remoteTable[E] // nil for a local file
 
-	wmu      locks.Mutex    // held by writers, and while loading
+	wmu      locks.Mutex    // held by writers
 	buffered entryBuffer[E] // guarded by wmu
 
-	mu locks.Mutex // guards st
-	st state[E]
+	mu   locks.Mutex // guards st and sums
+	st   state[E]
+	sums checksums
 }
 
 // state describes a table at one moment. Appends never change existing entries, so a reader's copy stays valid as long
@@ -86,7 +88,7 @@ func (t *table[E]) Remove() error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
 	t.buffered = entryBuffer[E]{}
-	t.setState(state[E]{})
+	t.shrinkTo(state[E]{}, checksums{})
 	cerr := t.file.Close()
 	err := t.o.Files.FS().Remove(t.Name())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -98,6 +100,21 @@ func (t *table[E]) Remove() error {
 // Close closes the descriptor without trimming the file. The index stays usable.
 func (t *table[E]) Close() error { return t.file.Close() }
 
+// Retire makes all further I/O return cause. Call it before another file takes the name of the index, which would
+// otherwise reopen that file and read it with the old entry count.
+func (t *table[E]) Retire(cause error) { t.file.Retire(cause) }
+
+// Bytes returns the encoded entries.
+func (t *table[E]) Bytes() (data []byte, err error) {
+	err = t.read(func(s state[E]) (err error) {
+		if data = nil; s.n > 0 {
+			data, err = t.readPages(s, 0, s.n)
+		}
+		return err
+	})
+	return data, err
+}
+
 // Len returns the number of entries.
 func (t *table[E]) Len() (int, error) {
 	s, err := t.load()
@@ -107,7 +124,7 @@ func (t *table[E]) Len() (int, error) {
 // Sync makes the file durable. It first creates a missing offset or time index, as Kafka's flush of a segment does.
 // It skips the sync if nothing has changed since the last call, so calls must not overlap.
 func (t *table[E]) Sync() error {
-	s, err := t.load()
+	s, err := t.loadOrCreate(true)
 	if err != nil {
 		return err
 	}
@@ -144,22 +161,51 @@ func (t *table[E]) setState(s state[E]) {
 	t.st = s
 }
 
+// shrinkTo is like setState, after entries were removed.
+func (t *table[E]) shrinkTo(s state[E], sums checksums) {
+	s.synced = false
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.st, t.sums = s, sums
+}
+
 // load returns the state. The first call reads it from the disk.
 func (t *table[E]) load() (state[E], error) {
 	if s := t.snapshot(); s.loaded {
 		return s, nil
 	}
-	t.wmu.Lock()
-	defer t.wmu.Unlock()
-	return t.loadLocked()
+	return t.loadOrCreate(!t.o.MustExist)
 }
 
-// loadLocked is like load, but the caller holds wmu.
+// loadOrCreate reads without wmu, so that a slow read delays no writer. A writer loads the state before it changes the
+// file, so the result is current if there is still no state afterwards.
+func (t *table[E]) loadOrCreate(create bool) (state[E], error) {
+	if s := t.snapshot(); s.loaded {
+		return s, nil
+	}
+	s, err := t.openExisting()
+	t.wmu.Lock()
+	defer t.wmu.Unlock()
+	if current := t.snapshot(); current.loaded {
+		return current, nil
+	}
+	return t.finishLoad(s, err, create)
+}
+
+// loadLocked is like load, for a writer that holds wmu.
 func (t *table[E]) loadLocked() (state[E], error) {
 	if s := t.snapshot(); s.loaded {
 		return s, nil
 	}
-	s, err := t.open()
+	s, err := t.openExisting()
+	return t.finishLoad(s, err, true)
+}
+
+// finishLoad publishes the result of openExisting. The caller holds wmu.
+func (t *table[E]) finishLoad(s state[E], err error, create bool) (state[E], error) {
+	if errors.Is(err, fs.ErrNotExist) && create && !t.o.ReadOnly {
+		s, err = t.create()
+	}
 	if err != nil {
 		return s, fmt.Errorf("open index: %w", err)
 	}
@@ -168,14 +214,8 @@ func (t *table[E]) loadLocked() (state[E], error) {
 	return s, nil
 }
 
-func (t *table[E]) open() (state[E], error) {
-	size, err := t.file.Size()
-	switch {
-	case err == nil:
-		return t.openExisting(size)
-	case !errors.Is(err, fs.ErrNotExist) || t.o.ReadOnly:
-		return state[E]{}, err
-	case !t.preallocate:
+func (t *table[E]) create() (state[E], error) {
+	if !t.preallocate {
 		return state[E]{}, nil // generation 0: no file
 	}
 	t.file.CreateOnNextUse()
@@ -187,7 +227,11 @@ func (t *table[E]) open() (state[E], error) {
 
 // openExisting assumes that the file is full of entries, because the format stores no count. It ignores a torn last
 // entry.
-func (t *table[E]) openExisting(size int64) (state[E], error) {
+func (t *table[E]) openExisting() (state[E], error) {
+	size, err := t.file.Size()
+	if err != nil {
+		return state[E]{}, err
+	}
 	s := state[E]{generation: t.o.Pages.NewGeneration(), n: size / t.entrySize, sizeBytes: size}
 	if s.n == 0 || t.remote != nil {
 		return s, nil
@@ -236,9 +280,8 @@ func (t *table[E]) page(s state[E], page, need int64) ([]byte, error) {
 	if data, ok := t.o.Pages.get(key, int(need)); ok {
 		return data, nil
 	}
-	perPage := pageBytes / t.entrySize
-	data := make([]byte, min(s.n-page*perPage, perPage)*t.entrySize)
-	if err := t.readFull(data, page*perPage*t.entrySize); err != nil {
+	data, err := t.readPages(s, page, 1)
+	if err != nil {
 		return nil, err
 	}
 	t.o.Pages.put(key, data)
@@ -285,22 +328,23 @@ func (t *table[E]) entryAt(i int) (e E, err error) {
 }
 
 // keep drops all but the first n entries. The file keeps its size.
-func (t *table[E]) keep(s state[E], n int64) error {
+func (t *table[E]) keep(s state[E], n int64) (err error) {
 	if n >= s.n {
 		return nil
 	}
-	s.generation = t.o.Pages.NewGeneration()
-	s.n = n
-	var zero E
-	s.last = zero
+	var last E
+	var sums checksums
 	if n > 0 {
-		last, err := t.at(s, n-1)
-		if err != nil {
+		r := t.reader(s)
+		if last, err = r.at(n - 1); err != nil {
 			return err
 		}
-		s.last = last
+		pos := r.page * t.pageSize()
+		sums = t.Savepoint().sums.before(r.page, t.pageSize())
+		sums.extend(r.data[:n*t.entrySize-pos], pos, t.pageSize())
 	}
-	t.setState(s)
+	s.generation, s.n, s.last = t.o.Pages.NewGeneration(), n, last
+	t.shrinkTo(s, sums)
 	return nil
 }
 
@@ -355,7 +399,7 @@ func (t *preallocatedTable[E]) Reset() error {
 		return fmt.Errorf("reset index: %w", err)
 	}
 	s := state[E]{loaded: true, generation: t.o.Pages.NewGeneration()}
-	t.setState(s)
+	t.shrinkTo(s, checksums{})
 	return t.resize(s, t.fullSize())
 }
 

@@ -2,6 +2,7 @@ package index
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 )
 
@@ -113,6 +114,33 @@ func (x *TimeIndex) isFull(s state[TimeEntry]) bool { return s.n >= x.capacity(s
 // there is no such entry, ok is false and e is (NoTimestamp, base offset).
 func (x *TimeIndex) Lookup(ts int64) (e TimeEntry, ok bool, err error) {
 	return x.floorEntry(timestampOf, ts)
+}
+
+// LookupInOrder is like Lookup, but returns a *CorruptError if the entry's offset exceeds that of its successor. The
+// log cannot always reveal that fault, because a later batch may have the same timestamp.
+func (x *TimeIndex) LookupInOrder(ts int64) (e TimeEntry, ok bool, err error) {
+	err = x.read(func(s state[TimeEntry]) error {
+		e = TimeEntry{Timestamp: NoTimestamp, Offset: x.o.BaseOffset}
+		i, err := x.floor(s, timestampOf, ts)
+		if ok = err == nil && i >= 0; !ok {
+			return err
+		}
+		r := x.reader(s)
+		if e, err = r.at(i); err != nil {
+			return err
+		}
+		var next TimeEntry
+		if i+1 < s.n {
+			next, err = r.at(i + 1)
+		} else {
+			next, err = x.lastOf(s)
+		}
+		if err == nil && e.Offset > next.Offset {
+			return &CorruptError{Name: x.Name(), Entry: i, Kind: NotIncreasing, Reason: fmt.Sprintf("%v before %v", e, next)}
+		}
+		return err
+	})
+	return e, ok && err == nil, err
 }
 
 // Before is like Lookup, but returns the last entry whose offset is below the given one.

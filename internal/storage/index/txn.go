@@ -169,12 +169,19 @@ func (x *TxnIndex) entry(r *reader[txnEntry], i int64) (txnEntry, error) {
 	return e, err
 }
 
-// All lists all entries.
+// All lists the entries that the file has now, even those in pages that have changed. After an error, it returns the
+// entries before the fault.
 func (x *TxnIndex) All() (txns []AbortedTxn, err error) {
 	err = x.read(func(s state[txnEntry]) error {
 		txns = nil
 		r := x.reader(s)
 		for i := range s.n {
+			if pos := i * TxnEntrySize; pos%x.pageSize() == 0 {
+				r.page, r.data = pos/x.pageSize(), make([]byte, min(s.n*TxnEntrySize-pos, x.pageSize()))
+				if err := x.readFull(r.data, pos); err != nil {
+					return err
+				}
+			}
 			e, err := x.entry(r, i)
 			if err != nil {
 				return err

@@ -1,0 +1,82 @@
+package index
+
+import "hash/crc32"
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// checksums holds a CRC for each page in a prefix of the file, as this process first wrote or read it. The format has
+// no checksums, so nothing else would show that a page has changed on disk since the index was checked.
+type checksums struct {
+	size  int64    // length of the prefix
+	pages []uint32 // for its complete pages; only appended to, so a copy stays valid
+	rest  uint32   // for the remaining bytes
+}
+
+// extend adds the part of data, which is at pos in the file, that directly follows the prefix.
+func (c *checksums) extend(data []byte, pos, pageSize int64) {
+	for end := pos + int64(len(data)); pos <= c.size && c.size < end; {
+		n := min(end-c.size, pageSize-c.size%pageSize)
+		c.rest = crc32.Update(c.rest, castagnoli, data[c.size-pos:][:n])
+		if c.size += n; c.size%pageSize == 0 {
+			c.pages, c.rest = append(c.pages, c.rest), 0
+		}
+	}
+}
+
+// before returns the checksums without those from a page on.
+func (c checksums) before(page, pageSize int64) checksums {
+	if c.size < page*pageSize {
+		return c
+	}
+	return checksums{size: page * pageSize, pages: c.pages[:page:page]}
+}
+
+// mismatch returns the position of the first page in data that has changed, or -1. A page must begin at pos.
+func (c checksums) mismatch(data []byte, pos, pageSize int64) int64 {
+	for ; pos < c.size; pos += pageSize {
+		n, want := c.size-pos, c.rest
+		if n >= pageSize {
+			n, want = pageSize, c.pages[pos/pageSize]
+		}
+		if int64(len(data)) < n {
+			break
+		}
+		if crc32.Checksum(data[:n], castagnoli) != want {
+			return pos
+		}
+		data = data[n:]
+	}
+	return -1
+}
+
+func (t *table[E]) pageSize() int64 { return pageBytes / t.entrySize * t.entrySize }
+
+// readPages returns the entries of s in up to count pages, bypassing the cache.
+func (t *table[E]) readPages(s state[E], first, count int64) ([]byte, error) {
+	sums, size := t.Savepoint().sums, s.n*t.entrySize
+	from, to := first*t.pageSize(), (first+count)*t.pageSize()
+	data := make([]byte, min(to, max(size, sums.size))-from) // the last checksum may cover entries appended since s
+	if err := t.readFull(data, from); err != nil {
+		return nil, err
+	}
+	return data[:min(to, size)-from], t.verify(s, sums, data, from)
+}
+
+// VerifyPrefix takes the first bytes of a trimmed file, which the caller has read by itself. It returns a *CorruptError
+// if they differ from what the index has seen before, and otherwise expects them in later reads.
+func (t *table[E]) VerifyPrefix(data []byte) error {
+	now := t.Savepoint()
+	return t.verify(now.state, now.sums, data[:int64(len(data))/t.entrySize*t.entrySize], 0)
+}
+
+func (t *table[E]) verify(s state[E], sums checksums, data []byte, pos int64) error {
+	if at := sums.mismatch(data, pos, t.pageSize()); at >= 0 {
+		return &CorruptError{Name: t.Name(), Entry: at / t.entrySize, Kind: Changed, Reason: "its page has changed on disk"}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.st.generation == s.generation {
+		t.sums.extend(data, pos, t.pageSize())
+	}
+	return nil
+}
