@@ -3,7 +3,6 @@ package commitlog
 import (
 	"errors"
 
-	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/summary"
@@ -138,7 +137,6 @@ type pendingWrite struct {
 	minTsKnown bool  // false on a follower, which does not decode the records
 	lastEpoch  int32 // leader epoch of the last batch; set only on a follower
 	nowMs      int64
-	segment    *segment.Segment
 }
 
 // prepareWrite records the leader epoch and rolls the segment if needed. As in Kafka, both stay in effect even if the
@@ -154,7 +152,6 @@ func (l *Log) prepareWrite(w *pendingWrite, cfg *Config) error {
 	if err := l.maybeRoll(w, cfg); err != nil {
 		return l.failUnlessFull("roll "+l.name, err)
 	}
-	w.segment = l.view.Load().active()
 	return nil
 }
 
@@ -162,16 +159,9 @@ func (l *Log) prepareWrite(w *pendingWrite, cfg *Config) error {
 // passes its first batch. The log end offset moves before the transaction index is written, so that an error in that
 // step cannot cause offsets to be assigned twice.
 func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
-	savepoint, err := w.segment.Savepoint()
-	if err != nil {
-		return l.fail("append to "+l.name, err)
-	}
-	pos, err := w.segment.Write(w.bytes, w.first.MaxTimestamp)
-	if err == nil {
-		err = l.index(w, pos)
-	}
-	if err != nil {
-		return l.undo(w, savepoint, "append to "+l.name, err)
+	pos := l.view.Load().endPos
+	if err := l.appendToSegment(w, pos); err != nil {
+		return l.failUnlessFull("append to "+l.name, err)
 	}
 	l.clearDiskFull()
 	if update != nil {
@@ -184,7 +174,7 @@ func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
 	l.view.Store(&v)
 	if update != nil {
 		for _, done := range update.Completed() {
-			if err := l.completeTxn(w.segment, done); err != nil {
+			if err := l.completeTxn(l.writer.active.Segment, done); err != nil {
 				return l.fail("append to "+l.name, err)
 			}
 		}
@@ -201,9 +191,8 @@ func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
 	return nil
 }
 
-// index adds every batch of a write to the indexes. If they fill up during a follower's write, lookups scan the
-// remaining batches, and the next write rolls the segment.
-func (l *Log) index(w *pendingWrite, pos int64) error {
+// appendToSegment writes and indexes the batches, which begin at pos. If the disk is full, the log stays as it was.
+func (l *Log) appendToSegment(w *pendingWrite, pos int64) error {
 	batches := make([]segment.Batch, 0, 4) // stays on the stack for a small write
 	for rest := w.bytes; len(rest) > 0; {
 		h, _, more, err := record.NextEntry(rest)
@@ -218,8 +207,5 @@ func (l *Log) index(w *pendingWrite, pos int64) error {
 		pos += int64(h.SizeBytes)
 		rest = more
 	}
-	if err := w.segment.Index(batches...); !errors.Is(err, index.ErrFull) {
-		return err
-	}
-	return nil
+	return l.writer.active.Append(w.bytes, batches...)
 }

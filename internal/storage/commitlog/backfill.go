@@ -377,7 +377,7 @@ func (l *Log) indexBackfilled(fresh []*segment.Segment) {
 		if l.closed.Load() || !s.Acquire() {
 			continue
 		}
-		if _, _, err := s.Scrub(math.MaxInt32); err == nil { // the periodic scrub retries, and reports an error
+		if _, err := s.NeedsCheck(); err == nil { // the periodic scrub retries, and reports an error
 			l.seals.Add(s)
 		}
 		s.Release()

@@ -132,11 +132,11 @@ func replacement(t *testing.T, l *Log, base int64, batches ...[]byte) *segment.S
 	must.Succeed(t, err)
 	for _, b := range batches {
 		h := record.Batch(b).Header()
-		pos, err := s.Write(b, h.MaxTimestamp)
-		must.Succeed(t, errors.Join(err, s.Index(segment.BatchOf(h, pos))))
+		pos, err := s.Size()
+		must.Succeed(t, errors.Join(err, s.Append(b, segment.BatchOf(h, pos))))
 	}
 	must.Succeed(t, s.Finish())
-	return s
+	return s.Segment
 }
 
 // logState describes what clients and other replicas can learn from a log.

@@ -49,7 +49,7 @@ func (l *Log) finish(durable bool) error {
 	if err := l.epochs.Flush(); err != nil {
 		return err
 	}
-	if err := l.view.Load().active().Finish(); err != nil {
+	if err := l.writer.active.Finish(); err != nil {
 		return err
 	}
 	if !durable {

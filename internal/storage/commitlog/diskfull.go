@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
 
@@ -49,18 +48,6 @@ func (l *Log) clearDiskFull() {
 	if l.full.Load() && l.full.CompareAndSwap(true, false) {
 		l.o.Logger.Info("the disk has free space again")
 	}
-}
-
-// undo handles a failed write. If the disk was full, it rolls the segment back to the savepoint. Any other cause, or an
-// error during the undo, fails the log.
-func (l *Log) undo(w *pendingWrite, savepoint segment.Savepoint, what string, cause error) error {
-	if !IsFull(cause) {
-		return l.fail(what, cause)
-	}
-	if err := w.segment.Undo(savepoint, w.first.BaseOffset); err != nil {
-		return l.fail(what, fmt.Errorf("%w; undoing the append failed too: %w", cause, err))
-	}
-	return l.failUnlessFull(what, cause)
 }
 
 // probeFiles is roughly the number of files that opening a log creates.

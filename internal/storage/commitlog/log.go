@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/storage/logstart"
 	"tidemark/internal/storage/manifest"
 	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/segment"
 )
 
 // Log is the log of one partition: a [Reader] plus appends, flushes, truncation and retention. Create it with [Open]
@@ -70,6 +71,7 @@ type Log struct {
 	// release it with [Log.unlock].
 	mu     locks.Mutex
 	writer struct {
+		active             *segment.Writer // of the last segment
 		producers          *producerstate.Manager
 		afterUnlock        []func()       // background tasks to start once mu is released
 		pending            []pendingFlush // rolled segments that wait for the background flush

@@ -145,5 +145,5 @@ func (l *loader) addSegment(segments []*segment.Segment, base int64) ([]*segment
 	if n := len(segments); n > 0 {
 		segments[n-1].SetLimit(base)
 	}
-	return append(segments[:len(segments):len(segments)], fresh), nil
+	return append(segments[:len(segments):len(segments)], fresh.Segment), nil
 }

@@ -337,14 +337,13 @@ func (m *lookupModel) compact() {
 			}
 			h, err := record.ParseHeader(data[b.pos:])
 			must.Succeed(m.t, err)
-			_, err = fresh.Write(data[b.pos:][:b.size], h.MaxTimestamp)
-			must.Succeed(m.t, errors.Join(err, fresh.Index(segment.BatchOf(h, pos))))
+			must.Succeed(m.t, fresh.Append(data[b.pos:][:b.size], segment.BatchOf(h, pos)))
 			pos += b.size
 		}
 	}
 	modified, err := old[len(old)-1].LastModified()
 	must.Succeed(m.t, errors.Join(err, fresh.Finish(), fresh.SetLastModified(modified)))
-	must.Succeed(m.t, m.log.Commit(logview.Edit{Old: old, New: []*segment.Segment{fresh}}))
+	must.Succeed(m.t, m.log.Commit(logview.Edit{Old: old, New: []*segment.Segment{fresh.Segment}}))
 	m.tick()
 	m.histories[fresh.BaseOffset()] = &history{loose: true}
 	m.did("compact %d segments from %d to %d%%", len(old), fresh.BaseOffset(), kept)

@@ -230,7 +230,7 @@ func (l *loader) finishOpen(segments []*segment.Segment) error {
 		l.recoveryPoint.Store(end)
 	}
 	l.commit.synced.Store(l.RecoveryPoint())
-	if err := segments[len(segments)-1].Activate(end); err != nil {
+	if l.writer.active, err = segments[len(segments)-1].Activate(end); err != nil {
 		return err
 	}
 	if err := l.trimEpochsAtOpen(end); err != nil {

@@ -268,9 +268,10 @@ func (r *repair) correctProducers(replay *repairReplay, old []*segment.Segment) 
 	}
 	for _, c := range corrections {
 		if !c.corrupt && !slices.Equal(c.stored, c.aborted) {
-			if err := c.segment.RewriteAborted(c.aborted, l.restartReaders); err != nil {
+			if err := c.segment.RewriteAborted(c.aborted); err != nil {
 				return err
 			}
+			l.restartReaders()
 		}
 	}
 	if reachedEnd && !replay.agrees(l.writer.producers.ActiveProducers()) {

@@ -151,7 +151,7 @@ func TestRepairKeepsALastStableOffsetThatCompactionExplains(t *testing.T) {
 		replicate(t, r.log, leaderBatch(t, 7)) // compaction has removed offset 6
 		must.Succeed(t, r.fetchTo(15))
 		entry := index.AbortedTxn{ProducerID: 1, FirstOffset: 5, LastOffset: 8, LastStableOffset: stored}
-		must.Succeed(t, r.log.view.Load().segments[2].RewriteAborted([]index.AbortedTxn{entry}, func() {}))
+		must.Succeed(t, r.log.view.Load().segments[2].RewriteAborted([]index.AbortedTxn{entry}))
 		must.Succeed(t, r.close())
 		corruptBatch(t, r.testLog, 8, 9, inRecord)
 		r.opened().repairCompacted()

@@ -18,7 +18,7 @@ var ErrChanged = logview.ErrChanged
 
 // NewReplacement creates an empty segment for [Log.Commit]. The suffix of its files must be one that Open removes
 // after a crash, and .cleaned at the time of the commit. The caller passes I/O errors to [Log.ReplaceFailed].
-func (l *Log) NewReplacement(base int64, suffix string) (*segment.Segment, error) {
+func (l *Log) NewReplacement(base int64, suffix string) (*segment.Writer, error) {
 	if l.closed.Load() {
 		return nil, ErrClosed
 	}

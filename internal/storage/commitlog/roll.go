@@ -25,7 +25,7 @@ func (r *Reader) segmentConfig(cfg *Config) segment.Config {
 
 // maybeRoll starts a new segment when the active one cannot take the batches. The caller holds mu.
 func (l *Log) maybeRoll(w *pendingWrite, cfg *Config) error {
-	roll, err := l.view.Load().active().ShouldRoll(segment.RollParams{
+	roll, err := l.writer.active.ShouldRoll(segment.RollParams{
 		SizeBytes: int64(len(w.bytes)), MaxTimestamp: w.maxTs, LastOffset: w.lastOffset,
 		SegmentBytes: int64(cfg.SegmentBytes), SegmentMs: cfg.MaxSegmentMs(), NowMs: w.nowMs,
 	})
@@ -88,14 +88,15 @@ func (l *Log) roll(base int64) error {
 			return err
 		}
 		if snapshot, hasSnapshot, err = l.snapshotAt(base); err == nil {
-			err = old.Finish()
+			err = l.writer.active.Finish()
 		}
 		if err != nil {
 			fresh.Discard()
 			return err
 		}
 		old.SetLimit(base)
-		v.segments = append(v.segments, fresh)
+		v.segments = append(v.segments, fresh.Segment)
+		l.writer.active = fresh
 	}
 	v.endPos = 0
 	l.view.Store(&v)
@@ -121,7 +122,8 @@ func (l *Log) replaceEmpty(v *logView, base int64) error {
 	if err != nil {
 		return l.fail("roll "+l.name, err)
 	}
-	v.segments = append(v.segments[:len(v.segments)-1:len(v.segments)-1], fresh)
+	v.segments = append(v.segments[:len(v.segments)-1:len(v.segments)-1], fresh.Segment)
+	l.writer.active = fresh
 	return nil
 }
 

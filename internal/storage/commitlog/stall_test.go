@@ -57,7 +57,7 @@ func TestAppendsDoNotWaitForMaintenance(t *testing.T) {
 				return err
 			}
 			return errors.Join(fresh.Finish(), l.Commit(logview.Edit{Old: l.view.Load().segments[:2],
-				New: []*segment.Segment{fresh}}))
+				New: []*segment.Segment{fresh.Segment}}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -142,7 +142,8 @@ func (l *Log) restartTiered(p remotePart, drop dropFunc) error {
 		return err
 	}
 	l.start.Store(p.start)
-	l.view.Store(&logView{segments: []*segment.Segment{fresh}, end: p.end, generation: v.generation + 1})
+	l.writer.active = fresh
+	l.view.Store(&logView{segments: []*segment.Segment{fresh.Segment}, end: p.end, generation: v.generation + 1})
 	l.unlistedGaps.Store(nil)
 	l.highWatermark.Store(p.end)
 	l.refreshFirstUnstable()

@@ -124,10 +124,10 @@ func (l *Log) truncateTo(offset int64, drop dropFunc) error {
 			return err
 		}
 		replaced := logView{segments: slices.Clone(next.segments), end: offset, endPos: pos, generation: next.generation + 1}
-		replaced.segments[keep] = fresh
+		replaced.segments[keep], l.writer.active = fresh.Segment, fresh
 		l.view.Store(&replaced)
 		last.Release()
-	} else if err := last.Truncate(offset, pos); err != nil {
+	} else if l.writer.active, err = last.Truncate(offset, pos); err != nil {
 		return err
 	}
 	return l.afterTruncation(offset)
@@ -203,7 +203,8 @@ func (l *Log) truncateFully(start int64, drop dropFunc) error {
 		return err
 	}
 	l.start.Store(start)
-	l.view.Store(&logView{segments: []*segment.Segment{fresh}, end: start, generation: v.generation + 1})
+	l.writer.active = fresh
+	l.view.Store(&logView{segments: []*segment.Segment{fresh.Segment}, end: start, generation: v.generation + 1})
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), start))
 	l.highWatermark.Store(start)
 	l.epochs.Clear()

@@ -1,7 +1,9 @@
 package index
 
 import (
+	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"sort"
@@ -90,6 +92,20 @@ func OpenTxnIndex(o Options) *TxnIndex {
 		x.remote.before.LastOffset, x.remote.after.LastOffset = o.BaseOffset, r.NextOffset
 	}
 	return x
+}
+
+// CreateTxnIndex writes a durable file with entries that are in order. After an error it removes the file.
+func CreateTxnIndex(o Options, txns []AbortedTxn) (*TxnIndex, error) {
+	x := OpenTxnIndex(o)
+	x.file.CreateOnNextUse()
+	x.setState(state[txnEntry]{loaded: true, generation: o.Pages.NewGeneration()})
+	for _, t := range txns {
+		x.buffer(txnEntry{AbortedTxn: t, version: txnVersion})
+	}
+	if err := cmp.Or(x.file.Truncate(0), x.WriteBuffered(), x.Sync()); err != nil {
+		return nil, errors.Join(err, x.Remove())
+	}
+	return x, nil
 }
 
 // Append adds an entry, and creates the file if necessary. If LastOffset does not exceed that of the last entry, it

@@ -2,11 +2,9 @@ package logview
 
 import (
 	"cmp"
-	"errors"
 	"math"
 	"time"
 
-	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -15,12 +13,12 @@ import (
 // overflows.
 type ReplacementWriter struct {
 	Log interface {
-		NewReplacement(base int64, suffix string) (*segment.Segment, error)
+		NewReplacement(base int64, suffix string) (*segment.Writer, error)
 	}
 	Suffix      string // of the file names; the default is .cleaned
 	BufferBytes int    // size of the write buffer
 	Done        []*segment.Segment
-	Current     *segment.Segment
+	Current     *segment.Writer
 	buf         []byte
 	batches     []segment.Batch // the batches in buf
 	Written     int64           // total bytes written to all segments
@@ -63,15 +61,12 @@ func (w *ReplacementWriter) Add(batch []byte) error {
 	return nil
 }
 
-// Flush writes the buffer. A full index is not an error, because lookups scan the part that it does not cover.
+// Flush writes the buffer.
 func (w *ReplacementWriter) Flush() error {
 	if len(w.batches) == 0 {
 		return nil
 	}
-	if _, err := w.Current.Write(w.buf, w.batches[0].MaxTimestamp); err != nil {
-		return err
-	}
-	if err := w.Current.Index(w.batches...); err != nil && !errors.Is(err, index.ErrFull) {
+	if err := w.Current.Append(w.buf, w.batches...); err != nil {
 		return err
 	}
 	w.Written += int64(len(w.buf))
@@ -87,7 +82,7 @@ func (w *ReplacementWriter) Finish() error {
 	if err := w.Current.Finish(); err != nil {
 		return err
 	}
-	w.Done, w.Current = append(w.Done, w.Current), nil
+	w.Done, w.Current = append(w.Done, w.Current.Segment), nil
 	return nil
 }
 
@@ -104,7 +99,7 @@ func (w *ReplacementWriter) SetTime(t time.Time) error {
 // Discard removes the segments.
 func (w *ReplacementWriter) Discard() {
 	if w.Current != nil {
-		w.Done, w.Current = append(w.Done, w.Current), nil
+		w.Done, w.Current = append(w.Done, w.Current.Segment), nil
 	}
 	for _, s := range w.Done {
 		s.Discard()

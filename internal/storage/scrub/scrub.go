@@ -97,28 +97,25 @@ func (c *Scrubber) abandon(s *segment.Segment, err error) error {
 
 // verify reads up to budget bytes of a segment. whole means that the segment is finished.
 func (c *Scrubber) verify(log Log, s *segment.Segment, budget int64, o Options) (read int64, whole bool, err error) {
-	needsSummary, err := s.NeedsSummary()
+	needed, err := s.NeedsCheck()
 	if err != nil {
 		return 0, false, err
 	}
-	if !needsSummary {
-		if read, whole, err = s.Scrub(budget); err != nil || !whole {
-			return read, false, err
-		}
+	if !needed {
 		log.Seals().Add(s)
 		if !s.Sealed() || !o.rereadDue(log, s) { // the segment may have accepted a stored seal that is too old
-			return read, true, nil
+			return 0, true, nil
 		}
 	}
 	if c.check == nil || c.check.Segment() != s {
 		c.check = s.Recheck()
 	}
-	n, whole, err := c.check.Step(max(budget-read, 1))
-	if read += n; err != nil || !whole {
+	sealed := s.Sealed() // a rebuild in the last step would reset it
+	if read, whole, err = c.check.Step(budget); err != nil || !whole {
 		return read, false, err
 	}
 	c.check = nil
-	if !s.Sealed() {
+	if !sealed {
 		log.Seals().Add(s)
 	} else if log.Seals().Renew(s); o.Reread != nil {
 		o.Reread.Add(1)

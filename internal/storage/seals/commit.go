@@ -49,12 +49,13 @@ func (s *Store) Exclude(segments []*segment.Segment) {
 
 // commit computes a seal without the lock, and stores it unless the log or the segment has changed meanwhile.
 func (s *Store) commit(one *segment.Segment) (stored bool, err error) {
+	version := one.Version()
 	seal, ok, err := one.Seal()
 	if err != nil || !ok {
 		return false, err
 	}
 	err = s.update(func() error {
-		if !s.acceptsLocked(one) {
+		if !s.acceptsLocked(one) || one.Version() != version {
 			return nil
 		}
 		base, now := one.BaseOffset(), s.nowMs()

@@ -17,16 +17,13 @@ import (
 type backend interface {
 	// searchTimeIndex returns where to begin a scan for q in the first end bytes of the log.
 	searchTimeIndex(q summary.Query, end int64) (scanStart, error)
-	// confirmOffsetEntry describes what is wrong with an offset index entry, or returns "" if it matches its batch. A scan
-	// that began at a wrong position would mistake the bytes there for corruption.
-	confirmOffsetEntry(e index.OffsetEntry, end int64) (problem string, err error)
 	// prefetchBatch announces that the batch in the bytes [pos, end) is about to be decoded.
 	prefetchBatch(pos, end int64) error
 
 	// firstCheckLocked raises the [trustLevel] of the indexes from unchecked to at least endsChecked. The caller
-	// holds check.mu.
+	// holds checkMu.
 	firstCheckLocked() error
-	// rebuildLocked rebuilds the offset and time index regardless of the trust level. The caller holds check.mu.
+	// rebuildLocked rebuilds the offset and time index regardless of the trust level. The caller holds checkMu.
 	rebuildLocked(reason string) error
 	// noteScan reports how far a scan for an offset ran from its index entry.
 	noteScan(bytes int64)
@@ -34,9 +31,9 @@ type backend interface {
 	noteCorruption(list corruptionList)
 	allCorruption() corruptionList // see [Segment.Corruption]
 
-	// newFilesLocked returns new file handles, and unloadLocked frees what was loaded through the old ones. The caller
-	// holds disk.mu.
-	newFilesLocked() *files
+	// addHandles puts new file handles into a set that is not published yet.
+	addHandles(*fileSet)
+	// unloadLocked frees what was loaded through the old handles. The caller holds mu.
 	unloadLocked()
 
 	// openKeyIndex returns an error that wraps fs.ErrNotExist if the segment has no key index.

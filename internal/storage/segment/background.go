@@ -1,5 +1,7 @@
 package segment
 
+import "io/fs"
+
 // inlineCheckBytes is the size of the largest log whose headers a request reads to check the indexes, if the check
 // could also run in the background.
 const inlineCheckBytes = 256 << 10
@@ -9,7 +11,7 @@ func (s *Segment) defersChecks() bool {
 	if !s.env.DeferChecks {
 		return false
 	}
-	size, err := s.sizeToCheck()
+	size, _, err := s.sizeToCheck()
 	return err == nil && size > inlineCheckBytes
 }
 
@@ -22,14 +24,14 @@ func (s *Segment) BuildLater() {
 
 // LacksIndexes reports whether the first use may have to rebuild the indexes. It does no I/O.
 func (s *Segment) LacksIndexes() bool {
-	return !s.trusts(endsChecked) && (s.check.mustRebuild.Load() || !s.has(HasIndex) || !s.has(HasTime))
+	return !s.trusts(endsChecked) && (s.current.load().mustRebuild || !s.has(HasIndex) || !s.has(HasTime))
 }
 
 // BuildIndexes checks the indexes against the log and rebuilds wrong ones. It also builds the timestamp summary, if a
 // lookup has needed one. end is the position up to which it may read.
 func (s *Segment) BuildIndexes(end int64) error {
 	before := s.summary.builtBytes()
-	if err := s.ensureTrust(txnsChecked); err != nil || !s.summary.needed() {
+	if err := s.ensureCompared(); err != nil || !s.summary.needed() {
 		return err
 	}
 	_, err := s.buildSummary(end)
@@ -43,10 +45,20 @@ func (s *Segment) BuildIndexes(end int64) error {
 // the check of the time index, which reads most of the log if timestamps stall.
 func (s *Segment) ensureOffsetIndex() error {
 	if !s.trusts(endsChecked) && s.defersChecks() {
-		if s.check.offsetEndValid.Load() || s.hasValidOffsetEnd(s.size.Load()) {
-			s.check.offsetEndValid.Store(true)
+		if _, err := s.useIndexes(hasOffsetEntries); err == nil {
 			return nil
 		}
 	}
-	return s.ensureTrust(usable)
+	return s.ensureUsable()
+}
+
+// hasOffsetEntries fails if every lookup would scan the log from its start.
+func hasOffsetEntries(f *fileSet) error {
+	if !f.has(HasIndex) {
+		return fs.ErrNotExist
+	}
+	if last, _, err := f.offsets.Last(); err != nil || last.Pos > 0 {
+		return err
+	}
+	return mismatchError(reasonEmpty)
 }

@@ -19,7 +19,7 @@ func BenchmarkFirstUse(b *testing.B) {
 	}
 	env.SetDir(b.TempDir())
 	cfg := Config{IndexIntervalBytes: 4096, MaxIndexBytes: 10 << 20}
-	s, err := Create(env, 0, cfg)
+	s, err := segmentOf(Create(env, 0, cfg))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func BenchmarkFirstUse(b *testing.B) {
 		add(b, s, batch)
 		size += 1024
 	}
-	if err := s.Finish(); err != nil {
+	if err := writerOf(s).Finish(); err != nil {
 		b.Fatal(err)
 	}
 	seal, ok, err := s.Seal()
@@ -40,13 +40,13 @@ func BenchmarkFirstUse(b *testing.B) {
 	}
 	s.Release()
 	for name, use := range map[string]func(s *Segment) error{
-		"Ends":      func(s *Segment) error { return s.ensureTrust(endsChecked) },
-		"Headers":   func(s *Segment) error { return s.ensureTrust(usable) },
+		"Ends":      func(s *Segment) error { return s.ensureEnds() },
+		"Headers":   func(s *Segment) error { return s.ensureUsable() },
 		"Checksums": func(s *Segment) error { _, err := s.Verify(0, size, size); return err },
-		"Rebuild":   func(s *Segment) error { return s.rebuild("a benchmark") },
+		"Rebuild":   func(s *Segment) error { return s.rebuild(s.files(), "a benchmark") },
 		"Seal": func(s *Segment) error {
 			s.env.Seal = func(int64) (Seal, bool) { return seal, true }
-			return s.ensureTrust(usable)
+			return s.ensureUsable()
 		},
 	} {
 		b.Run(name, func(b *testing.B) {

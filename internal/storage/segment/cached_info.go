@@ -12,7 +12,7 @@ type CachedInfo struct {
 
 // CachedInfo returns the results of the checks so far. It does not trigger a check.
 func (s *Segment) CachedInfo() CachedInfo {
-	k := CachedInfo{Largest: index.NoTimestamp, Corrupt: s.Corrupt(), IndexesChecked: s.trusts(txnsChecked)}
+	k := CachedInfo{Largest: index.NoTimestamp, Corrupt: s.Corrupt(), IndexesChecked: s.current.load().fullyChecked()}
 	if e, known := s.cachedLargest(); known {
 		k.Largest = e.Timestamp
 	}

@@ -15,7 +15,7 @@ func TestRecheckRestoresIndexesThatChangedAfterTheirCheck(t *testing.T) {
 		for _, change := range []fault{flip(7), flip(23), emptied, removed} {
 			d := intact.clone()
 			s := d.open()
-			must.Succeed(t, errors.Join(s.ensureTrust(txnsChecked), s.CloseFiles()))
+			must.Succeed(t, errors.Join(s.ensureCompared(), s.CloseFiles()))
 			corrupt(t, s, kind, change)
 			must.Succeed(t, recheck(s))
 			d.wantFiles(t, intact.files(t))
@@ -74,7 +74,7 @@ func TestCleanRestartsNeedNoRebuild(t *testing.T) {
 	for i := range int64(24) {
 		if i%6 == 0 {
 			s = restart(t, s)
-			must.Succeed(t, s.Activate(100+2*i))
+			must.Succeed(t, keepWriter(s.Activate(100+2*i)))
 		}
 		if add(t, s, nth(t, i)); i%6 == 4 {
 			wantFound(t, s, 1000+i, 100+2*i)

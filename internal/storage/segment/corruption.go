@@ -3,9 +3,7 @@ package segment
 import (
 	"cmp"
 	"slices"
-	"sync/atomic"
 
-	"tidemark/internal/base/locks"
 	"tidemark/record"
 )
 
@@ -16,14 +14,6 @@ type Corruption struct {
 	// corruption ends the segment and the next offset is unknown.
 	From, To int64
 	Err      *record.CorruptError
-}
-
-// corruptionState holds the corruption that was found so far.
-type corruptionState struct {
-	mu    locks.Mutex                    // held to replace list
-	list  atomic.Pointer[corruptionList] // never changed in place, so scans read it without a lock
-	holes atomic.Pointer[[]Corruption]   // see [Segment.SetHoles]; scans and seals do not need them
-	count atomic.Int64                   // incremented for each newly found range; never decreases
 }
 
 // corruptionList is sorted by position, and its elements do not overlap.
@@ -53,12 +43,26 @@ func (d corruptionList) goodUntil(pos, end int64) int64 {
 	return end
 }
 
-func (s *Segment) knownCorruption() corruptionList {
-	if d := s.corruption.list.Load(); d != nil {
-		return *d
+// with returns a new list that includes c, or false if the list covers c already.
+func (d corruptionList) with(c Corruption) (corruptionList, bool) {
+	list := make(corruptionList, 0, len(d)+1)
+	for _, one := range d {
+		switch {
+		case one.Pos <= c.Pos && c.End <= one.End:
+			return d, false
+		case one.End <= c.Pos || c.End <= one.Pos:
+			list = append(list, one)
+		default: // they overlap
+			c.Pos, c.End = min(c.Pos, one.Pos), max(c.End, one.End)
+			c.From, c.To = min(c.From, one.From), max(c.To, one.To)
+		}
 	}
-	return nil
+	list = append(list, c)
+	slices.SortFunc(list, func(a, b Corruption) int { return cmp.Compare(a.Pos, b.Pos) })
+	return list, true
 }
+
+func (s *Segment) knownCorruption() corruptionList { return s.content.load().corruption }
 
 // Corruption returns the known corruption and the holes, sorted by position.
 func (s *Segment) Corruption() []Corruption {
@@ -83,29 +87,16 @@ func (s *Segment) recordCorruption(d Corruption) {
 	if s.Unreadable(d.Pos, d.End) {
 		d.Err = &record.CorruptError{File: d.Err.File, Pos: d.Pos, Offset: d.From, Reason: reasonUnreadable}
 	}
-	s.corruption.mu.Lock()
-	defer s.corruption.mu.Unlock()
-	old := s.knownCorruption()
-	list := make(corruptionList, 0, len(old)+1)
-	for _, one := range old {
-		switch {
-		case one.Pos <= d.Pos && d.End <= one.End:
-			return // already recorded
-		case one.End <= d.Pos || d.End <= one.Pos:
-			list = append(list, one)
-		default: // they overlap
-			d.Pos, d.End = min(d.Pos, one.Pos), max(d.End, one.End)
-			d.From, d.To = min(d.From, one.From), max(d.To, one.To)
+	added := false
+	found := s.content.update(func(f *contentInfo) {
+		if f.corruption, added = f.corruption.with(d); added {
+			f.count++
 		}
+	})
+	if !added || s.isReplaced() { // a replaced file is no longer a part of the log
+		return
 	}
-	list = append(list, d)
-	slices.SortFunc(list, func(a, b Corruption) int { return cmp.Compare(a.Pos, b.Pos) })
-	s.corruption.list.Store(&list)
-	s.corruption.count.Add(1)
-	s.backend.noteCorruption(list)
-	if s.disk.replaced.Load() {
-		return // the scan may have followed an index entry of the new segment, so this may be a false alarm
-	}
+	s.backend.noteCorruption(found.corruption)
 	s.env.corruptions.Add(1)
 	s.env.Metrics.Corruptions.Add(1)
 	s.env.Metrics.CorruptBytes.Add(d.End - d.Pos)
@@ -123,8 +114,5 @@ func (s *Segment) dropCorruption(pos int64) {
 }
 
 func (s *Segment) forgetCorruption(matches func(Corruption) bool) {
-	s.corruption.mu.Lock()
-	defer s.corruption.mu.Unlock()
-	list := slices.DeleteFunc(slices.Clone(s.knownCorruption()), matches)
-	s.corruption.list.Store(&list)
+	s.content.update(func(f *contentInfo) { f.corruption = slices.DeleteFunc(slices.Clone(f.corruption), matches) })
 }

@@ -65,9 +65,6 @@ func TestVerifyFindsFlippedBits(t *testing.T) {
 			t.Errorf("from %d up to %d: %d, %v, want %d", c.pos, c.upTo, got, err, c.want)
 		}
 	}
-	if !s.Verified() {
-		t.Error("the segment is not proven")
-	}
 	if _, _, err := s.Find(121, 8000); err == nil {
 		t.Error("a batch with a wrong checksum is found")
 	}

@@ -61,7 +61,7 @@ func (d *disk) env() *Env {
 var diskConfig = Config{IndexIntervalBytes: 500, MaxIndexBytes: 2400}
 
 func (d *disk) create(t testing.TB) *Segment {
-	s, err := Create(d.env(), 100, diskConfig)
+	s, err := segmentOf(Create(d.env(), 100, diskConfig))
 	must.Succeed(t, err)
 	return s
 }
@@ -127,7 +127,7 @@ func storedSegment(t testing.TB, batchBytes int) *disk {
 			add(t, s, sized(t, offset, batchBytes, 1000+ts, 1001+ts))
 		}
 	}
-	must.Succeed(t, s.Finish())
+	must.Succeed(t, writerOf(s).Finish())
 	s.StoreSummary()
 	return d.clone()
 }

@@ -47,11 +47,12 @@ func (s *Segment) matchesEpochCache(h *record.Header) bool {
 
 // headerBefore returns the header of the batch before the one with the given base offset and position.
 func (s *Segment) headerBefore(offset, pos int64) (record.Header, bool) {
-	start, _, err := s.files().offsets.Lookup(offset - 1)
+	sc, err := s.trySeek(offset-1, pos, scanOptions{})
 	if err != nil {
 		return record.Header{}, false
 	}
-	for sc := record.NewScanner(s.Log(), start.Pos, pos); sc.Next(); {
+	defer sc.close()
+	for sc.Next() {
 		if sc.End() == pos {
 			return sc.Header(), true
 		}

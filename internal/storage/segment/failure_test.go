@@ -25,7 +25,7 @@ func (c change) start(t *testing.T) (*disk, *Segment) {
 	d := c.disk.clone()
 	s := d.open()
 	if c.active {
-		must.Succeed(t, errors.Join(s.Activate(140), s.Flush(), s.CloseFiles()))
+		must.Succeed(t, errors.Join(keepWriter(s.Activate(140)), s.Flush(), s.CloseFiles()))
 	}
 	return d, s
 }
@@ -44,18 +44,14 @@ func changes(t *testing.T) map[string]change {
 	}
 	write := func(s *Segment) error { return appendBatch(s, sized(t, 140, 600, 2000)) }
 	abort := func(s *Segment) error { return appendAbort(s, abortMarker(t, 141, 7)) }
-	check := func(s *Segment) error { return s.ensureTrust(txnsChecked) }
-	var point Savepoint
+	check := func(s *Segment) error { return s.ensureCompared() }
+	finish := func(s *Segment) error { return writerOf(s).Finish() }
 	return map[string]change{
-		"activate": {d, false, inPlace(func(s *Segment) error { return s.Activate(140) })},
+		"activate": {d, false, inPlace(func(s *Segment) error { return keepWriter(s.Activate(140)) })},
 		"append":   {d, true, inPlace(write, abort)},
-		"finish":   {d, true, inPlace(write, (*Segment).Flush, (*Segment).Finish)},
-		"undo": {d, true, inPlace(
-			func(s *Segment) (err error) { point, err = s.Savepoint(); return err }, write,
-			func(s *Segment) error { return appendBatch(s, sized(t, 141, 200, 2001)) }, (*Segment).Flush,
-			func(s *Segment) error { return s.Undo(point, 140) })},
-		"truncate": {d, false, inPlace(check, func(s *Segment) error { return s.Truncate(106, 600) })},
-		"replace":  {d, true, func(s *Segment) (*Segment, error) { return s.Replace(106, 600) }},
+		"finish":   {d, true, inPlace(write, (*Segment).Flush, finish)},
+		"truncate": {d, false, inPlace(check, func(s *Segment) error { return keepWriter(s.Truncate(106, 600)) })},
+		"replace":  {d, true, func(s *Segment) (*Segment, error) { return segmentOf(s.Replace(106, 600)) }},
 		"cut": {d.with(t, layout.Log, addZeros(9)), false,
 			inPlace(func(s *Segment) error { return s.TruncateTail(sizeOf(t, d.open())) })},
 		"recover": {d.with(t, layout.Log, shorten(1000)), false, inPlace(func(s *Segment) error {
@@ -162,8 +158,8 @@ var queries = map[string]func(s *Segment, size int64) (string, error){
 		})
 		return one(offsets, err)
 	},
-	"seal": func(s *Segment, size int64) (string, error) {
-		if _, _, err := s.Scrub(size); err != nil {
+	"seal": func(s *Segment, _ int64) (string, error) {
+		if err := scrub(s); err != nil {
 			return "", err
 		}
 		seal, ok, err := s.Seal()
@@ -214,7 +210,7 @@ func TestCorruptIndexChangesNoResult(t *testing.T) {
 	results := func(d *disk, active bool) (all string) {
 		s := d.open()
 		if active {
-			must.Succeed(t, s.Activate(140))
+			must.Succeed(t, keepWriter(s.Activate(140)))
 		}
 		all = fmt.Sprintln(s.LargestTimestamp()) + fmt.Sprintln(s.End(size))
 		for i := range int64(21) {

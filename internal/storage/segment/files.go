@@ -4,10 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"sync/atomic"
 	"time"
 
-	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
@@ -26,32 +24,31 @@ const (
 	HasKeyIndex // only for listings; a segment looks for the file whenever it needs it
 )
 
-// diskState holds the names and handles of a segment's files.
-type diskState struct {
-	handles atomic.Pointer[files] // nil until the first use
-
-	mu      locks.Mutex // guards suffix, deleted and changes of handles
-	suffix  string      // appended to the file names: "", DeletedSuffix, CleanedSuffix or SwapSuffix
-	deleted bool        // the last Release removes the files
-
-	present       atomic.Uint32 // holds a PresentFiles value
-	presentAtOpen PresentFiles
-
-	// replaced is set by Replace, under check.mu. The .log file is then unlinked and stays pinned for the remaining
-	// readers. The index files belong to the new segment and must not be written through this one.
-	replaced atomic.Bool
+// fileSet is the published description of a segment's files. A handle gets a descriptor from the file cache when it is
+// used. The handles are nil until the first call of [Segment.files], because most segments are never used.
+type fileSet struct {
+	log *filecache.File
+	indexSet
+	suffix string // appended to the file names, such as DeletedSuffix
+	status fileStatus
+	// generation changes when the log is truncated in place. It is also the cache key of the [timeSteps].
+	generation uint64
 }
+
+type fileStatus uint8
+
+const (
+	live    fileStatus = iota
+	deleted            // the last Release removes the files
+	// replaced follows [Segment.Replace]. The .log file is unlinked and stays pinned for the remaining readers, and the
+	// indexes belong to the new segment.
+	replaced
+)
+
+func (s *Segment) isReplaced() bool { return s.current.load().status == replaced }
 
 // fileKinds lists the files of a segment in the order in which Kafka renames them.
 var fileKinds = [...]string{layout.Log, layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex}
-
-// files holds the handles of a segment's files. A handle gets a descriptor from the file cache when it is used.
-type files struct {
-	log     *filecache.File
-	offsets *index.OffsetIndex
-	times   *index.TimeIndex
-	txns    *index.TxnIndex
-}
 
 type handle interface {
 	Rename(newName string) error
@@ -59,74 +56,76 @@ type handle interface {
 }
 
 // all returns the handles in the order of fileKinds.
-func (f *files) all() [len(fileKinds)]handle { return [...]handle{f.log, f.offsets, f.times, f.txns} }
-
-func (s *Segment) has(p PresentFiles) bool { return PresentFiles(s.disk.present.Load())&p != 0 }
-
-func (s *Segment) setPresent(p PresentFiles) { s.disk.present.Or(uint32(p)) }
-
-// files returns the handles. It does no I/O.
-func (s *Segment) files() *files {
-	if f := s.disk.handles.Load(); f != nil {
-		return f
+func (f *fileSet) all() [len(fileKinds)]handle {
+	if !f.stored(HasIndex) {
+		return [...]handle{f.log, noFile{}, noFile{}, f.txns}
 	}
-	s.disk.mu.Lock()
-	defer s.disk.mu.Unlock()
-	return s.filesLocked()
+	return [...]handle{f.log, f.offsets, f.times, f.txns}
 }
 
-func (s *Segment) filesLocked() *files {
-	if f := s.disk.handles.Load(); f != nil {
-		return f
+// noFile takes the place of an index that has no file to rename.
+type noFile struct{}
+
+func (noFile) Rename(string) error { return nil }
+func (noFile) SetName(string)      {}
+
+func (s *Segment) has(p PresentFiles) bool { return s.current.load().has(p) }
+
+func (s *Segment) setPresent(p PresentFiles) {
+	if s.current.load().present&p != p {
+		s.current.update(func(f *fileSet) { f.present |= p })
 	}
-	f := s.backend.newFilesLocked()
-	s.disk.handles.Store(f)
-	return f
 }
 
-func (s localSegment) newFilesLocked() *files {
-	options := func(suffix string) index.Options {
-		return index.Options{
-			Files: s.env.Files, Pages: s.env.Pages, Name: s.pathLocked(suffix),
-			BaseOffset: s.base, MaxSizeBytes: s.cfg.MaxIndexBytes,
+// files returns the current set with its handles. It does no I/O.
+func (s *Segment) files() *fileSet {
+	if f := s.current.load(); f.log != nil {
+		return f
+	}
+	return s.current.update(func(f *fileSet) {
+		if f.log == nil {
+			s.backend.addHandles(f)
 		}
-	}
-	return &files{
-		log:     s.env.Files.File(s.pathLocked(layout.Log), os.O_RDWR),
-		offsets: index.OpenOffsetIndex(options(layout.OffsetIndex)),
-		times:   index.OpenTimeIndex(options(layout.TimeIndex)),
-		txns:    index.OpenTxnIndex(options(layout.TxnIndex)),
-	}
+	})
+}
+
+func (s localSegment) addHandles(f *fileSet) {
+	f.log = s.env.Files.File(s.pathWith(layout.Log, f.suffix), os.O_RDWR)
+	f.offsets = index.OpenOffsetIndex(s.indexOptions(s.pathWith(layout.OffsetIndex, f.suffix), f.has(HasIndex)))
+	f.times = index.OpenTimeIndex(s.indexOptions(s.pathWith(layout.TimeIndex, f.suffix), f.has(HasTime)))
+	f.txns = index.OpenTxnIndex(s.indexOptions(s.pathWith(layout.TxnIndex, f.suffix), f.has(HasTxn)))
 }
 
 // CloseFiles gives the descriptors back to the file cache. The next use opens the files again. The segment must not
 // have been replaced.
 func (s *Segment) CloseFiles() error {
-	s.disk.mu.Lock()
-	defer s.disk.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	return s.closeFilesLocked()
 }
 
 func (s *Segment) closeFilesLocked() error {
 	s.summary.closeFile()
-	f := s.disk.handles.Load()
-	if f == nil {
+	f := s.current.load()
+	if f.log == nil {
 		return nil
 	}
-	if s.disk.replaced.Load() {
+	if s.isReplaced() {
 		f.log.Release()
 	}
 	return errors.Join(f.log.Close(), f.offsets.Close(), f.times.Close(), f.txns.Close())
 }
 
-func (s *Segment) path(suffix string) string {
-	s.disk.mu.Lock()
-	defer s.disk.mu.Unlock()
-	return s.pathLocked(suffix)
+func (s *Segment) path(kind string) string {
+	f := s.current.load()
+	if kind == layout.Log && f.log != nil {
+		return f.log.Name() // right even while the files are being renamed
+	}
+	return s.pathWith(kind, f.suffix)
 }
 
-func (s *Segment) pathLocked(suffix string) string {
-	return s.env.join(layout.FileName(s.base, suffix) + s.disk.suffix)
+func (s *Segment) pathWith(kind, suffix string) string {
+	return s.env.join(layout.FileName(s.base, kind) + suffix)
 }
 
 // LogName returns the current path of the .log file.
@@ -143,19 +142,19 @@ func (s *Segment) Unpin() { s.files().log.Release() }
 // a tool can read many segments in turn with bounded memory. The segment stays usable and keeps its largest timestamp.
 // The caller must be its only user, and must not have appended to it.
 func (s *Segment) Unload() error {
-	s.disk.mu.Lock()
-	defer s.disk.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	err := s.closeFilesLocked()
-	s.disk.handles.Store(nil)
+	s.current.update(func(f *fileSet) { f.log, f.offsets, f.times, f.txns = nil, nil, nil, nil })
 	s.backend.unloadLocked()
 	return err
 }
 
 func (s localSegment) unloadLocked() {
 	s.summary.unload()
-	rebuilt := false
+	rebuilt := s.current.load().unstored != 0
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
-		rebuilt = vfs.Forget(s.env.Files.FS(), s.pathLocked(suffix)) || rebuilt
+		rebuilt = vfs.Forget(s.env.Files.FS(), s.path(suffix)) || rebuilt
 	}
 	if rebuilt {
 		s.resetTrust() // the faulty files on the disk are visible again
@@ -177,11 +176,11 @@ func (s localSegment) lastModified() (time.Time, error) {
 // SetLastModified sets the modification time of the log and of the offset and time index. That time is used as the
 // timestamp of records that have none, so compaction must preserve it.
 func (s *Segment) SetLastModified(t time.Time) error {
-	s.disk.mu.Lock()
-	defer s.disk.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	fsys := s.env.Files.FS()
 	for _, kind := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex} {
-		if err := fsys.Chtimes(s.pathLocked(kind), t); err != nil {
+		if err := fsys.Chtimes(s.path(kind), t); err != nil {
 			return err
 		}
 	}
@@ -190,9 +189,7 @@ func (s *Segment) SetLastModified(t time.Time) error {
 
 // IndexSizes returns the sizes of the offset and the time index in bytes. A missing file has the size 0.
 func (s *Segment) IndexSizes() (offsets, times int64, err error) {
-	s.disk.mu.Lock()
-	names := [2]string{s.pathLocked(layout.OffsetIndex), s.pathLocked(layout.TimeIndex)}
-	s.disk.mu.Unlock()
+	names := [2]string{s.path(layout.OffsetIndex), s.path(layout.TimeIndex)}
 	var sizes [2]int64
 	for i, name := range names {
 		info, err := s.env.Files.FS().Stat(name)
@@ -205,4 +202,9 @@ func (s *Segment) IndexSizes() (offsets, times int64, err error) {
 		sizes[i] = info.Size()
 	}
 	return sizes[0], sizes[1], nil
+}
+
+// nextGeneration invalidates what is cached about the positions of batches.
+func (s *Segment) nextGeneration() {
+	s.current.update(func(f *fileSet) { f.generation = s.env.Pages.NewGeneration() })
 }

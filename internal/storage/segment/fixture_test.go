@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"errors"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
 )
 
 // testConfig gives every third batch of 200 bytes an index entry.
@@ -21,7 +24,7 @@ func nth(t testing.TB, i int64) record.Batch { return sized(t, 100+2*i, 200, 100
 // written returns an active standard segment of n batches.
 func written(t testing.TB, n int64) *Segment {
 	t.Helper()
-	s, err := Create(testEnv(t), 100, testConfig)
+	s, err := segmentOf(Create(testEnv(t), 100, testConfig))
 	must.Succeed(t, err)
 	for i := range n {
 		add(t, s, nth(t, i))
@@ -35,12 +38,13 @@ func unsealed(t testing.TB, n int64) *Segment { return restart(t, written(t, n))
 // restart opens the segment again as after a clean shutdown.
 func restart(t testing.TB, s *Segment) *Segment {
 	t.Helper()
-	must.Succeed(t, s.Finish())
+	must.Succeed(t, writerOf(s).Finish())
 	return reopen(s)
 }
 
 // reopen opens the files as they are, as after a crash of the process. It ignores the summary.
 func reopen(s *Segment) *Segment {
+	writers.Delete(s)
 	s.Release()
 	return Open(s.env, s.base, s.cfg, presentFiles(s.env, s.base)&^HasSummary)
 }
@@ -60,12 +64,8 @@ func presentFiles(env *Env, base int64) (present PresentFiles) {
 // sealed scrubs the segment, stores its seal, and opens it again.
 func sealed(t testing.TB, s *Segment) *Segment {
 	t.Helper()
-	must.Succeed(t, s.Finish())
-	for done := false; !done; {
-		var err error
-		_, done, err = s.Scrub(1000)
-		must.Succeed(t, err)
-	}
+	must.Succeed(t, writerOf(s).Finish())
+	must.Succeed(t, scrub(s))
 	seal, ok, err := s.Seal()
 	if !ok || err != nil {
 		t.Fatalf("no seal after a scrub: %v", err)
@@ -111,7 +111,7 @@ func corrupt(t testing.TB, s *Segment, kind string, change fault) {
 // wantSameFiles finishes both segments and compares their files.
 func wantSameFiles(t testing.TB, got, want *Segment) {
 	t.Helper()
-	must.Succeed(t, errors.Join(got.Finish(), want.Finish()))
+	must.Succeed(t, errors.Join(writerOf(got).Finish(), writerOf(want).Finish()))
 	for _, kind := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex} {
 		if a, b := content(t, got, kind), content(t, want, kind); !bytes.Equal(a, b) {
 			t.Errorf("%s differs: %d bytes, want %d", kind, len(a), len(b))
@@ -129,7 +129,7 @@ func wantLargest(t testing.TB, s *Segment, want int64) {
 // wantTrust checks the level, and the number of rebuilds since the Env was made.
 func wantTrust(t testing.TB, s *Segment, want trustLevel, rebuilds int64) {
 	t.Helper()
-	if got, n := trustLevel(s.check.level.Load()), s.env.Metrics.IndexesRebuilt.Load(); got != want || n != rebuilds {
+	if got, n := s.current.load().level, s.env.Metrics.IndexesRebuilt.Load(); got != want || n != rebuilds {
 		t.Errorf("level %d after %d rebuilds, want %d after %d", got, n, want, rebuilds)
 	}
 }
@@ -180,12 +180,57 @@ func add(t testing.TB, s *Segment, b record.Batch) {
 	must.Succeed(t, appendBatch(s, b))
 }
 
-func appendBatch(s *Segment, b record.Batch) error {
-	pos, err := s.Write(b, b.MaxTimestamp())
+func appendBatch(s *Segment, batches ...record.Batch) error {
+	var data []byte
+	var described []Batch
+	for _, b := range batches {
+		described = append(described, BatchOf(b.Header(), s.size.Load()+int64(len(data))))
+		data = append(data, b...)
+	}
+	return writerOf(s).Append(data, described...)
+}
+
+// appendOnFullDisk makes an append fail at the file of one kind.
+func (d *disk) appendOnFullDisk(s *Segment, kind string, batches ...record.Batch) error {
+	other, full := d.inject, failing(faultfs.WriteAt, kind, syscall.ENOSPC)
+	defer func() { d.inject = other }()
+	d.inject = full
+	if err := appendBatch(s, batches...); !vfs.IsFull(err) {
+		return errors.Join(errors.New("the append has not met the full disk"), err)
+	}
+	return nil
+}
+
+// writers holds the current writer of each segment, as a log would.
+var writers sync.Map
+
+func segmentOf(w *Writer, err error) (*Segment, error) {
 	if err != nil {
+		return nil, err
+	}
+	writers.Store(w.Segment, w)
+	return w.Segment, nil
+}
+
+func keepWriter(w *Writer, err error) error {
+	_, err = segmentOf(w, err)
+	return err
+}
+
+// writerOf returns a finished writer for a segment that was never active.
+func writerOf(s *Segment) *Writer {
+	if w, ok := writers.Load(s); ok {
+		return w.(*Writer)
+	}
+	return &Writer{Segment: s}
+}
+
+// scrub checks an inactive segment, if it needs that.
+func scrub(s *Segment) error {
+	if needed, err := s.NeedsCheck(); !needed || err != nil {
 		return err
 	}
-	return s.Index(BatchOf(b.Header(), pos))
+	return recheck(s)
 }
 
 // wantFound looks up a time and expects the offset want, or no record if want is negative.

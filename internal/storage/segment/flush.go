@@ -43,7 +43,7 @@ func (s *Segment) Flush() error {
 func (s *Segment) FlushBatches() error {
 	s.flush.mu.Lock()
 	defer s.flush.mu.Unlock()
-	if s.flush.err == nil && s.flush.dirty.Load() && !s.disk.replaced.Load() {
+	if s.flush.err == nil && s.flush.dirty.Load() && !s.isReplaced() {
 		s.flush.err = s.syncFiles(false)
 	}
 	return s.flush.err
@@ -51,7 +51,7 @@ func (s *Segment) FlushBatches() error {
 
 // takeDirty reports whether the files need a sync, which the caller must then do. The caller holds flush.mu.
 func (s *Segment) takeDirty() bool {
-	return s.flush.err == nil && s.flush.dirty.Swap(false) && !s.disk.replaced.Load()
+	return s.flush.err == nil && s.flush.dirty.Swap(false) && !s.isReplaced()
 }
 
 func (s *Segment) syncFiles(allIndexes bool) error {
@@ -62,17 +62,22 @@ func (s *Segment) syncFiles(allIndexes bool) error {
 	if err := f.log.Sync(); err != nil {
 		return err
 	}
-	if allIndexes && s.has(HasIndex) {
+	_, err := s.useIndexes(func(f *fileSet) error { return f.syncIndexes(allIndexes) })
+	return err
+}
+
+func (f *fileSet) syncIndexes(all bool) error {
+	if all && f.has(HasIndex) {
 		if err := f.offsets.Sync(); err != nil {
 			return err
 		}
 	}
-	if allIndexes && s.has(HasTime) {
+	if all && f.has(HasTime) {
 		if err := f.times.Sync(); err != nil {
 			return err
 		}
 	}
-	if s.has(HasTxn) {
+	if f.has(HasTxn) && f.stored(HasTxn) {
 		return f.txns.Sync()
 	}
 	return nil
@@ -80,7 +85,7 @@ func (s *Segment) syncFiles(allIndexes bool) error {
 
 // writeOut writes a large amount of dirty data back gradually, so that the following sync does not fill the disk's
 // queue. The caller holds flush.mu.
-func (s *Segment) writeOut(f *files) error {
+func (s *Segment) writeOut(f *fileSet) error {
 	from, size := s.flush.writtenOut.Load(), s.size.Load() // -1 if this process has not used the log
 	if s.flush.writtenOut.Store(max(size, 0)); size-from < vfs.ManyPagesBytes {
 		return nil

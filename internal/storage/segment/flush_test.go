@@ -55,7 +55,7 @@ func TestRewrittenTransactionIndexIsDurable(t *testing.T) {
 	s := d.open()
 	txns := must.Value(s.StoredAborted())
 	txns[0].FirstOffset++
-	must.Succeed(t, s.RewriteAborted(txns, func() {}))
+	must.Succeed(t, s.RewriteAborted(txns))
 	if got := must.Value(d.afterPowerLoss().open().StoredAborted()); !slices.Equal(got, txns) {
 		t.Errorf("after a power loss, the index has %v, want %v", got, txns)
 	}
@@ -66,17 +66,14 @@ func TestFlushCoversWhatAnOverlappingFlushMissed(t *testing.T) {
 	d := newDisk(t)
 	s := d.create(t)
 	d.inject = func(op faultfs.Op, name string) error {
-		if op == faultfs.WriteAt && name == "/d/"+layout.FileName(100, layout.Log) {
+		if op == faultfs.WriteAt && name == s.LogName() {
 			return s.Flush()
 		}
 		return nil
 	}
 	for i := range int64(10) {
 		marker := abortMarker(t, 100+i, i)
-		pos, err := s.Write(marker, 1000)
-		must.Succeed(t, errors.Join(err, s.Flush()))
-		d.wantDurable(t)
-		must.Succeed(t, errors.Join(s.Index(BatchOf(marker.Header(), pos)), s.Flush()))
+		must.Succeed(t, errors.Join(appendBatch(s, marker), s.Flush()))
 		d.wantDurable(t)
 		must.Succeed(t, errors.Join(s.AppendAborted(abortEntry(marker.Header())), s.Flush()))
 		d.wantDurable(t)
@@ -123,7 +120,7 @@ func TestCopiesAreDurableWithoutAFlush(t *testing.T) {
 	wantKept("cut", log[200:600])
 	must.Succeed(t, errors.Join(s.CopyPart(Part{Base: 102, Pos: 200, End: 400}), d.SyncDir("/d")))
 	wantKept(layout.FileName(102, layout.Log+CleanedSuffix), log[200:400])
-	_, err = s.Replace(104, 400)
+	_, err = segmentOf(s.Replace(104, 400))
 	must.Succeed(t, errors.Join(err, d.SyncDir("/d")))
 	wantKept(layout.FileName(100, layout.Log), log[:400])
 }

@@ -40,17 +40,12 @@ func (s *Segment) Gaps(next int64) (gaps []Corruption, err error) {
 
 // SetHoles makes some results of [Segment.Gaps] count as corruption, in place of the earlier ones.
 func (s *Segment) SetHoles(holes []Corruption) {
-	s.corruption.holes.Store(&holes)
+	s.content.update(func(f *contentInfo) { f.holes = holes })
 	s.env.corruptions.Add(int64(len(holes)))
 }
 
 // Holes returns the holes in order. The caller must not change the result.
-func (s *Segment) Holes() []Corruption {
-	if holes := s.corruption.holes.Load(); holes != nil {
-		return *holes
-	}
-	return nil
-}
+func (s *Segment) Holes() []Corruption { return s.content.load().holes }
 
 // HasHoles reports whether the segment has a hole.
 func (s *Segment) HasHoles() bool { return len(s.Holes()) > 0 }
@@ -81,6 +76,6 @@ func (s *Segment) withHoles(corrupt corruptionList) corruptionList {
 func (s *Segment) dropHoles(pos int64) {
 	if s.HasHoles() {
 		kept := slices.DeleteFunc(slices.Clone(s.Holes()), func(h Corruption) bool { return h.Pos >= pos })
-		s.corruption.holes.Store(&kept)
+		s.content.update(func(f *contentInfo) { f.holes = kept })
 	}
 }

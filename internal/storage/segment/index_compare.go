@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"fmt"
 
 	"tidemark/internal/storage/index"
@@ -8,11 +9,18 @@ import (
 	"tidemark/record"
 )
 
-// compare reads all headers in the first size bytes of the log and compares every index entry with them. It returns the
+// compare reads all headers of the log, up to sizeToCheck, and compares every index entry with them. It returns the
 // first problem of the offset or time index and the first problem of the transaction index; "" means none. The caller
-// holds check.mu.
-func (s *Segment) compare(size int64) (problem, txnProblem string, err error) {
+// holds checkMu.
+func (s *Segment) compare() (problem, txnProblem string, err error) {
+	size, active, err := s.sizeToCheck()
+	if err != nil {
+		return "", "", err
+	}
 	f := s.files()
+	if err := f.checkPages(); err != nil {
+		return "", "", err
+	}
 	c := comparison{s: s, largest: s.noLargest()}
 	if err := c.attach(f.offsets, f.times); err != nil {
 		return "", "", err
@@ -43,10 +51,17 @@ func (s *Segment) compare(size int64) (problem, txnProblem string, err error) {
 			return "", "", err
 		}
 	}
-	if s.active.Load() {
+	if active {
 		return c.endOfActive(sc.offsetAfterLast(), size), txns.problem, nil
 	}
 	return c.endOfInactive(), txns.problem, nil
+}
+
+// checkPages reads the offset and time index from the disk. They then have checksums of all pages, which keep the
+// result of a comparison valid.
+func (x *indexSet) checkPages() error {
+	var o index.CheckOptions
+	return cmp.Or(ignoreOversized(x.offsets.Check(o)), ignoreOversized(x.times.Check(o)))
 }
 
 // comparison walks the offset and time index alongside the batches of the log. Its checks return a problem, or "".
@@ -125,7 +140,7 @@ func (c *comparison) endOfActive(next, size int64) string {
 }
 
 // offsetEntryProblem compares an entry with the batch at its position. A larger offset is legal; see
-// confirmOffsetEntry.
+// confirmInexact.
 func offsetEntryProblem(e index.OffsetEntry, h record.Header) string {
 	switch {
 	case e.Offset >= h.LastOffset:

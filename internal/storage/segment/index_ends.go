@@ -17,7 +17,7 @@ const (
 // checkEnds is the quick check for the trust level endsChecked. It looks for the usual results of a crash: an index
 // that is missing, ends in zeros, or does not end where the log does. It returns the problem, or "" if there is none.
 func (s *Segment) checkEnds() (string, error) {
-	if s.check.mustRebuild.Load() {
+	if s.current.load().mustRebuild {
 		return reasonRolled, nil
 	}
 	if !s.has(HasIndex) {
@@ -27,9 +27,6 @@ func (s *Segment) checkEnds() (string, error) {
 		return "the time index is missing", nil
 	}
 	if err := errors.Join(s.checkOffsetOrder(), s.checkTimeOrder()); err != nil {
-		if isBadIndex(err) {
-			return err.Error(), nil
-		}
 		return "", err
 	}
 	size, err := s.Size()
@@ -51,11 +48,11 @@ func (s *Segment) checkLastOffsetEntry(size int64) (e index.OffsetEntry, problem
 	case !ok:
 		return e, reasonEmpty, nil
 	}
-	if e.Pos >= size {
-		return e, wrongOffsetEntry(e), nil
+	sc, err := s.trySeek(lastEntry, size, scanOptions{})
+	if err == nil {
+		sc.close()
 	}
-	problem, err = s.backend.confirmOffsetEntry(e, size)
-	return e, problem, err
+	return e, "", err
 }
 
 // hasValidOffsetEnd is the part of checkEnds that concerns the offset index.
@@ -79,21 +76,14 @@ func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64
 	if err != nil {
 		return "", err
 	}
-	at, found, err := f.offsets.Lookup(last.Offset)
+	from := last.Offset
+	if !ok && lastOffsetEntry.Pos > smallLogBytes && s.hasNothingAfter(last.Timestamp) {
+		from = lastEntry
+	}
+	sc, err := s.trySeek(from, size, scanOptions{mayBeTorn: true, whole: !s.summary.hasFile()})
 	if err != nil {
 		return "", err
 	}
-	if !ok {
-		at.Pos = 0
-	} else if found {
-		if problem, err := s.backend.confirmOffsetEntry(at, size); err != nil || problem != "" {
-			return problem, err
-		}
-	}
-	if !ok && lastOffsetEntry.Pos > smallLogBytes && s.hasNothingAfter(last.Timestamp) {
-		at = lastOffsetEntry
-	}
-	sc := s.scan(at.Pos, size, scanOptions{mayBeTorn: true, whole: !s.summary.hasFile()})
 	defer sc.close()
 	largest := last
 	for met := !ok; sc.next(); {

@@ -1,14 +1,16 @@
 package segment
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
+	"path/filepath"
 
+	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/layout"
 )
 
 // These reasons for a rebuild do not indicate a fault, so they are not logged as warnings.
@@ -22,45 +24,21 @@ const (
 	reasonRetained = "an older Kafka has indexed a compacted batch by its last record"
 )
 
-// isBadIndex reports whether err means that an index is corrupt, missing or unreadable, which a rebuild fixes.
-func isBadIndex(err error) bool {
-	return errors.As(err, new(*index.CorruptError)) || errors.Is(err, fs.ErrNotExist) || isUnreadable(err)
-}
+var errUnstored = errors.New("the rebuilt indexes could not be stored")
 
-// rebuild writes the offset and time index from scratch, and marks them as fully trusted. It verifies every
-// batch and never changes the log. Appends wait meanwhile.
-func (s *Segment) rebuild(reason string) error {
-	known := s.corruption.count.Load()
-	s.check.mu.Lock()
-	defer s.check.mu.Unlock()
-	if s.trusts(compared) && s.check.corruptionAtBuild >= known { // another goroutine rebuilt them while this one waited
+// rebuild replaces the offset and time index of the set bad, unless another goroutine has done so already.
+func (s *Segment) rebuild(bad *fileSet, reason string) error {
+	s.checkMu.Lock()
+	defer s.checkMu.Unlock()
+	if s.files().offsets != bad.offsets {
 		return nil
 	}
 	return s.backend.rebuildLocked(reason)
 }
 
-// forceRebuild is like rebuild, but also rebuilds trusted indexes.
-func (s *Segment) forceRebuild(reason string) error {
-	s.check.mu.Lock()
-	defer s.check.mu.Unlock()
-	s.check.sealed.Store(false)
-	return s.backend.rebuildLocked(reason)
-}
-
-// searchIndex returns search(key). If the index has an unreadable sector, it rebuilds the indexes and searches again.
-func searchIndex[E any](s *Segment, search func(int64) (E, bool, error), key int64) (E, bool, error) {
-	e, ok, err := search(key)
-	if err == nil || !isUnreadable(err) {
-		return e, ok, err
-	}
-	if err := s.forceRebuild(err.Error()); err != nil {
-		return e, false, err
-	}
-	return search(key)
-}
-
+// rebuildLocked verifies every batch and never changes the log. Appends and reads continue meanwhile.
 func (s localSegment) rebuildLocked(reason string) error {
-	if s.disk.replaced.Load() {
+	if s.isReplaced() {
 		return errReplaced
 	}
 	s.env.Metrics.IndexesRebuilt.Add(1)
@@ -70,128 +48,135 @@ func (s localSegment) rebuildLocked(reason string) error {
 	}
 	s.env.Logger.Log(context.Background(), level, "rebuilding indexes of a segment",
 		"segment", s.LogName(), "reason", reason)
-	txnProblem, err := s.rebuildIndexes()
+	txnProblem, err := s.rebuildOnDisk()
+	if needsMemory(err) {
+		b := s.newBuilder(memoryIndexes(s.base, s.cfg.MaxIndexBytes))
+		b.inMemory = true
+		txnProblem, err = s.rebuildWith(b)
+	}
 	if err != nil {
 		return fmt.Errorf("rebuild indexes of segment %020d: %w", s.base, err)
 	}
 	return s.finishComparison(txnProblem)
 }
 
-// rebuildIndexes also checks the transaction index in the same pass, and returns its problem or "".
-func (s *Segment) rebuildIndexes() (txnProblem string, err error) {
-	s.writer.mu.Lock()
-	defer s.writer.mu.Unlock()
-	size, err := s.indexedSizeLocked()
+func (s *Segment) rebuildOnDisk() (txnProblem string, err error) {
+	if err := s.mayStoreIndexes(); err != nil {
+		return "", err
+	}
+	b := s.newBuilder(
+		index.OpenOffsetIndex(s.draftOptions(layout.OffsetIndex)), index.OpenTimeIndex(s.draftOptions(layout.TimeIndex)))
+	if txnProblem, err = s.rebuildWith(b); err == nil {
+		return txnProblem, s.env.Files.FS().SyncDir(s.env.Dir())
+	}
+	if !b.published {
+		_, _ = b.offsets.Remove(), b.times.Remove() // or else the next startup does
+	}
+	return "", err
+}
+
+// rebuildWith fills the builder's indexes and publishes them. It checks the transaction index in the same pass, and
+// returns its problem or "".
+func (s *Segment) rebuildWith(b *indexBuilder) (txnProblem string, err error) {
+	appended, err := s.startBacklog()
 	if err != nil {
 		return "", err
 	}
+	defer s.stopBacklog()
+	end := appended.from
 	txns, err := s.startTxnCheck()
-	if err != nil {
+	if err = cmp.Or(err, b.reset()); err != nil {
 		return "", err
 	}
-	defer s.flush.dirty.Store(true)
-	b, err := s.startBuild()
-	if err != nil {
-		return "", err
-	}
-	b.summary = s.draftSummary(size)
-	sc := s.scan(0, size, scanOptions{checksums: true, gaps: true, noIndex: true, mayBeTorn: true})
+	draft := s.draftSummary(end.pos)
+	b.summary = draft
+	sc := s.scan(0, end.pos, scanOptions{checksums: true, gaps: true, noIndex: true, mayBeTorn: true})
 	defer sc.close()
 	for sc.next() {
-		if err := b.add(BatchOf(sc.Header(), sc.Pos())); err != nil {
-			return "", err
+		if sc.Header().LastOffset >= end.next { // its entry would put those of later appends out of order
+			sc.rejectBeyond(end.next)
+			continue
 		}
-		if err := txns.batch(&sc); err != nil {
+		if err := cmp.Or(b.add(BatchOf(sc.Header(), sc.Pos())), txns.batch(&sc)); err != nil {
 			return "", err
 		}
 	}
-	if err := sc.ioErr(); err != nil {
+	if err := cmp.Or(sc.ioErr(), b.sync(end.next == batchlog.NoLimit)); err != nil {
 		return "", err
 	}
-	s.check.corruptionAtBuild = s.corruption.count.Load()
-	s.setVerified(0, sc.End())
-	if b.summary != nil {
-		if err := s.adoptSummary(b.summary, size); err != nil {
-			return "", err
-		}
+	b.summary = nil // adoptSummary adds the later batches
+	if err := s.installIndexes(b, appended); err != nil {
+		return "", err
 	}
-	if s.active.Load() {
-		s.writer.sinceEntry = size - b.lastPos
-		s.setLargest(b.largest)
-		return txns.problem, b.f.writeBuffered()
+	if sc.End() == end.pos {
+		s.setVerified()
 	}
-	return txns.problem, b.finish()
+	if draft != nil {
+		err = s.adoptSummary(draft, end.pos)
+	}
+	return txns.problem, err
 }
 
-// corruptSinceBuild reports whether the indexes may still describe batches that have turned out to be corrupt.
-func (s *Segment) corruptSinceBuild() bool {
-	known := s.corruption.count.Load()
-	if known == 0 {
-		return false
+// installIndexes adds the batches that were appended during a rebuild, and puts the new indexes in the place of the old
+// ones. Each file is valid by itself, so a crash may leave any mixture of old and new files.
+func (s *Segment) installIndexes(b *indexBuilder, appended *backlog) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	denied := s.mayStoreIndexes()
+	if denied != nil && !(b.inMemory && needsMemory(denied)) {
+		return denied
 	}
-	s.check.mu.Lock()
-	defer s.check.mu.Unlock()
-	return s.check.corruptionAtBuild < known
-}
-
-// indexBuilder writes the offset and time index from the batches of the log.
-type indexBuilder struct {
-	s        *Segment
-	f        *files
-	interval int64 // bytes of log between two entries
-	largest  index.TimeEntry
-	lastPos  int64            // position of the last batch that got an entry
-	full     bool             // an index has no room for more entries
-	summary  *summary.Summary // optional timestamp summary to build in the same pass
-}
-
-// startBuild empties both indexes. The caller holds check.mu and writer.mu.
-func (s *Segment) startBuild() (*indexBuilder, error) {
-	f := s.files()
-	s.setPresent(HasIndex | HasTime)
-	if err := f.offsets.Reset(); err != nil {
-		return nil, err
+	if err := s.catchUpLocked(b, appended); err != nil {
+		return err
 	}
-	if err := f.times.Reset(); err != nil {
-		return nil, err
-	}
-	return &indexBuilder{s: s, f: f, interval: s.cfg.IndexIntervalBytes, largest: s.noLargest()}, nil
-}
-
-// add indexes the next batch. If its offset is too far from the base offset, it gets no entry and lookups scan for it.
-func (b *indexBuilder) add(batch Batch) error {
-	b.largest = larger(b.largest, batch.MaxTimestamp, batch.LastOffset)
-	if b.summary != nil {
-		b.summary.Add(batch.Batch)
-	}
-	if batch.Pos-b.lastPos <= b.interval || b.full || !b.s.CanHold(batch.LastOffset) {
+	defer s.flush.dirty.Store(true)
+	old := s.files()
+	s.publishIndexes(b, HasIndex|HasTime)
+	old.offsets.Retire(errSuperseded)
+	old.times.Retire(errSuperseded)
+	if denied != nil {
 		return nil
 	}
-	err := b.f.offsets.Buffer(batch.LastOffset, batch.Pos)
-	if err == nil {
-		_, err = b.f.times.Buffer(b.largest.Timestamp, b.largest.Offset, false)
-		b.lastPos = batch.Pos
+	offsets, times := s.path(layout.OffsetIndex), s.path(layout.TimeIndex)
+	if fsys := s.env.Files.FS(); b.inMemory { // Kafka would trust the outdated files, but it rebuilds missing ones
+		return cmp.Or(ignoreMissing(fsys.Remove(offsets)), ignoreMissing(fsys.Remove(times)))
 	}
-	if errors.Is(err, index.ErrFull) { // segment.index.bytes was lowered since; lookups scan the rest
-		b.full, err = true, nil
+	if err := cmp.Or(b.offsets.Rename(offsets), b.times.Rename(times)); err != nil {
+		return err
 	}
-	return err
+	s.current.update(func(f *fileSet) { f.unstored &^= HasIndex | HasTime })
+	return cmp.Or(b.offsets.Close(), b.times.Close()) // errors of these descriptors would have the temporary names
 }
 
-// finish leaves the indexes as [Segment.Finish] does.
-func (b *indexBuilder) finish() error {
-	if b.s.CanHold(b.largest.Offset) {
-		_, err := b.f.times.Append(b.largest.Timestamp, b.largest.Offset, true)
-		if err != nil && !errors.Is(err, index.ErrFull) {
+func (s *Segment) catchUpLocked(b *indexBuilder, appended *backlog) error {
+	if !b.inMemory { // the directory may have moved
+		b.offsets.SetName(s.env.join(filepath.Base(b.offsets.Name())))
+		b.times.SetName(s.env.join(filepath.Base(b.times.Name())))
+	}
+	for _, batch := range appended.batches {
+		if err := b.add(batch); err != nil {
 			return err
 		}
 	}
-	if err := b.f.offsets.Trim(); err != nil {
-		return err
+	t := s.tail.Load()
+	if t == nil {
+		return b.sync(true) // does I/O only if the segment has rolled during the rebuild
 	}
-	if err := b.f.times.Trim(); err != nil {
-		return err
-	}
-	b.s.setLargest(b.largest)
-	return nil
+	t.sinceEntry = t.end.pos - b.lastPos
+	return b.write(false)
+}
+
+// publishIndexes makes the builder's indexes those of the segment, and adds to the unstored ones.
+func (s *Segment) publishIndexes(b *indexBuilder, unstored PresentFiles) {
+	s.setLargest(b.largest)
+	s.current.update(func(f *fileSet) {
+		f.offsets, f.times, f.present, f.unstored = b.offsets, b.times, f.present|HasIndex|HasTime, f.unstored|unstored
+		f.level, f.seal, f.corruptionAtBuild = compared, sealAbsent, s.content.load().count
+	})
+	b.published = true
+}
+
+// corruptSinceBuild reports whether the indexes may still describe batches that have turned out to be corrupt.
+func (s *Segment) corruptSinceBuild(f *fileSet) bool {
+	return f.corruptionAtBuild < s.content.load().count
 }

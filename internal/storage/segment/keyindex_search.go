@@ -10,7 +10,7 @@ import (
 // stretchesByKey returns false if the segment has no usable key index. A failure of object storage is an error, because
 // trying again costs far less than downloading the segment.
 func (s *Segment) stretchesByKey(f Filter, whole Stretch, stats *IndexStats) (found []Stretch, ok bool, err error) {
-	if s.active.Load() {
+	if s.isActive() {
 		return nil, false, nil
 	}
 	ranges, err := s.searchKeyIndex(f, &stats.BytesRead)

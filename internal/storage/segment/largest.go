@@ -5,17 +5,9 @@ import (
 	"errors"
 	"math"
 
-	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/summary"
 )
-
-// largestState caches the largest timestamp of the segment. It is always known while the segment is active.
-type largestState struct {
-	mu    locks.Mutex
-	entry index.TimeEntry // the timestamp, and the last offset of the first batch that has it
-	known bool
-}
 
 // noLargest returns the largest timestamp of an empty segment.
 func (s *Segment) noLargest() index.TimeEntry {
@@ -41,45 +33,36 @@ func (s *Segment) largestEntry() (index.TimeEntry, error) {
 	if e, known := s.cachedLargest(); known {
 		return e, nil
 	}
-	return s.loadLargest()
+	err := s.ensureEnds()
+	e, _ := s.cachedLargest()
+	return e, err
 }
 
+// cachedLargest returns the largest timestamp, and the last offset of the first batch that has it.
 func (s *Segment) cachedLargest() (e index.TimeEntry, known bool) {
-	s.largest.mu.Lock()
-	defer s.largest.mu.Unlock()
-	return s.largest.entry, s.largest.known
+	if t := s.tail.Load(); t != nil {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return t.largest, true
+	}
+	if e := s.current.load().largest; e != nil {
+		return *e, true
+	}
+	return e, false
 }
 
-func (s *Segment) loadLargest() (index.TimeEntry, error) {
-	if err := s.ensureTrust(endsChecked); err != nil {
-		return index.TimeEntry{}, err
-	}
-	e, _, err := s.files().times.Last()
-	if err != nil {
-		return index.TimeEntry{}, err
-	}
-	s.largest.mu.Lock()
-	defer s.largest.mu.Unlock()
-	if !s.largest.known {
-		s.largest.entry, s.largest.known = e, true
-	}
-	return s.largest.entry, nil
-}
-
-func (s *Segment) raiseLargest(b Batch) index.TimeEntry {
-	s.largest.mu.Lock()
-	defer s.largest.mu.Unlock()
-	s.largest.entry = larger(s.largest.entry, b.MaxTimestamp, b.LastOffset)
-	return s.largest.entry
-}
-
+// setLargest requires mu if the segment is active.
 func (s *Segment) setLargest(e index.TimeEntry) {
-	s.largest.mu.Lock()
-	defer s.largest.mu.Unlock()
-	if s.largest.known && e.Timestamp < s.largest.entry.Timestamp {
+	old, known := s.cachedLargest()
+	if t := s.tail.Load(); t != nil {
+		t.mu.Lock()
+		t.largest = e
+		t.mu.Unlock()
+	}
+	s.current.update(func(f *fileSet) { f.largest = &e })
+	if known && e.Timestamp < old.Timestamp {
 		s.env.lowered.Add(1)
 	}
-	s.largest.entry, s.largest.known = e, true
 }
 
 // MaxTimestamp returns the first record before the position end that has the segment's largest timestamp.
@@ -87,7 +70,7 @@ func (s *Segment) setLargest(e index.TimeEntry) {
 // As in Kafka, the record may lie below the log start offset. Messages of magic 0 have no timestamps, so a segment
 // of them has no such record.
 func (s *Segment) MaxTimestamp(end int64) (TimestampOffset, bool, error) {
-	if err := s.ensureTrust(usable); err != nil {
+	if err := s.ensureUsable(); err != nil {
 		return TimestampOffset{}, false, err
 	}
 	return s.backend.maxTimestamp(end)
@@ -97,16 +80,17 @@ func (s localSegment) maxTimestamp(end int64) (TimestampOffset, bool, error) {
 	// The largest timestamp may belong to a corrupt batch, and the search itself may discover that. A rebuild then finds
 	// the largest timestamp of the good batches.
 	for {
-		if !s.corruptSinceBuild() {
+		f := s.files()
+		if !s.corruptSinceBuild(f) {
 			found, ok, err := s.findLargest(end)
 			if errors.Is(err, errRestart) {
 				continue
 			}
-			if ok || err != nil || !s.corruptSinceBuild() {
+			if ok || err != nil || !s.corruptSinceBuild(f) {
 				return found, ok, err
 			}
 		}
-		if err := s.rebuild("the batch with the largest timestamp may be corrupt"); err != nil {
+		if err := s.rebuild(f, "the batch with the largest timestamp may be corrupt"); err != nil {
 			return TimestampOffset{}, false, err
 		}
 	}
@@ -117,11 +101,10 @@ func (s *Segment) findLargest(end int64) (TimestampOffset, bool, error) {
 	if err != nil {
 		return TimestampOffset{}, false, err
 	}
-	pos, err := s.positionNear(largest.Offset, end)
+	sc, err := s.seekNear(largest.Offset, end)
 	if err != nil {
 		return TimestampOffset{}, false, err
 	}
-	sc := s.scan(pos, end, scanOptions{})
 	defer sc.close()
 	q := summary.Query{Earliest: largest.Timestamp, Latest: largest.Timestamp, From: math.MinInt64}
 	for sc.next() {
@@ -144,16 +127,22 @@ func (s *Segment) findLargest(end int64) (TimestampOffset, bool, error) {
 	return TimestampOffset{}, false, sc.ioErr()
 }
 
-// positionNear returns a position shortly before the batch that holds offset. Where offset index entries are far apart,
-// it uses the timestamp summary to get closer.
-func (s *Segment) positionNear(offset, end int64) (int64, error) {
-	start, err := s.offsetFloor(offset, end)
-	if err != nil || end-start.Pos <= smallLogBytes {
-		return start.Pos, err
+// seekNear is like seek, but where offset index entries are far apart, it uses the timestamp summary to get closer.
+func (s *Segment) seekNear(offset, end int64) (scanner, error) {
+	sc, err := s.seek(offset, end, scanOptions{})
+	if err != nil || end-sc.entry.Pos <= smallLogBytes {
+		return sc, err
 	}
-	sc := s.scan(start.Pos, end, scanOptions{})
-	defer sc.close()
-	for !inIndexGap(&sc, start.Pos) {
+	pos, err := s.positionNear(&sc, offset, end)
+	if sc.restart(pos, scanOptions{}); err != nil {
+		sc.close()
+	}
+	return sc, err
+}
+
+func (s *Segment) positionNear(sc *scanner, offset, end int64) (int64, error) {
+	start := sc.entry
+	for !inIndexGap(sc, start.Pos) {
 		if !sc.next() || sc.Header().LastOffset >= offset {
 			return start.Pos, sc.ioErr()
 		}

@@ -25,18 +25,18 @@ func (s *Segment) confirmHeader(h *record.Header, pos, end, expected int64) erro
 	if h.Magic < 2 || h.BaseOffset == expected && s.matchesEpochCache(h) {
 		return nil
 	}
-	known := s.corruption.count.Load()
+	known := s.content.load().count
 	sc := s.scan(pos, end, scanOptions{gaps: true, epochs: true})
 	defer sc.close()
 	sc.Expect(expected)
 	for sc.End() <= pos && sc.next() {
-		if sc.End() == end && s.active.Load() { // no later batch can contradict this one
-			if written, next := s.writtenEnd(); written >= end && sc.Header().LastOffset >= next {
-				sc.rejectBeyond(next)
+		if sc.End() == end { // no later batch can contradict this one
+			if written, active := s.writtenEnd(); active && written.pos >= end && sc.Header().LastOffset >= written.next {
+				sc.rejectBeyond(written.next)
 			}
 		}
 	}
-	if s.corruption.count.Load() > known {
+	if s.content.load().count > known {
 		return errRestart
 	}
 	return sc.ioErr()

@@ -16,14 +16,14 @@ func TestLookupConfirmsTheIndexEntriesOfALargeLog(t *testing.T) {
 	for i := range int64(14) {
 		add(t, s, nth(t, i))
 	}
-	must.Succeed(t, s.Finish())
+	must.Succeed(t, writerOf(s).Finish())
 	for kind, size := range entrySize {
 		for pos := size; pos < 3*size; pos++ {
 			corrupt := d.with(t, kind, flip(pos))
 			for i := int64(4); i < 12; i++ {
 				s := corrupt.clone().open()
-				must.Succeed(t, s.ensureTrust(endsChecked))
-				s.raiseTrust(usable) // as for more than fullCheckBytes
+				must.Succeed(t, s.ensureEnds())
+				s.SetSealed() // prevents the comparison, as for more than fullCheckBytes
 				if wantFound(t, s, 1000+i, 100+2*i); t.Failed() || s.Corrupt() {
 					t.Fatalf("byte %d of %s: damage %v", pos, kind, s.Corruption())
 				}
@@ -72,7 +72,7 @@ func TestIOErrorInALargeBatchHidesNoRecord(t *testing.T) {
 	add(t, s, steps(t, 300, 2000, 1, 1, record.None))
 	for _, from := range []int64{0, 101} { // by the indexes, and by the summary
 		eachFailure(t, func(inject faultfs.Func) {
-			s.dropTimeSteps()
+			s.nextGeneration()
 			d.inject = inject
 			for _, i := range []int64{150, 1, 199, 198} {
 				got, _, err := s.OffsetForTime(1000+i, from, sizeOf(t, s), nil)

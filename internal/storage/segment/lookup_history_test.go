@@ -47,7 +47,7 @@ func (h *history) forget(batches int) { h.records = h.records[:len(h.records)-2*
 
 // restart stops cleanly, removes some files, and checks the segment while it is inactive.
 func (h *history) restart(lost ...string) {
-	must.Succeed(h.t, h.s.Finish())
+	must.Succeed(h.t, writerOf(h.s).Finish())
 	h.s.StoreSummary()
 	for _, name := range lost {
 		must.Succeed(h.t, h.disk.RemoveAll("/d/"+name))
@@ -55,26 +55,24 @@ func (h *history) restart(lost ...string) {
 	h.s = h.disk.clone().open()
 	h.check()
 	h.s = h.disk.open()
-	must.Succeed(h.t, h.s.Activate(h.next()))
+	must.Succeed(h.t, keepWriter(h.s.Activate(h.next())))
 }
 
 var historySteps = map[string]func(*history){
 	"look up": (*history).check,
 	"append":  func(h *history) { h.append(7) },
 	"undo": func(h *history) {
-		point, err := h.s.Savepoint()
-		h.append(9)
-		h.forget(9)
-		must.Succeed(h.t, errors.Join(err, h.s.Undo(point, h.next())))
+		must.Succeed(h.t, h.disk.appendOnFullDisk(h.s, layout.TimeIndex,
+			sized(h.t, h.next(), historyBatchBytes, 998), sized(h.t, h.next()+1, historyBatchBytes, 999)))
 	},
 	"truncate": func(h *history) {
 		h.forget(6)
-		must.Succeed(h.t, h.s.Truncate(h.next(), h.size()))
+		must.Succeed(h.t, keepWriter(h.s.Truncate(h.next(), h.size())))
 	},
 	"replace": func(h *history) {
 		h.forget(7)
 		var err error
-		h.s, err = h.s.Replace(h.next(), h.size())
+		h.s, err = segmentOf(h.s.Replace(h.next(), h.size()))
 		must.Succeed(h.t, err)
 	},
 	"restart":      func(h *history) { h.restart() },
@@ -83,9 +81,11 @@ var historySteps = map[string]func(*history){
 	"recover": func(h *history) {
 		h.s = h.disk.open()
 		_, err := h.s.Recover(true, 0, noAction)
-		must.Succeed(h.t, errors.Join(err, h.s.Activate(h.next())))
+		must.Succeed(h.t, errors.Join(err, keepWriter(h.s.Activate(h.next()))))
 	},
-	"recheck": func(h *history) { must.Succeed(h.t, errors.Join(h.s.Finish(), recheck(h.s), h.s.Activate(h.next()))) },
+	"recheck": func(h *history) {
+		must.Succeed(h.t, errors.Join(writerOf(h.s).Finish(), recheck(h.s), keepWriter(h.s.Activate(h.next()))))
+	},
 }
 
 func (h *history) check() {
@@ -138,19 +138,6 @@ func TestLookupsAfterEveryPairOfChanges(t *testing.T) {
 	}
 }
 
-// Any reader can start a rebuild. It must leave the batch between Write and Index to the writer.
-func TestRebuildInTheMiddleOfAnAppend(t *testing.T) {
-	for n := range int64(8) {
-		s, batch := written(t, n), nth(t, n)
-		pos, err := s.Write(batch, batch.MaxTimestamp())
-		must.Succeed(t, errors.Join(err, s.backend.rebuildLocked("test"), s.Index(BatchOf(batch.Header(), pos))))
-		for i := n + 1; i < 12; i++ {
-			add(t, s, nth(t, i))
-		}
-		wantSameFiles(t, s, written(t, 12))
-	}
-}
-
 func TestLookupsWithoutASummary(t *testing.T) {
 	newHistory(t, 12).restart() // too small to get one
 	for _, interval := range []int64{500, 1 << 20} {
@@ -173,7 +160,7 @@ func TestSummaryThatMissedATruncationIsNotUsed(t *testing.T) {
 		h := newHistory(t, 30)
 		h.forget(1)
 		h.disk.inject = inject
-		err := h.s.Truncate(h.next(), h.size())
+		err := keepWriter(h.s.Truncate(h.next(), h.size()))
 		if h.disk.inject = nil; !errors.Is(err, faultfs.ErrInjected) {
 			must.Succeed(t, err)
 			h.check()
@@ -185,7 +172,7 @@ func TestSummaryWithACorruptPageIsNotUsed(t *testing.T) {
 	h := newHistory(t, 0)
 	h.s.cfg.IndexIntervalBytes = 1 << 16
 	h.append(650) // more than one page of blocks
-	must.Succeed(t, h.s.Finish())
+	must.Succeed(t, writerOf(h.s).Finish())
 	h.s.StoreSummary()
 	name := "/d/" + layout.SummaryName(100)
 	data, err := vfs.ReadFile(h.disk.Mem, name)
@@ -203,7 +190,7 @@ func TestLargestTimestampOutlastsTheEndOfTheTimeIndex(t *testing.T) {
 	for i := range int64(40) {
 		add(t, s, sized(t, 100+i, 4000, map[int64]int64{0: 5, 20: 9}[i]))
 	}
-	must.Succeed(t, s.Finish())
+	must.Succeed(t, writerOf(s).Finish())
 	for range 2 { // without a summary, and with one
 		for _, change := range []fault{shorten(0), shorten(12), emptied} {
 			wantLargest(t, d.with(t, layout.TimeIndex, change).open(), 9)

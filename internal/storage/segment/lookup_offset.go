@@ -31,26 +31,22 @@ func (s *Segment) Find(offset, end int64) (Location, bool, error) {
 	if at, ok := s.findRecent(offset, end); ok {
 		return at, true, nil
 	}
-	start, err := s.offsetFloor(offset, end)
+	sc, err := s.seek(offset, end, scanOptions{})
 	if err != nil {
 		return Location{}, false, err
 	}
-	sc := s.scan(start.Pos, end, scanOptions{})
 	defer sc.close()
-	if err := sc.anchor(start); err != nil {
-		return Location{}, false, err
-	}
 	previous, found := sc.End(), false
 	for !found && sc.next() {
 		if found = sc.Header().LastOffset >= offset; !found {
 			previous = sc.Pos()
 		}
 	}
-	s.backend.noteScan(sc.Pos() - start.Pos)
+	s.backend.noteScan(sc.Pos() - sc.entry.Pos)
 	if sc.Err() == nil && (!found || sc.Header().BaseOffset > offset) {
 		// No batch claims the offset. Either compaction removed it, or a header next to the gap is corrupt.
 		sc.restart(previous, scanOptions{checksums: true, gaps: true})
-		found = sc.seek(offset)
+		found = sc.advanceTo(offset)
 	}
 	lost := s.lostError(offset) // the scan may have found new corruption
 	if !found {
@@ -60,51 +56,6 @@ func (s *Segment) Find(offset, end int64) (Location, bool, error) {
 	return Location{
 		Pos: sc.Pos(), SizeBytes: int64(h.SizeBytes), BaseOffset: h.BaseOffset, LastOffset: h.LastOffset,
 	}, true, lost
-}
-
-// anchor moves a new scanner from the index entry e to an earlier one, unless e matches its batch exactly. Either may
-// have been corrupted since they were compared, and only the preceding batch shows that a base offset is too low.
-func (sc *scanner) anchor(e index.OffsetEntry) (err error) {
-	for exact := true; e.Pos != 0; exact = false {
-		if e.Pos > 0 {
-			h, ok, err := sc.Peek()
-			if err != nil || ok && (h.LastOffset == e.Offset || !exact && h.LastOffset < e.Offset) {
-				return err
-			}
-		}
-		if e, _, err = sc.s.files().offsets.Lookup(e.Offset - 1); err != nil {
-			return err
-		}
-		sc.restart(e.Pos, sc.opts)
-	}
-	return nil
-}
-
-// offsetFloor returns the last offset index entry at or below offset, or the start of the segment. Unless the index is
-// fully trusted, it checks the entry against the log, and rebuilds the indexes if the entry is wrong.
-func (s *Segment) offsetFloor(offset, end int64) (index.OffsetEntry, error) {
-	if s.env.Offline && !s.trusts(usable) { // a tool reads too little to gain from a check of the index
-		if b, ok := s.blockOf(s.summary.load(s), offset); ok {
-			return index.OffsetEntry{Offset: b.From, Pos: b.Pos}, nil
-		}
-	}
-	if err := s.ensureOffsetIndex(); err != nil {
-		return index.OffsetEntry{}, err
-	}
-	trusted := s.trusts(compared) // load this first: a concurrent rebuild does not fix an entry already read
-	e, ok, err := searchIndex(s, s.files().offsets.Lookup, offset)
-	if err != nil || !ok || trusted {
-		return e, err
-	}
-	problem, err := s.backend.confirmOffsetEntry(e, end)
-	if err != nil || problem == "" {
-		return e, err
-	}
-	if err := s.rebuild(problem); err != nil {
-		return e, err
-	}
-	e, _, err = s.files().offsets.Lookup(offset)
-	return e, err
 }
 
 // blockOf returns the timestamp summary block that holds offset, or false if sum is nil or unreadable.
@@ -117,30 +68,23 @@ func (s *Segment) blockOf(sum *summary.Summary, offset int64) (block summary.Blo
 	return block, ok
 }
 
-// confirmOffsetEntry accepts a batch that ends before the entry's offset, but not after it. Older versions of Kafka
-// wrote one entry for several batches that were appended together, with the position of the first and the last offset
-// of the last.
-func (s localSegment) confirmOffsetEntry(e index.OffsetEntry, end int64) (problem string, err error) {
-	if e.Pos >= end && e.Pos < s.size.Load() {
-		return "", nil // the caller reads nothing there
-	}
-	h, ok, err := s.headerAt(e.Pos, end)
-	if !ok || h.LastOffset < s.base {
-		return wrongOffsetEntry(e), err
-	}
-	return offsetEntryProblem(e, h), nil
-}
-
 // UpperBound returns the offset of the first offset index entry at or after a position, or false if there is none.
 //
 // If pos is exactly the position of the first entry, the result is the second entry, as in Kafka
 // (AbstractIndex.binarySearch).
-func (s *Segment) UpperBound(pos int64) (int64, bool, error) {
+func (s *Segment) UpperBound(pos int64) (offset int64, ok bool, err error) {
 	if err := s.ensureOffsetIndex(); err != nil {
 		return 0, false, err
 	}
-	offsets := s.files().offsets
-	e, ok, err := searchIndex(s, offsets.LookupEnd, pos)
+	err = s.searchIndexes(func(f *fileSet) (err error) {
+		offset, ok, err = upperBound(f.offsets, pos)
+		return err
+	})
+	return offset, ok, err
+}
+
+func upperBound(offsets *index.OffsetIndex, pos int64) (int64, bool, error) {
+	e, ok, err := offsets.LookupEnd(pos)
 	if err != nil || !ok || e.Pos != pos {
 		return e.Offset, ok, err
 	}
@@ -161,10 +105,14 @@ func (s *Segment) UpperBound(pos int64) (int64, bool, error) {
 //
 // End verifies the checksum of the last batch, because the log end offset comes from its header.
 func (s *Segment) End(end int64) (next, pos int64, corruption, err error) {
-	if err := s.ensureTrust(endsChecked); err != nil {
+	if err := s.ensureEnds(); err != nil {
 		return 0, 0, nil, err
 	}
-	return s.scanEnd(end)
+	err = s.searchIndexes(func(*fileSet) (err error) {
+		next, pos, corruption, err = s.scanEnd(end)
+		return err
+	})
+	return next, pos, corruption, err
 }
 
 // QuickEnd is like End, for a reader that may never need the segment again. It skips the check of the time index, which
@@ -182,11 +130,10 @@ func (s localSegment) quickEnd(end int64) (next, pos int64, err error) {
 }
 
 func (s *Segment) scanEnd(end int64) (next, pos int64, corruption, err error) {
-	last, _, err := s.files().offsets.Last()
+	sc, err := s.trySeek(lastEntry, end, scanOptions{mayBeTorn: true})
 	if err != nil {
 		return 0, 0, nil, err
 	}
-	sc := s.scan(last.Pos, end, scanOptions{mayBeTorn: true})
 	defer sc.close()
 	sc.readTo(end)
 	if err := sc.ioErr(); err != nil {
@@ -212,14 +159,13 @@ func (s *Segment) VerifiedBatches(from, end int64, fn BatchFunc) error {
 }
 
 func (s *Segment) batches(from, end int64, o scanOptions, fn BatchFunc) error {
-	start, err := s.offsetFloor(from, end)
+	sc, err := s.seek(from, end, o)
 	if err != nil {
 		return err
 	}
-	sc := s.scan(start.Pos, end, o)
 	defer sc.close()
 	load := sc.Batch
-	for sc.seek(from) {
+	for sc.advanceTo(from) {
 		if err := fn(sc.Header(), load); err != nil {
 			return err
 		}

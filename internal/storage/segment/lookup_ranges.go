@@ -19,7 +19,7 @@ type scanStart struct {
 
 func (s localSegment) searchTimeIndex(q summary.Query, _ int64) (scanStart, error) {
 	start, err := s.timeFloor(q.Earliest, q.From)
-	if e := &start.entry; e.unconfirmed && e.Timestamp == q.Earliest && s.defersChecks() {
+	if e := &start.entry; e.unconfirmed && e.Timestamp == q.Earliest && e.source.level < compared {
 		start.offset, e.mustBeFirst = max(start.offset-1, s.base), true
 	}
 	return start, err
@@ -29,29 +29,27 @@ func (s localSegment) searchTimeIndex(q summary.Query, _ int64) (scanStart, erro
 // holds the largest timestamp so far and points to the first batch that has it, so all earlier batches are older than
 // ts.
 func (s *Segment) timeFloor(ts, from int64) (scanStart, error) {
-	if err := s.ensureTrust(usable); err != nil {
+	if err := s.ensureUsable(); err != nil {
 		return scanStart{}, err
 	}
-	trusted := s.trusts(compared) // load this first: a concurrent rebuild does not fix an entry already read
-	e, ok, err := searchIndex(s, s.files().times.Lookup, ts)
-	used := ok && e.Offset >= from
-	return scanStart{offset: max(e.Offset, from), entry: timeEntry{TimeEntry: e, unconfirmed: used && !trusted}}, err
+	var e timeEntry
+	err := s.searchIndexes(func(f *fileSet) error {
+		found, ok, err := f.times.LookupInOrder(ts)
+		e = timeEntry{TimeEntry: found, source: f, unconfirmed: ok && found.Offset >= from}
+		return err
+	})
+	return scanStart{offset: max(e.Offset, from), entry: e}, err
 }
 
-// scanFrom scans the range that the indexes give, which begins at floor and has no known end. The record is usually a
+// scanFrom scans the range that the indexes give, which begins at sc and has no known end. The record is usually a
 // few batches away. But the time index gets no entries while timestamps stall or go backward, so a scan that runs into
 // such a gap switches to the summary.
-func (l *timeLookup) scanFrom(floor index.OffsetEntry, entry timeEntry) error {
-	sc := l.openScanner(floor.Pos)
-	defer l.closeScanner(&sc)
-	if err := sc.anchor(floor); err != nil {
-		return err
-	}
+func (l *timeLookup) scanFrom(sc *scanner, entry timeEntry) error {
 	r := scanRange{pos: sc.End(), end: math.MaxInt64, next: -1, stopAtGap: l.end > smallLogBytes, entry: entry}
 	if r.pos == 0 {
 		r.next = l.s.base
 	}
-	if err := l.scan(&sc, &r); !errors.Is(err, errIndexGap) {
+	if err := l.scan(sc, &r); !errors.Is(err, errIndexGap) {
 		return err
 	}
 
@@ -63,7 +61,7 @@ func (l *timeLookup) scanFrom(floor index.OffsetEntry, entry timeEntry) error {
 
 	// Without a summary, the scan continues as it does in Kafka. Its cost counts toward building one.
 	r.stopAtGap, sc.opts.whole = false, l.s.defersChecks()
-	err := l.scan(&sc, &r)
+	err := l.scan(sc, &r)
 	l.s.summary.noteGap(sc.End() - r.pos)
 	return err
 }
@@ -72,24 +70,24 @@ func (l *timeLookup) scanFrom(floor index.OffsetEntry, entry timeEntry) error {
 // did.
 func (l *timeLookup) trySummaryFirst() (done bool, err error) {
 	s := l.s
-	if err := s.ensureTrust(endsChecked); err != nil {
+	if err := s.ensureEnds(); err != nil {
 		return false, err
 	}
 	slowIndexes := s.summary.needed() || // an earlier lookup ran into a gap
 		l.q.From > s.base || // the time index may describe deleted records
-		!s.trusts(usable) // the indexes would have to be checked against the log first
+		!s.current.load().checked() // the indexes would have to be checked against the log first
 	if !slowIndexes || l.end <= smallLogBytes || s.summary.load(s) == nil {
 		return false, nil
 	}
 	if done, err := l.searchSummary(); !done || err != nil {
 		return false, err
 	}
-	return true, l.traceIndexes()
+	return true, s.searchIndexes(l.traceIndexes)
 }
 
 // traceIndexes records where the indexes would have led a lookup that has not used them.
-func (l *timeLookup) traceIndexes() (err error) {
-	t, f := l.trace, l.s.files()
+func (l *timeLookup) traceIndexes(f *fileSet) (err error) {
+	t := l.trace
 	if t.TimeEntry, _, err = f.times.Lookup(l.q.Earliest); err != nil {
 		return err
 	}
@@ -129,9 +127,17 @@ func (l *timeLookup) searchSummary() (done bool, err error) {
 	return true, err
 }
 
-// TraceEntry returns the last offset index entry at or below offset, to explain a [Segment.Find] that has just run. It
-// starts no check of the index.
-func (s *Segment) TraceEntry(offset int64) (index.OffsetEntry, error) {
-	e, _, err := s.files().offsets.Lookup(offset)
+// TraceEntry returns the last offset index entry at or below offset, to explain a [Segment.Find] that has just run.
+func (s *Segment) TraceEntry(offset int64) (e index.OffsetEntry, err error) {
+	err = s.searchIndexes(func(f *fileSet) (err error) {
+		e, _, err = f.offsets.Lookup(offset)
+		return err
+	})
 	return e, err
+}
+
+// skipTo returns a later start, from which the scan no longer confirms the entry.
+func (start scanStart) skipTo(offset int64) scanStart {
+	start.offset, start.entry.unconfirmed = offset, false
+	return start
 }

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 
 	"tidemark/internal/storage/index"
@@ -16,12 +17,9 @@ type scanRange struct {
 	entry     timeEntry // the time index entry that led to pos, if any
 }
 
-// openScanner returns a scanner that can read past the end of a range, because corruption can only be measured up to
-// the next good batch. It can also read past Segment.clip, the logical end of a remote segment, because the batch that
-// confirms a time index entry may be there.
-func (l *timeLookup) openScanner(pos int64) scanner {
-	return l.s.scan(pos, l.end, scanOptions{pastClip: true})
-}
+// lookupScan lets a lookup read past Segment.clip, the logical end of a remote segment, because the batch that confirms
+// a time index entry may be there.
+var lookupScan = scanOptions{pastClip: true}
 
 func (l *timeLookup) closeScanner(sc *scanner) {
 	l.trace.BatchesScanned += sc.Batches()
@@ -34,7 +32,7 @@ func (l *timeLookup) closeScanner(sc *scanner) {
 func (l *timeLookup) scanBlock(b summary.Block) error {
 	l.trace.BlocksScanned++
 	l.trace.BlockPos = b.Pos
-	sc := l.openScanner(b.Pos)
+	sc := l.s.scan(b.Pos, l.end, lookupScan) // corruption can only be measured up to the next good batch
 	defer l.closeScanner(&sc)
 	if err := sc.Scanner().Prefetch(summary.BlockBytes + record.HeaderSize); err != nil {
 		return err
@@ -51,7 +49,7 @@ func (l *timeLookup) scan(sc *scanner, r *scanRange) error {
 			expected = min(expected, h.BaseOffset) // the previous batch may have been rejected since
 		}
 		if !r.entry.check(&h, l.q.Earliest) {
-			return l.s.rebuildAndRestart(wrongTimeEntry(r.entry.TimeEntry))
+			return l.reject(&r.entry)
 		}
 		if h.LastOffset >= l.s.clip && !r.entry.unconfirmed {
 			break // the rest of this remote segment is not part of the log
@@ -71,21 +69,34 @@ func (l *timeLookup) scan(sc *scanner, r *scanRange) error {
 		}
 	}
 	if r.entry.unconfirmed && r.entry.mustBeReached && sc.ioErr() == nil {
-		return l.s.rebuildAndRestart(wrongTimeEntry(r.entry.TimeEntry))
+		return l.reject(&r.entry)
 	}
 	return sc.ioErr()
 }
 
+// maxWrongEntries lets a lookup try the existing time index and a rebuilt one, before it does without.
+const maxWrongEntries = 2
+
+// reject restarts the lookup after a wrong time index entry.
+func (l *timeLookup) reject(e *timeEntry) error {
+	if l.wrongEntries++; l.wrongEntries >= maxWrongEntries {
+		return errRestart
+	}
+	return cmp.Or(l.s.rebuild(e.source, wrongTimeEntry(e.TimeEntry)), errRestart)
+}
+
 // timeEntry is a time index entry that a scan relies on. Index files have no checksums, and a wrong entry could make
-// the scan begin after the record. So unless the whole index was compared with the log, the scan confirms the entry.
+// the scan begin after the record. So the scan confirms the entry.
 type timeEntry struct {
 	index.TimeEntry
+	source      *fileSet
 	unconfirmed bool
 	// mustBeReached means that the entry is also wrong if the scan ends before its batch. A local segment does not need
 	// this, because checkEnds has ruled out entries past the end of its log.
 	mustBeReached bool
 	// mustBeFirst means that the entry is also wrong if an earlier batch has its timestamp. That matters only if it is the
-	// target timestamp, and the scan then begins at least one batch earlier.
+	// target timestamp, and the scan then begins at least one batch earlier. After a comparison, the checksums of the
+	// index pages rule that out.
 	mustBeFirst bool
 }
 

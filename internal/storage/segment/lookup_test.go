@@ -1,10 +1,9 @@
 package segment
 
 import (
+	"pgregory.net/rapid"
 	"slices"
 	"testing"
-
-	"pgregory.net/rapid"
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
@@ -14,9 +13,9 @@ import (
 // Lookups agree with a linear search, for any index interval and any end, whichever way the indexes came about.
 func TestLookupsAgainstLinearSearch(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		s, err := Create(testEnv(t), 0, Config{
+		s, err := segmentOf(Create(testEnv(t), 0, Config{
 			IndexIntervalBytes: rapid.Int64Range(0, 700).Draw(rt, "interval"), MaxIndexBytes: 1200,
-		})
+		}))
 		must.Succeed(t, err)
 		var all []rec // two for each batch
 		n, next := rapid.Int64Range(1, 25).Draw(rt, "batches"), int64(0)

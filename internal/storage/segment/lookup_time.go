@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"cmp"
 	"errors"
 	"math"
 
@@ -39,16 +38,20 @@ func (l *timeLookup) searchOnce() error {
 	if err != nil {
 		return err
 	}
+	if l.wrongEntries >= maxWrongEntries {
+		start = start.skipTo(l.q.From)
+	}
 
 	// 3. Search the offset index for a file position at or shortly before that offset.
-	floor, err := l.s.offsetFloor(start.offset, l.end)
+	sc, err := l.s.seek(start.offset, l.end, lookupScan)
 	if err != nil {
 		return err
 	}
-	l.trace.TimeEntry, l.trace.OffsetEntry = start.entry.TimeEntry, floor
+	defer l.closeScanner(&sc)
+	l.trace.TimeEntry, l.trace.OffsetEntry = start.entry.TimeEntry, sc.entry
 
 	// 4. Scan the batch headers from that position, and decode the first batch that is new enough.
-	return l.scanFrom(floor, start.entry)
+	return l.scanFrom(&sc, start.entry)
 }
 
 // searchSegment calls searchOnce, and repeats it if an index or the summary turns out to be corrupt.
@@ -68,14 +71,9 @@ func searchSegment(c Candidate, ts int64, trace *Trace) (match, error) {
 }
 
 // errRestart means that the indexes were rebuilt, the summary was discarded or corruption was found, so the search must
-// start over. Restarts are finite: rebuilt indexes are trusted, known corruption is skipped, and maxSummaryFailures
-// limits the summaries.
+// start over. Restarts are finite: known corruption is skipped, and maxWrongEntries and maxSummaryFailures limit the
+// other causes.
 var errRestart = errors.New("restart the lookup")
-
-// rebuildAndRestart rebuilds the indexes from the log, and returns errRestart if that succeeds.
-func (s *Segment) rebuildAndRestart(reason string) error {
-	return cmp.Or(s.rebuild(reason), errRestart)
-}
 
 // Candidate is a segment whose largest timestamp is at least the target of a lookup. It holds the result, unless all of
 // its records that are new enough are deleted, corrupt or outside the bounds.
@@ -92,6 +90,7 @@ type timeLookup struct {
 	end   int64         // Candidate.End
 	trace *Trace
 
+	wrongEntries    int
 	summaryFailures int
 	match           match
 }

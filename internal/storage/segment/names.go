@@ -43,6 +43,12 @@ func (g *nameGuard) whileOwned(change func()) bool {
 
 func (g *nameGuard) owned() bool { return g.whileOwned(func() {}) }
 
+func (g *nameGuard) released() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.state == namesReleased
+}
+
 // release gives up the names. If the segment owns them, it calls cleanUp first.
 func (g *nameGuard) release(cleanUp func()) {
 	g.mu.Lock()
@@ -53,7 +59,7 @@ func (g *nameGuard) release(cleanUp func()) {
 	g.state = namesReleased
 }
 
-// ReleaseNames keeps the remaining users of a closed log from changing the segment's timestamp summary and key index,
+// ReleaseNames keeps the remaining users of a closed log from changing the segment's indexes and timestamp summary,
 // because the path of the directory may soon belong to another log.
 func (s *Segment) ReleaseNames() { s.names.release(func() {}) }
 

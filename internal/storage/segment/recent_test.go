@@ -47,7 +47,7 @@ func TestRecentBatchesFollowTheLog(t *testing.T) {
 	s := written(t, 5)
 	wantLocation(t, s, 108, 800, Location{})
 
-	must.Succeed(t, s.Truncate(104, 400))
+	must.Succeed(t, keepWriter(s.Truncate(104, 400)))
 	if at, ok := s.findRecent(104, 1000); ok {
 		t.Errorf("found the truncated batch %+v", at)
 	}
@@ -58,8 +58,8 @@ func TestRecentBatchesFollowTheLog(t *testing.T) {
 	}
 	wantLocation(t, s, 108, 1100, Location{})
 
-	must.Succeed(t, s.Finish())
-	if list := s.fresh.appends.Load().recent.list; list != nil {
-		t.Errorf("an inactive segment keeps %d locations", len(list))
+	must.Succeed(t, writerOf(s).Finish())
+	if tail := s.tail.Load(); tail != nil {
+		t.Errorf("an inactive segment keeps %d locations", len(tail.recent))
 	}
 }

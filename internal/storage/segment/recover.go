@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"fmt"
 
 	"tidemark/internal/storage/batchlog"
@@ -22,6 +23,7 @@ type BatchFunc func(h record.Header, load func() ([]byte, error)) error
 
 // Recover reads every batch after an unclean shutdown, and rebuilds the offset and time index. It empties the
 // transaction index, which fn must fill again. limit is the base offset of the next segment, or 0 if there is none.
+// The segment must have no readers yet, so the indexes are rewritten in place, which also works on a full disk.
 //
 // If strict is true, Recover verifies checksums and gaps, and skips corruption that is followed by good batches.
 // Otherwise it stops at the first bad header. If fn returns a *record.CorruptError, the batch counts as corrupt. Any
@@ -34,10 +36,8 @@ func (s *Segment) Recover(strict bool, limit int64, fn BatchFunc) (RecoveryResul
 }
 
 func (s *Segment) recoverWith(strict bool, limit int64, w *batchRewriter, fn BatchFunc) (RecoveryResult, error) {
-	s.check.mu.Lock()
-	defer s.check.mu.Unlock()
-	s.writer.mu.Lock()
-	defer s.writer.mu.Unlock()
+	s.checkMu.Lock()
+	defer s.checkMu.Unlock()
 	r, err := s.recoverLocked(strict, limit, w, fn)
 	if err != nil {
 		return r, fmt.Errorf("recover segment %020d: %w", s.base, err)
@@ -54,17 +54,12 @@ func (s *Segment) recoverLocked(strict bool, limit int64, w *batchRewriter, fn B
 	}
 	s.size.Store(size)
 	defer s.flush.dirty.Store(true)
-	b, err := s.startBuild()
-	if err != nil {
+	b := s.newBuilder(f.offsets, f.times)
+	if err := cmp.Or(b.reset(), s.resetTxns()); err != nil {
 		return r, err
 	}
 	if strict { // only a strict scan visits all good batches, which the timestamp summary needs
 		b.summary = summary.New(s.base)
-	}
-	if s.has(HasTxn) {
-		if err := f.txns.Reset(); err != nil {
-			return r, err
-		}
 	}
 	o := scanOptions{checksums: strict, gaps: strict, stopAtCorruption: !strict, noIndex: true, mayBeTorn: true}
 	s.limit.Store(limit)
@@ -82,12 +77,13 @@ func (s *Segment) recoverLocked(strict bool, limit int64, w *batchRewriter, fn B
 		return r, err
 	}
 	r.Corruption, r.TailBytes = sc.Err(), size-r.SizeBytes
-	if err := b.finish(); err != nil {
+	if err := b.write(true); err != nil {
 		return r, err
 	}
-	s.trustOwnIndexes()
+	s.publishIndexes(b, 0)
+	s.setTxnTrust(compared)
 	if strict {
-		s.setVerified(0, r.SizeBytes)
+		s.setVerified()
 		s.summary.set(b.summary)
 	}
 	return r, nil
@@ -119,13 +115,12 @@ func (s *Segment) KeepTail(r RecoveryResult, next int64) {
 	s.recordCorruption(Corruption{
 		Pos: r.SizeBytes, End: r.SizeBytes + r.TailBytes, From: r.NextOffset, To: next, Err: cause,
 	})
-	s.setVerified(r.SizeBytes, r.SizeBytes+r.TailBytes)
 }
 
 // TruncateTail shortens the log to size bytes, which must be the end of a batch. The indexes must have no entries past
 // that point.
 func (s *Segment) TruncateTail(size int64) error {
-	defer s.dropTimeSteps()
+	defer s.nextGeneration()
 	s.summary.beginChange(s, size)
 	s.KeyIndexFile().remove()
 	defer s.flush.dirty.Store(true)

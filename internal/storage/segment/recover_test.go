@@ -93,7 +93,7 @@ func TestKeepNeverOverwrites(t *testing.T) {
 func TestRecoverMovesNoBatchToAZeroedOffset(t *testing.T) {
 	for _, batches := range []int64{2, 3} {
 		for zeroed := range 9 {
-			s, err := Create(testEnv(t), 0, testConfig)
+			s, err := segmentOf(Create(testEnv(t), 0, testConfig))
 			must.Succeed(t, err)
 			add(t, s, sized(t, 0, 512-zeroed, 0))
 			for offset := range batches - 1 {

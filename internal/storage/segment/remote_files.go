@@ -18,9 +18,9 @@ import (
 	"tidemark/vfs"
 )
 
-// newFilesLocked gives the handles a file cache of their own, because they take no descriptors and belong to one
+// addHandles gives the handles a file cache of their own, because they take no descriptors and belong to one
 // caller's context.
-func (s *RemoteSegment) newFilesLocked() *files {
+func (s *RemoteSegment) addHandles(f *fileSet) {
 	r := &s.meta
 	name := r.Files.String()
 	cache := filecache.New(remoteFS{FS: vfs.NewMem(), s: s, log: name}, len(fileKinds))
@@ -37,12 +37,10 @@ func (s *RemoteSegment) newFilesLocked() *files {
 			Remote: &described,
 		}
 	}
-	return &files{
-		log:     cache.File(name, os.O_RDONLY),
-		offsets: index.OpenOffsetIndex(options(layout.OffsetIndex)),
-		times:   index.OpenTimeIndex(options(layout.TimeIndex)),
-		txns:    index.OpenTxnIndex(options(layout.TxnIndex)),
-	}
+	f.log = cache.File(name, os.O_RDONLY)
+	f.offsets = index.OpenOffsetIndex(options(layout.OffsetIndex))
+	f.times = index.OpenTimeIndex(options(layout.TimeIndex))
+	f.txns = index.OpenTxnIndex(options(layout.TxnIndex))
 }
 
 func (s *RemoteSegment) unloadLocked() {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 
-	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/summary"
@@ -49,12 +48,6 @@ func (s *RemoteSegment) searchTimeIndex(q summary.Query, end int64) (scanStart, 
 		}
 	}
 	return start, nil // the indexes give no upper bound, so the scan relies on read-ahead
-}
-
-// skipTo returns a later start, from which the scan no longer confirms the entry.
-func (start scanStart) skipTo(offset int64) scanStart {
-	start.offset, start.entry.unconfirmed = offset, false
-	return start
 }
 
 // prepareScan downloads the bytes for a scan from start to the time index entry next, and returns where to begin.
@@ -161,13 +154,13 @@ func (s *RemoteSegment) confirmTimeEntry(e index.TimeEntry) error {
 	if err == nil {
 		err = s.prefetchScan(at.Pos, at.Pos+confirmBytes)
 	}
-	if err == nil {
-		at, err = s.offsetFloor(e.Offset, size)
-	}
 	if err != nil {
 		return err
 	}
-	sc := s.scan(at.Pos, size, scanOptions{pastClip: true})
+	sc, err := s.seek(e.Offset, size, scanOptions{pastClip: true})
+	if err != nil {
+		return err
+	}
 	defer sc.close()
 	for sc.next() {
 		if h := sc.Header(); h.MaxTimestamp == e.Timestamp {
@@ -180,22 +173,6 @@ func (s *RemoteSegment) confirmTimeEntry(e index.TimeEntry) error {
 		return err
 	}
 	return s.rebuildAndRestart(wrongTimeEntry(e))
-}
-
-// confirmOffsetEntry is stricter than for a local segment, whose index has passed checkEnds. Other bytes can look like
-// a header by chance, so a batch that does not end at the entry's offset must also have a valid checksum.
-func (s *RemoteSegment) confirmOffsetEntry(e index.OffsetEntry, end int64) (problem string, err error) {
-	h, ok, err := s.headerAt(e.Pos, end)
-	if !ok || h.LastOffset < s.base {
-		return wrongOffsetEntry(e), err
-	}
-	if h.LastOffset != e.Offset {
-		first := batchlog.Search{Log: s.Log(), End: end, Base: s.base, Offsets: batchlog.OffsetRange{Limit: batchlog.NoLimit}}
-		if _, good, err := first.Between(e.Pos, e.Pos+1); !good {
-			return wrongOffsetEntry(e), err
-		}
-	}
-	return offsetEntryProblem(e, h), nil
 }
 
 // lacksTimestamps reports whether no record has a timestamp, in which case the metadata holds the file's modification
@@ -239,7 +216,7 @@ func (s *RemoteSegment) maxTimestamp(end int64) (TimestampOffset, bool, error) {
 			s.setLargest(index.TimeEntry{Timestamp: largest, Offset: s.base})
 			return m.TimestampOffset, m.ok && largest >= 0, nil
 		}
-		if err := s.rebuild("no record has the largest timestamp"); err != nil {
+		if err := s.rebuild(s.files(), "no record has the largest timestamp"); err != nil {
 			return TimestampOffset{}, false, err
 		}
 	}
@@ -254,16 +231,15 @@ func (s *RemoteSegment) largestBeforeClip(end int64) (int64, error) {
 	if !s.meta.Clipped {
 		return s.LargestTimestamp()
 	}
-	start, err := s.offsetFloor(s.meta.Next-1, end)
+	sc, err := s.seek(s.meta.Next-1, end, scanOptions{checksums: true})
 	if err != nil {
 		return 0, err
 	}
+	defer sc.close()
 	largest, err := s.timeEntryBeforeClip()
 	if err != nil {
 		return 0, err
 	}
-	sc := s.scan(start.Pos, end, scanOptions{checksums: true})
-	defer sc.close()
 	for sc.next() {
 		largest = larger(largest, sc.Header().MaxTimestamp, sc.Header().LastOffset)
 	}

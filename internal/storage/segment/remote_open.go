@@ -62,7 +62,7 @@ func (d Remote) Before(next RemoteFiles) Remote {
 //
 // [Segment.Size] and [Segment.LargestTimestamp] use the metadata, so they are upper bounds if the segment is clipped.
 func OpenRemote(ctx context.Context, env *RemoteEnv, d Remote, previous *Remote) *RemoteSegment {
-	s := newSegment(&env.env, d.Base, Config{}, 0)
+	s := newSegment(&env.env, d.Base, Config{}, fileSet{})
 	r := &RemoteSegment{Segment: s, shared: env, meta: d, previous: previous, ctx: ctx}
 	s.backend = r
 	s.size.Store(d.SizeBytes)
@@ -71,22 +71,22 @@ func OpenRemote(ctx context.Context, env *RemoteEnv, d Remote, previous *Remote)
 	} else {
 		s.limit.Store(d.Next)
 	}
-	s.largest.entry, s.largest.known = index.TimeEntry{Timestamp: d.LargestTimestamp, Offset: d.Base}, true
+	s.setLargest(index.TimeEntry{Timestamp: d.LargestTimestamp, Offset: d.Base})
 	r.trustStore()
 	return r
 }
 
 // trustStore sets the initial [trustLevel] of the indexes. Checking a whole index would download the log, so it
-// assumes txnsChecked, unless an earlier call has found the indexes to be wrong.
+// treats the segment as sealed, unless an earlier call has found the indexes to be wrong.
 func (s *RemoteSegment) trustStore() {
-	level, found := txnsChecked, s.memo()
+	level, found := endsChecked, s.memo()
 	if found.rebuild != nil {
 		level = unchecked
 	}
 	if found.corruption != nil {
-		s.corruption.list.Store(found.corruption)
+		s.content.update(func(f *contentInfo) { f.corruption = *found.corruption })
 	}
-	s.check.level.Store(int32(level))
+	s.current.update(func(f *fileSet) { f.level, f.txnLevel, f.seal = level, compared, sealStored })
 }
 
 // earlier estimates where the segment's timestamps begin, or returns index.Unknown.
@@ -124,14 +124,13 @@ func (s *RemoteSegment) clippedSize() (int64, error) {
 	if found := s.memo(); found.clipOffset == r.Next {
 		return found.clipPos, nil
 	}
-	start, err := s.offsetFloor(r.Next-1, r.SizeBytes)
+	sc, err := s.seek(r.Next-1, r.SizeBytes, scanOptions{pastClip: true})
 	if err != nil {
 		return 0, err
 	}
-	sc := s.scan(start.Pos, r.SizeBytes, scanOptions{pastClip: true})
 	defer sc.close()
 	pos := r.SizeBytes
-	if sc.seek(r.Next) {
+	if sc.advanceTo(r.Next) {
 		pos = sc.Pos()
 	}
 	if err := sc.ioErr(); err != nil {

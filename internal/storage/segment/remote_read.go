@@ -19,7 +19,7 @@ const trustedLengthBytes = 16 << 20
 func (s *RemoteSegment) PrefetchRead(offset, bytes int64) error {
 	end, err := s.clippedSize()
 	if err == nil {
-		err = s.ensureTrust(usable)
+		err = s.ensureUsable()
 	}
 	if err != nil {
 		return err

@@ -1,13 +1,11 @@
 package segment
 
 import (
+	"cmp"
 	"fmt"
 
 	"tidemark/internal/base/await"
-	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
-	"tidemark/vfs"
 )
 
 // remoteRebuild rebuilds a remote segment's offset and time index in memory. It downloads the whole log, which can
@@ -16,7 +14,7 @@ import (
 type remoteRebuild struct {
 	mu await.Mutex // guards the other fields
 
-	builder indexBuilder
+	builder *indexBuilder
 	pos     int64 // position after the last batch indexed
 	done    bool
 }
@@ -53,7 +51,7 @@ func (s *RemoteSegment) beginRemoteRebuild(reason string) (m *remoteRebuild) {
 func (s *RemoteSegment) noteScan(bytes int64) {
 	if bytes > sparseBytes && !s.trusts(compared) {
 		s.beginRemoteRebuild(fmt.Sprintf("the offset index has no entry for %d bytes", bytes))
-		s.check.level.CompareAndSwap(int32(txnsChecked), int32(unchecked))
+		s.trustStore()
 	}
 }
 
@@ -72,24 +70,20 @@ func (s *RemoteSegment) rebuildLocked(reason string) error {
 			return fmt.Errorf("rebuild indexes of segment %020d: %w", s.base, err)
 		}
 	}
-	repaired := *s.files()
-	repaired.offsets, repaired.times = m.builder.f.offsets, m.builder.f.times
-	s.disk.handles.Store(&repaired)
-	s.setLargest(m.builder.largest)
-	s.trustOwnIndexes()
+	s.files() // new handles would take the place of the rebuilt indexes
+	s.publishIndexes(m.builder, HasIndex|HasTime)
 	return nil
 }
 
 // advance reads the rest of the log through s. It covers the entire files, because Remote.Next may differ in a later
 // call.
 func (m *remoteRebuild) advance(s *RemoteSegment) (err error) {
-	b := &m.builder
-	if b.f == nil {
-		b.f, b.largest = memoryIndexes(s.base), s.noLargest()
-		b.interval = max(s.meta.SizeBytes/maxRebuiltEntries+1, minRebuiltInterval)
+	if m.builder == nil {
+		const maxBytes = (maxRebuiltEntries + 2) * index.TimeEntrySize // includes the closing entry and its spare slot
+		m.builder = s.newBuilder(memoryIndexes(s.base, maxBytes))
+		m.builder.interval = max(s.meta.SizeBytes/maxRebuiltEntries+1, minRebuiltInterval)
 	}
-	b.s = s.Segment
-	defer func() { b.s = nil }() // s holds a caller's context
+	b := m.builder
 	sc := s.scan(m.pos, s.meta.SizeBytes, scanOptions{checksums: true, gaps: true, noIndex: true, pastClip: true})
 	defer sc.close()
 	for sc.next() {
@@ -101,21 +95,12 @@ func (m *remoteRebuild) advance(s *RemoteSegment) (err error) {
 	if err := sc.ioErr(); err != nil {
 		return err
 	}
-	err = b.finish()
+	err = b.write(true)
 	m.done = err == nil
 	return err
 }
 
-// memoryIndexes returns an empty offset and time index for a remote rebuild.
-func memoryIndexes(base int64) *files {
-	cache := filecache.New(vfs.Overlay(vfs.NewMem()), len(fileKinds))
-	options := func(suffix string) index.Options {
-		return index.Options{
-			Files: cache, Name: layout.FileName(base, suffix), BaseOffset: base,
-			MaxSizeBytes: (maxRebuiltEntries + 2) * index.TimeEntrySize, // includes the closing entry and its spare slot
-		}
-	}
-	return &files{
-		offsets: index.OpenOffsetIndex(options(layout.OffsetIndex)), times: index.OpenTimeIndex(options(layout.TimeIndex)),
-	}
+// rebuildAndRestart rebuilds the indexes from the log, and returns errRestart if that succeeds.
+func (s *RemoteSegment) rebuildAndRestart(reason string) error {
+	return cmp.Or(s.rebuild(s.files(), reason), errRestart)
 }

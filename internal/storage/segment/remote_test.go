@@ -56,7 +56,7 @@ func remoteOpener(t *testing.T, d *disk, next int64) func() *Segment {
 func truncatedCopy(t *testing.T, d *disk, next int64) *Segment {
 	s := d.clone().open()
 	pos, err := s.TruncationPosition(next, sizeOf(t, s))
-	must.Succeed(t, errors.Join(err, s.Truncate(next, pos)))
+	must.Succeed(t, errors.Join(err, keepWriter(s.Truncate(next, pos))))
 	return s
 }
 

@@ -19,7 +19,7 @@ const (
 
 // CreateReplacement creates a segment that is to replace others. The names of its files end in suffix until
 // [Segment.Rename]. Files that an earlier attempt left under these names are removed first.
-func CreateReplacement(env *Env, base int64, cfg Config, suffix string) (*Segment, error) {
+func CreateReplacement(env *Env, base int64, cfg Config, suffix string) (*Writer, error) {
 	if err := removeFiles(env, base, suffix); err != nil {
 		return nil, err
 	}
@@ -28,7 +28,7 @@ func CreateReplacement(env *Env, base int64, cfg Config, suffix string) (*Segmen
 	if err != nil {
 		return nil, err
 	}
-	if err := s.makeOffsetIndex(s.files()); err != nil { // Kafka creates it even if the segment stays empty
+	if err := s.makeOffsetIndex(); err != nil { // Kafka creates it even if the segment stays empty
 		s.Discard()
 		return nil, err
 	}
@@ -38,13 +38,13 @@ func CreateReplacement(env *Env, base int64, cfg Config, suffix string) (*Segmen
 // Rename gives the files of a replacement another suffix: .swap, or "" for the ordinary names. If one file cannot be
 // renamed, the others get their old names back. A segment that was deleted meanwhile is left alone.
 func (s *Segment) Rename(suffix string) error {
-	s.disk.mu.Lock()
-	defer s.disk.mu.Unlock()
-	old := s.disk.suffix
-	if s.disk.deleted || suffix == old {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old := s.current.load().suffix
+	if s.Deleted() || suffix == old {
 		return nil
 	}
-	all := s.filesLocked().all()
+	all := s.files().all()
 	renamed, err := s.renameLocked(all[:], suffix)
 	if err == nil {
 		s.names.setSuffix(suffix)
@@ -56,9 +56,9 @@ func (s *Segment) Rename(suffix string) error {
 
 // renameLocked stops at the first error, and returns the number of files that it renamed.
 func (s *Segment) renameLocked(handles []handle, suffix string) (int, error) {
-	s.disk.suffix = suffix
+	s.current.update(func(f *fileSet) { f.suffix = suffix })
 	for i, h := range handles {
-		if err := h.Rename(s.pathLocked(fileKinds[i])); err != nil {
+		if err := h.Rename(s.pathWith(fileKinds[i], suffix)); err != nil {
 			return i, err
 		}
 	}
@@ -68,11 +68,12 @@ func (s *Segment) renameLocked(handles []handle, suffix string) (int, error) {
 // DirMoved updates the paths of the files. Call it after the directory was renamed and [Env.SetDir] was called.
 func (s *Segment) DirMoved() {
 	s.summary.dirMoved()
-	s.disk.mu.Lock()
-	defer s.disk.mu.Unlock()
-	if f := s.disk.handles.Load(); f != nil {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// The update makes a concurrent call of files start over, which may have used the old directory.
+	if f := s.current.update(func(*fileSet) {}); f.log != nil {
 		for i, h := range f.all() {
-			h.SetName(s.pathLocked(fileKinds[i]))
+			h.SetName(s.pathWith(fileKinds[i], f.suffix))
 		}
 	}
 }
@@ -81,16 +82,16 @@ func (s *Segment) DirMoved() {
 // delay their removal by holding a reference.
 func (s *Segment) Delete() error {
 	s.disownFiles()
-	s.disk.mu.Lock()
-	defer s.disk.mu.Unlock()
-	if s.disk.deleted {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.Deleted() {
 		return nil
 	}
-	f := s.filesLocked()
-	s.disk.suffix, s.disk.deleted = DeletedSuffix, true
+	f := s.files()
+	s.current.update(func(f *fileSet) { f.suffix, f.status = DeletedSuffix, deleted })
 	var errs []error
 	for i, h := range f.all() {
-		if err := h.Rename(s.pathLocked(fileKinds[i])); !errors.Is(err, fs.ErrNotExist) {
+		if err := h.Rename(s.pathWith(fileKinds[i], DeletedSuffix)); !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, err)
 		}
 	}
@@ -111,18 +112,12 @@ func (s *Segment) Evict(stop func() bool) {
 }
 
 // Deleted reports whether the files will be removed with the last reference.
-func (s *Segment) Deleted() bool {
-	s.disk.mu.Lock()
-	defer s.disk.mu.Unlock()
-	return s.disk.deleted
-}
+func (s *Segment) Deleted() bool { return s.current.load().status == deleted }
 
 // Discard releases a new segment that never became part of a log, and removes its files.
 func (s *Segment) Discard() {
 	s.disownFiles()
-	s.disk.mu.Lock()
-	s.disk.deleted = true
-	s.disk.mu.Unlock()
+	s.current.update(func(f *fileSet) { f.status = deleted })
 	s.Release()
 }
 
@@ -130,9 +125,9 @@ func (s *Segment) Discard() {
 // directory and removes the indexes. The caller must be the segment's only user.
 func (s *Segment) SetAside(name string) error {
 	s.disownFiles()
-	s.disk.mu.Lock()
-	defer s.disk.mu.Unlock()
-	f := s.filesLocked()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f := s.files()
 	if err := f.log.Rename(filepath.Join(s.env.Dir(), name)); err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 func TestFailedCreationLeavesNoFiles(t *testing.T) {
 	cfg := diskConfig
 	cfg.PreallocateBytes = 1000
-	for _, create := range []func(*Env, int64, Config) (*Segment, error){Create, createCleaned} {
+	for _, create := range []func(*Env, int64, Config) (*Segment, error){createPlain, createCleaned} {
 		complete := newDisk(t)
 		_, err := create(complete.env(), 100, cfg)
 		must.Succeed(t, err)
@@ -101,5 +101,9 @@ func TestSegmentFollowsItsDir(t *testing.T) {
 }
 
 func createCleaned(env *Env, base int64, cfg Config) (*Segment, error) {
-	return CreateReplacement(env, base, cfg, CleanedSuffix)
+	return segmentOf(CreateReplacement(env, base, cfg, CleanedSuffix))
+}
+
+func createPlain(env *Env, base int64, cfg Config) (*Segment, error) {
+	return segmentOf(Create(env, base, cfg))
 }

@@ -56,32 +56,8 @@ func (s *Segment) WithDoubtfulSuccessor(c Corruption) (Corruption, error) {
 
 // StoredAborted returns the plausible entries of the transaction index, without comparing them with the log.
 func (s *Segment) StoredAborted() ([]index.AbortedTxn, error) {
-	s.check.mu.Lock()
-	defer s.check.mu.Unlock()
 	txns, _, err := s.readTxns()
 	return s.plausibleTxns(txns), err
-}
-
-// RewriteAborted durably replaces the entries of the transaction index. New readers wait meanwhile, and restartReaders
-// must make the current ones start over. Only the writer may call it.
-func (s *Segment) RewriteAborted(txns []index.AbortedTxn, restartReaders func()) error {
-	s.check.mu.Lock()
-	level := s.check.level.Load()
-	s.check.level.Store(min(level, int32(usable)))
-	s.distrustTxnFile()
-	restartReaders()
-	err := s.writePendingTxns()
-	if err == nil {
-		err = s.writeTxns(txns, "an earlier segment was repaired")
-	}
-	if err == nil {
-		s.check.level.Store(level)
-	}
-	s.check.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	return s.Flush()
 }
 
 // SaveCorruption keeps the bytes of a corrupt range, as far as the file still has them; see [SaveCutFile].

@@ -14,21 +14,23 @@ type RollParams struct {
 //
 // Unlike in Kafka, a corrupt segment always rolls, because a later recovery by Kafka would delete whatever was appended
 // after the corruption.
-func (s *Segment) ShouldRoll(r RollParams) (bool, error) {
-	size, err := s.Size()
+func (w *Writer) ShouldRoll(r RollParams) (bool, error) {
+	size, err := w.Size()
 	if err != nil {
 		return false, err
 	}
-	if size > r.SegmentBytes-r.SizeBytes || !s.CanHold(r.LastOffset) || size > 0 && s.Corrupt() {
+	if size > r.SegmentBytes-r.SizeBytes || !w.CanHold(r.LastOffset) || size > 0 && w.Corrupt() {
 		return true, nil
 	}
 	if size > 0 {
-		waited, err := s.ageMs(r)
-		if err != nil || waited > r.SegmentMs-s.cfg.JitterMs {
+		waited, err := w.ageMs(r)
+		if err != nil || waited > r.SegmentMs-w.cfg.JitterMs {
 			return true, err
 		}
 	}
-	f := s.files()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f := w.files()
 	if full, err := f.offsets.IsFull(); full || err != nil {
 		return full, err
 	}
@@ -36,34 +38,33 @@ func (s *Segment) ShouldRoll(r RollParams) (bool, error) {
 }
 
 // ageMs returns the age of the segment in record time or, if its first batch has no timestamp, by the clock.
-func (s *Segment) ageMs(r RollParams) (int64, error) {
-	first, err := s.firstTimestamp()
+func (w *Writer) ageMs(r RollParams) (int64, error) {
+	first, err := w.firstTimestamp()
 	if err != nil {
 		return 0, err
 	}
 	if first >= 0 {
 		return r.MaxTimestamp - first, nil
 	}
-	return r.NowMs - s.writer.createdMs, nil
+	return r.NowMs - w.createdMs, nil
 }
 
-// firstTimestamp returns the largest timestamp of the first good batch, or -1. It caches the result without a lock, so
-// only the writer may call it.
-func (s *Segment) firstTimestamp() (int64, error) {
-	if s.writer.firstTsKnown {
-		return s.writer.firstTs, nil
+// firstTimestamp returns the largest timestamp of the first good batch, or -1.
+func (w *Writer) firstTimestamp() (int64, error) {
+	if w.firstTsKnown {
+		return w.firstTs, nil
 	}
-	size, err := s.Size()
+	size, err := w.Size()
 	if err != nil || size == 0 {
 		return -1, err
 	}
-	sc := s.scan(0, size, scanOptions{})
+	sc := w.scan(0, size, scanOptions{})
 	defer sc.close()
 	if !sc.next() {
 		return -1, sc.Err()
 	}
-	s.writer.firstTs, s.writer.firstTsKnown = sc.Header().MaxTimestamp, true
-	return s.writer.firstTs, nil
+	w.firstTs, w.firstTsKnown = sc.Header().MaxTimestamp, true
+	return w.firstTs, nil
 }
 
 // FirstBatchTimestamp returns the largest timestamp of the first batch, or -1 if the log does not begin with a batch

@@ -33,22 +33,23 @@ func TestRollByAge(t *testing.T) {
 		}
 		roll := RollParams{MaxTimestamp: c.next, NowMs: now + c.elapsed, LastOffset: 110, SegmentBytes: 1000, SegmentMs: 100}
 		for restarts := range 2 {
-			if got, err := s.ShouldRoll(roll); got != c.want || err != nil {
+			if got, err := writerOf(s).ShouldRoll(roll); got != c.want || err != nil {
 				t.Errorf("%s, after %d restarts: %v, %v", name, restarts, got, err)
 			}
 			s = restart(t, s)
-			must.Succeed(t, s.Activate(110))
+			must.Succeed(t, keepWriter(s.Activate(110)))
 		}
 	}
 }
 
 // With equal timestamps, the time index stays almost empty.
 func TestRollWhenOnlyTheOffsetIndexIsFull(t *testing.T) {
-	s, err := Create(testEnv(t), 0, Config{MaxIndexBytes: 6 * index.OffsetEntrySize})
+	s, err := segmentOf(Create(testEnv(t), 0, Config{MaxIndexBytes: 6 * index.OffsetEntrySize}))
 	must.Succeed(t, err)
 	for i := range int64(7) {
 		add(t, s, sized(t, i, 100, 5))
-		if got, err := s.ShouldRoll(RollParams{LastOffset: i + 1, SegmentBytes: 1000}); got != (i == 6) || err != nil {
+		got, err := writerOf(s).ShouldRoll(RollParams{LastOffset: i + 1, SegmentBytes: 1000})
+		if got != (i == 6) || err != nil {
 			t.Errorf("with %d index entries: %v, %v", i, got, err)
 		}
 	}
@@ -60,7 +61,7 @@ func TestWriteStopsAtTheLargestPositionOfAnIndexEntry(t *testing.T) {
 	d.inject = failing(faultfs.WriteAt, layout.Log, faultfs.ErrInjected)
 	for room, attempted := range map[int64]bool{199: false, 200: true} {
 		s.size.Store(math.MaxInt32 - room)
-		if _, err := s.Write(nth(t, 0), 0); err == nil || errors.Is(err, faultfs.ErrInjected) != attempted {
+		if err := appendBatch(s, nth(t, 0)); err == nil || errors.Is(err, faultfs.ErrInjected) != attempted {
 			t.Errorf("room for %d bytes: %v", room, err)
 		}
 	}
@@ -72,14 +73,14 @@ func TestFinishCanBeRepeatedAfterAFailure(t *testing.T) {
 		eachFailure(t, func(inject faultfs.Func) {
 			d, cfg := newDisk(t), diskConfig
 			cfg.PreallocateBytes = 4000
-			s, err := Create(d.env(), 100, cfg)
+			s, err := segmentOf(Create(d.env(), 100, cfg))
 			must.Succeed(t, err)
 			for i := range batches {
 				add(t, s, nth(t, i))
 			}
 			must.Succeed(t, s.CloseFiles())
 			d.inject = inject
-			err = s.Finish()
+			err = writerOf(s).Finish()
 			if d.inject = nil; !errors.Is(err, faultfs.ErrInjected) {
 				must.Succeed(t, err)
 			}

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/index"
 	"tidemark/record"
 )
 
@@ -15,13 +16,12 @@ var readers = sync.Pool{New: func() any { return new(batchlog.Reader) }}
 type scanOptions struct {
 	checksums, gaps  bool // see batchlog.Options
 	epochs           bool // check leader epochs; implied by checksums
-	noIndex          bool // the search after corruption must not use the offset index, which may be under construction
+	noIndex          bool // the search after corruption must not use the offset index, which may be wrong
 	stopAtCorruption bool
 	pastClip         bool // continue past Segment.clip, the logical end of a remote segment
 	whole            bool // the caller reads every header up to the end, so large reads waste nothing
 	// mayBeTorn keeps corruption from being recorded if no good batch follows it. A crash leaves such a tail, and the
-	// caller decides how to handle it. A caller that holds writer.mu must set it, because recording the tail takes that
-	// lock.
+	// caller decides how to handle it.
 	mayBeTorn bool
 	log       *StableReader // if not nil, the scan reads the log through it
 }
@@ -33,7 +33,8 @@ type scanner struct {
 	s       *Segment
 	opts    scanOptions
 	end     int64
-	decoded int // batches whose records a timestamp lookup has read
+	entry   index.OffsetEntry // where seek has started the scan
+	decoded int               // batches whose records a timestamp lookup has read
 	done    bool
 	failure error // an I/O error while reading ahead or skipping corruption
 	ahead   int64 // the position up to which readAhead has read
@@ -109,8 +110,8 @@ func (sc *scanner) readAhead() error {
 	return sc.Scanner().Prefetch(readAheadBytes)
 }
 
-// seek moves to the next batch whose last offset is at least offset, and reports whether there is one.
-func (sc *scanner) seek(offset int64) bool {
+// advanceTo moves to the next batch whose last offset is at least offset, and reports whether there is one.
+func (sc *scanner) advanceTo(offset int64) bool {
 	for sc.next() {
 		if sc.Header().LastOffset >= offset {
 			return true
@@ -186,10 +187,9 @@ func (sc *scanner) skipNewCorruption() (bool, error) {
 			return false, err
 		}
 		d.End, d.To = sc.end, search.Offsets.Limit
-		if s.active.Load() {
-			var written int64
-			if written, d.To = s.writtenEnd(); written > sc.end {
-				sc.end, search.End = written, written // a batch that was appended meanwhile may end the corruption
+		if written, active := s.writtenEnd(); active {
+			if d.To = written.next; written.pos > sc.end {
+				sc.end, search.End = written.pos, written.pos // a batch that was appended meanwhile may end the corruption
 				continue
 			}
 		}

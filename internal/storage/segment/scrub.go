@@ -1,41 +1,28 @@
 package segment
 
 import (
+	"cmp"
+
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/summary"
 )
 
-// Scrub does one step of the first full check of an inactive segment. It verifies about budget more bytes, and returns
-// how many. When done is true, the segment is verified and its indexes are checked, so [Segment.Seal] can compute its
-// seal (verification record).
-func (s *Segment) Scrub(budget int64) (read int64, done bool, err error) {
-	if err := s.ensureTrust(endsChecked); err != nil || s.Sealed() { // a matching seal makes the rest unnecessary
-		return 0, err == nil, err
+// NeedsCheck reports whether an inactive segment needs a [Recheck] to get a seal (verification record) or a timestamp
+// summary.
+func (s *Segment) NeedsCheck() (bool, error) {
+	if err := s.ensureEnds(); err != nil { // adopts a stored seal
+		return false, err
 	}
-	size, err := s.Size()
-	if err != nil {
-		return 0, false, err
-	}
-	if !s.Verified() {
-		pos := s.verifiedPrefix()
-		if _, err := s.Verify(pos, min(pos+budget, size), size); err != nil {
-			return 0, false, err
-		}
-		read = max(min(s.verifiedPrefix(), size)-pos, 0)
-		if s.verifiedPrefix() < size {
-			return read, false, nil
-		}
-		s.setAllVerified(size)
-	}
-	return read, true, s.ensureTrust(txnsChecked)
+	needed, err := s.needsSummary()
+	return needed || !s.Sealed() && !s.sealable(), err
 }
 
-// Recheck repeats the full check of an inactive segment, to find bytes that were corrupted on disk since it was
-// verified. Unlike [Segment.Scrub], it ignores the seal, the verified prefix and the cached pages of the offset and
-// time index. It is not safe for concurrent use.
+// Recheck is the full check of an inactive segment: one pass verifies all batches and compares all indexes with them.
+// It ignores earlier checks and cached index pages. It is not safe for concurrent use.
 type Recheck struct {
 	s       *Segment
+	files   *fileSet      // the set that is being checked
 	pos     int64         // where the next step begins
 	next    int64         // lowest offset that the batch at pos may have
 	log     *StableReader // may be nil
@@ -50,7 +37,7 @@ const recheckCacheBytes = 64 << 10
 
 // Recheck starts a new check. [Recheck.Step] does the work.
 func (s *Segment) Recheck() *Recheck {
-	return &Recheck{s: s, next: s.base, indexes: comparison{s: s, largest: s.noLargest()}}
+	return &Recheck{s: s, files: s.files(), next: s.base, indexes: comparison{s: s, largest: s.noLargest()}}
 }
 
 // Reader returns a reader for the bytes that the check will have verified. Call it before the first step, with the size
@@ -153,19 +140,38 @@ func (r *Recheck) scan(upTo, size int64) (ended bool, err error) {
 
 func (r *Recheck) finish(size int64) error {
 	s := r.s
-	s.check.mu.Lock()
-	defer s.check.mu.Unlock()
-	s.setAllVerified(size)
+	s.checkMu.Lock()
+	defer s.checkMu.Unlock()
+	s.setVerified()
 	if r.summary != nil {
 		if err := s.adoptSummary(r.summary, size); err != nil {
 			return err
 		}
 	}
-	if r.problem == "" {
-		r.problem = r.indexes.endOfInactive()
+	if err := r.settleIndexes(); err != nil || s.files().unstored == 0 {
+		return err
 	}
-	if r.problem != "" {
-		return s.backend.rebuildLocked(r.problem)
+	return errUnstored
+}
+
+// settleIndexes rebuilds the indexes or raises their trust. The caller holds checkMu.
+func (r *Recheck) settleIndexes() error {
+	s, f := r.s, r.s.files()
+	switch {
+	case s.isReplaced():
+		return errReplaced
+	case !f.stored(HasIndex):
+		return s.backend.rebuildLocked(errUnstored.Error())
+	case f.offsets == r.files.offsets: // or else they were rebuilt during the check
+		if problem := cmp.Or(r.problem, r.indexes.endOfInactive()); problem != "" {
+			return s.backend.rebuildLocked(problem)
+		}
+		if err := f.checkPages(); err != nil {
+			return s.rebuildAfter("", err)
+		}
+	}
+	if f.largest == nil {
+		s.setLargest(r.indexes.largest)
 	}
 	return s.finishComparison(r.txns.problem)
 }

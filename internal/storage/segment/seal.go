@@ -8,7 +8,6 @@ import (
 
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/record"
 )
 
@@ -31,6 +30,15 @@ type Seal struct {
 	TxnsUnchecked bool
 }
 
+// sealState is what a segment knows about its stored seal.
+type sealState uint8
+
+const (
+	sealUnknown sealState = iota // Env.Seal has not been called
+	sealAbsent
+	sealStored // and it matches the files
+)
+
 // FileSum is the fingerprint of an index file.
 type FileSum struct {
 	SizeBytes int64  // -1 if the file does not exist
@@ -44,16 +52,48 @@ const sumPart = 32 << 10
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Seal computes the seal of the segment, for the caller to store. It returns false if the segment is active, replaced
-// or not fully checked, if it has too much corruption to list, or if new corruption was found during the call.
+// or not fully checked, if it has too much corruption to list, or if its [Version] changed during the call.
 func (s *Segment) Seal() (Seal, bool, error) {
-	if s.active.Load() || !s.Verified() || !s.trusts(txnsChecked) {
+	if !s.sealable() {
 		return Seal{}, false, nil
 	}
+	from := s.Version()
+	seal, ok, err := s.computeSeal()
+	if s.Version() != from || s.isReplaced() {
+		return Seal{}, false, nil
+	}
+	if isBadIndex(err) { // it has changed since its check, so the scrub must check it again
+		s.current.update(func(f *fileSet) { f.level, f.txnLevel, f.seal = endsChecked, unchecked, sealAbsent })
+	}
+	return seal, ok, err
+}
+
+func (s *Segment) sealable() bool {
+	f := s.current.load()
+	return !s.isActive() && s.Verified() && f.fullyChecked() && f.unstored == 0 && len(f.unwritten) == 0
+}
+
+// Version is a comparable value that changes with everything that a [Seal] describes: when an index is replaced, the
+// log is truncated, or corruption is found.
+type Version struct {
+	offsets     *index.OffsetIndex
+	txns        *index.TxnIndex
+	unstored    PresentFiles
+	generation  uint64
+	corruptions int64
+}
+
+// Version returns the current version. It does no I/O.
+func (s *Segment) Version() Version {
+	f := s.files()
+	return Version{f.offsets, f.txns, f.unstored, f.generation, s.content.load().count}
+}
+
+func (s *Segment) computeSeal() (Seal, bool, error) {
 	size, err := s.Size()
 	if err != nil {
 		return Seal{}, false, err
 	}
-	before := s.corruption.list.Load()
 	list := s.knownCorruption()
 	if len(list) > sealMaxCorruption {
 		return Seal{}, false, nil
@@ -71,22 +111,27 @@ func (s *Segment) Seal() (Seal, bool, error) {
 	if seal.Indexes, err = s.indexSums(); err != nil {
 		return Seal{}, false, err
 	}
+	if seal.Indexes[2].SizeBytes > 2*sumPart { // no lookup could confirm the entries that indexSums has skipped
+		if err := s.files().txns.Check(); err != nil {
+			return Seal{}, false, err
+		}
+	}
 	seal.Aborts = seal.Indexes[2].SizeBytes > 0
-	return seal, s.corruption.list.Load() == before && !s.disk.replaced.Load(), nil
+	return seal, true, nil
 }
 
 // Sealed reports whether the segment is known to have a matching seal.
-func (s *Segment) Sealed() bool { return s.check.sealed.Load() }
+func (s *Segment) Sealed() bool { return s.current.load().seal == sealStored }
 
 // SetSealed records that the caller has stored the seal.
-func (s *Segment) SetSealed() { s.check.sealed.Store(true) }
+func (s *Segment) SetSealed() { s.current.update(func(f *fileSet) { f.seal = sealStored }) }
 
-// trySeal adopts the results in the stored seal, if there is one and it matches the files. The caller holds check.mu.
+// trySeal adopts the results in the stored seal, if there is one and it matches the files. The caller holds checkMu.
 func (s *Segment) trySeal() error {
-	if s.env.Seal == nil || s.check.sealTried || s.active.Load() {
+	if s.env.Seal == nil || s.current.load().seal != sealUnknown || s.isActive() {
 		return nil
 	}
-	s.check.sealTried = true
+	s.current.update(func(f *fileSet) { f.seal = sealAbsent })
 	seal, ok := s.env.Seal(s.base)
 	if !ok {
 		return nil
@@ -109,17 +154,16 @@ func (s *Segment) trySeal() error {
 		s.recordCorruption(d)
 	}
 	s.setLargest(seal.Largest)
-	s.setAllVerified(seal.SizeBytes)
-	s.check.corruptionAtBuild = s.corruption.count.Load()
-	switch {
-	case seal.TxnsUnchecked:
-		s.raiseTrust(usable)
-	case max(seal.Indexes[0].SizeBytes, seal.Indexes[1].SizeBytes) <= 2*sumPart:
-		s.raiseTrust(compared)
-	default:
-		s.raiseTrust(txnsChecked) // the checksums skip the middle of the files, so entries still need confirmation
-	}
-	s.check.sealed.Store(true)
+	s.setVerified()
+	s.current.update(func(f *fileSet) {
+		f.level, f.seal, f.corruptionAtBuild = compared, sealStored, s.content.load().count
+		if max(seal.Indexes[0].SizeBytes, seal.Indexes[1].SizeBytes) > 2*sumPart {
+			f.level = endsChecked // the checksums skip the middle of the files
+		}
+		if !seal.TxnsUnchecked {
+			f.txnLevel = compared
+		}
+	})
 	return nil
 }
 
@@ -140,7 +184,7 @@ func (s *Segment) sealMismatch(seal Seal) (string, error) {
 		return "the first or the last batch has changed", nil
 	}
 	sums, err := s.indexSums()
-	if isUnreadable(err) {
+	if isBadIndex(err) {
 		return err.Error(), nil
 	}
 	if err != nil {
@@ -170,11 +214,10 @@ func (s *Segment) isRepaired(d Corruption) (bool, error) {
 
 // lastBatchPos returns 0 if there is no batch.
 func (s *Segment) lastBatchPos(size int64) (int64, error) {
-	last, _, err := s.files().offsets.Last()
+	sc, err := s.trySeek(lastEntry, size, scanOptions{mayBeTorn: true})
 	if err != nil {
 		return 0, err
 	}
-	sc := s.scan(last.Pos, size, scanOptions{mayBeTorn: true})
 	defer sc.close()
 	pos := int64(0)
 	for sc.next() {
@@ -204,22 +247,22 @@ func (s *Segment) headerSum(pos, size int64) (uint32, error) {
 }
 
 func (s *Segment) indexSums() (sums [3]FileSum, err error) {
-	s.disk.mu.Lock()
-	names := [3]string{s.pathLocked(layout.OffsetIndex), s.pathLocked(layout.TimeIndex), s.pathLocked(layout.TxnIndex)}
-	s.disk.mu.Unlock()
+	f := s.files()
+	verify := [...]func([]byte) error{f.offsets.VerifyPrefix, f.times.VerifyPrefix, f.txns.VerifyPrefix}
 	for i, p := range []PresentFiles{HasIndex, HasTime, HasTxn} {
 		sums[i].SizeBytes = -1
 		if !s.has(p) {
 			continue
 		}
-		if sums[i], err = s.fileSum(names[i]); err != nil {
+		if sums[i], err = s.fileSum(s.path(fileKinds[i+1]), verify[i]); err != nil {
 			return sums, err
 		}
 	}
 	return sums, nil
 }
 
-func (s *Segment) fileSum(name string) (FileSum, error) {
+// fileSum also passes the beginning of the file to verify, or all of it if the checksum covers all.
+func (s *Segment) fileSum(name string, verify func([]byte) error) (FileSum, error) {
 	f, err := s.env.Files.FS().Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return FileSum{SizeBytes: -1}, nil
@@ -243,5 +286,8 @@ func (s *Segment) fileSum(name string) (FileSum, error) {
 		return sum, err
 	}
 	sum.Sum = crc32.Checksum(buf, castagnoli)
-	return sum, nil
+	if tail > head {
+		buf = buf[:head]
+	}
+	return sum, verify(buf)
 }

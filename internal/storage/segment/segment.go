@@ -3,9 +3,9 @@ package segment
 import (
 	"fmt"
 	"math"
-	"os"
 	"sync/atomic"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/layout"
 )
@@ -33,41 +33,36 @@ type Segment struct {
 	backend backend
 	clip    int64 // batches that reach this offset are not part of the log; batchlog.NoLimit unless [Remote.Clipped]
 
-	refs   atomic.Int32
-	active atomic.Bool // true from Create, Activate or Truncate until Finish
-	// size is the length of the log without preallocated space; -1 until Size loads it. Write raises it before
-	// Index raises writer.indexedTo, so no index entry of an append points beyond it. Only Undo, a truncation and
-	// recovery lower it.
+	refs atomic.Int32
+	// size is the length of the log without preallocated space; -1 until Size loads it. An append raises it before it
+	// writes index entries, so no entry points beyond it.
 	size atomic.Int64
 	// limit is the base offset of the next segment; 0 if there is none, and the offsets then have no such bound. The log
 	// sets it when it lists, rolls or compacts, and a truncation clears it.
 	limit atomic.Int64
 
-	fresh           freshState
-	openTxn         atomic.Pointer[int64] // see OpenTxn
-	stepsGeneration atomic.Uint64         // cache key of this segment's [timeSteps] in env.Pages
+	current published[fileSet]
+	content published[contentInfo]
+	tail    atomic.Pointer[tail] // nil unless the segment is active
+	names   nameGuard
+	summary summaryStore
 
-	// Each group below has its own mutex, and the type's comment gives its rules. Take the mutexes in this order, and
-	// those of the packages index and filecache after them. A rebuild of the transaction index reads earlier segments
-	// while it holds check.mu and writer.mu, so never lock a later segment while holding one of these two.
-	flush      flushState
-	check      checkState
-	writer     writerState
-	pending    pendingTxns
-	corruption corruptionState
-	verified   verifiedState
-	largest    largestState
-	names      nameGuard
-	summary    summaryStore
-	disk       diskState
-	unreadable atomic.Pointer[unreadableState] // nil until a read fails
+	// checkMu is held for the whole of a check or rebuild, so that readers share one. No append, roll or flush needs it.
+	// A rebuild of the transaction index reads earlier segments, so never lock a later segment while holding it.
+	checkMu locks.Mutex
+	// mu is held to append to the files, and to replace, rename or remove them. Only the writer may read the disk while
+	// holding it. It comes after checkMu, and before names.mu and the locks of the packages index and filecache.
+	mu    locks.Mutex
+	flush flushState
 }
 
-func newSegment(env *Env, base int64, cfg Config, present PresentFiles) *Segment {
+func newSegment(env *Env, base int64, cfg Config, files fileSet) *Segment {
 	s := &Segment{env: env, base: base, cfg: cfg, clip: batchlog.NoLimit}
 	s.backend = localSegment{s}
-	s.summary.init(env, base, &s.names, present)
-	s.dropTimeSteps()
+	s.summary.init(env, base, &s.names, files.present)
+	files.generation = env.Pages.NewGeneration()
+	s.current.value.Store(&files)
+	s.content.value.Store(&unreadContent)
 	s.refs.Store(1)
 	return s
 }
@@ -75,56 +70,10 @@ func newSegment(env *Env, base int64, cfg Config, present PresentFiles) *Segment
 // Open returns the segment of an existing .log file. It does no I/O, so that startup time does not depend on
 // the number of segments.
 func Open(env *Env, base int64, cfg Config, present PresentFiles) *Segment {
-	s := newSegment(env, base, cfg, present)
+	s := newSegment(env, base, cfg, fileSet{indexSet: indexSet{present: present}})
 	s.names.setSuffix("")
-	s.disk.presentAtOpen = present
-	s.disk.present.Store(uint32(present))
 	s.size.Store(-1)
-	s.writer.createdMs = env.Clock().UnixMilli()
 	return s
-}
-
-// Create creates an empty, active segment. The .index file appears with the first [Segment.Write].
-func Create(env *Env, base int64, cfg Config) (*Segment, error) { return create(env, base, cfg, "") }
-
-// create is like Create, but appends a suffix to the file names.
-func create(env *Env, base int64, cfg Config, suffix string) (*Segment, error) {
-	s := newSegment(env, base, cfg, 0)
-	s.names.setSuffix(suffix)
-	s.disk.suffix = suffix
-	s.trustOwnIndexes()
-	s.active.Store(true)
-	s.flush.dirty.Store(true)
-	s.setVerifiedFrom(0)
-	s.largest.known, s.largest.entry = true, s.noLargest()
-	s.writer.createdMs = env.Clock().UnixMilli()
-	if err := s.createFiles(); err != nil {
-		// If appends continue in the previous segment, a leftover file would make its records above base look corrupt.
-		s.Discard()
-		return nil, fmt.Errorf("create segment %020d: %w", base, err)
-	}
-	return s, nil
-}
-
-func (s *Segment) createFiles() error {
-	f := s.files()
-	log := s.env.Files.File(f.log.Name(), os.O_RDWR|os.O_CREATE)
-	if _, err := log.Acquire(); err != nil {
-		return err
-	}
-	defer log.Release()
-	f.log = log
-	if s.cfg.PreallocateBytes > 0 {
-		if err := log.Truncate(s.cfg.PreallocateBytes); err != nil {
-			return err
-		}
-		s.writer.preallocated = true
-	}
-	if err := f.times.Grow(); err != nil {
-		return err
-	}
-	s.setPresent(HasTime)
-	return nil
 }
 
 // BaseOffset returns the offset in the names of the files. No batch of the segment lies below it.
@@ -178,13 +127,13 @@ func (s *Segment) Release() {
 	if n > 0 {
 		return
 	}
-	s.disk.mu.Lock()
-	defer s.disk.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if err := s.closeFilesLocked(); err != nil {
 		s.env.Logger.Warn("cannot close the files of a segment", "segment", s.base, "error", err)
 	}
-	if s.disk.deleted {
-		if err := removeFiles(s.env, s.base, s.disk.suffix); err != nil {
+	if f := s.current.load(); f.status == deleted {
+		if err := removeFiles(s.env, s.base, f.suffix); err != nil {
 			s.env.Logger.Warn("cannot remove the files of a deleted segment; will retry at the next startup",
 				"segment", s.base, "error", err)
 		}

@@ -74,7 +74,7 @@ func TestWorkedExamples(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			s, err := Create(testEnv(t), 7000, Config{IndexIntervalBytes: 4096, MaxIndexBytes: 10485760})
+			s, err := segmentOf(Create(testEnv(t), 7000, Config{IndexIntervalBytes: 4096, MaxIndexBytes: 10485760}))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -91,7 +91,7 @@ func TestWorkedExamples(t *testing.T) {
 			if got := times(t, s); got != test.times {
 				t.Errorf("time index\n %s, want\n %s", got, test.times)
 			}
-			if err := s.Finish(); err != nil {
+			if err := writerOf(s).Finish(); err != nil {
 				t.Fatal(err)
 			}
 			if got := times(t, s); got != test.finished {
@@ -103,13 +103,13 @@ func TestWorkedExamples(t *testing.T) {
 
 // With segment.index.bytes=60, Kafka's time index fills up first, because it keeps one slot free.
 func TestSmallIndexesRoll(t *testing.T) {
-	s, err := Create(testEnv(t), 0, Config{IndexIntervalBytes: 0, MaxIndexBytes: 60})
+	s, err := segmentOf(Create(testEnv(t), 0, Config{IndexIntervalBytes: 0, MaxIndexBytes: 60}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Release()
 	for i := range int64(6) {
-		roll, err := s.ShouldRoll(RollParams{SizeBytes: 100, MaxTimestamp: i, LastOffset: i, SegmentBytes: 1 << 20,
+		roll, err := writerOf(s).ShouldRoll(RollParams{SizeBytes: 100, MaxTimestamp: i, LastOffset: i, SegmentBytes: 1 << 20,
 			SegmentMs: 1 << 40})
 		if err != nil {
 			t.Fatal(err)
@@ -121,7 +121,7 @@ func TestSmallIndexesRoll(t *testing.T) {
 			add(t, s, sized(t, i, 100, i))
 		}
 	}
-	if err := s.Finish(); err != nil {
+	if err := writerOf(s).Finish(); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]int64{".index": 32, ".timeindex": 48, ".log": 500} {
@@ -154,13 +154,13 @@ func TestShouldRoll(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			s, err := Create(testEnv(t), 0, Config{IndexIntervalBytes: 4096, MaxIndexBytes: 1200})
+			s, err := segmentOf(Create(testEnv(t), 0, Config{IndexIntervalBytes: 4096, MaxIndexBytes: 1200}))
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer s.Release()
 			add(t, s, sized(t, 0, 100, 1000))
-			got, err := s.ShouldRoll(test.roll)
+			got, err := writerOf(s).ShouldRoll(test.roll)
 			if err != nil || got != test.want {
 				t.Errorf("got %v, %v, want %v", got, err, test.want)
 			}
@@ -171,7 +171,7 @@ func TestShouldRoll(t *testing.T) {
 // A reference keeps a deleted segment readable.
 func TestReferences(t *testing.T) {
 	env := testEnv(t)
-	s, err := Create(env, 0, Config{IndexIntervalBytes: 4096, MaxIndexBytes: 1200, PreallocateBytes: 5000})
+	s, err := segmentOf(Create(env, 0, Config{IndexIntervalBytes: 4096, MaxIndexBytes: 1200, PreallocateBytes: 5000}))
 	if err != nil {
 		t.Fatal(err)
 	}

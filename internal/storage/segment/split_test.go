@@ -13,7 +13,7 @@ func TestWideSegmentIsServedAndSplitOnlyIfIntact(t *testing.T) {
 	const last = 100 + math.MaxInt32 // the last offset that an index entry can store
 	s := written(t, 0)
 	for i, offset := range []int64{100, last, last + 1, last + 2} {
-		_, err := s.Write(sized(t, offset, 600, int64(i)), 0)
+		_, err := s.files().log.WriteAt(sized(t, offset, 600, int64(i)), sizeOf(t, s))
 		must.Succeed(t, err)
 		s = reopen(s)
 		wantFound(t, s, int64(i), offset)

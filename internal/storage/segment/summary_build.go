@@ -14,7 +14,7 @@ import (
 // gap in the time index has the log read for that purpose alone.
 
 // adoptSummary takes a summary of the first covered bytes, and adds the batches that were appended since. The caller
-// holds check.mu, which excludes truncations.
+// holds checkMu, which excludes truncations in place.
 func (s *Segment) adoptSummary(sum *summary.Summary, covered int64) error {
 	size, err := s.Size()
 	if err == nil {
@@ -31,7 +31,7 @@ func (s *Segment) adoptSummary(sum *summary.Summary, covered int64) error {
 func (s *Segment) StoreSummary() { s.summary.store(s, s.Verified()) }
 
 func (s *Segment) finishedSize() (int64, bool) {
-	finished := !s.active.Load() // load this first, because the size is final only afterwards
+	finished := !s.isActive() // load this first, because the size is final only afterwards
 	return s.size.Load(), finished
 }
 
@@ -110,8 +110,8 @@ func (s *Segment) summaryForLookup(end int64) (*summary.Summary, error) {
 
 // buildSummary builds a missing summary from the headers in the first end bytes, and of the batches appended since.
 func (s *Segment) buildSummary(end int64) (*summary.Summary, error) {
-	s.check.mu.Lock()
-	defer s.check.mu.Unlock()
+	s.checkMu.Lock()
+	defer s.checkMu.Unlock()
 	if sum := s.summary.load(s); sum != nil || !s.names.owned() { // another lookup was here first
 		return sum, nil
 	}
@@ -125,14 +125,11 @@ func (s *Segment) buildSummary(end int64) (*summary.Summary, error) {
 // Summarized reports whether the segment is known not to need a new summary. It does no I/O.
 func (s *Segment) Summarized() bool { return s.summary.sufficient() }
 
-// NeedsSummary reports whether the scrub should give an inactive segment a new summary, which [Segment.Recheck] does.
+// needsSummary reports whether the scrub should give an inactive segment a new summary, which [Segment.Recheck] does.
 // It should if the segment has none, or if its summary lacks smallest timestamps and the log has to be read anyway.
-func (s *Segment) NeedsSummary() (bool, error) {
+func (s *Segment) needsSummary() (bool, error) {
 	if s.Summarized() {
 		return false, nil
-	}
-	if err := s.ensureTrust(endsChecked); err != nil { // loads the verification record, which Verified depends on
-		return false, err
 	}
 	size, err := s.Size()
 	if err != nil {

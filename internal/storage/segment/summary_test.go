@@ -67,7 +67,7 @@ func TestWriterContinuesWhileTheSummaryReads(t *testing.T) {
 			[]string{"append", "undo"},
 		},
 		"store": {
-			func(h *history) { must.Succeed(h.t, h.s.Finish()) },
+			func(h *history) { must.Succeed(h.t, writerOf(h.s).Finish()) },
 			func(h *history) { h.s.StoreSummary() },
 			[]string{"truncate"},
 		},
@@ -94,7 +94,7 @@ func TestWriterContinuesWhileTheSummaryReads(t *testing.T) {
 
 func TestSegmentOfAClosedLogStoresNoSummary(t *testing.T) {
 	h := newHistory(t, 30)
-	must.Succeed(t, h.s.Finish())
+	must.Succeed(t, writerOf(h.s).Finish())
 	h.s.ReleaseNames()
 	h.s.StoreSummary()
 	if _, err := h.disk.Stat("/d/" + layout.SummaryName(100)); !errors.Is(err, fs.ErrNotExist) {

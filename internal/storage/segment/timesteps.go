@@ -127,7 +127,7 @@ type stepsSlot struct {
 // stepsSlot returns the slot of the scanner's batch. Call it before reading the records. If the log is truncated
 // meanwhile, the steps then go to the old generation, where no lookup finds them.
 func (s *Segment) stepsSlot(sc *scanner) (stepsSlot, error) {
-	slot := stepsSlot{cache: s.env.Pages, generation: s.stepsGeneration.Load(), pos: sc.Pos()}
+	slot := stepsSlot{cache: s.env.Pages, generation: s.current.load().generation, pos: sc.Pos()}
 	raw, err := sc.Scanner().RawHeader()
 	copy(slot.header[:], raw)
 	return slot, err
@@ -150,6 +150,3 @@ func (slot *stepsSlot) storeVisit() {
 func (slot *stepsSlot) store(b *stepsBuilder) {
 	slot.cache.PutTimeSteps(slot.generation, slot.pos, b.build(slot.header[:]))
 }
-
-// dropTimeSteps makes the segment's time steps unreachable. The cache eventually evicts them.
-func (s *Segment) dropTimeSteps() { s.stepsGeneration.Store(s.env.Pages.NewGeneration()) }

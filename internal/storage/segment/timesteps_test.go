@@ -2,10 +2,9 @@ package segment
 
 import (
 	"bytes"
+	"pgregory.net/rapid"
 	"slices"
 	"testing"
-
-	"pgregory.net/rapid"
 
 	"tidemark/record"
 )
@@ -53,7 +52,7 @@ func TestTimeStepsMatchTheRecords(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		env := testEnv(t)
 		env.TimeStepsMinBytes = 1
-		s, err := Create(env, 0, Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 16})
+		s, err := segmentOf(Create(env, 0, Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 16}))
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -104,7 +103,7 @@ func steps(t testing.TB, base, ts int64, n, size int, codec record.Codec) record
 // withTimeSteps returns a segment with one batch that has time steps. Its offsets and timestamps run from 0 to 999.
 func withTimeSteps(t testing.TB, codec record.Codec) *Segment {
 	t.Helper()
-	s, err := Create(testEnv(t), 0, Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 16})
+	s, err := segmentOf(Create(testEnv(t), 0, Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 16}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,14 +142,7 @@ func TestTimeStepsGoWithTheBatch(t *testing.T) {
 	other := steps(t, 0, 5, 1000, 1000, record.None)
 	for name, change := range map[string]func(s *Segment) error{
 		"truncated": func(s *Segment) error {
-			if err := s.Truncate(0, 0); err != nil {
-				return err
-			}
-			add(t, s, other)
-			return nil
-		},
-		"undone": func(s *Segment) error {
-			if err := s.Undo(Savepoint{}, 0); err != nil {
+			if err := keepWriter(s.Truncate(0, 0)); err != nil {
 				return err
 			}
 			add(t, s, other)
@@ -163,11 +155,11 @@ func TestTimeStepsGoWithTheBatch(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := withTimeSteps(t, record.None)
-			generation := s.stepsGeneration.Load()
+			generation := s.current.load().generation
 			if err := change(s); err != nil {
 				t.Fatal(err)
 			}
-			if name != "overwritten" && s.stepsGeneration.Load() == generation {
+			if name != "overwritten" && s.current.load().generation == generation {
 				t.Error("the time steps were not cleared")
 			}
 			for range 3 {
@@ -196,13 +188,13 @@ func TestTimeStepsOfCorruption(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			env := testEnv(t)
-			s, err := Create(env, 0, Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 16})
+			s, err := segmentOf(Create(env, 0, Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 16}))
 			if err != nil {
 				t.Fatal(err)
 			}
 			add(t, s, c.batch)
 			add(t, s, good)
-			if err := s.Finish(); err != nil {
+			if err := writerOf(s).Finish(); err != nil {
 				t.Fatal(err)
 			}
 			s.Release()
@@ -220,7 +212,7 @@ func TestTimeStepsOfCorruption(t *testing.T) {
 // A batch with too many steps is decoded every time.
 func TestTimeStepsAreBounded(t *testing.T) {
 	env := testEnv(t)
-	s, err := Create(env, 0, Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 16})
+	s, err := segmentOf(Create(env, 0, Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 16}))
 	if err != nil {
 		t.Fatal(err)
 	}

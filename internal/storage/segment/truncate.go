@@ -1,20 +1,21 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"slices"
+	"os"
 
 	"tidemark/internal/storage/batchlog"
 )
 
-// errReplaced stops a reader of a replaced segment from rebuilding the indexes of the new segment from the old log.
+// errReplaced keeps the readers of a replaced segment from using or rebuilding the indexes of the new segment.
 var errReplaced = errors.New("the segment was replaced by a truncation")
 
 // TruncationPosition returns the position at which to truncate so that the log ends below offset. That is the start of
 // the first batch that reaches offset, the start of the corruption in which offset was lost, or else end.
 func (s *Segment) TruncationPosition(offset, end int64) (int64, error) {
-	if err := s.ensureTrust(usable); err != nil { // a truncation relies on the time index too
+	if err := s.ensureUsable(); err != nil { // a truncation relies on the time index too
 		return 0, err
 	}
 	at, found, err := s.Find(offset, end)
@@ -33,155 +34,126 @@ func (s *Segment) TruncationPosition(offset, end int64) (int64, error) {
 }
 
 // Truncate truncates the log at pos, which [Segment.TruncationPosition] returned for offset, and makes the segment
-// active. If a reader may still use the bytes after pos, call [Segment.Replace] instead.
-func (s *Segment) Truncate(offset, pos int64) error {
-	s.check.mu.Lock()
-	defer s.check.mu.Unlock()
-	if err := s.truncateFiles(offset, pos); err != nil {
-		return err
-	}
-	return s.recomputeLargest(pos)
+// active. It needs no free space. If a reader may still use the bytes after pos, call [Segment.Replace] instead.
+func (s *Segment) Truncate(offset, pos int64) (*Writer, error) {
+	s.checkMu.Lock()
+	defer s.checkMu.Unlock()
+	return s.continueAt(logEnd{pos, offset}, func() error { return s.TruncateTail(pos) })
 }
 
-func (s *Segment) truncateFiles(offset, pos int64) error {
-	s.writer.mu.Lock()
-	defer s.writer.mu.Unlock()
-	s.check.inheritedSize.Store(s.inheritedBelow(pos))
-	if err := s.truncateIndexes(offset); err != nil {
-		return fmt.Errorf("truncate segment %020d: %w", s.base, err)
-	}
-	if err := s.TruncateTail(pos); err != nil {
-		return err
-	}
-	s.limit.Store(0)
-	s.check.sealed.Store(false) // the next roll must store a new verification record
-	s.resetWriter(offset, pos)
-	return nil
-}
-
-// inheritedBelow returns the value of check.inheritedSize after a truncation at pos.
-func (s *Segment) inheritedBelow(pos int64) int64 {
-	if s.active.Load() {
-		return min(s.check.inheritedSize.Load(), pos)
-	}
-	return pos
-}
-
-// truncateIndexes drops the entries from offset on, and makes the segment active.
-func (s *Segment) truncateIndexes(offset int64) error {
-	if err := s.writePendingTxns(); err != nil {
-		return err
-	}
+// continueAt truncates the indexes, calls truncateLog, and makes the segment active. It rebuilds an index that turns
+// out to be bad. The caller holds checkMu, or is the segment's only user.
+func (s *Segment) continueAt(end logEnd, truncateLog func() error) (*Writer, error) {
 	defer s.flush.dirty.Store(true)
-	f := s.files()
-	if err := f.offsets.Truncate(offset); err != nil {
-		return err
-	}
-	if err := f.times.Truncate(offset); err != nil {
-		return err
-	}
-	if s.has(HasTxn) {
-		if err := f.txns.Truncate(offset); err != nil {
-			return err
+	s.mu.Lock()
+	f, active := s.files(), s.isActive()
+	s.current.update(func(f *fileSet) {
+		if f.seal = sealAbsent; !active || end.pos < f.inherited.pos {
+			f.inherited.pos = end.pos
 		}
+	})
+	problem, err := asProblem(cmp.Or(f.offsets.Truncate(end.next), f.times.Truncate(end.next), s.growIndexes()))
+	txnProblem, txnErr := asProblem(s.truncateTxns(end.next))
+	largest, _ := s.cachedLargest() // an upper bound until recomputeLargest
+	w := s.newWriter(end, largest)
+	s.mu.Unlock()
+	if err := cmp.Or(err, txnErr); err != nil {
+		return nil, fmt.Errorf("truncate segment %020d: %w", s.base, err)
 	}
-	if err := f.offsets.Grow(); err != nil {
-		return err
+	if err := truncateLog(); err != nil {
+		return nil, err
 	}
-	s.active.Store(true)
-	s.setPresent(HasIndex | HasTime)
-	return f.times.Grow()
-}
-
-func (s *Segment) resetWriter(offset, size int64) {
-	w := &s.writer
-	if size == 0 {
-		w.createdMs, w.firstTsKnown = s.env.Clock().UnixMilli(), false
+	if s.limit.Store(0); problem == "" {
+		err = s.recomputeLargest(end.pos)
 	}
-	w.appendPoint, w.preallocated = appendPoint{indexedTo: size, nextOffset: offset}, false
-	s.setVerifiedFrom(size)
+	if err != nil || problem != "" {
+		err = s.rebuildAfter(problem, err)
+	}
+	if err == nil && txnProblem != "" {
+		err = s.rebuildTxns(txnProblem)
+	}
+	return w, err
 }
 
 // recomputeLargest finds the largest timestamp after a truncation, from the last time index entry and the batches after
-// it. The caller must not hold writer.mu, which the scan takes if the log now ends in corruption.
+// it. It confirms the last entry of both indexes, because the entries of new batches must follow them.
 func (s *Segment) recomputeLargest(size int64) error {
-	largest, _, err := s.files().times.Last()
+	sc, err := s.trySeek(lastEntry, size, scanOptions{})
 	if err != nil {
 		return err
 	}
-	start, _, err := s.files().offsets.Lookup(largest.Offset)
+	sc.close()
+	largest, ok, err := s.files().times.Last()
 	if err != nil {
 		return err
 	}
-	sc := s.scan(start.Pos, size, scanOptions{})
+	if sc, err = s.trySeek(largest.Offset, size, scanOptions{}); err != nil {
+		return err
+	}
 	defer sc.close()
+	if ok && (!sc.advanceTo(largest.Offset) || sc.Header().MaxTimestamp != largest.Timestamp) {
+		return cmp.Or[error](sc.ioErr(), mismatchError(wrongTimeEntry(largest)))
+	}
 	for sc.next() {
-		if h := sc.Header(); h.LastOffset >= largest.Offset { // an earlier batch can only be newer if it is corrupt
-			largest = larger(largest, h.MaxTimestamp, h.LastOffset)
-		}
+		largest = larger(largest, sc.Header().MaxTimestamp, sc.Header().LastOffset)
 	}
 	if err := sc.ioErr(); err != nil {
 		return err
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.setLargest(largest)
 	return nil
 }
 
 // Replace truncates a segment that readers still hold. A fetch may be sending the bytes after pos, so they must not
-// change. Replace therefore copies the first pos bytes into a new file of the same name, and returns a new, active
-// segment. The caller releases the old one.
+// change. Replace therefore copies the first pos bytes into a new file of the same name, and returns the writer of a
+// new segment. It does not wait for checks of the old one, which the caller releases.
 //
-// Readers keep the old .log file, but the index files pass to the new segment. A lookup in the old segment may fail
-// or be wrong from now on, and must be repeated in the new one.
-func (s *Segment) Replace(offset, pos int64) (*Segment, error) {
-	s.check.mu.Lock()
-	defer s.check.mu.Unlock()
+// Readers keep the old .log file, but the indexes pass to the new segment. A lookup in the old segment may fail or be
+// wrong from now on, and must be repeated in the new one.
+func (s *Segment) Replace(offset, pos int64) (*Writer, error) {
 	s.summary.beginChange(s, pos)
-	if err := s.handOverFiles(pos); err != nil {
+	fresh, err := s.handOver(pos)
+	if err != nil {
 		return nil, fmt.Errorf("truncate segment %020d: %w", s.base, err)
 	}
-	fresh := Open(s.env, s.base, s.cfg, PresentFiles(s.disk.present.Load()))
-	fresh.inherit(s, pos)
 	s.passSummary(fresh)
-	fresh.summary.truncate(fresh, pos)
-	if err := fresh.truncateIndexes(offset); err != nil {
-		return nil, fmt.Errorf("truncate segment %020d: %w", s.base, err)
-	}
-	fresh.resetWriter(offset, pos)
-	return fresh, fresh.recomputeLargest(pos)
+	return fresh.continueAt(logEnd{pos, offset}, func() error {
+		fresh.dropCorruption(pos)
+		fresh.summary.truncate(fresh, pos)
+		return nil
+	})
 }
 
-// handOverFiles puts a copy of the first size bytes in the place of the log, and prepares the indexes for a new owner.
-func (s *Segment) handOverFiles(size int64) error {
-	if err := s.writePendingTxns(); err != nil {
-		return err
-	}
-	f := s.files()
-	name := f.log.Name()
+// handOver puts a copy of the first size bytes in the place of the log. It returns a segment that has this copy, the
+// indexes and the results of all checks.
+func (s *Segment) handOver(size int64) (*Segment, error) {
+	name := s.LogName()
 	if err := s.copyLog(name+TemporarySuffix, 0, size); err != nil {
-		return err
+		return nil, err
 	}
-	if _, err := f.log.Acquire(); err != nil { // the file is about to be unlinked, so it could not be reopened
-		return err
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old := s.files()
+	if _, err := old.log.Acquire(); err != nil { // the file is about to be unlinked, so it could not be reopened
+		return nil, err
 	}
-	s.disk.replaced.Store(true)
 	if err := s.env.Files.FS().Rename(name+TemporarySuffix, name); err != nil {
-		return err
+		old.log.Release()
+		return nil, err
 	}
-	return s.trimIndexes(f) // the new segment derives the number of entries from the size of each file
-}
-
-// inherit copies the results of all checks of the first size bytes from the old segment.
-func (s *Segment) inherit(old *Segment, size int64) {
-	s.check.level.Store(old.check.level.Load())
-	s.check.corruptionAtBuild = old.check.corruptionAtBuild
-	s.corruption.count.Store(old.corruption.count.Load())
-	s.size.Store(size)
-	s.check.inheritedSize.Store(old.inheritedBelow(size))
-	s.check.inheritedEnd.Store(old.check.inheritedEnd.Load())
-	list := slices.Clone(old.knownCorruption())
-	s.corruption.list.Store(&list)
-	s.corruption.holes.Store(old.corruption.holes.Load())
-	s.dropCorruption(size)
-	s.setVerified(0, min(old.verifiedPrefix(), size))
+	s.current.update(func(f *fileSet) {
+		s.backend.addHandles(f)
+		f.log, f.status = old.log, replaced
+		f.offsets.Retire(errReplaced)
+		f.times.Retire(errReplaced)
+		f.txns.Retire(errReplaced)
+	})
+	fresh := newSegment(s.env, s.base, s.cfg, fileSet{log: s.env.Files.File(name, os.O_RDWR), indexSet: old.indexSet})
+	fresh.names.setSuffix("")
+	fresh.size.Store(size)
+	fresh.tail.Store(s.tail.Load()) // until continueAt
+	fresh.content.value.Store(s.content.load())
+	return fresh, nil
 }

@@ -3,26 +3,45 @@ package segment
 import (
 	"bytes"
 	"errors"
+	"syscall"
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/record"
 	"tidemark/test/harness/must"
+	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
 
-func TestUndoLeavesNoTrace(t *testing.T) {
-	for n := range int64(5) {
-		s := written(t, n)
-		p, err := s.Savepoint()
-		must.Succeed(t, err)
-		for i := range int64(7) {
-			add(t, s, sized(t, 100+2*n+i, 300, 5000+i))
+func TestAppendOnAFullDiskLeavesNoTrace(t *testing.T) {
+	for _, kind := range fileKinds[:3] {
+		for n := range int64(5) {
+			d := newDisk(t)
+			s := d.create(t)
+			var batches []record.Batch
+			for i := range int64(7) {
+				batches = append(batches, sized(t, 100+2*n+i, 300, 5000+i))
+			}
+			for i := range int64(10) {
+				if i == n {
+					must.Succeed(t, errors.Join(s.Flush(), d.appendOnFullDisk(s, kind, batches...), s.Flush()))
+					d.wantDurable(t)
+				}
+				add(t, s, nth(t, i))
+			}
+			must.Succeed(t, s.files().checkPages())
+			wantSameFiles(t, s, written(t, 10))
 		}
-		must.Succeed(t, s.Undo(p, 100+2*n))
-		for i := n; i < 10; i++ {
-			add(t, s, nth(t, i))
-		}
-		wantSameFiles(t, s, written(t, 10))
+	}
+}
+
+func TestFailedUndoDoesNotCountAsAFullDisk(t *testing.T) {
+	d := newDisk(t)
+	s := d.create(t)
+	add(t, s, nth(t, 0))
+	d.inject = func(faultfs.Op, string) error { return syscall.ENOSPC }
+	if err := appendBatch(s, nth(t, 1)); err == nil || vfs.IsFull(err) {
+		t.Errorf("append: %v", err)
 	}
 }
 
@@ -34,9 +53,9 @@ func eachTruncation(t *testing.T, test func(t *testing.T, truncate func(s *Segme
 				pos, err := s.TruncationPosition(offset, sizeOf(t, s))
 				must.Succeed(t, err)
 				if name == "Replace" {
-					s, err = s.Replace(offset, pos)
+					s, err = segmentOf(s.Replace(offset, pos))
 				} else {
-					err = s.Truncate(offset, pos)
+					err = keepWriter(s.Truncate(offset, pos))
 				}
 				must.Succeed(t, err)
 				return s
@@ -92,7 +111,7 @@ func TestReplacedSegmentLeavesItsSuccessorAlone(t *testing.T) {
 	old := unsealed(t, 20)
 	wantFound(t, old, 1010, 120)
 	before := content(t, old, layout.Log)
-	fresh, err := old.Replace(110, 1000)
+	fresh, err := segmentOf(old.Replace(110, 1000))
 	must.Succeed(t, err)
 	for i := range int64(20) {
 		add(t, fresh, sized(t, 110+i, 333, 2000+i))
@@ -142,7 +161,7 @@ func TestTruncationKeepsOnlyTheCorruptionBeforeIt(t *testing.T) {
 		if good, err := s.Verify(0, 2000, 2000); good != 400 || err != nil || len(s.Corruption()) != 1 {
 			t.Errorf("good up to %d, %v, damage %v; want only that at 400", good, err, s.Corruption())
 		}
-		if roll, err := s.ShouldRoll(RollParams{LastOffset: 120, SegmentBytes: 1 << 20}); !roll || err != nil {
+		if roll, err := writerOf(s).ShouldRoll(RollParams{LastOffset: 120, SegmentBytes: 1 << 20}); !roll || err != nil {
 			t.Errorf("a damaged segment takes more appends: %v", err)
 		}
 	})
@@ -170,13 +189,12 @@ func TestUnreadBatchesAreStillVerifiedAfterATruncation(t *testing.T) {
 func TestPreallocatedLogEndsWithItsLastBatch(t *testing.T) {
 	cfg := testConfig
 	cfg.PreallocateBytes = 1000
-	s, err := Create(testEnv(t), 100, cfg)
+	d := newDisk(t)
+	s, err := segmentOf(Create(d.env(), 100, cfg))
 	must.Succeed(t, err)
 	add(t, s, nth(t, 0))
 	before := content(t, s, layout.Log)
-	point, err := s.Savepoint()
-	add(t, s, nth(t, 1))
-	must.Succeed(t, errors.Join(err, s.Undo(point, 102)))
+	must.Succeed(t, d.appendOnFullDisk(s, layout.TimeIndex, nth(t, 1), nth(t, 2), nth(t, 3)))
 	if len(before) != 1000 || !bytes.Equal(content(t, s, layout.Log), before) {
 		t.Error("the undo has not restored the preallocated file")
 	}
@@ -186,7 +204,7 @@ func TestPreallocatedLogEndsWithItsLastBatch(t *testing.T) {
 func TestLateReaderOfAReplacedSegmentWritesNothing(t *testing.T) {
 	d := storedSegment(t, 4000)
 	old := d.open()
-	fresh, err := old.Replace(106, 12000)
+	fresh, err := segmentOf(old.Replace(106, 12000))
 	must.Succeed(t, errors.Join(err, fresh.Flush()))
 	d.inject = func(op faultfs.Op, name string) error {
 		if op.Mutates() && op != faultfs.Open {
@@ -195,7 +213,7 @@ func TestLateReaderOfAReplacedSegmentWritesNothing(t *testing.T) {
 		return nil
 	}
 	_, exportErr := old.IndexFiles()
-	for i, err := range []error{exportErr, old.rebuildTxns("test"), old.rebuild("test"), recheck(old)} {
+	for i, err := range []error{exportErr, old.rebuildTxns("test"), old.rebuild(old.files(), "test"), recheck(old)} {
 		if !errors.Is(err, errReplaced) {
 			t.Errorf("call %d: %v", i, err)
 		}
@@ -221,7 +239,8 @@ func TestAgeCountsFromTheBatchThatIsFirstNow(t *testing.T) {
 		wantFirst := func(s *Segment, ts int64) {
 			t.Helper()
 			for _, age := range []int64{10, 11} {
-				roll, err := s.ShouldRoll(RollParams{MaxTimestamp: ts + age, LastOffset: 200, SegmentBytes: 1 << 20, SegmentMs: 10})
+				roll, err := writerOf(s).ShouldRoll(
+					RollParams{MaxTimestamp: ts + age, LastOffset: 200, SegmentBytes: 1 << 20, SegmentMs: 10})
 				if roll != (age > 10) || err != nil {
 					t.Errorf("%d ms after the first batch: roll %v, %v", age, roll, err)
 				}

@@ -1,43 +1,15 @@
 package segment
 
-import (
-	"fmt"
-	"sync/atomic"
-
-	"tidemark/internal/base/locks"
-)
-
-// trustLevel is the level to which the indexes of a segment were checked against its log, now or according to a stored
-// [Seal] (verification record). An operation calls ensureTrust with the level that it needs. The level only increases,
-// except that [Segment.Unload] and noteScan may reset it.
-//
-//	event                                                              level afterwards
-//	Open                                                               unchecked
-//	ensure(endsChecked)                                                endsChecked
-//	ensure(usable), above fullCheckBytes or defersChecks               usable
-//	ensure(usable), smaller log                                        compared
-//	ensure(txnsChecked), log of any size                               compared
-//	first ensure, matching seal with TxnsUnchecked                     usable
-//	first ensure, matching seal, an offset or time index > 2*sumPart   txnsChecked
-//	first ensure, matching seal, smaller index files                   compared
-//	Create, Recover, Recheck, a rebuild after any failed check         compared
-//	OpenRemote                                                         txnsChecked, without a check
-//	OpenRemote, after a call has found an entry wrong                  unchecked; the first ensure rebuilds
-type trustLevel int32
+// trustLevel is how far an index was checked against its log, now or according to a stored [Seal] (verification
+// record). Lookups confirm the entries that they use at every level, but only a check notices a missing entry.
+type trustLevel uint8
 
 const (
-	// unchecked means that the indexes must not be used.
 	unchecked trustLevel = iota
-	// endsChecked means that the entries increase, and the last ones match the log. That is enough to find the largest
-	// timestamp and the end of the log.
+	// endsChecked means that the entries increase, and the last ones match the log. That is enough for lookups and for the
+	// largest timestamp. In a transaction index, the last entries are those that this process has appended.
 	endsChecked
-	// usable means that lookups may use the offset and time index, but must confirm each entry with its batch, because the
-	// segment was too large to compare while a reader waits.
-	usable
-	// txnsChecked is like usable, but the transaction index was also compared with the log. That index cannot be confirmed
-	// entry by entry, because the dangerous fault is a missing entry.
-	txnsChecked
-	// compared means that all entries were compared with the log, or this process wrote them. They need no confirmation.
+	// compared means that all entries were compared with the log, or this process wrote them.
 	compared
 )
 
@@ -45,87 +17,37 @@ const (
 // process without background tasks. It limits the delay of that lookup.
 const fullCheckBytes = 64 << 20
 
-// checkState records how far the indexes were checked.
-type checkState struct {
-	// mu is held for the whole of a check, rebuild, recovery or truncation. It guards the plain fields and changes of
-	// level. An operation that finds the level high enough does not take it.
-	mu    locks.Mutex
-	level atomic.Int32 // holds a trust value
+// checked reports whether this or an earlier process has compared the offset and time index with the log.
+func (x *indexSet) checked() bool { return x.level == compared || x.seal == sealStored }
 
-	sealTried         bool  // Env.Seal has been called
-	corruptionAtBuild int64 // corruption.count when the indexes were last built, or accepted with a seal
+// fullyChecked is like checked, but includes the transaction index.
+func (x *indexSet) fullyChecked() bool { return x.checked() && x.txnLevel == compared }
 
-	sealed      atomic.Bool // a matching seal is stored
-	mustRebuild atomic.Bool // see RequireRebuild
-	// inheritedSize is the length that an active segment had when it was activated. Only that part needs a check,
-	// because this process indexed the rest.
-	inheritedSize atomic.Int64
-	inheritedEnd  atomic.Int64 // the log end offset at that time, or 0
+func (s *Segment) trusts(t trustLevel) bool { return s.current.load().level >= t }
 
-	offsetEndValid atomic.Bool // see ensureOffsetIndex
-	txnOrderValid  atomic.Bool // see wroteTxnsFrom
-	txnsSealed     atomic.Bool // see TxnsVerified
-}
-
-func (s *Segment) trusts(t trustLevel) bool { return trustLevel(s.check.level.Load()) >= t }
-
-// raiseTrust records a successful check. The caller holds check.mu, or is the segment's only user.
+// raiseTrust records a successful check. The caller holds checkMu, so the indexes are still those that it has checked.
 func (s *Segment) raiseTrust(t trustLevel) {
-	if !s.trusts(t) {
-		s.check.level.Store(int32(t))
-	}
+	s.current.update(func(f *fileSet) { f.level = max(f.level, t) })
 }
 
-// trustOwnIndexes records that this process wrote the indexes, so they need no check.
-func (s *Segment) trustOwnIndexes() {
-	s.raiseTrust(compared)
-	s.check.corruptionAtBuild = s.corruption.count.Load()
-}
+func (s *Segment) setTxnTrust(t trustLevel) { s.current.update(func(f *fileSet) { f.txnLevel = t }) }
 
-// resetTrust returns to the state after Open. The caller is the segment's only user.
+// resetTrust forgets all checks of the indexes. The caller is the segment's only user.
 func (s *Segment) resetTrust() {
-	s.disk.present.Store(uint32(s.disk.presentAtOpen))
-	s.check.level.Store(int32(unchecked))
-	s.check.sealed.Store(false)
-	s.check.sealTried, s.check.corruptionAtBuild = false, 0
+	s.current.update(func(f *fileSet) { f.indexSet = indexSet{present: f.present, largest: f.largest} })
 }
 
 // RequireRebuild makes the first use rebuild the indexes, unless the segment has a matching seal. Call it for a segment
 // that rolled just before a crash, because its closing time index entry may not have reached the disk.
-func (s *Segment) RequireRebuild() { s.check.mustRebuild.Store(true) }
+func (s *Segment) RequireRebuild() { s.current.update(func(f *fileSet) { f.mustRebuild = true }) }
 
-// ensureTrust raises the trust level to at least need, which is endsChecked, usable or txnsChecked. It rebuilds indexes
-// that are missing or wrong.
-func (s *Segment) ensureTrust(need trustLevel) error {
-	if s.trusts(need) {
+// ensureEnds raises the level to at least endsChecked. Like the other checks, it rebuilds missing or wrong indexes.
+func (s *Segment) ensureEnds() error {
+	if s.trusts(endsChecked) {
 		return nil
 	}
-	s.check.mu.Lock()
-	defer s.check.mu.Unlock()
-	if err := s.ensureEndsLocked(); err != nil || s.trusts(need) {
-		return err
-	}
-	size, err := s.sizeToCheck()
-	if err != nil {
-		return err
-	}
-	if size > fullCheckBytes || s.defersChecks() {
-		s.raiseTrust(usable) // also keeps lookups from waiting for the comparison below
-		if need == usable {
-			return nil
-		}
-	}
-	problem, txnProblem, err := s.compare(size)
-	if err != nil {
-		return err
-	}
-	if problem != "" {
-		return s.backend.rebuildLocked(problem)
-	}
-	return s.finishComparison(txnProblem)
-}
-
-func (s *Segment) ensureEndsLocked() error {
+	s.checkMu.Lock()
+	defer s.checkMu.Unlock()
 	if s.trusts(endsChecked) {
 		return nil
 	}
@@ -137,31 +59,74 @@ func (s localSegment) firstCheckLocked() error {
 		return err
 	}
 	problem, err := s.checkEnds()
-	if err != nil {
-		return err
-	}
-	if problem != "" {
-		return s.rebuildLocked(problem)
+	if err != nil || problem != "" {
+		return s.rebuildAfter(problem, err)
 	}
 	s.raiseTrust(endsChecked)
 	return nil
 }
 
-func (s *Segment) sizeToCheck() (int64, error) {
-	if s.active.Load() {
-		return s.check.inheritedSize.Load(), nil
-	}
-	return s.Size()
-}
-
-// finishComparison raises the level to compared, once the offset and time index are known to be right. If the
-// transaction index has a problem, it rebuilds that index first. The caller holds check.mu.
-func (s *Segment) finishComparison(txnProblem string) error {
-	if txnProblem != "" {
-		if err := s.rebuildTxns(txnProblem); err != nil {
-			return fmt.Errorf("rebuild transaction index of segment %020d: %w", s.base, err)
+// rebuildAfter takes the result of a failed check, and rebuilds the indexes unless the cause is another I/O error. The
+// caller holds checkMu.
+func (s *Segment) rebuildAfter(problem string, err error) error {
+	if err != nil {
+		if problem, err = asProblem(err); err != nil {
+			return err
 		}
 	}
-	s.raiseTrust(compared)
+	return s.backend.rebuildLocked(problem)
+}
+
+// ensureUsable prepares the indexes for a lookup. It compares them with the log only if that is quick, and does not
+// wait for a comparison in progress.
+func (s *Segment) ensureUsable() error {
+	if err := s.ensureEnds(); err != nil || s.current.load().checked() {
+		return err
+	}
+	size, _, err := s.sizeToCheck()
+	if err != nil || size > fullCheckBytes || s.defersChecks() || !s.checkMu.TryLock() {
+		return err
+	}
+	defer s.checkMu.Unlock()
+	return s.compareLocked()
+}
+
+// ensureCompared compares all three indexes with the log, unless that was done before.
+func (s *Segment) ensureCompared() error {
+	if err := s.ensureEnds(); err != nil || s.current.load().fullyChecked() {
+		return err
+	}
+	s.checkMu.Lock()
+	defer s.checkMu.Unlock()
+	return s.compareLocked()
+}
+
+func (s *Segment) compareLocked() error {
+	if s.current.load().fullyChecked() {
+		return nil
+	}
+	problem, txnProblem, err := s.compare()
+	if err != nil || problem != "" {
+		return s.rebuildAfter(problem, err)
+	}
+	return s.finishComparison(txnProblem)
+}
+
+// sizeToCheck leaves out the batches that this process has appended to an active segment.
+func (s *Segment) sizeToCheck() (size int64, active bool, err error) {
+	if s.isActive() {
+		return s.current.load().inherited.pos, true, nil
+	}
+	size, err = s.Size()
+	return size, false, err
+}
+
+// finishComparison raises both levels to compared, once the offset and time index are known to be right. If the
+// transaction index has a problem, it rebuilds that index. The caller holds checkMu.
+func (s *Segment) finishComparison(txnProblem string) error {
+	if s.raiseTrust(compared); txnProblem != "" {
+		return s.rebuildTxns(txnProblem)
+	}
+	s.setTxnTrust(compared)
 	return nil
 }

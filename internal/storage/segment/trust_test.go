@@ -16,7 +16,7 @@ import (
 // uniform returns an active segment in which batch i has the offset i and the timestamp 1000+10i. Entry i of both
 // indexes belongs to batch i+1. The first batch has a value of firstBytes, and the others are small.
 func uniform(t *testing.T, n int64, firstBytes int) *Segment {
-	s, err := Create(testEnv(t), 0, Config{MaxIndexBytes: 1 << 17, PreallocateBytes: int64(firstBytes) + 100*n})
+	s, err := segmentOf(Create(testEnv(t), 0, Config{MaxIndexBytes: 1 << 17, PreallocateBytes: int64(firstBytes) + 100*n}))
 	must.Succeed(t, err)
 	add(t, s, steps(t, 0, 1000, 1, firstBytes, record.None))
 	for i := int64(1); i < n; i++ {
@@ -49,7 +49,7 @@ func TestTrustOfASmallSegment(t *testing.T) {
 func TestTrustOfALargeSegment(t *testing.T) {
 	s := restart(t, uniform(t, 20, fullCheckBytes))
 	wantFound(t, s, 1100, 10)
-	wantTrust(t, s, usable, 0)
+	wantTrust(t, s, endsChecked, 0)
 	if s.TxnsReady() {
 		t.Error("the transaction index counts as checked")
 	}
@@ -61,7 +61,7 @@ func TestTrustOfALargeSegment(t *testing.T) {
 		s = reopen(s)
 		corrupt(t, s, kind, flip(9*entrySize[kind]+7))
 		wantFound(t, s, 1050, 5)
-		wantTrust(t, s, usable, int64(i))
+		wantTrust(t, s, endsChecked, int64(i))
 		wantFound(t, s, 1105, 11)
 		wantTrust(t, s, compared, int64(i+1))
 	}
@@ -83,7 +83,7 @@ func TestTrustFromASeal(t *testing.T) {
 	corrupt(t, s, layout.TimeIndex, flip(2999*index.TimeEntrySize+7))
 	wantFound(t, s, 1050, 5)
 	collect(t, s)
-	wantTrust(t, s, txnsChecked, 0)
+	wantTrust(t, s, endsChecked, 0)
 	wantFound(t, s, 31005, 3001)
 	wantTrust(t, s, compared, 1)
 }
@@ -97,7 +97,7 @@ func TestRequireRebuild(t *testing.T) {
 
 func TestTrustOfAnActivatedSegment(t *testing.T) {
 	s := unsealed(t, 20)
-	must.Succeed(t, s.Activate(140))
+	must.Succeed(t, keepWriter(s.Activate(140)))
 	for i := int64(20); i < 30; i++ {
 		add(t, s, nth(t, i))
 	}
@@ -127,7 +127,7 @@ func TestFailedCheckRaisesNoTrust(t *testing.T) {
 	fsys := s.env.Files.FS()
 	must.Succeed(t, fsys.Rename(s.LogName(), "/d/away"))
 	if _, _, err := s.Find(120, 4000); err == nil || s.trusts(endsChecked) {
-		t.Errorf("without the log: level %d, %v", s.check.level.Load(), err)
+		t.Errorf("without the log: level %d, %v", s.current.load().level, err)
 	}
 	must.Succeed(t, fsys.Rename("/d/away", s.LogName()))
 	wantFound(t, s, 1010, 120)

@@ -1,54 +1,6 @@
 package segment
 
-import (
-	"errors"
-	"slices"
-
-	"tidemark/internal/base/locks"
-	"tidemark/internal/storage/index"
-	"tidemark/vfs"
-)
-
-// pendingTxns holds entries of the transaction index that did not fit on a full disk. They follow the entries in the
-// file.
-type pendingTxns struct {
-	mu   locks.Mutex
-	txns []index.AbortedTxn
-}
-
-// AppendAborted records an aborted transaction whose marker lies in this segment. The marker is already in the log, so
-// a full disk is not an error: the entry stays in memory, visible to readers, and is written later.
-func (s *Segment) AppendAborted(t index.AbortedTxn) error {
-	defer s.flush.dirty.Store(true)
-	s.setPresent(HasTxn)
-	s.pending.mu.Lock()
-	defer s.pending.mu.Unlock()
-	s.pending.txns = append(s.pending.txns, t)
-	err := s.writePendingLocked()
-	if vfs.IsFull(err) {
-		return nil
-	}
-	return err
-}
-
-func (s *Segment) writePendingTxns() error {
-	s.pending.mu.Lock()
-	defer s.pending.mu.Unlock()
-	return s.writePendingLocked()
-}
-
-func (s *Segment) writePendingLocked() error {
-	for len(s.pending.txns) > 0 {
-		err := s.files().txns.Append(s.pending.txns[0])
-		// If the index already ends with this entry, a rebuild found the marker in the log first.
-		var order *index.OrderError
-		if err != nil && !(errors.As(err, &order) && order.Got == order.Last) {
-			return err
-		}
-		s.pending.txns = s.pending.txns[1:]
-	}
-	return nil
-}
+import "tidemark/internal/storage/index"
 
 // CollectAborted returns the aborted transactions that end in this segment and overlap the offsets [from, to). If done
 // is true, later segments have no more of them.
@@ -58,7 +10,18 @@ func (s *Segment) CollectAborted(from, to int64) (txns []index.AbortedTxn, done 
 
 func (s localSegment) collectAborted(from, to int64) (txns []index.AbortedTxn, done bool, err error) {
 	if !s.TxnsVerified() {
-		if err := s.ensureTrust(txnsChecked); err != nil {
+		if err := s.ensureCompared(); err != nil {
+			return nil, false, err
+		}
+	}
+	used := s.current.load().txns
+	if txns, done, err = s.readAborted(from, to); !isBadIndex(err) {
+		return txns, done, err
+	}
+	s.checkMu.Lock()
+	defer s.checkMu.Unlock()
+	if used == nil || used == s.files().txns { // or else another reader has rebuilt it
+		if err := s.rebuildTxns(err.Error()); err != nil {
 			return nil, false, err
 		}
 	}
@@ -72,48 +35,53 @@ func (s *Segment) PeekAborted(from, to int64) (txns []index.AbortedTxn, done, ch
 		txns, done, err = s.CollectAborted(from, to)
 		return txns, done, true, err
 	}
-	if !s.trusts(endsChecked) && s.check.mu.TryLock() {
+	if !s.trusts(endsChecked) && s.checkMu.TryLock() {
 		err = s.trySeal()
-		s.check.mu.Unlock()
+		s.checkMu.Unlock()
 		if err != nil {
 			return nil, false, false, err
 		}
 	}
-	checked = s.TxnsReady() // load this first: a concurrent rebuild does not fix entries already read
+	checked = s.TxnsReady() || s.wroteTxnsFrom(from) // first, because a rebuild does not fix entries already read
 	if txns, done, err = s.readAborted(from, to); isBadIndex(err) {
 		return nil, false, false, nil
 	}
-	return txns, done, checked || s.wroteTxnsFrom(from), err
+	return txns, done, checked, err
 }
 
 // wroteTxnsFrom reports whether this process wrote all entries with markers from offset on, and a search finds them.
 func (s *Segment) wroteTxnsFrom(offset int64) bool {
-	if end := s.check.inheritedEnd.Load(); end == 0 || offset < end {
+	used := s.files()
+	if end := used.inherited.next; end == 0 || offset < end {
 		return false
 	}
-	if !s.check.txnOrderValid.Load() && (!s.has(HasTxn) || s.files().txns.Check() == nil) {
-		s.check.txnOrderValid.Store(true)
+	if used.txnLevel == unchecked {
+		if used.has(HasTxn) && used.txns.Check() != nil {
+			return false
+		}
+		s.current.update(func(f *fileSet) { f.txnLevel = max(f.txnLevel, endsChecked) })
 	}
-	return s.check.txnOrderValid.Load()
+	return true
 }
 
 func (s *Segment) readAborted(from, to int64) (txns []index.AbortedTxn, done bool, err error) {
 	if !s.has(HasTxn) {
 		return nil, false, nil
 	}
-	// Entries move from memory to the file, so reading the file first could miss one.
-	s.pending.mu.Lock()
-	pending := slices.Clone(s.pending.txns)
-	s.pending.mu.Unlock()
-	txns, done, err = s.files().txns.Collect(from, to)
-	if err != nil || done {
-		return txns, done, err
+	f, err := s.useIndexes(func(f *fileSet) (err error) {
+		if txns, done = nil, false; f.stored(HasTxn) {
+			txns, done, err = f.txns.Collect(from, to)
+		}
+		return err
+	})
+	if err == nil && !done {
+		txns, done = collectPending(txns, f.unwritten, from, to)
 	}
-	txns, done = collectPending(txns, pending, from, to)
-	return txns, done, nil
+	return txns, done, err
 }
 
-// collectPending adds the pending entries to txns, by the rules of [index.TxnIndex.Collect].
+// collectPending adds unwritten entries to txns, by the rules of [index.TxnIndex.Collect]. Some may have reached the
+// file meanwhile.
 func collectPending(txns, pending []index.AbortedTxn, from, to int64) (all []index.AbortedTxn, done bool) {
 	for _, t := range pending {
 		inFile := len(txns) > 0 && t.LastOffset <= txns[len(txns)-1].LastOffset
@@ -128,15 +96,17 @@ func collectPending(txns, pending []index.AbortedTxn, from, to int64) (all []ind
 }
 
 // TxnsReady reports whether the transaction index was checked. If not, CollectAborted may have to read all headers.
-func (s *Segment) TxnsReady() bool { return s.trusts(txnsChecked) || s.check.txnsSealed.Load() }
+func (s *Segment) TxnsReady() bool { return s.current.load().txnLevel == compared }
 
 // SetOpenTxn caches a value for [Segment.OpenTxn]. The segment itself does not use it.
-func (s *Segment) SetOpenTxn(first int64) { s.openTxn.Store(&first) }
+func (s *Segment) SetOpenTxn(first int64) {
+	s.content.update(func(f *contentInfo) { f.openTxn = &first })
+}
 
 // OpenTxn returns the first offset of the oldest transaction that was open at the start of the segment, or false before
 // SetOpenTxn.
 func (s *Segment) OpenTxn() (first int64, known bool) {
-	if p := s.openTxn.Load(); p != nil {
+	if p := s.content.load().openTxn; p != nil {
 		return *p, true
 	}
 	return 0, false

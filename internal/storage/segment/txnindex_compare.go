@@ -67,20 +67,9 @@ func (s *txnStarts) allow(t index.AbortedTxn) bool {
 	return !known || b.lowest <= t.FirstOffset && t.FirstOffset <= b.highest
 }
 
-func (s *Segment) startTxnCheck() (*txnCheck, error) {
-	t := &txnCheck{segment: s, open: OpenTxns{}}
-	if !s.has(HasTxn) {
-		return t, nil
-	}
-	err := s.files().txns.Check()
-	if isBadIndex(err) {
-		t.problem = err.Error()
-		return t, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	t.txns, err = s.files().txns.All()
+func (s *Segment) startTxnCheck() (t *txnCheck, err error) {
+	t = &txnCheck{segment: s, open: OpenTxns{}}
+	t.txns, t.problem, err = s.readTxns()
 	return t, err
 }
 

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"fmt"
 	"slices"
 
 	"tidemark/internal/storage/batchlog"
@@ -8,29 +9,38 @@ import (
 	"tidemark/record"
 )
 
-// rebuildTxns computes the transaction index from the log, and rewrites the file if it differs. Existing entries stay
+// rebuildTxns computes the transaction index from the log, and replaces the file if it differs. Existing entries stay
 // unless the log contradicts them, because their markers may have been lost to compaction or corruption. The caller
-// holds check.mu.
+// holds checkMu.
 func (s *Segment) rebuildTxns(reason string) error {
-	if s.env.Aborted == nil {
-		return nil
+	if s.env.Aborted != nil {
+		s.setTxnTrust(unchecked)
+		if err := s.replayTxns(reason); err != nil {
+			return fmt.Errorf("rebuild transaction index of segment %020d: %w", s.base, err)
+		}
 	}
-	if s.disk.replaced.Load() {
+	s.setTxnTrust(compared)
+	return nil
+}
+
+func (s *Segment) replayTxns(reason string) error {
+	if s.isReplaced() {
 		return errReplaced
 	}
-	s.writer.mu.Lock()
-	defer s.writer.mu.Unlock()
-	size, err := s.indexedSizeLocked()
+	appended, err := s.startBacklog()
 	if err != nil {
 		return err
 	}
-	have, corrupt, err := s.readTxns()
+	defer s.stopBacklog()
+	used := s.files().txns
+	have, problem, err := s.readTxns()
 	if err != nil {
 		return err
 	}
+	have = txnsBelow(have, appended.from.next)
 	old := txnFilter{rest: s.plausibleTxns(have), lastMarker: map[int64]int64{}}
 	replayed, err := s.env.Aborted(s, func(fn BatchFunc) error {
-		return s.eachBatch(size, func(h record.Header, load func() ([]byte, error)) error {
+		return s.eachBatch(appended.from.pos, func(h record.Header, load func() ([]byte, error)) error {
 			if err := old.batch(h, load); err != nil {
 				return err
 			}
@@ -41,48 +51,66 @@ func (s *Segment) rebuildTxns(reason string) error {
 		return err
 	}
 	want := mergeTxns(append(old.kept, slices.DeleteFunc(old.rest, old.spansMarker)...), replayed)
-	if !corrupt && slices.Equal(have, want) {
+	if problem == "" && slices.Equal(have, want) {
 		return nil
 	}
-	return s.writeTxns(want, reason)
-}
-
-// readTxns returns the readable entries of the transaction index, and whether the file is corrupt.
-func (s *Segment) readTxns() (txns []index.AbortedTxn, corrupt bool, err error) {
-	x := s.files().txns
-	if txns, err = x.All(); isBadIndex(err) {
-		return txns, true, nil
-	} else if err != nil {
-		return nil, false, err
-	}
-	if err = x.Check(); isBadIndex(err) {
-		return txns, s.has(HasTxn), nil // a segment without aborts has no file
-	}
-	return txns, false, err
-}
-
-// distrustTxnFile keeps readers from relying on an unchecked transaction index while it is rewritten.
-func (s *Segment) distrustTxnFile() {
-	s.check.inheritedEnd.Store(0)
-	s.check.txnsSealed.Store(false)
-}
-
-func (s *Segment) writeTxns(want []index.AbortedTxn, reason string) error {
-	s.distrustTxnFile()
-	s.env.Metrics.TxnIndexesRebuilt.Add(1)
-	s.env.Logger.Warn("rebuilding the transaction index of a segment", "segment", s.LogName(), "reason", reason)
-	defer s.flush.dirty.Store(true)
-	txns := s.files().txns
-	if err := txns.Reset(); err != nil {
+	s.logTxnRebuild(reason)
+	draft, err := s.draftTxns(want)
+	if err != nil && !needsMemory(err) {
 		return err
 	}
-	for _, t := range want {
-		s.setPresent(HasTxn)
-		if err := txns.Append(t); err != nil {
+	if err := s.replaceTxns(used, draft, want, appended); err != nil || !s.files().stored(HasTxn) {
+		return err
+	}
+	return s.env.Files.FS().SyncDir(s.env.Dir())
+}
+
+// readTxns returns the readable entries of the transaction index, and the problem of its file or "".
+func (s *Segment) readTxns() (txns []index.AbortedTxn, problem string, err error) {
+	if !s.has(HasTxn) {
+		return nil, "", nil
+	}
+	f, err := s.useIndexes(func(f *fileSet) (err error) {
+		if txns = nil; !f.stored(HasTxn) {
+			return mismatchError(errUnstored.Error())
+		}
+		if txns, err = f.txns.All(); err != nil {
 			return err
 		}
+		return f.txns.Check()
+	})
+	problem, err = asProblem(err)
+	return withTxns(txns, f.unwritten...), problem, err
+}
+
+// replaceTxns publishes txns and the aborts that were appended since, unless [Segment.RewriteAborted] has replaced the
+// index old meanwhile. draft holds txns, or is nil if they must stay in memory.
+func (s *Segment) replaceTxns(old, draft *index.TxnIndex, txns []index.AbortedTxn, appended *backlog) (err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer s.flush.dirty.Store(true)
+	current, all := s.files().txns == old, withTxns(txns, appended.aborted...)
+	if current {
+		s.keepTxnsInMemory(all)
 	}
-	return nil
+	if draft == nil {
+		return nil
+	}
+	for i := len(txns); i < len(all) && err == nil; i++ {
+		err = draft.Append(all[i])
+	}
+	if err == nil {
+		err = draft.Sync() // does nothing without new entries
+	}
+	if err == nil && current {
+		err = s.installTxnsLocked(draft, all)
+	} else {
+		_ = draft.Remove() // or else the next startup does
+	}
+	if needsMemory(err) {
+		return nil
+	}
+	return err
 }
 
 // eachBatch calls fn for every batch in the first size bytes, and continues if fn reports corruption. Unlike

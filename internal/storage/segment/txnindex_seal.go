@@ -22,10 +22,7 @@ func (s *Segment) TxnSeal(end int64) (TxnSeal, bool) {
 
 func (s *Segment) txnSealAt(end, size int64) (TxnSeal, bool) {
 	seal := TxnSeal{BaseOffset: s.base, EndOffset: end, SizeBytes: size}
-	if !s.has(HasTxn) {
-		return seal, true
-	}
-	txns, corrupt, err := s.readTxns()
+	txns, problem, err := s.readTxns()
 	var entry [32]byte
 	for _, t := range txns {
 		if t.LastOffset >= end {
@@ -36,12 +33,12 @@ func (s *Segment) txnSealAt(end, size int64) (TxnSeal, bool) {
 		}
 		seal.Sum = crc32.Update(seal.Sum, castagnoli, entry[:])
 	}
-	return seal, !corrupt && err == nil
+	return seal, problem == "" && err == nil
 }
 
 // TxnsVerified is like [Segment.TxnsReady], but first adopts the stored [TxnSeal] if it matches.
 func (s *Segment) TxnsVerified() bool {
-	end := s.check.inheritedEnd.Load()
+	end := s.current.load().inherited.next
 	if s.TxnsReady() || s.env.TxnSeal == nil || end == 0 {
 		return s.TxnsReady()
 	}
@@ -49,10 +46,10 @@ func (s *Segment) TxnsVerified() bool {
 	if stored.EndOffset != end {
 		return false
 	}
-	s.check.mu.Lock()
-	defer s.check.mu.Unlock()
-	if now, ok := s.txnSealAt(end, s.check.inheritedSize.Load()); ok && now == stored {
-		s.check.txnsSealed.Store(true)
+	s.checkMu.Lock()
+	defer s.checkMu.Unlock()
+	if now, ok := s.txnSealAt(end, s.current.load().inherited.pos); ok && now == stored {
+		s.setTxnTrust(compared)
 	}
 	return s.TxnsReady()
 }

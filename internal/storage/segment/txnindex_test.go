@@ -106,7 +106,7 @@ func TestTransactionIndexOfAJavaFollower(t *testing.T) {
 func TestActivationDropsAbortsBeyondTheLogEnd(t *testing.T) {
 	s, txns := withAborts(t)
 	corrupt(t, s, layout.Log, shorten(len(abortMarker(t, 104, 2))))
-	must.Succeed(t, s.Activate(104))
+	must.Succeed(t, keepWriter(s.Activate(104)))
 	if got := collect(t, s); !slices.Equal(got, txns[:2]) {
 		t.Errorf("%v, want %v", got, txns[:2])
 	}
@@ -141,7 +141,7 @@ func TestAbortsOnAFullDiskAreVisibleAndWrittenLater(t *testing.T) {
 			}
 		}
 	}
-	must.Succeed(t, s.Finish())
+	must.Succeed(t, writerOf(s).Finish())
 	if !bytes.Equal(content(t, s, layout.TxnIndex), content(t, stored, layout.TxnIndex)) {
 		t.Error("the index of the finished segment lacks entries")
 	}
@@ -176,7 +176,7 @@ func TestSegmentWithATornTransactionIndexCanBeActivated(t *testing.T) {
 	d := storedSegment(t, 200)
 	for _, change := range []fault{shorten(3), flip(1)} {
 		s := d.with(t, layout.TxnIndex, change).open()
-		must.Succeed(t, s.Activate(140))
+		must.Succeed(t, keepWriter(s.Activate(140)))
 		if got, want := collect(t, s), collect(t, d.open()); !slices.Equal(got, want) {
 			t.Errorf("aborted transactions %v, want %v", got, want)
 		}
@@ -191,7 +191,7 @@ func TestPendingAbortsWrittenDuringAReadAreReturnedOnce(t *testing.T) {
 			return nil
 		}
 		d.inject = nil
-		return s.writePendingTxns()
+		return writerOf(s).Finish()
 	}
 	if got := collect(t, s); !slices.Equal(got, want) || d.inject != nil {
 		t.Errorf("%v, want %v; the file was read: %t", got, want, d.inject == nil)

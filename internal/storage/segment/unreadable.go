@@ -5,8 +5,6 @@ import (
 	"io"
 	"syscall"
 	"time"
-
-	"tidemark/internal/base/locks"
 )
 
 const (
@@ -20,9 +18,8 @@ const (
 	reasonUnreadable = "unreadable sector (input/output error)"
 )
 
-// unreadableState records the reads of the log that the disk has failed.
-type unreadableState struct {
-	mu       locks.Mutex
+// failedReads records the reads of the log that the disk has failed.
+type failedReads struct {
 	from, to int64 // covers all of them
 	last     time.Time
 }
@@ -74,53 +71,42 @@ func readFilling(log io.ReaderAt, p []byte, pos int64, filled func(from, to int6
 }
 
 func (s *Segment) noteUnreadable(from, to int64) {
-	s.unreadable.CompareAndSwap(nil, new(unreadableState))
-	u := s.unreadable.Load()
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.to == 0 {
-		u.from = from
-	}
-	u.from, u.to, u.last = min(u.from, from), max(u.to, to), s.env.Clock()
+	s.content.update(func(f *contentInfo) {
+		u := &f.unreadable
+		if u.to == 0 {
+			u.from = from
+		}
+		u.from, u.to, u.last = min(u.from, from), max(u.to, to), s.env.Clock()
+	})
 }
 
 // Unreadable reports whether the disk may have failed to read some of the bytes [from, to).
 func (s *Segment) Unreadable(from, to int64) bool {
-	u := s.unreadable.Load()
-	if u == nil {
-		return false
-	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
+	u := &s.content.load().unreadable
 	return from < u.to && u.from < to
-}
-
-// reset forgets the failed reads, so that other corruption in their range is not retried forever.
-func (u *unreadableState) reset() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.from, u.to = 0, 0
 }
 
 // IsUnreadable reports whether the cause is a failed read, which may be temporary.
 func (c Corruption) IsUnreadable() bool { return c.Err.Reason == reasonUnreadable }
 
-// retryDue reports whether unreadableBackoff has passed, and if so starts it again.
-func (u *unreadableState) retryDue(now time.Time) bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	due := now.Sub(u.last).Abs() >= unreadableBackoff
-	if due {
-		u.last = now
+// retryDue reports whether unreadableBackoff has passed since a failed read, and if so starts it again.
+func (s *Segment) retryDue() (due bool) {
+	if s.content.load().unreadable.last.IsZero() {
+		return false
 	}
+	now := s.env.Clock()
+	s.content.update(func(f *contentInfo) {
+		if due = now.Sub(f.unreadable.last).Abs() >= unreadableBackoff; due {
+			f.unreadable.last = now
+		}
+	})
 	return due
 }
 
 // RetryUnreadable forgets the corrupt ranges that were unreadable and can be read again, as after an outage of network
 // storage.
 func (s *Segment) RetryUnreadable() error {
-	u := s.unreadable.Load()
-	if u == nil || !s.Corrupt() || !u.retryDue(s.env.Clock()) {
+	if !s.Corrupt() || !s.retryDue() {
 		return nil
 	}
 	found := false
@@ -136,7 +122,8 @@ func (s *Segment) RetryUnreadable() error {
 	if !found {
 		return nil
 	}
-	u.reset()
+	// Forget the failed reads, so that other corruption in their range is not retried forever.
+	s.content.update(func(f *contentInfo) { f.unreadable.from, f.unreadable.to = 0, 0 })
 	return s.reindex("sectors of the log are readable again")
 }
 
@@ -146,5 +133,7 @@ func (s *Segment) reindex(reason string) error {
 		s.summary.discard(sum, errors.New(reason))
 	}
 	defer s.env.lowered.Add(1) // the largest timestamp may change
-	return s.forceRebuild(reason)
+	s.checkMu.Lock()
+	defer s.checkMu.Unlock()
+	return s.backend.rebuildLocked(reason)
 }

@@ -1,0 +1,117 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// indexSet is the three indexes of a segment, and what is known about them. The writer appends entries to the indexes,
+// and truncates them with the log. Any other change builds new indexes and publishes a new set.
+type indexSet struct {
+	offsets *index.OffsetIndex
+	times   *index.TimeIndex
+	txns    *index.TxnIndex
+	// unwritten holds the aborted transactions that follow those in txns, and did not fit on a full disk.
+	unwritten []index.AbortedTxn
+	present   PresentFiles
+	// unstored lists the rebuilt indexes that are not in the segment's files, usually because the disk is full. If it has
+	// HasTxn, the content of txns is outdated, and unwritten has all entries.
+	unstored PresentFiles
+
+	level       trustLevel // of the offset and time index
+	txnLevel    trustLevel
+	seal        sealState
+	mustRebuild bool // see [Segment.RequireRebuild]
+	// largest is the largest timestamp of an inactive segment, or nil before the first check.
+	largest *index.TimeEntry
+	// inherited is where the log ended when the segment became active. This process has indexed the later batches.
+	inherited logEnd
+	// corruptionAtBuild is contentInfo.count when the indexes were built, or accepted with a seal.
+	corruptionAtBuild int64
+}
+
+func (x *indexSet) has(p PresentFiles) bool    { return x.present&p != 0 }
+func (x *indexSet) stored(p PresentFiles) bool { return x.unstored&p == 0 }
+
+// errSuperseded is the result of reading an index after a newer set was published.
+var errSuperseded = errors.New("the index was rebuilt")
+
+// useIndexes calls fn with the current set, and again if a rebuild has closed that set meanwhile. It returns the set
+// and the result of the last call.
+func (s *Segment) useIndexes(fn func(*fileSet) error) (*fileSet, error) {
+	for {
+		f := s.files()
+		if err := fn(f); !errors.Is(err, errSuperseded) {
+			return f, err
+		}
+	}
+}
+
+// searchIndexes is like useIndexes, but if fn finds the offset or time index to be bad, it rebuilds them and calls fn
+// once more.
+func (s *Segment) searchIndexes(fn func(*fileSet) error) error {
+	f, err := s.useIndexes(fn)
+	if !isBadIndex(err) {
+		return err
+	}
+	if err := s.rebuild(f, err.Error()); err != nil {
+		return err
+	}
+	_, err = s.useIndexes(fn)
+	return err
+}
+
+// mismatchError describes how an index differs from the log.
+type mismatchError string
+
+func (e mismatchError) Error() string { return string(e) }
+
+// isBadIndex reports whether err means that an index is wrong, missing or unreadable, which a rebuild fixes.
+func isBadIndex(err error) bool {
+	return err != nil && (errors.As(err, new(mismatchError)) || errors.As(err, new(*index.CorruptError)) ||
+		errors.Is(err, fs.ErrNotExist) || isUnreadable(err))
+}
+
+// asProblem turns the error of a bad index into a reason for a rebuild, and passes on any other error.
+func asProblem(err error) (string, error) {
+	if isBadIndex(err) {
+		return err.Error(), nil
+	}
+	return "", err
+}
+
+func (s *Segment) indexOptions(name string, exists bool) index.Options {
+	return index.Options{
+		Files: s.env.Files, Pages: s.env.Pages, Name: name, BaseOffset: s.base, MaxSizeBytes: s.cfg.MaxIndexBytes,
+		MustExist: exists,
+	}
+}
+
+// draftOptions describes the file in which an index is rebuilt. Its name ends in .deleted, so that both Kafka and
+// Tidemark remove it after a crash. A .cleaned file would make them discard complete .swap files too.
+func (s *Segment) draftOptions(kind string) index.Options {
+	name := fmt.Sprintf("%s.%d%s", layout.FileName(s.base, kind), s.env.Pages.NewGeneration(), DeletedSuffix)
+	return s.indexOptions(s.env.join(name), false)
+}
+
+// errReadOnly means that the names of a segment's files may belong to another segment or log by now.
+var errReadOnly = errors.New("the segment was deleted, or its log was closed")
+
+// mayStoreIndexes returns why a rebuild must not touch the directory, or nil. The result is final only under mu.
+func (s *Segment) mayStoreIndexes() error {
+	switch {
+	case s.isReplaced():
+		return errReplaced
+	case s.names.released():
+		return errReadOnly
+	}
+	return nil
+}
+
+// needsMemory reports whether a rebuild that has failed with err should keep its result in memory instead.
+func needsMemory(err error) bool { return vfs.IsFull(err) || errors.Is(err, errReadOnly) }

@@ -1,0 +1,99 @@
+package segment
+
+import (
+	"cmp"
+	"errors"
+	"math"
+
+	"tidemark/internal/storage/index"
+)
+
+// lastEntry makes a seek use the last entry of the offset index.
+const lastEntry = math.MaxInt64
+
+// seek returns a scanner over the bytes up to end that begins at or before the batch that holds offset. sc.entry is the
+// offset index entry that it has used. If that entry does not match its batch, seek rebuilds the indexes. The caller
+// closes the scanner, unless there is an error.
+func (s *Segment) seek(offset, end int64, o scanOptions) (sc scanner, err error) {
+	if s.env.Offline && !s.current.load().checked() { // a tool reads too little to gain from a check of the index
+		if b, ok := s.blockOf(s.summary.load(s), offset); ok {
+			sc = s.scan(b.Pos, end, o)
+			sc.entry = index.OffsetEntry{Offset: b.From, Pos: b.Pos}
+			return sc, nil
+		}
+	}
+	if err := s.ensureOffsetIndex(); err != nil {
+		return sc, err
+	}
+	err = s.searchIndexes(func(f *fileSet) error { return sc.openAt(s, f.offsets, offset, end, o) })
+	if _, wrong := errors.AsType[mismatchError](err); wrong { // even a new entry, so the log itself has changed
+		return s.scan(0, end, o), nil
+	}
+	return sc, err
+}
+
+// trySeek is like seek, but neither checks nor rebuilds the indexes, so it can be a part of a check.
+func (s *Segment) trySeek(offset, end int64, o scanOptions) (sc scanner, err error) {
+	_, err = s.useIndexes(func(f *fileSet) error { return sc.openAt(s, f.offsets, offset, end, o) })
+	return sc, err
+}
+
+// openAt is the only function that starts a scan at an offset index entry. It always confirms the entry, because a scan
+// from a wrong position would skip records, or mistake the bytes there for corruption.
+func (sc *scanner) openAt(s *Segment, offsets *index.OffsetIndex, offset, end int64, o scanOptions) error {
+	e, ok, err := floorEntry(offsets, offset, s.knownCorruption())
+	if err != nil {
+		return err
+	}
+	if ok && e.Pos <= 0 {
+		return mismatchError(wrongOffsetEntry(e))
+	}
+	*sc = s.scan(e.Pos, end, o)
+	if sc.entry = e; !ok {
+		return nil
+	}
+	h, ok, err := sc.Peek() // shares its read with the scan
+	if err == nil && (!ok || h.LastOffset != e.Offset) {
+		err = s.confirmInexact(e)
+	}
+	if err != nil {
+		sc.close()
+	}
+	return err
+}
+
+// floorEntry returns the last entry at or below offset that does not point into known corruption.
+func floorEntry(offsets *index.OffsetIndex, offset int64, corrupt corruptionList,
+) (e index.OffsetEntry, ok bool, err error) {
+	for ; ; offset = e.Offset - 1 {
+		if offset == lastEntry {
+			e, ok, err = offsets.Last()
+		} else {
+			e, ok, err = offsets.Lookup(offset)
+		}
+		if _, skip := corrupt.at(e.Pos); !ok || !skip {
+			return e, ok, err
+		}
+	}
+}
+
+// confirmInexact accepts an entry if consecutive batches lead from its position to its offset. Older versions of Kafka
+// wrote one entry for several batches that were appended together, with the position of the first and the last offset
+// of the last.
+func (s *Segment) confirmInexact(e index.OffsetEntry) error {
+	size, err := s.Size()
+	if err != nil {
+		return err
+	}
+	sc := s.scan(min(e.Pos, size), size, scanOptions{stopAtCorruption: true, pastClip: true})
+	defer sc.close()
+	if sc.advanceTo(e.Offset) {
+		switch h := sc.Header(); {
+		case h.LastOffset == e.Offset, sc.Pos() > e.Pos && h.BaseOffset <= e.Offset:
+			return nil
+		case CanEndEarly(h, e.Offset):
+			return mismatchError(reasonRetained)
+		}
+	}
+	return cmp.Or[error](sc.ioErr(), mismatchError(wrongOffsetEntry(e)))
+}
