@@ -66,9 +66,6 @@ func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error)
 		synced, err = l.syncLocalStart(e)
 	case e.cfg.RemoteStorageEnable:
 		synced, err = l.syncLogStart(e)
-	default:
-		// Load sizes and timestamps now, so that appends need not wait for that I/O later.
-		_, _ = l.expired(e, math.MaxInt)
 	}
 	for more := true; more && err == nil; {
 		var n int
@@ -87,9 +84,10 @@ func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error)
 
 // deleteSomeExpired deletes up to maxPerDeletion segments. If more is true, the caller should call it again.
 func (l *Log) deleteSomeExpired(why Reason, now time.Time, synced int64) (n int, more bool, err error) {
+	found := l.countExpired(why, now, synced)
 	l.renameMu.Lock()
 	var done []deletion.Entry
-	if n, err = l.takeExpired(why, now, synced); err == nil && n > 0 && l.o.Replicated {
+	if n, err = l.takeExpired(found); err == nil && n > 0 && l.o.Replicated {
 		err = l.flushEpochs("delete segments of ") // leftover epochs would make the deleted records look lost
 	}
 	if err == nil {
@@ -99,21 +97,51 @@ func (l *Log) deleteSomeExpired(why Reason, now time.Time, synced int64) (n int,
 	}
 	l.renameMu.Unlock()
 	l.removeLater(done)
+	if errors.Is(err, ErrChanged) {
+		return 0, true, nil
+	}
 	return n, err == nil && n >= maxPerDeletion, err
 }
 
-// takeExpired removes expired segments from the segment list. The caller holds renameMu.
-func (l *Log) takeExpired(why Reason, now time.Time, synced int64) (int, error) {
+// expiredCount is the number of expired segments, together with the state that it was computed from.
+type expiredCount struct {
+	n          int
+	err        error
+	keepsStart bool
+
+	view  *logView
+	cfg   *Config
+	leads bool
+}
+
+// countExpired may read the disk, so the caller holds no lock.
+func (l *Log) countExpired(why Reason, now time.Time, synced int64) expiredCount {
+	c := expiredCount{view: l.view.Load(), cfg: l.cfg.Load(), leads: l.leads()}
+	e := l.newExpiry(why, now, synced)
+	c.n, c.err = l.expired(e, maxPerDeletion)
+	c.keepsStart = e.keepsStart()
+	return c
+}
+
+// takeExpired removes expired segments from the segment list. It returns ErrChanged if they must be counted again. The
+// caller holds renameMu.
+func (l *Log) takeExpired(c expiredCount) (int, error) {
 	l.mu.Lock()
 	defer l.unlock()
 	if err := l.writable(); err != nil {
 		return 0, err
 	}
-	e := l.newExpiry(why, now, synced)
-	expired, err := l.expired(e, maxPerDeletion)
-	n := 0
+	v := l.view.Load()
+	if v.generation != c.view.generation || v.segments[0] != c.view.segments[0] || l.cfg.Load() != c.cfg ||
+		l.leads() != c.leads {
+		return 0, ErrChanged
+	}
+	if v != c.view { // the segment that was active may have new records
+		c.n = min(c.n, len(c.view.segments)-1)
+	}
+	n, err := 0, c.err
 	if err == nil {
-		n, err = l.takeFirst(min(expired, maxPerDeletion), e.keepsStart())
+		n, err = l.takeFirst(min(c.n, maxPerDeletion), c.keepsStart)
 	}
 	if err != nil {
 		return n, l.failUnlessFull("delete segments of "+l.name, err)
