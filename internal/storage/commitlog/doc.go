@@ -38,7 +38,7 @@
 // # Concurrency
 //
 // Unless its comment says otherwise, any method may be called from any goroutine. The lock order is Log.flushMu,
-// commitState.mu, deletionQueues.renameMu, Log.mu, Reader.truncateMu, maxTimestamps.mu, and then the locks of lower
+// commitState.mu, deletionQueues.renameMu, Log.mu, Reader.truncateMu, and then the locks of lower
 // packages. Options.Background, After and Retract are called without a lock; Clock, Rand and Failed may be called with
 // one.
 //

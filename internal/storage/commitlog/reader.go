@@ -24,7 +24,6 @@ type Reader struct {
 	afterRead func() // lets the writer react to corruption that a read or lookup has found
 	// tiers serves the reads and lookups. It is this Reader without a context, or the receiver of [TieredLog.Reader].
 	tiers TieredLog
-	tier  struct{ delegate *TieredLog } // see acquire
 
 	// The writer changes these fields under Log.mu. Readers load them without a lock.
 	view atomic.Pointer[logView]

@@ -41,7 +41,7 @@ func (t TieredLog) Reader() (*Reader, error) {
 
 	r := &Reader{o: log.o, name: log.name, env: log.env, afterRead: log.afterRead, epochs: log.epochs}
 	r.o.FS = files
-	r.tiers, r.tier.delegate = t, &t
+	r.tiers = t
 	r.cfg.Store(log.cfg.Load())
 	r.view.Store(&both)
 	r.start.Store(p.start)

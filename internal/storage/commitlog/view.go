@@ -58,10 +58,7 @@ func (r *Reader) acquire(v *logView, s *segment.Segment) bool {
 	if !s.Acquire() {
 		return false
 	}
-	if r.tier.delegate != nil {
-		r = r.tier.delegate.log // only the log itself publishes new views
-	}
-	if r.view.Load().generation != v.generation {
+	if r.tiers.log.view.Load().generation != v.generation {
 		s.Release()
 		return false
 	}
