@@ -19,6 +19,7 @@
 //   - manifest: maintains a replica's list of segments and its hole markers
 //   - leaderepoch: derives leader epochs from batches, and checks the stored ones
 //   - logstart: the rules for the durability of the log start offset
+//   - restore: repair from other replicas, backfill, and accepting a loss
 //   - commitlog: one partition's log: appends, reads, lookups, recovery, retention
 //   - seals: the verification records of a log's segments
 //   - scrub: verifies checksums, indexes and producer snapshots in the background

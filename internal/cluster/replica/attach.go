@@ -5,6 +5,9 @@ import "tidemark/internal/storage/commitlog"
 // attach makes log the partition's log and tells it the current role. Nothing else does either, so a log that was
 // loaded, created or moved behaves the same. The caller holds mu for writing.
 func (p *Partition) attach(log *commitlog.Log) {
+	if p.log != log {
+		p.cancelBackfill()
+	}
 	p.log = log
 	role := commitlog.Role{Leads: true, Corrupted: p.scheduleRepair, StartMoved: p.markDirty}
 	if s := p.state; p.cluster != nil {

@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/restore"
 )
 
 // A leader assumes that a follower has every record below its fetch offset. A follower whose log may lack some
@@ -31,7 +32,7 @@ func (b *backfillProgress) advances(p *Partition) bool {
 		return false
 	}
 	before := *b
-	b.offset, _ = p.log.BackfillOffset()
+	b.offset, _ = p.backfillOffset()
 	b.seen = true
 	return *b != before
 }
@@ -40,9 +41,23 @@ func (b *backfillProgress) advances(p *Partition) bool {
 func (p *Partition) restartBackfill() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.offline == nil {
-		p.log.CancelBackfill()
+	p.cancelBackfill()
+}
+
+// cancelBackfill discards the backfill in progress, if there is one. The caller holds mu for writing.
+func (p *Partition) cancelBackfill() {
+	if p.filling != nil {
+		p.filling.Discard()
+		p.filling = nil
 	}
+}
+
+// backfillOffset returns the offset to fetch next, or false if no backfill is in progress. The caller holds mu.
+func (p *Partition) backfillOffset() (int64, bool) {
+	if p.filling == nil {
+		return 0, false
+	}
+	return p.filling.Offset(), true
 }
 
 // acceptsLoss reports whether this replica leads, and may give up its holes.
@@ -60,10 +75,10 @@ func (p *Partition) beginBackfill(at fetchPosition, leaderStart int64) error {
 	if at.backfilling && leaderStart <= at.end { // the leader has rejected the offset, so its log ends before the range
 		return p.backfill(at, fetchedData{})
 	}
-	_, err := p.rewrite(at, func() error {
-		err := p.log.BeginBackfill(leaderStart)
-		_, filling := p.log.BackfillOffset()
-		p.mayLackRecords = err != nil || filling
+	_, err := p.rewrite(at, func() (err error) {
+		p.cancelBackfill()
+		p.filling, err = p.log.BeginBackfill(leaderStart)
+		p.mayLackRecords = err != nil || p.filling != nil
 		if p.log.EndOffset() < at.end {
 			p.cluster.manager.Replication.Backfills.Add(1)
 		}
@@ -72,21 +87,50 @@ func (p *Partition) beginBackfill(at fetchPosition, leaderStart int64) error {
 	return err
 }
 
-// backfill stores a response for a missing range. If the leader's batches do not fit there, the log is truncated at its
-// first hole, and the usual search for the diverging offset follows.
+// backfill stores a response for a missing range. It commits a complete range without the partition's lock, because
+// that reads the log.
 func (p *Partition) backfill(at fetchPosition, d fetchedData) error {
+	var fetched *restore.Backfill
+	var log *commitlog.Log
 	_, err := p.rewrite(at, func() error {
 		p.lag.Store(max(d.highWatermark-at.end, 1))
-		done, err := p.log.Backfill(d.batches, at.leaderEpoch, d.highWatermark)
-		if errors.Is(err, commitlog.ErrBackfillDiverged) {
-			done = p.log.HasHoles()
-			err = p.log.TruncateAtHole()
-			p.mayLackRecords = err != nil
+		b := p.filling
+		switch complete, err := b.Add(d.batches, at.leaderEpoch, d.highWatermark); {
+		case err != nil:
+			return p.abortBackfill(err)
+		case complete && b.Empty():
+			p.cancelBackfill()
+			return p.log.ConfirmGaps(b.Offset())
+		case complete:
+			fetched, log, p.filling = b, p.log, nil
 		}
-		if done {
-			p.cluster.manager.Replication.Backfills.Add(1)
-		}
-		return err
+		return nil
 	})
+	if fetched == nil {
+		return err
+	}
+	defer p.notify()
+	defer fetched.Discard()
+	m := p.cluster.manager
+	if err := m.opts.Dirs.Cleaner().CommitBackfill(p.cluster.ctx, p.Name(), log, fetched); err != nil {
+		return err
+	}
+	m.Replication.Backfills.Add(1)
+	return log.ConfirmGaps(fetched.Offset())
+}
+
+// abortBackfill truncates the log if the leader's batches do not fit into the missing range. The usual search for the
+// diverging offset follows.
+func (p *Partition) abortBackfill(cause error) error {
+	p.cancelBackfill()
+	diverged, ok := errors.AsType[*restore.DivergedError](cause)
+	if !ok {
+		return cause
+	}
+	hadHoles := p.log.HasHoles()
+	startOver, err := p.log.TruncateDiverged(diverged.Offset)
+	if p.mayLackRecords = startOver || err != nil; hadHoles && !p.mayLackRecords {
+		p.cluster.manager.Replication.Backfills.Add(1)
+	}
 	return err
 }

@@ -35,7 +35,7 @@ func (p *Partition) fetchPosition(leaderEpoch int32) (fetchPosition, bool) {
 	at := fetchPosition{leaderEpoch: leaderEpoch, start: p.log.StartOffset(), end: p.log.EndOffset(), lastEpoch: NoEpoch,
 		mayLackRecords: p.mayLackRecords, unchecked: p.unchecked, tiered: p.log.Tiered(),
 		durableStart: p.log.DurableStartOffset(), acknowledgedEnd: p.acknowledgedEnd}
-	if next, filling := p.log.BackfillOffset(); filling {
+	if next, filling := p.backfillOffset(); filling {
 		at.backfilling, at.unchecked, at.end = true, false, next
 		at.start = min(at.start, next) // durableStart stays, because the leader may need it; see confirmStart
 	} else if epoch, known := p.log.LatestEpoch(); known {
@@ -52,7 +52,7 @@ func (p *Partition) isAt(at fetchPosition) bool {
 	if !p.followsIn(at.leaderEpoch) {
 		return false
 	}
-	next, filling := p.log.BackfillOffset()
+	next, filling := p.backfillOffset()
 	if !filling {
 		next = p.log.EndOffset()
 	}

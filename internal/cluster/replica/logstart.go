@@ -112,7 +112,7 @@ func (p *Partition) adoptStart(leaderEpoch int32, leaderStart int64) bool {
 	if leaderStart <= before {
 		return false
 	}
-	p.log.CancelBackfill()
+	p.cancelBackfill()
 	p.moveStart(leaderStart)
 	return p.log.StartOffset() > before
 }

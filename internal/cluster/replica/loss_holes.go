@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/base/await"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/restore"
 )
 
 // A hole in the leader's log stops consumers and followers. It does not wait for an operator if the loss is already
@@ -30,7 +31,7 @@ type decidedLoss struct {
 
 func (d decidedLoss) includes(h commitlog.Hole) bool { return h.Discarded || len(d.passedOver) > 0 }
 
-func (d decidedLoss) approve(report *commitlog.LossReport) error {
+func (d decidedLoss) approve(report *restore.LossReport) error {
 	if len(report.Lost) == 0 {
 		return errors.New("other replicas have the records")
 	}
@@ -80,10 +81,10 @@ func (r *replication) giveUpHoles(p *Partition, log *commitlog.Log, schedule *gi
 	if !slices.ContainsFunc(loss.holes, loss.includes) || slices.ContainsFunc(p.absentReplicas(r.image.Load()), awaited) {
 		return
 	}
-	err := r.manager.withLossSources(p, func(log *commitlog.Log, sources []commitlog.RepairSource) error {
+	err := r.manager.withLossSources(p, func(log *commitlog.Log, sources []restore.Source) error {
 		defer p.notify()
 		_, err := r.manager.opts.Dirs.Cleaner().AcceptLoss(r.ctx, p.Name(), log, sources,
-			commitlog.LossConsent{Approve: loss.approve})
+			restore.LossConsent{Approve: loss.approve})
 		return err
 	})
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logdir"
+	"tidemark/internal/storage/restore"
 )
 
 // NoEpoch means that the caller does not know the leader epoch, which disables the epoch check.
@@ -49,6 +50,7 @@ type Partition struct {
 	unchecked bool
 	// mayLackRecords means that a follower must not fetch at its log end yet; see backfill.go.
 	mayLackRecords bool
+	filling        *restore.Backfill // the missing range that it is fetching, or nil
 	// acknowledgedEnd is the offset below which this broker may have acknowledged uncommitted records with acks=1, in
 	// this run or an earlier one. Access requires hwMu, or mu for writing.
 	acknowledgedEnd int64
@@ -159,6 +161,7 @@ func minHighWatermark(log *commitlog.Log) int64 {
 func (p *Partition) fail(cause error) {
 	p.mu.Lock()
 	p.offline = cause
+	p.cancelBackfill()
 	p.mu.Unlock()
 	p.notify()
 }
@@ -167,6 +170,7 @@ func (p *Partition) fail(cause error) {
 // session may refer to the partition indefinitely.
 func (p *Partition) drop() {
 	p.mu.Lock()
+	p.cancelBackfill()
 	p.offline, p.log, p.tracker = ErrUnknownPartition, nil, nil
 	p.mu.Unlock()
 	p.notify()
@@ -232,7 +236,7 @@ func (p *Partition) takeRole(before, s State) error {
 	newEpoch := s.LeaderEpoch > before.LeaderEpoch
 	if newEpoch {
 		p.epochStart = p.log.EndOffset()
-		p.log.CancelBackfill()
+		p.cancelBackfill()
 	}
 	p.attach(p.log)
 	if before.Leader != s.Leader {

@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/restore"
 )
 
 const (
@@ -165,9 +166,9 @@ func (r *replication) repairFromPeers(p *Partition, log *commitlog.Log) (fetched
 		return 0, nil
 	}
 	p.skipDeletedHoles(r.ctx, log, peers)
-	var sources []commitlog.RepairSource
+	var sources []restore.Source
 	for _, peer := range peers {
-		sources = append(sources, commitlog.RepairSource{Broker: peer.id, AgreesBelow: peer.agreesBelow, Fetch: peer.fetch})
+		sources = append(sources, restore.Source{Broker: peer.id, AgreesBelow: peer.agreesBelow, Fetch: peer.fetch})
 	}
 	repaired, err := r.manager.opts.Dirs.Cleaner().Repair(r.ctx, p.Name(), log, sources)
 	for _, peer := range peers {

@@ -180,7 +180,7 @@ func (n Node) candidates() (all []unreadPartition) {
 		target := target.Target{Dir: log.Dir(), LogDir: filepath.Dir(log.Dir()), Topic: p.Topic, Partition: p.ID}
 		all = append(all, unreadPartition{Target: target, log: log, known: partition{config: log.Config(),
 			mayLag: p.State().Leader != n.ID || n.ReadOnly, uncleanable: uncleanable[p.Name()],
-			repairFailure: p.RepairFailure(), awaitedSpace: log.AwaitedSpace(),
+			repairFailure: p.RepairFailure(), awaitedSpace: log.Space().Awaited(),
 			expiryDelayed: n.Dirs.Cleaner().ExpiryDelayed(p.Name())}})
 	}
 	return all

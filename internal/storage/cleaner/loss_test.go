@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/restore"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
@@ -19,12 +20,12 @@ import (
 )
 
 // lossSource is like source, but says where it has no copy.
-func (w *testLog) lossSource() commitlog.RepairSource {
+func (w *testLog) lossSource() restore.Source {
 	s := w.source()
 	s.Fetch = func(ctx context.Context, offset int64) ([]byte, error) {
 		data, err := w.source().Fetch(ctx, offset)
 		if len(data) == 0 {
-			return nil, &commitlog.NoCopyError{Until: offset + 1, Reason: fmt.Sprint(err)}
+			return nil, &restore.NoCopyError{Until: offset + 1, Reason: fmt.Sprint(err)}
 		}
 		return data, nil
 	}
@@ -32,11 +33,11 @@ func (w *testLog) lossSource() commitlog.RepairSource {
 }
 
 // consent agrees to a preview and its suggestions.
-func (w *testLog) consent(sources ...commitlog.RepairSource) commitlog.LossConsent {
+func (w *testLog) consent(sources ...restore.Source) restore.LossConsent {
 	w.t.Helper()
-	report, err := w.log.PreviewLoss(w.t.Context(), sources, commitlog.LossConsent{})
+	report, err := w.log.Restorer().PreviewLoss(w.t.Context(), sources, restore.LossConsent{})
 	must.Succeed(w.t, err)
-	c := commitlog.LossConsent{Offsets: report.Spans(), Outcomes: map[int64]commitlog.Outcome{}}
+	c := restore.LossConsent{Offsets: report.Spans(), Outcomes: map[int64]restore.Outcome{}}
 	for _, lost := range report.Lost {
 		for _, t := range lost.Transactions {
 			if !t.Known && c.Outcomes[t.FirstOffset] == "" {
@@ -47,7 +48,7 @@ func (w *testLog) consent(sources ...commitlog.RepairSource) commitlog.LossConse
 	return c
 }
 
-func (w *testLog) accept(c commitlog.LossConsent, sources ...commitlog.RepairSource) error {
+func (w *testLog) accept(c restore.LossConsent, sources ...restore.Source) error {
 	_, err := w.c.AcceptLoss(w.t.Context(), testName, w.log, sources, c)
 	return err
 }
@@ -103,11 +104,11 @@ func TestAcceptLossKeepsEverythingElse(t *testing.T) {
 	}
 }
 
-func (w *testLog) wantRefusal(text string, c commitlog.LossConsent, sources ...commitlog.RepairSource) {
+func (w *testLog) wantRefusal(text string, c restore.LossConsent, sources ...restore.Source) {
 	w.t.Helper()
 	before := w.names()
 	err := w.accept(c, sources...)
-	if !errors.As(err, new(*commitlog.LossRefusedError)) || !strings.Contains(err.Error(), text) ||
+	if !errors.As(err, new(*restore.LossRefusedError)) || !strings.Contains(err.Error(), text) ||
 		!slices.Equal(before, w.names()) {
 		w.t.Fatalf("got %v and the files %v, want a refusal with %q", err, w.names(), text)
 	}
@@ -119,7 +120,7 @@ func TestAcceptLossNeedsExactConsent(t *testing.T) {
 	w.corruptBatches(between(20, 26))
 	c := w.consent()
 	w.wantRefusal("has an intact copy", c, intact.lossSource())
-	down := commitlog.RepairSource{Fetch: func(context.Context, int64) ([]byte, error) { return nil, errors.New("down") }}
+	down := restore.Source{Fetch: func(context.Context, int64) ([]byte, error) { return nil, errors.New("down") }}
 	w.wantRefusal("--ignore-unavailable", c, down)
 	w.corruptBatches(between(26, 29))
 	w.wantRefusal("the lost offsets are", c)
@@ -131,7 +132,7 @@ func TestAcceptLossNeedsExactConsent(t *testing.T) {
 
 // Without its transaction index and snapshots, the log no longer shows whether the lost marker was an abort.
 func TestLostMarkerNeedsADecision(t *testing.T) {
-	for outcome, want := range map[commitlog.Outcome][]int64{commitlog.Abort: {2}, commitlog.Commit: {0, 2}} {
+	for outcome, want := range map[restore.Outcome][]int64{restore.Abort: {2}, restore.Commit: {0, 2}} {
 		w := newTestLog(t, uncompacted())
 		must.Succeed(t, w.open())
 		for _, commit := range []bool{false, true} {
@@ -147,9 +148,9 @@ func TestLostMarkerNeedsADecision(t *testing.T) {
 		}
 		must.Succeed(t, w.reopen(false))
 		w.corruptBatches(between(0, 0))
-		c := commitlog.LossConsent{Offsets: []commitlog.OffsetSpan{{First: 1, Last: 1}}}
+		c := restore.LossConsent{Offsets: []restore.OffsetSpan{{First: 1, Last: 1}}}
 		w.wantRefusal("--transaction 0=abort", c)
-		c.Outcomes = map[int64]commitlog.Outcome{0: outcome}
+		c.Outcomes = map[int64]restore.Outcome{0: outcome}
 		must.Succeed(t, w.accept(c))
 		if got := w.committed(); !slices.Equal(got, want) {
 			t.Errorf("%s: committed %v, want %v", outcome, got, want)

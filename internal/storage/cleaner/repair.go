@@ -6,28 +6,35 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/restore"
 )
 
-// Repair runs [commitlog.Log.Repair] in place of a round, whatever the cleanup policy. [Cleaner.Pause] cancels it like
-// a round, but it may start while the partition is paused, because a move between disks waits for it.
+// Repair runs [restore.Restorer.Repair] in place of a round, whatever the cleanup policy. [Cleaner.Pause] cancels it
+// like a round, but it may start while the partition is paused, because a move between disks waits for it.
 func (c *Cleaner) Repair(
-	ctx context.Context, tp kafka.TopicPartition, log *commitlog.Log, sources []commitlog.RepairSource,
+	ctx context.Context, tp kafka.TopicPartition, log *commitlog.Log, sources []restore.Source,
 ) (repaired int, err error) {
 	err = c.runRepair(ctx, tp, log, func(ctx context.Context, markDirty func() error) error {
-		repaired, err = log.Repair(ctx, sources, markDirty)
+		repaired, err = log.Restorer().Repair(ctx, sources, markDirty)
 		return err
 	})
 	return repaired, err
 }
 
-// AcceptLoss runs [commitlog.Log.AcceptLoss] in the same way as [Cleaner.Repair].
+// AcceptLoss runs [restore.Restorer.AcceptLoss] in the same way as [Cleaner.Repair].
 func (c *Cleaner) AcceptLoss(ctx context.Context, tp kafka.TopicPartition, log *commitlog.Log,
-	sources []commitlog.RepairSource, consent commitlog.LossConsent) (report *commitlog.LossReport, err error) {
+	sources []restore.Source, consent restore.LossConsent) (report *restore.LossReport, err error) {
 	err = c.runRepair(ctx, tp, log, func(ctx context.Context, markDirty func() error) error {
-		report, err = log.AcceptLoss(ctx, sources, consent, markDirty)
+		report, err = log.Restorer().AcceptLoss(ctx, sources, consent, markDirty)
 		return err
 	})
 	return report, err
+}
+
+// CommitBackfill runs [restore.Backfill.Commit] in the same way as [Cleaner.Repair].
+func (c *Cleaner) CommitBackfill(ctx context.Context, tp kafka.TopicPartition, log *commitlog.Log, b *restore.Backfill,
+) error {
+	return c.runRepair(ctx, tp, log, b.Commit)
 }
 
 // runRepair waits for any other repair of the partition, which Pause would cancel.

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/restore"
 	"tidemark/internal/storage/scrub"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -51,8 +52,8 @@ func newReplica(t *testing.T, cfg commitlog.Config, seed uint64, own *rand.Rand)
 	return w
 }
 
-func (w *testLog) source() commitlog.RepairSource {
-	return commitlog.RepairSource{AgreesBelow: w.log.EndOffset(), Fetch: func(_ context.Context, o int64) ([]byte, error) {
+func (w *testLog) source() restore.Source {
+	return restore.Source{AgreesBelow: w.log.EndOffset(), Fetch: func(_ context.Context, o int64) ([]byte, error) {
 		s, err := w.log.Read(o, commitlog.ReadOptions{MaxBytes: 200, MinOneBatch: true, UpTo: w.log.EndOffset()})
 		if err != nil {
 			return nil, err
@@ -81,7 +82,7 @@ func (w *testLog) corruptBatches(pick func(h record.Header) bool) {
 	}
 }
 
-func (w *testLog) repair(sources ...commitlog.RepairSource) error {
+func (w *testLog) repair(sources ...restore.Source) error {
 	_, err := w.c.Repair(w.t.Context(), testName, w.log, sources)
 	return err
 }
@@ -113,7 +114,8 @@ func uncompacted() commitlog.Config {
 	return cfg
 }
 
-func TestRepairPreservesCommittedState(t *testing.T) {
+// RepairRandomLogs is exported because the package that verifies a log imports this one.
+func RepairRandomLogs(t *testing.T, verify func(t *testing.T, fsys vfs.FS, dir string)) {
 	for i := range uint64(300) {
 		seed := trial.Seed(t)*1000 + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -133,6 +135,7 @@ func TestRepairPreservesCommittedState(t *testing.T) {
 			}
 			w.log.Attach(commitlog.Role{Leads: true, HasPeers: true})
 			w.c.Pass(t.Context())
+			repaired := len(w.log.CorruptRanges()) > 0
 			must.Succeed(t, w.repair(peer.source()))
 			w.wantSameState("after the repair", peer)
 			if i%2 != 0 {
@@ -144,6 +147,9 @@ func TestRepairPreservesCommittedState(t *testing.T) {
 			}
 			must.Succeed(t, w.reopen(true))
 			w.wantSameState("after a restart", peer)
+			if repaired {
+				verify(t, w.mem, testDir)
+			}
 			for range 3 {
 				w.nowMs += 10
 				w.addSegment(kv{"last", value("2")})
@@ -175,7 +181,7 @@ func TestRepairSources(t *testing.T) {
 		return data, err
 	}
 	before := w.names()
-	for i, source := range []commitlog.RepairSource{replica(0, 9).source(), shorter.source(), gapped, diverged} {
+	for i, source := range []restore.Source{replica(0, 9).source(), shorter.source(), gapped, diverged} {
 		if err := w.repair(source); err == nil || !reflect.DeepEqual(w.names(), before) {
 			t.Fatalf("source %d: error %v, files %v", i, err, w.names())
 		}

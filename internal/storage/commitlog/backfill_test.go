@@ -9,7 +9,6 @@ import (
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
@@ -29,18 +28,13 @@ func TestBackfillIsDurable(t *testing.T) {
 	r := withoutSegments(t, 0, 4)
 	must.Succeed(t, r.mem.Remove(testDir+"/"+layout.ManifestFile))
 	r.opened().configure(func(c *Config) { c.SegmentBytes = 300 })
-	must.Succeed(t, r.log.BeginBackfill(0))
-	// The hole marker covers only the first segment, so the later one must be durable before that appears.
-	r.once(faultfs.Rename, "00.log"+segment.TemporarySuffix, func() {
-		if files(t, r.afterPowerLoss(1, 0).mem, testDir)[layout.FileName(4, layout.Log)] == "" {
-			t.Error("a power loss can leave a hole without a marker")
-		}
-	})
-	for offset := range int64(8) {
-		if done, err := r.log.Backfill(leaderBatch(t, offset), 99, 15); err != nil || done != (offset == 7) {
-			t.Fatalf("offset %d: done %t, error %v", offset, done, err)
+	whole := newReplica(t, 15).state()
+	for _, crashed := range r.crashesDuring(func() { must.Succeed(t, r.backfill(15)) }) {
+		if !crashed.opened().log.MayLackRecords() {
+			crashed.wantState(whole)
 		}
 	}
+	r.wantState(whole)
 	r.wantDurable("index")
 	r.wantDurableEpochs("0\n5\n0 0\n1 3\n2 6\n3 9\n4 12\n")
 }
@@ -56,4 +50,19 @@ func TestOpenFailsIfAHoleCannotBeMarked(t *testing.T) {
 	if err := r.open(); !errors.Is(err, syscall.EIO) {
 		t.Errorf("got %v, want the I/O error", err)
 	}
+}
+
+// crashesDuring returns what a process crash or a power loss can leave before each change to a file.
+func (r *replicaLog) crashesDuring(action func()) (crashed []*replicaLog) {
+	r.inject = func(op faultfs.Op, _ string) error {
+		for _, keep := range []float64{0, 0.5, 1} {
+			if op.Mutates() && op != faultfs.Open {
+				crashed = append(crashed, r.afterPowerLoss(uint64(len(crashed)), keep))
+			}
+		}
+		return nil
+	}
+	action()
+	r.inject = nil
+	return crashed
 }

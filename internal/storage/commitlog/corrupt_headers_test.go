@@ -48,7 +48,7 @@ func detectAndRepair(t *testing.T, l *Log, batches [][]byte, bad int) {
 	l.Attach(Role{Leads: true, HasPeers: true})
 	must.Succeed(t, checkReadsAround(l, batches[:6], bad, 0))
 	fetch := func(_ context.Context, offset int64) ([]byte, error) { return batches[offset/2], nil }
-	_, err := l.Repair(t.Context(), []RepairSource{{AgreesBelow: l.EndOffset(), Fetch: fetch}}, nil)
+	_, err := l.Restorer().Repair(t.Context(), oneSource(l.EndOffset(), fetch), nil)
 	must.Succeed(t, err)
 	must.Succeed(t, checkReadsAround(l, batches[:6], -1, 0))
 }
@@ -115,14 +115,21 @@ func TestTruncationDoesNotReplayACorruptHeader(t *testing.T) {
 
 // Kafka replays headers without verifying them, so its snapshots can have such a producer.
 func TestRepairRemovesAProducerThatIsNotInTheLog(t *testing.T) {
-	repairWithExtraProducer(t, CleanupDelete, 1)
+	repairWithExtraProducer(t, CleanupDelete)
+	repairWithExtraProducer(t, CleanupCompact)
 }
 
 func TestRepairKeepsAProducerWhoseBatchesWereCompacted(t *testing.T) {
-	repairWithExtraProducer(t, CleanupCompact, 2)
+	r := newReplicaOf(t, logOf("..aA..........."), 15)
+	must.Succeed(t, r.close())
+	corruptBatch(t, r.testLog, 0, 1, inRecord)
+	r.opened().repairCompacted(1, 2, 3)
+	if stored, _ := r.log.readSnapshot(4); len(stored) != 1 || len(r.log.ActiveProducers()) != 1 {
+		t.Errorf("snapshot %+v, producers %+v", stored, r.log.ActiveProducers())
+	}
 }
 
-func repairWithExtraProducer(t *testing.T, policy CleanupPolicy, want int) {
+func repairWithExtraProducer(t *testing.T, policy CleanupPolicy) {
 	w, batches := logWithEpochs(t, 0, 0, 0, 0, 0, 0)
 	w.cfg.CleanupPolicy = policy
 	stored := slices.Repeat(w.log.ActiveProducers(), 2)
@@ -133,7 +140,7 @@ func repairWithExtraProducer(t *testing.T, policy CleanupPolicy, want int) {
 	must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), producerIDByte, 0))
 	must.Succeed(t, w.open())
 	detectAndRepair(t, w.log, batches, 0)
-	if stored, _ = w.log.readSnapshot(12); len(stored) != want || len(w.log.ActiveProducers()) != want {
+	if stored, _ = w.log.readSnapshot(12); len(stored) != 1 || len(w.log.ActiveProducers()) != 1 {
 		t.Errorf("snapshot %+v, producers %+v", stored, w.log.ActiveProducers())
 	}
 }

@@ -125,7 +125,7 @@ func TestSectorBecomesReadableDuringItsRepair(t *testing.T) {
 		w.nowMs += 60_000
 		return batches[2], checkReadsAround(w.log, batches, -1, 0)
 	}
-	_, err := w.log.Repair(t.Context(), []RepairSource{{AgreesBelow: 24, Fetch: fetch}}, nil)
+	_, err := w.log.Restorer().Repair(t.Context(), oneSource(24, fetch), nil)
 	must.Succeed(t, err)
 	must.Succeed(t, checkReadsAround(w.log, batches, -1, 0))
 }

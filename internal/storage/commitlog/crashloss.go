@@ -165,3 +165,6 @@ func (l *loader) hasCommittedFrom(v *logView, offset int64) bool {
 	}
 	return false
 }
+
+// offsetGap is the offset range [from, to).
+type offsetGap struct{ from, to int64 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/restore"
 	"tidemark/vfs"
 )
 
@@ -27,7 +28,7 @@ func IsFull(err error) bool {
 
 // failUnlessFull is like fail, but leaves the log usable if [IsFull] is true. The caller must have undone its change.
 func (l *Log) failUnlessFull(what string, err error) error {
-	if errors.As(err, new(*SpaceError)) {
+	if errors.As(err, new(*restore.SpaceError)) {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	if !IsFull(err) || l.closed.Load() {

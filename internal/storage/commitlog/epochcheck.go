@@ -127,8 +127,8 @@ func (l *Log) trustBatchIf(offset int64, confirmed func(record.Header) bool) {
 	}
 }
 
-// hasEpochAt reports whether the leader epochs or the local batch have the given epoch at an offset.
-func (l *Log) hasEpochAt(offset int64, epoch int32) bool {
+// HasEpochAt reports whether the leader epochs or the local batch have the given epoch at an offset.
+func (l *Log) HasEpochAt(offset int64, epoch int32) bool {
 	if l.EpochAt(offset) == epoch {
 		return epoch >= 0
 	}
@@ -136,13 +136,13 @@ func (l *Log) hasEpochAt(offset int64, epoch int32) bool {
 	return found && h.LeaderEpoch == epoch && h.BaseOffset <= offset
 }
 
-// confirmFetchedEpoch accepts the leader epoch of a batch that a repair of v has fetched. If that contradicts the
+// ConfirmFetchedEpoch accepts the leader epoch of a batch that a repair of v has fetched. If that contradicts the
 // epochs, the batch would otherwise be repaired again and again.
-func (l *Log) confirmFetchedEpoch(v *logView, h record.Header) error {
+func (l *Log) ConfirmFetchedEpoch(v *logview.Snapshot, h record.Header) error {
 	if !leaderepoch.Contradicts(h, l.Epochs()) {
 		return nil
 	}
-	return l.overwriteEpochs(v, leaderepoch.SpanOf(h))
+	return l.overwriteEpochs(viewOf(v), leaderepoch.SpanOf(h))
 }
 
 // CorrectRemoteEpochs replaces the leader epochs of offsets that are only in remote storage.

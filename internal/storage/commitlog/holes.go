@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/storage/evidence"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/manifest"
+	"tidemark/internal/storage/restore"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -140,7 +141,7 @@ func (l *loader) loadHolesOf(v *logView, i int) error {
 	if s == v.active() || s.Corrupt() {
 		return nil
 	}
-	return l.replayRestored(s.BaseOffset(), v.nextOffset(i)) // a crash may have interrupted this step of a backfill
+	return l.rederive(i)
 }
 
 // removeUnusedMarkers removes the markers of the segments that have no holes anymore. The caller holds flushMu.
@@ -160,7 +161,7 @@ func (l *Log) HasHoles() bool {
 
 // Hole is an offset range that a replica has lost before its end.
 type Hole struct {
-	OffsetSpan
+	restore.OffsetSpan
 	// Discarded means that the cause was a crash or "tidemark log repair", so there is no file to put back.
 	Discarded bool
 }
@@ -170,7 +171,8 @@ func (l *Log) Holes() (holes []Hole) {
 	for _, s := range l.view.Load().segments {
 		for _, h := range s.Holes() {
 			content, err := vfs.ReadFile(l.o.FS, l.path(layout.HoleMarkerName(h.From)))
-			holes = append(holes, Hole{OffsetSpan{h.From, h.To - 1}, err == nil && string(content) == layout.DiscardedHole})
+			span := restore.OffsetSpan{First: h.From, Last: h.To - 1}
+			holes = append(holes, Hole{span, err == nil && string(content) == layout.DiscardedHole})
 		}
 	}
 	return holes
@@ -241,27 +243,32 @@ func (l *Log) keepRestOfSegment(offset int64) error {
 	if err != nil || from >= end {
 		return err
 	}
-	space, err := l.reserveSpace(end-from, 0)
+	space, err := l.space.Reserve(end - from)
 	if err != nil {
 		return err
 	}
-	defer space.release()
+	defer space.Release()
 	l.o.Metrics.CutBytes.Add(end - from)
 	_, err = segment.SaveCutFile(l.o.FS, s.Log(), l.path(segment.CutName(s.BaseOffset(), from)), from, end)
 	return err
 }
 
-// keepSegment is like dropSegment, but renames the .log file to cut-*, which needs no free disk space.
+// keepSegment is like dropSegment, but keeps the .log file.
 func (l *Log) keepSegment(s *segment.Segment) error {
+	if err := l.dropSegment(s); err != nil {
+		return err
+	}
+	return l.keepDeleted(s)
+}
+
+// keepDeleted renames the .log file of a deleted segment to cut-*, which needs no free disk space.
+func (l *Log) keepDeleted(s *segment.Segment) error {
 	size, err := s.Size()
-	if err != nil {
+	if err != nil || size == 0 {
 		return err
 	}
 	name, err := l.asideName(s.BaseOffset())
 	if err != nil {
-		return err
-	}
-	if err := l.dropSegment(s); err != nil || size == 0 {
 		return err
 	}
 	l.o.Metrics.CutBytes.Add(size)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/restore"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
@@ -47,8 +48,8 @@ func (r *replicaLog) wantNoHoles() {
 	r.opened().wantState(whole)
 }
 
-func (r *replicaLog) repairFrom(sources ...RepairSource) error {
-	_, err := r.log.Repair(r.t.Context(), sources, func() error { return nil })
+func (r *replicaLog) repairFrom(sources ...restore.Source) error {
+	_, err := r.log.Restorer().Repair(r.t.Context(), sources, func() error { return nil })
 	return err
 }
 
@@ -69,12 +70,27 @@ func TestReadsStopAtAHoleUntilItIsRepaired(t *testing.T) {
 	}
 }
 
+// backfill fetches the first missing range as a follower does.
+func (r *replicaLog) backfill(leaderHighWatermark int64) error {
+	b, err := r.log.BeginBackfill(0)
+	if b == nil {
+		return err
+	}
+	defer b.Discard()
+	for complete := false; !complete && err == nil; {
+		complete, err = b.Add(r.leader(r.t, b.Offset()), 99, leaderHighWatermark)
+	}
+	if diverged, ok := errors.AsType[*restore.DivergedError](err); ok {
+		_, err = r.log.TruncateDiverged(diverged.Offset)
+	} else if err == nil {
+		err = b.Commit(r.t.Context(), func() error { return nil })
+	}
+	return err
+}
+
 func (r *replicaLog) backfillAll(leaderHighWatermark int64) {
 	for r.log.HasHoles() {
-		must.Succeed(r.t, r.log.BeginBackfill(0))
-		for offset, more := r.log.BackfillOffset(); more; offset, more = r.log.BackfillOffset() {
-			must.Value(r.log.Backfill(leaderBatch(r.t, offset), 99, leaderHighWatermark))
-		}
+		must.Succeed(r.t, r.backfill(leaderHighWatermark))
 	}
 }
 
@@ -95,7 +111,7 @@ func TestBackfillKeepsCommittedRecordsAfterTheHole(t *testing.T) {
 func TestHoleBecomesAGapOnlyIfAllSourcesHaveIt(t *testing.T) {
 	r := withHole(t, 7)
 	lacking := r.sourceWithout(7)[0]
-	down := RepairSource{Fetch: func(context.Context, int64) ([]byte, error) { return nil, context.DeadlineExceeded }}
+	down := restore.Source{Fetch: func(context.Context, int64) ([]byte, error) { return nil, context.DeadlineExceeded }}
 	if err := r.repairFrom(lacking, down); err == nil || !r.log.HasHoles() {
 		t.Errorf("the hole was given up while a replica was down: %v", err)
 	}
@@ -153,7 +169,8 @@ func TestCorruptHeaderDoesNotHideTheLossOfTheNextSegment(t *testing.T) {
 		data := must.Value(vfs.ReadFile(r.mem, segmentPath(4, layout.Log)))
 		data[len(data)-len(leaderBatch(t, 7))+at] ^= 2
 		must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(4, layout.Log), data))
-		if got, want := r.opened().log.Holes(), []Hole{{OffsetSpan: OffsetSpan{8, 11}}}; !slices.Equal(got, want) {
+		want := []Hole{{OffsetSpan: restore.OffsetSpan{First: 8, Last: 11}}}
+		if got := r.opened().log.Holes(); !slices.Equal(got, want) {
 			t.Errorf("corrupt %s: the holes are %v, want %v", field, got, want)
 		}
 	}

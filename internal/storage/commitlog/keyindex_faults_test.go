@@ -49,7 +49,7 @@ func TestKeyIndexFollowsARepair(t *testing.T) {
 	w.indexCorrupt(func(log []byte, batchBytes int) { log[21*batchBytes+100] ^= 1 })
 	w.log.UpdateHighWatermark(310)
 	fetch := func(_ context.Context, offset int64) ([]byte, error) { return keyedBatch(offset, "a", 4096), nil }
-	must.Value(w.log.Repair(t.Context(), []RepairSource{{AgreesBelow: 310, Fetch: fetch}}, nil))
+	must.Value(w.log.Restorer().Repair(t.Context(), oneSource(310, fetch), nil))
 	w.wantFiles(100, 200)
 	w.build().tick()
 	w.wantFound(&w.log.Reader, "a21", 3, 21, 71)

@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/storage/logstart"
 	"tidemark/internal/storage/manifest"
 	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/restore"
 	"tidemark/internal/storage/segment"
 )
 
@@ -86,10 +87,9 @@ type Log struct {
 	commit     commitState
 	deleting   deletion.Queue
 	manifest   manifest.Tracker
-	backfill   *backfill // nil unless one is in progress
 	corruption corruptionState
 	epochCheck leaderepoch.Check
-	space      spaceWait
+	space      restore.Space
 }
 
 // failure holds the I/O error that failed the log.
@@ -104,6 +104,7 @@ func newLog(o Options) *Log {
 		l.env.DeferChecks, l.env.TxnSeal = true, l.seals.TxnSeal
 	}
 	l.writer.verifyTransactions = o.VerifyTransactions
+	l.space = restore.Space{Reserved: l.o.Reserved, Short: l.o.ShortOfSpace, Clock: l.o.Clock, Logger: l.o.Logger}
 	l.firstUnstable.Store(-1)
 	l.writer.truncatedTo = math.MaxInt64
 	l.writer.truncatedForFuture = math.MaxInt64

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"tidemark/vfs"
 )
@@ -20,6 +21,8 @@ type meter struct {
 	vfs.FS
 	mu   sync.Mutex
 	read map[int64]bytesRead // by base offset
+
+	written atomic.Int64
 }
 
 // take returns what was read since the last call.
@@ -86,5 +89,6 @@ func (f *meteredFile) ReadAt(p []byte, pos int64) (int, error) {
 
 func (f *meteredFile) WriteAt(p []byte, pos int64) (int, error) {
 	defer runtime.Gosched()
+	f.meter.written.Add(int64(len(p)))
 	return f.File.WriteAt(p, pos)
 }

@@ -95,8 +95,8 @@ func (l *Log) saveManifest(replaced ...*segment.Segment) error {
 	return l.removeUnusedMarkers()
 }
 
-// listedSize returns the size of a segment according to the manifest, or 0.
-func (l *Log) listedSize(s *segment.Segment) int64 {
+// ListedSize returns the size of a segment according to the manifest, or 0.
+func (l *Log) ListedSize(s *segment.Segment) int64 {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	return l.manifest.Saved().Sizes[s.BaseOffset()]

@@ -123,3 +123,7 @@ func abortedTxn(done producerstate.CompletedTxn, lastStable int64) index.Aborted
 		LastOffset: done.LastOffset, LastStableOffset: lastStable,
 	}
 }
+
+func (l *Log) readSnapshot(offset int64) ([]producerstate.Entry, bool) {
+	return producerstate.ReadSnapshot(l.o.FS, l.Dir(), offset)
+}

@@ -3,7 +3,6 @@ package commitlog
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/restore"
 	"tidemark/internal/storage/scrub"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -32,7 +32,7 @@ func TestSnapshotAtTheLogEndAfterARepair(t *testing.T) {
 			}
 			fetch := func(context.Context, int64) ([]byte, error) { return batches[2], nil }
 			end := w.log.EndOffset()
-			if n, err := w.log.Repair(t.Context(), []RepairSource{{AgreesBelow: end, Fetch: fetch}}, nil); n != 1 {
+			if n, err := w.log.Restorer().Repair(t.Context(), oneSource(end, fetch), nil); n != 1 {
 				t.Fatalf("repaired %d segments: %v", n, err)
 			}
 			must.Succeed(t, next(w.log))
@@ -79,7 +79,7 @@ func TestRepairDurablyCorrectsLaterSegments(t *testing.T) {
 				t.Error("a power loss restores the wrong snapshot")
 			}
 		})
-		if n, err := r.log.Repair(t.Context(), []RepairSource{{AgreesBelow: 15, Fetch: fetch}}, nil); n != 1 {
+		if n, err := r.log.Restorer().Repair(t.Context(), oneSource(15, fetch), nil); n != 1 {
 			t.Fatalf("repaired %d segments: %v", n, err)
 		}
 		r.wantDurable(layout.OffsetIndex, layout.TimeIndex)
@@ -105,14 +105,14 @@ func (r *replicaLog) repairCompacted(removed ...int64) {
 
 func (r *replicaLog) repairWithout(removed ...int64) {
 	r.t.Helper()
-	n, err := r.log.Repair(r.t.Context(), r.sourceWithout(removed...), func() error { return nil })
+	n, err := r.log.Restorer().Repair(r.t.Context(), r.sourceWithout(removed...), func() error { return nil })
 	if n == 0 || err != nil {
 		r.t.Fatalf("repaired %d segments: %v", n, err)
 	}
 }
 
 // sourceWithout finds all corruption, and returns the leader, in whose log compaction has removed some offsets.
-func (r *replicaLog) sourceWithout(removed ...int64) []RepairSource {
+func (r *replicaLog) sourceWithout(removed ...int64) []restore.Source {
 	r.t.Helper()
 	for _, s := range r.log.view.Load().segments {
 		must.Succeed(r.t, scrub.Reread(r.log.Seals(), s.Recheck(), func(int) error { return nil }))
@@ -123,7 +123,7 @@ func (r *replicaLog) sourceWithout(removed ...int64) []RepairSource {
 		}
 		return r.leader(r.t, at), nil
 	}
-	return []RepairSource{{AgreesBelow: 15, Fetch: fetch}}
+	return oneSource(15, fetch)
 }
 
 // A replay that misses a marker leaves its transaction open, which lowers the last stable offset of later entries.
@@ -145,8 +145,8 @@ func TestRepairCorrectsLastStableOffsetsInACompactedTopic(t *testing.T) {
 	}
 }
 
-func TestRepairKeepsALastStableOffsetThatCompactionExplains(t *testing.T) {
-	for stored, want := range map[int64]int64{5: 9, 6: 6, 7: 9} {
+func TestRepairDerivesLastStableOffsetsFromTheRemainingBatches(t *testing.T) {
+	for _, stored := range []int64{5, 6, 7} {
 		r := newReplica(t, 6)
 		replicate(t, r.log, leaderBatch(t, 7)) // compaction has removed offset 6
 		must.Succeed(t, r.fetchTo(15))
@@ -155,7 +155,7 @@ func TestRepairKeepsALastStableOffsetThatCompactionExplains(t *testing.T) {
 		must.Succeed(t, r.close())
 		corruptBatch(t, r.testLog, 8, 9, inRecord)
 		r.opened().repairCompacted()
-		if entry.LastStableOffset = want; !slices.Contains(r.storedAborted(), entry) {
+		if entry.LastStableOffset = 9; !slices.Contains(r.storedAborted(), entry) {
 			t.Errorf("stored last stable offset %d: got %+v, want the entry %+v", stored, r.storedAborted(), entry)
 		}
 	}
@@ -180,60 +180,13 @@ func logOf(letters string) func(testing.TB, int64) []byte {
 	}
 }
 
-// The copy lacks the first record of producer a, which the old segments serve until they are replaced. A last stable
-// offset above that record would hide the abort.
-func TestRepairThatCopiesACompactedLogRestoresLastStableOffsets(t *testing.T) {
-	for name, c := range map[string]struct {
-		log              string
-		corrupt, removed []int64
-	}{
-		"a missed marker":                {"c.aCbBa.A......", []int64{1, 3}, []int64{1, 2}},
-		"a missed transaction":           {"ab..B...A......", []int64{1, 2}, []int64{0, 2}},
-		"an abort after a good snapshot": {"ab..Ba.......A.", []int64{1, 2}, []int64{0, 2}},
-	} {
-		for _, policy := range []CleanupPolicy{CleanupCompact, CleanupDelete} {
-			t.Run(fmt.Sprint(name, ", ", policy), func(t *testing.T) {
-				r := newReplicaOf(t, logOf(c.log), 15)
-				copied := func(t index.AbortedTxn) bool { return t.LastOffset < 4 }
-				want := slices.DeleteFunc(r.storedAborted(), copied)
-				must.Succeed(t, r.close())
-				r = r.withCorruptBatch(c.corrupt...)
-				r.log.o.FirstDirty = 4
-				r.configure(func(c *Config) { c.CleanupPolicy = policy })
-				r.repairWithout(c.removed...)
-				if got := slices.DeleteFunc(r.storedAborted(), copied); len(got) != 2 || !slices.Equal(got, want) {
-					t.Errorf("got %+v, want %+v", got, want)
-				}
-			})
-		}
-	}
-}
-
-// The copy lacks the only record of producer a, so the repair cannot tell when that transaction was open.
-func TestRepairNeverRaisesALastStableOffsetAboveTheCorrectOne(t *testing.T) {
-	r := newReplicaOf(t, logOf("c.aCbB..A......"), 15)
-	want := r.storedAborted()[1:] // the first marker is in the copied segment
-	must.Succeed(t, r.close())
-	r = r.withCorruptBatch(1, 3)
-	r.log.o.FirstDirty = 4
-	r.repairCompacted(1, 2)
-	got := slices.DeleteFunc(r.storedAborted(), func(t index.AbortedTxn) bool { return t.LastOffset < 4 })
-	safe := func(got, want index.AbortedTxn) bool {
-		got.LastStableOffset = max(got.LastStableOffset, want.LastStableOffset)
-		return got == want
-	}
-	if len(want) != 2 || !slices.EqualFunc(got, want, safe) {
-		t.Errorf("got %+v, want %+v or lower last stable offsets", got, want)
-	}
-}
-
 func TestRepairChangesNoIndexIfTheLogCannotBeMarkedDirty(t *testing.T) {
 	r := newReplicaOf(t, logOf("a.Aa....A......"), 15)
 	must.Succeed(t, r.close())
 	r = r.withCorruptBatch(1, 2)
 	r.configure(func(c *Config) { c.CleanupPolicy = CleanupCompact })
 	want := r.storedAborted()
-	_, err := r.log.Repair(t.Context(), r.sourceWithout(1, 3), func() error { return ErrDiskFull })
+	_, err := r.log.Restorer().Repair(t.Context(), r.sourceWithout(1, 3), func() error { return ErrDiskFull })
 	if got := r.storedAborted(); !errors.Is(err, ErrDiskFull) || len(got) != 1 || !slices.Equal(got, want) {
 		t.Errorf("got %+v and %v, want %+v and ErrDiskFull", got, err, want)
 	}
@@ -244,18 +197,8 @@ func TestClosedLogDoesNotFail(t *testing.T) {
 	r := withCorruptBatch(t, 13)
 	r.log.o.Failed = func(err error) { t.Errorf("the log failed: %v", err) }
 	must.Succeed(t, r.log.Abandon())
-	if _, err := r.log.Repair(t.Context(), nil, nil); !errors.Is(err, ErrClosed) {
+	if _, err := r.log.Restorer().Repair(t.Context(), nil, nil); !errors.Is(err, ErrClosed) {
 		t.Errorf("got %v, want ErrClosed", err)
-	}
-}
-
-func TestRepairReplayLimitsItsGaps(t *testing.T) {
-	r := &repairReplay{seen: map[int64]bool{}}
-	for i := range int64(maxGaps + 2) {
-		r.noteBatch(record.Header{BaseOffset: 2*i + 1, LastOffset: 2*i + 1})
-	}
-	if last := r.gaps[len(r.gaps)-1]; len(r.gaps) != maxGaps || last != (offsetGap{2*maxGaps - 2, 2*maxGaps + 3}) {
-		t.Errorf("%d gaps, of which the last is %+v", len(r.gaps), last)
 	}
 }
 
@@ -278,21 +221,26 @@ func TestRepairRejectsASourceWithAGapInsideTheRange(t *testing.T) {
 	fetch := func(context.Context, int64) ([]byte, error) {
 		return slices.Concat(leaderBatch(t, 2), leaderBatch(t, 3)), nil
 	}
-	if n, err := r.log.Repair(t.Context(), []RepairSource{{AgreesBelow: 15, Fetch: fetch}}, nil); n > 0 || err == nil {
+	if n, err := r.log.Restorer().Repair(t.Context(), oneSource(15, fetch), nil); n > 0 || err == nil {
 		t.Errorf("repaired %d segments without offset 1: %v", n, err)
 	}
 }
 
+// The source lacks offset 1, so the repair copies every segment that may have been compacted.
 func TestDeleteHorizonShowsThatASegmentWasCompacted(t *testing.T) {
 	for _, want := range []bool{false, true} {
-		o := record.DefaultBuilderOptions()
-		o.HasDeleteHorizon = want
-		b, l := record.NewBuilder(o), newReplica(t, 0).log
-		must.Succeed(t, b.Append(1, []byte("k"), nil, nil))
-		replicate(t, l, b.Bytes())
-		r := repair{ctx: t.Context(), view: l.view.Load()}
-		if got, err := r.lacksRecords(0); got != want || err != nil {
-			t.Errorf("with a delete horizon: %t; got %t, %v", want, got, err)
+		r := newReplicaOf(t, func(t testing.TB, offset int64) []byte {
+			o := record.DefaultBuilderOptions()
+			o.BaseOffset, o.LeaderEpoch, o.HasDeleteHorizon = offset, 0, want && offset == 5
+			b := record.NewBuilder(o)
+			must.Succeed(t, b.Append(1, []byte("k"), nil, nil))
+			return b.Bytes()
+		}, 15)
+		must.Succeed(t, r.close())
+		r = r.withCorruptBatch(1)
+		second := r.log.view.Load().segments[1]
+		if r.repairCompacted(1); second.Deleted() != want {
+			t.Errorf("with a delete horizon: %t; copied: %t", want, second.Deleted())
 		}
 	}
 }
@@ -303,9 +251,13 @@ func TestRepairThatSucceedsDespiteAnIOErrorIsComplete(t *testing.T) {
 	eachFault(t, func(f *fault) {
 		r := withCorruptBatch(t, 3)
 		r.inject = f.inject
-		n, err := r.log.Repair(t.Context(), []RepairSource{{AgreesBelow: 15, Fetch: fetch}}, nil)
+		n, err := r.log.Restorer().Repair(t.Context(), oneSource(15, fetch), nil)
 		if r.inject = nil; n > 0 && err == nil {
 			r.wantState(want)
 		}
 	})
+}
+
+func oneSource(end int64, fetch func(context.Context, int64) ([]byte, error)) []restore.Source {
+	return []restore.Source{{AgreesBelow: end, Fetch: fetch}}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/storage/restore"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
@@ -17,12 +18,14 @@ import (
 func (r *replicaLog) limitSpace(free int64) {
 	used := func() (n int64) {
 		for _, e := range must.Value(r.mem.ReadDir(testDir)) {
-			n += must.Value(e.Info()).Size()
+			if !strings.Contains(e.Name(), "index.backfill") { // preallocated, but sparse
+				n += must.Value(e.Info()).Size()
+			}
 		}
 		return n
 	}
 	capacity := used() + free
-	r.log.o.ShortOfSpace = func(bytes int64) bool { return used()+bytes > capacity }
+	r.log.space.Short = func(bytes int64) bool { return used()+bytes > capacity }
 }
 
 func (r *replicaLog) tryRepair(removed ...int64) error {
@@ -32,27 +35,27 @@ func (r *replicaLog) tryRepair(removed ...int64) error {
 		}
 		return leaderBatch(r.t, at), nil
 	}
-	_, err := r.log.Repair(r.t.Context(), []RepairSource{{AgreesBelow: 15, Fetch: fetch}}, func() error { return nil })
+	_, err := r.log.Restorer().Repair(r.t.Context(), oneSource(15, fetch), func() error { return nil })
 	return err
 }
 
 func TestCopyWaitsForTheSpaceThatTheLastOneNeeded(t *testing.T) {
 	r := stoppedReplica(t).opened()
 	r.limitSpace(50)
-	first := r.log.CheckSpaceForCopy(100, 900)
+	first := r.log.Space().CheckForCopy(100, 900)
 	r.limitSpace(950)
-	if again := r.log.CheckSpaceForCopy(1, 0); !errors.Is(first, ErrDiskFull) || !errors.Is(again, ErrDiskFull) {
+	if again := r.log.Space().CheckForCopy(1, 0); !errors.Is(first, ErrDiskFull) || !errors.Is(again, ErrDiskFull) {
 		t.Fatalf("got %v, and then %v", first, again)
 	}
 	r.limitSpace(1000)
-	must.Succeed(t, r.log.CheckSpaceForCopy(1, 0))
+	must.Succeed(t, r.log.Space().CheckForCopy(1, 0))
 }
 
 func TestRepairsWaitForSpace(t *testing.T) {
 	patched, copied, truncated := withCorruptBatch(t, 9), withCorruptBatch(t, 9), stoppedReplica(t).opened()
 	copied.configure(func(c *Config) { c.CleanupPolicy = CleanupCompact })
 	filled := withoutSegments(t, 0, 4).opened()
-	must.Succeed(t, filled.log.BeginBackfill(0)) // writes the manifest
+	must.Value(filled.log.BeginBackfill(0)) // writes the manifest
 	for name, c := range map[string]struct {
 		*replicaLog
 		free int64
@@ -61,50 +64,34 @@ func TestRepairsWaitForSpace(t *testing.T) {
 		"patch":     {patched, 200, func() error { return patched.tryRepair() }},
 		"copy":      {copied, 600, func() error { return copied.tryRepair(9) }},
 		"cut files": {truncated, 600, func() error { return truncated.log.TruncateReplica(1, true) }},
-		"backfill": {filled, 200, func() error {
-			err := filled.log.BeginBackfill(0)
-			for offset := int64(0); offset < 4 && err == nil; offset++ {
-				_, err = filled.log.Backfill(leaderBatch(t, offset), 99, 15)
-			}
-			return err
-		}},
+		"backfill":  {filled, 200, func() error { return filled.backfill(15) }},
 	} {
 		c.limitSpace(c.free)
 		before := files(t, c.mem, testDir)
 		for range 2 {
-			if err := c.try(); !errors.As(err, new(*SpaceError)) || c.log.AwaitedSpace() <= c.free {
-				t.Fatalf("%s: error %v, waiting for %d bytes", name, err, c.log.AwaitedSpace())
+			if err := c.try(); !errors.As(err, new(*restore.SpaceError)) || c.log.Space().Awaited() <= c.free {
+				t.Fatalf("%s: error %v, waiting for %d bytes", name, err, c.log.Space().Awaited())
 			}
 		}
 		if !maps.Equal(before, files(t, c.mem, testDir)) {
 			t.Errorf("%s: the files have changed", name)
 		}
 		c.limitSpace(1 << 20)
-		if err := c.try(); err != nil || c.log.AwaitedSpace() != 0 || c.log.o.Reserved.bytes.Load() != 0 {
-			t.Errorf("%s with enough space: error %v, waiting for %d bytes", name, err, c.log.AwaitedSpace())
+		if err := c.try(); err != nil || c.log.Space().Awaited() != 0 || c.log.space.Reserved.Load() != 0 {
+			t.Errorf("%s with enough space: error %v, waiting for %d bytes", name, err, c.log.Space().Awaited())
 		}
 	}
 }
 
 func TestConcurrentRepairsShareTheSpace(t *testing.T) {
 	first, second := withCorruptBatch(t, 9), withCorruptBatch(t, 9)
-	second.log.o.Reserved = first.log.o.Reserved
+	second.log.space.Reserved = first.log.space.Reserved
 	second.limitSpace(600)
 	var during error
 	first.once(faultfs.WriteAt, segment.CleanedSuffix, func() { during = second.tryRepair() })
 	must.Succeed(t, first.tryRepair())
-	if !errors.As(during, new(*SpaceError)) {
+	if !errors.As(during, new(*restore.SpaceError)) {
 		t.Errorf("during the other repair: %v", during)
 	}
 	must.Succeed(t, second.tryRepair())
-}
-
-func TestReservationYieldsToAppends(t *testing.T) {
-	r := stoppedReplica(t).opened()
-	space := must.Value(r.log.reserveSpace(4*repairBufferBytes, 0))
-	must.Succeed(t, space.use(repairBufferBytes))
-	r.limitSpace(repairBufferBytes)
-	if err := space.use(repairBufferBytes); err == nil || !strings.Contains(err.Error(), "free disk space") {
-		t.Errorf("got %v", err)
-	}
 }

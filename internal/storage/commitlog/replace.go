@@ -59,7 +59,12 @@ func (l *Log) Commit(e logview.Edit) error {
 		l.o.Metrics.SegmentsCompacted.Add(int64(len(e.Old)))
 	}
 	l.changed()
-	return nil
+	if e.Start == nil && e.Epochs == nil {
+		return nil
+	}
+	err := l.lockForAppend() // lowers the checkpointed log start offset
+	l.mu.Unlock()
+	return errors.Join(err, l.FlushEpochs())
 }
 
 func discard(segments []*segment.Segment) {
@@ -80,25 +85,25 @@ func (l *Log) swap(e logview.Edit) error {
 		return err
 	}
 	var replaced []deletion.Entry
-	err := l.renameToSwap(fresh)
-	if err != nil {
-		err = l.fail("compact "+l.name, err)
-	} else {
+	staged, err := l.stageDerived(e)
+	if err == nil {
 		replaced, err = l.putInPlace(e)
 	}
 	if err != nil {
-		for _, s := range fresh {
-			if errors.Is(err, ErrFailed) {
-				s.Release()
-			} else {
-				s.Discard()
-			}
+		// The .cleaned files must outlast the staged ones. In a failed log, the next Open decides about both.
+		if errors.Is(l.writable(), ErrFailed) || l.unstageDerived(staged) != nil {
+			release(fresh)
+		} else {
+			discard(fresh)
 		}
 		return err
 	}
 	l.removeLater(replaced)
 	if err := l.renameToPlain(fresh); err != nil {
 		return l.fail("compact "+l.name, err)
+	}
+	if err := l.unstageDerived(staged); err != nil {
+		return err
 	}
 	if err := l.saveManifest(); err != nil {
 		return l.ReplaceFailed(err)
@@ -131,7 +136,7 @@ func (l *Log) unlist(e logview.Edit) error {
 	if err := l.saveManifest(e.Old...); err != nil {
 		return l.ReplaceFailed(err)
 	}
-	for _, s := range e.Old { // a leftover verification record would make its segment look lost
+	for _, s := range slices.Concat(e.Old, e.New) { // a leftover verification record would make its segment look lost
 		if err := l.seals.Invalidate(s.BaseOffset()); err != nil {
 			return l.ReplaceFailed(err)
 		}
@@ -167,19 +172,12 @@ func (l *Log) replaceable(e logview.Edit) error {
 		return err
 	}
 	v := l.view.Load()
-	if indexOf(v.segments[:len(v.segments)-1], e.Old) < 0 || e.DependsOn != nil && e.DependsOn.Generation != v.generation {
+	i := e.Position(v.segments)
+	if i+len(e.Old) >= len(v.segments) || !slices.Equal(v.segments[i:i+len(e.Old)], e.Old) ||
+		e.DependsOn != nil && e.DependsOn.Generation != v.generation {
 		return ErrChanged
 	}
 	return nil
-}
-
-// indexOf returns the index of a run of segments in a list, or -1.
-func indexOf(segments, some []*segment.Segment) int {
-	i := slices.Index(segments, some[0])
-	if i < 0 || i+len(some) > len(segments) || !slices.Equal(segments[i:i+len(some)], some) {
-		return -1
-	}
-	return i
 }
 
 // renameToSwap durably renames the fresh segments to .swap. After that, Open would complete the replacement.
@@ -203,22 +201,31 @@ func (l *Log) renameAllToSwap(n int, rename func(i int) error) error {
 	return l.o.FS.SyncDir(l.Dir())
 }
 
-// putInPlace renames the old files to *.deleted and publishes the replacements. On error, the segment list is
+// putInPlace renames the new and the old files, and publishes the replacements. On error, the segment list is
 // unchanged. Appends continue during the renames. renameMu blocks everything that could remove the old segments
 // meanwhile.
 func (l *Log) putInPlace(e logview.Edit) ([]deletion.Entry, error) {
+	if err := l.renameToSwap(e.New); err != nil {
+		return nil, l.fail("compact "+l.name, err)
+	}
 	l.renameMu.Lock()
 	defer l.renameMu.Unlock()
 	replaced, err := l.detachReplaced(e)
 	if err != nil {
 		return nil, errors.Join(err, l.renameToCleaned(e.New))
 	}
-	for i := range replaced {
-		if err := replaced[i].Rename(l.o.FS); err != nil {
-			return nil, l.fail("compact "+l.name, err)
+	if e.Replay != nil {
+		err = l.installDerived(e.Replay)
+	}
+	for i := 0; i < len(replaced) && err == nil; i++ {
+		if err = replaced[i].Rename(l.o.FS); err == nil && e.KeepOld {
+			err = l.keepDeleted(e.Old[i])
 		}
 	}
-	l.publishReplacement(e.Old, e.New)
+	if err != nil {
+		return nil, l.fail("compact "+l.name, err)
+	}
+	l.publishReplacement(e)
 	return replaced, nil
 }
 
@@ -239,13 +246,17 @@ func (l *Log) detachReplaced(e logview.Edit) ([]deletion.Entry, error) {
 	return replaced, nil
 }
 
-func (l *Log) publishReplacement(old, fresh []*segment.Segment) {
+func (l *Log) publishReplacement(e logview.Edit) {
+	old, fresh := e.Old, e.New
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// A repair can bring segments that were compacted further than those that a future log has copied so far.
-	l.writer.truncatedForFuture = min(l.writer.truncatedForFuture, old[0].BaseOffset())
+	l.writer.truncatedForFuture = min(l.writer.truncatedForFuture, fresh[0].BaseOffset())
 	v := *l.view.Load()
-	i := indexOf(v.segments, old)
+	i := e.Position(v.segments)
+	if i > 0 {
+		v.segments[i-1].SetLimit(fresh[0].BaseOffset())
+	}
 	limits := append(slices.Clone(fresh[1:]), v.segments[i+len(old)])
 	for n, s := range fresh {
 		s.SetLimit(limits[n].BaseOffset())
@@ -253,6 +264,14 @@ func (l *Log) publishReplacement(old, fresh []*segment.Segment) {
 	v.segments = slices.Concat(v.segments[:i], fresh, v.segments[i+len(old):])
 	v.generation++
 	l.view.Store(&v)
+	if e.Start != nil && l.start.CompareAndSwap(e.DependsOn.LogStart, *e.Start) {
+		l.setStart(l.startState.Load().Truncated(fresh[0].BaseOffset()))
+		l.writer.retracted = false
+		l.refreshFirstUnstable()
+	}
+	if e.Epochs != nil {
+		l.epochs.Prepend(e.Epochs)
+	}
 }
 
 // renameToCleaned undoes renameToSwap. The old segments must still be untouched.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/restore"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -12,7 +13,7 @@ import (
 // returns the same errors as [Log.AppendFetched], but accepts any batch that a leader's log can contain. After an
 // error, some of the batches may have been appended. Calls must not overlap with each other or with a truncation.
 func (l *Log) Replicate(batches []byte, epoch int32, leaderStart int64) error {
-	batches = clipFirstPlaceholder(batches, l.EndOffset())
+	batches = restore.ClipFirstPlaceholder(batches, l.EndOffset())
 	singly := len(batches) > int(l.cfg.Load().SegmentBytes)
 	for len(batches) > 0 {
 		w, err := l.followerWrite(nextPiece(batches, singly), epoch)
@@ -123,7 +124,7 @@ func (l *Log) prepareTruncation(offset int64, keep bool) (int64, error) {
 	defer held.Release()
 	v := viewOf(held)
 	first := max(v.floor(offset), 0)
-	var space *reservation
+	var space *restore.Reservation
 	for i := first; offset < v.end && i < len(v.segments) && (keep || i == first); i++ {
 		s := v.segments[i]
 		end, err := v.endOf(i)
@@ -149,7 +150,7 @@ func (l *Log) prepareTruncation(offset int64, keep bool) (int64, error) {
 				if space, err = l.reserveTail(v, i, from); err != nil {
 					return 0, err
 				}
-				defer space.release()
+				defer space.Release()
 			}
 			name := l.path(segment.CutName(s.BaseOffset(), from))
 			if _, err := segment.SaveCutFile(l.o.FS, s.Log(), name, from, end); err != nil {
@@ -159,4 +160,17 @@ func (l *Log) prepareTruncation(offset int64, keep bool) (int64, error) {
 		}
 	}
 	return offset, nil
+}
+
+// reserveTail reserves room for cut-* copies of everything from a position in segment i on.
+func (l *Log) reserveTail(v *logView, i int, pos int64) (*restore.Reservation, error) {
+	bytes := -pos
+	for ; i < len(v.segments); i++ {
+		end, err := v.endOf(i)
+		if err != nil {
+			return nil, err
+		}
+		bytes += end
+	}
+	return l.space.Reserve(bytes)
 }

@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/restore"
 	"tidemark/record"
 )
 
@@ -51,7 +52,7 @@ func MissingOffsets(batches []byte, offset int64) (from, to int64) {
 		if err != nil {
 			return from, to
 		}
-		if leavesGap(h, offset) {
+		if restore.LeavesGap(h, offset) {
 			if to == 0 {
 				from = offset
 			}

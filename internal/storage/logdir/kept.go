@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/restore"
 	"tidemark/vfs"
 )
 
@@ -163,15 +164,15 @@ func (k *keptDirs) all() (partitionDirs []*keptDir) {
 
 // spaceOf returns the space check and the reservations of a partition's file system, which log directories may share.
 func (m *Manager) spaceOf(d *directory, partitionDir string, mayBeLink bool,
-) (short func(bytes int64) bool, _ *commitlog.ReservedSpace) {
+) (short func(bytes int64) bool, _ *restore.ReservedSpace) {
 	path, device := d.path, d.device
 	if mayBeLink {
 		if there, ok := placeOf(d.fs, partitionDir); ok && there.Device != device {
 			path, device = partitionDir, there.Device
 		}
 	}
-	reserved, _ := m.reserved.LoadOrStore(device, new(commitlog.ReservedSpace))
-	return func(bytes int64) bool { return m.isShortOfSpace(path, bytes) }, reserved.(*commitlog.ReservedSpace)
+	reserved, _ := m.reserved.LoadOrStore(device, new(restore.ReservedSpace))
+	return func(bytes int64) bool { return m.isShortOfSpace(path, bytes) }, reserved.(*restore.ReservedSpace)
 }
 
 func (m *Manager) isShortOfSpace(path string, bytes int64) bool {

@@ -42,7 +42,7 @@ type Manager struct {
 	misplaced map[kafka.TopicPartition]kafka.UUID
 
 	watchingSpace sync.Once
-	reserved      sync.Map // a *commitlog.ReservedSpace for each device number
+	reserved      sync.Map // a *restore.ReservedSpace for each device number
 
 	moves    moves
 	kept     keptDirs

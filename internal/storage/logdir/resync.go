@@ -33,7 +33,7 @@ func (m *Manager) BeginResync(tp kafka.TopicPartition, topicID kafka.UUID, start
 	if original.memory != nil {
 		return nil, commitlog.ErrDiskFull
 	}
-	if err := original.log.CheckSpaceForCopy(1, 0); err != nil {
+	if err := original.log.Space().CheckForCopy(1, 0); err != nil {
 		return nil, err
 	}
 	r := &Resync{m: m, tp: tp, topicID: topicID, original: original}
@@ -70,7 +70,7 @@ func (r *Resync) Log() *commitlog.Log { return r.log }
 //
 // Errors: commitlog.ErrDiskFull and those of commitlog.Log.Replicate.
 func (r *Resync) Append(batches []byte, epoch int32, leaderStart, highWatermark int64) error {
-	if err := r.original.log.CheckSpaceForCopy(int64(len(batches)), r.written); err != nil {
+	if err := r.original.log.Space().CheckForCopy(int64(len(batches)), r.written); err != nil {
 		return err
 	}
 	r.written += int64(len(batches))

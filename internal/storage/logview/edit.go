@@ -3,6 +3,9 @@ package logview
 import (
 	"errors"
 
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 )
 
@@ -13,11 +16,45 @@ var ErrChanged = errors.New("the segments changed in the meantime")
 // Edit replaces segments of a log.
 type Edit struct {
 	// Old is a run of consecutive inactive segments, which the job still references. New holds their finished
-	// replacements. Both lists are sorted and start at the same offset.
+	// replacements. Both lists are sorted, and New does not start after Old. If Old is empty, New fills a gap.
 	Old, New []*segment.Segment
 	// DependsOn is set if New was also derived from other segments of that snapshot. Any truncation or other edit since
 	// then causes ErrChanged.
 	DependsOn *Snapshot
 	// Compaction counts Old as compacted in the metrics.
 	Compaction bool
+
+	// Replay is set if New restores records, which can change the state that was derived from the log.
+	Replay Replay
+	// Start, if set, is a lower log start offset. It applies unless the log start offset has left that of DependsOn.
+	Start *int64
+	// Epochs are the leader epochs of New. The log adds those that precede its own.
+	Epochs []checkpoint.EpochEntry
+	// KeepOld keeps the .log files of Old as cut-* files.
+	KeepOld bool
+}
+
+// Position returns the index that the first new segment gets among the segments of the log.
+func (e Edit) Position(segments []*segment.Segment) int {
+	return Floor(segments, e.New[0].BaseOffset()-1) + 1
+}
+
+// Replay derives the producer state from a log as it is after an edit. Appends continue during a commit, so the log
+// advances the replay several times, and finally under the append lock.
+type Replay interface {
+	// Advance replays the batches that were appended since the last call, and returns the states of consecutive
+	// segments. If they reach the log end, it also returns the producer state there. Only then can a later call change
+	// the last state, and add others.
+	Advance() ([]SegmentState, *producerstate.Manager, error)
+	// Reconcile reports whether stored is the right producer state at the end of the replay. The replayed state adopts
+	// what stored knows about batches that are gone.
+	Reconcile(stored []producerstate.Entry) bool
+}
+
+// SegmentState is what a [Replay] has derived for a segment.
+type SegmentState struct {
+	Segment  *segment.Segment
+	Snapshot []byte // the producer snapshot at its base offset, or nil if the stored one stays
+	Aborted  []index.AbortedTxn
+	Reindex  bool // Aborted replaces its transaction index
 }

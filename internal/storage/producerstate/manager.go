@@ -157,6 +157,15 @@ func (m *Manager) clear() {
 	m.ongoing, m.unreplicated = nil, nil
 }
 
+// Reset replaces the producers and their open transactions.
+func (m *Manager) Reset(entries []Entry) {
+	m.producers.clear()
+	m.ongoing = nil
+	for _, e := range entries {
+		m.loadEntry(e)
+	}
+}
+
 // Adopt replaces the state with a copy of other's, which must end at the same offset.
 func (m *Manager) Adopt(other *Manager) {
 	m.DropSavepoints()

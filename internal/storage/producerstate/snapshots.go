@@ -284,3 +284,13 @@ func (m *Manager) forget(offset int64) bool {
 	}
 	return found
 }
+
+// ReadSnapshot returns the entries of a snapshot file, or false if it is missing, unreadable or corrupt.
+func ReadSnapshot(fsys vfs.FS, dir string, offset int64) ([]Entry, bool) {
+	data, err := vfs.ReadFile(fsys, filepath.Join(dir, SnapshotName(offset)))
+	if err != nil {
+		return nil, false
+	}
+	entries, err := DecodeSnapshot(data)
+	return entries, err == nil
+}

@@ -156,10 +156,8 @@ func (n *Node) explains(f verify.Finding) bool {
 	case verify.FutureTime:
 		return n.Cluster.clockWasAhead && slices.Contains(CoordinatorTopics, f.Topic)
 	case verify.TxnEntryWrong:
-		// A broker keeps an entry with a lower first or last stable offset if it selects the same records. After
-		// a repair of a compacted log, such an entry may begin at a batch that the copy lacks.
-		repaired := n.PartitionFiles(f.Topic, f.Partition, "cut-*") != nil
-		return slices.Contains(n.damaged, f.File) || repaired && losesWholeBatches(f.Topic)
+		// A broker keeps an entry with a lower first or last stable offset if it selects the same records.
+		return slices.Contains(n.damaged, f.File)
 	}
 	return false
 }

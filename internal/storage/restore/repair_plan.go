@@ -1,4 +1,4 @@
-package commitlog
+package restore
 
 import (
 	"errors"
@@ -8,16 +8,15 @@ import (
 	"strings"
 
 	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
 
-var crcTable = crc32.MakeTable(crc32.Castagnoli)
-
 // patch replaces the bytes [Pos, End) of a segment with the batches that the sources have at the offsets [From, To).
 type patch struct {
 	segment.Corruption
-	sources []RepairSource
+	sources []Source
 	content patchContent
 }
 
@@ -34,20 +33,20 @@ var errOtherBatches = errors.New("no replica has all records of the corrupt rang
 
 // plan decides which bytes to replace, and checks that the sources can supply the batches.
 func (r *repair) plan() error {
-	s := r.view.segments[r.first]
+	s := r.view.Segments[r.first]
 	var patches []patch
 	for _, c := range s.Corruption() {
 		if n := len(patches); c.IsHole() && n > 0 && c.To <= patches[n-1].To {
 			continue // the previous patch was extended over this hole
 		}
 		var err error
-		if c.To = min(c.To, r.view.nextOffset(r.first)); !r.compacted && !c.IsHole() {
+		if c.To = min(c.To, r.view.NextOffset(r.first)); !r.compacted && !c.IsHole() {
 			if c, err = s.WithDoubtfulSuccessor(c); err != nil {
 				return err
 			}
 		}
 		// Deleted records cannot be fetched. The batches before them must go too, because their markers may be lost.
-		if c.From < r.start {
+		if c.From < r.view.Start {
 			c.Pos, c.From, patches = 0, s.BaseOffset(), nil
 		}
 		p, err := r.planPatch(c)
@@ -78,7 +77,7 @@ func (r *repair) planPatch(c segment.Corruption) (p patch, err error) {
 			}
 			exact = exact && !c.IsHole()
 		}
-		if c.To <= r.start || !p.content.overlaps && (exact || complete) {
+		if c.To <= r.view.Start || !p.content.overlaps && (exact || complete) {
 			return p, nil
 		}
 	}
@@ -90,7 +89,7 @@ func (r *repair) planPatch(c segment.Corruption) (p patch, err error) {
 // source that is behind may have records whose tombstone or marker this log has removed. All segments up to the last
 // one that may lack records are therefore copied from a single source.
 func (r *repair) planCopy() error {
-	last := len(r.view.segments) - 1
+	last := len(r.view.Segments) - 1
 	for ; last > r.first; last-- {
 		lacks, err := r.lacksRecords(last)
 		if err != nil {
@@ -100,13 +99,13 @@ func (r *repair) planCopy() error {
 			break
 		}
 	}
-	if last == len(r.view.segments)-1 { // a follower may have fetched compacted batches
-		return errors.Join(r.log.Roll(), ErrChanged)
+	if last == len(r.view.Segments)-1 { // a follower may have fetched compacted batches
+		return errors.Join(r.Log.Roll(), logview.ErrChanged)
 	}
 	r.first, r.copying = 0, true
 	err := errors.New("none of them is in sync with this one")
 	for _, source := range r.sources {
-		if source.AgreesBelow >= r.view.nextOffset(last) {
+		if source.AgreesBelow >= r.view.NextOffset(last) {
 			if err = r.planCopyFrom(source, last); err == nil {
 				return nil
 			}
@@ -115,11 +114,11 @@ func (r *repair) planCopy() error {
 	return fmt.Errorf("the other replicas were compacted to different points and cannot be copied: %w", err)
 }
 
-func (r *repair) planCopyFrom(source RepairSource, last int) (err error) {
+func (r *repair) planCopyFrom(source Source, last int) (err error) {
 	r.patches = nil
-	for i, s := range r.view.segments[:last+1] {
-		p := patch{sources: []RepairSource{source}}
-		p.From, p.To = s.BaseOffset(), r.view.nextOffset(i)
+	for i, s := range r.view.Segments[:last+1] {
+		p := patch{sources: []Source{source}}
+		p.From, p.To = s.BaseOffset(), r.view.NextOffset(i)
 		if p.content, err = r.fetch(p, nil); err != nil {
 			return err
 		}
@@ -134,28 +133,28 @@ func (r *repair) planCopyFrom(source RepairSource, last int) (err error) {
 // lacksRecords reports whether compaction or corruption may have removed anything from segment i. With a delete
 // horizon, a marker has lost its entry in the transaction index.
 func (r *repair) lacksRecords(i int) (lacks bool, err error) {
-	s := r.view.segments[i]
-	end, err := r.view.endOf(i)
+	s := r.view.Segments[i]
+	end, err := r.view.EndOf(i)
 	if err != nil {
 		return false, err
 	}
 	next := s.BaseOffset()
 	err = s.Batches(next, end, func(h record.Header, _ func() ([]byte, error)) error {
-		lacks, next = lacks || leavesGap(h, next) || h.HasDeleteHorizon(), h.NextOffset()
+		lacks, next = lacks || LeavesGap(h, next) || h.HasDeleteHorizon(), h.NextOffset()
 		return r.ctx.Err()
 	})
-	return lacks || next != r.view.nextOffset(i) || s.Corrupt(), err
+	return lacks || next != r.view.NextOffset(i) || s.Corrupt(), err
 }
 
-// leavesGap reports whether an offset from next to the end of a batch may have no record.
-func leavesGap(h record.Header, next int64) bool {
+// LeavesGap reports whether an offset from next to the end of a batch may have no record.
+func LeavesGap(h record.Header, next int64) bool {
 	return h.BaseOffset > next || int64(h.Count) != h.NextOffset()-h.BaseOffset && !IsPlaceholder(h)
 }
 
 // fetch passes the batches of a patch to add, which may be nil. When a source fails, the next one continues at the same
 // offset, so each batch needs to be intact on only one of them.
 func (r *repair) fetch(p patch, add func(batch []byte) error) (c patchContent, err error) {
-	floor, next := p.From, max(p.From, r.start)
+	floor, next := p.From, max(p.From, r.view.Start)
 	for next < p.To {
 		batches, err := r.fetchFromAny(p.sources, next)
 		if err != nil {
@@ -172,10 +171,10 @@ func (r *repair) fetch(p patch, add func(batch []byte) error) (c patchContent, e
 				return c, nil
 			}
 			c.bytes += int64(len(b.Bytes))
-			c.checksum, c.gaps = crc32.Update(c.checksum, crcTable, b.Bytes), c.gaps || leavesGap(b.Header, next)
+			c.checksum, c.gaps = crc32.Update(c.checksum, crc32.IEEETable, b.Bytes), c.gaps || LeavesGap(b.Header, next)
 			floor, next = b.NextOffset(), b.NextOffset()
 			if add != nil {
-				if err := r.log.confirmFetchedEpoch(r.view, b.Header); err != nil {
+				if err := r.Log.ConfirmFetchedEpoch(r.view, b.Header); err != nil {
 					return c, err
 				}
 				if err := add(b.Bytes); err != nil {
@@ -187,7 +186,7 @@ func (r *repair) fetch(p patch, add func(batch []byte) error) (c patchContent, e
 	return c, nil
 }
 
-func (r *repair) fetchFromAny(sources []RepairSource, offset int64) ([]batchlog.Batch, error) {
+func (r *repair) fetchFromAny(sources []Source, offset int64) ([]batchlog.Batch, error) {
 	var reasons []string
 	for _, source := range sources {
 		batches, err := r.fetchFrom(source, offset)
@@ -205,7 +204,7 @@ func (r *repair) fetchFromAny(sources []RepairSource, offset int64) ([]batchlog.
 
 // fetchFrom returns the usable batches at the start of one response, and the reason why there are no more. Kafka does
 // not verify what it sends.
-func (r *repair) fetchFrom(source RepairSource, offset int64) (batches []batchlog.Batch, stop error) {
+func (r *repair) fetchFrom(source Source, offset int64) (batches []batchlog.Batch, stop error) {
 	data, err := source.Fetch(r.ctx, offset)
 	if err != nil {
 		return nil, err
@@ -216,7 +215,7 @@ func (r *repair) fetchFrom(source RepairSource, offset int64) (batches []batchlo
 			return batches, err
 		case b.LastOffset < offset:
 			return batches, errors.New("its offsets are out of order")
-		case b.LastOffset >= source.AgreesBelow && !r.log.hasEpochAt(b.LastOffset, b.LeaderEpoch):
+		case b.LastOffset >= source.AgreesBelow && !r.Log.HasEpochAt(b.LastOffset, b.LeaderEpoch):
 			return batches, errors.New("its log diverges from this one")
 		}
 		batches, offset = append(batches, b), b.NextOffset()

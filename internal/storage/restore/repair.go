@@ -1,4 +1,4 @@
-package commitlog
+package restore
 
 import (
 	"cmp"
@@ -12,11 +12,10 @@ import (
 )
 
 // A repair replaces a corrupt segment with a copy in which other replicas have supplied the lost batches. It first
-// reads what they can supply, without writing anything (repair_plan.go). It then writes the replacement, corrects the
-// state that was derived from the corrupt log (repair_producers.go), and swaps the segments as compaction does.
+// reads what they can supply, without writing anything (repair_plan.go). It then fetches those batches again.
 
-// RepairSource is another replica of the partition.
-type RepairSource struct {
+// Source is another replica of the partition.
+type Source struct {
 	Broker int32
 	// AgreesBelow is the offset below which both logs are known to be complete and to have the same history. A later batch
 	// is accepted only if it has the leader epoch that this log expects at its offset.
@@ -33,16 +32,21 @@ type RepairSource struct {
 //
 // Calls must not overlap with each other or with compaction. markDirty must durably make the cleaner treat the whole
 // log as dirty. It is called before the log gets records that the cleaner may have removed already.
-func (l *Log) Repair(ctx context.Context, sources []RepairSource, markDirty func() error) (repaired int, err error) {
-	if _, err := l.rollIfCorrupt(); err != nil {
+func (r *Restorer) Repair(ctx context.Context, sources []Source, markDirty func() error) (repaired int, err error) {
+	v, err := r.Log.Snapshot(logview.None)
+	if err == nil && v.EndPos > 0 && v.Active().Corrupt() {
+		err = r.Log.Roll()
+	}
+	if err != nil {
 		return 0, err
 	}
-	for _, s := range l.view.Load().segments {
+	for _, s := range v.Segments {
 		if !s.Corrupt() || s.Deleted() {
 			continue
 		}
-		r := repair{ctx: ctx, log: l, sources: sources, markDirty: markDirty}
-		if failure := r.run(s); failure != nil {
+		attempt := r.newRepair(ctx, sources)
+		attempt.markDirty = markDirty
+		if failure := attempt.run(s); failure != nil {
 			err = cmp.Or(err, failure)
 		} else {
 			repaired++
@@ -53,58 +57,52 @@ func (l *Log) Repair(ctx context.Context, sources []RepairSource, markDirty func
 
 // repair is one attempt to restore one corrupt segment.
 type repair struct {
-	ctx       context.Context
-	log       *Log
-	sources   []RepairSource
+	rebuild
+	sources   []Source
 	markDirty func() error
-
-	view      *logView // its segments are pinned
-	start     int64    // log start offset
-	compacted bool
 
 	first   int       // index of the first segment to replace
 	patches [][]patch // for each segment to replace, sorted by position
 	copying bool      // see planCopy
 	brokers []int32   // the sources that supplied batches
+	space   *Reservation
+}
 
-	space     *reservation
-	snapshots [][]byte // the producer state at the start of each replacement
+func (r *Restorer) newRepair(ctx context.Context, sources []Source) repair {
+	return repair{rebuild: rebuild{Restorer: r, ctx: ctx}, sources: sources}
 }
 
 const repairBufferBytes = 256 << 10
 
-// pin fixes the view in which s is repaired. The caller releases the result.
-func (r *repair) pin(s *segment.Segment) (*logview.Snapshot, error) {
-	l := r.log
-	held, err := l.Snapshot(logview.All)
-	if err != nil {
-		return nil, err
+// pin takes the snapshot in which s is repaired. The caller releases it.
+func (r *repair) pin(s *segment.Segment) (err error) {
+	if r.view, err = r.Log.Snapshot(logview.All); err != nil {
+		return err
 	}
-	r.view, r.start, r.first = viewOf(held), held.Start, slices.Index(held.Segments, s)
-	r.compacted = l.cfg.Load().CleanupPolicy.Compact() || s.BaseOffset() < l.o.FirstDirty
-	if r.first < 0 || s == r.view.active() {
-		held.Release()
-		return nil, ErrChanged
+	r.first, r.compacted = r.view.Index(s), r.mayBeCompacted(s.BaseOffset())
+	if r.first < 0 || s == r.view.Active() {
+		r.view.Release()
+		return logview.ErrChanged
 	}
-	return held, nil
+	return nil
 }
 
 func (r *repair) run(s *segment.Segment) error {
-	held, err := r.pin(s)
+	err := r.pin(s)
 	if err != nil {
 		return err
 	}
-	defer held.Release()
+	defer r.view.Release()
 	corrupt := s.Corruption() // the list shrinks if a sector becomes readable again
 	if len(corrupt) == 0 {
-		return ErrChanged
+		return logview.ErrChanged
 	}
 	if err := r.plan(); err != nil {
 		return err
 	}
 	kept, err := r.replace()
 	if err == nil {
-		r.log.o.Logger.Warn("repaired a corrupt segment from other replicas", "segment", s.BaseOffset(), "first_offset",
+		r.Logger.Warn("repaired a corrupt segment from other replicas", "segment", s.BaseOffset(), "first_offset",
 			corrupt[0].From, "brokers", r.brokers, "segments", len(r.patches), "kept", kept)
 	}
 	return err
@@ -112,15 +110,22 @@ func (r *repair) run(s *segment.Segment) error {
 
 // replace applies the patches, and returns the names of the cut-* files.
 func (r *repair) replace() ([]string, error) {
-	l, old := r.log, r.view.segments[r.first:][:len(r.patches)]
+	old := r.view.Segments[r.first:][:len(r.patches)]
 	needed, err := r.spaceNeeded(old)
 	if err != nil {
 		return nil, err
 	}
-	if r.space, err = l.reserveSpace(needed, 0); err != nil {
+	if r.space, err = r.Space.Reserve(needed); err != nil {
 		return nil, err
 	}
-	defer r.space.release()
+	defer r.space.Release()
+	p, err := r.replayBefore(old[0].BaseOffset())
+	if err != nil {
+		return nil, err
+	}
+	if p.skipped != nil {
+		return nil, p.skipped
+	}
 	fresh, kept, err := r.prepare(old)
 	if err != nil {
 		for _, one := range fresh {
@@ -128,19 +133,14 @@ func (r *repair) replace() ([]string, error) {
 		}
 		return nil, err
 	}
-	if err := l.Commit(logview.Edit{Old: old, New: fresh}); err != nil {
-		return nil, err
-	}
-	r.addSnapshots(fresh)
-	return kept, nil
+	return kept, r.commit(p, logview.Edit{Old: old, New: fresh})
 }
 
-// prepare does everything except the swap. After a crash in between, the corruption is still there and the repair is
-// repeated. The caller owns the fresh segments even after an error.
+// prepare writes the replacements and the cut-* files. The caller owns the fresh segments even after an error.
 func (r *repair) prepare(old []*segment.Segment) (fresh []*segment.Segment, kept []string, err error) {
 	r.brokers = nil
 	for i, s := range old {
-		w := &logview.ReplacementWriter{Log: r.log, BufferBytes: repairBufferBytes}
+		w := &logview.ReplacementWriter{Log: r.Log, BufferBytes: repairBufferBytes}
 		if err := r.rewrite(s, r.patches[i], w); err != nil {
 			w.Discard()
 			return fresh, nil, err
@@ -149,21 +149,18 @@ func (r *repair) prepare(old []*segment.Segment) (fresh []*segment.Segment, kept
 	}
 	for _, s := range old {
 		for _, c := range slices.DeleteFunc(s.Corruption(), segment.Corruption.IsHole) {
-			name := r.log.path(segment.CutName(s.BaseOffset(), c.Pos))
+			name := r.path(segment.CutName(s.BaseOffset(), c.Pos))
 			if name, err = s.SaveCorruption(c, name); err != nil {
 				return fresh, nil, err
 			}
-			r.log.o.Metrics.CutBytes.Add(c.End - c.Pos)
+			r.CutBytes.Add(c.End - c.Pos)
 			kept = append(kept, filepath.Base(name))
 		}
 	}
 	if r.copying {
-		if err := r.markDirty(); err != nil {
-			return fresh, nil, err
-		}
+		err = r.markDirty()
 	}
-	// This step comes last, because it adapts the later segments to the fresh ones while the old ones still serve reads.
-	return fresh, kept, r.restoreProducers(old, fresh)
+	return fresh, kept, err
 }
 
 // rewrite writes the replacement of one segment. It keeps the modification time, which retention may depend on.
@@ -214,7 +211,7 @@ func (r *repair) merge(s *segment.Segment, patches []patch, w *logview.Replaceme
 		err = applyDue()
 	}
 	if err == nil && done != size {
-		return ErrChanged
+		return logview.ErrChanged
 	}
 	return err
 }
@@ -231,7 +228,29 @@ func (r *repair) write(w *logview.ReplacementWriter, batch []byte) error {
 func (r *repair) apply(p patch, w *logview.ReplacementWriter) error {
 	got, err := r.fetch(p, func(batch []byte) error { return r.write(w, batch) })
 	if err == nil && got != p.content {
-		return ErrChanged
+		return logview.ErrChanged
 	}
 	return err
+}
+
+// spaceNeeded estimates the size of the replacements, their indexes and the cut-* files.
+func (r *repair) spaceNeeded(old []*segment.Segment) (int64, error) {
+	var batches, cut int64
+	for i, s := range old {
+		if !r.copying {
+			size, err := s.Size()
+			if err != nil {
+				return 0, err
+			}
+			batches += size
+		}
+		for _, p := range r.patches[i] {
+			batches += p.content.bytes - (p.End - p.Pos)
+		}
+		for _, c := range s.Corruption() {
+			cut += c.End - c.Pos
+		}
+	}
+	const entryBytes, smallestBatch = 8 + 12, 61 // one entry in the offset index and one in the time index
+	return batches + batches/max(int64(r.Config.IndexIntervalBytes), smallestBatch)*entryBytes + cut, nil
 }

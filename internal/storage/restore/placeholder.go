@@ -1,4 +1,4 @@
-package commitlog
+package restore
 
 import (
 	"slices"
@@ -14,7 +14,7 @@ import (
 // placeholderSequence distinguishes a placeholder from other empty batches. Without a producer id, the field is unused.
 const placeholderSequence = -2
 
-// IsPlaceholder reports whether a batch stands for records that [Log.AcceptLoss] has given up.
+// IsPlaceholder reports whether a batch stands for records that [Restorer.AcceptLoss] has given up.
 func IsPlaceholder(h record.Header) bool {
 	return h.BaseSequence == placeholderSequence && h.Count == 0 && !h.HasProducerID()
 }
@@ -34,8 +34,8 @@ func clipPlaceholder(b batchlog.Batch, from, to int64) batchlog.Batch {
 	return batchlog.Batch{Header: clipped.Header(), Bytes: clipped}
 }
 
-// clipFirstPlaceholder lets a follower continue if its log ends inside a placeholder of the leader.
-func clipFirstPlaceholder(batches []byte, end int64) []byte {
+// ClipFirstPlaceholder lets a follower continue if its log ends inside a placeholder of the leader.
+func ClipFirstPlaceholder(batches []byte, end int64) []byte {
 	h, entry, rest, err := record.NextEntry(batches)
 	if err != nil || h.BaseOffset >= end || !IsPlaceholder(h) || !record.ValidCRC(entry) {
 		return batches

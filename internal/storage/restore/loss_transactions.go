@@ -1,4 +1,4 @@
-package commitlog
+package restore
 
 import (
 	"cmp"
@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -57,6 +59,9 @@ type openTxn struct {
 	interrupted  []*InterruptedTxn
 }
 
+// errStop ends a txnScan early.
+var errStop = errors.New("stop iteration")
+
 // txnScan follows the transactions through the log as it will be after the repair.
 type txnScan struct {
 	*lossSurvey
@@ -69,9 +74,12 @@ type txnScan struct {
 }
 
 func (s *lossSurvey) surveyTransactions() error {
-	segments, damaged := s.view.segments, s.damaged
+	segments, damaged := s.view.Segments, s.damaged
 	s.first = max(slices.Index(segments, damaged[0].Segment)-1, 0) // the previous segment supplies a timestamp
-	replay, err := s.replayEarlier()
+	replay, err := s.replayBefore(segments[s.first].BaseOffset())
+	if err == nil {
+		err = replay.skipped
+	}
 	if err != nil {
 		return err
 	}
@@ -87,7 +95,7 @@ func (s *lossSurvey) surveyTransactions() error {
 		case len(damaged) > 0 && damaged[0].Segment == segments[i]:
 			err, damaged = x.scan(i, damaged[0].parts), damaged[1:]
 		case len(damaged) > 0 && damaged[0].Segment != segments[i+1] && len(x.open)+len(x.awaitingNext) == 0 &&
-			s.log.oldestOpenTxn(segments[i+1]) == math.MaxInt64: // nothing in this segment matters
+			s.noOpenTxnAt(segments[i+1].BaseOffset()): // nothing in this segment matters
 		default:
 			err = x.scan(i, nil)
 		}
@@ -100,7 +108,7 @@ func (s *lossSurvey) surveyTransactions() error {
 		x.noteEnded()
 	}
 	for _, lost := range s.report.Lost {
-		i := s.view.floor(lost.First)
+		i := s.view.Floor(lost.First)
 		aborted, err := segments[i].StoredAborted()
 		if err != nil {
 			return err
@@ -108,15 +116,20 @@ func (s *lossSurvey) surveyTransactions() error {
 		if err := lost.placeMarkers(aborted, s.consent.Outcomes); err != nil {
 			return err
 		}
-		s.adoptEpochs(lost, s.view.nextOffset(i))
+		s.adoptEpochs(lost, s.view.NextOffset(i))
 	}
 	return nil
 }
 
+func (s *lossSurvey) noOpenTxnAt(offset int64) bool {
+	stored, found := s.readSnapshot(offset)
+	return found && !slices.ContainsFunc(stored, func(e producerstate.Entry) bool { return e.CurrentTxnFirstOffset >= 0 })
+}
+
 // scan visits the intact batches of segment i, and its damaged parts in between.
 func (x *txnScan) scan(i int, parts []damagedPart) error {
-	s := x.view.segments[i]
-	end, err := x.view.endOf(i)
+	s := x.view.Segments[i]
+	end, err := x.view.EndOf(i)
 	if err != nil {
 		return err
 	}
@@ -134,7 +147,7 @@ func (x *txnScan) scan(i int, parts []damagedPart) error {
 		return x.batch(h, entry, false)
 	})
 	if len(s.Corruption()) > known {
-		return ErrChanged
+		return logview.ErrChanged
 	}
 	if err != nil {
 		return err
@@ -331,7 +344,7 @@ func (r *LostRange) placeMarkers(aborted []index.AbortedTxn, chosen map[int64]Ou
 
 // adoptEpochs gives the new markers the epochs of the lost ones, if the snapshot at the end of the segment has them.
 func (s *lossSurvey) adoptEpochs(lost *LostRange, end int64) {
-	stored, _ := s.log.readSnapshot(end)
+	stored, _ := s.readSnapshot(end)
 	for _, e := range stored {
 		for _, t := range lost.Transactions {
 			if t.ProducerID != e.ProducerID {

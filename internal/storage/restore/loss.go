@@ -1,4 +1,4 @@
-package commitlog
+package restore
 
 import (
 	"context"
@@ -84,7 +84,7 @@ type ReplicaResponse struct {
 	Unavailable bool   `json:"unavailable"` // it may have a copy
 }
 
-// NoCopyError is the error of a [RepairSource] that certainly has no intact batch from the requested offset up to
+// NoCopyError is the error of a [Source] that certainly has no intact batch from the requested offset up to
 // Until. After any other error, it may have one.
 type NoCopyError struct {
 	Until  int64
@@ -152,11 +152,11 @@ func (c LossConsent) covers(report *LossReport) error {
 	return nil
 }
 
-// PreviewLoss reports what [Log.AcceptLoss] would give up, and changes no record. After an error, it returns nil.
+// PreviewLoss reports what [Restorer.AcceptLoss] would give up, and changes no record. After an error, it returns nil.
 //
 // Errors: *LossRefusedError, ErrChanged and I/O errors.
-func (l *Log) PreviewLoss(ctx context.Context, sources []RepairSource, c LossConsent) (*LossReport, error) {
-	s := lossSurvey{repair: repair{ctx: ctx, log: l, sources: sources}, consent: c}
+func (r *Restorer) PreviewLoss(ctx context.Context, sources []Source, c LossConsent) (*LossReport, error) {
+	s := lossSurvey{repair: r.newRepair(ctx, sources), consent: c}
 	if err := s.run(); err != nil {
 		return nil, err
 	}
@@ -164,12 +164,12 @@ func (l *Log) PreviewLoss(ctx context.Context, sources []RepairSource, c LossCon
 }
 
 // AcceptLoss gives up the offsets that no source can supply, and repairs the rest of their segments. Each segment is
-// replaced atomically; after an error, the report shows which ranges were given up. The rules of [Log.Repair] apply.
+// replaced atomically; after an error, the report shows which ranges were given up. The rules of Repair apply.
 //
-// Errors: those of [Log.PreviewLoss] and [Log.Repair].
-func (l *Log) AcceptLoss(ctx context.Context, sources []RepairSource, c LossConsent, markDirty func() error,
+// Errors: those of [Restorer.PreviewLoss] and [Restorer.Repair].
+func (r *Restorer) AcceptLoss(ctx context.Context, sources []Source, c LossConsent, markDirty func() error,
 ) (*LossReport, error) {
-	s := lossSurvey{repair: repair{ctx: ctx, log: l, sources: sources}, consent: c}
+	s := lossSurvey{repair: r.newRepair(ctx, sources), consent: c}
 	if err := s.run(); err != nil {
 		return nil, err
 	}
@@ -185,15 +185,16 @@ func (l *Log) AcceptLoss(ctx context.Context, sources []RepairSource, c LossCons
 
 // replaceDamaged fails with ErrChanged if the segment has more corruption than the survey found.
 func (s *lossSurvey) replaceDamaged(d damagedSegment) error {
-	r := repair{ctx: s.ctx, log: s.log, patches: make([][]patch, 1)}
-	held, err := r.pin(d.Segment)
+	r := s.newRepair(s.ctx, nil)
+	r.patches = make([][]patch, 1)
+	err := r.pin(d.Segment)
 	if err != nil {
 		return err
 	}
-	defer held.Release()
+	defer r.view.Release()
 	for _, p := range d.parts {
 		if p.lost != nil {
-			p.sources = []RepairSource{s.log.substitutes(p.lost)}
+			p.sources = []Source{s.substitutes(p.lost)}
 			if p.content, err = r.fetch(p.patch, nil); err != nil {
 				return err
 			}
@@ -205,12 +206,12 @@ func (s *lossSurvey) replaceDamaged(d damagedSegment) error {
 		return err
 	}
 	for _, name := range kept {
-		s.report.CutFiles = append(s.report.CutFiles, s.log.path(name))
+		s.report.CutFiles = append(s.report.CutFiles, s.path(name))
 	}
 	for _, p := range d.parts {
 		if p.lost != nil {
 			p.lost.Accepted = true
-			s.log.o.Logger.Warn("gave up records that no replica has supplied", "first_offset", p.lost.First,
+			s.Logger.Warn("gave up records that no replica has supplied", "first_offset", p.lost.First,
 				"last_offset", p.lost.Last, "kept", kept)
 		}
 	}
@@ -219,13 +220,13 @@ func (s *lossSurvey) replaceDamaged(d damagedSegment) error {
 
 // substitutes returns the source of the markers and placeholders for a lost range. They take the timestamp of the
 // previous batch, so that they change neither timestamp lookups nor retention.
-func (l *Log) substitutes(lost *LostRange) RepairSource {
+func (r *Restorer) substitutes(lost *LostRange) Source {
 	timestamp := lost.PreviousTimestamp
-	return RepairSource{AgreesBelow: math.MaxInt64, Fetch: func(_ context.Context, offset int64) ([]byte, error) {
+	return Source{AgreesBelow: math.MaxInt64, Fetch: func(_ context.Context, offset int64) ([]byte, error) {
 		to := min(lost.Last+1, offset+math.MaxInt32)
 		for _, t := range lost.Transactions {
 			if t.markerOffset == offset {
-				return record.EndTxnMarker(record.BuilderOptions{BaseOffset: offset, LeaderEpoch: l.EpochAt(offset),
+				return record.EndTxnMarker(record.BuilderOptions{BaseOffset: offset, LeaderEpoch: r.Log.EpochAt(offset),
 					ProducerID: t.ProducerID, ProducerEpoch: t.epoch}, max(timestamp, 0),
 					record.EndTxn{Commit: t.Outcome == Commit, CoordinatorEpoch: max(t.coordinatorEpoch, 0)})
 			}
@@ -233,11 +234,11 @@ func (l *Log) substitutes(lost *LostRange) RepairSource {
 				to = min(to, t.markerOffset)
 			}
 		}
-		for _, e := range l.Epochs() {
+		for _, e := range r.Log.Epochs() {
 			if e.StartOffset > offset {
 				to = min(to, e.StartOffset)
 			}
 		}
-		return newPlaceholder(offset, to, l.EpochAt(offset), timestamp), nil
+		return newPlaceholder(offset, to, r.Log.EpochAt(offset), timestamp), nil
 	}}
 }

@@ -1,4 +1,4 @@
-package commitlog
+package restore
 
 import (
 	"slices"
@@ -9,16 +9,16 @@ import (
 
 // coversHole reports whether a corrupt range includes a hole. The lost batches may then be larger than the range.
 func (r *repair) coversHole(c segment.Corruption) bool {
-	return slices.ContainsFunc(r.view.segments[r.first].Holes(), func(h segment.Corruption) bool {
+	return slices.ContainsFunc(r.view.Segments[r.first].Holes(), func(h segment.Corruption) bool {
 		return c.From < h.To && h.From < c.To
 	})
 }
 
 // fillsHole reports whether the batches of a patch are what a range with a hole has lost.
 func (r *repair) fillsHole(p patch) (bool, error) {
-	s := r.view.segments[r.first]
+	s := r.view.Segments[r.first]
 	size, err := s.Size()
-	switch listed := r.log.listedSize(s); {
+	switch listed := r.Log.ListedSize(s); {
 	case err != nil:
 		return false, err
 	case listed > size && listed == size-(p.End-p.Pos)+p.content.bytes:
@@ -35,8 +35,8 @@ func (r *repair) fillsHole(p patch) (bool, error) {
 // allSourcesAgree reports whether every source has the batches of a patch and no others. One source does not prove that
 // a gap was there before, because Kafka skips the segments that it has lost.
 func (r *repair) allSourcesAgree(p patch) bool {
-	return !slices.ContainsFunc(r.sources, func(source RepairSource) bool {
-		p.sources = []RepairSource{source}
+	return !slices.ContainsFunc(r.sources, func(source Source) bool {
+		p.sources = []Source{source}
 		got, err := r.fetch(p, nil)
 		return err != nil || got != p.content
 	})
@@ -45,21 +45,27 @@ func (r *repair) allSourcesAgree(p patch) bool {
 // compactedAfter reports whether compaction may have removed a record from an offset on, which could be the tombstone
 // or marker of a restored record.
 func (r *repair) compactedAfter(next int64) (removed bool, err error) {
-	corrupt := r.log.CorruptRanges()
+	var corrupt []segment.Corruption
+	for i, s := range r.view.Segments {
+		for _, c := range s.Corruption() {
+			c.To = min(c.To, r.view.NextOffset(i))
+			corrupt = append(corrupt, c)
+		}
+	}
 	skipCorruption := func() {
 		for ; len(corrupt) > 0 && corrupt[0].From <= next; corrupt = corrupt[1:] {
 			next = max(next, corrupt[0].To)
 		}
 	}
-	for i := r.view.floor(next); i < len(r.view.segments) && !removed; i++ {
-		s := r.view.segments[i]
-		end, err := r.view.endOf(i)
+	for i := r.view.Floor(next); i < len(r.view.Segments) && !removed; i++ {
+		s := r.view.Segments[i]
+		end, err := r.view.EndOf(i)
 		if err != nil {
 			return false, err
 		}
 		err = s.Batches(max(next, s.BaseOffset()), end, func(h record.Header, _ func() ([]byte, error)) error {
 			skipCorruption()
-			removed, next = removed || leavesGap(h, next) || h.HasDeleteHorizon(), h.NextOffset()
+			removed, next = removed || LeavesGap(h, next) || h.HasDeleteHorizon(), h.NextOffset()
 			return r.ctx.Err()
 		})
 		if err != nil {
@@ -67,5 +73,5 @@ func (r *repair) compactedAfter(next int64) (removed bool, err error) {
 		}
 	}
 	skipCorruption()
-	return removed || next < r.view.end, nil
+	return removed || next < r.view.End, nil
 }

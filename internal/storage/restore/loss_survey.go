@@ -1,4 +1,4 @@
-package commitlog
+package restore
 
 import (
 	"errors"
@@ -31,24 +31,23 @@ type damagedPart struct {
 }
 
 func (s *lossSurvey) run() error {
-	l := s.log
 	if err := s.reread(); err != nil {
 		return err
 	}
 	s.running = map[int64]bool{}
-	for _, e := range l.ActiveProducers() {
+	for _, e := range s.Log.ActiveProducers() {
 		s.running[e.ProducerID] = e.CurrentTxnFirstOffset >= 0
 	}
-	held, err := l.Snapshot(logview.All)
+	held, err := s.Log.Snapshot(logview.All)
 	if err != nil {
 		return err
 	}
 	defer held.Release()
-	s.view, s.start, s.compacted = viewOf(held), held.Start, l.Config().CleanupPolicy.Compact()
+	s.view, s.compacted = held, s.Config.CleanupPolicy.Compact()
 	s.report = LossReport{Lost: []*LostRange{}, Repairable: []RepairableRange{}, CutFiles: []string{}}
 	needed := 0
 	for i, one := range held.Segments[:len(held.Segments)-1] {
-		s.compacted = s.compacted || one.Corrupt() && one.BaseOffset() < l.o.FirstDirty
+		s.compacted = s.compacted || one.Corrupt() && one.BaseOffset() < s.FirstDirty
 		before := len(s.report.Lost)
 		if err := s.surveySegment(i); err != nil {
 			return err
@@ -69,23 +68,27 @@ func (s *lossSurvey) run() error {
 // reread completes the known corruption of the segments that have some, or that the operator has named. Only an
 // inactive segment can be checked and replaced, so the log may have to roll first.
 func (s *lossSurvey) reread() error {
-	suspect := func(v *logView, i int) bool {
-		named := func(o OffsetSpan) bool { return o.First < v.nextOffset(i) && v.segments[i].BaseOffset() <= o.Last }
-		return v.segments[i].Corrupt() || slices.ContainsFunc(s.consent.Offsets, named)
+	suspect := func(v *logview.Snapshot, i int) bool {
+		named := func(o OffsetSpan) bool { return o.First < v.NextOffset(i) && v.Segments[i].BaseOffset() <= o.Last }
+		return v.Segments[i].Corrupt() || slices.ContainsFunc(s.consent.Offsets, named)
 	}
-	if v := s.log.view.Load(); v.end > v.active().BaseOffset() && suspect(v, len(v.segments)-1) {
-		if err := s.log.Roll(); err != nil {
+	v, err := s.Log.Snapshot(logview.None)
+	if err != nil {
+		return err
+	}
+	if v.End > v.Active().BaseOffset() && suspect(v, len(v.Segments)-1) {
+		if err := s.Log.Roll(); err != nil {
 			return err
 		}
 	}
-	held, err := s.log.Snapshot(logview.All)
+	held, err := s.Log.Snapshot(logview.All)
 	if err != nil {
 		return err
 	}
 	defer held.Release()
 	for i, one := range held.Segments[:len(held.Segments)-1] {
-		if suspect(viewOf(held), i) {
-			if err := scrub.Reread(s.log.Seals(), one.Recheck(), func(int) error { return s.ctx.Err() }); err != nil {
+		if suspect(held, i) {
+			if err := scrub.Reread(s.Log.Seals(), one.Recheck(), func(int) error { return s.ctx.Err() }); err != nil {
 				return err
 			}
 		}
@@ -95,14 +98,11 @@ func (s *lossSurvey) reread() error {
 
 // checkNotUploaded refuses to give up records that are in object storage.
 func (s *lossSurvey) checkNotUploaded() error {
-	if !s.log.Tiered() {
-		return nil
-	}
-	remote, err := s.log.RemoteLog()
+	highest, err := s.HighestUploaded()
 	if err != nil {
 		return refuseLoss("cannot tell whether object storage has a copy; try again later: %v", err)
 	}
-	if first := s.report.Lost[0].First; first <= remote.Highest {
+	if first := s.report.Lost[0].First; first <= highest {
 		return refuseLoss("object storage has a copy of offset %d; lower the topic's local.retention.ms until the broker "+
 			"has deleted the local segment", first)
 	}
@@ -112,9 +112,9 @@ func (s *lossSurvey) checkNotUploaded() error {
 // damageIn returns the corrupt ranges and holes of inactive segment i. A log without other replicas does not track its
 // holes, so there a gap after the segment counts as one, unless compaction explains it.
 func (s *lossSurvey) damageIn(i int) ([]segment.Corruption, error) {
-	one, next := s.view.segments[i], s.view.nextOffset(i)
+	one, next := s.view.Segments[i], s.view.NextOffset(i)
 	all := one.Corruption()
-	if len(s.sources) > 0 || s.compacted || next <= max(s.start, s.log.o.FirstDirty) {
+	if len(s.sources) > 0 || s.compacted || next <= max(s.view.Start, s.FirstDirty) {
 		return all, nil
 	}
 	size, err := one.Size()
@@ -123,7 +123,7 @@ func (s *lossSurvey) damageIn(i int) ([]segment.Corruption, error) {
 	}
 	end, _, err := one.QuickEnd(size)
 	if len(one.Corruption()) != len(all) {
-		return nil, ErrChanged
+		return nil, logview.ErrChanged
 	}
 	if err == nil && end < next {
 		all = append(all, segment.Corruption{Pos: size, End: size, From: end, To: next})
@@ -136,9 +136,9 @@ func (s *lossSurvey) surveySegment(i int) error {
 	if err != nil || len(all) == 0 {
 		return err
 	}
-	d := damagedSegment{Segment: s.view.segments[i]}
+	d := damagedSegment{Segment: s.view.Segments[i]}
 	for j, c := range all {
-		if c.To = min(c.To, s.view.nextOffset(i)); !s.compacted {
+		if c.To = min(c.To, s.view.NextOffset(i)); !s.compacted {
 			wider, err := d.WithDoubtfulSuccessor(c)
 			if err != nil {
 				return err
@@ -148,7 +148,7 @@ func (s *lossSurvey) surveySegment(i int) error {
 			}
 		}
 		pos := c.Pos
-		if c.From < s.start { // as in plan
+		if c.From < s.view.Start { // as in plan
 			pos, d.parts = 0, nil
 		}
 		parts, err := s.split(c)
@@ -185,7 +185,7 @@ const markerBytes = 78
 // split asks the sources for each offset of a damaged range.
 func (s *lossSurvey) split(c segment.Corruption) (parts []damagedPart, err error) {
 	lacksUntil, responses := make([]int64, len(s.sources)), make([]ReplicaResponse, len(s.sources))
-	for next := max(c.From, s.start); next < c.To; next = parts[len(parts)-1].To {
+	for next := max(c.From, s.view.Start); next < c.To; next = parts[len(parts)-1].To {
 		var p damagedPart
 		p.From, p.To = next, c.To
 		for i, source := range s.sources {
@@ -200,11 +200,11 @@ func (s *lossSurvey) split(c segment.Corruption) (parts []damagedPart, err error
 		}
 		if p.sources != nil {
 			s.report.Repairable = append(s.report.Repairable, RepairableRange{OffsetSpan{next, p.To - 1}, p.sources[0].Broker})
-			if next == s.start {
+			if next == s.view.Start {
 				p.From = c.From // the log start offset may be inside a batch
 			}
 			if p.content, err = s.fetch(p.patch, nil); err == nil && p.content.overlaps {
-				err = ErrChanged
+				err = logview.ErrChanged
 			}
 			parts = append(parts, p)
 		} else {
@@ -239,7 +239,7 @@ func (s *lossSurvey) addLost(parts []damagedPart, p damagedPart, c segment.Corru
 }
 
 // ask finds out that a source has the offsets [from, end), and that it cannot supply [end, until).
-func (s *lossSurvey) ask(source RepairSource, from, to int64) (end, until int64, why ReplicaResponse) {
+func (s *lossSurvey) ask(source Source, from, to int64) (end, until int64, why ReplicaResponse) {
 	for end = from; end < to; {
 		batches, err := s.fetchFrom(source, end)
 		var noCopy *NoCopyError
@@ -258,7 +258,7 @@ func (s *lossSurvey) ask(source RepairSource, from, to int64) (end, until int64,
 				return end, b.BaseOffset, ReplicaResponse{source.Broker, "its log has a gap there", false}
 			case b.BaseOffset >= to:
 				return to, to, why
-			case b.BaseOffset < end && end > s.start || b.LastOffset >= to:
+			case b.BaseOffset < end && end > s.view.Start || b.LastOffset >= to:
 				return end, b.NextOffset(), ReplicaResponse{source.Broker, "its batches do not fit into the range", true}
 			}
 			end = b.NextOffset()

@@ -1,0 +1,112 @@
+package commitlog
+
+import (
+	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/restore"
+)
+
+// Restorer returns the job that restores the records of this log.
+func (l *Log) Restorer() *restore.Restorer {
+	return &restore.Restorer{
+		Log: l, FS: l.o.FS, Logger: l.o.Logger, Clock: l.o.Clock, Space: &l.space, CutBytes: &l.o.Metrics.CutBytes,
+		Config: l.cfg.Load(), FirstDirty: l.o.FirstDirty, ProducerExpirationMs: l.producerExpirationMs.Load(),
+		HighestUploaded: func() (int64, error) {
+			remote, err := l.RemoteLog()
+			return remote.Highest, err
+		},
+	}
+}
+
+// Space returns the disk space for the repairs and copies of this log.
+func (l *Log) Space() *restore.Space { return &l.space }
+
+// MayLackRecords reports whether the log has holes, or starts where only the leader can tell that nothing is missing.
+func (l *Log) MayLackRecords() bool {
+	return l.HasHoles() || l.unlistedGaps.Load() != nil || l.lacksStart(0)
+}
+
+// lacksStart ignores a log start offset above the first base offset, because only a leader can have set it.
+func (l *Log) lacksStart(leaderStart int64) bool {
+	return !l.Tiered() && leaderStart < l.StartOffset() && l.StartOffset() == l.FirstBaseOffset()
+}
+
+// BeginBackfill returns a backfill for the first range that the log lacks at or above the leader's log start offset, or
+// nil. It must not overlap with an append or a truncation.
+func (l *Log) BeginBackfill(leaderStart int64) (*restore.Backfill, error) {
+	from, to := leaderStart, l.compactedEnd()
+	if !l.lacksStart(leaderStart) {
+		if err := l.prepareHoles(leaderStart); err != nil {
+			return nil, err
+		}
+		from, to = l.rangeToFill()
+	}
+	v, err := l.Snapshot(logview.None)
+	if err != nil || from >= to {
+		return nil, err
+	}
+	return l.Restorer().Backfill(v, from, to), nil
+}
+
+// prepareHoles leaves only the holes that a backfill can fill.
+func (l *Log) prepareHoles(leaderStart int64) error {
+	if !l.HasHoles() && l.unlistedGaps.Load() == nil {
+		return nil
+	}
+	if err := l.AdoptStart(leaderStart); err != nil {
+		return err
+	}
+	if _, err := l.rollIfCorrupt(); err != nil {
+		return err
+	}
+	if first := l.view.Load().segments[0]; first.HasHoles() && l.StartOffset() < first.BaseOffset() {
+		if _, ok := l.readSnapshot(first.BaseOffset()); !ok { // only remote storage knows the open transactions
+			return l.TruncateAtHole()
+		}
+	}
+	return l.ConfirmGaps(l.StartOffset())
+}
+
+// compactedEnd returns the base offset of the first segment that the cleaner cannot have changed. A missing start is
+// fetched up to there, because the cleaner may have removed the tombstones and markers of the missing records.
+func (l *Log) compactedEnd() int64 {
+	if !l.Config().CleanupPolicy.Compact() {
+		return l.StartOffset()
+	}
+	v := l.view.Load()
+	return v.segments[v.floor(max(l.StartOffset(), l.highWatermark.Load(), l.o.FirstDirty))].BaseOffset()
+}
+
+// rangeToFill returns the first segment with a hole, or the first unlisted gap. A compacted log gets its whole
+// compacted part from the leader, because either cleaner may have removed tombstones and markers that the other's
+// records need.
+func (l *Log) rangeToFill() (from, to int64) {
+	v := l.view.Load()
+	for i, s := range v.segments[:len(v.segments)-1] {
+		switch gap, unlisted := l.unlistedGapIn(v, i); {
+		case s.HasHoles() && l.Config().CleanupPolicy.Compact():
+			from, to = l.StartOffset(), max(v.nextOffset(i), l.compactedEnd())
+		case s.HasHoles():
+			return max(s.BaseOffset(), l.StartOffset()), v.nextOffset(i)
+		case unlisted && to == 0:
+			return max(gap, l.StartOffset()), v.nextOffset(i)
+		}
+	}
+	return from, to
+}
+
+// ConfirmGaps records that the leader has no more records below an offset than this log.
+func (l *Log) ConfirmGaps(below int64) error {
+	l.lockAll()
+	defer l.unlockAll()
+	return l.forgetHoles(below)
+}
+
+// TruncateDiverged handles a backfill that the leader can supply only below an offset. If that is past the first hole,
+// the log is truncated there and the backfill should start over. The records in between stay, because the leader may
+// need them for a repair of its own.
+func (l *Log) TruncateDiverged(offset int64) (startOver bool, err error) {
+	if hole, found := l.firstHole(); found && offset > hole.To {
+		return true, l.TruncateReplica(offset, true)
+	}
+	return false, l.TruncateAtHole()
+}
