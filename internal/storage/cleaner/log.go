@@ -33,7 +33,7 @@ type Source interface {
 
 // Editor takes the results of a round: new segments, I/O errors, and the seals of segments that it found corrupt.
 type Editor interface {
-	NewReplacement(base int64, suffix string) (*segment.Segment, error)
+	NewReplacement(base int64, suffix string) (*segment.Writer, error)
 	Commit(logview.Edit) error
 	ReplaceFailed(error) error
 	Seals() *seals.Store
