@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/logsearch"
 	"tidemark/record"
 )
 
@@ -38,10 +40,8 @@ func (l *Log) Find(ctx context.Context, q Query) iter.Seq2[Record, error] {
 			yield(Record{}, err)
 			return
 		}
-		timed := !q.From.IsZero() || !q.To.IsZero()
 		visit := func(b *commitlog.Batch, r *record.Record) bool {
-			omitted := b.IsControl() || b.Aborted || timed && r.Timestamp == record.NoTimestamp
-			return omitted || yield(cloneRecord(r), nil)
+			return b.IsControl() || b.Aborted || yield(cloneRecord(r), nil)
 		}
 		for {
 			from := s.From
@@ -53,11 +53,11 @@ func (l *Log) Find(ctx context.Context, q Query) iter.Seq2[Record, error] {
 	}
 }
 
-func (l *Log) newSearch(ctx context.Context, q Query) (s commitlog.Search, err error) {
+func (l *Log) newSearch(ctx context.Context, q Query) (s logsearch.Search, err error) {
 	if err := ctx.Err(); err != nil {
 		return s, err
 	}
-	s.From, s.To, s.Earliest, s.Latest = l.StartOffset(), l.EndOffset(), math.MinInt64, math.MaxInt64
+	s.Filter = filter.Offsets(l.StartOffset(), l.EndOffset())
 	if q.Key != nil {
 		s.Keys = [][]byte{q.Key}
 	}

@@ -3,7 +3,6 @@ package clusterlog
 import (
 	"context"
 	"io"
-	"math"
 	"net"
 	"slices"
 	"sync"
@@ -19,6 +18,7 @@ import (
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/filter"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/scripted"
@@ -250,13 +250,13 @@ func (b *fakeBroker) open() []*Partition {
 
 // everything returns the query for a whole log.
 func everything(p *Partition) scan.Query {
-	return scan.Query{From: p.info.Start, To: p.info.End, Earliest: math.MinInt64, Latest: math.MaxInt64,
+	return scan.Query{Filter: filter.Offsets(p.info.Start, p.info.End),
 		Progress: func(int64) {}, Usage: new(scan.Usage)}
 }
 
 func since(p *Partition, ms int64) scan.Query {
 	q := everything(p)
-	q.Timed, q.Earliest = true, ms
+	q.Earliest = ms
 	return q
 }
 

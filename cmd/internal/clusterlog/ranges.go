@@ -30,8 +30,7 @@ func (s session) candidates(q scan.Query) (found protocol.FindRangesResult, err 
 
 // sameFilter reports whether two queries select the same timestamps and keys.
 func sameFilter(a, b scan.Query) bool {
-	return a.Timed == b.Timed && a.Earliest == b.Earliest && a.Latest == b.Latest &&
-		slices.EqualFunc(a.Keys, b.Keys, bytes.Equal)
+	return a.Earliest == b.Earliest && a.Latest == b.Latest && slices.EqualFunc(a.Keys, b.Keys, bytes.Equal)
 }
 
 // rangesWaitMs can be short, because the broker continues its downloads after a timeout.

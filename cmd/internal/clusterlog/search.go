@@ -26,7 +26,7 @@ const (
 // search reads the offsets that the leader's indexes cannot exclude.
 func (s *stream) search() error {
 	q := s.query
-	if !q.Timed && len(q.Keys) == 0 || q.To-q.From == 1 {
+	if !q.Timed() && len(q.Keys) == 0 || q.To-q.From == 1 {
 		return s.readRest()
 	}
 	for ; q.From < q.To; q.From = s.next {

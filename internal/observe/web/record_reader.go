@@ -14,6 +14,8 @@ import (
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/storage/commitlog"
+	recordfilter "tidemark/internal/storage/filter"
+	"tidemark/internal/storage/logsearch"
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/record"
@@ -39,7 +41,7 @@ type recordsRequest struct {
 type recordsResponse struct {
 	Rows      []row
 	Cursors   map[int32]partitionCursor `json:"Places"`
-	Bytes     int64                     // work done, as in [commitlog.Search]
+	Bytes     int64                     // work done, as in [logsearch.Search]
 	Undecoded bool                      // a search encountered a key or value with a missing or mismatched schema
 	// Instead suggests search terms that would match the first near miss.
 	Instead inspect.Suggestion `json:",omitzero"`
@@ -235,9 +237,8 @@ func (r *recordReader) readForward(ctx context.Context, p Partition, at *partiti
 	return rows, err
 }
 
-func (r *recordReader) newSearch(from, to int64) *commitlog.Search {
-	s := &commitlog.Search{Isolation: commitlog.ReadCommitted, Memory: r.memory,
-		CandidateQuery: commitlog.CandidateQuery{From: from, To: to, Earliest: math.MinInt64, Latest: math.MaxInt64}}
+func (r *recordReader) newSearch(from, to int64) *logsearch.Search {
+	s := &logsearch.Search{Isolation: commitlog.ReadCommitted, Memory: r.memory, Filter: recordfilter.Offsets(from, to)}
 	if r.Span != nil {
 		s.Earliest, s.Latest = r.Span.Earliest, r.Span.Latest
 	}

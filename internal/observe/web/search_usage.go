@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logsearch"
 )
 
 // usage describes what a search has read. It does not count segments, because many steps may visit the same one.
@@ -25,7 +25,7 @@ const (
 	unreported    // a broker of an older version did not report its usage
 )
 
-func usageOf(s *commitlog.Search) *usage {
+func usageOf(s *logsearch.Search) *usage {
 	flag := func(f usageFlags, segments int) usageFlags { return f * usageFlags(min(segments, 1)) }
 	return &usage{s.LogBytes, s.Stats.BytesRead,
 		flag(usedKeyIndex, s.Stats.KeyIndexes) | flag(usedSummary, s.Stats.Summaries) |

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filter"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
@@ -59,8 +60,8 @@ func TestKeyIndexesOfKafkasLogs(t *testing.T) {
 					continue
 				}
 				formats[h.Magic] = true
-				found := must.Value(log.Candidates(commitlog.CandidateQuery{From: r.Offset, To: r.Offset + 1,
-					Earliest: math.MinInt64, Latest: r.Timestamp, Keys: [][]byte{r.Key}}))
+				found := must.Value(log.Candidates(commitlog.CandidateQuery{Filter: filter.Filter{From: r.Offset, To: r.Offset + 1,
+					Earliest: math.MinInt64, Latest: r.Timestamp, Keys: [][]byte{r.Key}}}))
 				if len(found.Ranges) != 1 || found.Stats.KeyIndexes != 1 {
 					t.Fatalf("%s, offset %d: %+v", c.Name, r.Offset, found)
 				}

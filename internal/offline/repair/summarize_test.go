@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filter"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/offlinetest"
@@ -58,7 +59,7 @@ func spanBytes(t *testing.T, fsys vfs.FS) (bytes int64) {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	q := commitlog.CandidateQuery{To: math.MaxInt64, Earliest: 1100, Latest: 1109}
+	q := commitlog.CandidateQuery{Filter: filter.Filter{To: math.MaxInt64, Earliest: 1100, Latest: 1109}}
 	if _, err := log.EachCandidate(q, func(s commitlog.Stretch) error {
 		if bytes += s.End - s.Pos; s.From > 100 || s.To < 110 {
 			t.Errorf("%+v misses records", s)

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filter"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -26,7 +27,8 @@ func TestCutLeavesNoHashOfARemovedKey(t *testing.T) {
 	d.apply(t, cut(CutOptions{Keys: keys, NoBroker: true}))
 	log := must.Value(target.OpenLog(d.fs, partition, commitlog.DefaultConfig()))
 	defer log.Close()
-	c := must.Value(log.Candidates(commitlog.CandidateQuery{To: math.MaxInt64, Latest: math.MaxInt64, Keys: keys}))
+	c := must.Value(log.Candidates(commitlog.CandidateQuery{Filter: filter.Filter{To: math.MaxInt64, Latest: math.MaxInt64,
+		Keys: keys}}))
 	if len(c.Ranges) > 0 || c.Stats.KeyIndexes != 3 {
 		t.Errorf("after the cut: %+v", c)
 	}
@@ -63,8 +65,8 @@ func TestKeyIndexAfterACutDoesNotMatchABackup(t *testing.T) {
 	must.Succeed(t, vfs.WriteFileAtomic(d.fs, name, backup), d.fs.Chtimes(name, modified))
 	log := must.Value(target.OpenLog(d.fs, partition, commitlog.DefaultConfig()))
 	defer log.Close()
-	c := must.Value(log.Candidates(commitlog.CandidateQuery{From: 1, To: 2, Earliest: math.MinInt64,
-		Latest: math.MaxInt64, Keys: keys}))
+	c := must.Value(log.Candidates(commitlog.CandidateQuery{Filter: filter.Filter{From: 1, To: 2, Earliest: math.MinInt64,
+		Latest: math.MaxInt64, Keys: keys}}))
 	if len(c.Ranges) != 1 {
 		t.Errorf("the restored record is no candidate: %+v", c)
 	}

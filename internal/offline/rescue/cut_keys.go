@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/schemas"
+	"tidemark/internal/storage/filter"
 	"tidemark/record"
 )
 
@@ -62,19 +63,15 @@ func newKeyMatcher(topic string, o CutOptions) *keyMatcher {
 
 func (m *keyMatcher) classify(r *record.Record) keyVerdict {
 	v := m.compare(r)
-	if !v.match && hasKey(m.lookalikes, r) {
+	if !v.match && filter.HasKey(m.lookalikes, r) {
 		v.kind, v.reason = lookalike, "not removed, because --key is taken literally and this key only looks the same "+
 			"when printed; to remove it, specify --key-base64 "+shell.Quote(base64.StdEncoding.EncodeToString(r.Key))
 	}
 	return v
 }
 
-func hasKey(keys [][]byte, r *record.Record) bool {
-	return r.Key != nil && slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, r.Key) })
-}
-
 func (m *keyMatcher) compare(r *record.Record) keyVerdict {
-	v := keyVerdict{match: len(m.keys) == 0 || hasKey(m.keys, r)}
+	v := keyVerdict{match: len(m.keys) == 0 || filter.HasKey(m.keys, r)}
 	if m.plain || r.Key == nil {
 		return v
 	}

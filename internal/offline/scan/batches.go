@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filter"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 )
@@ -62,8 +63,8 @@ func Batches(log Log, o Options, visit func(h *record.Header, entry []byte) erro
 }
 
 // readSegments is readChunks for a directory or a bucket.
-func readSegments(log *commitlog.Reader, b bounds, o Options, emit func(*chunk) error) error {
-	if b.from >= b.to {
+func readSegments(log *commitlog.Reader, b filter.Filter, o Options, emit func(*chunk) error) error {
+	if b.From >= b.To {
 		return nil
 	}
 	segments, err := log.Outline()
@@ -82,7 +83,7 @@ func readSegments(log *commitlog.Reader, b bounds, o Options, emit func(*chunk) 
 		}
 		stretches, err := stretchesOf(log, s, b, o)
 		if err == nil {
-			r.sparse = s.Remote && o.Keys != nil && isSparse(stretches, s.SizeBytes)
+			r.sparse = s.Remote && b.Keys != nil && isSparse(stretches, s.SizeBytes)
 			err = r.read(stretches)
 		}
 		if err != nil {
@@ -94,17 +95,18 @@ func readSegments(log *commitlog.Reader, b bounds, o Options, emit func(*chunk) 
 
 // stretchesOf returns the byte ranges (stretches) of a segment that can hold a record within b. It reads no index if
 // the whole segment is selected.
-func stretchesOf(log *commitlog.Reader, s commitlog.SegmentOutline, b bounds, o Options,
+func stretchesOf(log *commitlog.Reader, s commitlog.SegmentOutline, b filter.Filter, o Options,
 ) (all []commitlog.Stretch, err error) {
-	from, to := max(b.from, s.BaseOffset), min(b.to, s.NextOffset)
+	from, to := max(b.From, s.BaseOffset), min(b.To, s.NextOffset)
 	if from >= to || s.SizeBytes == 0 {
 		return nil, nil
 	}
 	defer func() { err = errors.Join(err, log.UnloadSegment(s.BaseOffset)) }()
-	filtered := b.timed || o.Keys != nil
+	filtered := b.Timed() || b.Keys != nil
 	if filtered {
 		var stats commitlog.IndexStats
-		q := commitlog.CandidateQuery{From: from, To: to, Earliest: b.earliest, Latest: b.latest, Keys: o.Keys}
+		q := commitlog.CandidateQuery{Filter: b}
+		q.From, q.To = from, to
 		stats, err = log.EachCandidate(q, func(one commitlog.Stretch) error {
 			all = append(all, one)
 			return nil

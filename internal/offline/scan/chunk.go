@@ -3,6 +3,7 @@ package scan
 import (
 	"sync"
 
+	"tidemark/internal/storage/filter"
 	"tidemark/record"
 )
 
@@ -50,14 +51,14 @@ func (c *chunk) release() {
 
 // eachBatch calls visit for each batch that can hold a record within b, and stops at the first error. The header is
 // valid only during the call.
-func (c *chunk) eachBatch(b *bounds, visit func(h *record.Header, entry []byte, pos int64) error) error {
+func (c *chunk) eachBatch(b *filter.Filter, visit func(h *record.Header, entry []byte, pos int64) error) error {
 	var h record.Header
 	for at := 0; at < len(c.data); at += int(h.SizeBytes) {
 		var err error
 		if h, err = record.ParseHeader(c.data[at:]); err != nil {
 			return err
 		}
-		if !b.mayHold(&h) {
+		if !b.MayHold(&h) {
 			continue
 		}
 		if err := visit(&h, c.data[at:at+int(h.SizeBytes)], c.pos+int64(at)); err != nil {

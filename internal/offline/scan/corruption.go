@@ -41,7 +41,7 @@ func (r *segmentReader) skipCorruption(pos int64) (int64, error) {
 		return 0, fmt.Errorf("%s changed at byte %d while it was being read", r.Name, pos)
 	}
 	corruption, err := r.MeasureCorruption(r.fs, batches)
-	if err == nil && corruption.Affects(r.bounds.from) {
+	if err == nil && corruption.Affects(r.filter.From) {
 		r.chunk.corruption = fmt.Errorf("%w: %w", commitlog.ErrCorruptMessage, corruption.Err)
 	}
 	return corruption.End, err

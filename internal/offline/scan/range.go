@@ -3,8 +3,7 @@ package scan
 import (
 	"math"
 
-	"tidemark/internal/storage/summary"
-	"tidemark/record"
+	"tidemark/internal/storage/filter"
 )
 
 // Range selects the records that meet all of its bounds, wherever they are in the log. A nil bound leaves that side
@@ -29,44 +28,17 @@ func (r Range) Offsets(log Log) (from, to int64) {
 	return from, to
 }
 
-// bounds is a Range for one log, with no open side.
-type bounds struct {
-	from, to         int64 // offsets [from, to)
-	timed            bool
-	earliest, latest int64 // timestamps [earliest, latest]
-}
-
-func (r Range) in(log Log) bounds {
-	b := bounds{timed: r.Timed(), earliest: math.MinInt64, latest: math.MaxInt64}
-	b.from, b.to = r.Offsets(log)
+// in returns the range as a filter for one log.
+func (r Range) in(log Log) filter.Filter {
+	f := filter.Offsets(r.Offsets(log))
 	if r.FromTime != nil {
-		b.earliest = *r.FromTime
+		f.Earliest = max(*r.FromTime, math.MinInt64+1) // math.MinInt64 would leave the side open
 	}
 	if r.ToTime != nil {
-		if *r.ToTime <= b.earliest {
-			b.to = b.from
+		if *r.ToTime <= f.Earliest {
+			f.To = f.From
 		}
-		b.latest = *r.ToTime - 1
+		f.Latest = *r.ToTime - 1
 	}
-	return b
-}
-
-func (b *bounds) holds(r *record.Record) bool {
-	return b.from <= r.Offset && r.Offset < b.to && b.holdsTime(r.Timestamp)
-}
-
-func (b *bounds) holdsTime(ms int64) bool {
-	return !b.timed || b.earliest <= ms && ms <= b.latest && ms != record.NoTimestamp
-}
-
-// mayHold reports whether, judging by its header, a batch can have a record within the bounds. A compressed message of
-// magic 0 or 1 stores only its last offset.
-func (b *bounds) mayHold(h *record.Header) bool {
-	if h.LastOffset < b.from || h.Count >= 0 && h.BaseOffset >= b.to {
-		return false
-	}
-	if summary.HasOneTimestamp(h) {
-		return b.holdsTime(h.MaxTimestamp)
-	}
-	return h.MaxTimestamp >= b.earliest
+	return f
 }

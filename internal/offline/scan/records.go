@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"tidemark/internal/storage/filter"
 	"tidemark/record"
 )
 
@@ -50,10 +51,10 @@ func Records[P Part](log Log, o Options, newPart func() P, take func(P) error) e
 }
 
 // decodeChunks runs the read function on its own goroutine, and decodes the emitted chunks in parallel.
-func decodeChunks[P Part](b bounds, o Options, newPart func() P, take func(P) error,
+func decodeChunks[P Part](b filter.Filter, o Options, newPart func() P, take func(P) error,
 	read func(emit func(*chunk) error) error) error {
 	workers := runtime.GOMAXPROCS(0)
-	p := &pipeline[P]{bounds: b, newPart: newPart, readAhead: semaphore.NewWeighted(readAheadBytes),
+	p := &pipeline[P]{filter: b, newPart: newPart, readAhead: semaphore.NewWeighted(readAheadBytes),
 		todo: make(chan *job[P], workers*chunksPerWorker), ordered: make(chan *job[P], workers*chunksPerWorker)}
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -73,7 +74,7 @@ func decodeChunks[P Part](b bounds, o Options, newPart func() P, take func(P) er
 }
 
 type pipeline[P Part] struct {
-	bounds        bounds
+	filter        filter.Filter
 	newPart       func() P
 	readAhead     *semaphore.Weighted
 	todo, ordered chan *job[P] // every job is sent to both; workers read todo, the caller reads ordered

@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filter"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -16,7 +17,7 @@ import (
 // place by the rules of package batchlog, and uses a [batchlog.Reader] to diagnose an invalid batch.
 type segmentReader struct {
 	fs         vfs.FS
-	bounds     bounds
+	filter     filter.Filter
 	emit       func(*chunk) error
 	progress   func(bytes int64)
 	chunkBytes int // size of the next chunk
@@ -32,11 +33,11 @@ type segmentReader struct {
 }
 
 // newSegmentReader returns a reader. The progress callback may be nil.
-func newSegmentReader(fsys vfs.FS, b bounds, progress func(int64), emit func(*chunk) error) *segmentReader {
+func newSegmentReader(fsys vfs.FS, b filter.Filter, progress func(int64), emit func(*chunk) error) *segmentReader {
 	if progress == nil {
 		progress = func(int64) {}
 	}
-	return &segmentReader{fs: fsys, bounds: b, emit: emit, progress: progress, chunkBytes: firstChunkBytes}
+	return &segmentReader{fs: fsys, filter: b, emit: emit, progress: progress, chunkBytes: firstChunkBytes}
 }
 
 // maxUnverifiedBytes is the largest batch that is loaded before its checksum is known to be correct. A corrupt length
@@ -76,7 +77,7 @@ func (r *segmentReader) readStretch(pos, end int64) error {
 			return err
 		}
 	}
-	for pos < end && r.next < r.bounds.to {
+	for pos < end && r.next < r.filter.To {
 		c := r.chunk
 		c.file, c.pos = r.Name, pos
 		good, stuck, err := r.load(end)
@@ -171,7 +172,7 @@ func (r *segmentReader) fill(size int) error {
 // check accepts the batches of the chunk, up to corruption, an incomplete batch or the end of the range.
 func (r *segmentReader) check() (good int, stuck bool, err error) {
 	c, most := r.chunk, fullChunkBytes
-	for r.next < r.bounds.to {
+	for r.next < r.filter.To {
 		h, entry, _, err := record.NextEntry(c.data[good:])
 		if err != nil {
 			stuck = !errors.Is(err, record.ErrShort)

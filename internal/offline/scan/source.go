@@ -3,6 +3,7 @@ package scan
 import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filter"
 )
 
 // A Source yields the batches of a partition whose files cannot be opened, such as one of a running cluster. The
@@ -27,10 +28,7 @@ type Info struct {
 
 // Query tells a [Source] which batches it may skip.
 type Query struct {
-	From, To         int64    // offsets [From, To); not empty, and within those of Info
-	Timed            bool     // if false, Earliest and Latest are the limits of int64
-	Earliest, Latest int64    // timestamps [Earliest, Latest]
-	Keys             [][]byte // only records with one of these keys are wanted; nil selects all
+	filter.Filter // its offsets are not empty, and within those of Info
 	// Committed makes the source drop the batches of aborted transactions. To is then at most the last stable offset.
 	Committed bool
 	// Progress receives the number of offsets that were read or skipped since its last call. It is never nil.
@@ -59,22 +57,22 @@ func (sourceLog) Close() error         { return nil }
 
 // readChunks reads the parts of the log that can hold records within b. The emit callback receives each chunk and must
 // release it.
-func readChunks(log Log, b bounds, o Options, emit func(*chunk) error) error {
+func readChunks(log Log, b filter.Filter, o Options, emit func(*chunk) error) error {
 	if o.Progress == nil {
 		o.Progress = func(int64) {}
 	}
 	if o.Usage == nil {
 		o.Usage = new(Usage)
 	}
+	b.Keys = o.Keys
 	if files, ok := log.(*commitlog.Reader); ok {
 		return readSegments(files, b, o, emit)
 	}
 	return readSource(log.(sourceLog), b, o, emit)
 }
 
-func readSource(s Source, b bounds, o Options, emit func(*chunk) error) error {
-	q := Query{From: b.from, To: b.to, Timed: b.timed, Earliest: b.earliest, Latest: b.latest, Keys: o.Keys,
-		Committed: o.Committed, Progress: o.Progress, Usage: o.Usage, Stopped: o.stopped}
+func readSource(s Source, b filter.Filter, o Options, emit func(*chunk) error) error {
+	q := Query{Filter: b, Committed: o.Committed, Progress: o.Progress, Usage: o.Usage, Stopped: o.stopped}
 	info := s.Info()
 	if info.Err != nil {
 		return info.Err

@@ -17,7 +17,7 @@ func (p *pipeline[P]) work() {
 		c := w.job.chunk
 		if !p.stopped.Load() {
 			w.part, w.grown = p.newPart(), 0
-			if c.eachBatch(&p.bounds, w.decode) == nil {
+			if c.eachBatch(&p.filter, w.decode) == nil {
 				w.job.results <- result[P]{w.part, c.corruption}
 			}
 		}
@@ -37,7 +37,7 @@ func (w *worker[P]) decode(h *record.Header, entry []byte, pos int64) error {
 	defer w.it.Close()
 	for w.it.Next() {
 		r := w.it.Record()
-		if !w.bounds.holds(r) {
+		if !w.filter.Matches(r) {
 			continue
 		}
 		if w.grown += w.part.Add(r); w.grown >= partBytes {

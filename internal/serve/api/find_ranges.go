@@ -55,7 +55,8 @@ type partitionSearch struct {
 func (a *API) findRanges(c *call, request *protocol.FindRangesRequest) {
 	s := &rangeSearch{partitions: make([]partitionSearch, len(request.Partitions)),
 		maxBytes: min(searchIndexBytes, max(int64(c.burst()), 1))}
-	q := commitlog.CandidateQuery{Earliest: request.Earliest, Latest: request.Latest, MaxRanges: rangesPerStep}
+	q := commitlog.CandidateQuery{MaxRanges: rangesPerStep}
+	q.Earliest, q.Latest = request.Earliest, request.Latest
 	for _, key := range request.Keys {
 		q.Keys = append(q.Keys, bytes.Clone(key)) // a remote search outlives the request body
 	}

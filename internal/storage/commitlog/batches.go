@@ -56,7 +56,7 @@ func (r *Reader) yieldSlice(b *Batch, yield func(*Batch, error) bool) (more bool
 		s.From = max(s.From, r.StartOffset())
 	}
 	start, end := s.From, r.EndOffset()
-	upTo := min(end, r.segmentEnd(s.To-1)) // corruption in a later segment does not concern the span
+	upTo := min(end, r.SegmentEnd(s.To-1)) // corruption in a later segment does not concern the span
 	slice, err := r.Read(start, ReadOptions{
 		MaxBytes: max(s.ReadAhead, 1), MinOneBatch: true, UpTo: upTo, Isolation: s.Isolation})
 	if err != nil {
@@ -86,8 +86,8 @@ func (r *Reader) yieldSlice(b *Batch, yield func(*Batch, error) bool) (more bool
 	return true, nil // if the scanner stopped at a batch, the next read begins with it
 }
 
-// segmentEnd returns the offset after the segment that covers the given offset.
-func (r *Reader) segmentEnd(offset int64) int64 {
+// SegmentEnd returns the offset after the segment that covers the given offset.
+func (r *Reader) SegmentEnd(offset int64) int64 {
 	v := r.view.Load()
 	return v.nextOffset(max(v.floor(offset), 0))
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 
+	"tidemark/internal/storage/filter"
 	"tidemark/internal/storage/segment"
 )
 
@@ -15,10 +16,7 @@ type IndexStats = segment.IndexStats
 
 // CandidateQuery describes the records that a search looks for, and limits the work of one call.
 type CandidateQuery struct {
-	From, To         int64 // offsets [From, To)
-	Earliest, Latest int64 // timestamps [Earliest, Latest] in ms; math.MinInt64 and math.MaxInt64 leave a side open
-	// Keys, unless it is empty, selects the records that have one of these keys. A null key equals none of them.
-	Keys [][]byte
+	filter.Filter
 
 	// MaxSegments limits the segments whose indexes one call reads; 0 means 64.
 	MaxSegments int
@@ -167,7 +165,7 @@ func (c *candidateSearch) searchView(r *Reader, v *logView) error {
 // searchSegment adds the ranges in the first end bytes of s. next is the offset after those bytes.
 func (c *candidateSearch) searchSegment(s *segment.Segment, end, next int64) error {
 	q, before := &c.q, c.Stats.BytesRead
-	found, err := s.Stretches(segment.Filter{Earliest: q.Earliest, Latest: q.Latest, Keys: q.Keys}, end, next, &c.Stats)
+	found, err := s.Stretches(q.Filter, end, next, &c.Stats)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,10 @@
 package commitlog
 
-import "testing"
+import (
+	"testing"
+
+	"tidemark/internal/storage/filter"
+)
 
 // Sample returns all cases or, with -short, every n-th case.
 func Sample[T any](n int, cases []T) []T {
@@ -16,6 +20,7 @@ func Sample[T any](n int, cases []T) []T {
 
 // EachStretch is [Reader.EachCandidate] for the timestamps [earliest, latest] and the offsets [from, to).
 func (r *Reader) EachStretch(earliest, latest, from, to int64, fn func(Stretch) error) error {
-	_, err := r.EachCandidate(CandidateQuery{From: from, To: to, Earliest: earliest, Latest: latest}, fn)
+	_, err := r.EachCandidate(CandidateQuery{Filter: filter.Filter{From: from, To: to, Earliest: earliest,
+		Latest: latest}}, fn)
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/storage/filter"
 	"tidemark/internal/storage/keyindex"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logview"
@@ -89,7 +90,8 @@ func (w *keyedLog) offline() *Reader {
 }
 
 func keyQuery(key string) CandidateQuery {
-	return CandidateQuery{To: math.MaxInt64, Earliest: math.MinInt64, Latest: math.MaxInt64, Keys: [][]byte{[]byte(key)}}
+	return CandidateQuery{Filter: filter.Filter{To: math.MaxInt64, Earliest: math.MinInt64, Latest: math.MaxInt64,
+		Keys: [][]byte{[]byte(key)}}}
 }
 
 func (w *keyedLog) wantFound(r *Reader, key string, indexes int, offsets ...int64) {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"tidemark/internal/storage/filter"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/legacyoffsets"
 	"tidemark/internal/storage/segment"
@@ -68,7 +69,8 @@ func TestReaderNeedsTheStoreOnlyForRemoteResults(t *testing.T) {
 	must.Succeed(t, errors.Join(w.askMax(w.log), w.askTime(w.log, t0+25, 20)))
 
 	w.fakeTier.unknown = true
-	if got, err := w.log.Candidates(CandidateQuery{From: 40, To: 60, Latest: math.MaxInt64}); len(got.Ranges) == 0 {
+	if got, err := w.log.Candidates(CandidateQuery{Filter: filter.Filter{From: 40, To: 60,
+		Latest: math.MaxInt64}}); len(got.Ranges) == 0 {
 		t.Errorf("no local candidates before the metadata is loaded: %v", err)
 	}
 	for _, l := range []asked{w.log, w.tiers()} {

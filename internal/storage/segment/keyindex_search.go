@@ -4,12 +4,14 @@ import (
 	"errors"
 	"io/fs"
 
+	"tidemark/internal/storage/filter"
 	"tidemark/internal/storage/keyindex"
 )
 
 // stretchesByKey returns false if the segment has no usable key index. A failure of object storage is an error, because
 // trying again costs far less than downloading the segment.
-func (s *Segment) stretchesByKey(f Filter, whole Stretch, stats *IndexStats) (found []Stretch, ok bool, err error) {
+func (s *Segment) stretchesByKey(f filter.Filter, whole Stretch, stats *IndexStats) (found []Stretch, ok bool,
+	err error) {
 	if s.isActive() {
 		return nil, false, nil
 	}
@@ -42,7 +44,7 @@ func (s *Segment) stretchesByKey(f Filter, whole Stretch, stats *IndexStats) (fo
 	return found, true, nil
 }
 
-func (s *Segment) searchKeyIndex(f Filter, bytesRead *int64) ([]keyindex.Range, error) {
+func (s *Segment) searchKeyIndex(f filter.Filter, bytesRead *int64) ([]keyindex.Range, error) {
 	k, err := s.loadKeyIndex(bytesRead)
 	if err != nil {
 		return nil, err

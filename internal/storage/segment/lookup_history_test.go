@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"tidemark/internal/storage/filter"
 	"tidemark/internal/storage/layout"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -108,7 +109,7 @@ func (h *history) check() {
 }
 
 func (h *history) checkStretches(earliest, latest int64) {
-	stretches, err := h.s.Stretches(Filter{Earliest: earliest, Latest: latest}, h.size(), h.next(), new(IndexStats))
+	stretches, err := h.s.Stretches(filter.Filter{Earliest: earliest, Latest: latest}, h.size(), h.next(), new(IndexStats))
 	must.Succeed(h.t, err)
 	for i, r := range h.records {
 		pos := int64(i/2) * historyBatchBytes

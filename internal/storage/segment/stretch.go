@@ -3,6 +3,7 @@ package segment
 import (
 	"math"
 
+	"tidemark/internal/storage/filter"
 	"tidemark/internal/storage/summary"
 )
 
@@ -15,12 +16,6 @@ type Stretch struct {
 
 // SizeBytes returns the size of the batches.
 func (s Stretch) SizeBytes() int64 { return s.End - s.Pos }
-
-// Filter selects the records that have a timestamp in [Earliest, Latest] and, unless Keys is empty, one of the keys.
-type Filter struct {
-	Earliest, Latest int64
-	Keys             [][]byte
-}
 
 // IndexStats describes the indexes that a search has used.
 type IndexStats struct {
@@ -44,8 +39,8 @@ func (s *IndexStats) Add(other IndexStats) {
 }
 
 // Stretches returns the parts of the first end bytes that can hold a record matching f, in the order of the log, and
-// adds its work to stats. next is the offset after those bytes.
-func (s *Segment) Stretches(f Filter, end, next int64, stats *IndexStats) ([]Stretch, error) {
+// adds its work to stats. next is the offset after those bytes. The caller applies the offsets of f.
+func (s *Segment) Stretches(f filter.Filter, end, next int64, stats *IndexStats) ([]Stretch, error) {
 	stats.Segments++
 	if largest, known := s.cachedLargest(); end == 0 || known && largest.Timestamp < f.Earliest {
 		return nil, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filter"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"
@@ -30,7 +31,8 @@ func TestKeyIndexesSurviveHandover(t *testing.T) {
 			log := must.Value(commitlog.OpenReader(commitlog.Options{FS: vfs.OS(), Topic: topic,
 				Dir: filepath.Join(r.Node.Dir(), topic+"-0"), Config: commitlog.DefaultConfig()}))
 			defer log.Close()
-			q := commitlog.CandidateQuery{To: math.MaxInt64, Latest: math.MaxInt64, Keys: [][]byte{[]byte("7")}}
+			q := commitlog.CandidateQuery{Filter: filter.Filter{To: math.MaxInt64, Latest: math.MaxInt64,
+				Keys: [][]byte{[]byte("7")}}}
 			return must.Value(log.Candidates(q)).Stats.KeyIndexes == want
 		})
 	}

@@ -1,30 +1,36 @@
-package commitlog
+// Package logsearch finds the records of an open log by time and key. Package scan does the same in parallel, for logs
+// that do not change.
+package logsearch
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"slices"
+	"fmt"
 
 	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filter"
 	"tidemark/record"
 )
 
-// Search reads the records of an open log that match a [CandidateQuery], however their timestamps are ordered. It reads
-// only the ranges from [Reader.Candidates], and can be paused and continued.
+// Search reads the records of an open log that match a filter, however their timestamps are ordered. It reads
+// only the ranges from [commitlog.Reader.Candidates], and can be paused and continued.
 type Search struct {
-	CandidateQuery               // From advances as the search proceeds, and reaches To when it is done
-	Isolation      Isolation     // as in [Span]
-	Memory         record.Memory // for decompression; may be nil
-	MaxWork        int64         // the search pauses once Work reaches it; 0 means no limit
+	filter.Filter                     // From advances as the search proceeds, and reaches To when it is done
+	Isolation     commitlog.Isolation // as in [commitlog.Span]
+	Memory        record.Memory       // for decompression; may be nil
+	MaxWork       int64               // the search pauses once Work reaches it; 0 means no limit
 
-	Stats    IndexStats
+	Stats    commitlog.IndexStats
 	LogBytes int64 // size of the batches read
 	Work     int64 // bytes read from the log and its indexes, plus the size of the decoded keys and values
 }
 
-// searchReadBytes is the largest read of a search, unless a batch is larger.
-const searchReadBytes = 64 << 10
+// Visitor receives a match, which is valid only during the call.
+type Visitor func(*commitlog.Batch, *record.Record) bool
+
+// maxReadBytes is the largest read of a search, unless a batch is larger.
+const maxReadBytes = 64 << 10
 
 var errPaused = errors.New("the search is paused")
 
@@ -32,7 +38,7 @@ var errPaused = errors.New("the search is paused")
 //
 // It checks ctx and MaxWork only after a batch or a segment, so every call makes progress even if the indexes are slow
 // to load. After a corruption error, From is past the corrupt range, so that the search can continue.
-func (s *Search) Run(ctx context.Context, r *Reader, fn func(*Batch, *record.Record) bool) (err error) {
+func (s *Search) Run(ctx context.Context, r *commitlog.Reader, fn Visitor) (err error) {
 	for s.From = max(s.From, r.StartOffset()); s.From < s.To && err == nil; {
 		err = s.readSegment(ctx, r, fn)
 	}
@@ -43,13 +49,11 @@ func (s *Search) Run(ctx context.Context, r *Reader, fn func(*Batch, *record.Rec
 }
 
 // readSegment searches one segment at a time, because a pause would waste the index lookups in later ones.
-func (s *Search) readSegment(ctx context.Context, r *Reader, fn func(*Batch, *record.Record) bool) error {
-	q := s.CandidateQuery
-	q.MaxSegments = 1
-	found, err := r.Candidates(q)
+func (s *Search) readSegment(ctx context.Context, r *commitlog.Reader, fn Visitor) error {
+	found, err := r.Candidates(commitlog.CandidateQuery{Filter: s.Filter, MaxSegments: 1})
 	if batchlog.AsCorruption(err) != nil { // corruption hides where the time range begins
-		to := min(r.segmentEnd(s.From), s.To)
-		found = Candidates{Ranges: []Stretch{{End: searchReadBytes, From: s.From, To: to}}, Next: to}
+		to := min(r.SegmentEnd(s.From), s.To)
+		found = commitlog.Candidates{Ranges: []commitlog.Stretch{{End: maxReadBytes, From: s.From, To: to}}, Next: to}
 	} else if err != nil {
 		return err
 	}
@@ -68,10 +72,10 @@ func (s *Search) readSegment(ctx context.Context, r *Reader, fn func(*Batch, *re
 	return s.checkLimits(ctx)
 }
 
-func (s *Search) readRange(ctx context.Context, r *Reader, one Stretch, fn func(*Batch, *record.Record) bool) error {
+func (s *Search) readRange(ctx context.Context, r *commitlog.Reader, one commitlog.Stretch, fn Visitor) error {
 	s.From = max(s.From, one.From)
-	span := Span{From: s.From, To: one.To, Isolation: s.Isolation, SkipDeleted: true,
-		ReadAhead: int(min(one.SizeBytes(), searchReadBytes))}
+	span := commitlog.Span{From: s.From, To: one.To, Isolation: s.Isolation, SkipDeleted: true,
+		ReadAhead: int(min(one.SizeBytes(), maxReadBytes))}
 	for b, err := range r.Batches(context.WithoutCancel(ctx), span) {
 		if err != nil {
 			s.From = r.AfterCorruption(s.From)
@@ -90,28 +94,24 @@ func (s *Search) readRange(ctx context.Context, r *Reader, one Stretch, fn func(
 	return nil
 }
 
-func (s *Search) readBatch(b *Batch, fn func(*Batch, *record.Record) bool) error {
+func (s *Search) readBatch(b *commitlog.Batch, fn Visitor) error {
 	s.LogBytes += int64(b.SizeBytes)
 	s.Work += int64(b.SizeBytes)
 	for one, err := range b.Records(record.IterOptions{Memory: s.Memory}) {
-		if err != nil {
-			return wrapCorruption(err)
+		if errors.As(err, new(*record.CorruptError)) {
+			return fmt.Errorf("%w: %w", commitlog.ErrCorruptMessage, err)
 		}
+		if err != nil {
+			return err
+		}
+		matches := s.Matches(one)
 		s.From = one.Offset + 1
 		s.Work += int64(len(one.Key) + len(one.Value))
-		if s.matches(one) && !fn(b, one) {
+		if matches && !fn(b, one) {
 			return errPaused
 		}
 	}
 	return nil
-}
-
-func (s *Search) matches(r *record.Record) bool {
-	if r.Timestamp < s.Earliest || r.Timestamp > s.Latest {
-		return false
-	}
-	return len(s.Keys) == 0 ||
-		r.Key != nil && slices.ContainsFunc(s.Keys, func(key []byte) bool { return bytes.Equal(key, r.Key) })
 }
 
 func (s *Search) checkLimits(ctx context.Context) error {
