@@ -111,21 +111,35 @@ func (p *Partition) store(at fetchPosition, d fetchedData) error {
 //
 // Errors: errLeaderLacksCommitted, ErrAwaitingRepair, errOutdated and those of commitlog.Log.TruncateReplica.
 func (p *Partition) truncate(at fetchPosition, leader EpochEnd) (int64, error) {
-	epochsErr := p.readUnlocked(p.ownLog, func(log *commitlog.Log) error { return checkEpochEnd(log, leader.Epoch) })
+	epochsErr := p.readUnlocked(p.ownLog, func(log *commitlog.Log) error {
+		preloadTruncation(log, truncationOffset(log, leader))
+		return checkEpochEnd(log, leader.Epoch)
+	})
 	return p.rewrite(at, func() error {
 		if epochsErr != nil {
 			return epochsErr
 		}
-		to := leader.EndOffset
-		if epoch, end := p.log.EpochEnd(leader.Epoch); epoch >= 0 {
-			to = min(to, end)
-		}
+		to := truncationOffset(p.log, leader)
 		if leader.Epoch != NoEpoch && p.refusesTruncation(to) {
 			return errLeaderLacksCommitted
 		}
 		p.mayLackRecords = to < at.start // the log restarts there, but the leader may have earlier records
 		return p.log.TruncateReplica(to, to < p.hw.Load() || at.mayBeAcknowledged(to))
 	})
+}
+
+func truncationOffset(log *commitlog.Log, leader EpochEnd) int64 {
+	if epoch, end := log.EpochEnd(leader.Epoch); epoch >= 0 {
+		return min(leader.EndOffset, end)
+	}
+	return leader.EndOffset
+}
+
+// preloadTruncation looks up an offset, so that the first check of its segment, which another reader may have begun, is
+// complete before the truncation takes the locks. It leaves errors to the truncation.
+func preloadTruncation(log *commitlog.Log, offset int64) {
+	slice, _ := log.Read(offset, commitlog.ReadOptions{UpTo: log.EndOffset(), SizeOnly: true})
+	slice.Release()
 }
 
 // truncateUnchecked truncates a log without leader epochs to its high watermark, and returns the new log end. No leader
