@@ -55,9 +55,7 @@ func (w *Writer) Append(data []byte, batches ...Batch) error {
 		w.firstTs, w.firstTsKnown = batches[0].MaxTimestamp, true
 	}
 	w.noteAppend(pos)
-	for i := range batches {
-		w.summary.extend(batches[i])
-	}
+	w.summary.extend(batches)
 	if t.backlog != nil {
 		t.backlog.batches = append(t.backlog.batches, batches...)
 	}

@@ -5,7 +5,6 @@ import (
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/summary"
-	"tidemark/vfs"
 )
 
 // backend is the behavior that differs between a [localSegment] and a [RemoteSegment]. A local segment can afford to
@@ -13,7 +12,7 @@ import (
 // request, so it relies on its metadata, confirms only the index entries that it uses, and downloads a byte range
 // before scanning it.
 //
-// The first three methods serve steps 2, 3 and 4 of [OffsetForTime].
+// Shared code never asks which backend it has. The first two methods serve steps 2 and 4 of [OffsetForTime].
 type backend interface {
 	// searchTimeIndex returns where to begin a scan for q in the first end bytes of the log.
 	searchTimeIndex(q summary.Query, end int64) (scanStart, error)
@@ -36,10 +35,9 @@ type backend interface {
 	// unloadLocked frees what was loaded through the old handles. The caller holds mu.
 	unloadLocked()
 
-	// openKeyIndex returns an error that wraps fs.ErrNotExist if the segment has no key index.
-	openKeyIndex() (vfs.File, error)
-	// checkFingerprint returns errOutdated if a key index describes another log.
-	checkFingerprint(stored summary.Fingerprint) error
+	// loadKeyIndex adds all reads of the index to bytesRead. The caller closes the file. If there is none, the error wraps
+	// fs.ErrNotExist.
+	loadKeyIndex(bytesRead *int64) (loadedKeyIndex, error)
 
 	// describe completes the result of [Segment.CachedInfo].
 	describe(CachedInfo) CachedInfo

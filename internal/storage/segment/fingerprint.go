@@ -8,10 +8,6 @@ import (
 
 var errOutdated = errors.New("the log has changed since the file was written")
 
-func (s localSegment) checkFingerprint(stored summary.Fingerprint) error {
-	return matchFingerprint(s.Segment, stored)
-}
-
 // matchFingerprint returns errOutdated if a stored fingerprint describes another log.
 func matchFingerprint(log summarizedLog, stored summary.Fingerprint) error {
 	now, err := log.fingerprint(stored.LastPos)

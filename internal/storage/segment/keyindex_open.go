@@ -17,19 +17,16 @@ type loadedKeyIndex struct {
 	size int64
 }
 
-// loadKeyIndex adds all reads of the index to bytesRead. The caller closes the file. If there is none, the error wraps
-// fs.ErrNotExist.
-func (s *Segment) loadKeyIndex(bytesRead *int64) (k loadedKeyIndex, err error) {
-	if k.file, err = s.backend.openKeyIndex(); err != nil {
-		return k, err
-	}
+// readKeyIndex closes the file if it fails. check compares the index's fingerprint with the log.
+func readKeyIndex(file vfs.File, bytesRead *int64, check func(summary.Fingerprint) error) (loadedKeyIndex, error) {
+	k := loadedKeyIndex{file: file}
 	info, err := k.file.Stat()
 	if err == nil {
 		k.size = info.Size()
 		k.Index, err = keyindex.Open(countingReader{k.file, bytesRead}, k.size)
 	}
 	if err == nil {
-		err = s.backend.checkFingerprint(k.Fingerprint())
+		err = check(k.Fingerprint())
 	}
 	if err != nil {
 		_ = k.file.Close() // nothing was written
@@ -37,19 +34,23 @@ func (s *Segment) loadKeyIndex(bytesRead *int64) (k loadedKeyIndex, err error) {
 	return k, err
 }
 
-func (s localSegment) openKeyIndex() (vfs.File, error) {
-	return s.env.Files.FS().Open(s.KeyIndexFile().path())
+func (s localSegment) loadKeyIndex(bytesRead *int64) (loadedKeyIndex, error) {
+	f, err := s.env.Files.FS().Open(s.KeyIndexFile().path())
+	if err != nil {
+		return loadedKeyIndex{}, err
+	}
+	return readKeyIndex(f, bytesRead, func(stored summary.Fingerprint) error { return matchFingerprint(s, stored) })
 }
 
-func (s *RemoteSegment) openKeyIndex() (vfs.File, error) {
+func (s *RemoteSegment) loadKeyIndex(bytesRead *int64) (loadedKeyIndex, error) {
 	f, err := s.open(layout.KeyIndex)
 	if err != nil {
-		return nil, err
+		return loadedKeyIndex{}, err
 	}
 	if f.Size() == 0 {
-		return nil, fs.ErrNotExist
+		return loadedKeyIndex{}, fs.ErrNotExist
 	}
-	return prefetchingFile{f}, nil
+	return readKeyIndex(prefetchingFile{f}, bytesRead, s.checkFingerprint)
 }
 
 // prefetchingFile announces each read, so that adjacent reads do not trigger read-ahead.
@@ -74,7 +75,7 @@ func (s *RemoteSegment) checkFingerprint(stored summary.Fingerprint) error {
 // OpenKeyIndex returns the content of the key index after verifying all of it, or false if the segment has none that is
 // intact and current. The content is readable until the caller closes the file, even if the segment is deleted.
 func (s *Segment) OpenKeyIndex() (content *io.SectionReader, file io.Closer, ok bool) {
-	k, err := s.loadKeyIndex(new(int64))
+	k, err := s.backend.loadKeyIndex(new(int64))
 	if err == nil {
 		if err = k.Verify(); err == nil {
 			return io.NewSectionReader(k.file, 0, k.size), k.file, true
@@ -93,7 +94,7 @@ func (s *Segment) LacksKeyIndex() (bool, error) {
 
 // HasKeyIndex reports whether the segment has a key index that matches its log. With verify, it reads the whole index.
 func (s *Segment) HasKeyIndex(verify bool) bool {
-	k, err := s.loadKeyIndex(new(int64))
+	k, err := s.backend.loadKeyIndex(new(int64))
 	if err != nil {
 		return false
 	}

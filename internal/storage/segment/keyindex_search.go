@@ -45,7 +45,7 @@ func (s *Segment) stretchesByKey(f filter.Filter, whole Stretch, stats *IndexSta
 }
 
 func (s *Segment) searchKeyIndex(f filter.Filter, bytesRead *int64) ([]keyindex.Range, error) {
-	k, err := s.loadKeyIndex(bytesRead)
+	k, err := s.backend.loadKeyIndex(bytesRead)
 	if err != nil {
 		return nil, err
 	}

@@ -16,10 +16,7 @@ import (
 // adoptSummary takes a summary of the first covered bytes, and adds the batches that were appended since. The caller
 // holds checkMu, which excludes truncations in place.
 func (s *Segment) adoptSummary(sum *summary.Summary, covered int64) error {
-	size, err := s.Size()
-	if err == nil {
-		err = s.summary.adopt(s, sum, covered, size)
-	}
+	err := s.summary.adopt(s, sum, covered)
 	if err == nil {
 		s.StoreSummary()
 	}
@@ -29,6 +26,13 @@ func (s *Segment) adoptSummary(sum *summary.Summary, covered int64) error {
 // StoreSummary completes the summary file of a finished segment, and frees the summary's memory until it is needed.
 // Call it once the log has its final name and modification time.
 func (s *Segment) StoreSummary() { s.summary.store(s, s.Verified()) }
+
+func (s *Segment) appendedSize() (int64, error) {
+	_, err := s.Size() // may ask the disk, so not under the lock
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.size.Load(), err
+}
 
 func (s *Segment) finishedSize() (int64, bool) {
 	finished := !s.isActive() // load this first, because the size is final only afterwards

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"slices"
 	"sync/atomic"
 
 	"tidemark/internal/storage/filecache"
@@ -26,7 +25,8 @@ type summaryStore struct {
 	// gapBytes is how far lookups have scanned in gaps of the time index. Once it is positive, lookups begin with the
 	// summary, which then stays in memory.
 	gapBytes atomic.Int64
-	backlog  *summaryBacklog // nil until the log changes or a summary is built
+	// backlog collects the appended batches while a new summary catches up with the log, and is nil otherwise.
+	backlog *[]Batch
 }
 
 // summaryState is immutable, although appends extend sum.
@@ -46,18 +46,12 @@ const (
 	fileComplete                  // it can be loaded, if its fingerprint matches the log
 )
 
-// summaryBacklog lets a new summary catch up with the log without making appends wait. It has the batches of the last
-// append, which may still be undone and so must not be read from the log, and of all appends during the catch-up.
-type summaryBacklog struct {
-	pos        int64 // where the batches begin
-	batches    []summary.Batch
-	catchingUp bool
-}
-
 // summarizedLog is what a summaryStore needs from the .log file.
 type summarizedLog interface {
 	fingerprint(lastPos int64) (summary.Fingerprint, error)
 	summarize(sum *summary.Summary, pos, end int64, exact bool) error
+	// appendedSize waits for an append in progress, and returns the length of the log.
+	appendedSize() (int64, error)
 	// finishedSize returns false while the log takes appends. It neither locks nor reads anything.
 	finishedSize() (int64, bool)
 }
@@ -119,7 +113,9 @@ func (m *summaryStore) set(sum *summary.Summary) {
 }
 
 func (m *summaryStore) setLocked(sum *summary.Summary) *summaryState {
-	return m.updateLocked(func(st *summaryState) { st.sum, st.file = sum, min(st.file, filePartial) })
+	return m.updateLocked(func(st *summaryState) {
+		st.sum, st.file, st.sufficient = sum, min(st.file, filePartial), false
+	})
 }
 
 func (m *summaryStore) setSufficient(sufficient bool) {
@@ -141,30 +137,20 @@ func (m *summaryStore) beginChange(log summarizedLog, size int64) {
 	if st := m.state.Load(); st.file == fileComplete {
 		m.setLocked(st.sum)
 	}
-	if b := m.backlogLocked(size); !b.catchingUp {
-		b.pos, b.batches = size, nil
-	}
 }
 
-func (m *summaryStore) backlogLocked(size int64) *summaryBacklog {
-	if m.backlog == nil {
-		m.backlog = &summaryBacklog{pos: size}
-	}
-	return m.backlog
-}
-
-// extend accounts for an appended batch.
-func (m *summaryStore) extend(batch Batch) {
+// extend accounts for the batches of a successful append.
+func (m *summaryStore) extend(batches []Batch) {
 	m.names.mu.Lock()
 	defer m.names.mu.Unlock()
-	sum := m.state.Load().sum
-	if b := m.backlogLocked(batch.Pos); sum == nil || b.catchingUp {
-		b.batches = append(b.batches, batch.Batch)
-	} else {
-		b.pos, b.batches = batch.Pos+batch.SizeBytes, nil
+	if m.backlog != nil {
+		*m.backlog = append(*m.backlog, batches...)
 	}
-	if sum != nil && sum.Add(batch.Batch) {
-		m.writePagesLocked(sum)
+	sum := m.state.Load().sum
+	for i := 0; sum != nil && i < len(batches); i++ {
+		if sum.Add(batches[i].Batch) {
+			m.writePagesLocked(sum)
+		}
 	}
 }
 
@@ -172,9 +158,6 @@ func (m *summaryStore) extend(batch Batch) {
 func (m *summaryStore) truncate(log summarizedLog, size int64) {
 	file := m.handle()
 	m.names.mu.Lock()
-	b := m.backlogLocked(size)
-	b.pos = min(b.pos, size)
-	b.batches = slices.DeleteFunc(b.batches, func(one summary.Batch) bool { return one.Pos >= size })
 	sum := m.state.Load().sum
 	before := m.setLocked(nil)
 	m.names.mu.Unlock()
@@ -192,29 +175,31 @@ func (m *summaryStore) truncate(log summarizedLog, size int64) {
 	m.ifUnchanged(before, func() { m.setLocked(sum) })
 }
 
-// adopt takes a summary of the first covered bytes of a log that now has size bytes, and adds the remaining batches.
-// Appends and their undoing may continue, but the caller must exclude truncations and other calls of adopt.
-func (m *summaryStore) adopt(log summarizedLog, sum *summary.Summary, covered, size int64) error {
+// adopt takes a summary of the first covered bytes, and adds the remaining batches. Appends may continue, but the
+// caller must exclude truncations in place and other calls of adopt.
+func (m *summaryStore) adopt(log summarizedLog, sum *summary.Summary, covered int64) error {
+	var appended []Batch
 	m.names.mu.Lock()
-	b := m.backlogLocked(size)
-	b.catchingUp = true
-	end := b.pos
+	m.backlog = &appended
 	m.names.mu.Unlock()
 
-	err := log.summarize(sum, covered, end, false)
+	end, err := log.appendedSize()
+	if err == nil {
+		err = log.summarize(sum, covered, end, false)
+	}
 
 	m.names.mu.Lock()
 	defer m.names.mu.Unlock()
-	if b.catchingUp = false; err != nil || b.pos < end { // in the second case, the scan has read an undone append
+	if m.backlog = nil; err != nil {
 		return err
 	}
-	for _, one := range b.batches {
-		if one.Pos >= covered {
-			sum.Add(one)
+	for _, b := range appended {
+		if b.Pos >= end {
+			sum.Add(b.Batch)
 		}
 	}
 	m.setLocked(sum)
-	m.updateLocked(func(st *summaryState) { st.builtBytes += size })
+	m.updateLocked(func(st *summaryState) { st.builtBytes += end })
 	m.writePagesLocked(sum)
 	return nil
 }
