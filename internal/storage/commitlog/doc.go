@@ -23,8 +23,8 @@
 // # Remote storage
 //
 // The log of a tiered topic may start below its first local segment, and its leader epochs reach back to that start.
-// The log provides segments for upload (upload.go), checks with its [RemoteLogSource] that a segment is uploaded before
-// deleting it (localretention.go), and can start after a remote segment (tierstart.go).
+// The log checks with its [RemoteLogSource] that a segment is uploaded before deleting it (localretention.go), and can
+// start after a remote segment (tierstart.go).
 //
 // The offsets from the log start offset up to the first local segment exist only in remote storage. The view holds only
 // local segments; the [RemoteLogSource] supplies the remote log metadata from memory. A Reader never waits for object

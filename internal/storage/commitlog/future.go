@@ -228,7 +228,7 @@ const (
 	FutureDiverged                    // the future log has records that the original has lost
 )
 
-// CompareFuture decides whether copying to a future log can resume. Call [Log.Scrub] first to detect any corruption.
+// CompareFuture decides whether copying to a future log can resume. Scrub the log first to detect any corruption.
 //
 // Leader epochs show whether both logs hold the same records. Sizes show whether one of them lacks some. That matters
 // after a compaction too, which may have removed the tombstone for a key that the future log still holds.
@@ -261,7 +261,7 @@ func (l *Log) CompareFuture(original *Log) (FutureState, error) {
 	return FutureCurrent, nil
 }
 
-// verifyActive verifies the checksums of the active segment, which [Log.Scrub] skips.
+// verifyActive verifies the checksums of the active segment, which the scrub skips.
 func (l *Log) verifyActive() error {
 	slice, err := l.Read(max(l.ActiveBaseOffset(), l.StartOffset()),
 		ReadOptions{MaxBytes: math.MaxInt32, UpTo: math.MaxInt64})

@@ -65,10 +65,6 @@ func viewOf(s *logview.Snapshot) *logView {
 	return &logView{segments: s.Segments, end: s.End, endPos: s.EndPos, generation: s.Generation}
 }
 
-// Outdated reports whether a job must discard what it has read from a snapshot: the log was truncated or edited in the
-// meantime, or retention has deleted a segment and may have caused err.
-func (l *Log) Outdated(s *logview.Snapshot, err error) bool { return l.outdated(viewOf(s), err) }
-
 // Aborted returns the aborted transactions that overlap [from, to) and end in one of the referenced segments. The range
 // must start in the first of them.
 func (l *Log) Aborted(segments []*segment.Segment, from, to int64) ([]index.AbortedTxn, error) {

@@ -13,7 +13,7 @@ const rereadStepBytes = 1 << 20
 func Reread(store *seals.Store, check *segment.Recheck, pace func(bytes int) error) error {
 	for whole := false; !whole; {
 		n, done, err := check.Step(rereadStepBytes)
-		if err == nil {
+		if err == nil || done && segment.IsUnstored(err) { // the caller may be about to free the full disk
 			err = pace(int(n))
 		}
 		if err != nil {

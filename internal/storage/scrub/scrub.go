@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
 )
 
 // Log is the part of commitlog.Log that the scrub uses.
@@ -36,8 +37,8 @@ type Options struct {
 // references no segment between steps, so it needs no closing.
 type Scrubber struct {
 	check      *segment.Recheck   // in progress; may be nil
-	generation uint64             // of the log when check began
 	unreadable []*segment.Segment // skipped after an I/O error
+	postponed  []*segment.Segment // skipped until the next pass, because space or descriptors were short
 }
 
 // openCostBytes is what opening a segment counts toward the budget of a step.
@@ -56,16 +57,14 @@ func (c *Scrubber) Step(log Log, budget int64, o Options) (read int64, done bool
 	}
 	c.unreadable = slices.DeleteFunc(c.unreadable, func(s *segment.Segment) bool { return view.Index(s) < 0 })
 	for _, s := range view.Inactive() {
-		if s.HasHoles() || s.Sealed() && s.Summarized() && !o.rereadDue(log, s) || slices.Contains(c.unreadable, s) {
+		if s.HasHoles() || s.Sealed() && s.Summarized() && !o.rereadDue(log, s) ||
+			slices.Contains(c.unreadable, s) || slices.Contains(c.postponed, s) {
 			continue
 		}
 		whole := false
 		err := log.WithSegment(s, func(held *logview.Snapshot, i int) error {
 			if s == held.Active() {
 				return logview.ErrChanged
-			}
-			if held.Generation != c.generation { // after a truncation, the position may lie inside a new batch
-				c.check, c.generation = nil, held.Generation
 			}
 			n, finished, err := c.verify(log, s, max(budget-read, 1), o)
 			read += n + openCostBytes
@@ -81,17 +80,21 @@ func (c *Scrubber) Step(log Log, budget int64, o Options) (read int64, done bool
 			return read, false, nil
 		}
 	}
-	c.check = nil
+	c.check, c.postponed = nil, nil
 	return read, true, nil
 }
 
 // abandon ends the check of a segment, and returns the error to report.
 func (c *Scrubber) abandon(s *segment.Segment, err error) error {
 	c.check = nil
-	if errors.Is(err, logview.ErrChanged) {
+	switch {
+	case errors.Is(err, logview.ErrChanged):
 		return nil
+	case segment.IsUnstored(err) || vfs.IsFull(err) || vfs.NoDescriptor(err):
+		c.postponed = append(c.postponed, s)
+	default:
+		c.unreadable = append(c.unreadable, s)
 	}
-	c.unreadable = append(c.unreadable, s)
 	return err
 }
 
@@ -107,7 +110,7 @@ func (c *Scrubber) verify(log Log, s *segment.Segment, budget int64, o Options) 
 			return 0, true, nil
 		}
 	}
-	if c.check == nil || c.check.Segment() != s {
+	if !c.check.AppliesTo(s) {
 		c.check = s.Recheck()
 	}
 	sealed := s.Sealed() // a rebuild in the last step would reset it

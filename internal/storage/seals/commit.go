@@ -62,7 +62,7 @@ func (s *Store) commit(one *segment.Segment) (stored bool, err error) {
 		if err := s.appendLocked(base, now, seal.AppendTo(nil), encodeDate(base, now)); err != nil {
 			return err
 		}
-		if stored = true; !one.Sealed() {
+		if stored = one.Version() == version; stored && !one.Sealed() {
 			one.SetSealed()
 			s.o.Added.Add(1)
 		}

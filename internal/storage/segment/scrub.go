@@ -2,6 +2,7 @@ package segment
 
 import (
 	"cmp"
+	"errors"
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
@@ -49,6 +50,16 @@ func (r *Recheck) Reader(size int64) *StableReader {
 
 // Segment returns the segment that is being checked.
 func (r *Recheck) Segment() *Segment { return r.s }
+
+// AppliesTo reports whether the check is that of s, and s has not been truncated since it began. A caller that has
+// released its reference in between must ask before it continues the check or uses its results.
+func (r *Recheck) AppliesTo(s *Segment) bool {
+	return r != nil && r.s == s && r.files.generation == s.current.load().generation
+}
+
+// IsUnstored reports whether [Recheck.Step] has completed the check, but could not write the indexes that it has
+// rebuilt. They are served from memory, and the next check tries again.
+func IsUnstored(err error) bool { return errors.Is(err, errUnstored) }
 
 // Step reads about budget bytes and returns how many it read. When done is true, all corruption is recorded, wrong
 // indexes are rebuilt, the summary includes the smallest timestamps, and [Segment.Seal] returns an up-to-date seal.

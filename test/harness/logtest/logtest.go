@@ -3,6 +3,7 @@ package logtest
 
 import (
 	"math"
+	"syscall"
 	"testing"
 	"time"
 
@@ -68,4 +69,12 @@ func (l *Log) AddSegments(n int) {
 		}
 		must.Succeed(l.t, l.Roll())
 	}
+}
+
+// DiskFull is a value for [Log.Intercept] that fails every write.
+func DiskFull(op faultfs.Op, _ string) error {
+	if op == faultfs.WriteAt {
+		return syscall.ENOSPC
+	}
+	return nil
 }
