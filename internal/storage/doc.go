@@ -20,6 +20,7 @@
 //   - leaderepoch: derives leader epochs from batches, and checks the stored ones
 //   - logstart: the rules for the durability of the log start offset
 //   - restore: repair from other replicas, backfill, and accepting a loss
+//   - logtool: operations on a log that only offline tools need
 //   - commitlog: one partition's log: appends, reads, lookups, recovery, retention
 //   - seals: the verification records of a log's segments
 //   - scrub: verifies checksums, indexes and producer snapshots in the background

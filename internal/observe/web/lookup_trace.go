@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/observe/timeline"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logtool"
 )
 
 // lookupTrace shows the steps of an actual timestamp lookup for the selected time.
@@ -86,7 +87,7 @@ func (v *view) lookUp(p *loadedPartition, w *lookupTrace) (err error) {
 	upTo := p.HighWatermark
 	if v.inReport() {
 		upTo = p.Log.EndOffset()
-		if err := p.Log.LoadMaxTimestampsBefore(v.at); err != nil {
+		if err := logtool.LoadMaxTimestampsBefore(p.Log.Listing(), v.at); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logtool"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -136,10 +137,10 @@ func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
 	var ok bool
 	var err error
 	if f.Query.Max {
-		if err = log.LoadMaxTimestamps(); err == nil {
+		if err = logtool.LoadMaxTimestamps(log.Listing()); err == nil {
 			found, ok, err = log.MaxTimestamp(log.EndOffset())
 		}
-	} else if err = log.LoadMaxTimestampsBefore(*f.Query.Time); err == nil {
+	} else if err = logtool.LoadMaxTimestampsBefore(log.Listing(), *f.Query.Time); err == nil {
 		found, ok, err = log.OffsetForTime(*f.Query.Time, log.EndOffset(), &trace)
 	}
 	if err != nil {
@@ -178,7 +179,7 @@ func (f *FindResult) byOffset(log *commitlog.Reader, offset int64, explain bool)
 	if !explain {
 		return nil
 	}
-	trace, ok, err := log.TraceOffset(offset)
+	trace, ok, err := logtool.TraceOffset(log.Listing(), offset)
 	if err != nil && !rawlog.IsCorruption(err) {
 		return err
 	}

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 )
 
@@ -44,7 +45,7 @@ func (t TieredLog) OffsetForTime(ts, upTo int64, trace *Trace) (f TimestampOffse
 		trace = new(Trace)
 	}
 	for r := t.log; ; {
-		trace.reset()
+		trace.Reset()
 		v := r.view.Load()
 		remote, err := t.remoteRange(v)
 		if err != nil {
@@ -126,3 +127,6 @@ func (t TieredLog) searchMax(v *logView, remote *remoteRange) (TimestampOffset, 
 	}
 	return f, ok, err
 }
+
+// Trace records the path of one lookup.
+type Trace = logview.Trace

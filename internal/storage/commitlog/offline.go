@@ -3,7 +3,6 @@ package commitlog
 import (
 	"errors"
 	"fmt"
-	"runtime"
 
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -155,45 +154,4 @@ func (r *Reader) UnloadSegment(base int64) error {
 		return v.segments[i].Unload()
 	}
 	return nil
-}
-
-// LoadMaxTimestamps loads the largest timestamps of all segments in parallel and unloads each segment again. A tool
-// calls it before [Reader.MaxTimestamp], which would load them one by one and keep every index that was rebuilt in
-// memory. It is only for a Reader from [OpenReader] that no other goroutine uses.
-func (r *Reader) LoadMaxTimestamps() error {
-	segments := r.view.Load().segments
-	return inParallel(parallelReads, len(segments), func(i int) error {
-		if _, err := segments[i].LargestTimestamp(); err != nil || i == len(segments)-1 {
-			return err
-		}
-		return segments[i].Unload()
-	})
-}
-
-// LoadMaxTimestampsBefore is like LoadMaxTimestamps, but for [Reader.OffsetForTime]. It stops at the first segment with
-// a timestamp of at least ts.
-func (r *Reader) LoadMaxTimestampsBefore(ts int64) error {
-	v := r.view.Load()
-	for i := max(v.floor(r.StartOffset()), 0); i < len(v.segments)-1; i++ {
-		if largest, err := v.segments[i].LargestTimestamp(); err != nil || largest >= ts {
-			return err
-		}
-		if err := v.segments[i].Unload(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// parallelReads limits how many segments are read at once.
-const parallelReads = 4
-
-// EachInParallel calls fn concurrently for every segment, so that a tool can build its timestamp summary or key index.
-// It returns the first error. It requires a Reader from [OpenReader] that no other goroutine uses.
-func (r *Reader) EachInParallel(fn func(s *segment.Segment, last bool) error) error {
-	segments := r.view.Load().segments
-	return inParallel(runtime.GOMAXPROCS(0), len(segments), func(i int) error {
-		defer func() { _ = segments[i].Unload() }() // nothing was written
-		return fn(segments[i], i == len(segments)-1)
-	})
 }

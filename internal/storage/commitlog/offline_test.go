@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logtool"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -118,7 +119,7 @@ func (w *testLog) checkOfflineLookup(what ...string) error {
 		if err != nil {
 			return err
 		}
-		if err := l.LoadMaxTimestampsBefore(ts); err != nil {
+		if err := logtool.LoadMaxTimestampsBefore(l.Listing(), ts); err != nil {
 			return err
 		}
 		found, ok, err := l.OffsetForTime(ts, l.EndOffset(), nil)

@@ -6,17 +6,24 @@ import (
 	"tidemark/internal/storage/segment"
 )
 
+// Listing returns a snapshot without references, and without the high watermark and the last stable offset, which only
+// a [Log] has.
+func (r *Reader) Listing() *logview.Snapshot {
+	v, start := r.view.Load(), r.StartOffset()
+	return &logview.Snapshot{
+		Segments: v.segments, LogStart: start, Start: max(start, v.segments[0].BaseOffset()), End: v.end,
+		EndPos: v.endPos, Generation: v.generation,
+	}
+}
+
 // Snapshot lists the segments and offsets of the log, and references the segments in r until the caller releases
 // them. It takes no lock. The only error is ErrClosed.
 func (l *Log) Snapshot(r logview.Range) (*logview.Snapshot, error) {
 	for !l.closed.Load() {
-		v, start := l.view.Load(), l.StartOffset()
-		hw := min(l.highWatermark.Load(), v.end)
-		s := &logview.Snapshot{
-			Segments: v.segments, LogStart: start, Start: max(start, v.segments[0].BaseOffset()), End: v.end,
-			EndPos: v.endPos, HighWatermark: hw, LastStable: l.LastStableOffset(hw), Generation: v.generation,
-		}
-		if s.Acquire(r) && l.view.Load().generation == v.generation { // see acquire for the order
+		s := l.Listing()
+		s.HighWatermark = min(l.highWatermark.Load(), s.End)
+		s.LastStable = l.LastStableOffset(s.HighWatermark)
+		if s.Acquire(r) && l.Generation() == s.Generation { // see acquire for the order
 			return s, nil
 		}
 		s.Release()

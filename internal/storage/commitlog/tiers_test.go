@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/storage/filter"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/legacyoffsets"
+	"tidemark/internal/storage/logtool"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -355,7 +356,8 @@ func TestDescribedSegmentsCostNoRequest(t *testing.T) {
 		segments, err := r.Segments()
 		must.Succeed(t, err)
 		outline, err := r.Outline()
-		must.Succeed(t, errors.Join(err, r.LoadMaxTimestamps(), r.LoadMaxTimestampsBefore(t0+35)))
+		must.Succeed(t, errors.Join(err, logtool.LoadMaxTimestamps(r.Listing()),
+			logtool.LoadMaxTimestampsBefore(r.Listing(), t0+35)))
 		var each []SegmentInfo
 		_, end, err := EachSegment(o, func(s SegmentInfo) error { each = append(each, s); return nil })
 		if must.Succeed(t, err); end != 60 || r.EndOffset() != 60 || !slices.Equal(each, segments) || w.fakeTier.uses > 0 {
@@ -367,7 +369,7 @@ func TestDescribedSegmentsCostNoRequest(t *testing.T) {
 			}
 		}
 
-		trace, found, err := r.TraceOffset(27)
+		trace, found, err := logtool.TraceOffset(r.Listing(), 27)
 		must.Succeed(t, errors.Join(err, r.EachStretch(t0+25, t0+26, 0, 60, func(Stretch) error { return nil })))
 		if !found || !trace.Remote || trace.SegmentBase != 20 || trace.OffsetEntry.Offset <= 20 {
 			t.Errorf("trace: %+v", trace)
