@@ -20,29 +20,43 @@
 // An inactive segment may have a key index, which [Segment.Stretches] uses if it matches the log; see package keyindex
 // and keyindex_*.go.
 //
+// # Who changes a segment
+//
+// Only the [Writer], which the log owns under its append lock, changes the .log file and appends or truncates index
+// entries. Anybody may check the indexes and build new ones under Segment.checkMu, which no append, roll or flush
+// needs. Both take Segment.mu for the moment in which they write to the segment's files, replace them or rename them.
+//
+// Readers need neither lock once the indexes are checked. They load two immutable values: the [fileSet], which includes
+// the [indexSet], and the [contentInfo]. An active segment also has a [tail]. A reader passes the position up to which
+// it may read, so it never sees half a write.
+//
+// The log's list of segments holds one reference, and a reader takes another with Acquire. The files of a deleted
+// segment are removed when the last reference is released, and a referenced segment is truncated by copying it.
+//
 // # Checks
 //
-// Index files have no checksums, and a wrong entry silently gives a wrong result. Checking everything at startup would
-// take too long, so [Open] does no I/O and each check waits until an operation needs it. A segment tracks two
-// independent things.
-//
-// The first is how far the indexes can be trusted. There are five levels, and trust.go lists the transitions:
+// Index files have no checksums. Checking everything at startup would take too long, so [Open] does no I/O, and each
+// check waits until an operation needs it (trust.go):
 //
 //	unchecked     just opened
-//	endsChecked   the ends of the indexes match the log: enough for the largest timestamp and the log end
-//	usable        enough for lookups, which confirm each entry that they use
-//	txnsChecked   the transaction index is right too: enough for read_committed
-//	compared      every entry is right, so lookups confirm nothing
+//	endsChecked   the ends of the index match the log: enough for lookups and the largest timestamp
+//	compared      every entry matches the log: enough for read_committed and for a seal
 //
-// The first lookup takes a small segment straight to compared, and a larger one to usable. If any check fails, the
-// indexes are rebuilt from the log, and the level is compared (index_*.go, txnindex_*.go).
+// At every level, a lookup confirms its offset index entry (seek.go) and its time index entry (lookup_scan.go) with the
+// headers that it reads anyway. Package index notices pages that change on disk after they were written or compared.
 //
-// The second is which parts of the log are corrupt. Every read verifies its batches (read.go, epoch.go), unless they
-// were just appended (fresh.go). Corrupt and unreadable bytes stay in the file, are reported once, and are skipped by
-// every scan (corruption.go, unreadable.go, scan.go).
+// Every read verifies its batches (read.go, epoch.go), unless they were just appended (fresh.go). Corrupt and
+// unreadable bytes stay in the file, are reported once, and are skipped by every scan (corruption.go, unreadable.go).
 //
-// A background scrub completes both checks for inactive segments (scrub.go). Its result is stored as a [Seal]
-// (verification record), so that the next run knows the corruption and has a level of at least txnsChecked.
+// The scrub checks the batches and indexes of an inactive segment in one pass (scrub.go). Its result is stored as a
+// [Seal] (verification record), so that the next run need not repeat it.
+//
+// # Rebuilds
+//
+// If a check or confirmation fails, new indexes are built from the log in temporary files (index_rebuild.go,
+// txnindex_rebuild.go). The writer meanwhile collects its appends in a [backlog]. The rebuild syncs the files, takes
+// Segment.mu, adds the backlog, publishes a new set and renames the files. A reader that still needs an old file
+// repeats its search in the new set. On a full disk, the new indexes stay in memory and the segment gets no seal.
 //
 // # Remote segments
 //
@@ -53,19 +67,9 @@
 // ranges and indexes rebuilt in memory, are cached in the [RemoteEnv]. A remote segment is clipped if only a prefix of
 // its files belongs to the log; every scan then stops at the end of that prefix.
 //
-// # Concurrency
-//
-// One goroutine at a time is the writer: the holder of the log's append lock. Only the writer calls Activate,
-// ShouldRoll, Savepoint, Write, Index, AppendAborted, Undo, Finish, Recover, TruncateTail, Truncate and Replace. Any
-// number of readers may work meanwhile. A reader passes the position up to which it may read, so it never sees half a
-// write. The fields of [Segment] give the lock order.
-//
-// The log's list of segments holds one reference, and a reader takes another with Acquire. The files of a deleted
-// segment are removed when the last reference is released.
-//
 // # Durability and errors
 //
-// Write reaches only the page cache. Flush makes the log durable, then the indexes. Unless a function says otherwise,
+// Append reaches only the page cache. Flush makes the log durable, then the indexes. Unless a function says otherwise,
 // its errors are I/O errors.
 //
 // Source: Kafka 4.3.1 LogSegment, FileRecords; KIP-33.

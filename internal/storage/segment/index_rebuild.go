@@ -38,8 +38,8 @@ func (s *Segment) rebuild(bad *fileSet, reason string) error {
 
 // rebuildLocked verifies every batch and never changes the log. Appends and reads continue meanwhile.
 func (s localSegment) rebuildLocked(reason string) error {
-	if s.isReplaced() {
-		return errReplaced
+	if err := s.mayRebuild(); err != nil {
+		return err
 	}
 	s.env.Metrics.IndexesRebuilt.Add(1)
 	level := slog.LevelWarn

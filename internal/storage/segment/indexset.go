@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
@@ -111,6 +112,16 @@ func (s *Segment) mayStoreIndexes() error {
 		return errReadOnly
 	}
 	return nil
+}
+
+// mayRebuild fails if the indexes only appear to be bad, because they belong to another segment or the directory has
+// just been renamed.
+func (s *Segment) mayRebuild() error {
+	if s.isReplaced() {
+		return errReplaced
+	}
+	_, err := s.env.Files.FS().Stat(filepath.Dir(s.LogName()))
+	return err
 }
 
 // needsMemory reports whether a rebuild that has failed with err should keep its result in memory instead.

@@ -24,8 +24,8 @@ func (s *Segment) rebuildTxns(reason string) error {
 }
 
 func (s *Segment) replayTxns(reason string) error {
-	if s.isReplaced() {
-		return errReplaced
+	if err := s.mayRebuild(); err != nil {
+		return err
 	}
 	appended, err := s.startBacklog()
 	if err != nil {
