@@ -66,7 +66,7 @@ func (l *Log) failedInfo() AppendInfo {
 //
 // For a *producerstate.SearchNeededError, see [Log.AppendSearching].
 func (l *Log) AppendAsLeader(batch []byte, o AppendOptions) (AppendInfo, error) {
-	cfg := l.cfg.Load()
+	cfg := l.config()
 	c := validation.Validator{Config: cfg, Name: l.name, Origin: o.Origin, LeaderEpoch: o.LeaderEpoch, NowMs: l.now(),
 		Decode: record.IterOptions{MaxBytes: l.o.MaxDecompressedBytes, Memory: l.o.Memory}}
 	defer c.Release()
@@ -183,7 +183,7 @@ func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
 	if l.HasPeers() { // only a log with other replicas is truncated
 		l.writer.producers.SaveIfDue(int64(len(w.bytes)), l.highWatermark.Load())
 	}
-	if l.o.FlushSlots == nil && v.end-l.RecoveryPoint() >= l.cfg.Load().FlushMessages {
+	if l.o.FlushSlots == nil && v.end-l.RecoveryPoint() >= l.config().FlushMessages {
 		if err := l.flushLocked(v.end); err != nil {
 			return l.fail("append to "+l.name, err)
 		}

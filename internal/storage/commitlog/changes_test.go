@@ -183,7 +183,7 @@ func TestChangeIsCompleteOrReportsTheIOError(t *testing.T) {
 				if f.mustBeReported() {
 					t.Error("no error was reported")
 				}
-				if r.wantDurable(c.unsynced...); !r.log.closed.Load() {
+				if r.wantDurable(c.unsynced...); !r.log.closed() {
 					r.wantState(reference.state())
 				}
 			case !errors.Is(errors.Join(err, failure), faultfs.ErrInjected):

@@ -12,7 +12,7 @@ func (l *Log) CloseUnsynced() error { return l.close(false) }
 func (l *Log) close(durable bool) error {
 	l.lockAll()
 	defer l.unlockAll()
-	if l.closed.Load() {
+	if l.closed() {
 		return ErrClosed
 	}
 	err := l.writable()
@@ -75,7 +75,7 @@ func (l *Log) finish(durable bool) error {
 func (l *Log) Abandon() error {
 	l.lockAll()
 	defer l.unlockAll()
-	if !l.closed.Load() {
+	if !l.closed() {
 		l.markClosed()
 	}
 	return nil
@@ -85,7 +85,7 @@ func (l *Log) Abandon() error {
 // close when the last reader is done. The caller has called lockAll.
 func (l *Log) markClosed() {
 	l.seals.Close()
-	l.closed.Store(true)
+	l.setClosed()
 	l.sealAndRelease(l.writer.pending, false)
 	l.writer.pending = nil
 	l.deleting.Close()

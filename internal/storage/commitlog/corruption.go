@@ -45,7 +45,7 @@ func (l *Log) isolateCorruption() {
 		err = l.flushTo(base, false)
 	}
 	if err != nil {
-		if !l.closed.Load() {
+		if !l.closed() {
 			l.o.Logger.Warn("cannot move the recovery point past a corrupt batch", "error", err)
 		}
 		return

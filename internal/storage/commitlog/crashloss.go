@@ -35,7 +35,7 @@ func (l *loader) truncateAfterCrash() error {
 // further ahead of the last sync than flush.messages allows.
 func (l *loader) syncedBeforeCrash(v *logView) int64 {
 	reached := max(l.o.HighWatermark, v.segments[max(v.floor(v.end-1), 0)].BaseOffset())
-	return max(l.o.firstUnsynced(), l.StartOffset(), reached-(l.cfg.Load().FlushMessages-1))
+	return max(l.o.firstUnsynced(), l.StartOffset(), reached-(l.config().FlushMessages-1))
 }
 
 // isCrashLoss reports whether corruption counts as a loss of the crash.
@@ -49,7 +49,7 @@ func (l *loader) isCrashLoss(v *logView, s *segment.Segment, size int64, c segme
 		}
 	case c.From >= c.To: // the lost bytes include the base offset of the next batch, which no checksum covers
 		return true, nil
-	case c.To > l.o.HighWatermark && l.cfg.Load().FlushMessages != 1: // neither committed nor synced
+	case c.To > l.o.HighWatermark && l.config().FlushMessages != 1: // neither committed nor synced
 		return true, nil
 	}
 	return batchlog.BadRange{Log: s.Log(), Size: size, Pos: c.Pos, End: c.End, Offset: c.From}.IsTorn()
@@ -59,7 +59,7 @@ func (l *loader) isCrashLoss(v *logView, s *segment.Segment, size int64, c segme
 // only replica. Consumers skip a gap, so in doubt the later records stay.
 func (l *loader) mayHaveBeenRemoved(v *logView, s *segment.Segment, gap offsetGap) (bool, error) {
 	_, listed := l.manifest.Saved().Sizes[s.BaseOffset()]
-	if listed || gap.from < l.syncedBeforeCrash(v) || l.cfg.Load().CleanupPolicy.Compact() || !s.CanHold(gap.to-1) ||
+	if listed || gap.from < l.syncedBeforeCrash(v) || l.config().CleanupPolicy.Compact() || !s.CanHold(gap.to-1) ||
 		slices.Contains(l.orphans, gap.from) {
 		return true, nil
 	}
@@ -91,7 +91,7 @@ func (l *loader) wasDurable(base, next int64) bool {
 		return true
 	}
 	_, listed := l.manifest.Saved().Sizes[base]
-	return l.cfg.Load().CleanupPolicy.Compact() && (listed || next <= l.manifest.Saved().CompactedTo)
+	return l.config().CleanupPolicy.Compact() && (listed || next <= l.manifest.Saved().CompactedTo)
 }
 
 // firstLostInCrash returns the first loss above the recovery point. With other replicas, it skips the losses that

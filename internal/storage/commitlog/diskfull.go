@@ -31,7 +31,7 @@ func (l *Log) failUnlessFull(what string, err error) error {
 	if errors.As(err, new(*restore.SpaceError)) {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	if !IsFull(err) || l.closed.Load() {
+	if !IsFull(err) || l.closed() {
 		return l.fail(what, err)
 	}
 	if vfs.NoDescriptor(err) {
@@ -39,14 +39,14 @@ func (l *Log) failUnlessFull(what string, err error) error {
 		return fmt.Errorf("%s: %w: %w", what, noDescriptor{}, err)
 	}
 	l.o.Metrics.DiskFull.Add(1)
-	if l.full.CompareAndSwap(false, true) {
+	if l.setFull(true) {
 		l.o.Logger.Error("the disk is full: appends fail until space is freed", "error", err)
 	}
 	return fmt.Errorf("%s: %w: %w", what, ErrDiskFull, err)
 }
 
 func (l *Log) clearDiskFull() {
-	if l.full.Load() && l.full.CompareAndSwap(true, false) {
+	if l.setFull(false) {
 		l.o.Logger.Info("the disk has free space again")
 	}
 }

@@ -1,16 +1,13 @@
 package commitlog
 
-import (
-	"tidemark/internal/storage/logstart"
-	"tidemark/internal/storage/segment"
-)
+import "tidemark/internal/storage/segment"
 
 // A new log start offset becomes durable in two steps. [Log.FlushStart] syncs the files that it depends on. The caller
 // then checkpoints [Log.FlushedStart], for many logs at once, and calls [Log.StartCheckpointed].
 
 // StartNeedsFlush reports whether the log start offset or the first segment has changed since [Log.FlushStart].
 func (l *Log) StartNeedsFlush() bool {
-	return l.startState.Load().NeedsFlush(l.StartOffset(), l.FirstBaseOffset())
+	return l.start().NeedsFlush(l.FirstBaseOffset())
 }
 
 // FlushStart prepares the log start offset for a checkpoint. It syncs the batches below that offset, because a replica
@@ -19,11 +16,11 @@ func (l *Log) StartNeedsFlush() bool {
 func (l *Log) FlushStart() error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
-	if l.closed.Load() || !l.StartNeedsFlush() {
+	if l.closed() || !l.StartNeedsFlush() {
 		return nil
 	}
-	if f := l.failure.Load(); f != nil {
-		return l.fail("flush "+l.name, f.err)
+	if err := l.failure(); err != nil {
+		return l.fail("flush "+l.name, err)
 	}
 	l.renameMu.Lock()
 	start, v, firstBase := l.StartOffset(), l.view.Load(), min(l.FirstBaseOffset(), l.deleting.Oldest())
@@ -41,7 +38,7 @@ func (l *Log) FlushStart() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.setStart(l.startState.Load().Flushed(start, firstBase))
+	l.setStart(l.start().Flushed(start, firstBase))
 	return nil
 }
 
@@ -58,7 +55,7 @@ func (l *Log) flushEach(segments []*segment.Segment) error {
 // FlushedStart returns the log start offset for a checkpoint. needsEntry is false if the first segment's name implies
 // it. A tiered log always needs an entry, because it may start below its first segment.
 func (l *Log) FlushedStart() (offset int64, needsEntry bool) {
-	offset, needsEntry = l.startState.Load().ForCheckpoint()
+	offset, needsEntry = l.start().ForCheckpoint()
 	return offset, needsEntry || l.Tiered()
 }
 
@@ -66,11 +63,8 @@ func (l *Log) FlushedStart() (offset int64, needsEntry bool) {
 func (l *Log) StartCheckpointed(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.setStart(l.startState.Load().Checkpointed(offset))
+	l.setStart(l.start().Checkpointed(offset))
 }
 
 // DurableStartOffset returns the offset below which no record reappears after a crash or a power loss.
-func (l *Log) DurableStartOffset() int64 { return l.startState.Load().Durable() }
-
-// setStart publishes a new state of the log start offset. The caller holds mu.
-func (l *Log) setStart(s logstart.State) { l.startState.Store(&s) }
+func (l *Log) DurableStartOffset() int64 { return l.start().Durable() }

@@ -63,7 +63,7 @@ func FlushEpochsTogether(logs []*Log, sync func() error) error {
 			l := logs[i]
 			l.flushMu.Lock()
 			defer l.flushMu.Unlock()
-			if l.closed.Load() {
+			if l.closed() {
 				staged[i] = nil
 				return nil
 			}
@@ -124,7 +124,7 @@ func (l *Log) flushEpochsUnlocked(what string) error {
 // flushEpochs writes the leader epochs if they have changed. If the disk is full, the next append tries again. The
 // caller holds flushMu or renameMu, which keeps the log from being closed, and must not hold mu.
 func (l *Log) flushEpochs(what string) error {
-	if l.closed.Load() {
+	if l.closed() {
 		return nil
 	}
 	return l.epochsWritten(what, l.epochs.Flush())

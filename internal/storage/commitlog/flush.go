@@ -27,14 +27,14 @@ func (l *Log) UnflushedActiveBytes() int64 {
 func (l *Log) flushTo(offset int64, all bool) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
-	if l.closed.Load() {
+	if l.closed() {
 		return nil // Close has flushed the log, or it was abandoned
 	}
 	if offset <= l.RecoveryPoint() && !all {
 		return nil
 	}
-	if f := l.failure.Load(); f != nil {
-		return l.fail("flush "+l.name, f.err)
+	if err := l.failure(); err != nil {
+		return l.fail("flush "+l.name, err)
 	}
 	offset = min(offset, l.EndOffset()) // the log may have been truncated since the caller chose the offset
 	segments := l.unflushed(offset, all)
@@ -54,11 +54,11 @@ func FlushAll(logs []*Log, sync func() error) error {
 	for i, l := range logs {
 		l.flushMu.Lock()
 		defer l.flushMu.Unlock()
-		if l.closed.Load() {
+		if l.closed() {
 			continue
 		}
-		if f := l.failure.Load(); f != nil {
-			return l.fail("flush "+l.name, f.err)
+		if err := l.failure(); err != nil {
+			return l.fail("flush "+l.name, err)
 		}
 		if err := l.epochs.Flush(); err != nil && !IsFull(err) {
 			return l.fail("flush "+l.name, err)

@@ -30,7 +30,7 @@ func (l *Log) AppendFetched(batches []byte, epoch int32) (AppendInfo, error) {
 	if err != nil {
 		return l.failedInfo(), err
 	}
-	if err := l.storeFetched(&w, l.cfg.Load()); err != nil {
+	if err := l.storeFetched(&w, l.config()); err != nil {
 		return l.failedInfo(), err
 	}
 	info := l.failedInfo()

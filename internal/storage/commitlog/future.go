@@ -202,10 +202,10 @@ func (l *Log) adopt(original *Log) error {
 	if l.EndOffset() != original.EndOffset() {
 		return fmt.Errorf("%s grew while its future replica was being completed", l.name)
 	}
-	l.cfg.Store(original.cfg.Load())
+	l.setConfig(original.config())
 	l.highWatermark.Store(original.highWatermark.Load())
 	l.unlistedGaps.Store(original.unlistedGaps.Load())
-	l.role.Store(original.role.Load()) // retention may run before the replica has attached this log
+	l.setRole(original.role()) // retention may run before the replica has attached this log
 	l.writer.truncatedTo = original.writer.truncatedTo
 	l.writer.producers.Adopt(original.writer.producers)
 	l.refreshFirstUnstable()

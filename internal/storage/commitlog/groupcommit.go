@@ -31,21 +31,21 @@ func (l *Log) AckLimit() (limit int64, flushDue bool) {
 	end := l.EndOffset() // read first, because an append sets required before it moves the end
 	synced := l.commit.synced.Load()
 	if l.o.FlushSlots == nil || synced >= end ||
-		synced >= l.commit.required.Load() && end-synced < l.cfg.Load().FlushMessages {
+		synced >= l.commit.required.Load() && end-synced < l.config().FlushMessages {
 		return end, false
 	}
-	return synced, l.failure.Load() == nil && !l.closed.Load()
+	return synced, l.writable() == nil
 }
 
 // DefersFlushes reports whether an append may end above [Log.AckLimit].
 func (l *Log) DefersFlushes() bool {
 	return l.o.FlushSlots != nil &&
-		(l.cfg.Load().FlushMessages != math.MaxInt64 || l.commit.synced.Load() < l.commit.required.Load())
+		(l.config().FlushMessages != math.MaxInt64 || l.commit.synced.Load() < l.commit.required.Load())
 }
 
 // requireFlush makes a flush due if an append up to end reaches flush.messages. The caller holds mu.
 func (l *Log) requireFlush(end int64) {
-	if end-max(l.commit.synced.Load(), l.commit.required.Load()) >= l.cfg.Load().FlushMessages {
+	if end-max(l.commit.synced.Load(), l.commit.required.Load()) >= l.config().FlushMessages {
 		l.commit.required.Store(end)
 	}
 }

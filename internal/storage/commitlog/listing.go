@@ -68,7 +68,7 @@ func (r *Reader) openSegment(found *dirListing, i int) *segment.Segment {
 	if d := r.described(found, i); d != nil {
 		return segment.OpenRemote(context.Background(), r.remote.env(r.env), *d, r.described(found, i-1)).Segment
 	}
-	c := r.segmentConfig(r.cfg.Load())
+	c := r.segmentConfig(r.config())
 	c.PreallocateBytes = 0
 	s := segment.Open(r.env, found.logs[i], c, found.present[found.logs[i]])
 	if i+1 < len(found.logs) {

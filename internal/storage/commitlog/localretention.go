@@ -83,7 +83,7 @@ func (l *Log) syncLogStart(e expiry) (int64, error) {
 func (l *Log) syncSnapshot(offset int64) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
-	if l.closed.Load() {
+	if l.closed() {
 		return ErrClosed
 	}
 	err := producerstate.SyncSnapshot(l.o.FS, l.Dir(), offset)
@@ -99,7 +99,7 @@ func (l *Log) syncSnapshot(offset int64) error {
 // rollExpired rolls the active segment if it is the only one and exceeds the local retention limits, so that the
 // records of an idle log get copied too.
 func (l *Log) rollExpired(now time.Time) error {
-	v, cfg := l.view.Load(), l.cfg.Load()
+	v, cfg := l.view.Load(), l.config()
 	if !cfg.RemoteCopyEnabled() || len(v.segments) > 1 {
 		return nil
 	}

@@ -2,7 +2,6 @@ package commitlog
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"math"
 	"path/filepath"
@@ -14,7 +13,6 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/deletion"
 	"tidemark/internal/storage/leaderepoch"
-	"tidemark/internal/storage/logstart"
 	"tidemark/internal/storage/manifest"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/restore"
@@ -58,15 +56,10 @@ type Log struct {
 	recoveryPoint atomic.Int64
 
 	lastFlushMs  atomic.Int64
-	full         atomic.Bool             // the disk was full at the last append
 	unlistedGaps atomic.Pointer[[]int64] // see findUnlistedGaps; nil if there are none
-	startState   atomic.Pointer[logstart.State]
-	failure      atomic.Pointer[failure]
 
 	// flushMu allows one flush at a time. It is separate from mu so that appends continue during a sync.
 	flushMu locks.Mutex
-	// renameMu is held while segments leave the log and their files are renamed. Appends continue meanwhile.
-	renameMu locks.Mutex
 
 	// mu serializes appends and every other change to the segment list, and guards writer. Code that may queue a task must
 	// release it with [Log.unlock].
@@ -80,8 +73,7 @@ type Log struct {
 		epochsPending      bool           // the leader epochs may not be on disk; the next append first flushes them
 		retracted          bool           // retract has succeeded since Open and since the last truncation
 		truncatedTo        int64          // see [Log.TruncatedTo]; math.MaxInt64 if there was no truncation
-		verifyTransactions bool
-		truncatedForFuture int64 // see [Log.stateToCopy]
+		truncatedForFuture int64          // see [Log.stateToCopy]
 	}
 
 	commit     commitState
@@ -92,9 +84,6 @@ type Log struct {
 	space      restore.Space
 }
 
-// failure holds the I/O error that failed the log.
-type failure struct{ err error }
-
 func newLog(o Options) *Log {
 	l := new(Log)
 	l.init(o)
@@ -103,7 +92,6 @@ func newLog(o Options) *Log {
 	if o.DeferChecks {
 		l.env.DeferChecks, l.env.TxnSeal = true, l.seals.TxnSeal
 	}
-	l.writer.verifyTransactions = o.VerifyTransactions
 	l.space = restore.Space{Reserved: l.o.Reserved, Short: l.o.ShortOfSpace, Clock: l.o.Clock, Logger: l.o.Logger}
 	l.firstUnstable.Store(-1)
 	l.writer.truncatedTo = math.MaxInt64
@@ -135,7 +123,7 @@ func (l *Log) UpdateConfig(c Config) {
 		l.switchTiering(&c)
 		return
 	}
-	l.cfg.Store(&c)
+	l.setConfig(&c)
 }
 
 // RecoveryPoint returns the offset below which everything is durable.
@@ -146,34 +134,6 @@ func (l *Log) LastFlush() time.Time { return time.UnixMilli(l.lastFlushMs.Load()
 
 // UnflushedMessages returns the number of offsets that are not durable yet.
 func (l *Log) UnflushedMessages() int64 { return l.EndOffset() - l.RecoveryPoint() }
-
-// writable returns an error if the log has failed or is closed.
-func (l *Log) writable() error {
-	if f := l.failure.Load(); f != nil {
-		return fmt.Errorf("%w: %w", ErrFailed, f.err)
-	}
-	if l.closed.Load() {
-		return ErrClosed
-	}
-	return nil
-}
-
-// fail records an I/O error and returns it wrapped in ErrFailed. The log rejects changes from now on. A closed log
-// returns ErrClosed instead: its directory may have been renamed, so the error says nothing about the disk.
-func (l *Log) fail(what string, err error) error {
-	if l.closed.Load() {
-		return ErrClosed
-	}
-	err = fmt.Errorf("%s: %w", what, err)
-	if l.failure.CompareAndSwap(nil, &failure{err}) {
-		l.o.Logger.Error("log failed", "error", err)
-		if l.o.Failed != nil {
-			l.o.Failed(err)
-		}
-		l.seals.Close()
-	}
-	return fmt.Errorf("%w: %w", ErrFailed, err)
-}
 
 // TopicID returns the id in partition.metadata, or Options.TopicID if that file does not exist.
 func (l *Log) TopicID() (kafka.UUID, error) {

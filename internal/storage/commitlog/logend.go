@@ -138,7 +138,7 @@ func endByHeaders(s *segment.Segment, r segment.RecoveryResult) int64 {
 
 // addSegment creates a new active segment during Open.
 func (l *loader) addSegment(segments []*segment.Segment, base int64) ([]*segment.Segment, error) {
-	fresh, err := segment.Create(l.env, base, l.segmentConfig(l.cfg.Load()))
+	fresh, err := segment.Create(l.env, base, l.segmentConfig(l.config()))
 	if err != nil {
 		return nil, err
 	}

@@ -109,7 +109,7 @@ func (l *Log) updateManifest() error {
 	}
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
-	if l.closed.Load() || l.failure.Load() != nil {
+	if l.writable() != nil {
 		return nil
 	}
 	if err := l.saveManifest(); err != nil {

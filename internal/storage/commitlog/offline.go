@@ -45,10 +45,10 @@ func (r *Reader) loadOffline() error {
 		release(segments)
 		return err
 	}
-	r.view.Store(&logView{segments: segments, end: end, endPos: endPos})
-	r.start.Store(max(r.o.StartOffset, segments[0].BaseOffset()))
+	r.view.Store(&logView{segments: segments, start: r.start(), end: end, endPos: endPos})
+	r.setStart(r.start().At(max(r.o.StartOffset, segments[0].BaseOffset())))
 	if r.Tiered() && r.o.Tier != nil {
-		r.start.Store(r.o.StartOffset)
+		r.setStart(r.start().At(r.o.StartOffset))
 	}
 	return nil
 }
@@ -62,7 +62,7 @@ func (r *Reader) listOffline() (*dirListing, error) {
 	if found, err = r.finishSwap(found); err != nil || len(found.logs) > 0 {
 		return found, err
 	}
-	first, err := segment.Create(r.env, r.o.StartOffset, r.segmentConfig(r.cfg.Load()))
+	first, err := segment.Create(r.env, r.o.StartOffset, r.segmentConfig(r.config()))
 	if err != nil {
 		return nil, err
 	}

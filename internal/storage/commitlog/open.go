@@ -70,9 +70,9 @@ func open(o Options) (*Log, error) {
 func (l *loader) disconnect() (connect func()) {
 	o, role := l.o, initialRole(l.o)
 	l.o.Changed, l.o.ShortOfSpace = nil, nil
-	l.role.Store(&Role{HasPeers: role.HasPeers, PeerTime: role.PeerTime})
+	l.setRole(&Role{HasPeers: role.HasPeers, PeerTime: role.PeerTime})
 	return func() {
-		l.role.Store(role)
+		l.setRole(role)
 		l.o.Changed, l.o.ShortOfSpace = o.Changed, o.ShortOfSpace
 	}
 }
@@ -221,8 +221,8 @@ func (l *loader) finishOpen(segments []*segment.Segment) error {
 		e.pos = 0
 	}
 	end := e.offset
-	l.view.Store(&logView{segments: segments, end: end, endPos: e.pos})
-	l.start.Store(l.startAtOpen(segments[0].BaseOffset()))
+	l.view.Store(&logView{segments: segments, start: l.start(), end: end, endPos: e.pos})
+	l.setStart(l.start().At(l.startAtOpen(segments[0].BaseOffset())))
 	l.initStartState()
 	l.highWatermark.Store(l.LocalStartOffset())
 	l.recoveryPoint.Store(min(l.o.RecoveryPoint, end))

@@ -64,11 +64,11 @@ func (l *Log) takePending(limit int) []pendingFlush {
 func (l *Log) flushWork(work []pendingFlush) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
-	if l.closed.Load() {
+	if l.closed() {
 		return nil // the directory may have been renamed or removed
 	}
-	if f := l.failure.Load(); f != nil {
-		return l.fail("flush "+l.name, f.err)
+	if err := l.failure(); err != nil {
+		return l.fail("flush "+l.name, err)
 	}
 	next := min(work[len(work)-1].next, l.ActiveBaseOffset()) // a truncation may have undone the roll
 	segments := l.unflushed(next, false)

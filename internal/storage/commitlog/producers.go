@@ -24,8 +24,7 @@ func (l *Log) ConfigureProducers(expirationMs int64, verify bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	expirationMs = cmp.Or(expirationMs, defaultProducerExpirationMs)
-	l.producerExpirationMs.Store(expirationMs)
-	l.writer.verifyTransactions = verify
+	amend(&l.settings, func(s *settings) { s.producerExpirationMs, s.verifyTransactions = expirationMs, verify })
 	l.writer.producers.SetExpiration(expirationMs)
 }
 
@@ -66,7 +65,7 @@ func (l *Log) LastRecords() map[int64]logview.LastRecord {
 func (r *Reader) newProducers(fsys vfs.FS, snapshots []int64) *producerstate.Manager {
 	return producerstate.New(producerstate.Options{
 		FS: fsys, Dir: r.Dir(), Topic: r.o.Topic, Partition: r.o.Partition,
-		ExpirationMs: r.producerExpirationMs.Load(), Logger: r.o.Logger,
+		ExpirationMs: r.settings.Load().producerExpirationMs, Logger: r.o.Logger,
 	}, snapshots)
 }
 
@@ -75,8 +74,8 @@ func (l *Log) producerUpdate(b producerstate.Batch, o AppendOptions) (*producers
 	if b.ProducerID < 0 {
 		return nil, nil
 	}
-	if l.writer.verifyTransactions && b.Transactional && !b.Control && !o.VerifiedTransaction && o.Origin != OriginRaft &&
-		l.opensTransaction(b) {
+	if b.Transactional && !b.Control && !o.VerifiedTransaction && o.Origin != OriginRaft &&
+		l.settings.Load().verifyTransactions && l.opensTransaction(b) {
 		return nil, validation.Reject(ErrInvalidTxnState, "Record was not part of an ongoing transaction")
 	}
 	if b.Marker != nil {

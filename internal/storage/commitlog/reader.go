@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logstart"
 	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
 )
@@ -25,25 +26,19 @@ type Reader struct {
 	// tiers serves the reads and lookups. It is this Reader without a context, or the receiver of [TieredLog.Reader].
 	tiers TieredLog
 
-	// The writer changes these fields under Log.mu. Readers load them without a lock.
-	view atomic.Pointer[logView]
-	// start is the log start offset. It is between the first base offset and the log end offset, possibly inside a batch.
-	// Only in a tiered log can it be lower. Retention and SetStartOffset raise it before they delete segments, so every
-	// offset at or above it is in a local or remote segment. See [Log] for how a truncation breaks this order. A Reader
-	// from [OpenReader] trusts the checkpoint, so its start offset may exceed the log end if records were lost.
-	start                atomic.Int64
-	producerExpirationMs atomic.Int64
-	closed               atomic.Bool
-	role                 atomic.Pointer[Role] // never nil; see [Log.Attach]
+	// These immutable values are never nil, and are read without a lock.
+	view     atomic.Pointer[logView] // replaced under Log.mu
+	settings atomic.Pointer[settings]
+	health   atomic.Pointer[health]
 
-	cfg    atomic.Pointer[Config]
 	epochs *checkpoint.LeaderEpochs // has its own lock; nil in a Reader from [OpenReader]
 	maxima maxTimestamps
 	remote remoteCache
 	seals  *seals.Store // has its own lock
 
-	// truncateMu is held while a truncation changes files. A reader takes it only after an error; see outdated.
-	truncateMu locks.Mutex
+	// renameMu is held while the files of listed segments are renamed or truncated, until the view shows the result.
+	// Appends do not need it. A reader takes it only after an error; see outdated.
+	renameMu locks.Mutex
 }
 
 // init prepares a Reader that has no segments yet.
@@ -52,11 +47,11 @@ func (r *Reader) init(o Options) {
 	r.name = fmt.Sprintf("%s-%d", o.Topic, o.Partition)
 	o.Logger = o.Logger.With("partition", r.name)
 	r.o, r.afterRead = o, func() {}
-	cfg := o.Config
-	r.cfg.Store(&cfg)
-	r.setSegments(nil)
-	r.role.Store(new(Role))
-	r.producerExpirationMs.Store(o.ProducerIDExpirationMs)
+	r.view.Store(&logView{start: new(logstart.State)})
+	r.settings.Store(&settings{
+		config: new(o.Config), producerExpirationMs: o.ProducerIDExpirationMs, verifyTransactions: o.VerifyTransactions,
+	})
+	r.health.Store(new(health))
 	r.env = &segment.Env{
 		Files: o.Files, Pages: o.Pages, Logger: o.Logger, Clock: o.Clock, Metrics: &o.Metrics.Segment,
 		MaxDecompressedBytes: o.MaxDecompressedBytes, Memory: o.Memory, TimeStepsMinBytes: o.TimeStepsMinBytes,
@@ -70,7 +65,7 @@ func (r *Reader) init(o Options) {
 
 // Close releases the segments. Their files close when the last [Slice] is released. The error is always nil.
 func (r *Reader) Close() error {
-	if r.closed.CompareAndSwap(false, true) {
+	if !r.setClosed() {
 		release(r.view.Load().segments)
 	}
 	return nil
@@ -90,10 +85,10 @@ func (r *Reader) path(name string) string { return filepath.Join(r.env.Dir(), na
 func (r *Reader) now() int64 { return r.o.Clock().UnixMilli() }
 
 // Config returns the current configs.
-func (r *Reader) Config() Config { return *r.cfg.Load() }
+func (r *Reader) Config() Config { return *r.config() }
 
 // StartOffset returns the log start offset, the first offset that readers may ask for.
-func (r *Reader) StartOffset() int64 { return r.start.Load() }
+func (r *Reader) StartOffset() int64 { return r.view.Load().start.Offset }
 
 // EndOffset returns the log end offset, which the next record will get.
 func (r *Reader) EndOffset() int64 { return r.view.Load().end }

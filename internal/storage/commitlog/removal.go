@@ -8,7 +8,7 @@ import (
 // removeLater removes the files of renamed segments after file.delete.delay.ms.
 func (l *Log) removeLater(renamed []deletion.Entry) {
 	env := deletion.Env{FS: l.o.FS, Logger: l.o.Logger, Clock: l.o.Clock, After: l.o.After}
-	l.deleting.RemoveLater(env, l.cfg.Load().FileDeleteDelayMs, renamed)
+	l.deleting.RemoveLater(env, l.config().FileDeleteDelayMs, renamed)
 }
 
 // dropSegment deletes a segment and its producer snapshot. The caller holds mu.

@@ -19,10 +19,10 @@ var ErrChanged = logview.ErrChanged
 // NewReplacement creates an empty segment for [Log.Commit]. The suffix of its files must be one that Open removes
 // after a crash, and .cleaned at the time of the commit. The caller passes I/O errors to [Log.ReplaceFailed].
 func (l *Log) NewReplacement(base int64, suffix string) (*segment.Writer, error) {
-	if l.closed.Load() {
+	if l.closed() {
 		return nil, ErrClosed
 	}
-	return segment.CreateReplacement(l.env, base, l.segmentConfig(l.cfg.Load()), suffix)
+	return segment.CreateReplacement(l.env, base, l.segmentConfig(l.config()), suffix)
 }
 
 // ReplaceFailed reports an I/O error that occurred while writing a replacement. If the disk is full, the result wraps
@@ -264,8 +264,8 @@ func (l *Log) publishReplacement(e logview.Edit) {
 	v.segments = slices.Concat(v.segments[:i], fresh, v.segments[i+len(old):])
 	v.generation++
 	l.view.Store(&v)
-	if e.Start != nil && l.start.CompareAndSwap(e.DependsOn.LogStart, *e.Start) {
-		l.setStart(l.startState.Load().Truncated(fresh[0].BaseOffset()))
+	if e.Start != nil && l.StartOffset() == e.DependsOn.LogStart {
+		l.setStart(l.start().At(*e.Start).Truncated(fresh[0].BaseOffset()))
 		l.writer.retracted = false
 		l.refreshFirstUnstable()
 	}

@@ -14,7 +14,7 @@ import (
 // error, some of the batches may have been appended. Calls must not overlap with each other or with a truncation.
 func (l *Log) Replicate(batches []byte, epoch int32, leaderStart int64) error {
 	batches = restore.ClipFirstPlaceholder(batches, l.EndOffset())
-	singly := len(batches) > int(l.cfg.Load().SegmentBytes)
+	singly := len(batches) > int(l.config().SegmentBytes)
 	for len(batches) > 0 {
 		w, err := l.followerWrite(nextPiece(batches, singly), epoch)
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 func (l *Log) Restorer() *restore.Restorer {
 	return &restore.Restorer{
 		Log: l, FS: l.o.FS, Logger: l.o.Logger, Clock: l.o.Clock, Space: &l.space, CutBytes: &l.o.Metrics.CutBytes,
-		Config: l.cfg.Load(), FirstDirty: l.o.FirstDirty, ProducerExpirationMs: l.producerExpirationMs.Load(),
+		Config: l.config(), FirstDirty: l.o.FirstDirty, ProducerExpirationMs: l.settings.Load().producerExpirationMs,
 		HighestUploaded: func() (int64, error) {
 			remote, err := l.RemoteLog()
 			return remote.Highest, err

@@ -25,7 +25,7 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 			return total, err
 		}
 	}
-	if l.cfg.Load().RemoteCopyEnabled() {
+	if l.config().RemoteCopyEnabled() {
 		return total, l.rollExpired(now)
 	}
 	return total, nil
@@ -44,7 +44,7 @@ type expiry struct {
 
 // newExpiry uses the current configs. synced is the result of syncLocalStart or syncLogStart.
 func (l *Log) newExpiry(why Reason, now time.Time, synced int64) expiry {
-	e := expiry{why: why, now: now, cfg: l.cfg.Load().Local(), below: math.MaxInt64}
+	e := expiry{why: why, now: now, cfg: l.config().Local(), below: math.MaxInt64}
 	if e.keepsStart() {
 		e.below = min(l.copiedBelow(), synced)
 	} else if e.cfg.RemoteStorageEnable {
@@ -116,7 +116,7 @@ type expiredCount struct {
 
 // countExpired may read the disk, so the caller holds no lock.
 func (l *Log) countExpired(why Reason, now time.Time, synced int64) expiredCount {
-	c := expiredCount{view: l.view.Load(), cfg: l.cfg.Load(), leads: l.leads()}
+	c := expiredCount{view: l.view.Load(), cfg: l.config(), leads: l.leads()}
 	e := l.newExpiry(why, now, synced)
 	c.n, c.err = l.expired(e, maxPerDeletion)
 	c.keepsStart = e.keepsStart()
@@ -132,11 +132,11 @@ func (l *Log) takeExpired(c expiredCount) (int, error) {
 		return 0, err
 	}
 	v := l.view.Load()
-	if v.generation != c.view.generation || v.segments[0] != c.view.segments[0] || l.cfg.Load() != c.cfg ||
+	if v.generation != c.view.generation || v.segments[0] != c.view.segments[0] || l.config() != c.cfg ||
 		l.leads() != c.leads {
 		return 0, ErrChanged
 	}
-	if v != c.view { // the segment that was active may have new records
+	if v.end != c.view.end { // the segment that was active may have new records
 		c.n = min(c.n, len(c.view.segments)-1)
 	}
 	n, err := 0, c.err
@@ -228,13 +228,12 @@ func (l *Log) takeFirst(n int, copied bool) (int, error) {
 	if n == 0 {
 		return 0, nil
 	}
-	v := *l.view.Load()
-	gone := v.segments[:n]
-	v.segments = v.segments[n:]
+	segments := l.view.Load().segments
+	gone, kept := segments[:n], segments[n:]
 	if !copied {
-		l.moveStartInMemory(v.segments[0].BaseOffset())
+		l.moveStartInMemory(kept[0].BaseOffset())
 	}
-	l.view.Store(&v)
+	l.publish(func(v *logView) { v.segments = kept })
 	l.o.Metrics.SegmentsDeleted.Add(int64(n))
 	for _, s := range gone {
 		snapshot := l.writer.producers.DetachSnapshot(s.BaseOffset())
@@ -272,8 +271,8 @@ func (l *Log) moveStartInMemory(offset int64) {
 	if offset <= l.StartOffset() {
 		return
 	}
-	l.start.Store(offset)
-	l.recoveryPoint.Store(max(l.RecoveryPoint(), offset))
+	l.setStart(l.start().At(offset))
+	raiseOffset(&l.recoveryPoint, offset)
 	l.highWatermark.Store(max(l.highWatermark.Load(), offset))
 	l.epochs.TruncateFromStart(offset)
 	l.writer.producers.SetLogStartOffset(offset)

@@ -34,26 +34,26 @@ func initialRole(o Options) *Role {
 
 // Attach connects the log to its replica, which calls it again whenever the role changes.
 func (l *Log) Attach(r Role) {
-	l.role.Store(&r)
+	l.setRole(&r)
 	if l.env.Corruptions() > 0 && l.corruptFrom(0) {
 		l.notifyCorruption()
 	}
 }
 
 // HasPeers reports whether the partition has other replicas at present.
-func (r *Reader) HasPeers() bool { return r.role.Load().HasPeers }
+func (r *Reader) HasPeers() bool { return r.role().HasPeers }
 
-func (l *Log) leads() bool { return l.role.Load().Leads }
+func (l *Log) leads() bool { return l.role().Leads }
 
 func (l *Log) notifyCorruption() {
 	l.changed()
-	if corrupted := l.role.Load().Corrupted; corrupted != nil {
+	if corrupted := l.role().Corrupted; corrupted != nil {
 		corrupted()
 	}
 }
 
 func (l *Log) startMoved() {
-	if moved := l.role.Load().StartMoved; moved != nil {
+	if moved := l.role().StartMoved; moved != nil {
 		moved()
 	}
 }
@@ -63,7 +63,7 @@ func (l *Log) startMoved() {
 // unknown, earliest is the Unix epoch.
 func (l *Log) ClockRange(own time.Time) (earliest, latest time.Time, known bool) {
 	peer, known := own, true
-	if r := l.role.Load(); r.PeerTime != nil {
+	if r := l.role(); r.PeerTime != nil {
 		peer, known = r.PeerTime(own)
 	}
 	switch {

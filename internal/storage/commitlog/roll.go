@@ -83,7 +83,7 @@ func (l *Log) roll(base int64) error {
 		if err := l.removeLeftovers(base); err != nil {
 			return err
 		}
-		fresh, err := segment.Create(l.env, base, l.segmentConfig(l.cfg.Load()))
+		fresh, err := segment.Create(l.env, base, l.segmentConfig(l.config()))
 		if err != nil {
 			return err
 		}
@@ -118,7 +118,7 @@ func (l *Log) replaceEmpty(v *logView, base int64) error {
 	if err := l.deleteFiles(deletion.Entry{Segment: old}); err != nil {
 		return err
 	}
-	fresh, err := segment.Create(l.env, base, l.segmentConfig(l.cfg.Load()))
+	fresh, err := segment.Create(l.env, base, l.segmentConfig(l.config()))
 	if err != nil {
 		return l.fail("roll "+l.name, err)
 	}

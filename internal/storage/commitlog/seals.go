@@ -22,7 +22,7 @@ func (r *Reader) takeSeal(base int64) (segment.Seal, bool) {
 // segment always counts, because the cleanup policy may have changed or be unknown.
 func (r *Reader) mayBeCompactedBelowStart(base int64) bool {
 	segments := r.currentSegments()
-	return r.cfg.Load().CleanupPolicy.Compact() || len(segments) > 0 && base == segments[0].BaseOffset()
+	return r.config().CleanupPolicy.Compact() || len(segments) > 0 && base == segments[0].BaseOffset()
 }
 
 // sealActiveTxns saves the next run from searching the active segment for the marker of a long transaction.

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/logstart"
 	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 )
@@ -9,7 +10,8 @@ import (
 // Listing returns a snapshot without references, and without the high watermark and the last stable offset, which only
 // a [Log] has.
 func (r *Reader) Listing() *logview.Snapshot {
-	v, start := r.view.Load(), r.StartOffset()
+	v := r.view.Load()
+	start := v.start.Offset
 	return &logview.Snapshot{
 		Segments: v.segments, LogStart: start, Start: max(start, v.segments[0].BaseOffset()), End: v.end,
 		EndPos: v.endPos, Generation: v.generation,
@@ -19,7 +21,7 @@ func (r *Reader) Listing() *logview.Snapshot {
 // Snapshot lists the segments and offsets of the log, and references the segments in r until the caller releases
 // them. It takes no lock. The only error is ErrClosed.
 func (l *Log) Snapshot(r logview.Range) (*logview.Snapshot, error) {
-	for !l.closed.Load() {
+	for !l.closed() {
 		s := l.Listing()
 		s.HighWatermark = min(l.highWatermark.Load(), s.End)
 		s.LastStable = l.LastStableOffset(s.HighWatermark)
@@ -54,7 +56,7 @@ func (l *Log) explain(view *logview.Snapshot, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case l.closed.Load():
+	case l.closed():
 		return ErrClosed
 	case l.outdated(viewOf(view), err):
 		return ErrChanged
@@ -69,7 +71,8 @@ func (l *Log) ShortOfSpace(bytes int64) bool {
 
 // viewOf returns the view from which a snapshot was taken.
 func viewOf(s *logview.Snapshot) *logView {
-	return &logView{segments: s.Segments, end: s.End, endPos: s.EndPos, generation: s.Generation}
+	return &logView{segments: s.Segments, start: &logstart.State{Offset: s.LogStart},
+		end: s.End, endPos: s.EndPos, generation: s.Generation}
 }
 
 // Aborted returns the aborted transactions that overlap [from, to) and end in one of the referenced segments. The range

@@ -47,7 +47,7 @@ func (l *loader) initStartState() {
 // UnconfirmedStart returns an offset below which the records may have been deleted, or 0. It is uncontested if no file
 // contradicts it. [Log.AdoptStart] decides the matter.
 func (l *Log) UnconfirmedStart() (offset int64, uncontested bool) {
-	if u := l.startState.Load().Unconfirmed(); u.Offset > l.StartOffset() {
+	if u := l.start().Unconfirmed(); u.Offset > l.StartOffset() {
 		return u.Offset, u.Uncontested
 	}
 	return 0, false
@@ -60,7 +60,7 @@ func (l *Log) rejectUnconfirmedStart(start int64) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := l.startState.Load()
+	s := l.start()
 	l.o.Logger.Warn("ignoring a stored log start offset that the other replicas do not have", "stored",
 		s.Unconfirmed().Offset, "start", start)
 	l.setStart(s.RejectAbove(start))

@@ -45,7 +45,7 @@ var (
 func NeedsTier(err error) bool { return errors.Is(err, ErrRemote) || errors.Is(err, ErrTierUnknown) }
 
 // Tiered reports whether remote storage is enabled, so that some records may not be on the local disk.
-func (r *Reader) Tiered() bool { return r.cfg.Load().RemoteStorageEnable }
+func (r *Reader) Tiered() bool { return r.config().RemoteStorageEnable }
 
 // LocalStartOffset returns the first offset that can be read without remote storage.
 func (r *Reader) LocalStartOffset() int64 { return max(r.StartOffset(), r.FirstBaseOffset()) }

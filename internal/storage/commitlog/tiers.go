@@ -33,7 +33,7 @@ func (t TieredLog) remoteRange(v *logView) (remoteRange, error) {
 	if p.empty() || !r.Tiered() {
 		return remoteRange{start: p.start}, nil
 	}
-	if r.closed.Load() {
+	if r.closed() {
 		return p, ErrClosed
 	}
 	copied, err := r.copiedUpTo(v.end)

@@ -31,6 +31,7 @@ func (t TieredLog) Reader() (*Reader, error) {
 		return nil, err
 	}
 	both := *v
+	both.start = new(v.start.At(p.start))
 	both.segments = make([]*segment.Segment, 0, len(p.segments)+len(v.segments))
 	files := tieredFS{FS: log.o.FS, dir: log.Dir(), segments: make(map[int64]*segment.RemoteSegment, len(p.segments))}
 	for i := range p.segments {
@@ -42,10 +43,9 @@ func (t TieredLog) Reader() (*Reader, error) {
 	r := &Reader{o: log.o, name: log.name, env: log.env, afterRead: log.afterRead, epochs: log.epochs}
 	r.o.FS = files
 	r.tiers = t
-	r.cfg.Store(log.cfg.Load())
+	r.settings.Store(log.settings.Load())
 	r.view.Store(&both)
-	r.start.Store(p.start)
-	r.closed.Store(true) // prevents Close from releasing the log's segments
+	r.health.Store(&health{closed: true}) // prevents Close from releasing the log's segments
 	return r, nil
 }
 

@@ -34,7 +34,7 @@ func (l *loader) startAtOpen(first int64) int64 {
 func (l *Log) switchTiering(c *Config) {
 	l.mu.Lock()
 	defer l.unlock()
-	defer l.cfg.Store(c) // stored last, so that an untiered log never appears to start below its first segment
+	defer l.setConfig(c) // stored last, so that an untiered log never appears to start below its first segment
 	if l.writable() != nil || l.Tiered() == c.RemoteStorageEnable {
 		return
 	}
@@ -137,13 +137,13 @@ func (l *Log) restartTiered(p remotePart, drop dropFunc) error {
 	if err := l.installRemotePart(p); err != nil {
 		return err
 	}
-	fresh, err := segment.Create(l.env, p.end, l.segmentConfig(l.cfg.Load()))
+	fresh, err := segment.Create(l.env, p.end, l.segmentConfig(l.config()))
 	if err != nil {
 		return err
 	}
-	l.start.Store(p.start)
 	l.writer.active = fresh
-	l.view.Store(&logView{segments: []*segment.Segment{fresh.Segment}, end: p.end, generation: v.generation + 1})
+	l.view.Store(&logView{segments: []*segment.Segment{fresh.Segment}, start: new(l.start().At(p.start)),
+		end: p.end, generation: v.generation + 1})
 	l.unlistedGaps.Store(nil)
 	l.highWatermark.Store(p.end)
 	l.refreshFirstUnstable()

@@ -35,11 +35,11 @@ func (h *ExpiryHistory) Raise(b ExpiryBounds) {
 }
 
 // KeepsTombstones reports whether another replica may still need the tombstones and markers of this log.
-func (l *Log) KeepsTombstones() bool { return l.role.Load().ReplicaBehind }
+func (l *Log) KeepsTombstones() bool { return l.role().ReplicaBehind }
 
 // NoteExpiry must be called before segments are replaced with ones that may lack tombstones or markers.
 func (l *Log) NoteExpiry(b ExpiryBounds) {
-	if h := l.role.Load().Expiry; h != nil {
+	if h := l.role().Expiry; h != nil {
 		h.Raise(b)
 	}
 }

@@ -67,7 +67,7 @@ func (l *Log) retract() error {
 // noteTruncation records offset for the checkpoints, the cleaner and a future log. The caller holds flushMu and mu.
 func (l *Log) noteTruncation(offset int64) {
 	l.writer.retracted = false
-	l.setStart(l.startState.Load().Truncated(offset))
+	l.setStart(l.start().Truncated(offset))
 	l.commit.truncate(offset)
 	l.writer.truncatedTo = min(l.writer.truncatedTo, offset)
 	l.writer.truncatedForFuture = min(l.writer.truncatedForFuture, offset)
@@ -111,9 +111,8 @@ func (l *Log) truncateTo(offset int64, drop dropFunc) error {
 	}
 	// Publish the shorter [logView] before calling Shared; see acquire. Readers of an older view then start over, and
 	// readers of the new view see only bytes that stay. If a reader holds the segment, it keeps the old file.
-	l.truncateMu.Lock()
-	defer l.truncateMu.Unlock()
-	next := logView{segments: v.segments[: keep+1 : keep+1], end: offset, endPos: pos, generation: v.generation + 1}
+	next := logView{segments: v.segments[: keep+1 : keep+1], start: v.start, end: offset, endPos: pos,
+		generation: v.generation + 1}
 	l.view.Store(&next)
 	if err := l.dropFromEnd(v.segments[keep+1:], drop); err != nil {
 		return err
@@ -123,7 +122,8 @@ func (l *Log) truncateTo(offset int64, drop dropFunc) error {
 		if err != nil {
 			return err
 		}
-		replaced := logView{segments: slices.Clone(next.segments), end: offset, endPos: pos, generation: next.generation + 1}
+		replaced := logView{segments: slices.Clone(next.segments), start: v.start, end: offset, endPos: pos,
+			generation: next.generation + 1}
 		replaced.segments[keep], l.writer.active = fresh.Segment, fresh
 		l.view.Store(&replaced)
 		last.Release()
@@ -160,7 +160,7 @@ func (l *Log) afterTruncation(offset int64) error {
 	if err := l.epochs.Flush(); err != nil {
 		return err
 	}
-	l.start.Store(min(l.StartOffset(), offset))
+	l.setStart(l.start().At(min(l.StartOffset(), offset)))
 	// If offset was inside a batch, the whole batch is gone and the records end below offset. Recovery assumes that
 	// nothing is missing below the recovery point, so move that point back to the start of the segment.
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), l.view.Load().active().BaseOffset()))
@@ -198,13 +198,13 @@ func (l *Log) truncateFully(start int64, drop dropFunc) error {
 			return err
 		}
 	}
-	fresh, err := segment.Create(l.env, start, l.segmentConfig(l.cfg.Load()))
+	fresh, err := segment.Create(l.env, start, l.segmentConfig(l.config()))
 	if err != nil {
 		return err
 	}
-	l.start.Store(start)
 	l.writer.active = fresh
-	l.view.Store(&logView{segments: []*segment.Segment{fresh.Segment}, end: start, generation: v.generation + 1})
+	l.view.Store(&logView{segments: []*segment.Segment{fresh.Segment}, start: new(l.start().At(start)),
+		end: start, generation: v.generation + 1})
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), start))
 	l.highWatermark.Store(start)
 	l.epochs.Clear()

@@ -3,14 +3,20 @@ package commitlog
 import (
 	"errors"
 
+	"tidemark/internal/storage/logstart"
 	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 )
 
-// logView is an immutable snapshot of the log for readers: its segments (at least one, oldest first) and its end.
+// logView is an immutable snapshot of the log for readers: its segments (at least one, oldest first) and bounds.
 type logView struct {
 	// segments have increasing base offsets. Compaction and corruption leave offsets without records, but no overlaps.
 	segments []*segment.Segment
+	// start is the log start offset. It is between the first base offset and the log end offset, possibly inside a batch.
+	// Only in a tiered log can it be lower. Retention and SetStartOffset raise it before they delete segments, so every
+	// offset at or above it is in a local or remote segment. See [Log] for how a truncation breaks this order. A Reader
+	// from [OpenReader] trusts the checkpoint, so its start offset may exceed the log end if records were lost.
+	start *logstart.State
 	// end is the log end offset, at least the base offset of the last segment. An append raises it after its batches
 	// are written and indexed. It may lie above the last record, for example after a truncation inside a batch.
 	end int64
@@ -78,9 +84,9 @@ func release(segments []*segment.Segment) {
 // outdated reports whether the caller must discard a result from view v and try again: the log was truncated or
 // compacted in the meantime, or retention deleted a segment and may have caused err.
 func (r *Reader) outdated(v *logView, err error) bool {
-	if err != nil { // a truncation in progress may be the cause, so wait for its final view
-		r.truncateMu.Lock()
-		defer r.truncateMu.Unlock()
+	if err != nil { // a truncation or an edit in progress may be the cause, so wait for its final view
+		r.renameMu.Lock()
+		defer r.renameMu.Unlock()
 	}
 	now := r.view.Load()
 	return now.generation != v.generation || err != nil && now.segments[0] != v.segments[0]
@@ -97,4 +103,13 @@ func closedError(err error) error {
 func (r *Reader) currentSegments() []*segment.Segment { return r.view.Load().segments }
 
 // setSegments publishes the segments before the log end is known, because the recovery of one reads the earlier ones.
-func (r *Reader) setSegments(segments []*segment.Segment) { r.view.Store(&logView{segments: segments}) }
+func (r *Reader) setSegments(segments []*segment.Segment) {
+	r.publish(func(v *logView) { v.segments = segments })
+}
+
+// publish replaces the view with a changed copy. The caller holds Log.mu, or is loading the log.
+func (r *Reader) publish(change func(*logView)) { amend(&r.view, change) }
+
+func (r *Reader) start() *logstart.State { return r.view.Load().start }
+
+func (r *Reader) setStart(s logstart.State) { r.publish(func(v *logView) { v.start = &s }) }

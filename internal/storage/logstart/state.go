@@ -4,8 +4,10 @@
 // then checkpoints the offsets of many logs at once.
 package logstart
 
-// State tracks the durability of a log start offset. Its methods return changed copies.
+// State is a log start offset and its durability. Its methods return changed copies.
 type State struct {
+	Offset int64
+
 	flushed     int64 // the log start offset at the last sync
 	firstBase   int64 // segments below this offset are durably deleted
 	durable     int64 // the checkpointed log start offset; never above flushed
@@ -14,12 +16,18 @@ type State struct {
 
 // New returns the state of a log that was just opened. firstBase is the base offset of its first segment.
 func New(start, firstBase int64, u Unconfirmed) State {
-	return State{flushed: start, firstBase: firstBase, durable: start, unconfirmed: u}
+	return State{Offset: start, flushed: start, firstBase: firstBase, durable: start, unconfirmed: u}
+}
+
+// At moves the offset.
+func (s State) At(offset int64) State {
+	s.Offset = offset
+	return s
 }
 
 // NeedsFlush reports whether the log start offset or the first segment has changed since the last sync.
-func (s State) NeedsFlush(start, firstBase int64) bool {
-	return s.flushed != start || s.firstBase != firstBase
+func (s State) NeedsFlush(firstBase int64) bool {
+	return s.flushed != s.Offset || s.firstBase != firstBase
 }
 
 // Flushed records a sync of the batches below start, and of the deletion of the segments below firstBase.
