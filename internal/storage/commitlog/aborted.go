@@ -6,6 +6,7 @@ import (
 	"io/fs"
 
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
@@ -173,7 +174,7 @@ func (r *Reader) openTxnsBefore(s *segment.Segment) (segment.OpenTxns, error) {
 	defer release(before)
 	first := len(before) - 1
 	if from >= 0 {
-		first = (&logView{segments: before}).floor(from)
+		first = logview.Floor(before, from)
 	}
 	for _, one := range before[max(first, 0):] {
 		size, err := one.Size()

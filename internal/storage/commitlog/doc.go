@@ -1,11 +1,20 @@
 // Package commitlog implements the log of one partition: batches in segments, found by offset and by time. A [Reader]
 // reads a log; a [Log] embeds a Reader and adds the writer.
 //
+// # Who changes a segment
+//
+// Only the writer, which is the holder of Log.mu, appends to a segment, truncates it or publishes a new list of
+// segments. Anybody else reads a [Log.Snapshot], writes new segments and passes them to [Log.Commit]. Indexes are
+// derived data, which a segment replaces as a whole under its own locks.
+//
 // # Files
 //
-// The package owns these files in the partition directory: the segments (package segment), the producer snapshots
-// (producerstate), leader-epoch-checkpoint and partition.metadata (checkpoint), [SealsFile], and cut-* files. A cut-*
-// file keeps bytes that recovery or an unclean election truncated; Kafka ignores it and nothing removes it.
+// A log owns these files in the partition directory: the segments (package segment), the producer snapshots
+// (producerstate), leader-epoch-checkpoint and partition.metadata (checkpoint), the verification records (seals), a
+// replica's manifest and hole markers (manifest), and cut-* files. A cut-* file keeps bytes that recovery or an unclean
+// election truncated; Kafka ignores it and the log never removes it.
+//
+// [Open] uses a loader, which completes interrupted replacements, recovers the segments and then is discarded.
 //
 // # Appends
 //
@@ -15,7 +24,7 @@
 //
 // # Reads and lookups
 //
-// A reader loads the current view, an immutable snapshot of the segment list and the log end, and so never waits for an
+// A reader loads the current view, an immutable snapshot of the segment list and its bounds, and so never waits for an
 // append (view.go). A [Slice] holds a reference on its segment, so its bytes stay valid while segments are rolled,
 // truncated or deleted. A timestamp lookup picks a segment by binary search and lets that segment search its indexes
 // (lookup.go). A caller that decodes the batches instead of sending them uses [Reader.Batches].
@@ -35,12 +44,25 @@
 // The offline tools instead present remote segments as files in the partition directory, using Options.Described. Those
 // segments are then part of the view.
 //
+// # Background jobs
+//
+// A job, such as compaction or the scrub, keeps its state in its own package and declares the methods that it needs in
+// an interface. It learns of new work from Options.Changed, reads through [Log.Snapshot] or [Log.WithSegment], and
+// starts over after [ErrChanged]. Package logdir schedules the jobs, so a new one needs no change here.
+//
 // # Concurrency
 //
-// Unless its comment says otherwise, any method may be called from any goroutine. The lock order is Log.flushMu,
-// commitState.mu, deletionQueues.renameMu, Log.mu, Reader.truncateMu, and then the locks of lower
-// packages. Options.Background, After and Retract are called without a lock; Clock, Rand and Failed may be called with
-// one.
+// Unless its comment says otherwise, any method may be called from any goroutine. Readers load three immutable values:
+// the view, the settings and the health. The locks are taken in this order, and before those of lower packages:
+//
+//  1. Log.flushMu: a flush, a write of the manifest, or the renames of a commit.
+//  2. commitState.mu: the shared sync for flush.messages, which must not wait for those.
+//  3. Reader.renameMu: renaming or truncating the files of listed segments. A read waits for it only after an error, so
+//     its holder must not read through the Reader.
+//  4. Log.mu: the writer. An append takes none of the other three.
+//
+// A truncation and Close take all four. Options.Background, After and Retract are called without Log.mu; Clock, Rand,
+// Changed and Failed may be called with any lock.
 //
 // # Durability
 //
@@ -50,5 +72,5 @@
 //
 // In a broker, concurrent appends share the sync for flush.messages (groupcommit.go).
 //
-// The behavior follows UnifiedLog, LocalLog, LogLoader and LogValidator of Kafka 4.3.1.
+// The behavior follows UnifiedLog, LocalLog and LogLoader of Kafka 4.3.1.
 package commitlog

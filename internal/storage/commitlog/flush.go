@@ -4,7 +4,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 )
 
@@ -147,7 +146,7 @@ const parallelSyncs = 8
 func (l *Log) advanceRecoveryPoint(offset int64) {
 	l.lastFlushMs.Store(l.now())
 	offset = min(offset, l.EndOffset())
-	if !l.epochs.Dirty() && l.view.Load().restoring == logview.None {
+	if !l.epochs.Dirty() && l.view.Load().restoring == nil {
 		raiseOffset(&l.recoveryPoint, offset)
 	}
 	raiseOffset(&l.commit.synced, offset)

@@ -134,9 +134,7 @@ func (l *Log) rollAsOriginal(original *logView, base int64) error {
 	if err := l.roll(base); err != nil {
 		return err
 	}
-	v := *l.view.Load()
-	v.end = base // compaction or corruption may have left a gap
-	l.view.Store(&v)
+	l.publish(func(v *logView) { v.end = base }) // compaction or corruption may have left a gap
 	if i := original.floor(base - 1); i >= 0 && original.segments[i].Acquire() {
 		defer original.segments[i].Release()
 		if modified, err := original.segments[i].LastModified(); err == nil {

@@ -31,9 +31,9 @@ import (
 // at most the high watermark. The last stable offset may be below the local start if a follower has started from remote
 // storage and has not yet fetched the marker of a transaction that began there.
 //
-// The offsets are published one by one, so a reader without mu may see values from before and after a change. Only a
-// truncation lowers the log start, the recovery point or the log end. It publishes the lower end first and lowers the
-// others when the files are durable; until then, and permanently if the log fails, they may lie beyond the end.
+// The view publishes the log start and end together. The other offsets are published one by one, so a reader without mu
+// may see values from before and after a change. A truncation publishes the lower end first, and lowers the other
+// offsets when the files are durable; until then, and permanently if the log fails, they may lie beyond the end.
 type Log struct {
 	Reader
 
@@ -77,8 +77,8 @@ type Log struct {
 	}
 
 	commit     commitState
-	deleting   deletion.Queue
-	manifest   manifest.Tracker
+	deleting   deletion.Queue   // guarded by renameMu
+	manifest   manifest.Tracker // guarded by flushMu
 	corruption corruptionState
 	epochCheck leaderepoch.Check
 	space      restore.Space

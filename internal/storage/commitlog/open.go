@@ -69,11 +69,11 @@ func open(o Options) (*Log, error) {
 // does not wait for disk space.
 func (l *loader) disconnect() (connect func()) {
 	o, role := l.o, initialRole(l.o)
-	l.o.Changed, l.o.ShortOfSpace = nil, nil
+	l.o.Changed, l.space.Short = nil, nil
 	l.setRole(&Role{HasPeers: role.HasPeers, PeerTime: role.PeerTime})
 	return func() {
 		l.setRole(role)
-		l.o.Changed, l.o.ShortOfSpace = o.Changed, o.ShortOfSpace
+		l.o.Changed, l.space.Short = o.Changed, o.ShortOfSpace
 	}
 }
 

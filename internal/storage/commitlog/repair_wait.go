@@ -23,7 +23,8 @@ func (r *Reader) PendingRepair(from int64) (CorruptRange, bool) {
 // corruption that awaits repair. Its marker may be there, and an index that was rebuilt without the marker gives it the
 // outcome of the producer's next transaction.
 func (r *Reader) checkOutcomesKnown(v *logView, i int, from, to int64) error {
-	if v.restoring.From < to && from < v.restoring.To && r.HasPeers() { // only a peer's copy can lack intact batches
+	// Only a peer's copy can lack intact batches.
+	if v.restoring != nil && v.restoring.From < to && from < v.restoring.To && r.HasPeers() {
 		return fmt.Errorf("%w: offset %d is being restored", ErrCorruptMessage, from)
 	}
 	corrupt, found := r.PendingRepair(from)

@@ -27,7 +27,7 @@ func (l *Log) stageDerived(e logview.Edit) (staged []string, err error) {
 		return nil, nil
 	}
 	v := e.DependsOn
-	l.setRestoring(logview.Range{From: e.New[0].BaseOffset(), To: v.NextOffset(e.Position(v.Segments) + len(e.Old) - 1)})
+	l.setRestoring(&logview.Range{From: e.New[0].BaseOffset(), To: v.NextOffset(e.Position(v.Segments) + len(e.Old) - 1)})
 	states, atEnd, err := e.Replay.Advance()
 	if err != nil {
 		return nil, err
@@ -86,16 +86,14 @@ func (l *Log) unstageDerived(staged []string) (err error) {
 	if err != nil {
 		return l.fail("repair "+l.name, err)
 	}
-	l.setRestoring(logview.None)
+	l.setRestoring(nil)
 	return nil
 }
 
-func (l *Log) setRestoring(r logview.Range) {
+func (l *Log) setRestoring(r *logview.Range) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	v := *l.view.Load()
-	v.restoring = r
-	l.view.Store(&v)
+	l.publish(func(v *logView) { v.restoring = r })
 }
 
 // dropOptionalSnapshots durably removes the snapshots after an offset that belong to no segment. They may be wrong too.
@@ -178,9 +176,7 @@ func (l *Log) adoptProducers(replay logview.Replay, atEnd *producerstate.Manager
 
 // restartReaders makes the current reads start over. The caller holds mu.
 func (l *Log) restartReaders() {
-	v := *l.view.Load()
-	v.generation++
-	l.view.Store(&v)
+	l.publish(func(v *logView) { v.generation++ })
 }
 
 // rederive corrects the state after segment i; see [restore.Restorer.Rederive]. It goes backward, because after a crash

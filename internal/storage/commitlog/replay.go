@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
@@ -63,8 +64,7 @@ func (r *replayer) load(segments []*segment.Segment, start, end int64) error {
 	if err := r.producers.TruncateAndReload(start, end, nowMs); err != nil {
 		return err
 	}
-	v := logView{segments: segments}
-	for i := max(v.floor(r.producers.EndOffset()), 0); i < len(segments); i++ {
+	for i := max(logview.Floor(segments, r.producers.EndOffset()), 0); i < len(segments); i++ {
 		if segments[i].BaseOffset() >= end || r.producers.EndOffset() >= end {
 			break
 		}

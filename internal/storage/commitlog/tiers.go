@@ -56,7 +56,7 @@ func (t TieredLog) remoteRange(v *logView) (remoteRange, error) {
 func (t TieredLog) Read(offset int64, o ReadOptions) (Slice, error) {
 	for r := t.log; ; {
 		v := r.view.Load()
-		if start := r.StartOffset(); offset < start || offset > v.end {
+		if start := v.start.Offset; offset < start || offset > v.end {
 			return Slice{}, &OffsetOutOfRangeError{Requested: offset, Start: start, End: v.end}
 		}
 		var remote remoteRange

@@ -100,9 +100,7 @@ func (l *Log) SkipTo(next int64) error {
 	if err := l.roll(next); err != nil {
 		return l.failUnlessFull("roll "+l.name, err)
 	}
-	v := *l.view.Load()
-	v.end = next
-	l.view.Store(&v)
+	l.publish(func(v *logView) { v.end = next })
 	return nil
 }
 

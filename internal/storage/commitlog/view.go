@@ -28,8 +28,8 @@ type logView struct {
 	generation uint64
 	// restoring holds the offsets of an edit while its derived state is staged (replace_derived.go). Meanwhile the
 	// transaction indexes may not match these offsets, and the recovery point stays, because the staged files do not
-	// cover later appends.
-	restoring logview.Range
+	// cover later appends. It is nil at other times.
+	restoring *logview.Range
 }
 
 func (v *logView) active() *segment.Segment { return v.segments[len(v.segments)-1] }
