@@ -8,6 +8,7 @@
 //   - index: .index, .timeindex and .txnindex
 //   - summary: the smallest and largest timestamp of each block of a log, to cover gaps in the time index
 //   - keyindex: an optional hash table from record keys to blocks of a log
+//   - filter: which records a search selects
 //   - checkpoint: checkpoint files and other small text files
 //   - producerstate: idempotent and transactional producers; .snapshot
 //   - validation: the checks that a batch must pass before a leader appends it
@@ -28,6 +29,7 @@
 //   - upload: verifies a segment and gathers its files for remote storage
 //   - retentionwarn: finds surprising effects of retention by time
 //   - cleaner: compaction
+//   - logsearch: finds the records of an open log by time and key
 //   - unread: the first record that a group has not read
 //   - logdir: all partitions under log.dirs
 //   - tier: tiered storage: object storage clients, remote log metadata and the download cache
