@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logdir"
 	"tidemark/internal/storage/scrub"
+	"tidemark/internal/storage/seals"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -79,12 +80,12 @@ var losses = []struct {
 	{"first segment", false, func(f partitionDir) { f.remove(f.path(0, "")) }},
 	{"first segment, seals and epochs", false, func(f partitionDir) {
 		f.remove(f.path(0, ""))
-		f.remove("/data/a-0/" + commitlog.SealsFile)
+		f.remove("/data/a-0/" + seals.File)
 		f.remove("/data/a-0/" + checkpoint.LeaderEpochFile)
 	}},
 	{"middle segment and seals", false, func(f partitionDir) {
 		f.remove(f.path(1, ""))
-		f.remove("/data/a-0/" + commitlog.SealsFile)
+		f.remove("/data/a-0/" + seals.File)
 	}},
 	{"repaired last segment", false, func(f partitionDir) {
 		f.change(-1, func(b []byte) []byte { return b[len(halved(b)):] })

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -116,7 +116,7 @@ func IsUnnumberedFile(name string) bool {
 		return true
 	}
 	switch name {
-	case checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, commitlog.SealsFile, layout.QuorumStateFile,
+	case checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, seals.File, layout.QuorumStateFile,
 		layout.MetadataCommitFile, layout.MetadataRepairFile:
 		return true
 	}

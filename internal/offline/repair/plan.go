@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/vfs"
 )
 
@@ -91,10 +92,10 @@ func (p *partitionPlan) make() (err error) {
 
 // planSeals adds a first step that removes the verification records (seals), which the repair makes stale.
 func (p *partitionPlan) planSeals() {
-	if len(p.steps) == 0 || !slices.Contains(p.listing.Others, commitlog.SealsFile) {
+	if len(p.steps) == 0 || !slices.Contains(p.listing.Others, seals.File) {
 		return
 	}
-	name := p.path(commitlog.SealsFile)
+	name := p.path(seals.File)
 	p.steps = slices.Insert(p.steps, 0, step{
 		action: Action{File: name, What: "remove it; the broker recreates it"},
 		do:     func(fsys vfs.FS) error { return RemoveDurably(fsys, name) },

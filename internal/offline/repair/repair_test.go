@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/seals"
 	"tidemark/test/golden"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
@@ -219,15 +220,15 @@ func TestRepairLogDir(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		seals := filepath.Join(dir, commitlog.SealsFile)
-		if err := vfs.WriteFileAtomic(fsys, seals, []byte("of segments as they were")); err != nil {
+		sealsFile := filepath.Join(dir, seals.File)
+		if err := vfs.WriteFileAtomic(fsys, sealsFile, []byte("of segments as they were")); err != nil {
 			t.Fatal(err)
 		}
 		summary, actions, left, err := offlinetest.Repair(t, fsys, dir, true)
 		if err != nil || summary.Left > 0 || len(actions) < 4 {
 			t.Errorf("%s: %v, %d actions, left:\n%s", c.Name, err, len(actions), offlinetest.Texts(left))
 		}
-		if _, err := fsys.Stat(seals); !errors.Is(err, os.ErrNotExist) {
+		if _, err := fsys.Stat(sealsFile); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%s: seals of the old segments are still there: %v", c.Name, err)
 		}
 		if found := offlinetest.Verify(t, fsys, "/data"); len(found) > 0 {

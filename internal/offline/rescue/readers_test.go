@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/seals"
 	"tidemark/record"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
@@ -69,7 +70,7 @@ func writeCorruptLog(t *testing.T) *corruptLog {
 		}
 	}
 	check(t, log.Close())
-	check(t, rawlog.IgnoreAbsent(l.fs.Remove(dir+"/"+commitlog.SealsFile)))
+	check(t, rawlog.IgnoreAbsent(l.fs.Remove(dir+"/"+seals.File)))
 	l.target = offlinetest.Target(t, l.fs, dir)
 	l.segments, err = l.target.ListSegments(l.fs)
 	check(t, err)

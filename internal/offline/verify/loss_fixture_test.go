@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logdir"
+	"tidemark/internal/storage/seals"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
@@ -152,7 +153,7 @@ func inUse(d *lossDir) {
 
 func emptyDir(d *lossDir)     { must.Succeed(d.t, d.fs.MkdirAll(lossLog, 0o755)) }
 func withoutDir(d *lossDir)   { must.Succeed(d.t, d.fs.RemoveAll(lossLog)) }
-func withoutSeals(d *lossDir) { removeFiles(d.t, d.fs, lossLog, commitlog.SealsFile) }
+func withoutSeals(d *lossDir) { removeFiles(d.t, d.fs, lossLog, seals.File) }
 
 func renamedTo(state string) step {
 	return func(d *lossDir) {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -189,7 +190,7 @@ func (r *replicaLog) wantState(want string) {
 
 // isExpendable reports whether the log does without a file if it cannot be written, or is lost in a crash.
 func isExpendable(name string) bool {
-	return strings.HasSuffix(name, SealsFile) || strings.HasSuffix(name, segment.DeletedSuffix)
+	return strings.HasSuffix(name, seals.File) || strings.HasSuffix(name, segment.DeletedSuffix)
 }
 
 // wantDurable checks that a power loss would change no file, except those with one of the texts in their name.

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -205,7 +206,7 @@ func TestClosedOrFailedLogChangesNoRecords(t *testing.T) {
 			kinds := []string{layout.Log, layout.Snapshot, segment.SwapSuffix}
 			if closed {
 				must.Succeed(t, r.log.Abandon())
-				kinds = append(kinds, checkpoint.LeaderEpochFile, SealsFile)
+				kinds = append(kinds, checkpoint.LeaderEpochFile, seals.File)
 			} else {
 				_ = r.log.fail("test", faultfs.ErrInjected)
 			}

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -106,7 +107,7 @@ func (m *corruptionModel) corruptOne(t *rapid.T) error {
 			}
 		}
 	}
-	if err := m.mem.Remove(filepath.Join(testDir, SealsFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := m.mem.Remove(filepath.Join(testDir, seals.File)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

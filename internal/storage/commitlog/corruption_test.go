@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -106,8 +107,8 @@ func TestKafkaKeepsWhatFollowsCorruption(t *testing.T) {
 			for _, offset := range c.bad {
 				corruptBatch(t, w, offset/c.rolls*c.rolls, offset, inRecord)
 			}
-			if _, err := w.mem.Stat(filepath.Join(testDir, SealsFile)); err == nil { // a sealed segment is not read again
-				must.Succeed(t, w.mem.Remove(filepath.Join(testDir, SealsFile)))
+			if _, err := w.mem.Stat(filepath.Join(testDir, seals.File)); err == nil { // a sealed segment is not read again
+				must.Succeed(t, w.mem.Remove(filepath.Join(testDir, seals.File)))
 			}
 			w.point = c.point
 			must.Succeed(t, w.open())

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/scrub"
+	"tidemark/internal/storage/seals"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"
@@ -66,7 +67,7 @@ func unsealedLog(t *testing.T) *testLog {
 	t.Helper()
 	w := threeSegments(t)
 	must.Succeed(t, w.close())
-	must.Succeed(t, w.mem.Remove(testDir+"/"+SealsFile))
+	must.Succeed(t, w.mem.Remove(testDir+"/"+seals.File))
 	must.Succeed(t, w.open())
 	return w
 }

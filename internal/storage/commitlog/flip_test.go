@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -99,7 +100,7 @@ func TestFirstUseFailures(t *testing.T) {
 	}
 	must.Succeed(t, w.log.Roll())
 	must.Succeed(t, w.close())
-	must.Succeed(t, w.mem.Remove(testDir+"/"+SealsFile))
+	must.Succeed(t, w.mem.Remove(testDir+"/"+seals.File))
 	must.Succeed(t, w.mem.Remove(testDir+"/"+layout.FileName(0, layout.OffsetIndex)))
 	must.Succeed(t, w.corrupt(command{"spoil", map[string]string{
 		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",

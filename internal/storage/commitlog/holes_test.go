@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/seals"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
@@ -125,7 +126,7 @@ func TestCrashKeepsCommittedRecordsAfterAGap(t *testing.T) {
 	for highWatermark, end := range map[int64]int64{8: 7, 9: 15} {
 		r := stoppedReplica(t)
 		holeCases[7](r)
-		must.Succeed(t, errors.Join(r.mem.Remove(testDir+"/"+layout.ManifestFile), r.mem.Remove(testDir+"/"+SealsFile)))
+		must.Succeed(t, errors.Join(r.mem.Remove(testDir+"/"+layout.ManifestFile), r.mem.Remove(testDir+"/"+seals.File)))
 		l := must.Value(Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Replicated: true,
 			HighWatermark: highWatermark}))
 		if l.EndOffset() != end || l.HasHoles() != (end == 15) {

@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -60,7 +61,7 @@ func (m *lookupModel) removeOwnFiles() {
 }
 
 func (m *lookupModel) removeSeals() {
-	m.overwrite(SealsFile, nil)
+	m.overwrite(seals.File, nil)
 	for _, s := range m.truth.segments {
 		m.histories.of(s.base).unclean = true
 	}

@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/storage/evidence"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
 )
 
@@ -45,7 +46,7 @@ func (l *loader) dropOutdatedManifest(found *dirListing) error {
 		if size, listed := m.Sizes[base]; !listed || size == swap.Size() {
 			continue
 		}
-		if err := l.removeDurably(SealsFile); err != nil {
+		if err := l.removeDurably(seals.File); err != nil {
 			return err
 		}
 		return l.manifest.Remove(l.o.FS, l.Dir())

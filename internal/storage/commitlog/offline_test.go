@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logtool"
+	"tidemark/internal/storage/seals"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -39,7 +40,7 @@ func unsealedLogs(t *testing.T) map[string]*testLog {
 			must.Succeed(t, err)
 		}
 		must.Succeed(t, w.close())
-		must.Succeed(t, w.mem.Remove(testDir+"/"+SealsFile))
+		must.Succeed(t, w.mem.Remove(testDir+"/"+seals.File))
 		logs[name] = w
 	}
 	return logs

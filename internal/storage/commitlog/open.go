@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/logstart"
 	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
 )
 
@@ -94,7 +95,7 @@ func (l *loader) load() error {
 	if err := l.makeSmallFiles(found); err != nil {
 		return err
 	}
-	if !slices.Contains(found.others, SealsFile) {
+	if !slices.Contains(found.others, seals.File) {
 		l.seals.Reset()
 	}
 	hadEpochs := slices.Contains(found.others, checkpoint.LeaderEpochFile)
@@ -266,7 +267,7 @@ func (l *loader) sealRecovered(segments []*segment.Segment) error {
 		if l.seals.Add(s); s.Sealed() {
 			continue
 		}
-		err := l.o.FS.Remove(l.path(SealsFile))
+		err := l.o.FS.Remove(l.path(seals.File))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/evidence"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -29,7 +30,7 @@ func (r *replicaLog) remove(kind string, bases ...int64) {
 // crashedAt makes the next startup a recovery. It removes the seals and the manifest, which list only flushed segments.
 func (r *replicaLog) crashedAt(recoveryPoint int64) {
 	r.clean, r.point = false, recoveryPoint
-	must.Succeed(r.t, r.mem.Remove(testDir+"/"+SealsFile))
+	must.Succeed(r.t, r.mem.Remove(testDir+"/"+seals.File))
 	must.Succeed(r.t, r.mem.Remove(testDir+"/"+layout.ManifestFile))
 }
 

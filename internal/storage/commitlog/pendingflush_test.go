@@ -149,7 +149,7 @@ func TestClosingWaitsForSeal(t *testing.T) {
 			renamed := make(chan error, 1)
 			var armed atomic.Bool
 			w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
-				if op == faultfs.Open && strings.HasSuffix(name, SealsFile) && armed.CompareAndSwap(true, false) {
+				if op == faultfs.Open && strings.HasSuffix(name, seals.File) && armed.CompareAndSwap(true, false) {
 					go func() { renamed <- errors.Join(closeLog(w.log), w.mem.Rename(testDir, testDir+"-delete")) }()
 					time.Sleep(50 * time.Millisecond)
 				}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/seals"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -239,7 +240,7 @@ func TestOffsetsBeyondTheIndexes(t *testing.T) {
 		}
 		must.Succeed(t, w.check())
 		must.Succeed(t, w.close())
-		must.Succeed(t, w.mem.Remove(testDir+"/"+SealsFile))
+		must.Succeed(t, w.mem.Remove(testDir+"/"+seals.File))
 		must.Succeed(t, w.open())
 		must.Succeed(t, w.check())
 		must.Succeed(t, w.log.Abandon())

@@ -155,7 +155,7 @@ func TestSealsOfDataFormat1(t *testing.T) {
 		}
 		must.Succeed(t, w.close())
 	}
-	data, err := vfs.ReadFile(w.mem, testDir+"/"+SealsFile)
+	data, err := vfs.ReadFile(w.mem, testDir+"/"+seals.File)
 	must.Succeed(t, err)
 	last := map[int64][]byte{} // as the first release reads the file
 	for rest := data[8:]; len(rest) > 0; {
@@ -177,7 +177,7 @@ func TestSealsFileStaysSmall(t *testing.T) {
 		w.nowMs += 10
 		scrubAll(t, w)
 	}
-	info, err := w.mem.Stat(testDir + "/" + SealsFile)
+	info, err := w.mem.Stat(testDir + "/" + seals.File)
 	must.Succeed(t, err)
 	if info.Size() > 20_000 {
 		t.Errorf("%d bytes for 2 segments", info.Size())

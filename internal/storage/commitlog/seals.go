@@ -5,9 +5,6 @@ import (
 	"tidemark/internal/storage/segment"
 )
 
-// SealsFile is [seals.File].
-const SealsFile = seals.File
-
 // Seals returns the store to which jobs commit the results of a verification.
 func (l *Log) Seals() *seals.Store { return l.seals }
 

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/seals"
 	"tidemark/vfs"
 )
 
@@ -33,7 +34,7 @@ func TestScrubIsRateLimited(t *testing.T) {
 	if err := s.Close(-1); err != nil {
 		t.Fatal(err)
 	}
-	if err := fsys.Remove("/d/t-0/" + commitlog.SealsFile); err != nil {
+	if err := fsys.Remove("/d/t-0/" + seals.File); err != nil {
 		t.Fatal(err)
 	}
 	s, err = Open(o)
