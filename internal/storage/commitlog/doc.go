@@ -57,11 +57,11 @@
 //
 //  1. Log.flushMu: a flush, a write of the manifest, or the renames of a commit.
 //  2. commitState.mu: the shared sync for flush.messages, which must not wait for those.
-//  3. Reader.renameMu: renaming or truncating the files of listed segments. A read waits for it only after an error, so
-//     its holder must not read through the Reader.
-//  4. Log.mu: the writer. An append takes none of the other three.
+//  3. Log.renameMu: renaming the files of segments that leave the log.
+//  4. Log.mu: the writer. An append takes none of the others.
+//  5. Reader.truncateMu: a truncation in progress. A read waits for it only after an error.
 //
-// A truncation and Close take all four. Options.Background, After and Retract are called without Log.mu; Clock, Rand,
+// A truncation takes all of them. Options.Background, After and Retract are called without Log.mu; Clock, Rand,
 // Changed and Failed may be called with any lock.
 //
 // # Durability

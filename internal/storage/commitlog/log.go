@@ -60,6 +60,8 @@ type Log struct {
 
 	// flushMu allows one flush at a time. It is separate from mu so that appends continue during a sync.
 	flushMu locks.Mutex
+	// renameMu is held while segments leave the log and their files are renamed. Appends continue meanwhile.
+	renameMu locks.Mutex
 
 	// mu serializes appends and every other change to the segment list, and guards writer. Code that may queue a task must
 	// release it with [Log.unlock].

@@ -36,9 +36,9 @@ type Reader struct {
 	remote remoteCache
 	seals  *seals.Store // has its own lock
 
-	// renameMu is held while the files of listed segments are renamed or truncated, until the view shows the result.
-	// Appends do not need it. A reader takes it only after an error; see outdated.
-	renameMu locks.Mutex
+	// truncateMu is held while a truncation changes files. A reader takes it only after an error; see outdated. It is
+	// separate from Log.renameMu, so that such a reader does not wait for the syncs of retention or of a commit.
+	truncateMu locks.Mutex
 }
 
 // init prepares a Reader that has no segments yet.

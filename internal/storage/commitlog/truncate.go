@@ -111,6 +111,8 @@ func (l *Log) truncateTo(offset int64, drop dropFunc) error {
 	}
 	// Publish the shorter [logView] before calling Shared; see acquire. Readers of an older view then start over, and
 	// readers of the new view see only bytes that stay. If a reader holds the segment, it keeps the old file.
+	l.truncateMu.Lock()
+	defer l.truncateMu.Unlock()
 	next := logView{segments: v.segments[: keep+1 : keep+1], start: v.start, end: offset, endPos: pos,
 		generation: v.generation + 1}
 	l.view.Store(&next)

@@ -84,9 +84,9 @@ func release(segments []*segment.Segment) {
 // outdated reports whether the caller must discard a result from view v and try again: the log was truncated or
 // compacted in the meantime, or retention deleted a segment and may have caused err.
 func (r *Reader) outdated(v *logView, err error) bool {
-	if err != nil { // a truncation or an edit in progress may be the cause, so wait for its final view
-		r.renameMu.Lock()
-		defer r.renameMu.Unlock()
+	if err != nil { // a truncation in progress may be the cause, so wait for its final view
+		r.truncateMu.Lock()
+		defer r.truncateMu.Unlock()
 	}
 	now := r.view.Load()
 	return now.generation != v.generation || err != nil && now.segments[0] != v.segments[0]
