@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/storage/filter"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/test/harness/must"
@@ -72,7 +73,7 @@ func useRandomly(t *testing.T, s *Segment, seed uint64, withBounds bool) string 
 	operations := []func(){
 		all(func(i, size int64) { note(s.OffsetForTime(1000+i, 0, size, nil)) }),
 		all(func(i, size int64) {
-			note(s.Stretches(Filter{Earliest: 1000 + i, Latest: 2000}, size, next, &IndexStats{}))
+			note(s.Stretches(filter.Filter{To: next, Earliest: 1000 + i, Latest: 2000}, size, next, &IndexStats{}))
 		}),
 		all(func(i, _ int64) { note(s.CollectAborted(100+i, 103+i)) }),
 		all(func(i, size int64) {
