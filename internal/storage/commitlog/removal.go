@@ -21,7 +21,12 @@ func (l *Log) deleteFiles(e deletion.Entry) error {
 	if err := e.Rename(l.o.FS); err != nil {
 		return err
 	}
-	l.afterUnlock(func() { l.removeLater([]deletion.Entry{e}) })
+	l.afterUnlock(func() {
+		// If the change has failed, the view still lists the segment and keeps its reference until the log is closed.
+		if l.Listing().Index(e.Segment) < 0 {
+			l.removeLater([]deletion.Entry{e})
+		}
+	})
 	return nil
 }
 

@@ -3,11 +3,13 @@ package commitlog
 import (
 	"errors"
 	"strings"
+	"syscall"
 	"testing"
 
 	"tidemark/internal/storage/logview"
 	"tidemark/record"
 	"tidemark/test/harness/must"
+	"tidemark/vfs/faultfs"
 )
 
 // appendValues appends n batches of one record each, with values of the given size and rising timestamps.
@@ -93,4 +95,24 @@ func TestScrubStartsOverAfterTruncation(t *testing.T) {
 		t.Fatalf("the second step: done %v, error %v", done, err)
 	}
 	wantNoCorruption(t, w)
+}
+
+func TestFailedFullTruncationKeepsTheListedSegmentsReferenced(t *testing.T) {
+	r := newReplica(t, 15)
+	r.log.o.Background, r.log.o.After = nil, nil
+	r.inject = func(op faultfs.Op, _ string) error {
+		if op == faultfs.Open {
+			return syscall.ENOSPC
+		}
+		return nil
+	}
+	if err := r.log.TruncateFully(20); !errors.Is(err, ErrFailed) || r.log.EndOffset() != 15 {
+		t.Fatalf("log end offset %d, error %v", r.log.EndOffset(), err)
+	}
+	held := r.log.Listing()
+	if !held.Acquire(logview.All) {
+		t.Fatal("the log lists a segment that it has released")
+	}
+	held.Release()
+	must.Succeed(t, r.log.Abandon())
 }
