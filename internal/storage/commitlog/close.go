@@ -84,8 +84,8 @@ func (l *Log) Abandon() error {
 // markClosed waits for a seal that is being written, and then drops the log's references on its segments. Their files
 // close when the last reader is done. The caller has called lockAll.
 func (l *Log) markClosed() {
+	l.setClosed() // first, so that an append that finds the seal store closed does not fail the log
 	l.seals.Close()
-	l.setClosed()
 	l.sealAndRelease(l.writer.pending, false)
 	l.writer.pending = nil
 	l.deleting.Close()

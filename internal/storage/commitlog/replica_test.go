@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"errors"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -62,6 +63,37 @@ func TestCheckpointsAreLoweredBeforeOffsetsAreReused(t *testing.T) {
 			t.Errorf("%s: seals %v, %v; want only that of segment 0", name, stored, err)
 		}
 	}
+}
+
+func TestCheckpointsAreLoweredAgainAfterAConcurrentTruncation(t *testing.T) {
+	r := newReplica(t, 15)
+	must.Succeed(t, r.log.TruncateTo(10))
+	var ends []int64
+	r.log.o.Retract = func(l *Log) error {
+		if ends = append(ends, l.EndOffset()); len(ends) == 1 {
+			return l.TruncateTo(6)
+		}
+		return nil
+	}
+	must.Value(r.log.AppendAsFollower(leaderBatch(t, 6)))
+	if !slices.Equal(ends, []int64{10, 6}) {
+		t.Errorf("the checkpoints were lowered to %v", ends)
+	}
+}
+
+// In the other order, a concurrent append would take the error of the store for a disk failure.
+func TestLogIsClosedBeforeItsSealStore(t *testing.T) {
+	r, closed := newReplica(t, 15), make(chan error)
+	r.inject = func(op faultfs.Op, name string) error {
+		if op == faultfs.WriteAt && strings.HasSuffix(name, seals.File) { // the store cannot be closed during a write
+			go func() { closed <- r.log.Abandon() }()
+			for !r.log.closed() {
+				runtime.Gosched()
+			}
+		}
+		return nil
+	}
+	must.Succeed(t, r.log.seals.Invalidate(0), <-closed)
 }
 
 func TestFetchIsRepeatedAfterAFullDisk(t *testing.T) {

@@ -34,17 +34,19 @@ func (l *Log) TruncateTo(offset int64) error {
 // lockForAppend locks mu and makes sure that the log may be appended to. The caller unlocks mu even after an error.
 func (l *Log) lockForAppend() error {
 	l.mu.Lock()
-	if err := l.writable(); err != nil || l.writer.retracted {
-		return err
+	for {
+		if err := l.writable(); err != nil || l.writer.retracted {
+			return err
+		}
+		generation := l.Generation()
+		l.mu.Unlock()
+		err := l.retract()
+		l.mu.Lock()
+		if err != nil {
+			return err
+		}
+		l.writer.retracted = l.Generation() == generation // a truncation or an edit may have lowered an offset again
 	}
-	l.mu.Unlock()
-	err := l.retract()
-	l.mu.Lock()
-	if err != nil {
-		return err
-	}
-	l.writer.retracted = true
-	return l.writable()
 }
 
 // retract removes all references to records beyond the log end from the checkpoints and verification records. It must
