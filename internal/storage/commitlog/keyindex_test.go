@@ -175,6 +175,9 @@ func TestKeyIndexFollowsCompactionAndRetention(t *testing.T) {
 	must.Succeed(t, out.Open(0), out.Add(keyedBatch(199, "a", 4096)), out.Finish())
 	must.Succeed(t, w.log.Commit(logview.Edit{Old: w.log.view.Load().segments[:2], New: out.Done}))
 	w.wantFiles(200)
+	if pending := w.keys.Pending(w.log); !slices.Equal(pending, out.Done) {
+		t.Errorf("%d segments are pending, want only the new one", len(pending))
+	}
 	w.build().tick()
 	w.wantFound(&w.log.Reader, "a49", 2, 199, 249)
 	must.Succeed(t, w.log.SetStartOffset(200))

@@ -38,7 +38,7 @@ type Indexer struct {
 
 // check is what is known about the key index of a base offset.
 type check struct {
-	// generation is that of the log when the index matched. In any other, the segment may have different batches.
+	// generation is that of the segment when the index matched.
 	generation uint64
 	// failed means that a search could not use the index, so the next check must read the whole file.
 	failed bool
@@ -105,7 +105,7 @@ func (x *Indexer) Pending(log Log) (pending []*segment.Segment) {
 		return nil
 	}
 	for _, s := range view.Inactive() {
-		if c, known := x.lastCheck(log, s); !known || c.failed || c.generation != view.Generation {
+		if c, known := x.lastCheck(log, s); !known || c.failed || c.generation != s.Generation() {
 			pending = append(pending, s)
 		}
 	}
@@ -172,7 +172,7 @@ func (x *Indexer) ensure(ctx context.Context, log Log, s *segment.Segment, pace 
 				return err
 			}
 		}
-		x.record(log, s, check{generation: held.Generation})
+		x.record(log, s, check{generation: s.Generation()})
 		return nil
 	})
 	if err == nil || errors.Is(err, segment.ErrNotInLog) || errors.Is(err, errNotNeeded) || !isInactive(log, s) {

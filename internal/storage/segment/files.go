@@ -204,6 +204,10 @@ func (s *Segment) IndexSizes() (offsets, times int64, err error) {
 	return sizes[0], sizes[1], nil
 }
 
+// Generation identifies the batches of an inactive segment, so a job can keep results under it. No other segment of the
+// log has the same value, and a truncation changes it.
+func (s *Segment) Generation() uint64 { return s.current.load().generation }
+
 // nextGeneration invalidates what is cached about the positions of batches.
 func (s *Segment) nextGeneration() {
 	s.current.update(func(f *fileSet) { f.generation = s.env.Pages.NewGeneration() })
