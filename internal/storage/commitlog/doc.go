@@ -48,7 +48,9 @@
 //
 // A job, such as compaction or the scrub, keeps its state in its own package and declares the methods that it needs in
 // an interface. It learns of new work from Options.Changed, reads through [Log.Snapshot] or [Log.WithSegment], and
-// starts over after [ErrChanged]. Package logdir schedules the jobs, so a new one needs no change here.
+// starts over after [ErrChanged]. It gets the records of a segment from [segment.Segment.ScanRecords], and keeps its
+// results under [segment.Segment.Generation]. Package keyindexer is a short example. A new job is connected in
+// logdir/jobs.go, and needs no change here.
 //
 // # Concurrency
 //
@@ -56,7 +58,7 @@
 // the view, the settings and the health. The locks are taken in this order, and before those of lower packages:
 //
 //  1. Log.flushMu: a flush, a write of the manifest, or the renames of a commit.
-//  2. commitState.mu: the shared sync for flush.messages, which must not wait for those.
+//  2. groupCommit.mu: the shared sync for flush.messages, which must not wait for those.
 //  3. Log.renameMu: renaming the files of segments that leave the log.
 //  4. Log.mu: the writer. An append takes none of the others.
 //  5. Reader.truncateMu: a truncation in progress. A read waits for it only after an error.

@@ -87,7 +87,7 @@ func (l *Log) flushLocked(offset int64) error {
 }
 
 // flushFrom returns the offset at which the next flush begins.
-func (l *Log) flushFrom() int64 { return min(l.RecoveryPoint(), l.commit.synced.Load()) }
+func (l *Log) flushFrom() int64 { return min(l.RecoveryPoint(), l.groupCommit.synced.Load()) }
 
 // unflushed acquires and returns the segments with unflushed batches below offset. It begins with the segment of the
 // last flushed batch, whose indexes a group commit has left out. If all is set, it includes an empty active segment.
@@ -149,7 +149,7 @@ func (l *Log) advanceRecoveryPoint(offset int64) {
 	if !l.epochs.Dirty() && l.view.Load().restoring == nil {
 		raiseOffset(&l.recoveryPoint, offset)
 	}
-	raiseOffset(&l.commit.synced, offset)
+	raiseOffset(&l.groupCommit.synced, offset)
 }
 
 func raiseOffset(offset *atomic.Int64, to int64) {

@@ -11,10 +11,10 @@ import (
 // With Options.FlushSlots, an append that reaches flush.messages only makes a flush due. The caller acknowledges
 // records up to [Log.AckLimit] and calls [Log.FlushIfDue], whose sync covers all appends so far (group commit).
 
-// commitState tracks the flushes that flush.messages requires. Only a truncation lowers its offsets.
-type commitState struct {
+// groupCommit tracks the flushes that flush.messages requires. Only a truncation lowers its offsets.
+type groupCommit struct {
 	// mu keeps the log from being truncated or closed during FlushIfDue. It is separate from flushMu, which compaction
-	// holds while it syncs whole segments.
+	// holds while it renames segments.
 	mu locks.Mutex
 	// synced is the offset below which the batches are durable. The recovery point cannot serve for that: it rises
 	// with the log start offset, and it stays behind while a full disk has no room for the leader epochs.
@@ -29,9 +29,9 @@ type commitState struct {
 // limit, so it is false for a failed or closed log.
 func (l *Log) AckLimit() (limit int64, flushDue bool) {
 	end := l.EndOffset() // read first, because an append sets required before it moves the end
-	synced := l.commit.synced.Load()
+	synced := l.groupCommit.synced.Load()
 	if l.o.FlushSlots == nil || synced >= end ||
-		synced >= l.commit.required.Load() && end-synced < l.config().FlushMessages {
+		synced >= l.groupCommit.required.Load() && end-synced < l.config().FlushMessages {
 		return end, false
 	}
 	return synced, l.writable() == nil
@@ -40,13 +40,13 @@ func (l *Log) AckLimit() (limit int64, flushDue bool) {
 // DefersFlushes reports whether an append may end above [Log.AckLimit].
 func (l *Log) DefersFlushes() bool {
 	return l.o.FlushSlots != nil &&
-		(l.config().FlushMessages != math.MaxInt64 || l.commit.synced.Load() < l.commit.required.Load())
+		(l.config().FlushMessages != math.MaxInt64 || l.groupCommit.synced.Load() < l.groupCommit.required.Load())
 }
 
 // requireFlush makes a flush due if an append up to end reaches flush.messages. The caller holds mu.
 func (l *Log) requireFlush(end int64) {
-	if end-max(l.commit.synced.Load(), l.commit.required.Load()) >= l.config().FlushMessages {
-		l.commit.required.Store(end)
+	if end-max(l.groupCommit.synced.Load(), l.groupCommit.required.Load()) >= l.config().FlushMessages {
+		l.groupCommit.required.Store(end)
 	}
 }
 
@@ -58,8 +58,8 @@ func (l *Log) FlushIfDue() error {
 	}
 	l.o.FlushSlots <- struct{}{}
 	defer func() { <-l.o.FlushSlots }()
-	l.commit.mu.Lock()
-	defer l.commit.mu.Unlock()
+	l.groupCommit.mu.Lock()
+	defer l.groupCommit.mu.Unlock()
 
 	l.mu.Lock() // waits for an unfinished append
 	v, err := l.view.Load(), l.writable()
@@ -98,7 +98,7 @@ func (l *Log) flushBatches(v *logView) error {
 }
 
 // truncate must be called before a truncation to offset, under [Log.lockAll].
-func (c *commitState) truncate(offset int64) {
+func (c *groupCommit) truncate(offset int64) {
 	c.synced.Store(min(c.synced.Load(), offset))
 	c.required.Store(min(c.required.Load(), offset))
 }

@@ -38,7 +38,7 @@ type Log struct {
 	Reader
 
 	// lostTail is the offset range that Open skipped because its records were missing at the end of the log. It is valid
-	// until the next truncation or append.
+	// until the next truncation or append. Only Open writes it.
 	lostTail struct{ from, to int64 }
 
 	// These fields can be read without a lock.
@@ -78,12 +78,14 @@ type Log struct {
 		truncatedForFuture int64          // see [Log.stateToCopy]
 	}
 
-	commit     commitState
-	deleting   deletion.Queue   // guarded by renameMu
-	manifest   manifest.Tracker // guarded by flushMu
-	corruption corruptionState
-	epochCheck leaderepoch.Check
-	space      restore.Space
+	deleting deletion.Queue   // guarded by renameMu, except for RemoveLater
+	manifest manifest.Tracker // guarded by flushMu
+
+	// These fields do their own synchronization.
+	groupCommit groupCommit
+	corruption  corruptionState
+	epochCheck  leaderepoch.Check
+	space       restore.Space
 }
 
 func newLog(o Options) *Log {

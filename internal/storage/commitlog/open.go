@@ -230,7 +230,7 @@ func (l *loader) finishOpen(segments []*segment.Segment) error {
 	if l.o.Clean {
 		l.recoveryPoint.Store(end)
 	}
-	l.commit.synced.Store(l.RecoveryPoint())
+	l.groupCommit.synced.Store(l.RecoveryPoint())
 	if l.writer.active, err = segments[len(segments)-1].Activate(end); err != nil {
 		return err
 	}

@@ -104,8 +104,8 @@ type Options struct {
 	Reserved *restore.ReservedSpace
 	// After runs a task after a delay. The log uses it to remove *.deleted files. If it is nil, there is no delay.
 	After func(delay time.Duration, task func())
-	// Failed, if set, is called once with the first I/O error of an append, flush, roll or truncation. The log is
-	// locked during the call, so Failed must not call back into it.
+	// Failed, if set, is called once with the first I/O error of an append, flush, roll or truncation. Any lock may
+	// be held during the call, so Failed must not call back into it.
 	Failed func(error)
 
 	// Save, if set, is called when the recovery point has moved past corruption, or past a gap in the leader's offsets.

@@ -31,7 +31,8 @@ func (l *Log) ReplaceFailed(err error) error { return l.failUnlessFull("compact 
 
 // Commit applies an edit, whose new segments come from [Log.NewReplacement]. The old files are removed after
 // file.delete.delay.ms, once their last reader is done, and so are producer snapshots that no longer match a base
-// offset. Only one job at a time may prepare an edit of a log, because Commit removes all other .cleaned files.
+// offset. Only one job at a time may prepare an edit of a log, because Commit removes all other .cleaned files. The
+// log does not enforce that; a job reserves the partition with the cleaner, as cleaner.Cleaner.Repair does.
 //
 // Each step is durable before the next begins, so both Kafka and [Open] can recover from a crash at any point. The
 // replacement takes effect when the last .cleaned file is renamed to .swap.

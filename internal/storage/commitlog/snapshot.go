@@ -8,7 +8,7 @@ import (
 )
 
 // Listing returns a snapshot without references, and without the high watermark and the last stable offset, which only
-// a [Log] has.
+// a [Log] has. It is for tools that have only a Reader; a job uses [Log.Snapshot].
 func (r *Reader) Listing() *logview.Snapshot {
 	v := r.view.Load()
 	start := v.start.Offset

@@ -20,7 +20,7 @@ func (l *Log) unlock() {
 // lockAll blocks appends, flushes and the renaming of removed segments.
 func (l *Log) lockAll() {
 	l.flushMu.Lock()
-	l.commit.mu.Lock()
+	l.groupCommit.mu.Lock()
 	l.renameMu.Lock()
 	l.mu.Lock()
 }
@@ -30,7 +30,7 @@ func (l *Log) unlockAll() {
 	l.writer.afterUnlock = nil
 	l.mu.Unlock()
 	l.renameMu.Unlock()
-	l.commit.mu.Unlock()
+	l.groupCommit.mu.Unlock()
 	l.flushMu.Unlock()
 	l.changed()
 	l.background(tasks)

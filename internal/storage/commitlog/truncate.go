@@ -70,7 +70,7 @@ func (l *Log) retract() error {
 func (l *Log) noteTruncation(offset int64) {
 	l.writer.retracted = false
 	l.setStart(l.start().Truncated(offset))
-	l.commit.truncate(offset)
+	l.groupCommit.truncate(offset)
 	l.writer.truncatedTo = min(l.writer.truncatedTo, offset)
 	l.writer.truncatedForFuture = min(l.writer.truncatedForFuture, offset)
 }
