@@ -34,7 +34,11 @@ type queue struct {
 
 func startQueue(t *testing.T, more map[string]string) *queue {
 	more["share.coordinator.state.topic.num.partitions"] = "1"
-	q := &queue{Broker: brokertest.Start(t, t.TempDir(), more), t: t}
+	return newQueue(t, brokertest.Start(t, t.TempDir(), more))
+}
+
+func newQueue(t *testing.T, b *broker.Broker) *queue {
+	q := &queue{Broker: b, t: t}
 	q.client = brokertest.Client(t, q.Broker)
 	q.topic = kafka.UUID(must.Value(kadm.NewClient(q.client).CreateTopic(t.Context(), 1, 1, nil, "a")).ID)
 	done := make(chan error)

@@ -13,9 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/broker"
+	"tidemark/internal/coordinators/share"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -61,6 +63,7 @@ func (d *stalledDisk) start(t *testing.T) *broker.Broker {
 	t.Helper()
 	b, err := brokertest.TryStart(t, broker.Options{FS: faultfs.Wrap(d.mem, d), Properties: map[string]string{
 		"log.dirs": "/data", "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": "",
+		"share.coordinator.state.topic.num.partitions": "1", "group.share.record.lock.duration.ms": "60000",
 		"log.index.size.max.bytes": "1024", "log.roll.ms": "1", "replica.high.watermark.checkpoint.interval.ms": "10"}})
 	if err != nil {
 		t.Fatal(err)
@@ -119,4 +122,25 @@ func TestCleanStartSyncsNoPartition(t *testing.T) {
 			return nil
 		})
 	}
+}
+
+// A member releases a record while the fetch of another one waits for the disk. That fetch then gets the record.
+func TestShareAcknowledgementWaitsForNoRead(t *testing.T) {
+	disk := &stalledDisk{mem: vfs.NewMem(), match: func(op faultfs.Op, name string) bool {
+		return op == faultfs.ReadAt && name == "/data/a-0/00000000000000000001.log"
+	}}
+	q := newQueue(t, disk.start(t))
+	for _, age := range []time.Duration{time.Second, 0} { // one segment each
+		must.Succeed(t, q.client.ProduceSync(t.Context(),
+			&kgo.Record{Topic: "a", Timestamp: time.Now().Add(-age)}).FirstErr())
+	}
+	first, second := q.member("first"), q.member("second")
+	first.send().expect("0#1")
+
+	resume := disk.stall(t)
+	second.send()
+	disk.awaitBlocked(t, "/data/a-0/00000000000000000001.log")
+	first.send(judging(0, share.Release)).expect()
+	resume()
+	second.expect("0#2")
 }
