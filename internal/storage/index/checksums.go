@@ -1,6 +1,9 @@
 package index
 
-import "hash/crc32"
+import (
+	"hash/crc32"
+	"slices"
+)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -26,6 +29,7 @@ func (c *checksums) extend(data []byte, pos, pageSize int64) {
 // before returns the checksums without those from a page on.
 func (c checksums) before(page, pageSize int64) checksums {
 	if c.size < page*pageSize {
+		c.pages = slices.Clip(c.pages) // a reader may have extended another copy
 		return c
 	}
 	return checksums{size: page * pageSize, pages: c.pages[:page:page]}
@@ -66,6 +70,9 @@ func (t *table[E]) readPages(s state[E], first, count int64) ([]byte, error) {
 // if they differ from what the index has seen before, and otherwise expects them in later reads.
 func (t *table[E]) VerifyPrefix(data []byte) error {
 	now := t.Savepoint()
+	if now.state.loaded { // a truncation may have preallocated the file again
+		data = data[:min(int64(len(data)), now.state.n*t.entrySize)]
+	}
 	return t.verify(now.state, now.sums, data[:int64(len(data))/t.entrySize*t.entrySize], 0)
 }
 

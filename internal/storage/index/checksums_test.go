@@ -36,3 +36,9 @@ func TestChangedPageIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestVerifyPrefixIgnoresPreallocatedSpace(t *testing.T) {
+	x := OpenOffsetIndex(Options{Files: filecache.New(vfs.NewMem(), 1), Name: "0.index", MaxSizeBytes: pageBytes})
+	must.Succeed(t, errors.Join(x.Grow(), x.VerifyPrefix(make([]byte, pageBytes))))
+	must.Succeed(t, errors.Join(x.Buffer(1, 100), x.WriteBuffered(), x.Check(CheckOptions{})))
+}
