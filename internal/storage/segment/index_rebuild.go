@@ -90,31 +90,49 @@ func (s *Segment) rebuildWith(b *indexBuilder) (txnProblem string, err error) {
 	}
 	draft := s.draftSummary(end.pos)
 	b.summary = draft
-	sc := s.scan(0, end.pos, scanOptions{checksums: true, gaps: true, noIndex: true, mayBeTorn: true})
-	defer sc.close()
-	for sc.next() {
-		if sc.Header().LastOffset >= end.next { // its entry would put those of later appends out of order
-			sc.rejectBeyond(end.next)
-			continue
-		}
-		if err := cmp.Or(b.add(BatchOf(sc.Header(), sc.Pos())), txns.batch(&sc)); err != nil {
-			return "", err
-		}
+	err = s.scanForRebuild(end, func(sc *scanner) error {
+		return cmp.Or(b.add(BatchOf(sc.Header(), sc.Pos())), txns.batch(sc))
+	})
+	if err == nil {
+		err = b.sync(end.next == batchlog.NoLimit)
 	}
-	if err := cmp.Or(sc.ioErr(), b.sync(end.next == batchlog.NoLimit)); err != nil {
+	if err != nil {
 		return "", err
 	}
 	b.summary = nil // adoptSummary adds the later batches
 	if err := s.installIndexes(b, appended); err != nil {
 		return "", err
 	}
-	if sc.End() == end.pos {
-		s.setVerified()
-	}
 	if draft != nil {
 		err = s.adoptSummary(draft, end.pos)
 	}
 	return txns.problem, err
+}
+
+// scanForRebuild verifies the log up to end, and calls fn for each good batch. It uses no index.
+//
+// A bad tail may be the result of a crash, and is left to recovery. But an unreadable one is recorded, so that
+// [Segment.RetryUnreadable] completes the indexes if the failure was temporary.
+func (s *Segment) scanForRebuild(end logEnd, fn func(*scanner) error) error {
+	sc := s.scan(0, end.pos, scanOptions{checksums: true, gaps: true, noIndex: true, mayBeTorn: true})
+	defer sc.close()
+	for sc.next() {
+		if sc.Header().LastOffset >= end.next { // its entry would put those of later appends out of order
+			sc.rejectBeyond(end.next)
+		} else if err := fn(&sc); err != nil {
+			return err
+		}
+	}
+	if sc.Err() == nil {
+		s.setVerified()
+	}
+	bad := Corruption{Pos: sc.End(), End: end.pos, Err: batchlog.AsCorruption(sc.Err())}
+	bad.From, _ = sc.NextOffset()
+	bad.To = min(end.next, cmp.Or(s.limit.Load(), batchlog.NoLimit))
+	if bad.Err != nil && bad.To != batchlog.NoLimit && s.Unreadable(bad.Pos, bad.End) {
+		s.recordCorruption(bad)
+	}
+	return sc.ioErr()
 }
 
 // installIndexes adds the batches that were appended during a rebuild, and puts the new indexes in the place of the old

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
@@ -179,4 +180,44 @@ func TestCrashDuringARebuildLeavesOldOrNewFiles(t *testing.T) {
 	}
 	must.Succeed(t, rebuildAll(d.open()))
 	d.afterPowerLoss().wantFiles(t, after)
+}
+
+func TestIndexesRebuiltDuringAnOutageAreCompletedAfterIt(t *testing.T) {
+	for name, rebuild := range map[string]func(*Segment){
+		"all":          func(s *Segment) { must.Succeed(t, rebuildAll(s)) },
+		"transactions": func(s *Segment) { collect(t, s) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, roll := range []bool{false, true} {
+				d := newDisk(t)
+				s := grow(t, d.create(t), 0, 5)
+				if roll {
+					must.Succeed(t, writerOf(s).Finish())
+					s.SetLimit(110)
+				}
+				d.inject = failing(faultfs.ReadAt, "", syscall.EIO)
+				rebuild(s)
+				later := s.env.Clock().Add(unreadableBackoff)
+				d.inject, s.env.Clock = nil, func() time.Time { return later }
+				must.Succeed(t, errors.Join(s.RetryUnreadable(), writerOf(s).Finish()))
+				wantLargest(t, s, 1004)
+				d.wantFiles(t, finishedFiles(t, 5))
+			}
+		})
+	}
+}
+
+func TestTruncationDropsAbortsAfterATemporaryReadError(t *testing.T) {
+	d := newDisk(t)
+	s := grow(t, d.create(t), 0, 5)
+	pos := must.Value(s.TruncationPosition(106, sizeOf(t, s)))
+	d.inject = func(op faultfs.Op, name string) error {
+		err := failing(faultfs.ReadAt, layout.TxnIndex, syscall.EIO)(op, name)
+		if err != nil {
+			d.inject = nil
+		}
+		return err
+	}
+	must.Succeed(t, must.Value(s.Truncate(106, pos)).Finish())
+	d.wantFiles(t, finishedFiles(t, 3))
 }

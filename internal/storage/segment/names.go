@@ -60,8 +60,12 @@ func (g *nameGuard) release(cleanUp func()) {
 }
 
 // ReleaseNames keeps the remaining users of a closed log from changing the segment's indexes and timestamp summary,
-// because the path of the directory may soon belong to another log.
-func (s *Segment) ReleaseNames() { s.names.release(func() {}) }
+// because the path of the directory may soon belong to another log. It waits for a rebuild that is renaming its files.
+func (s *Segment) ReleaseNames() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.names.release(func() {})
+}
 
 // disownFiles removes the summary and the key index of a segment that leaves the log.
 func (s *Segment) disownFiles() {

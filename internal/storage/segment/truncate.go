@@ -69,10 +69,15 @@ func (s *Segment) continueAt(end logEnd, truncateLog func() error) (*Writer, err
 	if err != nil || problem != "" {
 		err = s.rebuildAfter(problem, err)
 	}
-	if err == nil && txnProblem != "" {
-		err = s.rebuildTxns(txnProblem)
+	if err != nil || txnProblem == "" {
+		return w, err
 	}
-	return w, err
+	if err := s.rebuildTxns(txnProblem); err != nil {
+		return w, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return w, s.truncateTxns(end.next) // the rebuild keeps a file that has become readable again
 }
 
 // recomputeLargest finds the largest timestamp after a truncation, from the last time index entry and the batches after

@@ -40,11 +40,12 @@ func (s *Segment) replayTxns(reason string) error {
 	have = txnsBelow(have, appended.from.next)
 	old := txnFilter{rest: s.plausibleTxns(have), lastMarker: map[int64]int64{}}
 	replayed, err := s.env.Aborted(s, func(fn BatchFunc) error {
-		return s.eachBatch(appended.from.pos, func(h record.Header, load func() ([]byte, error)) error {
-			if err := old.batch(h, load); err != nil {
-				return err
+		return s.scanForRebuild(appended.from, func(sc *scanner) error {
+			err := old.batch(sc.Header(), sc.Batch)
+			if err == nil {
+				err = fn(sc.Header(), sc.Batch)
 			}
-			return fn(h, load)
+			return batchlog.IgnoreCorruption(err)
 		})
 	})
 	if err != nil {
@@ -111,19 +112,6 @@ func (s *Segment) replaceTxns(old, draft *index.TxnIndex, txns []index.AbortedTx
 		return nil
 	}
 	return err
-}
-
-// eachBatch calls fn for every batch in the first size bytes, and continues if fn reports corruption. Unlike
-// Batches it uses no index, so it can run during a check.
-func (s *Segment) eachBatch(size int64, fn BatchFunc) error {
-	sc := s.scan(0, size, scanOptions{checksums: true, gaps: true, noIndex: true, mayBeTorn: true})
-	defer sc.close()
-	for sc.next() {
-		if err := batchlog.IgnoreCorruption(fn(sc.Header(), sc.Batch)); err != nil {
-			return err
-		}
-	}
-	return sc.ioErr()
 }
 
 // plausibleTxns drops entries that contradict themselves, and stops at the first entry that is out of order.
