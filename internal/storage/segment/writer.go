@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"syscall"
 
 	"tidemark/internal/storage/index"
 )
@@ -71,6 +72,9 @@ func (s *Segment) Activate(next int64) (*Writer, error) {
 	size, err := s.Size()
 	if err != nil {
 		return nil, err
+	}
+	if s.current.load().unstored != 0 { // the scrub skips an active segment, but a failed Open is retried
+		return nil, fmt.Errorf("activate segment %020d: %w: %w", s.base, errUnstored, syscall.ENOSPC)
 	}
 	s.current.update(func(f *fileSet) { f.inherited, f.seal = logEnd{size, next}, sealAbsent })
 	defer s.flush.dirty.Store(true)
