@@ -106,15 +106,14 @@ func (s *Segment) rejectedForEpoch(c Corruption) (record.Header, bool) {
 // RetryEpochs forgets the corruption that was only a mistake of the epoch cache, after that has been corrected. It
 // leaves transactional batches to a repair, because the state of their transactions may have been derived without them.
 func (s *Segment) RetryEpochs() error {
-	found := false
+	var intact []int64
 	for _, c := range s.knownCorruption() {
 		if h, ok := s.rejectedForEpoch(c); ok && s.matchesEpochCache(&h) && !h.IsTransactional() {
-			s.forgetCorruption(func(one Corruption) bool { return one.Pos == c.Pos })
-			found = true
+			intact = append(intact, c.Pos)
 		}
 	}
-	if !found {
+	if len(intact) == 0 {
 		return nil
 	}
-	return s.reindex("the leader epochs were corrected")
+	return s.reindex(intact, "the leader epochs were corrected")
 }

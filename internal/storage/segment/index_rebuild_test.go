@@ -198,7 +198,14 @@ func TestIndexesRebuiltDuringAnOutageAreCompletedAfterIt(t *testing.T) {
 				d.inject = failing(faultfs.ReadAt, "", syscall.EIO)
 				rebuild(s)
 				later := s.env.Clock().Add(unreadableBackoff)
-				d.inject, s.env.Clock = nil, func() time.Time { return later }
+				s.env.Clock = func() time.Time { return later }
+				incomplete := s.files().txns
+				d.inject = func(faultfs.Op, string) error {
+					if !s.Corrupt() && s.TxnsReady() && s.current.load().txns == incomplete {
+						t.Error("the batches are readable, and the transaction index that lacks them is trusted")
+					}
+					return nil
+				}
 				must.Succeed(t, errors.Join(s.RetryUnreadable(), writerOf(s).Finish()))
 				wantLargest(t, s, 1004)
 				d.wantFiles(t, finishedFiles(t, 5))

@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"io"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -109,31 +110,35 @@ func (s *Segment) RetryUnreadable() error {
 	if !s.Corrupt() || !s.retryDue() {
 		return nil
 	}
-	found := false
+	var intact []int64
 	for _, d := range s.knownCorruption() {
 		if !d.IsUnreadable() {
 			continue
 		}
 		if eachChunk(s.files().log, d.Pos, d.End, func(int64, []byte) error { return nil }) == nil {
-			s.forgetCorruption(func(one Corruption) bool { return one.Pos == d.Pos })
-			found = true
+			intact = append(intact, d.Pos)
 		}
 	}
-	if !found {
+	if len(intact) == 0 {
 		return nil
 	}
 	// Forget the failed reads, so that other corruption in their range is not retried forever.
 	s.content.update(func(f *contentInfo) { f.unreadable.from, f.unreadable.to = 0, 0 })
-	return s.reindex("sectors of the log are readable again")
+	return s.reindex(intact, "sectors of the log are readable again")
 }
 
-// reindex discards the summary and rebuilds the indexes, which may lack batches that no longer count as corrupt.
-func (s *Segment) reindex(reason string) error {
+// reindex forgets the corrupt ranges that start at the given positions. The summary and the indexes may lack their
+// batches, so readers must stop trusting those first.
+func (s *Segment) reindex(intact []int64, reason string) error {
 	if sum := s.summary.load(s); sum != nil {
 		s.summary.discard(sum, errors.New(reason))
 	}
 	defer s.env.lowered.Add(1) // the largest timestamp may change
 	s.checkMu.Lock()
 	defer s.checkMu.Unlock()
+	s.current.update(func(f *fileSet) {
+		f.level, f.txnLevel, f.seal, f.mustRebuild = unchecked, unchecked, sealAbsent, true
+	})
+	s.forgetCorruption(func(c Corruption) bool { return slices.Contains(intact, c.Pos) })
 	return s.backend.rebuildLocked(reason)
 }
