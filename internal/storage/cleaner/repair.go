@@ -31,9 +31,11 @@ func (c *Cleaner) AcceptLoss(ctx context.Context, tp kafka.TopicPartition, log *
 	return report, err
 }
 
-// CommitBackfill runs [restore.Backfill.Commit] in the same way as [Cleaner.Repair].
+// CommitBackfill runs [restore.Backfill.Commit] in the same way as [Cleaner.Repair]. It cancels a running repair, which
+// may be waiting for another broker, because the caller fetches for other partitions too.
 func (c *Cleaner) CommitBackfill(ctx context.Context, tp kafka.TopicPartition, log *commitlog.Log, b *restore.Backfill,
 ) error {
+	defer c.Pause(tp)()
 	return c.runRepair(ctx, tp, log, b.Commit)
 }
 
