@@ -159,7 +159,8 @@ func (p *Partition) LastRemoteFailure() *RemoteFailure { return p.remoteFailure.
 
 // noteFailure counts and logs an error if it comes from object storage. Such an error includes the object's key.
 func (r *remoteReaders) noteFailure(p *Partition, err error) {
-	if errors.Is(err, commitlog.ErrCorruptMessage) { // the log has counted and logged the corruption
+	// The log has counted and logged any corruption.
+	if errors.Is(err, commitlog.ErrCorruptMessage) && !errors.Is(err, commitlog.ErrRestoring) {
 		p.remoteFailure.Store(&RemoteFailure{Err: err, Time: r.clock()})
 	}
 	if !errors.Is(err, segment.ErrRemoteFailed) {

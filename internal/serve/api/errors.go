@@ -52,6 +52,7 @@ var codes = []errorCode{
 	{replica.ErrBehindTier, kerr.KafkaStorageError.Code},
 	{replica.ErrReadersBusy, kerr.KafkaStorageError.Code},
 
+	{commitlog.ErrRestoring, kerr.KafkaStorageError.Code},
 	{replica.ErrAwaitingRepair, kerr.KafkaStorageError.Code},
 	{replica.ErrUnknownPartition, kerr.UnknownTopicOrPartition.Code},
 	{replica.ErrUnknownTopicID, kerr.UnknownTopicID.Code},

@@ -146,7 +146,7 @@ const parallelSyncs = 8
 func (l *Log) advanceRecoveryPoint(offset int64) {
 	l.lastFlushMs.Store(l.now())
 	offset = min(offset, l.EndOffset())
-	if !l.epochs.Dirty() && l.view.Load().restoring == nil {
+	if !l.epochs.Dirty() && l.view.Load().restoringBelow == 0 {
 		raiseOffset(&l.recoveryPoint, offset)
 	}
 	raiseOffset(&l.groupCommit.synced, offset)

@@ -7,6 +7,10 @@ import (
 	"tidemark/record"
 )
 
+// ErrRestoring means that a read needs the outcome of a transaction while a commit is correcting the transaction
+// indexes. The caller should retry, even if the partition has no other replica.
+var ErrRestoring = fmt.Errorf("%w: the log is being restored", ErrCorruptMessage)
+
 // PendingRepair returns the first corrupt range with an offset at or after from, if other replicas may yet restore it.
 func (r *Reader) PendingRepair(from int64) (CorruptRange, bool) {
 	if r.HasPeers() && r.env.Corruptions() > 0 {
@@ -23,9 +27,8 @@ func (r *Reader) PendingRepair(from int64) (CorruptRange, bool) {
 // corruption that awaits repair. Its marker may be there, and an index that was rebuilt without the marker gives it the
 // outcome of the producer's next transaction.
 func (r *Reader) checkOutcomesKnown(v *logView, i int, from, to int64) error {
-	// Only a peer's copy can lack intact batches.
-	if v.restoring != nil && v.restoring.From < to && from < v.restoring.To && r.HasPeers() {
-		return fmt.Errorf("%w: offset %d is being restored", ErrCorruptMessage, from)
+	if from < v.restoringBelow {
+		return ErrRestoring
 	}
 	corrupt, found := r.PendingRepair(from)
 	if !found {

@@ -174,8 +174,11 @@ func (l *Log) replaceable(e logview.Edit) error {
 	}
 	v := l.view.Load()
 	i := e.Position(v.segments)
-	if i+len(e.Old) >= len(v.segments) || !slices.Equal(v.segments[i:i+len(e.Old)], e.Old) ||
-		e.DependsOn != nil && e.DependsOn.Generation != v.generation {
+	if i+len(e.Old) >= len(v.segments) || !slices.Equal(v.segments[i:i+len(e.Old)], e.Old) {
+		return ErrChanged
+	}
+	// If the edit fills a gap, only the next segment shows whether retention has passed it.
+	if d := e.DependsOn; d != nil && (d.Generation != v.generation || v.segments[i+len(e.Old)].BaseOffset() != e.End()) {
 		return ErrChanged
 	}
 	return nil

@@ -26,8 +26,7 @@ func (l *Log) stageDerived(e logview.Edit) (staged []string, err error) {
 	if e.Replay == nil {
 		return nil, nil
 	}
-	v := e.DependsOn
-	l.setRestoring(&logview.Range{From: e.New[0].BaseOffset(), To: v.NextOffset(e.Position(v.Segments) + len(e.Old) - 1)})
+	l.setRestoring(e.End())
 	states, atEnd, err := e.Replay.Advance()
 	if err != nil {
 		return nil, err
@@ -86,14 +85,14 @@ func (l *Log) unstageDerived(staged []string) (err error) {
 	if err != nil {
 		return l.fail("repair "+l.name, err)
 	}
-	l.setRestoring(nil)
+	l.setRestoring(0)
 	return nil
 }
 
-func (l *Log) setRestoring(r *logview.Range) {
+func (l *Log) setRestoring(below int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.publish(func(v *logView) { v.restoring = r })
+	l.publish(func(v *logView) { v.restoringBelow = below })
 }
 
 // dropOptionalSnapshots durably removes the snapshots after an offset that belong to no segment. They may be wrong too.
@@ -121,7 +120,7 @@ func (l *Log) installDerived(replay logview.Replay) error {
 		finished--
 	}
 	l.mu.Lock()
-	l.restartReaders() // those that have not seen logView.restoring
+	l.publish(func(v *logView) { v.generation++ }) // restarts the reads that have not seen restoringBelow
 	l.mu.Unlock()
 	for _, s := range states[:finished] {
 		l.mu.Lock()
@@ -172,11 +171,6 @@ func (l *Log) adoptProducers(replay logview.Replay, atEnd *producerstate.Manager
 		l.writer.producers.Adopt(atEnd)
 		l.refreshFirstUnstable()
 	}
-}
-
-// restartReaders makes the current reads start over. The caller holds mu.
-func (l *Log) restartReaders() {
-	l.publish(func(v *logView) { v.generation++ })
 }
 
 // rederive corrects the state after segment i; see [restore.Restorer.Rederive]. It goes backward, because after a crash

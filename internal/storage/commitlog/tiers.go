@@ -133,6 +133,10 @@ func (t TieredLog) readRemote(v *logView, p *remoteRange, offset int64, o ReadOp
 		out = emptySlice(o)
 		out.SegmentBase = d.Base
 		if err = part.fill(&out, s.Segment, o); err == nil && o.Isolation == ReadCommitted && part.size > 0 {
+			if offset < v.restoringBelow { // the marker of a remote transaction may be in a local segment
+				out.Release()
+				return Slice{}, false, ErrRestoring
+			}
 			out.AbortedTxns, err = t.collectAborted(v, p, i, s.Segment, offset, part.verified.Next)
 		}
 		return out, err == nil, err

@@ -26,10 +26,10 @@ type logView struct {
 	// generation is incremented whenever a truncation or compaction changes existing batches. Appends, rolls and retention
 	// do not change it. A reader that sees it change starts over.
 	generation uint64
-	// restoring holds the offsets of an edit while its derived state is staged (replace_derived.go). Meanwhile the
-	// transaction indexes may not match these offsets, and the recovery point stays, because the staged files do not
-	// cover later appends. It is nil at other times.
-	restoring *logview.Range
+	// restoringBelow is the end offset of an edit while its derived state is staged (replace_derived.go). Meanwhile the
+	// transaction indexes may not match lower offsets, and the recovery point stays, because the staged files do not
+	// cover later appends. It is 0 at other times.
+	restoringBelow int64
 }
 
 func (v *logView) active() *segment.Segment { return v.segments[len(v.segments)-1] }

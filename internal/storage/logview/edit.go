@@ -39,6 +39,11 @@ func (e Edit) Position(segments []*segment.Segment) int {
 	return Floor(segments, e.New[0].BaseOffset()-1) + 1
 }
 
+// End returns the base offset of the segment that follows the edit in DependsOn, which must be set.
+func (e Edit) End() int64 {
+	return e.DependsOn.NextOffset(e.Position(e.DependsOn.Segments) + len(e.Old) - 1)
+}
+
 // Replay derives the producer state from a log as it is after an edit. Appends continue during a commit, so the log
 // advances the replay several times, and finally under the append lock.
 type Replay interface {

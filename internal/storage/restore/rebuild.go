@@ -64,7 +64,7 @@ func (r *rebuild) derive(p *replay, e logview.Edit) error {
 	if p.skipped != nil { // the repair of that segment corrects everything after it
 		p.states, p.done = nil, true
 	}
-	p.resume = r.view.Segments[e.Position(r.view.Segments)+len(e.Old)]
+	p.resume = e.End()
 	_, _, err := p.Advance()
 	return err
 }
@@ -78,7 +78,7 @@ func (r *Restorer) Rederive(view *logview.Snapshot, i int) (logview.Replay, erro
 	if err != nil {
 		return nil, err
 	}
-	if p.resume = s; p.skipped != nil {
+	if p.resume = s.BaseOffset(); p.skipped != nil {
 		p.states, p.done = nil, true
 	} else {
 		p.enter(s)
@@ -106,11 +106,12 @@ func (r *rebuild) replayBefore(offset int64) (*replay, error) {
 	}
 	for i := first; i < limit; i++ {
 		p.enter(v.Segments[i])
-		if err := p.check(v, i); err != nil {
+		corrupt, err := p.check(v, i)
+		if err != nil {
 			return nil, err
 		}
-		if s := v.Segments[i]; s.Corrupt() && p.skipped == nil {
-			p.skipped = fmt.Errorf("segment %020d must be repaired first", s.BaseOffset())
+		if corrupt && p.skipped == nil {
+			p.skipped = fmt.Errorf("segment %020d must be repaired first", p.base)
 		}
 	}
 	return p, nil

@@ -31,8 +31,8 @@ type replay struct {
 	missingBelow int64 // the end of the last offsets that were deleted, compacted or given up
 	remoteBelow  int64 // the local start of a tiered log, until a snapshot has shown its open transactions
 
-	skipped error            // names a corrupt segment before the restored ones
-	resume  *segment.Segment // where Advance continues
+	skipped error // names a corrupt segment before the restored ones
+	resume  int64 // base offset of the segment in which Advance continues
 	done    bool
 }
 
@@ -43,20 +43,21 @@ func (p *replay) Advance() ([]logview.SegmentState, *producerstate.Manager, erro
 	if p.done {
 		return p.states, nil, nil
 	}
-	v, err := p.Log.Snapshot(logview.Range{From: p.resume.BaseOffset(), To: math.MaxInt64})
+	v, err := p.Log.Snapshot(logview.Range{From: p.resume, To: math.MaxInt64})
 	if err != nil {
 		return nil, nil, err
 	}
 	defer v.Release()
-	i := v.Index(p.resume)
-	if i < 0 {
+	i := v.Floor(p.resume)
+	if i < 0 || v.Segments[i].BaseOffset() != p.resume {
 		return nil, nil, logview.ErrChanged
 	}
 	for ; i < len(v.Segments); i++ {
-		p.resume = v.Segments[i]
-		if p.done = p.resume != p.current().Segment && p.enter(p.resume); !p.done {
-			err = p.check(v, i)
-			p.done = p.resume.Corrupt()
+		s := v.Segments[i]
+		p.resume = s.BaseOffset()
+		if p.done = p.resume != p.base && p.enter(s); !p.done {
+			p.current().Segment = s // a roll recreates an empty active segment
+			p.done, err = p.check(v, i)
 		}
 		if p.done || err != nil {
 			return p.states, nil, err
@@ -86,21 +87,22 @@ func (p *replay) skipTo(offset int64) {
 }
 
 // check replays the rest of segment i, which is the current one, and compares the result with its transaction index.
-func (p *replay) check(v *logview.Snapshot, i int) error {
+func (p *replay) check(v *logview.Snapshot, i int) (isCorrupt bool, err error) {
 	state := p.current()
 	end, err := v.EndOf(i)
 	if err != nil {
-		return err
+		return false, err
 	}
 	stored, err := state.Segment.StoredAborted()
 	if err != nil {
-		return err
+		return false, err
 	}
 	if err := p.scan(end, stored); err != nil {
-		return err
+		return false, err
 	}
 	p.producers.UpdateHighWatermark(v.HighWatermark)
-	if corrupt := state.Segment.Corruption(); len(corrupt) > 0 { // the replay may have missed a marker from there on
+	corrupt := state.Segment.Corruption()
+	if len(corrupt) > 0 { // the replay may have missed a marker from there on
 		derived, from := state.Aborted, corrupt[0].From
 		if state.Segment == v.Active() { // the replay ends here, and would miss the entries of later appends
 			from = 0
@@ -108,7 +110,7 @@ func (p *replay) check(v *logview.Snapshot, i int) error {
 		state.Aborted = slices.Concat(derived[:countBelow(derived, from)], stored[countBelow(stored, from):])
 	}
 	state.Reindex = !slices.Equal(state.Aborted, stored)
-	return nil
+	return len(corrupt) > 0, nil
 }
 
 // countBelow returns the number of transactions whose marker is below an offset.
