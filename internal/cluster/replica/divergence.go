@@ -75,13 +75,15 @@ func (y *yields) add(p *Partition, to int32, now time.Time) {
 	y.byPartition.Store(p, yield{to, now.Add(yieldTimeout)})
 }
 
+func (y *yields) remove(p *Partition) { y.byPartition.Delete(p) }
+
 // firstFetch returns when a replica may begin to fetch from a new leader. The zero time means at once.
 func (y *yields) firstFetch(p *Partition, leader int32, now time.Time) time.Time {
 	found, _ := y.byPartition.Load(p)
 	if last, ok := found.(yield); ok && last.to != leader && now.Before(last.until) {
 		return last.until
 	}
-	y.byPartition.Delete(p)
+	y.remove(p)
 	return time.Time{}
 }
 

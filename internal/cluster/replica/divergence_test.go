@@ -39,6 +39,17 @@ func TestFollowerKeepsCommittedRecordsOnlyAfterACleanElection(t *testing.T) {
 	}
 }
 
+func TestDeletingAPartitionRemovesItsYield(t *testing.T) {
+	w := newTestCluster(t, 0)
+	p := w.leader().p
+	p.cluster.yields.add(p, 1, w.now)
+	w.deleteTopic()
+	w.publish()
+	if _, found := p.cluster.yields.byPartition.Load(p); found {
+		t.Error("the deleted partition is still referenced")
+	}
+}
+
 func TestConsumersWaitForAnUnconfirmedStartOffset(t *testing.T) {
 	for _, followersReturn := range []bool{true, false} {
 		w := newTestCluster(t, 0)

@@ -175,6 +175,7 @@ func (m *Manager) remove(gone []metadata.LocalPartition) error {
 		m.notifyLeadership(p, false)
 		if m.cluster != nil {
 			m.cluster.unassignFetcher(p)
+			m.cluster.yields.remove(p)
 		}
 		names = append(names, name)
 	}
