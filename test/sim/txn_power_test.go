@@ -142,6 +142,20 @@ func TestTransactionsContinueAfterPowerLoss(t *testing.T) {
 			f.want(f.start(), "", "")
 			f.wantOffset(0)
 		},
+		"producer aborts after the coordinator lost a partition": func(f *txnFixture) {
+			p := f.start()
+			must.Succeed(f.t, p.produce("a", "1"))
+			f.writeBack(txnLogs...)
+			must.Succeed(f.t, p.produce("b", "1"))
+			f.writeBack("b")
+			f.cutPower()
+			time.Sleep(12 * time.Second)
+			if fenced := p.end(false).produce("b", "2") != nil; fenced {
+				f.want(f.start(), "", "")
+			} else {
+				f.want(p, "", "2")
+			}
+		},
 		"only another partition has the marker": func(f *txnFixture) {
 			p := f.start().write("1")
 			f.writeBack(txnLogs...)
@@ -224,6 +238,19 @@ func TestTransactionsWithASeparateCoordinator(t *testing.T) {
 			if next := f.start(); next.id != p.id || next.epoch != p.epoch+1 {
 				f.t.Errorf("producer %d with epoch %d follows %d with epoch %d", next.id, next.epoch, p.id, p.epoch)
 			}
+		},
+		"commit outlasts failovers": func(f *txnFixture) {
+			coordinator := separate(f)
+			p := f.start().write("1").end(true).write("2").end(false).write("3").sendOffset(3)
+			f.Broker(1).Kill(f.t) // the marker for a waits for the next leader
+			p.end(true)
+			coordinator.Kill(f.t)
+			coordinator.Start(f.t)
+			f.Broker(1).Start(f.t)
+			f.connect()
+			f.want(p, "1 3", "1 3")
+			f.wantOffset(3)
+			f.wantLogged("hanging transaction", false)
 		},
 		"coordinator repeats an earlier commit": func(f *txnFixture) {
 			coordinator := separate(f)

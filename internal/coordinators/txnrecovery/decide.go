@@ -89,9 +89,11 @@ func decide(e evidence) decision {
 	switch active := preparing || same && s.State == txn.Ongoing; {
 	case active && listed:
 		return live
-	case active:
+	case active && (v2 || preparing):
 		return unlisted
 	}
+	// An ongoing transaction v1 sends no marker to a partition that it does not list. The producer's next one would, in
+	// the same epoch, and so commit these records even after an abort.
 	return abort
 }
 

@@ -37,6 +37,8 @@ func TestDecide(t *testing.T) {
 		"unknown, but committed":        {evidence{allResponded: true, history: history{Committed: true}}, commitV2},
 		"ongoing":                       {state(txn.Ongoing, 5, 2, tp), live},
 		"ongoing elsewhere":             {state(txn.Ongoing, 5, 2), unlisted},
+		"v1 is ongoing elsewhere":       {state(txn.Ongoing, 5, 0), abort},
+		"v1 is committing elsewhere":    {state(txn.PrepareCommit, 5, 0), unlisted},
 		"coordinator is behind":         {state(txn.Ongoing, 4, 2, tp), abort},
 		"coordinator is ahead":          {state(txn.Ongoing, 7, 2, tp), abort},
 		"being fenced":                  {state(txn.PrepareAbort, 6, 0, tp), live},

@@ -34,8 +34,8 @@ type Resolver struct {
 	markers      coordinator.MarkerWriter
 	wake         await.Signal
 
-	mu      locks.Mutex // a leaf
-	elected map[*replica.Partition]bool
+	mu      locks.Mutex                // a leaf
+	elected map[*replica.Partition]int // counts the calls of Check, until discover has handled the last one
 	tracked map[txnKey]progress
 	running bool
 }
@@ -81,7 +81,7 @@ func (c *check) producer() txn.Producer {
 // NewResolver returns a broker's Resolver. markers writes to local partitions.
 func NewResolver(n Node, transactions *coordinator.Transactions, markers coordinator.MarkerWriter) *Resolver {
 	return &Resolver{node: n, transactions: transactions, markers: markers, wake: await.NewSignal(),
-		elected: map[*replica.Partition]bool{}, tracked: map[txnKey]progress{}}
+		elected: map[*replica.Partition]int{}, tracked: map[txnKey]progress{}}
 }
 
 // Check schedules a check of the open transactions in partitions. It must follow each election of this broker.
@@ -89,7 +89,7 @@ func (r *Resolver) Check(partitions ...*replica.Partition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, p := range partitions {
-		r.elected[p] = true
+		r.elected[p]++
 	}
 	r.wake.Raise()
 	if !r.running {
@@ -98,14 +98,15 @@ func (r *Resolver) Check(partitions ...*replica.Partition) {
 	}
 }
 
-// Follow checks all partitions if a transaction coordinator was elected.
+// Follow checks all partitions if a transaction coordinator was elected or has become unavailable. The latter matters
+// because the markers of its successor can arrive before this broker learns of the election.
 func (r *Resolver) Follow(d *metadata.Delta) {
 	for _, topic := range d.Topics() {
 		if topic.After == nil || topic.After.Name != kafka.TransactionsTopic {
 			continue
 		}
 		for p := range topic.Partitions() {
-			if p.Before != nil && p.After != nil && p.After.Leader >= 0 && p.After.LeaderEpoch != p.Before.LeaderEpoch {
+			if p.Before != nil && p.After != nil && p.After.LeaderEpoch != p.Before.LeaderEpoch {
 				r.Check(r.node.Replicas().Partitions()...)
 				return
 			}
@@ -122,17 +123,22 @@ func (r *Resolver) DelaysMarker(tp kafka.TopicPartition, m coordinator.Marker) b
 	if _, err := p.Leading(); errors.Is(err, replica.ErrNotLeader) {
 		return true // the broker could be elected between this check and the append
 	}
-	if !m.Commit {
-		// An operator's abort is meant for the open transaction. It repeats the partition's coordinator epoch.
-		if open, _ := p.OpenTxn(m.Producer.ID); m.Producer.Epoch == open.ProducerEpoch &&
-			m.CoordinatorEpoch <= max(open.CoordinatorEpoch, 0) {
-			return false
-		}
+	open, _ := p.OpenTxn(m.Producer.ID)
+	// An operator's abort is meant for the open transaction. It repeats the partition's coordinator epoch.
+	if !m.Commit && m.Producer.Epoch == open.ProducerEpoch && m.CoordinatorEpoch <= max(open.CoordinatorEpoch, 0) {
+		return false
 	}
 	if m.Version >= version2 {
 		m.Producer.Epoch-- // the epoch of the transaction's records
 	}
-	return r.delays(p, m.Producer, m.Commit && m.Version < version2)
+	return r.delays(p, m.Producer, m.Commit && mayRepeat(open, m.Version, m.CoordinatorEpoch))
+}
+
+// mayRepeat reports whether a coordinator's marker may belong to an earlier transaction than the open one, although the
+// producer epochs match. That takes transactions v1 and a coordinator that has lost records, and so has been elected,
+// since the producer's last marker.
+func mayRepeat(open replica.OpenTxn, version int16, coordinatorEpoch int32) bool {
+	return version < version2 && coordinatorEpoch != open.CoordinatorEpoch
 }
 
 // Admit waits briefly while a producer's batch could become part of a hanging transaction. If it returns false, the
@@ -147,22 +153,23 @@ func (r *Resolver) Admit(ctx context.Context, p *replica.Partition, producer txn
 }
 
 // doubts reports whether the logs must confirm that an open transaction is the producer's current one, although the
-// epochs match. Usually they need not, so that a failover takes no longer. A commit under transactions v1 is always
-// in doubt, because a coordinator that has lost records repeats the marker of an earlier transaction.
-func (r *Resolver) doubts(open replica.OpenTxn, commitsV1 bool) bool {
-	return commitsV1 || open.Inherited && r.node.Crashed()
+// epochs match. Usually they need not, so that a failover takes no longer.
+func (r *Resolver) doubts(open replica.OpenTxn, mayRepeatCommit bool) bool {
+	return mayRepeatCommit || open.Inherited && r.node.Crashed()
 }
 
-func (r *Resolver) delays(p *replica.Partition, producer txn.Producer, commitsV1 bool) bool {
+func (r *Resolver) delays(p *replica.Partition, producer txn.Producer, mayRepeatCommit bool) bool {
 	open, ok := p.OpenTxn(producer.ID)
-	if !ok || producer.Epoch < open.ProducerEpoch || producer.Epoch == open.ProducerEpoch && !r.doubts(open, commitsV1) {
+	if !ok || producer.Epoch < open.ProducerEpoch ||
+		producer.Epoch == open.ProducerEpoch && !r.doubts(open, mayRepeatCommit) {
 		return false
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	state, tracked := r.tracked[keyOf(p, open)]
-	if state.stage >= anyEpoch || state.stage == sameEpoch && producer.Epoch == open.ProducerEpoch ||
-		!tracked && !open.Inherited {
+	allowed := state.stage >= anyEpoch || state.stage == sameEpoch && producer.Epoch == open.ProducerEpoch ||
+		!tracked && !open.Inherited
+	if allowed && r.elected[p] == 0 {
 		return false
 	}
 	r.wake.Raise()
@@ -197,15 +204,18 @@ func (r *Resolver) stopIfIdle() bool {
 // discover tracks the open transactions after an election, and reports whether there was one.
 func (r *Resolver) discover() bool {
 	r.mu.Lock()
-	elected := r.elected
-	r.elected = map[*replica.Partition]bool{}
+	elected := maps.Clone(r.elected)
 	r.mu.Unlock()
-	for p := range elected {
-		for _, open := range p.OpenTxns() {
-			r.mu.Lock()
+	for p, calls := range elected {
+		all := p.OpenTxns()
+		r.mu.Lock()
+		for _, open := range all {
 			r.tracked[keyOf(p, open)] = progress{since: r.node.Clock()}
-			r.mu.Unlock()
 		}
+		if r.elected[p] == calls {
+			delete(r.elected, p)
+		}
+		r.mu.Unlock()
 	}
 	return len(elected) > 0
 }
@@ -254,8 +264,10 @@ func (r *Resolver) resolve(checks []*check) {
 	for _, c := range checks {
 		c.state, c.allResponded = view.states[c.open.ProducerID], view.allResponded
 		current, _ := c.replica.OpenTxn(c.open.ProducerID)
+		mayRepeatCommit := c.state != nil && c.state.State == txn.PrepareCommit &&
+			mayRepeat(c.open, c.state.Version, topic.Partition(view.partitions[c.open.ProducerID]).LeaderEpoch)
 		switch d := decide(c.evidence); {
-		case d == live && !r.doubts(c.open, c.state.State == txn.PrepareCommit && c.state.Version < version2):
+		case d == live && !r.doubts(c.open, mayRepeatCommit):
 			r.update(c, settled)
 		case awaitsRepair(c.replica):
 			r.update(c, anyEpoch)
@@ -284,6 +296,8 @@ func (r *Resolver) resolveFromLogs(checks []*check, view coordinatorView) {
 		case (d == live || d == unlisted) && (!complete || failed[c]) && c.waited < maxDelay:
 		case d == live:
 			r.update(c, settled)
+		case d == unlisted && c.state.Version < version2: // the next transaction has the same epoch
+			r.update(c, checking)
 		case d == unlisted:
 			r.update(c, sameEpoch)
 		case failed[c] && d != commitV2:
