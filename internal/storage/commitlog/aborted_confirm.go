@@ -106,6 +106,9 @@ func (c *abortCheck) batch(h record.Header, load func() ([]byte, error)) error {
 		}
 		return nil
 	}
+	if segment.IsCorruptMarker(h, load) {
+		return errUnconfirmed
+	}
 	aborts, err := segment.IsAbort(h, load)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"unicode"
 
@@ -28,9 +29,8 @@ func (r *replicaLog) wantNoAbortedRecords(letters string) {
 			continue
 		}
 		must.Succeed(r.t, err)
-		served := s.SizeBytes > 0 && offset < r.log.LastStableOffset(r.log.EndOffset())
 		covers := func(t index.AbortedTxn) bool { return t.ProducerID == int64(letter) && t.FirstOffset <= offset }
-		if unicode.IsLower(letter) && served && !slices.ContainsFunc(s.AbortedTxns, covers) {
+		if unicode.IsLower(letter) && s.SizeBytes > 0 && !slices.ContainsFunc(s.AbortedTxns, covers) {
 			r.t.Fatalf("offset %d is served with the aborted transactions %+v", offset, s.AbortedTxns)
 		}
 	}
@@ -173,6 +173,56 @@ func TestOneBadBatchCostsAboutOneSegment(t *testing.T) {
 		if n := m.written.Load(); n < segmentBytes || n > segmentBytes*1.1 || own > segmentBytes*3.1 ||
 			others > segmentBytes/4 {
 			t.Errorf("%v: wrote %d bytes, and read %d of the segment and %d of others", policy, n, own, others)
+		}
+	}
+}
+
+// The staged files do not cover the later appends, so a recovery must replay those although they were flushed.
+func TestCrashAfterAppendsDuringTheCommitOfARepair(t *testing.T) {
+	r := withCorruptBatch(t, 3)
+	r.log.o.Background = func(func()) {}
+	r.configure(func(c *Config) { c.FlushMessages = 1 })
+	var crashed *replicaLog
+	r.once(faultfs.Rename, layout.Log+segment.CleanedSuffix, func() {
+		must.Succeed(t, r.fetchTo(22))
+		r.point = r.log.RecoveryPoint()
+		r.once(faultfs.Sync, layout.Snapshot, func() { crashed = r.afterPowerLoss(1, 1) })
+	})
+	must.Succeed(t, r.tryRepair())
+	crashed.opened().wantState(newReplica(t, 22).state())
+}
+
+func TestRepairOnAFullDiskLeavesNoStagedFile(t *testing.T) {
+	r := withCorruptBatch(t, 3)
+	r.failWrites(layout.TxnIndex+segment.SwapSuffix, syscall.ENOSPC)
+	if err := r.tryRepair(); !errors.Is(err, ErrDiskFull) {
+		t.Fatalf("got %v, want ErrDiskFull", err)
+	}
+	for name := range files(t, r.mem, testDir) {
+		if strings.Contains(name, segment.SwapSuffix) || strings.Contains(name, segment.CleanedSuffix) {
+			t.Errorf("%s remains", name)
+		}
+	}
+	r.inject = nil
+	must.Succeed(t, r.tryRepair())
+	r.wantNoHoles()
+}
+
+func TestRepairKeepsATransactionThatBeganInRemoteStorage(t *testing.T) {
+	for _, snapshotsLost := range []bool{false, true} {
+		w := withTransaction(t)
+		w.write(10, true)
+		w.abort(10)
+		must.Succeed(t, w.log.Roll())
+		w.restart(func() {
+			if corruptBatch(t, w.testLog, 14, 15, inRecord); snapshotsLost {
+				w.removeFiles(layout.Snapshot)
+			}
+		})
+		r := &replicaLog{testLog: w.testLog, t: t, leader: func(_ testing.TB, at int64) []byte { return w.history[at] }}
+		r.repairWithout()
+		if got := r.storedAborted(); len(got) != 2 || got[0].FirstOffset != 13 || got[1].FirstOffset != 15 {
+			t.Errorf("snapshots lost: %t, aborted transactions: %+v", snapshotsLost, got)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 )
@@ -91,6 +92,10 @@ func (t *txnCheck) batch(sc *scanner) error {
 	if t.problem != "" || !listed && (!h.IsControl() || !h.HasProducerID()) {
 		return nil
 	}
+	if IsCorruptMarker(h, sc.Batch) {
+		sc.Reject(batchlog.WrongChecksum)
+		return nil
+	}
 	aborts, err := IsAbort(h, sc.Batch)
 	if err != nil {
 		return err
@@ -127,6 +132,16 @@ func (t *txnCheck) needsEntry(marker record.Header) (needed bool, err error) {
 		t.earlier, err = s.env.OpenTxns(s)
 	}
 	return t.earlier[marker.ProducerID], err
+}
+
+// IsCorruptMarker reports whether a control batch has a wrong checksum. It would pass for a commit, and so confirm an
+// index that was derived without it.
+func IsCorruptMarker(h record.Header, load func() ([]byte, error)) bool {
+	if !h.IsControl() {
+		return false
+	}
+	batch, err := load()
+	return err == nil && !record.ValidCRC(batch)
 }
 
 // IsAbort reports whether a batch is a producer's abort marker. A batch that cannot be decoded is not.
