@@ -160,7 +160,7 @@ func (l *loader) recoverSegment(
 		if err := l.noteRecoveredEpoch(h); err != nil {
 			return err
 		}
-		if done == size && s == all[len(all)-1] && h.Magic >= 2 {
+		if done == size && h.Magic >= 2 && endsLog(h, all[len(before)+1:]) {
 			if err := l.checkLastBatch(h, next); err != nil {
 				return err
 			}
@@ -217,6 +217,12 @@ func (l *loader) assignLastEpoch() (err error) {
 // fetched again.
 func (l *loader) trustsEpochCheckpoint() bool {
 	return l.o.refetches() && !l.o.Gapless && !l.epochsStale && len(l.Epochs()) > 0
+}
+
+// endsLog reports whether the last batch of a segment would be the last of the log. Recovery removes the later segments
+// if the batch overlaps the first of them.
+func endsLog(h record.Header, later []*segment.Segment) bool {
+	return len(later) == 0 || h.NextOffset() > later[0].BaseOffset()
 }
 
 // checkLastBatch checks the fields that neither a checksum nor a later batch covers. With a raised base offset or

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"testing"
 
 	"tidemark/internal/storage/layout"
@@ -146,5 +147,18 @@ func TestTieredLogEndsAtItsLastRecordAfterACrash(t *testing.T) {
 	r.shorten(segmentPath(12, layout.Log), 5)
 	if end := r.opened().log.EndOffset(); end != 14 {
 		t.Errorf("log end offset %d, want 14", end)
+	}
+}
+
+// A truncation to the leader's log end offset would otherwise leave a gap in place of that batch.
+func TestRaisedBaseOffsetBeforeAnEmptySegment(t *testing.T) {
+	r := newReplica(t, 13)
+	r.configure(func(c *Config) { c.CleanupPolicy = CleanupCompact })
+	must.Succeed(t, errors.Join(r.log.Roll(), r.close()))
+	r.clean, r.point = false, 0
+	must.Succeed(t, r.mem.FlipBit(segmentPath(12, layout.Log), 4, 7))
+	must.Succeed(t, r.opened().log.TruncateReplica(13, false))
+	if end := r.log.EndOffset(); end != 12 && len(r.log.CorruptRanges()) == 0 {
+		t.Errorf("the log lacks offset 12, but ends at %d and counts as intact", end)
 	}
 }
