@@ -101,7 +101,9 @@ func (r *rebuild) replayBefore(offset int64) (*replay, error) {
 	}
 	if usable {
 		p.producers.Reset(stored)
-	} else if v.LogStart < v.Start {
+	}
+	// A startup replaces a lost snapshot at the local start with an empty one.
+	if v.LogStart < v.Start && p.next == v.Start && p.producers.Len() == 0 {
 		p.remoteBelow = v.Start
 	}
 	for i := first; i < limit; i++ {

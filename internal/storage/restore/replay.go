@@ -29,7 +29,7 @@ type replay struct {
 
 	// The stored files may know batches that the replay cannot see.
 	missingBelow int64 // the end of the last offsets that were deleted, compacted or given up
-	remoteBelow  int64 // the local start of a tiered log, until a snapshot has shown its open transactions
+	remoteBelow  int64 // the local start of a tiered log, until a later snapshot has shown its open transactions
 
 	skipped error // names a corrupt segment before the restored ones
 	resume  int64 // base offset of the segment in which Advance continues
@@ -195,7 +195,9 @@ func (p *replay) Reconcile(stored []producerstate.Entry) (agrees bool) {
 		}
 	}
 	p.producers.Reset(merged)
-	p.remoteBelow = 0
+	if p.next > p.remoteBelow {
+		p.remoteBelow = 0
+	}
 	return agrees
 }
 
