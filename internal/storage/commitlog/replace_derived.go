@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"os"
@@ -18,8 +19,19 @@ import (
 //
 // The corrected files are therefore first written as .swap files. The startups of Kafka and Tidemark discard these
 // while a .cleaned file with a lower or equal offset exists, and otherwise rename them. They thus take effect together
-// with the new segments; those at lower offsets do not depend on the edit. A running log installs the same content,
-// and then removes the .swap files.
+// with the new segments; those at lower offsets do not depend on the edit. A running log renames them too, which
+// needs no disk space. It writes only what appends have changed since, and then removes the remaining .swap files.
+
+func (l *Log) stagedPath(offset int64, kind string) string {
+	return l.path(layout.FileName(offset, kind+segment.SwapSuffix))
+}
+
+// findStaged returns the path of a .swap file, and reports whether that file holds data.
+func (l *Log) findStaged(offset int64, kind string, data []byte) (path string, found bool) {
+	path = l.stagedPath(offset, kind)
+	staged, err := vfs.ReadFile(l.o.FS, path)
+	return path, err == nil && bytes.Equal(staged, data)
+}
 
 // stageDerived writes the .swap files, and returns their paths even after an error. The caller holds flushMu.
 func (l *Log) stageDerived(e logview.Edit) (staged []string, err error) {
@@ -34,7 +46,7 @@ func (l *Log) stageDerived(e logview.Edit) (staged []string, err error) {
 	err = l.dropOptionalSnapshots(e.New[0].BaseOffset()) // its sync makes the .cleaned files durable first
 	stage := func(offset int64, kind string, data []byte) {
 		if err == nil {
-			staged = append(staged, l.path(layout.FileName(offset, kind+segment.SwapSuffix)))
+			staged = append(staged, l.stagedPath(offset, kind))
 			err = writeThenRename(l.o.FS, staged[len(staged)-1], data)
 		}
 	}
@@ -145,21 +157,30 @@ func (l *Log) installDerived(replay logview.Replay) error {
 }
 
 // installSnapshot skips a segment that retention has deleted. The caller holds mu.
-func (l *Log) installSnapshot(s logview.SegmentState) error {
+func (l *Log) installSnapshot(s logview.SegmentState) (err error) {
 	if s.Snapshot == nil || s.Segment.Deleted() {
 		return nil
 	}
 	open, _ := producerstate.OldestOpenTxn(s.Snapshot) // it was just encoded
 	s.Segment.SetOpenTxn(open)
-	if err := l.writer.producers.AddSnapshot(s.Segment.BaseOffset(), s.Snapshot); err != nil {
+	base := s.Segment.BaseOffset()
+	if path, found := l.findStaged(base, layout.Snapshot, s.Snapshot); found {
+		err = l.writer.producers.AdoptSnapshot(base, path)
+	} else {
+		err = l.writer.producers.AddSnapshot(base, s.Snapshot)
+	}
+	if err != nil {
 		return err
 	}
-	return producerstate.SyncSnapshot(l.o.FS, l.Dir(), s.Segment.BaseOffset())
+	return producerstate.SyncSnapshot(l.o.FS, l.Dir(), base)
 }
 
 func (l *Log) installAborted(s logview.SegmentState) error {
 	if !s.Reindex || s.Segment.Deleted() {
 		return nil
+	}
+	if path, found := l.findStaged(s.Segment.BaseOffset(), layout.TxnIndex, index.EncodeTxns(s.Aborted)); found {
+		return s.Segment.AdoptAborted(path, s.Aborted)
 	}
 	return s.Segment.RewriteAborted(s.Aborted)
 }

@@ -2,8 +2,13 @@ package commitlog
 
 import (
 	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+	"syscall"
 	"testing"
 
+	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/restore"
 	"tidemark/internal/storage/segment"
@@ -53,4 +58,61 @@ func TestBackfillOfAGapThatRetentionHasPassed(t *testing.T) {
 		t.Errorf("got %v and a first segment at %d, want ErrChanged and 12", err, r.log.FirstBaseOffset())
 	}
 	must.Succeed(t, r.log.Err())
+}
+
+func TestDiskFillsUpDuringTheCommitOfARepair(t *testing.T) {
+	r, want := withCorruptBatch(t, 3), newReplica(t, 15)
+	r.once(faultfs.Rename, layout.Log+segment.CleanedSuffix, func() { r.failWrites("", syscall.ENOSPC) })
+	if err := r.tryRepair(); !errors.Is(err, ErrDiskFull) { // the manifest may not fit
+		must.Succeed(t, err)
+	}
+	r.inject = nil
+	must.Succeed(t, r.log.Err())
+	if r.wantState(want.state()); !slices.Equal(r.storedAborted(), want.storedAborted()) {
+		t.Errorf("got %+v, want %+v", r.storedAborted(), want.storedAborted())
+	}
+}
+
+// The snapshot at offset 4 has missed the marker at offset 3. The index is right when the replay reads it, and then
+// gets the entry that a rebuild derives from that snapshot.
+func TestRepairOverridesAnIndexRebuiltFromAWrongSnapshot(t *testing.T) {
+	for _, letters := range []string{"a..A.aA........", "a..A..A........"} {
+		r := newReplicaOf(t, logOf(letters), 15)
+		want := r.storedAborted()
+		must.Succeed(t, r.close())
+		r = r.withCorruptBatch(3)
+		s := r.log.view.Load().segments[1]
+		must.Succeed(t, s.RewriteAborted(want[1:]))
+		r.once(faultfs.Rename, layout.Log+segment.CleanedSuffix, func() {
+			must.Succeed(t, s.RewriteAborted([]index.AbortedTxn{{ProducerID: 'a', LastOffset: 6, LastStableOffset: 7}}))
+		})
+		if r.repairWithout(); !slices.Equal(r.storedAborted(), want) {
+			t.Errorf("%s: got %+v, want %+v", letters, r.storedAborted(), want)
+		}
+	}
+}
+
+func TestRewriteOfAnIndexFailsIfItsTemporaryFileIsGone(t *testing.T) {
+	r := newReplica(t, 15)
+	r.inject = func(op faultfs.Op, name string) error {
+		if op == faultfs.Rename && strings.Contains(name, layout.TxnIndex) {
+			return fs.ErrNotExist
+		}
+		return nil
+	}
+	err := r.log.view.Load().segments[0].RewriteAborted(nil)
+	if r.inject = nil; !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("got %v, want ErrNotExist", err)
+	}
+}
+
+func TestBackfillSyncsEachResponse(t *testing.T) {
+	r := withHole(t, 5)
+	b := must.Value(r.log.BeginBackfill(0))
+	defer b.Discard()
+	synced := false
+	r.once(faultfs.Sync, segment.DeletedSuffix, func() { synced = true })
+	if must.Value(b.Add(r.leader(t, b.Offset()), 99, 15)); !synced {
+		t.Error("the batches were not synced")
+	}
 }

@@ -80,6 +80,14 @@ func (t *table[E]) Rename(newName string) error {
 	return err
 }
 
+// RenameExisting is like Rename, but fails if the file is missing. Use it to replace another index, whose file would
+// otherwise be taken for this one.
+func (t *table[E]) RenameExisting(newName string) error {
+	t.wmu.Lock()
+	defer t.wmu.Unlock()
+	return t.file.Rename(newName)
+}
+
 // SetName updates the path after the caller has renamed the file or its directory.
 func (t *table[E]) SetName(newName string) { t.file.SetName(newName) }
 

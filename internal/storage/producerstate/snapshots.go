@@ -59,6 +59,12 @@ func (m *Manager) AddSnapshot(offset int64, data []byte) error {
 	return nil
 }
 
+// AdoptSnapshot is like AddSnapshot, but renames a file that already holds the snapshot.
+func (m *Manager) AdoptSnapshot(offset int64, path string) error {
+	m.list(offset)
+	return m.o.FS.Rename(path, m.path(offset))
+}
+
 // Restore durably writes a snapshot from another replica or remote storage, and loads it. Call it after
 // [Manager.TruncateFully].
 func (m *Manager) Restore(offset int64, data []byte, nowMs int64) error {

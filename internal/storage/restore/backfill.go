@@ -73,10 +73,23 @@ func (b *Backfill) Add(batches []byte, epoch int32, leaderHighWatermark int64) (
 			return false, err
 		}
 	}
-	if err := b.out.Flush(); err != nil {
+	if err := b.sync(); err != nil {
 		return false, b.r.Log.ReplaceFailed(err)
 	}
 	return b.next == b.to, nil
+}
+
+// sync spreads the disk writes over the responses, because the fetcher's other partitions wait for the commit.
+func (b *Backfill) sync() error {
+	if err := b.out.Flush(); err != nil || b.Empty() {
+		return err
+	}
+	for _, s := range b.out.Done {
+		if err := s.Flush(); err != nil {
+			return err
+		}
+	}
+	return b.out.Current.FlushBatches()
 }
 
 func (b *Backfill) add(batch batchlog.Batch, epochs []checkpoint.EpochEntry) error {

@@ -26,6 +26,7 @@ type replay struct {
 	markers   map[int64]int64 // offset of the last replayed marker, by producer id
 	base      int64           // of the current segment
 	next      int64           // offset after the last replayed batch
+	abortEnd  int64           // offset after the last replayed abort marker
 
 	// The stored files may know batches that the replay cannot see.
 	missingBelow int64 // the end of the last offsets that were deleted, compacted or given up
@@ -109,7 +110,10 @@ func (p *replay) check(v *logview.Snapshot, i int) (isCorrupt bool, err error) {
 		}
 		state.Aborted = slices.Concat(derived[:countBelow(derived, from)], stored[countBelow(stored, from):])
 	}
-	state.Reindex = !slices.Equal(state.Aborted, stored)
+	// Until the snapshot is corrected, a concurrent rebuild can derive wrong entries from it. Replacing the index
+	// overrides such a rebuild, even one that is still running.
+	atRisk := state.Snapshot != nil && p.abortEnd > p.base && len(corrupt) == 0
+	state.Reindex = atRisk || !slices.Equal(state.Aborted, stored)
 	return len(corrupt) > 0, nil
 }
 
@@ -148,6 +152,9 @@ func (p *replay) apply(h record.Header, entry []byte, stored []index.AbortedTxn)
 	done, lastStable, err := p.producers.Replay(b)
 	if err != nil || b.Marker == nil {
 		return
+	}
+	if b.Marker.Abort {
+		p.abortEnd = h.NextOffset()
 	}
 	t, hasRecords := index.AbortedTxn{ProducerID: h.ProducerID, LastOffset: h.LastOffset}, done != nil
 	if hasRecords {

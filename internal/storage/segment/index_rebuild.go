@@ -159,7 +159,7 @@ func (s *Segment) installIndexes(b *indexBuilder, appended *backlog) error {
 	if fsys := s.env.Files.FS(); b.inMemory { // Kafka would trust the outdated files, but it rebuilds missing ones
 		return cmp.Or(ignoreMissing(fsys.Remove(offsets)), ignoreMissing(fsys.Remove(times)))
 	}
-	if err := cmp.Or(b.offsets.Rename(offsets), b.times.Rename(times)); err != nil {
+	if err := cmp.Or(b.offsets.RenameExisting(offsets), b.times.RenameExisting(times)); err != nil {
 		return err
 	}
 	s.current.update(func(f *fileSet) { f.unstored &^= HasIndex | HasTime })

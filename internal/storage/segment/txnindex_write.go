@@ -117,20 +117,27 @@ func (s *Segment) keepTxnsInMemory(txns []index.AbortedTxn) {
 	old.Retire(errSuperseded)
 }
 
-// installTxnsLocked replaces the index with a draft that has the entries txns, or else removes the draft. Readers get
-// the entries from memory while the file is renamed. The caller holds mu, and syncs the directory.
+// installTxnsLocked replaces the index with a draft that has the entries txns, or else removes the draft. The caller
+// holds mu, and syncs the directory.
 func (s *Segment) installTxnsLocked(draft *index.TxnIndex, txns []index.AbortedTxn) error {
-	draft.SetName(s.env.join(filepath.Base(draft.Name()))) // the directory may have moved
-	err := s.mayStoreIndexes()
-	if err == nil {
-		s.keepTxnsInMemory(txns)
-		err = draft.Rename(s.path(layout.TxnIndex))
-	}
-	if err != nil {
+	if err := s.renameTxnsLocked(draft, txns); err != nil {
 		return errors.Join(err, draft.Remove())
 	}
-	s.current.update(func(f *fileSet) { f.txns, f.unwritten, f.unstored = draft, nil, f.unstored&^HasTxn })
 	return draft.Close() // errors of this descriptor would have the temporary name
+}
+
+// renameTxnsLocked makes a draft the index. Readers get the entries from memory while the file is renamed.
+func (s *Segment) renameTxnsLocked(draft *index.TxnIndex, txns []index.AbortedTxn) error {
+	draft.SetName(s.env.join(filepath.Base(draft.Name()))) // the directory may have moved
+	if err := s.mayStoreIndexes(); err != nil {
+		return err
+	}
+	s.keepTxnsInMemory(txns)
+	if err := draft.RenameExisting(s.path(layout.TxnIndex)); err != nil {
+		return err
+	}
+	s.current.update(func(f *fileSet) { f.txns, f.unwritten, f.unstored = draft, nil, f.unstored&^HasTxn })
+	return nil
 }
 
 func (s *Segment) logTxnRebuild(reason string) {
@@ -153,4 +160,18 @@ func (s *Segment) RewriteAborted(txns []index.AbortedTxn) error {
 		return err
 	}
 	return s.env.Files.FS().SyncDir(s.env.Dir())
+}
+
+// AdoptAborted is like RewriteAborted, but renames a durable file that already has the entries. It never removes that
+// file. The caller syncs the directory.
+func (s *Segment) AdoptAborted(path string, txns []index.AbortedTxn) error {
+	s.logTxnRebuild("an earlier segment was repaired")
+	staged := index.OpenTxnIndex(s.indexOptions(path, false))
+	err := staged.Check() // records the checksums of its pages
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil {
+		err = s.renameTxnsLocked(staged, slices.Clone(txns))
+	}
+	return errors.Join(err, staged.Close())
 }
