@@ -14,9 +14,9 @@ var centralTypes = []struct {
 	typeName
 	maxLocks, maxAtomics int
 }{
-	{typeName{"internal/storage/segment", "Segment"}, 9, 33},
+	{typeName{"internal/storage/segment", "Segment"}, 4, 10},
 	{typeName{"internal/storage/commitlog", "Log"}, 6, 16},
-	{typeName{"internal/storage/logdir", "Manager"}, 6, 8},
+	{typeName{"internal/storage/logdir", "Manager"}, 7, 8},
 	{typeName{"internal/cluster/replica", "Partition"}, 5, 17},
 	{typeName{"internal/cluster/tiered/tiering", "Manager"}, 7, 10},
 }
