@@ -71,11 +71,15 @@ func (l *loader) recoverEnd(last *segment.Segment, segments []*segment.Segment) 
 	}
 	limit := int64(0)
 	if corruption == nil {
-		if !l.lastBatchMoved(last, e) {
+		switch gap := l.unconfirmedGap(last, e); {
+		case gap == 0:
+			return e, nil
+		case e.offset-gap == l.o.RecoveryPoint: // certainly corruption, because the log ended there
+			limit = l.o.RecoveryPoint
+			defer last.SetLimit(0)
+		case !l.o.refetches(): // in a replica, checkLastBatch decides
 			return e, nil
 		}
-		limit = l.o.RecoveryPoint
-		defer last.SetLimit(0)
 	}
 	r, err := l.recoverSegment(last, segments[:len(segments)-1], segments, limit)
 	if err != nil {
@@ -84,22 +88,25 @@ func (l *loader) recoverEnd(last *segment.Segment, segments []*segment.Segment) 
 	return l.keepOrTruncateTail(last, r)
 }
 
-// lastBatchMoved reports whether corruption has raised the base offset of the last batch since a clean shutdown. No
-// later batch can show that, but without the gap before the batch, the log ends exactly at the recovery point.
-func (l *loader) lastBatchMoved(s *segment.Segment, e logEnd) bool {
-	if !l.o.Clean || l.o.Gapless || e.offset <= l.o.RecoveryPoint || l.o.RecoveryPoint <= s.BaseOffset() {
-		return false
+// unconfirmedGap returns the number of unused offsets before the last batch, if the log ends above the recovery point
+// after a clean shutdown. Corruption may have raised that batch's base offset, and no later batch can show that.
+func (l *loader) unconfirmedGap(s *segment.Segment, e logEnd) int64 {
+	if !l.o.Clean || l.o.Gapless || e.offset <= l.o.RecoveryPoint ||
+		l.o.RecoveryPoint <= s.BaseOffset() && !l.o.refetches() {
+		return 0
 	}
 	last, found, err := s.Find(e.offset-1, e.pos)
 	if !found || err != nil {
-		return false
+		return 0
 	}
-	base := last.BaseOffset - (e.offset - l.o.RecoveryPoint)
 	if last.Pos == 0 {
-		return base == s.BaseOffset()
+		return last.BaseOffset - s.BaseOffset()
 	}
-	before, found, err := s.Find(base-1, e.pos)
-	return found && err == nil && before.LastOffset == base-1 && before.Pos+before.SizeBytes == last.Pos
+	before, found := s.HeaderBefore(last.BaseOffset, last.Pos)
+	if !found {
+		return 0
+	}
+	return last.BaseOffset - before.NextOffset()
 }
 
 // keepOrTruncateTail handles the bytes after the last good batch. If records are known to have been there and cannot be

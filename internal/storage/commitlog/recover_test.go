@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"errors"
 	"testing"
 
 	"tidemark/internal/storage/layout"
@@ -151,14 +150,19 @@ func TestTieredLogEndsAtItsLastRecordAfterACrash(t *testing.T) {
 }
 
 // A truncation to the leader's log end offset would otherwise leave a gap in place of that batch.
-func TestRaisedBaseOffsetBeforeAnEmptySegment(t *testing.T) {
-	r := newReplica(t, 13)
-	r.configure(func(c *Config) { c.CleanupPolicy = CleanupCompact })
-	must.Succeed(t, errors.Join(r.log.Roll(), r.close()))
-	r.clean, r.point = false, 0
-	must.Succeed(t, r.mem.FlipBit(segmentPath(12, layout.Log), 4, 7))
-	must.Succeed(t, r.opened().log.TruncateReplica(13, false))
-	if end := r.log.EndOffset(); end != 12 && len(r.log.CorruptRanges()) == 0 {
-		t.Errorf("the log lacks offset 12, but ends at %d and counts as intact", end)
+func TestRaisedBaseOffsetWithoutARecoveryPoint(t *testing.T) {
+	for _, c := range []struct{ clean, roll bool }{{false, true}, {false, false}, {true, false}} {
+		r := newReplica(t, 13)
+		r.configure(func(c *Config) { c.CleanupPolicy = CleanupCompact })
+		if c.roll {
+			must.Succeed(t, r.log.Roll())
+		}
+		must.Succeed(t, r.close())
+		r.clean, r.point = c.clean, 0
+		must.Succeed(t, r.mem.FlipBit(segmentPath(12, layout.Log), 4, 7))
+		must.Succeed(t, r.opened().log.TruncateReplica(13, false))
+		if end := r.log.EndOffset(); end != 12 && len(r.log.CorruptRanges()) == 0 {
+			t.Errorf("%+v: the log lacks offset 12, but ends at %d and counts as intact", c, end)
+		}
 	}
 }

@@ -27,7 +27,7 @@ func (s *Segment) EpochProblem(h record.Header, pos, end int64) string {
 	if err != nil || hasAfter && !s.matchesEpochCache(&after) {
 		return ""
 	}
-	before, hasBefore := s.headerBefore(h.BaseOffset, pos)
+	before, hasBefore := s.HeaderBefore(h.BaseOffset, pos)
 	plausible := hasBefore && before.LeaderEpoch == h.LeaderEpoch || hasAfter && after.LeaderEpoch == h.LeaderEpoch ||
 		hasBefore && hasAfter && before.LeaderEpoch <= h.LeaderEpoch && h.LeaderEpoch <= after.LeaderEpoch
 	if hasBefore && !s.matchesEpochCache(&before) || plausible && (s.env.StrictEpochs == nil || !s.env.StrictEpochs()) {
@@ -45,8 +45,8 @@ func (s *Segment) matchesEpochCache(h *record.Header) bool {
 	return want < 0 || want == h.LeaderEpoch
 }
 
-// headerBefore returns the header of the batch before the one with the given base offset and position.
-func (s *Segment) headerBefore(offset, pos int64) (record.Header, bool) {
+// HeaderBefore returns the header of the batch before the one with the given base offset and position.
+func (s *Segment) HeaderBefore(offset, pos int64) (record.Header, bool) {
 	sc, err := s.trySeek(offset-1, pos, scanOptions{})
 	if err != nil {
 		return record.Header{}, false
