@@ -2,7 +2,9 @@ package differential
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -296,10 +298,30 @@ func (q *queue) sameOnDisk() {
 	q.t.Helper()
 	q.awaitKafka(func() bool { return q.differs || len(q.stored(q.sides[0])) >= len(q.stored(q.sides[1])) })
 	kafka, tidemark := append(q.stored(q.sides[0]), "no more"), append(q.stored(q.sides[1]), "no more")
+	if q.KafkaBefore("4.4") && !pair.Twin() {
+		alignCompleteCounts(kafka)
+	}
 	for i := range min(len(kafka), len(tidemark)) {
 		if kafka[i] != tidemark[i] {
 			q.compare(fmt.Sprint("stored record ", i), kafka[i], tidemark[i])
 			return
+		}
+	}
+}
+
+var storedCount = regexp.MustCompile(`(StartOffset:\d+ DeliveryCompleteCount:)(\d+)`)
+
+// alignCompleteCounts applies a later fix to Kafka's stored records: an update that keeps the start offset does not
+// lower DeliveryCompleteCount. A new leader can send a lower one, because aborted records are archived only in memory.
+func alignCompleteCounts(records []string) {
+	for i := 1; i < len(records); i++ {
+		before, after := storedCount.FindStringSubmatch(records[i-1]), storedCount.FindStringSubmatch(records[i])
+		if before == nil || after == nil || before[1] != after[1] || !strings.HasPrefix(records[i], "update true") {
+			continue
+		}
+		previous, _ := strconv.Atoi(before[2])
+		if count, _ := strconv.Atoi(after[2]); count < previous {
+			records[i] = strings.Replace(records[i], after[0], before[0], 1)
 		}
 	}
 }
