@@ -137,6 +137,27 @@ func (r *randomRun) fetch(partition int32, offset int64, isolation int8) {
 		isolation, f.partMax), f.request(version), r.decodeRecords)
 }
 
+// alignLastStable raises the last stable offset in Kafka's response to the log start offset. If an open transaction
+// begins below the log start and the log start is inside a batch, Kafka reports the base offset of that batch.
+func (r *randomRun) alignLastStable(req kmsg.Request, kafka any) {
+	raise := func(field string, partition int32) {
+		for _, p := range elements(kafka, "Topics", "Partitions") {
+			n, _ := p[field].(json.Number)
+			if offset, err := n.Int64(); err == nil && offset >= 0 && offset < r.starts[partition] {
+				p[field] = json.Number(strconv.FormatInt(r.starts[partition], 10))
+			}
+		}
+	}
+	switch req := req.(type) {
+	case *kmsg.FetchRequest:
+		raise("LastStableOffset", req.Topics[0].Partitions[0].Partition)
+	case *kmsg.ListOffsetsRequest:
+		if p := req.Topics[0].Partitions[0]; req.IsolationLevel == 1 && p.Timestamp == -1 {
+			raise("Offset", p.Partition)
+		}
+	}
+}
+
 // decodeRecords describes the batches of a response, with the producers' names.
 func (r *randomRun) decodeRecords(s *side, tree any) any {
 	switch v := tree.(type) {

@@ -292,7 +292,7 @@ func (r *randomRun) deleteRecords() {
 	r.t.Helper()
 	partition := int32(r.rng.IntN(randomPartitions))
 	offset := r.rng.Int64N(r.endOffset(partition) + 1)
-	r.ask(fmt.Sprintf("DeleteRecords of partition %d to %d", partition, offset), func(*side) kmsg.Request {
+	answers := r.ask(fmt.Sprintf("DeleteRecords of partition %d to %d", partition, offset), func(*side) kmsg.Request {
 		req := kmsg.NewPtrDeleteRecordsRequest()
 		req.SetVersion(2)
 		req.TimeoutMillis = 30_000
@@ -300,6 +300,9 @@ func (r *randomRun) deleteRecords() {
 			Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: partition, Offset: offset}}}}
 		return req
 	})
+	if answer, ok := answers[0].(*kmsg.DeleteRecordsResponse); ok {
+		r.starts[partition] = max(r.starts[partition], answer.Topics[0].Partitions[0].LowWatermark)
+	}
 }
 
 // endOffset is the high watermark of a partition, the same on both sides.

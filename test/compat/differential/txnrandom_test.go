@@ -96,7 +96,7 @@ type randomRun struct {
 	times   map[int64]bool // of records
 	// deletes: records may be deleted. Not before SIGKILL: Kafka writes down where logs start once a minute.
 	deletes bool
-	starts  [randomPartitions]int64 // of the logs, at the end
+	starts  [randomPartitions]int64 // of Kafka's logs
 
 	restarted bool // the brokers have loaded their state at least once
 }
@@ -208,6 +208,7 @@ func (r *randomRun) ask(what string, ask request, changes ...change) [2]kmsg.Res
 		}
 	}
 	r.alignReleases(r.t, req, trees)
+	r.alignLastStable(req, trees[0])
 	if d := difference(trees[0], trees[1]); d != "" {
 		r.t.Fatalf("seed %d, step %d: the answers differ:\n%s\nthe last steps:\n  %s", r.seed, r.steps, d,
 			strings.Join(r.trail, "\n  "))
