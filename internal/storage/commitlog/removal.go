@@ -30,6 +30,4 @@ func (l *Log) deleteFiles(e deletion.Entry) error {
 	return nil
 }
 
-func (l *Log) removeQuietly(path string) { deletion.RemoveQuietly(l.o.FS, l.o.Logger, path) }
-
 func (l *Log) removeDurably(name string) error { return deletion.RemoveDurably(l.o.FS, l.Dir(), name) }
