@@ -11,6 +11,11 @@ import (
 // checkStartAtOpen lowers Options.StartOffset to what the leader epochs confirm. epochsLost means that their file was
 // missing or is known to be wrong.
 func (l *loader) checkStartAtOpen(found *dirListing, epochsLost bool) {
+	if l.Tiered() && (epochsLost || l.o.refetches()) {
+		// Epochs that were restored from the batches begin at a local segment, and only a leader extends them. They
+		// therefore cannot replace a missing checkpoint entry, which counts as 0.
+		l.o.StartListed, l.o.StartLost = true, false
+	}
 	first, known := l.epochs.Earliest()
 	marked := slices.Contains(found.others, layout.StartMarkerName(l.o.StartOffset)) // the epochs did not fit on the disk
 	if !l.o.refetches() || l.o.StartVerified || marked || !known || len(found.logs) == 0 {

@@ -12,8 +12,8 @@ import (
 //
 // A tiered log trusts the checkpoint, even if its leader epochs begin later. The epochs may have been lost, and a start
 // offset that is too high would cause remote segments to be deleted. If there is no checkpoint entry, tiering was
-// enabled just before a crash or the checkpoint was lost. The epochs are used then, because they are trimmed whenever
-// the start offset rises.
+// enabled just before a crash or the checkpoint was lost. A partition's only replica then uses intact epochs, because
+// they are trimmed whenever the start offset rises; see checkStartAtOpen.
 //
 // Kafka starts at 0 if there is no entry.
 func (l *loader) startAtOpen(first int64) int64 {

@@ -29,12 +29,34 @@ func TestStartOfATieredLogAtOpen(t *testing.T) {
 				w.offload(2)
 				must.Succeed(t, w.log.SetStartOffset(max(c.line, 2)))
 				w.restart(func() { w.start, w.listed, w.replicated, w.clean, w.point = c.line, c.listed, replicated, clean, 0 })
-				if w.log.StartOffset() != c.want || w.log.HasHoles() {
+				start := w.log.StartOffset()
+				if replicated && !c.listed { // another replica must confirm it
+					start, _ = w.log.UnconfirmedStart()
+				}
+				if start != c.want || w.log.HasHoles() {
 					t.Errorf("%s, replicated %t, clean %t: start %d, holes %t", name, replicated, clean,
 						w.log.StartOffset(), w.log.HasHoles())
 				}
 				must.Succeed(t, w.checkLog(w.log, max(c.want, 2)))
 			}
+		}
+	}
+}
+
+func TestLosingBothCheckpointsKeepsTheRemoteRecords(t *testing.T) {
+	for _, c := range []struct{ replicated, together bool }{{false, true}, {true, true}, {true, false}} {
+		w := fourEpochs(t)
+		w.offload(2)
+		w.restart(func() {
+			w.replicated, w.listed = c.replicated, !c.together
+			must.Succeed(t, w.mem.Remove(testDir+"/"+checkpoint.LeaderEpochFile))
+		})
+		if !c.together {
+			w.restart(func() { w.listed = false })
+		}
+		w.wantOffsets(0, 6, 13)
+		if offset, uncontested := w.log.UnconfirmedStart(); uncontested {
+			t.Errorf("%+v: a leader would start at offset %d", c, offset)
 		}
 	}
 }
