@@ -153,11 +153,19 @@ part-histories:
 	$(LIVE) -run 'TestKafkaAcceptsResults$$|TestShare(Groups$$|State|Delivery|GroupUnderKills)|TestStreamsGroup' \
 	  ./internal/offline/rescue ./test/compat/differential ./test/interop/clients ./test/interop/apps
 
+MUTATE = $(GO) run ./test/mutate -seed $(TIDEMARK_SEED) -sample $(SAMPLE) -group 64
+
+# The packages of the later commands are tested mostly through a higher package.
 part-mutants:
-	$(GO) run ./test/mutate -seed $(TIDEMARK_SEED) -sample $(SAMPLE) -group 64 \
+	$(MUTATE) \
 	  $(addprefix ./internal/storage/,segment commitlog logdir index summary checkpoint producerstate cleaner batchlog) \
+	  $(addprefix ./internal/storage/,filter legacyoffsets retentionwarn) \
 	  $(addprefix ./internal/coordinators/,coordinator group txn share share/sharestate) \
 	  $(addprefix ./internal/cluster/,replica metadata/metalog tiered/tiering)
+	$(MUTATE) -also ./internal/storage/commitlog \
+	  $(addprefix ./internal/storage/,restore validation deletion manifest leaderepoch logstart logview logconfig) \
+	  $(addprefix ./internal/storage/,logtool seals scrub keyindexer upload)
+	$(MUTATE) -also . -also ./internal/observe/web ./internal/storage/logsearch
 
 # The checks of the source and of released names would compile everything again, and have no concurrency.
 part-race:
