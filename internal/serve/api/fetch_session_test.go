@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -178,21 +179,25 @@ const twinPartitions = 4
 func TestSessionTellsTheSameAsFullFetches(t *testing.T) {
 	for seed := range trial.Seeds(t, 24) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			s := &twins{t: t, rand: rand.New(rand.NewPCG(seed, 0)),
-				base: *fetchRequest("a", []int32{replica.Consumer, other}[seed%2], 0)}
-			s.base.Version, s.base.Topics, s.base.SessionEpoch = []int16{11, 12, 14}[seed%3], nil, fetchsession.InitialEpoch
-			for i := range s.brokers {
-				w := newTestBroker(t)
-				w.Authorizer = auth.NewAuthorizer(auth.Options{Settings: &auth.Settings{AllowIfNoACL: true}})
-				w.Authorizer.Change(nil, nil, false)
-				w.sessions, s.brokers[i] = newFetchSessions(w.Options), w
-				w.topic("a", twinPartitions, self, other)
-				w.topic("b", twinPartitions, self, other)
-			}
-			for range 300 {
-				s.fetch()
-			}
+			synctest.Test(t, func(t *testing.T) { compareTwins(t, seed) })
 		})
+	}
+}
+
+func compareTwins(t *testing.T, seed uint64) {
+	s := &twins{t: t, rand: rand.New(rand.NewPCG(seed, 0)),
+		base: *fetchRequest("a", []int32{replica.Consumer, other}[seed%2], 0)}
+	s.base.Version, s.base.Topics, s.base.SessionEpoch = []int16{11, 12, 14}[seed%3], nil, fetchsession.InitialEpoch
+	for i := range s.brokers {
+		w := newTestBroker(t)
+		w.Authorizer = auth.NewAuthorizer(auth.Options{Settings: &auth.Settings{AllowIfNoACL: true}})
+		w.Authorizer.Change(nil, nil, false)
+		w.sessions, s.brokers[i] = newFetchSessions(w.Options), w
+		w.topic("a", twinPartitions, self, other)
+		w.topic("b", twinPartitions, self, other)
+	}
+	for range 300 {
+		s.fetch()
 	}
 }
 
@@ -208,11 +213,13 @@ func (s *twins) fetch() {
 	}
 	incremental, full := s.requests()
 	inSession, alone := s.brokers[0].beginFetch(incremental), s.brokers[1].beginFetch(full)
-	if inSession.waits() != alone.waits() {
+	if synctest.Wait(); inSession.waits() != alone.waits() {
 		s.t.Fatalf("the session waits: %v; the full fetch waits: %v", inSession.waits(), alone.waits())
 	}
 	for alone.waits() && s.rand.IntN(2) == 0 {
-		if s.change(); inSession.waits() && !alone.waits() {
+		s.change()
+		synctest.Wait() // a fetch that counts bytes does so on another goroutine
+		if inSession.waits() && !alone.waits() {
 			s.t.Fatal("only the session still waits")
 		}
 	}
