@@ -25,7 +25,10 @@ func MemberProperties(t *testing.T, controller string) map[string]string {
 
 // The kinds of nodes for [PropertiesOf]. They are letters, so that a string can list several.
 const (
-	SingleNode, Combined, ControllerAlone, Joining = 's', 'c', 'o', 'm'
+	SingleNode      = 's'
+	Combined        = 'c'
+	ControllerAlone = 'o'
+	Joining         = 'm'
 	// OneOfThree has both roles, and is one of three static voters. Its used directories are those of a single node.
 	OneOfThree = 'v'
 )

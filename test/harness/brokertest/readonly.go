@@ -34,19 +34,36 @@ func (d *ReadOnlyDisk) refuse(op, name string) error {
 	return &fs.PathError{Op: op, Path: name, Err: syscall.EROFS}
 }
 
+// OpenFile implements [vfs.FS].
 func (d *ReadOnlyDisk) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	if flag&(os.O_WRONLY|os.O_RDWR|os.O_CREATE|os.O_TRUNC) != 0 {
 		return nil, d.refuse("open to write", name)
 	}
 	return d.FS.OpenFile(name, flag, perm)
 }
-func (d *ReadOnlyDisk) MkdirAll(name string, _ fs.FileMode) error    { return d.refuse("mkdir", name) }
-func (d *ReadOnlyDisk) Remove(name string) error                     { return d.refuse("remove", name) }
-func (d *ReadOnlyDisk) RemoveAll(name string) error                  { return d.refuse("remove", name) }
-func (d *ReadOnlyDisk) Rename(name, _ string) error                  { return d.refuse("rename", name) }
-func (d *ReadOnlyDisk) SyncDir(name string) error                    { return d.refuse("sync", name) }
-func (d *ReadOnlyDisk) Chtimes(name string, _ time.Time) error       { return d.refuse("chtimes", name) }
-func (d *ReadOnlyDisk) Lock(name string) (io.Closer, error)          { return nil, d.refuse("lock", name) }
+
+// MkdirAll implements [vfs.FS].
+func (d *ReadOnlyDisk) MkdirAll(name string, _ fs.FileMode) error { return d.refuse("mkdir", name) }
+
+// Remove implements [vfs.FS].
+func (d *ReadOnlyDisk) Remove(name string) error { return d.refuse("remove", name) }
+
+// RemoveAll implements [vfs.FS].
+func (d *ReadOnlyDisk) RemoveAll(name string) error { return d.refuse("remove", name) }
+
+// Rename implements [vfs.FS].
+func (d *ReadOnlyDisk) Rename(name, _ string) error { return d.refuse("rename", name) }
+
+// SyncDir implements [vfs.FS].
+func (d *ReadOnlyDisk) SyncDir(name string) error { return d.refuse("sync", name) }
+
+// Chtimes implements [vfs.FS].
+func (d *ReadOnlyDisk) Chtimes(name string, _ time.Time) error { return d.refuse("chtimes", name) }
+
+// Lock implements [vfs.FS].
+func (d *ReadOnlyDisk) Lock(name string) (io.Closer, error) { return nil, d.refuse("lock", name) }
+
+// Locked reports who holds a lock, without taking it.
 func (d *ReadOnlyDisk) Locked(name string) (*vfs.LockedError, error) { return vfs.Locked(d.FS, name) }
 
 // StartReadOnly serves the paths, and fails the test if the broker tries to change anything.
