@@ -77,7 +77,7 @@ func (l *loader) recoverEnd(last *segment.Segment, segments []*segment.Segment) 
 		case e.offset-gap == l.o.RecoveryPoint: // certainly corruption, because the log ended there
 			limit = l.o.RecoveryPoint
 			defer last.SetLimit(0)
-		case !l.o.refetches(): // in a replica, checkLastBatch decides
+		case !l.o.refetches() || e.offset == l.recordedEnd: // otherwise checkLastBatch decides
 			return e, nil
 		}
 	}

@@ -38,6 +38,7 @@ type loader struct {
 	*Log
 
 	knownEnd         int64                  // see findKnownEnd
+	recordedEnd      int64                  // the log end offset according to the checkpoints and producer snapshots
 	unconfirmed      logstart.Unconfirmed   // see checkStartAtOpen
 	epochsStale      bool                   // recovery has found an epoch that the checkpoint lacks
 	epochsDisordered bool                   // the entries of the checkpoint were out of order, so it is certainly wrong
@@ -106,7 +107,7 @@ func (l *loader) load() error {
 		l.env.EpochAt, l.env.EpochMismatch, l.env.StrictEpochs = l.EpochAt, l.doubtEpochs, l.HasPeers
 	}
 	known := l.evidenceAtOpen(found)
-	l.knownEnd = l.findKnownEnd(&known)
+	l.knownEnd, l.recordedEnd = l.findKnownEnd(&known), known.End().Offset
 	if !hadEpochs {
 		known.Epochs = nil // they were derived from the remaining batches
 	}

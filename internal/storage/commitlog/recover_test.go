@@ -166,3 +166,14 @@ func TestRaisedBaseOffsetWithoutARecoveryPoint(t *testing.T) {
 		}
 	}
 }
+
+func TestGapBeforeTheLastBatchStaysIfTheShutdownSnapshotConfirmsIt(t *testing.T) {
+	r := newReplica(t, 13)
+	r.configure(func(c *Config) { c.CleanupPolicy = CleanupCompact })
+	must.Value(r.log.AppendAsFollower(leaderBatch(t, 20)))
+	must.Succeed(t, r.close())
+	r.point, r.highWatermark = 0, 0
+	if end := r.opened().log.EndOffset(); end != 21 {
+		t.Errorf("log end offset %d, want 21", end)
+	}
+}
