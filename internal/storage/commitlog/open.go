@@ -41,6 +41,7 @@ type loader struct {
 	recordedEnd      int64                  // the log end offset according to the checkpoints and producer snapshots
 	unconfirmed      logstart.Unconfirmed   // see checkStartAtOpen
 	epochsStale      bool                   // recovery has found an epoch that the checkpoint lacks
+	epochsRestored   bool                   // the checkpoint was unusable, so the epochs come from the batches
 	epochsDisordered bool                   // the entries of the checkpoint were out of order, so it is certainly wrong
 	newEpoch         *checkpoint.EpochEntry // see noteRecoveredEpoch
 	orphans          []int64                // base offsets of the indexes that had no .log file
@@ -224,7 +225,7 @@ func (l *loader) finishOpen(segments []*segment.Segment) error {
 	}
 	end := e.offset
 	l.view.Store(&logView{segments: segments, start: l.start(), end: end, endPos: e.pos})
-	l.setStart(l.start().At(l.startAtOpen(segments[0].BaseOffset())))
+	l.setStart(l.start().At(l.startEvidence(segments[0].BaseOffset()).Start()))
 	l.initStartState()
 	l.highWatermark.Store(l.LocalStartOffset())
 	l.recoveryPoint.Store(min(l.o.RecoveryPoint, end))

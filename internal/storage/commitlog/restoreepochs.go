@@ -20,16 +20,17 @@ func (l *loader) openEpochs(found *dirListing) (err error) {
 	}
 	if !malformed && (len(l.Epochs()) > 0 || !leaderepoch.InUse(l.o.FS, l.Dir(), found.logs, l.o.Replicated)) {
 		l.epochsDisordered = l.epochs.Dirty()
-		l.checkStartAtOpen(found, l.epochsDisordered)
+		l.checkStartAtOpen(found)
 		return l.extendEpochs(found)
 	}
 	if err := l.replaceEpochs(malformed); err != nil {
 		return err
 	}
+	l.epochsRestored = true
 	// A complete file without entries is not lost. It remains after all records were deleted.
 	info, err := l.o.FS.Stat(l.path(checkpoint.LeaderEpochFile))
 	if malformed || err != nil || info.Size() < checkpoint.MinTextBytes {
-		l.checkStartAtOpen(found, true)
+		l.checkStartAtOpen(found)
 	}
 	return nil
 }

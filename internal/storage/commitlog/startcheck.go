@@ -8,24 +8,23 @@ import (
 	"tidemark/internal/storage/logstart"
 )
 
-// checkStartAtOpen lowers Options.StartOffset to what the leader epochs confirm. epochsLost means that their file was
-// missing or is known to be wrong.
-func (l *loader) checkStartAtOpen(found *dirListing, epochsLost bool) {
-	if l.Tiered() && (epochsLost || l.o.refetches()) {
-		// Epochs that were restored from the batches begin at a local segment, and only a leader extends them. They
-		// therefore cannot replace a missing checkpoint entry, which counts as 0.
-		l.o.StartListed, l.o.StartLost = true, false
+func (l *loader) startEvidence(firstBase int64) logstart.Evidence {
+	e := logstart.Evidence{FirstBase: firstBase, Checkpoint: l.o.StartOffset, FirstEpoch: firstBase,
+		Listed: l.o.StartListed, CheckpointLost: l.o.StartLost, EpochsLost: l.epochsRestored || l.epochsDisordered,
+		Tiered: l.Tiered(), HasPeers: l.o.refetches()}
+	if first, known := l.epochs.Earliest(); known {
+		e.FirstEpoch = first.StartOffset
 	}
-	first, known := l.epochs.Earliest()
+	return e
+}
+
+// checkStartAtOpen lowers Options.StartOffset to what the leader epochs confirm.
+func (l *loader) checkStartAtOpen(found *dirListing) {
 	marked := slices.Contains(found.others, layout.StartMarkerName(l.o.StartOffset)) // the epochs did not fit on the disk
-	if !l.o.refetches() || l.o.StartVerified || marked || !known || len(found.logs) == 0 {
+	if !l.o.refetches() || l.o.StartVerified || marked || len(l.Epochs()) == 0 || len(found.logs) == 0 {
 		return
 	}
-	e := logstart.Evidence{Lowest: found.logs[0], Checkpoint: l.o.StartOffset, FirstEpoch: first.StartOffset,
-		CheckpointLost: l.o.StartLost, EpochsLost: epochsLost}
-	if l.Tiered() && l.o.StartListed && !epochsLost {
-		e.Lowest = 0
-	}
+	e := l.startEvidence(found.logs[0])
 	start, higher := e.Compare()
 	if higher.Offset > e.Checkpoint {
 		// The epochs also begin late after batches in an old format, after a gap, and at the first local segment.

@@ -8,27 +8,6 @@ import (
 	"tidemark/internal/storage/segment"
 )
 
-// startAtOpen returns the log start offset, given the base offset of the first segment.
-//
-// A tiered log trusts the checkpoint, even if its leader epochs begin later. The epochs may have been lost, and a start
-// offset that is too high would cause remote segments to be deleted. If there is no checkpoint entry, tiering was
-// enabled just before a crash or the checkpoint was lost. A partition's only replica then uses intact epochs, because
-// they are trimmed whenever the start offset rises; see checkStartAtOpen.
-//
-// Kafka starts at 0 if there is no entry.
-func (l *loader) startAtOpen(first int64) int64 {
-	if !l.Tiered() {
-		return max(l.o.StartOffset, first)
-	}
-	if l.o.StartListed {
-		return l.o.StartOffset
-	}
-	if e, known := l.epochs.Earliest(); known {
-		first = min(first, e.StartOffset)
-	}
-	return max(l.o.StartOffset, first)
-}
-
 // switchTiering replaces the configs if they switch remote storage on or off. Either way, the log and its leader
 // epochs begin at the local start afterwards.
 func (l *Log) switchTiering(c *Config) {

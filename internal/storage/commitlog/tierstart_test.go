@@ -61,6 +61,16 @@ func TestLosingBothCheckpointsKeepsTheRemoteRecords(t *testing.T) {
 	}
 }
 
+func TestEpochsWithoutEntriesKeepTheRemoteRecords(t *testing.T) {
+	w := fourEpochs(t)
+	w.offload(2)
+	w.restart(func() {
+		w.listed = false
+		must.Succeed(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+checkpoint.LeaderEpochFile, []byte("0\n0\n")))
+	})
+	w.wantOffsets(0, 6, 13)
+}
+
 func TestLostEpochsDoNotRaiseTheStart(t *testing.T) {
 	w := fourEpochs(t)
 	w.offload(2)

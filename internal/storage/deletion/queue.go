@@ -142,7 +142,7 @@ func (q *Queue) removeGroup(env Env) (more bool) {
 		one.Segment.Evict(hurry)
 		one.Segment.Release()
 		if one.Snapshot != "" {
-			RemoveQuietly(env.FS, env.Logger, one.Snapshot)
+			removeQuietly(env.FS, env.Logger, one.Snapshot)
 		}
 	}
 	q.mu.Lock()
@@ -161,8 +161,8 @@ func (q *Queue) evictionDeadline(clock func() time.Time) func() bool {
 	}
 }
 
-// RemoveQuietly is for a file that the next startup would remove anyway. It only logs a failure.
-func RemoveQuietly(fsys vfs.FS, logger *slog.Logger, name string) {
+// removeQuietly is for a file that the next startup would remove anyway. It only logs a failure.
+func removeQuietly(fsys vfs.FS, logger *slog.Logger, name string) {
 	if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		logger.Warn("cannot remove a deleted file; will retry at the next startup", "file", name, "error", err)
 	}

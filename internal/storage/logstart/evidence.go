@@ -15,22 +15,48 @@ type Unconfirmed struct {
 
 // Evidence is what the files say about the log start offset.
 type Evidence struct {
-	Lowest                     int64 // no records exist below this offset
-	Checkpoint, FirstEpoch     int64
-	CheckpointLost, EpochsLost bool
+	FirstBase  int64 // base offset of the first local segment
+	Checkpoint int64 // 0 without an entry
+	FirstEpoch int64 // start offset of the first leader epoch, or FirstBase if there is none
+
+	Listed           bool // the checkpoint has an entry
+	CheckpointLost   bool // the checkpoint is corrupt or missing, and may have had an entry
+	EpochsLost       bool // the epochs were restored from the batches, or are known to be wrong
+	Tiered, HasPeers bool
+}
+
+// Start returns the log start offset. For a replica with peers, Checkpoint must be the result of [Evidence.Compare].
+//
+// A tiered log trusts the checkpoint, even if its epochs begin later, because an offset that is too high deletes remote
+// segments. It has no entry if tiering was enabled just before a crash, or if the checkpoint was lost. Kafka then
+// starts at 0. A partition's only replica uses intact epochs instead, which are trimmed whenever the offset rises.
+func (e Evidence) Start() int64 {
+	switch {
+	case !e.Tiered:
+		return max(e.Checkpoint, e.FirstBase)
+	case e.Listed || e.EpochsLost || e.HasPeers:
+		return e.Checkpoint
+	}
+	return max(e.Checkpoint, min(e.FirstBase, e.FirstEpoch))
 }
 
 // Compare returns the start offset that both files allow, and the higher one if they disagree.
 func (e Evidence) Compare() (int64, Unconfirmed) {
-	listed, byEpochs := max(e.Checkpoint, e.Lowest), max(e.FirstEpoch, e.Lowest)
+	lowest := e.FirstBase
+	if e.Tiered && !e.EpochsLost {
+		lowest = 0
+	}
+	listed, byEpochs := max(e.Checkpoint, lowest), max(e.FirstEpoch, lowest)
 	if e.EpochsLost {
-		byEpochs = e.Lowest
+		byEpochs = lowest
 	}
 	switch {
 	case listed > byEpochs:
 		return byEpochs, Unconfirmed{Offset: listed, Uncontested: e.EpochsLost, checkpointed: true}
 	case listed < byEpochs:
-		return e.Checkpoint, Unconfirmed{byEpochs, e.CheckpointLost, e.CheckpointLost}
+		// An earlier startup may have restored the epochs of a tiered log, which then omit its remote records.
+		replacesEntry := e.CheckpointLost && !e.Tiered
+		return e.Checkpoint, Unconfirmed{Offset: byEpochs, Uncontested: replacesEntry, checkpointed: replacesEntry}
 	}
 	return e.Checkpoint, Unconfirmed{}
 }
