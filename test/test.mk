@@ -55,20 +55,9 @@ suite-smoke:
 SERVER = . $(patsubst %,./internal/%/...,storage cluster coordinators serve broker) ./internal/observe/admin \
   ./test/broker
 
-race-log race-others part-race: export CGO_ENABLED := 1
-# The tests of the log use one core for about as long as all the others take, so they run beside those.
+suite-race part-race: export CGO_ENABLED := 1
 suite-race:
-	@$(MAKE) --no-print-directory -j2 race-log race-others
-
-.PHONY: race-log race-others
-race-log:
-	@output=$$($(GOTEST) -race -tags long ./internal/storage/commitlog 2>&1); status=$$?; \
-	printf '%s\n' "$$output"; exit $$status
-
-race-others: JOBS := $(shell getconf _NPROCESSORS_ONLN)
-race-others:
-	$(GOTEST) -race -tags long $(filter-out %/commitlog,$(shell $(GO) list ./internal/storage/...))
-	$(GOTEST) -race -short -tags long $(filter-out ./internal/storage/...,$(SERVER))
+	$(GOTEST) -race -short -tags long $(SERVER)
 	$(GOTEST) -race -short -tags synctests ./test/sim/...
 
 record: PACKAGES ?= $(patsubst %/testdata/recordings,%,$(shell find . -path '*/testdata/recordings'))
@@ -169,5 +158,6 @@ part-mutants:
 
 # The checks of the source and of released names would compile everything again, and have no concurrency.
 part-race:
+	$(GOTEST) -race -tags long ./internal/storage/...
 	$(GOTEST) -race -short -tags long ./test/compat/... ./test/process/... \
 	  $(filter-out %/test/lint %/test/released $(shell $(GO) list $(SERVER)),$(UNIT))
