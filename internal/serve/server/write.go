@@ -166,20 +166,8 @@ func (w *partWriter) bytes(b []byte) error {
 	return nil
 }
 
-// bufferedFile is a file that may have the bytes at a position in memory, where they stay until the response is
-// released.
-type bufferedFile interface{ Buffered(pos int64) []byte }
-
 // file adds n bytes of f, starting at pos.
 func (w *partWriter) file(f vfs.File, pos, n int64) error {
-	for buffered, ok := f.(bufferedFile); ok && n > 0; {
-		b := buffered.Buffered(pos)
-		size := min(int64(len(b)), n)
-		if err := w.bytes(b[:size]); err != nil {
-			return err
-		}
-		pos, n, ok = pos+size, n-size, size > 0
-	}
 	if w.tls != nil {
 		return w.tls.file(f, pos, n)
 	}

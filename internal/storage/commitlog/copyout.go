@@ -27,9 +27,6 @@ func (p *readPart) copyOut(out *Slice, s *segment.Segment, minOneBatch bool) err
 		return err
 	}
 	defer s.Unpin()
-	if p.verified.Reader != nil {
-		f = verifiedFile{StableReader: p.verified.Reader}
-	}
 	own := Slice{File: f, Pos: first.Pos, SizeBytes: int(size), SegmentBase: out.SegmentBase}
 	content, err := own.Bytes()
 	if err != nil {
@@ -43,25 +40,15 @@ func (p *readPart) copyOut(out *Slice, s *segment.Segment, minOneBatch bool) err
 
 // memoryRange is a read-only copy of a part of a file, addressed by the positions in that file.
 type memoryRange struct {
-	readOnlyFile
 	content *bytes.Reader
 	from    int64
 }
 
 func (c memoryRange) ReadAt(p []byte, pos int64) (int, error) { return c.content.ReadAt(p, pos-c.from) }
 
-// verifiedFile presents verified bytes as a file. It has no descriptor, because sendfile would read the disk again.
-type verifiedFile struct {
-	readOnlyFile
-	*segment.StableReader
-}
-
-// readOnlyFile has the methods of vfs.File other than ReadAt.
-type readOnlyFile struct{}
-
-func (readOnlyFile) WriteAt([]byte, int64) (int, error) { return 0, fs.ErrPermission }
-func (readOnlyFile) Close() error                       { return nil }
-func (readOnlyFile) Stat() (fs.FileInfo, error)         { return nil, fs.ErrInvalid }
-func (readOnlyFile) Truncate(int64) error               { return fs.ErrPermission }
-func (readOnlyFile) Sync() error                        { return nil }
-func (readOnlyFile) Fd() (fd uintptr, ok bool)          { return 0, false }
+func (memoryRange) WriteAt([]byte, int64) (int, error) { return 0, fs.ErrPermission }
+func (memoryRange) Close() error                       { return nil }
+func (memoryRange) Stat() (fs.FileInfo, error)         { return nil, fs.ErrInvalid }
+func (memoryRange) Truncate(int64) error               { return fs.ErrPermission }
+func (memoryRange) Sync() error                        { return nil }
+func (memoryRange) Fd() (fd uintptr, ok bool)          { return 0, false }

@@ -48,8 +48,7 @@ type Slice struct {
 	// nil for ReadUncommitted and never nil for ReadCommitted.
 	AbortedTxns []index.AbortedTxn
 
-	segment  *segment.Segment
-	verified *segment.StableReader // nil if File is the segment's own file
+	segment *segment.Segment
 }
 
 // Release drops the reference on the segment. It may be called more than once.
@@ -57,10 +56,9 @@ func (s *Slice) Release() {
 	if s.segment == nil {
 		return
 	}
-	s.verified.Release()
 	s.segment.Unpin()
 	s.segment.Release()
-	s.segment, s.verified, s.File = nil, nil, nil
+	s.segment, s.File = nil, nil
 }
 
 // AppendTo reads the bytes and appends them to dst.
@@ -84,7 +82,8 @@ func (s *Slice) Bytes() ([]byte, error) { return s.AppendTo(nil) }
 
 // Read returns the batches that start with the one holding offset, or with the next one if compaction left a gap. The
 // range ends at the end of the segment, at UpTo, or at MaxBytes, which may be inside a batch. The caller sends or reads
-// the Slice and then releases it. Every call verifies the batches, unless they were just appended.
+// the Slice and then releases it. Every call verifies the batches, unless they were just appended. That leaves
+// them in the page cache, from which the Slice reads without another check, so the caller should use it promptly.
 //
 // An offset outside [log start offset, log end offset] gives an *[OffsetOutOfRangeError]. Any other offset at or above
 // UpTo gives an empty slice. If the batch at offset is corrupt, the error wraps [ErrCorruptMessage] and a
@@ -123,10 +122,8 @@ func (r *Reader) readSegment(v *logView, i int, offset, upTo int64, o ReadOption
 	if !r.acquire(v, s) {
 		return out, false, errGone
 	}
-	var part readPart
 	defer func() {
 		if out.segment == nil {
-			part.verified.Reader.Release()
 			s.Release()
 		}
 	}()
@@ -137,7 +134,7 @@ func (r *Reader) readSegment(v *logView, i int, offset, upTo int64, o ReadOption
 	if err := s.RetryUnreadable(); err != nil {
 		return out, false, err
 	}
-	part, err = v.findIn(i, offset, upTo, end, o)
+	part, err := v.findIn(i, offset, upTo, end, o)
 	if err != nil || part.first.SizeBytes == 0 {
 		return out, false, err
 	}
@@ -170,9 +167,7 @@ func (p *readPart) fill(out *Slice, s *segment.Segment, o ReadOptions) (err erro
 		if out.File, err = s.Pin(); err != nil {
 			return err
 		}
-		if out.segment, out.verified = s, p.verified.Reader; out.verified != nil {
-			out.File = verifiedFile{StableReader: out.verified}
-		}
+		out.segment = s
 	}
 	out.Pos, out.SizeBytes, out.FirstBatchIncomplete = p.first.Pos, int(p.size), p.size < p.first.SizeBytes
 	return nil

@@ -132,39 +132,35 @@ func TestWrongEpochCacheIsNotCorruption(t *testing.T) {
 	must.Succeed(t, checkReadsAround(w.log, batches, -1, 0))
 }
 
-// The slices together exceed the memory for verified bytes, so the later ones read the file again.
-func TestSliceNeverReturnsBytesThatChangedAfterTheRead(t *testing.T) {
-	w, batches := agedLog(t, 200_000)
-	var held []Slice
+// However many slices wait to be sent, each refers to the segment's file, which the server can pass to sendfile.
+func TestOlderDataIsServedFromTheFile(t *testing.T) {
+	w, batches := agedLog(t, 170_000)
+	first := w.log.view.Load().segments[0]
+	file, err := first.Pin()
+	must.Succeed(t, err)
+	defer first.Unpin()
 	for range 40 {
 		s, err := w.log.Read(0, ReadOptions{MaxBytes: 2 << 20, UpTo: 24})
 		must.Succeed(t, err)
-		held = append(held, s)
-	}
-	want := bytes.Join(batches[:6], nil)
-	for _, flipped := range []bool{false, true} {
-		if flipped {
-			must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), 300_000, 0))
-		}
-		for _, i := range []int{0, len(held) - 1} {
-			if got, err := held[i].Bytes(); (err != nil) != (flipped && i > 0) || err == nil && !bytes.Equal(got, want) {
-				t.Errorf("slice %d, flipped %v: %d bytes, %v", i, flipped, len(got), err)
-			}
+		defer s.Release()
+		if s.File != file || s.SizeBytes != 6*len(batches[0]) {
+			t.Fatalf("got %d bytes of a %T", s.SizeBytes, s.File)
 		}
 	}
-	for i := range held {
-		held[i].Release()
-	}
+	must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), 300_000, 0))
+	must.Succeed(t, checkReadsAround(w.log, batches, 1, 0)) // no read relies on an earlier verification
 }
 
-func TestOnlyFreshBatchesAreSentFromTheFile(t *testing.T) {
+func TestOnlyFreshBatchesSkipVerification(t *testing.T) {
 	w, _ := agedLog(t, 1)
 	wantFresh := func(offset int64, want bool) {
 		t.Helper()
-		s, err := w.log.Read(offset, ReadOptions{MaxBytes: 1, UpTo: w.log.EndOffset()})
+		v := w.log.view.Load()
+		end, err := v.endOf(v.floor(offset))
 		must.Succeed(t, err)
-		defer s.Release()
-		if fresh := s.verified == nil; fresh != want {
+		part, err := v.findIn(v.floor(offset), offset, v.end, end, ReadOptions{MaxBytes: 1})
+		must.Succeed(t, err)
+		if fresh := part.verified.Next == 0; fresh != want {
 			t.Errorf("offset %d of %d: fresh %v", offset, w.log.EndOffset(), fresh)
 		}
 	}

@@ -79,7 +79,6 @@ func useRandomly(t *testing.T, s *Segment, seed uint64, withBounds bool) string 
 		all(func(i, size int64) {
 			at, ok, err := s.Find(100+i, size)
 			part := must.Value(s.Read(at, size, size, next))
-			part.Reader.Release()
 			note(at, ok, err, part.End)
 			if ok && withBounds { // a rebuild may move the bound, but never below the batch
 				bound, found, err := s.UpperBound(at.Pos)

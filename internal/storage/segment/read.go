@@ -2,14 +2,13 @@ package segment
 
 import "tidemark/internal/storage/batchlog"
 
-// VerifiedRange is a part of a segment that may be served. Its content is in Reader or in Bytes. Only End is set if the
-// part is empty, or if its batches were appended so recently that the file can be sent as it is.
+// VerifiedRange is a part of a segment that may be served. Only End is set if the part is empty, or if its batches were
+// appended so recently that they need no verification.
 type VerifiedRange struct {
-	End           int64         // the position at which the part ends
-	Reader        *StableReader // must be released
-	Bytes         []byte
-	Next          int64 // the offset after the last batch that begins in the part
-	Transactional bool  // one of the batches may belong to a transaction
+	End           int64  // the position at which the part ends
+	Bytes         []byte // the content if the segment is remote; a local part is served from the page cache
+	Next          int64  // the offset after the last batch that begins in the part
+	Transactional bool   // one of the batches may belong to a transaction
 }
 
 // maxUnsentBytes is how far Read continues past its range to verify the batch in which the range ends. Receivers
@@ -36,10 +35,10 @@ func (s localSegment) read(first Location, upTo, end, next int64) (VerifiedRange
 	if upTo = s.knownCorruption().goodUntil(pos, upTo); upTo == pos || s.isFresh(pos) {
 		return VerifiedRange{End: upTo}, nil
 	}
-	out := VerifiedRange{End: pos, Reader: newStableReader(s.Log(), pos, upTo, true)}
-	sc := s.scan(pos, end, scanOptions{gaps: true, epochs: true, log: out.Reader})
+	out := VerifiedRange{End: pos}
+	sc := s.scan(pos, end, scanOptions{gaps: true, epochs: true})
 	defer sc.close()
-	var err error
+	err := sc.Scanner().Prefetch(int(min(upTo-pos, readAheadBytes)))
 	for err == nil && out.End < upTo && sc.next() && sc.Pos() == out.End {
 		h, intact := sc.Header(), true
 		if sc.End() <= upTo+maxUnsentBytes {
@@ -59,9 +58,7 @@ func (s localSegment) read(first Location, upTo, end, next int64) (VerifiedRange
 		err = sc.ioErr()
 	}
 	if out.End = s.knownCorruption().goodUntil(pos, out.End); err != nil || out.End == pos {
-		out.Reader.Release()
 		return VerifiedRange{End: pos}, err
 	}
-	out.Reader.dropLast()
 	return out, nil
 }

@@ -67,10 +67,9 @@ func fetch(s *Segment, size int64) (string, error) {
 		return "", err
 	}
 	part, err := s.Read(at, at.Pos+3*at.SizeBytes, size, math.MaxInt64)
-	if part.Reader != nil {
-		defer part.Reader.Release()
+	if err == nil && part.Bytes == nil && part.End > at.Pos {
 		part.Bytes = make([]byte, part.End-at.Pos)
-		err = readFull(part.Reader, part.Bytes, at.Pos)
+		err = readFull(s.Log(), part.Bytes, at.Pos)
 	}
 	return string(part.Bytes), err
 }

@@ -44,7 +44,7 @@ func (s *Segment) Recheck() *Recheck {
 // Reader returns a reader for the bytes that the check will have verified. Call it before the first step, with the size
 // of the log.
 func (r *Recheck) Reader(size int64) *StableReader {
-	r.log = newStableReader(r.s.Log(), 0, size, false)
+	r.log = newStableReader(r.s.Log(), size)
 	return r.log
 }
 
