@@ -34,6 +34,7 @@ func (n *limitedNode) Usage() memlimit.Usage {
 	return memlimit.Usage{Live: n.live.Load(), Used: n.live.Load()}
 }
 func (n *limitedNode) Collect()                 {}
+func (*limitedNode) ScaleMinimum(int64)         {}
 func (n *limitedNode) SetSoftLimit(bytes int64) { n.soft.Store(bytes) }
 func (*limitedNode) ExplicitLimit() int64       { return 0 }
 

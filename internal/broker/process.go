@@ -59,14 +59,18 @@ func (p *process) limitMemory() {
 	limit := budget.MemoryLimit(p.opts.Properties, p.opts.FS)
 	target := budget.MemoryTarget(p.opts.Properties, p.opts.FS)
 	p.opts.Properties = budget.FitMemory(p.opts.Properties, target, p.log)
-	if limit != budget.NoLimit && p.opts.Heap != nil {
+	if p.opts.Heap == nil {
+		return
+	}
+	if limit != budget.NoLimit {
 		p.rejections.Log = p.log
 		p.memoryLimit = memlimit.New(memlimit.Options{Bytes: limit, Heap: p.opts.Heap, Clock: time.Now,
 			Rejected: p.rejections.Add})
 	}
-	if target < limit && p.opts.Heap != nil {
+	if target < limit {
 		memlimit.SetTarget(p.opts.Heap, target)
 	}
+	p.opts.Heap.ScaleMinimum(target)
 }
 
 // properties returns the static configs with the defaults of their roles. If no node id is configured, it comes from

@@ -22,6 +22,9 @@ type Heap interface {
 	Collect()
 	// SetSoftLimit makes the garbage collector keep the memory below a size if it can.
 	SetSoftLimit(bytes int64)
+	// ScaleMinimum lets a small heap grow to a size that suits the number of cores before it is collected. The argument
+	// is the memory that the process may use.
+	ScaleMinimum(limit int64)
 	// ExplicitLimit returns the soft limit that the user has set, or 0.
 	ExplicitLimit() int64
 }
@@ -46,6 +49,13 @@ func (Runtime) Collect() { runtime.GC() }
 func (Runtime) SetSoftLimit(bytes int64) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(bytes)
+	}
+}
+
+// ScaleMinimum implements [Heap]. GOGC takes precedence.
+func (Runtime) ScaleMinimum(limit int64) {
+	if os.Getenv("GOGC") == "" {
+		processMinimum.setLimit(limit)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 type fakeHeap struct{ reachable, live, used, collections, explicit atomic.Int64 }
 
 func (h *fakeHeap) Usage() Usage         { return Usage{Live: h.live.Load(), Used: h.used.Load()} }
+func (*fakeHeap) ScaleMinimum(int64)     {}
 func (*fakeHeap) SetSoftLimit(int64)     {}
 func (h *fakeHeap) ExplicitLimit() int64 { return h.explicit.Load() }
 

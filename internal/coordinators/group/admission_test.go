@@ -13,6 +13,7 @@ type fullHeap struct{}
 
 func (fullHeap) Usage() memlimit.Usage { return memlimit.Usage{Live: 1 << 30} }
 func (fullHeap) Collect()              {}
+func (fullHeap) ScaleMinimum(int64)    {}
 func (fullHeap) SetSoftLimit(int64)    {}
 func (fullHeap) ExplicitLimit() int64  { return 0 }
 
