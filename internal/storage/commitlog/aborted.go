@@ -75,6 +75,7 @@ type abortSearch struct {
 	from, to int64
 	found    []index.AbortedTxn
 	done     bool // all transactions that began before the end of the range have ended
+	visited  int
 
 	peek      bool // use large transaction indexes without checking them first
 	unchecked bool // such an index was used
@@ -90,6 +91,9 @@ func (a *abortSearch) visitAll(segments []*segment.Segment) error {
 }
 
 func (a *abortSearch) visit(s *segment.Segment) error {
+	if a.visited++; a.visited > 2 { // most searches end at the producer snapshot of the second segment
+		s.LoadMetadata()
+	}
 	// If every transaction in the range has ended, the indexes of this segment need no check.
 	a.done = a.done || s.BaseOffset() >= a.to && !s.TxnsReady() && a.log.oldestOpenTxn(s) >= a.to
 	if a.done {

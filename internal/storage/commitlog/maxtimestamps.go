@@ -13,6 +13,10 @@ import (
 // can go back, but these running maxima cannot, so they allow a binary search. They begin after the segment in which
 // the log starts, so that deleted records do not count, and reach only as far as lookups have needed them.
 //
+// A segment without stored metadata contributes an estimate from its time index, which corruption may have lowered.
+// While timestamps increase, that matters only in the last segment that a lookup skips. So that segment is checked
+// against its log, and so are the segments on both sides of a decrease.
+//
 // The cache has no lock, so a lookup that loads a cold segment delays no other.
 type maxTimestamps struct {
 	env     *segment.Env
@@ -27,9 +31,9 @@ type runningMaxima struct {
 
 // maximaKey identifies the state of the log for which maxima are valid.
 type maximaKey struct {
-	generation uint64           // of the view
-	lowered    int64            // Env.Lowered; changes when a segment corrects its largest timestamp downward
-	first      *segment.Segment // the segment of the first value; changes with retention
+	generation  uint64           // of the view
+	corrections int64            // see [segment.Env.Corrections]
+	first       *segment.Segment // the segment of the first value; changes with retention
 }
 
 func (m *maxTimestamps) reset() { m.current.Store(nil) }
@@ -37,11 +41,24 @@ func (m *maxTimestamps) reset() { m.current.Store(nil) }
 // running returns the running maxima of the inactive segments in v.segments[first:]. The result may end at the first
 // maximum that is at least ts.
 func (m *maxTimestamps) running(v *logView, first int, ts int64) ([]int64, error) {
+	for {
+		corrections := m.env.Corrections()
+		values, err := m.estimate(v, first, ts)
+		if skipped, _ := slices.BinarySearch(values, ts); skipped > 0 {
+			_, err = v.segments[first+skipped-1].LargestTimestamp()
+		}
+		if err != nil || m.env.Corrections() == corrections {
+			return values, err
+		}
+	}
+}
+
+func (m *maxTimestamps) estimate(v *logView, first int, ts int64) ([]int64, error) {
 	inactive := len(v.segments) - 1 - first
 	if inactive <= 0 {
 		return nil, nil
 	}
-	key, old := maximaKey{v.generation, m.env.Lowered(), v.segments[first]}, m.current.Load()
+	key, old := maximaKey{v.generation, m.env.Corrections(), v.segments[first]}, m.current.Load()
 	var values []int64
 	switch {
 	case old == nil:
@@ -52,7 +69,7 @@ func (m *maxTimestamps) running(v *logView, first int, ts int64) ([]int64, error
 	}
 	cached := len(values)
 	for n := cached; n < inactive && (n == 0 || values[n-1] < ts); n++ {
-		largest, err := v.segments[first+n].LargestTimestamp()
+		largest, err := estimateAfter(v.segments[first+n-1], v.segments[first+n])
 		if err != nil {
 			return nil, err
 		}
@@ -65,6 +82,21 @@ func (m *maxTimestamps) running(v *logView, first int, ts int64) ([]int64, error
 		m.current.CompareAndSwap(old, &runningMaxima{key, values})
 	}
 	return values[:min(inactive, len(values))], nil
+}
+
+// estimateAfter returns the largest timestamp of s, and checks both segments if it is below that of the previous one.
+func estimateAfter(previous, s *segment.Segment) (int64, error) {
+	before, err := previous.EstimateLargest()
+	if err != nil {
+		return 0, err
+	}
+	if largest, err := s.EstimateLargest(); err != nil || largest >= before {
+		return largest, err
+	}
+	if _, err := previous.LargestTimestamp(); err != nil {
+		return 0, err
+	}
+	return s.LargestTimestamp()
 }
 
 // firstReaching returns the index of the earliest segment in v.segments[first:] with a timestamp of at least ts, or

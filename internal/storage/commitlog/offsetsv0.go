@@ -5,8 +5,8 @@ import (
 	"tidemark/internal/storage/segment"
 )
 
-// LegacyOffsets applies [legacyoffsets.Find] to this log; its query describes the arguments. It reads the
-// modification time of every local segment from disk. For a remote one, the largest timestamp is used instead.
+// LegacyOffsets applies [legacyoffsets.Find] to this log; its query describes the arguments. For a remote segment,
+// the largest timestamp takes the place of the modification time.
 func (r *Reader) LegacyOffsets(ts int64, limit int, hw int64) ([]int64, error) {
 	for {
 		v := r.view.Load()
@@ -60,7 +60,7 @@ func (r *Reader) legacySegments(v *logView, q *legacyoffsets.Query) error {
 }
 
 func legacySegment(v *logView, i int, s *segment.Segment) (legacyoffsets.Segment, error) {
-	modified, err := s.LastModified()
+	_, modified, err := s.Stat()
 	if err != nil {
 		return legacyoffsets.Segment{}, err
 	}

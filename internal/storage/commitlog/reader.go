@@ -55,12 +55,13 @@ func (r *Reader) init(o Options) {
 	r.env = &segment.Env{
 		Files: o.Files, Pages: o.Pages, Logger: o.Logger, Clock: o.Clock, Metrics: &o.Metrics.Segment,
 		MaxDecompressedBytes: o.MaxDecompressedBytes, Memory: o.Memory, TimeStepsMinBytes: o.TimeStepsMinBytes,
-		Aborted: r.abortedIn, OpenTxns: r.openTxnsBefore, Seal: r.takeSeal, Offline: r.offline,
+		Aborted: r.abortedIn, OpenTxns: r.openTxnsBefore, Seal: r.storedSeal, Offline: r.offline,
 		EagerSummaries: !r.offline,
 	}
 	r.env.SetDir(o.Dir)
 	r.tiers.log, r.maxima.env = r, r.env
 	r.seals = seals.NewStore(seals.Options{Env: r.env, FS: o.FS, Segments: r.currentSegments, Added: &o.Metrics.Seals})
+	r.env.Metadata = r.seals.Metadata
 }
 
 // Close releases the segments. Their files close when the last [Slice] is released. The error is always nil.

@@ -8,9 +8,19 @@ import (
 // Seals returns the store to which jobs commit the results of a verification.
 func (l *Log) Seals() *seals.Store { return l.seals }
 
-// takeSeal implements segment.Env.Seal.
-func (r *Reader) takeSeal(base int64) (segment.Seal, bool) {
-	seal, ok := r.seals.Take(base)
+// StatSegments loads the size and the modification time of the inactive segments, which show whether their stored
+// metadata is still valid. Nothing else reveals a file that was overwritten in place. A broker calls it at startup, so
+// that no request waits for the inodes of the segments that it skips.
+func (l *Log) StatSegments() {
+	segments := l.currentSegments()
+	for _, s := range segments[:len(segments)-1] {
+		_, _, _ = s.Stat() // the first use of the segment reports the error
+	}
+}
+
+// storedSeal implements segment.Env.Seal.
+func (r *Reader) storedSeal(base int64) (segment.Seal, bool) {
+	seal, ok := r.seals.Seal(base)
 	seal.TxnsUnchecked = seal.TxnsUnchecked && r.mayBeCompactedBelowStart(base)
 	return seal, ok
 }

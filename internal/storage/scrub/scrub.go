@@ -57,7 +57,7 @@ func (c *Scrubber) Step(log Log, budget int64, o Options) (read int64, done bool
 	}
 	c.unreadable = slices.DeleteFunc(c.unreadable, func(s *segment.Segment) bool { return view.Index(s) < 0 })
 	for _, s := range view.Inactive() {
-		if s.HasHoles() || s.Sealed() && s.Summarized() && !o.rereadDue(log, s) ||
+		if s.HasHoles() || s.SealConfirmed() && s.Summarized() && !o.rereadDue(log, s) ||
 			slices.Contains(c.unreadable, s) || slices.Contains(c.postponed, s) {
 			continue
 		}

@@ -8,16 +8,19 @@ import (
 	"tidemark/internal/storage/segment"
 )
 
-// Add stores the timestamp summary of a referenced, inactive segment, and its seal if the whole segment is verified. A
-// failure is harmless: without a seal, the segment is checked again when it is first used after a restart.
+// Add stores the timestamp summary and the metadata of a referenced, inactive segment, and its seal if the whole segment
+// is verified. A failure is harmless: the segment is then checked again when it is first used after a restart.
 func (s *Store) Add(one *segment.Segment) {
 	if !s.accepts(one) {
 		return
 	}
-	if one.StoreSummary(); one.Sealed() {
-		return
+	var err error
+	if one.StoreSummary(); !one.Sealed() {
+		_, err = s.commit(one)
 	}
-	_, err := s.commit(one)
+	if err == nil {
+		err = s.commitMetadata(one)
+	}
 	s.warn(one, err)
 }
 
@@ -28,7 +31,9 @@ func (s *Store) Renew(one *segment.Segment) {
 		return
 	}
 	stored, err := s.commit(one)
-	if !stored {
+	if stored {
+		err = s.commitMetadata(one)
+	} else {
 		err = errors.Join(err, s.update(func() error {
 			if !s.acceptsLocked(one) {
 				return nil
@@ -69,6 +74,25 @@ func (s *Store) commit(one *segment.Segment) (stored bool, err error) {
 		return nil
 	})
 	return stored, err
+}
+
+// commitMetadata is like commit. It writes nothing if the stored metadata is up to date.
+func (s *Store) commitMetadata(one *segment.Segment) error {
+	base, version := one.BaseOffset(), one.Version()
+	m, ok, err := one.Metadata()
+	if !ok {
+		return err
+	}
+	return s.update(func() error {
+		if !s.acceptsLocked(one) || one.Version() != version || s.content.metadata[base] == m {
+			return nil
+		}
+		err := s.writeLocked(encodeMetadata(base, m))
+		if err == nil {
+			s.content.metadata[base] = m
+		}
+		return err
+	})
 }
 
 func (s *Store) accepts(one *segment.Segment) bool {

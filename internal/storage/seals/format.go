@@ -26,6 +26,8 @@ import (
 // A date entry consists of two int64 values: the inverted base offset (^base, which is negative) and the time of the
 // last full read in ms. The first release does not support date entries and skips them as seals of unknown segments. An
 // entry that holds only a base offset invalidates the seal of that segment. A [segment.TxnSeal] also begins with ^base.
+// So does a [segment.Metadata], which a later seal or invalidation of its segment revokes. These three kinds of entries
+// differ in size, and a reader skips any other size.
 //
 // The file is not synced. If a power loss destroys a seal, the segment is checked again. If it destroys data of a
 // segment, recovery replaces the seal.
@@ -36,18 +38,26 @@ const (
 	frameSize    = 8
 	txnSealSize  = 28
 	dateSize     = 16
+	metadataSize = 41
 	maxFileBytes = 256 << 20
+)
+
+// The flags of a metadata entry.
+const (
+	flagNoAborts = 1 << iota
+	flagSealed
 )
 
 var crcTable = crc32.MakeTable(crc32.Castagnoli)
 
 // content is a decoded [File].
 type content struct {
-	seals   map[int64][]byte // encoded, by base offset
-	dates   map[int64]int64  // time of the last full read in ms, by base offset; missing if unknown
-	txns    segment.TxnSeal  // the last one
-	end     int64            // length of the valid part
-	entries int
+	seals    map[int64][]byte           // encoded, by base offset
+	dates    map[int64]int64            // time of the last full read in ms, by base offset; missing if unknown
+	metadata map[int64]segment.Metadata // by base offset
+	txns     segment.TxnSeal            // the last one
+	end      int64                      // length of the valid part
+	entries  int
 }
 
 // Read returns the seals in a partition directory, by base offset. A missing or unrecognized file has no seals. Read
@@ -57,13 +67,17 @@ func Read(fsys vfs.FS, dir string) (map[int64]segment.Seal, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := make(map[int64]segment.Seal, len(file.seals))
-	for base, body := range file.seals {
+	return file.decodeSeals(), nil
+}
+
+func (c *content) decodeSeals() map[int64]segment.Seal {
+	all := make(map[int64]segment.Seal, len(c.seals))
+	for base, body := range c.seals {
 		if seal, err := segment.DecodeSeal(body); err == nil {
 			all[base] = seal
 		}
 	}
-	return all, nil
+	return all
 }
 
 func readFile(fsys vfs.FS, name string) (*content, error) {
@@ -80,7 +94,7 @@ func readFile(fsys vfs.FS, name string) (*content, error) {
 
 func decode(data []byte) *content {
 	be := binary.BigEndian
-	f := &content{seals: make(map[int64][]byte), dates: make(map[int64]int64)}
+	f := &content{seals: map[int64][]byte{}, dates: map[int64]int64{}, metadata: map[int64]segment.Metadata{}}
 	if len(data) < len(magic) || string(data[:len(magic)]) != magic {
 		return f
 	}
@@ -94,31 +108,47 @@ func decode(data []byte) *content {
 		if crc32.Checksum(body, crcTable) != be.Uint32(rest[4:]) {
 			break
 		}
-		if base := int64(be.Uint64(body)); base >= 0 {
-			f.seals[base] = body
-		} else if size == dateSize {
-			f.dates[^base] = int64(be.Uint64(body[8:]))
-		} else if size == txnSealSize {
-			f.txns = segment.TxnSeal{BaseOffset: ^base, EndOffset: int64(be.Uint64(body[8:])),
-				SizeBytes: int64(be.Uint64(body[16:])), Sum: be.Uint32(body[24:])}
-		}
+		f.apply(body)
 		rest = rest[frameSize+size:]
 		f.end += frameSize + size
 	}
 	return f
 }
 
-// keepOnly drops the seals and dates of all other segments.
+func (c *content) apply(entry []byte) {
+	field := func(i int) int64 { return int64(binary.BigEndian.Uint64(entry[8*i:])) }
+	switch base := field(0); {
+	case base >= 0:
+		c.seals[base] = entry
+		delete(c.metadata, base)
+	case len(entry) == dateSize:
+		c.dates[^base] = field(1)
+	case len(entry) == txnSealSize:
+		c.txns = segment.TxnSeal{
+			BaseOffset: ^base, EndOffset: field(1), SizeBytes: field(2), Sum: binary.BigEndian.Uint32(entry[24:]),
+		}
+	case len(entry) == metadataSize:
+		flags := entry[metadataSize-1]
+		m := segment.Metadata{
+			SizeBytes: field(1), ModifiedNs: field(2), NoAborts: flags&flagNoAborts != 0, Sealed: flags&flagSealed != 0,
+		}
+		m.Largest.Timestamp, m.Largest.Offset = field(3), field(4)
+		c.metadata[^base] = m
+	}
+}
+
+// keepOnly drops the entries of all other segments.
 func (c *content) keepOnly(segments []*segment.Segment) {
 	gone := func(base int64) bool {
 		i := logview.Floor(segments, base)
 		return i < 0 || segments[i].BaseOffset() != base
 	}
 	maps.DeleteFunc(c.seals, func(base int64, _ []byte) bool { return gone(base) })
+	maps.DeleteFunc(c.metadata, func(base int64, _ segment.Metadata) bool { return gone(base) })
 	maps.DeleteFunc(c.dates, func(base, _ int64) bool { return gone(base) })
 }
 
-// encode returns a file with the seals and dates of the given segments.
+// encode returns a file with the seals, dates and metadata of the given segments.
 func (c *content) encode(segments []*segment.Segment) (data []byte, entries int) {
 	data = []byte(magic)
 	for _, one := range segments {
@@ -128,6 +158,9 @@ func (c *content) encode(segments []*segment.Segment) (data []byte, entries int)
 			if date, ok := c.dates[base]; ok {
 				data, entries = appendFrame(data, encodeDate(base, date)), entries+1
 			}
+		}
+		if m, ok := c.metadata[base]; ok {
+			data, entries = appendFrame(data, encodeMetadata(base, m)), entries+1
 		}
 	}
 	return data, entries
@@ -145,6 +178,17 @@ func encodeDate(base, ms int64) []byte { return encodeInts(^base, ms) }
 
 func encodeTxnSeal(seal segment.TxnSeal) []byte {
 	return binary.BigEndian.AppendUint32(encodeInts(^seal.BaseOffset, seal.EndOffset, seal.SizeBytes), seal.Sum)
+}
+
+func encodeMetadata(base int64, m segment.Metadata) []byte {
+	flags := byte(0)
+	if m.NoAborts {
+		flags |= flagNoAborts
+	}
+	if m.Sealed {
+		flags |= flagSealed
+	}
+	return append(encodeInts(^base, m.SizeBytes, m.ModifiedNs, m.Largest.Timestamp, m.Largest.Offset), flags)
 }
 
 func encodeInts(values ...int64) (body []byte) {

@@ -1,4 +1,5 @@
-// Package seals stores the seals (verification records) of a log's segments, which spare later runs a full check.
+// Package seals stores the seals (verification records) of a log's segments, which spare later runs a full check. It
+// also stores their metadata, with which requests skip segments without opening them.
 package seals
 
 import (
@@ -34,13 +35,16 @@ type Store struct {
 
 	// mu is held while the file is written, but never during a read. It is taken after the locks of the log.
 	mu       locks.Mutex
-	content  *content           // nil until it is loaded; lacks the seals that their segments have taken
+	content  *content           // nil until it is loaded; lacks the seals that this process has written
 	excluded []*segment.Segment // see [Store.Exclude]
 	closed   bool
 }
 
 // maxStrayEntries is the number of obsolete entries that never cause a rewrite.
 const maxStrayEntries = 64
+
+// entriesPerSegment counts the seal, its date and the metadata.
+const entriesPerSegment = 3
 
 // NewStore does no I/O.
 func NewStore(o Options) *Store { return &Store{o: o} }
@@ -59,8 +63,8 @@ func (s *Store) Reset() {
 	s.content = decode(nil)
 }
 
-// Take returns the seal of a segment and drops it from memory, because the segment keeps its own state from then on.
-func (s *Store) Take(base int64) (segment.Seal, bool) {
+// Seal returns the seal that an earlier run has stored for a segment.
+func (s *Store) Seal(base int64) (segment.Seal, bool) {
 	if err := s.load(); err != nil {
 		s.o.Env.Logger.Warn("cannot read the verification records", "error", err)
 		return segment.Seal{}, false
@@ -71,9 +75,20 @@ func (s *Store) Take(base int64) (segment.Seal, bool) {
 	if !ok {
 		return segment.Seal{}, false
 	}
-	delete(s.content.seals, base)
 	seal, err := segment.DecodeSeal(data)
+	seal.VerifiedMs = s.content.dates[base]
 	return seal, err == nil
+}
+
+// Metadata returns the stored metadata of a segment.
+func (s *Store) Metadata(base int64) (m segment.Metadata, ok bool) {
+	if s.load() != nil {
+		return m, false // the segment asks for its seal next, which logs the error
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m, ok = s.content.metadata[base]
+	return m, ok
 }
 
 // VerifiedAt returns when a sealed segment was last read in full, in ms, or 0 if that is unknown.
@@ -101,7 +116,7 @@ func (s *Store) PutTxnSeal(seal segment.TxnSeal) error {
 	return s.update(func() error { return s.appendLocked(seal.BaseOffset, 0, encodeTxnSeal(seal)) })
 }
 
-// Invalidate revokes the seal of a segment.
+// Invalidate revokes the seal and the metadata of a segment.
 func (s *Store) Invalidate(base int64) error {
 	return s.update(func() error { return s.appendLocked(base, s.nowMs(), encodeInvalidation(base)) })
 }
@@ -114,8 +129,13 @@ func (s *Store) InvalidateFrom(base int64) error {
 	if closed {
 		return logview.ErrClosed
 	}
-	stored, err := Read(s.o.FS, s.o.Env.Dir())
-	for _, one := range slices.Sorted(maps.Keys(stored)) {
+	stored, err := readFile(s.o.FS, s.path())
+	if err != nil {
+		return err
+	}
+	bases := slices.AppendSeq(slices.Collect(maps.Keys(stored.decodeSeals())), maps.Keys(stored.metadata))
+	slices.Sort(bases)
+	for _, one := range slices.Compact(bases) {
 		if one >= base && err == nil {
 			err = s.Invalidate(one)
 		}
@@ -163,11 +183,18 @@ func (s *Store) update(write func() error) error {
 	return write()
 }
 
-// appendLocked writes entries for one segment. A failure may leave a partial entry, which the next write overwrites.
+// appendLocked writes entries that replace those of one segment.
 func (s *Store) appendLocked(base, dateMs int64, entries ...[]byte) error {
 	c := s.content
 	delete(c.seals, base)
+	delete(c.metadata, base)
 	c.dates[base] = dateMs // if the write fails, the old date applies again after a restart
+	return s.writeLocked(entries...)
+}
+
+// writeLocked may leave a partial entry if it fails, which the next write overwrites.
+func (s *Store) writeLocked(entries ...[]byte) error {
+	c := s.content
 	var data []byte
 	if c.end == 0 {
 		data = []byte(magic)
@@ -194,7 +221,7 @@ func (s *Store) shrink() error {
 	s.mu.Lock()
 	before, entries := s.content, s.content.entries
 	s.mu.Unlock()
-	if entries <= 4*len(s.o.Segments())+maxStrayEntries {
+	if entries <= 2*entriesPerSegment*len(s.o.Segments())+maxStrayEntries {
 		return nil
 	}
 	stored, err := readFile(s.o.FS, s.path())

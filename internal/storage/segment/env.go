@@ -48,6 +48,8 @@ type Env struct {
 	OpenTxns func(s *Segment) (OpenTxns, error)
 	// Seal, if not nil, returns the stored verification record of a segment. The segment checks whether it still matches.
 	Seal func(base int64) (Seal, bool)
+	// Metadata, if not nil, is like Seal, but returns the stored metadata.
+	Metadata func(base int64) (Metadata, bool)
 	// TxnSeal, if not nil, returns the record that the last clean shutdown stored, or the zero value.
 	TxnSeal func() TxnSeal
 	// Corrupted, if not nil, is called when a segment has recorded new corruption. Any lock may be held.
@@ -56,7 +58,7 @@ type Env struct {
 	Found func(Finding)
 
 	dir         atomic.Pointer[string]
-	lowered     atomic.Int64
+	corrections atomic.Int64
 	corruptions atomic.Int64
 }
 
@@ -79,9 +81,9 @@ type Metrics struct {
 // Corruptions returns a counter that increases whenever a segment finds corruption.
 func (e *Env) Corruptions() int64 { return e.corruptions.Load() }
 
-// Lowered returns a counter that increases whenever the largest timestamp of a segment decreases, because of corruption
-// or a truncation. Callers that cache the result of [Segment.LargestTimestamp] watch it.
-func (e *Env) Lowered() int64 { return e.lowered.Load() }
+// Corrections returns a counter that increases whenever the largest timestamp of a segment changes other than by an
+// append. Callers that cache the result of [Segment.LargestTimestamp] or [Segment.EstimateLargest] watch it.
+func (e *Env) Corrections() int64 { return e.corrections.Load() }
 
 // Dir returns the partition directory.
 func (e *Env) Dir() string { return *e.dir.Load() }

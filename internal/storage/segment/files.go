@@ -33,6 +33,7 @@ type fileSet struct {
 	status fileStatus
 	// generation changes when the log is truncated in place. It is also the cache key of the [timeSteps].
 	generation uint64
+	modifiedNs int64 // cached by [Segment.Stat]; 0 if unknown
 }
 
 type fileStatus uint8
@@ -178,6 +179,7 @@ func (s localSegment) lastModified() (time.Time, error) {
 func (s *Segment) SetLastModified(t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer s.current.update(func(f *fileSet) { f.modifiedNs = 0 })
 	fsys := s.env.Files.FS()
 	for _, kind := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex} {
 		if err := fsys.Chtimes(s.path(kind), t); err != nil {
@@ -210,5 +212,5 @@ func (s *Segment) Generation() uint64 { return s.current.load().generation }
 
 // nextGeneration invalidates what is cached about the positions of batches.
 func (s *Segment) nextGeneration() {
-	s.current.update(func(f *fileSet) { f.generation = s.env.Pages.NewGeneration() })
+	s.current.update(func(f *fileSet) { f.generation, f.modifiedNs = s.env.Pages.NewGeneration(), 0 })
 }

@@ -10,7 +10,7 @@ import (
 const (
 	// wholeIndexBytes is the size of the largest index file that checkEnds reads completely.
 	wholeIndexBytes = 64 << 10
-	// tailEntries is the number of entries that checkEnds reads at the end of a larger file, besides the first entry.
+	// tailEntries is the number of entries that checkEnds reads at the end of a larger file.
 	tailEntries = 16
 )
 
@@ -145,7 +145,7 @@ func (s *Segment) checkOffsetOrder() error {
 	if n*index.OffsetEntrySize <= wholeIndexBytes {
 		return ignoreOversized(f.offsets.Check(index.CheckOptions{LogSizeBytes: size}))
 	}
-	return checkTailOrder(n, f.offsets.Name(), f.offsets.Entry, func(a, b index.OffsetEntry) bool {
+	return checkTailOrder(n, tailEntries, f.offsets.Name(), f.offsets.Entry, func(a, b index.OffsetEntry) bool {
 		return b.Offset > a.Offset && b.Pos > a.Pos && b.Pos < size
 	})
 }
@@ -159,18 +159,27 @@ func (s *Segment) checkTimeOrder() error {
 	if n*index.TimeEntrySize <= wholeIndexBytes {
 		return ignoreOversized(f.times.Check(index.CheckOptions{}))
 	}
-	return checkTailOrder(n, f.times.Name(), f.times.Entry, func(a, b index.TimeEntry) bool {
+	return checkTimeTail(f.times, tailEntries)
+}
+
+func checkTimeTail(times *index.TimeIndex, count int) error {
+	n, err := times.Len()
+	if err != nil {
+		return err
+	}
+	return checkTailOrder(n, count, times.Name(), times.Entry, func(a, b index.TimeEntry) bool {
 		return b.Timestamp > a.Timestamp && b.Offset >= a.Offset
 	})
 }
 
-// checkTailOrder checks that the last entries of a large index increase and are above the first entry.
-func checkTailOrder[E any](n int, name string, entry func(int) (E, error), rises func(a, b E) bool) error {
-	prev, err := entry(0)
+// checkTailOrder checks that the last count of the n entries of an index increase.
+func checkTailOrder[E any](n, count int, name string, entry func(int) (E, error), rises func(a, b E) bool) error {
+	first := max(n-count, 0)
+	prev, err := entry(first)
 	if err != nil {
 		return err
 	}
-	for i := n - tailEntries; i < n; i++ {
+	for i := first + 1; i < n; i++ {
 		e, err := entry(i)
 		if err != nil {
 			return err

@@ -28,8 +28,9 @@ type indexSet struct {
 	txnLevel    trustLevel
 	seal        sealState
 	mustRebuild bool // see [Segment.RequireRebuild]
-	// largest is the largest timestamp of an inactive segment, or nil before the first check.
-	largest *index.TimeEntry
+	// largest is the largest timestamp of an inactive segment, or nil until a check or the [Metadata] provides it.
+	largest  *index.TimeEntry
+	estimate *int64 // see [Segment.EstimateLargest]; applies only while largest is nil
 	// inherited is where the log ended when the segment became active. This process has indexed the later batches.
 	inherited logEnd
 	// corruptionAtBuild is contentInfo.count when the indexes were built, or accepted with a seal.

@@ -23,13 +23,14 @@ func larger(e index.TimeEntry, maxTimestamp, lastOffset int64) index.TimeEntry {
 }
 
 // LargestTimestamp returns the largest timestamp of the segment's batches in ms, or -1 if none is 0 or more. The first
-// call takes it from the verification record, or from the end of the time index, which it checks against the log.
+// call takes it from the [Metadata] or the [Seal], or from the end of the time index, which it checks against the log.
 func (s *Segment) LargestTimestamp() (int64, error) {
 	e, err := s.largestEntry()
 	return e.Timestamp, err
 }
 
 func (s *Segment) largestEntry() (index.TimeEntry, error) {
+	s.LoadMetadata()
 	if e, known := s.cachedLargest(); known {
 		return e, nil
 	}
@@ -59,9 +60,14 @@ func (s *Segment) setLargest(e index.TimeEntry) {
 		t.largest = e
 		t.mu.Unlock()
 	}
-	s.current.update(func(f *fileSet) { f.largest = &e })
-	if known && e.Timestamp < old.Timestamp {
-		s.env.lowered.Add(1)
+	changed := known && e.Timestamp != old.Timestamp
+	s.current.update(func(f *fileSet) {
+		changed = changed || !known && f.largest != nil && f.largest.Timestamp != e.Timestamp ||
+			f.estimate != nil && *f.estimate != e.Timestamp
+		f.largest, f.estimate = &e, nil
+	})
+	if changed {
+		s.env.corrections.Add(1)
 	}
 }
 

@@ -76,7 +76,7 @@ func TestMaxTimestampSkipsCorruption(t *testing.T) {
 	corrupt(t, s, layout.Log, flip(19*200+150))
 	wantNewest(t, s, 136)
 	wantLargest(t, s, 1018)
-	if s.env.Lowered() == 0 {
+	if s.env.Corrections() == 0 {
 		t.Error("the lower timestamp was not announced")
 	}
 }

@@ -15,6 +15,9 @@ func (s *Segment) NeedsCheck() (bool, error) {
 	if err := s.ensureEnds(); err != nil { // adopts a stored seal
 		return false, err
 	}
+	if err := s.confirmSeal(); err != nil {
+		return false, err
+	}
 	needed, err := s.needsSummary()
 	return needed || !s.Sealed() && !s.sealable(), err
 }
@@ -181,7 +184,7 @@ func (r *Recheck) settleIndexes() error {
 			return s.rebuildAfter("", err)
 		}
 	}
-	if f.largest == nil {
+	if f.largest == nil || f.level == unchecked {
 		s.setLargest(r.indexes.largest)
 	}
 	return s.finishComparison(r.txns.problem)

@@ -2,11 +2,9 @@ package segment
 
 import (
 	"errors"
-	"fmt"
 	"hash/crc32"
 	"io/fs"
 
-	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 )
@@ -28,16 +26,21 @@ type Seal struct {
 	// TxnsUnchecked marks a seal of data format 4 or earlier. It does not prove that the transaction index has entries
 	// for the aborted records that compaction has left below the log start offset.
 	TxnsUnchecked bool
+	// VerifiedMs is the time of the check, or 0 if unknown. The store keeps it in a separate entry.
+	VerifiedMs int64
 }
 
 // sealState is what a segment knows about its stored seal.
 type sealState uint8
 
 const (
-	sealUnknown sealState = iota // Env.Seal has not been called
+	sealUnknown sealState = iota // the files have not been compared with it
 	sealAbsent
-	sealStored // and it matches the files
+	sealAdopted // the first use has accepted it, possibly without comparing the whole fingerprint
+	sealStored  // this process has written it, or the scrub has compared the whole fingerprint
 )
+
+func (x *indexSet) sealed() bool { return x.seal >= sealAdopted }
 
 // FileSum is the fingerprint of an index file.
 type FileSum struct {
@@ -108,7 +111,7 @@ func (s *Segment) computeSeal() (Seal, bool, error) {
 	if seal.First, seal.Last, err = s.headerSums(size, seal.LastPos); err != nil {
 		return Seal{}, false, err
 	}
-	if seal.Indexes, err = s.indexSums(); err != nil {
+	if seal.Indexes, err = s.indexSums(HasIndex | HasTime | HasTxn); err != nil {
 		return Seal{}, false, err
 	}
 	if seal.Indexes[2].SizeBytes > 2*sumPart { // no lookup could confirm the entries that indexSums has skipped
@@ -121,96 +124,13 @@ func (s *Segment) computeSeal() (Seal, bool, error) {
 }
 
 // Sealed reports whether the segment is known to have a matching seal.
-func (s *Segment) Sealed() bool { return s.current.load().seal == sealStored }
+func (s *Segment) Sealed() bool { return s.current.load().sealed() }
+
+// SealConfirmed is like Sealed, but for a seal from an earlier run it is false until [Segment.NeedsCheck].
+func (s *Segment) SealConfirmed() bool { return s.current.load().seal == sealStored }
 
 // SetSealed records that the caller has stored the seal.
 func (s *Segment) SetSealed() { s.current.update(func(f *fileSet) { f.seal = sealStored }) }
-
-// trySeal adopts the results in the stored seal, if there is one and it matches the files. The caller holds checkMu.
-func (s *Segment) trySeal() error {
-	if s.env.Seal == nil || s.current.load().seal != sealUnknown || s.isActive() {
-		return nil
-	}
-	s.current.update(func(f *fileSet) { f.seal = sealAbsent })
-	seal, ok := s.env.Seal(s.base)
-	if !ok {
-		return nil
-	}
-	reason, err := s.sealMismatch(seal)
-	if err != nil {
-		return err
-	}
-	if reason != "" {
-		s.env.Metrics.SealsInvalid.Add(1)
-		s.env.Logger.Info("segment changed since it was verified; it will be checked again",
-			"segment", s.LogName(), "reason", reason)
-		if reason == reasonTxnsChanged {
-			return s.rebuildTxns(reason)
-		}
-		return nil
-	}
-	for _, d := range seal.Corruption {
-		d.Err.File = s.LogName()
-		s.recordCorruption(d)
-	}
-	s.setLargest(seal.Largest)
-	s.setVerified()
-	s.current.update(func(f *fileSet) {
-		f.level, f.seal, f.corruptionAtBuild = compared, sealStored, s.content.load().count
-		if max(seal.Indexes[0].SizeBytes, seal.Indexes[1].SizeBytes) > 2*sumPart {
-			f.level = endsChecked // the checksums skip the middle of the files
-		}
-		if !seal.TxnsUnchecked {
-			f.txnLevel = compared
-		}
-	})
-	return nil
-}
-
-// sealMismatch returns how the files differ from a seal, or "" if they match.
-func (s *Segment) sealMismatch(seal Seal) (string, error) {
-	size, err := s.Size()
-	if err != nil {
-		return "", err
-	}
-	if size != seal.SizeBytes {
-		return fmt.Sprintf("the log has %d bytes, not %d", size, seal.SizeBytes), nil
-	}
-	first, last, err := s.headerSums(size, seal.LastPos)
-	if err != nil {
-		return "", err
-	}
-	if first != seal.First || last != seal.Last {
-		return "the first or the last batch has changed", nil
-	}
-	sums, err := s.indexSums()
-	if isBadIndex(err) {
-		return err.Error(), nil
-	}
-	if err != nil {
-		return "", err
-	}
-	if sums[2] != seal.Indexes[2] && sums[2].SizeBytes == seal.Indexes[2].SizeBytes {
-		return reasonTxnsChanged, nil
-	}
-	if sums != seal.Indexes {
-		return "an index has changed", nil
-	}
-	for _, d := range seal.Corruption {
-		if repaired, err := s.isRepaired(d); repaired || err != nil {
-			return "corrupt bytes were replaced", err
-		}
-	}
-	return "", nil
-}
-
-// isRepaired reports whether a corrupt range has been replaced by a good batch, as in a file that was copied from
-// another replica. The fingerprint does not cover those bytes.
-func (s *Segment) isRepaired(d Corruption) (bool, error) {
-	var batches batchlog.Reader
-	batches.Reset(s.Log(), d.Pos, d.End, batchlog.Options{Base: d.From, Limit: d.To, Checksums: true})
-	return batches.Next(), batchlog.IgnoreCorruption(batches.Err())
-}
 
 // lastBatchPos returns 0 if there is no batch.
 func (s *Segment) lastBatchPos(size int64) (int64, error) {
@@ -246,12 +166,13 @@ func (s *Segment) headerSum(pos, size int64) (uint32, error) {
 	return crc32.Checksum(part, castagnoli), nil
 }
 
-func (s *Segment) indexSums() (sums [3]FileSum, err error) {
+// indexSums treats the files that are not wanted as missing.
+func (s *Segment) indexSums(wanted PresentFiles) (sums [3]FileSum, err error) {
 	f := s.files()
 	verify := [...]func([]byte) error{f.offsets.VerifyPrefix, f.times.VerifyPrefix, f.txns.VerifyPrefix}
 	for i, p := range []PresentFiles{HasIndex, HasTime, HasTxn} {
 		sums[i].SizeBytes = -1
-		if !s.has(p) {
+		if !s.has(p & wanted) {
 			continue
 		}
 		if sums[i], err = s.fileSum(s.path(fileKinds[i+1]), verify[i]); err != nil {

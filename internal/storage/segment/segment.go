@@ -7,7 +7,6 @@ import (
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/layout"
 )
 
 // Config holds the topic configs that concern a segment. They are fixed when the segment is created or opened.
@@ -92,11 +91,9 @@ func (s *Segment) Size() (int64, error) {
 	if n := s.size.Load(); n >= 0 {
 		return n, nil
 	}
-	info, err := s.env.Files.FS().Stat(s.path(layout.Log))
-	if err != nil {
+	if _, err := s.loadSize(); err != nil {
 		return 0, err
 	}
-	s.size.CompareAndSwap(-1, info.Size())
 	return s.size.Load(), nil
 }
 

@@ -18,7 +18,7 @@ const (
 const fullCheckBytes = 64 << 20
 
 // checked reports whether this or an earlier process has compared the offset and time index with the log.
-func (x *indexSet) checked() bool { return x.level == compared || x.seal == sealStored }
+func (x *indexSet) checked() bool { return x.level == compared || x.sealed() }
 
 // fullyChecked is like checked, but includes the transaction index.
 func (x *indexSet) fullyChecked() bool { return x.checked() && x.txnLevel == compared }

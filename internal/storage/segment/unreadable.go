@@ -133,7 +133,7 @@ func (s *Segment) reindex(intact []int64, reason string) error {
 	if sum := s.summary.load(s); sum != nil {
 		s.summary.discard(sum, errors.New(reason))
 	}
-	defer s.env.lowered.Add(1) // the largest timestamp may change
+	defer s.env.corrections.Add(1) // the largest timestamp may change
 	s.checkMu.Lock()
 	defer s.checkMu.Unlock()
 	s.current.update(func(f *fileSet) {

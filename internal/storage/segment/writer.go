@@ -130,7 +130,7 @@ func (w *Writer) Finish() error {
 			return err
 		}
 	}
-	w.current.update(func(f *fileSet) { f.largest = &largest })
+	w.current.update(func(f *fileSet) { f.largest, f.modifiedNs = &largest, 0 })
 	w.tail.Store(nil)
 	return nil
 }

@@ -1,0 +1,46 @@
+package segment
+
+import (
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+)
+
+// EstimateLargest is like [Segment.LargestTimestamp], but for a segment without [Metadata] it may read only the end of
+// the time index, as Kafka does. It does so if the index is certainly complete, and the log has a scrub that will check
+// it. The result is wrong only if the timestamp of the last entry is corrupt and still above the one before it.
+// [Env.Corrections] changes when a check finds that out.
+func (s *Segment) EstimateLargest() (int64, error) {
+	s.LoadMetadata()
+	f := s.current.load()
+	if f.unused() && f.estimate == nil && s.env.DeferChecks && s.rolled() && !s.LacksIndexes() {
+		if last, ok := s.closingEntry(); ok {
+			f = s.current.update(func(f *fileSet) { f.estimate = &last.Timestamp })
+		}
+	}
+	if f.largest == nil && f.estimate != nil {
+		return *f.estimate, nil
+	}
+	return s.LargestTimestamp()
+}
+
+// closingEntry returns the last entry of the time index, if no later one can have been lost: either it names the last
+// offset of the segment, or the seal of an earlier release confirms it. It leaves all errors to the regular check.
+func (s *Segment) closingEntry() (last index.TimeEntry, ok bool) {
+	if _, outdated, _ := s.storedMetadata(); outdated || !s.Acquire() {
+		return last, false
+	}
+	defer s.Release()
+	// A separate handle, so that skipped segments do not displace others from the file cache.
+	times := index.OpenTimeIndex(s.indexOptions(s.path(layout.TimeIndex), true))
+	defer times.Close()
+	last, ok, err := times.Last()
+	if !ok || err != nil {
+		return last, false
+	}
+	if seal, found := s.storedSeal(); found {
+		size, modified, err := s.Stat()
+		return last, err == nil && size == seal.SizeBytes && modified.UnixMilli() <= seal.VerifiedMs &&
+			last == seal.Largest && len(seal.Corruption) == 0
+	}
+	return last, last.Offset == s.limit.Load()-1 && last.Timestamp > 0 && checkTimeTail(times, 2) == nil
+}
