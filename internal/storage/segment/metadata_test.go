@@ -1,0 +1,72 @@
+package segment
+
+import (
+	"maps"
+	"path/filepath"
+	"testing"
+
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/test/harness/must"
+	"tidemark/vfs/faultfs"
+)
+
+// largeIndexBatches gives both indexes of a uniform segment more than 64 KiB.
+const largeIndexBatches = 9000
+
+// sealedWithMetadata returns an unused segment with large indexes, as a restart finds it after its roll.
+func sealedWithMetadata(t *testing.T) *Segment {
+	s := sealed(t, uniform(t, largeIndexBatches, 100))
+	s.SetLimit(largeIndexBatches)
+	must.Succeed(t, s.ensureEnds())
+	m, ok, err := s.Metadata()
+	must.Succeed(t, err)
+	s.env.Metadata = func(int64) (Metadata, bool) { return m, ok }
+	s = reopen(s)
+	s.SetLimit(largeIndexBatches)
+	return s
+}
+
+func TestReadsBeforeTheFirstSearch(t *testing.T) {
+	for _, s := range []*Segment{sealedWithMetadata(t), restart(t, uniform(t, largeIndexBatches, 100))} {
+		reads := map[string]int{}
+		s.env.Files = filecache.New(faultfs.Wrap(s.env.Files.FS(), faultfs.Func(func(op faultfs.Op, name string) error {
+			if op == faultfs.ReadAt {
+				reads[filepath.Ext(name)]++
+			}
+			return nil
+		})), 8)
+		must.Succeed(t, s.ensureEnds())
+		want := map[string]int{layout.OffsetIndex: 1, layout.TimeIndex: 1}
+		if s.env.Seal == nil {
+			want[layout.Log] = 2 // both at the end of the file
+		}
+		if !maps.Equal(reads, want) {
+			t.Errorf("got the reads %v, want %v", reads, want)
+		}
+	}
+}
+
+func TestChangedLargeIndexOfASealedSegment(t *testing.T) {
+	const last = largeIndexBatches - 1
+	for name, c := range map[string]struct {
+		kind       string
+		fault      fault
+		atFirstUse bool
+	}{
+		"shorter offset index": {layout.OffsetIndex, shorten(index.OffsetEntrySize), true},
+		"shorter time index":   {layout.TimeIndex, shorten(index.TimeEntrySize), true},
+		"closing entry":        {layout.TimeIndex, flip(last*index.TimeEntrySize - 3), true},
+		"unused entry":         {layout.TimeIndex, flip(5*index.TimeEntrySize + 7), false},
+	} {
+		s := sealedWithMetadata(t)
+		corrupt(t, s, c.kind, c.fault)
+		if wantFound(t, s, 1000+10*last, last); s.Sealed() == c.atFirstUse {
+			t.Errorf("%s: sealed is %t after the first use", name, s.Sealed())
+		}
+		if must.Succeed(t, scrub(s)); s.Sealed() || !s.sealable() {
+			t.Errorf("%s: the scrub has not checked the segment again", name)
+		}
+	}
+}
