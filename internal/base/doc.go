@@ -6,6 +6,7 @@
 //   - memlimit: the memory limit of the process, which rejects work that does not fit
 //   - network: TCP and name lookups behind an interface
 //   - ordered: an immutable sorted map, and the difference between two of them
+//   - parallel: a loop whose iterations run on a limited number of goroutines
 //
 // May import: no other folder.
 package base

@@ -103,6 +103,8 @@ func (m *Manager) announceLost(listed []ownReplica, causes map[ownReplica]string
 func (m *Manager) ineligibleReplicas(image *metadata.Image) (lost map[ownReplica]string, fresh []kafka.TopicPartition) {
 	node, lost := m.config().NodeID, map[ownReplica]string{}
 	last, online := image.Broker(node), m.o.Dirs.OnlineIDs()
+	var replicas []ownReplica
+	var expected []logdir.ExpectedLog
 	for r := range m.ownReplicas(image) {
 		if r.directory == kafka.DirLost {
 			lost[r] = "it was found incomplete at an earlier startup"
@@ -121,7 +123,10 @@ func (m *Manager) ineligibleReplicas(image *metadata.Image) (lost map[ownReplica
 		if !e.Sole && last != nil && last.HasLogDir(r.directory) { // a sole replica may come from a backup
 			e.BrokerEpoch = last.Epoch
 		}
-		switch err := m.inventory.Check(e); {
+		replicas, expected = append(replicas, r), append(expected, e)
+	}
+	for i, err := range m.inventory.CheckAll(expected) {
+		switch r := replicas[i]; {
 		case err == nil:
 		case m.neverHadLog(r, last):
 			fresh = append(fresh, r.name)

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/base/parallel"
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
@@ -83,16 +84,22 @@ func (ds *Dirs) findStrays(image *metadata.Image) (strays []stray, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range partitionDirs {
-		if f.Err != nil {
-			continue // startup does not touch such a directory
+	ids := make([]kafka.UUID, len(partitionDirs))
+	err = parallel.For(ds.logs.StartupReaders(), len(ids), func(i int) (err error) {
+		if f := partitionDirs[i]; f.Err == nil { // startup does not touch a broken link
+			ids[i], err = checkpoint.ReadPartitionMetadata(ds.fs, filepath.Join(f.Path, checkpoint.PartitionMetadataFile))
 		}
-		id, err := checkpoint.ReadPartitionMetadata(ds.fs, filepath.Join(f.Path, checkpoint.PartitionMetadataFile))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.As(err, new(*checkpoint.MalformedError)) {
-			return nil, err
+		if errors.Is(err, fs.ErrNotExist) || errors.As(err, new(*checkpoint.MalformedError)) {
+			return nil
 		}
-		if !IsAssigned(image, ds.node, f.Partition, id) {
-			strays = append(strays, stray{f.Path, f.Partition, id})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, f := range partitionDirs {
+		if f.Err == nil && !IsAssigned(image, ds.node, f.Partition, ids[i]) {
+			strays = append(strays, stray{f.Path, f.Partition, ids[i]})
 		}
 	}
 	return strays, nil

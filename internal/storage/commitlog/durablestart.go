@@ -1,6 +1,9 @@
 package commitlog
 
-import "tidemark/internal/storage/segment"
+import (
+	"tidemark/internal/base/parallel"
+	"tidemark/internal/storage/segment"
+)
 
 // A new log start offset becomes durable in two steps. [Log.FlushStart] syncs the files that it depends on. The caller
 // then checkpoints [Log.FlushedStart], for many logs at once, and calls [Log.StartCheckpointed].
@@ -43,7 +46,7 @@ func (l *Log) FlushStart() error {
 }
 
 func (l *Log) flushEach(segments []*segment.Segment) error {
-	return inParallel(l.o.ParallelSyncs, len(segments), func(i int) error {
+	return parallel.For(l.o.ParallelSyncs, len(segments), func(i int) error {
 		if !segments[i].Acquire() {
 			return nil // a deleted segment needs no flush
 		}

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"tidemark/internal/base/parallel"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 )
@@ -59,7 +60,7 @@ func FlushEpochsTogether(logs []*Log, sync func() error) error {
 	}
 	for _, step := range []func(int) error{stage, install} {
 		// A rename frees the old file, which waits for the disk on some file systems.
-		err := inParallel(parallelSyncs, len(logs), func(i int) error {
+		err := parallel.For(parallelSyncs, len(logs), func(i int) error {
 			l := logs[i]
 			l.flushMu.Lock()
 			defer l.flushMu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"tidemark/internal/base/parallel"
 	"tidemark/internal/storage/segment"
 )
 
@@ -126,7 +127,7 @@ func (l *Log) flushSegmentsWith(segments []*segment.Segment, flush func(*segment
 	if len(segments) >= l.o.SyncAllMinFiles && l.o.SyncAll != nil {
 		err = segment.FlushTogether(segments, l.o.SyncAll)
 	} else {
-		err = inParallel(l.o.ParallelSyncs, len(segments), func(i int) error { return flush(segments[i]) })
+		err = parallel.For(l.o.ParallelSyncs, len(segments), func(i int) error { return flush(segments[i]) })
 	}
 	if err != nil {
 		return err

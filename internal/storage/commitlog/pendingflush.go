@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"tidemark/internal/base/parallel"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 )
@@ -104,7 +105,7 @@ func (l *Log) syncSnapshots(work []pendingFlush) error {
 	if len(offsets) >= l.o.SyncAllMinFiles && l.o.SyncAll != nil {
 		return l.o.SyncAll()
 	}
-	return inParallel(l.o.ParallelSyncs, len(offsets), func(i int) error {
+	return parallel.For(l.o.ParallelSyncs, len(offsets), func(i int) error {
 		return producerstate.SyncSnapshot(l.o.FS, l.Dir(), offsets[i])
 	})
 }

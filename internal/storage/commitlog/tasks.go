@@ -1,11 +1,5 @@
 package commitlog
 
-import (
-	"sync/atomic"
-
-	"golang.org/x/sync/errgroup"
-)
-
 // afterUnlock queues a background task, which starts once mu is released.
 func (l *Log) afterUnlock(task func()) { l.writer.afterUnlock = append(l.writer.afterUnlock, task) }
 
@@ -45,24 +39,4 @@ func (l *Log) background(tasks []func()) {
 			t()
 		}
 	}
-}
-
-// inParallel calls fn for each i in [0, n), on up to limit goroutines, and returns the first error.
-func inParallel(limit, n int, fn func(i int) error) error {
-	if n == 1 {
-		return fn(0)
-	}
-	var group errgroup.Group
-	var next atomic.Int64
-	for range min(n, limit) {
-		group.Go(func() error {
-			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
-				if err := fn(i); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}
-	return group.Wait()
 }

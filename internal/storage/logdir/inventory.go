@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/base/parallel"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
@@ -116,6 +117,16 @@ func (v *Inventory) Check(e ExpectedLog) error {
 	}
 	return commitlog.CheckIntact(commitlog.Options{FS: f.dir.fs, Dir: f.path(), Topic: f.tp.Topic,
 		Partition: f.tp.Partition, Config: commitlog.DefaultConfig(), Sole: e.Sole}, known)
+}
+
+// CheckAll returns the result of [Inventory.Check] for each log. It checks them in parallel.
+func (v *Inventory) CheckAll(logs []ExpectedLog) []error {
+	results := make([]error, len(logs))
+	_ = parallel.For(v.set.StartupReaders(), len(logs), func(i int) error {
+		results[i] = v.Check(logs[i])
+		return nil
+	})
+	return results
 }
 
 // partitionDirOf returns the partition directory that Load will serve.

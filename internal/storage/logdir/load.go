@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
-	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"tidemark/internal/base/parallel"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
@@ -86,20 +84,39 @@ func (m *Manager) eachPartitionDir(partitionDirs []foundDir, load func(foundDir)
 	return errors.Join(errs...)
 }
 
-// loadInParallel reuses its goroutines, because a new one would grow its stack again for each partition directory.
+// loadInParallel applies num.recovery.threads.per.data.dir only to the logs that need recovery. Opening any other log
+// takes a few small reads, so the latency of the disk is the limit, not its bandwidth.
 func (m *Manager) loadInParallel(partitionDirs []foundDir, load func(foundDir) error) error {
-	var group errgroup.Group
-	var next atomic.Int64
-	for range min(max(1, m.settings().RecoveryThreadsPerDataDir), len(partitionDirs)) {
-		group.Go(func() (err error) {
-			for i := next.Add(1) - 1; i < int64(len(partitionDirs)); i = next.Add(1) - 1 {
-				err = cmp.Or(err, load(partitionDirs[i]))
-				m.progress.done.Add(1)
-			}
-			return err
+	var clean, unclean []foundDir
+	for _, f := range partitionDirs {
+		if f.closedCleanly() {
+			clean = append(clean, f)
+		} else {
+			unclean = append(unclean, f)
+		}
+	}
+	loadAll := func(some []foundDir, limit int) error {
+		return parallel.For(limit, len(some), func(i int) error {
+			defer m.progress.done.Add(1)
+			return load(some[i])
 		})
 	}
-	return group.Wait()
+	threads := max(1, m.settings().RecoveryThreadsPerDataDir)
+	return cmp.Or(loadAll(clean, max(threads, m.StartupReaders())), loadAll(unclean, threads))
+}
+
+const (
+	maxStartupReaders = 32 // the queue depth of a SATA disk
+	filesPerReader    = 4
+)
+
+// StartupReaders returns how many partition directories a step of the startup should read at once. It is lower if the
+// process has few file descriptors.
+func (m *Manager) StartupReaders() int {
+	if m.opts.Files == nil {
+		return maxStartupReaders
+	}
+	return min(max(m.opts.Files.Stats().Limit/filesPerReader/len(m.opts.Dirs), 1), maxStartupReaders)
 }
 
 func (m *Manager) finishLoading(start time.Time, partitionDirs int) error {
@@ -191,6 +208,9 @@ func (m *Manager) openLog(f foundDir, a Assignment) (*commitlog.Log, vfs.Whole, 
 	o.Idle = o.Clean && m.progress.total.Load() >= manyPartitions
 	o.SyncFollows = whole != nil && f.dir.syncDeferred
 	log, err := commitlog.Open(o)
+	if err == nil {
+		log.StatSegments()
+	}
 	return log, whole, err
 }
 

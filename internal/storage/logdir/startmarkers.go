@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"tidemark/internal/base/parallel"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -68,16 +69,22 @@ func markedStart(fsys vfs.FS, partitionDir string) int64 {
 func (m *Manager) applyStartMarkers(d *directory, partitionDirs []foundDir) error {
 	file, starts := &d.saved.startOffsets, checkpoint.Offsets{}
 	maps.Copy(starts, d.startOffsets)
-	for _, f := range partitionDirs {
-		if f.dir != d || f.state != layout.Live || f.broken != nil {
-			continue
+	markers, marked := make([]startMarkers, len(partitionDirs)), make([]int64, len(partitionDirs))
+	err := parallel.For(m.StartupReaders(), len(partitionDirs), func(i int) (err error) {
+		if f := partitionDirs[i]; f.dir == d && f.state == layout.Live && f.broken == nil {
+			markers[i], marked[i], err = readStartMarkers(d.fs, f.path())
 		}
-		markers, start, err := readStartMarkers(d.fs, f.path())
-		if err != nil && m.opts.ReadOnly == nil { // in read-only mode, loading skips the partition directory
-			return err
+		if m.opts.ReadOnly != nil {
+			err = nil // loading skips the partition directory
 		}
-		if markers != nil {
-			file.markers, starts[f.tp] = append(file.markers, markers...), max(starts[f.tp], start)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for i, f := range partitionDirs {
+		if markers[i] != nil {
+			file.markers, starts[f.tp] = append(file.markers, markers[i]...), max(starts[f.tp], marked[i])
 		}
 	}
 	if file.markers != nil {
