@@ -132,6 +132,7 @@ func TestInheritedSegmentIsSkippedAfterItsRoll(t *testing.T) {
 	must.Succeed(t, w.close())
 	must.Succeed(t, w.open())
 	must.Succeed(t, w.log.Roll())
+	appendOne(t, w, "v")
 	must.Succeed(t, w.close())
 	calls := w.startCounting(t)
 	s := w.log.currentSegments()[1]
@@ -141,9 +142,9 @@ func TestInheritedSegmentIsSkippedAfterItsRoll(t *testing.T) {
 	if !must.Value(s.NeedsCheck()) {
 		t.Error("the scrub would skip the segment")
 	}
-	must.Succeed(t, w.log.TruncateTo(4))
+	must.Succeed(t, w.log.seals.InvalidateFrom(4))
 	if _, kept := w.log.seals.Metadata(4); kept {
-		t.Error("the metadata has survived a truncation")
+		t.Error("the metadata has survived the invalidation that follows a truncation")
 	}
 }
 

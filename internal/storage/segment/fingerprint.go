@@ -38,6 +38,14 @@ func (s *Segment) fingerprint(lastPos int64) (summary.Fingerprint, error) {
 		return summary.Fingerprint{}, err
 	}
 	fp := summary.Fingerprint{BaseOffset: s.base, SizeBytes: size, ModifiedNs: modified.UnixNano(), LastPos: lastPos}
+	if s.Sealed() { // the seal of an unchanged log saves two reads
+		m, _, valid := s.storedMetadata()
+		seal, found := s.storedSeal()
+		if valid && found && m.Sealed && m.ModifiedNs == fp.ModifiedNs && seal.LastPos == lastPos {
+			fp.First, fp.Last = seal.First, seal.Last
+			return fp, nil
+		}
+	}
 	fp.First, fp.Last, err = s.headerSums(size, lastPos)
 	return fp, err
 }

@@ -38,6 +38,10 @@ func TestReadsBeforeTheFirstSearch(t *testing.T) {
 			return nil
 		})), 8)
 		must.Succeed(t, s.ensureEnds())
+		if s.Sealed() {
+			seal, _ := s.storedSeal()
+			must.Value(s.fingerprint(seal.LastPos)) // as loading the summary does
+		}
 		want := map[string]int{layout.OffsetIndex: 1, layout.TimeIndex: 1}
 		if s.env.Seal == nil {
 			want[layout.Log] = 2 // both at the end of the file
