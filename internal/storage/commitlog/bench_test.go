@@ -161,6 +161,10 @@ func benchOpen(b *testing.B, o Options, lookup bool) {
 				b.Fatal(err)
 			}
 		}
-		_ = l.Abandon()
+		b.StopTimer()
+		if err := l.Close(); err != nil {
+			b.Fatal(err)
+		}
+		b.StartTimer()
 	}
 }
