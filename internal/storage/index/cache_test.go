@@ -37,6 +37,18 @@ func TestPageCacheBound(t *testing.T) {
 	}
 }
 
+func TestFullCacheKeepsNewPages(t *testing.T) {
+	c := NewCache(16 * pageBytes)
+	for i := range int64(20) {
+		c.put(pageKey{1, i}, make([]byte, pageBytes))
+	}
+	for i := int64(16); i < 20; i++ {
+		if _, ok := c.get(pageKey{1, i}, pageBytes); !ok {
+			t.Errorf("page %d was evicted before older ones", i)
+		}
+	}
+}
+
 // When an active index appends to a cached page, the page is read again and the longer version stays cached.
 func TestPageGrows(t *testing.T) {
 	o := testOptions(t, "x.index", 0, 1<<16)
@@ -45,6 +57,9 @@ func TestPageGrows(t *testing.T) {
 		must.Succeed(t, x.Append(i, i))
 		if e, ok, err := x.Lookup(i); err != nil || !ok || e.Offset != i {
 			t.Fatal(i, e, ok, err)
+		}
+		if e, _, err := x.Lookup(i - 1); err != nil || e.Offset != i-1 { // the last entry needs no page
+			t.Fatal(i-1, e, err)
 		}
 	}
 	before := o.Pages.Stats()
@@ -76,9 +91,8 @@ func TestLookupTouchesFewPages(t *testing.T) {
 	if e, _, err := x.Lookup(3*123_456 + 2); err != nil || e.Pos != 123_457 {
 		t.Fatal(e, err)
 	}
-	// A binary search over 391 pages reads 9. The warm tail and the first entry add two.
-	if got := o.Pages.Stats().Misses - before.Misses; got > 12 {
-		t.Errorf("%d pages read", got)
+	if got := o.Pages.Stats().Misses - before.Misses; got > 1 {
+		t.Errorf("%d reads", got)
 	}
 }
 

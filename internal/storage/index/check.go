@@ -97,15 +97,14 @@ func (t *table[E]) check(bounded bool, validate func(i int64, e E) (CorruptKind,
 }
 
 func (t *table[E]) checkEntries(s state[E], validate func(i int64, e E) (CorruptKind, string)) error {
-	var zero E
 	for i := int64(0); i < s.n; {
-		buf, err := t.readPages(s, i*t.entrySize/t.pageSize(), checkPages)
+		buf, err := t.readPages(nil, s, i*t.entrySize/t.pageSize(), checkPages)
 		if err != nil {
 			return err
 		}
 		n := int64(len(buf)) / t.entrySize
 		for j := range n {
-			e := zero.decode(buf[j*t.entrySize:], t.o.BaseOffset)
+			e := t.decode(buf[j*t.entrySize:])
 			if kind, reason := validate(i+j, e); kind != 0 {
 				return &CorruptError{Name: t.Name(), Entry: i + j, Kind: kind, Reason: reason}
 			}

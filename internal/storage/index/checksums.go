@@ -53,13 +53,14 @@ func (c checksums) mismatch(data []byte, pos, pageSize int64) int64 {
 	return -1
 }
 
-func (t *table[E]) pageSize() int64 { return pageBytes / t.entrySize * t.entrySize }
+func (t *table[E]) pageSize() int64 { return t.perPage * t.entrySize }
 
-// readPages returns the entries of s in up to count pages, bypassing the cache.
-func (t *table[E]) readPages(s state[E], first, count int64) ([]byte, error) {
+// readPages returns the entries of s in up to count pages, bypassing the cache. It uses buf if that is large enough.
+func (t *table[E]) readPages(buf []byte, s state[E], first, count int64) ([]byte, error) {
 	sums, size := t.Savepoint().sums, s.n*t.entrySize
 	from, to := first*t.pageSize(), (first+count)*t.pageSize()
-	data := make([]byte, min(to, max(size, sums.size))-from) // the last checksum may cover entries appended since s
+	n := min(to, max(size, sums.size)) - from // the last checksum may cover entries appended since s
+	data := slices.Grow(buf[:0], int(n))[:n]
 	if err := t.readFull(data, from); err != nil {
 		return nil, err
 	}

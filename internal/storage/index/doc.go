@@ -1,7 +1,10 @@
 // Package index implements the three indexes of a segment: .index ([OffsetIndex]), .timeindex ([TimeIndex]) and
-// .txnindex ([TxnIndex]). Each file is a sorted array of fixed-size, big-endian entries without header or checksum, and
-// a lookup is a binary search. This package never reads the log. Package segment decides which entries to write, and
-// rebuilds an index that is corrupt ([CorruptError]) or missing (fs.ErrNotExist).
+// .txnindex ([TxnIndex]). Each file is a sorted array of fixed-size, big-endian entries without header or checksum.
+// This package never reads the log. Package segment decides which entries to write, and rebuilds an index that is
+// corrupt ([CorruptError]) or missing (fs.ErrNotExist).
+//
+// All indexes, local or [Remote], use the interpolation search in search.go. It usually needs one read, and its worst
+// case is below that of a binary search.
 //
 // Unlike in Kafka, no index is mapped into memory. Pages are read through a [Cache] that all indexes share, and
 // descriptors come from package filecache. The number of segments is therefore limited neither by vm.max_map_count nor
@@ -13,8 +16,6 @@
 //
 // An open index keeps a checksum of each page in memory, as far as it has written or read the file from its start. A
 // page that changes on disk afterwards is reported as corrupt when it is read again.
-//
-// An index of a remote segment is read-only, and uses an interpolation search ([Remote]).
 //
 // Concurrency: all methods are safe for concurrent use. Writers exclude each other. Once an index is loaded, readers do
 // not wait for a writer's I/O: they copy the entry count and the generation, and start over if the generation has

@@ -7,3 +7,11 @@ func (x *OffsetIndex) Append(offset, pos int64) error {
 	}
 	return x.WriteBuffered()
 }
+
+// Lookup is like LookupInOrder, but accepts entries in any order.
+func (x *TimeIndex) Lookup(ts int64) (e TimeEntry, ok bool, err error) {
+	if e, ok, err = x.floor(timestampOf, ts, Hint{}); !ok {
+		e = TimeEntry{Timestamp: NoTimestamp, Offset: x.o.BaseOffset}
+	}
+	return e, ok, err
+}

@@ -41,10 +41,9 @@ type OffsetIndex struct{ preallocatedTable[OffsetEntry] }
 func OpenOffsetIndex(o Options) *OffsetIndex {
 	x := &OffsetIndex{}
 	x.init(o, OffsetEntrySize, true)
+	x.before.Offset = o.BaseOffset
 	if r := o.Remote; r != nil {
-		x.remote = &remoteTable[OffsetEntry]{
-			Remote: r, before: OffsetEntry{Offset: o.BaseOffset}, after: OffsetEntry{Offset: r.NextOffset, Pos: r.LogBytes},
-		}
+		x.after = OffsetEntry{Offset: r.NextOffset, Pos: r.LogBytes}
 	}
 	return x
 }
@@ -74,7 +73,12 @@ func (x *OffsetIndex) Buffer(offset, pos int64) error {
 // Lookup returns the last entry at or below offset, which is where a scan for that offset should begin. If there is
 // none, ok is false and e is the start of the segment.
 func (x *OffsetIndex) Lookup(offset int64) (e OffsetEntry, ok bool, err error) {
-	if e, ok, err = x.find(offsetOf, offset, false); !ok {
+	return x.LookupNear(offset, Hint{})
+}
+
+// LookupNear is like Lookup, for an offset that [TimeIndex.LookupInOrder] has returned with a hint.
+func (x *OffsetIndex) LookupNear(offset int64, hint Hint) (e OffsetEntry, ok bool, err error) {
+	if e, ok, err = x.floor(offsetOf, offset, hint); !ok {
 		e = OffsetEntry{Offset: x.o.BaseOffset}
 	}
 	return e, ok, err
@@ -82,12 +86,12 @@ func (x *OffsetIndex) Lookup(offset int64) (e OffsetEntry, ok bool, err error) {
 
 // After returns the first entry above offset.
 func (x *OffsetIndex) After(offset int64) (e OffsetEntry, ok bool, err error) {
-	return x.find(offsetOf, offset+1, true)
+	return x.higher(offsetOf, offset)
 }
 
 // LookupEnd returns the first entry at or after pos. Its offset is an upper bound for the offsets before pos.
 func (x *OffsetIndex) LookupEnd(pos int64) (e OffsetEntry, ok bool, err error) {
-	return x.find(posOf, pos, true)
+	return x.higher(posOf, max(pos, 0)-1)
 }
 
 // Entry reads entry i, counted from 0.
@@ -110,27 +114,4 @@ func (x *OffsetIndex) IsFull() (bool, error) {
 }
 
 // Truncate drops the entries at or above offset.
-func (x *OffsetIndex) Truncate(offset int64) error {
-	return x.write(func(s state[OffsetEntry]) error {
-		i, err := x.floor(s, offsetOf, offset)
-		if err != nil {
-			return err
-		}
-		return truncateAt(&x.table, s, offsetOf, i, offset)
-	})
-}
-
-// truncateAt drops the entries after entry i, and that entry too if its key equals target.
-func truncateAt[E entry[E]](t *table[E], s state[E], key func(E) int64, i, target int64) error {
-	if i < 0 {
-		return t.keep(s, 0)
-	}
-	e, err := t.at(s, i)
-	if err != nil {
-		return err
-	}
-	if key(e) == target {
-		return t.keep(s, i)
-	}
-	return t.keep(s, i+1)
-}
+func (x *OffsetIndex) Truncate(offset int64) error { return x.truncate(offsetOf, offset) }

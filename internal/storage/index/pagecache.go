@@ -15,8 +15,8 @@ const (
 	maxShards    = 16
 )
 
-// Cache holds the index pages and time steps (per-batch time indexes) of all segments within a memory limit. It evicts
-// with the clock algorithm. A nil Cache holds nothing.
+// Cache holds the index pages, their samples and the time steps (per-batch time indexes) of all segments within a
+// memory limit. It evicts with the clock algorithm. A nil Cache holds nothing.
 //
 // Pages are never invalidated. Instead their key includes a generation, and an index takes a new generation when it
 // removes entries or replaces its file. The old pages become unreachable and are eventually evicted.
@@ -26,8 +26,8 @@ type Cache struct {
 	hits, misses, evictions atomic.Int64
 }
 
-// CacheStats holds the counters of a [Cache]. A lookup counts one hit or miss for each page that it touches. Time
-// steps count as neither.
+// CacheStats holds the counters of a [Cache]. A hit is a page that came from the cache, and a miss is a read of an
+// index file, however many pages it covers. Samples and time steps count as neither.
 type CacheStats struct {
 	Hits, Misses, Evictions int64
 	SizeBytes               int64 // current size
@@ -103,9 +103,6 @@ func (c *Cache) shard(k pageKey) *shard {
 // TimeSteps returns the bytes that PutTimeSteps stored, or nil if there are none or they were evicted. They must not be
 // changed.
 func (c *Cache) TimeSteps(generation uint64, pos int64) []byte {
-	if c == nil {
-		return nil
-	}
 	data, _ := c.find(pageKey{generation, pos}, 0)
 	return data
 }
@@ -119,20 +116,26 @@ func (c *Cache) PutTimeSteps(generation uint64, pos int64, data []byte) {
 
 // get returns a page of at least need bytes. Its bytes must not be changed.
 func (c *Cache) get(k pageKey, need int) ([]byte, bool) {
-	if c == nil {
-		return nil, false
-	}
 	data, ok := c.find(k, need)
-	if ok {
+	c.count(ok)
+	return data, ok
+}
+
+func (c *Cache) count(hit bool) {
+	switch {
+	case c == nil:
+	case hit:
 		c.hits.Add(1)
-	} else {
+	default:
 		c.misses.Add(1)
 	}
-	return data, ok
 }
 
 // find is like get, but does not count a hit or miss.
 func (c *Cache) find(k pageKey, need int) ([]byte, bool) {
+	if c == nil {
+		return nil, false
+	}
 	sh := c.shard(k)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -144,8 +147,8 @@ func (c *Cache) find(k pageKey, need int) ([]byte, bool) {
 	return p.data, true
 }
 
-// put stores data, which the caller must not change afterwards. It replaces only a shorter page, because the last page
-// of an active index can only grow.
+// put stores data, which the caller must not change afterwards. It replaces only a shorter page, because samples and
+// the last page of an active index can only grow.
 func (c *Cache) put(k pageKey, data []byte) {
 	if c == nil {
 		return
@@ -188,6 +191,7 @@ func (sh *shard) shrink() (n int64) {
 		sh.ring[sh.hand] = sh.ring[last]
 		sh.ring[last] = nil
 		sh.ring = sh.ring[:last]
+		sh.hand++ // the newest page has taken this place, and must not be the next to go
 		delete(sh.pages, p.key)
 		sh.size -= int64(len(p.data)) + pageOverhead
 		n++

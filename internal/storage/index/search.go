@@ -1,85 +1,134 @@
 package index
 
-// A search works with any key that does not decrease from entry to entry. On a corrupt file it still terminates, with
-// an arbitrary entry.
+// A read from a disk or from object storage takes about as long for many pages as for one. A search therefore reads a
+// window of pages where it expects the target (window.go), and remembers the first entry of each page (samples.go), so
+// that later searches in that part of the index need a single page.
 
-// warmBytes is the size of the tail of an index that is searched first. Most consumers read near the end of the log,
-// and a plain binary search would load and cache pages from all over the file for them.
+// bound is an entry with its number.
+type bound[E any] struct {
+	i     int64
+	entry E
+}
+
+// search looks for a target among keys that do not decrease from entry to entry.
 //
-// Kafka does the same (AbstractIndex.warmEntries). The results do not depend on it.
-const warmBytes = 8192
-
-// floor returns the number of the last entry with a key ≤ target, or -1.
-func (t *table[E]) floor(s state[E], key func(E) int64, target int64) (int64, error) {
-	return t.search(s, key, target, false)
+// Only narrow moves lo and hi, and only toward each other. So even in a corrupt file the search ends, with two
+// neighbors on either side of the target.
+type search[E entry[E]] struct {
+	reader[E]
+	key    func(E) int64
+	target int64
+	lo, hi bound[E] // key(lo) ≤ target < key(hi), except for the sentinels at -1 and n
 }
 
-// search is like floor, but if up is set, it returns the first entry with a key ≥ target.
-func (t *table[E]) search(s state[E], key func(E) int64, target int64, up bool) (i int64, err error) {
-	if s.n == 0 {
-		return -1, nil
+// search returns the last entry with a key ≤ target, and its successor. Their numbers are -1 and s.n if they do not
+// exist.
+func (t *table[E]) search(s state[E], key func(E) int64, target int64, hint Hint) (lo, hi bound[E], err error) {
+	q := search[E]{
+		reader: reader[E]{t: t, s: s}, key: key, target: target, lo: bound[E]{-1, t.before}, hi: bound[E]{s.n, t.after},
 	}
-	var exact bool
-	if r := t.reader(s); t.remote == nil {
-		i, exact, err = r.searchLocal(key, target)
-	} else {
-		i, exact, err = r.searchRemote(key, target)
+	if t.o.Remote == nil {
+		q.narrow(bound[E]{s.n - 1, s.last})
 	}
-	if err != nil || exact || !up {
-		return i, err
+	if err = q.findPage(hint); err == nil {
+		err = q.searchPage()
 	}
-	if i == s.n-1 {
-		return -1, nil
-	}
-	return i + 1, nil
+	return q.lo, q.hi, err
 }
 
-// searchLocal returns the last entry with a key ≤ target or -1, and whether the key equals target.
-func (r *reader[E]) searchLocal(key func(E) int64, target int64) (i int64, exact bool, err error) {
-	warm := max(0, r.s.n-1-warmBytes/r.t.entrySize)
-	first, err := r.at(warm)
-	if err != nil {
-		return 0, false, err
+// narrow replaces lo or hi with b, if it lies between them.
+func (q *search[E]) narrow(b bound[E]) {
+	switch {
+	case b.i <= q.lo.i || b.i >= q.hi.i:
+	case q.key(b.entry) <= q.target:
+		q.lo = b
+	default:
+		q.hi = b
 	}
-	if key(first) < target {
-		return r.bisect(key, target, warm, r.s.n-1)
-	}
-	if first, err = r.at(0); err != nil || key(first) > target {
-		return -1, false, err
-	}
-	return r.bisect(key, target, 0, warm)
 }
 
-// find is like search, but returns the entry itself, or false if there is none.
-func (t *table[E]) find(key func(E) int64, target int64, up bool) (e E, ok bool, err error) {
-	err = t.read(func(s state[E]) error {
-		i, err := t.search(s, key, target, up)
-		if ok = err == nil && i >= 0; ok {
-			e, err = t.at(s, i)
+// remaining returns the pages with the entries between lo and hi.
+func (q *search[E]) remaining() pageRange { return q.t.pagesOf(q.lo.i+1, q.hi.i) }
+
+// findPage narrows the search to at most one page.
+func (q *search[E]) findPage(hint Hint) error {
+	if q.remaining().len() <= 1 {
+		return nil
+	}
+	known := q.loadSamples()
+	at := q.narrowBySamples(known)
+	if q.remaining().len() > 1 {
+		q.narrowByLastPage()
+	}
+	for reads := 0; q.remaining().len() > 1; reads++ {
+		w, err := q.readWindow(q.chooseWindow(reads, hint))
+		if err != nil {
+			return err
 		}
+		known = q.addSamples(known, at, w)
+		at = q.narrowBySamples(known)
+		q.keepPage(w)
+		w.release()
+	}
+	return nil
+}
+
+// narrowByLastPage uses the last page if it is cached. Opening an index reads that page, and most consumers read near
+// the end of the log.
+func (q *search[E]) narrowByLastPage() {
+	page := (q.s.n - 1) / q.t.perPage
+	if data, ok := q.t.o.Pages.find(pageKey{q.s.generation, page}, 0); ok {
+		q.narrow(bound[E]{page * q.t.perPage, q.t.decode(data)})
+	}
+}
+
+// searchPage finishes with a binary search in the remaining page.
+func (q *search[E]) searchPage() error {
+	if err := q.prefetch(q.remaining()); err != nil {
+		return err
+	}
+	for q.hi.i-q.lo.i > 1 {
+		mid := (q.lo.i + q.hi.i) / 2
+		e, err := q.at(mid)
+		if err != nil {
+			return err
+		}
+		q.narrow(bound[E]{mid, e})
+	}
+	return nil
+}
+
+// floor returns the last entry with a key ≤ target, or false if there is none.
+func (t *table[E]) floor(key func(E) int64, target int64, hint Hint) (e E, ok bool, err error) {
+	err = t.read(func(s state[E]) error {
+		lo, _, err := t.search(s, key, target, hint)
+		e, ok = lo.entry, lo.i >= 0
 		return err
 	})
-	return e, ok && err == nil, err
+	return found(e, ok, err)
 }
 
-// bisect returns the last entry in [lo, hi] with a key ≤ target, and whether the key equals target. The key of entry lo
-// must be ≤ target.
-func (r *reader[E]) bisect(key func(E) int64, target, lo, hi int64) (i int64, exact bool, err error) {
-	for lo < hi {
-		mid := (lo + hi + 1) / 2
-		e, err := r.at(mid)
-		if err != nil {
-			return 0, false, err
-		}
-		switch k := key(e); {
-		case k > target:
-			hi = mid - 1
-		case k < target:
-			lo = mid
-		default:
-			return mid, true, nil
-		}
+// higher returns the first entry with a key > target, or false if there is none.
+func (t *table[E]) higher(key func(E) int64, target int64) (e E, ok bool, err error) {
+	err = t.read(func(s state[E]) error {
+		_, hi, err := t.search(s, key, target, Hint{})
+		e, ok = hi.entry, hi.i < s.n
+		return err
+	})
+	return found(e, ok, err)
+}
+
+// found keeps sentinels and partial results from the caller.
+func found[E any](e E, ok bool, err error) (E, bool, error) {
+	if !ok || err != nil {
+		var none E
+		return none, false, err
 	}
-	e, err := r.at(lo)
-	return lo, err == nil && key(e) == target, err
+	return e, true, nil
+}
+
+// countBelow returns the number of entries whose offset is below the given one.
+func (t *table[E]) countBelow(s state[E], offsetOf func(E) int64, offset int64) (int64, error) {
+	_, hi, err := t.search(s, offsetOf, max(offset, 0)-1, Hint{})
+	return hi.i, err
 }

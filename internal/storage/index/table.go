@@ -33,9 +33,11 @@ type entry[E any] interface {
 type table[E entry[E]] struct {
 	o           Options
 	entrySize   int64
-	preallocate bool // create the file at full size on first use; otherwise the first append creates it
+	perPage     int64 // entries
+	preallocate bool  // create the file at full size on first use; otherwise the first append creates it
 	file        *filecache.File
-	remote      *remoteTable[E] // nil for a local file
+	// before and after are sentinels for the entries -1 and n. Their keys only serve estimates, and may be Unknown.
+	before, after E
 
 	wmu      locks.Mutex    // held by writers
 	buffered entryBuffer[E] // guarded by wmu
@@ -61,7 +63,10 @@ func (t *table[E]) init(o Options, entrySize int64, preallocate bool) {
 	if o.ReadOnly {
 		flag = os.O_RDONLY
 	}
-	t.o, t.entrySize, t.preallocate = o, entrySize, preallocate
+	if o.Remote != nil && o.Pages == nil {
+		o.Pages = NewCache(remoteCacheBytes)
+	}
+	t.o, t.entrySize, t.perPage, t.preallocate = o, entrySize, pageBytes/entrySize, preallocate
 	t.file = o.Files.File(o.Name, flag)
 }
 
@@ -116,7 +121,7 @@ func (t *table[E]) Retire(cause error) { t.file.Retire(cause) }
 func (t *table[E]) Bytes() (data []byte, err error) {
 	err = t.read(func(s state[E]) (err error) {
 		if data = nil; s.n > 0 {
-			data, err = t.readPages(s, 0, s.n)
+			data, err = t.readPages(nil, s, 0, s.n)
 		}
 		return err
 	})
@@ -241,7 +246,7 @@ func (t *table[E]) openExisting() (state[E], error) {
 		return state[E]{}, err
 	}
 	s := state[E]{generation: t.o.Pages.NewGeneration(), n: size / t.entrySize, sizeBytes: size}
-	if s.n == 0 || t.remote != nil {
+	if s.n == 0 || t.o.Remote != nil {
 		return s, nil
 	}
 	last, err := t.at(s, s.n-1)
@@ -270,16 +275,17 @@ func (t *table[E]) reader(s state[E]) *reader[E] { return &reader[E]{t: t, s: s}
 // at reads entry i, 0 ≤ i < s.n.
 func (r *reader[E]) at(i int64) (e E, err error) {
 	size := r.t.entrySize
-	perPage := pageBytes / size
-	page, from := i/perPage, i%perPage*size
-	if r.page != page || int64(len(r.data)) < from+size {
-		if r.data, err = r.t.page(r.s, page, from+size); err != nil {
+	from := (i - r.page*r.t.perPage) * size
+	if from < 0 || int64(len(r.data)) < from+size {
+		r.page, from = i/r.t.perPage, i%r.t.perPage*size
+		if r.data, err = r.t.page(r.s, r.page, from+size); err != nil {
 			return e, err
 		}
-		r.page = page
 	}
-	return e.decode(r.data[from:from+size], r.t.o.BaseOffset), nil
+	return r.t.decode(r.data[from:]), nil
 }
+
+func (t *table[E]) decode(b []byte) (e E) { return e.decode(b, t.o.BaseOffset) }
 
 // page returns at least the first need bytes of a page. It reads only the entries of s from the file, so that
 // preallocated zeros never enter the cache.
@@ -288,7 +294,7 @@ func (t *table[E]) page(s state[E], page, need int64) ([]byte, error) {
 	if data, ok := t.o.Pages.get(key, int(need)); ok {
 		return data, nil
 	}
-	data, err := t.readPages(s, page, 1)
+	data, err := t.readPages(nil, s, page, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -395,6 +401,17 @@ func (t *preallocatedTable[E]) Grow() error {
 // Trim truncates the file to its entries, for a segment that becomes inactive.
 func (t *preallocatedTable[E]) Trim() error {
 	return t.write(func(s state[E]) error { return t.resize(s, 0) })
+}
+
+// truncate drops the entries at or above offset.
+func (t *preallocatedTable[E]) truncate(offsetOf func(E) int64, offset int64) error {
+	return t.write(func(s state[E]) error {
+		n, err := t.countBelow(s, offsetOf, offset)
+		if err != nil {
+			return err
+		}
+		return t.keep(s, n)
+	})
 }
 
 // Reset starts a rebuild: it replaces the content of the file with zeros of full size, without reading it.

@@ -3,7 +3,6 @@ package index
 import (
 	"encoding/binary"
 	"fmt"
-	"math"
 )
 
 // TimeEntrySize is the size in bytes of an entry of a time index.
@@ -52,10 +51,9 @@ type TimeIndex struct{ preallocatedTable[TimeEntry] }
 func OpenTimeIndex(o Options) *TimeIndex {
 	x := &TimeIndex{}
 	x.init(o, TimeEntrySize, true)
+	x.before = TimeEntry{Timestamp: Unknown, Offset: o.BaseOffset}
 	if r := o.Remote; r != nil {
-		x.remote = &remoteTable[TimeEntry]{
-			Remote: r, before: TimeEntry{r.Earliest, o.BaseOffset}, after: TimeEntry{r.Latest, r.NextOffset},
-		}
+		x.before.Timestamp, x.after = r.Earliest, TimeEntry{Timestamp: r.Latest, Offset: r.NextOffset}
 	}
 	return x
 }
@@ -110,46 +108,36 @@ func (x *TimeIndex) lastEntry(s state[TimeEntry]) TimeEntry {
 
 func (x *TimeIndex) isFull(s state[TimeEntry]) bool { return s.n >= x.capacity(s)-1 }
 
-// Lookup returns the last entry at or below ts. All batches before the one that it points to are older than ts. If
-// there is no such entry, ok is false and e is (NoTimestamp, base offset).
-func (x *TimeIndex) Lookup(ts int64) (e TimeEntry, ok bool, err error) {
-	return x.floorEntry(timestampOf, ts)
-}
-
-// LookupInOrder is like Lookup, but returns a *CorruptError if the entry's offset exceeds that of its successor. The
-// log cannot always reveal that fault, because a later batch may have the same timestamp.
-func (x *TimeIndex) LookupInOrder(ts int64) (e TimeEntry, ok bool, err error) {
+// LookupInOrder returns the last entry at or below ts. All batches before the one that it points to are older than ts.
+// If there is no such entry, ok is false and e is (NoTimestamp, base offset).
+//
+// It returns a *CorruptError if the entry's offset exceeds that of its successor. The log cannot always reveal that
+// fault, because a later batch may have the same timestamp.
+//
+// The hint helps to find the entry's offset in the offset index. That index got an entry whenever this one did, so it
+// has at least as many on either side.
+func (x *TimeIndex) LookupInOrder(ts int64) (e TimeEntry, hint Hint, ok bool, err error) {
+	const margin = 16 // for closing entries, and for searches of nearby offsets
 	err = x.read(func(s state[TimeEntry]) error {
-		e = TimeEntry{Timestamp: NoTimestamp, Offset: x.o.BaseOffset}
-		i, err := x.floor(s, timestampOf, ts)
-		if ok = err == nil && i >= 0; !ok {
+		e, hint = TimeEntry{Timestamp: NoTimestamp, Offset: x.o.BaseOffset}, Hint{}
+		lo, hi, err := x.search(s, timestampOf, ts, Hint{})
+		if ok = err == nil && lo.i >= 0; !ok {
 			return err
 		}
-		r := x.reader(s)
-		if e, err = r.at(i); err != nil {
-			return err
+		e, hint = lo.entry, Hint{before: lo.i - margin, after: s.n - hi.i - margin}
+		if hi.i < s.n && e.Offset > hi.entry.Offset {
+			return &CorruptError{Name: x.Name(), Entry: lo.i, Kind: NotIncreasing,
+				Reason: fmt.Sprintf("%v before %v", e, hi.entry)}
 		}
-		var next TimeEntry
-		if i+1 < s.n {
-			next, err = r.at(i + 1)
-		} else {
-			next, err = x.lastOf(s)
-		}
-		if err == nil && e.Offset > next.Offset {
-			return &CorruptError{Name: x.Name(), Entry: i, Kind: NotIncreasing, Reason: fmt.Sprintf("%v before %v", e, next)}
-		}
-		return err
+		return nil
 	})
-	return e, ok && err == nil, err
+	return e, hint, ok && err == nil, err
 }
 
-// Before is like Lookup, but returns the last entry whose offset is below the given one.
+// Before returns the last entry whose offset is below the given one. If there is none, ok is false and e is
+// (NoTimestamp, base offset).
 func (x *TimeIndex) Before(offset int64) (e TimeEntry, ok bool, err error) {
-	return x.floorEntry(timeOffsetOf, offset-1)
-}
-
-func (x *TimeIndex) floorEntry(key func(TimeEntry) int64, target int64) (e TimeEntry, ok bool, err error) {
-	if e, ok, err = x.find(key, target, false); !ok {
+	if e, ok, err = x.floor(timeOffsetOf, offset-1, Hint{}); !ok {
 		e = TimeEntry{Timestamp: NoTimestamp, Offset: x.o.BaseOffset}
 	}
 	return e, ok, err
@@ -157,10 +145,7 @@ func (x *TimeIndex) floorEntry(key func(TimeEntry) int64, target int64) (e TimeE
 
 // After returns the first entry above ts.
 func (x *TimeIndex) After(ts int64) (e TimeEntry, ok bool, err error) {
-	if ts == math.MaxInt64 {
-		return e, false, nil
-	}
-	return x.find(timestampOf, ts+1, true)
+	return x.higher(timestampOf, ts)
 }
 
 // Entry reads entry i, counted from 0.
@@ -184,12 +169,4 @@ func (x *TimeIndex) IsFull() (bool, error) {
 }
 
 // Truncate drops the entries at or above offset.
-func (x *TimeIndex) Truncate(offset int64) error {
-	return x.write(func(s state[TimeEntry]) error {
-		i, err := x.floor(s, timeOffsetOf, offset)
-		if err != nil {
-			return err
-		}
-		return truncateAt(&x.table, s, timeOffsetOf, i, offset)
-	})
-}
+func (x *TimeIndex) Truncate(offset int64) error { return x.truncate(timeOffsetOf, offset) }

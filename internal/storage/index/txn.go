@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"sort"
 )
 
 // TxnEntrySize is the size in bytes of an entry of a transaction index.
@@ -79,6 +78,8 @@ func (e txnEntry) encode(b []byte, _ int64) {
 	binary.BigEndian.PutUint64(b[26:], uint64(e.LastStableOffset))
 }
 
+func lastOffsetOf(e txnEntry) int64 { return e.LastOffset }
+
 // TxnIndex lists the aborted transactions of one segment (".txnindex") in the order of their markers. The first abort
 // creates the file. A torn last entry is ignored, and the next append overwrites it.
 type TxnIndex struct{ table[txnEntry] }
@@ -87,9 +88,9 @@ type TxnIndex struct{ table[txnEntry] }
 func OpenTxnIndex(o Options) *TxnIndex {
 	x := &TxnIndex{}
 	x.init(o, TxnEntrySize, false)
+	x.before.LastOffset = o.BaseOffset
 	if r := o.Remote; r != nil {
-		x.remote = &remoteTable[txnEntry]{Remote: r}
-		x.remote.before.LastOffset, x.remote.after.LastOffset = o.BaseOffset, r.NextOffset
+		x.after.LastOffset = r.NextOffset
 	}
 	return x
 }
@@ -135,7 +136,7 @@ func (x *TxnIndex) CollectBelow(limit, from, to int64) (txns []AbortedTxn, done 
 	err = x.read(func(s state[txnEntry]) error {
 		txns, done = nil, false
 		r := x.reader(s)
-		start, err := firstEndingAt(r, from)
+		start, err := x.countBelow(s, lastOffsetOf, from) // those neither overlap the range nor settle it
 		if err != nil {
 			return err
 		}
@@ -155,25 +156,6 @@ func (x *TxnIndex) CollectBelow(limit, from, to int64) (txns []AbortedTxn, done 
 		return nil
 	})
 	return txns, done, err
-}
-
-// firstEndingAt returns the number of the first entry with LastOffset ≥ offset, or the entry count. Collect may skip
-// the earlier entries, because they neither overlap its range nor end its search.
-func firstEndingAt(r *reader[txnEntry], offset int64) (int64, error) {
-	if r.t.remote != nil && r.s.n > 0 {
-		i, _, err := r.searchRemote(func(e txnEntry) int64 { return e.LastOffset }, offset-1)
-		return i + 1, err
-	}
-	var failed error
-	i := sort.Search(int(r.s.n), func(i int) bool {
-		if failed != nil {
-			return true
-		}
-		e, err := r.at(int64(i))
-		failed = err
-		return err != nil || e.LastOffset >= offset
-	})
-	return int64(i), failed
 }
 
 // entry reads entry i and checks its version.
@@ -212,7 +194,7 @@ func (x *TxnIndex) All() (txns []AbortedTxn, err error) {
 // Truncate drops the entries whose LastOffset is ≥ offset, and truncates the file.
 func (x *TxnIndex) Truncate(offset int64) error {
 	return x.write(func(s state[txnEntry]) error {
-		n, err := firstEndingAt(x.reader(s), offset)
+		n, err := x.countBelow(s, lastOffsetOf, offset)
 		if err != nil || n == s.n {
 			return err
 		}

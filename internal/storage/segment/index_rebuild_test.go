@@ -142,12 +142,12 @@ func TestSearchInReplacedIndexesStartsOver(t *testing.T) {
 
 func TestRebuildOnAFullDiskServesFromMemory(t *testing.T) {
 	d := newDisk(t)
-	s := grow(t, d.create(t), 0, 5)
+	s := grow(t, d.create(t), 0, 7)
 	corrupt(t, s, layout.TxnIndex, flip(17))
 	corrupt(t, s, layout.TimeIndex, flip(7))
 	d.inject = failing(faultfs.WriteAt, DeletedSuffix, syscall.ENOSPC)
 	wantFound(t, s, 1003, 106)
-	wantFound(t, grow(t, s, 5, 9), 1008, 116)
+	wantFound(t, grow(t, s, 7, 9), 1008, 116)
 	if got, want := collect(t, s), collect(t, grow(t, written(t, 0), 0, 9)); !slices.Equal(got, want) {
 		t.Errorf("aborted transactions %v, want %v", got, want)
 	}

@@ -52,6 +52,9 @@ func (s *Segment) decodeBatch(sc *scanner, q summary.Query, steps *stepsBuilder)
 	if err := s.backend.prefetchBatch(sc.Pos(), sc.End()); err != nil {
 		return TimestampOffset{}, false, err
 	}
+	if err := sc.advise(sc.Pos(), min(sc.End(), sc.Pos()+trustedLengthBytes)); err != nil {
+		return TimestampOffset{}, false, err
+	}
 	good, err := s.checksumOK(sc)
 	if err != nil {
 		return TimestampOffset{}, false, err

@@ -13,7 +13,8 @@ import (
 
 // scanStart is the result of a search in the time index.
 type scanStart struct {
-	offset int64 // no batch that ends before this offset holds the result
+	offset int64      // no batch that ends before this offset holds the result
+	hint   index.Hint // where the offset index has that offset
 	entry  timeEntry
 }
 
@@ -32,13 +33,21 @@ func (s *Segment) timeFloor(ts, from int64) (scanStart, error) {
 	if err := s.ensureUsable(); err != nil {
 		return scanStart{}, err
 	}
-	var e timeEntry
-	err := s.searchIndexes(func(f *fileSet) error {
-		found, ok, err := f.times.LookupInOrder(ts)
-		e = timeEntry{TimeEntry: found, source: f, unconfirmed: ok && found.Offset >= from}
+	var start scanStart
+	err := s.searchIndexes(func(f *fileSet) (err error) {
+		start, err = f.timeFloor(ts, from)
 		return err
 	})
-	return scanStart{offset: max(e.Offset, from), entry: e}, err
+	return start, err
+}
+
+func (f *fileSet) timeFloor(ts, from int64) (scanStart, error) {
+	e, hint, ok, err := f.times.LookupInOrder(ts)
+	start := scanStart{offset: e.Offset, hint: hint, entry: timeEntry{TimeEntry: e, source: f, unconfirmed: ok}}
+	if e.Offset < from {
+		start = start.skipTo(from)
+	}
+	return start, err
 }
 
 // scanFrom scans the range that the indexes give, which begins at sc and has no known end. The record is usually a
@@ -86,12 +95,14 @@ func (l *timeLookup) trySummaryFirst() (done bool, err error) {
 }
 
 // traceIndexes records where the indexes would have led a lookup that has not used them.
-func (l *timeLookup) traceIndexes(f *fileSet) (err error) {
-	t := l.trace
-	if t.TimeEntry, _, err = f.times.Lookup(l.q.Earliest); err != nil {
+func (l *timeLookup) traceIndexes(f *fileSet) error {
+	start, err := f.timeFloor(l.q.Earliest, l.q.From)
+	if err != nil {
 		return err
 	}
-	t.OffsetEntry, _, err = f.offsets.Lookup(max(t.TimeEntry.Offset, l.q.From))
+	t := l.trace
+	t.TimeEntry = start.entry.TimeEntry
+	t.OffsetEntry, _, err = f.offsets.LookupNear(start.offset, start.hint)
 	stop := l.end
 	if l.match.ok {
 		stop = t.BlockPos
@@ -138,6 +149,6 @@ func (s *Segment) TraceEntry(offset int64) (e index.OffsetEntry, err error) {
 
 // skipTo returns a later start, from which the scan no longer confirms the entry.
 func (start scanStart) skipTo(offset int64) scanStart {
-	start.offset, start.entry.unconfirmed = offset, false
+	start.offset, start.hint, start.entry.unconfirmed = offset, index.Hint{}, false
 	return start
 }

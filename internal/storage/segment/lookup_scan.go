@@ -19,7 +19,7 @@ type scanRange struct {
 
 // lookupScan lets a lookup read past Segment.clip, the logical end of a remote segment, because the batch that confirms
 // a time index entry may be there.
-var lookupScan = scanOptions{pastClip: true}
+func lookupScan(hint index.Hint) scanOptions { return scanOptions{pastClip: true, hint: hint} }
 
 func (l *timeLookup) closeScanner(sc *scanner) {
 	l.trace.BatchesScanned += sc.Batches()
@@ -32,8 +32,11 @@ func (l *timeLookup) closeScanner(sc *scanner) {
 func (l *timeLookup) scanBlock(b summary.Block) error {
 	l.trace.BlocksScanned++
 	l.trace.BlockPos = b.Pos
-	sc := l.s.scan(b.Pos, l.end, lookupScan) // corruption can only be measured up to the next good batch
+	sc := l.s.scan(b.Pos, l.end, lookupScan(index.Hint{})) // corruption can only be measured up to the next good batch
 	defer l.closeScanner(&sc)
+	if err := sc.adviseStart(); err != nil {
+		return err
+	}
 	if err := sc.Scanner().Prefetch(summary.BlockBytes + record.HeaderSize); err != nil {
 		return err
 	}

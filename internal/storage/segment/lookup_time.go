@@ -43,7 +43,7 @@ func (l *timeLookup) searchOnce() error {
 	}
 
 	// 3. Search the offset index for a file position at or shortly before that offset.
-	sc, err := l.s.seek(start.offset, l.end, lookupScan)
+	sc, err := l.s.seek(start.offset, l.end, lookupScan(start.hint))
 	if err != nil {
 		return err
 	}

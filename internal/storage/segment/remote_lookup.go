@@ -57,7 +57,7 @@ func (s *RemoteSegment) searchTimeIndex(q summary.Query, end int64) (scanStart, 
 // entry before that batch, and was still below the target. So the record is in the last index interval before that
 // batch.
 func (s *RemoteSegment) prepareScan(start scanStart, next index.TimeEntry, target, end int64) (scanStart, error) {
-	at, err := s.boundsOf(start.offset, next.Offset)
+	at, err := s.boundsOf(start, next.Offset)
 	switch {
 	case err != nil:
 		return start, err
@@ -86,12 +86,11 @@ type scanBounds struct {
 	last, stop int64
 }
 
-func (s *RemoteSegment) boundsOf(from, to int64) (at scanBounds, err error) {
+func (s *RemoteSegment) boundsOf(from scanStart, to int64) (at scanBounds, err error) {
 	offsets := s.files().offsets
-	err = offsets.Follow(s.files().times)
 	lookup := func(offset int64) (e index.OffsetEntry) {
 		if err == nil {
-			e, _, err = offsets.Lookup(offset)
+			e, _, err = offsets.LookupNear(offset, from.hint)
 		}
 		return e
 	}
@@ -105,7 +104,8 @@ func (s *RemoteSegment) boundsOf(from, to int64) (at scanBounds, err error) {
 		}
 		return e.Pos
 	}
-	at = scanBounds{start: lookup(from), near: lookup(lookup(to-1).Offset - 1), last: after(to - 1), stop: after(to)}
+	at.start, at.near = lookup(from.offset), lookup(lookup(to-1).Offset-1)
+	at.last, at.stop = after(to-1), after(to)
 	return at, err
 }
 

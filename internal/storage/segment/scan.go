@@ -24,6 +24,8 @@ type scanOptions struct {
 	// caller decides how to handle it.
 	mayBeTorn bool
 	log       *StableReader // if not nil, the scan reads the log through it
+
+	hint index.Hint // where seek should look in the offset index
 }
 
 // scanner reads the good batches of a part of the log. It adds the segment's state to a batchlog.Reader: it jumps over
@@ -38,6 +40,7 @@ type scanner struct {
 	done    bool
 	failure error // an I/O error while reading ahead or skipping corruption
 	ahead   int64 // the position up to which readAhead has read
+	advised int64 // the position up to which advise has asked for the log
 }
 
 // scan returns a scanner over the bytes [pos, end). A batch must begin at pos. The caller closes the scanner.
@@ -77,7 +80,7 @@ func (sc *scanner) next() bool {
 		if sc.skipKnownCorruption() {
 			continue
 		}
-		if sc.failure = sc.readAhead(); sc.failure != nil {
+		if sc.failure = cmp.Or(sc.adviseMore(), sc.readAhead()); sc.failure != nil {
 			sc.done = true
 			break
 		}

@@ -41,7 +41,7 @@ func (s *Segment) trySeek(offset, end int64, o scanOptions) (sc scanner, err err
 // openAt is the only function that starts a scan at an offset index entry. It always confirms the entry, because a scan
 // from a wrong position would skip records, or mistake the bytes there for corruption.
 func (sc *scanner) openAt(s *Segment, offsets *index.OffsetIndex, offset, end int64, o scanOptions) error {
-	e, ok, err := floorEntry(offsets, offset, s.knownCorruption())
+	e, ok, err := floorEntry(offsets, offset, o.hint, s.knownCorruption())
 	if err != nil {
 		return err
 	}
@@ -49,12 +49,9 @@ func (sc *scanner) openAt(s *Segment, offsets *index.OffsetIndex, offset, end in
 		return mismatchError(wrongOffsetEntry(e))
 	}
 	*sc = s.scan(e.Pos, end, o)
-	if sc.entry = e; !ok {
-		return nil
-	}
-	h, ok, err := sc.Peek() // shares its read with the scan
-	if err == nil && (!ok || h.LastOffset != e.Offset) {
-		err = s.confirmInexact(e)
+	sc.entry = e
+	if err = sc.adviseStart(); ok && err == nil {
+		err = sc.confirmEntry()
 	}
 	if err != nil {
 		sc.close()
@@ -62,14 +59,22 @@ func (sc *scanner) openAt(s *Segment, offsets *index.OffsetIndex, offset, end in
 	return err
 }
 
+func (sc *scanner) confirmEntry() error {
+	h, ok, err := sc.Peek() // shares its read with the scan
+	if err == nil && (!ok || h.LastOffset != sc.entry.Offset) {
+		return sc.s.confirmInexact(sc.entry)
+	}
+	return err
+}
+
 // floorEntry returns the last entry at or below offset that does not point into known corruption.
-func floorEntry(offsets *index.OffsetIndex, offset int64, corrupt corruptionList,
+func floorEntry(offsets *index.OffsetIndex, offset int64, hint index.Hint, corrupt corruptionList,
 ) (e index.OffsetEntry, ok bool, err error) {
 	for ; ; offset = e.Offset - 1 {
 		if offset == lastEntry {
 			e, ok, err = offsets.Last()
 		} else {
-			e, ok, err = offsets.Lookup(offset)
+			e, ok, err = offsets.LookupNear(offset, hint)
 		}
 		if _, skip := corrupt.at(e.Pos); !ok || !skip {
 			return e, ok, err

@@ -127,15 +127,20 @@ func (s *Summary) encodeRest(fingerprint Fingerprint) (at int64, rest []byte, er
 
 // Read loads a file of size bytes except for its pages. The caller must compare the fingerprint with the log.
 func Read(file io.ReaderAt, size int64) (*Summary, Fingerprint, error) {
-	f, err := readFooter(file, size)
+	// The size limits the number of pages, so one read gets everything that follows them.
+	rest := make([]byte, min(size, min(size/pageSize, maxPages)*entrySize+pageSize+int64(footerSize)))
+	if len(rest) < footerSize {
+		return nil, Fingerprint{}, errIncomplete
+	}
+	at := size - int64(len(rest))
+	if n, err := file.ReadAt(rest, at); n < len(rest) {
+		return nil, Fingerprint{}, err
+	}
+	f, err := decodeFooter(rest[len(rest)-footerSize:], size)
 	if err != nil {
 		return nil, Fingerprint{}, err
 	}
-	at := int64(f.Pages) * pageSize
-	rest := make([]byte, size-at-crc32.Size)
-	if _, err := file.ReadAt(rest, at); err != nil {
-		return nil, Fingerprint{}, err
-	}
+	rest = rest[int64(f.Pages)*pageSize-at : len(rest)-crc32.Size]
 	if crc32.Checksum(rest, castagnoli) != f.Sum {
 		return nil, Fingerprint{}, errChecksum
 	}
@@ -156,13 +161,9 @@ func (s *Summary) DirectoryBytes() int64 {
 	return int64(len(s.directory)*entrySize + len(s.tail) + blockSize + footerSize)
 }
 
-func readFooter(file io.ReaderAt, size int64) (footer, error) {
+func decodeFooter(b []byte, size int64) (footer, error) {
 	var f footer
-	if size < int64(footerSize) {
-		return f, errIncomplete
-	}
-	last := io.NewSectionReader(file, size-int64(footerSize), int64(footerSize))
-	if err := binary.Read(last, binary.BigEndian, &f); err != nil {
+	if _, err := binary.Decode(b, binary.BigEndian, &f); err != nil {
 		return f, err
 	}
 	if f.Magic != magic || f.Pages > maxPages || f.Blocks == 0 || f.Blocks > pageBlocks ||
