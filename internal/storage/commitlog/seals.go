@@ -18,8 +18,12 @@ func (l *Log) StatSegments() {
 	}
 }
 
-// storedSeal implements segment.Env.Seal.
+// storedSeal implements segment.Env.Seal. The last segment is about to become active, so startup need not read the
+// seals for it.
 func (r *Reader) storedSeal(base int64) (segment.Seal, bool) {
+	if v := r.view.Load(); !r.offline && len(v.segments) > 0 && base == v.active().BaseOffset() {
+		return segment.Seal{}, false
+	}
 	seal, ok := r.seals.Seal(base)
 	seal.TxnsUnchecked = seal.TxnsUnchecked && r.mayBeCompactedBelowStart(base)
 	return seal, ok

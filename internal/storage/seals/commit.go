@@ -8,8 +8,8 @@ import (
 	"tidemark/internal/storage/segment"
 )
 
-// Add stores the timestamp summary and the metadata of a referenced, inactive segment, and its seal if the whole segment
-// is verified. A failure is harmless: the segment is then checked again when it is first used after a restart.
+// Add stores the timestamp summary and the metadata of a referenced, inactive segment, and its seal if the whole
+// segment is verified. After a failure, the segment is checked again when it is first used after a restart.
 func (s *Store) Add(one *segment.Segment) {
 	if !s.accepts(one) {
 		return

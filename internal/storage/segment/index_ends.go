@@ -77,7 +77,7 @@ func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64
 		return "", err
 	}
 	from := last.Offset
-	if !ok && lastOffsetEntry.Pos > smallLogBytes && s.hasNothingAfter(last.Timestamp) {
+	if from >= lastOffsetEntry.Offset || !ok && lastOffsetEntry.Pos > smallLogBytes && s.hasNothingAfter(last.Timestamp) {
 		from = lastEntry
 	}
 	sc, err := s.trySeek(from, size, scanOptions{mayBeTorn: true, whole: !s.summary.hasFile()})

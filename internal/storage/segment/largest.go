@@ -79,7 +79,16 @@ func (s *Segment) MaxTimestamp(end int64) (TimestampOffset, bool, error) {
 	if err := s.ensureUsable(); err != nil {
 		return TimestampOffset{}, false, err
 	}
-	return s.backend.maxTimestamp(end)
+	adopted := s.current.load().seal == sealAdopted
+	found, ok, err := s.backend.maxTimestamp(end)
+	if ok || err != nil || !adopted {
+		return found, ok, err
+	}
+	// No header has the timestamp in the seal, so the last one may have become corrupt.
+	if err := s.confirmSeal(); err != nil {
+		return found, false, err
+	}
+	return s.MaxTimestamp(end)
 }
 
 func (s localSegment) maxTimestamp(end int64) (TimestampOffset, bool, error) {

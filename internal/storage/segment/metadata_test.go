@@ -74,3 +74,15 @@ func TestChangedLargeIndexOfASealedSegment(t *testing.T) {
 		}
 	}
 }
+
+func TestMaxTimestampAfterBitRotInTheLastHeader(t *testing.T) {
+	const maxTimestampLowByte = 42
+	s := sealedWithMetadata(t)
+	seal, _ := s.storedSeal()
+	modified := must.Value(s.LastModified())
+	corrupt(t, s, layout.Log, flip(int(seal.LastPos)+maxTimestampLowByte))
+	must.Succeed(t, s.SetLastModified(modified))
+	if got, _, err := s.MaxTimestamp(seal.SizeBytes); got.Offset != largeIndexBatches-2 || err != nil {
+		t.Errorf("got %+v, %v, want the last good batch", got, err)
+	}
+}

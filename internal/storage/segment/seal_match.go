@@ -47,9 +47,9 @@ func (s *Segment) trySeal() error {
 	return nil
 }
 
-// matchesQuickly compares the files with a seal, but reads no part of the log, the offset index or the time index that a
-// lookup would not read. The [Metadata] shows that the log is unchanged. Of a large index it compares only the length
-// and the closing entry, because lookups confirm the entries that they use. If the result is false, matchSeal decides.
+// matchesQuickly compares the files with a seal in few reads. The [Metadata] shows that the log is unchanged. Of a
+// large offset or time index it compares only the length and the closing entry, because lookups confirm the entries
+// that they use. If the result is false, matchSeal decides.
 func (s *Segment) matchesQuickly(seal Seal) bool {
 	if m, _, valid := s.storedMetadata(); !valid || !m.Sealed || !s.has(HasIndex) || !s.has(HasTime) {
 		return false
