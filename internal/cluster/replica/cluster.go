@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -84,7 +85,8 @@ type replication struct {
 	sending, receiving throttle
 	downloads          chan struct{} // see maxDownloads
 
-	// Manager.changeMu guards the remaining fields.
+	// assignMu guards the remaining fields. It is taken before fetcher.mu, and never held with a partition's mu.
+	assignMu locks.Mutex
 	fetchers map[fetcherID]*fetcher
 	assigned map[*Partition]*fetcher
 }
@@ -115,7 +117,9 @@ func (m *Manager) Close() {
 		return
 	}
 	m.changeMu.Lock()
+	m.cluster.assignMu.Lock()
 	m.cluster.stop()
+	m.cluster.assignMu.Unlock()
 	m.changeMu.Unlock()
 	m.cluster.running.Wait()
 }

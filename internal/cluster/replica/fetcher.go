@@ -7,7 +7,6 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/base/locks"
-	"tidemark/internal/java/javahash"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -18,9 +17,6 @@ type Conn interface {
 	Borrow(context.Context, kmsg.Request) (kmsg.Response, error)
 	Close()
 }
-
-// fetcherID identifies one of the num.replica.fetchers loops for a leader.
-type fetcherID struct{ leader, number int32 }
 
 // fetcher copies partitions from one leader over one connection. Each round takes three steps: plan, send and finish.
 type fetcher struct {
@@ -33,10 +29,10 @@ type fetcher struct {
 	// The partitions that received records most recently come last, so that full responses starve no partition.
 	entries SessionPartitions
 
-	mu            locks.Mutex // only entries.mu is taken after it
-	partitions    map[*Partition]*fetchState
-	added         bool          // partitions were added since the last round
-	removedStates []*fetchState // partitions removed since the last round
+	mu            locks.Mutex                // only entries.mu is taken after it
+	partitions    map[*Partition]*fetchState // a change also needs assignMu, so a read needs either lock
+	added         bool                       // partitions were added since the last round
+	removedStates []*fetchState              // partitions removed since the last round
 
 	starts startSaver
 
@@ -63,8 +59,9 @@ type fetchState struct {
 	backoff backoff
 	polling bool // the next request only asks for the leader's log start offset; see pollsStart
 	pollAt  time.Time
-	refuses bool // the last response asked for a truncation of committed records; see truncation.refused
-	stopped bool // fetching is suspended until the next leader epoch
+	refuses bool      // the last response asked for a truncation of committed records; see truncation.refused
+	stopped bool      // fetching is suspended until the next leader epoch
+	joinBy  time.Time // how long a replica that has caught up may take to join the ISR; see needsCatchUp
 
 	resync  *resync // nil unless the follower fetches the whole log again
 	catchUp catchUp // decides whether it must
@@ -82,75 +79,6 @@ func (r *replication) delay(b *backoff) (lasting bool) {
 	b.pause = await.Backoff{Min: retryBackoff, Max: most}.Next(before)
 	b.until = r.Clock().Add(b.pause)
 	return b.pause == most && before != most
-}
-
-// assignFetcher assigns a partition to the right fetcher for its state, if any. The caller holds Manager.changeMu, and
-// calls updateFetchers afterwards.
-func (r *replication) assignFetcher(p *Partition) {
-	meta := p.State()
-	if meta.Leader < 0 || meta.Leader == p.nodeID {
-		r.unassignFetcher(p)
-		return
-	}
-	hash := int64(31*javahash.String(p.Topic) + p.ID)
-	f := r.fetcher(fetcherID{meta.Leader, int32(max(hash, -hash) % int64(max(r.settings.Load().Fetchers, 1)))})
-	if r.assigned[p] != f {
-		r.unassignFetcher(p)
-		r.assigned[p] = f
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if known := f.partitions[p]; known == nil || known.leaderEpoch != meta.LeaderEpoch {
-		f.removePartition(p)
-		state := &fetchState{partition: p, leaderEpoch: meta.LeaderEpoch}
-		state.backoff.until = r.yields.firstFetch(p, meta.Leader, r.Clock())
-		state.entry = f.entries.Add(state)
-		f.partitions[p], f.added = state, true
-	}
-}
-
-func (r *replication) unassignFetcher(p *Partition) {
-	if f := r.assigned[p]; f != nil {
-		delete(r.assigned, p)
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.removePartition(p)
-	}
-}
-
-// removePartition is called with mu held.
-func (f *fetcher) removePartition(p *Partition) {
-	if state := f.partitions[p]; state != nil {
-		delete(f.partitions, p)
-		state.entry.Remove()
-		f.removedStates = append(f.removedStates, state)
-	}
-}
-
-func (r *replication) fetcher(id fetcherID) *fetcher {
-	if r.fetchers[id] == nil {
-		r.fetchers[id] = &fetcher{fetcherID: id, cluster: r, wake: await.NewSignal(),
-			partitions: map[*Partition]*fetchState{}}
-	}
-	return r.fetchers[id]
-}
-
-// updateFetchers starts the new fetchers, wakes those with new partitions, and ends those that have none.
-func (r *replication) updateFetchers() {
-	for id, f := range r.fetchers {
-		if f.ctx == nil {
-			f.ctx, f.stop = context.WithCancel(r.ctx)
-			r.spawn(f.run)
-		}
-		f.mu.Lock()
-		if len(f.partitions) == 0 {
-			f.stop()
-			delete(r.fetchers, id)
-		} else if f.added {
-			f.wake.Raise()
-		}
-		f.mu.Unlock()
-	}
 }
 
 func (f *fetcher) run() {
@@ -191,6 +119,7 @@ func (f *fetcher) plan() (*fetcherRequest, time.Duration) {
 	for _, e := range f.beginRound(now) {
 		f.visit(&a, e.Value.(*fetchState))
 	}
+	f.handOver(a.leaving)
 	if a.unsavedStart || f.starts.requested {
 		a.wait = min(a.wait, f.starts.save(f.cluster))
 	} else {
@@ -229,7 +158,8 @@ type roundPlan struct {
 	now                               time.Time
 	wait                              time.Duration // time until the earliest backoff ends
 	fetching, lookingUp, askingEpochs []*fetchState
-	unsavedStart                      bool // the log start offset of a partition is not durable yet
+	leaving                           []*fetchState // see handOver
+	unsavedStart                      bool          // the log start offset of a partition is not durable yet
 }
 
 // visit decides what the next request does for a partition. An idle partition stays in the fetch session and is marked
@@ -273,6 +203,8 @@ func (f *fetcher) visit(a *roundPlan, state *fetchState) {
 		fallthrough
 	case state.lookup != 0:
 		a.lookingUp = append(a.lookingUp, state)
+	case state.needsCatchUp(a.now) != f.forCatchUp:
+		a.leaving = append(a.leaving, state)
 	case f.throttled(state):
 		a.wait = min(a.wait, throttlePause)
 	case state.caughtUp() && f.session.knows(state) && !unsavedStart:

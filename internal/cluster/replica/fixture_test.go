@@ -321,6 +321,9 @@ func (n *node) fetch() bool {
 		return false
 	}
 	x, _ := f.plan()
+	if n.fetcher() != f { // the partition was handed over
+		return n.fetch()
+	}
 	if x != nil {
 		n.finish(f, x, n.w.nodes[f.leader].serve(x.request))
 	}
