@@ -84,6 +84,7 @@ func newBaseNode(p *process, t baseOptions) (*baseNode, error) {
 	}})
 	b.settings = settings.New(static, p.log)
 	settings.WarnOfIneffective(p.log, static)
+	settings.WarnOfSocketBuffers(p.log, static.Broker())
 	b.guards = access.ProtectionChecker{Static: static, Log: p.log, DecidesChanges: t.decidesChanges,
 		OpensController: t.opensController, NeedsClients: t.servesClients}
 	if err := b.guards.CheckStatic(p.opts.LostGuards); err != nil {

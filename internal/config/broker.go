@@ -27,7 +27,7 @@ type Broker struct {
 	QuorumBootstrapServers  []string // HOST:PORT
 	Member                  Member
 
-	SocketSendBufferBytes        int32 // -1 for the system default
+	SocketSendBufferBytes        int32 // -1 for the system default, which also applies if the key is unset
 	SocketReceiveBufferBytes     int32 // -1 for the system default, which also applies if the key is unset
 	SocketRequestMaxBytes        int32
 	MaxConnections               int32
@@ -201,7 +201,7 @@ func (b *Broker) fillDirs(n *Node) {
 }
 
 func (b *Broker) fillLimits(n *Node) {
-	b.SocketSendBufferBytes = n.int("socket.send.buffer.bytes")
+	b.SocketSendBufferBytes = n.intIfSet("socket.send.buffer.bytes")
 	b.SocketReceiveBufferBytes = n.intIfSet("socket.receive.buffer.bytes")
 	b.SocketRequestMaxBytes = n.int("socket.request.max.bytes")
 	b.MaxConnections = n.int("max.connections")

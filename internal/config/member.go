@@ -29,6 +29,7 @@ type Member struct {
 
 	ReplicaLagTime        time.Duration
 	ReplicaSocketTimeout  time.Duration
+	ReceiveBufferBytes    int32 // of replica fetchers; -1 if the kernel sizes it
 	Fetchers              int32
 	FetchWait             time.Duration
 	FetchBackoff          time.Duration
@@ -65,6 +66,7 @@ func (n *Node) member() Member {
 
 		ReplicaLagTime:        n.ms("replica.lag.time.max.ms"),
 		ReplicaSocketTimeout:  n.ms("replica.socket.timeout.ms"),
+		ReceiveBufferBytes:    n.intIfSet("replica.socket.receive.buffer.bytes"),
 		Fetchers:              n.int("num.replica.fetchers"),
 		FetchWait:             n.ms("replica.fetch.wait.max.ms"),
 		FetchBackoff:          n.ms("replica.fetch.backoff.ms"),

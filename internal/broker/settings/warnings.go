@@ -25,6 +25,20 @@ func WarnOfIneffective(log *slog.Logger, static *config.Node) {
 		"supported", static.UnknownWaivedGuards())
 }
 
+// WarnOfSocketBuffers logs the socket buffer sizes that are set to Kafka's defaults. They were probably copied from a
+// sample file, whereas any other size is the operator's choice.
+func WarnOfSocketBuffers(log *slog.Logger, c *config.Broker) {
+	warn := func(key string, bytes, kafkaDefault int32) {
+		if bytes == kafkaDefault {
+			log.Warn("socket buffer is fixed at Kafka's default size, which limits throughput on links with high latency: "+
+				"remove the config to let the kernel size the buffer", "key", key, "bytes", bytes)
+		}
+	}
+	warn("socket.send.buffer.bytes", c.SocketSendBufferBytes, 102400)
+	warn("socket.receive.buffer.bytes", c.SocketReceiveBufferBytes, 102400)
+	warn("replica.socket.receive.buffer.bytes", c.Member.ReceiveBufferBytes, 65536)
+}
+
 // WarnOfMisdirected logs the configs whose prefix matches no listener or mechanism.
 func WarnOfMisdirected(log *slog.Logger, node *config.Node) {
 	WarnOfKeys(log, "config has no effect: sasl.jaas.config needs the prefix listener.name.LISTENER.MECHANISM. of a "+

@@ -33,6 +33,8 @@ type Dialer struct {
 	TLS func(host string) *tls.Config
 	// SASL authenticates new connections. It may be nil.
 	SASL sasl.Mechanism
+	// ReceiveBufferBytes is the size of a socket's receive buffer. 0 or less leaves it to the kernel.
+	ReceiveBufferBytes int
 }
 
 // Conn sends requests to one address. It connects when needed, also after an error. It is safe for concurrent use, and

@@ -44,6 +44,7 @@ func (d *Dialer) open(ctx context.Context, address string, timeout time.Duration
 	if err != nil {
 		return nil, dialError{err}
 	}
+	network.SetBuffers(tcp, 0, d.ReceiveBufferBytes)
 	s := &socket{Dialer: d, address: address, timeout: timeout, tcp: tcp, stream: tcp, reader: bufio.NewReader(tcp),
 		format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.ClientID))}
 	for _, step := range []func(context.Context) error{s.encrypt, s.askVersions, s.login} {

@@ -14,6 +14,7 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/base/locks"
+	"tidemark/internal/base/network"
 	"tidemark/internal/serve/incident"
 	"tidemark/vfs"
 )
@@ -192,20 +193,10 @@ func (s *Server) closeExcess() {
 	}
 }
 
-// setBuffers sets the buffer sizes of a socket. The connection works even if the system chooses other sizes.
 func (s *Server) setBuffers(nc net.Conn) {
-	sized, ok := nc.(interface {
-		SetReadBuffer(bytes int) error
-		SetWriteBuffer(bytes int) error
-	})
-	if !ok {
-		return
-	}
-	if n := s.opts.ReceiveBufferBytes; n > 0 {
-		_ = sized.SetReadBuffer(n)
-	}
-	if n := s.opts.SendBufferBytes; n > 0 {
-		_ = sized.SetWriteBuffer(n)
+	network.SetBuffers(nc, s.opts.SendBufferBytes, s.opts.ReceiveBufferBytes)
+	if raw := rawConn(nc); raw != nil && s.opts.SendBufferBytes <= 0 {
+		limitUnsent(raw)
 	}
 }
 

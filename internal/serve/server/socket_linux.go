@@ -15,7 +15,17 @@ const (
 	// wakeAt is how many bytes must arrive before the kernel wakes the reader of a streaming connection. Near the end of a
 	// frame, the threshold drops to the remaining bytes.
 	wakeAt = 128 << 10
+	// maxSocketUnsent is how many bytes may wait in a socket, in addition to those that are in flight.
+	maxSocketUnsent = 128 << 10
 )
+
+// limitUnsent sets TCP_NOTSENT_LOWAT. Without it, a client that stops reading would hold a whole autotuned send buffer
+// of several MiB, and a slow client's progress would show in steps too large for progressTracker.
+func limitUnsent(raw syscall.RawConn) {
+	_ = raw.Control(func(fd uintptr) { // the connection also works without the option
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxSocketUnsent)
+	})
+}
 
 // socket reads from a TCP connection. If the connection streams large frames, the kernel wakes the reader only for
 // large pieces. Otherwise it would wake a thread for each packet, even while the reader is busy.

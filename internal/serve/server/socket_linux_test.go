@@ -7,8 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"tidemark/internal/base/network"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
 )
 
 // After large frames have raised SO_RCVLOWAT, a small frame must still wake the reader, wherever the sender pauses.
@@ -63,4 +66,21 @@ func TestFewBytesAreReadAtTheDeadline(t *testing.T) {
 		n, err := s.Read(into)
 		return n > 0 && err == nil
 	})
+}
+
+func TestStalledClientHoldsLittleKernelMemory(t *testing.T) {
+	l := must.Value(net.Listen("tcp", "127.0.0.1:0"))
+	defer l.Close()
+	(&harness{addr: l.Addr().String(), network: network.System}).dial(t)
+	nc := must.Value(l.Accept())
+	defer nc.Close()
+	new(Server).setBuffers(nc)
+	must.Succeed(t, rawConn(nc).Control(func(fd uintptr) {
+		for err := error(nil); err == nil; {
+			_, err = unix.Write(int(fd), make([]byte, 1<<20))
+		}
+		if unsent, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD); err != nil || unsent > 2*maxSocketUnsent {
+			t.Errorf("the socket holds %d unsent bytes: %v", unsent, err)
+		}
+	}))
 }

@@ -10,6 +10,8 @@ import (
 // socket is unused on this platform; connections are read through package net.
 type socket struct{}
 
+func limitUnsent(syscall.RawConn) {}
+
 func newSocket(syscall.RawConn) *socket { return nil }
 
 func (*socket) Read([]byte) (int, error) { return 0, net.ErrClosed }

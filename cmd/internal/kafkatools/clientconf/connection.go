@@ -9,6 +9,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/network"
 )
 
 // The limits of the client library.
@@ -70,11 +71,5 @@ func (s *socketHook) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, conn
 	if secured, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		conn = secured.NetConn()
 	}
-	tcp, ok := conn.(*net.TCPConn)
-	if ok && s.send > 0 {
-		_ = tcp.SetWriteBuffer(s.send) // the sizes are only hints to the system
-	}
-	if ok && s.receive > 0 {
-		_ = tcp.SetReadBuffer(s.receive)
-	}
+	network.SetBuffers(conn, s.send, s.receive)
 }

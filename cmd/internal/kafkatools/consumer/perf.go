@@ -46,7 +46,7 @@ func newConsumerPerfOptions(share bool) *consumerPerfOptions {
 	o.commandProperty = p.Text("command-property", "prop1=val1",
 		"Setting of the consumer, as key=value; overrides the settings file.")
 	o.fromLatest = plain.Flag("from-latest", "Start at the end if the group has no offset yet.")
-	o.socketBuffer = p.Number("Integer", "socket-buffer-size", "size", "Accepted but ignored.", "2097152")
+	o.socketBuffer = p.Number("Integer", "socket-buffer-size", "size", "Size of the TCP receive buffer.", "-1")
 	o.consumerConfig = p.Text("consumer.config", "config file", "(DEPRECATED) The same as --command-config.")
 	o.commandConfig = p.Text("command-config", "config file", "File with settings of the consumer.")
 	o.printMetrics = p.Flag("print-metrics", "At the end, print the metrics for versions, "+
@@ -187,8 +187,7 @@ func (o *consumerPerfOptions) readSettings() (cli.Properties, error) {
 	for _, s := range []struct {
 		key  string
 		from *cli.Option
-	}{{"bootstrap.servers", o.bootstrap}, {"group.id", o.group}, {"receive.buffer.bytes", o.socketBuffer},
-		{fetchKey, o.fetchSize}} {
+	}{{"bootstrap.servers", o.bootstrap}, {"group.id", o.group}, {fetchKey, o.fetchSize}} {
 		text, err := s.from.Value()
 		if err == nil && s.from.Type != "" {
 			_, err = s.from.Int()
@@ -197,6 +196,9 @@ func (o *consumerPerfOptions) readSettings() (cli.Properties, error) {
 			return nil, err
 		}
 		p[s.key] = text
+	}
+	if err := cli.MergeOption(p, "receive.buffer.bytes", o.socketBuffer); err != nil {
+		return nil, err
 	}
 	p["check.crcs"] = "false" // Kafka's tool always sets this
 	if o.fromLatest.Has() {

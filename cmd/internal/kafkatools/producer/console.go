@@ -71,7 +71,7 @@ func newProducerOptions() *producerOptions {
 	o.reader = p.Text("line-reader", "reader_class", "Class that reads the input; only the default works.")
 	o.reader.Default = lineReaderClass
 	o.socketBuffer = p.Number("Integer", "socket-buffer-size", "size", "Size of the TCP send buffer (send.buffer.bytes).",
-		"102400")
+		"-1")
 	o.addProperties(p)
 	return o
 }
